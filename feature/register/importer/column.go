@@ -18,45 +18,62 @@ import (
 // maxKey bounds the key of an extra field, in bytes.
 const maxKey = 100
 
-// column is one of the file's, and what becomes of it.
+// The ranks of columns, apart from those that the vocabulary and rankCosts give. Of the columns that
+// want one target, the lowest rank wins. Rank 0 is a heading that is the field's own key.
+const (
+	// rankChosen is for a column whose target the person has chosen with --map.
+	rankChosen = -2
+	// rankExported is for a column of a file that warren has exported.
+	rankExported = -1
+	// rankLastResort is for a heading that loses even to an empty column with a better heading.
+	rankLastResort = 2000
+)
+
+// column is a column of the file, with what the import does with it.
 type column struct {
-	at int
+	// index is the column's position in the file, from 0.
+	index int
 	// heading is unique in the file.
 	heading string
-	// target is a field's key or one of the words asID to asLastName. rank is as in meaning.
+	// target is what the column is read as: a field's key, or one of the constants asID to asLastName.
 	target string
-	rank   int
-	// role is set for an extra field from which something is worked out: one of the words
-	// asWarrantyStart to asSeatHolder, or "cost". field then says how its cells are read.
+	// rank decides between columns that want the same target: the lower wins. It is negative if the
+	// target was not guessed.
+	rank int
+	// role is set for an extra field from which another value is worked out. It is one of the
+	// constants asWarrantyStart to asSeatHolder, or "cost". field then says how the cells are read.
 	role string
-	// key is the field or extra field that gets its values, if any.
+	// key is the key of the field or extra field that gets the column's values, if any.
 	key   string
 	field book.Field
-	// example is its first value.
+	// example is the column's first value, or "" if the column is empty.
 	example string
 
+	// choices maps the bare form of a cell to the field's choice that it stands for.
 	choices  map[string]string
 	notation value.Notation
-	// unit is the unit of time that its heading names, and currencies are those that an amount
-	// without one may have, the best first.
-	unit       string
+	// unit is the unit of time for numbers that have none. It usually comes from the heading.
+	unit string
+	// currencies are the currencies that an amount without one may have, the likeliest first.
 	currencies []string
-	// given is the last of them, if a person has given it.
-	given string
-	// rate is what its heading says that an amount is for.
+	// givenCurrency is the currency that the person has given, if any. It is the last of
+	// currencies.
+	givenCurrency string
+	// rate is what the heading says that an amount pays for.
 	rate rate
 }
 
-// readChoices checks what the person has said about columns.
-func (p *planner) readChoices() error {
-	p.chosen = map[string]string{}
+// readChosenTargets checks the targets that the person has given with --map, and fills
+// p.chosenTargets.
+func (p *planner) readChosenTargets() error {
+	p.chosenTargets = map[string]string{}
 	for _, heading := range slices.Sorted(maps.Keys(p.Columns)) {
 		word := strings.TrimSpace(p.Columns[heading])
 		target := strings.NewReplacer("-", "_", " ", "_").Replace(strings.ToLower(word))
 		_, known := p.table.Field(target)
 		if word == "" || word == asNothing {
 			target = asNothing
-		} else if m, ok := p.vocabulary.known[bare(word)]; ok && !known {
+		} else if m, ok := p.vocabulary.known[bareForm(word)]; ok && !known {
 			target = m.field
 		} else if !known && target != asExtra {
 			keys := []string{asCustomer, asExtra}
@@ -66,63 +83,63 @@ func (p *planner) readChoices() error {
 			return fault.New(fault.Invalid, "%s have no field %.60q", p.table.Name, word).
 				Try("%s", cmp.Or(identity.Nearest(target, keys), "one of "+strings.Join(keys, ", ")+", or - to leave the column out"))
 		}
-		p.chosen[book.Fold(book.Clean(heading))] = target
+		p.chosenTargets[book.Fold(book.Clean(heading))] = target
 	}
 	return nil
 }
 
-// mapColumns decides what each column is, from its heading and the lines below it.
-func (p *planner) mapColumns(header sheet.Line, below []sheet.Line, workbook bool) error {
+// mapColumns makes p.columns, and decides what each column is from its heading and the lines below
+// it.
+func (p *planner) mapColumns(header sheet.Line, below []sheet.Line, isWorkbook bool) error {
 	width := len(header.Cells)
 	for _, l := range below {
-		if workbook || len(l.Cells) <= header.Width {
+		if isWorkbook || len(l.Cells) <= header.Width {
 			width = max(width, len(l.Cells))
 		}
 	}
-	taken, unused := map[string]bool{}, maps.Clone(p.chosen)
-	for at := range width {
-		c := &column{at: at, heading: unique(cmp.Or(headingText(header.Cell(at).Text), "Column "+letters(at)), taken)}
-		if i := slices.IndexFunc(below, func(l sheet.Line) bool { return l.Cell(at).Text != "" }); i >= 0 {
-			c.example = below[i].Cell(at).Text
+	takenHeadings := map[string]bool{}
+	unusedChoices := maps.Clone(p.chosenTargets)
+	for index := range width {
+		heading := cmp.Or(headingText(header.Cell(index).Text), "Column "+columnLetters(index))
+		c := &column{index: index, heading: reserveUnique(heading, takenHeadings)}
+		if i := slices.IndexFunc(below, func(l sheet.Line) bool { return l.Cell(index).Text != "" }); i >= 0 {
+			c.example = below[i].Cell(index).Text
 		}
 		c.unit = timeUnit(c.heading)
 		c.rate = rateOf(c.heading)
 		p.columns = append(p.columns, c)
 	}
-	stored := p.storedExtras()
+	extraKeys := p.storedExtraKeys()
 	// In warren's own export, only exact keys are fields.
 	exported := width > 2 && slices.Equal(p.headings()[:3], []string{asID, asCustomer, "name"}) && holdsIDs(p.columns[0], below)
 	for _, c := range p.columns {
-		written := header.Cell(c.at).Text
-		choice, chosen := "", false
-		for _, word := range []string{book.Fold(written), book.Fold(c.heading)} {
-			if target, ok := unused[word]; ok && !chosen {
-				choice, chosen = target, true
-				delete(unused, word)
-			}
-		}
-		_, own := p.table.Field(c.heading)
-		switch secret, certain := secrecy(p.table.Name, written); {
+		rawHeading := header.Cell(c.index).Text
+		choice, chosen := takeChoice(unusedChoices, rawHeading, c.heading)
+		_, isFieldKey := p.table.Field(c.heading)
+		switch secret, certain := secrecy(p.table.Name, rawHeading); {
 		case certain, secret && !chosen:
 			c.target = asSecret
-			if p.table.Name == book.Contracts && isLicenceKey(written) {
-				p.licenceKeys = append(p.licenceKeys, c)
+			if p.table.Name == book.Contracts && isLicenceKey(rawHeading) {
+				p.licenceKeyColumns = append(p.licenceKeyColumns, c)
 			}
 		case chosen:
-			c.target, c.rank = choice, -2
-		case exported && (own || c.at < 2):
-			c.target, c.rank = c.heading, -1
+			c.target = choice
+			c.rank = rankChosen
+		case exported && (isFieldKey || c.index < 2):
+			c.target = c.heading
+			c.rank = rankExported
 		case exported:
-			c.target, c.key = asExtra, stored[written]
-			c.rank = -1
+			c.target = asExtra
+			c.key = extraKeys[rawHeading]
+			c.rank = rankExported
 		default:
-			c.target, c.rank = p.guess(c, written, below)
+			c.target, c.rank = p.guessTarget(c, rawHeading, below)
 		}
 	}
-	if len(unused) > 0 {
+	if len(unusedChoices) > 0 {
 		for _, heading := range slices.Sorted(maps.Keys(p.Columns)) {
-			if _, left := unused[book.Fold(book.Clean(heading))]; left {
-				return fault.New(fault.Invalid, "the file has no column %.60q", heading).Try("one of %s", quoted(p.headings()))
+			if _, left := unusedChoices[book.Fold(book.Clean(heading))]; left {
+				return fault.New(fault.Invalid, "the file has no column %.60q", heading).Try("one of %s", quotedList(p.headings()))
 			}
 		}
 	}
@@ -130,17 +147,30 @@ func (p *planner) mapColumns(header sheet.Line, below []sheet.Line, workbook boo
 	if p.table.Name == book.Contracts {
 		p.rankCosts()
 	}
-	return p.settleColumns(stored, below)
+	return p.settleColumns(extraKeys, below)
 }
 
-func (p *planner) headings() (out []string) {
-	for _, c := range p.columns {
-		out = append(out, c.heading)
+// takeChoice returns the target that the person has chosen for the first of some spellings of a
+// heading, and deletes that choice from unused.
+func takeChoice(unused map[string]string, headings ...string) (target string, found bool) {
+	for _, heading := range headings {
+		folded := book.Fold(heading)
+		if target, found := unused[folded]; found {
+			delete(unused, folded)
+			return target, true
+		}
 	}
-	return out
+	return "", false
 }
 
-// headingText is one line that can be the key of an extra field.
+func (p *planner) headings() (headings []string) {
+	for _, c := range p.columns {
+		headings = append(headings, c.heading)
+	}
+	return headings
+}
+
+// headingText returns a heading as one line that is short enough to be the key of an extra field.
 func headingText(text string) string {
 	if text = book.Clean(text); strings.ContainsAny(text, "\n\t") {
 		text = strings.Join(strings.Fields(text), " ")
@@ -148,27 +178,30 @@ func headingText(text string) string {
 	return strings.TrimSpace(strings.ToValidUTF8(text[:min(len(text), maxKey)], ""))
 }
 
-// unique gives text, with a number if it is taken, and takes that.
-func unique(text string, taken map[string]bool) string {
-	out := text
-	for n := 2; taken[out]; n++ {
-		out = fmt.Sprintf("%s %d", strings.ToValidUTF8(text[:min(len(text), maxKey-5)], ""), n)
+// reserveUnique returns text, with a number after it if text is in taken, and adds the result to
+// taken.
+func reserveUnique(text string, taken map[string]bool) string {
+	candidate := text
+	for n := 2; taken[candidate]; n++ {
+		candidate = fmt.Sprintf("%s %d", strings.ToValidUTF8(text[:min(len(text), maxKey-5)], ""), n)
 	}
-	taken[out] = true
-	return out
+	taken[candidate] = true
+	return candidate
 }
 
-// letters name a column as spreadsheets do.
-func letters(at int) string {
-	if at < 26 {
-		return string(rune('A' + at))
+// columnLetters returns the name that spreadsheets give the column with an index: A to Z, then AA.
+func columnLetters(index int) string {
+	if index < 26 {
+		return string(rune('A' + index))
 	}
-	return letters(at/26-1) + letters(at%26)
+	return columnLetters(index/26-1) + columnLetters(index%26)
 }
 
-// storedExtras are the keys of the table's extra fields, by themselves and by their folded form.
-func (p *planner) storedExtras() map[string]string {
-	seen, out := map[string]bool{}, map[string]string{}
+// storedExtraKeys returns the keys of the extra fields that the table's rows have. Each key is in
+// the map twice: under itself, and under a line feed followed by its folded form.
+func (p *planner) storedExtraKeys() map[string]string {
+	seen := map[string]bool{}
+	keys := map[string]string{}
 	for r := range p.book.Rows(p.table.Name) {
 		for key := range r.All() {
 			seen[key] = true
@@ -176,15 +209,16 @@ func (p *planner) storedExtras() map[string]string {
 	}
 	for _, key := range slices.Sorted(maps.Keys(seen)) {
 		if _, known := p.table.Field(key); !known {
-			out[key], out["\n"+book.Fold(key)] = key, key
+			keys[key] = key
+			keys["\n"+book.Fold(key)] = key
 		}
 	}
-	return out
+	return keys
 }
 
-// weigh orders the columns that want one target: the lower wins. An empty column loses, and so
-// does one with other things than the field holds, such as "State" with TX beside "Status".
-func (p *planner) weigh(c *column, below []sheet.Line) int {
+// effectiveRank returns a column's rank, made worse if the column is empty or its cells do not suit
+// the field, as with a column "State" that holds TX beside a column "Status".
+func (p *planner) effectiveRank(c *column, below []sheet.Line) int {
 	f, _ := p.table.Field(c.target)
 	contested := slices.ContainsFunc(p.columns, func(other *column) bool { return other != c && other.target == c.target })
 	switch {
@@ -192,36 +226,37 @@ func (p *planner) weigh(c *column, below []sheet.Line) int {
 		return c.rank
 	case c.example == "":
 		return c.rank + 1000
-	case contested && (f.Type == book.Choice || f.Type == book.Date || f.Type == book.Number) && !mostly(c, below, p.suits(f)):
+	case contested && (f.Type == book.Choice || f.Type == book.Date || f.Type == book.Number) && !mostCellsPass(c, below, p.readableAs(f)):
 		return c.rank + 1500
 	}
 	return c.rank
 }
 
-// settleColumns gives each field its best column, and makes the others extra fields.
-func (p *planner) settleColumns(stored map[string]string, below []sheet.Line) error {
+// settleColumns gives each target its best column, makes the other columns extra fields, and lists
+// all columns in the preview. extraKeys comes from storedExtraKeys.
+func (p *planner) settleColumns(extraKeys map[string]string, below []sheet.Line) error {
 	ranked := slices.Clone(p.columns)
-	weights := map[*column]int{}
+	ranks := map[*column]int{}
 	for _, c := range ranked {
-		weights[c] = p.weigh(c, below)
+		ranks[c] = p.effectiveRank(c, below)
 	}
-	slices.SortStableFunc(ranked, func(a, b *column) int { return weights[a] - weights[b] })
+	slices.SortStableFunc(ranked, func(a, b *column) int { return ranks[a] - ranks[b] })
 	for _, c := range ranked {
-		first := p.column[c.target]
+		winner := p.columnFor[c.target]
 		switch {
 		case c.target == asExtra || c.target == asNothing || c.target == asSecret:
-		case c.target == "holder": // an address and a name are two ways to one person
-			p.holders = append(p.holders, c)
-			p.column[c.target] = cmp.Or(first, c)
-		case first == nil, c.target == asSeatHolder, c.target == asRenewalFlag:
-			p.column[c.target] = cmp.Or(first, c)
+		case c.target == "holder": // an e-mail address and a name are two ways to find one person
+			p.holderColumns = append(p.holderColumns, c)
+			p.columnFor[c.target] = cmp.Or(winner, c)
+		case winner == nil, c.target == asSeatHolder, c.target == asRenewalFlag:
+			p.columnFor[c.target] = cmp.Or(winner, c)
 			if c.target == "cost" {
-				p.costs = append(p.costs, c)
+				p.costColumns = append(p.costColumns, c)
 			}
-		case c.rank == -2:
-			return fault.New(fault.Invalid, "the columns %q and %q cannot both be the %s", first.heading, c.heading, c.target).Try("--map for one of them")
-		case c.target == "cost" && p.table.Name == book.Contracts && c.rank < lastResort && first.rank >= 0:
-			p.costs = append(p.costs, c)
+		case c.rank == rankChosen:
+			return fault.New(fault.Invalid, "the columns %q and %q cannot both be the %s", winner.heading, c.heading, c.target).Try("--map for one of them")
+		case c.target == "cost" && p.table.Name == book.Contracts && c.rank < rankLastResort && winner.rank >= 0:
+			p.costColumns = append(p.costColumns, c)
 			c.role = "cost"
 			c.target = asExtra
 		default:
@@ -233,22 +268,28 @@ func (p *planner) settleColumns(stored map[string]string, below []sheet.Line) er
 		}
 	}
 	// "Name" beside "Vorname" is the last name.
-	if name, first := p.column["name"], p.column[asFirstName]; p.table.Name == book.People && name != nil && first != nil &&
-		p.column[asLastName] == nil && name.rank == 0 && !strings.Contains(name.example, first.example) {
-		name.target, p.column[asLastName] = asLastName, name
-		delete(p.column, "name")
+	name, firstName := p.columnFor["name"], p.columnFor[asFirstName]
+	lacksLastName := p.table.Name == book.People && firstName != nil && p.columnFor[asLastName] == nil
+	if lacksLastName && name != nil && name.rank == 0 && !strings.Contains(name.example, firstName.example) {
+		name.target = asLastName
+		p.columnFor[asLastName] = name
+		delete(p.columnFor, "name")
 	}
 
-	taken := map[string]bool{asID: true, asCustomer: true}
+	takenKeys := map[string]bool{asID: true, asCustomer: true}
 	for _, f := range p.table.Fields {
-		taken[f.Key] = true
+		takenKeys[f.Key] = true
 	}
 	for _, c := range p.columns {
 		c.field, _ = p.table.Field(c.target)
 		if c.target == asExtra {
-			c.key = cmp.Or(c.key, unique(cmp.Or(stored[c.heading], stored["\n"+book.Fold(c.heading)], c.heading), taken))
+			// A heading that an extra field has already, in any spelling, continues that field.
+			wanted := cmp.Or(extraKeys[c.heading], extraKeys["\n"+book.Fold(c.heading)], c.heading)
+			free := reserveUnique(wanted, takenKeys)
+			c.key = cmp.Or(c.key, free)
 		} else if _, known := p.table.Field(c.target); known {
-			c.key, c.choices = c.target, choicesOf(p.table.Name, c.field)
+			c.key = c.target
+			c.choices = choicesOf(p.table.Name, c.field)
 		}
 		if c.role != "" {
 			c.field.Type = cmp.Or(roleType(c.role), book.Money)
@@ -264,9 +305,10 @@ func (p *planner) settleColumns(stored map[string]string, below []sheet.Line) er
 	return nil
 }
 
-// headingOf is that of the column for a key, or empty.
+// headingOf returns the heading of the column for a target or for an extra field's key, or "" if
+// there is no such column.
 func (p *planner) headingOf(key string) string {
-	if c := p.column[key]; c != nil {
+	if c := p.columnFor[key]; c != nil {
 		return c.heading
 	}
 	if i := slices.IndexFunc(p.columns, func(c *column) bool { return c.key == key }); i >= 0 {

@@ -11,12 +11,13 @@ import (
 	"warren/feature/register/value"
 )
 
-// billedMonths is the time between two bills, by the choice of the field billed.
+// billedMonths returns the number of months between two bills, for each choice of the field billed.
 func billedMonths() map[string]int {
 	return map[string]int{"monthly": 1, "quarterly": 3, "half-yearly": 6, "yearly": 12}
 }
 
-// billedEvery is the choice of the field billed for a number of months, or empty.
+// billedEvery returns the choice of the field billed for a number of months, or "" if there is
+// none.
 func billedEvery(months int) string {
 	for choice, n := range billedMonths() {
 		if n == months {
@@ -26,16 +27,18 @@ func billedEvery(months int) string {
 	return ""
 }
 
-// rankCosts orders the columns with a contract's cost by how much their headings say.
+// rankCosts ranks the columns that may hold a contract's cost by how much their headings say. A
+// plain cost beside a column for billed is best, then a cost for a period, then a cost for a period
+// and a seat, then any other plain cost, then a price for a seat, and last a one-time cost.
 func (p *planner) rankCosts() {
-	costs := slices.DeleteFunc(slices.Clone(p.columns), func(c *column) bool { return c.target != "cost" || c.rank < 0 || c.rank >= lastResort })
+	costs := p.columnsWhere(func(c *column) bool { return c.target == "cost" && c.rank >= 0 && c.rank < rankLastResort })
 	hasTotal := slices.ContainsFunc(costs, func(c *column) bool { return c.rate.total })
 	for _, c := range costs {
-		if hasTotal && !c.rate.total && hasAny(words(c.heading), "price preis") {
+		if hasTotal && !c.rate.total && hasAny(splitWords(c.heading), "price preis") {
 			c.rate.perSeat = true
 		}
 		switch r := c.rate; {
-		case r.months == 0 && !r.once && !r.perSeat && !r.total && p.hasTarget("billed"): // it is what one bill is
+		case r.months == 0 && !r.once && !r.perSeat && !r.total && p.hasTarget("billed"): // the amount of one bill keeps its rank
 		case r.months != 0 && !r.perSeat:
 			c.rank = 200
 		case r.months != 0:
@@ -50,78 +53,89 @@ func (p *planner) rankCosts() {
 	}
 }
 
-// readCost makes the cost of a line that of one bill for all its seats, or reports why it cannot.
+// readCost sets a line's cost to the amount of one bill for all its seats, from the best column
+// that has a value. If it cannot, it adds a problem to the line.
 func (p *planner) readCost(l *line) {
-	i := slices.IndexFunc(p.costs, func(c *column) bool {
-		return l.values[c.key] != "" && c.role == "" || !isPlaceholder(l.Cell(c.at).Text)
+	i := slices.IndexFunc(p.costColumns, func(c *column) bool {
+		return l.values[c.key] != "" && c.role == "" || !isPlaceholder(l.Cell(c.index).Text)
 	})
-	if i < 0 || l.values[p.costs[i].key] == "" {
+	if i < 0 || l.values[p.costColumns[i].key] == "" {
 		return
 	}
-	c := p.costs[i]
-	r, err := c.rateIn(l)
-	if err == nil && r == (rate{}) {
+	c := p.costColumns[i]
+	paidFor, err := c.rateIn(l)
+	if err == nil && paidFor == (rate{}) {
 		l.values["cost"] = l.values[c.key]
 		return
 	}
-	amount, unreadable := value.ParseMoney(l.values[c.key])
+	amount, parseErr := value.ParseMoney(l.values[c.key])
 	delete(l.values, "cost")
 	switch {
-	case unreadable != nil: // it is a problem already
+	case parseErr != nil: // readCells has reported that problem
 		return
-	case err != nil:
+	case err != nil: // reported below
 	case p.table.Name == book.Contracts:
-		err = p.setBill(l, c, amount, r)
-	case r.months != 0:
+		err = p.setBill(l, c, amount, paidFor)
+	case paidFor.months != 0:
 		err = errors.New("it is paid again and again, and the cost of a component is its purchase price; import it as a contract")
 	default:
 		l.values["cost"] = amount.String()
 	}
 	if err != nil {
-		l.problem(c, "rate", err)
+		l.addProblem(c, "rate", err)
 	}
 }
 
-// rateIn joins what the heading and a line's cell say. It is zero where they say nothing.
+// rateIn combines what the heading and the line's cell say that the amount pays for. It returns the
+// zero rate if neither says anything.
 func (c *column) rateIn(l *line) (rate, error) {
-	var own rate
-	if _, tail := splitRate(l.Cell(c.at)); tail != "" {
-		own = rateOf(tail)
+	var ofCell rate
+	if _, tail := splitRate(l.Cell(c.index)); tail != "" {
+		ofCell = rateOf(tail)
 	}
-	r := rate{months: cmp.Or(own.months, c.rate.months), once: own.once || c.rate.once, perSeat: own.perSeat || c.rate.perSeat, total: c.rate.total}
+	combined := rate{
+		months:  cmp.Or(ofCell.months, c.rate.months),
+		once:    ofCell.once || c.rate.once,
+		perSeat: ofCell.perSeat || c.rate.perSeat,
+		total:   c.rate.total,
+	}
 	switch {
 	case c.rate.unusable:
-		return r, unclearRate()
-	case c.rate.months != 0 && r.months != c.rate.months, r.once && r.months != 0, own.total && c.rate.perSeat:
-		return r, errors.New("it contradicts its heading about what the amount is for")
+		return combined, errUnclearRate()
+	case c.rate.months != 0 && combined.months != c.rate.months, combined.once && combined.months != 0, ofCell.total && c.rate.perSeat:
+		return combined, errors.New("it contradicts its heading about what the amount is for")
 	}
-	return r, nil
+	return combined, nil
 }
 
-// setBill gives a contract the cost and the billing that follow from an amount and its rate.
-func (p *planner) setBill(l *line, c *column, amount value.Money, r rate) error {
-	if r.perSeat {
+// setBill sets the fields cost and billed of a contract's line, from an amount and what it pays
+// for.
+func (p *planner) setBill(l *line, c *column, amount value.Money, paidFor rate) error {
+	if paidFor.perSeat {
 		seats, err := strconv.ParseInt(l.values["seats"], 10, 64)
 		if err != nil {
 			return errors.New("it is the price of one seat, and the line has no number of seats; add that, or write the whole amount")
 		}
-		if amount, err = times(amount, seats); err != nil {
+		if amount, err = multiply(amount, seats); err != nil {
 			return err
 		}
 		p.note("per-seat", c.heading, "", "the amounts in the column %q are for one seat, so the cost is that times the seats", c.heading)
 	}
 	billed := l.values["billed"]
-	every := billedMonths()[billed]
-	term, _ := strconv.Atoi(l.values["term_months"])
+	monthsPerBill := billedMonths()[billed]
+	termMonths, _ := strconv.Atoi(l.values["term_months"])
+	// A total without a period is unclear unless one bill, a year and the whole term may be the same.
+	unclearTotal := paidFor.months == 0 && paidFor.total && c.rank >= 0 && len(p.costColumns) == 1 &&
+		monthsPerBill != 0 && (monthsPerBill < 12 || termMonths > 12)
 	switch {
-	case r.once && every != 0, r.months != 0 && billed == "once":
+	case paidFor.once && monthsPerBill != 0, paidFor.months != 0 && billed == "once":
 		return fmt.Errorf("it does not fit a contract that is billed %s; correct one of the two", billed)
-	case r.once:
+	case paidFor.once:
 		billed = "once"
-	case r.months == 0 && r.total && c.rank >= 0 && len(p.costs) == 1 && every != 0 && (every < 12 || term > 12):
+	case unclearTotal:
 		return fmt.Errorf("a total may be that of one bill, of a year or of the term; if it is that of one bill, add --map %s", mapArgument(c.heading, "cost"))
-	case r.months != 0 && r.months != every:
-		bill, err := p.convert(l, c, amount, r.months, every)
+	case paidFor.months != 0 && paidFor.months != monthsPerBill:
+		bill, err := p.convertToBill(l, c, amount, paidFor.months, monthsPerBill)
 		if err != nil {
 			return err
 		}
@@ -135,25 +149,26 @@ func (p *planner) setBill(l *line, c *column, amount value.Money, r rate) error 
 	return nil
 }
 
-// bill is an amount with its choice of the field billed.
+// bill is the amount of one bill, with its choice of the field billed.
 type bill struct {
 	amount value.Money
 	billed string
 }
 
-// convert turns an amount that pays for months into the amount of one bill. every is the number of
-// months between two bills, or 0 if the line does not say. It never rounds, since the cost a year
-// would then be wrong.
-func (p *planner) convert(l *line, c *column, amount value.Money, months, every int) (bill, error) {
-	for _, n := range []int{every, months, 12} {
-		product, err := times(amount, int64(n))
+// convertToBill turns an amount that pays for a number of months into the amount of one bill.
+// monthsPerBill is 0 if the line does not say how often it is billed. It never rounds, since the
+// yearly cost would then be wrong: if the amount does not divide evenly, it tries a bill for the
+// amount's own period, and then for a year.
+func (p *planner) convertToBill(l *line, c *column, amount value.Money, months, monthsPerBill int) (bill, error) {
+	for _, n := range []int{monthsPerBill, months, 12} {
+		product, err := multiply(amount, int64(n))
 		if err != nil || billedEvery(n) == "" || product.Minor%int64(months) != 0 {
 			continue
 		}
 		product.Minor /= int64(months)
 		switch {
-		case every != 0 && n != every:
-			l.problem(p.column["billed"], "uneven", fmt.Errorf("%s does not divide into equal bills, so it is recorded as billed %s", amount, billedEvery(n)))
+		case monthsPerBill != 0 && n != monthsPerBill:
+			l.addProblem(p.columnFor["billed"], "uneven", fmt.Errorf("%s does not divide into equal bills, so it is recorded as billed %s", amount, billedEvery(n)))
 		case n != months:
 			p.note("per-bill", c.heading, "", "the amounts in the column %q are converted to what one bill is", c.heading)
 		}
@@ -162,39 +177,47 @@ func (p *planner) convert(l *line, c *column, amount value.Money, months, every 
 	return bill{}, errors.New("it does not divide into equal bills; write the amount of one bill")
 }
 
-// times keeps an amount within what the register stores.
-func times(m value.Money, n int64) (value.Money, error) {
-	const most = 1e15 - 1
-	if n != 0 && max(m.Minor, -m.Minor) > most/n {
+// multiply returns m times n, or an error if that is more than the register stores.
+func multiply(m value.Money, n int64) (value.Money, error) {
+	const maxMinor = 1e15 - 1
+	if n != 0 && max(m.Minor, -m.Minor) > maxMinor/n {
 		return m, errors.New("the amount is too large")
 	}
 	m.Minor *= n
 	return m, nil
 }
 
-// dropMerged takes out the amounts and numbers of seats that several lines share in one merged
-// cell. The first of those lines is not marked as merged, so it looks at next too, which may be nil.
+// dropMerged removes from a line the amounts and numbers of seats that it shares with other lines
+// in one merged cell. The first of those lines is not marked as merged, so dropMerged also looks at
+// the next line, which may be nil.
 func (p *planner) dropMerged(l, next *line) {
 	for _, c := range p.columns {
-		if c.field.Type != book.Money && c.key != "seats" || c.rate.perSeat || l.values[c.key] == "" {
+		isSummable := c.field.Type == book.Money || c.key == "seats"
+		if !isSummable || c.rate.perSeat || l.values[c.key] == "" {
 			continue
 		}
 		below := l
-		if !l.Cell(c.at).Merged {
+		if !l.Cell(c.index).Merged {
 			below = next
 		}
-		if below == nil || !below.Cell(c.at).Merged || p.isSeatOfLineAbove(below) {
+		if below == nil || !below.Cell(c.index).Merged || p.isSeatOfLineAbove(below) {
 			continue
 		}
 		delete(l.values, c.key)
-		l.problem(c, "merged", errors.New("the cell is merged over several lines, so it may be their sum; give each line its own"))
+		l.addProblem(c, "merged", errors.New("the cell is merged over several lines, so it may be their sum; give each line its own"))
 	}
 }
 
-// isSeatOfLineAbove tells whether a line shares its name and seats with the licence above it, and
+// isSeatOfLineAbove reports whether a line shares its name and seats with the licence above it, and
 // adds only who has a seat.
 func (p *planner) isSeatOfLineAbove(l *line) bool {
 	seats := p.cell(l.Line, "seats")
-	return p.column[asSeatHolder] != nil && p.cell(l.Line, "name").Merged && seats.Merged && seats.Text != "1" &&
-		!slices.ContainsFunc(p.columns, func(c *column) bool { return p.describesLicence(c) && l.Cell(c.at).Text != "" && !l.Cell(c.at).Merged })
+	if p.columnFor[asSeatHolder] == nil || !p.cell(l.Line, "name").Merged || !seats.Merged || seats.Text == "1" {
+		return false
+	}
+	hasOwnLicenceCell := slices.ContainsFunc(p.columns, func(c *column) bool {
+		cell := l.Cell(c.index)
+		return p.describesLicence(c) && cell.Text != "" && !cell.Merged
+	})
+	return !hasOwnLicenceCell
 }

@@ -7,10 +7,14 @@
 //	          shape.go       column.go  line.go  match.go     plan.go
 //	          header.go      guess.go   cost.go  namesake.go  link.go, state.go
 //
-// A group is the lines that are about one row. The same file again gives no edit, and neither
-// does an export. What cannot be told from the file is asked, reported or held back, and never
-// guessed. No cell of a column with passwords or keys leaves the plan, not even in a remark;
-// of a licence key, only a short fingerprint does.
+// The target of a column is what it is read as: a field, or something else such as the customer.
+// A group is the lines that are about one row. Importing the same file again gives no edit, and
+// neither does importing an export.
+//
+// The importer never guesses what the file does not say. It asks a question, which stops the whole
+// import; or reports a problem, which leaves out one cell; or holds a line back, which leaves out
+// the line. No cell of a column with passwords or keys leaves the plan, not even in a remark. Of a
+// licence key, only a short fingerprint does.
 //
 // docs/import.md has the rules.
 package importer

@@ -12,13 +12,14 @@ import (
 // header is the line of headings, or two lines that are read as one.
 type header struct {
 	sheet.Line
-	// first and last are its places among the sheet's lines.
+	// first and last are the indexes of the header's lines among the sheet's lines.
 	first, last int
 }
 
-// headerAt returns the header that includes lines[at], joined with the line below or above if they fit.
-func (p *planner) headerAt(lines []sheet.Line, at int) header {
-	for _, first := range []int{at, at - 1} {
+// headerAt returns the header that includes lines[index], joined with the line below or above if
+// the two fit together.
+func (p *planner) headerAt(lines []sheet.Line, index int) header {
+	for _, first := range []int{index, index - 1} {
 		if first < 0 || first+1 >= len(lines) {
 			continue
 		}
@@ -26,82 +27,93 @@ func (p *planner) headerAt(lines []sheet.Line, at int) header {
 			return header{joined, first, first + 1}
 		}
 	}
-	return header{lines[at], at, at}
+	return header{lines[index], index, index}
 }
 
-// joinHeadings reads "Warranty" above "Start" and "End" as two headings. It is not ok where the
-// upper line is a title, or the lower one has values.
+// joinHeadings reads two lines as one header, so that "Warranty" above "Start" and "End" becomes
+// "Warranty Start" and "Warranty End". ok is false if the upper line is a title, or the lower line
+// has values.
 func (p *planner) joinHeadings(upper, lower sheet.Line) (_ sheet.Line, ok bool) {
-	start, _ := label(upper)
-	lowerStart, _ := label(lower)
-	isTitle := filled(upper) == 1 && start <= lowerStart
-	if isTitle || lower.Number != upper.Number+1+breaks(upper) || slices.ContainsFunc(upper.Cells, isLabel) {
+	upperStart, _ := firstCell(upper)
+	lowerStart, _ := firstCell(lower)
+	isTitle := countFilled(upper) == 1 && upperStart <= lowerStart
+	adjacent := lower.Number == upper.Number+1+countLineBreaks(upper)
+	if isTitle || !adjacent || slices.ContainsFunc(upper.Cells, isLabel) {
 		return sheet.Line{}, false
 	}
-	out := sheet.Line{Number: upper.Number, Width: max(upper.Width, lower.Width)}
-	// spans is set if an upper heading has several lower ones. gap is set if an upper heading that
-	// identifies the row, such as "Name", has none.
-	var merged, spans, gap bool
-	var joins, known int
-	var group string
-	for at := range max(len(upper.Cells), len(lower.Cells)) {
-		above, below := upper.Cell(at).Text, lower.Cell(at)
+	joined := sheet.Line{Number: upper.Number, Width: max(upper.Width, lower.Width)}
+	var (
+		hasMerged  bool   // an upper heading is merged with the cell below it
+		hasSpan    bool   // an upper heading has several lower headings
+		hasGap     bool   // an upper heading that identifies the row, such as "Name", has no lower heading
+		knownPairs int    // headings that are known when both parts are read together
+		knownLower int    // lower headings that are known by themselves
+		group      string // the upper heading that applies to the current column
+	)
+	for index := range max(len(upper.Cells), len(lower.Cells)) {
+		above, below := upper.Cell(index).Text, lower.Cell(index)
 		if isBlank(below.Text) || below.Merged {
-			m, _ := p.vocabulary.of(above)
-			merged = merged || below.Merged
-			gap = gap || p.identifies(m.field)
+			m, _ := p.vocabulary.lookup(above)
+			hasMerged = hasMerged || below.Merged
+			hasGap = hasGap || p.identifies(m.field)
 			group = ""
-			out.Cells = append(out.Cells, sheet.Cell{Text: above})
+			joined.Cells = append(joined.Cells, sheet.Cell{Text: above})
 			continue
 		}
 		if above != "" {
 			group = above
 		}
-		spans = spans || above == "" && group != ""
+		hasSpan = hasSpan || above == "" && group != ""
 		heading := strings.TrimSpace(group + " " + below.Text)
-		whole, isWholeKnown := p.vocabulary.of(heading)
-		_, isOwnKnown := p.vocabulary.of(below.Text)
+		whole, isWholeKnown := p.vocabulary.lookup(heading)
+		_, isLowerKnown := p.vocabulary.lookup(below.Text)
 		switch {
 		case group != "" && isWholeKnown && whole.field != asCustomer && below.Text != "?":
-			joins++
-		case isOwnKnown && !p.isSubject(group):
+			knownPairs++
+		case isLowerKnown && !p.isOtherSubject(group):
 			heading = below.Text
 		}
-		if isOwnKnown {
-			known++
+		if isLowerKnown {
+			knownLower++
 		}
-		out.Cells = append(out.Cells, sheet.Cell{Text: heading})
+		joined.Cells = append(joined.Cells, sheet.Cell{Text: heading})
 	}
 	switch {
-	case !p.namesRows(out): // "Customer" above "Name", or "Name" above a value
+	case !p.hasIdentifyingHeading(joined): // "Customer" above "Name", or "Name" above a value
 		return sheet.Line{}, false
-	case merged && gap:
-		return out, true
+	case hasMerged && hasGap:
+		return joined, true
 	}
-	return out, hasOnlyWords(lower) && (joins >= 2 || joins == 1 && (gap || spans) || gap && spans && known >= 2)
+	enoughEvidence := knownPairs >= 2 ||
+		knownPairs == 1 && (hasGap || hasSpan) ||
+		hasGap && hasSpan && knownLower >= 2
+	return joined, hasOnlyWords(lower) && enoughEvidence
 }
 
-// namesRows tells whether one of a line's headings says which row a line is about.
-func (p *planner) namesRows(l sheet.Line) bool {
+// hasIdentifyingHeading reports whether a line, read as a header, has a column that says which row
+// a line is about.
+func (p *planner) hasIdentifyingHeading(l sheet.Line) bool {
 	return slices.ContainsFunc(l.Cells, func(c sheet.Cell) bool {
-		m, _ := p.vocabulary.of(c.Text)
-		return p.identifies(m.field) || p.identifies(p.chosen[book.Fold(c.Text)])
+		m, _ := p.vocabulary.lookup(c.Text)
+		return p.identifies(m.field) || p.identifies(p.chosenTargets[book.Fold(c.Text)])
 	})
 }
 
-// isLabel knows "Customer:" and the like, which stand above a header with their values.
+// isLabel reports whether a cell is a label such as "Customer:", which stands above a header with
+// its value.
 func isLabel(c sheet.Cell) bool { return strings.HasSuffix(c.Text, ":") }
 
-// isSubject tells whether the headings below one are about something other than the row itself,
-// as "Name" below "Vendor" and "Cost" below "Warranty" are.
-func (p *planner) isSubject(group string) bool {
-	m, _ := p.vocabulary.of(group)
+// isOtherSubject reports whether the headings below an upper heading are about something other than
+// the row itself, as "Name" below "Vendor" and "Cost" below "Warranty" are.
+func (p *planner) isOtherSubject(group string) bool {
+	m, _ := p.vocabulary.lookup(group)
 	r := rateOf(group)
 	return value.OneOf(m.field, "vendor holder customer contact manufacturer location contract "+asSeatHolder) || r.months != 0 || r.perSeat ||
-		hasAny(words(group), "warranty garantie gewaehrleistung support maintenance wartung lease leasing insurance versicherung renewal verlaengerung previous old")
+		hasAny(splitWords(group), "warranty garantie gewaehrleistung support maintenance wartung lease leasing insurance versicherung renewal verlaengerung previous old")
 }
 
-// hasOnlyWords tells whether a line could be headings: it has no number, date, amount or address.
+// hasOnlyWords reports whether a line could be a header, in that it has no number, date, amount,
+// e-mail address or long text.
 func hasOnlyWords(l sheet.Line) bool {
 	return !slices.ContainsFunc(l.Cells, func(c sheet.Cell) bool {
 		return c.Kind != sheet.Text || len(c.Text) > maxKey || strings.ContainsAny(c.Text, "0123456789@")

@@ -11,7 +11,7 @@ import (
 	"warren/feature/register/value"
 )
 
-// What a column can be, apart from a field of its table.
+// The targets that a column can have, apart from the fields of its table.
 const (
 	asID       = "id"
 	asCustomer = "customer"
@@ -19,12 +19,13 @@ const (
 	asExtra    = "extra"
 	asNothing  = "-"
 	asSecret   = "secret"
-	// Two columns give one name: a person's own, or that of a row's holder.
+	// Two columns together give one name. In a list of components it is the holder's name, and
+	// otherwise the row's own.
 	asFirstName = "first_name"
 	asLastName  = "last_name"
 )
 
-// The roles of extra fields from which something is worked out.
+// The roles of extra fields from which another value is worked out.
 const (
 	asWarrantyStart  = "warranty_start"
 	asWarrantyLength = "warranty_length"
@@ -33,7 +34,8 @@ const (
 	asSeatHolder     = "seat_holder"
 )
 
-// roleType is the type as which the cells of a role are read. It is empty for other targets.
+// roleType returns the type as which the cells of a role are read, or "" for a target that is no
+// role.
 func roleType(target string) book.Type {
 	switch target {
 	case asWarrantyStart, asRenewalDate:
@@ -48,33 +50,36 @@ func roleType(target string) book.Type {
 
 // meaning is what a heading stands for.
 type meaning struct {
+	// field is a field's key, another target or a role.
 	field string
 	// rank decides between two columns for one field: the lower wins.
 	rank int
-	// doubtful headings count only where the cells can be read as that field.
+	// doubtful says that the heading counts only if the column's cells can be read as the field.
 	doubtful bool
 }
 
 // vocabulary has the meanings of a table's headings.
 type vocabulary struct {
 	table book.Table
-	// known has them by their bare form.
+	// known maps the bare form of a heading to its meaning.
 	known map[string]meaning
 }
 
+// vocabularyOf builds the vocabulary of a table. A heading keeps the first meaning that it is
+// given.
 func vocabularyOf(table book.Table) vocabulary {
 	v := vocabulary{table, map[string]meaning{}}
 	add := func(field, heading string, rank int) {
-		if _, taken := v.known[bare(heading)]; !taken {
-			v.known[bare(heading)] = meaning{field, rank, strings.HasSuffix(heading, "?")}
+		if _, taken := v.known[bareForm(heading)]; !taken {
+			v.known[bareForm(heading)] = meaning{field, rank, strings.HasSuffix(heading, "?")}
 		}
 	}
 	for _, f := range table.Fields {
-		if !f.Internal && f.Key != "owner" { // which most spreadsheets use for a person
+		if !f.Internal && f.Key != "owner" { // most spreadsheets mean a person by "Owner"
 			add(f.Key, f.Key, 0)
 		}
 	}
-	for field, headings := range entries(ownHeadings(table.Name) + commonHeadings) {
+	for field, headings := range parseWordLists(tableHeadings(table.Name) + commonHeadings) {
 		if _, known := table.Field(field); known || roleType(field) != "" || slices.Contains([]string{asID, asCustomer, asCurrency, asFirstName, asLastName}, field) {
 			for i, heading := range headings {
 				add(field, heading, i+1)
@@ -84,24 +89,27 @@ func vocabularyOf(table book.Table) vocabulary {
 	return v
 }
 
-// of also knows a heading with a unit or a remark, such as "Price in EUR" or "Serial (BIOS)".
-func (v vocabulary) of(heading string) (meaning, bool) {
-	if section, rest, found := strings.Cut(heading, " - "); found && slices.Contains(
-		[]string{"financialandadministrativeinformation", "financialandadministrativeinformations", "finanzundverwaltungsinformationen"}, bare(section)) {
-		heading = rest // GLPI
+// lookup returns the meaning of a heading. It also knows a heading with a unit or a remark, such as
+// "Price in EUR" or "Serial (BIOS)", which gets a worse rank.
+func (v vocabulary) lookup(heading string) (meaning, bool) {
+	// GLPI puts the name of a form's section before some headings.
+	glpiSections := []string{"financialandadministrativeinformation", "financialandadministrativeinformations", "finanzundverwaltungsinformationen"}
+	if section, rest, found := strings.Cut(heading, " - "); found && slices.Contains(glpiSections, bareForm(section)) {
+		heading = rest
 	}
-	if m, ok := v.known[bare(heading)]; ok || len(heading) > maxKey {
+	if m, ok := v.known[bareForm(heading)]; ok || len(heading) > maxKey {
 		return m, ok
 	}
 	if v.table.Name == book.Contracts && due.IsRenewalDate(heading) {
 		return meaning{field: asRenewalDate, rank: 100}, true
 	}
-	r := rateOf(heading)
-	currency, heading := value.CurrencyIn(heading) // which drops brackets, where it finds one
-	if _, hasCost := v.table.Field("cost"); hasCost && (r.named || currency != "" && (r.months != 0 || r.total)) {
-		// The total of a contract is that of its whole term.
-		ofTerm := r.total && r.months == 0 && hasAny(rateWords(heading), "contract vertrags")
-		if r.unknown || r.unusable || ofTerm {
+	paidFor := rateOf(heading)
+	currency, heading := value.CurrencyIn(heading) // this also drops brackets, if it finds a currency
+	namesCost := paidFor.namesCost || currency != "" && (paidFor.months != 0 || paidFor.total)
+	if _, hasCost := v.table.Field("cost"); hasCost && namesCost {
+		// A contract's total is the cost of its whole term, which no field holds.
+		ofTerm := paidFor.total && paidFor.months == 0 && hasAny(rateWords(heading), "contract vertrags")
+		if paidFor.unknown || paidFor.unusable || ofTerm {
 			return meaning{}, false
 		}
 		return meaning{field: "cost", rank: 100}, true
@@ -109,25 +117,29 @@ func (v vocabulary) of(heading string) (meaning, bool) {
 	if i := strings.IndexAny(heading, "(["); i > 0 {
 		heading = heading[:i]
 	}
-	m, ok := v.known[bare(heading)]
+	m, ok := v.known[bareForm(heading)]
 	if !ok {
-		m, ok = v.known[strings.Join(slices.DeleteFunc(words(heading), isUnit), "")]
-		ok = ok && (value.OneOf(m.field, "cost notice term_months renews_months "+asWarrantyLength) || m.field == "warranty_ends" && m.doubtful)
+		// Try the heading without its units, which only amounts and lengths of time have.
+		m, ok = v.known[strings.Join(slices.DeleteFunc(splitWords(heading), isUnit), "")]
+		takesUnit := value.OneOf(m.field, "cost notice term_months renews_months "+asWarrantyLength) || m.field == "warranty_ends" && m.doubtful
+		ok = ok && takesUnit
 	}
-	if !ok || m.field == "cost" && (r.unknown || r.unusable) {
+	if !ok || m.field == "cost" && (paidFor.unknown || paidFor.unusable) {
 		return meaning{}, false
 	}
 	m.rank += 100
 	return m, true
 }
 
+// isUnit reports whether a word of a heading is a unit of time, or qualifies an amount as "net"
+// does.
 func isUnit(word string) bool {
 	return len(word) > 1 && isTimeUnit(word) || monthsOf(word, "") != 0 ||
 		slices.Contains([]string{"in", "per", "pro", "je", "net", "gross", "netto", "brutto", "excl", "incl", "vat", "total"}, word)
 }
 
-// entries reads lines of the form "KEY: WORD, WORD".
-func entries(text string) iter.Seq2[string, []string] {
+// parseWordLists yields the key and the words of each line of the form "KEY: WORD, WORD".
+func parseWordLists(text string) iter.Seq2[string, []string] {
 	return func(yield func(string, []string) bool) {
 		for line := range strings.Lines(text) {
 			if key, list, ok := strings.Cut(strings.TrimSpace(line), ": "); ok && !yield(key, strings.Split(list, ", ")) {
@@ -137,8 +149,9 @@ func entries(text string) iter.Seq2[string, []string] {
 	}
 }
 
-// words are the runs of letters and digits, in lower case and with umlauts spelled out.
-func words(text string) []string {
+// splitWords returns the runs of letters and digits in text, in lower case and with umlauts spelled
+// out. It spells "license" as "licence".
+func splitWords(text string) []string {
 	text = strings.ToLower(text)
 	for _, pair := range [...][2]string{{"ä", "ae"}, {"ö", "oe"}, {"ü", "ue"}, {"ß", "ss"}, {"license", "licence"}} {
 		text = strings.ReplaceAll(text, pair[0], pair[1])
@@ -146,23 +159,26 @@ func words(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 }
 
-// bare is text without case, spacing and punctuation.
-func bare(text string) string { return strings.Join(words(text), "") }
+// bareForm returns text without letter case, spacing and punctuation. Headings and choices are
+// compared in this form.
+func bareForm(text string) string { return strings.Join(splitWords(text), "") }
 
-func hasAny(among []string, list string) bool {
+// hasAny reports whether any of words is in a list that is separated by white space.
+func hasAny(words []string, list string) bool {
 	for word := range strings.FieldsSeq(list) {
-		if slices.Contains(among, word) {
+		if slices.Contains(words, word) {
 			return true
 		}
 	}
 	return false
 }
 
-// secrecy tells whether a heading announces passwords or keys, and whether it can mean nothing else.
+// secrecy reports whether a heading announces passwords or keys, and whether it can mean nothing
+// else.
 func secrecy(table, heading string) (secret, certain bool) {
-	all := words(heading)
-	whole := strings.Join(all, "")
-	if hasAny(all, "changed expires expiry expiration last date age required enabled policy status escrowed type geaendert ablauf") {
+	words := splitWords(heading)
+	whole := strings.Join(words, "")
+	if hasAny(words, "changed expires expiry expiration last date age required enabled policy status escrowed type geaendert ablauf") {
 		return false, false
 	}
 	for part := range strings.FieldsSeq(`password passwort passwoert kennwort kennwoert passphrase passcode licencekey productkey serialkey
@@ -174,16 +190,16 @@ func secrecy(table, heading string) (secret, certain bool) {
 			return true, true
 		}
 	}
-	if table == book.Contracts && (hasAny(all, "key keys schluessel serial serials serialnumber seriennummer seriennr") || whole == "sn") {
+	if table == book.Contracts && (hasAny(words, "key keys schluessel serial serials serialnumber seriennummer seriennr") || whole == "sn") {
 		return true, true // Snipe-IT calls a licence's key its serial number
 	}
-	return hasAny(all, "pwd pw passwd secret pin puk psk otp totp token credentials zugangsdaten") || whole == "key" || whole == "pass", false
+	return hasAny(words, "pwd pw passwd secret pin puk psk otp totp token credentials zugangsdaten") || whole == "key" || whole == "pass", false
 }
 
-// isLicenceKey tells whether a secret column of contracts has keys, which are too long to be
-// guessed from their fingerprint, and not passwords or PINs.
+// isLicenceKey reports whether a secret column of contracts holds licence keys, and not passwords
+// or PINs. Only keys are too long to be guessed from their fingerprint.
 func isLicenceKey(heading string) bool {
-	whole := bare(heading)
+	whole := bareForm(heading)
 	if value.OneOf(whole, "key keys schluessel sn") || strings.Contains(whole, "seri") && !strings.Contains(whole, "pass") {
 		return true
 	}
@@ -195,8 +211,9 @@ func isLicenceKey(heading string) bool {
 	return false
 }
 
-// commonHeadings follow a table's own. Of a field's headings the earlier is the better, and a
-// question mark makes one doubtful.
+// commonHeadings lists the headings that mean a field in every table. They count after those of
+// tableHeadings. Among a field's headings an earlier one has the better rank, and a question mark
+// makes a heading doubtful.
 const commonHeadings = `
 id: id, row id, warren id
 customer: customer, client, kunde, mandant, tenant, entity, company, firma, customer name, client name, company name, organisation, organization, unternehmen, einheit, entität
@@ -219,7 +236,9 @@ due: due date, fällig, fällig am, fälligkeit, deadline, frist, return by, exp
 about: betrifft
 `
 
-func ownHeadings(table string) string {
+// tableHeadings returns the headings that mean a field only in this table, in the form of
+// commonHeadings.
+func tableHeadings(table string) string {
 	switch table {
 	case book.Components:
 		return `
@@ -289,7 +308,8 @@ reason: grund, begründung
 	return ""
 }
 
-// choiceWords are what other programs and German call the choices of a field.
+// choiceWords returns what other programs call the choices of a field, in English and German, in
+// the form that parseWordLists reads.
 func choiceWords(table, key string) string {
 	switch table + " " + key {
 	case "components state":
@@ -333,18 +353,18 @@ yearly: annual, annually, year, per year, per annum, p.a., 12 months, 1 year, j�
 	return ""
 }
 
-// choicesOf gives the choices of a field by the bare form of each word for them.
+// choicesOf returns a map from the bare form of each word for a field's choices to the choice.
 func choicesOf(table string, f book.Field) map[string]string {
-	out := map[string]string{}
-	for choice, others := range entries(choiceWords(table, f.Key)) {
-		for _, word := range others {
-			out[bare(word)] = choice
+	choices := map[string]string{}
+	for choice, synonyms := range parseWordLists(choiceWords(table, f.Key)) {
+		for _, word := range synonyms {
+			choices[bareForm(word)] = choice
 		}
 	}
 	for _, choice := range f.Choices {
-		out[bare(choice)] = choice
+		choices[bareForm(choice)] = choice
 	}
-	return out
+	return choices
 }
 
 func isTimeUnit(word string) bool {
@@ -352,14 +372,15 @@ func isTimeUnit(word string) bool {
 	return err == nil
 }
 
-// timeUnit is the unit of time that a heading names, or empty. A single letter counts only at its end.
+// timeUnit returns the unit of time that a heading names, or "". A single letter counts only as the
+// last of several words.
 func timeUnit(heading string) string {
-	all := words(heading)
-	for i, word := range all {
+	words := splitWords(heading)
+	for i, word := range words {
 		for _, compound := range []string{"garantie", "laufzeit"} {
 			word = strings.TrimPrefix(word, compound)
 		}
-		if isTimeUnit(word) && (len(word) > 1 || i > 0 && i == len(all)-1) {
+		if isTimeUnit(word) && (len(word) > 1 || i > 0 && i == len(words)-1) {
 			return word
 		}
 	}

@@ -15,78 +15,87 @@ import (
 	"warren/feature/register/value"
 )
 
-// line is one of the file's, with its cells read.
+// line is a line of the file, with the values that were read from its cells.
 type line struct {
 	sheet.Line
 	customer string
-	// row is the one that its ID names. foreignID is an ID that names none of its customer.
+	// row is the stored row that the line's ID names. foreignID is the line's ID if that names no
+	// row of the line's customer, as in an export from another mesh.
 	row       *book.Row
 	foreignID string
-	// values are in their stored form, and none is empty. Links that may lead to another line
-	// are still as they were written.
+	// values are in their stored form, by key, and none is empty. Links that may lead to another
+	// line of the file are still as they were written.
 	values map[string]string
-	// lostKey says that it had a serial number or tag, which a spreadsheet has damaged.
+	// lostKey says that the line had a serial number or tag, which a spreadsheet has damaged.
 	lostKey bool
-	// hasHolder says that it names a holder, who need not be in the register.
+	// hasHolder says that the line names a holder, who need not be in the register.
 	hasHolder bool
-	// problems count only if it is imported.
+	// problems are reported only if the line is imported.
 	problems []*registerv1.ImportRemark
-	// set is its root in matchKeys.
-	set int
+	// setRoot is the root of the line's set in the partition of matchKeys.
+	setRoot int
 }
 
-func (l *line) problem(c *column, code string, err error) {
+// addProblem records that the line's cell in column c is not imported as it stands, and why.
+func (l *line) addProblem(c *column, code string, err error) {
 	l.problems = append(l.problems, &registerv1.ImportRemark{
-		Code: code, Reason: err.Error(), Line: uint32(l.Number), Column: c.heading, Text: clip(l.Cell(c.at).WithUnit()),
+		Code: code, Reason: err.Error(), Line: uint32(l.Number), Column: c.heading, Text: clip(l.Cell(c.index).WithUnit()),
 	})
 }
 
-// cell is that of a target's column, and empty where the file has none.
+// cell returns a line's cell in the column of a target, or an empty cell if the file has no such
+// column.
 func (p *planner) cell(l sheet.Line, target string) sheet.Cell {
-	if c := p.column[target]; c != nil {
-		return l.Cell(c.at)
+	if c := p.columnFor[target]; c != nil {
+		return l.Cell(c.index)
 	}
 	return sheet.Cell{}
 }
 
-// place finds a line's customer and the row of its ID, or else holds it back or asks.
-func (p *planner) place(l *line) bool {
-	var named *book.Row
+// resolveCustomer sets a line's customer, and the row that its ID names. If the customer is unclear
+// it asks a question, and if the customer is unknown or not writable it holds the line back. It
+// returns false in both cases.
+func (p *planner) resolveCustomer(l *line) bool {
+	var rowOfID *book.Row
 	id, hasID := book.ParseID(book.Fold(p.cell(l.Line, asID).Text))
 	if r := p.book.Row(id); hasID && r != nil && r.Table == p.table.Name {
-		named = r
+		rowOfID = r
 	}
-	word, found := p.cell(l.Line, asCustomer).Text, true
+	word := p.cell(l.Line, asCustomer).Text
+	// GLPI's root entity stands for no customer in particular.
+	isRootEntity := slices.Contains([]string{"rootentity", "stammentitaet", "hauptentitaet", "stammeinheit"}, bareForm(word))
+	found := true
 	switch {
-	case word != "" && !slices.Contains([]string{"rootentity", "stammentitaet", "hauptentitaet", "stammeinheit"}, bare(word)):
+	case word != "" && !isRootEntity:
 		l.customer, found = p.customerOf(word)
-	case named != nil && (!p.Scope.Only || named.Customer == "" && p.column[asCustomer] != nil):
-		l.customer = named.Customer
-	case p.Scope.Only || len(p.Homes) == 1:
-		l.customer = p.Homes[0]
+	case rowOfID != nil && (!p.Scope.Only || rowOfID.Customer == "" && p.columnFor[asCustomer] != nil):
+		l.customer = rowOfID.Customer
+	case p.Scope.Only || len(p.DefaultCustomers) == 1:
+		l.customer = p.DefaultCustomers[0]
 	default:
 		p.ask("customer", l.Number, "", "it is not clear which customer line %d belongs to", l.Number)
 		return false
 	}
 	if !found || !p.book.Rights.Write.Has(l.customer) {
-		p.holdLine(l.Number, "customer", p.headingOf(asCustomer), word, "there is no such customer whose register you may write; "+adviceFor("customer", p.headingOf(asCustomer)))
+		p.holdBackLine(l.Number, "customer", p.headingOf(asCustomer), word, "there is no such customer whose register you may write; "+adviceFor("customer", p.headingOf(asCustomer)))
 		return false
 	}
-	if named != nil && named.Customer == l.customer {
-		l.row = named
+	if rowOfID != nil && rowOfID.Customer == l.customer {
+		l.row = rowOfID
 	} else if hasID {
 		l.foreignID = id.String()
 	}
 	return true
 }
 
-// customerOf knows a customer's code and name, also as the last part of a path.
+// customerOf returns the code of the customer that a cell names by code or name. The name may be
+// the last part of a path such as "Root > Acme".
 func (p *planner) customerOf(word string) (code string, found bool) {
 	if word == "-" {
 		return "", true
 	}
-	for _, word := range []string{word, word[strings.LastIndex(word, ">")+1:]} {
-		if code, found = p.Customer(word); found {
+	for _, candidate := range []string{word, word[strings.LastIndex(word, ">")+1:]} {
+		if code, found = p.Customer(candidate); found {
 			break
 		}
 	}
@@ -97,7 +106,7 @@ func (p *planner) customerOf(word string) (code string, found bool) {
 func (p *planner) readCells(l, next *line) {
 	l.values = make(map[string]string, len(l.Cells))
 	for _, c := range p.columns {
-		cell := l.Cell(c.at)
+		cell := l.Cell(c.index)
 		if c.key == "" || c.key == "holder" || cell.Text == "" {
 			continue
 		}
@@ -105,12 +114,12 @@ func (p *planner) readCells(l, next *line) {
 		switch {
 		case text == "":
 		case l.row != nil && !c.field.IsLink() && text == l.row.Get(c.key):
-			l.values[c.key] = text // whatever it is, it was accepted once
+			l.values[c.key] = text // the row has this value already, so it need not be readable
 		case cell.Kind == sheet.Error:
-			l.problem(c, "error", errors.New("the spreadsheet shows an error in place of the value"))
+			l.addProblem(c, "error", errors.New("the spreadsheet shows an error in place of the value"))
 			l.lostKey = l.lostKey || slices.Contains(keyFields(p.table.Name), c.key)
 		case cell.Kind == sheet.Rounded && slices.Contains([]string{"tag", "serial", "phone", "reference", "account", "tracking"}, c.key):
-			l.problem(c, "rounded", errors.New("a spreadsheet has rounded it, so digits are lost"))
+			l.addProblem(c, "rounded", errors.New("a spreadsheet has rounded it, so digits are lost"))
 			l.lostKey = l.lostKey || slices.Contains(keyFields(p.table.Name), c.key)
 		case c.field.IsLink() && isPlaceholder(text):
 		case p.linksToFile(c.field):
@@ -123,7 +132,11 @@ func (p *planner) readCells(l, next *line) {
 				reader = p.withCurrency(c, l.Line)
 			}
 			if stored, err := reader.read(cell); err != nil {
-				l.problem(c, cmp.Or(map[string]string{"email": "email"}[c.key], string(c.field.Type)), err)
+				code := string(c.field.Type)
+				if c.key == "email" {
+					code = "email"
+				}
+				l.addProblem(c, code, err)
 				if c.role != "" { // an extra field keeps any text
 					l.values[c.key] = text
 				}
@@ -136,7 +149,7 @@ func (p *planner) readCells(l, next *line) {
 	if p.table.Name == book.Components {
 		p.readHolder(l, name)
 		p.takeFromStock(l, l.values, nil)
-		p.endWarranty(l.values, "")
+		p.deriveWarrantyEnd(l.values, "")
 	} else if name != "" && l.values["name"] == "" {
 		l.values["name"] = name
 	}
@@ -147,18 +160,19 @@ func (p *planner) readCells(l, next *line) {
 	}
 }
 
-// isBlank tells whether a text says only that there is nothing.
+// isBlank reports whether a text has only dashes and spaces.
 func isBlank(text string) bool { return strings.Trim(text, "-–— ") == "" }
 
-// isPlaceholder tells whether a text stands where there is no tag, address or link.
+// isPlaceholder reports whether a text, such as "n/a", stands for a missing tag, address or link.
 func isPlaceholder(text string) bool {
 	return isBlank(text) || len(text) < 30 && slices.Contains([]string{
 		"", "na", "ka", "none", "null", "unknown", "unassigned", "nobody", "tbd", "keine", "keiner", "ohne", "unbekannt",
 		"notag", "noassettag", "noassetinformation", "notspecified", "defaultstring", "tobefilledbyoem",
-	}, bare(text))
+	}, bareForm(text))
 }
 
-// read gives the stored form of a cell that is no link. It is empty for one that says nothing.
+// read returns the stored form of a cell that is no link. It returns "" for a blank cell or a
+// placeholder.
 func (c *column) read(cell sheet.Cell) (string, error) {
 	text := book.Clean(cell.Text)
 	if c.field.Type != book.Text && c.field.Type != book.Long && isBlank(text) {
@@ -166,20 +180,20 @@ func (c *column) read(cell sheet.Cell) (string, error) {
 	}
 	switch c.field.Type {
 	case book.Date:
-		if strings.HasPrefix(text, "0000-00-00") { // as MySQL writes none
+		if strings.HasPrefix(text, "0000-00-00") { // MySQL writes this for no date
 			return "", nil
 		}
 		d, err := cell.Date(c.notation)
 		return d.String(), err
 	case book.Money:
-		m, err := c.amount(cell)
+		m, err := c.readAmount(cell)
 		return m.String(), err
 	case book.Number:
-		return c.number(cell)
+		return c.readNumber(cell)
 	case book.Period:
 		text = c.withUnit(cell)
 	case book.Choice:
-		if choice := c.choice(text); choice != "" {
+		if choice := c.readChoice(text); choice != "" {
 			return choice, nil
 		}
 	default:
@@ -187,7 +201,8 @@ func (c *column) read(cell sheet.Cell) (string, error) {
 		case c.key == "serial" && (book.SerialKey(text) == "" || isPlaceholder(text)), (c.key == "tag" || c.key == "email") && isPlaceholder(text):
 			return "", nil
 		case c.key == "email":
-			if text = address(text); !strings.Contains(strings.Trim(text, "@"), "@") {
+			text = emailAddress(text)
+			if !strings.Contains(strings.Trim(text, "@"), "@") {
 				return "", errors.New("it is not an e-mail address")
 			}
 		}
@@ -195,19 +210,22 @@ func (c *column) read(cell sheet.Cell) (string, error) {
 	return c.field.Parse(text)
 }
 
-// address takes the e-mail address out of "NAME <ADDRESS>" and "mailto:ADDRESS".
-func address(text string) string {
+// emailAddress takes the e-mail address out of "NAME <ADDRESS>" and "mailto:ADDRESS". It returns
+// any other text as it is.
+func emailAddress(text string) string {
 	if _, rest, found := strings.Cut(text, "<"); found && strings.HasSuffix(rest, ">") && strings.Contains(rest, "@") {
 		text = rest[:len(rest)-1]
 	}
 	return strings.TrimPrefix(text, "mailto:")
 }
 
+// countsMonths reports whether the column's field is a number of months, such as term_months.
 func (c *column) countsMonths() bool {
 	return c.target != asExtra && strings.HasSuffix(c.key, "_months")
 }
 
-// withUnit is a cell's text. A bare number gets the unit of its format, or else that of its column.
+// withUnit returns a cell's text with its unit. A number alone gets the unit of its format, or else
+// the unit of its column.
 func (c *column) withUnit(cell sheet.Cell) string {
 	if n, err := cell.Number(c.notation); err == nil {
 		return strings.TrimSpace(strconv.Itoa(n) + " " + cmp.Or(cell.Unit(), c.unit))
@@ -215,9 +233,9 @@ func (c *column) withUnit(cell sheet.Cell) string {
 	return book.Clean(cell.WithUnit())
 }
 
-// number also reads a number of months that is written as "3 years", and a renewal that is
-// "yearly" or "never".
-func (c *column) number(cell sheet.Cell) (string, error) {
+// readNumber returns the stored form of a number. For a number of months it also reads "3 years",
+// and for a renewal "yearly" or "never".
+func (c *column) readNumber(cell sheet.Cell) (string, error) {
 	if !c.countsMonths() {
 		n, err := cell.Number(c.notation)
 		return strconv.Itoa(n), err
@@ -228,7 +246,7 @@ func (c *column) number(cell sheet.Cell) (string, error) {
 		if renews, known := due.SaysRenews(text); known && !renews {
 			return "0", nil
 		}
-		if months := monthsOf(bare(text), ""); months != 0 {
+		if months := monthsOf(bareForm(text), ""); months != 0 {
 			return strconv.Itoa(months), nil
 		}
 	}
@@ -241,15 +259,16 @@ func (c *column) number(cell sheet.Cell) (string, error) {
 	return strconv.Itoa(period.Months), nil
 }
 
-// choice is the one that a word stands for, also in the plural, or empty. Snipe-IT adds to a state
-// in brackets whether the thing is deployed or archived, and that overrules "in stock".
-func (c *column) choice(text string) string {
-	word := bare(text)
+// readChoice returns the choice that a text stands for, also in the plural, or "". Snipe-IT adds to
+// a state in brackets whether the asset is deployed or archived, and that overrules "in stock".
+func (c *column) readChoice(text string) string {
+	word := bareForm(text)
 	if choice := cmp.Or(c.choices[word], c.choices[strings.TrimSuffix(word, "s")]); choice != "" {
 		return choice
 	}
 	before, after, _ := strings.Cut(text, "(")
-	choice, remark := c.choices[bare(before)], bare(after)
+	choice := c.choices[bareForm(before)]
+	remark := bareForm(after)
 	if choice == inStock || choice == "" && value.OneOf(remark, "deployed archived") {
 		return cmp.Or(c.choices[remark], choice)
 	}

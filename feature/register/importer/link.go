@@ -13,16 +13,18 @@ import (
 	"warren/feature/register/value"
 )
 
-// linkIndex has the rows that links may lead to: by "id", by "key" and by "name".
-type linkIndex map[key][]*book.Row
+// linkIndex has the rows that links may lead to. The field of each matchKey is "id" for a foreign
+// ID, "key" for one of keyFields, or "name".
+type linkIndex map[matchKey][]*book.Row
 
-// linksToFile tells whether a field may link to a row of the same import.
+// linksToFile reports whether a field may link to a row that the same import writes.
 func (p *planner) linksToFile(f book.Field) bool {
 	return f.IsLink() && (f.To == "" || f.To == p.table.Name)
 }
 
-// rowsAfter gives the rows of a table, or of all, with those that the import adds.
-func (p *planner) rowsAfter(table string) iter.Seq[*book.Row] {
+// rowsAfterImport returns the rows of a table, or of all tables, together with the rows that the
+// import adds.
+func (p *planner) rowsAfterImport(table string) iter.Seq[*book.Row] {
 	return func(yield func(*book.Row) bool) {
 		for r := range p.book.Rows(table) {
 			if !yield(r) {
@@ -30,11 +32,11 @@ func (p *planner) rowsAfter(table string) iter.Seq[*book.Row] {
 			}
 		}
 		for _, g := range p.groups {
-			if g.isNew() && !g.held && (table == "" || table == p.table.Name) && !yield(g.row) {
+			if g.isNew() && !g.heldBack && (table == "" || table == p.table.Name) && !yield(g.row) {
 				return
 			}
 		}
-		for _, r := range p.vendors {
+		for _, r := range p.addedVendors {
 			if table == "" && !yield(r) {
 				return
 			}
@@ -42,18 +44,21 @@ func (p *planner) rowsAfter(table string) iter.Seq[*book.Row] {
 	}
 }
 
-// index is made when it is first needed, of the rows as they are matched by then.
-func (p *planner) index(table string) linkIndex {
-	if x := p.indexes[table]; x != nil {
-		return x
+// linkIndexOf returns the index of a table, or of all tables for "". It builds the index on first
+// use, from the rows as they are matched by then.
+func (p *planner) linkIndexOf(table string) linkIndex {
+	if index := p.indexes[table]; index != nil {
+		return index
 	}
-	x := linkIndex{}
+	index := linkIndex{}
 	add := func(r *book.Row, by, text string) {
-		if k := (key{r.Customer, by, book.Fold(text)}); k.word != "" && (len(x[k]) == 0 || x[k][len(x[k])-1] != r) {
-			x[k] = append(x[k], r)
+		k := matchKey{r.Customer, by, book.Fold(text)}
+		justAdded := len(index[k]) > 0 && index[k][len(index[k])-1] == r
+		if k.word != "" && !justAdded {
+			index[k] = append(index[k], r)
 		}
 	}
-	for r := range p.rowsAfter(table) {
+	for r := range p.rowsAfterImport(table) {
 		for _, field := range keyFields(r.Table) {
 			add(r, "key", p.valueOf(r, field))
 		}
@@ -65,29 +70,31 @@ func (p *planner) index(table string) linkIndex {
 			}
 		}
 	}
-	p.indexes[table] = x
-	return x
+	p.indexes[table] = index
+	return index
 }
 
-// find gives the rows that a word names, as book.FindLink does.
-func (p *planner) find(customer string, f book.Field, word string) []*book.Row {
+// findTargets returns the rows that a word names as the target of the link field f, in a row of a
+// customer. It searches as book.FindLink does, but includes the rows that the import adds.
+func (p *planner) findTargets(customer string, f book.Field, word string) []*book.Row {
 	if id, ok := book.ParseID(word); ok {
 		if r := p.book.Row(id); r != nil && book.MayLink(customer, r) && (f.To == "" || f.To == r.Table) {
 			return []*book.Row{r}
 		}
 	}
-	x, spellings := p.index(f.To), []string{book.Fold(word), book.Fold(address(word))}
+	index := p.linkIndexOf(f.To)
+	spellings := []string{book.Fold(word), book.Fold(emailAddress(word))}
 	if last, first, found := strings.Cut(word, ","); found && f.To == book.People {
 		spellings = append(spellings, book.Fold(first+last))
 	}
 	owners := []string{customer, ""}
-	if f.To == book.Vendors { // a customer gets its own, which its technicians can read
+	if f.To == book.Vendors { // a customer gets its own vendors, which its technicians can read
 		owners = owners[:1]
 	}
 	for _, owner := range owners {
 		for _, spelling := range spellings {
 			for _, by := range []string{"id", "key", "name"} {
-				if rows := x[key{owner, by, spelling}]; len(rows) > 0 {
+				if rows := index[matchKey{owner, by, spelling}]; len(rows) > 0 {
 					return rows
 				}
 			}
@@ -96,14 +103,15 @@ func (p *planner) find(customer string, f book.Field, word string) []*book.Row {
 	return nil
 }
 
-// resolve gives the stored form of a cell with links, or the code and the reason of its problem.
-// The row that gets the links may be nil; those that it has decide between namesakes.
-func (p *planner) resolve(customer string, from *book.Row, f book.Field, text string) (stored, code string, _ error) {
+// resolveLinks returns the stored form of a cell with links, or the code and the error of its
+// problem. from is the row that gets the links, and may be nil. Where several rows have a name, the
+// one that from links to already is meant.
+func (p *planner) resolveLinks(customer string, from *book.Row, f book.Field, text string) (stored, code string, _ error) {
 	if from != nil && text == p.book.Shown(from, f.Key) {
 		return from.Get(f.Key), "", nil
 	}
 	links := sheet.SplitLinks(text)
-	if len(p.find(customer, f, text)) > 0 || f.Type == book.Link && len(links) != 1 {
+	if len(p.findTargets(customer, f, text)) > 0 || f.Type == book.Link && len(links) != 1 {
 		links = []sheet.Link{{Name: text}}
 	} else if f.Type == book.Links && len(links) == 1 && links[0].ID == "" {
 		links = nil
@@ -111,24 +119,25 @@ func (p *planner) resolve(customer string, from *book.Row, f book.Field, text st
 			links = append(links, sheet.SplitLinks(name)...)
 		}
 	}
-	var ids, had []book.ID
+	var ids, linkedBefore []book.ID
 	if from != nil {
 		for _, r := range p.book.Linked(from, f.Key) {
-			had = append(had, r.ID)
+			linkedBefore = append(linkedBefore, r.ID)
 		}
 	}
 	for _, link := range links {
-		name, rows := link.Name, p.find(customer, f, link.ID)
+		name := link.Name
+		rows := p.findTargets(customer, f, link.ID)
 		if len(rows) == 0 {
-			rows = p.find(customer, f, name)
+			rows = p.findTargets(customer, f, name)
 		}
-		if len(rows) > 1 && len(had) > 0 {
-			if linked := slices.DeleteFunc(slices.Clone(rows), func(r *book.Row) bool { return !slices.Contains(had, r.ID) }); len(linked) > 0 {
+		if len(rows) > 1 && len(linkedBefore) > 0 {
+			if linked := slices.DeleteFunc(slices.Clone(rows), func(r *book.Row) bool { return !slices.Contains(linkedBefore, r.ID) }); len(linked) > 0 {
 				rows = linked
 			}
 		}
 		switch id, isID := book.ParseID(name); {
-		case len(rows) == 0 && isID && from != nil && slices.Contains(from.IDs(f.Key), id): // gone or hidden
+		case len(rows) == 0 && isID && from != nil && slices.Contains(from.IDs(f.Key), id): // a link to a removed or hidden row, which keepLinks keeps
 		case len(rows) == 0:
 			return "", "unknown", fmt.Errorf("there is no %.100q among the %s", name, cmp.Or(f.To, "rows of the register"))
 		case len(rows) > 1:
@@ -142,7 +151,8 @@ func (p *planner) resolve(customer string, from *book.Row, f book.Field, text st
 	return book.JoinIDs(ids...), "", nil
 }
 
-// splitNames reads a list as people write one.
+// splitNames splits a list as people write one: by lines, by spaces if it has only IDs, or else by
+// commas.
 func splitNames(text string) []string {
 	switch {
 	case strings.Contains(text, "\n"):
@@ -153,41 +163,48 @@ func splitNames(text string) []string {
 	return strings.Split(text, ",")
 }
 
-// readLink reads a cell with links to another table. A vendor that does not exist is prepared,
-// and added if a row links to it in the end.
+// readLink reads a cell with links to another table. A vendor that does not exist is put into
+// p.missingVendors, and is added only if an imported row links to it.
 func (p *planner) readLink(l *line, c *column, text string) {
-	stored, code, err := p.resolve(l.customer, l.row, c.field, text)
-	if _, isID := book.ParseID(text); code == "unknown" && c.field.To == book.Vendors && !isID && len(text) <= 2*maxText {
+	stored, code, err := p.resolveLinks(l.customer, l.row, c.field, text)
+	_, isID := book.ParseID(text)
+	isNewVendor := code == "unknown" && c.field.To == book.Vendors && !isID && len(text) <= 2*maxText
+	if isNewVendor {
 		if links := sheet.SplitLinks(text); len(links) == 1 {
 			text = cmp.Or(links[0].Name, text)
 		}
 		r := book.NewRow(book.Vendors, l.customer)
 		r.Fields = r.With(map[string]string{"name": strings.Join(strings.Fields(text), " ")})
-		p.index(book.Vendors)[nameKey(l.customer, text)] = []*book.Row{r}
+		p.linkIndexOf(book.Vendors)[nameKey(l.customer, text)] = []*book.Row{r}
 		stored = r.ID.String()
 		err = nil
-		p.prepared[r.ID] = r
+		p.missingVendors[r.ID] = r
 	}
 	if err != nil {
-		l.problem(c, code, err)
+		l.addProblem(c, code, err)
 	} else if stored != "" {
 		l.values[c.key] = stored
 	}
 }
 
-// readHolder tries each column that names the holder, and last a name in two parts. After an
-// unknown e-mail address, a name does not lead to somebody who has another.
-func (p *planner) readHolder(l *line, name string) {
+// readHolder sets a line's holder. It tries each column that names the holder, and last fullName,
+// which is joined from the first and the last name. After an unknown e-mail address, a name does
+// not lead to a person who has another address. If nobody is found, the first failure becomes a
+// problem of the line.
+func (p *planner) readHolder(l *line, fullName string) {
 	f, _ := p.table.Field("holder")
-	var failed line
+	var firstFailure line
 	hadAddress := false
-	try := func(c *column, text string) bool {
-		if text = book.Clean(text); isPlaceholder(text) {
+	trySet := func(c *column, text string) bool {
+		text = book.Clean(text)
+		if isPlaceholder(text) {
 			return false
 		}
-		stored, code, err := p.resolve(l.customer, l.row, f, text)
-		// An unknown owner may be the firm.
-		l.hasHolder = l.hasHolder || err == nil || !meansNobody(text) && bare(c.heading) != "owner"
+		stored, code, err := p.resolveLinks(l.customer, l.row, f, text)
+		// A name that is not in the register still names a holder, but an unknown "owner" may be the firm.
+		if err == nil || !meansNobody(text) && bareForm(c.heading) != "owner" {
+			l.hasHolder = true
+		}
 		id, _ := book.ParseID(stored)
 		isAddress := strings.Contains(text, "@")
 		if person := p.book.Row(id); person != nil && (isAddress || !hadAddress || person.Get("email") == "") {
@@ -195,64 +212,72 @@ func (p *planner) readHolder(l *line, name string) {
 			return true
 		}
 		hadAddress = hadAddress || isAddress
-		if err != nil && failed.problems == nil {
-			failed.Line = l.Line
-			failed.problem(c, code, err)
+		if err != nil && firstFailure.problems == nil {
+			firstFailure.Line = l.Line
+			firstFailure.addProblem(c, code, err)
 		}
 		return false
 	}
-	if slices.ContainsFunc(p.holders, func(c *column) bool { return try(c, l.Cell(c.at).Text) }) ||
-		try(cmp.Or(p.column[asLastName], p.column[asFirstName]), name) {
+	for _, c := range p.holderColumns {
+		if done := trySet(c, l.Cell(c.index).Text); done {
+			return
+		}
+	}
+	nameColumn := cmp.Or(p.columnFor[asLastName], p.columnFor[asFirstName])
+	if done := trySet(nameColumn, fullName); done {
 		return
 	}
-	l.problems = append(l.problems, failed.problems...)
+	l.problems = append(l.problems, firstFailure.problems...)
 }
 
-// meansNobody tells whether a holder's cell has words such as "Spare" or "IT storage" in place of a person.
+// meansNobody reports whether a holder's cell has only words such as "Spare" or "IT storage" in
+// place of a person.
 func meansNobody(text string) bool {
 	const nobody = "no not false assigned in it stock spare pool storage store storeroom room warehouse available free vacant dept department team " +
 		"nein nicht niemand falsch zugewiesen im auf edv frei lager reserve abteilung"
-	return !slices.ContainsFunc(words(text), func(word string) bool { return !value.OneOf(word, nobody) && !isDigits(word) })
+	return !slices.ContainsFunc(splitWords(text), func(word string) bool { return !value.OneOf(word, nobody) && !isDigits(word) })
 }
 
-// linkWithin resolves a group's links that may lead to other lines.
-func (p *planner) linkWithin(g *group) {
+// resolveLinksToFile resolves those links of a group that may lead to other lines of the file.
+func (p *planner) resolveLinksToFile(g *group) {
 	for _, c := range p.columns {
 		if text := g.values[c.key]; text != "" && p.linksToFile(c.field) {
-			stored, code, err := p.resolve(g.customer(), g.row, c.field, text)
+			stored, code, err := p.resolveLinks(g.customer(), g.row, c.field, text)
 			g.values[c.key] = stored
 			if err != nil {
-				g.lines[max(0, slices.IndexFunc(g.lines, func(l *line) bool { return l.Cell(c.at).Text != "" }))].problem(c, code, err)
+				first := slices.IndexFunc(g.lines, func(l *line) bool { return l.Cell(c.index).Text != "" })
+				g.lines[max(0, first)].addProblem(c, code, err)
 			}
 		}
 	}
 }
 
-// keepLinks gives the links that a row is to have. It keeps those to rows that are gone or
-// hidden, since the file cannot name them.
+// keepLinks returns the links that the field f of a row is to have, given the links from the file
+// in their stored form. It keeps the row's links to removed or hidden rows, since the file cannot
+// name them.
 func (p *planner) keepLinks(r *book.Row, f book.Field, stored string) string {
-	var seen, unseen []book.ID
+	var visible, invisible []book.ID
 	for _, id := range r.IDs(f.Key) {
 		if to := p.book.Row(id); to != nil && book.MayLink(r.Customer, to) {
-			seen = append(seen, to.ID)
+			visible = append(visible, to.ID)
 		} else {
-			unseen = append(unseen, id)
+			invisible = append(invisible, id)
 		}
 	}
 	switch {
-	case stored == r.Get(f.Key) || stored == book.JoinIDs(seen...):
+	case stored == r.Get(f.Key) || stored == book.JoinIDs(visible...):
 		return r.Get(f.Key)
-	case f.Type == book.Link || len(unseen) == 0:
+	case f.Type == book.Link || len(invisible) == 0:
 		return stored
 	}
-	return book.JoinIDs(append(unseen, idsIn(stored)...)...)
+	return book.JoinIDs(append(invisible, idsIn(stored)...)...)
 }
 
-func idsIn(text string) (out []book.ID) {
+func idsIn(text string) (ids []book.ID) {
 	for word := range strings.FieldsSeq(text) {
 		if id, ok := book.ParseID(word); ok {
-			out = append(out, id)
+			ids = append(ids, id)
 		}
 	}
-	return out
+	return ids
 }

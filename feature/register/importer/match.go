@@ -10,10 +10,11 @@ import (
 	"warren/feature/register/book"
 )
 
-// key is something that identifies a row within its customer.
-type key struct{ customer, field, word string }
+// matchKey identifies a row within its customer, by the folded value word of a field.
+type matchKey struct{ customer, field, word string }
 
-// keyFields identify a table's rows, the strongest first.
+// keyFields returns the fields that identify a table's rows, the strongest first. Their values are
+// what this package calls the keys of a line or row.
 func keyFields(table string) []string {
 	switch table {
 	case book.Components:
@@ -24,7 +25,8 @@ func keyFields(table string) []string {
 	return nil
 }
 
-// keyWord is what a value is matched by. It is empty for one that matches nothing.
+// keyWord returns the form in which a field's value is matched. It returns "" for a value that
+// matches nothing.
 func keyWord(field, text string) string {
 	if field == "serial" && text != "" {
 		return book.SerialKey(text)
@@ -35,12 +37,13 @@ func keyWord(field, text string) string {
 // group is the lines that are about one row.
 type group struct {
 	lines []*line
-	// row is the stored one, or a new one.
+	// row is the stored row that the lines are about, or a new row. It is nil until assign is
+	// called.
 	row *book.Row
-	// values are those of all its lines, and fields what the row is to have.
-	values map[string]string
-	fields book.Fields
-	held   bool
+	// values are the values of all the lines together, and fields are all that the row is to have.
+	values   map[string]string
+	fields   book.Fields
+	heldBack bool
 }
 
 func (g *group) customer() string { return g.lines[0].customer }
@@ -64,31 +67,35 @@ func (p partition) root(i int) int {
 
 func (p partition) join(a, b int) { p[p.root(b)] = p.root(a) }
 
-// keyIndex has the stored rows by their keys.
+// keyIndex has the stored rows by their keys. typed has the rows that somebody has entered or
+// imported.
 type keyIndex struct {
-	typed map[key][]*book.Row
-	// automatic rows match only where no typed row does: a typed row that gets a device's serial
-	// number takes the place of its automatic one.
-	automatic map[key][]*book.Row
+	typed map[matchKey][]*book.Row
+	// automatic rows match only where no typed row does, because a typed row that gets a device's
+	// serial number takes the place of the device's automatic row.
+	automatic map[matchKey][]*book.Row
 }
 
 func (p *planner) indexKeys() keyIndex {
-	x, fields := keyIndex{map[key][]*book.Row{}, map[key][]*book.Row{}}, keyFields(p.table.Name)
+	index := keyIndex{typed: map[matchKey][]*book.Row{}, automatic: map[matchKey][]*book.Row{}}
+	fields := keyFields(p.table.Name)
 	for r := range p.book.Rows(p.table.Name) {
 		for _, field := range fields {
-			k := key{r.Customer, field, storedKey(r, field)}
+			k := matchKey{r.Customer, field, storedKey(r, field)}
 			switch {
 			case k.word == "":
 			case r.Automatic:
-				x.automatic[k] = append(x.automatic[k], r)
+				index.automatic[k] = append(index.automatic[k], r)
 			default:
-				x.typed[k] = append(x.typed[k], r)
+				index.typed[k] = append(index.typed[k], r)
 			}
 		}
 	}
-	return x
+	return index
 }
 
+// storedKey returns the keyWord of a stored row's field. A row without a serial number has the one
+// that its device reports.
 func storedKey(r *book.Row, field string) string {
 	word := keyWord(field, r.Get(field))
 	if word == "" && field == "serial" {
@@ -97,8 +104,9 @@ func storedKey(r *book.Row, field string) string {
 	return word
 }
 
-// match sorts the lines into groups, and gives each its row. Lines with keys come first, so
-// that the others see the names that rows will have, as a repeated import does.
+// match sorts the lines into groups, and gives each group its row. Lines with keys are matched
+// first, so that the other lines are compared with the names that rows will have. A repeated import
+// then matches alike.
 func (p *planner) match(lines []*line) {
 	var keyed, unkeyed []*line
 	for _, l := range lines {
@@ -110,8 +118,8 @@ func (p *planner) match(lines []*line) {
 	}
 	// Groups that are known to be different things are never merged by their name.
 	distinct := p.matchKeys(keyed)
-	var named, plain []*group
-	byName := map[key]*group{}
+	var named, matchedByName []*group
+	byName := map[matchKey]*group{}
 	for _, l := range unkeyed {
 		switch k := nameKey(l.customer, l.values["name"]); {
 		case k.word == "" || l.lostKey:
@@ -124,32 +132,36 @@ func (p *planner) match(lines []*line) {
 		}
 	}
 	for _, g := range named {
-		// Contracts have no keys, so a name alone never says that a line is about a stored one.
-		if groups, apart := p.split(g.lines); apart || p.table.Name == book.Contracts {
+		// Contracts have no keys, so a name alone never says that a line is about a stored
+		// contract.
+		if groups, severalThings := p.splitNamesakes(g.lines); severalThings || p.table.Name == book.Contracts {
 			distinct = append(distinct, groups...)
 		} else {
-			plain = append(plain, groups...)
+			matchedByName = append(matchedByName, groups...)
 		}
 	}
 	p.matchDistinct(distinct)
-	p.matchNames(plain)
+	p.matchNames(matchedByName)
 }
 
 func (p *planner) hasKey(values map[string]string) bool {
 	return slices.ContainsFunc(keyFields(p.table.Name), func(field string) bool { return keyWord(field, values[field]) != "" })
 }
 
-func nameKey(customer, name string) key { return key{customer, "name", book.Fold(name)} }
+func nameKey(customer, name string) matchKey { return matchKey{customer, "name", book.Fold(name)} }
 
-// matchKeys groups the lines that share a key or a stored row, also through other lines. It
-// returns the groups that are left to be matched by name.
+// matchKeys groups the lines that share a key or a stored row, directly or through other lines, and
+// gives each group its row. It returns the groups that are left to be matched by name.
 func (p *planner) matchKeys(lines []*line) (unmatched []*group) {
 	if len(lines) == 0 {
 		return nil
 	}
-	index, fields := p.indexKeys(), keyFields(p.table.Name)
+	index := p.indexKeys()
+	fields := keyFields(p.table.Name)
+	// The partition has a node for each line, at the line's index, and one for each key and each
+	// stored row that the lines reach.
 	sets := make(partition, 0, 3*len(lines))
-	keyNodes := map[key]int{}
+	keyNodes := map[matchKey]int{}
 	rowNodes := map[*book.Row]int{}
 	var reached []*book.Row
 	for range lines {
@@ -162,7 +174,7 @@ func (p *planner) matchKeys(lines []*line) (unmatched []*group) {
 		}
 		sets.join(node, rowNodes[r])
 	}
-	joinKey := func(node int, k key) {
+	joinKey := func(node int, k matchKey) {
 		if _, ok := keyNodes[k]; !ok {
 			keyNodes[k] = sets.add()
 			for _, r := range index.typed[k] {
@@ -176,11 +188,11 @@ func (p *planner) matchKeys(lines []*line) (unmatched []*group) {
 		if chosen != nil {
 			joinRow(i, chosen)
 		} else if l.foreignID != "" {
-			joinKey(i, key{l.customer, asID, l.foreignID})
+			joinKey(i, matchKey{l.customer, asID, l.foreignID})
 		}
 		for _, field := range fields {
-			k := key{l.customer, field, keyWord(field, l.values[field])}
-			if k.word == "" || chosen != nil && storedKey(chosen, field) == k.word { // other rows may have it too
+			k := matchKey{l.customer, field, keyWord(field, l.values[field])}
+			if k.word == "" || chosen != nil && storedKey(chosen, field) == k.word { // other rows may have the chosen row's key too
 				continue
 			}
 			joinKey(i, k)
@@ -191,32 +203,34 @@ func (p *planner) matchKeys(lines []*line) (unmatched []*group) {
 	}
 
 	var groups []*group
-	byRoot, stored := map[int]*group{}, map[int][]*book.Row{}
+	groupByRoot := map[int]*group{}
+	rowsByRoot := map[int][]*book.Row{}
 	for _, r := range reached {
 		root := sets.root(rowNodes[r])
-		stored[root] = append(stored[root], r)
+		rowsByRoot[root] = append(rowsByRoot[root], r)
 	}
 	for i, l := range lines {
 		root := sets.root(i)
-		if byRoot[root] == nil {
-			byRoot[root] = &group{}
-			groups = append(groups, byRoot[root])
+		if groupByRoot[root] == nil {
+			groupByRoot[root] = &group{}
+			groups = append(groups, groupByRoot[root])
 		}
-		l.set = root
-		byRoot[root].lines = append(byRoot[root].lines, l)
+		l.setRoot = root
+		groupByRoot[root].lines = append(groupByRoot[root].lines, l)
 	}
 	for _, g := range groups {
-		rows := stored[g.lines[0].set]
+		rows := rowsByRoot[g.lines[0].setRoot]
 		if len(rows) > 1 {
-			p.hold(g, "several-rows", "", fmt.Sprintf("it is not clear whether %s or %s is meant", describe(rows[0]), describe(rows[1])))
+			p.holdBack(g, "several-rows", "", fmt.Sprintf("it is not clear whether %s or %s is meant", describeRow(rows[0]), describeRow(rows[1])))
 			continue
 		}
-		if !p.merge(g) {
+		if merged := p.mergeLines(g); !merged {
 			continue
 		}
-		if devices := index.automatic[key{g.customer(), "serial", keyWord("serial", g.values["serial"])}]; len(rows) == 0 && len(devices) == 1 {
-			if _, taken := rowNodes[devices[0]]; !taken {
-				rows = devices
+		automatic := index.automatic[matchKey{g.customer(), "serial", keyWord("serial", g.values["serial"])}]
+		if len(rows) == 0 && len(automatic) == 1 {
+			if _, taken := rowNodes[automatic[0]]; !taken {
+				rows = automatic
 			}
 		}
 		switch {
@@ -231,29 +245,31 @@ func (p *planner) matchKeys(lines []*line) (unmatched []*group) {
 	return unmatched
 }
 
-func describe(r *book.Row) string { return fmt.Sprintf("%.60q (%s)", r.Name(), r.ID) }
+func describeRow(r *book.Row) string { return fmt.Sprintf("%.60q (%s)", r.Name(), r.ID) }
 
-// merge gives a group the values of its lines, or holds it back where they contradict each other.
-func (p *planner) merge(g *group) bool {
+// mergeLines sets a group's values from its lines. If the lines contradict each other, it holds the
+// group back and returns false.
+func (p *planner) mergeLines(g *group) bool {
 	g.values = g.lines[0].values
 	if len(g.lines) > 1 {
 		g.values = maps.Clone(g.values)
 	}
 	for _, l := range g.lines[1:] {
-		if field := p.absorb(g.values, l.values); field != "" {
-			p.contradict(g, field)
+		if field := p.addValues(g.values, l.values); field != "" {
+			p.holdBackContradiction(g, field)
 			return false
 		}
 	}
 	return true
 }
 
-func (p *planner) contradict(g *group, field string, others ...*line) {
-	p.hold(g, "contradiction", p.headingOf(field), "another line is about the same row, with a different "+field, others...)
+func (p *planner) holdBackContradiction(g *group, field string, others ...*line) {
+	p.holdBack(g, "contradiction", p.headingOf(field), "another line is about the same row, with a different "+field, others...)
 }
 
-// absorb adds to values those that it lacks. Where a field differs, it adds none and returns that.
-func (p *planner) absorb(values, more map[string]string) (differing string) {
+// addValues adds to values the entries of more that it lacks. If the two differ in a field, it adds
+// nothing and returns that field's key.
+func (p *planner) addValues(values, more map[string]string) (differing string) {
 	for _, field := range slices.Concat(keyFields(p.table.Name), slices.Sorted(maps.Keys(more))) {
 		if a, b := values[field], more[field]; a != "" && b != "" && a != b && book.Fold(a) != book.Fold(b) {
 			return field
@@ -265,155 +281,180 @@ func (p *planner) absorb(values, more map[string]string) (differing string) {
 	return ""
 }
 
-// assign gives a group its row, which is new for nil.
+// assign gives a group the row r, or a new row if r is nil, and adds the group to the plan.
 func (p *planner) assign(g *group, r *book.Row) {
 	if r == nil {
 		r = book.NewRow(p.table.Name, g.customer())
 	}
-	g.row, p.groupOf[r] = r, g
+	g.row = r
+	p.groupOf[r] = g
 	p.groups = append(p.groups, g)
 }
 
-// valueOf is what a row will have in a field, as far as the lines are matched.
+// valueOf returns the value that a row will have in a field, given the lines that are matched so
+// far.
 func (p *planner) valueOf(r *book.Row, field string) string {
-	if g := p.groupOf[r]; g != nil && !g.held && g.values[field] != "" {
+	if g := p.groupOf[r]; g != nil && !g.heldBack && g.values[field] != "" {
 		return g.values[field]
 	}
 	return r.Get(field)
 }
 
-// signature is equal for rows and lines that agree in all the columns of the file.
-func (p *planner) signature(customer string, get func(field string) string) key {
+// signature returns a key that is equal for rows and lines which agree in all the columns of the
+// file, apart from links within the file. get returns the value of a field.
+func (p *planner) signature(customer string, get func(field string) string) matchKey {
 	var b strings.Builder
 	for _, c := range p.columns {
 		if c.key != "" && !p.linksToFile(c.field) {
 			b.WriteString(keyWord(c.key, get(c.key)) + "\n")
 		}
 	}
-	if len(p.licenceKeys) > 0 {
+	if len(p.licenceKeyColumns) > 0 {
 		b.WriteString(get("fingerprint"))
 	}
-	return key{customer: customer, word: book.Fold(get("name")) + "\n" + b.String()}
+	return matchKey{customer: customer, word: book.Fold(get("name")) + "\n" + b.String()}
 }
 
-// namesakes are the rows that have the names of some groups, by name and by signature.
-func (p *planner) namesakes(groups []*group, matchedToo bool) (named, alike map[key][]*book.Row) {
-	named, alike = map[key][]*book.Row{}, map[key][]*book.Row{}
+// namesakes returns the rows that have the name of one of the groups, indexed by nameKey and by
+// signature. It includes the rows that have a group already only if matchedToo is set.
+func (p *planner) namesakes(groups []*group, matchedToo bool) (byName, bySignature map[matchKey][]*book.Row) {
+	byName = map[matchKey][]*book.Row{}
+	bySignature = map[matchKey][]*book.Row{}
 	if len(groups) == 0 {
-		return named, alike
+		return byName, bySignature
 	}
 	for _, g := range groups {
-		named[nameKey(g.customer(), g.values["name"])] = nil
+		byName[nameKey(g.customer(), g.values["name"])] = nil
 	}
-	for r := range p.rowsAfter(p.table.Name) {
+	for r := range p.rowsAfterImport(p.table.Name) {
 		k := nameKey(r.Customer, p.valueOf(r, "name"))
-		if others, wanted := named[k]; wanted && (matchedToo || p.groupOf[r] == nil) {
+		if others, wanted := byName[k]; wanted && (matchedToo || p.groupOf[r] == nil) {
 			s := p.signature(r.Customer, func(field string) string { return p.valueOf(r, field) })
-			named[k] = append(others, r)
-			alike[s] = append(alike[s], r)
+			byName[k] = append(others, r)
+			bySignature[s] = append(bySignature[s], r)
 		}
 	}
-	return named, alike
+	return byName, bySignature
 }
 
-func (p *planner) signatureOf(g *group) key {
+func (p *planner) signatureOf(g *group) matchKey {
 	return p.signature(g.customer(), func(field string) string { return g.values[field] })
 }
 
-// matchDistinct pairs groups with rows of their names: first with those that have their values
-// already, and then by what tells rows apart.
+// matchDistinct gives rows to groups that are known to be different things, although they may share
+// a name. It first pairs groups with rows that have their values already, and then compares their
+// traits.
 func (p *planner) matchDistinct(groups []*group) {
 	if len(groups) == 0 {
 		return
 	}
-	named, alike := p.namesakes(groups, false)
-	pair := func(rows map[key][]*book.Row, by func(*group) key) {
-		groups = slices.DeleteFunc(groups, func(g *group) bool {
-			for k := by(g); len(rows[k]) > 0 && g.row == nil; rows[k] = rows[k][1:] {
-				if p.groupOf[rows[k][0]] == nil {
-					p.assign(g, rows[k][0])
+	byName, bySignature := p.namesakes(groups, false)
+	// pairBy gives each group the first free row under its key, and leaves only the other groups in
+	// groups.
+	pairBy := func(rows map[matchKey][]*book.Row, keyOf func(*group) matchKey) {
+		left := groups[:0]
+		for _, g := range groups {
+			k := keyOf(g)
+			for len(rows[k]) > 0 && g.row == nil {
+				candidate := rows[k][0]
+				rows[k] = rows[k][1:]
+				if p.groupOf[candidate] == nil {
+					p.assign(g, candidate)
 				}
 			}
-			return g.row != nil
-		})
-	}
-	if within := slices.DeleteFunc(slices.Clone(p.columns), func(c *column) bool { return !p.linksToFile(c.field) || c.example == "" }); len(within) > 0 {
-		// Rows may differ only in their links.
-		linked := map[key][]*book.Row{}
-		for s, rows := range alike {
-			for _, r := range rows {
-				k := s
-				for _, c := range within {
-					k.field += r.Get(c.key) + "\n"
-				}
-				linked[k] = append(linked[k], r)
+			if g.row == nil {
+				left = append(left, g)
 			}
 		}
-		pair(linked, func(g *group) key {
+		groups = left
+	}
+	linkColumns := p.columnsWhere(func(c *column) bool { return p.linksToFile(c.field) && c.example != "" })
+	if len(linkColumns) > 0 {
+		// Rows may differ only in their links.
+		byLinks := map[matchKey][]*book.Row{}
+		for s, rows := range bySignature {
+			for _, r := range rows {
+				k := s
+				for _, c := range linkColumns {
+					k.field += r.Get(c.key) + "\n"
+				}
+				byLinks[k] = append(byLinks[k], r)
+			}
+		}
+		pairBy(byLinks, func(g *group) matchKey {
 			k := p.signatureOf(g)
-			for _, c := range within {
-				stored, _, _ := p.resolve(g.customer(), nil, c.field, g.values[c.key])
+			for _, c := range linkColumns {
+				stored, _, _ := p.resolveLinks(g.customer(), nil, c.field, g.values[c.key])
 				k.field += stored + "\n"
 			}
 			return k
 		})
+		// resolveLinks has built these indexes before all lines were matched.
 		delete(p.indexes, "")
 		delete(p.indexes, p.table.Name)
 	}
-	pair(alike, p.signatureOf)
-	if len(p.licenceKeys) > 0 { // rows that were typed, or imported without their keys
-		pair(alike, func(g *group) key {
+	pairBy(bySignature, p.signatureOf)
+	if len(p.licenceKeyColumns) > 0 { // rows that were typed, or imported without their keys, have no fingerprint
+		pairBy(bySignature, func(g *group) matchKey {
 			k := p.signatureOf(g)
 			k.word = strings.TrimSuffix(k.word, g.values["fingerprint"])
 			return k
 		})
 	}
-	var names []key
-	left := map[key][]*group{}
+	var names []matchKey
+	unpaired := map[matchKey][]*group{}
 	for _, g := range groups {
 		k := nameKey(g.customer(), g.values["name"])
-		if k.word == "" || len(named[k]) == 0 {
+		if k.word == "" || len(byName[k]) == 0 {
 			p.assign(g, nil)
 			continue
 		}
-		if left[k] == nil {
+		if unpaired[k] == nil {
 			names = append(names, k)
 		}
-		left[k] = append(left[k], g)
+		unpaired[k] = append(unpaired[k], g)
 	}
-	c := comparison{
-		keys: p.traitKeys(), contracts: p.table.Name == book.Contracts,
-		purchases: hasAny(words(p.headingOf("start")), "purchase purchased bought kaufdatum kauf gekauft"),
+	compare := comparison{
+		keys: p.traitKeys(), isContracts: p.table.Name == book.Contracts,
+		startIsPurchase: hasAny(splitWords(p.headingOf("start")), "purchase purchased bought kaufdatum kauf gekauft"),
 	}
 	for _, k := range names {
-		p.matchByTraits(c, left[k], named[k])
+		p.matchByTraits(compare, unpaired[k], byName[k])
 	}
 }
 
-// matchNames gives each group the only row of its name, or the only one of them with its values.
+// matchNames gives each group the only row of its name or, among several such rows, the only one
+// that has the group's values. A group whose name no row has gets a new row.
 func (p *planner) matchNames(groups []*group) {
-	named, alike := p.namesakes(groups, true)
+	byName, bySignature := p.namesakes(groups, true)
 	for _, g := range groups {
-		rows := named[nameKey(g.customer(), g.values["name"])]
+		rows := byName[nameKey(g.customer(), g.values["name"])]
 		if len(rows) == 0 {
 			p.assign(g, nil)
 			continue
 		}
 		if len(rows) > 1 {
-			rows = alike[p.signatureOf(g)]
+			rows = bySignature[p.signatureOf(g)]
 		}
 		if len(rows) != 1 {
-			p.holdNamesake(g)
-		} else if other := p.groupOf[rows[0]]; other == nil {
+			p.holdBackNamesake(g)
+			continue
+		}
+		other := p.groupOf[rows[0]]
+		if other == nil {
 			p.assign(g, rows[0])
-		} else if field := p.absorb(other.values, g.values); field != "" {
-			p.contradict(g, field, other.lines...)
+			continue
+		}
+		// The row has a group already, which takes these lines unless they contradict it.
+		differing := p.addValues(other.values, g.values)
+		if differing != "" {
+			p.holdBackContradiction(g, differing, other.lines...)
 		} else {
 			other.lines = append(other.lines, g.lines...)
 		}
 	}
 }
 
-func (p *planner) holdNamesake(g *group) {
-	p.hold(g, "several-names", p.headingOf("name"), "several rows have this name, and the line has no ID, asset tag, serial number or e-mail address to choose one by; add one")
+func (p *planner) holdBackNamesake(g *group) {
+	p.holdBack(g, "several-names", p.headingOf("name"), "several rows have this name, and the line has no ID, asset tag, serial number or e-mail address to choose one by; add one")
 }

@@ -14,13 +14,13 @@ import (
 	"warren/feature/register/value"
 )
 
-// fingerprint is the first 32 bits of the hash of a line's licence keys, or empty. That tells two
-// keys apart, and is far too little to find a key by.
+// fingerprint returns the first 32 bits of the hash of a line's licence keys, or "" if it has none.
+// That tells two keys apart, and is far too little to find a key by.
 func (p *planner) fingerprint(l *line) string {
 	var keys string
-	for _, c := range p.licenceKeys {
-		if text := l.Cell(c.at).Text; !isPlaceholder(text) {
-			keys += bare(text)
+	for _, c := range p.licenceKeyColumns {
+		if text := l.Cell(c.index).Text; !isPlaceholder(text) {
+			keys += bareForm(text)
 		}
 	}
 	if keys == "" {
@@ -30,21 +30,23 @@ func (p *planner) fingerprint(l *line) string {
 	return "k" + hex.EncodeToString(sum[:4]) // the letter keeps a spreadsheet from taking it for a number
 }
 
-// mark is what a line has in a column, for comparing. A cell that is not stored counts too.
-func mark(l *line, c *column) string {
-	text := l.Cell(c.at).Text
+// comparableText returns the folded value of a line in a column, or "" for a placeholder. For a
+// cell that is not stored, such as a secret, it uses the cell's text.
+func comparableText(l *line, c *column) string {
+	text := l.Cell(c.index).Text
 	if isPlaceholder(text) {
 		return ""
 	}
 	return book.Fold(cmp.Or(l.values[c.key], text))
 }
 
-// firstDiffering is the first column in which two lines have different values, or nil.
+// firstDiffering returns the first of the columns in which two of the lines have different values,
+// or nil. Empty cells differ from nothing.
 func firstDiffering(lines []*line, columns []*column) *column {
 	for _, c := range columns {
 		seen := ""
 		for _, l := range lines {
-			text := mark(l, c)
+			text := comparableText(l, c)
 			if seen != "" && text != "" && text != seen {
 				return c
 			}
@@ -60,16 +62,16 @@ func divide(lines []*line, columns []*column) (sets [][]*line) {
 	if firstDiffering(lines, columns) == nil {
 		return [][]*line{lines}
 	}
-	indexByMarks := map[string]int{}
+	indexByTexts := map[string]int{}
 	for _, l := range lines {
-		var marks strings.Builder
+		var texts strings.Builder
 		for _, c := range columns {
-			marks.WriteString(mark(l, c) + "\n")
+			texts.WriteString(comparableText(l, c) + "\n")
 		}
-		i, found := indexByMarks[marks.String()]
+		i, found := indexByTexts[texts.String()]
 		if !found {
 			i = len(sets)
-			indexByMarks[marks.String()] = i
+			indexByTexts[texts.String()] = i
 			sets = append(sets, nil)
 		}
 		sets[i] = append(sets[i], l)
@@ -77,8 +79,8 @@ func divide(lines []*line, columns []*column) (sets [][]*line) {
 	return sets
 }
 
-// tellsApart tells whether lines of one name and without a key are different things if they differ
-// in a column. In other columns a difference is a contradiction.
+// tellsApart reports whether lines of one name and without a key are different things if they
+// differ in this column. In other columns a difference is a contradiction.
 func (p *planner) tellsApart(c *column) bool {
 	switch p.table.Name {
 	case book.Contracts:
@@ -89,10 +91,10 @@ func (p *planner) tellsApart(c *column) bool {
 	return false
 }
 
-// describesLicence tells whether a column is about a licence as a whole, and not about one seat.
+// describesLicence reports whether a column is about a licence as a whole, and not about one seat.
 func (p *planner) describesLicence(c *column) bool {
 	if c.target == asExtra {
-		return c.role != "" && c.role != asSeatHolder || value.OneOf(bare(c.heading), orderHeadings)
+		return c.role != "" && c.role != asSeatHolder || value.OneOf(bareForm(c.heading), orderHeadings)
 	}
 	return !value.OneOf(c.target, "department note "+asNothing)
 }
@@ -101,17 +103,18 @@ func (p *planner) columnsWhere(test func(*column) bool) []*column {
 	return slices.DeleteFunc(slices.Clone(p.columns), func(c *column) bool { return !test(c) })
 }
 
-// split gives the things that lines of one name are about. Those that contradict each other are
-// held back, and left out. apart says that there are several.
-func (p *planner) split(lines []*line) (groups []*group, apart bool) {
+// splitNamesakes divides lines of one name into a group for each thing that they are about. Groups
+// whose lines contradict each other are held back, and not returned. several says that the lines
+// are about more than one thing, counting those groups.
+func (p *planner) splitNamesakes(lines []*line) (groups []*group, several bool) {
 	if len(lines) == 1 {
 		return []*group{{lines: lines, values: lines[0].values}}, false
 	}
 	sets := [][]*line{lines}
-	if p.column[asSeatHolder] != nil {
+	if p.columnFor[asSeatHolder] != nil {
 		sets = divide(lines, p.columnsWhere(p.describesLicence))
 	}
-	telling := p.columnsWhere(p.tellsApart)
+	distinguishing := p.columnsWhere(p.tellsApart)
 	things := 0
 	for _, set := range sets {
 		if g := p.mergeSeats(set); g != nil {
@@ -119,28 +122,31 @@ func (p *planner) split(lines []*line) (groups []*group, apart bool) {
 			things++
 			continue
 		}
-		for _, same := range divide(set, telling) {
+		for _, same := range divide(set, distinguishing) {
 			things++
-			if g := (&group{lines: same}); p.merge(g) {
+			g := &group{lines: same}
+			if merged := p.mergeLines(g); merged {
 				groups = append(groups, g)
 			}
 		}
 	}
 	if things > 1 {
-		c, name := firstDiffering(lines, telling), lines[0].values["name"]
+		c := firstDiffering(lines, distinguishing)
+		name := lines[0].values["name"]
 		p.note("namesakes", c.heading, name, "lines of one name, such as %.60q, are separate rows where they differ in the column %q", name, c.heading)
 	}
 	return groups, things > 1
 }
 
-// mergeSeats makes one licence of lines that each name who has one of its seats, with the values
-// that they have in common. It gives nil for other lines.
+// mergeSeats makes one group of lines that each name the holder of a seat of one licence. The group
+// has the values that the lines have in common. It returns nil if the lines are not such a list.
 func (p *planner) mergeSeats(lines []*line) *group {
 	holders := p.columnsWhere(func(c *column) bool { return c.role == asSeatHolder })
 	if firstDiffering(lines, holders) == nil {
 		return nil
 	}
-	g, differing := &group{lines: lines, values: map[string]string{}}, map[string]bool{}
+	g := &group{lines: lines, values: map[string]string{}}
+	differing := map[string]bool{}
 	for _, l := range lines {
 		for key, text := range l.values {
 			g.values[key] = cmp.Or(g.values[key], text)
@@ -162,27 +168,30 @@ const (
 	siteHeadings = "location site branch office address standort filiale niederlassung adresse"
 )
 
-// traits are the values by which a row without a key is recognised, in the order of traitKeys.
+// traits are the folded values by which a row without a key is recognised, in the order of
+// traitKeys.
 type traits []string
 
-// The places in the traits of a contract. Extra fields with orderHeadings or siteHeadings follow.
+// The indexes in the traits of a contract. From firstExtraTrait on, they are the extra fields with
+// orderHeadings or siteHeadings.
 const (
-	atFingerprint = iota
-	atReference
-	atVendor
-	atStart
-	atSeats
-	atExpires
-	atDepartment
-	atExtras
+	traitFingerprint = iota
+	traitReference
+	traitVendor
+	traitStart
+	traitSeats
+	traitExpires
+	traitDepartment
+	firstExtraTrait
 )
 
+// traitKeys returns the keys of the fields that are the traits of the table's rows.
 func (p *planner) traitKeys() []string {
 	switch p.table.Name {
 	case book.Contracts:
 		keys := []string{"fingerprint", "reference", "vendor", "start", "seats", "expires", "department"}
 		for _, c := range p.columns {
-			if c.target == asExtra && value.OneOf(bare(c.heading), orderHeadings+" "+siteHeadings) {
+			if c.target == asExtra && value.OneOf(bareForm(c.heading), orderHeadings+" "+siteHeadings) {
 				keys = append(keys, c.key)
 			}
 		}
@@ -194,100 +203,110 @@ func (p *planner) traitKeys() []string {
 }
 
 func traitsOf(keys []string, get func(key string) string) traits {
-	out := make(traits, len(keys))
+	values := make(traits, len(keys))
 	for i, key := range keys {
-		out[i] = book.Fold(get(key))
+		values[i] = book.Fold(get(key))
 	}
-	return out
+	return values
 }
 
-func (t traits) agree(other traits, at int) bool { return t[at] != "" && t[at] == other[at] }
+func (t traits) agree(other traits, i int) bool { return t[i] != "" && t[i] == other[i] }
 
-func (t traits) differ(other traits, at int) bool {
-	return t[at] != "" && other[at] != "" && t[at] != other[at]
+func (t traits) differ(other traits, i int) bool {
+	return t[i] != "" && other[i] != "" && t[i] != other[i]
 }
 
-// otherParty gives the place of the vendor, order or site in which two contracts differ, or -1.
+// otherParty returns the index of the first trait for a vendor, an order or a site in which two
+// contracts differ, or -1.
 func (t traits) otherParty(other traits) int {
-	for at := range t {
-		if (at == atVendor || at >= atExtras) && t.differ(other, at) {
-			return at
+	for i := range t {
+		if (i == traitVendor || i >= firstExtraTrait) && t.differ(other, i) {
+			return i
 		}
 	}
 	return -1
 }
 
-// comparison is how a file's lines are compared with stored rows of the same name.
+// comparison says how a file's lines are compared with stored rows of the same name.
 type comparison struct {
-	keys      []string
-	contracts bool
-	// purchases says that a start is the day of a purchase, which no renewal moves.
-	purchases bool
+	// keys come from traitKeys.
+	keys        []string
+	isContracts bool
+	// startIsPurchase says that the file's column for start has the day of a purchase, which no
+	// renewal moves.
+	startIsPurchase bool
 }
 
-// likeness counts the traits in which a line and a row agree. It is -1 for different contracts.
+// likeness counts the traits in which a line and a row agree. It returns -1 if they are different
+// contracts.
 func (c comparison) likeness(a, b traits) (n int) {
-	if c.contracts {
-		sameNumber := a.agree(b, atFingerprint) || a.agree(b, atReference)
-		otherPurchase := a.differ(b, atStart) && !isSwapped(a[atStart], b[atStart]) && (c.purchases || a.differ(b, atSeats))
-		if a.differ(b, atFingerprint) || a.differ(b, atReference) || !sameNumber && (otherPurchase || a.otherParty(b) >= 0) {
+	if c.isContracts {
+		sameNumber := a.agree(b, traitFingerprint) || a.agree(b, traitReference)
+		otherNumber := a.differ(b, traitFingerprint) || a.differ(b, traitReference)
+		otherStart := a.differ(b, traitStart) && !isSwapped(a[traitStart], b[traitStart])
+		otherPurchase := otherStart && (c.startIsPurchase || a.differ(b, traitSeats))
+		if otherNumber || !sameNumber && (otherPurchase || a.otherParty(b) >= 0) {
 			return -1
 		}
 	}
-	for at := range a {
-		if a.agree(b, at) {
+	for i := range a {
+		if a.agree(b, i) {
 			n++
 		}
 	}
 	return n
 }
 
-// isSwapped tells whether two stored dates are one that was read with both orders of day and month.
+// isSwapped reports whether two stored dates differ only in that day and month are swapped, as they
+// do if one text was read in both orders.
 func isSwapped(a, b string) bool {
 	const length = len("2026-04-03")
 	return len(a) == length && b == a[:5]+a[8:]+"-"+a[5:7]
 }
 
-// maxComparisons bounds the lines of one name times its rows. Beyond it the lines are held back.
+// maxComparisons bounds the number of groups of one name times the number of its rows. Beyond it
+// the groups are held back.
 const maxComparisons = 4_000_000
 
-// matchByTraits pairs groups with rows of their name where each is the other's best match. A group
-// that can be none of the remaining rows is new, and the others are held back.
-func (p *planner) matchByTraits(c comparison, groups []*group, all []*book.Row) {
-	rows := slices.DeleteFunc(slices.Clone(all), func(r *book.Row) bool { return p.groupOf[r] != nil })
+// matchByTraits pairs groups with rows of their name, where each is the other's only best match. A
+// group that can be none of the remaining rows gets a new row, and the other groups are held back.
+func (p *planner) matchByTraits(c comparison, groups []*group, namesakes []*book.Row) {
+	rows := slices.DeleteFunc(slices.Clone(namesakes), func(r *book.Row) bool { return p.groupOf[r] != nil })
 	if len(groups)*len(rows) > maxComparisons {
 		for _, g := range groups {
-			p.holdNamesake(g)
+			p.holdBackNamesake(g)
 		}
 		return
 	}
-	ofGroups, ofRows := make([]traits, len(groups)), make([]traits, len(rows))
+	groupTraits := make([]traits, len(groups))
+	rowTraits := make([]traits, len(rows))
 	for i, g := range groups {
-		ofGroups[i] = traitsOf(c.keys, func(key string) string { return g.values[key] })
+		groupTraits[i] = traitsOf(c.keys, func(key string) string { return g.values[key] })
 	}
 	for j, r := range rows {
-		ofRows[j] = traitsOf(c.keys, r.Get)
+		rowTraits[j] = traitsOf(c.keys, r.Get)
 	}
-	// Traits become nil when they are paired.
-	var bestRows []best
+	// The traits of a group or row are set to nil when it is paired. Each pairing may leave another
+	// match the only best one, so this repeats until no pair is found.
+	var bestRows []bestMatch
 	for paired := true; paired; {
-		var bestGroups []best
-		bestRows, bestGroups = c.bestMatches(ofGroups, ofRows)
+		var bestGroups []bestMatch
+		bestRows, bestGroups = c.bestMatches(groupTraits, rowTraits)
 		paired = false
 		for i, b := range bestRows {
-			if b.count == 1 && bestGroups[b.at].count == 1 && bestGroups[b.at].at == i {
-				p.pair(c, groups[i], rows[b.at], ofGroups[i], ofRows[b.at])
-				ofGroups[i] = nil
-				ofRows[b.at] = nil
+			if b.count == 1 && bestGroups[b.index].count == 1 && bestGroups[b.index].index == i {
+				p.assignOrHoldBack(c, groups[i], rows[b.index], groupTraits[i], rowTraits[b.index])
+				groupTraits[i] = nil
+				rowTraits[b.index] = nil
 				paired = true
 			}
 		}
 	}
 	for i, g := range groups {
 		switch {
-		case ofGroups[i] == nil:
+		case groupTraits[i] == nil:
 		case bestRows[i].count > 0:
-			p.holdNamesake(g)
+			p.holdBackNamesake(g)
 		default:
 			p.assign(g, nil)
 			if len(rows) > 0 {
@@ -298,21 +317,23 @@ func (p *planner) matchByTraits(c comparison, groups []*group, all []*book.Row) 
 	}
 }
 
-// best is the best match so far: its index, its likeness, and how many matches are that good.
-type best struct{ at, likeness, count int }
+// bestMatch is the best match so far: its index, its likeness, and how many matches are that good.
+type bestMatch struct{ index, likeness, count int }
 
-func (b *best) consider(at, likeness int) {
+func (b *bestMatch) consider(index, likeness int) {
 	switch {
 	case b.count == 0 || likeness > b.likeness:
-		*b = best{at, likeness, 1}
+		*b = bestMatch{index, likeness, 1}
 	case likeness == b.likeness:
 		b.count++
 	}
 }
 
-// bestMatches gives the best row of each group, and the best group of each row.
-func (c comparison) bestMatches(groups, rows []traits) (bestRows, bestGroups []best) {
-	bestRows, bestGroups = make([]best, len(groups)), make([]best, len(rows))
+// bestMatches returns the best row of each group, and the best group of each row. It skips nil
+// traits.
+func (c comparison) bestMatches(groups, rows []traits) (bestRows, bestGroups []bestMatch) {
+	bestRows = make([]bestMatch, len(groups))
+	bestGroups = make([]bestMatch, len(rows))
 	for i, g := range groups {
 		for j, r := range rows {
 			if g == nil || r == nil {
@@ -327,11 +348,12 @@ func (c comparison) bestMatches(groups, rows []traits) (bestRows, bestGroups []b
 	return bestRows, bestGroups
 }
 
-// pair gives a group its row, unless it has that contract's number and another vendor, order or site.
-func (p *planner) pair(c comparison, g *group, r *book.Row, ofGroup, ofRow traits) {
-	if at := ofGroup.otherParty(ofRow); c.contracts && at >= 0 {
-		p.hold(g, "other-contract", p.headingOf(c.keys[at]),
-			fmt.Sprintf("%s has the same number or key, and another %s; give the line that ID if it is the same contract, or else another name", describe(r), c.keys[at]))
+// assignOrHoldBack gives a group the row that matches it best. If the row is a contract with the
+// same number, but with another vendor, order or site, it holds the group back instead.
+func (p *planner) assignOrHoldBack(c comparison, g *group, r *book.Row, groupTraits, rowTraits traits) {
+	if differing := groupTraits.otherParty(rowTraits); c.isContracts && differing >= 0 {
+		p.holdBack(g, "other-contract", p.headingOf(c.keys[differing]),
+			fmt.Sprintf("%s has the same number or key, and another %s; give the line that ID if it is the same contract, or else another name", describeRow(r), c.keys[differing]))
 		return
 	}
 	p.assign(g, r)

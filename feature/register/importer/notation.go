@@ -10,12 +10,13 @@ import (
 	"warren/feature/register/value"
 )
 
-// texts are the cells of some columns that were written as text, by line.
-func texts(lines []sheet.Line, columns ...*column) iter.Seq2[int, string] {
+// textCells yields the cells of some columns that were written as text, each with the number of its
+// line. It leaves out the words after an amount.
+func textCells(lines []sheet.Line, columns ...*column) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		for _, l := range lines {
 			for _, c := range columns {
-				cell := l.Cell(c.at)
+				cell := l.Cell(c.index)
 				if c.field.Type == book.Money {
 					cell, _ = splitRate(cell)
 				}
@@ -30,64 +31,69 @@ func texts(lines []sheet.Line, columns ...*column) iter.Seq2[int, string] {
 // settleDates finds the order of day and month, or asks for it. Extra fields that hold dates
 // count as evidence, though they stay text.
 func (p *planner) settleDates(lines []sheet.Line) {
-	dates := slices.DeleteFunc(slices.Clone(p.columns), func(c *column) bool { return c.field.Type != book.Date })
+	dateColumns := p.columnsWhere(func(c *column) bool { return c.field.Type == book.Date })
 	order := p.Dates
-	if _, own := value.OrderOf(texts(lines, dates...)); order == "" && len(own.Examples) > 0 {
-		evidence := slices.Clone(dates)
+	_, ofDateColumns := value.OrderOf(textCells(lines, dateColumns...))
+	if orderMatters := len(ofDateColumns.Examples) > 0; order == "" && orderMatters {
+		evidence := slices.Clone(dateColumns)
 		for _, c := range p.columns {
-			if c.target == asExtra && c.role == "" && mostly(c, lines, p.suits(dates[0].field)) {
+			if c.target == asExtra && c.role == "" && mostCellsPass(c, lines, p.readableAs(dateColumns[0].field)) {
 				evidence = append(evidence, c)
 			}
 		}
-		var f value.Finding
-		order, f = value.OrderOf(texts(lines, evidence...))
-		first := f.Examples[0]
-		switch f.Verdict {
+		var finding value.Finding
+		order, finding = value.OrderOf(textCells(lines, evidence...))
+		first := finding.Examples[0]
+		switch finding.Verdict {
 		case value.Undecided:
 			p.ask("dates", first.Line, first.Text, "nothing in the file says whether the day or the month comes first in dates such as %.40q (line %d)", first.Text, first.Line)
 		case value.Contradictory:
-			other := f.Examples[1]
+			other := finding.Examples[1]
 			p.ask("dates", first.Line, first.Text, "the dates %.40q (line %d) and %.40q (line %d) have day and month in different orders", first.Text, first.Line, other.Text, other.Line)
 		case value.Decided:
-			p.note(string(order), "", first.Text, "dates are read with the %s first, as in %.40q (line %d)", map[value.Order]string{value.DMY: "day", value.MDY: "month"}[order], first.Text, first.Line)
+			firstPart := map[value.Order]string{value.DMY: "day", value.MDY: "month"}[order]
+			p.note(string(order), "", first.Text, "dates are read with the %s first, as in %.40q (line %d)", firstPart, first.Text, first.Line)
 		}
 	}
-	for _, c := range dates {
+	for _, c := range dateColumns {
 		c.notation.Order = order
 	}
 }
 
-// settleLengths finds the unit of terms and warranties whose heading names none. A column with a
-// number such as 12 or 36 counts months. In others, 3 may be months or years.
+// settleLengths finds the unit of the terms and warranties whose heading names none. A column
+// counts months if it has a number such as 12 or 36, or if its target was not guessed. In other
+// columns, 3 may be months or years, and the unit stays unknown.
 func (p *planner) settleLengths(lines []sheet.Line) {
 	for _, c := range p.columns {
 		if c.unit != "" || !c.countsMonths() && c.role != asWarrantyLength {
 			continue
 		}
 		i := slices.IndexFunc(lines, func(l sheet.Line) bool {
-			n, err := l.Cell(c.at).Number(c.notation)
-			return err == nil && l.Cell(c.at).Unit() == "" && (n == 18 || n > 0 && n <= 120 && n%12 == 0)
+			n, err := l.Cell(c.index).Number(c.notation)
+			return err == nil && l.Cell(c.index).Unit() == "" && (n == 18 || n > 0 && n <= 120 && n%12 == 0)
 		})
 		if c.rank < 0 || i >= 0 {
 			c.unit = "months"
 		}
 		if c.rank >= 0 && i >= 0 {
-			example := lines[i].Cell(c.at).Text
+			example := lines[i].Cell(c.index).Text
 			p.note("months", c.heading, example, "in the column %q, numbers such as %.40q are taken as months", c.heading, example)
 		}
 	}
 }
 
-// settleAmounts finds the decimal sign and the currency of each column, or asks for the currency.
+// settleAmounts finds the decimal sign of each column of amounts or numbers, and the currency of
+// each column of amounts. It may ask for the currency.
 func (p *planner) settleAmounts(lines []sheet.Line) {
 	for _, c := range p.columns {
 		if c.field.Type != book.Money && c.field.Type != book.Number {
 			continue
 		}
-		var f value.Finding
-		if c.notation.Decimal, f = value.DecimalOf(texts(lines, c)); f.Verdict == value.Undecided {
-			// Neither prices nor counts have three decimals.
-			example := f.Examples[0].Text
+		decimal, finding := value.DecimalOf(textCells(lines, c))
+		c.notation.Decimal = decimal
+		if finding.Verdict == value.Undecided {
+			// Neither prices nor counts have three decimals, so the example's sign marks thousands.
+			example := finding.Examples[0].Text
 			c.notation.Decimal = '.'
 			if !strings.Contains(example, ",") {
 				c.notation.Decimal = ','
@@ -100,91 +106,101 @@ func (p *planner) settleAmounts(lines []sheet.Line) {
 	}
 }
 
+// settleCurrency sets the currencies of a column of amounts: the one in its heading, the only one
+// that its cells name, and the one that the person has given. If an amount is readable but for its
+// currency, and none is given, it asks.
 func (p *planner) settleCurrency(c *column, lines []sheet.Line) {
-	var named []string
-	var open []sheet.Line
+	var namedInCells []string
+	var unread []sheet.Line
 	for _, l := range lines {
-		if l.Cell(c.at).Text == "" {
+		if l.Cell(c.index).Text == "" {
 			continue
 		}
-		if m, err := p.withCurrency(c, l).amount(l.Cell(c.at)); err != nil {
-			open = append(open, l)
-		} else if !slices.Contains(named, m.Currency) {
-			named = append(named, m.Currency)
+		if m, err := p.withCurrency(c, l).readAmount(l.Cell(c.index)); err != nil {
+			unread = append(unread, l)
+		} else if !slices.Contains(namedInCells, m.Currency) {
+			namedInCells = append(namedInCells, m.Currency)
 		}
 	}
 	if code, _ := value.CurrencyIn(c.heading); code != "" {
 		c.currencies = append(c.currencies, code)
 	}
-	if len(named) == 1 {
-		c.currencies = append(c.currencies, named[0])
+	if len(namedInCells) == 1 {
+		c.currencies = append(c.currencies, namedInCells[0])
 	}
-	for _, l := range open {
-		cell, anyCurrency := l.Cell(c.at), column{notation: c.notation, currencies: []string{"USD", "JPY", "SEK", "CHF"}}
-		if _, err := c.amount(cell); err == nil || cell.Kind == sheet.Error {
+	for _, l := range unread {
+		cell := l.Cell(c.index)
+		// Between them, these currencies have every sign that several currencies share.
+		anyCurrency := column{notation: c.notation, currencies: []string{"USD", "JPY", "SEK", "CHF"}}
+		if _, err := c.readAmount(cell); err == nil || cell.Kind == sheet.Error {
 			continue
 		}
-		if _, err := anyCurrency.amount(cell); err != nil {
+		if _, err := anyCurrency.readAmount(cell); err != nil {
 			continue
 		}
 		if p.Currency == "" {
 			p.ask("currency", l.Number, cell.Amount(), "the file does not name the currency of amounts such as %.40q (line %d)", cell.Amount(), l.Number)
 			return
 		}
-		plain := column{notation: c.notation, currencies: []string{p.Currency}}
-		if _, err := plain.amount(cell); err == nil {
+		withGiven := column{notation: c.notation, currencies: []string{p.Currency}}
+		if _, err := withGiven.readAmount(cell); err == nil {
 			continue
 		}
-		plain.given = p.Currency
-		if _, err := plain.amount(cell); err == nil {
+		withGiven.givenCurrency = p.Currency
+		if _, err := withGiven.readAmount(cell); err == nil {
 			p.note("other-sign", c.heading, cell.Amount(), "amounts such as %.40q are taken as %s, which has another sign", cell.Amount(), p.Currency)
 			break
 		}
 	}
-	if c.given = p.Currency; c.given != "" {
-		c.currencies = append(c.currencies, c.given)
+	c.givenCurrency = p.Currency
+	if c.givenCurrency != "" {
+		c.currencies = append(c.currencies, c.givenCurrency)
 	}
 }
 
-// withCurrency is a column of amounts for a line whose currency has a cell of its own.
+// withCurrency returns the column with which a line's amount is read. If the line has a cell for
+// its currency, that is a copy of c with other currencies.
 func (p *planner) withCurrency(c *column, l sheet.Line) *column {
 	text := p.cell(l, asCurrency).Text
 	if isBlank(text) {
 		return c
 	}
-	own := *c
+	forLine := *c
 	switch code := value.Currency(text); {
 	case code != "":
-		own.currencies = append([]string{code}, c.currencies...)
-	case c.given != "":
-		own.currencies = []string{c.given}
-	default: // such as "$", which is not the currency of the other lines
-		own.currencies = nil
+		forLine.currencies = append([]string{code}, c.currencies...)
+	case c.givenCurrency != "":
+		forLine.currencies = []string{c.givenCurrency}
+	default: // a sign such as "$", which need not be the currency of the other lines
+		forLine.currencies = nil
 	}
-	return &own
+	return &forLine
 }
 
-// amount reads a cell with the first of the column's currencies that its sign allows. A sign that
-// several currencies share names none, so the one that a person has given counts for it anyway.
-func (c *column) amount(cell sheet.Cell) (m value.Money, err error) {
+// readAmount reads a cell with the first of the column's currencies that the cell's sign allows. A
+// dollar sign names no currency in particular, so the currency that the person has given counts for
+// it, even if that currency has another sign.
+func (c *column) readAmount(cell sheet.Cell) (m value.Money, err error) {
 	cell, tail := splitRate(cell)
 	if tail != "" {
 		// An unknown word in a number format, such as "Ft", may be the currency that a person has given.
-		if r := rateOf(tail); r.unusable || r.unknown && (cell.Kind != sheet.Number || c.given == "") {
-			return value.Money{}, unclearRate()
+		if r := rateOf(tail); r.unusable || r.unknown && (cell.Kind != sheet.Number || c.givenCurrency == "") {
+			return value.Money{}, errUnclearRate()
 		}
 	}
-	n := c.notation
+	notation := c.notation
 	if len(c.currencies) == 0 {
-		return cell.Money(n)
+		return cell.Money(notation)
 	}
-	for _, n.Currency = range c.currencies {
-		if m, err = cell.Money(n); err == nil {
+	for _, currency := range c.currencies {
+		notation.Currency = currency
+		if m, err = cell.Money(notation); err == nil {
 			return m, nil
 		}
 	}
-	if c.given != "" && strings.Contains(cell.Amount(), "$") {
-		if m, again := (sheet.Cell{Text: strings.Replace(cell.Text, "$", " ", 1), Kind: cell.Kind}).Money(n); again == nil {
+	if c.givenCurrency != "" && strings.Contains(cell.Amount(), "$") {
+		withoutSign := sheet.Cell{Text: strings.Replace(cell.Text, "$", " ", 1), Kind: cell.Kind}
+		if m, err := withoutSign.Money(notation); err == nil {
 			return m, nil
 		}
 	}

@@ -14,8 +14,8 @@ import (
 	"warren/feature/register/value"
 )
 
-// The bounds of a preview: the characters of a text, the rows of each kind, and the lines that a
-// remark names.
+// These bound a preview: the characters of a text, the added rows and the changed rows that it
+// shows, and the lines that a remark names.
 const (
 	maxText  = 200
 	maxRows  = 200
@@ -26,11 +26,13 @@ const (
 type options struct {
 	// Scope has the customer that the person has named, if any.
 	Scope book.Scope
-	// Homes are the customers that may get a line without one. With several, the plan asks.
-	Homes []string
-	// Customer gives the code of a customer by its code or name.
+	// DefaultCustomers are the customers that may get a line which names none. Unless there is
+	// exactly one, the plan asks.
+	DefaultCustomers []string
+	// Customer returns the code of the customer with a code or a name.
 	Customer func(word string) (code string, found bool)
-	// Licences says that the person has called the contracts so.
+	// Licences says that the person has called the table "licences", so new contracts are of that
+	// kind.
 	Licences bool
 
 	// These are as in ImportRequest.
@@ -46,7 +48,7 @@ type plan struct {
 	Edits []book.Edit
 }
 
-// planner is a plan in the making.
+// planner holds the state while a plan is worked out.
 type planner struct {
 	plan
 	options
@@ -54,60 +56,66 @@ type planner struct {
 	table      book.Table
 	vocabulary vocabulary
 
-	// chosen has the targets that the person has given, by folded heading.
-	chosen  map[string]string
-	columns []*column
-	// column has the best column of each target, and holders all that name the holder.
-	column  map[string]*column
-	holders []*column
-	// costs are the columns that may give a line its cost, the best first.
-	costs       []*column
-	licenceKeys []*column
-	// noted has the code and the heading of each note.
+	// chosenTargets has the targets that the person has given, by folded heading.
+	chosenTargets map[string]string
+	columns       []*column
+	// columnFor has the best column of each target.
+	columnFor map[string]*column
+	// holderColumns are all the columns that name the holder.
+	holderColumns []*column
+	// costColumns may give a line its cost, the best first.
+	costColumns       []*column
+	licenceKeyColumns []*column
+	// noted has the code and the heading of each note, so that none is repeated.
 	noted map[[2]string]bool
 
 	groups  []*group
 	groupOf map[*book.Row]*group
+	// indexes caches the results of linkIndexOf.
 	indexes map[string]linkIndex
-	// prepared are the vendors that lines name and the register lacks; vendors those that are added.
-	prepared map[book.ID]*book.Row
-	vendors  []*book.Row
-	// loans is nil until openLoans is called.
-	loans map[book.ID]*book.Row
+	// missingVendors are new rows for the vendors that lines name and the register lacks. Those
+	// that an imported row links to move to addedVendors.
+	missingVendors map[book.ID]*book.Row
+	addedVendors   []*book.Row
+	// loanByComponent caches the result of openLoans.
+	loanByComponent map[book.ID]*book.Row
 }
 
 // makePlan works out the import of a file into a table.
-func makePlan(b *book.Book, table book.Table, f *sheet.File, o options) (plan, error) {
+func makePlan(b *book.Book, table book.Table, file *sheet.File, opts options) (plan, error) {
 	p := &planner{
-		plan: plan{Preview: &registerv1.ImportPreview{Freshness: b.Freshness}}, options: o, book: b, table: table, vocabulary: vocabularyOf(table),
-		column: map[string]*column{}, groupOf: map[*book.Row]*group{}, indexes: map[string]linkIndex{}, prepared: map[book.ID]*book.Row{},
+		plan: plan{Preview: &registerv1.ImportPreview{Freshness: b.Freshness}}, options: opts, book: b, table: table, vocabulary: vocabularyOf(table),
+		columnFor: map[string]*column{}, groupOf: map[*book.Row]*group{}, indexes: map[string]linkIndex{}, missingVendors: map[book.ID]*book.Row{},
 		noted: map[[2]string]bool{},
 	}
-	if err := p.readChoices(); err != nil {
+	if err := p.readChosenTargets(); err != nil {
 		return plan{}, err
 	}
-	s, at, err := p.chooseSheet(f)
+	chosenSheet, headerIndex, err := p.chooseSheet(file)
 	if err != nil {
 		return plan{}, err
 	}
-	if f.Encoding == "Windows-1252" {
-		p.note("encoding", "", f.Encoding, "the file is not UTF-8, so it is read as Windows-1252")
+	if file.Encoding == "Windows-1252" {
+		p.note("encoding", "", file.Encoding, "the file is not UTF-8, so it is read as Windows-1252")
 	}
-	h := p.headerAt(s.Lines, at)
-	if err := p.mapColumns(h.Line, s.Lines[h.last+1:], f.Format == "xlsx"); err != nil {
+	head := p.headerAt(chosenSheet.Lines, headerIndex)
+	if err := p.mapColumns(head.Line, chosenSheet.Lines[head.last+1:], file.Format == "xlsx"); err != nil {
 		return plan{}, err
 	}
-	if !slices.ContainsFunc(p.columns, func(c *column) bool { return p.identifies(c.target) || c.target == "model" || c.target == asFirstName }) {
-		p.ask("columns", h.Number, "", "none of the headings in line %d is known as the name of a row: %s", h.Number, quoted(p.headings()))
+	namesRows := slices.ContainsFunc(p.columns, func(c *column) bool { return p.identifies(c.target) || c.target == "model" || c.target == asFirstName })
+	if !namesRows {
+		p.ask("columns", head.Number, "", "none of the headings in line %d is known as the name of a row: %s", head.Number, quotedList(p.headings()))
 	}
-	rows := p.sift(s.Lines, h)
+	rows := p.dataLines(chosenSheet.Lines, head)
 	p.explainColumns(rows)
 	p.settleDates(rows)
 	p.settleAmounts(rows)
 	p.settleLengths(rows)
-	lines, hidden := make([]*line, 0, len(rows)), 0
+	lines := make([]*line, 0, len(rows))
+	hidden := 0
 	for _, row := range rows {
-		if l := (&line{Line: row}); p.place(l) {
+		l := &line{Line: row}
+		if resolved := p.resolveCustomer(l); resolved {
 			lines = append(lines, l)
 		}
 		if row.Hidden {
@@ -115,10 +123,15 @@ func makePlan(b *book.Book, table book.Table, f *sheet.File, o options) (plan, e
 		}
 	}
 	if hidden > 0 {
-		p.note("hidden", "", fmt.Sprint(hidden), "%d %s hidden in the workbook, and read like the others", hidden, map[bool]string{true: "row was", false: "rows were"}[hidden == 1])
+		rowsWere := "rows were"
+		if hidden == 1 {
+			rowsWere = "row was"
+		}
+		p.note("hidden", "", fmt.Sprint(hidden), "%d %s hidden in the workbook, and read like the others", hidden, rowsWere)
 	}
 	if len(p.Preview.Questions) > 0 {
-		p.Preview.Held, p.Preview.Skipped = nil, nil
+		p.Preview.Held = nil
+		p.Preview.Skipped = nil
 		return p.plan, nil
 	}
 	for i, l := range lines {
@@ -128,73 +141,81 @@ func makePlan(b *book.Book, table book.Table, f *sheet.File, o options) (plan, e
 		}
 		p.readCells(l, next)
 	}
-	p.match(slices.DeleteFunc(lines, p.readsAsNothing))
+	p.match(p.dropEmptyLines(lines))
 	p.settleRows()
-	p.count()
+	p.finish()
 	return p.plan, nil
 }
 
-// readsAsNothing skips or holds back a line whose cells have left no value.
-func (p *planner) readsAsNothing(l *line) bool {
-	switch {
-	case p.namesOnlySeat(l):
-		p.skip(l.Line, "empty", "it names somebody who has a seat, and no licence")
-	case len(l.values) > 0 || l.row != nil:
-		return false
-	case len(l.problems) > 0:
-		p.Preview.Problems = append(p.Preview.Problems, l.problems...)
-		p.holdLine(l.Number, "unreadable", "", "", "none of its cells can be read")
-	default:
-		p.skip(l.Line, "empty", "it has nothing to import")
+// dropEmptyLines returns the lines that have something to import, in the array of lines. It
+// reports the others as skipped or held back.
+func (p *planner) dropEmptyLines(lines []*line) []*line {
+	kept := lines[:0]
+	for _, l := range lines {
+		switch {
+		case p.namesOnlySeat(l):
+			p.skip(l.Line, "empty", "it names somebody who has a seat, and no licence")
+		case len(l.values) > 0 || l.row != nil:
+			kept = append(kept, l)
+		case len(l.problems) > 0:
+			p.Preview.Problems = append(p.Preview.Problems, l.problems...)
+			p.holdBackLine(l.Number, "unreadable", "", "", "none of its cells can be read")
+		default:
+			p.skip(l.Line, "empty", "it has nothing to import")
+		}
 	}
-	return true
+	return kept
 }
 
-// namesOnlySeat tells whether a line says who has a seat, and nothing of a licence.
+// namesOnlySeat reports whether a line says who has a seat, and nothing about a licence.
 func (p *planner) namesOnlySeat(l *line) bool {
-	return p.column[asSeatHolder] != nil && len(l.values) > 0 &&
-		!slices.ContainsFunc(p.columns, func(c *column) bool { return p.describesLicence(c) && l.Cell(c.at).Text != "" })
+	return p.columnFor[asSeatHolder] != nil && len(l.values) > 0 &&
+		!slices.ContainsFunc(p.columns, func(c *column) bool { return p.describesLicence(c) && l.Cell(c.index).Text != "" })
 }
 
-// settleRows gives each group the fields of its row.
+// settleRows works out the fields that each group's row is to have. Links within the file are
+// resolved in a second pass, when it is known which rows and vendors are added.
 func (p *planner) settleRows() {
 	imply := p.implications()
-	fits := func(g *group) bool {
-		if err := store.CheckSize(book.Edit{Row: g.row, Fields: g.fields}); err != nil {
-			p.hold(g, "too-long", "", err.Error())
-		}
-		return !g.held
-	}
 	for _, g := range p.groups {
 		p.reconcile(g)
 		g.fields = p.fieldsOf(g, imply, false)
-		if id, ok := book.ParseID(g.values["vendor"]); fits(g) && ok && p.prepared[id] != nil {
-			p.vendors = append(p.vendors, p.prepared[id])
-			delete(p.prepared, id)
+		p.holdBackIfTooLong(g)
+		if id, ok := book.ParseID(g.values["vendor"]); ok && !g.heldBack && p.missingVendors[id] != nil {
+			p.addedVendors = append(p.addedVendors, p.missingVendors[id])
+			delete(p.missingVendors, id)
 		}
 	}
 	if !slices.ContainsFunc(p.columns, func(c *column) bool { return p.linksToFile(c.field) && c.example != "" }) {
 		return
 	}
 	for _, g := range p.groups {
-		if !g.held {
-			p.linkWithin(g)
+		if !g.heldBack {
+			p.resolveLinksToFile(g)
 			g.fields = p.fieldsOf(g, imply, true)
-			fits(g)
+			p.holdBackIfTooLong(g)
 		}
 	}
 }
 
-// fieldsOf gives a row its group's values. linked says that those of linkWithin are resolved.
-func (p *planner) fieldsOf(g *group, imply func(*group, map[string]string), linked bool) book.Fields {
-	byID := slices.ContainsFunc(g.lines, func(l *line) bool { return l.row != nil })
-	values, had := make(map[string]string, len(g.values)+2), g.row.Map()
+func (p *planner) holdBackIfTooLong(g *group) {
+	if err := store.CheckSize(book.Edit{Row: g.row, Fields: g.fields}); err != nil {
+		p.holdBack(g, "too-long", "", err.Error())
+	}
+}
+
+// fieldsOf returns the fields of a group's row with the group's values set. Links within the file
+// are left out unless linksResolved is set. imply comes from implications.
+func (p *planner) fieldsOf(g *group, imply func(*group, map[string]string), linksResolved bool) book.Fields {
+	matchedByID := slices.ContainsFunc(g.lines, func(l *line) bool { return l.row != nil })
+	values := make(map[string]string, len(g.values)+2)
+	stored := g.row.Map()
 	for field, text := range g.values {
 		switch f, _ := p.table.Field(field); {
-		case text == "" || text == had[field] || !linked && p.linksToFile(f):
+		case text == "" || text == stored[field] || !linksResolved && p.linksToFile(f):
 		case f.IsLink():
 			values[field] = p.keepLinks(g.row, f, text)
-		case !byID && p.identifies(field) && book.Fold(text) == book.Fold(had[field]): // it keeps its spelling
+		case !matchedByID && p.identifies(field) && book.Fold(text) == book.Fold(stored[field]): // the row keeps its spelling
 		default:
 			values[field] = text
 		}
@@ -206,55 +227,61 @@ func (p *planner) fieldsOf(g *group, imply func(*group, map[string]string), link
 	return g.row.With(values)
 }
 
-// implications gives the function that fills in empty fields which follow from a row's changes:
-// the kind from a category or from the columns of a list of licences.
+// implications returns a function that adds to a group's changed values the empty fields that
+// follow from them. The kind of a row follows from its category, and a new contract is a licence if
+// it has seats or the file is a list of licences.
 func (p *planner) implications() func(*group, map[string]string) {
 	kind, hasKind := p.table.Field("kind")
 	kinds := &column{choices: choicesOf(p.table.Name, kind)}
-	licences := p.Licences
+	listsLicences := p.Licences
 	for _, c := range p.columns {
-		all := words(c.heading)
-		licences = licences || c.target == "maintained" || hasAny(all, "licence licences licenced lizenz lizenzen lizenzschluessel") || c.target == asSecret && hasAny(all, "key serial")
+		words := splitWords(c.heading)
+		mentionsLicence := hasAny(words, "licence licences licenced lizenz lizenzen lizenzschluessel")
+		holdsKeys := c.target == asSecret && hasAny(words, "key serial")
+		if c.target == "maintained" || mentionsLicence || holdsKeys {
+			listsLicences = true
+		}
 	}
 	return func(g *group, values map[string]string) {
 		fill := func(field, text string) {
-			if text != "" && g.values[field] == "" && g.row.Get(field) == "" && p.column[field] == nil {
+			if text != "" && g.values[field] == "" && g.row.Get(field) == "" && p.columnFor[field] == nil {
 				values[field] = text
 			}
 		}
 		if hasKind && values["category"] != "" && g.row.Facts.GetKind() == "" {
-			fill("kind", kinds.choice(values["category"]))
+			fill("kind", kinds.readChoice(values["category"]))
 		}
-		if p.table.Name == book.Contracts && g.isNew() && values["kind"] == "" && (licences || values["seats"] != "") {
+		if p.table.Name == book.Contracts && g.isNew() && values["kind"] == "" && (listsLicences || values["seats"] != "") {
 			fill("kind", "licence")
 		}
 	}
 }
 
-// count makes the edits and completes the preview.
-func (p *planner) count() {
-	v, written := p.Preview, map[book.ID]*book.Row{}
-	for _, r := range p.vendors {
+// finish makes the edits and completes the preview.
+func (p *planner) finish() {
+	preview := p.Preview
+	written := map[book.ID]*book.Row{}
+	for _, r := range p.addedVendors {
 		p.Edits = append(p.Edits, book.Edit{Row: &book.Row{ID: r.ID, Table: r.Table, Customer: r.Customer}, Fields: r.Fields})
-		v.Vendors = append(v.Vendors, r.Name())
+		preview.Vendors = append(preview.Vendors, r.Name())
 		written[r.ID] = r
 	}
 	slices.SortFunc(p.groups, func(a, b *group) int { return a.lines[0].Number - b.lines[0].Number })
 	var changed, added []*group
 	for _, g := range p.groups {
-		if g.held {
+		if g.heldBack {
 			continue
 		}
 		for _, l := range g.lines {
-			v.Problems = append(v.Problems, l.problems...)
+			preview.Problems = append(preview.Problems, l.problems...)
 		}
-		v.Merged += uint32(len(g.lines) - 1)
+		preview.Merged += uint32(len(g.lines) - 1)
 		switch {
 		case g.fields == g.row.Fields && g.isNew():
-			p.holdLine(g.lines[0].Number, "unreadable", "", "", "none of its cells can be read")
+			p.holdBackLine(g.lines[0].Number, "unreadable", "", "", "none of its cells can be read")
 			continue
 		case g.fields == g.row.Fields:
-			v.Unchanged++
+			preview.Unchanged++
 			continue
 		case g.isNew():
 			added = append(added, g)
@@ -265,23 +292,25 @@ func (p *planner) count() {
 		written[g.row.ID] = &book.Row{ID: g.row.ID, Fields: g.fields, Facts: g.row.Facts}
 	}
 	for _, g := range slices.Concat(changed[:min(len(changed), maxRows)], added[:min(len(added), maxRows)]) {
-		v.Rows = append(v.Rows, p.show(g, written))
+		preview.Rows = append(preview.Rows, p.previewRow(g, written))
 	}
-	for _, list := range [][]*registerv1.ImportRemark{v.Problems, v.Held, v.Skipped} {
+	for _, list := range [][]*registerv1.ImportRemark{preview.Problems, preview.Held, preview.Skipped} {
 		slices.SortStableFunc(list, func(a, b *registerv1.ImportRemark) int { return cmp.Compare(a.GetLine(), b.GetLine()) })
 	}
-	v.Added, v.Changed = uint32(len(added)), uint32(len(changed))
-	v.HeldBack = uint32(len(v.Held))
-	v.TotalProblems = uint32(len(v.Problems))
-	v.TotalSkipped = uint32(len(v.Skipped))
-	if v.HeldBack > 0 && v.Added+v.Changed+v.Unchanged == 0 {
+	preview.Added = uint32(len(added))
+	preview.Changed = uint32(len(changed))
+	preview.HeldBack = uint32(len(preview.Held))
+	preview.TotalProblems = uint32(len(preview.Problems))
+	preview.TotalSkipped = uint32(len(preview.Skipped))
+	if preview.HeldBack > 0 && preview.Added+preview.Changed+preview.Unchanged == 0 {
 		p.explainAllHeld()
 	}
 }
 
-// show describes a group's edit. written has the rows of all edits, as they will be.
-func (p *planner) show(g *group, written map[book.ID]*book.Row) *registerv1.ImportRow {
-	out := &registerv1.ImportRow{Line: uint32(g.lines[0].Number), Name: clip(written[g.row.ID].Name()), Customer: g.row.Customer, Added: g.isNew()}
+// previewRow describes a group's edit for the preview. written has the rows of all edits, as they
+// will be.
+func (p *planner) previewRow(g *group, written map[book.ID]*book.Row) *registerv1.ImportRow {
+	row := &registerv1.ImportRow{Line: uint32(g.lines[0].Number), Name: clip(written[g.row.ID].Name()), Customer: g.row.Customer, Added: g.isNew()}
 	for _, field := range book.Differing(g.row.Fields, g.fields) {
 		after := g.fields.Get(field)
 		if f, _ := p.table.Field(field); f.IsLink() {
@@ -293,11 +322,12 @@ func (p *planner) show(g *group, written map[book.ID]*book.Row) *registerv1.Impo
 			}
 			after = strings.Join(names, ", ")
 		}
-		out.Differences = append(out.Differences, &registerv1.Difference{Key: field, Before: clip(p.book.Shown(g.row, field)), After: clip(after)})
+		row.Differences = append(row.Differences, &registerv1.Difference{Key: field, Before: clip(p.book.Shown(g.row, field)), After: clip(after)})
 	}
-	return out
+	return row
 }
 
+// clip shortens a text to maxText characters for the preview, and makes it valid UTF-8.
 func clip(text string) string {
 	if utf8.RuneCountInString(text) > maxText {
 		text = fmt.Sprintf("%.*s…", maxText, text)
@@ -305,7 +335,7 @@ func clip(text string) string {
 	return strings.ToValidUTF8(text, "\ufffd")
 }
 
-// note adds a note, unless its column has one with this code.
+// note adds a note to the preview, unless the column has a note with this code already.
 func (p *planner) note(code, heading, text, format string, args ...any) {
 	if p.noted[[2]string{code, heading}] {
 		return
@@ -314,29 +344,32 @@ func (p *planner) note(code, heading, text, format string, args ...any) {
 	p.Preview.Notes = append(p.Preview.Notes, &registerv1.ImportRemark{Code: code, Reason: fmt.Sprintf(format, args...), Column: heading, Text: clip(text)})
 }
 
-// ask adds a question, unless it is asked already.
+// ask adds a question to the preview, unless it has a question with this code already.
 func (p *planner) ask(code string, line int, text, format string, args ...any) {
 	if !slices.ContainsFunc(p.Preview.Questions, func(q *registerv1.ImportRemark) bool { return q.GetCode() == code }) {
 		p.Preview.Questions = append(p.Preview.Questions, &registerv1.ImportRemark{Code: code, Reason: fmt.Sprintf(format, args...), Line: uint32(line), Text: clip(text)})
 	}
 }
 
-func (p *planner) holdLine(line int, code, heading, text, reason string) *registerv1.ImportRemark {
-	r := &registerv1.ImportRemark{Code: code, Reason: reason, Line: uint32(line), Column: heading, Text: clip(text)}
-	p.Preview.Held = append(p.Preview.Held, r)
-	return r
+// holdBackLine reports that a line is not imported, and returns the remark that it has added.
+func (p *planner) holdBackLine(line int, code, heading, text, reason string) *registerv1.ImportRemark {
+	remark := &registerv1.ImportRemark{Code: code, Reason: reason, Line: uint32(line), Column: heading, Text: clip(text)}
+	p.Preview.Held = append(p.Preview.Held, remark)
+	return remark
 }
 
-// hold holds a group's lines back, and names them together.
-func (p *planner) hold(g *group, code, heading, reason string, beside ...*line) {
+// holdBack reports that none of a group's lines is imported. Each remark names the group's lines
+// and the related lines together.
+func (p *planner) holdBack(g *group, code, heading, reason string, related ...*line) {
 	var numbers []uint32
-	for _, l := range slices.Concat(beside[:min(len(beside), maxLines)], g.lines[:min(len(g.lines), maxLines)]) {
+	for _, l := range slices.Concat(related[:min(len(related), maxLines)], g.lines[:min(len(g.lines), maxLines)]) {
 		numbers = append(numbers, uint32(l.Number))
 	}
 	slices.Sort(numbers)
-	at := slices.IndexFunc(p.columns, func(c *column) bool { return c.heading == heading })
+	columnIndex := slices.IndexFunc(p.columns, func(c *column) bool { return c.heading == heading })
 	for _, l := range g.lines {
-		p.holdLine(l.Number, code, heading, l.Cell(at).Text, reason).Lines = numbers
+		remark := p.holdBackLine(l.Number, code, heading, l.Cell(columnIndex).Text, reason)
+		remark.Lines = numbers
 	}
-	g.held = true
+	g.heldBack = true
 }

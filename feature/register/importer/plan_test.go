@@ -151,7 +151,7 @@ func planAs(data []byte, table string, rights policy.RegisterRights, customers .
 		return plan{}, err
 	}
 	b := book.New(rows.Set{}, nil, rights)
-	return makePlan(b, b.Table(table), f, options{Homes: []string{"firm-a"}, Currency: "EUR", Customer: func(word string) (string, bool) {
+	return makePlan(b, b.Table(table), f, options{DefaultCustomers: []string{"firm-a"}, Currency: "EUR", Customer: func(word string) (string, bool) {
 		code := strings.ReplaceAll(strings.ToLower(strings.TrimSpace(word)), " ", "-")
 		return code, slices.Contains(customers, code)
 	}})

@@ -11,21 +11,21 @@ import (
 	"warren/feature/register/value"
 )
 
-// rate is what a heading or a cell says that an amount is for, as in "per user and month".
+// rate is what a heading or a cell says that an amount pays for, as in "per user and month".
 type rate struct {
-	// months is the time that it pays for, or 0 where that is not said.
+	// months is the time that the amount pays for, or 0 if that is not said.
 	months int
 	once   bool
-	// perSeat says that it is the price of one seat, and total that it is a sum.
+	// perSeat says that the amount is the price of one seat, and total that it is a sum.
 	perSeat, total bool
-	// named says that a word such as "cost" or "fee" is among the words.
-	named bool
-	// unknown says that a word is not understood, and unusable that the amount is certainly no
-	// bill as it stands: it is for a day, for a gigabyte, or in thousands.
+	// namesCost says that a word such as "cost" or "fee" is among the words.
+	namesCost bool
+	// unknown says that a word is not understood. unusable says that the amount is certainly no
+	// bill as it stands, for example because it is for a day, for a gigabyte, or in thousands.
 	unknown, unusable bool
 }
 
-func unclearRate() error {
+func errUnclearRate() error {
 	return errors.New("it is not clear what the amount is for; write it alone, or as that of a month, a quarter or a year")
 }
 
@@ -46,14 +46,14 @@ const (
 		"contract vertrags licence licences licensing lizenz abo service named invoice rechnungs"
 )
 
-// rateOf reads a heading, or the words after an amount.
+// rateOf returns the rate that a heading, or the words after an amount, describe.
 func rateOf(text string) (r rate) {
 	_, text = value.CurrencyIn(text)
-	all := rateWords(text)
+	words := rateWords(text)
 	var billedMonths int
-	var weak bool
-	for i, word := range all {
-		before, after := wordAt(all, i-1), wordAt(all, i+1)
+	var hasWeakCostWord bool
+	for i, word := range words {
+		before, after := wordAt(words, i-1), wordAt(words, i+1)
 		afterPer := value.OneOf(before, perWords)
 		months := monthsOf(word, before)
 		switch {
@@ -67,12 +67,12 @@ func rateOf(text string) (r rate) {
 		case value.OneOf(word, "unit each apiece seat stueck stk einzel"), afterPer && value.OneOf(word, seatWords+" "+itemWords), value.OneOf(word, seatWords) && value.OneOf(after, perWords):
 			r.perSeat = true
 		case value.OneOf(word, costWords):
-			r.named = true
+			r.namesCost = true
 		case value.OneOf(word, weakCostWords):
-			weak = true
+			hasWeakCostWord = true
 			r.total = r.total || value.OneOf(word, "total gesamt summe")
-		case value.OneOf(word, perWords), value.OneOf(word, fillerWords), value.OneOf(word, taxWords), value.OneOf(word, "billed paid half semi"):
-		case isDigits(word) && (value.OneOf(after, taxWords) || monthsOf(after, word) != 0 || isYear(word)):
+		case value.OneOf(word, perWords), value.OneOf(word, fillerWords), value.OneOf(word, taxWords), value.OneOf(word, "billed paid half semi"): // these words change nothing
+		case isDigits(word) && (value.OneOf(after, taxWords) || monthsOf(after, word) != 0 || isYear(word)): // a tax rate, a number of months or a year
 		default:
 			r.unknown = true
 			r.unusable = r.unusable || afterPer || value.OneOf(word, scaleWords) || value.OneOf(word, oddPeriodWords) || isTimeUnit(word)
@@ -81,33 +81,34 @@ func rateOf(text string) (r rate) {
 	if r.months == 0 {
 		r.months = billedMonths
 	}
-	r.named = r.named || weak && r.months != 0
+	r.namesCost = r.namesCost || hasWeakCostWord && r.months != 0
 	r.unusable = r.unusable || r.once && r.months != 0
 	return r
 }
 
-// rateWords are words, with abbreviations spelled out and German compounds taken apart.
-func rateWords(text string) (out []string) {
-	all := words(strings.ReplaceAll(text, "/", " per "))
-	for i := 0; i < len(all); i++ {
-		word := all[i]
-		if joined := word + wordAt(all, i+1); value.OneOf(joined, "pa pm onetime oneoff") {
+// rateWords is like splitWords, but also spells out abbreviations and takes German compounds apart.
+func rateWords(text string) (expanded []string) {
+	words := splitWords(strings.ReplaceAll(text, "/", " per "))
+	for i := 0; i < len(words); i++ {
+		word := words[i]
+		if joined := word + wordAt(words, i+1); value.OneOf(joined, "pa pm onetime oneoff") {
 			word = joined
 			i++
 		}
 		switch word {
 		case "pa":
-			out = append(out, "yearly")
+			expanded = append(expanded, "yearly")
 		case "pm", "pcm":
-			out = append(out, "monthly")
+			expanded = append(expanded, "monthly")
 		default:
-			out = append(out, splitCompound(word)...)
+			expanded = append(expanded, splitCompound(word)...)
 		}
 	}
-	return out
+	return expanded
 }
 
-// splitCompound makes "jahres", "lizenz" and "kosten" of "jahreslizenzkosten".
+// splitCompound splits a German word for a cost, such as "jahreslizenzkosten" into "jahres",
+// "lizenz" and "kosten". Any other word stays whole.
 func splitCompound(word string) []string {
 	const prefixes = "halbjahres jahres monats quartals einmal stueck einzel gesamt lizenz netto brutto vertrags abo kauf anschaffungs einkaufs rechnungs"
 	for prefix := range strings.FieldsSeq(prefixes) {
@@ -121,7 +122,8 @@ func splitCompound(word string) []string {
 	return []string{word}
 }
 
-// monthsOf is the number of months that a word stands for after another, or 0.
+// monthsOf returns the number of months that a word stands for, or 0. before is the word before it,
+// such as the 3 of "3 years", or "".
 func monthsOf(word, before string) int {
 	var months int
 	switch {
@@ -145,30 +147,30 @@ func monthsOf(word, before string) int {
 
 func isYear(word string) bool { return len(word) == 4 && strings.HasPrefix(word, "20") }
 
-func wordAt(all []string, i int) string {
-	if i < 0 || i >= len(all) {
+func wordAt(words []string, i int) string {
+	if i < 0 || i >= len(words) {
 		return ""
 	}
-	return all[i]
+	return words[i]
 }
 
 // splitRate divides a cell such as "€12 per user" into its amount and the words after it.
 func splitRate(cell sheet.Cell) (amount sheet.Cell, tail string) {
-	first := strings.IndexFunc(cell.Text, unicode.IsDigit)
-	if cell.Kind != sheet.Text || first < 0 {
+	firstDigit := strings.IndexFunc(cell.Text, unicode.IsDigit)
+	if cell.Kind != sheet.Text || firstDigit < 0 {
 		return cell, cell.Unit()
 	}
 	inWord := false
-	for i, r := range cell.Text[first:] {
-		starts := r == '/' || r == '(' || unicode.IsLetter(r) && !inWord
+	for i, r := range cell.Text[firstDigit:] {
+		startsWord := r == '/' || r == '(' || unicode.IsLetter(r) && !inWord
 		inWord = unicode.IsLetter(r)
-		if !starts {
+		if !startsWord {
 			continue
 		}
-		tail = cell.Text[first+i:]
+		tail = cell.Text[firstDigit+i:]
 		word := tail[:strings.IndexAny(tail+" ", " /(),")]
 		if word == "" || value.Currency(word) == "" && !slices.Contains([]string{"kr", "kr.", "fr", "fr."}, strings.ToLower(word)) {
-			cell.Text = strings.TrimRight(cell.Text[:first+i], " ,\u00a0")
+			cell.Text = strings.TrimRight(cell.Text[:firstDigit+i], " ,\u00a0")
 			if code, _ := value.CurrencyIn(tail); code != "" {
 				cell.Text += " " + code
 			}

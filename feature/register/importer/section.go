@@ -8,9 +8,10 @@ import (
 	"warren/feature/register/sheet"
 )
 
-// dropSections takes out of the rows the lines that only head a part of the list, such as "Laptops".
+// dropSections returns rows without the lines that only head a section of the list, such as
+// "Laptops". It reports those lines as skipped.
 func (p *planner) dropSections(rows []sheet.Line, h header) []sheet.Line {
-	if filled(h.Line) < 2 {
+	if countFilled(h.Line) < 2 {
 		return rows
 	}
 	kind, _ := p.table.Field("kind")
@@ -18,17 +19,17 @@ func (p *planner) dropSections(rows []sheet.Line, h header) []sheet.Line {
 	sectioned := p.isSectioned(rows)
 	kept := make([]sheet.Line, 0, len(rows))
 	for i, l := range rows {
-		at, text := label(l)
+		index, text := firstCell(l)
 		switch {
-		case filled(l) > 1:
-		case l.Cell(at).Wide && !h.Cell(at).Wide:
+		case countFilled(l) > 1:
+		case l.Cell(index).Wide && !h.Cell(index).Wide:
 			p.skip(l, "section", "it is the title of a section")
 			continue
 		case !mayHeadSection(rows, i):
-		case sectioned || kinds.choice(text) != "" || strings.HasSuffix(text, ":"):
+		case sectioned || kinds.readChoice(text) != "" || strings.HasSuffix(text, ":"):
 			p.skip(l, "section", "it is the title of a section")
 			continue
-		case filled(rows[i+1]) > 2:
+		case countFilled(rows[i+1]) > 2:
 			p.note("name-only", "", text, "lines such as %.40q (line %d) have only a name, and are imported; remove them if they are titles", text, l.Number)
 		}
 		kept = append(kept, l)
@@ -36,14 +37,15 @@ func (p *planner) dropSections(rows []sheet.Line, h header) []sheet.Line {
 	return kept
 }
 
-// mayHeadSection tells whether a line has a single cell without digits, and a fuller line after it.
+// mayHeadSection reports whether rows[i] has a single cell without digits, and is followed by a
+// fuller line.
 func mayHeadSection(rows []sheet.Line, i int) bool {
-	_, text := label(rows[i])
-	return filled(rows[i]) == 1 && !strings.ContainsAny(text, "0123456789") && i+1 < len(rows) && filled(rows[i+1]) > 1
+	_, text := firstCell(rows[i])
+	return countFilled(rows[i]) == 1 && !strings.ContainsAny(text, "0123456789") && i+1 < len(rows) && countFilled(rows[i+1]) > 1
 }
 
-// isSectioned tells whether a list begins with a title and has more of them, while each of its
-// other lines has a key or an amount.
+// isSectioned reports whether a list of components or contracts begins with a title and has more
+// titles, while each of its other lines has a key or an amount.
 func (p *planner) isSectioned(rows []sheet.Line) bool {
 	if len(rows) == 0 || !mayHeadSection(rows, 0) || p.table.Name != book.Components && p.table.Name != book.Contracts {
 		return false

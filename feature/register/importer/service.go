@@ -25,10 +25,12 @@ import (
 // service implements ImportService.
 type service struct {
 	register *store.Register
-	// turn is held by the import that runs. Two at once would both add the rows that are missing.
-	turn chan struct{}
+	// running is a lock that the running import holds. Two imports at once would both add the rows
+	// that are missing.
+	running chan struct{}
 
-	mu      sync.Mutex
+	mu sync.Mutex
+	// uploads has the first parts of large files, by the random name that Upload has answered with.
 	uploads map[string][]byte
 }
 
@@ -40,14 +42,14 @@ func Feature(r *store.Register) host.Feature {
 }
 
 func newService(register *store.Register) *service {
-	return &service{register: register, turn: make(chan struct{}, 1), uploads: map[string][]byte{}}
+	return &service{register: register, running: make(chan struct{}, 1), uploads: map[string][]byte{}}
 }
 
-// The bounds of the files that wait for their Import.
+// These bound the number of files that wait for their Import, and the time that they wait.
 const maxUploads, uploadLife = 4, time.Minute
 
-// writer is the register, for a caller who may write some of it.
-func (s *service) writer(ctx context.Context) (*store.Register, error) {
+// registerForWriter returns the register, or an error if the caller may write none of it.
+func (s *service) registerForWriter(ctx context.Context) (*store.Register, error) {
 	rights, err := s.register.Rights(ctx)
 	if err == nil && rights.Write.None() {
 		err = store.MayWrite(rights, "")
@@ -56,10 +58,10 @@ func (s *service) writer(ctx context.Context) (*store.Register, error) {
 }
 
 func (s *service) Upload(ctx context.Context, part *registerv1.ImportPart) (*registerv1.ImportPart, error) {
-	if _, err := s.writer(ctx); err != nil {
+	if _, err := s.registerForWriter(ctx); err != nil {
 		return nil, err
 	}
-	data, err := s.take(part)
+	data, err := s.takeUpload(part)
 	if err != nil {
 		return nil, err
 	}
@@ -78,8 +80,9 @@ func (s *service) Upload(ctx context.Context, part *registerv1.ImportPart) (*reg
 	return &registerv1.ImportPart{Upload: name}, nil
 }
 
-// take gives a part with those before it, and forgets them.
-func (s *service) take(part *registerv1.ImportPart) ([]byte, error) {
+// takeUpload returns the data of the earlier parts of a file followed by this part, and deletes the
+// earlier parts from s.uploads.
+func (s *service) takeUpload(part *registerv1.ImportPart) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before, found := s.uploads[part.GetUpload()]
@@ -98,39 +101,40 @@ func (s *service) Import(ctx context.Context, req *registerv1.ImportRequest, str
 }
 
 func (s *service) run(ctx context.Context, req *registerv1.ImportRequest, send func(*registerv1.ImportResponse) error) error {
-	r, err := s.writer(ctx)
+	register, err := s.registerForWriter(ctx)
 	if err != nil {
 		return err
 	}
-	data, err := s.take(req.GetFile())
+	data, err := s.takeUpload(req.GetFile())
 	if err != nil {
 		return err
 	}
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.running <- struct{}{}:
+		defer func() { <-s.running }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	p, err := planFor(ctx, r, req, data)
+	planned, err := planFor(ctx, register, req, data)
 	if err != nil {
 		return err
 	}
-	if v, n := p.Preview, int(req.GetLimit()); n > 0 {
-		v.Problems = v.Problems[:min(n, len(v.Problems))]
-		v.Held = v.Held[:min(n, len(v.Held))]
-		v.Skipped = v.Skipped[:min(n, len(v.Skipped))]
+	if limit := int(req.GetLimit()); limit > 0 {
+		preview := planned.Preview
+		preview.Problems = preview.Problems[:min(limit, len(preview.Problems))]
+		preview.Held = preview.Held[:min(limit, len(preview.Held))]
+		preview.Skipped = preview.Skipped[:min(limit, len(preview.Skipped))]
 	}
-	total := uint32(len(p.Edits))
+	total := uint32(len(planned.Edits))
 	writes := total > 0 && !req.GetDryRun()
-	if stale := p.Preview.GetFreshness().GetStale(); writes && stale != "" {
+	if stale := planned.Preview.GetFreshness().GetStale(); writes && stale != "" {
 		// An old copy lacks rows, which would then be added twice.
 		return fault.New(fault.Unavailable, "nothing was imported, because %s", stale).Try("again when warren status shows a leader; --dry-run works meanwhile")
 	}
-	if err := send(&registerv1.ImportResponse{Preview: p.Preview, Total: total}); err != nil || !writes {
+	if err := send(&registerv1.ImportResponse{Preview: planned.Preview, Total: total}); err != nil || !writes {
 		return err
 	}
-	written, err := r.Write(ctx, store.Change{Cause: "import", Edits: p.Edits, Progress: func(done int) {
+	written, err := register.Write(ctx, store.Change{Cause: "import", Edits: planned.Edits, Progress: func(done int) {
 		_ = send(&registerv1.ImportResponse{Done: uint32(done), Total: total}) // if the caller has left, ctx ends
 	}})
 	if written.Rows > 0 {
@@ -140,58 +144,64 @@ func (s *service) run(ctx context.Context, req *registerv1.ImportRequest, send f
 }
 
 // planFor checks a request, and plans it on the caller's Book.
-func planFor(ctx context.Context, r *store.Register, req *registerv1.ImportRequest, data []byte) (plan, error) {
+func planFor(ctx context.Context, register *store.Register, req *registerv1.ImportRequest, data []byte) (plan, error) {
 	table, err := book.TableOf(req.GetTable())
 	if err != nil {
 		return plan{}, err
 	}
-	o := options{
+	opts := options{
 		Licences: strings.HasPrefix(strings.ToLower(req.GetTable()), "licen"), Dates: value.Order(strings.ToLower(req.GetDates())),
 		Currency: value.Currency(strings.TrimSpace(req.GetCurrency())), Sheet: req.GetSheet(), Columns: req.GetColumns(),
 	}
 	switch {
-	case o.Dates != "" && o.Dates != value.DMY && o.Dates != value.MDY:
+	case opts.Dates != "" && opts.Dates != value.DMY && opts.Dates != value.MDY:
 		return plan{}, fault.New(fault.Invalid, "%.20q is no order of dates", req.GetDates()).Try("--dates dmy or --dates mdy")
-	case o.Currency == "" && req.GetCurrency() != "":
+	case opts.Currency == "" && req.GetCurrency() != "":
 		return plan{}, fault.New(fault.Invalid, "%.20q is no currency", req.GetCurrency()).Try("a code of ISO 4217, as in --currency EUR")
 	}
-	f, err := sheet.Read(data)
+	file, err := sheet.Read(data)
 	if err != nil {
 		return plan{}, err
 	}
 	var b *book.Book
-	// An election is waited for, as a write does.
-	for giveUp := time.Now().Add(proposer.Patience); ; {
-		if b, o.Scope, err = r.OpenFor(ctx, req.GetCustomer()); err != nil {
+	// While the copy is stale, wait for the controllers to elect a leader, as a write does.
+	deadline := time.Now().Add(proposer.Patience)
+	for {
+		if b, opts.Scope, err = register.OpenFor(ctx, req.GetCustomer()); err != nil {
 			return plan{}, err
 		}
-		if b.Freshness.GetStale() == "" || req.GetDryRun() || time.Now().After(giveUp) || !retry.Pause(ctx, time.Second/2) {
+		if b.Freshness.GetStale() == "" || req.GetDryRun() || time.Now().After(deadline) {
+			break
+		}
+		if !retry.Pause(ctx, time.Second/2) {
 			break
 		}
 	}
-	if home, err := r.Home(ctx, b, o.Scope); err == nil {
-		o.Homes = []string{home}
+	if customer, err := register.Home(ctx, b, opts.Scope); err == nil {
+		opts.DefaultCustomers = []string{customer}
 	} else if fault.KindOf(err) != fault.Invalid {
 		return plan{}, err
 	}
-	o.Customer = customers(ctx, r)
-	return makePlan(b, table, f, o)
+	opts.Customer = customerFinder(ctx, register)
+	return makePlan(b, table, file, opts)
 }
 
-// customers knows those that the caller may see, by code and by name. A name that two have is neither's.
-func customers(ctx context.Context, r *store.Register) func(string) (string, bool) {
+// customerFinder returns a function that finds the code of a customer whom the caller may see, by
+// code or by name. A name that two customers share finds neither.
+func customerFinder(ctx context.Context, r *store.Register) func(string) (string, bool) {
 	profiles, _ := r.Host.Records.Profiles(ctx) // without them only codes are known
-	codes, named := map[string]bool{}, map[string][]string{}
+	codes := map[string]bool{}
+	codesByName := map[string][]string{}
 	for _, code := range r.Host.Records.Customers(ctx) {
-		name := bare(cmp.Or(profiles[code].GetName(), code))
+		name := bareForm(cmp.Or(profiles[code].GetName(), code))
 		codes[code] = true
-		named[name] = append(named[name], code)
+		codesByName[name] = append(codesByName[name], code)
 	}
 	return func(word string) (string, bool) {
 		if code := identity.CustomerCode(strings.TrimSpace(word)); codes[code] {
 			return code, true
 		}
-		if same := named[bare(word)]; len(same) == 1 {
+		if same := codesByName[bareForm(word)]; len(same) == 1 {
 			return same[0], true
 		}
 		return "", false

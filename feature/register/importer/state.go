@@ -13,8 +13,9 @@ import (
 
 const inUse, inStock = "in use", "in stock"
 
-// takeFromStock gives the state "in use" to a component that a line calls stock and gives a holder,
-// as Snipe-IT does with "Ready to Deploy". An export's unchanged line stays as it is.
+// takeFromStock sets the state in values to "in use" if the component is in stock although the line
+// gives it a holder, as Snipe-IT does with "Ready to Deploy". stored is the component's row, or
+// nil. An unchanged line of an export stays as it is.
 func (p *planner) takeFromStock(l *line, values map[string]string, stored *book.Row) {
 	state := values["state"]
 	if state == "" && stored != nil {
@@ -27,15 +28,16 @@ func (p *planner) takeFromStock(l *line, values map[string]string, stored *book.
 	}
 }
 
-// reconcile takes out of a group's values what would undo a loan, or put into stock what somebody has.
+// reconcile compares a group's values with its stored row. It removes the values that would undo a
+// loan, or would put into stock a component that somebody has, and completes the end of a warranty.
 func (p *planner) reconcile(g *group) {
 	switch p.table.Name {
 	case book.Loans:
-		p.keepLoan(g)
+		p.protectLoan(g)
 	case book.Components:
-		p.endWarrantyOfRow(g)
+		p.deriveWarrantyEndOfRow(g)
 		if loan := p.openLoans()[g.row.ID]; loan != nil {
-			p.keepLent(g, loan)
+			p.protectLentComponent(g, loan)
 			return
 		}
 		for _, l := range g.lines {
@@ -45,32 +47,34 @@ func (p *planner) reconcile(g *group) {
 			return
 		}
 		if holder := p.book.First(g.row, "holder"); holder != nil {
-			p.refuse(g, "state", "has-holder", fmt.Errorf("%.60q has it, so it is not in stock; if it is back, first run warren register set components %s holder=", holder.Name(), g.row.ID))
+			p.refuseValue(g, "state", "has-holder", fmt.Errorf("%.60q has it, so it is not in stock; if it is back, first run warren register set components %s holder=", holder.Name(), g.row.ID))
 		}
 	}
 }
 
-// componentStates are those that a loan gives its component, by the state of the loan.
+// componentStates returns the state that a loan gives its component, for each state of an open
+// loan.
 func componentStates() map[string]string {
 	return map[string]string{"approved": "reserved", "shipped": inUse, "received": inUse, "returned": "to wipe"}
 }
 
-// openLoans has the loans that keep a component out of stock, by the component.
+// openLoans returns the loans that keep a component out of stock, by the component's ID.
 func (p *planner) openLoans() map[book.ID]*book.Row {
-	if p.loans == nil {
-		p.loans = map[book.ID]*book.Row{}
+	if p.loanByComponent == nil {
+		p.loanByComponent = map[book.ID]*book.Row{}
 		states := componentStates()
 		for loan := range p.book.Rows(book.Loans) {
 			if c := p.book.First(loan, "component"); c != nil && c.Customer == loan.Customer && states[loan.Get("state")] != "" {
-				p.loans[c.ID] = loan
+				p.loanByComponent[c.ID] = loan
 			}
 		}
 	}
-	return p.loans
+	return p.loanByComponent
 }
 
-// keepLent lets a file change the state and the holder of a lent component only to those of its loan.
-func (p *planner) keepLent(g *group, loan *book.Row) {
+// protectLentComponent lets a file change the state, the holder and the loan of a lent component
+// only to the values that its loan implies.
+func (p *planner) protectLentComponent(g *group, loan *book.Row) {
 	state := loan.Get("state")
 	ofLoan := map[string]string{"state": componentStates()[state], "loan": loan.ID.String()}
 	if state != "returned" {
@@ -78,46 +82,49 @@ func (p *planner) keepLent(g *group, loan *book.Row) {
 	}
 	for _, key := range []string{"state", "holder", "loan"} {
 		if text := g.values[key]; text != "" && text != g.row.Get(key) && text != ofLoan[key] {
-			p.refuse(g, key, "on-loan", fmt.Errorf("the loan %.60q is %s, and decides the %s; end it first with warren loans", loan.Name(), state, key))
+			p.refuseValue(g, key, "on-loan", fmt.Errorf("the loan %.60q is %s, and decides the %s; end it first with warren loans", loan.Name(), state, key))
 		}
 	}
 }
 
-// keepLoan does not let a file change a loan that has come to its state by a step, which has
-// recorded the day and moved the component too.
-func (p *planner) keepLoan(g *group) {
+// protectLoan does not let a file change the state, the person or the component of a loan that has
+// reached its state by a step of warren loans. Such a step has recorded its day in the field that
+// is named like the state, and has changed the component too.
+func (p *planner) protectLoan(g *group) {
 	state := g.row.Get("state")
 	if state == "" || g.row.Get(state) == "" {
 		return
 	}
 	for _, key := range []string{"state", "person", "component"} {
-		if text, had := g.values[key], g.row.Get(key); text != "" && had != "" && text != had {
-			p.refuse(g, key, "on-loan", fmt.Errorf("the loan has been %s since %s; take its next step with warren loans", state, g.row.Get(state)))
+		if text, stored := g.values[key], g.row.Get(key); text != "" && stored != "" && text != stored {
+			p.refuseValue(g, key, "on-loan", fmt.Errorf("the loan has been %s since %s; take its next step with warren loans", state, g.row.Get(state)))
 		}
 	}
 }
 
-// refuse makes a problem of the cell that has given a group a value.
-func (p *planner) refuse(g *group, key, code string, err error) {
+// refuseValue removes a value from a group, and adds a problem for the cell that the value came
+// from.
+func (p *planner) refuseValue(g *group, key, code string, err error) {
 	delete(g.values, key)
-	candidates := []*column{p.column[key]}
+	candidates := []*column{p.columnFor[key]}
 	if key == "holder" {
-		candidates = append(slices.Clone(p.holders), p.column[asLastName], p.column[asFirstName])
+		candidates = append(slices.Clone(p.holderColumns), p.columnFor[asLastName], p.columnFor[asFirstName])
 	}
 	for _, l := range g.lines {
 		for _, c := range candidates {
-			if c != nil && l.Cell(c.at).Text != "" {
-				l.problem(c, code, err)
+			if c != nil && l.Cell(c.index).Text != "" {
+				l.addProblem(c, code, err)
 				return
 			}
 		}
 	}
 }
 
-// endWarranty works out the end of a warranty from its length, and its start or the day of the
-// purchase. It tells whether that day is missing.
-func (p *planner) endWarranty(values map[string]string, bought string) (lacksStart bool) {
-	c := p.column[asWarrantyLength]
+// deriveWarrantyEnd sets warranty_ends in values from the warranty's length and its first day. That
+// day is the warranty's start, or else the purchase date in values, or else storedBought. It
+// returns true if there is a length but no such day.
+func (p *planner) deriveWarrantyEnd(values map[string]string, storedBought string) (lacksStart bool) {
+	c := p.columnFor[asWarrantyLength]
 	if c == nil || values["warranty_ends"] != "" {
 		return false
 	}
@@ -126,10 +133,10 @@ func (p *planner) endWarranty(values map[string]string, bought string) (lacksSta
 		return false
 	}
 	var begins string
-	if start := p.column[asWarrantyStart]; start != nil {
+	if start := p.columnFor[asWarrantyStart]; start != nil {
 		begins = values[start.key]
 	}
-	day, err := value.ParseDate(cmp.Or(begins, values["bought"], bought))
+	day, err := value.ParseDate(cmp.Or(begins, values["bought"], storedBought))
 	if err != nil {
 		return true
 	}
@@ -137,12 +144,14 @@ func (p *planner) endWarranty(values map[string]string, bought string) (lacksSta
 	return false
 }
 
-// endWarrantyOfRow is endWarranty with the day of the purchase that the register has.
-func (p *planner) endWarrantyOfRow(g *group) {
-	if !p.endWarranty(g.values, g.row.Get("bought")) || g.row.Get("warranty_ends") != "" {
+// deriveWarrantyEndOfRow calls deriveWarrantyEnd with the purchase date of the stored row, and adds
+// a problem if the end of the warranty stays unknown.
+func (p *planner) deriveWarrantyEndOfRow(g *group) {
+	lacksStart := p.deriveWarrantyEnd(g.values, g.row.Get("bought"))
+	if !lacksStart || g.row.Get("warranty_ends") != "" {
 		return
 	}
-	c := p.column[asWarrantyLength]
-	i := slices.IndexFunc(g.lines, func(l *line) bool { return l.Cell(c.at).Text != "" })
-	g.lines[i].problem(c, "no-start", errors.New("the end of the warranty cannot be worked out without a purchase date; add one"))
+	c := p.columnFor[asWarrantyLength]
+	i := slices.IndexFunc(g.lines, func(l *line) bool { return l.Cell(c.index).Text != "" })
+	g.lines[i].addProblem(c, "no-start", errors.New("the end of the warranty cannot be worked out without a purchase date; add one"))
 }

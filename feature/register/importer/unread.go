@@ -10,8 +10,8 @@ import (
 	"warren/feature/register/value"
 )
 
-// topics have the words by which a heading looks as if it bears on money, dates or who has a
-// thing. A word with an asterisk may be part of a longer one.
+// topics lists the words by which a heading seems to bear on money, dates, or who has a thing. A
+// word with an asterisk may be part of a longer word.
 const topics = `
 the renewal: *renew, *verlaeng, evergreen, rolling, rollover, tacit
 the cost: *cost, *price, pricing, fee, fees, amount, spend, spending, *expens, budget, charge, charges, rate, rent, rental, value, total, subtotal, sum, discount, bill, billing, billed, invoiced, *payment, paid, quantity, qty, seats, currency, vat, tax, monthly, quarterly, yearly, annual, annually, mrr, arr, acv, tcv, capex, opex, *kosten, *preis, *gebuehr, *betrag, *beitrag, *miete, *entgelt, rabatt, wert, restwert, buchwert, zeitwert, vertragswert, *summe, gesamt, *zahlung, *abrechnung, menge, anzahl, stueckzahl, netto, brutto, mwst, *monatlich, *jaehrlich, *leasing
@@ -20,20 +20,20 @@ the state: *status, state, condition, lifecycle, active, inactive, activated, re
 the holder: user, username, owner, holder, *assign, allocated, employee, staff, person, who, checked, checkout, issued, *borrow, loaned, lent, custodian, keeper, *nutzer, *anwender, *mitarbeiter, *besitzer, inhaber, ausgeliehen, verliehen, ausgegeben, zugewiesen, zugeordnet, recipient, responsible, colleague, empfaenger, *verantwortlich, zustaendig, kollege, kollegin
 `
 
-// topicOf is what a heading looks as if it bears on, or empty.
-func (p *planner) topicOf(heading string) string {
-	all := words(heading)
-	if whole := strings.Join(all, ""); value.OneOf(whole, "costcentre costcenter kostenstelle") {
+// topicOfHeading returns the topic that a heading seems to bear on, or "".
+func (p *planner) topicOfHeading(heading string) string {
+	words := splitWords(heading)
+	if whole := strings.Join(words, ""); value.OneOf(whole, "costcentre costcenter kostenstelle") {
 		return ""
 	}
-	hasHolder := p.hasHolder()
-	if hasHolder && value.OneOf(strings.Join(all, ""), "with bei") {
+	hasHolder := p.tableHasHolders()
+	if hasHolder && value.OneOf(strings.Join(words, ""), "with bei") {
 		return "the holder"
 	}
-	for topic, signs := range entries(topics) {
+	for topic, signs := range parseWordLists(topics) {
 		for _, sign := range signs {
 			part, anywhere := strings.CutPrefix(sign, "*")
-			found := slices.ContainsFunc(all, func(word string) bool { return word == part || anywhere && strings.Contains(word, part) })
+			found := slices.ContainsFunc(words, func(word string) bool { return word == part || anywhere && strings.Contains(word, part) })
 			if found && (hasHolder || topic != "the holder") {
 				return topic
 			}
@@ -42,31 +42,33 @@ func (p *planner) topicOf(heading string) string {
 	return ""
 }
 
-func (p *planner) hasHolder() bool {
+func (p *planner) tableHasHolders() bool {
 	return slices.Contains([]string{book.Components, book.Contracts, book.Loans}, p.table.Name)
 }
 
-// personIn gives the first cell of a column that names a person of the register, among the first lines.
+// personIn returns the first cell of a column that names a person of the register. It looks only at
+// the first lines.
 func (p *planner) personIn(c *column, rows []sheet.Line) (_ sheet.Cell, found bool) {
 	const linesTried = 200
 	person := book.Field{Type: book.Link, To: book.People}
 	for _, l := range rows[:min(len(rows), linesTried)] {
-		cell := l.Cell(c.at)
+		cell := l.Cell(c.index)
 		if isBlank(cell.Text) {
 			continue
 		}
-		customers := p.Homes[:min(len(p.Homes), 1)]
+		customers := p.DefaultCustomers[:min(len(p.DefaultCustomers), 1)]
 		if code, known := p.customerOf(p.cell(l, asCustomer).Text); known {
 			customers = []string{code}
 		}
-		if slices.ContainsFunc(customers, func(customer string) bool { return len(p.find(customer, person, cell.Text)) > 0 }) {
+		if slices.ContainsFunc(customers, func(customer string) bool { return len(p.findTargets(customer, person, cell.Text)) > 0 }) {
 			return cell, true
 		}
 	}
 	return sheet.Cell{}, false
 }
 
-// topicOfField is what a field bears on, or empty for one about which a wrong guess does little harm.
+// topicOfField returns the topic of a field, or "" for a field about which a wrong guess does
+// little harm.
 func topicOfField(key string) string {
 	switch key {
 	case "cost", "billed", "seats", asCurrency:
@@ -83,12 +85,13 @@ func topicOfField(key string) string {
 	return ""
 }
 
-// topicOfCell knows an amount, a period, and words such as "monthly" and "per user".
+// topicOfCell returns the topic of a cell that holds an amount, a period, or words such as
+// "monthly" and "per user". For any other cell it returns "".
 func topicOfCell(cell sheet.Cell) string {
 	amount, tail := splitRate(cell)
-	_, err := amount.Money(value.Notation{Decimal: '.'})
+	_, errPoint := amount.Money(value.Notation{Decimal: '.'})
 	_, errComma := amount.Money(value.Notation{Decimal: ','})
-	hasCurrency := err == nil || errComma == nil || strings.HasPrefix(amount.Amount(), "$")
+	hasCurrency := errPoint == nil || errComma == nil || strings.HasPrefix(amount.Amount(), "$")
 	r := rateOf(cell.Text)
 	period, _ := value.ParsePeriod(cell.WithUnit())
 	switch {
@@ -100,11 +103,11 @@ func topicOfCell(cell sheet.Cell) string {
 	return ""
 }
 
-// explainColumns notes what becomes of each column that bears on money, dates or who has a
-// thing, unless it simply is a field or the person has chosen what it is.
+// explainColumns adds a note on what becomes of each column that bears on money, dates or who has a
+// thing. A column needs no note if it simply is a field, or if the person has chosen its target.
 func (p *planner) explainColumns(rows []sheet.Line) {
 	for _, c := range p.columns {
-		first := slices.IndexFunc(rows, func(l sheet.Line) bool { return !isBlank(l.Cell(c.at).Text) })
+		first := slices.IndexFunc(rows, func(l sheet.Line) bool { return !isBlank(l.Cell(c.index).Text) })
 		if first < 0 || c.rank < 0 || c.target == asSecret {
 			continue
 		}
@@ -113,7 +116,7 @@ func (p *planner) explainColumns(rows []sheet.Line) {
 			p.explainRenewalFlag(c, rows)
 		case c.role == asRenewalDate:
 			p.note("renewal-date", c.heading, "", "the column %q is an extra field that gives the next renewal of a contract without another end", c.heading)
-		case c.role == asWarrantyLength, c.role == asWarrantyStart && p.column[asWarrantyLength] != nil:
+		case c.role == asWarrantyLength, c.role == asWarrantyStart && p.columnFor[asWarrantyLength] != nil:
 			p.note("warranty", c.heading, "", "the column %q is an extra field from which the end of the warranty is worked out", c.heading)
 		case c.role == asSeatHolder:
 			p.note("seat-holder", c.heading, "", "the column %q is taken to say who has a seat, and is only kept as text", c.heading)
@@ -124,29 +127,30 @@ func (p *planner) explainColumns(rows []sheet.Line) {
 		case topicOfField(c.target) != "" && c.target != "cost" && hasUnknownRemark(c.heading):
 			p.note("remark", c.heading, "", "the column %q is read as the field %s, without regard to its remark; --map %s keeps it as text",
 				c.heading, c.target, mapArgument(c.heading, asExtra))
-		case c.target == "name" && c.rank == lastResort && len(p.holders) > 0:
+		case c.target == "name" && c.rank == rankLastResort && len(p.holderColumns) > 0:
 			p.note("title-name", c.heading, "", "the column %q is read as the name; --map %s keeps it as text if it is the holder's job title", c.heading, mapArgument(c.heading, asExtra))
-		case c.target == "cost" && p.column["seats"] != nil && c.rate == rate{named: true} && hasAny(words(c.heading), "price preis"):
+		case c.target == "cost" && p.columnFor["seats"] != nil && c.rate == rate{namesCost: true} && hasAny(splitWords(c.heading), "price preis"):
 			p.note("all-seats", c.heading, "", "the amounts in the column %q are taken to be for all seats; call it \"Price per seat\" if they are for one", c.heading)
 		}
 	}
 }
 
-// explainExtra takes the lines from the first in which the column has a value.
+// explainExtra adds a note if a column that is kept only as an extra field seems to bear on a
+// topic. rows begin with the first line in which the column has a value.
 func (p *planner) explainExtra(c *column, rows []sheet.Line) {
-	example := rows[0].Cell(c.at)
-	m, _ := p.vocabulary.of(c.heading)
+	example := rows[0].Cell(c.index)
+	m, _ := p.vocabulary.lookup(c.heading)
 	topic := topicOfField(m.field)
 	if topic == "" {
-		topic = p.topicOf(c.heading)
+		topic = p.topicOfHeading(c.heading)
 	}
 	if topic == "" && (p.table.Name == book.Components || p.table.Name == book.Contracts) {
 		topic = topicOfCell(example)
 	}
-	if topic == "" && p.table.Name == book.Contracts && m.field == "name" && bare(p.headingOf("name")) == "name" { // which may be a person's
+	if topic == "" && p.table.Name == book.Contracts && m.field == "name" && bareForm(p.headingOf("name")) == "name" { // the column "Name" may hold people's names
 		topic = "the name"
 	}
-	if topic == "" && p.hasHolder() {
+	if topic == "" && p.tableHasHolders() {
 		if cell, found := p.personIn(c, rows); found {
 			topic = "the holder"
 			example = cell
@@ -157,7 +161,8 @@ func (p *planner) explainExtra(c *column, rows []sheet.Line) {
 	}
 }
 
-// adviceForUnread offers to read a column as a field only if the table has one for its topic.
+// adviceForUnread says what to do about a column that is kept only as text. It offers to read the
+// column as a field only if the table has a field for the topic.
 func (p *planner) adviceForUnread(c *column, topic string) string {
 	hasField := topic == "the name" || slices.ContainsFunc(p.table.Fields, func(f book.Field) bool { return topicOfField(f.Key) == topic })
 	switch {
@@ -173,7 +178,7 @@ func (p *planner) adviceForUnread(c *column, topic string) string {
 
 func (p *planner) explainRenewalFlag(c *column, rows []sheet.Line) {
 	for _, l := range rows {
-		text := l.Cell(c.at).Text
+		text := l.Cell(c.index).Text
 		if _, known := due.SaysRenews(text); !known && !isBlank(text) {
 			p.note("renewal-unclear", c.heading, text, "%.40q in the column %q (line %d) is neither yes nor no, so that contract may renew; give it renews_months",
 				text, c.heading, l.Number)
@@ -183,10 +188,10 @@ func (p *planner) explainRenewalFlag(c *column, rows []sheet.Line) {
 	p.note("renewal-flag", c.heading, "", "the column %q is an extra field that says whether a contract renews", c.heading)
 }
 
-// hasUnknownRemark tells whether a heading has more in brackets than a unit or a date's format.
+// hasUnknownRemark reports whether a heading has more in brackets than a unit or a date's format.
 func hasUnknownRemark(heading string) bool {
 	i := strings.IndexAny(heading, "([")
-	return i > 0 && slices.ContainsFunc(words(heading[i:]), func(word string) bool {
+	return i > 0 && slices.ContainsFunc(splitWords(heading[i:]), func(word string) bool {
 		return !isUnit(word) && strings.Trim(word, "dmytj") != "" && !value.OneOf(word, "utc iso date datum email e mail name optional required")
 	})
 }
@@ -200,7 +205,7 @@ func mapArgument(heading, target string) string {
 	return argument
 }
 
-// explainAllHeld says what to do about a file of which no line is imported.
+// explainAllHeld adds a note on what to do about a file of which no line is imported.
 func (p *planner) explainAllHeld() {
 	var advice []string
 	for _, r := range p.Preview.Held {
@@ -212,7 +217,7 @@ func (p *planner) explainAllHeld() {
 	p.note("all-held", first.GetColumn(), first.GetCode(), "every line is held back, so nothing is imported: %s", strings.Join(advice, "; "))
 }
 
-// adviceFor says what to do about a line that is held back.
+// adviceFor says what to do about a line that is held back with this code.
 func adviceFor(code, heading string) string {
 	switch {
 	case code == "customer" && heading == "":
