@@ -14,100 +14,113 @@ import (
 )
 
 const (
-	// A customer gets maxOfKind alerts for each kind of date, and all together get maxDeadlines.
-	// One more alert counts the rest of each kind.
-	maxOfKind, maxDeadlines = 20, 2000
-	// maxOutlook is maxDeadlines for the monthly summaries, which look outlookDays ahead.
+	// A customer gets up to maxOfKind alerts for each kind of date, and all customers together get
+	// up to maxDeadlines. One more alert for each customer and kind counts the rest.
+	maxOfKind    = 20
+	maxDeadlines = 2000
+	// maxOutlook takes the place of maxDeadlines for the monthly summaries, which look outlookDays
+	// ahead.
 	maxOutlook  = 10_000
 	outlookDays = value.Date(report.Horizon / (24 * time.Hour))
-	// maxOperations is how many an alert names.
+	// maxOperations is the most operations that an alert names.
 	maxOperations = 10
 )
 
-// deadlines lists the items that are overdue, due within days, or without a known date. It names
-// no more than most of them, and counts the rest.
-func deadlines(b *book.Book, items []due.Item, today, days value.Date, most int) (out []*fleetv1.Deadline) {
+// deadlines lists the items that are overdue, due within some days, or without a known date. It
+// names at most limit of them. The rest of each customer and kind are counted in one Deadline
+// without a name.
+func deadlines(b *book.Book, items []due.Item, today, days value.Date, limit int) (list []*fleetv1.Deadline) {
 	type group struct{ customer, kind string }
-	listed, rest := map[group]int{}, map[group]*fleetv1.Deadline{}
-	for _, it := range items {
-		if it.Date > today+days {
+	countByGroup := map[group]int{}
+	rest := map[group]*fleetv1.Deadline{}
+	for _, item := range items {
+		if item.Date > today+days {
 			continue
 		}
-		g := group{it.Row.Customer, string(it.Kind)}
-		if it.Date == 0 {
+		g := group{item.Row.Customer, string(item.Kind)}
+		if item.Date == 0 {
 			g.kind = fleet.UnknownDate
 		}
-		if d := rest[g]; d != nil {
-			d.Count++
+		if deadline := rest[g]; deadline != nil {
+			deadline.Count++
 			continue
 		}
-		d := &fleetv1.Deadline{Kind: g.kind, Customer: g.customer, Table: it.Row.Table, Row: it.Row.ID.String(), Date: it.Date.String(), Missing: it.Missing}
-		if it.Date != 0 {
-			d.Days = int32(it.Date - today)
+		deadline := &fleetv1.Deadline{Kind: g.kind, Customer: g.customer, Table: item.Row.Table, Row: item.Row.ID.String(), Date: item.Date.String(), Missing: item.Missing}
+		if item.Date != 0 {
+			deadline.Days = int32(item.Date - today)
 		}
-		if listed[g]++; listed[g] > maxOfKind || len(out) >= most {
-			d.Count, rest[g] = 1, d
+		countByGroup[g]++
+		if countByGroup[g] > maxOfKind || len(list) >= limit {
+			deadline.Count = 1
+			rest[g] = deadline
 		} else {
-			d.Name = it.PublicName(b)
+			deadline.Name = item.PublicName(b)
 		}
-		out = append(out, d)
+		list = append(list, deadline)
 	}
-	return out
+	return list
 }
 
-// matters tells whether a row gives weight to the alerts of what it needs.
-func matters(r *book.Row) bool {
+// isCriticalOrOperation reports whether a row is a critical component or an operation that is still
+// in use. Such a row gives weight to the alerts of the devices that it needs.
+func isCriticalOrOperation(r *book.Row) bool {
 	return r.Table == book.Components && (impact.Critical(r) || impact.IsOperation(r)) && !impact.Gone(r)
 }
 
-// impacts gives what stops with each device. It walks down from the rows that matter and passes
-// no row more than a few times, whereas a walk up from each device could take quadratic time.
+// impacts returns what stops with each device, by the device's ID. It walks down from the critical
+// components and operations, and passes no row more than a few times. A walk up from each device
+// could take quadratic time.
 func impacts(b *book.Book) map[string]*fleetv1.DeviceImpact {
-	var sources []*book.Row
+	var roots []*book.Row
 	for r := range b.Rows(book.Components) {
-		if matters(r) {
-			sources = append(sources, r)
+		if isCriticalOrOperation(r) {
+			roots = append(roots, r)
 		}
 	}
-	impact.Sort(sources)
-	critical, operations := map[*book.Row]bool{}, map[*book.Row][]*fleetv1.AffectedOperation{}
-	for _, source := range sources {
-		if impact.Critical(source) {
-			descend(b, source, func(r *book.Row) (isNew bool) {
-				isNew, critical[r] = !critical[r], true
-				return isNew
-			})
-		}
-		if impact.IsOperation(source) {
-			op := &fleetv1.AffectedOperation{Name: due.Shorten(source.Name()), Customer: source.Customer}
-			descend(b, source, func(r *book.Row) bool {
-				// What a row with enough operations needs has enough, too.
-				if has := operations[r]; len(has) > maxOperations || slices.Contains(has, op) {
+	impact.Sort(roots)
+	critical := map[*book.Row]bool{}
+	operations := map[*book.Row][]*fleetv1.AffectedOperation{}
+	for _, root := range roots {
+		if impact.Critical(root) {
+			descend(b, root, func(r *book.Row) bool {
+				if critical[r] {
 					return false
 				}
-				operations[r] = append(operations[r], op)
+				critical[r] = true
+				return true
+			})
+		}
+		if impact.IsOperation(root) {
+			operation := &fleetv1.AffectedOperation{Name: due.Shorten(root.Name()), Customer: root.Customer}
+			descend(b, root, func(r *book.Row) bool {
+				// If a row has enough operations, so has every row that it needs.
+				if known := operations[r]; len(known) > maxOperations || slices.Contains(known, operation) {
+					return false
+				}
+				operations[r] = append(operations[r], operation)
 				return true
 			})
 		}
 	}
-	out := map[string]*fleetv1.DeviceImpact{}
+	byDevice := map[string]*fleetv1.DeviceImpact{}
 	for r := range b.Rows(book.Components) {
-		if all := operations[r]; r.Facts != nil && (critical[r] || all != nil) {
-			if len(all) > maxOperations {
-				all[maxOperations] = &fleetv1.AffectedOperation{Customer: all[maxOperations].GetCustomer()}
+		if affected := operations[r]; r.Facts != nil && (critical[r] || affected != nil) {
+			if len(affected) > maxOperations { // an operation without a name says that there are more
+				affected[maxOperations] = &fleetv1.AffectedOperation{Customer: affected[maxOperations].GetCustomer()}
 			}
-			out[r.Facts.GetDevice()] = &fleetv1.DeviceImpact{Critical: critical[r], Operations: all}
+			byDevice[r.Facts.GetDevice()] = &fleetv1.DeviceImpact{Critical: critical[r], Operations: affected}
 		}
 	}
-	return out
+	return byDevice
 }
 
-// descend visits a row and what it needs. It goes on from those for which visit is true.
+// descend calls visit for a row and for the rows that it needs, directly or not. It does not go on
+// below a row for which visit returns false.
 func descend(b *book.Book, from *book.Row, visit func(*book.Row) bool) {
 	for stack := []*book.Row{from}; len(stack) > 0; {
 		r := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
-		if visit(r) {
+		if goOn := visit(r); goOn {
 			for _, needed := range (impact.Graph{Book: b}).Needs(r) {
 				stack = append(stack, needed)
 			}

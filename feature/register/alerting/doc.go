@@ -2,8 +2,8 @@
 //
 //	rows, roster, catalogue -> book.Book -> RegisterDigest -> telemetry program
 //
-// Each controller does so by itself, also without a quorum. The digest has the dates that are
-// near or unknown, and the devices that critical components and operations need. It is bounded,
-// and the Book is dropped once it is made. It is made again only when the rows or the day change,
-// or the devices while the register has something that could need them.
+// Each controller makes its own digest, even without a quorum. The digest has the dates that are
+// near or unknown, and the devices that critical components and operations need. Its size is
+// bounded, and the Book is dropped once the digest is made. A new digest is made only when the rows
+// or the day change, or when the devices change and the register has a row that could need them.
 package alerting

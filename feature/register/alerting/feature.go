@@ -26,13 +26,13 @@ import (
 
 // Monitoring is a controller's catalogue and alert engine.
 type Monitoring interface {
-	// Hardware is what a device has last reported of itself, or nil.
+	// Hardware returns the hardware that a device has last reported, or nil.
 	Hardware(device string) *fleetv1.Hardware
 	// ApplyRegister replaces the digest, and does not block.
 	ApplyRegister(*fleetv1.RegisterDigest)
 }
 
-// Feature keeps the digest current on a controller.
+// Feature returns the feature that keeps the digest current on a controller.
 func Feature(r *store.Register, m Monitoring) host.Feature {
 	return host.Feature{Parts: func() ([]host.Part, error) {
 		if r.Host.Controller == nil {
@@ -42,8 +42,8 @@ func Feature(r *store.Register, m Monitoring) host.Feature {
 			c := r.Host.Controller
 			w := &watcher{
 				joins:      r.Joined,
-				monitoring: m, signed: r.Signed, roster: c.Roster,
-				replica: func() rows.Set { return c.State().Snapshot().Rows() },
+				monitoring: m, confirmedRows: r.Signed, roster: c.Roster,
+				replicaRows: func() rows.Set { return c.State().Snapshot().Rows() },
 			}
 			return w.run(ctx, r.Host.Machine.View.Watch)
 		}
@@ -54,64 +54,72 @@ func Feature(r *store.Register, m Monitoring) host.Feature {
 // watcher makes digests. It is for one goroutine.
 type watcher struct {
 	monitoring Monitoring
-	// replica is cheap. signed asks the leader, and may have newer rows from before a restart.
-	replica func() rows.Set
-	signed  func(context.Context) (rows.Set, *registerv1.Freshness)
-	roster  func() *fleet.Roster
-	joins   book.Joins
+	// replicaRows is cheap. confirmedRows asks the leader, and may return newer rows from before a
+	// restart.
+	replicaRows   func() rows.Set
+	confirmedRows func(context.Context) (rows.Set, *registerv1.Freshness)
+	roster        func() *fleet.Roster
+	joins         book.Joins
 
-	// The last digest, and what it was made of.
+	// The last digest, and the inputs that it was made of.
 	digest  *fleetv1.RegisterDigest
 	rows    rows.Set
 	today   value.Date
 	devices []device
-	// linked is the result of linksDevices. Without it, devices is empty.
-	linked bool
+	// needsDevices is the result of linksDevices for rows. While it is false, devices is empty.
+	needsDevices bool
 }
 
-// device is what matches a device to its component.
+// device has the fields by which a device is matched to its component. member is the ID of the
+// member that runs on the device, if any.
 type device struct{ id, name, customer, serial, member string }
 
 func (w *watcher) run(ctx context.Context, watch func() <-chan struct{}) error {
 	for {
-		changed, began := watch(), time.Now()
+		changed := watch()
+		began := time.Now()
 		w.update(ctx, value.DateOf(began))
-		// The rest keeps a long import from being evaluated after each of its batches.
-		rest, wait := min(time.Second+4*time.Since(began), 10*time.Second), time.Minute
+		// The pause keeps a long import from being evaluated after each of its batches.
+		minPause := min(time.Second+4*time.Since(began), 10*time.Second)
+		maxWait := time.Minute
 		if !w.digest.GetConfirmed() {
-			wait = 10 * time.Second
+			maxWait = 10 * time.Second
 		}
-		if !retry.Pause(ctx, rest) || !retry.PauseOrWake(ctx, wait, changed) {
+		if !retry.Pause(ctx, minPause) {
+			return nil
+		}
+		if !retry.PauseOrWake(ctx, maxWait, changed) {
 			return nil
 		}
 	}
 }
 
-// update gives monitoring a new digest if it differs.
+// update makes the digest for a day, and gives it to monitoring if it differs from the last one.
 func (w *watcher) update(ctx context.Context, today value.Date) {
-	signed, confirmed := w.rows, w.digest.GetConfirmed()
-	if !confirmed || w.replica() != signed || today != w.today && signed.Size() > 0 {
+	signed := w.rows
+	confirmed := w.digest.GetConfirmed()
+	if !confirmed || w.replicaRows() != signed || today != w.today && signed.Size() > 0 {
 		var freshness *registerv1.Freshness
-		signed, freshness = w.signed(ctx)
+		signed, freshness = w.confirmedRows(ctx)
 		confirmed = freshness.GetStale() == ""
 	}
 	if signed != w.rows {
-		w.linked = linksDevices(signed)
+		w.needsDevices = linksDevices(signed)
 	}
 	var devices []device
-	if w.linked {
+	if w.needsDevices {
 		devices = w.listDevices()
 	}
 	next := &fleetv1.RegisterDigest{}
 	switch {
-	case signed.Size() == 0:
+	case signed.Size() == 0: // an empty register has an empty digest
 	case signed == w.rows && today == w.today && slices.Equal(devices, w.devices):
 		if confirmed == w.digest.GetConfirmed() {
 			return
 		}
 		next = proto.CloneOf(w.digest)
 	default:
-		next = evaluate(signed, devices, w.joins, today)
+		next = makeDigest(signed, devices, w.joins, today)
 	}
 	next.Confirmed = confirmed
 	w.rows = signed
@@ -123,53 +131,69 @@ func (w *watcher) update(ctx context.Context, today value.Date) {
 	}
 }
 
-// linksDevices tells whether a row could need or lend the component of a device.
+// linksDevices reports whether some row could need or lend the component of a device.
 func linksDevices(signed rows.Set) bool {
 	for id, history := range signed.All() {
-		if r := book.RowOf(id, history[0]); matters(&r) || r.Table == book.Loans && !r.Removed {
+		if r := book.RowOf(id, history[0]); isCriticalOrOperation(&r) || r.Table == book.Loans && !r.Removed {
 			return true
 		}
 	}
 	return false
 }
 
-// listDevices gives those that are components: all but sensors and sources.
-func (w *watcher) listDevices() (out []device) {
-	add := func(m *fleetv1.Machine) bool {
+// listDevices returns the devices that are components, which is all but sensors and sources, sorted
+// by ID.
+func (w *watcher) listDevices() (devices []device) {
+	add := func(m *fleetv1.Machine) {
 		if record := m.GetPolled().GetRecord(); !m.GetPolled().GetIsSource() && record.GetClass() != series.SensorClass {
-			out = append(out, device{m.GetId(), m.GetName(), m.GetCustomer(), w.monitoring.Hardware(m.GetId()).GetSerial(), record.GetMember()})
+			devices = append(devices, device{m.GetId(), m.GetName(), m.GetCustomer(), w.monitoring.Hardware(m.GetId()).GetSerial(), record.GetMember()})
 		}
-		return true
 	}
 	roster := w.roster()
-	roster.Devices()(add)
-	roster.Agentless.AllMany()(add)
-	slices.SortFunc(out, func(a, b device) int { return strings.Compare(a.id, b.id) })
-	return out
+	for m := range roster.Devices() {
+		add(m)
+	}
+	for m := range roster.Agentless.AllMany() {
+		add(m)
+	}
+	slices.SortFunc(devices, func(a, b device) int { return strings.Compare(a.id, b.id) })
+	return devices
 }
 
-// evaluate takes a member, the virtual machine that it runs on and its management controller
-// for one device, as package facts does.
-func evaluate(signed rows.Set, devices []device, joins book.Joins, today value.Date) *fleetv1.RegisterDigest {
-	var facts []*registerv1.Facts
-	members, partOf := map[[2]string]*registerv1.Facts{}, map[string]string{} // members are by customer and ID or serial number
-	for _, agentless := range []bool{false, true} {
+// mergeDevices returns the facts of devices. Like package facts, it takes a member, the virtual
+// machine that it runs on and its management controller for one device. partOf maps the ID of
+// each device that was merged to the ID of its member.
+func mergeDevices(devices []device) (facts []*registerv1.Facts, partOf map[string]string) {
+	// A key is a member's ID or its serial number, within one customer.
+	type key struct{ customer, word string }
+	members := map[key]*registerv1.Facts{}
+	partOf = map[string]string{}
+	for _, agentless := range []bool{false, true} { // the members come first
 		for _, d := range devices {
 			if (fleet.SourceOf(d.id) != "") != agentless {
 				continue
 			}
-			code, serial := identity.CustomerCode(d.customer), book.SerialKey(d.serial)
-			if member := cmp.Or(members[[2]string{code, d.member}], members[[2]string{code, serial}]); agentless && member != nil {
-				member.Serial, partOf[d.id] = cmp.Or(member.GetSerial(), d.serial), member.GetDevice()
+			code := identity.CustomerCode(d.customer)
+			serial := book.SerialKey(d.serial)
+			if member := cmp.Or(members[key{code, d.member}], members[key{code, serial}]); agentless && member != nil {
+				member.Serial = cmp.Or(member.GetSerial(), d.serial)
+				partOf[d.id] = member.GetDevice()
 				continue
 			}
 			f := &registerv1.Facts{Device: d.id, Name: d.name, Customer: code, Serial: d.serial}
 			facts = append(facts, f)
 			if !agentless {
-				members[[2]string{code, d.id}], members[[2]string{code, cmp.Or(serial, d.id)}] = f, f
+				members[key{code, d.id}] = f
+				members[key{code, cmp.Or(serial, d.id)}] = f
 			}
 		}
 	}
+	return facts, partOf
+}
+
+// makeDigest makes the digest of all customers' rows for a day.
+func makeDigest(signed rows.Set, devices []device, joins book.Joins, today value.Date) *fleetv1.RegisterDigest {
+	facts, partOf := mergeDevices(devices)
 	b := book.NewWithJoins(signed, facts, policy.RegisterRights{Read: policy.Owners{All: true}}, joins)
 	byDevice := impacts(b)
 	for id, member := range partOf {

@@ -33,15 +33,15 @@ type controller struct {
 func newController(t *testing.T) *controller {
 	c := &controller{World: storetest.New(t, "acme"), t: t}
 	c.watcher = watcher{
-		monitoring: c,
-		replica:    func() rows.Set { signed, _ := c.Register.Signed(c.Ctx); return signed },
-		roster:     func() *fleet.Roster { return fleet.NewRoster(&fleetv1.Roster{Machines: c.machines}) },
-		signed: func(context.Context) (rows.Set, *registerv1.Freshness) {
+		monitoring:  c,
+		replicaRows: func() rows.Set { signed, _ := c.Register.Signed(c.Ctx); return signed },
+		roster:      func() *fleet.Roster { return fleet.NewRoster(&fleetv1.Roster{Machines: c.machines}) },
+		confirmedRows: func(context.Context) (rows.Set, *registerv1.Freshness) {
 			c.asked++
 			if c.noLeader {
-				return c.replica(), &registerv1.Freshness{Stale: "no leader"}
+				return c.replicaRows(), &registerv1.Freshness{Stale: "no leader"}
 			}
-			return c.replica(), nil
+			return c.replicaRows(), nil
 		},
 	}
 	return c

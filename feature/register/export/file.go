@@ -14,7 +14,7 @@ import (
 // maxCells bounds the memory of an export in which many rows have extra fields of their own.
 const maxCells = 4 * sheet.MaxCells
 
-// File has rows of one table in the format "csv" or "xlsx".
+// File returns the given rows of one table as a file in the format "csv" or "xlsx".
 func File(b *book.Book, rows []*book.Row, table book.Table, format string) ([]byte, error) {
 	if format != "csv" && format != "xlsx" {
 		return nil, fault.New(fault.Invalid, "%.20q is no format of an export", format).Try("csv or xlsx")
@@ -24,32 +24,34 @@ func File(b *book.Book, rows []*book.Row, table book.Table, format string) ([]by
 		return nil, fault.New(fault.Invalid, "%d rows with %d different fields are too many for one file", len(rows), len(fields)).
 			Try("one customer at a time, or a search")
 	}
-	out := sheet.Table{Name: table.Name, Columns: []sheet.Column{{Heading: "id"}, {Heading: "customer"}}}
-	places := map[string]int{}
+	file := sheet.Table{Name: table.Name, Columns: []sheet.Column{{Heading: "id"}, {Heading: "customer"}}}
+	indexByKey := map[string]int{}
 	for i, f := range fields {
-		places[f.Key] = i
-		out.Columns = append(out.Columns, sheet.Column{Heading: f.Key, Kind: kindOf(f)})
+		indexByKey[f.Key] = i
+		file.Columns = append(file.Columns, sheet.Column{Heading: f.Key, Kind: columnKind(f)})
 	}
-	names := namesIn(b)
+	names := indexNames(b)
 	for _, r := range rows {
-		cells := make([]string, len(out.Columns))
-		cells[0], cells[1] = r.ID.String(), cmp.Or(r.Customer, "-")
+		cells := make([]string, len(file.Columns))
+		cells[0] = r.ID.String()
+		cells[1] = cmp.Or(r.Customer, "-")
 		for key, text := range r.All() {
-			i := places[key]
+			i := indexByKey[key]
 			if fields[i].IsLink() {
-				text = names.links(r, fields[i], b.Linked(r, key))
+				text = names.linkCell(r, fields[i], b.Linked(r, key))
 			}
 			cells[2+i] = text
 		}
-		out.Rows = append(out.Rows, cells)
+		file.Rows = append(file.Rows, cells)
 	}
 	if format == "csv" {
-		return out.CSV(), nil
+		return file.CSV(), nil
 	}
-	return out.XLSX()
+	return file.XLSX()
 }
 
-func extraFields(table book.Table, rows []*book.Row) (out []book.Field) {
+// extraFields returns the extra fields that any of the rows has, sorted by key.
+func extraFields(table book.Table, rows []*book.Row) (extras []book.Field) {
 	keys := map[string]bool{}
 	for _, r := range rows {
 		for key := range r.All() {
@@ -58,13 +60,13 @@ func extraFields(table book.Table, rows []*book.Row) (out []book.Field) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
 		if f, known := table.Field(key); !known {
-			out = append(out, f)
+			extras = append(extras, f)
 		}
 	}
-	return out
+	return extras
 }
 
-func kindOf(f book.Field) sheet.Kind {
+func columnKind(f book.Field) sheet.Kind {
 	switch f.Type {
 	case book.Date:
 		return sheet.Date
@@ -75,43 +77,46 @@ func kindOf(f book.Field) sheet.Kind {
 	}
 }
 
-// word is one by which Book.Find finds rows of a customer, in one table or in all.
-type word struct{ customer, table, folded string }
+// nameKey is a text by which Book.Find finds rows of a customer. table is "" for a search in all
+// tables.
+type nameKey struct{ customer, table, folded string }
 
-// names has the one row that a word finds, or nil where it fits several.
-type names map[word]*book.Row
+// nameIndex has the one row that each text finds, or nil for a text that fits several rows.
+type nameIndex map[nameKey]*book.Row
 
-func namesIn(b *book.Book) names {
-	n := names{}
+func indexNames(b *book.Book) nameIndex {
+	index := nameIndex{}
 	for r := range b.Rows("") {
 		for _, text := range [...]string{r.Get("name"), r.Get("tag"), r.Get("serial"), r.Get("email"), r.Facts.GetName()} {
-			if text = book.Fold(text); text == "" {
+			text = book.Fold(text)
+			if text == "" {
 				continue
 			}
-			for _, w := range [...]word{{r.Customer, r.Table, text}, {r.Customer, "", text}} {
-				if other, taken := n[w]; !taken {
-					n[w] = r
+			for _, key := range [...]nameKey{{r.Customer, r.Table, text}, {r.Customer, "", text}} {
+				if other, taken := index[key]; !taken {
+					index[key] = r
 				} else if other != r {
-					n[w] = nil
+					index[key] = nil
 				}
 			}
 		}
 	}
-	return n
+	return index
 }
 
-// links writes the rows that a field of r links to.
-func (n names) links(r *book.Row, f book.Field, linked []*book.Row) string {
+// linkCell returns the cell for the link field f of r, which links to the rows linked. A link gets
+// its row's ID unless an import would find that row by its name alone.
+func (index nameIndex) linkCell(r *book.Row, f book.Field, linked []*book.Row) string {
 	links := make([]sheet.Link, len(linked))
 	for i, to := range linked {
 		name := to.Name()
-		found, own := n[word{r.Customer, f.To, book.Fold(name)}]
-		if !own && f.To != book.Vendors { // an import finds a vendor by name only among its customer's
-			found = n[word{"", f.To, book.Fold(name)}]
+		found, customerHasName := index[nameKey{r.Customer, f.To, book.Fold(name)}]
+		if !customerHasName && f.To != book.Vendors { // an import finds a vendor by name only among the customer's own vendors
+			found = index[nameKey{"", f.To, book.Fold(name)}]
 		}
-		_, likeID := book.ParseID(name)
+		_, looksLikeID := book.ParseID(name)
 		links[i].Name = name
-		if found != to || likeID || strings.ContainsAny(name, ",;[\n") {
+		if found != to || looksLikeID || strings.ContainsAny(name, ",;[\n") {
 			links[i].ID = to.ID.String()
 		}
 	}

@@ -22,21 +22,21 @@ func Feature(r *store.Register) host.Feature {
 	}}
 }
 
-// piece bounds the content of one message.
-const piece = 1 << 20
+// chunkSize bounds the bytes of the file in one message.
+const chunkSize = 1 << 20
 
 func (s service) Export(ctx context.Context, req *registerv1.ExportRowsRequest, stream registerv1connect.ExportServiceExportServerStream) error {
-	asked := req.GetRows()
-	table, err := book.TableOf(asked.GetTable())
+	query := req.GetRows()
+	table, err := book.TableOf(query.GetTable())
 	if err != nil {
 		return err
 	}
-	b, scope, err := s.register.OpenFor(ctx, asked.GetCustomer())
+	b, scope, err := s.register.OpenFor(ctx, query.GetCustomer())
 	if err != nil {
 		return err
 	}
 	rows, err := b.Select(book.Query{
-		Scope: scope, Table: table.Name, Search: asked.GetSearch(), Where: asked.GetWhere(), Sort: asked.GetSort(), Descending: asked.GetDescending(),
+		Scope: scope, Table: table.Name, Search: query.GetSearch(), Where: query.GetWhere(), Sort: query.GetSort(), Descending: query.GetDescending(),
 	})
 	if err != nil {
 		return err
@@ -45,7 +45,7 @@ func (s service) Export(ctx context.Context, req *registerv1.ExportRowsRequest, 
 	if err != nil {
 		return err
 	}
-	for content := range slices.Chunk(file, piece) {
+	for content := range slices.Chunk(file, chunkSize) {
 		if err := stream.Send(&registerv1.ExportRowsResponse{Content: content, Rows: uint32(len(rows)), Freshness: b.Freshness}); err != nil {
 			return err
 		}

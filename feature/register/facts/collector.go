@@ -17,51 +17,57 @@ import (
 )
 
 const (
-	// fresh is how long Of gives the same answer without looking, while the View stays.
-	fresh = time.Second / 2
-	// moment is how long Of waits for controllers and gateways while their last answer is current.
-	moment = time.Second / 4
-	// current is how long the states in a controller's answer are believed.
-	current = time.Minute
-	// manyPause is the least time between two searches among the devices of sources with many.
-	manyPause = 5 * time.Second
+	// reuseFor is how long Of returns the same facts without asking again, while the trust log and
+	// the policy stay the same.
+	reuseFor = time.Second / 2
+	// briefWait is how long Of usually waits for controllers and gateways.
+	briefWait = time.Second / 4
+	// answerLifetime is how long the states in a controller's answer are believed.
+	answerLifetime = time.Minute
+	// minSetSearchInterval is the least time between two searches for the devices of device sets.
+	minSetSearchInterval = 5 * time.Second
 )
 
 // Collector gathers facts on a technician's machine.
 type Collector struct {
-	host   host.Host
-	asking sync.WaitGroup
+	host     host.Host
+	requests sync.WaitGroup
 
 	mu sync.Mutex
-	// facts were made at that time, of that log and policy.
+	// facts were composed at madeAt, under this trust log and this policy.
 	facts  []*registerv1.Facts
-	made   time.Time
+	madeAt time.Time
 	log    *trust.Log
 	policy *policy.Policy
-	// contacts is when the last contacts were brought up to date.
-	contacts time.Time
-	told     told
-	// answered is closed when the questions under way have ended, and is nil without any.
+	// contactsAt is when the devices' last contacts were last brought up to date.
+	contactsAt time.Time
+	answer     controllerAnswer
+	// answered is closed when the requests under way have ended, and cancel ends them. answered is
+	// nil while there are none.
 	answered chan struct{}
 	cancel   context.CancelFunc
 	file     file
 }
 
-// told is a controller's last answer. The zero value says that none has answered.
-type told struct {
+// controllerAnswer is what a controller has last answered. The zero value says that none has
+// answered.
+type controllerAnswer struct {
 	at        time.Time
 	summaries *search.Summaries
-	// many are the devices of sources with many, as they were at a revision and a time.
-	many     []*fleetv1.SearchHit
-	revision uint64
-	manyAt   time.Time
+	// setDevices are the devices of device sets, apart from sensors, as they were at setRevision
+	// and setDevicesAt.
+	setDevices   []*fleetv1.SearchHit
+	setRevision  uint64
+	setDevicesAt time.Time
 }
 
-// Feature opens it, and keeps its file within the rights of this machine's technician.
+// Feature returns the feature that opens the Collector, and keeps its file within the rights of
+// this machine's technician.
 func (c *Collector) Feature() host.Feature {
 	return host.Feature{
 		Open: func(h host.Host) {
-			c.host, c.file = h, openFile(h.Machine.Files.Dir().Path("register", "facts"))
+			c.host = h
+			c.file = openFile(h.Machine.Files.Dir().Path("register", "facts"))
 			c.facts = c.file.facts
 		},
 		Parts: func() ([]host.Part, error) {
@@ -70,13 +76,18 @@ func (c *Collector) Feature() host.Feature {
 	}
 }
 
+// run drops the facts that the technician may no longer read, whenever the trust log or the policy
+// may have changed.
 func (c *Collector) run(ctx context.Context) error {
 	for {
 		changed := c.host.Machine.View.Watch()
 		c.mu.Lock()
-		c.keep(c.facts)
+		c.keepReadable(c.facts)
 		c.mu.Unlock()
-		if !retry.Pause(ctx, fresh) || !retry.PauseOrWake(ctx, current, changed) {
+		if !retry.Pause(ctx, reuseFor) {
+			break
+		}
+		if !retry.PauseOrWake(ctx, answerLifetime, changed) {
 			break
 		}
 	}
@@ -85,35 +96,37 @@ func (c *Collector) run(ctx context.Context) error {
 		c.cancel()
 	}
 	c.mu.Unlock()
-	c.asking.Wait()
+	c.requests.Wait()
 	return nil
 }
 
-// Of gives the facts that the local caller of ctx may read. They must not be changed.
+// Of returns the facts that the local caller of ctx may read. The caller must not change them.
 func (c *Collector) Of(ctx context.Context) []*registerv1.Facts {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now := c.host.Machine.View.Now()
-	if c.log == now.Log && c.policy == now.Policy && time.Since(c.made) < fresh {
+	view := c.host.Machine.View.Now()
+	if c.log == view.Log && c.policy == view.Policy && time.Since(c.madeAt) < reuseFor {
 		return c.facts
 	}
-	c.await(ctx)
-	c.keep(c.compose())
-	c.made = time.Now()
-	c.log = now.Log
-	c.policy = now.Policy
+	c.askAndWait(ctx)
+	c.keepReadable(c.compose())
+	c.madeAt = time.Now()
+	c.log = view.Log
+	c.policy = view.Policy
 	return c.facts
 }
 
-// await asks the controllers and gateways, and waits a while for them. The questions outlast the
-// wait, so that a slow answer serves the next caller. It releases c.mu meanwhile.
-func (c *Collector) await(ctx context.Context) {
-	wait := moment
+// askAndWait asks the controllers and gateways, unless a request is under way, and waits a while
+// for them. The requests outlast the wait, so that a slow answer serves the next caller. The caller
+// holds c.mu, which is released during the wait.
+func (c *Collector) askAndWait(ctx context.Context) {
+	wait := briefWait
 	if c.answered == nil {
-		if time.Since(c.told.at) > current && c.host.Controllers.Reachable() && time.Since(c.made) > current {
+		// If all that is known is old, a controller's answer is worth a longer wait.
+		if time.Since(c.answer.at) > answerLifetime && c.host.Controllers.Reachable() && time.Since(c.madeAt) > answerLifetime {
 			wait = directory.OptionalWait
 		}
-		c.ask(ctx)
+		c.startRequests(ctx)
 	}
 	answered := c.answered
 	c.mu.Unlock()
@@ -121,70 +134,79 @@ func (c *Collector) await(ctx context.Context) {
 	retry.PauseOrWake(ctx, wait, answered)
 }
 
-func (c *Collector) ask(ctx context.Context) {
+// startRequests asks a controller and the gateways in the background. The caller holds c.mu.
+func (c *Collector) startRequests(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*directory.RequiredWait)
-	before, answered := c.told, make(chan struct{})
-	c.answered, c.cancel = answered, cancel
-	c.asking.Go(func() {
+	previous := c.answer
+	answered := make(chan struct{})
+	c.answered = answered
+	c.cancel = cancel
+	c.requests.Go(func() {
 		defer close(answered)
 		defer cancel()
-		var looking sync.WaitGroup
-		looking.Go(func() { c.host.Peers.LookFirst(ctx) })
-		after := c.askController(ctx, before)
+		var askingPeers sync.WaitGroup
+		askingPeers.Go(func() { c.host.Peers.LookFirst(ctx) })
+		answer := c.askController(ctx, previous)
 		c.mu.Lock()
-		c.told = after
+		c.answer = answer
 		c.mu.Unlock()
-		looking.Wait()
+		askingPeers.Wait()
 		c.mu.Lock()
 		c.answered = nil
 		c.mu.Unlock()
 	})
 }
 
-func (c *Collector) askController(ctx context.Context, before told) told {
+// askController fetches the summaries of all devices. It takes the devices of device sets from the
+// previous answer while those are recent enough. It returns the zero value if no controller
+// answers.
+func (c *Collector) askController(ctx context.Context, previous controllerAnswer) controllerAnswer {
 	finder := c.host.Devices.Finder(ctx)
 	finder.OptionalWait = directory.RequiredWait
 	summaries, err := finder.Summaries(ctx)
 	switch {
 	case err != nil:
-		return told{}
+		return controllerAnswer{}
 	case summaries == nil: // the caller may read no inventory
-		return told{at: time.Now(), summaries: &search.Summaries{}}
+		return controllerAnswer{at: time.Now(), summaries: &search.Summaries{}}
 	}
-	out := told{at: time.Now(), summaries: summaries}
+	answer := controllerAnswer{at: time.Now(), summaries: summaries}
 	if !slices.ContainsFunc(summaries.Sources, func(s *fleetv1.DeviceRecord) bool { return s.GetAgentless().GetKind() != "mqtt" }) {
-		return out // a broker has only sensors
+		return answer // a broker has only sensors
 	}
-	sameSources := before.summaries != nil && slices.EqualFunc(before.summaries.Sources, summaries.Sources, func(a, b *fleetv1.DeviceRecord) bool {
+	sameSources := previous.summaries != nil && slices.EqualFunc(previous.summaries.Sources, summaries.Sources, func(a, b *fleetv1.DeviceRecord) bool {
 		return a.GetId() == b.GetId() && a.GetCustomer() == b.GetCustomer()
 	})
-	if age := time.Since(before.manyAt); sameSources && (before.revision == summaries.ManyRevision && age < current || len(before.many) > 0 && age < manyPause) {
-		out.many = before.many
-		out.revision = before.revision
-		out.manyAt = before.manyAt
-		return out
+	age := time.Since(previous.setDevicesAt)
+	unchanged := previous.setRevision == summaries.ManyRevision && age < answerLifetime
+	searchedJustNow := len(previous.setDevices) > 0 && age < minSetSearchInterval
+	if sameSources && (unchanged || searchedJustNow) {
+		answer.setDevices = previous.setDevices
+		answer.setRevision = previous.setRevision
+		answer.setDevicesAt = previous.setDevicesAt
+		return answer
 	}
 	found, err := c.host.Devices.SearchAll(ctx, &fleetv1.SearchRequest{OnlyMany: true, Query: `device.class != "sensor"`})
 	if err != nil || found.GetNoAgentless() != "" {
-		return told{}
+		return controllerAnswer{}
 	}
-	out.many = found.GetHits()
-	out.revision = summaries.ManyRevision
-	out.manyAt = time.Now()
-	return out
+	answer.setDevices = found.GetHits()
+	answer.setRevision = summaries.ManyRevision
+	answer.setDevicesAt = time.Now()
+	return answer
 }
 
-// keep takes over those of facts whose rows this machine's technician may read, and brings the
-// file in line. The caller holds c.mu.
-func (c *Collector) keep(facts []*registerv1.Facts) {
-	m := &c.host.Machine
+// keepReadable sets c.facts to the facts of the customers whose rows this machine's technician may
+// read, and saves them to the file. The caller holds c.mu.
+func (c *Collector) keepReadable(facts []*registerv1.Facts) {
+	machine := &c.host.Machine
 	var readable policy.Owners
-	t, ok := m.Trust().TechnicianOfNode(m.ID)
+	technician, ok := machine.Trust().TechnicianOfNode(machine.ID)
 	if ok {
-		readable = m.View.RegisterRights(t).Read
+		readable = machine.View.RegisterRights(technician).Read
 	}
 	c.facts = slices.DeleteFunc(slices.Clone(facts), func(f *registerv1.Facts) bool { return !readable.Has(f.GetCustomer()) })
-	if err := c.file.save(c.facts, t.NotAfter.IsZero()); err != nil {
-		m.Log.Warn("the facts of the register were not saved", "error", err)
+	if err := c.file.save(c.facts, technician.NotAfter.IsZero()); err != nil {
+		machine.Log.Warn("the facts of the register were not saved", "error", err)
 	}
 }

@@ -19,55 +19,60 @@ import (
 	"warren/node/presence"
 )
 
-// compose makes the facts of now, and takes from c.facts what nobody tells. The caller holds c.mu.
+// compose returns the current facts. What no controller has answered lately, it takes from c.facts.
+// The caller holds c.mu.
 func (c *Collector) compose() []*registerv1.Facts {
-	before := make(map[string]*registerv1.Facts, len(c.facts))
+	previous := make(map[string]*registerv1.Facts, len(c.facts))
 	for _, f := range c.facts {
-		before[f.GetDevice()] = f
+		previous[f.GetDevice()] = f
 	}
-	answered := time.Since(c.told.at) < current
-	out := c.members(before, answered)
+	answered := time.Since(c.answer.at) < answerLifetime
+	facts := c.memberFacts(previous, answered)
 	if answered {
-		out = withAgentless(out, c.told)
+		facts = withAgentless(facts, c.answer)
 	} else {
 		for _, f := range c.facts {
 			if f.GetRole() == fleet.RoleAgentless {
 				f = proto.CloneOf(f)
 				f.State = presence.StateUnknown
-				out = append(out, f)
+				facts = append(facts, f)
 			}
 		}
 	}
-	steady := time.Since(c.contacts) < current
-	if !steady {
-		c.contacts = time.Now()
+	keepContacts := time.Since(c.contactsAt) < answerLifetime
+	if !keepContacts {
+		c.contactsAt = time.Now()
 	}
-	for i, f := range out {
-		old := before[f.GetDevice()]
+	for i, f := range facts {
+		old := previous[f.GetDevice()]
 		// A gateway forgets its handshakes when it restarts.
 		f.LastContact = max(f.GetLastContact(), old.GetLastContact())
-		if steady && old.GetState() == f.GetState() && old.GetLastContact() != 0 {
+		if keepContacts && old.GetState() == f.GetState() && old.GetLastContact() != 0 {
 			f.LastContact = old.GetLastContact()
 		}
 		if old != nil && proto.Equal(old, f) {
-			out[i] = old
+			facts[i] = old
 		}
 	}
-	return out
+	return facts
 }
 
-func (c *Collector) members(before map[string]*registerv1.Facts, answered bool) (out []*registerv1.Facts) {
-	log, seen := c.host.Machine.Shown(), c.host.Peers.Sight()
+// memberFacts returns the facts of the members. Their hardware comes from the controller's answer
+// if answered is set, and otherwise from the previous facts, which are by device ID.
+func (c *Collector) memberFacts(previous map[string]*registerv1.Facts, answered bool) (facts []*registerv1.Facts) {
+	log := c.host.Machine.Shown()
+	sight := c.host.Peers.Sight()
 	for d := range log.Devices() {
 		if d.Revoked {
 			continue
 		}
-		f := ofRecord(client.DeviceRecord(directory.Describe(log, d, seen)))
-		switch old := before[f.GetDevice()]; {
+		f := factsOfRecord(client.DeviceRecord(directory.Describe(log, d, sight)))
+		switch old := previous[f.GetDevice()]; {
 		case d.Client != nil:
-			f.Kind, f.LastContact = clientKind(d.Name, d.Tags), seen.Handshake(d.ID)*1000
+			f.Kind = clientKind(d.Name, d.Tags)
+			f.LastContact = sight.Handshake(d.ID) * 1000
 		case answered:
-			addSummary(f, c.told.summaries.ByNode[f.GetDevice()])
+			addSummary(f, c.answer.summaries.ByNode[f.GetDevice()])
 		case old != nil:
 			f.Kind = old.GetKind()
 			f.Serial = old.GetSerial()
@@ -76,38 +81,41 @@ func (c *Collector) members(before map[string]*registerv1.Facts, answered bool) 
 			f.Os = old.GetOs()
 			f.Virtual = old.GetVirtual()
 		}
-		if d.Client == nil && seen.Online(d) {
+		if d.Client == nil && sight.Online(d) {
 			f.LastContact = time.Now().UnixMilli()
 		}
-		out = append(out, f)
+		facts = append(facts, f)
 	}
-	return out
+	return facts
 }
 
-// withAgentless adds the devices without an agent to members. The virtual machine that a member
-// runs on, and a server with the serial number of one member, only complete that member's facts.
-func withAgentless(members []*registerv1.Facts, t told) []*registerv1.Facts {
+// withAgentless returns members followed by the devices without an agent. The virtual machine that
+// a member runs on, and a server with the serial number of exactly one member, are not added: they
+// complete that member's facts.
+func withAgentless(members []*registerv1.Facts, answer controllerAnswer) []*registerv1.Facts {
+	// A key is a device's ID or a serial number, within one customer.
 	type key struct{ customer, word string }
-	byID, bySerial := map[key]*registerv1.Facts{}, map[key][]*registerv1.Facts{}
+	byID := map[key]*registerv1.Facts{}
+	bySerial := map[key][]*registerv1.Facts{}
 	for _, f := range members {
 		byID[key{f.GetCustomer(), f.GetDevice()}] = f
 		if k := (key{f.GetCustomer(), book.SerialKey(f.GetSerial())}); k.word != "" {
 			bySerial[k] = append(bySerial[k], f)
 		}
 	}
-	var all []*fleetv1.DeviceSummary
-	for _, id := range slices.Sorted(maps.Keys(t.summaries.ByNode)) {
-		all = append(all, t.summaries.ByNode[id])
+	var summaries []*fleetv1.DeviceSummary
+	for _, id := range slices.Sorted(maps.Keys(answer.summaries.ByNode)) {
+		summaries = append(summaries, answer.summaries.ByNode[id])
 	}
-	for _, hit := range t.many {
-		all = append(all, hit.GetSummary())
+	for _, hit := range answer.setDevices {
+		summaries = append(summaries, hit.GetSummary())
 	}
-	for _, s := range all {
+	for _, s := range summaries {
 		polled := s.GetRecord().GetAgentless()
 		if polled == nil || classOf(s) == "sensor" || polled.GetKind() == "subnet" {
 			continue
 		}
-		f := ofRecord(s.GetRecord())
+		f := factsOfRecord(s.GetRecord())
 		addSummary(f, s)
 		member := byID[key{f.GetCustomer(), polled.GetMember()}]
 		if same := bySerial[key{f.GetCustomer(), book.SerialKey(f.GetSerial())}]; member == nil && len(same) == 1 && f.GetKind() == "server" {
@@ -117,14 +125,16 @@ func withAgentless(members []*registerv1.Facts, t told) []*registerv1.Facts {
 			members = append(members, f)
 			continue
 		}
-		member.Kind, member.Virtual = f.GetKind(), member.GetVirtual() || f.GetVirtual()
+		member.Kind = f.GetKind()
+		member.Virtual = member.GetVirtual() || f.GetVirtual()
 		member.Serial = cmp.Or(member.GetSerial(), f.GetSerial())
-		member.Manufacturer, member.Model = cmp.Or(member.GetManufacturer(), f.GetManufacturer()), cmp.Or(member.GetModel(), f.GetModel())
+		member.Manufacturer = cmp.Or(member.GetManufacturer(), f.GetManufacturer())
+		member.Model = cmp.Or(member.GetModel(), f.GetModel())
 	}
 	return members
 }
 
-func ofRecord(d *fleetv1.DeviceRecord) *registerv1.Facts {
+func factsOfRecord(d *fleetv1.DeviceRecord) *registerv1.Facts {
 	return &registerv1.Facts{
 		Device: d.GetId(), Name: d.GetName(), Customer: identity.CustomerCode(d.GetCustomer()), Role: d.GetRole(), State: d.GetState(),
 		Site: d.GetSite(), Kind: "hardware", Holder: d.GetOwner(), Private: d.GetOwnership() == "byod",
@@ -134,15 +144,18 @@ func ofRecord(d *fleetv1.DeviceRecord) *registerv1.Facts {
 // addSummary completes f with a summary, which may be nil.
 func addSummary(f *registerv1.Facts, s *fleetv1.DeviceSummary) {
 	hardware, system := s.GetInventory().GetHardware(), s.GetInventory().GetOs()
-	f.Serial = filledIn(hardware.GetSerial())
-	f.Manufacturer = filledIn(hardware.GetVendor())
-	f.Model = filledIn(hardware.GetModel())
-	f.Os, f.LastContact = book.Clean(system.GetPrettyName()), s.GetLastSeen()
-	f.Kind, f.Virtual = KindOf(s), hardware.GetVirtual() || classOf(s) == "vm"
+	f.Serial = withoutPlaceholder(hardware.GetSerial())
+	f.Manufacturer = withoutPlaceholder(hardware.GetVendor())
+	f.Model = withoutPlaceholder(hardware.GetModel())
+	f.Os = book.Clean(system.GetPrettyName())
+	f.LastContact = s.GetLastSeen()
+	f.Kind = KindOf(s)
+	f.Virtual = hardware.GetVirtual() || classOf(s) == "vm"
 }
 
-// filledIn drops what makers leave in fields that they do not use.
-func filledIn(text string) string {
+// withoutPlaceholder returns text, or "" if it is a placeholder that makers leave in fields which
+// they do not use.
+func withoutPlaceholder(text string) string {
 	switch book.SerialKey(text) {
 	case "", "systemmanufacturer", "systemproductname", "o.e.m.", "type1productconfigid":
 		return ""
@@ -154,7 +167,7 @@ func classOf(s *fleetv1.DeviceSummary) string {
 	return cmp.Or(s.GetInventory().GetClass(), s.GetRecord().GetAgentless().GetClass())
 }
 
-// KindOf is the kind of component that a summary tells of. s may be nil.
+// KindOf returns the kind of component that a summary describes. s may be nil.
 func KindOf(s *fleetv1.DeviceSummary) string {
 	hardware := s.GetInventory().GetHardware()
 	switch class := classOf(s); {
@@ -164,7 +177,7 @@ func KindOf(s *fleetv1.DeviceSummary) string {
 		return class
 	case class == "vm", hardware.GetVirtual():
 		return "server"
-	case class != "": // the battery of a UPS makes it no laptop
+	case class != "": // other classes are plain hardware, so that a UPS is no laptop for having a battery
 	case slices.Contains([]string{"laptop", "desktop", "server", "tablet"}, hardware.GetChassis()):
 		return hardware.GetChassis()
 	case s.GetReadings() != nil && s.GetReadings().Battery != nil:

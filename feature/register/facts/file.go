@@ -18,13 +18,13 @@ import (
 // file has the last known Facts, each after its length.
 type file struct {
 	path string
-	// facts are what it holds.
+	// facts are the content of the file.
 	facts []*registerv1.Facts
-	// exists is true also where it holds nothing that can be read.
+	// exists is true even if the file holds nothing that can be read.
 	exists bool
 }
 
-// openFile reads the file as far as it is undamaged. A controller can tell the rest again.
+// openFile reads the file up to the first damage. A controller can supply the rest again.
 func openFile(path string) file {
 	f := file{path: path}
 	in, err := os.Open(path)
@@ -34,16 +34,16 @@ func openFile(path string) file {
 	defer in.Close()
 	f.exists = true
 	for r := bufio.NewReader(in); ; {
-		one := &registerv1.Facts{}
-		if protodelim.UnmarshalFrom(r, one) != nil {
+		deviceFacts := &registerv1.Facts{}
+		if protodelim.UnmarshalFrom(r, deviceFacts) != nil {
 			return f
 		}
-		f.facts = append(f.facts, one)
+		f.facts = append(f.facts, deviceFacts)
 	}
 }
 
-// save replaces the file where facts differ from it. It deletes it where there are none, or none
-// may be on disk.
+// save replaces the file if facts differ from its content. It deletes the file if there are no
+// facts, or if onDisk is false.
 func (f *file) save(facts []*registerv1.Facts, onDisk bool) error {
 	if !onDisk || len(facts) == 0 {
 		if !f.exists {
@@ -52,15 +52,16 @@ func (f *file) save(facts []*registerv1.Facts, onDisk bool) error {
 		if err := os.Remove(f.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		f.facts, f.exists = nil, false
+		f.facts = nil
+		f.exists = false
 		return nil
 	}
 	if slices.Equal(f.facts, facts) {
 		return nil
 	}
 	var data bytes.Buffer
-	for _, one := range facts {
-		if _, err := protodelim.MarshalTo(&data, one); err != nil {
+	for _, deviceFacts := range facts {
+		if _, err := protodelim.MarshalTo(&data, deviceFacts); err != nil {
 			return err
 		}
 	}
@@ -68,23 +69,26 @@ func (f *file) save(facts []*registerv1.Facts, onDisk bool) error {
 	if err == nil {
 		err = disk.Replace(f.path, data.Bytes(), 0o600, disk.NoSync)
 	}
-	if err != nil && disk.Unwritable(err) { // the node reports that
-		return f.keepWithin(facts)
+	if err != nil && disk.Unwritable(err) { // the node itself reports an unwritable disk
+		return f.deleteUnlessWithin(facts)
 	}
 	if err == nil {
-		f.facts, f.exists = facts, true
+		f.facts = facts
+		f.exists = true
 	}
 	return err
 }
 
-// keepWithin leaves the old file for when there is no network, unless it has a device that facts
-// lacks, and that may not be read any more.
-func (f *file) keepWithin(facts []*registerv1.Facts) error {
-	readable := map[[2]string]bool{}
-	for _, one := range facts {
-		readable[[2]string{one.GetCustomer(), one.GetDevice()}] = true
+// deleteUnlessWithin is for a file that cannot be replaced. It leaves the old file for a time
+// without a network, unless the file has a device that facts lacks, which the technician may no
+// longer be allowed to read.
+func (f *file) deleteUnlessWithin(facts []*registerv1.Facts) error {
+	type key struct{ customer, device string }
+	readable := map[key]bool{}
+	for _, d := range facts {
+		readable[key{d.GetCustomer(), d.GetDevice()}] = true
 	}
-	if slices.ContainsFunc(f.facts, func(old *registerv1.Facts) bool { return !readable[[2]string{old.GetCustomer(), old.GetDevice()}] }) {
+	if slices.ContainsFunc(f.facts, func(old *registerv1.Facts) bool { return !readable[key{old.GetCustomer(), old.GetDevice()}] }) {
 		return f.save(nil, false)
 	}
 	return nil

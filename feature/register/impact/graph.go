@@ -11,30 +11,32 @@ import (
 // Graph is the dependencies among the rows of a Book.
 type Graph struct {
 	Book *book.Book
-	// Scope narrows the rows that need another. What a row needs may always be the provider's.
+	// Scope limits the rows that NeededBy returns. It does not limit Needs, since a row may always
+	// need one of the provider's rows.
 	Scope book.Scope
 }
 
-// Edges gives the neighbours of a row in one direction, each with the key of the linking field.
+// Edges returns the neighbours of a row in one direction, each with the key of the linking field.
 type Edges func(*book.Row) iter.Seq2[string, *book.Row]
 
-// IsOperation tells whether a row is a business operation.
+// IsOperation reports whether a row is a business operation.
 func IsOperation(r *book.Row) bool { return r.Table == book.Components && r.Kind() == "operation" }
 
-// IsLicence tells whether a row is a licence: a contract of that kind, or one with seats or programs.
+// IsLicence reports whether a row is a licence: a contract of that kind, or one with seats or
+// programs.
 func IsLicence(r *book.Row) bool {
 	return r.Table == book.Contracts && (r.Get("kind") == "licence" || r.Get("seats") != "" || r.Get("program") != "")
 }
 
-// Gone tells whether a row is a component that is retired or lost.
+// Gone reports whether a row is a component that is retired or lost.
 func Gone(r *book.Row) bool {
 	state := r.Get("state")
 	return r.Table == book.Components && (state == "retired" || state == "lost")
 }
 
-// owned tells whether a row is hardware that runs without its vendor. A server, or a component
-// of no clear kind, counts as rented until something shows that it was bought.
-func owned(r *book.Row) bool {
+// isOwnedHardware reports whether a row is hardware that runs without its vendor. A server, or a
+// component of no clear kind, counts as rented until something shows that it was bought.
+func isOwnedHardware(r *book.Row) bool {
 	if r.Table != book.Components || r.Facts.GetVirtual() {
 		return false
 	}
@@ -47,37 +49,38 @@ func owned(r *book.Row) bool {
 	return false
 }
 
-// supplies tells whether a field links to who supplies its row.
-func supplies(key string) bool { return key == "contract" || key == "vendor" }
+// isSupplierField reports whether the field with this key links to a row's vendor or contract.
+func isSupplierField(key string) bool { return key == "contract" || key == "vendor" }
 
-// stops tells whether r stops with the rows that one of its fields links to.
-func stops(r *book.Row, key string) bool {
-	return (key == "needs" || supplies(key) && !owned(r)) && !Gone(r)
+// dependsThrough reports whether r stops when a row stops that its field with this key links to.
+func dependsThrough(r *book.Row, key string) bool {
+	return (key == "needs" || isSupplierField(key) && !isOwnedHardware(r)) && !Gone(r)
 }
 
-// Needs gives the rows that r stops with.
+// Needs returns the rows that r directly depends on.
 func (g Graph) Needs(r *book.Row) iter.Seq2[string, *book.Row] {
 	return func(yield func(string, *book.Row) bool) {
 		for key, to := range g.Book.Links(r) {
-			if stops(r, key) && !yield(key, to) {
+			if dependsThrough(r, key) && !yield(key, to) {
 				return
 			}
 		}
 	}
 }
 
-// NeededBy gives the rows that stop with r.
+// NeededBy returns the rows that directly depend on r.
 func (g Graph) NeededBy(r *book.Row) iter.Seq2[string, *book.Row] {
 	return func(yield func(string, *book.Row) bool) {
 		for _, l := range g.Book.Backlinks(r) {
-			if g.Scope.Has(l.Row.Customer) && stops(l.Row, l.Key) && !yield(l.Key, l.Row) {
+			if g.Scope.Has(l.Row.Customer) && dependsThrough(l.Row, l.Key) && !yield(l.Key, l.Row) {
 				return
 			}
 		}
 	}
 }
 
-// Missing gives the needs of r that are rows which are gone or hidden.
+// Missing returns the IDs in the field needs of r whose rows are removed or hidden. A retired or
+// lost component misses nothing.
 func (g Graph) Missing(r *book.Row) []book.ID {
 	return slices.DeleteFunc(r.IDs("needs"), func(id book.ID) bool {
 		to := g.Book.Row(id)
@@ -88,17 +91,18 @@ func (g Graph) Missing(r *book.Row) []book.ID {
 // Step is a row that a walk has reached.
 type Step struct {
 	Row *book.Row
-	// From is the index of the step that led here, and Key the field that links the two.
+	// From is the index of the step that led here, and Key is the field that links the two rows.
 	From int
 	Key  string
 	// Depth is the number of links from the start.
 	Depth int
 }
 
-// Walk visits once each row that can be reached from start, the nearest first. The first
+// Walk returns one step for each row that can be reached from start, the nearest first. The first
 // step is start itself.
 func Walk(start *book.Row, next Edges) []Step {
-	steps, seen := []Step{{Row: start}}, map[*book.Row]bool{start: true}
+	steps := []Step{{Row: start}}
+	seen := map[*book.Row]bool{start: true}
 	for i := 0; i < len(steps); i++ {
 		for key, r := range next(steps[i].Row) {
 			if !seen[r] {
@@ -112,14 +116,14 @@ func Walk(start *book.Row, next Edges) []Step {
 
 // Effect is what the failure of one row means for the business.
 type Effect struct {
-	// Critical says that the row is marked as critical, or one that stops with it.
+	// Critical says that the row, or a row that stops with it, is marked as critical.
 	Critical bool
-	// Operations are those that stop, the critical ones first and then by name.
+	// Operations are the business operations that stop, in the order of Sort.
 	Operations []*book.Row
 }
 
-// Effect is that of a row of the Book. A row of the provider's can stop operations of any
-// customer in the Scope.
+// Effect returns what the failure of a row of the Book means. A row of the provider's can stop
+// operations of any customer in the Scope.
 func (g Graph) Effect(r *book.Row) Effect { return effectOf(Walk(r, g.NeededBy)) }
 
 func effectOf(stopped []Step) (e Effect) {
@@ -133,10 +137,10 @@ func effectOf(stopped []Step) (e Effect) {
 	return e
 }
 
-// Critical tells whether a row is marked as critical.
+// Critical reports whether a row is marked as critical.
 func Critical(r *book.Row) bool { return r.Get("critical") == "yes" }
 
-// Sort puts the critical rows before the others, and each by name.
+// Sort puts the critical rows before the others, and orders both parts by name.
 func Sort(rows []*book.Row) {
 	SortBy(rows, func(r *book.Row) int {
 		if Critical(r) {
@@ -153,39 +157,41 @@ func SortBy(rows []*book.Row, rank func(*book.Row) int) {
 		rank int
 		name string
 	}
-	all := make([]sortable, len(rows))
+	entries := make([]sortable, len(rows))
 	for i, r := range rows {
-		all[i] = sortable{r, rank(r), r.Name()}
+		entries[i] = sortable{r, rank(r), r.Name()}
 	}
-	slices.SortFunc(all, func(a, b sortable) int {
+	slices.SortFunc(entries, func(a, b sortable) int {
 		if a.rank != b.rank {
 			return cmp.Compare(a.rank, b.rank)
 		}
 		return cmp.Or(book.CompareText(a.name, b.name), cmp.Compare(a.row.ID, b.row.ID))
 	})
-	for i, s := range all {
+	for i, s := range entries {
 		rows[i] = s.row
 	}
 }
 
-// cycles gives at most maxCycles of those that can be reached from start. In each, a row
-// leads to the next and the last to the first. Where cycles share rows, it gives at least one.
-func cycles(start *book.Row, next Edges) (found [][]*book.Row) {
-	const left = -1
+// findCycles returns at most maxCycles of the cycles that can be reached from start. In each cycle
+// a row leads to the next, and the last row to the first. Of cycles that share rows, it returns at
+// least one.
+func findCycles(start *book.Row, next Edges) (found [][]*book.Row) {
+	const finished = -1
 	var path []*book.Row
-	places := map[*book.Row]int{} // in path, or left
+	indexInPath := map[*book.Row]int{} // finished once the row has left the path
 	var visit func(*book.Row)
 	visit = func(r *book.Row) {
-		places[r] = len(path)
+		indexInPath[r] = len(path)
 		path = append(path, r)
 		for _, to := range next(r) {
-			if at, seen := places[to]; !seen {
+			if index, seen := indexInPath[to]; !seen {
 				visit(to)
-			} else if at != left && len(found) < maxCycles {
-				found = append(found, slices.Clone(path[at:]))
+			} else if index != finished && len(found) < maxCycles {
+				found = append(found, slices.Clone(path[index:]))
 			}
 		}
-		places[r], path = left, path[:len(path)-1]
+		indexInPath[r] = finished
+		path = path[:len(path)-1]
 	}
 	visit(start)
 	return found

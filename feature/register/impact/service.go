@@ -13,7 +13,8 @@ import (
 	"warren/node/host"
 )
 
-// The bounds of one answer.
+// These bound one answer: the rows of each list, the cycles, and the rows that are named of a
+// cycle.
 const (
 	maxRows    = 1000
 	maxCycles  = 10
@@ -41,7 +42,8 @@ func (s service) Get(ctx context.Context, req *registerv1.GetImpactRequest) (_ *
 	if err != nil {
 		return nil, err
 	}
-	// With a customer, the row may be the provider's: what stops there if our data centre fails?
+	// With a customer, the row may also be the provider's: what stops at this customer if our data
+	// centre fails?
 	var row *book.Row
 	if scope.Only {
 		row, err = b.FindLink(scope.Customer, book.Field{To: table.Name}, req.GetName().GetRow())
@@ -51,10 +53,11 @@ func (s service) Get(ctx context.Context, req *registerv1.GetImpactRequest) (_ *
 	if err != nil {
 		return nil, err
 	}
-	return Graph{b, scope}.describe(row, int(min(cmp.Or(req.GetLimit(), maxRows), maxRows))), nil
+	limit := int(min(cmp.Or(req.GetLimit(), maxRows), maxRows))
+	return Graph{b, scope}.describe(row, limit), nil
 }
 
-// Brief is a row as the local API names it; nil for nil.
+// Brief returns the short message by which the local API names a row, or nil for a nil row.
 func Brief(r *book.Row) *registerv1.Dependency {
 	if r == nil {
 		return nil
@@ -62,82 +65,88 @@ func Brief(r *book.Row) *registerv1.Dependency {
 	return &registerv1.Dependency{Id: r.ID.String(), Table: r.Table, Name: r.Name(), Customer: r.Customer, Kind: r.Kind(), Critical: Critical(r)}
 }
 
-func briefs(all []*book.Row, limit int) (out []*registerv1.Dependency, total uint32) {
-	for _, r := range all[:min(len(all), limit)] {
-		out = append(out, Brief(r))
+// briefs returns the Brief of at most limit rows, and the number of all rows.
+func briefs(rows []*book.Row, limit int) (messages []*registerv1.Dependency, total uint32) {
+	for _, r := range rows[:min(len(rows), limit)] {
+		messages = append(messages, Brief(r))
 	}
-	return out, uint32(len(all))
+	return messages, uint32(len(rows))
 }
 
 func (g Graph) describe(row *book.Row, limit int) *registerv1.GetImpactResponse {
-	stopped, needed := Walk(row, g.NeededBy), Walk(row, g.Needs)
+	stopped := Walk(row, g.NeededBy)
+	needed := Walk(row, g.Needs)
 	effect := effectOf(stopped)
-	out := &registerv1.GetImpactResponse{
+	answer := &registerv1.GetImpactResponse{
 		Row: Brief(row), Critical: effect.Critical, Freshness: g.Book.Freshness,
-		Stops: tree(stopped, limit), TotalStops: uint32(len(stopped) - 1), Needs: tree(needed, limit), TotalNeeds: uint32(len(needed) - 1),
+		Stops: preorderTree(stopped, limit), TotalStops: uint32(len(stopped) - 1), Needs: preorderTree(needed, limit), TotalNeeds: uint32(len(needed) - 1),
 	}
-	out.Operations, out.TotalOperations = briefs(effect.Operations, limit)
-	out.Unsupported, out.TotalUnsupported = briefs(g.unsupported(stopped), limit)
+	answer.Operations, answer.TotalOperations = briefs(effect.Operations, limit)
+	answer.Unsupported, answer.TotalUnsupported = briefs(g.unsupported(stopped), limit)
 	missing := map[book.ID]bool{}
 	for _, s := range needed {
 		for _, id := range g.Missing(s.Row) {
 			missing[id] = true
 		}
 	}
-	out.Missing = uint32(len(missing))
+	answer.Missing = uint32(len(missing))
 	for _, cycle := range g.cyclesAround(row) {
-		m := &registerv1.DependencyCycle{}
-		m.Rows, m.Length = briefs(cycle, maxInCycle)
-		out.Cycles = append(out.Cycles, m)
+		message := &registerv1.DependencyCycle{}
+		message.Rows, message.Length = briefs(cycle, maxInCycle)
+		answer.Cycles = append(answer.Cycles, message)
 	}
-	return out
+	return answer
 }
 
-// unsupported gives the hardware that runs on while its vendor or contract is among the stopped.
-func (g Graph) unsupported(stopped []Step) (out []*book.Row) {
+// unsupported returns the hardware that goes on running, but whose vendor or contract is among the
+// stopped rows.
+func (g Graph) unsupported(stopped []Step) (hardware []*book.Row) {
 	seen := make(map[*book.Row]bool, len(stopped))
 	for _, s := range stopped {
 		seen[s.Row] = true
 	}
 	for _, s := range stopped {
 		for _, l := range g.Book.Backlinks(s.Row) {
-			if supplies(l.Key) && !seen[l.Row] && g.Scope.Has(l.Row.Customer) && !Gone(l.Row) {
+			if isSupplierField(l.Key) && !seen[l.Row] && g.Scope.Has(l.Row.Customer) && !Gone(l.Row) {
 				seen[l.Row] = true
-				out = append(out, l.Row)
+				hardware = append(hardware, l.Row)
 			}
 		}
 	}
-	Sort(out)
-	return out
+	Sort(hardware)
+	return hardware
 }
 
-// cyclesAround gives those among what a row needs and what needs it, each in the direction of
-// the needs and beginning with its lowest ID.
-func (g Graph) cyclesAround(row *book.Row) (out [][]*book.Row) {
-	above := cycles(row, g.NeededBy)
-	for _, cycle := range above {
+// cyclesAround returns the cycles among the rows that a row needs and the rows that need it. Each
+// cycle runs in the direction of the needs, and begins with its lowest ID.
+func (g Graph) cyclesAround(row *book.Row) (cycles [][]*book.Row) {
+	amongDependants := findCycles(row, g.NeededBy)
+	for _, cycle := range amongDependants {
 		slices.Reverse(cycle)
 	}
-	for _, cycle := range append(above, cycles(row, g.Needs)...) {
+	for _, cycle := range append(amongDependants, findCycles(row, g.Needs)...) {
 		first := slices.Index(cycle, slices.MinFunc(cycle, func(a, b *book.Row) int { return cmp.Compare(a.ID, b.ID) }))
 		cycle = slices.Concat(cycle[first:], cycle[:first])
-		if len(out) < maxCycles && !slices.ContainsFunc(out, func(known []*book.Row) bool { return slices.Equal(known, cycle) }) {
-			out = append(out, cycle)
+		if len(cycles) < maxCycles && !slices.ContainsFunc(cycles, func(known []*book.Row) bool { return slices.Equal(known, cycle) }) {
+			cycles = append(cycles, cycle)
 		}
 	}
-	return out
+	return cycles
 }
 
-// tree gives at most limit steps of a walk in preorder, without its start.
-func tree(steps []Step, limit int) (out []*registerv1.Dependency) {
+// preorderTree returns at most limit steps of a walk as a tree in preorder, without the walk's
+// start. The branches that lead to an operation come first, and are the last to be cut.
+func preorderTree(steps []Step, limit int) (nodes []*registerv1.Dependency) {
 	const toOperation, other = 0, 1
 	rank := slices.Repeat([]int{other}, len(steps))
 	for i, s := range slices.Backward(steps) {
 		if rank[i] == toOperation || IsOperation(s.Row) {
-			rank[i], rank[s.From] = toOperation, toOperation
+			rank[i] = toOperation
+			rank[s.From] = toOperation
 		}
 	}
-	// A step's parent is earlier and of no later rank, so it is kept whenever the step is.
+	// A step's parent comes earlier in steps and has no higher rank, so it is kept whenever the
+	// step is.
 	children := map[int][]int{}
 	for _, wanted := range []int{toOperation, other} {
 		for i := 1; i < len(steps) && limit > 0; i++ {
@@ -154,12 +163,13 @@ func tree(steps []Step, limit int) (out []*registerv1.Dependency) {
 			return cmp.Or(rank[a]-rank[b], book.CompareText(steps[a].Row.Name(), steps[b].Row.Name()))
 		})
 		for _, i := range children[parent] {
-			m := Brief(steps[i].Row)
-			m.Depth, m.Key = uint32(steps[i].Depth), steps[i].Key
-			out = append(out, m)
+			node := Brief(steps[i].Row)
+			node.Depth = uint32(steps[i].Depth)
+			node.Key = steps[i].Key
+			nodes = append(nodes, node)
 			emit(i)
 		}
 	}
 	emit(0)
-	return out
+	return nodes
 }
