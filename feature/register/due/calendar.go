@@ -13,17 +13,19 @@ import (
 	"warren/feature/register/value"
 )
 
-// withLaterTerms adds the notice deadlines that follow the next one until a day, since a
-// calendar is not asked again. It adds at most limit of them, and counts the rest.
+// withLaterTerms adds to items the notice deadlines of later terms, up to the day until, because a
+// calendar file is not fetched again. It adds at most limit deadlines, and counts the rest. It
+// returns the items sorted.
 func withLaterTerms(items []Item, until value.Date, limit int) (_ []Item, omitted int) {
-	for i, most := 0, len(items)+limit; i < len(items); i++ {
-		if it := items[i]; it.Kind == Notice && it.Date != 0 {
-			switch c := ContractOf(it.Row.Fields, it.Date+1); {
-			case c.Notice == 0 || c.Notice > until:
-			case len(items) >= most:
+	maxLen := len(items) + limit
+	for i := 0; i < len(items); i++ { // this also visits the items that it appends
+		if item := items[i]; item.Kind == Notice && item.Date != 0 {
+			switch next := ContractOf(item.Row.Fields, item.Date+1); {
+			case next.Notice == 0 || next.Notice > until:
+			case len(items) >= maxLen:
 				omitted++
 			default:
-				items = append(items, Item{Notice, it.Row, c.Notice, nil, &c})
+				items = append(items, Item{Notice, item.Row, next.Notice, nil, &next})
 			}
 		}
 	}
@@ -31,39 +33,41 @@ func withLaterTerms(items []Item, until value.Date, limit int) (_ []Item, omitte
 	return items, omitted
 }
 
-// calendar writes items that have a date as all-day events of RFC 5545. The same rows give the
-// same bytes. A UID lacks the event's date, so that a calendar moves an event that it has.
+// calendar returns items, which must have a date, as all-day events of RFC 5545. The same rows give
+// the same bytes. The UID of an event that does not recur lacks its date, so that a calendar
+// program moves the event when the date changes.
 func calendar(b *book.Book, items []Item) []byte {
-	const day, moment = "20060102", "20060102T150405Z"
+	const dateLayout, timeLayout = "20060102", "20060102T150405Z"
 	var out bytes.Buffer
 	write := func(lines ...string) {
 		for _, line := range lines {
-			fold(&out, line)
+			writeFolded(&out, line)
 		}
 	}
 	write("BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:-//warren//register//EN", "CALSCALE:GREGORIAN", "X-WR-CALNAME:warren: what is due")
-	for _, it := range items {
-		uid, changed := fmt.Sprintf("%s-%s", it.Row.ID, it.Kind), time.Unix(0, 0)
-		if it.Row.Batch != nil {
-			changed = it.Row.Batch.Time
+	for _, item := range items {
+		uid := fmt.Sprintf("%s-%s", item.Row.ID, item.Kind)
+		changed := time.Unix(0, 0)
+		if item.Row.Batch != nil {
+			changed = item.Row.Batch.Time
 		}
-		title, about := it.words()
-		title += it.PublicName(b)
-		if it.Row.Customer != "" {
-			title += " (" + it.Row.Customer + ")"
+		title, description := item.eventTexts()
+		title += item.PublicName(b)
+		if item.Row.Customer != "" {
+			title += " (" + item.Row.Customer + ")"
 		}
-		switch it.Kind { // these come again with each term
+		switch item.Kind { // these kinds recur with each term, so the UID names the term
 		case Notice:
-			uid += "-" + it.Contract.NoticeEnds.Time().Format(day)
+			uid += "-" + item.Contract.NoticeEnds.Time().Format(dateLayout)
 		case Renewal:
-			uid += "-" + it.Date.Time().Format(day)
+			uid += "-" + item.Date.Time().Format(dateLayout)
 		default:
 		}
-		write("BEGIN:VEVENT", "UID:"+uid+"@warren", "DTSTAMP:"+changed.UTC().Format(moment), fmt.Sprint("SEQUENCE:", it.Row.Revision),
-			"DTSTART;VALUE=DATE:"+it.Date.Time().Format(day), "DURATION:P1D", "TRANSP:TRANSPARENT", "SUMMARY:"+escape(title),
-			"DESCRIPTION:"+escape(fmt.Sprintf("%swarren register show %s %s", about, it.Row.Table, it.Row.ID)))
-		if it.Kind == Notice {
-			write("BEGIN:VALARM", "ACTION:DISPLAY", "TRIGGER:-P7D", "DESCRIPTION:"+escape(title), "END:VALARM")
+		write("BEGIN:VEVENT", "UID:"+uid+"@warren", "DTSTAMP:"+changed.UTC().Format(timeLayout), fmt.Sprint("SEQUENCE:", item.Row.Revision),
+			"DTSTART;VALUE=DATE:"+item.Date.Time().Format(dateLayout), "DURATION:P1D", "TRANSP:TRANSPARENT", "SUMMARY:"+escapeText(title),
+			"DESCRIPTION:"+escapeText(fmt.Sprintf("%swarren register show %s %s", description, item.Row.Table, item.Row.ID)))
+		if item.Kind == Notice {
+			write("BEGIN:VALARM", "ACTION:DISPLAY", "TRIGGER:-P7D", "DESCRIPTION:"+escapeText(title), "END:VALARM")
 		}
 		write("END:VEVENT")
 	}
@@ -71,8 +75,8 @@ func calendar(b *book.Book, items []Item) []byte {
 	return out.Bytes()
 }
 
-// words are the start of an event's title and of its description.
-func (it Item) words() (title, about string) {
+// eventTexts returns the start of an event's title and the start of its description.
+func (it Item) eventTexts() (title, description string) {
 	switch it.Kind {
 	case Notice:
 		return "Last day for notice: ", fmt.Sprintf("With notice it ends on %s. Otherwise it renews.\n", it.Contract.NoticeEnds)
@@ -91,8 +95,8 @@ func (it Item) words() (title, about string) {
 	}
 }
 
-// escape makes a TEXT value (section 3.3.11).
-func escape(text string) string {
+// escapeText returns text as a TEXT value of RFC 5545, section 3.3.11.
+func escapeText(text string) string {
 	var b strings.Builder
 	for _, r := range text {
 		switch {
@@ -109,8 +113,9 @@ func escape(text string) string {
 	return b.String()
 }
 
-// fold writes a content line in parts of at most 75 bytes, and splits no character (section 3.1).
-func fold(out *bytes.Buffer, line string) {
+// writeFolded writes a content line in parts of at most 75 bytes, and splits no character (RFC
+// 5545, section 3.1).
+func writeFolded(out *bytes.Buffer, line string) {
 	for room := 75; len(line) > room; room = 74 {
 		for !utf8.RuneStart(line[room]) {
 			room--

@@ -14,7 +14,8 @@ import (
 // Kind says what happens on an Item's date.
 type Kind string
 
-// The kinds. A Renewal is listed only where notice is too late or its deadline is unknown.
+// The kinds of items. A Renewal is listed only if it is too late for notice, or the deadline is
+// unknown.
 const (
 	Notice   Kind = "notice"
 	Renewal  Kind = "renewal"
@@ -26,52 +27,53 @@ const (
 )
 
 const (
-	// Soon is how many days ahead the list looks by default, and the alert always.
+	// Soon is how many days ahead the alerts look, and the list does by default.
 	Soon = 30
-	// linger is how many days the end of a contract, licence or warranty stays listed. Loans and
-	// decisions stay until somebody closes them.
-	linger = 30
+	// lingerDays is how many days the end of a contract, licence or warranty stays listed. Loans
+	// and decisions stay until somebody closes them.
+	lingerDays = 30
 )
 
 // Item is one date of a row.
 type Item struct {
 	Kind Kind
 	Row  *book.Row
-	// Date is zero where it is unknown, and Missing then has the keys of the fields that it needs.
+	// Date is zero if it is unknown. Missing then has the keys of the fields that are needed to
+	// work it out.
 	Date    value.Date
 	Missing []string
 	// Contract is nil for a row of another table.
 	Contract *Contract
 }
 
-// Items gives what is overdue today, what is due until a day, and what is unknown, in that
-// order. Equal dates are ordered by the row's ID.
-func Items(b *book.Book, s book.Scope, today, until value.Date) (out []Item) {
-	add := func(it Item, from value.Date) {
-		if it.Date == 0 || from <= it.Date && it.Date <= until {
-			out = append(out, it)
+// Items returns the items that are overdue today, then those that are due up to the day until, and
+// last those whose date is unknown. Items of one date are ordered by the row's ID.
+func Items(b *book.Book, s book.Scope, today, until value.Date) (items []Item) {
+	add := func(item Item, earliest value.Date) {
+		if item.Date == 0 || earliest <= item.Date && item.Date <= until {
+			items = append(items, item)
 		}
 	}
-	// An empty field sets no date, but one that cannot be read hides a date.
-	addField := func(kind Kind, r *book.Row, key string, from value.Date) {
-		it := Item{Kind: kind, Row: r, Date: r.Date(key)}
-		if it.Date == 0 {
+	// An empty field gives no item. A field that cannot be read gives an item with an unknown date.
+	addField := func(kind Kind, r *book.Row, key string, earliest value.Date) {
+		item := Item{Kind: kind, Row: r, Date: r.Date(key)}
+		if item.Date == 0 {
 			if r.Get(key) == "" {
 				return
 			}
-			it.Missing = []string{key}
+			item.Missing = []string{key}
 		}
-		add(it, from)
+		add(item, earliest)
 	}
 	for r := range b.In(s, "") {
 		switch r.Table {
 		case book.Contracts:
-			for _, it := range contractItems(r, today) {
-				add(it, today-linger)
+			for _, item := range contractItems(r, today) {
+				add(item, today-lingerDays)
 			}
 		case book.Components:
 			if !impact.Gone(r) {
-				addField(Warranty, r, "warranty_ends", today-linger)
+				addField(Warranty, r, "warranty_ends", today-lingerDays)
 			}
 		case book.Loans:
 			if state := r.Get("state"); state == "" || state == "shipped" || state == "received" {
@@ -83,10 +85,11 @@ func Items(b *book.Book, s book.Scope, today, until value.Date) (out []Item) {
 			}
 		}
 	}
-	slices.SortFunc(out, byDate)
-	return out
+	slices.SortFunc(items, byDate)
+	return items
 }
 
+// byDate orders items by date, with unknown dates last.
 func byDate(a, b Item) int {
 	if (a.Date == 0) != (b.Date == 0) {
 		return cmp.Compare(b.Date, a.Date)
@@ -94,25 +97,28 @@ func byDate(a, b Item) int {
 	return cmp.Or(cmp.Compare(a.Date, b.Date), cmp.Compare(a.Row.ID, b.Row.ID), cmp.Compare(a.Kind, b.Kind))
 }
 
-func contractItems(r *book.Row, today value.Date) (out []Item) {
-	c, end := ContractOf(r.Fields, today), End
+func contractItems(r *book.Row, today value.Date) (items []Item) {
+	c := ContractOf(r.Fields, today)
+	endKind := End
 	if r.Get("kind") == "licence" {
-		end = Licence
+		endKind = Licence
 	}
 	switch {
 	case c.Renews:
-		out = append(out, Item{Notice, r, c.Notice, c.Missing, &c})
-		// Where the next chance follows at once, a missed one is not worth a line of its own.
-		if c.Ends != 0 && (c.Notice == 0 || c.Notice > c.Ends+linger+1) {
-			out = append(out, Item{Renewal, r, c.Ends, nil, &c})
+		items = append(items, Item{Notice, r, c.Notice, c.Missing, &c})
+		// A renewal is not worth an item of its own if the next deadline for notice follows soon
+		// after it.
+		if c.Ends != 0 && (c.Notice == 0 || c.Notice > c.Ends+lingerDays+1) {
+			items = append(items, Item{Renewal, r, c.Ends, nil, &c})
 		}
 	case c.Missing != nil, c.Ends != 0 && (!c.Cancelled || !c.Ended):
-		out = append(out, Item{end, r, c.Ends, c.Missing, &c})
+		items = append(items, Item{endKind, r, c.Ends, c.Missing, &c})
 	}
-	return out
+	return items
 }
 
-// Name is what lists call the item. A loan without a name is called after its component.
+// Name returns the name under which lists show the item. A loan without a name is called after its
+// component.
 func (it Item) Name(b *book.Book) string {
 	if it.Kind == Loan && it.Row.Get("name") == "" {
 		return it.PublicName(b)
@@ -120,7 +126,7 @@ func (it Item) Name(b *book.Book) string {
 	return Shorten(it.Row.Name())
 }
 
-// PublicName is Name for alerts and calendar files, from which a person cannot be erased. It
+// PublicName is like Name, for alerts and calendar files, from which a person cannot be erased. It
 // never uses a loan's own name, which is often the borrower's.
 func (it Item) PublicName(b *book.Book) string {
 	if it.Kind != Loan {
@@ -134,15 +140,16 @@ func (it Item) PublicName(b *book.Book) string {
 
 // Shorten makes a name one line of at most 100 characters.
 func Shorten(name string) string {
-	const most = 100
-	if name = strings.Join(strings.Fields(name), " "); utf8.RuneCountInString(name) > most {
-		return string([]rune(name)[:most-1]) + "…"
+	const maxRunes = 100
+	name = strings.Join(strings.Fields(name), " ")
+	if utf8.RuneCountInString(name) > maxRunes {
+		return string([]rune(name)[:maxRunes-1]) + "…"
 	}
 	return name
 }
 
-// Costs adds up what the running contracts cost a year, by currency, and counts those whose
-// cost is unknown.
+// Costs adds up what the running contracts cost a year, by currency, and counts the running
+// contracts whose cost is unknown.
 func Costs(b *book.Book, s book.Scope, today value.Date) (sums value.Sum, unknown int) {
 	for r := range b.In(s, book.Contracts) {
 		switch c := ContractOf(r.Fields, today); {

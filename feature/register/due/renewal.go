@@ -16,11 +16,11 @@ type renewalFields struct {
 	renews, never bool
 	// mentioned says that some field is about a renewal, so that a licence is not perpetual.
 	mentioned bool
-	// date is that of the next renewal, or zero.
+	// date is the day of the next renewal, or zero.
 	date value.Date
 }
 
-func renewalFieldsOf(f book.Fields) (out renewalFields) {
+func renewalFieldsOf(f book.Fields) (fields renewalFields) {
 	// A field that is certainly the switch for renewals overrules the others.
 	var switchedOn, switchedOff, suggested bool
 	for key, text := range f.All() {
@@ -30,7 +30,7 @@ func renewalFieldsOf(f book.Fields) (out renewalFields) {
 		renews, known := SaysRenews(text)
 		isFlag := IsRenewalFlag(key)
 		switch {
-		case key == "renews_months":
+		case key == "renews_months": // if the field holds a number, ContractOf goes by that
 			suggested = true
 			continue
 		case slices.Contains([]string{"", "na", "ka"}, strings.Join(lowerWords(text), "")):
@@ -46,14 +46,14 @@ func renewalFieldsOf(f book.Fields) (out renewalFields) {
 		case isFlag || IsRenewalDate(key):
 			suggested = true
 			if date, err := value.ParseDate(text); err == nil {
-				out.date = date
+				fields.date = date
 			}
 		}
-		out.mentioned = out.mentioned || renews || !known
+		fields.mentioned = fields.mentioned || renews || !known
 	}
-	out.never = switchedOff && !switchedOn
-	out.renews = switchedOn || suggested && !out.never
-	return out
+	fields.never = switchedOff && !switchedOn
+	fields.renews = switchedOn || suggested && !fields.never
+	return fields
 }
 
 func mentionsRenewal(key string) bool {
@@ -61,8 +61,8 @@ func mentionsRenewal(key string) bool {
 	return strings.Contains(key, "renew") || strings.Contains(key, "verläng") || strings.Contains(key, "verlaeng") || strings.Contains(key, "evergreen")
 }
 
-// The words of keys that say whether a contract renews, those that make it the day on which it
-// does, and those that turn a key or an answer round.
+// flagWords are the words of keys that say whether a contract renews. dateWords turn such a key
+// into one for the day of the renewal, and negations reverse a key or an answer.
 const (
 	flagWords = "auto autom automatic automatically autorenew autorenews autorenewal renew renews renewal renewing evergreen tacit " +
 		"contract subscription licence license type mode will do does is it enabled " +
@@ -71,21 +71,24 @@ const (
 	negations = "no not non never none off disabled without kein keine nein nicht nie niemals ohne aus deaktiviert"
 )
 
-// IsRenewalFlag tells whether an extra field with this key says whether its contract renews.
-func IsRenewalFlag(key string) bool { return consistsOf(key, flagWords) }
+// IsRenewalFlag reports whether an extra field with this key says whether its contract renews.
+func IsRenewalFlag(key string) bool { return isRenewalKeyOf(key, flagWords) }
 
-// IsRenewalDate tells whether an extra field with this key has the day of the next renewal.
+// IsRenewalDate reports whether an extra field with this key has the day of the next renewal.
 func IsRenewalDate(key string) bool {
-	return consistsOf(key, flagWords+" "+dateWords) && !IsRenewalFlag(key)
+	return isRenewalKeyOf(key, flagWords+" "+dateWords) && !IsRenewalFlag(key)
 }
 
-// isNegated knows keys such as "Do not renew".
+// isNegated reports whether a key is a negated flag, such as "Do not renew". A negation
+// at the end, as in "Renewal no", does not count.
 func isNegated(key string) bool {
 	words := keyWords(key)
-	return consistsOf(key, flagWords+" "+negations) && !IsRenewalFlag(key) && !value.OneOf(words[len(words)-1], negations)
+	return isRenewalKeyOf(key, flagWords+" "+negations) && !IsRenewalFlag(key) && !value.OneOf(words[len(words)-1], negations)
 }
 
-func consistsOf(key, allowed string) bool {
+// isRenewalKeyOf reports whether a key mentions a renewal, and has only words from the list
+// allowed.
+func isRenewalKeyOf(key, allowed string) bool {
 	words := keyWords(key)
 	// "Verlängert sich am" is about the future, and "Verlängert am" about the past.
 	if slices.Contains(words, "sich") {
@@ -94,7 +97,7 @@ func consistsOf(key, allowed string) bool {
 	return slices.ContainsFunc(words, mentionsRenewal) && !slices.ContainsFunc(words, func(word string) bool { return !value.OneOf(word, allowed) })
 }
 
-// keyWords leave out a remark such as "(yes/no)".
+// keyWords returns the words of a key, without a remark such as "(yes/no)".
 func keyWords(key string) []string {
 	key, _, _ = strings.Cut(key, "(")
 	return lowerWords(strings.TrimSuffix(strings.TrimSuffix(key, "Y/N"), "J/N"))
@@ -127,7 +130,8 @@ func SaysRenews(text string) (renews, known bool) {
 	return false, false
 }
 
-// lowerWords are the runs of letters and digits, in lower case and with ä and ü spelled out.
+// lowerWords returns the runs of letters and digits in text, in lower case and with ä and ü spelled
+// out.
 func lowerWords(text string) []string {
 	text = strings.ReplaceAll(strings.ReplaceAll(strings.ToLower(text), "ä", "ae"), "ü", "ue")
 	return strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })

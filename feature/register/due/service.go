@@ -16,6 +16,7 @@ import (
 	"warren/node/host"
 )
 
+// maxItems bounds the items of a list, and maxDays how far ahead it looks.
 const maxItems, maxDays = 10_000, 3660
 
 // service implements DueService.
@@ -28,13 +29,14 @@ func Feature(r *store.Register) host.Feature {
 	}}
 }
 
-// request is the register and the days that one call is about, with the start of its answer.
+// request is the caller's Book and the days that one call is about, with the answer that is being
+// built.
 type request struct {
 	*book.Book
 	scope        book.Scope
 	today, until value.Date
 	limit        int
-	out          *registerv1.DueResponse
+	answer       *registerv1.DueResponse
 }
 
 func (s service) open(ctx context.Context, req *registerv1.DueRequest) (q request, err error) {
@@ -47,10 +49,11 @@ func (s service) open(ctx context.Context, req *registerv1.DueRequest) (q reques
 	if req.GetWithinDays() > maxDays {
 		return q, fault.New(fault.Invalid, "what is due can be listed for ten years at most").Try("--within 365d")
 	}
-	q.until, q.limit = q.today+value.Date(req.GetWithinDays()), int(min(cmp.Or(req.GetLimit(), maxItems), maxItems))
+	q.until = q.today + value.Date(req.GetWithinDays())
+	q.limit = int(min(cmp.Or(req.GetLimit(), maxItems), maxItems))
 	q.Book, q.scope, err = s.register.OpenFor(ctx, req.GetCustomer())
 	if err == nil {
-		q.out = &registerv1.DueResponse{Today: q.today.String(), Freshness: q.Freshness}
+		q.answer = &registerv1.DueResponse{Today: q.today.String(), Freshness: q.Freshness}
 	}
 	return q, err
 }
@@ -61,15 +64,15 @@ func (s service) List(ctx context.Context, req *registerv1.DueRequest) (*registe
 	if err != nil {
 		return nil, err
 	}
-	dated, unknown := q.count(Items(q.Book, q.scope, q.today, q.until))
-	q.out.Months = map[string]uint32{}
-	for _, it := range dated[q.out.GetOverdue():] {
-		q.out.Months[it.Date.Time().Format("2006-01")]++
+	dated, unknown := q.countItems(Items(q.Book, q.scope, q.today, q.until))
+	q.answer.Months = map[string]uint32{}
+	for _, it := range dated[q.answer.GetOverdue():] {
+		q.answer.Months[it.Date.Time().Format("2006-01")]++
 	}
-	q.list(q.cut(dated))
-	q.list(q.cut(unknown))
+	q.addItems(q.applyLimit(dated))
+	q.addItems(q.applyLimit(unknown))
 	q.addCosts()
-	return q.out, nil
+	return q.answer, nil
 }
 
 // Contracts implements DueService.
@@ -98,11 +101,11 @@ func (s service) Contracts(ctx context.Context, req *registerv1.DueRequest) (*re
 	}
 	slices.SortFunc(running, byDate)
 	slices.SortFunc(ended, func(a, b Item) int { return byDate(b, a) })
-	running = q.cut(running)
+	running = q.applyLimit(running)
 	q.limit -= len(running)
-	q.list(running)
-	q.list(q.cut(ended))
-	return q.out, nil
+	q.addItems(running)
+	q.addItems(q.applyLimit(ended))
+	return q.answer, nil
 }
 
 // Calendar implements DueService.
@@ -112,42 +115,43 @@ func (s service) Calendar(ctx context.Context, req *registerv1.DueRequest) (*reg
 		return nil, err
 	}
 	items, omitted := withLaterTerms(Items(q.Book, q.scope, q.today, q.until), q.until, q.limit)
-	dated, _ := q.count(items)
-	q.out.Omitted = uint32(omitted)
-	q.out.Dated += q.out.GetOmitted()
-	q.out.Calendar = calendar(q.Book, q.cut(dated))
-	return q.out, nil
+	dated, _ := q.countItems(items)
+	q.answer.Omitted = uint32(omitted)
+	q.answer.Dated += q.answer.GetOmitted()
+	q.answer.Calendar = calendar(q.Book, q.applyLimit(dated))
+	return q.answer, nil
 }
 
-// count divides sorted items, and enters their numbers.
-func (q request) count(items []Item) (dated, unknown []Item) {
+// countItems divides sorted items into those with a date and those without, and puts their numbers
+// into the answer.
+func (q request) countItems(items []Item) (dated, unknown []Item) {
 	for _, it := range items {
 		switch {
 		case it.Date == 0:
-			q.out.Unknown++
+			q.answer.Unknown++
 		case it.Date < q.today:
-			q.out.Overdue++
+			q.answer.Overdue++
 		}
 	}
-	n := len(items) - int(q.out.GetUnknown())
-	q.out.Dated = uint32(n)
+	n := len(items) - int(q.answer.GetUnknown())
+	q.answer.Dated = uint32(n)
 	return items[:n], items[n:]
 }
 
-// cut applies the limit, and counts what it leaves out.
-func (q request) cut(items []Item) []Item {
-	q.out.Omitted += uint32(max(0, len(items)-q.limit))
+// applyLimit returns at most q.limit items, and counts the others in the answer as omitted.
+func (q request) applyLimit(items []Item) []Item {
+	q.answer.Omitted += uint32(max(0, len(items)-q.limit))
 	return items[:min(len(items), q.limit)]
 }
 
-// list adds sorted items to the answer, those of one day by name.
-func (q request) list(items []Item) {
-	from := len(q.out.GetItems())
+// addItems adds sorted items to the answer, and orders the items of each day by name.
+func (q request) addItems(items []Item) {
+	dayStart := len(q.answer.GetItems())
 	for i, it := range items {
-		q.out.Items = append(q.out.Items, q.message(it))
+		q.answer.Items = append(q.answer.Items, q.message(it))
 		if i+1 == len(items) || items[i+1].Date != it.Date {
-			slices.SortStableFunc(q.out.Items[from:], func(a, b *registerv1.DueItem) int { return book.CompareText(a.GetName(), b.GetName()) })
-			from = len(q.out.GetItems())
+			slices.SortStableFunc(q.answer.Items[dayStart:], func(a, b *registerv1.DueItem) int { return book.CompareText(a.GetName(), b.GetName()) })
+			dayStart = len(q.answer.GetItems())
 		}
 	}
 }
@@ -155,37 +159,37 @@ func (q request) list(items []Item) {
 func (q request) addCosts() {
 	sums, unknown := Costs(q.Book, q.scope, q.today)
 	for _, sum := range sums {
-		q.out.Yearly = append(q.out.Yearly, sum.String())
+		q.answer.Yearly = append(q.answer.Yearly, sum.String())
 	}
-	q.out.UnknownCosts = uint32(unknown)
+	q.answer.UnknownCosts = uint32(unknown)
 }
 
-func (q request) message(it Item) *registerv1.DueItem {
-	r := it.Row
-	m := &registerv1.DueItem{
-		Kind: string(it.Kind), Date: it.Date.String(), Missing: it.Missing, Table: r.Table, Row: r.ID.String(), Customer: r.Customer,
-		Name: it.Name(q.Book),
+func (q request) message(item Item) *registerv1.DueItem {
+	r := item.Row
+	message := &registerv1.DueItem{
+		Kind: string(item.Kind), Date: item.Date.String(), Missing: item.Missing, Table: r.Table, Row: r.ID.String(), Customer: r.Customer,
+		Name: item.Name(q.Book),
 	}
-	if it.Date != 0 {
-		m.Days = int32(it.Date - q.today)
+	if item.Date != 0 {
+		message.Days = int32(item.Date - q.today)
 	}
-	party := "vendor"
-	switch it.Kind {
+	partyKey := "vendor"
+	switch item.Kind {
 	case Warranty:
-		party = "holder"
+		partyKey = "holder"
 	case Loan:
-		party = "person"
+		partyKey = "person"
 	case Decision:
-		party = "responsible"
+		partyKey = "responsible"
 	default:
 	}
-	m.Party = Shorten(q.Shown(r, party))
-	if c := it.Contract; c != nil {
-		m.Term = &registerv1.ContractTerm{
+	message.Party = Shorten(q.Shown(r, partyKey))
+	if c := item.Contract; c != nil {
+		message.Term = &registerv1.ContractTerm{
 			Ends: c.Ends.String(), Renews: c.Renews, Notice: c.Notice.String(), NoticeEnds: c.NoticeEnds.String(), Missed: c.Missed.String(),
 			Cancelled: c.Cancelled, Ended: c.Ended, Yearly: c.Yearly.String(), CostUnknown: c.CostUnknown, Missing: c.Missing,
 			RenewalUnknown: c.RenewalUnknown,
 		}
 	}
-	return m
+	return message
 }
