@@ -5,7 +5,7 @@
 //	inventories, posture  --> remote machines without encryption or a screen lock
 //	the register          --> which machines are laptops, or on loan
 //
-// It needs neither a controller nor the right to read the register. What it lacks without them
-// is unknown in the report, and named at its top. Paths are those from this machine: no member
-// tells others of its own.
+// The report needs neither a controller nor the right to read the register. What it lacks without
+// them is shown as unknown, and named at its top. The paths are those from this machine, since no
+// member tells others about its own paths.
 package access

@@ -10,59 +10,63 @@ import (
 	"warren/fleet/report"
 )
 
-// mostNames bounds the names in one cell, except in CSV.
-const mostNames = 8
+// maxNames bounds the names in one cell, except in CSV.
+const maxNames = 8
 
-func (v *survey) document(r *registerv1.AccessReportResponse) report.Document {
-	l := v.language
-	machine := l.T("Machine", "Gerät")
-	customer := l.T("Customer", "Kunde")
-	why := l.T("Remote as", "Mobil als")
-	encryption, lock := l.T("Encryption", "Verschlüsselung"), l.T("Screen lock", "Bildschirmsperre")
-	who := l.T("Who", "Wer")
-	may := l.T("May", "Darf")
-	when := l.T("When", "Wann")
-	path := l.T("Path", "Weg")
-	via := l.T("Via", "Über")
-	trip := l.T("Round trip in ms", "Laufzeit in ms")
+// document lays an answer out as a report. The report's sheet, which is its CSV, has a line for
+// each machine and for each right.
+func (v *survey) document(answer *registerv1.AccessReportResponse) report.Document {
+	language := v.language
+	machine := language.T("Machine", "Gerät")
+	customer := language.T("Customer", "Kunde")
+	remoteAs := language.T("Remote as", "Mobil als")
+	encryption := language.T("Encryption", "Verschlüsselung")
+	lock := language.T("Screen lock", "Bildschirmsperre")
+	who := language.T("Who", "Wer")
+	may := language.T("May", "Darf")
+	when := language.T("When", "Wann")
+	path := language.T("Path", "Weg")
+	via := language.T("Via", "Über")
+	roundTrip := language.T("Round trip in ms", "Laufzeit in ms")
 
-	reachHeading, postureHeading := []string{who, may, l.T("On", "Auf"), when}, []string{machine, customer, why, encryption, lock}
-	people := report.Section{Title: l.T("Who can reach what", "Wer was erreicht"), Heading: reachHeading}
-	packets := report.Section{Title: l.T("Which machines can send packets", "Welche Geräte Pakete senden dürfen"), Heading: reachHeading}
+	reachHeading := []string{who, may, language.T("On", "Auf"), when}
+	postureHeading := []string{machine, customer, remoteAs, encryption, lock}
+	people := report.Section{Title: language.T("Who can reach what", "Wer was erreicht"), Heading: reachHeading}
+	packets := report.Section{Title: language.T("Which machines can send packets", "Welche Geräte Pakete senden dürfen"), Heading: reachHeading}
 	lacking := report.Section{
-		Title: l.T("Remote machines that lack encryption or a screen lock", "Mobile Geräte ohne Verschlüsselung oder Bildschirmsperre"), Heading: postureHeading,
-		Note: l.T("warren posture MACHINE says why, and what to do.", "warren posture GERÄT nennt den Grund und die Abhilfe."),
+		Title: language.T("Remote machines that lack encryption or a screen lock", "Mobile Geräte ohne Verschlüsselung oder Bildschirmsperre"), Heading: postureHeading,
+		Note: language.T("warren posture MACHINE says why, and what to do.", "warren posture GERÄT nennt den Grund und die Abhilfe."),
 	}
-	unknown := report.Section{Title: l.T("Remote machines of which that is unknown", "Mobile Geräte, bei denen das unbekannt ist"), Heading: postureHeading}
+	unknown := report.Section{Title: language.T("Remote machines of which that is unknown", "Mobile Geräte, bei denen das unbekannt ist"), Heading: postureHeading}
 	paths := report.Section{
-		Title: l.T("Paths from %s", "Wege von %s aus", cmp.Or(v.name(v.self), l.T("this machine", "diesem Gerät"))), Heading: []string{machine, path, via, trip}, Numeric: []int{3},
-		Note: l.T("Hosts and routes are reached through their site's gateways. Paths from other machines are unknown.",
+		Title: language.T("Paths from %s", "Wege von %s aus", cmp.Or(v.machineName(v.self), language.T("this machine", "diesem Gerät"))), Heading: []string{machine, path, via, roundTrip}, Numeric: []int{3},
+		Note: language.T("Hosts and routes are reached through their site's gateways. Paths from other machines are unknown.",
 			"Hosts und Routen werden über die Gateways ihres Standorts erreicht. Wege von anderen Geräten aus sind unbekannt."),
 	}
-	sheet := report.Section{Heading: []string{machine, customer, who, may, when, path, via, trip, why, encryption, lock}, Numeric: []int{7}}
+	sheet := report.Section{Heading: []string{machine, customer, who, may, when, path, via, roundTrip, remoteAs, encryption, lock}, Numeric: []int{7}}
 
-	remote := 0
-	for _, m := range r.GetMachines() {
-		ms := ""
+	remoteCount := 0
+	for _, m := range answer.GetMachines() {
+		roundTripMs := ""
 		if m.GetRoundTripMs() > 0 {
-			ms = fmt.Sprintf("%.1f", m.GetRoundTripMs())
+			roundTripMs = fmt.Sprintf("%.1f", m.GetRoundTripMs())
 		}
-		row := []string{m.GetName(), m.GetCustomer(), v.word(m.GetRemote()), v.word(m.GetEncryption()), v.word(m.GetScreenLock())}
-		sheet.Rows = append(sheet.Rows, []string{m.GetName(), m.GetCustomer(), "", "", "", v.word(m.GetPath()), m.GetVia(), ms, row[2], row[3], row[4]})
-		paths.Rows = append(paths.Rows, []string{m.GetName(), v.word(m.GetPath()), m.GetVia(), l.Decimal(ms)})
+		row := []string{m.GetName(), m.GetCustomer(), v.translate(m.GetRemote()), v.translate(m.GetEncryption()), v.translate(m.GetScreenLock())}
+		sheet.Rows = append(sheet.Rows, []string{m.GetName(), m.GetCustomer(), "", "", "", v.translate(m.GetPath()), m.GetVia(), roundTripMs, row[2], row[3], row[4]})
+		paths.Rows = append(paths.Rows, []string{m.GetName(), v.translate(m.GetPath()), m.GetVia(), language.Decimal(roundTripMs)})
 		if m.GetRemote() == "" {
 			continue
 		}
-		remote++
+		remoteCount++
 		if m.GetEncryption() == "no" || m.GetScreenLock() == "no" {
 			lacking.Rows = append(lacking.Rows, row)
 		} else if m.GetEncryption() == "unknown" || m.GetScreenLock() == "unknown" {
 			unknown.Rows = append(unknown.Rows, row)
 		}
 	}
-	persons := map[string]bool{}
-	for _, reach := range r.GetReach() {
-		row := []string{v.some(reach.GetWho()), reach.GetRight(), v.some(reach.GetOn()), v.period(reach)}
+	technicians := map[string]bool{}
+	for _, reach := range answer.GetReach() {
+		row := []string{v.listNames(reach.GetWho()), reach.GetRight(), v.listNames(reach.GetOn()), v.period(reach)}
 		sheet.Rows = append(sheet.Rows, []string{strings.Join(reach.GetOn(), ", "), "", strings.Join(reach.GetWho(), ", "), row[1], row[3], "", "", "", "", "", ""})
 		if reach.GetPackets() {
 			packets.Rows = append(packets.Rows, row)
@@ -70,24 +74,24 @@ func (v *survey) document(r *registerv1.AccessReportResponse) report.Document {
 		}
 		people.Rows = append(people.Rows, row)
 		for _, name := range reach.GetWho() {
-			persons[name] = true
+			technicians[name] = true
 		}
 	}
-	d := report.Document{
-		Name: "access", Title: l.T("Remote access", "Fernzugriff"), Machines: len(r.GetMachines()), Warnings: r.GetWarnings(),
+	document := report.Document{
+		Name: "access", Title: language.T("Remote access", "Fernzugriff"), Machines: len(answer.GetMachines()), Warnings: answer.GetWarnings(),
 		Sections: []report.Section{lacking, unknown, people, packets, paths}, Sheet: sheet,
-		Summary: l.T("Technicians with access: %d. Remote machines: %d of %d; without encryption or a screen lock: %d; unknown: %d.",
+		Summary: language.T("Technicians with access: %d. Remote machines: %d of %d; without encryption or a screen lock: %d; unknown: %d.",
 			"Techniker mit Zugriff: %d. Mobile Geräte: %d von %d; ohne Verschlüsselung oder Bildschirmsperre: %d; unbekannt: %d.",
-			len(persons), remote, len(r.GetMachines()), len(lacking.Rows), len(unknown.Rows)),
+			len(technicians), remoteCount, len(answer.GetMachines()), len(lacking.Rows), len(unknown.Rows)),
 	}
 	if v.scope.Only {
-		d.Selection = cmp.Or(v.scope.Customer, l.T("the provider's own", "eigene Geräte"))
+		document.Selection = cmp.Or(v.scope.Customer, language.T("the provider's own", "eigene Geräte"))
 	}
-	return d
+	return document
 }
 
-// word gives a value of ReachedMachine in the report's language.
-func (v *survey) word(value string) string {
+// translate returns a value of ReachedMachine in the report's language.
+func (v *survey) translate(value string) string {
 	words, ok := map[string][2]string{
 		"yes": {"yes", "ja"}, "no": {"no", "nein"}, "unknown": {"unknown", "unbekannt"}, "no screen": {"no screen", "kein Bildschirm"},
 		"private": {"private machine", "privates Gerät"}, "client": {"WireGuard client", "WireGuard-Client"}, "loan": {"on loan", "ausgeliehen"},
@@ -101,21 +105,24 @@ func (v *survey) word(value string) string {
 	return v.language.T(words[0], words[1])
 }
 
-func (v *survey) some(names []string) string {
-	if len(names) <= mostNames+1 {
+// listNames joins names for one cell, and shortens a long list to maxNames and a count.
+func (v *survey) listNames(names []string) string {
+	if len(names) <= maxNames+1 {
 		return strings.Join(names, ", ")
 	}
-	return v.language.T("%s and %d more", "%s und %d weitere", strings.Join(names[:mostNames], ", "), len(names)-mostNames)
+	return v.language.T("%s and %d more", "%s und %d weitere", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
 }
 
+// period says when a right applies.
 func (v *survey) period(r *registerv1.Reach) string {
-	l, words := v.language, []string(nil)
-	at := func(ms int64) string { return time.UnixMilli(ms).Format(l.T("2006-01-02 15:04", "02.01.2006 15:04")) }
+	l := v.language
+	var words []string
+	formatTime := func(ms int64) string { return time.UnixMilli(ms).Format(l.T("2006-01-02 15:04", "02.01.2006 15:04")) }
 	if r.GetFrom() != 0 {
-		words = append(words, l.T("from %s", "ab %s", at(r.GetFrom())))
+		words = append(words, l.T("from %s", "ab %s", formatTime(r.GetFrom())))
 	}
 	if r.GetUntil() != 0 {
-		words = append(words, l.T("until %s", "bis %s", at(r.GetUntil())))
+		words = append(words, l.T("until %s", "bis %s", formatTime(r.GetUntil())))
 	}
 	return cmp.Or(strings.Join(words, " "), l.T("always", "immer"))
 }

@@ -39,17 +39,17 @@ func Feature(r *store.Register) host.Feature {
 	}}
 }
 
-// survey is what one report is made of.
+// survey holds the inputs of one report.
 type survey struct {
 	scope    book.Scope
 	language report.Language
 	self     identity.NodeID
-	// log, members and rules are without the customers that are hidden from the caller.
+	// log, members and rules lack the customers that are hidden from the caller.
 	log     trust.Shown
 	members policy.Directory
 	rules   *policy.Policy
 	paths   map[identity.NodeID]presence.Path
-	// summaries and register are nil where they cannot be had.
+	// summaries and register are nil if they cannot be read.
 	summaries *search.Summaries
 	register  *book.Book
 	warnings  []string
@@ -75,16 +75,19 @@ func (s service) Render(ctx context.Context, req *registerv1.AccessReportRequest
 	if err := v.gather(ctx, r); err != nil {
 		return nil, err
 	}
-	out := &registerv1.AccessReportResponse{Reach: v.reach(), Machines: v.machines(), Warnings: v.warnings}
+	answer := &registerv1.AccessReportResponse{Reach: v.reach(), Machines: v.machines(), Warnings: v.warnings}
 	if v.register != nil {
-		out.Freshness = v.register.Freshness
+		answer.Freshness = v.register.Freshness
 	}
-	out.Report, err = v.document(out).Render(req.GetFormat(), v.language, r.Host.Machine.MeshName, time.Now())
-	return out, err
+	answer.Report, err = v.document(answer).Render(req.GetFormat(), v.language, r.Host.Machine.MeshName, time.Now())
+	return answer, err
 }
 
+// gather fills in the survey. It adds a warning for each input that it cannot get, and fails only
+// without the policy.
 func (v *survey) gather(ctx context.Context, r *store.Register) error {
-	now, visible := r.Host.Machine.View.Now(), r.Host.Caller.Visible(ctx)
+	now := r.Host.Machine.View.Now()
+	visible := r.Host.Caller.Visible(ctx)
 	if now.PolicyErr != nil {
 		return fault.New(fault.Unavailable, "this machine cannot read the policy").Try("warren doctor")
 	}
@@ -95,25 +98,25 @@ func (v *survey) gather(ctx context.Context, r *store.Register) error {
 		v.rules = now.Policy.Shown(visible, v.members)
 	}
 
-	var asking sync.WaitGroup
-	var noInventory, noRegister error
-	asking.Go(func() { v.summaries, noInventory = r.Host.Devices.Finder(ctx).Summaries(ctx) })
-	asking.Go(func() { v.register, noRegister = r.Open(ctx) })
+	var fetching sync.WaitGroup
+	var inventoryErr, registerErr error
+	fetching.Go(func() { v.summaries, inventoryErr = r.Host.Devices.Finder(ctx).Summaries(ctx) })
+	fetching.Go(func() { v.register, registerErr = r.Open(ctx) })
 	v.paths = map[identity.NodeID]presence.Path{}
 	for _, p := range r.Host.Peers.Look(ctx) {
 		v.paths[p.ID] = p
 	}
-	asking.Wait()
+	fetching.Wait()
 
 	l := v.language
-	if noInventory != nil {
+	if inventoryErr != nil {
 		v.summaries = nil
 		v.warnings = append(v.warnings, l.T("No controller answers, so encryption and screen locks are unknown.",
 			"Kein Controller antwortet, daher sind Verschlüsselung und Bildschirmsperren unbekannt."))
 	}
-	if noRegister != nil {
+	if registerErr != nil {
 		v.warnings = append(v.warnings, l.T("Loans are left out, because the register cannot be read: %s.",
-			"Ausleihen fehlen, weil das Register nicht gelesen werden kann: %s.", fault.Of(noRegister).Message))
+			"Ausleihen fehlen, weil das Register nicht gelesen werden kann: %s.", fault.Of(registerErr).Message))
 	} else if stale := v.register.Freshness.GetStale(); stale != "" {
 		v.warnings = append(v.warnings, l.T("Loans are from this machine's copy of the register, which may be old: %s.",
 			"Die Ausleihen stammen aus der Kopie des Registers auf diesem Gerät, die veraltet sein kann: %s.", stale))
@@ -121,38 +124,42 @@ func (v *survey) gather(ctx context.Context, r *store.Register) error {
 	return nil
 }
 
-// reach is all that the policy allows now or later on the things in scope.
-func (v *survey) reach() (out []*registerv1.Reach) {
-	owners := map[string]string{}
+// reach returns all that the policy allows, now or at a later time, on the machines, hosts and
+// routes in the scope.
+func (v *survey) reach() (rights []*registerv1.Reach) {
+	customerByName := map[string]string{}
 	for _, d := range v.members.Devices {
-		owners[d.Name] = identity.CustomerCode(d.Customer)
+		customerByName[d.Name] = identity.CustomerCode(d.Customer)
 	}
 	for _, r := range v.members.Resources {
 		for _, id := range r.Gateways {
 			gateway, _ := v.log.Device(id)
-			owners[r.String()] = cmp.Or(owners[r.String()], identity.CustomerCode(gateway.Customer))
+			customerByName[r.String()] = cmp.Or(customerByName[r.String()], identity.CustomerCode(gateway.Customer))
 		}
 	}
-	for _, c := range policy.Compare(nil, v.rules, v.members).Allowed {
-		on := slices.DeleteFunc(c.On, func(name string) bool { return !v.scope.Has(owners[name]) })
-		if c.Later || c.OfRegister() || len(on) == 0 {
+	for _, allowed := range policy.Compare(nil, v.rules, v.members).Allowed {
+		on := slices.DeleteFunc(allowed.On, func(name string) bool { return !v.scope.Has(customerByName[name]) })
+		if allowed.Later || allowed.OfRegister() || len(on) == 0 {
 			continue
 		}
-		who := c.Who
-		if c.IP != nil && v.scope.Customer != "" { // the report may go to the customer
-			if who = slices.DeleteFunc(who, func(name string) bool { return owners[name] != "" && !v.scope.Has(owners[name]) }); len(who) < len(c.Who) {
+		who := allowed.Who
+		if allowed.IP != nil && v.scope.Customer != "" { // the report may go to the customer, so it names no other customer's machines
+			who = slices.DeleteFunc(who, func(name string) bool { return customerByName[name] != "" && !v.scope.Has(customerByName[name]) })
+			if len(who) < len(allowed.Who) {
 				who = append(who, v.language.T("(another customer)", "(ein anderer Kunde)"))
 			}
 		}
-		out = append(out, &registerv1.Reach{
-			Who: who, Right: c.Right(), Packets: c.IP != nil, On: on, From: max(0, c.Period.From.UnixMilli()), Until: max(0, c.Period.Until.UnixMilli()),
+		rights = append(rights, &registerv1.Reach{
+			Who: who, Right: allowed.Right(), Packets: allowed.IP != nil, On: on, From: max(0, allowed.Period.From.UnixMilli()), Until: max(0, allowed.Period.Until.UnixMilli()),
 		})
 	}
-	return out
+	return rights
 }
 
-func (v *survey) machines() (out []*registerv1.ReachedMachine) {
-	lent, now := v.lent(), time.Now()
+// machines describes each machine in the scope, sorted by name.
+func (v *survey) machines() (machines []*registerv1.ReachedMachine) {
+	lent := v.lentDevices()
+	now := time.Now()
 	for _, d := range v.members.Devices {
 		m := &registerv1.ReachedMachine{Name: d.Name, Customer: identity.CustomerCode(d.Customer)}
 		if !v.scope.Has(m.GetCustomer()) {
@@ -177,16 +184,16 @@ func (v *survey) machines() (out []*registerv1.ReachedMachine) {
 			m.Remote = "client"
 		case lent[d.ID.String()]:
 			m.Remote = "loan"
-		case v.portable(d.ID.String(), summary):
+		case v.isPortable(d.ID.String(), summary):
 			m.Remote = "laptop"
 		case d.Site == "":
 			m.Remote = "no site"
 		}
 		v.addPath(m, &d)
-		out = append(out, m)
+		machines = append(machines, m)
 	}
-	slices.SortFunc(out, func(a, b *registerv1.ReachedMachine) int { return cmp.Compare(a.GetName(), b.GetName()) })
-	return out
+	slices.SortFunc(machines, func(a, b *registerv1.ReachedMachine) int { return cmp.Compare(a.GetName(), b.GetName()) })
+	return machines
 }
 
 func verdict(check *fleetv1.PostureCheck) string {
@@ -202,22 +209,24 @@ func verdict(check *fleetv1.PostureCheck) string {
 	}
 }
 
-// lent are the IDs of the devices that are out on loan.
-func (v *survey) lent() map[string]bool {
-	out := map[string]bool{}
+// lentDevices returns the IDs of the devices that are out on loan.
+func (v *survey) lentDevices() map[string]bool {
+	lent := map[string]bool{}
 	if v.register == nil {
-		return out
+		return lent
 	}
 	for loan := range v.register.Rows(book.Loans) {
-		if state, component := loan.Get("state"), v.register.First(loan, "component"); component != nil && (state == "shipped" || state == "received") {
-			out[component.Facts.GetDevice()] = true
+		state := loan.Get("state")
+		component := v.register.First(loan, "component")
+		if component != nil && (state == "shipped" || state == "received") {
+			lent[component.Facts.GetDevice()] = true
 		}
 	}
-	return out
+	return lent
 }
 
-// portable tells whether a device is a laptop or a tablet, by its inventory or by the register.
-func (v *survey) portable(device string, summary *fleetv1.DeviceSummary) bool {
+// isPortable reports whether a device is a laptop or a tablet, by its inventory or by the register.
+func (v *survey) isPortable(device string, summary *fleetv1.DeviceSummary) bool {
 	kinds := []string{facts.KindOf(summary)}
 	if v.register != nil {
 		if component := v.register.OfDevice(device); component != nil {
@@ -227,28 +236,33 @@ func (v *survey) portable(device string, summary *fleetv1.DeviceSummary) bool {
 	return slices.Contains(kinds, "laptop") || slices.Contains(kinds, "tablet")
 }
 
+// addPath fills in how this machine reaches the machine d.
 func (v *survey) addPath(m *registerv1.ReachedMachine, d *policy.Device) {
 	switch p, asked := v.paths[d.ID]; {
 	case d.ID == v.self:
 		m.Path = "self"
 	case d.Client != nil:
-		m.Path, m.Via = "gateway", v.name(d.Client.Gateway)
+		m.Path = "gateway"
+		m.Via = v.machineName(d.Client.Gateway)
 	case !asked || !p.Asked():
 		m.Path = "unknown"
 	case !p.Online:
 		m.Path = "none"
 	case p.Pong.Kind == mesh.PathMemberUDP || p.Pong.Kind == mesh.PathMemberTLS:
-		m.Path, m.RoundTripMs = "relayed", presence.Milliseconds(p.Pong.RTT)
+		m.Path = "relayed"
+		m.RoundTripMs = presence.Milliseconds(p.Pong.RTT)
 		if relay, ok := v.log.DeviceByName(p.Pong.Via); ok {
-			m.Via = v.name(relay.ID)
+			m.Via = v.machineName(relay.ID)
 		}
 	default:
-		m.Path, m.RoundTripMs = "direct", presence.Milliseconds(p.Pong.RTT)
+		m.Path = "direct"
+		m.RoundTripMs = presence.Milliseconds(p.Pong.RTT)
 	}
 }
 
-// name is empty for a machine that is hidden, or belongs to another customer than the report's.
-func (v *survey) name(id identity.NodeID) string {
+// machineName returns a machine's name, or "" if the machine is hidden or belongs to another
+// customer than the report's.
+func (v *survey) machineName(id identity.NodeID) string {
 	if d, _ := v.log.Device(id); d.Customer == "" || v.scope.Has(identity.CustomerCode(d.Customer)) {
 		return d.Name
 	}

@@ -24,10 +24,12 @@ import (
 
 const keptFile = "continuity"
 
-// The parts of the plan, by where they come from.
+// The parts of the plan, named by where their data comes from.
 const (
-	registerPart, secretsPart = "register", "secrets"
+	registerPart = "register"
+	secretsPart  = "secrets"
 
+	// These parts are fetched from the controllers, and kept in keptFile.
 	customersPart = "customers"
 	backupsPart   = "backups"
 	updatesPart   = "updates"
@@ -35,7 +37,7 @@ const (
 
 var errNoController = errors.New("no controller answers")
 
-// keeper has the controllers' last answers.
+// keeper holds the controllers' last answers, in memory and in a file.
 type keeper struct {
 	*store.Register
 
@@ -44,25 +46,26 @@ type keeper struct {
 	kept *continuityv1.Kept
 }
 
-// question asks for one part, and puts the answer into a message.
-type question func(context.Context, *continuityv1.Kept) error
+// fetcher fetches one part of the plan, and puts the answer into that part's field of a message.
+type fetcher func(context.Context, *continuityv1.Kept) error
 
-func (k *keeper) questions(l host.Local) map[string]question {
-	return map[string]question{
+// fetchers returns a fetcher for each part that comes from the controllers.
+func (k *keeper) fetchers(l host.Local) map[string]fetcher {
+	return map[string]fetcher{
 		customersPart: func(ctx context.Context, into *continuityv1.Kept) (err error) {
 			into.Customers, err = k.Host.Records.Profiles(ctx)
 			return err
 		},
 		backupsPart: func(ctx context.Context, into *continuityv1.Kept) (err error) {
 			into.Backups, err = host.Client(l, snapshotv1connect.NewSnapshotServiceClient).List(ctx, &snapshotv1.ListRequest{})
-			if into.GetBackups().GetWithoutController() { // it lacks the machines that are out of reach
+			if into.GetBackups().GetWithoutController() { // such a list lacks the machines that are out of reach
 				return errNoController
 			}
 			return err
 		},
 		updatesPart: func(ctx context.Context, into *continuityv1.Kept) (err error) {
 			into.Crises, err = host.Client(l, crisisv1connect.NewCrisisServiceClient).List(ctx, &crisisv1.ListCrisesRequest{})
-			if into.GetCrises().GetAsOf() != 0 {
+			if into.GetCrises().GetAsOf() != 0 { // the node has answered from its own memory
 				return errNoController
 			}
 			return err
@@ -70,40 +73,49 @@ func (k *keeper) questions(l host.Local) map[string]question {
 	}
 }
 
-// keepUp asks for the crises, which the node then remembers for any technician. For a reader of the
-// register it refreshes all parts if the crises have changed, or if the copy is old.
-func (k *keeper) keepUp(ctx context.Context, questions map[string]question) (done bool) {
-	now := &continuityv1.Kept{}
-	known := k.Host.Controllers.Reachable() && questions[updatesPart](ctx, now) == nil
+// refreshIfDue fetches the crises, which the node then remembers for any technician. For a reader
+// of the register it also refreshes all parts, if the crises have changed or the copy is old. It
+// returns false if it should be called again soon.
+func (k *keeper) refreshIfDue(ctx context.Context, fetchers map[string]fetcher) (done bool) {
+	fetched := &continuityv1.Kept{}
+	gotCrises := false
+	if k.Host.Controllers.Reachable() {
+		err := fetchers[updatesPart](ctx, fetched)
+		gotCrises = err == nil
+	}
 	if _, err := k.Rights(ctx); err != nil {
 		return false
 	}
 	k.mu.Lock()
 	old := k.kept
 	k.mu.Unlock()
-	if time.Since(time.UnixMilli(old.GetRead()[backupsPart])).Abs() < keepEvery && (!known || proto.Equal(now.GetCrises(), old.GetCrises())) {
+	isRecent := time.Since(time.UnixMilli(old.GetRead()[backupsPart])).Abs() < keepEvery
+	crisesChanged := gotCrises && !proto.Equal(fetched.GetCrises(), old.GetCrises())
+	if isRecent && !crisesChanged {
 		return true
 	}
-	k.Facts(ctx) // which keeps them on disk
-	_, parts := k.refresh(ctx, questions, directory.RequiredWait)
+	k.Facts(ctx) // this also saves the facts to disk
+	_, parts := k.refresh(ctx, fetchers, directory.RequiredWait)
 	return parts[backupsPart].GetStale() == ""
 }
 
-// refresh asks all questions for the local caller of ctx, and keeps the last answer to each.
-func (k *keeper) refresh(ctx context.Context, questions map[string]question, wait time.Duration) (*continuityv1.Kept, map[string]*registerv1.Freshness) {
+// refresh runs all fetchers for the local caller of ctx, and keeps the last good answer for each
+// part. It returns those answers, and the freshness of each part.
+func (k *keeper) refresh(ctx context.Context, fetchers map[string]fetcher, wait time.Duration) (*continuityv1.Kept, map[string]*registerv1.Freshness) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	visible := k.Host.Caller.Visible(ctx)
-	answers, failures := &continuityv1.Kept{}, map[string]*error{}
-	var asking sync.WaitGroup
-	for part, ask := range questions {
+	answers := &continuityv1.Kept{}
+	failures := map[string]*error{}
+	var fetching sync.WaitGroup
+	for part, fetch := range fetchers {
 		failure := new(errNoController)
 		failures[part] = failure
 		if k.Host.Controllers.Reachable() {
-			asking.Go(func() { *failure = ask(ctx, answers) })
+			fetching.Go(func() { *failure = fetch(ctx, answers) })
 		}
 	}
-	asking.Wait()
+	fetching.Wait()
 
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -111,22 +123,28 @@ func (k *keeper) refresh(ctx context.Context, questions map[string]question, wai
 		k.kept = &continuityv1.Kept{}
 		k.LoadKept(keptFile, k.kept)
 	}
-	old, next := k.kept, &continuityv1.Kept{Scope: fmt.Sprint(visible.All, visible.Customers), Read: map[string]int64{}}
-	if !visible.All && old.GetScope() != next.GetScope() { // it may tell of a customer who is hidden now
+	old := k.kept
+	next := &continuityv1.Kept{Scope: fmt.Sprint(visible.All, visible.Customers), Read: map[string]int64{}}
+	if !visible.All && old.GetScope() != next.GetScope() { // the old answers may be about a customer who is hidden now
 		old = nil
 	}
 	maps.Copy(next.Read, old.GetRead())
 	parts := map[string]*registerv1.Freshness{}
-	from := func(part string) *continuityv1.Kept {
-		switch err := *failures[part]; {
+	for part, failure := range failures {
+		stale := ""
+		switch err := *failure; {
 		case err == nil:
 			next.Read[part] = time.Now().UnixMilli()
-			parts[part] = &registerv1.Freshness{Confirmed: next.GetRead()[part]}
-			return answers
 		case errors.Is(err, context.DeadlineExceeded):
-			parts[part] = &registerv1.Freshness{Confirmed: next.GetRead()[part], Stale: errNoController.Error()}
+			stale = errNoController.Error()
 		default:
-			parts[part] = &registerv1.Freshness{Confirmed: next.GetRead()[part], Stale: fault.Of(err).Message}
+			stale = fault.Of(err).Message
+		}
+		parts[part] = &registerv1.Freshness{Confirmed: next.GetRead()[part], Stale: stale}
+	}
+	from := func(part string) *continuityv1.Kept {
+		if *failures[part] == nil {
+			return answers
 		}
 		return old
 	}

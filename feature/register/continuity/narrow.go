@@ -7,11 +7,12 @@ import (
 	"warren/fleet/report"
 )
 
-// room is what a report's indentation leaves of 80 columns.
-const room = 78
+// maxWidth is what a report's indentation leaves of 80 columns.
+const maxWidth = 78
 
-// narrow turns a table that is too wide for a terminal into one column: each row's first cell,
-// and below it the others with their headings. A runbook's lines stay whole.
+// narrow turns a table that is too wide for a terminal into one column: each row's first cell, and
+// below it the other cells with their headings. A table of one column, such as a runbook, stays as
+// it is.
 func narrow(s report.Section) report.Section {
 	width := 2 * (len(s.Heading) - 1)
 	for i, heading := range s.Heading {
@@ -21,29 +22,30 @@ func narrow(s report.Section) report.Section {
 		}
 		width += widest
 	}
-	if width <= room || len(s.Heading) == 1 {
+	if width <= maxWidth || len(s.Heading) == 1 {
 		return s
 	}
-	out := report.Section{Title: s.Title, Heading: s.Heading[:1]}
+	narrowed := report.Section{Title: s.Title, Heading: s.Heading[:1]}
 	for _, row := range s.Rows {
-		out.Rows = append(out.Rows, wrapped("", row[0])...)
+		narrowed.Rows = append(narrowed.Rows, wrap("", row[0])...)
 		for i, cell := range row {
 			if i > 0 && cell != "" {
-				out.Rows = append(out.Rows, wrapped("  ", s.Heading[i]+": "+cell)...)
+				narrowed.Rows = append(narrowed.Rows, wrap("  ", s.Heading[i]+": "+cell)...)
 			}
 		}
 	}
-	return out
+	return narrowed
 }
 
-// wrapped breaks text between words, into rows of one cell.
-func wrapped(indent, text string) (rows [][]string) {
+// wrap breaks text between words, into rows of one cell. The rows after the first are indented
+// twice.
+func wrap(indent, text string) (rows [][]string) {
 	line := indent
 	for i, word := range strings.Fields(text) {
 		switch {
 		case i == 0:
 			line += word
-		case utf8.RuneCountInString(line+word) < room:
+		case utf8.RuneCountInString(line+word) < maxWidth:
 			line += " " + word
 		default:
 			rows = append(rows, []string{line})

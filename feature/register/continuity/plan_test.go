@@ -92,7 +92,7 @@ func (f *firm) wantGaps(words string, want ...string) {
 	var got []string
 	for _, g := range f.plan().GetGaps() {
 		if words == "" || slices.ContainsFunc(strings.Fields(words), func(w string) bool { return strings.Contains(g.GetKind(), w) }) {
-			got = append(got, join(" ", g.GetKind(), g.GetSubject()))
+			got = append(got, joinNonEmpty(" ", g.GetKind(), g.GetSubject()))
 		}
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -154,15 +154,15 @@ func TestANewCrisisRefreshesTheCopy(t *testing.T) {
 	k := &keeper{Register: f.Register}
 	crises := &crisisv1.Crises{}
 	asked := 0
-	questions := map[string]question{
+	questions := map[string]fetcher{
 		customersPart: func(context.Context, *continuityv1.Kept) error { return nil },
 		backupsPart:   func(context.Context, *continuityv1.Kept) error { asked++; return nil },
 		updatesPart:   func(_ context.Context, into *continuityv1.Kept) error { into.Crises = crises; return nil },
 	}
-	k.keepUp(f.Ctx, questions)
-	k.keepUp(f.Ctx, questions)
+	k.refreshIfDue(f.Ctx, questions)
+	k.refreshIfDue(f.Ctx, questions)
 	crises = &crisisv1.Crises{Crises: []*crisisv1.Crisis{{Reason: "flood"}}}
-	k.keepUp(f.Ctx, questions)
+	k.refreshIfDue(f.Ctx, questions)
 	if asked != 2 || len(k.kept.GetCrises().GetCrises()) != 1 {
 		t.Errorf("after %d refreshes the copy has %v", asked, k.kept.GetCrises())
 	}
@@ -255,7 +255,7 @@ func TestBackupsOfAStoreThatHasNotReported(t *testing.T) {
 func TestAnswersAreKeptWithTheirAge(t *testing.T) {
 	f := newFirm(t)
 	var failure error
-	questions := map[string]question{}
+	questions := map[string]fetcher{}
 	for _, part := range []string{customersPart, updatesPart} {
 		questions[part] = func(context.Context, *continuityv1.Kept) error { return nil }
 	}

@@ -19,7 +19,8 @@ import (
 	"warren/node/host"
 )
 
-// How often an idle machine asks the controllers for crises, and for all that it keeps.
+// crisesEvery is how often an idle machine asks the controllers for crises, and keepEvery how often
+// it asks for all that it keeps.
 const crisesEvery, keepEvery = time.Minute, 5 * time.Minute
 
 // service implements ContinuityService.
@@ -28,14 +29,15 @@ type service struct {
 	local  host.Local
 }
 
-// Feature serves ContinuityService, and keeps what it needs on the machines of the register's readers.
+// Feature serves ContinuityService, and keeps the plan's inputs current on the machines of the
+// register's readers.
 func Feature(r *store.Register) host.Feature {
 	k := &keeper{Register: r}
 	var local atomic.Pointer[host.Local]
 	return host.Feature{
 		Parts: func() ([]host.Part, error) {
 			return []host.Part{r.Keeping(keptFile, crisesEvery, func(ctx context.Context) bool {
-				return local.Load() != nil && k.keepUp(ctx, k.questions(*local.Load()))
+				return local.Load() != nil && k.refreshIfDue(ctx, k.fetchers(*local.Load()))
 			})}, nil
 		},
 		Local: func(l host.Local) []host.Route {
@@ -61,64 +63,69 @@ func (s service) Get(ctx context.Context, req *continuityv1.ContinuityRequest) (
 	}
 	in := inputs{Language: language, now: time.Now(), site: req.GetSite(), admin: person.Admin, seesAll: k.Host.Caller.Visible(ctx).All}
 	var secrets *continuityv1.ListSecretsResponse
-	var unlisted error
-	var asking sync.WaitGroup
-	asking.Go(func() { in.kept, in.parts = k.refresh(ctx, k.questions(s.local), directory.OptionalWait) })
-	asking.Go(func() {
-		secrets, unlisted = host.Client(s.local, continuityv1connect.NewSecretServiceClient).List(ctx, &continuityv1.ListSecretsRequest{})
+	var secretsErr error
+	var fetching sync.WaitGroup
+	fetching.Go(func() { in.kept, in.parts = k.refresh(ctx, k.fetchers(s.local), directory.OptionalWait) })
+	fetching.Go(func() {
+		secrets, secretsErr = host.Client(s.local, continuityv1connect.NewSecretServiceClient).List(ctx, &continuityv1.ListSecretsRequest{})
 	})
 	in.book, in.scope, err = k.OpenFor(ctx, req.GetCustomer())
-	asking.Wait()
+	fetching.Wait()
 	if err != nil {
 		return nil, err
 	}
 	in.secrets = secrets.GetSecrets()
 	in.parts[registerPart] = in.book.Freshness
 	in.parts[secretsPart] = secrets.GetFreshness()
-	if unlisted != nil {
-		in.parts[secretsPart] = &registerv1.Freshness{Stale: fault.Of(unlisted).Message}
+	if secretsErr != nil {
+		in.parts[secretsPart] = &registerv1.Freshness{Stale: fault.Of(secretsErr).Message}
 	}
 	in.customers = k.Host.Records.Customers(ctx)
 
-	out, err := compose(in)
+	answer, err := compose(in)
 	if err != nil {
 		return nil, err
 	}
-	d := in.document(out)
+	document := in.document(answer)
 	if req.GetFormat() == "text" {
-		for i, section := range d.Sections {
-			d.Sections[i] = narrow(section)
+		for i, section := range document.Sections {
+			document.Sections[i] = narrow(section)
 		}
 	}
-	if out.Report, err = d.Render(cmp.Or(req.GetFormat(), "csv"), language, k.Host.Machine.MeshName, in.now); err == nil && req.GetFormat() == "" {
-		out.Report.Content = nil
+	answer.Report, err = document.Render(cmp.Or(req.GetFormat(), "csv"), language, k.Host.Machine.MeshName, in.now)
+	if err == nil && req.GetFormat() == "" {
+		answer.Report.Content = nil
 	}
-	return out, err
+	return answer, err
 }
 
-// document is the plan as a report, whose CSV has the gaps.
+// document lays the plan out as a report. The report's sheet, which is its CSV, has the gaps.
 func (in inputs) document(plan *continuityv1.ContinuityPlan) report.Document {
 	gaps := report.Section{Title: in.T("Gaps", "Lücken"), Heading: []string{in.T("What is missing", "Was fehlt"), in.T("What to do", "Was zu tun ist")}}
-	several := slices.ContainsFunc(plan.GetGaps(), func(g *continuityv1.Gap) bool { return g.GetCustomer() != "" })
-	if several {
+	namesCustomers := slices.ContainsFunc(plan.GetGaps(), func(g *continuityv1.Gap) bool { return g.GetCustomer() != "" })
+	if namesCustomers {
 		gaps.Heading = append([]string{in.T("Customer", "Kunde")}, gaps.Heading...)
 	}
 	for _, g := range plan.GetGaps() {
-		gaps.Rows = append(gaps.Rows, []string{g.GetCustomer(), g.GetText(), g.GetRemedy()}[3-len(gaps.Heading):])
+		row := []string{g.GetText(), g.GetRemedy()}
+		if namesCustomers {
+			row = append([]string{g.GetCustomer()}, row...)
+		}
+		gaps.Rows = append(gaps.Rows, row)
 	}
-	d := report.Document{
+	document := report.Document{
 		Name: "continuity", Title: in.T("Continuity plan", "Notfallplan"), Warnings: plan.GetWarnings(), Sections: []report.Section{gaps}, Sheet: gaps,
 		Summary: in.T("The plan has %s.", "Der Plan hat %s.", in.Count(len(plan.GetGaps()), "gap", "Lücke", "Lücken")), Selection: in.site,
 	}
 	if in.scope.Only {
-		d.Selection = join(" · ", in.nameOf(in.scope.Customer), in.site)
+		document.Selection = joinNonEmpty(" · ", in.customerName(in.scope.Customer), in.site)
 	}
 	for _, s := range plan.GetSections() {
-		section := report.Section{Title: join(": ", s.GetChapter(), s.GetTitle()), Heading: s.GetHeadings()}
+		section := report.Section{Title: joinNonEmpty(": ", s.GetChapter(), s.GetTitle()), Heading: s.GetHeadings()}
 		for _, line := range s.GetLines() {
 			section.Rows = append(section.Rows, line.GetCells())
 		}
-		d.Sections = append(d.Sections, section)
+		document.Sections = append(document.Sections, section)
 	}
-	return d
+	return document
 }

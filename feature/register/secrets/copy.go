@@ -29,9 +29,11 @@ import (
 
 const (
 	copyFile = "secrets"
-	// fetchEvery is how often an idle machine fetches all secrets while no document changes: its
-	// rights may have. saveEvery is how often the file is written for a newer confirmation alone.
-	fetchEvery, saveEvery = 15 * time.Minute, 5 * time.Minute
+	// fetchEvery is how often an idle machine fetches all secrets although no document has changed,
+	// since its rights may have changed.
+	fetchEvery = 15 * time.Minute
+	// saveEvery is how often the file is written only to record a newer confirmation.
+	saveEvery = 5 * time.Minute
 )
 
 var (
@@ -39,88 +41,98 @@ var (
 	errBehind       = errors.New("the controller that answers has older secrets than this machine")
 )
 
-// secret is a verified version. It must not be changed.
+// secret is a verified version of a secret. It must not be changed.
 type secret struct {
 	sealed
 	doc *document.Version
-	// doubtful is as in SecretCopy.
+	// doubtful says that an honest controller might have refused this version, so its list of
+	// readers is not trusted.
 	doubtful bool
 }
 
-// localCopy is the secrets that this machine holds.
+// localCopy is this machine's copy of the secrets.
 type localCopy struct {
 	register *store.Register
 	loading  sync.Once
-	held     atomic.Pointer[held]
+	latest   atomic.Pointer[snapshot]
 
-	// turn is held while the copy is brought up to date, and guards the rest.
-	turn    chan struct{}
-	file    *continuityv1.SecretCopy
-	secrets []secret
-	// sequence is the controller's when all secrets were last fetched.
-	sequence       uint64
-	fetched, saved time.Time
+	// updating is a lock that can be waited for with a context. It is held while the copy is
+	// brought up to date, and guards the fields below.
+	updating chan struct{}
+	file     *continuityv1.SecretCopy
+	secrets  []secret
+	// sequence is the controller's sequence of documents when all secrets were last fetched.
+	sequence           uint64
+	fetchedAt, savedAt time.Time
 }
 
-// held is the copy after the last turn, and when a controller last confirmed it.
-type held struct {
+// snapshot is the copy after the last update. confirmed is when a controller last confirmed it, in
+// Unix milliseconds.
+type snapshot struct {
 	secrets   []secret
 	confirmed int64
 }
 
+// load reads the file, and starts with an empty copy if the file does not verify.
 func (c *localCopy) load() {
-	c.turn, c.file = make(chan struct{}, 1), &continuityv1.SecretCopy{}
+	c.updating = make(chan struct{}, 1)
+	c.file = &continuityv1.SecretCopy{}
 	c.register.LoadKept(copyFile, c.file)
-	if c.take(c.file.GetVersions(), c.file.GetRestored()) != nil {
+	if err := c.accept(c.file.GetVersions(), c.file.GetRestored()); err != nil {
 		c.file = &continuityv1.SecretCopy{}
 	}
-	c.held.Store(&held{c.secrets, c.file.GetConfirmed()})
+	c.latest.Store(&snapshot{c.secrets, c.file.GetConfirmed()})
 }
 
-// refresh brings the copy up to date as far as the controllers answer, and gives it. idle says
-// that nobody waits for it.
+// refresh brings the copy up to date as far as the controllers answer, and returns its secrets and
+// their freshness. idle says that nobody waits for the result.
 func (c *localCopy) refresh(ctx context.Context, idle bool) ([]secret, *registerv1.Freshness) {
 	c.loading.Do(c.load)
-	wait, stale := directory.OptionalWait, errNoController
+	stale := errNoController
+	wait := directory.OptionalWait
 	if idle {
 		wait = time.Minute
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	select {
-	case c.turn <- struct{}{}:
+	case c.updating <- struct{}{}:
 		stale = c.update(ctx, idle)
-		c.held.Store(&held{c.secrets, c.file.GetConfirmed()})
-		<-c.turn
+		c.latest.Store(&snapshot{c.secrets, c.file.GetConfirmed()})
+		<-c.updating
 	case <-ctx.Done():
 	}
-	h := c.held.Load()
-	freshness := &registerv1.Freshness{Confirmed: h.confirmed}
+	latest := c.latest.Load()
+	freshness := &registerv1.Freshness{Confirmed: latest.confirmed}
 	if stale != nil {
 		freshness.Stale = fault.Of(stale).Message
 	}
-	return h.secrets, freshness
+	return latest.secrets, freshness
 }
 
+// update fetches the secrets. It returns the reason why the copy may be stale, or nil. If idle is
+// set, it usually first asks only whether any document has changed. The caller holds c.updating.
 func (c *localCopy) update(ctx context.Context, idle bool) error {
 	h := &c.register.Host
 	if len(h.Machine.View.ControllersBefore(command.BadDaysSince)) > 0 && len(c.secrets) == 0 {
-		c.file.Confirmed = time.Now().UnixMilli() // there can be none yet
+		c.file.Confirmed = time.Now().UnixMilli() // no secret can exist yet
 		return nil
 	}
 	if !h.Controllers.Reachable() && c.file.GetConfirmed() != 0 {
 		return errNoController
 	}
-	read, restored := controller.Client(h.Controllers, fleetv1connect.NewDocumentStoreServiceClient).Read, h.Machine.Restored()
+	read := controller.Client(h.Controllers, fleetv1connect.NewDocumentStoreServiceClient).Read
+	restored := h.Machine.Restored()
 	request := &fleetv1.ReadDocumentsRequest{Kind: document.Secret}
-	if idle && time.Since(c.fetched) < fetchEvery {
-		request.Name = new("-") // no secret has this name, so the answer is only the sequence
+	onlySequence := idle && time.Since(c.fetchedAt) < fetchEvery
+	if onlySequence {
+		request.Name = new("-") // no secret has this name, so the answer has only the sequence
 	}
 	answer, err := read(ctx, request)
 	switch {
 	case err != nil:
 		return errNoController
-	case request.Name != nil && answer.GetSequence() != c.sequence:
+	case onlySequence && answer.GetSequence() != c.sequence:
 		return c.update(ctx, false)
 	}
 	for _, newest := range c.file.GetNewest() {
@@ -128,79 +140,86 @@ func (c *localCopy) update(ctx context.Context, idle bool) error {
 			return errBehind
 		}
 	}
-	changed := request.Name == nil && (restored != c.file.GetRestored() || !slices.EqualFunc(answer.GetVersions(), c.file.GetVersions(), bytes.Equal))
+	changed := !onlySequence && (restored != c.file.GetRestored() || !slices.EqualFunc(answer.GetVersions(), c.file.GetVersions(), bytes.Equal))
 	if changed {
-		if err := c.take(answer.GetVersions(), restored); err != nil {
+		if err := c.accept(answer.GetVersions(), restored); err != nil {
 			return err
 		}
 	}
-	if request.Name == nil {
-		c.sequence, c.fetched = answer.GetSequence(), time.Now()
+	if !onlySequence {
+		c.sequence = answer.GetSequence()
+		c.fetchedAt = time.Now()
 	}
 	c.file.Confirmed = time.Now().UnixMilli()
-	if changed || time.Since(c.saved) > saveEvery {
+	if changed || time.Since(c.savedAt) > saveEvery {
 		c.register.Keep(copyFile, c.file)
-		c.saved = time.Now()
+		c.savedAt = time.Now()
 	}
 	return nil
 }
 
-// take verifies versions, and makes them the copy. It refuses one that is older than this machine
-// has held: that would bring back a reader who was taken off.
-func (c *localCopy) take(versions [][]byte, restored int64) error {
-	log, newest := c.register.Host.Machine.Trust(), map[string]*continuityv1.SecretCopy_Newest{}
+// accept verifies stored documents, and makes them the copy. It refuses a version that is older
+// than one which this machine has held, since that could bring back a reader who was removed. A
+// restore of the controllers, which changes restored, lifts that rule.
+func (c *localCopy) accept(versions [][]byte, restored int64) error {
+	log := c.register.Host.Machine.Trust()
+	newest := map[string]*continuityv1.SecretCopy_Newest{}
 	if restored == c.file.GetRestored() {
 		maps.Copy(newest, c.file.GetNewest())
 	}
-	var all []secret
+	var secrets []secret
 	for _, raw := range versions {
-		s, err := verified(raw, log)
-		if err == nil && len(all) > 0 && all[len(all)-1].name >= s.name {
+		s, err := verifySecret(raw, log)
+		if err == nil && len(secrets) > 0 && secrets[len(secrets)-1].name >= s.name {
 			err = errors.New("it is out of order")
 		}
 		if err != nil {
 			return fmt.Errorf("a controller sent a secret that this machine cannot verify (%w)", err)
 		}
-		was, signer := newest[s.name], s.doc.Signer()
-		sameAuthor := bytes.Equal(was.GetAuthor(), signer)
+		previous := newest[s.name]
+		signer := s.doc.Signer()
+		sameAuthor := bytes.Equal(previous.GetAuthor(), signer)
 		author, _ := log.Technician(signer)
 		switch {
-		case s.doc.Seen < was.GetSeen():
+		case s.doc.Seen < previous.GetSeen():
 			return errBehind
-		case s.doc.Seen == was.GetSeen() && sameAuthor:
-			s.doubtful = was.GetDoubtful()
+		case s.doc.Seen == previous.GetSeen() && sameAuthor:
+			s.doubtful = previous.GetDoubtful()
 		default:
-			s.doubtful = !active(author) || was != nil && !author.Admin && (!sameAuthor || was.GetDoubtful())
+			// Only an admin, or the author of a trusted version, can be known to be entitled to replace it.
+			entitled := previous == nil || author.Admin || sameAuthor && !previous.GetDoubtful()
+			s.doubtful = !isActive(author) || !entitled
 		}
 		newest[s.name] = &continuityv1.SecretCopy_Newest{Seen: s.doc.Seen, Author: signer, Doubtful: s.doubtful}
-		all = append(all, s)
+		secrets = append(secrets, s)
 	}
-	c.secrets = all
+	c.secrets = secrets
 	c.file.Versions = versions
 	c.file.Newest = newest
 	c.file.Restored = restored
 	return nil
 }
 
-// verified opens a StoredDocument. A body that cannot be read gives a secret without readers, so
-// that one technician's bad document does not block the others, and can be removed.
-func verified(raw []byte, log *trust.Log) (secret, error) {
+// verifySecret verifies and decodes a StoredDocument. A body that cannot be read gives a secret
+// without readers, so that one technician's bad document does not block the other secrets, and can
+// be removed.
+func verifySecret(raw []byte, log *trust.Log) (secret, error) {
 	var stored warrenv1.StoredDocument
 	if err := proto.Unmarshal(raw, &stored); err != nil {
 		return secret{}, err
 	}
-	v, err := document.Open(&stored, log)
+	version, err := document.Open(&stored, log)
 	if err != nil {
 		return secret{}, err
 	}
-	if v.Kind != document.Secret || v.Deleted {
+	if version.Kind != document.Secret || version.Deleted {
 		return secret{}, document.ErrInvalid
 	}
-	s := secret{sealed: sealed{&continuityv1.SealedSecret{}, v.Name, v.Customer}, doc: v}
-	if proto.Unmarshal(v.Body, s.SealedSecret) != nil || !s.wellFormed() {
+	s := secret{sealed: sealed{&continuityv1.SealedSecret{}, version.Name, version.Customer}, doc: version}
+	if err := proto.Unmarshal(version.Body, s.SealedSecret); err != nil || !s.wellFormed() {
 		s.SealedSecret = &continuityv1.SealedSecret{}
 	}
 	return s, nil
 }
 
-func active(t trust.Technician) bool { return t.Name != "" && !t.Revoked && !t.Ended(time.Now()) }
+func isActive(t trust.Technician) bool { return t.Name != "" && !t.Revoked && !t.Ended(time.Now()) }

@@ -8,7 +8,7 @@
 // to that person's key. An ordinary secret takes one share, and a break-glass secret several.
 // Controllers hold nothing that opens a secret, and cannot add a reader.
 //
-// Opening asks the controllers for news, and goes on with the copy where they do not answer. A
-// technician whose access has an end keeps no copy on disk. Readers who bypass warren leave no
-// note. The register's DESIGN.md has the reasons.
+// Opening a secret first asks the controllers for changes, and goes on with the copy if they do not
+// answer. A technician whose access has an end date keeps no copy on disk. A reader who bypasses
+// warren leaves no note. The register's DESIGN.md has the reasons.
 package secrets

@@ -8,13 +8,13 @@ import (
 	"warren/node/host"
 )
 
-// left lists the secrets of a customer who leaves.
-func (k *keeper) left(ctx context.Context, customer host.Customer) (items []host.Item, _ error) {
-	all, err := k.Host.Documents.ListIfSupported(ctx, document.Secret)
+// secretsOfCustomer lists the secrets of a customer who leaves, each with the step that deletes it.
+func (k *keeper) secretsOfCustomer(ctx context.Context, customer host.Customer) (items []host.Item, _ error) {
+	versions, err := k.Host.Documents.ListIfSupported(ctx, document.Secret)
 	if err != nil {
 		return nil, err
 	}
-	for _, v := range all {
+	for _, v := range versions {
 		if v.GetCustomer() == customer.Code {
 			shown := &customerv1.OffboardingItem{Kind: document.Secret, Name: v.GetName()}
 			items = append(items, host.Item{Shown: shown, End: k.Host.Documents.Deleting(v)})

@@ -21,24 +21,24 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 	if err := checkRequest(req); err != nil {
 		return nil, err
 	}
-	sh, err := s.shelf(ctx)
+	call, err := s.begin(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if stale := sh.freshness.GetStale(); stale != "" {
+	if stale := call.freshness.GetStale(); stale != "" {
 		return nil, fault.New(fault.Unavailable, "secrets cannot be changed now: %s", stale).Try("warren status")
 	}
-	w, err := sh.Host.Documents.NewWriter(ctx, document.Draft{Kind: document.Secret, Name: req.GetName()})
+	writer, err := call.Host.Documents.NewWriter(ctx, document.Draft{Kind: document.Secret, Name: req.GetName()})
 	if err != nil {
 		return nil, err
 	}
-	old, err := sh.find(req.GetName())
+	old, err := call.find(req.GetName())
 	switch {
 	case req.GetCreate() && err == nil:
 		return nil, fault.New(fault.Conflict, "there is a secret %q already", old.name).Try("another name, or warren secrets set %s", old.name)
 	case req.GetCreate():
 		old = secret{sealed: sealed{&continuityv1.SealedSecret{}, req.GetName(), ""}, doc: &document.Version{}}
-		old.customer, err = sh.home(ctx, req.GetCustomer())
+		old.customer, err = call.customerForNew(ctx, req.GetCustomer())
 	}
 	if err != nil {
 		return nil, err
@@ -48,25 +48,26 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 		next.Note = req.GetNote()
 	}
 	if req.Component != nil {
-		if err := sh.attach(ctx, &next, req); err != nil {
+		if err := call.setComponent(ctx, &next, req); err != nil {
 			return nil, err
 		}
 	}
-	if !covers(sh.visibleTo(sh.person), next.customer) {
+	if !seesSecretsOf(call.visibleTo(call.caller), next.customer) {
 		return nil, fault.New(fault.Invalid, "it is not clear which customer is meant").Try("--customer CODE")
 	}
-	if err := sh.reseal(ctx, next, old, req); err != nil {
+	if err := call.reseal(ctx, next, old, req); err != nil {
 		return nil, err
 	}
-	if w.Draft.Body, err = proto.Marshal(next.SealedSecret); err != nil {
+	if writer.Draft.Body, err = proto.Marshal(next.SealedSecret); err != nil {
 		return nil, err
 	}
-	w.Draft.Customer, w.IfRevision = next.customer, new(old.doc.GetRevision())
-	if _, err := w.Write(ctx); err != nil {
+	writer.Draft.Customer = next.customer
+	writer.IfRevision = new(old.doc.GetRevision())
+	if _, err := writer.Write(ctx); err != nil {
 		return nil, err
 	}
-	sh.copy.refresh(ctx, false)
-	return sh.describe(secret{sealed: next, doc: &document.Version{Author: sh.person.Name, Time: time.Now()}}, nil), nil
+	call.copy.refresh(ctx, false)
+	return call.describe(secret{sealed: next, doc: &document.Version{Author: call.caller.Name, Time: time.Now()}}, nil), nil
 }
 
 func checkRequest(req *continuityv1.SaveSecretRequest) error {
@@ -83,89 +84,97 @@ func checkRequest(req *continuityv1.SaveSecretRequest) error {
 	return nil
 }
 
-// home is the customer of a new secret: the one that is named, or else the caller's only one.
-func (s *shelf) home(ctx context.Context, word string) (string, error) {
+// customerForNew returns the customer of a new secret: the one that word names, or else the only
+// one that the caller sees.
+func (r *request) customerForNew(ctx context.Context, word string) (string, error) {
 	if word != "" {
-		return s.Customer(ctx, word)
+		return r.Customer(ctx, word)
 	}
-	return s.Host.Documents.CustomerFor(ctx, nil, nil)
+	return r.Host.Documents.CustomerFor(ctx, nil, nil)
 }
 
-// attach sets the component. A new secret that names no customer goes to the component's.
-func (s *shelf) attach(ctx context.Context, next *sealed, req *continuityv1.SaveSecretRequest) error {
+// setComponent sets the component that a secret is for. A new secret whose request names no
+// customer goes to the component's customer.
+func (r *request) setComponent(ctx context.Context, next *sealed, req *continuityv1.SaveSecretRequest) error {
 	next.Component = ""
 	if req.GetComponent() == "" {
 		return nil
 	}
-	b, err := s.Open(ctx)
+	b, err := r.Open(ctx)
 	if err != nil {
 		return err
 	}
-	row, err := b.Find(book.Scope{Only: !req.GetCreate() || req.GetCustomer() != "", Customer: next.customer}, book.Components, req.GetComponent())
-	if err == nil {
-		next.Component, next.customer = row.ID.String(), row.Customer
+	scope := book.Scope{Only: !req.GetCreate() || req.GetCustomer() != "", Customer: next.customer}
+	row, err := b.Find(scope, book.Components, req.GetComponent())
+	if err != nil {
+		return err
 	}
-	return err
+	next.Component = row.ID.String()
+	next.customer = row.Customer
+	return nil
 }
 
-// reseal gives next the password and the readers that a request asks for, where it asks for others.
-func (s *shelf) reseal(ctx context.Context, next sealed, old secret, req *continuityv1.SaveSecretRequest) error {
-	password, needs := req.GetPassword(), cmp.Or(int(req.GetNeeds()), old.needs(), 1)
-	if password == "" && len(req.GetReaders()) == 0 && needs == old.needs() && !old.doubtful {
+// reseal seals next anew, if the request changes the password, the readers or the number of shares
+// that are needed. To keep the password, the caller has to be able to open the old secret alone.
+func (r *request) reseal(ctx context.Context, next sealed, old secret, req *continuityv1.SaveSecretRequest) error {
+	password := req.GetPassword()
+	needs := cmp.Or(int(req.GetNeeds()), old.sharesNeeded(), 1)
+	if password == "" && len(req.GetReaders()) == 0 && needs == old.sharesNeeded() && !old.doubtful {
 		return nil
 	}
-	readers, err := s.readers(old, next.customer, req)
+	readers, err := r.readerKeys(old, next.customer, req)
 	switch {
 	case err != nil:
 		return err
 	case needs > len(readers):
 		return fault.New(fault.Invalid, "the secret would need %d people to open it, and have %d", needs, len(readers)).Try("--reader NAME for each person")
-	case password == "" && needs == old.needs() && slices.EqualFunc(readers, old.GetReaders(), bytes.Equal):
+	case password == "" && needs == old.sharesNeeded() && slices.EqualFunc(readers, old.GetReaders(), bytes.Equal):
 		return nil
 	}
-	before := ""
-	if o, err := s.opening(ctx, old); err == nil {
-		before, _, _ = o.password(nil) // only a reader of an ordinary secret can tell
+	oldPassword := ""
+	if o, err := r.newOpener(ctx, old); err == nil {
+		oldPassword, _, _ = o.password(nil) // this works only for a reader of an ordinary secret
 	}
-	known := [][]byte{s.person.Key}
-	if password == "" || password == before {
-		if before == "" {
+	knownTo := [][]byte{r.caller.Key}
+	if password == "" || password == oldPassword {
+		if oldPassword == "" {
 			return fault.New(fault.Denied, "you cannot open %q alone, so other readers need a new password", old.name).Try("again with --secret-file FILE")
 		}
-		if err := s.note("sealed secret "+old.name+" anew with its password unchanged", ""); err != nil {
+		if err := r.noteInAuditLog("sealed secret "+old.name+" anew with its password unchanged", ""); err != nil {
 			return err
 		}
-		password, known = before, old.knowers()
+		password = oldPassword
+		knownTo = old.knowers()
 	}
 	if err := next.seal(password, readers, needs); err != nil {
 		return err
 	}
-	next.KnownTo = slices.DeleteFunc(known, func(key []byte) bool { return next.place(key) >= 0 })
+	next.KnownTo = slices.DeleteFunc(knownTo, func(key []byte) bool { return next.readerIndex(key) >= 0 })
 	return nil
 }
 
-// readers are the keys of those whom a request names. Without names they are the caller's for a new
-// secret, and otherwise those of the present readers who still have access.
-func (s *shelf) readers(old secret, customer string, req *continuityv1.SaveSecretRequest) (keys [][]byte, _ error) {
+// readerKeys returns the keys of the readers that a request names. If it names none, the reader of
+// a new secret is the caller, and an existing secret keeps those of its readers who still have
+// access.
+func (r *request) readerKeys(old secret, customer string, req *continuityv1.SaveSecretRequest) (keys [][]byte, _ error) {
 	names := req.GetReaders()
 	switch {
 	case len(names) > 0:
 	case req.GetCreate():
-		names = []string{s.person.Name}
+		names = []string{r.caller.Name}
 	case old.doubtful:
 		return nil, fault.New(fault.Conflict, "this machine cannot confirm that %s was entitled to choose the readers of %q", old.doc.Author, old.name).
 			Try("again with --reader NAME for each person")
 	default:
 		return slices.DeleteFunc(slices.Clone(old.GetReaders()), func(key []byte) bool {
-			t := s.technician(key)
-			return !active(t) || !covers(s.visibleTo(t), customer)
+			return !r.hasAccess(r.technician(key), customer)
 		}), nil
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		switch t, _ := s.Host.Machine.Shown().TechnicianByName(name); {
-		case !active(t):
+		switch t, _ := r.Host.Machine.Shown().TechnicianByName(name); {
+		case !isActive(t):
 			return nil, fault.New(fault.NotFound, "there is no technician %.70q with access", name).Try("warren technicians")
-		case !covers(s.visibleTo(t), customer):
+		case !seesSecretsOf(r.visibleTo(t), customer):
 			return nil, fault.New(fault.Invalid, "%s may not see the secrets of %s", t.Name, cmp.Or(customer, "your own firm")).Try("warren technicians grant %s", t.Name)
 		case !slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, t.Key) }):
 			keys = append(keys, t.Key)

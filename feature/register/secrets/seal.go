@@ -18,7 +18,7 @@ import (
 	"warren/mesh/identity"
 )
 
-// sealed is a secret's body with what its seal is tied to.
+// sealed is the body of a secret, with the name and the customer that its seal is tied to.
 type sealed struct {
 	*continuityv1.SealedSecret
 	name, customer string
@@ -26,26 +26,28 @@ type sealed struct {
 
 var errDamaged = errors.New("the seal is damaged")
 
-// needs is the number of shares that open it.
-func (s sealed) needs() int { return len(s.GetCommitments()) }
+// sharesNeeded returns the number of shares that open the secret.
+func (s sealed) sharesNeeded() int { return len(s.GetCommitments()) }
 
-// place is a key's index among the readers, or -1.
-func (s sealed) place(key []byte) int {
+// readerIndex returns the index of a key among the readers, or -1.
+func (s sealed) readerIndex(key []byte) int {
 	return slices.IndexFunc(s.GetReaders(), func(reader []byte) bool { return bytes.Equal(reader, key) })
 }
 
 func (s sealed) wellFormed() bool {
-	return s.needs() >= 1 && s.needs() <= len(s.GetReaders()) && len(s.GetReaders()) <= maxReaders && len(s.GetShares()) == len(s.GetReaders())
+	return s.sharesNeeded() >= 1 && s.sharesNeeded() <= len(s.GetReaders()) && len(s.GetReaders()) <= maxReaders && len(s.GetShares()) == len(s.GetReaders())
 }
 
-// purpose ties each share to the secret and to all its readers. Somebody who copies the shares
-// into a document with another name or another reader gets nothing that a holder can unseal.
+// purpose returns the label under which the shares are sealed, which ties them to the secret and to
+// all its readers. Somebody who copies the shares into a document with another name or another
+// reader gets nothing that a holder can unseal.
 func (s sealed) purpose() string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %x %x %x", s.name, s.customer, s.GetReaders(), s.GetCommitments(), s.GetCiphertext()))
 	return fmt.Sprintf("warren/secret/v1 %x", sum)
 }
 
-// seal replaces the password and the readers. Any needs of the readers can open it.
+// seal replaces the password and the readers. needs is the number of readers whose shares together
+// open the secret.
 func (s sealed) seal(password string, readers [][]byte, needs int) error {
 	key := group.Ristretto255.RandomScalar(rand.Reader)
 	aead, err := cipherOf(key)
@@ -93,7 +95,8 @@ func cipherOf(key group.Scalar) (cipher.AEAD, error) {
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-// unseal is identity's Unseal for a technician's key, which has the same form as a node's.
+// unseal is identity.NodeKey.Unseal for a technician's key, which has the same form as a node's
+// key.
 func unseal(key ed25519.PrivateKey, purpose string, box []byte) ([]byte, error) {
 	k, err := identity.NodeKeyFromSeed(key.Seed())
 	if err != nil {
@@ -102,10 +105,11 @@ func unseal(key ed25519.PrivateKey, purpose string, box []byte) ([]byte, error) 
 	return k.Unseal(purpose, box)
 }
 
-// verify checks the share of the reader at a place. Unchecked, a wrong one would silently give a wrong key.
-func (s sealed) verify(place int, raw []byte) (_ secretsharing.Share, ok bool) {
+// verifyShare decodes the share of the reader with an index, and checks it against the commitments.
+// Without the check, a wrong share would silently give a wrong key.
+func (s sealed) verifyShare(readerIndex int, raw []byte) (_ secretsharing.Share, ok bool) {
 	g := group.Ristretto255
-	share := secretsharing.Share{ID: g.NewScalar().SetUint64(uint64(place + 1)), Value: g.NewScalar()}
+	share := secretsharing.Share{ID: g.NewScalar().SetUint64(uint64(readerIndex + 1)), Value: g.NewScalar()}
 	var commitment secretsharing.SecretCommitment
 	for _, c := range s.GetCommitments() {
 		element := g.NewElement()
@@ -114,17 +118,20 @@ func (s sealed) verify(place int, raw []byte) (_ secretsharing.Share, ok bool) {
 		}
 		commitment = append(commitment, element)
 	}
-	return share, share.Value.UnmarshalBinary(raw) == nil && secretsharing.Verify(uint(s.needs()-1), share, commitment)
+	if err := share.Value.UnmarshalBinary(raw); err != nil {
+		return share, false
+	}
+	return share, secretsharing.Verify(uint(s.sharesNeeded()-1), share, commitment)
 }
 
-// open takes verified shares by their readers' places. That keeps out a repeated share, on which
-// Recover panics.
-func (s sealed) open(byPlace map[int]secretsharing.Share) (string, error) {
+// open recovers the password from verified shares. They are in a map by the reader's index, which
+// keeps out a repeated share, on which Recover panics.
+func (s sealed) open(byReader map[int]secretsharing.Share) (string, error) {
 	var shares []secretsharing.Share
-	for _, share := range byPlace {
+	for _, share := range byReader {
 		shares = append(shares, share)
 	}
-	key, err := secretsharing.Recover(uint(s.needs()-1), shares)
+	key, err := secretsharing.Recover(uint(s.sharesNeeded()-1), shares)
 	if err != nil {
 		return "", err
 	}

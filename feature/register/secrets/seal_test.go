@@ -16,13 +16,13 @@ import (
 const password = "correct horse"
 
 // holders seals a secret to anna, ben, cem and dora, and gives each one's opening.
-func holders(t testing.TB, name string, needs int) (all []opening) {
+func holders(t testing.TB, name string, needs int) (all []opener) {
 	t.Helper()
 	s, names := sealed{&continuityv1.SealedSecret{}, name, "acme"}, []string{"anna", "ben", "cem", "dora"}
 	var readers [][]byte
 	for i := range names {
 		key := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i)}, ed25519.SeedSize))
-		all = append(all, opening{s, key, names})
+		all = append(all, opener{s, key, names})
 		readers = append(readers, key[ed25519.SeedSize:])
 	}
 	if err := s.seal(password, readers, needs); err != nil {
@@ -31,9 +31,9 @@ func holders(t testing.TB, name string, needs int) (all []opening) {
 	return all
 }
 
-func passed(t testing.TB, from opening, to int) string {
+func passed(t testing.TB, from opener, to int) string {
 	t.Helper()
-	text, err := from.pass(to)
+	text, err := from.passShare(to)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestEnoughHoldersOpenAndFewerDoNot(t *testing.T) {
 			for n := 1; n <= len(all); n++ {
 				got, _, err := o.password(shares)
 				if opened := err == nil && got == password; opened != (n >= needs) {
-					t.Errorf("%s with %d of %d shares: %q, %v", o.names[self], n, needs, got, err)
+					t.Errorf("%s with %d of %d shares: %q, %v", o.readerNames[self], n, needs, got, err)
 				}
 				shares = append(shares, passed(t, all[(self+n)%len(all)], self))
 			}
@@ -58,8 +58,8 @@ func TestEnoughHoldersOpenAndFewerDoNot(t *testing.T) {
 
 func TestOneShareIsNotTheKey(t *testing.T) {
 	o := holders(t, "root", 2)[0]
-	_, raw, _ := o.own()
-	share, ok := o.verify(0, raw)
+	_, raw, _ := o.ownShare()
+	share, ok := o.verifyShare(0, raw)
 	aead, _ := cipherOf(share.Value)
 	if _, err := aead.Open(nil, nil, o.GetCiphertext(), nil); !ok || err == nil {
 		t.Errorf("the share is valid: %v; it opens the secret alone: %v", ok, err == nil)
@@ -100,7 +100,7 @@ func TestSharesDoNotOpenInAnotherDocument(t *testing.T) {
 	} {
 		o := holders(t, "root", 2)[0]
 		change(&o.sealed)
-		if _, err := o.pass(1); err == nil {
+		if _, err := o.passShare(1); err == nil {
 			t.Errorf("a share is passed on after a change of the %s", what)
 		}
 	}
@@ -112,7 +112,7 @@ func FuzzOpen(f *testing.F) {
 	f.Add(body, passed(f, all[1], 0))
 	f.Fuzz(func(t *testing.T, body []byte, share string) {
 		o := all[0]
-		if o.SealedSecret = new(continuityv1.SealedSecret); proto.Unmarshal(body, o.SealedSecret) != nil || !o.wellFormed() || len(o.GetReaders()) != len(o.names) {
+		if o.SealedSecret = new(continuityv1.SealedSecret); proto.Unmarshal(body, o.SealedSecret) != nil || !o.wellFormed() || len(o.GetReaders()) != len(o.readerNames) {
 			return
 		}
 		if got, _, err := o.password([]string{share}); err == nil && got != password {

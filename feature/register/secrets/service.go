@@ -30,20 +30,21 @@ const (
 	maxReason   = 256
 
 	maxReaders = 100
-	// padding is the multiple of bytes that a password is filled up to.
+	// padding is the multiple of bytes to which a password is filled up.
 	padding = 64
-	// notesAMinute is below the number from which the audit queue only counts notes.
-	notesAMinute = 20
+	// maxNotesPerMinute stays below the rate from which the audit queue only counts notes, and no
+	// longer records them.
+	maxNotesPerMinute = 20
 )
 
-// keeper has the secrets of one member.
+// keeper holds the secrets on one member.
 type keeper struct {
 	*store.Register
 	copy localCopy
 
 	mu sync.Mutex
-	// noted are the times of the notes of the last minute.
-	noted []time.Time
+	// noteTimes are the times of the last minute's notes for the audit log.
+	noteTimes []time.Time
 }
 
 // service implements SecretService.
@@ -62,21 +63,22 @@ func Feature(r *store.Register) host.Feature {
 		Local: func(l host.Local) []host.Route {
 			return []host.Route{host.Service(rpc.Service(continuityv1connect.RegisterSecretServiceHandler).Handler(service{k}, l.Options()))}
 		},
-		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: k.left},
+		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: k.secretsOfCustomer},
 	}
 }
 
-// shelf is the secrets that the caller of one request may know of.
-type shelf struct {
+// request is one call to the service: its caller, and the secrets that the caller may know of.
+type request struct {
 	*keeper
-	person    trust.Technician
+	caller    trust.Technician
 	secrets   []secret
 	freshness *registerv1.Freshness
 }
 
-func (s service) shelf(ctx context.Context) (*shelf, error) {
+// begin identifies the caller of ctx, and refreshes the copy.
+func (s service) begin(ctx context.Context) (*request, error) {
 	k := s.keeper
-	person, err := k.Host.Caller.Who(ctx)
+	caller, err := k.Host.Caller.Who(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -84,31 +86,38 @@ func (s service) shelf(ctx context.Context) (*shelf, error) {
 	if freshness.GetConfirmed() == 0 {
 		return nil, fault.New(fault.Unavailable, "this machine has no copy of the secrets yet, and %s", freshness.GetStale()).Try("warren status")
 	}
-	visible := k.visibleTo(person)
-	return &shelf{k, person, slices.DeleteFunc(slices.Clone(all), func(s secret) bool { return !covers(visible, s.customer) }), freshness}, nil
+	visible := k.visibleTo(caller)
+	secrets := slices.DeleteFunc(slices.Clone(all), func(s secret) bool { return !seesSecretsOf(visible, s.customer) })
+	return &request{k, caller, secrets, freshness}, nil
 }
 
 func (k *keeper) visibleTo(t trust.Technician) policy.Visibility {
 	return k.Host.Machine.View.Visible(t.Node, t.Name)
 }
 
-// covers tells whether controllers give somebody the secrets of a customer. Those of the provider
-// are only for people who see everything.
-func covers(v policy.Visibility, customer string) bool {
+// seesSecretsOf reports whether controllers give a person with this visibility the secrets of a
+// customer. The provider's secrets are only for people who see everything.
+func seesSecretsOf(v policy.Visibility, customer string) bool {
 	return v.All || customer != "" && v.Customer(customer)
 }
 
-func (s *shelf) find(name string) (secret, error) {
-	if i := slices.IndexFunc(s.secrets, func(one secret) bool { return one.name == name }); i >= 0 {
-		return s.secrets[i], nil
+// hasAccess reports whether a technician is active, and may see the secrets of a customer.
+func (k *keeper) hasAccess(t trust.Technician, customer string) bool {
+	return isActive(t) && seesSecretsOf(k.visibleTo(t), customer)
+}
+
+func (r *request) find(name string) (secret, error) {
+	if i := slices.IndexFunc(r.secrets, func(candidate secret) bool { return candidate.name == name }); i >= 0 {
+		return r.secrets[i], nil
 	}
-	if stale := s.freshness.GetStale(); stale != "" {
+	if stale := r.freshness.GetStale(); stale != "" {
 		return secret{}, fault.New(fault.NotFound, "this machine's copy has no secret %.70q, and %s", name, stale).Try("warren secrets")
 	}
 	return secret{}, fault.New(fault.NotFound, "there is no secret %.70q", name).Try("warren secrets")
 }
 
-// technician has the name "unknown" where the key is nobody's.
+// technician returns the technician with a key, or a revoked one named "unknown" if the key is
+// nobody's.
 func (k *keeper) technician(key []byte) trust.Technician {
 	if t, ok := k.Host.Machine.Trust().Technician(key); ok {
 		return t
@@ -116,162 +125,169 @@ func (k *keeper) technician(key []byte) trust.Technician {
 	return trust.Technician{Name: "unknown", Revoked: true}
 }
 
-// knowers are all who could read the password, or have a share of it.
+// knowers returns the keys of all who have a share of the password or have known it, the readers
+// first.
 func (s sealed) knowers() [][]byte { return slices.Concat(s.GetReaders(), s.GetKnownTo()) }
 
-// describe names the component only where b, which may be nil, has it.
+// describe converts a secret to its message, which has no password. It names the component only if
+// b, which may be nil, has that row.
 func (k *keeper) describe(s secret, b *book.Book) *continuityv1.Secret {
-	out := &continuityv1.Secret{
-		Name: s.name, Customer: s.customer, Component: s.GetComponent(), Note: s.GetNote(), Needs: uint32(s.needs()),
+	message := &continuityv1.Secret{
+		Name: s.name, Customer: s.customer, Component: s.GetComponent(), Note: s.GetNote(), Needs: uint32(s.sharesNeeded()),
 		Author: s.doc.Author, Changed: s.doc.Time.UnixMilli(),
 	}
 	for i, key := range s.knowers() {
 		switch t := k.technician(key); {
-		case !active(t) || !covers(k.visibleTo(t), s.customer):
-			out.ExposedTo = append(out.ExposedTo, t.Name)
+		case !k.hasAccess(t, s.customer):
+			message.ExposedTo = append(message.ExposedTo, t.Name)
 		case i < len(s.GetReaders()):
-			out.Readers = append(out.Readers, t.Name)
+			message.Readers = append(message.Readers, t.Name)
 		}
 	}
 	if id, ok := book.ParseID(s.GetComponent()); ok && b != nil && b.Row(id) != nil {
-		out.ComponentName = b.Row(id).Name()
+		message.ComponentName = b.Row(id).Name()
 	}
-	return out
+	return message
 }
 
 func (s service) List(ctx context.Context, req *continuityv1.ListSecretsRequest) (*continuityv1.ListSecretsResponse, error) {
-	sh, err := s.shelf(ctx)
+	call, err := s.begin(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var scope book.Scope
-	if scope.Only = req.GetCustomer() != ""; scope.Only {
-		if scope.Customer, err = sh.Customer(ctx, req.GetCustomer()); err != nil {
+	scope := book.Scope{Only: req.GetCustomer() != ""}
+	if scope.Only {
+		if scope.Customer, err = call.Customer(ctx, req.GetCustomer()); err != nil {
 			return nil, err
 		}
 	}
 	var b *book.Book
-	if req.GetKnownTo() == "" && slices.ContainsFunc(sh.secrets, func(one secret) bool { return one.GetComponent() != "" }) {
-		b, _ = sh.Register.Open(ctx) // secrets are also for those who may not read the register
+	if req.GetKnownTo() == "" && slices.ContainsFunc(call.secrets, func(item secret) bool { return item.GetComponent() != "" }) {
+		// If this fails, the components stay unnamed: secrets are also for people who may not read
+		// the register.
+		b, _ = call.Register.Open(ctx)
 	}
-	asked := func(key []byte) bool { return strings.EqualFold(sh.technician(key).Name, req.GetKnownTo()) }
-	out := &continuityv1.ListSecretsResponse{Freshness: sh.freshness}
-	for _, one := range sh.secrets {
-		if scope.Has(one.customer) && (req.GetKnownTo() == "" || slices.ContainsFunc(one.knowers(), asked)) {
-			out.Secrets = append(out.Secrets, sh.describe(one, b))
+	isAskedFor := func(key []byte) bool { return strings.EqualFold(call.technician(key).Name, req.GetKnownTo()) }
+	answer := &continuityv1.ListSecretsResponse{Freshness: call.freshness}
+	for _, item := range call.secrets {
+		if scope.Has(item.customer) && (req.GetKnownTo() == "" || slices.ContainsFunc(item.knowers(), isAskedFor)) {
+			answer.Secrets = append(answer.Secrets, call.describe(item, b))
 		}
 	}
-	return out, nil
+	return answer, nil
 }
 
 func (s service) Remove(ctx context.Context, req *continuityv1.SecretRequest) (*continuityv1.Secret, error) {
-	sh, err := s.shelf(ctx)
+	call, err := s.begin(ctx)
 	if err != nil {
 		return nil, err
 	}
-	old, err := sh.find(req.GetName())
+	old, err := call.find(req.GetName())
 	if err != nil {
 		return nil, err
 	}
-	w, err := sh.Host.Documents.NewWriter(ctx, document.Draft{Kind: document.Secret, Name: old.name, Deleted: true})
+	writer, err := call.Host.Documents.NewWriter(ctx, document.Draft{Kind: document.Secret, Name: old.name, Deleted: true})
 	if err != nil {
 		return nil, err
 	}
-	w.DryRun, w.IfRevision = req.GetDryRun(), new(old.doc.GetRevision())
-	if _, err := w.Write(ctx); err != nil {
+	writer.DryRun = req.GetDryRun()
+	writer.IfRevision = new(old.doc.GetRevision())
+	if _, err := writer.Write(ctx); err != nil {
 		return nil, err
 	}
-	sh.copy.refresh(ctx, false)
-	return sh.describe(old, nil), nil
+	call.copy.refresh(ctx, false)
+	return call.describe(old, nil), nil
 }
 
-// opening unlocks the caller's key for a secret.
-func (s *shelf) opening(ctx context.Context, one secret) (o opening, err error) {
-	o.sealed = one.sealed
-	if _, o.key, err = s.Host.Caller.Person(ctx); err == nil && !one.wellFormed() {
-		err = o.damaged()
+// newOpener unlocks the caller's key, and returns an opener for a secret.
+func (r *request) newOpener(ctx context.Context, target secret) (o opener, err error) {
+	o.sealed = target.sealed
+	if _, o.key, err = r.Host.Caller.Person(ctx); err == nil && !target.wellFormed() {
+		err = o.damagedError()
 	}
-	for _, key := range one.GetReaders() {
-		o.names = append(o.names, s.technician(key).Name)
+	for _, key := range target.GetReaders() {
+		o.readerNames = append(o.readerNames, r.technician(key).Name)
 	}
 	return o, err
 }
 
-// reveal answers with the text that work gives, once the audit log has been told what it says of it.
-func (s service) reveal(ctx context.Context, req *continuityv1.SecretRequest, work func(*shelf, opening) (text, what string, _ error)) (*continuityv1.SecretText, error) {
+// reveal runs work on the secret that a request names. work returns the text for the caller, and a
+// description of the action for the audit log. The text is answered only once that note is queued.
+func (s service) reveal(ctx context.Context, req *continuityv1.SecretRequest, work func(*request, opener) (text, action string, _ error)) (*continuityv1.SecretText, error) {
 	if len(req.GetReason()) > maxReason || len(req.GetShares()) > maxReaders {
 		return nil, fault.New(fault.Invalid, "a reason may have %d bytes, and there can be %d shares at most", maxReason, maxReaders).Try("fewer")
 	}
-	sh, err := s.shelf(ctx)
+	call, err := s.begin(ctx)
 	if err != nil {
 		return nil, err
 	}
-	one, err := sh.find(req.GetName())
+	target, err := call.find(req.GetName())
 	if err != nil {
 		return nil, err
 	}
-	o, err := sh.opening(ctx, one)
+	o, err := call.newOpener(ctx, target)
 	if err != nil {
 		return nil, err
 	}
-	text, what, err := work(sh, o)
+	text, action, err := work(call, o)
 	if err == nil {
-		err = sh.note(what, req.GetReason())
+		err = call.noteInAuditLog(action, req.GetReason())
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &continuityv1.SecretText{Text: text, Freshness: sh.freshness}, nil
+	return &continuityv1.SecretText{Text: text, Freshness: call.freshness}, nil
 }
 
 func (s service) Open(ctx context.Context, req *continuityv1.SecretRequest) (*continuityv1.SecretText, error) {
-	return s.reveal(ctx, req, func(_ *shelf, o opening) (string, string, error) {
+	return s.reveal(ctx, req, func(_ *request, o opener) (string, string, error) {
 		password, helpers, err := o.password(req.GetShares())
-		what := "opened secret " + o.name
+		action := "opened secret " + o.name
 		if len(helpers) > 0 {
-			what += " with the shares of " + strings.Join(helpers, ", ")
+			action += " with the shares of " + strings.Join(helpers, ", ")
 		}
-		return password, what, err
+		return password, action, err
 	})
 }
 
 func (s service) Share(ctx context.Context, req *continuityv1.SecretRequest) (*continuityv1.SecretText, error) {
-	return s.reveal(ctx, req, func(sh *shelf, o opening) (string, string, error) {
-		to := slices.Index(o.names, strings.ToLower(req.GetTo()))
+	return s.reveal(ctx, req, func(call *request, o opener) (string, string, error) {
+		to := slices.Index(o.readerNames, strings.ToLower(req.GetTo()))
 		switch {
-		case o.needs() == 1:
+		case o.sharesNeeded() == 1:
 			return "", "", fault.New(fault.Invalid, "secret %q needs no shares: each of its readers opens it alone", o.name).Try("warren secrets open %s", o.name)
 		case to < 0:
 			return "", "", fault.New(fault.Invalid, "a share goes to another holder of %q, and %.70q is not a holder", o.name, req.GetTo()).Try("warren secrets, which lists the holders")
-		case o.names[to] == sh.person.Name:
+		case o.readerNames[to] == call.caller.Name:
 			return "", "", fault.New(fault.Invalid, "you need no share from yourself: yours is used when you open %q", o.name).
-				Try("ask another holder for warren secrets share %s --to %s", o.name, sh.person.Name)
+				Try("ask another holder for warren secrets share %s --to %s", o.name, call.caller.Name)
 		}
-		if t := sh.technician(o.GetReaders()[to]); !active(t) || !covers(sh.visibleTo(t), o.customer) {
+		if t := call.technician(o.GetReaders()[to]); !call.hasAccess(t, o.customer) {
 			return "", "", fault.New(fault.Denied, "%s no longer has access, and gets no share", t.Name).Try("another holder")
 		}
-		text, err := o.pass(to)
-		return text, "passed a share of secret " + o.name + " to " + o.names[to], err
+		text, err := o.passShare(to)
+		return text, "passed a share of secret " + o.name + " to " + o.readerNames[to], err
 	})
 }
 
-// note queues a record for the audit log, and refuses where the queue might leave it out.
-func (s *shelf) note(what, reason string) error {
+// noteInAuditLog queues a note for the audit log. It returns an error instead if there were so many
+// notes lately that the queue might leave this one out.
+func (r *request) noteInAuditLog(action, reason string) error {
 	now := time.Now()
-	s.mu.Lock()
-	s.noted = slices.DeleteFunc(s.noted, func(t time.Time) bool { return now.Sub(t) > time.Minute })
-	room := len(s.noted) < notesAMinute
-	if room {
-		s.noted = append(s.noted, now)
+	r.mu.Lock()
+	r.noteTimes = slices.DeleteFunc(r.noteTimes, func(t time.Time) bool { return now.Sub(t) > time.Minute })
+	hasRoom := len(r.noteTimes) < maxNotesPerMinute
+	if hasRoom {
+		r.noteTimes = append(r.noteTimes, now)
 	}
-	s.mu.Unlock()
-	if !room {
-		return fault.New(fault.Conflict, "you have opened %d secrets within a minute, and the audit log takes no more", notesAMinute).Because("often").Try("again in a minute")
+	r.mu.Unlock()
+	if !hasRoom {
+		return fault.New(fault.Conflict, "you have opened %d secrets within a minute, and the audit log takes no more", maxNotesPerMinute).Because("often").Try("again in a minute")
 	}
-	e := auditqueue.Event{
-		Kind: warrenv1.NoteKind_NOTE_KIND_NOTED, Technician: s.person.Key, From: s.Host.Machine.ID, Verb: document.Secret, Reason: reason, Cause: what, Time: now,
+	event := auditqueue.Event{
+		Kind: warrenv1.NoteKind_NOTE_KIND_NOTED, Technician: r.caller.Key, From: r.Host.Machine.ID, Verb: document.Secret, Reason: reason, Cause: action, Time: now,
 	}
-	_, _ = rand.Read(e.Session[:]) // never fails
-	s.Host.Activity.Note(e)
+	_, _ = rand.Read(event.Session[:]) // never fails
+	r.Host.Activity.Note(event)
 	return nil
 }

@@ -159,13 +159,13 @@ func TestEveryOpeningIsNotedOrRefused(t *testing.T) {
 	w.save(&continuityv1.SaveSecretRequest{Create: true, Password: password})
 	w.Controller = nil
 	w.restart()
-	for i := range notesAMinute + 1 {
+	for i := range maxNotesPerMinute + 1 {
 		got, err := w.service.Open(w.Ctx, &continuityv1.SecretRequest{Name: "router"})
-		if opened := got.GetText() == password && got.GetFreshness().GetStale() != ""; opened != (i < notesAMinute) {
+		if opened := got.GetText() == password && got.GetFreshness().GetStale() != ""; opened != (i < maxNotesPerMinute) {
 			t.Fatalf("opening %d: %v, %v", i, got, err)
 		}
 	}
-	if len(w.notes) != notesAMinute || w.notes[0].Cause != "opened secret router" {
+	if len(w.notes) != maxNotesPerMinute || w.notes[0].Cause != "opened secret router" {
 		t.Errorf("notes: %v", w.notes)
 	}
 }
