@@ -22,7 +22,7 @@ import (
 // Features are the register's, for one node.
 func Features(monitoring alerting.Monitoring) host.Features {
 	known := new(facts.Collector)
-	r := &store.Register{Facts: known.Of}
+	r := &store.Register{Facts: known.Readable}
 	return host.Features{
 		known.Feature(),
 		r.Feature(),

@@ -67,7 +67,7 @@ func (s service) Render(ctx context.Context, req *registerv1.AccessReportRequest
 	}
 	if word := strings.TrimSpace(req.GetCustomer()); word != "" {
 		code, err := r.Customer(ctx, word)
-		v.scope = book.Of(code)
+		v.scope = book.ScopeOf(code)
 		if err != nil {
 			return nil, err
 		}

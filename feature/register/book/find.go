@@ -17,8 +17,8 @@ type Scope struct {
 	Customer string
 }
 
-// Of returns the Scope of one customer. The code "" stands for the provider.
-func Of(customer string) Scope { return Scope{true, customer} }
+// ScopeOf returns the Scope of one customer. The code "" stands for the provider.
+func ScopeOf(customer string) Scope { return Scope{true, customer} }
 
 // Has reports whether the scope includes a customer's rows.
 func (s Scope) Has(customer string) bool { return !s.Only || customer == s.Customer }
@@ -43,7 +43,7 @@ func (b *Book) Find(s Scope, table, word string) (*Row, error) {
 			return r, nil
 		}
 	}
-	return One(b.Candidates(s, table, word), table, word)
+	return FindAmong(b.Candidates(s, table, word), table, word)
 }
 
 // nameHashes are the hashes of the five texts by which Find knows a row. Comparing them is much
@@ -92,9 +92,9 @@ func (b *Book) Candidates(s Scope, table, word string) iter.Seq[*Row] {
 	}
 }
 
-// One returns the only row among the given rows that a word names. It matches as Find does, except
-// that it knows no IDs. table serves only for the error message.
-func One(among iter.Seq[*Row], table, word string) (*Row, error) {
+// FindAmong returns the only row among the given rows that a word names. It matches as Find does,
+// except that it knows no IDs. table serves only for the error message.
+func FindAmong(among iter.Seq[*Row], table, word string) (*Row, error) {
 	var byIdentifier, byName []*Row
 	if folded := Fold(Clean(word)); folded != "" {
 		for r := range among {
@@ -138,9 +138,9 @@ func One(among iter.Seq[*Row], table, word string) (*Row, error) {
 // FindLink returns the row that a word names as the target of the link field f, in a row of a
 // customer. It looks among that customer's rows first, and then among the provider's.
 func (b *Book) FindLink(customer string, f Field, word string) (*Row, error) {
-	r, err := b.Find(Of(customer), f.To, word)
+	r, err := b.Find(ScopeOf(customer), f.To, word)
 	if customer != "" && err != nil && fault.KindOf(err) == fault.NotFound {
-		return b.Find(Of(""), f.To, word)
+		return b.Find(ScopeOf(""), f.To, word)
 	}
 	return r, err
 }

@@ -30,7 +30,7 @@ type firm struct {
 func newFirm(t *testing.T) *firm {
 	f := &firm{World: storetest.New(t, "acme", "globex"), t: t}
 	f.in = inputs{
-		now: time.Date(2027, 1, 10, 12, 0, 0, 0, time.UTC), scope: book.Of("acme"), customers: []string{"acme", "globex"}, admin: true, seesAll: true,
+		now: time.Date(2027, 1, 10, 12, 0, 0, 0, time.UTC), scope: book.ScopeOf("acme"), customers: []string{"acme", "globex"}, admin: true, seesAll: true,
 		kept: &continuityv1.Kept{Backups: &snapshotv1.ListResponse{}}, parts: map[string]*registerv1.Freshness{},
 	}
 	for _, part := range []string{registerPart, secretsPart, customersPart, backupsPart, updatesPart} {

@@ -36,7 +36,7 @@ func Feature(r *store.Register) host.Feature {
 	var local atomic.Pointer[host.Local]
 	return host.Feature{
 		Parts: func() ([]host.Part, error) {
-			return []host.Part{r.Keeping(keptFile, crisesEvery, func(ctx context.Context) bool {
+			return []host.Part{r.RefreshPart(keptFile, crisesEvery, func(ctx context.Context) bool {
 				return local.Load() != nil && k.refreshIfDue(ctx, k.fetchers(*local.Load()))
 			})}, nil
 		},

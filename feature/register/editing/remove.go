@@ -107,7 +107,7 @@ func (q request) identityPattern(person *book.Row) *regexp.Regexp {
 	for _, key := range []string{"email", "name", "phone"} {
 		for _, version := range q.History(person.ID) {
 			word := version.Get(key)
-			for other := range q.In(book.Of(person.Customer), book.People) {
+			for other := range q.In(book.ScopeOf(person.Customer), book.People) {
 				if other.ID != person.ID && strings.Contains(" "+strings.ToLower(other.Get(key))+" ", " "+strings.ToLower(word)+" ") {
 					word = ""
 				}

@@ -66,7 +66,7 @@ func (q request) findEvenRemoved(word string) (*book.Row, error) {
 			removed = append(removed, &last)
 		}
 	}
-	return book.One(slices.Values(removed), q.table.Name, word)
+	return book.FindAmong(slices.Values(removed), q.table.Name, word)
 }
 
 func (s service) Tables(ctx context.Context, req *registerv1.TablesRequest) (*registerv1.TablesResponse, error) {

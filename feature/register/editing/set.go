@@ -80,7 +80,7 @@ func (q request) rowToSet(ctx context.Context, word string) (*book.Row, error) {
 	if q.table.Name == "" {
 		return nil, fault.New(fault.Invalid, "a new row needs a table").Try("one of %s", strings.Join(book.TableNames(), ", "))
 	}
-	customer, err := q.register.Home(ctx, q.Book, q.scope)
+	customer, err := q.register.CustomerForNewRow(ctx, q.Book, q.scope)
 	return book.NewRow(q.table.Name, customer), err
 }
 
@@ -214,7 +214,7 @@ func (q request) checkFields(row *book.Row, fields book.Fields) error {
 		if text == row.Get(key) || text == "" || isPlaceholder {
 			continue
 		}
-		for other := range q.Candidates(book.Of(row.Customer), row.Table, text) {
+		for other := range q.Candidates(book.ScopeOf(row.Customer), row.Table, text) {
 			if row.Table == book.Rules && book.Fold(other.Get("department")) != book.Fold(fields.Get("department")) {
 				continue // a role may have a rule for each department
 			}

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// reuseFor is how long Of returns the same facts without asking again, while the trust log and
-	// the policy stay the same.
+	// reuseFor is how long Readable returns the same facts without asking again, while the trust
+	// log and the policy stay the same.
 	reuseFor = time.Second / 2
-	// briefWait is how long Of usually waits for controllers and gateways.
+	// briefWait is how long Readable usually waits for controllers and gateways.
 	briefWait = time.Second / 4
 	// answerLifetime is how long the states in a controller's answer are believed.
 	answerLifetime = time.Minute
@@ -100,8 +100,9 @@ func (c *Collector) run(ctx context.Context) error {
 	return nil
 }
 
-// Of returns the facts that the local caller of ctx may read. The caller must not change them.
-func (c *Collector) Of(ctx context.Context) []*registerv1.Facts {
+// Readable returns the facts that the local caller of ctx may read. The caller must not change
+// them.
+func (c *Collector) Readable(ctx context.Context) []*registerv1.Facts {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	view := c.host.Machine.View.Now()

@@ -127,7 +127,7 @@ func (w *world) start() {
 }
 
 func (w *world) facts() []*registerv1.Facts {
-	return w.collector.Of(caller.As(w.t.Context(), hosttest.Technician))
+	return w.collector.Readable(caller.As(w.t.Context(), hosttest.Technician))
 }
 
 func (w *world) lines() (out []string) {

@@ -177,7 +177,7 @@ func planFor(ctx context.Context, register *store.Register, req *registerv1.Impo
 			break
 		}
 	}
-	if customer, err := register.Home(ctx, b, opts.Scope); err == nil {
+	if customer, err := register.CustomerForNewRow(ctx, b, opts.Scope); err == nil {
 		opts.DefaultCustomers = []string{customer}
 	} else if fault.KindOf(err) != fault.Invalid {
 		return plan{}, err

@@ -249,7 +249,7 @@ func TestRules(t *testing.T) {
 	f.steps("p0", "request", "approve")
 	equal(t, CoverageOf(f.Book(), book.Scope{}), Coverage{Should: 2, Undecided: 4})
 	f.steps("p0", "ship")
-	equal(t, CoverageOf(f.Book(), book.Of("")), Coverage{Should: 1, Have: 1, Undecided: 4})
+	equal(t, CoverageOf(f.Book(), book.ScopeOf("")), Coverage{Should: 1, Have: 1, Undecided: 4})
 	r, err := f.Rules(f.Ctx, &registerv1.LoansRequest{Customer: "acme"})
 	if err != nil || len(r.GetLacking()) != 1 || r.GetLacking()[0].GetPerson().GetName() != "p2" {
 		t.Errorf("got %v, %v", r, err)

@@ -117,7 +117,7 @@ func (l *loss) componentOf(d *trust.Device) *book.Row {
 	if c := l.OfDevice(id); c != nil {
 		return c
 	}
-	for r := range l.In(book.Of(customer), "") {
+	for r := range l.In(book.ScopeOf(customer), "") {
 		if r.Table == book.Components && r.Get("device") == id && r.Facts == nil {
 			return r
 		}

@@ -245,7 +245,7 @@ func (q request) reserve(loan *book.Row, word string) (*book.Row, error) {
 	if q.First(loan, "person") == nil {
 		return nil, fault.New(fault.Conflict, "%.100q is for nobody", loan.Name()).Try("warren register set loans %s person=NAME", loan.ID)
 	}
-	own := book.Of(loan.Customer)
+	own := book.ScopeOf(loan.Customer)
 	if word = cmp.Or(word, loan.Get("component")); word == "" {
 		if stock := firstListed(q.stock(own), laptopsFirst); len(stock) > 0 && isLaptop(stock[0]) == yes {
 			return stock[0], nil

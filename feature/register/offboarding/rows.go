@@ -43,7 +43,7 @@ func (r rows) export(ctx context.Context, customer host.Customer, write host.Arc
 		return err
 	}
 	tables := map[string][]*book.Row{}
-	for row := range b.In(book.Of(customer.Code), "") {
+	for row := range b.In(book.ScopeOf(customer.Code), "") {
 		tables[row.Table] = append(tables[row.Table], row)
 	}
 	for name, rows := range tables {

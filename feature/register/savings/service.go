@@ -64,7 +64,7 @@ func (s service) Seats(ctx context.Context, req *registerv1.RowName) (*registerv
 		out.Seats = seatsOf(row)
 		out.Lapsed = true
 	default:
-		v.scope = book.Of(row.Customer)
+		v.scope = book.ScopeOf(row.Customer)
 		v.findMachines(ctx)
 		var same []*book.Row
 		for _, l := range v.licences() {

@@ -55,7 +55,7 @@ func Feature(r *store.Register) host.Feature {
 	k := &keeper{Register: r, copy: localCopy{register: r}}
 	return host.Feature{
 		Parts: func() ([]host.Part, error) {
-			return []host.Part{r.Keeping(copyFile, time.Minute, func(ctx context.Context) bool {
+			return []host.Part{r.RefreshPart(copyFile, time.Minute, func(ctx context.Context) bool {
 				_, freshness := k.copy.refresh(ctx, true)
 				return freshness.GetStale() == ""
 			})}, nil

@@ -15,11 +15,11 @@ import (
 	"warren/node/host"
 )
 
-// Keeping returns the part that keeps a file of the state folder current on a technician's machine,
-// for days on which the controllers cannot be reached. The part calls refresh as that technician at
-// the interval every, and sooner after refresh has returned false. While no technician works from
-// this machine, the part deletes the file and waits.
-func (r *Register) Keeping(name string, every time.Duration, refresh func(context.Context) (done bool)) host.Part {
+// RefreshPart returns the part that keeps a file of the state folder current on a technician's
+// machine, for days on which the controllers cannot be reached. The part calls refresh as that
+// technician at the interval every, and sooner after refresh has returned false. While no
+// technician works from this machine, the part deletes the file and waits.
+func (r *Register) RefreshPart(name string, every time.Duration, refresh func(context.Context) (done bool)) host.Part {
 	const firstRetry = 5 * time.Second
 	return host.Part{Name: name, Optional: true, Run: func(ctx context.Context) error {
 		machine := &r.Host.Machine

@@ -164,7 +164,7 @@ func (r *Register) OpenFor(ctx context.Context, customer string) (*book.Book, bo
 	if err == nil && !b.Rights.Read.Has(code) {
 		err = fault.New(fault.Denied, "the policy does not let you read the register of %s", ownerName(code)).Try("ask an admin")
 	}
-	return b, book.Of(code), err
+	return b, book.ScopeOf(code), err
 }
 
 // Customer returns the code of the customer that a word names, if the local caller of ctx may see
@@ -183,10 +183,10 @@ func (r *Register) Writable(ctx context.Context, b *book.Book) []string {
 	return slices.DeleteFunc(codes, func(code string) bool { return !b.Rights.Write.Has(code) })
 }
 
-// Home returns the code of the customer that a new row belongs to. That is the scope's customer, or
-// else the provider if the local caller of ctx may write its rows, or else the only customer whose
-// rows the caller may write.
-func (r *Register) Home(ctx context.Context, b *book.Book, s book.Scope) (string, error) {
+// CustomerForNewRow returns the code of the customer that a new row belongs to. That is the scope's
+// customer, or else the provider if the local caller of ctx may write its rows, or else the only
+// customer whose rows the caller may write.
+func (r *Register) CustomerForNewRow(ctx context.Context, b *book.Book, s book.Scope) (string, error) {
 	if s.Only || b.Rights.Write.Has("") {
 		return s.Customer, MayWrite(b.Rights, s.Customer)
 	}
