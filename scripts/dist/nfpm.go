@@ -54,10 +54,12 @@ type content struct {
 }
 
 const (
-	summary     = "remote access over a peer-to-peer WireGuard mesh"
+	summary     = "remote monitoring, management and access without a central server"
 	description = summary + `
-warren joins machines to a WireGuard mesh that no server in the middle runs,
-and opens terminals on them, straight from technician to device over WebRTC.
+warren monitors, patches and backs up your machines, watches the switches,
+printers and sensors around them, and keeps the register of what you own. It
+opens their terminals, desktops, files and ports over a peer-to-peer WireGuard
+mesh, and access keeps working when every controller is down.
 `
 )
 
