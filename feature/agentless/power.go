@@ -14,6 +14,7 @@ import (
 	"warren/fleet/job"
 	"warren/fleet/source"
 	"warren/node/directory"
+	"warren/node/records"
 	"warren/node/view"
 )
 
@@ -34,16 +35,16 @@ func (p Power) Targets(ctx context.Context, f *directory.Finder, now view.Now, a
 	if err != nil {
 		return nil, err
 	}
-	records := make(map[string]*fleetv1.DeviceRecord, len(tracked))
+	recordByID := make(map[string]*fleetv1.DeviceRecord, len(tracked))
 	for _, d := range tracked {
-		records[d.Record.GetId()] = d.Record
+		recordByID[d.Record.GetId()] = d.Record
 	}
 	var out []job.Agentless
 	for _, l := range listed {
 		s := l.Signed
-		one := job.Agentless{Record: recordOf(s, l.GetPoller(), records[s.Device()]), Allowed: signed.MayAct(now.Policy, now.Log, author, s.Source, time.Now())}
+		one := job.Agentless{Record: recordOf(s, l.GetPoller(), recordByID[s.Device()]), Allowed: signed.MayAct(now.Policy, now.Log, author, s.Source, time.Now())}
 		one.Many = source.Many(s.Source)
-		for _, poller := range signed.Pollers(s.Source, now.Log) {
+		for _, poller := range records.Pollers(s.Source, now.Log) {
 			one.Pollers = append(one.Pollers, poller.ID)
 		}
 		out = append(out, one)

@@ -100,11 +100,6 @@ func Polls(d trust.Device, s *agentlessv1.Source) bool {
 	return d.IsGateway() && d.Site != "" && trust.SiteLabel(d.Site) == trust.SiteLabel(s.GetSite())
 }
 
-// MayPoll tells whether a machine with that label may hold the secrets and readings of a source.
-func MayPoll(customer string, s *agentlessv1.Source) bool {
-	return customer == "" || identity.SameCustomer(customer, s.GetCustomer())
-}
-
 // keepsPollers refuses to move a poller to another customer than its source's.
 func (m *Machines) keepsPollers(ctx context.Context, e *warrenv1.RecordEdit) error {
 	if e.GetCustomer() == "" || !m.Editor.View.Now().Policy.HasBoundaries() {
@@ -127,7 +122,7 @@ func (m *Machines) keepsPollers(ctx context.Context, e *warrenv1.RecordEdit) err
 	}
 	for _, v := range versions {
 		s := &agentlessv1.Source{}
-		if proto.Unmarshal(v.GetBody(), s) != nil || MayPoll(e.GetCustomer(), s) {
+		if proto.Unmarshal(v.GetBody(), s) != nil || PollerFitsCustomer(e.GetCustomer(), s) {
 			continue
 		}
 		if i := slices.IndexFunc(moved, func(d trust.Device) bool { return Polls(d, s) }); i >= 0 {

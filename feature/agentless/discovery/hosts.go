@@ -10,9 +10,9 @@ import (
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/consensus/trust"
-	"warren/feature/agentless/signed"
 	"warren/fleet/source"
 	"warren/mesh/identity"
+	"warren/node/records"
 )
 
 // found is a host, and the subnet in which it was found.
@@ -36,7 +36,7 @@ func (s *survey) hosts(ctx context.Context) (out []found, _ error) {
 	}
 	names, listed := names{taken: taken, given: map[string]bool{}}, map[[2]string]bool{}
 	for _, n := range s.subnets {
-		pollers := signed.Pollers(n.source, s.log)
+		pollers := records.Pollers(n.source, s.log)
 		polled := s.polled(n, pollers)
 		for _, k := range n.kept.GetHosts() {
 			h, key := k.GetHost(), [2]string{trust.SiteLabel(n.source.GetSite()), k.GetHost().GetAddress()}
@@ -76,7 +76,7 @@ func (s *survey) polled(n *subnet, pollers []trust.Device) map[string][]string {
 			continue
 		}
 		if site := trust.SiteLabel(l.Signed.GetSite()); site != "" && site == trust.SiteLabel(n.source.GetSite()) ||
-			slices.ContainsFunc(signed.Pollers(l.Signed.Source, s.log), func(d trust.Device) bool { return among(d, pollers) }) {
+			slices.ContainsFunc(records.Pollers(l.Signed.Source, s.log), func(d trust.Device) bool { return among(d, pollers) }) {
 			out[a.String()] = append(out[a.String()], l.Signed.GetName())
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/consensus/trust"
-	"warren/feature/agentless/signed"
 	"warren/feature/agentless/sources"
 	"warren/fleet/source"
 	"warren/node/controller"
@@ -168,7 +167,7 @@ func (s *survey) sweep(ctx context.Context, n *subnet, community []byte) {
 		return
 	}
 	var before *agentlessv1.KeptSweep
-	for _, d := range signed.Pollers(n.source, s.log) {
+	for _, d := range records.Pollers(n.source, s.log) {
 		if d.Name == res.GetPoller() && len(res.GetPoll().GetHosts()) > 0 {
 			before, _ = s.keptBy(ctx, d, n) // it tells only when the hosts were first seen
 		}
@@ -179,7 +178,7 @@ func (s *survey) sweep(ctx context.Context, n *subnet, community []byte) {
 
 // recall gets the newest sweep that any poller of a subnet has.
 func (s *survey) recall(ctx context.Context, n *subnet) {
-	for _, d := range signed.Pollers(n.source, s.log) {
+	for _, d := range records.Pollers(n.source, s.log) {
 		kept, err := s.keptBy(ctx, d, n)
 		n.failure = cmp.Or(n.failure, err)
 		if err == nil && (n.kept == nil || kept.GetTime() > n.kept.GetTime()) {

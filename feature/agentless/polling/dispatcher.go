@@ -22,6 +22,7 @@ import (
 	"warren/mesh/identity"
 	"warren/node/host"
 	"warren/node/peertls"
+	"warren/node/records"
 	"warren/node/view"
 )
 
@@ -84,7 +85,7 @@ func (d *dispatcher) now() *table {
 	t := &table{set: set, log: log, sources: map[identity.NodeID][]*document.Version{}}
 	t.floor = sync.OnceValue(func() uint64 { return set.Snapshot().GetFloor() })
 	for _, s := range d.index.Sources(set) {
-		for _, poller := range signed.Pollers(s.Source, log) {
+		for _, poller := range records.Pollers(s.Source, log) {
 			t.sources[poller.ID] = append(t.sources[poller.ID], s.Version)
 		}
 	}
@@ -190,7 +191,7 @@ func (d *dispatcher) count(id identity.NodeID, n int) {
 // they do not differ it sends a message only if always is set.
 func (t *table) send(to identity.NodeID, held map[string]uint64, always bool, send func(*agentlessv1.Assignment) error) error {
 	var assigned []*document.Version
-	if d, ok := t.log.Device(to); ok && signed.CanPoll(d) {
+	if d, ok := t.log.Device(to); ok && records.CanPoll(d) {
 		assigned = slices.Concat(t.profiles, t.sources[to])
 	}
 	a, size := &agentlessv1.Assignment{}, 0

@@ -13,10 +13,10 @@ import (
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/consensus/trust"
-	"warren/feature/agentless/signed"
 	"warren/fleet/source"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/records"
 )
 
 // triesAtOnce bounds the polls of devices that another poller finds offline.
@@ -42,7 +42,7 @@ type duties struct {
 }
 
 func admits(s *agentlessv1.Source, id identity.NodeID, log *trust.Log) bool {
-	return slices.ContainsFunc(signed.Pollers(s, log), func(d trust.Device) bool { return d.ID == id })
+	return slices.ContainsFunc(records.Pollers(s, log), func(d trust.Device) bool { return d.ID == id })
 }
 
 // task is a source for the program.
@@ -154,7 +154,7 @@ func (l *loop) review(before *duties, log *trust.Log, broken bool) *duties {
 			continue
 		}
 		c := candidacy{position: e.position(), able: e.flaw == nil && !broken}
-		for _, poller := range signed.Pollers(e.Source.Source, log) {
+		for _, poller := range records.Pollers(e.Source.Source, log) {
 			c.pollers = append(c.pollers, poller.ID)
 		}
 		switch name := e.GetName(); {

@@ -15,7 +15,6 @@ import (
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/consensus/trust"
-	"warren/feature/agentless/signed"
 	"warren/feature/internal/embedded"
 	"warren/fleet"
 	"warren/internal/retry"
@@ -28,6 +27,7 @@ import (
 	"warren/node/plan"
 	"warren/node/presence"
 	"warren/node/problem"
+	"warren/node/records"
 	"warren/node/view"
 )
 
@@ -218,7 +218,7 @@ func (p *Poller) report(ctx context.Context, r *agentlessv1.Report) {
 func (p *Poller) unable() string {
 	self, _ := p.machine.Trust().Device(p.machine.ID)
 	switch _, err := fs.Stat(p.built, "built/"+runtime.GOARCH+"/"+programName+".zst"); {
-	case !signed.CanPoll(self):
+	case !records.CanPoll(self):
 		return "it is a private machine"
 	case runtime.GOOS != "linux":
 		return "it does not run Linux"

@@ -14,6 +14,7 @@ import (
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/node/peertls"
+	"warren/node/records"
 )
 
 // tooOld is why a member that does not know the pollers' routes cannot poll.
@@ -36,7 +37,7 @@ func (s relayService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceReq
 	id, _ := identity.ParseNodeID(r.GetPoller()) // no device has the zero ID
 	poller, ok := log.Device(id)
 	switch {
-	case !ok || !signed.CanPoll(poller):
+	case !ok || !records.CanPoll(poller):
 		return nil, fault.New(fault.Invalid, "the poller has to be a managed member").Try("warren devices")
 	case id == s.machine.ID:
 		return onceService(s).PollOnce(peertls.WithPeer(ctx, peertls.Peer{ID: id}), req)

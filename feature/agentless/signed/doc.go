@@ -1,3 +1,4 @@
-// Package signed reads sources and requests as their authors have signed them, and says who
-// may poll, read and act on a source. Technicians, controllers and pollers all decide by it.
+// Package signed verifies sources and poll requests against their authors' signatures, and says
+// which technicians may read a source and act on it. Technicians, controllers and pollers all
+// decide by it. records.Pollers says which members may poll a source.
 package signed

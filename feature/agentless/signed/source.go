@@ -14,7 +14,6 @@ import (
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/fleet"
-	"warren/mesh/identity"
 )
 
 // Source is one verified revision of a source. It is immutable.
@@ -53,27 +52,6 @@ func Of(v *document.Version) (Source, error) {
 
 // Device is the ID of the source's device.
 func (s Source) Device() string { return fleet.DeviceID(s.GetId(), "") }
-
-// Pollers are the members that may poll a source: those that it names, or else the gateways
-// of its site. Revoked and private machines never do.
-func Pollers(s *agentlessv1.Source, log trust.Records) []trust.Device {
-	var out []trust.Device
-	for _, text := range s.GetPollers() {
-		id, _ := identity.ParseNodeID(text) // no device has the zero ID
-		if d, ok := log.Device(id); ok {
-			out = append(out, d)
-		}
-	}
-	if len(s.GetPollers()) == 0 && s.GetSite() != "" {
-		out = slices.Clone(log.Gateways(trust.SiteLabel(s.GetSite())))
-	}
-	return slices.DeleteFunc(out, func(d trust.Device) bool { return !CanPoll(d) })
-}
-
-// CanPoll tells whether the record of a member allows it to be a poller.
-func CanPoll(d trust.Device) bool {
-	return !d.Revoked && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
-}
 
 // MayRead tells whether a technician may see a source and its devices.
 func MayRead(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1.Source, now time.Time) bool {

@@ -8,7 +8,6 @@ import (
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/consensus/trust"
-	"warren/feature/agentless/signed"
 	"warren/mesh/identity"
 	"warren/node/directory"
 	"warren/node/fault"
@@ -34,11 +33,11 @@ func (s *Sources) placeAtCustomer(ctx context.Context, out, before *agentlessv1.
 	if err := place(out, pollers, before == nil, now.Log); err != nil {
 		return err
 	}
-	for _, d := range signed.Pollers(out, now.Log) {
+	for _, d := range records.Pollers(out, now.Log) {
 		if before == nil {
 			out.Customer = cmp.Or(out.GetCustomer(), identity.CustomerCode(d.Customer))
 		}
-		if !records.MayPoll(d.Customer, out) {
+		if !records.PollerFitsCustomer(d.Customer, out) {
 			return fault.New(fault.Conflict, "%s belongs to the customer %s, so it can poll only that customer's sources", d.Name, identity.CustomerCode(d.Customer)).
 				Try("--poller with a machine of the source's customer, or one of your own")
 		}

@@ -17,7 +17,6 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/document"
 	"warren/consensus/trust"
-	"warren/feature/agentless/signed"
 	"warren/fleet"
 	"warren/fleet/source"
 	"warren/mesh/identity"
@@ -149,7 +148,7 @@ func place(s *agentlessv1.Source, pollers []string, isNew bool, log *trust.Log) 
 		case err != nil:
 			return err
 		case d.Revoked && !isNew && word == d.ID.String(): // it was a poller
-		case !signed.CanPoll(d):
+		case !records.CanPoll(d):
 			return fault.New(fault.Invalid, "%s cannot be a poller: it is a private machine, a WireGuard client or revoked", d.Name).Try("a managed Linux member")
 		case !slices.Contains(s.GetPollers(), d.ID.String()):
 			s.Pollers = append(s.Pollers, d.ID.String())
@@ -169,7 +168,7 @@ func place(s *agentlessv1.Source, pollers []string, isNew bool, log *trust.Log) 
 		}
 	}
 	switch {
-	case len(signed.Pollers(s, log)) > 0:
+	case len(records.Pollers(s, log)) > 0:
 		return nil
 	case s.GetSite() == "" || len(pollers) > 0:
 		return fault.New(fault.Invalid, "the source has no poller").Try("--site S, whose gateways then poll, or --poller NODE")
@@ -220,7 +219,7 @@ func sealSecret(s *agentlessv1.Source, kind *agentlessv1.Kind, secret []byte, lo
 		return fault.New(fault.Invalid, "a secret can have at most %d bytes", source.MaxSecret).Try("a file that holds only %s", kind.GetSecret())
 	}
 	s.Secret = &agentlessv1.Secret{Id: random(16), Sealed: map[string][]byte{}}
-	for _, d := range signed.Pollers(s, log) {
+	for _, d := range records.Pollers(s, log) {
 		if s.Secret.Sealed[d.ID.String()], err = source.Seal(s, d.Key, secret); err != nil {
 			return err
 		}
@@ -235,8 +234,8 @@ func keepSecret(s, before *agentlessv1.Source, log *trust.Log) error {
 	if source.Binding(s) != source.Binding(before) {
 		return fault.New(fault.Invalid, "the secret is bound to the target, the user and the certificate, and one of them changes").Because(client.SecretNeeded).Try("again with --secret-file FILE")
 	}
-	stays, former := false, signed.Pollers(before, log)
-	for _, d := range signed.Pollers(s, log) {
+	stays, former := false, records.Pollers(before, log)
+	for _, d := range records.Pollers(s, log) {
 		if sealed := before.GetSecret().GetSealed()[d.ID.String()]; sealed != nil {
 			s.Secret.Sealed[d.ID.String()], stays = sealed, true
 		}

@@ -104,7 +104,7 @@ func describe(status *agentlessv1.SourceStatus, source *agentlessv1.Source, log 
 	if secret := status.GetSource().GetSecret(); secret != nil {
 		secret.Sealed = nil
 	}
-	for _, d := range signed.Pollers(source, log) {
+	for _, d := range records.Pollers(source, log) {
 		status.Pollers = append(status.Pollers, d.Name)
 	}
 }
@@ -113,7 +113,7 @@ func describe(status *agentlessv1.SourceStatus, source *agentlessv1.Source, log 
 // have a poller there.
 func atHost(all []Listed, h *directory.Host, log trust.Shown) []Listed {
 	return slices.DeleteFunc(all, func(l Listed) bool {
-		inSite := trust.SiteLabel(l.Signed.GetSite()) == h.Site || slices.ContainsFunc(signed.Pollers(l.Signed.Source, log), func(d trust.Device) bool {
+		inSite := trust.SiteLabel(l.Signed.GetSite()) == h.Site || slices.ContainsFunc(records.Pollers(l.Signed.Source, log), func(d trust.Device) bool {
 			return trust.SiteLabel(d.Site) == h.Site
 		})
 		named := hostOf(l.Signed.Source)

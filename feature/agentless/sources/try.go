@@ -12,6 +12,7 @@ import (
 	"warren/feature/agentless/signed"
 	"warren/node/controller"
 	"warren/node/fault"
+	"warren/node/records"
 )
 
 // PollOnce has a source that is not stored polled. It is for admins.
@@ -46,7 +47,7 @@ func (s *Sources) ask(ctx context.Context, source *agentlessv1.Source, preferred
 		return nil, err
 	}
 	log := s.view.Now().Log
-	pollers := signed.Pollers(source, log)
+	pollers := records.Pollers(source, log)
 	first := slices.DeleteFunc(slices.Clone(pollers), func(d trust.Device) bool { return !preferred(d) })
 	var unable *agentlessv1.TryResponse
 	var failure error

@@ -12,6 +12,7 @@ import (
 	"warren/consensus/trust"
 	"warren/feature/agentless/signed"
 	"warren/fleet"
+	"warren/node/records"
 )
 
 // Polls, presence and time change the table every rebuildEvery at most, after a burst. Sources
@@ -81,7 +82,7 @@ func (t *Tracker) follow(b basis, set document.Set, now time.Time) {
 			d = &device{id: id, met: s.Version, polls: map[string]poll{}}
 		}
 		var pollers []string
-		for _, p := range signed.Pollers(s.Source, b.log) {
+		for _, p := range records.Pollers(s.Source, b.log) {
 			pollers = append(pollers, p.ID.String())
 			t.pollers[p.ID.String()] = true
 		}

@@ -1,0 +1,39 @@
+package records
+
+import (
+	"slices"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/trust"
+	"warren/mesh/identity"
+)
+
+// Pollers returns the members that may poll a source: the members that the source names, or the
+// gateways of its site if it names none. Members that CanPoll refuses are left out. Technicians,
+// controllers and pollers all decide by this function.
+func Pollers(s *agentlessv1.Source, log trust.Records) []trust.Device {
+	var pollers []trust.Device
+	for _, text := range s.GetPollers() {
+		id, _ := identity.ParseNodeID(text) // no device has the zero ID
+		if d, ok := log.Device(id); ok {
+			pollers = append(pollers, d)
+		}
+	}
+	if len(s.GetPollers()) == 0 && s.GetSite() != "" {
+		pollers = slices.Clone(log.Gateways(trust.SiteLabel(s.GetSite())))
+	}
+	return slices.DeleteFunc(pollers, func(d trust.Device) bool { return !CanPoll(d) })
+}
+
+// CanPoll reports whether the record of a member allows it to be a poller. Revoked members,
+// WireGuard clients and private machines never poll.
+func CanPoll(d trust.Device) bool {
+	return !d.Revoked && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
+}
+
+// PollerFitsCustomer reports whether a poller that belongs to pollerCustomer may hold the secrets
+// and readings of a source. A poller without a customer is the provider's own, and serves all.
+func PollerFitsCustomer(pollerCustomer string, s *agentlessv1.Source) bool {
+	return pollerCustomer == "" || identity.SameCustomer(pollerCustomer, s.GetCustomer())
+}
