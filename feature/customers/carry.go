@@ -73,7 +73,7 @@ func (c *customers) carryOver(ctx context.Context, now view.Now, a *addition) ([
 	}
 	devices := slices.DeleteFunc(slices.Collect(now.Log.Devices()), func(d trust.Device) bool { return d.Revoked })
 	codes := a.carryLabels(devices, sources)
-	if err := cmp.Or(a.carryMachines(now.Log, devices), a.carrySources(devices, sources)); err != nil {
+	if err := cmp.Or(a.carryMachines(now.Log, devices), a.carrySources(now.Log, sources)); err != nil {
 		return nil, err
 	}
 	after, err := a.moves.records.Preview(now.Log)
@@ -157,12 +157,11 @@ func (a *addition) carryMachines(log *trust.Log, devices []trust.Device) error {
 }
 
 // carrySources replaces labels as carryMachines does. A source without one gets that of its pollers.
-func (a *addition) carrySources(devices []trust.Device, sources []*agentlessv1.Source) error {
-	devices = slices.DeleteFunc(slices.Clone(devices), func(d trust.Device) bool { return d.Customer == "" })
+func (a *addition) carrySources(log *trust.Log, sources []*agentlessv1.Source) error {
 	for _, s := range sources {
 		code := a.codeOf(s.GetCustomer())
-		for _, d := range devices {
-			if !records.Polls(d, s) {
+		for _, d := range records.Pollers(s, log) {
+			if d.Customer == "" {
 				continue
 			}
 			if code == "" {

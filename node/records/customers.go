@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -92,14 +91,6 @@ func (sites Sites) editFor(d trust.Device, e *warrenv1.RecordEdit) (*warrenv1.Re
 	return own, nil
 }
 
-// Polls tells whether a member is named as a source's poller, or is a gateway of its site.
-func Polls(d trust.Device, s *agentlessv1.Source) bool {
-	if len(s.GetPollers()) > 0 {
-		return slices.Contains(s.GetPollers(), d.ID.String())
-	}
-	return d.IsGateway() && d.Site != "" && trust.SiteLabel(d.Site) == trust.SiteLabel(s.GetSite())
-}
-
 // keepsPollers refuses to move a poller to another customer than its source's.
 func (m *Machines) keepsPollers(ctx context.Context, e *warrenv1.RecordEdit) error {
 	if e.GetCustomer() == "" || !m.Editor.View.Now().Policy.HasBoundaries() {
@@ -113,11 +104,11 @@ func (m *Machines) keepsPollers(ctx context.Context, e *warrenv1.RecordEdit) err
 		return err
 	}
 	log := m.Editor.View.Now().Log
-	var moved []trust.Device
+	moved := map[identity.NodeID]bool{}
 	for _, text := range e.GetDevices() {
 		id, _ := identity.ParseNodeID(text)
 		if d, ok := log.Device(id); ok && !identity.SameCustomer(d.Customer, e.GetCustomer()) {
-			moved = append(moved, d)
+			moved[id] = true
 		}
 	}
 	for _, v := range versions {
@@ -125,9 +116,11 @@ func (m *Machines) keepsPollers(ctx context.Context, e *warrenv1.RecordEdit) err
 		if proto.Unmarshal(v.GetBody(), s) != nil || PollerFitsCustomer(e.GetCustomer(), s) {
 			continue
 		}
-		if i := slices.IndexFunc(moved, func(d trust.Device) bool { return Polls(d, s) }); i >= 0 {
-			return fault.New(fault.Conflict, "%s polls the source %s, which does not belong to the customer %s", moved[i].Name, s.GetName(), e.GetCustomer()).
-				Try("warren sources set %s --poller NODE, or remove the source", s.GetName())
+		for _, poller := range Pollers(s, log) {
+			if moved[poller.ID] {
+				return fault.New(fault.Conflict, "%s polls the source %s, which does not belong to the customer %s", poller.Name, s.GetName(), e.GetCustomer()).
+					Try("warren sources set %s --poller NODE, or remove the source", s.GetName())
+			}
 		}
 	}
 	return nil
