@@ -38,36 +38,39 @@ func SourceOf(id string) string {
 	return id[:SourceIDLength]
 }
 
-// Agentless is the devices without an agent, and who may read them. It is immutable, so
-// the same pointer means the same devices. A nil one has none.
+// Agentless is the table of the devices without an agent, and of who may read them. It is
+// immutable, so the same pointer means the same devices. A nil table is empty.
 //
-// It has a small part, with a row for each source, and the devices of the sources that have many.
+// The table has a small part, with a row for each source, and the device sets. A device set is the
+// sensors or virtual machines behind one broker or account; the row of such a source stands for the
+// broker or account itself.
 type Agentless struct {
 	wire    *fleetv1.AgentlessDevices
 	devices map[string]*fleetv1.Machine
-	// sourceRows and many are by the ID of a source that has many.
+	// sourceRows and sets are keyed by the ID of a source that has a device set.
 	sourceRows map[string]*fleetv1.Machine
-	many       map[string]*many
-	// hosts are the IDs of virtual machines, by the NodeID of the member that runs on each.
+	sets       map[string]*deviceSet
+	// hosts maps the NodeID of a member to the ID of the virtual machine that it runs on.
 	hosts map[string]string
-	// sources are by a technician's name.
+	// sources maps a technician's name to the IDs of the sources that they may read.
 	sources map[string]map[string]bool
 }
 
 // NewAgentless indexes m, which must not change afterwards.
 func NewAgentless(m *fleetv1.AgentlessDevices) *Agentless { return (*Agentless)(nil).Next(m) }
 
-// Next has m as its small part, and the devices of those sources with many that are still in it.
+// Next returns a table that has m as its small part, and keeps the device sets of the sources that
+// are still in m.
 func (a *Agentless) Next(m *fleetv1.AgentlessDevices) *Agentless {
 	out := &Agentless{
 		wire: m, devices: make(map[string]*fleetv1.Machine, len(m.GetDevices())), sources: map[string]map[string]bool{},
-		sourceRows: map[string]*fleetv1.Machine{}, many: map[string]*many{}, hosts: map[string]string{},
+		sourceRows: map[string]*fleetv1.Machine{}, sets: map[string]*deviceSet{}, hosts: map[string]string{},
 	}
 	for _, d := range m.GetDevices() {
 		out.devices[d.GetId()] = d
 		if d.GetPolled().GetIsSource() {
 			source, _ := place(d.GetId())
-			out.sourceRows[source], out.many[source] = d, cmp.Or(a.allMany()[source], &many{})
+			out.sourceRows[source], out.sets[source] = d, cmp.Or(a.allSets()[source], &deviceSet{})
 		}
 	}
 	if a != nil {
@@ -82,7 +85,7 @@ func (a *Agentless) Next(m *fleetv1.AgentlessDevices) *Agentless {
 	return out
 }
 
-// Wire is the small part. It is the same pointer until that changes.
+// Wire returns the small part. It is the same pointer until the small part changes.
 func (a *Agentless) Wire() *fleetv1.AgentlessDevices {
 	if a == nil {
 		return nil
@@ -90,15 +93,15 @@ func (a *Agentless) Wire() *fleetv1.AgentlessDevices {
 	return a.wire
 }
 
-// With is r with these devices without an agent.
+// With returns a copy of r that has a as its table of devices without an agent.
 func (r *Roster) With(a *Agentless) *Roster {
 	out := *r
 	out.Agentless = a
 	return &out
 }
 
-// Devices yields the machines, and then the row of each source. Agentless.Many has the devices
-// of the sources with many.
+// Devices yields the machines, and then the row of each source. It leaves out the device sets,
+// which Agentless.DevicesOfSet yields.
 func (r *Roster) Devices() iter.Seq[*fleetv1.Machine] {
 	return func(yield func(*fleetv1.Machine) bool) {
 		for _, list := range [][]*fleetv1.Machine{r.GetMachines(), r.Agentless.Wire().GetDevices()} {

@@ -10,7 +10,7 @@ const (
 	Packages  Lane = "packages"
 	Events    Lane = "events"
 	Results   Lane = "results"
-	// PolledResults are those of devices whose source has many.
+	// PolledResults are the results of jobs on the devices of device sets.
 	PolledResults Lane = "polled-results"
 )
 

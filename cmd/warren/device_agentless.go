@@ -59,7 +59,7 @@ func (d description) polledRecord() [][2]string {
 	}
 }
 
-// printSource shows a source with many devices, which is none itself.
+// printSource shows the source of a device set, which is no device itself.
 func (a *app) printSource(d description) error {
 	r := d.GetHit().GetRecord()
 	defer a.say("%s is a source with many devices. For more: warren sources show %[1]s", printable(r.GetName()))

@@ -61,14 +61,14 @@ func sourceOf(status *agentlessv1.SourceStatus) sourceJSON {
 func statesOf(status *agentlessv1.SourceStatus) map[string]uint32 {
 	states := map[string]uint32{"online": 0, "offline": 0, "unknown": 0}
 	maps.Copy(states, status.GetStates())
-	if !hasMany(status.GetSource().GetKind()) {
+	if !hasDeviceSet(status.GetSource().GetKind()) {
 		states[status.GetState()] = 1
 	}
 	return states
 }
 
-// hasMany tells whether the sources of a kind are brokers or accounts with many devices.
-func hasMany(kind string) bool { return client.SourceKind(kind).GetMany() }
+// hasDeviceSet reports whether each source of a kind is a broker or an account with a device set.
+func hasDeviceSet(kind string) bool { return client.SourceKind(kind).GetMany() }
 
 func findSource(ctx context.Context, c *client.Local, name string) (*agentlessv1.SourceStatus, error) {
 	if name == "" {
@@ -183,7 +183,7 @@ func newSourcesShow(a *app) *cobra.Command {
 				{"customer", s.Customer},
 				{"tags", strings.Join(s.Tags, ", ")},
 			}
-			if hasMany(s.Kind) {
+			if hasDeviceSet(s.Kind) {
 				stopped := onlyIf(s.States["stopped"] > 0, fmt.Sprintf(" %d stopped,", s.States["stopped"]))
 				counts := fmt.Sprintf("%d: %d online, %d offline,%s %d unknown", s.Devices, s.States["online"], s.States["offline"], stopped, s.States["unknown"])
 				rows = slices.Insert(rows, 5, []string{"devices", counts})
@@ -217,7 +217,7 @@ source of the same name starts without history; "warren sources set" keeps it.`,
 				status, err := c.Sources.Remove(ctx, &agentlessv1.RemoveRequest{Name: args[0], DryRun: dry})
 				s = sourceOf(status)
 				what := fmt.Sprintf("the source %s (%s %s)", s.Name, s.Kind, printable(s.Target))
-				if hasMany(s.Kind) {
+				if hasDeviceSet(s.Kind) {
 					return fmt.Sprintf("%s, its devices (%d) and their history", what, s.Devices), err
 				}
 				return what + " and its history", err

@@ -148,7 +148,7 @@ func (a *app) saveSource(ctx context.Context, c *client.Local, req *agentlessv1.
 		a.say("%s would poll %s every %s. Nothing was stored.", who, s.Name, s.Every)
 	default:
 		a.say("%s %s. %s polls it every %s.\nTo see what it finds: warren sources test %s", did, s.Name, who, s.Every, s.Name)
-		if hasMany(s.Kind) {
+		if hasDeviceSet(s.Kind) {
 			a.say("Its devices: warren devices 'device.source == %q'", s.Name)
 		}
 		a.sayLackingRules(ctx, c, true)

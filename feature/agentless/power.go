@@ -43,7 +43,7 @@ func (p Power) Targets(ctx context.Context, f *directory.Finder, now view.Now, a
 	for _, l := range listed {
 		s := l.Signed
 		one := job.Agentless{Record: recordOf(s, l.GetPoller(), recordByID[s.Device()]), Allowed: signed.MayAct(now.Policy, now.Log, author, s.Source, time.Now())}
-		one.Many = source.Many(s.Source)
+		one.HasDeviceSet = source.HasDeviceSet(s.Source)
 		for _, poller := range records.Pollers(s.Source, now.Log) {
 			one.Pollers = append(one.Pollers, poller.ID)
 		}

@@ -105,12 +105,12 @@ func (js *Jobs) selectAmong(ctx context.Context, f *directory.Finder, words []st
 	}
 	candidates := map[string]job.Agentless{}
 	for _, d := range sources { // after an error there are none, so a name is then not found
-		if r := d.Record; !d.Many && (names[r.GetName()] || names[r.GetId()] || agentless && takes(d, w)) {
+		if r := d.Record; !d.HasDeviceSet && (names[r.GetName()] || names[r.GetId()] || agentless && takes(d, w)) {
 			candidates[r.GetId()] = d
 			all = append(all, search.Device{Record: r})
 		}
 	}
-	chosen, many, err := f.SelectedWithMany(ctx, words, all, filter)
+	chosen, inSets, err := f.SelectedWithDeviceSets(ctx, words, all, filter)
 	for _, d := range chosen {
 		if one, ok := candidates[d.Record.GetId()]; ok {
 			polled = append(polled, one)
@@ -119,10 +119,10 @@ func (js *Jobs) selectAmong(ctx context.Context, f *directory.Finder, words []st
 		}
 	}
 	slices.SortFunc(polled, func(a, b job.Agentless) int { return strings.Compare(a.Record.GetName(), b.Record.GetName()) })
-	if err != nil || len(many) == 0 {
+	if err != nil || len(inSets) == 0 {
 		return found, polled, err
 	}
-	verified, err := manyAmong(sources).verified(many, words, f.Saved, versionOf(w))
+	verified, err := deviceSetSourcesAmong(sources).verified(inSets, words, f.Saved, versionOf(w))
 	return found, append(polled, verified...), cmp.Or(unlisted, err)
 }
 

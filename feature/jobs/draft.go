@@ -70,7 +70,7 @@ func (js *Jobs) draftFor(ctx context.Context, spec *jobv1.Spec, direct bool, sel
 	}
 	d.Work, d.Secrets = cmp.Or(spec.GetWork(), &jobv1.Work{}), spec.GetSecrets()
 	if !direct {
-		d.Manifest.Terms = manyTerms(spec.GetTerms(), d.Work)
+		d.Manifest.Terms = deviceSetTerms(spec.GetTerms(), d.Work)
 	}
 	if spec.GetAgentless() || job.OnlyPolled(d.Work) {
 		if spec.GetContinuous() {

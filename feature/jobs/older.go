@@ -63,9 +63,9 @@ func (js *Jobs) controllersWithout(ctx context.Context, wait time.Duration, has 
 	return older, silent
 }
 
-// checkMany refuses a job of sensors, of virtual machines or with packed targets while a
+// checkDeviceSets refuses a job of sensors, of virtual machines or with packed targets while a
 // controller says that it cannot hand it out. One that is down holds nothing up.
-func (js *Jobs) checkMany(ctx context.Context, j *job.Job) error {
+func (js *Jobs) checkDeviceSets(ctx context.Context, j *job.Job) error {
 	if !job.OnlyPolled(j.Work) && len(j.Signed.GetPacked()) == 0 {
 		return nil
 	}

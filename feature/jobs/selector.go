@@ -119,7 +119,7 @@ func (js *Jobs) deviceScope(ctx context.Context, f *directory.Finder, words []st
 	if err != nil {
 		return nil, err
 	}
-	sources := manyAmong(all)
+	sources := deviceSetSourcesAmong(all)
 	return scopeOf(&jobv1.Scope{Agentless: true}, f.Saved, words, func(s *jobv1.Scope, word string) (string, error) {
 		if id := sources.named(word); id != "" && takes(sources[id], w) {
 			s.Devices = append(s.Devices, id)

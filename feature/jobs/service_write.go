@@ -72,7 +72,7 @@ func (js *Jobs) storeJob(ctx context.Context, d *jobDraft) (*jobv1.Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(d.checkControllers(ctx), js.checkMany(ctx, j), js.checkUndo(j)); err != nil {
+	if err := cmp.Or(d.checkControllers(ctx), js.checkDeviceSets(ctx, j), js.checkUndo(j)); err != nil {
 		return nil, err
 	}
 	draft := document.Draft{Kind: document.Job, Name: j.ID.String()}
@@ -299,7 +299,7 @@ func (d *jobDraft) admitAgain(ctx context.Context, id job.ID, devices []trust.De
 		if err != nil {
 			return err
 		}
-		sources, left := manyAmong(all), map[string]bool{}
+		sources, left := deviceSetSourcesAmong(all), map[string]bool{}
 		for _, p := range leaves {
 			left[p.GetDevice()] = true
 		}

@@ -16,8 +16,8 @@ import (
 	"warren/node/directory"
 )
 
-// covered is what a word of a window's selector stands for. A source with many devices stands in
-// for all of them where the word takes it whole.
+// covered is what a word of a window's selector stands for. The source of a device set stands in
+// for all its devices where the word takes it whole.
 func covered(ctx context.Context, f *directory.Finder, word string, all []search.Device) ([]search.Device, error) {
 	var whole []search.Device
 	sources, in := f.Sources(ctx), search.Group(word)
@@ -30,12 +30,12 @@ func covered(ctx context.Context, f *directory.Finder, word string, all []search
 	if len(whole) > 0 || len(sources) == 0 {
 		filter = "false"
 	}
-	chosen, many, err := f.SelectedWithMany(ctx, []string{word}, slices.Clone(all), filter)
-	return slices.Concat(chosen, many, whole), err
+	chosen, inSets, err := f.SelectedWithDeviceSets(ctx, []string{word}, slices.Clone(all), filter)
+	return slices.Concat(chosen, inSets, whole), err
 }
 
 // agentless is a roster of the devices without an agent that the local caller may read, and of
-// who else may. Of a source with many it has the source, and the devices that silences list.
+// who else may. Of a device set it has the source, and the devices that silences list.
 func (m *monitor) agentless(ctx context.Context, silences ...keptSilence) *fleet.Roster {
 	f := m.devices.Finder(ctx)
 	found, _ := f.Agentless(ctx) // the last known ones will do

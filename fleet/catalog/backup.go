@@ -34,7 +34,7 @@ func SensorFiles(dir string) (files map[string][]byte, incomplete uint32) {
 	return files, incomplete
 }
 
-// deviceFiles lists the files of many devices below dir, and counts the folders that it cannot read.
+// deviceFiles lists the files of device sets below dir, and counts the folders that it cannot read.
 func deviceFiles(dir string) (names []string, unread uint32) {
 	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error { // it returns no error
 		switch {
@@ -49,7 +49,7 @@ func deviceFiles(dir string) (names []string, unread uint32) {
 	return names, unread
 }
 
-// sensorFile returns the newest record of each sensor in a file of many devices.
+// sensorFile returns the newest record of each sensor in the file of a device set.
 func sensorFile(path string) (content []byte, whole bool) {
 	sensors := map[string]*fleetv1.CatalogDevice{}
 	file := recordFile{path: path}

@@ -44,11 +44,11 @@ type Catalog struct {
 	log   *slog.Logger
 	wake  chan struct{} // the controllers have changed
 	scans chan struct{} // a place for each running Match
-	// many has the devices of the sources with many, for searches. manyVersion counts their
-	// changes within epoch, which is random.
-	many        search.Index
-	manyVersion atomic.Uint64
-	epoch       uint64
+	// setIndex has the devices of all device sets, for searches. setVersion counts their changes
+	// within epoch, which is random.
+	setIndex   search.Index
+	setVersion atomic.Uint64
+	epoch      uint64
 
 	mu       sync.Mutex
 	roster   *fleet.Roster
@@ -90,7 +90,7 @@ func New(cfg Config) *Catalog {
 
 // Apply replaces the roster. It does no I/O, and one goroutine calls it at a time.
 func (c *Catalog) Apply(r *fleet.Roster) {
-	c.applyMany(r.Agentless)
+	c.applyDeviceSets(r.Agentless)
 	now := time.Now().UnixMilli()
 	c.mu.Lock()
 	defer c.mu.Unlock()

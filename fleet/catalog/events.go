@@ -159,13 +159,13 @@ func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleet
 // stand for all.
 func (c *Catalog) withEvents(ids []string, scope fleet.Scope, since int64) (out []eventsAt) {
 	ids = slices.Clone(ids)
-	var many []eventsAt
+	var inSets []eventsAt
 	if len(ids) == 0 {
 		for listed := range c.currentRoster().Devices() {
 			id := listed.GetId()
 			ids = append(ids, id)
 			if listed.GetPolled().GetIsSource() && scope.Has(id) {
-				many = append(many, c.manyWithEvents(fleet.SourceOf(id), since)...)
+				inSets = append(inSets, c.setDevicesWithEvents(fleet.SourceOf(id), since)...)
 			}
 		}
 	}
@@ -173,7 +173,7 @@ func (c *Catalog) withEvents(ids []string, scope fleet.Scope, since int64) (out 
 	for _, id := range slices.Compact(ids) {
 		switch m, listed := c.member(id); {
 		case listed == nil || !scope.Has(id):
-		case m == nil: // one of many
+		case m == nil: // it belongs to a device set
 			out = append(out, eventsAt{id, math.MaxInt64})
 		default:
 			if mark := c.mark(m, fleet.Events); mark != nil {
@@ -181,5 +181,5 @@ func (c *Catalog) withEvents(ids []string, scope fleet.Scope, since int64) (out 
 			}
 		}
 	}
-	return append(out, many...)
+	return append(out, inSets...)
 }

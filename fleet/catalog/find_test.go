@@ -7,7 +7,7 @@ import (
 	"warren/fleet"
 )
 
-func TestManyDevicesAreFoundAndNotMirrored(t *testing.T) {
+func TestDeviceSetsAreFoundAndNotMirrored(t *testing.T) {
 	c := first(t).withBroker()
 	c.report("web", 1, 0, sensor("a", "1"), sensor("b", "2"))
 	c.report("web", 1, 0, happened("a", "changed"))

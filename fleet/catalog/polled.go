@@ -88,7 +88,7 @@ func samplesOf(p Poll) (samples []fleet.Sample) {
 	return samples
 }
 
-// Inventories changes whenever an inventory is stored, other than one of a source with many.
+// Inventories changes whenever an inventory is stored, other than one in a device set.
 func (c *Catalog) Inventories() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -56,7 +56,7 @@ func (s service) Summaries(ctx context.Context, req *fleetv1.SummariesRequest) (
 	for _, listed := range s.currentRoster().Agentless.Wire().GetDevices() {
 		if id := listed.GetId(); listed.GetPolled().GetIsSource() && scope.Has(id) {
 			out.Sources = append(out.Sources, recordOf(listed))
-			out.ManyRevision = out.GetManyRevision() + s.many.Revision(fleet.SourceOf(id))
+			out.ManyRevision = out.GetManyRevision() + s.setIndex.Revision(fleet.SourceOf(id))
 		}
 	}
 	return out, nil
@@ -68,7 +68,7 @@ func (s service) Find(ctx context.Context, req *fleetv1.FindRequest) (*fleetv1.F
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "several requests", "a search may have at most %d groups and expressions", maxTerms)
 	}
 	scope := s.scope(ctx)
-	out, err := s.many.Find(ctx, req, scope.HasSource)
+	out, err := s.setIndex.Find(ctx, req, scope.HasSource)
 	for i, summary := range out.GetDevices() {
 		out.Devices[i] = within(scope, summary)
 	}

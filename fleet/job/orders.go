@@ -46,24 +46,24 @@ func Covers(s *jobv1.Scope, device string, tags []string, site, customer string)
 		slices.Contains(s.GetDevices(), device) || slices.Contains(s.GetDevices(), fleet.SourceOf(device)))
 }
 
-// fewDevices tells whether a scope only lists devices, and not many.
+// fewDevices reports whether a scope only lists single devices, and at most largeJob of them.
 func fewDevices(s *jobv1.Scope) bool {
 	isSource := func(id string) bool { return fleet.SourceOf(id) == "" }
 	return !s.GetAll() && len(s.GetTags())+len(s.GetSites())+len(s.GetCustomers()) == 0 &&
 		len(s.GetDevices()) <= largeJob && !slices.ContainsFunc(s.GetDevices(), isSource)
 }
 
-// ClaimsMany tells whether a leaf says that it is a device whose source has many.
-func ClaimsMany(sealed []byte) bool { return OfMany(claimedIn(sealed)) }
+// ClaimsDeviceSet reports whether a leaf says that it is a device of a device set.
+func ClaimsDeviceSet(sealed []byte) bool { return InDeviceSet(claimedIn(sealed)) }
 
 // claimedIn is the device that a leaf describes, without any proof; nil if it describes none.
 func claimedIn(sealed []byte) *jobv1.Polled {
 	return polledIn(sealed, func(identity.NodeID) bool { return true })
 }
 
-// AcceptMany checks what the runs of a job on many devices have in common. With an error, what
-// could be established is filled in all the same.
-func (p Plan) AcceptMany(a *jobv1.Assignment) (j Accepted, err error) {
+// AcceptForDeviceSets checks what the runs of a job on device sets have in common. With an error,
+// what could be established is filled in all the same.
+func (p Plan) AcceptForDeviceSets(a *jobv1.Assignment) (j Accepted, err error) {
 	if j.Header, err = OpenManifest(a.GetManifest()); err != nil {
 		return j, err
 	}

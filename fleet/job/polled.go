@@ -38,8 +38,8 @@ type Agentless struct {
 	Pollers []identity.NodeID
 	// Allowed tells that the technician may run jobs on it.
 	Allowed bool
-	// Many tells that it stands for a source with many devices, and is no target itself.
-	Many bool
+	// HasDeviceSet tells that this stands for a source with a device set, and is no target itself.
+	HasDeviceSet bool
 	// Inventory is what a controller says of a device of such a source. It may be nil.
 	Inventory *fleetv1.Inventory
 }
@@ -64,7 +64,7 @@ func PolledAction(w *jobv1.Work) string {
 	return ""
 }
 
-// ClassOf is the class of the devices of sources with many that can do the work; empty for none.
+// ClassOf returns the class that a device of a device set needs to do the work; empty for none.
 func ClassOf(w *jobv1.Work) string {
 	switch {
 	case PolledAction(w) == "":
@@ -93,8 +93,8 @@ func TargetOf(p *jobv1.Polled) identity.NodeID {
 	return identity.NodeID(hash[:])
 }
 
-// OfMany tells whether p is a device of a source with many. It may be nil.
-func OfMany(p *jobv1.Polled) bool {
+// InDeviceSet reports whether p, which may be nil, belongs to a device set.
+func InDeviceSet(p *jobv1.Polled) bool {
 	return p != nil && p.GetDevice() != fleet.DeviceID(fleet.SourceOf(p.GetDevice()), "")
 }
 

@@ -11,7 +11,7 @@
 // negation. Lists (packages, services, listeners) are not in summaries: a query
 // that needs them is evaluated on a controller.
 //
-// The devices of sources with many are not mirrored. A controller keeps them in an Index,
+// Device sets are not mirrored. A controller keeps their devices in an Index,
 // where those that agree in all but their individual fields (names, addresses, times and
 // readings) form a cohort. A query is evaluated once for each cohort with these fields
 // unknown, and for each device only where that leaves the result open.

@@ -11,7 +11,7 @@ import (
 	"warren/fleet"
 )
 
-// Index holds the devices of sources with many, in cohorts. The zero value is ready, and safe for
+// Index holds the devices of all device sets, in cohorts. The zero value is ready, and safe for
 // concurrent use. No expression is evaluated while its lock is held.
 type Index struct {
 	mu sync.RWMutex

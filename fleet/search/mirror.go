@@ -22,9 +22,10 @@ type Summaries struct {
 	ByNode map[string]*fleetv1.DeviceSummary
 	// All tells that this goes for machines that the controller does not know yet, too.
 	All bool
-	// Sources are those with many devices, which are not mirrored. ManyRevision changes with these.
-	Sources      []*fleetv1.DeviceRecord
-	ManyRevision uint64
+	// Sources are the sources that have a device set. Device sets are not mirrored;
+	// DeviceSetRevision changes when they do.
+	Sources           []*fleetv1.DeviceRecord
+	DeviceSetRevision uint64
 
 	cursor *fleetv1.CatalogCursor
 }
@@ -68,7 +69,7 @@ func (m *Mirror) fetch(ctx context.Context, from fleetv1connect.CatalogServiceCl
 			next.ByNode[s.GetNode()] = s
 		}
 		next.cursor, next.All = page.GetCursor(), page.GetAll()
-		next.Sources, next.ManyRevision = page.GetSources(), page.GetManyRevision()
+		next.Sources, next.DeviceSetRevision = page.GetSources(), page.GetManyRevision()
 		if !page.GetMore() {
 			return next, nil
 		}

@@ -7,7 +7,7 @@ import (
 	"warren/fleet"
 )
 
-func TestChangesOfManyDevicesAddUp(t *testing.T) {
+func TestChangesOfDeviceSetsAddUp(t *testing.T) {
 	row := func(key string) *fleetv1.Machine {
 		return &fleetv1.Machine{Id: fleet.DeviceID("00000000000000aa", key), Name: key, Polled: &fleetv1.PolledDevice{IsSource: key == ""}}
 	}

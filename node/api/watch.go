@@ -131,9 +131,10 @@ func (m *Member) ledger(ctx context.Context) *warrenv1.LedgerResponse {
 // polledDigest names the devices without an agent in a few bytes, which are zero where the
 // caller sees none.
 type polledDigest struct {
-	// records stands for those of all sources, and many for the devices of those that have many.
-	records [sha256.Size]byte
-	many    uint64
+	// records is a hash of the records of all sources, and deviceSets the revision of the device
+	// sets.
+	records    [sha256.Size]byte
+	deviceSets uint64
 }
 
 func (m *Member) agentless(ctx context.Context) (digest polledDigest) {
@@ -147,7 +148,7 @@ func (m *Member) agentless(ctx context.Context) (digest polledDigest) {
 		text, _ := proto.MarshalOptions{Deterministic: true}.MarshalAppend(digest.records[:], record)
 		digest.records = sha256.Sum256(text)
 	}
-	digest.many = f.ManyRevision(ctx)
+	digest.deviceSets = f.DeviceSetRevision(ctx)
 	return digest
 }
 
@@ -189,7 +190,7 @@ func (w *watcher) work(ctx context.Context, send func(*warrenv1.WatchResponse) e
 			if digest.records != w.agentless.records {
 				w.changed["agentless"] = true
 			}
-			if digest.many != w.agentless.many {
+			if digest.deviceSets != w.agentless.deviceSets {
 				w.changed["many"] = true
 			}
 			w.agentless = digest

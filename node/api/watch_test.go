@@ -93,9 +93,9 @@ func TestWatcher(t *testing.T) {
 	}
 	polled <- polledDigest{records: [sha256.Size]byte{1}}
 	want("a device without an agent", hears("a device without an agent"), "agentless")
-	polled <- polledDigest{records: [sha256.Size]byte{1}, many: 1}
+	polled <- polledDigest{records: [sha256.Size]byte{1}, deviceSets: 1}
 	want("a sensor", hears("a sensor"), "many")
-	polled <- polledDigest{records: [sha256.Size]byte{1}, many: 1}
+	polled <- polledDigest{records: [sha256.Size]byte{1}, deviceSets: 1}
 	web := w.Device("web", "web")
 	m := hears("a new device")
 	want("a new device", m, "status", "devices", "controllers", "technicians", "invites")

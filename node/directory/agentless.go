@@ -17,7 +17,7 @@ import (
 )
 
 // Agentless gives, by name, the devices without an agent that the caller may read, each with
-// its summary, but not those of sources with many. They can be passed to Selected together with
+// its summary, but not those of device sets. They can be passed to Selected together with
 // members. Where no controller answers it gives the error, and also the devices that it last
 // knew, as unknown.
 func (f *Finder) Agentless(ctx context.Context) (out []search.Device, _ error) {
@@ -38,7 +38,7 @@ func (f *Finder) Agentless(ctx context.Context) (out []search.Device, _ error) {
 	return out, err
 }
 
-// Summaries are all that the caller may read, but for the devices of sources with many. They are
+// Summaries are all that the caller may read, but for the devices of device sets. They are
 // nil for a caller who may not ask, and an error says that no controller answers.
 func (f *Finder) Summaries(ctx context.Context) (*search.Summaries, error) {
 	return f.mirrored(ctx, &f.summaries, &f.mirrors.all)
@@ -122,7 +122,7 @@ func (f *Finder) named(word string, devices []search.Device) (*fleetv1.DeviceRec
 	return nil, false
 }
 
-// record finds the member, the device without an agent or the source with many that word names.
+// record finds the member, the device without an agent or the source of a device set that word names.
 func (f *Finder) record(ctx context.Context, word string) (*fleetv1.DeviceRecord, error) {
 	x := f.devices
 	member, err := Find(x.log(), word)

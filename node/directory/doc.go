@@ -7,7 +7,8 @@
 // Devices without an agent are in no trust log: their records come with the catalogue's
 // summaries. Only Finder.Agentless, the searches named All and the Service give them.
 //
-// The devices of sources with many are not mirrored. A controller evaluates the selector and
+// Device sets, the sensors or virtual machines behind one broker or account, are not
+// mirrored. A controller evaluates the selector and
 // the query for them, and its counts or its page of hits are merged with this node's.
 //
 // A Finder answers one request, and asks a controller only for what that request

@@ -227,13 +227,13 @@ func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest, agentle
 	}
 	out := &fleetv1.SearchResponse{}
 	devices := f.All(ctx)
-	many := (*fleetv1.FindRequest)(nil)
+	setQuery := (*fleetv1.FindRequest)(nil)
 	if agentless {
 		devices, out.NoAgentless = f.WithAgentless(ctx, devices)
 	}
 	switch selector := req.GetSelector(); {
 	case agentless:
-		devices, many, err = f.split(ctx, selector, devices)
+		devices, setQuery, err = f.split(ctx, selector, devices)
 	case len(selector) > 0:
 		devices, err = f.Selected(ctx, selector, devices)
 	}
@@ -248,17 +248,17 @@ func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest, agentle
 	}
 	out.Total, out.Undecided = uint32(len(devices)), f.Undecided
 	skip, found := int(req.GetOffset()), &fleetv1.FindResponse{}
-	if many != nil && !req.GetWithoutMany() {
-		many.Query = cmp.Or(f.Saved[req.GetQuery()], req.GetQuery())
-		many.CountBy = req.GetCountBy()
-		many.RecordsOnly = req.GetRecordsOnly()
+	if setQuery != nil && !req.GetWithoutMany() {
+		setQuery.Query = cmp.Or(f.Saved[req.GetQuery()], req.GetQuery())
+		setQuery.CountBy = req.GetCountBy()
+		setQuery.RecordsOnly = req.GetRecordsOnly()
 		// Of the hits that are skipped, all but len(devices) are certain to be the controller's.
-		many.Offset = uint32(max(0, skip-len(devices)))
-		skip -= int(many.GetOffset())
+		setQuery.Offset = uint32(max(0, skip-len(devices)))
+		skip -= int(setQuery.GetOffset())
 		if req.GetLimit() > 0 {
-			many.Limit = uint32(min(int64(skip)+int64(req.GetLimit()), math.MaxUint32))
+			setQuery.Limit = uint32(min(int64(skip)+int64(req.GetLimit()), math.MaxUint32))
 		}
-		if found, err = f.findOrNote(ctx, many, out); err != nil {
+		if found, err = f.findOrNote(ctx, setQuery, out); err != nil {
 			return nil, err
 		}
 		out.Total, out.Undecided = out.GetTotal()+found.GetTotal(), out.GetUndecided()+found.GetUndecided()

@@ -25,7 +25,7 @@ func (fakeProgram) Carry(_ context.Context, node agentlessv1connect.ProgramServi
 	return err
 }
 
-func TestRightsOnManyDevicesAreThoseOnTheirSource(t *testing.T) {
+func TestRightsOnADeviceSetAreThoseOnItsSource(t *testing.T) {
 	atSite(t, func(t *testing.T, s *site) {
 		gw, ben := s.gateway("gw"), s.technician("ben", false).Public().(ed25519.PublicKey)
 		broker := shop("plant")

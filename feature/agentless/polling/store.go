@@ -366,7 +366,7 @@ func (s *store) sourceOf(device string) *entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range s.entries {
-		if id != "" && e.GetId() == id && (e.Device() == device) != source.Many(e.Source.Source) {
+		if id != "" && e.GetId() == id && (e.Device() == device) != source.HasDeviceSet(e.Source.Source) {
 			return e
 		}
 	}

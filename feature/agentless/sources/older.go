@@ -20,7 +20,7 @@ const askEachFor = 3 * time.Second
 // checkControllers refuses a source with many devices while a controller would drop their polls.
 // One that does not answer is no obstacle, since it copies from the others once it is upgraded.
 func (s *Sources) checkControllers(ctx context.Context, draft *agentlessv1.Source) error {
-	if !source.Many(draft) {
+	if !source.HasDeviceSet(draft) {
 		return nil
 	}
 	ctx, stop := context.WithTimeout(ctx, askEachFor)

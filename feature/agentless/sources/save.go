@@ -55,7 +55,7 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 		Revision: v.GetRevision(), Author: v.GetAuthor(), Time: v.GetTime(), State: "unknown", Reason: "it has not been polled yet",
 		Device: fleet.DeviceID(draft.GetId(), ""),
 	}
-	if !source.Many(draft) {
+	if !source.HasDeviceSet(draft) {
 		status.Devices = 1
 	}
 	describe(status, draft, s.view.Shown(s.caller.Self))

@@ -46,7 +46,7 @@ type device struct {
 	newest poll
 	shown  *fleetv1.Machine
 	// many is nil unless the source has many devices. This one then stands for the source itself.
-	many *many
+	set *deviceSet
 }
 
 // poll is what a poll says of a device's state.
@@ -63,7 +63,7 @@ func (d *device) revise(s signed.Source, pollers []string, now time.Time) {
 	if s.GetKind() != d.source.GetKind() || s.GetTarget() != d.source.GetTarget() {
 		d.polls, d.newest = map[string]poll{}, poll{}
 	}
-	d.many = d.many.revised(d.source.Source, s.Source)
+	d.set = d.set.revised(d.source.Source, s.Source)
 	timeout, _ := time.ParseDuration(source.Value(source.KindOf(s.GetKind()), s.Source, "timeout")) // 0 where it has none
 	d.source = s
 	d.pollers = pollers
@@ -79,14 +79,14 @@ func (t *Tracker) note(poller string, from catalog.Poll, now time.Time) {
 	case d == nil || from.GetState() == agentlessv1.PollState_POLL_STATE_UNSPECIFIED || !slices.Contains(d.pollers, poller):
 		return
 	case d.id != from.GetDevice():
-		t.manyChanged = d.many.note(from, now) || t.manyChanged
+		t.setsChanged = d.set.note(from, now) || t.setsChanged
 		return
 	case from.Time.Before(d.polls[poller].time):
 		return
 	}
 	p, last := poll{state: from.GetState(), poller: poller, reason: catalog.Text(from.GetReason()), address: cmp.Or(addressOf(from), d.newest.address), time: from.Time}, d.newest
-	if d.many != nil && !p.time.Before(last.time) {
-		d.many.noteOmitted(from)
+	if d.set != nil && !p.time.Before(last.time) {
+		d.set.noteOmitted(from)
 	}
 	d.polls[poller] = p
 	if !p.time.Before(last.time) {
@@ -107,7 +107,7 @@ func (t *Tracker) sourceOf(id string) *device {
 	if d := t.devices[id]; d != nil {
 		return d
 	}
-	return t.withMany[fleet.SourceOf(id)]
+	return t.setSources[fleet.SourceOf(id)]
 }
 
 func addressOf(p catalog.Poll) string {
@@ -202,15 +202,15 @@ func (d *device) machine(v verdict, roster *fleet.Roster, links *topology, now t
 		Id: d.id, Name: s.GetName(), Role: fleet.RoleAgentless, Tags: s.GetTags(), Site: s.GetSite(), Customer: s.GetCustomer(), Address: d.newest.address,
 		Polled: &fleetv1.PolledDevice{
 			EveryMs: s.GetEveryMs(), Pollers: d.pollers, Unpolled: v.unpolled, Links: links.linked(d.id), Added: cmp.Or(s.GetAdded(), d.met.Time.UnixMilli()),
-			IsSource: d.many != nil,
+			IsSource: d.set != nil,
 			Record: &fleetv1.AgentlessRecord{
 				Source: s.GetName(), Kind: s.GetKind(), Target: s.GetTarget(), Poller: roster.Machine(v.poller).GetName(), Reason: v.reason,
 				Class: links.class(d.id), Actions: source.KindOf(s.GetKind()).GetActions(),
 			},
 		},
 	}
-	if d.many != nil {
-		m.Polled.MaxDevices, m.Polled.Record.Actions = uint32(d.many.limit), nil // jobs act on its devices
+	if d.set != nil {
+		m.Polled.MaxDevices, m.Polled.Record.Actions = uint32(d.set.limit), nil // jobs act on its devices
 	}
 	switch v.state {
 	case agentlessv1.PollState_POLL_STATE_ONLINE:

@@ -8,10 +8,10 @@ import (
 // names has, for each name within a source, the devices that could bear it. The first does. A
 // device's distinct name is always kept free for it, and a usual one goes to the device that has
 // had its label longest. The outcome depends only on the catalogue, so all controllers agree.
-type names map[string][]*oneOfMany
+type names map[string][]*setDevice
 
-func rank(name string) func(a, b *oneOfMany) int {
-	return func(a, b *oneOfMany) int {
+func rank(name string) func(a, b *setDevice) int {
+	return func(a, b *setDevice) int {
 		if first := a.distinct == name; first != (b.distinct == name) {
 			if first {
 				return -1
@@ -22,7 +22,7 @@ func rank(name string) func(a, b *oneOfMany) int {
 	}
 }
 
-func (n names) of(d *oneOfMany) string {
+func (n names) of(d *setDevice) string {
 	if n[d.usual][0] == d {
 		return d.usual
 	}
@@ -30,7 +30,7 @@ func (n names) of(d *oneOfMany) string {
 }
 
 // add enters a device, and notes whose names that may change.
-func (n names) add(d *oneOfMany, changed map[*oneOfMany]bool) {
+func (n names) add(d *setDevice, changed map[*setDevice]bool) {
 	for _, name := range d.names() {
 		i, _ := slices.BinarySearchFunc(n[name], d, rank(name))
 		if i == 0 && len(n[name]) > 0 {
@@ -41,7 +41,7 @@ func (n names) add(d *oneOfMany, changed map[*oneOfMany]bool) {
 }
 
 // remove is the opposite of add.
-func (n names) remove(d *oneOfMany, changed map[*oneOfMany]bool) {
+func (n names) remove(d *setDevice, changed map[*setDevice]bool) {
 	for _, name := range d.names() {
 		i, _ := slices.BinarySearchFunc(n[name], d, rank(name))
 		if n[name] = slices.Delete(n[name], i, i+1); len(n[name]) == 0 {
@@ -52,7 +52,7 @@ func (n names) remove(d *oneOfMany, changed map[*oneOfMany]bool) {
 	}
 }
 
-func (d *oneOfMany) names() []string {
+func (d *setDevice) names() []string {
 	if d.usual == "" {
 		return nil
 	}

@@ -26,8 +26,8 @@ func (s statusService) Statuses(ctx context.Context, req *agentlessv1.StatusesRe
 			Revision: v.Revision, Time: v.Time.UnixMilli(), Devices: 1, Device: d.id, Address: d.newest.address,
 			State: catalog.State(d.shown.GetPresence()), Reason: record.GetReason(), Poller: record.GetPoller(),
 		}
-		if d.many != nil {
-			d.many.describe(status, d.source.Source, s.storage.Catalog().Refused(d.id, d.source.GetKind()))
+		if d.set != nil {
+			d.set.describe(status, d.source.Source, s.storage.Catalog().Refused(d.id, d.source.GetKind()))
 		}
 		if !d.newest.time.IsZero() {
 			status.Polled = d.newest.time.UnixMilli()

@@ -45,16 +45,16 @@ func (t *Tracker) agentless(roster *fleet.Roster) *fleet.Agentless {
 	}
 	b := basis{set.Sequence(), v.Log, v.Policy, len(roster.GetReaders()), v.Policy.NextChange(v.Log, now)}
 	sourcesChanged := b != t.basis || roster.Roster != t.members || t.topology.Load() != t.links || !now.Before(t.due)
-	manyChanged := len(t.withMany) > 0 && (t.manyChanged || !now.Before(t.manyDue) || t.storage.Catalog().ManyVersion() != t.manyVersion)
+	setsChanged := len(t.setSources) > 0 && (t.setsChanged || !now.Before(t.setsDue) || t.storage.Catalog().DeviceSetVersion() != t.setsVersion)
 	if b != t.basis {
 		t.follow(b, set, now)
-	} else if !sourcesChanged && !manyChanged || !t.rebuilds.AllowN(now, 1) {
+	} else if !sourcesChanged && !setsChanged || !t.rebuilds.AllowN(now, 1) {
 		return t.table
 	}
 	if sourcesChanged {
 		t.rebuild(roster, now)
 	}
-	t.updateMany(now)
+	t.updateDeviceSets(now)
 	return t.table
 }
 
@@ -65,7 +65,7 @@ func (t *Tracker) follow(b basis, set document.Set, now time.Time) {
 	t.devices = make(map[string]*device, len(sources))
 	t.ordered = nil
 	t.readers = nil
-	t.pollers, t.withMany = map[string]bool{}, map[string]*device{}
+	t.pollers, t.setSources = map[string]bool{}, map[string]*device{}
 	t.virtualVersion++
 	for v := range set.Newest() {
 		if v.Time.After(t.signed) {
@@ -93,8 +93,8 @@ func (t *Tracker) follow(b basis, set document.Set, now time.Time) {
 			}
 		}
 		d.revise(s, pollers, now)
-		if d.many != nil {
-			t.withMany[s.GetId()] = d
+		if d.set != nil {
+			t.setSources[s.GetId()] = d
 		}
 		t.devices[id] = d
 		t.ordered = append(t.ordered, d)

@@ -55,7 +55,7 @@ type Tracker struct {
 	signed  time.Time
 	basis   basis
 	// withMany are the sources that have many devices, by the source's ID.
-	withMany map[string]*device
+	setSources map[string]*device
 	// former is until when a machine was a poller of a source, and doubted since when its
 	// polls of a source have waited. The zero time stands for a source that was removed.
 	former, doubted map[duty]time.Time
@@ -71,9 +71,9 @@ type Tracker struct {
 	rebuilds *rate.Limiter
 	// The devices of sources with many were made of the catalogue at manyVersion. They may be
 	// wrong from manyDue on, and once a poll has set manyChanged.
-	manyVersion uint64
-	manyDue     time.Time
-	manyChanged bool
+	setsVersion uint64
+	setsDue     time.Time
+	setsChanged bool
 	// virtualVersion counts the changes of what links virtual machines with members.
 	virtualVersion uint64
 }

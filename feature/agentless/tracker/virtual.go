@@ -69,8 +69,8 @@ func serialKey(serial string) string {
 func (t *Tracker) virtualMachines() (out []claimant) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, d := range t.withMany {
-		for id, c := range d.many.claims {
+	for _, d := range t.setSources {
+		for id, c := range d.set.claims {
 			out = append(out, claimant{id, d.source.GetCustomer(), c})
 		}
 	}
@@ -147,8 +147,8 @@ func (t *Tracker) relink(before, after *topology) {
 			continue
 		}
 		for id := range links.members {
-			if d := t.withMany[fleet.SourceOf(id)]; d != nil && d.many.devices[id] != nil && before.member(id) != after.member(id) {
-				d.many.changed[d.many.devices[id]] = true
+			if d := t.setSources[fleet.SourceOf(id)]; d != nil && d.set.devices[id] != nil && before.member(id) != after.member(id) {
+				d.set.changed[d.set.devices[id]] = true
 			}
 		}
 	}

@@ -153,7 +153,7 @@ func (w *watcher) listDevices() (devices []device) {
 	for m := range roster.Devices() {
 		add(m)
 	}
-	for m := range roster.Agentless.AllMany() {
+	for m := range roster.Agentless.DevicesOfAllSets() {
 		add(m)
 	}
 	slices.SortFunc(devices, func(a, b device) int { return strings.Compare(a.id, b.id) })

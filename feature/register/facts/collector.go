@@ -179,7 +179,7 @@ func (c *Collector) askController(ctx context.Context, previous controllerAnswer
 		return a.GetId() == b.GetId() && a.GetCustomer() == b.GetCustomer()
 	})
 	age := time.Since(previous.setDevicesAt)
-	unchanged := previous.setRevision == summaries.ManyRevision && age < answerLifetime
+	unchanged := previous.setRevision == summaries.DeviceSetRevision && age < answerLifetime
 	searchedJustNow := len(previous.setDevices) > 0 && age < minSetSearchInterval
 	if sameSources && (unchanged || searchedJustNow) {
 		answer.setDevices = previous.setDevices
@@ -192,7 +192,7 @@ func (c *Collector) askController(ctx context.Context, previous controllerAnswer
 		return controllerAnswer{}
 	}
 	answer.setDevices = found.GetHits()
-	answer.setRevision = summaries.ManyRevision
+	answer.setRevision = summaries.DeviceSetRevision
 	answer.setDevicesAt = time.Now()
 	return answer
 }

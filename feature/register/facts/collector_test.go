@@ -28,11 +28,11 @@ import (
 
 const cloudID, brokerID = "0123456789abcdef", "fedcba9876543210"
 
-// fakeCatalogue has fixed summaries, and a real index of the devices of sources with many.
+// fakeCatalogue has fixed summaries, and a real index of the device sets.
 type fakeCatalogue struct {
 	fleetv1connect.UnimplementedCatalogServiceHandler
 	summaries []*fleetv1.DeviceSummary
-	many      search.Index
+	setIndex  search.Index
 	// sent counts the devices that Find has answered with.
 	sent atomic.Int32
 	hang atomic.Bool
@@ -49,7 +49,7 @@ func (c *fakeCatalogue) Summaries(ctx context.Context, _ *fleetv1.SummariesReque
 }
 
 func (c *fakeCatalogue) Find(ctx context.Context, req *fleetv1.FindRequest) (*fleetv1.FindResponse, error) {
-	found, err := c.many.Find(ctx, req, func(string) bool { return true })
+	found, err := c.setIndex.Find(ctx, req, func(string) bool { return true })
 	c.sent.Add(int32(len(found.GetDevices())))
 	return found, err
 }
@@ -90,10 +90,10 @@ func newWorld(t *testing.T) *world {
 	w.catalogue.summaries = append(w.catalogue.summaries, bmc,
 		polled("2222222222222222", "", "core", "snmp", inventory("switch", &fleetv1.Hardware{Serial: "S-1"})),
 		polled("3333333333333333", "", "probe", "snmp", inventory("sensor", nil)))
-	w.catalogue.many.Put(guest)
-	w.catalogue.many.Put(polled(cloudID, "2", "web.cloud", "proxmox", inventory("vm", &fleetv1.Hardware{Serial: "U-2"})))
+	w.catalogue.setIndex.Put(guest)
+	w.catalogue.setIndex.Put(polled(cloudID, "2", "web.cloud", "proxmox", inventory("vm", &fleetv1.Hardware{Serial: "U-2"})))
 	for i := range 50 {
-		w.catalogue.many.Put(polled(brokerID, fmt.Sprint(i), fmt.Sprintf("s%d.broker", i), "mqtt", inventory("sensor", nil)))
+		w.catalogue.setIndex.Put(polled(brokerID, fmt.Sprint(i), fmt.Sprintf("s%d.broker", i), "mqtt", inventory("sensor", nil)))
 	}
 	w.WithDocuments(fleet.SearchDocument, "down")
 	mux := http.NewServeMux()
@@ -166,7 +166,7 @@ func TestEveryDeviceButSensorsIsOneComponent(t *testing.T) {
 			t.Error("facts that have not changed are other pointers")
 		}
 		if n := w.catalogue.sent.Load(); n != 2 {
-			t.Errorf("the controller has sent %d devices of sources with many, but has 2 virtual machines", n)
+			t.Errorf("the controller has sent %d devices of device sets, but has 2 virtual machines", n)
 		}
 		joined := w.Device("new", "new")
 		if w.named("new") == nil {

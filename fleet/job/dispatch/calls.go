@@ -90,7 +90,7 @@ func newCalls() calls {
 
 // lineOf is the line of a target. The devices of sources with many share their poller's.
 func lineOf(node identity.NodeID, polled *jobv1.Polled) identity.NodeID {
-	if job.OfMany(polled) {
+	if job.InDeviceSet(polled) {
 		return job.PollerOf(polled)
 	}
 	return node
@@ -192,7 +192,7 @@ func (d *Dispatcher) call(ctx context.Context, batch []*call) (states []*jobv1.R
 		}
 		requests = append(requests, &jobv1.SubmitRequest{Assignment: a, Run: c.Run, Alert: c.alert, Thing: c.thing})
 	}
-	if job.OfMany(first.polled) {
+	if job.InDeviceSet(first.polled) {
 		states, err = d.cfg.Machines.SubmitMany(ctx, first.callee(), job.Bundle(requests))
 	} else {
 		states = make([]*jobv1.Result, 1)

@@ -38,8 +38,8 @@ type Config struct {
 	Results *results.Store
 	// Match gives the machines for which a CEL expression holds.
 	Match func(ctx context.Context, filter string) ([]identity.NodeID, error)
-	// Devices gives the devices of sources with many that can do work and are in a scope, in the
-	// order of the roll-out. Each has its present poller, which is zero where there is none.
+	// Devices returns the devices of device sets that can do work and are in a scope, in the order
+	// of the roll-out. Each has its present poller, which is zero where there is none.
 	Devices func(context.Context, *jobv1.Work, *jobv1.Scope) ([]*jobv1.Polled, error)
 	// Alerts lists those of all machines.
 	Alerts   func(context.Context) ([]*fleetv1.Alert, error)

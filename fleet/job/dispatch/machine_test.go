@@ -163,7 +163,7 @@ func (m *machine) report(r *run, state jobv1.State) {
 		r.Stdout = []byte("up 3 days\n")
 	}
 	m.poke()
-	if job.OfMany(r.GetPolled()) {
+	if job.InDeviceSet(r.GetPolled()) {
 		m.pending = append(m.pending, proto.CloneOf(r.Result))
 		return
 	}
@@ -306,7 +306,7 @@ func (n network) Submit(ctx context.Context, id identity.NodeID, req *jobv1.Subm
 
 func (n network) SubmitMany(ctx context.Context, id identity.NodeID, req *jobv1.SubmitManyRequest) (out []*jobv1.Result, err error) {
 	err = n.call(ctx, id, func(m *machine) {
-		j, err := m.plan().AcceptMany(&jobv1.Assignment{Manifest: req.GetManifest(), Work: req.GetWork()})
+		j, err := m.plan().AcceptForDeviceSets(&jobv1.Assignment{Manifest: req.GetManifest(), Work: req.GetWork()})
 		for _, one := range req.GetRuns() {
 			if j.Polled = j.Device(one); job.PollerOf(j.Polled) != m.id {
 				err = job.ErrNotTarget

@@ -144,7 +144,7 @@ func (s steering) spreadCancellation() {
 }
 
 func (s steering) cancelOn(t target) {
-	if job.OfMany(t.polled) { // one call ends all that a poller has of the job
+	if job.InDeviceSet(t.polled) { // one call ends all that a poller has of the job
 		t = target{machine: s.world.machine(job.PollerOf(t.polled))}
 	}
 	c := &call{verb: cancel, Key: s.key(t, 0), of: s.held}

@@ -20,9 +20,9 @@ const (
 	// maxHeld is how many jobs can wait or run at a time, maxWaiting how many runs of one.
 	maxHeld    = 256
 	maxWaiting = 16
-	// manyPerHour is how many times more jobs an hour may be for sensors and virtual machines.
-	// They are counted apart, so that they hold up none of the machine's own.
-	manyPerHour = 10
+	// deviceSetRateFactor is how many times more jobs an hour may be for device sets. They are
+	// counted apart, so that they hold up none of the machine's own jobs.
+	deviceSetRateFactor = 10
 	// earliestZone is how many minutes a wall clock can be behind UTC.
 	earliestZone = 12 * 60
 )
@@ -191,7 +191,7 @@ func (r *Runner) ruleOut(e *entry, o offer, now time.Time) *jobv1.Result {
 	}
 	perHour := r.cfg.PerHour
 	if e.GetMany() {
-		perHour *= manyPerHour
+		perHour *= deviceSetRateFactor
 	}
 	switch {
 	case isNew && accepted >= perHour:

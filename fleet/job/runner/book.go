@@ -39,7 +39,7 @@ type book struct {
 	session session
 }
 
-// order is a run on one of a source's many devices.
+// order is a run on one device of a device set.
 type order struct {
 	*jobv1.BookOrder
 	book *book
@@ -219,7 +219,7 @@ func (d *desk) readBook(id job.ID, version uint32) *book {
 	return d.books[bookName(id, version)]
 }
 
-// admitBook has the ledger take an offer for many devices. b is its book, or nil. desk.mu is held.
+// admitBook has the ledger take an offer for device sets. b is its book, or nil. desk.mu is held.
 func (d *desk) admitBook(b *book, o offer, now time.Time) (*book, *jobv1.Result) {
 	r, id := d.runner, entryID(o.ID)
 	r.mu.Lock()

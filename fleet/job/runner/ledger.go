@@ -169,7 +169,7 @@ func (l *ledger) prune(now time.Time) {
 		}
 	}
 	if len(past) > maxPast {
-		// A standing job for many devices has nothing to do between its orders, and goes last.
+		// A standing job for device sets has nothing to do between its orders, and goes last.
 		rank := func(e *entry) int {
 			if e.GetMany() && e.GetExpires() == 0 && e.GetCancelled() < e.GetVersion() {
 				return 1

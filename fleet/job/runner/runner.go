@@ -50,7 +50,7 @@ type Config struct {
 	// Act carries out an action on a device without an agent, and says what was done. It is
 	// needed where Plan has AuthoriseOn. A *Refusal means that nothing was sent.
 	Act func(ctx context.Context, author ed25519.PublicKey, device, action string) (string, error)
-	// Carry calls use with a stream to the poller program, for devices whose source has many.
+	// Carry calls use with a stream to the poller program, for orders to device sets.
 	// The stream breaks when ctx ends. It is needed like Act.
 	Carry  func(ctx context.Context, use func(job.Program) error) error
 	Outbox fleet.Outbox

@@ -32,7 +32,7 @@ func (r *Runner) submit(ctx context.Context, req *jobv1.SubmitRequest, send func
 	if err != nil {
 		return err
 	}
-	if job.ClaimsMany(req.GetAssignment().GetSealed()) {
+	if job.ClaimsDeviceSet(req.GetAssignment().GetSealed()) {
 		return r.desk.submit(ctx, plan, from, req, send)
 	}
 	o, answer := r.examine(plan, from, req)

@@ -24,7 +24,7 @@ const (
 func (s *state) groupCrowds(m *mesh, key string, now time.Time) {
 	loose, recent := map[string][]*instance{}, map[string]int{}
 	for _, in := range s.Active[key] {
-		if !in.firing() || !m.Agentless.OneOfMany(in.Node) {
+		if !in.firing() || !m.Agentless.InDeviceSet(in.Node) {
 			continue
 		}
 		source := in.Node[:fleet.SourceIDLength]

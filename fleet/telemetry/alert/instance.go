@@ -100,11 +100,11 @@ func ofMachine(label string) bool {
 }
 
 // identify leaves out of an alert's id all that can change about a machine.
-func identify(r *rule.Rule, machine *fleetv1.Machine, oneOfMany bool, of labels.Labels) (id, thing string) {
+func identify(r *rule.Rule, machine *fleetv1.Machine, inDeviceSet bool, of labels.Labels) (id, thing string) {
 	parts := []string{r.Key, machine.GetId()}
 	var things []string
 	of.Range(func(l labels.Label) {
-		if oneOfMany && l.Name == series.ClassLabel {
+		if inDeviceSet && l.Name == series.ClassLabel {
 			return
 		}
 		exporters := l.Name == "device" && polled(machine) && l.Value != machine.GetName()
@@ -135,11 +135,11 @@ func (s *state) update(m *mesh, ev evaluation) (again bool) {
 	for _, match := range ev.matches {
 		machine, revoked := m.machineOf(match.Series)
 		down := machine != nil && ev.rule.ReadsPresence() && !ev.rule.ReadsUnpolled() && match.Value == 0
-		many := m.Agentless.OneOfMany(machine.GetId())
-		if revoked || machine.GetPrivate() || down && leftOut(machine, ev.rule.Key) || stopped(machine) || many && (down || ev.rule.ReadsSilent()) && !offline(machine) {
+		inSet := m.Agentless.InDeviceSet(machine.GetId())
+		if revoked || machine.GetPrivate() || down && leftOut(machine, ev.rule.Key) || stopped(machine) || inSet && (down || ev.rule.ReadsSilent()) && !offline(machine) {
 			continue
 		}
-		id, thing := identify(ev.rule, machine, many, match.Series)
+		id, thing := identify(ev.rule, machine, inSet, match.Series)
 		matched[id] = true
 		holding[machine.GetId()]++
 		in := active[id]
@@ -179,7 +179,7 @@ func (s *state) update(m *mesh, ev evaluation) (again bool) {
 			// A poll that fails may still have read something, such as an expired certificate.
 			in.Stale = in.Stale && !in.Unpolled && (!offline(machine) || in.reading.IsZero())
 		}
-		if many {
+		if inSet {
 			in.Stale = !online(machine) && !down && !ev.rule.ReadsSilent()
 		}
 		if m.hostStopped(in) {
@@ -206,7 +206,7 @@ func (s *state) update(m *mesh, ev evaluation) (again bool) {
 		in.lapsed = true
 		if ev.set.switchedOff(m, in) {
 			s.switchOff(m, in, ev.now)
-		} else if m.Agentless.OneOfMany(in.Node) && !ev.devices[in.Node] && judgeable(ev.rule, machine) {
+		} else if m.Agentless.InDeviceSet(in.Node) && !ev.devices[in.Node] && judgeable(ev.rule, machine) {
 			again = true
 		} else if in.over(machine, ev, ev.findings.judge(in, holding[in.Node])) {
 			s.end(m, in, ev.now)

@@ -20,7 +20,7 @@ func (e *Engine) lacking(ctx context.Context, file *rule.File) (out []*fleetv1.L
 	var sources, sensors bool
 	for _, row := range m.devices.named {
 		sources = sources || row.GetPolled().GetIsSource()
-		for device := range m.Agentless.Many(fleet.SourceOf(row.GetId())) {
+		for device := range m.Agentless.DevicesOfSet(fleet.SourceOf(row.GetId())) {
 			sensors = sensors || sensor(device)
 			break // all are of one class
 		}

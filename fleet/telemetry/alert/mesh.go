@@ -24,8 +24,8 @@ type mesh struct {
 	// windowsDue is when a recurring window opens, after which its next time has to be entered.
 	windowsDue time.Time
 	devices    *devices
-	// manyNamed has the devices of sources with many. Only a rule that drops their IDs needs it.
-	manyNamed func() map[string]*fleetv1.Machine
+	// setDevicesByName indexes all device sets. Only a rule that drops the IDs of devices needs it.
+	setDevicesByName func() map[string]*fleetv1.Machine
 	// lastPolled is when the presence of a device without an agent last changed, except a sensor's.
 	lastPolled time.Time
 	// lastLoss is when a machine that should be up last went offline.
@@ -61,9 +61,9 @@ func (m *mesh) next(roster *fleet.Roster, now time.Time) *mesh {
 			break
 		}
 	}
-	out.manyNamed = sync.OnceValue(func() map[string]*fleetv1.Machine {
+	out.setDevicesByName = sync.OnceValue(func() map[string]*fleetv1.Machine {
 		named := map[string]*fleetv1.Machine{}
-		for device := range roster.Agentless.AllMany() {
+		for device := range roster.Agentless.DevicesOfAllSets() {
 			named[device.GetName()] = device
 		}
 		return named
@@ -92,7 +92,7 @@ func (m *mesh) machineOf(series labels.Labels) (machine *fleetv1.Machine, revoke
 	}
 	name := series.Get("device")
 	if machine = cmp.Or(m.Machine(m.named[name]), m.devices.named[name]); machine == nil && strings.Contains(name, ".") {
-		machine = m.manyNamed()[name]
+		machine = m.setDevicesByName()[name]
 	}
 	return machine, false
 }

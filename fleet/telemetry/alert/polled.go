@@ -45,7 +45,7 @@ func (s *state) excuses(m *mesh, in *instance, lostPollers map[string]string, no
 		return lostPollers[pollersOf(device)] != "" || s.unsure(now)
 	case in.Down:
 		return m.hostStopped(in) || s.toldAsLinked(m, in)
-	case m.Agentless.OneOfMany(in.Node):
+	case m.Agentless.InDeviceSet(in.Node):
 		return !known(device)
 	}
 	return in.Rule == rule.UplinkDown && slices.ContainsFunc(m.devices.links[in.Node], func(id string) bool {

@@ -25,7 +25,7 @@ type fakePoller struct {
 type fakeDevice struct {
 	*fleetv1.Machine
 	dead bool
-	// of is the source of one of many, and shown its row in the table.
+	// of is the source of a device in a device set, and shown its row in the table.
 	of    *fakeDevice
 	shown *fleetv1.Machine
 	// phase is the second within its interval at which it is polled.
@@ -96,7 +96,7 @@ func (c *controller) poll() bool {
 	if p.devices == nil {
 		return false
 	}
-	var many []*fleetv1.Machine
+	var inSets []*fleetv1.Machine
 	for _, d := range p.devices {
 		presence, reason := d.Presence, d.Polled.Record.Reason
 		poll := &agentlessv1.Poll{Device: d.Id, State: agentlessv1.PollState_POLL_STATE_ONLINE, Series: d.series}
@@ -120,14 +120,14 @@ func (c *controller) poll() bool {
 			table.Devices = append(table.Devices, proto.CloneOf(d.Machine))
 		} else if !proto.Equal(d.Machine, d.shown) {
 			d.shown = proto.CloneOf(d.Machine)
-			many = append(many, d.shown)
+			inSets = append(inSets, d.shown)
 		}
 	}
 	next := p.table
 	if !proto.Equal(table, next.Wire()) {
 		next = next.Next(table)
 	}
-	next = next.With(many, nil)
+	next = next.With(inSets, nil)
 	changed := next != p.table
 	if changed {
 		p.table = next

@@ -136,7 +136,7 @@ func (s *state) alerts(m *mesh, now time.Time) map[string]*fleetv1.Alert {
 	}
 	waiting := map[[2]string][]*instance{} // by rule and source
 	for in := range s.instances {
-		switch many := m.Agentless.OneOfMany(in.Node); {
+		switch inSet := m.Agentless.InDeviceSet(in.Node); {
 		case in.Outage != "" || in.Unpolled || !in.firing() && in.Down && s.CutOff != nil:
 			if in.Published {
 				delete(all, in.ID) // the end of an earlier occurrence would pass for this one's
@@ -145,8 +145,8 @@ func (s *state) alerts(m *mesh, now time.Time) map[string]*fleetv1.Alert {
 			// It came back before it could join the outage of its site, and ends at the next evaluation.
 		case in.firing():
 			add(in)
-		case in.resting(), in.excused && in.Down, many && !known(m.Machine(in.Node)):
-		case many:
+		case in.resting(), in.excused && in.Down, inSet && !known(m.Machine(in.Node)):
+		case inSet:
 			key := [2]string{in.Rule, in.Node[:fleet.SourceIDLength]}
 			waiting[key] = append(waiting[key], in)
 		default:

@@ -170,7 +170,7 @@ func (r *runner) matches(ctx context.Context, each *rule.Rule, now time.Time) ([
 			if t.Indirect {
 				sample, keep = exact[value][labelsOf(sample)]
 			} else if keep = t.Exceeds(sample.F, value); !keep && t.Release != 0 && t.Exceeds(sample.F, value-t.Release) {
-				id, _ := identify(each, machine, m.Agentless.OneOfMany(machine.GetId()), sample.Metric)
+				id, _ := identify(each, machine, m.Agentless.InDeviceSet(machine.GetId()), sample.Metric)
 				at, firing := firesAt[id]
 				keep = firing && at == value
 			}

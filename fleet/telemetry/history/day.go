@@ -47,7 +47,7 @@ const (
 	AlwaysOn Kind = ""
 	// Workplace is what fleet.IsWorkplace holds for.
 	Workplace Kind = "workplace"
-	// Unmeasured is a sensor, or a source that stands for many devices. It has only incidents.
+	// Unmeasured is a sensor, or the source of a device set. It has only incidents.
 	Unmeasured Kind = "unmeasured"
 )
 

@@ -83,7 +83,7 @@ func (h *History) record(now time.Time) {
 			day.Watched = extended(day.Watched, Span{From: from, To: end})
 			record := h.recorder(Span{From: from, To: end})
 			h.roster.Devices()(record)
-			h.roster.Agentless.AllMany()(record)
+			h.roster.Agentless.DevicesOfAllSets()(record)
 			from = end
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"warren/fleet"
 )
 
-// What a source with many devices may send beside its poller's own budget, for each device that
+// What a source with a device set may send beside its poller's own budget, for each device that
 // it may have. A poll of 20 series counts for 30 samples.
 const (
 	deviceSeries = 32     // at once, and as many in each seriesMemory
@@ -18,7 +18,7 @@ const (
 	deviceBurst  = 10_000 // a backlog of five hours
 )
 
-// budget is that of one source with many devices, whoever polls it.
+// budget is that of one device set, whoever polls it.
 type budget struct {
 	devices            int
 	samples, newSeries *rate.Limiter
@@ -28,7 +28,7 @@ func seriesLimiter(n int) *rate.Limiter {
 	return rate.NewLimiter(rate.Limit(float64(n)*float64(second)/float64(seriesMemory)), n)
 }
 
-// budgetOf gives that of a device's source, or nil unless that has many devices. Its size is
+// budgetOf returns the budget of a device's source, or nil if that has no device set. Its size is
 // signed, so that no poller can enlarge it.
 func (d *polledDelivery) budgetOf(device string) *budget {
 	row, all := d.view.Agentless.Source(device), d.store.histories.budgets
@@ -68,7 +68,7 @@ func (d *polledDelivery) mayBeginSeries(device string) bool {
 	return false
 }
 
-// isSource tells whether an ID stands for a source with many devices, or may yet turn out to.
+// isSource tells whether an ID stands for a source with a device set, or may yet turn out to.
 func (v *view) isSource(id string) bool {
 	if m := v.Machine(id); m != nil {
 		return m.GetPolled().GetIsSource()

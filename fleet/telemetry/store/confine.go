@@ -17,8 +17,8 @@ import (
 const ownersPerSelector = 200
 
 // patterns gives regular expressions for the IDs of the owners that the reader may see and that
-// have some labels, and for those of the other machines and sources. A source with many devices
-// takes one pattern, since all their IDs begin with its own. out is nil where the others cannot be listed.
+// have some labels, and for those of the other machines and sources. A device set
+// takes one pattern, since all its IDs begin with its source's. out is nil where the others cannot be listed.
 func (q *querier) patterns(matchers []*labels.Matcher) (in, out []string) {
 	sort := func(ids []string, labelsOf map[string]labels.Labels) {
 		for _, id := range ids {
@@ -31,7 +31,7 @@ func (q *querier) patterns(matchers []*labels.Matcher) (in, out []string) {
 	}
 	sort(q.view.ids, q.view.labels)
 	sort(q.view.devices.ids, q.view.devices.labels)
-	named, whole, _ := q.amongMany(matchers)
+	named, whole, _ := q.matchDeviceSets(matchers)
 	in = append(in, named...)
 	for _, source := range whole {
 		in = append(in, fmt.Sprintf("%s.{%d}", source, len(fleet.DeviceID(source, ""))-len(source)))

@@ -32,13 +32,13 @@ func staleMarker() float64 { return math.Float64frombits(value.StaleNaN) }
 // devices is what the store looks up in a fleet.Agentless. It is immutable.
 type devices struct {
 	of *fleetv1.AgentlessDevices
-	// ids and labels are those of the row of each source, without the devices of those with many.
+	// ids and labels are those of the row of each source. They leave out the device sets.
 	ids      []string
 	labels   map[string]labels.Labels
 	unpolled []string
-	// sources are those that have many devices, and many counts these.
+	// sources are the sources that have a device set, and inSets counts the devices of all sets.
 	sources []*fleetv1.Machine
-	many    int
+	inSets  int
 }
 
 func (d devices) next(a *fleet.Agentless) devices {
@@ -56,19 +56,19 @@ func (d devices) next(a *fleet.Agentless) devices {
 			}
 		}
 	}
-	d.many = 0
+	d.inSets = 0
 	for _, m := range d.sources {
-		d.many += a.Count(fleet.SourceOf(m.GetId()))
+		d.inSets += a.Count(fleet.SourceOf(m.GetId()))
 	}
 	return d
 }
 
 func classOf(m *fleetv1.Machine) string { return m.GetPolled().GetRecord().GetClass() }
 
-// deviceIDs lists all devices without an agent, and the sources that have many.
+// deviceIDs lists all devices without an agent, and the sources that have a device set.
 func (v *view) deviceIDs() []string {
 	out := slices.Clone(v.devices.ids)
-	for m := range v.Agentless.AllMany() {
+	for m := range v.Agentless.DevicesOfAllSets() {
 		out = append(out, m.GetId())
 	}
 	return out
@@ -82,7 +82,7 @@ func (v *view) hides(owner, name string) bool {
 
 // period is the time between two reports of a device.
 func (v *view) period(id string) int64 {
-	if every := int64(v.Machine(id).GetPolled().GetEveryMs()); every > 0 && !v.Agentless.OneOfMany(id) {
+	if every := int64(v.Machine(id).GetPolled().GetEveryMs()); every > 0 && !v.Agentless.InDeviceSet(id) {
 		return min(every, int64(report.RepeatEvery/time.Millisecond))
 	}
 	return minute

@@ -35,10 +35,10 @@ func (q *querier) candidates(matchers []*labels.Matcher) []string {
 			return slices.DeleteFunc(ids, func(id string) bool { return q.view.Machine(id) == nil || !q.scope.Has(id) })
 		}
 	}
-	named, whole, size := q.amongMany(matchers)
+	named, whole, size := q.matchDeviceSets(matchers)
 	out, limit := append(out, named...), fewOwners
 	if _, notOfSensors := series.Lookup(metric); !notOfSensors {
-		limit = max(limit, (q.view.devices.many-size-len(named))/lookupCost)
+		limit = max(limit, (q.view.devices.inSets-size-len(named))/lookupCost)
 	}
 	add := func(ids []string, labelsOf map[string]labels.Labels, matchers []*labels.Matcher) bool {
 		for _, id := range ids {
@@ -61,16 +61,16 @@ func (q *querier) candidates(matchers []*labels.Matcher) []string {
 		return nil
 	}
 	for _, source := range whole {
-		for m := range q.view.Agentless.Many(source) {
+		for m := range q.view.Agentless.DevicesOfSet(source) {
 			out = append(out, m.GetId())
 		}
 	}
 	return out
 }
 
-// amongMany finds the matching devices of the sources with many: single ones, and whole sources
-// with size devices in all. The devices of a source differ only in ID and name.
-func (q *querier) amongMany(matchers []*labels.Matcher) (named, whole []string, size int) {
+// matchDeviceSets finds the matching devices in device sets: single devices, and whole sources with
+// size devices in all. The devices of a set differ only in ID and name.
+func (q *querier) matchDeviceSets(matchers []*labels.Matcher) (named, whole []string, size int) {
 	shared, own := on(matchers, classLabel, "site", "customer", "tags"), on(matchers, nodeLabel, deviceLabel)
 	b := labels.NewScratchBuilder(6)
 	for _, row := range q.view.devices.sources {
@@ -79,7 +79,7 @@ func (q *querier) amongMany(matchers []*labels.Matcher) (named, whole []string, 
 			continue
 		}
 		first := true
-		for device := range q.view.Agentless.Many(source) {
+		for device := range q.view.Agentless.DevicesOfSet(source) {
 			if first && !matches(labelsOf(&b, device, classOf(device)), shared) {
 				break
 			}

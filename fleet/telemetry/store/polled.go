@@ -44,7 +44,7 @@ type histories struct {
 	mu    sync.Mutex // held from reading a device's polls to writing them
 	of    map[string]*history
 	swept int64
-	// budgets are by the ID that stands for a source with many devices.
+	// budgets are by the ID that stands for a source with a device set.
 	budgets map[string]*budget
 }
 

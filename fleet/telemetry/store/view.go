@@ -18,7 +18,7 @@ const (
 	nodeLabel = "node"
 	// deviceLabel is the owner's name, unless an exporter's series has that label itself.
 	deviceLabel = "device"
-	// classLabel is the roster's to give only for the devices of sources with many.
+	// classLabel is the roster's to give only for the devices of device sets.
 	classLabel = series.ClassLabel
 
 	writtenOwner  = "-written"  // came by remote write
@@ -143,10 +143,10 @@ func (v *view) stored(shown labels.Labels, owner string) labels.Labels {
 	b := labels.NewBuilder(shown)
 	if id := shown.Get(nodeLabel); id != "" {
 		owner = id
-		many := v.Agentless.OneOfMany(id)
+		inSet := v.Agentless.InDeviceSet(id)
 		shown.Range(func(l labels.Label) {
-			own := l.Name == deviceLabel && isDevice(id) && !many && l.Value != v.Machine(id).GetName()
-			if fromRoster(l.Name) && !own || many && l.Name == classLabel {
+			own := l.Name == deviceLabel && isDevice(id) && !inSet && l.Value != v.Machine(id).GetName()
+			if fromRoster(l.Name) && !own || inSet && l.Name == classLabel {
 				b.Del(l.Name)
 			}
 		})

@@ -27,7 +27,7 @@ import "./styles/search.css";
 import "./styles/sites.css";
 import "./styles/jobs.css";
 import "./styles/agentless.css";
-import "./styles/many.css";
+import "./styles/device-sets.css";
 import "./styles/customers.css";
 import "./styles/register.css";
 

@@ -41,15 +41,15 @@ export function countStates(devices: readonly { state: string }[]): Record<Polle
 }
 
 /** The classes that come by the thousand, and have lists of their own. */
-export const manyClasses = ["vm", "sensor"] as const;
-export type ManyClass = (typeof manyClasses)[number];
+export const deviceSetClasses = ["vm", "sensor"] as const;
+export type DeviceSetClass = (typeof deviceSetClasses)[number];
 
 /** A broker or an account, with the number of its devices in each state. */
-export interface ManySource {
+export interface DeviceSetSource {
 	/** The ID that its own alerts have. */
 	id: string;
 	name: string;
-	class: ManyClass;
+	class: DeviceSetClass;
 	site: string;
 	customer: string;
 	state: PolledState;
@@ -58,7 +58,7 @@ export interface ManySource {
 	counts: Record<PolledState, number>;
 }
 
-export function manySourceOf(s: SourceStatus): ManySource {
+export function deviceSetSourceOf(s: SourceStatus): DeviceSetSource {
 	const { name = "", kind, site = "", customer = "" } = s.source ?? {};
 	const state = polledState(s.state);
 	const { online = 0, offline = 0, stopped = 0 } = state === "online" ? s.states : {};
@@ -66,14 +66,14 @@ export function manySourceOf(s: SourceStatus): ManySource {
 	return { id: s.device, name, class: kind === "mqtt" ? "sensor" : "vm", site, customer, state, reason: s.reason, devices: s.devices, counts };
 }
 
-export const devicesOf = (sources: readonly ManySource[] = [], state?: PolledState): number => sources.reduce((n, s) => n + (state ? s.counts[state] : s.devices), 0);
+export const devicesOf = (sources: readonly DeviceSetSource[] = [], state?: PolledState): number => sources.reduce((n, s) => n + (state ? s.counts[state] : s.devices), 0);
 
 /** A device's ID begins with its source's. */
-export const isOfSource = (device: string, source: ManySource): boolean => device !== source.id && isAgentlessId(device) && device.slice(0, sourceIdLength) === source.id.slice(0, sourceIdLength);
+export const isOfSource = (device: string, source: DeviceSetSource): boolean => device !== source.id && isAgentlessId(device) && device.slice(0, sourceIdLength) === source.id.slice(0, sourceIdLength);
 const sourceIdLength = 16;
 
 /** The list of a source's devices. */
-export const listOf = (s: ManySource, state?: PolledState): string => hrefWith("devices", { class: s.class, source: s.name, state });
+export const listOf = (s: DeviceSetSource, state?: PolledState): string => hrefWith("devices", { class: s.class, source: s.name, state });
 
 /** Other devices are behind one of these classes. */
 export const forwards = (name = ""): boolean => ["switch", "router", "firewall"].includes(name);

@@ -12,11 +12,11 @@ export interface Coverage {
 }
 
 /** Any verb but ping lets a technician read a machine. Private machines and clients have no alerts. Of the devices without an agent, only readable ones are listed. */
-export function coverageOf(devices: Device[], places: { device: string; verbs: string[] }[], manySources = 0): Coverage {
+export function coverageOf(devices: Device[], places: { device: string; verbs: string[] }[], deviceSetSources = 0): Coverage {
 	const granted = new Set(places.filter((p) => p.verbs.some((v) => v !== "ping")).map((p) => p.device));
 	const monitored = devices.filter((d) => !d.revoked && d.ownership !== "byod" && d.role !== "client");
 	const hidden = new Set(monitored.filter((d) => !granted.has(d.id) && !isAgentless(d)).map((d) => d.id));
-	return { readable: monitored.length - hidden.size + manySources, hidden };
+	return { readable: monitored.length - hidden.size + deviceSetSources, hidden };
 }
 
 /** What to say in place of an all-clear; undefined where all machines are covered. */

@@ -1,13 +1,13 @@
 import { Code, ConnectError } from "@connectrpc/connect";
 import { useMemo } from "react";
-import { isAgentless, type Listed, listedOf, type ManySource, manySourceOf, unconfirmed } from "../agentless/model";
+import { isAgentless, type Listed, listedOf, type DeviceSetSource, deviceSetSourceOf, unconfirmed } from "../agentless/model";
 import { deviceOf } from "../lib/named";
 import { among } from "../search/query";
 import { api } from "./clients";
 import { type Polled, usePolled } from "./polled";
 import { useDevices, useWhoami } from "./queries";
 
-/** The devices without an agent that the technician may read, except those of sources with many. Watch names their topic when one changes. */
+/** The devices without an agent that the technician may read, except those of device sets. Watch names their topic when one changes. */
 export function useAgentless(): Polled<Listed[]> {
 	const answer = usePolled(
 		["agentless", "devices"],
@@ -33,23 +33,23 @@ export function useListed(): Listed[] {
 }
 
 /** The brokers and accounts that the technician may read. Their devices are counted by this, and never fetched whole. */
-export function useManySources(): Polled<ManySource[]> {
-	const answer = usePolled(["many", "sources"], async (call) => (await import("./sources")).listWithMany(call), { every: 15_000, enabled: Boolean(useWhoami().data?.technician) });
-	return useMemo(() => ({ ...answer, data: answer.data?.map((s) => manySourceOf(answer.error === undefined ? s : { ...s, state: "unknown", reason: "" })) }), [answer]);
+export function useDeviceSetSources(): Polled<DeviceSetSource[]> {
+	const answer = usePolled(["deviceSets", "sources"], async (call) => (await import("./sources")).listWithDeviceSets(call), { every: 15_000, enabled: Boolean(useWhoami().data?.technician) });
+	return useMemo(() => ({ ...answer, data: answer.data?.map((s) => deviceSetSourceOf(answer.error === undefined ? s : { ...s, state: "unknown", reason: "" })) }), [answer]);
 }
 
-/** useListed, and a few of the many: those that these IDs or names stand for, and the first that have this text in their names. */
+/** useListed, and a few devices of device sets: those that these IDs or names stand for, and the first that have this text in their names. */
 export function useListedWith(words: readonly string[], text = ""): Listed[] {
 	const listed = useListed();
 	const missing = words.filter((word) => deviceOf(listed, word) === undefined);
 	const queries = [missing.length > 0 && `${among("id", missing)} || ${among("name", missing)}`, text !== "" && `device.name.contains(${JSON.stringify(text.toLowerCase())})`].filter((q) => q !== false);
 	const { data, error } = usePolled(
-		["many", "named", queries],
+		["deviceSets", "named", queries],
 		async (call) => {
 			const answers = await Promise.all(queries.map((query) => api.search.search({ query, onlyMany: true, recordsOnly: true, limit: Math.max(missing.length, 20) }, call)));
 			return [...new Map(answers.flatMap((a) => a.hits.flatMap(({ record }) => (record ? [[record.id, listedOf(record)]] : [])))).values()];
 		},
-		{ every: 30_000, keep: true, enabled: Boolean(useManySources().data?.length) && queries.length > 0 },
+		{ every: 30_000, keep: true, enabled: Boolean(useDeviceSetSources().data?.length) && queries.length > 0 },
 	);
 	return useMemo(() => [...listed, ...(data ?? []).map((d) => (error === undefined ? d : unconfirmed(d)))], [listed, data, error]);
 }

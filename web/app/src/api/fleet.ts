@@ -2,7 +2,7 @@ import { useMemo } from "react";
 import { type Coverage, coverageOf } from "../alerts/coverage";
 import type { ListAlertsResponse } from "../gen/alert_pb";
 import { type DescribeResponse, InventoryState, type SavedSearch } from "../gen/catalog_pb";
-import { useAgentless, useManySources } from "./agentless";
+import { useAgentless, useDeviceSetSources } from "./agentless";
 import { api } from "./clients";
 import { type Polled, refresh, usePolled } from "./polled";
 import { useDevices, useMine, useWhoami } from "./queries";
@@ -21,7 +21,7 @@ export function useCoverage(): Coverage | undefined {
 	const devices = useDevices().data;
 	const places = useMine().data?.places;
 	const agentless = useAgentless().data;
-	const sources = useManySources().data?.length;
+	const sources = useDeviceSetSources().data?.length;
 	const off = useAlerts().data?.switchedOff;
 	const coverage = useMemo(() => devices && places && coverageOf([...devices, ...(agentless ?? [])], places, sources), [devices, agentless, places, sources]);
 	return useMemo(() => coverage && { ...coverage, switchedOff: off }, [coverage, off]);

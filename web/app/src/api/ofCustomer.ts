@@ -1,6 +1,6 @@
 /** What pages share, narrowed to the customer with a code. The code "" leaves everything. */
 import { useMemo } from "react";
-import type { Listed, ManySource } from "../agentless/model";
+import type { Listed, DeviceSetSource } from "../agentless/model";
 import { type Coverage, coverageOf } from "../alerts/coverage";
 import { isFiring, nodesOf } from "../alerts/state";
 import type { ListAlertsResponse } from "../gen/alert_pb";
@@ -8,7 +8,7 @@ import type { Session } from "../gen/local_pb";
 import type { Site } from "../gen/site_pb";
 import { belongsTo } from "../lib/customer";
 import { customerOfSites } from "../site/model";
-import { useListed, useManySources } from "./agentless";
+import { useListed, useDeviceSetSources } from "./agentless";
 import { useAlerts, useCoverage } from "./fleet";
 import type { Polled } from "./polled";
 import { useDevices, useMine, useSessions } from "./queries";
@@ -19,12 +19,12 @@ function useOf<T extends { customer: string }>(all: T[] | undefined, code: strin
 }
 
 export const useListedOf = (code: string): Listed[] => useOf(useListed(), code);
-export const useManySourcesOf = (code: string): ManySource[] => useOf(useManySources().data, code);
+export const useDeviceSetSourcesOf = (code: string): DeviceSetSource[] => useOf(useDeviceSetSources().data, code);
 
 /** The code and the labels that stand for it, for queries that compare text. */
 export function useLabelsOf(code: string): string[] {
 	const listed = useListedOf(code);
-	const sources = useManySourcesOf(code);
+	const sources = useDeviceSetSourcesOf(code);
 	return useMemo(() => (code === "" ? [] : [...new Set([code, ...[...listed, ...sources].map((d) => d.customer)])].sort()), [code, listed, sources]);
 }
 
@@ -47,7 +47,7 @@ export function useCoverageOf(code: string): Coverage | undefined {
 	const all = useCoverage();
 	const places = useMine().data?.places;
 	const listed = useListedOf(code);
-	const sources = useManySourcesOf(code).length;
+	const sources = useDeviceSetSourcesOf(code).length;
 	return useMemo(() => {
 		const { readable, hidden } = coverageOf(listed, places ?? [], sources);
 		return all && { ...all, readable, hidden, switchedOff: all.switchedOff?.filter((a) => a.off || belongsTo(code, a.customer)) };

@@ -11,7 +11,7 @@ export const sourceService = createClient(SourceService, transport);
 
 export const kindsQuery = queryOptions({ queryKey: ["kinds"], queryFn: async () => (await sourceService.kinds({})).kinds });
 
-export async function listWithMany(call: CallOptions): Promise<SourceStatus[]> {
+export async function listWithDeviceSets(call: CallOptions): Promise<SourceStatus[]> {
 	const [kinds, { sources }] = await Promise.all([cache.fetchQuery(kindsQuery), sourceService.list({}, call)]);
 	return sources.filter((s) => kinds.some((k) => k.many && k.name === s.source?.kind));
 }

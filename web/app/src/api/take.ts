@@ -23,7 +23,7 @@ export function take(cache: QueryClient, message: WatchResponse): void {
 	}
 	if (changed.has("many") || changed.has("agentless")) {
 		// Among thousands something changes all the time, so an answer that is on its way is awaited.
-		void cache.invalidateQueries({ queryKey: ["fleet", "many"] }, { cancelRefetch: false });
+		void cache.invalidateQueries({ queryKey: ["fleet", "deviceSets"] }, { cancelRefetch: false });
 	}
 }
 

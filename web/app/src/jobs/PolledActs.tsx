@@ -1,5 +1,5 @@
 import type { ReactElement } from "react";
-import type { ManyClass } from "../agentless/model";
+import type { DeviceSetClass } from "../agentless/model";
 import { type JobText, useJobText } from "../text/jobs";
 import { Button } from "../ui/parts";
 import { Menu, useTask } from "./Act";
@@ -30,7 +30,7 @@ export const powerTask = (action: PowerAction, selector: string[], w: JobText): 
 const staged = { above: 10, form: { canary: "1", rings: "10%, 50%", stopAt: "5%" } };
 
 interface Props {
-	of: ManyClass;
+	of: DeviceSetClass;
 	selector: string[];
 	/** How many it selects. */
 	count: number;

@@ -1,5 +1,5 @@
 import { type ReactElement, useId, useMemo } from "react";
-import { useListedWith, useManySources } from "../api/agentless";
+import { useListedWith, useDeviceSetSources } from "../api/agentless";
 import { api } from "../api/clients";
 import { problemOf } from "../api/fault";
 import { useSavedSearches } from "../api/fleet";
@@ -15,7 +15,7 @@ export function SelectorField({ value, set, required }: { value: string; set: (v
 	const list = useId();
 	const typed = useSettled(value);
 	const devices = useListedWith([], /^[\w.-]+$/.test(typed) ? typed : "");
-	const sources = useManySources().data;
+	const sources = useDeviceSetSources().data;
 	const saved = useSavedSearches().data;
 	const known = useMemo(() => {
 		const members = [...(sources ?? []).map((s) => ({ ...s, tags: [] })), ...devices.filter((d) => !d.revoked)];

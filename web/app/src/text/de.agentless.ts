@@ -27,7 +27,7 @@ export const agentless: Text["agentless"] = {
 		other: "Anderes Gerät",
 	},
 	devices: (n) => `${n} Gerät${e(n)} ohne Agent`,
-	many: { sensor: (n) => `${n} ${n === 1 ? "Sensor" : "Sensoren"}`, vm: (n) => `${n} virtuelle ${n === 1 ? "Maschine" : "Maschinen"}` },
+	countOf: { sensor: (n) => `${n} ${n === 1 ? "Sensor" : "Sensoren"}`, vm: (n) => `${n} virtuelle ${n === 1 ? "Maschine" : "Maschinen"}` },
 	details: { area: "Bereich", model: "Modell", firmware: "Firmware", size: "Größe", zone: "Zone", host: "Host", source: "Quelle" },
 	alerting: (rule, n, source) => (Object.hasOwn(troubles, rule) ? `${troubles[rule]} bei ${n} ${n === 1 ? "Gerät" : "Geräten"} von ${source}` : undefined),
 	lastSeen: "Zuletzt gehört",

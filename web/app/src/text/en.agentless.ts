@@ -20,7 +20,7 @@ export const agentless = {
 		other: "Other device",
 	},
 	devices,
-	many: { sensor: (n: number) => `${n} sensor${s(n)}`, vm: (n: number) => `${n} virtual machine${s(n)}` },
+	countOf: { sensor: (n: number) => `${n} sensor${s(n)}`, vm: (n: number) => `${n} virtual machine${s(n)}` },
 	details: { area: "Area", model: "Model", firmware: "Firmware", size: "Size", zone: "Zone", host: "Host", source: "Source" },
 	/** A rule that fires for many devices of one source; undefined where the node's words do. */
 	alerting: (rule: string, n: number, source: string): string | undefined => (rule === "DeviceDown" ? `${n} device${s(n)} of ${source} ${n === 1 ? "is" : "are"} offline` : undefined),

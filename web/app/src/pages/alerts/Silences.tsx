@@ -1,5 +1,5 @@
 import type { ReactElement } from "react";
-import { useListed, useManySources } from "../../api/agentless";
+import { useListed, useDeviceSetSources } from "../../api/agentless";
 import { api } from "../../api/clients";
 import { endSilence } from "../../api/fleet";
 import { usePolled } from "../../api/polled";
@@ -20,7 +20,7 @@ export function Silences(): ReactElement {
 	const w = useText().alerts;
 	const list = usePolled(["alerts", "silences"], (call) => api.silences.list({}, call), { every: 15_000 });
 	const customer = useCustomer();
-	const all = [...useListed(), ...(useManySources().data ?? []).map((s) => ({ ...s, tags: [] }))];
+	const all = [...useListed(), ...(useDeviceSetSources().data ?? []).map((s) => ({ ...s, tags: [] }))];
 	const theirs = new Set(all.flatMap((d) => (belongsTo(customer, d.customer) ? [d.name, `site:${d.site}`, ...d.tags.map((tag) => `tag:${tag}`)] : [])));
 	// A sensor or a virtual machine ends in the name of its source.
 	const concerns = (target: string): boolean => (target.startsWith("customer:") ? belongsTo(customer, target.slice("customer:".length)) : theirs.has(target) || theirs.has(target.slice(target.lastIndexOf(".") + 1)));

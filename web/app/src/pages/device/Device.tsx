@@ -84,7 +84,7 @@ export default function Device({ args }: { args: string[] }): ReactElement {
 	);
 }
 
-/** A device of a source with many is in no list that the page holds. The source itself, which has alerts too, is on the page of sources. */
+/** A device of a device set is in no list that the page holds. The source itself, which has alerts too, is on the page of sources. */
 function Described({ word, wanted, notFound }: { word: string; wanted: string | undefined; notFound: ReactNode }): ReactNode {
 	const description = useDescription(word);
 	const { data, error } = description;

@@ -1,5 +1,5 @@
 import { type ReactElement, useState } from "react";
-import { isAgentless, type Listed, manyClasses } from "../../agentless/model";
+import { isAgentless, type Listed, deviceSetClasses } from "../../agentless/model";
 import { useWhoami } from "../../api/queries";
 import { mostLines } from "../../chart/panels";
 import Act from "../../jobs/Act";
@@ -19,7 +19,7 @@ export default function Chosen({ devices, edited }: { devices: Listed[]; edited:
 	const [editing, setEditing] = useState(false);
 	const ids = devices.map((d) => d.id);
 	const members = devices.filter((d) => !isAgentless(d));
-	const alike = manyClasses.find((name) => devices.every((d) => d.agentless?.class === name && d.agentless.actions.length > 0));
+	const alike = deviceSetClasses.find((name) => devices.every((d) => d.agentless?.class === name && d.agentless.actions.length > 0));
 	return (
 		<>
 			{alike && ids.length > 0 && <PolledActs of={alike} selector={ids} count={ids.length} slim />}

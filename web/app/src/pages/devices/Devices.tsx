@@ -1,8 +1,8 @@
 import { type ReactElement, useCallback, useMemo, useState } from "react";
-import { devicesOf, iconOfClass, isAgentless, isOfSource, type Listed, manyClasses, polledStates } from "../../agentless/model";
-import { useAgentless, useManySources } from "../../api/agentless";
+import { devicesOf, iconOfClass, isAgentless, isOfSource, type Listed, deviceSetClasses, polledStates } from "../../agentless/model";
+import { useAgentless, useDeviceSetSources } from "../../api/agentless";
 import { useSavedSearches } from "../../api/fleet";
-import { useLabelsOf, useListedOf, useManySourcesOf } from "../../api/ofCustomer";
+import { useLabelsOf, useListedOf, useDeviceSetSourcesOf } from "../../api/ofCustomer";
 import { useDevices, useShells, useWhoami } from "../../api/queries";
 import { customerCode, useCustomer } from "../../lib/customer";
 import { later } from "../../lib/later";
@@ -28,7 +28,7 @@ import { SearchBox } from "./SearchBox";
 import { useText } from "./text";
 
 const Chosen = later(() => import("./Chosen"), ({ failed }) => failed && <Waiting failed />);
-const Many = later(() => import("./Many"), Waiting);
+const DeviceSets = later(() => import("./DeviceSets"), Waiting);
 
 export default function Devices(): ReactElement {
 	return <Await query={useDevices()}>{() => <Page />}</Await>;
@@ -41,8 +41,8 @@ function Page(): ReactElement {
 	const who = useWhoami().data;
 	const code = useCustomer();
 	const devices = useListedOf(code);
-	const answer = useManySources();
-	const sources = useManySourcesOf(code);
+	const answer = useDeviceSetSources();
+	const sources = useDeviceSetSourcesOf(code);
 	const unlisted = useAgentless().error !== undefined;
 	const [filters, setFilters] = useFilters();
 	const { q = "", state = "all", class: wanted } = filters;
@@ -55,8 +55,8 @@ function Page(): ReactElement {
 	const where = (f: Filters): string => allOf(...labels.map((list) => among("customer", list)), expressionOf({ ...f, customer: f.customer ? undefined : f.customer }, saved));
 	const passing = useMemo(() => matches.ids?.filter((id) => sources.some((s) => isOfSource(id, s))).sort(), [matches.ids, sources]);
 	const ids = passing?.slice(0, mostIds);
-	const hasMany = sources.length > 0;
-	const few = useFew({ where: where({ ...settled, class: undefined }), ids }, hasMany);
+	const hasDeviceSet = sources.length > 0;
+	const few = useFew({ where: where({ ...settled, class: undefined }), ids }, hasDeviceSet);
 	const listed = useMemo(() => devices.filter((d) => !d.revoked), [devices]);
 	const there = useMemo(() => new Set<string>([...listed.map(stateOf), ...polledStates.filter((s) => devicesOf(sources, s) > 0)]), [listed, sources]);
 	const choices = (["all", "online", "offline", "stopped", "no-access", "not-asked", "unknown"] as const).filter(
@@ -72,8 +72,8 @@ function Page(): ReactElement {
 	}, [listed, sources, few.data, matches.keep]);
 	const all = listed.length + devicesOf(sources);
 	const count = wanted === undefined ? [...counts.values()].reduce((a, b) => a + b, 0) : (counts.get(wanted) ?? 0);
-	const open = matches.open || (hasMany && few.data === undefined && few.error === undefined);
-	const many = manyClasses.find((name) => name === wanted);
+	const open = matches.open || (hasDeviceSet && few.data === undefined && few.error === undefined);
+	const setClass = deviceSetClasses.find((name) => name === wanted);
 	const choose = (name: string | undefined): void => setFilters({ ...filters, by: undefined, class: name });
 	return (
 		<div className="page tall">
@@ -97,11 +97,11 @@ function Page(): ReactElement {
 						</button>
 					))}
 				</div>
-				{!many && <ColumnMenu />}
+				{!setClass && <ColumnMenu />}
 			</div>
 			{(counts.size > 1 || wanted !== undefined) && (
-				<div className="bar classes" role="group" aria-label={t.many.class}>
-					{Object.entries(t.many.classes)
+				<div className="bar classes" role="group" aria-label={t.deviceSets.class}>
+					{Object.entries(t.deviceSets.classes)
 						.filter(([name]) => counts.has(name) || name === wanted)
 						.map(([name, title]) => (
 							<Button key={name} slim icon={name === "computer" ? "devices" : iconOfClass(name)} aria-pressed={name === wanted} onClick={() => choose(name === wanted ? undefined : name)}>
@@ -110,21 +110,21 @@ function Page(): ReactElement {
 						))}
 				</div>
 			)}
-			{who?.technician !== "" && <Saved text={q} set={search} of={many} />}
-			<Remarks filters={filters} set={setFilters} matches={many ? { ...matches, undecided: 0 } : matches} />
-			{(matches.cut || (passing?.length ?? 0) > mostIds) && <Note tone="warn">{t.many.cut(mostIds)}</Note>}
-			{many ? (
-				matches.error === undefined && <Many key={`${many} ${code}`} of={many} question={{ where: where(settled), ids }} filters={filters} set={setFilters} />
+			{who?.technician !== "" && <Saved text={q} set={search} of={setClass} />}
+			<Remarks filters={filters} set={setFilters} matches={setClass ? { ...matches, undecided: 0 } : matches} />
+			{(matches.cut || (passing?.length ?? 0) > mostIds) && <Note tone="warn">{t.deviceSets.cut(mostIds)}</Note>}
+			{setClass ? (
+				matches.error === undefined && <DeviceSets key={`${setClass} ${code}`} of={setClass} question={{ where: where(settled), ids }} filters={filters} set={setFilters} />
 			) : (
 				<>
 					{(unlisted || (answer.error !== undefined && answer.data?.length !== 0) || (few.error !== undefined && matches.error === undefined)) && <Note tone="warn">{t.agentless.unlisted}</Note>}
 					<Table key={code} listed={listed} few={few.data?.rows} wanted={wanted} matches={{ ...matches, open }} clear={() => setFilters({})}>
-						{manyClasses
+						{deviceSetClasses
 							.filter((name) => wanted === undefined && few.data?.apart.includes(name))
 							.map((name) => (
 								<a key={name} className="apart" href={hrefWith("devices", { ...filters, class: name })}>
 									<Icon name={iconOfClass(name)} />
-									{t.many.apart(t.agentless.many[name](few.data?.counts.get(name) ?? 0))}
+									{t.deviceSets.apart(t.agentless.countOf[name](few.data?.counts.get(name) ?? 0))}
 									<Icon name="right" />
 								</a>
 							))}
@@ -135,7 +135,7 @@ function Page(): ReactElement {
 	);
 }
 
-/** The devices that the page holds whole, and the few of the many that the node has found. children lead to the others. */
+/** The devices that the page holds whole, and the few of device sets that the node has found. children lead to the others. */
 function Table(props: { listed: Listed[]; few: Listed[] | undefined; wanted: string | undefined; matches: Matches; clear: () => void; children: ReactElement[] }): ReactElement {
 	const { listed, few, wanted, matches, children } = props;
 	const t = useText();

@@ -14,7 +14,7 @@ export function Remarks({ filters, set, matches }: { filters: Filters; set: (f: 
 	const chips = Object.entries({
 		site: group("site"),
 		customer: group("customer"),
-		...Object.fromEntries(detailNames.map((name) => [name, filters[name] !== undefined && `${t.agentless.details[name]}: ${filters[name] || t.many.none}`])),
+		...Object.fromEntries(detailNames.map((name) => [name, filters[name] !== undefined && `${t.agentless.details[name]}: ${filters[name] || t.deviceSets.none}`])),
 		alerts: filters.alerts && (filters.alerts === "firing" ? t.fleet.alerting : t.search.ofAlert),
 		usage: usage && t.fleet.usages[usage].limit,
 	}).flatMap(([key, label]) => (label ? [[key, label] as const] : []));

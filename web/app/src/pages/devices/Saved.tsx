@@ -1,5 +1,5 @@
 import { type ReactElement, useState } from "react";
-import type { ManyClass } from "../../agentless/model";
+import type { DeviceSetClass } from "../../agentless/model";
 import { api } from "../../api/clients";
 import { useSavedSearches } from "../../api/fleet";
 import { refresh } from "../../api/polled";
@@ -15,7 +15,7 @@ import { useText } from "./text";
 const examples = { all: "device.disk.free < 10 * GB", sensor: 'device.firmware != "1.4.2"', vm: '"tcp/22" in device.vm.open_ports' };
 
 /** The mesh's saved searches, and the way to save or delete the one in the box. */
-export function Saved({ text, set, of }: { text: string; set: (v: string) => void; of: ManyClass | undefined }): ReactElement {
+export function Saved({ text, set, of }: { text: string; set: (v: string) => void; of: DeviceSetClass | undefined }): ReactElement {
 	const t = useText();
 	const w = t.search;
 	const example = examples[of ?? "all"];

@@ -16,7 +16,7 @@ export const de: Words = {
 		undecided: (n) => `Nicht angezeigt: ${n} Gerät${e(n)} ohne Angabe zu einem Feld dieser Suche.`,
 		recordsOnly: "Das Inventar konnte nicht durchsucht werden, nur Namen, Tags, Standorte und Adressen.",
 	},
-	many: {
+	deviceSets: {
 		class: "Klasse",
 		classes: { computer: "Computer", server: "Server", vm: "Virtuelle Maschinen", switch: "Switches", router: "Router", firewall: "Firewalls", "access point": "Access Points", printer: "Drucker", ups: "USV", pdu: "Stromverteiler", storage: "Speicher", service: "Dienste", sensor: "Sensoren", other: "Andere" },
 		apart: (devices) => `${devices}, in einer eigenen Liste`,

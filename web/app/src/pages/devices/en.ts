@@ -15,7 +15,7 @@ export const en = {
 		undecided: (n: number) => `Not shown: ${n} machine${s(n)} for which a field in this search is unknown.`,
 		recordsOnly: "Inventories could not be searched, only names, tags, sites and addresses.",
 	},
-	many: {
+	deviceSets: {
 		class: "Class",
 		classes: { computer: "Computers", server: "Servers", vm: "Virtual machines", switch: "Switches", router: "Routers", firewall: "Firewalls", "access point": "Access points", printer: "Printers", ups: "UPS", pdu: "PDUs", storage: "Storage", service: "Services", sensor: "Sensors", other: "Others" },
 		apart: (devices: string) => `${devices}, in a list of their own`,

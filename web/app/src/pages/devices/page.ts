@@ -1,6 +1,6 @@
 import { createElement } from "react";
 import { devicesOf } from "../../agentless/model";
-import { useListedOf, useManySourcesOf } from "../../api/ofCustomer";
+import { useListedOf, useDeviceSetSourcesOf } from "../../api/ofCustomer";
 import { useCustomer } from "../../lib/customer";
 import { later } from "../../lib/later";
 import type { Page } from "../../lib/page";
@@ -22,6 +22,6 @@ export const page: Page = {
 	fills: (args) => args[1] === "desktop",
 	useCount() {
 		const code = useCustomer();
-		return { n: useListedOf(code).filter((d) => !d.revoked).length + devicesOf(useManySourcesOf(code)) };
+		return { n: useListedOf(code).filter((d) => !d.revoked).length + devicesOf(useDeviceSetSourcesOf(code)) };
 	},
 };

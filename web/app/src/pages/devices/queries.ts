@@ -35,7 +35,7 @@ function useConfirmed<T extends { rows: Row[] }>(answer: Polled<T>): Polled<T> {
 /** Up to this many sensors, or virtual machines, stand among the other devices. */
 const few = 25;
 
-/** How many of the many match in each class, and the rows of the classes where those are few. */
+/** How many devices of device sets match in each class, and the rows of the classes where those are few. */
 export function useFew(q: Question, enabled: boolean): Polled<{ counts: Map<string, number>; rows: Row[]; apart: string[] }> {
 	const ask = async (call: CallOptions) => {
 		const { counts } = await search(q, { onlyMany: true, countBy: "class" }, call);
@@ -43,13 +43,13 @@ export function useFew(q: Question, enabled: boolean): Polled<{ counts: Map<stri
 		const rows = small.length === 0 ? [] : rowsOf(await search({ ...q, where: allOf(q.where, among("class", small)) }, { onlyMany: true, recordsOnly: true, limit: 2 * few * small.length }, call));
 		return { counts: new Map(counts.map((c) => [c.value, c.count])), rows, apart: counts.map((c) => c.value).filter((name) => !small.includes(name)) };
 	};
-	return useConfirmed(usePolled(["many", "few", q], ask, { every: 15_000, keep: true, enabled }));
+	return useConfirmed(usePolled(["deviceSets", "few", q], ask, { every: 15_000, keep: true, enabled }));
 }
 
 /** The selector for what a question finds. It cannot have both an expression and IDs, so the node says which of those match. */
 export function useSelector(q: Question, enabled: boolean): string[] | undefined {
 	const ask = async (call: CallOptions) => rowsOf(await search(q, { recordsOnly: true, limit: q.ids?.length }, call)).map((d) => d.id);
-	const { data } = usePolled(["many", "ids", q], ask, { every: 10_000, enabled: enabled && q.ids !== undefined });
+	const { data } = usePolled(["deviceSets", "ids", q], ask, { every: 10_000, enabled: enabled && q.ids !== undefined });
 	return q.ids === undefined ? [q.where] : data;
 }
 
@@ -60,7 +60,7 @@ export function usePage(q: Question, offset: number, enabled: boolean): Polled<{
 		const answer = await search(q, { offset, limit: pageSize }, call);
 		return { rows: rowsOf(answer), total: answer.total, undecided: answer.undecided };
 	};
-	return useConfirmed(usePolled(["many", "page", q, offset], ask, { every: 10_000, keep: true, enabled }));
+	return useConfirmed(usePolled(["deviceSets", "page", q, offset], ask, { every: 10_000, keep: true, enabled }));
 }
 
 /** The devices that have one value of a field, which is its id. */
@@ -82,5 +82,5 @@ export function useGroups(q: Question, by: Detail | undefined): Polled<{ groups:
 		const groups = [...all].map(([id, count]) => ({ id, count, offline: offline.get(id) ?? 0, unknown: unknown.get(id) ?? 0 }));
 		return { groups, total: groups.reduce((n, g) => n + g.count, 0) };
 	};
-	return usePolled(["many", "groups", q, by], ask, { every: 15_000, enabled: by !== undefined });
+	return usePolled(["deviceSets", "groups", q, by], ask, { every: 15_000, enabled: by !== undefined });
 }

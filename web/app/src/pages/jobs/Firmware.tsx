@@ -18,7 +18,7 @@ export function Firmware({ got, version, running }: { got: GetJobResponse; versi
 	const sources = [...new Set(got.results.map((r) => r.device.slice(r.device.indexOf(".") + 1)))].sort();
 	const ids = got.more === 0 && got.results.length <= 1000 ? [...new Set(got.results.map((r) => r.node))].sort() : undefined;
 	const answer = usePolled(
-		["many", "versions", ids, sources],
+		["deviceSets", "versions", ids, sources],
 		async (call) => {
 			const count = (selector: string[]) => api.search.search({ selector, countBy: "firmware", onlyMany: true }, call);
 			// A sensor may have been forgotten since.

@@ -2,7 +2,7 @@ import type { ReactElement, ReactNode } from "react";
 import { isChecked, isFiring, nodesOf } from "../../alerts/state";
 import { useCustomerNames } from "../../api/customers";
 import { useAlerts, useCoverage } from "../../api/fleet";
-import { useListedOf, useManySourcesOf } from "../../api/ofCustomer";
+import { useListedOf, useDeviceSetSourcesOf } from "../../api/ofCustomer";
 import { customerCode, shortSite, useCustomer } from "../../lib/customer";
 import { href, hrefWith } from "../../lib/router";
 import { List } from "../../ui/List";
@@ -19,7 +19,7 @@ export function Groups({ by }: { by: "site" | "customer" }): ReactElement | null
 	const customer = useCustomer();
 	const customerName = useCustomerNames();
 	const devices = useListedOf(customer);
-	const sources = useManySourcesOf(customer);
+	const sources = useDeviceSetSourcesOf(customer);
 	const coverage = useCoverage();
 	const firing = alerts.data?.alerts.filter(isFiring) ?? [];
 	const groups = coverage === undefined ? [] : tally(devices, by, new Set(firing.flatMap(nodesOf)), coverage.hidden, sources, firing.filter((a) => a.moreMachines > 0));

@@ -2,9 +2,9 @@ import type { ReactElement } from "react";
 import { devicesOf, isAgentless } from "../../agentless/model";
 import { caveatOf } from "../../alerts/coverage";
 import { isChecked } from "../../alerts/state";
-import { useAgentless, useManySources } from "../../api/agentless";
+import { useAgentless, useDeviceSetSources } from "../../api/agentless";
 import { useIsTechnician } from "../../api/fleet";
-import { useAlertsOf, useCoverageOf, useListedOf, useManySourcesOf, useSitesOf } from "../../api/ofCustomer";
+import { useAlertsOf, useCoverageOf, useListedOf, useDeviceSetSourcesOf, useSitesOf } from "../../api/ofCustomer";
 import { useDevices, useWhoami } from "../../api/queries";
 import { line } from "../../api/watch";
 import type { StatusResponse } from "../../gen/local_pb";
@@ -26,16 +26,16 @@ export function Headline({ status, at, customer, level: Heading = "h1" }: { stat
 	const caveat = caveatOf(useCoverageOf(customer), t);
 	const lost = useStore(line) === "lost";
 	const agentless = useAgentless();
-	const sources = useManySources();
+	const sources = useDeviceSetSources();
 	const devices = useListedOf(customer).filter((d) => !d.revoked);
-	const many = useManySourcesOf(customer);
+	const setSources = useDeviceSetSourcesOf(customer);
 	const members = useDevices().data ?? [];
 	const sites = useSitesOf(customer);
 	const problems = customer === "" ? status.problems : problemsOf(status.problems, customer, members, sites);
-	const findings = findingsOf(problems, alerts, useWhoami().data?.admin ?? false, t, agentless.error === undefined ? devices.filter(isAgentless) : [], sources.error === undefined ? many : []);
+	const findings = findingsOf(problems, alerts, useWhoami().data?.admin ?? false, t, agentless.error === undefined ? devices.filter(isAgentless) : [], sources.error === undefined ? setSources : []);
 	const online = devices.filter((d) => d.online).length;
 	const quiet = (): Verdict => {
-		const next = customer === "" ? t.overview.healthySub(status.peersOnline + 1, status.peersTotal + 1) : t.overview.theirMachines(online + devicesOf(many, "online"), devices.length + devicesOf(many));
+		const next = customer === "" ? t.overview.healthySub(status.peersOnline + 1, status.peersTotal + 1) : t.overview.theirMachines(online + devicesOf(setSources, "online"), devices.length + devicesOf(setSources));
 		if (!status.ready) {
 			return { tone: "warn", what: t.overview.notReady };
 		}
@@ -45,7 +45,7 @@ export function Headline({ status, at, customer, level: Heading = "h1" }: { stat
 		if (!isChecked(alerts) || [agentless, sources].some(({ data, error }) => data === undefined || error !== undefined)) {
 			return { tone: "off", what: t.fleet.checking, next };
 		}
-		if (customer !== "" && devices.length + many.length === 0) {
+		if (customer !== "" && devices.length + setSources.length === 0) {
 			return { tone: "off", what: t.overview.noMachines };
 		}
 		if (customer !== "" && !caveat && devices.some((d) => ["unknown", "not-asked"].includes(stateOf(d)))) {

@@ -1,6 +1,6 @@
 import type { ReactElement } from "react";
 import { devicesOf, isAgentless } from "../../agentless/model";
-import { useListedOf, useManySourcesOf, useSitesOf } from "../../api/ofCustomer";
+import { useListedOf, useDeviceSetSourcesOf, useSitesOf } from "../../api/ofCustomer";
 import { useMine } from "../../api/queries";
 import { useCustomer } from "../../lib/customer";
 import { href } from "../../lib/router";
@@ -22,7 +22,7 @@ export function Mine(): ReactElement {
 	const ids = new Set(devices.map((d) => d.id));
 	const places = mine.data?.places.filter((p) => customer === "" || ids.has(p.device)) ?? [];
 	const hosts = useSitesOf(customer).flatMap((s) => s.hosts.filter((h) => h.verbs.length > 0)).length;
-	const agentless = devices.filter(isAgentless).length + devicesOf(useManySourcesOf(customer));
+	const agentless = devices.filter(isAgentless).length + devicesOf(useDeviceSetSourcesOf(customer));
 	return (
 		<Card title={t.mine.title} actions={<a href={href("devices")}>{t.device.allDevices}</a>} flush>
 			<Await query={mine} rows={3}>

@@ -1,11 +1,11 @@
 import { useQuery } from "@tanstack/react-query";
 import type { ReactElement } from "react";
-import { countStates, devicesOf, isAgentless, manyClasses, type PolledState, polledStates } from "../../agentless/model";
+import { countStates, devicesOf, isAgentless, deviceSetClasses, type PolledState, polledStates } from "../../agentless/model";
 import { NoReceivers } from "../../alerts/Receivers";
 import { isChecked } from "../../alerts/state";
-import { useAgentless, useManySources } from "../../api/agentless";
+import { useAgentless, useDeviceSetSources } from "../../api/agentless";
 import { useIsTechnician } from "../../api/fleet";
-import { useAlertsOf, useCoverageOf, useListedOf, useManySourcesOf, useSessionsOf } from "../../api/ofCustomer";
+import { useAlertsOf, useCoverageOf, useListedOf, useDeviceSetSourcesOf, useSessionsOf } from "../../api/ofCustomer";
 import { useAudit, usePeers, usePending, useStatus, useWhoami } from "../../api/queries";
 import type { StatusResponse } from "../../gen/local_pb";
 import { belongsTo, useCustomer } from "../../lib/customer";
@@ -141,12 +141,12 @@ function AgentlessTiles(): ReactElement {
 	const t = useText();
 	const customer = useCustomer();
 	const single = countStates(useListedOf(customer).filter(isAgentless));
-	const sources = useManySourcesOf(customer);
+	const sources = useDeviceSetSourcesOf(customer);
 	return (
 		<>
 			<StatesTile to={hrefWith("devices", { q: "agentless" })} what={t.agentless.up} count={(state) => single[state]} />
-			{manyClasses.map((name) => (
-				<StatesTile key={name} to={hrefWith("devices", { class: name })} what={t.agentless.manyUp[name]} count={(state) => devicesOf(sources.filter((s) => s.class === name), state)} />
+			{deviceSetClasses.map((name) => (
+				<StatesTile key={name} to={hrefWith("devices", { class: name })} what={t.agentless.deviceSetUp[name]} count={(state) => devicesOf(sources.filter((s) => s.class === name), state)} />
 			))}
 		</>
 	);
@@ -192,7 +192,7 @@ function useTodos(status: StatusResponse): Todo[] {
 	const pending = useWaiting(customer);
 	const devices = useListedOf(customer);
 	const agentless = useAgentless().data;
-	const sources = useManySources().data;
+	const sources = useDeviceSetSources().data;
 	const todos: Todo[] = [];
 	if (pending > 0 && who?.admin) {
 		const [title, hint] = [t.overview.approveThem(pending), t.overview.approveHint];

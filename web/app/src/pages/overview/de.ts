@@ -60,7 +60,7 @@ export const de: Words = {
 	},
 	agentless: {
 		up: "Ohne Agent online",
-		manyUp: { sensor: "Sensoren online", vm: "Virtuelle Maschinen online" },
+		deviceSetUp: { sensor: "Sensoren online", vm: "Virtuelle Maschinen online" },
 		yours: (n) => `Sie haben Zugriff auf ${n} Gerät${e(n)} ohne Agent`,
 		begin: "Switch, Drucker oder Dienst überwachen",
 		beginHint: "Fügen Sie eine Quelle für das hinzu, worauf warren nicht laufen kann.",

@@ -59,7 +59,7 @@ export const en = {
 	},
 	agentless: {
 		up: "Agentless online",
-		manyUp: { sensor: "Sensors online", vm: "Virtual machines online" },
+		deviceSetUp: { sensor: "Sensors online", vm: "Virtual machines online" },
 		yours: (n: number) => `You have access to ${n} device${s(n)} without an agent`,
 		begin: "Monitor a switch, printer or service",
 		beginHint: "Add a source for what cannot run warren.",

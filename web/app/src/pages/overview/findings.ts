@@ -1,4 +1,4 @@
-import { isAgentlessId, isOfSource, type Listed, listOf, type ManySource } from "../../agentless/model";
+import { isAgentlessId, isOfSource, type Listed, listOf, type DeviceSetSource } from "../../agentless/model";
 import { doubtOf, isFiring, isSilenced, nodesOf, toneOfSeverity } from "../../alerts/state";
 import { problemOf } from "../../api/fault";
 import type { Polled } from "../../api/polled";
@@ -62,7 +62,7 @@ const order = { bad: 0, warn: 1, off: 2 };
  * All that is wrong, the worst first and nothing twice. Among equals the mesh's
  * own problems lead, since alerts depend on it, and acknowledged alerts come last.
  */
-export function findingsOf(problems: Problem[], alerts: Polled<ListAlertsResponse>, admin: boolean, t: Text, agentless: Listed[] = [], sources: ManySource[] = []): Finding[] {
+export function findingsOf(problems: Problem[], alerts: Polled<ListAlertsResponse>, admin: boolean, t: Text, agentless: Listed[] = [], sources: DeviceSetSource[] = []): Finding[] {
 	const firing = alerts.data?.alerts.filter(isFiring) ?? [];
 	const down = new Set(firing.filter(isDown).flatMap((a) => (a.node === "" ? a.machines : [a]).flatMap((m) => (isAgentlessId(m.node) ? [] : m.device))));
 	const alerted = (p: Problem): boolean =>
@@ -98,7 +98,7 @@ function ofAgentless(devices: Listed[], firing: Alert[], t: Text): Finding[] {
 }
 
 /** A broker or an account that is not online is one finding. Of the others, the devices that are not online, unless alerts name them all. */
-function ofSources(sources: ManySource[], firing: Alert[], t: Text): Finding[] {
+function ofSources(sources: DeviceSetSource[], firing: Alert[], t: Text): Finding[] {
 	const down = firing.filter(isDown);
 	const alerted = down.flatMap(nodesOf);
 	return sources.flatMap((s): Finding[] => {
@@ -110,7 +110,7 @@ function ofSources(sources: ManySource[], firing: Alert[], t: Text): Finding[] {
 		const named = { offline: alerted.filter((id) => isOfSource(id, s)).length + unlisted, unknown: 0 };
 		return (["offline", "unknown"] as const)
 			.filter((state) => s.counts[state] > named[state])
-			.map((state) => ({ key: `${s.id} ${state}`, tone: "warn", what: `${s.name}: ${t.agentless.many[s.class](s.counts[state])} ${t.state[state]}`, to: listOf(s, state) }));
+			.map((state) => ({ key: `${s.id} ${state}`, tone: "warn", what: `${s.name}: ${t.agentless.countOf[s.class](s.counts[state])} ${t.state[state]}`, to: listOf(s, state) }));
 	});
 }
 

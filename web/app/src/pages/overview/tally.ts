@@ -1,4 +1,4 @@
-import { isOfSource, type ManySource } from "../../agentless/model";
+import { isOfSource, type DeviceSetSource } from "../../agentless/model";
 import type { Alert } from "../../gen/alert_pb";
 import type { Device } from "../../gen/local_pb";
 import { customerCode } from "../../lib/customer";
@@ -20,7 +20,7 @@ export interface Tally {
 }
 
 /** Counts devices by site or customer, the worst off first; nothing where no machine has one. unlisted are the alerts with more devices than they name. */
-export function tally(devices: Device[], by: "site" | "customer", alerting: ReadonlySet<string>, hidden: ReadonlySet<string>, sources: ManySource[] = [], unlisted: Pick<Alert, "thing" | "moreMachines">[] = []): Tally[] {
+export function tally(devices: Device[], by: "site" | "customer", alerting: ReadonlySet<string>, hidden: ReadonlySet<string>, sources: DeviceSetSource[] = [], unlisted: Pick<Alert, "thing" | "moreMachines">[] = []): Tally[] {
 	const groups = new Map<string, Tally>();
 	const groupOf = (name: string): Tally => {
 		const key = by === "customer" ? customerCode(name) : name;

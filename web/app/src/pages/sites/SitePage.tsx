@@ -1,6 +1,6 @@
 import { type ReactElement, useEffect, useRef, useState } from "react";
 import { devicesOf } from "../../agentless/model";
-import { useAgentless, useManySources } from "../../api/agentless";
+import { useAgentless, useDeviceSetSources } from "../../api/agentless";
 import { problemOf } from "../../api/fault";
 import { useSiteCustomer } from "../../api/ofCustomer";
 import { useStatus, useWhoami } from "../../api/queries";
@@ -58,7 +58,7 @@ function Page({ signed }: { signed: Site }): ReactElement {
 	const wanted = useRoute().query.get("host");
 	const host = site.hosts.find((h) => h.name === wanted);
 	const here = (d: { site: string }): boolean => d.site === site.name;
-	const count = site.members + (useAgentless().data?.filter(here).length ?? 0) + devicesOf(useManySources().data?.filter(here));
+	const count = site.members + (useAgentless().data?.filter(here).length ?? 0) + devicesOf(useDeviceSetSources().data?.filter(here));
 	const [renaming, setRenaming] = useState(false);
 	return (
 		<div className="page">

@@ -1,6 +1,6 @@
 import { type ReactElement, useMemo } from "react";
 import { devicesOf } from "../../agentless/model";
-import { useAgentless, useManySources } from "../../api/agentless";
+import { useAgentless, useDeviceSetSources } from "../../api/agentless";
 import { useCustomerNames } from "../../api/customers";
 import { useSiteCustomer, useSitesOf } from "../../api/ofCustomer";
 import { useWhoami } from "../../api/queries";
@@ -38,7 +38,7 @@ function SiteList(): ReactElement {
 		return signed.map((s) => withStates(s, live.get(s.label))).sort((a, b) => urgency(b) - urgency(a));
 	}, [signed, data, error]);
 	const agentless = useAgentless().data ?? [];
-	const sources = useManySources().data;
+	const sources = useDeviceSetSources().data;
 	const gateways = (s: Site): string => s.gateways.map((g) => g.name).join(", ");
 	const prefixes = (s: Site): string => s.routes.map((r) => r.prefix).join(", ");
 	return (

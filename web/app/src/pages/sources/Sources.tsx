@@ -1,6 +1,6 @@
 import { Tabs } from "radix-ui";
 import { type ReactElement, useMemo, useState } from "react";
-import { countStates, listOf, manySourceOf, polledState, polledStates, toneOfPolled } from "../../agentless/model";
+import { countStates, listOf, deviceSetSourceOf, polledState, polledStates, toneOfPolled } from "../../agentless/model";
 import { PolledBadge } from "../../agentless/parts";
 import { TestDialog } from "../../agentless/Trial";
 import { useIsTechnician } from "../../api/fleet";
@@ -126,10 +126,10 @@ function State({ source: s }: { source: SourceStatus }): ReactElement {
 /** A source's devices by state, each number leading to them. */
 function Counts({ source }: { source: SourceStatus }): ReactElement {
 	const t = useText();
-	const s = manySourceOf(source);
+	const s = deviceSetSourceOf(source);
 	return (
 		<div className="source-counts">
-			<a href={listOf(s)}>{t.agentless.many[s.class](s.devices)}</a>
+			<a href={listOf(s)}>{t.agentless.countOf[s.class](s.devices)}</a>
 			{polledStates
 				.filter((state) => s.counts[state] > 0)
 				.map((state) => (
@@ -151,7 +151,7 @@ function Table({ sources, first, outage }: { sources: SourceStatus[]; first: str
 	const rows = useMemo(() => sources.filter(words.matcher(filter)).sort((a, b) => urgency(b) - urgency(a)), [sources, filter]);
 	const remove = (name: string): Promise<void> => sourceService.remove({ name }).then(() => refresh("agentless"));
 	const kinds = useKinds().data;
-	const hasMany = (s: SourceStatus | undefined): boolean => kinds?.some((k) => k.many && k.name === s?.source?.kind) ?? false;
+	const hasDeviceSet = (s: SourceStatus | undefined): boolean => kinds?.some((k) => k.many && k.name === s?.source?.kind) ?? false;
 	const phone = useNarrow() === "s";
 	return (
 		<div className="sources">
@@ -170,7 +170,7 @@ function Table({ sources, first, outage }: { sources: SourceStatus[]; first: str
 									header: t.agentless.source,
 									cell: (s) => (
 										<>
-											<a href={hasMany(s) ? listOf(manySourceOf(s)) : href("devices", s.device)}>
+											<a href={hasDeviceSet(s) ? listOf(deviceSetSourceOf(s)) : href("devices", s.device)}>
 												<strong>
 													<Name>{nameOf(s)}</Name>
 												</strong>
@@ -179,7 +179,7 @@ function Table({ sources, first, outage }: { sources: SourceStatus[]; first: str
 												<Name>{`${s.source?.kind} · ${s.source?.target}`}</Name>
 											</div>
 											{phone && <State source={s} />}
-											{phone && hasMany(s) && <Counts source={s} />}
+											{phone && hasDeviceSet(s) && <Counts source={s} />}
 										</>
 									),
 								},
@@ -187,7 +187,7 @@ function Table({ sources, first, outage }: { sources: SourceStatus[]; first: str
 								{ header: t.agentless.poller, hide: "s", cell: (s) => <Name>{s.poller || "–"}</Name> },
 								...(rows.some((s) => s.source?.customer) ? [{ header: t.common.customer, hide: "m" as const, cell: (s: SourceStatus) => <CustomerLink label={s.source?.customer ?? ""} /> }] : []),
 								{ header: t.common.site, hide: "m", cell: (s) => <SiteLink site={s.source?.site ?? ""} customer={s.source?.customer} /> },
-								{ header: w.devices, hide: "s", look: "num", cell: (s) => (hasMany(s) ? !phone && <Counts source={s} /> : s.devices) },
+								{ header: w.devices, hide: "s", look: "num", cell: (s) => (hasDeviceSet(s) ? !phone && <Counts source={s} /> : s.devices) },
 								{
 									header: w.actions,
 									acts: true,
@@ -209,7 +209,7 @@ function Table({ sources, first, outage }: { sources: SourceStatus[]; first: str
 			{open?.action === "test" && <TestDialog source={open.name} close={close} />}
 			{open?.action === "remove" && (
 				<Confirm open close={close} title={`${w.removeIt(open.name)}?`} verb={w.remove} danger act={() => remove(open.name)}>
-					<p>{hasMany(sources.find((s) => nameOf(s) === open.name)) ? w.removeMany : w.removeWhat}</p>
+					<p>{hasDeviceSet(sources.find((s) => nameOf(s) === open.name)) ? w.removeDeviceSet : w.removeWhat}</p>
 				</Confirm>
 			)}
 		</div>

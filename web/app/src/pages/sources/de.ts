@@ -17,7 +17,7 @@ export const de: Words = {
 		remove: "Entfernen",
 		removeIt: (name) => `${name} entfernen`,
 		removeWhat: "Die Quelle wird nicht mehr abgefragt, ihr Gerät verschwindet aus den Listen, und ihre Alarme enden. Am Gerät selbst ändert sich nichts.",
-		removeMany: "Die Quelle wird nicht mehr gelesen, alle ihre Geräte verschwinden aus den Listen, und deren Alarme enden. Vorgaben und Bereiche gehen verloren. An den Geräten selbst ändert sich nichts.",
+		removeDeviceSet: "Die Quelle wird nicht mehr gelesen, alle ihre Geräte verschwinden aus den Listen, und deren Alarme enden. Vorgaben und Bereiche gehen verloren. An den Geräten selbst ändert sich nichts.",
 		saved: (name) => `Quelle ${name} gespeichert`,
 		laterKind: "Die Version von warren auf diesem Gerät kennt die Art dieser Quelle nicht. Aktualisieren Sie sie, um die Quelle zu bearbeiten.",
 		example: (target) => `Zum Beispiel ${target}`,

@@ -13,7 +13,7 @@ export const en = {
 		remove: "Remove",
 		removeIt: (name: string) => `Remove ${name}`,
 		removeWhat: "It is no longer polled, its device leaves the lists, and its alerts end. Nothing changes on the device itself.",
-		removeMany: "It is no longer read, all of its devices leave the lists, and their alerts end. Desired settings and areas are lost. Nothing changes on the devices themselves.",
+		removeDeviceSet: "It is no longer read, all of its devices leave the lists, and their alerts end. Desired settings and areas are lost. Nothing changes on the devices themselves.",
 		saved: (name: string) => `Source ${name} saved`,
 		laterKind: "This machine's version of warren does not know the kind of this source. Update it to edit the source.",
 		example: (target: string) => `For example ${target}`,

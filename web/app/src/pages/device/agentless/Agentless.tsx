@@ -1,6 +1,6 @@
 import { Tabs } from "radix-ui";
 import { type ReactElement, type ReactNode, useState } from "react";
-import { forwards, type Listed, manyClasses } from "../../../agentless/model";
+import { forwards, type Listed, deviceSetClasses } from "../../../agentless/model";
 import { ClassMark, PolledBadge } from "../../../agentless/parts";
 import { TestDialog } from "../../../agentless/Trial";
 import { AlertList } from "../../../alerts/AlertList";
@@ -60,10 +60,10 @@ export default function Agentless({ device: d, named = d.id, wanted }: { device:
 		...(inventory && { inventory: t.inventory.title }),
 	};
 	const tab = Object.keys(tabs).find((name) => name === wanted) ?? "health";
-	const many = manyClasses.find((name) => name === kind && d.name !== source);
-	const may = useMayAct(many && d);
+	const setClass = deviceSetClasses.find((name) => name === kind && d.name !== source);
+	const may = useMayAct(setClass && d);
 	// What the provider says of a machine that is not running is current.
-	const current = d.online || (many === "vm" && d.state !== "unknown");
+	const current = d.online || (setClass === "vm" && d.state !== "unknown");
 	const charts = (brief?: boolean): ReactElement =>
 		inventory?.sensor ? (
 			<SensorCharts device={d} inventory={inventory} summary={hit?.summary} lastSeen={Number(moment.at)} brief={brief} />
@@ -72,7 +72,7 @@ export default function Agentless({ device: d, named = d.id, wanted }: { device:
 		);
 	const readings = (children: ReactNode): ReactElement => (
 		<div className={`stack ${current ? "" : "outdated"}`}>
-			{!current && (seen > 0n || !many) && (
+			{!current && (seen > 0n || !setClass) && (
 				<p>
 					<Badge tone="warn">{t.equipment.old}</Badge> {t.equipment.oldWhat} {seen > 0n && <Time ms={Number(seen)} />}
 				</p>
@@ -92,8 +92,8 @@ export default function Agentless({ device: d, named = d.id, wanted }: { device:
 				sub={
 					<span className="bar">
 						<a href={href("devices")}>{t.device.allDevices}</a>
-						{many ? (
-							<a href={hrefWith("devices", { class: many })}>
+						{setClass ? (
+							<a href={hrefWith("devices", { class: setClass })}>
 								<ClassMark name={kind} />
 							</a>
 						) : (
@@ -109,8 +109,8 @@ export default function Agentless({ device: d, named = d.id, wanted }: { device:
 					</span>
 				}
 				actions={
-					many ? (
-						may && <PolledActs of={many} selector={[d.id]} count={1} actions={d.agentless?.actions} form={{ area: inventory?.area ?? "", version: inventory?.sensor?.availableFirmware ?? "" }} />
+					setClass ? (
+						may && <PolledActs of={setClass} selector={[d.id]} count={1} actions={d.agentless?.actions} form={{ area: inventory?.area ?? "", version: inventory?.sensor?.availableFirmware ?? "" }} />
 					) : (
 						<>
 							<Power device={d} />
@@ -155,7 +155,7 @@ export default function Agentless({ device: d, named = d.id, wanted }: { device:
 								)
 							}
 						</Answer>
-						{many && inventory && charts(true)}
+						{setClass && inventory && charts(true)}
 						<About device={d} inventory={inventory} />
 						<RecentEvents id={d.id} />
 						{Boolean(d.agentless?.actions.length) && <RecentJobs device={d.id} />}

@@ -22,7 +22,7 @@ const SecretValue = "[secret]"
 const MaxDevicesOption = "max-devices"
 
 // Many tells whether a source is a broker or an account with many devices.
-func Many(s *agentlessv1.Source) bool { return KindOf(s.GetKind()).GetMany() }
+func HasDeviceSet(s *agentlessv1.Source) bool { return KindOf(s.GetKind()).GetMany() }
 
 // MaxDevices is how many devices a source with many may have.
 func MaxDevices(k *agentlessv1.Kind, s *agentlessv1.Source) int {

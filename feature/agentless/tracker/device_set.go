@@ -19,7 +19,7 @@ import (
 
 const (
 	// manyLife is how long the poll of one of many devices is fresh.
-	manyLife = 5 * time.Minute
+	setPollLife = 5 * time.Minute
 	// reasonCost is how long each device delays another reason for which all are unknown. A
 	// reason can differ from poll to poll, and changes every row.
 	reasonCost = 3 * time.Millisecond
@@ -28,15 +28,15 @@ const (
 )
 
 // many is the devices of a source that has many. Tracker.mu guards it.
-type many struct {
+type deviceSet struct {
 	limit int
 	// devices include those whose polls have come before their inventory.
-	devices map[string]*oneOfMany
+	devices map[string]*setDevice
 	names   names
 	// claims are those of the virtual machines, by ID.
 	claims map[string]*claim
 	// changed are those whose rows may be wrong.
-	changed map[*oneOfMany]bool
+	changed map[*setDevice]bool
 	// version is the catalogue's, up to which the devices are known here.
 	version uint64
 	// inherited is what all rows have of the source's, and reasonSince when it got its reason.
@@ -52,19 +52,19 @@ type many struct {
 }
 
 // oneOfMany is a device of such a source.
-type oneOfMany struct {
+type setDevice struct {
 	id string
 	// usual and distinct are its two names. They are empty while it has no inventory.
 	usual, distinct string
 	class           string
 	first, named    int64
 	// The newest poll, and its time in Unix milliseconds.
-	polled manyPoll
+	polled setPoll
 	time   int64
 	shown  *fleetv1.Machine
 }
 
-type manyPoll struct {
+type setPoll struct {
 	state           agentlessv1.PollState
 	stopped         bool
 	reason, address string
@@ -85,54 +85,54 @@ type ownRecord struct {
 
 // revised is m, which may be nil, for the next revision of a source. The devices of another kind
 // are others. Those at another target are mostly the same, but nothing is known of their states.
-func (m *many) revised(before, s *agentlessv1.Source) *many {
-	if !source.Many(s) {
+func (m *deviceSet) revised(before, s *agentlessv1.Source) *deviceSet {
+	if !source.HasDeviceSet(s) {
 		return nil
 	}
 	if m == nil || before.GetKind() != s.GetKind() {
-		m = &many{devices: map[string]*oneOfMany{}, names: names{}, claims: map[string]*claim{}, changed: map[*oneOfMany]bool{}, states: map[string]uint32{}}
+		m = &deviceSet{devices: map[string]*setDevice{}, names: names{}, claims: map[string]*claim{}, changed: map[*setDevice]bool{}, states: map[string]uint32{}}
 	}
 	if before.GetTarget() != s.GetTarget() {
 		for _, d := range m.devices {
-			d.polled, d.time = manyPoll{}, 0
+			d.polled, d.time = setPoll{}, 0
 		}
 	}
 	m.limit = source.MaxDevices(source.KindOf(s.GetKind()), s)
 	return m
 }
 
-func (m *many) ensure(id string) *oneOfMany {
+func (m *deviceSet) ensure(id string) *setDevice {
 	if m.devices[id] == nil {
-		m.devices[id] = &oneOfMany{id: id}
+		m.devices[id] = &setDevice{id: id}
 	}
 	return m.devices[id]
 }
 
 // note takes in the state of a poll, and tells whether the table has to be looked over.
-func (m *many) note(from catalog.Poll, now time.Time) bool {
-	if now.Sub(from.Time) >= manyLife {
+func (m *deviceSet) note(from catalog.Poll, now time.Time) bool {
+	if now.Sub(from.Time) >= setPollLife {
 		return false
 	}
 	d, at := m.ensure(from.GetDevice()), from.Time.UnixMilli()
 	if at < d.time && d.time <= now.UnixMilli() { // the latter unless the clock was set back
 		return false
 	}
-	p := manyPoll{state: from.GetState(), reason: catalog.Text(from.GetReason()), address: addressOf(from)}
+	p := setPoll{state: from.GetState(), reason: catalog.Text(from.GetReason()), address: addressOf(from)}
 	p.stopped = from.GetStopped() && p.state == agentlessv1.PollState_POLL_STATE_OFFLINE
-	differs, sooner := p != d.polled, m.expires.IsZero() || from.Time.Add(manyLife).Before(m.expires)
+	differs, sooner := p != d.polled, m.expires.IsZero() || from.Time.Add(setPollLife).Before(m.expires)
 	d.polled = p
 	d.time = at
 	if differs {
 		m.changed[d] = true
 	}
 	if sooner {
-		m.expires = from.Time.Add(manyLife)
+		m.expires = from.Time.Add(setPollLife)
 	}
 	return differs || sooner
 }
 
 // noteOmitted takes in a poll of the source itself.
-func (m *many) noteOmitted(p catalog.Poll) {
+func (m *deviceSet) noteOmitted(p catalog.Poll) {
 	m.omitted = 0
 	for _, s := range p.GetSeries() {
 		if s.GetName() == series.Omitted && slices.Equal(s.GetLabels(), []string{"kind", "device"}) && s.GetValue() > 0 {
@@ -142,20 +142,20 @@ func (m *many) noteOmitted(p catalog.Poll) {
 }
 
 // updateMany makes the rows anew that may have changed. The caller holds t.mu.
-func (t *Tracker) updateMany(now time.Time) {
-	if len(t.withMany) == 0 {
+func (t *Tracker) updateDeviceSets(now time.Time) {
+	if len(t.setSources) == 0 {
 		return
 	}
 	c := t.storage.Catalog()
-	t.manyVersion = c.ManyVersion()
-	t.manyChanged = false
-	t.manyDue = now.Add(time.Hour)
+	t.setsVersion = c.DeviceSetVersion()
+	t.setsChanged = false
+	t.setsDue = now.Add(time.Hour)
 	var rows []*fleetv1.Machine
 	var removed []string
-	for id, d := range t.withMany {
-		m := d.many
+	for id, d := range t.setSources {
+		m := d.set
 		if m.inherited.source == nil { // the table may have those of another kind
-			for row := range t.table.Many(id) {
+			for row := range t.table.DevicesOfSet(id) {
 				removed = append(removed, row.GetId())
 			}
 		}
@@ -164,10 +164,10 @@ func (t *Tracker) updateMany(now time.Time) {
 				t.virtualVersion++
 			}
 		}
-		m.version = t.manyVersion
+		m.version = t.setsVersion
 		for _, due := range []time.Time{m.inherit(d, now), m.expire(now)} {
-			if !due.IsZero() && due.Before(t.manyDue) {
-				t.manyDue = due
+			if !due.IsZero() && due.Before(t.setsDue) {
+				t.setsDue = due
 			}
 		}
 		for one := range m.changed {
@@ -181,14 +181,14 @@ func (t *Tracker) updateMany(now time.Time) {
 			}
 		}
 		if len(m.changed) > 0 {
-			m.changed, m.records = map[*oneOfMany]bool{}, nil
+			m.changed, m.records = map[*setDevice]bool{}, nil
 		}
 	}
 	t.table = t.table.With(rows, removed)
 }
 
 // learn takes in what the catalogue holds of a device, and tells whether links may have changed.
-func (m *many) learn(s *agentlessv1.Source, known catalog.Known) bool {
+func (m *deviceSet) learn(s *agentlessv1.Source, known catalog.Known) bool {
 	d, inv := m.devices[known.GetNode()], known.GetInventory()
 	if inv == nil && (d == nil || d.usual == "") {
 		return false
@@ -219,7 +219,7 @@ func (m *many) learn(s *agentlessv1.Source, known catalog.Known) bool {
 }
 
 // inherit takes over what has changed in the source's row. It gives when to try again, or zero.
-func (m *many) inherit(d *device, now time.Time) time.Time {
+func (m *deviceSet) inherit(d *device, now time.Time) time.Time {
 	record := d.shown.GetPolled().GetRecord()
 	next := inherited{source: d.source.Source, pollers: fmt.Sprint(d.pollers), poller: record.GetPoller()}
 	switch d.shown.GetPresence() {
@@ -243,11 +243,11 @@ func (m *many) inherit(d *device, now time.Time) time.Time {
 }
 
 // expire forgets the polls that have gone stale. It gives when to look again, or zero.
-func (m *many) expire(now time.Time) time.Time {
+func (m *deviceSet) expire(now time.Time) time.Time {
 	if m.expires.IsZero() || now.Before(m.expires) {
 		return m.expires
 	}
-	stale, oldest := now.Add(-manyLife).UnixMilli(), now.UnixMilli()
+	stale, oldest := now.Add(-setPollLife).UnixMilli(), now.UnixMilli()
 	for id, d := range m.devices {
 		switch {
 		case d.time > stale:
@@ -255,15 +255,15 @@ func (m *many) expire(now time.Time) time.Time {
 		case d.usual == "":
 			delete(m.devices, id)
 		case d.polled.state != agentlessv1.PollState_POLL_STATE_UNSPECIFIED:
-			d.polled, m.changed[d] = manyPoll{reason: "the last poll is too old: its poller no longer reports it", address: d.polled.address}, true
+			d.polled, m.changed[d] = setPoll{reason: "the last poll is too old: its poller no longer reports it", address: d.polled.address}, true
 		}
 	}
-	m.expires = time.UnixMilli(max(oldest+manyLife.Milliseconds(), now.Add(lookAgain).UnixMilli()))
+	m.expires = time.UnixMilli(max(oldest+setPollLife.Milliseconds(), now.Add(lookAgain).UnixMilli()))
 	return m.expires
 }
 
 // show makes a device's row anew if it differs, and gives it. One without an inventory has none.
-func (m *many) show(d *oneOfMany, of *device, member string, now time.Time) *fleetv1.Machine {
+func (m *deviceSet) show(d *setDevice, of *device, member string, now time.Time) *fleetv1.Machine {
 	was := d.shown
 	if d.usual == "" {
 		d.shown = nil
@@ -279,7 +279,7 @@ func (m *many) show(d *oneOfMany, of *device, member string, now time.Time) *fle
 	return d.shown
 }
 
-func (m *many) row(d *oneOfMany, of *device, member string, now time.Time) *fleetv1.Machine {
+func (m *deviceSet) row(d *setDevice, of *device, member string, now time.Time) *fleetv1.Machine {
 	s, own := m.inherited.source, ownRecord{reason: m.inherited.reason, class: d.class, member: member}
 	row := &fleetv1.Machine{
 		Id: d.id, Name: m.names.of(d), Role: fleet.RoleAgentless, Tags: s.GetTags(), Site: s.GetSite(), Customer: s.GetCustomer(), Address: d.polled.address,
@@ -328,7 +328,7 @@ func stateOf(row *fleetv1.Machine) string {
 }
 
 // describe completes the status of the source, which last refused a device at some time.
-func (m *many) describe(status *agentlessv1.SourceStatus, s *agentlessv1.Source, refused time.Time) {
+func (m *deviceSet) describe(status *agentlessv1.SourceStatus, s *agentlessv1.Source, refused time.Time) {
 	status.Devices, status.States = 0, maps.Clone(m.states)
 	maps.DeleteFunc(status.States, func(_ string, n uint32) bool { return n == 0 })
 	for _, n := range m.states {

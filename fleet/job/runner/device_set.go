@@ -31,7 +31,7 @@ func (r *Runner) SubmitMany(ctx context.Context, req *jobv1.SubmitManyRequest) (
 	var runs []*jobv1.PolledRun
 	var places []int
 	for i, run := range req.GetRuns() {
-		if job.ClaimsMany(run.GetSealed()) {
+		if job.ClaimsDeviceSet(run.GetSealed()) {
 			runs = append(runs, run)
 			places = append(places, i)
 			continue
@@ -46,7 +46,7 @@ func (r *Runner) SubmitMany(ctx context.Context, req *jobv1.SubmitManyRequest) (
 		}
 	}
 	if len(runs) > 0 {
-		o, refusal := r.examineMany(plan, from, &jobv1.Assignment{Manifest: req.GetManifest(), Work: req.GetWork()})
+		o, refusal := r.examineForDeviceSets(plan, from, &jobv1.Assignment{Manifest: req.GetManifest(), Work: req.GetWork()})
 		results, _ := r.desk.hand(plan, o, refusal, runs)
 		for i, res := range results {
 			res.Stdout, out.Results[places[i]] = nil, res
@@ -56,11 +56,11 @@ func (r *Runner) SubmitMany(ctx context.Context, req *jobv1.SubmitManyRequest) (
 }
 
 // examineMany is examine for what the runs on many devices have in common.
-func (r *Runner) examineMany(plan job.Plan, from identity.NodeID, a *jobv1.Assignment) (o offer, refusal *jobv1.Result) {
+func (r *Runner) examineForDeviceSets(plan job.Plan, from identity.NodeID, a *jobv1.Assignment) (o offer, refusal *jobv1.Result) {
 	hash := sha256.Sum256(a.GetManifest().GetPayload())
 	o = offer{req: &jobv1.SubmitRequest{Assignment: a}, from: from, hash: hash[:]}
 	var err error
-	if o.Accepted, err = plan.AcceptMany(a); err != nil {
+	if o.Accepted, err = plan.AcceptForDeviceSets(a); err != nil {
 		return o, refused(err)
 	}
 	if _, err := findAction(r.cfg.Actions(), o.Work.GetAction()); err != nil {
@@ -75,7 +75,7 @@ func (r *Runner) examineMany(plan job.Plan, from identity.NodeID, a *jobv1.Assig
 // submit is Runner.submit for a device whose source has many.
 func (d *desk) submit(ctx context.Context, plan job.Plan, from identity.NodeID, req *jobv1.SubmitRequest, send func(*jobv1.RunUpdate) error) error {
 	r, bundle := d.runner, job.Bundle([]*jobv1.SubmitRequest{req})
-	o, refusal := r.examineMany(plan, from, &jobv1.Assignment{Manifest: bundle.GetManifest(), Work: bundle.GetWork()})
+	o, refusal := r.examineForDeviceSets(plan, from, &jobv1.Assignment{Manifest: bundle.GetManifest(), Work: bundle.GetWork()})
 	withOutput := refusal == nil && len(req.GetFollowProof()) > 0
 	if err := r.mayFollow(o, req); withOutput && err != nil {
 		return err

@@ -16,9 +16,9 @@ import (
 
 const (
 	// maxManyInventory bounds the inventory of one of many devices, in bytes.
-	maxManyInventory = 64 << 10
+	maxSetInventory = 64 << 10
 	// keepManyEvents is how many events one of many devices keeps.
-	keepManyEvents = 100
+	keepSetEvents = 100
 )
 
 // reportsOf makes a record of each poll, to be merged with what is held.
@@ -32,7 +32,7 @@ func reportsOf(b *fleetv1.Batch, polls []Poll) (out []*fleetv1.CatalogDevice) {
 		d, at := &fleetv1.CatalogDevice{Id: p.GetDevice()}, p.Time.UnixMilli()
 		switch {
 		case b.GetLane() == string(fleet.PolledEvents):
-			for _, e := range p.GetEvents()[max(0, len(p.GetEvents())-keepManyEvents):] {
+			for _, e := range p.GetEvents()[max(0, len(p.GetEvents())-keepSetEvents):] {
 				d.Events = append(d.Events, &fleetv1.CatalogEvent{Stream: b.GetStream(), Sequence: next(), Time: at, Event: e})
 			}
 		case p.GetGone():
@@ -54,8 +54,8 @@ func reportsOf(b *fleetv1.Batch, polls []Poll) (out []*fleetv1.CatalogDevice) {
 // clean brings a record from outside within the bounds. An inventory counts only for the device
 // whose ID is made of its origin. It tells whether anything is left.
 func clean(d *fleetv1.CatalogDevice) bool {
-	d.Inventory, d.LastSeen = bounded(d.GetInventory(), maxManyInventory), 0
-	d.Desired = desiredOf(bounded(d.GetDesired(), maxManyInventory))
+	d.Inventory, d.LastSeen = bounded(d.GetInventory(), maxSetInventory), 0
+	d.Desired = desiredOf(bounded(d.GetDesired(), maxSetInventory))
 	own := func(key string) bool { return key != "" && fleet.DeviceID(fleet.SourceOf(d.GetId()), key) == d.GetId() }
 	if d.GetMark() == nil || !own(d.GetInventory().GetOrigin().GetKey()) {
 		dropInventory(d)
@@ -124,8 +124,8 @@ func merge(held, news *fleetv1.CatalogDevice) *fleetv1.CatalogDevice {
 	events := slices.DeleteFunc(mergeEvents(out.GetEvents(), news.GetEvents()), func(e *fleetv1.CatalogEvent) bool {
 		return !out.GetLeft() && e.GetTime() < out.GetRemoved().GetTime() || secret[e.GetEvent().GetSubject()] != nil
 	})
-	if events = withoutRepeats(events); len(events) > keepManyEvents {
-		events = events[:keepManyEvents]
+	if events = withoutRepeats(events); len(events) > keepSetEvents {
+		events = events[:keepSetEvents]
 	}
 	slices.Reverse(events)
 	out.Events = events
@@ -147,7 +147,7 @@ func mergeLeft(into, news *fleetv1.CatalogDevice) {
 		desired = desiredOf(desired, news.GetDesired())
 	}
 	if into.GetInventory() == nil {
-		into.Desired = bounded(desired, maxManyInventory)
+		into.Desired = bounded(desired, maxSetInventory)
 	} else {
 		source.MergeDesired(into.GetInventory(), desired)
 	}
@@ -190,8 +190,8 @@ func mergeInventories(into, news *fleetv1.CatalogDevice) {
 		into.Named = named
 	}
 	source.MergeDesired(into.GetInventory(), older)
-	if proto.Size(into.GetInventory()) > 2*maxManyInventory {
-		into.Inventory = cmp.Or(bounded(into.GetInventory(), maxManyInventory), older)
+	if proto.Size(into.GetInventory()) > 2*maxSetInventory {
+		into.Inventory = cmp.Or(bounded(into.GetInventory(), maxSetInventory), older)
 	}
 }
 

@@ -191,7 +191,7 @@ func (s *deviceSet) take(record *fleetv1.CatalogDevice, at recordPlace) {
 		d.event = max(d.event, e.GetTime())
 	}
 	s.newest = max(s.newest, summary.GetReported())
-	s.journal.Add(d, s.catalog.manyVersion.Add(1))
+	s.journal.Add(d, s.catalog.setVersion.Add(1))
 	s.publish(d)
 }
 

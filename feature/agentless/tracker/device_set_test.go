@@ -51,7 +51,7 @@ func (w *world) has(want ...string) {
 	w.t.Helper()
 	w.wait(time.Second)
 	var got []string
-	for m := range w.Roster().Agentless.Many(sourceID("iot")) {
+	for m := range w.Roster().Agentless.DevicesOfSet(sourceID("iot")) {
 		line := m.GetName() + " " + stateOf(m)
 		if reason := m.GetPolled().GetRecord().GetReason(); reason != "" {
 			line += ": " + reason

@@ -30,12 +30,12 @@ const (
 )
 
 // manySources are the verified sources with many devices that the caller may read, by ID.
-type manySources map[string]job.Agentless
+type deviceSetSources map[string]job.Agentless
 
-func manyAmong(all []job.Agentless) manySources {
-	out := manySources{}
+func deviceSetSourcesAmong(all []job.Agentless) deviceSetSources {
+	out := deviceSetSources{}
 	for _, s := range all {
-		if s.Many {
+		if s.HasDeviceSet {
 			out[fleet.SourceOf(s.Record.GetId())] = s
 		}
 	}
@@ -44,17 +44,17 @@ func manyAmong(all []job.Agentless) manySources {
 
 // device describes the device with an ID and a name. A controller can forge a record, so all
 // else comes from the source. The poller checks that the name is the device's.
-func (sources manySources) device(id, name string) (d job.Agentless, known bool) {
+func (sources deviceSetSources) device(id, name string) (d job.Agentless, known bool) {
 	d, known = sources[fleet.SourceOf(id)]
 	s := d.Record
-	d.Many, d.Record = false, &fleetv1.DeviceRecord{
+	d.HasDeviceSet, d.Record = false, &fleetv1.DeviceRecord{
 		Id: id, Name: name, Role: s.GetRole(), Tags: s.GetTags(), Site: s.GetSite(), Customer: s.GetCustomer(), Agentless: s.GetAgentless(),
 	}
 	return d, known && id != s.GetId() && strings.HasSuffix(name, "."+s.GetName())
 }
 
 // named is the ID of the source with a name; empty where there is none.
-func (sources manySources) named(word string) string {
+func (sources deviceSetSources) named(word string) string {
 	for id, s := range sources {
 		if strings.EqualFold(s.Record.GetName(), word) || s.Record.GetId() == word {
 			return id
@@ -66,7 +66,7 @@ func (sources manySources) named(word string) string {
 // verified turns what a controller has found for a selector into targets. Those that are
 // online and report most often come first, since they make the quickest canaries. Those that
 // have an update's version come last, since they would pass as canaries without trying it.
-func (sources manySources) verified(found []search.Device, words []string, saved map[string]string, version string) ([]job.Agentless, error) {
+func (sources deviceSetSources) verified(found []search.Device, words []string, saved map[string]string, version string) ([]job.Agentless, error) {
 	names, searched := map[string]bool{}, false
 	var groups []func(*fleetv1.DeviceRecord) bool
 	for _, word := range words {
@@ -105,7 +105,7 @@ func (sources manySources) verified(found []search.Device, words []string, saved
 // nameSources puts the signed names of sources among the words of a scope, which has only IDs.
 func (js *Jobs) nameSources(ctx context.Context, words []string) {
 	all, _ := js.polledTargets(ctx, js.devices.Finder(ctx)) // else the IDs stay
-	sources := manyAmong(all)
+	sources := deviceSetSourcesAmong(all)
 	for i, word := range words {
 		if s, known := sources[word]; known {
 			words[i] = s.Record.GetName()
@@ -143,10 +143,10 @@ func (js *Jobs) devicesIn(ctx context.Context, c fleetv1connect.CatalogServiceCl
 	if scope.GetFilter() != "" {
 		filter += " && (" + scope.GetFilter() + "\n)" // which may end in a comment
 	}
-	records, err := js.devices.ManyThrough(ctx, c, filter)
+	records, err := js.devices.DeviceSetRecords(ctx, c, filter)
 	if version := versionOf(w); err == nil && version != "" { // those that have it come last, as in verified
 		var current []*fleetv1.DeviceRecord
-		current, err = js.devices.ManyThrough(ctx, c, fmt.Sprintf("%s && device.firmware == %q", filter, version))
+		current, err = js.devices.DeviceSetRecords(ctx, c, fmt.Sprintf("%s && device.firmware == %q", filter, version))
 		has := make(map[string]bool, len(current))
 		for _, r := range current {
 			has[r.GetId()] = true
@@ -174,7 +174,7 @@ func (js *Jobs) devicesIn(ctx context.Context, c fleetv1connect.CatalogServiceCl
 
 // manyTerms completes the terms of a job that controllers keep for sensors or virtual machines.
 // An update waits for sensors that sleep, and it and any roll-out for a poller that is away.
-func manyTerms(given *jobv1.Terms, w *jobv1.Work) *jobv1.Terms {
+func deviceSetTerms(given *jobv1.Terms, w *jobv1.Work) *jobv1.Terms {
 	update := w.GetAction().GetName() == job.SensorUpdate
 	if !job.OnlyPolled(w) || !update && given.GetRollout() == nil {
 		return given
@@ -191,7 +191,7 @@ func manyTerms(given *jobv1.Terms, w *jobv1.Work) *jobv1.Terms {
 func (d *jobDraft) wantsStore() bool {
 	many := 0
 	for _, p := range d.Polled {
-		if job.OfMany(p) {
+		if job.InDeviceSet(p) {
 			many++
 		}
 	}

@@ -1,7 +1,7 @@
 import "./browser";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { describe, expect, it } from "vitest";
-import { listedOf, manySourceOf } from "../src/agentless/model";
+import { listedOf, deviceSetSourceOf } from "../src/agentless/model";
 import { AlertSchema, ListAlertsResponseSchema } from "../src/gen/alert_pb";
 import { DeviceRecordSchema } from "../src/gen/catalog_pb";
 import { SourceStatusSchema } from "../src/gen/status_pb";
@@ -17,10 +17,10 @@ import { alertWords } from "../src/text/alert";
 
 const id = (n: number): string => "a".repeat(16) + String(n).padStart(24, "0");
 const plant = (state: string, states = { online: 9000, offline: 990, stopped: 4, unknown: 6 }) =>
-	manySourceOf(create(SourceStatusSchema, { device: id(0), source: { name: "plant", kind: "mqtt", site: "Paris" }, state, devices: 10_000, states }));
+	deviceSetSourceOf(create(SourceStatusSchema, { device: id(0), source: { name: "plant", kind: "mqtt", site: "Paris" }, state, devices: 10_000, states }));
 const silent = { name: "SensorSilent", state: "firing", cause: "source", thing: "plant", summary: "990 are silent", defaultRule: true, machines: [{ node: id(1) }], moreMachines: 989 };
 
-describe("a source with many devices", () => {
+describe("a source with a device set", () => {
 	const found = (state: string, ...alerts: MessageInitShape<typeof AlertSchema>[]): string[] =>
 		findingsOf([], { data: create(ListAlertsResponseSchema, { alerts, evaluatedAt: 1n }), at: 1, error: undefined }, true, texts.en, [], [plant(state)]).map((f) => f.what);
 

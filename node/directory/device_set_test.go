@@ -129,20 +129,20 @@ func TestEveryPageIsAPartOfTheWholeList(t *testing.T) {
 
 func TestAJobGetsAllThatItSelectsOrAnError(t *testing.T) {
 	t.Parallel()
-	labels := make([]string, directory.MaxMany+1)
+	labels := make([]string, directory.MaxFromDeviceSets+1)
 	for i := range labels {
 		labels[i] = fmt.Sprint("s", i)
 	}
 	w, _, ctx := withSensors(t, labels...)
-	_, many, err := w.Host.Devices.Finder(ctx).SelectedWithMany(ctx, []string{"s1.broker", "s2.broker", "site:lyon"}, nil, `device.area == "cellar"`)
-	if want := directory.MaxMany/2 + 2; len(many) != want || !slices.ContainsFunc(many, func(d search.Device) bool { return d.Record.GetName() == "s1.broker" }) {
-		t.Errorf("%d devices, want %d with the one that is named; %v", len(many), want, err)
+	_, inSets, err := w.Host.Devices.Finder(ctx).SelectedWithDeviceSets(ctx, []string{"s1.broker", "s2.broker", "site:lyon"}, nil, `device.area == "cellar"`)
+	if want := directory.MaxFromDeviceSets/2 + 2; len(inSets) != want || !slices.ContainsFunc(inSets, func(d search.Device) bool { return d.Record.GetName() == "s1.broker" }) {
+		t.Errorf("%d devices, want %d with the one that is named; %v", len(inSets), want, err)
 	}
-	if _, _, err := w.Host.Devices.Finder(ctx).SelectedWithMany(ctx, []string{"site:lyon"}, nil, ""); fault.KindOf(err) != fault.Invalid {
+	if _, _, err := w.Host.Devices.Finder(ctx).SelectedWithDeviceSets(ctx, []string{"site:lyon"}, nil, ""); fault.KindOf(err) != fault.Invalid {
 		t.Errorf("too many: %v", err)
 	}
 	w.Controller = nil
-	if _, _, err := w.Host.Devices.Finder(ctx).SelectedWithMany(ctx, []string{"site:lyon"}, nil, ""); fault.KindOf(err) != fault.Unavailable {
+	if _, _, err := w.Host.Devices.Finder(ctx).SelectedWithDeviceSets(ctx, []string{"site:lyon"}, nil, ""); fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("without a controller: %v", err)
 	}
 }

@@ -33,7 +33,7 @@ func judgeable(r *rule.Rule, device *fleetv1.Machine) bool {
 // needsPolls tells whether the polls of an instance's device have to be looked up. For one of
 // many that is so only before it ends or fires, since thousands may hold for months.
 func (m *mesh) needsPolls(r *rule.Rule, in *instance) bool {
-	return !m.Agentless.OneOfMany(in.Node) || in.lapsed && judgeable(r, m.Machine(in.Node)) || !in.firing() && (in.Down || len(m.windows) > 0)
+	return !m.Agentless.InDeviceSet(in.Node) || in.lapsed && judgeable(r, m.Machine(in.Node)) || !in.firing() && (in.Down || len(m.windows) > 0)
 }
 
 // hostStopped tells whether an instance says that a member is down because somebody has stopped

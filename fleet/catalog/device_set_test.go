@@ -31,7 +31,7 @@ func brokerRow() *fleetv1.Machine {
 
 func sensorID(key string) string { return fleet.DeviceID(brokerSource, key) }
 
-// withBroker adds a source with many, and rows for some of its devices.
+// withBroker adds a source with a device set, and rows for some of its devices.
 func (c controller) withBroker(keys ...string) controller {
 	var rows []*fleetv1.Machine
 	for _, key := range keys {
@@ -57,8 +57,8 @@ func happened(key string, summaries ...string) *agentlessv1.Poll {
 	return p
 }
 
-// pollMany delivers one entry of a poller.
-func (c controller) pollMany(poller string, sequence uint64, age time.Duration, polls ...*agentlessv1.Poll) error {
+// pollSet delivers one entry of a poller.
+func (c controller) pollSet(poller string, sequence uint64, age time.Duration, polls ...*agentlessv1.Poll) error {
 	b := &fleetv1.Batch{Node: poller, Lane: string(fleet.PolledInventories), Stream: uint64(len(poller)), Entries: []*fleetv1.Entry{{Sequence: sequence}}}
 	if len(polls[0].GetEvents()) > 0 {
 		b.Lane, b.Stream = string(fleet.PolledEvents), b.GetStream()+10
@@ -73,7 +73,7 @@ func (c controller) pollMany(poller string, sequence uint64, age time.Duration, 
 
 func (c controller) report(poller string, sequence uint64, age time.Duration, polls ...*agentlessv1.Poll) {
 	c.t.Helper()
-	same(c.t, "error", c.pollMany(poller, sequence, age, polls...), nil)
+	same(c.t, "error", c.pollSet(poller, sequence, age, polls...), nil)
 }
 
 // holds checks firmware, area, wishes and events of a device.
@@ -105,7 +105,7 @@ func TestWishesOutlastATakeOverAndARestart(t *testing.T) {
 		c = c.open("a", c.dir).withBroker("a")
 		c.holds("a", "2 Hall area=Hall interval=60 one two")
 		same(t, "area in the summary", c.Summary(sensorID("a")).GetInventory().GetArea(), "Hall")
-		same(t, "with events", len(c.manyWithEvents(brokerSource, 0)), 1)
+		same(t, "with events", len(c.setDevicesWithEvents(brokerSource, 0)), 1)
 
 		time.Sleep(time.Second)
 		c.report("db", 2, 0, gone("a"), sensor("a", "3"), sensor("b", "1"), gone("b"))
@@ -223,7 +223,7 @@ func TestLatestValuesComeBeforeTheInventoryAndOutlastARestart(t *testing.T) {
 	})
 }
 
-func TestInventoriesOfManyAreCleanedAndCut(t *testing.T) {
+func TestInventoriesOfADeviceSetAreCleanedAndCut(t *testing.T) {
 	c, p := first(t).withBroker(), sensor("a", "1", &fleetv1.Setting{Name: "z"}, &fleetv1.Setting{Name: "b", Reported: new("")})
 	p.Inventory.Area, p.Inventory.Vm = "Hall\x1b[2J", &fleetv1.VirtualMachine{Tags: map[string]string{"a\n": "b\u202e"}}
 	p.Inventory.Sensor.Usual = map[string]*fleetv1.UsualRange{"temp": {Low: -20, High: 40}, "broken": {High: math.Inf(1)}}
@@ -241,17 +241,17 @@ func TestInventoriesOfManyAreCleanedAndCut(t *testing.T) {
 		p.Inventory.Vm.Tags[strconv.Itoa(i)] = strings.Repeat("x", 100)
 	}
 	c.report("web", 2, 0, p)
-	if inv := must(c.ReadInventory(sensorID("a"))); proto.Size(inv) > maxManyInventory+maxText || len(inv.GetUnread()) != 1 || inv.GetUnread()[0].GetSection() != "tags" {
+	if inv := must(c.ReadInventory(sensorID("a"))); proto.Size(inv) > maxSetInventory+maxText || len(inv.GetUnread()) != 1 || inv.GetUnread()[0].GetSection() != "tags" {
 		t.Errorf("%d bytes are kept, with the notes %v", proto.Size(inv), inv.GetUnread())
 	}
 	for i := range uint64(3) {
 		c.report("web", i+1, 0, happened("a", strings.Fields(strings.Repeat(fmt.Sprint(i, " "), 60))...))
 	}
 	events := must(c.read(sensorID("a"), fleet.Events)).GetEvents()
-	same(t, "events", []any{len(events), events[0].GetEvent().GetSummary()}, []any{keepManyEvents, "1"})
+	same(t, "events", []any{len(events), events[0].GetEvent().GetSummary()}, []any{keepSetEvents, "1"})
 }
 
-func TestTheFileOfManyIsCompactedAndOutlastsDamage(t *testing.T) {
+func TestTheFileOfADeviceSetIsCompactedAndOutlastsDamage(t *testing.T) {
 	c, long := first(t).withBroker(), make([]*fleetv1.Setting, 200)
 	for i := range long {
 		long[i] = &fleetv1.Setting{Name: strings.Repeat("x", 200) + strconv.Itoa(i)}
@@ -277,12 +277,12 @@ func TestTheFileOfManyIsCompactedAndOutlastsDamage(t *testing.T) {
 
 	same(t, "error", os.Remove(c.devicesFile()), nil)
 	same(t, "error", os.Mkdir(c.devicesFile(), 0o700), nil)
-	if c.pollMany("web", 32, 0, sensor("f", "1")) == nil || c.Err() == nil {
+	if c.pollSet("web", 32, 0, sensor("f", "1")) == nil || c.Err() == nil {
 		t.Error("a delivery that is not on disk was acknowledged")
 	}
 }
 
-func TestManyAreForgottenInTheEnd(t *testing.T) {
+func TestDevicesOfASetAreForgottenInTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := first(t).withBroker()
 		c.report("web", 1, 0, sensor("a", "1"), sensor("b", "1"), gone("b"))

@@ -132,12 +132,12 @@ func (s *deviceSet) ensure(id string) *heldDevice {
 // publish shows searches a device that is in the table. The caller holds s.mu.
 func (s *deviceSet) publish(d *heldDevice) {
 	if d.summary.GetRecord() != nil {
-		s.catalog.many.Put(d.summary)
+		s.catalog.setIndex.Put(d.summary)
 	}
 }
 
 // applyMany takes over the rows that have changed.
-func (c *Catalog) applyMany(next *fleet.Agentless) {
+func (c *Catalog) applyDeviceSets(next *fleet.Agentless) {
 	for was, is := range next.Changes(c.currentRoster().Agentless) {
 		id := cmp.Or(is, was).GetId()
 		setFor := func(row *fleetv1.Machine, table *fleet.Agentless) *deviceSet {
@@ -159,7 +159,7 @@ func (s *deviceSet) list(id string, record *fleetv1.DeviceRecord) {
 	d := s.ensure(id)
 	d.revise().Record = record
 	if record == nil {
-		s.catalog.many.Remove(id)
+		s.catalog.setIndex.Remove(id)
 	}
 	s.publish(d)
 }
@@ -261,7 +261,7 @@ type eventsAt struct {
 }
 
 // manyWithEvents gives the devices of a source that have events since a time, the newest first.
-func (c *Catalog) manyWithEvents(source string, since int64) (out []eventsAt) {
+func (c *Catalog) setDevicesWithEvents(source string, since int64) (out []eventsAt) {
 	row := c.currentRoster().Machine(fleet.DeviceID(source, ""))
 	if !row.GetPolled().GetIsSource() {
 		return nil
@@ -287,7 +287,7 @@ type Known struct {
 }
 
 // ManyVersion grows whenever a device of a source with many is stored.
-func (c *Catalog) ManyVersion() uint64 { return c.manyVersion.Load() }
+func (c *Catalog) DeviceSetVersion() uint64 { return c.setVersion.Load() }
 
 // KnownSince gives the devices of a source that were stored after a value of ManyVersion. The
 // source is named by the ID that stands for it. It does no I/O.

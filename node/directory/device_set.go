@@ -17,7 +17,7 @@ import (
 )
 
 // MaxMany bounds the devices of sources with many that SelectedWithMany gives.
-const MaxMany = 20_000
+const MaxFromDeviceSets = 20_000
 
 // Sources are the records of the sources with many devices that the caller may read. Where no
 // controller answers, they are the last known ones, as unknown.
@@ -36,9 +36,9 @@ func (f *Finder) Sources(ctx context.Context) (out []*fleetv1.DeviceRecord) {
 
 // ManyRevision changes with the devices of these sources, other than with their readings. It is 0
 // where there are none, or no controller answers.
-func (f *Finder) ManyRevision(ctx context.Context) uint64 {
+func (f *Finder) DeviceSetRevision(ctx context.Context) uint64 {
 	if known, err := f.polled(ctx); known != nil && err == nil {
-		return known.ManyRevision
+		return known.DeviceSetRevision
 	}
 	return 0
 }
@@ -195,7 +195,7 @@ func devicesOf(found *fleetv1.FindResponse) []search.Device {
 // sources with many that a word stands for. The name of such a source stands for all its devices.
 // Those that are not named themselves also have to match filter, an expression that may be empty.
 // It gives all of them or an error, and at most MaxMany.
-func (f *Finder) SelectedWithMany(ctx context.Context, selector []string, devices []search.Device, filter string) (chosen, many []search.Device, err error) {
+func (f *Finder) SelectedWithDeviceSets(ctx context.Context, selector []string, devices []search.Device, filter string) (chosen, many []search.Device, err error) {
 	if len(selector) == 0 {
 		selector = []string{"true"}
 	}
@@ -211,7 +211,7 @@ func (f *Finder) SelectedWithMany(ctx context.Context, selector []string, device
 		requests = append(requests, &fleetv1.FindRequest{Names: req.GetNames()})
 	}
 	if len(req.GetGroups())+len(req.GetTerms()) > 0 && filter != "false" {
-		requests = append(requests, &fleetv1.FindRequest{Groups: req.GetGroups(), Terms: req.GetTerms(), Query: filter, Limit: MaxMany + 1})
+		requests = append(requests, &fleetv1.FindRequest{Groups: req.GetGroups(), Terms: req.GetTerms(), Query: filter, Limit: MaxFromDeviceSets + 1})
 	}
 	total := 0
 	for _, req := range requests {
@@ -225,8 +225,8 @@ func (f *Finder) SelectedWithMany(ctx context.Context, selector []string, device
 	}
 	slices.SortStableFunc(many, byName)
 	many = slices.CompactFunc(many, func(a, b search.Device) bool { return a.Record.GetId() == b.Record.GetId() })
-	if total = max(total, len(many)); total > MaxMany {
-		return nil, nil, fault.New(fault.Invalid, "the selector stands for %d devices without an agent, but may stand for at most %d", total, MaxMany).
+	if total = max(total, len(many)); total > MaxFromDeviceSets {
+		return nil, nil, fault.New(fault.Invalid, "the selector stands for %d devices without an agent, but may stand for at most %d", total, MaxFromDeviceSets).
 			Try("one source, area or model at a time")
 	}
 	return chosen, many, nil
@@ -247,7 +247,7 @@ func (f *Finder) Records(ctx context.Context, ids []string) (out []*fleetv1.Devi
 
 // ManyThrough gives, by name, the records of the devices of sources with many that match an
 // expression and that c may read.
-func (x *Devices) ManyThrough(ctx context.Context, c fleetv1connect.CatalogServiceClient, filter string) ([]*fleetv1.DeviceRecord, error) {
+func (x *Devices) DeviceSetRecords(ctx context.Context, c fleetv1connect.CatalogServiceClient, filter string) ([]*fleetv1.DeviceRecord, error) {
 	return (&Finder{devices: x, catalog: c}).records(ctx, &fleetv1.FindRequest{Query: filter})
 }
 

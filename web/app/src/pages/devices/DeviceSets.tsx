@@ -1,5 +1,5 @@
 import { type ReactElement, type ReactNode, useMemo, useState } from "react";
-import type { ManyClass } from "../../agentless/model";
+import type { DeviceSetClass } from "../../agentless/model";
 import { PolledBadge } from "../../agentless/parts";
 import { PolledActs } from "../../jobs/PolledActs";
 import { useNarrow } from "../../lib/narrow";
@@ -15,19 +15,19 @@ import { allOf, hasDetail, mostIds } from "./expression";
 import { type Group, pageSize, type Question, type Row, useGroups, usePage, useSelector } from "./queries";
 import { useText } from "./text";
 
-const groupings: Record<ManyClass, Detail[]> = { sensor: ["area", "model", "firmware", "source"], vm: ["size", "zone", "host", "source"] };
+const groupings: Record<DeviceSetClass, Detail[]> = { sensor: ["area", "model", "firmware", "source"], vm: ["size", "zone", "host", "source"] };
 
 interface Props {
-	of: ManyClass;
+	of: DeviceSetClass;
 	question: Question;
 	filters: Filters;
 	set: (f: Filters) => void;
 }
 
 /** The list of sensors or of virtual machines: a page of them at a time, or their groups. The node filters and counts. */
-export default function Many({ of, question, filters, set }: Props): ReactElement {
+export default function DeviceSets({ of, question, filters, set }: Props): ReactElement {
 	const t = useText();
-	const w = t.many;
+	const w = t.deviceSets;
 	const by = groupings[of].find((name) => name === filters.by);
 	// What is selected, and the page, belong to one question.
 	const asked = JSON.stringify([question.where, filters.alerts, filters.usage, by]);
@@ -105,11 +105,11 @@ interface Table {
 	empty: ReactNode;
 }
 
-function Rows({ of, rows, box, empty }: Table & { of: ManyClass; rows: Row[] }): ReactElement {
+function Rows({ of, rows, box, empty }: Table & { of: DeviceSetClass; rows: Row[] }): ReactElement {
 	const t = useText();
 	const badges = useAlertBadges();
 	const text = (id: Detail, hide: "s" | "m", get: (d: Row) => string | undefined): Column<Row> => ({ id, header: t.agentless.details[id], width: "minmax(70px, 1fr)", hide, cell: (d) => <Name>{get(d) || "–"}</Name> });
-	const own: Record<ManyClass, Column<Row>[]> = {
+	const own: Record<DeviceSetClass, Column<Row>[]> = {
 		sensor: [
 			text("area", "s", (d) => d.summary?.inventory?.area),
 			text("model", "m", (d) => d.summary?.inventory?.hardware?.model),
@@ -139,7 +139,7 @@ function Rows({ of, rows, box, empty }: Table & { of: ManyClass; rows: Row[] }):
 		{ id: "state", header: t.common.state, width: "84px", cell: (d) => <PolledBadge state={d.state} /> },
 		...own[of],
 	];
-	return <VirtualTable {...{ rows, columns, empty }} label={t.many.classes[of]} narrow={useNarrow()} />;
+	return <VirtualTable {...{ rows, columns, empty }} label={t.deviceSets.classes[of]} narrow={useNarrow()} />;
 }
 
 function Groups({ groups, by, filters, confirmed, box, empty }: Table & { groups: Group[]; by: Detail; filters: Filters; confirmed: boolean }): ReactElement {
@@ -151,7 +151,7 @@ function Groups({ groups, by, filters, confirmed, box, empty }: Table & { groups
 	const to = (g: Line, state = filters.state): string => hrefWith("devices", { ...filters, by: undefined, [by]: g.value, state });
 	const amount = (state: "offline" | "unknown", hide?: "s"): Column<Line> => ({
 		id: state,
-		header: t.many.states[state],
+		header: t.deviceSets.states[state],
 		value: (g) => g[state],
 		width: "84px",
 		hide,
@@ -167,16 +167,16 @@ function Groups({ groups, by, filters, confirmed, box, empty }: Table & { groups
 	});
 	const name = (g: Line): ReactElement => (
 		<span className="with-dot">
-			{box(g.value, g.value || t.many.none)}
+			{box(g.value, g.value || t.deviceSets.none)}
 			<a href={to(g)} className="name">
-				<Name className={g.value === "" ? "dim" : ""}>{g.value || t.many.none}</Name>
+				<Name className={g.value === "" ? "dim" : ""}>{g.value || t.deviceSets.none}</Name>
 			</a>
 		</span>
 	);
 	const columns: Column<Line>[] = [
 		{ id: "value", header: t.agentless.details[by], value: (g) => g.place, width: "minmax(90px, 1.4fr)", cell: name },
 		{ id: "count", header: t.devices.title, value: (g) => g.count, width: "68px", right: true, cell: (g) => g.count },
-		{ id: "share", header: t.many.share, width: "minmax(80px, 2fr)", hide: "s", cell: (g) => <Meter ratio={g.count / all} tone="" /> },
+		{ id: "share", header: t.deviceSets.share, width: "minmax(80px, 2fr)", hide: "s", cell: (g) => <Meter ratio={g.count / all} tone="" /> },
 		amount("offline", rows.some((g) => g.unknown > 0) && !rows.some((g) => g.offline > 0) ? "s" : undefined),
 		amount("unknown", rows.some((g) => g.unknown > 0) ? undefined : "s"),
 	];

@@ -14,7 +14,7 @@ import (
 func TestAControllerCannotPassASensorOffAsAnother(t *testing.T) {
 	t.Parallel()
 	const id = "0123456789abcdef"
-	sources := manyAmong([]job.Agentless{{Many: true, Record: &fleetv1.DeviceRecord{
+	sources := deviceSetSourcesAmong([]job.Agentless{{HasDeviceSet: true, Record: &fleetv1.DeviceRecord{
 		Id: fleet.DeviceID(id, ""), Name: "plant", Tags: []string{"live"}, Agentless: &fleetv1.AgentlessRecord{Source: "plant", Actions: []string{"set"}},
 	}}})
 	door := fleet.DeviceID(id, "door")

@@ -45,7 +45,7 @@ func TestChangesLeadFromAnyTableToAnother(t *testing.T) {
 	}
 	for i, table := range tables {
 		var ids []string
-		for m := range table.AllMany() {
+		for m := range table.DevicesOfAllSets() {
 			ids = append(ids, m.GetId())
 			if table.Device(m.GetId()) != models[i][m.GetId()] {
 				t.Fatalf("table %d has another row for %s", i, m.GetId())
@@ -85,7 +85,7 @@ func TestDevicesLeaveWithTheirSource(t *testing.T) {
 	}
 }
 
-func BenchmarkOneChangeAmongMany(b *testing.B) {
+func BenchmarkOneChangeInADeviceSet(b *testing.B) {
 	for _, size := range []int{10_000, 100_000} {
 		b.Run(strconv.Itoa(size), func(b *testing.B) {
 			var rows []*fleetv1.Machine

@@ -13,12 +13,12 @@ import (
 // many is the devices of one source that has many. It is immutable. Its shards go by the two
 // digits of an ID that follow the source's, and each is sorted by ID. A change copies only its
 // shard, and tables share all others.
-type many struct {
+type deviceSet struct {
 	shards [256][]*fleetv1.Machine
 	count  int
 }
 
-func (m *many) shard(i int) []*fleetv1.Machine {
+func (m *deviceSet) shard(i int) []*fleetv1.Machine {
 	if m == nil {
 		return nil
 	}
@@ -47,7 +47,7 @@ func (a *Agentless) Device(id string) *fleetv1.Machine {
 		return m
 	}
 	source, n := place(id)
-	shard := a.many[source].shard(n)
+	shard := a.sets[source].shard(n)
 	if i, found := search(shard, id); found {
 		return shard[i]
 	}
@@ -74,19 +74,19 @@ func (a *Agentless) Host(member string) *fleetv1.Machine {
 
 // Count says how many devices a source with many has.
 func (a *Agentless) Count(source string) int {
-	if a == nil || a.many[source] == nil {
+	if a == nil || a.sets[source] == nil {
 		return 0
 	}
-	return a.many[source].count
+	return a.sets[source].count
 }
 
 // Many yields the devices of a source that has many, by ID.
-func (a *Agentless) Many(source string) iter.Seq[*fleetv1.Machine] {
+func (a *Agentless) DevicesOfSet(source string) iter.Seq[*fleetv1.Machine] {
 	return func(yield func(*fleetv1.Machine) bool) {
 		if a.Count(source) == 0 {
 			return
 		}
-		for _, shard := range &a.many[source].shards {
+		for _, shard := range &a.sets[source].shards {
 			for _, m := range shard {
 				if !yield(m) {
 					return
@@ -97,10 +97,10 @@ func (a *Agentless) Many(source string) iter.Seq[*fleetv1.Machine] {
 }
 
 // AllMany yields the devices of all sources that have many, by ID.
-func (a *Agentless) AllMany() iter.Seq[*fleetv1.Machine] {
+func (a *Agentless) DevicesOfAllSets() iter.Seq[*fleetv1.Machine] {
 	return func(yield func(*fleetv1.Machine) bool) {
-		for _, source := range slices.Sorted(maps.Keys(a.allMany())) {
-			for m := range a.Many(source) {
+		for _, source := range slices.Sorted(maps.Keys(a.allSets())) {
+			for m := range a.DevicesOfSet(source) {
 				if !yield(m) {
 					return
 				}
@@ -109,11 +109,11 @@ func (a *Agentless) AllMany() iter.Seq[*fleetv1.Machine] {
 	}
 }
 
-func (a *Agentless) allMany() map[string]*many {
+func (a *Agentless) allSets() map[string]*deviceSet {
 	if a == nil {
 		return nil
 	}
-	return a.many
+	return a.sets
 }
 
 // With is a with some devices of sources that have many added or replaced, and others removed.
@@ -123,17 +123,17 @@ func (a *Agentless) With(rows []*fleetv1.Machine, removed []string) *Agentless {
 		return a
 	}
 	out := *a
-	out.many = maps.Clone(a.many)
+	out.sets = maps.Clone(a.sets)
 	copied, ownHosts := map[string]*[256]bool{}, false
 	put := func(id string, row *fleetv1.Machine) {
 		source, n := place(id)
-		if out.many[source] == nil {
+		if out.sets[source] == nil {
 			return
 		}
 		if copied[source] == nil {
-			copied[source], out.many[source] = &[256]bool{}, new(*a.many[source])
+			copied[source], out.sets[source] = &[256]bool{}, new(*a.sets[source])
 		}
-		m := out.many[source]
+		m := out.sets[source]
 		if !copied[source][n] {
 			copied[source][n], m.shards[n] = true, slices.Clone(m.shards[n])
 		}
@@ -177,21 +177,21 @@ func (a *Agentless) With(rows []*fleetv1.Machine, removed []string) *Agentless {
 // one table descends from the other it costs about as much as has changed.
 func (a *Agentless) Changes(before *Agentless) iter.Seq2[*fleetv1.Machine, *fleetv1.Machine] {
 	return func(yield func(was, is *fleetv1.Machine) bool) {
-		for source, was := range before.allMany() {
-			if a.allMany()[source] == nil && !was.changes(nil, yield) {
+		for source, was := range before.allSets() {
+			if a.allSets()[source] == nil && !was.changes(nil, yield) {
 				return
 			}
 		}
-		for source, is := range a.allMany() {
-			if was := before.allMany()[source]; was != is && !was.changes(is, yield) {
+		for source, is := range a.allSets() {
+			if was := before.allSets()[source]; was != is && !was.changes(is, yield) {
 				return
 			}
 		}
 	}
 }
 
-func (m *many) changes(next *many, yield func(was, is *fleetv1.Machine) bool) bool {
-	for n := range len(many{}.shards) {
+func (m *deviceSet) changes(next *deviceSet, yield func(was, is *fleetv1.Machine) bool) bool {
+	for n := range len(deviceSet{}.shards) {
 		left, right := m.shard(n), next.shard(n)
 		if len(left) > 0 && len(right) > 0 && &left[0] == &right[0] {
 			continue
@@ -218,7 +218,7 @@ func (m *many) changes(next *many, yield func(was, is *fleetv1.Machine) bool) bo
 }
 
 // OneOfMany tells whether an ID is that of a device whose source has many.
-func (a *Agentless) OneOfMany(id string) bool {
+func (a *Agentless) InDeviceSet(id string) bool {
 	source := a.Source(id)
 	return source != nil && source.GetId() != id
 }
