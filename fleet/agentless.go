@@ -52,8 +52,8 @@ type Agentless struct {
 	sets       map[string]*deviceSet
 	// hosts maps the NodeID of a member to the ID of the virtual machine that it runs on.
 	hosts map[string]string
-	// sources maps a technician's name to the IDs of the sources that they may read.
-	sources map[string]map[string]bool
+	// readableSources maps a technician's name to the IDs of the sources that they may read.
+	readableSources map[string]map[string]bool
 }
 
 // NewAgentless indexes m, which must not change afterwards.
@@ -62,27 +62,28 @@ func NewAgentless(m *fleetv1.AgentlessDevices) *Agentless { return (*Agentless)(
 // Next returns a table that has m as its small part, and keeps the device sets of the sources that
 // are still in m.
 func (a *Agentless) Next(m *fleetv1.AgentlessDevices) *Agentless {
-	out := &Agentless{
-		wire: m, devices: make(map[string]*fleetv1.Machine, len(m.GetDevices())), sources: map[string]map[string]bool{},
+	next := &Agentless{
+		wire: m, devices: make(map[string]*fleetv1.Machine, len(m.GetDevices())), readableSources: map[string]map[string]bool{},
 		sourceRows: map[string]*fleetv1.Machine{}, sets: map[string]*deviceSet{}, hosts: map[string]string{},
 	}
 	for _, d := range m.GetDevices() {
-		out.devices[d.GetId()] = d
+		next.devices[d.GetId()] = d
 		if d.GetPolled().GetIsSource() {
-			source, _ := place(d.GetId())
-			out.sourceRows[source], out.sets[source] = d, cmp.Or(a.allSets()[source], &deviceSet{})
+			source, _ := locate(d.GetId())
+			next.sourceRows[source] = d
+			next.sets[source] = cmp.Or(a.allSets()[source], &deviceSet{})
 		}
 	}
 	if a != nil {
-		out.hosts = a.hosts
+		next.hosts = a.hosts
 	}
 	for _, reader := range m.GetReaders() {
-		out.sources[reader.GetName()] = map[string]bool{}
+		next.readableSources[reader.GetName()] = map[string]bool{}
 		for _, id := range reader.GetMachines() {
-			out.sources[reader.GetName()][id] = true
+			next.readableSources[reader.GetName()][id] = true
 		}
 	}
-	return out
+	return next
 }
 
 // Wire returns the small part. It is the same pointer until the small part changes.
@@ -117,7 +118,7 @@ func (r *Roster) Devices() iter.Seq[*fleetv1.Machine] {
 // withSources adds to a technician's scope the sources that they may read.
 func (r *Roster) withSources(s Scope) Scope {
 	if r.Agentless != nil {
-		s.sources = r.Agentless.sources[s.Name]
+		s.sources = r.Agentless.readableSources[s.Name]
 	}
 	return s
 }

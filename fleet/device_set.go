@@ -10,23 +10,28 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// many is the devices of one source that has many. It is immutable. Its shards go by the two
-// digits of an ID that follow the source's, and each is sorted by ID. A change copies only its
-// shard, and tables share all others.
+// deviceSet is the sensors or virtual machines behind one broker or account. It is immutable once
+// it is in a table. The devices are divided into shards by the two digits of their ID that follow
+// the source's ID, and each shard is sorted by ID. A change copies only its shard, and successive
+// tables share all other shards.
 type deviceSet struct {
-	shards [256][]*fleetv1.Machine
+	shards [shardCount][]*fleetv1.Machine
 	count  int
 }
 
-func (m *deviceSet) shard(i int) []*fleetv1.Machine {
-	if m == nil {
+// shardCount is the number of values that two hexadecimal digits can have.
+const shardCount = 256
+
+// shard returns a shard of the set. A nil set has empty shards.
+func (s *deviceSet) shard(i int) []*fleetv1.Machine {
+	if s == nil {
 		return nil
 	}
-	return m.shards[i]
+	return s.shards[i]
 }
 
-// place gives the source and the shard of an ID. The source is empty for a member's ID.
-func place(id string) (source string, shard int) {
+// locate returns the source and the shard of a device's ID. The source is empty for a member's ID.
+func locate(id string) (source string, shard int) {
 	if len(id) != deviceIDLength {
 		return "", 0
 	}
@@ -34,11 +39,11 @@ func place(id string) (source string, shard int) {
 	return id[:SourceIDLength], int(n)
 }
 
-func search(shard []*fleetv1.Machine, id string) (int, bool) {
+func searchShard(shard []*fleetv1.Machine, id string) (int, bool) {
 	return slices.BinarySearchFunc(shard, id, func(m *fleetv1.Machine, id string) int { return strings.Compare(m.GetId(), id) })
 }
 
-// Device is the row that has an ID, or nil.
+// Device returns the row with an ID, or nil.
 func (a *Agentless) Device(id string) *fleetv1.Machine {
 	if a == nil {
 		return nil
@@ -46,25 +51,25 @@ func (a *Agentless) Device(id string) *fleetv1.Machine {
 	if m := a.devices[id]; m != nil {
 		return m
 	}
-	source, n := place(id)
+	source, n := locate(id)
 	shard := a.sets[source].shard(n)
-	if i, found := search(shard, id); found {
+	if i, found := searchShard(shard, id); found {
 		return shard[i]
 	}
 	return nil
 }
 
-// Source is the row that stands for the source of a device, if that has many, and else nil. The
-// device need not be in the table.
+// Source returns the row that stands for the source of a device, or nil if that source has no
+// device set. The device need not be in the table.
 func (a *Agentless) Source(device string) *fleetv1.Machine {
 	if a == nil {
 		return nil
 	}
-	source, _ := place(device)
+	source, _ := locate(device)
 	return a.sourceRows[source]
 }
 
-// Host is the virtual machine that the member with a NodeID runs on, or nil.
+// Host returns the virtual machine on which the member with a NodeID runs, or nil.
 func (a *Agentless) Host(member string) *fleetv1.Machine {
 	if a == nil {
 		return nil
@@ -72,7 +77,7 @@ func (a *Agentless) Host(member string) *fleetv1.Machine {
 	return a.Device(a.hosts[member])
 }
 
-// Count says how many devices a source with many has.
+// Count returns the size of the device set of the source with an ID.
 func (a *Agentless) Count(source string) int {
 	if a == nil || a.sets[source] == nil {
 		return 0
@@ -80,7 +85,7 @@ func (a *Agentless) Count(source string) int {
 	return a.sets[source].count
 }
 
-// Many yields the devices of a source that has many, by ID.
+// DevicesOfSet yields the device set of the source with an ID, in the order of the devices' IDs.
 func (a *Agentless) DevicesOfSet(source string) iter.Seq[*fleetv1.Machine] {
 	return func(yield func(*fleetv1.Machine) bool) {
 		if a.Count(source) == 0 {
@@ -96,7 +101,7 @@ func (a *Agentless) DevicesOfSet(source string) iter.Seq[*fleetv1.Machine] {
 	}
 }
 
-// AllMany yields the devices of all sources that have many, by ID.
+// DevicesOfAllSets yields the devices of all device sets, in the order of their IDs.
 func (a *Agentless) DevicesOfAllSets() iter.Seq[*fleetv1.Machine] {
 	return func(yield func(*fleetv1.Machine) bool) {
 		for _, source := range slices.Sorted(maps.Keys(a.allSets())) {
@@ -116,100 +121,142 @@ func (a *Agentless) allSets() map[string]*deviceSet {
 	return a.sets
 }
 
-// With is a with some devices of sources that have many added or replaced, and others removed.
-// It leaves out a device whose source has no row.
+// With returns a table in which the devices with the IDs in removed have left their device sets,
+// and rows are added or replaced. It ignores a device whose source has no row.
 func (a *Agentless) With(rows []*fleetv1.Machine, removed []string) *Agentless {
 	if a == nil || len(rows)+len(removed) == 0 {
 		return a
 	}
-	out := *a
-	out.sets = maps.Clone(a.sets)
-	copied, ownHosts := map[string]*[256]bool{}, false
-	put := func(id string, row *fleetv1.Machine) {
-		source, n := place(id)
-		if out.sets[source] == nil {
-			return
-		}
-		if copied[source] == nil {
-			copied[source], out.sets[source] = &[256]bool{}, new(*a.sets[source])
-		}
-		m := out.sets[source]
-		if !copied[source][n] {
-			copied[source][n], m.shards[n] = true, slices.Clone(m.shards[n])
-		}
-		var was *fleetv1.Machine
-		switch i, found := search(m.shards[n], id); {
-		case found && row != nil:
-			was, m.shards[n][i] = m.shards[n][i], row
-		case found:
-			was = m.shards[n][i]
-			m.shards[n] = slices.Delete(m.shards[n], i, i+1)
-			m.count--
-		case row != nil:
-			m.shards[n] = slices.Insert(m.shards[n], i, row)
-			m.count++
-		}
-		before, after := was.GetPolled().GetRecord().GetMember(), row.GetPolled().GetRecord().GetMember()
-		if before == after {
-			return
-		}
-		if !ownHosts {
-			out.hosts, ownHosts = maps.Clone(a.hosts), true
-		}
-		if out.hosts[before] == id {
-			delete(out.hosts, before)
-		}
-		if after != "" {
-			out.hosts[after] = id
-		}
-	}
+	next := *a
+	next.sets = maps.Clone(a.sets)
+	edit := tableEdit{table: &next, copiedShards: map[string]*[shardCount]bool{}}
 	for _, id := range removed {
-		put(id, nil)
+		edit.put(id, nil)
 	}
 	for _, row := range rows {
-		put(row.GetId(), row)
+		edit.put(row.GetId(), row)
 	}
-	return &out
+	return &next
 }
 
-// Changes yields each device of a source with many as it was in an earlier table and as it is in
-// this one, where the two differ. One of both is nil for a device that is new or removed. Where
-// one table descends from the other it costs about as much as has changed.
+// tableEdit changes a new table that still shares memory with the table before it. It copies each
+// set, each shard and the map of hosts before the first write to it.
+type tableEdit struct {
+	table *Agentless
+	// copiedShards has an entry for each source whose set has been copied.
+	copiedShards map[string]*[shardCount]bool
+	copiedHosts  bool
+}
+
+// put stores the row of a device, or removes the device if row is nil.
+func (e *tableEdit) put(id string, row *fleetv1.Machine) {
+	source, n := locate(id)
+	if e.table.sets[source] == nil {
+		return
+	}
+	set := e.writableSet(source, n)
+	var old *fleetv1.Machine
+	switch i, found := searchShard(set.shards[n], id); {
+	case found && row != nil:
+		old = set.shards[n][i]
+		set.shards[n][i] = row
+	case found:
+		old = set.shards[n][i]
+		set.shards[n] = slices.Delete(set.shards[n], i, i+1)
+		set.count--
+	case row != nil:
+		set.shards[n] = slices.Insert(set.shards[n], i, row)
+		set.count++
+	}
+	e.updateHost(id, old.GetPolled().GetRecord().GetMember(), row.GetPolled().GetRecord().GetMember())
+}
+
+// writableSet returns the set of a source, in which one shard may then be changed.
+func (e *tableEdit) writableSet(source string, shard int) *deviceSet {
+	if e.copiedShards[source] == nil {
+		e.copiedShards[source] = &[shardCount]bool{}
+		e.table.sets[source] = new(*e.table.sets[source])
+	}
+	set := e.table.sets[source]
+	if !e.copiedShards[source][shard] {
+		e.copiedShards[source][shard] = true
+		set.shards[shard] = slices.Clone(set.shards[shard])
+	}
+	return set
+}
+
+// updateHost records which member runs on a virtual machine. An empty NodeID is no member.
+func (e *tableEdit) updateHost(vm, oldMember, newMember string) {
+	if oldMember == newMember {
+		return
+	}
+	if !e.copiedHosts {
+		e.table.hosts = maps.Clone(e.table.hosts)
+		e.copiedHosts = true
+	}
+	if e.table.hosts[oldMember] == vm {
+		delete(e.table.hosts, oldMember)
+	}
+	if newMember != "" {
+		e.table.hosts[newMember] = vm
+	}
+}
+
+// Changes yields the old and the new row of each device of a device set that differs between an
+// earlier table and this table. The old row is nil for a new device, and the new row for a removed
+// device. If one table descends from the other, the cost is about proportional to the changes.
 func (a *Agentless) Changes(before *Agentless) iter.Seq2[*fleetv1.Machine, *fleetv1.Machine] {
-	return func(yield func(was, is *fleetv1.Machine) bool) {
-		for source, was := range before.allSets() {
-			if a.allSets()[source] == nil && !was.changes(nil, yield) {
+	return func(yield func(oldRow, newRow *fleetv1.Machine) bool) {
+		for source, oldSet := range before.allSets() {
+			if a.allSets()[source] != nil {
+				continue
+			}
+			if !oldSet.yieldChanges(nil, yield) {
 				return
 			}
 		}
-		for source, is := range a.allSets() {
-			if was := before.allSets()[source]; was != is && !was.changes(is, yield) {
+		for source, newSet := range a.allSets() {
+			oldSet := before.allSets()[source]
+			if oldSet == newSet {
+				continue
+			}
+			if !oldSet.yieldChanges(newSet, yield) {
 				return
 			}
 		}
 	}
 }
 
-func (m *deviceSet) changes(next *deviceSet, yield func(was, is *fleetv1.Machine) bool) bool {
-	for n := range len(deviceSet{}.shards) {
-		left, right := m.shard(n), next.shard(n)
-		if len(left) > 0 && len(right) > 0 && &left[0] == &right[0] {
-			continue
+// yieldChanges walks both sets in the order of IDs, and yields the rows that differ. Either set may
+// be nil. It returns false as soon as yield does.
+func (s *deviceSet) yieldChanges(next *deviceSet, yield func(oldRow, newRow *fleetv1.Machine) bool) bool {
+	for n := range shardCount {
+		oldRows, newRows := s.shard(n), next.shard(n)
+		if len(oldRows) > 0 && len(newRows) > 0 && &oldRows[0] == &newRows[0] {
+			continue // both sets share this shard
 		}
-		for len(left)+len(right) > 0 {
-			var was, is *fleetv1.Machine
+		for len(oldRows)+len(newRows) > 0 {
+			var oldRow, newRow *fleetv1.Machine
 			switch {
-			case len(left) > 0 && len(right) > 0 && (left[0] == right[0] || left[0].GetId() == right[0].GetId()):
-				was = left[0]
-				is = right[0]
-				left = left[1:]
-				right = right[1:]
-			case len(right) == 0 || len(left) > 0 && left[0].GetId() < right[0].GetId():
-				was, left = left[0], left[1:]
+			case len(newRows) == 0:
+				oldRow = oldRows[0]
+			case len(oldRows) == 0:
+				newRow = newRows[0]
+			case oldRows[0] == newRows[0], oldRows[0].GetId() == newRows[0].GetId():
+				oldRow = oldRows[0]
+				newRow = newRows[0]
+			case oldRows[0].GetId() < newRows[0].GetId():
+				oldRow = oldRows[0]
 			default:
-				is, right = right[0], right[1:]
+				newRow = newRows[0]
 			}
-			if was != is && !yield(was, is) {
+			if oldRow != nil {
+				oldRows = oldRows[1:]
+			}
+			if newRow != nil {
+				newRows = newRows[1:]
+			}
+			if oldRow != newRow && !yield(oldRow, newRow) {
 				return false
 			}
 		}
@@ -217,7 +264,8 @@ func (m *deviceSet) changes(next *deviceSet, yield func(was, is *fleetv1.Machine
 	return true
 }
 
-// OneOfMany tells whether an ID is that of a device whose source has many.
+// InDeviceSet reports whether an ID is that of a device in a device set, rather than of the source
+// itself. The device need not be in the table.
 func (a *Agentless) InDeviceSet(id string) bool {
 	source := a.Source(id)
 	return source != nil && source.GetId() != id

@@ -122,7 +122,7 @@ func (js *Jobs) selectAmong(ctx context.Context, f *directory.Finder, words []st
 	if err != nil || len(inSets) == 0 {
 		return found, polled, err
 	}
-	verified, err := deviceSetSourcesAmong(sources).verified(inSets, words, f.Saved, versionOf(w))
+	verified, err := deviceSetSourcesAmong(sources).verifiedTargets(inSets, words, f.Saved, firmwareVersionOf(w))
 	return found, append(polled, verified...), cmp.Or(unlisted, err)
 }
 

@@ -30,7 +30,7 @@ func TestAControllerCannotPassASensorOffAsAnother(t *testing.T) {
 	} {
 		claimed := &fleetv1.DeviceRecord{Id: c.id, Name: c.name, Tags: []string{"lab"}, Agentless: &fleetv1.AgentlessRecord{Actions: []string{"off"}}}
 		got := "refused"
-		if found, err := sources.verified([]search.Device{{Record: claimed}}, []string{c.word}, nil, ""); err == nil {
+		if found, err := sources.verifiedTargets([]search.Device{{Record: claimed}}, []string{c.word}, nil, ""); err == nil {
 			got = fmt.Sprint(found[0].Record.GetName(), " ", found[0].Record.GetTags(), " ", found[0].Record.GetAgentless().GetActions())
 		}
 		if got != c.want {

@@ -121,7 +121,7 @@ func (js *Jobs) deviceScope(ctx context.Context, f *directory.Finder, words []st
 	}
 	sources := deviceSetSourcesAmong(all)
 	return scopeOf(&jobv1.Scope{Agentless: true}, f.Saved, words, func(s *jobv1.Scope, word string) (string, error) {
-		if id := sources.named(word); id != "" && takes(sources[id], w) {
+		if id := sources.idByName(word); id != "" && takes(sources[id], w) {
 			s.Devices = append(s.Devices, id)
 			return fmt.Sprintf("device.source.name == %q", sources[id].Record.GetName()), nil
 		}

@@ -305,7 +305,7 @@ func (d *jobDraft) admitAgain(ctx context.Context, id job.ID, devices []trust.De
 		}
 		polled = slices.DeleteFunc(all, func(one job.Agentless) bool { return !left[one.Record.GetId()] })
 		for _, p := range leaves {
-			if one, known := sources.device(p.GetDevice(), p.GetName()); known {
+			if one, known := sources.target(p.GetDevice(), p.GetName()); known {
 				polled = append(polled, one)
 			}
 		}

@@ -53,7 +53,7 @@ func deviceFiles(dir string) (names []string, unread uint32) {
 func sensorFile(path string) (content []byte, whole bool) {
 	sensors := map[string]*fleetv1.CatalogDevice{}
 	file := recordFile{path: path}
-	damaged, err := file.open(func(d *fleetv1.CatalogDevice, _ recordPlace) {
+	damaged, err := file.scan(func(d *fleetv1.CatalogDevice, _ recordSpan) {
 		if d.GetInventory().GetSensor() == nil && d.GetDesired() == nil {
 			delete(sensors, d.GetId())
 			return

@@ -36,7 +36,7 @@ func TestABackupHasTheNewestRecordOfEachSensor(t *testing.T) {
 			t.Fatal(err)
 		}
 		var areas []string
-		_, err := restored.open(func(d *fleetv1.CatalogDevice, _ recordPlace) { areas = append(areas, d.GetInventory().GetArea()) })
+		_, err := restored.scan(func(d *fleetv1.CatalogDevice, _ recordSpan) { areas = append(areas, d.GetInventory().GetArea()) })
 		if err != nil || len(files) != 1 || incomplete != wantIncomplete || !slices.Equal(areas, wantAreas) {
 			t.Errorf("%s: %d files, %d incomplete, areas %v, error %v", when, len(files), incomplete, areas, err)
 		}

@@ -141,7 +141,7 @@ func (c *Catalog) Run(ctx context.Context) error {
 		case <-save.C:
 			c.forget()
 			for _, set := range c.allSets() {
-				set.forget()
+				set.prune()
 			}
 			c.saveReadings()
 		}

@@ -13,18 +13,20 @@ import (
 	"warren/fleet/changefeed"
 )
 
-// pageBytes is where a page of many devices ends.
+// pageBytes is the size at which a page of a device set ends.
 const pageBytes = 1 << 20
 
-// page gives the records that were stored after a cursor, each with its last seen.
+// page returns the next page of the records that were stored after a cursor. It adds to each record
+// when the device was last seen.
 func (s *deviceSet) page(after *fleetv1.CatalogCursor) (*fleetv1.CatalogDevices, error) {
 	out := &fleetv1.CatalogDevices{Cursor: changefeed.Resume(after, s.catalog.epoch)}
-	s.files.RLock()
-	defer s.files.RUnlock()
+	s.fileMu.RLock()
+	defer s.fileMu.RUnlock()
 	s.mu.Lock()
 	entries := s.journal.Since(out.GetCursor().GetVersion(), pageSize+1)
 	s.mu.Unlock()
-	reader, size := s.file.reader(), int64(0)
+	var size int64
+	reader := s.file.reader()
 	defer reader.close()
 	for i, e := range entries {
 		out.More = i == pageSize || size >= pageBytes
@@ -36,27 +38,28 @@ func (s *deviceSet) page(after *fleetv1.CatalogCursor) (*fleetv1.CatalogDevices,
 			return nil, err
 		}
 		out.Cursor.Version = e.Version
-		if record.GetId() == "" {
+		if record.GetId() == "" { // it is missing or damaged
 			continue
 		}
 		s.mu.Lock()
 		record.LastSeen = e.Key.summary.GetLastSeen()
 		s.mu.Unlock()
 		out.Devices = append(out.Devices, record)
-		size += e.Key.place.size
+		size += e.Key.span.size
 	}
 	return out, nil
 }
 
-// Recall gives a poller the devices of a source that have changed since its cursor. source is the
-// row that stands for it. The caller has checked who asks.
+// Recall returns to a poller the devices of a set that have changed since the poller's cursor.
+// source is the row that stands for the source. The caller has checked who asks.
 func (c *Catalog) Recall(source *fleetv1.Machine, cursor []byte) (*agentlessv1.RecallResponse, error) {
 	after := &fleetv1.CatalogCursor{}
 	if proto.Unmarshal(cursor, after) != nil {
 		after = nil
 	}
-	set, out := c.set(keyOf(source)), &agentlessv1.RecallResponse{}
-	for out.More = true; out.GetMore() && len(out.GetDevices()) == 0; {
+	set := c.deviceSet(keyOf(source))
+	out := &agentlessv1.RecallResponse{More: true}
+	for out.GetMore() && len(out.GetDevices()) == 0 { // a page may have nothing for a poller
 		page, err := set.page(after)
 		if err != nil {
 			return nil, err
@@ -78,10 +81,11 @@ func (c *Catalog) Recall(source *fleetv1.Machine, cursor []byte) (*agentlessv1.R
 				out.Devices = append(out.Devices, &agentlessv1.KnownDevice{Gone: true, Inventory: inv})
 			}
 		}
-		after, out.More = page.GetCursor(), page.GetMore()
+		after = page.GetCursor()
+		out.More = page.GetMore()
 	}
 	set.mu.Lock()
-	out.Lacking = set.awaited > 0 && time.Since(set.lacking) < lackingFor
+	out.Lacking = set.awaited > 0 && time.Since(set.lastLacking) < lackingFor
 	set.mu.Unlock()
 	var err error
 	out.Cursor, err = proto.Marshal(after)
@@ -94,20 +98,21 @@ func (s peerService) Devices(_ context.Context, req *fleetv1.CatalogDevicesReque
 	if !source.GetPolled().GetIsSource() || keyOf(source).kind != req.GetKind() {
 		return nil, errStranger
 	}
-	return s.set(keyOf(source)).page(req.GetAfter())
+	return s.deviceSet(keyOf(source)).page(req.GetAfter())
 }
 
-// copyDevices merges in the devices of a source, if the index shows that they have changed there.
+// copyDevices copies the changes of a source's device set from another controller, if that
+// controller's index entry shows any.
 func (p *peer) copyDevices(ctx context.Context, source *fleetv1.Machine, entry *fleetv1.CatalogIndexEntry) error {
-	theirs := entry.GetLanes()[string(keyOf(source).lane())]
-	if theirs == nil || !source.GetPolled().GetIsSource() {
+	peerMark := entry.GetLanes()[string(keyOf(source).lane())]
+	if peerMark == nil || !source.GetPolled().GetIsSource() {
 		return nil
 	}
-	set := p.set(keyOf(source))
-	if at := set.copied[p.id]; at.GetEpoch() == theirs.GetStream() && at.GetVersion() >= theirs.GetSequence() {
+	set := p.deviceSet(keyOf(source))
+	if at := set.copyCursors[p.id]; at.GetEpoch() == peerMark.GetStream() && at.GetVersion() >= peerMark.GetSequence() {
 		return nil
 	}
-	cursor, err := changefeed.Follow(set.copied[p.id], func(after *changefeed.Cursor) (changefeed.Page, error) {
+	cursor, err := changefeed.Follow(set.copyCursors[p.id], func(after *changefeed.Cursor) (changefeed.Page, error) {
 		call, cancel := context.WithTimeout(ctx, laneWait)
 		defer cancel()
 		page, err := p.client.Devices(call, &fleetv1.CatalogDevicesRequest{Source: set.source, Kind: set.kind, After: after})
@@ -116,19 +121,20 @@ func (p *peer) copyDevices(ctx context.Context, source *fleetv1.Machine, entry *
 		}
 		return page, p.mergePage(set, page.GetDevices())
 	})
-	set.copied[p.id] = cursor
+	set.copyCursors[p.id] = cursor
 	return err
 }
 
-// mergePage leaves the times first and named as they are. Each controller takes the earliest,
-// which would creep backwards if it were corrected for the clocks again and again.
+// mergePage stores a page of records from another controller, and converts their times to this
+// controller's clock. It does not convert First and Named: each controller keeps the earliest
+// value, which would creep backwards if it were converted again and again.
 func (p *peer) mergePage(set *deviceSet, records []*fleetv1.CatalogDevice) error {
 	records = slices.DeleteFunc(records, func(d *fleetv1.CatalogDevice) bool {
 		return d.GetId() == set.source || fleet.SourceOf(d.GetId()) != fleet.SourceOf(set.source)
 	})
-	seen := map[string]int64{}
+	lastSeen := map[string]int64{}
 	for _, d := range records {
-		seen[d.GetId()] = p.local(d.GetLastSeen())
+		lastSeen[d.GetId()] = p.local(d.GetLastSeen())
 		for _, mark := range []*fleetv1.CatalogMark{d.GetMark(), d.GetRemoved()} {
 			if mark != nil {
 				mark.Time = p.local(mark.GetTime())
@@ -138,14 +144,15 @@ func (p *peer) mergePage(set *deviceSet, records []*fleetv1.CatalogDevice) error
 			e.Time = p.local(e.GetTime())
 		}
 	}
-	if err := set.update(records, maxHeld); err != nil {
+	if err := set.update(records, maxSetDevices); err != nil {
 		return err
 	}
 	set.mu.Lock()
 	defer set.mu.Unlock()
-	for id, at := range seen {
-		if d := set.devices[id]; d != nil && d.present() && at > d.summary.GetLastSeen()+peerMargin.Milliseconds() {
-			d.revise().LastSeen, set.unsaved = at, true
+	for id, at := range lastSeen {
+		if d := set.devices[id]; d != nil && d.hasInventory() && at > d.summary.GetLastSeen()+peerMargin.Milliseconds() {
+			d.editSummary().LastSeen = at
+			set.unsavedReadings = true
 			set.publish(d)
 		}
 	}

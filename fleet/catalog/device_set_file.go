@@ -24,37 +24,51 @@ const (
 	recordHeader = 12
 	// maxRecord is more than the largest inventory and all events need.
 	maxRecord = 1 << 20
-	// leastWaste is how many bytes of a file have to be outdated before it is rewritten.
-	leastWaste = 256 << 10
+	// minWaste is how many bytes of a file have to be outdated before it is rewritten.
+	minWaste = 256 << 10
 )
 
-// recordFile is a file of CatalogDevice records, in which the last one of each device counts.
+// recordFile is an append-only file of CatalogDevice records, in which the last record of each
+// device counts.
 type recordFile struct {
 	path string
-	// size is where the next record goes, and live how many bytes before that still count.
-	size, live int64
-	// unread is why the file could not be read. It is then not written either.
-	unread error
+	// size is where the next record goes, and liveBytes how many bytes before that belong to
+	// records that still count.
+	size, liveBytes int64
+	// readErr is why the file could not be read. It is then not written either.
+	readErr error
 	// holdsSecret tells that a replaced record may have a password, until the file is compacted.
 	holdsSecret bool
 }
 
-// recordPlace is where a record is. The zero value is that there is none.
-type recordPlace struct{ offset, size int64 }
+// recordSpan is where a record is in its file. The zero value stands for no record.
+type recordSpan struct{ offset, size int64 }
 
-// recordSize reads the header at the start of data, and gives 0 if it is none.
+// recordSize returns the size of the record that starts data, with its header, or 0 if data does
+// not start with a valid header.
 func recordSize(data []byte) int {
-	if len(data) < recordHeader || binary.BigEndian.Uint32(data[4:]) != crc32.ChecksumIEEE(data[:4]) || binary.BigEndian.Uint32(data) > maxRecord {
+	if len(data) < recordHeader {
 		return 0
 	}
-	return recordHeader + int(binary.BigEndian.Uint32(data))
+	length := binary.BigEndian.Uint32(data)
+	lengthChecksum := binary.BigEndian.Uint32(data[4:])
+	if lengthChecksum != crc32.ChecksumIEEE(data[:4]) || length > maxRecord {
+		return 0
+	}
+	return recordHeader + int(length)
 }
 
-// decodeRecord gives nil unless data is exactly one whole record.
+// decodeRecord returns nil unless data is exactly one undamaged record.
 func decodeRecord(data []byte) *fleetv1.CatalogDevice {
+	if len(data) <= recordHeader || recordSize(data) != len(data) {
+		return nil
+	}
+	message := data[recordHeader:]
+	if binary.BigEndian.Uint32(data[8:]) != crc32.ChecksumIEEE(message) {
+		return nil
+	}
 	record := &fleetv1.CatalogDevice{}
-	if len(data) <= recordHeader || recordSize(data) != len(data) || binary.BigEndian.Uint32(data[8:]) != crc32.ChecksumIEEE(data[recordHeader:]) ||
-		proto.Unmarshal(data[recordHeader:], record) != nil {
+	if proto.Unmarshal(message, record) != nil {
 		return nil
 	}
 	return record
@@ -72,9 +86,10 @@ func appendRecord(data []byte, record *fleetv1.CatalogDevice) ([]byte, error) {
 	return append(data, message...), nil
 }
 
-// open shows each record that is whole, in order.
-func (f *recordFile) open(each func(*fleetv1.CatalogDevice, recordPlace)) (damaged bool, err error) {
-	defer func() { f.unread = err }()
+// scan calls each for every undamaged record, in order, and sets f.size to the end of the last. It
+// passes over damage byte by byte, and reports whether there was any.
+func (f *recordFile) scan(each func(*fleetv1.CatalogDevice, recordSpan)) (damaged bool, err error) {
+	defer func() { f.readErr = err }()
 	file, err := os.Open(f.path)
 	if err != nil {
 		return false, err
@@ -94,8 +109,9 @@ func (f *recordFile) open(each func(*fleetv1.CatalogDevice, recordPlace)) (damag
 		}
 		step := 1
 		if record := decodeRecord(data); record != nil {
-			step, f.size = len(data), offset+int64(len(data))
-			each(record, recordPlace{offset, int64(step)})
+			step = len(data)
+			f.size = offset + int64(step)
+			each(record, recordSpan{offset, int64(step)})
 		} else {
 			damaged = true
 		}
@@ -104,10 +120,11 @@ func (f *recordFile) open(each func(*fleetv1.CatalogDevice, recordPlace)) (damag
 	}
 }
 
-// append has the records on disk when it returns. It overwrites what a failed attempt has left.
-func (f *recordFile) append(records []*fleetv1.CatalogDevice) (places []recordPlace, err error) {
-	if f.unread != nil {
-		return nil, f.unread
+// append writes records to the disk, and returns their spans. It overwrites what a failed attempt
+// has left.
+func (f *recordFile) append(records []*fleetv1.CatalogDevice) (spans []recordSpan, err error) {
+	if f.readErr != nil {
+		return nil, f.readErr
 	}
 	var data []byte
 	for _, record := range records {
@@ -116,7 +133,7 @@ func (f *recordFile) append(records []*fleetv1.CatalogDevice) (places []recordPl
 		if err != nil {
 			return nil, err
 		}
-		places = append(places, recordPlace{f.size + int64(start), int64(len(data) - start)})
+		spans = append(spans, recordSpan{f.size + int64(start), int64(len(data) - start)})
 	}
 	if err := f.prepare(); err != nil {
 		return nil, err
@@ -125,10 +142,10 @@ func (f *recordFile) append(records []*fleetv1.CatalogDevice) (places []recordPl
 		return nil, err
 	}
 	f.size += int64(len(data))
-	return places, nil
+	return spans, nil
 }
 
-// prepare makes the file exist, and end at f.size.
+// prepare creates the file if it is missing, and truncates it to f.size.
 func (f *recordFile) prepare() error {
 	if err := os.Truncate(f.path, f.size); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -143,11 +160,12 @@ func (f *recordFile) prepare() error {
 	return cmp.Or(disk.SyncPath(filepath.Dir(dir)), os.Truncate(f.path, f.size))
 }
 
-func (f *recordFile) wasteful() bool { return f.size-f.live > max(f.live, leastWaste) }
+// wasteful reports whether enough of the file is outdated to compact it.
+func (f *recordFile) wasteful() bool { return f.size-f.liveBytes > max(f.liveBytes, minWaste) }
 
-// compact keeps only the records at some places, and updates those.
-func (f *recordFile) compact(places []*recordPlace) error {
-	slices.SortFunc(places, func(a, b *recordPlace) int { return cmp.Compare(a.offset, b.offset) })
+// compact rewrites the file with only the records at spans, and updates their offsets.
+func (f *recordFile) compact(spans []*recordSpan) error {
+	slices.SortFunc(spans, func(a, b *recordSpan) int { return cmp.Compare(a.offset, b.offset) })
 	err := disk.ReplaceFunc(f.path, 0o600, disk.SyncFile, func(to *os.File) error {
 		from, err := os.Open(f.path)
 		if err != nil {
@@ -155,8 +173,8 @@ func (f *recordFile) compact(places []*recordPlace) error {
 		}
 		defer func() { _ = from.Close() }()
 		w := bufio.NewWriterSize(to, 1<<16)
-		for _, at := range places {
-			if _, err := io.CopyN(w, io.NewSectionReader(from, at.offset, at.size), at.size); err != nil {
+		for _, span := range spans {
+			if _, err := io.CopyN(w, io.NewSectionReader(from, span.offset, span.size), span.size); err != nil {
 				return err
 			}
 		}
@@ -167,9 +185,9 @@ func (f *recordFile) compact(places []*recordPlace) error {
 	}
 	f.size = 0
 	f.holdsSecret = false
-	for _, at := range places {
-		at.offset = f.size
-		f.size += at.size
+	for _, span := range spans {
+		span.offset = f.size
+		f.size += span.size
 	}
 	return disk.SyncPath(filepath.Dir(f.path))
 }
@@ -182,17 +200,18 @@ type recordReader struct {
 
 func (f *recordFile) reader() *recordReader { return &recordReader{path: f.path} }
 
-// read gives the record of a device, which may be nil. It is empty where it is missing or damaged.
-func (r *recordReader) read(d *heldDevice) (_ *fleetv1.CatalogDevice, err error) {
-	if d == nil || d.place.size == 0 {
+// read returns the record of a device. The record is empty if d is nil, or if its record is missing
+// or damaged.
+func (r *recordReader) read(d *setDevice) (_ *fleetv1.CatalogDevice, err error) {
+	if d == nil || d.span.size == 0 {
 		return &fleetv1.CatalogDevice{}, nil
 	}
 	if r.file == nil {
 		r.file, err = os.Open(r.path)
 	}
-	data := make([]byte, d.place.size)
+	data := make([]byte, d.span.size)
 	if err == nil {
-		_, err = r.file.ReadAt(data, d.place.offset)
+		_, err = r.file.ReadAt(data, d.span.offset)
 	}
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err

@@ -15,28 +15,30 @@ import (
 )
 
 const (
-	// maxManyInventory bounds the inventory of one of many devices, in bytes.
+	// maxSetInventory bounds the inventory of a device in a device set, in bytes.
 	maxSetInventory = 64 << 10
-	// keepManyEvents is how many events one of many devices keeps.
+	// keepSetEvents is how many events a device in a device set keeps.
 	keepSetEvents = 100
 )
 
-// reportsOf makes a record of each poll, to be merged with what is held.
-func reportsOf(b *fleetv1.Batch, polls []Poll) (out []*fleetv1.CatalogDevice) {
-	last := map[string]uint64{}
+// recordsOfPolls turns each poll into a partial record, which is then merged with the stored
+// record.
+func recordsOfPolls(b *fleetv1.Batch, polls []Poll) (records []*fleetv1.CatalogDevice) {
+	lastSequence := map[string]uint64{}
 	for _, p := range polls {
-		next := func() uint64 {
-			last[p.GetDevice()] = max(p.Sequence<<indexBits, last[p.GetDevice()]+1)
-			return last[p.GetDevice()]
+		nextSequence := func() uint64 {
+			lastSequence[p.GetDevice()] = max(p.Sequence<<indexBits, lastSequence[p.GetDevice()]+1)
+			return lastSequence[p.GetDevice()]
 		}
-		d, at := &fleetv1.CatalogDevice{Id: p.GetDevice()}, p.Time.UnixMilli()
+		d := &fleetv1.CatalogDevice{Id: p.GetDevice()}
+		at := p.Time.UnixMilli()
 		switch {
 		case b.GetLane() == string(fleet.PolledEvents):
 			for _, e := range p.GetEvents()[max(0, len(p.GetEvents())-keepSetEvents):] {
-				d.Events = append(d.Events, &fleetv1.CatalogEvent{Stream: b.GetStream(), Sequence: next(), Time: at, Event: e})
+				d.Events = append(d.Events, &fleetv1.CatalogEvent{Stream: b.GetStream(), Sequence: nextSequence(), Time: at, Event: e})
 			}
 		case p.GetGone():
-			d.Removed = &fleetv1.CatalogMark{Stream: b.GetStream(), Sequence: next(), Time: at}
+			d.Removed = &fleetv1.CatalogMark{Stream: b.GetStream(), Sequence: nextSequence(), Time: at}
 			d.Left = p.GetInventory() != nil
 			d.Desired = p.GetInventory()
 			d.Key = p.GetInventory().GetOrigin().GetKey()
@@ -44,23 +46,25 @@ func reportsOf(b *fleetv1.Batch, polls []Poll) (out []*fleetv1.CatalogDevice) {
 			d.Inventory = p.GetInventory()
 			d.First = at
 			d.Named = at
-			d.Mark = &fleetv1.CatalogMark{Stream: b.GetStream(), Sequence: next(), Time: at}
+			d.Mark = &fleetv1.CatalogMark{Stream: b.GetStream(), Sequence: nextSequence(), Time: at}
 		}
-		out = append(out, d)
+		records = append(records, d)
 	}
-	return out
+	return records
 }
 
-// clean brings a record from outside within the bounds. An inventory counts only for the device
-// whose ID is made of its origin. It tells whether anything is left.
-func clean(d *fleetv1.CatalogDevice) bool {
-	d.Inventory, d.LastSeen = bounded(d.GetInventory(), maxSetInventory), 0
+// sanitiseRecord cuts a record from a poller or another controller to the bounds, in place. It
+// drops an inventory unless the device's ID is derived from the inventory's origin. It reports
+// whether anything is left to store.
+func sanitiseRecord(d *fleetv1.CatalogDevice) bool {
+	d.Inventory = bounded(d.GetInventory(), maxSetInventory)
+	d.LastSeen = 0
 	d.Desired = desiredOf(bounded(d.GetDesired(), maxSetInventory))
-	own := func(key string) bool { return key != "" && fleet.DeviceID(fleet.SourceOf(d.GetId()), key) == d.GetId() }
-	if d.GetMark() == nil || !own(d.GetInventory().GetOrigin().GetKey()) {
+	isOwnKey := func(key string) bool { return key != "" && fleet.DeviceID(fleet.SourceOf(d.GetId()), key) == d.GetId() }
+	if d.GetMark() == nil || !isOwnKey(d.GetInventory().GetOrigin().GetKey()) {
 		dropInventory(d)
 	}
-	if !own(Text(d.GetKey())) {
+	if !isOwnKey(Text(d.GetKey())) {
 		d.Key = ""
 	}
 	if sensor := d.GetInventory().GetSensor(); sensor != nil {
@@ -81,70 +85,74 @@ func dropInventory(d *fleetv1.CatalogDevice) {
 	d.Named = 0
 }
 
-// later tells whether a mark comes after another. Either may be nil, which comes before all.
-func later(a, b *fleetv1.CatalogMark) bool {
+// isLater reports whether mark a comes after mark b. A nil mark comes before all others.
+func isLater(a, b *fleetv1.CatalogMark) bool {
 	switch {
 	case a == nil || b == nil:
 		return a != nil
 	case a.GetStream() == b.GetStream():
 		return a.GetSequence() > b.GetSequence()
 	default:
-		return a.GetTime() > b.GetTime() || b.GetTime() > time.Now().UnixMilli() // the latter after the clock was set back
+		return a.GetTime() > b.GetTime() || b.GetTime() > time.Now().UnixMilli() // b is in the future after the clock was set back
 	}
 }
 
-// merge gives what two records of a device say together. It changes only news. Controllers that
-// merge each other's records come to the same inventory and times, in whatever order.
-func merge(held, news *fleetv1.CatalogDevice) *fleetv1.CatalogDevice {
-	out := proto.CloneOf(held)
-	out.Id = news.GetId()
-	if later(news.GetRemoved(), out.GetRemoved()) {
-		out.Removed = news.GetRemoved()
-		out.Left = news.GetLeft()
-		if later(out.GetRemoved(), out.GetMark()) {
-			out.Desired = desiredOf(out.GetDesired(), out.GetInventory())
-			dropInventory(out)
+// mergeRecords returns what two records of a device say together. It leaves stored as it is, but
+// may change incoming. Controllers that merge each other's records arrive at the same inventory and
+// times, in whatever order.
+func mergeRecords(stored, incoming *fleetv1.CatalogDevice) *fleetv1.CatalogDevice {
+	merged := proto.CloneOf(stored)
+	merged.Id = incoming.GetId()
+	if isLater(incoming.GetRemoved(), merged.GetRemoved()) {
+		merged.Removed = incoming.GetRemoved()
+		merged.Left = incoming.GetLeft()
+		if isLater(merged.GetRemoved(), merged.GetMark()) {
+			merged.Desired = desiredOf(merged.GetDesired(), merged.GetInventory())
+			dropInventory(merged)
 		}
 	}
 	switch {
-	case !later(news.GetMark(), out.GetRemoved()):
-	case out.GetInventory() == nil:
-		out.Inventory = news.GetInventory()
-		out.Mark = news.GetMark()
-		out.First = news.GetFirst()
-		out.Named = news.GetNamed()
+	case !isLater(incoming.GetMark(), merged.GetRemoved()): // no inventory, or one from before the removal
+	case merged.GetInventory() == nil:
+		merged.Inventory = incoming.GetInventory()
+		merged.Mark = incoming.GetMark()
+		merged.First = incoming.GetFirst()
+		merged.Named = incoming.GetNamed()
 	default:
-		mergeInventories(out, news)
+		mergeInventories(merged, incoming)
 	}
-	mergeLeft(out, news)
-	secret := secretSettings(out.GetInventory())
+	mergeLeft(merged, incoming)
+	secret := secretSettings(merged.GetInventory())
 	for _, setting := range secret {
 		setting.Desired = ""
 	}
-	events := slices.DeleteFunc(mergeEvents(out.GetEvents(), news.GetEvents()), func(e *fleetv1.CatalogEvent) bool {
-		return !out.GetLeft() && e.GetTime() < out.GetRemoved().GetTime() || secret[e.GetEvent().GetSubject()] != nil
+	events := slices.DeleteFunc(mergeEvents(merged.GetEvents(), incoming.GetEvents()), func(e *fleetv1.CatalogEvent) bool {
+		beforeRemoval := !merged.GetLeft() && e.GetTime() < merged.GetRemoved().GetTime()
+		aboutSecret := secret[e.GetEvent().GetSubject()] != nil
+		return beforeRemoval || aboutSecret
 	})
-	if events = withoutRepeats(events); len(events) > keepSetEvents {
+	events = withoutRepeats(events)
+	if len(events) > keepSetEvents {
 		events = events[:keepSetEvents]
 	}
 	slices.Reverse(events)
-	out.Events = events
-	out.Key = ""
-	if out.GetInventory() == nil {
-		out.Key = cmp.Or(held.GetKey(), held.GetInventory().GetOrigin().GetKey(), news.GetKey(), news.GetInventory().GetOrigin().GetKey())
+	merged.Events = events
+	merged.Key = ""
+	if merged.GetInventory() == nil {
+		merged.Key = cmp.Or(stored.GetKey(), stored.GetInventory().GetOrigin().GetKey(), incoming.GetKey(), incoming.GetInventory().GetOrigin().GetKey())
 	}
-	return out
+	return merged
 }
 
 // mergeLeft keeps the desired settings of a sensor that has left, and gives them back when it returns.
-func mergeLeft(into, news *fleetv1.CatalogDevice) {
+func mergeLeft(into, incoming *fleetv1.CatalogDevice) {
 	desired := into.GetDesired()
 	into.Desired = nil
 	if !into.GetLeft() {
 		return
 	}
-	if !later(into.GetRemoved(), news.GetRemoved()) {
-		desired = desiredOf(desired, news.GetDesired())
+	if !isLater(into.GetRemoved(), incoming.GetRemoved()) {
+		desired = desiredOf(desired, incoming.GetDesired())
 	}
 	if into.GetInventory() == nil {
 		into.Desired = bounded(desired, maxSetInventory)
@@ -153,7 +161,8 @@ func mergeLeft(into, news *fleetv1.CatalogDevice) {
 	}
 }
 
-// desiredOf returns an inventory with only the desired settings of some others, or nil if they have none.
+// desiredOf returns an inventory with only the desired settings of inventories, or nil if they have
+// none.
 func desiredOf(inventories ...*fleetv1.Inventory) *fleetv1.Inventory {
 	all := &fleetv1.Inventory{Sensor: &fleetv1.Sensor{}}
 	for _, inv := range inventories {
@@ -165,8 +174,8 @@ func desiredOf(inventories ...*fleetv1.Inventory) *fleetv1.Inventory {
 	return &fleetv1.Inventory{Sensor: all.GetSensor()}
 }
 
-// secretSettings returns those that the sensor marks as passwords, by name. An older poller may
-// have reported their values, and so may any before the sensor marked them.
+// secretSettings returns the settings that the sensor marks as passwords, by name. Their values may
+// have been reported all the same: by an older poller, or before the sensor marked them.
 func secretSettings(inv *fleetv1.Inventory) map[string]*fleetv1.Setting {
 	secret := map[string]*fleetv1.Setting{}
 	for _, setting := range inv.GetSensor().GetSettings() {
@@ -177,17 +186,20 @@ func secretSettings(inv *fleetv1.Inventory) map[string]*fleetv1.Setting {
 	return secret
 }
 
-func mergeInventories(into, news *fleetv1.CatalogDevice) {
-	older, named := news.GetInventory(), min(into.GetNamed(), news.GetNamed())
-	if later(news.GetMark(), into.GetMark()) {
+// mergeInventories merges two records that both have an inventory. The later inventory wins, but
+// keeps the desired settings of the older, and the earliest times of both.
+func mergeInventories(into, incoming *fleetv1.CatalogDevice) {
+	older := incoming.GetInventory()
+	earliestNamed := min(into.GetNamed(), incoming.GetNamed())
+	if isLater(incoming.GetMark(), into.GetMark()) {
 		older = into.GetInventory()
-		into.Inventory = news.GetInventory()
-		into.Mark = news.GetMark()
-		into.Named = news.GetNamed()
+		into.Inventory = incoming.GetInventory()
+		into.Mark = incoming.GetMark()
+		into.Named = incoming.GetNamed()
 	}
-	into.First = min(into.GetFirst(), news.GetFirst())
+	into.First = min(into.GetFirst(), incoming.GetFirst())
 	if labelOf(older) == labelOf(into.GetInventory()) {
-		into.Named = named
+		into.Named = earliestNamed
 	}
 	source.MergeDesired(into.GetInventory(), older)
 	if proto.Size(into.GetInventory()) > 2*maxSetInventory {

@@ -17,25 +17,27 @@ import (
 	"warren/internal/disk"
 )
 
-// The files of a source with many devices. The source's kind follows.
+// The names of a device set's two files, for records and for latest readings, are these prefixes
+// and the source's kind.
 const devicesPrefix, latestPrefix = "devices-", "latest-"
 
-// loadSets reads the devices in the folder of a source, before anybody else has c.
+// loadSets reads the device sets in the folder of a source. It runs before c is shared.
 func (c *Catalog) loadSets(source string) error {
 	if fleet.SourceOf(source) == "" {
 		return nil
 	}
-	files, first := os.ReadDir(filepath.Join(c.dir, source))
+	files, firstErr := os.ReadDir(filepath.Join(c.dir, source))
 	for _, f := range files {
 		if kind, ok := strings.CutPrefix(f.Name(), devicesPrefix); ok && !strings.HasSuffix(kind, disk.TempSuffix) {
-			first = cmp.Or(first, c.set(setKey{source, kind}).load())
+			firstErr = cmp.Or(firstErr, c.deviceSet(setKey{source, kind}).load())
 		}
 	}
-	return first
+	return firstErr
 }
 
+// load reads the set's records and latest readings into memory.
 func (s *deviceSet) load() error {
-	damaged, err := s.file.open(s.take)
+	damaged, err := s.file.scan(s.applyRecord)
 	if damaged {
 		s.catalog.log.Warn("skipped a damaged part of a file", "path", s.file.path)
 	}
@@ -43,37 +45,38 @@ func (s *deviceSet) load() error {
 	saved := &fleetv1.CatalogIndex{}
 	err = cmp.Or(err, s.catalog.readFile(s.readingsPath(), saved))
 	for _, entry := range saved.GetMachines() {
-		if d := s.devices[entry.GetNode()]; d != nil && d.present() {
-			d.summary.LastSeen, d.summary.Readings = entry.GetLastSeen(), entry.GetReadings()
+		if d := s.devices[entry.GetNode()]; d != nil && d.hasInventory() {
+			d.summary.LastSeen = entry.GetLastSeen()
+			d.summary.Readings = entry.GetReadings()
 			for name, value := range entry.GetReadings().GetValues() {
 				d.values = append(d.values, latestValue{unique.Make(name), value})
-				entry.Readings.Values = nil
+				entry.Readings.Values = nil // d.values holds them in less memory
 			}
 		}
 	}
 	return err
 }
 
-// update merges records into those that are held, and has the changes on disk when it returns.
-// It leaves out new devices while the source has a number of them.
-func (s *deviceSet) update(news []*fleetv1.CatalogDevice, most int) error {
-	news = slices.DeleteFunc(news, func(d *fleetv1.CatalogDevice) bool { return !clean(d) })
-	s.files.Lock()
-	defer s.files.Unlock()
-	changed, err := s.merged(news, most)
+// update merges incoming records into the stored records, and has the changes on disk when it
+// returns. It leaves out new devices once limit devices have an inventory.
+func (s *deviceSet) update(incoming []*fleetv1.CatalogDevice, limit int) error {
+	incoming = slices.DeleteFunc(incoming, func(d *fleetv1.CatalogDevice) bool { return !sanitiseRecord(d) })
+	s.fileMu.Lock()
+	defer s.fileMu.Unlock()
+	changed, err := s.mergeWithStored(incoming, limit)
 	if err == nil && len(changed) == 0 {
 		return nil
 	}
-	var places []recordPlace
+	var spans []recordSpan
 	if err == nil {
-		places, err = s.file.append(changed)
+		spans, err = s.file.append(changed)
 	}
-	for i, at := range places {
-		s.take(changed[i], at)
+	for i, span := range spans {
+		s.applyRecord(changed[i], span)
 	}
 	s.announce()
 	if err == nil && (s.file.wasteful() || s.file.holdsSecret) {
-		if err := s.file.compact(s.places()); err != nil {
+		if err := s.file.compact(s.spans()); err != nil {
 			s.catalog.log.Warn("could not compact a file", "path", s.file.path, "err", err)
 		}
 	}
@@ -83,49 +86,51 @@ func (s *deviceSet) update(news []*fleetv1.CatalogDevice, most int) error {
 	return err
 }
 
-// merged gives the records that news change, as they are afterwards. The caller holds s.files.
-func (s *deviceSet) merged(news []*fleetv1.CatalogDevice, most int) (changed []*fleetv1.CatalogDevice, err error) {
+// mergeWithStored merges incoming records with the stored records, and returns those that change.
+// It writes nothing, but notes refused devices and newly marked passwords. The caller holds
+// s.fileMu.
+func (s *deviceSet) mergeWithStored(incoming []*fleetv1.CatalogDevice, limit int) (changed []*fleetv1.CatalogDevice, err error) {
 	reader := s.file.reader()
 	defer reader.close()
 	s.mu.Lock()
-	present, held := s.present, len(s.devices)
+	present, total := s.present, len(s.devices)
 	s.mu.Unlock()
-	index := map[string]int{}
-	for _, one := range news {
+	indexInChanged := map[string]int{}
+	for _, record := range incoming {
 		var before *fleetv1.CatalogDevice
-		i, again := index[one.GetId()]
-		d := s.find(one.GetId())
-		if again {
+		i, repeated := indexInChanged[record.GetId()]
+		d := s.find(record.GetId())
+		if repeated {
 			before = changed[i]
 		} else if before, err = reader.read(d); err != nil {
 			return nil, err
 		}
-		after := merge(before, one)
-		had := before.GetInventory() != nil
-		has := after.GetInventory() != nil
-		isNew := d == nil && !again
-		if !again && d != nil {
-			had = s.isPresent(d) // its record may be damaged
+		after := mergeRecords(before, record)
+		hadInventory := before.GetInventory() != nil
+		hasInventory := after.GetInventory() != nil
+		isNew := d == nil && !repeated
+		if !repeated && d != nil {
+			hadInventory = s.hasInventory(d) // its record may be damaged
 		}
 		switch {
-		case has && !had && present >= most, isNew && held >= maxHeld:
+		case hasInventory && !hadInventory && present >= limit, isNew && total >= maxSetDevices:
 			s.mu.Lock()
-			s.refused = time.Now()
+			s.lastRefused = time.Now()
 			s.mu.Unlock()
 			continue
 		case proto.Equal(before, after):
 			continue
-		case again:
+		case repeated:
 			changed[i] = after
 		default:
-			index[one.GetId()] = len(changed)
+			indexInChanged[record.GetId()] = len(changed)
 			changed = append(changed, after)
 		}
-		if had && len(secretSettings(after.GetInventory())) > len(secretSettings(before.GetInventory())) {
+		if hadInventory && len(secretSettings(after.GetInventory())) > len(secretSettings(before.GetInventory())) {
 			s.file.holdsSecret = true
 		}
-		present = present + oneIf(has) - oneIf(had)
-		held += oneIf(isNew)
+		present = present + oneIf(hasInventory) - oneIf(hadInventory)
+		total += oneIf(isNew)
 	}
 	return changed, nil
 }
@@ -137,40 +142,45 @@ func oneIf(b bool) int {
 	return 0
 }
 
-func (s *deviceSet) find(id string) *heldDevice {
+func (s *deviceSet) find(id string) *setDevice {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.devices[id]
 }
 
-func (s *deviceSet) isPresent(d *heldDevice) bool {
+func (s *deviceSet) hasInventory(d *setDevice) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return d.present()
+	return d.hasInventory()
 }
 
-func (s *deviceSet) places() (out []*recordPlace) {
+// spans returns a pointer to the span of each device that has a record.
+func (s *deviceSet) spans() (out []*recordSpan) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, d := range s.devices {
-		if d.place.size > 0 {
-			out = append(out, &d.place)
+		if d.span.size > 0 {
+			out = append(out, &d.span)
 		}
 	}
 	return out
 }
 
-// take brings memory into line with a record in the file, and uses the record up. The caller holds s.files.
-func (s *deviceSet) take(record *fleetv1.CatalogDevice, at recordPlace) {
+// applyRecord updates the device in memory from its record in the file. It takes ownership of
+// record. The caller holds s.fileMu.
+func (s *deviceSet) applyRecord(record *fleetv1.CatalogDevice, span recordSpan) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	d, inv := s.ensure(record.GetId()), record.GetInventory()
-	s.file.live, s.present = s.file.live+at.size-d.place.size, s.present+oneIf(inv != nil)-oneIf(d.present())
-	if inv != nil && d.awaited != 0 {
-		d.awaited = 0
+	d := s.ensureDevice(record.GetId())
+	inv := record.GetInventory()
+	s.file.liveBytes += span.size - d.span.size
+	s.present += oneIf(inv != nil) - oneIf(d.hasInventory())
+	if inv != nil && d.awaitedAt != 0 {
+		d.awaitedAt = 0
 		s.awaited--
 	}
-	removed, summary := inv == nil && d.present(), d.revise()
+	removed := inv == nil && d.hasInventory()
+	summary := d.editSummary()
 	if removed {
 		summary.LastSeen = 0
 		summary.Readings = nil
@@ -181,27 +191,29 @@ func (s *deviceSet) take(record *fleetv1.CatalogDevice, at recordPlace) {
 	summary.Macs = nil
 	summary.Unread = inv.GetUnread()
 	summariseAddresses(summary, inv)
-	summary.Inventory = brief(inv)
-	d.place = at
-	d.first = record.GetFirst()
-	d.named = record.GetNamed()
-	d.removed = record.GetRemoved().GetTime()
-	d.event = 0
+	summary.Inventory = searchable(inv)
+	d.span = span
+	d.firstReported = record.GetFirst()
+	d.labelSince = record.GetNamed()
+	d.removedAt = record.GetRemoved().GetTime()
+	d.newestEvent = 0
 	for _, e := range record.GetEvents() {
-		d.event = max(d.event, e.GetTime())
+		d.newestEvent = max(d.newestEvent, e.GetTime())
 	}
-	s.newest = max(s.newest, summary.GetReported())
+	s.newestInventory = max(s.newestInventory, summary.GetReported())
 	s.journal.Add(d, s.catalog.setVersion.Add(1))
 	s.publish(d)
 }
 
-// brief is what searches need of an inventory, with which it shares memory.
-func brief(inv *fleetv1.Inventory) *fleetv1.Inventory {
+// searchable returns the part of an inventory that searches need. It shares memory with inv, and
+// clears some fields of inv that searches do not need.
+func searchable(inv *fleetv1.Inventory) *fleetv1.Inventory {
 	if inv == nil {
 		return nil
 	}
 	if inv.Sensor != nil {
-		inv.Sensor.Units, inv.Sensor.Usual = nil, nil
+		inv.Sensor.Units = nil
+		inv.Sensor.Usual = nil
 	}
 	if inv.Hardware != nil {
 		inv.Hardware.MemoryModules = nil
@@ -220,7 +232,7 @@ func brief(inv *fleetv1.Inventory) *fleetv1.Inventory {
 func (s *deviceSet) announce() {
 	c := s.catalog
 	s.mu.Lock()
-	mark := &fleetv1.CatalogMark{Stream: c.epoch, Sequence: s.journal.Version(), Time: s.newest}
+	mark := &fleetv1.CatalogMark{Stream: c.epoch, Sequence: s.journal.Version(), Time: s.newestInventory}
 	s.mu.Unlock()
 	c.mu.Lock()
 	m := c.ensure(s.source)
@@ -228,13 +240,13 @@ func (s *deviceSet) announce() {
 	c.index(m, s.lane(), &fleetv1.CatalogLane{Mark: mark})
 }
 
-// read gives a device's record as if it were the file of a lane.
+// read returns the inventory or the events of a device, in the form that a member's lane has.
 func (s *deviceSet) read(id string, lane fleet.Lane) (*fleetv1.CatalogLane, error) {
 	if lane != fleet.Inventory && lane != fleet.Events {
 		return &fleetv1.CatalogLane{}, nil
 	}
-	s.files.RLock()
-	defer s.files.RUnlock()
+	s.fileMu.RLock()
+	defer s.fileMu.RUnlock()
 	reader := s.file.reader()
 	defer reader.close()
 	record, err := reader.read(s.find(id))
@@ -251,8 +263,9 @@ func (s *deviceSet) readingsPath() string {
 	return s.catalog.path(s.source, fleet.Lane(latestPrefix+s.kind))
 }
 
-// readings are d's latest, with its values. The caller holds the set's mu.
-func (d *heldDevice) readings() *fleetv1.LatestReadings {
+// readings returns the device's latest readings, including its sensor values. The caller holds the
+// set's mu, or owns d.
+func (d *setDevice) readings() *fleetv1.LatestReadings {
 	if len(d.values) == 0 {
 		return d.summary.GetReadings()
 	}
@@ -264,15 +277,16 @@ func (d *heldDevice) readings() *fleetv1.LatestReadings {
 	return out
 }
 
+// saveReadings writes the latest readings of all devices to their file, if any have changed.
 func (s *deviceSet) saveReadings() error {
 	s.mu.Lock()
-	var devices []heldDevice
-	if s.unsaved {
+	var devices []setDevice
+	if s.unsavedReadings {
 		for _, d := range s.devices {
-			devices = append(devices, heldDevice{summary: d.summary, values: d.values})
+			devices = append(devices, setDevice{summary: d.summary, values: d.values})
 		}
 	}
-	s.unsaved = false
+	s.unsavedReadings = false
 	s.mu.Unlock()
 	if len(devices) == 0 {
 		return nil

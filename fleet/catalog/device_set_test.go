@@ -263,7 +263,7 @@ func TestTheFileOfADeviceSetIsCompactedAndOutlastsDamage(t *testing.T) {
 	c.report("web", 30, 0, sensor("d", "last"))
 	c.holds("c", "third")
 	data := must(os.ReadFile(c.devicesFile()))
-	if len(data) > 2*leastWaste {
+	if len(data) > 2*minWaste {
 		t.Errorf("the file has %d bytes", len(data))
 	}
 	data = append(bytes.Replace(data, []byte("damaged"), []byte("DAM"), 1), data[:20]...)
@@ -291,7 +291,7 @@ func TestDevicesOfASetAreForgottenInTheEnd(t *testing.T) {
 		held := func(after time.Duration, want int) {
 			t.Helper()
 			time.Sleep(after)
-			set.forget()
+			set.prune()
 			same(t, "devices in memory", len(set.devices), want)
 		}
 		held(time.Minute, 3)
@@ -313,8 +313,8 @@ func FuzzRecordFile(f *testing.F) {
 		file := recordFile{path: filepath.Join(t.TempDir(), "devices"), size: int64(len(before))}
 		same(t, "error", os.WriteFile(file.path, before, 0o600), nil)
 		want := must(file.append([]*fleetv1.CatalogDevice{{Id: "last"}}))[0]
-		var got recordPlace
-		must(file.open(func(_ *fleetv1.CatalogDevice, at recordPlace) { got = at }))
+		var got recordSpan
+		must(file.scan(func(_ *fleetv1.CatalogDevice, at recordSpan) { got = at }))
 		if got != want {
 			t.Errorf("the last record is at %v, want %v", got, want)
 		}

@@ -157,7 +157,7 @@ func (c *Catalog) storePolls(poller *machine, b *fleetv1.Batch, polls []Poll) (s
 		}
 	}
 	for set, polls := range bySet {
-		if err := set.update(reportsOf(b, polls), c.limit(set)); err != nil {
+		if err := set.update(recordsOfPolls(b, polls), c.limit(set)); err != nil {
 			return 0, err
 		}
 	}

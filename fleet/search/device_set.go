@@ -11,7 +11,8 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// sensorFields are unknown for other devices, but for area and drift, which anything can lack.
+// sensorFields returns the search fields of sensors. For other devices they are unknown, except
+// that area is empty and drift is false.
 func sensorFields() []field {
 	type setting = fleetv1.Setting
 	sensor := section[fleetv1.Sensor](func(d *Device) *fleetv1.Sensor { return d.Summary.GetInventory().GetSensor() })
@@ -41,14 +42,14 @@ func sensorFields() []field {
 		{"drift", "whether a sensor keeps reporting another value than was asked for", value{"bool", Summary, func(d *Device) ref.Val {
 			return types.Bool(slices.ContainsFunc(d.Summary.GetInventory().GetSensor().GetSettings(), (*setting).GetDrifted))
 		}}},
-		{"drifted", "settings that have drifted", sensor.list(drifted)},
+		{"drifted", "settings that have drifted", sensor.list(driftedSettings)},
 	}
 }
 
-func drifted(s *fleetv1.Sensor) (names []string) {
-	for _, one := range s.GetSettings() {
-		if one.GetDrifted() {
-			names = append(names, one.GetName())
+func driftedSettings(s *fleetv1.Sensor) (names []string) {
+	for _, setting := range s.GetSettings() {
+		if setting.GetDrifted() {
+			names = append(names, setting.GetName())
 		}
 	}
 	return names
@@ -76,13 +77,13 @@ func vmFields() []field {
 }
 
 func stringMap(m map[string]string) ref.Val {
-	if m == nil { // JSON has an object for it
+	if m == nil { // so that JSON shows an empty object, and not null
 		m = map[string]string{}
 	}
 	return types.NewStringStringMap(types.DefaultTypeAdapter, m)
 }
 
-// pairs are the entries of a map as KEY=VALUE, by key.
+// pairs returns the entries of a map as KEY=VALUE, sorted by key.
 func pairs(m map[string]string) (out []string) {
 	for _, key := range slices.Sorted(maps.Keys(m)) {
 		out = append(out, key+"="+m[key])
@@ -90,8 +91,9 @@ func pairs(m map[string]string) (out []string) {
 	return out
 }
 
-// classWith is the class of the devices that alone have a field which can be unknown, or empty.
-func classWith(path string) string {
+// classOfField returns the only class of devices for which a field can be known, for the fields
+// whose absence is counted as undecided. It is empty for all other fields.
+func classOfField(path string) string {
 	switch {
 	case path == "battery":
 		return "sensor"
@@ -101,6 +103,6 @@ func classWith(path string) string {
 	return ""
 }
 
-func isOf(d *Device, classes []string) bool {
+func hasClass(d *Device, classes []string) bool {
 	return slices.Contains(classes, d.Summary.GetInventory().GetClass())
 }

@@ -99,7 +99,7 @@ func (e *expression) rewrite(x ast.NavigableExpr) {
 		for _, f := range e.fields {
 			switch full := "device." + f.path; {
 			case path == full, path == "device.source" && f.path == "source.name" && usedAsText(x):
-				if class := classWith(f.path); class != "" {
+				if class := classOfField(f.path); class != "" {
 					e.about = append(e.about, class)
 				}
 				e.bind(x, f)
@@ -276,7 +276,7 @@ func (e *expression) judgeCohort(d *Device) Verdict {
 	}
 	e.device, e.differs = d, false
 	switch v, err := e.evaluate(e); {
-	case err != nil, v == Undecided && (e.differs || isOf(d, e.about)): // a mistake is then found at a device, which has a name
+	case err != nil, v == Undecided && (e.differs || hasClass(d, e.about)): // a mistake is then found at a device, which has a name
 		return Undecided
 	case v == Yes:
 		return Yes

@@ -212,7 +212,7 @@ func (f *finding) keepMatching(devices []Device, verdicts []Verdict, queries ...
 	for i, v := range verdicts {
 		if v == Yes {
 			kept = append(kept, devices[i])
-		} else if v == Undecided && slices.ContainsFunc(queries, func(q *Query) bool { return isOf(&devices[i], q.about) }) {
+		} else if v == Undecided && slices.ContainsFunc(queries, func(q *Query) bool { return hasClass(&devices[i], q.about) }) {
 			f.undecided++
 		}
 	}

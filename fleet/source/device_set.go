@@ -18,43 +18,46 @@ const AreaSetting = "area"
 // SecretValue is what inventories have in place of a setting that its sensor marks as a password.
 const SecretValue = "[secret]"
 
-// MaxDevicesOption limits the devices of a source that has many.
+// MaxDevicesOption is the option that limits the size of a source's device set.
 const MaxDevicesOption = "max-devices"
 
-// Many tells whether a source is a broker or an account with many devices.
+// HasDeviceSet reports whether a source is a broker or an account, behind which there is a set of
+// sensors or virtual machines.
 func HasDeviceSet(s *agentlessv1.Source) bool { return KindOf(s.GetKind()).GetMany() }
 
-// MaxDevices is how many devices a source with many may have.
+// MaxDevices returns how many devices the device set of a source may have.
 func MaxDevices(k *agentlessv1.Kind, s *agentlessv1.Source) int {
-	n, _ := strconv.Atoi(Value(k, s, MaxDevicesOption)) // Check has seen it
+	n, _ := strconv.Atoi(Value(k, s, MaxDevicesOption)) // Check has validated the value
 	return n
 }
 
-// DeviceNames gives the two names that a device of a source can have. It has the first,
-// LABEL.SOURCE, unless a device that was known earlier has that.
+// DeviceNames returns the two names that a device of a device set can have. The device has the
+// usual name, LABEL.SOURCE, unless a device that was known earlier has taken it. The distinct name
+// adds six digits of the device's ID to the label.
 func DeviceNames(s *agentlessv1.Source, origin *fleetv1.Origin) (usual, distinct string) {
 	label := identity.Label(cmp.Or(origin.GetName(), origin.GetKey()))
 	suffix := "-" + fleet.DeviceID(s.GetId(), origin.GetKey())[fleet.SourceIDLength:][:6]
 	return label + "." + s.GetName(), identity.Suffixed(label, suffix) + "." + s.GetName()
 }
 
-// MergeDesired changes into, so that each of its settings has the later wish of both
-// inventories. Pollers and controllers merge alike, so a wish outlasts a take-over.
+// MergeDesired copies the desired value of each setting from one inventory into another, if it was
+// asked for later than the value there. Pollers and controllers merge alike, so a desired value
+// outlasts a change of poller.
 func MergeDesired(into, from *fleetv1.Inventory) {
-	for _, theirs := range from.GetSensor().GetSettings() {
-		if theirs.GetAsked() == 0 || into.GetSensor() == nil {
+	for _, incoming := range from.GetSensor().GetSettings() {
+		if incoming.GetAsked() == 0 || into.GetSensor() == nil {
 			continue
 		}
-		i, found := slices.BinarySearchFunc(into.Sensor.Settings, theirs.GetName(), func(s *fleetv1.Setting, name string) int { return strings.Compare(s.GetName(), name) })
+		i, found := slices.BinarySearchFunc(into.Sensor.Settings, incoming.GetName(), func(s *fleetv1.Setting, name string) int { return strings.Compare(s.GetName(), name) })
 		if !found {
-			into.Sensor.Settings = slices.Insert(into.Sensor.Settings, i, &fleetv1.Setting{Name: theirs.GetName()})
+			into.Sensor.Settings = slices.Insert(into.Sensor.Settings, i, &fleetv1.Setting{Name: incoming.GetName()})
 		}
-		if ours := into.Sensor.Settings[i]; ours.GetAsked() < theirs.GetAsked() {
-			ours.Desired = theirs.GetDesired()
-			ours.Asked = theirs.GetAsked()
-			ours.Drifted = false
-			if ours.GetName() == AreaSetting {
-				into.Area = cmp.Or(ours.GetDesired(), ours.GetReported())
+		if setting := into.Sensor.Settings[i]; setting.GetAsked() < incoming.GetAsked() {
+			setting.Desired = incoming.GetDesired()
+			setting.Asked = incoming.GetAsked()
+			setting.Drifted = false
+			if setting.GetName() == AreaSetting {
+				into.Area = cmp.Or(setting.GetDesired(), setting.GetReported())
 			}
 		}
 	}

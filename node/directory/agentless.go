@@ -131,7 +131,7 @@ func (f *Finder) record(ctx context.Context, word string) (*fleetv1.DeviceRecord
 		if record, ok := f.named(strings.TrimSpace(word), polled); ok {
 			return record, nil
 		}
-		if source, itself := f.sourceOf(strings.TrimSpace(word), f.Sources(ctx)); itself {
+		if source, itself := f.setSourceOf(strings.TrimSpace(word), f.Sources(ctx)); itself {
 			return source, nil
 		} else if source != nil {
 			found, err := f.findNamed(ctx, &fleetv1.FindRequest{Names: []string{strings.TrimSpace(word)}, RecordsOnly: true})

@@ -16,11 +16,11 @@ import (
 	"warren/node/fault"
 )
 
-// MaxMany bounds the devices of sources with many that SelectedWithMany gives.
+// MaxFromDeviceSets is the most devices that SelectedWithDeviceSets returns from device sets.
 const MaxFromDeviceSets = 20_000
 
-// Sources are the records of the sources with many devices that the caller may read. Where no
-// controller answers, they are the last known ones, as unknown.
+// Sources returns the records of the sources with a device set that the caller may read. If no
+// controller answers, it returns the last known records, with the state unknown.
 func (f *Finder) Sources(ctx context.Context) (out []*fleetv1.DeviceRecord) {
 	known, err := f.polled(ctx)
 	if known == nil {
@@ -34,8 +34,8 @@ func (f *Finder) Sources(ctx context.Context) (out []*fleetv1.DeviceRecord) {
 	return out
 }
 
-// ManyRevision changes with the devices of these sources, other than with their readings. It is 0
-// where there are none, or no controller answers.
+// DeviceSetRevision returns a number that changes when a device in those device sets does, other
+// than in its readings. It is 0 if there are no device sets, or no controller answers.
 func (f *Finder) DeviceSetRevision(ctx context.Context) uint64 {
 	if known, err := f.polled(ctx); known != nil && err == nil {
 		return known.DeviceSetRevision
@@ -43,77 +43,79 @@ func (f *Finder) DeviceSetRevision(ctx context.Context) uint64 {
 	return 0
 }
 
-// sourceOf gives the source with many that a word names, or whose device it would name. A member
-// of that name comes first.
-func (f *Finder) sourceOf(word string, sources []*fleetv1.DeviceRecord) (source *fleetv1.DeviceRecord, itself bool) {
+// setSourceOf returns the source that a word names, in which case itself is true, or the source to
+// whose device set the named device would belong. It returns nil for the name of a member, which
+// takes precedence, and for a group or an expression.
+func (f *Finder) setSourceOf(word string, sources []*fleetv1.DeviceRecord) (source *fleetv1.DeviceRecord, itself bool) {
 	if _, member := f.devices.log().DeviceByName(word); member || search.Group(word) != nil || search.IsExpression(word) {
 		return nil, false
 	}
 	word = strings.ToLower(word)
-	_, behind, _ := strings.Cut(word, ".")
+	_, afterDot, _ := strings.Cut(word, ".")
 	for _, s := range sources {
 		switch {
 		case word == s.GetName(), word == s.GetId():
 			return s, true
-		case behind == s.GetName(), fleet.SourceOf(word) == fleet.SourceOf(s.GetId()):
+		case afterDot == s.GetName(), fleet.SourceOf(word) == fleet.SourceOf(s.GetId()):
 			return s, false
 		}
 	}
 	return nil, false
 }
 
-// split applies a selector to devices, and says what to ask a controller about the devices of
-// sources with many. That is nil where the selector can stand for none of them. No words stand
-// for all, and then the revoked machines stay.
-func (f *Finder) split(ctx context.Context, selector []string, devices []search.Device) (chosen []search.Device, many *fleetv1.FindRequest, err error) {
+// splitSelector applies a selector to devices, and returns the query that asks a controller for the
+// selected devices of device sets. The query is nil if the selector can select none of those. An
+// empty selector selects everything, including revoked machines.
+func (f *Finder) splitSelector(ctx context.Context, selector []string, devices []search.Device) (chosen []search.Device, setQuery *fleetv1.FindRequest, err error) {
 	sources := f.Sources(ctx)
 	switch {
 	case len(selector) == 0 && len(sources) == 0:
 		return devices, nil, nil
 	case len(selector) == 0:
 		return devices, &fleetv1.FindRequest{}, nil
-	case len(sources) == 0 || len(selector) > MaxSelector: // which Selected refuses
+	case len(sources) == 0 || len(selector) > MaxSelector: // Selected refuses so long a selector
 		chosen, err = f.Selected(ctx, selector, devices)
 		return chosen, nil, err
 	}
-	many = &fleetv1.FindRequest{}
-	var others []string
+	setQuery = &fleetv1.FindRequest{}
+	var otherWords []string
 	for _, word := range selector {
 		word = strings.TrimSpace(word)
-		switch source, itself := f.sourceOf(word, sources); {
+		switch source, itself := f.setSourceOf(word, sources); {
 		case source == nil:
-			others = append(others, word)
+			otherWords = append(otherWords, word)
 		case !itself:
-			many.Names = append(many.Names, word)
+			setQuery.Names = append(setQuery.Names, word)
 		default:
 			if saved, err := f.savedQuery(ctx, word, false); err != nil || saved != "" {
 				return nil, nil, cmp.Or(err, ambiguous(word, source.GetId()))
 			}
-			many.Terms = append(many.Terms, fmt.Sprintf("device.source.name == %q", source.GetName()))
+			setQuery.Terms = append(setQuery.Terms, fmt.Sprintf("device.source.name == %q", source.GetName()))
 		}
 	}
-	if len(others) > 0 {
-		if chosen, err = f.Selected(ctx, others, devices); err != nil {
+	if len(otherWords) > 0 {
+		if chosen, err = f.Selected(ctx, otherWords, devices); err != nil {
 			return nil, nil, err
 		}
 	}
-	for _, word := range others {
-		switch in := search.Group(word); {
-		case in != nil && slices.ContainsFunc(sources, in): // their devices are in the same groups
-			many.Groups = append(many.Groups, word)
-		case in == nil && (search.IsExpression(word) || f.Saved[word] != ""):
-			many.Terms = append(many.Terms, cmp.Or(f.Saved[word], word))
+	for _, word := range otherWords {
+		switch inGroup := search.Group(word); {
+		case inGroup != nil && slices.ContainsFunc(sources, inGroup): // a device set is in the groups of its source
+			setQuery.Groups = append(setQuery.Groups, word)
+		case inGroup == nil && (search.IsExpression(word) || f.Saved[word] != ""):
+			setQuery.Terms = append(setQuery.Terms, cmp.Or(f.Saved[word], word))
 		}
 	}
-	if len(many.GetNames())+len(many.GetGroups())+len(many.GetTerms()) == 0 {
-		many = nil
+	if len(setQuery.GetNames())+len(setQuery.GetGroups())+len(setQuery.GetTerms()) == 0 {
+		setQuery = nil
 	}
-	return chosen, many, nil
+	return chosen, setQuery, nil
 }
 
-// find asks a controller for as many pages as the limit of req takes, or for all where it has none.
-func (f *Finder) find(ctx context.Context, req *fleetv1.FindRequest) (out *fleetv1.FindResponse, _ error) {
-	if f.summaries == nil && f.agentless == nil && f.blind != nil { // one wait was enough
+// find runs a query on a controller. It fetches pages until the limit of req is reached, or all
+// pages if req has no limit.
+func (f *Finder) find(ctx context.Context, req *fleetv1.FindRequest) (result *fleetv1.FindResponse, _ error) {
+	if f.summaries == nil && f.agentless == nil && f.blind != nil { // a controller has failed to answer before, so do not wait again
 		return nil, f.refusal(needsController)
 	}
 	req = proto.CloneOf(req)
@@ -128,14 +130,15 @@ func (f *Finder) find(ctx context.Context, req *fleetv1.FindRequest) (out *fleet
 			return nil, f.blind
 		case f.blind != nil:
 			return nil, f.refusal(needsController)
-		case out == nil:
-			out = page
+		case result == nil:
+			result = page
 		default:
-			out.Devices = append(out.Devices, page.GetDevices()...)
+			result.Devices = append(result.Devices, page.GetDevices()...)
 		}
 		n := len(page.GetDevices())
-		if !page.GetMore() || n == 0 || req.GetLimit() > 0 && uint32(n) >= req.GetLimit() {
-			return out, nil
+		limitReached := req.GetLimit() > 0 && uint32(n) >= req.GetLimit()
+		if !page.GetMore() || n == 0 || limitReached {
+			return result, nil
 		}
 		last := page.GetDevices()[n-1].GetRecord().GetName()
 		if last <= req.GetAfter() {
@@ -151,11 +154,11 @@ func (f *Finder) find(ctx context.Context, req *fleetv1.FindRequest) (out *fleet
 
 const needsController = "only controllers know the devices of brokers, clouds and hypervisors"
 
-// findNamed is find, and refuses a name that no device has.
+// findNamed is like find, but returns an error if req has a name that no device has.
 func (f *Finder) findNamed(ctx context.Context, req *fleetv1.FindRequest) (*fleetv1.FindResponse, error) {
 	found, err := f.find(ctx, req)
 	for _, word := range found.GetUnknown() {
-		if source, _ := f.sourceOf(word, f.Sources(ctx)); source != nil {
+		if source, _ := f.setSourceOf(word, f.Sources(ctx)); source != nil {
 			return nil, fault.New(fault.NotFound, "source %s has no device %.100q", source.GetName(), word).
 				Try("warren devices 'device.source == %q'", source.GetName()).Says(fault.NoDevice, word)
 		}
@@ -163,9 +166,9 @@ func (f *Finder) findNamed(ctx context.Context, req *fleetv1.FindRequest) (*flee
 	return found, err
 }
 
-// findOrNote says in out that the devices are missing where no controller answers, unless some
-// were asked for by name.
-func (f *Finder) findOrNote(ctx context.Context, req *fleetv1.FindRequest, out *fleetv1.SearchResponse) (*fleetv1.FindResponse, error) {
+// findOrNote is like findNamed. If no controller answers, it notes in response that the device sets
+// are missing, and returns nil without an error, unless req asks for devices by name.
+func (f *Finder) findOrNote(ctx context.Context, req *fleetv1.FindRequest, response *fleetv1.SearchResponse) (*fleetv1.FindResponse, error) {
 	found, err := f.findNamed(ctx, req)
 	if err == nil || fault.KindOf(err) == fault.Invalid || len(req.GetNames()) > 0 || f.blind == nil {
 		return found, err
@@ -174,12 +177,12 @@ func (f *Finder) findOrNote(ctx context.Context, req *fleetv1.FindRequest, out *
 	for _, s := range f.Sources(ctx) {
 		names = append(names, s.GetName())
 	}
-	whose := strings.Join(names, ", ")
+	sourceNames := strings.Join(names, ", ")
 	if len(names) > 3 {
-		whose = fmt.Sprintf("%d sources", len(names))
+		sourceNames = fmt.Sprintf("%d sources", len(names))
 	}
-	note := fmt.Sprintf("The devices of %s are missing: %s.", whose, fault.Of(f.blind).Message)
-	out.NoAgentless = strings.TrimSpace(out.GetNoAgentless() + " " + note)
+	note := fmt.Sprintf("The devices of %s are missing: %s.", sourceNames, fault.Of(f.blind).Message)
+	response.NoAgentless = strings.TrimSpace(response.GetNoAgentless() + " " + note)
 	return nil, nil
 }
 
@@ -191,18 +194,18 @@ func devicesOf(found *fleetv1.FindResponse) []search.Device {
 	return out
 }
 
-// SelectedWithMany is Selected, and also gives, by name and with their summaries, the devices of
-// sources with many that a word stands for. The name of such a source stands for all its devices.
-// Those that are not named themselves also have to match filter, an expression that may be empty.
-// It gives all of them or an error, and at most MaxMany.
-func (f *Finder) SelectedWithDeviceSets(ctx context.Context, selector []string, devices []search.Device, filter string) (chosen, many []search.Device, err error) {
+// SelectedWithDeviceSets is like Selected, and also returns the selected devices of device sets,
+// sorted by name and with their summaries. The name of a source selects its whole device set. A
+// device that is not itself named also has to match filter, an expression that may be empty. The
+// result is never cut: more than MaxFromDeviceSets devices are an error.
+func (f *Finder) SelectedWithDeviceSets(ctx context.Context, selector []string, devices []search.Device, filter string) (chosen, inSets []search.Device, err error) {
 	if len(selector) == 0 {
 		selector = []string{"true"}
 	}
 	if _, err := f.polled(ctx); err != nil && filter != "false" {
 		return nil, nil, err
 	}
-	chosen, req, err := f.split(ctx, selector, devices)
+	chosen, req, err := f.splitSelector(ctx, selector, devices)
 	if err != nil || req == nil {
 		return chosen, nil, err
 	}
@@ -219,24 +222,26 @@ func (f *Finder) SelectedWithDeviceSets(ctx context.Context, selector []string, 
 		if err != nil {
 			return nil, nil, err
 		}
-		many = append(many, devicesOf(found)...)
+		inSets = append(inSets, devicesOf(found)...)
 		total = max(total, int(found.GetTotal()))
 		f.Undecided += found.GetUndecided()
 	}
-	slices.SortStableFunc(many, byName)
-	many = slices.CompactFunc(many, func(a, b search.Device) bool { return a.Record.GetId() == b.Record.GetId() })
-	if total = max(total, len(many)); total > MaxFromDeviceSets {
+	slices.SortStableFunc(inSets, byName)
+	inSets = slices.CompactFunc(inSets, func(a, b search.Device) bool { return a.Record.GetId() == b.Record.GetId() })
+	total = max(total, len(inSets))
+	if total > MaxFromDeviceSets {
 		return nil, nil, fault.New(fault.Invalid, "the selector stands for %d devices without an agent, but may stand for at most %d", total, MaxFromDeviceSets).
 			Try("one source, area or model at a time")
 	}
-	return chosen, many, nil
+	return chosen, inSets, nil
 }
 
-// Records gives, by name, the records of those devices of sources with many that have these IDs.
+// Records returns the records of the devices with these IDs, sorted by name. It ignores IDs that
+// are not in a device set.
 func (f *Finder) Records(ctx context.Context, ids []string) (out []*fleetv1.DeviceRecord, _ error) {
 	sources := f.Sources(ctx)
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
-		source, itself := f.sourceOf(id, sources)
+		source, itself := f.setSourceOf(id, sources)
 		return source == nil || itself
 	})
 	if len(ids) == 0 {
@@ -245,8 +250,8 @@ func (f *Finder) Records(ctx context.Context, ids []string) (out []*fleetv1.Devi
 	return f.records(ctx, &fleetv1.FindRequest{Names: ids})
 }
 
-// ManyThrough gives, by name, the records of the devices of sources with many that match an
-// expression and that c may read.
+// DeviceSetRecords returns the records of the devices in device sets that match an expression and
+// that the client c may read, sorted by name.
 func (x *Devices) DeviceSetRecords(ctx context.Context, c fleetv1connect.CatalogServiceClient, filter string) ([]*fleetv1.DeviceRecord, error) {
 	return (&Finder{devices: x, catalog: c}).records(ctx, &fleetv1.FindRequest{Query: filter})
 }

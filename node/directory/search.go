@@ -233,7 +233,7 @@ func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest, agentle
 	}
 	switch selector := req.GetSelector(); {
 	case agentless:
-		devices, setQuery, err = f.split(ctx, selector, devices)
+		devices, setQuery, err = f.splitSelector(ctx, selector, devices)
 	case len(selector) > 0:
 		devices, err = f.Selected(ctx, selector, devices)
 	}

@@ -39,7 +39,7 @@ func (s Service) Describe(ctx context.Context, req *fleetv1.DescribeRequest) (*f
 	}
 	d, out := search.Device{Record: record}, &fleetv1.DescribeResponse{}
 	if record.GetAgentless() != nil {
-		_, out.IsSource = f.sourceOf(record.GetId(), f.Sources(ctx))
+		_, out.IsSource = f.setSourceOf(record.GetId(), f.Sources(ctx))
 	}
 	if !record.GetRevoked() && record.GetRole() != client.RoleClient {
 		f.ask(ctx, false, func(ctx context.Context) error {
@@ -105,7 +105,7 @@ func (s Service) SaveSearch(ctx context.Context, req *fleetv1.SaveSearchRequest)
 	if _, ok := f.named(name, all); ok {
 		return nil, fault.New(fault.Invalid, "%q is a device", name).Try("another name for the search")
 	}
-	if source, _ := f.sourceOf(name, f.Sources(ctx)); source != nil {
+	if source, _ := f.setSourceOf(name, f.Sources(ctx)); source != nil {
 		return nil, fault.New(fault.Invalid, "%q is a source", name).Try("another name for the search")
 	}
 	if _, err := f.judge(ctx, query, all); err != nil {

@@ -28,34 +28,36 @@ func (r *Runner) SubmitMany(ctx context.Context, req *jobv1.SubmitManyRequest) (
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "upgrade the controllers", "a call may hand over at most %d runs", job.MaxRuns)
 	}
 	out := &jobv1.Results{Results: make([]*jobv1.Result, len(req.GetRuns()))}
-	var runs []*jobv1.PolledRun
-	var places []int
+	var setRuns []*jobv1.PolledRun
+	var resultIndexes []int
 	for i, run := range req.GetRuns() {
 		if job.ClaimsDeviceSet(run.GetSealed()) {
-			runs = append(runs, run)
-			places = append(places, i)
+			setRuns = append(setRuns, run)
+			resultIndexes = append(resultIndexes, i)
 			continue
 		}
 		a := &jobv1.Assignment{Manifest: req.GetManifest(), Work: req.GetWork(), Index: run.GetIndex(), Sealed: run.GetSealed(), Proof: run.GetProof()}
-		keep := func(u *jobv1.RunUpdate) error {
+		keepResult := func(u *jobv1.RunUpdate) error {
 			out.Results[i] = u.GetResult()
 			return nil
 		}
-		if err := r.submit(ctx, &jobv1.SubmitRequest{Assignment: a, Run: run.GetRun(), Alert: run.GetAlert()}, keep); err != nil {
+		if err := r.submit(ctx, &jobv1.SubmitRequest{Assignment: a, Run: run.GetRun(), Alert: run.GetAlert()}, keepResult); err != nil {
 			return nil, err
 		}
 	}
-	if len(runs) > 0 {
+	if len(setRuns) > 0 {
 		o, refusal := r.examineForDeviceSets(plan, from, &jobv1.Assignment{Manifest: req.GetManifest(), Work: req.GetWork()})
-		results, _ := r.desk.hand(plan, o, refusal, runs)
+		results, _ := r.desk.takeRuns(plan, o, refusal, setRuns)
 		for i, res := range results {
-			res.Stdout, out.Results[places[i]] = nil, res
+			res.Stdout = nil
+			out.Results[resultIndexes[i]] = res
 		}
 	}
 	return out, nil
 }
 
-// examineMany is examine for what the runs on many devices have in common.
+// examineForDeviceSets is like examine, but checks only what all runs of a job on device sets have
+// in common.
 func (r *Runner) examineForDeviceSets(plan job.Plan, from identity.NodeID, a *jobv1.Assignment) (o offer, refusal *jobv1.Result) {
 	hash := sha256.Sum256(a.GetManifest().GetPayload())
 	o = offer{req: &jobv1.SubmitRequest{Assignment: a}, from: from, hash: hash[:]}
@@ -72,34 +74,36 @@ func (r *Runner) examineForDeviceSets(plan job.Plan, from identity.NodeID, a *jo
 	return o, nil
 }
 
-// submit is Runner.submit for a device whose source has many.
+// submit is Runner.submit for a device of a device set. It sends the state of the run, and if req
+// follows the run, every change of that state until the run is over.
 func (d *desk) submit(ctx context.Context, plan job.Plan, from identity.NodeID, req *jobv1.SubmitRequest, send func(*jobv1.RunUpdate) error) error {
-	r, bundle := d.runner, job.Bundle([]*jobv1.SubmitRequest{req})
+	r := d.runner
+	bundle := job.Bundle([]*jobv1.SubmitRequest{req})
 	o, refusal := r.examineForDeviceSets(plan, from, &jobv1.Assignment{Manifest: bundle.GetManifest(), Work: bundle.GetWork()})
 	withOutput := refusal == nil && len(req.GetFollowProof()) > 0
 	if err := r.mayFollow(o, req); withOutput && err != nil {
 		return err
 	}
-	results, orders := d.hand(plan, o, refusal, bundle.GetRuns())
+	results, orders := d.takeRuns(plan, o, refusal, bundle.GetRuns())
 	if orders[0] == nil {
 		return send(&jobv1.RunUpdate{Result: results[0]})
 	}
-	var told *jobv1.Result
+	var lastSent *jobv1.Result
 	for {
 		d.mu.Lock()
 		res, changed := orders[0].result(r.cfg.Key.ID()), d.changed
 		d.mu.Unlock()
 		var updates []*jobv1.RunUpdate
-		if at := req.GetStdoutOffset(); withOutput && at < res.GetStdoutSize() {
-			if told == nil { // the first update has a state, and the end comes after the output
+		if offset := req.GetStdoutOffset(); withOutput && offset < res.GetStdoutSize() {
+			if lastSent == nil { // the first update has a state, and the end comes after the output
 				updates = append(updates, &jobv1.RunUpdate{Result: &jobv1.Result{Job: res.GetJob(), Version: res.GetVersion(), State: running, Started: res.GetStarted(), Attempt: res.GetAttempt()}})
 			}
-			updates = append(updates, &jobv1.RunUpdate{Stdout: res.GetStdout()[at:], StdoutOffset: at})
+			updates = append(updates, &jobv1.RunUpdate{Stdout: res.GetStdout()[offset:], StdoutOffset: offset})
 		}
 		res.Stdout = nil
-		if !proto.Equal(res, told) {
+		if !proto.Equal(res, lastSent) {
 			updates = append(updates, &jobv1.RunUpdate{Result: res})
-			told = res
+			lastSent = res
 		}
 		for _, update := range updates {
 			if err := send(update); err != nil {
@@ -117,34 +121,35 @@ func (d *desk) submit(ctx context.Context, plan job.Plan, from identity.NodeID, 
 	}
 }
 
-// hand takes runs of an offer, and gives the state of each. An order is nil where its run was not
-// taken. One that is known is told even if the offer has a refusal.
-func (d *desk) hand(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv1.PolledRun) ([]*jobv1.Result, []*order) {
+// takeRuns takes runs of an offer, and returns the result and the order of each run. The order is
+// nil if the run was not taken. A run that the desk already has is reported as it stands, even if
+// the offer is refused. All denied runs together make one entry in the audit log.
+func (d *desk) takeRuns(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv1.PolledRun) ([]*jobv1.Result, []*order) {
 	r, self := d.runner, d.runner.cfg.Key.ID()
 	results := make([]*jobv1.Result, len(runs))
 	orders := make([]*order, len(runs))
 	devices := make([]*jobv1.Polled, len(runs))
-	stranger := r.wrongCaller(plan, o, true)
+	callerRefusal := r.wrongCaller(plan, o, true)
 	for i, run := range runs {
 		if o.ID != (job.ID{}) {
 			devices[i] = o.Device(run)
 		}
-		numbered := offer{Accepted: o.Accepted, req: &jobv1.SubmitRequest{Run: run.GetRun()}}.numbered(time.UTC)
+		validNumber := offer{Accepted: o.Accepted, req: &jobv1.SubmitRequest{Run: run.GetRun()}}.numbered(time.UTC)
 		switch {
-		case stranger != nil:
-			results[i] = cmp.Or(refusal, stranger)
+		case callerRefusal != nil:
+			results[i] = cmp.Or(refusal, callerRefusal)
 		case job.PollerOf(devices[i]) != self:
 			results[i] = refused(job.ErrNotTarget)
-		case !numbered:
+		case !validNumber:
 			results[i] = outcome(denied, "upgrade the controllers", "the job has no run with the number %d", run.GetRun())
 		}
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if stranger == nil {
-		d.enter(plan, o, refusal, runs, devices, results, orders)
+	if callerRefusal == nil {
+		d.createOrders(plan, o, refusal, runs, devices, results, orders)
 	}
-	refusals, first := 0, 0
+	deniedCount, firstDenied := 0, 0
 	for i, run := range runs {
 		if orders[i] != nil {
 			results[i] = orders[i].result(self)
@@ -157,26 +162,29 @@ func (d *desk) hand(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv1
 		res.Polled = devices[i]
 		results[i] = res
 		if res.GetState() == denied {
-			if refusals++; refusals == 1 {
-				first = i
+			if deniedCount == 0 {
+				firstDenied = i
 			}
+			deniedCount++
 		}
 	}
-	if refusals > 0 {
-		res := results[first]
+	if deniedCount > 0 {
+		res := results[firstDenied]
 		o.Polled = res.GetPolled()
 		note := noteOf(o.Accepted, o.from)
 		what := res.GetReason() + "; " + note.GetWhat()
-		if refusals > 1 {
-			what = fmt.Sprintf("%d devices, the first: %s", refusals, what)
+		if deniedCount > 1 {
+			what = fmt.Sprintf("%d devices, the first: %s", deniedCount, what)
 		}
 		r.note(Refused, &jobv1.LedgerRun{Result: res, Note: note}, r.now(), what)
 	}
 	return results, orders
 }
 
-// enter fills in the order or the result of each run that has no result yet. d.mu is held.
-func (d *desk) enter(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv1.PolledRun, devices []*jobv1.Polled, results []*jobv1.Result, orders []*order) {
+// createOrders handles each run that has no result yet. It sets orders[i] to the run's existing or
+// new order, or results[i] to the reason why it gets none. If the book cannot be saved, it takes
+// the new orders back. The caller holds d.mu.
+func (d *desk) createOrders(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv1.PolledRun, devices []*jobv1.Polled, results []*jobv1.Result, orders []*order) {
 	r, now := d.runner, d.runner.now()
 	var b *book
 	if err := d.load(); err != nil {
@@ -184,24 +192,27 @@ func (d *desk) enter(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv
 	} else {
 		b = d.openBook(o, now)
 	}
-	gate, admitted := plan.Gate(o.Header), false
-	var v verdict
-	// replaced has the new orders, each with the one before it.
+	gate := plan.Gate(o.Header)
+	admitted := false
+	var bookVerdict verdict
+	// replaced maps each new order to the device's previous order, which may be nil.
 	replaced := map[*order]*order{}
 	for i, run := range runs {
 		if results[i] != nil {
 			continue
 		}
-		var before *order
+		var previous *order
 		if b != nil {
-			before = b.orders[devices[i].GetDevice()]
+			previous = b.orders[devices[i].GetDevice()]
 		}
 		switch {
-		case before == nil, before.over() && (run.GetRun() > before.GetRun() || run.GetRun() == before.GetRun() && before.GetWithdrawn()):
-		case run.GetRun() == before.GetRun():
-			orders[i] = before
+		case previous == nil: // the device's first run
+		case previous.over() && run.GetRun() > previous.GetRun(): // its next run
+		case previous.over() && run.GetRun() == previous.GetRun() && previous.GetWithdrawn(): // a withdrawn run that is handed out again
+		case run.GetRun() == previous.GetRun():
+			orders[i] = previous
 			continue
-		case run.GetRun() < before.GetRun():
+		case run.GetRun() < previous.GetRun():
 			results[i] = outcome(skipped, "", "the device is past this run of the job")
 			continue
 		default:
@@ -213,11 +224,11 @@ func (d *desk) enter(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv
 			continue
 		}
 		if refusal == nil && !admitted {
-			var taken *book
-			if taken, refusal = d.admitBook(b, o, now); refusal == nil {
-				b = taken
+			var admittedBook *book
+			if admittedBook, refusal = d.admitBook(b, o, now); refusal == nil {
+				b = admittedBook
 				admitted = true
-				v = d.verdict(plan, taken, now)
+				bookVerdict = d.verdict(plan, admittedBook, now)
 			}
 		}
 		results[i] = refusal
@@ -228,19 +239,19 @@ func (d *desk) enter(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv
 		if o.GetTerms().GetTrigger() != nil {
 			added.Alert = plainWord(run.GetAlert())
 		}
-		if before != nil {
-			added.Triggered = append(added.Triggered, before.GetTriggered()...)
-			delete(b.unsaved, before)
-			if before.GetRun() == run.GetRun() {
-				delete(b.unreported, before)
+		if previous != nil {
+			added.Triggered = append(added.Triggered, previous.GetTriggered()...)
+			delete(b.unsaved, previous)
+			if previous.GetRun() == run.GetRun() {
+				delete(b.unreported, previous)
 			}
 		}
 		orders[i] = added
 		b.orders[added.GetDevice()] = added
 		b.open[added] = true
-		replaced[added] = before
+		replaced[added] = previous
 		added.changed()
-		d.look(added, v, &pass{now: now})
+		d.look(added, bookVerdict, &pass{now: now})
 	}
 	if !admitted {
 		return
@@ -252,14 +263,15 @@ func (d *desk) enter(plan job.Plan, o offer, refusal *jobv1.Result, runs []*jobv
 	poke(d.wake)
 	err := b.save()
 	for i, added := range orders {
-		if before, isNew := replaced[added]; isNew && err != nil {
-			orders[i], results[i] = nil, r.unrecorded(err)
+		if previous, isNew := replaced[added]; isNew && err != nil {
+			orders[i] = nil
+			results[i] = r.unrecorded(err)
 			added.finish(results[i], now)
 			delete(b.unsaved, added)
 			delete(b.unreported, added)
 			b.session.names = slices.DeleteFunc(b.session.names, func(o *order) bool { return o == added })
-			b.orders[added.GetDevice()] = before
-			if before == nil {
+			b.orders[added.GetDevice()] = previous
+			if previous == nil {
 				delete(b.orders, added.GetDevice())
 			}
 		}
@@ -279,10 +291,10 @@ func (d *desk) withdraw(ids map[job.ID]bool) (err error) {
 			if o.GetSent() || o.GetStop() != nil || !ids[b.job.ID.On(&jobv1.Polled{Device: o.GetDevice()})] {
 				continue
 			}
-			waited := o.GetState() == scheduled
+			wasScheduled := o.GetState() == scheduled
 			o.Withdrawn = true
 			d.stop(o, why, d.runner.now())
-			if waited { // the controller notes it
+			if wasScheduled { // the controller records the withdrawal itself
 				o.Reported = true
 				delete(b.unreported, o)
 			}

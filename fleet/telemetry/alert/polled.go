@@ -44,7 +44,7 @@ func (s *state) excuses(m *mesh, in *instance, lostPollers map[string]string, no
 	case in.Unpolled:
 		return lostPollers[pollersOf(device)] != "" || s.unsure(now)
 	case in.Down:
-		return m.hostStopped(in) || s.toldAsLinked(m, in)
+		return m.hostStopped(in) || s.reportedByLinkedAlert(m, in)
 	case m.Agentless.InDeviceSet(in.Node):
 		return !known(device)
 	}
