@@ -6,5 +6,6 @@
 //	discovery ── request ─> polling (relays) ───────────────>    |  <── reports ──
 //	searches, alerts <───── tracker, catalogue, telemetry <── outbox
 //
-// Package signed has the rules that all three decide by. fleet/poller/DESIGN.md gives the reasons.
+// Package signed and records.Pollers have the rules by which all three nodes decide.
+// fleet/poller/DESIGN.md gives the reasons.
 package agentless

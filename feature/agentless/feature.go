@@ -16,9 +16,10 @@ type Agentless struct {
 	Discovery discovery.Discovery
 }
 
-// Features are its parts for technicians, controllers and pollers.
+// Features connects the parts for technicians, controllers and pollers, and returns them.
 func (a *Agentless) Features(storage tracker.Storage) host.Features {
-	a.Discovery.Sources, a.Poller.Swept = &a.Sources, a.Discovery.Swept
+	a.Discovery.Sources = &a.Sources
+	a.Poller.Swept = a.Discovery.Swept
 	a.Tracker.CannotPoll = a.Poller.CannotPoll
 	return host.Features{
 		a.Sources.Feature(),

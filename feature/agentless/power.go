@@ -18,14 +18,15 @@ import (
 	"warren/node/view"
 )
 
-// Power is what jobs need: the devices that a technician can choose, and the poller that acts.
+// Power is what jobs need to act on devices without an agent: the devices that a technician can
+// choose, and the poller that carries an action out.
 type Power struct {
 	*polling.Poller
 	Sources *sources.Sources
 }
 
-// Targets gives the sources that the caller of ctx may read, by name: each as its device, or
-// as what its many devices have in common.
+// Targets returns the sources that the caller of ctx may read, sorted by name. Each describes its
+// single device, or what the devices of its device set have in common.
 func (p Power) Targets(ctx context.Context, f *directory.Finder, now view.Now, author trust.Technician) ([]job.Agentless, error) {
 	tracked, err := f.Agentless(ctx)
 	if err != nil {
@@ -39,21 +40,22 @@ func (p Power) Targets(ctx context.Context, f *directory.Finder, now view.Now, a
 	for _, d := range tracked {
 		recordByID[d.Record.GetId()] = d.Record
 	}
-	var out []job.Agentless
+	var targets []job.Agentless
 	for _, l := range listed {
 		s := l.Signed
-		one := job.Agentless{Record: recordOf(s, l.GetPoller(), recordByID[s.Device()]), Allowed: signed.MayAct(now.Policy, now.Log, author, s.Source, time.Now())}
-		one.HasDeviceSet = source.HasDeviceSet(s.Source)
+		target := job.Agentless{Record: recordOf(s, l.GetPoller(), recordByID[s.Device()]), Allowed: signed.MayAct(now.Policy, now.Log, author, s.Source, time.Now())}
+		target.HasDeviceSet = source.HasDeviceSet(s.Source)
 		for _, poller := range records.Pollers(s.Source, now.Log) {
-			one.Pollers = append(one.Pollers, poller.ID)
+			target.Pollers = append(target.Pollers, poller.ID)
 		}
-		out = append(out, one)
+		targets = append(targets, target)
 	}
-	return out, nil
+	return targets, nil
 }
 
-// recordOf describes the device of a source. A controller can forge a record, so of claimed,
-// which may be nil, only what pollers and controllers observe counts.
+// recordOf describes the device of a source. claimed is a controller's record of it, and may be
+// nil. A controller can forge a record, so only observations, such as the state, are taken from it;
+// the rest comes from the signed source.
 func recordOf(s signed.Source, poller string, claimed *fleetv1.DeviceRecord) *fleetv1.DeviceRecord {
 	return &fleetv1.DeviceRecord{
 		Id: s.Device(), Name: s.GetName(), Role: fleet.RoleAgentless, Tags: s.GetTags(), Site: s.GetSite(), Customer: s.GetCustomer(), Ownership: "managed",

@@ -18,8 +18,8 @@ import (
 	"warren/node/fault"
 )
 
-// Adopt implements DiscoveryService. With a single address, what keeps it from being adopted is
-// the error.
+// Adopt implements DiscoveryService. If a single address cannot be adopted, that is the call's
+// error. With several, each problem is listed in the response.
 func (x service) Adopt(ctx context.Context, req *agentlessv1.AdoptRequest) (*agentlessv1.AdoptResponse, error) {
 	single := len(req.GetAddresses()) == 1
 	switch {
@@ -27,10 +27,10 @@ func (x service) Adopt(ctx context.Context, req *agentlessv1.AdoptRequest) (*age
 		return nil, fault.New(fault.Invalid, "either addresses or --all are needed").Try("warren discover adopt 10.1.0.2")
 	case !single && (req.GetName() != "" || len(req.GetOptions()) > 0):
 		return nil, fault.New(fault.Invalid, "a name or a login is for a single address").Try("one command for each")
-	case req.GetKind() != "" && !fitsHost(source.KindOf(req.GetKind())):
+	case req.GetKind() != "" && !targetsOneHost(source.KindOf(req.GetKind())):
 		return nil, fault.New(fault.Invalid, "a host cannot be adopted as the kind %.40q", req.GetKind()).Try("warren sources kinds")
 	}
-	s, err := x.survey(ctx, req.GetSite())
+	s, err := x.surveyForAdmin(ctx, req.GetSite())
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (x service) Adopt(ctx context.Context, req *agentlessv1.AdoptRequest) (*age
 	}
 	out := &agentlessv1.AdoptResponse{}
 	for _, n := range s.subnets {
-		if problem := sentence(cmp.Or(n.refusal, n.failure)); problem != "" {
+		if problem := errorText(cmp.Or(n.refusal, n.failure)); problem != "" {
 			out.Adopted = append(out.Adopted, &agentlessv1.Adopted{Address: n.prefix.String(), Problem: problem})
 		}
 	}
@@ -48,49 +48,51 @@ func (x service) Adopt(ctx context.Context, req *agentlessv1.AdoptRequest) (*age
 	var refusal error
 	for _, h := range hosts {
 		save, err := sourceFor(h, req)
-		if err = cmp.Or(err, refusal); err == nil {
-			if _, err = s.Sources.Save(ctx, save); fault.KindOf(err) == fault.Unavailable {
+		err = cmp.Or(err, refusal)
+		if err == nil {
+			_, err = s.Sources.Save(ctx, save)
+			if fault.KindOf(err) == fault.Unavailable {
 				refusal = err
 			}
 		}
 		if err != nil && single {
 			return nil, err
 		}
-		made := save.GetSource()
-		out.Adopted = append(out.Adopted, &agentlessv1.Adopted{Address: h.GetHost().GetAddress(), Name: made.GetName(), Kind: made.GetKind(), Target: made.GetTarget(), Problem: sentence(err)})
+		draft := save.GetSource()
+		out.Adopted = append(out.Adopted, &agentlessv1.Adopted{Address: h.GetHost().GetAddress(), Name: draft.GetName(), Kind: draft.GetKind(), Target: draft.GetTarget(), Problem: errorText(err)})
 	}
 	return out, nil
 }
 
-// candidates are the hosts that a request is about. It sweeps what has not been swept yet, or
-// not with the community that the request brings.
-func (s *survey) candidates(ctx context.Context, req *agentlessv1.AdoptRequest) (out []found, err error) {
+// candidates returns the hosts that a request is about. It first sweeps the subnets or addresses
+// that have not been swept yet, or not with the SNMP community that the request brings.
+func (s *survey) candidates(ctx context.Context, req *agentlessv1.AdoptRequest) (out []foundHost, err error) {
 	var community []byte
 	if req.GetOptions()["username"] == "" && cmp.Or(req.GetKind(), "snmp") == "snmp" {
 		community = req.GetSecret()
 	}
 	if !req.GetAll() {
-		if s.subnets, err = s.narrow(ctx, req.GetAddresses(), community); err != nil {
+		if s.subnets, err = s.subnetsHolding(ctx, req.GetAddresses(), community); err != nil {
 			return nil, err
 		}
 	}
-	s.each(func(n *subnet) {
+	s.forEachSweepable(func(n *subnet) {
 		if req.GetAll() && len(community) == 0 {
-			s.recall(ctx, n)
+			s.fetchLastSweep(ctx, n)
 		}
-		if n.kept.GetTime() == 0 {
+		if n.lastSweep.GetTime() == 0 {
 			s.sweep(ctx, n, community)
 		}
 	})
-	if err := s.failed(); err != nil {
+	if err := s.errIfNoneUsable(); err != nil {
 		return nil, err
 	}
 	all, err := s.hosts(ctx)
 	if err != nil || req.GetAll() {
-		return slices.DeleteFunc(all, func(h found) bool { return h.GetMember() != "" || len(h.GetSources()) > 0 }), err
+		return slices.DeleteFunc(all, func(h foundHost) bool { return h.GetMember() != "" || len(h.GetSources()) > 0 }), err
 	}
 	for _, a := range req.GetAddresses() {
-		i := slices.IndexFunc(all, func(h found) bool { return slices.Contains(addressesOf(h.GetHost()), a) })
+		i := slices.IndexFunc(all, func(h foundHost) bool { return slices.Contains(addressesOf(h.GetHost()), a) })
 		if i < 0 {
 			return nil, fault.New(fault.NotFound, "nothing answers at %s", a).Try("warren discover, or warren sources add for a device that is off")
 		}
@@ -101,9 +103,10 @@ func (s *survey) candidates(ctx context.Context, req *agentlessv1.AdoptRequest) 
 	return out, nil
 }
 
-// narrow gives the subnets that hold some addresses. Where the last sweep does not tell what an
-// address is, that address alone takes the subnet's place, so that no other gets the community.
-func (s *survey) narrow(ctx context.Context, addresses []string, community []byte) (out []*subnet, _ error) {
+// subnetsHolding returns the subnets that hold some addresses. If the last sweep does not tell what
+// an address is, a subnet of that single address is returned instead, so that the next sweep sends
+// the community to no other host.
+func (s *survey) subnetsHolding(ctx context.Context, addresses []string, community []byte) (out []*subnet, _ error) {
 	recalled := map[*subnet]bool{}
 	for _, text := range addresses {
 		a, err := netip.ParseAddr(text)
@@ -121,15 +124,17 @@ func (s *survey) narrow(ctx context.Context, addresses []string, community []byt
 			return nil, fault.New(fault.Invalid, "several sites have the address %s", a).Try("again with --site")
 		}
 		if !recalled[n] && n.refusal == nil {
-			s.recall(ctx, n)
+			s.fetchLastSweep(ctx, n)
 			recalled[n] = true
 		}
-		if !slices.ContainsFunc(n.kept.GetHosts(), func(k *agentlessv1.KeptHost) bool {
+		identified := slices.ContainsFunc(n.lastSweep.GetHosts(), func(k *agentlessv1.KeptHost) bool {
 			h := k.GetHost()
-			return slices.Contains(addressesOf(h), text) && (len(community) == 0 || h.GetKind() == "snmp" || source.KindOf(h.GetKind()).GetNeedsSecret())
-		}) {
-			alone := netip.PrefixFrom(a, a.BitLen())
-			n = &subnet{prefix: alone, source: n.like(subnetKind, alone.String())}
+			kindIsSettled := len(community) == 0 || h.GetKind() == "snmp" || source.KindOf(h.GetKind()).GetNeedsSecret()
+			return kindIsSettled && slices.Contains(addressesOf(h), text)
+		})
+		if !identified {
+			single := netip.PrefixFrom(a, a.BitLen())
+			n = &subnet{prefix: single, source: n.draftSource(subnetKind, single.String())}
 		}
 		if !slices.Contains(out, n) {
 			out = append(out, n)
@@ -138,11 +143,13 @@ func (s *survey) narrow(ctx context.Context, addresses []string, community []byt
 	return out, nil
 }
 
-// sourceFor is the source that fits a host. It is given with the error too.
-func sourceFor(f found, req *agentlessv1.AdoptRequest) (*agentlessv1.SaveRequest, error) {
-	h, address := f.GetHost(), f.GetHost().GetAddress()
+// sourceFor returns the request that saves a source for a host. It also returns the request
+// together with an error, so that the caller can list what was proposed.
+func sourceFor(f foundHost, req *agentlessv1.AdoptRequest) (*agentlessv1.SaveRequest, error) {
+	h := f.GetHost()
+	address := h.GetAddress()
 	kind := source.KindOf(cmp.Or(req.GetKind(), h.GetKind()))
-	s := f.in.like(kind.GetName(), h.GetTarget())
+	s := f.subnet.draftSource(kind.GetName(), h.GetTarget())
 	s.Name = cmp.Or(req.GetName(), f.GetName())
 	s.Tags = req.GetTags()
 	s.Options = map[string]string{}
@@ -158,32 +165,33 @@ func sourceFor(f found, req *agentlessv1.AdoptRequest) (*agentlessv1.SaveRequest
 		save.Secret = req.GetSecret()
 	}
 	target, _ := source.ParseTarget(kind, s.GetTarget())
-	switch insists := req.GetKind() != "" || req.GetName() != ""; {
-	case f.GetMember() != "" && !insists:
+	switch explicit := req.GetKind() != "" || req.GetName() != ""; {
+	case f.GetMember() != "" && !explicit:
 		return save, fault.New(fault.Conflict, "%s is the member %s", address, f.GetMember()).Try("--kind, to poll it as well")
-	case len(f.GetSources()) > 0 && !insists:
+	case len(f.GetSources()) > 0 && !explicit:
 		return save, fault.New(fault.Conflict, "%s is polled already, by %s", address, strings.Join(f.GetSources(), ", ")).Try("--kind, to poll it in another way too")
 	case kind == nil && h.GetKind() != "":
 		return save, fault.New(fault.Invalid, "%s needs the kind %.40q, which this machine does not know", address, h.GetKind()).Try("again after upgrading it")
 	case kind == nil:
 		return save, fault.New(fault.Invalid, "%s answers nothing that could be polled", address).Try("again once its firewall lets ping through")
-	case target.Host != address: // the admin signs what a poller has proposed
+	case target.Host != address: // a poller has proposed the target, and the admin is about to sign it
 		return save, fault.New(fault.Invalid, "%s has no target for the kind %s", address, kind.GetName()).Try("warren sources add %s NAME TARGET", kind.GetName())
 	case save.Secret == nil && kind.GetNeedsSecret():
 		return save, fault.New(fault.Invalid, "%s needs a login for %s", address, kind.GetName()).Because(client.SecretNeeded).
 			Try("warren discover adopt %s --username USER --secret-file FILE", address)
-	case save.Secret == nil && kind.GetName() == "snmp" && f.in.kept.GetSecret():
+	case save.Secret == nil && kind.GetName() == "snmp" && f.subnet.lastSweep.GetSecret():
 		return save, fault.New(fault.Invalid, "%s needs the community that it was found with", address).Because(client.SecretNeeded).Try("again with --secret-file FILE")
 	}
 	return save, nil
 }
 
-// fitsHost tells whether the target of a kind, which may be nil, is one host.
-func fitsHost(kind *agentlessv1.Kind) bool {
+// targetsOneHost reports whether the target of a kind, which may be nil, is a single host.
+func targetsOneHost(kind *agentlessv1.Kind) bool {
 	return kind != nil && kind.GetName() != subnetKind && kind.GetTarget() != agentlessv1.TargetForm_TARGET_FORM_REGION
 }
 
-// targetOf is the target of a host for another kind than the one that fits it.
+// targetOf makes up a target for a host that is adopted as another kind than the sweep has
+// proposed.
 func targetOf(kind *agentlessv1.Kind, h *agentlessv1.Host) string {
 	switch ports := h.GetPorts(); {
 	case kind.GetTarget() == agentlessv1.TargetForm_TARGET_FORM_URL:

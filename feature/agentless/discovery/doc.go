@@ -8,6 +8,7 @@
 // Only a site's signed routes and the targets of subnet sources are swept. A schedule is a subnet
 // source for each route.
 //
-// Each poller remembers by itself what it has found. Its first whole sweep of a subnet announces
-// nothing; after that, a host that it has not seen for 90 days is an event of that poller.
+// Each poller keeps the hosts that it has found in a file for each subnet. Its first complete
+// sweep of a subnet announces nothing. After that, finding a host that the poller has not seen for
+// 90 days makes an event of that poller.
 package discovery

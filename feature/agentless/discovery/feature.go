@@ -26,7 +26,7 @@ type Sources interface {
 	PollStored(ctx context.Context, name string) (*agentlessv1.TryResponse, error)
 }
 
-// Discovery is one node's part in it. With Sources set, it is ready for Feature.
+// Discovery is one node's part in sweeping subnets. With Sources set, it is ready for Feature.
 type Discovery struct {
 	Sources Sources
 
@@ -37,8 +37,8 @@ type Discovery struct {
 	controllers *controller.Links
 	outbox      fleet.Outbox
 
-	// files is held while a sweep is merged into its file.
-	files sync.Mutex
+	// fileMu is held while a sweep is merged into its file.
+	fileMu sync.Mutex
 }
 
 // Feature serves DiscoveryService and SweepService.
@@ -56,10 +56,10 @@ func (d *Discovery) Feature() host.Feature {
 			return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterDiscoveryServiceHandler).Handler(service{d}, l.Options()))}
 		},
 		Peer: func() []host.Route {
-			return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterSweepServiceHandler).Handler(keeper{d}, host.PeerOptions(host.MaxPeerMessage)...))}
+			return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterSweepServiceHandler).Handler(pollerSweepService{d}, host.PeerOptions(host.MaxPeerMessage)...))}
 		},
 		Controller: func() []controller.Route {
-			path, handler := rpc.Service(agentlessv1connect.RegisterSweepServiceHandler).Handler(relay{d}, controller.Options()...)
+			path, handler := rpc.Service(agentlessv1connect.RegisterSweepServiceHandler).Handler(controllerSweepService{d}, controller.Options()...)
 			return []controller.Route{{Path: path, Access: controller.Admins, Handler: handler}}
 		},
 	}
@@ -68,10 +68,10 @@ func (d *Discovery) Feature() host.Feature {
 // service implements DiscoveryService.
 type service struct{ discovery *Discovery }
 
-// survey begins the answer to an admin.
-func (s service) survey(ctx context.Context, site string) (*survey, error) {
+// surveyForAdmin is newSurvey, and refuses a caller who is no admin.
+func (s service) surveyForAdmin(ctx context.Context, site string) (*survey, error) {
 	if _, err := s.discovery.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
-	return s.discovery.survey(ctx, site)
+	return s.discovery.newSurvey(ctx, site)
 }

@@ -15,57 +15,66 @@ import (
 	"warren/node/records"
 )
 
-// found is a host, and the subnet in which it was found.
-type found struct {
+// foundHost is a host, and the subnet in which it was found.
+type foundHost struct {
 	*agentlessv1.DiscoveredHost
-	in *subnet
+	subnet *subnet
 }
 
-// hosts are those of the last sweeps, by site and address, with what they are to the mesh.
-func (s *survey) hosts(ctx context.Context) (out []found, _ error) {
-	if !slices.ContainsFunc(s.subnets, func(n *subnet) bool { return len(n.kept.GetHosts()) > 0 }) {
+// hosts returns the hosts of the last sweeps, by site and address. Each has a proposed name, the
+// sources that already poll it, and the member that it is, if any.
+func (s *survey) hosts(ctx context.Context) (out []foundHost, _ error) {
+	if !slices.ContainsFunc(s.subnets, func(n *subnet) bool { return len(n.lastSweep.GetHosts()) > 0 }) {
 		return nil, nil
 	}
 	taken, err := s.Sources.Taken(ctx)
 	if err != nil {
 		return nil, err
 	}
-	members, err := s.members(ctx)
+	members, err := s.membersByAddress(ctx)
 	if err != nil {
 		return nil, err
 	}
-	names, listed := names{taken: taken, given: map[string]bool{}}, map[[2]string]bool{}
+	allocator := nameAllocator{taken: taken, given: map[string]bool{}}
+	type siteAddress struct{ site, address string }
+	listed := map[siteAddress]bool{}
 	for _, n := range s.subnets {
 		pollers := records.Pollers(n.source, s.log)
-		polled := s.polled(n, pollers)
-		for _, k := range n.kept.GetHosts() {
-			h, key := k.GetHost(), [2]string{trust.SiteLabel(n.source.GetSite()), k.GetHost().GetAddress()}
-			if a, _ := netip.ParseAddr(h.GetAddress()); k.GetLastSeen() != n.kept.GetTime() || !n.prefix.Contains(a) || listed[key] {
+		sourcesByAddress := s.sourcesByAddress(n, pollers)
+		for _, kept := range n.lastSweep.GetHosts() {
+			h := kept.GetHost()
+			key := siteAddress{trust.SiteLabel(n.source.GetSite()), h.GetAddress()}
+			address, _ := netip.ParseAddr(h.GetAddress())
+			inLastSweep := kept.GetLastSeen() == n.lastSweep.GetTime()
+			if !inLastSweep || !n.prefix.Contains(address) || listed[key] {
 				continue
 			}
 			listed[key] = true
-			one := &agentlessv1.DiscoveredHost{Host: h, Site: n.source.GetSite(), FirstSeen: k.GetFirstSeen(), LastSeen: k.GetLastSeen(), Name: names.of(h)}
+			discovered := &agentlessv1.DiscoveredHost{Host: h, Site: n.source.GetSite(), FirstSeen: kept.GetFirstSeen(), LastSeen: kept.GetLastSeen()}
+			discovered.Name = allocator.allocateForHost(h)
 			for _, a := range addressesOf(h) {
-				one.Sources = append(one.Sources, polled[a]...)
+				discovered.Sources = append(discovered.Sources, sourcesByAddress[a]...)
 			}
 			for _, key := range append(addressesOf(h), h.GetMac()) {
-				if i := slices.IndexFunc(members[key], func(m *member) bool { return m.is(h, n, pollers) }); i >= 0 {
-					one.Member = members[key][i].Name
+				if i := slices.IndexFunc(members[key], func(m *member) bool { return m.matchesHost(h, n, pollers) }); i >= 0 {
+					discovered.Member = members[key][i].Name
 				}
 			}
-			out = append(out, found{one, n})
+			out = append(out, foundHost{discovered, n})
 		}
 	}
 	return out, nil
 }
 
-func among(d trust.Device, list []trust.Device) bool {
+func containsDevice(list []trust.Device, d trust.Device) bool {
 	return slices.ContainsFunc(list, func(other trust.Device) bool { return other.ID == d.ID })
 }
 
-// polled gives the names of the sources in a subnet's network, by the address that they poll.
-func (s *survey) polled(n *subnet, pollers []trust.Device) map[string][]string {
-	out := map[string][]string{}
+// sourcesByAddress returns the names of the sources that poll an address in a subnet, by that
+// address. Other networks may use the same addresses, so a source counts only if it shares its site
+// or a poller with the subnet.
+func (s *survey) sourcesByAddress(n *subnet, pollers []trust.Device) map[string][]string {
+	names := map[string][]string{}
 	for _, l := range s.sources {
 		target, _ := source.ParseTarget(source.KindOf(l.Signed.GetKind()), l.Signed.GetTarget())
 		a, err := netip.ParseAddr(target.Host)
@@ -75,12 +84,14 @@ func (s *survey) polled(n *subnet, pollers []trust.Device) map[string][]string {
 		if l.Signed.GetKind() == subnetKind || !n.prefix.Contains(a) {
 			continue
 		}
-		if site := trust.SiteLabel(l.Signed.GetSite()); site != "" && site == trust.SiteLabel(n.source.GetSite()) ||
-			slices.ContainsFunc(records.Pollers(l.Signed.Source, s.log), func(d trust.Device) bool { return among(d, pollers) }) {
-			out[a.String()] = append(out[a.String()], l.Signed.GetName())
+		site := trust.SiteLabel(l.Signed.GetSite())
+		sameSite := site != "" && site == trust.SiteLabel(n.source.GetSite())
+		pollsSubnet := func(d trust.Device) bool { return containsDevice(pollers, d) }
+		if sameSite || slices.ContainsFunc(records.Pollers(l.Signed.Source, s.log), pollsSubnet) {
+			names[a.String()] = append(names[a.String()], l.Signed.GetName())
 		}
 	}
-	return out
+	return names
 }
 
 // member is a machine of the mesh, as a LAN sees it.
@@ -89,8 +100,8 @@ type member struct {
 	addresses, macs []string
 }
 
-// members gives the machines by each of their addresses and MAC addresses.
-func (s *survey) members(ctx context.Context) (map[string][]*member, error) {
+// membersByAddress indexes the machines of the mesh by each of their IP and MAC addresses.
+func (s *survey) membersByAddress(ctx context.Context) (map[string][]*member, error) {
 	all, _, err := s.devices.Finder(ctx).Summarised(ctx, nil, "telling members from other hosts needs their inventories")
 	out := map[string][]*member{}
 	for _, d := range all {
@@ -111,39 +122,46 @@ func (s *survey) members(ctx context.Context) (map[string][]*member, error) {
 	return out, err
 }
 
-// is tells whether a host is the member. Many sites use the same addresses, and virtual
-// interfaces the same MAC addresses, so either counts alone only where the member can be.
-func (m *member) is(h *agentlessv1.Host, n *subnet, pollers []trust.Device) bool {
+// matchesHost reports whether a host is this member. Many sites use the same IP addresses, and
+// virtual interfaces the same MAC addresses. So one of the two suffices only if the member can be
+// in that LAN.
+func (m *member) matchesHost(h *agentlessv1.Host, n *subnet, pollers []trust.Device) bool {
 	hasAddress := slices.ContainsFunc(addressesOf(h), func(a string) bool { return slices.Contains(m.addresses, a) })
-	near := m.Site == "" || trust.SiteLabel(m.Site) == trust.SiteLabel(n.source.GetSite()) || among(m.Device, pollers)
+	near := m.Site == "" || trust.SiteLabel(m.Site) == trust.SiteLabel(n.source.GetSite()) || containsDevice(pollers, m.Device)
 	if h.GetMac() != "" && len(m.macs) > 0 {
 		return slices.Contains(m.macs, h.GetMac()) && (near || hasAddress)
 	}
 	return near && hasAddress
 }
 
-// names gives out names for sources, each once.
-type names struct {
+// nameAllocator gives out names for new sources, each name once.
+type nameAllocator struct {
 	taken func(string) bool
 	given map[string]bool
 }
 
-// of names a host as it calls itself, or else by its class and address.
-func (n names) of(h *agentlessv1.Host) string {
+// allocateForHost gives out a name after the host's own name, or after its class and address if it
+// has no useful name.
+func (n nameAllocator) allocateForHost(h *agentlessv1.Host) string {
 	own, _, _ := strings.Cut(h.GetName(), ".")
-	if own = trust.SiteLabel(own); strings.Trim(own, "0123456789") == "" || slices.Contains([]string{"localhost", "true", "false"}, own) {
-		own = strings.Replace(cmp.Or(h.GetClass(), "other"), "other", "host", 1) + "-" + h.GetAddress()
+	own = trust.SiteLabel(own)
+	onlyDigits := strings.Trim(own, "0123456789") == ""
+	if onlyDigits || slices.Contains([]string{"localhost", "true", "false"}, own) {
+		class := cmp.Or(h.GetClass(), "other")
+		own = strings.Replace(class, "other", "host", 1) + "-" + h.GetAddress()
 	}
-	return n.free(own, h.GetAddress())
+	return n.allocate(own, h.GetAddress())
 }
 
-// free is a valid name that begins as the wanted one does.
-func (n names) free(wanted, address string) string {
+// allocate gives out a valid, unused name that begins like wanted. If that is in use, it appends
+// the address, and then a number.
+func (n nameAllocator) allocate(wanted, address string) string {
 	wanted = trust.SiteLabel(wanted)
 	wanted = strings.TrimRight(wanted[:min(len(wanted), 40)], "-")
-	name, address := wanted, "-"+strings.ReplaceAll(address, ".", "-")
+	name := wanted
+	suffix := "-" + strings.ReplaceAll(address, ".", "-")
 	for i := 1; n.taken(name) || n.given[name]; i++ {
-		name = strings.TrimSuffix(wanted, address) + address
+		name = strings.TrimSuffix(wanted, suffix) + suffix
 		if i > 1 {
 			name += fmt.Sprint("-", i)
 		}

@@ -31,25 +31,26 @@ import (
 
 const (
 	// A poller remembers a host for this long, and at most this many hosts of one subnet.
-	remembered = 90 * 24 * time.Hour
-	maxHosts   = 2 << source.MaxSweepBits
-	// maxArrivals bounds the events of one sweep. One more counts the rest.
+	keepHostsFor = 90 * 24 * time.Hour
+	maxHosts     = 2 << source.MaxSweepBits
+	// maxArrivals bounds the events of one sweep. One more event counts the remaining new hosts.
 	maxArrivals = 50
 )
 
-// Swept keeps what this machine has found in a subnet, and reports new arrivals.
+// Swept saves the hosts that this machine has found in a subnet, and reports each new host as an
+// event.
 func (d *Discovery) Swept(s *agentlessv1.Source, poll *agentlessv1.Poll) {
 	subnet, err := netip.ParsePrefix(s.GetTarget())
 	if err != nil {
 		return
 	}
-	d.files.Lock()
-	defer d.files.Unlock()
-	before, err := d.read(subnet)
+	d.fileMu.Lock()
+	defer d.fileMu.Unlock()
+	before, err := d.readSweep(subnet)
 	if err != nil {
 		d.machine.Log.Warn("the last sweep could not be read, so this one counts as the first", "subnet", subnet, "err", err)
 	}
-	after, arrivals := merge(before, poll, s.GetSecret() != nil, time.Now())
+	after, arrivals := mergeSweep(before, poll, s.GetSecret() != nil, time.Now())
 	for _, e := range eventsOf(arrivals, subnet) {
 		if entry, err := proto.Marshal(e); err == nil {
 			_ = d.outbox.Put(fleet.Events, entry) // the outbox reports its own failures
@@ -57,20 +58,21 @@ func (d *Discovery) Swept(s *agentlessv1.Source, poll *agentlessv1.Poll) {
 	}
 	file, err := proto.Marshal(after)
 	if err == nil {
-		err = disk.Save(d.path(subnet), file)
+		err = disk.Save(d.sweepPath(subnet), file)
 	}
 	if err != nil && !disk.Unwritable(err) {
 		d.machine.Log.Warn("a sweep could not be saved", "subnet", subnet, "err", err)
 	}
 }
 
-func (d *Discovery) path(subnet netip.Prefix) string {
+func (d *Discovery) sweepPath(subnet netip.Prefix) string {
 	return filepath.Join(d.machine.Files.Dir().Fleet("sweeps"), fmt.Sprintf("%x-%d", subnet.Masked().Addr().AsSlice(), subnet.Bits()))
 }
 
-func (d *Discovery) read(subnet netip.Prefix) (*agentlessv1.KeptSweep, error) {
+// readSweep returns what this machine remembers of a subnet, which is empty if it has no file.
+func (d *Discovery) readSweep(subnet netip.Prefix) (*agentlessv1.KeptSweep, error) {
 	kept := &agentlessv1.KeptSweep{}
-	file, err := os.ReadFile(d.path(subnet))
+	file, err := os.ReadFile(d.sweepPath(subnet))
 	if err == nil {
 		err = proto.Unmarshal(file, kept)
 	}
@@ -84,9 +86,11 @@ func addressesOf(h *agentlessv1.Host) []string {
 	return append([]string{h.GetAddress()}, h.GetAddresses()...)
 }
 
-// merge adds a sweep to what is remembered, which may be nil, and gives the hosts that are new.
-// A host is known by its MAC address, or by its address where that does not tell.
-func merge(before *agentlessv1.KeptSweep, poll *agentlessv1.Poll, secret bool, now time.Time) (after *agentlessv1.KeptSweep, arrivals []*agentlessv1.Host) {
+// mergeSweep adds a sweep to the remembered hosts, which may be nil, and also returns the hosts
+// that are new. A host is recognised by its MAC address, or by its IP address if the MAC address
+// does not decide. secret tells that the sweep used an SNMP community. A sweep without hosts keeps
+// the hosts of the sweep before.
+func mergeSweep(before *agentlessv1.KeptSweep, poll *agentlessv1.Poll, secret bool, now time.Time) (after *agentlessv1.KeptSweep, arrivals []*agentlessv1.Host) {
 	after = &agentlessv1.KeptSweep{
 		Time: max(now.UnixMilli(), before.GetTime()+1), Problem: poll.GetReason(), Secret: secret,
 		Complete: before.GetComplete() || poll.GetState() == agentlessv1.PollState_POLL_STATE_ONLINE,
@@ -106,21 +110,21 @@ func merge(before *agentlessv1.KeptSweep, poll *agentlessv1.Poll, secret bool, n
 	delete(known, "")
 	seen := map[*agentlessv1.KeptHost]bool{}
 	for _, h := range poll.GetHosts() {
-		was := known[h.GetAddress()]
-		if other := was.GetHost(); h.GetMac() != "" && other.GetMac() != h.GetMac() {
+		earlier := known[h.GetAddress()]
+		if other := earlier.GetHost(); h.GetMac() != "" && other.GetMac() != h.GetMac() {
 			if other.GetMac() != "" && len(other.GetAddresses()) == 0 {
-				was = nil // the address has gone to another device
+				earlier = nil // the address has gone to another device
 			}
-			was = cmp.Or(known[h.GetMac()], was)
+			earlier = cmp.Or(known[h.GetMac()], earlier)
 		}
-		seen[was] = true
-		if was == nil && before.GetComplete() {
+		seen[earlier] = true
+		if earlier == nil && before.GetComplete() {
 			arrivals = append(arrivals, h)
 		}
-		after.Hosts = append(after.Hosts, &agentlessv1.KeptHost{Host: h, FirstSeen: cmp.Or(was.GetFirstSeen(), after.GetTime()), LastSeen: after.GetTime()})
+		after.Hosts = append(after.Hosts, &agentlessv1.KeptHost{Host: h, FirstSeen: cmp.Or(earlier.GetFirstSeen(), after.GetTime()), LastSeen: after.GetTime()})
 	}
 	for _, k := range before.GetHosts() {
-		if !seen[k] && now.Sub(time.UnixMilli(k.GetLastSeen())) < remembered && len(after.GetHosts()) < maxHosts {
+		if !seen[k] && now.Sub(time.UnixMilli(k.GetLastSeen())) < keepHostsFor && len(after.GetHosts()) < maxHosts {
 			after.Hosts = append(after.Hosts, k)
 		}
 	}
@@ -138,13 +142,13 @@ func eventsOf(arrivals []*agentlessv1.Host, subnet netip.Prefix) (out []*fleetv1
 	return out
 }
 
-// last is what this machine's last sweep of a subnet has found.
-func (d *Discovery) last(text string) (*agentlessv1.KeptSweep, error) {
+// lastSweep returns the hosts that this machine's last sweep of a subnet has found.
+func (d *Discovery) lastSweep(text string) (*agentlessv1.KeptSweep, error) {
 	subnet, err := netip.ParsePrefix(text)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%.50q is not a subnet", text)
 	}
-	kept, err := d.read(subnet)
+	kept, err := d.readSweep(subnet)
 	if err != nil {
 		return nil, fault.New(fault.Unavailable, "%s cannot read its last sweep: %w", d.machine.Name(), err).Try("warren discover")
 	}
@@ -152,10 +156,10 @@ func (d *Discovery) last(text string) (*agentlessv1.KeptSweep, error) {
 	return kept, nil
 }
 
-// keeper implements SweepService on the peer port.
-type keeper struct{ *Discovery }
+// pollerSweepService implements SweepService on the peer port.
+type pollerSweepService struct{ *Discovery }
 
-func (k keeper) Kept(ctx context.Context, req *agentlessv1.KeptRequest) (*agentlessv1.KeptSweep, error) {
+func (k pollerSweepService) Kept(ctx context.Context, req *agentlessv1.KeptRequest) (*agentlessv1.KeptSweep, error) {
 	peer, err := caller.Peer(ctx)
 	if err != nil {
 		return nil, err
@@ -163,19 +167,19 @@ func (k keeper) Kept(ctx context.Context, req *agentlessv1.KeptRequest) (*agentl
 	if !k.machine.Trust().IsController(peer.ID) {
 		return nil, fault.New(fault.Denied, "only a controller may ask a poller for its sweeps")
 	}
-	return k.last(req.GetSubnet())
+	return k.lastSweep(req.GetSubnet())
 }
 
-// relay implements SweepService on a controller.
-type relay struct{ *Discovery }
+// controllerSweepService implements SweepService on a controller, by asking the poller.
+type controllerSweepService struct{ *Discovery }
 
-func (r relay) Kept(ctx context.Context, req *agentlessv1.KeptRequest) (*agentlessv1.KeptSweep, error) {
+func (r controllerSweepService) Kept(ctx context.Context, req *agentlessv1.KeptRequest) (*agentlessv1.KeptSweep, error) {
 	id, _ := identity.ParseNodeID(req.GetPoller()) // no device has the zero ID
 	poller, ok := r.machine.Trust().Device(id)
 	if !ok {
 		return nil, fault.New(fault.NotFound, "the poller is not a member").Try("warren devices")
 	} else if id == r.machine.ID {
-		return r.last(req.GetSubnet())
+		return r.lastSweep(req.GetSubnet())
 	}
 	if _, err := r.peers.ReachOnline(ctx, poller); err != nil {
 		return nil, err

@@ -41,12 +41,12 @@ func TestWhatIsANewArrival(t *testing.T) {
 		{"those that were off return", 0, pollOf(online, "2 b", "3 c", "5 f 4"), ""},
 		{"another device at a known address", 0, pollOf(online, "2 g"), "2"},
 		{"the MAC address is not seen", 0, pollOf(online, "2"), ""},
-		{"months pass", remembered, pollOf(online, "2"), ""},
+		{"months pass", keepHostsFor, pollOf(online, "2"), ""},
 		{"one that was forgotten", 0, pollOf(online, "2", "9 a"), "9"},
 	} {
 		var arrivals []*agentlessv1.Host
 		now = now.Add(step.after + time.Hour)
-		kept, arrivals = merge(kept, step.poll, false, now)
+		kept, arrivals = mergeSweep(kept, step.poll, false, now)
 		var got []string
 		for _, h := range arrivals {
 			got = append(got, h.GetAddress())
@@ -66,7 +66,7 @@ func TestArrivalsAreEventsAcrossRestarts(t *testing.T) {
 	if want := []string{"events host.added new host on the LAN: 10.1.0.3, 02:00:00:00:00:03"}; !slices.Equal(r.events, want) {
 		t.Errorf("the events are %q", r.events)
 	}
-	if last, err := r.last("10.1.0.0/24"); err != nil || len(last.GetHosts()) != 1 {
+	if last, err := r.lastSweep("10.1.0.0/24"); err != nil || len(last.GetHosts()) != 1 {
 		t.Errorf("the last sweep has %v, %v", last, err)
 	}
 
@@ -80,10 +80,10 @@ func TestArrivalsAreEventsAcrossRestarts(t *testing.T) {
 		t.Errorf("%d events: %q", len(r.events), r.events)
 	}
 
-	if err := os.WriteFile(r.path(netip.MustParsePrefix("10.1.0.0/24")), []byte("damaged"), 0o600); err != nil {
+	if err := os.WriteFile(r.sweepPath(netip.MustParsePrefix("10.1.0.0/24")), []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.last("10.1.0.0/24"); err == nil {
+	if _, err := r.lastSweep("10.1.0.0/24"); err == nil {
 		t.Error("a damaged file reads as an empty LAN")
 	}
 	r.events = nil
@@ -95,7 +95,7 @@ func TestArrivalsAreEventsAcrossRestarts(t *testing.T) {
 
 func TestOnlyControllersGetTheSweeps(t *testing.T) {
 	r := newRig(t)
-	if _, err := (keeper{r.Discovery}).Kept(r.world.CalledBy("gw"), &agentlessv1.KeptRequest{Subnet: "10.1.0.0/24"}); fault.KindOf(err) != fault.Denied {
+	if _, err := (pollerSweepService{r.Discovery}).Kept(r.world.CalledBy("gw"), &agentlessv1.KeptRequest{Subnet: "10.1.0.0/24"}); fault.KindOf(err) != fault.Denied {
 		t.Errorf("a gateway gets %v", err)
 	}
 }

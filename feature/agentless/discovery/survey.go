@@ -22,8 +22,8 @@ import (
 
 const (
 	subnetKind = "subnet"
-	// keptWait is how long a poller has to give its last sweep.
-	keptWait = 10 * time.Second
+	// lastSweepTimeout is how long a poller has to send its last sweep.
+	lastSweepTimeout = 10 * time.Second
 )
 
 // survey is the subnets of one request, and what is known of them.
@@ -36,20 +36,21 @@ type survey struct {
 
 // subnet is a signed route, the target of a subnet source, or both.
 type subnet struct {
-	prefix netip.Prefix
-	route  bool
-	// source is a draft, unless it has a revision.
+	prefix  netip.Prefix
+	isRoute bool
+	// source is the stored subnet source, or a draft if revision is 0.
 	source   *agentlessv1.Source
 	revision uint64
 
-	poller string
-	kept   *agentlessv1.KeptSweep
-	// refusal is why it cannot be swept at all, and failure why it was not this time.
+	// poller is the name of the machine from which lastSweep is.
+	poller    string
+	lastSweep *agentlessv1.KeptSweep
+	// refusal is why the subnet cannot be swept at all, and failure why it was not swept this time.
 	refusal, failure error
 }
 
-// survey finds the subnets of a site, or of all.
-func (d *Discovery) survey(ctx context.Context, site string) (*survey, error) {
+// newSurvey finds the subnets of a site, or of all sites if site is empty.
+func (d *Discovery) newSurvey(ctx context.Context, site string) (*survey, error) {
 	all, err := d.Sources.List(ctx, "")
 	if err != nil {
 		return nil, err
@@ -59,24 +60,24 @@ func (d *Discovery) survey(ctx context.Context, site string) (*survey, error) {
 	}
 	s := &survey{Discovery: d, log: d.machine.Trust(), sources: all}
 	label := trust.SiteLabel(site)
-	known := site == "" || len(s.log.Gateways(label)) > 0
+	siteExists := site == "" || len(s.log.Gateways(label)) > 0
 	for _, l := range all {
-		here := site == "" || trust.SiteLabel(l.Signed.GetSite()) == label
+		inSite := site == "" || trust.SiteLabel(l.Signed.GetSite()) == label
 		prefix, err := netip.ParsePrefix(l.Signed.GetTarget())
-		known = known || here
-		if here && err == nil && l.Signed.GetKind() == subnetKind {
+		siteExists = siteExists || inSite
+		if inSite && err == nil && l.Signed.GetKind() == subnetKind {
 			s.subnets = append(s.subnets, &subnet{prefix: prefix.Masked(), source: l.Signed.Source, revision: l.GetRevision()})
 		}
 	}
-	for _, place := range s.log.Sites() {
-		if site == "" || place.Label == label {
-			known = true
-			for _, route := range place.Routes {
-				s.addRoute(place, route.Prefix)
+	for _, knownSite := range s.log.Sites() {
+		if site == "" || knownSite.Label == label {
+			siteExists = true
+			for _, route := range knownSite.Routes {
+				s.addRoute(knownSite, route.Prefix)
 			}
 		}
 	}
-	if !known {
+	if !siteExists {
 		return nil, fault.New(fault.NotFound, "there is no site %.80q with a gateway or a source", site).Try("warren gateway sites")
 	}
 	slices.SortStableFunc(s.subnets, func(a, b *subnet) int {
@@ -85,17 +86,20 @@ func (d *Discovery) survey(ctx context.Context, site string) (*survey, error) {
 	return s, nil
 }
 
-func (s *survey) addRoute(place trust.Site, prefix netip.Prefix) {
-	n := &subnet{prefix: prefix, route: true, source: &agentlessv1.Source{Kind: subnetKind, Target: prefix.String(), Site: place.Name}}
+// addRoute adds a signed route as a subnet, unless a subnet source of the site is for the same
+// prefix, or for part of a route that cannot be swept as a whole.
+func (s *survey) addRoute(site trust.Site, prefix netip.Prefix) {
+	n := &subnet{prefix: prefix, isRoute: true, source: &agentlessv1.Source{Kind: subnetKind, Target: prefix.String(), Site: site.Name}}
 	if !prefix.Addr().Is4() {
 		n.refusal = fault.New(fault.Invalid, "the route %s is IPv6, which is not swept", prefix).Try("warren sources add, for each of its devices")
-	} else if least := 32 - source.MaxSweepBits; prefix.Bits() < least {
-		n.refusal = fault.New(fault.Invalid, "the route %s is wider than the /%d that can be swept", prefix, least).
-			Try("warren sources add subnet NAME %s --site %s, for each part that is in use", netip.PrefixFrom(prefix.Addr(), 24), place.Label)
+	} else if minBits := 32 - source.MaxSweepBits; prefix.Bits() < minBits {
+		n.refusal = fault.New(fault.Invalid, "the route %s is wider than the /%d that can be swept", prefix, minBits).
+			Try("warren sources add subnet NAME %s --site %s, for each part that is in use", netip.PrefixFrom(prefix.Addr(), 24), site.Label)
 	}
 	for _, other := range s.subnets {
-		if trust.SiteLabel(other.source.GetSite()) == place.Label && (other.prefix == prefix || n.refusal != nil && other.prefix.Overlaps(prefix)) {
-			other.route = other.prefix == prefix
+		replacesRoute := other.prefix == prefix || n.refusal != nil && other.prefix.Overlaps(prefix)
+		if replacesRoute && trust.SiteLabel(other.source.GetSite()) == site.Label {
+			other.isRoute = other.prefix == prefix
 			return
 		}
 	}
@@ -104,16 +108,16 @@ func (s *survey) addRoute(place trust.Site, prefix netip.Prefix) {
 
 // Discover implements DiscoveryService.
 func (x service) Discover(ctx context.Context, req *agentlessv1.DiscoverRequest) (*agentlessv1.DiscoverResponse, error) {
-	s, err := x.survey(ctx, req.GetSite())
+	s, err := x.surveyForAdmin(ctx, req.GetSite())
 	if err != nil {
 		return nil, err
 	}
 	if req.GetLast() {
-		s.each(func(n *subnet) { s.recall(ctx, n) })
+		s.forEachSweepable(func(n *subnet) { s.fetchLastSweep(ctx, n) })
 	} else {
-		s.each(func(n *subnet) { s.sweep(ctx, n, req.GetCommunity()) })
-		if s.failed() != nil {
-			return nil, s.failed()
+		s.forEachSweepable(func(n *subnet) { s.sweep(ctx, n, req.GetCommunity()) })
+		if err := s.errIfNoneUsable(); err != nil {
+			return nil, err
 		}
 	}
 	hosts, err := s.hosts(ctx)
@@ -124,8 +128,9 @@ func (x service) Discover(ctx context.Context, req *agentlessv1.DiscoverRequest)
 	return out, err
 }
 
-// each works on the subnets that can be swept, a few at a time.
-func (s *survey) each(do func(*subnet)) {
+// forEachSweepable calls do for the subnets that can be swept, four at a time, and waits for all
+// calls.
+func (s *survey) forEachSweepable(do func(*subnet)) {
 	var work errgroup.Group
 	work.SetLimit(4)
 	for _, n := range s.subnets {
@@ -139,20 +144,26 @@ func (s *survey) each(do func(*subnet)) {
 	_ = work.Wait()
 }
 
-// failed is nil if any subnet has been swept or can be, and otherwise the first reason why not.
-func (s *survey) failed() error {
+// errIfNoneUsable returns nil if any subnet has neither a refusal nor a failure. Otherwise it
+// returns the first failure, or else the first refusal.
+func (s *survey) errIfNoneUsable() error {
 	var failure, refusal error
 	for _, n := range s.subnets {
 		if n.refusal == nil && n.failure == nil {
 			return nil
 		}
-		failure, refusal = cmp.Or(failure, n.failure), cmp.Or(refusal, n.refusal)
+		failure = cmp.Or(failure, n.failure)
+		refusal = cmp.Or(refusal, n.refusal)
 	}
-	return cmp.Or(failure, refusal, error(fault.New(fault.Invalid, "there is no signed route or subnet to sweep").
-		Try("warren gateway routes add SUBNET, or warren sources add subnet NAME SUBNET --poller NODE")))
+	if err := cmp.Or(failure, refusal); err != nil {
+		return err
+	}
+	return fault.New(fault.Invalid, "there is no signed route or subnet to sweep").
+		Try("warren gateway routes add SUBNET, or warren sources add subnet NAME SUBNET --poller NODE")
 }
 
-// sweep has a subnet swept now. Its source's own community counts unless another is given.
+// sweep has a poller sweep a subnet now, and stores the outcome in n. The community of the subnet's
+// source is used unless another is given.
 func (s *survey) sweep(ctx context.Context, n *subnet, community []byte) {
 	var res *agentlessv1.TryResponse
 	if n.revision != 0 && len(community) == 0 {
@@ -169,29 +180,31 @@ func (s *survey) sweep(ctx context.Context, n *subnet, community []byte) {
 	var before *agentlessv1.KeptSweep
 	for _, d := range records.Pollers(n.source, s.log) {
 		if d.Name == res.GetPoller() && len(res.GetPoll().GetHosts()) > 0 {
-			before, _ = s.keptBy(ctx, d, n) // it tells only when the hosts were first seen
+			before, _ = s.lastSweepOf(ctx, d, n) // without it, only the times of first sight are missing
 		}
 	}
 	n.poller = res.GetPoller()
-	n.kept, _ = merge(before, res.GetPoll(), len(community) > 0 || n.source.GetSecret() != nil, time.Now())
+	n.lastSweep, _ = mergeSweep(before, res.GetPoll(), len(community) > 0 || n.source.GetSecret() != nil, time.Now())
 }
 
-// recall gets the newest sweep that any poller of a subnet has.
-func (s *survey) recall(ctx context.Context, n *subnet) {
+// fetchLastSweep stores in n the newest sweep that any poller of the subnet has kept. A poller that
+// does not answer is a failure only if no other has a sweep.
+func (s *survey) fetchLastSweep(ctx context.Context, n *subnet) {
 	for _, d := range records.Pollers(n.source, s.log) {
-		kept, err := s.keptBy(ctx, d, n)
+		kept, err := s.lastSweepOf(ctx, d, n)
 		n.failure = cmp.Or(n.failure, err)
-		if err == nil && (n.kept == nil || kept.GetTime() > n.kept.GetTime()) {
-			n.poller, n.kept = d.Name, kept
+		if err == nil && (n.lastSweep == nil || kept.GetTime() > n.lastSweep.GetTime()) {
+			n.poller = d.Name
+			n.lastSweep = kept
 		}
 	}
-	if n.kept.GetTime() != 0 {
+	if n.lastSweep.GetTime() != 0 {
 		n.failure = nil
 	}
 }
 
-func (s *survey) keptBy(ctx context.Context, poller trust.Device, n *subnet) (*agentlessv1.KeptSweep, error) {
-	ctx, cancel := context.WithTimeout(ctx, keptWait)
+func (s *survey) lastSweepOf(ctx context.Context, poller trust.Device, n *subnet) (*agentlessv1.KeptSweep, error) {
+	ctx, cancel := context.WithTimeout(ctx, lastSweepTimeout)
 	defer cancel()
 	return controller.Client(s.controllers, agentlessv1connect.NewSweepServiceClient).Kept(ctx, &agentlessv1.KeptRequest{Poller: poller.ID.String(), Subnet: n.prefix.String()})
 }
@@ -199,15 +212,15 @@ func (s *survey) keptBy(ctx context.Context, poller trust.Device, n *subnet) (*a
 func (s *survey) sweeps() (out []*agentlessv1.Sweep) {
 	for _, n := range s.subnets {
 		out = append(out, &agentlessv1.Sweep{
-			Site: n.source.GetSite(), Subnet: n.prefix.String(), Poller: n.poller, Time: n.kept.GetTime(), EveryMs: n.source.GetEveryMs(),
-			Problem: cmp.Or(sentence(cmp.Or(n.refusal, n.failure)), n.kept.GetProblem()),
+			Site: n.source.GetSite(), Subnet: n.prefix.String(), Poller: n.poller, Time: n.lastSweep.GetTime(), EveryMs: n.source.GetEveryMs(),
+			Problem: cmp.Or(errorText(n.refusal), errorText(n.failure), n.lastSweep.GetProblem()),
 		})
 	}
 	return out
 }
 
-// sentence says an error with its hint; nil is empty.
-func sentence(err error) string {
+// errorText returns an error's message with its hint, or "" for nil.
+func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
@@ -215,35 +228,35 @@ func sentence(err error) string {
 	return strings.TrimSuffix(f.Message+"; try: "+f.Hint, "; try: ")
 }
 
-// Schedule implements DiscoveryService. Ending a schedule leaves the subnet sources that are not
-// for a whole route.
+// Schedule implements DiscoveryService. An interval of 0 ends the schedule, which removes only the
+// subnet sources that are for a whole route.
 func (x service) Schedule(ctx context.Context, req *agentlessv1.ScheduleRequest) (*agentlessv1.ScheduleResponse, error) {
-	s, err := x.survey(ctx, req.GetSite())
+	s, err := x.surveyForAdmin(ctx, req.GetSite())
 	if err != nil {
 		return nil, err
 	}
 	taken, err := s.Sources.Taken(ctx)
 	if req.GetEveryMs() != 0 {
-		err = cmp.Or(err, s.failed())
+		err = cmp.Or(err, s.errIfNoneUsable())
 	}
 	if err != nil {
 		return nil, err
 	}
-	names := names{taken: taken, given: map[string]bool{}}
+	allocator := nameAllocator{taken: taken, given: map[string]bool{}}
 	for _, n := range s.subnets {
-		next := n.like(subnetKind, n.source.GetTarget())
+		next := n.draftSource(subnetKind, n.source.GetTarget())
 		next.Name = n.source.GetName()
 		next.Tags = n.source.GetTags()
 		next.Options = n.source.GetOptions()
 		next.EveryMs = req.GetEveryMs()
 		switch {
-		case req.GetEveryMs() == 0 && n.route && n.revision != 0:
+		case req.GetEveryMs() == 0 && n.isRoute && n.revision != 0:
 			_, err = s.Sources.Remove(ctx, n.source.GetName(), false)
 		case req.GetEveryMs() == 0 || n.refusal != nil:
 			continue
 		default:
 			if n.revision == 0 {
-				next.Name = names.free("lan-"+trust.SiteLabel(n.source.GetSite()), n.prefix.Addr().String())
+				next.Name = allocator.allocate("lan-"+trust.SiteLabel(n.source.GetSite()), n.prefix.Addr().String())
 			}
 			save := &agentlessv1.SaveRequest{Source: next, Revision: n.revision}
 			if len(req.GetCommunity()) > 0 {
@@ -259,7 +272,7 @@ func (x service) Schedule(ctx context.Context, req *agentlessv1.ScheduleRequest)
 	return &agentlessv1.ScheduleResponse{Sweeps: s.sweeps()}, nil
 }
 
-// like is a source with the pollers, the site and the customer of the subnet.
-func (n *subnet) like(kind, target string) *agentlessv1.Source {
+// draftSource returns a new source with the pollers, the site and the customer of the subnet.
+func (n *subnet) draftSource(kind, target string) *agentlessv1.Source {
 	return &agentlessv1.Source{Kind: kind, Target: target, Pollers: n.source.GetPollers(), Site: n.source.GetSite(), Customer: n.source.GetCustomer()}
 }

@@ -86,7 +86,7 @@ func (r *rig) Summaries(context.Context, *fleetv1.SummariesRequest) (*fleetv1.Su
 }
 
 func (r *rig) Kept(_ context.Context, req *agentlessv1.KeptRequest) (*agentlessv1.KeptSweep, error) {
-	return r.last(req.GetSubnet())
+	return r.lastSweep(req.GetSubnet())
 }
 
 func (r *rig) List(context.Context, string) ([]sources.Listed, error) {
@@ -144,8 +144,8 @@ func same(t *testing.T, got *[]string, want ...string) {
 
 func refused(t *testing.T, err error, kind fault.Kind, words string) {
 	t.Helper()
-	if fault.KindOf(err) != kind || !strings.Contains(sentence(err), words) {
-		t.Errorf("got %q, want %v with %q", sentence(err), kind, words)
+	if fault.KindOf(err) != kind || !strings.Contains(errorText(err), words) {
+		t.Errorf("got %q, want %v with %q", errorText(err), kind, words)
 	}
 }
 

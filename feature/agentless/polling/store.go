@@ -140,7 +140,7 @@ func open(stored []byte, log *trust.Log) (signed.Source, error) {
 	if v.Kind == document.Profile && !v.Deleted {
 		return signed.Source{Version: v}, nil
 	}
-	return signed.Of(v)
+	return signed.FromDocument(v)
 }
 
 // checked fills in the secret of a source, and its flaw.

@@ -14,8 +14,8 @@ type Index struct {
 	sources  []Source
 }
 
-// Sources are those in force in set, by name. The list is shared, and must not be changed.
-// An unchanged source has the same pointers in every list.
+// Sources returns the sources in force in set, sorted by name. The list is shared, and must not be
+// changed. An unchanged source has the same pointers in every list.
 func (x *Index) Sources(set document.Set) []Source {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -26,12 +26,13 @@ func (x *Index) Sources(set document.Set) []Source {
 	for _, s := range x.sources {
 		known[s.Version.Hash] = s
 	}
-	x.sequence, x.sources = set.Sequence(), nil
+	x.sequence = set.Sequence()
+	x.sources = nil
 	for v := range set.Newest() {
 		if s, ok := known[v.Hash]; ok {
 			x.sources = append(x.sources, s)
 		} else if v.Kind == document.Source {
-			if s, err := Of(v); err == nil { // else it is deleted, or not what warren writes
+			if s, err := FromDocument(v); err == nil { // else it is deleted, or not what warren writes
 				x.sources = append(x.sources, s)
 			}
 		}

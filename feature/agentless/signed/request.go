@@ -13,18 +13,19 @@ import (
 	"warren/node/fault"
 )
 
-// RequestLife is how long a request counts. It allows for clocks that differ.
-const RequestLife = 10 * time.Minute
+// RequestLifetime is how long a request to poll is valid. It allows for clocks that differ.
+const RequestLifetime = 10 * time.Minute
 
-// SignRequest completes a request for one poller, and signs it.
+// SignRequest signs what r asks for, with this mesh, one poller and an expiry.
 func SignRequest(r *agentlessv1.Request, log *trust.Log, poller identity.NodeID, key ed25519.PrivateKey, now time.Time) (*warrenv1.Statement, error) {
 	mesh := log.Mesh()
-	complete := &agentlessv1.Request{Mesh: mesh[:], Poller: poller.String(), Expires: now.Add(RequestLife).UnixMilli(), What: r.GetWhat()}
+	complete := &agentlessv1.Request{Mesh: mesh[:], Poller: poller.String(), Expires: now.Add(RequestLifetime).UnixMilli(), What: r.GetWhat()}
 	return identity.Sign(identity.TypePollRequest, complete, key)
 }
 
-// OpenRequest verifies a request, and gives its author. A draft needs an admin. Whether the
-// author may read a named source is for the caller to check, as is the poller.
+// OpenRequest verifies a request to poll, and returns it with its author. Only an admin may have a
+// draft polled. The caller has to check that the request is for this poller, and that the author
+// may read a source that it names.
 func OpenRequest(s *warrenv1.Statement, log *trust.Log, now time.Time) (*agentlessv1.Request, trust.Technician, error) {
 	r := &agentlessv1.Request{}
 	signers, err := identity.Open(s, identity.TypePollRequest, r)

@@ -22,7 +22,7 @@ type Source struct {
 	Version *document.Version
 }
 
-// Open verifies an encoded StoredDocument.
+// Open verifies an encoded StoredDocument, and returns the source in it.
 func Open(stored []byte, log *trust.Log) (Source, error) {
 	var m warrenv1.StoredDocument
 	if err := proto.Unmarshal(stored, &m); err != nil {
@@ -32,11 +32,12 @@ func Open(stored []byte, log *trust.Log) (Source, error) {
 	if err != nil {
 		return Source{}, err
 	}
-	return Of(v)
+	return FromDocument(v)
 }
 
-// Of reads the body of a verified document. Whether it can be polled is for source.Check to say.
-func Of(v *document.Version) (Source, error) {
+// FromDocument decodes the source in a verified document. It does not check that the source can be
+// polled; source.Check does.
+func FromDocument(v *document.Version) (Source, error) {
 	s := Source{Source: &agentlessv1.Source{}, Version: v}
 	if v.Kind != document.Source || v.Deleted {
 		return s, fmt.Errorf("%s is not a source in force", v.Title())
@@ -55,14 +56,16 @@ func (s Source) Device() string { return fleet.DeviceID(s.GetId(), "") }
 
 // MayRead tells whether a technician may see a source and its devices.
 func MayRead(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1.Source, now time.Time) bool {
-	return may(p, log, t, s, now, func(v policy.Verb) bool { return v != policy.Ping })
+	return hasVerb(p, log, t, s, now, func(v policy.Verb) bool { return v != policy.Ping })
 }
 
 // MayAct tells whether a technician may run jobs on the devices of a source.
 func MayAct(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1.Source, now time.Time) bool {
-	return may(p, log, t, s, now, func(v policy.Verb) bool { return v == policy.Run })
+	return hasVerb(p, log, t, s, now, func(v policy.Verb) bool { return v == policy.Run })
 }
 
-func may(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1.Source, now time.Time, enough func(policy.Verb) bool) bool {
-	return policy.InForce(t, now) && (t.Admin || slices.ContainsFunc(p.OnSource(log, t, s, now), enough))
+// hasVerb reports whether a technician in force is an admin, or has a verb on the source that
+// suffices.
+func hasVerb(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1.Source, now time.Time, suffices func(policy.Verb) bool) bool {
+	return policy.InForce(t, now) && (t.Admin || slices.ContainsFunc(p.OnSource(log, t, s, now), suffices))
 }

@@ -14,30 +14,32 @@ import (
 	"warren/node/records"
 )
 
-// placeAtCustomer is place, in a mesh with customers also for the customer. A new source without
-// one belongs to that of its site or its pollers.
-func (s *Sources) placeAtCustomer(ctx context.Context, out, before *agentlessv1.Source, pollers []string) (err error) {
+// assignCustomerAndPollers is assignPollers, and in a mesh with customers also settles the draft's
+// customer and checks that its pollers may serve that customer. A new source without a customer
+// gets the customer of its site or of its pollers. before is nil for a new source.
+func (s *Sources) assignCustomerAndPollers(ctx context.Context, draft, before *agentlessv1.Source, pollers []string) (err error) {
 	now := s.view.Now()
 	if !now.Policy.HasBoundaries() {
-		return place(out, pollers, before == nil, now.Log)
+		return assignPollers(draft, pollers, before == nil, now.Log)
 	}
-	if before != nil && out.GetSite() == before.GetSite() && !identity.SameCustomer(out.GetCustomer(), before.GetCustomer()) {
-		out.Site = identity.ShortSite(out.GetSite(), before.GetCustomer())
+	if before != nil && draft.GetSite() == before.GetSite() && !identity.SameCustomer(draft.GetCustomer(), before.GetCustomer()) {
+		// The source moves to another customer, and so to that customer's site of the same name.
+		draft.Site = identity.ShortSite(draft.GetSite(), before.GetCustomer())
 	}
-	if out.Site, out.Customer, err = s.records.Place(ctx, out.GetSite(), out.GetCustomer()); err != nil {
+	if draft.Site, draft.Customer, err = s.records.Place(ctx, draft.GetSite(), draft.GetCustomer()); err != nil {
 		return err
 	}
-	if len(pollers) == 0 && out.GetSite() == "" && out.GetCustomer() != "" {
-		out.Site = onlySite(hostOf(out), now.Log, func(d trust.Device) bool { return identity.SameCustomer(d.Customer, out.GetCustomer()) })
+	if len(pollers) == 0 && draft.GetSite() == "" && draft.GetCustomer() != "" {
+		draft.Site = defaultSite(hostOf(draft), now.Log, func(d trust.Device) bool { return identity.SameCustomer(d.Customer, draft.GetCustomer()) })
 	}
-	if err := place(out, pollers, before == nil, now.Log); err != nil {
+	if err := assignPollers(draft, pollers, before == nil, now.Log); err != nil {
 		return err
 	}
-	for _, d := range records.Pollers(out, now.Log) {
+	for _, d := range records.Pollers(draft, now.Log) {
 		if before == nil {
-			out.Customer = cmp.Or(out.GetCustomer(), identity.CustomerCode(d.Customer))
+			draft.Customer = cmp.Or(draft.GetCustomer(), identity.CustomerCode(d.Customer))
 		}
-		if !records.PollerFitsCustomer(d.Customer, out) {
+		if !records.PollerFitsCustomer(d.Customer, draft) {
 			return fault.New(fault.Conflict, "%s belongs to the customer %s, so it can poll only that customer's sources", d.Name, identity.CustomerCode(d.Customer)).
 				Try("--poller with a machine of the source's customer, or one of your own")
 		}
@@ -45,28 +47,29 @@ func (s *Sources) placeAtCustomer(ctx context.Context, out, before *agentlessv1.
 	return nil
 }
 
-// withOwnName calls a customer's new source NAME-CODE where something of another customer is
-// called NAME.
-func (s *Sources) withOwnName(ctx context.Context, req *agentlessv1.SaveRequest) (*agentlessv1.SaveRequest, error) {
-	now, in := s.view.Now(), req.GetSource()
-	if !now.Policy.HasBoundaries() || req.GetRevision() != 0 || !identity.ValidName(in.GetName()) {
+// withUniqueName renames a customer's new source from NAME to NAME-CODE if something of another
+// customer is called NAME. It does not change req, but returns a copy.
+func (s *Sources) withUniqueName(ctx context.Context, req *agentlessv1.SaveRequest) (*agentlessv1.SaveRequest, error) {
+	now := s.view.Now()
+	given := req.GetSource()
+	if !now.Policy.HasBoundaries() || req.GetRevision() != 0 || !identity.ValidName(given.GetName()) {
 		return req, nil
 	}
 	if _, err := s.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
-	_, code, err := s.records.Place(ctx, in.GetSite(), in.GetCustomer())
+	_, code, err := s.records.Place(ctx, given.GetSite(), given.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
-	for _, word := range in.GetPollers() {
-		d, _ := directory.Find(now.Log.Unfiltered(), word) // place refuses an unknown one
+	for _, word := range given.GetPollers() {
+		d, _ := directory.Find(now.Log.Unfiltered(), word) // assignPollers refuses an unknown poller
 		code = cmp.Or(code, identity.CustomerCode(d.Customer))
 	}
-	if code == "" || !s.records.OthersHave(ctx, in.GetName(), code, false) {
+	if code == "" || !s.records.OthersHave(ctx, given.GetName(), code, false) {
 		return req, nil
 	}
 	req = proto.CloneOf(req)
-	req.Source.Name = identity.Suffixed(in.GetName(), "-"+code)
+	req.Source.Name = identity.Suffixed(given.GetName(), "-"+code)
 	return req, nil
 }

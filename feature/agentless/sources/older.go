@@ -14,16 +14,17 @@ import (
 	"warren/node/fault"
 )
 
-// askEachFor is how long a controller has to say what it knows.
-const askEachFor = 3 * time.Second
+// controllerTimeout is how long each controller has to say whether it supports device sets.
+const controllerTimeout = 3 * time.Second
 
-// checkControllers refuses a source with many devices while a controller would drop their polls.
-// One that does not answer is no obstacle, since it copies from the others once it is upgraded.
+// checkControllers refuses a source with a device set while an older controller would drop its
+// polls. A controller that does not answer is no obstacle, since it copies from the others once it
+// is upgraded.
 func (s *Sources) checkControllers(ctx context.Context, draft *agentlessv1.Source) error {
 	if !source.HasDeviceSet(draft) {
 		return nil
 	}
-	ctx, stop := context.WithTimeout(ctx, askEachFor)
+	ctx, stop := context.WithTimeout(ctx, controllerTimeout)
 	defer stop()
 	log := s.view.Now().Log
 	older := make([]string, len(log.Controllers()))
@@ -38,7 +39,8 @@ func (s *Sources) checkControllers(ctx context.Context, draft *agentlessv1.Sourc
 		})
 	}
 	asking.Wait()
-	if older = slices.DeleteFunc(older, func(name string) bool { return name == "" }); len(older) > 0 {
+	older = slices.DeleteFunc(older, func(name string) bool { return name == "" })
+	if len(older) > 0 {
 		return fault.New(fault.Unavailable, "the kind %s needs this version of warren on every controller, but %s", draft.GetKind(), fault.RunOlder(older)).Because("early").Try("upgrade %s", older[0])
 	}
 	return nil

@@ -15,13 +15,15 @@ import (
 	"warren/node/fault"
 )
 
-// program is the poller program of a controller, since this machine may have none.
-func (s *Sources) program() agentlessv1connect.ProgramServiceClient {
+// controllerProgram returns a client of a controller's poller program, since this machine may have
+// no such program.
+func (s *Sources) controllerProgram() agentlessv1connect.ProgramServiceClient {
 	return controller.Client(s.controllers, agentlessv1connect.NewProgramServiceClient)
 }
 
-// explain turns the answer of a controller that knows no sources into an error for people.
-func (s *Sources) explain(err error) error {
+// explainOldController turns the answer of a controller that is too old for sources into an error
+// that says what to upgrade. It returns other errors unchanged.
+func (s *Sources) explainOldController(err error) error {
 	if connect.CodeOf(err) != connect.CodeUnimplemented {
 		return err
 	}
@@ -29,22 +31,24 @@ func (s *Sources) explain(err error) error {
 	return s.documents.HeldBack(document.Source, kind.Since)
 }
 
+// profiles lists the stored SNMP profiles and the built-in profiles that they do not replace,
+// sorted by name.
 func (s *Sources) profiles(ctx context.Context) ([]*agentlessv1.ListedProfile, error) {
 	if err := s.caller.Reader(ctx); err != nil {
 		return nil, err
 	}
-	builtIn, err := s.program().BuiltInProfiles(ctx, &agentlessv1.BuiltInProfilesRequest{})
+	builtIn, err := s.controllerProgram().BuiltInProfiles(ctx, &agentlessv1.BuiltInProfilesRequest{})
 	if err != nil {
-		return nil, s.explain(err)
+		return nil, s.explainOldController(err)
 	}
-	own, err := s.documents.List(ctx, document.Profile)
+	stored, err := s.documents.List(ctx, document.Profile)
 	if err != nil {
 		return nil, err
 	}
 	var out []*agentlessv1.ListedProfile
-	for _, v := range own {
+	for _, v := range stored {
 		p := listedProfile(v)
-		checked, err := s.program().CheckProfile(ctx, p.GetProfile())
+		checked, err := s.controllerProgram().CheckProfile(ctx, p.GetProfile())
 		p.Profile.Summary = checked.GetSummary()
 		if err != nil {
 			p.Profile.Summary = "it cannot be read: " + fault.Of(err).Message
@@ -52,7 +56,7 @@ func (s *Sources) profiles(ctx context.Context) ([]*agentlessv1.ListedProfile, e
 		out = append(out, p)
 	}
 	for _, p := range builtIn.GetProfiles() {
-		if !slices.ContainsFunc(own, func(v *fleetv1.DocumentVersion) bool { return v.GetName() == p.GetName() }) {
+		if !slices.ContainsFunc(stored, func(v *fleetv1.DocumentVersion) bool { return v.GetName() == p.GetName() }) {
 			out = append(out, &agentlessv1.ListedProfile{Profile: p})
 		}
 	}
@@ -67,9 +71,9 @@ func (s *Sources) saveProfile(ctx context.Context, p *agentlessv1.Profile) (*age
 	if err != nil {
 		return nil, err
 	}
-	checked, err := s.program().CheckProfile(ctx, p)
+	checked, err := s.controllerProgram().CheckProfile(ctx, p)
 	if err != nil {
-		return nil, s.explain(err)
+		return nil, s.explainOldController(err)
 	}
 	v, err := w.Write(ctx)
 	out := listedProfile(v)

@@ -28,14 +28,14 @@ import (
 
 // Save adds or replaces a source.
 func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agentlessv1.SourceStatus, error) {
-	req, err := s.withOwnName(ctx, req)
+	req, err := s.withUniqueName(ctx, req)
 	if err == nil {
 		err = checkName(req, s.view.Now().Log)
 	}
 	if err != nil {
 		return nil, err
 	}
-	draft, err := s.complete(ctx, req)
+	draft, err := s.buildSource(ctx, req)
 	if err == nil {
 		err = s.checkControllers(ctx, draft)
 	}
@@ -44,7 +44,7 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 	}
 	v, err := s.write(ctx, draft, req.GetRevision(), req.GetDryRun())
 	if fault.KindOf(err) == fault.Conflict && fault.Of(err).Reason == "" && req.GetRevision() == 0 {
-		if _, missing := s.one(ctx, draft.GetName()); missing == nil {
+		if _, getErr := s.get(ctx, draft.GetName()); getErr == nil {
 			err = fault.New(fault.Conflict, "there is a source %q already", draft.GetName()).Try("another name, or warren sources set %s", draft.GetName())
 		}
 	}
@@ -58,11 +58,12 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 	if !source.HasDeviceSet(draft) {
 		status.Devices = 1
 	}
-	describe(status, draft, s.view.Shown(s.caller.Self))
+	describeSource(status, draft, s.view.Shown(s.caller.Self))
 	return status, nil
 }
 
-// write signs a source in place of a revision, which is 0 for none.
+// write signs and stores a source, if its current revision is the given revision. That is 0 for a
+// new source.
 func (s *Sources) write(ctx context.Context, draft *agentlessv1.Source, revision uint64, dryRun bool) (*fleetv1.DocumentVersion, error) {
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(draft)
 	if err != nil {
@@ -72,59 +73,63 @@ func (s *Sources) write(ctx context.Context, draft *agentlessv1.Source, revision
 	if err != nil {
 		return nil, err
 	}
-	w.IfRevision, w.DryRun = &revision, dryRun
+	w.IfRevision = &revision
+	w.DryRun = dryRun
 	return w.Write(ctx)
 }
 
 func checkName(req *agentlessv1.SaveRequest, log *trust.Log) error {
 	name := req.GetSource().GetName()
-	switch what := records.Names(log)[name]; {
+	switch holder := records.Names(log)[name]; {
 	case !identity.ValidName(name) || name == "true" || name == "false":
 		return fault.New(fault.Invalid, "a source cannot be called %.70q", name).Try("1 to %d of a-z, 0-9 and -, such as core-switch", identity.MaxName)
-	case what != "" && req.GetRevision() == 0:
-		return fault.New(fault.Conflict, "%q is the name of %s", name, what).Try("another name, such as %s-%s", name, req.GetSource().GetKind())
+	case holder != "" && req.GetRevision() == 0:
+		return fault.New(fault.Conflict, "%q is the name of %s", name, holder).Try("another name, such as %s-%s", name, req.GetSource().GetKind())
 	}
 	return nil
 }
 
-// complete makes of an admin's request the source that is signed.
-func (s *Sources) complete(ctx context.Context, req *agentlessv1.SaveRequest) (*agentlessv1.Source, error) {
+// buildSource checks an admin's request, and turns it into the source that is to be signed: with an
+// ID, defaults, pollers and the sealed secret.
+func (s *Sources) buildSource(ctx context.Context, req *agentlessv1.SaveRequest) (*agentlessv1.Source, error) {
 	if _, err := s.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
 	var before *agentlessv1.Source
 	if req.GetRevision() != 0 {
-		old, err := s.one(ctx, req.GetSource().GetName())
+		old, err := s.get(ctx, req.GetSource().GetName())
 		if err != nil {
 			return nil, err
 		}
 		before = old.Signed.Source
 	}
-	in, log := req.GetSource(), s.view.Now().Log
-	kind := source.KindOf(in.GetKind())
-	out := &agentlessv1.Source{
-		Id: cmp.Or(before.GetId(), hex.EncodeToString(random(fleet.SourceIDLength/2))), Name: in.GetName(), Kind: in.GetKind(),
-		Target: strings.TrimSpace(in.GetTarget()), Site: strings.TrimSpace(in.GetSite()), Customer: strings.TrimSpace(in.GetCustomer()),
-		Tags: slices.Compact(slices.Sorted(slices.Values(in.GetTags()))), Options: maps.Clone(in.GetOptions()),
-		EveryMs: cmp.Or(in.GetEveryMs(), uint32(source.UsualEvery(kind).Milliseconds())), Added: cmp.Or(before.GetAdded(), time.Now().UnixMilli()),
+	given := req.GetSource()
+	log := s.view.Now().Log
+	kind := source.KindOf(given.GetKind())
+	built := &agentlessv1.Source{
+		Id: cmp.Or(before.GetId(), hex.EncodeToString(randomBytes(fleet.SourceIDLength/2))), Name: given.GetName(), Kind: given.GetKind(),
+		Target: strings.TrimSpace(given.GetTarget()), Site: strings.TrimSpace(given.GetSite()), Customer: strings.TrimSpace(given.GetCustomer()),
+		Tags: slices.Compact(slices.Sorted(slices.Values(given.GetTags()))), Options: maps.Clone(given.GetOptions()),
+		EveryMs: cmp.Or(given.GetEveryMs(), uint32(source.UsualEvery(kind).Milliseconds())), Added: cmp.Or(before.GetAdded(), time.Now().UnixMilli()),
 	}
-	maps.DeleteFunc(out.Options, func(_, value string) bool { return value == "" })
-	if err := source.Check(kind, out); err != nil {
+	maps.DeleteFunc(built.Options, func(_, value string) bool { return value == "" })
+	if err := source.Check(kind, built); err != nil {
 		return nil, err
 	}
-	if err := checkWords(out); err != nil {
+	if err := checkLabels(built); err != nil {
 		return nil, err
 	}
-	if err := s.placeAtCustomer(ctx, out, before, in.GetPollers()); err != nil {
+	if err := s.assignCustomerAndPollers(ctx, built, before, given.GetPollers()); err != nil {
 		return nil, err
 	}
 	if req.Secret == nil && before.GetSecret() != nil {
-		return out, keepSecret(out, before, log)
+		return built, keepSecret(built, before, log)
 	}
-	return out, sealSecret(out, kind, req.GetSecret(), log)
+	return built, sealSecret(built, kind, req.GetSecret(), log)
 }
 
-func checkWords(s *agentlessv1.Source) error {
+// checkLabels checks the site, the customer and the tags of a source.
+func checkLabels(s *agentlessv1.Source) error {
 	if !identity.ValidText(s.GetSite(), trust.MaxText) || !identity.ValidText(s.GetCustomer(), trust.MaxText) {
 		return fault.New(fault.Invalid, "a site or customer has to be printable text of at most %d bytes", trust.MaxText).Try("a shorter one")
 	}
@@ -139,15 +144,16 @@ func checkWords(s *agentlessv1.Source) error {
 	return nil
 }
 
-// place settles the pollers and the site. A source with neither gets the site that onlySite
-// finds. A new source without a customer belongs to that of its site's gateways.
-func place(s *agentlessv1.Source, pollers []string, isNew bool, log *trust.Log) error {
+// assignPollers sets the pollers of a source from the words that name them, and its site. A source
+// with neither gets the site that defaultSite finds. A new source without a customer gets the
+// customer that all gateways of its site have. It is an error if no machine could poll the source.
+func assignPollers(s *agentlessv1.Source, pollers []string, isNew bool, log *trust.Log) error {
 	for _, word := range pollers {
 		d, err := directory.Find(log.Unfiltered(), word)
 		switch {
 		case err != nil:
 			return err
-		case d.Revoked && !isNew && word == d.ID.String(): // it was a poller
+		case d.Revoked && !isNew && word == d.ID.String(): // a former poller is dropped without an error
 		case !records.CanPoll(d):
 			return fault.New(fault.Invalid, "%s cannot be a poller: it is a private machine, a WireGuard client or revoked", d.Name).Try("a managed Linux member")
 		case !slices.Contains(s.GetPollers(), d.ID.String()):
@@ -158,12 +164,13 @@ func place(s *agentlessv1.Source, pollers []string, isNew bool, log *trust.Log) 
 		return fault.New(fault.Invalid, "a source can have at most %d pollers", source.MaxPollers).Try("two, of which one polls at a time")
 	}
 	if len(pollers) == 0 && s.GetSite() == "" {
-		s.Site = onlySite(hostOf(s), log, func(trust.Device) bool { return true })
+		s.Site = defaultSite(hostOf(s), log, func(trust.Device) bool { return true })
 	}
 	gateways := log.Gateways(trust.SiteLabel(s.GetSite()))
 	if len(gateways) > 0 {
 		s.Site = gateways[0].Site // as its machines spell it, so that site:S selects both
-		if isNew && !slices.ContainsFunc(gateways, func(d trust.Device) bool { return d.Customer != gateways[0].Customer }) {
+		mixedCustomers := slices.ContainsFunc(gateways, func(d trust.Device) bool { return d.Customer != gateways[0].Customer })
+		if isNew && !mixedCustomers {
 			s.Customer = cmp.Or(s.GetCustomer(), gateways[0].Customer)
 		}
 	}
@@ -176,9 +183,9 @@ func place(s *agentlessv1.Source, pollers []string, isNew bool, log *trust.Log) 
 	return fault.New(fault.Invalid, "the site %q has no gateway that could poll", s.GetSite()).Try("--poller NODE, or warren gateway --help")
 }
 
-// onlySite is the one site with a route to host, or else the only site with a gateway; empty if
-// there is no telling.
-func onlySite(host string, log *trust.Log, fits func(gateway trust.Device) bool) string {
+// defaultSite returns the label of the only site with a route to host, or else of the only site
+// with a gateway, or else "". It considers only the gateways for which fits is true.
+func defaultSite(host string, log *trust.Log, fits func(gateway trust.Device) bool) string {
 	address, _ := netip.ParseAddr(host)
 	var routed, all []string
 	for d := range log.Devices() {
@@ -206,7 +213,8 @@ func hostOf(s *agentlessv1.Source) string {
 	return target.Host
 }
 
-// sealSecret seals a secret to the source's pollers. An empty one is none.
+// sealSecret seals a secret to each of the source's pollers. An empty secret means that the source
+// has none.
 func sealSecret(s *agentlessv1.Source, kind *agentlessv1.Kind, secret []byte, log *trust.Log) (err error) {
 	switch {
 	case len(secret) == 0 && kind.GetNeedsSecret():
@@ -218,7 +226,7 @@ func sealSecret(s *agentlessv1.Source, kind *agentlessv1.Kind, secret []byte, lo
 	case len(secret) > source.MaxSecret:
 		return fault.New(fault.Invalid, "a secret can have at most %d bytes", source.MaxSecret).Try("a file that holds only %s", kind.GetSecret())
 	}
-	s.Secret = &agentlessv1.Secret{Id: random(16), Sealed: map[string][]byte{}}
+	s.Secret = &agentlessv1.Secret{Id: randomBytes(16), Sealed: map[string][]byte{}}
 	for _, d := range records.Pollers(s, log) {
 		if s.Secret.Sealed[d.ID.String()], err = source.Seal(s, d.Key, secret); err != nil {
 			return err
@@ -227,27 +235,33 @@ func sealSecret(s *agentlessv1.Source, kind *agentlessv1.Kind, secret []byte, lo
 	return nil
 }
 
-// keepSecret carries a secret over, which this machine cannot open. A poller that stays passes
-// it on to new ones.
+// keepSecret copies the sealed secret from the previous revision, since this machine cannot open it
+// to seal it again. At least one poller has to stay, which then passes the secret on to new
+// pollers.
 func keepSecret(s, before *agentlessv1.Source, log *trust.Log) error {
 	s.Secret = &agentlessv1.Secret{Id: before.GetSecret().GetId(), Sealed: map[string][]byte{}}
 	if source.Binding(s) != source.Binding(before) {
 		return fault.New(fault.Invalid, "the secret is bound to the target, the user and the certificate, and one of them changes").Because(client.SecretNeeded).Try("again with --secret-file FILE")
 	}
-	stays, former := false, records.Pollers(before, log)
+	formerPollers := records.Pollers(before, log)
+	holderStays := false
 	for _, d := range records.Pollers(s, log) {
 		if sealed := before.GetSecret().GetSealed()[d.ID.String()]; sealed != nil {
-			s.Secret.Sealed[d.ID.String()], stays = sealed, true
+			s.Secret.Sealed[d.ID.String()] = sealed
+			holderStays = true
 		}
-		stays = stays || slices.ContainsFunc(former, func(f trust.Device) bool { return f.ID == d.ID })
+		// A former poller without a sealed copy may have been passed the secret by another.
+		if slices.ContainsFunc(formerPollers, func(f trust.Device) bool { return f.ID == d.ID }) {
+			holderStays = true
+		}
 	}
-	if !stays {
+	if !holderStays {
 		return fault.New(fault.Invalid, "none of the pollers that hold the secret stays").Because(client.SecretNeeded).Try("again with --secret-file FILE")
 	}
 	return nil
 }
 
-func random(size int) []byte {
+func randomBytes(size int) []byte {
 	b := make([]byte, size)
 	_, _ = rand.Read(b) // never fails
 	return b

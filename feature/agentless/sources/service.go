@@ -30,7 +30,7 @@ func (x service) List(ctx context.Context, req *agentlessv1.ListRequest) (*agent
 		if err != nil {
 			return nil, err
 		}
-		all = atHost(all, h, log)
+		all = filterByHost(all, h, log)
 	}
 	out := &agentlessv1.ListResponse{}
 	for _, l := range all {

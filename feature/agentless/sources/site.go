@@ -9,13 +9,17 @@ import (
 	"warren/node/fault"
 )
 
-// FollowRename signs the sources of the site that had a label anew, with its new name. Until
-// then they have lost the site's gateways, so it goes on when the caller has gone.
+// FollowRename signs the sources of a renamed site again, with the site's new name. label is the
+// site's former label. Until then the sources have lost the site's gateways, so the work goes on
+// even if the caller has gone.
 func (s *Sources) FollowRename(ctx context.Context, label, name string) error {
 	ctx = context.WithoutCancel(ctx)
 	all, err := s.List(ctx, "")
 	for _, l := range all {
-		if trust.SiteLabel(l.Signed.GetSite()) != label || l.Signed.GetSite() == name || err != nil {
+		if err != nil {
+			break
+		}
+		if trust.SiteLabel(l.Signed.GetSite()) != label || l.Signed.GetSite() == name {
 			continue
 		}
 		moved := proto.CloneOf(l.Signed.Source)

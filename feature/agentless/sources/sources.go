@@ -25,7 +25,8 @@ import (
 	"warren/node/view"
 )
 
-// Sources works for the local caller of each context. The zero value is ready for Feature.
+// Sources lists and changes sources with the rights of the local caller in each call's context. The
+// zero value is ready for Feature.
 type Sources struct {
 	view        *view.Cache
 	caller      caller.Keys
@@ -56,18 +57,20 @@ type Listed struct {
 	Signed signed.Source
 }
 
-// List gives the sources that the caller may read, by name. With a name it gives that one, or an error.
+// List returns the sources that the caller may read, sorted by name, and verifies each. If name is
+// not empty, it returns exactly that source, or an error.
 func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 	c, err := controller.ClientFor(ctx, s.caller, s.controllers, agentlessv1connect.NewStatusServiceClient)
 	if err != nil {
 		return nil, err
 	}
 	res, err := c.Statuses(ctx, &agentlessv1.StatusesRequest{Name: name})
-	if err != nil && connect.CodeOf(err) != connect.CodeUnimplemented { // an older controller has none
+	if err != nil && connect.CodeOf(err) != connect.CodeUnimplemented { // an older controller has no sources
 		return nil, err
 	}
-	log, shown := s.view.Now().Log, s.view.Shown(s.caller.Self)
-	members := records.Names(shown)
+	log := s.view.Now().Log
+	shown := s.view.Shown(s.caller.Self)
+	memberNames := records.Names(shown)
 	var out []Listed
 	for _, status := range res.GetSources() {
 		source, err := signed.Open(status.GetDocument(), log)
@@ -81,12 +84,12 @@ func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 		status.Revision = v.Revision
 		status.Author = v.Author
 		status.Time = v.Time.UnixMilli()
-		describe(status, source.Source, shown)
+		describeSource(status, source.Source, shown)
 		if author, _ := log.Technician(v.Signer()); author.Revoked {
 			status.Warnings = append(status.Warnings, fmt.Sprintf("its author %s was revoked, so no new poller takes it; sign it again with: warren sources set %s", v.Author, v.Name))
 		}
-		if what := members[v.Name]; what != "" {
-			status.Warnings = append(status.Warnings, fmt.Sprintf("%s has the same name, so a grant on that name covers both", what))
+		if holder := memberNames[v.Name]; holder != "" {
+			status.Warnings = append(status.Warnings, fmt.Sprintf("%s has the same name, so a grant on that name covers both", holder))
 		}
 		out = append(out, Listed{status, source})
 	}
@@ -96,8 +99,8 @@ func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 	return out, nil
 }
 
-// describe fills in what follows from the source itself.
-func describe(status *agentlessv1.SourceStatus, source *agentlessv1.Source, log trust.Shown) {
+// describeSource fills in the source, without its sealed secrets, and the names of its pollers.
+func describeSource(status *agentlessv1.SourceStatus, source *agentlessv1.Source, log trust.Shown) {
 	status.Document = nil
 	status.Pollers = nil
 	status.Source = proto.CloneOf(source)
@@ -109,19 +112,21 @@ func describe(status *agentlessv1.SourceStatus, source *agentlessv1.Source, log 
 	}
 }
 
-// atHost keeps the sources that poll an adopted host's address, and that belong to its site or
-// have a poller there.
-func atHost(all []Listed, h *directory.Host, log trust.Shown) []Listed {
+// filterByHost keeps the sources that poll an adopted host's address, and that belong to its site
+// or have a poller there. It changes all in place.
+func filterByHost(all []Listed, h *directory.Host, log trust.Shown) []Listed {
 	return slices.DeleteFunc(all, func(l Listed) bool {
 		inSite := trust.SiteLabel(l.Signed.GetSite()) == h.Site || slices.ContainsFunc(records.Pollers(l.Signed.Source, log), func(d trust.Device) bool {
 			return trust.SiteLabel(d.Site) == h.Site
 		})
-		named := hostOf(l.Signed.Source)
-		return !inSite || named != h.Address.String() && l.GetAddress() != h.Address.String()
+		address := h.Address.String()
+		pollsAddress := hostOf(l.Signed.Source) == address || l.GetAddress() == address
+		return !inSite || !pollsAddress
 	})
 }
 
-// Taken tells which names a new source cannot have.
+// Taken returns a function that reports whether a name is in use, so that a new source cannot have
+// it.
 func (s *Sources) Taken(ctx context.Context) (func(name string) bool, error) {
 	all, err := s.List(ctx, "")
 	taken := records.Names(s.view.Now().Log)
@@ -131,19 +136,20 @@ func (s *Sources) Taken(ctx context.Context) (func(name string) bool, error) {
 	return func(name string) bool { return taken[name] != "" }, err
 }
 
-// Remove deletes a source, and gives it as it was.
+// Remove deletes a source, and returns its last status.
 func (s *Sources) Remove(ctx context.Context, name string, dryRun bool) (*agentlessv1.SourceStatus, error) {
 	if _, err := s.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
-	was, err := s.one(ctx, name)
+	removed, err := s.get(ctx, name)
 	if err == nil && !dryRun {
 		_, err = s.documents.Delete(ctx, document.Source, name)
 	}
-	return was.SourceStatus, err
+	return removed.SourceStatus, err
 }
 
-func (s *Sources) one(ctx context.Context, name string) (Listed, error) {
+// get returns the source with a name, or an error.
+func (s *Sources) get(ctx context.Context, name string) (Listed, error) {
 	if strings.TrimSpace(name) == "" {
 		return Listed{}, fault.New(fault.Invalid, "the name of the source is missing").Try("warren sources")
 	}

@@ -15,33 +15,35 @@ import (
 	"warren/node/records"
 )
 
-// PollOnce has a source that is not stored polled. It is for admins.
+// PollOnce has a poller poll a draft of a source once, without storing it. Only admins may.
 func (s *Sources) PollOnce(ctx context.Context, draft *agentlessv1.Source, secret []byte) (*agentlessv1.TryResponse, error) {
 	return s.tryDraft(ctx, &agentlessv1.SaveRequest{Source: draft, Secret: secret})
 }
 
 func (s *Sources) tryDraft(ctx context.Context, req *agentlessv1.SaveRequest) (*agentlessv1.TryResponse, error) {
-	draft, err := s.complete(ctx, req)
+	draft, err := s.buildSource(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 	draft.Name = cmp.Or(draft.GetName(), "test")
 	holdsSecret := func(d trust.Device) bool { return draft.GetSecret().GetSealed()[d.ID.String()] != nil }
-	return s.ask(ctx, draft, holdsSecret, &agentlessv1.Request{What: &agentlessv1.Request_Draft{Draft: draft}})
+	return s.pollByFirstAble(ctx, draft, holdsSecret, &agentlessv1.Request{What: &agentlessv1.Request_Draft{Draft: draft}})
 }
 
-// PollStored has a stored source polled once.
+// PollStored has a poller poll a stored source once. The source's current poller is asked first.
 func (s *Sources) PollStored(ctx context.Context, name string) (*agentlessv1.TryResponse, error) {
-	stored, err := s.one(ctx, name)
+	stored, err := s.get(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	polls := func(d trust.Device) bool { return d.Name == stored.GetPoller() }
-	return s.ask(ctx, stored.Signed.Source, polls, &agentlessv1.Request{What: &agentlessv1.Request_Name{Name: name}})
+	return s.pollByFirstAble(ctx, stored.Signed.Source, polls, &agentlessv1.Request{What: &agentlessv1.Request_Name{Name: name}})
 }
 
-// ask gives the answer of the first poller that can poll, beginning with the preferred ones.
-func (s *Sources) ask(ctx context.Context, source *agentlessv1.Source, preferred func(trust.Device) bool, what *agentlessv1.Request) (*agentlessv1.TryResponse, error) {
+// pollByFirstAble sends a request to the pollers of a source in turn, the preferred pollers first,
+// and returns the first poll that finds the device online or offline. Failing that, it returns the
+// first poll with the state unknown, or else the first error.
+func (s *Sources) pollByFirstAble(ctx context.Context, source *agentlessv1.Source, preferred func(trust.Device) bool, unsigned *agentlessv1.Request) (*agentlessv1.TryResponse, error) {
 	_, key, err := s.caller.Person(ctx)
 	if err != nil {
 		return nil, err
@@ -49,10 +51,11 @@ func (s *Sources) ask(ctx context.Context, source *agentlessv1.Source, preferred
 	log := s.view.Now().Log
 	pollers := records.Pollers(source, log)
 	first := slices.DeleteFunc(slices.Clone(pollers), func(d trust.Device) bool { return !preferred(d) })
-	var unable *agentlessv1.TryResponse
-	var failure error
-	for _, d := range append(first, slices.DeleteFunc(pollers, preferred)...) {
-		request, err := signed.SignRequest(what, log, d.ID, key, time.Now())
+	rest := slices.DeleteFunc(pollers, preferred)
+	var firstUnknown *agentlessv1.TryResponse
+	var firstErr error
+	for _, d := range slices.Concat(first, rest) {
+		request, err := signed.SignRequest(unsigned, log, d.ID, key, time.Now())
 		if err != nil {
 			return nil, err
 		}
@@ -60,18 +63,18 @@ func (s *Sources) ask(ctx context.Context, source *agentlessv1.Source, preferred
 		res := &agentlessv1.TryResponse{Poller: d.Name, Poll: poll}
 		switch {
 		case err != nil:
-			failure = cmp.Or(failure, err)
+			firstErr = cmp.Or(firstErr, err)
 		case poll.GetState() == agentlessv1.PollState_POLL_STATE_UNKNOWN:
-			unable = cmp.Or(unable, res)
+			firstUnknown = cmp.Or(firstUnknown, res)
 		default:
 			return res, nil
 		}
 	}
 	switch {
-	case unable != nil:
-		return unable, nil
-	case failure == nil:
+	case firstUnknown != nil:
+		return firstUnknown, nil
+	case firstErr == nil:
 		return nil, fault.New(fault.Unavailable, "the source %s has no poller left", source.GetName()).Try("warren sources set %s --poller NODE", source.GetName())
 	}
-	return nil, s.explain(failure)
+	return nil, s.explainOldController(firstErr)
 }

@@ -17,7 +17,8 @@ type mapService struct{ *Tracker }
 
 // Map implements MapService. A link is shown to whoever may read both of its ends.
 func (s mapService) Map(ctx context.Context, req *agentlessv1.MapRequest) (*agentlessv1.SiteMap, error) {
-	roster, label := s.controller.Roster(), trust.SiteLabel(req.GetSite())
+	roster := s.controller.Roster()
+	label := trust.SiteLabel(req.GetSite())
 	scope := scopeOf(ctx, roster)
 	out := &agentlessv1.SiteMap{}
 	shown := map[string]bool{}
@@ -27,19 +28,19 @@ func (s mapService) Map(ctx context.Context, req *agentlessv1.MapRequest) (*agen
 			shown[n.GetId()] = true
 		}
 	}
-	here := map[string]bool{}
+	atSite := map[string]bool{}
 	for _, m := range roster.Agentless.Wire().GetDevices() {
 		if !m.GetPolled().GetIsSource() && scope.Has(m.GetId()) && trust.SiteLabel(m.GetSite()) == label {
-			here[m.GetId()] = true
+			atSite[m.GetId()] = true
 			show(nodeOf(m))
 		}
 	}
-	for _, l := range cmp.Or(s.topology.Load(), &topology{}).links {
+	for _, l := range cmp.Or(s.latestTopology.Load(), &topology{}).links {
 		switch to := roster.Machine(l.to); {
-		case !here[l.from]:
+		case !atSite[l.from]:
 			continue
-		case l.stranger != "":
-			show(&agentlessv1.MapNode{Id: l.to, Name: l.stranger, State: "unknown"})
+		case l.unmonitoredName != "":
+			show(&agentlessv1.MapNode{Id: l.to, Name: l.unmonitoredName, State: "unknown"})
 		case to != nil && scope.Has(l.to):
 			show(nodeOf(to))
 		default:

@@ -5,34 +5,37 @@ import (
 	"slices"
 )
 
-// names has, for each name within a source, the devices that could bear it. The first does. A
-// device's distinct name is always kept free for it, and a usual one goes to the device that has
-// had its label longest. The outcome depends only on the catalogue, so all controllers agree.
-type names map[string][]*setDevice
+// nameTable lists, for each name within a device set, the devices that could bear it. The first in
+// the list does. A device's distinct name is always kept free for it, and a usual name goes to the
+// device that has had its label longest. The outcome depends only on the catalogue, so all
+// controllers agree.
+type nameTable map[string][]*setDevice
 
-func rank(name string) func(a, b *setDevice) int {
+// byRightToName returns the order of the devices that could bear a name.
+func byRightToName(name string) func(a, b *setDevice) int {
 	return func(a, b *setDevice) int {
-		if first := a.distinct == name; first != (b.distinct == name) {
-			if first {
-				return -1
-			}
+		switch {
+		case a.distinctName == name && b.distinctName != name:
+			return -1
+		case a.distinctName != name && b.distinctName == name:
 			return 1
 		}
-		return cmp.Or(cmp.Compare(a.named, b.named), cmp.Compare(a.id, b.id))
+		return cmp.Or(cmp.Compare(a.labelSince, b.labelSince), cmp.Compare(a.id, b.id))
 	}
 }
 
-func (n names) of(d *setDevice) string {
-	if n[d.usual][0] == d {
-		return d.usual
+// nameOf returns the name that a device in the table bears.
+func (n nameTable) nameOf(d *setDevice) string {
+	if n[d.usualName][0] == d {
+		return d.usualName
 	}
-	return d.distinct
+	return d.distinctName
 }
 
-// add enters a device, and notes whose names that may change.
-func (n names) add(d *setDevice, changed map[*setDevice]bool) {
+// add puts a device into the table, and marks in changed the devices that lose a name to it.
+func (n nameTable) add(d *setDevice, changed map[*setDevice]bool) {
 	for _, name := range d.names() {
-		i, _ := slices.BinarySearchFunc(n[name], d, rank(name))
+		i, _ := slices.BinarySearchFunc(n[name], d, byRightToName(name))
 		if i == 0 && len(n[name]) > 0 {
 			changed[n[name][0]] = true
 		}
@@ -40,11 +43,12 @@ func (n names) add(d *setDevice, changed map[*setDevice]bool) {
 	}
 }
 
-// remove is the opposite of add.
-func (n names) remove(d *setDevice, changed map[*setDevice]bool) {
+// remove takes a device out of the table, and marks in changed the devices that gain its name.
+func (n nameTable) remove(d *setDevice, changed map[*setDevice]bool) {
 	for _, name := range d.names() {
-		i, _ := slices.BinarySearchFunc(n[name], d, rank(name))
-		if n[name] = slices.Delete(n[name], i, i+1); len(n[name]) == 0 {
+		i, _ := slices.BinarySearchFunc(n[name], d, byRightToName(name))
+		n[name] = slices.Delete(n[name], i, i+1)
+		if len(n[name]) == 0 {
 			delete(n, name)
 		} else if i == 0 {
 			changed[n[name][0]] = true
@@ -52,9 +56,10 @@ func (n names) remove(d *setDevice, changed map[*setDevice]bool) {
 	}
 }
 
+// names returns the names that a device could bear; none while it has no inventory.
 func (d *setDevice) names() []string {
-	if d.usual == "" {
+	if d.usualName == "" {
 		return nil
 	}
-	return slices.Compact([]string{d.usual, d.distinct})
+	return slices.Compact([]string{d.usualName, d.distinctName})
 }

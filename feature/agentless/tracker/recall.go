@@ -9,12 +9,14 @@ import (
 	"warren/node/fault"
 )
 
+// recallService tells the pollers of a source what the catalogue knows of its device set.
 type recallService struct{ *Tracker }
 
 // Recall implements RecallService.
 func (s recallService) Recall(ctx context.Context, req *agentlessv1.RecallRequest) (*agentlessv1.RecallResponse, error) {
 	poller := rpc.RequestHeader(ctx).Get(fleet.CallerHeader)
-	id, roster := fleet.DeviceID(req.GetSource(), ""), s.controller.Roster()
+	id := fleet.DeviceID(req.GetSource(), "")
+	roster := s.controller.Roster()
 	if !isPoller(roster, id, poller) {
 		roster = s.controller.Refresh()
 	}

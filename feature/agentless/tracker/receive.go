@@ -25,48 +25,53 @@ const (
 	handOver = time.Minute
 	// maxDoubts bounds what senders can make a controller remember.
 	maxDoubts = 100_000
-	// notesAtOnce is how many polls are noted while questions wait for the table.
-	notesAtOnce = 1000
+	// pollsPerLock is how many polls are recorded before Tracker.mu is released, so that requests
+	// for the table do not wait for a whole backlog.
+	pollsPerLock = 1000
 	// maxAge is how far back a poll can be dated.
 	maxAge = 366 * 24 * time.Hour
-	// A poller's events are written at most every writeEvery, and with pauses that are
-	// writeYield times as long as the writing. They gather in its outbox meanwhile.
-	writeEvery   = time.Second
-	writeYield   = 4
-	longestPause = 15 * time.Second
+	// A poller's events are written at most every writeEvery, with pauses that are writePauseFactor
+	// times as long as the writing, up to longestPause. Meanwhile the events gather in its outbox.
+	writeEvery       = time.Second
+	writePauseFactor = 4
+	longestPause     = 15 * time.Second
 )
 
-// duty is a machine polling a source, both by their IDs.
-type duty struct{ source, poller string }
+// sourcePoller is a source and a machine that polls it, both by their IDs.
+type sourcePoller struct{ source, poller string }
 
 // sender is a machine that delivers polls.
 type sender struct {
-	// behind is when it last delivered a poll that was stale already.
-	behind time.Time
-	// refused tells that the telemetry program did not take its last batch, so that it sends no polls.
+	// lastStalePoll is when the machine last delivered a poll that was stale already.
+	lastStalePoll time.Time
+	// refused tells that the telemetry program did not take the machine's last batch. The machine
+	// sends no newer polls until that batch is taken.
 	refused bool
 	// nextWrite is when its events are taken again.
 	nextWrite time.Time
 }
 
-// sender gives the one with a NodeID. The caller holds t.mu.
-func (t *Tracker) sender(id string) *sender {
+// ensureSender returns the sender with a NodeID, and creates it if there is none. The caller holds
+// t.mu.
+func (t *Tracker) ensureSender(id string) *sender {
 	if t.senders[id] == nil {
 		t.senders[id] = &sender{}
 	}
 	return t.senders[id]
 }
 
+// receiveSamples records the states and latest readings of a batch, and passes the batch on to the
+// telemetry program.
 func (t *Tracker) receiveSamples(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	polls, err := t.admit(batch)
 	if err != nil {
 		return nil, err
 	}
 	now := time.Now()
-	for some := range slices.Chunk(polls, notesAtOnce) {
+	for chunk := range slices.Chunk(polls, pollsPerLock) {
 		t.mu.Lock()
-		for _, p := range some {
-			t.note(batch.GetNode(), p, now)
+		for _, p := range chunk {
+			t.recordPoll(batch.GetNode(), p, now)
 		}
 		t.mu.Unlock()
 	}
@@ -76,10 +81,11 @@ func (t *Tracker) receiveSamples(ctx context.Context, batch *fleetv1.Batch) (*fl
 	receipt, err := t.storage.DeliverSamples(ctx, batch)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.sender(batch.GetNode()).refused = err != nil
+	t.ensureSender(batch.GetNode()).refused = err != nil
 	return receipt, err
 }
 
+// receiveStored stores a batch of inventories or events in the catalogue.
 func (t *Tracker) receiveStored(_ context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	polls, err := t.admit(batch)
 	if err != nil {
@@ -88,10 +94,11 @@ func (t *Tracker) receiveStored(_ context.Context, batch *fleetv1.Batch) (*fleet
 	return t.storage.Catalog().DeliverPolled(batch, polls)
 }
 
-// receiveEvents makes a poller wait, since each delivery rewrites the files of its devices.
+// receiveEvents is receiveStored with a pause between a poller's batches, since each batch rewrites
+// the files of its devices.
 func (t *Tracker) receiveEvents(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	t.mu.Lock()
-	from := t.sender(batch.GetNode())
+	from := t.ensureSender(batch.GetNode())
 	wait := time.Until(from.nextWrite)
 	t.mu.Unlock()
 	if wait > 0 && !retry.Pause(ctx, wait) {
@@ -102,16 +109,20 @@ func (t *Tracker) receiveEvents(ctx context.Context, batch *fleetv1.Batch) (*fle
 	if len(batch.GetEntries()) > 0 {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		from.nextWrite = time.Now().Add(min(max(writeEvery, writeYield*time.Since(started)), longestPause))
+		pause := max(writeEvery, writePauseFactor*time.Since(started))
+		from.nextWrite = time.Now().Add(min(pause, longestPause))
 	}
 	return receipt, err
 }
 
-// admit gives the polls that the sender of a batch may report, and takes all others out of the
-// batch. It ends the batch before an entry that has to wait, or that would take too much memory.
+// admit returns the polls that the sender of a batch may report, and removes all other polls from
+// the batch. It cuts the batch off before an entry that has to wait, or that would take too much
+// memory; the sender delivers the rest again.
 func (t *Tracker) admit(batch *fleetv1.Batch) (polls []catalog.Poll, err error) {
-	roster, now := t.controller.Roster(), time.Now()
-	refreshed, size := false, 0
+	roster := t.controller.Roster()
+	now := time.Now()
+	refreshed := false // the roster is refreshed at most once for a batch
+	size := 0
 	for i, entry := range batch.GetEntries() {
 		report, malformed := source.Decode(entry.GetBody())
 		if malformed != nil {
@@ -127,16 +138,20 @@ func (t *Tracker) admit(batch *fleetv1.Batch) (polls []catalog.Poll, err error) 
 			dated := catalog.Poll{Poll: p, Sequence: entry.GetSequence(), Time: now.Add(-time.Duration(age) * time.Millisecond)}
 			accepted := isPoller(roster, p.GetDevice(), batch.GetNode())
 			if !accepted && !refreshed {
-				roster, refreshed = t.controller.Refresh(), true
+				roster = t.controller.Refresh()
+				refreshed = true
 				accepted = isPoller(roster, p.GetDevice(), batch.GetNode())
 			}
 			if !accepted {
 				var doubted bool
-				accepted, doubted = t.unexpected(roster, batch.GetNode(), dated, now)
+				accepted, doubted = t.judgeUnexpected(roster, batch.GetNode(), dated, now)
 				wait = wait || doubted
 			}
-			// The catalogue counts inventories as it stores them.
-			if accepted && (batch.GetLane() == string(fleet.PolledInventories) || t.storage.Catalog().Admit(p.GetDevice())) {
+			// The catalogue applies a source's limit to inventories as it stores them.
+			if accepted && batch.GetLane() != string(fleet.PolledInventories) {
+				accepted = t.storage.Catalog().Admit(p.GetDevice())
+			}
+			if accepted {
 				polls = append(polls, dated)
 				kept.Polls = append(kept.Polls, p)
 			}
@@ -156,45 +171,51 @@ func (t *Tracker) admit(batch *fleetv1.Batch) (polls []catalog.Poll, err error) 
 	return polls, nil
 }
 
-// isPoller goes by the source alone where that has many, since a device's inventory may still be on its way.
+// isPoller reports whether a machine is a poller of a device's source. A device of a device set
+// need not be in the roster, since its inventory may still be on its way.
 func isPoller(roster *fleet.Roster, device, machine string) bool {
-	return fleet.SourceOf(device) != "" && slices.Contains(rowOf(roster, device).GetPolled().GetPollers(), machine)
+	return fleet.SourceOf(device) != "" && slices.Contains(sourceRowOf(roster, device).GetPolled().GetPollers(), machine)
 }
 
-// rowOf is the row of a device's source.
-func rowOf(roster *fleet.Roster, device string) *fleetv1.Machine {
+// sourceRowOf returns the row of a device's source, which for a single device is its own row.
+func sourceRowOf(roster *fleet.Roster, device string) *fleetv1.Machine {
 	if source := roster.Agentless.Source(device); source != nil {
 		return source
 	}
 	return roster.Machine(device)
 }
 
-// unexpected judges a poll from a machine that is no poller of its device as far as this controller
-// knows. It may be the backlog of one that was, or come from one that the others know of already.
-func (t *Tracker) unexpected(roster *fleet.Roster, poller string, p catalog.Poll, now time.Time) (accepted, wait bool) {
-	key := duty{fleet.SourceOf(p.GetDevice()), poller}
+// judgeUnexpected decides on a poll from a machine that, as far as this controller knows, is no
+// poller of the device. The poll is accepted if it is the backlog of a former poller. It has to
+// wait if the other controllers may already know the machine as a poller. Otherwise it is dropped.
+// The first doubt about a machine and a source starts their waiting time.
+func (t *Tracker) judgeUnexpected(roster *fleet.Roster, poller string, p catalog.Poll, now time.Time) (accepted, wait bool) {
+	key := sourcePoller{fleet.SourceOf(p.GetDevice()), poller}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if d := t.sourceOf(p.GetDevice()); d != nil && roster.Machine(d.id) != nil {
-		until, known := t.former[key]
+	if d := t.deviceOrSource(p.GetDevice()); d != nil && roster.Machine(d.id) != nil {
+		until, known := t.formerPollers[key]
 		// This controller does not know the pollers of revisions from before its start, so for
 		// that time it believes the poller of any source.
-		if !known && d.met.Revision > 1 && p.Time.Before(d.met.Time) && t.pollers[poller] {
-			until = d.met.Time
+		if !known && d.firstRevision.Revision > 1 && p.Time.Before(d.firstRevision.Time) && t.allPollers[poller] {
+			until = d.firstRevision.Time
 		}
 		if p.Time.Before(until.Add(handOver)) {
 			return true, false
 		}
 	}
-	if key.source == "" || p.Time.Add(handOver).Before(t.signed) { // this controller has every document older than the poll
+	if key.source == "" || p.Time.Add(handOver).Before(t.newestDocument) { // this controller has every document older than the poll
 		return false, false
 	}
-	since, known := t.doubted[key]
+	since, known := t.doubtedSince[key]
 	if !known {
-		if len(t.doubted) >= maxDoubts {
-			clear(t.doubted)
+		if len(t.doubtedSince) >= maxDoubts {
+			clear(t.doubtedSince)
 		}
-		t.doubted[key], since = now, now
+		since = now
+		t.doubtedSince[key] = since
 	}
-	return false, now.Sub(since) < learnWait || now.Sub(since) < longestDoubt && now.Sub(t.leaderless) < learnWait
+	waited := now.Sub(since)
+	recentlyLeaderless := now.Sub(t.lastLeaderless) < learnWait
+	return false, waited < learnWait || recentlyLeaderless && waited < longestDoubt
 }

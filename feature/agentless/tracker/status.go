@@ -14,20 +14,23 @@ type statusService struct{ *Tracker }
 
 // Statuses implements StatusService.
 func (s statusService) Statuses(ctx context.Context, req *agentlessv1.StatusesRequest) (_ *agentlessv1.StatusesResponse, err error) {
-	scope, out := scopeOf(ctx, s.controller.Roster()), &agentlessv1.StatusesResponse{Many: true}
+	scope := scopeOf(ctx, s.controller.Roster())
+	out := &agentlessv1.StatusesResponse{Many: true} // this controller supports device sets
 	var versions []*document.Version
 	s.mu.Lock()
 	for _, d := range s.ordered {
-		if !scope.Has(d.id) || req.GetName() != "" && req.GetName() != d.source.GetName() {
+		wanted := req.GetName() == "" || req.GetName() == d.source.GetName()
+		if !scope.Has(d.id) || !wanted {
 			continue
 		}
-		v, record := d.source.Version, d.shown.GetPolled().GetRecord()
+		v := d.source.Version
+		record := d.row.GetPolled().GetRecord()
 		status := &agentlessv1.SourceStatus{
 			Revision: v.Revision, Time: v.Time.UnixMilli(), Devices: 1, Device: d.id, Address: d.newest.address,
-			State: catalog.State(d.shown.GetPresence()), Reason: record.GetReason(), Poller: record.GetPoller(),
+			State: catalog.State(d.row.GetPresence()), Reason: record.GetReason(), Poller: record.GetPoller(),
 		}
 		if d.set != nil {
-			d.set.describe(status, d.source.Source, s.storage.Catalog().Refused(d.id, d.source.GetKind()))
+			d.set.completeStatus(status, d.source.Source, s.storage.Catalog().Refused(d.id, d.source.GetKind()))
 		}
 		if !d.newest.time.IsZero() {
 			status.Polled = d.newest.time.UnixMilli()

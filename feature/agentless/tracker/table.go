@@ -19,15 +19,17 @@ import (
 // and rights change it at once.
 const rebuildEvery, rebuildBurst = time.Second, 5
 
-// basis is what decides which devices there are, who polls them and who reads them.
+// basis is the input that decides which sources there are, who polls them and who reads them.
+// Comparing two of them tells whether any of that may have changed.
 type basis struct {
+	// sequence counts the changes of documents.
 	sequence uint64
 	log      *trust.Log
 	policy   *policy.Policy
-	// technicians counts those in force, which changes with time alone.
+	// technicians counts the technicians in force, a number that can change by time alone.
 	technicians int
-	// until is when the next grant begins or ends.
-	until time.Time
+	// nextPolicyChange is when the next grant begins or ends.
+	nextPolicyChange time.Time
 }
 
 // agentless implements host.Feature.Agentless.
@@ -41,35 +43,44 @@ func (t *Tracker) agentless(roster *fleet.Roster) *fleet.Agentless {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if roster.GetLeader() == "" {
-		t.leaderless = now
+		t.lastLeaderless = now
 	}
-	b := basis{set.Sequence(), v.Log, v.Policy, len(roster.GetReaders()), v.Policy.NextChange(v.Log, now)}
-	sourcesChanged := b != t.basis || roster.Roster != t.members || t.topology.Load() != t.links || !now.Before(t.due)
+	b := basis{
+		sequence: set.Sequence(), log: v.Log, policy: v.Policy,
+		technicians: len(roster.GetReaders()), nextPolicyChange: v.Policy.NextChange(v.Log, now),
+	}
+	sourcesChanged := b != t.basis || roster.Roster != t.tableMembers || t.latestTopology.Load() != t.tableTopology || !now.Before(t.tableDue)
 	setsChanged := len(t.setSources) > 0 && (t.setsChanged || !now.Before(t.setsDue) || t.storage.Catalog().DeviceSetVersion() != t.setsVersion)
-	if b != t.basis {
-		t.follow(b, set, now)
-	} else if !sourcesChanged && !setsChanged || !t.rebuilds.AllowN(now, 1) {
+	switch {
+	case b != t.basis:
+		t.applyBasis(b, set, now)
+	case !sourcesChanged && !setsChanged:
+		return t.table
+	case !t.rebuilds.AllowN(now, 1):
 		return t.table
 	}
 	if sourcesChanged {
-		t.rebuild(roster, now)
+		t.rebuildSourceRows(roster, now)
 	}
 	t.updateDeviceSets(now)
 	return t.table
 }
 
-// follow takes over the sources, their pollers and their readers. The caller holds t.mu.
-func (t *Tracker) follow(b basis, set document.Set, now time.Time) {
-	sources, before := t.index.Sources(set), t.devices
+// applyBasis derives the devices, their pollers and their readers from a new basis. A device that
+// existed before keeps its polls. The caller holds t.mu.
+func (t *Tracker) applyBasis(b basis, set document.Set, now time.Time) {
+	sources := t.index.Sources(set)
+	oldDevices := t.devices
 	t.basis = b
 	t.devices = make(map[string]*device, len(sources))
 	t.ordered = nil
 	t.readers = nil
-	t.pollers, t.setSources = map[string]bool{}, map[string]*device{}
+	t.allPollers = map[string]bool{}
+	t.setSources = map[string]*device{}
 	t.virtualVersion++
 	for v := range set.Newest() {
-		if v.Time.After(t.signed) {
-			t.signed = v.Time
+		if v.Time.After(t.newestDocument) {
+			t.newestDocument = v.Time
 		}
 	}
 	for _, s := range sources {
@@ -77,32 +88,33 @@ func (t *Tracker) follow(b basis, set document.Set, now time.Time) {
 		if t.devices[id] != nil { // two names with one ID, which warren never signs
 			continue
 		}
-		d := before[id]
+		d := oldDevices[id]
 		if d == nil {
-			d = &device{id: id, met: s.Version, polls: map[string]poll{}}
+			d = &device{id: id, firstRevision: s.Version, polls: map[string]poll{}}
 		}
 		var pollers []string
-		for _, p := range records.Pollers(s.Source, b.log) {
-			pollers = append(pollers, p.ID.String())
-			t.pollers[p.ID.String()] = true
+		for _, poller := range records.Pollers(s.Source, b.log) {
+			nodeID := poller.ID.String()
+			pollers = append(pollers, nodeID)
+			t.allPollers[nodeID] = true
 		}
-		for _, p := range d.pollers {
-			if !slices.Contains(pollers, p) {
-				t.former[duty{s.GetId(), p}] = now
-				delete(d.polls, p)
+		for _, poller := range d.pollers {
+			if !slices.Contains(pollers, poller) {
+				t.formerPollers[sourcePoller{s.GetId(), poller}] = now
+				delete(d.polls, poller)
 			}
 		}
-		d.revise(s, pollers, now)
+		d.setSource(s, pollers, now)
 		if d.set != nil {
 			t.setSources[s.GetId()] = d
 		}
 		t.devices[id] = d
 		t.ordered = append(t.ordered, d)
 	}
-	for id, d := range before {
+	for id, d := range oldDevices {
 		if t.devices[id] == nil {
-			for _, p := range d.pollers {
-				t.doubted[duty{d.source.GetId(), p}] = time.Time{}
+			for _, poller := range d.pollers {
+				t.doubtedSince[sourcePoller{d.source.GetId(), poller}] = time.Time{}
 			}
 		}
 	}
@@ -122,31 +134,33 @@ func (t *Tracker) follow(b basis, set document.Set, now time.Time) {
 	}
 }
 
-// rebuild replaces the rows of the sources if they differ. An unchanged device keeps its pointer. The caller holds t.mu.
-func (t *Tracker) rebuild(roster *fleet.Roster, now time.Time) {
-	links := t.topology.Load()
-	t.relink(t.links, links)
-	t.members = roster.Roster
-	t.links = links
-	t.due = now.Add(time.Hour)
-	next, held := &fleetv1.AgentlessDevices{Readers: t.readers}, t.table.Wire()
+// rebuildSourceRows judges every source again, and replaces the table if any row or reader differs.
+// An unchanged row keeps its pointer. The caller holds t.mu.
+func (t *Tracker) rebuildSourceRows(roster *fleet.Roster, now time.Time) {
+	links := t.latestTopology.Load()
+	t.markRelinked(t.tableTopology, links)
+	t.tableMembers = roster.Roster
+	t.tableTopology = links
+	t.tableDue = now.Add(time.Hour)
+	current := t.table.Wire()
+	next := &fleetv1.AgentlessDevices{Readers: t.readers}
 	for _, d := range t.ordered {
-		if m := d.machine(t.judge(d, roster, now), roster, t.links, now); !proto.Equal(m, d.shown) {
-			d.shown = m
+		state := t.judge(d, roster, now)
+		if row := d.newRow(state, roster, t.tableTopology, now); !proto.Equal(row, d.row) {
+			d.row = row
 		}
-		next.Devices = append(next.Devices, d.shown)
+		next.Devices = append(next.Devices, d.row)
 	}
 	sameReader := func(a, b *fleetv1.Reader) bool { return a == b || proto.Equal(a, b) }
-	if !slices.Equal(next.GetDevices(), held.GetDevices()) || !slices.EqualFunc(next.GetReaders(), held.GetReaders(), sameReader) {
+	if !slices.Equal(next.GetDevices(), current.GetDevices()) || !slices.EqualFunc(next.GetReaders(), current.GetReaders(), sameReader) {
 		t.table = t.table.Next(next)
 	}
 }
 
-// before tells whether now is before a moment, and then has the table looked over at that
-// moment. The caller holds t.mu.
-func (t *Tracker) before(now, moment time.Time) bool {
-	if now.Before(moment) && moment.Before(t.due) {
-		t.due = moment
+// rebuildBy has the rows of the sources rebuilt no later than at a moment in the future. The caller
+// holds t.mu.
+func (t *Tracker) rebuildBy(moment time.Time) {
+	if moment.Before(t.tableDue) {
+		t.tableDue = moment
 	}
-	return now.Before(moment)
 }

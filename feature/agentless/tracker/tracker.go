@@ -32,7 +32,8 @@ type Storage interface {
 
 // Tracker is the feature for one node. The zero value is ready.
 type Tracker struct {
-	// CannotPoll says why the member with a NodeID cannot poll at all, or nothing. It may be nil.
+	// CannotPoll returns why the member with a NodeID cannot poll at all, or "" if it can. It may
+	// be nil.
 	CannotPoll func(node string) string
 
 	storage     Storage
@@ -41,44 +42,52 @@ type Tracker struct {
 	controllers *controller.Links
 	log         *slog.Logger
 	// controller is nil except on controllers.
-	controller host.Controller
-	index      signed.Index
-	topology   atomic.Pointer[topology]
+	controller     host.Controller
+	index          signed.Index
+	latestTopology atomic.Pointer[topology]
 
 	mu sync.Mutex
-	// What follows from basis: the devices by ID and by name, all their pollers, their readers,
-	// and when the newest document was signed.
+	// basis is the input from which the next six fields were derived.
+	basis basis
+	// devices has one device for each source, by the device's ID. ordered has the same, by name.
 	devices map[string]*device
 	ordered []*device
+	// readers are the technicians who are no admins, with the sources that each may read.
 	readers []*fleetv1.Reader
-	pollers map[string]bool
-	signed  time.Time
-	basis   basis
-	// withMany are the sources that have many devices, by the source's ID.
+	// allPollers has the NodeID of each poller of any source.
+	allPollers map[string]bool
+	// newestDocument is when the newest document of any kind was signed.
+	newestDocument time.Time
+	// setSources are the sources that have a device set, by the source's ID.
 	setSources map[string]*device
-	// former is until when a machine was a poller of a source, and doubted since when its
-	// polls of a source have waited. The zero time stands for a source that was removed.
-	former, doubted map[duty]time.Time
-	senders         map[string]*sender
-	// leaderless is when this controller last knew of no leader.
-	leaderless time.Time
+
+	// formerPollers says when a machine ceased to be a poller of a source.
+	formerPollers map[sourcePoller]time.Time
+	// doubtedSince says since when a machine's unexpected polls of a source have waited. For a
+	// removed source it is the zero time, so that such polls do not wait.
+	doubtedSince map[sourcePoller]time.Time
+	// senders are the machines that deliver polls, by NodeID.
+	senders map[string]*sender
+	// lastLeaderless is when this controller last knew of no leader.
+	lastLeaderless time.Time
 
 	table *fleet.Agentless
-	// The table was made of members and links. From due on it may be wrong.
-	members  *fleetv1.Roster
-	links    *topology
-	due      time.Time
-	rebuilds *rate.Limiter
-	// The devices of sources with many were made of the catalogue at manyVersion. They may be
-	// wrong from manyDue on, and once a poll has set manyChanged.
+	// The rows of the sources were built from tableMembers and tableTopology. From tableDue on they
+	// may be out of date.
+	tableMembers  *fleetv1.Roster
+	tableTopology *topology
+	tableDue      time.Time
+	rebuilds      *rate.Limiter
+	// The rows of the device sets were built from the catalogue at setsVersion. They may be out of
+	// date from setsDue on, and once a poll has set setsChanged.
 	setsVersion uint64
 	setsDue     time.Time
 	setsChanged bool
-	// virtualVersion counts the changes of what links virtual machines with members.
+	// virtualVersion grows whenever the pairing of virtual machines with members may have changed.
 	virtualVersion uint64
 }
 
-// Feature is the tracker, which stores through storage.
+// Feature returns the tracker as a feature, which keeps reports in storage.
 func (t *Tracker) Feature(storage Storage) host.Feature {
 	// 2,000 interfaces and 1,000 probes come to about 250 kB of samples a minute. Devices are
 	// unknown until a backlog is through, so it goes in large batches. An outbox has no file
@@ -100,9 +109,10 @@ func (t *Tracker) open(h host.Host) {
 	t.caller = h.Caller
 	t.controllers = h.Controllers
 	t.controller = h.Controller
-	t.log, t.rebuilds = h.Machine.Log.With("part", "tracker"), rate.NewLimiter(rate.Every(rebuildEvery), rebuildBurst)
-	t.former = map[duty]time.Time{}
-	t.doubted = map[duty]time.Time{}
+	t.log = h.Machine.Log.With("part", "tracker")
+	t.rebuilds = rate.NewLimiter(rate.Every(rebuildEvery), rebuildBurst)
+	t.formerPollers = map[sourcePoller]time.Time{}
+	t.doubtedSince = map[sourcePoller]time.Time{}
 	t.senders = map[string]*sender{}
 }
 
@@ -129,7 +139,7 @@ func (t *Tracker) localRoutes(l host.Local) []host.Route {
 	return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterMapServiceHandler).Handler(localMapService{t}, l.Options()))}
 }
 
-// scopeOf is what the sender of the request of ctx may read.
+// scopeOf returns what the sender of the request in ctx may read.
 func scopeOf(ctx context.Context, roster *fleet.Roster) fleet.Scope {
 	return roster.Scope(rpc.RequestHeader(ctx))
 }
