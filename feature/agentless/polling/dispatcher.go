@@ -27,13 +27,13 @@ import (
 )
 
 const (
-	// lookEvery is how often a controller looks for pollers that do not follow it.
-	lookEvery = time.Second
-	// nudgeAgain is the longest pause between two nudges of a member.
-	nudgeAgain = 15 * time.Second
+	// nudgeCheckEvery is how often a controller looks for pollers that do not follow it.
+	nudgeCheckEvery = time.Second
+	// maxNudgePause is the longest pause between two nudges of a member.
+	maxNudgePause = 15 * time.Second
 	// nudgesAtOnce bounds the nudges under way.
 	nudgesAtOnce = 64
-	// assignmentSize is the number of bytes from which documents go into the next message.
+	// assignmentSize is the size in bytes beyond which further documents go into the next message.
 	assignmentSize = 256 << 10
 )
 
@@ -41,48 +41,53 @@ const (
 type dispatcher struct {
 	controller host.Controller
 	view       *view.Cache
-	// nudge tells why a member cannot poll; "" where it can, or has not answered.
+	// nudge asks a member to follow the controllers. It returns why the member cannot poll, or ""
+	// if it can or has not answered.
 	nudge func(context.Context, identity.NodeID) string
-	// changed fires when the table is replaced, and stopped is closed when run returns.
+	// changed fires when the assignments are replaced, and stopped is closed when run returns.
 	changed wake.Signal
 	stopped chan struct{}
 
-	building sync.Mutex
-	index    signed.Index
-	table    *table
+	cacheMu sync.Mutex
+	index   signed.Index
+	cached  *assignments
 
-	mu        sync.Mutex
-	following map[identity.NodeID]int
-	absent    map[identity.NodeID]*absentee
+	mu sync.Mutex
+	// followStreams counts the open calls of Follow by each member.
+	followStreams map[identity.NodeID]int
+	absent        map[identity.NodeID]*absentPoller
 }
 
-// table is who polls what. It is immutable.
-type table struct {
+// assignments say which documents go to which poller. They are immutable.
+type assignments struct {
 	set      document.Set
 	log      *trust.Log
 	sources  map[identity.NodeID][]*document.Version
 	profiles []*document.Version
-	// floor is the highest position that the set has forgotten. No document up to it can come any more.
+	// floor returns the highest position that the set has forgotten. No document up to that
+	// position can come any more.
 	floor func() uint64
 }
 
-// absentee is a poller that does not follow this controller.
-type absentee struct {
-	backoff retry.Backoff
-	due     time.Time
-	nudging bool
-	unable  string
+// absentPoller is a poller that does not follow this controller.
+type absentPoller struct {
+	backoff   retry.Backoff
+	due       time.Time
+	nudging   bool
+	whyUnable string
 }
 
-// now is the table of the newest documents and the newest trust log.
-func (d *dispatcher) now() *table {
-	d.building.Lock()
-	defer d.building.Unlock()
-	set, log := d.controller.Documents(), d.view.Now().Log
-	if d.table != nil && d.table.set.Sequence() == set.Sequence() && d.table.log == log {
-		return d.table
+// currentAssignments returns the assignments that follow from the newest documents and trust log.
+// If either has changed, it rebuilds them and raises d.changed.
+func (d *dispatcher) currentAssignments() *assignments {
+	d.cacheMu.Lock()
+	defer d.cacheMu.Unlock()
+	set := d.controller.Documents()
+	log := d.view.Now().Log
+	if d.cached != nil && d.cached.set.Sequence() == set.Sequence() && d.cached.log == log {
+		return d.cached
 	}
-	t := &table{set: set, log: log, sources: map[identity.NodeID][]*document.Version{}}
+	t := &assignments{set: set, log: log, sources: map[identity.NodeID][]*document.Version{}}
 	t.floor = sync.OnceValue(func() uint64 { return set.Snapshot().GetFloor() })
 	for _, s := range d.index.Sources(set) {
 		for _, poller := range records.Pollers(s.Source, log) {
@@ -94,54 +99,58 @@ func (d *dispatcher) now() *table {
 			t.profiles = append(t.profiles, v)
 		}
 	}
-	d.table = t
+	d.cached = t
 	d.changed.Raise()
 	return t
 }
 
-// run keeps the table current and nudges pollers, until ctx ends.
+// run keeps the assignments current and nudges pollers, until ctx ends.
 func (d *dispatcher) run(ctx context.Context) error {
 	defer close(d.stopped)
 	var nudges errgroup.Group
 	nudges.SetLimit(nudgesAtOnce)
 	for {
-		ordered, trusted := d.controller.State().Watch(), d.view.Watch()
+		stateChanged := d.controller.State().Watch()
+		trustChanged := d.view.Watch()
 		d.nudgeAbsent(ctx, &nudges)
 		select {
 		case <-ctx.Done():
 			return nudges.Wait()
-		case <-ordered:
-		case <-trusted:
-		case <-time.After(lookEvery):
+		case <-stateChanged:
+		case <-trustChanged:
+		case <-time.After(nudgeCheckEvery):
 		}
 	}
 }
 
+// nudgeAbsent starts a nudge for each poller that does not follow this controller, unless the
+// poller is offline, is being nudged, or was nudged too recently.
 func (d *dispatcher) nudgeAbsent(ctx context.Context, nudges *errgroup.Group) {
-	t, roster := d.now(), d.controller.Roster()
+	t := d.currentAssignments()
+	roster := d.controller.Roster()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	maps.DeleteFunc(d.absent, func(id identity.NodeID, _ *absentee) bool { return t.sources[id] == nil || d.following[id] > 0 })
+	maps.DeleteFunc(d.absent, func(id identity.NodeID, _ *absentPoller) bool { return t.sources[id] == nil || d.followStreams[id] > 0 })
 	for id := range t.sources {
-		if d.following[id] > 0 {
+		if d.followStreams[id] > 0 {
 			continue
 		}
-		a := d.absent[id]
-		if a == nil {
-			a = &absentee{backoff: retry.Backoff{First: lookEvery / 2, Max: nudgeAgain}}
-			d.absent[id] = a
+		absent := d.absent[id]
+		if absent == nil {
+			absent = &absentPoller{backoff: retry.Backoff{First: nudgeCheckEvery / 2, Max: maxNudgePause}}
+			d.absent[id] = absent
 		}
 		if roster.Machine(id.String()).GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE {
-			a.backoff.Reset()
-			a.due = time.Time{}
-		} else if !a.nudging && !time.Now().Before(a.due) {
-			a.nudging = nudges.TryGo(func() error {
+			absent.backoff.Reset()
+			absent.due = time.Time{}
+		} else if !absent.nudging && !time.Now().Before(absent.due) {
+			absent.nudging = nudges.TryGo(func() error {
 				unable := d.nudge(ctx, id)
 				d.mu.Lock()
 				defer d.mu.Unlock()
-				a.nudging = false
-				a.unable = unable
-				a.due = time.Now().Add(a.backoff.Next())
+				absent.nudging = false
+				absent.whyUnable = unable
+				absent.due = time.Now().Add(absent.backoff.Next())
 				return nil
 			})
 		}
@@ -152,7 +161,7 @@ func (d *dispatcher) cannotPoll(id identity.NodeID) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if a := d.absent[id]; a != nil {
-		return a.unable
+		return a.whyUnable
 	}
 	return ""
 }
@@ -160,13 +169,13 @@ func (d *dispatcher) cannotPoll(id identity.NodeID) string {
 // Follow implements AssignmentService.
 func (d *dispatcher) Follow(ctx context.Context, req *agentlessv1.FollowRequest, stream agentlessv1connect.AssignmentServiceFollowServerStream) error {
 	from, _ := peertls.PeerFrom(ctx)
-	d.count(from.ID, 1)
-	defer d.count(from.ID, -1)
+	d.countStreams(from.ID, 1)
+	defer d.countStreams(from.ID, -1)
 	held := map[string]uint64{}
 	maps.Copy(held, req.GetHeld())
 	for first := true; ; first = false {
 		changed := d.changed.Watch()
-		if err := d.now().send(from.ID, held, first, stream.Send); err != nil {
+		if err := d.currentAssignments().sendChanges(from.ID, held, first, stream.Send); err != nil {
 			return err
 		}
 		select {
@@ -179,22 +188,25 @@ func (d *dispatcher) Follow(ctx context.Context, req *agentlessv1.FollowRequest,
 	}
 }
 
-func (d *dispatcher) count(id identity.NodeID, n int) {
+func (d *dispatcher) countStreams(id identity.NodeID, n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.following[id] += n; d.following[id] == 0 {
-		delete(d.following, id)
+	d.followStreams[id] += n
+	if d.followStreams[id] == 0 {
+		delete(d.followStreams, id)
 	}
 }
 
-// send tells a member how its documents differ from held, and brings held up to date. Where
-// they do not differ it sends a message only if always is set.
-func (t *table) send(to identity.NodeID, held map[string]uint64, always bool, send func(*agentlessv1.Assignment) error) error {
+// sendChanges sends a member the difference between its assigned documents and held, and brings
+// held up to date. held has the position of each document that the member has, by key. If there is
+// no difference, it sends a message only if always is set.
+func (t *assignments) sendChanges(to identity.NodeID, held map[string]uint64, always bool, send func(*agentlessv1.Assignment) error) error {
 	var assigned []*document.Version
 	if d, ok := t.log.Device(to); ok && records.CanPoll(d) {
 		assigned = slices.Concat(t.profiles, t.sources[to])
 	}
-	a, size := &agentlessv1.Assignment{}, 0
+	message := &agentlessv1.Assignment{}
+	size := 0
 	ended := maps.Clone(held)
 	for _, v := range assigned {
 		key := keyOf(v.Kind, v.Name)
@@ -203,49 +215,52 @@ func (t *table) send(to identity.NodeID, held map[string]uint64, always bool, se
 			continue
 		}
 		if size > assignmentSize {
-			if err := send(a); err != nil {
+			if err := send(message); err != nil {
 				return err
 			}
-			a, size = &agentlessv1.Assignment{}, 0
+			message = &agentlessv1.Assignment{}
+			size = 0
 		}
 		stored, err := proto.Marshal(v.Public())
 		if err != nil {
 			return err
 		}
-		a.Documents = append(a.Documents, stored)
+		message.Documents = append(message.Documents, stored)
 		size += len(stored)
 		held[key] = position(v.DocumentHeader)
 	}
 	for key, last := range ended {
-		if t.end(key, last, a) {
+		resolved := t.addEnded(key, last, message)
+		if resolved {
 			delete(held, key)
 		}
 	}
-	if !always && proto.Size(a) == 0 {
+	if !always && proto.Size(message) == 0 {
 		return nil
 	}
-	a.Complete = true
-	return send(a)
+	message.Complete = true
+	return send(message)
 }
 
-// end adds to a what became of a document that a member holds and is not assigned. It is false
-// where this controller has not seen that revision yet. A source's body goes to its pollers alone.
-func (t *table) end(key string, held uint64, a *agentlessv1.Assignment) bool {
+// addEnded adds to message what became of a document that a member holds at a position, but is no
+// longer assigned. It adds only a header, since the body of a source goes to its pollers alone. It
+// returns false if this controller has not seen the held revision yet, and so cannot say.
+func (t *assignments) addEnded(key string, held uint64, message *agentlessv1.Assignment) bool {
 	kind, name, _ := strings.Cut(key, "/")
 	if kind != document.Source && kind != document.Profile {
 		return true
 	}
 	switch versions := t.set.History(kind, name); {
 	case len(versions) > 0 && position(versions[0].DocumentHeader) > held:
-		a.Ended = append(a.Ended, versions[0].Public().GetDocument().GetHeader())
+		message.Ended = append(message.Ended, versions[0].Public().GetDocument().GetHeader())
 		return true
 	case len(versions) > 0: // the member's own trust log tells it that it is no poller
 		return position(versions[0].DocumentHeader) == held
 	case held <= t.floor():
-		if a.Forgotten == nil {
-			a.Forgotten = map[string]uint64{}
+		if message.Forgotten == nil {
+			message.Forgotten = map[string]uint64{}
 		}
-		a.Forgotten[key] = held
+		message.Forgotten[key] = held
 		return true
 	}
 	return false

@@ -18,19 +18,20 @@ import (
 const (
 	// nudgeLasts is how long a member that was nudged follows the controllers without a source.
 	nudgeLasts = time.Minute
-	// relistEvery is how often a controller is told anew what this machine holds. Another
-	// controller may have sent a source that this one knows to be deleted.
+	// relistEvery is how often this machine tells a controller again which documents it holds.
+	// Meanwhile another controller may have sent a source that the first knows to be deleted.
 	relistEvery = 10 * time.Minute
 	// catchUpTime bounds the wait for a controller's newest documents.
 	catchUpTime = 5 * time.Second
 )
 
-// follow takes what one controller has for this machine, until ctx ends. A poller follows
-// them all, so that one that is behind or withholds something does no harm.
+// follow receives this machine's documents from one controller, until ctx ends. A poller follows
+// all controllers, so that a controller that is behind or withholds something does no harm.
 func (p *Poller) follow(ctx context.Context, id identity.NodeID) {
 	backoff := retry.Backoff{First: 500 * time.Millisecond, Max: time.Minute}
 	for ctx.Err() == nil {
-		nudged, done := p.nudged.Watch(), p.store.following(id)
+		nudged := p.nudged.Watch()
+		done := p.store.trackController(id)
 		var err error
 		for again := true; again; {
 			stream, cancel := context.WithTimeout(ctx, retry.Jitter(relistEvery))
@@ -38,7 +39,7 @@ func (p *Poller) follow(ctx context.Context, id identity.NodeID) {
 				backoff.Reset()
 				return true
 			})
-			again = stream.Err() != nil && ctx.Err() == nil
+			again = stream.Err() != nil && ctx.Err() == nil // it is only time to list the documents again
 			cancel()
 		}
 		done()
@@ -48,18 +49,18 @@ func (p *Poller) follow(ctx context.Context, id identity.NodeID) {
 	}
 }
 
-// fetch asks a controller for what this machine lacks. Whenever it has all, goOn says whether
-// to wait for more.
-func (p *Poller) fetch(ctx context.Context, id identity.NodeID, goOn func() bool) error {
+// fetch asks a controller for the documents that this machine lacks, and stores them. Each time
+// that the controller has sent everything, keepWaiting decides whether to wait for more.
+func (p *Poller) fetch(ctx context.Context, id identity.NodeID, keepWaiting func() bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	req := &agentlessv1.FollowRequest{Held: map[string]uint64{}}
-	held, _ := p.store.held()
-	for key, e := range held {
+	documents, _ := p.store.documents()
+	for key, e := range documents {
 		req.Held[key] = e.position()
 	}
-	way := &http.Client{Transport: p.controllers.To(id)}
-	stream, err := rpc.Open(controller.Client(way, agentlessv1connect.NewAssignmentServiceClient).Follow(ctx, req))
+	httpClient := &http.Client{Transport: p.controllers.To(id)}
+	stream, err := rpc.Open(controller.Client(httpClient, agentlessv1connect.NewAssignmentServiceClient).Follow(ctx, req))
 	if err != nil {
 		return err
 	}
@@ -69,12 +70,12 @@ func (p *Poller) fetch(ctx context.Context, id identity.NodeID, goOn func() bool
 	}()
 	for stream.Receive() {
 		log := p.machine.Trust()
-		if err := p.store.take(id, stream.Msg(), log, time.Now()); err != nil {
+		if err := p.store.applyAssignment(id, stream.Msg(), log, time.Now()); err != nil {
 			p.log.Warn("a document of a controller was refused", "node", id.Short(), "err", err)
-			p.refusedBy.Store(log)
+			p.refusedWithLog.Store(log)
 		}
 		p.wakeLoop()
-		if stream.Msg().GetComplete() && !goOn() {
+		if stream.Msg().GetComplete() && !keepWaiting() {
 			return nil
 		}
 	}
@@ -98,7 +99,7 @@ func (s nudgeService) Nudge(ctx context.Context, _ *agentlessv1.NudgeRequest) (*
 	if _, err := s.callingController(ctx); err != nil {
 		return nil, err
 	}
-	if why := s.unable(); why != "" {
+	if why := s.whyUnable(); why != "" {
 		return &agentlessv1.NudgeResponse{Unable: why}, nil
 	}
 	until := time.Now().Add(nudgeLasts)
@@ -108,6 +109,8 @@ func (s nudgeService) Nudge(ctx context.Context, _ *agentlessv1.NudgeRequest) (*
 	return &agentlessv1.NudgeResponse{}, nil
 }
 
+// callingController returns the ID of the caller on the peer port, and an error unless it is a
+// controller.
 func (p *Poller) callingController(ctx context.Context) (identity.NodeID, error) {
 	from, _ := peertls.PeerFrom(ctx)
 	if !p.machine.Trust().IsController(from.ID) {

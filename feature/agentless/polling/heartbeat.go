@@ -17,62 +17,69 @@ import (
 )
 
 const (
-	// maxHeartbeat is in bytes, and holds the leases or the names of all sources that there can be.
+	// maxHeartbeat bounds a message between pollers, in bytes. It has room for the leases or the
+	// names of as many sources as there can be.
 	maxHeartbeat = 2 << 20
-	// beatGap is the least time between two heartbeats to one poller.
-	beatGap = 50 * time.Millisecond
+	// minBeatGap is the least time between two heartbeats to one poller.
+	minBeatGap = 50 * time.Millisecond
 	// secretsAtOnce bounds one request for secrets.
 	secretsAtOnce = 500
 )
 
-// peerPort dials the peer port of another member.
+// peerPort returns a dialer for the peer port of another member.
 func (p *Poller) peerPort(id identity.NodeID) client.PeerDial {
 	return func(ctx context.Context) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, silence)
+		ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 		defer cancel()
 		return p.dial(ctx, trust.Device{ID: id})
 	}
 }
 
-// beat keeps in touch with another poller until ctx ends.
-func (p *Poller) beat(ctx context.Context, with identity.NodeID) {
-	other, hangUp := client.PeerService(p.peerPort(with), agentlessv1connect.NewLeaseServiceClient)
+// sendHeartbeats exchanges heartbeats with another poller until ctx ends. Between heartbeats it
+// fetches missing secrets from that poller.
+func (p *Poller) sendHeartbeats(ctx context.Context, peerID identity.NodeID) {
+	peerClient, hangUp := client.PeerService(p.peerPort(peerID), agentlessv1connect.NewLeaseServiceClient)
 	defer hangUp()
-	backoff := retry.Backoff{First: 2 * beatGap, Max: beatEvery}
+	backoff := retry.Backoff{First: 2 * minBeatGap, Max: beatEvery}
 	for ctx.Err() == nil {
 		published := p.leases.published.Watch()
-		if due := p.leases.nextBeat(with); time.Now().Before(due) {
-			p.askSecrets(ctx, with, other)
+		if due := p.leases.nextBeat(peerID); time.Now().Before(due) {
+			p.fetchSecrets(ctx, peerID, peerClient)
 			retry.PauseOrWake(ctx, time.Until(due), published)
-		} else if err := p.exchange(ctx, with, other); err != nil {
+		} else if err := p.exchange(ctx, peerID, peerClient); err != nil {
 			hangUp() // it may have restarted
 			backoff.Wait(ctx)
 		} else {
 			backoff.Reset()
-			retry.Pause(ctx, beatGap)
+			retry.Pause(ctx, minBeatGap)
 		}
 	}
 }
 
-func (p *Poller) exchange(ctx context.Context, with identity.NodeID, other agentlessv1connect.LeaseServiceClient) error {
-	ctx, cancel := context.WithTimeout(ctx, silence)
+// exchange sends one heartbeat to another poller, and takes in the answer.
+func (p *Poller) exchange(ctx context.Context, peerID identity.NodeID, peerClient agentlessv1connect.LeaseServiceClient) error {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	own := p.leases.heartbeat(with)
+	own := p.leases.heartbeat(peerID)
 	if own == nil {
 		return errNoCommonSource()
 	}
-	theirs, err := other.Exchange(ctx, own)
-	if err == nil && p.leases.hear(with, theirs, time.Now()) {
+	theirs, err := peerClient.Exchange(ctx, own)
+	if err != nil {
+		return err
+	}
+	changed := p.leases.receive(peerID, theirs, time.Now())
+	if changed {
 		p.wakeLoop()
 	}
-	return err
+	return nil
 }
 
-// askSecrets fetches the secrets that this machine lacks and the other poller has.
-func (p *Poller) askSecrets(ctx context.Context, from identity.NodeID, other agentlessv1connect.LeaseServiceClient) {
+// fetchSecrets fetches the secrets that this machine lacks and the other poller has.
+func (p *Poller) fetchSecrets(ctx context.Context, from identity.NodeID, peerClient agentlessv1connect.LeaseServiceClient) {
 	req := &agentlessv1.SecretsRequest{}
-	for _, name := range p.current.Load().lackSecrets {
-		if len(req.Sources) < secretsAtOnce && p.leases.offers(from, name) {
+	for _, name := range p.duties.Load().missingSecrets {
+		if len(req.Sources) < secretsAtOnce && p.leases.peerCanPoll(from, name) {
 			req.Sources = append(req.Sources, name)
 		}
 	}
@@ -81,9 +88,9 @@ func (p *Poller) askSecrets(ctx context.Context, from identity.NodeID, other age
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*beatEvery)
 	defer cancel()
-	res, _ := other.Secrets(ctx, req) // it is asked again after the next heartbeat
+	res, _ := peerClient.Secrets(ctx, req) // it is asked again after the next heartbeat
 	for name, sealed := range res.GetSealed() {
-		p.store.pass(name, sealed)
+		p.store.acceptSecret(name, sealed)
 	}
 	p.wakeLoop()
 }
@@ -98,7 +105,8 @@ type leaseService struct{ *Poller }
 // Exchange implements LeaseService.
 func (s leaseService) Exchange(ctx context.Context, theirs *agentlessv1.Heartbeat) (*agentlessv1.Heartbeat, error) {
 	from, _ := peertls.PeerFrom(ctx)
-	if s.leases.hear(from.ID, theirs, time.Now()) {
+	changed := s.leases.receive(from.ID, theirs, time.Now())
+	if changed {
 		s.wakeLoop()
 	}
 	if own := s.leases.heartbeat(from.ID); own != nil {
@@ -114,11 +122,12 @@ func (s leaseService) Secrets(ctx context.Context, req *agentlessv1.SecretsReque
 		return nil, fault.New(fault.Invalid, "at most %d secrets are passed at once", secretsAtOnce)
 	}
 	out := &agentlessv1.SecretsResponse{Sealed: map[string][]byte{}}
-	sources, log := s.current.Load().byName, s.machine.Trust()
+	sources := s.duties.Load().byName
+	log := s.machine.Trust()
 	caller, _ := log.Device(from.ID)
 	for _, name := range req.GetSources() {
 		e := sources[name]
-		if e == nil || e.secret == nil || !admits(e.Source.Source, from.ID, log) {
+		if e == nil || e.secret == nil || !isPollerOf(e.Source.Source, from.ID, log) {
 			continue
 		}
 		sealed, err := source.Seal(e.Source.Source, caller.Key, e.secret)

@@ -17,13 +17,13 @@ import (
 const (
 	// beatEvery is how often two pollers hear each other.
 	beatEvery = time.Second
-	// silence is how long a poller is waited for before it counts as gone.
-	silence = 5 * time.Second
-	// handBack is how long a poller has to be back before it takes its sources from another.
-	handBack = 15 * time.Second
-	// stall is how late a timer has to be to show that this machine was paused. The other
+	// peerTimeout is how long another poller may be silent before it counts as gone.
+	peerTimeout = 5 * time.Second
+	// handBackDelay is how long a poller has to be back before it takes its sources from another.
+	handBackDelay = 15 * time.Second
+	// stallThreshold is how late a timer has to be to show that this machine was paused. The other
 	// pollers are then not taken for gone.
-	stall = 2 * time.Second
+	stallThreshold = 2 * time.Second
 )
 
 // leases decides which of its sources a poller polls.
@@ -37,21 +37,25 @@ const (
 // concurrent use, and reads no clock.
 type leases struct {
 	self identity.NodeID
-	run  uint64
-	// published fires when there is something new to tell.
+	// run is random, and tells the other pollers when this node has restarted.
+	run uint64
+	// published fires when there is a new version to tell the other pollers.
 	published wake.Signal
 
-	mu      sync.Mutex
-	own     map[string]*lease
-	peers   map[identity.NodeID]*peer
+	mu sync.Mutex
+	// own has a lease for each source that this machine is a poller of, by name.
+	own   map[string]*lease
+	peers map[identity.NodeID]*peer
+	// version grows whenever what this machine announces changes.
 	version uint64
-	// reshaped tells that sources or their pollers have changed since the last version.
-	reshaped bool
-	// due is when settle wanted to be called again.
-	due time.Time
+	// sourcesChanged tells that sources or their pollers have changed since the last version.
+	sourcesChanged bool
+	// settleDue is when settle wanted to be called again.
+	settleDue time.Time
 }
 
-// candidacy is a source as far as leases are concerned.
+// candidacy is what leases need to know of a source: the position of its revision, its pollers, and
+// whether this machine is able to poll it.
 type candidacy struct {
 	position uint64
 	pollers  []identity.NodeID
@@ -64,33 +68,34 @@ type lease struct {
 	rivals []rival
 	// since is when the candidacy began as it is now.
 	since time.Time
-	// claimed is the version that has first shown the claim; 0 is no claim.
-	claimed uint64
-	held    bool
-	// offline is the last poll's result. tried is set when this machine has tried a device
-	// that the holder finds offline, and preferred where it has reached it.
+	// claimVersion is the version that first showed this machine's claim; 0 is no claim.
+	claimVersion uint64
+	held         bool
+	// offline tells that the last scheduled poll found the device offline. tried is set when this
+	// machine has tried a device that the holder finds offline, and preferred if it has reached it.
 	offline, tried, preferred bool
-	// told is what the others get to hear; nil before the first version with it.
-	told *agentlessv1.Lease
+	// announced is what heartbeats say of this lease; nil until it is first published.
+	announced *agentlessv1.Lease
 }
 
-// rival is another poller of a source. It is ahead where its rendezvous hash is the higher.
+// rival is another poller of a source. It outranks this machine if its rendezvous hash is higher.
 type rival struct {
-	id    identity.NodeID
-	ahead bool
+	id       identity.NodeID
+	outranks bool
 }
 
 // peer is what another poller has said last.
 type peer struct {
 	run, version uint64
 	sources      map[string]*agentlessv1.Lease
-	// seen is the version of this machine's leases that it had when it said so.
-	seen uint64
-	// heard is when it spoke last, or became a peer. It has been heard without a break from since on.
-	heard, since time.Time
+	// seenVersion is the version of this machine's leases that the peer had when it said so.
+	seenVersion uint64
+	// lastHeard is when it last spoke, or became a peer. It has been heard without a break from
+	// aliveSince on.
+	lastHeard, aliveSince time.Time
 }
 
-func (p *peer) alive(now time.Time) bool { return now.Sub(p.heard) < silence }
+func (p *peer) alive(now time.Time) bool { return now.Sub(p.lastHeard) < peerTimeout }
 
 func newLeases(self identity.NodeID) *leases {
 	return &leases{self: self, run: rand.Uint64(), version: 1, own: map[string]*lease{}, peers: map[identity.NodeID]*peer{}}
@@ -106,13 +111,13 @@ func (x *lease) fitness() agentlessv1.Fitness {
 	return agentlessv1.Fitness_FITNESS_ABLE
 }
 
-// rank is the rendezvous hash (Thaler and Ravishankar, 1998) of a poller for a source.
-func rank(name string, poller identity.NodeID) []byte {
+// rendezvousHash is the rendezvous hash (Thaler and Ravishankar, 1998) of a poller for a source.
+func rendezvousHash(name string, poller identity.NodeID) []byte {
 	sum := sha256.Sum256(append(poller[:], name...))
 	return sum[:]
 }
 
-// apply replaces the sources, and gives their other pollers.
+// apply replaces the sources, which are keyed by name, and returns all their other pollers, sorted.
 func (l *leases) apply(sources map[string]candidacy, now time.Time) []identity.NodeID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -121,29 +126,33 @@ func (l *leases) apply(sources map[string]candidacy, now time.Time) []identity.N
 		_, ok := sources[name]
 		return !ok
 	})
-	l.reshaped = l.reshaped || len(l.own) != before
+	if len(l.own) != before {
+		l.sourcesChanged = true
+	}
 	peers := map[identity.NodeID]*peer{}
 	for name, c := range sources {
-		x := l.own[name]
-		if x == nil {
-			x = &lease{}
-			l.own[name] = x
+		own := l.own[name]
+		if own == nil {
+			own = &lease{}
+			l.own[name] = own
 		}
-		if x.since.IsZero() || x.position != c.position || x.able != c.able || !slices.Equal(x.pollers, c.pollers) {
-			x.candidacy = c
-			x.since = now
-			x.rivals = nil
-			l.reshaped = true
-			x.offline, x.tried = false, false
+		if own.since.IsZero() || own.position != c.position || own.able != c.able || !slices.Equal(own.pollers, c.pollers) {
+			own.candidacy = c
+			own.since = now
+			own.rivals = nil
+			l.sourcesChanged = true
+			own.offline = false
+			own.tried = false
 			for _, id := range c.pollers {
 				if id != l.self {
-					x.rivals = append(x.rivals, rival{id, bytes.Compare(rank(name, id), rank(name, l.self)) > 0})
+					outranks := bytes.Compare(rendezvousHash(name, id), rendezvousHash(name, l.self)) > 0
+					own.rivals = append(own.rivals, rival{id, outranks})
 				}
 			}
 		}
-		for _, r := range x.rivals {
+		for _, r := range own.rivals {
 			if l.peers[r.id] == nil {
-				l.peers[r.id] = &peer{heard: now, since: now}
+				l.peers[r.id] = &peer{lastHeard: now, aliveSince: now}
 			}
 			peers[r.id] = l.peers[r.id]
 		}
@@ -152,126 +161,156 @@ func (l *leases) apply(sources map[string]candidacy, now time.Time) []identity.N
 	return slices.SortedFunc(maps.Keys(peers), func(a, b identity.NodeID) int { return bytes.Compare(a[:], b[:]) })
 }
 
-// settlement is what follows from all that was heard.
+// settlement is what this machine has to do, given all that it has heard.
 type settlement struct {
+	// held has the names of the sources that this machine is to poll.
 	held map[string]bool
-	// try are the sources whose holder finds them offline. Each is named once.
+	// try are the sources that their holder finds offline, for this machine to try. A source is
+	// listed once for each outage.
 	try []string
-	// due is when time alone may change it; zero is never.
+	// due is when time alone may change the settlement; the zero time is never.
 	due time.Time
 }
 
-// until tells whether t is still to come, and if so has settle called again then.
-func (s *settlement) until(t, now time.Time) bool {
+// wakeAt has settle called again no later than at t. It ignores a time that is not in the future.
+func (s *settlement) wakeAt(t, now time.Time) {
 	if t.After(now) && (s.due.IsZero() || t.Before(s.due)) {
 		s.due = t
 	}
-	return t.After(now)
 }
 
-// settle moves every lease on. The caller stops polling what is not held, and then calls publish.
+// settle advances every lease. The caller stops polling what is not held, and then calls publish.
 func (l *leases) settle(now time.Time) settlement {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out := settlement{held: map[string]bool{}}
+	result := settlement{held: map[string]bool{}}
+	wasPaused := !l.settleDue.IsZero() && now.Sub(l.settleDue) > stallThreshold
 	for _, p := range l.peers {
-		if !l.due.IsZero() && now.Sub(l.due) > stall && p.alive(l.due.Add(-time.Nanosecond)) {
-			p.heard = now
+		if wasPaused && p.alive(l.settleDue.Add(-time.Nanosecond)) { // it was alive before the pause
+			p.lastHeard = now
 		}
-		out.until(p.heard.Add(silence), now)
+		result.wakeAt(p.lastHeard.Add(peerTimeout), now)
 	}
-	for name, x := range l.own {
-		l.move(name, x, now, &out)
-		if x.held {
-			out.held[name] = true
+	for name, own := range l.own {
+		l.advance(name, own, now, &result)
+		if own.held {
+			result.held[name] = true
 		}
 	}
-	l.due = out.due
-	return out
+	l.settleDue = result.due
+	return result
 }
 
-func (l *leases) move(name string, x *lease, now time.Time, out *settlement) {
-	var wait, yield, contested, offline bool
-	for _, r := range x.rivals {
+// advance moves one lease through the states that are drawn above the type leases.
+func (l *leases) advance(name string, own *lease, now time.Time, result *settlement) {
+	var (
+		wait          bool // a rival may be the better poller, so this machine makes no new claim
+		yield         bool // a better rival has claimed the source
+		contested     bool // a rival has a claim, or has not seen this machine's claim
+		holderOffline bool // the rival that polls finds the device offline
+	)
+	for _, r := range own.rivals {
 		p := l.peers[r.id]
 		if !p.alive(now) {
 			continue
 		}
 		theirs := p.sources[name]
+		equallyFit := theirs.GetFitness() == own.fitness()
+		var waitUntil time.Time
 		switch {
 		case p.version == 0: // it has not said yet what it polls
 			wait = true
 		case theirs == nil: // it may be about to get the source
-			wait = (r.ahead || !x.able) && out.until(x.since.Add(silence), now) || wait
-		case theirs.GetFitness() > x.fitness(), theirs.GetFitness() == x.fitness() && r.ahead:
+			if r.outranks || !own.able {
+				waitUntil = own.since.Add(peerTimeout)
+			}
+		case theirs.GetFitness() > own.fitness(), equallyFit && r.outranks:
 			wait = true
 			yield = yield || theirs.GetClaimed()
-		case theirs.GetClaimed() && theirs.GetFitness() == x.fitness():
-			wait = out.until(x.since.Add(handBack), now) || out.until(p.since.Add(handBack), now) || wait
+		case equallyFit && theirs.GetClaimed():
+			// This machine outranks the holder. It takes the source back once both its own
+			// candidacy and the contact with the holder have lasted for handBackDelay.
+			waitUntil = own.since.Add(handBackDelay)
+			if !now.Before(waitUntil) {
+				waitUntil = p.aliveSince.Add(handBackDelay)
+			}
 		}
-		contested = contested || theirs.GetClaimed() || p.seen < x.claimed || x.claimed == 0
-		offline = offline || theirs.GetClaimed() && theirs.GetOffline()
+		if now.Before(waitUntil) {
+			wait = true
+			result.wakeAt(waitUntil, now)
+		}
+		sawOwnClaim := own.claimVersion != 0 && p.seenVersion >= own.claimVersion
+		if theirs.GetClaimed() || !sawOwnClaim {
+			contested = true
+		}
+		if theirs.GetClaimed() && theirs.GetOffline() {
+			holderOffline = true
+		}
 	}
 	switch {
-	case yield, wait && !x.able:
-		x.claimed = 0
-		x.held = false
-		x.offline = false
-	case x.claimed == 0 && !wait:
-		x.claimed, x.held = l.version+1, !contested
-	case x.claimed != 0 && !contested:
-		x.held = true
+	case yield, wait && !own.able:
+		own.claimVersion = 0
+		own.held = false
+		own.offline = false
+	case own.claimVersion == 0 && !wait:
+		own.claimVersion = l.version + 1 // the version that publish makes next
+		own.held = !contested
+	case own.claimVersion != 0 && !contested:
+		own.held = true
 	}
-	if offline && !x.tried && x.able && x.claimed == 0 {
-		out.try = append(out.try, name)
+	if holderOffline && !own.tried && own.able && own.claimVersion == 0 {
+		result.try = append(result.try, name)
 	}
-	x.tried = offline
+	own.tried = holderOffline
 }
 
-// publish lets the others hear what settle has decided.
+// publish makes a new version for the other pollers, if settle or apply has changed anything.
 func (l *leases) publish() {
 	l.mu.Lock()
-	news := l.reshaped
-	for _, x := range l.own {
-		claimed := x.claimed != 0
-		if x.told == nil || x.told.GetFitness() != x.fitness() || x.told.GetClaimed() != claimed || x.told.GetOffline() != x.offline {
-			x.told, news = &agentlessv1.Lease{Fitness: x.fitness(), Claimed: claimed, Offline: x.offline}, true
+	changed := l.sourcesChanged
+	for _, own := range l.own {
+		claimed := own.claimVersion != 0
+		if own.announced == nil || own.announced.GetFitness() != own.fitness() || own.announced.GetClaimed() != claimed || own.announced.GetOffline() != own.offline {
+			own.announced = &agentlessv1.Lease{Fitness: own.fitness(), Claimed: claimed, Offline: own.offline}
+			changed = true
 		}
 	}
-	l.reshaped = false
-	if news {
+	l.sourcesChanged = false
+	if changed {
 		l.version++
 	}
 	l.mu.Unlock()
-	if news {
+	if changed {
 		l.published.Raise()
 	}
 }
 
-// polled notes whether a scheduled poll has found a source's device offline, and tells
-// whether that is news for another poller.
-func (l *leases) polled(name string, offline bool) bool {
+// recordPoll records whether a scheduled poll has found a source's device offline. It reports
+// whether that is a change that another poller has to hear of.
+func (l *leases) recordPoll(name string, offline bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	x := l.own[name]
-	if x == nil || !x.held || len(x.rivals) == 0 || x.offline == offline {
+	own := l.own[name]
+	if own == nil || !own.held || len(own.rivals) == 0 || own.offline == offline {
 		return false
 	}
-	x.offline = offline
-	x.preferred = x.preferred && !offline
+	own.offline = offline
+	own.preferred = own.preferred && !offline
 	return true
 }
 
-// reached notes that this machine has reached a device, which counts if its holder still does not.
-func (l *leases) reached(name string) {
+// recordReached records that this machine has reached a device. That makes it the preferred poller,
+// if the holder still finds the device offline.
+func (l *leases) recordReached(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if x := l.own[name]; x != nil && x.tried {
-		x.preferred = true
+	if own := l.own[name]; own != nil && own.tried {
+		own.preferred = true
 	}
 }
 
-// heartbeat is what to tell another poller; nil where the two have no source in common.
+// heartbeat returns the message for another poller, or nil if the two have no source in common. It
+// lists the leases only if that poller has not seen their current version.
 func (l *leases) heartbeat(to identity.NodeID) *agentlessv1.Heartbeat {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -280,63 +319,64 @@ func (l *leases) heartbeat(to identity.NodeID) *agentlessv1.Heartbeat {
 		return nil
 	}
 	m := &agentlessv1.Heartbeat{Run: l.run, Version: l.version, SeenRun: p.run, SeenVersion: p.version}
-	if p.seen != l.version {
+	if p.seenVersion != l.version {
 		m.Leases = &agentlessv1.Leases{Sources: map[string]*agentlessv1.Lease{}}
-		for name, x := range l.own {
-			if x.told != nil && slices.Contains(x.pollers, to) {
-				m.Leases.Sources[name] = x.told
+		for name, own := range l.own {
+			if own.announced != nil && slices.Contains(own.pollers, to) {
+				m.Leases.Sources[name] = own.announced
 			}
 		}
 	}
 	return m
 }
 
-// hear takes in a heartbeat, and tells whether settle has to look at it.
-func (l *leases) hear(from identity.NodeID, m *agentlessv1.Heartbeat, now time.Time) (news bool) {
+// receive records another poller's heartbeat, and reports whether settle has to be called.
+func (l *leases) receive(from identity.NodeID, m *agentlessv1.Heartbeat, now time.Time) (changed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := l.peers[from]
 	if p == nil {
 		return false
 	}
-	if p.run != m.GetRun() {
+	if p.run != m.GetRun() { // the peer has restarted
 		*p = peer{run: m.GetRun()}
 	}
 	if !p.alive(now) {
-		p.since, news = now, true
+		p.aliveSince = now
+		changed = true
 	}
-	p.heard = now
+	p.lastHeard = now
 	if m.GetLeases() != nil && m.GetVersion() > p.version {
 		p.version = m.GetVersion()
 		p.sources = m.GetLeases().GetSources()
-		news = true
+		changed = true
 	}
 	seen := m.GetSeenVersion()
 	if m.GetSeenRun() != l.run || m.GetVersion() > p.version { // its answer to the claims is not here yet
 		seen = 0
 	}
-	news = news || p.seen != seen
-	p.seen = seen
-	return news
+	changed = changed || p.seenVersion != seen
+	p.seenVersion = seen
+	return changed
 }
 
-// nextBeat is when another poller has to be called. Of two, the one with the lower ID calls,
-// and the other only where that call is overdue.
+// nextBeat returns when another poller has to be called; at once if it lacks the current version.
+// Of two pollers, the one with the lower ID calls, and the other only if that call is overdue.
 func (l *leases) nextBeat(to identity.NodeID) time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch p := l.peers[to]; {
-	case p == nil || p.seen != l.version:
+	case p == nil || p.seenVersion != l.version:
 		return time.Time{}
 	case bytes.Compare(l.self[:], to[:]) < 0:
-		return p.heard.Add(beatEvery)
+		return p.lastHeard.Add(beatEvery)
 	default:
-		return p.heard.Add(2 * beatEvery)
+		return p.lastHeard.Add(2 * beatEvery)
 	}
 }
 
-// offers tells whether another poller has said that it can poll a source.
-func (l *leases) offers(from identity.NodeID, name string) bool {
+// peerCanPoll reports whether another poller has said that it is able to poll a source.
+func (l *leases) peerCanPoll(from identity.NodeID, name string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := l.peers[from]

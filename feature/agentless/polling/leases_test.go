@@ -48,7 +48,7 @@ func TestPollersThatHearEachOtherNeverBothPoll(t *testing.T) {
 			for from := range all {
 				for to := range all {
 					if from != to {
-						all[to].hear(ids[from], all[from].heartbeat(ids[to]), now)
+						all[to].receive(ids[from], all[from].heartbeat(ids[to]), now)
 					}
 				}
 				settle(from)
@@ -79,13 +79,13 @@ func TestPollersThatHearEachOtherNeverBothPoll(t *testing.T) {
 				mail = append(mail, letter{i, j, all[i].heartbeat(ids[j])})
 			case len(mail) > 0:
 				l := mail[r.IntN(len(mail))]
-				all[l.to].hear(ids[l.from], l.beat, now)
+				all[l.to].receive(ids[l.from], l.beat, now)
 			}
 		}
 		best := 0
 		for i := range all {
 			give(i, true, true)
-			if bytes.Compare(rank("printer", ids[i]), rank("printer", ids[best])) > 0 {
+			if bytes.Compare(rendezvousHash("printer", ids[i]), rendezvousHash("printer", ids[best])) > 0 {
 				best = i
 			}
 		}
@@ -112,13 +112,13 @@ func TestSourcesAreSharedAndAQuietHeartbeatNamesNone(t *testing.T) {
 		for i, l := range pair {
 			held[i] = len(l.settle(now).held)
 			l.publish()
-			pair[1-i].hear(ids[i], l.heartbeat(ids[1-i]), now)
+			pair[1-i].receive(ids[i], l.heartbeat(ids[1-i]), now)
 		}
 	}
 	if held[0]+held[1] != len(sources) || min(held[0], held[1]) < 400 {
 		t.Errorf("they hold %v", held)
 	}
-	if beat := pair[0].heartbeat(ids[1]); beat.GetLeases() != nil || pair[1].hear(ids[0], beat, now.Add(beatEvery)) {
+	if beat := pair[0].heartbeat(ids[1]); beat.GetLeases() != nil || pair[1].receive(ids[0], beat, now.Add(beatEvery)) {
 		t.Errorf("a heartbeat without news has %d sources, or counts as news", len(beat.GetLeases().GetSources()))
 	}
 

@@ -9,22 +9,24 @@ import (
 	"warren/mesh/identity"
 )
 
-// at delivers at t, and never where t is zero.
-func at(t time.Time) <-chan time.Time {
+// timerAt returns a channel that delivers at t, or never if t is the zero time.
+func timerAt(t time.Time) <-chan time.Time {
 	if t.IsZero() {
 		return nil
 	}
 	return time.After(time.Until(t))
 }
 
-// perMember runs one goroutine for each of a changing set of members. One goroutine uses it.
+// perMember runs one goroutine for each of a changing set of members. It is not safe for concurrent
+// use.
 type perMember struct {
 	run     func(context.Context, identity.NodeID)
 	running map[identity.NodeID]func()
 }
 
-// keep starts and ends goroutines so that those of ids run, and waits for those that it ends.
-func (m *perMember) keep(ctx context.Context, ids []identity.NodeID) {
+// runOnly starts a goroutine for each of ids that has none. It ends the goroutines of all other
+// members, and waits for them.
+func (m *perMember) runOnly(ctx context.Context, ids []identity.NodeID) {
 	for id, stop := range m.running {
 		if !slices.Contains(ids, id) {
 			stop()

@@ -12,10 +12,11 @@ import (
 	"warren/node/fault"
 )
 
-// onceTime bounds one poll or action. A sweep of the largest subnet takes longest.
-const onceTime = 5 * time.Minute
+// pollOnceTimeout bounds one poll or action. A sweep of the largest subnet takes longest.
+const pollOnceTimeout = 5 * time.Minute
 
-// onceService polls for technicians, on the peer port.
+// onceService polls a source once at a technician's request, which a controller brings to the peer
+// port.
 type onceService struct{ *Poller }
 
 // PollOnce implements RelayService.
@@ -24,7 +25,7 @@ func (s onceService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceRequ
 	if err != nil {
 		return nil, err
 	}
-	if why := s.unable(); why != "" {
+	if why := s.whyUnable(); why != "" {
 		return nil, cannotPoll(s.machine.Name(), why)
 	}
 	now := s.machine.View.Now()
@@ -36,64 +37,69 @@ func (s onceService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceRequ
 		return nil, fault.New(fault.Denied, "the request to poll is for another poller than %s", s.machine.Name())
 	}
 	s.catchUp(ctx, from)
-	if err := s.settled(ctx); err != nil {
+	if err := s.awaitStep(ctx); err != nil {
 		return nil, err
 	}
-	e := s.current.Load().byName[r.GetName()]
+	e := s.duties.Load().byName[r.GetName()]
 	switch draft := r.GetDraft(); {
 	case draft != nil:
-		if e = s.store.checked(entry{Source: signed.Source{Source: draft}}); e.lacksSecret {
+		e = s.store.evaluate(entry{Source: signed.Source{Source: draft}})
+		if e.lacksSecret {
 			e = s.withStoredSecret(e)
 		}
-		if e.flaw != nil {
-			return nil, e.flaw
+		if e.problem != nil {
+			return nil, e.problem
 		}
 	case e == nil || !signed.MayRead(now.Policy, now.Log, author, e.Source.Source, time.Now()):
 		return nil, fault.New(fault.NotFound, "%s polls no source %.63q that %s may read", s.machine.Name(), r.GetName(), author.Name).Try("warren sources")
-	case e.flaw != nil:
-		return s.unknown(e, e.flaw), nil
+	case e.problem != nil:
+		return s.unknownPoll(e, e.problem), nil
 	}
-	poll, err := s.test(ctx, e)
+	poll, err := s.pollOnce(ctx, e)
 	if err == nil {
-		s.swept(e, poll)
+		s.notifySwept(e, poll)
 	}
 	return poll, err
 }
 
-// withStoredSecret gives a draft the secret that another poller has passed on for the stored
-// source. It opens only if the draft has the same destination.
+// withStoredSecret gives a draft the secret that another poller has passed on for the stored source
+// with the same ID. The secret can be unsealed only if the draft has the same destination.
 func (p *Poller) withStoredSecret(draft *entry) *entry {
-	if stored := p.current.Load().byID[draft.GetId()]; stored != nil {
-		return p.store.checked(entry{Source: draft.Source, passed: stored.passed})
+	if stored := p.duties.Load().byID[draft.GetId()]; stored != nil {
+		return p.store.evaluate(entry{Source: draft.Source, passedSecret: stored.passedSecret})
 	}
 	return draft
 }
 
-func (p *Poller) test(ctx context.Context, e *entry) (*agentlessv1.Poll, error) {
-	ctx, cancel := context.WithTimeout(ctx, onceTime)
+// pollOnce has the poller program poll a source now, outside its schedule.
+func (p *Poller) pollOnce(ctx context.Context, e *entry) (*agentlessv1.Poll, error) {
+	ctx, cancel := context.WithTimeout(ctx, pollOnceTimeout)
 	defer cancel()
-	return call(ctx, p.runner, func(c program) (*agentlessv1.Poll, error) {
+	return withProgram(ctx, p.runner, func(c program) (*agentlessv1.Poll, error) {
 		return c.Test(ctx, &agentlessv1.TestRequest{Task: e.task(true)})
 	})
 }
 
-func (p *Poller) swept(e *entry, poll *agentlessv1.Poll) {
+// notifySwept calls Swept if the poll is a sweep of a subnet.
+func (p *Poller) notifySwept(e *entry, poll *agentlessv1.Poll) {
 	if p.Swept != nil && e.GetKind() == "subnet" {
 		p.Swept(e.Source.Source, poll)
 	}
 }
 
-// MayAct refuses unless this machine is a poller of the device with an ID, and the technician
-// with the key author may run jobs on it. It does not block.
+// MayAct returns an error unless this machine is a poller of the device with an ID, and the
+// technician with the key author may run jobs on it. It does not block.
 func (p *Poller) MayAct(author ed25519.PublicKey, device string) error {
-	_, err := p.actedOn(author, device)
+	_, err := p.authorisedSource(author, device)
 	return err
 }
 
-func (p *Poller) actedOn(author ed25519.PublicKey, device string) (*entry, error) {
-	e, now := p.store.sourceOf(device), p.machine.View.Now()
+// authorisedSource makes the checks of MayAct, and returns the device's source.
+func (p *Poller) authorisedSource(author ed25519.PublicKey, device string) (*entry, error) {
+	e := p.store.sourceOf(device)
+	now := p.machine.View.Now()
 	switch t, known := now.Log.Technician(author); {
-	case e == nil || !admits(e.Source.Source, p.machine.ID, now.Log):
+	case e == nil || !isPollerOf(e.Source.Source, p.machine.ID, now.Log):
 		return nil, fault.New(fault.Denied, "%s is not a poller of this device", p.machine.Name()).Try("warren sources")
 	case !known || !signed.MayAct(now.Policy, now.Log, t, e.Source.Source, time.Now()):
 		return nil, fault.New(fault.Denied, "the policy does not let %q run jobs on %s", t.Name, e.GetName()).Try("ask an admin for a grant of run on it")
@@ -101,21 +107,21 @@ func (p *Poller) actedOn(author ed25519.PublicKey, device string) (*entry, error
 	return e, nil
 }
 
-// Act carries out an action where MayAct allows it, and says what it has done. It tries once.
-// This machine need not be the one that polls the device now.
+// Act carries out an action on a device if MayAct allows it, and returns a sentence that says what
+// was done. It tries once. This machine need not be the poller that polls the device now.
 func (p *Poller) Act(ctx context.Context, author ed25519.PublicKey, device, action string) (done string, err error) {
-	e, err := p.actedOn(author, device)
+	e, err := p.authorisedSource(author, device)
 	switch {
 	case err != nil:
 		return "", err
-	case e.flaw != nil:
-		return "", e.flaw
+	case e.problem != nil:
+		return "", e.problem
 	case !slices.Contains(source.KindOf(e.GetKind()).GetActions(), action):
 		return "", fault.New(fault.Invalid, "a %s source has no action %.40q", e.GetKind(), action).Try("warren sources kinds %s", e.GetKind())
 	}
-	ctx, cancel := context.WithTimeout(ctx, onceTime)
+	ctx, cancel := context.WithTimeout(ctx, pollOnceTimeout)
 	defer cancel()
-	res, err := call(ctx, p.runner, func(c program) (*agentlessv1.ActResponse, error) {
+	res, err := withProgram(ctx, p.runner, func(c program) (*agentlessv1.ActResponse, error) {
 		return c.Act(ctx, &agentlessv1.ActRequest{Task: e.task(true), Action: action})
 	})
 	return res.GetDone(), err

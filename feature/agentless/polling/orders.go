@@ -7,7 +7,7 @@ import (
 	"warren/fleet/job"
 )
 
-// GroupsOf gives the tags, site and customer in the signed source of a device.
+// GroupsOf returns the tags, the site and the customer in the signed source of a device.
 func (p *Poller) GroupsOf(device string) job.Machine {
 	e := p.store.sourceOf(device)
 	if e == nil {
@@ -16,14 +16,15 @@ func (p *Poller) GroupsOf(device string) job.Machine {
 	return job.Machine{Tags: e.GetTags(), Site: e.GetSite(), Customer: e.GetCustomer()}
 }
 
-// Carry runs the program while use gives it orders. The stream breaks when ctx or the program ends.
+// Carry keeps the poller program running, and calls use with a stream on which to give it orders.
+// The stream breaks when ctx or the program ends.
 func (p *Poller) Carry(ctx context.Context, use func(job.Program) error) error {
-	_, err := call(ctx, p.runner, func(c program) (*agentlessv1.Steps, error) {
+	_, err := withProgram(ctx, p.runner, func(c program) (*agentlessv1.Steps, error) {
 		stream, err := c.Carry(ctx)
 		if err != nil {
 			return nil, err
 		}
-		defer stream.Close() // use has the error that counts
+		defer stream.Close() // the error that counts comes from use
 		// The transport does not look at ctx while it waits for the next message to send.
 		defer context.AfterFunc(ctx, func() { _ = stream.CloseSend() })()
 		return nil, use(stream)

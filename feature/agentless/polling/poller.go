@@ -32,10 +32,10 @@ import (
 )
 
 const (
-	// programName is that of the program, of its folder and of the part that runs it.
+	// programName is the name of the poller program, of its folder and of the part that runs it.
 	programName = "poller"
-	// saveAgain is how long documents that could not be saved wait for the next attempt.
-	saveAgain = 10 * time.Second
+	// saveRetryPause is how long documents that could not be saved wait for the next attempt.
+	saveRetryPause = 10 * time.Second
 )
 
 // Poller is one node's part in polling. The zero value is ready for Feature.
@@ -49,8 +49,9 @@ type Poller struct {
 	peers       *presence.Tracker
 	dial        func(context.Context, trust.Device) (net.Conn, error)
 	replan      func() error
-	built       fs.FS
-	log         *slog.Logger
+	// built holds the embedded poller program.
+	built fs.FS
+	log   *slog.Logger
 
 	store    *store
 	leases   *leases
@@ -59,25 +60,31 @@ type Poller struct {
 	// dispatcher is nil except on controllers.
 	dispatcher *dispatcher
 
-	current atomic.Pointer[duties]
-	// wake has the loop take a step. So does a channel sent on asked, which it then closes.
-	wake  chan struct{}
-	asked chan chan struct{}
-	// watching tells that the loop wants to hear of a new trust log.
-	watching    atomic.Bool
+	duties atomic.Pointer[duties]
+	// A send on wake has the loop take a step. So does a channel sent on stepRequests, which the
+	// loop closes after the step.
+	wake         chan struct{}
+	stepRequests chan chan struct{}
+	// watchesTrustLog tells that the loop wants to hear of a new trust log.
+	watchesTrustLog atomic.Bool
+	// nudged fires when a controller nudges this machine, which then follows the controllers until
+	// nudgedUntil even without a source.
 	nudged      wake.Signal
 	nudgedUntil atomic.Pointer[time.Time]
-	// refusedBy is the trust log by which a document was last refused.
-	refusedBy atomic.Pointer[trust.Log]
-	unsaved   wake.Signal
-	saveErr   atomic.Pointer[error]
+	// refusedWithLog is the trust log by which a document was last refused. With a newer log the
+	// documents are fetched again.
+	refusedWithLog atomic.Pointer[trust.Log]
+	// unsaved fires when the store may have something to save, and saveErr is the outcome of the
+	// last attempt.
+	unsaved wake.Signal
+	saveErr atomic.Pointer[error]
 }
 
-// Feature is polling, for one node.
+// Feature returns polling as a feature of one node.
 func (p *Poller) Feature() host.Feature {
 	return host.Feature{
 		Open: p.open, Parts: p.parts, Peer: p.peerRoutes, Controller: p.controllerRoutes,
-		Wants: func(self *plan.Self) { self.Limited = append(self.Limited, p.current.Load().peers...) },
+		Wants: func(self *plan.Self) { self.Limited = append(self.Limited, p.duties.Load().peers...) },
 	}
 }
 
@@ -88,22 +95,24 @@ func (p *Poller) open(h host.Host) {
 	p.peers = h.Peers
 	p.dial = h.Peers.Dial
 	p.replan = h.Replan
-	p.built, p.log = built, m.Log.With("part", programName)
-	p.wake, p.asked = make(chan struct{}, 1), make(chan chan struct{})
-	p.current.Store(&duties{})
+	p.built = built
+	p.log = m.Log.With("part", programName)
+	p.wake = make(chan struct{}, 1)
+	p.stepRequests = make(chan chan struct{})
+	p.duties.Store(&duties{})
 	p.store = newStore(m.Files.Dir().Fleet("sources"), m.Key, p.log)
 	p.store.load(m.Trust())
-	p.store.restore(m.Restored())
+	p.store.applyRestore(m.Restored())
 	p.leases = newLeases(m.ID)
-	p.reporter = &reporter{outbox: h.Outbox, log: p.log, queue: make(chan arrival, 16)}
-	asked := http.NewServeMux()
-	asked.Handle(rpc.Service(agentlessv1connect.RegisterRecallServiceHandler).Handler(recallService{p}, rpc.CompressFrom(math.MaxInt)))
-	embeds := embedded.Program{Name: programName, Built: built, Dir: m.Files.Dir().Fleet(programName), Peers: asked, Log: p.log}
-	p.runner = &runner{start: embeds.Run, report: p.report, broke: p.wakeLoop, log: p.log}
+	p.reporter = &reporter{outbox: h.Outbox, log: p.log, queue: make(chan queuedPolls, 16)}
+	programRoutes := http.NewServeMux()
+	programRoutes.Handle(rpc.Service(agentlessv1connect.RegisterRecallServiceHandler).Handler(recallService{p}, rpc.CompressFrom(math.MaxInt)))
+	embeddedProgram := embedded.Program{Name: programName, Built: built, Dir: m.Files.Dir().Fleet(programName), Peers: programRoutes, Log: p.log}
+	p.runner = &runner{start: embeddedProgram.Run, report: p.report, onBrokenChange: p.wakeLoop, log: p.log}
 	if h.Controller != nil {
 		p.dispatcher = &dispatcher{
 			controller: h.Controller, view: m.View, nudge: p.nudge, stopped: make(chan struct{}),
-			following: map[identity.NodeID]int{}, absent: map[identity.NodeID]*absentee{},
+			followStreams: map[identity.NodeID]int{}, absent: map[identity.NodeID]*absentPoller{},
 		}
 	}
 }
@@ -111,7 +120,10 @@ func (p *Poller) open(h host.Host) {
 func (p *Poller) parts() ([]host.Part, error) {
 	return []host.Part{
 		{Name: programName, Run: p.run, Problems: p.problems, Apply: func(now view.Now, _ plan.Plan) error {
-			if p.watching.Load() && (p.current.Load().log != now.Log || p.store.lastRestore() < p.machine.Restored()) {
+			if !p.watchesTrustLog.Load() {
+				return nil
+			}
+			if p.duties.Load().log != now.Log || p.store.lastRestore() < p.machine.Restored() {
 				p.wakeLoop()
 			}
 			return nil
@@ -148,7 +160,8 @@ func (p *Poller) run(ctx context.Context) error {
 	reporting.Go(p.reporter.run)
 	working.Go(func() { p.runner.run(ctx) })
 	working.Go(func() { p.keepSaved(ctx) })
-	(&loop{Poller: p, followers: perMember{run: p.follow}, beats: perMember{run: p.beat}}).run(ctx)
+	l := &loop{Poller: p, followers: perMember{run: p.follow}, heartbeats: perMember{run: p.sendHeartbeats}}
+	l.run(ctx)
 	working.Wait()
 	close(p.reporter.queue)
 	reporting.Wait()
@@ -163,11 +176,12 @@ func (p *Poller) wakeLoop() {
 	}
 }
 
-// settled returns when the program's work follows from all that the store has now.
-func (p *Poller) settled(ctx context.Context) error {
+// awaitStep has the loop take a step, and returns when the program's work reflects all that the
+// store has now.
+func (p *Poller) awaitStep(ctx context.Context) error {
 	done := make(chan struct{})
 	select {
-	case p.asked <- done:
+	case p.stepRequests <- done:
 		<-done
 		return nil
 	case <-ctx.Done():
@@ -179,8 +193,9 @@ func (p *Poller) settled(ctx context.Context) error {
 func (p *Poller) keepSaved(ctx context.Context) {
 	for ctx.Err() == nil {
 		unsaved := p.unsaved.Watch()
-		if !p.save() {
-			retry.Pause(ctx, saveAgain)
+		saved := p.save()
+		if !saved {
+			retry.Pause(ctx, saveRetryPause)
 			continue
 		}
 		select {
@@ -190,32 +205,35 @@ func (p *Poller) keepSaved(ctx context.Context) {
 	}
 }
 
+// save writes the changed documents, keeps the error for problems, and reports success.
 func (p *Poller) save() bool {
 	err := p.store.save()
 	p.saveErr.Store(&err)
 	return err == nil
 }
 
-// report takes what the program has found.
+// report takes a report of the poller program. It tells the leases and Swept of the polls of the
+// sources themselves, and queues all polls for the outbox.
 func (p *Poller) report(ctx context.Context, r *agentlessv1.Report) {
-	sources := p.current.Load().byID
+	sources := p.duties.Load().byID
 	for _, poll := range r.GetPolls() {
 		e := sources[fleet.SourceOf(poll.GetDevice())]
 		if e == nil || poll.GetState() == agentlessv1.PollState_POLL_STATE_UNSPECIFIED || poll.GetDevice() != e.Device() {
 			continue
 		}
 		if !poll.GetRepeated() {
-			p.swept(e, poll)
+			p.notifySwept(e, poll)
 		}
-		if p.leases.polled(e.GetName(), poll.GetState() == agentlessv1.PollState_POLL_STATE_OFFLINE) {
+		changed := p.leases.recordPoll(e.GetName(), poll.GetState() == agentlessv1.PollState_POLL_STATE_OFFLINE)
+		if changed {
 			p.wakeLoop()
 		}
 	}
 	p.reporter.add(ctx, r.GetPolls())
 }
 
-// unable says why this machine can poll nothing; "" where it can.
-func (p *Poller) unable() string {
+// whyUnable returns why this machine can poll no source at all, or "" if it can poll.
+func (p *Poller) whyUnable() string {
 	self, _ := p.machine.Trust().Device(p.machine.ID)
 	switch _, err := fs.Stat(p.built, "built/"+runtime.GOARCH+"/"+programName+".zst"); {
 	case !records.CanPoll(self):
@@ -229,9 +247,11 @@ func (p *Poller) unable() string {
 }
 
 func (p *Poller) problems() []problem.Problem {
-	err, effect := p.runner.broken(), "this machine polls no source"
+	err := p.runner.broken()
+	effect := "this machine polls no source"
 	if saveErr := p.saveErr.Load(); err == nil && saveErr != nil {
-		err, effect = *saveErr, "after a restart this machine needs a controller to get its sources"
+		err = *saveErr
+		effect = "after a restart this machine needs a controller to get its sources"
 	}
 	if err == nil {
 		return nil

@@ -47,7 +47,7 @@ func TestOnePollsAndTheOtherTakesOverWithoutAController(t *testing.T) {
 		s.hub.stop()
 		died := time.Now()
 		first.stop()
-		if got := s.during(silence-beatEvery-10*time.Millisecond-time.Since(died), "shop"); len(got) > 0 {
+		if got := s.during(peerTimeout-beatEvery-10*time.Millisecond-time.Since(died), "shop"); len(got) > 0 {
 			t.Errorf("%q polled before the first had been silent for long", got)
 		}
 		if got := s.during(beatEvery+10*time.Millisecond, "shop"); len(got) == 0 {
@@ -80,7 +80,7 @@ func TestPollersThatAreCutOffFromEachOtherBothPoll(t *testing.T) {
 		s.save(shop("shop"))
 		time.Sleep(3 * time.Second)
 		s.partition(first, second, true)
-		time.Sleep(silence)
+		time.Sleep(peerTimeout)
 		if got := s.during(10*time.Second, "shop"); len(got) != 20 {
 			t.Errorf("it was polled by %q", got)
 		}
@@ -214,7 +214,7 @@ func TestTheControllerLearnsWhyAMemberCannotPoll(t *testing.T) {
 		able, bare := s.gateway("gw-1"), s.gateway("gw-2")
 		bare.built = fstest.MapFS{}
 		s.save(shop("shop"))
-		time.Sleep(silence + 2*time.Second)
+		time.Sleep(peerTimeout + 2*time.Second)
 		s.polledBy("shop", able)
 		if got := s.hub.CannotPoll(bare.key.ID().String()); got != "gw-2 cannot poll: its build of warren carries no poller program" {
 			t.Errorf("of the bare build it says %q", got)

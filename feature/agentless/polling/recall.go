@@ -8,7 +8,8 @@ import (
 	"warren/node/controller"
 )
 
-// recallService passes the program's questions on to a controller.
+// recallService passes the poller program's requests for the known devices of a device set on to a
+// controller.
 type recallService struct{ *Poller }
 
 // Recall implements RecallService.

@@ -54,9 +54,10 @@ func (s relayService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceReq
 	return poll, err
 }
 
-// nudge has a member follow the controllers, and tells why it cannot poll.
+// nudge asks a member to follow the controllers. It returns why the member cannot poll, or "" if it
+// can or has not answered.
 func (p *Poller) nudge(ctx context.Context, id identity.NodeID) string {
-	ctx, cancel := context.WithTimeout(peertls.WithPeer(ctx, peertls.Peer{ID: p.machine.ID}), silence)
+	ctx, cancel := context.WithTimeout(peertls.WithPeer(ctx, peertls.Peer{ID: p.machine.ID}), peerTimeout)
 	defer cancel()
 	var member agentlessv1connect.NudgeServiceClient = nudgeService{p}
 	if id != p.machine.ID {
@@ -78,9 +79,8 @@ func (p *Poller) nudge(ctx context.Context, id identity.NodeID) string {
 	return fmt.Sprintf("%s cannot poll: %s", d.Name, why)
 }
 
-// CannotPoll tells, on a controller, why a poller of some source cannot poll at all:
-// "gw cannot poll: it does not run Linux". node is its NodeID. The answer is empty where it
-// can, or has not said.
+// CannotPoll returns, on a controller, why the poller with a NodeID cannot poll at all, such as "gw
+// cannot poll: it does not run Linux". It returns "" if the poller can, or has not said.
 func (p *Poller) CannotPoll(node string) string {
 	id, err := identity.ParseNodeID(node)
 	if err != nil || p.dispatcher == nil {
@@ -89,7 +89,8 @@ func (p *Poller) CannotPoll(node string) string {
 	return p.dispatcher.cannotPoll(id)
 }
 
-// profileService answers on a controller what only the program knows of SNMP profiles.
+// profileService answers requests about SNMP profiles on a controller, by asking the poller
+// program, which alone can read them.
 type profileService struct {
 	agentlessv1connect.UnimplementedProgramServiceHandler
 	runner *runner
@@ -97,10 +98,10 @@ type profileService struct {
 
 // CheckProfile implements ProgramService.
 func (s profileService) CheckProfile(ctx context.Context, req *agentlessv1.Profile) (*agentlessv1.Profile, error) {
-	return call(ctx, s.runner, func(c program) (*agentlessv1.Profile, error) { return c.CheckProfile(ctx, req) })
+	return withProgram(ctx, s.runner, func(c program) (*agentlessv1.Profile, error) { return c.CheckProfile(ctx, req) })
 }
 
 // BuiltInProfiles implements ProgramService.
 func (s profileService) BuiltInProfiles(ctx context.Context, req *agentlessv1.BuiltInProfilesRequest) (*agentlessv1.BuiltInProfilesResponse, error) {
-	return call(ctx, s.runner, func(c program) (*agentlessv1.BuiltInProfilesResponse, error) { return c.BuiltInProfiles(ctx, req) })
+	return withProgram(ctx, s.runner, func(c program) (*agentlessv1.BuiltInProfilesResponse, error) { return c.BuiltInProfiles(ctx, req) })
 }

@@ -20,63 +20,67 @@ const (
 	// flushGap is the least time between two entries of a lane, unless they are large: each costs
 	// a write to the disk, and a delivery to every controller.
 	flushGap = time.Second
-	// flushSize is the number of bytes, before compression, from which polls wait no longer.
+	// flushSize is the size in bytes, before compression, at which waiting polls are flushed at
+	// once.
 	flushSize = 512 << 10
 )
 
-// reporter takes polls to the outbox.
+// reporter gathers polls, and writes them to the lanes of the outbox.
 type reporter struct {
 	outbox fleet.Outbox
 	log    *slog.Logger
-	queue  chan arrival
+	queue  chan queuedPolls
 }
 
-// arrival is polls, whose ages count from a time.
-type arrival struct {
+// queuedPolls are polls, and the time from which their ages count.
+type queuedPolls struct {
 	polls []*agentlessv1.Poll
 	at    time.Time
 }
 
-// add waits while the outbox is behind.
+// add queues polls. It blocks while the queue is full, until ctx ends.
 func (r *reporter) add(ctx context.Context, polls []*agentlessv1.Poll) {
 	select {
-	case r.queue <- arrival{polls, time.Now()}:
+	case r.queue <- queuedPolls{polls, time.Now()}:
 	case <-ctx.Done():
 	}
 }
 
-// run returns when the queue is closed and all is in the outbox.
+// run writes queued polls until the queue is closed, and returns when all are in the outbox.
 func (r *reporter) run() {
 	var (
-		waiting   []arrival
-		size      int
-		last, due time.Time
+		waiting        []queuedPolls
+		size           int
+		lastFlush, due time.Time
 	)
 	for open := true; open; {
-		var a arrival
+		var a queuedPolls
 		select {
 		case a, open = <-r.queue:
 			waiting = append(waiting, a)
-			due = last.Add(flushGap)
+			due = lastFlush.Add(flushGap)
 			size += proto.Size(&agentlessv1.Report{Polls: a.polls})
 			if open && size < flushSize && time.Now().Before(due) {
 				continue
 			}
-		case <-at(due):
+		case <-timerAt(due):
 		}
 		r.flush(waiting)
 		waiting = nil
 		size = 0
-		last = time.Now()
+		lastFlush = time.Now()
 		due = time.Time{}
 	}
 }
 
-func (r *reporter) flush(waiting []arrival) {
+// flush splits each poll into its samples, its inventory and its events, and writes each part to
+// its lane.
+func (r *reporter) flush(waiting []queuedPolls) {
 	var samples, inventories, events []*agentlessv1.Poll
 	for _, a := range waiting {
 		for _, p := range a.polls {
-			device, age := p.GetDevice(), p.GetAgeMs()+uint32(time.Since(a.at).Milliseconds()) //nolint:gosec // seconds at most
+			device := p.GetDevice()
+			age := p.GetAgeMs() + uint32(time.Since(a.at).Milliseconds()) //nolint:gosec // seconds at most
 			if p.GetState() != agentlessv1.PollState_POLL_STATE_UNSPECIFIED || len(p.GetSeries()) > 0 {
 				samples = append(samples, &agentlessv1.Poll{
 					Device: device, AgeMs: age, State: p.GetState(), Reason: p.GetReason(), Address: p.GetAddress(), Series: p.GetSeries(),
@@ -96,7 +100,7 @@ func (r *reporter) flush(waiting []arrival) {
 	r.put(fleet.PolledEvents, events)
 }
 
-// put makes as few entries of polls as their size allows.
+// put writes polls to a lane as one entry, and halves them until they fit.
 func (r *reporter) put(lane fleet.Lane, polls []*agentlessv1.Poll) {
 	if len(polls) == 0 {
 		return
@@ -111,12 +115,14 @@ func (r *reporter) put(lane fleet.Lane, polls []*agentlessv1.Poll) {
 		r.put(lane, polls[:len(polls)/2])
 		r.put(lane, polls[len(polls)/2:])
 	default:
-		r.cut(lane, polls[0])
+		r.putOversized(lane, polls[0])
 	}
 }
 
-// cut reports one poll that fits no entry, and says what it leaves out.
-func (r *reporter) cut(lane fleet.Lane, p *agentlessv1.Poll) {
+// putOversized writes a single poll that fits no entry. Several events are split. Of samples only
+// the state is kept, with a count of the omitted series. An inventory or a single event is replaced
+// by a warning event.
+func (r *reporter) putOversized(lane fleet.Lane, p *agentlessv1.Poll) {
 	part := func(events ...*fleetv1.Event) *agentlessv1.Poll {
 		return &agentlessv1.Poll{Device: p.GetDevice(), AgeMs: p.GetAgeMs(), Events: events}
 	}

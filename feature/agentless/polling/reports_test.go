@@ -69,7 +69,7 @@ func TestEachSweepIsPassedOnOnce(t *testing.T) {
 		time.Sleep(2500 * time.Millisecond)
 		gw.stop()
 		polls := len(s.polls["lan"])
-		gw.reporter.queue = make(chan arrival, 1)
+		gw.reporter.queue = make(chan queuedPolls, 1)
 		gw.report(t.Context(), &agentlessv1.Report{Polls: []*agentlessv1.Poll{
 			{Device: fleet.DeviceID(lan.GetId(), ""), State: agentlessv1.PollState_POLL_STATE_ONLINE, Repeated: true},
 		}})

@@ -21,14 +21,14 @@ import (
 )
 
 const (
-	// applyTime is how long the program may take to start, or to take its work.
-	applyTime = 30 * time.Second
-	// linger is how long the program outlasts its last call where it has no sources.
-	linger = 3 * time.Second
-	// steady is how long the program has to run for its earlier failures to be forgotten.
-	steady = time.Minute
-	// failing is the number of failures in a row from which the program counts as broken.
-	failing = 2
+	// programTimeout is how long the program may take to start, or to accept its work.
+	programTimeout = 30 * time.Second
+	// idleLinger is how long the program runs on after its last call if it has no sources.
+	idleLinger = 3 * time.Second
+	// steadyAfter is how long the program has to run for its earlier failures to be forgotten.
+	steadyAfter = time.Minute
+	// brokenAfterFailures is the number of failures in a row from which the program counts as broken.
+	brokenAfterFailures = 2
 	// callsAtOnce bounds the one-off calls.
 	callsAtOnce = 32
 )
@@ -39,10 +39,11 @@ type program = agentlessv1connect.ProgramServiceClient
 type runner struct {
 	// start is embedded.Program.Run.
 	start func(context.Context, func(context.Context, http.RoundTripper) error) error
-	// report takes what the program finds, and broke is told when broken may have changed.
-	report func(context.Context, *agentlessv1.Report)
-	broke  func()
-	log    *slog.Logger
+	// report takes the program's reports, and onBrokenChange is called when the result of broken
+	// may have changed.
+	report         func(context.Context, *agentlessv1.Report)
+	onBrokenChange func()
+	log            *slog.Logger
 	// changed fires when runnerState changes.
 	changed wake.Signal
 
@@ -51,12 +52,14 @@ type runner struct {
 }
 
 type runnerState struct {
-	// work is what the program should have, and told what the running one has accepted.
-	work, told *agentlessv1.Work
+	// work is what the program should have, and accepted what the running program has accepted.
+	work, accepted *agentlessv1.Work
 	// program is nil while none runs.
 	program program
-	calls   int
-	// failures are those in a row, and failure is the last; nil again once a program has its work.
+	// calls counts the calls of withProgram that are under way.
+	calls int
+	// failures counts the failures in a row. failure is the last, and is nil again once a program
+	// has accepted its work.
 	failures int
 	failure  error
 }
@@ -70,17 +73,17 @@ func (r *runner) update(change func(*runnerState)) {
 	r.changed.Raise()
 }
 
-func (r *runner) now() runnerState {
+func (r *runner) state() runnerState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.runnerState
 }
 
-// await gives the state once it is as wanted.
+// await blocks until wanted is true of the state, and returns that state.
 func (r *runner) await(ctx context.Context, wanted func(runnerState) bool) (runnerState, error) {
 	for {
 		changed := r.changed.Watch()
-		if s := r.now(); wanted(s) {
+		if s := r.state(); wanted(s) {
 			return s, nil
 		}
 		select {
@@ -91,21 +94,21 @@ func (r *runner) await(ctx context.Context, wanted func(runnerState) bool) (runn
 	}
 }
 
-// broken is why the program keeps failing, or nil.
+// broken returns why the program keeps failing, or nil.
 func (r *runner) broken() error {
-	if s := r.now(); s.failures >= failing {
+	if s := r.state(); s.failures >= brokenAfterFailures {
 		return s.failure
 	}
 	return nil
 }
 
-// apply replaces the work, and returns when no program works from an earlier one.
+// apply replaces the work, and returns when no program runs with earlier work.
 func (r *runner) apply(ctx context.Context, work *agentlessv1.Work) {
 	r.update(func(s *runnerState) { s.work = work })
-	_, _ = r.await(ctx, func(s runnerState) bool { return s.program == nil || s.told == work }) // fails only at the end
+	_, _ = r.await(ctx, func(s runnerState) bool { return s.program == nil || s.accepted == work }) // fails only when ctx ends
 }
 
-// run returns when ctx ends.
+// run starts the program whenever it is needed, with back-off after failures, until ctx ends.
 func (r *runner) run(ctx context.Context) {
 	backoff := retry.Backoff{First: 500 * time.Millisecond, Max: 30 * time.Second}
 	for {
@@ -117,62 +120,69 @@ func (r *runner) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if err == nil || time.Since(began) >= steady {
+		if err == nil || time.Since(began) >= steadyAfter {
 			backoff.Reset()
 			r.update(func(s *runnerState) { s.failures = 0 })
 		}
 		if err == nil {
-			r.update(func(s *runnerState) { s.program, s.told = nil, nil })
+			r.update(func(s *runnerState) {
+				s.program = nil
+				s.accepted = nil
+			})
 			continue
 		}
 		r.log.Warn("the poller program failed and starts again", "err", err)
 		r.update(func(s *runnerState) {
 			s.program = nil
-			s.told = nil
+			s.accepted = nil
 			s.failure = err
 			s.failures++
 		})
-		r.broke()
+		r.onBrokenChange()
 		backoff.Wait(ctx)
 		r.update(func(s *runnerState) {
 			if !s.needed() {
-				s.failures, s.failure = 0, nil
+				s.failures = 0
+				s.failure = nil
 			}
 		})
 	}
 }
 
 // drive gives a running program its work and takes its reports, until it is not needed.
-func (r *runner) drive(ctx context.Context, way http.RoundTripper) error {
-	c := agentlessv1connect.NewProgramServiceClient(rpc.Client(&http.Client{Transport: way}, "http://poller", client.Options()...))
+func (r *runner) drive(ctx context.Context, transport http.RoundTripper) error {
+	c := agentlessv1connect.NewProgramServiceClient(rpc.Client(&http.Client{Transport: transport}, "http://poller", client.Options()...))
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	g, running := errgroup.WithContext(running)
 	listening := make(chan struct{})
-	g.Go(func() error { return r.listen(running, c, listening) })
+	g.Go(func() error { return r.receiveReports(running, c, listening) })
 	g.Go(func() error {
 		select {
 		case <-running.Done():
 			return nil
-		case <-time.After(applyTime):
+		case <-time.After(programTimeout):
 			return errors.New("the poller program does not answer")
 		case <-listening:
 		}
-		err := r.tell(running, c)
+		err := r.sendWork(running, c)
 		if err == nil {
 			stop()
 		}
 		return err
 	})
 	err := g.Wait()
-	// Where the program has died, its own last words say more than the broken connection.
+	// If the program has died, ctx ends soon, and r.start returns the program's own error, which
+	// says more than the broken connection.
 	if err != nil && !retry.Pause(ctx, time.Second) {
 		return nil
 	}
 	return err
 }
 
-func (r *runner) listen(ctx context.Context, c program, listening chan<- struct{}) error {
+// receiveReports passes the program's reports on until ctx ends or the stream breaks. It closes
+// listening after the first message, which only shows that the program is up.
+func (r *runner) receiveReports(ctx context.Context, c program, listening chan<- struct{}) error {
 	stream, err := rpc.Open(c.Reports(ctx, &agentlessv1.ReportsRequest{}))
 	if err == nil {
 		defer stream.Close()
@@ -193,26 +203,32 @@ func (r *runner) listen(ctx context.Context, c program, listening chan<- struct{
 	return fmt.Errorf("the poller program does not report: %w", err)
 }
 
-func (r *runner) tell(ctx context.Context, c program) error {
+// sendWork gives the program its work whenever that changes. It returns nil when ctx ends, or when
+// the program has not been needed for idleLinger.
+func (r *runner) sendWork(ctx context.Context, c program) error {
 	r.update(func(s *runnerState) { s.program = c })
 	for {
-		changed, now := r.changed.Watch(), r.now()
-		if now.told != now.work {
-			call, cancel := context.WithTimeout(ctx, applyTime)
-			_, err := c.Apply(call, now.work)
+		changed := r.changed.Watch()
+		state := r.state()
+		if state.accepted != state.work {
+			callCtx, cancel := context.WithTimeout(ctx, programTimeout)
+			_, err := c.Apply(callCtx, state.work)
 			cancel()
 			if err != nil {
 				return fmt.Errorf("the poller program does not take its sources: %w", err)
 			}
-			r.update(func(s *runnerState) { s.told, s.failure = now.work, nil })
-			if now.failure != nil {
-				r.broke()
+			r.update(func(s *runnerState) {
+				s.accepted = state.work
+				s.failure = nil
+			})
+			if state.failure != nil {
+				r.onBrokenChange()
 			}
 			continue
 		}
 		var idle <-chan time.Time
-		if !now.needed() {
-			idle = time.After(linger)
+		if !state.needed() {
+			idle = time.After(idleLinger)
 		}
 		select {
 		case <-ctx.Done():
@@ -220,20 +236,20 @@ func (r *runner) tell(ctx context.Context, c program) error {
 		case <-changed:
 		case <-idle:
 			r.update(func(s *runnerState) {
-				now = *s
+				state = *s
 				if !s.needed() {
-					s.told = nil // so that no call begins
+					s.accepted = nil // so that no call begins
 				}
 			})
-			if !now.needed() {
+			if !state.needed() {
 				return nil
 			}
 		}
 	}
 }
 
-// call runs the program for as long as use takes.
-func call[T any](ctx context.Context, r *runner, use func(program) (*T, error)) (*T, error) {
+// withProgram starts the poller program if need be, and keeps it running while use calls it.
+func withProgram[T any](ctx context.Context, r *runner, use func(program) (*T, error)) (*T, error) {
 	var calls int
 	r.update(func(s *runnerState) {
 		s.calls++
@@ -243,7 +259,7 @@ func call[T any](ctx context.Context, r *runner, use func(program) (*T, error)) 
 	if calls > callsAtOnce {
 		return nil, fault.New(fault.Unavailable, "the poller is busy with %d other requests", callsAtOnce).Try("again in a moment")
 	}
-	s, err := r.await(ctx, func(s runnerState) bool { return s.told != nil || s.failure != nil })
+	s, err := r.await(ctx, func(s runnerState) bool { return s.accepted != nil || s.failure != nil })
 	if err != nil {
 		return nil, err
 	}

@@ -232,7 +232,7 @@ func (m *member) said() (last *agentlessv1.Poll) {
 // shop is an HTTP source that the gateways of Paris poll every second.
 func shop(name string) *agentlessv1.Source {
 	return &agentlessv1.Source{
-		Id: fmt.Sprintf("%.8x", rank(name, identity.NodeID{})), Name: name, Kind: "http", Target: "http://shop.invalid/", Site: "Paris", EveryMs: 1000,
+		Id: fmt.Sprintf("%.8x", rendezvousHash(name, identity.NodeID{})), Name: name, Kind: "http", Target: "http://shop.invalid/", Site: "Paris", EveryMs: 1000,
 	}
 }
 
@@ -304,7 +304,7 @@ func (s *site) polledBy(name string, m *member) {
 
 // ranked puts the member first whose turn it is.
 func ranked(name string, a, b *member) (first, second *member) {
-	if bytes.Compare(rank(name, a.key.ID()), rank(name, b.key.ID())) > 0 {
+	if bytes.Compare(rendezvousHash(name, a.key.ID()), rendezvousHash(name, b.key.ID())) > 0 {
 		return a, b
 	}
 	return b, a
@@ -392,7 +392,7 @@ func (f fakeProgram) Reports(ctx context.Context, _ *agentlessv1.ReportsRequest,
 		case <-ctx.Done():
 			return nil
 		case work = <-f.applied:
-		case <-at(soonest):
+		case <-timerAt(soonest):
 		}
 		due = next
 	}

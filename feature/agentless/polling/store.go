@@ -26,64 +26,71 @@ import (
 	"warren/node/fault"
 )
 
-// keyOf names a document in an Assignment, and its file.
+// keyOf returns the key of a document in an Assignment, which is also the path of its file.
 func keyOf(kind, name string) string { return kind + "/" + name }
 
-// position orders the revisions of one name.
+// position returns a number that orders the revisions of one name. It is never 0.
 func position(h *warrenv1.DocumentHeader) uint64 { return h.GetSeen() + 1 }
 
 // entry is what a poller keeps of one document. It is immutable.
 type entry struct {
 	// Version is nil once the document has ended, and Source is nil for a profile.
 	signed.Source
-	// floor is the lowest position that is still taken. It is 0 after a restore.
+	// floor is the lowest position at which a revision is still accepted, which keeps older
+	// revisions from coming back. It is 0 after a restore.
 	floor uint64
-	// restored is the last restore of the controllers that the floor allows for.
-	restored int64
-	// doubted is a source that came when its author was no admin any more. It is kept in
-	// memory alone, to be reported as unknown, and displaces nothing.
-	doubted bool
-	// passed is the secret as another poller has sealed it to this one.
-	passed []byte
+	// restoreTime is the time of the last restore of the controllers that floor allows for.
+	restoreTime int64
+	// untrustedAuthor marks a source that came when its author was no admin any more. It is kept
+	// only in memory, to be reported as unknown, and replaces no trusted revision.
+	untrustedAuthor bool
+	// passedSecret is the secret as another poller has sealed it to this machine.
+	passedSecret []byte
+	// secret is the unsealed secret, which is never written to the disk.
 	secret []byte
-	// flaw says why this machine cannot poll the source; lacksSecret is one such reason.
-	flaw        *fault.Error
+	// problem says why this machine cannot poll the source; lacksSecret is one such reason.
+	problem     *fault.Error
 	lacksSecret bool
 }
 
-// position is 0 where the document is from before a restore, or has ended.
+// position returns the position of the document, or 0 if it has ended or is from before a restore.
 func (e *entry) position() uint64 {
-	if e.Version == nil || e.floor == 0 && !e.doubted {
+	if e.Version == nil || e.floor == 0 && !e.untrustedAuthor {
 		return 0
 	}
 	return position(e.Version.DocumentHeader)
 }
 
-// store is the documents of one poller.
+// store holds the sources and SNMP profiles of one poller, in memory and on disk. It is safe for
+// concurrent use.
 type store struct {
 	dir string
 	key identity.NodeKey
 	log *slog.Logger
 
-	mu      sync.Mutex
+	mu sync.Mutex
+	// entries and unsaved are keyed by keyOf.
 	entries map[string]*entry
 	unsaved map[string]bool
 	// changes counts the changes of entries.
-	changes  uint64
-	restored int64
-	// forgotten has, for each controller that is being followed, the documents that it says
-	// have ended without being able to prove it.
-	forgotten map[identity.NodeID]map[string]uint64
+	changes uint64
+	// restoreTime is the time of the last restore of the controllers that the store knows of.
+	restoreTime int64
+	// endedClaims has, for each controller that is being followed, the documents that it says have
+	// ended without being able to prove it. The value is the last position to which the claim
+	// applies.
+	endedClaims map[identity.NodeID]map[string]uint64
 }
 
 func newStore(dir string, key identity.NodeKey, log *slog.Logger) *store {
 	return &store{
 		dir: dir, key: key, log: log,
-		entries: map[string]*entry{}, unsaved: map[string]bool{}, forgotten: map[identity.NodeID]map[string]uint64{},
+		entries: map[string]*entry{}, unsaved: map[string]bool{}, endedClaims: map[identity.NodeID]map[string]uint64{},
 	}
 }
 
-// load reads the files. What it cannot use, a controller sends again.
+// load reads the stored documents. It skips files that it cannot use, since a controller sends
+// those documents again.
 func (s *store) load(log *trust.Log) {
 	for _, kind := range []string{document.Source, document.Profile} {
 		files, err := os.ReadDir(filepath.Join(s.dir, kind))
@@ -118,17 +125,17 @@ func (s *store) read(key string, log *trust.Log) (*entry, error) {
 		return nil, err
 	}
 	if len(kept.GetDocument()) == 0 {
-		return &entry{floor: kept.GetFloor(), restored: kept.GetRestored()}, nil
+		return &entry{floor: kept.GetFloor(), restoreTime: kept.GetRestored()}, nil
 	}
-	opened, err := open(kept.GetDocument(), log)
+	opened, err := openDocument(kept.GetDocument(), log)
 	if err != nil {
 		return nil, err
 	}
-	return s.checked(entry{Source: opened, floor: kept.GetFloor(), restored: kept.GetRestored(), passed: kept.GetPassed()}), nil
+	return s.evaluate(entry{Source: opened, floor: kept.GetFloor(), restoreTime: kept.GetRestored(), passedSecret: kept.GetPassed()}), nil
 }
 
-// open verifies a source or a profile.
-func open(stored []byte, log *trust.Log) (signed.Source, error) {
+// openDocument verifies a source or a profile.
+func openDocument(stored []byte, log *trust.Log) (signed.Source, error) {
 	var m warrenv1.StoredDocument
 	if err := proto.Unmarshal(stored, &m); err != nil {
 		return signed.Source{}, err
@@ -143,91 +150,98 @@ func open(stored []byte, log *trust.Log) (signed.Source, error) {
 	return signed.FromDocument(v)
 }
 
-// checked fills in the secret of a source, and its flaw.
-func (s *store) checked(e entry) *entry {
+// evaluate returns a copy of e with its secret unsealed, or with the problem that keeps this
+// machine from polling it.
+func (s *store) evaluate(e entry) *entry {
 	src := e.Source.Source
 	e.secret = nil
-	e.flaw = nil
+	e.problem = nil
 	e.lacksSecret = false
 	switch kind := source.KindOf(src.GetKind()); {
-	case src == nil:
-	case e.doubted:
-		e.flaw = fault.New(fault.Denied, "the source was last saved by %s, who is no longer an admin", e.Version.Author).Try("warren sources set %s, to sign it again", src.GetName())
+	case src == nil: // a profile
+	case e.untrustedAuthor:
+		e.problem = fault.New(fault.Denied, "the source was last saved by %s, who is no longer an admin", e.Version.Author).Try("warren sources set %s, to sign it again", src.GetName())
 	case kind == nil, len(src.ProtoReflect().GetUnknown())+len(src.GetSecret().ProtoReflect().GetUnknown()) > 0:
-		e.flaw = fault.New(fault.Unavailable, "the source needs a newer version of warren").Try("again after upgrading the poller")
+		e.problem = fault.New(fault.Unavailable, "the source needs a newer version of warren").Try("again after upgrading the poller")
 	default:
-		if e.flaw = fault.Of(source.Check(kind, src)); e.flaw != nil || src.GetSecret() == nil {
+		e.problem = fault.Of(source.Check(kind, src))
+		if e.problem != nil || src.GetSecret() == nil {
 			break
 		}
-		for _, sealed := range [][]byte{src.GetSecret().GetSealed()[s.key.ID().String()], e.passed} {
+		for _, sealed := range [][]byte{src.GetSecret().GetSealed()[s.key.ID().String()], e.passedSecret} {
 			if secret, err := source.Unseal(src, s.key, sealed); err == nil {
 				e.secret = secret
 				return &e
 			}
 		}
 		e.lacksSecret = true
-		e.flaw = fault.New(fault.Unavailable, "it lacks the secret, and no poller that has it is up").Try("warren sources set %s --secret-file FILE", src.GetName())
+		e.problem = fault.New(fault.Unavailable, "it lacks the secret, and no poller that has it is up").Try("warren sources set %s --secret-file FILE", src.GetName())
 	}
 	return &e
 }
 
-// trusted tells whether a key may still sign sources. It ignores when the key became valid,
+// maySignSources reports whether a key may still sign sources. It ignores when the key became valid,
 // since this machine's clock may be behind.
-func trusted(key []byte, log *trust.Log, now time.Time) bool {
+func maySignSources(key []byte, log *trust.Log, now time.Time) bool {
 	t, ok := log.Technician(key)
 	return ok && t.Admin && !t.Revoked && (t.NotAfter.IsZero() || now.Before(t.NotAfter))
 }
 
-// take takes in what a controller has sent. The error is about what could not be verified,
-// which a newer trust log may change.
-func (s *store) take(from identity.NodeID, a *agentlessv1.Assignment, log *trust.Log, now time.Time) (refused error) {
+// applyAssignment stores what a controller has sent. It goes on after a document that cannot be
+// verified, and returns the last such error; a newer trust log may accept that document.
+func (s *store) applyAssignment(from identity.NodeID, a *agentlessv1.Assignment, log *trust.Log, now time.Time) (refused error) {
 	for _, stored := range a.GetDocuments() {
-		opened, err := open(stored, log)
+		opened, err := openDocument(stored, log)
 		if err != nil {
 			refused = err
 			continue
 		}
-		s.add(opened, trusted(opened.Version.Signer(), log, now))
+		s.add(opened, maySignSources(opened.Version.Signer(), log, now))
 	}
 	for _, header := range a.GetEnded() {
-		if err := s.end(from, header, log, now); err != nil {
+		if err := s.applyEnded(from, header, log, now); err != nil {
 			refused = err
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, last := range a.GetForgotten() {
-		s.vote(from, key, last)
+		s.recordEndedClaim(from, key, last)
 	}
-	s.forget()
+	s.dropUnanimouslyEnded()
 	return refused
 }
 
-func (s *store) add(opened signed.Source, trusted bool) {
+// add stores a verified revision, unless it is below the floor. A source by an untrusted author is
+// only kept if no trusted revision is held.
+func (s *store) add(opened signed.Source, authorTrusted bool) {
 	v := opened.Version
 	key := keyOf(v.Kind, v.Name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	old := s.at(key)
+	old := s.entryOrEmpty(key)
 	switch {
 	case position(v.DocumentHeader) < old.floor:
-	case trusted:
-		s.put(key, s.checked(entry{Source: opened, floor: position(v.DocumentHeader) + 1, passed: old.passed}))
-	case opened.Source != nil && (old.Version == nil || old.doubted):
-		s.entries[key] = s.checked(entry{Source: opened, floor: old.floor, restored: s.restored, doubted: true})
+	case authorTrusted:
+		s.put(key, s.evaluate(entry{Source: opened, floor: position(v.DocumentHeader) + 1, passedSecret: old.passedSecret}))
+	case opened.Source != nil && (old.Version == nil || old.untrustedAuthor):
+		s.entries[key] = s.evaluate(entry{Source: opened, floor: old.floor, restoreTime: s.restoreTime, untrustedAuthor: true})
 		s.changes++
 	}
 }
 
-// end takes the header of a revision that is not for this machine. Unless that is a deletion,
-// the whole revision is still taken if it comes: the controller's trust log may be behind.
-func (s *store) end(from identity.NodeID, header *warrenv1.Statement, log *trust.Log, now time.Time) error {
+// applyEnded ends a document, given the signed header of a later revision that is not for this
+// machine. Unless that revision is a deletion, it is still accepted if it comes whole, since the
+// controller's trust log may be behind. A header by an untrusted author counts only as the
+// controller's claim.
+func (s *store) applyEnded(from identity.NodeID, header *warrenv1.Statement, log *trust.Log, now time.Time) error {
 	var h warrenv1.DocumentHeader
 	signers, err := identity.Open(header, identity.TypeDocument, &h)
 	if err != nil {
 		return err
 	}
-	key, floor := keyOf(h.GetKind(), h.GetName()), position(&h)
+	key := keyOf(h.GetKind(), h.GetName())
+	floor := position(&h)
 	if mesh := log.Mesh(); string(h.GetMesh()) != string(mesh[:]) {
 		return fmt.Errorf("%.80q is of another mesh", key)
 	}
@@ -238,46 +252,49 @@ func (s *store) end(from identity.NodeID, header *warrenv1.Statement, log *trust
 	defer s.mu.Unlock()
 	switch old := s.entries[key]; {
 	case old == nil, floor < old.floor, position(&h) <= old.position():
-	case trusted(signers[0], log, now):
-		s.put(key, &entry{floor: floor, passed: old.passed})
+	case maySignSources(signers[0], log, now):
+		s.put(key, &entry{floor: floor, passedSecret: old.passedSecret})
 	default:
-		s.vote(from, key, position(&h)-1)
+		s.recordEndedClaim(from, key, position(&h)-1)
 	}
 	return nil
 }
 
-// following notes that a controller is being asked, until done is called.
-func (s *store) following(controller identity.NodeID) (done func()) {
+// trackController counts a controller among those that have to agree that a document has ended,
+// until done is called.
+func (s *store) trackController(controller identity.NodeID) (done func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.forgotten[controller] = map[string]uint64{}
+	s.endedClaims[controller] = map[string]uint64{}
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		delete(s.forgotten, controller)
-		s.forget()
+		delete(s.endedClaims, controller)
+		s.dropUnanimouslyEnded()
 	}
 }
 
-// vote notes a controller's word that a document has ended, up to a position.
-func (s *store) vote(from identity.NodeID, key string, last uint64) {
-	if votes := s.forgotten[from]; votes != nil && s.at(key).Version != nil {
-		votes[key] = last
+// recordEndedClaim records a controller's unproven claim that a document has ended, up to the
+// position last. The caller holds s.mu.
+func (s *store) recordEndedClaim(from identity.NodeID, key string, last uint64) {
+	if claims := s.endedClaims[from]; claims != nil && s.entryOrEmpty(key).Version != nil {
+		claims[key] = last
 	}
 }
 
-// forget drops what every controller that is being asked says has ended. As nobody has
-// signed that, the same revision is taken again if it comes.
-func (s *store) forget() {
-	for _, votes := range s.forgotten {
-		for key := range votes {
-			e := s.at(key)
-			all := e.Version != nil
-			for _, other := range s.forgotten {
+// dropUnanimouslyEnded releases the documents that every followed controller claims to have ended.
+// As nobody has signed that, the same revision is accepted again if it comes. The caller holds
+// s.mu.
+func (s *store) dropUnanimouslyEnded() {
+	for _, claims := range s.endedClaims {
+		for key := range claims {
+			e := s.entryOrEmpty(key)
+			unanimous := e.Version != nil
+			for _, other := range s.endedClaims {
 				last, ok := other[key]
-				all = all && ok && e.position() <= last
+				unanimous = unanimous && ok && e.position() <= last
 			}
-			if all {
+			if unanimous {
 				s.release(key)
 			}
 		}
@@ -293,30 +310,32 @@ func (s *store) drop(e *entry) {
 	}
 }
 
+// release ends a document, with a floor that still lets the same revision come back. The caller
+// holds s.mu.
 func (s *store) release(key string) {
 	e := s.entries[key]
-	next := &entry{floor: e.floor, passed: e.passed}
-	if !e.doubted {
+	next := &entry{floor: e.floor, passedSecret: e.passedSecret}
+	if !e.untrustedAuthor {
 		next.floor = e.position()
 	}
 	s.put(key, next)
-	for _, votes := range s.forgotten {
-		delete(votes, key)
+	for _, claims := range s.endedClaims {
+		delete(claims, key)
 	}
 }
 
-// restore takes in when an admin has last had the controllers go on from an older state, and
-// tells whether that is news. Positions begin again from there. What is held stays in force
-// until the controllers say otherwise.
-func (s *store) restore(at int64) bool {
+// applyRestore takes the time at which an admin last restored the controllers to an older state,
+// and reports whether the store did not know of it. Positions begin again from that state, so the
+// floors are reset. Held documents stay in force until the controllers say otherwise.
+func (s *store) applyRestore(at int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if at <= s.restored {
+	if at <= s.restoreTime {
 		return false
 	}
-	s.restored = at
+	s.restoreTime = at
 	for key, e := range s.entries {
-		if e.restored < at {
+		if e.restoreTime < at {
 			next := *e
 			next.floor = 0
 			s.put(key, &next)
@@ -325,34 +344,37 @@ func (s *store) restore(at int64) bool {
 	return true
 }
 
-// pass takes a secret that another poller has sealed to this one, if it is the one that is lacking.
-func (s *store) pass(name string, sealed []byte) {
+// acceptSecret stores a secret that another poller has sealed to this machine, if the source lacks
+// its secret and this one can be unsealed.
+func (s *store) acceptSecret(name string, sealed []byte) {
 	key := keyOf(document.Source, name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if e := *s.at(key); e.lacksSecret {
-		e.passed = sealed
-		if next := s.checked(e); !next.lacksSecret {
+	if e := *s.entryOrEmpty(key); e.lacksSecret {
+		e.passedSecret = sealed
+		if next := s.evaluate(e); !next.lacksSecret {
 			s.put(key, next)
 		}
 	}
 }
 
-func (s *store) at(key string) *entry {
+func (s *store) entryOrEmpty(key string) *entry {
 	if e := s.entries[key]; e != nil {
 		return e
 	}
 	return &entry{}
 }
 
+// put replaces an entry, and marks it to be saved. The caller holds s.mu.
 func (s *store) put(key string, e *entry) {
-	e.restored = s.restored
-	s.entries[key], s.unsaved[key] = e, true
+	e.restoreTime = s.restoreTime
+	s.entries[key] = e
+	s.unsaved[key] = true
 	s.changes++
 }
 
-// held lists the documents that have not ended, by key, and counts the changes so far.
-func (s *store) held() (map[string]*entry, uint64) {
+// documents returns the documents that have not ended, by key, and the count of changes so far.
+func (s *store) documents() (map[string]*entry, uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := maps.Clone(s.entries)
@@ -360,13 +382,19 @@ func (s *store) held() (map[string]*entry, uint64) {
 	return out, s.changes
 }
 
-// sourceOf is the source of the device with an ID, or nil.
+// sourceOf returns the source of the device with an ID, or nil. The ID that stands for a source
+// with a device set is no device, and neither is any other ID under a source without one.
 func (s *store) sourceOf(device string) *entry {
 	id := fleet.SourceOf(device)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range s.entries {
-		if id != "" && e.GetId() == id && (e.Device() == device) != source.HasDeviceSet(e.Source.Source) {
+		if id == "" || e.GetId() != id {
+			continue
+		}
+		isSourceItself := e.Device() == device
+		hasSet := source.HasDeviceSet(e.Source.Source)
+		if hasSet && !isSourceItself || !hasSet && isSourceItself {
 			return e
 		}
 	}
@@ -376,16 +404,16 @@ func (s *store) sourceOf(device string) *entry {
 func (s *store) lastRestore() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.restored
+	return s.restoreTime
 }
 
-func (s *store) changed(since uint64) bool {
+func (s *store) changedSince(since uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.changes != since
 }
 
-// save writes what has changed. One goroutine calls it.
+// save writes the entries that have changed. It must not be called concurrently.
 func (s *store) save() error {
 	for {
 		key, e := s.nextUnsaved()
@@ -401,6 +429,8 @@ func (s *store) save() error {
 	}
 }
 
+// nextUnsaved removes one key from the unsaved keys, and returns it with its entry, which is nil if
+// none is left.
 func (s *store) nextUnsaved() (string, *entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -412,9 +442,9 @@ func (s *store) nextUnsaved() (string, *entry) {
 }
 
 func (s *store) write(key string, e *entry) (err error) {
-	kept := &agentlessv1.KeptDocument{Floor: e.floor, Restored: e.restored}
-	if e.Version != nil && !e.doubted {
-		kept.Passed = e.passed
+	kept := &agentlessv1.KeptDocument{Floor: e.floor, Restored: e.restoreTime}
+	if e.Version != nil && !e.untrustedAuthor {
+		kept.Passed = e.passedSecret
 		if kept.Document, err = proto.Marshal(e.Version.Public()); err != nil {
 			return err
 		}

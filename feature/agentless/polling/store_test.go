@@ -29,7 +29,7 @@ func assignment(versions ...*document.Version) *agentlessv1.Assignment {
 
 // gets has a member take what a fake controller sends.
 func (m *member) gets(a *agentlessv1.Assignment) error {
-	err := m.store.take(identity.NodeID{9}, a, m.site.Log(), time.Now())
+	err := m.store.applyAssignment(identity.NodeID{9}, a, m.site.Log(), time.Now())
 	m.wakeLoop()
 	time.Sleep(time.Second)
 	return err
@@ -38,7 +38,7 @@ func (m *member) gets(a *agentlessv1.Assignment) error {
 // technician adds one, and gives the key.
 func (s *site) technician(name string, admin bool) ed25519.PrivateKey {
 	desk := s.MemberAt(name, "technician", "")
-	key := ed25519.NewKeyFromSeed(rank(name, desk.ID))
+	key := ed25519.NewKeyFromSeed(rendezvousHash(name, desk.ID))
 	s.Add(&warrenv1.TechnicianRecord{Key: key.Public().(ed25519.PublicKey), Name: name, Admin: admin, Node: desk.ID[:], NotBefore: time.Now().Unix()})
 	return key
 }
@@ -147,7 +147,7 @@ func TestADeletionThatWasForgottenCountsOnlyIfAllControllersSaySo(t *testing.T) 
 		time.Sleep(document.Linger + time.Minute)
 		s.save(shop("later"))
 		gw.start()
-		done := gw.store.following(identity.NodeID{9})
+		done := gw.store.trackController(identity.NodeID{9})
 		s.hub.start()
 		time.Sleep(5 * time.Second)
 		gw.holds("later http://shop.invalid/", "shop http://shop.invalid/")
@@ -163,7 +163,7 @@ func TestAPollerIsSentOnlyWhatIsNewAndItsOwn(t *testing.T) {
 		gw, held := s.MemberAt("gw", "gateway", "Paris"), map[string]uint64{}
 		next := func() (all *agentlessv1.Assignment, messages int) {
 			all = &agentlessv1.Assignment{}
-			_ = s.hub.dispatcher.now().send(gw.ID, held, false, func(a *agentlessv1.Assignment) error {
+			_ = s.hub.dispatcher.currentAssignments().sendChanges(gw.ID, held, false, func(a *agentlessv1.Assignment) error {
 				proto.Merge(all, a)
 				messages++
 				return nil
@@ -214,10 +214,10 @@ func TestSourcesArePolledWhileTheDiskFails(t *testing.T) {
 		if err := os.Remove(inTheWay); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(saveAgain + time.Second)
+		time.Sleep(saveRetryPause + time.Second)
 		again := newStore(gw.store.dir, gw.key, gw.log)
 		again.load(s.Log())
-		if held, _ := again.held(); len(gw.problems()) > 0 || held["source/shop"] == nil {
+		if held, _ := again.documents(); len(gw.problems()) > 0 || held["source/shop"] == nil {
 			t.Errorf("it has saved %q, and has the problems %v", slices.Collect(maps.Keys(held)), gw.problems())
 		}
 	})
