@@ -338,8 +338,8 @@ func (c *Catalog) Refused(source, kind string) time.Time {
 	return s.lastRefused
 }
 
-// prune forgets the devices whose inventory never came, and removed devices that are too old or too
-// many.
+// prune forgets the devices whose inventory never came, and the removed devices beyond keepGone or
+// maxRemovals.
 func (s *deviceSet) prune() {
 	s.fileMu.Lock()
 	defer s.fileMu.Unlock()

@@ -23,7 +23,7 @@
 // summary carries its record, which no member has otherwise. An inventory past the bounds is
 // cut and says so, and an event that two pollers report is kept once.
 //
-// The devices of a source with many share one file, DIR/SOURCE/devices-KIND. A delivery appends
+// The devices of a device set share one file, DIR/SOURCE/devices-KIND. A delivery appends
 // the whole record of each device that it changes, with one fsync, and the file is rewritten once
 // half of it is outdated. Memory holds a summary of each. Reports from pollers and records from
 // other controllers go through one merge, in which a removal outweighs all that is older. A

@@ -142,7 +142,7 @@ func (c *Catalog) forget() {
 	for id, m := range c.machines {
 		last := max(m.summary.GetLastSeen(), m.summary.GetReported())
 		for lane, mark := range m.marks {
-			if strings.HasPrefix(lane, devicesPrefix) { // a source with many may have nothing but its devices
+			if strings.HasPrefix(lane, devicesPrefix) { // a source may have nothing but its device set
 				last = max(last, mark.GetTime())
 			}
 		}

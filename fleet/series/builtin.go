@@ -8,7 +8,7 @@ const (
 	Silent   = "warren_sensor_silent"
 )
 
-// The series of a device whose source has many carry its class as a label.
+// The series of a device in a device set carry its class as a label.
 const (
 	ClassLabel  = "class"
 	SensorClass = "sensor"

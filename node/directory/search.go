@@ -103,7 +103,7 @@ func (f *Finder) summarise(ctx context.Context, devices []search.Device, require
 	switch {
 	case f.summaries != nil:
 		for i := range devices {
-			if s := f.summaries.ByNode[devices[i].Record.GetId()]; s != nil || !devices[i].Agentless() { // one of many brings its own
+			if s := f.summaries.ByNode[devices[i].Record.GetId()]; s != nil || !devices[i].Agentless() { // a device of a device set brings its own summary
 				devices[i].Summary = s
 			}
 		}

@@ -88,7 +88,7 @@ func newCalls() calls {
 	return calls{lines: map[identity.NodeID]*line{}, pending: map[pair]bool{}, answers: make(chan []*call, maxCalls)}
 }
 
-// lineOf is the line of a target. The devices of sources with many share their poller's.
+// lineOf is the line of a target. The devices of device sets share their poller's.
 func lineOf(node identity.NodeID, polled *jobv1.Polled) identity.NodeID {
 	if job.InDeviceSet(polled) {
 		return job.PollerOf(polled)

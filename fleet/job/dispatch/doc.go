@@ -12,7 +12,7 @@
 // The leader looks at a job when its documents or results change, when a time that it
 // waits for has come and, unless it is finished, when a machine comes or goes.
 //
-// The devices of sources with many share their poller's calls, up to job.MaxRuns in one.
+// The devices of device sets share their poller's calls, up to job.MaxRuns in one.
 // In a standing job, a device stays with the poller that has taken its run.
 //
 // To the roll-out, a machine that a crisis holds back is like one that is offline and awaited.

@@ -18,7 +18,8 @@ const ownersPerSelector = 200
 
 // patterns gives regular expressions for the IDs of the owners that the reader may see and that
 // have some labels, and for those of the other machines and sources. A device set
-// takes one pattern, since all its IDs begin with its source's. out is nil where the others cannot be listed.
+// takes one pattern, since all its IDs begin with its source's.
+// out is nil where the others cannot be listed.
 func (q *querier) patterns(matchers []*labels.Matcher) (in, out []string) {
 	sort := func(ids []string, labelsOf map[string]labels.Labels) {
 		for _, id := range ids {
