@@ -312,7 +312,7 @@ type WatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What to fetch anew: "status", "devices", "peers", "invites", "pending",
 	// "policy", "sessions", "audit", "controllers", "technicians", "agentless" (the
-	// sources, and the devices of those that have one), "many" (the devices of the
+	// sources, and the devices of those that have one), "many" (the device sets of the
 	// others, but not their readings). The first message names all.
 	Changed []string `protobuf:"bytes,1,rep,name=changed,proto3" json:"changed,omitempty"`
 	// Rows that are new or changed.

@@ -124,7 +124,7 @@ func (x *Report) GetPolls() []*Poll {
 	return nil
 }
 
-// Poll is what one poll has found of one device. A source with many devices has polls of its
+// Poll is what one poll has found of one device. A source with a device set has polls of its
 // own, under the ID of the empty key. Each of its devices is reported when it has news, and
 // about once a minute while the source is online.
 type Poll struct {

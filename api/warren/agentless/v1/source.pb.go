@@ -367,7 +367,8 @@ type Kind struct {
 	EveryMs uint32 `protobuf:"varint,10,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`
 	// The shortest interval; where it is 0, a second.
 	MinEveryMs uint32 `protobuf:"varint,11,opt,name=min_every_ms,json=minEveryMs,proto3" json:"min_every_ms,omitempty"`
-	// A source is a broker or an account with many devices, and is not listed as one itself.
+	// Each source has a device set: the sensors or virtual machines behind a broker or an account.
+	// The source is not listed as a device itself.
 	Many          bool `protobuf:"varint,12,opt,name=many,proto3" json:"many,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -72,7 +72,7 @@ type StatusesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By name. Each has document in place of source, pollers and author.
 	Sources []*SourceStatus `protobuf:"bytes,1,rep,name=sources,proto3" json:"sources,omitempty"`
-	// The controller knows sources with many devices. An older one would drop their polls.
+	// The controller knows device sets. An older one would drop their polls.
 	Many          bool `protobuf:"varint,2,opt,name=many,proto3" json:"many,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -141,7 +141,7 @@ type SourceStatus struct {
 	// The names of all that may.
 	Pollers []string `protobuf:"bytes,9,rep,name=pollers,proto3" json:"pollers,omitempty"`
 	Devices uint32   `protobuf:"varint,10,opt,name=devices,proto3" json:"devices,omitempty"`
-	// The ID of its device. That of a source with many stands for the source itself.
+	// The ID of its device. That of a source with a device set stands for the source itself.
 	Device string `protobuf:"bytes,11,opt,name=device,proto3" json:"device,omitempty"`
 	// When it was polled last; 0 is never.
 	Polled int64 `protobuf:"varint,12,opt,name=polled,proto3" json:"polled,omitempty"`
@@ -149,7 +149,7 @@ type SourceStatus struct {
 	Address string `protobuf:"bytes,13,opt,name=address,proto3" json:"address,omitempty"`
 	// What its admin should know, in English.
 	Warnings []string `protobuf:"bytes,14,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// Of a source with many devices: how many are in each state.
+	// Of a source with a device set: how many are in each state.
 	States        map[string]uint32 `protobuf:"bytes,15,rep,name=states,proto3" json:"states,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

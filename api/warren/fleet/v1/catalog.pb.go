@@ -111,7 +111,7 @@ type SearchRequest struct {
 	MembersOnly bool `protobuf:"varint,7,opt,name=members_only,json=membersOnly,proto3" json:"members_only,omitempty"`
 	// That many hits are skipped.
 	Offset uint32 `protobuf:"varint,8,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Leaves out the devices of sources with many.
+	// Leaves out the devices of device sets.
 	WithoutMany bool `protobuf:"varint,9,opt,name=without_many,json=withoutMany,proto3" json:"without_many,omitempty"`
 	// Leaves out all others.
 	OnlyMany      bool `protobuf:"varint,10,opt,name=only_many,json=onlyMany,proto3" json:"only_many,omitempty"`
@@ -1301,7 +1301,7 @@ type DescribeResponse struct {
 	// Of a member: the virtual machine that it runs on. Of that machine: the member. Absent
 	// where there is none that the caller may read.
 	Linked *DeviceRecord `protobuf:"bytes,4,opt,name=linked,proto3" json:"linked,omitempty"`
-	// The word names a source with many devices, which is no device but has a state and events.
+	// The word names a source with a device set, which is no device but has a state and events.
 	IsSource      bool `protobuf:"varint,5,opt,name=is_source,json=isSource,proto3" json:"is_source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1965,7 +1965,7 @@ type SummariesResponse struct {
 	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
 	// The caller may read every machine.
 	All bool `protobuf:"varint,4,opt,name=all,proto3" json:"all,omitempty"`
-	// All sources with many devices that the caller may read, in each answer.
+	// All sources with a device set that the caller may read, in each answer.
 	Sources []*DeviceRecord `protobuf:"bytes,5,rep,name=sources,proto3" json:"sources,omitempty"`
 	// Changes when one of their devices comes, goes or changes, other than in its readings.
 	ManyRevision  uint64 `protobuf:"varint,6,opt,name=many_revision,json=manyRevision,proto3" json:"many_revision,omitempty"`

@@ -580,7 +580,7 @@ func (x *CatalogDevices) GetMore() bool {
 	return false
 }
 
-// CatalogDevice is a device of a source with many, and a record of the file SOURCE/devices-KIND.
+// CatalogDevice is a device of a device set, and a record of the file SOURCE/devices-KIND.
 type CatalogDevice struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`

@@ -129,7 +129,7 @@ type Inventory struct {
 	// "ups", "pdu", "storage", "server", "vm", "sensor", "service" or "other".
 	Class     string     `protobuf:"bytes,28,opt,name=class,proto3" json:"class,omitempty"`
 	Equipment *Equipment `protobuf:"bytes,29,opt,name=equipment,proto3" json:"equipment,omitempty"`
-	// Of a device whose source has many.
+	// Of a device in a device set.
 	Origin *Origin `protobuf:"bytes,30,opt,name=origin,proto3" json:"origin,omitempty"`
 	// Where a sensor is: what a person has set, or else what it reports. It grants nothing.
 	Area          string          `protobuf:"bytes,31,opt,name=area,proto3" json:"area,omitempty"`

@@ -253,9 +253,9 @@ type LedgerJob struct {
 	// Later records of this version may have been lost.
 	InDoubt bool `protobuf:"varint,14,opt,name=in_doubt,json=inDoubt,proto3" json:"in_doubt,omitempty"`
 	// The job's ID, where this is its part for one device without an agent, or for all
-	// devices whose sources have many. id is then derived from it.
+	// devices of device sets. id is then derived from it.
 	Of []byte `protobuf:"bytes,15,opt,name=of,proto3" json:"of,omitempty"`
-	// It is the part for devices whose sources have many. It has no runs: those are in a
+	// It is the part for devices of device sets. It has no runs: those are in a
 	// book for each version.
 	Many bool `protobuf:"varint,16,opt,name=many,proto3" json:"many,omitempty"`
 	// The versions whose books have something left to do.

@@ -99,7 +99,7 @@ type StoredJobs struct {
 	Warning string                 `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
 	// The controller reads schedules with #, L and W.
 	ExtendedSchedules bool `protobuf:"varint,4,opt,name=extended_schedules,json=extendedSchedules,proto3" json:"extended_schedules,omitempty"`
-	// It hands out the jobs of sources with many devices.
+	// It hands out the jobs for device sets.
 	ManyDevices bool `protobuf:"varint,5,opt,name=many_devices,json=manyDevices,proto3" json:"many_devices,omitempty"`
 	// As in GetJobResponse.
 	More          uint32 `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`

@@ -106,7 +106,7 @@ type ProgramServiceClient interface {
 	Test(context.Context, *v1.TestRequest) (*v1.Poll, error)
 	// Act carries out an action on a source that is one device.
 	Act(context.Context, *v1.ActRequest) (*v1.ActResponse, error)
-	// Carry carries out orders for devices whose source has many. They end with the stream.
+	// Carry carries out orders for the devices of device sets. They end with the stream.
 	// The program sends its next Steps only when the node has noted the last.
 	Carry(context.Context) (ProgramServiceCarryClientStream, error)
 	// CheckProfile refuses an SNMP profile that cannot be used.
@@ -187,7 +187,7 @@ type ProgramServiceHandler interface {
 	Test(context.Context, *v1.TestRequest) (*v1.Poll, error)
 	// Act carries out an action on a source that is one device.
 	Act(context.Context, *v1.ActRequest) (*v1.ActResponse, error)
-	// Carry carries out orders for devices whose source has many. They end with the stream.
+	// Carry carries out orders for the devices of device sets. They end with the stream.
 	// The program sends its next Steps only when the node has noted the last.
 	Carry(context.Context, ProgramServiceCarryServerStream) error
 	// CheckProfile refuses an SNMP profile that cannot be used.

@@ -390,7 +390,7 @@ type CatalogServiceClient interface {
 	Events(context.Context, *v1.EventsRequest) (*v1.EventsResponse, error)
 	// Match evaluates an expression over whole inventories.
 	Match(context.Context, *v1.MatchRequest) (*v1.MatchResponse, error)
-	// Find searches the devices of sources with many, which Summaries leaves out.
+	// Find searches the devices of device sets, which Summaries leaves out.
 	Find(context.Context, *v1.FindRequest) (*v1.FindResponse, error)
 	// Installed says which of many programs each machine has.
 	Installed(context.Context, *v1.InstalledRequest) (*v1.InstalledResponse, error)
@@ -410,7 +410,7 @@ type CatalogServiceHandler interface {
 	Events(context.Context, *v1.EventsRequest) (*v1.EventsResponse, error)
 	// Match evaluates an expression over whole inventories.
 	Match(context.Context, *v1.MatchRequest) (*v1.MatchResponse, error)
-	// Find searches the devices of sources with many, which Summaries leaves out.
+	// Find searches the devices of device sets, which Summaries leaves out.
 	Find(context.Context, *v1.FindRequest) (*v1.FindResponse, error)
 	// Installed says which of many programs each machine has.
 	Installed(context.Context, *v1.InstalledRequest) (*v1.InstalledResponse, error)

@@ -62,7 +62,7 @@ type CatalogPeerServiceClient interface {
 	// Index tells what is held of the machines that changed since a cursor.
 	Index(context.Context, *v1.CatalogIndexRequest) (*v1.CatalogIndex, error)
 	Lane(context.Context, *v1.CatalogLaneRequest) (*v1.CatalogLane, error)
-	// Devices gives those of a source with many that changed since a cursor. The index tells
+	// Devices gives the devices of a device set that changed since a cursor. The index tells
 	// when there are any, by the source's lane "devices-KIND".
 	Devices(context.Context, *v1.CatalogDevicesRequest) (*v1.CatalogDevices, error)
 }
@@ -78,7 +78,7 @@ type CatalogPeerServiceHandler interface {
 	// Index tells what is held of the machines that changed since a cursor.
 	Index(context.Context, *v1.CatalogIndexRequest) (*v1.CatalogIndex, error)
 	Lane(context.Context, *v1.CatalogLaneRequest) (*v1.CatalogLane, error)
-	// Devices gives those of a source with many that changed since a cursor. The index tells
+	// Devices gives the devices of a device set that changed since a cursor. The index tells
 	// when there are any, by the source's lane "devices-KIND".
 	Devices(context.Context, *v1.CatalogDevicesRequest) (*v1.CatalogDevices, error)
 }

@@ -85,7 +85,7 @@ type RosterServiceClient interface {
 	ApplyChanges(context.Context, *v1.RosterChanges) (*v1.ApplyRosterResponse, error)
 	// ApplyAgentless replaces the rows of sources, from the next Apply on.
 	ApplyAgentless(context.Context, *v1.AgentlessDevices) (*v1.ApplyRosterResponse, error)
-	// ApplyMany changes the devices of sources with many, from the next Apply on.
+	// ApplyMany changes the devices of device sets, from the next Apply on.
 	ApplyMany(context.Context, *v1.AgentlessChanges) (*v1.ApplyRosterResponse, error)
 	// ApplyRegister replaces what alerts know of the register.
 	ApplyRegister(context.Context, *v1.RegisterDigest) (*v1.ApplyRosterResponse, error)
@@ -105,7 +105,7 @@ type RosterServiceHandler interface {
 	ApplyChanges(context.Context, *v1.RosterChanges) (*v1.ApplyRosterResponse, error)
 	// ApplyAgentless replaces the rows of sources, from the next Apply on.
 	ApplyAgentless(context.Context, *v1.AgentlessDevices) (*v1.ApplyRosterResponse, error)
-	// ApplyMany changes the devices of sources with many, from the next Apply on.
+	// ApplyMany changes the devices of device sets, from the next Apply on.
 	ApplyMany(context.Context, *v1.AgentlessChanges) (*v1.ApplyRosterResponse, error)
 	// ApplyRegister replaces what alerts know of the register.
 	ApplyRegister(context.Context, *v1.RegisterDigest) (*v1.ApplyRosterResponse, error)
