@@ -20,7 +20,7 @@ import (
 	"warren/fleet/poller/web"
 )
 
-// kinds are all kinds of sources.
+// kinds returns all kinds of sources.
 func kinds() []kind.Kind {
 	return []kind.Kind{
 		message.WithSyslog(ping.Kind()),

@@ -12,8 +12,8 @@ import (
 )
 
 func main() {
-	// Most of the memory is sources that stay, which the default would double. Polls mostly
-	// wait, and each further processor costs memory and wake-ups.
+	// Most of the memory is taken by long-lived sources, and the collector's default would double
+	// it. Polls mostly wait, and each further processor costs memory and wake-ups.
 	debug.SetGCPercent(40)
 	runtime.GOMAXPROCS(min(runtime.GOMAXPROCS(0), 2))
 	os.Exit(child.Main(serve))

@@ -53,7 +53,7 @@ func (s *service) Apply(_ context.Context, work *agentlessv1.Work) (*agentlessv1
 func (s *service) Reports(ctx context.Context, _ *agentlessv1.ReportsRequest, stream agentlessv1connect.ProgramServiceReportsServerStream) error {
 	return s.queue.Stream(ctx, func(encoded []byte) error {
 		report := &agentlessv1.Report{}
-		report.ProtoReflect().SetUnknown(encoded) // which is sent as it is
+		report.ProtoReflect().SetUnknown(encoded) // unknown fields are sent as they are, so the report is not encoded twice
 		return stream.Send(report)
 	})
 }

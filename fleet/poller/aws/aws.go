@@ -162,7 +162,7 @@ func (a *region) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, e
 		if i.State == cloud.Running {
 			i.Fault = a.checks[i.Key].fault
 			i.Warning = a.checks[i.Key].warning
-			i.Passing = a.checks[i.Key].passing
+			i.Transitional = a.checks[i.Key].passing
 		}
 		i.StopRisk = stopRisk(*i, t)
 		if err == nil && !slices.ContainsFunc(groups[i.Key], func(id string) bool { return open[id] == nil }) {

@@ -83,7 +83,7 @@ func (s *service) call(ctx context.Context, action string, params url.Values) (*
 
 // read makes a reading call.
 func (s *service) read(ctx context.Context, action string, params url.Values) (*cloud.Element, error) {
-	return cloud.Patiently(ctx, func() (*cloud.Element, error) { return s.call(ctx, action, params) })
+	return cloud.RetryThrottled(ctx, func() (*cloud.Element, error) { return s.call(ctx, action, params) })
 }
 
 // list calls each for the items of a set, on all pages of one of EC2's lists.

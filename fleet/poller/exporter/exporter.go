@@ -43,8 +43,8 @@ func open(s kind.Source) (kind.Prober, error) {
 	at := *client.URL
 	at.Path = cmp.Or(at.Path, "/metrics")
 	client.URL = &at
-	client.Default("Accept", "text/plain;version=0.0.4,*/*;q=0.1")
-	client.Default("Accept-Encoding", "gzip")
+	client.SetDefaultHeader("Accept", "text/plain;version=0.0.4,*/*;q=0.1")
+	client.SetDefaultHeader("Accept-Encoding", "gzip")
 	return &prober{Source: s, client: client, node: s.Target.Port == nodePort}, nil
 }
 

@@ -141,7 +141,7 @@ func (p *prober) Act(ctx context.Context, action string) (done string, err error
 		if status, err := c.GetChassisStatus(ctx); err == nil {
 			power = powerOf(status)
 		}
-		done = server.Moot(action, power)
+		done = server.AlreadyDone(action, power)
 		switch {
 		case action == server.Reset && power == "off":
 			return server.ErrOff

@@ -73,7 +73,7 @@ func guard(call func() error) (err error) {
 
 // within logs in, calls do and logs out. Its errors are for people.
 func (p *prober) within(ctx context.Context, level types.PrivilegeLevel, do func(*client.Client) error) error {
-	if err := p.logins.Wait(); err != nil {
+	if err := p.logins.CheckPause(); err != nil {
 		return err
 	}
 	conn, err := p.greet(ctx)

@@ -8,124 +8,131 @@ import (
 	"warren/fleet"
 )
 
-// maxKey bounds a device's key, in bytes.
-const maxKey = 256
+// maxKeyBytes bounds the length of a device's key.
+const maxKeyBytes = 256
 
-// News is how soon a device has to be reported.
-type News uint8
+// Change says what has happened to a device, and thereby how soon it has to be reported.
+type Change uint8
 
-// The kinds of news, in rising order.
+// The kinds of change. Where a device has several before it is reported, the highest counts.
 const (
-	// NoNews is of a device that is only repeated.
-	NoNews News = iota
-	// Values have changed. They are reported within the source's interval.
+	// NoChange means that the device is only reported again at the usual pace.
+	NoChange Change = iota
+	// Values means that readings have changed. They are reported within the source's interval.
 	Values
-	// Urgent is a change of state or inventory, or an event.
+	// Urgent means that the state or the inventory has changed, or that there is an event.
 	Urgent
-	// Gone is of a device that has been removed.
+	// Gone means that the device has been removed.
 	Gone
-	// Left is of one that has been removed and may return. It is read once more.
+	// Left means that the device has been removed and may return. It is read once more.
 	Left
 )
 
-// Devices are those of one source that has many. A kind says which have news, and the scheduler
-// takes that. Its methods may be called from any goroutine, and call nothing.
+// Devices lists the devices of one device set. The kind marks the devices that have changed, and
+// the scheduler collects these marks. Its methods may be called from any goroutine, and call no
+// other code, so the caller may hold locks.
 type Devices struct {
-	source string
-	limit  int
-	// Wake has a value when there is news, and Again when the source should be polled at once.
-	Wake, Again chan struct{}
+	sourceID string
+	limit    int
+	// Changes is signalled when TakeChanges has something to return.
+	Changes chan struct{}
+	// PollRequested is signalled when the source should be polled at once.
+	PollRequested chan struct{}
 
-	mu sync.Mutex
-	// ids are by key, and keys by ID.
-	ids, keys map[string]string
-	news      map[string]News
-	// refused are keys that found no room, up to limit of them.
+	mu               sync.Mutex
+	idByKey, keyByID map[string]string
+	// changes holds, by key, what has happened since the last call of TakeChanges.
+	changes map[string]Change
+	// refused holds the keys that MarkChanged has rejected, up to limit of them.
 	refused map[string]bool
 }
 
-func newDevices(source string, limit int) *Devices {
+func newDevices(sourceID string, limit int) *Devices {
 	return &Devices{
-		source: source, limit: limit, Wake: make(chan struct{}, 1), Again: make(chan struct{}, 1),
-		ids: map[string]string{}, keys: map[string]string{}, news: map[string]News{}, refused: map[string]bool{},
+		sourceID: sourceID, limit: limit, Changes: make(chan struct{}, 1), PollRequested: make(chan struct{}, 1),
+		idByKey: map[string]string{}, keyByID: map[string]string{}, changes: map[string]Change{}, refused: map[string]bool{},
 	}
 }
 
-// Changed notes news of a device, and adds it if it is new. It returns false, and the kind keeps
-// nothing of the device, where the source is full or the key is empty, too long or not text.
-func (d *Devices) Changed(key string, news News) bool {
+// MarkChanged records a change of a device, and adds the device if it is new. It returns false if
+// the set is full, or if the key is empty, too long or not printable text. The kind must then keep
+// nothing about the device.
+func (d *Devices) MarkChanged(key string, change Change) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if _, known := d.ids[key]; !known {
-		if len(d.ids) >= d.limit || key == "" || len(key) > maxKey || Text(key) != key {
+	if _, known := d.idByKey[key]; !known {
+		if len(d.idByKey) >= d.limit || key == "" || len(key) > maxKeyBytes || Text(key) != key {
 			if len(d.refused) < d.limit {
-				d.refused[key[:min(len(key), maxKey)]] = true
+				d.refused[key[:min(len(key), maxKeyBytes)]] = true
 			}
 			return false
 		}
-		id := fleet.DeviceID(d.source, key)
-		d.ids[key] = id
-		d.keys[id] = key
-		d.news[key] = NoNews
+		id := fleet.DeviceID(d.sourceID, key)
+		d.idByKey[key] = id
+		d.keyByID[id] = key
+		d.changes[key] = NoChange
 		delete(d.refused, key)
-		news = Urgent
+		change = Urgent
 	}
-	if news > d.news[key] {
-		d.news[key] = news
-		signal(d.Wake)
+	if change > d.changes[key] {
+		d.changes[key] = change
+		signal(d.Changes)
 	}
 	return true
 }
 
-// Remove takes a device off all lists.
+// Remove takes a device out of the set, and has it removed from the controllers' lists.
 func (d *Devices) Remove(key string) { d.remove(key, Gone) }
 
-// Leave is Remove for a device whose desired settings and events controllers keep for its return.
+// Leave is like Remove, but the controllers keep the device's desired settings and events in case
+// it returns.
 func (d *Devices) Leave(key string) { d.remove(key, Left) }
 
-func (d *Devices) remove(key string, news News) {
+func (d *Devices) remove(key string, change Change) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.keys, d.ids[key])
-	delete(d.ids, key)
-	d.news[key] = news
-	signal(d.Wake)
+	delete(d.keyByID, d.idByKey[key])
+	delete(d.idByKey, key)
+	d.changes[key] = change
+	signal(d.Changes)
 }
 
-// PollAgain has the source polled at once, since its connection has come or gone.
-func (d *Devices) PollAgain() { signal(d.Again) }
+// PollAgain asks for the source to be polled at once. A kind calls it when its connection has come
+// up or gone down.
+func (d *Devices) PollAgain() { signal(d.PollRequested) }
 
-// Take gives the news since the last call, by key.
-func (d *Devices) Take() map[string]News {
+// TakeChanges returns the changes since the last call, by key, and forgets them.
+func (d *Devices) TakeChanges() map[string]Change {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	news := d.news
-	d.news = map[string]News{}
-	return news
+	changes := d.changes
+	d.changes = map[string]Change{}
+	return changes
 }
 
-// Keys are those of all devices, sorted.
+// Keys returns the keys of all devices, sorted.
 func (d *Devices) Keys() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.Sorted(maps.Keys(d.ids))
+	return slices.Sorted(maps.Keys(d.idByKey))
 }
 
-// Key is that of the device with an ID.
+// Key returns the key of the device with the given ID.
 func (d *Devices) Key(id string) (key string, known bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	key, known = d.keys[id]
+	key, known = d.keyByID[id]
 	return key, known
 }
 
-// Count says how many devices there are, and how many more were refused.
+// Count returns how many devices the set has, and how many more were refused.
 func (d *Devices) Count() (kept, refused int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return len(d.ids), len(d.refused)
+	return len(d.idByKey), len(d.refused)
 }
 
+// signal wakes the reader of c, which has a buffer of one. It never blocks.
 func signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:

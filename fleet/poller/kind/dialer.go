@@ -14,39 +14,41 @@ import (
 	"warren/internal/destination"
 )
 
-// Dialer connects to the host of one source, or to the addresses of its subnet, on any port.
-// It refuses all else, and metadata addresses whatever a name resolves to.
+// Dialer connects to the host of one source, or to the addresses of its subnet, on any port. It
+// refuses all other hosts. It also refuses the metadata addresses of clouds, even if an allowed
+// name resolves to one.
 type Dialer struct {
-	target source.Target
-	hosts  []string
-	last   atomic.Pointer[[2]netip.Addr]
+	target     source.Target
+	extraHosts []string                      // from Kind.Hosts
+	lastEnds   atomic.Pointer[[2]netip.Addr] // the local and the remote address of the last connection
 }
 
-// DialContext is as that of net.Dialer. TCP falls back from IPv6 to IPv4. UDP cannot tell
+// DialContext works like net.Dialer.DialContext. TCP falls back from IPv6 to IPv4. UDP cannot tell
 // that IPv6 is broken, so it prefers IPv4.
 func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
 	}
-	if err := d.Allows(host); err != nil {
+	if err := d.CheckHost(host); err != nil {
 		return nil, err
 	}
 	dialer := net.Dialer{KeepAlive: -1, FallbackDelay: 250 * time.Millisecond, Control: destination.Control}
 	var conn net.Conn
 	if network == "udp" {
-		conn, _ = dialer.DialContext(ctx, "udp4", address) // the second attempt says what is wrong
+		conn, _ = dialer.DialContext(ctx, "udp4", address) // if this fails, the second attempt returns the error
 	}
 	if conn == nil {
 		conn, err = dialer.DialContext(ctx, network, address)
 	}
 	if err == nil {
-		d.Note(AddressOf(conn.LocalAddr()), AddressOf(conn.RemoteAddr()))
+		d.RecordEnds(AddressOf(conn.LocalAddr()), AddressOf(conn.RemoteAddr()))
 	}
 	return conn, err
 }
 
-// Connect is DialContext for a connection that fails with a timeout once ctx has ended.
+// Connect dials like DialContext. Once ctx has ended, reads and writes on the connection fail with
+// a timeout. The caller closes the connection by calling hangUp.
 func (d *Dialer) Connect(ctx context.Context, network, address string) (_ net.Conn, hangUp func(), _ error) {
 	conn, err := d.DialContext(ctx, network, address)
 	if err != nil {
@@ -59,45 +61,51 @@ func (d *Dialer) Connect(ctx context.Context, network, address string) (_ net.Co
 	}, nil
 }
 
-// Allows refuses a host that the source does not name.
-func (d *Dialer) Allows(host string) error {
-	named := func(h string) bool { return strings.EqualFold(host, h) }
-	if a, err := netip.ParseAddr(host); host == "" || !named(d.target.Host) && !slices.ContainsFunc(d.hosts, named) && (err != nil || !d.target.Subnet.Contains(a)) {
+// CheckHost returns an error unless the source names the host and the host may be dialled.
+func (d *Dialer) CheckHost(host string) error {
+	isHost := func(h string) bool { return strings.EqualFold(host, h) }
+	address, err := netip.ParseAddr(host)
+	inSubnet := err == nil && d.target.Subnet.Contains(address)
+	named := isHost(d.target.Host) || slices.ContainsFunc(d.extraHosts, isHost)
+	if host == "" || !(named || inSubnet) {
 		return fmt.Errorf("%.80q is not the host that the source names", host)
 	}
 	return destination.CheckHost(host)
 }
 
-// Resolve gives the addresses of the source's host, IPv4 first, for a kind that opens its own
-// socket. Such a kind calls Note.
-func (d *Dialer) Resolve(ctx context.Context) (out []netip.Addr, _ error) {
+// Resolve returns the addresses of the source's host, IPv4 first. It is for kinds that open their
+// own socket, which also have to call RecordEnds.
+func (d *Dialer) Resolve(ctx context.Context) (v4 []netip.Addr, _ error) {
 	all, err := net.DefaultResolver.LookupNetIP(ctx, "ip", d.target.Host)
 	var v6 []netip.Addr
-	for _, a := range all {
-		if err := destination.CheckHost(a.String()); err != nil {
+	for _, address := range all {
+		if err := destination.CheckHost(address.String()); err != nil {
 			return nil, err
 		}
-		if a = a.Unmap(); a.Is4() {
-			out = append(out, a)
+		if address = address.Unmap(); address.Is4() {
+			v4 = append(v4, address)
 		} else {
-			v6 = append(v6, a)
+			v6 = append(v6, address)
 		}
 	}
-	return append(out, v6...), err
+	return append(v4, v6...), err
 }
 
-// Note records the two ends of a connection.
-func (d *Dialer) Note(local, remote netip.Addr) { d.last.Store(&[2]netip.Addr{local, remote}) }
+// RecordEnds records the two ends of a connection.
+func (d *Dialer) RecordEnds(local, remote netip.Addr) {
+	d.lastEnds.Store(&[2]netip.Addr{local, remote})
+}
 
-// Last gives the two ends of the last connection; they are invalid before the first.
-func (d *Dialer) Last() (local, remote netip.Addr) {
-	if ends := d.last.Load(); ends != nil {
+// LastEnds returns the two ends of the last connection. Both are invalid before the first
+// connection.
+func (d *Dialer) LastEnds() (local, remote netip.Addr) {
+	if ends := d.lastEnds.Load(); ends != nil {
 		return ends[0], ends[1]
 	}
 	return local, remote
 }
 
-// AddressOf is the IP address of one end of a connection.
+// AddressOf returns the IP address of one end of a connection.
 func AddressOf(a net.Addr) netip.Addr {
 	parsed, _ := netip.ParseAddrPort(a.String())
 	return parsed.Addr().Unmap()

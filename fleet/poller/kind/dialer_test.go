@@ -26,11 +26,11 @@ func TestTheDialerAllowsOnlyTheSourcesHost(t *testing.T) {
 		{subnet, "nas.lab", false},
 		{subnet, "", false}, // which package net takes for this machine
 	} {
-		if err := c.dialer.Allows(c.host); (err == nil) != c.allowed {
+		if err := c.dialer.CheckHost(c.host); (err == nil) != c.allowed {
 			t.Errorf("%v and %q: %v", c.dialer.target, c.host, err)
 		}
 	}
-	if err := subnet.Allows("100.100.100.200"); !errors.Is(err, destination.ErrMetadata) {
+	if err := subnet.CheckHost("100.100.100.200"); !errors.Is(err, destination.ErrMetadata) {
 		t.Errorf("a metadata address within the subnet: %v", err)
 	}
 }

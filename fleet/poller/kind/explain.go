@@ -14,15 +14,15 @@ import (
 	"warren/internal/destination"
 )
 
-// Explain says in plain words why the source's target gave no answer. An error that is not
-// one of the network is returned as it is, and so is nil.
+// Explain turns a network error into one that says in plain words why the source's target gave no
+// answer. Other errors, and nil, are returned unchanged.
 func (s Source) Explain(err error) error {
 	var (
-		lookup *net.DNSError
-		alert  *net.OpError
-		notTLS tls.RecordHeaderError
-		where  = s.Target.Host
-		is     = func(a, b error) bool { return errors.Is(err, a) || errors.Is(err, b) }
+		lookup   *net.DNSError
+		alert    *net.OpError
+		notTLS   tls.RecordHeaderError
+		where    = s.Target.Host
+		isEither = func(a, b error) bool { return errors.Is(err, a) || errors.Is(err, b) }
 	)
 	if s.Target.Port != 0 {
 		where = s.Target.Address()
@@ -30,7 +30,7 @@ func (s Source) Explain(err error) error {
 	switch {
 	case errors.Is(err, destination.ErrMetadata):
 		return fmt.Errorf("%s is not polled: %w", s.Target.Host, destination.ErrMetadata)
-	case is(syscall.EMFILE, syscall.ENFILE):
+	case isEither(syscall.EMFILE, syscall.ENFILE):
 		return fmt.Errorf("%w: it has too many open files", ErrUnable)
 	case errors.As(err, &lookup) && lookup.IsNotFound:
 		return fmt.Errorf("name not found: the poller's DNS server does not know %s", s.Target.Host)
@@ -38,19 +38,19 @@ func (s Source) Explain(err error) error {
 		return fmt.Errorf("name not resolved: the poller's DNS server gives no usable answer for %s", s.Target.Host)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("connection refused: nothing listens at %s", where)
-	case is(syscall.EHOSTUNREACH, syscall.ENETUNREACH):
+	case isEither(syscall.EHOSTUNREACH, syscall.ENETUNREACH):
 		return fmt.Errorf("unreachable: %s is switched off, or the poller has no route to it", s.Target.Host)
-	case is(context.DeadlineExceeded, os.ErrDeadlineExceeded), is(context.Canceled, syscall.ETIMEDOUT):
+	case isEither(context.DeadlineExceeded, os.ErrDeadlineExceeded), isEither(context.Canceled, syscall.ETIMEDOUT):
 		return fmt.Errorf("timeout: %s has not answered in time", where)
-	case is(io.EOF, io.ErrUnexpectedEOF), is(syscall.ECONNRESET, syscall.EPIPE):
+	case isEither(io.EOF, io.ErrUnexpectedEOF), isEither(syscall.ECONNRESET, syscall.EPIPE):
 		return fmt.Errorf("connection closed: %s hung up before it had answered in full", where)
 	case errors.As(err, &notTLS):
 		return fmt.Errorf("%s does not speak TLS", where)
-	case errors.As(err, &alert) && alert.Op == "remote error" && alert.Err.Error() == "tls: certificate required": // which has no exported type
+	case errors.As(err, &alert) && alert.Op == "remote error" && alert.Err.Error() == "tls: certificate required": // this alert has no exported type
 		return ErrClientCertificate
 	case errors.As(err, &alert) && alert.Op == "remote error":
 		return fmt.Errorf("%s refuses the handshake (%w); only --insecure allows old versions and ciphers", where, alert.Err)
-	case err != nil && strings.Contains(err.Error(), "tls: server selected unsupported protocol version"): // which has no type
+	case err != nil && strings.Contains(err.Error(), "tls: server selected unsupported protocol version"): // this error has no type
 		return fmt.Errorf("%s speaks only an old version of TLS; only --insecure allows old versions and ciphers", where)
 	}
 	return err

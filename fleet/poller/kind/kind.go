@@ -14,15 +14,16 @@ import (
 // Kind is one kind of source.
 type Kind struct {
 	*agentlessv1.Kind
-	// Class is that of a device which tells no better one.
+	// Class is the class of a device that does not report a more specific one.
 	Class string
-	// Timeout bounds one poll, unless the option "timeout" says otherwise. It is cut to
-	// fit the interval, unless the kind overruns.
+	// Timeout bounds one poll, unless the option "timeout" says otherwise. It is shortened to fit
+	// the interval, unless Overruns is set.
 	Timeout time.Duration
 	// Overruns lets a poll outlast the interval, which delays the next one. Such a kind gives
 	// up on a silent device by itself.
 	Overruns bool
-	// Hosts are those that a source may dial, where its target names none. It may be nil.
+	// Hosts returns the hosts that a source may dial if its target names none, as with a cloud's
+	// region. It may be nil.
 	Hosts func(Source) ([]string, error)
 	// Open prepares to poll a source that source.Check has accepted. It does no I/O.
 	Open func(Source) (Prober, error)
@@ -31,14 +32,14 @@ type Kind struct {
 // Prober polls one source. One goroutine calls it at a time, and it may keep what it needs
 // for the next poll, such as counters. Only a Listener keeps a connection open between polls.
 type Prober interface {
-	// Poll fills in r, and returns soon after ctx ends. An error says for people why the
-	// device is offline, and never holds the secret. What r has by then is reported too.
+	// Poll fills in r, and returns soon after ctx ends. An error tells people why the device is
+	// offline, and never contains the secret. What r holds at that point is reported too.
 	Poll(ctx context.Context, r *Reading) error
 }
 
 // Actor is a Prober of a kind that has actions.
 type Actor interface {
-	// Act carries out one of them, and says in a sentence what was done.
+	// Act carries out one of the kind's actions, and returns a sentence that says what was done.
 	Act(ctx context.Context, action string) (string, error)
 }
 
@@ -54,13 +55,13 @@ type Source struct {
 	Dialer *Dialer
 	// Profiles are the users' own SNMP profiles.
 	Profiles []*agentlessv1.Profile
-	// Devices is set where the kind has many.
+	// Devices is nil unless the kind's sources have device sets.
 	Devices *Devices
 
 	kind *agentlessv1.Kind
 }
 
-// Source checks a task, and prepares it for Open.
+// Source validates a task, and returns the Source that Open takes.
 func (k Kind) Source(task *agentlessv1.Task, profiles []*agentlessv1.Profile) (Source, error) {
 	if err := source.Check(k.Kind, task.GetSource()); err != nil {
 		return Source{}, err
@@ -71,24 +72,24 @@ func (k Kind) Source(task *agentlessv1.Task, profiles []*agentlessv1.Profile) (S
 		s.Devices = newDevices(s.GetId(), source.MaxDevices(k.Kind, s.Source))
 	}
 	if err == nil && k.Hosts != nil {
-		s.Dialer.hosts, err = k.Hosts(s)
+		s.Dialer.extraHosts, err = k.Hosts(s)
 	}
 	return s, err
 }
 
-// Option is the value of an option, or its default.
+// Option returns the value of an option, or its default.
 func (s Source) Option(name string) string { return source.Value(s.kind, s.Source, name) }
 
-// List gives the values of an option that can be given several times.
+// List returns the values of an option that can be given several times.
 func (s Source) List(name string) []string {
 	return strings.FieldsFunc(s.Option(name), func(r rune) bool { return r == '\n' })
 }
 
-// Flag tells whether a flag is set.
+// Flag reports whether a flag is set.
 func (s Source) Flag(name string) bool { return s.Option(name) != "" }
 
-// Number is the value of a numeric option, or 0.
+// Number returns the value of a numeric option, or 0 if it has none.
 func (s Source) Number(name string) int {
-	n, _ := strconv.Atoi(s.Option(name)) // source.Check has seen it
+	n, _ := strconv.Atoi(s.Option(name)) // source.Check has validated it
 	return n
 }

@@ -34,7 +34,7 @@ func Username() *agentlessv1.Option {
 	return &agentlessv1.Option{Name: "username", Type: TextOption, Help: "the user to log in as", BindsSecret: true}
 }
 
-// MaxDevices is an option that every kind with many devices has.
+// MaxDevices is an option that every kind with device sets has.
 func MaxDevices() *agentlessv1.Option {
 	return &agentlessv1.Option{
 		Name: source.MaxDevicesOption, Type: NumberOption, Default: "20000", Help: "how many devices the source may have",
@@ -42,7 +42,7 @@ func MaxDevices() *agentlessv1.Option {
 	}
 }
 
-// TLSOptions are those that Source.TLS reads.
+// TLSOptions returns the options that Source.TLS reads.
 func TLSOptions() []*agentlessv1.Option {
 	return []*agentlessv1.Option{
 		{
@@ -62,19 +62,22 @@ func ServerName() *agentlessv1.Option {
 	}
 }
 
-// TLS is the configuration for a source's connections. seen, which may be nil, gets each
-// server's certificates and the chains that were verified, also where they are refused.
+// TLS returns the configuration for a source's connections. The callback seen, which may be nil,
+// gets the certificates that each server has sent and the chains that were verified, also if the
+// certificates are then refused.
 func (s Source) TLS(seen func(sent []*x509.Certificate, chains [][]*x509.Certificate)) (*tls.Config, error) {
 	var roots *x509.CertPool
 	if pem := s.Option("ca"); pem != "" {
-		if roots = x509.NewCertPool(); !roots.AppendCertsFromPEM([]byte(pem)) {
+		roots = x509.NewCertPool()
+		if !roots.AppendCertsFromPEM([]byte(pem)) {
 			return nil, errors.New("the file given as --ca holds no certificate in PEM")
 		}
 	}
 	pinned := strings.ToLower(strings.ReplaceAll(s.Option("fingerprint"), ":", ""))
 	name := cmp.Or(s.Option("server-name"), s.Target.Host)
 	verify := func(c tls.ConnectionState) error {
-		leaf, options := c.PeerCertificates[0], x509.VerifyOptions{DNSName: name, Roots: roots, Intermediates: x509.NewCertPool()}
+		leaf := c.PeerCertificates[0]
+		options := x509.VerifyOptions{DNSName: name, Roots: roots, Intermediates: x509.NewCertPool()}
 		for _, intermediate := range c.PeerCertificates[1:] {
 			options.Intermediates.AddCert(intermediate)
 		}
@@ -85,7 +88,7 @@ func (s Source) TLS(seen func(sent []*x509.Certificate, chains [][]*x509.Certifi
 			err = fmt.Errorf("the certificate has another fingerprint: %s", fingerprint)
 		case pinned == "" && !s.Flag("insecure"):
 			if chains, err = leaf.Verify(options); err != nil {
-				err = distrust(err, name, fingerprint)
+				err = explainUntrusted(err, name, fingerprint)
 			}
 		}
 		if seen != nil {
@@ -105,8 +108,9 @@ func (s Source) TLS(seen func(sent []*x509.Certificate, chains [][]*x509.Certifi
 	return config, nil
 }
 
-// distrust says why a certificate was refused, briefly enough for the fingerprint to fit.
-func distrust(err error, name, fingerprint string) error {
+// explainUntrusted says why a certificate was refused. It keeps the reason short, so that the
+// fingerprint at the end survives the limit of Text.
+func explainUntrusted(err error, name, fingerprint string) error {
 	var invalid x509.CertificateInvalidError
 	why := "it is self-signed, or its issuer is unknown"
 	switch {

@@ -13,32 +13,34 @@ import (
 	"warren/fleet/source"
 )
 
-// maxText bounds a text from a device, in bytes. Controllers keep no more.
+// maxText bounds a text from a device, in bytes. Controllers keep no more than this.
 const maxText = 256
 
-// Reading collects what one poll finds. The program adds warren_agentless_up, and
-// warren_probe_seconds unless the kind has.
+// Reading collects what one poll finds. The scheduler adds warren_agentless_up, and also
+// warren_probe_seconds unless the kind has added it.
 type Reading struct {
 	Series []*agentlessv1.Series
 	// Inventory is never nil. It is reported only when it changes, so it holds nothing that
 	// changes with each poll. Its texts go through Text.
 	Inventory *fleetv1.Inventory
 	Events    []*fleetv1.Event
-	// Findings are what a test shows.
+	// Findings are the sentences that the test of a source shows.
 	Findings []string
-	Hosts    []*agentlessv1.Host
-	// Omitted counts what was left out, by its kind: "interface", "series".
+	// Hosts are the hosts that a sweep of a subnet has found.
+	Hosts []*agentlessv1.Host
+	// Omitted counts what was left out because of a limit, by its kind, such as "interface" or
+	// "series".
 	Omitted map[string]int
 }
 
-// NewReading is empty.
+// NewReading returns an empty Reading.
 func NewReading() *Reading {
 	return &Reading{Inventory: &fleetv1.Inventory{}, Omitted: map[string]int{}}
 }
 
-// Add adds a sample. labels are names, each followed by its value, and Add keeps the slice.
+// Add adds a sample. labels alternates between names and values. Add keeps and changes the slice.
 func (r *Reading) Add(name string, value float64, labels ...string) {
-	if len(r.Series) >= source.MaxSeries-100 { // which leaves room to say so
+	if len(r.Series) >= source.MaxSeries-100 { // the rest is room for the series that count what was omitted
 		r.Omitted["series"]++
 		return
 	}
@@ -57,7 +59,7 @@ func (r *Reading) AddBool(name string, value bool, labels ...string) {
 	}
 }
 
-// Severity is that of a problem.
+// Severity is how serious a problem is.
 type Severity int
 
 // The values of series.DeviceProblem.
@@ -66,10 +68,10 @@ const (
 	Critical Severity = 2
 )
 
-// Problem reports a state that is not known to be healthy, and that has no metric of its own.
-// Its alert reads "DEVICE: problem", and ends with the first whole reading that lacks it. The
-// text identifies the alert, so it holds nothing that changes from poll to poll. A text that
-// is reported twice is one problem, of the higher severity.
+// Problem reports a state that is not known to be healthy, and that has no metric of its own. Its
+// alert reads "DEVICE: problem", and ends with the first complete reading that lacks the problem.
+// The text identifies the alert, so it must hold nothing that changes from poll to poll. A text
+// that is reported twice counts as one problem, with the higher severity.
 func (r *Reading) Problem(severity Severity, problem string) {
 	problem = series.LabelValue(Text(problem))
 	for _, s := range r.Series {
@@ -81,26 +83,26 @@ func (r *Reading) Problem(severity Severity, problem string) {
 	r.Add(series.DeviceProblem, float64(severity), "problem", problem)
 }
 
-// Unlisted is the text of the problem that a device reports a value whose meaning warren does
-// not know. what names the enumeration: "output status".
+// Unlisted returns the text of the problem for a value whose meaning warren does not know. what
+// names the enumeration, such as "output status".
 func Unlisted(what, value string) string {
 	return fmt.Sprintf("%s %.60s is not known to be healthy", what, value)
 }
 
-// Unread notes that a part of a device which answers could not be read. No alert about the
-// device ends by a series that is missing from such a reading.
+// Unread records that the device answers, but that one section of it could not be read. A series
+// that is missing from such a reading ends none of the device's alerts.
 func (r *Reading) Unread(section string, why error) {
 	r.Inventory.Unread = append(r.Inventory.Unread, &fleetv1.UnreadSection{Section: section, Cause: "failed", Reason: Text(why.Error())})
 	r.Add(series.SectionUnreadable, 1, "section", section)
 }
 
-// Found adds a sentence to what a test shows.
+// Found adds a sentence to the findings that the test of a source shows.
 func (r *Reading) Found(format string, args ...any) {
 	r.Findings = append(r.Findings, Text(fmt.Sprintf(format, args...)))
 }
 
-// Text makes a device's text safe to show: valid UTF-8 on one line, without control
-// characters. One that is too long ends in an ellipsis.
+// Text makes a device's text safe to show: valid UTF-8 on one line, without control characters. A
+// text that is too long is cut, and ends in an ellipsis.
 func Text(s string) string {
 	s = strings.TrimSpace(strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
@@ -114,8 +116,8 @@ func Text(s string) string {
 	return s
 }
 
-// Redact takes each line of a secret out of s. A short one is hidden only as a whole word, since
-// a gap in a known word would give it away.
+// Redact hides each line of a secret in s. A line under 8 bytes is hidden only where it stands as a
+// whole word, since a gap in a known word would give it away.
 func Redact(s string, secret []byte) string {
 	for line := range strings.Lines(strings.TrimPrefix(string(secret), "\ufeff")) {
 		switch line = strings.TrimSpace(line); {

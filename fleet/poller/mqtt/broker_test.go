@@ -77,12 +77,12 @@ func TestSubscriptionsReturnAfterTheBrokerRestarts(t *testing.T) {
 	m := mqtttest.Start(t)
 	l := newLab(t, m, flat())
 	m.Stop()
-	waittest.Next(t, "the news that the broker is gone", l.source.Devices.Again)
+	waittest.Next(t, "the news that the broker is gone", l.source.Devices.PollRequested)
 	waittest.Until(t, "the reason", func() bool { return strings.HasPrefix(l.outcome(), "connection refused") })
 	if err := m.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	waittest.Next(t, "the news that it is back", l.source.Devices.Again)
+	waittest.Next(t, "the news that it is back", l.source.Devices.PollRequested)
 	l.sensors = m.Client(t)
 	l.say("sensors/a/state", `{"n":2}`)
 	same(t, "series", l.values("json:sensors/a"), map[string]float64{"warren_sensor_value n": 2})

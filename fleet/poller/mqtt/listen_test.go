@@ -191,7 +191,7 @@ func TestTwoPollersShareABroker(t *testing.T) {
 	first, second := newLab(t, m, flat()), newLab(t, m, nil)
 	first.say(plugConfig, plugRunning("1.0"))
 	waittest.Until(t, "the message", func() bool { return second.received() > 0 })
-	same(t, "connections that ended", len(first.source.Devices.Again)+len(second.source.Devices.Again), 0)
+	same(t, "connections that ended", len(first.source.Devices.PollRequested)+len(second.source.Devices.PollRequested), 0)
 }
 
 func TestSensorOfADialectIsNotFlatJSONToo(t *testing.T) {

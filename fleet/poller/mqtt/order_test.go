@@ -67,7 +67,7 @@ func TestSettingsAreSentAndComparedWithReports(t *testing.T) {
 		same(t, "what a late subscriber gets", waittest.Next(t, "a message", late), "sensors/a/set first")
 
 		l.do("forget", sensorA)
-		same(t, "news", l.source.Devices.Take()[sensorA], kind.Gone)
+		same(t, "news", l.source.Devices.TakeChanges()[sensorA], kind.Gone)
 	})
 }
 
@@ -76,7 +76,7 @@ func TestSettingsWaitForTheBroker(t *testing.T) {
 	l := newLab(t, m, flat())
 	l.remember("1")
 	m.Stop()
-	waittest.Next(t, "the news that the broker is gone", l.source.Devices.Again)
+	waittest.Next(t, "the news that the broker is gone", l.source.Devices.PollRequested)
 	order := kind.Order{Action: "set", Key: sensorA, Args: []string{"n=1"}}
 	expiring, patient := l.carry(order), l.carry(order)
 	expiring.expire()
@@ -189,7 +189,7 @@ func TestAControllerCannotNameASensor(t *testing.T) {
 	named := func(key, dialect string) []any {
 		l.Recall(&agentlessv1.KnownDevice{Inventory: &fleetv1.Inventory{Origin: &fleetv1.Origin{Key: key, Name: "lamp"}, Sensor: &fleetv1.Sensor{Dialect: dialect}}})
 		_, status := l.read(key)
-		return []any{status.Name, status.Hearsay}
+		return []any{status.Name, status.NameUnconfirmed}
 	}
 	same(t, "a flat sensor", named("json:sensors/valve", "json"), []any{"valve", false})
 	same(t, "an invented sensor", named("x", "json"), []any{"lamp", true})

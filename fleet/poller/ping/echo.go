@@ -42,7 +42,7 @@ func openEcho(ctx context.Context, dialer *kind.Dialer) (*echoSocket, error) {
 	for _, to := range addresses {
 		var s *echoSocket
 		if s, err = connect(to); err == nil {
-			dialer.Note(netip.Addr{}, to)
+			dialer.RecordEnds(netip.Addr{}, to)
 			return s, nil
 		}
 	}

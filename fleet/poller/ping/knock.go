@@ -27,7 +27,7 @@ func (p prober) neighbour(ctx context.Context) bool {
 		}
 	}
 	if len(addresses) > 0 {
-		p.Dialer.Note(netip.Addr{}, addresses[0])
+		p.Dialer.RecordEnds(netip.Addr{}, addresses[0])
 	}
 	return len(addresses) > 0
 }

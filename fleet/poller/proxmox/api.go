@@ -80,7 +80,7 @@ func (a *api) call(ctx context.Context, method, path string, form url.Values) (g
 }
 
 func (a *api) get(ctx context.Context, path string) (gjson.Result, error) {
-	return cloud.Patiently(ctx, func() (gjson.Result, error) { return a.call(ctx, http.MethodGet, path, nil) })
+	return cloud.RetryThrottled(ctx, func() (gjson.Result, error) { return a.call(ctx, http.MethodGet, path, nil) })
 }
 
 // properties reads a setting such as "virtio=BC:24:11:00:00:01,bridge=vmbr0". A value without a

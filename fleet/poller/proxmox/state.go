@@ -45,7 +45,7 @@ func readRunState(i *cloud.Instance, fields map[string]gjson.Result) {
 		i.State = cloud.Running
 	case "finish-migrate", "postmigrate", "inmigrate", "save-vm", "restore-vm":
 		i.State = cloud.Running
-		i.Passing = strings.Clone(status)
+		i.Transitional = strings.Clone(status)
 	case "shutdown": // the system has shut down, and Proxmox is about to end QEMU
 		i.State = cloud.Stopping
 	case "stopped":
@@ -72,7 +72,7 @@ func readHA(i *cloud.Instance, typ string, fields map[string]gjson.Result) {
 	switch state {
 	case "", "stopped", "enabled", "disabled", "ignored", "migrate", "relocate":
 	case "request_stop", "request_start", "request_start_balance", "freeze":
-		i.Passing = cmp.Or(i.Passing, strings.Clone(state))
+		i.Transitional = cmp.Or(i.Transitional, strings.Clone(state))
 	case "started":
 		if i.State == cloud.Stopped {
 			i.Fault = "it has stopped although high availability should keep it running"

@@ -38,7 +38,7 @@ func (p *prober) Act(ctx context.Context, action string) (string, error) {
 	case action == server.Reset && power == "off":
 		return "", server.ErrOff
 	case action == server.Shutdown && power == "off": // a button would switch it on
-		return server.Moot(action, power), nil
+		return server.AlreadyDone(action, power), nil
 	case text(system, "PowerState") == "PoweringOff":
 		power = ""
 	}
@@ -53,8 +53,8 @@ func (p *prober) Act(ctx context.Context, action string) (string, error) {
 	switch {
 	case err == nil:
 		return server.Sent(action, power, sent), nil
-	case server.Moot(action, power) != "":
-		return server.Moot(action, power), nil
+	case server.AlreadyDone(action, power) != "":
+		return server.AlreadyDone(action, power), nil
 	case action == server.Reset && errors.Is(err, errUnsupported):
 		return v.offAndOn(ctx, system, allowed)
 	}

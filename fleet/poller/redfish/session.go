@@ -67,7 +67,7 @@ type visit struct {
 // enter logs in and reads the resource at path, which is the collection of systems where it
 // is empty. The caller has to leave, whatever the error.
 func (v *visit) enter(ctx context.Context, path string) (first gjson.Result, err error) {
-	if err := v.logins.Wait(); err != nil {
+	if err := v.logins.CheckPause(); err != nil {
 		return first, err
 	}
 	read := func() (err error) {

@@ -12,27 +12,28 @@ import (
 type arpTable struct {
 	path string
 
-	mu   sync.Mutex
-	read time.Time
-	macs map[string]string
+	mu      sync.Mutex
+	readAt  time.Time
+	macByIP map[string]string
 }
 
-// lookup gives the MAC address of a neighbour, or "".
-func (t *arpTable) lookup(a netip.Addr) string {
-	if !a.Is4() || a.IsLoopback() {
+// lookup returns the MAC address of a neighbour, or "".
+func (t *arpTable) lookup(address netip.Addr) string {
+	if !address.Is4() || address.IsLoopback() {
 		return ""
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if time.Since(t.read) >= time.Second {
-		t.read, t.macs = time.Now(), map[string]string{}
-		text, _ := os.ReadFile(t.path) // without it, no address is known
+	if time.Since(t.readAt) >= time.Second {
+		t.readAt = time.Now()
+		t.macByIP = map[string]string{}
+		text, _ := os.ReadFile(t.path) // if the file cannot be read, no address is known
 		for line := range strings.Lines(string(text)) {
 			// The columns are address, type, flags and MAC address; flags of 0 mean no answer.
-			if f := strings.Fields(line); len(f) > 3 && f[2] != "0x0" {
-				t.macs[f[0]] = f[3]
+			if columns := strings.Fields(line); len(columns) > 3 && columns[2] != "0x0" {
+				t.macByIP[columns[0]] = columns[3]
 			}
 		}
 	}
-	return t.macs[a.String()]
+	return t.macByIP[address.String()]
 }

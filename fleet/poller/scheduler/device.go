@@ -27,34 +27,36 @@ import (
 // inventoryEvery is how often an inventory is reported although it has not changed.
 const inventoryEvery = 6 * time.Hour
 
-// device is a source that has been opened. One goroutine uses it at a time.
+// device is a source that has been opened. For a device set, it is the broker or account itself.
+// One goroutine polls it at a time.
 type device struct {
 	id     string
 	task   *agentlessv1.Task
 	kind   kind.Kind
 	source kind.Source
 	prober kind.Prober
-	// broken says why there is no prober.
-	broken error
-	log    *slog.Logger
-	arp    *arpTable
+	// openErr says why prober is nil.
+	openErr error
+	log     *slog.Logger
+	arp     *arpTable
 
-	// address was polled last, and mac is the last that was known for it.
-	address netip.Addr
-	mac     string
-	sent    sentInventory
+	// address is the IP address that was polled last, and mac is the last MAC address known for it.
+	address       netip.Addr
+	mac           string
+	lastInventory sentInventory
 }
 
-// sentInventory describes the inventory of a device that was reported last.
+// sentInventory identifies the inventory that was last reported for a device.
 type sentInventory struct {
 	sum    [sha256.Size]byte
 	at     time.Time
-	losses uint64
+	losses uint64 // the count of possible losses when it was reported
 }
 
+// open prepares a task for polling. After a failure it returns a device with openErr set.
 func (s *Scheduler) open(task *agentlessv1.Task, profiles []*agentlessv1.Profile) *device {
 	d := &device{id: fleet.DeviceID(task.GetSource().GetId(), ""), task: task, log: s.log, arp: &s.arp}
-	d.broken = d.guard(func() (err error) {
+	d.openErr = d.catchPanic(func() (err error) {
 		i := slices.IndexFunc(s.kinds, func(k kind.Kind) bool { return k.GetName() == task.GetSource().GetKind() })
 		if i < 0 {
 			return fmt.Errorf("the poller does not know the kind %.40q; upgrade warren there", task.GetSource().GetKind())
@@ -71,8 +73,9 @@ func (s *Scheduler) open(task *agentlessv1.Task, profiles []*agentlessv1.Profile
 	return d
 }
 
-// guard turns a panic into an error. The panic's value may hold anything, so only the stack is logged.
-func (d *device) guard(call func() error) (err error) {
+// catchPanic calls into a kind, and turns a panic into an error. The panic's value may hold
+// anything, even the secret, so only the stack is logged.
+func (d *device) catchPanic(call func() error) (err error) {
 	defer func() {
 		if recover() != nil {
 			d.log.Error("a kind of source panicked", "source", d.task.GetSource().GetName(), "stack", string(debug.Stack()))
@@ -82,36 +85,40 @@ func (d *device) guard(call func() error) (err error) {
 	return call()
 }
 
-// timeout leaves a twelfth of the interval free, which gives a poll 55 s of a minute.
+// timeout returns how long one poll may take. Unless the kind overruns, it leaves a twelfth of the
+// interval free, which gives a poll 55 s of a minute.
 func (d *device) timeout() time.Duration {
-	chosen, _ := time.ParseDuration(d.source.Option("timeout")) // source.Check has seen it
-	limit, every := cmp.Or(chosen, d.kind.Timeout), source.Every(d.source.Source)
+	chosen, _ := time.ParseDuration(d.source.Option("timeout")) // source.Check has validated it
+	limit := cmp.Or(chosen, d.kind.Timeout)
+	every := source.Every(d.source.Source)
 	if d.kind.Overruns {
 		return limit
 	}
 	return min(limit, every-every/12)
 }
 
-// poll polls once. The result has the findings, and the inventory where there is one to believe.
+// poll polls the source once. The result includes the findings, and the inventory if that is
+// complete enough to be believed.
 func (d *device) poll(ctx context.Context) *agentlessv1.Poll {
 	p := &agentlessv1.Poll{Device: d.id, State: agentlessv1.PollState_POLL_STATE_UNKNOWN}
-	if d.broken != nil {
-		p.Reason = d.text(d.broken.Error())
+	if d.openErr != nil {
+		p.Reason = d.safeText(d.openErr.Error())
 		return p
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.timeout())
 	defer cancel()
-	r, began := kind.NewReading(), time.Now()
-	err := d.guard(func() error { return d.prober.Poll(ctx, r) })
+	r := kind.NewReading()
+	began := time.Now()
+	err := d.catchPanic(func() error { return d.prober.Poll(ctx, r) })
 	took := time.Since(began)
 	if err != nil {
-		p.Reason = d.text(err.Error())
+		p.Reason = d.safeText(err.Error())
 	}
-	p.Hosts = r.Hosts // a sweep that is cut short has found some
+	p.Hosts = r.Hosts // even a sweep that was cut short has found some
 	if errors.Is(err, kind.ErrUnable) {
 		return p
 	}
-	d.locate()
+	d.updateAddress()
 	if d.address.IsValid() {
 		p.Address = d.address.String()
 	}
@@ -122,8 +129,8 @@ func (d *device) poll(ctx context.Context) *agentlessv1.Poll {
 		r.Add(series.SourceDevices, float64(kept))
 		r.Omitted["device"] += refused
 	case err == nil || len(r.Inventory.GetCertificates()) > 0:
-		p.Inventory = d.complete(r.Inventory)
-	case d.sent.at.IsZero(): // which controllers take only where they have nothing better
+		p.Inventory = d.completeInventory(r.Inventory)
+	case d.lastInventory.at.IsZero(): // controllers use this only if they have no better inventory
 		p.Inventory = &fleetv1.Inventory{Class: d.kind.Class}
 	}
 	p.Events = r.Events
@@ -131,29 +138,30 @@ func (d *device) poll(ctx context.Context) *agentlessv1.Poll {
 	add := func(name string, value float64) {
 		p.Series = append(p.Series, &agentlessv1.Series{Name: name, Value: value})
 	}
-	up := series.AgentlessUp
+	upSeries := series.AgentlessUp
 	if d.kind.GetMany() {
-		up = series.SourceUp
+		upSeries = series.SourceUp
 	}
 	if err != nil {
 		p.State = agentlessv1.PollState_POLL_STATE_OFFLINE
-		add(up, 0)
+		add(upSeries, 0)
 	} else {
 		p.State = agentlessv1.PollState_POLL_STATE_ONLINE
-		add(up, 1)
-		if !d.kind.GetMany() && !slices.ContainsFunc(p.Series, func(s *agentlessv1.Series) bool { return s.GetName() == series.ProbeSeconds }) {
+		add(upSeries, 1)
+		hasDuration := slices.ContainsFunc(p.Series, func(s *agentlessv1.Series) bool { return s.GetName() == series.ProbeSeconds })
+		if !d.kind.GetMany() && !hasDuration {
 			add(series.ProbeSeconds, took.Seconds())
 		}
 	}
 	for _, finding := range r.Findings {
-		p.Findings = append(p.Findings, d.text(finding))
+		p.Findings = append(p.Findings, d.safeText(finding))
 	}
 	return p
 }
 
-// addSeries gives p the series of r that fit into a report, and says what is left out.
+// addSeries gives p the series of r that fit into a report, and adds counts of what was left out.
 func addSeries(p *agentlessv1.Poll, r *kind.Reading) {
-	p.Series = fit(r, source.MaxReport-proto.Size(p)-64<<10)
+	p.Series = seriesThatFit(r, source.MaxReport-proto.Size(p)-64<<10)
 	for _, what := range slices.Sorted(maps.Keys(r.Omitted)) {
 		if n := r.Omitted[what]; n > 0 {
 			p.Series = append(p.Series, &agentlessv1.Series{Name: series.Omitted, Labels: []string{"kind", what}, Value: float64(n)})
@@ -162,24 +170,26 @@ func addSeries(p *agentlessv1.Poll, r *kind.Reading) {
 	}
 }
 
-// fit gives the series of r without duplicates, as many as fit into room bytes.
-func fit(r *kind.Reading, room int) []*agentlessv1.Series {
+// seriesThatFit returns as many series of r as fit into room bytes, without duplicates. It reuses
+// the memory of r.Series, and records in r what it has dropped.
+func seriesThatFit(r *kind.Reading, room int) []*agentlessv1.Series {
 	seed := maphash.MakeSeed()
 	seen := make(map[uint64]bool, len(r.Series))
 	duplicates := 0
 	kept := slices.DeleteFunc(r.Series, func(s *agentlessv1.Series) bool {
-		sum, size := maphash.String(seed, s.GetName()), len(s.GetName())+20
+		hash := maphash.String(seed, s.GetName())
+		size := len(s.GetName()) + 20
 		for labels := s.GetLabels(); len(labels) > 1; labels = labels[2:] {
-			sum += maphash.Comparable(seed, [2]string(labels)) // in any order
+			hash += maphash.Comparable(seed, [2]string(labels)) // a sum ignores the order of the labels
 			size += len(labels[0]) + len(labels[1]) + 8
 		}
 		switch {
-		case seen[sum]:
+		case seen[hash]:
 			duplicates++
 		case size > room:
 			r.Omitted["series"]++
 		default:
-			seen[sum] = true
+			seen[hash] = true
 			room -= size
 			return false
 		}
@@ -191,9 +201,9 @@ func fit(r *kind.Reading, room int) []*agentlessv1.Series {
 	return kept
 }
 
-// locate notes which address was polled.
-func (d *device) locate() {
-	_, address := d.source.Dialer.Last()
+// updateAddress records which address was polled, and forgets the MAC address if that has changed.
+func (d *device) updateAddress() {
+	_, address := d.source.Dialer.LastEnds()
 	if d.source.Target.Subnet.IsValid() {
 		return
 	}
@@ -201,12 +211,13 @@ func (d *device) locate() {
 		address, _ = netip.ParseAddr(d.source.Target.Host)
 	}
 	if address != d.address {
-		d.address, d.mac = address, ""
+		d.address = address
+		d.mac = ""
 	}
 }
 
-// complete adds to an inventory what a kind need not know.
-func (d *device) complete(inventory *fleetv1.Inventory) *fleetv1.Inventory {
+// completeInventory fills in the class and the network interface where the kind has left them out.
+func (d *device) completeInventory(inventory *fleetv1.Inventory) *fleetv1.Inventory {
 	inventory.Class = cmp.Or(inventory.GetClass(), d.kind.Class)
 	if len(inventory.GetInterfaces()) == 0 && d.address.IsValid() {
 		d.mac = cmp.Or(d.arp.lookup(d.address), d.mac)
@@ -215,13 +226,14 @@ func (d *device) complete(inventory *fleetv1.Inventory) *fleetv1.Inventory {
 	return inventory
 }
 
-// keepIfNews takes the inventory out of p where the controllers have it already.
-// losses is that of the queue.
-func (s *sentInventory) keepIfNews(p *agentlessv1.Poll, losses uint64) {
+// dropIfUnchanged takes the inventory out of p if the controllers have it already, and otherwise
+// records it as sent. losses is a counter that rises whenever an earlier inventory may have been
+// lost, such as Queue.Losses.
+func (s *sentInventory) dropIfUnchanged(p *agentlessv1.Poll, losses uint64) {
 	if p.GetInventory() == nil {
 		return
 	}
-	encoded, _ := proto.MarshalOptions{Deterministic: true}.Marshal(p.GetInventory()) // the queue reports a failure
+	encoded, _ := proto.MarshalOptions{Deterministic: true}.Marshal(p.GetInventory()) // Queue.Add reports a poll that cannot be encoded
 	if sum := sha256.Sum256(encoded); sum != s.sum || losses != s.losses || time.Since(s.at) >= inventoryEvery {
 		s.sum = sum
 		s.losses = losses
@@ -231,5 +243,5 @@ func (s *sentInventory) keepIfNews(p *agentlessv1.Poll, losses uint64) {
 	}
 }
 
-// text is s as it may be shown.
-func (d *device) text(s string) string { return kind.Text(kind.Redact(s, d.task.GetSecret())) }
+// safeText returns s without the source's secret, and safe to show.
+func (d *device) safeText(s string) string { return kind.Text(kind.Redact(s, d.task.GetSecret())) }

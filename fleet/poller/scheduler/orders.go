@@ -17,14 +17,17 @@ import (
 )
 
 const (
-	// Orders that wait are looked at every orderGap, and ordersAtOnce of them begin. A hub has at
-	// most as many calls of its kind under way, since each costs a stack.
-	orderGap, ordersAtOnce = 100 * time.Millisecond, 250
-	// guestLinger is how long a source that another poller holds stays open after its last
-	// order. It outlasts recallWait, so that what the order has changed is reported.
-	guestLinger = 10 * time.Second
-	// unknownWait is how long an order waits for a device that a complete list lacks.
-	unknownWait = time.Minute
+	// dispatchInterval is how often waiting orders are looked at.
+	dispatchInterval = 100 * time.Millisecond
+	// ordersAtOnce is how many orders begin in one round of dispatch. It also bounds the calls into
+	// one device set that run at once, since each costs a stack.
+	ordersAtOnce = 250
+	// unheldLinger is how long a source that another poller holds stays open after its last order.
+	// It is longer than recallWait, so that the order's effect is reported.
+	unheldLinger = 10 * time.Second
+	// missingDeviceWait is how long an order waits for a device that the complete list of an online
+	// source lacks.
+	missingDeviceWait = time.Minute
 
 	orderDone    = agentlessv1.OrderEnd_ORDER_END_DONE
 	orderFailed  = agentlessv1.OrderEnd_ORDER_END_FAILED
@@ -33,278 +36,308 @@ const (
 
 var errNotRecorded = errors.New("the command was not sent")
 
-// readyHub is a hub whose source has been polled.
-type readyHub struct {
-	*hub
-	closed <-chan struct{}
-	poll   *agentlessv1.Poll
+// readySet is a device set whose source has been polled, so that it can take orders.
+type readySet struct {
+	*setRunner
+	closed <-chan struct{}   // closed when the runner stops
+	poll   *agentlessv1.Poll // the latest poll of the source
 }
 
-// offer lets orders use the hub until ctx ends. p is the source's latest poll.
-func (h *hub) offer(ctx context.Context, p *agentlessv1.Poll) {
-	if _, known := h.ready.Swap(h, readyHub{h, ctx.Done(), p}); !known {
-		context.AfterFunc(ctx, func() { h.ready.Delete(h) })
+// acceptOrders lets orders use the device set until ctx ends. p is the source's latest poll.
+func (runner *setRunner) acceptOrders(ctx context.Context, p *agentlessv1.Poll) {
+	if _, known := runner.readySets.Swap(runner, readySet{runner, ctx.Done(), p}); !known {
+		context.AfterFunc(ctx, func() { runner.readySets.Delete(runner) })
 	}
 }
 
-func (h *hub) reports(key string) bool {
-	if h.device.task.GetHeld() {
+// shouldReport reports whether this poller reports a device: always if it holds the source, and
+// otherwise only after an order for the device.
+func (runner *setRunner) shouldReport(key string) bool {
+	if runner.device.task.GetHeld() {
 		return true
 	}
-	_, acted := h.acted.Load(key)
-	return acted
+	_, ordered := runner.orderedKeys.Load(key)
+	return ordered
 }
 
-func (h readyHub) isClosed() bool {
+func (runner readySet) isClosed() bool {
 	select {
-	case <-h.closed:
+	case <-runner.closed:
 		return true
 	default:
 		return false
 	}
 }
 
-// carrier has the orders of one stream. Only an order that a kind works on has a goroutine.
+// carrier carries out the orders of one stream from the node. An order has a goroutine only while a
+// kind works on it.
 type carrier struct {
 	*Scheduler
-	wake, stepped chan struct{}
-	carrying      sync.WaitGroup
-	// lastOrder is when each source last had one. Only dispatch uses it.
+	// wake is signalled when orders begin to wait, and stepsReady when a batch may be ready to send.
+	wake, stepsReady chan struct{}
+	running          sync.WaitGroup
+	// lastOrder is when each source last had an unfinished order, by its ID. Only dispatch uses it.
 	lastOrder map[string]time.Time
 
 	mu      sync.Mutex
 	orders  map[uint64]*order
 	waiting []*order
-	// perSource counts the orders, and byHub has those that a kind carries.
-	perSource map[string]int
-	byHub     map[*hub]*carried
-	// next collects steps while the node notes last, which is nil once it has.
-	next, last *batch
+	// countBySource counts the unfinished orders by the source's ID.
+	countBySource map[string]int
+	// bySet holds the orders that have been passed to a kind.
+	bySet map[*setRunner]*setOrders
+	// nextBatch collects steps while the node writes the batch unconfirmed to disk. unconfirmed is
+	// nil once the node has confirmed it.
+	nextBatch, unconfirmed *batch
 }
 
-// carried is the orders that one hub has. Its goroutines make the calls.
-type carried struct {
+// setOrders holds the orders that one device set works on, the queue of pending calls into the
+// kind, and the number of goroutines that make these calls.
+type setOrders struct {
 	orders     map[*order]bool
 	calls      []func()
 	goroutines int
 }
 
+// order is the state of one job's work for one device.
 type order struct {
 	id           uint64
-	device, name string
+	device, name string // the device's ID, and the name that the job gives it
 	group        *agentlessv1.OrderGroup
-	since        time.Time
-	// These are guarded by carrier.mu. hub is nil while the order waits, and why says for what.
-	hub           *hub
-	why, firmware string
-	sent, stopped bool
-	// cancel ends the kind's context. resume is set while the order is suspended, and woken
-	// tells that there has been news since the kind was called.
+	waitingSince time.Time
+	// The remaining fields are guarded by carrier.mu. runner is nil while the order waits, and
+	// waitReason then says why.
+	runner               *setRunner
+	waitReason, firmware string
+	sent, stopped        bool
+	// cancel ends the context that the kind was given. resume is set while the order is suspended.
+	// woken means that the order was woken while it was not suspended, so that it must go on at
+	// once when the kind suspends it.
 	cancel, resume func()
 	woken          bool
 }
 
-func (o *order) source() string { return o.device[:fleet.SourceIDLength] }
+func (o *order) sourceID() string { return o.device[:fleet.SourceIDLength] }
 
-// batch is steps that the node writes to disk together.
+// batch holds steps that the node writes to disk together.
 type batch struct {
 	steps   []*agentlessv1.Step
-	noted   chan struct{}
-	refused []uint64
+	noted   chan struct{} // closed once the node has written them
+	refused []uint64      // the IDs of orders that must not send their command after all
 }
 
-// Carry carries out the orders that receive gives, until that fails. There is one call at a time.
+// Carry carries out the orders that receive returns, until receive fails. Only one call of Carry
+// runs at a time.
 func (s *Scheduler) Carry(ctx context.Context, receive func() (*agentlessv1.Orders, error), send func(*agentlessv1.Steps) error) error {
 	c := &carrier{
-		Scheduler: s, wake: make(chan struct{}, 1), stepped: make(chan struct{}, 1), lastOrder: map[string]time.Time{},
-		orders: map[uint64]*order{}, perSource: map[string]int{}, byHub: map[*hub]*carried{}, next: &batch{noted: make(chan struct{})},
+		Scheduler: s, wake: make(chan struct{}, 1), stepsReady: make(chan struct{}, 1), lastOrder: map[string]time.Time{},
+		orders: map[uint64]*order{}, countBySource: map[string]int{}, bySet: map[*setRunner]*setOrders{}, nextBatch: &batch{noted: make(chan struct{})},
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	defer c.carrying.Wait()
+	defer c.running.Wait()
 	defer cancel()
-	c.carrying.Go(func() { c.dispatch(ctx) })
-	c.carrying.Go(func() { c.keepSending(ctx, send) })
+	c.running.Go(func() { c.dispatch(ctx) })
+	c.running.Go(func() { c.sendLoop(ctx, send) })
 	for {
-		m, err := receive()
+		message, err := receive()
 		if err != nil {
 			return err
 		}
-		c.take(m)
+		c.accept(message)
 	}
 }
 
-func (c *carrier) take(m *agentlessv1.Orders) {
+// accept applies one message from the node: new orders, orders to stop, and the confirmation of the
+// last batch.
+func (c *carrier) accept(message *agentlessv1.Orders) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, group := range m.GetStart() {
+	for _, group := range message.GetStart() {
 		for _, given := range group.GetOrders() {
 			if fleet.SourceOf(given.GetDevice()) == "" {
-				c.step(&agentlessv1.Step{Id: given.GetId(), End: orderRefused, Said: "the order names no device"})
+				c.addStep(&agentlessv1.Step{Id: given.GetId(), End: orderRefused, Said: "the order names no device"})
 				continue
 			}
-			o := &order{id: given.GetId(), device: given.GetDevice(), name: given.GetName(), sent: given.GetSent(), group: group, since: time.Now()}
+			o := &order{id: given.GetId(), device: given.GetDevice(), name: given.GetName(), sent: given.GetSent(), group: group, waitingSince: time.Now()}
 			c.orders[o.id] = o
 			c.waiting = append(c.waiting, o)
-			c.perSource[o.source()]++
+			c.countBySource[o.sourceID()]++
 		}
 		group.Orders = nil
 		signal(c.wake)
 	}
-	for _, id := range m.GetStop() {
+	for _, id := range message.GetStop() {
 		if o := c.orders[id]; o != nil {
 			o.stopped = true
-			if o.hub != nil {
+			if o.runner != nil {
 				c.interrupt(o)
 			}
 		}
 	}
-	if m.GetNoted() && c.last != nil {
-		c.last.refused = m.GetRefused()
-		close(c.last.noted)
-		c.last = nil
-		signal(c.stepped)
+	if message.GetNoted() && c.unconfirmed != nil {
+		c.unconfirmed.refused = message.GetRefused()
+		close(c.unconfirmed.noted)
+		c.unconfirmed = nil
+		signal(c.stepsReady)
 	}
 }
 
-// step adds to the next batch. c.mu is held.
-func (c *carrier) step(s *agentlessv1.Step) *batch {
-	c.next.steps = append(c.next.steps, s)
-	signal(c.stepped)
-	return c.next
+// addStep adds a step to the next batch, and returns that batch. The caller holds c.mu.
+func (c *carrier) addStep(s *agentlessv1.Step) *batch {
+	c.nextBatch.steps = append(c.nextBatch.steps, s)
+	signal(c.stepsReady)
+	return c.nextBatch
 }
 
-func (c *carrier) keepSending(ctx context.Context, send func(*agentlessv1.Steps) error) {
+// sendLoop sends batches of steps to the node, each after the one before has been confirmed.
+func (c *carrier) sendLoop(ctx context.Context, send func(*agentlessv1.Steps) error) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-c.stepped:
+		case <-c.stepsReady:
 		}
 		var steps []*agentlessv1.Step
 		c.mu.Lock()
-		if c.last == nil && len(c.next.steps) > 0 {
-			steps = c.next.steps
-			c.last = c.next
-			c.next = &batch{noted: make(chan struct{})}
+		if c.unconfirmed == nil && len(c.nextBatch.steps) > 0 {
+			steps = c.nextBatch.steps
+			c.unconfirmed = c.nextBatch
+			c.nextBatch = &batch{noted: make(chan struct{})}
 		}
 		c.mu.Unlock()
-		// Orders that end with the stream have no outcome: the node gives them again.
-		if steps != nil && (ctx.Err() != nil || send(&agentlessv1.Steps{Steps: steps}) != nil) {
+		if steps == nil {
+			continue
+		}
+		// Orders that end with the stream get no outcome, since the node gives them again.
+		if ctx.Err() != nil || send(&agentlessv1.Steps{Steps: steps}) != nil {
 			return
 		}
 	}
 }
 
-// dispatch gives orders to their hubs, and has those open that this poller does not hold.
+// dispatch passes waiting orders to their device sets until ctx ends. It has the scheduler open the
+// sources that have orders, even if another poller holds them.
 func (c *carrier) dispatch(ctx context.Context) {
 	for ctx.Err() == nil {
-		hubs := map[string]readyHub{}
-		c.ready.Range(func(_, value any) bool {
-			if h := value.(readyHub); !h.isClosed() {
-				hubs[h.device.source.GetId()] = h
+		sets := map[string]readySet{}
+		c.readySets.Range(func(_, value any) bool {
+			if runner := value.(readySet); !runner.isClosed() {
+				sets[runner.device.source.GetId()] = runner
 			}
 			return true
 		})
 		c.mu.Lock()
 		waiting := c.waiting
 		c.waiting = nil
-		for id := range c.perSource {
+		for id := range c.countBySource {
 			c.lastOrder[id] = time.Now()
 		}
-		for h, has := range c.byHub {
-			if hubs[h.device.source.GetId()].hub != h { // they wait for the one that replaces it
-				for o := range has.orders {
+		for runner, active := range c.bySet {
+			if sets[runner.device.source.GetId()].setRunner != runner { // the runner has stopped, so its orders wait for the next one
+				for o := range active.orders {
 					c.interrupt(o)
 				}
 			}
 		}
 		c.mu.Unlock()
-		c.keepOpen(guestLinger)
+		c.updateOpenSources(unheldLinger)
 
 		room := ordersAtOnce
-		waiting = slices.DeleteFunc(waiting, func(o *order) bool { return c.begin(ctx, o, hubs[o.source()], &room) })
+		waiting = slices.DeleteFunc(waiting, func(o *order) bool { return c.tryStart(ctx, o, sets[o.sourceID()], &room) })
 		c.mu.Lock()
 		c.waiting = append(waiting, c.waiting...)
 		c.mu.Unlock()
 		switch {
 		case room == 0:
-			retry.Pause(ctx, orderGap)
+			retry.Pause(ctx, dispatchInterval)
 		case len(waiting) > 0:
-			retry.PauseOrWake(ctx, orderGap, c.wake)
+			retry.PauseOrWake(ctx, dispatchInterval, c.wake)
 		default:
 			retry.PauseOrWake(ctx, time.Second, c.wake)
 		}
 	}
-	c.keepOpen(0)
+	c.updateOpenSources(0)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, o := range c.orders {
-		if o.hub != nil {
+		if o.runner != nil {
 			c.interrupt(o)
 		}
 	}
 }
 
-// interrupt has a kind end an order. c.mu is held, as for resume.
+// interrupt cancels an order that a kind works on, and resumes it so that the kind notices. The
+// caller holds c.mu.
 func (c *carrier) interrupt(o *order) {
 	o.cancel()
 	c.resume(o)
 }
 
+// resume continues a suspended order. An order that is not suspended is marked as woken instead.
+// The caller holds c.mu.
 func (c *carrier) resume(o *order) {
-	if o.woken = o.resume == nil; !o.woken {
-		c.call(c.byHub[o.hub], o.resume)
-		o.resume = nil
-	}
-}
-
-// call has a goroutine of the hub make a call. c.mu is held.
-func (c *carrier) call(has *carried, call func()) {
-	has.calls = append(has.calls, call)
-	if has.goroutines == ordersAtOnce {
+	if o.resume == nil {
+		o.woken = true
 		return
 	}
-	has.goroutines++
-	c.carrying.Go(func() {
+	o.woken = false
+	c.enqueueCall(c.bySet[o.runner], o.resume)
+	o.resume = nil
+}
+
+// enqueueCall queues a call into a device set, and starts a goroutine for the queue unless the set
+// has ordersAtOnce of them. The caller holds c.mu.
+func (c *carrier) enqueueCall(active *setOrders, call func()) {
+	active.calls = append(active.calls, call)
+	if active.goroutines == ordersAtOnce {
+		return
+	}
+	active.goroutines++
+	c.running.Go(func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		for len(has.calls) > 0 {
-			next := has.calls[0]
-			has.calls[0], has.calls = nil, has.calls[1:]
+		for len(active.calls) > 0 {
+			next := active.calls[0]
+			active.calls[0] = nil
+			active.calls = active.calls[1:]
 			c.mu.Unlock()
 			next()
 			c.mu.Lock()
 		}
-		has.goroutines--
+		active.goroutines--
 	})
 }
 
-func (c *carrier) keepOpen(linger time.Duration) {
+// updateOpenSources tells the scheduler to keep the sources open that had an order within linger,
+// and to release the others.
+func (c *carrier) updateOpenSources(linger time.Duration) {
 	for id, last := range c.lastOrder {
 		if time.Since(last) >= linger {
 			delete(c.lastOrder, id)
-			c.ordered.Delete(id)
-			signal(c.applied)
-		} else if _, known := c.ordered.LoadOrStore(id, true); !known {
-			signal(c.applied)
+			c.sourcesWithOrders.Delete(id)
+			signal(c.workChanged)
+		} else if _, known := c.sourcesWithOrders.LoadOrStore(id, true); !known {
+			signal(c.workChanged)
 		}
 	}
 }
 
-// begin starts or ends an order, or tells that it still waits. It takes from room.
-func (c *carrier) begin(ctx context.Context, o *order, h readyHub, room *int) (gone bool) {
-	key, why, failed := h.find(o)
+// tryStart passes a waiting order to its kind, or ends it if it has failed, is refused or was
+// stopped. It returns false if the order has to go on waiting. room is how many orders may still
+// start in this round, and tryStart counts it down.
+func (c *carrier) tryStart(ctx context.Context, o *order, runner readySet, room *int) (doneWaiting bool) {
+	key, why, failed := runner.findDevice(o)
 	var end agentlessv1.OrderEnd
 	var firmware string
 	switch {
 	case failed:
 		end = orderFailed
 	case why != "":
-	case *room == 0 || c.isFull(h.hub):
+	case *room == 0 || c.isFull(runner.setRunner):
 		why = "its turn had not come"
 	default:
 		*room--
-		if firmware, why = h.check(o, key, false); why != "" {
+		if firmware, why = runner.verifyOrder(o, key, false); why != "" {
 			end = orderRefused
 		}
 	}
@@ -312,128 +345,138 @@ func (c *carrier) begin(ctx context.Context, o *order, h readyHub, room *int) (g
 	defer c.mu.Unlock()
 	switch {
 	case end != 0 || o.stopped:
-		c.finish(o, cmp.Or(end, orderFailed), cmp.Or(why, o.why))
+		c.finish(o, cmp.Or(end, orderFailed), cmp.Or(why, o.waitReason))
 	case why != "":
-		o.why = why
+		o.waitReason = why
 		return false
 	default:
-		if !h.device.task.GetHeld() {
-			h.acted.Store(key, true)
+		if !runner.device.task.GetHeld() {
+			runner.orderedKeys.Store(key, true)
 		}
-		if c.byHub[h.hub] == nil {
-			c.byHub[h.hub] = &carried{orders: map[*order]bool{}}
+		if c.bySet[runner.setRunner] == nil {
+			c.bySet[runner.setRunner] = &setOrders{orders: map[*order]bool{}}
 		}
 		ctx, cancel := context.WithCancel(ctx)
-		o.hub = h.hub
-		o.why = ""
+		o.runner = runner.setRunner
+		o.waitReason = ""
 		o.firmware = firmware
 		o.cancel = cancel
-		c.byHub[h.hub].orders[o] = true
-		given := kind.Order{
-			Action: o.group.GetAction(), Key: key, Args: o.group.GetArgs(), Options: o.group.GetOptions(), Sent: o.sent,
-			Record: func(ctx context.Context, sent bool) error {
-				if sent {
-					if _, refusal := h.check(o, key, true); refusal != "" {
-						return errors.New(refusal)
-					}
-				}
-				return c.record(ctx, o, sent)
-			},
-			Wake: func() {
-				c.mu.Lock()
-				defer c.mu.Unlock()
-				c.resume(o)
-			},
-		}
-		c.call(c.byHub[h.hub], func() {
-			c.carry(ctx, o, h, func(ctx context.Context) (string, error) { return h.many.Carry(ctx, given) })
-		})
+		c.bySet[runner.setRunner].orders[o] = true
+		given := c.kindOrder(o, runner, key)
+		carry := func(ctx context.Context) (string, error) { return runner.set.Carry(ctx, given) }
+		c.enqueueCall(c.bySet[runner.setRunner], func() { c.callKind(ctx, o, runner, carry) })
 	}
 	return true
 }
 
-// isFull keeps new orders from queueing before one whose device has just woken.
-func (c *carrier) isFull(h *hub) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.byHub[h] != nil && c.byHub[h].goroutines == ordersAtOnce
+// kindOrder returns an order in the form that a kind takes. The caller holds c.mu.
+func (c *carrier) kindOrder(o *order, runner readySet, key string) kind.Order {
+	return kind.Order{
+		Action: o.group.GetAction(), Key: key, Args: o.group.GetArgs(), Options: o.group.GetOptions(), Sent: o.sent,
+		Record: func(ctx context.Context, sent bool) error {
+			if sent {
+				if _, refusal := runner.verifyOrder(o, key, true); refusal != "" {
+					return errors.New(refusal)
+				}
+			}
+			return c.record(ctx, o, sent)
+		},
+		Wake: func() {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.resume(o)
+		},
+	}
 }
 
-// carry calls the kind, and has the order end or be suspended.
-func (c *carrier) carry(ctx context.Context, o *order, h readyHub, call kind.Suspended) {
-	var said string
-	last := ctx.Err() != nil
-	err := h.device.guard(func() (err error) {
-		said, err = call(ctx)
+// isFull reports whether all goroutines of a device set are busy. New orders then wait, so that
+// they do not queue ahead of an order whose device has just woken.
+func (c *carrier) isFull(runner *setRunner) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.bySet[runner] != nil && c.bySet[runner].goroutines == ordersAtOnce
+}
+
+// callKind makes one call into the kind, and then ends or suspends the order. A call that begins
+// after ctx has ended is the last, and cannot suspend the order.
+func (c *carrier) callKind(ctx context.Context, o *order, runner readySet, call kind.Suspended) {
+	var outcome string
+	lastCall := ctx.Err() != nil
+	err := runner.device.catchPanic(func() (err error) {
+		outcome, err = call(ctx)
 		return err
 	})
 	next, suspended := errors.AsType[kind.Suspended](err)
-	if !suspended || last {
-		c.ended(o, h, said, err, ctx.Err() != nil)
+	if !suspended || lastCall {
+		c.kindReturned(o, runner, outcome, err, ctx.Err() != nil)
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	o.resume = func() { c.carry(ctx, o, h, next) }
+	o.resume = func() { c.callKind(ctx, o, runner, next) }
 	if o.woken || ctx.Err() != nil {
 		c.resume(o)
 	}
 }
 
-// find gives the key of an order's device, or why the order waits or has failed.
-func (h readyHub) find(o *order) (key, why string, failed bool) {
-	if h.hub == nil {
+// findDevice returns the key of an order's device. If there is none, why gives the reason, and
+// failed says whether the order should fail rather than wait.
+func (runner readySet) findDevice(o *order) (key, why string, failed bool) {
+	if runner.setRunner == nil {
 		return "", "the poller has not been able to open the source", false
 	}
-	key, known := h.devices.Key(o.device)
-	_, listens := h.many.(kind.Listener)
+	key, known := runner.devices.Key(o.device)
+	_, listens := runner.set.(kind.Listener)
 	switch {
 	case known:
 		return key, "", false
-	case h.poll.GetState() != agentlessv1.PollState_POLL_STATE_ONLINE:
-		return "", cmp.Or(h.poll.GetReason(), "the source is not online"), false
+	case runner.poll.GetState() != agentlessv1.PollState_POLL_STATE_ONLINE:
+		return "", cmp.Or(runner.poll.GetReason(), "the source is not online"), false
 	case listens && o.group.GetAction() != "forget":
 		return "", "the poller has not heard of the device", false
 	}
-	return "", "the source no longer has the device", time.Since(o.since) >= unknownWait
+	return "", "the source no longer has the device", time.Since(o.waitingSince) >= missingDeviceWait
 }
 
-// check refuses an order that is not for this device. Names come through controllers, so a
-// person may have signed one device's name with another's ID. It is repeated before sending, since
-// the name that it first sees may be one that a controller has recalled.
-func (h readyHub) check(o *order, key string, sending bool) (firmware, refusal string) {
-	if action := o.group.GetAction(); !slices.Contains(h.device.kind.GetActions(), action) {
-		return "", fmt.Sprintf("a %s source has no action %.20q", h.device.kind.GetName(), action)
+// verifyOrder returns a refusal if an order is not meant for this device, and otherwise the
+// device's firmware. Names come through controllers, so a person may have signed one device's name
+// with another's ID. It is called again with sending set just before the command goes out, since
+// the name that the first call saw may have come from a controller. It reads the device, and queues
+// the events that this yields.
+func (runner readySet) verifyOrder(o *order, key string, sending bool) (firmware, refusal string) {
+	if action := o.group.GetAction(); !slices.Contains(runner.device.kind.GetActions(), action) {
+		return "", fmt.Sprintf("a %s source has no action %.20q", runner.device.kind.GetName(), action)
 	}
-	p, status := h.readStatus(key, false)
-	if len(p.GetEvents()) > 0 && h.reports(key) { // which are handed over only once
-		h.queue.Add(&agentlessv1.Poll{Device: p.GetDevice(), Events: p.GetEvents()}, 0)
+	p, status := runner.readWithStatus(key, false)
+	if len(p.GetEvents()) > 0 && runner.shouldReport(key) { // Read returns each event only once
+		runner.queue.Add(&agentlessv1.Poll{Device: p.GetDevice(), Events: p.GetEvents()}, 0)
 	}
 	if p.GetInventory() == nil {
 		return "", "a fault in warren ended the attempt; the poller's log has the details"
 	}
-	// A device may have been renamed since its command went out.
-	if usual, distinct := source.DeviceNames(h.device.source.Source, p.GetInventory().GetOrigin()); !o.sent && o.name != usual && o.name != distinct {
-		return "", h.device.text(fmt.Sprintf("the device with this ID is called %s, not what the job says", usual))
+	// The name is not compared once the command has gone out, since the device may have been renamed.
+	usual, distinct := source.DeviceNames(runner.device.source.Source, p.GetInventory().GetOrigin())
+	if !o.sent && o.name != usual && o.name != distinct {
+		return "", runner.device.safeText(fmt.Sprintf("the device with this ID is called %s, not what the job says", usual))
 	}
-	if sending && status.Hearsay {
+	if sending && status.NameUnconfirmed {
 		return "", "the device has not confirmed its name since the poller started; run the job again once it has reported"
 	}
 	return p.GetInventory().GetHardware().GetFirmware(), ""
 }
 
-// record is kind.Order.Record.
+// record implements kind.Order.Record. It waits until the node has written the step to disk.
 func (c *carrier) record(ctx context.Context, o *order, sent bool) error {
 	c.mu.Lock()
 	o.sent = o.sent && sent
-	b := c.step(&agentlessv1.Step{Id: o.id, Sent: sent, Firmware: o.firmware})
+	pending := c.addStep(&agentlessv1.Step{Id: o.id, Sent: sent, Firmware: o.firmware})
 	c.mu.Unlock()
 	select {
 	case <-ctx.Done():
 		return errNotRecorded
-	case <-b.noted:
+	case <-pending.noted:
 	}
-	if slices.Contains(b.refused, o.id) {
+	if slices.Contains(pending.refused, o.id) {
 		return errNotRecorded
 	}
 	c.mu.Lock()
@@ -442,36 +485,39 @@ func (c *carrier) record(ctx context.Context, o *order, sent bool) error {
 	return nil
 }
 
-// ended takes what the kind has returned.
-func (c *carrier) ended(o *order, h readyHub, said string, err error, cancelled bool) {
+// kindReturned finishes an order with the kind's result. An order that failed because it was
+// cancelled or its source was closed waits again, unless the node has stopped it.
+func (c *carrier) kindReturned(o *order, runner readySet, outcome string, err error, cancelled bool) {
 	end := orderDone
 	if err != nil {
-		end, said = orderFailed, err.Error()
+		end = orderFailed
+		outcome = err.Error()
 	}
-	said = h.device.text(said)
+	outcome = runner.device.safeText(outcome)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	o.cancel()
-	delete(c.byHub[o.hub].orders, o)
-	if len(c.byHub[o.hub].orders) == 0 {
-		delete(c.byHub, o.hub)
+	delete(c.bySet[o.runner].orders, o)
+	if len(c.bySet[o.runner].orders) == 0 {
+		delete(c.bySet, o.runner)
 	}
-	o.hub = nil
-	if err != nil && !o.stopped && (cancelled || h.isClosed()) {
-		o.why = said
-		o.since = time.Now()
+	o.runner = nil
+	if err != nil && !o.stopped && (cancelled || runner.isClosed()) {
+		o.waitReason = outcome
+		o.waitingSince = time.Now()
 		c.waiting = append(c.waiting, o)
 		signal(c.wake)
 		return
 	}
-	c.finish(o, end, said)
+	c.finish(o, end, outcome)
 }
 
-// finish gives an order its last step. c.mu is held.
-func (c *carrier) finish(o *order, end agentlessv1.OrderEnd, said string) {
+// finish forgets an order, and queues its last step. The caller holds c.mu.
+func (c *carrier) finish(o *order, end agentlessv1.OrderEnd, outcome string) {
 	delete(c.orders, o.id)
-	if c.perSource[o.source()]--; c.perSource[o.source()] == 0 {
-		delete(c.perSource, o.source())
+	c.countBySource[o.sourceID()]--
+	if c.countBySource[o.sourceID()] == 0 {
+		delete(c.countBySource, o.sourceID())
 	}
-	c.step(&agentlessv1.Step{Id: o.id, Sent: o.sent, End: end, Said: said})
+	c.addStep(&agentlessv1.Step{Id: o.id, Sent: o.sent, End: end, Said: outcome})
 }

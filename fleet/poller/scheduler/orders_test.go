@@ -81,7 +81,7 @@ func (p *yardProber) Poll(context.Context, *kind.Reading) error {
 	p.state.Lock()
 	defer p.state.Unlock()
 	for _, key := range p.keys {
-		p.source.Devices.Changed(key, kind.Values)
+		p.source.Devices.MarkChanged(key, kind.Values)
 	}
 	return nil
 }
@@ -92,7 +92,7 @@ func (p *yardProber) Read(key string, r *kind.Reading) kind.Status {
 	p.state.Lock()
 	defer p.state.Unlock()
 	r.Inventory = &fleetv1.Inventory{Area: p.wishes[key], Hardware: &fleetv1.Hardware{Firmware: "1.0"}}
-	return kind.Status{Name: key, Hearsay: p.hearsay, State: online}
+	return kind.Status{Name: key, NameUnconfirmed: p.hearsay, State: online}
 }
 
 func (p *yardProber) Carry(ctx context.Context, o kind.Order) (string, error) {
@@ -119,7 +119,7 @@ func (p *yardProber) Carry(ctx context.Context, o kind.Order) (string, error) {
 		p.commands++
 		p.wishes[o.Key] = o.Args[0]
 		p.state.Unlock()
-		p.source.Devices.Changed(o.Key, kind.Urgent)
+		p.source.Devices.MarkChanged(o.Key, kind.Urgent)
 	}
 	return "It has " + o.Args[0] + ".", p.await(ctx, func() bool { return !p.slow })
 }

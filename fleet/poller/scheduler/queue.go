@@ -18,8 +18,10 @@ import (
 )
 
 const (
-	// maxQueued bounds the queue, and fullReport is what is sent without waiting for more; in bytes.
-	maxQueued, fullReport = 2 * source.MaxReport, 1 << 20
+	// maxQueued bounds the queue, in bytes.
+	maxQueued = 2 * source.MaxReport
+	// fullReport is the size in bytes at which a report is sent without waiting for more polls.
+	fullReport = 1 << 20
 	// reportGap is the least time between reports, so that a burst of changes makes few.
 	reportGap = 100 * time.Millisecond
 	// framing is room for the tag, the length and the age of a poll in a report.
@@ -30,28 +32,29 @@ const (
 type Queue struct {
 	log    *slog.Logger
 	wake   chan struct{}
-	reader chan struct{} // holds a value while somebody streams
+	reader chan struct{} // holds a value while a call of Stream runs
 	losses atomic.Uint64
 
 	mu      sync.Mutex
 	polls   []queued
-	size    int
-	due     time.Time // of the next report, where there are polls
-	dropped int
+	size    int       // of all polls with their framing, in bytes
+	due     time.Time // when the next report is to be sent; meaningless without polls
+	dropped int       // polls dropped since the log last said so
 }
 
+// queued is an encoded poll, and the time at which it was taken.
 type queued struct {
 	encoded []byte
-	at      time.Time
+	takenAt time.Time
 }
 
-// NewQueue is empty.
+// NewQueue returns an empty Queue.
 func NewQueue(log *slog.Logger) *Queue {
 	return &Queue{log: log, wake: make(chan struct{}, 1), reader: make(chan struct{}, 1)}
 }
 
-// Add has p reported within delay, and does not keep it. It never blocks: a full queue drops
-// its oldest polls, and the log says how many.
+// Add queues a copy of p, to be reported within delay. It never blocks: a full queue drops its
+// oldest polls, and the log says how many.
 func (q *Queue) Add(p *agentlessv1.Poll, delay time.Duration) {
 	encoded, err := proto.Marshal(p)
 	if err != nil || len(encoded)+framing > source.MaxReport {
@@ -63,7 +66,8 @@ func (q *Queue) Add(p *agentlessv1.Poll, delay time.Duration) {
 	now := time.Now()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.size += len(encoded) + framing; q.size >= fullReport {
+	q.size += len(encoded) + framing
+	if q.size >= fullReport {
 		delay = 0
 	}
 	if due := now.Add(delay); len(q.polls) == 0 || due.Before(q.due) {
@@ -73,13 +77,14 @@ func (q *Queue) Add(p *agentlessv1.Poll, delay time.Duration) {
 	q.polls = append(q.polls, queued{encoded, now.Add(-time.Duration(p.GetAgeMs()) * time.Millisecond)})
 	for q.size > maxQueued {
 		q.size -= len(q.polls[0].encoded) + framing
-		q.polls[0], q.polls = queued{}, q.polls[1:]
+		q.polls[0] = queued{}
+		q.polls = q.polls[1:]
 		q.dropped++
 		q.losses.Add(1)
 	}
 }
 
-// awaitRoom returns once the queue is far from dropping polls, or with false when ctx ends.
+// awaitRoom waits until the queue is far from dropping polls. It returns false if ctx has ended.
 func (q *Queue) awaitRoom(ctx context.Context) bool {
 	for {
 		q.mu.Lock()
@@ -91,7 +96,7 @@ func (q *Queue) awaitRoom(ctx context.Context) bool {
 	}
 }
 
-// Losses rises whenever a poll may not have reached the node.
+// Losses returns a counter that rises whenever a poll may not have reached the node.
 func (q *Queue) Losses() uint64 { return q.losses.Load() }
 
 // Stream calls send with an empty report, and then with each encoded report, until ctx ends or
@@ -121,7 +126,8 @@ func (q *Queue) Stream(ctx context.Context, send func(encoded []byte) error) err
 	return err
 }
 
-// take gives the report that is due, or else how long to wait.
+// take removes the polls of the next report from the queue, and returns them encoded. If no report
+// is due, it returns how long to wait.
 func (q *Queue) take() (report []byte, wait time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -137,13 +143,18 @@ func (q *Queue) take() (report []byte, wait time.Duration) {
 	}
 	report = make([]byte, 0, min(q.size, fullReport))
 	n := 0
-	for ; n < len(q.polls) && len(report) < fullReport && len(report)+len(q.polls[n].encoded)+framing <= source.MaxReport; n++ {
+	for _, poll := range q.polls {
+		if len(report) >= fullReport || len(report)+len(poll.encoded)+framing > source.MaxReport {
+			break
+		}
 		// Encoded messages merge when they are joined, and the later value of a field counts.
-		age, _ := proto.Marshal(&agentlessv1.Poll{AgeMs: uint32(time.Since(q.polls[n].at).Milliseconds())})
+		age, _ := proto.Marshal(&agentlessv1.Poll{AgeMs: uint32(time.Since(poll.takenAt).Milliseconds())})
 		report = protowire.AppendTag(report, 1, protowire.BytesType) // Report.polls
-		report = protowire.AppendVarint(report, uint64(len(q.polls[n].encoded)+len(age)))
-		report = append(append(report, q.polls[n].encoded...), age...)
-		q.size -= len(q.polls[n].encoded) + framing
+		report = protowire.AppendVarint(report, uint64(len(poll.encoded)+len(age)))
+		report = append(report, poll.encoded...)
+		report = append(report, age...)
+		q.size -= len(poll.encoded) + framing
+		n++
 	}
 	q.polls = slices.Delete(q.polls, 0, n)
 	return report, 0

@@ -21,21 +21,22 @@ type schedule struct {
 	profiles []*agentlessv1.Profile
 	cancel   context.CancelFunc
 
-	// turn holds a value during a poll. It is shared with the schedule that this one replaces.
+	// turn holds a value during a poll, so that polls never overlap. It is shared with the schedule
+	// that this one replaces.
 	turn   chan struct{}
 	device *device
-	// hub is nil unless the source has many devices.
-	hub *hub
+	// runner is nil unless the source has a device set.
+	runner *setRunner
 
-	mu             sync.Mutex
-	stopped        bool
-	timer, repeats *time.Timer
-	due            time.Time
-	state          agentlessv1.PollState
-	repeated       *agentlessv1.Poll
+	mu                 sync.Mutex
+	stopped            bool
+	timer, repeatTimer *time.Timer
+	due                time.Time             // of the next poll
+	state              agentlessv1.PollState // of the last poll
+	lastPoll           *agentlessv1.Poll     // what repeat reports again
 }
 
-// start stops old, which may be nil, and has a source polled after wait.
+// start stops old, which may be nil, and returns a schedule that first polls the source after wait.
 func (s *Scheduler) start(ctx context.Context, old *schedule, task *agentlessv1.Task, profiles []*agentlessv1.Profile, wait time.Duration) *schedule {
 	ctx, cancel := context.WithCancel(ctx)
 	c := &schedule{Scheduler: s, task: task, profiles: profiles, cancel: cancel, turn: make(chan struct{}, 1), due: time.Now().Add(wait)}
@@ -56,19 +57,27 @@ func (c *schedule) stop() {
 	defer c.mu.Unlock()
 	c.stopped = true
 	c.timer.Stop()
-	if c.repeats != nil {
-		c.repeats.Stop()
+	if c.repeatTimer != nil {
+		c.repeatTimer.Stop()
 	}
 }
 
-// does tells whether c can go on for this work.
-func (c *schedule) does(task *agentlessv1.Task, profiles []*agentlessv1.Profile) bool {
+// matches reports whether c still runs, and with the same task and profiles. Profiles matter only
+// to SNMP sources.
+func (c *schedule) matches(task *agentlessv1.Task, profiles []*agentlessv1.Profile) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	same := func(a, b *agentlessv1.Profile) bool { return proto.Equal(a, b) }
-	return !c.stopped && proto.Equal(c.task, task) && (task.GetSource().GetKind() != "snmp" || slices.EqualFunc(c.profiles, profiles, same))
+	if c.stopped || !proto.Equal(c.task, task) {
+		return false
+	}
+	if task.GetSource().GetKind() != "snmp" {
+		return true
+	}
+	return slices.EqualFunc(c.profiles, profiles, func(a, b *agentlessv1.Profile) bool { return proto.Equal(a, b) })
 }
 
+// poll polls the source once, queues the result, and sets the timer for the next poll. The first
+// call opens the source.
 func (c *schedule) poll(ctx context.Context) {
 	c.turn <- struct{}{}
 	defer func() { <-c.turn }()
@@ -77,48 +86,50 @@ func (c *schedule) poll(ctx context.Context) {
 	}
 	if c.device == nil {
 		c.device = c.open(c.task, c.profiles)
-		if c.hub = c.hubOf(c.device); c.hub != nil {
-			c.hubs.Go(func() { c.hub.run(ctx, c.again) })
+		if c.runner = c.newSetRunner(c.device); c.runner != nil {
+			c.runners.Go(func() { c.runner.run(ctx, c.pollNow) })
 		}
 	}
 	p := c.device.poll(ctx)
 	p.Findings = nil
-	c.device.sent.keepIfNews(p, c.queue.Losses())
+	c.device.lastInventory.dropIfUnchanged(p, c.queue.Losses())
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ctx.Err() != nil { // the device had no fair chance
+	if ctx.Err() != nil { // the poll was interrupted, so its result says nothing about the device
 		return
 	}
 	every := max(source.Every(c.task.GetSource()), time.Second)
 	delay := min(maxDelay, every/5)
 	if p.GetState() != c.state {
-		c.state, delay = p.GetState(), 0
+		c.state = p.GetState()
+		delay = 0
 	}
-	if c.task.GetHeld() { // else it is open only for orders, and another poller reports it
+	if c.task.GetHeld() { // otherwise the source is open only for orders, and another poller reports it
 		c.queue.Add(p, delay)
-		if c.hub != nil {
-			c.hub.note(p)
+		if c.runner != nil {
+			c.runner.sourcePolled(p)
 		}
 	}
-	if c.hub != nil {
-		c.hub.offer(ctx, p)
+	if c.runner != nil {
+		c.runner.acceptOrders(ctx, p)
 	}
 	if every > source.RepeatEvery && c.task.GetHeld() {
-		c.repeated = &agentlessv1.Poll{Device: p.GetDevice(), State: p.GetState(), Reason: p.GetReason(), Series: p.GetSeries(), Address: p.GetAddress(), Repeated: true}
-		if c.repeats == nil {
-			c.repeats = time.AfterFunc(source.RepeatEvery, c.repeat)
+		c.lastPoll = &agentlessv1.Poll{Device: p.GetDevice(), State: p.GetState(), Reason: p.GetReason(), Series: p.GetSeries(), Address: p.GetAddress(), Repeated: true}
+		if c.repeatTimer == nil {
+			c.repeatTimer = time.AfterFunc(source.RepeatEvery, c.repeat)
 		}
-		c.repeats.Reset(source.RepeatEvery)
+		c.repeatTimer.Reset(source.RepeatEvery)
 	}
-	if c.due = c.next(c.task.GetSource().GetId(), c.due, every); time.Until(c.due) < 0 {
+	c.due = c.nextPoll(c.task.GetSource().GetId(), c.due, every)
+	if time.Until(c.due) < 0 {
 		c.due = time.Now()
 	}
 	c.timer.Reset(time.Until(c.due))
 }
 
-// again has the source polled at once, or after the poll that runs.
-func (c *schedule) again() {
+// pollNow has the source polled at once, or right after the poll that is running.
+func (c *schedule) pollNow() {
 	c.turn <- struct{}{}
 	defer func() { <-c.turn }()
 	c.mu.Lock()
@@ -129,21 +140,24 @@ func (c *schedule) again() {
 	}
 }
 
+// repeat reports the last poll again, for a source whose interval is longer than
+// source.RepeatEvery.
 func (c *schedule) repeat() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.stopped {
-		c.queue.Add(c.repeated, maxDelay)
-		c.repeats.Reset(source.RepeatEvery)
+		c.queue.Add(c.lastPoll, maxDelay)
+		c.repeatTimer.Reset(source.RepeatEvery)
 	}
 }
 
-// next is when the poll after the one due at last is due. It moves towards the source's place
-// by at most half an interval, since a rate needs some time between two readings. Places are
-// whole seconds where the interval allows, so that one wake-up serves several polls.
-func (s *Scheduler) next(id string, last time.Time, every time.Duration) time.Time {
+// nextPoll returns when a source is due after the poll that was due at last. Each source has an
+// offset within the interval, which follows from its ID. A poll moves towards that offset by at
+// most half an interval, since a rate needs some time between two readings. Offsets are whole
+// seconds where the interval allows, so that one wake-up serves several polls.
+func (s *Scheduler) nextPoll(id string, last time.Time, every time.Duration) time.Time {
 	step := min(time.Second, every/10)
-	place := step * time.Duration(int64(crc32.ChecksumIEEE([]byte(id)))%int64(every/step))
-	past := (last.Sub(s.epoch) + every - place) % every
-	return last.Add(every - min(past, every/2))
+	offset := step * time.Duration(int64(crc32.ChecksumIEEE([]byte(id)))%int64(every/step))
+	lateBy := (last.Sub(s.epoch) + every - offset) % every
+	return last.Add(every - min(lateBy, every/2))
 }

@@ -99,7 +99,7 @@ func (s *sweep) addresses() (out []netip.Addr) {
 			network = l.address.Masked()
 		}
 		end := network.Bits() < 31 && (a == network.Addr() || !network.Contains(a.Next()))
-		if !end && s.source.Dialer.Allows(a.String()) == nil {
+		if !end && s.source.Dialer.CheckHost(a.String()) == nil {
 			out = append(out, a)
 		}
 	}

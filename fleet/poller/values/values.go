@@ -60,7 +60,7 @@ func open(s kind.Source) (_ kind.Prober, err error) {
 		p.paths = append(p.paths, path)
 	}
 	if p.client, err = fetch.New(s); err == nil {
-		p.client.Default("Accept", "application/json")
+		p.client.SetDefaultHeader("Accept", "application/json")
 	}
 	return p, err
 }

@@ -52,7 +52,7 @@ func (l *login) get(stale string, open func() (string, error)) (_ string, err er
 	if l.token != "" && l.token != stale {
 		return l.token, nil
 	}
-	if err := l.logins.Wait(); err != nil {
+	if err := l.logins.CheckPause(); err != nil {
 		return "", cloud.Refuse("%v", err)
 	}
 	if l.token, err = open(); errors.Is(err, server.ErrRefused) {
@@ -154,7 +154,7 @@ func (s *soap) refusal(method, code, message string) error {
 
 // open logs in. Its calls go on after ctx has ended, since a login whose answer is lost cannot be ended.
 func (s *soap) open(ctx context.Context) (string, error) {
-	found, err := cloud.Patiently(ctx, func() (*cloud.Element, error) {
+	found, err := cloud.RetryThrottled(ctx, func() (*cloud.Element, error) {
 		found, _, err := s.post(ctx, "", "RetrieveServiceContent", ref("_this", "ServiceInstance", "ServiceInstance"))
 		return found, err
 	})
@@ -206,7 +206,7 @@ func (s *soap) read(ctx context.Context, method, manager, args string) (*cloud.E
 		return nil, err
 	}
 	typ := map[string]string{"propertyCollector": "PropertyCollector", "viewManager": "ViewManager", "perfManager": "PerformanceManager"}[manager]
-	return cloud.Patiently(ctx, func() (*cloud.Element, error) { return s.call(ctx, method, typ, content.Text(manager), args) })
+	return cloud.RetryThrottled(ctx, func() (*cloud.Element, error) { return s.call(ctx, method, typ, content.Text(manager), args) })
 }
 
 func (s *soap) logOut(ctx context.Context) {

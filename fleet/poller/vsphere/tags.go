@@ -115,7 +115,7 @@ func (t *tagging) send(ctx context.Context, token, method, path string, body fie
 
 // call makes a reading call below /tagging.
 func (t *tagging) call(ctx context.Context, method, path string, body fields) (gjson.Result, error) {
-	return cloud.Patiently(ctx, func() (gjson.Result, error) { return t.once(ctx, method, path, body) })
+	return cloud.RetryThrottled(ctx, func() (gjson.Result, error) { return t.once(ctx, method, path, body) })
 }
 
 // once makes a call below /tagging that is not repeated.

@@ -23,87 +23,105 @@ import (
 const (
 	// Timeout bounds a poll. The Client gives up sooner on a server that is silent.
 	Timeout = 2 * time.Minute
-	// An instance that has vanished is kept for keepOne, and for keepAll while none is listed.
-	keepOne, keepAll = time.Hour, 24 * time.Hour
-	// Polls that are throttled leave the last list in force for throttledFor, and for one poll at least.
-	throttledFor = 3 * time.Minute
-	// maxEvents bounds those of one instance that wait to be reported.
+	// keepMissing is how long an instance is kept after it has vanished from the provider's list.
+	keepMissing = time.Hour
+	// keepAllMissing replaces keepMissing while the list is empty.
+	keepAllMissing = 24 * time.Hour
+	// throttleGrace is how long the last list stays in force while polls are throttled. It always
+	// survives the first throttled poll.
+	throttleGrace = 3 * time.Minute
+	// maxEvents bounds the events of one instance that wait to be reported.
 	maxEvents = 300
-	// A state that should pass is a fault after passingFor. A provider may take unknownFor to learn a state.
-	passingFor, unknownFor = 30 * time.Minute, 20 * time.Second
+	// maxTransitional is how long a state such as starting may last before it is a fault.
+	maxTransitional = 30 * time.Minute
+	// unknownGrace is how long a provider may take to learn a machine's state.
+	unknownGrace = 20 * time.Second
 )
 
-// Values are those of one instance's series, by metric.
+// Values holds the measurements of one instance, by the metric's name.
 type Values map[string]float64
 
 // Provider is the API of a cloud or a hypervisor. One goroutine at a time calls List and then
-// Measure, while others call Machine. A part that cannot be read is noted in r.
+// Measure, while other goroutines call Machine. A section that cannot be read is recorded with
+// r.Unread.
 type Provider interface {
-	// List gives all instances, or an error.
+	// List returns all instances, or an error.
 	List(ctx context.Context, r *kind.Reading) ([]Instance, error)
-	// Measure gives the values of instances that run, by key.
+	// Measure returns the measurements of the running instances, by key.
 	Measure(ctx context.Context, r *kind.Reading, running []Instance) map[string]Values
 	// Machine reads one instance afresh.
 	Machine(ctx context.Context, ref string) (Machine, error)
-	// Release ends logins and connections. Nothing else runs meanwhile.
+	// Release ends logins and connections. No other method runs meanwhile.
 	Release(ctx context.Context)
 }
 
-// Account is the kind.Many of a Provider.
+// Account implements kind.DeviceSet on top of a Provider.
 type Account struct {
 	provider Provider
 	devices  *kind.Devices
-	// orders has a value for each order that is under way.
-	orders chan struct{}
-	// gate guards users, and is held while the provider is released.
+	// orderSlots holds a value for each order that is under way.
+	orderSlots chan struct{}
+	// gate is a lock that guards users, the number of running polls and orders. It is held while
+	// the provider is released.
 	gate  chan struct{}
 	users int
-	// listed is when the last poll had a list, and throttled whether one was throttled since.
-	listed    time.Time
+	// listedAt is when a poll last got a list, and throttled is whether a poll has been throttled
+	// since then.
+	listedAt  time.Time
 	throttled bool
-	// problems are the source's at the last list.
-	problems []*agentlessv1.Series
+	// lastProblems are the source's problems at the last list. A throttled poll repeats them.
+	lastProblems []*agentlessv1.Series
 
 	mu      sync.Mutex
-	entries map[string]*entry
-	// keyByRef has the keys of the last list, where machines are copyable.
+	entries map[string]*entry // by key
+	// keyByRef maps the references in the last list to keys. It is nil unless the provider's
+	// machines are Copyable.
 	keyByRef map[string]string
 }
 
 // entry is what is known of one instance.
 type entry struct {
-	// ref is empty until this poller has seen the instance.
-	ref, name, fault string
-	// These are as in Instance. passingSince is when passing last changed.
-	fingerprint, warning, whyUnknown, passing string
-	passingSince                              time.Time
-	inventory                                 *fleetv1.Inventory
-	values                                    Values
-	events                                    []*fleetv1.Event
-	// missing is since when the provider has not listed it, and until when it is kept then.
-	missing, until time.Time
-	// hasHistory tells that it was recalled or has changed, so that what controllers know is no news.
+	// ref is Instance.Ref. It is empty while the instance is known only from a controller.
+	ref         string
+	name, fault string
+	// These three are copied from Instance.
+	fingerprint, warning, whyUnknown string
+	// transitional is the state that should not last, if any, and transitionalSince is when it began.
+	transitional      string
+	transitionalSince time.Time
+	inventory         *fleetv1.Inventory
+	values            Values
+	events            []*fleetv1.Event
+	// missingSince is when the provider stopped listing the instance, or zero. removeAt is when it
+	// is then removed.
+	missingSince, removeAt time.Time
+	// hasHistory means that the instance was recalled or has changed, so that a difference to the
+	// controllers' inventory is no event.
 	hasHistory bool
-	// informed tells that it was recalled or has had an order, so that a recall may be out of date.
-	informed    bool
-	resize      progress
-	resizeSince time.Time
+	// ignoreRecall means that the instance was recalled before or has had a resize, so that a
+	// recall may be out of date about its identity and its resize.
+	ignoreRecall bool
+	resize       resizeState
+	resizeSince  time.Time
+	// New returns the prober of a source whose API is p.
 }
 
 // New makes the prober of a source.
 func New(s kind.Source, p Provider) *Account {
-	return &Account{provider: p, devices: s.Devices, orders: make(chan struct{}, maxOrders), gate: make(chan struct{}, 1), entries: map[string]*entry{}}
+	return &Account{provider: p, devices: s.Devices, orderSlots: make(chan struct{}, maxOrders), gate: make(chan struct{}, 1), entries: map[string]*entry{}}
 }
 
-// use keeps the provider's logins and connections until done is called.
-func (a *Account) use(ctx context.Context) (done func()) {
+// acquire keeps the provider's logins and connections open until release is called. The last user
+// releases the provider.
+func (a *Account) acquire(ctx context.Context) (release func()) {
 	a.gate <- struct{}{}
 	a.users++
 	<-a.gate
 	return func() {
 		a.gate <- struct{}{}
 		defer func() { <-a.gate }()
-		if a.users--; a.users == 0 {
+		a.users--
+		if a.users == 0 {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), Overtime)
 			defer cancel()
 			a.provider.Release(ctx)
@@ -113,12 +131,14 @@ func (a *Account) use(ctx context.Context) (done func()) {
 
 // Poll lists the instances, and then measures those that run.
 func (a *Account) Poll(ctx context.Context, r *kind.Reading) error {
-	defer a.use(ctx)()
+	release := a.acquire(ctx)
+	defer release()
 	list, err := a.provider.List(ctx, r)
-	if IsThrottled(err) && !a.listed.IsZero() && (!a.throttled || time.Since(a.listed) < throttledFor) {
+	inGrace := !a.throttled || time.Since(a.listedAt) < throttleGrace
+	if IsThrottled(err) && !a.listedAt.IsZero() && inGrace {
 		a.throttled = true
 		r.Unread("machines", err)
-		for _, s := range a.problems {
+		for _, s := range a.lastProblems {
 			r.Series = append(r.Series, proto.CloneOf(s))
 		}
 		return nil
@@ -126,12 +146,13 @@ func (a *Account) Poll(ctx context.Context, r *kind.Reading) error {
 	if err != nil {
 		return err
 	}
-	running, missing := a.update(list, !a.listed.IsZero(), r)
-	a.listed, a.throttled = time.Now(), false
-	a.problems = nil
+	running, missing := a.applyList(list, !a.listedAt.IsZero(), r)
+	a.listedAt = time.Now()
+	a.throttled = false
+	a.lastProblems = nil
 	for _, s := range r.Series {
 		if s.GetName() == series.DeviceProblem {
-			a.problems = append(a.problems, proto.CloneOf(s))
+			a.lastProblems = append(a.lastProblems, proto.CloneOf(s))
 		}
 	}
 	switch {
@@ -149,120 +170,138 @@ func (a *Account) Poll(ctx context.Context, r *kind.Reading) error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, i := range running {
-		if e := a.entries[i.Key]; e != nil && !maps.Equal(e.values, values[i.Key]) {
-			e.values = values[i.Key]
-			a.devices.Changed(i.Key, kind.Values)
+	for _, instance := range running {
+		if e := a.entries[instance.Key]; e != nil && !maps.Equal(e.values, values[instance.Key]) {
+			e.values = values[instance.Key]
+			a.devices.MarkChanged(instance.Key, kind.Values)
 		}
 	}
 	return nil
 }
 
-// update takes in a list. It gives those that run, and the number of those that are missing.
-func (a *Account) update(list []Instance, later bool, r *kind.Reading) (running []Instance, missing int) {
+// applyList updates the entries from the provider's list. It returns the running instances, and how
+// many known instances the list lacks. listedBefore is false for the first list, whose instances
+// are not announced as new.
+func (a *Account) applyList(list []Instance, listedBefore bool, r *kind.Reading) (running []Instance, missing int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.settleKeys(list)
+	a.assignKeys(list)
 	seen := make(map[string]bool, len(list))
-	for _, i := range list {
-		e := a.entries[i.Key]
-		if seen[i.Key] || e == nil && (i.State == Terminated || !a.devices.Changed(i.Key, kind.Urgent)) {
+	for _, instance := range list {
+		e := a.entries[instance.Key]
+		if seen[instance.Key] {
 			continue
 		}
-		seen[i.Key] = true
 		if e == nil {
-			e = &entry{}
-			a.entries[i.Key] = e
-			if later {
-				e.note(&fleetv1.Event{Kind: "vm.added", Summary: "virtual machine appeared"})
+			if instance.State == Terminated {
+				continue
+			}
+			if accepted := a.devices.MarkChanged(instance.Key, kind.Urgent); !accepted {
+				continue
 			}
 		}
-		if e.take(i) {
-			a.devices.Changed(i.Key, kind.Urgent)
+		seen[instance.Key] = true
+		if e == nil {
+			e = &entry{}
+			a.entries[instance.Key] = e
+			if listedBefore {
+				e.addEvents(&fleetv1.Event{Kind: "vm.added", Summary: "virtual machine appeared"})
+			}
 		}
-		if i.State == Running {
-			running = append(running, i)
+		if e.update(instance) {
+			a.devices.MarkChanged(instance.Key, kind.Urgent)
 		}
-		// The problem is the source's, since a device that is unknown has no series and no alerts.
-		if e.passing == Unknown && time.Since(e.passingSince) >= unknownFor {
+		if instance.State == Running {
+			running = append(running, instance)
+		}
+		// The problem belongs to the source, since a device that is unknown has no series and no
+		// alerts.
+		if e.transitional == Unknown && time.Since(e.transitionalSince) >= unknownGrace {
 			r.Problem(kind.Warning, "the provider does not know the state of "+e.name)
 		}
 	}
-	keep := keepOne
+	keep := keepMissing
 	if len(list) == 0 {
-		keep = keepAll
+		keep = keepAllMissing
 	}
 	for key, e := range a.entries {
 		switch {
 		case seen[key]:
-		case e.inventory.GetVm().GetState() == Terminated, !e.missing.IsZero() && time.Since(e.missing) >= keep:
+		case e.inventory.GetVm().GetState() == Terminated, !e.missingSince.IsZero() && time.Since(e.missingSince) >= keep:
 			delete(a.entries, key)
 			a.devices.Remove(key)
 		default:
 			missing++
-			if e.missing.IsZero() {
-				e.vanish()
-				a.devices.Changed(key, kind.Urgent)
+			if e.missingSince.IsZero() {
+				e.markMissing()
+				a.devices.MarkChanged(key, kind.Urgent)
 			}
-			e.until = e.missing.Add(keep)
+			e.removeAt = e.missingSince.Add(keep)
 		}
 	}
 	return running, missing
 }
 
-// take notes what the provider says now, and tells whether that is news.
-func (e *entry) take(i Instance) bool {
-	now, before := i.inventory(), e.inventory
-	if i.Tags == nil {
+// update replaces the entry by what the provider says now, and adds events for the differences. It
+// returns true if the change has to be reported at once.
+func (e *entry) update(instance Instance) bool {
+	now := instance.inventory()
+	before := e.inventory
+	if instance.Tags == nil {
 		now.Vm.Tags = before.GetVm().GetTags()
 	}
-	if i.State != Running {
+	if instance.State != Running {
 		e.values = nil
 	}
-	if passing := i.passing(); passing != e.passing {
-		e.passing = passing
-		e.passingSince = time.Now()
+	if transitional := instance.transitionalState(); transitional != e.transitional {
+		e.transitional = transitional
+		e.transitionalSince = time.Now()
 	}
-	if i.Fault == "" && e.passing != "" && e.passing != Unknown && time.Since(e.passingSince) > passingFor {
-		i.Fault = fmt.Sprintf("it has been in the state %s for over %.0f minutes", e.passing, passingFor.Minutes())
+	if instance.Fault == "" && e.transitional != "" && e.transitional != Unknown && time.Since(e.transitionalSince) > maxTransitional {
+		instance.Fault = fmt.Sprintf("it has been in the state %s for over %.0f minutes", e.transitional, maxTransitional.Minutes())
 	}
-	name, fault := kind.Text(cmp.Or(i.Name, e.name, i.Key)), kind.Text(i.Fault)
-	news := e.ref == "" || !e.missing.IsZero() || name != e.name || fault != e.fault || i.Warning != e.warning || !proto.Equal(before, now)
-	if e.outlivesResize(i.State) {
-		e.setResize(finished)
-		news = true
+	name := kind.Text(cmp.Or(instance.Name, e.name, instance.Key))
+	fault := kind.Text(instance.Fault)
+	appeared := e.ref == "" || !e.missingSince.IsZero()
+	changed := appeared || name != e.name || fault != e.fault || instance.Warning != e.warning || !proto.Equal(before, now)
+	if e.endsInterruptedResize(instance.State) {
+		e.setResize(resizeFinished)
+		changed = true
 	}
-	e.fingerprint = i.Fingerprint
-	e.warning = i.Warning
-	e.whyUnknown = i.WhyUnknown
-	if news && before != nil {
-		e.note(changes(before.GetVm(), now.GetVm())...)
+	e.fingerprint = instance.Fingerprint
+	e.warning = instance.Warning
+	e.whyUnknown = instance.WhyUnknown
+	if changed && before != nil {
+		e.addEvents(changeEvents(before.GetVm(), now.GetVm())...)
 		e.hasHistory = true
 	}
-	e.ref = i.Ref
+	e.ref = instance.Ref
 	e.name = name
 	e.fault = fault
 	e.inventory = now
-	e.missing = time.Time{}
-	return news
+	e.missingSince = time.Time{}
+	return changed
 }
 
-func (e *entry) vanish() {
-	if was := e.inventory.GetVm().GetState(); was != Unknown || e.ref != "" { // or else an earlier poller has said it
-		e.note(&fleetv1.Event{Kind: "vm.removed", Before: was, Summary: "virtual machine is no longer listed by its provider"})
+// markMissing records that the provider no longer lists the instance.
+func (e *entry) markMissing() {
+	if was := e.inventory.GetVm().GetState(); was != Unknown || e.ref != "" { // otherwise an earlier poller has reported the event
+		e.addEvents(&fleetv1.Event{Kind: "vm.removed", Before: was, Summary: "virtual machine is no longer listed by its provider"})
 	}
-	e.inventory.Vm.State, e.inventory.Vm.OpenPortsKnown = Unknown, false
-	e.missing = time.Now()
+	e.inventory.Vm.State = Unknown
+	e.inventory.Vm.OpenPortsKnown = false
+	e.missingSince = time.Now()
 	e.values = nil
 	e.hasHistory = true
 }
 
-func (e *entry) note(events ...*fleetv1.Event) {
+// addEvents queues events for the next Read, and drops the oldest beyond maxEvents.
+func (e *entry) addEvents(events ...*fleetv1.Event) {
 	e.events = append(e.events, events...)
 	e.events = e.events[max(0, len(e.events)-maxEvents):]
 }
 
-// Read tells how an instance was at the last poll.
+// Read implements kind.DeviceSet. It describes an instance as it was at the last poll.
 func (a *Account) Read(key string, r *kind.Reading) kind.Status {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -273,36 +312,41 @@ func (a *Account) Read(key string, r *kind.Reading) kind.Status {
 	r.Inventory = proto.CloneOf(e.inventory)
 	r.Events = e.events
 	e.events = nil
-	r.Inventory.Vm.ResizeUnfinished = e.resize != finished
-	s := e.status()
-	if s.State == agentlessv1.PollState_POLL_STATE_ONLINE {
+	r.Inventory.Vm.ResizeUnfinished = e.resize != resizeFinished
+	status := e.status()
+	if status.State == agentlessv1.PollState_POLL_STATE_ONLINE {
 		if e.warning != "" {
 			r.Problem(kind.Warning, kind.Text(e.warning))
 		}
-		if e.resize == interrupted {
+		if e.resize == resizeInterrupted {
 			r.Problem(kind.Warning, "a resize was interrupted, and the machine may still shut down")
 		}
 	}
-	if state := e.inventory.GetVm().GetState(); s.State != agentlessv1.PollState_POLL_STATE_UNKNOWN && state != Unknown {
+	if state := e.inventory.GetVm().GetState(); status.State != agentlessv1.PollState_POLL_STATE_UNKNOWN && state != Unknown {
 		r.AddBool(series.PowerOn, state == Running)
 	}
 	for _, metric := range slices.Sorted(maps.Keys(e.values)) {
 		r.Add(metric, e.values[metric])
 	}
 	for _, nic := range e.inventory.GetInterfaces() {
-		if s.Address == "" && len(nic.GetAddresses()) > 0 {
-			s.Address, _, _ = strings.Cut(nic.GetAddresses()[0], "/")
+		if status.Address == "" && len(nic.GetAddresses()) > 0 {
+			status.Address, _, _ = strings.Cut(nic.GetAddresses()[0], "/")
 		}
 	}
-	return s
+	return status
 }
 
+// status maps the instance's state to that of a device. A machine that somebody has stopped is
+// offline, but raises no alert.
 func (e *entry) status() kind.Status {
 	s := kind.Status{Name: e.name, State: agentlessv1.PollState_POLL_STATE_OFFLINE}
-	unknown := func(why string) { s.State, s.Reason = agentlessv1.PollState_POLL_STATE_UNKNOWN, why }
+	unknown := func(why string) {
+		s.State = agentlessv1.PollState_POLL_STATE_UNKNOWN
+		s.Reason = why
+	}
 	switch state := e.inventory.GetVm().GetState(); {
-	case !e.missing.IsZero():
-		unknown("its provider no longer lists it; unless it returns, it is removed on " + e.until.UTC().Format("2006-01-02 at 15:04 UTC"))
+	case !e.missingSince.IsZero():
+		unknown("its provider no longer lists it; unless it returns, it is removed on " + e.removeAt.UTC().Format("2006-01-02 at 15:04 UTC"))
 	case e.ref == "":
 		unknown("this poller has not seen it yet")
 	case e.fault != "":
@@ -313,40 +357,42 @@ func (e *entry) status() kind.Status {
 		unknown("it is starting")
 	case state == Unknown:
 		unknown(cmp.Or(e.whyUnknown, "its provider does not know its state"))
-	case e.resize == interrupted:
+	case e.resize == resizeInterrupted:
 		s.Reason = "a resize has stopped it and could not start it again; try: warren wake"
 	default:
-		s.Reason, s.Stopped = "it is "+state, true
+		s.Reason = "it is " + state
+		s.Stopped = true
 	}
 	return s
 }
 
-// Recall notes an instance that controllers know, so that its changes and its vanishing are noticed.
+// Recall implements kind.DeviceSet. It records an instance that the controllers know, so that this
+// poller notices when it has changed or vanished.
 func (a *Account) Recall(known *agentlessv1.KnownDevice) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	inv := known.GetInventory()
 	key := inv.GetOrigin().GetKey()
 	if known.GetGone() {
-		if e := a.entries[key]; e != nil && (e.ref == "" || !e.missing.IsZero()) {
+		if e := a.entries[key]; e != nil && (e.ref == "" || !e.missingSince.IsZero()) {
 			delete(a.entries, key)
 			a.devices.Remove(key)
 		}
 		return
 	}
-	a.unmaskCopy(inv)
+	a.rekeyMistakenCopy(inv)
 	switch e := a.entries[key]; {
 	case e == nil:
-		if a.devices.Changed(key, kind.NoNews) {
+		if a.devices.MarkChanged(key, kind.NoChange) {
 			a.entries[key] = &entry{name: inv.GetOrigin().GetName(), hasHistory: true, inventory: proto.CloneOf(&fleetv1.Inventory{
 				Vm: cmp.Or(inv.GetVm(), &fleetv1.VirtualMachine{}), Hardware: inv.GetHardware(), Interfaces: inv.GetInterfaces(), Hostname: inv.GetHostname(),
 			})}
 		}
-	case !e.hasHistory && inv.GetVm() != nil: // the first poll was quicker
+	case !e.hasHistory && inv.GetVm() != nil: // the first poll came before the recall
 		e.hasHistory = true
-		if events := changes(inv.GetVm(), e.inventory.GetVm()); len(events) > 0 {
-			e.note(events...)
-			a.devices.Changed(key, kind.Urgent)
+		if events := changeEvents(inv.GetVm(), e.inventory.GetVm()); len(events) > 0 {
+			e.addEvents(events...)
+			a.devices.MarkChanged(key, kind.Urgent)
 		}
 	}
 	e := a.entries[key]
@@ -355,20 +401,21 @@ func (a *Account) Recall(known *agentlessv1.KnownDevice) {
 	}
 	if e.name == key && e.whyUnknown != "" { // the provider has given no name
 		e.name = cmp.Or(inv.GetOrigin().GetName(), key)
-		a.devices.Changed(key, kind.Urgent)
+		a.devices.MarkChanged(key, kind.Urgent)
 	}
 	if e.inheritsResize(inv.GetVm()) {
-		e.setResize(interrupted)
-		a.devices.Changed(key, kind.Urgent)
+		e.setResize(resizeInterrupted)
+		a.devices.MarkChanged(key, kind.Urgent)
 	}
-	e.informed = true
+	e.ignoreRecall = true
 }
 
-// refOf is what the provider calls an instance that it has listed, and which machine that was.
-func (a *Account) refOf(key string) (string, identity, error) {
+// lookUp returns the provider's reference for an instance, and the identity of the machine that had
+// it in the last list. It fails if the instance was not in that list.
+func (a *Account) lookUp(key string) (string, identity, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if e := a.entries[key]; e != nil && e.ref != "" && e.missing.IsZero() {
+	if e := a.entries[key]; e != nil && e.ref != "" && e.missingSince.IsZero() {
 		return e.ref, e.identity(), nil
 	}
 	return "", identity{}, errors.New("the provider does not list this machine, so nothing was sent")

@@ -50,9 +50,9 @@ func TestChangesAreEventsOnce(t *testing.T) {
 	f, a := open(t, nil, i)
 	a.Online()
 	expectEvents(t, a.Machine("a"))
-	a.Devices.Take()
+	a.Devices.TakeChanges()
 	a.Online()
-	if len(a.Devices.Take()) > 0 {
+	if len(a.Devices.TakeChanges()) > 0 {
 		t.Error("a poll that finds the same is news")
 	}
 	i.State = cloud.Stopped
@@ -60,7 +60,7 @@ func TestChangesAreEventsOnce(t *testing.T) {
 	i.Tags = map[string]string{"env": "prod", "team": "web"}
 	f.put(i, vm("b", cloud.Running))
 	a.Online()
-	if a.Devices.Take()["a"] != kind.Urgent {
+	if a.Devices.TakeChanges()["a"] != kind.Urgent {
 		t.Error("the change is not urgent")
 	}
 	expectEvents(t, a.Machine("a"), "state running -> stopped", "size small -> large", "tag env test -> prod", "tag old removed", "tag team=web added")
@@ -97,7 +97,7 @@ func TestAnInstanceThatVanishesIsUnknownAndThenRemoved(t *testing.T) {
 		a.Expect("returns", "online")
 		time.Sleep(time.Minute)
 		a.Online()
-		if !slices.Equal(a.Devices.Keys(), []string{"returns", "stays"}) || a.Devices.Take()["goes"] != kind.Gone {
+		if !slices.Equal(a.Devices.Keys(), []string{"returns", "stays"}) || a.Devices.TakeChanges()["goes"] != kind.Gone {
 			t.Errorf("the devices are %q", a.Devices.Keys())
 		}
 	})

@@ -27,7 +27,7 @@ func TestAListCannotGoOnForEver(t *testing.T) {
 func TestThrottledCallsBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls []time.Time
-		_, err := Patiently(t.Context(), func() (int, error) { calls = append(calls, time.Now()); return 0, &Refusal{Throttled: true} })
+		_, err := RetryThrottled(t.Context(), func() (int, error) { calls = append(calls, time.Now()); return 0, &Refusal{Throttled: true} })
 		if !IsThrottled(err) || len(calls) != 4 || calls[3].Sub(calls[2]) < 2*calls[1].Sub(calls[0]) || calls[1].Equal(calls[0]) {
 			t.Errorf("%v after calls at %v", err, calls)
 		}

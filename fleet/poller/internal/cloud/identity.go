@@ -12,7 +12,7 @@ import (
 // errReplaced is wrapped by the error of an order whose reference has passed to another machine.
 var errReplaced = errors.New("another machine has taken its place")
 
-// identity is what tells a machine from others. What is empty is not known.
+// identity holds what distinguishes a machine from others. An empty field is not known.
 type identity struct{ name, serial, fingerprint string }
 
 func (i Instance) identity() identity {
@@ -23,12 +23,13 @@ func (e *entry) identity() identity {
 	return identity{name: e.name, serial: e.inventory.GetHardware().GetSerial(), fingerprint: e.fingerprint}
 }
 
+// differ reports whether two values are both known and not equal.
 func differ(a, b string) bool { return a != "" && b != "" && a != b }
 
-// confirm checks that the machine which was just read is the one of the order, and adds what was
-// not known of it. A new name counts until a command has gone out, and after that only where
-// nothing else tells.
-func (id *identity) confirm(now identity, commanded bool) error {
+// confirmAndLearn checks that the machine which was just read is the one that the order is for, and
+// fills in the serial and the fingerprint if they were not known. A different name fails the check
+// until a command has gone out, and after that only if neither serial nor fingerprint is known.
+func (id *identity) confirmAndLearn(now identity, commanded bool) error {
 	mayRename := commanded && id.serial+id.fingerprint != ""
 	switch {
 	case differ(id.name, now.name) && !mayRename:
@@ -41,15 +42,17 @@ func (id *identity) confirm(now identity, commanded bool) error {
 	return nil
 }
 
-// isSame tells whether two machines that have had the same reference are one.
+// isSame reports whether two machines that have had the same reference are the same machine.
 func (id identity) isSame(other identity) bool {
 	if id.serial+other.serial != "" {
 		return id.serial == other.serial
 	}
-	return id.name == other.name || id.fingerprint != "" && id.fingerprint == other.fingerprint
+	sameFingerprint := id.fingerprint != "" && id.fingerprint == other.fingerprint
+	return id.name == other.name || sameFingerprint
 }
 
-// reference is empty unless the machine is copyable. e may be nil.
+// reference returns the provider's reference as the inventory has it. It is empty unless the
+// machine is Copyable. e may be nil.
 func (e *entry) reference() string {
 	if e == nil {
 		return ""
@@ -57,66 +60,75 @@ func (e *entry) reference() string {
 	return e.inventory.GetVm().GetReference()
 }
 
-// settleKeys gives each copy in a list its reference as its key, for as long as it exists. Of
-// machines that are new and share a key, the first counts as the original. a.mu is held.
-func (a *Account) settleKeys(list []Instance) {
+// assignKeys makes the keys in a list unique, for providers whose copies of a machine can have the
+// key of their original. A copy gets its reference as its key, for as long as it exists. Of new
+// machines that share a key, the first counts as the original. The caller holds a.mu.
+func (a *Account) assignKeys(list []Instance) {
 	if len(list) == 0 || !list[0].Copyable {
 		return
 	}
-	before := make(map[string]string, len(a.entries))
+	previousKeys := make(map[string]string, len(a.entries))
 	for key, e := range a.entries {
-		if before[e.reference()] == "" || e.missing.IsZero() {
-			before[e.reference()] = key
+		if previousKeys[e.reference()] == "" || e.missingSince.IsZero() {
+			previousKeys[e.reference()] = key
 		}
 	}
 	keys := make(map[string]string, len(list))
 	taken := make(map[string]bool, len(list))
-	for _, i := range list {
-		switch asCopy := a.entries[i.Ref]; {
-		case asCopy != nil && asCopy.identity().isSame(i.identity()):
-			keys[i.Ref] = i.Ref
-		case a.entries[i.Key].reference() == i.Ref:
-			keys[i.Ref] = i.Key
-		case i.Key == i.Ref: // its UUID cannot be read now
-			keys[i.Ref] = cmp.Or(before[i.Ref], i.Ref)
+	// First, machines that are known keep their keys.
+	for _, instance := range list {
+		switch asCopy := a.entries[instance.Ref]; {
+		case asCopy != nil && asCopy.identity().isSame(instance.identity()):
+			keys[instance.Ref] = instance.Ref
+		case a.entries[instance.Key].reference() == instance.Ref:
+			keys[instance.Ref] = instance.Key
+		case instance.Key == instance.Ref: // its UUID cannot be read now
+			keys[instance.Ref] = cmp.Or(previousKeys[instance.Ref], instance.Ref)
 		}
-		taken[keys[i.Ref]] = true
+		taken[keys[instance.Ref]] = true
 	}
-	for n, i := range list {
-		if keys[i.Ref] == "" {
-			keys[i.Ref] = i.Key
+	// Then each new machine gets its own key, unless that belongs to another machine.
+	for n, instance := range list {
+		if keys[instance.Ref] == "" {
+			keys[instance.Ref] = instance.Key
 			// A machine that is registered again gets a new reference, and keeps its name.
-			if owner := a.entries[i.Key]; taken[i.Key] || owner.reference() != "" && owner.name != kind.Text(i.Name) {
-				keys[i.Ref] = i.Ref
+			owner := a.entries[instance.Key]
+			ownedByOther := owner.reference() != "" && owner.name != kind.Text(instance.Name)
+			if taken[instance.Key] || ownedByOther {
+				keys[instance.Ref] = instance.Ref
 			}
-			taken[keys[i.Ref]] = true
+			taken[keys[instance.Ref]] = true
 		}
-		list[n].Key = keys[i.Ref]
+		list[n].Key = keys[instance.Ref]
 	}
 	a.keyByRef = keys
 }
 
-// unmaskCopy corrects a first poll that was quicker than the recall of a device, and so has taken
-// a copy for its original. a.mu is held.
-func (a *Account) unmaskCopy(known *fleetv1.Inventory) {
+// rekeyMistakenCopy corrects a first poll that came before the recall of a device, and has
+// therefore given a copy the key of its original. The caller holds a.mu.
+func (a *Account) rekeyMistakenCopy(known *fleetv1.Inventory) {
 	key := known.GetOrigin().GetKey()
 	recalled := identity{name: known.GetOrigin().GetName(), serial: known.GetHardware().GetSerial()}
 	if e := a.entries[key]; e != nil { // the original is recalled
-		if !e.informed && e.ref != "" && differ(e.reference(), known.GetVm().GetReference()) && e.name != recalled.name {
-			a.keyByReference(key)
+		if !e.ignoreRecall && e.ref != "" && differ(e.reference(), known.GetVm().GetReference()) && e.name != recalled.name {
+			a.moveToReference(key)
 		}
 		return
 	}
-	wrong := a.keyByRef[key] // the copy is recalled
-	if e := a.entries[wrong]; e != nil && e.identity().isSame(recalled) && a.keyByReference(wrong) {
-		a.devices.Remove(wrong)
+	mistakenKey := a.keyByRef[key] // the copy is recalled
+	e := a.entries[mistakenKey]
+	if e == nil || !e.identity().isSame(recalled) {
+		return
+	}
+	if moved := a.moveToReference(mistakenKey); moved {
+		a.devices.Remove(mistakenKey)
 	}
 }
 
-// keyByReference moves an entry, unless the source is full.
-func (a *Account) keyByReference(key string) bool {
+// moveToReference makes an entry's reference its key. It returns false if the device set is full.
+func (a *Account) moveToReference(key string) bool {
 	e := a.entries[key]
-	if !a.devices.Changed(e.ref, kind.Urgent) {
+	if !a.devices.MarkChanged(e.ref, kind.Urgent) {
 		return false
 	}
 	delete(a.entries, key)

@@ -24,28 +24,35 @@ const (
 	Unknown    = "unknown"
 )
 
-// maxListed bounds the tags, interfaces and addresses of one instance, and maxPorts its open ports.
-const maxListed, maxPorts = 100, 1000
+const (
+	// maxListed bounds the tags and the interfaces of one instance, and the addresses of one interface.
+	maxListed = 100
+	// maxPorts bounds the open ports of one instance.
+	maxPorts = 1000
+)
 
-// Instance is a machine as its provider describes it. Its texts are as they came.
+// Instance is a machine as its provider describes it. Its texts have not been made safe to show.
 type Instance struct {
-	// Key lasts, and Ref is what the provider's calls take.
+	// Key identifies the machine for its whole life. Ref is the reference that the provider's calls
+	// take, which can change or pass to another machine.
 	Key, Ref, Name string
-	// Copyable tells that this provider's copies can have the Key of their original. Where it
-	// cannot read a Key, it gives the Ref.
+	// Copyable means that with this provider a copy of a machine can have the Key of its original.
+	// Where such a provider cannot read a Key, it gives the Ref instead.
 	Copyable bool
-	// Fingerprint tells it, as Serial does, from a machine that gets its Ref later.
+	// Fingerprint, like Serial, distinguishes the machine from another one that gets its Ref later.
 	Fingerprint string
 	State       string
-	// Fault says why it is down or impaired although nobody has asked for that, and Warning
-	// what else is not known to be healthy while it runs.
+	// Fault says why the machine is down or impaired although nobody has asked for that. Warning
+	// says what else is not known to be healthy while it runs.
 	Fault, Warning string
-	// Passing is the provider's word for a state that is healthy only if it does not last.
-	Passing string
-	// WhyUnknown explains the state Unknown, where the provider reports the cause as a problem of the source.
+	// Transitional is the provider's word for a state that is healthy only if it does not last.
+	Transitional string
+	// WhyUnknown explains the state Unknown. It is set where the provider reports the cause as a
+	// problem of the source.
 	WhyUnknown string
 	Size       Size
-	// ResizeStops tells that it has to be stopped to grow, and HotPlug that some growth needs no stop.
+	// ResizeStops means that the machine has to be stopped to grow, and HotPlug that some growth
+	// needs no stop.
 	ResizeStops, HotPlug bool
 	// StopRisk says what a stop can destroy.
 	StopRisk              string
@@ -58,15 +65,15 @@ type Instance struct {
 	OpenPorts []string
 }
 
-// Interface is a network adapter. An address may have the length of its prefix.
+// Interface is a network adapter. An address may be followed by the length of its prefix.
 type Interface struct {
 	Name, MAC string
 	Addresses []string
 }
 
-// Size is that of an instance. In a request, what is zero stays as it is.
+// Size is the size of an instance. In a request, a zero field means that the value stays as it is.
 type Size struct {
-	// Type is a cloud's name for it.
+	// Type is a cloud's name for the size.
 	Type string
 	// Memory is in MiB.
 	CPUs, Memory int
@@ -90,22 +97,24 @@ func (s Size) String() string {
 	return strings.Join(parts, ", ")
 }
 
-// has tells whether s is what a request asks for.
-func (s Size) has(want Size) bool {
+// satisfies reports whether s has every value that the request want sets.
+func (s Size) satisfies(want Size) bool {
 	return s == Size{cmp.Or(want.Type, s.Type), cmp.Or(want.CPUs, s.CPUs), cmp.Or(want.Memory, s.Memory)}
 }
 
-// Unlisted is the Fault or the Warning about a word of the provider that is not listed as healthy.
+// Unlisted returns the Fault or Warning for a provider's word that is not listed as healthy.
 func Unlisted(what, word string) string {
 	return fmt.Sprintf("%s is %.40q, which is not known to be healthy", what, word)
 }
 
-// passing is the word for a state that should not last, or empty.
-func (i Instance) passing() string {
-	if i.State == Starting || i.State == Stopping || i.State == Unknown && i.Fault+i.WhyUnknown == "" {
+// transitionalState returns the name of the instance's state if that should not last, and otherwise
+// "".
+func (i Instance) transitionalState() string {
+	unexplained := i.State == Unknown && i.Fault == "" && i.WhyUnknown == ""
+	if i.State == Starting || i.State == Stopping || unexplained {
 		return i.State
 	}
-	return i.Passing
+	return i.Transitional
 }
 
 // inventory describes i in texts that are safe to show.
@@ -122,62 +131,66 @@ func (i Instance) inventory() *fleetv1.Inventory {
 		Vendor: kind.Text(i.Vendor), Model: kind.Text(i.Model), Serial: kind.Text(i.Serial), Virtual: true,
 		Cores: uint32(max(i.Size.CPUs, 0)), MemoryBytes: uint64(max(i.Size.Memory, 0)) << 20,
 	}}
-	for _, key := range first(inv, "tags", maxListed, slices.Sorted(maps.Keys(i.Tags))) {
+	for _, key := range truncate(inv, "tags", maxListed, slices.Sorted(maps.Keys(i.Tags))) {
 		vm.Tags[kind.Text(key)] = kind.Text(i.Tags[key])
 	}
-	for _, port := range first(inv, "open_ports", maxPorts, slices.Compact(slices.Sorted(slices.Values(i.OpenPorts)))) {
+	for _, port := range truncate(inv, "open_ports", maxPorts, slices.Compact(slices.Sorted(slices.Values(i.OpenPorts)))) {
 		vm.OpenPorts = append(vm.OpenPorts, kind.Text(port))
 	}
-	for _, nic := range first(inv, "interfaces", maxListed, i.Interfaces) {
-		out := &fleetv1.NetworkInterface{Name: kind.Text(nic.Name), Mac: kind.Text(strings.ToLower(nic.MAC)), Up: i.State == Running}
+	for _, nic := range truncate(inv, "interfaces", maxListed, i.Interfaces) {
+		adapter := &fleetv1.NetworkInterface{Name: kind.Text(nic.Name), Mac: kind.Text(strings.ToLower(nic.MAC)), Up: i.State == Running}
 		for _, text := range nic.Addresses {
-			p, err := netip.ParsePrefix(text)
-			if a, notOne := netip.ParseAddr(text); notOne == nil {
-				p, err = netip.PrefixFrom(a, a.BitLen()), nil
+			prefix, err := netip.ParsePrefix(text)
+			if address, addressErr := netip.ParseAddr(text); addressErr == nil {
+				prefix = netip.PrefixFrom(address, address.BitLen())
+				err = nil
 			}
-			if err == nil && p.Addr().IsGlobalUnicast() && len(out.Addresses) <= maxListed && !slices.Contains(out.Addresses, p.String()) {
-				out.Addresses = append(out.Addresses, p.String())
+			if err == nil && prefix.Addr().IsGlobalUnicast() && len(adapter.Addresses) <= maxListed && !slices.Contains(adapter.Addresses, prefix.String()) {
+				adapter.Addresses = append(adapter.Addresses, prefix.String())
 			}
 		}
-		out.Addresses = first(inv, "addresses", maxListed, out.Addresses)
-		inv.Interfaces = append(inv.Interfaces, out)
+		adapter.Addresses = truncate(inv, "addresses", maxListed, adapter.Addresses)
+		inv.Interfaces = append(inv.Interfaces, adapter)
 	}
 	return inv
 }
 
-// first cuts a list to its limit, and says so in the inventory.
-func first[T any](inv *fleetv1.Inventory, section string, limit int, list []T) []T {
+// truncate cuts a list to its limit, and records the cut in the inventory as an unread section.
+func truncate[T any](inv *fleetv1.Inventory, section string, limit int, list []T) []T {
 	if len(list) > limit {
 		inv.Unread = append(inv.Unread, &fleetv1.UnreadSection{Section: section, Cause: "failed", Reason: fmt.Sprintf("only the first %d are kept", limit)})
 	}
 	return list[:min(len(list), limit)]
 }
 
-// changes are the events between two descriptions of a machine.
-func changes(before, after *fleetv1.VirtualMachine) (out []*fleetv1.Event) {
-	for _, c := range [][3]string{{"state", before.GetState(), after.GetState()}, {"size", before.GetSize(), after.GetSize()}} {
-		if c[1] != c[2] && c[1] != "" && c[2] != "" {
-			out = append(out, &fleetv1.Event{Kind: "vm.changed", Subject: c[0], Before: c[1], After: c[2], Summary: kind.Text(c[0] + " " + c[1] + " -> " + c[2])})
+// changeEvents returns an event for each difference in state, size and tags between two
+// descriptions of a machine.
+func changeEvents(before, after *fleetv1.VirtualMachine) (events []*fleetv1.Event) {
+	compare := func(subject, was, now string) {
+		if was != now && was != "" && now != "" {
+			events = append(events, &fleetv1.Event{Kind: "vm.changed", Subject: subject, Before: was, After: now, Summary: kind.Text(subject + " " + was + " -> " + now)})
 		}
 	}
+	compare("state", before.GetState(), after.GetState())
+	compare("size", before.GetSize(), after.GetSize())
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(before.GetTags())), maps.Keys(after.GetTags()))
 	slices.Sort(keys)
 	for _, key := range slices.Compact(keys) {
 		was, had := before.GetTags()[key]
-		is, has := after.GetTags()[key]
-		e := &fleetv1.Event{Subject: key, Before: was, After: is}
+		now, has := after.GetTags()[key]
+		e := &fleetv1.Event{Subject: key, Before: was, After: now}
 		switch {
 		case !had:
-			e.Kind, e.Summary = "tag.added", "tag "+strings.TrimSuffix(key+"="+is, "=")+" added"
+			e.Kind, e.Summary = "tag.added", "tag "+strings.TrimSuffix(key+"="+now, "=")+" added"
 		case !has:
 			e.Kind, e.Summary = "tag.removed", "tag "+strings.TrimSuffix(key+"="+was, "=")+" removed"
-		case was != is:
-			e.Kind, e.Summary = "tag.changed", "tag "+key+" "+was+" -> "+is
+		case was != now:
+			e.Kind, e.Summary = "tag.changed", "tag "+key+" "+was+" -> "+now
 		default:
 			continue
 		}
 		e.Summary = kind.Text(e.GetSummary())
-		out = append(out, e)
+		events = append(events, e)
 	}
-	return out
+	return events
 }

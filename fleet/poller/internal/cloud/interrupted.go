@@ -7,36 +7,36 @@ import (
 	"warren/fleet/poller/kind"
 )
 
-// progress is how far a resize is that stops its machine. Controllers keep whether it is
-// finished, so that the next poller knows of one whose poller has died.
+// resizeState is the progress of a resize that stops its machine. Controllers store whether it is
+// finished, so that the next poller learns of a resize whose poller has died.
 //
-//	finished ── before the shutdown ──> underWay ── the machine runs again ──> finished
+//	finished ── before the shutdown ──> under way ── the machine runs again ──> finished
 //	                                       │
 //	                            a failure, or a new poller
 //	                                       v
-//	                                  interrupted ── it starts, does not stop in time,
+//	                                  interrupted ── the machine starts, does not stop in time,
 //	                                                 or somebody switches its power ──> finished
-type progress int
+type resizeState int
 
 const (
-	finished progress = iota
-	underWay
-	interrupted
+	resizeFinished resizeState = iota
+	resizeUnderWay
+	resizeInterrupted
 )
 
-func (e *entry) setResize(p progress) {
-	e.resize = p
+func (e *entry) setResize(state resizeState) {
+	e.resize = state
 	e.resizeSince = time.Now()
-	e.informed = true
+	e.ignoreRecall = true
 }
 
-// noteResize sets the progress of an instance's resize.
-func (a *Account) noteResize(key string, p progress) {
+// recordResize sets the state of an instance's resize, and has it reported.
+func (a *Account) recordResize(key string, state resizeState) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if e := a.entries[key]; e != nil {
-		e.setResize(p)
-		a.devices.Changed(key, kind.Urgent)
+		e.setResize(state)
+		a.devices.MarkChanged(key, kind.Urgent)
 	}
 }
 
@@ -44,27 +44,28 @@ func (a *Account) noteResize(key string, p progress) {
 func (a *Account) clearInterrupted(key string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if e := a.entries[key]; e != nil && e.resize == interrupted {
-		e.setResize(finished)
-		a.devices.Changed(key, kind.Urgent)
+	if e := a.entries[key]; e != nil && e.resize == resizeInterrupted {
+		e.setResize(resizeFinished)
+		a.devices.MarkChanged(key, kind.Urgent)
 	}
 }
 
-// hasStarted tells whether a change of state shows that a shutdown is over and undone.
+// hasStarted reports whether a change of state shows that the machine has started after a stop.
 func hasStarted(before, now string) bool {
 	return now == Running && (before == Stopped || before == Starting)
 }
 
-// outlivesResize tells whether a state ends an interrupted resize. A machine that still runs
-// may be shutting down, for as long as a step may take.
-func (e *entry) outlivesResize(state string) bool {
-	if e.resize != interrupted {
+// endsInterruptedResize reports whether the machine's new state ends an interrupted resize. A
+// machine that has never stopped may still be shutting down, until stepTimeout has passed.
+func (e *entry) endsInterruptedResize(state string) bool {
+	if e.resize != resizeInterrupted {
 		return false
 	}
-	return hasStarted(e.inventory.GetVm().GetState(), state) || state == Running && time.Since(e.resizeSince) > patience
+	neverStopped := state == Running && time.Since(e.resizeSince) > stepTimeout
+	return hasStarted(e.inventory.GetVm().GetState(), state) || neverStopped
 }
 
-// inheritsResize tells whether an earlier poller has left a resize unfinished.
+// inheritsResize reports whether an earlier poller has left a resize unfinished.
 func (e *entry) inheritsResize(known *fleetv1.VirtualMachine) bool {
-	return !e.informed && known.GetResizeUnfinished() && !hasStarted(known.GetState(), e.inventory.GetVm().GetState())
+	return !e.ignoreRecall && known.GetResizeUnfinished() && !hasStarted(known.GetState(), e.inventory.GetVm().GetState())
 }

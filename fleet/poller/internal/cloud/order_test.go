@@ -43,8 +43,8 @@ func TestPower(t *testing.T) {
 			t.Error("something was recorded")
 		}
 		a.Does(a.Order("a", cloud.Shutdown), "has shut down")
-		if f.get("a").State != cloud.Stopped || !slices.Equal(a.Records, []bool{true}) || len(a.Devices.Again) == 0 {
-			t.Errorf("it is %s, %v was recorded, and %d polls are asked for", f.get("a").State, a.Records, len(a.Devices.Again))
+		if f.get("a").State != cloud.Stopped || !slices.Equal(a.Records, []bool{true}) || len(a.Devices.PollRequested) == 0 {
+			t.Errorf("it is %s, %v was recorded, and %d polls are asked for", f.get("a").State, a.Records, len(a.Devices.PollRequested))
 		}
 		a.Does(a.Order("a", cloud.Off), "stopped already")
 		a.Fails(a.Order("a", cloud.Reset), "warren wake starts it")

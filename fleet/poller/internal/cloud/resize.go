@@ -8,14 +8,15 @@ import (
 	"time"
 )
 
-// confirmWait is how long a machine stays stopped to show whether a change without an answer was made.
+// confirmWait is how long a machine is kept stopped to find out whether a resize command that got
+// no answer has taken effect.
 const confirmWait = 15 * time.Second
 
 // ErrNoTypes refuses the name of a size for a hypervisor's machine.
 var ErrNoTypes = errors.New("this machine has no instance types; give --cpus or --memory instead of --to")
 
-// sizeOf reads the options of a resize.
-func sizeOf(options map[string]string) (Size, error) {
+// parseSize returns the size that the options of a resize ask for.
+func parseSize(options map[string]string) (Size, error) {
 	want := Size{Type: options["size"]}
 	for name, into := range map[string]*int{"cpus": &want.CPUs, "memory": &want.Memory} {
 		if text := options[name]; text != "" {
@@ -26,29 +27,32 @@ func sizeOf(options map[string]string) (Size, error) {
 			}
 		}
 	}
-	if want == (Size{}) || want.Type != "" && want != (Size{Type: want.Type}) {
+	typeAndNumbers := want.Type != "" && (want.CPUs != 0 || want.Memory != 0)
+	if want == (Size{}) || typeAndNumbers {
 		return want, errors.New("a resize needs either --to, or --cpus and --memory or one of them")
 	}
 	return want, nil
 }
 
+// resize changes the machine's size. It stops the machine only if it has to and the order allows
+// it.
 func (o *order) resize(ctx context.Context) (string, error) {
-	want, err := sizeOf(o.Options)
+	want, err := parseSize(o.Options)
 	if err == nil {
-		err = o.settle(ctx)
+		err = o.awaitSettled(ctx)
 	}
 	if err != nil {
 		return "", err
 	}
-	before := o.now.Size
-	state := o.now.State
+	before := o.current.Size
+	state := o.current.State
 	mayStop := o.Options["stop"] == "true"
 	switch {
-	case o.Sent && (!before.has(want) || mayStop && state != Running): // whether it ran before is not known
+	case o.Sent && (!before.satisfies(want) || mayStop && state != Running): // whether the machine ran before is not known
 		return "", fmt.Errorf("the poller was restarted during the resize, and the machine is %s with the size %s; warren wake starts it, and a new job resizes it", state, before)
-	case before.has(want):
+	case before.satisfies(want):
 		if o.Sent && mayStop {
-			o.noteResize(o.Key, finished)
+			o.recordResize(o.Key, resizeFinished)
 		}
 		return fmt.Sprintf("The machine had the size %s already.", before), nil
 	case state != Running && state != Stopped:
@@ -57,85 +61,93 @@ func (o *order) resize(ctx context.Context) (string, error) {
 	live, err := o.machine.Fits(ctx, want)
 	switch {
 	case err != nil:
-		return "", detailed(err)
+		return "", withDetail(err)
 	case live || state == Stopped:
-		if err := o.change(ctx, want); err != nil {
+		if err := o.applySize(ctx, want); err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("The size has changed from %s to %s.", before, o.now.Size), nil
-	case o.now.StopRisk != "" && o.Options["force"] != "true":
-		return "", fmt.Errorf("nothing was done, since this resize has to stop the machine, and %s; accept that with --force", o.now.StopRisk)
+		return fmt.Sprintf("The size has changed from %s to %s.", before, o.current.Size), nil
+	case o.current.StopRisk != "" && o.Options["force"] != "true":
+		return "", fmt.Errorf("nothing was done, since this resize has to stop the machine, and %s; accept that with --force", o.current.StopRisk)
 	case !mayStop:
 		return "", errors.New("this resize has to stop the machine, so nothing was done; allow that with --stop")
 	}
-	if err := o.changeStopped(ctx, want); err != nil {
+	if err := o.resizeWithRestart(ctx, want); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("The machine was shut down, resized from %s to %s, and started again.", before, o.now.Size), nil
+	return fmt.Sprintf("The machine was shut down, resized from %s to %s, and started again.", before, o.current.Size), nil
 }
 
-func (o *order) change(ctx context.Context, want Size) error {
+// applySize sends the resize command, and waits until the machine has the size.
+func (o *order) applySize(ctx context.Context, want Size) error {
 	task, err := o.send(ctx, func() (Task, error) { return o.machine.Resize(ctx, want) })
 	if err != nil {
 		return err
 	}
-	return o.await(ctx, task, "resized", func() bool { return o.now.Size.has(want) })
+	return o.await(ctx, task, "resized", func() bool { return o.current.Size.satisfies(want) })
 }
 
-// changeStopped shuts the machine down, changes its size, and starts it whatever has come of that.
-func (o *order) changeStopped(ctx context.Context, want Size) error {
+// resizeWithRestart shuts the machine down, changes its size, and starts it again whether or not
+// the change has succeeded. If the machine does not start with the new size, it gets the old size
+// back.
+func (o *order) resizeWithRestart(ctx context.Context, want Size) error {
 	if ctx.Err() != nil {
 		return errors.New("the job ended before anything was sent")
 	}
-	lasting, before := context.WithoutCancel(ctx), o.now.Size // each step ends by its patience
-	o.noteResize(o.Key, underWay)
-	outcome := interrupted
-	defer func() { o.noteResize(o.Key, outcome) }()
-	_, err := o.power(lasting, Shutdown)
-	if errors.Is(err, errUnconfirmed) && o.await(lasting, nil, Stopped, func() bool { return o.now.State == Stopped }) == nil {
-		err = nil
+	// The steps go on after ctx has ended, so that the machine is not left off. stepTimeout bounds each.
+	detached := context.WithoutCancel(ctx)
+	before := o.current.Size
+	o.recordResize(o.Key, resizeUnderWay)
+	outcome := resizeInterrupted
+	defer func() { o.recordResize(o.Key, outcome) }()
+	_, err := o.power(detached, Shutdown)
+	if errors.Is(err, errUnconfirmed) {
+		isStopped := func() bool { return o.current.State == Stopped }
+		if awaitErr := o.await(detached, nil, Stopped, isStopped); awaitErr == nil {
+			err = nil
+		}
 	}
 	if err != nil {
-		if !o.recorded || errors.Is(err, errReplaced) {
-			outcome = finished
+		if !o.commandSent || errors.Is(err, errReplaced) {
+			outcome = resizeFinished
 		}
 		return fmt.Errorf("the size was not changed: %w", err)
 	}
-	failed := errors.New("the job ended")
+	resizeErr := errors.New("the job ended")
 	if ctx.Err() == nil {
-		failed = o.change(lasting, want)
+		resizeErr = o.applySize(detached, want)
 	}
-	if errors.Is(failed, errUnconfirmed) {
-		briefly, cancel := context.WithTimeout(lasting, confirmWait)
+	if errors.Is(resizeErr, errUnconfirmed) {
+		confirmCtx, cancel := context.WithTimeout(detached, confirmWait)
 		defer cancel()
-		if err := o.await(briefly, nil, "resized", func() bool { return o.now.Size.has(want) }); err == nil || errors.Is(err, errReplaced) {
-			failed = err
+		if err := o.await(confirmCtx, nil, "resized", func() bool { return o.current.Size.satisfies(want) }); err == nil || errors.Is(err, errReplaced) {
+			resizeErr = err
 		}
 	}
-	if errors.Is(failed, errReplaced) {
-		outcome = finished
-		return fmt.Errorf("the machine was shut down, and then %w", failed)
+	if errors.Is(resizeErr, errReplaced) {
+		outcome = resizeFinished
+		return fmt.Errorf("the machine was shut down, and then %w", resizeErr)
 	}
-	_, err = o.power(lasting, On)
-	if err != nil && !errors.Is(err, errUnconfirmed) && failed == nil && o.now.State == Stopped { // there may be no room for the new size
+	_, err = o.power(detached, On)
+	if err != nil && !errors.Is(err, errUnconfirmed) && resizeErr == nil && o.current.State == Stopped { // the host may have no room for the new size
 		if before.Type != "" {
 			before = Size{Type: before.Type}
 		}
-		if o.change(lasting, before) == nil {
-			failed = fmt.Errorf("it did not start with the new size: %w", err)
-			_, err = o.power(lasting, On)
+		if revertErr := o.applySize(detached, before); revertErr == nil {
+			resizeErr = fmt.Errorf("it did not start with the new size: %w", err)
+			_, err = o.power(detached, On)
 		}
 	}
 	if err == nil {
-		outcome = finished
+		outcome = resizeFinished
 	}
 	switch {
 	case errors.Is(err, errUnconfirmed):
-		return fmt.Errorf("the machine was shut down, has the size %s, and was to start again: %w", o.now.Size, err)
+		return fmt.Errorf("the machine was shut down, has the size %s, and was to start again: %w", o.current.Size, err)
 	case err != nil:
-		return fmt.Errorf("the machine was shut down, has the size %s, and has not started again: %w", o.now.Size, err)
-	case failed != nil:
-		return fmt.Errorf("the machine was shut down and runs again with the size %s, since %w", o.now.Size, failed)
+		return fmt.Errorf("the machine was shut down, has the size %s, and has not started again: %w", o.current.Size, err)
+	case resizeErr != nil:
+		return fmt.Errorf("the machine was shut down and runs again with the size %s, since %w", o.current.Size, resizeErr)
 	}
 	return nil
 }

@@ -8,11 +8,15 @@ import (
 	"unicode/utf8"
 )
 
-// A document has at most maxDepth levels and maxElements elements.
-const maxDepth, maxElements = 32, 500_000
+// maxDepth and maxElements bound an XML document.
+const (
+	maxDepth    = 32
+	maxElements = 500_000
+)
 
-// Element is one of an XML document, without its namespace. A nil Element is empty, so a
-// path that is missing loses only itself. A path is names separated by slashes.
+// Element is an element of an XML document, without its namespace. Its methods take paths, which
+// are names separated by slashes. A nil Element is empty, so a missing element gives an empty value
+// and no error.
 type Element struct {
 	Name string
 	// Type is the attribute "type", of any namespace.
@@ -21,25 +25,29 @@ type Element struct {
 	text     string
 }
 
-// ParseXML gives the root of a document, or nil where that is malformed or over the limits.
+// ParseXML returns the root of a document, or nil if the document is malformed or over the limits.
 // It replaces control characters and invalid UTF-8, which vSphere passes on from people and guests.
 func ParseXML(document []byte) *Element {
 	document = bytes.Map(func(r rune) rune {
-		if r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0xfffe || r == 0xffff {
+		control := r < ' ' && r != '\t' && r != '\n' && r != '\r'
+		if control || r == 0xfffe || r == 0xffff {
 			return utf8.RuneError
 		}
 		return r
 	}, document)
 	var open []*Element
 	var text []byte
-	for d, count := xml.NewDecoder(bytes.NewReader(document)), 0; ; {
-		token, err := d.Token()
+	decoder := xml.NewDecoder(bytes.NewReader(document))
+	count := 0
+	for {
+		token, err := decoder.Token()
 		if err != nil {
 			return nil
 		}
 		switch t := token.(type) {
 		case xml.StartElement:
-			if count++; count > maxElements || len(open) == maxDepth {
+			count++
+			if count > maxElements || len(open) == maxDepth {
 				return nil
 			}
 			e := &Element{Name: t.Name.Local}
@@ -61,15 +69,16 @@ func ParseXML(document []byte) *Element {
 			if e.Children == nil {
 				e.text = string(bytes.TrimSpace(text))
 			}
-			if open = open[:len(open)-1]; len(open) == 0 {
+			open = open[:len(open)-1]
+			if len(open) == 0 {
 				return e
 			}
 		}
 	}
 }
 
-// All gives the elements at a path. The empty path is that of e itself.
-func (e *Element) All(path string) (out []*Element) {
+// All returns the elements at a path. The empty path selects e itself.
+func (e *Element) All(path string) (found []*Element) {
 	if e == nil {
 		return nil
 	}
@@ -79,13 +88,13 @@ func (e *Element) All(path string) (out []*Element) {
 	name, rest, _ := strings.Cut(path, "/")
 	for _, child := range e.Children {
 		if child.Name == name {
-			out = append(out, child.All(rest)...)
+			found = append(found, child.All(rest)...)
 		}
 	}
-	return out
+	return found
 }
 
-// One is the first element at a path, or nil.
+// One returns the first element at a path, or nil.
 func (e *Element) One(path string) *Element {
 	if all := e.All(path); len(all) > 0 {
 		return all[0]
@@ -93,23 +102,23 @@ func (e *Element) One(path string) *Element {
 	return nil
 }
 
-// Text is that of the first element at a path.
+// Text returns the text of the first element at a path, or "".
 func (e *Element) Text(path string) string {
-	if one := e.One(path); one != nil {
-		return one.text
+	if element := e.One(path); element != nil {
+		return element.text
 	}
 	return ""
 }
 
-// Texts are those of all elements at a path.
-func (e *Element) Texts(path string) (out []string) {
-	for _, one := range e.All(path) {
-		out = append(out, one.text)
+// Texts returns the texts of all elements at a path.
+func (e *Element) Texts(path string) (texts []string) {
+	for _, element := range e.All(path) {
+		texts = append(texts, element.text)
 	}
-	return out
+	return texts
 }
 
-// Int is the number at a path, or 0.
+// Int returns the number at a path, or 0.
 func (e *Element) Int(path string) int {
 	n, err := strconv.ParseInt(e.Text(path), 10, 32)
 	if err != nil {

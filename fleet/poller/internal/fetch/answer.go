@@ -18,27 +18,30 @@ var (
 	fieldName  = regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]+$")
 )
 
+// roundTrip sends a request on conn, and reads the header of its final answer.
 func roundTrip(conn net.Conn, request *http.Request) (*http.Response, error) {
 	if err := request.Write(conn); err != nil {
 		return nil, err
 	}
 	limited := &io.LimitedReader{R: conn, N: maxHeader}
-	for buffered := bufio.NewReader(limited); ; {
+	buffered := bufio.NewReader(limited)
+	for {
 		answer, err := readAnswer(buffered, request)
 		switch {
 		case limited.N == 0:
 			return nil, fmt.Errorf("the answer is not HTTP, or its header is longer than %d KiB", maxHeader>>10)
 		case err != nil:
-			return nil, unquoted(err, "the answer is not HTTP")
-		case answer.StatusCode/100 != 1: // hints precede the answer
+			return nil, withoutQuotes(err, "the answer is not HTTP")
+		case answer.StatusCode/100 != 1: // informational answers precede the final one
 			limited.N = math.MaxInt64
 			return answer, nil
 		}
 	}
 }
 
-// readAnswer reads a header as tolerantly as curl does, and has package http read the body. That
-// package refuses a whole answer for one odd line, to protect connections that are used again.
+// readAnswer reads a header as tolerantly as curl does, repairs it, and lets package http parse the
+// result and read the body. That package would refuse a whole answer for one odd line, to protect
+// connections that are used again.
 func readAnswer(from *bufio.Reader, request *http.Request) (*http.Response, error) {
 	line, err := from.ReadString('\n')
 	status := statusLine.FindStringSubmatch(line)
@@ -68,13 +71,14 @@ func readAnswer(from *bufio.Reader, request *http.Request) (*http.Response, erro
 	fmt.Fprintf(&mended, "HTTP/1.1 %s\r\n", status[1])
 	_ = header.Write(&mended) // a buffer takes everything
 	mended.WriteString("\r\n")
-	if status[1][0] == '1' { // it has no body, and what follows has to stay in from
+	if status[1][0] == '1' { // an informational answer has no body, and the next answer has to stay in the reader
 		return http.ReadResponse(bufio.NewReader(&mended), request)
 	}
 	return http.ReadResponse(bufio.NewReader(io.MultiReader(&mended, from)), request)
 }
 
-// readHeader leaves out control characters, and lines that are no fields.
+// readHeader reads header fields up to the empty line. It drops control characters, and lines that
+// are not fields.
 func readHeader(from *bufio.Reader) (http.Header, error) {
 	header := http.Header{}
 	for {
@@ -92,7 +96,8 @@ func readHeader(from *bufio.Reader) (http.Header, error) {
 			}
 		}
 		name, value, isField := strings.Cut(string(clean), ":")
-		if name = strings.TrimRight(name, " \t"); isField && fieldName.MatchString(name) {
+		name = strings.TrimRight(name, " \t")
+		if isField && fieldName.MatchString(name) {
 			header.Add(name, strings.TrimSpace(value))
 		}
 	}

@@ -27,14 +27,14 @@ import (
 const (
 	maxRedirects = 10
 	maxCookies   = 50
-	maxHeader    = 256 << 10
-	headerName   = `[A-Za-z0-9_-]+`
+	maxHeader    = 256 << 10        // in bytes
+	headerName   = `[A-Za-z0-9_-]+` // a regular expression
 )
 
-// Secret describes the secret of a kind that fetches.
+// Secret is the description of the secret, for the kinds that use this package.
 const Secret = "the password, or without --username a bearer token"
 
-// Options are a kind's own options, followed by those that New reads.
+// Options returns a kind's own options, followed by the options that a Client reads.
 func Options(own ...*agentlessv1.Option) []*agentlessv1.Option {
 	return slices.Concat(own, []*agentlessv1.Option{
 		{
@@ -54,20 +54,22 @@ type Client struct {
 	URL          *url.URL
 	Method, Body string
 	Header       http.Header
-	// Expects tells which statuses are right. A redirect that is expected is not followed.
+	// Expects reports whether a status counts as success. A redirect that is expected is not
+	// followed.
 	Expects func(status int) bool
-	// ContentType is that of the answer whose body is being read.
+	// ContentType is the content type of the answer whose body is being read.
 	ContentType string
 
 	source kind.Source
 	tls    *tls.Config
-	// The rest is of the Fetch that runs.
-	reading *kind.Reading
-	phases  [len(phases)]time.Duration
-	since   time.Time
-	cookies []*http.Cookie
+	// The remaining fields belong to the running call of Fetch.
+	reading    *kind.Reading
+	phaseTimes [len(phaseNames)]time.Duration
+	phaseStart time.Time
+	cookies    []*http.Cookie
 }
 
+// The phases of a request, as indexes into phaseNames.
 const (
 	resolving = iota
 	connecting
@@ -76,7 +78,7 @@ const (
 	transferring
 )
 
-var phases = [...]string{"resolve", "connect", "tls", "wait", "transfer"} //nolint:gochecknoglobals // never written
+var phaseNames = [...]string{"resolve", "connect", "tls", "wait", "transfer"} //nolint:gochecknoglobals // never written
 
 // New makes a client that sends GET and expects a status from 200 to 299.
 func New(s kind.Source) (*Client, error) {
@@ -97,32 +99,38 @@ func New(s kind.Source) (*Client, error) {
 	}
 	var err error
 	c.tls, err = s.TLS(func(sent []*x509.Certificate, chains [][]*x509.Certificate) {
-		if len(c.reading.Inventory.GetCertificates()) == 0 { // a redirect meets it again
+		if len(c.reading.Inventory.GetCertificates()) == 0 { // after a redirect, the same certificate is seen again
 			c.reading.Certificate(s.Target.Address(), sent, chains)
 		}
 	})
 	return c, err
 }
 
-// Default sets a header unless the source does.
-func (c *Client) Default(name, value string) { c.Header.Set(name, cmp.Or(c.Header.Get(name), value)) }
+// SetDefaultHeader sets a header unless the source has set it.
+func (c *Client) SetDefaultHeader(name, value string) {
+	c.Header.Set(name, cmp.Or(c.Header.Get(name), value))
+}
 
-// Fetch makes the request, and calls read with the body of an answer that is expected. It adds
-// the status, the time by phase and the certificate's expiry to r. Its errors are for people.
+// Fetch makes the request, and calls read with the body if the status is expected. It adds the
+// status, the time of each phase and the certificate's expiry to r. Its errors are for people.
 func (c *Client) Fetch(ctx context.Context, r *kind.Reading, read func(body io.Reader) error) error {
 	c.reading = r
-	c.phases = [len(phases)]time.Duration{}
-	c.since = time.Now()
-	defer func() { c.reading, c.cookies = nil, nil }()
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{DNSDone: func(httptrace.DNSDoneInfo) { c.ended(resolving) }})
-	at, method := c.URL, c.Method
+	c.phaseTimes = [len(phaseNames)]time.Duration{}
+	c.phaseStart = time.Now()
+	defer func() {
+		c.reading = nil
+		c.cookies = nil
+	}()
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{DNSDone: func(httptrace.DNSDoneInfo) { c.endPhase(resolving) }})
+	target := c.URL
+	method := c.Method
 	for range maxRedirects + 1 {
-		status, next, err := c.exchange(ctx, method, at, true, read)
-		if status == 0 && refusedLocally(err, "unexpected message") {
-			status, next, err = c.exchange(ctx, method, at, false, read)
+		status, next, err := c.exchange(ctx, method, target, true, read)
+		if status == 0 && refusedLocally(err, "unexpected message") { // the server has answered in the middle of a renegotiation
+			status, next, err = c.exchange(ctx, method, target, false, read)
 		}
 		if next != nil {
-			at = next
+			target = next
 			if method != http.MethodHead && status < http.StatusTemporaryRedirect {
 				method = http.MethodGet
 			}
@@ -130,8 +138,8 @@ func (c *Client) Fetch(ctx context.Context, r *kind.Reading, read func(body io.R
 		}
 		if status != 0 {
 			r.Add(series.ProbeHTTPStatus, float64(status))
-			for i, name := range phases {
-				r.Add(series.ProbePhaseSeconds, c.phases[i].Seconds(), "phase", name)
+			for i, name := range phaseNames {
+				r.Add(series.ProbePhaseSeconds, c.phaseTimes[i].Seconds(), "phase", name)
 			}
 		}
 		return c.source.Explain(err)
@@ -139,57 +147,63 @@ func (c *Client) Fetch(ctx context.Context, r *kind.Reading, read func(body io.R
 	return fmt.Errorf("the server redirects more than %d times", maxRedirects)
 }
 
-func (c *Client) ended(phase int) {
+// endPhase adds the time since the last phase ended to the given phase.
+func (c *Client) endPhase(phase int) {
 	now := time.Now()
-	c.phases[phase] += now.Sub(c.since)
-	c.since = now
+	c.phaseTimes[phase] += now.Sub(c.phaseStart)
+	c.phaseStart = now
 }
 
-// exchange makes one request. next is where to go on.
-func (c *Client) exchange(ctx context.Context, method string, at *url.URL, renegotiate bool, read func(io.Reader) error) (status int, next *url.URL, err error) {
-	conn, hangUp, err := c.source.Dialer.Connect(ctx, "tcp", net.JoinHostPort(at.Hostname(), port(at)))
+// exchange makes one request on a connection of its own. status is 0 if no answer came, and next is
+// the URL of a redirect to follow.
+func (c *Client) exchange(ctx context.Context, method string, target *url.URL, renegotiate bool, read func(io.Reader) error) (status int, next *url.URL, err error) {
+	conn, hangUp, err := c.source.Dialer.Connect(ctx, "tcp", net.JoinHostPort(target.Hostname(), port(target)))
 	if err != nil {
 		return 0, nil, err
 	}
 	defer hangUp()
-	c.ended(connecting)
-	if at.Scheme == "https" {
+	c.endPhase(connecting)
+	if target.Scheme == "https" {
 		if renegotiate {
 			conn, err = kind.Handshake(ctx, conn, c.tls)
 		} else {
-			conn, err = handshakeOnce(ctx, conn, c.tls)
+			conn, err = handshakeWithoutRenegotiation(ctx, conn, c.tls)
 		}
 		if err != nil {
 			return 0, nil, err
 		}
-		c.ended(handshaking)
+		c.endPhase(handshaking)
 	}
-	answer, err := roundTrip(conn, c.request(method, at)) //nolint:bodyclose // that would read an endless body; the connection is closed
+	answer, err := roundTrip(conn, c.request(method, target)) //nolint:bodyclose // that would read an endless body; the connection is closed
 	if err != nil {
 		return 0, nil, err
 	}
-	c.ended(waiting)
-	if status = answer.StatusCode; !c.Expects(status) {
+	c.endPhase(waiting)
+	status = answer.StatusCode
+	if !c.Expects(status) {
 		c.keepCookies(answer)
 		next, err = c.redirect(answer)
 		return status, next, err
 	}
 	c.reading.Found("The server answers with the status %s.", statusText(status))
-	defer c.ended(transferring)
+	defer c.endPhase(transferring)
 	c.ContentType = answer.Header.Get("Content-Type")
 	body := io.Reader(answer.Body)
 	if strings.EqualFold(answer.Header.Get("Content-Encoding"), "gzip") && answer.Body != http.NoBody {
 		if body, err = gzip.NewReader(body); err != nil {
-			return status, nil, unquoted(err, "the answer is not compressed as it says")
+			return status, nil, withoutQuotes(err, "the answer is not compressed as it says")
 		}
 	}
 	return status, nil, read(bodyReader{body})
 }
 
-func (c *Client) request(method string, at *url.URL) *http.Request {
-	r := &http.Request{Method: method, URL: at, Header: c.Header.Clone(), Host: c.Header.Get("Host"), Close: true}
+// request builds the request for a URL. It adds the secret only for the source's own port, and for
+// port 443 if the source has port 80.
+func (c *Client) request(method string, target *url.URL) *http.Request {
+	r := &http.Request{Method: method, URL: target, Header: c.Header.Clone(), Host: c.Header.Get("Host"), Close: true}
 	if c.Body != "" && method == c.Method {
-		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(c.Body)), int64(len(c.Body))
+		r.Body = io.NopCloser(strings.NewReader(c.Body))
+		r.ContentLength = int64(len(c.Body))
 	}
 	for _, cookie := range c.cookies {
 		r.AddCookie(cookie)
@@ -197,8 +211,10 @@ func (c *Client) request(method string, at *url.URL) *http.Request {
 	secret := string(c.source.Secret)
 	user := c.source.Option("username")
 	header := c.source.Option("secret-header")
+	samePort := port(target) == port(c.URL)
+	upgraded := port(c.URL) == "80" && port(target) == "443"
 	switch {
-	case port(at) != port(c.URL) && (port(c.URL) != "80" || port(at) != "443"):
+	case !samePort && !upgraded: // another service gets no secret
 	case user != "":
 		r.SetBasicAuth(user, secret)
 	case secret != "" && header != "":
@@ -209,8 +225,9 @@ func (c *Client) request(method string, at *url.URL) *http.Request {
 	return r
 }
 
-// keepCookies serves login pages, which redirect in a circle until their cookie comes back. It
-// needs no jar, since redirects stay on one host and never leave HTTPS.
+// keepCookies stores an answer's cookies for the following redirects, since login pages redirect in
+// a circle until their cookie comes back. It needs no cookie jar, since redirects stay on one host
+// and never leave HTTPS.
 func (c *Client) keepCookies(answer *http.Response) {
 	for _, cookie := range answer.Cookies() {
 		c.cookies = slices.DeleteFunc(c.cookies, func(old *http.Cookie) bool { return old.Name == cookie.Name })
@@ -220,26 +237,31 @@ func (c *Client) keepCookies(answer *http.Response) {
 	}
 }
 
-// redirect says where an answer with an unexpected status leads, or else what is wrong.
+// redirect returns the URL to which an answer with an unexpected status leads. It returns an error
+// if the answer is no redirect, or one that may not be followed.
 func (c *Client) redirect(answer *http.Response) (*url.URL, error) {
-	at, wrong := answer.Request.URL, "wrong status: the server answers "+statusText(answer.StatusCode)
+	from := answer.Request.URL
+	wrongStatus := "wrong status: the server answers " + statusText(answer.StatusCode)
 	to, err := answer.Location()
 	switch {
 	case answer.StatusCode == http.StatusUnauthorized || answer.StatusCode == http.StatusForbidden:
-		return nil, errors.New(wrong + "; check --username and the secret")
+		return nil, errors.New(wrongStatus + "; check --username and the secret")
 	case answer.StatusCode/100 != 3 || err != nil:
-		return nil, errors.New(wrong)
+		return nil, errors.New(wrongStatus)
 	}
+	// A server that was asked under another name by the header Host redirects to that name.
 	if named := (&url.URL{Host: c.Header.Get("Host")}).Hostname(); named != "" && strings.EqualFold(to.Hostname(), named) {
-		to.Host = net.JoinHostPort(at.Hostname(), port(to))
+		to.Host = net.JoinHostPort(from.Hostname(), port(to))
 	}
-	sameOrigin, upgrade := to.Scheme == at.Scheme && port(to) == port(at), at.Scheme == "http" && to.Scheme == "https"
-	if !strings.EqualFold(to.Hostname(), at.Hostname()) || !sameOrigin && !upgrade {
-		return nil, fmt.Errorf("%s and redirects to %.10s://%.80s, which the source does not name; make that the target", wrong, to.Scheme, to.Host)
+	sameOrigin := to.Scheme == from.Scheme && port(to) == port(from)
+	upgrade := from.Scheme == "http" && to.Scheme == "https"
+	if !strings.EqualFold(to.Hostname(), from.Hostname()) || !(sameOrigin || upgrade) {
+		return nil, fmt.Errorf("%s and redirects to %.10s://%.80s, which the source does not name; make that the target", wrongStatus, to.Scheme, to.Host)
 	}
 	return to, nil
 }
 
+// port returns the port of a URL, or the default of its scheme.
 func port(u *url.URL) string {
 	if u.Scheme == "https" {
 		return cmp.Or(u.Port(), "443")
@@ -251,22 +273,24 @@ func statusText(status int) string {
 	return strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status))
 }
 
-// unquoted keeps an error of the connection, and replaces one that may quote the answer.
-func unquoted(err error, instead string) error {
+// withoutQuotes returns an error of the connection unchanged. It replaces any other error, which
+// may quote the answer.
+func withoutQuotes(err error, replacement string) error {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(*net.OpError)) {
 		return err
 	}
-	return errors.New(instead)
+	return errors.New(replacement)
 }
 
+// bodyReader reads the body of an answer, with errors that quote nothing of it.
 type bodyReader struct{ io.Reader }
 
 func (b bodyReader) Read(p []byte) (int, error) {
 	n, err := b.Reader.Read(p)
-	return n, unquoted(err, "the body of the answer is malformed")
+	return n, withoutQuotes(err, "the body of the answer is malformed")
 }
 
-// ReadAll reads at most limit bytes, and tells whether there were more.
+// ReadAll reads at most limit bytes. cut says whether there were more.
 func ReadAll(body io.Reader, limit int) (text []byte, cut bool, err error) {
 	text, err = io.ReadAll(io.LimitReader(body, int64(limit)+1))
 	return text[:min(len(text), limit)], len(text) > limit, err

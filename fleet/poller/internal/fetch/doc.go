@@ -1,4 +1,4 @@
-// Package fetch makes the request of the kinds that poll a URL.
+// Package fetch makes the HTTP request of the kinds that poll a URL.
 //
 // Each request has a connection of its own and speaks HTTP/1.1, without a proxy. A redirect is
 // followed within the target's origin, and from HTTP to HTTPS on the target's host. The secret

@@ -16,23 +16,28 @@ const (
 	Shutdown = "shutdown"
 )
 
-// Actions lists them.
+// Actions returns all actions of a server.
 func Actions() []string { return []string{On, Off, Reset, Shutdown} }
 
-// ErrOff refuses to reset a server that is off, which some would take as a request to start.
+// ErrOff refuses to reset a server that is off, since some servers would take the reset as a
+// request to start.
 var ErrOff = errors.New("the server is switched off, so nothing was sent; warren wake switches it on")
 
-// Moot says that an action has nothing to change while the power is as it is; else it is empty.
-func Moot(action, power string) string {
-	if power == "on" && action == On || power == "off" && (action == Off || action == Shutdown) {
+// AlreadyDone returns a sentence that says so if the power is already as the action would leave it.
+// Otherwise it returns "".
+func AlreadyDone(action, power string) string {
+	alreadyOn := power == "on" && action == On
+	alreadyOff := power == "off" && (action == Off || action == Shutdown)
+	if alreadyOn || alreadyOff {
 		return "The server was " + power + " already."
 	}
 	return ""
 }
 
-// Sent says what a command does that the controller has accepted.
+// Sent returns the sentences for a command that the management controller has accepted: what was
+// sent, and its effect.
 func Sent(action, power, command string) string {
-	effect := Moot(action, power)
+	effect := AlreadyDone(action, power)
 	if effect == "" {
 		effect = map[string]string{
 			On:       "The server is being switched on.",
@@ -44,7 +49,7 @@ func Sent(action, power, command string) string {
 	return "Sent " + command + ". " + effect
 }
 
-// Unconfirmed is the error of a command that got no answer.
+// Unconfirmed returns the error for a command that got no answer.
 func Unconfirmed(command string, why error) error {
 	return fmt.Errorf("%s was sent, and may or may not have been carried out: %w", command, why)
 }

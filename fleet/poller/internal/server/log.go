@@ -12,13 +12,14 @@ import (
 const (
 	// FirstEntries is how many of a log's entries the first poll reports.
 	FirstEntries = 5
-	// MaxEntries bounds those of any other poll.
+	// MaxEntries bounds the entries of any later poll.
 	MaxEntries = 100
 
-	window = 15 * time.Minute
+	// countWindow is how long a new entry counts in series.Messages.
+	countWindow = 15 * time.Minute
 )
 
-// Entry is one of a server's event log.
+// Entry is an entry of a server's event log.
 type Entry struct {
 	// ID and Time are the server's own. With them controllers recognise an entry that a
 	// second poller reports again.
@@ -31,15 +32,18 @@ type Entry struct {
 type Log struct {
 	// Begun tells that the log has been read before, so that further entries are new.
 	Begun  bool
-	recent []counted
+	recent []recentEntry
 }
 
-type counted struct {
+// recentEntry is an entry that arrived within countWindow.
+type recentEntry struct {
 	severity string
 	at       time.Time
 }
 
-// Add reports entries, oldest first, after a reading of the log that has succeeded.
+// Add reports entries, oldest first, as events, and adds the counts of recent entries. It is called
+// after each successful reading of the log. The entries of the first reading are old, and are not
+// counted.
 func (l *Log) Add(r *kind.Reading, entries []Entry) {
 	for _, e := range entries {
 		if e.Time != "" {
@@ -47,11 +51,11 @@ func (l *Log) Add(r *kind.Reading, entries []Entry) {
 		}
 		r.Events = append(r.Events, &fleetv1.Event{Kind: "log", Subject: kind.Text(e.ID), After: kind.Text(e.Time), Severity: e.Severity, Summary: kind.Text(e.Text)})
 		if l.Begun {
-			l.recent = append(l.recent, counted{e.Severity, time.Now()})
+			l.recent = append(l.recent, recentEntry{e.Severity, time.Now()})
 		}
 	}
 	l.Begun = true
-	l.recent = slices.DeleteFunc(l.recent, func(c counted) bool { return time.Since(c.at) >= window })
+	l.recent = slices.DeleteFunc(l.recent, func(c recentEntry) bool { return time.Since(c.at) >= countWindow })
 	counts := map[string]float64{}
 	for _, c := range l.recent {
 		counts[c.severity]++

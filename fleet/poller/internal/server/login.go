@@ -6,31 +6,35 @@ import (
 	"time"
 )
 
-// The pause after a failed login, which grows threefold with each further one.
-const firstPause, lastPause = 5 * time.Minute, time.Hour
+// The pause after a failed login starts at firstPause, and triples with each further failure.
+const (
+	firstPause = 5 * time.Minute
+	maxPause   = time.Hour
+)
 
-// ErrRefused is a login that the management controller has refused.
+// ErrRefused means that the management controller has refused a login.
 var ErrRefused = errors.New("login refused: the user name or the password is wrong, or the account is locked")
 
-// Logins keeps polls from locking an account. The zero value is ready.
+// Logins spaces out failed logins, so that polls do not lock the account. The zero value is ready.
 type Logins struct {
-	why   error
-	pause time.Duration
-	next  time.Time
+	lastErr     error
+	pause       time.Duration
+	nextAttempt time.Time
 }
 
-// Wait is an error while no login may be tried.
-func (l *Logins) Wait() error {
-	if time.Now().Before(l.next) {
-		return fmt.Errorf("%w; the next attempt is at %s UTC, or when the source is changed", l.why, l.next.UTC().Format("15:04"))
+// CheckPause returns an error while no login may be tried. It does not block.
+func (l *Logins) CheckPause() error {
+	if time.Now().Before(l.nextAttempt) {
+		return fmt.Errorf("%w; the next attempt is at %s UTC, or when the source is changed", l.lastErr, l.nextAttempt.UTC().Format("15:04"))
 	}
 	return nil
 }
 
-// Failed begins a pause, and returns why.
+// Failed records a failed login and begins a pause. It returns its argument.
 func (l *Logins) Failed(why error) error {
-	l.pause = min(max(3*l.pause, firstPause), lastPause)
-	l.why, l.next = why, time.Now().Add(l.pause)
+	l.pause = min(max(3*l.pause, firstPause), maxPause)
+	l.lastErr = why
+	l.nextAttempt = time.Now().Add(l.pause)
 	return why
 }
 

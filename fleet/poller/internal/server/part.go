@@ -12,10 +12,10 @@ import (
 	"warren/fleet/series"
 )
 
-// maxParts bounds those of one server.
+// maxParts bounds the parts of one server.
 const maxParts = 1000
 
-// Health is that of a part. A worse one is greater.
+// Health is the health of a part. A greater value is worse.
 type Health int
 
 // The levels of health.
@@ -28,7 +28,8 @@ const (
 
 func (h Health) String() string { return [...]string{"unknown", "ok", "warning", "failed"}[h] }
 
-// Kinds of parts, as Component has them. A Disk is listed among the disks instead.
+// The kinds of parts, as fleetv1.Component names them. A Disk is listed among the inventory's disks
+// instead of its components.
 const (
 	System      = "system"
 	Processor   = "processor"
@@ -41,19 +42,20 @@ const (
 	Array       = "array"
 )
 
-// Part is one that is present and enabled, or whose absence is a fault.
+// Part is a part of a server that is present and enabled, or whose absence is a fault.
 type Part struct {
 	Kind, Name string
 	Health     Health
 	Detail     string
-	// Unlisted is a state that it reports, and that is not known to be healthy or otherwise.
+	// Unlisted is a state that the part reports, and whose meaning warren does not know.
 	Unlisted string
-	// Covers is the kind of the parts that it is made of, for an array or a redundancy group.
+	// Covers is set for an array or a redundancy group, to the kind of the parts that it is made
+	// of.
 	Covers string
 	// Reading is in degrees Celsius for a Temperature and in revolutions a minute for a Fan;
 	// nil where there is none.
 	Reading *float64
-	// Disk may say more of a Disk.
+	// Disk holds further details of a part of the kind Disk. It may be nil.
 	Disk *fleetv1.Disk
 }
 
@@ -70,22 +72,23 @@ type State struct {
 
 // Reporter reports the polls of one server. The zero value is ready.
 type Reporter struct {
-	// failing are the parts that were not well when their health was last known.
+	// failing holds the names of the parts that were not healthy when their health was last known.
 	failing map[string]bool
-	// pullable are the supplies, fans and disks as they were last seen, by name.
-	pullable map[string]Part
+	// removable holds the power supplies, fans and disks as they were last seen, by name.
+	removable map[string]Part
 }
 
 // Report adds s to r.
 func (rep *Reporter) Report(r *kind.Reading, s State) {
-	h := s.Hardware
-	h.Vendor = kind.Text(h.GetVendor())
-	h.Model = kind.Text(h.GetModel())
-	h.Serial = kind.Text(h.GetSerial())
-	h.Firmware = kind.Text(h.GetFirmware())
-	h.Cpu = kind.Text(h.GetCpu())
-	r.Inventory.Hardware, r.Inventory.Equipment = h, &fleetv1.Equipment{Power: s.Power}
-	r.Found("The server is %s with the serial number %s.", cmp.Or(strings.TrimSpace(h.GetVendor()+" "+h.GetModel()), "of an unknown model"), cmp.Or(h.GetSerial(), "unknown"))
+	hardware := s.Hardware
+	hardware.Vendor = kind.Text(hardware.GetVendor())
+	hardware.Model = kind.Text(hardware.GetModel())
+	hardware.Serial = kind.Text(hardware.GetSerial())
+	hardware.Firmware = kind.Text(hardware.GetFirmware())
+	hardware.Cpu = kind.Text(hardware.GetCpu())
+	r.Inventory.Hardware = hardware
+	r.Inventory.Equipment = &fleetv1.Equipment{Power: s.Power}
+	r.Found("The server is %s with the serial number %s.", cmp.Or(strings.TrimSpace(hardware.GetVendor()+" "+hardware.GetModel()), "of an unknown model"), cmp.Or(hardware.GetSerial(), "unknown"))
 	if s.Power != "" {
 		r.AddBool(series.PowerOn, s.Power == "on")
 		r.Found("It is switched %s.", s.Power)
@@ -94,67 +97,73 @@ func (rep *Reporter) Report(r *kind.Reading, s State) {
 		r.Add(series.PowerWatts, *s.Watts)
 		r.Found("It draws %.0f W.", *s.Watts)
 	}
-	counts, failing := map[string]int{}, map[string]bool{}
-	var silent []string
+	counts := map[string]int{}
+	failing := map[string]bool{}
+	var nowUnknown []string
 	r.Omitted["component"] = max(0, len(s.Parts)-maxParts)
-	s.Parts = named(s.Parts[:min(len(s.Parts), maxParts)])
+	s.Parts = withUniqueNames(s.Parts[:min(len(s.Parts), maxParts)])
 	for _, p := range s.Parts {
 		counts[p.Kind]++
 	}
-	for _, p := range slices.Concat(s.Parts, rep.removedParts(s)) {
-		p.add(r)
+	removed := rep.trackRemovedParts(s)
+	for _, p := range slices.Concat(s.Parts, removed) {
+		p.addTo(r)
 		switch {
 		case p.Health > OK:
 			failing[p.Name] = true
 			r.Found("The health of %s is: %s.", p.Name, p.Health)
 		case p.Health == Unknown && rep.failing[p.Name]:
 			failing[p.Name] = true
-			silent = append(silent, p.Name)
+			nowUnknown = append(nowUnknown, p.Name)
 		}
 	}
 	rep.failing = failing
-	if len(silent) > 0 { // so that no alert ends
-		r.Unread("health", fmt.Errorf("not well before, and unknown now: %s", strings.Join(silent, ", ")))
+	if len(nowUnknown) > 0 { // an unread section keeps their alerts from ending
+		r.Unread("health", fmt.Errorf("not well before, and unknown now: %s", strings.Join(nowUnknown, ", ")))
 	}
 	r.Found("Temperatures: %d. Fans: %d. Power supplies: %d. Disks: %d.", counts[Temperature], counts[Fan], counts[Supply], counts[Disk])
 }
 
-// named makes the texts of parts safe to show, and gives no two of them the same name.
-func named(parts []Part) (out []Part) {
+// withUniqueNames returns the parts with texts that are safe to show. It numbers parts that would
+// have the same name.
+func withUniqueNames(parts []Part) (unique []Part) {
 	taken := map[string]int{}
 	for _, p := range parts {
 		p.Name = series.LabelValue(cmp.Or(kind.Text(p.Name), p.Kind))
 		p.Detail = kind.Text(p.Detail)
-		for name := p.Name; taken[p.Name] > 0; p.Name = series.LabelValue(fmt.Sprintf("%s #%d", name, taken[name])) {
+		name := p.Name
+		for taken[p.Name] > 0 {
 			taken[name]++
+			p.Name = series.LabelValue(fmt.Sprintf("%s #%d", name, taken[name]))
 		}
 		taken[p.Name]++
-		out = append(out, p)
+		unique = append(unique, p)
 	}
-	return out
+	return unique
 }
 
 func finite(v *float64) bool { return v != nil && !math.IsNaN(*v) && !math.IsInf(*v, 0) }
 
-func (p Part) add(r *kind.Reading) {
+// addTo adds the part's inventory entry and series to r.
+func (p Part) addTo(r *kind.Reading) {
 	if p.Unlisted != "" {
 		Problem(r, kind.Unlisted(p.Name+": state", p.Unlisted))
 	}
 	if p.Kind == Disk {
-		d := cmp.Or(p.Disk, &fleetv1.Disk{})
-		d.Name = p.Name
-		d.Model = kind.Text(d.GetModel())
-		d.Serial = kind.Text(d.GetSerial())
-		d.HealthDetail = p.Detail
-		d.Health = [...]string{"", "ok", "failing", "failing"}[p.Health]
+		disk := cmp.Or(p.Disk, &fleetv1.Disk{})
+		disk.Name = p.Name
+		disk.Model = kind.Text(disk.GetModel())
+		disk.Serial = kind.Text(disk.GetSerial())
+		disk.HealthDetail = p.Detail
+		disk.Health = [...]string{"", "ok", "failing", "failing"}[p.Health]
 		if p.Health != Unknown {
 			r.AddBool(series.DiskFailing, p.Health > OK, "disk", p.Name)
 		}
-		r.Inventory.Disks = append(r.Inventory.Disks, d)
+		r.Inventory.Disks = append(r.Inventory.Disks, disk)
 		return
 	}
-	e := r.Inventory.GetEquipment()
-	e.Components = append(e.Components, &fleetv1.Component{Kind: p.Kind, Name: p.Name, Health: p.Health.String(), Detail: p.Detail})
+	equipment := r.Inventory.GetEquipment()
+	equipment.Components = append(equipment.Components, &fleetv1.Component{Kind: p.Kind, Name: p.Name, Health: p.Health.String(), Detail: p.Detail})
 	switch {
 	case p.Health == Unknown:
 	case p.Kind == Array:

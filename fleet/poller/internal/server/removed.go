@@ -5,49 +5,50 @@ import (
 	"slices"
 )
 
-// removedParts gives the parts that were pulled out and still count, since a server that is short
-// of one has not recovered.
+// trackRemovedParts updates rep.removable from a poll. It returns the parts that were pulled out
+// and still count as faults, since a server that lacks a part has not recovered.
 //
-// A part that had failed counts while the whole that it belongs to is not known to be well.
-// A healthy power supply counts too, unless the server tells of its redundancy.
-func (rep *Reporter) removedParts(s State) (removed []Part) {
-	last := rep.pullable
-	rep.pullable = map[string]Part{}
+// A part that had failed counts until its array or redundancy group is known to be healthy. A
+// healthy power supply counts too, unless the server reports on the redundancy of its supplies.
+func (rep *Reporter) trackRemovedParts(s State) (removed []Part) {
+	last := rep.removable
+	rep.removable = map[string]Part{}
 	for _, p := range s.Parts {
 		if p.Covers == "" && (p.Kind == Supply || p.Kind == Fan || p.Kind == Disk) {
-			rep.pullable[p.Name] = p
+			rep.removable[p.Name] = p
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(last)) {
 		p := last[name]
-		_, there := rep.pullable[name]
-		whole := healthOfWhole(s.Parts, p.Kind)
+		_, present := rep.removable[name]
+		groupHealth := healthOfGroups(s.Parts, p.Kind)
 		switch {
-		case there, len(rep.pullable) >= maxParts:
+		case present, len(rep.removable) >= maxParts:
 		case s.Partial, s.Power == "off" && p.Health <= OK: // a server that is off hides many sensors
-			rep.pullable[name] = p
-		case p.Health > OK && whole != OK, p.Kind == Supply && whole == Unknown:
+			rep.removable[name] = p
+		case p.Health > OK && groupHealth != OK, p.Kind == Supply && groupHealth == Unknown:
 			p = Part{Kind: p.Kind, Name: name, Health: max(p.Health, Warning), Detail: "it has been removed"}
-			rep.pullable[name] = p
+			rep.removable[name] = p
 			removed = append(removed, p)
 		}
 	}
 	return removed
 }
 
-// healthOfWhole is the worst health of the arrays or redundancy groups for a kind of part. Without
-// any, it is that of the system, which says nothing of a second power supply.
-func healthOfWhole(parts []Part, kind string) Health {
-	var whole, system Health
+// healthOfGroups returns the worst health of the arrays or redundancy groups for a kind of part. If
+// that is unknown, it returns the system's health, except for power supplies: a healthy system may
+// still have lost its second supply.
+func healthOfGroups(parts []Part, kind string) Health {
+	var groups, system Health
 	for _, p := range parts {
 		if p.Covers == kind {
-			whole = max(whole, p.Health)
+			groups = max(groups, p.Health)
 		} else if p.Name == "System" {
 			system = p.Health
 		}
 	}
-	if whole == Unknown && kind != Supply {
+	if groups == Unknown && kind != Supply {
 		return system
 	}
-	return whole
+	return groups
 }

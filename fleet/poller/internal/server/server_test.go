@@ -16,7 +16,7 @@ func TestRefusedLoginsGetRarer(t *testing.T) {
 		var logins server.Logins
 		var tried []int
 		for minute := range 200 {
-			if logins.Wait() == nil {
+			if logins.CheckPause() == nil {
 				tried = append(tried, minute)
 				_ = logins.Failed(server.ErrRefused)
 			}

@@ -1,2 +1,2 @@
-// Package kindtest polls kinds in tests, and holds each of them to the contract of package kind.
+// Package kindtest polls kinds in tests, and checks that they keep the contract of package kind.
 package kindtest

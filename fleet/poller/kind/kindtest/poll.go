@@ -11,7 +11,7 @@ import (
 	"warren/fleet/source"
 )
 
-// Device is a source as a test writes it.
+// Device describes a source for a test.
 type Device struct {
 	Target, Secret string
 	Options        map[string]string
@@ -20,7 +20,7 @@ type Device struct {
 	OnlyConnects bool
 }
 
-// Source is d as kind k gets it.
+// Source returns d as the Source that kind k would be given.
 func (d Device) Source(t testing.TB, k kind.Kind) kind.Source {
 	t.Helper()
 	s, err := k.Source(&agentlessv1.Task{Secret: []byte(d.Secret), Source: &agentlessv1.Source{
@@ -32,7 +32,7 @@ func (d Device) Source(t testing.TB, k kind.Kind) kind.Source {
 	return s
 }
 
-// Open makes a prober.
+// Open opens d with kind k, and fails the test after an error.
 func Open(t testing.TB, k kind.Kind, d Device) kind.Prober {
 	t.Helper()
 	p, err := k.Open(d.Source(t, k))
@@ -42,7 +42,7 @@ func Open(t testing.TB, k kind.Kind, d Device) kind.Prober {
 	return p
 }
 
-// Poll polls once, with all the time that a loaded machine needs.
+// Poll polls once, with a timeout that is long enough for a loaded machine.
 func Poll(t testing.TB, p kind.Prober) (*kind.Reading, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -50,20 +50,22 @@ func Poll(t testing.TB, p kind.Prober) (*kind.Reading, error) {
 	return r, p.Poll(ctx, r)
 }
 
-// Values are the series of a reading, by the name and the labels' values: "warren_interface_up eth0".
+// Values returns the series of a reading. A key is the name followed by the labels' values, such as
+// "warren_interface_up eth0".
 func Values(r *kind.Reading) map[string]float64 {
-	out := map[string]float64{}
+	values := map[string]float64{}
 	for _, s := range r.Series {
 		words := []string{s.GetName()}
 		for i := 1; i < len(s.GetLabels()); i += 2 {
 			words = append(words, s.GetLabels()[i])
 		}
-		out[strings.Join(words, " ")] = s.GetValue()
+		values[strings.Join(words, " ")] = s.GetValue()
 	}
-	return out
+	return values
 }
 
-// Outcome is what a test shows of a poll: its error, and then its findings, one on each line.
+// Outcome returns what the test of a source would show: the error and then the findings, one on
+// each line.
 func Outcome(r *kind.Reading, err error) string {
 	if err != nil {
 		return strings.Join(append([]string{err.Error()}, r.Findings...), "\n")

@@ -25,14 +25,16 @@ import (
 )
 
 const (
-	// deadline is what a bad target gets.
-	deadline = 300 * time.Millisecond
-	// slack is how long after that a loaded machine may take to end a poll, and to tidy up.
+	// badTargetTimeout is the time that a poll of a bad target gets.
+	badTargetTimeout = 300 * time.Millisecond
+	// slack is how long after its timeout a poll may take to end and to tidy up on a loaded
+	// machine.
 	slack = 5 * time.Second
 )
 
-// Run holds a kind to the contract of package kind. good is a device that is online. The bad
-// targets are good with another host and port. A kind that sweeps subnets meets none.
+// Run checks that a kind keeps the contract of package kind. good is a device that is online. Each
+// bad target is good with another host and port. A kind that sweeps subnets is not tried on bad
+// targets.
 func Run(t *testing.T, k kind.Kind, good Device) {
 	t.Helper()
 	t.Run("description", func(t *testing.T) { checkDescription(t, k) })
@@ -43,7 +45,7 @@ func Run(t *testing.T, k kind.Kind, good Device) {
 			t.Fatal(err)
 		}
 		for range 2 { // the second poll has rates
-			r, err := watch(t, p, time.Minute)
+			r, err := pollChecked(t, p, time.Minute)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -52,18 +54,18 @@ func Run(t *testing.T, k kind.Kind, good Device) {
 				t.Error("a test would show no finding")
 			}
 		}
-		if _, remote := s.Dialer.Last(); !remote.IsValid() && !s.Target.Subnet.IsValid() {
+		if _, remote := s.Dialer.LastEnds(); !remote.IsValid() && !s.Target.Subnet.IsValid() {
 			t.Error("the Dialer has seen no connection")
 		}
 	})
 	t.Run("dialer", func(t *testing.T) {
 		s := good.Source(t, k)
-		s.Dialer = &kind.Dialer{} // which names no host
+		s.Dialer = &kind.Dialer{} // this Dialer allows no host
 		p, err := k.Open(s)
 		if err != nil {
 			return
 		}
-		if r, err := watch(t, p, slack); err == nil && (!s.Target.Subnet.IsValid() || len(r.Hosts) > 0) {
+		if r, err := pollChecked(t, p, slack); err == nil && (!s.Target.Subnet.IsValid() || len(r.Hosts) > 0) {
 			t.Error("the device was reached although the Dialer refuses it")
 		}
 	})
@@ -106,6 +108,8 @@ func checkDescription(t *testing.T, k kind.Kind) {
 	}
 }
 
+// checkBadTarget polls a target that misbehaves as answer says. The poll has to fail with an error
+// for people, and leave no socket open.
 func checkBadTarget(t *testing.T, k kind.Kind, d Device, answer answer) {
 	address := listen(t, answer)
 	if u, err := url.Parse(d.Target); err == nil && k.GetTarget() == agentlessv1.TargetForm_TARGET_FORM_URL {
@@ -114,7 +118,7 @@ func checkBadTarget(t *testing.T, k kind.Kind, d Device, answer answer) {
 	} else {
 		d.Target = address.String()
 	}
-	r, err := watch(t, Open(t, k, d), deadline)
+	r, err := pollChecked(t, Open(t, k, d), badTargetTimeout)
 	CheckReading(t, r, d.Secret)
 	switch {
 	case err == nil && (answer == nil || !d.OnlyConnects):
@@ -122,7 +126,7 @@ func checkBadTarget(t *testing.T, k kind.Kind, d Device, answer answer) {
 	case err == nil:
 	case errors.Is(err, kind.ErrUnable):
 		t.Errorf("the poller takes the blame: %v", err)
-	case holds(err.Error(), d.Secret):
+	case containsSecret(err.Error(), d.Secret):
 		t.Errorf("the error holds the secret: %v", err)
 	case regexp.MustCompile(`^$|context deadline|context canceled|i/o timeout|closed network connection|^(unexpected )?EOF$|%!`).MatchString(err.Error()):
 		t.Errorf("the error is not for people (kind.Source has Explain): %q", err)
@@ -138,8 +142,8 @@ func checkBadTarget(t *testing.T, k kind.Kind, d Device, answer answer) {
 	})
 }
 
-// watch polls once, and fails the test if the poll outlasts its time or leaves a goroutine.
-func watch(t *testing.T, p kind.Prober, limit time.Duration) (*kind.Reading, error) {
+// pollChecked polls once, and fails the test if the poll outlasts its time or leaves a goroutine.
+func pollChecked(t *testing.T, p kind.Prober, limit time.Duration) (*kind.Reading, error) {
 	t.Helper()
 	r := kind.NewReading()
 	ended := make(chan error, 1)
@@ -165,6 +169,7 @@ func watch(t *testing.T, p kind.Prober, limit time.Duration) (*kind.Reading, err
 	}
 }
 
+// expectGone waits until find returns nothing, and otherwise fails the test with what was found.
 func expectGone(t *testing.T, what string, find func() []byte) {
 	t.Helper()
 	for pause := time.Millisecond; ; pause *= 2 {
@@ -182,7 +187,8 @@ func expectGone(t *testing.T, what string, find func() []byte) {
 // CheckReading fails the test if r has an invalid or duplicate series, an unsafe text or the secret.
 func CheckReading(t *testing.T, r *kind.Reading, secret string) {
 	t.Helper()
-	name, seen := regexp.MustCompile(`^[a-zA-Z_:][a-zA-Z0-9_:]*$`), map[string]bool{}
+	name := regexp.MustCompile(`^[a-zA-Z_:][a-zA-Z0-9_:]*$`)
+	seen := map[string]bool{}
 	for _, s := range r.Series {
 		labels := map[string]string{}
 		for pair := range slices.Chunk(s.GetLabels(), 2) {
@@ -199,7 +205,7 @@ func CheckReading(t *testing.T, r *kind.Reading, secret string) {
 	}
 	poll := &agentlessv1.Poll{Inventory: r.Inventory, Events: r.Events, Findings: r.Findings, Hosts: r.Hosts}
 	eachText(poll.ProtoReflect(), func(text string) {
-		if strings.TrimSpace(text) != kind.Text(text) || holds(text, secret) {
+		if strings.TrimSpace(text) != kind.Text(text) || containsSecret(text, secret) {
 			t.Errorf("%q has not gone through kind.Text, or holds the secret", text)
 		}
 	})
@@ -209,11 +215,13 @@ func CheckReading(t *testing.T, r *kind.Reading, secret string) {
 	}
 }
 
-// holds ignores a secret that is short enough to be an ordinary word.
-func holds(text, secret string) bool {
+// containsSecret reports whether text contains a line of the secret. It ignores lines that are
+// short enough to be an ordinary word.
+func containsSecret(text, secret string) bool {
 	return slices.ContainsFunc(strings.Split(secret, "\n"), func(line string) bool { return len(line) > 6 && strings.Contains(text, line) })
 }
 
+// eachText calls do with every string in m and in the messages below it.
 func eachText(m protoreflect.Message, do func(string)) {
 	visit := func(v protoreflect.Value) {
 		switch v := v.Interface().(type) {

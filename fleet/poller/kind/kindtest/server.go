@@ -12,7 +12,7 @@ import (
 	"warren/internal/waittest"
 )
 
-// FreeAddress is a port of loopback on which nothing listens, by TCP or by UDP.
+// FreeAddress returns a loopback address with a port on which nothing listens, by TCP or by UDP.
 func FreeAddress(t testing.TB) string { return porttest.Address(t) }
 
 // Serve runs a program until the test ends, and returns when it accepts connections at address.
@@ -37,8 +37,8 @@ func Serve(t *testing.T, address, program string, args ...string) {
 	t.Cleanup(func() {
 		_ = cmd.Wait() // it was killed
 		if t.Failed() {
-			said, _ := os.ReadFile(output.Name())
-			t.Logf("%s said:\n%s", program, said)
+			printed, _ := os.ReadFile(output.Name())
+			t.Logf("%s said:\n%s", program, printed)
 		}
 	})
 	waittest.Until(t, program+" listens", func() bool {

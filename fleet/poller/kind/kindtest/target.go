@@ -16,7 +16,8 @@ import (
 // answer is what a bad target does with a request. send fails once the poller has gone.
 type answer func(ctx context.Context, request []byte, send func([]byte) error)
 
-// badTargets are by name. Nothing listens where the answer is nil.
+// badTargets returns the ways in which a target can misbehave, by name. A nil answer means that
+// nothing listens.
 func badTargets() map[string]answer {
 	repeat := func(piece []byte, pause time.Duration) answer {
 		return func(ctx context.Context, _ []byte, send func([]byte) error) {
@@ -30,7 +31,7 @@ func badTargets() map[string]answer {
 		"slow":    repeat([]byte{0x30}, 20*time.Millisecond),
 		"endless": repeat(bytes.Repeat([]byte{0x30}, 8<<10), time.Millisecond),
 		"garbage": func(_ context.Context, request []byte, send func([]byte) error) {
-			// It gives back the request, and with it the secret, behind what no protocol begins with.
+			// It echoes the request, and with it the secret, after bytes that begin no protocol.
 			_ = send(append([]byte("\xff\x1b[2J<b>"), append(bytes.ReplaceAll(request, []byte("\n"), nil), "\r\n\r\n"...)...))
 		},
 	}

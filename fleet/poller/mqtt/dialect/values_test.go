@@ -157,9 +157,9 @@ func TestHomeAssistantValuesAreAsItShowsThem(t *testing.T) {
 			s.wait(4 * time.Second)
 			same(t, "in time", s.values("ha:pir"), map[string]float64{"motion": 1})
 		}
-		s.devices.Take()
+		s.devices.TakeChanges()
 		s.wait(2 * time.Second)
-		same(t, "devices with news", len(s.devices.Take()), 1)
+		same(t, "devices with news", len(s.devices.TakeChanges()), 1)
 		same(t, "afterwards", s.values("ha:pir"), map[string]float64{"motion": 0})
 	})
 	story(t, "an entity that is unavailable", func(t *testing.T, s *stand) {

@@ -32,7 +32,7 @@ func (t *Table) Read(key string, r *kind.Reading) kind.Status {
 	if s.state == online {
 		s.measure(r)
 	}
-	status := kind.Status{Name: cmp.Or(s.facts[Name].told, s.key), Hearsay: s.facts[Name].told != s.named, State: s.state, Reason: s.reason(), Heard: s.heard}
+	status := kind.Status{Name: cmp.Or(s.facts[Name].told, s.key), NameUnconfirmed: s.facts[Name].told != s.named, State: s.state, Reason: s.reason(), Heard: s.heard}
 	if ip, err := netip.ParseAddr(s.facts[Address].told); err == nil {
 		status.Address = ip.WithZone("").String()
 	}

@@ -223,9 +223,9 @@ func (s *Sensor) changed() {
 
 func (s *Sensor) listed() bool { return s.table.sensors[s.key] == s }
 
-func (s *Sensor) news(news kind.News) {
+func (s *Sensor) news(news kind.Change) {
 	if s.listed() {
-		s.table.devices.Changed(s.key, news)
+		s.table.devices.MarkChanged(s.key, news)
 	}
 }
 

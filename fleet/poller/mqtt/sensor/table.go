@@ -78,7 +78,7 @@ func (t *Table) Claim(key, dialect string, live bool) (s *Sensor, fresh bool) {
 }
 
 func (t *Table) add(key string) *Sensor {
-	if key = strings.Clone(key); !t.devices.Changed(key, kind.Urgent) {
+	if key = strings.Clone(key); !t.devices.MarkChanged(key, kind.Urgent) {
 		return nil
 	}
 	s := t.left[key]

@@ -213,7 +213,7 @@ func TestSensorThatHasLeftGetsItsWishesBackFromAController(t *testing.T) {
 				p.ask("interval", "60")
 				p.ask("area", "cellar")
 				p.Leave(key)
-				same(p.t, "news", p.devices.Take()[key], kind.Left)
+				same(p.t, "news", p.devices.TakeChanges()[key], kind.Left)
 				same(p.t, "the source's event", p.TakeEvents()[0].GetSummary(), "a has left; its settings and events are kept for 30 days")
 				known := p.known(time.Hour)
 				known.Gone = true

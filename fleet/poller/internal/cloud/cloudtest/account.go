@@ -18,12 +18,12 @@ import (
 	"warren/internal/waittest"
 )
 
-// Account is an open source.
+// Account is an open source of virtual machines.
 type Account struct {
-	kind.Many
+	kind.DeviceSet
 	kind.Source
 	T testing.TB
-	// Records are what the last order has recorded.
+	// Records are the values that the last order has passed to kind.Order.Record.
 	Records []bool
 }
 
@@ -35,41 +35,41 @@ func Open(t testing.TB, k kind.Kind, d kindtest.Device) *Account {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Account{Many: p.(kind.Many), Source: s, T: t}
+	return &Account{DeviceSet: p.(kind.DeviceSet), Source: s, T: t}
 }
 
 // Online polls, and ends the test unless the source is online.
 func (a *Account) Online() *kind.Reading {
 	a.T.Helper()
-	r, err := kindtest.Poll(a.T, a.Many)
+	r, err := kindtest.Poll(a.T, a.DeviceSet)
 	if err != nil {
 		a.T.Fatal(err)
 	}
 	return r
 }
 
-// Offline polls, and expects an error that has a text.
+// Offline polls, and expects an error that contains text.
 func (a *Account) Offline(text string) {
 	a.T.Helper()
-	if _, err := kindtest.Poll(a.T, a.Many); err == nil || !strings.Contains(err.Error(), text) {
+	if _, err := kindtest.Poll(a.T, a.DeviceSet); err == nil || !strings.Contains(err.Error(), text) {
 		a.T.Errorf("the poll ends with %v, want an error with %q", err, text)
 	} else if kind.Redact(err.Error(), a.Source.Secret) != err.Error() || len(err.Error()) > 256 {
 		a.T.Errorf("the error holds the secret or is too long to show: %v", err)
 	}
 }
 
-// Machine is what is reported of one.
+// Machine is what is reported of one virtual machine.
 type Machine struct {
 	kind.Status
 	*fleetv1.Inventory
 	Values map[string]float64
-	// Events are their summaries.
+	// Events are the summaries of its events.
 	Events []string
-	// Problems are as the function of that name gives them.
+	// Problems is the result of the function Problems.
 	Problems string
 }
 
-// Machine reads one, and takes its events.
+// Machine reads one virtual machine, and takes its events.
 func (a *Account) Machine(key string) Machine {
 	a.T.Helper()
 	if !slices.Contains(a.Devices.Keys(), key) {
@@ -78,7 +78,8 @@ func (a *Account) Machine(key string) Machine {
 	r := kind.NewReading()
 	m := Machine{Status: a.Read(key, r)}
 	kindtest.CheckReading(a.T.(*testing.T), r, "")
-	m.Inventory, m.Values = r.Inventory, kindtest.Values(r)
+	m.Inventory = r.Inventory
+	m.Values = kindtest.Values(r)
 	m.Problems = Problems(r)
 	for _, e := range r.Events {
 		m.Events = append(m.Events, e.GetSummary())
@@ -86,8 +87,8 @@ func (a *Account) Machine(key string) Machine {
 	return m
 }
 
-// Expect reads a machine, and checks the beginning of "STATE: REASON", where the state is
-// "online", "offline", "unknown", or "stopped" for one that raises no alert.
+// Expect reads a machine, and checks that "STATE: REASON" begins with want. The state is "online",
+// "offline", "unknown", or "stopped" for a machine that is offline without an alert.
 func (a *Account) Expect(key, want string) Machine {
 	a.T.Helper()
 	m := a.Machine(key)
@@ -101,7 +102,7 @@ func (a *Account) Expect(key, want string) Machine {
 	return m
 }
 
-// Order is one whose words are arguments, and options where they have the form --NAME=VALUE.
+// Order returns an order. Words of the form --NAME=VALUE become options, and the others arguments.
 func (a *Account) Order(key, action string, words ...string) kind.Order {
 	a.Records = nil
 	o := kind.Order{Action: action, Key: key, Options: map[string]string{}, Record: func(_ context.Context, sent bool) error {
@@ -118,23 +119,23 @@ func (a *Account) Order(key, action string, words ...string) kind.Order {
 	return o
 }
 
-// Does carries out an order that has to succeed with a text.
+// Does carries out an order, which has to succeed with an outcome that contains text.
 func (a *Account) Does(o kind.Order, text string) {
 	a.T.Helper()
-	if said, err := a.Carry(a.T.Context(), o); err != nil || !strings.Contains(said, text) {
-		a.T.Fatalf("%s of %s: %q, %v; want %q", o.Action, o.Key, said, err, text)
+	if outcome, err := a.Carry(a.T.Context(), o); err != nil || !strings.Contains(outcome, text) {
+		a.T.Fatalf("%s of %s: %q, %v; want %q", o.Action, o.Key, outcome, err, text)
 	}
 }
 
-// Fails carries out an order that has to fail with a text.
+// Fails carries out an order, which has to fail with an error that contains text.
 func (a *Account) Fails(o kind.Order, text string) {
 	a.T.Helper()
-	if said, err := a.Carry(a.T.Context(), o); err == nil || !strings.Contains(err.Error(), text) {
-		a.T.Fatalf("%s of %s: %q, %v; want an error with %q", o.Action, o.Key, said, err, text)
+	if outcome, err := a.Carry(a.T.Context(), o); err == nil || !strings.Contains(err.Error(), text) {
+		a.T.Fatalf("%s of %s: %q, %v; want an error with %q", o.Action, o.Key, outcome, err, text)
 	}
 }
 
-// Unread gives the sections of a reading that were not read, each with its reason.
+// Unread returns the sections of a reading that were not read, each on a line with its reason.
 func Unread(r *kind.Reading) (text string) {
 	for _, u := range r.Inventory.GetUnread() {
 		text += u.GetSection() + ": " + u.GetReason() + "\n"
@@ -142,7 +143,7 @@ func Unread(r *kind.Reading) (text string) {
 	return text
 }
 
-// Problems gives those of a reading, each on a line after its severity.
+// Problems returns the problems of a reading, each on a line after its severity.
 func Problems(r *kind.Reading) (text string) {
 	for _, s := range r.Series {
 		if s.GetName() == series.DeviceProblem {
@@ -152,7 +153,7 @@ func Problems(r *kind.Reading) (text string) {
 	return text
 }
 
-// Known is what a controller would recall of a machine now.
+// Known returns what a controller would recall of a machine now.
 func (a *Account) Known(key string) *agentlessv1.KnownDevice {
 	a.T.Helper()
 	m := a.Machine(key)
@@ -160,15 +161,16 @@ func (a *Account) Known(key string) *agentlessv1.KnownDevice {
 	return &agentlessv1.KnownDevice{Inventory: m.Inventory}
 }
 
-// Serve runs a server until the test ends, and gives its URL.
+// Serve runs a server until the test ends, and returns its URL.
 func Serve(t testing.TB, handler http.HandlerFunc) string {
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
 	return server.URL
 }
 
-// BadReplies checks what a kind says of servers that answer each call badly. at gives the source for a URL.
-func BadReplies(t *testing.T, k kind.Kind, at func(url string) kindtest.Device) {
+// BadReplies checks the errors that a kind gives for servers that answer every call badly. deviceAt
+// returns the source for a server's URL.
+func BadReplies(t *testing.T, k kind.Kind, deviceAt func(url string) kindtest.Device) {
 	for name, c := range map[string]struct {
 		status     int
 		body, want string
@@ -190,7 +192,7 @@ func BadReplies(t *testing.T, k kind.Kind, at func(url string) kindtest.Device) 
 			if name == "throttled" {
 				waittest.Long(t)
 			}
-			Open(t, k, at(Serve(t, func(w http.ResponseWriter, _ *http.Request) {
+			Open(t, k, deviceAt(Serve(t, func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Location", "/elsewhere")
 				w.WriteHeader(c.status)
 				fmt.Fprint(w, c.body)

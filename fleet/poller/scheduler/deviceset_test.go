@@ -33,7 +33,7 @@ func (f *fakeBroker) hear(key string, value float64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.values[key] = value
-	return f.devices.Changed(key, kind.Values)
+	return f.devices.MarkChanged(key, kind.Values)
 }
 
 func (f *fakeBroker) setDown(down bool) {
@@ -65,7 +65,7 @@ func (f *fakeBroker) Recall(known *agentlessv1.KnownDevice) {
 	defer f.mu.Unlock()
 	key := known.GetInventory().GetOrigin().GetKey()
 	f.firmware[key] = known.GetInventory().GetHardware().GetFirmware()
-	f.devices.Changed(key, kind.Urgent)
+	f.devices.MarkChanged(key, kind.Urgent)
 }
 
 func (f *fakeBroker) Carry(context.Context, kind.Order) (string, error) { return "", nil }
