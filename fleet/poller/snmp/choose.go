@@ -11,81 +11,87 @@ import (
 	"warren/fleet/poller/snmp/profile"
 )
 
-// keepProfile is how long a profile stays chosen, and so is reported as unread, after its OIDs
-// have vanished.
+// keepProfile is how long a profile stays chosen after the device has stopped giving its OIDs. The
+// profile is reported as unread during that time.
 const keepProfile = 24 * time.Hour
 
-// candidate is a profile as one device gets on with it.
+// candidate is a profile, together with what is known about using it on one device.
 type candidate struct {
 	*profile.Profile
-	// fitted is when the device last had its OIDs; zero where it is not chosen.
-	fitted   time.Time
+	// fittedAt is when the device last had the profile's OIDs. It is zero if the profile is not chosen.
+	fittedAt time.Time
+	// wildcard is the number that replaces "*" in the profile's OIDs on this device.
 	wildcard string
-	// checked says that the choice is settled until the next renewal, and otherwise why is the
-	// reason why it is not.
-	checked bool
-	why     error
-	// batch is the size of request that the agent copes with for it.
+	// decided means that the choice stands until the next renewal. Otherwise checkErr may say why
+	// it could not be made.
+	decided  bool
+	checkErr error
+	// batch is the number of values per request that the agent copes with for this profile.
 	batch int
-	// slow says that it has run out of time in the last poll.
+	// slow means that the profile ran out of time in the last poll.
 	slow bool
 }
 
-// choose settles which profiles fit. It asks for all at once, and for each alone where that
-// fails, since one slow table is enough to hold up the answer.
+// choose decides which profiles fit the device. It asks for the OIDs of all profiles at once. If
+// that fails it asks for each profile alone, since one slow table is enough to hold up the answer.
 func choose(ctx context.Context, c *client.Client, candidates []*candidate, system mib.System, now time.Time) {
-	var open []*candidate
+	var undecided []*candidate
 	objectID := system.ObjectID
-	for _, f := range candidates {
-		below := slices.ContainsFunc(f.ObjectIDs, func(root string) bool { return strings.HasPrefix(objectID+".", root+".") })
+	for _, cand := range candidates {
+		objectIDMatches := slices.ContainsFunc(cand.ObjectIDs, func(root string) bool { return strings.HasPrefix(objectID+".", root+".") })
 		switch {
-		case f.checked:
-		case len(f.ObjectIDs) > 0 && !below:
-			f.checked, f.fitted = objectID != "", time.Time{}
-		case f.SysDescr != nil && !f.SysDescr.MatchString(system.Description):
-			f.checked = system.Description != ""
-			f.fitted = time.Time{}
-		case len(f.When) == 0:
-			f.checked, f.fitted = true, now
+		case cand.decided:
+		case len(cand.ObjectIDs) > 0 && !objectIDMatches:
+			cand.decided = objectID != ""
+			cand.fittedAt = time.Time{}
+		case cand.SysDescr != nil && !cand.SysDescr.MatchString(system.Description):
+			cand.decided = system.Description != ""
+			cand.fittedAt = time.Time{}
+		case len(cand.When) == 0:
+			cand.decided = true
+			cand.fittedAt = now
 		default:
-			open = append(open, f)
+			undecided = append(undecided, cand)
 		}
 	}
-	if len(open) > 1 {
-		check(ctx, c, open, timeLeft(ctx)/4, now)
+	if len(undecided) > 1 {
+		checkOIDs(ctx, c, undecided, timeLeft(ctx)/4, now)
 	}
-	for _, f := range open {
-		if !f.checked {
-			check(ctx, c, []*candidate{f}, timeLeft(ctx)/6, now)
+	for _, cand := range undecided {
+		if !cand.decided {
+			checkOIDs(ctx, c, []*candidate{cand}, timeLeft(ctx)/6, now)
 		}
 	}
 }
 
-func check(ctx context.Context, c *client.Client, candidates []*candidate, limit time.Duration, now time.Time) {
+// checkOIDs asks the agent, within limit, for the OIDs in each candidate's When, and records the
+// outcome in the candidates.
+func checkOIDs(ctx context.Context, c *client.Client, candidates []*candidate, limit time.Duration, now time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var oids []string
-	for _, f := range candidates {
-		oids = append(oids, f.When...)
+	for _, cand := range candidates {
+		oids = append(oids, cand.When...)
 	}
 	found, err := c.Find(ctx, oids...)
-	for _, f := range candidates {
-		i := slices.IndexFunc(f.When, func(oid string) bool { return found[oid] != "" })
+	for _, cand := range candidates {
+		i := slices.IndexFunc(cand.When, func(oid string) bool { return found[oid] != "" })
 		switch {
 		case i >= 0:
-			rest, _ := client.Below(found[f.When[i]], f.When[i])
-			f.wildcard, _, _ = strings.Cut(rest, ".")
-			f.checked = true
-			f.why = nil
-			f.fitted = now
+			rest, _ := client.Below(found[cand.When[i]], cand.When[i])
+			cand.wildcard, _, _ = strings.Cut(rest, ".")
+			cand.decided = true
+			cand.checkErr = nil
+			cand.fittedAt = now
 		case err != nil:
-			f.why = err
-		case now.Sub(f.fitted) > keepProfile:
-			f.checked = true
-			f.why = nil
-			f.fitted = time.Time{}
-		default:
-			f.checked, f.why = true, nil
+			cand.checkErr = err
+		case now.Sub(cand.fittedAt) > keepProfile:
+			cand.decided = true
+			cand.checkErr = nil
+			cand.fittedAt = time.Time{}
+		default: // the OIDs are gone, but the profile stays chosen for keepProfile
+			cand.decided = true
+			cand.checkErr = nil
 		}
 	}
 }

@@ -15,7 +15,8 @@ import (
 	"warren/fleet/source"
 )
 
-// connect greets the agent at address and, if it answers, calls use with its uptime.
+// connect greets the agent at address. If it answers, connect calls use with a client and the
+// agent's uptime.
 func connect(ctx context.Context, s kind.Source, address string, use func(*client.Client, client.Value)) error {
 	config, err := Credentials(s)
 	if err != nil {
@@ -34,18 +35,22 @@ func connect(ctx context.Context, s kind.Source, address string, use func(*clien
 		}
 	}
 	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stop()
 
 	left := timeLeft(ctx)
-	wait := max(left/10, min(left/3, time.Second))
-	c, err := client.New(ctx, conn, config, wait)
+	replyWait := max(left/10, min(left/3, time.Second))
+	c, err := client.New(ctx, conn, config, replyWait)
 	if err != nil {
 		return s.Explain(err)
 	}
-	// The three tries take two intervals at most, so that a dead device is soon known.
-	uptime, err := c.Greet(ctx, mib.SysUpTime, min(wait, max(min(wait, source.Every(s.Source))*2/3, time.Second)))
+	// The three tries of the greeting take two intervals at most, so that a dead device is soon
+	// known. A try gets at least a second, unless replyWait is shorter.
+	greetWait := min(replyWait, source.Every(s.Source)) * 2 / 3
+	greetWait = min(replyWait, max(greetWait, time.Second))
+	uptime, err := c.Greet(ctx, mib.SysUpTime, greetWait)
 	if errors.Is(err, client.ErrTimeout) {
-		return silence(config, conn)
+		return explainSilence(config, conn)
 	} else if err != nil {
 		return s.Explain(err)
 	}
@@ -53,38 +58,40 @@ func connect(ctx context.Context, s kind.Source, address string, use func(*clien
 	return nil
 }
 
-// unconnected sends to one address, and receives from any.
-type unconnected struct {
+// unconnectedConn sends to one address, and receives from any.
+type unconnectedConn struct {
 	*net.UDPConn
 	remote net.Addr
 }
 
-func (u unconnected) RemoteAddr() net.Addr        { return u.remote }
-func (u unconnected) Write(b []byte) (int, error) { return u.WriteTo(b, u.remote) }
+func (u unconnectedConn) RemoteAddr() net.Addr        { return u.remote }
+func (u unconnectedConn) Write(b []byte) (int, error) { return u.WriteTo(b, u.remote) }
 
 // disconnect replaces conn by a socket between the same two addresses that is not connected.
 func disconnect(conn net.Conn) (net.Conn, error) {
 	defer conn.Close()
 	local := conn.LocalAddr().(*net.UDPAddr)
 	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: local.IP, Zone: local.Zone})
-	return unconnected{socket, conn.RemoteAddr()}, err
+	return unconnectedConn{socket, conn.RemoteAddr()}, err
 }
 
-// silence names what makes an agent drop a request without a word.
-func silence(config *gosnmp.GoSNMP, conn net.Conn) error {
-	wrong := "wrong --context"
+// explainSilence returns the error for a greeting without an answer. It names the likely causes,
+// since agents drop a request with wrong credentials silently.
+func explainSilence(config *gosnmp.GoSNMP, conn net.Conn) error {
+	cause := "wrong --context"
 	switch usm, v3 := config.SecurityParameters.(*gosnmp.UsmSecurityParameters); {
 	case !v3:
-		wrong = "wrong community"
-	case usm.AuthoritativeEngineID == "": // which an agent tells anybody
-		wrong = "the device is off or does not speak SNMPv3"
+		cause = "wrong community"
+	case usm.AuthoritativeEngineID == "": // an agent tells its engine ID to anybody, so none has answered
+		cause = "the device is off or does not speak SNMPv3"
 	case config.MsgFlags&gosnmp.AuthPriv == gosnmp.AuthPriv:
-		wrong = "wrong privacy password, --privacy protocol or --context"
+		cause = "wrong privacy password, --privacy protocol or --context"
 	}
-	own, _, _ := net.SplitHostPort(conn.LocalAddr().String())
-	return fmt.Errorf("timeout: %s, or the agent does not allow %s", wrong, own)
+	ownAddress, _, _ := net.SplitHostPort(conn.LocalAddr().String())
+	return fmt.Errorf("timeout: %s, or the agent does not allow %s", cause, ownAddress)
 }
 
+// timeLeft returns the time until the deadline of ctx, or usualTimeout if it has none.
 func timeLeft(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
 		return time.Until(deadline)

@@ -11,15 +11,15 @@ import (
 	"warren/fleet/poller/kind"
 )
 
-// maxCommunity is in bytes. gosnmp writes its length as one byte of BER.
+// maxCommunity bounds a community, in bytes, since gosnmp writes its length as one byte of BER.
 const maxCommunity = 127
 
-// Credentials gives a new client that is not connected. It has the source's Version, and either
-// its Community or its MsgFlags, ContextName and *gosnmp.UsmSecurityParameters.
+// Credentials returns a new gosnmp client that is not connected. It has the source's Version, and
+// either its Community or its MsgFlags, ContextName and *gosnmp.UsmSecurityParameters.
 func Credentials(s kind.Source) (*gosnmp.GoSNMP, error) {
 	secret := strings.TrimRight(strings.TrimPrefix(string(s.Secret), "\ufeff"), "\r\n")
 	if s.Option("username") != "" {
-		return user(s, secret)
+		return v3Credentials(s, secret)
 	}
 	for _, name := range []string{"auth", "privacy", "context"} {
 		// Otherwise a password would travel in the clear, as a community.
@@ -37,10 +37,12 @@ func Credentials(s kind.Source) (*gosnmp.GoSNMP, error) {
 	return c, nil
 }
 
-func user(s kind.Source, secret string) (*gosnmp.GoSNMP, error) {
+// v3Credentials is Credentials for SNMPv3. The secret is the password, and on an optional second
+// line the privacy password.
+func v3Credentials(s kind.Source, secret string) (*gosnmp.GoSNMP, error) {
 	usm := &gosnmp.UsmSecurityParameters{UserName: s.Option("username"), AuthenticationProtocol: gosnmp.NoAuth, PrivacyProtocol: gosnmp.NoPriv}
 	c := &gosnmp.GoSNMP{Version: gosnmp.Version3, SecurityModel: gosnmp.UserSecurityModel, SecurityParameters: usm, ContextName: s.Option("context")}
-	password, second, _ := strings.Cut(strings.ReplaceAll(secret, "\r\n", "\n"), "\n")
+	password, privacyPassword, _ := strings.Cut(strings.ReplaceAll(secret, "\r\n", "\n"), "\n")
 	switch {
 	case s.Flag("v1"):
 		return nil, errors.New("--username is for SNMPv3, so leave out --v1")
@@ -48,15 +50,17 @@ func user(s kind.Source, secret string) (*gosnmp.GoSNMP, error) {
 		return nil, errors.New("an SNMPv3 user's name has at most 32 bytes")
 	case s.Option("auth") == "none":
 		return c, nil
-	case password == "" || strings.Contains(second, "\n"):
+	case password == "" || strings.Contains(privacyPassword, "\n"):
 		return nil, errors.New("for SNMPv3 the secret is the password and, on a second line, the privacy password if it differs")
 	}
-	c.MsgFlags, usm.AuthenticationPassphrase = gosnmp.AuthNoPriv, password
+	c.MsgFlags = gosnmp.AuthNoPriv
+	usm.AuthenticationPassphrase = password
 	usm.AuthenticationProtocol = map[string]gosnmp.SnmpV3AuthProtocol{
 		"md5": gosnmp.MD5, "sha": gosnmp.SHA, "sha224": gosnmp.SHA224, "sha256": gosnmp.SHA256, "sha384": gosnmp.SHA384, "sha512": gosnmp.SHA512,
 	}[s.Option("auth")]
 	if s.Option("privacy") != "none" {
-		c.MsgFlags, usm.PrivacyPassphrase = gosnmp.AuthPriv, cmp.Or(second, password)
+		c.MsgFlags = gosnmp.AuthPriv
+		usm.PrivacyPassphrase = cmp.Or(privacyPassword, password)
 		usm.PrivacyProtocol = map[string]gosnmp.SnmpV3PrivProtocol{
 			"des": gosnmp.DES, "aes": gosnmp.AES, "aes192": gosnmp.AES192, "aes256": gosnmp.AES256, "aes192c": gosnmp.AES192C, "aes256c": gosnmp.AES256C,
 		}[s.Option("privacy")]

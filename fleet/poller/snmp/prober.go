@@ -15,33 +15,34 @@ import (
 	"warren/fleet/source"
 )
 
-// The choice of profiles, and all that seldom changes, is renewed after so many polls, after so
-// much time, and after a reboot.
+// A renewal chooses the profiles again, and reads again what seldom changes. It happens after
+// renewPolls polls, after renewAfter, and after a reboot.
 const (
 	renewPolls = 15
 	renewAfter = time.Hour
 )
 
+// prober polls one SNMP agent.
 type prober struct {
 	source   kind.Source
 	now      func() time.Time
 	profiles []*profile.Profile
-	broken   map[string]error
+	broken   map[string]error // the users' profiles that cannot be parsed, by name
 
 	device     *mib.Device
 	candidates []*candidate
-	// batch is the size of request that the agent copes with for the system group.
+	// batch is the number of values per request that the agent copes with for the system group.
 	batch int
 	// noBulk says that the agent has ignored GETBULK since the last renewal.
 	noBulk bool
 
-	// Of the last poll that was answered.
-	system mib.System
-	uptime time.Duration
-	polled time.Time
+	// These three are from the last poll that was answered.
+	system   mib.System
+	uptime   time.Duration
+	polledAt time.Time
 
-	renewed time.Time
-	polls   int // since then
+	renewedAt         time.Time
+	pollsSinceRenewal int
 }
 
 func open(s kind.Source) (kind.Prober, error) {
@@ -49,7 +50,7 @@ func open(s kind.Source) (kind.Prober, error) {
 		return nil, err
 	}
 	p := &prober{source: s, now: time.Now}
-	p.profiles, p.broken = profiles(s.Profiles)
+	p.profiles, p.broken = orderedProfiles(s.Profiles)
 	return p, nil
 }
 
@@ -57,12 +58,14 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	return connect(ctx, p.source, p.source.Target.Address(), func(c *client.Client, uptime client.Value) { p.read(ctx, c, uptime, r) })
 }
 
+// read reads the system group and all profiles from an agent that has answered the greeting.
 func (p *prober) read(ctx context.Context, c *client.Client, uptime client.Value, r *kind.Reading) {
 	var system mib.System
 	var err error
-	share(ctx, c, &p.batch, 0.4, func(ctx context.Context) { system, err = mib.ReadSystem(ctx, c, uptime) })
+	withTimeShare(ctx, c, &p.batch, 0.4, func(ctx context.Context) { system, err = mib.ReadSystem(ctx, c, uptime) })
 	if errors.Is(err, client.ErrTimeout) {
-		system, system.Uptime = p.system, 0
+		system = p.system
+		system.Uptime = 0
 	}
 	p.prepare(system, mib.Ticks(uptime))
 	c.NoBulk = p.noBulk
@@ -75,89 +78,109 @@ func (p *prober) read(ctx context.Context, c *client.Client, uptime client.Value
 		poll.Unread(name, p.broken[name])
 	}
 	// Most agents answer one request at a time, so a slow table also holds up what comes after it.
-	groups := map[bool][]*candidate{}
-	for _, f := range p.candidates {
-		groups[f.slow] = append(groups[f.slow], f)
+	var fast, slow []*candidate
+	for _, cand := range p.candidates {
+		if cand.slow {
+			slow = append(slow, cand)
+		} else {
+			fast = append(fast, cand)
+		}
 	}
-	p.readProfiles(ctx, c, poll, groups[false])
-	p.readProfiles(ctx, c, poll, groups[true])
+	p.readProfiles(ctx, c, poll, fast)
+	p.readProfiles(ctx, c, poll, slow)
 	poll.Finish()
 	p.noBulk = c.NoBulk
 }
 
+// readProfiles decides which of the candidates fit, and reads those.
 func (p *prober) readProfiles(ctx context.Context, c *client.Client, poll *mib.Poll, candidates []*candidate) {
-	share(ctx, c, new(int), 1, func(ctx context.Context) { choose(ctx, c, candidates, p.system, p.now()) })
+	withTimeShare(ctx, c, new(int), 1, func(ctx context.Context) { choose(ctx, c, candidates, p.system, p.now()) })
 	var chosen []*candidate
-	for _, f := range candidates {
-		f.slow = errors.Is(f.why, client.ErrTimeout)
-		if !f.fitted.IsZero() {
-			chosen = append(chosen, f)
-		} else if f.why != nil {
-			poll.Unread(f.Name, f.why)
+	for _, cand := range candidates {
+		cand.slow = errors.Is(cand.checkErr, client.ErrTimeout)
+		if !cand.fittedAt.IsZero() {
+			chosen = append(chosen, cand)
+		} else if cand.checkErr != nil {
+			poll.Unread(cand.Name, cand.checkErr)
 		}
 	}
-	for i, f := range chosen {
-		part := 0.6
+	for i, cand := range chosen {
+		fraction := 0.6
 		if i == len(chosen)-1 {
-			part = 0.8
+			fraction = 0.8
 		}
-		share(ctx, c, &f.batch, part, func(ctx context.Context) {
-			f.slow = errors.Is(poll.Read(ctx, f.Profile, f.wildcard), client.ErrTimeout)
+		withTimeShare(ctx, c, &cand.batch, fraction, func(ctx context.Context) {
+			err := poll.Read(ctx, cand.Profile, cand.wildcard)
+			cand.slow = errors.Is(err, client.ErrTimeout)
 		})
 	}
 }
 
-// share gives read a part of the time that is left, and the size of request that it last had.
-func share(ctx context.Context, c *client.Client, batch *int, part float64, read func(context.Context)) {
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(part*float64(timeLeft(ctx))))
+// withTimeShare calls read with a fraction of the time that is left. During the call the client
+// uses *batch as its size of request, unless that is 0. The size that it ends with is stored in
+// *batch.
+func withTimeShare(ctx context.Context, c *client.Client, batch *int, fraction float64, read func(context.Context)) {
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(fraction*float64(timeLeft(ctx))))
 	defer cancel()
 	before := c.Batch
 	c.Batch = cmp.Or(*batch, before)
 	read(ctx)
-	*batch, c.Batch = c.Batch, before
+	*batch = c.Batch
+	c.Batch = before
 }
 
-// prepare forgets what no longer holds, by what the device says that it is and by its uptime.
+// prepare discards what is remembered and no longer holds: everything if the device was replaced,
+// the counters after a reboot, and the choice of profiles when a renewal is due.
 func (p *prober) prepare(system mib.System, uptime time.Duration) {
 	now := p.now()
 	replaced := p.device == nil || system.ObjectID != p.system.ObjectID
 	if replaced {
-		p.device, p.candidates = mib.NewDevice(source.Every(p.source.Source), p.source.List("uplink")), nil
-		for _, f := range p.profiles {
-			p.candidates = append(p.candidates, &candidate{Profile: f})
+		p.device = mib.NewDevice(source.Every(p.source.Source), p.source.List("uplink"))
+		p.candidates = nil
+		for _, cand := range p.profiles {
+			p.candidates = append(p.candidates, &candidate{Profile: cand})
 		}
 	}
-	// After a long silence a device may have been up for longer than it was before its reboot.
-	rebooted := uptime < p.uptime || uptime != p.uptime && uptime < now.Sub(p.polled)
+	// After a long silence, a device may have been up for longer than it had been before its reboot.
+	bootedSinceLastPoll := uptime != p.uptime && uptime < now.Sub(p.polledAt)
+	rebooted := uptime < p.uptime || bootedSinceLastPoll
 	if rebooted {
 		p.device.ForgetCounters()
 	}
-	if p.polls++; replaced || rebooted || p.polls >= renewPolls || now.Sub(p.renewed) >= renewAfter {
+	p.pollsSinceRenewal++
+	if replaced || rebooted || p.pollsSinceRenewal >= renewPolls || now.Sub(p.renewedAt) >= renewAfter {
 		p.device.Renew()
-		p.renewed, p.polls = now, 0
-		p.batch, p.noBulk = 0, false
-		for _, f := range p.candidates {
-			f.checked, f.batch = false, 0
+		p.renewedAt = now
+		p.pollsSinceRenewal = 0
+		p.batch = 0
+		p.noBulk = false
+		for _, cand := range p.candidates {
+			cand.decided = false
+			cand.batch = 0
 		}
 	}
 	p.system = system
 	p.uptime = uptime
-	p.polled = now
+	p.polledAt = now
 }
 
-// Identity is what a device says that it is. Any of it but Class may be empty.
+// Identity is what a device says that it is. Every field but Class may be empty.
 type Identity struct{ Name, Vendor, Model, Class string }
 
-// Identify asks the agent at address (HOST:PORT), which the source's dialer has to allow. It
-// reads no table that is not needed to tell what the device is.
+// Identify asks the agent at address (HOST:PORT) what the device is. The source's dialer has to
+// allow the address. It reads only the tables that it needs for that.
 func Identify(ctx context.Context, s kind.Source, address string) (Identity, error) {
-	p, r := &prober{source: s, now: time.Now}, kind.NewReading()
-	all, _ := profiles(s.Profiles)
-	for _, f := range all {
-		brief := *f
-		brief.Metrics, brief.Components = nil, nil
+	p := &prober{source: s, now: time.Now}
+	r := kind.NewReading()
+	all, _ := orderedProfiles(s.Profiles)
+	for _, full := range all {
+		brief := *full
+		brief.Metrics = nil
+		brief.Components = nil
 		brief.States = nil
-		brief.Reader = map[string]string{"entity": "entity", "printer": "printer"}[f.Reader]
+		if full.Reader != "entity" && full.Reader != "printer" {
+			brief.Reader = ""
+		}
 		p.profiles = append(p.profiles, &brief)
 	}
 	err := connect(ctx, s, address, func(c *client.Client, uptime client.Value) { p.read(ctx, c, uptime, r) })

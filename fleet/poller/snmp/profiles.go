@@ -10,7 +10,8 @@ import (
 	"warren/fleet/poller/snmp/profile"
 )
 
-// CheckProfile says in English what a profile reads, or on which line it cannot be used.
+// CheckProfile returns an English summary of what a profile reads, or an error that names the line
+// at which it cannot be used.
 func CheckProfile(text []byte) (summary string, err error) {
 	p, err := profile.Parse("", text)
 	if err != nil {
@@ -19,7 +20,7 @@ func CheckProfile(text []byte) (summary string, err error) {
 	return p.Summary(), nil
 }
 
-// BuiltInProfiles gives them by name, with their summaries.
+// BuiltInProfiles returns the built-in profiles with their summaries, sorted by name.
 func BuiltInProfiles() []*agentlessv1.Profile {
 	all := profile.BuiltIn()
 	for i, p := range builtIn() {
@@ -28,22 +29,23 @@ func BuiltInProfiles() []*agentlessv1.Profile {
 	return all
 }
 
-// builtIn are parsed once, and shared by all sources.
-var builtIn = sync.OnceValue(func() (out []*profile.Profile) { //nolint:gochecknoglobals // it never changes
+// builtIn returns the built-in profiles, which are parsed once and shared by all sources.
+var builtIn = sync.OnceValue(func() (parsed []*profile.Profile) { //nolint:gochecknoglobals // it never changes
 	for _, file := range profile.BuiltIn() {
 		p, err := profile.Parse(file.GetName(), file.GetText())
 		if err != nil {
 			panic(fmt.Sprintf("built-in profile %s: %v", file.GetName(), err))
 		}
-		out = append(out, p)
+		parsed = append(parsed, p)
 	}
-	return out
+	return parsed
 })
 
-// profiles gives all in the order in which they are read, so that the first to give a value
-// counts: the users' own, those for one maker, and those with a reader. A user's profile replaces
-// the built-in one of its name. broken are the users' that this release cannot read.
-func profiles(own []*agentlessv1.Profile) (all []*profile.Profile, broken map[string]error) {
+// orderedProfiles returns all profiles in the order in which they are read, which matters because
+// the first to give a value counts: the users' own, the built-in ones for one maker, and then those
+// with a reader. A user's profile replaces the built-in one of the same name. broken holds the
+// errors of the users' profiles that this release cannot parse.
+func orderedProfiles(own []*agentlessv1.Profile) (all []*profile.Profile, broken map[string]error) {
 	broken = map[string]error{}
 	for _, file := range own {
 		if p, err := profile.Parse(file.GetName(), file.GetText()); err != nil {

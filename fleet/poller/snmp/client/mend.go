@@ -6,51 +6,53 @@ import (
 	"github.com/gosnmp/gosnmp"
 )
 
-// mending is a connection whose replies are mended.
-type mending struct{ net.Conn }
+// mendingConn is a connection that passes each reply through Mend.
+type mendingConn struct{ net.Conn }
 
-func (m mending) Read(b []byte) (int, error) {
+func (m mendingConn) Read(b []byte) (int, error) {
 	n, err := m.Conn.Read(b)
 	return len(Mend(b[:n])), err
 }
 
 // Mend changes a packet in place, so that gosnmp accepts the oddities that Net-SNMP accepts. It
-// cuts off what follows the message, and makes a Null of each value that cannot be decoded, which
-// would lose all the others. It changes no byte of an SNMPv3 message, since that is signed.
+// cuts off what follows the message. It turns each value that cannot be decoded into a Null, since
+// gosnmp would otherwise drop all the other values. It changes no byte of an SNMPv3 message, since
+// that is signed.
 func Mend(packet []byte) []byte {
-	message, padding, ok := split(packet)
+	message, padding, ok := cutElement(packet)
 	if !ok {
 		return packet
 	}
 	packet = packet[:len(packet)-len(padding)]
-	version, rest, _ := split(message)
+	version, rest, _ := cutElement(message)
 	if len(version) != 1 || gosnmp.SnmpVersion(version[0]) > gosnmp.Version2c {
 		return packet
 	}
-	_, rest, _ = split(rest) // the community
-	fields, _, _ := split(rest)
+	_, rest, _ = cutElement(rest) // the community
+	fields, _, _ := cutElement(rest)
 	var bindings []byte // the last field of every PDU
 	for len(fields) > 0 {
-		bindings, fields, _ = split(fields)
+		bindings, fields, _ = cutElement(fields)
 	}
 	for len(bindings) > 0 {
 		var binding []byte
-		binding, bindings, _ = split(bindings)
-		_, value, _ := split(binding)
-		if content, _, ok := split(value); ok && !decodable(gosnmp.Asn1BER(value[0]), content) {
+		binding, bindings, _ = cutElement(bindings)
+		_, value, _ := cutElement(binding)
+		if content, _, ok := cutElement(value); ok && !decodable(gosnmp.Asn1BER(value[0]), content) {
 			value[0] = byte(gosnmp.Null)
 		}
 	}
 	return packet
 }
 
-// split gives the content of the first BER element of b, and what follows that element.
-func split(b []byte) (content, rest []byte, ok bool) {
+// cutElement returns the content of the first BER element of b, and what follows that element.
+func cutElement(b []byte) (content, rest []byte, ok bool) {
 	if len(b) < 2 {
 		return nil, nil, false
 	}
-	start, length := 2, uint64(b[1])
-	if length > 0x7f {
+	start := 2
+	length := uint64(b[1])
+	if length > 0x7f { // the long form: the low bits count the bytes of the length
 		start += int(length & 0x7f)
 		if start > min(len(b), 6) {
 			return nil, nil, false
@@ -66,7 +68,8 @@ func split(b []byte) (content, rest []byte, ok bool) {
 	return b[start:][:length], b[start:][length:], true
 }
 
-// decodable also holds for an address that is too short, whose reply stays malformed.
+// decodable reports whether a value can be left as it is. That includes an address that is too
+// short, so a reply with one stays malformed.
 func decodable(tag gosnmp.Asn1BER, content []byte) bool {
 	n := len(content)
 	switch tag {

@@ -23,79 +23,91 @@ type Row struct {
 	Cells []Value
 }
 
-// Walk reads columns side by side, and gives their rows by ascending index. The columns may
-// be of different tables.
+// Walk reads columns side by side, and returns their rows by ascending index. The columns may
+// belong to different tables.
 func (c *Client) Walk(ctx context.Context, columns ...string) ([]Row, error) {
-	t := table{columns: columns, places: map[string]int{}}
+	t := table{columns: columns, positionByIndex: map[string]int{}}
 	err := t.walk(ctx, c)
 	slices.SortFunc(t.rows, func(a, b Row) int { return Compare(a.Index, b.Index) })
 	return t.rows, err
 }
 
+// table collects the rows of one walk.
 type table struct {
-	columns []string
-	rows    []Row
-	places  map[string]int // in rows, by index
-	bytes   int
+	columns         []string
+	rows            []Row
+	positionByIndex map[string]int // maps a row's index to its position in rows
+	bytes           int            // of all indexes and values so far
 }
 
-func (t *table) walk(ctx context.Context, c *Client) (broken error) {
-	// For each column that has not ended: its number, and the last OID that it has given.
-	open, last := make([]int, len(t.columns)), slices.Clone(t.columns)
+// walk reads all columns to their ends. An error in one column ends only that column, and the first
+// such error is returned.
+func (t *table) walk(ctx context.Context, c *Client) (firstErr error) {
+	// For each column that has not ended, open has its number and last has the last OID that it has
+	// given. An empty OID marks a column that has just ended.
+	open := make([]int, len(t.columns))
+	last := slices.Clone(t.columns)
 	for i := range open {
 		open[i] = i
 	}
 	for len(open) > 0 {
-		values, asked, gone, err := c.ask(ctx, gosnmp.GetBulkRequest, last)
-		if err != nil && gone < 0 {
+		values, asked, skip, err := c.ask(ctx, gosnmp.GetBulkRequest, last)
+		if err != nil && skip < 0 {
 			return err
 		}
-		broken = cmp.Or(broken, err)
-		if gone >= 0 {
-			last[gone] = ""
+		firstErr = cmp.Or(firstErr, err)
+		if skip >= 0 {
+			last[skip] = ""
 		}
 		for n, pdu := range values {
 			if i := n % asked; last[i] != "" {
 				last[i], err = t.add(open[i], last[i], pdu)
-				broken = cmp.Or(broken, err)
+				firstErr = cmp.Or(firstErr, err)
 			}
 		}
 		for i := asked - 1; i >= 0; i-- {
 			if last[i] == "" {
-				open, last = slices.Delete(open, i, i+1), slices.Delete(last, i, i+1)
+				open = slices.Delete(open, i, i+1)
+				last = slices.Delete(last, i, i+1)
 			}
 		}
 	}
-	return broken
+	return firstErr
 }
 
-// add takes the successor of last, and gives the OID to go on from; none where the column ends.
-// Some agents sort a table wrongly, so only an OID that comes twice or lies before the column
-// is an error.
+// add stores pdu, the successor of the OID last in a column. It returns the OID to go on from, or
+// "" if the column has ended. Some agents sort a table wrongly, so an OID is an error only if it
+// comes twice or lies before the column.
 func (t *table) add(column int, last string, pdu gosnmp.SnmpPDU) (string, error) {
 	v := valueOf(pdu)
 	index, below := Below(pdu.Name, t.columns[column])
-	if pdu.Type == gosnmp.EndOfMibView || !v.Exists() && pdu.Name == last || !below && Compare(pdu.Name, last) > 0 {
+	stuck := !v.Exists() && pdu.Name == last
+	pastColumn := !below && Compare(pdu.Name, last) > 0
+	if pdu.Type == gosnmp.EndOfMibView || stuck || pastColumn {
 		return "", nil
 	}
-	place, known := t.places[index]
-	if !below || known && t.rows[place].Cells[column].answered {
+	position, known := t.positionByIndex[index]
+	repeated := known && t.rows[position].Cells[column].answered
+	if !below || repeated {
 		return "", fmt.Errorf("the agent's OIDs do not increase in %s", t.columns[column][1:])
 	}
-	if t.bytes += len(index) + len(v.bytes); t.bytes > maxBytes || !known && len(t.rows) == MaxRows {
+	t.bytes += len(index) + len(v.bytes)
+	tooManyRows := !known && len(t.rows) == MaxRows
+	if t.bytes > maxBytes || tooManyRows {
 		return "", fmt.Errorf("%s is cut off: a table may have %d rows and %d MiB", t.columns[column][1:], MaxRows, maxBytes>>20)
 	}
 	if !known {
-		place, index = len(t.rows), strings.Clone(index)
+		position = len(t.rows)
+		index = strings.Clone(index)
 		t.rows = append(t.rows, Row{index, make([]Value, len(t.columns))})
-		t.places[index] = place
+		t.positionByIndex[index] = position
 	}
-	t.rows[place].Cells[column] = v
+	t.rows[position].Cells[column] = v
 	return pdu.Name, nil
 }
 
-// Rows reads the rows of these indexes, in that order. After a timeout it gives only those that
-// were answered.
+// Rows reads the rows with the given indexes, in that order. After a timeout it returns only the
+// rows that were answered.
 func (c *Client) Rows(ctx context.Context, indexes []string, columns ...string) ([]Row, error) {
 	oids := make([]string, 0, len(indexes)*len(columns))
 	for _, index := range indexes {
@@ -113,7 +125,7 @@ func (c *Client) Rows(ctx context.Context, indexes []string, columns ...string) 
 	return rows, err
 }
 
-// Below gives what follows root in oid.
+// Below returns the part of oid that follows root, and whether oid lies below root.
 func Below(oid, root string) (index string, ok bool) {
 	if len(oid) > len(root)+1 && oid[len(root)] == '.' && oid[:len(root)] == root {
 		return oid[len(root)+1:], true

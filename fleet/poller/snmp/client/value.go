@@ -15,15 +15,16 @@ import (
 // maxValue bounds the bytes that are kept of one value.
 const maxValue = 1 << 10
 
-// Value is what an agent has at one OID, if anything. Agents often give another type than
-// their MIB says, so each method makes the best of every type.
+// Value is what an agent has at one OID, if anything. Agents often give another type than their MIB
+// says, so each method converts from every type where it can.
 type Value struct {
 	bytes    string
-	number   uint64
+	number   uint64 // the bits of a signed, unsigned or floating-point number, as form says
 	form     form
-	answered bool
+	answered bool // the agent has replied for this OID, perhaps that it has no value
 }
 
+// form says how a Value is stored.
 type form uint8
 
 const (
@@ -35,35 +36,35 @@ const (
 )
 
 func valueOf(pdu gosnmp.SnmpPDU) Value {
-	out := Value{answered: true}
 	switch v := pdu.Value.(type) {
 	case []byte:
-		out.form, out.bytes = octets, string(v[:min(len(v), maxValue)])
+		return Value{answered: true, form: octets, bytes: string(v[:min(len(v), maxValue)])}
 	case string: // an OID or an IP address
-		out.form, out.bytes = octets, strings.Clone(v[:min(len(v), maxValue)])
+		return Value{answered: true, form: octets, bytes: strings.Clone(v[:min(len(v), maxValue)])}
 	case int:
-		out.form, out.number = signed, uint64(v)
+		return Value{answered: true, form: signed, number: uint64(v)}
 	case uint:
-		out.form, out.number = unsigned, uint64(v)
+		return Value{answered: true, form: unsigned, number: uint64(v)}
 	case uint32:
-		out.form, out.number = unsigned, uint64(v)
+		return Value{answered: true, form: unsigned, number: uint64(v)}
 	case uint64:
-		out.form, out.number = unsigned, v
+		return Value{answered: true, form: unsigned, number: v}
 	case float32:
-		out.form, out.number = float, math.Float64bits(float64(v))
+		return Value{answered: true, form: float, number: math.Float64bits(float64(v))}
 	case float64:
-		out.form, out.number = float, math.Float64bits(v)
+		return Value{answered: true, form: float, number: math.Float64bits(v)}
 	}
-	return out
+	return Value{answered: true}
 }
 
-// Exists tells whether the agent has the value.
+// Exists reports whether the agent has the value.
 func (v Value) Exists() bool { return v.form != absent }
 
-// Bytes is an octet string as it came, or an OID.
+// Bytes returns an octet string as it came, or the text of an OID or IP address.
 func (v Value) Bytes() string { return v.bytes }
 
-// Text is safe to show. It ends before the first NUL, and what is not UTF-8 is read as Latin-1.
+// Text returns the value as text that is safe to show. It skips leading NULs and ends before the
+// next one. Bytes that are not UTF-8 are read as Latin-1.
 func (v Value) Text() string {
 	if v.form != octets {
 		if n, ok := v.Number(); ok {
@@ -82,7 +83,7 @@ func (v Value) Text() string {
 	return kind.Text(s)
 }
 
-// Number is finite. It also reads a text that is a number.
+// Number returns the value as a finite number, and whether it is one. It also parses text.
 func (v Value) Number() (float64, bool) {
 	switch v.form {
 	case signed:
@@ -114,13 +115,15 @@ func finite(n float64) (float64, bool) {
 	return n, true
 }
 
-// Int is for enumerations, which begin at 1: it is 0 where there is no number.
+// Int returns the value of an enumeration. Those begin at 1, so 0 stands for a value that is not a
+// number.
 func (v Value) Int() int {
 	n, _ := v.Number()
 	return int(max(min(n, math.MaxInt32), math.MinInt32))
 }
 
-// Count is a counter or a size. One that has overflowed a signed 32-bit integer is mended.
+// Count returns a counter or a size, and whether the value is one. It corrects a value that has
+// overflowed a signed 32-bit integer.
 func (v Value) Count() (uint64, bool) {
 	switch n := int64(v.number); {
 	case v.form == signed && n < 0:
@@ -132,8 +135,8 @@ func (v Value) Count() (uint64, bool) {
 	return n, err == nil
 }
 
-// MAC is written "00:11:22:aa:bb:cc", whether it came as six bytes or as text. It is empty for
-// anything else, and for zeros.
+// MAC returns a MAC address in the form "00:11:22:aa:bb:cc", whether it came as six bytes or as
+// text. It returns "" for anything else, and for an address of zeros.
 func (v Value) MAC() string {
 	mac := net.HardwareAddr(v.bytes)
 	if len(mac) != 6 {

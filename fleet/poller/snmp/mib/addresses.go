@@ -13,7 +13,7 @@ import (
 	"warren/fleet/poller/snmp/client"
 )
 
-// IP-MIB (RFC 4293): the old table for IPv4, and the new one.
+// IP-MIB (RFC 4293) has an old table for IPv4, and a new table for both families.
 const (
 	ipAddrEntry    = ".1.3.6.1.2.1.4.20.1"
 	ipAddressEntry = ".1.3.6.1.2.1.4.34.1"
@@ -22,28 +22,32 @@ const (
 // maxAddresses bounds a device's own addresses.
 const maxAddresses = 1000
 
+// readAddresses reads the device's IP addresses into p.addresses. An address that is in both tables
+// is taken from the old one.
 func (p *Poll) readAddresses(ctx context.Context) error {
-	return p.once("addresses", func() error {
+	return p.readOnce("addresses", func() error {
 		rows, err := p.client.Walk(ctx, append(columns(ipAddrEntry, 2, 3), columns(ipAddressEntry, 3, 4, 5)...)...)
 		if err != nil && p.addresses != nil {
 			return err
 		}
 		p.addresses = map[string][]string{}
 		seen := map[netip.Addr]bool{}
-		for _, old := range []bool{true, false} {
+		for _, oldTable := range []bool{true, false} {
 			for _, row := range rows {
 				index := row.Cells[0]
 				mask := row.Cells[1]
 				newIndex := row.Cells[2]
-				use := row.Cells[3]
+				addressType := row.Cells[3]
 				prefix := row.Cells[4]
 				var address netip.Addr
 				var length int
-				if old && index.Exists() {
-					address, _ = netip.AddrFromSlice(octetsOf(row.Index))
+				if oldTable && index.Exists() {
+					address, _ = netip.AddrFromSlice(indexBytes(row.Index))
 					length = maskLength(mask)
-				} else if !old && newIndex.Exists() && use.Int() != 3 { // 3 is a broadcast address
-					index, address = newIndex, inetAddress(octetsOf(row.Index))
+				} else if !oldTable && newIndex.Exists() && addressType.Int() != 3 { // 3 is a broadcast address
+					index = newIndex
+					address = inetAddress(indexBytes(row.Index))
+					// The prefix is the OID of a row in another table, whose index ends in the length.
 					length, _ = strconv.Atoi(prefix.Text()[strings.LastIndex(prefix.Text(), ".")+1:])
 				}
 				if length < 1 || length > address.BitLen() {
@@ -59,6 +63,7 @@ func (p *Poll) readAddresses(ctx context.Context) error {
 	})
 }
 
+// maskLength returns the length of the prefix that an IPv4 netmask stands for.
 func maskLength(v client.Value) (length int) {
 	mask, _ := netip.ParseAddr(v.Text())
 	for _, b := range mask.AsSlice() {
@@ -69,19 +74,20 @@ func maskLength(v client.Value) (length int) {
 	return length
 }
 
-// octetsOf reads an index whose numbers are bytes.
-func octetsOf(index string) (out []byte) {
+// indexBytes returns the numbers of an index as bytes, or nil if one of them is no byte.
+func indexBytes(index string) (octets []byte) {
 	for part := range strings.SplitSeq(index, ".") {
 		n, err := strconv.ParseUint(part, 10, 8)
 		if err != nil {
 			return nil
 		}
-		out = append(out, byte(n))
+		octets = append(octets, byte(n))
 	}
-	return out
+	return octets
 }
 
-// inetAddress reads a family (1 or 2), a length, which some agents leave out, and an address.
+// inetAddress decodes a family (1 for IPv4, 2 for IPv6), a length, which some agents leave out, and
+// an address. It returns the zero Addr for anything else.
 func inetAddress(b []byte) (a netip.Addr) {
 	if len(b) > 0 {
 		if size := map[byte]int{1: 4, 2: 16}[b[0]]; size > 0 && (len(b) == size+1 || len(b) == size+2) {
@@ -91,10 +97,12 @@ func inetAddress(b []byte) (a netip.Addr) {
 	return a
 }
 
-// finishAddresses lists the interfaces that have an address. Where the agent tells none, it
-// lists the sockets of a small device, by whose MAC addresses switches know it.
+// finishAddresses lists the interfaces that have an address in the inventory. If the agent gives no
+// addresses, it lists the physical ports of a small device instead, since switches know the device
+// by their MAC addresses.
 func (p *Poll) finishAddresses() {
-	ports, room := p.portsByIndex(), maxAddresses
+	ports := p.portsByIndex()
+	room := maxAddresses
 	add := func(pt *port, addresses []string) {
 		p.reading.Inventory.Interfaces = append(p.reading.Inventory.Interfaces,
 			&fleetv1.NetworkInterface{Name: pt.name, Mac: pt.mac, Up: pt.wasUp, Addresses: addresses})

@@ -15,9 +15,9 @@ const (
 	xupsAlarm          = ".1.3.6.1.4.1.534.1.7"
 )
 
-// The problems that finishUPS knows. Profiles use the same words, so that a UPS that answers
-// several MIBs raises one alert. Every text that begins with outputOff means that the load has
-// no power.
+// The texts of the problems that finishUPS looks for. Profiles use the same texts, so that a UPS
+// that answers several MIBs raises one alert. Every text that begins with outputOff means that the
+// load has no power.
 const (
 	outputOff   = "output off"
 	systemOff   = "system off"
@@ -30,8 +30,8 @@ const (
 	abnormal    = "abnormal condition"
 )
 
-// alarm is what a UPS can report. It raises a flag, fails a part, or else is a problem. The zero
-// value is a notice that all is well.
+// alarm is a condition that a UPS can report. It raises a flag if it has one, fails a part if it
+// has one, and is otherwise a problem. The zero value stands for a notice that needs no attention.
 type alarm struct {
 	text     string
 	flag     string
@@ -46,12 +46,12 @@ func failure(text, partKind, name string) alarm {
 	return alarm{text: text, part: component{kind: partKind, name: name, health: "failed"}}
 }
 
-func (p *Poll) raise(a alarm) {
+func (p *Poll) raiseAlarm(a alarm) {
 	switch {
 	case a.text == "":
 		return
 	case a.flag != "":
-		p.flag(a.flag, true)
+		p.addFlag(a.flag, true)
 	case a.part.name != "":
 		p.addComponent(a.part)
 	default:
@@ -60,9 +60,9 @@ func (p *Poll) raise(a alarm) {
 	p.addFault(a.text)
 }
 
-// alarmOf looks up the OID in a row of a table of alarms. Eaton's cards put the OIDs of either
-// MIB into either table.
-func alarmOf(oid string) (a alarm, listed bool) {
+// lookUpAlarm returns the alarm that an OID in a table of alarms stands for. Eaton's cards put the
+// OIDs of either MIB into either table.
+func lookUpAlarm(oid string) (a alarm, listed bool) {
 	oid = strings.TrimSuffix(oid, ".0")
 	for root, table := range map[string]func() map[int]alarm{upsWellKnownAlarms: standardAlarms, xupsAlarm: eatonAlarms} {
 		if rest, below := client.Below(oid, root); below {
@@ -73,6 +73,7 @@ func alarmOf(oid string) (a alarm, listed bool) {
 	return a, listed
 }
 
+// standardAlarms returns the alarms of UPS-MIB, by their number below upsWellKnownAlarms.
 func standardAlarms() map[int]alarm {
 	return map[int]alarm{
 		1:  {text: "battery bad", flag: series.BatteryBad},
@@ -102,13 +103,14 @@ func standardAlarms() map[int]alarm {
 	}
 }
 
+// eatonAlarms returns the alarms of XUPS-MIB, by their number below xupsAlarm.
 func eatonAlarms() map[int]alarm {
-	same := standardAlarms()
+	standard := standardAlarms()
 	return map[int]alarm{
 		5: {}, 6: {}, 17: {}, 28: {}, // the mains is back, the battery no longer low, on the inverter, and a test in progress
-		3: same[2], 4: same[3], 7: same[8], 8: same[18], 9: same[4], 11: same[9], 12: same[10], 13: same[14], 14: same[6],
-		16: same[23], 23: same[1], 24: same[11], 25: same[19], 26: same[20], 27: same[22], 31: same[5], 32: same[13],
-		33: same[16], 34: same[17], 42: same[7], 43: same[21], 44: same[9],
+		3: standard[2], 4: standard[3], 7: standard[8], 8: standard[18], 9: standard[4], 11: standard[9], 12: standard[10], 13: standard[14], 14: standard[6],
+		16: standard[23], 23: standard[1], 24: standard[11], 25: standard[19], 26: standard[20], 27: standard[22], 31: standard[5], 32: standard[13],
+		33: standard[16], 34: standard[17], 42: standard[7], 43: standard[21], 44: standard[9],
 		10: failure("inverter failed", "system", "Inverter"),
 		15: warning("building alarm"),
 		20: warning("breaker open"),
@@ -125,17 +127,18 @@ func eatonAlarms() map[int]alarm {
 	}
 }
 
-// apcFlags are those of upsBasicStateOutputState in PowerNet-MIB, which counts them from 1.
+// apcFlags returns the meanings of the flags of upsBasicStateOutputState in PowerNet-MIB, which
+// counts them from 1.
 func apcFlags() map[int]alarm {
-	same := standardAlarms()
+	standard := standardAlarms()
 	return map[int]alarm{
-		// On line, in contact, boosting, trimming, calibrating, switched on, testing itself, in a
-		// command for a group, and three modes that save energy.
+		// These need no attention: on line, in contact, boosting, trimming, calibrating, switched
+		// on, testing itself, in a command for a group, and three modes that save energy.
 		4: {}, 6: {}, 7: {}, 8: {}, 10: {}, 19: {}, 29: {}, 34: {}, 51: {}, 52: {}, 57: {},
-		2: same[2], 3: same[3], 5: same[1], 9: same[8], 11: same[4], 12: same[9], 13: same[9], 22: same[22], 24: same[7],
-		25: same[13], 26: same[5], 28: same[5], 30: same[3], 31: same[22], 32: same[22], 33: same[1], 35: same[22],
-		36: same[22], 40: same[14], 41: same[16], 44: same[9], 45: same[5], 47: same[10], 50: same[18], 55: same[10],
-		58: same[14],
+		2: standard[2], 3: standard[3], 5: standard[1], 9: standard[8], 11: standard[4], 12: standard[9], 13: standard[9], 22: standard[22], 24: standard[7],
+		25: standard[13], 26: standard[5], 28: standard[5], 30: standard[3], 31: standard[22], 32: standard[22], 33: standard[1], 35: standard[22],
+		36: standard[22], 40: standard[14], 41: standard[16], 44: standard[9], 45: standard[5], 47: standard[10], 50: standard[18], 55: standard[10],
+		58: standard[14],
 		1:  warning(abnormal),
 		14: critical(onBypass),
 		15: critical(onBypass),

@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// The numbers of some makers in IANA's list.
+// The enterprise numbers of some makers in IANA's list.
 const (
 	ibm       = "2"
 	microsoft = "311"
 	mikroTik  = "14988"
 )
 
-// The descriptions of devices whose makers build several classes with the same software.
+// These match the descriptions of devices whose makers use the same software for several classes.
 var (
 	switchModel      = regexp.MustCompile(`^RouterOS (CRS|CSS|netPower|netFiber)|\bSwOS\b|^(UBNT )?US(W|L|XG)?[- \d]`)
 	accessPointModel = regexp.MustCompile(`^RouterOS (RB)?[cmw]AP|^(UAP|U[67]|U-LTE|UK-Ultra)\b`)
@@ -21,7 +21,7 @@ var (
 	firewallModel    = regexp.MustCompile(`^OPNsense|^Cisco Adaptive Security Appliance`)
 )
 
-// class is empty unless the system group tells it.
+// class returns the device's class if the system group reveals it, and otherwise "".
 func (s System) class() string {
 	switch {
 	case switchModel.MatchString(s.Description):
@@ -38,45 +38,46 @@ func (s System) class() string {
 	return ""
 }
 
-// isComputer holds for the agents of Microsoft, Net-SNMP, VMware and FreeBSD.
+// isComputer reports whether the agent is that of Microsoft, Net-SNMP, VMware or FreeBSD.
 func (s System) isComputer() bool {
 	return slices.Contains([]string{microsoft, "2021", "6876", "8072", "12325"}, s.enterprise())
 }
 
-// guessClass is for a device of which no profile tells the class.
+// guessClass returns the class of a device for which no profile gives one.
 func (p *Poll) guessClass() string {
 	if class := p.system.class(); class != "" {
 		return class
 	}
-	var sockets, uplinks, downlinks int
+	var physicalPorts, uplinks, downlinks int
 	for _, port := range p.ports {
 		if !port.physical {
 			continue
 		}
-		sockets++
-		if h, has := p.heard[port.name]; h.uplink {
+		physicalPorts++
+		if neighbours, hasNeighbours := p.neighbours[port.name]; neighbours.uplink {
 			uplinks++
-		} else if has {
+		} else if hasNeighbours {
 			downlinks++
 		}
 	}
-	fits := func(name string) bool { return slices.Contains(p.equipment.GetProfiles(), name) }
+	hasProfile := func(name string) bool { return slices.Contains(p.equipment.GetProfiles(), name) }
 	computer := p.system.isComputer()
+	// A hypervisor is a bridge too, but the neighbours on its physical ports are all switches.
+	connectsDevices := downlinks > 0 && uplinks+downlinks > 1
 	switch {
-	case fits("unifi-ap"):
+	case hasProfile("unifi-ap"):
 		return "access point"
-	case fits("bridge"), fits("poe"):
+	case hasProfile("bridge"), hasProfile("poe"):
 		return "switch"
-	// A hypervisor is a bridge too, but on its sockets it hears only switches.
-	case p.lldp.bridge && (downlinks > 0 && uplinks+downlinks > 1 || p.class == "switch"):
+	case p.lldp.bridge && (connectsDevices || p.class == "switch"):
 		return "switch"
 	case p.system.enterprise() == mikroTik:
 		return "router"
 	case slices.Contains([]string{"2620", "3097", "8741"}, p.system.enterprise()): // Check Point, WatchGuard and SonicWall
 		return "firewall"
-	case sockets >= 8 && !computer:
+	case physicalPorts >= 8 && !computer:
 		return "switch"
-	case p.system.host && p.system.vendor() == "", computer && fits("host-resources"):
+	case p.system.hasHostMIB && p.system.vendor() == "", computer && hasProfile("host-resources"):
 		return "server"
 	case p.lldp.bridge:
 		return "switch"

@@ -11,11 +11,12 @@ import (
 	"warren/fleet/series"
 )
 
-// counters is how many a port has: octets, packets, errors and discards, each in and out.
-const counters = 8
+// countersPerPort is how many counters a port has: octets, packets, errors and discards, each in
+// and out.
+const countersPerPort = 8
 
-// fastest is more bytes a second than any port carries.
-const fastest = 2e11
+// maxByteRate is more bytes a second than any port carries.
+const maxByteRate = 2e11
 
 // counter is the last reading of one counter.
 type counter struct {
@@ -24,10 +25,11 @@ type counter struct {
 	known bool
 }
 
-// advance takes the next reading, and gives the rate since the last unless there is a doubt.
+// advance stores the next reading, which was taken seconds after the last. It returns the rate
+// between the two, and false if that is in doubt. wide means that the counter has 64 bits.
 //
-// A 32-bit counter that has fallen has wrapped or has been cleared. It counts as a wrap only if
-// the rate is then at most twice the one before, so a wrong guess makes no spike. Likewise a rate
+// A 32-bit counter that has fallen has wrapped or has been cleared. It counts as a wrap only if the
+// rate is then at most twice the previous rate, so a wrong guess makes no spike. Likewise a rate
 // over the limit counts only when it comes twice, as on a link that is faster than it says.
 func (c *counter) advance(v client.Value, seconds float64, wide bool, limit float64) (rate float64, ok bool) {
 	before := *c
@@ -48,7 +50,9 @@ func (c *counter) advance(v client.Value, seconds float64, wide bool, limit floa
 	return rate, rate <= max(limit, 2*float64(before.rate))
 }
 
-func (p *Poll) readCounters(ctx context.Context, ports []*port) (broken error) {
+// readCounters reads the counters of the ports, and adds their rates. Ports with 64-bit counters of
+// octets have these in another table, so they are read as a group of their own.
+func (p *Poll) readCounters(ctx context.Context, ports []*port) (firstErr error) {
 	groups := map[bool][]*port{}
 	for _, port := range ports {
 		if port.described && port.state != "" {
@@ -64,37 +68,43 @@ func (p *Poll) readCounters(ctx context.Context, ports []*port) (broken error) {
 		err := p.readPorts(ctx, groups[wide], append(octets, columns(ifEntry, 11, 17, 14, 20, 13, 19)...), func(pt *port, v []client.Value) {
 			p.addRates(pt, v, now)
 		})
-		broken = cmp.Or(broken, err)
+		firstErr = cmp.Or(firstErr, err)
 		if errors.Is(err, client.ErrTimeout) {
 			break
 		}
 	}
-	return broken
+	return firstErr
 }
 
+// addRates advances a port's counters and adds their rates. values are in the order of
+// countersPerPort.
 func (p *Poll) addRates(pt *port, values []client.Value, now time.Time) {
-	elapsed, limit := now.Sub(pt.counted), fastest
-	pt.counted = now
+	elapsed := now.Sub(pt.countedAt)
+	limit := maxByteRate
+	pt.countedAt = now
 	if elapsed > 3*p.every+time.Minute { // counters may have wrapped several times
 		elapsed = 0
 	}
 	if pt.physical && pt.speed > 0 {
 		limit = float64(pt.speed) / 4 // twice the speed, since agents update their counters in steps
 	}
-	var rates [counters]float64
-	var good, has [counters]bool
+	var rates [countersPerPort]float64
+	var valid, present [countersPerPort]bool
 	for i, v := range values {
-		rates[i], good[i] = pt.counters[i].advance(v, elapsed.Seconds(), pt.wide && i < 2, limit)
-		has[i] = pt.counters[i].known
+		rates[i], valid[i] = pt.counters[i].advance(v, elapsed.Seconds(), pt.wide && i < 2, limit)
+		present[i] = pt.counters[i].known
 	}
 	label := []string{"interface", pt.name}
 	for i, metric := range []string{series.InterfaceReceived, series.InterfaceSent} {
-		if good[i] {
+		if valid[i] {
 			p.reading.Add(metric, rates[i], label...)
 		}
 	}
 	for i, metric := range []string{series.InterfacePackets, series.InterfaceErrors, series.InterfaceDiscards} {
-		if in, out := 2*i+2, 2*i+3; good[in] == has[in] && good[out] == has[out] && (has[in] || has[out]) {
+		in := 2*i + 2
+		out := in + 1
+		// The sum of both directions counts only if each counter that is present has a valid rate.
+		if valid[in] == present[in] && valid[out] == present[out] && (present[in] || present[out]) {
 			p.reading.Add(metric, rates[in]+rates[out], label...)
 		}
 	}

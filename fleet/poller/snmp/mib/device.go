@@ -20,48 +20,49 @@ import (
 
 // Device is what is remembered of one device between polls.
 type Device struct {
-	every   time.Duration
-	uplinks []string
+	every   time.Duration // the source's interval
+	uplinks []string      // the ports that the option "uplink" names
 
-	// seldom has the outcome of each part that has been read since the last renewal.
-	seldom map[string]error
-	// alarms are the components and flags that were bad when they were last known.
-	alarms map[string]bool
-	// answering are the parts that have had values.
-	answering map[string]bool
-	hardware  identity
-	class     string
-	// hot says that it is a UPS that is too hot.
+	// onceResults holds the outcome of each part that readOnce has read since the last renewal.
+	onceResults map[string]error
+	// knownBad holds the components, flags and states that were bad when they were last known.
+	knownBad map[string]bool
+	// hadValues holds the parts for which the agent has ever given values.
+	hadValues map[string]bool
+	hardware  identity // as the last poll found it
+	class     string   // as the last poll found it
+	// hot means that the device is a UPS that is too hot.
 	hot bool
-	// portsOnly says that the last whole poll has read nothing of its health.
+	// portsOnly means that the last complete poll has read nothing about the device's health.
 	portsOnly bool
 
-	ports       []*port // by ascending index
-	byDescr     bool    // the ports have no ifName
-	addresses   map[string][]string
-	chassis     identity
-	printer     identity
-	mounts      map[string]mount
-	sensorNames map[string]string
-	bridgePorts map[string]string // ifIndex, by the bridge's number for a port
-	lldp        localSystem
-	heard       map[string]heard  // by the port's name
-	learnt      map[string]learnt // by MAC address
-	unlearnt    int               // how many of those were over the limit
+	ports         []*port             // by ascending index
+	byDescr       bool                // the ports have no ifName, and are named by ifDescr
+	addresses     map[string][]string // by ifIndex
+	chassis       identity
+	printer       identity
+	mounts        map[string]mount  // by the index in hrStorageTable
+	sensorNames   map[string]string // by the entity's index
+	bridgePorts   map[string]string // ifIndex, by the bridge's number for a port
+	lldp          localSystem
+	neighbours    map[string]portNeighbours // by the port's name
+	learnt        map[string]sighting       // by MAC address
+	learntOmitted int                       // how many learnt addresses were dropped as over the limit
 }
 
-// NewDevice is for a source with this interval, whose admin calls these ports uplinks.
+// NewDevice returns the state for a source with the given interval, whose admin has named the given
+// ports as uplinks.
 func NewDevice(every time.Duration, uplinks []string) *Device {
 	return &Device{
 		every: every, uplinks: uplinks,
-		seldom: map[string]error{}, alarms: map[string]bool{}, answering: map[string]bool{},
-		sensorNames: map[string]string{}, heard: map[string]heard{}, learnt: map[string]learnt{},
+		onceResults: map[string]error{}, knownBad: map[string]bool{}, hadValues: map[string]bool{},
+		sensorNames: map[string]string{}, neighbours: map[string]portNeighbours{}, learnt: map[string]sighting{},
 	}
 }
 
 // Renew has the next poll read again what seldom changes.
 func (d *Device) Renew() {
-	clear(d.seldom)
+	clear(d.onceResults)
 	clear(d.sensorNames)
 	d.byDescr = false
 	for _, port := range d.ports {
@@ -69,10 +70,11 @@ func (d *Device) Renew() {
 	}
 }
 
-// ForgetCounters makes a gap in all rates, where the counters may have begun anew.
+// ForgetCounters discards the last readings of all counters, because they may have restarted. The
+// next poll then has no rates.
 func (d *Device) ForgetCounters() {
 	for _, port := range d.ports {
-		port.counters = [counters]counter{}
+		port.counters = [countersPerPort]counter{}
 	}
 }
 
@@ -85,48 +87,53 @@ type Poll struct {
 	now       func() time.Time
 	system    System
 
-	profile    string // that which is being read
+	profile    string // the name of the profile that is being read
 	monitored  bool   // a profile has read more than ports and inventory
 	problems   []problem
-	added      map[[2]string]*agentlessv1.Series
-	found      identity
+	added      map[[2]string]*agentlessv1.Series // by metric and label value
+	found      identity                          // what the profiles have found so far
 	components []*component
 }
 
 // Begin starts a poll, which fills in r.
 func (d *Device) Begin(c *client.Client, r *kind.Reading, system System, now func() time.Time) *Poll {
-	r.Inventory.Hostname, r.Inventory.Hardware = system.Name, &fleetv1.Hardware{}
+	r.Inventory.Hostname = system.Name
+	r.Inventory.Hardware = &fleetv1.Hardware{}
 	r.Inventory.Equipment = &fleetv1.Equipment{Description: system.Description, Location: system.Location, Contact: system.Contact}
 	for _, port := range d.ports {
 		port.state = ""
 	}
 	p := &Poll{Device: d, client: c, reading: r, equipment: r.Inventory.Equipment, now: now, system: system, added: map[[2]string]*agentlessv1.Series{}}
 	if system.Uptime > 0 {
-		p.add(series.Uptime, system.Uptime.Seconds())
+		p.addSeries(series.Uptime, system.Uptime.Seconds())
 	}
 	return p
 }
 
-// Read reads what a profile names, and notes the profile as unread if it returns an error.
-// wildcard takes the place of "*" in its OIDs.
-func (p *Poll) Read(ctx context.Context, f *profile.Profile, wildcard string) error {
-	p.profile = f.Name
-	p.equipment.Profiles = append(p.equipment.Profiles, f.Name)
-	p.reading.Inventory.Class = cmp.Or(p.reading.Inventory.Class, f.Class)
+// Read reads what a profile names. If it returns an error, it has also marked the profile as
+// unread. wildcard takes the place of "*" in the profile's OIDs.
+func (p *Poll) Read(ctx context.Context, prof *profile.Profile, wildcard string) error {
+	p.profile = prof.Name
+	p.equipment.Profiles = append(p.equipment.Profiles, prof.Name)
+	p.reading.Inventory.Class = cmp.Or(p.reading.Inventory.Class, prof.Class)
 	before := len(p.added) + len(p.components)
-	err := p.readEntries(ctx, f, wildcard)
-	if f.Reader != "" && !errors.Is(err, client.ErrTimeout) {
-		err = cmp.Or(p.reader(f.Reader)(ctx), err)
+	err := p.readEntries(ctx, prof, wildcard)
+	if prof.Reader != "" && !errors.Is(err, client.ErrTimeout) {
+		readerErr := p.reader(prof.Reader)(ctx)
+		err = cmp.Or(readerErr, err)
 	}
-	if len(f.States) > 0 || len(p.added)+len(p.components) > before && f.Reader != "interfaces" && f.Reader != "poe" {
+	addedValues := len(p.added)+len(p.components) > before
+	aboutPorts := prof.Reader == "interfaces" || prof.Reader == "poe"
+	if len(prof.States) > 0 || (addedValues && !aboutPorts) {
 		p.monitored = true
 	}
 	if err != nil {
-		p.Unread(f.Name, err)
+		p.Unread(prof.Name, err)
 	}
 	return err
 }
 
+// reader returns the reader for one of the names in profile.Readers.
 func (p *Poll) reader(name string) func(context.Context) error {
 	return map[string]func(context.Context) error{
 		"printer": p.readPrinter, "ups": p.readUPS, "interfaces": p.readInterfaces, "addresses": p.readAddresses, "entity": p.readEntity,
@@ -136,7 +143,8 @@ func (p *Poll) reader(name string) func(context.Context) error {
 	}[name]
 }
 
-// Unread notes, once, that a profile or the system group could not be read.
+// Unread records that a profile or the system group could not be read. Only the first reason for a
+// section is kept.
 func (p *Poll) Unread(section string, why error) {
 	if !slices.ContainsFunc(p.reading.Inventory.Unread, func(u *fleetv1.UnreadSection) bool { return u.GetSection() == section }) {
 		p.reading.Unread(section, why)
@@ -144,31 +152,33 @@ func (p *Poll) Unread(section string, why error) {
 	}
 }
 
-// once reads a part that seldom changes, unless that has been done since the last renewal.
-// Only after a timeout does the next poll try again.
-func (p *Poll) once(part string, read func() error) error {
-	err, done := p.seldom[part]
+// readOnce reads a part that seldom changes. If that has been done since the last renewal, it
+// returns the earlier outcome instead. Only after a timeout does the next poll try again.
+func (p *Poll) readOnce(part string, read func() error) error {
+	err, done := p.onceResults[part]
 	if !done {
 		if err = read(); !errors.Is(err, client.ErrTimeout) {
-			p.seldom[part] = err
+			p.onceResults[part] = err
 		}
 	}
 	return err
 }
 
-// stillThere fails for a part that has had values and has none now, which is not good news.
-func (p *Poll) stillThere(part string, there bool) error {
-	if there {
-		p.answering[part] = true
-	} else if p.answering[part] {
+// trackPresence records whether the agent gives values for a part. It returns an error if the agent
+// once did and no longer does, since missing values must not look like a recovery.
+func (p *Poll) trackPresence(part string, hasValues bool) error {
+	if hasValues {
+		p.hadValues[part] = true
+	} else if p.hadValues[part] {
 		return errors.New("the agent no longer gives any of its values")
 	}
 	return nil
 }
 
-// add adds a series with at most one label, unless it is there or cannot be true.
-func (p *Poll) add(metric string, value float64, label ...string) {
-	known, _ := profile.Known(metric)
+// addSeries adds a series with at most one label, unless its value is implausible. If the series
+// exists already, the earlier value stays, except that a flag can still be raised.
+func (p *Poll) addSeries(metric string, value float64, label ...string) {
+	known, _ := profile.LookupMetric(metric)
 	if !plausible(known, value) {
 		return
 	}
@@ -189,18 +199,20 @@ func (p *Poll) add(metric string, value float64, label ...string) {
 	}
 }
 
-func (p *Poll) flag(metric string, set bool, label ...string) {
+// addFlag adds a series of 1 or 0.
+func (p *Poll) addFlag(metric string, set bool, label ...string) {
 	if set {
-		p.add(metric, 1, label...)
+		p.addSeries(metric, 1, label...)
 	} else {
-		p.add(metric, 0, label...)
+		p.addSeries(metric, 0, label...)
 	}
 }
 
-// plausible refuses the numbers with which agents say "unknown", such as -1 and 65535.
+// plausible reports whether a metric can have a value. It rejects the numbers with which agents say
+// "unknown", such as -1 and 65535.
 func plausible(m series.Metric, value float64) bool {
 	switch {
-	case value-value != 0: // infinite, after scaling
+	case value-value != 0: // infinite or NaN, after scaling
 		return false
 	case m.Name == "" || m.Name == series.SensorValue:
 		return true
@@ -214,7 +226,8 @@ func plausible(m series.Metric, value float64) bool {
 	return value >= 0
 }
 
-// Finish adds what depends on several profiles.
+// Finish adds what depends on several profiles, and remembers the device's identity and class for
+// the next poll.
 func (p *Poll) Finish() {
 	p.finishComponents()
 	p.finishPorts()
@@ -222,22 +235,24 @@ func (p *Poll) Finish() {
 
 	inventory := p.reading.Inventory
 	slices.Sort(p.equipment.GetProfiles())
-	if len(inventory.GetUnread()) > 0 { // a device is what it was, although a table is slow
-		p.found.fill(p.hardware)
+	if len(inventory.GetUnread()) > 0 { // the device stays what it was, although a table could not be read
+		p.found.fillFrom(p.hardware)
 		inventory.Class = cmp.Or(inventory.GetClass(), p.class)
 	}
-	p.found.fill(identity{vendor: p.system.vendor()})
+	p.found.fillFrom(identity{vendor: p.system.vendor()})
 	inventory.Class = cmp.Or(inventory.GetClass(), p.guessClass())
-	// Small switches have no table of entities, and say their model where others name their software.
+	// Small switches have no table of entities, and give their model in the description, where
+	// others name their software.
 	if text := p.system.Description; inventory.GetClass() == "switch" && len(text) <= 80 && !strings.HasPrefix(text, "Linux") {
-		p.found.fill(identity{model: text})
+		p.found.fillFrom(identity{model: text})
 	}
-	p.hardware, p.class = p.found, inventory.GetClass()
-	h := inventory.GetHardware()
-	h.Vendor = p.found.vendor
-	h.Model = p.found.model
-	h.Serial = p.found.serial
-	h.Firmware = p.found.firmware
+	p.hardware = p.found
+	p.class = inventory.GetClass()
+	hardware := inventory.GetHardware()
+	hardware.Vendor = p.found.vendor
+	hardware.Model = p.found.model
+	hardware.Serial = p.found.serial
+	hardware.Firmware = p.found.firmware
 
 	var temperatures []float64
 	for key, s := range p.added {
@@ -246,7 +261,7 @@ func (p *Poll) Finish() {
 		}
 	}
 	if len(temperatures) > 0 {
-		p.add(series.Temperature, slices.Max(temperatures))
+		p.addSeries(series.Temperature, slices.Max(temperatures))
 		p.reading.Found("Temperatures: %d, the highest %.0f °C.", len(temperatures), slices.Max(temperatures))
 	}
 	p.finishUPS()
@@ -261,6 +276,7 @@ func (p *Poll) Finish() {
 	p.reading.Findings = append(p.introduction(), p.reading.Findings...)
 }
 
+// introduction returns the first findings of a test: what the device is, and which profiles fit.
 func (p *Poll) introduction() []string {
 	what := cmp.Or(p.found.model, p.system.Description, "a device of unknown model")
 	facts := []string{"class " + p.class}
@@ -282,23 +298,26 @@ func (p *Poll) introduction() []string {
 // identity is what a device is.
 type identity struct{ vendor, model, serial, firmware string }
 
-// fill takes from other what i lacks.
-func (i *identity) fill(other identity) {
-	given := func(text string) string {
+// fillFrom sets the empty fields of i from other. It ignores placeholders such as "n/a".
+func (i *identity) fillFrom(other identity) {
+	unlessPlaceholder := func(text string) string {
 		if slices.Contains([]string{"n/a", "na", "none", "null", "unknown", "not specified", "not available", "-", "--"}, strings.ToLower(text)) {
 			return ""
 		}
 		return text
 	}
-	i.vendor, i.model = cmp.Or(i.vendor, given(other.vendor)), cmp.Or(i.model, given(other.model))
-	i.serial, i.firmware = cmp.Or(i.serial, given(other.serial)), cmp.Or(i.firmware, given(other.firmware))
+	i.vendor = cmp.Or(i.vendor, unlessPlaceholder(other.vendor))
+	i.model = cmp.Or(i.model, unlessPlaceholder(other.model))
+	i.serial = cmp.Or(i.serial, unlessPlaceholder(other.serial))
+	i.firmware = cmp.Or(i.firmware, unlessPlaceholder(other.firmware))
 }
 
-// names gives out labels, of which no two are the same.
-type names map[string]int
+// labelSet hands out label values, of which no two are the same. It counts the uses of each.
+type labelSet map[string]int
 
-// unique numbers the later holders of a name by their order, which outlasts a change of indexes.
-func (n names) unique(name string) string {
+// claim returns name as a label value that has not been handed out before. Later holders of a name
+// are numbered by their order, which stays the same when their indexes change.
+func (n labelSet) claim(name string) string {
 	label := series.LabelValue(name)
 	for n[label] > 0 {
 		n[name]++
@@ -308,17 +327,17 @@ func (n names) unique(name string) string {
 	return label
 }
 
-// columns are those of one table, by their numbers.
+// columns returns the OIDs of a table's columns, given the OID of its entry and their numbers.
 func columns(entry string, numbers ...int) []string {
-	out := make([]string, len(numbers))
+	oids := make([]string, len(numbers))
 	for i, n := range numbers {
-		out[i] = fmt.Sprintf("%s.%d", entry, n)
+		oids[i] = fmt.Sprintf("%s.%d", entry, n)
 	}
-	return out
+	return oids
 }
 
-// tally writes "2 ok, 1 failed".
-func tally(counts map[string]int) string {
+// formatCounts returns counts as text, sorted by word: "1 failed, 2 ok".
+func formatCounts(counts map[string]int) string {
 	var parts []string
 	for _, word := range slices.Sorted(maps.Keys(counts)) {
 		parts = append(parts, fmt.Sprintf("%d %s", counts[word], word))

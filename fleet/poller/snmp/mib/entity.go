@@ -26,37 +26,52 @@ const (
 	moduleClass  = 9
 )
 
-// readEntity describes the first chassis that has a serial number. Other chassis, a stack or
-// a module give the serial number and firmware where that has none.
+// readEntity takes the device's identity from the first chassis that has a serial number. Other
+// chassis, a stack or a module supply the serial number and firmware if that chassis has none.
 func (p *Poll) readEntity(ctx context.Context) error {
-	err := p.once("entity", func() error {
+	err := p.readOnce("entity", func() error {
 		indexes, err := p.mainEntities(ctx)
 		if err != nil {
 			return err
 		}
+		// The positions of the columns in a row.
+		const (
+			class = iota
+			vendor
+			model
+			serial
+			software
+			firmware
+			description
+		)
 		rows, err := p.client.Rows(ctx, indexes, columns(entPhysicalEntry, 5, 12, 13, 11, 10, 9, 2)...)
 		if err != nil || len(rows) == 0 {
 			return err
 		}
-		v := rows[max(0, slices.IndexFunc(rows, func(row client.Row) bool {
-			return row.Cells[3].Text() != "" && row.Cells[0].Int() == rows[0].Cells[0].Int()
-		}))].Cells
+		firstWithSerial := slices.IndexFunc(rows, func(row client.Row) bool {
+			return row.Cells[serial].Text() != "" && row.Cells[class].Int() == rows[0].Cells[class].Int()
+		})
+		cells := rows[max(0, firstWithSerial)].Cells
 		p.chassis = identity{}
-		p.chassis.fill(identity{v[1].Text(), v[2].Text(), v[3].Text(), cmp.Or(v[4].Text(), v[5].Text())})
-		if v[0].Int() == chassisClass {
-			p.chassis.fill(identity{model: v[6].Text()})
+		p.chassis.fillFrom(identity{
+			vendor: cells[vendor].Text(), model: cells[model].Text(), serial: cells[serial].Text(),
+			firmware: cmp.Or(cells[software].Text(), cells[firmware].Text()),
+		})
+		if cells[class].Int() == chassisClass {
+			p.chassis.fillFrom(identity{model: cells[description].Text()})
 		}
 		for _, row := range rows {
-			p.chassis.fill(identity{serial: row.Cells[3].Text(), firmware: row.Cells[4].Text()})
+			p.chassis.fillFrom(identity{serial: row.Cells[serial].Text(), firmware: row.Cells[software].Text()})
 		}
 		return nil
 	})
-	p.found.fill(p.chassis)
+	p.found.fillFrom(p.chassis)
 	return err
 }
 
-// mainEntities gives a few indexes, the most telling first. Without classes, they are the first
-// that have a serial number or a model.
+// mainEntities returns the indexes of up to eight entities that can stand for the device: chassis
+// first, then stacks and modules. If there are none, it returns the first entities that have a
+// serial number or a model.
 func (p *Poll) mainEntities(ctx context.Context) (indexes []string, _ error) {
 	rows, err := p.client.Walk(ctx, entPhysicalEntry+".5")
 	for _, class := range []int{chassisClass, stackClass, moduleClass} {
@@ -80,9 +95,11 @@ func (p *Poll) mainEntities(ctx context.Context) (indexes []string, _ error) {
 // transceiver matches the names of sensors that some switches call broken while their slot is empty.
 var transceiver = regexp.MustCompile(`(?i)[sx]fp|transceiver|xcvr|optic|\bDOM\b`)
 
-// maxSensors bounds those of one table. A router has several in each transceiver.
+// maxSensors bounds the sensors of one table. A router has several in each transceiver.
 const maxSensors = 500
 
+// readSensors reads a table of sensors whose columns are type, scale, precision, value and status.
+// It names each sensor after its entity.
 func (p *Poll) readSensors(ctx context.Context, entry string) error {
 	rows, err := p.client.Walk(ctx, columns(entry, 1, 2, 3, 4, 5)...)
 	units := map[int]string{3: "V", 4: "V", 5: "A", 6: "W", 7: "Hz", 8: "°C", 9: "% humidity", 10: "rpm", 14: "dBm"}
@@ -97,11 +114,11 @@ func (p *Poll) readSensors(ctx context.Context, entry string) error {
 			unnamed = append(unnamed, row.Index)
 		}
 	}
-	named, unread := p.client.Rows(ctx, unnamed, columns(entPhysicalEntry, 7, 2)...)
+	named, namesErr := p.client.Rows(ctx, unnamed, columns(entPhysicalEntry, 7, 2)...)
 	for _, row := range named {
 		p.sensorNames[row.Index] = cmp.Or(row.Cells[0].Text(), row.Cells[1].Text(), "Sensor "+row.Index)
 	}
-	taken := names{}
+	taken := labelSet{}
 	for _, row := range rows {
 		name := p.sensorNames[row.Index]
 		unit := units[row.Cells[0].Int()]
@@ -109,19 +126,22 @@ func (p *Poll) readSensors(ctx context.Context, entry string) error {
 		if name == "" {
 			continue
 		}
-		metric, label := series.SensorValue, "name"
+		metric := series.SensorValue
+		label := "name"
 		switch unit {
 		case "°C":
-			metric, label = series.SensorCelsius, "sensor"
+			metric = series.SensorCelsius
+			label = "sensor"
 		case "rpm":
-			metric, label = series.FanRPM, "fan"
+			metric = series.FanRPM
+			label = "fan"
 		default:
 			name += " (" + unit + ")"
 		}
-		name = taken.unique(name)
+		name = taken.claim(name)
 		switch status.Int() {
-		case 0, 1, 2: // untold, ok, and unavailable, as that of an empty slot is
-		case 3:
+		case 0, 1, 2: // not given, ok, and unavailable, which is the status of an empty slot
+		case 3: // nonoperational
 			if !transceiver.MatchString(name) {
 				p.addProblem(kind.Warning, name+": the sensor is broken")
 			}
@@ -129,10 +149,13 @@ func (p *Poll) readSensors(ctx context.Context, entry string) error {
 			p.addUnlisted(name+": state", status.Text())
 		}
 		// Scale 9 is units, and each step a factor of 1,000. A billion means an overflow.
-		exponent := 3*(cmp.Or(row.Cells[1].Int(), 9)-9) - max(row.Cells[2].Int(), 0)
-		if value, ok := row.Cells[3].Number(); ok && math.Abs(value) < 1e9 && (status.Int() == 1 || !status.Exists()) {
-			p.add(metric, value*math.Pow10(max(exponent, 0))/math.Pow10(max(-exponent, 0)), label, name)
+		scale := cmp.Or(row.Cells[1].Int(), 9)
+		decimals := max(row.Cells[2].Int(), 0)
+		exponent := 3*(scale-9) - decimals
+		working := status.Int() == 1 || !status.Exists()
+		if value, ok := row.Cells[3].Number(); ok && math.Abs(value) < 1e9 && working {
+			p.addSeries(metric, value*math.Pow10(max(exponent, 0))/math.Pow10(max(-exponent, 0)), label, name)
 		}
 	}
-	return cmp.Or(err, unread)
+	return cmp.Or(err, namesErr)
 }

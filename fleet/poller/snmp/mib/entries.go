@@ -18,21 +18,21 @@ import (
 // answers are the values of the OIDs that a profile names.
 type answers struct {
 	scalars map[string]client.Value
-	columns map[string]int // the place in each row
+	columns map[string]int // maps a column's OID to its position in each row
 	rows    []client.Row
 }
 
-// fetch gets an OID that ends in 0 as a scalar, and walks any other as a column. One that has
-// no rows may still be a single value in a table, so it is tried as a scalar too.
+// fetch gets each OID that ends in 0 as a scalar, and walks each other OID as a column. An OID
+// without rows may still be a single value in a table, so it is then tried as a scalar too.
 func (p *Poll) fetch(ctx context.Context, oids []string, wildcard string) (answers, error) {
 	a := answers{scalars: map[string]client.Value{}, columns: map[string]int{}}
-	expanded := func(oids []string) (out []string) {
+	expanded := func(oids []string) (result []string) {
 		for _, oid := range oids {
-			out = append(out, strings.ReplaceAll(oid, "*", wildcard))
+			result = append(result, strings.ReplaceAll(oid, "*", wildcard))
 		}
-		return out
+		return result
 	}
-	get := func(oids []string) error {
+	getScalars := func(oids []string) error {
 		values, err := p.client.Get(ctx, expanded(oids)...)
 		for i, v := range values {
 			if v.Exists() {
@@ -49,11 +49,11 @@ func (p *Poll) fetch(ctx context.Context, oids []string, wildcard string) (answe
 			walked = append(walked, oid)
 		}
 	}
-	err := get(scalars)
+	err := getScalars(scalars)
 	if errors.Is(err, client.ErrTimeout) {
 		return a, err
 	}
-	rows, broken := p.client.Walk(ctx, expanded(walked)...)
+	rows, walkErr := p.client.Walk(ctx, expanded(walked)...)
 	for i, oid := range walked {
 		if slices.ContainsFunc(rows, func(row client.Row) bool { return row.Cells[i].Exists() }) {
 			a.columns[oid] = i
@@ -62,14 +62,16 @@ func (p *Poll) fetch(ctx context.Context, oids []string, wildcard string) (answe
 		}
 	}
 	a.rows = rows
-	if broken != nil {
-		return a, broken
+	if walkErr != nil {
+		return a, walkErr
 	}
-	return a, cmp.Or(err, get(empty))
+	emptyErr := getScalars(empty)
+	return a, cmp.Or(err, emptyErr)
 }
 
-// text fills in t for a row, or without one by the first row that has a value.
-func (a answers) text(t profile.Text, row *client.Row) string {
+// expand fills in the template t for a row. If row is nil, it uses the first row that has a value.
+// It returns "" if the value is empty.
+func (a answers) expand(t profile.Text, row *client.Row) string {
 	var part string
 	switch column, isColumn := a.columns[t.OID]; {
 	case t.Index && row != nil:
@@ -85,77 +87,93 @@ func (a answers) text(t profile.Text, row *client.Row) string {
 			part = a.rows[i].Cells[column].Text()
 		}
 	}
-	if part = profile.Cut(t.Match, part); part == "" {
+	part = profile.Cut(t.Match, part)
+	if part == "" {
 		return ""
 	}
 	return kind.Text(t.Before + part + t.After)
 }
 
-// each gives the name and the text of each value of an entry. noun names one that has no name.
-func (a answers) each(e profile.Entry, noun string, use func(name, value string, row *client.Row)) {
+// eachValue calls use with the name and the text of each value of an entry. row is nil for a
+// scalar. noun names a value for which the entry gives no name.
+func (a answers) eachValue(e profile.Entry, noun string, use func(name, value string, row *client.Row)) {
 	column, isColumn := a.columns[e.OID]
 	if v, exists := a.scalars[e.OID]; exists {
-		use(series.LabelValue(cmp.Or(a.text(e.Name, nil), noun, "1")), profile.Cut(e.Match, v.Text()), nil)
+		name := series.LabelValue(cmp.Or(a.expand(e.Name, nil), noun, "1"))
+		use(name, profile.Cut(e.Match, v.Text()), nil)
 	}
-	taken := names{}
-	for i := 0; isColumn && i < len(a.rows); i++ {
-		if row := &a.rows[i]; row.Cells[column].Exists() && (e.Where.OID == "" || a.text(e.Where, row) != "") {
-			name := a.text(e.Name, row)
-			if row.Index == "0" && len(a.rows) == 1 { // a scalar that was written without its 0
-				name = cmp.Or(name, noun)
-			}
-			use(taken.unique(cmp.Or(name, strings.TrimSpace(noun+" "+row.Index))), profile.Cut(e.Match, row.Cells[column].Text()), row)
+	if !isColumn {
+		return
+	}
+	taken := labelSet{}
+	for i := range a.rows {
+		row := &a.rows[i]
+		selected := e.Where.OID == "" || a.expand(e.Where, row) != ""
+		if !row.Cells[column].Exists() || !selected {
+			continue
 		}
+		name := a.expand(e.Name, row)
+		if row.Index == "0" && len(a.rows) == 1 { // a scalar that was written without its 0
+			name = cmp.Or(name, noun)
+		}
+		name = taken.claim(cmp.Or(name, strings.TrimSpace(noun+" "+row.Index)))
+		use(name, profile.Cut(e.Match, row.Cells[column].Text()), row)
 	}
 }
 
-func (p *Poll) readEntries(ctx context.Context, f *profile.Profile, wildcard string) error {
+// readEntries fetches all OIDs that a profile's YAML names, and adds its inventory, metrics,
+// components and states.
+func (p *Poll) readEntries(ctx context.Context, prof *profile.Profile, wildcard string) error {
 	var oids []string
-	for _, t := range f.Inventory {
+	for _, t := range prof.Inventory {
 		oids = append(oids, t.OID)
 	}
-	for _, m := range f.Metrics {
+	for _, m := range prof.Metrics {
 		oids = append(oids, m.OID, m.Name.OID, m.Where.OID)
 	}
-	for _, c := range f.Components {
+	for _, c := range prof.Components {
 		oids = append(oids, c.OID, c.Name.OID, c.Where.OID, c.Detail.OID, c.Model.OID, c.Serial.OID)
 	}
-	for _, s := range f.States {
+	for _, s := range prof.States {
 		oids = append(oids, s.OID, s.Name.OID, s.Where.OID)
 	}
 	slices.Sort(oids)
-	a, err := p.fetch(ctx, slices.DeleteFunc(slices.Compact(oids), func(oid string) bool { return oid == "" }), wildcard)
+	oids = slices.DeleteFunc(slices.Compact(oids), func(oid string) bool { return oid == "" })
+	a, err := p.fetch(ctx, oids, wildcard)
 
-	field := func(name string) string { return a.text(f.Inventory[name], nil) }
-	p.found.fill(identity{field("vendor"), field("model"), field("serial"), field("firmware")})
-	for _, m := range f.Metrics {
-		p.addMetric(a, m, f.Strict)
+	field := func(name string) string { return a.expand(prof.Inventory[name], nil) }
+	p.found.fillFrom(identity{field("vendor"), field("model"), field("serial"), field("firmware")})
+	for _, m := range prof.Metrics {
+		p.addMetric(a, m, prof.Strict)
 	}
-	for _, c := range f.Components {
-		a.each(c.Entry, strings.ToUpper(c.Kind[:1])+c.Kind[1:], func(name, value string, row *client.Row) {
+	for _, c := range prof.Components {
+		a.eachValue(c.Entry, strings.ToUpper(c.Kind[:1])+c.Kind[1:], func(name, value string, row *client.Row) {
 			part := component{
 				kind: c.Kind, name: name, health: cmp.Or(c.Map[strings.ToLower(value)], "unknown"),
-				detail: a.text(c.Detail, row), model: a.text(c.Model, row), serial: a.text(c.Serial, row),
+				detail: a.expand(c.Detail, row), model: a.expand(c.Model, row), serial: a.expand(c.Serial, row),
 			}
-			if f.Strict && len(c.Map) > 0 && c.Map[strings.ToLower(value)] == "" {
+			if prof.Strict && len(c.Map) > 0 && c.Map[strings.ToLower(value)] == "" {
 				part.unlisted = value
 			}
 			p.addComponent(part)
 		})
 	}
-	for _, s := range f.States {
+	for _, s := range prof.States {
 		p.addStates(a, s)
 	}
-	return cmp.Or(err, p.stillThere(f.Name, len(a.scalars)+len(a.columns) > 0))
+	presenceErr := p.trackPresence(prof.Name, len(a.scalars)+len(a.columns) > 0)
+	return cmp.Or(err, presenceErr)
 }
 
+// addMetric adds the series of one metric of a profile. If the metric has no label and there are
+// several values, it keeps the worst.
 func (p *Poll) addMetric(a answers, m profile.Metric, strict bool) {
 	var unlabelled []float64
-	a.each(m.Entry, "", func(name, text string, _ *client.Row) {
+	a.eachValue(m.Entry, "", func(name, text string, _ *client.Row) {
 		value, known := client.ParseNumber(text)
 		if m.Map != nil {
 			value, known = m.Map[strings.ToLower(text)]
-			p.judge(p.profile, strings.TrimSpace(m.Metric+" "+m.OID[1:]+" "+name), known, value != 0 && isFlag(m.Metric))
+			p.trackHealth(p.profile, strings.TrimSpace(m.Metric+" "+m.OID[1:]+" "+name), known, value != 0 && isFlag(m.Metric))
 			if strict && !known && text != "" {
 				p.addUnlisted(enumerationOf(m, name), text)
 			}
@@ -168,7 +186,7 @@ func (p *Poll) addMetric(a answers, m profile.Metric, strict bool) {
 		if known && m.Label == "" {
 			unlabelled = append(unlabelled, value)
 		} else if known {
-			p.add(m.Metric, value, m.Label, name)
+			p.addSeries(m.Metric, value, m.Label, name)
 		}
 	})
 	// The first value counts, so the worst goes first: the emptiest battery, or the busiest processor.
@@ -180,33 +198,34 @@ func (p *Poll) addMetric(a answers, m profile.Metric, strict bool) {
 		slices.Reverse(unlabelled)
 	}
 	for _, value := range unlabelled {
-		p.add(m.Metric, value)
+		p.addSeries(m.Metric, value)
 	}
 }
 
 func isFlag(metric string) bool {
-	m, _ := profile.Known(metric)
+	m, _ := profile.LookupMetric(metric)
 	return m.Unit == series.Boolean
 }
 
-// maxComponents bounds those of one device.
+// maxComponents bounds the components of one device.
 const maxComponents = 1000
 
 // component is a part that can fail, or a disk.
 type component struct {
 	profile, kind, name, health, detail, model, serial string
-	// unlisted is a value of its state that a strict profile does not know.
+	// unlisted is a value of the component's state that a strict profile does not know.
 	unlisted string
 }
 
-// addComponent merges c with one of the same name. A part that is absent has no health.
+// addComponent adds c, or merges it into the component of the same name and kind, which gets the
+// worse of the two healths.
 func (p *Poll) addComponent(c component) {
-	order := []string{"unknown", "ok", "absent", "warning", "failed"}
+	bestToWorst := []string{"unknown", "ok", "absent", "warning", "failed"}
 	c.profile = p.profile
 	switch i := slices.IndexFunc(p.components, func(other *component) bool { return other.name == c.name && other.kind == c.kind }); {
 	case i >= 0:
 		earlier := p.components[i]
-		earlier.health = order[max(slices.Index(order, earlier.health), slices.Index(order, c.health))]
+		earlier.health = bestToWorst[max(slices.Index(bestToWorst, earlier.health), slices.Index(bestToWorst, c.health))]
 		earlier.detail = cmp.Or(earlier.detail, c.detail)
 		earlier.model = cmp.Or(earlier.model, c.model)
 		earlier.serial = cmp.Or(earlier.serial, c.serial)
@@ -218,32 +237,34 @@ func (p *Poll) addComponent(c component) {
 	}
 }
 
+// finishComponents adds the series and the inventory of all components. It leaves out the absent
+// ones, except for a power supply or fan that was removed after it had failed.
 func (p *Poll) finishComponents() {
 	disks := map[string]int{}
 	others := map[string]int{}
-	taken := names{}
+	taken := labelSet{}
 	for _, c := range p.components {
-		if c.health == "absent" && p.alarms[c.name] && (c.kind == "power supply" || c.kind == "fan") {
+		if c.health == "absent" && p.knownBad[c.name] && (c.kind == "power supply" || c.kind == "fan") {
 			c.health = "failed" // the device is still short of one
 			c.detail = "removed after it failed"
 		}
 		level := slices.Index([]string{"ok", "warning", "failed"}, c.health)
-		p.judge(c.profile, c.name, c.health != "unknown", level > 0)
+		p.trackHealth(c.profile, c.name, c.health != "unknown", level > 0)
 		if c.health == "absent" {
 			continue
 		}
-		name := taken.unique(c.name)
+		name := taken.claim(c.name)
 		if c.unlisted != "" {
 			p.addUnlisted(name+": state", c.unlisted)
 		}
 		switch {
 		case level < 0:
 		case c.kind == "disk":
-			p.flag(series.DiskFailing, level > 0, "disk", name)
+			p.addFlag(series.DiskFailing, level > 0, "disk", name)
 		case c.kind == "array":
-			p.flag(series.ArrayDegraded, level > 0, "array", name)
+			p.addFlag(series.ArrayDegraded, level > 0, "array", name)
 		default:
-			p.add(series.ComponentFailing, float64(level), "component", name)
+			p.addSeries(series.ComponentFailing, float64(level), "component", name)
 		}
 		if c.kind != "disk" {
 			others[c.health]++
@@ -257,9 +278,9 @@ func (p *Poll) finishComponents() {
 		p.reading.Inventory.Disks = append(p.reading.Inventory.Disks, disk)
 	}
 	if len(disks) > 0 {
-		p.reading.Found("Disks: %s.", tally(disks))
+		p.reading.Found("Disks: %s.", formatCounts(disks))
 	}
 	if len(others) > 0 {
-		p.reading.Found("Components: %s.", tally(others))
+		p.reading.Found("Components: %s.", formatCounts(others))
 	}
 }

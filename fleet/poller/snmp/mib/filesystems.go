@@ -38,7 +38,7 @@ var (
 	pseudoType = regexp.MustCompile(`, type: (devfs|fdescfs|procfs|linprocfs|linsysfs|nullfs|autofs|cd9660|udf),`)
 )
 
-// mount is what hrFSTable tells of a row of hrStorageTable.
+// mount is what hrFSTable says about a row of hrStorageTable.
 type mount struct {
 	point    string
 	readOnly bool
@@ -46,45 +46,50 @@ type mount struct {
 	kind string
 }
 
-// filesystem has its sizes in bytes. As in df, free lacks what is reserved for root.
+// filesystem is a file system, with its sizes in bytes. As in df, free excludes what is reserved
+// for root.
 type filesystem struct {
 	storage
 	free float64
 }
 
-// usedRatio is df's: it is 1 once an ordinary user can write no more.
+// usedRatio returns the share that is used, as df computes it: it is 1 once an ordinary user can
+// write no more.
 func (f filesystem) usedRatio() float64 { return f.used / max(f.used+f.free, 1) }
 
+// addFilesystems adds the series and the inventory of the file systems among the rows of
+// hrStorageTable.
 func (p *Poll) addFilesystems(ctx context.Context, all []storage) error {
-	err := p.once("mounts", func() error { return p.readMounts(ctx) })
+	err := p.readOnce("mounts", func() error { return p.readMounts(ctx) })
 	if err != nil && p.mounts == nil {
 		return err
 	}
 	if !slices.ContainsFunc(all, func(s storage) bool { return holdsFiles(s.kind) }) {
 		return err
 	}
-	disks, unread := p.readDisks(ctx)
-	if errors.Is(unread, client.ErrTimeout) { // a full disk would seem to have room again
-		return unread
+	disks, disksErr := p.readDisks(ctx)
+	if errors.Is(disksErr, client.ErrTimeout) { // without the reserves, a full disk would seem to have room again
+		return disksErr
 	}
-	kept := p.realFilesystems(all, disks)
+	kept := p.selectFilesystems(all, disks)
 	if len(kept) == 0 {
 		return err
 	}
 	p.subtractReserves(kept, disks)
 	for _, f := range kept {
-		p.add(series.DiskSize, f.size, "mount", f.name)
-		p.add(series.DiskFree, f.free, "mount", f.name)
-		p.add(series.DiskUsed, f.usedRatio(), "mount", f.name)
-		step := uint64(min(f.size, 1<<62))/50 + 1 // the inventory is sent again whenever it changes
+		p.addSeries(series.DiskSize, f.size, "mount", f.name)
+		p.addSeries(series.DiskFree, f.free, "mount", f.name)
+		p.addSeries(series.DiskUsed, f.usedRatio(), "mount", f.name)
+		step := uint64(min(f.size, 1<<62))/50 + 1 // round to 2 %, since the inventory is sent again whenever it changes
 		p.reading.Inventory.Filesystems = append(p.reading.Inventory.Filesystems,
 			&fleetv1.Filesystem{Mount: f.name, SizeBytes: uint64(f.size), FreeBytes: uint64(f.free) / step * step})
 	}
 	fullest := slices.MaxFunc(kept, func(a, b filesystem) int { return cmp.Compare(a.usedRatio(), b.usedRatio()) })
 	p.reading.Found("File systems: %d, the fullest %s at %.1f %%.", len(kept), fullest.name, 100*fullest.usedRatio())
-	return cmp.Or(err, unread)
+	return cmp.Or(err, disksErr)
 }
 
+// readMounts reads hrFSTable into p.mounts.
 func (p *Poll) readMounts(ctx context.Context) error {
 	rows, err := p.client.Walk(ctx, columns(hrFSEntry, 7, 5, 4, 2)...)
 	if err != nil {
@@ -92,18 +97,22 @@ func (p *Poll) readMounts(ctx context.Context) error {
 	}
 	p.mounts = map[string]mount{}
 	for _, row := range rows {
-		p.mounts[row.Cells[0].Text()] = mount{readOnly: row.Cells[1].Int() == 2, kind: oidOf(row.Cells[2]), point: row.Cells[3].Text()}
+		storageIndex := row.Cells[0].Text()
+		access := row.Cells[1].Int()
+		p.mounts[storageIndex] = mount{readOnly: access == 2, kind: oidOf(row.Cells[2]), point: row.Cells[3].Text()}
 	}
 	return nil
 }
 
-// realFilesystems gives those that can fill up, by their mount points.
-func (p *Poll) realFilesystems(all []storage, disks map[string]disk) (kept []filesystem) {
+// selectFilesystems returns the file systems that can fill up, sorted by mount point. It reports
+// those that are over the limit or have impossible sizes.
+func (p *Poll) selectFilesystems(all []storage, disks map[string]disk) (kept []filesystem) {
 	for _, s := range all {
-		m, description := p.mounts[s.index], s.name
+		m := p.mounts[s.index]
+		description := s.name
 		// AIX describes a file system by its logical volume.
-		volume := p.system.enterprise() == ibm && strings.HasPrefix(description, "/dev/")
-		if volume {
+		aixVolume := p.system.enterprise() == ibm && strings.HasPrefix(description, "/dev/")
+		if aixVolume {
 			s.name = cmp.Or(m.point, s.name)
 		}
 		s.name = series.LabelValue(cmp.Or(profile.Cut(mountIn, s.name), s.name, s.index))
@@ -113,18 +122,21 @@ func (p *Poll) realFilesystems(all []storage, disks map[string]disk) (kept []fil
 			s.used = d.used
 		}
 		small := s.size < 1<<30
+		mountedTwice := slices.ContainsFunc(kept, func(other filesystem) bool {
+			sameUsage := other.size == s.size && other.used == s.used
+			below := strings.HasPrefix(s.name, strings.TrimSuffix(other.name, "/")+"/")
+			return other.name == s.name || (sameUsage && below)
+		})
 		switch {
 		case !holdsFiles(s.kind), s.size == 0, pseudoType.MatchString(description):
-		case !volume && pseudoMount.MatchString(s.name), strings.HasSuffix(s.name, "/dev") && s.size < 1<<20: // also in a chroot
+		case !aixVolume && pseudoMount.MatchString(s.name), strings.HasSuffix(s.name, "/dev") && s.size < 1<<20: // also in a chroot
 		case m.readOnly && (small || s.used >= s.size): // a firmware image
 		case m.kind == hrFSOther && (small || s.name == "/tmp") && p.isAppliance(): // a RAM disk
-		case slices.ContainsFunc(kept, func(k filesystem) bool { // mounted twice
-			return k.name == s.name || k.size == s.size && k.used == s.used && strings.HasPrefix(s.name, strings.TrimSuffix(k.name, "/")+"/")
-		}):
+		case mountedTwice:
 		case len(kept) == maxMounts:
 			p.reading.Omitted["mount"]++
 		case s.used > s.size: // one of the two has overflowed
-			p.add(series.MountUnreadable, 1, "mount", s.name)
+			p.addSeries(series.MountUnreadable, 1, "mount", s.name)
 		default:
 			kept = append(kept, filesystem{s, s.size - s.used})
 		}
@@ -133,22 +145,25 @@ func (p *Poll) realFilesystems(all []storage, disks map[string]disk) (kept []fil
 	return kept
 }
 
-// holdsFiles takes the type of a row of hrStorageTable. bsnmpd gives that of the file system.
+// holdsFiles reports whether a row of hrStorageTable with this type is a file system. bsnmpd gives
+// the type of the file system instead of a type of storage.
 func holdsFiles(kind string) bool {
 	_, ofFilesystem := client.Below(kind, hrFSTypes)
 	kind = strings.TrimSuffix(kind, ".0")
 	return ofFilesystem || strings.HasSuffix(kind, hrStorageFixedDisk) || kind == hrStorageNetworkDisk
 }
 
-// isAppliance tells whether a maker has laid out the file systems, and not an admin.
+// isAppliance reports whether a maker has laid out the file systems, and not an admin.
 func (p *Poll) isAppliance() bool {
 	class := cmp.Or(p.reading.Inventory.GetClass(), p.system.class())
-	return class != "" && class != "server" && class != "firewall" || !p.system.isComputer()
+	applianceClass := class != "" && class != "server" && class != "firewall"
+	return applianceClass || !p.system.isComputer()
 }
 
 // subtractReserves takes from the free space what only root can use, which HOST-RESOURCES-MIB
-// counts as free. Net-SNMP tells it for the file systems that its configuration names. For another
-// of the ext family, it is the default of mke2fs, 5 %, and that of the kernel, 2 % up to 16 MiB.
+// counts as free. Net-SNMP gives the exact figure for the file systems that its configuration
+// names. For other ext file systems it assumes the default reserve of mke2fs, 5 %, and that of the
+// kernel, 2 % up to 16 MiB.
 func (p *Poll) subtractReserves(all []filesystem, disks map[string]disk) {
 	estimated := false
 	for i := range all {
@@ -173,8 +188,10 @@ type disk struct {
 	size, used float64
 }
 
-// readDisks gives the rows of dskTable by mount point.
+// readDisks returns the rows of dskTable by mount point.
 func (p *Poll) readDisks(ctx context.Context) (map[string]disk, error) {
+	// The columns are the path, the total and the available KiB, and then the low and the high half
+	// of the total, the available and the used KiB.
 	rows, err := p.client.Walk(ctx, columns(dskEntry, 2, 6, 7, 11, 12, 13, 14, 15, 16)...)
 	disks := map[string]disk{}
 	for _, row := range rows {
@@ -200,7 +217,7 @@ func (p *Poll) readDisks(ctx context.Context) (map[string]disk, error) {
 	return disks, err
 }
 
-// wideBytes joins the two halves of a 64-bit number of kibibytes.
+// wideBytes joins the two halves of a 64-bit number of kibibytes, and returns it in bytes.
 func wideBytes(low, high client.Value) (float64, bool) {
 	lower, _ := low.Count()
 	upper, known := high.Count()

@@ -25,9 +25,12 @@ type storage struct {
 	size, used        float64
 }
 
+// readHost reads the load of the processors, the memory and the file systems.
 func (p *Poll) readHost(ctx context.Context) error {
+	// The columns of hrStorageTable are type, description, unit, size and used.
 	rows, err := p.client.Walk(ctx, append(columns(hrStorageEntry, 2, 3, 4, 5, 6), hrProcessorLoad, hrMemorySize)...)
-	err = cmp.Or(err, p.stillThere("its storage", len(rows) > 0))
+	presenceErr := p.trackPresence("its storage", len(rows) > 0)
+	err = cmp.Or(err, presenceErr)
 	var all []storage
 	var cores, measured, load, installed float64
 	for _, row := range rows {
@@ -42,22 +45,23 @@ func (p *Poll) readHost(ctx context.Context) error {
 			}
 		}
 		unit, _ := row.Cells[2].Count()
-		size, sized := row.Cells[3].Count()
-		used, known := row.Cells[4].Count()
+		size, hasSize := row.Cells[3].Count()
+		used, hasUsed := row.Cells[4].Count()
 		// Net-SNMP gives available memory as a size only, and caches as used only.
 		// Its old versions for FreeBSD give the buffers as a size.
 		name := row.Cells[1].Text()
-		if !known && name == "Memory Buffer" {
-			used, known = size, sized
+		if !hasUsed && name == "Memory Buffer" {
+			used = size
+			hasUsed = hasSize
 		}
-		if known || sized && name == "Available memory" {
+		if hasUsed || (hasSize && name == "Available memory") {
 			all = append(all, storage{row.Index, oidOf(row.Cells[0]), name, float64(size) * float64(unit), float64(used) * float64(unit)})
 		}
 	}
 	if measured > 0 && err == nil {
 		p.reading.Inventory.Hardware.Cores = uint32(cores)
-		p.add(series.CPUCores, cores)
-		p.add(series.CPUUsed, load/measured/100)
+		p.addSeries(series.CPUCores, cores)
+		p.addSeries(series.CPUUsed, load/measured/100)
 	}
 	// A printer fills its memory and its disk with jobs and fonts, which is nobody's concern.
 	if cmp.Or(p.reading.Inventory.GetClass(), p.class) == "printer" {
@@ -69,10 +73,12 @@ func (p *Poll) readHost(ctx context.Context) error {
 	if errors.Is(err, client.ErrTimeout) {
 		return err
 	}
-	return cmp.Or(err, p.addFilesystems(ctx, all))
+	filesystemsErr := p.addFilesystems(ctx, all)
+	return cmp.Or(err, filesystemsErr)
 }
 
-// addMemory takes hrMemorySize in bytes, or 0.
+// addMemory adds the series for memory and swap, and does not count caches as used. installed is
+// hrMemorySize in bytes, or 0.
 func (p *Poll) addMemory(all []storage, installed float64) {
 	var memory, available, swap storage
 	var caches float64
@@ -100,11 +106,11 @@ func (p *Poll) addMemory(all []storage, installed float64) {
 		memory.used -= caches
 	}
 	p.reading.Inventory.Hardware.MemoryBytes = uint64(memory.size)
-	p.add(series.MemoryTotal, memory.size)
-	p.add(series.MemoryAvailable, memory.size-memory.used)
-	p.add(series.MemoryUsed, memory.used/memory.size)
+	p.addSeries(series.MemoryTotal, memory.size)
+	p.addSeries(series.MemoryAvailable, memory.size-memory.used)
+	p.addSeries(series.MemoryUsed, memory.used/memory.size)
 	if swap.size > 0 {
-		p.add(series.SwapTotal, swap.size)
-		p.add(series.SwapUsed, swap.used)
+		p.addSeries(series.SwapTotal, swap.size)
+		p.addSeries(series.SwapUsed, swap.used)
 	}
 }

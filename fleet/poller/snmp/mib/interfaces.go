@@ -24,63 +24,70 @@ const (
 )
 
 const (
-	// portSeries is how many series all ports may have, which leaves room for the rest.
-	portSeries = source.MaxSeries - 1000
-	// detailSeries is how many a port has beside warren_interface_up.
-	detailSeries = 6
-	// minDetailed ports get those, however many ports there are.
+	// maxPortSeries is how many series all ports together may have, which leaves room for the
+	// device's other series.
+	maxPortSeries = source.MaxSeries - 1000
+	// seriesPerDetailedPort is how many series a detailed port has beside warren_interface_up.
+	seriesPerDetailedPort = 6
+	// minDetailed is how many ports are detailed even on a device with very many ports.
 	minDetailed = 200
 	// maxRenewed bounds the ports whose descriptions one poll reads again.
 	maxRenewed = 500
 )
 
 var (
-	// Linux calls these Ethernet too.
-	virtual    = regexp.MustCompile(`^(bond|br\d|br-|docker|dummy|lxc|ovs|tap|team|tun|veth|virbr|vlan|vmbr|vnet)|^(eth|en)\w+\.\d+$`)
-	uplinkWord = regexp.MustCompile(`(?i)(^|[^a-z])up-?link`)
+	// virtualName matches the names of virtual interfaces, which Linux calls Ethernet too.
+	virtualName = regexp.MustCompile(`^(bond|br\d|br-|docker|dummy|lxc|ovs|tap|team|tun|veth|virbr|vlan|vmbr|vnet)|^(eth|en)\w+\.\d+$`)
+	uplinkWord  = regexp.MustCompile(`(?i)(^|[^a-z])up-?link`)
 )
 
 // port is one row of the interface table.
 type port struct {
 	index string
-	// label is what the agent calls it, and name is unique.
+	// label is what the agent calls the port. name is unique on the device, and labels its series.
 	label, name string
-	// state is empty unless this poll has read it.
+	// state is "up", "down", "disabled" or "unknown". It is empty unless this poll has read it.
 	state string
 	wasUp bool
-	// detailed says that it has rates and is in the inventory.
+	// detailed means that the port has rates and is in the inventory.
 	detailed bool
-
+	// described means that the fields below have been read, and stale that they should be read again.
 	described, stale  bool
 	descr, alias, mac string
 	speed             uint64 // bits a second
-	physical, wide    bool   // wide: it has 64-bit counters
+	physical          bool
+	wide              bool // it has 64-bit counters of octets
 
-	counters [counters]counter
-	counted  time.Time
+	counters  [countersPerPort]counter
+	countedAt time.Time
 }
 
+// readInterfaces reads the ports. If there are more than the series allow, the most important ports
+// get their state and traffic, the next only their state, and the rest nothing.
 func (p *Poll) readInterfaces(ctx context.Context) error {
-	states, err := p.readStates(ctx)
-	err = cmp.Or(err, p.stillThere("its ports", len(states) > 0))
-	if len(states) == 0 {
+	hasStatus, err := p.readStates(ctx)
+	presenceErr := p.trackPresence("its ports", len(hasStatus) > 0)
+	err = cmp.Or(err, presenceErr)
+	if len(hasStatus) == 0 {
 		return err
 	}
 	// What is known so far decides which ports are described first, and then which are kept.
-	ranked := p.rank(slices.Clone(p.ports))
+	ranked := p.sortByImportance(slices.Clone(p.ports))
 	if !errors.Is(err, client.ErrTimeout) {
-		err = cmp.Or(err, p.describe(ctx, ranked))
+		describeErr := p.describePorts(ctx, ranked)
+		err = cmp.Or(err, describeErr)
 	}
-	taken := names{}
+	taken := labelSet{}
 	for _, port := range p.ports {
-		port.name = taken.unique(cmp.Or(port.label, port.descr, port.index))
+		port.name = taken.claim(cmp.Or(port.label, port.descr, port.index))
 	}
-	room := max(portSeries-len(p.reading.Series), 0)
-	listed := min(len(ranked), max(room-minDetailed*detailSeries, room/(1+detailSeries)))
-	detailed := min(listed, (room-listed)/detailSeries)
-	for i, port := range p.rank(ranked) {
+	room := max(maxPortSeries-len(p.reading.Series), 0)
+	listed := min(len(ranked), max(room-minDetailed*seriesPerDetailedPort, room/(1+seriesPerDetailedPort)))
+	detailed := min(listed, (room-listed)/seriesPerDetailedPort)
+	ranked = p.sortByImportance(ranked)
+	for i, port := range ranked {
 		port.detailed = i < detailed
-		if i < listed && states[port.index] {
+		if i < listed && hasStatus[port.index] {
 			p.reading.AddBool(series.InterfaceUp, port.state == "up", "interface", port.name)
 		}
 		if port.detailed && port.speed > 0 && port.state != "" {
@@ -94,11 +101,12 @@ func (p *Poll) readInterfaces(ctx context.Context) error {
 	if errors.Is(err, client.ErrTimeout) {
 		return err
 	}
-	return cmp.Or(err, p.readCounters(ctx, ranked[:detailed]))
+	countersErr := p.readCounters(ctx, ranked[:detailed])
+	return cmp.Or(err, countersErr)
 }
 
-// readStates brings the list of ports up to date, and tells for each index that it has read
-// whether it has an ifOperStatus. Names are read with each poll, since an index can pass to
+// readStates brings the list of ports up to date. It returns, for each index that it has read,
+// whether the port has an ifOperStatus. Names are read with each poll, since an index can pass to
 // another port without a reboot.
 func (p *Poll) readStates(ctx context.Context) (map[string]bool, error) {
 	walk := func(label string) ([]client.Row, error) { return p.client.Walk(ctx, label, ifEntry+".7", ifEntry+".8") }
@@ -111,13 +119,15 @@ func (p *Poll) readStates(ctx context.Context) (map[string]bool, error) {
 	if p.byDescr {
 		rows, err = walk(ifDescr)
 	}
-	known, states := p.portsByIndex(), make(map[string]bool, len(rows))
+	known := p.portsByIndex()
+	hasStatus := make(map[string]bool, len(rows))
 	ports := make([]*port, 0, len(rows))
 	for _, row := range rows {
 		label := row.Cells[0]
 		admin := row.Cells[1].Int()
 		oper := row.Cells[2]
-		if err != nil && (!label.Exists() || !oper.Exists() && known[row.Index] != nil) {
+		incomplete := !label.Exists() || (!oper.Exists() && known[row.Index] != nil)
+		if err != nil && incomplete {
 			continue // the walk has broken off in this row
 		}
 		state := "down"
@@ -134,34 +144,37 @@ func (p *Poll) readStates(ctx context.Context) (map[string]bool, error) {
 			pt = &port{index: row.Index, label: text}
 		}
 		if up := state == "up"; up != pt.wasUp { // a new link may have another speed
-			pt.wasUp, pt.stale = up, true
+			pt.wasUp = up
+			pt.stale = true
 		}
 		pt.state = state
-		states[row.Index] = oper.Exists()
+		hasStatus[row.Index] = oper.Exists()
 		ports = append(ports, pt)
 	}
-	if err != nil || len(rows) == 0 { // the others are still there, as far as anybody knows
+	if err != nil || len(rows) == 0 { // the ports that were not read are assumed to be still there
 		for _, pt := range p.ports {
-			if _, read := states[pt.index]; !read && len(ports) < client.MaxRows {
+			if _, read := hasStatus[pt.index]; !read && len(ports) < client.MaxRows {
 				ports = append(ports, pt)
 			}
 		}
 		slices.SortFunc(ports, func(a, b *port) int { return client.Compare(a.index, b.index) })
 	}
 	p.ports = ports
-	return states, err
+	return hasStatus, err
 }
 
 func (d *Device) portsByIndex() map[string]*port {
-	out := make(map[string]*port, len(d.ports))
+	byIndex := make(map[string]*port, len(d.ports))
 	for _, port := range d.ports {
-		out[port.index] = port
+		byIndex[port.index] = port
 	}
-	return out
+	return byIndex
 }
 
-// rank sorts the most useful ports to the front: uplinks, then those that are up, sockets first.
-func (d *Device) rank(ports []*port) []*port {
+// sortByImportance sorts ports in place and returns them: uplinks first, then the ports that are
+// up, and physical ports before virtual ones. It leaves a list alone in which every port is
+// detailed anyway.
+func (d *Device) sortByImportance(ports []*port) []*port {
 	if len(ports) <= minDetailed {
 		return ports
 	}
@@ -182,16 +195,20 @@ func (d *Device) rank(ports []*port) []*port {
 	return append(ports[:0], slices.Concat(ranks[:]...)...)
 }
 
-// readPorts reads columns for some ports: by a walk where they are most of a small table.
+// readPorts reads columns for some ports, and calls use with each port's values. It walks the table
+// if that is small and most of its rows are wanted, and otherwise gets the rows by index.
 func (p *Poll) readPorts(ctx context.Context, ports []*port, columns []string, use func(*port, []client.Value)) (err error) {
-	wanted, indexes := make(map[string]*port, len(ports)), make([]string, len(ports))
+	wanted := make(map[string]*port, len(ports))
+	indexes := make([]string, len(ports))
 	for i, port := range ports {
-		wanted[port.index], indexes[i] = port, port.index
+		wanted[port.index] = port
+		indexes[i] = port.index
 	}
 	var rows []client.Row
 	if 2*len(ports) > len(p.ports) && len(p.ports) > 4 && len(p.ports) <= maxRenewed {
-		if rows, err = p.client.Walk(ctx, columns...); errors.Is(err, client.ErrTimeout) && len(rows) > 0 {
-			rows = rows[:len(rows)-1] // which may lack values
+		rows, err = p.client.Walk(ctx, columns...)
+		if errors.Is(err, client.ErrTimeout) && len(rows) > 0 {
+			rows = rows[:len(rows)-1] // the last row may lack values
 		}
 	} else {
 		rows, err = p.client.Rows(ctx, indexes, columns...)
@@ -204,12 +221,12 @@ func (p *Poll) readPorts(ctx context.Context, ports []*port, columns []string, u
 	return err
 }
 
-// describe reads what seldom changes, of the ports that need it. A poll that runs out of time
-// leaves the rest to the next.
-func (p *Poll) describe(ctx context.Context, ranked []*port) error {
+// describePorts reads what seldom changes, for the ports that are new or stale. A poll that runs
+// out of time leaves the rest to the next poll.
+func (p *Poll) describePorts(ctx context.Context, ranked []*port) error {
 	var due []*port
 	for _, port := range ranked {
-		if !port.described || port.stale && len(due) < maxRenewed {
+		if !port.described || (port.stale && len(due) < maxRenewed) {
 			due = append(due, port)
 		}
 	}
@@ -228,34 +245,62 @@ func (p *Poll) describe(ctx context.Context, ranked []*port) error {
 		pt.descr = descr.Text()
 		pt.alias = alias.Text()
 		pt.mac = mac.MAC()
-		// ifSpeed ends at 4.29 Gbit/s, and ifHighSpeed knows no fractions.
-		pt.speed, _ = speed.Count()
-		if n, _ := megabits.Count(); n > 0 && n < 10_000_000 && (pt.speed == 0 || pt.speed >= 1<<31-1 || n > 4294 && n*1000 != pt.speed && n != pt.speed) {
-			pt.speed = n * 1e6
-		} else if pt.speed >= 1<<32-1 {
-			pt.speed = 0
-		}
+		pt.speed = portSpeed(speed, megabits)
 		// The types are IANA's for Ethernet in its several names, and for Fibre Channel.
-		pt.physical = slices.Contains([]int{6, 7, 26, 56, 62, 69, 117}, ifType.Int()) && !virtual.MatchString(pt.label) ||
-			!ifType.Exists() && connector.Int() == 1
-		// Some agents have the 64-bit columns, and count only in the others.
-		high, has := wide.Count()
-		if low, _ := narrow.Count(); pt.wide != (has && (high > 0 || low == 0)) {
-			pt.wide, pt.counters = !pt.wide, [counters]counter{}
+		physicalType := slices.Contains([]int{6, 7, 26, 56, 62, 69, 117}, ifType.Int())
+		if ifType.Exists() {
+			pt.physical = physicalType && !virtualName.MatchString(pt.label)
+		} else {
+			pt.physical = connector.Int() == 1
+		}
+		// Some agents have the 64-bit columns, but count only in the 32-bit ones.
+		wideOctets, hasWide := wide.Count()
+		narrowOctets, _ := narrow.Count()
+		countsWide := hasWide && (wideOctets > 0 || narrowOctets == 0)
+		if countsWide != pt.wide {
+			pt.wide = countsWide
+			pt.counters = [countersPerPort]counter{}
 		}
 	})
 }
 
+// portSpeed returns a port's speed in bits a second, or 0 if it is unknown. It needs both columns,
+// since ifSpeed ends at 4.29 Gbit/s and ifHighSpeed has only whole megabits.
+func portSpeed(ifSpeed, ifHighSpeed client.Value) uint64 {
+	bits, _ := ifSpeed.Count()
+	megabits, _ := ifHighSpeed.Count()
+	plausibleMegabits := megabits > 0 && megabits < 10_000_000
+	bitsUnusable := bits == 0 || bits >= 1<<31-1
+	// Some agents give ifHighSpeed in kilobits or in bits.
+	wrongUnit := megabits*1000 == bits || megabits == bits
+	beyondIfSpeed := megabits > 4294 && !wrongUnit
+	switch {
+	case plausibleMegabits && (bitsUnusable || beyondIfSpeed):
+		return megabits * 1e6
+	case bits >= 1<<32-1:
+		return 0
+	}
+	return bits
+}
+
+// isUplink reports whether a port is an uplink by its LLDP neighbour, by its description, or by the
+// source's option.
 func (d *Device) isUplink(pt *port) bool {
-	return d.heard[pt.name].uplink || pt.alias != "" && uplinkWord.MatchString(pt.alias) || slices.ContainsFunc(d.uplinks, pt.isCalled)
+	describedAsUplink := pt.alias != "" && uplinkWord.MatchString(pt.alias)
+	return d.neighbours[pt.name].uplink || describedAsUplink || slices.ContainsFunc(d.uplinks, pt.isCalled)
 }
 
 func (pt *port) isCalled(name string) bool {
 	return strings.EqualFold(name, cmp.Or(pt.name, pt.label)) || strings.EqualFold(name, pt.descr)
 }
 
+// finishPorts marks the uplinks and lists the detailed ports in the inventory.
 func (p *Poll) finishPorts() {
-	learnt, states := p.learntByPort(), map[string]int{}
+	learnt := p.learntByPort()
+	if p.learntOmitted > 0 {
+		p.reading.Omitted["learnt address"] = p.learntOmitted
+	}
+	states := map[string]int{}
 	var uplinks []string
 	for _, pt := range p.ports {
 		uplink := p.isUplink(pt)
@@ -275,7 +320,7 @@ func (p *Poll) finishPorts() {
 		}
 	}
 	if len(p.ports) > 0 {
-		p.reading.Found("Interfaces: %d (%s).", len(p.ports), tally(states))
+		p.reading.Found("Interfaces: %d (%s).", len(p.ports), formatCounts(states))
 	}
 	if len(uplinks) > 0 {
 		p.reading.Found("Uplinks: %s.", strings.Join(uplinks, ", "))

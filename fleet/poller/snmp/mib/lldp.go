@@ -41,7 +41,7 @@ const (
 	maxNeighbours  = 1000
 )
 
-// localSystem is what a device tells its neighbours.
+// localSystem is what a device announces to its neighbours.
 type localSystem struct {
 	chassisID string
 	bridge    bool
@@ -50,22 +50,25 @@ type localSystem struct {
 
 type localPort struct{ id, description string }
 
-// heard are the neighbours on one port. They are kept while the port is down, since that is
-// when it matters what was behind it.
-type heard struct {
-	neighbours []*fleetv1.Neighbour
-	uplink     bool
-	at         time.Time
+// portNeighbours holds the neighbours on one port. They are kept while the port is down, since that
+// is when it matters what was behind it.
+type portNeighbours struct {
+	list    []*fleetv1.Neighbour
+	uplink  bool
+	heardAt time.Time
 }
 
+// readLLDP reads the device's neighbours. After an error it reports the ones that it knew before.
 func (p *Poll) readLLDP(ctx context.Context) error {
-	err := cmp.Or(p.once("lldp", func() error { return p.readLocalSystem(ctx) }), p.readBridgePorts(ctx))
+	localErr := p.readOnce("lldp", func() error { return p.readLocalSystem(ctx) })
+	bridgeErr := p.readBridgePorts(ctx)
+	err := cmp.Or(localErr, bridgeErr)
 	if err == nil {
 		err = p.readNeighbours(ctx)
 	}
 	p.equipment.ChassisId = p.lldp.chassisID
-	for _, name := range slices.Sorted(maps.Keys(p.heard)) {
-		for _, n := range p.heard[name].neighbours {
+	for _, name := range slices.Sorted(maps.Keys(p.neighbours)) {
+		for _, n := range p.neighbours[name].list {
 			p.equipment.Neighbours = append(p.equipment.Neighbours, proto.CloneOf(n))
 		}
 	}
@@ -84,73 +87,104 @@ func (p *Poll) readLocalSystem(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p.lldp = localSystem{chassisID(v[0], v[1]), capabilities(v[2])&isBridge != 0, map[string]localPort{}}
+	p.lldp = localSystem{chassisID: chassisID(v[0], v[1]), bridge: capabilities(v[2])&isBridge != 0, ports: map[string]localPort{}}
 	for _, row := range rows {
 		p.lldp.ports[row.Index] = localPort{portID(row.Cells[0], row.Cells[1]), row.Cells[2].Text()}
 	}
 	return nil
 }
 
+// readNeighbours replaces p.neighbours by the agent's table, and keeps the recent neighbours of
+// ports that have none now.
 func (p *Poll) readNeighbours(ctx context.Context) error {
+	// The positions of the columns in a row.
+	const (
+		chassisSubtype = iota
+		chassis
+		portSubtype
+		remotePort
+		portDescription
+		systemName
+		enabledCapabilities
+		managementAddress
+	)
 	rows, err := p.client.Walk(ctx, append(columns(lldpRemEntry, 4, 5, 6, 7, 8, 9, 12), lldpRemManAddrIf)...)
 	if err != nil {
 		return err
 	}
-	// A neighbour's index is a time, the local port and a number. Its addresses follow that.
+	// A neighbour's index is a time, the local port and a number. In the table of management
+	// addresses, the address follows these three.
 	addresses := map[string]string{}
 	for _, row := range rows {
-		if parts := strings.SplitN(row.Index, ".", 4); len(parts) == 4 && row.Cells[7].Exists() {
-			if a, key := inetAddress(octetsOf(parts[3])), parts[1]+"."+parts[2]; a.IsGlobalUnicast() && addresses[key] == "" {
-				addresses[key] = a.String()
-			}
+		parts := strings.SplitN(row.Index, ".", 4)
+		if len(parts) != 4 || !row.Cells[managementAddress].Exists() {
+			continue
+		}
+		key := parts[1] + "." + parts[2]
+		if address := inetAddress(indexBytes(parts[3])); address.IsGlobalUnicast() && addresses[key] == "" {
+			addresses[key] = address.String()
 		}
 	}
 	now := p.now()
-	fresh := map[string]heard{}
+	fresh := map[string]portNeighbours{}
 	count := 0
 	portName := p.localPortNames()
 	for _, row := range rows {
-		parts, v := strings.Split(row.Index, "."), row.Cells
-		n := &fleetv1.Neighbour{ChassisId: chassisID(v[0], v[1]), Name: v[5].Text(), RemotePort: portID(v[2], v[3])}
-		if len(parts) < 2 || n.GetChassisId()+n.GetName() == "" {
+		parts := strings.Split(row.Index, ".")
+		cells := row.Cells
+		neighbour := &fleetv1.Neighbour{
+			ChassisId:  chassisID(cells[chassisSubtype], cells[chassis]),
+			Name:       cells[systemName].Text(),
+			RemotePort: portID(cells[portSubtype], cells[remotePort]),
+		}
+		if len(parts) < 2 || neighbour.GetChassisId()+neighbour.GetName() == "" {
 			continue
-		} else if count++; count > maxNeighbours {
+		}
+		count++
+		if count > maxNeighbours {
 			p.reading.Omitted["neighbour"]++
 			continue
 		}
 		parts = parts[len(parts)-2:] // some agents leave out the time
-		n.Port, n.Address = portName(parts[0]), addresses[parts[0]+"."+parts[1]]
-		if v[2].Int() == 3 || n.GetRemotePort() == "" { // people know a port by its name, and not by its MAC address
-			n.RemotePort = cmp.Or(v[4].Text(), n.GetRemotePort())
+		neighbour.Port = portName(parts[0])
+		neighbour.Address = addresses[parts[0]+"."+parts[1]]
+		if cells[portSubtype].Int() == 3 || neighbour.GetRemotePort() == "" { // people know a port by its name, and not by its MAC address
+			neighbour.RemotePort = cmp.Or(cells[portDescription].Text(), neighbour.GetRemotePort())
 		}
-		h, can := fresh[n.GetPort()], capabilities(v[6])
+		onPort := fresh[neighbour.GetPort()]
+		abilities := capabilities(cells[enabledCapabilities])
 		// A telephone is a bridge too, for the computer behind it.
-		h.uplink = h.uplink || can&(isBridge|isAccessPoint|isRouter) != 0 && can&(isTelephone|isStation) == 0
-		if !slices.ContainsFunc(h.neighbours, func(other *fleetv1.Neighbour) bool { return proto.Equal(n, other) }) {
-			h.neighbours = append(h.neighbours, n)
-			slices.SortStableFunc(h.neighbours, func(a, b *fleetv1.Neighbour) int { return cmp.Compare(a.GetChassisId(), b.GetChassisId()) })
+		if abilities&(isBridge|isAccessPoint|isRouter) != 0 && abilities&(isTelephone|isStation) == 0 {
+			onPort.uplink = true
 		}
-		h.at, fresh[n.GetPort()] = now, h
+		if !slices.ContainsFunc(onPort.list, func(other *fleetv1.Neighbour) bool { return proto.Equal(neighbour, other) }) {
+			onPort.list = append(onPort.list, neighbour)
+			slices.SortStableFunc(onPort.list, func(a, b *fleetv1.Neighbour) int { return cmp.Compare(a.GetChassisId(), b.GetChassisId()) })
+		}
+		onPort.heardAt = now
+		fresh[neighbour.GetPort()] = onPort
 	}
 	for _, pt := range p.ports {
-		if h, was := p.heard[pt.name]; was && fresh[pt.name].neighbours == nil {
+		if onPort, had := p.neighbours[pt.name]; had && fresh[pt.name].list == nil {
 			if pt.state != "up" {
-				h.at = now
+				onPort.heardAt = now
 			}
-			if count += len(h.neighbours); now.Sub(h.at) < keepNeighbours && count <= 2*maxNeighbours {
-				fresh[pt.name] = h
+			count += len(onPort.list)
+			if now.Sub(onPort.heardAt) < keepNeighbours && count <= 2*maxNeighbours {
+				fresh[pt.name] = onPort
 			}
 		}
 	}
-	p.heard = fresh
+	p.neighbours = fresh
 	return nil
 }
 
-// localPortNames finds the interface that LLDP means by a port's number. The standard has that
-// be the bridge's number, or else the ifIndex, but many agents count in their own way. So a name,
-// description or MAC address that only one interface has comes first.
+// localPortNames returns a function that names the interface which LLDP means by a port number. By
+// the standard, that is the bridge's number or else the ifIndex, but many agents count in their own
+// way. So a name, description or MAC address that only one interface has is tried first.
 func (p *Poll) localPortNames() func(number string) string {
-	byIndex, byWord := p.portsByIndex(), map[string]*port{}
+	byIndex := p.portsByIndex()
+	byWord := map[string]*port{} // nil for a word that several ports have
 	for _, pt := range p.ports {
 		for _, word := range []string{pt.label, pt.descr, pt.alias, pt.mac} {
 			if other, taken := byWord[word]; taken && other != pt {
@@ -169,6 +203,7 @@ func (p *Poll) localPortNames() func(number string) string {
 	}
 }
 
+// capabilities returns the first byte of an LldpSystemCapabilitiesMap, or 0 if it is empty.
 func capabilities(v client.Value) byte { return (v.Bytes() + "\x00")[0] }
 
 func chassisID(subtype, id client.Value) string {
@@ -179,7 +214,8 @@ func portID(subtype, id client.Value) string {
 	return lldpID(id, subtype.Int() == 3, subtype.Int() == 4)
 }
 
-// lldpID writes an ID for people. Agents also send MAC addresses under other subtypes.
+// lldpID formats the ID of a chassis or port for people. isMAC and isAddress are what its subtype
+// says. Agents also send MAC addresses under other subtypes.
 func lldpID(id client.Value, isMAC, isAddress bool) string {
 	text := strings.TrimRight(id.Bytes(), "\x00")
 	binary := !utf8.ValidString(text) || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })

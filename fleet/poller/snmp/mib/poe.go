@@ -18,6 +18,8 @@ const (
 // slotAndPort finds 2 and 7 in "Gi2/0/7", "2/1/7" and "2:7".
 var slotAndPort = regexp.MustCompile(`^\D*(\d+)[/:](?:\d+/)?(\d+)$`)
 
+// readPoE reads which ports deliver power, and the budget, consumption and health of each power
+// source.
 func (p *Poll) readPoE(ctx context.Context) error {
 	rows, err := p.client.Walk(ctx, pethPsePortDetectionStatus, pethMainPseEntry+".2", pethMainPseEntry+".3", pethMainPseEntry+".4")
 	// The MIB numbers ports within groups, and does not say which interfaces they are.
@@ -36,6 +38,9 @@ func (p *Poll) readPoE(ctx context.Context) error {
 	var budget, watts float64
 	var measured bool
 	for _, row := range rows {
+		nominalWatts := row.Cells[1]
+		supplyStatus := row.Cells[2]
+		usedWatts := row.Cells[3]
 		if status := row.Cells[0]; status.Exists() {
 			name := strings.ReplaceAll(row.Index, ".", "/")
 			_, number, _ := strings.Cut(row.Index, ".")
@@ -47,27 +52,27 @@ func (p *Poll) readPoE(ctx context.Context) error {
 			} else if pt := byName["0."+number]; pt != nil && len(groups) == 1 {
 				name = pt.name
 			}
-			p.flag(series.PoEDelivering, status.Int() == 3, "interface", name)
+			p.addFlag(series.PoEDelivering, status.Int() == 3, "interface", name)
 		}
-		budget += float64(max(row.Cells[1].Int(), 0))
-		if used, ok := row.Cells[3].Number(); ok && used >= 0 {
-			if nominal := float64(row.Cells[1].Int()); nominal > 0 && used > 2*nominal { // some agents give milliwatts
+		budget += float64(max(nominalWatts.Int(), 0))
+		if used, ok := usedWatts.Number(); ok && used >= 0 {
+			if nominal := float64(nominalWatts.Int()); nominal > 0 && used > 2*nominal { // some agents give milliwatts
 				used /= 1000
 			}
 			watts += used
 			measured = true
 		}
-		if health := map[int]string{1: "ok", 2: "absent", 3: "failed"}[row.Cells[2].Int()]; health != "" {
+		if health := map[int]string{1: "ok", 2: "absent", 3: "failed"}[supplyStatus.Int()]; health != "" {
 			p.addComponent(component{kind: "power supply", name: "PoE " + row.Index, health: health})
-		} else if row.Cells[2].Text() != "" {
-			p.addUnlisted("PoE "+row.Index+": state", row.Cells[2].Text())
+		} else if supplyStatus.Text() != "" {
+			p.addUnlisted("PoE "+row.Index+": state", supplyStatus.Text())
 		}
 	}
 	if budget > 0 && err == nil {
-		p.add(series.PoEBudget, budget)
+		p.addSeries(series.PoEBudget, budget)
 	}
 	if measured && err == nil {
-		p.add(series.PoEWatts, watts)
+		p.addSeries(series.PoEWatts, watts)
 		p.reading.Found("Power over Ethernet: %.0f of %.0f W.", watts, budget)
 	}
 	return err

@@ -39,11 +39,13 @@ const (
 type supply struct {
 	*fleetv1.Supply
 	index string
-	// colourant holds for toner and ink, and not for a drum or waste box.
+	// colourant is true for toner and ink, and false for a drum or waste box.
 	colourant bool
 }
 
-func (p *Poll) readPrinter(ctx context.Context) (broken error) {
+// readPrinter reads supplies, page counts, faults and the printer's identity. It goes on after any
+// error but a timeout.
+func (p *Poll) readPrinter(ctx context.Context) (firstErr error) {
 	var supplies []*supply
 	var faults []string
 	for _, step := range []func() error{
@@ -60,20 +62,22 @@ func (p *Poll) readPrinter(ctx context.Context) (broken error) {
 			return err
 		},
 		func() error { return p.readRicoh(ctx, supplies) },
-		func() error { return p.once("printer", func() error { return p.identifyPrinter(ctx) }) },
+		func() error { return p.readOnce("printer", func() error { return p.identifyPrinter(ctx) }) },
 		func() error { return p.readSupplyAlerts(ctx, supplies) },
 	} {
 		err := step()
-		broken = cmp.Or(broken, err)
+		firstErr = cmp.Or(firstErr, err)
 		if errors.Is(err, client.ErrTimeout) {
 			break
 		}
 	}
-	p.found.fill(p.printer)
+	p.found.fillFrom(p.printer)
 	p.addSupplies(supplies, faults)
-	return cmp.Or(broken, p.stillThere("its supplies", len(supplies) > 0))
+	presenceErr := p.trackPresence("its supplies", len(supplies) > 0)
+	return cmp.Or(firstErr, presenceErr)
 }
 
+// identifyPrinter reads the printer's model and serial number into p.printer.
 func (p *Poll) identifyPrinter(ctx context.Context) error {
 	rows, err := p.client.Walk(ctx, hrDeviceEntry+".2", hrDeviceEntry+".3", prtGeneralEntry+".17", prtGeneralEntry+".16")
 	if err != nil {
@@ -81,37 +85,45 @@ func (p *Poll) identifyPrinter(ctx context.Context) error {
 	}
 	p.printer = identity{}
 	for _, row := range rows {
-		if oidOf(row.Cells[0]) == hrDevicePrinter || row.Cells[2].Exists() || len(rows) == 1 {
-			p.printer.fill(identity{model: cmp.Or(row.Cells[1].Text(), row.Cells[3].Text()), serial: row.Cells[2].Text()})
+		deviceType := oidOf(row.Cells[0])
+		description := row.Cells[1]
+		serial := row.Cells[2]
+		printerName := row.Cells[3]
+		if deviceType == hrDevicePrinter || serial.Exists() || len(rows) == 1 {
+			p.printer.fillFrom(identity{model: cmp.Or(description.Text(), printerName.Text()), serial: serial.Text()})
 		}
 	}
 	return nil
 }
 
-func (p *Poll) readSupplies(ctx context.Context) (out []*supply, _ error) {
+// readSupplies reads the standard table of supplies.
+func (p *Poll) readSupplies(ctx context.Context) (supplies []*supply, _ error) {
 	rows, err := p.client.Walk(ctx, append(columns(prtMarkerSuppliesEntry, 3, 5, 6, 7, 8, 9), prtMarkerColorantValue)...)
 	colours := map[string]string{}
 	for _, row := range rows {
 		colours[row.Index] = row.Cells[6].Text()
 	}
-	taken := names{}
+	taken := labelSet{}
 	for _, row := range rows {
-		colourant := row.Cells[0]
-		use := row.Cells[1].Int()
+		colourantIndex := row.Cells[0]
+		supplyType := row.Cells[1].Int()
 		description := row.Cells[2]
 		unit := row.Cells[3].Int()
 		capacity := row.Cells[4]
 		level := row.Cells[5]
 		if !level.Exists() && !description.Exists() {
 			continue
-		} else if len(out) == maxSupplies {
+		} else if len(supplies) == maxSupplies {
 			p.reading.Omitted["supply"]++
 			continue
 		}
 		device, number, _ := strings.Cut(row.Index, ".")
-		s := &supply{Supply: &fleetv1.Supply{Name: taken.unique(cmp.Or(description.Text(), "Supply "+cmp.Or(number, device))), State: "unknown"}, index: row.Index}
-		s.Colour = cmp.Or(colourIn(colours[device+"."+colourant.Text()]), colourIn(s.Name))
-		s.colourant = slices.Contains([]int{3, 5, 6, 21}, use) || use <= 2 && s.Colour != "" && !strings.Contains(strings.ToLower(s.Name), "drum")
+		name := taken.claim(cmp.Or(description.Text(), "Supply "+cmp.Or(number, device)))
+		s := &supply{Supply: &fleetv1.Supply{Name: name, State: "unknown"}, index: row.Index}
+		s.Colour = cmp.Or(colourIn(colours[device+"."+colourantIndex.Text()]), colourIn(s.Name))
+		// The listed types are toner, ink and their cartridges. Types up to 2 say nothing, so the name decides.
+		namedLikeToner := s.Colour != "" && !strings.Contains(strings.ToLower(s.Name), "drum")
+		s.colourant = slices.Contains([]int{3, 5, 6, 21}, supplyType) || (supplyType <= 2 && namedLikeToner)
 		// The level of a waste box is the room that is left in it. -1 and -2 tell nothing, and
 		// -3 only that something is left.
 		left, known := level.Number()
@@ -128,11 +140,12 @@ func (p *Poll) readSupplies(ctx context.Context) (out []*supply, _ error) {
 		case left == -3:
 			s.State = "ok"
 		}
-		out = append(out, s)
+		supplies = append(supplies, s)
 	}
-	return out, err
+	return supplies, err
 }
 
+// setRemaining sets the share that is left, from 0 to 1, and the state that follows from it.
 func (s *supply) setRemaining(share float64) {
 	s.Remaining = &share
 	switch {
@@ -145,6 +158,7 @@ func (s *supply) setRemaining(share float64) {
 	}
 }
 
+// colourIn returns the colour that text names, or "".
 func colourIn(text string) string {
 	for _, colour := range []string{"black", "cyan", "magenta", "yellow"} {
 		if strings.Contains(strings.ToLower(text), colour) {
@@ -154,17 +168,18 @@ func colourIn(text string) string {
 	return ""
 }
 
-// readPagesAndFaults takes the highest count of all markers, since most printers that have
-// several count each page on the first.
+// readPagesAndFaults adds the number of printed pages, and returns the printer's error bits as
+// words. It takes the highest count of all markers, since most printers that have several count
+// each page on the first.
 func (p *Poll) readPagesAndFaults(ctx context.Context) (faults []string, _ error) {
 	rows, err := p.client.Walk(ctx, prtMarkerEntry+".3", prtMarkerEntry+".4", hrPrinterDetectedErrorState)
 	var pages []uint64
 	for _, row := range rows {
 		count, known := row.Cells[1].Count()
-		if known && count < 1<<31 && !slices.Contains([]int{11, 16, 17}, row.Cells[0].Int()) { // hours, feet and metres
+		if known && count < 1<<31 && !slices.Contains([]int{11, 16, 17}, row.Cells[0].Int()) { // these units are hours, feet and metres
 			pages = append(pages, count)
 		}
-		bits := row.Cells[2].Bytes() // the space is the bit for low toner
+		bits := row.Cells[2].Bytes() // not Text, which would trim a space: that byte is the bit for low toner
 		for i, fault := range []string{
 			"low paper", "no paper", "low toner", "no toner", "door open", "paper jam", "offline", "service requested",
 			"input tray missing", "output tray missing", "supply missing", "output nearly full", "output full", "input tray empty", "maintenance overdue",
@@ -176,19 +191,21 @@ func (p *Poll) readPagesAndFaults(ctx context.Context) (faults []string, _ error
 		}
 	}
 	if len(pages) > 0 {
-		p.add(series.PagesPrinted, float64(slices.Max(pages)))
+		p.addSeries(series.PagesPrinted, float64(slices.Max(pages)))
 		p.reading.Found("Pages printed: %d.", slices.Max(pages))
 	}
 	return faults, err
 }
 
-// readSupplyAlerts takes the printer's word that a supply is low or empty.
+// readSupplyAlerts marks the supplies as low or empty for which the printer has such an alert.
 func (p *Poll) readSupplyAlerts(ctx context.Context, supplies []*supply) error {
 	rows, err := p.client.Walk(ctx, columns(prtAlertEntry, 4, 5, 7)...)
 	for _, row := range rows {
 		device, _, _ := strings.Cut(row.Index, ".")
-		i := slices.IndexFunc(supplies, func(s *supply) bool { return s.index == device+"."+row.Cells[1].Text() })
-		if row.Cells[0].Int() != 11 || i < 0 { // the group of supplies
+		group := row.Cells[0].Int()
+		supplyIndex := device + "." + row.Cells[1].Text()
+		i := slices.IndexFunc(supplies, func(s *supply) bool { return s.index == supplyIndex })
+		if group != 11 || i < 0 { // 11 is the group of supplies
 			continue
 		}
 		// The codes are those of PrtAlertCodeTC in IANA-PRINTER-MIB.
@@ -227,8 +244,8 @@ func (p *Poll) readBrother(ctx context.Context, supplies []*supply) ([]*supply, 
 	return supplies, err
 }
 
-// readRicoh fills in the levels that Ricoh's printers give only in a table of their own, in
-// percent or as -100 for nearly empty. Its rows without a colour are no toners.
+// readRicoh fills in the levels that Ricoh's printers give only in a table of their own, in percent
+// or as -100 for nearly empty. Rows without a colour are not toners.
 func (p *Poll) readRicoh(ctx context.Context, supplies []*supply) error {
 	if p.system.vendor() != "Ricoh" {
 		return nil
@@ -248,33 +265,35 @@ func (p *Poll) readRicoh(ctx context.Context, supplies []*supply) error {
 	return err
 }
 
+// addSupplies adds the series and the inventory of the supplies and the faults.
 func (p *Poll) addSupplies(supplies []*supply, faults []string) {
 	// The error bits do not say which toner is meant.
 	toners := slices.DeleteFunc(slices.Clone(supplies), func(s *supply) bool { return !s.colourant })
-	short := func(s *supply) bool { return s.State == "low" || s.State == "empty" }
-	if (slices.Contains(faults, "low toner") || slices.Contains(faults, "no toner")) && !slices.ContainsFunc(toners, short) {
+	runningOut := func(s *supply) bool { return s.State == "low" || s.State == "empty" }
+	if (slices.Contains(faults, "low toner") || slices.Contains(faults, "no toner")) && !slices.ContainsFunc(toners, runningOut) {
 		if len(toners) == 1 {
 			toners[0].State = "low"
 		} else {
-			p.flag(series.SupplyLow, true, "supply", "Toner")
+			p.addFlag(series.SupplyLow, true, "supply", "Toner")
 		}
 	}
 	for _, s := range supplies {
 		level := "no percentage"
 		if s.Remaining != nil {
 			level = fmt.Sprintf("%.0f %%", 100*s.GetRemaining())
-			p.add(series.SupplyRemaining, s.GetRemaining(), "supply", s.Name)
-			// The inventory is sent again whenever it changes, and some levels do with each page.
+			p.addSeries(series.SupplyRemaining, s.GetRemaining(), "supply", s.Name)
+			// Round to whole percents, since the inventory is sent again whenever it changes, and
+			// some levels change with each page.
 			s.Remaining = new(math.Round(100*s.GetRemaining()) / 100)
 		}
 		if s.State != "unknown" {
-			p.flag(series.SupplyLow, short(s), "supply", s.Name)
+			p.addFlag(series.SupplyLow, runningOut(s), "supply", s.Name)
 		}
 		p.equipment.Supplies = append(p.equipment.Supplies, s.Supply)
 		p.reading.Found("%s: %s, %s.", s.Name, level, s.State)
 	}
 	for _, fault := range faults {
-		p.flag(series.PrinterFault, true, "fault", fault)
+		p.addFlag(series.PrinterFault, true, "fault", fault)
 		p.addFault(fault)
 	}
 }

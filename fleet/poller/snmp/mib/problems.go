@@ -12,7 +12,7 @@ import (
 	"warren/fleet/series"
 )
 
-// maxProblems bounds those of one device.
+// maxProblems bounds the problems of one device.
 const maxProblems = 100
 
 // problem is a state that is not known to be healthy.
@@ -33,22 +33,25 @@ func (p *Poll) addUnlisted(what, value string) {
 	p.problems = append(p.problems, problem{profile: p.profile, severity: kind.Warning, text: kind.Unlisted(what, value), unlisted: true})
 }
 
+// hasProblem reports whether the text of some problem begins with prefix.
 func (p *Poll) hasProblem(prefix string) bool {
-	return slices.ContainsFunc(p.problems, func(each problem) bool { return strings.HasPrefix(each.text, prefix) })
+	return slices.ContainsFunc(p.problems, func(found problem) bool { return strings.HasPrefix(found.text, prefix) })
 }
 
-// addStates begins the text of a problem with the name of its row, where the entry is a column.
+// addStates adds a problem for each value of a state that is not listed as healthy. If the entry is
+// a column, the problem's text begins with the name of the row.
 func (p *Poll) addStates(a answers, s profile.State) {
 	answered := false
-	a.each(s.Entry, "", func(name, value string, row *client.Row) {
+	a.eachValue(s.Entry, "", func(name, value string, row *client.Row) {
 		answered = true
-		prefix, what := "", name
+		prefix := ""
+		what := name
 		if row != nil {
 			prefix = name + ": "
 			what = prefix + "state"
 		}
 		meaning, listed := s.Problems[strings.ToLower(value)]
-		p.judge(p.profile, name+" "+s.OID[1:], listed, meaning.Severity != 0)
+		p.trackHealth(p.profile, name+" "+s.OID[1:], listed, meaning.Severity != 0)
 		switch {
 		case meaning.Severity != 0:
 			p.addProblem(meaning.Severity, prefix+cmp.Or(meaning.Text, value))
@@ -57,11 +60,12 @@ func (p *Poll) addStates(a answers, s profile.State) {
 		}
 	})
 	if !answered {
-		p.judge(p.profile, a.text(s.Name, nil)+" "+s.OID[1:], false, false)
+		p.trackHealth(p.profile, a.expand(s.Name, nil)+" "+s.OID[1:], false, false)
 	}
 }
 
-// enumerationOf names what the map of a metric reads. name is that of the series.
+// enumerationOf returns the name by which a problem calls the enumeration that a metric's map
+// translates. name is the value of the series' label.
 func enumerationOf(m profile.Metric, name string) string {
 	switch {
 	case m.Metric == series.OnBattery:
@@ -74,10 +78,11 @@ func enumerationOf(m profile.Metric, name string) string {
 	return m.Metric + ": state"
 }
 
+// finishProblems adds the collected problems to the reading, and lists them in the inventory.
 func (p *Poll) finishProblems() {
 	var texts []string
-	for _, each := range p.problems {
-		text := kind.Text(each.text)
+	for _, found := range p.problems {
+		text := kind.Text(found.text)
 		if !slices.Contains(texts, text) {
 			if len(texts) == maxProblems {
 				p.reading.Omitted["problem"]++
@@ -85,7 +90,7 @@ func (p *Poll) finishProblems() {
 			}
 			texts = append(texts, text)
 		}
-		p.reading.Problem(each.severity, text)
+		p.reading.Problem(found.severity, text)
 	}
 	for _, text := range texts {
 		p.addFault(text)
@@ -95,22 +100,22 @@ func (p *Poll) finishProblems() {
 	}
 }
 
-// addFault adds to what the inventory lists, and raises no alert by itself.
+// addFault adds a fault to the inventory's list. That alone raises no alert.
 func (p *Poll) addFault(fault string) {
 	if !slices.Contains(p.equipment.GetFaults(), fault) {
 		p.equipment.Faults = append(p.equipment.Faults, fault)
 	}
 }
 
-// judge notes whether a component, flag or state is bad. One that was bad and is now unknown has
-// not recovered, so the profile counts as unread, which keeps the alert.
-func (p *Poll) judge(section, what string, known, bad bool) {
+// trackHealth records whether a component, flag or state is bad. If it was bad and is now unknown,
+// it has not recovered, so the section is marked as unread, which keeps the alert.
+func (p *Poll) trackHealth(section, what string, known, bad bool) {
 	switch {
-	case !known && p.alarms[what]:
+	case !known && p.knownBad[what]:
 		p.Unread(section, fmt.Errorf("%s was bad, and is now unknown", what))
-	case bad && len(p.alarms) < client.MaxRows:
-		p.alarms[what] = true
+	case bad && len(p.knownBad) < client.MaxRows:
+		p.knownBad[what] = true
 	case !bad:
-		delete(p.alarms, what)
+		delete(p.knownBad, what)
 	}
 }

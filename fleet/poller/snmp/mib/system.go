@@ -26,39 +26,45 @@ const ticksWrap = 1 << 32 * 10 * time.Millisecond
 // System is the system group (RFC 3418), of which an agent may lack any part.
 type System struct {
 	Description, ObjectID, Contact, Name, Location string
-	// Uptime is that of the operating system where the agent tells it, and otherwise its own.
+	// Uptime is the operating system's uptime if the agent gives it, and otherwise the agent's own.
 	Uptime time.Duration
 
-	host bool
+	hasHostMIB bool // the agent gives hrSystemUptime
 }
 
-// ReadSystem takes the agent's sysUpTime, which its caller has read.
+// ReadSystem reads the system group. uptime is the agent's sysUpTime, which the caller has read.
 func ReadSystem(ctx context.Context, c *client.Client, uptime client.Value) (System, error) {
 	v, err := c.Get(ctx, systemGroup+".1.0", systemGroup+".2.0", systemGroup+".4.0", systemGroup+".5.0", systemGroup+".6.0", hrSystemUptime, snmpEngineTime)
 	s := System{
 		Description: v[0].Text(), ObjectID: oidOf(v[1]), Contact: v[2].Text(), Name: v[3].Text(), Location: v[4].Text(),
-		host: v[5].Exists(),
+		hasHostMIB: v[5].Exists(),
 	}
-	agent, host := Ticks(uptime), Ticks(v[5])
-	if agent > 0 {
-		agent = unwrapped(agent, time.Duration(v[6].Int())*time.Second)
+	agentUptime := Ticks(uptime)
+	hostUptime := Ticks(v[5])
+	if agentUptime > 0 {
+		engineTime := time.Duration(v[6].Int()) * time.Second
+		agentUptime = unwrapTicks(agentUptime, engineTime)
 	}
 	if s.enterprise() == microsoft {
-		host = windowsUptime(host, agent)
-	} else if host > 0 {
-		host = unwrapped(host, agent)
+		hostUptime = windowsUptime(hostUptime, agentUptime)
+	} else if hostUptime > 0 {
+		hostUptime = unwrapTicks(hostUptime, agentUptime)
 	}
-	s.Uptime = cmp.Or(host, agent)
+	s.Uptime = cmp.Or(hostUptime, agentUptime)
 	return s, err
 }
 
-// unwrapped adds the wraps that bring ticks close to another clock, which was started at about
-// the same time. It adds none if no number of wraps does, since some engines give the date.
-func unwrapped(ticks, other time.Duration) time.Duration {
-	const mostWraps, drift = 10, 36 * time.Hour
+// unwrapTicks adds as many wraps to ticks as bring it close to another clock, which was started at
+// about the same time. It adds none if no number of wraps does that, since some engines give the
+// date instead of an uptime.
+func unwrapTicks(ticks, other time.Duration) time.Duration {
+	const (
+		maxWraps = 10
+		maxDrift = 36 * time.Hour
+	)
 	wraps := int(math.Round(float64(other-ticks) / float64(ticksWrap)))
-	if whole := ticks + time.Duration(wraps)*ticksWrap; wraps > 0 && wraps <= mostWraps && (whole-other).Abs() < drift {
-		return whole
+	if unwrapped := ticks + time.Duration(wraps)*ticksWrap; wraps > 0 && wraps <= maxWraps && (unwrapped-other).Abs() < maxDrift {
+		return unwrapped
 	}
 	return ticks
 }
@@ -68,7 +74,8 @@ func unwrapped(ticks, other time.Duration) time.Duration {
 func windowsUptime(ticks, agent time.Duration) time.Duration {
 	const drift = 10 * time.Minute
 	uptime := ticks / 10
-	if ticks == 0 || uptime < agent && (ticks-agent).Abs() < drift { // it keeps to the MIB after all
+	followsMIB := uptime < agent && (ticks-agent).Abs() < drift // it counts hundredths after all
+	if ticks == 0 || followsMIB {
 		return ticks
 	}
 	for uptime < agent-drift {
@@ -77,13 +84,13 @@ func windowsUptime(ticks, agent time.Duration) time.Duration {
 	return uptime
 }
 
-// Ticks reads TimeTicks; it is 0 for anything else.
+// Ticks converts TimeTicks to a duration. It returns 0 for a value that is not a count.
 func Ticks(v client.Value) time.Duration {
 	n, _ := v.Count()
 	return time.Duration(uint32(n)) * 10 * time.Millisecond
 }
 
-// oidOf also reads an OID that has come as text.
+// oidOf returns a value as an OID with a leading dot, also if it has come as text.
 func oidOf(v client.Value) string {
 	if text := v.Text(); text != "" {
 		return "." + strings.TrimPrefix(text, ".")
@@ -91,13 +98,14 @@ func oidOf(v client.Value) string {
 	return ""
 }
 
-// enterprise is the maker's number in IANA's list.
+// enterprise returns the maker's number in IANA's list, which is part of sysObjectID.
 func (s System) enterprise() string {
 	rest, _ := client.Below(s.ObjectID, enterprises)
 	number, _, _ := strings.Cut(rest, ".")
 	return number
 }
 
+// vendor returns the maker's name, or "" if its number is not listed.
 func (s System) vendor() string {
 	return map[string]string{
 		"9": "Cisco", "11": "HP", "43": "3Com", "171": "D-Link", "207": "Allied Telesis", "236": "Samsung", "253": "Xerox", "318": "APC",

@@ -14,7 +14,8 @@ import (
 	"warren/fleet/series"
 )
 
-// The plain values of these MIBs are entries of their profiles.
+// These are the OIDs that need logic. The plain values of the same MIBs are entries in their
+// profiles.
 const (
 	// UPS-MIB (RFC 1628).
 	upsOutputPower   = ".1.3.6.1.2.1.33.1.4.4.1.4"
@@ -34,23 +35,24 @@ const (
 	cooledCelsius = 47
 )
 
-// readUPS adds up the output lines, and reads the alarms, which alone tell of a bad battery.
+// readUPS adds up the power of the output lines, and reads the alarms, which are the only sign of a
+// bad battery in this MIB.
 func (p *Poll) readUPS(ctx context.Context) error {
 	rows, err := p.client.Walk(ctx, upsAlarmsPresent, upsAlarmDescr, upsOutputPower)
 	var watts float64
-	var powered, watched bool
+	var hasPower, hasAlarmTable bool
 	for _, row := range rows {
 		if line, ok := row.Cells[2].Number(); ok && line >= 0 {
 			watts += line
-			powered = true
+			hasPower = true
 		}
-		watched = watched || row.Cells[0].Exists() || row.Cells[1].Exists()
+		hasAlarmTable = hasAlarmTable || row.Cells[0].Exists() || row.Cells[1].Exists()
 	}
-	if powered && err == nil {
-		p.add(series.PowerWatts, watts)
+	if hasPower && err == nil {
+		p.addSeries(series.PowerWatts, watts)
 	}
-	if watched && err == nil {
-		p.flag(series.BatteryBad, false)
+	if hasAlarmTable && err == nil {
+		p.addFlag(series.BatteryBad, false)
 	}
 	p.addAlarms(rows, err == nil)
 	return err
@@ -62,28 +64,31 @@ func (p *Poll) readEaton(ctx context.Context) error {
 	return err
 }
 
-// addAlarms takes rows that begin with the number of alarms and the OID of one.
-func (p *Poll) addAlarms(rows []client.Row, whole bool) {
-	present, named := 0, false
+// addAlarms raises the alarms in rows, whose first cell is the number of alarms and whose second is
+// the OID of an alarm. complete means that the walk had no error.
+func (p *Poll) addAlarms(rows []client.Row, complete bool) {
+	alarmCount := 0
+	anyNamed := false
 	for _, row := range rows {
-		present = max(present, row.Cells[0].Int())
+		alarmCount = max(alarmCount, row.Cells[0].Int())
 		oid := oidOf(row.Cells[1])
 		if strings.Trim(oid, ".0") == "" { // some agents keep empty rows
 			continue
 		}
-		named = true
-		if a, listed := alarmOf(oid); listed {
-			p.raise(a)
+		anyNamed = true
+		if a, listed := lookUpAlarm(oid); listed {
+			p.raiseAlarm(a)
 		} else {
 			p.addUnlisted("alarm", oid[1:])
 		}
 	}
-	if present > 0 && !named && whole {
-		p.addUnlisted("alarm count", strconv.Itoa(present))
+	if alarmCount > 0 && !anyNamed && complete {
+		p.addUnlisted("alarm count", strconv.Itoa(alarmCount))
 	}
 }
 
-// readAPC reads the flags, which alone tell of an overload, of heat and of failed parts.
+// readAPC reads APC's status flags, which are the only sign of an overload, of heat and of failed
+// parts.
 func (p *Poll) readAPC(ctx context.Context) error {
 	const (
 		onBattery   = 2
@@ -98,13 +103,13 @@ func (p *Poll) readAPC(ctx context.Context) error {
 	if strings.Trim(flags, "01") != "" || !strings.Contains(flags, "1") {
 		return err
 	}
-	set := func(number int) bool { return number <= len(flags) && flags[number-1] == '1' }
+	isSet := func(number int) bool { return number <= len(flags) && flags[number-1] == '1' }
 	meanings := apcFlags()
 	for number := 1; number <= len(flags); number++ {
 		switch a, listed := meanings[number]; {
-		case !set(number), number == onBattery && (set(calibrating) || set(testing)):
+		case !isSet(number), number == onBattery && (isSet(calibrating) || isSet(testing)):
 		case listed:
-			p.raise(a)
+			p.raiseAlarm(a)
 		default:
 			p.addUnlisted("status flag", strconv.Itoa(number))
 		}
@@ -112,30 +117,40 @@ func (p *Poll) readAPC(ctx context.Context) error {
 	return err
 }
 
-// finishUPS judges what any profile has found of a UPS.
+// finishUPS draws conclusions from what all profiles together have found about a UPS.
 func (p *Poll) finishUPS() {
 	p.excuseSelfTest()
-	p.judgeLoadAndHeat()
-	// A UPS without output is not back on mains, and without the series no alert says so.
-	if onBattery := p.added[[2]string{series.OnBattery}]; onBattery.GetValue() == 0 && (p.hasProblem(outputOff) || p.hasProblem(systemOff) || p.hasProblem(awaitsPower)) {
+	p.checkLoadAndHeat()
+	// A UPS without output is not back on mains. Leaving the series out keeps the alert from ending.
+	noOutput := p.hasProblem(outputOff) || p.hasProblem(systemOff) || p.hasProblem(awaitsPower)
+	if onBattery := p.added[[2]string{series.OnBattery}]; onBattery.GetValue() == 0 && noOutput {
 		p.reading.Series = slices.DeleteFunc(p.reading.Series, func(s *agentlessv1.Series) bool { return s == onBattery })
 		delete(p.added, [2]string{series.OnBattery})
 	}
-	lost := slices.IndexFunc(p.problems, func(each problem) bool { return each.text == lostUPS })
+	lost := slices.IndexFunc(p.problems, func(found problem) bool { return found.text == lostUPS })
 	if lost >= 0 {
 		p.Unread(p.problems[lost].profile, errors.New("the network card has lost its connection to the UPS"))
 	}
-	// What only follows from another alert raises none of its own.
+	// A problem that only follows from another alert raises none of its own.
 	onBattery := p.added[[2]string{series.OnBattery}].GetValue() == 1
 	explained := slices.ContainsFunc(p.equipment.GetFaults(), func(fault string) bool { return fault != abnormal })
-	p.problems = slices.DeleteFunc(p.problems, func(each problem) bool {
-		return each.unlisted && lost >= 0 || each.text == inputBad && onBattery || each.text == abnormal && explained
+	p.problems = slices.DeleteFunc(p.problems, func(found problem) bool {
+		switch {
+		case found.unlisted && lost >= 0:
+			return true
+		case found.text == inputBad:
+			return onBattery
+		case found.text == abnormal:
+			return explained
+		}
+		return false
 	})
 	p.describeBattery()
 }
 
-// judgeLoadAndHeat goes by the numbers, since many cards have no alarm for either.
-func (p *Poll) judgeLoadAndHeat() {
+// checkLoadAndHeat raises an overload or heat from the measured values, since many cards have no
+// alarm for either.
+func (p *Poll) checkLoadAndHeat() {
 	var load float64
 	for key, s := range p.added {
 		if key[0] == series.OutputLoad {
@@ -150,22 +165,25 @@ func (p *Poll) judgeLoadAndHeat() {
 	}
 	celsius := func(sensor string) float64 { return p.added[[2]string{series.SensorCelsius, sensor}].GetValue() }
 	hottest := max(celsius("Battery"), celsius("Ambient"))
-	p.hot = hottest >= hotCelsius || p.hot && hottest >= cooledCelsius
+	stillHot := p.hot && hottest >= cooledCelsius
+	p.hot = hottest >= hotCelsius || stillHot
 	if p.hot {
 		p.addProblem(kind.Critical, tooHot)
 	}
 }
 
-// excuseSelfTest takes back that a UPS is on its battery while it tests that with the mains there.
+// excuseSelfTest clears the flag for running on battery while a UPS only tests its battery and the
+// mains is present.
 func (p *Poll) excuseSelfTest() {
 	value := func(name string) float64 { return p.added[[2]string{series.SensorValue, name}].GetValue() }
-	onBattery, output := p.added[[2]string{series.OnBattery}], value("Output 1 (V)")
+	onBattery := p.added[[2]string{series.OnBattery}]
+	output := value("Output 1 (V)")
 	if onBattery != nil && value("Self-test running") == 1 && output > 0 && value("Input 1 (V)") >= 0.9*output {
 		onBattery.Value = 0
 	}
 }
 
-// describeBattery sums up what any profile has found of a UPS.
+// describeBattery adds a finding that sums up the UPS's power and battery.
 func (p *Poll) describeBattery() {
 	var facts []string
 	switch s := p.added[[2]string{series.OnBattery}]; {

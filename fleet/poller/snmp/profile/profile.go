@@ -13,11 +13,11 @@ import (
 	"warren/fleet/poller/kind"
 )
 
-// Profile is never changed once it is parsed. Its OIDs have a leading dot.
+// Profile is a parsed profile, which never changes. Its OIDs have a leading dot.
 type Profile struct {
 	Name, Description string
-	// It fits a device whose sysObjectID is at or below one of ObjectIDs, if there are any,
-	// and which has a value at or below one of When, if there are any.
+	// The profile fits a device whose sysObjectID is at or below one of ObjectIDs, and which has a
+	// value at or below one of When. An empty list sets no condition.
 	ObjectIDs, When []string
 	// SysDescr, if any, has to match the device's description too.
 	SysDescr *regexp.Regexp
@@ -26,21 +26,22 @@ type Profile struct {
 	Class    string
 	// Reader is one of Readers, or empty.
 	Reader string
-	// Inventory is by "vendor", "model", "serial" and "firmware".
+	// Inventory has the keys "vendor", "model", "serial" and "firmware".
 	Inventory  map[string]Text
 	Metrics    []Metric
 	Components []Component
 	States     []State
-	// Strict makes a problem of a value that the Map of a metric or a component lacks.
+	// Strict means that a value which the Map of a metric or a component lacks is a problem.
 	Strict bool
 }
 
-// Readers are the names of the readers in package mib, in the order in which they run.
+// Readers returns the names of the readers in package mib, in the order in which they run.
 func Readers() []string {
 	return []string{"apc", "eaton", "printer", "ups", "interfaces", "addresses", "entity", "host", "sensors", "cisco-sensors", "poe", "lldp", "bridge"}
 }
 
-// Text is Before, the value of OID in the same row (or the row's index), and After.
+// Text is a template. It expands to Before, the value of OID in the same row, and After. If Index
+// is set, the row's index takes the place of the value.
 type Text struct {
 	Before, OID, After string
 	Index              bool
@@ -48,39 +49,41 @@ type Text struct {
 	Match *regexp.Regexp
 }
 
-// Entry is a scalar, or a column with a value for each row.
+// Entry names the values to read: a scalar, or a column with a value for each row.
 type Entry struct {
 	OID   string
 	Name  Text
 	Match *regexp.Regexp
-	// Where, if it has an OID, leaves out the rows in which it is empty.
+	// Where, if it has an OID, leaves out the rows for which it expands to nothing.
 	Where Text
 }
 
-// Metric makes series of an entry.
+// Metric turns the values of an entry into series.
 type Metric struct {
 	Entry
 	// Label is empty for a metric with one series.
 	Metric, Label string
 	Scale         float64
-	// Map is by the value's text in lower case. Where there is one, other values are unknown.
+	// Map translates a value's text, in lower case, into a number. If there is a Map, values that
+	// it lacks are unknown.
 	Map map[string]float64
 }
 
-// Component makes parts that can fail of an entry. Those of one name are one part, with the
-// worst health.
+// Component turns the values of an entry into parts that can fail. Components with the same name
+// are one part, which has the worst of their healths.
 type Component struct {
 	Entry
 	Kind string
-	// Map gives "ok", "warning", "failed" or "absent", by the value's text in lower case.
+	// Map translates a value's text, in lower case, into "ok", "warning", "failed", "absent" or
+	// "unknown".
 	Map                   map[string]string
 	Detail, Model, Serial Text
 }
 
-// State makes problems of an entry. A value that Problems lacks is one too.
+// State turns the values of an entry into problems. A value that Problems lacks is a problem too.
 type State struct {
 	Entry
-	// Problems is by the value's text in lower case. A healthy value has the zero Problem.
+	// Problems is keyed by the value's text in lower case. A healthy value has the zero Problem.
 	Problems map[string]Problem
 }
 
@@ -90,8 +93,8 @@ type Problem struct {
 	Text     string
 }
 
-// Cut gives the first group that has matched, or else the whole match. Without a pattern it
-// gives all of text.
+// Cut returns the first group of pattern that matches a part of text, or the whole match if the
+// pattern has no groups. With a nil pattern it returns all of text.
 func Cut(pattern *regexp.Regexp, text string) string {
 	if pattern == nil {
 		return text
@@ -133,7 +136,8 @@ func (p *Profile) Summary() string {
 		parts = append(parts, "class "+p.Class)
 	}
 	slices.Sort(parts)
-	if parts = slices.Compact(parts); len(parts) > 8 {
+	parts = slices.Compact(parts)
+	if len(parts) > 8 {
 		parts = append(parts[:7], fmt.Sprintf("and %d more", len(parts)-7))
 	}
 	return strings.Join(parts, ", ")
@@ -142,13 +146,13 @@ func (p *Profile) Summary() string {
 //go:embed builtin/*.yaml
 var builtIn embed.FS
 
-// BuiltIn gives the built-in profiles by name, without their summaries.
-func BuiltIn() (out []*agentlessv1.Profile) {
+// BuiltIn returns the built-in profiles, sorted by name and without their summaries.
+func BuiltIn() (profiles []*agentlessv1.Profile) {
 	files, _ := fs.Glob(builtIn, "builtin/*.yaml") // the pattern is valid
 	for _, file := range files {
 		text, _ := builtIn.ReadFile(file) // Glob has found it
-		out = append(out, &agentlessv1.Profile{Name: strings.TrimSuffix(path.Base(file), ".yaml"), Text: text})
+		profiles = append(profiles, &agentlessv1.Profile{Name: strings.TrimSuffix(path.Base(file), ".yaml"), Text: text})
 	}
-	slices.SortFunc(out, func(a, b *agentlessv1.Profile) int { return strings.Compare(a.GetName(), b.GetName()) })
-	return out
+	slices.SortFunc(profiles, func(a, b *agentlessv1.Profile) int { return strings.Compare(a.GetName(), b.GetName()) })
+	return profiles
 }

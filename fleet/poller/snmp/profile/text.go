@@ -9,12 +9,13 @@ import (
 	"unicode/utf8"
 )
 
+// indentation matches the start of a line that is indented with tabs.
 var indentation = regexp.MustCompile(`(?m)^[ \t-]*\t[ \t]*`)
 
-// plain makes YAML of a file as an editor has saved it: in UTF-16 or Latin-1, with a byte order
-// mark, with any line ends, indented by tabs, or with a word processor's spaces and quotes.
-// Lines keep their numbers.
-func plain(file []byte) string {
+// normalizeText turns a file as an editor has saved it into text that the YAML parser accepts. The
+// file may be in UTF-16 or Latin-1, have a byte order mark or any line ends, be indented by tabs,
+// or have a word processor's spaces and quotes. Lines keep their numbers.
+func normalizeText(file []byte) string {
 	var order binary.ByteOrder
 	switch {
 	case bytes.HasPrefix(file, []byte{0xff, 0xfe}), len(file) > 1 && file[0] != 0 && file[1] == 0:

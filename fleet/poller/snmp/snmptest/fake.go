@@ -15,7 +15,7 @@ import (
 	"warren/fleet/poller/snmp/client"
 )
 
-// Fault may change a reply, and says whether to send it.
+// Fault may change a reply, and returns whether to send it.
 type Fault func(request, reply *gosnmp.SnmpPacket) bool
 
 // Fake is an agent for v1 and v2c that takes any community.
@@ -23,12 +23,12 @@ type Fake struct {
 	Address string
 
 	mu       sync.Mutex
-	values   []gosnmp.SnmpPDU // by OID
+	values   []gosnmp.SnmpPDU // sorted by OID
 	fault    Fault
 	requests int
 }
 
-// NewFake serves recordings, as Load takes them, until the test ends.
+// NewFake serves recordings until the test ends. Load describes their format.
 func NewFake(t testing.TB, recordings ...string) *Fake {
 	conn, err := net.ListenPacket("udp4", "127.0.0.1:0")
 	if err != nil {
@@ -41,7 +41,7 @@ func NewFake(t testing.TB, recordings ...string) *Fake {
 		buffer := make([]byte, 64<<10)
 		for n, from, err := conn.ReadFrom(buffer); err == nil; n, from, err = conn.ReadFrom(buffer) {
 			if reply := f.answer(buffer[:n]); reply != nil {
-				_, _ = conn.WriteTo(reply, from) // one that is too long is lost, as on a network
+				_, _ = conn.WriteTo(reply, from) // a reply that is too long is lost, as on a network
 			}
 		}
 	})
@@ -52,8 +52,8 @@ func NewFake(t testing.TB, recordings ...string) *Fake {
 	return f
 }
 
-// Load replaces all values by those of recordings, which are lines of OID|TAG|VALUE as snmpsim
-// reads them, in any order. Of two lines with one OID the later counts, and one without a tag
+// Load replaces all values with the recordings, which are lines of OID|TAG|VALUE as snmpsim reads
+// them, in any order. Of two lines with the same OID the later counts, and a line without a tag
 // removes the value.
 func (f *Fake) Load(recordings ...string) {
 	byOID := map[string]gosnmp.SnmpPDU{}
@@ -105,18 +105,19 @@ func valueOf(oid, tag, text string) gosnmp.SnmpPDU {
 	return pdu
 }
 
-// Break gives the agent a fault, or with nil mends it.
+// Break gives the agent a fault. nil removes the fault.
 func (f *Fake) Break(fault Fault) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.fault = fault
 }
 
-// Requests counts those since the last call.
+// Requests returns the number of requests since its last call.
 func (f *Fake) Requests() (n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	n, f.requests = f.requests, 0
+	n = f.requests
+	f.requests = 0
 	return n
 }
 
@@ -138,14 +139,16 @@ func (f *Fake) answer(packet []byte) []byte {
 				if found {
 					i++
 				}
-				found, missing.Type = i < len(f.values), gosnmp.EndOfMibView
+				found = i < len(f.values)
+				missing.Type = gosnmp.EndOfMibView
 			}
 			if found {
 				reply.Variables = append(reply.Variables, f.values[i])
 			} else {
 				reply.Variables = append(reply.Variables, missing)
 				if request.Version == gosnmp.Version1 && reply.Error == gosnmp.NoError {
-					reply.Error, reply.ErrorIndex = gosnmp.NoSuchName, uint8(n+1)
+					reply.Error = gosnmp.NoSuchName
+					reply.ErrorIndex = uint8(n + 1)
 				}
 			}
 		}
@@ -155,7 +158,8 @@ func (f *Fake) answer(packet []byte) []byte {
 	}
 	encoded, err := reply.MarshalMsg()
 	if err != nil {
-		reply.Error, reply.Variables = gosnmp.GenErr, request.Variables
+		reply.Error = gosnmp.GenErr
+		reply.Variables = request.Variables
 		encoded, _ = reply.MarshalMsg()
 	}
 	return encoded

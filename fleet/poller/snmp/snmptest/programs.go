@@ -36,12 +36,14 @@ func Snmpd(t testing.TB, address string, config ...string) (stop func()) {
 	return run(t, cmd, address)
 }
 
-// Snmpsim serves recordings, each under its name as the community, and gives its address.
+// Snmpsim serves recordings, each with its name as the community, and returns its address.
 func Snmpsim(t testing.TB, recordings map[string]string) string {
 	t.Helper()
 	needtest.Programs(t, "snmpsimd")
-	dir, address := t.TempDir(), kindtest.FreeAddress(t)
-	// As root it has to become another user, who has to get into the folders.
+	dir := t.TempDir()
+	address := kindtest.FreeAddress(t)
+	// When it is started as root, snmpsim has to become another user, who needs access to the
+	// folders.
 	for _, folder := range []string{filepath.Dir(dir), dir, dir + "/data", dir + "/cache"} {
 		if err := os.MkdirAll(folder, 0o777); err != nil || os.Chmod(folder, 0o777) != nil {
 			t.Fatalf("prepare %s: %v", folder, err)
@@ -65,7 +67,7 @@ func write(t testing.TB, file, text string) {
 	}
 }
 
-// run returns once the agent answers the community "ready".
+// run starts an agent, and returns once it answers the community "ready".
 func run(t testing.TB, cmd *exec.Cmd, address string) (stop func()) {
 	t.Helper()
 	var log bytes.Buffer
@@ -85,11 +87,11 @@ func run(t testing.TB, cmd *exec.Cmd, address string) (stop func()) {
 		}
 	})
 	t.Cleanup(stop)
-	at, err := net.ResolveUDPAddr("udp4", address)
+	target, err := net.ResolveUDPAddr("udp4", address)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &gosnmp.GoSNMP{Target: at.IP.String(), Port: uint16(at.Port), Version: gosnmp.Version2c, Community: "ready", Timeout: time.Second}
+	c := &gosnmp.GoSNMP{Target: target.IP.String(), Port: uint16(target.Port), Version: gosnmp.Version2c, Community: "ready", Timeout: time.Second}
 	if err := c.Connect(); err != nil {
 		t.Fatal(err)
 	}
