@@ -21,7 +21,7 @@ func BenchmarkSensors(b *testing.B) {
 		}
 		before := heap()
 		s := kindtest.Open(b, Kind(), kindtest.Device{Target: "mqtt://127.0.0.1", Options: flat("max-devices", "65535")}).(*broker)
-		s.start()
+		s.startDialects()
 		receive := func(i int) {
 			s.Receive(client.Message{
 				Topic:   fmt.Sprintf("sensors/s%d/state", i%n),

@@ -17,39 +17,45 @@ import (
 	"warren/fleet/poller/mqtt/dialect"
 )
 
-// The limits of a payload. Zigbee2MQTT describes all its devices in one.
-const maxPayload, maxDeviceList = 256 << 10, 16 << 20
+// The limits of a payload, in bytes.
+const (
+	maxPayload    = 256 << 10
+	maxDeviceList = 16 << 20 // Zigbee2MQTT describes all its devices in one message
+)
 
-// broker is a source that has been opened. It is a kind.Many and a kind.Listener.
+// broker is a source that has been opened. It implements kind.DeviceSet and kind.Listener.
 type broker struct {
 	source kind.Source
 	login  client.Config
-	// tls is nil for mqtt://, and certificate empty where the source has none.
+	// tls is nil for mqtt://. certificate is the client certificate, and is empty if the source has
+	// none.
 	tls         *tls.Config
 	certificate tls.Certificate
-	// tried is closed once the first attempt to connect has an outcome.
-	tried chan struct{}
+	// firstAttemptDone is closed once the first attempt to connect has an outcome.
+	firstAttemptDone chan struct{}
 
 	mu   sync.Mutex
 	hub  *dialect.Hub
 	flat *dialect.Flat
-	// discovering are the other dialects.
+	// discovering are the dialects that find their sensors by themselves, which is all but flat.
 	discovering []dialect.Dialect
 	// client is nil while there is no connection, and failure then says why.
 	client  *client.Client
 	failure error
-	// refused are the filters that this connection may not subscribe to.
+	// refused counts the filters that this connection may not subscribe to.
 	refused  dialect.Tally
-	messages int
-	// reported are the reasons for ignoring a message that have been an event of the source.
-	reported []string
-	// burst has the topics of the retained messages since beginBurst, and is nil at other times.
+	messages int // received so far
+	// reportedReasons are the reasons for ignoring a message that have already been an event of the
+	// source.
+	reportedReasons []string
+	// burst holds the topics of the retained messages that have come since beginBurst. It is nil at
+	// other times.
 	burst []string
-	// dropped are the filters of whose retained messages the broker has dropped some.
+	// dropped are the filters for which the broker has dropped some retained messages.
 	dropped []string
 }
 
-// Limit is that of client.Receiver.
+// Limit implements client.Receiver.
 func (*broker) Limit(topic string) int {
 	if strings.HasSuffix(topic, "/bridge/devices") {
 		return maxDeviceList
@@ -57,7 +63,8 @@ func (*broker) Limit(topic string) int {
 	return maxPayload
 }
 
-// Receive is that of client.Receiver. A sensor that a dialect has found is not read as flat JSON too.
+// Receive implements client.Receiver. It offers a message to every discovering dialect. If one of
+// them takes it, the message is not read as flat JSON too.
 func (b *broker) Receive(m client.Message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -71,7 +78,9 @@ func (b *broker) Receive(m client.Message) {
 	}
 	taken := false
 	for _, d := range b.discovering {
-		taken = d.Receive(m) || taken
+		if accepted := d.Receive(m); accepted {
+			taken = true
+		}
 	}
 	if taken {
 		b.hub.Remove(b.flat.Key(m.Topic))
@@ -92,9 +101,11 @@ func (b *broker) Recall(known *agentlessv1.KnownDevice) {
 	b.flat.Recall(known)
 }
 
+// Poll reports on the connection that Listen keeps. It does no I/O, but waits for the first attempt
+// to connect.
 func (b *broker) Poll(ctx context.Context, r *kind.Reading) error {
 	select {
-	case <-b.tried:
+	case <-b.firstAttemptDone:
 	case <-ctx.Done():
 		return b.source.Explain(ctx.Err())
 	}
@@ -120,7 +131,7 @@ func (b *broker) Poll(ctx context.Context, r *kind.Reading) error {
 	if len(b.dropped) > 0 {
 		r.Problem(kind.Warning, mayBeMissing)
 		r.Found("On %.60q %s.", b.dropped[0], mayBeMissing)
-	} else if len(b.burst) > crowd {
+	} else if len(b.burst) > crowdedFrom {
 		r.Found("Retained messages are still being read, so there may be more sensors.")
 	}
 	if b.refused.Count > 0 {
@@ -129,8 +140,8 @@ func (b *broker) Poll(ctx context.Context, r *kind.Reading) error {
 	for _, why := range slices.Sorted(maps.Keys(b.hub.Ignored)) {
 		ignored := b.hub.Ignored[why]
 		r.Found("Ignored %d times, last on %.60q: a message that %s.", ignored.Count, ignored.Topic, why)
-		if !slices.Contains(b.reported, why) {
-			b.reported = append(b.reported, why)
+		if !slices.Contains(b.reportedReasons, why) {
+			b.reportedReasons = append(b.reportedReasons, why)
 			r.Events = append(r.Events, &fleetv1.Event{Kind: "message.ignored", Summary: kind.Text(fmt.Sprintf("ignored on %.60q: a message that %s", ignored.Topic, why))})
 		}
 	}

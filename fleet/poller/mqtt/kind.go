@@ -17,7 +17,7 @@ import (
 	"warren/fleet/source"
 )
 
-// Kind is "mqtt".
+// Kind describes the kind "mqtt".
 func Kind() kind.Kind {
 	pattern := func(name, help string, list bool) *agentlessv1.Option {
 		return &agentlessv1.Option{
@@ -64,9 +64,9 @@ func Kind() kind.Kind {
 }
 
 func open(s kind.Source) (kind.Prober, error) {
-	silentAfter, _ := time.ParseDuration(s.Option("silent-after")) // source.Check has seen it
+	silentAfter, _ := time.ParseDuration(s.Option("silent-after")) // source.Check has validated it
 	hub := dialect.NewHub(sensor.NewTable(s.Devices, s.Number(source.MaxDevicesOption), silentAfter))
-	b := &broker{source: s, hub: hub, tried: make(chan struct{})}
+	b := &broker{source: s, hub: hub, firstAttemptDone: make(chan struct{})}
 	b.flat = &dialect.Flat{Hub: hub, Patterns: s.List("topic"), SetTopic: s.Option("set-topic"), UpdateTopic: s.Option("update-topic"), UpdatePayload: s.Option("update-payload")}
 	b.flat.Awake = s.Flag("awake")
 	if i := slices.IndexFunc(b.flat.Patterns, func(p string) bool { return !client.ValidFilter(p) }); i >= 0 {
@@ -83,14 +83,18 @@ func open(s kind.Source) (kind.Prober, error) {
 	if len(b.discovering)+len(b.flat.Patterns) == 0 {
 		return nil, errors.New("--dialect json reads nothing without --topic; give one, such as sensors/+/state")
 	}
-	return b, b.readCredentials()
+	err := b.readCredentials()
+	return b, err
 }
 
-// readCredentials takes the secret apart. What it has beside blocks of PEM is the password.
+// readCredentials sets the login and the TLS configuration. The secret may hold blocks of PEM, and
+// whatever is left beside them is the password.
 func (b *broker) readCredentials() (err error) {
-	s, blocks := b.source, regexp.MustCompile(`(?s)-----BEGIN [A-Z0-9 ]+-----.*?-----END [A-Z0-9 ]+-----`)
+	s := b.source
+	blocks := regexp.MustCompile(`(?s)-----BEGIN [A-Z0-9 ]+-----.*?-----END [A-Z0-9 ]+-----`)
 	b.login = client.Config{Username: s.Option("username"), Password: string(s.Secret), ClientID: s.Option("client-id")}
-	certificate, hasKey := s.Option("certificate"), blocks.Match(s.Secret)
+	certificate := s.Option("certificate")
+	hasKey := blocks.Match(s.Secret)
 	if hasKey {
 		b.login.Password = strings.Trim(blocks.ReplaceAllString(b.login.Password, ""), "\r\n")
 	}
@@ -102,8 +106,12 @@ func (b *broker) readCredentials() (err error) {
 	case !secure:
 		return nil
 	}
-	if b.tls, err = s.TLS(nil); err != nil || certificate == "" && !hasKey {
+	b.tls, err = s.TLS(nil)
+	if err != nil {
 		return err
+	}
+	if certificate == "" && !hasKey {
+		return nil
 	}
 	if b.login.Username == "" { // what openssl writes around a key is no password
 		b.login.Password = ""

@@ -25,46 +25,51 @@ const filtersAtOnce = 8
 // requestsAtOnce bounds the subscriptions or questions that wait for the broker.
 const requestsAtOnce = 16
 
-// errSubscription is wrapped where the source would hear nothing of what it is meant for.
+// errSubscription is wrapped if the broker refuses a subscription without which the source would be
+// useless.
 var errSubscription = errors.New("subscription refused")
 
+// Listen implements kind.Listener.
 func (b *broker) Listen(ctx context.Context) {
-	pause := retry.Backoff{First: 250 * time.Millisecond, Max: 5 * time.Second}
+	backoff := retry.Backoff{First: 250 * time.Millisecond, Max: 5 * time.Second}
 	for {
 		began := time.Now()
-		err := b.session(ctx)
-		b.connected(nil, b.explain(err))
+		err := b.runConnection(ctx)
+		b.setConnection(nil, b.explain(err))
 		if time.Since(began) > time.Minute {
-			pause.Reset()
+			backoff.Reset()
 		}
-		if errors.Is(err, client.ErrLogin) || errors.Is(err, errSubscription) { // brokers ban those who insist
+		if errors.Is(err, client.ErrLogin) || errors.Is(err, errSubscription) { // brokers ban clients that keep trying
 			retry.Pause(ctx, 10*time.Second)
 		}
-		if !pause.Wait(ctx) {
+		if !backoff.Wait(ctx) {
 			return
 		}
 	}
 }
 
-// connected notes the connection, or why there is none.
-func (b *broker) connected(c *client.Client, failure error) {
+// setConnection records the connection, or why there is none. After a change it has the source
+// polled and wakes the waiting orders.
+func (b *broker) setConnection(c *client.Client, failure error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	select {
-	case <-b.tried:
+	case <-b.firstAttemptDone:
 		if c != b.client {
 			b.source.Devices.PollAgain()
 		}
 	default:
-		close(b.tried)
+		close(b.firstAttemptDone)
 	}
 	if c != b.client {
 		b.hub.WakeAll()
 	}
-	b.client, b.failure = c, failure
-	b.hub.Listening(c != nil)
+	b.client = c
+	b.failure = failure
+	b.hub.SetListening(c != nil)
 }
 
+// explain says in plain words why a connection has failed or ended.
 func (b *broker) explain(err error) error {
 	if errors.Is(err, net.ErrClosed) { // after a write has failed
 		err = io.EOF
@@ -75,13 +80,13 @@ func (b *broker) explain(err error) error {
 	return b.source.Explain(err)
 }
 
-// session lasts as long as one connection.
-func (b *broker) session(ctx context.Context) error {
+// runConnection connects, and serves that connection until it ends.
+func (b *broker) runConnection(ctx context.Context) error {
 	c, err := b.connect(ctx)
 	if err != nil {
 		return err
 	}
-	b.start()
+	b.startDialects()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return c.Run(ctx, b) })
 	g.Go(func() error { return b.serve(ctx, c) })
@@ -109,25 +114,27 @@ func (b *broker) connect(ctx context.Context) (*client.Client, error) {
 	return c, err
 }
 
+// connectAs connects and logs in with one version of MQTT. reached means that TCP and TLS have
+// worked, so that another version may.
 func (b *broker) connectAs(ctx context.Context, version byte) (_ *client.Client, reached bool, _ error) {
-	chosen, _ := time.ParseDuration(b.source.Option("timeout")) // source.Check has seen it
+	chosen, _ := time.ParseDuration(b.source.Option("timeout")) // source.Check has validated it
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(chosen, 10*time.Second))
 	defer cancel()
 	conn, err := b.source.Dialer.DialContext(ctx, "tcp", b.source.Target.Address())
 	if err != nil {
 		return nil, false, err
 	}
-	var asked bool
+	var certificateRequested bool
 	if b.tls != nil {
 		config := b.tls.Clone()
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			asked = true
+			certificateRequested = true
 			return &b.certificate, nil
 		}
 		secure := tls.Client(conn, config)
 		if err := secure.HandshakeContext(ctx); err != nil {
 			conn.Close()
-			return nil, false, orCertificate(err, asked)
+			return nil, false, explainCertificateRequest(err, certificateRequested)
 		}
 		conn = secure
 	}
@@ -137,26 +144,28 @@ func (b *broker) connectAs(ctx context.Context, version byte) (_ *client.Client,
 	if err != nil {
 		conn.Close()
 	}
-	return c, true, orCertificate(err, asked)
+	return c, true, explainCertificateRequest(err, certificateRequested)
 }
 
-// orCertificate explains why a broker that has asked for a certificate hangs up. Under TLS 1.3
-// it does so after the handshake, and its alert can get lost.
-func orCertificate(err error, asked bool) error {
+// explainCertificateRequest replaces the error of a broker that hangs up after it has asked for a
+// client certificate. Under TLS 1.3 it does so after the handshake, and its alert can get lost.
+func explainCertificateRequest(err error, certificateRequested bool) error {
 	var network *net.OpError
-	if asked && (errors.Is(err, io.EOF) || errors.As(err, &network) && !network.Timeout()) {
+	brokenOff := errors.As(err, &network) && !network.Timeout()
+	if certificateRequested && (errors.Is(err, io.EOF) || brokenOff) {
 		return errors.New("login refused: the broker wants a client certificate that it trusts; give one with --certificate, and its key as the secret")
 	}
 	return err
 }
 
-// start has the dialects say what they need of a new connection. Sensors are judged from now on,
-// since the first messages come before the last subscription is confirmed.
-func (b *broker) start() {
+// startDialects has the dialects say which subscriptions they need on a new connection. The table
+// counts as listening from now on, since the first messages come before the last subscription is
+// confirmed.
+func (b *broker) startDialects() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.hub.Reset()
-	b.hub.Listening(true)
+	b.hub.SetListening(true)
 	b.refused = dialect.Tally{}
 	for _, d := range b.discovering {
 		d.Start()
@@ -164,16 +173,17 @@ func (b *broker) start() {
 	b.flat.Start()
 }
 
-// serve makes the subscriptions and asks the questions that the dialects need, as they come.
+// serve makes the subscriptions and publishes the questions that the dialects ask for, in rounds,
+// until the connection ends.
 func (b *broker) serve(ctx context.Context, c *client.Client) error {
 	recheck := time.NewTicker(recheckEvery)
 	defer recheck.Stop()
-	var again []string
+	var recheckFilters []string
 	for first := true; ; first = false {
 		b.mu.Lock()
 		filters, questions := b.hub.Take()
 		b.mu.Unlock()
-		err := b.serveRound(ctx, c, append(filters, again...), questions, first)
+		err := b.serveRound(ctx, c, append(filters, recheckFilters...), questions, first)
 		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errSubscription) {
 			return err
 		} else if err != nil {
@@ -181,10 +191,10 @@ func (b *broker) serve(ctx context.Context, c *client.Client) error {
 		}
 		select {
 		case <-b.hub.Work:
-			again = nil
+			recheckFilters = nil
 		case <-recheck.C:
 			b.mu.Lock()
-			again = slices.Clone(b.dropped)
+			recheckFilters = slices.Clone(b.dropped)
 			b.mu.Unlock()
 		case <-ctx.Done():
 			return nil
@@ -192,6 +202,8 @@ func (b *broker) serve(ctx context.Context, c *client.Client) error {
 	}
 }
 
+// serveRound subscribes to filters, publishes questions, and recovers retained messages that the
+// broker has dropped. The source is online once the first round has subscribed.
 func (b *broker) serveRound(ctx context.Context, c *client.Client, filters []string, questions []dialect.Publication, first bool) error {
 	b.beginBurst()
 	defer b.endBurst()
@@ -199,25 +211,26 @@ func (b *broker) serveRound(ctx context.Context, c *client.Client, filters []str
 	if err != nil {
 		return err
 	}
-	if err := b.noteRefused(refused, first && len(refused) == len(filters)); err != nil {
+	if err := b.recordRefused(refused, first && len(refused) == len(filters)); err != nil {
 		return err
 	}
 	if first {
-		b.connected(c, nil)
+		b.setConnection(c, nil)
 	}
 	if !slices.ContainsFunc(filters, func(filter string) bool { return strings.Contains(filter, "+") }) {
-		b.ask(ctx, c, questions)
+		b.publishQuestions(ctx, c, questions)
 		return nil
 	}
 	if err := c.Flush(ctx); err != nil {
 		return err
 	}
-	b.ask(ctx, c, questions)
+	b.publishQuestions(ctx, c, questions)
 	return b.recoverRetained(ctx, c, filters, b.burstSoFar())
 }
 
-// subscribe keeps the order of a few filters, so that descriptions come before states. Thousands
-// cannot each wait for the answer to the one before.
+// subscribe returns the filters that the broker refuses. It subscribes to a few filters in order,
+// so that descriptions come before states. Over a hundred go in parallel, since each cannot wait
+// for the answer to the one before.
 func subscribe(ctx context.Context, c *client.Client, filters []string) (refused []string, _ error) {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(1)
@@ -235,7 +248,7 @@ func subscribe(ctx context.Context, c *client.Client, filters []string) (refused
 	return slices.Concat(chunks...), err
 }
 
-func (b *broker) ask(ctx context.Context, c *client.Client, questions []dialect.Publication) {
+func (b *broker) publishQuestions(ctx context.Context, c *client.Client, questions []dialect.Publication) {
 	var g errgroup.Group
 	g.SetLimit(requestsAtOnce)
 	for _, q := range questions {
@@ -253,12 +266,13 @@ func (b *broker) ask(ctx context.Context, c *client.Client, questions []dialect.
 	_ = g.Wait() // a question may go unanswered
 }
 
-// noteRefused is an error if all filters are refused, or one that the source itself names.
-func (b *broker) noteRefused(refused []string, all bool) error {
+// recordRefused records the filters that the broker has refused. It returns an error if it has
+// refused all of them, or one that the source's options name.
+func (b *broker) recordRefused(refused []string, allRefused bool) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, filter := range refused {
-		if all || slices.Contains(b.flat.Patterns, filter) {
+		if allRefused || slices.Contains(b.flat.Patterns, filter) {
 			return fmt.Errorf("%w: the broker does not let this user read %.80q; allow that in its access rules", errSubscription, filter)
 		}
 		b.hub.Refused(filter)

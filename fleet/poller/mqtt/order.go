@@ -22,7 +22,7 @@ func (b *broker) Carry(ctx context.Context, o kind.Order) (string, error) {
 	case "set":
 		return b.set(ctx, o)
 	case "update":
-		return b.update(ctx, o)
+		return b.startUpdate(ctx, o)
 	case "forget":
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -32,8 +32,10 @@ func (b *broker) Carry(ctx context.Context, o kind.Order) (string, error) {
 	return "", fmt.Errorf("a sensor has no action %.40q; it has set, update and forget", o.Action)
 }
 
-// decide calls ready with the lock held. Where that is neither true nor fails, it returns errWait
-// and has the order woken by the sensor's next news, or returns errEnded if ctx has ended.
+// decide calls ready with the order's sensor and with the lock held. It returns nil if ready
+// returns true, and ready's error if there is one. Otherwise it returns errWait, and has the order
+// woken when the sensor is next heard or changes. If ctx has ended, it returns errEnded instead of
+// waiting.
 func (b *broker) decide(ctx context.Context, o *kind.Order, ready func(*sensor.Sensor) (bool, error)) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -62,8 +64,8 @@ func (b *broker) dialectOf(s *sensor.Sensor) (dialect.Dialect, error) {
 	return nil, fmt.Errorf("the source does not speak the sensor's dialect %.40q; add it to --dialect", s.Dialect())
 }
 
-// record notes that a command is about to be sent, or has not arrived. The latter is noted also
-// when the job has just ended.
+// record writes to disk that a command is about to be sent, or with sent false that it has not
+// arrived. The latter is written even if the job has just ended.
 func record(ctx context.Context, o kind.Order, sent bool) error {
 	if !sent {
 		var cancel func()

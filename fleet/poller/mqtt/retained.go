@@ -12,23 +12,24 @@ import (
 )
 
 // A broker sends all retained messages of a subscription at once. Mosquitto drops the rest of them
-// when 1,000 wait for the connection, and does not tell the client. So a filter with many is read
-// again in a request that ends with one known topic. If that arrives, nothing before it was dropped.
+// when 1,000 wait for the connection, and does not tell the client. So a crowded filter is read
+// again, in a request that ends with one known topic, the marker. If the marker arrives, nothing
+// before it was dropped.
 const (
-	// crowd is how many retained messages of one filter are many.
-	crowd = 50
-	// wholeAttempts is how often such a filter is read before it is read in parts. Known messages
-	// cost less, so a later attempt keeps up better.
+	// crowdedFrom is the number of retained messages from which a filter counts as crowded.
+	crowdedFrom = 50
+	// wholeAttempts is how often a crowded filter is read as a whole before it is read in parts.
+	// Known messages cost less, so a later attempt keeps up better.
 	wholeAttempts = 4
 	// recheckEvery is how often filters whose messages were dropped are read again.
 	recheckEvery = 10 * time.Minute
-	// maxBurst bounds the topics that are noted of one round of subscriptions.
+	// maxBurst bounds the topics that are recorded in one round of subscriptions.
 	maxBurst = 1 << 18
 )
 
 const mayBeMissing = "some sensors may be missing, since the broker drops retained messages; raise its limit, which Mosquitto calls max_queued_messages"
 
-// beginBurst has Receive note the topics of retained messages.
+// beginBurst has Receive record the topics of retained messages, starting from none.
 func (b *broker) beginBurst() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -47,8 +48,8 @@ func (b *broker) endBurst() {
 	b.burst = nil
 }
 
-// fetch subscribes to filters, and returns the topics of the retained messages that they bring.
-func (b *broker) fetch(ctx context.Context, c *client.Client, filters ...string) ([]string, error) {
+// fetchRetained subscribes to filters, and returns the topics of the retained messages that they bring.
+func (b *broker) fetchRetained(ctx context.Context, c *client.Client, filters ...string) ([]string, error) {
 	b.beginBurst()
 	if _, err := subscribe(ctx, c, filters); err != nil {
 		return nil, err
@@ -57,11 +58,12 @@ func (b *broker) fetch(ctx context.Context, c *client.Client, filters ...string)
 	return b.burstSoFar(), err
 }
 
-// recoverRetained reads again what the broker may have dropped for filters, which have brought topics.
+// recoverRetained reads again what the broker may have dropped. topics are those of the retained
+// messages that subscribing to filters has brought.
 func (b *broker) recoverRetained(ctx context.Context, c *client.Client, filters, topics []string) error {
 	var dropped []string
 	rest := slices.Clone(filters)
-	for i := crowded(rest, topics); i >= 0; i = crowded(rest, topics) {
+	for i := findCrowded(rest, topics); i >= 0; i = findCrowded(rest, topics) {
 		whole, err := b.readCrowded(ctx, c, rest[i], topics)
 		if err != nil {
 			return err
@@ -71,19 +73,20 @@ func (b *broker) recoverRetained(ctx context.Context, c *client.Client, filters,
 		}
 		// The messages of the other filters may have been dropped behind those of this one.
 		rest = slices.Delete(rest, i, i+1)
-		if topics, err = b.fetch(ctx, c, rest...); err != nil {
+		if topics, err = b.fetchRetained(ctx, c, rest...); err != nil {
 			return err
 		}
 	}
-	b.noteDropped(filters, dropped)
+	b.recordDropped(filters, dropped)
 	return nil
 }
 
-// crowded is the index of a filter that has brought many of the topics in a row, or -1.
-func crowded(filters, topics []string) int {
-	for i := 0; i+crowd < len(topics); i += crowd {
+// findCrowded returns the index of a filter that matches two of the topics that are crowdedFrom
+// apart, or -1. The messages of one filter come in a row.
+func findCrowded(filters, topics []string) int {
+	for i := 0; i+crowdedFrom < len(topics); i += crowdedFrom {
 		both := func(filter string) bool {
-			return client.Match(filter, topics[i]) && client.Match(filter, topics[i+crowd])
+			return client.Match(filter, topics[i]) && client.Match(filter, topics[i+crowdedFrom])
 		}
 		if found := slices.IndexFunc(filters, both); found >= 0 {
 			return found
@@ -92,7 +95,8 @@ func crowded(filters, topics []string) int {
 	return -1
 }
 
-// readCrowded tells whether it has got all retained messages of a filter, some of which are among topics.
+// readCrowded reads the retained messages of a crowded filter again, some of which are among
+// topics. whole is false if some may still be missing.
 func (b *broker) readCrowded(ctx context.Context, c *client.Client, filter string, topics []string) (whole bool, err error) {
 	var marker string
 	for range wholeAttempts {
@@ -107,11 +111,12 @@ func (b *broker) readCrowded(ctx context.Context, c *client.Client, filter strin
 		}
 	}
 	// A broker that sends a message only once for a request cannot be checked in this way.
-	if _, checkable, err := b.fetchMarked(ctx, c, marker, marker); !checkable || err != nil {
+	_, checkable, err := b.fetchMarked(ctx, c, marker, marker)
+	if !checkable || err != nil {
 		return true, err
 	}
-	for _, part := range narrower(filter, topics) {
-		if _, err := b.fetch(ctx, c, part); err != nil {
+	for _, part := range narrowerFilters(filter, topics) {
+		if _, err := b.fetchRetained(ctx, c, part); err != nil {
 			return false, err
 		}
 		if err := c.Unsubscribe(ctx, part); err != nil {
@@ -121,30 +126,33 @@ func (b *broker) readCrowded(ctx context.Context, c *client.Client, filter strin
 	return false, nil
 }
 
-// fetchMarked follows a filter by the topic of one of its messages, and tells whether that came for both.
+// fetchMarked subscribes to a filter and then to marker, the topic of one of its messages. whole
+// means that this message came twice, once for each subscription.
 func (b *broker) fetchMarked(ctx context.Context, c *client.Client, filter, marker string) (topics []string, whole bool, err error) {
-	topics, err = b.fetch(ctx, c, filter, marker)
+	topics, err = b.fetchRetained(ctx, c, filter, marker)
 	if err != nil {
 		return nil, false, err
 	}
-	twice := func() bool {
+	cameTwice := func() bool {
 		first := slices.Index(topics, marker)
 		return first >= 0 && slices.Contains(topics[first+1:], marker)
 	}
-	// Other brokers send retained messages beside their answers.
-	for !twice() && retry.Pause(ctx, 250*time.Millisecond) {
+	// Some brokers go on sending retained messages after they have answered the ping, so wait while
+	// more come.
+	for !cameTwice() && retry.Pause(ctx, 250*time.Millisecond) {
 		before := len(topics)
 		topics = b.burstSoFar()
 		if len(topics) <= before {
 			break
 		}
 	}
-	return topics, twice(), c.Unsubscribe(ctx, marker)
+	err = c.Unsubscribe(ctx, marker)
+	return topics, cameTwice(), err
 }
 
-// narrower returns filters for parts of a filter. Each has a level that many of its topics share in
-// place of a +, such as the name of an entity that every device has.
-func narrower(filter string, topics []string) []string {
+// narrowerFilters returns filters for parts of a filter. Each replaces one + by a level that many
+// of the topics share, such as the name of an entity that every device has.
+func narrowerFilters(filter string, topics []string) []string {
 	levels := strings.Split(filter, "/")
 	counts := map[string]int{}
 	for _, topic := range topics {
@@ -159,12 +167,13 @@ func narrower(filter string, topics []string) []string {
 			}
 		}
 	}
-	maps.DeleteFunc(counts, func(_ string, n int) bool { return n < crowd || n == len(topics) })
+	maps.DeleteFunc(counts, func(_ string, n int) bool { return n < crowdedFrom || n == len(topics) })
 	return slices.Sorted(maps.Keys(counts))
 }
 
-// noteDropped takes the filters that have been read, and those of them that lack messages.
-func (b *broker) noteDropped(read, dropped []string) {
+// recordDropped updates b.dropped. read are the filters that have just been read, and dropped are
+// those among them that lack messages.
+func (b *broker) recordDropped(read, dropped []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	had := len(b.dropped) > 0

@@ -14,29 +14,34 @@ import (
 	"warren/fleet/source"
 )
 
-// settings is one job's change of one sensor's settings. It waits only for the broker.
-type settings struct {
+// settingsOrder is one job's change of one sensor's settings. It does not wait for the sensor, only
+// for a connection to the broker and for the sensor's description.
+type settingsOrder struct {
 	*broker
 	order  kind.Order
 	wishes []dialect.Wish
-	// failed is a connection that has ended, and obstacle why nothing could be sent.
-	failed   *client.Client
-	obstacle error
+	// failedConn is the connection on which sending has failed. obstacle says why nothing could be
+	// sent.
+	failedConn *client.Client
+	obstacle   error
 
-	// What prepare has found. A command without messages is of wishes that are only noted.
-	via     *client.Client
+	// The remaining fields are set by prepare. A command has no messages if the wishes are only
+	// recorded.
+	conn    *client.Client
 	command dialect.Command
-	agrees  bool
-	// secret tells that one of the settings is a password.
+	agrees  bool // the sensor has reported all wishes
+	// secret means that one of the settings is a password.
 	secret bool
 }
 
+// set carries out the action "set", whose arguments have the form KEY=VALUE.
 func (b *broker) set(ctx context.Context, o kind.Order) (string, error) {
-	c := &settings{broker: b, order: o}
+	c := &settingsOrder{broker: b, order: o}
 	for _, arg := range o.Args {
 		name, text, found := strings.Cut(arg, "=")
 		w := dialect.Wish{Name: name, Text: strings.TrimSpace(text)}
-		if !found || name == "" || kind.Text(w.Text) != w.Text || slices.ContainsFunc(c.wishes, func(other dialect.Wish) bool { return other.Name == name }) {
+		repeated := slices.ContainsFunc(c.wishes, func(other dialect.Wish) bool { return other.Name == name })
+		if !found || name == "" || kind.Text(w.Text) != w.Text || repeated {
 			return "", fmt.Errorf("%.60q is not KEY=VALUE with a key of its own and one line of at most 256 bytes", arg)
 		}
 		c.wishes = append(c.wishes, w)
@@ -47,8 +52,10 @@ func (b *broker) set(ctx context.Context, o kind.Order) (string, error) {
 	return c.run(ctx)
 }
 
-func (c *settings) run(ctx context.Context) (string, error) {
-	for ; ; c.failed = c.via {
+// run sends the settings. If the connection has ended before anything was sent, it waits for the
+// next one.
+func (c *settingsOrder) run(ctx context.Context) (string, error) {
+	for {
 		switch err := c.decide(ctx, &c.order, c.prepare); {
 		case errors.Is(err, errWait):
 			return "", kind.Suspended(c.run)
@@ -73,29 +80,32 @@ func (c *settings) run(ctx context.Context) (string, error) {
 		if err := record(ctx, c.order, false); err != nil {
 			return "", err
 		}
+		c.failedConn = c.conn
 	}
 }
 
-// prepare notes the wishes before they are sent, since the sensor can answer before the broker does.
-func (c *settings) prepare(s *sensor.Sensor) (bool, error) {
-	var told []dialect.Wish
+// prepare builds the command, and returns false while it cannot be sent. It records the wishes in
+// the sensor before they are sent, since the sensor can answer before the broker does.
+func (c *settingsOrder) prepare(s *sensor.Sensor) (bool, error) {
+	var toSend []dialect.Wish
 	for i := range c.wishes {
 		w := &c.wishes[i]
-		if w.Name = s.Spell(w.Name); w.Text != "" && w.Name != source.AreaSetting {
-			told = append(told, *w)
+		w.Name = s.SettingName(w.Name)
+		if w.Text != "" && w.Name != source.AreaSetting {
+			toSend = append(toSend, *w)
 		}
 	}
-	if len(told) > 0 && !c.order.Sent {
+	if len(toSend) > 0 && !c.order.Sent {
 		d, err := c.dialectOf(s)
 		if err == nil {
-			c.command, err = d.Set(s, told)
+			c.command, err = d.Set(s, toSend)
 		}
-		c.via = c.client
+		c.conn = c.client
 		c.obstacle = err
 		if err != nil && !errors.Is(err, dialect.ErrUndiscovered) {
 			return false, err
 		}
-		if c.via == nil || c.via == c.failed {
+		if c.conn == nil || c.conn == c.failedConn {
 			c.obstacle = errors.New("the poller has no connection to the broker")
 		}
 		if c.obstacle != nil {
@@ -103,20 +113,21 @@ func (c *settings) prepare(s *sensor.Sensor) (bool, error) {
 		}
 	}
 	for _, w := range c.wishes {
-		if err := s.Ask(w.Name, w.Text); err != nil {
+		if err := s.SetDesired(w.Name, w.Text); err != nil {
 			return false, err
 		}
 		c.secret = c.secret || s.Secret(w.Name)
 	}
-	c.agrees = !slices.ContainsFunc(told, func(w dialect.Wish) bool { return !s.Agrees(w.Name, w.Text) })
+	c.agrees = !slices.ContainsFunc(toSend, func(w dialect.Wish) bool { return !s.Agrees(w.Name, w.Text) })
 	return true, nil
 }
 
-// send fails with client.ErrNotSent only if none of the messages was sent.
-func (c *settings) send(ctx context.Context) (string, error) {
+// send publishes the command. It fails with client.ErrNotSent only if none of the messages was
+// sent.
+func (c *settingsOrder) send(ctx context.Context) (string, error) {
 	done := "The broker has taken the settings."
 	for i, m := range c.command.Messages {
-		switch err := c.via.Publish(ctx, m.Topic, m.Payload, m.Retain); {
+		switch err := c.conn.Publish(ctx, m.Topic, m.Payload, m.Retain); {
 		case errors.Is(err, client.ErrNoSubscribers):
 			done = "The broker has taken the settings, but nobody listens for them; the sensor may be asleep."
 		case i > 0 && errors.Is(err, client.ErrNotSent):

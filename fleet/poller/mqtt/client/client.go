@@ -16,7 +16,7 @@ import (
 	"warren/internal/retry"
 )
 
-// The errors of a message that has certainly reached nobody. After any other it may have.
+// These errors mean that a message has certainly reached nobody. After any other error it may have.
 var (
 	ErrNotSent       = errors.New("the message was not sent")
 	ErrNoSubscribers = errors.New("nobody is subscribed to the topic")
@@ -30,22 +30,22 @@ type Client struct {
 	version   byte
 	keepAlive time.Duration
 	qos       byte
-	// maxPacket is the broker's limit, or 0.
+	// maxPacket is the broker's limit for a packet in bytes, or 0.
 	maxPacket int
-	// retains tells that the broker takes retained messages.
+	// retains means that the broker accepts retained messages.
 	retains bool
-	// pong has a value after the answer to a ping.
+	// pong is signalled by the answer to a ping.
 	pong chan struct{}
-	// slots has a value for each request that waits for its answer.
+	// slots holds a value for each request that waits for its answer.
 	slots chan struct{}
-	ended chan struct{}
+	ended chan struct{} // closed when reading has ended
 
 	mu      sync.Mutex
 	lastID  uint16
-	waiting map[uint16]chan []byte
+	waiting map[uint16]chan []byte // by packet ID; each channel gets the reason codes of the answer
 }
 
-// Version is "5" or "3.1.1".
+// Version returns "5" or "3.1.1".
 func (c *Client) Version() string {
 	if c.version == Version5 {
 		return "5"
@@ -53,35 +53,38 @@ func (c *Client) Version() string {
 	return "3.1.1"
 }
 
-// Run receives messages and answers until ctx or the connection ends, and closes the connection.
-func (c *Client) Run(ctx context.Context, to Receiver) error {
+// Run passes messages to receiver and sends pings until ctx or the connection ends. It then closes
+// the connection.
+func (c *Client) Run(ctx context.Context, receiver Receiver) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		defer close(c.ended)
-		return c.read(to)
+		return c.read(receiver)
 	})
 	g.Go(func() error {
 		defer c.conn.Close()
-		ping, goodbye := c.packet(packets.Pingreq), c.packet(packets.Disconnect)
+		ping := c.packet(packets.Pingreq)
+		goodbye := c.packet(packets.Disconnect)
 		for retry.Pause(ctx, c.keepAlive/3) {
 			if err := c.write(ping.PingreqEncode); err != nil {
 				return err
 			}
 		}
-		defer time.AfterFunc(time.Second, func() { c.conn.Close() }).Stop()
+		giveUp := time.AfterFunc(time.Second, func() { c.conn.Close() })
+		defer giveUp.Stop()
 		return c.write(goodbye.DisconnectEncode)
 	})
 	return g.Wait()
 }
 
-// Subscribe returns those of the filters that the broker refuses.
+// Subscribe subscribes to filters, and returns the ones that the broker refuses.
 func (c *Client) Subscribe(ctx context.Context, filters []string) (refused []string, _ error) {
 	p := c.packet(packets.Subscribe)
 	p.FixedHeader.Qos = 1 // the flags that this type of packet has to have
 	for _, filter := range filters {
 		p.Filters = append(p.Filters, packets.Subscription{Filter: filter})
 	}
-	codes, err := c.insist(ctx, &p, p.SubscribeEncode)
+	codes, err := c.requestWithRetries(ctx, &p, p.SubscribeEncode)
 	if err != nil {
 		return nil, err
 	}
@@ -98,15 +101,15 @@ func (c *Client) Unsubscribe(ctx context.Context, filter string) error {
 	p := c.packet(packets.Unsubscribe)
 	p.FixedHeader.Qos = 1 // as for Subscribe
 	p.Filters = packets.Subscriptions{{Filter: filter}}
-	_, err := c.insist(ctx, &p, p.UnsubscribeEncode)
+	_, err := c.requestWithRetries(ctx, &p, p.UnsubscribeEncode)
 	return err
 }
 
-// insist repeats a request that is not answered, for about a minute. Mosquitto drops even its
-// answers while too many messages wait for the connection.
-func (c *Client) insist(ctx context.Context, p *packets.Packet, encode func(*bytes.Buffer) error) ([]byte, error) {
-	for patience := 2 * time.Second; patience < time.Minute; patience *= 2 {
-		attempt, cancel := context.WithTimeout(ctx, patience)
+// requestWithRetries repeats a request that is not answered, for about a minute. Mosquitto drops
+// even its answers while too many messages wait for the connection.
+func (c *Client) requestWithRetries(ctx context.Context, p *packets.Packet, encode func(*bytes.Buffer) error) ([]byte, error) {
+	for timeout := 2 * time.Second; timeout < time.Minute; timeout *= 2 {
+		attempt, cancel := context.WithTimeout(ctx, timeout)
 		p.PacketID = 0
 		codes, err := c.request(attempt, p, encode)
 		timedOut := attempt.Err() != nil && ctx.Err() == nil
@@ -126,7 +129,8 @@ func (c *Client) Flush(ctx context.Context) error {
 	case <-c.pong:
 	default:
 	}
-	for ping := c.packet(packets.Pingreq); ; {
+	ping := c.packet(packets.Pingreq)
+	for {
 		if err := c.write(ping.PingreqEncode); err != nil {
 			return err
 		}
@@ -142,8 +146,8 @@ func (c *Client) Flush(ctx context.Context) error {
 	}
 }
 
-// Publish returns once the broker has taken a message. Only version 5 tells of one that it drops.
-// A broker that says that it retains nothing is not asked to.
+// Publish returns once the broker has accepted a message. Only with version 5 does a broker say
+// when it drops one. retain is ignored if the broker has said that it retains nothing.
 func (c *Client) Publish(ctx context.Context, topic, payload string, retain bool) error {
 	p := c.packet(packets.Publish)
 	p.FixedHeader.Retain = retain && c.retains
@@ -172,7 +176,7 @@ func (c *Client) Publish(ctx context.Context, topic, payload string, retain bool
 	return nil
 }
 
-// request numbers a packet, sends it, and waits for the reason codes of the answer.
+// request gives a packet an ID, sends it, and waits for the reason codes of the answer.
 func (c *Client) request(ctx context.Context, p *packets.Packet, encode func(*bytes.Buffer) error) ([]byte, error) {
 	select {
 	case c.slots <- struct{}{}:
@@ -182,8 +186,8 @@ func (c *Client) request(ctx context.Context, p *packets.Packet, encode func(*by
 		return nil, ErrNotSent
 	}
 	answer := make(chan []byte, 1)
-	p.PacketID = c.number(answer)
-	if ctx.Err() != nil || c.write(encode) != nil { // a broker passes on no part of a packet
+	p.PacketID = c.registerRequest(answer)
+	if ctx.Err() != nil || c.write(encode) != nil { // a broker never passes on a packet that it has got only in part
 		c.release(p.PacketID)
 		return nil, ErrNotSent
 	}
@@ -200,17 +204,20 @@ func (c *Client) request(ctx context.Context, p *packets.Packet, encode func(*by
 	}
 }
 
-func (c *Client) number(answer chan []byte) uint16 {
+// registerRequest returns a free packet ID, whose answer will be sent to the channel.
+func (c *Client) registerRequest(answer chan []byte) uint16 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.lastID++; c.lastID == 0 || c.waiting[c.lastID] != nil; {
+	c.lastID++
+	for c.lastID == 0 || c.waiting[c.lastID] != nil {
 		c.lastID++
 	}
 	c.waiting[c.lastID] = answer
 	return c.lastID
 }
 
-// release frees the number and the slot of a request. It returns nil if there is no such request.
+// release frees the ID and the slot of a request, and returns its channel. It returns nil if there
+// is no such request.
 func (c *Client) release(id uint16) chan []byte {
 	c.mu.Lock()
 	answer := c.waiting[id]
@@ -226,7 +233,8 @@ func (c *Client) packet(kind byte) packets.Packet {
 	return packets.Packet{FixedHeader: packets.FixedHeader{Type: kind}, ProtocolVersion: c.version}
 }
 
-// write sends a packet in one call, which connections do not interleave with others.
+// write sends a packet in one call, which connections do not interleave with other calls. It closes
+// the connection after an error.
 func (c *Client) write(encode func(*bytes.Buffer) error) error {
 	var b bytes.Buffer
 	err := errors.Join(encode(&b), c.conn.SetWriteDeadline(time.Now().Add(keepAlive)))

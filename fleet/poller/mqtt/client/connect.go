@@ -23,7 +23,8 @@ const (
 // keepAlive is how long either side may hear nothing of the other.
 const keepAlive = 30 * time.Second
 
-// Random stands for 16 letters and digits in a client ID, which differ with each connection.
+// Random is a placeholder in a client ID for 16 letters and digits that differ with each
+// connection.
 const Random = "{random}"
 
 // maxInFlight bounds the requests that wait for the broker's answer.
@@ -32,9 +33,9 @@ const maxInFlight = 64
 var (
 	// ErrLogin is wrapped where the broker refuses the user.
 	ErrLogin = errors.New("login refused")
-	// ErrVersion is of a broker that does not speak the version that was tried.
+	// ErrVersion means that the broker does not speak the version that was tried.
 	ErrVersion = errors.New("the broker does not speak this version of MQTT; set --mqtt-version to another, or leave it out")
-	// ErrProtocol is of a server that sends what the protocol does not allow.
+	// ErrProtocol means that the server has sent something that MQTT does not allow.
 	ErrProtocol = errors.New("the server does not speak MQTT; check the port, and whether it needs mqtts://")
 )
 
@@ -42,16 +43,17 @@ var (
 type Config struct {
 	Version            byte
 	Username, Password string
-	// ClientID may have Random in it, and is "warren" followed by that if it is empty.
+	// ClientID may contain Random. If it is empty, "warren" followed by Random is used.
 	ClientID string
 }
 
 // Connect logs in, and gives up when ctx ends. The caller closes conn.
 func Connect(ctx context.Context, conn net.Conn, cfg Config) (*Client, error) {
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stop()
 	c := &Client{conn: conn, version: cfg.Version, keepAlive: keepAlive, qos: 1, waiting: map[uint16]chan []byte{}, ended: make(chan struct{})}
 	c.pong = make(chan struct{}, 1)
-	c.in = bufio.NewReaderSize(patientReader{conn}, 32<<10)
+	c.in = bufio.NewReaderSize(idleTimeoutReader{conn}, 32<<10)
 	hello := c.packet(packets.Connect)
 	hello.Connect = packets.ConnectParams{
 		ProtocolName: []byte("MQTT"), Clean: true, Keepalive: uint16(keepAlive / time.Second),
@@ -69,6 +71,7 @@ func Connect(ctx context.Context, conn net.Conn, cfg Config) (*Client, error) {
 	return c, nil
 }
 
+// readConnack reads the broker's answer to the login, and takes over its limits.
 func (c *Client) readConnack() error {
 	if first, err := c.in.Peek(1); err == nil && first[0] != packets.Connack<<4 {
 		return ErrProtocol
@@ -101,7 +104,8 @@ func (c *Client) readConnack() error {
 	return nil
 }
 
-// refusal explains a code of CONNACK or DISCONNECT. Those of 3.1.1 lie below 0x80.
+// refusal returns the error for a reason code of CONNACK or DISCONNECT. The codes of 3.1.1 lie
+// below 0x80.
 func refusal(code byte) error {
 	switch code {
 	case 0x01, 0x84:
@@ -120,11 +124,11 @@ func refusal(code byte) error {
 	return fmt.Errorf("the broker has ended the connection with the reason code 0x%02x; its log may say why", code)
 }
 
-// patientReader waits as long as bytes keep coming, since a large message can hold up the
-// answer to a ping.
-type patientReader struct{ conn net.Conn }
+// idleTimeoutReader renews the deadline with each read, so that it waits as long as bytes keep
+// coming. A large message can hold up the answer to a ping.
+type idleTimeoutReader struct{ conn net.Conn }
 
-func (r patientReader) Read(b []byte) (int, error) {
+func (r idleTimeoutReader) Read(b []byte) (int, error) {
 	if err := r.conn.SetReadDeadline(time.Now().Add(keepAlive)); err != nil {
 		return 0, err
 	}

@@ -7,34 +7,35 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 )
 
-// maxControl bounds a packet other than a message.
+// maxControl bounds a packet other than a message, in bytes.
 const maxControl = 64 << 10
 
 // Message is what somebody has published.
 type Message struct {
 	Topic, Payload string
-	// Retained tells that the broker had stored it before the subscription, so it can be of any age.
+	// Retained means that the broker had stored the message before the subscription, so it can be
+	// of any age.
 	Retained bool
-	// TooLarge tells that the payload was skipped.
+	// TooLarge means that the payload was skipped.
 	TooLarge bool
 }
 
 // Receiver takes the messages of a connection, one at a time. It must not wait for the client.
 type Receiver interface {
-	// Limit is the size in bytes of the largest message that is read on a topic.
+	// Limit returns the size in bytes of the largest payload that is read on a topic.
 	Limit(topic string) int
 	Receive(Message)
 }
 
-// read ends with the connection.
-func (c *Client) read(to Receiver) error {
+// read reads packets until the connection ends.
+func (c *Client) read(receiver Receiver) error {
 	for {
 		p, err := c.readHeader()
 		if err != nil {
 			return err
 		}
 		if p.FixedHeader.Type == packets.Publish {
-			err = c.readMessage(p.FixedHeader, to)
+			err = c.readMessage(p.FixedHeader, receiver)
 		} else {
 			err = c.readAnswer(p)
 		}
@@ -57,7 +58,7 @@ func (c *Client) readHeader() (packets.Packet, error) {
 	return p, err
 }
 
-// readLength reads a variable byte integer, and says how many bytes it had.
+// readLength reads a variable byte integer, and also returns how many bytes it took.
 func (c *Client) readLength() (n, size int, _ error) {
 	for size < 4 {
 		b, err := c.in.ReadByte()
@@ -86,7 +87,9 @@ func (c *Client) readBytes(n int) ([]byte, error) {
 	return b, err
 }
 
-func (c *Client) readMessage(h packets.FixedHeader, to Receiver) error {
+// readMessage reads the rest of a PUBLISH packet, and passes it to receiver. It skips the
+// properties, and a payload that is too large.
+func (c *Client) readMessage(h packets.FixedHeader, receiver Receiver) error {
 	length, err := c.readBytes(2)
 	if err != nil {
 		return err
@@ -95,7 +98,8 @@ func (c *Client) readMessage(h packets.FixedHeader, to Receiver) error {
 	if err != nil {
 		return err
 	}
-	left, skipped := h.Remaining-2-len(topic), 0
+	left := h.Remaining - 2 - len(topic)
+	skipped := 0
 	if c.version == Version5 {
 		var size int
 		if skipped, size, err = c.readLength(); err != nil { // of the properties
@@ -107,7 +111,8 @@ func (c *Client) readMessage(h packets.FixedHeader, to Receiver) error {
 		return ErrProtocol
 	}
 	m := Message{Topic: string(topic), Retained: h.Retain}
-	if m.TooLarge = left > to.Limit(m.Topic); m.TooLarge {
+	m.TooLarge = left > receiver.Limit(m.Topic)
+	if m.TooLarge {
 		skipped += left
 		left = 0
 	}
@@ -119,7 +124,7 @@ func (c *Client) readMessage(h packets.FixedHeader, to Receiver) error {
 		return err
 	}
 	m.Payload = string(payload)
-	to.Receive(m)
+	receiver.Receive(m)
 	return nil
 }
 
@@ -137,7 +142,7 @@ func (c *Client) readAnswer(p packets.Packet) error {
 		}
 		return nil
 	case packets.Disconnect:
-		return refusal(append(body, 0)[0])
+		return refusal(append(body, 0)[0]) // a DISCONNECT without a body has the code 0
 	case packets.Puback:
 		err = p.PubackDecode(body)
 		p.ReasonCodes = []byte{p.ReasonCode}

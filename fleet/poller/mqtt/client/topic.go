@@ -7,9 +7,12 @@ import (
 )
 
 // The limits of a topic, which lie well within those of brokers.
-const maxTopic, maxLevels = 512, 32
+const (
+	maxTopic  = 512 // bytes
+	maxLevels = 32
+)
 
-// Match tells whether a filter matches a topic (MQTT 5, section 4.7).
+// Match reports whether a filter matches a topic (MQTT 5, section 4.7).
 func Match(filter, topic string) bool {
 	for {
 		want, filters, moreFilters := strings.Cut(filter, "/")
@@ -22,12 +25,13 @@ func Match(filter, topic string) bool {
 		case !moreFilters || !moreLevels:
 			return moreFilters == moreLevels || filters == "#"
 		}
-		filter, topic = filters, levels
+		filter = filters
+		topic = levels
 	}
 }
 
-// ValidTopic tells whether something may be published on a topic. A broker hangs up on one that
-// is not valid. Its own topics, which begin with $, are left alone.
+// ValidTopic reports whether something may be published on a topic. A broker hangs up on a topic
+// that is not valid. The broker's own topics, which begin with $, do not count as valid either.
 func ValidTopic(topic string) bool {
 	return topic != "" && topic[0] != '$' && len(topic) <= maxTopic && strings.Count(topic, "/") < maxLevels && utf8.ValidString(topic) &&
 		!strings.ContainsFunc(topic, func(r rune) bool { return r == '+' || r == '#' || !unicode.IsGraphic(r) })

@@ -255,7 +255,7 @@ func (e *entity) forgetAvailability() {
 // readState tells whether the message had a value for the entity.
 func (e *entity) readState(s *sensor.Sensor, topic string, in payload, live bool) bool {
 	if v := e.latest.read(topic, in); v.Kind != sensor.None {
-		s.Note(sensor.Offered, spelling(v), sensor.Current)
+		s.ReportFact(sensor.Offered, spelling(v), sensor.Current)
 	}
 	v := e.state.read(topic, in)
 	switch {
@@ -268,10 +268,10 @@ func (e *entity) readState(s *sensor.Sensor, topic string, in payload, live bool
 		if state := parseJSON(installed); state.IsObject() {
 			installed = textOf(state.Get("installed_version"))
 			if state.Get("latest_version").Exists() {
-				s.Note(sensor.Offered, textOf(state.Get("latest_version")), sensor.Current)
+				s.ReportFact(sensor.Offered, textOf(state.Get("latest_version")), sensor.Current)
 			}
 		}
-		s.Note(sensor.Firmware, installed, sensor.Current)
+		s.ReportFact(sensor.Firmware, installed, sensor.Current)
 		return true
 	case e.control.Kind == sensor.Boolean && matches(v, e.control.On):
 		v = sensor.Bool(true, e.control.On)

@@ -75,11 +75,11 @@ func (f *Flat) Receive(m client.Message) bool {
 	state.ForEach(func(name, v gjson.Result) bool {
 		switch name.Str {
 		case "firmware":
-			s.Note(sensor.Firmware, textOf(v), sensor.TrustOf(live))
+			s.ReportFact(sensor.Firmware, textOf(v), sensor.TrustOf(live))
 		case "model":
-			s.Note(sensor.Model, textOf(v), sensor.TrustOf(live))
+			s.ReportFact(sensor.Model, textOf(v), sensor.TrustOf(live))
 		case "area":
-			s.Note(sensor.Area, textOf(v), sensor.TrustOf(live))
+			s.ReportFact(sensor.Area, textOf(v), sensor.TrustOf(live))
 		default:
 			if v.Type == gjson.JSON {
 				f.Hub.Ignore("has a nested object or array, which is left out", m.Topic)
@@ -99,7 +99,7 @@ func (f *Flat) claim(key string, live bool) *sensor.Sensor {
 	s, fresh := f.Hub.Claim(key, f.Name(), live)
 	if fresh {
 		s.Sleeps = !f.Awake
-		s.Note(sensor.Name, flatName(key), sensor.Current)
+		s.ReportFact(sensor.Name, flatName(key), sensor.Current)
 	}
 	return s
 }

@@ -130,7 +130,7 @@ func (h *homeAssistant) read(topic string, m client.Message) bool {
 		}
 		if will && !own && !m.Retained && !d.absent() {
 			d.restarted = time.Now()
-			s.Vouch()
+			s.ConfirmByBridge()
 		}
 		if s.Silent() && !born && min(time.Since(d.restarted), time.Since(h.started)) < cacheWindow {
 			live = false // a gateway may be repeating its cache
@@ -144,7 +144,7 @@ func (h *homeAssistant) read(topic string, m client.Message) bool {
 			s.Hear()
 		}
 		if will && (own || !s.Silent()) { // a gateway that comes and goes does not end a silence
-			s.Will(!d.absent(), !m.Retained || d.mute())
+			s.ReportPresence(!d.absent(), !m.Retained || d.mute())
 		}
 	}
 	return true
@@ -217,7 +217,7 @@ func (d *discovered) noteVersion(s *sensor.Sensor, trust sensor.Trust) {
 	if d.updater() != nil {
 		trust = sensor.Stored
 	}
-	s.Note(sensor.Firmware, d.version, trust)
+	s.ReportFact(sensor.Firmware, d.version, trust)
 }
 
 // readConfig takes a description. levels are its platform, perhaps a node, and its ID.
@@ -412,11 +412,11 @@ func (h *homeAssistant) claim(d *discovered, live bool) *sensor.Sensor {
 
 func (h *homeAssistant) describe(d *discovered, s *sensor.Sensor) {
 	// The first of several descriptions may have only the device's identifier.
-	s.Note(sensor.Name, d.name, sensor.TrustOf("ha:"+d.name != d.family))
-	s.Note(sensor.Vendor, d.vendor, sensor.Current)
-	s.Note(sensor.Model, d.model, sensor.Current)
-	s.Note(sensor.Serial, d.serial, sensor.Current)
-	s.Note(sensor.Area, d.area, sensor.Current)
+	s.ReportFact(sensor.Name, d.name, sensor.TrustOf("ha:"+d.name != d.family))
+	s.ReportFact(sensor.Vendor, d.vendor, sensor.Current)
+	s.ReportFact(sensor.Model, d.model, sensor.Current)
+	s.ReportFact(sensor.Serial, d.serial, sensor.Current)
+	s.ReportFact(sensor.Area, d.area, sensor.Current)
 	s.SetMAC(d.mac)
 	s.Drop(func(name string) bool {
 		return !d.has(func(e *entity) bool { return e.name == name && !e.control.Secret })
@@ -441,7 +441,7 @@ func (h *homeAssistant) describe(d *discovered, s *sensor.Sensor) {
 		d.applyAvailability(s)
 	}
 	if said && !s.Silent() {
-		s.Will(!d.absent(), false)
+		s.ReportPresence(!d.absent(), false)
 	}
 }
 
@@ -459,7 +459,7 @@ func (h *homeAssistant) Set(s *sensor.Sensor, wishes []Wish) (c Command, _ error
 		return c, ErrUndiscovered
 	}
 	for _, w := range wishes {
-		v, err := s.Declared(w.Name, w.Text)
+		v, err := s.ParseSetting(w.Name, w.Text)
 		e := d.writer(w.Name)
 		if err != nil || e == nil {
 			return c, cmp.Or(err, ErrUndiscovered)

@@ -108,7 +108,7 @@ func TestHomeAssistantDevicesWithOneIdentifierAreKeptApart(t *testing.T) {
 		for i, name := range order {
 			s.live(relayConfig(name, fmt.Sprintf(`{"ids":["gpio",%q],"name":%[1]q}`, name)))
 			if i == 0 {
-				same(t, "error", s.Get("ha:gpio").Ask("area", "roof"), nil)
+				same(t, "error", s.Get("ha:gpio").SetDesired("area", "roof"), nil)
 			}
 		}
 		s.live("pi1/relay", "ON")
@@ -214,8 +214,8 @@ func TestSensorThatLeavesAndReturnsKeepsWhatWasSet(t *testing.T) {
 	} {
 		story(t, key, func(t *testing.T, s *stand) {
 			s.retained(of.topic, of.description)
-			same(t, "error", s.Get(key).Ask("area", "cellar"), nil)
-			same(t, "error", s.Get(key).Ask(of.setting, "20"), nil)
+			same(t, "error", s.Get(key).SetDesired("area", "cellar"), nil)
+			same(t, "error", s.Get(key).SetDesired(of.setting, "20"), nil)
 			stale := s.known(key)
 			s.live(of.topic, of.none)
 			s.Recall(stale)

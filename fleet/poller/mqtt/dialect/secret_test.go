@@ -23,7 +23,7 @@ func TestWhatIsNamedAsAPasswordOrPINCodeIsNotKept(t *testing.T) {
 	}
 	same(t, "the command", s.set(zigbeeSensor, "wifi_password=47110003"), `zigbee2mqtt/a/set {"wifi_password":"47110003"}`)
 	for _, key := range []string{zigbeeSensor, "ha:lock", "json:sensors/lock"} {
-		same(t, "error", s.Get(key).Ask("wifi_password", "47110003"), nil)
+		same(t, "error", s.Get(key).SetDesired("wifi_password", "47110003"), nil)
 		r, _ := s.read(key)
 		if told := fmt.Sprint(r.Inventory, r.Events, r.Series); strings.Contains(told, "4711") || strings.Contains(told, "4.711") {
 			t.Errorf("%s tells it in %s", key, told)

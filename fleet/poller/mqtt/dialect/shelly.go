@@ -147,8 +147,8 @@ func (sh *shelly) with(d *shellyDevice, live bool, read func(*sensor.Sensor)) bo
 		return true
 	}
 	if fresh {
-		s.Note(sensor.Name, d.id, sensor.Stored)
-		s.Note(sensor.Vendor, "Shelly", sensor.Current)
+		s.ReportFact(sensor.Name, d.id, sensor.Stored)
+		s.ReportFact(sensor.Vendor, "Shelly", sensor.Current)
 		family, _, _ := strings.Cut(strings.TrimPrefix(d.key, shellyKey+"shelly"), "-")
 		s.Sleeps = slices.Contains(strings.Fields("ht flood dw dw2 button1 smoke plusht plussmoke htg3 floodg4"), family)
 		d.asked, d.switches = false, nil
@@ -158,7 +158,7 @@ func (sh *shelly) with(d *shellyDevice, live bool, read func(*sensor.Sensor)) bo
 	s.HasWill = !s.Sleeps
 	s.Watched = d.rpc && !s.Sleeps
 	if len(d.macs) > 1 {
-		s.Doubt("another Shelly device has its ID; " + sharedPrefix)
+		s.SetDoubt("another Shelly device has its ID; " + sharedPrefix)
 	} else if live {
 		sh.introduce(d)
 		d.hear()
@@ -219,7 +219,7 @@ func (sh *shelly) readWill(prefix string, m client.Message) bool {
 	live := sh.hub.isLive(d.key, m)
 	return sh.with(d, live && present, func(s *sensor.Sensor) {
 		if !s.Sleeps {
-			s.Will(present, !m.Retained)
+			s.ReportPresence(present, !m.Retained)
 		}
 		if !present && len(d.macs) == 1 { // the next one with its ID replaces it
 			sh.forgetMACs(d)
@@ -250,7 +250,7 @@ func (sh *shelly) readSharedWill(devices []*shellyDevice, present bool) {
 		d.due = time.Time{}
 		if s := sh.hub.Get(d.key); !present && !s.Sleeps {
 			d.heard = false
-			s.Doubt("one of the Shelly devices with its prefix has disconnected; " + sharedPrefix)
+			s.SetDoubt("one of the Shelly devices with its prefix has disconnected; " + sharedPrefix)
 		}
 	}
 }
@@ -278,13 +278,13 @@ func (sh *shelly) readAnnouncement(prefix string, r gjson.Result, live bool) boo
 // describe takes an announcement of any generation, or the result of Shelly.GetDeviceInfo.
 func (sh *shelly) describe(s *sensor.Sensor, r gjson.Result, live bool) {
 	trust := sensor.TrustOf(live)
-	s.Note(sensor.Name, cmp.Or(r.Get("name").Str, r.Get("id").Str), trust)
-	s.Note(sensor.Model, r.Get("model").Str, trust)
-	s.Note(sensor.Firmware, shellyVersion(cmp.Or(r.Get("ver").Str, r.Get("fw_ver").Str)), trust)
-	s.Note(sensor.Address, r.Get("ip").Str, trust)
+	s.ReportFact(sensor.Name, cmp.Or(r.Get("name").Str, r.Get("id").Str), trust)
+	s.ReportFact(sensor.Model, r.Get("model").Str, trust)
+	s.ReportFact(sensor.Firmware, shellyVersion(cmp.Or(r.Get("ver").Str, r.Get("fw_ver").Str)), trust)
+	s.ReportFact(sensor.Address, r.Get("ip").Str, trust)
 	sh.hub.setMAC(s, macOf(r.Get("mac").Str))
 	if live {
-		s.NoteBuild(cmp.Or(shortText(r.Get("fw_id")), shortText(r.Get("fw_ver"))))
+		s.ReportBuild(cmp.Or(shortText(r.Get("fw_id")), shortText(r.Get("fw_ver"))))
 		s.Restarted()
 	}
 }
@@ -334,13 +334,13 @@ func (sh *shelly) readFirstGeneration(m client.Message) bool {
 		take("wifi_rssi", info.Get("wifi_sta.rssi"))
 		take("temperature", info.Get("temperature"))
 		take("battery", info.Get("bat.value"))
-		s.Note(sensor.Address, info.Get("wifi_sta.ip").Str, sensor.TrustOf(live))
-		s.Note(sensor.Firmware, shellyVersion(info.Get("update.old_version").Str), sensor.TrustOf(live))
+		s.ReportFact(sensor.Address, info.Get("wifi_sta.ip").Str, sensor.TrustOf(live))
+		s.ReportFact(sensor.Firmware, shellyVersion(info.Get("update.old_version").Str), sensor.TrustOf(live))
 		offered := ""
 		if info.Get("update.has_update").Bool() {
 			offered = shellyVersion(info.Get("update.new_version").Str)
 		}
-		s.Note(sensor.Offered, offered, sensor.TrustOf(live))
+		s.ReportFact(sensor.Offered, offered, sensor.TrustOf(live))
 	})
 }
 
@@ -385,7 +385,7 @@ func (sh *shelly) Set(s *sensor.Sensor, wishes []Wish) (c Command, _ error) {
 		return c, err
 	}
 	for _, w := range wishes {
-		v, err := s.Declared(w.Name, w.Text)
+		v, err := s.ParseSetting(w.Name, w.Text)
 		switch {
 		case err != nil:
 			return c, err

@@ -83,7 +83,7 @@ func (sh *shelly) askAgain() {
 			continue
 		}
 		if d.answers && d.unanswered >= retries || d.unanswered >= retriesIfNeverAnswered {
-			s.Unanswered()
+			s.MarkUnanswered()
 		}
 		sh.askStatus(d)
 	}
@@ -128,9 +128,9 @@ func (sh *shelly) readFrame(prefix string, frame gjson.Result, live bool) bool {
 		case !isAnswer:
 			sh.readEvents(d, s, status.Get("events"), live)
 		case id == callUpdate && failure.Exists():
-			s.Answer(sensor.Failed, shortText(failure))
+			s.ReportUpdate(sensor.Failed, shortText(failure))
 		case id == callUpdate:
-			s.Answer(sensor.Taken, "")
+			s.ReportUpdate(sensor.Taken, "")
 		case failure.Exists():
 			sh.hub.Ignore("is the error of a Shelly device, which may want a password for calls", d.prefix.topic+"/rpc")
 		case id == callInfo:
@@ -162,7 +162,7 @@ func (sh *shelly) readEvents(d *shellyDevice, s *sensor.Sensor, events gjson.Res
 	events.ForEach(func(_, e gjson.Result) bool {
 		changed = changed || e.Get("event").Str == "config_changed"
 		if live && e.Get("event").Str == "ota_error" {
-			s.Answer(sensor.Failed, shortText(e.Get("msg")))
+			s.ReportUpdate(sensor.Failed, shortText(e.Get("msg")))
 		}
 		return true
 	})
@@ -180,14 +180,14 @@ func (sh *shelly) readComponent(d *shellyDevice, s *sensor.Sensor, component str
 	case "sys":
 		if updates := status.Get("available_updates"); updates.Exists() {
 			d.beta = shortText(updates.Get("beta.version"))
-			s.Note(sensor.Offered, updates.Get("stable.version").Str, sensor.TrustOf(live))
+			s.ReportFact(sensor.Offered, updates.Get("stable.version").Str, sensor.TrustOf(live))
 		}
 		s.Sleeps = s.Sleeps || status.Get("wakeup_period").Num > 0
 		return
 	case "ble", "cloud", "mqtt", "ws", "script", "eth":
 		return
 	case "wifi":
-		s.Note(sensor.Address, status.Get("sta_ip").Str, sensor.TrustOf(live))
+		s.ReportFact(sensor.Address, status.Get("sta_ip").Str, sensor.TrustOf(live))
 	case "devicepower":
 		name := "battery"
 		if id != "0" && id != "" {

@@ -45,9 +45,9 @@ func newStand(t *testing.T) *stand {
 }
 
 func (s *stand) connect() {
-	s.Listening(false)
+	s.SetListening(false)
 	s.Reset()
-	s.Listening(true)
+	s.SetListening(true)
 	s.filters = nil
 	for _, d := range s.dialects {
 		d.Start()
@@ -140,7 +140,7 @@ func (s *stand) set(key string, args ...string) string {
 	var wishes []Wish
 	for _, arg := range args {
 		name, text, _ := strings.Cut(arg, "=")
-		wishes = append(wishes, Wish{s.Get(key).Spell(name), text})
+		wishes = append(wishes, Wish{s.Get(key).SettingName(name), text})
 	}
 	return words(s.dialectOf(key).Set(s.Get(key), wishes))
 }

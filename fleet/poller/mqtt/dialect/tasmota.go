@@ -109,7 +109,7 @@ func (t *tasmota) Receive(m client.Message) bool {
 // readWill overlooks that of a device which sleeps, since that goes offline after each report.
 func (d *tasmotaDevice) readWill(s *sensor.Sensor, payload string, live bool) {
 	if !d.sleeps && (payload == d.online || payload == d.offline) {
-		s.Will(payload == d.online, live)
+		s.ReportPresence(payload == d.online, live)
 	}
 }
 
@@ -162,7 +162,7 @@ func (t *tasmota) doubtAt(tele string) {
 	}
 	for _, d := range devices[max(len(devices)-2, 0):] { // earlier ones are unknown already
 		if s := t.hub.Get(d.key); s != nil {
-			s.Doubt(why)
+			s.SetDoubt(why)
 		}
 	}
 }
@@ -240,10 +240,10 @@ func (t *tasmota) claim(d *tasmotaDevice, live bool) *sensor.Sensor {
 func (t *tasmota) describe(d *tasmotaDevice, s *sensor.Sensor) {
 	s.Sleeps = d.sleeps
 	s.HasWill = !d.sleeps
-	s.Note(sensor.Name, d.name, sensor.Current)
-	s.Note(sensor.Model, d.model, sensor.Current)
-	s.Note(sensor.Firmware, d.firmware, sensor.Current)
-	s.Note(sensor.Address, d.address, sensor.Current)
+	s.ReportFact(sensor.Name, d.name, sensor.Current)
+	s.ReportFact(sensor.Model, d.model, sensor.Current)
+	s.ReportFact(sensor.Firmware, d.firmware, sensor.Current)
+	s.ReportFact(sensor.Address, d.address, sensor.Current)
 	t.hub.setMAC(s, d.mac)
 	declared := map[string]bool{}
 	for command, control := range d.controls() {
@@ -274,7 +274,7 @@ func (d *tasmotaDevice) read(s *sensor.Sensor, last string, body gjson.Result, l
 		}
 	case "INFO1", "STATUS2":
 		if version := tasmotaVersion(cmp.Or(body.Get("Info1.Version").Str, body.Get("Version").Str, body.Get("StatusFWR.Version").Str)); version != "" {
-			s.Note(sensor.Firmware, version, sensor.TrustOf(live))
+			s.ReportFact(sensor.Firmware, version, sensor.TrustOf(live))
 			if live && last == "INFO1" {
 				s.Restarted()
 			}
@@ -313,9 +313,9 @@ func (d *tasmotaDevice) readResult(s *sensor.Sensor, name string, v sensor.Value
 		report(s, "battery", v, live, sensor.Meaning{Unit: "%"})
 	case "upgrade":
 		if live && strings.HasPrefix(v.Text, "Failed") {
-			s.Answer(sensor.Failed, v.Text)
+			s.ReportUpdate(sensor.Failed, v.Text)
 		} else if live {
-			s.Answer(sensor.Taken, "")
+			s.ReportUpdate(sensor.Taken, "")
 		}
 	default:
 		s.ReportSetting(name, v, live)
@@ -362,7 +362,7 @@ func (t *tasmota) Set(s *sensor.Sensor, wishes []Wish) (c Command, _ error) {
 		return c, err
 	}
 	for _, w := range wishes {
-		v, err := s.Declared(w.Name, w.Text)
+		v, err := s.ParseSetting(w.Name, w.Text)
 		if err != nil {
 			return c, err
 		}

@@ -53,10 +53,10 @@ func TestTasmotaCommands(t *testing.T) {
 		s.live(home+"tele/LWT", "Online")
 		s.live(home+"tele/INFO1", `{"Info1":{"Version":"`+version+`"}}`)
 	}
-	plug.Update = &sensor.Update{Confirms: true}
+	plug.Update = &sensor.Update{AwaitsConfirmation: true}
 	restart("13.1.0(tasmota)")
 	same(t, "after a will without a confirmation", plug.Update.Outcome, sensor.Missed)
-	plug.Update = &sensor.Update{Confirms: true}
+	plug.Update = &sensor.Update{AwaitsConfirmation: true}
 	s.live(home+"stat/RESULT", `{"Upgrade":"Version 13.1.0 from http://ota.example/t.bin"}`)
 	restart("14.1.0(minimal)")
 	same(t, "in the middle of the update", []any{plug.Update.Outcome, plug.Runs("14.1.0")}, []any{sensor.Taken, false})

@@ -139,7 +139,7 @@ func (z *zigbee) hear(b *bridge, m client.Message) {
 	b.heard = true
 	for _, d := range b.devices {
 		if s := z.sensorOf(d); s != nil {
-			s.Vouch()
+			s.ConfirmByBridge()
 		}
 	}
 }
@@ -194,11 +194,11 @@ func (z *zigbee) readBridgeState(b *bridge, m client.Message) bool {
 func (z *zigbee) doubt(d *zigbeeDevice, s *sensor.Sensor) {
 	switch {
 	case z.hub.Down[d.bridge.base]:
-		s.Doubt("its bridge, Zigbee2MQTT, is offline")
+		s.SetDoubt("its bridge, Zigbee2MQTT, is offline")
 	case len(z.byTopic[d.topic]) > 1:
-		s.Doubt("another Zigbee device has its topic; " + sharedName)
+		s.SetDoubt("another Zigbee device has its topic; " + sharedName)
 	default:
-		s.Doubt("")
+		s.SetDoubt("")
 	}
 }
 
@@ -376,11 +376,11 @@ func (z *zigbee) claim(d *zigbeeDevice, live bool) *sensor.Sensor {
 }
 
 func (z *zigbee) describe(d *zigbeeDevice, s *sensor.Sensor) {
-	s.Note(sensor.Name, d.name, sensor.Current)
-	s.Note(sensor.Vendor, d.vendor, sensor.Current)
-	s.Note(sensor.Model, d.model, sensor.Current)
-	s.Note(sensor.Serial, d.ieee, sensor.Current)
-	s.Note(sensor.Firmware, d.firmware, sensor.Current)
+	s.ReportFact(sensor.Name, d.name, sensor.Current)
+	s.ReportFact(sensor.Vendor, d.vendor, sensor.Current)
+	s.ReportFact(sensor.Model, d.model, sensor.Current)
+	s.ReportFact(sensor.Serial, d.ieee, sensor.Current)
+	s.ReportFact(sensor.Firmware, d.firmware, sensor.Current)
 	s.Undeclare(func(name string) bool { return !d.exposes[name].writable })
 	for _, name := range slices.Sorted(maps.Keys(d.exposes)) {
 		if e := d.exposes[name]; e.writable {
@@ -390,7 +390,7 @@ func (z *zigbee) describe(d *zigbeeDevice, s *sensor.Sensor) {
 	z.doubt(d, s)
 	d.applyAvailability(s, false)
 	if d.bridge.heard {
-		s.Vouch()
+		s.ConfirmByBridge()
 	}
 }
 
@@ -400,11 +400,11 @@ func (z *zigbee) readAnswer(answer gjson.Result) {
 	switch {
 	case !ours || s == nil:
 	case answer.Get("status").Str != "error", strings.Contains(why, "already in progress"):
-		s.Answer(sensor.Taken, "")
+		s.ReportUpdate(sensor.Taken, "")
 	case strings.Contains(why, "respond to OTA request"):
-		s.Answer(sensor.Missed, why)
+		s.ReportUpdate(sensor.Missed, why)
 	default:
-		s.Answer(sensor.Failed, why)
+		s.ReportUpdate(sensor.Failed, why)
 	}
 }
 
@@ -430,7 +430,7 @@ func (z *zigbee) Set(s *sensor.Sensor, wishes []Wish) (Command, error) {
 	}
 	var members []string
 	for _, w := range wishes {
-		v, err := s.Declared(w.Name, w.Text)
+		v, err := s.ParseSetting(w.Name, w.Text)
 		if err != nil {
 			return Command{}, err
 		}

@@ -43,7 +43,7 @@ func (d *zigbeeDevice) compare(state gjson.Result, s *sensor.Sensor) (diff diffe
 		switch stem, _, _ := strings.Cut(name, "_"); {
 		case v == last, v.Kind == sensor.None, name == "elapsed", name == "update_available":
 		case v.Kind == sensor.Text && last.Kind == sensor.None: // a sensor keeps only a few texts
-		case v.Kind == sensor.Number && sensor.NamesSecret(name): // which it does not keep either
+		case v.Kind == sensor.Number && sensor.IsSecretName(name): // which it does not keep either
 		case name == "linkquality":
 			diff.received = diff.received || last.Kind != sensor.None
 		case stem == "state", stem == "brightness", stem == "color":
@@ -160,13 +160,13 @@ func (z *zigbee) takeState(d *zigbeeDevice, state gjson.Result, from origin, con
 // readUpdate takes the bridge's own word, which does not age. It has -1 for what it does not know.
 func (d *zigbeeDevice) readUpdate(s *sensor.Sensor, update gjson.Result) {
 	if installed := update.Get("installed_version"); installed.Num > 0 {
-		s.NoteBuild(shortText(installed))
+		s.ReportBuild(shortText(installed))
 		if d.firmware == "" {
-			s.Note(sensor.Firmware, installed.Raw, sensor.Current)
+			s.ReportFact(sensor.Firmware, installed.Raw, sensor.Current)
 		}
 	}
 	if latest := update.Get("latest_version"); latest.Num > 0 {
-		s.Note(sensor.Offered, latest.Raw, sensor.Current)
+		s.ReportFact(sensor.Offered, latest.Raw, sensor.Current)
 	}
 }
 
@@ -200,6 +200,6 @@ func (d *zigbeeDevice) applyAvailability(s *sensor.Sensor, live bool) {
 	s.Watched = d.watched
 	s.HasWill = d.watched
 	if d.watched {
-		s.Will(d.unavailable.IsZero(), live)
+		s.ReportPresence(d.unavailable.IsZero(), live)
 	}
 }

@@ -7,54 +7,62 @@ import (
 	"warren/fleet/series"
 )
 
-// A battery is low from lowBattery percent down, until it is above goodBattery again.
-const lowBattery, goodBattery = 15, 20
+// A battery is low once it is at lowBattery percent or below, until it is above goodBattery again.
+const (
+	lowBattery  = 15
+	goodBattery = 20
+)
 
 // maxCellVolts is more than any single cell has.
 const maxCellVolts = 5
 
-// Battery is what a value says about a battery of its sensor.
+// Battery says whether and how a value describes a battery of its sensor.
 type Battery uint8
 
 const (
-	// NoBattery is any other value.
+	// NoBattery is a value that is not about a battery.
 	NoBattery Battery = iota
 	// Charge is a number in percent, or a boolean that is true when the battery is low.
 	Charge
-	// ChargeOrVolts is a Charge without a unit. It is taken for volts once it has had a fraction
-	// below maxCellVolts, unless it has been higher.
+	// ChargeOrVolts is a Charge without a unit, which may really be a voltage. It counts as a
+	// voltage once it has been a fraction below maxCellVolts, unless it has ever reached
+	// maxCellVolts.
 	ChargeOrVolts
+	// volts is a ChargeOrVolts that has turned out to be a voltage.
 	volts
 )
 
-// noteBattery judges a value that has just been reported live.
-func (v *value) noteBattery(declared Battery) {
+// updateBattery works out, from a value that has just been reported live, whether it is a battery's
+// charge and whether that is low. declared is what the dialect says about the value.
+func (v *value) updateBattery(declared Battery) {
 	switch {
 	case declared != ChargeOrVolts:
 		v.battery = declared
 	case v.Kind != Number:
 	case v.Number >= maxCellVolts:
 		v.battery = Charge
-	case v.battery == Charge, v.battery == volts:
+	case v.battery == Charge, v.battery == volts: // decided earlier
 	case v.Number != math.Trunc(v.Number):
 		v.battery = volts
 	default:
 		v.battery = ChargeOrVolts
 	}
-	v.drained = v.isPercent() && (v.Number <= lowBattery || v.drained && v.Number <= goodBattery)
+	stillLow := v.drained && v.Number <= goodBattery
+	v.drained = v.isPercent() && (v.Number <= lowBattery || stillLow)
 }
 
 func (v *value) isPercent() bool {
 	return (v.battery == Charge || v.battery == ChargeOrVolts) && v.Kind == Number && v.Number >= 0 && v.Number <= 100
 }
 
-// measureBattery reports the emptiest of the sensor's batteries.
-func (s *Sensor) measureBattery(r *kind.Reading) {
+// addBatterySeries adds the charge of the sensor's emptiest battery, and whether any battery is
+// low.
+func (s *Sensor) addBatterySeries(r *kind.Reading) {
 	emptiest := math.Inf(1)
 	var known, low bool
 	for i := range s.values {
 		switch v := &s.values[i]; {
-		case v.until == 0:
+		case v.validUntil == 0:
 		case v.isPercent():
 			emptiest = min(emptiest, v.Number)
 			known = true

@@ -7,65 +7,70 @@ import (
 )
 
 const (
-	// maxAge is how long a value holds that is not sent again, unless its sensor says otherwise.
+	// maxAge is how long a value stays valid without being sent again, unless its sensor gives
+	// another time.
 	maxAge = 8 * 24 * time.Hour
 	// maxGap bounds what counts as the usual time between two reports of a value.
 	maxGap = time.Hour
-	// A value is missed after wholeReports whole reports without it. In partial reports it is missed
-	// if it was in partialReports of them in a row, and is then left out of as many.
-	wholeReports, partialReports = 3, 10
+	// A value counts as missing once it was absent from wholeReports whole reports in a row.
+	wholeReports = 3
+	// In partial reports, a value counts as missing if it was in partialReports of them in a row, and
+	// is then absent from as many.
+	partialReports = 10
 )
 
-// Completeness is how much a message may leave out.
+// Completeness says how many of a sensor's values a message can be expected to have.
 type Completeness uint8
 
 const (
 	// Partial is a message that may have only some of the values.
 	Partial Completeness = iota
-	// Whole is one that usually has all values that the sensor can read.
+	// Whole is a message that usually has all values that the sensor can read.
 	Whole
 )
 
-// attendance is how regularly a value is in the reports that could have it.
-type attendance struct {
-	// gap is the number of seconds between its last two reports.
+// regularity records how regularly a value is in the reports that could have it.
+type regularity struct {
+	// gap is the number of seconds between the value's last two reports.
 	gap uint16
-	// streak counts the reports in a row that had it, and missed those since.
+	// streak counts the reports in a row that had the value, and missed counts the reports without
+	// it since then.
 	streak, missed uint8
-	// present tells that it has been reported since the last EndReport.
+	// present means that the value has been reported since the last EndReport.
 	present bool
 }
 
-// renew dates a value that has just been reported live.
-func (s *Sensor) renew(v *value, m Meaning, now seconds) {
-	if v.reported != 0 && now > v.reported {
-		v.gap = uint16(min(now.since(v.reported), maxGap) / time.Second) //nolint:gosec // within maxGap
+// renew records that a value has just been reported live, and sets when it expires or is reset.
+func (s *Sensor) renew(v *value, m Meaning, now unixSeconds) {
+	if v.reportedAt != 0 && now > v.reportedAt {
+		v.gap = uint16(min(now.since(v.reportedAt), maxGap) / time.Second) //nolint:gosec // within maxGap
 	}
 	if v.missed > 0 {
 		v.streak = 0
 		v.missed = 0
 	}
 	v.present = true
-	v.reported = now
-	v.until = now.add(maxAge)
+	v.reportedAt = now
+	v.validUntil = now.add(maxAge)
 	if m.Expiry > 0 {
-		v.until = now.add(m.Expiry)
+		v.validUntil = now.add(m.Expiry)
 	}
-	v.resets = 0
+	v.resetsAt = 0
 	if m.OffDelay > 0 && v.Kind == Boolean && v.Number != 0 {
-		v.resets = now.add(m.OffDelay)
+		v.resetsAt = now.add(m.OffDelay)
 	}
-	s.expireBy(v.until)
-	s.expireBy(v.resets)
+	s.scheduleExpiry(v.validUntil)
+	s.scheduleExpiry(v.resetsAt)
 }
 
-// EndReport follows the values of a live message. covers names those that it could have had, and
-// may be nil for all. A value that is missed ends once twice its usual gap has passed, since some
-// sensors send a few values often and the rest seldom.
-func (s *Sensor) EndReport(c Completeness, covers func(name string) bool) {
+// EndReport is called after all values of a live message have been reported. covers selects the
+// values that the message could have had, and is nil for all. A value that is missing expires only
+// when twice its usual gap has passed, since some sensors send a few values often and the rest
+// seldom.
+func (s *Sensor) EndReport(completeness Completeness, covers func(name string) bool) {
 	for i := range s.values {
 		v := &s.values[i]
-		if v.until == 0 || covers != nil && !covers(v.name) {
+		if v.validUntil == 0 || (covers != nil && !covers(v.name)) {
 			continue
 		}
 		if v.present {
@@ -74,56 +79,59 @@ func (s *Sensor) EndReport(c Completeness, covers func(name string) bool) {
 			continue
 		}
 		v.missed = min(v.missed+1, partialReports)
-		if c == Whole && v.missed >= wholeReports || v.streak == partialReports && v.missed == partialReports {
-			v.until = min(v.until, v.reported+2*seconds(v.gap))
-			s.expireBy(v.until)
+		missingFromWhole := completeness == Whole && v.missed >= wholeReports
+		missingFromPartial := v.streak == partialReports && v.missed == partialReports
+		if missingFromWhole || missingFromPartial {
+			v.validUntil = min(v.validUntil, v.reportedAt+2*unixSeconds(v.gap))
+			s.scheduleExpiry(v.validUntil)
 		}
 	}
 }
 
-// Withdraw ends a value until it is reported again.
+// Withdraw expires a value at once. It is valid again when it is next reported.
 func (s *Sensor) Withdraw(name string) {
-	if v := s.value(name); v != nil && v.until != 0 {
-		v.until = 0
-		s.news(kind.Urgent)
+	if v := s.value(name); v != nil && v.validUntil != 0 {
+		v.validUntil = 0
+		s.markChanged(kind.Urgent)
 	}
 }
 
-// withdrawAll ends the values of a sensor that has gone offline, so that they do not return with
-// it. A battery stays, or its alert would end although nobody has replaced it.
+// withdrawAll expires the values of a sensor that has gone offline, so that they do not come back
+// with it. Battery values stay, or the alert for a low battery would end although nobody has
+// replaced it.
 func (s *Sensor) withdrawAll() {
 	for i := range s.values {
 		if v := &s.values[i]; v.battery == NoBattery {
-			v.until = 0
+			v.validUntil = 0
 		}
 	}
 }
 
-// expireBy has expire look at the values after a time, unless that is 0.
-func (s *Sensor) expireBy(when seconds) {
-	if when != 0 && (s.due == 0 || when < s.due) {
-		s.due = when
+// scheduleExpiry makes sure that expire looks at the values once when has passed. 0 means never.
+func (s *Sensor) scheduleExpiry(when unixSeconds) {
+	if when != 0 && (s.nextExpiry == 0 || when < s.nextExpiry) {
+		s.nextExpiry = when
 	}
 }
 
-// expire ends and resets the values whose time has come.
-func (s *Sensor) expire(now seconds) {
-	if s.due == 0 || now <= s.due {
+// expire ends the values that have expired, and resets the booleans whose OffDelay has passed.
+func (s *Sensor) expire(now unixSeconds) {
+	if s.nextExpiry == 0 || now <= s.nextExpiry {
 		return
 	}
-	s.due = 0
+	s.nextExpiry = 0
 	for i := range s.values {
 		v := &s.values[i]
-		if v.resets != 0 && now > v.resets {
+		if v.resetsAt != 0 && now > v.resetsAt {
 			v.Value = Bool(false, "")
-			v.resets = 0
-			s.news(kind.Urgent)
+			v.resetsAt = 0
+			s.markChanged(kind.Urgent)
 		}
-		if v.until != 0 && now > v.until {
-			v.until = 0
-			s.news(kind.Urgent)
+		if v.validUntil != 0 && now > v.validUntil {
+			v.validUntil = 0
+			s.markChanged(kind.Urgent)
 		}
-		s.expireBy(v.until)
-		s.expireBy(v.resets)
+		s.scheduleExpiry(v.validUntil)
+		s.scheduleExpiry(v.resetsAt)
 	}
 }

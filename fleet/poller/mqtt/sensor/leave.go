@@ -15,11 +15,14 @@ import (
 // settings and its events for as long.
 const keepLeft = 30 * 24 * time.Hour
 
-// The kinds of the events about that.
-const sensorLeft, sensorReturned = "sensor.left", "sensor.returned"
+// The kinds of the events for a sensor that leaves or returns.
+const (
+	sensorLeft     = "sensor.left"
+	sensorReturned = "sensor.returned"
+)
 
-// Leave takes a sensor off all lists because its dialect no longer describes it. That may be an
-// accident, so it keeps what people have set if it is claimed again.
+// Leave takes a sensor off all lists because its description has gone from the broker. That may be
+// an accident, so the sensor keeps what people have set, in case it is claimed again.
 func (t *Table) Leave(key string) {
 	s := t.sensors[key]
 	if s == nil {
@@ -35,7 +38,7 @@ func (t *Table) Leave(key string) {
 	t.devices.PollAgain()
 }
 
-// TakeEvents returns the events of the source itself, each once.
+// TakeEvents returns the events of the source itself, each only once.
 func (t *Table) TakeEvents() []*fleetv1.Event {
 	var events []*fleetv1.Event
 	for _, name := range t.departed {
@@ -50,57 +53,60 @@ func (t *Table) TakeEvents() []*fleetv1.Event {
 	return events
 }
 
+// setAside moves a sensor from the listed sensors to those that have left.
 func (t *Table) setAside(s *Sensor) {
 	t.unlist(s)
-	s.left = time.Now()
-	if len(t.left) < t.limit { // beyond that, controllers remember it
+	s.leftAt = time.Now()
+	if len(t.left) < t.limit { // beyond the limit, only the controllers remember it
 		t.left[s.key] = s
 	}
 }
 
-// welcome prepares a sensor that had left for its dialect's new description.
-func (s *Sensor) welcome() {
+// resetForReturn prepares a sensor that had left for its dialect's new description.
+func (s *Sensor) resetForReturn() {
 	s.claimed = false
 	s.live = false
 	s.unconfirmed = true
 	s.withdrawAll()
-	s.since = time.Now()
-	s.deaf = s.table.deafTime()
-	s.noteReturn()
+	s.waitingSince = time.Now()
+	s.tableDeaf = s.table.deafTime()
+	s.addReturnEvent()
 }
 
-func (s *Sensor) noteReturn() {
+func (s *Sensor) addReturnEvent() {
 	s.events = s.events[:min(len(s.events), maxEvents)]
 	s.events = append(s.events, &fleetv1.Event{Kind: sensorReturned, Summary: "returned after it had left"})
-	s.changed()
+	s.notifyChanged()
 }
 
-// recallLeft takes what a controller has kept of a sensor that has left. It may have returned since.
+// recallLeft takes in what a controller has kept of a sensor that has left. The sensor may have
+// returned since.
 func (t *Table) recallLeft(key string, kept *fleetv1.Sensor) {
 	s := cmp.Or(t.sensors[key], t.left[key])
 	switch {
 	case s == nil:
 		s = &Sensor{table: t, key: strings.Clone(key)}
 		t.setAside(s)
-	case s.listed() && !s.claimed:
+	case s.listed() && !s.claimed: // only an earlier recall has listed it
 		t.setAside(s)
 		t.devices.Leave(key)
-	case s.left.IsZero():
-		s.left = time.Now()
-		s.noteReturn()
+	case s.leftAt.IsZero(): // it has returned, and this poller did not know that it had left
+		s.leftAt = time.Now()
+		s.addReturnEvent()
 	}
-	for _, theirs := range kept.GetSettings() {
-		s.recallSetting(theirs)
+	for _, recalledSetting := range kept.GetSettings() {
+		s.recallSetting(recalledSetting)
 	}
 }
 
+// forgetLeft drops the sensors that left more than keepLeft ago.
 func (t *Table) forgetLeft(now time.Time) {
-	maps.DeleteFunc(t.left, func(_ string, s *Sensor) bool { return now.Sub(s.left) > keepLeft })
+	maps.DeleteFunc(t.left, func(_ string, s *Sensor) bool { return now.Sub(s.leftAt) > keepLeft })
 }
 
 // Inherit takes over what people have set for the same device under an earlier key.
 func (s *Sensor) Inherit(earlier *Sensor) {
 	for _, set := range earlier.settings {
-		s.recallSetting(&fleetv1.Setting{Name: set.name, Desired: set.desired, Asked: set.asked})
+		s.recallSetting(&fleetv1.Setting{Name: set.name, Desired: set.desired, Asked: set.askedAt})
 	}
 }

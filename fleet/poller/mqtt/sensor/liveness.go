@@ -17,119 +17,141 @@ const (
 	unknown = agentlessv1.PollState_POLL_STATE_UNKNOWN
 )
 
-// Why a sensor is offline. Its inventory names that as a fault, so that the next poller knows.
-const silent, disconnected = "silent", "disconnected"
+// The reasons why a sensor is offline. Its inventory lists the reason as a fault, so that the next
+// poller knows it.
+const (
+	silent       = "silent"
+	disconnected = "disconnected"
+)
 
-// awakeFor is how long a sensor that sleeps is taken to listen after a message.
+// awakeFor is how long a sensor that sleeps is assumed to listen after it has sent a message.
 const awakeFor = 500 * time.Millisecond
 
-// Hear notes a live message from the sensor itself.
+// Hear records a live message from the sensor itself, which is the only sign of life that counts.
 func (s *Sensor) Hear() {
 	now := time.Now()
-	s.rhythm.hear(now, s.heardWhileListening(), slices.ContainsFunc(s.values, func(v value) bool { return v.Kind == Boolean }))
+	hasBoolean := slices.ContainsFunc(s.values, func(v value) bool { return v.Kind == Boolean })
+	s.rhythm.hear(now, s.heardWhileListening(), hasBoolean)
 	s.heard = now
-	s.since = now
-	s.deaf = s.table.deafTime()
+	s.waitingSince = now
+	s.tableDeaf = s.table.deafTime()
 	s.absence = ""
 	s.doubt = ""
 	s.unconfirmed = false
 	s.unanswered = false
-	s.vouched = s.table.connection
-	s.news(kind.Values)
-	s.judge(now)
+	s.confirmedOn = s.table.connection
+	s.markChanged(kind.Values)
+	s.updateState(now)
 	s.wake()
 }
 
-// Heard is when it last sent something, or zero.
+// Heard returns when the sensor last sent something, or zero.
 func (s *Sensor) Heard() time.Time { return s.heard }
 
-// Offline tells whether it is silent or disconnected.
+// Offline reports whether the sensor is silent or disconnected.
 func (s *Sensor) Offline() bool { return s.absence != "" }
 
-// Silent tells whether it is offline for lack of messages.
+// Silent reports whether the sensor is offline for lack of messages.
 func (s *Sensor) Silent() bool { return s.absence == silent }
 
-// InTime tells whether a pause of that length is within what the sensor is allowed.
-func (s *Sensor) InTime(pause time.Duration) bool { return pause <= cmp.Or(s.limit(), unlearnt) }
-
-// Vouch notes that the bridge which watches the sensor has been heard, and so would say if it were gone.
-func (s *Sensor) Vouch() {
-	s.vouched = s.table.connection
-	s.judge(time.Now())
+// InTime reports whether the sensor may be silent for as long as pause.
+func (s *Sensor) InTime(pause time.Duration) bool {
+	return pause <= cmp.Or(s.silenceLimit(), defaultSilenceLimit)
 }
 
-// Unanswered notes that a sensor which has answered questions before no longer does.
-func (s *Sensor) Unanswered() {
+// ConfirmByBridge records that the bridge which watches the sensor has been heard, and so would say
+// if the sensor were gone.
+func (s *Sensor) ConfirmByBridge() {
+	s.confirmedOn = s.table.connection
+	s.updateState(time.Now())
+}
+
+// MarkUnanswered makes a sensor silent because it no longer answers the questions that it once did.
+func (s *Sensor) MarkUnanswered() {
 	if s.absence == "" {
 		s.absence = silent
 		s.unanswered = true
-		s.judge(time.Now())
+		s.updateState(time.Now())
 	}
 }
 
-// heardWhileListening tells that no message since the last one can have been missed.
+// heardWhileListening reports whether this poller has heard the sensor's last message and has
+// listened ever since, so that it cannot have missed a later one.
 func (s *Sensor) heardWhileListening() bool {
-	return s.heard.Equal(s.since) && s.deaf == s.table.deafTime()
+	return s.heard.Equal(s.waitingSince) && s.tableDeaf == s.table.deafTime()
 }
 
-// Will takes what a last will or a bridge says of the sensor. That it is present is no sign of
-// life: it only ends what an earlier will has said.
-func (s *Sensor) Will(present, live bool) {
+// ReportPresence records what a last will or a bridge says about the sensor. Being present is no
+// sign of life: it only cancels an earlier report of absence. A retained report of absence is
+// ignored if the sensor was heard on this connection.
+func (s *Sensor) ReportPresence(present, live bool) {
 	switch {
 	case present && s.absence == disconnected:
 		s.absence = ""
 		s.unconfirmed = true
-		s.since = time.Now()
+		s.waitingSince = time.Now()
 	case !present && (live || !s.heardWhileListening()):
 		s.absence = disconnected
 		if u := s.Update; u != nil && live {
-			u.sawWill()
+			u.recordWill()
 		}
 	default:
 		return
 	}
-	s.judge(time.Now())
-	s.changed()
+	s.updateState(time.Now())
+	s.notifyChanged()
 }
 
-// Doubt says why the sensor cannot be heard although the broker can, or with "" that it can again.
-func (s *Sensor) Doubt(why string) {
+// SetDoubt makes the sensor unknown, and says why it cannot be heard although the broker can. An
+// empty text ends the doubt.
+func (s *Sensor) SetDoubt(why string) {
 	if why != s.doubt {
-		s.doubt, s.since = why, time.Now()
-		s.judge(s.since)
-		s.changed()
+		s.doubt = why
+		s.waitingSince = time.Now()
+		s.updateState(s.waitingSince)
+		s.notifyChanged()
 	}
 }
 
-// Awake tells whether a command that is sent now is likely to arrive.
+// Awake reports whether a command that is sent now is likely to arrive.
 func (s *Sensor) Awake() bool {
-	return s.table.listening && s.claimed && s.absence == "" && s.doubt == "" && (!s.Sleeps || s.heardWhileListening() && time.Since(s.heard) < awakeFor)
+	reachable := s.table.listening && s.claimed && s.absence == "" && s.doubt == ""
+	if !reachable || !s.Sleeps {
+		return reachable
+	}
+	return s.heardWhileListening() && time.Since(s.heard) < awakeFor
 }
 
-// limit is how long it may be silent, or 0 if there is no limit.
-func (s *Sensor) limit() time.Duration {
+// silenceLimit returns how long the sensor may be silent, or 0 if there is no limit.
+func (s *Sensor) silenceLimit() time.Duration {
 	if given := cmp.Or(s.Expiry, s.table.silentAfter); given > 0 || s.Watched {
 		return given
 	}
-	return cmp.Or(s.rhythm.limit, unlearnt)
+	return cmp.Or(s.rhythm.limit, defaultSilenceLimit)
 }
 
-// judge works out the state. A sensor is silent once the poller has listened for its whole limit
-// in one piece, or for three times that in all. It is unknown where it is overdue only because
-// nobody has listened.
-func (s *Sensor) judge(now time.Time) {
-	t, limit := s.table, s.limit()
-	if waited := now.Sub(s.since); limit > 0 && waited > limit && t.listening && s.absence == "" && s.doubt == "" &&
-		(now.Sub(t.since) > limit || waited-(t.deaf-s.deaf) > 3*limit) {
-		s.absence = silent
+// updateState works out whether the sensor is online, offline or unknown. It is silent once the
+// poller has listened in vain for its whole limit without a break, or for three times the limit in
+// all. It is unknown if it is overdue only because nobody has listened.
+func (s *Sensor) updateState(now time.Time) {
+	t := s.table
+	limit := s.silenceLimit()
+	waited := now.Sub(s.waitingSince)
+	overdue := limit > 0 && waited > limit
+	if overdue && t.listening && s.absence == "" && s.doubt == "" {
+		listenedWithoutBreak := now.Sub(t.listeningChangedAt)
+		listenedInAll := waited - (t.deaf - s.tableDeaf)
+		if listenedWithoutBreak > limit || listenedInAll > 3*limit {
+			s.absence = silent
+		}
 	}
 	state := online
 	switch {
 	case s.absence != "":
 		state = offline
-	case s.doubt != "", s.unconfirmed, s.heard.IsZero(), !s.claimed, s.HasWill && s.vouched != t.connection:
+	case s.doubt != "", s.unconfirmed, s.heard.IsZero(), !s.claimed, s.HasWill && s.confirmedOn != t.connection:
 		state = unknown
-	case limit > 0 && now.Sub(s.heard) > limit, limit == 0 && now.Sub(s.heard) > unlearnt && !s.heardWhileListening():
+	case limit > 0 && now.Sub(s.heard) > limit, limit == 0 && now.Sub(s.heard) > defaultSilenceLimit && !s.heardWhileListening():
 		state = unknown
 	}
 	if state != s.state {
@@ -137,21 +159,21 @@ func (s *Sensor) judge(now time.Time) {
 		if state == offline {
 			s.withdrawAll()
 		}
-		s.changed()
+		s.notifyChanged()
 	}
 }
 
-// reason says why it is not online.
+// reason says why the sensor is not online.
 func (s *Sensor) reason() string {
 	switch {
 	case s.state == online:
 		return ""
 	case s.absence == disconnected:
 		return "disconnected: its last will or its bridge says that it is offline"
-	case s.absence == silent && (s.unanswered || s.limit() == 0):
+	case s.absence == silent && (s.unanswered || s.silenceLimit() == 0):
 		return "silent: it no longer answers, although the broker has sent no last will for it"
 	case s.absence == silent:
-		return fmt.Sprintf("silent: it has sent nothing for more than %s", short(s.limit()))
+		return fmt.Sprintf("silent: it has sent nothing for more than %s", formatDuration(s.silenceLimit()))
 	case s.doubt != "":
 		return s.doubt
 	case s.heard.IsZero():
@@ -160,7 +182,7 @@ func (s *Sensor) reason() string {
 	return "not heard yet since the poller could listen for it again"
 }
 
-// short writes 5m0s as 5m, and 26h0m0s as 26h.
-func short(d time.Duration) string {
+// formatDuration writes 5m0s as 5m, and 26h0m0s as 26h.
+func formatDuration(d time.Duration) string {
 	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
 }

@@ -77,9 +77,9 @@ func TestRegularSensorIsSilentAfterAFewMissedReports(t *testing.T) {
 func TestTimeWithoutListeningIsNoSilence(t *testing.T) {
 	story(t, time.Minute, func(p *poller) {
 		outage := func() {
-			p.Listening(false)
+			p.SetListening(false)
 			time.Sleep(time.Hour)
-			p.Listening(true)
+			p.SetListening(true)
 			time.Sleep(50 * time.Second)
 		}
 		p.say()
@@ -106,12 +106,12 @@ func TestTakeOverKeepsWhatIsKnownOfLife(t *testing.T) {
 		time.Sleep(6 * time.Minute)
 		p.expect("after the limit that was learnt", offline)
 		p = p.successor(time.Second)
-		p.Get(key).Will(true, false)
+		p.Get(key).ReportPresence(true, false)
 		p.expect("when it was silent", offline)
-		p.say().Will(false, true)
+		p.say().ReportPresence(false, true)
 		p = p.successor(time.Second)
 		p.expect("after its will", offline)
-		p.Get(key).Will(true, false)
+		p.Get(key).ReportPresence(true, false)
 		p.expect("after a retained will is withdrawn", unknown)
 	})
 }

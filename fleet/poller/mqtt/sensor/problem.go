@@ -8,21 +8,22 @@ import (
 	"warren/fleet/poller/kind"
 )
 
-// maxProblems bounds those of one sensor.
+// maxProblems bounds the problems of one sensor.
 const maxProblems = 16
 
-// problem is an error that a sensor reports of one of its parts.
+// problem is an error that a sensor reports for one of its parts. word is the sensor's name for the
+// error.
 type problem struct {
 	part, word string
-	reported   seconds
+	reported   unixSeconds
 }
 
-// ReportProblems replaces the errors of a part with those of a live message, which may have none.
+// ReportProblems replaces the errors of a part with those in a live message, which may have none.
 func (s *Sensor) ReportProblems(part string, words ...string) {
 	before := len(s.problems)
 	s.problems = slices.DeleteFunc(s.problems, func(p problem) bool { return p.part == part && !slices.Contains(words, p.word) })
 	changed := len(s.problems) != before
-	now := at(time.Now())
+	now := toSeconds(time.Now())
 	for _, word := range words {
 		i := slices.IndexFunc(s.problems, func(p problem) bool { return p.part == part && p.word == word })
 		if i >= 0 {
@@ -33,23 +34,24 @@ func (s *Sensor) ReportProblems(part string, words ...string) {
 		}
 	}
 	if changed {
-		s.news(kind.Urgent)
+		s.markChanged(kind.Urgent)
 	}
 }
 
-// EndProblems ends the errors of the parts that a whole report shows to have none.
+// EndProblems ends the errors of the parts that a whole report shows to be healthy.
 func (s *Sensor) EndProblems(healthy func(part string) bool) {
 	before := len(s.problems)
 	s.problems = slices.DeleteFunc(s.problems, func(p problem) bool { return healthy(p.part) })
 	if len(s.problems) != before {
-		s.news(kind.Urgent)
+		s.markChanged(kind.Urgent)
 	}
 }
 
-// measureProblems leaves out those that are as old as a value that has expired.
-func (s *Sensor) measureProblems(r *kind.Reading) {
+// addProblems adds the sensor's problems to r, except those that were last reported more than
+// maxAge ago.
+func (s *Sensor) addProblems(r *kind.Reading) {
 	for _, p := range s.problems {
-		if at(time.Now()).since(p.reported) <= maxAge {
+		if toSeconds(time.Now()).since(p.reported) <= maxAge {
 			r.Problem(kind.Warning, p.part+" reports "+p.word)
 		}
 	}

@@ -11,58 +11,61 @@ import (
 	"warren/fleet/source"
 )
 
-// Read is that of kind.Many. Only a sensor that is online has series.
+// Read implements the method of kind.DeviceSet. Only a sensor that is online has series.
 func (t *Table) Read(key string, r *kind.Reading) kind.Status {
 	s := cmp.Or(t.sensors[key], t.left[key])
 	if s == nil {
 		return kind.Status{State: unknown, Reason: "the sensor has been removed"}
 	}
 	now := time.Now()
-	s.judge(now)
-	s.expire(at(now))
-	for which := range s.facts { // what was held back may be due
-		s.tell(Fact(which))
+	s.updateState(now)
+	s.expire(toSeconds(now))
+	for which := range s.facts { // a change that was held back may be due by now
+		s.publishFact(Fact(which))
 	}
 	for _, set := range s.settings {
-		s.tellSetting(set)
+		s.publishSetting(set)
 	}
-	s.reviseUsual(at(now))
-	s.describe(r.Inventory)
-	r.Events, s.events = s.events, nil
+	s.reviseUsual(toSeconds(now))
+	s.fillInventory(r.Inventory)
+	r.Events = s.events
+	s.events = nil
 	if s.state == online {
-		s.measure(r)
+		s.addSeries(r)
 	}
-	status := kind.Status{Name: cmp.Or(s.facts[Name].told, s.key), NameUnconfirmed: s.facts[Name].told != s.named, State: s.state, Reason: s.reason(), Heard: s.heard}
-	if ip, err := netip.ParseAddr(s.facts[Address].told); err == nil {
+	name := s.facts[Name].published
+	status := kind.Status{Name: cmp.Or(name, s.key), NameUnconfirmed: name != s.nameFromBroker, State: s.state, Reason: s.reason(), Heard: s.heard}
+	if ip, err := netip.ParseAddr(s.facts[Address].published); err == nil {
 		status.Address = ip.WithZone("").String()
 	}
 	return status
 }
 
-func (s *Sensor) describe(inv *fleetv1.Inventory) {
-	told := func(which Fact) string { return s.facts[which].told }
-	inv.Area = told(Area)
-	inv.Hardware = &fleetv1.Hardware{Vendor: told(Vendor), Model: told(Model), Serial: told(Serial), Firmware: told(Firmware)}
-	inv.Sensor = &fleetv1.Sensor{Dialect: s.dialect, SilentAfter: uint32((s.limit() + time.Second - 1) / time.Second)}
-	if !s.Runs(told(Offered)) {
-		inv.Sensor.AvailableFirmware = told(Offered)
+func (s *Sensor) fillInventory(inv *fleetv1.Inventory) {
+	published := func(which Fact) string { return s.facts[which].published }
+	inv.Area = published(Area)
+	inv.Hardware = &fleetv1.Hardware{Vendor: published(Vendor), Model: published(Model), Serial: published(Serial), Firmware: published(Firmware)}
+	inv.Sensor = &fleetv1.Sensor{Dialect: s.dialect, SilentAfter: uint32((s.silenceLimit() + time.Second - 1) / time.Second)}
+	if !s.Runs(published(Offered)) {
+		inv.Sensor.AvailableFirmware = published(Offered)
 	}
 	if s.absence != "" {
 		inv.Equipment = &fleetv1.Equipment{Faults: []string{s.absence}}
 	}
-	if ip, err := netip.ParseAddr(told(Address)); err == nil {
+	if ip, err := netip.ParseAddr(published(Address)); err == nil {
 		inv.Interfaces = []*fleetv1.NetworkInterface{{Mac: s.mac, Up: true, Addresses: []string{netip.PrefixFrom(ip, ip.BitLen()).String()}}}
 	}
 	for _, set := range s.settings {
-		reported := set.reported.told
+		reported := set.reported.published
 		if set.name == source.AreaSetting {
-			reported, inv.Area = inv.GetArea(), cmp.Or(set.desired, inv.GetArea())
+			reported = inv.GetArea()
+			inv.Area = cmp.Or(set.desired, inv.GetArea())
 		}
-		out := &fleetv1.Setting{Name: set.name, Desired: set.desired, Asked: set.asked, Drifted: set.drifted}
+		listed := &fleetv1.Setting{Name: set.name, Desired: set.desired, Asked: set.askedAt, Drifted: set.drifted}
 		if reported != "" {
-			out.Reported = &reported
+			listed.Reported = &reported
 		}
-		inv.Sensor.Settings = append(inv.Sensor.Settings, out)
+		inv.Sensor.Settings = append(inv.Sensor.Settings, listed)
 	}
 	for i := range s.values {
 		if v := &s.values[i]; v.unit != "" {
@@ -80,21 +83,27 @@ func (s *Sensor) describe(inv *fleetv1.Inventory) {
 	}
 }
 
-func (s *Sensor) measure(r *kind.Reading) {
+// addSeries adds the sensor's valid values to r, and the flags for unusual values, batteries,
+// problems and drift.
+func (s *Sensor) addSeries(r *kind.Reading) {
 	for i := range s.values {
 		v := &s.values[i]
-		if !v.isSeries() || v.until == 0 {
+		if !v.isSeries() || v.validUntil == 0 {
 			continue
 		}
 		r.Add(series.SensorValue, v.Number, "name", v.name)
-		if h := &v.history; v.Kind == Number && (h.left != 0 || h.episodes > 0) {
-			r.AddBool(series.SensorUnusual, h.left != 0, "name", v.name)
+		if h := &v.history; v.Kind == Number && (h.unusualSince != 0 || h.episodes > 0) {
+			r.AddBool(series.SensorUnusual, h.unusualSince != 0, "name", v.name)
 		}
 	}
-	s.measureBattery(r)
-	s.measureProblems(r)
+	s.addBatterySeries(r)
+	s.addProblems(r)
 	for _, set := range s.settings {
-		if set.asked != 0 && set.name != source.AreaSetting && (set.drifted || set.desired == "" || s.Agrees(set.name, set.desired)) {
+		if set.askedAt == 0 || set.name == source.AreaSetting {
+			continue
+		}
+		// While a new wish waits for the sensor's answer, it is not known whether there is a drift.
+		if set.drifted || set.desired == "" || s.Agrees(set.name, set.desired) {
 			r.AddBool(series.SensorDrift, set.drifted, "setting", set.name)
 		}
 	}

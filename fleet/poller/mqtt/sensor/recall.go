@@ -10,7 +10,8 @@ import (
 	"warren/fleet/source"
 )
 
-// Recall is that of kind.Many. What this poller has heard itself counts for more.
+// Recall implements the method of kind.DeviceSet. What this poller has heard itself takes
+// precedence.
 func (t *Table) Recall(known *agentlessv1.KnownDevice) {
 	inv := known.GetInventory()
 	key := inv.GetOrigin().GetKey()
@@ -22,38 +23,41 @@ func (t *Table) Recall(known *agentlessv1.KnownDevice) {
 	if known.GetGone() {
 		delete(t.left, key)
 		if s == nil {
-			t.bury(key)
+			t.markRemoved(key)
 		} else if !s.live {
 			t.Remove(key)
 		}
 		return
 	}
 	if s == nil {
-		if t.left[key] != nil { // which the controller has yet to learn
+		if t.left[key] != nil { // it has left, which the controller has yet to learn
 			t.recallLeft(key, inv.GetSensor())
 			return
 		}
 		if t.removed[key] {
 			return
 		}
-		if s = t.add(key); s == nil {
+		s = t.add(key)
+		if s == nil {
 			return
 		}
 		s.dialect = kind.Text(inv.GetSensor().GetDialect())
 	}
 	s.recallFacts(inv)
-	for _, theirs := range inv.GetSensor().GetSettings() {
-		s.recallSetting(theirs)
+	for _, setting := range inv.GetSensor().GetSettings() {
+		s.recallSetting(setting)
 	}
 	if !s.recalled { // later answers mostly repeat what this poller has reported
 		s.recallHabits(known)
 	}
 	s.recalled = true
-	s.judge(time.Now())
+	s.updateState(time.Now())
 }
 
+// recallFacts takes the facts from a controller's inventory.
 func (s *Sensor) recallFacts(inv *fleetv1.Inventory) {
-	area, hardware := inv.GetArea(), inv.GetHardware()
+	area := inv.GetArea()
+	hardware := inv.GetHardware()
 	for _, set := range inv.GetSensor().GetSettings() {
 		if set.GetName() == source.AreaSetting {
 			area = set.GetReported()
@@ -65,70 +69,80 @@ func (s *Sensor) recallFacts(inv *fleetv1.Inventory) {
 		Firmware: hardware.GetFirmware(), Offered: inv.GetSensor().GetAvailableFirmware(), Area: area,
 	} {
 		if text != "" {
-			s.Note(Fact(which), text, recalled)
+			s.ReportFact(Fact(which), text, recalled)
 		}
 	}
 }
 
-// recallChange is for a fact that was heard before it was known what it had been. Its events so far
-// began at nothing, or at a retained message that may be stale, and are replaced if still unread.
-func (s *Sensor) recallChange(f *fact, kindOf, subject, was string) {
+// recallChange corrects the events of a fact that was heard before the controller said what it had
+// been. Its events so far started from nothing, or from a retained message that may be stale. If
+// they are still unread, or there were none, one event from the recalled value was takes their
+// place.
+func (s *Sensor) recallChange(f *fact, eventKind, subject, was string) {
 	if s.recalled || f.trust != Current || was == "" {
 		return
 	}
 	unread := len(s.events)
-	s.events = slices.DeleteFunc(s.events, func(e *fleetv1.Event) bool { return e.GetKind() == kindOf && e.GetSubject() == subject })
-	if f.spent == 0 || len(s.events) < unread {
-		s.event(kindOf, subject, was, f.told)
+	s.events = slices.DeleteFunc(s.events, func(e *fleetv1.Event) bool { return e.GetKind() == eventKind && e.GetSubject() == subject })
+	if f.limitedUntil == 0 || len(s.events) < unread {
+		s.addChangeEvent(eventKind, subject, was, f.published)
 	}
 }
 
-func (s *Sensor) recallSetting(theirs *fleetv1.Setting) {
-	set := s.setting(theirs.GetName())
-	if set == nil && (theirs.GetAsked() != 0 || !s.claimed) {
-		set = s.addSetting(theirs.GetName(), 2*maxSettings)
+// recallSetting merges a controller's view of a setting. The later wish wins.
+func (s *Sensor) recallSetting(known *fleetv1.Setting) {
+	set := s.setting(known.GetName())
+	if set == nil && (known.GetAsked() != 0 || !s.claimed) {
+		set = s.addSetting(known.GetName(), 2*maxSettings)
 	}
 	if set == nil {
 		return
 	}
-	if theirs.GetReported() == source.SecretValue && set.control == nil {
-		s.conceal(set)
+	if known.GetReported() == source.SecretValue && set.control == nil {
+		s.makeSecret(set)
 	}
 	if set.secret {
-		if theirs.GetDesired() != "" && theirs.GetAsked() >= set.asked { // a later wish makes controllers drop it
-			set.asked = theirs.GetAsked() + 1
-			s.changed()
+		if known.GetDesired() != "" && known.GetAsked() >= set.askedAt { // a later, empty wish makes the controllers drop the password
+			set.askedAt = known.GetAsked() + 1
+			s.notifyChanged()
 		}
 		return
 	}
-	if theirs.GetAsked() > set.asked {
-		set.ask(kind.Text(theirs.GetDesired()), theirs.GetAsked())
-		set.drifted = set.drifted || theirs.GetDrifted() && set.name != source.AreaSetting
-		// All that this poller has heard came after a wish from before its start.
-		if theirs.GetDrifted() || theirs.GetAsked() < s.table.started.UnixMilli() {
+	if known.GetAsked() > set.askedAt {
+		set.setDesired(kind.Text(known.GetDesired()), known.GetAsked())
+		if known.GetDrifted() && set.name != source.AreaSetting {
+			set.drifted = true
+		}
+		// If the wish is older than this poller, everything that the poller has heard is an answer
+		// to it.
+		if known.GetDrifted() || known.GetAsked() < s.table.started.UnixMilli() {
 			set.answered = set.reported.trust == Current
 		}
-		s.changed()
+		s.notifyChanged()
 	}
-	if reported := kind.Text(theirs.GetReported()); reported != "" && reported != source.SecretValue && set.name != source.AreaSetting {
-		if set.same(reported, set.reported.told) {
-			reported = set.reported.told
+	if reported := kind.Text(known.GetReported()); reported != "" && reported != source.SecretValue && set.name != source.AreaSetting {
+		if set.same(reported, set.reported.published) {
+			reported = set.reported.published
 		}
 		s.recallChange(&set.reported, settingChanged, set.name, reported)
 		set.reported.set(reported, recalled)
 	}
-	s.tellSetting(set)
+	s.publishSetting(set)
 }
 
+// recallHabits takes over what earlier pollers have learnt: how long the sensor may be silent, when
+// it was last heard, whether it is offline, and the usual ranges of its values.
 func (s *Sensor) recallHabits(known *agentlessv1.KnownDevice) {
 	const longest = 10 * 365 * 24 * time.Hour
-	inv, now := known.GetInventory(), time.Now()
+	inv := known.GetInventory()
+	now := time.Now()
 	if s.rhythm.limit == 0 {
 		s.rhythm.limit = min(time.Duration(inv.GetSensor().GetSilentAfter())*time.Second, longest)
 	}
 	if s.heard.IsZero() {
 		if known.QuietMs != nil {
-			s.heard = now.Add(-time.Duration(min(known.GetQuietMs(), uint64(longest.Milliseconds()))+1) * time.Millisecond)
+			quietMs := min(known.GetQuietMs(), uint64(longest.Milliseconds())) + 1
+			s.heard = now.Add(-time.Duration(quietMs) * time.Millisecond)
 		}
 		for _, absence := range []string{silent, disconnected} {
 			if s.absence == "" && slices.Contains(inv.GetEquipment().GetFaults(), absence) {
@@ -137,15 +151,16 @@ func (s *Sensor) recallHabits(known *agentlessv1.KnownDevice) {
 		}
 	}
 	for name, usual := range inv.GetSensor().GetUsual() {
-		if r := [2]float64{usual.GetLow(), usual.GetHigh()}; finite(r) && validName(name) && len(s.usual) < MaxValues {
+		if r := [2]float64{usual.GetLow(), usual.GetHigh()}; validRange(r) && validName(name) && len(s.usual) < MaxValues {
 			if s.usual == nil {
 				s.usual = map[string][2]float64{}
 			}
-			s.usual[name], s.usualAt = r, at(now)
+			s.usual[name] = r
+			s.usualAt = toSeconds(now)
 		}
 	}
 	for i := range s.values {
-		s.values[i].history.resume(s.usual, s.values[i].name, at(now))
+		s.values[i].history.resume(s.usual, s.values[i].name, toSeconds(now))
 	}
-	s.changed()
+	s.notifyChanged()
 }

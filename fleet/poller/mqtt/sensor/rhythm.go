@@ -3,13 +3,14 @@ package sensor
 import "time"
 
 const (
-	// unlearnt is the limit of a sensor whose rhythm is not known, and how long it takes to see
-	// all of a day's pauses.
-	unlearnt = 26 * time.Hour
-	// Messages within one beat are parts of one report.
-	beat = 5 * time.Second
+	// defaultSilenceLimit is the limit of a sensor whose rhythm is not known. It is also how long
+	// it takes to see all of a day's pauses.
+	defaultSilenceLimit = 26 * time.Hour
+	// Messages within sameReportWindow of each other are parts of one report.
+	sameReportWindow = 5 * time.Second
 	// A sensor is regular after steadyGaps similar gaps in a row that last steadyFor together.
-	steadyGaps, steadyFor = 10, 10 * time.Minute
+	steadyGaps = 10
+	steadyFor  = 10 * time.Minute
 	// pausesKept is how long a pause is remembered: two weekends.
 	pausesKept = 15 * 24 * time.Hour
 )
@@ -22,10 +23,10 @@ const (
 type rhythm struct {
 	// limit is 0 until something is known.
 	limit time.Duration
-	last  time.Time
-	// watched is the sum of all gaps, and period that of a regular sensor.
+	last  time.Time // when the last report began
+	// watched is the sum of all gaps. period is the usual gap of a regular sensor, and otherwise 0.
 	watched, period time.Duration
-	// run are the latest gaps that were similar to the first of them.
+	// run describes the latest gaps that were similar to the first of them.
 	run struct {
 		first, sum time.Duration
 		count      int
@@ -36,48 +37,53 @@ type rhythm struct {
 
 type pause struct {
 	length time.Duration
-	ended  seconds
+	ended  unixSeconds
 }
 
-// hear takes a message. unbroken tells that none since the last can have been missed. A sensor
-// that switches, such as a motion detector, can seem regular for as long as people are about.
-func (r *rhythm) hear(now time.Time, unbroken, switches bool) {
+// hear records a message. unbroken means that no message since the last one can have been missed. A
+// sensor with a boolean value, such as a motion detector, can seem regular for as long as people
+// are about, so it has to be regular for a whole day.
+func (r *rhythm) hear(now time.Time, unbroken, hasBoolean bool) {
 	gap := now.Sub(r.last)
 	if !unbroken || r.last.IsZero() {
 		r.last = now
 		return
 	}
-	if gap < beat {
+	if gap < sameReportWindow {
 		return
 	}
 	r.last = now
 	r.watched += gap
 	if r.limit > 0 && gap > r.limit {
-		r.limit, r.period = 0, 0
+		r.limit = 0
+		r.period = 0
 	}
-	r.notePause(pause{gap, at(now)})
-	if (gap - r.run.first).Abs() > r.run.first/4+2*beat {
+	r.recordPause(pause{gap, toSeconds(now)})
+	if (gap - r.run.first).Abs() > r.run.first/4+2*sameReportWindow {
 		r.run.first = gap
 		r.run.sum = 0
 		r.run.count = 0
 	}
 	r.run.sum += gap
 	r.run.count++
-	if r.run.count >= steadyGaps && r.run.sum >= steadyFor && (!switches || r.run.sum >= unlearnt) {
+	if r.run.count >= steadyGaps && r.run.sum >= steadyFor && (!hasBoolean || r.run.sum >= defaultSilenceLimit) {
 		r.period = r.run.sum / time.Duration(r.run.count)
 	}
 	switch {
 	case r.period > 0:
-		r.settle(max(4*r.period, r.pauses[1].length*3/2))
-	case r.watched >= unlearnt || 3*gap > unlearnt:
-		r.settle(3 * r.pauses[0].length)
+		r.setLimit(max(4*r.period, r.pauses[1].length*3/2))
+	case r.watched >= defaultSilenceLimit || 3*gap > defaultSilenceLimit:
+		r.setLimit(3 * r.pauses[0].length)
 	}
 }
 
-func (r *rhythm) notePause(p pause) {
+// recordPause forgets the pauses that are older than pausesKept, and keeps p if it is one of the
+// two longest.
+func (r *rhythm) recordPause(p pause) {
 	for i := 1; i >= 0; i-- {
 		if p.ended.since(r.pauses[i].ended) > pausesKept {
-			r.pauses[i], r.pauses[1] = r.pauses[1], pause{}
+			r.pauses[i] = r.pauses[1]
+			r.pauses[1] = pause{}
 		}
 	}
 	if p.length >= r.pauses[0].length {
@@ -87,13 +93,14 @@ func (r *rhythm) notePause(p pause) {
 	}
 }
 
-// settle rounds a limit up to 5 minutes times a power of two. It lowers the present one only if
-// that is much too long, since each change makes a new inventory.
-func (r *rhythm) settle(needed time.Duration) {
+// setLimit sets the limit to needed, rounded up to 5 minutes times a power of two. It lowers the
+// present limit only if that is much too long, since each change makes a new inventory.
+func (r *rhythm) setLimit(needed time.Duration) {
 	if needed <= r.limit && (needed*5/2 > r.limit || r.limit == 5*time.Minute) {
 		return
 	}
-	for r.limit = 5 * time.Minute; r.limit < needed; {
+	r.limit = 5 * time.Minute
+	for r.limit < needed {
 		r.limit *= 2
 	}
 }

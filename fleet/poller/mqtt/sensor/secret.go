@@ -2,9 +2,10 @@ package sensor
 
 import "strings"
 
-// NamesSecret tells whether a name is that of a password or a PIN code, such as last_used_pin_code.
-// Only Home Assistant's texts can be marked as one. A pin alone is more often a connector's.
-func NamesSecret(name string) bool {
+// IsSecretName reports whether a name suggests a password or a PIN code, such as
+// last_used_pin_code. The name has to decide, since only Home Assistant can mark a text as a
+// password. "pin" alone does not count, since it more often means a connector's pin.
+func IsSecretName(name string) bool {
 	for _, ending := range [...]string{"password", "passphrase", "passcode", "pincode", "pin_code"} {
 		if len(name) >= len(ending) && strings.EqualFold(name[len(name)-len(ending):], ending) {
 			return true
@@ -13,7 +14,9 @@ func NamesSecret(name string) bool {
 	return false
 }
 
-// hides tells whether the setting with this control is secret. A switch or a choice is no password.
-func (c *Control) hides(name string) bool {
-	return c.Secret || c.Kind != Boolean && len(c.Choices) == 0 && NamesSecret(name)
+// isSecret reports whether the setting with this control and name is secret. A switch or a choice
+// is never taken for a password by its name.
+func (c *Control) isSecret(name string) bool {
+	freeValue := c.Kind != Boolean && len(c.Choices) == 0
+	return c.Secret || (freeValue && IsSecretName(name))
 }

@@ -13,11 +13,17 @@ import (
 )
 
 // A fact may change changeBurst times at once, and then once in changeEvery. Further changes
-// are held back, and the last of them is told when its turn comes.
-const changeBurst, changeEvery = 10, 5 * time.Minute
+// are held back, and the last of them is published when its turn comes.
+const (
+	changeBurst = 10
+	changeEvery = 5 * time.Minute
+)
 
-// The kinds of events.
-const firmwareChanged, settingChanged = "firmware.changed", "setting.changed"
+// The kinds of the events for changes.
+const (
+	firmwareChanged = "firmware.changed"
+	settingChanged  = "setting.changed"
+)
 
 // maxEvents bounds the events that wait to be read.
 const maxEvents = 64
@@ -29,66 +35,75 @@ type Sensor struct {
 	Update *Update
 
 	table *Table
-	// claimed tells that its dialect has described it, live that a live message was about it, and
-	// recalled that a controller has told of it.
-	claimed, live, recalled bool
-	key, dialect            string
-	// build is another name of its firmware's version.
+	// claimed means that the sensor's dialect has described it.
+	claimed bool
+	// live means that a live message has been about it.
+	live bool
+	// recalled means that a controller has described it.
+	recalled     bool
+	key, dialect string
+	// build is another name for the version of its firmware.
 	mac, build string
-	// named is the last name that came from the broker.
-	named   string
-	facts   [Address + 1]fact
-	values  []value
-	omitted *omissions
+	// nameFromBroker is the last name that came from the broker, and not from a controller.
+	nameFromBroker string
+	facts          [Address + 1]fact
+	values         []value
+	omitted        *omissions
 	// problems are the errors that it reports itself.
 	problems []problem
 	// settings are sorted by name.
 	settings []*setting
-	// usual is what inventories say of the values, and usualAt when that was last worked out.
+	// usual holds the usual range of each value as the inventory gives it, and usualAt is when one
+	// last changed.
 	usual   map[string][2]float64
-	usualAt seconds
+	usualAt unixSeconds
 	events  []*fleetv1.Event
 
-	// heard is when it last sent something, also to another poller; zero where that is not known.
+	// heard is when the sensor last sent something, to this or another poller. It is zero if that
+	// is not known.
 	heard time.Time
-	// since is when this poller last heard it or began to wait for it, and deaf was the table's then.
-	since time.Time
-	deaf  time.Duration
-	// absence is why it is offline, and doubt why nothing can be said of it.
+	// waitingSince is when this poller last heard the sensor or began to wait for it. tableDeaf is
+	// what Table.deafTime was at that moment.
+	waitingSince time.Time
+	tableDeaf    time.Duration
+	// absence is why the sensor is offline, and doubt is why its state cannot be known. Either may
+	// be empty.
 	absence, doubt string
-	// unconfirmed tells that it was offline, and only a retained message says otherwise.
+	// unconfirmed means that the sensor was offline, and only a retained message says otherwise.
 	unconfirmed bool
-	// unanswered tells that it is silent because it has not answered questions.
+	// unanswered means that the sensor is silent because it has not answered questions.
 	unanswered bool
-	// vouched is the table's connection on which it was last heard, or its bridge was.
-	vouched uint32
-	// No value ends or is reset before due, which is 0 if none will.
-	due    seconds
-	state  agentlessv1.PollState
-	rhythm rhythm
-	// left is when it last left its source, or zero.
-	left time.Time
-	// waiting are called at the next news.
-	waiting []*func()
+	// confirmedOn is the number of the connection on which the sensor or its bridge was last heard.
+	confirmedOn uint32
+	// No value expires or is reset before nextExpiry, which is 0 if none will.
+	nextExpiry unixSeconds
+	state      agentlessv1.PollState
+	rhythm     rhythm
+	// leftAt is when the sensor last left its source, or zero.
+	leftAt time.Time
+	// waiters are called once, when the sensor is next heard or changes.
+	waiters []*func()
 }
 
 // Traits are what a dialect knows of a sensor's habits.
 type Traits struct {
-	// Expiry is how long it may be silent by its own word, or 0.
+	// Expiry is how long the sensor says that it may be silent, or 0.
 	Expiry time.Duration
-	// Sleeps tells that it may listen only just after it has sent something.
+	// Sleeps means that the sensor may listen only just after it has sent something.
 	Sleeps bool
-	// HasWill tells that a last will or a bridge will say when it is gone. A broker that loses
-	// power sends no wills, so it has to be heard anew on each connection.
+	// HasWill means that a last will or a bridge will say when the sensor is gone. A broker that
+	// loses power sends no wills, so the sensor has to be heard anew on each connection.
 	HasWill bool
-	// Watched tells that it has such a will and reports only changes, so silence means nothing.
+	// Watched means that the sensor has such a will and reports only changes, so its silence means
+	// nothing.
 	Watched bool
 }
 
 // Fact names a part of a sensor's inventory.
 type Fact int
 
-// The facts. Offered is the version that it could update to, and Address its IP address.
+// The facts. Offered is the firmware version that the sensor could update to, and Address is its IP
+// address.
 const (
 	Name Fact = iota
 	Vendor
@@ -100,18 +115,20 @@ const (
 	Address
 )
 
-// Trust is how current something that is said of a sensor is.
+// Trust ranks how current a statement about a sensor is. A statement replaces only those of the
+// same or a lower rank.
 type Trust uint8
 
 const (
 	// Stored is a retained or cached state, which can be older than what is known. It only fills gaps.
 	Stored Trust = iota
+	// recalled is what a controller has stored.
 	recalled
 	// Current is a live message, or a description that is replaced whenever the device changes.
 	Current
 )
 
-// TrustOf is that of a message with a sensor's state.
+// TrustOf returns the Trust of a live or a retained message with a sensor's state.
 func TrustOf(live bool) Trust {
 	if live {
 		return Current
@@ -119,25 +136,29 @@ func TrustOf(live bool) Trust {
 	return Stored
 }
 
-// seconds is a point in Unix time, for what there is much of.
-type seconds uint32
+// unixSeconds is a point in time. It takes 4 bytes where a time.Time takes 24, which matters for
+// what each value of each sensor holds.
+type unixSeconds uint32
 
-func at(t time.Time) seconds { return seconds(t.Unix()) }
+func toSeconds(t time.Time) unixSeconds { return unixSeconds(t.Unix()) }
 
-func (s seconds) add(d time.Duration) seconds { return s + seconds(d/time.Second) } //nolint:gosec // a few years at most
+func (s unixSeconds) add(d time.Duration) unixSeconds { return s + unixSeconds(d/time.Second) } //nolint:gosec // a few years at most
 
-func (s seconds) since(earlier seconds) time.Duration {
+func (s unixSeconds) since(earlier unixSeconds) time.Duration {
 	return (time.Duration(s) - time.Duration(earlier)) * time.Second
 }
 
-// fact is a text as it was last reported, and as inventories and events have told it.
+// fact is a text about a sensor. value is what was last reported, and published is what inventories
+// and events have said, which lags behind while changes are held back.
 type fact struct {
-	value, told string
-	// spent is until when the changes so far have used up its allowance; 0 before the first.
-	spent seconds
-	trust Trust
+	value, published string
+	// limitedUntil limits the rate of changes: each change moves it on by changeEvery. It is 0
+	// before the first change.
+	limitedUntil unixSeconds
+	trust        Trust
 }
 
+// set stores a value, unless the present one is more trusted.
 func (f *fact) set(value string, trust Trust) {
 	if trust < f.trust {
 		return
@@ -148,99 +169,112 @@ func (f *fact) set(value string, trust Trust) {
 	}
 }
 
-// tell brings told up to date if it may. before is what an event should name, if one is due.
-func (f *fact) tell() (before string, changed bool) {
-	if f.told == f.value {
+// publish brings published up to date, unless the fact changes too often. before is the old text if
+// the change deserves an event, and otherwise "".
+func (f *fact) publish() (before string, changed bool) {
+	if f.published == f.value {
 		return "", false
 	}
-	if f.told != "" && f.trust == Current {
-		now := at(time.Now())
-		if f.spent.since(now) >= changeBurst*changeEvery {
+	if f.published != "" && f.trust == Current {
+		now := toSeconds(time.Now())
+		if f.limitedUntil.since(now) >= changeBurst*changeEvery {
 			return "", false
 		}
-		before, f.spent = f.told, max(f.spent, now)+seconds(changeEvery/time.Second)
+		before = f.published
+		f.limitedUntil = max(f.limitedUntil, now) + unixSeconds(changeEvery/time.Second)
 	}
-	f.told = f.value
+	f.published = f.value
 	return before, true
 }
 
-// Key is lasting, and unique within the source.
+// Key returns the sensor's lasting key, which is unique within the source.
 func (s *Sensor) Key() string { return s.key }
 
-// Dialect is the name of the one that it speaks.
+// Dialect returns the name of the dialect that the sensor speaks.
 func (s *Sensor) Dialect() string { return s.dialect }
 
-// Fact is what was last reported.
+// Fact returns a fact as it was last reported.
 func (s *Sensor) Fact(which Fact) string { return s.facts[which].value }
 
-// HasNamesake tells whether another sensor of the source has its name.
+// HasNamesake reports whether another sensor of the source has the same name.
 func (s *Sensor) HasNamesake() bool { return s.table.names[s.Fact(Name)] > 1 }
 
-// Note takes a part of the inventory. An empty text says nothing, except of what is offered.
-func (s *Sensor) Note(which Fact, text string, trust Trust) {
-	if text = strings.TrimSpace(text); text != "" || which == Offered {
-		name := s.Fact(Name)
-		s.facts[which].set(text, trust)
-		if which == Name && trust != recalled {
-			s.named = strings.Clone(kind.Text(text))
-		}
-		if name != s.Fact(Name) && s.listed() {
-			s.table.countName(name, -1)
-			s.table.countName(s.Fact(Name), 1)
-		}
-		s.tell(which)
+// ReportFact records a part of the inventory. An empty text is ignored, except for Offered, where
+// it means that no update is offered.
+func (s *Sensor) ReportFact(which Fact, text string, trust Trust) {
+	text = strings.TrimSpace(text)
+	if text == "" && which != Offered {
+		return
 	}
+	oldName := s.Fact(Name)
+	s.facts[which].set(text, trust)
+	if which == Name && trust != recalled {
+		s.nameFromBroker = strings.Clone(kind.Text(text))
+	}
+	if oldName != s.Fact(Name) && s.listed() {
+		s.table.countName(oldName, -1)
+		s.table.countName(s.Fact(Name), 1)
+	}
+	s.publishFact(which)
 }
 
-func (s *Sensor) tell(which Fact) {
-	before, changed := s.facts[which].tell()
+// publishFact publishes a fact if it may, and adds the event for a change of firmware.
+func (s *Sensor) publishFact(which Fact) {
+	before, changed := s.facts[which].publish()
 	if changed {
-		s.changed()
+		s.notifyChanged()
 	}
 	if which == Firmware {
-		s.event(firmwareChanged, "", before, s.facts[which].told)
+		s.addChangeEvent(firmwareChanged, "", before, s.facts[which].published)
 	}
 }
 
-// SetMAC takes its hardware address, in the form "00:11:22:aa:bb:cc". The first one stays.
+// SetMAC records the sensor's hardware address, in the form "00:11:22:aa:bb:cc". The first address
+// that it gets stays.
 func (s *Sensor) SetMAC(mac string) {
-	if s.mac = cmp.Or(s.mac, mac); s.mac != "" {
+	s.mac = cmp.Or(s.mac, mac)
+	if s.mac != "" {
 		s.table.byMAC[s.mac] = s
 	}
 }
 
-func (s *Sensor) event(kindOf, subject, before, after string) {
+// addChangeEvent adds an event for a change from before to after. It does nothing if before is
+// empty or too many events wait.
+func (s *Sensor) addChangeEvent(eventKind, subject, before, after string) {
 	if before != "" && before != after && len(s.events) < maxEvents {
 		summary := kind.Text(fmt.Sprintf("%s %s -> %s", cmp.Or(subject, "firmware"), before, after))
-		s.events = append(s.events, &fleetv1.Event{Kind: kindOf, Subject: subject, Before: before, After: after, Summary: summary})
+		s.events = append(s.events, &fleetv1.Event{Kind: eventKind, Subject: subject, Before: before, After: after, Summary: summary})
 	}
 }
 
-func (s *Sensor) changed() {
-	s.news(kind.Urgent)
+// notifyChanged has the sensor reported at once, and wakes the orders that wait for it.
+func (s *Sensor) notifyChanged() {
+	s.markChanged(kind.Urgent)
 	s.wake()
 }
 
+// listed reports whether the sensor is in its table, and has not left or been removed.
 func (s *Sensor) listed() bool { return s.table.sensors[s.key] == s }
 
-func (s *Sensor) news(news kind.Change) {
+// markChanged tells the scheduler that a listed sensor has changed.
+func (s *Sensor) markChanged(change kind.Change) {
 	if s.listed() {
-		s.table.devices.MarkChanged(s.key, news)
+		s.table.devices.MarkChanged(s.key, change)
 	}
 }
 
-// Await has wake called once, when the sensor is next heard, changes or is removed, or at
-// WakeAll. With wanted false it takes that back.
+// Await arranges for wake to be called once: when the sensor is next heard, changes or is removed,
+// or at WakeAll. With wanted false it cancels that. The pointer identifies the waiter.
 func (s *Sensor) Await(wake *func(), wanted bool) {
-	s.waiting = slices.DeleteFunc(s.waiting, func(other *func()) bool { return other == wake })
+	s.waiters = slices.DeleteFunc(s.waiters, func(other *func()) bool { return other == wake })
 	if wanted {
-		s.waiting = append(s.waiting, wake)
+		s.waiters = append(s.waiters, wake)
 	}
 }
 
 func (s *Sensor) wake() {
-	for _, wake := range s.waiting {
+	for _, wake := range s.waiters {
 		(*wake)()
 	}
-	s.waiting = nil
+	s.waiters = nil
 }

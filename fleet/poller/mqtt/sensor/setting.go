@@ -11,19 +11,21 @@ import (
 	"warren/fleet/source"
 )
 
-// maxSettings bounds the settings that a sensor declares, and again those that people add.
+// maxSettings bounds the settings that a sensor declares. With those that people add, it may have
+// twice as many.
 const maxSettings = 64
 
-// Control is how a dialect declares a setting as writable.
+// Control describes a setting that a dialect declares as writable.
 type Control struct {
 	Kind Kind
 	// On and Off are the sensor's words for a boolean.
 	On, Off string
-	// Choices are the only texts, if there are any.
+	// Choices are the only texts that the setting takes, if there are any.
 	Choices []string
 	// Min and Max bound a number, unless they are equal.
 	Min, Max float64
-	// Secret tells that the sensor marks it as a password. It can be sent, but no value is kept.
+	// Secret means that the sensor marks the setting as a password. It can be sent, but its value
+	// is not kept.
 	Secret bool
 }
 
@@ -31,13 +33,13 @@ type Control struct {
 func (c *Control) Parse(text string) (Value, error) {
 	switch c.Kind {
 	case Boolean:
-		is := func(words ...string) bool {
+		isAny := func(words ...string) bool {
 			return slices.ContainsFunc(words, func(word string) bool { return strings.EqualFold(word, text) })
 		}
 		switch {
-		case is(c.On), !is(c.Off) && is("true", "on", "1"):
+		case isAny(c.On), !isAny(c.Off) && isAny("true", "on", "1"): // the sensor's own words take precedence
 			return Bool(true, c.On), nil
-		case is(c.Off, "false", "off", "0"):
+		case isAny(c.Off, "false", "off", "0"):
 			return Bool(false, c.Off), nil
 		}
 		return Value{}, fmt.Errorf("takes %s or %s", Bool(true, c.On), Bool(false, c.Off))
@@ -62,21 +64,22 @@ func (c *Control) Parse(text string) (Value, error) {
 	return Value{Kind: Text, Text: text}, nil
 }
 
-// setting is one that the sensor declares, or that somebody has set.
+// setting is a setting that the sensor declares, or that somebody has set.
 type setting struct {
 	name     string
-	control  *Control
+	control  *Control // nil unless the sensor declares it as writable
 	reported fact
-	desired  string
-	// asked is in Unix milliseconds, or 0.
-	asked int64
-	// answered tells that a live report has come since then.
+	desired  string // what a person has asked for, or ""
+	// askedAt is when desired was last set, in Unix milliseconds, or 0.
+	askedAt int64
+	// answered means that a live report has come since desired changed. drifted means that the
+	// reported value differs from it.
 	answered, drifted bool
-	// secret tells that reported is source.SecretValue for good, and desired empty.
+	// secret means that reported is always source.SecretValue, and desired is always empty.
 	secret bool
 }
 
-// same compares two values by what they mean.
+// same reports whether two texts mean the same value of the setting, such as "ON" and "true".
 func (set *setting) same(a, b string) bool {
 	if a == b {
 		return true
@@ -102,7 +105,8 @@ func (s *Sensor) setting(name string) *setting {
 	return nil
 }
 
-// addSetting returns nil where the sensor has as many as limit, or the name cannot be used.
+// addSetting returns the setting with a name, and adds it if it is new. It returns nil if the
+// sensor already has limit settings, or if the name is not valid.
 func (s *Sensor) addSetting(name string, limit int) *setting {
 	i, found := s.findSetting(name)
 	if !found {
@@ -111,12 +115,12 @@ func (s *Sensor) addSetting(name string, limit int) *setting {
 		}
 		set := &setting{name: strings.Clone(name)}
 		if v := s.value(name); v != nil && v.Kind != None {
-			set.reported.set(v.String(), TrustOf(v.reported != 0))
-			set.reported.tell()
+			set.reported.set(v.String(), TrustOf(v.reportedAt != 0))
+			set.reported.publish()
 			v.history = history{}
 		}
 		s.settings = slices.Insert(s.settings, i, set)
-		s.changed()
+		s.notifyChanged()
 	}
 	return s.settings[i]
 }
@@ -132,50 +136,52 @@ func (s *Sensor) Declare(name string, c *Control) {
 		return
 	}
 	set.control = c
-	if c.hides(name) {
-		s.conceal(set)
+	if c.isSecret(name) {
+		s.makeSecret(set)
 	} else if set.secret {
 		set.secret = false
 		set.reported = fact{}
-		s.changed()
+		s.notifyChanged()
 	}
 }
 
-// conceal makes a setting secret, and forgets all that was known of its value.
-func (s *Sensor) conceal(set *setting) {
+// makeSecret makes a setting secret, and forgets all that was known about its value.
+func (s *Sensor) makeSecret(set *setting) {
 	if set.secret {
 		return
 	}
 	if set.desired != "" {
-		set.ask("", set.asked+1)
+		set.setDesired("", set.askedAt+1)
 	}
 	set.secret = true
-	set.reported = fact{value: source.SecretValue, told: source.SecretValue}
+	set.reported = fact{value: source.SecretValue, published: source.SecretValue}
 	s.events = slices.DeleteFunc(s.events, func(e *fleetv1.Event) bool { return e.GetSubject() == set.name })
 	s.Drop(func(name string) bool { return name == set.name })
-	s.changed()
+	s.notifyChanged()
 }
 
-// Secret tells whether a setting is a password, by the sensor's mark or by its name.
+// Secret reports whether a setting is a password, by the sensor's mark or by its name.
 func (s *Sensor) Secret(name string) bool {
 	set := s.setting(name)
 	return set != nil && set.secret
 }
 
-// Undeclare ends what Declare has done for some settings. What people have asked for stays.
+// Undeclare undoes Declare for the settings that which selects. A setting that people have set is
+// kept, but is no longer writable.
 func (s *Sensor) Undeclare(which func(name string) bool) {
 	s.settings = slices.DeleteFunc(s.settings, func(set *setting) bool {
 		if set.control == nil || !which(set.name) {
 			return false
 		}
 		set.control = nil
-		s.changed()
-		return set.asked == 0
+		s.notifyChanged()
+		return set.askedAt == 0
 	})
 }
 
-// Spell gives the name of a declared setting that a person has typed in any case, or else name.
-func (s *Sensor) Spell(name string) string {
+// SettingName returns the name of the declared setting that a person means, who may have typed it
+// in another case. If there is none, it returns name.
+func (s *Sensor) SettingName(name string) string {
 	i := slices.IndexFunc(s.settings, func(set *setting) bool { return set.control != nil && strings.EqualFold(set.name, name) })
 	if i < 0 || s.setting(name) != nil {
 		return name
@@ -183,8 +189,9 @@ func (s *Sensor) Spell(name string) string {
 	return s.settings[i].name
 }
 
-// Declared reads what a person has typed for a setting, and refuses one that is not writable.
-func (s *Sensor) Declared(name, text string) (Value, error) {
+// ParseSetting parses what a person has typed for a setting. It refuses a setting that is not
+// writable.
+func (s *Sensor) ParseSetting(name, text string) (Value, error) {
 	if set := s.setting(name); set != nil && set.control != nil {
 		v, err := set.control.Parse(text)
 		if err != nil {
@@ -201,42 +208,49 @@ func (s *Sensor) Declared(name, text string) (Value, error) {
 	return Value{}, fmt.Errorf("the sensor has no writable setting %.60q; it has %s", name, cmp.Or(strings.Join(names, ", "), "none"))
 }
 
-// Ask notes what a person wants a setting to be, or with "" that they no longer care.
-func (s *Sensor) Ask(name, desired string) error {
+// SetDesired records what a person wants a setting to be. An empty text means that they no longer
+// care.
+func (s *Sensor) SetDesired(name, desired string) error {
 	set := s.setting(name)
 	if set == nil {
-		if set = s.addSetting(name, 2*maxSettings); set == nil {
-			return fmt.Errorf("%.60q cannot be the name of a setting, or the sensor has %d settings already", name, 2*maxSettings)
-		}
+		set = s.addSetting(name, 2*maxSettings)
 	}
-	if set.control == nil && NamesSecret(name) && Parse(desired).Kind != Boolean {
-		s.conceal(set)
+	if set == nil {
+		return fmt.Errorf("%.60q cannot be the name of a setting, or the sensor has %d settings already", name, 2*maxSettings)
+	}
+	if set.control == nil && IsSecretName(name) && Parse(desired).Kind != Boolean {
+		s.makeSecret(set)
 	}
 	if set.secret {
 		desired = ""
 	}
-	set.ask(desired, max(time.Now().UnixMilli(), set.asked+1))
-	set.reported.spent = min(set.reported.spent, at(time.Now())) // so that the answer is told at once
-	s.tellSetting(set)
-	s.changed()
+	set.setDesired(desired, max(time.Now().UnixMilli(), set.askedAt+1))
+	set.reported.limitedUntil = min(set.reported.limitedUntil, toSeconds(time.Now())) // so that the sensor's answer is published at once
+	s.publishSetting(set)
+	s.notifyChanged()
 	return nil
 }
 
-// ask leaves a drift as it is where the wish is the same, since asking again corrects nothing.
-func (set *setting) ask(desired string, asked int64) {
+// setDesired stores a wish. If the wish is the same as before, a drift stays, since asking again
+// corrects nothing.
+func (set *setting) setDesired(desired string, askedAt int64) {
 	if !set.same(set.desired, desired) {
-		set.answered, set.drifted = false, false
+		set.answered = false
+		set.drifted = false
 	}
-	set.desired, set.asked = desired, asked
+	set.desired = desired
+	set.askedAt = askedAt
 }
 
-// Agrees tells whether the sensor has last reported a setting as that value.
+// Agrees reports whether the sensor has last reported a setting with the value text. A retained
+// message does not count.
 func (s *Sensor) Agrees(name, text string) bool {
 	set := s.setting(name)
 	return set != nil && set.reported.trust > Stored && set.same(set.reported.value, text)
 }
 
-// ReportSetting is Report for what is no series. It is false if there is no such setting.
+// ReportSetting records the value of a setting without making a series of it, as Report would. It
+// returns false if there is no such setting.
 func (s *Sensor) ReportSetting(name string, v Value, live bool) bool {
 	set := s.setting(name)
 	if set == nil || set.secret || v.Kind == None || name == source.AreaSetting {
@@ -248,22 +262,24 @@ func (s *Sensor) ReportSetting(name string, v Value, live bool) bool {
 	}
 	set.reported.set(text, TrustOf(live))
 	set.answered = set.answered || live
-	s.tellSetting(set)
+	s.publishSetting(set)
 	return true
 }
 
-func (s *Sensor) tellSetting(set *setting) {
-	before, changed := set.reported.tell()
-	s.event(settingChanged, set.name, before, set.reported.told)
-	if before != "" && set.desired != "" { // it may be the interval of its reports
+// publishSetting publishes a setting's reported value if it may, and works out whether it has
+// drifted.
+func (s *Sensor) publishSetting(set *setting) {
+	before, changed := set.reported.publish()
+	s.addChangeEvent(settingChanged, set.name, before, set.reported.published)
+	if before != "" && set.desired != "" { // the setting may be the interval of the reports, so that is learnt anew
 		s.rhythm = rhythm{}
 	}
 	drifted := set.drifted
 	if set.answered {
-		drifted = set.desired != "" && !set.same(set.reported.told, set.desired)
+		drifted = set.desired != "" && !set.same(set.reported.published, set.desired)
 	}
 	if changed || drifted != set.drifted {
 		set.drifted = drifted
-		s.changed()
+		s.notifyChanged()
 	}
 }

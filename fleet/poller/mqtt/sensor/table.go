@@ -7,23 +7,25 @@ import (
 	"warren/fleet/poller/kind"
 )
 
-// Table has the sensors of a source by their keys.
+// Table holds the sensors of one source.
 type Table struct {
 	devices *kind.Devices
 	limit   int
-	// silentAfter is the source's own limit, or 0.
+	// silentAfter is the limit of silence that the source sets for all sensors, or 0.
 	silentAfter time.Duration
 
 	sensors map[string]*Sensor
-	// removed are keys that neither a retained message nor a controller brings back.
+	// removed holds the keys of removed sensors, which neither a retained message nor a controller
+	// may bring back.
 	removed map[string]bool
 	// byMAC finds the device that two dialects announce.
 	byMAC map[string]*Sensor
 	// names counts the sensors that have each name.
 	names map[string]int
-	// left are the sensors that may return, by their keys.
+	// left holds the sensors that have left and may return, by their keys.
 	left map[string]*Sensor
-	// departures counts those that have left since TakeEvents, and departed names the first of them.
+	// departures counts the sensors that have left since TakeEvents, and departed holds the names
+	// of the first of them.
 	departures int
 	departed   []string
 
@@ -32,60 +34,69 @@ type Table struct {
 	connection uint32
 	// started is when the table was made.
 	started time.Time
-	// since is when listening last began or ended, and deaf the time without it until then.
-	since time.Time
-	deaf  time.Duration
+	// listeningChangedAt is when listening last began or ended. deaf is the total time without
+	// listening up to that moment.
+	listeningChangedAt time.Time
+	deaf               time.Duration
 }
 
-// NewTable tells devices of all news. limit is the number that devices has room for, and
-// silentAfter replaces what would be learnt of each sensor, unless it is 0.
+// NewTable returns an empty table that marks all changes in devices. limit is the number of sensors
+// that devices has room for. silentAfter, unless it is 0, replaces the limit of silence that would
+// be learnt for each sensor.
 func NewTable(devices *kind.Devices, limit int, silentAfter time.Duration) *Table {
 	return &Table{
-		devices: devices, limit: limit, silentAfter: silentAfter, started: time.Now(), since: time.Now(),
+		devices: devices, limit: limit, silentAfter: silentAfter, started: time.Now(), listeningChangedAt: time.Now(),
 		sensors: map[string]*Sensor{}, removed: map[string]bool{}, byMAC: map[string]*Sensor{},
 		names: map[string]int{}, left: map[string]*Sensor{},
 	}
 }
 
-// Limit is how many sensors the table takes.
+// Limit returns how many sensors the table can hold.
 func (t *Table) Limit() int { return t.limit }
 
-// Get returns nil where there is no such sensor.
+// Get returns the sensor with a key, or nil.
 func (t *Table) Get(key string) *Sensor { return t.sensors[key] }
 
-// Claim gives a dialect the sensor with a key, and adds it if it is new. It is fresh if the
-// dialect has yet to describe it. It is nil where the table is full, and where the sensor has been
-// removed and the message at hand is not live.
+// Claim assigns the sensor with a key to a dialect, and adds the sensor if it is new. fresh means
+// that the dialect has yet to describe it. Claim returns nil if the table is full, and if the
+// sensor has been removed and the message at hand is not live.
 func (t *Table) Claim(key, dialect string, live bool) (s *Sensor, fresh bool) {
-	if s = t.sensors[key]; s == nil {
+	s = t.sensors[key]
+	if s == nil {
 		if t.removed[key] && !live {
 			return nil, false
 		}
-		if s = t.add(key); s == nil {
+		s = t.add(key)
+		if s == nil {
 			return nil, false
 		}
 	}
-	if fresh = !s.claimed || s.dialect != dialect; fresh {
-		if s.claimed {
-			s.values, s.Traits = nil, Traits{}
+	fresh = !s.claimed || s.dialect != dialect
+	if fresh {
+		if s.claimed { // by another dialect, whose description no longer applies
+			s.values = nil
+			s.Traits = Traits{}
 			s.Undeclare(func(string) bool { return true })
 		}
-		s.claimed, s.dialect = true, dialect
-		s.changed()
+		s.claimed = true
+		s.dialect = dialect
+		s.notifyChanged()
 	}
 	s.live = s.live || live
 	return s, fresh
 }
 
+// add lists a new sensor, or one that had left. It returns nil if the device set refuses the key.
 func (t *Table) add(key string) *Sensor {
-	if key = strings.Clone(key); !t.devices.MarkChanged(key, kind.Urgent) {
+	key = strings.Clone(key)
+	if accepted := t.devices.MarkChanged(key, kind.Urgent); !accepted {
 		return nil
 	}
 	s := t.left[key]
 	if s == nil {
-		s = &Sensor{table: t, key: key, since: time.Now(), deaf: t.deafTime()}
+		s = &Sensor{table: t, key: key, waitingSince: time.Now(), tableDeaf: t.deafTime()}
 	} else {
-		s.welcome()
+		s.resetForReturn()
 	}
 	t.sensors[key] = s
 	t.countName(s.Fact(Name), 1)
@@ -100,7 +111,7 @@ func (t *Table) Remove(key string) {
 	if s == nil {
 		return
 	}
-	t.bury(key)
+	t.markRemoved(key)
 	t.unlist(s)
 	t.devices.Remove(key)
 }
@@ -121,55 +132,56 @@ func (t *Table) countName(name string, change int) {
 	}
 }
 
-func (t *Table) bury(key string) {
+// markRemoved adds a key to t.removed, which is emptied when it grows too large.
+func (t *Table) markRemoved(key string) {
 	if len(t.removed) >= 2*t.limit {
 		clear(t.removed)
 	}
 	t.removed[key] = true
 }
 
-// ByMAC is the sensor that was last given this address, or nil.
+// ByMAC returns the sensor that was last given this address, or nil.
 func (t *Table) ByMAC(mac string) *Sensor { return t.byMAC[mac] }
 
-// Listening notes that the connection to the broker has come or gone.
-func (t *Table) Listening(listening bool) {
+// SetListening records that the connection to the broker has come up or gone down.
+func (t *Table) SetListening(listening bool) {
 	if listening != t.listening {
 		t.deaf = t.deafTime()
 		t.listening = listening
-		t.since = time.Now()
+		t.listeningChangedAt = time.Now()
 		if listening {
 			t.connection++
 		}
 	}
 }
 
-// WakeAll is news for all that Await a sensor.
+// WakeAll wakes all who Await any sensor.
 func (t *Table) WakeAll() {
 	for _, s := range t.sensors {
 		s.wake()
 	}
 }
 
-// deafTime is how long the table has not listened, in all.
+// deafTime returns the total time for which the table has not been listening.
 func (t *Table) deafTime() time.Duration {
 	if t.listening {
 		return t.deaf
 	}
-	return t.deaf + time.Since(t.since)
+	return t.deaf + time.Since(t.listeningChangedAt)
 }
 
-// Sweep finds the sensors that have fallen silent, and the values that have ended.
+// Sweep finds the sensors that have fallen silent, and the values that have expired.
 func (t *Table) Sweep() {
 	now := time.Now()
-	second := at(now)
+	second := toSeconds(now)
 	for _, s := range t.sensors {
-		s.judge(now)
+		s.updateState(now)
 		s.expire(second)
 	}
 	t.forgetLeft(now)
 }
 
-// Count gives the number of sensors by dialect, and how many of all have never been heard.
+// Count returns the number of sensors by dialect, and how many sensors have never been heard.
 func (t *Table) Count() (byDialect map[string]int, unheard int) {
 	byDialect = map[string]int{}
 	for _, s := range t.sensors {

@@ -25,7 +25,7 @@ const key = "a"
 func newPoller(t *testing.T, silentAfter time.Duration) *poller {
 	k := kind.Kind{Kind: &agentlessv1.Kind{Many: true, Target: agentlessv1.TargetForm_TARGET_FORM_BROKER, Options: []*agentlessv1.Option{kind.MaxDevices()}}}
 	p := &poller{NewTable(kindtest.Device{Target: "mqtt://127.0.0.1"}.Source(t, k).Devices, 20_000, silentAfter), t}
-	p.Listening(true)
+	p.SetListening(true)
 	return p
 }
 
@@ -40,7 +40,7 @@ func (p *poller) say(values ...string) *Sensor {
 	s, _ := p.Claim(key, "json", true)
 	for i := 0; i < len(values); i += 2 {
 		if values[i] == "firmware" {
-			s.Note(Firmware, values[i+1], Current)
+			s.ReportFact(Firmware, values[i+1], Current)
 		} else {
 			s.Report(values[i], Parse(values[i+1]), true, Meaning{})
 		}
@@ -96,7 +96,7 @@ func (p *poller) successor(pause time.Duration) *poller {
 }
 
 func (p *poller) ask(name, desired string) {
-	if err := p.Get(key).Ask(name, desired); err != nil {
+	if err := p.Get(key).SetDesired(name, desired); err != nil {
 		p.t.Fatal(err)
 	}
 }
@@ -164,7 +164,7 @@ func TestRecallRepeatsNoEventAndLosesNone(t *testing.T) {
 			for _, early := range []bool{true, false} {
 				next := newPoller(p.t, 0)
 				stale, _ := next.Claim(key, "json", false)
-				stale.Note(Firmware, "1", Stored)
+				stale.ReportFact(Firmware, "1", Stored)
 				if early {
 					next.Recall(known)
 				}

@@ -7,13 +7,13 @@ type Outcome uint8
 
 // The outcomes. Only after Missed may the command be sent again.
 const (
-	// Unanswered is a command of which nothing is known.
+	// Unanswered means that nothing is known about the command.
 	Unanswered Outcome = iota
-	// Taken is one that the sensor or its bridge has confirmed.
+	// Taken means that the sensor or its bridge has confirmed the command.
 	Taken
-	// Missed is one that has not reached the sensor.
+	// Missed means that the command has not reached the sensor.
 	Missed
-	// Failed is one that was refused, or whose update has failed.
+	// Failed means that the command was refused, or that the update has failed.
 	Failed
 )
 
@@ -22,30 +22,32 @@ type Update struct {
 	Outcome Outcome
 	// Detail is what the sensor or its bridge has said, if anything.
 	Detail string
-	// Confirms tells that a command is under way which the sensor confirms when it gets it.
-	Confirms bool
-	// Back tells that the sensor has been heard since it missed the command.
-	Back bool
-	// lost tells that its last will has come in place of that.
+	// AwaitsConfirmation means that a command is under way which the sensor confirms when it gets
+	// it.
+	AwaitsConfirmation bool
+	// HeardSinceMissed means that the sensor has been heard since it missed the command.
+	HeardSinceMissed bool
+	// lost means that the sensor's last will has come instead of the confirmation.
 	lost bool
 }
 
-func (u *Update) sawWill() { u.lost = u.Confirms && u.Outcome == Unanswered }
+func (u *Update) recordWill() { u.lost = u.AwaitsConfirmation && u.Outcome == Unanswered }
 
-// Answer takes what the sensor or its bridge says about the command to update.
-func (s *Sensor) Answer(outcome Outcome, detail string) {
+// ReportUpdate records what the sensor or its bridge says about the command to update, if a job is
+// updating it.
+func (s *Sensor) ReportUpdate(outcome Outcome, detail string) {
 	if u := s.Update; u != nil {
 		*u = Update{Outcome: outcome, Detail: detail}
 		s.wake()
 	}
 }
 
-// Restarted notes that the sensor has connected anew and has said which firmware it runs. If it
-// had gone without confirming the command, it has missed that.
+// Restarted records that the sensor has connected anew and has said which firmware it runs. If it
+// had disconnected without confirming the command to update, it has missed that command.
 func (s *Sensor) Restarted() {
 	if s.Update != nil && s.Update.lost {
-		s.Answer(Missed, "it had lost its connection")
-		s.Update.Back = true
+		s.ReportUpdate(Missed, "it had lost its connection")
+		s.Update.HeardSinceMissed = true
 	}
 }
 
@@ -55,20 +57,21 @@ func (s *Sensor) EndUpdate() {
 	s.wake()
 }
 
-// NoteBuild takes another name of the version that the sensor runs.
-func (s *Sensor) NoteBuild(build string) {
+// ReportBuild records another name for the version that the sensor runs.
+func (s *Sensor) ReportBuild(build string) {
 	if build != s.build {
 		s.build = build
-		s.changed()
+		s.notifyChanged()
 	}
 }
 
-// Runs tells whether the sensor has last reported a version.
+// Runs reports whether version is the firmware that the sensor has last reported, under either of
+// its names.
 func (s *Sensor) Runs(version string) bool {
 	return SameVersion(s.Fact(Firmware), version) || SameVersion(s.build, version)
 }
 
-// SameVersion overlooks a leading v.
+// SameVersion reports whether two versions are equal and not empty. It ignores a leading v.
 func SameVersion(a, b string) bool {
 	return a != "" && strings.TrimPrefix(a, "v") == strings.TrimPrefix(b, "v")
 }

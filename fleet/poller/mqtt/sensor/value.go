@@ -14,18 +14,19 @@ import (
 	"warren/fleet/series"
 )
 
-// The limits of one sensor. Texts are no series, and are kept in case somebody sets them.
+// The limits of one sensor. Texts make no series, and are kept only in case somebody sets them.
 const (
 	MaxValues = 64
 	maxTexts  = 16
-	// maxBatteries find room beyond MaxValues, since alerts depend on them.
+	// maxBatteries is how many battery values find room beyond MaxValues, since alerts depend on
+	// them.
 	maxBatteries = 4
 )
 
 // Kind is the type of a value.
 type Kind uint8
 
-// The kinds. None is of a value that is null, or cannot be read.
+// The kinds of values. None is the kind of a value that is null or cannot be read.
 const (
 	None Kind = iota
 	Number
@@ -35,13 +36,13 @@ const (
 
 // Value is what a sensor reports under a name, or what is sent to it.
 type Value struct {
-	// Text is that of a text, or the sensor's own word for a boolean.
+	// Text is the value of a text, or the sensor's own word for a boolean.
 	Text   string
 	Number float64
 	Kind   Kind
 }
 
-// Bool is a boolean that the sensor calls word, or else true or false.
+// Bool returns a boolean. word is what the sensor calls it, or empty for true or false.
 func Bool(b bool, word string) Value {
 	if b {
 		return Value{Kind: Boolean, Number: 1, Text: word}
@@ -49,7 +50,7 @@ func Bool(b bool, word string) Value {
 	return Value{Kind: Boolean, Text: word}
 }
 
-// Parse reads a number as JSON writes it, true or false. All else is a text.
+// Parse reads true, false, or a number as JSON writes it. Anything else is a text.
 func Parse(text string) Value {
 	if text == "true" || text == "false" {
 		return Bool(text == "true", "")
@@ -60,7 +61,7 @@ func Parse(text string) Value {
 	return Value{Kind: Text, Text: text}
 }
 
-// String is the value as people type it.
+// String returns the value as people type it.
 func (v Value) String() string {
 	switch v.Kind {
 	case Number:
@@ -74,24 +75,28 @@ func (v Value) String() string {
 
 func (v Value) isSeries() bool { return v.Kind == Number || v.Kind == Boolean }
 
-// value is the last Value of a name.
+// value is the last Value that was reported under a name, with what is known about it.
 type value struct {
 	Value
 	name, unit string
 	history    history
-	// reported is 0 where only a retained message had it.
-	reported seconds
-	// until is how long it holds, and 0 once it has ended. resets is when it turns false, or 0.
-	until, resets seconds
-	attendance
+	// reportedAt is when a live message last had the value. It is 0 if only a retained message had
+	// it.
+	reportedAt unixSeconds
+	// validUntil is when the value expires, and 0 once it has. resetsAt is when a boolean turns
+	// false, or 0.
+	validUntil, resetsAt unixSeconds
+	regularity
 	battery Battery
-	// drained tells that it is the charge of a battery that is low.
+	// drained means that the value is the charge of a battery that is low.
 	drained bool
 }
 
-// omissions count the names that found no room. Names that share a bit count once.
+// omissions counts the names that found no room, as a set of 1,024 bits. Names that hash to the
+// same bit count once.
 type omissions [16]uint64
 
+// omit records that a name has found no room.
 func (s *Sensor) omit(name string) {
 	if s.omitted == nil {
 		s.omitted = &omissions{}
@@ -120,30 +125,36 @@ func (s *Sensor) value(name string) *value {
 	return nil
 }
 
-// addValue returns nil where there is no room. A name that has been unused for a day makes room.
+// addValue adds an empty value, and returns nil if there is no room or the name is not valid. A
+// value that has not been reported for a day is dropped to make room.
 func (s *Sensor) addValue(name string, isSeries, isBattery bool) *value {
-	room, now := MaxValues, at(time.Now())
+	room := MaxValues
+	now := toSeconds(time.Now())
 	if !isSeries {
 		room = maxTexts
 	} else if isBattery {
 		room += maxBatteries
 	}
-	alike, stale := 0, -1
+	sameKind := 0
+	stale := -1
 	for i := range s.values {
 		if v := &s.values[i]; v.isSeries() == isSeries {
-			alike++
-			if now.since(v.reported) > unlearnt {
+			sameKind++
+			if now.since(v.reportedAt) > defaultSilenceLimit {
 				stale = i
 			}
 		}
 	}
-	if full := alike >= room || len(s.values) >= MaxValues+maxTexts; !validName(name) || full && stale < 0 {
+	full := sameKind >= room || len(s.values) >= MaxValues+maxTexts
+	if !validName(name) || (full && stale < 0) {
 		if isSeries {
 			s.omit(name)
 		}
 		return nil
-	} else if full {
-		s.values, s.omitted = slices.Delete(s.values, stale, stale+1), nil
+	}
+	if full {
+		s.values = slices.Delete(s.values, stale, stale+1)
+		s.omitted = nil
 	}
 	grown := make([]value, 0, len(s.values)+1) // append would leave up to half of it unused for good
 	s.values = append(append(grown, s.values...), value{name: strings.Clone(name)})
@@ -153,29 +164,29 @@ func (s *Sensor) addValue(name string, isSeries, isBattery bool) *value {
 // Meaning is what a dialect knows about a value.
 type Meaning struct {
 	Unit string
-	// Expiry is how long the value holds by the sensor's own word, or 0.
+	// Expiry is how long the sensor says that the value is valid, or 0.
 	Expiry time.Duration
 	// OffDelay is how long a boolean stays true, or 0 if the sensor reports its end.
 	OffDelay time.Duration
 	Battery  Battery
 }
 
-// Report takes a value, which is also the report of a setting of that name. One that is not live
-// never becomes a series.
+// Report records a value, which also counts as the report of a setting with that name. A value that
+// is not live never becomes a series.
 func (s *Sensor) Report(name string, v Value, live bool, m Meaning) {
 	isSetting := s.ReportSetting(name, v, live)
 	kept := s.value(name)
-	if (v.Kind == Number || v.Kind == Text) && NamesSecret(name) {
+	if (v.Kind == Number || v.Kind == Text) && IsSecretName(name) {
 		return
 	}
 	if kept == nil && v.Kind != None {
 		kept = s.addValue(name, v.isSeries(), m.Battery != NoBattery)
 	}
-	if kept == nil || !live && kept.reported != 0 {
+	if kept == nil || (!live && kept.reportedAt != 0) {
 		return
 	}
 	if v.Text == kept.Text {
-		v.Text = kept.Text // which is no part of a payload, and so does not keep one in memory
+		v.Text = kept.Text // v.Text is a slice of the payload, and would keep all of that in memory
 	} else {
 		v.Text = strings.Clone(kind.Text(v.Text))
 	}
@@ -187,22 +198,24 @@ func (s *Sensor) Report(name string, v Value, live bool, m Meaning) {
 	if !live {
 		return
 	}
-	now := at(time.Now())
-	if kept.reported == 0 {
+	now := toSeconds(time.Now())
+	if kept.reportedAt == 0 {
 		kept.history.resume(s.usual, name, now)
-		s.news(kind.Urgent)
+		s.markChanged(kind.Urgent)
 	}
-	if v.Kind == Number && !isSetting && kept.history.add(name, v.Number, before, now) {
-		s.changed()
+	if v.Kind == Number && !isSetting {
+		if unusualChanged := kept.history.add(name, v.Number, before, now); unusualChanged {
+			s.notifyChanged()
+		}
 	}
-	if m.OffDelay > 0 && v.Number != before { // or it could be reset before it is read
-		s.news(kind.Urgent)
+	if m.OffDelay > 0 && v.Number != before { // otherwise it could be reset before it is read
+		s.markChanged(kind.Urgent)
 	}
 	s.renew(kept, m, now)
-	kept.noteBattery(m.Battery)
+	kept.updateBattery(m.Battery)
 }
 
-// Last is the value that was last reported under a name.
+// Last returns the value that was last reported under a name.
 func (s *Sensor) Last(name string) Value {
 	if v := s.value(name); v != nil {
 		return v.Value
@@ -210,7 +223,7 @@ func (s *Sensor) Last(name string) Value {
 	return Value{}
 }
 
-// Drop forgets the values that the sensor no longer has.
+// Drop forgets the values that which selects, because the sensor no longer has them.
 func (s *Sensor) Drop(which func(name string) bool) {
 	s.values = slices.DeleteFunc(s.values, func(v value) bool { return which(v.name) })
 }
