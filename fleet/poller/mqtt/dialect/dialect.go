@@ -20,17 +20,17 @@ import (
 	"warren/fleet/series"
 )
 
-// Dialect is one way in which sensors speak.
+// Dialect is one convention for the topics and payloads of sensors.
 type Dialect interface {
-	// Name is as in inventories.
+	// Name returns the dialect's name as inventories have it.
 	Name() string
-	// Start is called for each connection, and follows the topics on which sensors are found.
+	// Start is called for each connection. It subscribes to the topics on which sensors are found.
 	Start()
-	// Receive tells whether the topic is one of the dialect's.
+	// Receive reads a message, and returns whether its topic belongs to the dialect.
 	Receive(m client.Message) bool
-	// Set words the change of some settings.
+	// Set builds the command that changes some settings.
 	Set(s *sensor.Sensor, wishes []Wish) (Command, error)
-	// Update words the command to install a version. url may be empty.
+	// Update builds the command that installs a version. url may be empty.
 	Update(s *sensor.Sensor, version, url string) (Command, error)
 }
 
@@ -40,32 +40,36 @@ type Wish struct{ Name, Text string }
 // Publication is a message to send.
 type Publication struct {
 	Topic, Payload string
-	// Retain asks the broker to keep it for the device's next connection.
+	// Retain asks the broker to keep the message for the device's next connection.
 	Retain bool
 }
 
-// Command is sent in order. Only the last message of an update starts it.
+// Command is a list of messages that are sent in order. In an update, only the last message starts
+// the installation.
 type Command struct {
 	Messages []Publication
-	// Confirmed tells that the sensor answers when it gets the command.
+	// Confirmed means that the sensor answers when it gets the command.
 	Confirmed bool
 }
 
-func command(topic, payload string) Command {
+// singleCommand returns a command of one message.
+func singleCommand(topic, payload string) Command {
 	return Command{Messages: []Publication{{Topic: topic, Payload: payload}}}
 }
 
 var (
-	// ErrUndiscovered is of a sensor that only a controller has told of, so that its topics are not known.
+	// ErrUndiscovered means that a sensor is known only from a controller, so that its topics are
+	// not known.
 	ErrUndiscovered = errors.New("the sensor has not announced itself to this poller")
-	// ErrNoUpdate is of a sensor whose dialect has no command for that.
+	// ErrNoUpdate means that the sensor's dialect has no command for updates.
 	ErrNoUpdate = errors.New("the sensor has no known command for updates; give the source one with warren sources set --update-topic and --update-payload")
 )
 
-// notSentToMany begins the error of a command that would reach the wrong device. What to do follows.
-const notSentToMany = "nothing was sent, since another device would obey the command too; "
+// notSentAmbiguous begins the error for a command that would also reach another device. The caller
+// appends what to do.
+const notSentAmbiguous = "nothing was sent, since another device would obey the command too; "
 
-// removeFrom takes a device off the list of a key, and drops a list that is then empty.
+// removeFrom takes a device off the list for a key, and deletes the key if the list is then empty.
 func removeFrom[T comparable](lists map[string][]T, key string, device T) {
 	lists[key] = slices.DeleteFunc(lists[key], func(other T) bool { return other == device })
 	if len(lists[key]) == 0 {
@@ -73,8 +77,9 @@ func removeFrom[T comparable](lists map[string][]T, key string, device T) {
 	}
 }
 
-// parseJSON gives a result that does not exist for what is not JSON, or is nested beyond reason.
-// It overlooks what firmware in C does to an object: a NUL at its end, and nan or inf for null.
+// parseJSON parses a payload. The result does not exist if the payload is not JSON or is nested too
+// deeply. It tolerates two habits of firmware written in C: a NUL after an object, and nan or inf
+// in place of null.
 func parseJSON(payload string) gjson.Result {
 	if json.Valid([]byte(payload)) {
 		return gjson.Parse(payload)
@@ -95,7 +100,7 @@ func parseJSON(payload string) gjson.Result {
 	return gjson.Parse(payload)
 }
 
-// valueOf is None for null, an object and an array.
+// valueOf converts a JSON value. It returns None for null, an object and an array.
 func valueOf(r gjson.Result) sensor.Value {
 	switch {
 	case r.Type == gjson.Number && !math.IsInf(r.Num, 0):
@@ -108,7 +113,8 @@ func valueOf(r gjson.Result) sensor.Value {
 	return sensor.Value{}
 }
 
-// textOf is a string, or a number or boolean as it is written, so that 1.10 is not 1.1.
+// textOf returns a string, or a number or boolean as it is written, so that the version 1.10 does
+// not become 1.1.
 func textOf(r gjson.Result) string {
 	switch r.Type {
 	case gjson.String:
@@ -120,7 +126,8 @@ func textOf(r gjson.Result) string {
 	}
 }
 
-// shortText is textOf for what a dialect keeps. It is empty where that would be unreasonably long.
+// shortText is textOf for text that a dialect keeps. It returns a copy, which does not keep the
+// payload in memory, and "" for a text over 1 KiB.
 func shortText(r gjson.Result) string {
 	if len(r.Raw) > 1024 {
 		return ""
@@ -128,13 +135,13 @@ func shortText(r gjson.Result) string {
 	return strings.Clone(textOf(r))
 }
 
-// texts are the first elements of a list, or the one value that stands in its place.
-func texts(list gjson.Result) (out []string) {
+// texts returns the first 256 elements of a list as texts. A single value counts as a list of one.
+func texts(list gjson.Result) (elements []string) {
 	list.ForEach(func(_, r gjson.Result) bool {
-		out = append(out, shortText(r))
-		return len(out) < 256
+		elements = append(elements, shortText(r))
+		return len(elements) < 256
 	})
-	return out
+	return elements
 }
 
 // jsonOf writes a value as JSON.
@@ -145,16 +152,17 @@ func jsonOf(v sensor.Value) string {
 	return v.String()
 }
 
-// toggle reads a text that is one of two words as a boolean.
-func toggle(v sensor.Value, on, off string) sensor.Value {
+// wordsToBool turns a text that is one of the words on and off into a boolean. It returns any other
+// value unchanged.
+func wordsToBool(v sensor.Value, on, off string) sensor.Value {
 	if v.Kind == sensor.Text && (v.Text == on || v.Text == off) && v.Text != "" {
 		return sensor.Bool(v.Text == on, v.Text)
 	}
 	return v
 }
 
-// flatten calls take for each value within r, down to three levels. Its name is the path in lower
-// case, with _ between the parts.
+// flatten calls take for each value within r, down to three levels. A value's name is its path in
+// lower case, with _ between the parts, after the given name.
 func flatten(name string, r gjson.Result, take func(name string, v sensor.Value)) {
 	var walk func(string, gjson.Result, int)
 	walk = func(name string, r gjson.Result, depth int) {
@@ -170,7 +178,7 @@ func flatten(name string, r gjson.Result, take func(name string, v sensor.Value)
 	walk(name, r, 3)
 }
 
-// macOf gives the form "00:11:22:aa:bb:cc" of a MAC address, and "" for anything else.
+// macOf returns a MAC address in the form "00:11:22:aa:bb:cc", and "" for any other text.
 func macOf(text string) string {
 	b, err := hex.DecodeString(strings.NewReplacer(":", "", "-", "").Replace(text))
 	if err != nil || len(b) != 6 {
@@ -179,10 +187,10 @@ func macOf(text string) string {
 	return net.HardwareAddr(b).String()
 }
 
-// digest tells whether a payload is that of an earlier message.
+// digest hashes a payload, so that it can be compared with a later one without being kept.
 func digest(payload string) uint64 {
 	sum := fnv.New64a()
-	_, _ = io.WriteString(sum, payload) // a hash takes all
+	_, _ = io.WriteString(sum, payload) // writing to a hash never fails
 	return sum.Sum64()
 }
 
@@ -192,8 +200,9 @@ func cutLast(topic string) (rest, last string) {
 	return topic[:max(i, 0)], topic[i+1:]
 }
 
-// onlyNewest refuses what a sensor that can only install its newest version would not do.
-func onlyNewest(offered, version, url string) error {
+// checkOfferedVersion is for sensors that can only install the version that they are offered. It
+// refuses a URL, and any other version.
+func checkOfferedVersion(offered, version, url string) error {
 	if url != "" {
 		return errors.New("the sensor fetches its firmware by itself, and takes no address; leave out --url")
 	}
@@ -203,17 +212,18 @@ func onlyNewest(offered, version, url string) error {
 	return nil
 }
 
-// quote makes a JSON string.
+// quote returns text as a JSON string.
 func quote(text string) string {
 	var b strings.Builder
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false) // small parsers leave \u0026 in a URL as it is
-	_ = e.Encode(text)     // a string always can be
+	_ = e.Encode(text)     // encoding a string never fails
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// object makes a JSON object of names, each followed by its value in JSON.
-func object(members ...string) string {
+// jsonObject builds a JSON object. members alternates between names and values, which are JSON
+// already.
+func jsonObject(members ...string) string {
 	var parts []string
 	for i := 0; i < len(members); i += 2 {
 		parts = append(parts, quote(members[i])+":"+members[i+1])

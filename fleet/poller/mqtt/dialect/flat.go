@@ -15,7 +15,8 @@ import (
 	"warren/fleet/poller/mqtt/sensor"
 )
 
-// Flat reads one JSON object for each message, on topics that the source names.
+// Flat is the dialect of sensors that send one flat JSON object in each message, on topics that the
+// source names.
 //
 // A sensor's key is its topic up to its name. So sensors/+/state and sensors/+/info are two topics
 // of one sensor, while hall/+ and yard/+ can have two sensors of one name.
@@ -24,33 +25,36 @@ type Flat struct {
 	// Patterns, SetTopic and UpdateTopic each have one level +, which is the sensor's name.
 	Patterns              []string
 	SetTopic, UpdateTopic string
-	// UpdatePayload may have {version} and {url}.
+	// UpdatePayload may contain the placeholders {version} and {url}.
 	UpdatePayload string
-	// Awake tells that the sensors stay connected.
+	// Awake means that the sensors stay connected.
 	Awake bool
 }
 
-const flatKey = "json:"
+const flatKeyPrefix = "json:"
 
-// Name is that of Dialect.
+// Name implements Dialect.
 func (*Flat) Name() string { return "json" }
 
-// Start is that of Dialect.
+// Start implements Dialect.
 func (f *Flat) Start() { f.Hub.follow(f.Patterns...) }
 
-// Key is that of the sensor which publishes on a topic, or empty.
+// Key returns the key of the sensor that publishes on a topic, or "" if the topic matches no
+// pattern.
 func (f *Flat) Key(topic string) string {
 	for _, pattern := range f.Patterns {
 		if client.Match(pattern, topic) {
-			return flatKey + topic[:len(topic)-(len(pattern)-strings.Index(pattern, "+")-1)]
+			afterName := len(pattern) - strings.Index(pattern, "+") - 1
+			return flatKeyPrefix + topic[:len(topic)-afterName]
 		}
 	}
 	return ""
 }
 
-func flatName(key string) string { return key[max(strings.LastIndex(key, "/")+1, len(flatKey)):] }
+// flatName returns the sensor's name, which is the last level of its key.
+func flatName(key string) string { return key[max(strings.LastIndex(key, "/")+1, len(flatKeyPrefix)):] }
 
-// Receive is that of Dialect.
+// Receive implements Dialect.
 func (f *Flat) Receive(m client.Message) bool {
 	key := f.Key(m.Topic)
 	if key == "" {
@@ -58,7 +62,7 @@ func (f *Flat) Receive(m client.Message) bool {
 	}
 	state := parseJSON(m.Payload)
 	switch {
-	case m.Payload == "": // which only deletes a retained message
+	case m.Payload == "": // an empty payload only deletes a retained message
 		return true
 	case !state.IsObject():
 		f.Hub.Ignore("is not a JSON object", m.Topic)
@@ -67,7 +71,7 @@ func (f *Flat) Receive(m client.Message) bool {
 		f.Hub.Ignore("has an empty name", m.Topic)
 		return true
 	}
-	live := f.Hub.isLive(key, m)
+	live := f.Hub.trackLive(key, m)
 	s := f.claim(key, live)
 	if s == nil {
 		return true
@@ -84,7 +88,7 @@ func (f *Flat) Receive(m client.Message) bool {
 			if v.Type == gjson.JSON {
 				f.Hub.Ignore("has a nested object or array, which is left out", m.Topic)
 			}
-			report(s, name.Str, valueOf(v), live, sensor.Meaning{})
+			reportValue(s, name.Str, valueOf(v), live, sensor.Meaning{})
 		}
 		return true
 	})
@@ -104,22 +108,23 @@ func (f *Flat) claim(key string, live bool) *sensor.Sensor {
 	return s
 }
 
-// Recall takes what a controller knows of a sensor of any dialect. A flat sensor announces nothing,
-// so its dialect and name follow from its key, whatever the controller says.
+// Recall takes in what a controller knows of a sensor of any dialect. A flat sensor announces
+// nothing, so its dialect and name follow from its key, whatever the controller says.
 func (f *Flat) Recall(known *agentlessv1.KnownDevice) {
 	f.Hub.Recall(known)
-	if key := known.GetInventory().GetOrigin().GetKey(); strings.HasPrefix(key, flatKey) && f.Hub.Get(key) != nil {
+	if key := known.GetInventory().GetOrigin().GetKey(); strings.HasPrefix(key, flatKeyPrefix) && f.Hub.Get(key) != nil {
 		f.claim(key, false)
 	}
 }
 
-// report takes a value, and knows the usual names of those about a battery.
-func report(s *sensor.Sensor, name string, v sensor.Value, live bool, m sensor.Meaning) {
+// reportValue is Sensor.Report, and also recognises the usual names of values about a battery.
+func reportValue(s *sensor.Sensor, name string, v sensor.Value, live bool, m sensor.Meaning) {
 	m.Battery = batteryOf(name, v, m.Unit)
 	s.Report(name, v, live, m)
 }
 
-// batteryOf also knows further batteries, such as battery_2, and battery_l2 of a Zigbee endpoint.
+// batteryOf says by its name and unit whether a value is about a battery. It also recognises
+// further batteries, such as battery_2, and battery_l2 of a Zigbee endpoint.
 func batteryOf(name string, v sensor.Value, unit string) sensor.Battery {
 	if !strings.Contains(name, "battery") {
 		return sensor.NoBattery
@@ -136,33 +141,37 @@ func batteryOf(name string, v sensor.Value, unit string) sensor.Battery {
 	return sensor.NoBattery
 }
 
-// Set is that of Dialect. Any setting is taken, since these sensors declare none.
+// Set implements Dialect. It accepts any setting, since these sensors declare none.
 func (f *Flat) Set(s *sensor.Sensor, wishes []Wish) (Command, error) {
 	pattern := f.SetTopic
 	if pattern == "" {
 		i := slices.IndexFunc(f.Patterns, func(p string) bool {
-			return flatKey+p[:strings.Index(p, "+")]+flatName(s.Key()) == s.Key()
+			return flatKeyPrefix+p[:strings.Index(p, "+")]+flatName(s.Key()) == s.Key()
 		})
 		if i < 0 {
 			return Command{}, fmt.Errorf("no --topic of the source matches %q any more; add one, or forget the sensor", s.Key())
 		}
-		if pattern = f.Patterns[i]; !strings.HasSuffix(pattern, "+") {
+		pattern = f.Patterns[i]
+		if !strings.HasSuffix(pattern, "+") {
 			pattern = pattern[:strings.LastIndex(pattern, "/")]
 		}
 		pattern += "/set"
 	}
 	var members []string
 	for _, w := range wishes {
-		// A text stays one where it looks like a number, if the sensor reports it as a text.
-		if !json.Valid([]byte(w.Text)) || gjson.Parse(w.Text).Type != gjson.String && s.Last(w.Name).Kind == sensor.Text {
+		// A value that looks like a number is still sent as a string if the sensor reports it as one.
+		isString := gjson.Parse(w.Text).Type == gjson.String
+		reportedAsText := s.Last(w.Name).Kind == sensor.Text
+		if !json.Valid([]byte(w.Text)) || (!isString && reportedAsText) {
 			w.Text = quote(w.Text)
 		}
 		members = append(members, w.Name, w.Text)
 	}
-	return f.command(s, "set-topic", pattern, object(members...))
+	return f.commandOn(s, "set-topic", pattern, jsonObject(members...))
 }
 
-// Update is that of Dialect. It also serves sensors of other dialects that have no command.
+// Update implements Dialect. It also serves sensors of other dialects that have no command for
+// updates.
 func (f *Flat) Update(s *sensor.Sensor, version, url string) (Command, error) {
 	switch hasURL := strings.Contains(f.UpdatePayload, "{url}"); {
 	case f.UpdateTopic == "" || f.UpdatePayload == "":
@@ -172,23 +181,27 @@ func (f *Flat) Update(s *sensor.Sensor, version, url string) (Command, error) {
 	case !hasURL && url != "":
 		return Command{}, fmt.Errorf("the source's --update-payload has no {url} for %.60q; add that, or leave out --url", url)
 	}
-	return f.command(s, "update-topic", f.UpdateTopic, fill(f.UpdatePayload, version, url))
+	return f.commandOn(s, "update-topic", f.UpdateTopic, fillPlaceholders(f.UpdatePayload, version, url))
 }
 
-// fill replaces the placeholders. In JSON their values are always strings, with or without quotes
-// around the placeholder.
-func fill(payload, version, url string) string {
-	if !json.Valid([]byte(strings.NewReplacer("{version}", "0", "{url}", "0").Replace(payload))) || !strings.Contains(payload, `"`) {
+// fillPlaceholders replaces {version} and {url} in a payload. In JSON their values always become
+// strings, with or without quotes around the placeholder.
+func fillPlaceholders(payload, version, url string) string {
+	withNumbers := strings.NewReplacer("{version}", "0", "{url}", "0").Replace(payload)
+	if isJSON := json.Valid([]byte(withNumbers)) && strings.Contains(payload, `"`); !isJSON {
 		return strings.NewReplacer("{version}", version, "{url}", url).Replace(payload)
 	}
 	var b strings.Builder
 	for inString := false; payload != ""; {
-		n, value := 1, ""
+		n := 1 // how many bytes of payload this round consumes
+		value := ""
 		switch {
 		case strings.HasPrefix(payload, "{version}"):
-			n, value = len("{version}"), quote(version)
+			n = len("{version}")
+			value = quote(version)
 		case strings.HasPrefix(payload, "{url}"):
-			n, value = len("{url}"), quote(url)
+			n = len("{url}")
+			value = quote(url)
 		case payload[0] == '\\':
 			n = 2
 		case payload[0] == '"':
@@ -204,9 +217,11 @@ func fill(payload, version, url string) string {
 	return b.String()
 }
 
-func (f *Flat) command(s *sensor.Sensor, option, pattern, payload string) (Command, error) {
+// commandOn builds a command on the topic that a pattern gives for a sensor. option is the source's
+// option that errors name.
+func (f *Flat) commandOn(s *sensor.Sensor, option, pattern, payload string) (Command, error) {
 	name := s.Fact(sensor.Name)
-	if strings.HasPrefix(s.Key(), flatKey) {
+	if strings.HasPrefix(s.Key(), flatKeyPrefix) {
 		name = flatName(s.Key())
 	}
 	topic := strings.Replace(pattern, "+", name, 1)
@@ -216,21 +231,21 @@ func (f *Flat) command(s *sensor.Sensor, option, pattern, payload string) (Comma
 	case f.Key(topic) != "":
 		return Command{}, fmt.Errorf("a command on %q would be read as a sensor's state; give the source another --%s", topic, option)
 	case f.reachesOthers(s, option, topic):
-		return Command{}, errors.New(notSentToMany + "rename one of them, since --" + option + " tells them apart only by name, or forget one that is gone")
+		return Command{}, errors.New(notSentAmbiguous + "rename one of them, since --" + option + " tells them apart only by name, or forget one that is gone")
 	}
-	return command(topic, payload), nil
+	return singleCommand(topic, payload), nil
 }
 
-// reachesOthers tells whether another sensor of the same name takes commands on a topic too. A
-// topic below a flat sensor's own is meant for that one.
+// reachesOthers reports whether another sensor of the same name takes commands on a topic too. A
+// topic below a flat sensor's own topic is meant only for that sensor.
 func (f *Flat) reachesOthers(s *sensor.Sensor, option, topic string) bool {
-	own, flat := strings.CutPrefix(s.Key(), flatKey)
-	if !s.HasNamesake() || flat && strings.HasPrefix(topic, own+"/") {
+	own, flat := strings.CutPrefix(s.Key(), flatKeyPrefix)
+	if !s.HasNamesake() || (flat && strings.HasPrefix(topic, own+"/")) {
 		return false
 	}
 	return option == "update-topic" || slices.ContainsFunc(f.Patterns, func(pattern string) bool {
 		above, _, _ := strings.Cut(pattern, "+")
-		key := flatKey + above + flatName(s.Key())
+		key := flatKeyPrefix + above + flatName(s.Key())
 		return key != s.Key() && f.Hub.Get(key) != nil
 	})
 }

@@ -10,28 +10,30 @@ import (
 	"warren/fleet/poller/mqtt/sensor"
 )
 
-// identity is what a description says of its device beside the first identifier. Programs that
-// run on several machines often give all of them the same first one.
+// identity is what a description says about its device beside the first identifier. Programs that
+// run on several machines often give all of them the same first identifier.
 type identity struct {
 	name, mac string
-	// others are its further identifiers, sorted.
+	// others are the device's further identifiers, sorted.
 	others []string
 }
 
-// contradicts tells that two descriptions with one first identifier are of different devices.
-// Neither a new name nor a new address is enough for that.
+// contradicts reports whether two descriptions with the same first identifier are of different
+// devices. Neither a new name alone nor a new address alone is enough for that.
 func (a identity) contradicts(b identity) bool {
 	if a.name != "" && a.name == b.name {
 		return false
 	}
-	exceeds := func(x, y []string) bool {
+	hasExtra := func(x, y []string) bool {
 		return slices.ContainsFunc(x, func(id string) bool { return !slices.Contains(y, id) })
 	}
-	return a.mac != "" && b.mac != "" && a.mac != b.mac || exceeds(a.others, b.others) && exceeds(b.others, a.others)
+	otherMAC := a.mac != "" && b.mac != "" && a.mac != b.mac
+	otherIDs := hasExtra(a.others, b.others) && hasExtra(b.others, a.others)
+	return otherMAC || otherIDs
 }
 
-// complete adds what a further description of the same device says.
-func (a *identity) complete(b identity) {
+// merge adds what a further description of the same device says.
+func (a *identity) merge(b identity) {
 	a.name = cmp.Or(b.name, a.name)
 	a.mac = cmp.Or(b.mac, a.mac)
 	if len(b.others) >= len(a.others) {
@@ -39,14 +41,15 @@ func (a *identity) complete(b identity) {
 	}
 }
 
-// distinctKey is the key of a device that shares its first identifier. It does not depend on
-// which of them was described first, so all pollers agree.
+// distinctKey returns the key for a device that shares its first identifier with others. It does
+// not depend on which of them was described first, so all pollers agree.
 func (d *discovered) distinctKey() string {
 	return fmt.Sprintf("%s#%016x", d.family, digest(d.identity.mac+"\n"+strings.Join(d.identity.others, "\n")))
 }
 
-// member finds the device of a description among those with its first identifier, or returns nil.
-func (h *homeAssistant) member(family string, id identity, topic string) (found *discovered) {
+// findInFamily finds the device of a description among the devices with its first identifier, or
+// returns nil.
+func (h *homeAssistant) findInFamily(family string, id identity, topic string) (found *discovered) {
 	if was := h.configs[topic].device; was != nil && was.family == family {
 		return was
 	}
@@ -61,15 +64,17 @@ func (h *homeAssistant) member(family string, id identity, topic string) (found 
 	return found
 }
 
-// enter adds a new device. One that had the first identifier to itself gets its distinct key.
-func (h *homeAssistant) enter(d *discovered, live bool) {
+// addDevice adds a new device. If another device has had the same first identifier to itself, that
+// device moves to its distinct key.
+func (h *homeAssistant) addDevice(d *discovered, live bool) {
 	if first := h.byKey[d.family]; first != nil {
 		earlier := h.hub.Get(first.key)
 		delete(h.byKey, first.key)
 		h.hub.Remove(first.key)
 		first.key = first.distinctKey()
 		h.byKey[first.key] = first
-		// Among retained descriptions it is chance which one came first.
+		// Among retained descriptions it is chance which one came first, so the desired settings
+		// move only for a live one.
 		if s := h.claim(first, live); s != nil && earlier != nil && live {
 			s.Inherit(earlier)
 		}
@@ -78,24 +83,27 @@ func (h *homeAssistant) enter(d *discovered, live bool) {
 	h.families[d.family] = append(h.families[d.family], d)
 }
 
-// nameEntities gives each entity a name that only those with the same value and command share.
+// nameEntities gives each entity a name that it shares only with entities that have the same value
+// and command. Where names clash, it tries longer and longer ones.
 func (d *discovered) nameEntities() {
 	for _, e := range d.entities {
-		e.name = e.wanted
-		if d.has(func(other *entity) bool {
-			return other.wanted == e.wanted && other.id != e.id && (other.state != e.state || e.command != "" && other.command != "")
-		}) {
+		e.name = e.preferredName
+		clashes := d.hasEntity(func(other *entity) bool {
+			bothHaveCommands := e.command != "" && other.command != ""
+			return other.preferredName == e.preferredName && other.id != e.id && (other.state != e.state || bothHaveCommands)
+		})
+		if clashes {
 			e.name = e.id
 		}
 	}
 	for _, longer := range []func(*entity) string{
 		func(e *entity) string { return slug(e.node + "_" + e.id) },
 		func(e *entity) string { return slug(e.platform + "_" + e.id) },
-		func(e *entity) string { return fmt.Sprintf("%s_%06x", e.id, digest(e.config+e.rawID)>>40) },
+		func(e *entity) string { return fmt.Sprintf("%s_%06x", e.id, digest(e.configTopic+e.rawID)>>40) },
 	} {
 		var clashing []*entity
 		for _, e := range d.entities {
-			if d.has(e.givesWayTo) {
+			if d.hasEntity(e.givesWayTo) {
 				clashing = append(clashing, e)
 			}
 		}
@@ -108,7 +116,8 @@ func (d *discovered) nameEntities() {
 	}
 }
 
-// givesWayTo tells that e needs another name because of other. A setting keeps its name beside a value.
+// givesWayTo reports whether e needs another name because of other. If a setting and a value clash,
+// the setting keeps its name.
 func (e *entity) givesWayTo(other *entity) bool {
 	if e == other || e.name != other.name || !e.isValueOrSetting() || !other.isValueOrSetting() {
 		return false
@@ -116,14 +125,15 @@ func (e *entity) givesWayTo(other *entity) bool {
 	if e.command != "" {
 		return other.command != "" && (e.command != other.command || e.commandTemplate != other.commandTemplate || e.on != other.on || e.state != other.state)
 	}
-	return e.state != other.state || other.command == "" && e.control.On != other.control.On
+	return e.state != other.state || (other.command == "" && e.control.On != other.control.On)
 }
 
 func (e *entity) isValueOrSetting() bool {
-	return e.platform != "update" && (e.command != "" || e.state.topic != "" && e.state.template != nil)
+	hasValue := e.state.topic != "" && e.state.template != nil
+	return e.platform != "update" && (e.command != "" || hasValue)
 }
 
-// routeCommands notes on which topics a device takes commands.
+// routeCommands lists a device in byCommand under the topics on which it takes commands.
 func (h *homeAssistant) routeCommands(d *discovered) {
 	for _, topic := range d.commands {
 		removeFrom(h.byCommand, topic, d)
@@ -137,14 +147,17 @@ func (h *homeAssistant) routeCommands(d *discovered) {
 	}
 }
 
-// address words the command of an entity, and refuses one that another device would obey too.
-// The devices behind a gateway often share a topic, and have payloads of their own.
-func (h *homeAssistant) address(d *discovered, e *entity, v sensor.Value) (Publication, error) {
-	payload := e.word(v, h.placeholder)
-	obeys := func(other *entity) bool { return other.command == e.command && other.word(v, h.placeholder) == payload }
+// commandFor builds the message that sets an entity to v. It refuses one that another device would
+// obey too. It compares the payloads, since the devices behind a gateway often share a topic and
+// differ only in those.
+func (h *homeAssistant) commandFor(d *discovered, e *entity, v sensor.Value) (Publication, error) {
+	payload := e.commandPayload(v, h.placeholder)
+	obeys := func(other *entity) bool {
+		return other.command == e.command && other.commandPayload(v, h.placeholder) == payload
+	}
 	for _, other := range h.byCommand[e.command] {
-		if other != d && other.has(obeys) {
-			return Publication{}, errors.New(notSentToMany + "give each a command_topic of its own, or delete the retained description of one that is gone")
+		if other != d && other.hasEntity(obeys) {
+			return Publication{}, errors.New(notSentAmbiguous + "give each a command_topic of its own, or delete the retained description of one that is gone")
 		}
 	}
 	// A retained command to install would be obeyed again at each start.

@@ -7,14 +7,16 @@ import (
 )
 
 const (
-	// A DS18B20 gives powerOnCelsius when it has lost power before it could measure, and common
-	// drivers give unreadCelsius when it does not answer.
-	powerOnCelsius, unreadCelsius = 85, -127
-	// maxStep is how near the previous value has to be for either to be a temperature, in kelvins.
+	// powerOnCelsius is what a DS18B20 gives when it has lost power before it could measure.
+	powerOnCelsius = 85
+	// unreadCelsius is what common drivers give when the thermometer does not answer.
+	unreadCelsius = -127
+	// maxStep is how near the previous value has to be, in kelvins, for one of these codes to count
+	// as a real temperature.
 	maxStep = 10
 )
 
-// oneWireValue is no value for the error code of a 1-Wire thermometer, and otherwise v.
+// oneWireValue returns None if v is an error code of a 1-Wire thermometer, and otherwise v.
 func oneWireValue(s *sensor.Sensor, name string, v sensor.Value, fahrenheit bool) sensor.Value {
 	celsius := func(v sensor.Value) float64 {
 		if fahrenheit {
@@ -24,7 +26,8 @@ func oneWireValue(s *sensor.Sensor, name string, v sensor.Value, fahrenheit bool
 	}
 	near := func(other, margin float64) bool { return math.Abs(celsius(v)-other) <= margin }
 	const rounding = 0.001
-	if v.Kind != sensor.Number || !near(powerOnCelsius, rounding) && !near(unreadCelsius, rounding) {
+	isCode := near(powerOnCelsius, rounding) || near(unreadCelsius, rounding)
+	if v.Kind != sensor.Number || !isCode {
 		return v
 	}
 	if last := s.Last(name); last.Kind == sensor.Number && near(celsius(last), maxStep) {

@@ -14,14 +14,15 @@ import (
 	"warren/fleet/poller/mqtt/sensor"
 )
 
-const shellyKey = "shelly:"
+const shellyKeyPrefix = "shelly:"
 
-// announceEvery is how often all devices are asked to announce themselves at most. They do so by
-// themselves when they connect, and a broker may hang up on a user who is not allowed to ask.
+// announceEvery is the least time between two requests that all devices announce themselves. They
+// do so by themselves when they connect, and a broker may hang up on a user who is not allowed to
+// ask.
 const announceEvery = 10 * time.Minute
 
-// Shelly reads the first generation, which has a topic for each value, and the later ones, which
-// speak JSON-RPC. A sensor's key is its ID.
+// Shelly returns the dialect of Shelly devices. It reads the first generation, which has a topic
+// for each value, and the later ones, which speak JSON-RPC. A sensor's key is its ID.
 //
 // It publishes "announce" on shellies/command or a device's own command topic, and calls
 // Shelly.GetDeviceInfo, Shelly.GetStatus and Switch.GetConfig.
@@ -37,10 +38,10 @@ func Shelly(hub *Hub) Dialect {
 type shelly struct {
 	hub *Hub
 	// src is the topic below which devices answer calls.
-	src       string
-	topics    []string
-	announced time.Time
-	// byMAC has only the first generation.
+	src         string
+	topics      []string  // firstGenerationTopics as a list
+	announcedAt time.Time // when all devices were last asked to announce themselves
+	// byMAC has only devices of the first generation.
 	byKey, byMAC map[string]*shellyDevice
 	byPrefix     map[string]*shellyPrefix
 	byNumber     map[int64]*shellyPrefix
@@ -51,24 +52,29 @@ type shellyDevice struct {
 	prefix  *shellyPrefix
 	// rpc is true from the second generation on.
 	rpc bool
-	// asked tells that it has been asked to describe itself, or has done so, on this connection.
+	// asked means that the device has been asked to describe itself, or has done so, on this
+	// connection.
 	asked bool
-	// heard tells that it has sent something on this connection, and answers that it has ever answered a call.
-	heard, answers bool
-	// unanswered counts the questions since its last message, and due is when the next one is.
-	unanswered int
-	due        time.Time
-	// macs are those of the devices of the first generation that have announced this ID.
+	// heard means that the device has sent something on this connection, and hasAnswered that it
+	// has ever answered a call.
+	heard, hasAnswered bool
+	// unanswered counts the questions since the device's last message, and nextQuestion is when it
+	// is asked again.
+	unanswered   int
+	nextQuestion time.Time
+	// macs are the addresses of the first-generation devices that have announced this ID. More than
+	// one is a conflict.
 	macs []string
-	// beta is the version that it is offered beside the stable one.
+	// beta is the version that the device is offered beside the stable one.
 	beta string
-	// switches are the IDs of those that it has reported.
+	// switches are the IDs of the switches that the device has reported.
 	switches []string
 }
 
 func (*shelly) Name() string { return "shelly" }
 
-// Start also follows the main values of IDs with a slash, since those come at once after an announcement.
+// Start also subscribes to the main values of IDs that contain a slash, since these come right
+// after an announcement.
 func (sh *shelly) Start() {
 	sh.hub.follow("+/online", sh.src+"/rpc")
 	for levels := 1; levels <= maxPrefixLevels; levels++ {
@@ -83,15 +89,16 @@ func (sh *shelly) Start() {
 		d.asked = false
 		d.heard = false
 		d.unanswered = 0
-		d.due = time.Time{}
+		d.nextQuestion = time.Time{}
 		sh.follow(d)
 	}
-	if sh.announced.IsZero() || time.Since(sh.announced) >= announceEvery {
-		sh.announced = time.Now()
+	if sh.announcedAt.IsZero() || time.Since(sh.announcedAt) >= announceEvery {
+		sh.announcedAt = time.Now()
 		sh.hub.ask("shellies/command", "announce")
 	}
 }
 
+// follow subscribes to the topics of a device that the filters of Start may not cover.
 func (sh *shelly) follow(d *shellyDevice) {
 	prefix := d.prefix.topic
 	if d.rpc {
@@ -103,9 +110,10 @@ func (sh *shelly) follow(d *shellyDevice) {
 	}
 }
 
-// device finds or adds the one with an ID. prefix replaces the one that it had, unless it is empty.
-func (sh *shelly) device(id, prefix string, rpc bool) *shellyDevice {
-	key := shellyKey + strings.ToLower(id)
+// findOrAddDevice returns the device with an ID, or nil if it cannot be added. prefix replaces the
+// device's prefix, unless it is empty.
+func (sh *shelly) findOrAddDevice(id, prefix string, rpc bool) *shellyDevice {
+	key := shellyKeyPrefix + strings.ToLower(id)
 	d := sh.byKey[key]
 	if d != nil && (prefix == "" || prefix == d.prefix.topic) && (d.rpc || !rpc) {
 		return d
@@ -116,10 +124,13 @@ func (sh *shelly) device(id, prefix string, rpc bool) *shellyDevice {
 		prefix = id
 	}
 	prefix = cmp.Or(prefix, "shellies/"+id)
-	if id == "" || len(id) > 64 || d == nil && !sh.hub.hasRoom(len(sh.byKey), prefix) {
+	if id == "" || len(id) > 64 {
 		return nil
 	}
-	p := sh.prefix(prefix)
+	if d == nil && !sh.hub.admit(len(sh.byKey), prefix) {
+		return nil
+	}
+	p := sh.findOrAddPrefix(prefix)
 	if p == nil {
 		return nil
 	}
@@ -137,8 +148,9 @@ func (sh *shelly) device(id, prefix string, rpc bool) *shellyDevice {
 	return d
 }
 
-// with calls read for the sensor of a device, which a live message shows to be alive.
-func (sh *shelly) with(d *shellyDevice, live bool, read func(*sensor.Sensor)) bool {
+// withSensor calls read with the sensor of a device. If the message is live, it then counts as a
+// sign of life. It returns false only if d is nil.
+func (sh *shelly) withSensor(d *shellyDevice, live bool, read func(*sensor.Sensor)) bool {
 	if d == nil {
 		return false
 	}
@@ -149,26 +161,27 @@ func (sh *shelly) with(d *shellyDevice, live bool, read func(*sensor.Sensor)) bo
 	if fresh {
 		s.ReportFact(sensor.Name, d.id, sensor.Stored)
 		s.ReportFact(sensor.Vendor, "Shelly", sensor.Current)
-		family, _, _ := strings.Cut(strings.TrimPrefix(d.key, shellyKey+"shelly"), "-")
+		family, _, _ := strings.Cut(strings.TrimPrefix(d.key, shellyKeyPrefix+"shelly"), "-")
 		s.Sleeps = slices.Contains(strings.Fields("ht flood dw dw2 button1 smoke plusht plussmoke htg3 floodg4"), family)
-		d.asked, d.switches = false, nil
+		d.asked = false
+		d.switches = nil
 		sh.forgetMACs(d)
 	}
 	read(s)
 	s.HasWill = !s.Sleeps
 	s.Watched = d.rpc && !s.Sleeps
 	if len(d.macs) > 1 {
-		s.SetDoubt("another Shelly device has its ID; " + sharedPrefix)
+		s.SetDoubt("another Shelly device has its ID; " + sharedPrefixHint)
 	} else if live {
-		sh.introduce(d)
+		sh.askDescription(d)
 		d.hear()
 		s.Hear()
 	}
 	return true
 }
 
-// introduce asks a device to describe itself, once for each connection.
-func (sh *shelly) introduce(d *shellyDevice) {
+// askDescription asks a device to describe itself, once for each connection.
+func (sh *shelly) askDescription(d *shellyDevice) {
 	if !d.asked && d.rpc {
 		sh.ask(d, callInfo, "Shelly.GetDeviceInfo", "")
 		sh.askStatus(d)
@@ -191,15 +204,17 @@ func (sh *shelly) Receive(m client.Message) bool {
 		return sh.readWill(rest, m)
 	case last == "rpc" && (rest == sh.src || level == "events"):
 		return sh.readFrame(above, parseJSON(m.Payload), live)
-	case level == "status" && len(sh.at(above)) > 0:
-		return sh.readStatus(sh.at(above), last, m)
+	case level == "status" && len(sh.devicesAt(above)) > 0:
+		return sh.readStatus(sh.devicesAt(above), last, m)
 	}
 	return sh.readFirstGeneration(m)
 }
 
-// readWill overlooks that of a device which sleeps, since that goes offline after each report.
+// readWill reads a message on the topic "online" below a prefix. It ignores the will of a device
+// that sleeps, since that goes offline after each report.
 func (sh *shelly) readWill(prefix string, m client.Message) bool {
-	devices, present := sh.at(prefix), m.Payload == "true"
+	devices := sh.devicesAt(prefix)
+	present := m.Payload == "true"
 	if !present && m.Payload != "false" {
 		return len(devices) > 0
 	}
@@ -216,48 +231,54 @@ func (sh *shelly) readWill(prefix string, m client.Message) bool {
 	if d == nil {
 		return false
 	}
-	live := sh.hub.isLive(d.key, m)
-	return sh.with(d, live && present, func(s *sensor.Sensor) {
+	live := sh.hub.trackLive(d.key, m)
+	return sh.withSensor(d, live && present, func(s *sensor.Sensor) {
 		if !s.Sleeps {
 			s.ReportPresence(present, !m.Retained)
 		}
-		if !present && len(d.macs) == 1 { // the next one with its ID replaces it
+		if !present && len(d.macs) == 1 { // the next device that announces this ID replaces it
 			sh.forgetMACs(d)
 		}
 		if present && d.rpc { // it may have restarted with other firmware
 			d.asked = d.asked && m.Retained
-			sh.introduce(d)
+			sh.askDescription(d)
 		}
 	})
 }
 
-// deviceOfWill finds a device by a prefix that ends in an ID as the maker gives them, or returns nil.
-// A retained will may be from before the device got another prefix.
+// deviceOfWill finds or adds a device by a prefix that ends in an ID of the maker's form, or
+// returns nil. It ignores a retained will for a known device, which may be from before the device
+// got another prefix.
 func (sh *shelly) deviceOfWill(prefix string, retained bool) *shellyDevice {
 	above, id := cutLast(prefix)
 	if !strings.HasPrefix(id, "shelly") || !strings.Contains(id, "-") || strings.HasPrefix(above, "shellies/") {
 		return nil
 	}
-	if retained && sh.byKey[shellyKey+strings.ToLower(id)] != nil {
+	if retained && sh.byKey[shellyKeyPrefix+strings.ToLower(id)] != nil {
 		return nil
 	}
-	return sh.device(id, prefix, above != "shellies")
+	return sh.findOrAddDevice(id, prefix, above != "shellies")
 }
 
-// readSharedWill has the devices with one prefix asked, since the will does not say whose it is.
+// readSharedWill handles a will on a prefix that several devices have. The will does not say whose
+// it is, so all of them are asked.
 func (sh *shelly) readSharedWill(devices []*shellyDevice, present bool) {
 	for _, d := range devices {
-		d.due = time.Time{}
+		d.nextQuestion = time.Time{}
 		if s := sh.hub.Get(d.key); !present && !s.Sleeps {
 			d.heard = false
-			s.SetDoubt("one of the Shelly devices with its prefix has disconnected; " + sharedPrefix)
+			s.SetDoubt("one of the Shelly devices with its prefix has disconnected; " + sharedPrefixHint)
 		}
 	}
 }
 
+// readAnnouncement reads a message on the topic "announce" below a prefix. It returns false if that
+// is not from a Shelly device.
 func (sh *shelly) readAnnouncement(prefix string, r gjson.Result, live bool) bool {
-	id, rpc := r.Get("id").Str, r.Get("gen").Int() >= 2
-	if !r.Get("fw_ver").Exists() && !r.Get("fw_id").Exists() || strings.HasSuffix(prefix, "/shellies") {
+	id := r.Get("id").Str
+	rpc := r.Get("gen").Int() >= 2
+	hasFirmware := r.Get("fw_ver").Exists() || r.Get("fw_id").Exists()
+	if !hasFirmware || strings.HasSuffix(prefix, "/shellies") {
 		return false
 	}
 	if prefix == "shellies" {
@@ -265,17 +286,18 @@ func (sh *shelly) readAnnouncement(prefix string, r gjson.Result, live bool) boo
 	} else if !rpc && prefix != "shellies/"+id { // its values could not be read there
 		return false
 	}
-	d := sh.device(id, prefix, rpc)
-	return sh.with(d, live, func(s *sensor.Sensor) {
+	d := sh.findOrAddDevice(id, prefix, rpc)
+	return sh.withSensor(d, live, func(s *sensor.Sensor) {
 		if !d.rpc && live {
-			sh.noteMAC(d, macOf(r.Get("mac").Str))
+			sh.recordMAC(d, macOf(r.Get("mac").Str))
 		}
 		d.asked = d.asked || !d.rpc
 		sh.describe(s, r, live)
 	})
 }
 
-// describe takes an announcement of any generation, or the result of Shelly.GetDeviceInfo.
+// describe takes a sensor's facts from an announcement of any generation, or from the result of
+// Shelly.GetDeviceInfo.
 func (sh *shelly) describe(s *sensor.Sensor, r gjson.Result, live bool) {
 	trust := sensor.TrustOf(live)
 	s.ReportFact(sensor.Name, cmp.Or(r.Get("name").Str, r.Get("id").Str), trust)
@@ -297,21 +319,31 @@ func shellyVersion(build string) string {
 	return version
 }
 
+// readFirstGeneration reads a message below shellies/, which is a single value or the JSON object
+// "info".
 func (sh *shelly) readFirstGeneration(m client.Message) bool {
-	below, is := strings.CutPrefix(m.Topic, "shellies/")
-	if !is {
+	below, found := strings.CutPrefix(m.Topic, "shellies/")
+	if !found {
 		return false
 	}
 	id, path := sh.splitFirstGeneration(below)
-	if devices := sh.at("shellies/" + id); path == "" || len(devices) > 0 && devices[0].rpc || strings.HasSuffix(path, "command") {
+	devices := sh.devicesAt("shellies/" + id)
+	speaksRPC := len(devices) > 0 && devices[0].rpc
+	if path == "" || speaksRPC || strings.HasSuffix(path, "command") {
 		return false
 	}
-	live := sh.hub.isLive(shellyKey+strings.ToLower(id), m)
-	info, v := parseJSON(m.Payload), toggle(toggle(sensor.Parse(m.Payload), "on", "off"), "open", "close")
-	if path == "info" && !info.IsObject() || path != "info" && v.Kind == sensor.Text && len(v.Text) > 32 {
+	live := sh.hub.trackLive(shellyKeyPrefix+strings.ToLower(id), m)
+	info := parseJSON(m.Payload)
+	v := wordsToBool(sensor.Parse(m.Payload), "on", "off")
+	v = wordsToBool(v, "open", "close")
+	if path == "info" && !info.IsObject() {
 		return false
 	}
-	return sh.with(sh.device(id, "", false), live, func(s *sensor.Sensor) {
+	if path != "info" && v.Kind == sensor.Text && len(v.Text) > 32 {
+		return false
+	}
+	d := sh.findOrAddDevice(id, "", false)
+	return sh.withSensor(d, live, func(s *sensor.Sensor) {
 		if path != "info" {
 			reportFirstGeneration(s, strings.ReplaceAll(strings.TrimPrefix(path, "sensor/"), "/", "_"), v, live)
 			return
@@ -351,6 +383,8 @@ func onOff(on bool) sensor.Value {
 	return sensor.Bool(false, "off")
 }
 
+// reportFirstGeneration reports one value with its unit. It declares relays and lights as settings,
+// and drops the codes of probes that have failed.
 func reportFirstGeneration(s *sensor.Sensor, name string, v sensor.Value, live bool) {
 	if live {
 		readFirstGenerationProblem(s, name, v)
@@ -358,7 +392,8 @@ func reportFirstGeneration(s *sensor.Sensor, name string, v sensor.Value, live b
 	if isRelay(name) && v.Text == overpower {
 		v = onOff(false)
 	}
-	parts, unit := strings.Split(name, "_"), ""
+	parts := strings.Split(name, "_")
+	unit := ""
 	if len(parts) == 2 && (parts[0] == "relay" || parts[0] == "light") && v.Kind == sensor.Boolean {
 		s.Declare(name, &sensor.Control{Kind: sensor.Boolean, On: "on", Off: "off"})
 	}
@@ -376,11 +411,11 @@ func reportFirstGeneration(s *sensor.Sensor, name string, v sensor.Value, live b
 	case "humidity", "battery":
 		unit = "%"
 	}
-	report(s, name, v, live, sensor.Meaning{Unit: unit})
+	reportValue(s, name, v, live, sensor.Meaning{Unit: unit})
 }
 
 func (sh *shelly) Set(s *sensor.Sensor, wishes []Wish) (c Command, _ error) {
-	d, err := sh.addressee(s)
+	d, err := sh.commandTarget(s)
 	if err != nil {
 		return c, err
 	}
@@ -399,21 +434,22 @@ func (sh *shelly) Set(s *sensor.Sensor, wishes []Wish) (c Command, _ error) {
 }
 
 func (sh *shelly) Update(s *sensor.Sensor, version, url string) (Command, error) {
-	d, err := sh.addressee(s)
+	d, err := sh.commandTarget(s)
 	if err != nil {
 		return Command{}, err
 	}
-	offered, version := s.Fact(sensor.Offered), shellyVersion(version)
+	offered := s.Fact(sensor.Offered)
+	version = shellyVersion(version)
 	call := func(name, value string) Command {
-		return Command{Messages: []Publication{sh.call(d, callUpdate, "Shelly.Update", object(name, quote(value)))}, Confirmed: true}
+		return Command{Messages: []Publication{sh.call(d, callUpdate, "Shelly.Update", jsonObject(name, quote(value)))}, Confirmed: true}
 	}
 	switch {
 	case !d.rpc:
-		return command(d.prefix.topic+"/command", "update_fw"), onlyNewest(offered, version, url)
+		return singleCommand(d.prefix.topic+"/command", "update_fw"), checkOfferedVersion(offered, version, url)
 	case url != "":
 		return call("url", url), nil
 	case sensor.SameVersion(d.beta, version):
 		return call("stage", "beta"), nil
 	}
-	return call("stage", "stable"), onlyNewest(offered, version, "")
+	return call("stage", "stable"), checkOfferedVersion(offered, version, "")
 }

@@ -10,9 +10,13 @@ import (
 )
 
 // The words with which the first generation says why it has switched a relay off.
-const overpower, overtemperature = "overpower", "overtemperature"
+const (
+	overpower       = "overpower"
+	overtemperature = "overtemperature"
+)
 
-// readErrors takes the live status of a component. One that is not whole has errors only if they have changed.
+// readErrors reports the errors in the live status of a component. A status that is not whole lists
+// errors only if they have changed.
 func readErrors(s *sensor.Sensor, component string, status gjson.Result, whole bool) {
 	list := status.Get("errors")
 	if !whole && !list.Exists() {
@@ -23,7 +27,8 @@ func readErrors(s *sensor.Sensor, component string, status gjson.Result, whole b
 	s.ReportProblems(component, words...)
 }
 
-// readFirstGenerationProblem takes a live value, which may tell of a problem or of its end.
+// readFirstGenerationProblem reports the problem, or the end of the problem, that a live value
+// stands for.
 func readFirstGenerationProblem(s *sensor.Sensor, name string, v sensor.Value) {
 	switch {
 	case isRelay(name) && v.Kind == sensor.Text:
@@ -38,11 +43,12 @@ func readFirstGenerationProblem(s *sensor.Sensor, name string, v sensor.Value) {
 }
 
 func isRelay(name string) bool {
-	id, is := strings.CutPrefix(name, "relay_")
-	return is && isSwitchID(id)
+	id, found := strings.CutPrefix(name, "relay_")
+	return found && isSwitchID(id)
 }
 
-// relayState is what the topic of a relay says, for an element of the relays in a device's info.
+// relayState converts an element of the relays in a device's info to the value that the relay's own
+// topic would have.
 func relayState(relay gjson.Result) sensor.Value {
 	if relay.Get(overpower).Bool() {
 		return sensor.Value{Kind: sensor.Text, Text: overpower}

@@ -12,92 +12,101 @@ import (
 	"warren/fleet/poller/mqtt/sensor"
 )
 
-// The sorts of calls. A call's ID is its sort plus callSorts times the number of its prefix.
+// The kinds of calls. A call's ID is its kind plus callKinds times the number of its prefix.
 const (
 	callInfo = iota + 1
 	callStatus
 	callConfig
 	callSet
 	callUpdate
-	callSorts
+	callKinds
 )
 
 const (
 	// A device is asked for its status every statusEvery, since it notifies only of changes. After
-	// a question without an answer it is asked every retryEvery, and is offline after retries of those.
+	// a question without an answer it is asked every retryEvery, and it is offline after retries
+	// such questions.
 	statusEvery = 3 * time.Minute
 	retryEvery  = 30 * time.Second
 	retries     = 4
-	// One that has never answered may not be able to, and is offline only after about a day.
+	// A device that has never answered may not be able to, and is offline only after about a day.
 	retriesIfNeverAnswered = int(26 * time.Hour / statusEvery)
 )
 
 // maxSwitches is more than any device has.
 const maxSwitches = 8
 
-// call words one. params is empty or a JSON object.
-func (sh *shelly) call(d *shellyDevice, sort int64, method, params string) Publication {
-	members := []string{"id", strconv.FormatInt(sort+callSorts*d.prefix.number, 10), "src", quote(sh.src), "method", quote(method)}
+// call builds the message of an RPC call. params is empty or a JSON object.
+func (sh *shelly) call(d *shellyDevice, callKind int64, method, params string) Publication {
+	members := []string{"id", strconv.FormatInt(callKind+callKinds*d.prefix.number, 10), "src", quote(sh.src), "method", quote(method)}
 	if params != "" {
 		members = append(members, "params", params)
 	}
-	return Publication{Topic: d.prefix.topic + "/rpc", Payload: object(members...)}
+	return Publication{Topic: d.prefix.topic + "/rpc", Payload: jsonObject(members...)}
 }
 
-func (sh *shelly) ask(d *shellyDevice, sort int64, method, params string) {
-	p := sh.call(d, sort, method, params)
+// ask queues a call as a question.
+func (sh *shelly) ask(d *shellyDevice, callKind int64, method, params string) {
+	p := sh.call(d, callKind, method, params)
 	sh.hub.ask(p.Topic, p.Payload)
 }
 
+// askStatus asks a device for its status, and counts the question as unanswered until the device is
+// heard.
 func (sh *shelly) askStatus(d *shellyDevice) {
 	sh.ask(d, callStatus, "Shelly.GetStatus", "")
 	d.unanswered++
-	d.due = time.Now().Add(retryEvery)
+	d.nextQuestion = time.Now().Add(retryEvery)
 	if d.unanswered > retries {
-		d.due = time.Now().Add(statusEvery)
+		d.nextQuestion = time.Now().Add(statusEvery)
 	}
 }
 
-// hear takes any live message as an answer.
+// hear records a live message. Any such message counts as an answer.
 func (d *shellyDevice) hear() {
 	if d.unanswered > 0 {
-		d.due = time.Now().Add(statusEvery)
+		d.nextQuestion = time.Now().Add(statusEvery)
 	}
 	d.unanswered = 0
 	d.heard = true
 }
 
-// askAgain asks the devices that are due, and finds those that no longer answer. One that is heard
-// but has never answered is left to its last will.
+// askAgain asks the devices that are due, and marks those that no longer answer. A device that is
+// heard but has never answered a call is left to its last will.
 func (sh *shelly) askAgain() {
 	if len(sh.hub.questions) > 0 { // earlier ones have not been sent yet
 		return
 	}
 	now := time.Now()
 	for _, d := range sh.byKey {
-		if !d.rpc || now.Before(d.due) || d.heard && !d.answers {
+		if !d.rpc || now.Before(d.nextQuestion) || (d.heard && !d.hasAnswered) {
 			continue
 		}
 		s := sh.hub.Get(d.key)
 		if s == nil || s.Sleeps {
 			continue
 		}
-		if d.answers && d.unanswered >= retries || d.unanswered >= retriesIfNeverAnswered {
+		if (d.hasAnswered && d.unanswered >= retries) || d.unanswered >= retriesIfNeverAnswered {
 			s.MarkUnanswered()
 		}
 		sh.askStatus(d)
 	}
 }
 
-// readStatus takes the whole status of a component on a topic of its own, which does not name its sender.
+// readStatus reads the whole status of a component from a topic of its own. Such a message does not
+// name its sender, so it is ignored if several devices have the prefix.
 func (sh *shelly) readStatus(devices []*shellyDevice, component string, m client.Message) bool {
 	if len(devices) > 1 {
-		sh.hub.Ignore("is on a topic of several Shelly devices; "+sharedPrefix, m.Topic)
+		sh.hub.Ignore("is on a topic of several Shelly devices; "+sharedPrefixHint, m.Topic)
 		return true
 	}
-	d, status := devices[0], parseJSON(m.Payload)
-	live := sh.hub.isLive(d.key, m)
-	return status.IsObject() && sh.with(d, live, func(s *sensor.Sensor) {
+	d := devices[0]
+	status := parseJSON(m.Payload)
+	live := sh.hub.trackLive(d.key, m)
+	if !status.IsObject() {
+		return false
+	}
+	return sh.withSensor(d, live, func(s *sensor.Sensor) {
 		sh.readComponent(d, s, component, status, live)
 		if live {
 			prefix := strings.ReplaceAll(component, ":", "_") + "_"
@@ -107,24 +116,26 @@ func (sh *shelly) readStatus(devices []*shellyDevice, component string, m client
 	})
 }
 
-// readFrame takes a notification below a prefix, or the answer to a call, which has no prefix.
+// readFrame reads a notification below a prefix, or with an empty prefix the answer to a call.
 func (sh *shelly) readFrame(prefix string, frame gjson.Result, live bool) bool {
-	src, isAnswer := frame.Get("src").Str, prefix == ""
+	src := frame.Get("src").Str
+	isAnswer := prefix == ""
 	if !strings.HasPrefix(strings.ToLower(src), "shelly") {
 		return false
 	}
-	// Whoever answers takes commands where the call went. Its ID is only the prefix that is tried first.
-	if called := sh.byNumber[frame.Get("id").Int()/callSorts]; isAnswer && called != nil && called.topic != src {
+	// A device that answers takes commands on the prefix to which the call went. Its ID is only the
+	// prefix that is tried first.
+	if called := sh.byNumber[frame.Get("id").Int()/callKinds]; isAnswer && called != nil && called.topic != src {
 		prefix = called.topic
 	}
-	d := sh.device(src, prefix, true)
-	return sh.with(d, live, func(s *sensor.Sensor) {
-		d.answers = d.answers || isAnswer
+	d := sh.findOrAddDevice(src, prefix, true)
+	return sh.withSensor(d, live, func(s *sensor.Sensor) {
+		d.hasAnswered = d.hasAnswered || isAnswer
 		whole := frame.Get("method").Str == "NotifyFullStatus"
 		status := frame.Get("params")
 		result := frame.Get("result")
 		failure := frame.Get("error.message")
-		switch id := frame.Get("id").Int() % callSorts; {
+		switch id := frame.Get("id").Int() % callKinds; {
 		case !isAnswer:
 			sh.readEvents(d, s, status.Get("events"), live)
 		case id == callUpdate && failure.Exists():
@@ -157,6 +168,8 @@ func (sh *shelly) readFrame(prefix string, frame gjson.Result, live bool) bool {
 	})
 }
 
+// readEvents reads the events of a notification. After a change of configuration it asks for the
+// new one.
 func (sh *shelly) readEvents(d *shellyDevice, s *sensor.Sensor, events gjson.Result, live bool) {
 	changed := false
 	events.ForEach(func(_, e gjson.Result) bool {
@@ -169,12 +182,12 @@ func (sh *shelly) readEvents(d *shellyDevice, s *sensor.Sensor, events gjson.Res
 	if changed && live {
 		sh.ask(d, callInfo, "Shelly.GetDeviceInfo", "")
 		for _, id := range d.switches {
-			sh.ask(d, callConfig, "Switch.GetConfig", object("id", id))
+			sh.ask(d, callConfig, "Switch.GetConfig", jsonObject("id", id))
 		}
 	}
 }
 
-// readComponent takes all or part of the status of one, such as "switch:0".
+// readComponent reads all or part of the status of one component, such as "switch:0".
 func (sh *shelly) readComponent(d *shellyDevice, s *sensor.Sensor, component string, status gjson.Result, live bool) {
 	switch kind, id, _ := strings.Cut(component, ":"); kind {
 	case "sys":
@@ -194,14 +207,14 @@ func (sh *shelly) readComponent(d *shellyDevice, s *sensor.Sensor, component str
 			name += "_" + id
 		}
 		if percent := status.Get("battery.percent"); percent.Exists() {
-			report(s, name, valueOf(percent), live, sensor.Meaning{Unit: "%"})
+			reportValue(s, name, valueOf(percent), live, sensor.Meaning{Unit: "%"})
 		}
 		return
 	case "switch":
 		if isSwitchID(id) && !slices.Contains(d.switches, id) {
 			d.switches = append(d.switches, strings.Clone(id))
 			s.Declare("switch_"+id+"_output", &sensor.Control{Kind: sensor.Boolean})
-			sh.ask(d, callConfig, "Switch.GetConfig", object("id", id))
+			sh.ask(d, callConfig, "Switch.GetConfig", jsonObject("id", id))
 		}
 	}
 	flatten(strings.ReplaceAll(component, ":", "_"), status, func(name string, v sensor.Value) {
@@ -215,10 +228,11 @@ func (sh *shelly) readComponent(d *shellyDevice, s *sensor.Sensor, component str
 	})
 }
 
-// isAddOnThermometer goes by the ID, which begins at 100 for the components of an add-on.
+// isAddOnThermometer recognises an add-on's thermometer by its ID, which begins at 100 for the
+// components of an add-on.
 func isAddOnThermometer(component string) bool {
-	id, is := strings.CutPrefix(component, "temperature:")
-	return is && len(id) == 3
+	id, found := strings.CutPrefix(component, "temperature:")
+	return found && len(id) == 3
 }
 
 func isSwitchID(id string) bool { return len(id) == 1 && id[0] >= '0' && id[0] < '0'+maxSwitches }
@@ -253,15 +267,15 @@ func readSwitchConfig(s *sensor.Sensor, config gjson.Result, live bool) {
 	})
 }
 
-// setSwitch words the calls for a setting that has been declared. The configuration is read back,
-// since a device tells only of a change.
+// setSwitch builds the calls for a setting that has been declared. The configuration is read back,
+// since a device notifies only of a change.
 func (sh *shelly) setSwitch(d *shellyDevice, name string, v sensor.Value) []Publication {
 	id, key, _ := strings.Cut(strings.TrimPrefix(name, "switch_"), "_")
 	if key == "output" {
-		return []Publication{sh.call(d, callSet, "Switch.Set", object("id", id, "on", jsonOf(v)))}
+		return []Publication{sh.call(d, callSet, "Switch.Set", jsonObject("id", id, "on", jsonOf(v)))}
 	}
 	return []Publication{
-		sh.call(d, callSet, "Switch.SetConfig", object("id", id, "config", object(key, jsonOf(v)))),
-		sh.call(d, callConfig, "Switch.GetConfig", object("id", id)),
+		sh.call(d, callSet, "Switch.SetConfig", jsonObject("id", id, "config", jsonObject(key, jsonOf(v)))),
+		sh.call(d, callConfig, "Switch.GetConfig", jsonObject("id", id)),
 	}
 }

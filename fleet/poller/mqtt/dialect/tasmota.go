@@ -14,13 +14,15 @@ import (
 )
 
 const (
-	tasmotaKey  = "tasmota:"
-	sharedTopic = "give each a Topic of its own, or delete the retained tasmota/discovery/MAC/config of one that is gone"
-	// groupTopic is the one on which all devices take commands, unless they are told otherwise.
+	tasmotaKeyPrefix = "tasmota:"
+	sharedTopicHint  = "give each a Topic of its own, or delete the retained tasmota/discovery/MAC/config of one that is gone"
+	// groupTopic is the topic on which all devices take commands, unless they are configured
+	// otherwise.
 	groupTopic = "tasmotas"
 )
 
-// Tasmota finds devices by Tasmota's own discovery. A sensor's key is its MAC address.
+// Tasmota returns the dialect that finds devices by Tasmota's own discovery. A sensor's key is its
+// MAC address.
 func Tasmota(hub *Hub) Dialect {
 	return &tasmota{hub: hub, byKey: map[string]*tasmotaDevice{}, byTopic: map[string][]*tasmotaDevice{}, byCommand: map[string][]*tasmotaDevice{}}
 }
@@ -28,26 +30,26 @@ func Tasmota(hub *Hub) Dialect {
 type tasmota struct {
 	hub   *Hub
 	byKey map[string]*tasmotaDevice
-	// byTopic has each device by stat and by tele, and byCommand by cmnd. Those with copied
-	// settings share their topics.
+	// byTopic holds each device under its topics stat and tele, and byCommand under cmnd. Devices
+	// with copied settings share their topics.
 	byTopic, byCommand map[string][]*tasmotaDevice
 }
 
 type tasmotaDevice struct {
 	key, mac, name, model, firmware, address string
-	// config is the digest of its description.
-	config uint64
-	// cmnd, stat and tele are its topics without their last level.
+	// configDigest is the digest of the device's description.
+	configDigest uint64
+	// cmnd, stat and tele are the device's topics without their last level.
 	cmnd, stat, tele string
-	// Its words for a relay's state and its last will.
+	// These are the device's words for a relay's state and for its last will.
 	on, off, online, offline string
-	// relays are the commands for them: POWER, or POWER1 and so on.
+	// relays are the commands for the device's relays: POWER, or POWER1 and so on.
 	relays        []string
 	light, sleeps bool
-	// onGroupTopic tells that its own topic is groupTopic.
+	// onGroupTopic means that the device's own topic is groupTopic.
 	onGroupTopic bool
-	// sensed tells that a SENSOR has come since the last STATE.
-	sensed bool
+	// hadSensorMessage means that a SENSOR message has come since the last STATE.
+	hadSensorMessage bool
 }
 
 func (*tasmota) Name() string { return "tasmota" }
@@ -61,8 +63,8 @@ func (t *tasmota) Start() {
 
 func (t *tasmota) Receive(m client.Message) bool {
 	topic, last := cutLast(m.Topic)
-	if id, is := strings.CutPrefix(topic, "tasmota/discovery/"); is && last == "config" {
-		t.readConfig(tasmotaKey+strings.ToLower(id), m)
+	if id, found := strings.CutPrefix(topic, "tasmota/discovery/"); found && last == "config" {
+		t.readConfig(tasmotaKeyPrefix+strings.ToLower(id), m)
 		return true
 	}
 	devices := t.byTopic[topic]
@@ -79,11 +81,11 @@ func (t *tasmota) Receive(m client.Message) bool {
 		return true
 	}
 	if len(devices) > 1 {
-		t.hub.Ignore("is on a topic of several Tasmota devices; "+sharedTopic, m.Topic)
+		t.hub.Ignore("is on a topic of several Tasmota devices; "+sharedTopicHint, m.Topic)
 		return true
 	}
 	d := devices[0]
-	live := t.hub.isLive(d.key, m)
+	live := t.hub.trackLive(d.key, m)
 	s := t.claim(d, live && m.Payload != d.offline)
 	if s == nil {
 		return true
@@ -106,19 +108,23 @@ func (t *tasmota) Receive(m client.Message) bool {
 	return true
 }
 
-// readWill overlooks that of a device which sleeps, since that goes offline after each report.
+// readWill reports the device's last will. It ignores that of a device which sleeps, since it goes
+// offline after each report.
 func (d *tasmotaDevice) readWill(s *sensor.Sensor, payload string, live bool) {
 	if !d.sleeps && (payload == d.online || payload == d.offline) {
 		s.ReportPresence(payload == d.online, live)
 	}
 }
 
+// readConfig reads a device's description, which replaces an earlier one. An empty payload makes
+// the sensor leave.
 func (t *tasmota) readConfig(key string, m client.Message) {
-	old, c := t.byKey[key], parseJSON(m.Payload)
-	if old != nil && m.Retained && old.config == digest(m.Payload) {
+	old := t.byKey[key]
+	config := parseJSON(m.Payload)
+	if old != nil && m.Retained && old.configDigest == digest(m.Payload) {
 		return
 	}
-	d := parseTasmota(key, c)
+	d := parseTasmota(key, config)
 	if d == nil && m.Payload != "" {
 		t.hub.Ignore("is not a description that Tasmota gives", m.Topic)
 		return
@@ -128,22 +134,23 @@ func (t *tasmota) readConfig(key string, m client.Message) {
 			removeFrom(t.byTopic, topic, old)
 		}
 		removeFrom(t.byCommand, old.cmnd, old)
-		defer t.doubtAt(old.tele)
+		defer t.updateDoubt(old.tele)
 		delete(t.byKey, key)
 	}
 	if d == nil {
 		t.hub.Leave(key)
 		return
 	}
-	if !t.hub.hasRoom(len(t.byTopic), m.Topic) || !t.hub.hasRoom(len(t.byKey), m.Topic) {
+	if !t.hub.admit(len(t.byTopic), m.Topic) || !t.hub.admit(len(t.byKey), m.Topic) {
 		return
 	}
-	d.config, t.byKey[key] = digest(m.Payload), d
+	d.configDigest = digest(m.Payload)
+	t.byKey[key] = d
 	for _, topic := range slices.Compact([]string{d.stat, d.tele}) {
 		t.byTopic[topic] = append(t.byTopic[topic], d)
 	}
 	t.byCommand[d.cmnd] = append(t.byCommand[d.cmnd], d)
-	defer t.doubtAt(d.tele)
+	defer t.updateDoubt(d.tele)
 	t.hub.follow(d.tele+"/+", d.stat+"/+")
 	if s, _ := t.hub.Claim(key, t.Name(), !m.Retained); s != nil {
 		t.describe(d, s)
@@ -153,12 +160,13 @@ func (t *tasmota) readConfig(key string, m client.Message) {
 	}
 }
 
-// doubtAt makes the devices that share a topic unknown, and ends that for one that is alone again.
-func (t *tasmota) doubtAt(tele string) {
+// updateDoubt makes the devices that share a topic unknown, and ends that for a device that is
+// alone again.
+func (t *tasmota) updateDoubt(tele string) {
 	devices := t.byTopic[tele]
 	why := ""
 	if len(devices) > 1 {
-		why = "another Tasmota device has its topic; " + sharedTopic
+		why = "another Tasmota device has its topic; " + sharedTopicHint
 	}
 	for _, d := range devices[max(len(devices)-2, 0):] { // earlier ones are unknown already
 		if s := t.hub.Get(d.key); s != nil {
@@ -167,30 +175,31 @@ func (t *tasmota) doubtAt(tele string) {
 	}
 }
 
-// parseTasmota returns nil for a description whose topics cannot be used.
-func parseTasmota(key string, c gjson.Result) *tasmotaDevice {
-	text := func(path, otherwise string) string { return cmp.Or(shortText(c.Get(path)), otherwise) }
-	mac, topic := text("mac", ""), text("t", "")
+// parseTasmota parses a description. It returns nil if the device's topics cannot be used.
+func parseTasmota(key string, config gjson.Result) *tasmotaDevice {
+	text := func(path, otherwise string) string { return cmp.Or(shortText(config.Get(path)), otherwise) }
+	mac := text("mac", "")
+	topic := text("t", "")
 	d := &tasmotaDevice{
 		key: key, mac: macOf(mac), name: text("dn", topic), model: text("md", ""), firmware: tasmotaVersion(text("sw", "")), address: text("ip", ""),
 		off: text("state.0", "OFF"), on: text("state.1", "ON"), online: text("onln", "Online"), offline: text("ofln", "Offline"),
-		light: c.Get("lt_st").Int() > 0, sleeps: c.Get("dslp").Bool(), onGroupTopic: topic == groupTopic,
+		light: config.Get("lt_st").Int() > 0, sleeps: config.Get("dslp").Bool(), onGroupTopic: topic == groupTopic,
 	}
-	if d.name == "Tasmota" { // as every new device is called
+	if d.name == "Tasmota" { // the default name of every new device
 		d.name = topic
 	}
-	full := func(pattern, prefix string) string {
+	fullTopic := func(pattern, prefix string) string {
 		fill := strings.NewReplacer("%prefix%", prefix, "%topic%", topic, "%hostname%", text("hn", ""), "%id%", mac)
 		return strings.TrimSuffix(strings.ReplaceAll(fill.Replace(pattern), "//", "/"), "/")
 	}
 	pattern := text("ft", "%prefix%/%topic%/")
-	d.stat = full(pattern, text("tp.1", "stat"))
-	d.tele = full(pattern, text("tp.2", "tele"))
+	d.stat = fullTopic(pattern, text("tp.1", "stat"))
+	d.tele = fullTopic(pattern, text("tp.2", "tele"))
 	if !strings.Contains(pattern, "%prefix%") { // the firmware adds it for commands, or it would hear itself
 		pattern += "/%prefix%"
 	}
-	d.cmnd = full(pattern, text("tp.0", "cmnd"))
-	for i, kind := range texts(c.Get("rl")) {
+	d.cmnd = fullTopic(pattern, text("tp.0", "cmnd"))
+	for i, kind := range texts(config.Get("rl")) {
 		if kind == "1" || kind == "2" { // a relay or a light, and no shutter
 			d.relays = append(d.relays, "POWER"+strconv.Itoa(i+1))
 		}
@@ -214,7 +223,8 @@ func tasmotaVersion(text string) string {
 	return version
 }
 
-// controls are by their commands, and their settings are named as those in lower case.
+// controls returns the device's settings by their commands. A setting's name is its command in
+// lower case.
 func (d *tasmotaDevice) controls() map[string]*sensor.Control {
 	number := func(least, most float64) *sensor.Control {
 		return &sensor.Control{Kind: sensor.Number, Min: least, Max: most}
@@ -237,6 +247,8 @@ func (t *tasmota) claim(d *tasmotaDevice, live bool) *sensor.Sensor {
 	return s
 }
 
+// describe gives a sensor the facts, traits and settings of its device, and the last will that came
+// before the description.
 func (t *tasmota) describe(d *tasmotaDevice, s *sensor.Sensor) {
 	s.Sleeps = d.sleeps
 	s.HasWill = !d.sleeps
@@ -254,13 +266,14 @@ func (t *tasmota) describe(d *tasmotaDevice, s *sensor.Sensor) {
 	d.readWill(s, t.hub.wills[d.tele+"/LWT"], false)
 }
 
-// read takes a message by the last level of its topic.
+// read reads a JSON message. last is the last level of its topic.
 func (d *tasmotaDevice) read(s *sensor.Sensor, last string, body gjson.Result, live bool) {
 	switch last {
 	case "SENSOR":
 		degrees := "°" + cmp.Or(body.Get("TempUnit").Str, "C")
 		flatten("", body, func(name string, v sensor.Value) {
-			if v = toggle(v, d.on, d.off); v.Kind == sensor.Text {
+			v = wordsToBool(v, d.on, d.off)
+			if v.Kind == sensor.Text {
 				v = sensor.Value{}
 			}
 			if strings.HasPrefix(name, "ds18") && strings.HasSuffix(name, "_temperature") {
@@ -270,7 +283,7 @@ func (d *tasmotaDevice) read(s *sensor.Sensor, last string, body gjson.Result, l
 		})
 		if live && !body.Get("ZbReceived").Exists() && !body.Get("ZbInfo").Exists() {
 			s.EndReport(sensor.Whole, isProbe)
-			d.sensed = true
+			d.hadSensorMessage = true
 		}
 	case "INFO1", "STATUS2":
 		if version := tasmotaVersion(cmp.Or(body.Get("Info1.Version").Str, body.Get("Version").Str, body.Get("StatusFWR.Version").Str)); version != "" {
@@ -283,15 +296,15 @@ func (d *tasmotaDevice) read(s *sensor.Sensor, last string, body gjson.Result, l
 		flatten("", body, func(name string, v sensor.Value) { d.readResult(s, name, v, live) })
 	}
 	if last == "STATE" && live {
-		if !d.sensed { // a device whose only probe has failed sends no SENSOR
+		if !d.hadSensorMessage { // a device whose only probe has failed sends no SENSOR
 			s.EndReport(sensor.Whole, isProbe)
 		}
-		d.sensed = false
+		d.hadSensorMessage = false
 	}
 }
 
-// isProbe tells whether a value is one that each SENSOR has while its probe works. The others are
-// of STATE, or of Zigbee devices, each of which reports by itself.
+// isProbe reports whether a value is in every SENSOR message while its probe works. The other
+// values come with STATE, or belong to Zigbee devices, each of which reports by itself.
 func isProbe(name string) bool {
 	switch strings.TrimRight(name, "0123456789") {
 	case "power", "dimmer", "vcc", "uptimesec", "wifi_rssi", "wifi_signal", "battery":
@@ -300,17 +313,18 @@ func isProbe(name string) bool {
 	return !strings.HasPrefix(name, "zb")
 }
 
+// readResult reports one value of a STATE message or of a command's result.
 func (d *tasmotaDevice) readResult(s *sensor.Sensor, name string, v sensor.Value, live bool) {
 	if name == "power1" && slices.Contains(d.relays, "POWER") {
 		name = "power"
 	}
 	switch strings.TrimRight(name, "0123456789") {
 	case "power":
-		s.Report(name, toggle(v, d.on, d.off), live, sensor.Meaning{})
+		s.Report(name, wordsToBool(v, d.on, d.off), live, sensor.Meaning{})
 	case "dimmer", "vcc", "uptimesec", "wifi_rssi", "wifi_signal":
 		s.Report(name, v, live, sensor.Meaning{})
 	case "batterypercentage":
-		report(s, "battery", v, live, sensor.Meaning{Unit: "%"})
+		reportValue(s, "battery", v, live, sensor.Meaning{Unit: "%"})
 	case "upgrade":
 		if live && strings.HasPrefix(v.Text, "Failed") {
 			s.ReportUpdate(sensor.Failed, v.Text)
@@ -340,24 +354,25 @@ func tasmotaUnit(name, degrees string) string {
 	return ""
 }
 
-// addressee refuses a device whose commands others would obey too.
-func (t *tasmota) addressee(s *sensor.Sensor) (*tasmotaDevice, error) {
+// commandTarget returns the device of a sensor. It refuses one whose commands other devices would
+// obey too.
+func (t *tasmota) commandTarget(s *sensor.Sensor) (*tasmotaDevice, error) {
 	d := t.byKey[s.Key()]
 	if d == nil {
 		return nil, ErrUndiscovered
 	}
-	shared := len(t.byTopic[d.stat]) > 1 || len(t.byCommand[d.cmnd]) > 1 || d.onGroupTopic && len(t.byKey) > 1
-	for above, _ := cutLast(d.cmnd); above != ""; above, _ = cutLast(above) { // a device obeys all below its topic
+	shared := len(t.byTopic[d.stat]) > 1 || len(t.byCommand[d.cmnd]) > 1 || (d.onGroupTopic && len(t.byKey) > 1)
+	for above, _ := cutLast(d.cmnd); above != ""; above, _ = cutLast(above) { // a device obeys every topic below its own
 		shared = shared || len(t.byCommand[above]) > 0
 	}
 	if shared {
-		return nil, errors.New(notSentToMany + sharedTopic)
+		return nil, errors.New(notSentAmbiguous + sharedTopicHint)
 	}
 	return d, nil
 }
 
 func (t *tasmota) Set(s *sensor.Sensor, wishes []Wish) (c Command, _ error) {
-	d, err := t.addressee(s)
+	d, err := t.commandTarget(s)
 	if err != nil {
 		return c, err
 	}
@@ -375,9 +390,10 @@ func (t *tasmota) Set(s *sensor.Sensor, wishes []Wish) (c Command, _ error) {
 	return c, nil
 }
 
-// Update installs what the device finds at its OtaUrl, which url replaces for good.
+// Update has the device install what it finds at its OtaUrl. A url replaces that setting
+// permanently.
 func (t *tasmota) Update(s *sensor.Sensor, _, url string) (Command, error) {
-	d, err := t.addressee(s)
+	d, err := t.commandTarget(s)
 	if err != nil {
 		return Command{}, err
 	}

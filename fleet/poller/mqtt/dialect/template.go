@@ -26,20 +26,21 @@ type template struct {
 	key string
 }
 
-// payload is a message as it is, and as JSON.
+// payload is a message's payload, as text and parsed as JSON.
 type payload struct {
 	text string
 	json gjson.Result
 }
 
-// An expression gives None for what a message lacks. A number has its spelling as its Text, and
-// so has an empty list or object, which is a boolean that is false.
+// An expression evaluates a part of a template for a payload. It returns None for what the payload
+// lacks. A number has its spelling as its Text. An empty list or object is the boolean false, and
+// also has its spelling as its Text.
 type expression func(payload) sensor.Value
 
 // templates compiles each text once.
 type templates struct {
 	compiled  map[string]*template
-	condition *regexp.Regexp
+	condition *regexp.Regexp // matches the form {% if %}, which compile rewrites
 }
 
 func newTemplates() templates {
@@ -48,7 +49,7 @@ func newTemplates() templates {
 	return templates{map[string]*template{}, regexp.MustCompile(`^` + block(`if (.+?)`) + word + block(`else`) + word + block(`endif`) + `$`)}
 }
 
-// compile returns nil for a form that is not supported. An empty text gives the payload.
+// compile returns nil for a form that is not supported. An empty text yields the whole payload.
 func (ts templates) compile(text string) *template {
 	if t, known := ts.compiled[text]; known || len(text) > maxTemplate {
 		return t
@@ -58,7 +59,8 @@ func (ts templates) compile(text string) *template {
 		source = "{{ value }}"
 	}
 	p := &parser{}
-	p.scanner.Init(strings.NewReader(strings.ReplaceAll(source, "'", `"`))).Error = func(*scanner.Scanner, string) { p.failed = true }
+	p.scanner.Init(strings.NewReader(strings.ReplaceAll(source, "'", `"`)))
+	p.scanner.Error = func(*scanner.Scanner, string) { p.failed = true }
 	p.scanner.Mode = scanner.ScanIdents | scanner.ScanFloats | scanner.ScanStrings
 	p.next()
 	p.expect("{", "{")
@@ -75,14 +77,16 @@ func (ts templates) compile(text string) *template {
 	return t
 }
 
-// parser descends through Jinja's grammar, in which a filter binds more tightly than arithmetic.
+// parser is a recursive descent parser for a part of Jinja's grammar, in which a filter binds more
+// tightly than arithmetic.
 type parser struct {
 	scanner    scanner.Scanner
 	token, key string
 	failed     bool
 }
 
-// next returns the token, and moves on. It is empty at the end, and after a failure.
+// next returns the current token, and moves to the following one. A token is empty at the end, and
+// after a failure.
 func (p *parser) next() string {
 	token := p.token
 	p.token = ""
@@ -92,25 +96,38 @@ func (p *parser) next() string {
 	return token
 }
 
-func (p *parser) take(token string) bool { return p.token == token && p.next() == token }
+// accept moves on if the current token is the given one, and returns whether it was.
+func (p *parser) accept(token string) bool {
+	if p.token != token {
+		return false
+	}
+	p.next()
+	return true
+}
 
+// expect moves past the given tokens, and fails if they are not next.
 func (p *parser) expect(tokens ...string) {
 	for _, token := range tokens {
-		p.failed = !p.take(token) || p.failed
+		if !p.accept(token) {
+			p.failed = true
+		}
 	}
 }
 
+// conditional parses A, or A if TEST else B. TEST is a value, a comparison by == or !=, or a value
+// followed by "is defined".
 func (p *parser) conditional() expression {
 	then := p.sum()
-	if !p.take("if") {
+	if !p.accept("if") {
 		return then
 	}
-	test, negated := p.sum(), p.token == "!"
+	test := p.sum()
+	negated := p.token == "!"
 	var other expression
-	defined := p.take("is")
+	defined := p.accept("is")
 	if defined {
 		p.expect("defined")
-	} else if p.take("=") || p.take("!") {
+	} else if p.accept("=") || p.accept("!") {
 		p.expect("=")
 		other = p.sum()
 	}
@@ -118,13 +135,12 @@ func (p *parser) conditional() expression {
 	otherwise := p.conditional()
 	return func(in payload) sensor.Value {
 		v := test(in)
-		holds := v.Number != 0 || v.Kind == sensor.Text && v.Text != ""
+		holds := v.Number != 0 || (v.Kind == sensor.Text && v.Text != "")
 		if other != nil {
-			w := other(in)
-			holds = negated != ((v.Kind == sensor.Text) == (w.Kind == sensor.Text) && (v.Kind == sensor.Text && v.Text == w.Text || v.Kind != sensor.Text && numberOf(v) == numberOf(w)))
+			holds = equalValues(v, other(in)) != negated
 		}
 		switch {
-		case defined && v.Kind == sensor.None && then(in).Kind != sensor.None: // so otherwise is no default for a missing reading
+		case defined && v.Kind == sensor.None && then(in).Kind != sensor.None: // then does not depend on what is missing, so otherwise is no default for a missing reading
 			return otherwise(in)
 		case v.Kind == sensor.None:
 			return v
@@ -135,21 +151,33 @@ func (p *parser) conditional() expression {
 	}
 }
 
-func (p *parser) sum() expression {
-	return p.chain("+", "-", func() expression { return p.chain("*", "/", p.filtered) })
+// equalValues compares two texts, or two other values as numbers. A text equals no other kind.
+func equalValues(a, b sensor.Value) bool {
+	if a.Kind == sensor.Text || b.Kind == sensor.Text {
+		return a.Kind == b.Kind && a.Text == b.Text
+	}
+	return numberOf(a) == numberOf(b)
 }
 
+func (p *parser) sum() expression { return p.chain("+", "-", p.product) }
+
+func (p *parser) product() expression { return p.chain("*", "/", p.filtered) }
+
+// chain parses operands that are joined by either of two operators, from left to right.
 func (p *parser) chain(one, other string, operand func() expression) expression {
 	e := operand()
 	for p.token == one || p.token == other {
-		e = calculate(e, p.next(), operand())
+		operator := p.next()
+		right := operand()
+		e = calculate(e, operator, right)
 	}
 	return e
 }
 
 func calculate(left expression, operator string, right expression) expression {
 	return func(in payload) sensor.Value {
-		a, b := numberOf(left(in)), numberOf(right(in))
+		a := numberOf(left(in))
+		b := numberOf(right(in))
 		switch operator {
 		case "+":
 			return number(a + b)
@@ -164,18 +192,19 @@ func calculate(left expression, operator string, right expression) expression {
 	}
 }
 
-// numberOf is NaN for what is no number.
+// numberOf converts a value to a number. It returns NaN for a value that is none.
 func numberOf(v sensor.Value) float64 {
 	if v.Kind == sensor.Text {
 		if n, err := strconv.ParseFloat(strings.TrimSpace(v.Text), 64); err == nil {
 			return n
 		}
-	} else if v.Kind == sensor.Number || v.Kind == sensor.Boolean && v.Text == "" {
+	} else if v.Kind == sensor.Number || (v.Kind == sensor.Boolean && v.Text == "") {
 		return v.Number
 	}
 	return math.NaN()
 }
 
+// number returns n as a Value, and None if it is not finite.
 func number(n float64) sensor.Value {
 	if math.IsNaN(n) || math.IsInf(n, 0) {
 		return sensor.Value{}
@@ -185,11 +214,13 @@ func number(n float64) sensor.Value {
 
 func constant(v sensor.Value) expression { return func(payload) sensor.Value { return v } }
 
+// filtered parses a value followed by any number of filters.
 func (p *parser) filtered() expression {
 	e := p.primary()
-	for p.take("|") {
-		name, argument := p.next(), constant(number(0))
-		if p.take("(") && !p.take(")") {
+	for p.accept("|") {
+		name := p.next()
+		argument := constant(number(0))
+		if p.accept("(") && !p.accept(")") {
 			argument = p.sum()
 			p.expect(")")
 		}
@@ -198,7 +229,8 @@ func (p *parser) filtered() expression {
 	return e
 }
 
-// filter gives no default for what is missing, since that would be a reading which nobody took.
+// filter applies the named filter to e. No filter gives a default for a missing value, since that
+// would be a reading which nobody took.
 func (p *parser) filter(name string, e, argument expression) expression {
 	switch name {
 	case "float":
@@ -224,6 +256,7 @@ func (p *parser) filter(name string, e, argument expression) expression {
 	return e
 }
 
+// primary parses a name, a literal, a conversion, a negation or an expression in parentheses.
 func (p *parser) primary() expression {
 	switch token := p.next(); token {
 	case "value":
@@ -235,12 +268,14 @@ func (p *parser) primary() expression {
 	case "value_json":
 		return p.path()
 	case "(":
-		defer p.expect(")")
-		return p.conditional()
+		inner := p.conditional()
+		p.expect(")")
+		return inner
 	case "float", "int":
 		p.expect("(")
-		defer p.expect(")")
-		return p.filter(token, p.conditional(), nil)
+		converted := p.filter(token, p.conditional(), nil)
+		p.expect(")")
+		return converted
 	case "-":
 		return calculate(constant(number(0)), "-", p.primary())
 	default:
@@ -254,14 +289,18 @@ func (p *parser) primary() expression {
 	}
 }
 
+// path parses the keys after value_json, in the forms .a, ["a"], [0] and .get("a").
 func (p *parser) path() expression {
 	var keys, escaped []string
 	for p.token == "." || p.token == "[" {
-		opening, key := p.next(), p.next()
+		opening := p.next()
+		key := p.next()
 		if opening == "[" {
-			p.failed = p.failed || !strings.HasPrefix(key, `"`) && sensor.Parse(key).Kind != sensor.Number
+			if !strings.HasPrefix(key, `"`) && sensor.Parse(key).Kind != sensor.Number {
+				p.failed = true
+			}
 			p.expect("]")
-		} else if key == "get" && p.take("(") {
+		} else if key == "get" && p.accept("(") {
 			key = p.next()
 			p.expect(")")
 		}
@@ -283,7 +322,7 @@ func (p *parser) path() expression {
 			v.Text = r.Raw
 		} else if r.Type == gjson.JSON && strings.Trim(r.Raw[1:], " \t\r\n]}") == "" {
 			v = sensor.Bool(false, r.Raw)
-		} else if r.Type == gjson.JSON || r.Exists() && r.Type == gjson.Null {
+		} else if r.Type == gjson.JSON || (r.Exists() && r.Type == gjson.Null) {
 			v = sensor.Value{Kind: sensor.Text, Text: strings.TrimPrefix(r.Raw, "null")}
 		}
 		return v

@@ -16,15 +16,16 @@ import (
 )
 
 const (
-	zigbeeName, zigbeeKey = "zigbee2mqtt", "zigbee:"
+	zigbeeName      = "zigbee2mqtt"
+	zigbeeKeyPrefix = "zigbee:"
 	// homeAssistantStatus is where a bridge learns, by default, that Home Assistant has started.
 	homeAssistantStatus = "homeassistant/status"
-	sharedName          = "give each a friendly name of its own"
+	sharedNameHint      = "give each a friendly name of its own"
 	updateAnswer        = "/bridge/response/device/ota_update/update"
 )
 
-// Zigbee2MQTT reads the bridge at a base topic, and any whose base topic has one level. A sensor's
-// key is its IEEE address, so it outlasts a new name.
+// Zigbee2MQTT returns the dialect that reads the bridge at a base topic, and any other bridge whose
+// base topic has one level. A sensor's key is its IEEE address, so it outlasts a new name.
 func Zigbee2MQTT(hub *Hub, base string) Dialect {
 	return &zigbee{hub: hub, base: base, bridges: map[string]*bridge{}, byKey: map[string]*zigbeeDevice{}, byTopic: map[string][]*zigbeeDevice{}}
 }
@@ -32,25 +33,28 @@ func Zigbee2MQTT(hub *Hub, base string) Dialect {
 type zigbee struct {
 	hub  *Hub
 	base string
-	// bridges are by their base topics.
+	// bridges holds the bridges by their base topics.
 	bridges map[string]*bridge
-	// byKey has the entry that counts for each sensor. A device that has moved to another bridge
-	// can still be in the list of the earlier one.
+	// byKey holds the entry that counts for each sensor. There can be others, since a device that
+	// has moved to another bridge can still be in the list of the earlier one.
 	byKey map[string]*zigbeeDevice
-	// byTopic has all entries by the topics of their states.
+	// byTopic holds all entries by the topics of their states.
 	byTopic map[string][]*zigbeeDevice
 }
 
+// bridge is one instance of Zigbee2MQTT.
 type bridge struct {
 	base string
-	// list is the digest of its devices, which are by their IEEE addresses. grouped are those in a group.
-	list    uint64
+	// listDigest is the digest of the bridge's last list of devices.
+	listDigest uint64
+	// devices holds the listed devices, and grouped those that are in a group, both by IEEE address.
 	devices map[string]*zigbeeDevice
 	grouped map[string]bool
-	// restarted is when it or Home Assistant last came back.
-	restarted time.Time
-	// stated tells that its state is known, and heard that it has sent something on this connection.
-	stated, heard bool
+	// restartedAt is when the bridge or Home Assistant last came back.
+	restartedAt time.Time
+	// stateKnown means that the bridge has said whether it is online, and heard that it has sent
+	// something live on this connection.
+	stateKnown, heard bool
 }
 
 // zigbeeDevice is an entry in the list of a bridge.
@@ -58,18 +62,22 @@ type zigbeeDevice struct {
 	bridge                                     *bridge
 	ieee, name, vendor, model, firmware, topic string
 	exposes                                    map[string]expose
-	// lastSeen is of its last state, which came after restarted of its bridge.
-	lastSeen  string
-	restarted time.Time
-	// stated tells that it has had a state, heard that one came from the device, and watched that
-	// it has an availability.
-	stated, heard, watched bool
-	// unavailable is since when the bridge says that it is offline, or zero. held is the last state since.
-	unavailable, heldAt time.Time
-	held                string
+	// lastSeen is the property last_seen of the device's last state.
+	lastSeen string
+	// bridgeRestartedAt is what bridge.restartedAt was at the last state.
+	bridgeRestartedAt time.Time
+	// hadState means that a state has come, and heard that one has come from the device itself.
+	hadState, heard bool
+	// watched means that the bridge reports the device's availability.
+	watched bool
+	// unavailableSince is since when the bridge says that the device is offline, or zero.
+	unavailableSince time.Time
+	// held is the last state that came from the device while it was unavailable, at heldAt.
+	held   string
+	heldAt time.Time
 }
 
-func (d *zigbeeDevice) key() string { return zigbeeKey + d.ieee }
+func (d *zigbeeDevice) key() string { return zigbeeKeyPrefix + d.ieee }
 
 // expose is one property of a device's state.
 type expose struct {
@@ -98,32 +106,32 @@ func (z *zigbee) followBridge(base string) {
 
 func (z *zigbee) Receive(m client.Message) bool {
 	if devices := z.byTopic[m.Topic]; len(devices) > 1 {
-		z.hub.Ignore("is on a topic of several Zigbee devices; "+sharedName, m.Topic)
+		z.hub.Ignore("is on a topic of several Zigbee devices; "+sharedNameHint, m.Topic)
 	} else if len(devices) == 1 {
-		z.hear(devices[0].bridge, m)
+		z.hearBridge(devices[0].bridge, m)
 		z.readState(devices[0], m)
-	} else if base, is := strings.CutSuffix(m.Topic, "/bridge/devices"); is {
+	} else if base, found := strings.CutSuffix(m.Topic, "/bridge/devices"); found {
 		return z.readList(base, m)
-	} else if base, is := strings.CutSuffix(m.Topic, "/bridge/state"); is {
+	} else if base, found := strings.CutSuffix(m.Topic, "/bridge/state"); found {
 		z.hub.keepWill(m)
 		return z.readBridgeState(z.bridges[base], m)
-	} else if topic, is := strings.CutSuffix(m.Topic, "/availability"); is {
+	} else if topic, found := strings.CutSuffix(m.Topic, "/availability"); found {
 		z.hub.keepWill(m)
 		if devices := z.byTopic[topic]; len(devices) == 1 {
-			z.hear(devices[0].bridge, m)
+			z.hearBridge(devices[0].bridge, m)
 			z.readAvailability(devices[0], m.Payload, !m.Retained)
 		}
 		return len(z.byTopic[topic]) > 0
-	} else if base, is := strings.CutSuffix(m.Topic, "/bridge/groups"); is && z.bridges[base] != nil {
+	} else if base, found := strings.CutSuffix(m.Topic, "/bridge/groups"); found && z.bridges[base] != nil {
 		z.bridges[base].readGroups(parseJSON(m.Payload))
-	} else if base, is := strings.CutSuffix(m.Topic, "/bridge/health"); is && z.bridges[base] != nil {
-		z.hear(z.bridges[base], m)
+	} else if base, found := strings.CutSuffix(m.Topic, "/bridge/health"); found && z.bridges[base] != nil {
+		z.hearBridge(z.bridges[base], m)
 	} else if strings.HasSuffix(m.Topic, updateAnswer) && !m.Retained {
 		z.readAnswer(parseJSON(m.Payload))
 	} else {
 		if m.Topic == homeAssistantStatus && isBirth(m) {
 			for _, b := range z.bridges {
-				b.restarted = time.Now()
+				b.restartedAt = time.Now()
 			}
 		}
 		return false
@@ -131,8 +139,9 @@ func (z *zigbee) Receive(m client.Message) bool {
 	return true
 }
 
-// hear takes a message of a bridge. One that is live shows that the bridge still watches its devices.
-func (z *zigbee) hear(b *bridge, m client.Message) {
+// hearBridge records a message from a bridge. The first live one on a connection shows that the
+// bridge still watches its devices.
+func (z *zigbee) hearBridge(b *bridge, m client.Message) {
 	if m.Retained || b.heard {
 		return
 	}
@@ -144,7 +153,8 @@ func (z *zigbee) hear(b *bridge, m client.Message) {
 	}
 }
 
-// sensorOf is nil for an entry that does not count, and for a sensor that has been forgotten.
+// sensorOf returns the sensor of an entry. It returns nil for an entry that does not count, and for
+// a sensor that has been forgotten.
 func (z *zigbee) sensorOf(d *zigbeeDevice) *sensor.Sensor {
 	if z.byKey[d.key()] != d {
 		return nil
@@ -160,51 +170,58 @@ func (b *bridge) readGroups(groups gjson.Result) {
 	})
 }
 
-// presence reads both forms: online, and {"state":"online"}.
-func presence(payload string) (present, known bool) {
+// parsePresence reads both forms of a presence: online, and {"state":"online"}. known is false for
+// any other payload.
+func parsePresence(payload string) (present, known bool) {
 	word := cmp.Or(gjson.Get(payload, "state").Str, payload)
 	return word == "online", word == "online" || word == "offline"
 }
 
-// readBridgeState takes each online after the first as a start, since the bridge says it again
-// before it repeats its cache for Home Assistant.
+// readBridgeState reads whether a bridge is online. Each live "online" after the first state counts
+// as a restart, since the bridge says it again before it repeats its cache for Home Assistant. b
+// may be nil.
 func (z *zigbee) readBridgeState(b *bridge, m client.Message) bool {
-	present, known := presence(m.Payload)
+	present, known := parsePresence(m.Payload)
 	if b == nil || !known {
 		return b != nil
 	}
-	if present && !m.Retained && b.stated {
-		b.restarted = time.Now()
+	if present && !m.Retained && b.stateKnown {
+		b.restartedAt = time.Now()
 	}
-	b.stated = true
+	b.stateKnown = true
 	if present {
 		delete(z.hub.Down, b.base)
-		z.hear(b, m)
+		z.hearBridge(b, m)
 	} else {
 		z.hub.Down[b.base] = true
 	}
 	for _, d := range b.devices {
 		if s := z.sensorOf(d); s != nil {
-			z.doubt(d, s)
+			z.updateDoubt(d, s)
 		}
 	}
 	return true
 }
 
-func (z *zigbee) doubt(d *zigbeeDevice, s *sensor.Sensor) {
+// updateDoubt makes a sensor unknown while its bridge is offline or another device has its topic.
+func (z *zigbee) updateDoubt(d *zigbeeDevice, s *sensor.Sensor) {
 	switch {
 	case z.hub.Down[d.bridge.base]:
 		s.SetDoubt("its bridge, Zigbee2MQTT, is offline")
 	case len(z.byTopic[d.topic]) > 1:
-		s.SetDoubt("another Zigbee device has its topic; " + sharedName)
+		s.SetDoubt("another Zigbee device has its topic; " + sharedNameHint)
 	default:
 		s.SetDoubt("")
 	}
 }
 
+// readList reads a bridge's list of devices, and adds the bridge if it is new. It returns whether
+// base belongs to a bridge.
 func (z *zigbee) readList(base string, m client.Message) bool {
-	b, sum := z.bridges[base], digest(m.Payload)
-	if b != nil && b.list == sum || m.Payload == "" {
+	b := z.bridges[base]
+	sum := digest(m.Payload)
+	unchanged := b != nil && b.listDigest == sum
+	if unchanged || m.Payload == "" {
 		return b != nil
 	}
 	list := parseJSON(m.Payload)
@@ -213,7 +230,7 @@ func (z *zigbee) readList(base string, m client.Message) bool {
 		return b != nil
 	}
 	if b == nil {
-		if !z.hub.hasRoom(len(z.bridges), m.Topic) {
+		if !z.hub.admit(len(z.bridges), m.Topic) {
 			return false
 		}
 		b = &bridge{base: base, devices: map[string]*zigbeeDevice{}}
@@ -221,11 +238,12 @@ func (z *zigbee) readList(base string, m client.Message) bool {
 		z.followBridge(base)
 		z.readBridgeState(b, client.Message{Payload: z.hub.wills[base+"/bridge/state"], Retained: true})
 	}
-	b.list = sum
+	b.listDigest = sum
 	z.readEntries(b, list, !m.Retained)
 	return true
 }
 
+// readEntries replaces a bridge's devices by those in list, and describes their sensors.
 func (z *zigbee) readEntries(b *bridge, list gjson.Result, live bool) {
 	var listed []*zigbeeDevice
 	earlier := b.devices
@@ -236,7 +254,7 @@ func (z *zigbee) readEntries(b *bridge, list gjson.Result, live bool) {
 		if ieee == "" || len(ieee) > 32 || entry.Get("type").Str == "Coordinator" || entry.Get("disabled").Bool() || b.devices[ieee] != nil {
 			return true
 		}
-		if earlier[ieee] == nil && !z.hub.hasRoom(len(z.byTopic)+len(listed), b.base) {
+		if earlier[ieee] == nil && !z.hub.admit(len(z.byTopic)+len(listed), b.base) {
 			return true
 		}
 		d := cmp.Or(earlier[ieee], &zigbeeDevice{bridge: b, ieee: ieee})
@@ -263,13 +281,13 @@ func (z *zigbee) readEntries(b *bridge, list gjson.Result, live bool) {
 	}
 }
 
-// unlist has a sensor leave, unless another bridge lists it too.
+// unlist drops an entry. Its sensor leaves, unless another bridge lists the device too.
 func (z *zigbee) unlist(d *zigbeeDevice) {
 	removeFrom(z.byTopic, d.topic, d)
 	if z.byKey[d.key()] != d {
 		return
 	}
-	if other := z.elsewhere(d); other != nil {
+	if other := z.otherEntry(d); other != nil {
 		z.prefer(other)
 		return
 	}
@@ -277,8 +295,8 @@ func (z *zigbee) unlist(d *zigbeeDevice) {
 	z.hub.Leave(d.key())
 }
 
-// elsewhere is the same device in the list of another bridge, or nil.
-func (z *zigbee) elsewhere(d *zigbeeDevice) *zigbeeDevice {
+// otherEntry returns the same device in the list of another bridge, or nil.
+func (z *zigbee) otherEntry(d *zigbeeDevice) *zigbeeDevice {
 	for _, b := range z.bridges {
 		if other := b.devices[d.ieee]; other != nil && other != d {
 			return other
@@ -298,7 +316,8 @@ func (z *zigbee) prefer(d *zigbeeDevice) {
 	}
 }
 
-// readDevice takes an entry of the list. Devices of one model share their exposes through models.
+// readDevice updates d from its entry in the list. models caches the exposes by their digest, so
+// that devices of one model share them.
 func (z *zigbee) readDevice(d *zigbeeDevice, entry gjson.Result, models map[uint64]map[string]expose) {
 	definition := entry.Get("definition")
 	removeFrom(z.byTopic, d.topic, d)
@@ -312,7 +331,8 @@ func (z *zigbee) readDevice(d *zigbeeDevice, entry gjson.Result, models map[uint
 		models[sum] = map[string]expose{}
 		readExposes(exposes, models[sum], true)
 	}
-	d.exposes, d.topic = models[sum], d.bridge.base+"/"+d.name
+	d.exposes = models[sum]
+	d.topic = d.bridge.base + "/" + d.name
 	if client.ValidTopic(d.topic) && !strings.HasSuffix(d.topic, "/set") {
 		z.byTopic[d.topic] = append(z.byTopic[d.topic], d)
 		z.hub.follow(d.topic, d.topic+"/availability")
@@ -320,12 +340,12 @@ func (z *zigbee) readDevice(d *zigbeeDevice, entry gjson.Result, models map[uint
 		z.hub.Ignore("names a topic that cannot be subscribed to", d.topic)
 	}
 	if payload, known := z.hub.wills[d.topic+"/availability"]; known {
-		d.noteAvailability(payload)
+		d.recordAvailability(payload)
 	}
 }
 
-// readExposes looks into the features of a light or a switch, which lie at the top of the state.
-// Those of a composite do not.
+// readExposes adds a list of exposes to into. It descends into the features of a light or a switch,
+// since these are properties at the top of the state. The features of a composite are not.
 func readExposes(list gjson.Result, into map[string]expose, top bool) {
 	list.ForEach(func(_, r gjson.Result) bool {
 		e := expose{unit: shortText(r.Get("unit")), writable: r.Get("access").Int()&2 != 0}
@@ -334,14 +354,16 @@ func readExposes(list gjson.Result, into map[string]expose, top bool) {
 		case "binary":
 			e.Kind = sensor.Boolean
 			if on.Type == gjson.String {
-				e.On, e.Off = shortText(on), shortText(r.Get("value_off"))
+				e.On = shortText(on)
+				e.Off = shortText(r.Get("value_off"))
 			} else if on.Type == gjson.Number {
 				e.Kind = sensor.Number
 			}
 		case "numeric":
 			e.Kind = sensor.Number
 			if r.Get("value_min").Exists() && r.Get("value_max").Exists() {
-				e.Min, e.Max = r.Get("value_min").Num, r.Get("value_max").Num
+				e.Min = r.Get("value_min").Num
+				e.Max = r.Get("value_max").Num
 			}
 		case "enum":
 			e.Kind = sensor.Text
@@ -362,7 +384,8 @@ func readExposes(list gjson.Result, into map[string]expose, top bool) {
 	})
 }
 
-// claim returns nil also for an entry that does not count.
+// claim returns the sensor of an entry, and describes it if it is fresh. It returns nil if there is
+// no sensor, or if the entry does not count.
 func (z *zigbee) claim(d *zigbeeDevice, live bool) *sensor.Sensor {
 	key := d.key()
 	if z.byKey[key] != d {
@@ -387,16 +410,18 @@ func (z *zigbee) describe(d *zigbeeDevice, s *sensor.Sensor) {
 			s.Declare(name, &e.Control)
 		}
 	}
-	z.doubt(d, s)
+	z.updateDoubt(d, s)
 	d.applyAvailability(s, false)
 	if d.bridge.heard {
 		s.ConfirmByBridge()
 	}
 }
 
+// readAnswer reads the bridge's answer to a request for an update.
 func (z *zigbee) readAnswer(answer gjson.Result) {
 	key, ours := strings.CutPrefix(answer.Get("transaction").Str, "warren-")
-	s, why := z.hub.Get(zigbeeKey+key), shortText(answer.Get("error"))
+	s := z.hub.Get(zigbeeKeyPrefix + key)
+	why := shortText(answer.Get("error"))
 	switch {
 	case !ours || s == nil:
 	case answer.Get("status").Str != "error", strings.Contains(why, "already in progress"):
@@ -408,25 +433,26 @@ func (z *zigbee) readAnswer(answer gjson.Result) {
 	}
 }
 
-// addressee refuses a device of which it is not known where it takes commands.
-func (z *zigbee) addressee(s *sensor.Sensor) (*zigbeeDevice, error) {
+// commandTarget returns the entry of a sensor. It refuses a device if it is not known through which
+// bridge that takes commands.
+func (z *zigbee) commandTarget(s *sensor.Sensor) (*zigbeeDevice, error) {
 	d := z.byKey[s.Key()]
 	if d == nil {
 		return nil, ErrUndiscovered
 	}
-	if !d.heard && z.elsewhere(d) != nil {
+	if !d.heard && z.otherEntry(d) != nil {
 		return nil, errors.New("nothing was sent, since two bridges list the device and neither has heard it yet; remove it from the one that it has left")
 	}
 	return d, nil
 }
 
 func (z *zigbee) Set(s *sensor.Sensor, wishes []Wish) (Command, error) {
-	d, err := z.addressee(s)
+	d, err := z.commandTarget(s)
 	if err != nil {
 		return Command{}, err
 	}
 	if len(z.byTopic[d.topic]) > 1 {
-		return Command{}, errors.New(notSentToMany + sharedName)
+		return Command{}, errors.New(notSentAmbiguous + sharedNameHint)
 	}
 	var members []string
 	for _, w := range wishes {
@@ -436,13 +462,13 @@ func (z *zigbee) Set(s *sensor.Sensor, wishes []Wish) (Command, error) {
 		}
 		members = append(members, w.Name, jsonOf(v))
 	}
-	return command(d.topic+"/set", object(members...)), nil
+	return singleCommand(d.topic+"/set", jsonObject(members...)), nil
 }
 
-// Update takes the version as the build's name or as the number of its file. The bridge offers
-// only a number, so only a number can be known to differ.
+// Update accepts as the version either the build's name or the number of its file. The bridge
+// offers only a number, so only a number can be checked against the offer.
 func (z *zigbee) Update(s *sensor.Sensor, version, url string) (Command, error) {
-	d, err := z.addressee(s)
+	d, err := z.commandTarget(s)
 	if err != nil {
 		return Command{}, err
 	}
@@ -450,6 +476,6 @@ func (z *zigbee) Update(s *sensor.Sensor, version, url string) (Command, error) 
 	if _, err := strconv.ParseUint(version, 10, 32); err != nil {
 		offered = ""
 	}
-	request := object("id", quote(d.ieee), "transaction", quote("warren-"+d.ieee))
-	return command(d.bridge.base+"/bridge/request/device/ota_update/update", request), onlyNewest(offered, version, url)
+	request := jsonObject("id", quote(d.ieee), "transaction", quote("warren-"+d.ieee))
+	return singleCommand(d.bridge.base+"/bridge/request/device/ota_update/update", request), checkOfferedVersion(offered, version, url)
 }
