@@ -19,10 +19,10 @@ import (
 	agentlessv1 "warren/api/warren/agentless/v1"
 )
 
-// instances is the path of the instances in an answer to DescribeInstances.
-const instances = "reservationSet/item/instancesSet/item"
+// instancesPath is the path of the instances in an answer to DescribeInstances.
+const instancesPath = "reservationSet/item/instancesSet/item"
 
-// Kind is "aws".
+// Kind describes the kind "aws".
 func Kind() kind.Kind {
 	return kind.Kind{
 		Kind: &agentlessv1.Kind{
@@ -42,27 +42,28 @@ func Kind() kind.Kind {
 		Class: "vm", Timeout: cloud.Timeout, Overruns: true,
 		Hosts: func(s kind.Source) (hosts []string, _ error) {
 			for _, name := range []string{"ec2", "monitoring"} {
-				at, err := endpoint(s, name)
+				serviceURL, err := endpoint(s, name)
 				if err != nil {
 					return nil, err
 				}
-				hosts = append(hosts, at.Hostname())
+				hosts = append(hosts, serviceURL.Hostname())
 			}
 			return hosts, nil
 		},
 		Open: func(s kind.Source) (kind.Prober, error) {
-			r, err := open(s)
+			provider, err := open(s)
 			if err != nil {
 				return nil, err
 			}
-			return cloud.New(s, r), nil
+			return cloud.New(s, provider), nil
 		},
 	}
 }
 
-// endpoint is the URL of a service.
+// endpoint returns the URL of a service in the source's region.
 func endpoint(s kind.Source, service string) (*url.URL, error) {
-	region, domain := s.GetTarget(), "amazonaws.com"
+	region := s.GetTarget()
+	domain := "amazonaws.com"
 	switch partition, _, _ := strings.Cut(region, "-"); partition {
 	case "cn":
 		domain = "amazonaws.com.cn"
@@ -78,38 +79,42 @@ func endpoint(s kind.Source, service string) (*url.URL, error) {
 	return t.URL, nil
 }
 
-// region is the cloud.Provider.
+// region implements cloud.Provider.
 type region struct {
 	ec2 *service
-	// watch is nil where the source goes without CloudWatch.
+	// watch is nil if the source does not use CloudWatch.
 	watch *cloudWatch
-	// types are by name. Polls change them under mu, and orders read them under it.
+	// types holds the instance types by name. Polls change it under mu, and orders read it under
+	// mu.
 	mu    sync.Mutex
 	types map[string]instanceType
-	// checks are by instance, as they were last read.
+	// checks holds the last status checks by instance.
 	checks map[string]checks
-	// detailed are the instances that report to CloudWatch each minute.
+	// detailed holds the instances that report to CloudWatch each minute.
 	detailed map[string]bool
 }
 
 type instanceType struct {
-	cpus, memory int
+	cpus, memory int // memory is in MiB
 	// xen types report no EBS metrics, and only types with an instance store report other disks.
-	// Neither store nor noStore is set where AWS has not said it.
+	// store means that the type has an instance store, and noStore that it has none. Neither is set
+	// if AWS has not said.
 	xen, store, noStore bool
 }
 
 // checks is the outcome of an instance's status checks, in the terms of cloud.Instance.
-type checks struct{ fault, warning, passing string }
+type checks struct{ fault, warning, transitional string }
 
 func open(s kind.Source) (*region, error) {
 	keys, err := readCredentials(s.Secret, s.Option("profile"))
 	if err != nil {
 		return nil, err
 	}
-	ec2, watch := &service{name: "ec2", prefix: "ec2", version: "2016-11-15"}, &service{name: "monitoring", prefix: "cloudwatch", version: "2010-08-01"}
+	ec2 := &service{name: "ec2", prefix: "ec2", version: "2016-11-15"}
+	watch := &service{name: "monitoring", prefix: "cloudwatch", version: "2010-08-01"}
 	for _, api := range []*service{ec2, watch} {
-		api.region, api.keys = s.GetTarget(), keys
+		api.region = s.GetTarget()
+		api.keys = keys
 		if api.url, err = endpoint(s, api.name); err == nil {
 			api.Client, err = cloud.NewClient(s, api.url, keys.SessionToken, keys.SecretAccessKey, keys.AccessKeyID)
 		}
@@ -133,15 +138,16 @@ func (a *region) Release(context.Context) {
 
 func (a *region) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, error) {
 	var list []cloud.Instance
-	groups, detailed := map[string][]string{}, map[string]bool{}
-	err := a.ec2.list(ctx, "DescribeInstances", instances, url.Values{"MaxResults": {"500"}}, func(item *cloud.Element) {
+	groups := map[string][]string{} // the IDs of each instance's security groups
+	detailed := map[string]bool{}
+	err := a.ec2.list(ctx, "DescribeInstances", instancesPath, url.Values{"MaxResults": {"500"}}, func(item *cloud.Element) {
 		i := describe(item)
 		list = append(list, i)
 		detailed[i.Key] = item.Text("monitoring/state") == "enabled"
 		groups[i.Key] = append(item.Texts("groupSet/item/groupId"), item.Texts("networkInterfaceSet/item/groupSet/item/groupId")...)
 	})
 	if err != nil {
-		r.Add(series.BilledCalls, a.watch.billedLately()) // which Measure does otherwise
+		r.Add(series.BilledCalls, a.watch.pruneAndCountBilled()) // Measure, which usually adds this, is not called after an error
 		return nil, err
 	}
 	a.detailed = detailed
@@ -151,33 +157,35 @@ func (a *region) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, e
 	if err := a.readTypes(ctx, list); err != nil {
 		r.Unread("instance_types", err)
 	}
-	open, err := a.openPorts(ctx)
+	portsByGroup, err := a.openPorts(ctx)
 	if err != nil {
 		r.Unread("security_groups", err)
 	}
 	for n := range list {
 		i := &list[n]
 		t := a.types[i.Size.Type]
-		i.Size.CPUs, i.Size.Memory = cmp.Or(i.Size.CPUs, t.cpus), t.memory
+		i.Size.CPUs = cmp.Or(i.Size.CPUs, t.cpus)
+		i.Size.Memory = t.memory
 		if i.State == cloud.Running {
 			i.Fault = a.checks[i.Key].fault
 			i.Warning = a.checks[i.Key].warning
-			i.Transitional = a.checks[i.Key].passing
+			i.Transitional = a.checks[i.Key].transitional
 		}
 		i.StopRisk = stopRisk(*i, t)
-		if err == nil && !slices.ContainsFunc(groups[i.Key], func(id string) bool { return open[id] == nil }) {
+		if err == nil && !slices.ContainsFunc(groups[i.Key], func(id string) bool { return portsByGroup[id] == nil }) {
 			i.OpenPorts = []string{}
 			for _, id := range groups[i.Key] {
-				i.OpenPorts = append(i.OpenPorts, open[id]...)
+				i.OpenPorts = append(i.OpenPorts, portsByGroup[id]...)
 			}
 		}
 	}
 	return list, nil
 }
 
-// describe reads an item of DescribeInstances.
+// describe converts an item of DescribeInstances.
 func describe(item *cloud.Element) cloud.Instance {
-	id, size := item.Text("instanceId"), item.Text("instanceType")
+	id := item.Text("instanceId")
+	size := item.Text("instanceType")
 	i := cloud.Instance{
 		Key: id, Ref: id, Serial: id, Vendor: "Amazon EC2", Model: size, Hostname: item.Text("privateDnsName"), Tags: map[string]string{},
 		Size: cloud.Size{Type: size, CPUs: item.Int("cpuOptions/coreCount") * item.Int("cpuOptions/threadsPerCore")}, ResizeStops: true,
@@ -221,7 +229,7 @@ func describe(item *cloud.Element) cloud.Instance {
 	return i
 }
 
-// readChecks leaves the last result in force where it fails.
+// readChecks reads the status checks of all instances. If it fails, the last result stays in force.
 func (a *region) readChecks(ctx context.Context) error {
 	all := map[string]checks{}
 	err := a.ec2.list(ctx, "DescribeInstanceStatus", "instanceStatusSet/item", url.Values{"MaxResults": {"1000"}}, func(item *cloud.Element) {
@@ -230,7 +238,7 @@ func (a *region) readChecks(ctx context.Context) error {
 			switch status := item.Text(check[0] + "/status"); status {
 			case "", "ok", "not-applicable":
 			case "initializing":
-				c.passing = status
+				c.transitional = status
 			case "impaired":
 				c.fault = cmp.Or(c.fault, "its "+check[1]+" status check fails")
 			default:
@@ -245,7 +253,7 @@ func (a *region) readChecks(ctx context.Context) error {
 	return err
 }
 
-// readTypes asks for the instance types that are new.
+// readTypes reads the instance types in list that are not known yet.
 func (a *region) readTypes(ctx context.Context, list []cloud.Instance) error {
 	wanted := map[string]bool{}
 	for _, i := range list {
@@ -278,10 +286,11 @@ func (a *region) readTypes(ctx context.Context, list []cloud.Instance) error {
 	return nil
 }
 
-// openPorts gives what each security group opens to everybody, and nil for none that it has read.
+// openPorts returns the ports that each security group opens to everybody. The list of a group that
+// was read is never nil.
 func (a *region) openPorts(ctx context.Context) (map[string][]string, error) {
 	open := map[string][]string{}
-	return open, a.ec2.list(ctx, "DescribeSecurityGroups", "securityGroupInfo/item", url.Values{"MaxResults": {"500"}}, func(group *cloud.Element) {
+	err := a.ec2.list(ctx, "DescribeSecurityGroups", "securityGroupInfo/item", url.Values{"MaxResults": {"500"}}, func(group *cloud.Element) {
 		ports := []string{}
 		for _, rule := range group.All("ipPermissions/item") {
 			if slices.Contains(rule.Texts("ipRanges/item/cidrIp"), "0.0.0.0/0") || slices.Contains(rule.Texts("ipv6Ranges/item/cidrIpv6"), "::/0") {
@@ -290,6 +299,7 @@ func (a *region) openPorts(ctx context.Context) (map[string][]string, error) {
 		}
 		open[group.Text("groupId")] = ports
 	})
+	return open, err
 }
 
 // portsOf writes a rule as "tcp/22", "udp/500-600", "icmp", "protocol 50" or "all".
@@ -297,7 +307,9 @@ func portsOf(rule *cloud.Element) string {
 	protocol := rule.Text("ipProtocol")
 	from := rule.Int("fromPort")
 	to := rule.Int("toPort")
-	switch protocol = cmp.Or(map[string]string{"-1": "all", "1": "icmp", "6": "tcp", "17": "udp", "58": "icmpv6"}[protocol], protocol); protocol {
+	protocolNames := map[string]string{"-1": "all", "1": "icmp", "6": "tcp", "17": "udp", "58": "icmpv6"}
+	protocol = cmp.Or(protocolNames[protocol], protocol)
+	switch protocol {
 	case "all", "icmp", "icmpv6":
 		return protocol
 	case "tcp", "udp":

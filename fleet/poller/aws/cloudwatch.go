@@ -16,11 +16,12 @@ import (
 )
 
 const (
-	// period is that of EC2's basic monitoring, and how often an instance is asked about.
+	// period is the period of EC2's basic monitoring, and how often an instance's metrics are
+	// requested.
 	period = 5 * time.Minute
-	// window is how far back a question goes, and the age at which a point no longer counts.
+	// window is how far back a request goes, and the age at which a point no longer counts.
 	window = 30 * time.Minute
-	// maxQueries is what one GetMetricData takes.
+	// maxQueries is how many queries one call of GetMetricData takes.
 	maxQueries = 500
 )
 
@@ -28,13 +29,13 @@ const (
 type cloudWatch struct {
 	*service
 	now func() time.Time
-	// asked is by instance.
-	asked  map[string]time.Time
-	points map[query]point
-	// failed is the outcome of the last questions.
-	failed error
-	// billed are the calls of the last hour.
-	billed []bill
+	// askedAt is when each instance's metrics were last requested.
+	askedAt map[string]time.Time
+	points  map[query]point
+	// lastErr is the error of the last request, or nil.
+	lastErr error
+	// billed holds the calls of the last hour.
+	billed []billedCall
 }
 
 // query is one of CloudWatch's metrics of one instance, and the series that it adds to.
@@ -45,12 +46,13 @@ type point struct {
 	value float64
 }
 
-type bill struct {
+type billedCall struct {
 	at      time.Time
 	metrics int
 }
 
-// queriesOf leaves out the metrics that a type does not have, since they would be billed too.
+// queriesOf returns the queries for an instance. It leaves out the metrics that its type does not
+// have, since they would be billed too.
 func queriesOf(id string, t instanceType) []query {
 	all := []query{{id, "CPUUtilization", series.CPUUsed}, {id, "NetworkIn", series.NetworkReceived}, {id, "NetworkOut", series.NetworkSent}}
 	if !t.xen {
@@ -64,65 +66,73 @@ func queriesOf(id string, t instanceType) []query {
 
 func (a *region) Measure(ctx context.Context, r *kind.Reading, running []cloud.Instance) map[string]cloud.Values {
 	w := a.watch
-	defer func() { r.Add(series.BilledCalls, w.billedLately()) }()
+	defer func() { r.Add(series.BilledCalls, w.pruneAndCountBilled()) }()
 	if w == nil {
 		return nil
 	}
 	var due []query
-	now, hourly := w.now(), 0
-	asked, values := make(map[string]time.Time, len(running)), make(map[string]cloud.Values, len(running))
+	now := w.now()
+	metricsPerHour := 0
+	askedAt := make(map[string]time.Time, len(running))
+	values := make(map[string]cloud.Values, len(running))
 	for _, i := range running {
 		queries := queriesOf(i.Key, a.types[i.Size.Type])
-		hourly += len(queries) * int(time.Hour/period)
-		asked[i.Key] = w.asked[i.Key]
+		metricsPerHour += len(queries) * int(time.Hour/period)
+		askedAt[i.Key] = w.askedAt[i.Key]
 		values[i.Key] = cloud.Values{}
-		if now.Sub(asked[i.Key]) >= period {
-			asked[i.Key] = now
+		if now.Sub(askedAt[i.Key]) >= period {
+			askedAt[i.Key] = now
 			due = append(due, queries...)
 		}
 	}
-	w.asked = asked
+	w.askedAt = askedAt
 	if len(due) > 0 || len(running) == 0 {
-		w.failed = nil
+		w.lastErr = nil
 	}
 	for queries := range slices.Chunk(due, maxQueries) {
-		if w.failed = w.ask(ctx, queries, a.detailed, now); w.failed != nil {
+		if w.lastErr = w.fetchPoints(ctx, queries, a.detailed, now); w.lastErr != nil {
 			break
 		}
 	}
 	for q, p := range w.points {
-		if of := values[q.instance]; of != nil && now.Sub(p.at) <= window {
-			of[q.series] += p.value
+		if ofInstance := values[q.instance]; ofInstance != nil && now.Sub(p.at) <= window {
+			ofInstance[q.series] += p.value
 		} else {
 			delete(w.points, q)
 		}
 	}
-	if w.failed != nil {
-		r.Unread("cloudwatch", fmt.Errorf("%w, or set --no-cloudwatch", w.failed))
+	if w.lastErr != nil {
+		r.Unread("cloudwatch", fmt.Errorf("%w, or set --no-cloudwatch", w.lastErr))
 	}
-	r.Found("CloudWatch is asked for up to %d metrics an hour, which AWS charges for.", hourly)
+	r.Found("CloudWatch is asked for up to %d metrics an hour, which AWS charges for.", metricsPerHour)
 	return values
 }
 
-// ask notes the newest point of each query.
-func (w *cloudWatch) ask(ctx context.Context, queries []query, detailed map[string]bool, now time.Time) error {
+// fetchPoints requests queries, and stores the newest point of each.
+func (w *cloudWatch) fetchPoints(ctx context.Context, queries []query, detailed map[string]bool, now time.Time) error {
 	end := now.UTC().Truncate(time.Minute).Add(time.Minute)
 	params := url.Values{"StartTime": {end.Add(-window).Format(time.RFC3339)}, "EndTime": {end.Format(time.RFC3339)}}
-	byID, divisors := map[string]query{}, map[query]float64{}
-	newest := map[query]time.Time{} // the last beginning of a period that counts
+	byID := map[string]query{}
+	divisors := map[query]float64{}      // turn a point into the series' unit
+	latestStart := map[query]time.Time{} // of a period whose point counts
 	for n, q := range queries {
-		stat, divisor := "Sum", period.Seconds()
+		stat := "Sum"
+		divisor := period.Seconds()
 		switch {
 		case q.series == series.CPUUsed:
-			stat, divisor = "Average", 100
-		case detailed[q.instance]: // whose newest period lacks some minutes, so that its sum is too low
-			stat, divisor = "Average", time.Minute.Seconds()
+			stat = "Average"
+			divisor = 100
+		case detailed[q.instance]: // its newest period lacks some minutes, so a sum would be too low
+			stat = "Average"
+			divisor = time.Minute.Seconds()
 		}
-		id, member := fmt.Sprint("m", n), fmt.Sprintf("MetricDataQueries.member.%d.", n+1)
-		byID[id], divisors[q] = q, divisor
-		newest[q] = end
-		if stat == "Sum" { // which is too low until its period is over
-			newest[q] = now.Add(-period)
+		id := fmt.Sprint("m", n)
+		member := fmt.Sprintf("MetricDataQueries.member.%d.", n+1)
+		byID[id] = q
+		divisors[q] = divisor
+		latestStart[q] = end
+		if stat == "Sum" { // a sum is too low until its period is over
+			latestStart[q] = now.Add(-period)
 		}
 		for name, value := range map[string]string{
 			"Id": id, "MetricStat.Stat": stat, "MetricStat.Period": fmt.Sprint(period.Seconds()),
@@ -142,18 +152,19 @@ func (w *cloudWatch) ask(ctx context.Context, queries []query, detailed map[stri
 		if page == nil {
 			return 0, "", cmp.Or(err, cloud.Malformed("AWS"))
 		}
-		w.billed = append(w.billed, bill{at: now, metrics: len(queries)})
+		w.billed = append(w.billed, billedCall{at: now, metrics: len(queries)})
 		results := page.All("MetricDataResults/member")
 		for _, result := range results {
 			if status := result.Text("StatusCode"); status != "" && status != "Complete" && status != "PartialData" {
 				withheld = fmt.Errorf("CloudWatch answers %.40s for some metrics; check the IAM policy", w.Quote(status))
 			}
 			q, known := byID[result.Text("Id")]
-			times, values := result.Texts("Timestamps/member"), result.Texts("Values/member")
+			times := result.Texts("Timestamps/member")
+			values := result.Texts("Values/member")
 			for n := 0; known && n < min(len(times), len(values)); n++ {
 				at, _ := time.Parse(time.RFC3339, times[n]) // the zero time is too old
 				value, err := strconv.ParseFloat(values[n], 64)
-				if err == nil && value >= 0 && !math.IsInf(value, 0) && !at.After(newest[q]) && !at.Before(w.points[q].at) {
+				if err == nil && value >= 0 && !math.IsInf(value, 0) && !at.After(latestStart[q]) && !at.Before(w.points[q].at) {
 					w.points[q] = point{at: at, value: value / divisors[q]}
 				}
 			}
@@ -163,12 +174,13 @@ func (w *cloudWatch) ask(ctx context.Context, queries []query, detailed map[stri
 	return cmp.Or(err, withheld)
 }
 
-// billedLately counts the metrics that were asked for in the last hour. w may be nil.
-func (w *cloudWatch) billedLately() (metrics float64) {
+// pruneAndCountBilled forgets the calls that are over an hour old, and returns how many metrics the
+// others have requested. w may be nil.
+func (w *cloudWatch) pruneAndCountBilled() (metrics float64) {
 	if w == nil {
 		return 0
 	}
-	w.billed = slices.DeleteFunc(w.billed, func(b bill) bool { return w.now().Sub(b.at) >= time.Hour })
+	w.billed = slices.DeleteFunc(w.billed, func(b billedCall) bool { return w.now().Sub(b.at) >= time.Hour })
 	for _, b := range w.billed {
 		metrics += float64(b.metrics)
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/aws/smithy-go/aws-http-auth/credentials"
 )
 
-// readCredentials takes a profile's keys from a credentials or config file of the AWS CLI. Without
-// a name it takes "default", or else the only profile with keys. No error quotes the file.
+// readCredentials returns a profile's keys from a credentials or config file of the AWS CLI.
+// Without a name it takes "default", or else the only profile with keys. No error quotes the file.
 func readCredentials(file []byte, name string) (credentials.Credentials, error) {
-	profiles := readProfiles(decode(file))
+	profiles := readProfiles(decodeText(file))
 	profile := profiles[cmp.Or(name, "default")]
 	if name == "" && !hasCredentials(profile) {
 		found := 0
@@ -36,8 +36,8 @@ func readCredentials(file []byte, name string) (credentials.Credentials, error) 
 	switch all := c.AccessKeyID + c.SecretAccessKey + c.SessionToken; {
 	case profile == nil && name != "":
 		return c, fmt.Errorf("the credentials file has no profile %q; check --profile", name)
-	case profile["role_arn"] != "", c.AccessKeyID == "" && indirect(profile) != "":
-		return c, fmt.Errorf("the profile gets its credentials from %s, which warren does not use; give a profile with the access key of an IAM user", indirect(profile))
+	case profile["role_arn"] != "", c.AccessKeyID == "" && indirectSource(profile) != "":
+		return c, fmt.Errorf("the profile gets its credentials from %s, which warren does not use; give a profile with the access key of an IAM user", indirectSource(profile))
 	case c.AccessKeyID == "" || c.SecretAccessKey == "":
 		return c, errors.New("the secret is not a credentials file of the AWS CLI, whose profile has a line for aws_access_key_id and one for aws_secret_access_key")
 	case strings.ContainsFunc(all, func(r rune) bool { return r <= ' ' || r > '~' }):
@@ -46,15 +46,16 @@ func readCredentials(file []byte, name string) (credentials.Credentials, error) 
 	return c, nil
 }
 
-// hasCredentials is also true of a damaged profile, since the next one may be another account's.
+// hasCredentials reports whether a profile is meant to give credentials. That includes a damaged
+// profile, since falling back to the next one might use another account.
 func hasCredentials(profile map[string]string) bool {
 	_, id := profile["aws_access_key_id"]
 	_, secret := profile["aws_secret_access_key"]
-	return id || secret || indirect(profile) != ""
+	return id || secret || indirectSource(profile) != ""
 }
 
-// indirect says where a profile without keys of its own gets them.
-func indirect(profile map[string]string) string {
+// indirectSource says where a profile without keys of its own gets them, or returns "".
+func indirectSource(profile map[string]string) string {
 	switch {
 	case profile["role_arn"] != "":
 		return "a role"
@@ -66,33 +67,35 @@ func indirect(profile map[string]string) string {
 	return ""
 }
 
-// readProfiles gives the settings of each profile. Those before the first heading are the default's.
+// readProfiles returns the settings of each profile. Settings before the first heading belong to
+// the default profile.
 func readProfiles(text string) map[string]map[string]string {
-	profiles, name := map[string]map[string]string{}, "default"
+	profiles := map[string]map[string]string{}
+	name := "default"
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
 		line = strings.TrimSpace(line)
-		if heading, is := strings.CutPrefix(line, "["); is {
+		if heading, found := strings.CutPrefix(line, "["); found {
 			heading, _, _ = strings.Cut(heading, "]")
 			name = strings.Trim(strings.TrimPrefix(strings.TrimSpace(heading), "profile "), ` "'`)
-		} else if at := strings.IndexAny(line, "=:"); at > 0 && line[0] != '#' && line[0] != ';' {
+		} else if separator := strings.IndexAny(line, "=:"); separator > 0 && line[0] != '#' && line[0] != ';' {
 			if profiles[name] == nil {
 				profiles[name] = map[string]string{}
 			}
-			value := line[at+1:]
+			value := line[separator+1:]
 			for _, comment := range []string{" #", " ;", "\t#", "\t;"} {
 				value, _, _ = strings.Cut(value, comment)
 			}
-			key := strings.TrimPrefix(strings.ToLower(strings.TrimSpace(line[:at])), "export ")
+			key := strings.TrimPrefix(strings.ToLower(strings.TrimSpace(line[:separator])), "export ")
 			profiles[name][key] = strings.Trim(strings.TrimSpace(value), `"'`)
 		}
 	}
 	return profiles
 }
 
-// decode undoes what editors on Windows do: a byte order mark, and UTF-16.
-func decode(file []byte) string {
+// decodeText undoes what editors on Windows do to a file: a byte order mark, and UTF-16.
+func decodeText(file []byte) string {
 	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
-		if rest, is := bytes.CutPrefix(file, []byte(mark)); is {
+		if rest, found := bytes.CutPrefix(file, []byte(mark)); found {
 			var units []uint16
 			for ; len(rest) > 1; rest = rest[2:] {
 				units = append(units, order.Uint16(rest))

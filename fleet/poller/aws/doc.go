@@ -1,12 +1,13 @@
-// Package aws is the kind of source that has the EC2 instances of one region of one AWS account.
+// Package aws is the kind of source whose device set is the EC2 instances of one region of one AWS
+// account.
 //
 //	DescribeInstances ──┬── DescribeInstanceStatus: failed status checks
 //	                    ├── DescribeSecurityGroups: ports open to everybody
 //	                    ├── DescribeInstanceTypes: processors and memory
 //	                    └── CloudWatch's GetMetricData: the series
 //
-// The account is online if its instances can be listed. Each other call loses only itself.
-// Calls use the Query protocol with Signature Version 4. The credentials are those in the
+// The account is online if its instances can be listed. If another call fails, only its data is
+// missing. Calls use the Query protocol with Signature Version 4. The credentials come from the
 // source's secret; nothing reads the environment or asks a metadata service.
 //
 // CloudWatch's points come 5 to 10 minutes late, and each metric that is asked for is billed.

@@ -12,7 +12,7 @@ import (
 	"warren/fleet/poller/internal/cloud"
 )
 
-// machine is the cloud.Machine.
+// machine implements cloud.Machine.
 type machine struct {
 	ec2  *service
 	id   string
@@ -25,7 +25,7 @@ func (a *region) Machine(ctx context.Context, id string) (cloud.Machine, error) 
 	if err != nil {
 		return nil, err
 	}
-	for _, item := range answer.All(instances) {
+	for _, item := range answer.All(instancesPath) {
 		if item.Text("instanceId") == id {
 			return machine{ec2: a.ec2, id: id, item: item, typ: a.typeOf(item.Text("instanceType"))}, nil
 		}
@@ -60,23 +60,26 @@ func stopRisk(i cloud.Instance, t instanceType) string {
 	return strings.Join(risks, ", and ")
 }
 
-// namedWithoutStore tells whether the name of a type rules out an instance store. The T types have
-// none, and from their fourth generation on, C, M and R types have one only with the option "d".
+// namedWithoutStore reports whether the name of a type rules out an instance store. The T types
+// have none, and from their fourth generation on, C, M and R types have one only with the option
+// "d".
 func namedWithoutStore(name string) bool {
 	family, _, _ := strings.Cut(name, ".")
 	if len(family) < 2 || family[1] > '9' || strings.Contains(family, "d") {
 		return false
 	}
-	return family[0] == 't' || strings.Contains("cmr", family[:1]) && family[1] >= '4'
+	return family[0] == 't' || (strings.Contains("cmr", family[:1]) && family[1] >= '4')
 }
 
 func (m machine) Power(ctx context.Context, action string) (_ cloud.Task, how string, err error) {
-	call, params := "StopInstances", url.Values{"InstanceId.1": {m.id}}
+	call := "StopInstances"
+	params := url.Values{"InstanceId.1": {m.id}}
 	switch action {
 	case cloud.On:
 		call = "StartInstances"
 	case cloud.Reset:
-		call, how = "RebootInstances", "AWS asks the operating system to reboot, and resets the machine if that has not happened within a few minutes."
+		call = "RebootInstances"
+		how = "AWS asks the operating system to reboot, and resets the machine if that has not happened within a few minutes."
 	case cloud.Off:
 		params.Set("Force", "true")
 		params.Set("SkipOsShutdown", "true")
@@ -85,7 +88,8 @@ func (m machine) Power(ctx context.Context, action string) (_ cloud.Task, how st
 	return nil, how, err
 }
 
-// Fits finds out what it can before the instance is stopped in vain.
+// Fits checks what it can, so that the instance is not stopped in vain. No EC2 instance can be
+// resized while it runs.
 func (m machine) Fits(ctx context.Context, want cloud.Size) (bool, error) {
 	switch {
 	case want.Type == "":
@@ -96,14 +100,15 @@ func (m machine) Fits(ctx context.Context, want cloud.Size) (bool, error) {
 		return false, errors.New("AWS cannot stop an instance whose root volume is an instance store")
 	}
 	answer, err := m.ec2.read(ctx, "DescribeInstanceTypes", url.Values{"InstanceType.1": {want.Type}})
-	runs, needs := answer.Texts("instanceTypeSet/item/processorInfo/supportedArchitectures/item"), m.item.Text("architecture")
+	supported := answer.Texts("instanceTypeSet/item/processorInfo/supportedArchitectures/item")
+	architecture := m.item.Text("architecture")
 	switch {
-	case cloud.CodeOf(err) == "UnauthorizedOperation": // the resize itself will tell
+	case cloud.CodeOf(err) == "UnauthorizedOperation": // the resize itself will then fail if the type does not fit
 	case cloud.CodeOf(err) == "InvalidInstanceType", err == nil && answer.One("instanceTypeSet/item") == nil:
 		return false, fmt.Errorf("the region has no instance type %.40q; check --to", want.Type)
 	case err != nil:
 		return false, err
-	case needs != "" && len(runs) > 0 && !slices.Contains(runs, needs):
+	case architecture != "" && len(supported) > 0 && !slices.Contains(supported, architecture):
 		return false, fmt.Errorf("the type %.40q has another processor architecture than the instance; choose another --to", want.Type)
 	}
 	return false, nil

@@ -20,13 +20,13 @@ import (
 // service is one API of AWS in one region.
 type service struct {
 	*cloud.Client
-	// name is that in signatures, and prefix that in IAM policies.
+	// name is the service's name in signatures, and prefix is its name in IAM policies.
 	name, prefix, version, region string
 	url                           *url.URL
 	keys                          credentials.Credentials
 }
 
-// request is a signed call of the Query protocol.
+// request builds a signed call of the Query protocol.
 func (s *service) request(ctx context.Context, action string, params url.Values, now time.Time) (*http.Request, error) {
 	form := url.Values{"Action": {action}, "Version": {s.version}}
 	maps.Copy(form, params)
@@ -37,10 +37,12 @@ func (s *service) request(ctx context.Context, action string, params url.Values,
 	}
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded; charset=utf-8")
 	sum := sha256.Sum256([]byte(body))
-	return req, sigv4.New().SignRequest(&sigv4.SignRequestInput{Request: req, PayloadHash: sum[:], Credentials: s.keys, Service: s.name, Region: s.region, Time: now})
+	err = sigv4.New().SignRequest(&sigv4.SignRequestInput{Request: req, PayloadHash: sum[:], Credentials: s.keys, Service: s.name, Region: s.region, Time: now})
+	return req, err
 }
 
-// call makes a call once.
+// call makes a call once, and returns the root of the answer. The error is a *cloud.Refusal if AWS
+// has certainly done nothing.
 func (s *service) call(ctx context.Context, action string, params url.Values) (*cloud.Element, error) {
 	req, err := s.request(ctx, action, params, time.Now())
 	if err != nil {
@@ -62,7 +64,8 @@ func (s *service) call(ctx context.Context, action string, params url.Values) (*
 	refusal := &cloud.Refusal{Code: code, Why: fmt.Sprintf("AWS refuses %s with %s", action, code)}
 	switch code {
 	case "RequestLimitExceeded", "Throttling", "ThrottlingException", "RequestThrottled":
-		refusal.Throttled, refusal.Why = true, "AWS is throttling the account's calls ("+code+"); if that lasts, poll less often with --every"
+		refusal.Throttled = true
+		refusal.Why = "AWS is throttling the account's calls (" + code + "); if that lasts, poll less often with --every"
 	case "ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired", "RequestExpired":
 		refusal.Why = "the credentials have expired, or the poller's clock is wrong (" + code + "); give new ones with warren sources set --secret-file"
 	case "AuthFailure", "InvalidClientTokenId", "SignatureDoesNotMatch", "UnrecognizedClientException", "InvalidAccessKeyId":
@@ -73,7 +76,8 @@ func (s *service) call(ctx context.Context, action string, params url.Values) (*
 		return nil, fmt.Errorf("AWS answers %s; %w", code, cloud.ErrOverloaded)
 	default:
 		// Of the server's own errors, only a lack of capacity says that nothing was done.
-		if strings.Contains(code, "Internal") || answer.Status >= http.StatusInternalServerError && !strings.HasPrefix(code, "Insufficient") {
+		serverError := answer.Status >= http.StatusInternalServerError && !strings.HasPrefix(code, "Insufficient")
+		if serverError || strings.Contains(code, "Internal") {
 			return nil, fmt.Errorf("AWS has failed with %s; check the AWS Health Dashboard", code)
 		}
 		refusal.Detail = s.Quote(failure.Text("Message"))
@@ -81,12 +85,12 @@ func (s *service) call(ctx context.Context, action string, params url.Values) (*
 	return nil, refusal
 }
 
-// read makes a reading call.
+// read makes a reading call, which is repeated while it is throttled.
 func (s *service) read(ctx context.Context, action string, params url.Values) (*cloud.Element, error) {
 	return cloud.RetryThrottled(ctx, func() (*cloud.Element, error) { return s.call(ctx, action, params) })
 }
 
-// list calls each for the items of a set, on all pages of one of EC2's lists.
+// list calls each for the items at the path set, on all pages of one of EC2's lists.
 func (s *service) list(ctx context.Context, action, set string, params url.Values, each func(*cloud.Element)) error {
 	return cloud.Pages(func(token string) (int, string, error) {
 		if token != "" {

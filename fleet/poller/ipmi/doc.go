@@ -5,7 +5,7 @@
 // cipher suite 17 or else 3, which both authenticate and encrypt. A poll needs the privilege
 // User, and an action Operator.
 //
-// The server is online if its power state can be read. The FRU data, the sensors and the
-// event log each lose only themselves. The list of sensors is read again only when it has
+// The server is online if its power state can be read. If the FRU data, the sensors or the event
+// log cannot be read, only that part is missing. The list of sensors is read again only when it has
 // changed. Sensors behind another controller are left out, since they need bridging.
 package ipmi

@@ -20,7 +20,7 @@ import (
 // commandWait is how long a controller may take to confirm an action.
 const commandWait = 20 * time.Second
 
-// Kind is "ipmi".
+// Kind describes the kind "ipmi".
 func Kind() kind.Kind {
 	user := kind.Username()
 	user.Required = true
@@ -39,7 +39,7 @@ func Kind() kind.Kind {
 
 type prober struct {
 	kind.Source
-	// suites has the one first that worked last.
+	// suites are the cipher suites to try, beginning with the one that worked last.
 	suites   [2]types.CipherSuiteID
 	logins   server.Logins
 	reporter server.Reporter
@@ -49,14 +49,14 @@ type prober struct {
 
 // Poll implements kind.Prober.
 func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
-	return p.within(ctx, types.PrivilegeLevelUser, func(c *client.Client) error {
+	return p.withSession(ctx, types.PrivilegeLevelUser, func(c *client.Client) error {
 		status, err := c.GetChassisStatus(ctx)
 		if err != nil {
 			return fmt.Errorf("the power state cannot be read: %w", p.explain(ctx, err))
 		}
 		state := server.State{Hardware: &fleetv1.Hardware{}, Power: powerOf(status), Parts: []server.Part{chassisPart(status)}}
 		read := func(section string, do func() error) {
-			if err := guard(do); err != nil && !lacks(err) {
+			if err := catchPanic(do); err != nil && !isUnsupported(err) {
 				r.Unread(section, p.explain(ctx, err))
 				r.Found("Not all of its %s could be read: %v.", strings.ReplaceAll(section, "_", " "), p.explain(ctx, err))
 			}
@@ -81,6 +81,8 @@ func powerOf(status *chassis.GetChassisStatusResponse) string {
 	return "off"
 }
 
+// chassisPart returns the part that stands for the whole system, which fails with any fault of the
+// chassis.
 func chassisPart(status *chassis.GetChassisStatusResponse) server.Part {
 	var faults []string
 	for i, set := range []bool{status.PowerFault, status.PowerOverload, status.PowerControlFault, status.CollingFanFault, status.DriveFault} {
@@ -94,8 +96,8 @@ func chassisPart(status *chassis.GetChassisStatusResponse) server.Part {
 	return server.Part{Kind: server.System, Name: "System", Health: server.OK}
 }
 
-// readHardware takes the firmware of the controller, since IPMI does not give the server's.
-// The product in the FRU data goes before the board.
+// readHardware fills in h. The firmware is the controller's, since IPMI does not give the server's.
+// In the FRU data, the product takes precedence over the board.
 func readHardware(ctx context.Context, c *client.Client, h *fleetv1.Hardware) error {
 	id, err := c.GetDeviceID(ctx)
 	if err != nil {
@@ -103,23 +105,25 @@ func readHardware(ctx context.Context, c *client.Client, h *fleetv1.Hardware) er
 	}
 	h.Firmware = fmt.Sprintf("%d.%02d", id.MajorFirmwareRevision, id.MinorFirmwareRevision)
 	fru, err := c.GetFRU(ctx, 0, "")
-	if _, refused := types.IsResponseError(err); refused || err != nil && !id.SupportFRUInventory {
-		return nil // it has none
+	if _, refused := types.IsResponseError(err); refused || (err != nil && !id.SupportFRUInventory) {
+		return nil // the server has no FRU data
 	}
 	if err != nil {
 		return err
 	}
 	text := func(format types.TypeLength, raw []byte) string { return kind.Text(types.FRUFieldString(format, raw)) }
-	if a := fru.ProductInfoArea; a != nil {
-		h.Vendor, h.Serial = text(a.ManufacturerTypeLength, a.Manufacturer), text(a.SerialNumberTypeLength, a.SerialNumber)
-		h.Model = cmp.Or(text(a.NameTypeLength, a.Name), text(a.PartModelTypeLength, a.PartModel))
+	if area := fru.ProductInfoArea; area != nil {
+		h.Vendor = text(area.ManufacturerTypeLength, area.Manufacturer)
+		h.Serial = text(area.SerialNumberTypeLength, area.SerialNumber)
+		h.Model = cmp.Or(text(area.NameTypeLength, area.Name), text(area.PartModelTypeLength, area.PartModel))
 	}
-	if a := fru.ChassisInfoArea; a != nil {
-		h.Serial = cmp.Or(h.GetSerial(), text(a.SerialNumberTypeLength, a.SerialNumber))
+	if area := fru.ChassisInfoArea; area != nil {
+		h.Serial = cmp.Or(h.GetSerial(), text(area.SerialNumberTypeLength, area.SerialNumber))
 	}
-	if a := fru.BoardInfoArea; a != nil {
-		h.Vendor, h.Model = cmp.Or(h.GetVendor(), text(a.ManufacturerTypeLength, a.Manufacturer)), cmp.Or(h.GetModel(), text(a.ProductNameTypeLength, a.ProductName))
-		h.Serial = cmp.Or(h.GetSerial(), text(a.SerialNumberTypeLength, a.SerialNumber))
+	if area := fru.BoardInfoArea; area != nil {
+		h.Vendor = cmp.Or(h.GetVendor(), text(area.ManufacturerTypeLength, area.Manufacturer))
+		h.Model = cmp.Or(h.GetModel(), text(area.ProductNameTypeLength, area.ProductName))
+		h.Serial = cmp.Or(h.GetSerial(), text(area.SerialNumberTypeLength, area.SerialNumber))
 	}
 	return nil
 }
@@ -136,8 +140,9 @@ func (p *prober) Act(ctx context.Context, action string) (done string, err error
 	if !known {
 		return "", fmt.Errorf("there is no action %q", action)
 	}
-	err = p.within(ctx, types.PrivilegeLevelOperator, func(c *client.Client) error {
-		power, sent := "", "the IPMI command "+command.name
+	err = p.withSession(ctx, types.PrivilegeLevelOperator, func(c *client.Client) error {
+		power := ""
+		sent := "the IPMI command " + command.name
 		if status, err := c.GetChassisStatus(ctx); err == nil {
 			power = powerOf(status)
 		}
@@ -153,7 +158,7 @@ func (p *prober) Act(ctx context.Context, action string) (done string, err error
 		switch _, refused := types.IsResponseError(err); {
 		case err == nil:
 			done = server.Sent(action, power, sent)
-		case done != "":
+		case done != "": // the power was as wanted already, so the failure does not matter
 		case refused:
 			return p.explain(ctx, err)
 		default:

@@ -20,11 +20,12 @@ import (
 // eventLog is how far the system event log has been read.
 type eventLog struct {
 	server.Log
-	// newest is the record that was reported last; nil for none.
+	// newest is the record that was reported last, or nil.
 	newest []byte
 }
 
-func record(ctx context.Context, c *client.Client, id uint16) (*storage.GetSELEntryResponse, error) {
+// readRecord reads one record of the system event log.
+func readRecord(ctx context.Context, c *client.Client, id uint16) (*storage.GetSELEntryResponse, error) {
 	const size = 16
 	r := &storage.GetSELEntryResponse{}
 	err := c.Exchange(ctx, &storage.GetSELEntryRequest{RecordID: id, ReadBytes: 0xff}, r)
@@ -36,6 +37,7 @@ func record(ctx context.Context, c *client.Client, id uint16) (*storage.GetSELEn
 
 func idOf(record []byte) uint16 { return binary.LittleEndian.Uint16(record) }
 
+// readLog reports the new entries of the system event log. The first poll reports the last few.
 func (p *prober) readLog(ctx context.Context, c *client.Client, r *kind.Reading) error {
 	info, err := c.GetSELInfo(ctx)
 	if err != nil {
@@ -46,65 +48,66 @@ func (p *prober) readLog(ctx context.Context, c *client.Client, r *kind.Reading)
 	case info.Entries == 0:
 		p.log.newest = nil
 	case p.log.Begun:
-		records, err = p.log.since(ctx, c)
+		records, err = p.log.readNewRecords(ctx, c)
 	default:
-		if records, err = newest(ctx, c); err != nil {
+		if records, err = readLastRecords(ctx, c); err != nil {
 			return err
 		}
 	}
 	var entries []server.Entry
 	for _, raw := range records {
-		entries = append(entries, p.entry(raw))
+		entries = append(entries, p.describeRecord(raw))
 		p.log.newest = raw
 	}
 	p.log.Add(r, entries)
 	return err
 }
 
-// newest are the last few records. The log can only be walked forwards, so those before
-// the last are found where the controller numbers them without gaps, as most do.
-func newest(ctx context.Context, c *client.Client) ([][]byte, error) {
-	last, err := record(ctx, c, lastRecord)
+// readLastRecords returns the last few records. The log can only be walked forwards, so the records
+// before the last are found only if the controller numbers them without gaps, as most do.
+func readLastRecords(ctx context.Context, c *client.Client) ([][]byte, error) {
+	last, err := readRecord(ctx, c, lastRecord)
 	if err != nil {
 		return nil, err
 	}
-	out := [][]byte{last.Data}
-	for id := idOf(last.Data); len(out) < server.FirstEntries && id > 1; id-- {
-		before, err := record(ctx, c, id-1)
+	records := [][]byte{last.Data}
+	for id := idOf(last.Data); len(records) < server.FirstEntries && id > 1; id-- {
+		before, err := readRecord(ctx, c, id-1)
 		if err != nil {
 			break
 		}
-		out = slices.Insert(out, 0, before.Data)
+		records = slices.Insert(records, 0, before.Data)
 	}
-	return out, nil
+	return records, nil
 }
 
-// since are the records after the newest, or all where the log was cleared. What is beyond
-// the limit is left to the next poll.
-func (l *eventLog) since(ctx context.Context, c *client.Client) (out [][]byte, _ error) {
+// readNewRecords returns the records after l.newest, or all records if the log was cleared. Records
+// beyond the limit are left to the next poll.
+func (l *eventLog) readNewRecords(ctx context.Context, c *client.Client) (records [][]byte, _ error) {
 	next := uint16(0)
 	if l.newest != nil {
-		known, err := record(ctx, c, idOf(l.newest))
-		if err != nil && !lacks(err) {
+		known, err := readRecord(ctx, c, idOf(l.newest))
+		if err != nil && !isUnsupported(err) {
 			return nil, err
 		}
 		if err == nil && bytes.Equal(known.Data, l.newest) {
 			next = known.NextRecordID
 		}
 	}
-	for seen := map[uint16]bool{lastRecord: true}; !seen[next] && len(out) < server.MaxEntries; {
-		r, err := record(ctx, c, next)
+	for seen := map[uint16]bool{lastRecord: true}; !seen[next] && len(records) < server.MaxEntries; {
+		r, err := readRecord(ctx, c, next)
 		if err != nil || bytes.Equal(r.Data, l.newest) {
-			return out, err
+			return records, err
 		}
 		seen[next] = true
-		out = append(out, r.Data)
+		records = append(records, r.Data)
 		next = r.NextRecordID
 	}
-	return out, nil
+	return records, nil
 }
 
-func (p *prober) entry(raw []byte) server.Entry {
+// describeRecord converts a record of the event log to an entry for people.
+func (p *prober) describeRecord(raw []byte) server.Entry {
 	const sinceBoot = 0x20000000 // smaller times count from the controller's start
 	e := server.Entry{ID: fmt.Sprint(idOf(raw)), Severity: "info", Text: fmt.Sprintf("A record of the maker's own: %x", raw[2:])}
 	sel, err := types.ParseSEL(raw)
@@ -130,7 +133,8 @@ func (p *prober) entry(raw []byte) server.Entry {
 	}
 	meaning, known := statesOf(event.SensorType, event.EventReadingType)
 	if event.EventReadingType.IsThreshold() {
-		meaning, known = states{warning: 0xc3, failed: 0xf3c}, true
+		meaning = stateMasks{warning: 0xc3, failed: 0xf3c}
+		known = true
 	}
 	switch health := meaning.health(1 << offset); {
 	case health == server.Failed, !known && event.EventSeverity() == types.EventSeverityCritical:

@@ -21,16 +21,20 @@ const maxRecords = 1000
 
 // repository is what has been read of the sensor data records.
 type repository struct {
-	// version is what the controller says of the repository; it changes with the records.
+	// version is made from what the controller says about the repository. It changes when the
+	// records do.
 	version string
 	sensors []types.Sensor
-	// next is the record to go on with, so that a slow controller is read over several polls.
+	// next is the ID of the record to go on with, so that a slow controller is read over several
+	// polls. count is how many have been read.
 	next, count uint16
-	err         error
+	err         error // of the first record that could not be parsed
 }
 
+// lastRecord asks for the last record. As the ID of the next record, it means that there is none.
 const lastRecord = 0xffff
 
+// read reads the records that are still missing. It starts anew if the repository has changed.
 func (repo *repository) read(ctx context.Context, c *client.Client) error {
 	info, err := c.GetSDRRepoInfo(ctx)
 	if err != nil {
@@ -48,11 +52,13 @@ func (repo *repository) read(ctx context.Context, c *client.Client) error {
 			return fmt.Errorf("a sensor data record is missing: %v", err) //nolint:errorlint // it must not pass for a controller without sensors
 		}
 		repo.next = record.NextRecordID
-		repo.err = cmp.Or(repo.err, guard(func() error { return repo.add(record.RecordData) }))
+		addErr := catchPanic(func() error { return repo.add(record.RecordData) })
+		repo.err = cmp.Or(repo.err, addErr)
 	}
 	return repo.err
 }
 
+// add parses a record, and keeps it if it describes a sensor that is not known yet.
 func (repo *repository) add(record []byte) error {
 	if t := types.SDRRecordType(record[3]); t != types.SDRRecordTypeFullSensor && t != types.SDRRecordTypeCompactSensor {
 		return nil
@@ -89,23 +95,26 @@ func (repo *repository) add(record []byte) error {
 // wholeServer matches the names of sensors that measure what all of a server draws.
 var wholeServer = regexp.MustCompile(`(?i)consum|total|system|sys.?p|meter|^(pwr|power)( in(put)?)?$`)
 
+// readSensors reads the sensors of the management controller itself into state.
 func (p *prober) readSensors(ctx context.Context, c *client.Client, state *server.State) error {
-	unread := p.records.read(ctx, c)
+	firstErr := p.records.read(ctx, c)
 	for _, s := range p.records.sensors {
-		kind, watts := kindOf(s.SensorType), s.HasAnalogReading && s.SensorUnit.BaseUnit == types.SensorUnitType_Watts
-		if uint8(s.GeneratorID.OwnerID()) != types.BMC_SA || kind == "" && !watts {
+		kind := kindOf(s.SensorType)
+		measuresWatts := s.HasAnalogReading && s.SensorUnit.BaseUnit == types.SensorUnitType_Watts
+		needsBridging := uint8(s.GeneratorID.OwnerID()) != types.BMC_SA
+		if needsBridging || (kind == "" && !measuresWatts) {
 			continue
 		}
-		at := (&client.CommandContext{}).WithResponderLUN(uint8(s.GeneratorID.LUN()))
-		reading, err := c.GetSensorReading(client.WithCommandContext(ctx, at), s.Number)
+		commandContext := (&client.CommandContext{}).WithResponderLUN(uint8(s.GeneratorID.LUN()))
+		reading, err := c.GetSensorReading(client.WithCommandContext(ctx, commandContext), s.Number)
 		if _, answered := types.IsResponseError(err); err != nil && !answered {
 			return err
 		}
 		switch {
-		case lacks(err), err == nil && reading.SensorScanningDisabled:
+		case isUnsupported(err), err == nil && reading.SensorScanningDisabled:
 		case err != nil:
-			unread = cmp.Or(unread, err)
-		case watts:
+			firstErr = cmp.Or(firstErr, err)
+		case measuresWatts:
 			if !reading.ReadingUnavailable && state.Watts == nil && wholeServer.MatchString(s.Name) {
 				state.Watts = new(s.ConvertReading(reading.Reading))
 			}
@@ -115,10 +124,11 @@ func (p *prober) readSensors(ctx context.Context, c *client.Client, state *serve
 			}
 		}
 	}
-	return unread
+	return firstErr
 }
 
-// kindOf is the kind of part that a sensor watches; empty for one that tells of no part's health.
+// kindOf returns the kind of part that a sensor watches, or "" if the sensor says nothing about a
+// part's health.
 func kindOf(t types.SensorType) string {
 	return map[types.SensorType]string{
 		types.SensorTypeTemperature: server.Temperature, types.SensorTypeVoltage: server.System, types.SensorTypeFan: server.Fan,
@@ -127,20 +137,25 @@ func kindOf(t types.SensorType) string {
 	}[t]
 }
 
-// partOf is false for a part that is absent, and for a voltage that is not wrong.
+// partOf returns the part that a sensor's reading describes. present is false for a part that is
+// absent, and for a voltage that is in order.
 func partOf(s types.Sensor, reading *sensor.GetSensorReadingResponse) (p server.Part, present bool) {
-	p, present = server.Part{Kind: kindOf(s.SensorType), Name: s.Name}, true
+	p = server.Part{Kind: kindOf(s.SensorType), Name: s.Name}
+	present = true
 	switch {
 	case reading.ReadingUnavailable:
 	case s.IsThreshold():
-		p.Health, p.Reading = server.OK, valueOf(s, reading.Reading)
+		p.Health = server.OK
+		p.Reading = valueOf(s, reading.Reading)
 		if reading.Above_UNR || reading.Below_LNR || reading.Above_UCR || reading.Below_LCR {
-			p.Health, p.Detail = server.Failed, "beyond a critical threshold"
+			p.Health = server.Failed
+			p.Detail = "beyond a critical threshold"
 		} else if reading.Above_UNC || reading.Below_LNC {
-			p.Health, p.Detail = server.Warning, "beyond a non-critical threshold"
+			p.Health = server.Warning
+			p.Detail = "beyond a non-critical threshold"
 		}
 	default:
-		present = discrete(&p, s, reading.ActiveStates.TrueEvents())
+		present = applyDiscreteStates(&p, s, reading.ActiveStates.TrueEvents())
 	}
 	if s.EventReadingType == redundancy {
 		p.Covers = p.Kind
@@ -148,7 +163,7 @@ func partOf(s types.Sensor, reading *sensor.GetSensorReadingResponse) (p server.
 	return p, present && (p.Kind != server.System || p.Health > server.OK || p.Unlisted != "")
 }
 
-// valueOf is a reading in degrees Celsius or revolutions a minute; nil for any other.
+// valueOf returns a reading in degrees Celsius or revolutions a minute, and nil for any other unit.
 func valueOf(s types.Sensor, raw uint8) *float64 {
 	if !s.HasAnalogReading || s.SensorUnit.Percentage || s.Threshold.LinearizationFunc.IsNonLinear() {
 		return nil
@@ -166,18 +181,18 @@ func valueOf(s types.Sensor, raw uint8) *float64 {
 	}
 }
 
-// states are the offsets of a discrete sensor by what they mean, as masks. present is
-// the offset that tells that the part is there, if there is one.
-type states struct{ present, healthy, warning, failed uint16 }
+// stateMasks sorts the states of a discrete sensor by their meaning, with one bit for each state's
+// offset. present is the state that says that the part is there, if the sensor has one.
+type stateMasks struct{ present, healthy, warning, failed uint16 }
 
 // redundancy is the reading type of a sensor that watches a group of parts.
 const redundancy types.EventReadingType = 0x0b
 
-// statesOf follows tables 42-2 and 42-3 of IPMI 2.0. It is false for a sensor whose states
-// mean what its maker likes.
-func statesOf(t types.SensorType, r types.EventReadingType) (s states, known bool) {
+// statesOf returns the meaning of a sensor's states, by tables 42-2 and 42-3 of IPMI 2.0. known is
+// false for a sensor whose states are defined by its maker.
+func statesOf(t types.SensorType, r types.EventReadingType) (s stateMasks, known bool) {
 	if r == types.EventReadingTypeSensorSpecific {
-		s, known = map[types.SensorType]states{
+		s, known = map[types.SensorType]stateMasks{
 			types.SensorTypeProcessor:   {present: 0x80, healthy: 0x280, warning: 0x1500, failed: 0x87f},
 			types.SensorTypePowerSupply: {present: 0x01, healthy: 0x81, warning: 0x64, failed: 0x1a},
 			types.SensorTypePowerUnit:   {healthy: 0x03, warning: 0x8c, failed: 0x70},
@@ -187,7 +202,7 @@ func statesOf(t types.SensorType, r types.EventReadingType) (s states, known boo
 		}[t]
 		return s, known
 	}
-	s, known = map[types.EventReadingType]states{
+	s, known = map[types.EventReadingType]stateMasks{
 		0x04:       {healthy: 0x01, warning: 0x02},                // predictive failure
 		0x05:       {healthy: 0x01, warning: 0x02},                // limit exceeded
 		0x07:       {healthy: 0x181, warning: 0x12, failed: 0x6c}, // severity
@@ -196,7 +211,7 @@ func statesOf(t types.SensorType, r types.EventReadingType) (s states, known boo
 	return s, known
 }
 
-func (s states) health(active uint16) server.Health {
+func (s stateMasks) health(active uint16) server.Health {
 	switch {
 	case active&s.failed != 0:
 		return server.Failed
@@ -206,8 +221,9 @@ func (s states) health(active uint16) server.Health {
 	return server.OK
 }
 
-// discrete fills in the health of p by the offsets that are set, and tells whether p is there.
-func discrete(p *server.Part, s types.Sensor, offsets []uint8) (present bool) {
+// applyDiscreteStates sets the health of p from the offsets of a sensor's active states. It returns
+// whether the part is present.
+func applyDiscreteStates(p *server.Part, s types.Sensor, offsets []uint8) (present bool) {
 	meaning, known := statesOf(s.SensorType, s.EventReadingType)
 	var active uint16
 	var words []string

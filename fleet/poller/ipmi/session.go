@@ -53,7 +53,13 @@ func (s *session) Read(b []byte) (int, error) {
 			_ = s.ipmi.ParseRmcpResponse(context.Background(), slices.Clone(b[:n]), types.Command{}, &client.CommandRawResponse{}) // only a panic matters
 			return nil
 		}
-		if n > payloadType && b[format] == rmcpPlus && (!s.active.Load() || b[payloadType] == protected) && guard(parse) == nil {
+		if n <= payloadType || b[format] != rmcpPlus {
+			continue
+		}
+		if s.active.Load() && b[payloadType] != protected {
+			continue
+		}
+		if panicked := catchPanic(parse); panicked == nil {
 			return n, nil
 		}
 	}
@@ -61,8 +67,8 @@ func (s *session) Read(b []byte) (int, error) {
 
 var errMalformed = errors.New("the controller's answer is malformed")
 
-// guard turns a panic of the library, which trusts the lengths in an answer, into an error.
-func guard(call func() error) (err error) {
+// catchPanic turns a panic of the library, which trusts the lengths in an answer, into an error.
+func catchPanic(call func() error) (err error) {
 	defer func() {
 		if recover() != nil {
 			err = errMalformed
@@ -71,8 +77,8 @@ func guard(call func() error) (err error) {
 	return call()
 }
 
-// within logs in, calls do and logs out. Its errors are for people.
-func (p *prober) within(ctx context.Context, level types.PrivilegeLevel, do func(*client.Client) error) error {
+// withSession logs in, calls do and logs out. Its errors are for people.
+func (p *prober) withSession(ctx context.Context, level types.PrivilegeLevel, do func(*client.Client) error) error {
 	if err := p.logins.CheckPause(); err != nil {
 		return err
 	}
@@ -88,10 +94,11 @@ func (p *prober) within(ctx context.Context, level types.PrivilegeLevel, do func
 			return errors.New("an IPMI user name has at most 16 bytes")
 		}
 		s.ipmi.WithUDPProxy(s).WithCipherSuiteID(suite).WithMaxPrivilegeLevel(level)
-		if err = guard(func() error { return s.logIn(ctx, suite) }); !errors.Is(err, errSuite) || ctx.Err() != nil {
-			if err == nil {
-				p.suites[0], p.suites[i] = suite, p.suites[0]
-			}
+		err = catchPanic(func() error { return s.logIn(ctx, suite) })
+		if err == nil {
+			p.suites[0], p.suites[i] = p.suites[i], p.suites[0]
+		}
+		if !errors.Is(err, errSuite) || ctx.Err() != nil {
 			break
 		}
 	}
@@ -107,17 +114,18 @@ func (p *prober) within(ctx context.Context, level types.PrivilegeLevel, do func
 		defer stop()
 		// The client's settings must not change here: an exchange that ran out of time may
 		// still read them, in a goroutine of the library.
-		_ = guard(func() error { return s.ipmi.Close(ctx) }) // else it expires within a minute
+		_ = catchPanic(func() error { return s.ipmi.Close(ctx) }) // if this fails, the session expires within a minute
 	}()
-	if level > types.PrivilegeLevelUser { // which a session begins with
+	if level > types.PrivilegeLevelUser { // a session begins at the level User
 		if _, err := s.ipmi.SetSessionPrivilegeLevel(ctx, level); err != nil {
 			return fmt.Errorf("the account did not get the privilege Operator: %w", p.explain(ctx, err))
 		}
 	}
-	return guard(func() error { return do(s.ipmi) })
+	return catchPanic(func() error { return do(s.ipmi) })
 }
 
-// greet connects to the first address of the target at which something speaks IPMI.
+// greet connects to the target, over IPv4 if it can, and checks that something there speaks IPMI.
+// It repeats the greeting after a timeout.
 func (p *prober) greet(ctx context.Context) (net.Conn, error) {
 	const attempts = 4
 	conn, err := p.Dialer.DialContext(ctx, "udp4", p.Target.Address())
@@ -146,6 +154,7 @@ func (p *prober) greet(ctx context.Context) (net.Conn, error) {
 
 var errSuite = errors.New("the controller opens no IPMI 2.0 session with cipher suite 17 or 3")
 
+// logIn opens a session with one cipher suite. It returns errSuite if another suite may work.
 func (s *session) logIn(ctx context.Context, suite types.CipherSuiteID) error {
 	opened, err := s.ipmi.OpenSession(ctx)
 	auth, integrity, encryption, _ := types.GetCipherSuiteAlgorithms(suite)
@@ -171,7 +180,8 @@ func (s *session) logIn(ctx context.Context, suite types.CipherSuiteID) error {
 	return nil
 }
 
-// explain words an error of the library for people. The library has no type for a timeout.
+// explain turns an error of the library into one for people. It recognises a timeout by its text,
+// since the library has no type for that.
 func (p *prober) explain(ctx context.Context, err error) error {
 	answer, refused := types.IsResponseError(err)
 	switch {
@@ -189,8 +199,9 @@ func (p *prober) explain(ctx context.Context, err error) error {
 	return err
 }
 
-// lacks tells that the controller has answered that it does not have or know something.
-func lacks(err error) bool {
+// isUnsupported reports whether the controller has answered that it does not have or know
+// something.
+func isUnsupported(err error) bool {
 	answer, ok := types.IsResponseError(err)
 	return ok && slices.Contains([]types.CompletionCode{types.CodeInvalidCommand, types.CodeIllegalCommand, types.CodeRequestedDataNotPresent}, answer.CompletionCode())
 }

@@ -18,17 +18,22 @@ import (
 
 const product = "Proxmox VE"
 
-// Codes of refusals.
-const denied, failed = "denied", "failed"
+// The codes of this package's refusals.
+const (
+	codeDenied = "denied"
+	codeFailed = "failed"
+)
 
 // readToken finds a token's ID and secret in what people paste: the header, ID=SECRET, both on
 // lines of their own, the table or JSON that pveum prints, or only the secret beside --username.
 func readToken(pasted, username string) (id, secret string, _ error) {
-	ids := regexp.MustCompile(`[^\s"'=:/|│\x{feff}]+@[A-Za-z][\w.-]*![A-Za-z][\w.-]*`)
+	idPattern := regexp.MustCompile(`[^\s"'=:/|│\x{feff}]+@[A-Za-z][\w.-]*![A-Za-z][\w.-]*`)
 	pasted = strings.ReplaceAll(strings.TrimPrefix(pasted, "\ufeff"), "PVEAPIToken=", "")
-	id, rest := cmp.Or(ids.FindString(pasted), ids.FindString(username)), ids.ReplaceAllString(pasted, "")
-	secret = regexp.MustCompile(`(?i)\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b`).FindString(rest)
-	if secret = cmp.Or(secret, strings.Trim(rest, "=:\"' \t\r\n")); id == "" || secret == "" || strings.ContainsFunc(id+secret, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
+	id = cmp.Or(idPattern.FindString(pasted), idPattern.FindString(username))
+	rest := idPattern.ReplaceAllString(pasted, "")
+	uuid := regexp.MustCompile(`(?i)\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b`).FindString(rest)
+	secret = cmp.Or(uuid, strings.Trim(rest, "=:\"' \t\r\n"))
+	if id == "" || secret == "" || strings.ContainsFunc(id+secret, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
 		return "", "", errors.New("the secret is not an API token; write it as USER@REALM!NAME=SECRET, or give USER@REALM!NAME as --username")
 	}
 	return id, secret, nil
@@ -40,7 +45,7 @@ type api struct {
 	base, authorization string
 }
 
-// call makes a call once, and gives the answer's data.
+// call makes a call once, and returns the answer's data.
 func (a *api) call(ctx context.Context, method, path string, form url.Values) (gjson.Result, error) {
 	req, err := http.NewRequestWithContext(ctx, method, a.base+path, strings.NewReader(form.Encode()))
 	if err != nil {
@@ -55,7 +60,7 @@ func (a *api) call(ctx context.Context, method, path string, form url.Values) (g
 		return gjson.Result{}, err
 	}
 	var body gjson.Result
-	if json.Valid(answer.Body) { // which, unlike gjson, bounds the depth
+	if json.Valid(answer.Body) { // unlike gjson, this bounds the depth
 		body = gjson.ParseBytes(answer.Body)
 	}
 	message := cmp.Or(body.Get("message").Str, answer.Reason)
@@ -68,10 +73,10 @@ func (a *api) call(ctx context.Context, method, path string, form url.Values) (g
 	case answer.Status == http.StatusUnauthorized:
 		err = cloud.Refuse("the API token is wrong, has expired or was removed; give a new one with warren sources set --secret-file")
 	case answer.Status == http.StatusForbidden:
-		err = &cloud.Refusal{Code: denied, Why: "permission denied; give the privilege to both the API token and its user", Detail: detail}
+		err = &cloud.Refusal{Code: codeDenied, Why: "permission denied; give the privilege to both the API token and its user", Detail: detail}
 	case answer.Status == http.StatusBadRequest, answer.Status == http.StatusInternalServerError && data.Exists() && refuses:
-		err = &cloud.Refusal{Code: failed, Why: fmt.Sprintf("%s refuses the call with the status %d; its system log says why", product, answer.Status), Detail: detail}
-	case answer.Status >= 595: // its own, for a call that it passes on
+		err = &cloud.Refusal{Code: codeFailed, Why: fmt.Sprintf("%s refuses the call with the status %d; its system log says why", product, answer.Status), Detail: detail}
+	case answer.Status >= 595: // Proxmox's own statuses for a call that it passes on to another node
 		err = errors.New("the guest's node does not answer; check the cluster")
 	default:
 		err = answer.Unexpected(product)
@@ -79,20 +84,21 @@ func (a *api) call(ctx context.Context, method, path string, form url.Values) (g
 	return gjson.Result{}, err
 }
 
+// get makes a reading call, which is repeated while it is throttled.
 func (a *api) get(ctx context.Context, path string) (gjson.Result, error) {
 	return cloud.RetryThrottled(ctx, func() (gjson.Result, error) { return a.call(ctx, http.MethodGet, path, nil) })
 }
 
-// properties reads a setting such as "virtio=BC:24:11:00:00:01,bridge=vmbr0". A value without a
-// name has the name first.
-func properties(setting, first string) map[string]string {
-	out := map[string]string{}
+// parseProperties parses a setting such as "virtio=BC:24:11:00:00:01,bridge=vmbr0". A value without
+// a name is stored under defaultName.
+func parseProperties(setting, defaultName string) map[string]string {
+	values := map[string]string{}
 	for part := range strings.SplitSeq(setting, ",") {
 		if name, value, named := strings.Cut(part, "="); named {
-			out[name] = value
+			values[name] = value
 		} else {
-			out[first] = part
+			values[defaultName] = part
 		}
 	}
-	return out
+	return values
 }

@@ -22,7 +22,7 @@ import (
 // shutdownWait is how long Proxmox waits for a guest to shut down, in seconds.
 const shutdownWait = "540"
 
-// machine is the cloud.Machine.
+// machine implements cloud.Machine.
 type machine struct {
 	*api
 	// path is /nodes/NODE/TYPE/VMID.
@@ -33,13 +33,14 @@ type machine struct {
 
 func (c *cluster) Machine(ctx context.Context, path string) (cloud.Machine, error) {
 	c.mu.Lock()
-	c.ordered[path] = time.Now()
+	c.orderedAt[path] = time.Now()
 	c.mu.Unlock()
-	return c.read(ctx, path, true)
+	return c.readMachine(ctx, path, true)
 }
 
-// read gives the configuration that is in force, and the status if it is asked for.
-func (a *api) read(ctx context.Context, path string, withStatus bool) (machine, error) {
+// readMachine reads the configuration that is in force for a guest, and its status if withStatus is
+// set.
+func (a *api) readMachine(ctx context.Context, path string, withStatus bool) (machine, error) {
 	parts := strings.Split(path, "/")
 	m := machine{api: a, path: path, node: parts[2], container: parts[3] == "lxc"}
 	object := func(below string) (map[string]gjson.Result, error) {
@@ -50,12 +51,18 @@ func (a *api) read(ctx context.Context, path string, withStatus bool) (machine, 
 		return data.Map(), nil
 	}
 	var err error
-	if m.config, err = object("/config?current=1"); err == nil && withStatus {
-		if m.status, err = object("/status/current"); err == nil {
-			m.status["vmid"], m.status["tags"] = gjson.Parse(parts[4]), m.config["tags"]
-		}
+	m.config, err = object("/config?current=1")
+	if err != nil || !withStatus {
+		return m, err
 	}
-	return m, err
+	m.status, err = object("/status/current")
+	if err != nil {
+		return m, err
+	}
+	// With these two, the status has the fields of an entry in the cluster's list.
+	m.status["vmid"] = gjson.Parse(parts[4])
+	m.status["tags"] = m.config["tags"]
+	return m, nil
 }
 
 func (m machine) Instance() cloud.Instance {
@@ -64,11 +71,11 @@ func (m machine) Instance() cloud.Instance {
 	if !m.container {
 		i.Size.CPUs = cmp.Or(int(m.config["vcpus"].Int()), m.sockets()*cmp.Or(int(m.config["cores"].Int()), 1))
 	}
-	memory, _ := strconv.Atoi(properties(m.config["memory"].String(), "current")["current"]) // it is absent where it is the default
+	memory, _ := strconv.Atoi(parseProperties(m.config["memory"].String(), "current")["current"]) // the setting is absent if it has its default
 	i.Size.Memory = cmp.Or(memory, i.Size.Memory)
 	i.Name = cmp.Or(i.Name, m.config["name"].Str, m.config["hostname"].Str)
 	i.StopRisk = cmp.Or(i.StopRisk, m.diskRisk())
-	m.complete(&i)
+	m.addConfigDetails(&i)
 	return i
 }
 
@@ -76,19 +83,20 @@ func (m machine) Instance() cloud.Instance {
 func (m machine) diskRisk() string {
 	for _, name := range slices.Sorted(maps.Keys(m.config)) {
 		isDisk := slices.Contains([]string{"ide", "sata", "scsi", "virtio"}, strings.TrimRight(name, "0123456789"))
-		if isDisk && slices.Contains([]string{"1", "on", "yes", "true"}, properties(m.config[name].Str, "file")["snapshot"]) {
+		if isDisk && slices.Contains([]string{"1", "on", "yes", "true"}, parseProperties(m.config[name].Str, "file")["snapshot"]) {
 			return "a stop discards the changes to its disk " + name
 		}
 	}
 	return ""
 }
 
-// complete adds what only the configuration has.
-func (m machine) complete(i *cloud.Instance) {
-	i.Hostname, i.Interfaces = m.config["hostname"].Str, nil
-	i.ResizeStops = !m.container && (!m.plugsMemory() || m.pluggableCPUs() <= i.Size.CPUs)
-	i.HotPlug = m.container || m.plugsMemory() || m.pluggableCPUs() > i.Size.CPUs
-	bios := properties(m.config["smbios1"].Str, "")
+// addConfigDetails fills in the parts of an instance that only the configuration has.
+func (m machine) addConfigDetails(i *cloud.Instance) {
+	i.Hostname = m.config["hostname"].Str
+	i.Interfaces = nil
+	i.ResizeStops = !m.container && (!m.canHotPlugMemory() || m.pluggableCPUs() <= i.Size.CPUs)
+	i.HotPlug = m.container || m.canHotPlugMemory() || m.pluggableCPUs() > i.Size.CPUs
+	bios := parseProperties(m.config["smbios1"].Str, "")
 	if serial, err := base64.StdEncoding.DecodeString(bios["serial"]); bios["base64"] == "1" && err == nil {
 		bios["serial"] = string(serial)
 	}
@@ -97,7 +105,8 @@ func (m machine) complete(i *cloud.Instance) {
 		if _, err := strconv.Atoi(strings.TrimPrefix(name, "net")); err != nil {
 			continue
 		}
-		nic, settings := cloud.Interface{Name: name}, properties(m.config[name].Str, "")
+		nic := cloud.Interface{Name: name}
+		settings := parseProperties(m.config[name].Str, "")
 		for _, key := range slices.Sorted(maps.Keys(settings)) { // a virtual machine's MAC address is under the name of its model
 			if _, err := net.ParseMAC(settings[key]); err == nil {
 				nic.MAC = settings[key]
@@ -115,15 +124,15 @@ func (m machine) complete(i *cloud.Instance) {
 
 func (m machine) sockets() int { return max(int(m.config["sockets"].Int()), 1) }
 
-func (m machine) plugs(what string) bool {
+func (m machine) canHotPlug(what string) bool {
 	return slices.Contains(strings.Split(m.config["hotplug"].Str, ","), what)
 }
 
-func (m machine) plugsMemory() bool { return m.plugs("memory") && m.config["numa"].Bool() }
+func (m machine) canHotPlugMemory() bool { return m.canHotPlug("memory") && m.config["numa"].Bool() }
 
-// pluggableCPUs is how many processors it can get while it runs.
+// pluggableCPUs returns how many processors the machine can grow to while it runs.
 func (m machine) pluggableCPUs() int {
-	if !m.plugs("cpu") {
+	if !m.canHotPlug("cpu") {
 		return 0
 	}
 	return m.sockets() * cmp.Or(int(m.config["cores"].Int()), 1)
@@ -137,12 +146,13 @@ func (m machine) Power(ctx context.Context, action string) (cloud.Task, string, 
 	case action == cloud.Off:
 		command = "stop"
 	case action == cloud.Shutdown:
-		command, form = "shutdown", url.Values{"timeout": {shutdownWait}}
+		command = "shutdown"
+		form = url.Values{"timeout": {shutdownWait}}
 	case action == cloud.Reset:
 		command = "reboot"
 		form = url.Values{"timeout": {shutdownWait}}
 		how = "The operating system has shut down, and the machine has been started again."
-	case m.status["status"].Str == "running": // and paused
+	case m.status["status"].Str == "running": // the action is On, so it is paused
 		command = "resume"
 	}
 	id, err := m.call(ctx, http.MethodPost, m.path+"/status/"+command, form)
@@ -151,7 +161,8 @@ func (m machine) Power(ctx context.Context, action string) (cloud.Task, string, 
 	}
 	return func(ctx context.Context) (bool, error) {
 		task, err := m.call(ctx, http.MethodGet, "/nodes/"+m.node+"/tasks/"+url.PathEscape(id.Str)+"/status", nil)
-		finished, outcome := task.Get("status").Str == "stopped", task.Get("exitstatus").Str
+		finished := task.Get("status").Str == "stopped"
+		outcome := task.Get("exitstatus").Str
 		if finished && outcome != "OK" && !strings.HasPrefix(outcome, "WARNINGS") {
 			err = &cloud.Refusal{Why: "the task has failed in " + product, Detail: m.Quote(outcome)}
 		}
@@ -161,7 +172,8 @@ func (m machine) Power(ctx context.Context, action string) (cloud.Task, string, 
 
 func (m machine) Fits(_ context.Context, want cloud.Size) (bool, error) {
 	now := m.Instance().Size
-	cpus, memory := cmp.Or(want.CPUs, now.CPUs), cmp.Or(want.Memory, now.Memory)
+	cpus := cmp.Or(want.CPUs, now.CPUs)
+	memory := cmp.Or(want.Memory, now.Memory)
 	switch balloon := int(m.config["balloon"].Int()); {
 	case want.Type != "":
 		return false, cloud.ErrNoTypes
@@ -169,11 +181,14 @@ func (m machine) Fits(_ context.Context, want cloud.Size) (bool, error) {
 		return false, cloud.Refuse("the machine's minimum memory is %d MiB; ask for more, or lower that in %s", max(balloon, 16), product)
 	}
 	// Taking something from a running guest needs its consent, so only growth counts as live.
-	return m.container || (cpus == now.CPUs || cpus > now.CPUs && cpus <= m.pluggableCPUs()) && (memory == now.Memory || memory > now.Memory && m.plugsMemory()), nil
+	cpusFit := cpus == now.CPUs || (cpus > now.CPUs && cpus <= m.pluggableCPUs())
+	memoryFits := memory == now.Memory || (memory > now.Memory && m.canHotPlugMemory())
+	return m.container || (cpusFit && memoryFits), nil
 }
 
 func (m machine) Resize(ctx context.Context, want cloud.Size) (cloud.Task, error) {
-	now, form := m.Instance(), url.Values{}
+	now := m.Instance()
+	form := url.Values{}
 	if want.Memory != 0 && want.Memory != now.Size.Memory {
 		form.Set("memory", strconv.Itoa(want.Memory))
 	}
@@ -196,7 +211,7 @@ func (m machine) Resize(ctx context.Context, want cloud.Size) (cloud.Task, error
 	}
 	changed := strings.Join(slices.Sorted(maps.Keys(form)), ",")
 	err := m.configure(ctx, form)
-	if cloud.CodeOf(err) == failed && now.State == cloud.Running { // what was not plugged in would come with the next start
+	if cloud.CodeOf(err) == codeFailed && now.State == cloud.Running { // otherwise what could not be plugged in would take effect at the next start
 		_, _ = m.call(ctx, http.MethodPut, m.path+"/config", url.Values{"revert": {changed}}) // the first error says more
 	}
 	return nil, err
@@ -205,7 +220,8 @@ func (m machine) Resize(ctx context.Context, want cloud.Size) (cloud.Task, error
 func (m machine) Tags(context.Context) (map[string]string, error) { return m.Instance().Tags, nil }
 
 func (m machine) Tag(ctx context.Context, set map[string]string, remove []string) error {
-	tags, valid := m.Instance().Tags, regexp.MustCompile(`^\w[\w+.-]*$`)
+	tags := m.Instance().Tags
+	valid := regexp.MustCompile(`^\w[\w+.-]*$`)
 	for key, value := range set {
 		if value != "" || !valid.MatchString(key) {
 			return cloud.Refuse("a tag in %s is one word without a value, of letters, digits and _+.-, such as env-prod", product)
@@ -221,7 +237,8 @@ func (m machine) Tag(ctx context.Context, set map[string]string, remove []string
 	return m.configure(ctx, url.Values{"tags": {strings.Join(slices.Sorted(maps.Keys(tags)), ";")}})
 }
 
-// configure changes the configuration, unless somebody else has since it was read.
+// configure changes the configuration. Proxmox refuses that if somebody else has changed it since
+// it was read.
 func (m machine) configure(ctx context.Context, form url.Values) error {
 	if digest := m.config["digest"].Str; digest != "" {
 		form.Set("digest", digest)

@@ -23,17 +23,18 @@ import (
 )
 
 const (
-	// A guest's details are read every detailsEvery, and every addressEvery while it runs without
-	// an address. A poll begins to read them for detailsFor.
+	// detailsEvery is how often a guest's details are read.
 	detailsEvery = 10 * time.Minute
+	// addressEvery replaces detailsEvery while a guest runs without a known address.
 	addressEvery = 2 * time.Minute
-	detailsFor   = 15 * time.Second
+	// detailsBudget is for how long one poll starts to read the details of further guests.
+	detailsBudget = 15 * time.Second
 
-	// lag is how long the cluster's list may take to show what an order has done.
-	lag = 30 * time.Second
+	// listLag is how long the cluster's list may take to show what an order has done.
+	listLag = 30 * time.Second
 )
 
-// Kind is "proxmox".
+// Kind describes the kind "proxmox".
 func Kind() kind.Kind {
 	user := kind.Username()
 	user.Help = "the API token's ID, USER@REALM!NAME, where the secret lacks it"
@@ -54,38 +55,42 @@ func Kind() kind.Kind {
 			base := url.URL{Scheme: s.Target.URL.Scheme, Host: s.Target.URL.Host, Path: strings.TrimSuffix(prefix, "/") + "/api2/json"}
 			client, err := cloud.NewClient(s, &base, secret)
 			return cloud.New(s, &cluster{
-				api: &api{Client: client, base: base.String(), authorization: "PVEAPIToken=" + id + "=" + secret}, ordered: map[string]time.Time{},
+				api: &api{Client: client, base: base.String(), authorization: "PVEAPIToken=" + id + "=" + secret}, orderedAt: map[string]time.Time{},
 			}), err
 		},
 	}
 }
 
-// cluster is the cloud.Provider.
+// cluster implements cloud.Provider.
 type cluster struct {
 	*api
-	// guests are those of the last list, by key.
+	// guests holds the guests of the last list, by key.
 	guests map[string]*guest
-	// templates are by ID. The list does not mark those of a node that is offline.
+	// templates holds the IDs of templates. They have to be remembered, since the list does not
+	// mark those on a node that is offline.
 	templates map[int64]bool
-	// noAgents is why guest agents were not asked when that was last tried.
-	noAgents error
+	// agentsDenied is set if the token was not allowed to ask guest agents at the last attempt.
+	agentsDenied error
 
 	mu sync.Mutex
-	// ordered is when an order last read a guest, by its path.
-	ordered map[string]time.Time
+	// orderedAt is when an order last read each guest, by the guest's path.
+	orderedAt map[string]time.Time
 }
 
-// guest is what is kept of one between polls.
+// guest is what is kept of one guest between polls.
 type guest struct {
 	cloud.Instance
-	// seen tells that its state has been known, and resting that it was then stopped on purpose.
-	seen, resting bool
-	// diskRisk is what its configuration adds to StopRisk.
+	// stateKnown means that the guest's state has been known at some time, and stoppedOnPurpose
+	// that it was then stopped without a fault.
+	stateKnown, stoppedOnPurpose bool
+	// diskRisk is what the guest's configuration adds to StopRisk.
 	diskRisk string
-	// read is when its details were read, and failed why they were not.
-	read   time.Time
-	failed error
-	// counters are by metric, as they were at uptime.
+	// detailsReadAt is when the guest's details were last read, and detailsErr is why the last
+	// attempt failed.
+	detailsReadAt time.Time
+	detailsErr    error
+	// counters holds the counters by metric, as they were at uptime. values holds the resulting
+	// series.
 	counters, values cloud.Values
 	uptime           float64
 }
@@ -99,16 +104,19 @@ func (c *cluster) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, 
 	}
 	nodes := readNodes(resources, r)
 	var all []*guest
-	guests, templates := map[string]*guest{}, map[int64]bool{}
+	guests := map[string]*guest{}
+	templates := map[int64]bool{}
 	resources.ForEach(func(_, item gjson.Result) bool {
 		fields := item.Map()
-		if id := fields["vmid"].Int(); fields["template"].Bool() || c.templates[id] && fields["status"].Str == unknown {
+		id := fields["vmid"].Int()
+		hiddenTemplate := c.templates[id] && fields["status"].Str == unknown
+		if fields["template"].Bool() || hiddenTemplate {
 			templates[id] = true
 		} else if typ := fields["type"].Str; typ == "qemu" || typ == "lxc" {
 			i := describe(typ, fields["node"].Str, fields)
 			g := cmp.Or(c.guests[i.Key], &guest{})
-			i = g.onNode(i, cmp.Or(nodes[i.Host], online))
-			g.take(i, fields)
+			i = g.applyNodeState(i, cmp.Or(nodes[i.Host], online))
+			g.update(i, fields)
 			if guests[i.Key] == nil {
 				guests[i.Key] = g
 				all = append(all, g)
@@ -116,8 +124,10 @@ func (c *cluster) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, 
 		}
 		return true
 	})
-	c.guests, c.templates = guests, templates
-	c.readDetails(ctx, r, slices.DeleteFunc(slices.Clone(all), func(g *guest) bool { return nodes[g.Host] == offline }), c.lately())
+	c.guests = guests
+	c.templates = templates
+	reachable := slices.DeleteFunc(slices.Clone(all), func(g *guest) bool { return nodes[g.Host] == offline })
+	c.readDetails(ctx, r, reachable, c.pruneOrdered())
 	list := make([]cloud.Instance, len(all))
 	for n, g := range all {
 		list[n] = g.Instance
@@ -126,15 +136,17 @@ func (c *cluster) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, 
 	return list, nil
 }
 
-// lately gives the guests that orders have read within the lag.
-func (c *cluster) lately() map[string]time.Time {
+// pruneOrdered forgets the orders that are older than listLag, and returns a copy of the rest of
+// c.orderedAt.
+func (c *cluster) pruneOrdered() map[string]time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	maps.DeleteFunc(c.ordered, func(_ string, at time.Time) bool { return time.Since(at) > lag })
-	return maps.Clone(c.ordered)
+	maps.DeleteFunc(c.orderedAt, func(_ string, at time.Time) bool { return time.Since(at) > listLag })
+	return maps.Clone(c.orderedAt)
 }
 
-// describe reads an entry of the cluster's list, or a guest's own status, which has most of its fields.
+// describe converts an entry of the cluster's list, or a guest's own status, which has most of the
+// same fields.
 func describe(typ, node string, fields map[string]gjson.Result) cloud.Instance {
 	key := fmt.Sprintf("%s/%d", typ, fields["vmid"].Int())
 	i := cloud.Instance{
@@ -150,11 +162,11 @@ func describe(typ, node string, fields map[string]gjson.Result) cloud.Instance {
 	return i
 }
 
-// take notes an entry of the cluster's list, and keeps the details.
-func (g *guest) take(i cloud.Instance, fields map[string]gjson.Result) {
+// update applies an entry of the cluster's list. It keeps the details, and computes the rates.
+func (g *guest) update(i cloud.Instance, fields map[string]gjson.Result) {
 	i.Name = cmp.Or(i.Name, g.Name)
 	if i.State != g.State || i.Size != g.Size || i.Ref != g.Ref || i.Name != g.Name {
-		g.read = time.Time{}
+		g.detailsReadAt = time.Time{}
 	}
 	if g.Key != "" {
 		i.Interfaces = g.Interfaces
@@ -166,14 +178,16 @@ func (g *guest) take(i cloud.Instance, fields map[string]gjson.Result) {
 		i.Size = cloud.Size{CPUs: cmp.Or(i.Size.CPUs, g.Size.CPUs), Memory: cmp.Or(i.Size.Memory, g.Size.Memory)}
 	}
 	g.Instance = i
-	// The counters are as old as the uptime beside them, which makes that their clock.
+	// The counters are as old as the uptime beside them, so the uptime serves as their clock.
 	uptime := fields["uptime"].Float()
 	values := cloud.Values{}
 	counters := cloud.Values{}
 	if cpu := fields["cpu"]; cpu.Type == gjson.Number {
 		values[series.CPUUsed] = min(max(cpu.Num, 0), 1)
 	}
-	if used, total := fields["mem"].Int(), fields["maxmem"].Int(); used > 0 && total > 0 {
+	used := fields["mem"].Int()
+	total := fields["maxmem"].Int()
+	if used > 0 && total > 0 {
 		values[series.MemoryUsed] = min(float64(used)/float64(total), 1)
 	}
 	for name, metric := range map[string]string{"diskread": series.DiskRead, "diskwrite": series.DiskWritten, "netin": series.NetworkReceived, "netout": series.NetworkSent} {
@@ -192,85 +206,98 @@ func (g *guest) take(i cloud.Instance, fields map[string]gjson.Result) {
 	g.counters = counters
 }
 
-// readDetails reads those of the guests that are due, the oldest first.
-func (c *cluster) readDetails(ctx context.Context, r *kind.Reading, guests []*guest, ordered map[string]time.Time) {
-	due := slices.DeleteFunc(slices.Clone(guests), func(g *guest) bool {
-		if _, is := ordered[g.Ref]; is {
-			g.read = time.Time{}
+// readDetails reads the details of the guests that are due, the oldest first. A guest in orderedAt
+// is always due.
+func (c *cluster) readDetails(ctx context.Context, r *kind.Reading, guests []*guest, orderedAt map[string]time.Time) {
+	var due []*guest
+	for _, g := range guests {
+		if _, wasOrdered := orderedAt[g.Ref]; wasOrdered {
+			g.detailsReadAt = time.Time{}
 		}
-		addressed := slices.ContainsFunc(g.Interfaces, func(nic cloud.Interface) bool { return len(nic.Addresses) > 0 })
-		return time.Since(g.read) < addressEvery || time.Since(g.read) < detailsEvery && (addressed || g.State != cloud.Running)
+		every := detailsEvery
+		hasAddress := slices.ContainsFunc(g.Interfaces, func(nic cloud.Interface) bool { return len(nic.Addresses) > 0 })
+		if g.State == cloud.Running && !hasAddress {
+			every = addressEvery
+		}
+		if time.Since(g.detailsReadAt) >= every {
+			due = append(due, g)
+		}
+	}
+	slices.SortStableFunc(due, func(a, b *guest) int {
+		return cmp.Or(a.detailsReadAt.Compare(b.detailsReadAt), orderedAt[b.Ref].Compare(orderedAt[a.Ref]))
 	})
-	slices.SortStableFunc(due, func(a, b *guest) int { return cmp.Or(a.read.Compare(b.read), ordered[b.Ref].Compare(ordered[a.Ref])) })
 	began := time.Now()
-	stopped := cloud.Each(ctx, due, func(g *guest) error {
-		if time.Since(began) > detailsFor {
+	firstErr := cloud.Each(ctx, due, func(g *guest) error {
+		if time.Since(began) > detailsBudget {
 			return nil
 		}
-		_, whole := ordered[g.Ref]
-		if g.failed = c.readGuest(ctx, g, whole); g.failed == nil {
-			g.read = time.Now()
-		} else if cloud.IsThrottled(g.failed) {
-			return g.failed
+		_, withStatus := orderedAt[g.Ref]
+		if g.detailsErr = c.readGuest(ctx, g, withStatus); g.detailsErr == nil {
+			g.detailsReadAt = time.Now()
+		} else if cloud.IsThrottled(g.detailsErr) {
+			return g.detailsErr
 		} else {
-			g.read = time.Now().Add(-detailsEvery) // it is tried again after the others
+			g.detailsReadAt = time.Now().Add(-detailsEvery) // it is tried again after the others
 		}
 		return nil
 	})
 	for _, g := range guests {
-		stopped = cmp.Or(stopped, g.failed)
+		firstErr = cmp.Or(firstErr, g.detailsErr)
 	}
-	if stopped != nil {
-		r.Unread("configurations", stopped)
+	if firstErr != nil {
+		r.Unread("configurations", firstErr)
 	}
-	if c.noAgents != nil { // the privilege is optional, so this raises no alert
-		r.Inventory.Unread = append(r.Inventory.Unread, &fleetv1.UnreadSection{Section: "addresses", Cause: "denied", Reason: c.noAgents.Error()})
+	if c.agentsDenied != nil { // the privilege is optional, so this raises no alert
+		r.Inventory.Unread = append(r.Inventory.Unread, &fleetv1.UnreadSection{Section: "addresses", Cause: "denied", Reason: c.agentsDenied.Error()})
 	}
 }
 
-// readGuest reads a guest's details, and where whole is set also what the cluster's list has.
-func (c *cluster) readGuest(ctx context.Context, g *guest, whole bool) error {
-	m, err := c.read(ctx, g.Ref, whole)
+// readGuest reads a guest's details. With withStatus it also reads the guest's own status, which is
+// newer than the cluster's list.
+func (c *cluster) readGuest(ctx context.Context, g *guest, withStatus bool) error {
+	m, err := c.readMachine(ctx, g.Ref, withStatus)
 	if err != nil {
 		return err
 	}
-	if whole {
+	if withStatus {
 		g.Instance = m.Instance()
-		g.noteState(g.Instance)
+		g.rememberState(g.Instance)
 	}
-	m.complete(&g.Instance)
+	m.addConfigDetails(&g.Instance)
 	g.diskRisk = m.diskRisk()
-	path, agent := g.Ref+"/interfaces", m.config["agent"].String()
+	path := g.Ref + "/interfaces"
 	if !m.container {
 		path = g.Ref + "/agent/network-get-interfaces"
 	}
-	if g.State != cloud.Running || !m.container && properties(agent, "enabled")["enabled"] != "1" {
+	hasAgent := parseProperties(m.config["agent"].String(), "enabled")["enabled"] == "1"
+	if g.State != cloud.Running || (!m.container && !hasAgent) {
 		return nil
 	}
-	found, err := c.get(ctx, path) // which fails while the agent does not run
+	found, err := c.get(ctx, path) // this fails while the agent does not run, which is no error
 	if !m.container {
 		found = found.Get("result")
-		c.noteAgent(err)
+		c.recordAgentAccess(err)
 	}
-	for _, theirs := range found.Array() {
-		mac := cmp.Or(theirs.Get("hardware-address").Str, theirs.Get("hwaddr").Str)
+	for _, reported := range found.Array() {
+		mac := cmp.Or(reported.Get("hardware-address").Str, reported.Get("hwaddr").Str)
 		if n := slices.IndexFunc(g.Interfaces, func(nic cloud.Interface) bool { return strings.EqualFold(nic.MAC, mac) }); n >= 0 {
 			nic := &g.Interfaces[n]
-			for _, a := range theirs.Get("ip-addresses").Array() {
-				nic.Addresses = append(nic.Addresses, a.Get("ip-address").Str+"/"+a.Get("prefix").String())
+			for _, address := range reported.Get("ip-addresses").Array() {
+				nic.Addresses = append(nic.Addresses, address.Get("ip-address").Str+"/"+address.Get("prefix").String())
 			}
-			nic.Addresses = append(nic.Addresses, theirs.Get("inet").Str, theirs.Get("inet6").Str)
+			nic.Addresses = append(nic.Addresses, reported.Get("inet").Str, reported.Get("inet6").Str)
 		}
 	}
 	return nil
 }
 
-func (c *cluster) noteAgent(outcome error) {
+// recordAgentAccess records whether the token may ask guest agents, by the outcome of such a call.
+func (c *cluster) recordAgentAccess(outcome error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.noAgents = nil
-	if cloud.CodeOf(outcome) == denied {
-		c.noAgents = errors.New("the API token may not ask guest agents for IP addresses; give it VM.GuestAgent.Audit, or VM.Monitor before Proxmox VE 9")
+	c.agentsDenied = nil
+	if cloud.CodeOf(outcome) == codeDenied {
+		c.agentsDenied = errors.New("the API token may not ask guest agents for IP addresses; give it VM.GuestAgent.Audit, or VM.Monitor before Proxmox VE 9")
 	}
 }
 

@@ -11,14 +11,16 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// The states of a node. It is unknown, as its guests are, when pvestatd has been silent for five minutes.
+// The states of a node. A node and its guests are unknown when its pvestatd has been silent for
+// five minutes.
 const (
 	online  = "online"
 	offline = "offline"
 	unknown = "unknown"
 )
 
-// readNodes gives the state of each node by its name, and reports those that are not online.
+// readNodes returns the state of each node by its name, and reports a problem for each that is not
+// online.
 func readNodes(resources gjson.Result, r *kind.Reading) map[string]string {
 	states := map[string]string{}
 	for _, node := range resources.Get(`#(type=="node")#`).Array() {
@@ -38,7 +40,8 @@ func readNodes(resources gjson.Result, r *kind.Reading) map[string]string {
 	return states
 }
 
-// readRunState judges a guest's status, which for a virtual machine that is not stopped is QEMU's RunState.
+// readRunState sets an instance's state from a guest's status. For a virtual machine that is not
+// stopped, that is QEMU's RunState.
 func readRunState(i *cloud.Instance, fields map[string]gjson.Result) {
 	switch status := cmp.Or(fields["qmpstatus"].Str, fields["status"].Str, unknown); status {
 	case "running", "colo":
@@ -66,7 +69,7 @@ func readRunState(i *cloud.Instance, fields map[string]gjson.Result) {
 	}
 }
 
-// readHA judges the state of a guest's service in the HA manager.
+// readHA adds what the state of a guest's service in the HA manager means for the instance.
 func readHA(i *cloud.Instance, typ string, fields map[string]gjson.Result) {
 	state := cmp.Or(fields["hastate"].Str, fields["ha"].Get("state").Str)
 	switch state {
@@ -80,34 +83,37 @@ func readHA(i *cloud.Instance, typ string, fields map[string]gjson.Result) {
 	default:
 		i.Fault = "its high availability is in the state " + state
 	}
-	if managed := fields["ha"].Get("managed").Bool() || state != "" && state != "ignored"; managed && typ == "qemu" {
+	managed := fields["ha"].Get("managed").Bool() || (state != "" && state != "ignored")
+	if managed && typ == "qemu" {
 		i.StopRisk = "high availability cuts its power if it has not shut down after 9 minutes"
 	}
 }
 
-// noteState remembers what the last known state means if the guest's node fails.
-func (g *guest) noteState(i cloud.Instance) {
+// rememberState records the guest's last known state, which decides what it means if the guest's
+// node fails.
+func (g *guest) rememberState(i cloud.Instance) {
 	if i.State != cloud.Unknown {
-		g.seen = true
-		g.resting = i.State == cloud.Stopped && i.Fault == ""
+		g.stateKnown = true
+		g.stoppedOnPurpose = i.State == cloud.Stopped && i.Fault == ""
 	}
 }
 
-// onNode corrects an entry of the cluster's list by the state of its node. Once a node has been
-// silent for five minutes, its entries lose their names, states and template flags.
-func (g *guest) onNode(i cloud.Instance, node string) cloud.Instance {
-	if node != offline || !g.seen {
-		g.noteState(i)
+// applyNodeState corrects an entry of the cluster's list by the state of its node, and remembers
+// the guest's state while that can be trusted. Once a node has been silent for five minutes, its
+// entries lose their names, states and template flags.
+func (g *guest) applyNodeState(i cloud.Instance, nodeState string) cloud.Instance {
+	if nodeState != offline || !g.stateKnown {
+		g.rememberState(i)
 	}
 	switch {
-	case node == offline && g.resting: // which is no loss
+	case nodeState == offline && g.stoppedOnPurpose: // nothing that should run is lost
 		i.State = cloud.Stopped
-	case node == offline && g.seen:
+	case nodeState == offline && g.stateKnown:
 		i.State = cloud.Unknown
 		i.Fault = "its node " + i.Host + " does not respond"
-	case node == offline: // it may be stopped, or a template
+	case nodeState == offline: // it may be stopped, or a template
 		i.WhyUnknown = "its node " + i.Host + " is offline"
-	case node != online && i.State == cloud.Unknown:
+	case nodeState != online && i.State == cloud.Unknown:
 		i.WhyUnknown = "its node " + i.Host + " does not report its state"
 	}
 	return i

@@ -1,11 +1,12 @@
-// Package vsphere is the kind of source that has the virtual machines of a vCenter or of an
-// ESXi host.
+// Package vsphere is the kind of source whose device set is the virtual machines of a vCenter or of
+// an ESXi host.
 //
 //	SOAP at /sdk ──┬── the property collector: machines, hosts and clusters
 //	               └── the performance manager: the series, from the real-time statistics
 //	REST at /rest ──── tags, which only vCenter has
 //
-// The source is online if its machines can be listed. The other parts lose only themselves.
+// The source is online if its machines can be listed. If another part fails, only its data is
+// missing.
 //
 // Polls and orders that run at the same time share one login, which the last of them ends. A
 // login that could not be ended is used again, so there is never a second one. After a refused

@@ -15,12 +15,13 @@ import (
 
 const (
 	// The real-time statistics have a sample every 20 seconds. The last three make a minute.
-	interval, samples = 20, 3
-	// batch is how many machines one query names, as VMware advises.
-	batch = 50
+	sampleSeconds    = 20
+	samplesPerMinute = 3
+	// machinesPerQuery is how many machines one query names, as VMware advises.
+	machinesPerQuery = 50
 )
 
-// counter is a performance counter, whose values times factor are those of a series.
+// counter is a performance counter. Its values times factor give the values of the named series.
 type counter struct {
 	series string
 	factor float64
@@ -36,16 +37,16 @@ func (c *center) Measure(ctx context.Context, r *kind.Reading, running []cloud.I
 	}
 	var metrics string
 	for _, id := range slices.Sorted(maps.Keys(c.counters)) {
-		metrics += "<metricId>" + el("counterId", id) + el("instance", "") + "</metricId>"
+		metrics += "<metricId>" + element("counterId", id) + element("instance", "") + "</metricId>"
 	}
 	var mu sync.Mutex
 	values := make(map[string]cloud.Values, len(running))
-	ask := func(some []cloud.Instance) error {
+	ask := func(batch []cloud.Instance) error {
 		var specs strings.Builder
 		keys := map[string]string{}
-		for _, i := range some {
+		for _, i := range batch {
 			keys[i.Ref] = i.Key
-			specs.WriteString("<querySpec>" + ref("entity", vmType, i.Ref) + el("maxSample", samples) + metrics + el("intervalId", interval) + "</querySpec>")
+			specs.WriteString("<querySpec>" + refElement("entity", vmType, i.Ref) + element("maxSample", samplesPerMinute) + metrics + element("intervalId", sampleSeconds) + "</querySpec>")
 		}
 		answer, err := c.read(ctx, "QueryPerf", "perfManager", specs.String())
 		mu.Lock()
@@ -55,13 +56,14 @@ func (c *center) Measure(ctx context.Context, r *kind.Reading, running []cloud.I
 		}
 		return err
 	}
-	err := cloud.Each(ctx, slices.Collect(slices.Chunk(running, batch)), func(some []cloud.Instance) error { return despiteDeleted(some, ask) })
+	err := cloud.Each(ctx, slices.Collect(slices.Chunk(running, machinesPerQuery)), func(batch []cloud.Instance) error { return askSkippingDeleted(batch, ask) })
 	if err != nil {
 		r.Unread("performance", err)
 	}
 	return values
 }
 
+// valuesOf averages the samples of one machine in an answer to QueryPerf.
 func (c *center) valuesOf(entity *cloud.Element) cloud.Values {
 	values := cloud.Values{}
 	for _, metric := range entity.All("value") {
@@ -72,8 +74,8 @@ func (c *center) valuesOf(entity *cloud.Element) cloud.Values {
 				count++
 			}
 		}
-		if of, known := c.counters[metric.Text("id/counterId")]; known && count > 0 {
-			values[of.series] = sum / count * of.factor
+		if perfCounter, known := c.counters[metric.Text("id/counterId")]; known && count > 0 {
+			values[perfCounter.series] = sum / count * perfCounter.factor
 		}
 	}
 	return values
@@ -84,15 +86,18 @@ func (c *center) readCounters(ctx context.Context) error {
 	if len(c.counters) > 0 {
 		return nil
 	}
-	content, err := c.services(ctx)
+	content, err := c.serviceContent(ctx)
 	if err != nil {
 		return err
 	}
-	manager, err := c.one(ctx, "PerformanceManager", content.Text("perfManager"), "perfCounter")
+	manager, err := c.retrieveOne(ctx, "PerformanceManager", content.Text("perfManager"), "perfCounter")
 	if err != nil {
 		return err
 	}
-	const hundredthsOfPercent, kibibytes = 1e-4, 1024
+	const (
+		hundredthsOfPercent = 1e-4
+		kibibytes           = 1024
+	)
 	wanted := map[string]counter{
 		"cpu.usage": {series.CPUUsed, hundredthsOfPercent}, "mem.usage": {series.MemoryUsed, hundredthsOfPercent},
 		"virtualDisk.read": {series.DiskRead, kibibytes}, "virtualDisk.write": {series.DiskWritten, kibibytes},
@@ -100,7 +105,7 @@ func (c *center) readCounters(ctx context.Context) error {
 	}
 	c.counters = map[string]counter{}
 	for _, info := range manager.properties["perfCounter"].All("PerfCounterInfo") {
-		if found, is := wanted[info.Text("groupInfo/key")+"."+info.Text("nameInfo/key")]; is && info.Text("rollupType") == "average" {
+		if found, isWanted := wanted[info.Text("groupInfo/key")+"."+info.Text("nameInfo/key")]; isWanted && info.Text("rollupType") == "average" {
 			c.counters[info.Text("key")] = found
 		}
 	}

@@ -19,11 +19,11 @@ const (
 	product = "vSphere"
 	// pageSize is how many objects one answer has.
 	pageSize = 200
-	// expired is the code of a call whose login has ended.
-	expired = "NotAuthenticated"
+	// codeExpired is the code of the refusal of a call whose login has ended.
+	codeExpired = "NotAuthenticated"
 )
 
-// login is one that several goroutines share. The zero value is ready.
+// login is a session token that several goroutines share. The zero value is ready.
 type login struct {
 	// mu is held while logging in, so that the others wait for that and do not log in too.
 	mu     sync.Mutex
@@ -31,22 +31,24 @@ type login struct {
 	logins server.Logins
 }
 
-// with makes a call with the token, and once more with a new one where that has expired.
-func with[T any](l *login, open func() (string, error), call func(token string) (T, error)) (out T, err error) {
+// withLogin makes a call with the shared token. If that has expired, it logs in and makes the call
+// once more.
+func withLogin[T any](l *login, logIn func() (string, error), call func(token string) (T, error)) (result T, err error) {
 	var token string
 	for range 2 {
-		if token, err = l.get(token, open); err != nil {
-			return out, err
+		if token, err = l.get(token, logIn); err != nil {
+			return result, err
 		}
-		if out, err = call(token); cloud.CodeOf(err) != expired {
+		if result, err = call(token); cloud.CodeOf(err) != codeExpired {
 			break
 		}
 	}
-	return out, err
+	return result, err
 }
 
-// get gives a token other than stale.
-func (l *login) get(stale string, open func() (string, error)) (_ string, err error) {
+// get returns the shared token. It logs in if there is none, or if the token is stale, which the
+// caller has found expired.
+func (l *login) get(stale string, logIn func() (string, error)) (_ string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.token != "" && l.token != stale {
@@ -55,20 +57,22 @@ func (l *login) get(stale string, open func() (string, error)) (_ string, err er
 	if err := l.logins.CheckPause(); err != nil {
 		return "", cloud.Refuse("%v", err)
 	}
-	if l.token, err = open(); errors.Is(err, server.ErrRefused) {
+	l.token, err = logIn()
+	if errors.Is(err, server.ErrRefused) {
 		return "", cloud.Refuse("%v", l.logins.Failed(err))
-	} else if err == nil {
+	}
+	if err == nil {
 		l.logins.Succeeded()
 	}
 	return l.token, err
 }
 
-// end logs out, and keeps a token that may still be valid.
+// end logs out. If that fails, it keeps the token, which may still be valid.
 func (l *login) end(logOut func(token string) error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.token != "" {
-		if err := logOut(l.token); err == nil || cloud.CodeOf(err) == expired {
+		if err := logOut(l.token); err == nil || cloud.CodeOf(err) == codeExpired {
 			l.token = ""
 		}
 	}
@@ -79,23 +83,24 @@ type soap struct {
 	*cloud.Client
 	url, user, password string
 	login               login
-	// content is the ServiceContent. The lock of the login guards it.
+	// content is the ServiceContent. login.mu guards it.
 	content *cloud.Element
 }
 
-// el is an element with text.
-func el(name string, value any) string {
+// element returns an XML element with value as its text.
+func element(name string, value any) string {
 	var text strings.Builder
 	_ = xml.EscapeText(&text, fmt.Append(nil, value)) // a Builder does not fail
 	return "<" + name + ">" + text.String() + "</" + name + ">"
 }
 
-// ref is an element that refers to a managed object.
-func ref(name, typ, id string) string {
-	return "<" + name + ` type="` + typ + `"` + strings.TrimPrefix(el(name, id), "<"+name)
+// refElement returns an XML element that refers to a managed object.
+func refElement(name, typ, id string) string {
+	return "<" + name + ` type="` + typ + `"` + strings.TrimPrefix(element(name, id), "<"+name)
 }
 
-// post makes one call. It gives the response, and the cookie that came with it.
+// post makes one call with a session cookie, which may be empty. It returns the response, and the
+// cookie to use from then on.
 func (s *soap) post(ctx context.Context, cookie, method, args string) (*cloud.Element, string, error) {
 	envelope := xml.Header + `<Envelope xmlns="http://schemas.xmlsoap.org/soap/envelope/" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"><Body><` +
 		method + ` xmlns="urn:vim25">` + args + `</` + method + `></Body></Envelope>`
@@ -132,19 +137,22 @@ func (s *soap) post(ctx context.Context, cookie, method, args string) (*cloud.El
 	return response, cookie, nil
 }
 
+// refusal returns the error for a SOAP fault. It is a *cloud.Refusal unless the login was refused
+// or the call may have had an effect.
 func (s *soap) refusal(method, code, message string) error {
 	r := &cloud.Refusal{Code: fmt.Sprintf("%.60s", s.Quote(code)), Detail: s.Quote(message)}
 	r.Why = fmt.Sprintf("%s refuses %s with %s", product, method, cmp.Or(r.Code, "a fault"))
 	switch code {
 	case "InvalidLogin", "PasswordExpired":
 		return fmt.Errorf("%w, or the password has expired; give a new one with warren sources set --secret-file", server.ErrRefused)
-	case expired:
+	case codeExpired:
 		r.Why = product + " ends each login at once; check the user's permissions, and any proxy before it"
 	case "NoPermission":
 		r.Why = fmt.Sprintf("permission denied for %s; give the user a role that allows it, with propagation to children", method)
 	case "ToolsUnavailable":
-		r.Why, r.Detail = "VMware Tools do not run in the guest, so it cannot be asked to shut down; warren shutdown --force switches it off", ""
-	case "HostCommunication", "SystemError", "Timedout": // which can come after the host has acted
+		r.Why = "VMware Tools do not run in the guest, so it cannot be asked to shut down; warren shutdown --force switches it off"
+		r.Detail = ""
+	case "HostCommunication", "SystemError", "Timedout": // these can come after the host has acted
 		return fmt.Errorf("%s fails in %s with %s; check the health of the server and its hosts", product, method, code)
 	case "RestrictedVersion":
 		r.Why = "the host's licence allows no changes through the API"
@@ -152,26 +160,29 @@ func (s *soap) refusal(method, code, message string) error {
 	return r
 }
 
-// open logs in. Its calls go on after ctx has ended, since a login whose answer is lost cannot be ended.
-func (s *soap) open(ctx context.Context) (string, error) {
+// logIn reads the ServiceContent, logs in and returns the session cookie. The login goes on for a
+// while after ctx has ended, since a session whose cookie is lost cannot be ended. The caller holds
+// login.mu.
+func (s *soap) logIn(ctx context.Context) (string, error) {
 	found, err := cloud.RetryThrottled(ctx, func() (*cloud.Element, error) {
-		found, _, err := s.post(ctx, "", "RetrieveServiceContent", ref("_this", "ServiceInstance", "ServiceInstance"))
+		found, _, err := s.post(ctx, "", "RetrieveServiceContent", refElement("_this", "ServiceInstance", "ServiceInstance"))
 		return found, err
 	})
-	if s.content = cmp.Or(found.One("returnval"), s.content); err != nil || s.content == nil {
+	s.content = cmp.Or(found.One("returnval"), s.content)
+	if err != nil || s.content == nil {
 		return "", cmp.Or(err, cloud.Malformed(product))
 	}
-	ctx, cancel := lasting(ctx)
+	ctx, cancel := withOvertime(ctx)
 	defer cancel()
-	_, cookie, err := s.post(ctx, "", "Login", ref("_this", "SessionManager", s.content.Text("sessionManager"))+el("userName", s.user)+el("password", s.password))
+	_, cookie, err := s.post(ctx, "", "Login", refElement("_this", "SessionManager", s.content.Text("sessionManager"))+element("userName", s.user)+element("password", s.password))
 	if err == nil && cookie == "" {
 		err = cloud.Malformed(product)
 	}
 	return cookie, err
 }
 
-// lasting is a context that ends a little later than ctx.
-func lasting(ctx context.Context) (context.Context, func()) {
+// withOvertime returns a context that ends cloud.Overtime later than ctx.
+func withOvertime(ctx context.Context) (context.Context, func()) {
 	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
 		retry.Pause(later, cloud.Overtime)
@@ -183,9 +194,9 @@ func lasting(ctx context.Context) (context.Context, func()) {
 	}
 }
 
-// services logs in, and gives the ServiceContent, which names the managers.
-func (s *soap) services(ctx context.Context) (*cloud.Element, error) {
-	_, err := s.login.get("", func() (string, error) { return s.open(ctx) })
+// serviceContent logs in if necessary, and returns the ServiceContent, which names the managers.
+func (s *soap) serviceContent(ctx context.Context) (*cloud.Element, error) {
+	_, err := s.login.get("", func() (string, error) { return s.logIn(ctx) })
 	s.login.mu.Lock()
 	defer s.login.mu.Unlock()
 	return s.content, err
@@ -193,15 +204,16 @@ func (s *soap) services(ctx context.Context) (*cloud.Element, error) {
 
 // call calls a method of a managed object once.
 func (s *soap) call(ctx context.Context, method, typ, id, args string) (*cloud.Element, error) {
-	return with(&s.login, func() (string, error) { return s.open(ctx) }, func(cookie string) (*cloud.Element, error) {
-		response, _, err := s.post(ctx, cookie, method, ref("_this", typ, id)+args)
+	logIn := func() (string, error) { return s.logIn(ctx) }
+	return withLogin(&s.login, logIn, func(cookie string) (*cloud.Element, error) {
+		response, _, err := s.post(ctx, cookie, method, refElement("_this", typ, id)+args)
 		return response, err
 	})
 }
 
 // read makes a reading call to one of the managers in the ServiceContent.
 func (s *soap) read(ctx context.Context, method, manager, args string) (*cloud.Element, error) {
-	content, err := s.services(ctx)
+	content, err := s.serviceContent(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +223,7 @@ func (s *soap) read(ctx context.Context, method, manager, args string) (*cloud.E
 
 func (s *soap) logOut(ctx context.Context) {
 	s.login.end(func(cookie string) error {
-		_, _, err := s.post(ctx, cookie, "Logout", ref("_this", "SessionManager", s.content.Text("sessionManager")))
+		_, _, err := s.post(ctx, cookie, "Logout", refElement("_this", "SessionManager", s.content.Text("sessionManager")))
 		return err
 	})
 }
@@ -226,22 +238,22 @@ func (o object) text(property string) string { return o.properties[property].Tex
 
 func (o object) number(property string) int { return o.properties[property].Int("") }
 
-func (o object) is(property string) bool { return o.text(property) == "true" }
+func (o object) isTrue(property string) bool { return o.text(property) == "true" }
 
-// propSet asks for properties of one type of object.
+// propSet returns the XML that asks for properties of one type of object.
 func propSet(typ string, properties ...string) string {
-	spec := el("type", typ)
+	spec := element("type", typ)
 	for _, p := range properties {
-		spec += el("pathSet", p)
+		spec += element("pathSet", p)
 	}
 	return "<propSet>" + spec + "</propSet>"
 }
 
-// objectSet names objects of one type.
+// objectSet returns the XML that names objects of one type.
 func objectSet(typ string, ids ...string) string {
 	var spec strings.Builder
 	for _, id := range ids {
-		spec.WriteString("<objectSet>" + ref("obj", typ, id) + "</objectSet>")
+		spec.WriteString("<objectSet>" + refElement("obj", typ, id) + "</objectSet>")
 	}
 	return spec.String()
 }
@@ -249,9 +261,11 @@ func objectSet(typ string, ids ...string) string {
 // retrieve calls each for the objects of a PropertyFilterSpec, on all pages.
 func (s *soap) retrieve(ctx context.Context, spec string, each func(object)) error {
 	return cloud.Pages(func(token string) (int, string, error) {
-		method, args := "RetrievePropertiesEx", "<specSet>"+spec+"</specSet><options>"+el("maxObjects", pageSize)+"</options>"
+		method := "RetrievePropertiesEx"
+		args := "<specSet>" + spec + "</specSet><options>" + element("maxObjects", pageSize) + "</options>"
 		if token != "" {
-			method, args = "ContinueRetrievePropertiesEx", el("token", token)
+			method = "ContinueRetrievePropertiesEx"
+			args = element("token", token)
 		}
 		page, err := s.read(ctx, method, "propertyCollector", args)
 		objects := page.All("returnval/objects")
@@ -261,8 +275,8 @@ func (s *soap) retrieve(ctx context.Context, spec string, each func(object)) err
 				o.properties[p.Text("name")] = p.One("val")
 			}
 			for _, fault := range found.All("missingSet/fault/fault") {
-				if fault.Type == expired { // which this call reports for each property instead
-					return 0, "", s.refusal(method, expired, "")
+				if fault.Type == codeExpired { // this call reports an ended login for each property, and does not fail
+					return 0, "", s.refusal(method, codeExpired, "")
 				}
 			}
 			if o.id != "" {
@@ -274,21 +288,25 @@ func (s *soap) retrieve(ctx context.Context, spec string, each func(object)) err
 	})
 }
 
-// despiteDeleted asks about machines. One that was deleted since it was listed fails the whole
-// call, which is then made for each half.
-func despiteDeleted[T any](machines []T, ask func([]T) error) error {
+// askSkippingDeleted calls ask for machines. A machine that was deleted since it was listed fails
+// the whole call, which is then made again for each half.
+func askSkippingDeleted[T any](machines []T, ask func([]T) error) error {
 	if err := ask(machines); cloud.CodeOf(err) != "ManagedObjectNotFound" {
 		return err
 	}
 	if half := len(machines) / 2; half > 0 {
-		return cmp.Or(despiteDeleted(machines[:half], ask), despiteDeleted(machines[half:], ask))
+		firstErr := askSkippingDeleted(machines[:half], ask)
+		secondErr := askSkippingDeleted(machines[half:], ask)
+		return cmp.Or(firstErr, secondErr)
 	}
 	return nil
 }
 
-// one reads properties of one object.
-func (s *soap) one(ctx context.Context, typ, id string, properties ...string) (found object, err error) {
-	if err = s.retrieve(ctx, propSet(typ, properties...)+objectSet(typ, id), func(o object) { found = o }); err == nil && found.id == "" {
+// retrieveOne reads properties of one object.
+func (s *soap) retrieveOne(ctx context.Context, typ, id string, properties ...string) (found object, err error) {
+	spec := propSet(typ, properties...) + objectSet(typ, id)
+	err = s.retrieve(ctx, spec, func(o object) { found = o })
+	if err == nil && found.id == "" {
 		err = cloud.Malformed(product)
 	}
 	return found, err

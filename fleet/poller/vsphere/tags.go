@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	// noTags is the code of a server that has no tagging service.
-	noTags = "no tags"
-	// namesFor is how long the names of tags and categories are kept.
-	namesFor = 10 * time.Minute
+	// codeNoTags is the code of the refusal by a server that has no tagging service.
+	codeNoTags = "no tags"
+	// keepNames is how long the names of tags and categories are kept.
+	keepNames = 10 * time.Minute
 )
 
 // tagging calls vCenter's tagging service, which has a login of its own.
@@ -31,47 +31,50 @@ type tagging struct {
 	*cloud.Client
 	url, user, password string
 	login               login
-	// finding is held while a tag is looked for, so that two orders do not both create it.
-	finding sync.Mutex
+	// createMu is held while a tag is looked for, so that two orders do not both create it.
+	createMu sync.Mutex
 
 	mu sync.Mutex
-	// described are tags and categories by their path, as they were read since a time.
-	described map[string]gjson.Result
-	since     time.Time
+	// cache holds the tags and categories that have been read since cachedSince, by their path.
+	cache       map[string]gjson.Result
+	cachedSince time.Time
 }
 
+// fields is a JSON object to send.
 type fields = map[string]any
 
 func errNoTags() error {
-	return &cloud.Refusal{Code: noTags, Why: "this server has no tags, which need a vCenter"}
+	return &cloud.Refusal{Code: codeNoTags, Why: "this server has no tags, which need a vCenter"}
 }
 
-// tagsOf gives the tags of machines, by their references.
+// tagsOf returns the tags of machines by the machines' references. A machine's tags map each
+// category to the names of its tags, joined by commas.
 func (c *center) tagsOf(ctx context.Context, ids []string) (map[string]map[string]string, error) {
-	if content, err := c.services(ctx); err != nil || content.Text("about/apiType") != "VirtualCenter" {
+	if content, err := c.serviceContent(ctx); err != nil || content.Text("about/apiType") != "VirtualCenter" {
 		return nil, cmp.Or(err, errNoTags())
 	}
 	all, err := c.tags.attached(ctx, ids)
 	if err != nil {
 		return nil, err
 	}
-	out := make(map[string]map[string]string, len(ids))
+	tags := make(map[string]map[string]string, len(ids))
 	for _, id := range ids {
-		out[id] = map[string]string{}
+		tags[id] = map[string]string{}
 		for _, t := range all[id] {
-			if before, several := out[id][t.category]; several {
-				out[id][t.category] = cmp.Or(before, t.category) + ", " + t.name
+			if before, several := tags[id][t.category]; several {
+				tags[id][t.category] = cmp.Or(before, t.category) + ", " + t.name
 			} else if t.name == t.category {
-				out[id][t.category] = ""
+				tags[id][t.category] = ""
 			} else {
-				out[id][t.category] = t.name
+				tags[id][t.category] = t.name
 			}
 		}
 	}
-	return out, nil
+	return tags, nil
 }
 
-// send makes one call, which logs in where there is no token.
+// send makes one call. Without a token it sends the user name and the password, which is how to log
+// in.
 func (t *tagging) send(ctx context.Context, token, method, path string, body fields) (gjson.Result, error) {
 	var encoded []byte
 	if body != nil {
@@ -90,7 +93,7 @@ func (t *tagging) send(ctx context.Context, token, method, path string, body fie
 	}
 	answer, err := t.Do(req)
 	var parsed gjson.Result
-	if json.Valid(answer.Body) { // which, unlike gjson, bounds the depth
+	if json.Valid(answer.Body) { // unlike gjson, this bounds the depth
 		parsed = gjson.ParseBytes(answer.Body)
 	}
 	switch {
@@ -102,7 +105,7 @@ func (t *tagging) send(ctx context.Context, token, method, path string, body fie
 	case answer.Status == http.StatusUnauthorized && token == "":
 		err = server.ErrRefused
 	case answer.Status == http.StatusUnauthorized:
-		err = &cloud.Refusal{Code: expired, Why: "the tagging service ends each login at once; check any proxy before it"}
+		err = &cloud.Refusal{Code: codeExpired, Why: "the tagging service ends each login at once; check any proxy before it"}
 	case answer.Status == http.StatusForbidden:
 		err = cloud.Refuse("permission denied; give the user the privileges under vSphere Tagging, as a global permission")
 	case answer.Status == http.StatusBadRequest, answer.Status == http.StatusNotFound:
@@ -113,15 +116,15 @@ func (t *tagging) send(ctx context.Context, token, method, path string, body fie
 	return gjson.Result{}, err
 }
 
-// call makes a reading call below /tagging.
-func (t *tagging) call(ctx context.Context, method, path string, body fields) (gjson.Result, error) {
-	return cloud.RetryThrottled(ctx, func() (gjson.Result, error) { return t.once(ctx, method, path, body) })
+// read makes a reading call below /tagging, which is repeated while it is throttled.
+func (t *tagging) read(ctx context.Context, method, path string, body fields) (gjson.Result, error) {
+	return cloud.RetryThrottled(ctx, func() (gjson.Result, error) { return t.call(ctx, method, path, body) })
 }
 
-// once makes a call below /tagging that is not repeated.
-func (t *tagging) once(ctx context.Context, method, path string, body fields) (gjson.Result, error) {
-	open := func() (string, error) {
-		ctx, cancel := lasting(ctx)
+// call makes a call below /tagging. It repeats it only after the login has expired.
+func (t *tagging) call(ctx context.Context, method, path string, body fields) (gjson.Result, error) {
+	logIn := func() (string, error) {
+		ctx, cancel := withOvertime(ctx)
 		defer cancel()
 		token, err := t.send(ctx, "", http.MethodPost, "/session", nil)
 		if err == nil && token.Str == "" {
@@ -129,7 +132,7 @@ func (t *tagging) once(ctx context.Context, method, path string, body fields) (g
 		}
 		return token.Str, err
 	}
-	return with(&t.login, open, func(token string) (gjson.Result, error) { return t.send(ctx, token, method, "/tagging"+path, body) })
+	return withLogin(&t.login, logIn, func(token string) (gjson.Result, error) { return t.send(ctx, token, method, "/tagging"+path, body) })
 }
 
 func (t *tagging) logOut(ctx context.Context) {
@@ -139,23 +142,24 @@ func (t *tagging) logOut(ctx context.Context) {
 	})
 }
 
-// describe gives a "tag" or a "category".
+// describe returns a tag or a category, from the cache if it can. what is "tag" or "category".
 func (t *tagging) describe(ctx context.Context, what, id string) (gjson.Result, error) {
 	path := "/" + what + "/id:" + url.PathEscape(id)
 	t.mu.Lock()
-	if time.Since(t.since) > namesFor {
-		t.described, t.since = map[string]gjson.Result{}, time.Now()
+	if time.Since(t.cachedSince) > keepNames {
+		t.cache = map[string]gjson.Result{}
+		t.cachedSince = time.Now()
 	}
-	found, known := t.described[path]
+	found, known := t.cache[path]
 	t.mu.Unlock()
 	if known {
 		return found, nil
 	}
-	found, err := t.call(ctx, http.MethodGet, path, nil)
+	found, err := t.read(ctx, http.MethodGet, path, nil)
 	if err == nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.described[path] = found
+		t.cache[path] = found
 	}
 	return found, err
 }
@@ -164,55 +168,56 @@ type tag struct{ id, category, name string }
 
 func objectID(id string) fields { return fields{"type": vmType, "id": id} }
 
-// attached gives the tags of machines, sorted by name.
+// attached returns the tags of machines by the machines' references, sorted by name.
 func (t *tagging) attached(ctx context.Context, ids []string) (map[string][]tag, error) {
-	out := map[string][]tag{}
-	for some := range slices.Chunk(ids, 1000) {
+	byMachine := map[string][]tag{}
+	for batch := range slices.Chunk(ids, 1000) {
 		var objects []fields
-		for _, id := range some {
+		for _, id := range batch {
 			objects = append(objects, objectID(id))
 		}
-		found, err := t.call(ctx, http.MethodPost, "/tag-association?~action=list-attached-tags-on-objects", fields{"object_ids": objects})
+		found, err := t.read(ctx, http.MethodPost, "/tag-association?~action=list-attached-tags-on-objects", fields{"object_ids": objects})
 		if err != nil {
 			return nil, err
 		}
 		for _, object := range found.Array() {
 			id := object.Get("object_id.id").Str
 			for _, tagID := range object.Get("tag_ids").Array() {
-				one, err := t.describe(ctx, "tag", tagID.Str)
+				described, err := t.describe(ctx, "tag", tagID.Str)
 				if err != nil {
 					return nil, err
 				}
-				category, err := t.describe(ctx, "category", one.Get("category_id").Str)
+				category, err := t.describe(ctx, "category", described.Get("category_id").Str)
 				if err != nil {
 					return nil, err
 				}
-				out[id] = append(out[id], tag{id: tagID.Str, category: category.Get("name").Str, name: one.Get("name").Str})
+				byMachine[id] = append(byMachine[id], tag{id: tagID.Str, category: category.Get("name").Str, name: described.Get("name").Str})
 			}
-			slices.SortFunc(out[id], func(a, b tag) int { return strings.Compare(a.name, b.name) })
+			slices.SortFunc(byMachine[id], func(a, b tag) int { return strings.Compare(a.name, b.name) })
 		}
 	}
-	return out, nil
+	return byMachine, nil
 }
 
-// change gives a machine one tag in each category of set, and none in those of remove.
+// change gives a machine exactly one tag in each category of set, and none in the categories of
+// remove.
 func (t *tagging) change(ctx context.Context, id string, set map[string]string, remove []string) error {
-	has, err := t.attached(ctx, []string{id})
+	attached, err := t.attached(ctx, []string{id})
 	if err != nil {
 		return err
 	}
 	associate := func(action, tagID string) error {
-		_, err := t.once(ctx, http.MethodPost, "/tag-association/id:"+url.PathEscape(tagID)+"?~action="+action, fields{"object_id": objectID(id)})
+		_, err := t.call(ctx, http.MethodPost, "/tag-association/id:"+url.PathEscape(tagID)+"?~action="+action, fields{"object_id": objectID(id)})
 		return err
 	}
 	wanted := map[string]string{}
-	for category, value := range set { // before anything is detached, since this fails most often
-		if wanted[category], err = t.find(ctx, category, cmp.Or(value, category)); err != nil {
+	for category, value := range set { // before anything is detached, since this step fails most often
+		if wanted[category], err = t.findOrCreate(ctx, category, cmp.Or(value, category)); err != nil {
 			return err
 		}
 	}
-	for _, old := range has[id] {
-		if tagID, replaced := wanted[old.category]; tagID == old.id {
+	for _, old := range attached[id] {
+		if tagID, replaced := wanted[old.category]; tagID == old.id { // it is attached already, so only the category's other tags have to go
 			delete(wanted, old.category)
 			remove = append(slices.Clip(remove), old.category)
 		} else if replaced || slices.Contains(remove, old.category) {
@@ -229,30 +234,30 @@ func (t *tagging) change(ctx context.Context, id string, set map[string]string, 
 	return nil
 }
 
-// find gives the ID of a tag, and creates it and its category where they are missing.
-func (t *tagging) find(ctx context.Context, category, name string) (string, error) {
-	t.finding.Lock()
-	defer t.finding.Unlock()
-	among := func(what string, ids gjson.Result, spec fields) (string, error) {
+// findOrCreate returns the ID of a tag, and creates the tag and its category if they are missing.
+func (t *tagging) findOrCreate(ctx context.Context, category, name string) (string, error) {
+	t.createMu.Lock()
+	defer t.createMu.Unlock()
+	findOrCreateAmong := func(what string, ids gjson.Result, spec fields) (string, error) {
 		for _, id := range ids.Array() {
 			if found, err := t.describe(ctx, what, id.Str); err != nil || found.Get("name").Str == spec["name"] {
 				return id.Str, err
 			}
 		}
-		created, err := t.once(ctx, http.MethodPost, "/"+what, fields{"create_spec": spec})
+		created, err := t.call(ctx, http.MethodPost, "/"+what, fields{"create_spec": spec})
 		return created.Str, err
 	}
-	ids, err := t.call(ctx, http.MethodGet, "/category", nil)
+	ids, err := t.read(ctx, http.MethodGet, "/category", nil)
 	if err != nil {
 		return "", err
 	}
-	categoryID, err := among("category", ids, fields{"name": category, "description": "", "cardinality": "SINGLE", "associable_types": []string{vmType}})
+	categoryID, err := findOrCreateAmong("category", ids, fields{"name": category, "description": "", "cardinality": "SINGLE", "associable_types": []string{vmType}})
 	if err != nil {
 		return "", err
 	}
-	ids, err = t.call(ctx, http.MethodPost, "/tag/id:"+url.PathEscape(categoryID)+"?~action=list-tags-for-category", fields{"category_id": categoryID})
+	ids, err = t.read(ctx, http.MethodPost, "/tag/id:"+url.PathEscape(categoryID)+"?~action=list-tags-for-category", fields{"category_id": categoryID})
 	if err != nil {
 		return "", err
 	}
-	return among("tag", ids, fields{"name": name, "description": "", "category_id": categoryID})
+	return findOrCreateAmong("tag", ids, fields{"name": name, "description": "", "category_id": categoryID})
 }

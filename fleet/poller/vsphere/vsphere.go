@@ -18,7 +18,7 @@ import (
 
 const vmType = "VirtualMachine"
 
-// Kind is "vsphere".
+// Kind describes the kind "vsphere".
 func Kind() kind.Kind {
 	user := kind.Username()
 	user.Required = true
@@ -32,37 +32,39 @@ func Kind() kind.Kind {
 		Class: "vm", Timeout: cloud.Timeout, Overruns: true,
 		Open: func(s kind.Source) (kind.Prober, error) {
 			prefix, _, _ := strings.Cut(s.Target.URL.Path+"/", "/sdk/")
-			prefix, _, _ = strings.Cut(prefix, "/ui/") // as a browser shows it
+			prefix, _, _ = strings.Cut(prefix, "/ui/") // people paste the URL that their browser shows
 			base := url.URL{Scheme: s.Target.URL.Scheme, Host: s.Target.URL.Host, Path: strings.TrimRight(prefix, "/")}
-			user, password := s.Option("username"), string(s.Secret)
+			user := s.Option("username")
+			password := string(s.Secret)
 			client, err := cloud.NewClient(s, &base, password)
 			return cloud.New(s, &center{
-				soap:  &soap{Client: client, url: base.String() + "/sdk", user: user, password: password},
-				tags:  &tagging{Client: client, url: base.String() + "/rest/com/vmware/cis", user: user, password: password},
-				known: map[string]known{},
+				soap:    &soap{Client: client, url: base.String() + "/sdk", user: user, password: password},
+				tags:    &tagging{Client: client, url: base.String() + "/rest/com/vmware/cis", user: user, password: password},
+				devices: map[string]deviceSummary{},
 			}), err
 		},
 	}
 }
 
-// center is the cloud.Provider.
+// center implements cloud.Provider.
 type center struct {
 	*soap
 	tags *tagging
-	// known is what was kept of each machine at the last poll, by its reference.
-	known map[string]known
+	// devices caches what was read from each machine's list of virtual devices, by its reference.
+	devices map[string]deviceSummary
 	// counters are the performance counters that are read, by their ID.
 	counters map[string]counter
 }
 
-type known struct {
-	// adapters and stopRisk are those of the configuration with this version. They are long to read.
+// deviceSummary is what a machine's list of virtual devices yields. That list is long, so it is read
+// only when the configuration's version changes.
+type deviceSummary struct {
 	version  string
 	adapters []cloud.Interface
 	stopRisk string
 }
 
-// vmProperties are those that describe reads.
+// vmProperties returns the properties that describe reads.
 func vmProperties() []string {
 	return strings.Fields(`name runtime.powerState runtime.connectionState runtime.host runtime.question guestHeartbeatStatus
 		summary.config.template summary.config.instanceUuid summary.config.uuid summary.config.numCpu summary.config.memorySizeMB
@@ -76,41 +78,45 @@ func (c *center) Release(ctx context.Context) {
 }
 
 func (c *center) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, error) {
-	content, err := c.services(ctx)
+	content, err := c.serviceContent(ctx)
 	if err != nil {
 		return nil, err
 	}
-	created, err := c.read(ctx, "CreateContainerView", "viewManager", ref("container", "Folder", content.Text("rootFolder"))+
-		el("type", vmType)+el("type", "HostSystem")+el("type", "ClusterComputeResource")+el("recursive", true))
+	created, err := c.read(ctx, "CreateContainerView", "viewManager", refElement("container", "Folder", content.Text("rootFolder"))+
+		element("type", vmType)+element("type", "HostSystem")+element("type", "ClusterComputeResource")+element("recursive", true))
 	if err != nil {
 		return nil, err
 	}
 	view := created.Text("returnval")
-	defer func() { _, _ = c.call(ctx, "DestroyView", "ContainerView", view, "") }() // or else it ends with the login
+	defer func() { _, _ = c.call(ctx, "DestroyView", "ContainerView", view, "") }() // if this fails, the view ends with the login
 	var list []cloud.Instance
-	places, versions := map[string]object{}, map[string]string{}
-	err = c.retrieve(ctx, propSet(vmType, vmProperties()...)+propSet("HostSystem", "name", "parent", "runtime.connectionState", "runtime.powerState")+propSet("ClusterComputeResource", "name")+
-		"<objectSet>"+ref("obj", "ContainerView", view)+el("skip", true)+
-		`<selectSet xsi:type="TraversalSpec">`+el("type", "ContainerView")+el("path", "view")+"</selectSet></objectSet>",
-		func(o object) {
-			if o.typ != vmType {
-				places[o.id] = o
-			} else if !o.is("summary.config.template") {
-				list = append(list, describe(o))
-				versions[o.id] = o.text("config.changeVersion")
-			}
-		})
+	hostsAndClusters := map[string]object{}
+	versions := map[string]string{} // of each machine's configuration
+	properties := propSet(vmType, vmProperties()...) +
+		propSet("HostSystem", "name", "parent", "runtime.connectionState", "runtime.powerState") +
+		propSet("ClusterComputeResource", "name")
+	allInView := "<objectSet>" + refElement("obj", "ContainerView", view) + element("skip", true) +
+		`<selectSet xsi:type="TraversalSpec">` + element("type", "ContainerView") + element("path", "view") + "</selectSet></objectSet>"
+	err = c.retrieve(ctx, properties+allInView, func(o object) {
+		if o.typ != vmType {
+			hostsAndClusters[o.id] = o
+		} else if !o.isTrue("summary.config.template") {
+			list = append(list, describe(o))
+			versions[o.id] = o.text("config.changeVersion")
+		}
+	})
 	if err != nil {
 		return nil, err
 	}
-	for _, place := range places {
-		if place.typ == "HostSystem" {
-			reportHost(place, r)
+	for _, o := range hostsAndClusters {
+		if o.typ == "HostSystem" {
+			reportHost(o, r)
 		}
 	}
-	// The oldest come first, since an original is older than its copies.
+	// Sort the oldest first, which have the lowest numbers in their references, since an original
+	// is older than its copies.
 	slices.SortFunc(list, func(a, b cloud.Instance) int { return cmp.Or(len(a.Ref)-len(b.Ref), strings.Compare(a.Ref, b.Ref)) })
-	maps.DeleteFunc(c.known, func(id string, _ known) bool {
+	maps.DeleteFunc(c.devices, func(id string, _ deviceSummary) bool {
 		_, listed := versions[id]
 		return !listed
 	})
@@ -118,23 +124,23 @@ func (c *center) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, e
 		r.Unread("adapters", err)
 	}
 	tags, err := c.tagsOf(ctx, slices.Sorted(maps.Keys(versions)))
-	if err != nil && cloud.CodeOf(err) != noTags {
+	if err != nil && cloud.CodeOf(err) != codeNoTags {
 		r.Unread("tags", err)
 	}
 	for n := range list {
 		i := &list[n]
-		host := places[i.Host]
+		host := hostsAndClusters[i.Host]
 		i.Host = unescape(host.text("name"))
-		i.Zone = unescape(places[host.text("parent")].text("name"))
+		i.Zone = unescape(hostsAndClusters[host.text("parent")].text("name"))
 		i.Tags = tags[i.Ref]
-		i.Interfaces = join(c.known[i.Ref].adapters, i.Interfaces)
-		i.StopRisk = c.known[i.Ref].stopRisk
+		i.Interfaces = withGuestAddresses(c.devices[i.Ref].adapters, i.Interfaces)
+		i.StopRisk = c.devices[i.Ref].stopRisk
 	}
 	r.Found("The server is %s.", c.Quote(content.Text("about/fullName")))
 	return list, nil
 }
 
-// reportHost reports a host that vSphere cannot reach, unless it was put on standby.
+// reportHost reports a problem for a host that vSphere cannot reach, unless it was put on standby.
 func reportHost(host object, r *kind.Reading) {
 	subject := "the host " + kind.Text(unescape(host.text("name")))
 	switch connection := host.text("runtime.connectionState"); {
@@ -146,7 +152,8 @@ func reportHost(host object, r *kind.Reading) {
 	}
 }
 
-// readHealth judges a machine's connection and heartbeat. The heartbeat is gray without VMware Tools.
+// readHealth sets an instance's fault or warning from its power state, heartbeat and connection.
+// The heartbeat is gray without VMware Tools.
 func readHealth(i *cloud.Instance, o object) {
 	if i.State == cloud.Unknown {
 		i.Fault = cloud.Unlisted("its power state", o.text("runtime.powerState"))
@@ -184,14 +191,15 @@ func stopRisk(o object) string {
 	return ""
 }
 
-// describe leaves the host's reference in Host, and gives the interfaces as the guest reports them.
+// describe converts a machine's properties. It leaves the host's reference in Host, and lists the
+// interfaces as the guest reports them.
 func describe(o object) cloud.Instance {
 	i := cloud.Instance{
 		Key: cmp.Or(o.text("summary.config.instanceUuid"), o.id), Ref: o.id, Name: unescape(o.text("name")), Host: o.text("runtime.host"),
 		Size:        cloud.Size{CPUs: o.number("summary.config.numCpu"), Memory: o.number("summary.config.memorySizeMB")},
-		ResizeStops: !o.is("config.cpuHotAddEnabled") || !o.is("config.memoryHotAddEnabled"), Hostname: o.text("guest.hostName"),
+		ResizeStops: !o.isTrue("config.cpuHotAddEnabled") || !o.isTrue("config.memoryHotAddEnabled"), Hostname: o.text("guest.hostName"),
 		Copyable: true, Fingerprint: o.text("summary.config.instanceUuid"), StopRisk: stopRisk(o),
-		HotPlug: o.is("config.cpuHotAddEnabled") || o.is("config.memoryHotAddEnabled"),
+		HotPlug: o.isTrue("config.cpuHotAddEnabled") || o.isTrue("config.memoryHotAddEnabled"),
 		Vendor:  "VMware, Inc.", Model: "VMware virtual machine",
 		State: cmp.Or(map[string]string{"poweredOn": cloud.Running, "poweredOff": cloud.Stopped, "suspended": cloud.Suspended}[o.text("runtime.powerState")], cloud.Unknown),
 	}
@@ -223,16 +231,16 @@ func unescape(name string) string {
 	return strings.NewReplacer("%2f", "/", "%2F", "/", "%5c", `\`, "%5C", `\`, "%25", "%").Replace(name)
 }
 
-// join gives the adapters the addresses that the guest reports. Its other interfaces, such as
-// those of containers, are left out.
-func join(adapters, reported []cloud.Interface) []cloud.Interface {
+// withGuestAddresses returns the adapters with the addresses that the guest reports. The guest's
+// other interfaces, such as those of containers, are left out.
+func withGuestAddresses(adapters, reported []cloud.Interface) []cloud.Interface {
 	if len(adapters) == 0 {
 		return reported
 	}
 	adapters = slices.Clone(adapters)
-	for _, theirs := range reported {
-		if n := slices.IndexFunc(adapters, func(a cloud.Interface) bool { return theirs.MAC == "" || strings.EqualFold(a.MAC, theirs.MAC) }); n >= 0 {
-			adapters[n].Addresses = slices.Concat(adapters[n].Addresses, theirs.Addresses)
+	for _, guestNIC := range reported {
+		if n := slices.IndexFunc(adapters, func(a cloud.Interface) bool { return guestNIC.MAC == "" || strings.EqualFold(a.MAC, guestNIC.MAC) }); n >= 0 {
+			adapters[n].Addresses = slices.Concat(adapters[n].Addresses, guestNIC.Addresses)
 		}
 	}
 	return adapters
@@ -242,23 +250,23 @@ func join(adapters, reported []cloud.Interface) []cloud.Interface {
 func (c *center) readAdapters(ctx context.Context, versions map[string]string) error {
 	var due []string
 	for id, version := range versions {
-		if k := c.known[id]; k.adapters == nil || k.version != version {
+		if k := c.devices[id]; k.adapters == nil || k.version != version {
 			due = append(due, id)
 		}
 	}
 	ask := func(ids []string) error {
 		return c.retrieve(ctx, propSet(vmType, "config.hardware.device")+objectSet(vmType, ids...), func(o object) {
-			k := known{version: versions[o.id], adapters: []cloud.Interface{}, stopRisk: stopRisk(o)}
+			k := deviceSummary{version: versions[o.id], adapters: []cloud.Interface{}, stopRisk: stopRisk(o)}
 			for _, device := range o.properties["config.hardware.device"].All("VirtualDevice") {
 				if mac := device.Text("macAddress"); mac != "" {
 					k.adapters = append(k.adapters, cloud.Interface{Name: device.Text("deviceInfo/label"), MAC: mac})
 				}
 			}
-			c.known[o.id] = k
+			c.devices[o.id] = k
 		})
 	}
 	for ids := range slices.Chunk(due, pageSize/2) {
-		if err := despiteDeleted(ids, ask); err != nil {
+		if err := askSkippingDeleted(ids, ask); err != nil {
 			return err
 		}
 	}
