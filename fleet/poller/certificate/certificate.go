@@ -11,7 +11,7 @@ import (
 	"warren/fleet/poller/kind"
 )
 
-// Kind is "tls".
+// Kind describes the kind "tls".
 func Kind() kind.Kind {
 	return kind.Kind{
 		Kind: &agentlessv1.Kind{
@@ -26,7 +26,7 @@ func Kind() kind.Kind {
 type prober struct {
 	kind.Source
 	config *tls.Config
-	// reading is that of the poll that runs.
+	// reading belongs to the poll that is running.
 	reading *kind.Reading
 }
 

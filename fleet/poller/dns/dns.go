@@ -26,7 +26,7 @@ const (
 	maxDatagram = 4 << 10
 )
 
-// Kind is "dns".
+// Kind describes the kind "dns".
 func Kind() kind.Kind {
 	return kind.Kind{
 		Kind: &agentlessv1.Kind{
@@ -44,8 +44,8 @@ func Kind() kind.Kind {
 
 type prober struct {
 	kind.Source
-	name   string
-	record uint16
+	name       string
+	recordType uint16
 }
 
 func open(s kind.Source) (kind.Prober, error) {
@@ -75,15 +75,15 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 	}
 	code := cmp.Or(dns.RcodeToString[answer.Rcode], strconv.Itoa(answer.Rcode))
 	query := p.Option("query")
-	record := dns.TypeToString[p.record]
+	typeName := dns.TypeToString[p.recordType]
 	if query == "" {
 		r.Found("The server answers (%s). Set --query to check that it resolves a name.", code)
 		return nil
 	}
 	var records []string
 	for _, rr := range answer.Answer {
-		if rr.Header().Rrtype == p.record {
-			records = append(records, text(rr))
+		if rr.Header().Rrtype == p.recordType {
+			records = append(records, recordText(rr))
 		}
 	}
 	switch {
@@ -92,30 +92,31 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 	case answer.Rcode != dns.RcodeSuccess:
 		return fmt.Errorf("wrong answer: the server answers %s for %s", code, query)
 	case len(records) == 0:
-		return fmt.Errorf("wrong answer: the server has no %s record for %s", record, query)
+		return fmt.Errorf("wrong answer: the server has no %s record for %s", typeName, query)
 	}
 	slices.Sort(records)
 	for _, expected := range p.List("expect") {
 		if !slices.ContainsFunc(records, func(got string) bool { return p.matches(got, expected) }) {
-			return fmt.Errorf("wrong answer: %.60q is not among the %s records of %s, which are %s", expected, record, query, strings.Join(records, ", "))
+			return fmt.Errorf("wrong answer: %.60q is not among the %s records of %s, which are %s", expected, typeName, query, strings.Join(records, ", "))
 		}
 	}
-	r.Found("%s has the %s records %s.", query, record, strings.Join(records, ", "))
+	r.Found("%s has the %s records %s.", query, typeName, strings.Join(records, ", "))
 	return nil
 }
 
-// text is the data of a record as a zone file has it, without the final dot of a name and
-// without the quotes of a text.
-func text(rr dns.RR) string {
+// recordText returns the data of a record as a zone file has it, without the final dot of a name
+// and without the quotes of a text.
+func recordText(rr dns.RR) string {
 	if txt, ok := rr.(*dns.TXT); ok {
 		return strings.Join(txt.Txt, "")
 	}
 	return strings.TrimSuffix(strings.TrimPrefix(rr.String(), rr.Header().String()), ".")
 }
 
-// matches takes the name alone for an MX or SRV record.
+// matches reports whether a record's text is the expected one. For an MX or SRV record, the name
+// alone is enough.
 func (p prober) matches(got, expected string) bool {
-	if p.record == dns.TypeTXT {
+	if p.recordType == dns.TypeTXT {
 		return got == expected
 	}
 	if a, err := netip.ParseAddr(expected); err == nil {
@@ -124,18 +125,20 @@ func (p prober) matches(got, expected string) bool {
 	return strings.HasSuffix(strings.ToLower(" "+got), strings.ToLower(" "+strings.TrimSuffix(expected, ".")))
 }
 
-// ask waits for the answer to its question, and passes over all else.
+// ask sends the question, repeats it over UDP, and waits for its answer. It ignores any other
+// packet.
 func (p prober) ask(ctx context.Context, network string) (*dns.Msg, error) {
 	socket, err := p.Dialer.DialContext(ctx, network, p.Target.Address())
 	if err != nil {
 		return nil, err
 	}
 	defer socket.Close()
-	defer context.AfterFunc(ctx, func() { socket.Close() })()
+	stop := context.AfterFunc(ctx, func() { socket.Close() })
+	defer stop()
 	conn := &dns.Conn{Conn: socket, UDPSize: maxDatagram}
-	question := new(dns.Msg).SetQuestion(p.name, p.record)
-	strange := false
-	for err = os.ErrDeadlineExceeded; ctx.Err() == nil; {
+	question := new(dns.Msg).SetQuestion(p.name, p.recordType)
+	gotOtherPacket := false
+	for err = os.ErrDeadlineExceeded; ctx.Err() == nil; { // as if the last attempt had timed out, so the question is sent
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			if err := conn.WriteMsg(question); err != nil {
 				return nil, cmp.Or(ctx.Err(), err)
@@ -150,12 +153,12 @@ func (p prober) ask(ctx context.Context, network string) (*dns.Msg, error) {
 			return answer, nil
 		case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, net.ErrClosed):
 		case answer != nil, errors.Is(err, dns.ErrShortRead):
-			strange = true
+			gotOtherPacket = true
 		default:
 			return nil, err
 		}
 	}
-	if strange {
+	if gotOtherPacket {
 		return nil, fmt.Errorf("what %s answers is not DNS", p.Target.Address())
 	}
 	return nil, ctx.Err()

@@ -11,10 +11,14 @@ import (
 	"warren/fleet/poller/kind"
 )
 
-// The job of a node_exporter, as its users' dashboards expect it, and its registered port.
-const nodeJob, nodePort = "node", 9100
+const (
+	// nodeJob is the label job of a node_exporter, as its users' dashboards expect it.
+	nodeJob = "node"
+	// nodePort is the registered port of node_exporter.
+	nodePort = 9100
+)
 
-// Kind is "exporter".
+// Kind describes the kind "exporter".
 func Kind() kind.Kind {
 	return kind.Kind{
 		Kind: &agentlessv1.Kind{
@@ -31,8 +35,9 @@ func Kind() kind.Kind {
 type prober struct {
 	kind.Source
 	client *fetch.Client
-	// node tells whether the last page was a node_exporter's; before the first, the port decides.
-	node bool
+	// isNodeExporter says whether the last page came from a node_exporter. Before the first page,
+	// the port decides.
+	isNodeExporter bool
 }
 
 func open(s kind.Source) (kind.Prober, error) {
@@ -40,12 +45,12 @@ func open(s kind.Source) (kind.Prober, error) {
 	if err != nil {
 		return nil, err
 	}
-	at := *client.URL
-	at.Path = cmp.Or(at.Path, "/metrics")
-	client.URL = &at
+	target := *client.URL
+	target.Path = cmp.Or(target.Path, "/metrics")
+	client.URL = &target
 	client.SetDefaultHeader("Accept", "text/plain;version=0.0.4,*/*;q=0.1")
 	client.SetDefaultHeader("Accept-Encoding", "gzip")
-	return &prober{Source: s, client: client, node: s.Target.Port == nodePort}, nil
+	return &prober{Source: s, client: client, isNodeExporter: s.Target.Port == nodePort}, nil
 }
 
 func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
@@ -56,10 +61,11 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 		return err
 	})
 	if err == nil {
-		p.node = scraped.families["node_exporter_build_info"] != nil
+		p.isNodeExporter = scraped.families["node_exporter_build_info"] != nil
 	}
-	job, instance := p.GetName(), p.Target.Address()
-	if p.node {
+	job := p.GetName()
+	instance := p.Target.Address()
+	if p.isNodeExporter {
 		job = nodeJob
 	}
 	job = cmp.Or(p.Option("job"), job)

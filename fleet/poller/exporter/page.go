@@ -19,7 +19,7 @@ import (
 	"warren/fleet/source"
 )
 
-// The limits of a page in bytes, after decompression. maxKept is of the lines that are parsed.
+// The limits of a page in bytes, after decompression. maxKept bounds the lines that are parsed.
 const (
 	maxPage = 32 << 20
 	maxKept = 4 << 20
@@ -29,19 +29,20 @@ const (
 // page is what an exporter has answered.
 type page struct {
 	families map[string]*dto.MetricFamily
-	// samples counts all that were seen, and omitted those of them that are over a limit.
+	// samples counts all samples that were seen, and omitted those that are over a limit.
 	samples, omitted int
-	// cut tells that the end of the page was not read.
+	// cut means that the end of the page was not read.
 	cut bool
 }
 
-// parse reads the text format. The library gets no comments, so it takes each line as a series
-// of its own, as Prometheus does, and groups nothing into histograms and summaries.
+// parse reads the text format. It keeps the comments from the library, which therefore takes each
+// line as a series of its own, as Prometheus does, and groups nothing into histograms and
+// summaries.
 func parse(body io.Reader) (page, error) {
 	var (
 		p       page
 		kept    bytes.Buffer
-		numbers []int // of the kept lines
+		numbers []int // the line number in the page of each kept line
 		lines   = bufio.NewReaderSize(body, maxLine)
 		size    int
 		ended   bool
@@ -51,15 +52,18 @@ func parse(body io.Reader) (page, error) {
 		if errors.Is(err, bufio.ErrBufferFull) {
 			return page{}, fmt.Errorf("the answer is not in Prometheus' text format: line %d is longer than %d KiB", number, maxLine>>10)
 		}
-		if ended = errors.Is(err, io.EOF); err != nil && !ended {
+		ended = errors.Is(err, io.EOF)
+		if err != nil && !ended {
 			return page{}, err
 		}
 		size += len(line)
 		p.cut = size > maxPage
-		if line = bytes.TrimSpace(line); len(line) == 0 || line[0] == '#' {
+		line = bytes.TrimSpace(line)
+		if len(line) == 0 || line[0] == '#' {
 			continue
 		}
-		if p.samples++; p.samples > source.MaxSeries || kept.Len() > maxKept {
+		p.samples++
+		if p.samples > source.MaxSeries || kept.Len() > maxKept {
 			p.omitted++
 			continue
 		}
@@ -70,13 +74,14 @@ func parse(body io.Reader) (page, error) {
 	parser := expfmt.NewTextParser(model.LegacyValidation)
 	var err error
 	if p.families, err = parser.TextToMetricFamilies(&kept); err != nil {
-		var malformed expfmt.ParseError // whose text quotes the page
+		var malformed expfmt.ParseError // its text quotes the page, so only the line number is used
 		errors.As(err, &malformed)
 		return page{}, fmt.Errorf("the answer is not in Prometheus' text format: line %d is malformed", numbers[min(max(malformed.Line, 1), len(numbers))-1])
 	}
 	return p, nil
 }
 
+// addTo adds the page's series to r, with the labels job and instance.
 func (p page) addTo(r *kind.Reading, job, instance string) {
 	if p.cut {
 		r.Unread("series", fmt.Errorf("only the first %d MiB of the page were read", maxPage>>20))
@@ -85,7 +90,7 @@ func (p page) addTo(r *kind.Reading, job, instance string) {
 	var refused []string
 	r.Omitted["series"] += p.omitted
 	for _, name := range slices.Sorted(maps.Keys(p.families)) {
-		if reserved(name) {
+		if isReserved(name) {
 			refused = append(refused, name)
 			continue
 		}
@@ -104,12 +109,13 @@ func (p page) addTo(r *kind.Reading, job, instance string) {
 	}
 }
 
-func reserved(name string) bool {
+func isReserved(name string) bool {
 	return strings.HasPrefix(name, "warren_") || strings.HasPrefix(name, "__") ||
 		slices.Contains([]string{"up", "ALERTS", "ALERTS_FOR_STATE", "scrape_duration_seconds", "scrape_samples_scraped"}, name)
 }
 
-// labelsOf leaves out empty labels, and renames as Prometheus does without honor_labels.
+// labelsOf returns a sample's labels as names and values. It leaves out empty labels, and renames
+// reserved ones as Prometheus does without honor_labels.
 func labelsOf(m *dto.Metric) []string {
 	labels := make([]string, 0, 2*len(m.GetLabel())+4)
 	for _, l := range m.GetLabel() {

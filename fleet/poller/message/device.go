@@ -16,30 +16,35 @@ import (
 	"warren/fleet/poller/kind"
 )
 
-// resolveEvery is how long the addresses of a device count.
-const resolveEvery, resolveWait = time.Minute, 5 * time.Second
+const (
+	// resolveEvery is how long the resolved addresses of a device are used.
+	resolveEvery = time.Minute
+	// resolveTimeout bounds one look-up.
+	resolveTimeout = 5 * time.Second
+)
 
-// device is one revision of a source that listens.
+// device is one revision of a source that takes messages.
 type device struct {
 	source   kind.Source
-	patterns []*regexp.Regexp
-	// client is nil where it takes no traps.
+	patterns []*regexp.Regexp // from the option "alert-on"
+	// client holds the credentials for traps. It is nil if the source takes none.
 	client *gosnmp.GoSNMP
-	// tally outlasts the revision. Receiver.mu guards it.
+	// tally is passed on to the source's next revision. Receiver.mu guards it.
 	tally *tally
 
 	// These belong to the goroutine that opens the ports.
-	routes   []route
-	resolved time.Time
+	routes     []route
+	resolvedAt time.Time
 }
 
 func (d *device) matches(m message) bool {
 	return slices.ContainsFunc(d.patterns, func(p *regexp.Regexp) bool { return p.MatchString(m.text) })
 }
 
-// devicesOf makes the devices of some sources, by their IDs. It keeps those that are unchanged.
-func (r *Receiver) devicesOf(ctx context.Context, sources []kind.Source, before map[string]*device) map[string]*device {
-	out := make(map[string]*device, len(sources))
+// updateDevices returns a device for each source, by the source's ID. It reuses the devices in
+// before whose source is unchanged, and resolves the addresses that are due.
+func (r *Receiver) updateDevices(ctx context.Context, sources []kind.Source, before map[string]*device) map[string]*device {
+	devices := make(map[string]*device, len(sources))
 	var resolvers errgroup.Group
 	resolvers.SetLimit(32)
 	for _, s := range sources {
@@ -47,20 +52,21 @@ func (r *Receiver) devicesOf(ctx context.Context, sources []kind.Source, before 
 		if d == nil || !proto.Equal(d.source.Source, s.Source) || !slices.Equal(d.source.Secret, s.Secret) {
 			d = r.newDevice(s, d)
 		}
-		out[s.GetId()] = d
-		if len(d.routes) > 0 && time.Since(d.resolved) < resolveEvery {
+		devices[s.GetId()] = d
+		if len(d.routes) > 0 && time.Since(d.resolvedAt) < resolveEvery {
 			continue
 		}
 		resolvers.Go(func() error {
-			// While the name server is down, the device is where it was.
+			// While the name server is down, the device keeps its last addresses.
 			if routes, err := routesOf(ctx, s); err == nil {
-				d.routes, d.resolved = routes, time.Now()
+				d.routes = routes
+				d.resolvedAt = time.Now()
 			}
 			return nil
 		})
 	}
 	_ = resolvers.Wait()
-	return out
+	return devices
 }
 
 func (r *Receiver) newDevice(s kind.Source, before *device) *device {
@@ -74,16 +80,17 @@ func (r *Receiver) newDevice(s kind.Source, before *device) *device {
 		}
 	}
 	if s.Number(trapOption) != 0 {
-		if client, err := r.cfg.Client(s); err == nil { // else its poll says why
+		if client, err := r.cfg.Client(s); err == nil { // after an error, the source's poll says why
 			d.client = client
 		}
 	}
 	return d
 }
 
-// routesOf gives the ways by which the messages of a source can come. It sends nothing.
-func routesOf(ctx context.Context, s kind.Source) (out []route, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, resolveWait)
+// routesOf returns the routes by which the messages of a source can come. It learns the local
+// address for each sender by connecting a UDP socket, which sends nothing.
+func routesOf(ctx context.Context, s kind.Source) (routes []route, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	senders, err := s.Dialer.Resolve(ctx)
 	for _, sender := range senders {
@@ -92,12 +99,12 @@ func routesOf(ctx context.Context, s kind.Source) (out []route, _ error) {
 			continue
 		}
 		for _, e := range endpointsOf(s, kind.AddressOf(conn.LocalAddr())) {
-			out = append(out, route{e, sender})
+			routes = append(routes, route{e, sender})
 		}
 		conn.Close()
 	}
-	if len(out) > 0 {
-		return out, nil
+	if len(routes) > 0 {
+		return routes, nil
 	}
 	return nil, err
 }

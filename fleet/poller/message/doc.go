@@ -7,9 +7,9 @@
 // local address that leads to the source's target. A port that cannot be opened is tried again,
 // and never fails a poll.
 //
-// Every message is counted and matched against the source's patterns, also where a flood keeps
-// it from becoming an event. An event then says how many were dropped. No event holds the
-// source's secret, which devices repeat in traps and in logged commands.
+// Every message is counted and matched against the source's patterns, even if a flood keeps it from
+// becoming an event. An event then says how many were dropped. No event contains the source's
+// secret, which devices repeat in traps and in logged commands.
 //
-// Syslog proves nothing of its sender but the address, and an SNMPv3 trap can be replayed.
+// Syslog proves nothing about its sender but the address, and an SNMPv3 trap can be replayed.
 package message

@@ -11,13 +11,14 @@ const (
 	alertOption  = "alert-on"
 )
 
-// WithTraps is k, whose devices send traps and syslog to the usual ports.
+// WithTraps adds the options for traps and syslog to a kind, with the usual ports as defaults.
 func WithTraps(k kind.Kind) kind.Kind {
 	k.Options = append(k.Options, &agentlessv1.Option{Name: trapOption, Type: kind.NumberOption, Default: "162", Help: "the port on which pollers take its traps; 0 for none"})
 	return withSyslog(k, "514")
 }
 
-// WithSyslog is k, whose sources can ask for the syslog of their host.
+// WithSyslog adds the options for syslog to a kind. Its sources take syslog only if they set a
+// port.
 func WithSyslog(k kind.Kind) kind.Kind { return withSyslog(k, "") }
 
 func withSyslog(k kind.Kind, port string) kind.Kind {

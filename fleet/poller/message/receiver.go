@@ -18,38 +18,39 @@ import (
 // reportPause is the least time between two reports of a device.
 const reportPause = time.Second
 
-// Config of a Receiver.
+// Config configures a Receiver.
 type Config struct {
 	// Report takes what a device has sent. One goroutine calls it, and it may block.
 	Report func(*agentlessv1.Poll)
-	// Client gives the version and the credentials of a source that takes traps. It does no I/O.
+	// Client returns the version and the credentials of a source that takes traps. It does no I/O.
 	Client func(kind.Source) (*gosnmp.GoSNMP, error)
 	Log    *slog.Logger
 }
 
 // Receiver listens for the messages of a poller's sources.
 type Receiver struct {
-	cfg            Config
+	cfg Config
+	// applied is signalled by Apply, and heard by each message.
 	applied, heard chan struct{}
 
-	// binding is held while ports are opened, and guards sockets.
-	binding sync.Mutex
-	sockets map[endpoint]*socket
+	// socketsMu guards sockets, and is held while ports are opened.
+	socketsMu sync.Mutex
+	sockets   map[endpoint]*socket
 
 	mu      sync.Mutex
 	sources []kind.Source
 	routes  map[route][]*device
-	// active are the devices that have something to report, now or later.
+	// active holds the tallies that have something to report, now or later.
 	active map[*tally]bool
 }
 
-// route is the way by which a message has come.
+// route is the way by which a message comes: a local port and a sender.
 type route struct {
 	endpoint
 	sender netip.Addr
 }
 
-// New starts nothing.
+// New returns a Receiver. It opens no port before Run.
 func New(cfg Config) *Receiver {
 	return &Receiver{cfg: cfg, applied: make(chan struct{}, 1), heard: make(chan struct{}, 1), sockets: map[endpoint]*socket{}, active: map[*tally]bool{}}
 }
@@ -58,7 +59,7 @@ func New(cfg Config) *Receiver {
 func (r *Receiver) Apply(kinds []kind.Kind, tasks []*agentlessv1.Task) {
 	var listening []kind.Source
 	for _, task := range tasks {
-		if s, ok := listener(kinds, task); ok {
+		if s, ok := listeningSource(kinds, task); ok {
 			listening = append(listening, s)
 		}
 	}
@@ -68,8 +69,9 @@ func (r *Receiver) Apply(kinds []kind.Kind, tasks []*agentlessv1.Task) {
 	wake(r.applied)
 }
 
-// listener gives the source of a task that is valid and has a port.
-func listener(kinds []kind.Kind, task *agentlessv1.Task) (kind.Source, bool) {
+// listeningSource returns the source of a task, and whether it is valid and has a port for
+// messages.
+func listeningSource(kinds []kind.Kind, task *agentlessv1.Task) (kind.Source, bool) {
 	for _, k := range kinds {
 		if s := task.GetSource(); k.GetName() == s.GetKind() && source.Value(k.Kind, s, syslogOption) != "" {
 			s, err := k.Source(task, nil)
@@ -92,22 +94,28 @@ func (r *Receiver) Run(ctx context.Context) error {
 	defer ports.Wait()
 	ports.Go(func() { r.listen(ctx) })
 	for {
-		polls, active := r.due(time.Now())
+		polls, active := r.takeDue(time.Now())
 		for _, p := range polls {
 			r.cfg.Report(p)
 		}
-		if active && !retry.Pause(ctx, reportPause) || !active && !retry.PauseOrWake(ctx, time.Hour, r.heard) {
+		var goOn bool
+		if active {
+			goOn = retry.Pause(ctx, reportPause)
+		} else {
+			goOn = retry.PauseOrWake(ctx, time.Hour, r.heard)
+		}
+		if !goOn {
 			return nil
 		}
 	}
 }
 
-// due gives what is to be reported now, and whether there will be more.
-func (r *Receiver) due(now time.Time) (polls []*agentlessv1.Poll, active bool) {
+// takeDue returns the polls that are to be reported now, and whether there will be more.
+func (r *Receiver) takeDue(now time.Time) (polls []*agentlessv1.Poll, active bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for t := range r.active {
-		if p := t.report(now); p != nil {
+		if p := t.takeReport(now); p != nil {
 			polls = append(polls, p)
 		}
 		if t.idle() {
@@ -123,17 +131,19 @@ func (r *Receiver) devicesOn(way route) []*device {
 	return r.routes[way]
 }
 
-// take counts a message for a device, and tells whether it has become an event.
-func (r *Receiver) take(d *device, m message) (kept bool) {
+// record counts a message for a device, and returns whether it has become an event.
+func (r *Receiver) record(d *device, m message) (kept bool) {
 	matches := d.matches(m)
-	m.subject, m.text = kind.Redact(m.subject, d.source.Secret), kind.Redact(m.text, d.source.Secret)
-	r.change(d, func(t *tally) { kept = t.add(m, matches, time.Now()) })
+	m.subject = kind.Redact(m.subject, d.source.Secret)
+	m.text = kind.Redact(m.text, d.source.Secret)
+	r.updateTally(d, func(t *tally) { kept = t.add(m, matches, time.Now()) })
 	return kept
 }
 
-func (r *Receiver) change(d *device, change func(*tally)) {
+// updateTally calls update with a device's tally under the lock, and has the tally reported.
+func (r *Receiver) updateTally(d *device, update func(*tally)) {
 	r.mu.Lock()
-	change(d.tally)
+	update(d.tally)
 	r.active[d.tally] = true
 	r.mu.Unlock()
 	wake(r.heard)

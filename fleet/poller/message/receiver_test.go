@@ -82,8 +82,8 @@ func (r *rig) source(n int, target, secret, option string) *agentlessv1.Task {
 func (r *rig) apply(open int, sources ...*agentlessv1.Task) {
 	r.Apply(kinds(), sources)
 	waittest.Until(r.t, "the ports", func() bool {
-		r.binding.Lock()
-		defer r.binding.Unlock()
+		r.socketsMu.Lock()
+		defer r.socketsMu.Unlock()
 		n := 0
 		for _, s := range r.sockets {
 			if s.err == nil {
@@ -278,7 +278,7 @@ func FuzzTrap(f *testing.F) {
 			client, _ := clientOf(kind.Source{Secret: []byte(secret)})
 			devices = append(devices, &device{client: client, tally: &tally{}})
 		}
-		r.takeTrap(devices, packet, kind.AddressOf(&net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)}))
+		r.receiveTrap(devices, packet, kind.AddressOf(&net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)}))
 		if len(devices[0].tally.events) > 0 && !strings.Contains(string(packet), "lab") {
 			t.Error("a trap without the community was taken")
 		}

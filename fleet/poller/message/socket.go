@@ -26,7 +26,7 @@ const (
 	maxStreams = 32
 )
 
-// endpoint is a local port, and what it takes.
+// endpoint is a local port, and the kind of message that it takes.
 type endpoint struct {
 	// what is "trap" or "syslog", and network "udp" or "tcp".
 	what, network string
@@ -37,6 +37,7 @@ func (e endpoint) String() string {
 	return fmt.Sprintf("%s on %s/%s", map[string]string{"trap": "traps", "syslog": "syslog"}[e.what], e.address, e.network)
 }
 
+// endpointsOf returns the endpoints that a source's options ask for on a local address.
 func endpointsOf(s kind.Source, local netip.Addr) []endpoint {
 	at := func(option string) netip.AddrPort { return netip.AddrPortFrom(local, uint16(s.Number(option))) }
 	all := []endpoint{{"trap", "udp", at(trapOption)}, {"syslog", "udp", at(syslogOption)}, {"syslog", "tcp", at(syslogOption)}}
@@ -54,21 +55,21 @@ func (e endpoint) open() (io.Closer, error) {
 type socket struct {
 	io.Closer
 	err error
-	// strangers counts what came from addresses that no source names.
+	// strangers counts the messages and connections from addresses that no source names.
 	strangers atomic.Uint64
 }
 
-// listen keeps the ports of the sources open, and no others.
+// listen keeps the ports of the sources open, and no others, until ctx ends.
 func (r *Receiver) listen(ctx context.Context) {
 	var readers sync.WaitGroup
 	defer readers.Wait()
-	defer r.bind(ctx, nil, &readers)
+	defer r.bind(ctx, nil, &readers) // closes all sockets
 	var devices map[string]*device
 	for pause := time.Hour; retry.PauseOrWake(ctx, pause, r.applied); {
 		r.mu.Lock()
 		sources := r.sources
 		r.mu.Unlock()
-		devices = r.devicesOf(ctx, sources, devices)
+		devices = r.updateDevices(ctx, sources, devices)
 		routes := map[route][]*device{}
 		for _, d := range devices {
 			for _, way := range d.routes {
@@ -86,13 +87,14 @@ func (r *Receiver) listen(ctx context.Context) {
 	}
 }
 
+// bind opens the endpoints of routes, with a reader for each, and closes all others.
 func (r *Receiver) bind(ctx context.Context, routes map[route][]*device, readers *sync.WaitGroup) {
 	wanted := map[endpoint]bool{}
 	for way := range routes {
 		wanted[way.endpoint] = true
 	}
-	r.binding.Lock()
-	defer r.binding.Unlock()
+	r.socketsMu.Lock()
+	defer r.socketsMu.Unlock()
 	for e, s := range r.sockets {
 		if !wanted[e] {
 			delete(r.sockets, e)
@@ -113,17 +115,19 @@ func (r *Receiver) bind(ctx context.Context, routes map[route][]*device, readers
 		case s.err == nil && e.network == "tcp":
 			readers.Go(func() { r.accept(ctx, e, s) })
 		case s.err == nil:
-			readers.Go(func() { r.read(e, s) })
+			readers.Go(func() { r.readDatagrams(e, s) })
 		case before == nil:
 			r.cfg.Log.Warn("a port for traps or syslog could not be opened", "err", s.err)
 		}
 	}
 }
 
-func (r *Receiver) read(e endpoint, s *socket) {
+// readDatagrams reads a UDP socket until it is closed.
+func (r *Receiver) readDatagrams(e endpoint, s *socket) {
 	conn := s.Closer.(*net.UDPConn)
 	_ = conn.SetReadBuffer(1 << 20) // for bursts; the kernel may allow less
-	for packet := make([]byte, 64<<10); ; {
+	packet := make([]byte, 64<<10)
+	for {
 		n, sender, err := conn.ReadFromUDPAddrPort(packet)
 		if errors.Is(err, net.ErrClosed) {
 			return
@@ -134,19 +138,20 @@ func (r *Receiver) read(e endpoint, s *socket) {
 		case len(devices) == 0:
 			s.strangers.Add(1)
 		case e.what == "syslog":
-			r.takeLine(devices, packet[:n])
+			r.receiveSyslog(devices, packet[:n])
 		default:
-			if answer := r.takeTrap(devices, packet[:n], e.address.Addr()); answer != nil {
-				_, _ = conn.WriteToUDPAddrPort(answer, sender) // the device asks again
+			if answer := r.receiveTrap(devices, packet[:n], e.address.Addr()); answer != nil {
+				_, _ = conn.WriteToUDPAddrPort(answer, sender) // if the answer is lost, the device asks again
 			}
 		}
 	}
 }
 
+// accept takes syslog over TCP until the listener is closed.
 func (r *Receiver) accept(ctx context.Context, e endpoint, s *socket) {
 	var readers sync.WaitGroup
 	defer readers.Wait()
-	open, cancel := context.WithCancel(ctx)
+	listening, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex
 	streams := map[route][]net.Conn{}
@@ -165,20 +170,22 @@ func (r *Receiver) accept(ctx context.Context, e endpoint, s *socket) {
 			continue
 		}
 		mu.Lock()
-		if streams[way] = append(streams[way], conn); len(streams[way]) > maxStreams {
+		streams[way] = append(streams[way], conn)
+		if len(streams[way]) > maxStreams {
 			streams[way][0].Close()
 			streams[way] = streams[way][1:]
 		}
 		mu.Unlock()
 		readers.Go(func() {
 			defer conn.Close()
-			defer context.AfterFunc(open, func() { conn.Close() })()
+			stop := context.AfterFunc(listening, func() { conn.Close() })
+			defer stop()
 			for line := range frames(conn) {
 				devices := r.devicesOn(way)
 				if len(devices) == 0 {
 					break
 				}
-				r.takeLine(devices, line)
+				r.receiveSyslog(devices, line)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -187,9 +194,10 @@ func (r *Receiver) accept(ctx context.Context, e endpoint, s *socket) {
 	}
 }
 
-// Check says, for a test of a source, where its messages are taken, or why they cannot be.
+// Check returns findings for the test of a source: where its messages are taken, or why they cannot
+// be.
 func (r *Receiver) Check(ctx context.Context, kinds []kind.Kind, task *agentlessv1.Task) (findings []string) {
-	s, ok := listener(kinds, task)
+	s, ok := listeningSource(kinds, task)
 	if !ok {
 		return nil
 	}
@@ -197,8 +205,8 @@ func (r *Receiver) Check(ctx context.Context, kinds []kind.Kind, task *agentless
 	if err != nil {
 		return []string{kind.Text(fmt.Sprintf("The poller cannot take its messages: %v.", err))}
 	}
-	r.binding.Lock()
-	defer r.binding.Unlock()
+	r.socketsMu.Lock()
+	defer r.socketsMu.Unlock()
 	for _, way := range routes {
 		open := r.sockets[way.endpoint]
 		if open == nil || open.err != nil {

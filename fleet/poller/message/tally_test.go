@@ -26,9 +26,9 @@ func TestCountsAreRepeatedUntilTheyHaveBeenZero(t *testing.T) {
 	all.add(message{kind: "trap", severity: critical}, true, start)
 	var got []string
 	for second := 0; second == 0 || !all.idle(); second++ {
-		if p := all.report(start.Add(time.Duration(second) * time.Second)); p != nil {
+		if p := all.takeReport(start.Add(time.Duration(second) * time.Second)); p != nil {
 			got = append(got, countsOf(p))
-			if second%60 != 0 || len(p.GetSeries()) != int(counts) {
+			if second%60 != 0 || len(p.GetSeries()) != int(numCategories) {
 				t.Errorf("after %d s: %v", second, p)
 			}
 		}
@@ -47,13 +47,13 @@ func TestAFloodIsOneEventAndHidesNothingElse(t *testing.T) {
 	if !all.add(message{kind: "syslog", severity: critical}, false, now) || !all.add(message{kind: "trap", severity: info}, false, now) {
 		t.Error("the flood has pushed out another kind of message")
 	}
-	if p := all.report(now); len(p.GetEvents()) != eventsAtOnce+2 || countsOf(p) != "critical=1 info=100001" {
+	if p := all.takeReport(now); len(p.GetEvents()) != eventsAtOnce+2 || countsOf(p) != "critical=1 info=100001" {
 		t.Errorf("%d events, and the counts %s", len(p.GetEvents()), countsOf(p))
 	}
-	if e := all.report(now.Add(floodOver)).GetEvents(); len(e) != 1 || !strings.Contains(e[0].GetSummary(), "dropped: 99800,") {
+	if e := all.takeReport(now.Add(floodOver)).GetEvents(); len(e) != 1 || !strings.Contains(e[0].GetSummary(), "dropped: 99800,") {
 		t.Errorf("after the flood: %v", e)
 	}
-	if p := all.report(now.Add(2 * floodOver)); p != nil {
+	if p := all.takeReport(now.Add(2 * floodOver)); p != nil {
 		t.Errorf("said again: %v", p)
 	}
 }

@@ -22,9 +22,9 @@ const (
 	unknownEngineIDs = ".1.3.6.1.6.3.15.1.1.4.0"
 )
 
-// takeTrap gives a datagram to the devices whose credentials it has, and returns the answer
-// that it needs, if any.
-func (r *Receiver) takeTrap(devices []*device, packet []byte, local netip.Addr) (answer []byte) {
+// receiveTrap passes a datagram to the devices whose credentials it has. It returns the answer to
+// send, if one is needed.
+func (r *Receiver) receiveTrap(devices []*device, packet []byte, local netip.Addr) (answer []byte) {
 	accepted := false
 	for _, d := range devices {
 		p := openTrap(d.client, packet)
@@ -36,25 +36,26 @@ func (r *Receiver) takeTrap(devices []*device, packet []byte, local netip.Addr) 
 		}
 		accepted = true
 		// An inform that was dropped is not confirmed, so that the device sends it again.
-		if r.take(d, describeTrap(p)) && p.PDUType == gosnmp.InformRequest {
-			answer = confirm(p)
+		kept := r.record(d, describeTrap(p))
+		if kept && p.PDUType == gosnmp.InformRequest {
+			answer = confirmInform(p)
 		}
 	}
 	if !accepted {
 		for _, d := range devices {
-			r.change(d, func(t *tally) { t.count(refused, time.Now()) })
+			r.updateTally(d, func(t *tally) { t.count(refused, time.Now()) })
 		}
 	}
 	return answer
 }
 
-// openTrap gives a trap or inform that has the client's credentials, or the GetRequest by which
-// the sender of an SNMPv3 inform asks for the engine ID; else nil.
+// openTrap decodes a trap or inform that has the client's credentials, or the GetRequest by which
+// the sender of an SNMPv3 inform asks for the engine ID. It returns nil for anything else.
 func openTrap(client *gosnmp.GoSNMP, packet []byte) *gosnmp.SnmpPacket {
 	if client == nil {
 		return nil
 	}
-	p, err := client.UnmarshalTrap(snmpclient.Mend(bytes.Clone(packet)), true) // both work in place
+	p, err := client.UnmarshalTrap(snmpclient.Mend(bytes.Clone(packet)), true) // both calls change the packet in place
 	if err != nil || (p.Version == gosnmp.Version3) != (client.Version == gosnmp.Version3) {
 		return nil
 	}
@@ -65,16 +66,22 @@ func openTrap(client *gosnmp.GoSNMP, packet []byte) *gosnmp.SnmpPacket {
 		}
 		return nil
 	}
-	// The library checks the user and the digest, but only of this model, and takes any level.
+	// The library checks the user and the digest, but only for the user security model, and it
+	// accepts any security level.
 	user, ok := p.SecurityParameters.(*gosnmp.UsmSecurityParameters)
-	if ok && p.SecurityModel == gosnmp.UserSecurityModel &&
-		(p.PDUType == gosnmp.GetRequest && user.UserName == "" || notification && p.MsgFlags&gosnmp.AuthPriv >= client.MsgFlags&gosnmp.AuthPriv) {
+	if !ok || p.SecurityModel != gosnmp.UserSecurityModel {
+		return nil
+	}
+	discovery := p.PDUType == gosnmp.GetRequest && user.UserName == ""
+	secureEnough := p.MsgFlags&gosnmp.AuthPriv >= client.MsgFlags&gosnmp.AuthPriv
+	if discovery || (notification && secureEnough) {
 		return p
 	}
 	return nil
 }
 
-// engineID is made of an address as RFC 3411 says, so that it outlasts a restart.
+// engineID derives the poller's engine ID from an address, as RFC 3411 allows, so that it outlasts
+// a restart.
 func engineID(local netip.Addr) []byte {
 	format := byte(2)
 	if local.Is4() {
@@ -86,14 +93,16 @@ func engineID(local netip.Addr) []byte {
 // reportEngine answers the discovery of RFC 3414, section 4.
 func reportEngine(p *gosnmp.SnmpPacket, local netip.Addr) []byte {
 	p.ContextEngineID = string(engineID(local))
-	p.PDUType, p.MsgFlags = gosnmp.Report, gosnmp.NoAuthNoPriv
+	p.PDUType = gosnmp.Report
+	p.MsgFlags = gosnmp.NoAuthNoPriv
 	p.SecurityParameters = &gosnmp.UsmSecurityParameters{AuthoritativeEngineID: p.ContextEngineID, AuthoritativeEngineBoots: 1, AuthoritativeEngineTime: 1}
 	p.Variables = []gosnmp.SnmpPDU{{Name: unknownEngineIDs, Type: gosnmp.Counter32, Value: uint32(1)}}
 	answer, _ := p.MarshalMsg() // without an answer, the device asks again
 	return answer
 }
 
-func confirm(p *gosnmp.SnmpPacket) []byte {
+// confirmInform turns an inform into its response, and returns that encoded.
+func confirmInform(p *gosnmp.SnmpPacket) []byte {
 	p.PDUType = gosnmp.GetResponse
 	p.Error = gosnmp.NoError
 	p.ErrorIndex = 0
@@ -106,7 +115,7 @@ func confirm(p *gosnmp.SnmpPacket) []byte {
 	return answer
 }
 
-// describeTrap says a trap as "linkDown (OID): ifIndex.3=3, OID=VALUE".
+// describeTrap writes a trap as "linkDown (OID): ifIndex.3=3, OID=VALUE".
 func describeTrap(p *gosnmp.SnmpPacket) message {
 	var oid string
 	switch { // RFC 3584, 3.1
@@ -136,9 +145,10 @@ func describeTrap(p *gosnmp.SnmpPacket) message {
 	return m
 }
 
-// knownTrap names the traps of the standard MIBs, and APC's. Only a UPS's are critical: a link
-// also goes down when somebody switches a desk's computer off.
-func knownTrap(oid string) (name string, severity count) {
+// knownTrap returns the name and severity of a trap of the standard MIBs or of APC, and "" for any
+// other. Only traps of a UPS are critical: a link also goes down when somebody switches a desk's
+// computer off.
+func knownTrap(oid string) (name string, severity category) {
 	switch oid {
 	case "1.3.6.1.6.3.1.1.5.1":
 		return "coldStart", warning
@@ -177,6 +187,7 @@ func knownTrap(oid string) (name string, severity count) {
 	}
 }
 
+// objectName returns an OID with the name of its object if that is a common one, as in "ifIndex.3".
 func objectName(oid string) string {
 	for _, known := range [...][2]string{
 		{".1.3.6.1.2.1.1.5.", "sysName."},
@@ -195,7 +206,7 @@ func objectName(oid string) string {
 	return strings.TrimPrefix(oid, ".")
 }
 
-// valueText writes bytes that are no text in hexadecimal.
+// valueText returns a value as text. Bytes that are not text are written in hexadecimal.
 func valueText(v gosnmp.SnmpPDU) string {
 	switch value := v.Value.(type) {
 	case nil:

@@ -18,7 +18,7 @@ import (
 	"warren/fleet/poller/kind"
 )
 
-// echoHeader is the length of what precedes the data of an echo.
+// echoHeader is the length of the ICMP header before the data of an echo, in bytes.
 const echoHeader = 8
 
 var errForbidden = errors.New("it may not send pings; allow its group in the sysctl net.ipv4.ping_group_range, or give the target a TCP port")
@@ -29,10 +29,11 @@ type echoSocket struct {
 	file    *os.File
 	request icmp.Type
 	reply   byte
-	// token is the data of each request. The kernel may choose the ID, so answers are known by it.
+	// token is the data of each request. Answers are recognised by it, since the kernel may replace
+	// the ID.
 	token [16]byte
-	sent  []time.Time
-	// answered has a bit for each request.
+	sent  []time.Time // when each request was sent, by its sequence number
+	// answered has a bit for each request that has been answered.
 	answered uint32
 }
 
@@ -49,8 +50,9 @@ func openEcho(ctx context.Context, dialer *kind.Dialer) (*echoSocket, error) {
 	return nil, err
 }
 
-// Answers pings an address, which the caller's Dialer has allowed, once in each interval until it
-// answers or ctx ends. It is also false where the poller may not send pings.
+// Answers pings an address once in each interval, until it answers or ctx ends, and returns whether
+// it has answered. It also returns false if the poller may not send pings. The caller's Dialer must
+// have allowed the address.
 func Answers(ctx context.Context, to netip.Addr, every time.Duration) bool {
 	s, err := connect(to)
 	if err != nil {
@@ -63,13 +65,16 @@ func Answers(ctx context.Context, to netip.Addr, every time.Duration) bool {
 	return err == nil
 }
 
+// connect opens an ICMP socket to one address. It tries a datagram socket first, and then a raw
+// one.
 func connect(to netip.Addr) (*echoSocket, error) {
 	s := &echoSocket{request: ipv6.ICMPTypeEchoRequest, reply: byte(ipv6.ICMPTypeEchoReply)}
 	family := unix.AF_INET6
 	protocol := unix.IPPROTO_ICMPV6
 	address := unix.Sockaddr(&unix.SockaddrInet6{Addr: to.As16()})
 	if to.Is4() {
-		s.request, s.reply = ipv4.ICMPTypeEcho, byte(ipv4.ICMPTypeEchoReply)
+		s.request = ipv4.ICMPTypeEcho
+		s.reply = byte(ipv4.ICMPTypeEchoReply)
 		family = unix.AF_INET
 		protocol = unix.IPPROTO_ICMP
 		address = &unix.SockaddrInet4{Addr: to.As4()}
@@ -93,8 +98,8 @@ func connect(to netip.Addr) (*echoSocket, error) {
 	return s, nil
 }
 
-// ping sends a request, and gives the round trip of the next answer. That may be the answer
-// to an earlier request, so that a slow link does not look dead.
+// ping sends a request, and returns the round trip of the next answer. That may be the answer to an
+// earlier request, so that a slow link does not look dead.
 func (s *echoSocket) ping(_ context.Context, deadline time.Time) (time.Duration, error) {
 	echo := &icmp.Echo{ID: int(s.token[0])<<8 | int(s.token[1]), Seq: len(s.sent), Data: s.token[:]}
 	request, err := (&icmp.Message{Type: s.request, Body: echo}).Marshal(nil)

@@ -10,12 +10,13 @@ import (
 	"time"
 )
 
-// echoPort is that of TCP's echo service, which hosts hardly ever run, so a knock disturbs nothing.
+// echoPort is the port of TCP's echo service, which hosts hardly ever run, so a knock disturbs
+// nothing.
 const echoPort = 7
 
-// neighbour reports whether every address of the source's host is in a subnet of the poller,
-// and records one of them as the device's.
-func (p prober) neighbour(ctx context.Context) bool {
+// resolveOnOwnSubnet resolves the source's host, and returns whether all its addresses are in
+// subnets of the poller. If so, it records the first as the device's address.
+func (p prober) resolveOnOwnSubnet(ctx context.Context) bool {
 	addresses, _ := p.Dialer.Resolve(ctx)
 	own, _ := net.InterfaceAddrs()
 	for _, to := range addresses {
@@ -32,7 +33,7 @@ func (p prober) neighbour(ctx context.Context) bool {
 	return len(addresses) > 0
 }
 
-// knock is a handshake with the echo port, to which a refusal is an answer too.
+// knock is a TCP handshake with the echo port, for which a refusal counts as an answer too.
 func (p prober) knock(ctx context.Context, deadline time.Time) (time.Duration, error) {
 	began := time.Now()
 	p.Target.Port = echoPort

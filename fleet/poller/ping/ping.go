@@ -15,7 +15,7 @@ import (
 
 const timeout = 3 * time.Second
 
-// Kind is "ping".
+// Kind describes the kind "ping".
 func Kind() kind.Kind {
 	return kind.Kind{
 		Kind: &agentlessv1.Kind{
@@ -34,25 +34,29 @@ func Kind() kind.Kind {
 type prober struct{ kind.Source }
 
 func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
-	ping, knocks := p.handshake, false
+	ping := p.handshake
+	knocks := false
 	if p.Target.Port == 0 {
 		socket, err := openEcho(ctx, p.Dialer)
 		switch {
 		case err == nil:
 			defer socket.file.Close()
-			defer context.AfterFunc(ctx, func() { socket.file.Close() })()
+			stop := context.AfterFunc(ctx, func() { socket.file.Close() })
+			defer stop()
 			ping = socket.ping
-		case errors.Is(err, errForbidden) && p.neighbour(ctx):
-			ping, knocks = p.knock, true
+		case errors.Is(err, errForbidden) && p.resolveOnOwnSubnet(ctx):
+			ping = p.knock
+			knocks = true
 			r.Found("The poller may not send pings, so it knocks on TCP port %d.", echoPort)
 		default:
 			return p.Explain(err)
 		}
 	}
 	var (
-		count, answered = p.Number("count"), 0
-		total           time.Duration
-		failure         error
+		count    = p.Number("count")
+		answered int
+		total    time.Duration
+		failure  error
 	)
 	end, _ := ctx.Deadline()
 	end = cmp.Or(end, time.Now().Add(timeout))
@@ -80,6 +84,7 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 	return p.Explain(failure)
 }
 
+// handshake returns how long a TCP handshake with the target takes.
 func (p prober) handshake(ctx context.Context, deadline time.Time) (time.Duration, error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()

@@ -13,26 +13,29 @@ import (
 	"warren/fleet/poller/internal/server"
 )
 
-// readChassis reads the chassis of a system, or all chassis where those have no sensors.
+// readChassis reads the thermal and power data of a system's chassis. If those have no sensors, it
+// reads all chassis of the controller instead.
 func (v *visit) readChassis(ctx context.Context, system gjson.Result, thermal, power *section) {
-	all, err := v.each(ctx, system.Get("Links.Chassis").Array())
-	if !slices.ContainsFunc(all, func(c gjson.Result) bool {
-		return cmp.Or(link(c.Get("Thermal")), link(c.Get("ThermalSubsystem")), link(c.Get("Sensors"))) != ""
-	}) {
-		others, unread := v.collection(ctx, v.root.Get("Chassis"))
-		err = cmp.Or(err, unread)
+	all, err := v.followAll(ctx, system.Get("Links.Chassis").Array())
+	hasSensors := func(chassis gjson.Result) bool {
+		return cmp.Or(linkOf(chassis.Get("Thermal")), linkOf(chassis.Get("ThermalSubsystem")), linkOf(chassis.Get("Sensors"))) != ""
+	}
+	if !slices.ContainsFunc(all, hasSensors) {
+		others, othersErr := v.collection(ctx, v.root.Get("Chassis"))
+		err = cmp.Or(err, othersErr)
 		if len(others) > 0 {
 			all = others
 		}
 	}
-	thermal.note(err)
-	power.note(err)
+	thermal.recordErr(err)
+	power.recordErr(err)
 	for _, chassis := range all {
 		power.rollups = append(power.rollups, power.part(server.System, "Chassis "+text(chassis, "Id"), chassis))
-		for _, battery := range chassis.Get("Oem.Hp*.SmartStorageBattery").Array() { // it keeps the caches of HPE's RAID controllers
-			power.addRated(server.Battery, "Storage battery", battery, "")
+		for _, battery := range chassis.Get("Oem.Hp*.SmartStorageBattery").Array() { // this battery keeps the caches of HPE's RAID controllers
+			power.addIfRated(server.Battery, "Storage battery", battery, "")
 		}
 	}
+	// Both readThermal and readPower may need a chassis' sensors, which are read at most once.
 	sensors := make([]func() ([]gjson.Result, error), len(all))
 	for i, chassis := range all {
 		sensors[i] = sync.OnceValues(func() ([]gjson.Result, error) { return v.collection(ctx, chassis.Get("Sensors")) })
@@ -49,21 +52,25 @@ func (v *visit) readChassis(ctx context.Context, system gjson.Result, thermal, p
 	reading.Wait()
 }
 
-// older reads Thermal or Power, and is false where the subsystem that replaces it has to do.
-func (v *visit) older(ctx context.Context, chassis gjson.Result, name string, s *section) (gjson.Result, bool) {
+// readLegacy reads a chassis' resource Thermal or Power, as name says. It returns false if the
+// caller has to use the subsystem that replaces that resource.
+func (v *visit) readLegacy(ctx context.Context, chassis gjson.Result, name string, s *section) (gjson.Result, bool) {
 	r, err := v.follow(ctx, chassis.Get(name))
-	if replaced := link(chassis.Get(name+"Subsystem")) != ""; err == nil && !r.Exists() || replaced && statusOf(err) == http.StatusNotFound {
+	notLinked := err == nil && !r.Exists()
+	replaced := linkOf(chassis.Get(name+"Subsystem")) != "" && statusOf(err) == http.StatusNotFound
+	if notLinked || replaced {
 		return r, false
 	}
-	s.note(err)
+	s.recordErr(err)
 	return r, true
 }
 
-// add adds the resources that are present, with a reading where that is not nil.
+// add adds a part for each resource that is present. reading, which may be nil, extracts the part's
+// reading.
 func (s *section) add(kind string, resources []gjson.Result, reading func(gjson.Result) *float64) {
 	for _, r := range resources {
-		p := s.part(kind, cmp.Or(name(r), text(r, "DeviceName")), r)
-		if present(r) {
+		p := s.part(kind, cmp.Or(nameOf(r), text(r, "DeviceName")), r)
+		if isPresent(r) {
 			if reading != nil {
 				p.Reading = reading(r)
 			}
@@ -86,25 +93,25 @@ func ofType(sensors []gjson.Result, readingType string) []gjson.Result {
 }
 
 func (v *visit) readThermal(ctx context.Context, chassis gjson.Result, readSensors func() ([]gjson.Result, error), s *section) {
-	if thermal, ok := v.older(ctx, chassis, "Thermal", s); ok {
+	if thermal, ok := v.readLegacy(ctx, chassis, "Thermal", s); ok {
 		s.add(server.Fan, thermal.Get("Fans").Array(), rpm)
 		s.add(server.Temperature, thermal.Get("Temperatures").Array(), celsius)
 		s.addRedundancy(thermal.Get("Redundancy"), server.Fan)
 		return
 	}
 	subsystem, err := v.follow(ctx, chassis.Get("ThermalSubsystem"))
-	s.note(err)
+	s.recordErr(err)
 	fans, err := v.collection(ctx, subsystem.Get("Fans"))
-	s.note(err)
+	s.recordErr(err)
 	sensors, err := readSensors()
-	s.note(err)
+	s.recordErr(err)
 	if !slices.ContainsFunc(fans, func(fan gjson.Result) bool { return rpm(fan) != nil }) {
 		fans = append(fans, ofType(sensors, "Rotational")...)
 	}
 	temperatures := ofType(sensors, "Temperature")
 	if len(temperatures) == 0 {
 		metrics, err := v.follow(ctx, subsystem.Get("ThermalMetrics"))
-		s.note(err)
+		s.recordErr(err)
 		temperatures = metrics.Get("TemperatureReadingsCelsius").Array()
 	}
 	s.add(server.Fan, fans, rpm)
@@ -112,35 +119,38 @@ func (v *visit) readThermal(ctx context.Context, chassis gjson.Result, readSenso
 	s.addRedundancy(subsystem.Get("FanRedundancy"), server.Fan)
 }
 
-// readPower takes the draw of the first chassis that gives one, since another may lie within it.
+// readPower reads a chassis' power supplies. The server's draw is that of the first chassis that
+// gives one, since another chassis may lie within it.
 func (v *visit) readPower(ctx context.Context, chassis gjson.Result, readSensors func() ([]gjson.Result, error), s *section) {
-	if power, ok := v.older(ctx, chassis, "Power", s); ok {
+	if power, ok := v.readLegacy(ctx, chassis, "Power", s); ok {
 		s.watts = cmp.Or(s.watts, number(power, "PowerControl.0.PowerConsumedWatts", "PowerControl.PowerConsumedWatts", "PowerConsumedWatts"))
 		s.add(server.Supply, power.Get("PowerSupplies").Array(), nil)
 		s.addRedundancy(power.Get("Redundancy"), server.Supply)
 		// A server has dozens of voltages, so only a wrong one is worth a line.
-		s.add(server.System, slices.DeleteFunc(power.Get("Voltages").Array(), func(r gjson.Result) bool { return !unwell(s.part("", "", r)) }), nil)
-		if len(power.Get("PowerSupplies").Array()) > 0 || link(chassis.Get("PowerSubsystem")) == "" {
+		wrongVoltages := slices.DeleteFunc(power.Get("Voltages").Array(), func(r gjson.Result) bool { return !isUnwell(s.part("", "", r)) })
+		s.add(server.System, wrongVoltages, nil)
+		if len(power.Get("PowerSupplies").Array()) > 0 || linkOf(chassis.Get("PowerSubsystem")) == "" {
 			return
 		}
 	}
 	subsystem, err := v.follow(ctx, chassis.Get("PowerSubsystem"))
-	s.note(err)
+	s.recordErr(err)
 	supplies, err := v.collection(ctx, subsystem.Get("PowerSupplies"))
-	s.note(err)
+	s.recordErr(err)
 	s.add(server.Supply, supplies, nil)
 	s.addRedundancy(subsystem.Get("PowerSupplyRedundancy"), server.Supply)
 	metrics, err := v.follow(ctx, chassis.Get("EnvironmentMetrics"))
-	if s.watts = cmp.Or(s.watts, number(metrics, "PowerWatts.Reading")); s.watts != nil {
+	s.watts = cmp.Or(s.watts, number(metrics, "PowerWatts.Reading"))
+	if s.watts != nil {
 		return
 	}
-	sensors, _ := readSensors() // readThermal says what is missing
+	sensors, _ := readSensors() // readThermal reports the error
 	for _, r := range ofType(sensors, "Power") {
-		if present(r) && (text(r, "PhysicalContext") == "Chassis" || strings.Contains(strings.ToLower(name(r)), "total")) {
+		if isPresent(r) && (text(r, "PhysicalContext") == "Chassis" || strings.Contains(strings.ToLower(nameOf(r)), "total")) {
 			s.watts = cmp.Or(s.watts, number(r, "Reading"))
 		}
 	}
 	if s.watts == nil {
-		s.note(err)
+		s.recordErr(err)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// text is the first of the properties that is a text or a number, and not blank.
+// text returns the first of the properties that is a text or a number, and not blank.
 func text(v gjson.Result, paths ...string) string {
 	for _, path := range paths {
 		if p := v.Get(path); (p.Type == gjson.String || p.Type == gjson.Number) && strings.TrimSpace(p.String()) != "" {
@@ -17,7 +17,7 @@ func text(v gjson.Result, paths ...string) string {
 	return ""
 }
 
-// number is the first of the properties that is a number, in quotes or not; else nil.
+// number returns the first of the properties that is a number, with or without quotes, or nil.
 func number(v gjson.Result, paths ...string) *float64 {
 	for _, path := range paths {
 		if n, err := strconv.ParseFloat(text(v, path), 64); err == nil {
@@ -27,7 +27,8 @@ func number(v gjson.Result, paths ...string) *float64 {
 	return nil
 }
 
-// amount is a property that counts something; 0 where it is missing or absurd.
+// amount returns a property that counts something, multiplied by unit. It returns 0 if the property
+// is missing or absurd.
 func amount(v gjson.Result, path string, unit float64) uint64 {
 	if n := number(v, path); n != nil && *n > 0 && *n*unit < 1<<62 {
 		return uint64(*n * unit)
@@ -35,7 +36,7 @@ func amount(v gjson.Result, path string, unit float64) uint64 {
 	return 0
 }
 
-// link is where a reference leads; empty where v is none.
-func link(v gjson.Result) string { return text(v, `\@odata\.id`) }
+// linkOf returns the path to which a reference leads, or "" if v is no reference.
+func linkOf(v gjson.Result) string { return text(v, `\@odata\.id`) }
 
-func name(v gjson.Result) string { return text(v, "Name", "FanName", "Id", "MemberId") }
+func nameOf(v gjson.Result) string { return text(v, "Name", "FanName", "Id", "MemberId") }

@@ -10,19 +10,22 @@ import (
 	"warren/fleet/poller/internal/server"
 )
 
-// healthOf is unknown for a word that the schema Resource does not define.
+// healthOf converts a value of Health. It returns Unknown for one that the schema Resource does not
+// define.
 func healthOf(word string) server.Health {
 	return map[string]server.Health{"ok": server.OK, "warning": server.Warning, "critical": server.Failed}[strings.ToLower(word)]
 }
 
-// present is false for a part that is absent or disabled, unless that is critical. A warning is not
-// enough, since some controllers give one for a bay that has always been empty.
-func present(v gjson.Result) bool {
+// isPresent reports whether a resource counts as a part. One that is absent or disabled does not,
+// unless its health is critical. A warning is not enough, since some controllers give one for a bay
+// that has always been empty.
+func isPresent(v gjson.Result) bool {
 	state := strings.ToLower(text(v, "Status.State"))
-	return v.IsObject() && (state != "absent" && state != "disabled" || healthOf(text(v, "Status.Health")) == server.Failed)
+	inUse := state != "absent" && state != "disabled"
+	return v.IsObject() && (inUse || healthOf(text(v, "Status.Health")) == server.Failed)
 }
 
-// part describes a resource with a Status.
+// part converts a resource with a Status to a part. It does not add the part to the section.
 func (s *section) part(kind, name string, v gjson.Result) server.Part {
 	p := server.Part{Kind: kind, Name: name}
 	for _, word := range []string{text(v, "Status.Health"), text(v, "Status.HealthRollup")} {
@@ -43,37 +46,39 @@ func (s *section) part(kind, name string, v gjson.Result) server.Part {
 	default:
 		p.Unlisted = cmp.Or(p.Unlisted, state)
 	}
-	if s.off || p.Health > server.OK { // little is known of a server that is off, and a fault has its alert
+	if s.off || p.Health > server.OK { // a server that is off reports little reliably, and a fault has its own alert
 		p.Unlisted = ""
 	}
 	return p
 }
 
-func unwell(p server.Part) bool { return p.Health > server.OK || p.Unlisted != "" }
+func isUnwell(p server.Part) bool { return p.Health > server.OK || p.Unlisted != "" }
 
-// addRated adds a resource if it has a Status, as covering this kind of part.
-func (s *section) addRated(kind, name string, v gjson.Result, covers string) {
+// addIfRated adds a resource that is present and whose Status says something. covers is the kind of
+// part that the resource is a group of, or empty. A group is added even if its health is unknown.
+func (s *section) addIfRated(kind, name string, v gjson.Result, covers string) {
 	p := s.part(kind, name, v)
 	p.Covers = covers
-	if present(v) && v.Get("Status").IsObject() && (p.Health != server.Unknown || p.Unlisted != "" || covers != "") {
+	if isPresent(v) && v.Get("Status").IsObject() && (p.Health != server.Unknown || p.Unlisted != "" || covers != "") {
 		s.parts = append(s.parts, p)
 	}
 }
 
-// addRedundancy adds the groups in which parts of this kind stand in for each other.
+// addRedundancy adds the groups in which parts of the kind covers stand in for each other.
 func (s *section) addRedundancy(groups gjson.Result, covers string) {
 	for _, group := range groups.Array() {
 		title := cmp.Or(text(group, "Name", "GroupName"), map[string]string{server.Supply: "Power", server.Fan: "Fan"}[covers], "Controller")
 		if !strings.Contains(strings.ToLower(title), "redundan") {
 			title += " redundancy"
 		}
-		s.addRated(server.System, title, group, covers)
+		s.addIfRated(server.System, title, group, covers)
 	}
 }
 
-// unexplained gives the rollups that tell of a fault which none of the parts shows.
-func unexplained(rollups, parts []server.Part) []server.Part {
+// unexplainedRollups returns the rollups that report a fault, unless one of the parts shows a fault
+// already. It reuses the memory of rollups.
+func unexplainedRollups(rollups, parts []server.Part) []server.Part {
 	return slices.DeleteFunc(rollups, func(rollup server.Part) bool {
-		return !unwell(rollup) || slices.ContainsFunc(parts, func(p server.Part) bool { return p.Health > server.OK })
+		return !isUnwell(rollup) || slices.ContainsFunc(parts, func(p server.Part) bool { return p.Health > server.OK })
 	})
 }

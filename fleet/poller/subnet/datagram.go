@@ -39,8 +39,9 @@ type query struct {
 	packet []byte
 }
 
-// askAll asks a whole link by multicast, if the poller's address on it is in the subnet.
-func (s *sweep) askAll(ctx context.Context, l link) {
+// askByMulticast asks a whole link by mDNS and SSDP, if the poller's address on that link is in the
+// subnet.
+func (s *sweep) askByMulticast(ctx context.Context, l link) {
 	if !s.subnet.Contains(l.address.Addr()) {
 		return
 	}
@@ -53,20 +54,20 @@ func (s *sweep) askAll(ctx context.Context, l link) {
 	})
 }
 
-// askOne asks one address by every protocol that runs over UDP.
-func (s *sweep) askOne(ctx context.Context, a netip.Addr) {
-	reverse, _ := dns.ReverseAddr(a.String()) // it is an address
+// askByUDP asks one address by every protocol that runs over UDP.
+func (s *sweep) askByUDP(ctx context.Context, address netip.Addr) {
+	reverse, _ := dns.ReverseAddr(address.String()) // this fails only for a text that is no address
 	s.ask(ctx, netip.IPv4Unspecified(), []query{
-		{netip.AddrPortFrom(a, snmpPort), s.snmpQuery(gosnmp.Version1, gosnmp.GetRequest, sysDescr, sysName)},
-		{netip.AddrPortFrom(a, snmpPort), s.snmpQuery(gosnmp.Version2c, gosnmp.GetRequest, sysDescr, sysName)},
-		{netip.AddrPortFrom(a, snmpPort), s.snmpQuery(gosnmp.Version2c, gosnmp.GetBulkRequest, ipAdEntAddr)},
-		{netip.AddrPortFrom(a, ipmiPort), []byte(ipmiQuery)},
-		{netip.AddrPortFrom(a, mdnsPort), mdnsQuery(append(mdnsServices(), reverse)...)},
-		{netip.AddrPortFrom(a, ssdpPort), []byte(ssdpSearch)},
+		{netip.AddrPortFrom(address, snmpPort), s.snmpQuery(gosnmp.Version1, gosnmp.GetRequest, sysDescr, sysName)},
+		{netip.AddrPortFrom(address, snmpPort), s.snmpQuery(gosnmp.Version2c, gosnmp.GetRequest, sysDescr, sysName)},
+		{netip.AddrPortFrom(address, snmpPort), s.snmpQuery(gosnmp.Version2c, gosnmp.GetBulkRequest, ipAdEntAddr)},
+		{netip.AddrPortFrom(address, ipmiPort), []byte(ipmiQuery)},
+		{netip.AddrPortFrom(address, mdnsPort), mdnsQuery(append(mdnsServices(), reverse)...)},
+		{netip.AddrPortFrom(address, ssdpPort), []byte(ssdpSearch)},
 	})
 }
 
-// ask sends queries, and notes the answers until ctx ends.
+// ask sends queries, and records the answers until ctx ends.
 func (s *sweep) ask(ctx context.Context, from netip.Addr, queries []query) {
 	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(netip.AddrPortFrom(from, 0)))
 	if err != nil {
@@ -77,27 +78,29 @@ func (s *sweep) ask(ctx context.Context, from netip.Addr, queries []query) {
 	for _, q := range queries {
 		_, _ = conn.WriteToUDPAddrPort(q.packet, q.to) // what cannot be reached does not answer
 	}
-	for packet := make([]byte, 9000); ; { // the most that mDNS sends
+	packet := make([]byte, 9000) // the most that mDNS sends
+	for {
 		n, sender, err := conn.ReadFromUDPAddrPort(packet)
 		if err != nil {
 			return
 		}
-		s.note(sender.Addr().Unmap(), func(h *host) { h.hear(sender.Port(), packet[:n]) })
+		s.updateHost(sender.Addr().Unmap(), func(h *host) { h.readAnswer(sender.Port(), packet[:n]) })
 	}
 }
 
-// hear takes a datagram that came from a port of the host.
-func (h *host) hear(port uint16, packet []byte) {
-	switch h.answers++; {
+// readAnswer reads a datagram that came from a port of the host.
+func (h *host) readAnswer(port uint16, packet []byte) {
+	h.answers++
+	switch {
 	case h.answers > maxAnswers:
 	case port == snmpPort:
-		h.hearSNMP(packet)
+		h.readSNMP(packet)
 	case port == mdnsPort:
-		h.hearMDNS(packet)
+		h.readMDNS(packet)
 	case port == ipmiPort && len(packet) > 20 && bytes.HasPrefix(packet, []byte(ipmiQuery[:4])):
-		h.foundBy("ipmi")
+		h.addMethod("ipmi")
 	case bytes.HasPrefix(packet, []byte("HTTP/1.1 200")): // SSDP answers from any port
-		h.foundBy("ssdp")
+		h.addMethod("ssdp")
 		for line := range strings.Lines(string(packet)) {
 			if name, value, _ := strings.Cut(line, ":"); strings.EqualFold(name, "location") {
 				h.location = strings.TrimSpace(value)
@@ -115,30 +118,30 @@ func (s *sweep) snmpQuery(version gosnmp.SnmpVersion, operation gosnmp.PDUType, 
 	return packet
 }
 
-func (h *host) hearSNMP(packet []byte) {
+func (h *host) readSNMP(packet []byte) {
 	p, err := (&gosnmp.GoSNMP{}).SnmpDecodePacket(packet)
 	if err != nil || p.PDUType != gosnmp.GetResponse {
 		return
 	}
-	h.foundBy("snmp")
+	h.addMethod("snmp")
 	h.v2c = h.v2c || p.Version == gosnmp.Version2c
 	for _, v := range p.Variables {
 		text, _ := v.Value.([]byte)
-		switch a, err := netip.ParseAddr(strings.TrimPrefix(v.Name, ipAdEntAddr+".")); {
+		switch claimed, err := netip.ParseAddr(strings.TrimPrefix(v.Name, ipAdEntAddr+".")); {
 		case v.Name == sysName:
 			h.name.offer(bySNMP, string(text))
 		case v.Name == sysDescr:
 			h.model.offer(byDescription, string(text))
-		case err == nil && len(h.claims) < maxAnswers:
-			h.claims = append(h.claims, a)
+		case err == nil && len(h.claimedAddresses) < maxAnswers:
+			h.claimedAddresses = append(h.claimedAddresses, claimed)
 		}
 	}
 }
 
-// identify has the profiles of SNMP tell what an agent is.
-func (s *sweep) identify(ctx context.Context, a netip.Addr) {
-	id, _ := snmp.Identify(ctx, s.source, netip.AddrPortFrom(a, snmpPort).String()) // else its first answer has to do
-	s.note(a, func(h *host) {
+// identify uses the SNMP profiles to find out what an agent is.
+func (s *sweep) identify(ctx context.Context, address netip.Addr) {
+	id, _ := snmp.Identify(ctx, s.source, netip.AddrPortFrom(address, snmpPort).String()) // after an error, the agent's first answer has to do
+	s.updateHost(address, func(h *host) {
 		h.model.offer(bySNMP, id.Model)
 		if id.Class != "other" {
 			h.class.offer(bySNMP, id.Class)
@@ -154,7 +157,8 @@ func mdnsServices() []string {
 	return append(mdnsPrinters(), "_device-info._tcp.local.", "_http._tcp.local.", "_smb._tcp.local.")
 }
 
-// mdnsQuery is answered by unicast, because it does not come from port 5353 (RFC 6762, 6.7).
+// mdnsQuery builds a query for PTR records. It is answered by unicast, because it does not come
+// from port 5353 (RFC 6762, 6.7).
 func mdnsQuery(names ...string) []byte {
 	m := dns.Msg{Compress: true}
 	for _, name := range names {
@@ -164,12 +168,12 @@ func mdnsQuery(names ...string) []byte {
 	return packet
 }
 
-func (h *host) hearMDNS(packet []byte) {
+func (h *host) readMDNS(packet []byte) {
 	var m dns.Msg
 	if m.Unpack(packet) != nil || !m.Response {
 		return
 	}
-	h.foundBy("mdns")
+	h.addMethod("mdns")
 	for _, record := range slices.Concat(m.Answer, m.Extra) {
 		switch r := record.(type) {
 		case *dns.A:

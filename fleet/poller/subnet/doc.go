@@ -1,4 +1,4 @@
-// Package subnet is the kind of source that finds out what a LAN holds. One poll is one sweep:
+// Package subnet is the kind of source that finds the devices on a LAN. One poll is one sweep:
 //
 //	ARP, and mDNS and SSDP by multicast ──> each address ──────────────> merge ──> Reading.Hosts
 //	(on the poller's own links)             ping, TCP ports, SNMP, IPMI,

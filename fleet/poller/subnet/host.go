@@ -15,30 +15,30 @@ import (
 type host struct {
 	address netip.Addr
 	mac     net.HardwareAddr
-	methods []string
-	ports   []uint16
-	answers int
+	methods []string // by which it was found, such as "arp" or "ping"
+	ports   []uint16 // its open TCP ports
+	answers int      // how many datagrams it has sent
 
 	name, model, class fact
 	// v2c is false for an SNMP agent that knows only version 1.
 	v2c bool
-	// claims are the addresses that its SNMP agent calls its own.
-	claims []netip.Addr
-	// location is the URL of its UPnP description.
+	// claimedAddresses are the addresses that the host's SNMP agent calls its own.
+	claimedAddresses []netip.Addr
+	// location is the URL of the host's UPnP description.
 	location string
 	// These are the URLs that a source could poll.
 	site, exporter, redfish string
-	// fingerprint is that of the Redfish service's certificate.
+	// fingerprint is the fingerprint of the Redfish service's certificate.
 	fingerprint string
 }
 
-// fact is the most reliable of what a host has said on one matter.
+// fact is the most reliable statement that a host has made about one matter, such as its name.
 type fact struct {
 	text string
 	rank int
 }
 
-// The ranks of facts, from the least reliable.
+// The ranks of facts by their origin, beginning with the least reliable.
 const (
 	byPorts = iota + 1
 	byDescription
@@ -48,32 +48,35 @@ const (
 	byRedfish
 )
 
+// offer replaces the fact if text is not empty and has a higher rank.
 func (f *fact) offer(rank int, text string) {
 	if text = kind.Text(text); text != "" && rank > f.rank {
 		*f = fact{text, rank}
 	}
 }
 
-func (h *host) foundBy(method string) {
-	if !h.has(method) {
+func (h *host) addMethod(method string) {
+	if !h.wasFoundBy(method) {
 		h.methods = append(h.methods, method)
 	}
 }
 
-func (h *host) has(method string) bool { return slices.Contains(h.methods, method) }
+func (h *host) wasFoundBy(method string) bool { return slices.Contains(h.methods, method) }
 
-// same tells whether two addresses are one device. A router that answers ARP for others lends
-// them its MAC address, so names that differ keep them apart.
-func (h *host) same(other *host) bool {
+// isSameDevice reports whether two addresses belong to one device. A router that answers ARP for
+// other hosts lends them its MAC address, so different names keep two addresses apart.
+func (h *host) isSameDevice(other *host) bool {
 	if h.name.rank == other.name.rank && h.name.text != other.name.text {
 		return false
 	}
-	return h.mac != nil && slices.Equal(h.mac, other.mac) || slices.Contains(h.claims, other.address) && slices.Contains(other.claims, h.address)
+	sameMAC := h.mac != nil && slices.Equal(h.mac, other.mac)
+	claimEachOther := slices.Contains(h.claimedAddresses, other.address) && slices.Contains(other.claimedAddresses, h.address)
+	return sameMAC || claimEachOther
 }
 
-// fit gives the source that suits an address, and how well. There is none for a host that
-// answers nothing that could be polled.
-func (h *host) fit() (source *agentlessv1.Host, rank int) {
+// proposeSource returns the kind, target and options that suit a host best. A higher rank means a
+// source that tells more. The kind is empty for a host that answers nothing that could be polled.
+func (h *host) proposeSource() (source *agentlessv1.Host, rank int) {
 	port := slices.IndexFunc(tcpPorts(), func(p uint16) bool { return p != rawPort && slices.Contains(h.ports, p) })
 	source = &agentlessv1.Host{Target: h.address.String()}
 	switch {
@@ -84,10 +87,12 @@ func (h *host) fit() (source *agentlessv1.Host, rank int) {
 		if h.fingerprint != "" {
 			source.Options = map[string]string{"fingerprint": h.fingerprint}
 		}
-	case h.has("ipmi"):
-		source.Kind, rank = "ipmi", 6
-	case h.has("snmp"):
-		source.Kind, rank = "snmp", 5
+	case h.wasFoundBy("ipmi"):
+		source.Kind = "ipmi"
+		rank = 6
+	case h.wasFoundBy("snmp"):
+		source.Kind = "snmp"
+		rank = 5
 		if !h.v2c {
 			source.Options = map[string]string{"v1": "true"}
 		}
@@ -106,53 +111,56 @@ func (h *host) fit() (source *agentlessv1.Host, rank int) {
 		source.Kind = "tcp"
 		source.Target = netip.AddrPortFrom(h.address, tcpPorts()[port]).String()
 		rank = 2
-	case h.has("ping"):
-		source.Kind, rank = "ping", 1
+	case h.wasFoundBy("ping"):
+		source.Kind = "ping"
+		rank = 1
 	default:
 		source.Target = ""
 	}
 	return source, rank
 }
 
-// describe gives one entry for each device that has answered, by address.
-func describe(hosts map[netip.Addr]*host) (out []*agentlessv1.Host) {
+// describe returns one entry for each device that has answered, sorted by its lowest address.
+func describe(hosts map[netip.Addr]*host) (described []*agentlessv1.Host) {
 	var devices [][]*host
 	for _, a := range slices.SortedFunc(maps.Keys(hosts), netip.Addr.Compare) {
 		h := hosts[a]
 		if len(h.methods) == 0 {
 			continue
 		}
-		if i := slices.IndexFunc(devices, func(d []*host) bool { return d[0].same(h) }); i >= 0 {
+		if i := slices.IndexFunc(devices, func(d []*host) bool { return d[0].isSameDevice(h) }); i >= 0 {
 			devices[i] = append(devices[i], h)
 		} else {
 			devices = append(devices, []*host{h})
 		}
 	}
 	for _, d := range devices {
-		out = append(out, merge(d))
+		described = append(described, merge(d))
 	}
-	addMakers(out)
-	return out
+	addMakers(described)
+	return described
 }
 
-// merge describes a device by the address at which it is best polled.
+// merge combines the addresses of one device into one entry, under the address at which it is best
+// polled.
 func merge(addresses []*host) *agentlessv1.Host {
 	rank := func(h *host) int {
-		_, rank := h.fit()
+		_, rank := h.proposeSource()
 		return rank
 	}
 	best := slices.MaxFunc(addresses, func(a, b *host) int { return cmp.Compare(rank(a), rank(b)) })
-	out, _ := best.fit()
-	out.Address, out.Mac = best.address.String(), best.mac.String()
+	merged, _ := best.proposeSource()
+	merged.Address = best.address.String()
+	merged.Mac = best.mac.String()
 	var name, model, class fact
 	for _, h := range addresses {
 		if h != best {
-			out.Addresses = append(out.Addresses, h.address.String())
+			merged.Addresses = append(merged.Addresses, h.address.String())
 		}
 		for _, port := range h.ports {
-			out.Ports = append(out.Ports, uint32(port))
+			merged.Ports = append(merged.Ports, uint32(port))
 		}
-		out.FoundBy = append(out.FoundBy, h.methods...)
+		merged.FoundBy = append(merged.FoundBy, h.methods...)
 		name.offer(h.name.rank, h.name.text)
 		model.offer(h.model.rank, h.model.text)
 		class.offer(h.class.rank, h.class.text)
@@ -160,12 +168,13 @@ func merge(addresses []*host) *agentlessv1.Host {
 			class.offer(byPorts, "printer")
 		}
 	}
-	slices.Sort(out.Ports)
-	slices.Sort(out.FoundBy)
-	out.Ports, out.FoundBy = slices.Compact(out.Ports), slices.Compact(out.FoundBy)
+	slices.Sort(merged.Ports)
+	slices.Sort(merged.FoundBy)
+	merged.Ports = slices.Compact(merged.Ports)
+	merged.FoundBy = slices.Compact(merged.FoundBy)
 	byKind := map[string]string{"redfish": "server", "ipmi": "server", "exporter": "server"}
-	out.Name = name.text
-	out.Model = model.text
-	out.Class = cmp.Or(byKind[out.GetKind()], class.text, "other")
-	return out
+	merged.Name = name.text
+	merged.Model = model.text
+	merged.Class = cmp.Or(byKind[merged.GetKind()], class.text, "other")
+	return merged
 }

@@ -15,7 +15,8 @@ import (
 //go:embed makers.gz
 var makers string
 
-// addMakers reads the table once for a sweep, so that it takes no memory in between.
+// addMakers sets the maker of each host by its MAC address. It decompresses the table once for each
+// sweep, so that the table takes no memory in between.
 func addMakers(hosts []*agentlessv1.Host) {
 	byPrefix := map[string][]*agentlessv1.Host{}
 	for _, h := range hosts {

@@ -21,12 +21,13 @@ import (
 const (
 	// The kernel keeps a neighbour for at least 5 s, and 1,024 of them by default. At this pace
 	// sweeps take about 600.
-	addressesPerSecond, addressesAtOnce = 100, 100
+	addressesPerSecond = 100
+	addressesAtOnce    = 100
 	// answerWait is how long an address has to answer. It allows TCP one retransmission.
 	answerWait = 1500 * time.Millisecond
 )
 
-// Kind is the kind "subnet".
+// Kind describes the kind "subnet".
 func Kind() kind.Kind {
 	pace := rate.NewLimiter(addressesPerSecond, addressesAtOnce) // of all sweeps together
 	return kind.Kind{
@@ -90,20 +91,20 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 	return nil
 }
 
-// addresses are those that may be contacted. The two ends of the subnet count only where it is
-// part of a wider link.
-func (s *sweep) addresses() (out []netip.Addr) {
+// addresses returns the addresses that may be contacted. The first and the last address of the
+// subnet count only if the subnet is part of a wider link.
+func (s *sweep) addresses() (allowed []netip.Addr) {
 	for a := s.subnet.Addr(); s.subnet.Contains(a); a = a.Next() {
 		network := s.subnet
 		if l, ok := s.linkOf(a); ok {
 			network = l.address.Masked()
 		}
-		end := network.Bits() < 31 && (a == network.Addr() || !network.Contains(a.Next()))
-		if !end && s.source.Dialer.CheckHost(a.String()) == nil {
-			out = append(out, a)
+		networkOrBroadcast := network.Bits() < 31 && (a == network.Addr() || !network.Contains(a.Next()))
+		if !networkOrBroadcast && s.source.Dialer.CheckHost(a.String()) == nil {
+			allowed = append(allowed, a)
 		}
 	}
-	return out
+	return allowed
 }
 
 func (s *sweep) linkOf(a netip.Addr) (link, bool) {
@@ -113,21 +114,23 @@ func (s *sweep) linkOf(a netip.Addr) (link, bool) {
 	return link{}, false
 }
 
+// run first asks each link by ARP and multicast, and then examines the addresses at the given pace.
+// On a link where ARP works, it skips the addresses that have not answered.
 func (s *sweep) run(ctx context.Context, addresses []netip.Addr, pace *rate.Limiter) {
 	for _, a := range addresses {
 		s.hosts[a] = &host{address: a}
 	}
-	var asked sync.Map // the links on which ARP works, by address
+	var arpWorks sync.Map // the links on which ARP works, by their address
 	var work sync.WaitGroup
 	for _, l := range s.links {
-		s.note(l.address.Addr(), func(h *host) {
+		s.updateHost(l.address.Addr(), func(h *host) {
 			h.mac = l.HardwareAddr
-			h.foundBy("arp")
+			h.addMethod("arp")
 		})
-		work.Go(func() { s.askAll(ctx, l) })
+		work.Go(func() { s.askByMulticast(ctx, l) })
 		work.Go(func() {
-			if s.askARP(ctx, l, addresses) == nil {
-				asked.Store(l.address, true)
+			if err := s.askARP(ctx, l, addresses); err == nil {
+				arpWorks.Store(l.address, true)
 			}
 		})
 	}
@@ -135,21 +138,22 @@ func (s *sweep) run(ctx context.Context, addresses []netip.Addr, pace *rate.Limi
 
 	for _, a := range addresses {
 		l, onLink := s.linkOf(a)
-		_, complete := asked.Load(l.address)
-		if ctx.Err() != nil || complete && len(s.look(a).methods) == 0 {
+		_, askedByARP := arpWorks.Load(l.address)
+		if ctx.Err() != nil || (askedByARP && len(s.snapshot(a).methods) == 0) {
 			continue
 		}
 		select {
 		case <-ctx.Done():
 		case <-time.After(pace.Reserve().Delay()):
-			work.Go(func() { s.examine(ctx, a, onLink && !complete) })
+			work.Go(func() { s.examine(ctx, a, onLink && !askedByARP) })
 		}
 	}
 	work.Wait()
 }
 
-// note changes what is known of an address, unless the sweep may not contact it.
-func (s *sweep) note(a netip.Addr, change func(*host)) {
+// updateHost changes what is known of an address. It does nothing for an address that the sweep may
+// not contact.
+func (s *sweep) updateHost(a netip.Addr, change func(*host)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if h := s.hosts[a]; h != nil {
@@ -163,40 +167,41 @@ func (s *sweep) fail(err error) {
 	s.failure = err
 }
 
-// look is what is known of an address so far.
-func (s *sweep) look(a netip.Addr) (out host) {
-	s.note(a, func(h *host) { out = *h })
-	return out
+// snapshot returns a copy of what is known of an address so far.
+func (s *sweep) snapshot(a netip.Addr) (known host) {
+	s.updateHost(a, func(h *host) { known = *h })
+	return known
 }
 
-// examine asks one address in every way. With neighbour, the kernel's table gives its MAC address.
-func (s *sweep) examine(ctx context.Context, a netip.Addr, neighbour bool) {
-	first, cancel := context.WithTimeout(ctx, answerWait)
+// examine asks one address in every way. With useKernelTable it takes the MAC address from the
+// kernel's neighbour table.
+func (s *sweep) examine(ctx context.Context, a netip.Addr, useKernelTable bool) {
+	askCtx, cancel := context.WithTimeout(ctx, answerWait)
 	defer cancel()
 	var work sync.WaitGroup
-	work.Go(func() { s.askOne(first, a) })
+	work.Go(func() { s.askByUDP(askCtx, a) })
 	work.Go(func() {
 		// The poller's own kernel answers for every address of loopback.
-		if !a.IsLoopback() && ping.Answers(first, a, answerWait/3) {
-			s.note(a, func(h *host) { h.foundBy("ping") })
+		if !a.IsLoopback() && ping.Answers(askCtx, a, answerWait/3) {
+			s.updateHost(a, func(h *host) { h.addMethod("ping") })
 		}
 	})
 	for _, port := range tcpPorts() {
-		work.Go(func() { s.connect(first, netip.AddrPortFrom(a, port)) })
+		work.Go(func() { s.connect(askCtx, netip.AddrPortFrom(a, port)) })
 	}
 	work.Wait()
-	if neighbour {
+	if useKernelTable {
 		if mac := kernelNeighbour(a); mac != nil {
-			s.note(a, func(h *host) {
+			s.updateHost(a, func(h *host) {
 				h.mac = mac
-				h.foundBy("arp")
+				h.addMethod("arp")
 			})
 		}
 	}
-	if s.look(a).v2c {
-		second, cancel := context.WithTimeout(ctx, answerWait)
+	if s.snapshot(a).v2c {
+		identifyCtx, cancel := context.WithTimeout(ctx, answerWait)
 		defer cancel()
-		s.identify(second, a)
+		s.identify(identifyCtx, a)
 	}
-	s.browse(ctx, s.look(a))
+	s.browse(ctx, s.snapshot(a))
 }

@@ -337,7 +337,7 @@ func FuzzHear(f *testing.F) {
 	f.Add(uint16(0), []byte("<root><device><friendlyName>a</friendlyName></device></root>"))
 	f.Fuzz(func(t *testing.T, port uint16, packet []byte) {
 		h := &host{address: netip.MustParseAddr("10.1.0.2")}
-		h.hear(port, packet)
+		h.readAnswer(port, packet)
 		h.readUPnP(packet)
 		if got := merge([]*host{h}); kind.Text(got.GetName()) != got.GetName() || kind.Text(got.GetModel()) != got.GetModel() {
 			t.Errorf("not plain text: %v", got)

@@ -22,30 +22,31 @@ import (
 )
 
 const (
-	// rawPort is where printers print what they get, and where node_exporter listens.
 	lpdPort = 515
 	ippPort = 631
+	// rawPort is where printers print whatever they get, and where node_exporter listens.
 	rawPort = 9100
 
 	browseWait = 3 * time.Second
 	maxPage    = 32 << 10
 )
 
-// tcpPorts are in the order in which they suit a tcp source.
+// tcpPorts returns the ports that are tried, beginning with the one that suits a tcp source best.
 func tcpPorts() []uint16 { return []uint16{22, 443, 80, 8080, 445, 3389, ippPort, lpdPort, rawPort} }
 
-// connect sends no data.
+// connect finds out whether a TCP port is open. It sends no data. A refusal also shows that the
+// host is there.
 func (s *sweep) connect(ctx context.Context, to netip.AddrPort) {
 	conn, err := s.source.Dialer.DialContext(ctx, "tcp4", to.String())
 	switch {
 	case err == nil:
 		conn.Close()
-		s.note(to.Addr(), func(h *host) {
+		s.updateHost(to.Addr(), func(h *host) {
 			h.ports = append(h.ports, to.Port())
-			h.foundBy("tcp")
+			h.addMethod("tcp")
 		})
 	case errors.Is(err, syscall.ECONNREFUSED) && !to.Addr().IsLoopback():
-		s.note(to.Addr(), func(h *host) { h.foundBy("tcp") })
+		s.updateHost(to.Addr(), func(h *host) { h.addMethod("tcp") })
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENOBUFS):
 		s.fail(err)
 	}
@@ -66,22 +67,23 @@ func (s *sweep) browse(ctx context.Context, known host) {
 		}
 	}
 	// The host chooses the location, so it may name only itself, and no port that prints.
-	if u, err := url.Parse(known.location); err == nil && u.Hostname() == a.String() && !printsAt(u.Port()) {
+	if u, err := url.Parse(known.location); err == nil && u.Hostname() == a.String() && !isPrintingPort(u.Port()) {
 		work.Go(func() {
 			page, _ := s.get(ctx, known.location)
-			s.note(a, func(h *host) { h.readUPnP(page) })
+			s.updateHost(a, func(h *host) { h.readUPnP(page) })
 		})
 	}
 }
 
-// printsAt allows for print servers with several printers, which count up from rawPort.
-func printsAt(port string) bool {
+// isPrintingPort reports whether a printer may print what it gets on a port. Print servers with
+// several printers count up from rawPort.
+func isPrintingPort(port string) bool {
 	port = strings.TrimLeft(port, "0")
-	return port == "515" || len(port) == 4 && strings.HasPrefix(port, "910")
+	return port == "515" || (len(port) == 4 && strings.HasPrefix(port, "910"))
 }
 
-// get gives the start of a page, or nil unless the status is 200, and the fingerprint of the
-// server's certificate.
+// get returns the start of a page, which is nil unless the status is 200, and the fingerprint of
+// the server's certificate.
 func (s *sweep) get(ctx context.Context, address string) (page []byte, fingerprint string) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -108,22 +110,25 @@ func (s *sweep) get(ctx context.Context, address string) (page []byte, fingerpri
 	return page, fingerprint
 }
 
+// readSite finds out whether a web server is a Redfish service, or else has a start page.
 func (s *sweep) readSite(ctx context.Context, a netip.Addr, site string) {
 	var root struct{ RedfishVersion, Product string }
 	if page, fingerprint := s.get(ctx, site+"/redfish/v1/"); json.Unmarshal(page, &root) == nil && root.RedfishVersion != "" {
-		s.note(a, func(h *host) {
-			if h.fingerprint == "" { // the login goes over TLS wherever it can
-				h.redfish, h.fingerprint = site, fingerprint
+		s.updateHost(a, func(h *host) {
+			if h.fingerprint == "" { // a site with TLS is never replaced, so that the login uses TLS if it can
+				h.redfish = site
+				h.fingerprint = fingerprint
 			}
 			h.model.offer(byRedfish, root.Product)
 		})
 	} else if page, _ := s.get(ctx, site+"/"); page != nil {
-		s.note(a, func(h *host) { h.site = max(h.site, site) })
+		s.updateHost(a, func(h *host) { h.site = max(h.site, site) }) // this prefers https to http
 	}
 }
 
-// readExporter first sends a single NUL, which printers take as padding and a web server
-// refuses. Only a web server gets a request.
+// readExporter finds out whether an exporter or a printer listens on rawPort. It first sends a
+// single NUL, which printers take as padding and a web server refuses. Only a web server then gets
+// a request.
 func (s *sweep) readExporter(ctx context.Context, a netip.Addr) {
 	address := netip.AddrPortFrom(a, rawPort).String()
 	conn, err := s.source.Dialer.DialContext(ctx, "tcp4", address)
@@ -131,17 +136,18 @@ func (s *sweep) readExporter(ctx context.Context, a netip.Addr) {
 		return
 	}
 	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	_, _ = conn.Write([]byte{0}) // where these fail, nothing is read
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stop()
+	_, _ = conn.Write([]byte{0}) // if this or the next call fails, nothing is read
 	_ = conn.(*net.TCPConn).CloseWrite()
 	if answer, _ := io.ReadAll(io.LimitReader(conn, 5)); string(answer) != "HTTP/" {
-		s.note(a, func(h *host) { h.class.offer(byPorts, "printer") })
+		s.updateHost(a, func(h *host) { h.class.offer(byPorts, "printer") })
 	} else if page, _ := s.get(ctx, "http://"+address+"/metrics"); bytes.Contains(page, []byte("# TYPE ")) {
-		s.note(a, func(h *host) { h.exporter = "http://" + address + "/metrics" })
+		s.updateHost(a, func(h *host) { h.exporter = "http://" + address + "/metrics" })
 	}
 }
 
-// mayPrint tells whether anything but the raw port suggests a printer.
+// mayPrint reports whether anything other than the raw port suggests a printer.
 func (h *host) mayPrint() bool {
 	return h.class.text == "printer" || slices.Contains(h.ports, lpdPort) || slices.Contains(h.ports, ippPort)
 }

@@ -8,7 +8,7 @@ import (
 	"warren/fleet/poller/kind"
 )
 
-// Kind is "tcp".
+// Kind describes the kind "tcp".
 func Kind() kind.Kind {
 	return kind.Kind{
 		Kind: &agentlessv1.Kind{

@@ -23,13 +23,14 @@ import (
 
 const (
 	maxBody = 1 << 20
-	// maxValues and maxDepth bound what is taken without paths.
-	maxValues, maxDepth = 1000, 16
+	// maxValues and maxDepth bound what a source without paths takes.
+	maxValues = 1000
+	maxDepth  = 16
 	// maxShown is how many values a test shows.
 	maxShown = 20
 )
 
-// Kind is "json".
+// Kind describes the kind "json".
 func Kind() kind.Kind {
 	return kind.Kind{
 		Kind: &agentlessv1.Kind{
@@ -80,18 +81,18 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 
 func (p *prober) read(text []byte, r *kind.Reading) error {
 	document := strings.TrimPrefix(string(text), "\ufeff")
-	if !json.Valid([]byte(document)) { // which bounds the nesting, as gjson does not
+	if !json.Valid([]byte(document)) { // unlike gjson, this bounds the nesting
 		return errors.New("the answer is not a JSON document")
 	}
-	t := taker{reading: r}
+	values := collector{reading: r}
 	if len(p.paths) == 0 {
-		t.all(gjson.Parse(document), "", 0)
-		r.Found("The document has %d numbers and booleans.", t.count+r.Omitted["value"])
+		values.addAll(gjson.Parse(document), "", 0)
+		r.Found("The document has %d numbers and booleans.", values.count+r.Omitted["value"])
 	}
 	var missing []string
 	for i, path := range p.paths {
 		if value, ok := number(gjson.Get(document, path)); ok {
-			t.take(p.names[i], value)
+			values.add(p.names[i], value)
 		} else {
 			missing = append(missing, path)
 			r.Found("%s is missing: the document has no number at %s.", p.names[i], path)
@@ -103,44 +104,49 @@ func (p *prober) read(text []byte, r *kind.Reading) error {
 	return nil
 }
 
-// taker adds values to a reading.
-type taker struct {
+// collector adds values to a reading.
+type collector struct {
 	reading *kind.Reading
 	count   int
 }
 
-func (t *taker) take(name string, value float64) {
-	t.reading.Add(series.SensorValue, value, "name", name)
-	if t.count++; t.count <= maxShown {
-		t.reading.Found("%s is %v.", name, value)
+func (c *collector) add(name string, value float64) {
+	c.reading.Add(series.SensorValue, value, "name", name)
+	c.count++
+	if c.count <= maxShown {
+		c.reading.Found("%s is %v.", name, value)
 	}
 }
 
-// all takes the numbers and booleans in v, whose path is given.
-func (t *taker) all(v gjson.Result, path string, depth int) {
+// addAll adds the numbers and booleans in v, which lies at the given path and depth.
+func (c *collector) addAll(v gjson.Result, path string, depth int) {
 	value, ok := number(v)
 	switch nested := v.Type == gjson.JSON; {
 	case !nested && (!ok || v.Type == gjson.String):
-	case !nested && t.count >= maxValues, nested && depth >= maxDepth:
-		t.reading.Omitted["value"]++
+	case !nested && c.count >= maxValues, nested && depth >= maxDepth:
+		c.reading.Omitted["value"]++
 	case !nested:
-		t.take(cmp.Or(path, "value"), value)
+		c.add(cmp.Or(path, "value"), value)
 	default:
 		path = series.LabelValue(path)
 		if depth > 0 {
 			path += "."
 		}
 		for key, member := range v.ForEach {
-			t.all(member, path+key.String(), depth+1)
+			c.addAll(member, path+key.String(), depth+1)
 		}
 	}
 }
 
+// number returns a value as a finite number, and whether it is one. Booleans and numbers in strings
+// count.
 func number(v gjson.Result) (float64, bool) {
-	value, ok := v.Float(), v.Type == gjson.Number || v.IsBool()
+	value := v.Float()
+	ok := v.Type == gjson.Number || v.IsBool()
 	if v.Type == gjson.String {
 		parsed, err := strconv.ParseFloat(strings.TrimSpace(v.Str), 64)
-		value, ok = parsed, err == nil
+		value = parsed
+		ok = err == nil
 	}
 	return value, ok && !math.IsNaN(value) && !math.IsInf(value, 0)
 }

@@ -19,9 +19,10 @@ import (
 	"warren/fleet/poller/kind"
 )
 
+// maxBody is how much of the body is read, in bytes.
 const maxBody = 1 << 20
 
-// Kind is "http".
+// Kind describes the kind "http".
 func Kind() kind.Kind {
 	const status = `[2-5]([0-9]{2}|xx)`
 	return kind.Kind{
@@ -57,7 +58,8 @@ func open(s kind.Source) (kind.Prober, error) {
 	if err != nil {
 		return nil, err
 	}
-	client.Method, client.Body = s.Option("method"), s.Option("body")
+	client.Method = s.Option("method")
+	client.Body = s.Option("body")
 	expected := s.Option("status")
 	client.Expects = func(status int) bool {
 		digits := strconv.Itoa(status)
@@ -102,7 +104,7 @@ func (p *prober) matches(text []byte) bool {
 	return bytes.Contains(text, []byte(p.text)) && (p.pattern == nil || p.pattern.Match(text))
 }
 
-// inUTF8 reads a page in the character set that a browser would take.
+// inUTF8 converts a page to UTF-8 from the character set that a browser would assume.
 func inUTF8(page []byte, contentType string) []byte {
 	encoding, _, _ := charset.DetermineEncoding(page, contentType)
 	if decoded, err := encoding.NewDecoder().Bytes(page); err == nil {
