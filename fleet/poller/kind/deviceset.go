@@ -59,7 +59,7 @@ type Order struct {
 	// Sent means that the command may have been sent before a restart. Carry must not send it
 	// again, and only finds out what has become of it.
 	Sent bool
-	// Record notes on disk that the command is about to be sent. Carry calls it with true before
+	// Record writes to disk that the command is about to be sent. Carry calls it with true before
 	// sending, and does not send after an error. It calls it with false once it knows that the
 	// command has not arrived, and may then send again.
 	Record func(ctx context.Context, sent bool) error

@@ -9,7 +9,7 @@ import (
 	"warren/internal/destination"
 )
 
-// Allows compares text, and dials nothing.
+// CheckHost compares text, and dials nothing.
 func TestTheDialerAllowsOnlyTheSourcesHost(t *testing.T) {
 	named, subnet := &Dialer{target: source.Target{Host: "nas.lab"}}, &Dialer{target: source.Target{Subnet: netip.MustParsePrefix("100.100.100.0/24")}}
 	for _, c := range []struct {

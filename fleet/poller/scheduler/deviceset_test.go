@@ -20,7 +20,7 @@ import (
 
 const plantID = "00000000000000aa"
 
-// fakeBroker is a kind with many devices, each of which has one value.
+// fakeBroker is a kind with a device set, in which each device has one value.
 type fakeBroker struct {
 	mu       sync.Mutex
 	devices  *kind.Devices
@@ -70,7 +70,7 @@ func (f *fakeBroker) Recall(known *agentlessv1.KnownDevice) {
 
 func (f *fakeBroker) Carry(context.Context, kind.Order) (string, error) { return "", nil }
 
-// runPlant calls story a second after a source with many devices has been applied.
+// runPlant calls story a second after a source with a device set has been applied.
 func runPlant(t *testing.T, recall Recall, story func(*bench, *fakeBroker)) {
 	synctest.Test(t, func(t *testing.T) {
 		b, f := newBench(nil), &fakeBroker{values: map[string]float64{}, firmware: map[string]string{}}

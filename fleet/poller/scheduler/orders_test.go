@@ -18,7 +18,7 @@ import (
 	"warren/fleet/poller/kind"
 )
 
-// yard has a fake kind with many devices, and a fake node that gives it orders. A device gets its
+// yard has a fake kind with a device set, and a fake node that gives it orders. A device gets its
 // command while it is awake, and then confirms it unless it is slow.
 type yard struct {
 	*bench

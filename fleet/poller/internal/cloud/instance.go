@@ -181,11 +181,14 @@ func changeEvents(before, after *fleetv1.VirtualMachine) (events []*fleetv1.Even
 		e := &fleetv1.Event{Subject: key, Before: was, After: now}
 		switch {
 		case !had:
-			e.Kind, e.Summary = "tag.added", "tag "+strings.TrimSuffix(key+"="+now, "=")+" added"
+			e.Kind = "tag.added"
+			e.Summary = "tag " + strings.TrimSuffix(key+"="+now, "=") + " added"
 		case !has:
-			e.Kind, e.Summary = "tag.removed", "tag "+strings.TrimSuffix(key+"="+was, "=")+" removed"
+			e.Kind = "tag.removed"
+			e.Summary = "tag " + strings.TrimSuffix(key+"="+was, "=") + " removed"
 		case was != now:
-			e.Kind, e.Summary = "tag.changed", "tag "+key+" "+was+" -> "+now
+			e.Kind = "tag.changed"
+			e.Summary = "tag " + key + " " + was + " -> " + now
 		default:
 			continue
 		}

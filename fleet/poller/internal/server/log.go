@@ -30,7 +30,7 @@ type Entry struct {
 
 // Log reports the entries of one server's event log. The zero value is ready.
 type Log struct {
-	// Begun tells that the log has been read before, so that further entries are new.
+	// Begun means that the log has been read before, so that further entries are new.
 	Begun  bool
 	recent []recentEntry
 }

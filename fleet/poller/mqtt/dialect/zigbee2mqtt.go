@@ -434,7 +434,7 @@ func (z *zigbee) readAnswer(answer gjson.Result) {
 }
 
 // commandTarget returns the entry of a sensor. It refuses a device if it is not known through which
-// bridge that takes commands.
+// bridge the device takes commands.
 func (z *zigbee) commandTarget(s *sensor.Sensor) (*zigbeeDevice, error) {
 	d := z.byKey[s.Key()]
 	if d == nil {

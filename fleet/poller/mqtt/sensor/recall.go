@@ -76,8 +76,8 @@ func (s *Sensor) recallFacts(inv *fleetv1.Inventory) {
 
 // recallChange corrects the events of a fact that was heard before the controller said what it had
 // been. Its events so far started from nothing, or from a retained message that may be stale. If
-// they are still unread, or there were none, one event from the recalled value was takes their
-// place.
+// they are still unread, or there were none, they are replaced by one event that starts from was,
+// the recalled value.
 func (s *Sensor) recallChange(f *fact, eventKind, subject, was string) {
 	if s.recalled || f.trust != Current || was == "" {
 		return
