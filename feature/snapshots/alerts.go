@@ -6,10 +6,11 @@ import (
 	"warren/fleet/report"
 )
 
-// Alerts lists, on a controller, all alerts about backups.
+// Alerts lists all alerts about backups. It may be called only on a controller.
 func (s *Snapshots) Alerts(now time.Time) []report.BackupAlert { return s.status.Alerts(now) }
 
-// Conditions gives, on a controller, each machine's backups for the monthly report.
+// Conditions returns the state of each machine's backups for the monthly report, by NodeID. It may be
+// called only on a controller.
 func (s *Snapshots) Conditions(now time.Time) map[string][]report.Backup {
 	return s.status.Conditions(now)
 }

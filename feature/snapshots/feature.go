@@ -18,7 +18,7 @@ import (
 	"warren/node/host"
 )
 
-// Snapshots is backups, for one node. The zero value is ready for Feature.
+// Snapshots is the backup feature of one node. The zero value is ready for Feature.
 type Snapshots struct {
 	member member.Member
 	agent  *agent.Agent
@@ -27,29 +27,31 @@ type Snapshots struct {
 	status *status.Controller
 }
 
-// Feature declares it.
+// Feature returns the declaration that the node mounts.
 func (s *Snapshots) Feature() host.Feature {
 	return host.Feature{
-		Open: s.open, Parts: s.parts, Peer: s.peerRoutes, Wants: s.member.Wants,
-		Controller: func() []controller.Route { return s.status.Routes() },
-		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(rpc.Service(snapshotv1connect.RegisterSnapshotServiceHandler).Handler(manage.Service{Member: &s.member}, l.Options()))}
-		},
+		Open:        s.open,
+		Parts:       s.parts,
+		Wants:       s.member.Wants,
+		Local:       s.localRoutes,
+		Peer:        s.peerRoutes,
+		Controller:  func() []controller.Route { return s.status.Routes() }, // status is set only in open
 		Offboarding: manage.Offboarding(&s.member),
 	}
 }
 
 func (s *Snapshots) open(h host.Host) {
 	s.member.Open(h)
-	s.agent, s.stores = agent.New(&s.member), store.New(&s.member)
+	s.agent = agent.New(&s.member)
+	s.stores = store.New(&s.member)
 	if h.Controller != nil {
 		s.status = status.New(&s.member)
 	}
-	s.member.Fill = func(r *snapshotv1.Report) {
-		s.agent.Fill(r)
-		s.stores.Fill(r)
+	s.member.FillReport = func(r *snapshotv1.Report) {
+		s.agent.FillReport(r)
+		s.stores.FillReport(r)
 	}
-	s.member.Routes = sync.OnceValue(func() http.Handler {
+	s.member.PeerHandler = sync.OnceValue(func() http.Handler {
 		mux := http.NewServeMux()
 		for _, r := range s.peerRoutes() {
 			mux.Handle(r.Path, r.Handler)
@@ -68,14 +70,22 @@ func (s *Snapshots) parts() ([]host.Part, error) {
 	}, nil
 }
 
+func (s *Snapshots) localRoutes(local host.Local) []host.Route {
+	service := manage.Service{Member: &s.member}
+	return []host.Route{host.Service(rpc.Service(snapshotv1connect.RegisterSnapshotServiceHandler).Handler(service, local.Options()))}
+}
+
+// peerRoutes are the routes on the peer port. The Limited ones are also open to a machine that has a
+// tunnel to this one only for backups.
 func (s *Snapshots) peerRoutes() []host.Route {
 	options := host.PeerOptions(host.MaxPeerMessage)
-	path, stores := rpc.Service(snapshotv1connect.RegisterStoreServiceHandler).Handler(s.stores, options...)
-	_, programs := rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(update.NewStore(s.member.Path(member.ProgramsFolder)), controller.BulkOptions()...)
+	storesPath, stores := rpc.Service(snapshotv1connect.RegisterStoreServiceHandler).Handler(s.stores, options...)
+	resticBuilds := update.NewStore(s.member.StatePath(member.ProgramsFolder))
+	_, programs := rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(resticBuilds, controller.BulkOptions()...)
 	copies := http.HandlerFunc(s.stores.ServeCopies)
 	return []host.Route{
 		host.Service(rpc.Service(snapshotv1connect.RegisterAgentServiceHandler).Handler(s.agent, options...)),
-		{Path: path, Handler: stores, Limited: true},
+		{Path: storesPath, Handler: stores, Limited: true},
 		{Path: member.RepositoryPath, Handler: http.HandlerFunc(s.stores.ServeRepository), Limited: true},
 		{Path: jobv1connect.PackageServiceReadProcedure, Handler: programs, Limited: true},
 		{Path: "PUT " + member.CopiesPath + "{store}/{$}", Handler: copies},

@@ -17,38 +17,41 @@ import (
 )
 
 const (
+	// attemptsFile is the state file with the last attempt of each plan.
 	attemptsFile = "attempts"
-	// lookEvery is how often the wall clock is read. A timer would not count the time asleep.
-	lookEvery = 10 * time.Second
+	// scheduleCheckInterval is how often the wall clock is compared with the schedules. A timer until
+	// the next run would not count the time for which the machine sleeps.
+	scheduleCheckInterval = 10 * time.Second
 )
 
-// Agent is one machine's.
+// Agent runs the backups and restores of one machine.
 type Agent struct {
 	member *member.Member
-	// turn is held during a backup.
+	// turn is a semaphore that is held during a backup, so that one backup runs at a time.
 	turn chan struct{}
-	// left are the folders of restores that a crash has ended.
-	left []string
+	// abandonedStages are the staging folders of restores that a crash has ended. Run removes them.
+	abandonedStages []string
 
 	mu sync.Mutex
-	// attempts are by plan. Each is replaced and never changed.
+	// attempts has the last attempt of each plan, by the plan's name. An attempt is replaced and
+	// never changed.
 	attempts map[string]*snapshotv1.Attempt
-	// running names the plan whose backup has the turn.
-	running string
+	// runningPlan names the plan whose backup has the turn.
+	runningPlan string
 }
 
-// New reads the last attempts.
+// New loads the last attempts from the state folder. It starts nothing.
 func New(m *member.Member) *Agent {
-	var kept snapshotv1.Report
-	m.Load(attemptsFile, &kept)
+	var saved snapshotv1.Report
+	m.Load(attemptsFile, &saved)
 	a := &Agent{member: m, turn: make(chan struct{}, 1), attempts: map[string]*snapshotv1.Attempt{}}
-	maps.Copy(a.attempts, kept.GetAttempts())
-	a.left = a.leftStages()
+	maps.Copy(a.attempts, saved.GetAttempts())
+	a.abandonedStages = a.recordedStages()
 	return a
 }
 
-// Fill adds the attempts to a report.
-func (a *Agent) Fill(r *snapshotv1.Report) {
+// FillReport adds the time and the error of each plan's last attempt to a report.
+func (a *Agent) FillReport(r *snapshotv1.Report) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r.Attempts = map[string]*snapshotv1.Attempt{}
@@ -57,35 +60,39 @@ func (a *Agent) Fill(r *snapshotv1.Report) {
 	}
 }
 
-func (a *Agent) all() map[string]*snapshotv1.Attempt {
+func (a *Agent) cloneAttempts() map[string]*snapshotv1.Attempt {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return maps.Clone(a.attempts)
 }
 
-// note changes the attempt of a plan, and saves them all. It needs the turn.
-func (a *Agent) note(plan string, change func(*snapshotv1.Attempt)) {
-	all, next := a.all(), &snapshotv1.Attempt{}
-	proto.Merge(next, all[plan])
-	change(next)
-	all[plan] = next
-	maps.DeleteFunc(all, func(name string, old *snapshotv1.Attempt) bool {
-		_, held := a.member.Set().Plan(name)
-		return !held && old.GetOwed() == ""
+// updateAttempt applies change to a copy of a plan's last attempt, and saves all attempts. It drops
+// the attempt of a plan that this machine no longer holds, unless a command is still owed. The caller
+// has the turn.
+func (a *Agent) updateAttempt(plan string, change func(*snapshotv1.Attempt)) {
+	attempts := a.cloneAttempts()
+	updated := &snapshotv1.Attempt{}
+	proto.Merge(updated, attempts[plan])
+	change(updated)
+	attempts[plan] = updated
+	maps.DeleteFunc(attempts, func(name string, attempt *snapshotv1.Attempt) bool {
+		_, planExists := a.member.Documents().Plan(name)
+		return !planExists && attempt.GetOwed() == ""
 	})
-	a.member.Save(attemptsFile, &snapshotv1.Report{Attempts: all})
+	a.member.Save(attemptsFile, &snapshotv1.Report{Attempts: attempts})
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.attempts = all
+	a.attempts = attempts
 }
 
-// takeTurn waits until no other backup runs. If it has to wait, it tells progress for which plan.
-func (a *Agent) takeTurn(ctx context.Context, plan string, progress func(*snapshotv1.Progress)) (done func(), _ error) {
+// takeTurn waits until no other backup runs, and holds the turn for a plan until release is called.
+// If it has to wait, it reports through progress which plan is running.
+func (a *Agent) takeTurn(ctx context.Context, plan string, progress func(*snapshotv1.Progress)) (release func(), _ error) {
 	a.mu.Lock()
-	other := a.running
+	otherPlan := a.runningPlan
 	a.mu.Unlock()
-	if other != "" {
-		progress(&snapshotv1.Progress{Reason: "waiting until the running backup of plan " + other + " has ended"})
+	if otherPlan != "" {
+		progress(&snapshotv1.Progress{Reason: "waiting until the running backup of plan " + otherPlan + " has ended"})
 	}
 	select {
 	case a.turn <- struct{}{}:
@@ -102,122 +109,151 @@ func (a *Agent) takeTurn(ctx context.Context, plan string, progress func(*snapsh
 func (a *Agent) setRunning(plan string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.running = plan
+	a.runningPlan = plan
 }
 
 func noProgress(*snapshotv1.Progress) {}
 
-// Run follows the schedules until ctx ends.
+// Run cleans up after a crash, and then follows the plans' schedules until ctx ends.
 func (a *Agent) Run(ctx context.Context) error {
-	for _, stage := range a.left {
-		a.removeStage(stage)
-	}
-	if done, err := a.takeTurn(ctx, "", noProgress); err == nil {
-		for plan := range a.all() {
-			if err := a.settle(ctx, plan); err != nil {
-				a.member.Log.Warn("the command after an interrupted backup failed", "err", err)
-			}
-		}
-		done()
-	}
-	// A plan whose store was out of reach is tried again, after longer and longer pauses.
-	type pause struct {
-		retry.Backoff
-		until time.Time
-	}
-	pauses := map[string]*pause{}
+	a.cleanUpAfterCrash(ctx)
+	retries := map[string]*planRetry{}
 	for ctx.Err() == nil {
-		changed, self := a.member.Watch(), a.member.Self()
-		var again <-chan time.Time
-		if len(a.member.Set().Plans) > 0 {
-			again = time.After(lookEvery)
+		changed := a.member.Watch()
+		var nextCheck <-chan time.Time
+		if len(a.member.Documents().Plans) > 0 {
+			nextCheck = time.After(scheduleCheckInterval)
 		}
-		for _, p := range a.member.Set().Plans {
-			name, now := p.GetName(), time.Now().Round(0)
-			if pauses[name] == nil {
-				pauses[name] = &pause{Backoff: retry.Backoff{First: 30 * time.Second, Max: 30 * time.Minute}}
-			}
-			if wait := pauses[name]; p.Selects(self) && !now.Before(wait.until) && due(p, a.all()[name], self.NotBefore, now) {
-				if _, err := a.take(ctx, name, noProgress); err != nil {
-					a.member.Log.Warn("a backup failed", "err", err)
-					wait.until = time.Now().Round(0).Add(retry.Jitter(wait.Next()))
-				} else {
-					wait.Reset()
-				}
-			}
-		}
+		a.runDuePlans(ctx, retries)
 		select {
 		case <-ctx.Done():
 		case <-changed:
-		case <-again:
+		case <-nextCheck:
 		}
 	}
 	return nil
 }
 
-// due tells whether the schedule has come since the last attempt that counts. For a new plan it
-// looks back to when the plan was signed, or when the machine joined.
-func due(p signed.Plan, last *snapshotv1.Attempt, joined, now time.Time) bool {
-	schedule, zone, err := signed.Schedule(p.Plan, time.Local)
-	if err != nil {
-		return true // so that the attempt says what is wrong
+// cleanUpAfterCrash removes the staging folders of interrupted restores, and runs the commands that
+// interrupted backups still owe.
+func (a *Agent) cleanUpAfterCrash(ctx context.Context) {
+	for _, stage := range a.abandonedStages {
+		a.removeStage(stage)
 	}
-	minute := job.Minute(now.In(zone))
-	done := last.GetMinute()
-	if done >= minute {
+	release, err := a.takeTurn(ctx, "", noProgress)
+	if err != nil {
+		return
+	}
+	defer release()
+	for plan := range a.cloneAttempts() {
+		if err := a.runOwedCommand(ctx, plan); err != nil {
+			a.member.Log.Warn("the command after an interrupted backup failed", "err", err)
+		}
+	}
+}
+
+// planRetry delays the next try of a plan whose backup has failed. A plan whose store was out of
+// reach stays due, and is tried again after longer and longer pauses.
+type planRetry struct {
+	backoff   retry.Backoff
+	notBefore time.Time
+}
+
+// runDuePlans makes the backups that are due, one after the other. retries is by the plan's name.
+func (a *Agent) runDuePlans(ctx context.Context, retries map[string]*planRetry) {
+	self := a.member.Self()
+	for _, plan := range a.member.Documents().Plans {
+		name := plan.GetName()
+		if retries[name] == nil {
+			retries[name] = &planRetry{backoff: retry.Backoff{First: 30 * time.Second, Max: 30 * time.Minute}}
+		}
+		nextTry := retries[name]
+		now := wallClock()
+		if !plan.Selects(self) || now.Before(nextTry.notBefore) || !isDue(plan, a.cloneAttempts()[name], self.NotBefore, now) {
+			continue
+		}
+		if _, err := a.runPlan(ctx, name, noProgress); err != nil {
+			a.member.Log.Warn("a backup failed", "err", err)
+			nextTry.notBefore = wallClock().Add(retry.Jitter(nextTry.backoff.Next()))
+		} else {
+			nextTry.backoff.Reset()
+		}
+	}
+}
+
+// wallClock returns the time without its monotonic reading, which stands still while a machine sleeps.
+func wallClock() time.Time { return time.Now().Round(0) }
+
+// isDue reports whether the plan's schedule has had a run time since the minute up to which the last
+// attempt has fulfilled it. Without such an attempt, it looks back to when the plan was signed or the
+// machine joined, whichever is later.
+func isDue(plan signed.Plan, last *snapshotv1.Attempt, joined, now time.Time) bool {
+	schedule, zone, err := signed.Schedule(plan.Plan, time.Local)
+	if err != nil {
+		return true // the attempt then fails, and reports what is wrong
+	}
+	nowMinute := job.Minute(now.In(zone))
+	doneMinute := last.GetMinute()
+	if doneMinute >= nowMinute {
 		// Where summer time has ended or the zone has changed, the wall clock shows the same minutes
 		// again. The attempt is then dated by today's offset: a backup too many is better than a gap.
 		_, offset := now.In(zone).Zone()
 		ended := time.UnixMilli(last.GetTime()).In(time.FixedZone("", offset))
-		done = min(done, job.Minute(ended))
+		doneMinute = min(doneMinute, job.Minute(ended))
 	}
-	if done == 0 || done > minute { // the machine's clock was ahead then
-		done = max(job.Minute(p.Version.Time.In(zone)), job.Minute(joined.In(zone)))
+	if doneMinute == 0 || doneMinute > nowMinute { // no attempt counts yet, or the machine's clock was ahead then
+		doneMinute = max(job.Minute(plan.Version.Time.In(zone)), job.Minute(joined.In(zone)))
 	}
-	return schedule.Latest(done, minute) != 0
+	return schedule.Latest(doneMinute, nowMinute) != 0
 }
 
-// take makes a backup when it is its turn, and tells the controllers how that went.
-func (a *Agent) take(ctx context.Context, name string, progress func(*snapshotv1.Progress)) (*snapshotv1.Run, error) {
-	done, err := a.takeTurn(ctx, name, progress)
+// runPlan waits for the turn, makes one backup by the named plan, records the attempt, and reports it
+// to the controllers. It stops the backup if the plan ceases to cover this machine.
+func (a *Agent) runPlan(ctx context.Context, name string, progress func(*snapshotv1.Progress)) (*snapshotv1.Run, error) {
+	release, err := a.takeTurn(ctx, name, progress)
 	if err != nil {
 		return nil, err
 	}
-	defer done()
-	p, held := a.member.Set().Plan(name)
-	if self := a.member.Self(); !held || !p.Selects(self) {
+	defer release()
+	plan, planExists := a.member.Documents().Plan(name)
+	if self := a.member.Self(); !planExists || !plan.Selects(self) {
 		return nil, fault.New(fault.Unavailable, "%s has not received plan %.70q", self.Name, name).Try("again when it has reached a controller")
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	var watching sync.WaitGroup
-	defer watching.Wait()
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
 	defer cancel(nil)
-	watching.Go(func() { cancel(a.awaitRemoval(ctx, name)) })
+	watcher.Go(func() { cancel(a.awaitRemoval(ctx, name)) })
 	began := time.Now()
 	var run *snapshotv1.Run
-	_, zone, err := signed.Schedule(p.Plan, time.Local)
+	_, zone, err := signed.Schedule(plan.Plan, time.Local)
 	if err == nil {
-		run, err = a.backup(ctx, p, progress)
+		run, err = a.backup(ctx, plan, progress)
 	}
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	a.note(name, func(t *snapshotv1.Attempt) {
-		t.Time, t.Error = time.Now().UnixMilli(), member.Reason(err)
-		if zone != nil && (err == nil || fault.KindOf(err) != fault.Unavailable) {
-			t.Minute = job.Minute(began.In(zone))
+	a.updateAttempt(name, func(attempt *snapshotv1.Attempt) {
+		attempt.Time = time.Now().UnixMilli()
+		attempt.Error = member.Reason(err)
+		// A plan stays due if something was unavailable. After any other failure it waits for its
+		// next run time.
+		staysDue := err != nil && fault.KindOf(err) == fault.Unavailable
+		if zone != nil && !staysDue {
+			attempt.Minute = job.Minute(began.In(zone))
 		}
 	})
-	a.member.Publish(ctx)
+	a.member.SyncNow(ctx)
 	return run, err
 }
 
-// awaitRemoval returns when a plan no longer covers this machine, or with nil when ctx ends.
+// awaitRemoval returns an error as soon as the named plan no longer covers this machine. It returns
+// nil when ctx ends.
 func (a *Agent) awaitRemoval(ctx context.Context, name string) error {
 	for {
 		changed := a.member.Watch()
-		p, held := a.member.Set().Plan(name)
-		if !held || !p.Selects(a.member.Self()) {
+		plan, planExists := a.member.Documents().Plan(name)
+		if !planExists || !plan.Selects(a.member.Self()) {
 			return fault.New(fault.Conflict, "the backup was stopped, because plan %q no longer covers the machine", name).Try("warren snapshots plans")
 		}
 		select {

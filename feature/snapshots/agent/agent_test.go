@@ -30,7 +30,7 @@ func TestAMissedBackupIsMadeUpForOnce(t *testing.T) {
 		{"the clocks have skipped the minute", "2027-03-27 02:30", "", "2027-03-28 03:00", true},
 		{"the clock was years ahead", "2036-01-01 02:30", "", "2027-03-09 09:00", true},
 	} {
-		if got := due(p, attemptAt(at(c.done)), at(c.joined), at(c.now)); got != c.want {
+		if got := isDue(p, attemptAt(at(c.done)), at(c.joined), at(c.now)); got != c.want {
 			t.Errorf("%s: due is %t", c.why, got)
 		}
 	}
@@ -46,14 +46,14 @@ func TestBackupsGoOnWhenTheWallClockGoesBack(t *testing.T) {
 	last := time.Date(2027, time.October, 31, 0, 0, 0, 0, time.UTC).In(berlin)
 	for _, zone := range []string{"Europe/Berlin", "America/New_York"} {
 		p := signed.Plan{Plan: &snapshotv1.Plan{Every: "0 * * * *", Zone: zone}, Version: &document.Version{Time: last.AddDate(0, -1, 0)}}
-		early := due(p, attemptAt(last), time.Time{}, last.Add(59*time.Minute))
-		onTime := due(p, attemptAt(last), time.Time{}, last.Add(time.Hour))
+		early := isDue(p, attemptAt(last), time.Time{}, last.Add(59*time.Minute))
+		onTime := isDue(p, attemptAt(last), time.Time{}, last.Add(time.Hour))
 		if early || !onTime {
 			t.Errorf("in %s an hourly plan is due after 59 minutes: %t, and after an hour: %t", zone, early, onTime)
 		}
 	}
 	nightly := signed.Plan{Plan: &snapshotv1.Plan{Every: "0 22 * * *", Zone: "Europe/Berlin"}, Version: &document.Version{Time: last.AddDate(0, -1, 0)}}
-	if due(nightly, attemptAt(last.Add(-4*time.Hour)), time.Time{}, last.Add(time.Hour)) {
+	if isDue(nightly, attemptAt(last.Add(-4*time.Hour)), time.Time{}, last.Add(time.Hour)) {
 		t.Error("the backup of 22:00 is due again when summer time ends")
 	}
 }
@@ -68,10 +68,10 @@ func TestSamplesAreFilesThatResticHasReadUnchanged(t *testing.T) {
 	for _, name := range []string{"deep/er/stays", "changes", "grows", "left.tmp", "cache/inside"} {
 		write(name, "before")
 	}
-	picked := pick([]string{dir}, []string{"*.tmp", "cache"})
+	picked := pickSamples([]string{dir}, []string{"*.tmp", "cache"})
 	write("changes", "after!")
 	write("grows", "before, and after")
-	if got := unchanged(picked); len(picked) != 3 || len(got) != 2 || strings.Contains(got[0].GetPath()+got[1].GetPath(), "/changes") {
+	if got := unchangedSamples(picked); len(picked) != 3 || len(got) != 2 || strings.Contains(got[0].GetPath()+got[1].GetPath(), "/changes") {
 		t.Errorf("of %d files, the samples are %v", len(picked), got)
 	}
 }

@@ -16,108 +16,129 @@ import (
 	"warren/feature/snapshots/restic"
 )
 
-// commandTime bounds the commands before and after a backup, and how long a dump may be silent.
-const commandTime = time.Hour
+// commandTimeout bounds the commands before and after a backup, and how long a dump may write nothing.
+const commandTimeout = time.Hour
 
-// keptOutput is how many bytes of a failed command's output explain it.
-const keptOutput = 300
+// keptOutputBytes is how much of the end of a failed command's output goes into its error.
+const keptOutputBytes = 300
 
-// tail keeps the end of what a command says.
-type tail struct{ text []byte }
+// outputTail is a writer that keeps the last keptOutputBytes of a command's output.
+type outputTail struct{ text []byte }
 
-func (t *tail) Write(p []byte) (int, error) {
+func (t *outputTail) Write(p []byte) (int, error) {
 	t.text = append(t.text, p...)
-	t.text = t.text[max(0, len(t.text)-keptOutput):]
+	t.text = t.text[max(0, len(t.text)-keptOutputBytes):]
 	return len(p), nil
 }
 
-// explain gives nil for a command that has ended well, even if it has left a service running.
-func (t *tail) explain(what string, err error) error {
+// explain turns a command's error into one that quotes the end of its output. It returns nil for a
+// command that has succeeded, even if a service that it has started still holds its output open.
+func (t *outputTail) explain(description string, err error) error {
 	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
 		return nil
 	}
-	if said := strings.Join(strings.Fields(string(t.text)), " "); said != "" {
-		return fmt.Errorf("%s failed (%s): %s", what, err.Error(), said)
+	if output := strings.Join(strings.Fields(string(t.text)), " "); output != "" {
+		return fmt.Errorf("%s failed (%s): %s", description, err.Error(), output)
 	}
-	return fmt.Errorf("%s failed (%s)", what, err.Error())
+	return fmt.Errorf("%s failed (%s)", description, err.Error())
 }
 
-func runCommand(ctx context.Context, what, line string) error {
+// runCommand runs a command line, unless that is empty. description names the command in an error.
+func runCommand(ctx context.Context, description, line string) error {
 	if line == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, commandTime)
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	cmd, said := shell(ctx, line), &tail{}
-	// A pipe would kill a service that the command starts, as soon as that writes to it.
+	cmd := shellCommand(ctx, line)
+	tail := &outputTail{}
+	// The output goes to a file. A pipe would kill a service that the command starts, as soon as the
+	// service writes to it.
 	output, err := os.CreateTemp("", "warren-command-")
 	if err != nil {
-		return said.explain(what, runGuarded(cmd))
+		return tail.explain(description, runGuarded(cmd)) // the command runs without its output
 	}
-	defer func() { _, _ = output.Close(), os.Remove(output.Name()) }() // Windows keeps it for a service
+	defer func() {
+		_ = output.Close()
+		_ = os.Remove(output.Name()) // Windows refuses while a service has the file open
+	}()
 	cmd.Stdout, cmd.Stderr = output, output
 	err = runGuarded(cmd)
 	if info, statErr := output.Stat(); statErr == nil {
-		_, _ = io.Copy(said, io.NewSectionReader(output, max(0, info.Size()-keptOutput), keptOutput)) // it only explains
+		start := max(0, info.Size()-keptOutputBytes)
+		_, _ = io.Copy(tail, io.NewSectionReader(output, start, keptOutputBytes)) // the output only explains
 	}
-	return said.explain(what, err)
+	return tail.explain(description, err)
 }
 
-// dumpError is the failure of a dump's own command.
+// dumpError is the failure of one dump, as opposed to a failure of restic or the store. The backup
+// goes on without that dump.
 type dumpError struct{ error }
 
-// dump streams a command's output into the repository. restic is stopped before it sees the end
-// of a dump that has failed, so no snapshot is made of half a database.
-func (s *saving) dump(ctx context.Context, r restic.Repository, d *snapshotv1.Dump) error {
+// saveDump streams a command's output into a snapshot of its own. If the command fails, restic is
+// stopped before it sees the end of the stream, so no snapshot is made of half a database.
+func (s *saver) saveDump(ctx context.Context, repo restic.Repository, dump *snapshotv1.Dump) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	from, to, err := os.Pipe()
+	pipeReader, pipeWriter, err := os.Pipe()
 	if err != nil {
 		return err
 	}
-	var dumping sync.WaitGroup
-	what := "dump " + d.GetName()
+	description := "dump " + dump.GetName()
+	idle := time.AfterFunc(commandTimeout, func() {
+		cancel(dumpError{fmt.Errorf("%s has written nothing for an hour", description)})
+	})
+	defer idle.Stop()
 	sum := sha256.New()
-	size := int64(0)
-	silence := time.AfterFunc(commandTime, func() { cancel(dumpError{fmt.Errorf("%s has written nothing for an hour", what)}) })
-	defer silence.Stop()
+	var size int64
+	var dumping sync.WaitGroup
 	dumping.Go(func() {
-		cmd, said := shell(ctx, d.GetCommand()), &tail{}
-		cmd.Stderr = said
-		out, err := cmd.StdoutPipe()
-		if err == nil {
-			err = cmd.Start()
-		}
-		if err == nil {
-			size, err = io.Copy(io.MultiWriter(sum, to, resetting{silence}), out)
-			err = errors.Join(err, cmd.Wait())
-		}
-		if err = said.explain(what, err); err == nil && size == 0 {
-			err = fmt.Errorf("%s is empty", what)
-		}
+		var err error
+		size, err = runDump(ctx, description, dump.GetCommand(), io.MultiWriter(sum, pipeWriter, timerResetter{idle}))
 		if err != nil {
 			cancel(dumpError{err})
 		}
-		_ = to.Close()
+		_ = pipeWriter.Close()
 	})
-	result, err := r.BackupStream(ctx, s.label, d.GetName(), from, s.report)
+	result, err := repo.BackupStream(ctx, s.label, dump.GetName(), pipeReader, s.reportProgress)
 	cancel(nil)
-	_ = from.Close()
+	_ = pipeReader.Close()
 	dumping.Wait()
 	if err != nil {
 		return err
 	}
 	if result.Snapshot == "" || result.Bytes != size {
-		return dumpError{fmt.Errorf("%s was not saved whole", what)}
+		return dumpError{fmt.Errorf("%s was not saved whole", description)}
 	}
-	s.add(result, []*snapshotv1.Sample{{Path: "/" + d.GetName(), Length: size, Sha256: sum.Sum(nil)}})
+	s.addSnapshot(result, []*snapshotv1.Sample{{Path: "/" + dump.GetName(), Length: size, Sha256: sum.Sum(nil)}})
 	return nil
 }
 
-// resetting puts a timer off whenever it is written to.
-type resetting struct{ *time.Timer }
+// runDump runs a dump's command line, copies its standard output to w, and returns the number of
+// bytes. An empty output is an error. description names the dump in an error.
+func runDump(ctx context.Context, description, line string, w io.Writer) (size int64, _ error) {
+	cmd := shellCommand(ctx, line)
+	stderr := &outputTail{}
+	cmd.Stderr = stderr
+	stdout, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err == nil {
+		size, err = io.Copy(w, stdout)
+		err = errors.Join(err, cmd.Wait())
+	}
+	err = stderr.explain(description, err)
+	if err == nil && size == 0 {
+		err = fmt.Errorf("%s is empty", description)
+	}
+	return size, err
+}
 
-func (r resetting) Write(p []byte) (int, error) {
-	r.Reset(commandTime)
+// timerResetter is a writer that restarts its timer at commandTimeout with each write.
+type timerResetter struct{ *time.Timer }
+
+func (r timerResetter) Write(p []byte) (int, error) {
+	r.Reset(commandTimeout)
 	return len(p), nil
 }

@@ -2,10 +2,10 @@
 //
 //	schedule or permit ──> Begin ──> command before ──> files, dumps ──> command after ──> Finish
 //
-// It needs the store and no controller. A run that was missed is made once as soon as the machine
-// and the store are both up. The command after a backup also runs if the backup has failed, and at
-// the next start if the node was killed.
+// Begin and Finish are calls to the store. A backup needs the store and no controller. A backup that
+// was missed is made once, as soon as the machine and the store are both up. The plan's command after
+// a backup also runs if the backup has failed, and at the next start if the node was killed.
 //
-// A backup counts as complete only if every path exists and has something in it, restic has
-// complained of nothing, and every dump has ended well.
+// A backup counts as complete only if every path exists and is not an empty folder, restic has
+// reported no error, and every dump has succeeded. Otherwise it is partial, and says what it lacks.
 package agent

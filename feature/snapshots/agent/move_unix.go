@@ -14,27 +14,32 @@ import (
 	"warren/feature/snapshots/restic"
 )
 
-func trustedLink(info fs.FileInfo) bool {
+// isTrustedLink reports whether root or this node's user owns a link.
+func isTrustedLink(info fs.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	return ok && (stat.Uid == 0 || int(stat.Uid) == os.Geteuid())
 }
 
-// move renames. To another file system it has mv copy first, which keeps owners, modes and holes.
+// move renames a file or folder. Across file systems it first has mv copy it into a temporary folder
+// beside its destination; mv keeps owners, modes and holes.
 func move(ctx context.Context, from, to string) error {
-	// Except for root, only a folder that is writable can be renamed.
-	if info, err := os.Lstat(from); err == nil && info.IsDir() && info.Mode()&0o200 == 0 && os.Chmod(from, info.Mode()|0o200) == nil {
-		defer func() { _ = os.Chmod(to, info.Mode()) }() // it is not there after a failure
+	// Only root can move a read-only folder, so the folder is writable during the move.
+	const ownerWrite = 0o200
+	if info, err := os.Lstat(from); err == nil && info.IsDir() && info.Mode()&ownerWrite == 0 {
+		if err := os.Chmod(from, info.Mode()|ownerWrite); err == nil {
+			defer func() { _ = os.Chmod(to, info.Mode()) }() // after a failed move there is nothing to reset
+		}
 	}
 	if err := os.Rename(from, to); !errors.Is(err, syscall.EXDEV) {
 		return err
 	}
-	near, err := os.MkdirTemp(filepath.Dir(to), stagePrefix)
+	tempDir, err := os.MkdirTemp(filepath.Dir(to), stagePrefix)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(near) }() // it is empty, unless mv has failed
-	if said, err := restic.Command(ctx, "mv", "--", from, near).CombinedOutput(); err != nil {
-		return fmt.Errorf("%.300s (%w)", said, err)
+	defer func() { _ = os.RemoveAll(tempDir) }() // it is empty, unless mv has failed
+	if output, err := restic.Command(ctx, "mv", "--", from, tempDir).CombinedOutput(); err != nil {
+		return fmt.Errorf("%.300s (%w)", output, err)
 	}
-	return os.Rename(filepath.Join(near, filepath.Base(from)), to)
+	return os.Rename(filepath.Join(tempDir, filepath.Base(from)), to)
 }

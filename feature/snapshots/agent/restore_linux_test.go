@@ -35,9 +35,9 @@ test $(stat -c %a live/private live/new | tr -d '\n') = 700500; chmod 700 live/n
 			}
 		}
 		sh(before)
-		p := placing{c.overwrite, &snapshotv1.Progress{}}
-		if err := p.merge(t.Context(), filepath.Join(dir, "stage"), filepath.Join(dir, "live")); err != nil || p.count.GetSkipped() != c.skipped {
-			t.Errorf("with overwrite %t, %d files were skipped: %v", c.overwrite, p.count.GetSkipped(), err)
+		p := merger{c.overwrite, &snapshotv1.Progress{}}
+		if err := p.merge(t.Context(), filepath.Join(dir, "stage"), filepath.Join(dir, "live")); err != nil || p.totals.GetSkipped() != c.skipped {
+			t.Errorf("with overwrite %t, %d files were skipped: %v", c.overwrite, p.totals.GetSkipped(), err)
 		}
 		sh(c.after + always)
 	}

@@ -18,13 +18,16 @@ import (
 )
 
 const (
-	// samples is how many files of a backup the store restores, and sampleSize how much of each.
-	samples, sampleSize = 4, 8 << 20
-	// searched bounds the entries that are looked at for samples, and maxSamplePath their paths.
-	searched, maxSamplePath = 20_000, 1024
+	// samplesPerBackup is how many files of a backup the store restores, and sampleBytes how much of each.
+	samplesPerBackup = 4
+	sampleBytes      = 8 << 20
+	// maxSearchedEntries bounds the files and folders that the search for samples looks at.
+	maxSearchedEntries = 20_000
+	// maxSamplePath bounds the length of a sample's path, in bytes.
+	maxSamplePath = 1024
 )
 
-// sample is a file as it was before the backup.
+// sample is the hash of a file's beginning, with the file's size and modification time when it was read.
 type sample struct {
 	*snapshotv1.Sample
 	file     string
@@ -32,37 +35,60 @@ type sample struct {
 	size     int64
 }
 
-// pick chooses files at random, and hashes them. Each is the first file of a search that goes
-// through the folders in a random order, so that large trees are not read whole.
-func pick(paths, excludes []string) (out []sample) {
-	left := searched
-	var search func(path string) bool
-	search = func(path string) bool {
-		info, err := os.Lstat(path)
-		if left--; err != nil || left < 0 || len(path) > maxSamplePath || !utf8.ValidString(path) || excluded(path, excludes) {
-			return false
-		}
-		if info.Mode().IsRegular() && !slices.ContainsFunc(out, func(s sample) bool { return s.file == path }) {
-			s, ok := readSample(path, sampleSize)
-			if ok {
-				out = append(out, s)
+// pickSamples chooses files below paths at random, and hashes their beginnings. Each sample is the
+// first file that a depth-first search in random order finds, so that a large tree is not read whole.
+func pickSamples(paths, excludes []string) []sample {
+	picker := samplePicker{excludes: excludes, budget: maxSearchedEntries}
+	for range samplesPerBackup {
+		for _, i := range rand.Perm(len(paths)) {
+			if added := picker.addOneFrom(paths[i]); added {
+				break
 			}
-			return ok
 		}
-		if !info.IsDir() {
-			return false
-		}
-		entries, _ := someEntries(path, 1000) // restic reports what cannot be read
-		rand.Shuffle(len(entries), func(i, j int) { entries[i], entries[j] = entries[j], entries[i] })
-		return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return search(filepath.Join(path, e.Name())) })
 	}
-	for range samples {
-		_ = slices.ContainsFunc(rand.Perm(len(paths)), func(i int) bool { return search(paths[i]) }) // until a path has one
-	}
-	return out
+	return picker.samples
 }
 
-func someEntries(dir string, n int) ([]fs.DirEntry, error) {
+// samplePicker is the state of pickSamples.
+type samplePicker struct {
+	excludes []string
+	// budget is how many more files and folders may be looked at.
+	budget  int
+	samples []sample
+}
+
+// addOneFrom adds a sample of the file at path, or of one file below it, that has no sample yet. It
+// reports whether it has found such a file.
+func (p *samplePicker) addOneFrom(path string) (added bool) {
+	info, err := os.Lstat(path)
+	p.budget--
+	if err != nil || p.budget < 0 || len(path) > maxSamplePath || !utf8.ValidString(path) || isExcluded(path, p.excludes) {
+		return false
+	}
+	alreadyPicked := slices.ContainsFunc(p.samples, func(s sample) bool { return s.file == path })
+	if info.Mode().IsRegular() && !alreadyPicked {
+		s, ok := readSample(path, sampleBytes)
+		if ok {
+			p.samples = append(p.samples, s)
+		}
+		return ok
+	}
+	if !info.IsDir() {
+		return false
+	}
+	entries, _ := readEntries(path, 1000) // restic reports a folder that cannot be read
+	rand.Shuffle(len(entries), func(i, j int) { entries[i], entries[j] = entries[j], entries[i] })
+	for _, entry := range entries {
+		if added := p.addOneFrom(filepath.Join(path, entry.Name())); added {
+			return true
+		}
+	}
+	return false
+}
+
+// readEntries returns up to n entries of a folder, or all of them if n is negative. With a positive
+// n, an empty folder gives io.EOF.
+func readEntries(dir string, n int) ([]fs.DirEntry, error) {
 	f, err := os.Open(dir)
 	if err != nil {
 		return nil, err
@@ -71,16 +97,18 @@ func someEntries(dir string, n int) ([]fs.DirEntry, error) {
 	return f.ReadDir(n)
 }
 
-// excluded knows restic's simple patterns. The store passes over a sample that another one excludes.
-func excluded(path string, patterns []string) bool {
+// isExcluded reports whether a pattern matches a path or its base name. It knows only restic's simple
+// patterns. If a more complex pattern excludes a sample, the store skips that sample.
+func isExcluded(path string, patterns []string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		pattern = strings.TrimPrefix(filepath.Clean(pattern), "**"+string(filepath.Separator))
-		whole, _ := filepath.Match(pattern, path) // restic refuses a malformed pattern
-		name, _ := filepath.Match(pattern, filepath.Base(path))
-		return whole || name
+		matchesPath, _ := filepath.Match(pattern, path) // restic refuses a malformed pattern
+		matchesName, _ := filepath.Match(pattern, filepath.Base(path))
+		return matchesPath || matchesName
 	})
 }
 
+// readSample hashes the first length bytes of a file. ok is false if the file cannot be read.
 func readSample(file string, length int64) (s sample, ok bool) {
 	f, err := os.Open(file)
 	if err != nil {
@@ -93,17 +121,19 @@ func readSample(file string, length int64) (s sample, ok bool) {
 	if err != nil || statErr != nil {
 		return s, false
 	}
-	return sample{&snapshotv1.Sample{Path: restic.SnapshotPath(file), Length: n, Sha256: h.Sum(nil)}, file, info.ModTime(), info.Size()}, true
+	hashed := &snapshotv1.Sample{Path: restic.SnapshotPath(file), Length: n, Sha256: h.Sum(nil)}
+	return sample{Sample: hashed, file: file, modified: info.ModTime(), size: info.Size()}, true
 }
 
-// unchanged gives those that are the same after the backup or have only grown, as logs do. Their
-// beginnings are then what restic has read.
-func unchanged(before []sample) (out []*snapshotv1.Sample) {
-	for _, s := range before {
-		after, ok := readSample(s.file, s.GetLength())
-		if ok && (after.modified.Equal(s.modified) || after.size > s.size) && bytes.Equal(after.GetSha256(), s.GetSha256()) {
-			out = append(out, s.Sample)
+// unchangedSamples reads the samples again after the backup. It returns the samples whose files are
+// the same as before or have only grown, as logs do. restic has then read the same bytes.
+func unchangedSamples(samples []sample) (unchanged []*snapshotv1.Sample) {
+	for _, before := range samples {
+		after, ok := readSample(before.file, before.GetLength())
+		sameOrGrown := after.modified.Equal(before.modified) || after.size > before.size
+		if ok && sameOrGrown && bytes.Equal(after.GetSha256(), before.GetSha256()) {
+			unchanged = append(unchanged, before.Sample)
 		}
 	}
-	return out
+	return unchanged
 }

@@ -18,7 +18,7 @@ import (
 	"warren/node/peertls"
 )
 
-// Nudge implements AgentService.
+// Nudge implements AgentService. It syncs with the controller that calls.
 func (a *Agent) Nudge(ctx context.Context, _ *snapshotv1.Nothing) (*snapshotv1.Nothing, error) {
 	from, _ := peertls.PeerFrom(ctx)
 	if !a.member.Trust().IsController(from.ID) {
@@ -27,79 +27,89 @@ func (a *Agent) Nudge(ctx context.Context, _ *snapshotv1.Nothing) (*snapshotv1.N
 	return &snapshotv1.Nothing{}, a.member.Sync(ctx, from.ID)
 }
 
-// Status implements AgentService.
+// Status implements AgentService. An admin's machine calls it when no controller answers.
 func (a *Agent) Status(ctx context.Context, _ *snapshotv1.Nothing) (*snapshotv1.Report, error) {
-	if from, _ := peertls.PeerFrom(ctx); !signed.OfAdmin(from.ID, a.member.Trust()) {
+	if from, _ := peertls.PeerFrom(ctx); !signed.IsAdminMachine(from.ID, a.member.Trust()) {
 		return nil, fault.New(fault.Denied, "only an admin's machine may ask this")
 	}
 	return a.member.Report(), nil
 }
 
-// permit takes one only from its author's own machine, since a controller that has relayed it to a
-// store could otherwise use it again.
-func (a *Agent) permit(ctx context.Context, s *warrenv1.Statement, work snapshotv1.Work, verb policy.Verb, machine func(*snapshotv1.Permit) string) (signed.Permit, error) {
-	now, self := a.member.Host.Machine.View.Now(), a.member.Self()
-	p, err := signed.OpenPermit(s, work, now.Log, time.Now())
+// authorise verifies a permit for work on this machine, and its author's right to use verb here.
+// machineOf returns the field of the permit that has to name this machine. The permit has to come
+// from its author's own machine, since a controller that has relayed it to a store could otherwise
+// use it again.
+func (a *Agent) authorise(ctx context.Context, statement *warrenv1.Statement, work snapshotv1.Work, verb policy.Verb, machineOf func(*snapshotv1.Permit) string) (signed.Permit, error) {
+	current := a.member.Host.Machine.View.Now()
+	self := a.member.Self()
+	permit, err := signed.OpenPermit(statement, work, current.Log, time.Now())
 	if err != nil {
-		return p, err
+		return permit, err
 	}
-	if from, _ := peertls.PeerFrom(ctx); from.ID != p.By.Node || machine(p.Permit) != self.ID.String() || !signed.Managed(self) {
-		return p, fault.New(fault.Denied, "%s is private, or the request was not signed for it by the caller", self.Name)
+	caller, _ := peertls.PeerFrom(ctx)
+	if caller.ID != permit.Author.Node || machineOf(permit.Permit) != self.ID.String() || !signed.Managed(self) {
+		return permit, fault.New(fault.Denied, "%s is private, or the request was not signed for it by the caller", self.Name)
 	}
-	return p, p.Allows(now, self.ID, verb, member.User())
+	return permit, permit.Authorise(current, self.ID, verb, member.OSUser())
 }
 
-// Take implements AgentService.
+// Take implements AgentService. It makes a backup now, and streams its progress.
 func (a *Agent) Take(ctx context.Context, req *warrenv1.Statement, stream snapshotv1connect.AgentServiceTakeServerStream) (err error) {
-	p, err := a.permit(ctx, req, snapshotv1.Work_WORK_TAKE, policy.Run, (*snapshotv1.Permit).GetNode)
+	permit, err := a.authorise(ctx, req, snapshotv1.Work_WORK_TAKE, policy.Run, (*snapshotv1.Permit).GetNode)
 	if err != nil {
 		return err
 	}
-	end := p.Audit(a.member.Host.Activity.Note, policy.Run, member.User(), "backup by plan "+p.GetPlan())
-	defer func() { end(err) }()
-	a.member.Publish(ctx)                                                                       // the plan may have changed a moment ago
-	run, err := a.take(ctx, p.GetPlan(), func(so *snapshotv1.Progress) { _ = stream.Send(so) }) // ctx ends with the caller
+	auditEnd := permit.Audit(a.member.Host.Activity.Note, policy.Run, member.OSUser(), "backup by plan "+permit.GetPlan())
+	defer func() { auditEnd(err) }()
+	a.member.SyncNow(ctx) // the plan may have changed a moment ago
+	run, err := a.runPlan(ctx, permit.GetPlan(), func(progress *snapshotv1.Progress) {
+		_ = stream.Send(progress) // if the caller is gone, ctx ends too
+	})
 	if err != nil {
 		return err
 	}
-	last := &snapshotv1.Progress{State: member.OK, Reason: run.GetPartial(), Files: run.GetFiles(), Bytes: run.GetBytes()}
-	if last.GetReason() != "" {
-		last.State = member.Partial
+	outcome := &snapshotv1.Progress{State: member.OK, Reason: run.GetPartial(), Files: run.GetFiles(), Bytes: run.GetBytes()}
+	if outcome.GetReason() != "" {
+		outcome.State = member.Partial
 	}
-	return stream.Send(last)
+	return stream.Send(outcome)
 }
 
-// Restore implements AgentService.
+// Restore implements AgentService. It restores files onto this machine from a store that has admitted
+// the same permit before.
 func (a *Agent) Restore(ctx context.Context, req *warrenv1.Statement, stream snapshotv1connect.AgentServiceRestoreServerStream) (err error) {
 	m := a.member
-	p, err := a.permit(ctx, req, snapshotv1.Work_WORK_RESTORE, policy.Files, (*snapshotv1.Permit).GetTarget)
+	permit, err := a.authorise(ctx, req, snapshotv1.Work_WORK_RESTORE, policy.Files, (*snapshotv1.Permit).GetTarget)
 	if err != nil {
 		return err
 	}
-	end := p.Audit(m.Host.Activity.Note, policy.Files, member.User(), "restore a backup to "+p.GetDir())
-	defer func() { end(err) }()
-	store, _ := identity.ParseNodeID(p.GetStoreNode()) // no member has the zero ID
-	defer m.Meet(store)()
-	access, err := m.Store(store).Read(ctx, req)
+	auditEnd := permit.Audit(m.Host.Activity.Note, policy.Files, member.OSUser(), "restore a backup to "+permit.GetDir())
+	defer func() { auditEnd(err) }()
+	store, _ := identity.ParseNodeID(permit.GetStoreNode()) // no member has the zero ID
+	releaseTunnel := m.KeepTunnel(store)
+	defer releaseTunnel()
+	access, err := m.StoreClient(store).Read(ctx, req)
 	if err != nil {
 		return err
 	}
 	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTime/20)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 		defer cancel()
-		_, _ = m.Store(store).Finish(ctx, &snapshotv1.FinishRequest{Token: access.GetToken()}) // else the store ends it by itself
+		_, _ = m.StoreClient(store).Finish(ctx, &snapshotv1.FinishRequest{Token: access.GetToken()}) // the store also ends an idle session by itself
 	}()
-	if !filepath.IsAbs(p.GetDir()) {
-		return fault.New(fault.Invalid, "%.200q is not an absolute path on %s", p.GetDir(), m.Self().Name).Try("a folder such as /srv/restored")
+	if !filepath.IsAbs(permit.GetDir()) {
+		return fault.New(fault.Invalid, "%.200q is not an absolute path on %s", permit.GetDir(), m.Self().Name).Try("a folder such as /srv/restored")
 	}
-	if err := p.Names(access.GetStore(), m.Trust(), time.Now()); err != nil {
+	if err := permit.CheckStore(access.GetStore(), m.Trust(), time.Now()); err != nil {
 		return err
 	}
-	return m.Use(ctx, store, access, func(ctx context.Context, r restic.Repository) (err error) {
-		programs, _ := signed.Open(access.GetPrograms(), m.Trust()) // Restic refuses none
-		if r.Program, err = m.Restic(ctx, cmp.Or(m.Set().Programs, programs), store); err != nil {
+	return m.WithRepository(ctx, store, access, func(ctx context.Context, repo restic.Repository) (err error) {
+		// A machine without a plan holds no document of programs, and uses the store's.
+		programsFromStore, _ := signed.Open(access.GetPrograms(), m.Trust()) // Restic refuses nil
+		programs := cmp.Or(m.Documents().Programs, programsFromStore)
+		if repo.Program, err = m.Restic(ctx, programs, store); err != nil {
 			return err
 		}
-		return a.restore(ctx, r, access.GetSnapshots(), p.Permit, stream.Send)
+		return a.restore(ctx, repo, access.GetSnapshots(), permit.Permit, stream.Send)
 	})
 }

@@ -10,8 +10,9 @@ import (
 	"warren/feature/snapshots/restic"
 )
 
-// shell prefers bash, with which a pipeline fails where any of its commands does.
-func shell(ctx context.Context, line string) *exec.Cmd {
+// shellCommand prepares a command line for the shell. It prefers bash, whose pipefail makes a
+// pipeline fail if any of its commands fails.
+func shellCommand(ctx context.Context, line string) *exec.Cmd {
 	cmd := restic.Command(ctx, "/bin/sh", "-c", line)
 	if bash, err := exec.LookPath("bash"); err == nil {
 		cmd = restic.Command(ctx, bash, "-o", "pipefail", "-c", line)
@@ -20,9 +21,9 @@ func shell(ctx context.Context, line string) *exec.Cmd {
 	return cmd
 }
 
-// runGuarded runs a command that the function shell has made. If the node is killed meanwhile, the
-// command's process group is killed too. It might otherwise stop a service after the restarted node
-// has run the command that starts it.
+// runGuarded runs a command from shellCommand. If the node is killed meanwhile, a guard process kills
+// the command's process group too. A command before a backup might otherwise stop a service after the
+// restarted node has run the owed command that starts the service again.
 func runGuarded(cmd *exec.Cmd) error {
 	if err := cmd.Start(); err != nil {
 		return err

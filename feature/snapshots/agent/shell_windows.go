@@ -8,8 +8,9 @@ import (
 	"warren/feature/snapshots/restic"
 )
 
-// shell is cmd.exe, since PowerShell would recode a dump as text. It has its own rules for quotes.
-func shell(ctx context.Context, line string) *exec.Cmd {
+// shellCommand prepares a command line for cmd.exe, since PowerShell would recode a dump as text.
+// cmd.exe has its own rules for quotes, so the line is passed without Go's quoting.
+func shellCommand(ctx context.Context, line string) *exec.Cmd {
 	cmd := restic.Command(ctx, "cmd.exe")
 	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd.exe /d /s /c "` + line + `"`}
 	return cmd

@@ -18,39 +18,40 @@ import (
 	"warren/node/recovery"
 )
 
-// firstCopyWait is how long a drill waits for the first backup to a store that is new.
+// firstCopyWait is how long a drill waits for a controller's first backup to reach a new store.
 const firstCopyWait = 20 * time.Second
 
-// Drill implements SnapshotService. It does all that warren restore does, short of writing.
+// Drill implements SnapshotService. It fetches the newest backup of a controller, and opens it with the
+// caller's key as warren restore would, but restores nothing. It then records the drill in a document.
 func (s Service) Drill(ctx context.Context, req *snapshotv1.DrillRequest) (*snapshotv1.DrillRecord, error) {
-	n, err := s.admin(ctx)
+	err := s.prepareToSign(ctx)
 	if err != nil {
 		return nil, err
 	}
-	admin, key, err := n.Host.Caller.Admin(ctx)
+	admin, key, err := s.Host.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
 	}
-	newest, err := n.newestCopy(ctx, req.GetStore())
+	newest, err := s.newestCopy(ctx, req.GetStore())
 	if err != nil {
 		return nil, err
 	}
 	began := time.Now()
-	file, err := n.fetchCopy(ctx, newest)
+	file, err := s.fetchCopy(ctx, newest)
 	if err != nil {
 		return nil, err
 	}
-	identity, err := recovery.Identity(key)
+	ageIdentity, err := recovery.Identity(key)
 	if err != nil {
 		return nil, err
 	}
-	opened, err := recovery.Keys{Identities: identity}.Read(file)
+	opened, err := recovery.Keys{Identities: ageIdentity}.Read(file)
 	switch {
 	case fault.KindOf(err) == fault.Denied && fault.Of(err).Reason == "key":
 		return nil, fault.New(fault.Denied, "your key does not open %s in store %q: it is damaged, or older than your being an admin", newest.GetFile(), newest.GetStore()).Try("again later, when a controller has made a new one")
 	case err != nil:
 		return nil, fault.New(fault.KindOf(err), "%s in store %q: %w", newest.GetFile(), newest.GetStore(), err)
-	case opened.Log().Mesh() != n.Host.Machine.Mesh:
+	case opened.Log().Mesh() != s.Host.Machine.Mesh:
 		return nil, fault.New(fault.Conflict, "%s in store %q is a backup of another mesh", newest.GetFile(), newest.GetStore()).Try("find out who has put it there")
 	}
 	record := &snapshotv1.DrillRecord{
@@ -67,18 +68,21 @@ func (s Service) Drill(ctx context.Context, req *snapshotv1.DrillRequest) (*snap
 			record.Technicians++
 		}
 	}
-	if err := n.write(ctx, document.Drill, "", record); err != nil {
+	if err := s.signDocument(ctx, document.Drill, "", record); err != nil {
 		return nil, fault.New(fault.KindOf(err), "the backup of %s opens, but the drill was not recorded: %w", opened.Name, err)
 	}
 	return record, nil
 }
 
-func (n node) newestCopy(ctx context.Context, store string) (*snapshotv1.ControllerCopy, error) {
-	if _, ok := n.Set().Store(store); !ok && store != "" {
+// newestCopy finds the newest backup of a controller in the named store, or in any store if the name
+// is empty.
+func (s Service) newestCopy(ctx context.Context, store string) (*snapshotv1.ControllerCopy, error) {
+	if _, ok := s.Documents().Store(store); !ok && store != "" {
 		return nil, fault.New(fault.NotFound, "there is no store %.70q", store).Try("warren snapshots stores")
 	}
-	for began := time.Now(); len(n.Set().Stores) > 0 && time.Since(began) < firstCopyWait; retry.Pause(ctx, time.Second) {
-		all, err := n.all(ctx)
+	began := time.Now()
+	for len(s.Documents().Stores) > 0 && time.Since(began) < firstCopyWait {
+		all, err := s.allRows(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -86,26 +90,31 @@ func (n node) newestCopy(ctx context.Context, store string) (*snapshotv1.Control
 		if len(copies) > 0 {
 			return slices.MaxFunc(copies, func(a, b *snapshotv1.ControllerCopy) int { return cmp.Compare(a.GetTime(), b.GetTime()) }), nil
 		}
+		retry.Pause(ctx, time.Second)
 	}
 	return nil, fault.New(fault.NotFound, "no store has a backup of a controller").Try("warren snapshots stores add; controllers then back themselves up")
 }
 
-func (n node) fetchCopy(ctx context.Context, c *snapshotv1.ControllerCopy) ([]byte, error) {
-	way, base, err := n.way(ctx, c.GetStoreNode())
+// fetchCopy downloads the encrypted backup of a controller from its store.
+func (s Service) fetchCopy(ctx context.Context, backup *snapshotv1.ControllerCopy) ([]byte, error) {
+	httpClient, baseURL, err := s.routeToStore(ctx, backup.GetStoreNode())
 	if err != nil {
 		return nil, err
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, base+member.CopiesPath+c.GetStore()+"/"+c.GetFile(), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, baseURL+member.CopiesPath+backup.GetStore()+"/"+backup.GetFile(), nil)
 	if err != nil {
 		return nil, err
 	}
-	res, err := way.Do(r)
+	res, err := httpClient.Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer res.Body.Close()
 	if res.StatusCode != http.StatusOK {
-		return nil, cmp.Or(restic.Refusal(res.Header), error(fault.New(fault.Unavailable, "store %q has answered %s", c.GetStore(), res.Status).Try("again")))
+		if err := restic.Refusal(res.Header); err != nil {
+			return nil, err
+		}
+		return nil, fault.New(fault.Unavailable, "store %q has answered %s", backup.GetStore(), res.Status).Try("again")
 	}
 	return io.ReadAll(io.LimitReader(res.Body, archive.MaxSize+1))
 }

@@ -18,84 +18,86 @@ import (
 	"warren/node/host"
 )
 
-// Offboarding removes the plans and stores of a customer who leaves, and hands over those of a
-// technician. It deletes no backup.
+// Offboarding removes the plans and stores of a customer who leaves. When a technician leaves, it has
+// the caller sign that technician's documents anew. It deletes no backup.
 func Offboarding(m *member.Member) host.Offboarding {
-	n := node{m}
-	return host.Offboarding{Stage: host.BeforePolicy, Left: n.leftOf, Export: n.exportPlaces, Signed: n.signedBy}
+	s := Service{m}
+	return host.Offboarding{Stage: host.BeforePolicy, Left: s.customerItems, Export: s.exportLocations, Signed: s.signedBy}
 }
 
-// leftOf lists a customer's plans, the stores on their machines, and where their backups remain.
-func (n node) leftOf(ctx context.Context, c host.Customer) ([]host.Item, error) {
-	stores, err := n.Host.Documents.ListIfSupported(ctx, document.BackupStore)
+// customerItems lists a customer's plans, the stores on their machines, and where their backups remain.
+func (s Service) customerItems(ctx context.Context, customer host.Customer) ([]host.Item, error) {
+	stores, err := s.Host.Documents.ListIfSupported(ctx, document.BackupStore)
 	if err != nil {
 		return nil, err
 	}
-	plans, err := n.Host.Documents.ListIfSupported(ctx, document.BackupPlan)
+	plans, err := s.Host.Documents.ListIfSupported(ctx, document.BackupPlan)
 	if err != nil {
 		return nil, err
 	}
-	items := n.documentsOf(c, stores, plans)
+	items := s.customerDocuments(customer, stores, plans)
 	if len(stores) == 0 {
 		return items, nil
 	}
-	kept, err := n.keptBackups(ctx, c.Code)
+	kept, err := s.keptBackups(ctx, customer.Code)
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range kept {
-		place := r.GetStoreDevice() + ":" + r.GetLocation()
-		shown := &customerv1.OffboardingItem{Kind: "backup", Name: r.GetDevice(), Id: place, Detail: place, Note: "kept"}
+	for _, row := range kept {
+		location := row.GetStoreDevice() + ":" + row.GetLocation()
+		shown := &customerv1.OffboardingItem{Kind: "backup", Name: row.GetDevice(), Id: location, Detail: location, Note: "kept"}
 		items = append(items, host.Item{Shown: shown})
 	}
 	return items, nil
 }
 
-// documentsOf picks the plans and stores that concern a customer. A plan that also covers others
-// stays, and so does its store.
-func (n node) documentsOf(c host.Customer, stores, plans []*fleetv1.DocumentVersion) (items []host.Item) {
-	theirStores := map[string]bool{}
-	for _, v := range stores {
+// customerDocuments picks the plans and stores that concern a customer. A plan that also covers other
+// machines stays, and so does a store that any remaining plan uses.
+func (s Service) customerDocuments(customer host.Customer, stores, plans []*fleetv1.DocumentVersion) (items []host.Item) {
+	onCustomerMachine := map[string]bool{}
+	for _, version := range stores {
 		store := &snapshotv1.Store{}
-		if proto.Unmarshal(v.GetBody(), store) == nil {
-			theirStores[v.GetName()] = c.HasDevice(store.GetNode())
+		if proto.Unmarshal(version.GetBody(), store) == nil {
+			onCustomerMachine[version.GetName()] = customer.HasDevice(store.GetNode())
 		}
 	}
 	neededStores := map[string]bool{}
-	for _, v := range plans {
+	for _, version := range plans {
 		plan := &snapshotv1.Plan{}
-		if proto.Unmarshal(v.GetBody(), plan) != nil {
+		if proto.Unmarshal(version.GetBody(), plan) != nil {
 			continue
 		}
-		covered := n.coverageOf(plan, c, theirStores[plan.GetStore()])
+		covered := s.coverageOf(plan, customer, onCustomerMachine[plan.GetStore()])
 		if covered.theirs && !covered.others {
-			items = append(items, n.ending(v))
+			items = append(items, s.itemToRemove(version))
 			continue
 		}
 		neededStores[plan.GetStore()] = true
 		if covered.theirs {
-			items = append(items, staying(v, "shared"))
+			items = append(items, itemToKeep(version, "shared"))
 		}
 	}
-	for _, v := range stores {
+	for _, version := range stores {
 		switch {
-		case !theirStores[v.GetName()]:
-		case neededStores[v.GetName()]:
-			items = append(items, staying(v, "used"))
+		case !onCustomerMachine[version.GetName()]:
+		case neededStores[version.GetName()]:
+			items = append(items, itemToKeep(version, "used"))
 		default:
-			items = append(items, n.ending(v))
+			items = append(items, s.itemToRemove(version))
 		}
 	}
 	return items
 }
 
-func (n node) ending(v *fleetv1.DocumentVersion) host.Item {
-	shown := &customerv1.OffboardingItem{Kind: v.GetKind(), Name: v.GetName()}
-	return host.Item{Shown: shown, End: n.Host.Documents.Deleting(v)}
+// itemToRemove lists a document that the offboarding deletes.
+func (s Service) itemToRemove(version *fleetv1.DocumentVersion) host.Item {
+	shown := &customerv1.OffboardingItem{Kind: version.GetKind(), Name: version.GetName()}
+	return host.Item{Shown: shown, End: s.Host.Documents.Deleting(version)}
 }
 
-func staying(v *fleetv1.DocumentVersion, note string) host.Item {
-	return host.Item{Shown: &customerv1.OffboardingItem{Kind: v.GetKind(), Name: v.GetName(), Note: note}}
+// itemToKeep lists a document that the offboarding leaves, with a note that says why.
+func itemToKeep(version *fleetv1.DocumentVersion, note string) host.Item {
+	return host.Item{Shown: &customerv1.OffboardingItem{Kind: version.GetKind(), Name: version.GetName(), Note: note}}
 }
 
 // coverage says whether a plan covers machines of one customer, and machines of others.
@@ -109,14 +111,14 @@ func (c *coverage) add(isTheirs bool) {
 	}
 }
 
-// coverageOf looks at the machines that a plan selects now, and at its selector, which may select
-// others later. A store on the customer's machine takes no backups of others, so the selector does
-// not count there.
-func (n node) coverageOf(plan *snapshotv1.Plan, c host.Customer, onTheirStore bool) (covered coverage) {
+// coverageOf looks at the machines that a plan selects now, and at its scope, which may select other
+// machines later. A store on the customer's machine takes no backups of others, so with onTheirStore
+// the scope does not count.
+func (s Service) coverageOf(plan *snapshotv1.Plan, customer host.Customer, onTheirStore bool) (covered coverage) {
 	scope := plan.GetScope()
-	for d := range n.Host.Machine.Trust().Devices() {
+	for d := range s.Host.Machine.Trust().Devices() {
 		machine := job.Machine{ID: d.ID, Tags: d.Tags, Site: d.Site, Customer: d.Customer}
-		isTheirs := c.HasDevice(d.ID.String())
+		isTheirs := customer.HasDevice(d.ID.String())
 		if machine.In(scope) && (isTheirs || !d.Revoked) {
 			covered.add(isTheirs)
 		}
@@ -126,10 +128,10 @@ func (n node) coverageOf(plan *snapshotv1.Plan, c host.Customer, onTheirStore bo
 		return covered
 	}
 	for _, site := range scope.GetSites() {
-		covered.add(c.SelectsOwnSite(site))
+		covered.add(customer.SelectsOwnSite(site))
 	}
 	for _, label := range scope.GetCustomers() {
-		covered.add(identity.CustomerCode(label) == c.Code)
+		covered.add(identity.CustomerCode(label) == customer.Code)
 	}
 	if len(scope.GetTags()) > 0 || scope.GetAll() {
 		covered.others = true
@@ -137,51 +139,53 @@ func (n node) coverageOf(plan *snapshotv1.Plan, c host.Customer, onTheirStore bo
 	return covered
 }
 
-// keptBackups has one row for each repository of a customer, which says only where it is.
-func (n node) keptBackups(ctx context.Context, customer string) (kept []*snapshotv1.Row, _ error) {
-	all, err := n.list(ctx, &snapshotv1.ListRequest{Retired: true})
+// keptBackups returns one row for each repository of a customer. The row has only the machine and the
+// repository's location.
+func (s Service) keptBackups(ctx context.Context, customer string) (kept []*snapshotv1.Row, _ error) {
+	all, err := s.List(ctx, &snapshotv1.ListRequest{Retired: true})
 	if err != nil {
 		return nil, err
 	}
 	seen := map[[2]string]bool{}
-	for _, r := range all.GetRows() {
-		place := [2]string{r.GetStore(), r.GetRepository()}
-		if r.GetCustomer() != customer || r.GetLastBackup() == 0 || seen[place] {
+	for _, row := range all.GetRows() {
+		key := [2]string{row.GetStore(), row.GetRepository()}
+		if row.GetCustomer() != customer || row.GetLastBackup() == 0 || seen[key] {
 			continue
 		}
-		seen[place] = true
-		kept = append(kept, &snapshotv1.Row{Node: r.GetNode(), Device: r.GetDevice(), StoreDevice: r.GetStoreDevice(), Location: r.GetLocation()})
+		seen[key] = true
+		kept = append(kept, &snapshotv1.Row{Node: row.GetNode(), Device: row.GetDevice(), StoreDevice: row.GetStoreDevice(), Location: row.GetLocation()})
 	}
 	return kept, nil
 }
 
-// exportPlaces writes down where a customer's backups are, which the mesh forgets with their stores.
-func (n node) exportPlaces(ctx context.Context, c host.Customer, archive host.Archive) error {
-	stores, err := n.Host.Documents.ListIfSupported(ctx, document.BackupStore)
+// exportLocations writes into the archive where a customer's backups are, since the mesh forgets that
+// when their stores are removed.
+func (s Service) exportLocations(ctx context.Context, customer host.Customer, archive host.Archive) error {
+	stores, err := s.Host.Documents.ListIfSupported(ctx, document.BackupStore)
 	if err != nil || len(stores) == 0 {
 		return err
 	}
-	kept, err := n.keptBackups(ctx, c.Code)
+	kept, err := s.keptBackups(ctx, customer.Code)
 	if err != nil || len(kept) == 0 {
 		return err
 	}
 	return host.WriteJSON(archive, "backups.json", kept)
 }
 
-// signedBy lists the documents of backups that a technician has signed. Each is signed anew as it
-// is, so no store has to be in reach.
-func (n node) signedBy(ctx context.Context, technician string) (items []host.Item, _ error) {
+// signedBy lists the backup documents that a technician has signed. Each is signed anew without a
+// change, so no store has to be in reach.
+func (s Service) signedBy(ctx context.Context, technician string) (items []host.Item, _ error) {
 	for _, kind := range []string{document.BackupProgram, document.BackupStore, document.BackupPlan} {
-		all, err := n.Host.Documents.ListIfSupported(ctx, kind)
+		all, err := s.Host.Documents.ListIfSupported(ctx, kind)
 		if err != nil {
 			return nil, err
 		}
-		for _, v := range all {
-			if v.GetAuthor() != technician {
+		for _, version := range all {
+			if version.GetAuthor() != technician {
 				continue
 			}
-			takeOver := func(ctx context.Context) error { return n.Host.Documents.SignAnew(ctx, v) }
-			items = append(items, host.Item{Shown: describeSigned(v), End: takeOver})
+			takeOver := func(ctx context.Context) error { return s.Host.Documents.SignAnew(ctx, version) }
+			items = append(items, host.Item{Shown: describeSigned(version), End: takeOver})
 		}
 	}
 	return items, nil
@@ -207,7 +211,7 @@ func describeSigned(v *fleetv1.DocumentVersion) *customerv1.OffboardingItem {
 	return shown
 }
 
-// planDetail has a plan's paths and commands, so that whoever signs it sees what it runs.
+// planDetail lists a plan's paths and commands, so that whoever signs it anew sees what it runs.
 func planDetail(p *snapshotv1.Plan) string {
 	parts := append([]string{p.GetBefore()}, p.GetPaths()...)
 	for _, d := range p.GetDumps() {

@@ -25,25 +25,28 @@ import (
 	"warren/node/fault"
 )
 
-// localRestics finds restic for each system: as restic-linux-arm64 in the folder that
-// WARREN_RESTIC names, in ../lib/warren or beside the program. For this machine's own system a
-// plain restic will do too, if it is the pinned release and not the distribution's.
+// localRestics returns the paths of this machine's builds of restic, by system. A build is named like
+// restic-linux-arm64. It lies in the folder that WARREN_RESTIC names, or else in ../lib/warren or beside
+// warren. For this machine's own system a file named restic will do too, if it is the pinned release.
 func localRestics(ctx context.Context) map[string]string {
-	program, _ := os.Executable() // without it, none is found
-	folders := []string{filepath.Join(filepath.Dir(program), "..", "lib", "warren"), filepath.Dir(program)}
-	if named := os.Getenv("WARREN_RESTIC"); named != "" {
-		folders = []string{named}
+	warren, _ := os.Executable() // without it, none is found
+	folders := []string{filepath.Join(filepath.Dir(warren), "..", "lib", "warren"), filepath.Dir(warren)}
+	if override := os.Getenv("WARREN_RESTIC"); override != "" {
+		folders = []string{override}
 	}
 	found := map[string]string{}
 	for _, folder := range folders {
-		files, _ := os.ReadDir(folder) // there may be none
-		for _, f := range files {
-			file, words := filepath.Join(folder, f.Name()), strings.Split(strings.TrimSuffix(f.Name(), ".exe"), "-")
+		files, _ := os.ReadDir(folder) // the folder may not exist
+		for _, entry := range files {
+			file := filepath.Join(folder, entry.Name())
+			parts := strings.Split(strings.TrimSuffix(entry.Name(), ".exe"), "-") // restic, OS, architecture
+			if parts[0] != "restic" || entry.IsDir() {
+				continue
+			}
 			switch {
-			case words[0] != "restic" || f.IsDir():
-			case len(words) == 3 && found[words[1]+"/"+words[2]] == "":
-				found[words[1]+"/"+words[2]] = file
-			case len(words) == 1 && found[member.System] == "" && pinned(ctx, file):
+			case len(parts) == 3 && found[parts[1]+"/"+parts[2]] == "":
+				found[parts[1]+"/"+parts[2]] = file
+			case len(parts) == 1 && found[member.System] == "" && isPinnedRestic(ctx, file):
 				found[member.System] = file
 			}
 		}
@@ -51,58 +54,62 @@ func localRestics(ctx context.Context) map[string]string {
 	return found
 }
 
-func pinned(ctx context.Context, file string) bool {
-	said, _ := exec.CommandContext(ctx, file, "version").Output() // else it says nothing
-	return strings.HasPrefix(string(said), "restic "+restic.Version+" ") && strings.Contains(string(said), runtime.GOARCH)
+// isPinnedRestic runs a program, and reports whether it is the pinned release of restic for this
+// architecture. A distribution's restic is usually another release.
+func isPinnedRestic(ctx context.Context, file string) bool {
+	version, _ := exec.CommandContext(ctx, file, "version").Output() // a program that fails prints no version
+	return strings.HasPrefix(string(version), "restic "+restic.Version+" ") && strings.Contains(string(version), runtime.GOARCH)
 }
 
-// provideRestic gives every controller that answers the restics of this machine, and signs their
-// hashes. What another admin has signed for other systems stays.
-func (n node) provideRestic(ctx context.Context, stream progressStream) error {
-	before, _ := n.Programs(n.Set().Programs) // none, or not to be trusted
+// provideRestic uploads this machine's builds of restic to the controllers, and signs their hashes if
+// those have changed. The builds that another admin has signed for other systems stay in the document.
+func (s Service) provideRestic(ctx context.Context, stream progressStream) error {
+	signedBefore, _ := s.Programs(s.Documents().Programs) // nil if there are none, or their author has left
 	next := &snapshotv1.Programs{BySystem: map[string]*snapshotv1.Program{}}
-	maps.Copy(next.GetBySystem(), before)
+	maps.Copy(next.GetBySystem(), signedBefore)
 	for system, file := range localRestics(ctx) {
-		p, err := n.upload(ctx, file, stream)
+		program, err := s.upload(ctx, file, stream)
 		if err != nil {
 			return err
 		}
-		next.BySystem[system] = p
+		next.BySystem[system] = program
 	}
 	if len(next.GetBySystem()) == 0 {
 		return fault.New(fault.NotFound, "restic %s is not beside this machine's warren", restic.Version).Try("install the package warren-restic here; make build puts restic into bin")
 	}
-	if proto.Equal(next, &snapshotv1.Programs{BySystem: before}) {
+	if proto.Equal(next, &snapshotv1.Programs{BySystem: signedBefore}) {
 		return nil
 	}
-	return n.write(ctx, document.BackupProgram, "", next)
+	return s.signDocument(ctx, document.BackupProgram, "", next)
 }
 
-func (n node) upload(ctx context.Context, file string, stream progressStream) (*snapshotv1.Program, error) {
+// upload sends one build of restic to every controller, and succeeds if at least one takes it.
+func (s Service) upload(ctx context.Context, file string, stream progressStream) (*snapshotv1.Program, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	h := sha256.New()
-	size, err := io.Copy(h, f)
+	hash := sha256.New()
+	size, err := io.Copy(hash, f)
 	if err != nil {
 		return nil, err
 	}
-	p, copies := update.Package{Sum: hex.EncodeToString(h.Sum(nil)), Size: size}, 0
-	for _, id := range n.Host.Controllers.Controllers() {
-		to := controller.Client(&http.Client{Transport: n.Host.Controllers.To(id)}, jobv1connect.NewPackageServiceClient)
-		failure := update.Upload(ctx, to, id.String(), p, f, func(stored int64) {
-			_ = stream.Send(&snapshotv1.Progress{Device: n.Host.Devices.NameOf(id), Bytes: stored, TotalBytes: size}) // ctx ends with the caller
+	pkg := update.Package{Sum: hex.EncodeToString(hash.Sum(nil)), Size: size}
+	accepted := 0
+	for _, id := range s.Host.Controllers.Controllers() {
+		packages := controller.Client(&http.Client{Transport: s.Host.Controllers.To(id)}, jobv1connect.NewPackageServiceClient)
+		uploadErr := update.Upload(ctx, packages, id.String(), pkg, f, func(stored int64) {
+			_ = stream.Send(&snapshotv1.Progress{Device: s.Host.Devices.NameOf(id), Bytes: stored, TotalBytes: size}) // if the caller is gone, ctx ends too
 		})
-		if failure == nil {
-			copies++
+		if uploadErr == nil {
+			accepted++
 		} else {
-			err = failure
+			err = uploadErr
 		}
 	}
-	if copies == 0 {
+	if accepted == 0 {
 		return nil, fault.New(fault.KindOf(err), "no controller took restic: %w", err)
 	}
-	return &snapshotv1.Program{Sha256: p.Sum, Size: size}, nil
+	return &snapshotv1.Program{Sha256: pkg.Sum, Size: size}, nil
 }

@@ -7,14 +7,16 @@ import (
 	"warren/mesh/identity"
 )
 
-// withSelector is a copy of a plan with its scope in words. No selector is signed, since each of
-// the plan's machines gets the document, and would learn the names of other customers' machines.
-func (n node) withSelector(p *snapshotv1.Plan) *snapshotv1.Plan {
-	p, scope := proto.CloneOf(p), p.GetScope()
-	p.Selector = nil
+// withSelector returns a copy of a plan with a selector that spells out its scope. The selector is not
+// part of the signed document, since each of the plan's machines gets that document, and would learn
+// the names of other customers' machines.
+func (s Service) withSelector(plan *snapshotv1.Plan) *snapshotv1.Plan {
+	plan = proto.CloneOf(plan)
+	scope := plan.GetScope()
+	plan.Selector = nil
 	add := func(prefix string, names ...string) {
 		for _, name := range names {
-			p.Selector = append(p.Selector, prefix+name)
+			plan.Selector = append(plan.Selector, prefix+name)
 		}
 	}
 	if scope.GetAll() {
@@ -26,7 +28,7 @@ func (n node) withSelector(p *snapshotv1.Plan) *snapshotv1.Plan {
 	for _, raw := range scope.GetNodes() {
 		var id identity.NodeID
 		copy(id[:], raw)
-		add("", n.Host.Devices.NameOf(id))
+		add("", s.Host.Devices.NameOf(id))
 	}
-	return p
+	return plan
 }

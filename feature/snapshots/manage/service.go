@@ -27,90 +27,104 @@ import (
 	"warren/node/fault"
 )
 
-// answerTime is how long a controller or a member has to say how backups stand.
-const answerTime = 5 * time.Second
+// answerTimeout is how long a member may take to send its report. A controller gets twice as long
+// for its list.
+const answerTimeout = 5 * time.Second
 
-// Service implements SnapshotService.
-type Service struct{ Member *member.Member }
+// Service implements SnapshotService. The local API calls it only once this machine has joined a mesh.
+type Service struct{ *member.Member }
 
-// node is the member, once it has joined.
-type node struct{ *member.Member }
-
-// List implements SnapshotService.
+// List implements SnapshotService. It returns the rows that the caller may see and the request selects.
 func (s Service) List(ctx context.Context, req *snapshotv1.ListRequest) (*snapshotv1.ListResponse, error) {
-	n := node{s.Member}
-	return n.list(ctx, req)
-}
-
-func (n node) list(ctx context.Context, req *snapshotv1.ListRequest) (*snapshotv1.ListResponse, error) {
-	out, err := n.all(ctx)
+	list, err := s.allRows(ctx)
 	if err != nil {
 		return nil, err
 	}
-	wanted := func(*snapshotv1.Row) bool { return true }
-	if words := req.GetSelector(); len(words) > 0 {
-		devices, err := n.Host.Devices.Select(ctx, words)
-		// A machine that was revoked is found by its name only among its backups.
-		gone := func(r *snapshotv1.Row) bool {
-			id, _ := identity.ParseNodeID(r.GetNode()) // no member has the zero ID
-			return req.GetRetired() && err != nil && len(words) == 1 && (n.Host.Devices.NameOf(id) == words[0] || r.GetNode() == words[0])
-		}
-		if err != nil && !slices.ContainsFunc(out.GetRows(), gone) {
+	if len(req.GetSelector()) > 0 {
+		if list.Rows, err = s.selectRows(ctx, list.GetRows(), req); err != nil {
 			return nil, err
 		}
-		selected := map[string]bool{}
-		for _, d := range devices {
-			selected[d.ID.String()] = true
-		}
-		wanted = func(r *snapshotv1.Row) bool { return selected[r.GetNode()] || gone(r) }
 	}
-	out.Rows = slices.DeleteFunc(out.GetRows(), func(r *snapshotv1.Row) bool {
-		return !wanted(r) || r.GetRetired() && !req.GetRetired() || req.GetPlan() != "" && r.GetPlan() != req.GetPlan()
+	list.Rows = slices.DeleteFunc(list.GetRows(), func(row *snapshotv1.Row) bool {
+		hiddenAsRetired := row.GetRetired() && !req.GetRetired()
+		ofOtherPlan := req.GetPlan() != "" && row.GetPlan() != req.GetPlan()
+		return hiddenAsRetired || ofOtherPlan
 	})
-	return out, nil
+	return list, nil
 }
 
-// all is everything that the caller may see.
-func (n node) all(ctx context.Context) (*snapshotv1.ListResponse, error) {
-	asked, err := controller.ClientFor(ctx, n.Host.Caller, n.Host.Controllers, snapshotv1connect.NewStatusServiceClient)
+// selectRows returns the rows of the machines that the request's selector selects.
+func (s Service) selectRows(ctx context.Context, rows []*snapshotv1.Row, req *snapshotv1.ListRequest) ([]*snapshotv1.Row, error) {
+	selector := req.GetSelector()
+	machines, selectErr := s.Host.Devices.Select(ctx, selector)
+	selected := map[string]bool{}
+	for _, machine := range machines {
+		selected[machine.ID.String()] = true
+	}
+	if selectErr != nil {
+		// No selector finds a revoked machine, but its retired rows can be asked for by its name or ID.
+		if !req.GetRetired() || len(selector) != 1 {
+			return nil, selectErr
+		}
+		found := false
+		for _, row := range rows {
+			id, _ := identity.ParseNodeID(row.GetNode()) // no member has the zero ID
+			if s.Host.Devices.NameOf(id) == selector[0] || row.GetNode() == selector[0] {
+				selected[row.GetNode()] = true
+				found = true
+			}
+		}
+		if !found {
+			return nil, selectErr
+		}
+	}
+	return slices.DeleteFunc(rows, func(row *snapshotv1.Row) bool { return !selected[row.GetNode()] }), nil
+}
+
+// allRows returns everything that the caller may see, from a controller. If no controller is
+// available, an admin's machine derives the list from the members' own reports.
+func (s Service) allRows(ctx context.Context) (*snapshotv1.ListResponse, error) {
+	statusClient, err := controller.ClientFor(ctx, s.Host.Caller, s.Host.Controllers, snapshotv1connect.NewStatusServiceClient)
 	if err != nil {
 		return nil, err
 	}
-	_, notAdmin := n.Host.Caller.WhoAdmin(ctx)
-	alone := notAdmin == nil && len(n.Set().Stores) > 0
-	if !alone || n.Host.Controllers.Reachable() {
-		limited, cancel := context.WithTimeout(ctx, 2*answerTime)
+	_, adminErr := s.Host.Caller.WhoAdmin(ctx)
+	hasFallback := adminErr == nil && len(s.Documents().Stores) > 0
+	if !hasFallback || s.Host.Controllers.Reachable() {
+		callCtx, cancel := context.WithTimeout(ctx, 2*answerTimeout)
 		defer cancel()
-		out, err := asked.List(limited, &snapshotv1.ListRequest{})
-		if err == nil || !alone || fault.KindOf(err) != fault.Unavailable {
-			return out, err
+		list, err := statusClient.List(callCtx, &snapshotv1.ListRequest{})
+		if err == nil || !hasFallback || fault.KindOf(err) != fault.Unavailable {
+			return list, err
 		}
 	}
-	out := status.List(n.Set(), n.Trust(), n.gather(ctx), nil, time.Now())
-	out.WithoutController = true
-	return out, nil
+	list := status.List(s.Documents(), s.Trust(), s.gatherReports(ctx), nil, time.Now())
+	list.WithoutController = true
+	return list, nil
 }
 
-// gather asks the stores, and the machines with a plan that are online, for their reports.
-func (n node) gather(ctx context.Context) status.Reports {
-	set := n.Set()
-	sight := n.Host.Peers.Sight()
+// gatherReports asks the stores, and the online machines that have a plan, for their reports.
+func (s Service) gatherReports(ctx context.Context) status.Reports {
+	set := s.Documents()
+	sight := s.Host.Peers.Sight()
 	reports := status.Reports{}
 	var asking errgroup.Group
 	var mu sync.Mutex
 	asking.SetLimit(32)
-	for d := range n.Trust().Devices() {
-		isStore := slices.ContainsFunc(set.Stores, func(st signed.Store) bool { return st.Member == d.ID })
-		if !isStore && (!sight.Online(d) || !slices.ContainsFunc(set.Plans, func(p signed.Plan) bool { return p.Selects(d) })) {
+	for machine := range s.Trust().Devices() {
+		isStore := slices.ContainsFunc(set.Stores, func(store signed.Store) bool { return store.Member == machine.ID })
+		hasPlan := slices.ContainsFunc(set.Plans, func(plan signed.Plan) bool { return plan.Selects(machine) })
+		worthAsking := isStore || (hasPlan && sight.Online(machine))
+		if !worthAsking {
 			continue
 		}
 		asking.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, answerTime)
+			ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 			defer cancel()
-			if r, err := n.Agent(d.ID).Status(ctx, &snapshotv1.Nothing{}); err == nil { // else the rows say that it has not reported
+			if report, err := s.AgentClient(machine.ID).Status(ctx, &snapshotv1.Nothing{}); err == nil { // the rows show a missing report
 				mu.Lock()
 				defer mu.Unlock()
-				reports[d.ID] = r
+				reports[machine.ID] = report
 			}
 			return nil
 		})
@@ -119,52 +133,54 @@ func (n node) gather(ctx context.Context) status.Reports {
 	return reports
 }
 
-// sign makes the permit for work on the backups of a row.
-func (n node) sign(key ed25519.PrivateKey, r *snapshotv1.Row, p *snapshotv1.Permit) (*warrenv1.Statement, error) {
-	if !strings.HasPrefix(r.GetRepository(), r.GetNode()) {
-		return nil, fault.New(fault.Conflict, "a controller has named another machine's backups for %s", r.GetDevice()).Try("warren controllers")
+// signPermit adds a row's machine, plan, store and repository to a permit, and signs it. The row comes
+// from a controller, so its repository is checked against its machine.
+func (s Service) signPermit(key ed25519.PrivateKey, row *snapshotv1.Row, permit *snapshotv1.Permit) (*warrenv1.Statement, error) {
+	if !strings.HasPrefix(row.GetRepository(), row.GetNode()) {
+		return nil, fault.New(fault.Conflict, "a controller has named another machine's backups for %s", row.GetDevice()).Try("warren controllers")
 	}
-	p.Node = r.GetNode()
-	p.Plan = r.GetPlan()
-	p.Store = r.GetStore()
-	p.StoreNode = r.GetStoreNode()
-	p.Repository = r.GetRepository()
-	return signed.SignPermit(p, n.Host.Machine.Mesh, key, time.Now())
+	permit.Node = row.GetNode()
+	permit.Plan = row.GetPlan()
+	permit.Store = row.GetStore()
+	permit.StoreNode = row.GetStoreNode()
+	permit.Repository = row.GetRepository()
+	return signed.SignPermit(permit, s.Host.Machine.Mesh, key, time.Now())
 }
 
-// reach gives the machine with a NodeID, if it answers this one.
-func (n node) reach(ctx context.Context, text string) (d trust.Device, err error) {
-	id, _ := identity.ParseNodeID(text) // no member has the zero ID
-	d, known := n.Trust().Device(id)
+// reach returns the record of the machine with a NodeID, and fails if that machine does not answer.
+func (s Service) reach(ctx context.Context, nodeID string) (d trust.Device, err error) {
+	id, _ := identity.ParseNodeID(nodeID) // no member has the zero ID
+	d, known := s.Trust().Device(id)
 	if !known {
-		return d, fault.New(fault.NotFound, "this machine does not know node %.8s yet", text).Try("again in a moment")
+		return d, fault.New(fault.NotFound, "this machine does not know node %.8s yet", nodeID).Try("again in a moment")
 	}
-	if id != n.Host.Machine.ID {
-		_, err = n.Host.Peers.ReachOnline(ctx, d)
+	if id != s.Host.Machine.ID {
+		_, err = s.Host.Peers.ReachOnline(ctx, d)
 	}
 	return d, err
 }
 
-// way leads to the member of a store: directly, or through a controller where the policy does not
-// let this machine meet it.
-func (n node) way(ctx context.Context, storeNode string) (_ rpc.HTTPClient, base string, _ error) {
-	met := slices.ContainsFunc(n.Host.Machine.Plan().Mesh.Peers, func(p mesh.Peer) bool { return p.ID.String() == storeNode })
-	if !met && storeNode != n.Host.Machine.ID.String() {
-		return n.Host.Controllers, controller.URL + member.RelayPath + storeNode, nil
+// routeToStore returns the client and the base URL for requests to a store's machine. The route is
+// direct, or goes through a controller if the policy gives this machine no tunnel to the store's.
+func (s Service) routeToStore(ctx context.Context, storeNode string) (_ rpc.HTTPClient, baseURL string, _ error) {
+	isPeer := slices.ContainsFunc(s.Host.Machine.Plan().Mesh.Peers, func(p mesh.Peer) bool { return p.ID.String() == storeNode })
+	if !isPeer && storeNode != s.Host.Machine.ID.String() {
+		return s.Host.Controllers, controller.URL + member.RelayPath + storeNode, nil
 	}
-	d, err := n.reach(ctx, storeNode)
-	return &http.Client{Transport: controller.RoundTripper(n.Do)}, member.URL(d.ID), err
+	storeMachine, err := s.reach(ctx, storeNode)
+	return &http.Client{Transport: controller.RoundTripper(s.Do)}, member.URL(storeMachine.ID), err
 }
 
-func (n node) store(ctx context.Context, storeNode string) (snapshotv1connect.StoreServiceClient, error) {
-	way, base, err := n.way(ctx, storeNode)
-	return snapshotv1connect.NewStoreServiceClient(rpc.Client(way, base, client.Options()...)), err
+func (s Service) storeClient(ctx context.Context, storeNode string) (snapshotv1connect.StoreServiceClient, error) {
+	httpClient, baseURL, err := s.routeToStore(ctx, storeNode)
+	return snapshotv1connect.NewStoreServiceClient(rpc.Client(httpClient, baseURL, client.Options()...)), err
 }
 
-// older says plainly that a member has answered as those do that know no backups.
-func older(err error, name string) error {
+// explainOldVersion replaces the error of a member whose version of warren has no backups by one that
+// says so. It returns any other error as it is.
+func explainOldVersion(err error, machineName string) error {
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		return fault.New(fault.Conflict, "%s runs a version of warren without backups", name).Try("warren update %s", name)
+		return fault.New(fault.Conflict, "%s runs a version of warren without backups", machineName).Try("warren update %s", machineName)
 	}
 	return err
 }

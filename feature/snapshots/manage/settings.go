@@ -14,243 +14,264 @@ import (
 	"warren/api/warren/snapshot/v1/snapshotv1connect"
 	"warren/consensus/document"
 	"warren/consensus/trust"
+	"warren/feature/snapshots/backend"
 	"warren/feature/snapshots/member"
-	"warren/feature/snapshots/shelf"
 	"warren/feature/snapshots/signed"
 	"warren/fleet/search"
 	"warren/mesh/identity"
 	"warren/node/fault"
 )
 
-// Settings implements SnapshotService.
+// Settings implements SnapshotService. It lists the stores and plans for an admin.
 func (s Service) Settings(ctx context.Context, _ *snapshotv1.SettingsRequest) (*snapshotv1.SettingsResponse, error) {
-	n := node{s.Member}
-	if _, err := n.Host.Caller.WhoAdmin(ctx); err != nil {
+	if _, err := s.Host.Caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
-	n.Publish(ctx)
-	out := &snapshotv1.SettingsResponse{Devices: map[string]string{}}
-	for _, st := range n.Set().Stores {
-		out.Stores = append(out.Stores, st.Store)
-		out.Devices[st.GetNode()] = n.Host.Devices.NameOf(st.Member)
+	s.SyncNow(ctx)
+	settings := &snapshotv1.SettingsResponse{Devices: map[string]string{}}
+	for _, store := range s.Documents().Stores {
+		settings.Stores = append(settings.Stores, store.Store)
+		settings.Devices[store.GetNode()] = s.Host.Devices.NameOf(store.Member)
 	}
-	for _, p := range n.Set().Plans {
-		out.Plans = append(out.Plans, n.withSelector(p.Plan))
+	for _, plan := range s.Documents().Plans {
+		settings.Plans = append(settings.Plans, s.withSelector(plan.Plan))
 	}
-	return out, nil
+	return settings, nil
 }
 
-// admin is the node for an admin who is about to sign, with the controllers' newest documents.
-func (s Service) admin(ctx context.Context) (node, error) {
-	n := node{s.Member}
-	_, err := n.Host.Documents.NewWriter(ctx, document.Draft{Kind: document.BackupProgram})
-	if err == nil {
-		n.Publish(ctx)
+// prepareToSign checks that the caller may sign backup documents, and fetches the controllers' newest ones.
+func (s Service) prepareToSign(ctx context.Context) error {
+	if _, err := s.Host.Documents.NewWriter(ctx, document.Draft{Kind: document.BackupProgram}); err != nil {
+		return err
 	}
-	return n, err
+	s.SyncNow(ctx)
+	return nil
 }
 
-// write signs a document, and fetches what follows from it for this machine.
-func (n node) write(ctx context.Context, kind, name string, body proto.Message) error {
+// signDocument signs and publishes a document, and then syncs, so that this machine holds it at once.
+func (s Service) signDocument(ctx context.Context, kind, name string, body proto.Message) error {
 	raw, err := proto.Marshal(body)
 	if err == nil {
-		_, err = n.Host.Documents.Put(ctx, kind, name, raw)
+		_, err = s.Host.Documents.Put(ctx, kind, name, raw)
 	}
-	n.Publish(ctx)
+	s.SyncNow(ctx)
 	return err
 }
 
-// checkName refuses the name of something new that is taken or impossible.
-func checkName(what, name string, taken, replace bool) error {
+// checkName refuses the name of a store or plan if it is invalid, or taken and not to be replaced.
+func checkName(noun, name string, taken, replace bool) error {
 	switch {
 	case !identity.ValidName(name):
-		return fault.New(fault.Invalid, "a %s cannot be named %.70q", what, name).Try("up to %d of a-z, 0-9 and '-'", identity.MaxName)
+		return fault.New(fault.Invalid, "a %s cannot be named %.70q", noun, name).Try("up to %d of a-z, 0-9 and '-'", identity.MaxName)
 	case taken && !replace:
-		return fault.New(fault.Conflict, "there is a %s %q already", what, name).Try("warren snapshots %ss set %s", what, name)
+		return fault.New(fault.Conflict, "there is a %s %q already", noun, name).Try("warren snapshots %ss set %s", noun, name)
 	}
 	return nil
 }
 
-// SaveStore implements SnapshotService.
+// SaveStore implements SnapshotService. It has the store's machine set the folder or bucket up, and
+// signs the store only if that succeeds.
 func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest) (*snapshotv1.Store, error) {
-	n, err := s.admin(ctx)
+	err := s.prepareToSign(ctx)
 	if err != nil {
 		return nil, err
 	}
-	st := &snapshotv1.Store{}
-	proto.Merge(st, req.GetStore())
-	old, taken := n.Set().Store(st.GetName())
-	if err := checkName("store", st.GetName(), taken, req.GetReplace()); err != nil {
+	draft := &snapshotv1.Store{}
+	proto.Merge(draft, req.GetStore())
+	old, taken := s.Documents().Store(draft.GetName())
+	if err := checkName("store", draft.GetName(), taken, req.GetReplace()); err != nil {
 		return nil, err
 	}
-	holder, err := n.Host.Devices.Live(st.GetNode())
+	storeMachine, err := s.Host.Devices.Live(draft.GetNode())
 	if err != nil {
 		return nil, err
 	}
-	st.Node = holder.ID.String()
-	if !signed.Managed(holder) {
-		return nil, fault.New(fault.Denied, "%s is not a managed machine, so it cannot be a store", holder.Name).Try("a managed Linux machine")
+	draft.Node = storeMachine.ID.String()
+	if !signed.Managed(storeMachine) {
+		return nil, fault.New(fault.Denied, "%s is not a managed machine, so it cannot be a store", storeMachine.Name).Try("a managed Linux machine")
 	}
-	if err := n.placeStore(st, old.Store, holder); err != nil {
+	if err := s.checkLocation(draft, old.Store, storeMachine); err != nil {
 		return nil, err
 	}
-	_, key, err := n.Host.Caller.Admin(ctx)
+	_, key, err := s.Host.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
 	}
-	permit, err := n.sign(key, &snapshotv1.Row{StoreNode: st.GetNode()}, &snapshotv1.Permit{Work: snapshotv1.Work_WORK_PREPARE, Draft: st})
+	permit, err := s.signPermit(key, &snapshotv1.Row{StoreNode: draft.GetNode()}, &snapshotv1.Permit{Work: snapshotv1.Work_WORK_PREPARE, Draft: draft})
 	if err != nil {
 		return nil, err
 	}
-	store, err := n.store(ctx, st.GetNode())
+	storeClient, err := s.storeClient(ctx, draft.GetNode())
 	if err == nil {
-		_, err = store.Prepare(ctx, permit)
+		_, err = storeClient.Prepare(ctx, permit)
 	}
 	if err != nil {
-		return nil, older(err, holder.Name)
+		return nil, explainOldVersion(err, storeMachine.Name)
 	}
-	return st, n.write(ctx, document.BackupStore, st.GetName(), st)
+	return draft, s.signDocument(ctx, document.BackupStore, draft.GetName(), draft)
 }
 
-// placeStore checks the folder or the bucket, and seals the bucket's credentials.
-func (n node) placeStore(st, old *snapshotv1.Store, holder trust.Device) (err error) {
-	st.Bucket = strings.TrimSuffix(st.GetBucket(), "/")
+// checkLocation checks and normalises a new store's folder or bucket, and seals a bucket's credentials
+// to the store's machine. old is the store that draft replaces, or nil.
+func (s Service) checkLocation(draft, old *snapshotv1.Store, storeMachine trust.Device) (err error) {
+	draft.Bucket = strings.TrimSuffix(draft.GetBucket(), "/")
 	switch {
-	case (st.GetDir() == "") == (st.GetBucket() == ""):
+	case (draft.GetDir() == "") == (draft.GetBucket() == ""):
 		return fault.New(fault.Invalid, "a store is either a folder or a bucket").Try("one of --dir and --bucket")
-	case st.GetQuota() < 0:
+	case draft.GetQuota() < 0:
 		return fault.New(fault.Invalid, "a quota cannot be negative")
-	case st.GetDir() != "":
-		st.Dir = path.Clean(st.GetDir())
-		st.Credentials = nil
-		st.Region = ""
-		if !path.IsAbs(st.GetDir()) || st.GetDir() == "/" || !signed.Absolute(st.GetDir()) {
-			return fault.New(fault.Invalid, "%.200q is not the absolute path of a folder on Linux", st.GetDir()).Try("--dir /srv/backups")
+	case draft.GetDir() != "":
+		draft.Dir = path.Clean(draft.GetDir())
+		draft.Credentials = nil
+		draft.Region = ""
+		if !path.IsAbs(draft.GetDir()) || draft.GetDir() == "/" || !signed.IsAbsolute(draft.GetDir()) {
+			return fault.New(fault.Invalid, "%.200q is not the absolute path of a folder on Linux", draft.GetDir()).Try("--dir /srv/backups")
 		}
-	case len(st.GetCredentials()) > 0:
-		if _, err := shelf.ParseBucket(st.GetBucket()); err != nil {
+	case len(draft.GetCredentials()) > 0:
+		if _, err := backend.ParseBucket(draft.GetBucket()); err != nil {
 			return fault.New(fault.Invalid, "%w", err)
 		}
-		st.Credentials, err = identity.Seal(holder.Key, signed.CredentialsPurpose(st), st.GetCredentials())
-	case old.GetBucket() == st.GetBucket() && old.GetNode() == st.GetNode():
-		st.Credentials = old.GetCredentials()
+		draft.Credentials, err = identity.Seal(storeMachine.Key, signed.CredentialsPurpose(draft), draft.GetCredentials())
+	case old.GetBucket() == draft.GetBucket() && old.GetNode() == draft.GetNode():
+		draft.Credentials = old.GetCredentials()
 	default:
 		return fault.New(fault.Invalid, "a bucket needs an access key").Try("--secret-file FILE")
 	}
-	for _, other := range n.Set().Stores {
-		a, b := other.Location()+"/", st.GetDir()+st.GetBucket()+"/"
-		if other.GetName() != st.GetName() && (other.GetNode() == st.GetNode() || st.GetBucket() != "") && (strings.HasPrefix(a, b) || strings.HasPrefix(b, a)) {
+	for _, other := range s.Documents().Stores {
+		if other.GetName() != draft.GetName() && overlaps(draft, other) {
 			return fault.New(fault.Conflict, "store %q uses %s already", other.GetName(), other.Location()).Try("a place of its own")
 		}
 	}
 	return err
 }
 
-// SavePlan implements SnapshotService. Its last progress says in Files how many machines the plan selects.
+// overlaps reports whether the location of one store is, or contains, the location of the other.
+// Folders overlap only on the same machine.
+func overlaps(draft *snapshotv1.Store, other signed.Store) bool {
+	if draft.GetBucket() == "" && draft.GetNode() != other.GetNode() {
+		return false
+	}
+	draftLocation := draft.GetDir() + draft.GetBucket() + "/"
+	otherLocation := other.Location() + "/"
+	return strings.HasPrefix(draftLocation, otherLocation) || strings.HasPrefix(otherLocation, draftLocation)
+}
+
+// SavePlan implements SnapshotService. It checks the plan, uploads restic, and signs the plan. The field
+// Files of its last progress is the number of machines that the plan selects.
 func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, stream snapshotv1connect.SnapshotServiceSavePlanServerStream) error {
-	n, err := s.admin(ctx)
+	err := s.prepareToSign(ctx)
 	if err != nil {
 		return err
 	}
-	p := &snapshotv1.Plan{}
-	proto.Merge(p, req.GetPlan())
-	_, taken := n.Set().Plan(p.GetName())
-	if err := checkName("plan", p.GetName(), taken, req.GetReplace()); err != nil {
+	plan := &snapshotv1.Plan{}
+	proto.Merge(plan, req.GetPlan())
+	_, taken := s.Documents().Plan(plan.GetName())
+	if err := checkName("plan", plan.GetName(), taken, req.GetReplace()); err != nil {
 		return err
 	}
-	if err := signed.Complete(p, time.Now()); err != nil {
+	if err := signed.CompletePlan(plan, time.Now()); err != nil {
 		return err
 	}
-	st, ok := n.Set().Store(p.GetStore())
+	store, ok := s.Documents().Store(plan.GetStore())
 	if !ok {
-		return fault.New(fault.NotFound, "there is no store %.70q", p.GetStore()).Try("warren snapshots stores")
+		return fault.New(fault.NotFound, "there is no store %.70q", plan.GetStore()).Try("warren snapshots stores")
 	}
-	if p.GetScope() == nil {
-		if p.Scope, err = n.scope(ctx, p.GetSelector()); err != nil {
+	if plan.GetScope() == nil {
+		if plan.Scope, err = s.resolveScope(ctx, plan.GetSelector()); err != nil {
 			return err
 		}
 	}
-	last := &snapshotv1.Progress{Plan: p.GetName(), State: member.OK}
-	holder, _ := n.Trust().Device(st.Member)
-	for d := range n.Trust().Devices() {
-		if !(signed.Plan{Plan: p}).Selects(d) {
+	outcome := &snapshotv1.Progress{Plan: plan.GetName(), State: member.OK}
+	storeMachine, _ := s.Trust().Device(store.Member)
+	for machine := range s.Trust().Devices() {
+		if !(signed.Plan{Plan: plan}).Selects(machine) {
 			continue
 		}
-		last.Files++
-		if !signed.MayHold(holder, d.Customer) {
-			return fault.New(fault.Denied, "store %q is on a machine of customer %s, and %s is not theirs", st.GetName(), holder.Customer, d.Name).
+		outcome.Files++
+		if !signed.MayHold(storeMachine, machine.Customer) {
+			return fault.New(fault.Denied, "store %q is on a machine of customer %s, and %s is not theirs", store.GetName(), storeMachine.Customer, machine.Name).
 				Try("a store on a machine of the same customer, or of none")
 		}
 	}
-	if err := n.provideRestic(ctx, stream); err != nil {
+	if err := s.provideRestic(ctx, stream); err != nil {
 		return err
 	}
-	p.Selector = nil // see withSelector
-	if err := n.write(ctx, document.BackupPlan, p.GetName(), p); err != nil {
+	plan.Selector = nil // see withSelector
+	if err := s.signDocument(ctx, document.BackupPlan, plan.GetName(), plan); err != nil {
 		return err
 	}
-	return stream.Send(last)
+	return stream.Send(outcome)
 }
 
-// scope is what a selector stands for. Tags, sites and customers also take in machines that come
-// later. A search stands for the machines that it finds now, since a machine cannot check one.
-func (n node) scope(ctx context.Context, selector []string) (*jobv1.Scope, error) {
-	s := &jobv1.Scope{}
-	if len(selector) == 0 || slices.ContainsFunc(selector, func(w string) bool { return strings.TrimSpace(w) == "" || strings.HasSuffix(w, ":") }) {
+// resolveScope turns a selector into the scope of a plan. Tags, sites and customers also take in
+// machines that join later. A search stands for the machines that it finds now, since a machine cannot
+// evaluate a search.
+func (s Service) resolveScope(ctx context.Context, selector []string) (*jobv1.Scope, error) {
+	scope := &jobv1.Scope{}
+	isBlank := func(word string) bool { return strings.TrimSpace(word) == "" || strings.HasSuffix(word, ":") }
+	if len(selector) == 0 || slices.ContainsFunc(selector, isBlank) {
 		return nil, fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, or true for all machines")
 	}
 	for _, word := range selector {
 		if search.Group(word) != nil {
 			kind, name, _ := strings.Cut(word, ":")
-			list := map[string]*[]string{"tag": &s.Tags, "site": &s.Sites, "customer": &s.Customers}[kind]
-			*list = append(*list, name)
+			switch kind {
+			case "tag":
+				scope.Tags = append(scope.Tags, name)
+			case "site":
+				scope.Sites = append(scope.Sites, name)
+			case "customer":
+				scope.Customers = append(scope.Customers, name)
+			}
 			continue
 		}
 		if word == "true" {
-			s.All = true
+			scope.All = true
 			continue
 		}
-		found, err := n.Host.Devices.Select(ctx, []string{word})
+		found, err := s.Host.Devices.Select(ctx, []string{word})
 		if err != nil {
 			return nil, err
 		}
-		if found = slices.DeleteFunc(found, func(d trust.Device) bool { return !signed.Managed(d) }); len(found) == 0 {
+		found = slices.DeleteFunc(found, func(machine trust.Device) bool { return !signed.Managed(machine) })
+		if len(found) == 0 {
 			return nil, fault.New(fault.Denied, "%.200q selects no managed machine, and private machines are not backed up", word).Try("warren devices")
 		}
-		for _, d := range found {
-			s.Nodes = append(s.Nodes, d.ID[:])
+		for _, machine := range found {
+			scope.Nodes = append(scope.Nodes, machine.ID[:])
 		}
 	}
-	return s, nil
+	return scope, nil
 }
 
-// Remove implements SnapshotService.
+// Remove implements SnapshotService. It removes the document of a plan, or of a store that no plan
+// uses. The backups stay.
 func (s Service) Remove(ctx context.Context, req *snapshotv1.RemoveRequest) (*snapshotv1.RemoveResponse, error) {
-	n, err := s.admin(ctx)
+	err := s.prepareToSign(ctx)
 	if err != nil {
 		return nil, err
 	}
 	kind := document.BackupPlan
 	name := req.GetPlan()
-	what := "plan"
-	_, exists := n.Set().Plan(name)
+	noun := "plan"
+	_, exists := s.Documents().Plan(name)
 	if req.GetStore() != "" {
 		kind = document.BackupStore
 		name = req.GetStore()
-		what = "store"
-		_, exists = n.Set().Store(name)
+		noun = "store"
+		_, exists = s.Documents().Store(name)
 	}
 	if !exists {
-		return nil, fault.New(fault.NotFound, "there is no %s %.70q", what, name).Try("warren snapshots %ss", what)
+		return nil, fault.New(fault.NotFound, "there is no %s %.70q", noun, name).Try("warren snapshots %ss", noun)
 	}
-	for _, p := range n.Set().Plans {
-		if p.GetStore() == req.GetStore() {
-			return nil, fault.New(fault.Conflict, "plan %q uses store %q", p.GetName(), name).Try("warren snapshots plans remove %s", p.GetName())
+	for _, plan := range s.Documents().Plans {
+		if plan.GetStore() == req.GetStore() {
+			return nil, fault.New(fault.Conflict, "plan %q uses store %q", plan.GetName(), name).Try("warren snapshots plans remove %s", plan.GetName())
 		}
 	}
 	if !req.GetDryRun() {
-		_, err = n.Host.Documents.Delete(ctx, kind, name)
-		n.Publish(ctx)
+		_, err = s.Host.Documents.Delete(ctx, kind, name)
+		s.SyncNow(ctx)
 	}
 	return &snapshotv1.RemoveResponse{}, err
 }

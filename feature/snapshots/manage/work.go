@@ -25,19 +25,21 @@ type progressStream interface {
 	Send(*snapshotv1.Progress) error
 }
 
-// eachRow does work on the selected rows, several at a time. A row's failure is its last progress.
-func (s Service) eachRow(ctx context.Context, req *snapshotv1.ListRequest, stream progressStream, parallel int,
-	work func(n node, key ed25519.PrivateKey, r *snapshotv1.Row, send func(*snapshotv1.Progress)) error,
-) error {
-	n := node{s.Member}
-	_, key, err := n.Host.Caller.Person(ctx)
+// rowWork backs up or verifies one row. key is the caller's signing key. It sends its outcome as a
+// progress with a state, or returns an error.
+type rowWork func(key ed25519.PrivateKey, row *snapshotv1.Row, send func(*snapshotv1.Progress)) error
+
+// forEachRow calls work for the selected rows, for at most parallel rows at a time. The failure of one
+// row is sent as that row's last progress, and does not stop the others.
+func (s Service) forEachRow(ctx context.Context, req *snapshotv1.ListRequest, stream progressStream, parallel int, work rowWork) error {
+	_, key, err := s.Host.Caller.Person(ctx)
 	if err != nil {
 		return err
 	}
 	if len(req.GetSelector()) == 0 {
 		return fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, or true for all machines")
 	}
-	list, err := n.list(ctx, &snapshotv1.ListRequest{Selector: req.GetSelector(), Plan: req.GetPlan()})
+	list, err := s.List(ctx, &snapshotv1.ListRequest{Selector: req.GetSelector(), Plan: req.GetPlan()})
 	if err != nil {
 		return err
 	}
@@ -47,21 +49,24 @@ func (s Service) eachRow(ctx context.Context, req *snapshotv1.ListRequest, strea
 	var working errgroup.Group
 	var sending sync.Mutex
 	working.SetLimit(parallel)
-	for _, r := range list.GetRows() {
-		send := func(p *snapshotv1.Progress) {
-			p.Device, p.Plan = r.GetDevice(), r.GetPlan()
-			if p.GetState() != "" && p.GetState() != member.OK {
-				p.Code = max(p.GetCode(), uint32(fault.Internal))
+	for _, row := range list.GetRows() {
+		send := func(progress *snapshotv1.Progress) {
+			progress.Device = row.GetDevice()
+			progress.Plan = row.GetPlan()
+			if progress.GetState() != "" && progress.GetState() != member.OK { // such an outcome never exits with 0
+				progress.Code = max(progress.GetCode(), uint32(fault.Internal))
 			}
 			sending.Lock()
 			defer sending.Unlock()
-			_ = stream.Send(p) // ctx ends with the caller
+			_ = stream.Send(progress) // if the caller is gone, ctx ends too
 		}
 		working.Go(func() error {
-			send(&snapshotv1.Progress{})
-			err := error(fault.New(fault.Conflict, "%s", r.GetReason()))
-			if r.GetStore() != "" {
-				err = work(n, key, r, send)
+			send(&snapshotv1.Progress{}) // announces that work on the row has begun
+			var err error
+			if row.GetStore() == "" { // the store was removed, or belongs to another customer
+				err = fault.New(fault.Conflict, "%s", row.GetReason())
+			} else {
+				err = work(key, row, send)
 			}
 			if err != nil {
 				send(&snapshotv1.Progress{State: member.Failed, Reason: member.Reason(err), Code: uint32(fault.ExitCode(err))}) //nolint:gosec // from 1 to 6
@@ -72,11 +77,9 @@ func (s Service) eachRow(ctx context.Context, req *snapshotv1.ListRequest, strea
 	return working.Wait()
 }
 
-// forward passes a member's progress on, and fails if that ends without a state.
-func forward(from *rpc.Stream[snapshotv1.Progress], err error, name string, send func(*snapshotv1.Progress)) error {
-	if err != nil {
-		return older(err, name)
-	}
+// forwardProgress passes a member's progress on, up to the message that has a state, and closes the
+// stream. It fails if the stream ends before such a message.
+func forwardProgress(from *rpc.Stream[snapshotv1.Progress], machineName string, send func(*snapshotv1.Progress)) error {
 	defer from.Close()
 	for from.Receive() {
 		send(from.Msg())
@@ -84,39 +87,45 @@ func forward(from *rpc.Stream[snapshotv1.Progress], err error, name string, send
 			return nil
 		}
 	}
-	return cmp.Or(older(from.Err(), name), error(fault.New(fault.Unavailable, "%s has stopped without a result", name).Try("again")))
+	if err := from.Err(); err != nil {
+		return explainOldVersion(err, machineName)
+	}
+	return fault.New(fault.Unavailable, "%s has stopped without a result", machineName).Try("again")
 }
 
 // Take implements SnapshotService.
 func (s Service) Take(ctx context.Context, req *snapshotv1.ListRequest, stream snapshotv1connect.SnapshotServiceTakeServerStream) error {
-	return s.eachRow(ctx, req, stream, 32, func(n node, key ed25519.PrivateKey, r *snapshotv1.Row, send func(*snapshotv1.Progress)) error {
-		d, err := n.reach(ctx, r.GetNode())
+	return s.forEachRow(ctx, req, stream, 32, func(key ed25519.PrivateKey, row *snapshotv1.Row, send func(*snapshotv1.Progress)) error {
+		machine, err := s.reach(ctx, row.GetNode())
 		if err != nil {
 			return err
 		}
-		permit, err := n.sign(key, r, &snapshotv1.Permit{Work: snapshotv1.Work_WORK_TAKE})
+		permit, err := s.signPermit(key, row, &snapshotv1.Permit{Work: snapshotv1.Work_WORK_TAKE})
 		if err != nil {
 			return err
 		}
-		from, err := rpc.Open(n.Agent(d.ID).Take(ctx, permit))
-		return forward(from, err, d.Name, func(p *snapshotv1.Progress) {
-			// restic does not save again what the repository claims to have.
-			if p.GetState() == member.OK && r.GetDamaged() {
-				p.Reason = member.Reason(fault.New(fault.Conflict, "the repository was found damaged, so this backup may not restore").Try("warren snapshots verify %s", d.Name))
+		from, err := rpc.Open(s.AgentClient(machine.ID).Take(ctx, permit))
+		if err != nil {
+			return explainOldVersion(err, machine.Name)
+		}
+		return forwardProgress(from, machine.Name, func(progress *snapshotv1.Progress) {
+			// restic does not upload data that the repository's index lists, even if that data is damaged.
+			if progress.GetState() == member.OK && row.GetDamaged() {
+				progress.Reason = member.Reason(fault.New(fault.Conflict, "the repository was found damaged, so this backup may not restore").Try("warren snapshots verify %s", machine.Name))
 			}
-			send(p)
+			send(progress)
 		})
 	})
 }
 
 // Verify implements SnapshotService.
 func (s Service) Verify(ctx context.Context, req *snapshotv1.ListRequest, stream snapshotv1connect.SnapshotServiceVerifyServerStream) error {
-	return s.eachRow(ctx, req, stream, 4, func(n node, key ed25519.PrivateKey, r *snapshotv1.Row, send func(*snapshotv1.Progress)) error {
-		store, err := n.store(ctx, r.GetStoreNode())
+	return s.forEachRow(ctx, req, stream, 4, func(key ed25519.PrivateKey, row *snapshotv1.Row, send func(*snapshotv1.Progress)) error {
+		store, err := s.storeClient(ctx, row.GetStoreNode())
 		if err != nil {
 			return err
 		}
-		permit, err := n.sign(key, r, &snapshotv1.Permit{Work: snapshotv1.Work_WORK_VERIFY})
+		permit, err := s.signPermit(key, row, &snapshotv1.Permit{Work: snapshotv1.Work_WORK_VERIFY})
 		if err != nil {
 			return err
 		}
@@ -128,107 +137,117 @@ func (s Service) Verify(ctx context.Context, req *snapshotv1.ListRequest, stream
 	})
 }
 
-// wanted finds the row whose backups are meant, and gives the permit so far.
-func (n node) wanted(ctx context.Context, w *snapshotv1.Wanted) (*snapshotv1.Row, *snapshotv1.Permit, error) {
-	permit := &snapshotv1.Permit{At: w.GetAt()}
-	if len(w.GetPaths()) > signed.MaxPaths {
+// findRow finds the row whose backups a request means. It also returns the draft of a permit, with the
+// request's time and paths.
+func (s Service) findRow(ctx context.Context, wanted *snapshotv1.Wanted) (*snapshotv1.Row, *snapshotv1.Permit, error) {
+	permit := &snapshotv1.Permit{At: wanted.GetAt()}
+	if len(wanted.GetPaths()) > signed.MaxPaths {
 		return nil, nil, fault.New(fault.Invalid, "at most %d paths can be named", signed.MaxPaths).Try("their folder")
 	}
-	for _, path := range w.GetPaths() {
+	for _, path := range wanted.GetPaths() {
 		permit.Paths = append(permit.Paths, restic.SnapshotPath(path))
 	}
-	if slices.Contains(permit.GetPaths(), "/") {
+	if slices.Contains(permit.GetPaths(), "/") { // a permit without paths means everything
 		permit.Paths = nil
 	}
-	list, err := n.list(ctx, &snapshotv1.ListRequest{Selector: []string{w.GetDevice()}, Plan: w.GetPlan(), Retired: true})
+	list, err := s.List(ctx, &snapshotv1.ListRequest{Selector: []string{wanted.GetDevice()}, Plan: wanted.GetPlan(), Retired: true})
 	if err != nil {
 		return nil, nil, err
 	}
-	row, err := choose(list.GetRows(), w.GetDevice(), permit.GetPaths(), w.GetAt())
+	row, err := chooseRow(list.GetRows(), wanted.GetDevice(), permit.GetPaths(), wanted.GetAt())
 	return row, permit, err
 }
 
-// choose picks among a machine's rows: one that has a backup, covers the paths, goes back to the time,
-// is continued by a plan, and then the newest. It does not guess between plans that hold different things.
-func choose(rows []*snapshotv1.Row, device string, paths []string, at int64) (*snapshotv1.Row, error) {
-	prefer := func(good func(*snapshotv1.Row) bool) {
-		if slices.ContainsFunc(rows, good) {
-			rows = slices.DeleteFunc(rows, func(r *snapshotv1.Row) bool { return !good(r) })
+// chooseRow picks one of a machine's rows. In this order, it prefers a row that has a backup, covers
+// the paths, reaches back to the time at, is not retired, and has the newest backup. It fails rather
+// than guess between machines, or between plans that save different things. It changes the slice rows.
+func chooseRow(rows []*snapshotv1.Row, device string, paths []string, at int64) (*snapshotv1.Row, error) {
+	// keepIfAny narrows rows down to those that match, unless none does.
+	keepIfAny := func(matches func(*snapshotv1.Row) bool) {
+		if slices.ContainsFunc(rows, matches) {
+			rows = slices.DeleteFunc(rows, func(row *snapshotv1.Row) bool { return !matches(row) })
 		}
 	}
-	rows = slices.DeleteFunc(rows, func(r *snapshotv1.Row) bool { return r.GetStore() == "" })
+	rows = slices.DeleteFunc(rows, func(row *snapshotv1.Row) bool { return row.GetStore() == "" })
 	if len(rows) == 0 {
 		return nil, fault.New(fault.NotFound, "%.70s has no backup that you may see", device).Try("warren snapshots --all")
 	}
-	prefer(func(r *snapshotv1.Row) bool { return r.GetLastBackup() != 0 })
-	prefer(func(r *snapshotv1.Row) bool { return len(paths) > 0 && covers(r, paths) })
-	prefer(func(r *snapshotv1.Row) bool { return r.GetFirstBackup() <= at })
-	prefer(func(r *snapshotv1.Row) bool { return !r.GetRetired() })
+	keepIfAny(func(row *snapshotv1.Row) bool { return row.GetLastBackup() != 0 })
+	keepIfAny(func(row *snapshotv1.Row) bool { return len(paths) > 0 && covers(row, paths) })
+	keepIfAny(func(row *snapshotv1.Row) bool { return row.GetFirstBackup() <= at })
+	keepIfAny(func(row *snapshotv1.Row) bool { return !row.GetRetired() })
 	newest := slices.MaxFunc(rows, func(a, b *snapshotv1.Row) int { return cmp.Compare(a.GetLastBackup(), b.GetLastBackup()) })
-	for _, r := range rows {
+	for _, row := range rows {
+		otherContent := row.GetPlan() != newest.GetPlan() && !slices.Equal(row.GetPaths(), newest.GetPaths())
+		hasWantedPaths := len(paths) > 0 && covers(row, paths)
 		switch {
-		case r.GetNode() != newest.GetNode():
-			return nil, fault.New(fault.Invalid, "%.70q stands for several machines", device).Try("one of them, such as %s", r.GetNode())
-		case r.GetPlan() != newest.GetPlan() && !slices.Equal(r.GetPaths(), newest.GetPaths()) && (len(paths) == 0 || !covers(r, paths)):
-			return nil, fault.New(fault.Invalid, "%s has several plans", r.GetDevice()).Try("--plan %s, or --plan %s", newest.GetPlan(), r.GetPlan())
+		case row.GetNode() != newest.GetNode():
+			return nil, fault.New(fault.Invalid, "%.70q stands for several machines", device).Try("one of them, such as %s", row.GetNode())
+		case otherContent && !hasWantedPaths:
+			return nil, fault.New(fault.Invalid, "%s has several plans", row.GetDevice()).Try("--plan %s, or --plan %s", newest.GetPlan(), row.GetPlan())
 		}
 	}
 	return newest, nil
 }
 
-// covers tells whether each path is in one of the row's.
-func covers(r *snapshotv1.Row, paths []string) bool {
-	return !slices.ContainsFunc(paths, func(path string) bool {
-		return !slices.ContainsFunc(r.GetPaths(), func(saved string) bool {
-			return strings.HasPrefix(path+"/", strings.TrimSuffix(restic.SnapshotPath(saved), "/")+"/")
-		})
-	})
+// covers reports whether each of the paths is, or lies below, a path that the row's plan saves.
+func covers(row *snapshotv1.Row, paths []string) bool {
+	for _, path := range paths {
+		containsPath := func(saved string) bool {
+			folder := strings.TrimSuffix(restic.SnapshotPath(saved), "/")
+			return strings.HasPrefix(path+"/", folder+"/")
+		}
+		if !slices.ContainsFunc(row.GetPaths(), containsPath) {
+			return false
+		}
+	}
+	return true
 }
 
 // Browse implements SnapshotService.
 func (s Service) Browse(ctx context.Context, req *snapshotv1.Wanted) (*snapshotv1.Folder, error) {
-	n := node{s.Member}
-	_, key, err := n.Host.Caller.Person(ctx)
+	_, key, err := s.Host.Caller.Person(ctx)
 	if err != nil {
 		return nil, err
 	}
-	row, draft, err := n.wanted(ctx, req)
+	row, draft, err := s.findRow(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 	draft.Work = snapshotv1.Work_WORK_BROWSE
-	permit, err := n.sign(key, row, draft)
+	permit, err := s.signPermit(key, row, draft)
 	if err != nil {
 		return nil, err
 	}
-	store, err := n.store(ctx, row.GetStoreNode())
+	store, err := s.storeClient(ctx, row.GetStoreNode())
 	if err != nil {
 		return nil, err
 	}
 	return store.Browse(ctx, permit)
 }
 
-// Restore implements SnapshotService.
+// Restore implements SnapshotService. It signs one permit, and sends it first to the store, which
+// admits the target, and then to the target, which fetches the files.
 func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, stream snapshotv1connect.SnapshotServiceRestoreServerStream) error {
-	n := node{s.Member}
-	_, key, err := n.Host.Caller.Person(ctx)
+	_, key, err := s.Host.Caller.Person(ctx)
 	if err != nil {
 		return err
 	}
-	if !signed.Absolute(req.GetDir()) {
+	if !signed.IsAbsolute(req.GetDir()) {
 		return fault.New(fault.Invalid, "%.200q is not an absolute path", req.GetDir()).Try("--to DEVICE:/srv/restored")
 	}
-	target, err := n.Host.Devices.Live(req.GetTarget())
+	target, err := s.Host.Devices.Live(req.GetTarget())
 	if err == nil {
 		err = directory.CheckPrivate(target, "files")
 	}
 	if err != nil {
 		return err
 	}
-	row, draft, err := n.wanted(ctx, req.GetWanted())
+	row, draft, err := s.findRow(ctx, req.GetWanted())
 	if err != nil {
 		return err
 	}
+	// The target stages the files near the first wanted path, or else near the plan's first path.
 	draft.Near = slices.Concat(draft.GetPaths(), row.GetPaths(), []string{"/"})[0]
 	draft.Work = snapshotv1.Work_WORK_RESTORE
 	draft.Dir = req.GetDir()
@@ -236,13 +255,13 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 	if !req.GetDryRun() {
 		draft.Target = target.ID.String()
 	}
-	permit, err := n.sign(key, row, draft)
+	permit, err := s.signPermit(key, row, draft)
 	if err != nil {
 		return err
 	}
-	store, err := n.store(ctx, row.GetStoreNode())
+	store, err := s.storeClient(ctx, row.GetStoreNode())
 	if err == nil {
-		_, err = n.reach(ctx, target.ID.String())
+		_, err = s.reach(ctx, target.ID.String())
 	}
 	if err != nil {
 		return err
@@ -251,22 +270,25 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 	if err != nil {
 		return err
 	}
-	send := func(p *snapshotv1.Progress) {
-		p.Device = row.GetDevice()
-		p.Plan = row.GetPlan()
-		p.Time = backup.GetTime()
-		if p.GetState() != "" && backup.GetPartial() {
-			if p.GetReason() != "" {
-				p.Reason += "; "
+	send := func(progress *snapshotv1.Progress) {
+		progress.Device = row.GetDevice()
+		progress.Plan = row.GetPlan()
+		progress.Time = backup.GetTime()
+		if progress.GetState() != "" && backup.GetPartial() {
+			if progress.GetReason() != "" {
+				progress.Reason += "; "
 			}
-			p.Reason += "this backup is partial, so files may be missing from it"
+			progress.Reason += "this backup is partial, so files may be missing from it"
 		}
-		_ = stream.Send(p) // ctx ends with the caller
+		_ = stream.Send(progress) // if the caller is gone, ctx ends too
 	}
 	if req.GetDryRun() {
 		send(&snapshotv1.Progress{State: member.OK})
 		return nil
 	}
-	from, err := rpc.Open(n.Agent(target.ID).Restore(ctx, permit))
-	return forward(from, err, target.Name, send)
+	from, err := rpc.Open(s.AgentClient(target.ID).Restore(ctx, permit))
+	if err != nil {
+		return explainOldVersion(err, target.Name)
+	}
+	return forwardProgress(from, target.Name, send)
 }

@@ -21,7 +21,7 @@ func TestARestoreFindsItsPlanOrAsks(t *testing.T) {
 	near.FirstBackup = 2
 	far.FirstBackup = 1
 	users.FirstBackup = 3
-	if got, _ := choose([]*snapshotv1.Row{near, former}, "web", nil, 1); got != former {
+	if got, _ := chooseRow([]*snapshotv1.Row{near, former}, "web", nil, 1); got != former {
 		t.Errorf("a time before the plan changed its store has found %v", got)
 	}
 	for _, c := range []struct {
@@ -36,7 +36,7 @@ func TestARestoreFindsItsPlanOrAsks(t *testing.T) {
 		{[]*snapshotv1.Row{far, row("new", 0, "/etc")}, "", "far"},
 		{nil, "", "web has no backup that you may see"},
 	} {
-		got, err := choose(slices.Clone(c.rows), "web", strings.Fields(c.path), 0)
+		got, err := chooseRow(slices.Clone(c.rows), "web", strings.Fields(c.path), 0)
 		if err != nil && err.Error() != c.want || err == nil && got.GetPlan() != c.want {
 			t.Errorf("%q among %d rows: %s, %v; want %s", c.path, len(c.rows), got.GetPlan(), err, c.want)
 		}

@@ -37,68 +37,80 @@ import (
 )
 
 const (
-	// syncEvery is how often a member asks without being nudged, and publishWait how long a
-	// person's command waits for a controller that does not answer.
-	syncEvery, publishWait = 10 * time.Minute, 2 * time.Second
-	syncTime               = 30 * time.Second
-	documentsFile          = "documents"
+	// syncInterval is how often a member syncs without being nudged.
+	syncInterval = 10 * time.Minute
+	// syncTimeout bounds a sync in the background, and syncNowTimeout a sync that a caller waits for.
+	syncTimeout    = 30 * time.Second
+	syncNowTimeout = 2 * time.Second
+	// documentsFile is the state file with the last accepted Assignment.
+	documentsFile = "documents"
 )
 
-// Member is one machine's share in backups. The zero value is ready for Open.
+// Member holds one machine's backup documents, and connects it to other members. The zero value is
+// ready for Open.
 type Member struct {
 	Host host.Host
 	Log  *slog.Logger
-	// Fill adds how things stand here to a report. Routes answers the peer port, and this machine
-	// itself. Both are set before Run.
-	Fill   func(*snapshotv1.Report)
-	Routes func() http.Handler
+	// FillReport adds this machine's attempts and stores to a report. It is set before Run.
+	FillReport func(*snapshotv1.Report)
+	// PeerHandler returns the handler of the backup routes on the peer port, which also answers this
+	// machine's calls to itself. It is set before Run.
+	PeerHandler func() http.Handler
 
-	held        atomic.Pointer[held]
-	wake        chan struct{}
-	inside      *peertls.Pipe
-	calls, bulk *http.Transport
-	fetching    chan struct{}
+	current atomic.Pointer[assignment]
+	// replacing is held while a new assignment is checked against current and stored.
+	replacing sync.Mutex
+	// wake makes Run sync.
+	wake chan struct{}
+	// selfPipe carries this machine's calls to itself.
+	selfPipe *peertls.Pipe
+	// callTransport carries calls to members, and bulkTransport carries repository data and restic itself.
+	callTransport, bulkTransport *http.Transport
+	// downloadSlot is a semaphore that allows one download of restic at a time.
+	downloadSlot chan struct{}
 
-	taking sync.Mutex // of a new assignment
-	mu     sync.Mutex
-	guests []identity.NodeID
+	mu sync.Mutex
+	// tunnelRequests has one entry for each call of KeepTunnel that has not been released.
+	tunnelRequests []identity.NodeID
 }
 
-// held is immutable.
-type held struct {
+// assignment is the verified documents that a controller has sent to this machine. It is immutable.
+type assignment struct {
 	*signed.Set
-	from     *snapshotv1.Assignment // without its documents
+	// header is the controller's message without its documents.
+	header   *snapshotv1.Assignment
 	versions []*document.Version
-	// replaced is closed when another takes its place.
+	// replaced is closed when a newer assignment takes this one's place.
 	replaced chan struct{}
 }
 
-// Open reads what this machine held before.
+// Open prepares the member, and loads the documents that it saved before the node's last stop.
 func (m *Member) Open(h host.Host) {
 	m.Host, m.Log = h, h.Machine.Log.With("part", "backups")
 	m.wake = make(chan struct{}, 1)
-	m.inside = peertls.NewPipe()
-	m.fetching = make(chan struct{}, 1)
-	m.openWays()
-	m.held.Store(&held{Set: &signed.Set{}, replaced: make(chan struct{})})
-	var kept snapshotv1.Assignment
-	if m.Load(documentsFile, &kept) {
-		if next, err := m.verify(&kept); err == nil {
-			m.held.Store(next)
+	m.selfPipe = peertls.NewPipe()
+	m.downloadSlot = make(chan struct{}, 1)
+	m.openTransports()
+	m.current.Store(&assignment{Set: &signed.Set{}, replaced: make(chan struct{})})
+	var saved snapshotv1.Assignment
+	if m.Load(documentsFile, &saved) {
+		if next, err := m.verify(&saved); err == nil {
+			m.current.Store(next)
 		} else {
 			m.Log.Warn("kept backup plans were not used", "err", err)
 		}
 	}
 }
 
-// Path is a place in the state folder for backups.
-func (m *Member) Path(name ...string) string {
+// StatePath returns the path of a file or folder in the backups' part of the state folder.
+func (m *Member) StatePath(name ...string) string {
 	return m.Host.Machine.Files.Dir().Fleet(append([]string{"backups"}, name...)...)
 }
 
-// Load reads a file that Save has written, and tells whether it could.
+// Load reads a state file that Save has written, and reports whether it succeeded. It logs any
+// failure but a missing file.
 func (m *Member) Load(name string, into proto.Message) bool {
-	raw, _, err := platform.ReadFile(m.Path(name))
+	raw, _, err := platform.ReadFile(m.StatePath(name))
 	if err == nil {
 		err = proto.Unmarshal(raw, into)
 	}
@@ -108,103 +120,111 @@ func (m *Member) Load(name string, into proto.Message) bool {
 	return err == nil
 }
 
-// Save writes a state file. A failure is logged, since backups go on from memory on a full disk.
+// Save writes a state file. A failure is only logged, since backups go on from memory on a full disk.
 func (m *Member) Save(name string, message proto.Message) {
 	raw, err := proto.Marshal(message)
 	if err == nil {
-		err = os.MkdirAll(filepath.Dir(m.Path(name)), 0o700)
+		err = os.MkdirAll(filepath.Dir(m.StatePath(name)), 0o700)
 	}
 	if err == nil {
-		err = platform.WriteFile(m.Path(name), raw, 0o600)
+		err = platform.WriteFile(m.StatePath(name), raw, 0o600)
 	}
 	if err != nil {
 		m.Log.Warn("a state file of backups was not saved", "err", err)
 	}
 }
 
-// Set is what this machine holds now.
-func (m *Member) Set() *signed.Set { return m.held.Load().Set }
+// Documents returns the stores, plans and programs that this machine holds now.
+func (m *Member) Documents() *signed.Set { return m.current.Load().Set }
 
-// Watch is closed when Set changes.
-func (m *Member) Watch() <-chan struct{} { return m.held.Load().replaced }
+// Watch returns a channel that is closed when Documents changes.
+func (m *Member) Watch() <-chan struct{} { return m.current.Load().replaced }
 
-// Trust is the trust log in force.
+// Trust returns the current trust log.
 func (m *Member) Trust() *trust.Log { return m.Host.Machine.Trust() }
 
-// Self is this machine's record.
+// Self returns this machine's record in the trust log.
 func (m *Member) Self() trust.Device {
 	d, _ := m.Trust().Device(m.Host.Machine.ID)
 	return d
 }
 
-// Wants asks for tunnels to the machines that plans and restores connect with this one.
+// Wants adds to the node's plan the limited tunnels that backup plans and running restores need.
 func (m *Member) Wants(self *plan.Self) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	self.Limited = slices.Concat(self.Limited, m.guests, m.Set().Partners(m.Self(), m.Trust(), time.Now()))
+	self.Limited = slices.Concat(self.Limited, m.tunnelRequests, m.Documents().Partners(m.Self(), m.Trust(), time.Now()))
 }
 
-// Meet keeps a limited tunnel to another machine until leave is called. That machine has to ask too.
-func (m *Member) Meet(id identity.NodeID) (leave func()) {
-	change := func(edit func()) {
-		m.mu.Lock()
-		edit()
-		m.mu.Unlock()
-		_ = m.Host.Replan() // a plan that fails ends the node
-	}
-	change(func() { m.guests = append(m.guests, id) })
-	return sync.OnceFunc(func() {
-		change(func() {
-			i := slices.Index(m.guests, id)
-			m.guests = slices.Delete(m.guests, i, i+1)
-		})
-	})
+// KeepTunnel keeps a limited tunnel to another machine until release is called. The tunnel comes up
+// only if the other machine asks for it too.
+func (m *Member) KeepTunnel(id identity.NodeID) (release func()) {
+	m.mu.Lock()
+	m.tunnelRequests = append(m.tunnelRequests, id)
+	m.mu.Unlock()
+	_ = m.Host.Replan() // a failure ends the node
+	return sync.OnceFunc(func() { m.releaseTunnel(id) })
 }
 
-// Run keeps documents, reports and restic current, and answers this machine itself.
+func (m *Member) releaseTunnel(id identity.NodeID) {
+	m.mu.Lock()
+	i := slices.Index(m.tunnelRequests, id)
+	m.tunnelRequests = slices.Delete(m.tunnelRequests, i, i+1)
+	m.mu.Unlock()
+	_ = m.Host.Replan() // a failure ends the node
+}
+
+// Run syncs with the controllers, fetches restic, and answers this machine's calls to itself, until
+// ctx ends.
 func (m *Member) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
-	defer m.bulk.CloseIdleConnections()
+	defer m.bulkTransport.CloseIdleConnections()
 	running.Go(func() { m.serveSelf(ctx) })
 	running.Go(func() { m.prefetch(ctx) })
 	backoff := retry.Backoff{First: 2 * time.Second, Max: time.Minute}
 	for ctx.Err() == nil {
-		var again <-chan time.Time
-		switch {
-		case len(m.held.Load().versions) == 0:
-		case m.syncAll(ctx, syncTime):
-			backoff.Reset()
-			again = time.After(retry.Jitter(syncEvery))
-		default:
-			again = time.After(retry.Jitter(backoff.Next()))
+		var nextSync <-chan time.Time
+		if len(m.current.Load().versions) > 0 {
+			allAnswered := m.syncAll(ctx, syncTimeout)
+			if allAnswered {
+				backoff.Reset()
+				nextSync = time.After(retry.Jitter(syncInterval))
+			} else {
+				nextSync = time.After(retry.Jitter(backoff.Next()))
+			}
 		}
 		select {
 		case <-ctx.Done():
-		case <-again:
+		case <-nextSync:
 		case <-m.wake:
 		}
 	}
 	return nil
 }
 
-// Publish exchanges the report and the documents with the controllers. It waits briefly, and
-// leaves those that have not answered to Run.
-func (m *Member) Publish(ctx context.Context) {
-	if !m.Host.Controllers.Reachable() || !m.syncAll(ctx, publishWait) {
-		m.nudge()
+// SyncNow sends this machine's report to the controllers, and fetches its documents. It waits only
+// briefly. If a controller does not answer in that time, Run tries again in the background.
+func (m *Member) SyncNow(ctx context.Context) {
+	allAnswered := false
+	if m.Host.Controllers.Reachable() {
+		allAnswered = m.syncAll(ctx, syncNowTimeout)
+	}
+	if !allAnswered {
+		m.wakeRun()
 	}
 }
 
-func (m *Member) nudge() {
+func (m *Member) wakeRun() {
 	select {
 	case m.wake <- struct{}{}:
 	default:
 	}
 }
 
-func (m *Member) syncAll(ctx context.Context, limit time.Duration) (all bool) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+// syncAll syncs with all controllers at once, and reports whether every sync succeeded.
+func (m *Member) syncAll(ctx context.Context, timeout time.Duration) (allAnswered bool) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var failed atomic.Bool
 	var syncing sync.WaitGroup
@@ -220,88 +240,103 @@ func (m *Member) syncAll(ctx context.Context, limit time.Duration) (all bool) {
 	return !failed.Load()
 }
 
-// Report is how things stand here.
+// Report returns this machine's current state: the digest of its documents, its last attempts at
+// backups, and the contents of its stores.
 func (m *Member) Report() *snapshotv1.Report {
-	r := &snapshotv1.Report{Held: signed.Digest(m.held.Load().versions), Made: time.Now().UnixNano()}
-	m.Fill(r)
-	return r
+	report := &snapshotv1.Report{Held: signed.Digest(m.current.Load().versions), Made: time.Now().UnixNano()}
+	m.FillReport(report)
+	return report
 }
 
-// Sync gives one controller the report, and takes its documents.
+// Sync sends the report to one controller. It accepts the documents in the answer if they verify
+// and may replace the current ones.
 func (m *Member) Sync(ctx context.Context, id identity.NodeID) error {
-	way := &http.Client{Transport: m.Host.Controllers.To(id)}
-	a, err := controller.Client(way, snapshotv1connect.NewStatusServiceClient).Sync(ctx, m.Report())
-	if err != nil || a.GetUnchanged() {
+	httpClient := &http.Client{Transport: m.Host.Controllers.To(id)}
+	answer, err := controller.Client(httpClient, snapshotv1connect.NewStatusServiceClient).Sync(ctx, m.Report())
+	if err != nil || answer.GetUnchanged() {
 		return err
 	}
-	a.Controller, a.Restored = id.String(), m.Host.Machine.Restored()
-	m.taking.Lock()
-	defer m.taking.Unlock()
-	old := m.held.Load()
-	a.Seen = nil
-	if a.GetRestored() <= old.from.GetRestored() {
-		a.Seen = old.from.GetSeen()
+	// Controller, Restored and Seen are this machine's own notes, whatever the controller has sent.
+	answer.Controller = id.String()
+	answer.Restored = m.Host.Machine.Restored()
+	m.replacing.Lock()
+	defer m.replacing.Unlock()
+	old := m.current.Load()
+	answer.Seen = old.header.GetSeen()
+	if answer.GetRestored() > old.header.GetRestored() {
+		answer.Seen = nil // restored controllers rightly have older versions
 	}
-	next, err := m.verify(a)
-	if err != nil || !next.follows(old, m.Trust()) {
+	next, err := m.verify(answer)
+	if err != nil || !next.mayReplace(old, m.Trust()) {
 		return err
 	}
-	m.Save(documentsFile, a)
-	m.held.Store(next)
+	m.Save(documentsFile, answer)
+	m.current.Store(next)
 	close(old.replaced)
-	m.nudge()
+	m.wakeRun()
 	return m.Host.Replan()
 }
 
-func (m *Member) verify(a *snapshotv1.Assignment) (*held, error) {
-	next := &held{
-		from:     &snapshotv1.Assignment{Sequence: a.GetSequence(), Controller: a.GetController(), Restored: a.GetRestored(), Seen: map[string]uint64{}},
+// verify checks the signature of each document in a message. The result's header remembers the
+// highest Seen of every document, also of documents that the message no longer has.
+func (m *Member) verify(message *snapshotv1.Assignment) (*assignment, error) {
+	next := &assignment{
+		header:   &snapshotv1.Assignment{Sequence: message.GetSequence(), Controller: message.GetController(), Restored: message.GetRestored(), Seen: map[string]uint64{}},
 		replaced: make(chan struct{}),
 	}
-	maps.Copy(next.from.GetSeen(), a.GetSeen())
-	for _, raw := range a.GetDocuments() {
-		v, err := signed.Open(raw, m.Trust())
+	maps.Copy(next.header.GetSeen(), message.GetSeen())
+	for _, raw := range message.GetDocuments() {
+		version, err := signed.Open(raw, m.Trust())
 		if err != nil {
 			return nil, err
 		}
-		next.versions = append(next.versions, v)
-		next.from.Seen[v.Title()] = max(next.from.GetSeen()[v.Title()], v.Seen)
+		next.versions = append(next.versions, version)
+		next.header.Seen[version.Title()] = max(next.header.GetSeen()[version.Title()], version.Seen)
 	}
-	next.Set = signed.Read(slices.Values(next.versions))
+	next.Set = signed.NewSet(slices.Values(next.versions))
 	return next, nil
 }
 
-// follows tells whether h may replace old: it differs, and does not go back in time. Only a
-// restore of the controllers does that rightly.
-func (h *held) follows(old *held, log *trust.Log) bool {
-	if bytes.Equal(signed.Digest(h.versions), signed.Digest(old.versions)) {
+// mayReplace reports whether a differs from old and does not go back in time. Going back is allowed
+// only after the controllers were restored from a backup.
+func (a *assignment) mayReplace(old *assignment, log *trust.Log) bool {
+	if bytes.Equal(signed.Digest(a.versions), signed.Digest(old.versions)) {
 		return false
 	}
-	if h.from.GetRestored() > old.from.GetRestored() {
+	if a.header.GetRestored() > old.header.GetRestored() {
 		return true
 	}
-	sender, _ := identity.ParseNodeID(old.from.GetController()) // no controller has the zero ID
-	return (h.from.GetSequence() >= old.from.GetSequence() || !log.IsController(sender)) &&
-		!slices.ContainsFunc(h.versions, func(v *document.Version) bool { return v.Seen < old.from.GetSeen()[v.Title()] })
+	// The old sequence number binds only for as long as its sender is a controller.
+	oldSender, _ := identity.ParseNodeID(old.header.GetController()) // no controller has the zero ID
+	if a.header.GetSequence() < old.header.GetSequence() && log.IsController(oldSender) {
+		return false
+	}
+	for _, version := range a.versions {
+		if version.Seen < old.header.GetSeen()[version.Title()] {
+			return false
+		}
+	}
+	return true
 }
 
-// User is the OS user as whom this node reads and writes files, as a policy names it.
-func User() string {
+// OSUser returns the OS user as whom this node reads and writes files, by the name that a policy uses.
+func OSUser() string {
 	if runtime.GOOS == "windows" || os.Geteuid() == 0 {
 		return osuser.Root
 	}
 	if u, err := user.Current(); err == nil {
 		return u.Username
 	}
-	return osuser.Root // which fewer grants cover than any other
+	return osuser.Root // the safe guess, since the fewest grants cover root
 }
 
-// Reason is an error with its hint, as rows and reports carry it.
+// Reason returns an error with its hint as text for a row or a report. It returns "" for nil.
 func Reason(err error) string {
 	return strings.ToValidUTF8(strings.TrimPrefix(fault.Format(err), "warren: "), "?")
 }
 
-// The states of a row, and of a piece of work that has ended.
+// The states of a row, which is one plan on one machine. The first four are also the outcomes of a
+// backup, a verification or a restore.
 const (
 	OK         = "ok"
 	Unverified = "unverified"

@@ -30,65 +30,70 @@ import (
 )
 
 const (
-	// System is what Programs calls this machine's kind.
+	// System is this machine's key in the result of Programs, such as "linux/amd64".
 	System = runtime.GOOS + "/" + runtime.GOARCH
-	// ProgramsFolder holds restic by its hash. A store serves it as controllers serve packages.
+	// ProgramsFolder is the state folder with builds of restic, each named by its hash. A store serves
+	// this folder in the same way as controllers serve packages.
 	ProgramsFolder = "programs"
 	uploadHint     = "warren snapshots plans set NAME on an admin's machine with the package warren-restic"
 )
 
-// Programs reads a document of that kind, which may be nil, unless its author is gone.
-func (m *Member) Programs(v *document.Version) (map[string]*snapshotv1.Program, error) {
-	var p snapshotv1.Programs
-	if v == nil || v.Kind != document.BackupProgram || proto.Unmarshal(v.Body, &p) != nil {
+// Programs decodes the document that lists restic's hash and size by system. It fails if version is
+// nil or another kind of document, or if its author is no longer an admin.
+func (m *Member) Programs(version *document.Version) (map[string]*snapshotv1.Program, error) {
+	var programs snapshotv1.Programs
+	if version == nil || version.Kind != document.BackupProgram || proto.Unmarshal(version.Body, &programs) != nil {
 		return nil, fault.New(fault.NotFound, "no admin has signed a restic yet").Try(uploadHint)
 	}
-	if err := signed.InForce(v, m.Trust(), time.Now()); err != nil {
+	if err := signed.CheckAuthor(version, m.Trust(), time.Now()); err != nil {
 		return nil, err.Try(uploadHint)
 	}
-	return p.GetBySystem(), nil
+	return programs.GetBySystem(), nil
 }
 
-// Restic gives the path of the signed restic. It fetches that from the controllers or from a
-// store, if this machine lacks it.
+// Restic returns the path of the restic that the document programs names for this system. If this
+// machine lacks that build, Restic downloads it from a controller or from one of the given stores.
 func (m *Member) Restic(ctx context.Context, programs *document.Version, stores ...identity.NodeID) (string, error) {
-	all, err := m.Programs(programs)
+	bySystem, err := m.Programs(programs)
 	if err != nil {
 		return "", err
 	}
-	if all[System] == nil {
+	if bySystem[System] == nil {
 		return "", fault.New(fault.NotFound, "no admin has signed a restic for %s", System).Try(uploadHint)
 	}
-	return m.fetch(ctx, all[System], stores)
+	return m.fetch(ctx, bySystem[System], stores)
 }
 
-func (m *Member) fetch(ctx context.Context, p *snapshotv1.Program, stores []identity.NodeID) (string, error) {
-	path := m.Path(ProgramsFolder, filepath.Base(p.GetSha256()))
+// fetch returns the path of one build of restic, and downloads the build first if it is missing.
+func (m *Member) fetch(ctx context.Context, program *snapshotv1.Program, stores []identity.NodeID) (string, error) {
+	path := m.StatePath(ProgramsFolder, filepath.Base(program.GetSha256()))
 	if runtime.GOOS == "windows" {
 		path += ".exe"
 	}
 	present := func() bool {
 		info, err := os.Stat(path)
-		return err == nil && info.Size() == p.GetSize()
+		return err == nil && info.Size() == program.GetSize()
 	}
 	if present() {
 		return path, nil
 	}
 	select {
-	case m.fetching <- struct{}{}:
-		defer func() { <-m.fetching }()
+	case m.downloadSlot <- struct{}{}:
+		defer func() { <-m.downloadSlot }()
 	case <-ctx.Done():
 		return "", ctx.Err()
 	}
-	if present() {
+	if present() { // another call has downloaded it meanwhile
 		return path, nil
 	}
 	err := os.MkdirAll(filepath.Dir(path), 0o700)
 	if err == nil {
-		err = update.Download(ctx, m.sources(stores), p.GetSha256(), p.GetSize(), path+".part")
+		err = update.Download(ctx, m.newMirrors(stores), program.GetSha256(), program.GetSize(), path+".part")
 	}
 	if err == nil {
-		err = errors.Join(os.Chmod(path+".part", 0o700), disk.Move(path+".part", path)) //nolint:gosec // it is a program
+		chmodErr := os.Chmod(path+".part", 0o700) //nolint:gosec // it is a program
+		moveErr := disk.Move(path+".part", path)
+		err = errors.Join(chmodErr, moveErr)
 	}
 	if err != nil && !disk.Unwritable(err) {
 		m.Log.Debug("restic was not fetched", "err", err)
@@ -97,85 +102,105 @@ func (m *Member) fetch(ctx context.Context, p *snapshotv1.Program, stores []iden
 	return path, err
 }
 
-// sources reads a package from the first that has it, and stays with that one.
-type sources struct {
+// mirrors reads a package from the first controller or store that has it, and then stays with that
+// machine. It implements only Read; the embedded client is nil.
+type mirrors struct {
 	jobv1connect.PackageServiceClient
-	all []jobv1connect.PackageServiceClient
+	clients []jobv1connect.PackageServiceClient
 }
 
-func (m *Member) sources(stores []identity.NodeID) *sources {
-	s := &sources{}
+// newMirrors lists the controllers, if any is in reach, and then the given stores.
+func (m *Member) newMirrors(stores []identity.NodeID) *mirrors {
+	var clients []jobv1connect.PackageServiceClient
 	if m.Host.Controllers.Reachable() {
 		for _, id := range m.Host.Controllers.Controllers() {
-			s.all = append(s.all, controller.Client(&http.Client{Transport: m.Host.Controllers.To(id)}, jobv1connect.NewPackageServiceClient))
+			httpClient := &http.Client{Transport: m.Host.Controllers.To(id)}
+			clients = append(clients, controller.Client(httpClient, jobv1connect.NewPackageServiceClient))
 		}
 	}
 	for _, id := range stores {
-		s.all = append(s.all, jobv1connect.NewPackageServiceClient(rpc.Client(&http.Client{Transport: m.bulk}, URL(id), client.Options()...)))
+		httpClient := &http.Client{Transport: m.bulkTransport}
+		clients = append(clients, jobv1connect.NewPackageServiceClient(rpc.Client(httpClient, URL(id), client.Options()...)))
 	}
-	return s
+	return &mirrors{clients: clients}
 }
 
-// Read ends the download where none has it: waiting is left to whoever has asked for restic.
-func (s *sources) Read(ctx context.Context, req *jobv1.ReadPackageRequest) (*jobv1.ReadPackageResponse, error) {
-	for attempt := 0; attempt < 2 && retry.Pause(ctx, time.Duration(attempt)*time.Second); attempt++ {
-		for range s.all {
-			// A copy with the wrong hash makes the download skip to another source.
-			if r, err := s.all[int(req.GetSkip())%len(s.all)].Read(ctx, req); err == nil {
-				return r, nil
+// Read asks each mirror in turn, and does so once more after a second. It then fails with NotFound,
+// which ends the download: the caller of Restic decides whether to wait.
+func (m *mirrors) Read(ctx context.Context, req *jobv1.ReadPackageRequest) (*jobv1.ReadPackageResponse, error) {
+	for _, delay := range []time.Duration{0, time.Second} {
+		if !retry.Pause(ctx, delay) {
+			break
+		}
+		for range m.clients {
+			// The download raises Skip after a copy with the wrong hash, which selects another mirror.
+			mirror := m.clients[int(req.GetSkip())%len(m.clients)]
+			if res, err := mirror.Read(ctx, req); err == nil {
+				return res, nil
 			}
-			s.all = append(s.all[1:], s.all[0])
+			m.clients = append(m.clients[1:], m.clients[0])
 		}
 	}
 	return nil, connect.NewError(connect.CodeNotFound, "no source has it")
 }
 
-// prefetch gets restic as soon as this machine has a plan or a store, so that backups need no
-// controller. A store gets that of every system, for the machines that it restores to.
+// prefetch downloads restic as soon as this machine has a plan or a store, so that a backup needs no
+// controller. It runs until ctx ends.
 func (m *Member) prefetch(ctx context.Context) {
-	for backoff := (retry.Backoff{First: 5 * time.Second, Max: 10 * time.Minute}); ctx.Err() == nil; {
+	backoff := retry.Backoff{First: 5 * time.Second, Max: 10 * time.Minute}
+	for ctx.Err() == nil {
 		changed := m.Watch()
-		var again <-chan time.Time
-		if m.fetchNeeded(ctx) != nil {
-			again = time.After(retry.Jitter(backoff.Next()))
+		var nextTry <-chan time.Time
+		if err := m.fetchNeeded(ctx); err != nil {
+			nextTry = time.After(retry.Jitter(backoff.Next()))
 		}
 		select {
 		case <-ctx.Done():
-		case <-again:
+		case <-nextTry:
 		case <-changed:
 			backoff.Reset()
 		}
 	}
 }
 
+// fetchNeeded downloads the builds of restic that this machine needs, and removes the builds that
+// are no longer signed. A store needs the build of every system, for the machines that it restores to.
 func (m *Member) fetchNeeded(ctx context.Context) error {
-	set, self := m.Set(), m.Self()
-	all, err := m.Programs(set.Programs)
+	documents := m.Documents()
+	self := m.Self()
+	bySystem, err := m.Programs(documents.Programs)
 	if err != nil {
 		return nil //nolint:nilerr // a new document has to come first
 	}
 	var stores []identity.NodeID
-	for _, p := range set.Plans {
-		if st, ok := set.Store(p.GetStore()); ok && p.Selects(self) {
-			stores = append(stores, st.Member)
+	for _, plan := range documents.Plans {
+		if store, ok := documents.Store(plan.GetStore()); ok && plan.Selects(self) {
+			stores = append(stores, store.Member)
 		}
 	}
-	isStore := slices.ContainsFunc(set.Stores, func(st signed.Store) bool { return st.Member == self.ID })
-	if all[System] != nil && (isStore || len(stores) > 0) {
-		_, err = m.fetch(ctx, all[System], stores)
+	isBackedUp := len(stores) > 0
+	isStore := slices.ContainsFunc(documents.Stores, func(store signed.Store) bool { return store.Member == self.ID })
+	if bySystem[System] != nil && (isStore || isBackedUp) {
+		_, err = m.fetch(ctx, bySystem[System], stores)
 	}
-	var sums []string
-	for _, p := range all {
-		sums = append(sums, p.GetSha256())
+	var signedSums []string
+	for _, program := range bySystem {
+		signedSums = append(signedSums, program.GetSha256())
 		if isStore && err == nil {
-			_, err = m.fetch(ctx, p, nil)
+			_, err = m.fetch(ctx, program, nil)
 		}
 	}
-	files, _ := os.ReadDir(m.Path(ProgramsFolder)) // there may be none
-	for _, f := range files {
-		if sum, _, _ := strings.Cut(f.Name(), "."); !slices.Contains(sums, sum) {
-			_ = os.Remove(m.Path(ProgramsFolder, f.Name())) // Windows keeps one that is running
-		}
-	}
+	m.removeProgramsExcept(signedSums)
 	return err
+}
+
+// removeProgramsExcept removes the builds of restic, whole or partial, whose hash is not in sums.
+func (m *Member) removeProgramsExcept(sums []string) {
+	files, _ := os.ReadDir(m.StatePath(ProgramsFolder)) // the folder may not exist
+	for _, file := range files {
+		sum, _, _ := strings.Cut(file.Name(), ".")
+		if !slices.Contains(sums, sum) {
+			_ = os.Remove(m.StatePath(ProgramsFolder, file.Name())) // Windows refuses while the program runs
+		}
+	}
 }

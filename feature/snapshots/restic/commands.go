@@ -16,19 +16,21 @@ import (
 	snapshotv1 "warren/api/warren/snapshot/v1"
 )
 
-// Result is what a backup or a restore has done so far.
+// Result is the progress or the outcome of a backup or a restore.
 type Result struct {
-	// Snapshot is the ID of a backup that is complete.
-	Snapshot                 string
+	// Snapshot is the ID of the snapshot that a backup has made. It is empty until the backup ends.
+	Snapshot string
+	// Files and Bytes count the work that is done, and TotalBytes the work that restic expects.
 	Files, Bytes, TotalBytes int64
-	// Complaints are about files that were left out.
+	// Complaints describes the files that were left out, and is empty if none were.
 	Complaints string
-	// Warning is about metadata that was left out.
+	// Warning describes the metadata that a restore has left out.
 	Warning string
 }
 
-// counted runs a backup or a restore.
-func (r Repository) counted(ctx context.Context, stdin io.Reader, progress func(Result), args ...string) (out Result, err error) {
+// runWithProgress runs a backup or a restore. It calls progress for each status message of restic,
+// and returns the counts of the last message.
+func (r Repository) runWithProgress(ctx context.Context, stdin io.Reader, progress func(Result), args ...string) (result Result, err error) {
 	type status struct {
 		Type           string `json:"message_type"`
 		Snapshot       string `json:"snapshot_id"`
@@ -40,57 +42,61 @@ func (r Repository) counted(ctx context.Context, stdin io.Reader, progress func(
 		FilesRestored  int64  `json:"files_restored"`
 		BytesRestored  int64  `json:"bytes_restored"`
 	}
-	complained, err := r.run(ctx, stdin, messages(func(s status) {
+	stdout := jsonLines(func(s status) {
 		if s.Type != "status" && s.Type != "summary" {
 			return
 		}
-		// Each kind of message has one of the three counts.
-		out = Result{
+		// A backup's status, a backup's summary and a restore's messages name their counts
+		// differently. Only one term of each sum is set.
+		result = Result{
 			Snapshot: s.Snapshot, TotalBytes: s.TotalBytes,
 			Files: s.FilesDone + s.FilesProcessed + s.FilesRestored, Bytes: s.BytesDone + s.BytesProcessed + s.BytesRestored,
 		}
-		progress(out)
-	}), args...)
-	out.Complaints = complained
-	return out, err
+		progress(result)
+	})
+	complaintText, err := r.run(ctx, stdin, stdout, args...)
+	result.Complaints = complaintText
+	return result, err
 }
 
-// Label is what people who use plain restic tell snapshots apart by.
+// Label becomes a snapshot's host and tag, by which people who use plain restic tell snapshots apart.
 type Label struct{ Host, Plan string }
 
 // Backup saves files and folders. On Windows it reads them from a shadow copy.
-func (r Repository) Backup(ctx context.Context, l Label, paths, excludes []string, progress func(Result)) (Result, error) {
+func (r Repository) Backup(ctx context.Context, label Label, paths, excludes []string, progress func(Result)) (Result, error) {
 	r.background = true
-	args := []string{"backup", "--host=" + l.Host, "--tag=" + l.Plan, "--group-by=host,tags", "--files-from-raw=-"}
+	args := []string{"backup", "--host=" + label.Host, "--tag=" + label.Plan, "--group-by=host,tags", "--files-from-raw=-"}
 	if runtime.GOOS == "windows" {
 		args = append(args, "--use-fs-snapshot")
 	}
 	for _, pattern := range excludes {
 		args = append(args, "--exclude="+pattern)
 	}
-	return r.counted(ctx, strings.NewReader(strings.Join(paths, "\x00")+"\x00"), progress, args...)
+	return r.runWithProgress(ctx, strings.NewReader(strings.Join(paths, "\x00")+"\x00"), progress, args...)
 }
 
-// BackupStream saves a stream as one file. restic takes any end of the stream for its proper
-// end, so a stream that breaks has to cancel ctx before it returns its error.
-func (r Repository) BackupStream(ctx context.Context, l Label, name string, stream io.Reader, progress func(Result)) (Result, error) {
+// BackupStream saves a stream as one file with the given name. restic takes any end of the stream
+// for success, so a stream that breaks has to cancel ctx before it returns its error.
+func (r Repository) BackupStream(ctx context.Context, label Label, name string, stream io.Reader, progress func(Result)) (Result, error) {
 	r.background = true
-	return r.counted(ctx, stream, progress, "backup", "--host="+l.Host, "--tag="+l.Plan+",dump", "--stdin", "--stdin-filename="+name)
+	return r.runWithProgress(ctx, stream, progress, "backup", "--host="+label.Host, "--tag="+label.Plan+",dump", "--stdin", "--stdin-filename="+name)
 }
 
-// Restore writes paths of a snapshot below a new folder; no path is all of them. Its Files count
-// folders too. An extended attribute that the folder's file system refuses is only a Warning.
+// Restore writes the given paths of a snapshot, or all of it if there are none, below the new folder
+// dir. The result's Files counts folders too. An extended attribute that the file system of dir
+// refuses is no error, and appears in the result's Warning.
 func (r Repository) Restore(ctx context.Context, snapshot string, paths []string, dir string, progress func(Result)) (Result, error) {
 	args := []string{"restore", "--no-lock", "--sparse", "--target=" + dir}
 	for _, p := range paths {
-		args = append(args, "--include="+Literal(p))
+		args = append(args, "--include="+LiteralPattern(p))
 	}
-	first, err := r.counted(ctx, nil, progress, append(args, "--", snapshot)...)
+	first, err := r.runWithProgress(ctx, nil, progress, append(args, "--", snapshot)...)
 	if !errors.Is(err, ErrFailed) || !strings.Contains(err.Error(), "xattr.") {
 		return first, err
 	}
-	// The second run checks the files, keeps the attributes that were set, and shows any other error.
-	second, secondErr := r.counted(ctx, nil, func(Result) {}, append(args, "--exclude-xattr=*", "--", snapshot)...)
+	// An extended attribute was refused. A second run without attributes checks the files, keeps the
+	// attributes that the first run has set, and shows any other error.
+	second, secondErr := r.runWithProgress(ctx, nil, func(Result) {}, append(args, "--exclude-xattr=*", "--", snapshot)...)
 	first.Complaints = second.Complaints
 	cause := strings.TrimPrefix(err.Error(), ErrFailed.Error()+": ")
 	cause = strings.ReplaceAll(cause, dir, "")
@@ -98,15 +104,15 @@ func (r Repository) Restore(ctx context.Context, snapshot string, paths []string
 	return first, secondErr
 }
 
-// Literal is the pattern that matches one path alone.
-func Literal(path string) string {
+// LiteralPattern escapes a path into a restic pattern without wildcards.
+func LiteralPattern(path string) string {
 	if runtime.GOOS != "windows" {
 		path = strings.ReplaceAll(path, `\`, `\\`)
 	}
 	return strings.NewReplacer("*", "[*]", "?", "[?]", "[", "[[]").Replace(path)
 }
 
-// SnapshotPath is what a snapshot calls an absolute path: /C/Users for C:\Users.
+// SnapshotPath returns the name that an absolute path has inside a snapshot: /C/Users for C:\Users.
 func SnapshotPath(p string) string {
 	if len(p) >= 2 && p[0] != '/' && p[1] == ':' {
 		p = strings.ToUpper(p[:1]) + "/" + strings.ReplaceAll(p[2:], `\`, "/")
@@ -114,7 +120,7 @@ func SnapshotPath(p string) string {
 	return path.Clean("/" + p)
 }
 
-// Init makes the repository.
+// Init creates the repository.
 func (r Repository) Init(ctx context.Context) error {
 	_, err := r.run(ctx, nil, nil, "init")
 	return err
@@ -134,36 +140,40 @@ func (r Repository) Prune(ctx context.Context) error {
 	return err
 }
 
-// List calls each for those of the paths that a snapshot has, and for what is directly in them.
-func (r Repository) List(ctx context.Context, snapshot string, paths []string, each func(path string, e *snapshotv1.Entry)) error {
+// List calls visit for each of the given paths that the snapshot contains, and for the entries
+// directly inside those paths.
+func (r Repository) List(ctx context.Context, snapshot string, paths []string, visit func(path string, entry *snapshotv1.Entry)) error {
 	type node struct {
 		Message          string `json:"message_type"`
 		Name, Type, Path string
 		Size             int64
 		Mtime            time.Time
 	}
-	_, err := r.run(ctx, nil, messages(func(n node) {
+	stdout := jsonLines(func(n node) {
 		if n.Message == "node" {
-			each(n.Path, &snapshotv1.Entry{Name: n.Name, Type: n.Type, Bytes: n.Size, Modified: n.Mtime.UnixMilli()})
+			visit(n.Path, &snapshotv1.Entry{Name: n.Name, Type: n.Type, Bytes: n.Size, Modified: n.Mtime.UnixMilli()})
 		}
-	}), append([]string{"ls", "--no-lock", "--", snapshot}, paths...)...)
+	})
+	args := append([]string{"ls", "--no-lock", "--", snapshot}, paths...)
+	_, err := r.run(ctx, nil, stdout, args...)
 	return err
 }
 
-// ErrDiffers says that a restored sample does not have the hash that its machine has read.
+// ErrDiffers means that a restored sample lacks the hash that its machine computed from the original.
 var ErrDiffers = errors.New("it differs from what the machine has read")
 
-// Compare restores a sample from a snapshot, and compares its hash.
-func (r Repository) Compare(ctx context.Context, snapshot string, sample *snapshotv1.Sample) error {
+// CompareSample restores the beginning of a file from a snapshot, and fails with ErrDiffers unless
+// it has the sample's hash.
+func (r Repository) CompareSample(ctx context.Context, snapshot string, sample *snapshotv1.Sample) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	start := &prefix{sum: sha256.New(), left: sample.GetLength(), enough: cancel}
-	_, err := r.run(ctx, nil, start, "dump", "--no-lock", "--", snapshot, sample.GetPath())
-	if start.left < 0 || err == nil {
-		err = nil
-		if !bytes.Equal(start.sum.Sum(nil), sample.GetSha256()) {
-			err = ErrDiffers
-		}
+	hasher := &prefixHasher{sum: sha256.New(), remaining: sample.GetLength(), onExcess: cancel}
+	_, err := r.run(ctx, nil, hasher, "dump", "--no-lock", "--", snapshot, sample.GetPath())
+	if hasher.remaining < 0 {
+		err = nil // restic was stopped on purpose, because the file is longer than the sample
+	}
+	if err == nil && !bytes.Equal(hasher.sum.Sum(nil), sample.GetSha256()) {
+		err = ErrDiffers
 	}
 	if err != nil {
 		return fmt.Errorf("restore %.200s: %w", sample.GetPath(), err)
@@ -171,17 +181,20 @@ func (r Repository) Compare(ctx context.Context, snapshot string, sample *snapsh
 	return nil
 }
 
-// prefix hashes the first bytes that are written to it, and calls enough when more follow.
-type prefix struct {
-	sum    hash.Hash
-	left   int64
-	enough func()
+// prefixHasher hashes the first bytes that are written to it, and calls onExcess when more follow.
+type prefixHasher struct {
+	sum hash.Hash
+	// remaining is how many bytes are still to be hashed. It is negative once more have arrived.
+	remaining int64
+	onExcess  func()
 }
 
-func (p *prefix) Write(b []byte) (int, error) {
-	p.sum.Write(b[:max(0, min(int64(len(b)), p.left))])
-	if p.left -= int64(len(b)); p.left < 0 {
-		p.enough()
+func (p *prefixHasher) Write(b []byte) (int, error) {
+	wanted := max(0, min(int64(len(b)), p.remaining))
+	p.sum.Write(b[:wanted])
+	p.remaining -= int64(len(b))
+	if p.remaining < 0 {
+		p.onExcess()
 	}
 	return len(b), nil
 }

@@ -5,6 +5,6 @@
 // The handler is a store's own repository, or a proxy to the store. restic itself never sees the
 // overlay, a bucket's credentials or a token that outlives it.
 //
-// restic exits with 0 in several cases where it has not done its work, so the functions here also
-// return what it has complained of, and callers judge that.
+// restic exits with 0 in several cases where it has not done all its work. So a Result also carries
+// the errors that restic has printed, its complaints, and the caller decides what they mean.
 package restic

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Command is a process that ends with this one, and with all its children when ctx ends.
+// Command is exec.CommandContext for a process that must not linger. The process is killed when
+// this node dies, and its whole process group is killed when ctx ends.
 func Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}

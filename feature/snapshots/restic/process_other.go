@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Command is a process that ends when ctx does.
+// Command is exec.CommandContext with a bounded wait for the output of a process that has ended.
 func Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.WaitDelay = 5 * time.Second

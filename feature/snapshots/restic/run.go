@@ -26,39 +26,44 @@ import (
 const (
 	// Version is the release that tools/restic pins.
 	Version = "0.18.1"
-	// RefusalHeader carries a fault that ends a run. restic itself would retry for a quarter of
-	// an hour, and then tell only the status.
+	// RefusalHeader is the response header that carries a fault which ends restic's run. Left to
+	// itself, restic would retry for a quarter of an hour, and then report only the HTTP status.
 	RefusalHeader = "Warren-Refusal"
 
-	maxLine      = 1 << 20
-	maxComplaint = 300
-	exitPartial  = 3
-	// More than maxVanished files that are gone are more likely a disk that is.
+	maxLineBytes       = 1 << 20
+	maxComplaintLength = 300 // characters
+	// exitPartial is restic's exit code for a backup that could not read some files.
+	exitPartial = 3
+	// maxVanished is how many files may disappear during a backup without a complaint. If more
+	// disappear, a whole disk is more likely to be gone.
 	maxVanished = 1000
 )
 
-// ErrFailed is wrapped where restic has ended with an error of its own.
+// ErrFailed is wrapped in the error of a run in which restic itself has reported a failure.
 var ErrFailed = errors.New("restic failed")
 
-// Repository is one repository, and the program that works on it.
+// Repository runs restic on one repository.
 type Repository struct {
-	Program, Password string
-	// Cache is a folder for restic's cache; empty is none.
-	Cache   string
+	// Program is the path of restic.
+	Program  string
+	Password string
+	// Cache is a folder for restic's cache. If it is empty, restic uses no cache.
+	Cache string
+	// Handler serves the repository by restic's REST protocol.
 	Handler http.Handler
 
-	// background runs restic at a lower priority. It takes all cores for as long as it can, which
+	// background runs restic at a lower priority. restic takes all cores for as long as it can, which
 	// would slow the machine's own work and make the node miss its heartbeats.
 	background bool
 }
 
-// Refuse answers restic so that its run ends with err.
+// Refuse answers a request with err in RefusalHeader. If restic has sent the request, its run ends with err.
 func Refuse(w http.ResponseWriter, err error) {
 	w.Header().Set(RefusalHeader, base64.StdEncoding.EncodeToString(fault.Marshal(err)))
 	http.Error(w, fault.Of(err).Message, http.StatusForbidden)
 }
 
-// Refusal is the error of Refuse in an answer, or nil.
+// Refusal returns the error that Refuse has put into a response's header, or nil if there is none.
 func Refusal(h http.Header) error {
 	raw, err := base64.StdEncoding.DecodeString(h.Get(RefusalHeader))
 	if err != nil || len(raw) == 0 {
@@ -67,8 +72,9 @@ func Refusal(h http.Header) error {
 	return fault.Unmarshal(raw)
 }
 
-// run gives restic's complaints in one sentence. An exit that only means "partial" is no error.
-func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, args ...string) (complained string, _ error) {
+// run serves the repository on loopback, and runs restic with args against it. It returns restic's
+// complaints in one sentence. The exit code exitPartial is no error.
+func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, args ...string) (complaintText string, _ error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
@@ -77,17 +83,9 @@ func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, 
 	}
 	secret := rand.Text()
 	server := &http.Server{
-		ReadHeaderTimeout: time.Minute, BaseContext: func(net.Listener) context.Context { return ctx },
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-			if _, given, _ := req.BasicAuth(); subtle.ConstantTimeCompare([]byte(given), []byte(secret)) != 1 || ctx.Err() != nil {
-				w.WriteHeader(http.StatusUnauthorized)
-				return
-			}
-			r.Handler.ServeHTTP(w, req)
-			if err := Refusal(w.Header()); err != nil {
-				cancel(err)
-			}
-		}),
+		ReadHeaderTimeout: time.Minute,
+		BaseContext:       func(net.Listener) context.Context { return ctx },
+		Handler:           r.guardedHandler(ctx, secret, cancel),
 	}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(listener) })
@@ -96,18 +94,11 @@ func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, 
 		serving.Wait()
 	}()
 
-	options := []string{"--json", "--no-cache"}
-	if r.Cache != "" {
-		options = []string{"--json", "--cleanup-cache", "--cache-dir", r.Cache}
-	}
-	cmd := Command(ctx, r.Program, append(options, args...)...)
-	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RESTIC_") }),
-		"RESTIC_REPOSITORY=rest:http://"+listener.Addr().String()+"/", "RESTIC_PASSWORD="+r.Password,
-		"RESTIC_REST_USERNAME=warren", "RESTIC_REST_PASSWORD="+secret, "RESTIC_PROGRESS_FPS=2")
-	var said complaints
+	var stderr complaints
+	cmd := r.command(ctx, listener.Addr(), secret, args)
 	cmd.Stdin = stdin
 	cmd.Stdout = stdout
-	cmd.Stderr = &lines{each: said.add}
+	cmd.Stderr = &lineWriter{onLine: stderr.add}
 	err = cmd.Start()
 	if err == nil {
 		if r.background {
@@ -116,58 +107,94 @@ func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, 
 		err = cmd.Wait()
 	}
 	if err != nil {
-		_ = server.Shutdown(ctx) // the handler that has refused may not have returned yet
+		_ = server.Shutdown(ctx) // waits for a handler that has refused, but has not cancelled ctx yet
 	}
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
 		return "", context.Cause(ctx)
 	case err == nil:
-		return said.String(), nil
+		return stderr.String(), nil
 	case !errors.As(err, &exit):
 		return "", fmt.Errorf("run restic: %w", err)
-	case exit.ExitCode() == exitPartial && said.vanished > 0:
-		return said.String(), nil
+	case exit.ExitCode() == exitPartial && stderr.vanished > 0: // deleted files explain the exit code
+		return stderr.String(), nil
 	case exit.ExitCode() == exitPartial:
-		return cmp.Or(said.String(), "some files could not be read"), nil
+		return cmp.Or(stderr.String(), "some files could not be read"), nil
 	}
-	return "", fmt.Errorf("%w: %s", ErrFailed, cmp.Or(said.String(), said.last, err.Error()))
+	return "", fmt.Errorf("%w: %s", ErrFailed, cmp.Or(stderr.String(), stderr.lastNotice, err.Error()))
 }
 
-// complaints collects restic's standard error.
+// guardedHandler wraps Handler for one run. Any user of the machine can reach the loopback port, so
+// it admits only requests with the run's secret. It calls endRun when Handler refuses a request.
+func (r Repository) guardedHandler(ctx context.Context, secret string, endRun context.CancelCauseFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, req *http.Request) {
+		_, password, _ := req.BasicAuth()
+		if subtle.ConstantTimeCompare([]byte(password), []byte(secret)) != 1 || ctx.Err() != nil {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		r.Handler.ServeHTTP(w, req)
+		if err := Refusal(w.Header()); err != nil {
+			endRun(err)
+		}
+	}
+}
+
+// command prepares restic for the REST server at the given address. restic inherits none of the
+// node's own RESTIC_ variables.
+func (r Repository) command(ctx context.Context, server net.Addr, secret string, args []string) *exec.Cmd {
+	options := []string{"--json", "--no-cache"}
+	if r.Cache != "" {
+		options = []string{"--json", "--cleanup-cache", "--cache-dir", r.Cache}
+	}
+	cmd := Command(ctx, r.Program, append(options, args...)...)
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "RESTIC_") })
+	cmd.Env = append(cmd.Env,
+		"RESTIC_REPOSITORY=rest:http://"+server.String()+"/", "RESTIC_PASSWORD="+r.Password,
+		"RESTIC_REST_USERNAME=warren", "RESTIC_REST_PASSWORD="+secret, "RESTIC_PROGRESS_FPS=2")
+	return cmd
+}
+
+// complaints sums up restic's standard error. A complaint is an error message about one file.
 type complaints struct {
+	// first is the first complaint, and count the number of all complaints.
 	first string
 	count int
-	// vanished counts files that were deleted while restic read their folder, which is no fault.
+	// vanished counts files that were deleted while restic read their folder. They are no complaints.
 	vanished int
-	// last is a line that is no complaint about a file: a warning, or why restic has ended.
-	last string
+	// lastNotice is the last line that was no complaint: a warning, or the reason why restic has ended.
+	lastNotice string
 }
 
+// add takes one line of standard error, which is either a JSON message or plain text.
 func (c *complaints) add(line []byte) error {
-	var m struct {
+	var message struct {
 		Type         string `json:"message_type"`
 		Message      string
 		Item, During string
 		Error        struct{ Message string }
 	}
-	if json.Unmarshal(line, &m) != nil {
-		m.Message = string(line)
+	if json.Unmarshal(line, &message) != nil {
+		message.Message = string(line)
 	}
-	text := strings.Join(strings.Fields(cmp.Or(m.Error.Message, m.Message)), " ")
-	if !strings.Contains(text, m.Item) {
-		text = m.Item + ": " + text
+	text := strings.Join(strings.Fields(cmp.Or(message.Error.Message, message.Message)), " ")
+	if !strings.Contains(text, message.Item) {
+		text = message.Item + ": " + text
 	}
-	text = fmt.Sprintf("%.*s", maxComplaint, strings.ToValidUTF8(strings.TrimPrefix(text, "Fatal: "), "?"))
+	text = strings.ToValidUTF8(strings.TrimPrefix(text, "Fatal: "), "?")
+	text = fmt.Sprintf("%.*s", maxComplaintLength, text)
+	duringBackup := message.During != "" && message.During != "restore"
+	fileVanished := duringBackup && strings.HasSuffix(message.Error.Message, "no such file or directory")
 	switch {
 	case text == "":
-	case m.During != "" && m.During != "restore" && strings.HasSuffix(m.Error.Message, "no such file or directory") && c.vanished < maxVanished:
+	case fileVanished && c.vanished < maxVanished:
 		c.vanished++
-	case m.Type == "error":
+	case message.Type == "error":
 		c.first = cmp.Or(c.first, text)
 		c.count++
 	default:
-		c.last = text
+		c.lastNotice = text
 	}
 	return nil
 }
@@ -179,34 +206,39 @@ func (c *complaints) String() string {
 	return c.first
 }
 
-// lines hands what is written to it to a function, line by line.
-type lines struct {
-	each func([]byte) error
-	rest []byte
+// lineWriter calls onLine for each complete line that is written to it.
+type lineWriter struct {
+	// onLine must not keep the slice, which is used again.
+	onLine  func([]byte) error
+	pending []byte
 }
 
-func (l *lines) Write(p []byte) (int, error) {
-	for more := p; ; {
-		line, after, whole := bytes.Cut(more, []byte("\n"))
-		if l.rest = append(l.rest, line...); len(l.rest) > maxLine {
+func (w *lineWriter) Write(p []byte) (int, error) {
+	unread := p
+	for {
+		part, rest, endsLine := bytes.Cut(unread, []byte("\n"))
+		w.pending = append(w.pending, part...)
+		if len(w.pending) > maxLineBytes {
 			return 0, errors.New("restic wrote a line of more than 1 MiB")
 		}
-		if !whole {
+		if !endsLine {
 			return len(p), nil
 		}
-		if err := l.each(l.rest); err != nil {
+		if err := w.onLine(w.pending); err != nil {
 			return 0, err
 		}
-		l.rest, more = l.rest[:0], after
+		w.pending = w.pending[:0]
+		unread = rest
 	}
 }
 
-// messages decodes each line that is JSON.
-func messages[T any](each func(T)) io.Writer {
-	return &lines{each: func(line []byte) error {
-		var m T
-		if json.Unmarshal(line, &m) == nil {
-			each(m)
+// jsonLines returns a writer that decodes each line as a T and passes it to onMessage. It skips
+// lines that do not decode.
+func jsonLines[T any](onMessage func(T)) io.Writer {
+	return &lineWriter{onLine: func(line []byte) error {
+		var message T
+		if json.Unmarshal(line, &message) == nil {
+			onMessage(message)
 		}
 		return nil
 	}}

@@ -9,7 +9,7 @@ import (
 // restic reports a shadow copy that has failed as an error, and then exits with 0.
 func TestComplaintsAreKeptAlsoWhenLinesArriveInPieces(t *testing.T) {
 	var said complaints
-	w := &lines{each: said.add}
+	w := &lineWriter{onLine: said.add}
 	for _, b := range []byte(`{"message_type":"error","error":{"message":"failed to create snapshot:\n VSS_E_BAD_STATE"},"during":"archival","item":"C:\\"}
 a warning
 {"message_type":"error","error":{"message":"open /srv/a: permission denied"},"item":"/srv/a"}
@@ -35,7 +35,7 @@ func FuzzComplaints(f *testing.F) {
 	f.Fuzz(func(t *testing.T, line []byte, path string) {
 		var said complaints
 		_ = said.add(line)
-		if text := said.String() + said.last; !utf8.ValidString(text) || utf8.RuneCountInString(text) > maxComplaint {
+		if text := said.String() + said.lastNotice; !utf8.ValidString(text) || utf8.RuneCountInString(text) > maxComplaintLength {
 			t.Errorf("%q has become %q", line, text)
 		}
 		if got := SnapshotPath(path); !strings.HasPrefix(got, "/") || SnapshotPath(got) != got {

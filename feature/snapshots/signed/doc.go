@@ -1,6 +1,8 @@
-// Package signed reads what people sign for backups, and says what follows from it.
+// Package signed reads the documents and permits that people sign for backups, and holds the rules
+// that follow from them: which machines a plan covers, which store may hold a machine's data, and
+// who may ask for which work.
 //
 // Admins sign stores, plans and the hashes of restic as documents. Technicians sign a permit for
 // each backup, verification or restore that they ask for. Controllers, stores and machines all
-// decide by this package, each from its own trust log.
+// decide with this package, each from its own trust log.
 package signed

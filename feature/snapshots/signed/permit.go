@@ -21,40 +21,43 @@ import (
 )
 
 const (
-	// PermitLife is how long work may begin after it was signed. It allows for clocks that differ.
-	PermitLife = 10 * time.Minute
-	idLength   = 16
+	// PermitLifetime is how long after a permit was signed its work may begin. It allows for clocks
+	// that differ.
+	PermitLifetime = 10 * time.Minute
+	permitIDLength = 16 // bytes
 )
 
-// Permit is a verified permit.
+// Permit is a technician's request for one piece of work, with a verified signature.
 type Permit struct {
 	*snapshotv1.Permit
-	By trust.Technician
+	Author trust.Technician
 }
 
-// SignPermit completes a permit, and signs it.
+// SignPermit signs a copy of p, to which it adds the mesh, an expiry and a random ID.
 func SignPermit(p *snapshotv1.Permit, mesh identity.MeshID, key ed25519.PrivateKey, now time.Time) (*warrenv1.Statement, error) {
 	p = proto.CloneOf(p)
 	p.Mesh = mesh[:]
-	p.Expires = now.Add(PermitLife).UnixMilli()
-	p.Id = make([]byte, idLength)
+	p.Expires = now.Add(PermitLifetime).UnixMilli()
+	p.Id = make([]byte, permitIDLength)
 	_, _ = rand.Read(p.GetId()) // never fails
 	return identity.Sign(identity.TypeBackupPermit, p, key)
 }
 
-// OpenPermit verifies a permit for one kind of work. Its author's rights are for Allows to check.
-func OpenPermit(s *warrenv1.Statement, work snapshotv1.Work, log *trust.Log, now time.Time) (Permit, error) {
+// OpenPermit verifies that a technician of this mesh has signed the statement for the given kind of
+// work, and that it has not expired. It does not check the author's rights; Authorise does.
+func OpenPermit(statement *warrenv1.Statement, work snapshotv1.Work, log *trust.Log, now time.Time) (Permit, error) {
 	p := Permit{Permit: &snapshotv1.Permit{}}
-	signers, err := identity.Open(s, identity.TypeBackupPermit, p.Permit)
+	signers, err := identity.Open(statement, identity.TypeBackupPermit, p.Permit)
 	if err != nil {
 		return p, fault.New(fault.Invalid, "the request cannot be read: %w", err).Try("again with the same version of warren on both machines")
 	}
 	var known bool
-	p.By, known = log.Technician(signers[0])
-	switch mesh := log.Mesh(); {
-	case !known || !policy.InForce(p.By, now) || !bytes.Equal(p.GetMesh(), mesh[:]):
+	p.Author, known = log.Technician(signers[0])
+	mesh := log.Mesh()
+	switch {
+	case !known || !policy.InForce(p.Author, now) || !bytes.Equal(p.GetMesh(), mesh[:]):
 		return p, fault.New(fault.Denied, "the request is not signed by a technician of this mesh").Try("warren technicians")
-	case p.GetWork() != work || len(p.GetId()) != idLength:
+	case p.GetWork() != work || len(p.GetId()) != permitIDLength:
 		return p, fault.New(fault.Denied, "the request was signed for something else")
 	case now.UnixMilli() > p.GetExpires():
 		return p, fault.New(fault.Denied, "the request has expired").Try("again after checking the clocks of both machines")
@@ -62,50 +65,54 @@ func OpenPermit(s *warrenv1.Statement, work snapshotv1.Work, log *trust.Log, now
 	return p, nil
 }
 
-// Names checks that the permit names a store which an admin has signed, given that store's encoded
-// document. Its author may have had the name from a controller, which could otherwise name itself.
-func (p Permit) Names(stored []byte, log *trust.Log, now time.Time) error {
-	var st Store
-	if v, err := Open(stored, log); err == nil {
-		st, _ = Read(slices.Values([]*document.Version{v})).Store(p.GetStore())
+// CheckStore checks that an admin has signed the store that the permit names, on the machine that
+// the permit names. storeDocument is that store's encoded document. The permit's author may have
+// learned of the store from a controller, and without this check the controller could pose as a store.
+func (p Permit) CheckStore(storeDocument []byte, log *trust.Log, now time.Time) error {
+	var store Store // the zero Store is refused below
+	if version, err := Open(storeDocument, log); err == nil {
+		set := NewSet(slices.Values([]*document.Version{version}))
+		store, _ = set.Store(p.GetStore())
 	}
-	holder, known := log.Device(st.Member)
-	if _, customer, _ := Owner(p.GetRepository()); !known || st.GetNode() != p.GetStoreNode() || !MayHold(holder, customer) {
+	storeMachine, known := log.Device(store.Member)
+	_, customer, _ := ParseRepositoryName(p.GetRepository())
+	if !known || store.GetNode() != p.GetStoreNode() || !MayHold(storeMachine, customer) {
 		return fault.New(fault.Denied, "no admin has signed store %.70q on that machine for these backups", p.GetStore()).Try("warren snapshots stores")
 	}
-	if err := InForce(st.Version, log, now); err != nil {
-		return err.Try("warren snapshots stores set %s, which signs it anew", st.GetName())
+	if err := CheckAuthor(store.Version, log, now); err != nil {
+		return err.Try("warren snapshots stores set %s, which signs it anew", store.GetName())
 	}
 	return nil
 }
 
-// Allows tells whether the author may use a verb on a machine as an OS user. Admins always may,
-// since the plans that they sign can read and run anything.
-func (p Permit) Allows(now view.Now, device identity.NodeID, verb policy.Verb, user string) error {
-	if p.By.Admin {
+// Authorise fails unless the policy lets the permit's author use a verb on a machine as an OS user.
+// Admins always may, since the plans that they sign can read and run anything.
+func (p Permit) Authorise(current view.Now, device identity.NodeID, verb policy.Verb, user string) error {
+	if p.Author.Admin {
 		return nil
 	}
-	members, _ := now.Policy.Around(device, now.Log, time.Now(), nil)
-	if policy.Compile(now.Policy, members).Verb(p.By.Name, device, verb, user).Allowed {
+	members, _ := current.Policy.Around(device, current.Log, time.Now(), nil)
+	if policy.Compile(current.Policy, members).Verb(p.Author.Name, device, verb, user).Allowed {
 		return nil
 	}
-	d, _ := now.Log.Device(device)
-	return fault.New(fault.Denied, "the policy does not let %s use %s on %s as %.64s", p.By.Name, verb, d.Name, user).Try("ask an admin")
+	d, _ := current.Log.Device(device)
+	return fault.New(fault.Denied, "the policy does not let %s use %s on %s as %.64s", p.Author.Name, verb, d.Name, user).Try("ask an admin")
 }
 
-// Audit notes that work under the permit has begun, and gives the function that notes its end.
-func (p Permit) Audit(note func(auditqueue.Event), verb policy.Verb, user, what string) (end func(error)) {
-	e := auditqueue.Event{
-		Kind: warrenv1.NoteKind_NOTE_KIND_OPENED, Session: [idLength]byte(p.GetId()), Technician: p.By.Key, From: p.By.Node,
-		Verb: string(verb), OSUser: user, Reason: what, Time: time.Now(),
+// Audit records in the audit log, through note, that work under the permit has begun. The caller
+// passes the work's result to the returned function, which records the end.
+func (p Permit) Audit(note func(auditqueue.Event), verb policy.Verb, user, description string) (end func(error)) {
+	event := auditqueue.Event{
+		Kind: warrenv1.NoteKind_NOTE_KIND_OPENED, Session: [permitIDLength]byte(p.GetId()), Technician: p.Author.Key, From: p.Author.Node,
+		Verb: string(verb), OSUser: user, Reason: description, Time: time.Now(),
 	}
-	note(e)
+	note(event)
 	return func(err error) {
-		e.Kind = warrenv1.NoteKind_NOTE_KIND_ENDED
-		e.Time = time.Now()
+		event.Kind = warrenv1.NoteKind_NOTE_KIND_ENDED
+		event.Time = time.Now()
 		if err != nil {
-			e.Cause = "failed"
+			event.Cause = "failed"
 		}
-		note(e)
+		note(event)
 	}
 }

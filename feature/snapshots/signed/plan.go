@@ -17,29 +17,35 @@ import (
 )
 
 const (
-	// MaxPaths bounds the paths of a plan or a restore, and a plan's patterns. MaxDumps bounds its dumps.
-	MaxPaths, MaxDumps = 100, 10
-	nightly            = "0 2 * * *"
-	maxKeep            = 500
-	maxTarget          = 5 * 365 * 24 * 3600 // seconds
+	// MaxPaths bounds the paths of a plan or a restore, and also the exclude patterns of a plan.
+	MaxPaths = 100
+	// MaxDumps bounds the dumps of a plan.
+	MaxDumps = 10
+
+	defaultSchedule = "0 2 * * *"
+	// maxKeep bounds each count of a retention rule: hourly, daily and so on.
+	maxKeep = 500
+	// maxTargetSeconds bounds a plan's maximum age, verification interval and restore time.
+	maxTargetSeconds = 5 * 365 * 24 * 3600
 )
 
-// Schedule is when the plan runs, and in which zone on a machine whose own is local.
+// Schedule returns a plan's schedule and the time zone in which it is read. local is the machine's
+// own zone, which applies if the plan names none.
 func Schedule(p *snapshotv1.Plan, local *time.Location) (job.Schedule, *time.Location, error) {
-	s, err := job.ParseSchedule(&jobv1.Schedule{Every: cmp.Or(p.GetEvery(), nightly), Zone: p.GetZone()})
+	schedule, err := job.ParseSchedule(&jobv1.Schedule{Every: cmp.Or(p.GetEvery(), defaultSchedule), Zone: p.GetZone()})
 	if err != nil {
-		return s, nil, err
+		return schedule, nil, err
 	}
-	zone, err := s.Zone(local)
-	return s, zone, err
+	zone, err := schedule.Zone(local)
+	return schedule, zone, err
 }
 
-// Complete checks a new plan, and gives what was left out its default.
-func Complete(p *snapshotv1.Plan, now time.Time) error {
+// CompletePlan checks a plan that is about to be signed, and fills in the defaults of its unset fields.
+func CompletePlan(p *snapshotv1.Plan, now time.Time) error {
 	if err := checkContent(p); err != nil {
 		return err
 	}
-	p.Every = cmp.Or(p.GetEvery(), nightly)
+	p.Every = cmp.Or(p.GetEvery(), defaultSchedule)
 	schedule, _, err := Schedule(p, time.UTC)
 	if err == nil {
 		err = job.CheckNewCron(p.GetEvery())
@@ -54,19 +60,23 @@ func Complete(p *snapshotv1.Plan, now time.Time) error {
 	if p.GetKeep() == nil {
 		p.Keep = &snapshotv1.Keep{Daily: 7, Weekly: 4, Monthly: 12}
 	}
-	k := p.GetKeep()
-	if most := max(k.GetHourly(), k.GetDaily(), k.GetWeekly(), k.GetMonthly(), k.GetYearly()); most == 0 || most > maxKeep {
+	keep := p.GetKeep()
+	largestCount := max(keep.GetHourly(), keep.GetDaily(), keep.GetWeekly(), keep.GetMonthly(), keep.GetYearly())
+	if largestCount == 0 || largestCount > maxKeep {
 		return fault.New(fault.Invalid, "a plan keeps from 1 to %d backups of a kind", maxKeep).Try("--keep daily=7,weekly=4,monthly=12")
 	}
+	// By default, a backup is overdue when the next one is late by half of the schedule's longest gap.
 	grace := min(max(gap/2, 2*time.Minute), 24*time.Hour)
 	p.MaxAgeSeconds = cmp.Or(p.GetMaxAgeSeconds(), int64((gap + grace).Seconds()))
 	p.VerifySeconds = cmp.Or(p.GetVerifySeconds(), 7*24*3600)
-	if targets := []int64{p.GetMaxAgeSeconds(), p.GetVerifySeconds(), p.GetMaxRestoreSeconds()}; slices.Min(targets) < 0 || slices.Max(targets) > maxTarget {
+	targets := []int64{p.GetMaxAgeSeconds(), p.GetVerifySeconds(), p.GetMaxRestoreSeconds()}
+	if slices.Min(targets) < 0 || slices.Max(targets) > maxTargetSeconds {
 		return fault.New(fault.Invalid, "the times of a plan are between a second and five years").Try("one such as 36h")
 	}
 	return nil
 }
 
+// checkContent checks a plan's paths, exclude patterns and dumps.
 func checkContent(p *snapshotv1.Plan) error {
 	switch {
 	case len(p.GetPaths())+len(p.GetDumps()) == 0:
@@ -77,46 +87,55 @@ func checkContent(p *snapshotv1.Plan) error {
 		return fault.New(fault.Invalid, "a pattern is empty").Try("one such as --exclude '*.tmp'")
 	}
 	for _, path := range p.GetPaths() {
-		if !Absolute(path) {
+		if !IsAbsolute(path) {
 			return fault.New(fault.Invalid, "%.200q is not an absolute path", path).Try(`one such as /srv/data or C:\Users`)
 		}
 	}
-	fileName, seen := regexp.MustCompile(`^\w[\w.-]{0,99}$`), map[string]bool{}
-	for _, d := range p.GetDumps() {
-		if !fileName.MatchString(d.GetName()) || seen[d.GetName()] || strings.TrimSpace(d.GetCommand()) == "" {
-			return fault.New(fault.Invalid, "dump %.100q needs a file name of its own and a command", d.GetName()).Try("--dump 'shop.sql=pg_dump shop'")
+	fileName := regexp.MustCompile(`^\w[\w.-]{0,99}$`)
+	seen := map[string]bool{}
+	for _, dump := range p.GetDumps() {
+		if !fileName.MatchString(dump.GetName()) || seen[dump.GetName()] || strings.TrimSpace(dump.GetCommand()) == "" {
+			return fault.New(fault.Invalid, "dump %.100q needs a file name of its own and a command", dump.GetName()).Try("--dump 'shop.sql=pg_dump shop'")
 		}
-		seen[d.GetName()] = true
+		seen[dump.GetName()] = true
 	}
 	return nil
 }
 
-// Content is a short hash of what a plan saves.
-func Content(p *snapshotv1.Plan) []byte {
+// ContentHash returns a short hash of a plan's paths, exclude patterns and dumps. Each backup records
+// it, which shows whether the plan has changed since.
+func ContentHash(p *snapshotv1.Plan) []byte {
 	h := sha256.New()
 	fmt.Fprintf(h, "%q %q", p.GetPaths(), p.GetExcludes())
-	for _, d := range p.GetDumps() {
-		fmt.Fprintf(h, "%q %q", d.GetName(), d.GetCommand())
+	for _, dump := range p.GetDumps() {
+		fmt.Fprintf(h, "%q %q", dump.GetName(), dump.GetCommand())
 	}
 	return h.Sum(nil)[:8]
 }
 
-// Absolute tells whether a path is absolute on Linux or on Windows.
-func Absolute(path string) bool {
-	return !strings.ContainsFunc(path, unicode.IsControl) && (strings.HasPrefix(path, "/") || HasDrive(path))
+// IsAbsolute reports whether a path is absolute on Linux or on Windows, and has no control characters.
+func IsAbsolute(path string) bool {
+	if strings.ContainsFunc(path, unicode.IsControl) {
+		return false
+	}
+	return strings.HasPrefix(path, "/") || hasDrive(path)
 }
 
-// HasDrive tells whether a path begins as C:\ does.
-func HasDrive(path string) bool {
+// hasDrive reports whether a path begins with a Windows drive, such as C:\ or C:/.
+func hasDrive(path string) bool {
 	return len(path) >= 3 && unicode.IsLetter(rune(path[0])) && path[1] == ':' && (path[2] == '\\' || path[2] == '/')
 }
 
-// longestGap is the longest time between two of the coming runs; 0 if there are none.
-func longestGap(s job.Schedule, from uint64) (gap time.Duration) {
-	const looked = 11_000 // more than a week of minutes
-	run := s.Next(from)
-	for i := 0; i < looked && run != 0 && run < from+5*366*24*60; i++ {
-		next := s.Next(run)
+// longestGap returns the longest time between two consecutive runs of a schedule after fromMinute,
+// which is a job.Minute. It returns 0 if the schedule never runs.
+func longestGap(schedule job.Schedule, fromMinute uint64) (gap time.Duration) {
+	const (
+		maxRuns        = 11_000 // more than a week of a schedule that runs every minute
+		horizonMinutes = 5 * 366 * 24 * 60
+	)
+	run := schedule.Next(fromMinute)
+	for i := 0; i < maxRuns && run != 0 && run < fromMinute+horizonMinutes; i++ {
+		next := schedule.Next(run)
 		if next != 0 {
 			gap = max(gap, time.Duration(next-run)*time.Minute) //nolint:gosec // a few years
 		}

@@ -23,61 +23,71 @@ import (
 type Set struct {
 	Stores []Store
 	Plans  []Plan
-	// Programs is nil until the first plan has been added.
+	// Programs is the document with the hash of restic for each system. It is nil until the first
+	// plan has been added.
 	Programs *document.Version
 }
 
-// Store is a verified store.
+// Store is the verified document of a store.
 type Store struct {
 	*snapshotv1.Store
+	// Member is the machine that serves the store.
 	Member  identity.NodeID
 	Version *document.Version
 }
 
-// Plan is a verified plan.
+// Plan is the verified document of a plan.
 type Plan struct {
 	*snapshotv1.Plan
 	Version *document.Version
 }
 
-// Read decodes the documents of backups among versions, and passes over all others.
-func Read(versions iter.Seq[*document.Version]) *Set {
-	s := &Set{}
+// NewSet decodes the stores, plans and programs among versions, and keeps their order. It skips
+// documents of other kinds, deleted ones, and those whose body is unreadable or has another name.
+func NewSet(versions iter.Seq[*document.Version]) *Set {
+	set := &Set{}
 	for v := range versions {
-		switch {
-		case v.Deleted:
-		case v.Kind == document.BackupProgram:
-			s.Programs = v
-		case v.Kind == document.BackupPlan:
-			if p := (Plan{&snapshotv1.Plan{}, v}); proto.Unmarshal(v.Body, p.Plan) == nil && p.GetName() == v.Name {
-				s.Plans = append(s.Plans, p)
+		if v.Deleted {
+			continue
+		}
+		switch v.Kind {
+		case document.BackupProgram:
+			set.Programs = v
+		case document.BackupPlan:
+			plan := Plan{Plan: &snapshotv1.Plan{}, Version: v}
+			err := proto.Unmarshal(v.Body, plan.Plan)
+			if err == nil && plan.GetName() == v.Name {
+				set.Plans = append(set.Plans, plan)
 			}
-		case v.Kind == document.BackupStore:
-			if st := (Store{Store: &snapshotv1.Store{}, Version: v}); proto.Unmarshal(v.Body, st.Store) == nil && st.GetName() == v.Name {
-				st.Member, _ = identity.ParseNodeID(st.GetNode()) // no member has the zero ID
-				s.Stores = append(s.Stores, st)
+		case document.BackupStore:
+			store := Store{Store: &snapshotv1.Store{}, Version: v}
+			err := proto.Unmarshal(v.Body, store.Store)
+			if err == nil && store.GetName() == v.Name {
+				store.Member, _ = identity.ParseNodeID(store.GetNode()) // no member has the zero ID
+				set.Stores = append(set.Stores, store)
 			}
 		}
 	}
-	return s
+	return set
 }
 
-// Open verifies an encoded StoredDocument.
-func Open(stored []byte, log *trust.Log) (*document.Version, error) {
-	var m warrenv1.StoredDocument
-	if err := proto.Unmarshal(stored, &m); err != nil {
+// Open decodes a StoredDocument, and verifies it against the trust log.
+func Open(encoded []byte, log *trust.Log) (*document.Version, error) {
+	var stored warrenv1.StoredDocument
+	if err := proto.Unmarshal(encoded, &stored); err != nil {
 		return nil, err
 	}
-	return document.Open(&m, log)
+	return document.Open(&stored, log)
 }
 
-// Encode is the reverse of Open.
+// Encode returns a document as the encoded StoredDocument that Open reads.
 func Encode(v *document.Version) []byte {
 	raw, _ := proto.Marshal(v.Public()) // it was decoded before
 	return raw
 }
 
-// Digest stands for a list of documents. It is nil for none.
+// Digest returns a hash over a list of documents, by which a member and a controller compare their
+// lists. It returns nil for an empty list.
 func Digest(versions []*document.Version) []byte {
 	if len(versions) == 0 {
 		return nil
@@ -89,134 +99,145 @@ func Digest(versions []*document.Version) []byte {
 	return h.Sum(nil)
 }
 
-// Store looks one up by its name.
-func (s *Set) Store(name string) (Store, bool) { return named(s.Stores, name) }
+// Store looks a store up by its name.
+func (s *Set) Store(name string) (Store, bool) { return findByName(s.Stores, name) }
 
-// Plan looks one up by its name.
-func (s *Set) Plan(name string) (Plan, bool) { return named(s.Plans, name) }
+// Plan looks a plan up by its name.
+func (s *Set) Plan(name string) (Plan, bool) { return findByName(s.Plans, name) }
 
-func named[T interface{ GetName() string }](list []T, name string) (none T, _ bool) {
+func findByName[T interface{ GetName() string }](list []T, name string) (none T, _ bool) {
 	if i := slices.IndexFunc(list, func(t T) bool { return t.GetName() == name }); i >= 0 {
 		return list[i], true
 	}
 	return none, false
 }
 
-// Managed tells whether a machine can be backed up, restored to, or hold a store.
+// Managed reports whether a machine can be backed up, restored to, or hold a store. Revoked members,
+// clients that do not run warren, and private machines cannot.
 func Managed(d trust.Device) bool {
 	return !d.Revoked && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
 }
 
-// Selects tells whether the plan is meant for a machine.
+// Selects reports whether the plan covers a machine.
 func (p Plan) Selects(d trust.Device) bool {
-	return Managed(d) && job.Machine{ID: d.ID, Tags: d.Tags, Site: d.Site, Customer: d.Customer}.In(p.GetScope())
+	machine := job.Machine{ID: d.ID, Tags: d.Tags, Site: d.Site, Customer: d.Customer}
+	return Managed(d) && machine.In(p.GetScope())
 }
 
-// MayHold tells whether a machine may have the data of the customer with that label.
+// MayHold reports whether a machine may have a customer's data: it has to belong to that customer,
+// or to none.
 func MayHold(d trust.Device, customer string) bool {
 	return d.Customer == "" || identity.SameCustomer(d.Customer, customer)
 }
 
-// StoreFor gives the store to which a machine that the plan selects is backed up. It fails
-// where no backup may be made, and then gives the store too unless that is another customer's.
-func (s *Set) StoreFor(p Plan, d trust.Device, log *trust.Log, now time.Time) (Store, error) {
-	st, _ := s.Store(p.GetStore())
-	holder, known := log.Device(st.Member)
+// StoreFor returns the store to which a machine that the plan selects is backed up. It fails if no
+// backup may be made. It then still returns the store, for display, unless the store was removed or
+// belongs to another customer.
+func (s *Set) StoreFor(plan Plan, machine trust.Device, log *trust.Log, now time.Time) (Store, error) {
+	store, _ := s.Store(plan.GetStore())
+	storeMachine, known := log.Device(store.Member)
 	switch {
 	case !known:
-		return Store{}, fault.New(fault.NotFound, "the store of plan %q was removed", p.GetName()).Try("warren snapshots plans set %s --store NAME", p.GetName())
-	case !MayHold(holder, d.Customer):
-		return Store{}, fault.New(fault.Denied, "the store of plan %q belongs to another customer than %s", p.GetName(), d.Name).Try("a plan with a store of the same customer, or of none")
-	case !Managed(holder):
-		return st, fault.New(fault.Unavailable, "%s, which has store %q, was revoked", holder.Name, st.GetName()).Try("warren snapshots stores set %s --on NODE", st.GetName())
+		return Store{}, fault.New(fault.NotFound, "the store of plan %q was removed", plan.GetName()).Try("warren snapshots plans set %s --store NAME", plan.GetName())
+	case !MayHold(storeMachine, machine.Customer):
+		return Store{}, fault.New(fault.Denied, "the store of plan %q belongs to another customer than %s", plan.GetName(), machine.Name).Try("a plan with a store of the same customer, or of none")
+	case !Managed(storeMachine):
+		return store, fault.New(fault.Unavailable, "%s, which has store %q, was revoked", storeMachine.Name, store.GetName()).Try("warren snapshots stores set %s --on NODE", store.GetName())
 	}
-	if err := InForce(st.Version, log, now); err != nil {
-		return st, err.Try("warren snapshots stores set %s, which signs it anew", st.GetName())
+	if err := CheckAuthor(store.Version, log, now); err != nil {
+		return store, err.Try("warren snapshots stores set %s, which signs it anew", store.GetName())
 	}
-	if err := InForce(p.Version, log, now); err != nil {
-		return st, err.Try("warren snapshots plans set %s, which signs it anew", p.GetName())
+	if err := CheckAuthor(plan.Version, log, now); err != nil {
+		return store, err.Try("warren snapshots plans set %s, which signs it anew", plan.GetName())
 	}
-	return st, nil
+	return store, nil
 }
 
-// InForce refuses a document whose author was removed or has expired, since that key could sign one
-// later and date it back.
-func InForce(v *document.Version, log *trust.Log, now time.Time) *fault.Error {
+// CheckAuthor refuses a document whose author was removed or has expired. The document's date does
+// not help, since the author's key could sign a document later and date it back.
+func CheckAuthor(v *document.Version, log *trust.Log, now time.Time) *fault.Error {
 	if author, _ := log.Technician(v.Signer()); !policy.InForce(author, now) {
 		return fault.New(fault.Denied, "%s was signed by %s, who is no longer an admin", strings.Replace(v.Title(), "-", " ", 1), v.Author)
 	}
 	return nil
 }
 
-// For gives the documents that concern a machine. An admin's machine gets all, so that it can
-// restore without a controller.
-func (s *Set) For(d trust.Device, log *trust.Log) (out []*document.Version) {
-	all := OfAdmin(d.ID, log)
-	used := map[string]bool{}
-	for _, p := range s.Plans {
-		st, _ := s.Store(p.GetStore())
-		holder, known := log.Device(st.Member)
-		if all || st.Member == d.ID && Managed(d) || known && p.Selects(d) && MayHold(holder, d.Customer) {
-			out = append(out, p.Version)
-			used[p.GetStore()] = true
+// DocumentsFor returns the documents that a machine has to hold: the plans that cover it or use its
+// stores, the stores of those plans, its own stores, and the programs. An admin's machine gets all
+// documents, so that it can restore without a controller.
+func (s *Set) DocumentsFor(machine trust.Device, log *trust.Log) (versions []*document.Version) {
+	getsAll := IsAdminMachine(machine.ID, log)
+	serves := func(store Store) bool { return store.Member == machine.ID && Managed(machine) }
+	usedStores := map[string]bool{}
+	for _, plan := range s.Plans {
+		store, _ := s.Store(plan.GetStore())
+		storeMachine, known := log.Device(store.Member)
+		backedUp := known && plan.Selects(machine) && MayHold(storeMachine, machine.Customer)
+		if getsAll || serves(store) || backedUp {
+			versions = append(versions, plan.Version)
+			usedStores[plan.GetStore()] = true
 		}
 	}
-	for _, st := range s.Stores {
-		if all || used[st.GetName()] || st.Member == d.ID && Managed(d) {
-			out = append(out, st.Version)
+	for _, store := range s.Stores {
+		if getsAll || serves(store) || usedStores[store.GetName()] {
+			versions = append(versions, store.Version)
 		}
 	}
-	if len(out) > 0 && s.Programs != nil {
-		out = append(out, s.Programs)
+	if len(versions) > 0 && s.Programs != nil {
+		versions = append(versions, s.Programs)
 	}
-	return out
+	return versions
 }
 
-// OfAdmin tells whether an admin works from a machine.
-func OfAdmin(id identity.NodeID, log *trust.Log) bool {
-	t, ok := log.TechnicianOfNode(id)
-	return ok && t.Admin && policy.InForce(t, time.Now())
+// IsAdminMachine reports whether a current admin works from the machine.
+func IsAdminMachine(id identity.NodeID, log *trust.Log) bool {
+	technician, ok := log.TechnicianOfNode(id)
+	return ok && technician.Admin && policy.InForce(technician, time.Now())
 }
 
-// Partners are the machines that a member meets because of plans: its stores, and those that
-// are backed up to it.
-func (s *Set) Partners(self trust.Device, log *trust.Log, now time.Time) (out []identity.NodeID) {
-	for _, p := range s.Plans {
-		if p.Selects(self) {
-			if st, err := s.StoreFor(p, self, log, now); err == nil {
-				out = append(out, st.Member)
+// Partners returns the machines to which self needs a tunnel because of plans: the machines of the
+// stores that self is backed up to, and the machines that are backed up to a store on self.
+func (s *Set) Partners(self trust.Device, log *trust.Log, now time.Time) (partners []identity.NodeID) {
+	for _, plan := range s.Plans {
+		if plan.Selects(self) {
+			if store, err := s.StoreFor(plan, self, log, now); err == nil {
+				partners = append(partners, store.Member)
 			}
 		}
-		if st, _ := s.Store(p.GetStore()); st.Member != self.ID {
+		if store, _ := s.Store(plan.GetStore()); store.Member != self.ID {
 			continue
 		}
-		for d := range log.Devices() {
-			if p.Selects(d) && MayHold(self, d.Customer) {
-				out = append(out, d.ID)
+		for machine := range log.Devices() {
+			if plan.Selects(machine) && MayHold(self, machine.Customer) {
+				partners = append(partners, machine.ID)
 			}
 		}
 	}
-	return out
+	return partners
 }
 
-// Repository is the name of a machine's repository in a store. A machine that moves to another
-// customer begins a new one, so that it takes no backups along.
-func Repository(d trust.Device) string {
+// RepositoryName returns the name of a machine's repository in a store: its NodeID, followed by its
+// customer's code if it has one. A machine that moves to another customer thus begins a new
+// repository, and takes no backups along.
+func RepositoryName(d trust.Device) string {
 	if d.Customer == "" {
 		return d.ID.String()
 	}
 	return d.ID.String() + "-" + identity.CustomerCode(d.Customer)
 }
 
-// Owner reads the name of a repository.
-func Owner(repository string) (node identity.NodeID, customer string, ok bool) {
-	id, customer, has := strings.Cut(repository, "-")
+// ParseRepositoryName is the reverse of RepositoryName. ok is false for any other name.
+func ParseRepositoryName(name string) (node identity.NodeID, customer string, ok bool) {
+	id, customer, hasCustomer := strings.Cut(name, "-")
 	node, err := identity.ParseNodeID(id)
-	return node, customer, err == nil && node.String() == id && (!has || identity.ValidName(customer))
+	validNode := err == nil && node.String() == id
+	validCustomer := !hasCustomer || identity.ValidName(customer)
+	return node, customer, validNode && validCustomer
 }
 
-// Location is the folder or URL of the store.
+// Location returns the store's folder, or the URL of its bucket. A store has exactly one of the two.
 func (st Store) Location() string { return st.GetDir() + st.GetBucket() }
 
-// CredentialsPurpose is what the credentials of a store's bucket are sealed for.
+// CredentialsPurpose returns the purpose under which a bucket's credentials are sealed. It contains
+// the bucket's URL, so the credentials do not open for another bucket.
 func CredentialsPurpose(st *snapshotv1.Store) string { return "warren backup store " + st.GetBucket() }

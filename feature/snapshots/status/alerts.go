@@ -15,105 +15,118 @@ import (
 )
 
 const (
-	// settleTime is how long after its start a controller waits for the stores. Backups went on
-	// while it was down, and members try to reach it every minute.
+	// settleTime is how long after its start a controller waits for the stores' reports before it
+	// raises alerts. Backups went on while it was down, and members try to reach it every minute.
 	settleTime = 3 * time.Minute
-	// verifyIntervals is how many of a plan's intervals may pass without a verified restore.
+	// verifyIntervals is how many of a plan's verification intervals may pass without a verified restore.
 	verifyIntervals = 3
 )
 
-// standing is a row that is not retired, with what its alerts need besides.
-type standing struct {
+// activeRow is a row that is not retired, with the further facts that its alerts need.
+type activeRow struct {
 	*snapshotv1.Row
-	// current is false while the row may be from before this controller's start.
-	current bool
-	// verifyBy is when a restore should long have been verified.
+	// upToDate is false while the row may rest on a report from before this controller's start.
+	upToDate bool
+	// verifyBy is when the lack of a verified restore becomes an alert, in Unix milliseconds.
 	verifyBy int64
 }
 
-func (c *Controller) standings(now time.Time) iter.Seq[standing] {
+func (c *Controller) activeRows(now time.Time) iter.Seq[activeRow] {
 	set, _ := c.documents()
 	if len(set.Plans) == 0 {
-		return func(func(standing) bool) {}
+		return func(func(activeRow) bool) {}
 	}
 	offline := c.offlineStores(set)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return standings(set, c.member.Trust(), maps.Clone(c.reports), offline, c.started, now)
+	return activeRows(set, c.member.Trust(), maps.Clone(c.reports), offline, c.started, now)
 }
 
-func standings(set *signed.Set, log *trust.Log, reports Reports, offline map[identity.NodeID]bool, started, now time.Time) iter.Seq[standing] {
-	return func(yield func(standing) bool) {
+// activeRows yields the rows of List that are not retired. started is when the controller started.
+func activeRows(set *signed.Set, log *trust.Log, reports Reports, offline map[identity.NodeID]bool, started, now time.Time) iter.Seq[activeRow] {
+	return func(yield func(activeRow) bool) {
 		for _, row := range List(set, log, reports, offline, now).GetRows() {
 			if row.GetRetired() {
 				continue
 			}
-			p, _ := set.Plan(row.GetPlan())
-			st, _ := set.Store(row.GetStore())
+			plan, _ := set.Plan(row.GetPlan())
+			store, _ := set.Store(row.GetStore())
 			id, _ := identity.ParseNodeID(row.GetNode()) // List has written it
-			d, _ := log.Device(id)
-			from := cmp.Or(row.GetLastVerified(), max(p.Version.Time.UnixMilli(), d.NotBefore.UnixMilli()))
-			current := now.Sub(started) >= settleTime || reports[st.Member].GetMade() > started.UnixNano()
-			if !yield(standing{row, current, from + verifyIntervals*1000*p.GetVerifySeconds()}) {
+			machine, _ := log.Device(id)
+			verifiedOrCovered := cmp.Or(row.GetLastVerified(), coveredSince(plan, machine))
+			upToDate := now.Sub(started) >= settleTime || reports[store.Member].GetMade() > started.UnixNano()
+			verifyBy := verifiedOrCovered + verifyIntervals*1000*plan.GetVerifySeconds()
+			if !yield(activeRow{Row: row, upToDate: upToDate, verifyBy: verifyBy}) {
 				return
 			}
 		}
 	}
 }
 
-// alerts are those that hold or are unknown. A row has only its worst state, so an alert that a
-// worse state hides is unknown, not over.
-func (s standing) alerts(now time.Time) (out []report.BackupAlert) {
-	if !s.current {
-		return []report.BackupAlert{{Node: s.GetNode(), Plan: s.GetPlan(), Unknown: true}}
+// alerts returns the row's alerts that hold or are unknown. A row has only its worst state, so an
+// alert that a worse state hides is unknown, and not over.
+func (row activeRow) alerts(now time.Time) (alerts []report.BackupAlert) {
+	if !row.upToDate {
+		return []report.BackupAlert{{Node: row.GetNode(), Plan: row.GetPlan(), Unknown: true}}
 	}
-	add := func(rule string, holds, unknown, withReason bool) {
-		a := report.BackupAlert{Node: s.GetNode(), Plan: s.GetPlan(), Rule: rule, Unknown: !holds}
-		if holds && withReason {
-			a.Reason = s.GetReason()
-		}
-		if holds || unknown {
-			out = append(out, a)
-		}
-	}
-	state := s.GetState()
-	none := s.GetLastBackup() == 0
-	late := now.UnixMilli() > s.GetDue()
+	state := row.GetState()
 	failed := state == member.Failed
 	overdue := state == member.Overdue
-	unverified := now.UnixMilli() > s.verifyBy
-	unreported := none && (overdue || state == member.Unverified) // the store has not said what it holds
-	add(report.BackupFailed, failed, unreported, true)
-	add(report.BackupOverdue, overdue || failed && late && !none, unreported, unreported)
-	add(report.BackupNever, none && late && !unreported, none, !failed)
-	add(report.BackupPartial, state == member.Partial, failed || overdue || unreported, true)
-	add(report.BackupShrunk, s.GetShrunkFrom() > 0, unreported, false)
-	add(report.BackupUnverified, state == member.Unverified && unverified, state != member.OK && (unverified || s.GetLastVerified() == 0), true)
-	return out
-}
-
-// Alerts lists all alerts about backups. One that is not listed is over.
-func (c *Controller) Alerts(now time.Time) (out []report.BackupAlert) {
-	for s := range c.standings(now) {
-		out = append(out, s.alerts(now)...)
+	noBackup := row.GetLastBackup() == 0
+	late := now.UnixMilli() > row.GetDue()
+	verificationLate := now.UnixMilli() > row.verifyBy
+	// A row without a backup has these states only if its store has not reported what it holds.
+	storeSilent := noBackup && (overdue || state == member.Unverified)
+	rules := []struct {
+		name string
+		// unknown counts only if holds is false. withReason adds the row's reason to an alert that holds.
+		holds, unknown, withReason bool
+	}{
+		{name: report.BackupFailed, holds: failed, unknown: storeSilent, withReason: true},
+		{name: report.BackupOverdue, holds: overdue || (failed && late && !noBackup), unknown: storeSilent, withReason: storeSilent},
+		{name: report.BackupNever, holds: noBackup && late && !storeSilent, unknown: noBackup, withReason: !failed},
+		{name: report.BackupPartial, holds: state == member.Partial, unknown: failed || overdue || storeSilent, withReason: true},
+		{name: report.BackupShrunk, holds: row.GetShrunkFrom() > 0, unknown: storeSilent},
+		{
+			name: report.BackupUnverified, holds: state == member.Unverified && verificationLate,
+			unknown: state != member.OK && (verificationLate || row.GetLastVerified() == 0), withReason: true,
+		},
 	}
-	return out
+	for _, rule := range rules {
+		if !rule.holds && !rule.unknown {
+			continue
+		}
+		alert := report.BackupAlert{Node: row.GetNode(), Plan: row.GetPlan(), Rule: rule.name, Unknown: !rule.holds}
+		if rule.holds && rule.withReason {
+			alert.Reason = row.GetReason()
+		}
+		alerts = append(alerts, alert)
+	}
+	return alerts
 }
 
-// Conditions gives what the monthly report keeps of each machine's backups, by NodeID.
+// Alerts lists all alerts about backups that hold or are unknown. An alert that is not listed is over.
+func (c *Controller) Alerts(now time.Time) (alerts []report.BackupAlert) {
+	for row := range c.activeRows(now) {
+		alerts = append(alerts, row.alerts(now)...)
+	}
+	return alerts
+}
+
+// Conditions returns the state of each machine's backups as the monthly report keeps it, by NodeID.
 func (c *Controller) Conditions(now time.Time) map[string][]report.Backup {
-	out := map[string][]report.Backup{}
-	for s := range c.standings(now) {
-		b := report.Backup{Plan: s.GetPlan(), Last: s.GetLastBackup() / 1000, Verified: s.GetLastVerified() / 1000}
-		if s.current {
-			b.State = s.GetState()
+	byNode := map[string][]report.Backup{}
+	for row := range c.activeRows(now) {
+		backup := report.Backup{Plan: row.GetPlan(), Last: row.GetLastBackup() / 1000, Verified: row.GetLastVerified() / 1000}
+		if row.upToDate {
+			backup.State = row.GetState()
 		}
-		for _, a := range s.alerts(now) {
-			if !a.Unknown {
-				b.Alerts = append(b.Alerts, a.Rule)
+		for _, alert := range row.alerts(now) {
+			if !alert.Unknown {
+				backup.Alerts = append(backup.Alerts, alert.Rule)
 			}
 		}
-		out[s.GetNode()] = append(out[s.GetNode()], b)
+		byNode[row.GetNode()] = append(byNode[row.GetNode()], backup)
 	}
-	return out
+	return byNode
 }

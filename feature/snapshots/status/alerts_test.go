@@ -15,7 +15,7 @@ import (
 )
 
 // alertsOf names a row's alerts without their prefix, with "?" behind one that is unknown.
-func alertsOf(s standing, now time.Time) string {
+func alertsOf(s activeRow, now time.Time) string {
 	var names []string
 	for _, a := range s.alerts(now) {
 		names = append(names, strings.TrimPrefix(a.Rule, "Backup")+map[bool]string{true: "?"}[a.Unknown])
@@ -48,7 +48,7 @@ func TestWhichAlertsARowHas(t *testing.T) {
 		{"overdue", 0, past, future, 0, "Failed? Overdue Never? Partial? Shrunk? Unverified?"},
 	} {
 		row := &snapshotv1.Row{State: c.state, LastBackup: c.last, LastVerified: c.last, Due: c.due, ShrunkFrom: c.shrunk}
-		if got := alertsOf(standing{row, true, c.verifyBy}, now); got != c.want {
+		if got := alertsOf(activeRow{row, true, c.verifyBy}, now); got != c.want {
 			t.Errorf("%+v has %q", c, got)
 		}
 	}
@@ -68,7 +68,7 @@ func TestARestartedControllerWaitsForTheStoreAndRetiredRowsNeverAlert(t *testing
 	}
 	old := started.Add(-2 * time.Hour)
 	holding := func(plan string) *snapshotv1.Holding {
-		return &snapshotv1.Holding{Repository: signed.Repository(web), Plan: plan, Last: &snapshotv1.Run{Time: old.UnixMilli()}}
+		return &snapshotv1.Holding{Repository: signed.RepositoryName(web), Plan: plan, Last: &snapshotv1.Run{Time: old.UnixMilli()}}
 	}
 	for _, c := range []struct {
 		reported time.Time
@@ -79,7 +79,7 @@ func TestARestartedControllerWaitsForTheStoreAndRetiredRowsNeverAlert(t *testing
 			"nas": {Holdings: []*snapshotv1.Holding{holding("files"), holding("removed")}},
 		}}}
 		now := started.Add(c.after)
-		rows := slices.Collect(standings(set, w.Log(), reports, nil, started, now))
+		rows := slices.Collect(activeRows(set, w.Log(), reports, nil, started, now))
 		if len(rows) != 1 {
 			t.Fatalf("the rows are %v", rows)
 		}

@@ -30,39 +30,43 @@ import (
 	"warren/node/peertls"
 )
 
+// reportsFile is the state file with the last report of each member.
 const reportsFile = "reports"
 
-// Controller is this machine's part as one.
+// Controller implements StatusService on a machine that is a controller.
 type Controller struct {
 	member *member.Member
 	host   host.Controller
 	// started is when this controller began to take reports.
 	started time.Time
 
-	mu       sync.Mutex
-	reports  Reports
-	unsaved  bool
+	mu      sync.Mutex
+	reports Reports
+	// unsaved is set while reports differs from reportsFile.
+	unsaved bool
+	// set caches the decoded documents, and sequence is the documents' sequence number at that time.
 	set      *signed.Set
 	sequence uint64
-	uncopied error
-	// omissions are what the last backup of this controller lacks.
-	omissions []string
+	// copyErr is why a store has had no backup of this controller for too long, or nil.
+	copyErr error
+	// copyOmissions say what the last backup of this controller lacks.
+	copyOmissions []string
 }
 
-// New reads the reports that were kept.
+// New loads the saved reports. It starts nothing.
 func New(m *member.Member) *Controller {
 	c := &Controller{member: m, host: m.Host.Controller, started: time.Now(), reports: Reports{}, set: &signed.Set{}}
-	var kept snapshotv1.Reports
-	m.Load(reportsFile, &kept)
-	for text, r := range kept.GetByNode() {
-		if id, err := identity.ParseNodeID(text); err == nil {
-			c.reports[id] = r
+	var saved snapshotv1.Reports
+	m.Load(reportsFile, &saved)
+	for idText, report := range saved.GetByNode() {
+		if id, err := identity.ParseNodeID(idText); err == nil {
+			c.reports[id] = report
 		}
 	}
 	return c
 }
 
-// Routes are what it answers members.
+// Routes returns the routes that the controller serves to members and technicians.
 func (c *Controller) Routes() []controller.Route {
 	_, service := rpc.Service(snapshotv1connect.RegisterStatusServiceHandler).Handler(c, controller.BulkOptions()...)
 	return []controller.Route{
@@ -72,122 +76,147 @@ func (c *Controller) Routes() []controller.Route {
 	}
 }
 
+// documents returns all backup documents that the controller has, and their sequence number.
 func (c *Controller) documents() (*signed.Set, uint64) {
 	all := c.host.Documents()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if all.Sequence() > c.sequence {
-		c.set, c.sequence = signed.Read(all.Newest()), all.Sequence()
+		c.set = signed.NewSet(all.Newest())
+		c.sequence = all.Sequence()
 	}
 	return c.set, c.sequence
 }
 
-// Sync implements StatusService.
-func (c *Controller) Sync(ctx context.Context, r *snapshotv1.Report) (*snapshotv1.Assignment, error) {
+// Sync implements StatusService. It records the caller's report, and answers with the caller's
+// documents unless the caller holds them already.
+func (c *Controller) Sync(ctx context.Context, report *snapshotv1.Report) (*snapshotv1.Assignment, error) {
 	from, _ := peertls.PeerFrom(ctx)
 	log := c.member.Trust()
-	d, _ := log.Device(from.ID)
+	sender, _ := log.Device(from.ID)
 	set, sequence := c.documents()
-	versions := set.For(d, log)
-	c.keep(d, r, set, len(versions) > 0)
-	out := &snapshotv1.Assignment{Sequence: sequence, Unchanged: bytes.Equal(signed.Digest(versions), r.GetHeld())}
-	for _, v := range versions {
-		if !out.GetUnchanged() {
-			out.Documents = append(out.Documents, signed.Encode(v))
+	versions := set.DocumentsFor(sender, log)
+	c.recordReport(sender, report, set, len(versions) > 0)
+	assignment := &snapshotv1.Assignment{Sequence: sequence, Unchanged: bytes.Equal(signed.Digest(versions), report.GetHeld())}
+	if !assignment.GetUnchanged() {
+		for _, version := range versions {
+			assignment.Documents = append(assignment.Documents, signed.Encode(version))
 		}
 	}
-	return out, nil
+	return assignment, nil
 }
 
-// keep stores the parts of a report that concern the sender's own plans and stores.
-func (c *Controller) keep(d trust.Device, r *snapshotv1.Report, set *signed.Set, concerned bool) {
-	next := &snapshotv1.Report{Held: r.GetHeld()[:min(len(r.GetHeld()), 64)], Made: r.GetMade(), Attempts: map[string]*snapshotv1.Attempt{}, Stores: map[string]*snapshotv1.StoreReport{}}
-	for _, p := range set.Plans {
-		if a := r.GetAttempts()[p.GetName()]; a != nil && p.Selects(d) {
-			next.Attempts[p.GetName()] = &snapshotv1.Attempt{Time: a.GetTime(), Error: fmt.Sprintf("%.1200s", a.GetError())}
+// recordReport keeps the parts of a report that are about the sender's own plans and stores.
+// needsDocuments says whether any document concerns the sender. A sender that neither needs nor holds
+// documents is forgotten.
+func (c *Controller) recordReport(sender trust.Device, report *snapshotv1.Report, set *signed.Set, needsDocuments bool) {
+	const maxDigestBytes = 64
+	digest := report.GetHeld()
+	next := &snapshotv1.Report{
+		Held:     digest[:min(len(digest), maxDigestBytes)],
+		Made:     report.GetMade(),
+		Attempts: map[string]*snapshotv1.Attempt{},
+		Stores:   map[string]*snapshotv1.StoreReport{},
+	}
+	for _, plan := range set.Plans {
+		if attempt := report.GetAttempts()[plan.GetName()]; attempt != nil && plan.Selects(sender) {
+			next.Attempts[plan.GetName()] = &snapshotv1.Attempt{Time: attempt.GetTime(), Error: fmt.Sprintf("%.1200s", attempt.GetError())}
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	old := c.reports[d.ID]
+	old := c.reports[sender.ID]
 	// A report that is a little older has arrived out of order. A larger gap is a clock that was set back.
-	if behind := old.GetMade() - r.GetMade(); behind > 0 && behind < time.Minute.Nanoseconds() {
+	if behind := old.GetMade() - report.GetMade(); behind > 0 && behind < time.Minute.Nanoseconds() {
 		return
 	}
-	for _, st := range set.Stores {
-		// A store that has just started, or has lost its disk, does not say what it holds.
-		said, before := r.GetStores()[st.GetName()], old.GetStores()[st.GetName()]
-		if said.GetProblem() != "" && len(said.GetHoldings()) == 0 {
-			said.Holdings = before.GetHoldings()
+	for _, store := range set.Stores {
+		// A store that has just started, or has lost its disk, does not report its holdings. The
+		// previous ones stay.
+		reported := report.GetStores()[store.GetName()]
+		previous := old.GetStores()[store.GetName()]
+		if reported.GetProblem() != "" && len(reported.GetHoldings()) == 0 {
+			reported.Holdings = previous.GetHoldings()
 		}
-		if report := cmp.Or(said, before); report != nil && st.Member == d.ID {
-			next.Stores[st.GetName()] = report
+		if latest := cmp.Or(reported, previous); latest != nil && store.Member == sender.ID {
+			next.Stores[store.GetName()] = latest
 		}
 	}
-	if !concerned && len(r.GetHeld()) == 0 {
-		delete(c.reports, d.ID)
-		c.unsaved = c.unsaved || old != nil
+	if !needsDocuments && len(digest) == 0 {
+		delete(c.reports, sender.ID)
+		if old != nil {
+			c.unsaved = true
+		}
 		return
 	}
-	same := &snapshotv1.Report{Attempts: old.GetAttempts(), Stores: old.GetStores(), Held: old.GetHeld(), Made: next.GetMade()}
-	c.reports[d.ID] = next
-	c.unsaved = c.unsaved || !proto.Equal(same, next)
+	c.reports[sender.ID] = next
+	// A report that differs only in its time is not worth a write to the disk.
+	oldRedated := &snapshotv1.Report{Attempts: old.GetAttempts(), Stores: old.GetStores(), Held: old.GetHeld(), Made: next.GetMade()}
+	if !proto.Equal(oldRedated, next) {
+		c.unsaved = true
+	}
 }
 
-// All is the list for everybody's machines.
+// All returns the rows of all machines and the last drill, regardless of who may see them.
 func (c *Controller) All(now time.Time) *snapshotv1.ListResponse {
 	set, _ := c.documents()
 	c.mu.Lock()
 	reports := maps.Clone(c.reports)
 	c.mu.Unlock()
-	out := List(set, c.member.Trust(), reports, c.offlineStores(set), now)
+	list := List(set, c.member.Trust(), reports, c.offlineStores(set), now)
 	if drills := c.host.Documents().History(document.Drill, ""); len(drills) > 0 {
-		if last := (&snapshotv1.DrillRecord{}); !drills[0].Deleted && proto.Unmarshal(drills[0].Body, last) == nil {
-			out.LastDrill = last
+		last := &snapshotv1.DrillRecord{}
+		if !drills[0].Deleted && proto.Unmarshal(drills[0].Body, last) == nil {
+			list.LastDrill = last
 		}
 	}
-	return out
+	return list
 }
 
-// offlineStores has the members of stores that this controller knows to be offline.
+// offlineStores returns, for the machine of each store, whether this controller knows it to be offline.
 func (c *Controller) offlineStores(set *signed.Set) map[identity.NodeID]bool {
 	offline := map[identity.NodeID]bool{}
 	roster := c.host.Roster()
-	for _, st := range set.Stores {
-		offline[st.Member] = roster.Machine(st.GetNode()).GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE
+	for _, store := range set.Stores {
+		offline[store.Member] = roster.Machine(store.GetNode()).GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE
 	}
 	return offline
 }
 
-// List implements StatusService.
+// List implements StatusService. It returns the part of All that the caller may see.
 func (c *Controller) List(ctx context.Context, _ *snapshotv1.ListRequest) (*snapshotv1.ListResponse, error) {
 	scope := c.host.Roster().Scope(rpc.RequestHeader(ctx))
-	out := c.All(time.Now())
-	if scope.Admin || scope.All && scope.Name == "" {
-		return out, nil
+	list := c.All(time.Now())
+	seesEverything := scope.Admin || (scope.All && scope.Name == "")
+	if seesEverything {
+		return list, nil
 	}
-	out.Stores = nil
-	out.Rows = slices.DeleteFunc(out.GetRows(), func(r *snapshotv1.Row) bool { return !scope.Has(r.GetNode()) || !scope.HasCustomer(r.GetCustomer()) })
-	out.ControllerCopies = slices.DeleteFunc(out.GetControllerCopies(), func(c *snapshotv1.ControllerCopy) bool { return !scope.Has(c.GetStoreNode()) })
-	if drill := out.GetLastDrill(); drill != nil && scope.Confined() {
-		out.LastDrill = &snapshotv1.DrillRecord{Time: drill.GetTime(), Made: drill.GetMade()}
+	list.Stores = nil
+	list.Rows = slices.DeleteFunc(list.GetRows(), func(row *snapshotv1.Row) bool {
+		return !scope.Has(row.GetNode()) || !scope.HasCustomer(row.GetCustomer())
+	})
+	list.ControllerCopies = slices.DeleteFunc(list.GetControllerCopies(), func(c *snapshotv1.ControllerCopy) bool { return !scope.Has(c.GetStoreNode()) })
+	if drill := list.GetLastDrill(); drill != nil && scope.Confined() {
+		list.LastDrill = &snapshotv1.DrillRecord{Time: drill.GetTime(), Made: drill.GetMade()}
 	}
-	return out, nil
+	return list, nil
 }
 
-// relay passes a technician's signed request on to a store that the policy keeps them from. It
-// passes on nothing that the store would answer because a controller asks, except to admins.
+// relay passes a technician's signed request on to a store that the policy keeps the technician's
+// machine from reaching. The store sees the controller as its caller. So relay passes on only calls
+// that a permit authorises, and for admins the download of a controller's backup.
 func (c *Controller) relay(w http.ResponseWriter, r *http.Request) {
 	path := "/" + r.PathValue("path")
-	forAdmins := r.Method == http.MethodGet && strings.HasPrefix(path, member.CopiesPath) && c.host.Roster().Scope(r.Header).Admin
-	if !forAdmins && !slices.Contains([]string{
+	adminFetchesCopy := r.Method == http.MethodGet && strings.HasPrefix(path, member.CopiesPath) && c.host.Roster().Scope(r.Header).Admin
+	callsWithPermit := []string{
 		snapshotv1connect.StoreServicePrepareProcedure, snapshotv1connect.StoreServiceVerifyProcedure,
 		snapshotv1connect.StoreServiceBrowseProcedure, snapshotv1connect.StoreServiceAdmitProcedure,
-	}, path) {
+	}
+	if !adminFetchesCopy && !slices.Contains(callsWithPermit, path) {
 		controller.Refuse(w, r, fault.New(fault.Denied, "a controller does not pass that on to a store"))
 		return
 	}
-	(&httputil.ReverseProxy{
+	proxy := &httputil.ReverseProxy{
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme = "http"
 			p.Out.URL.Host = r.PathValue("node")
@@ -198,20 +227,22 @@ func (c *Controller) relay(w http.ResponseWriter, r *http.Request) {
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
 			rpc.WriteError(w, r, fault.Wire(fault.New(fault.Unavailable, "the store does not answer").Try("again when its machine is online")))
 		},
-	}).ServeHTTP(w, r)
+	}
+	proxy.ServeHTTP(w, r)
 }
 
-func (c *Controller) save() {
+// saveReports writes the reports to the state folder, if they have changed.
+func (c *Controller) saveReports() {
 	c.mu.Lock()
-	var all *snapshotv1.Reports
-	if c.unsaved {
-		all, c.unsaved = &snapshotv1.Reports{ByNode: map[string]*snapshotv1.Report{}}, false
-		for id, r := range c.reports {
-			all.ByNode[id.String()] = r
-		}
+	if !c.unsaved {
+		c.mu.Unlock()
+		return
+	}
+	c.unsaved = false
+	all := &snapshotv1.Reports{ByNode: map[string]*snapshotv1.Report{}}
+	for id, report := range c.reports {
+		all.ByNode[id.String()] = report
 	}
 	c.mu.Unlock()
-	if all != nil {
-		c.member.Save(reportsFile, all)
-	}
+	c.member.Save(reportsFile, all)
 }

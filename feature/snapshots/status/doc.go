@@ -1,10 +1,11 @@
-// Package status is a controller's side of backups, and says how each one stands.
+// Package status is a controller's side of backups. It hands documents to members, derives the state
+// of each plan on each machine from their reports, and backs the controller itself up.
 //
-//	documents ──> who is concerned ──> Nudge ──> the member syncs
+//	documents ──> members that lack them ──> Nudge ──> the member syncs
 //	reports of machines and stores ──> Rows ──> people, alerts
 //	this controller's own state ──> encrypted to the admins ──> stores
 //
-// The store says what has arrived and what has been verified, and the machine only why its last
-// attempt has failed. Every controller keeps the last report of each member on disk, so that it
-// still knows of one that is gone. Nothing here needs a quorum.
+// A store reports which backups have arrived and which were verified. A machine reports only why its
+// last attempt has failed. Every controller keeps the last report of each member on disk, so that it
+// still knows the state of a member that is offline. Nothing here needs a quorum.
 package status

@@ -16,91 +16,107 @@ import (
 )
 
 const (
-	// lookEvery is how often a controller looks for members to nudge, and nudgeAgain how long it
-	// leaves one alone that has not followed.
-	lookEvery, nudgeAgain = 2 * time.Second, 30 * time.Second
-	nudgeTime             = 10 * time.Second
+	// pollInterval is how often a controller looks for members to nudge, and for stores that need a
+	// backup of it.
+	pollInterval = 2 * time.Second
+	// nudgeRetryInterval is how long a controller waits before it nudges a member again about the
+	// same documents.
+	nudgeRetryInterval = 30 * time.Second
+	nudgeTimeout       = 10 * time.Second
 )
 
-// nudge is the last one that a member got.
-type nudge struct {
-	wanted []byte
+// sentNudge records the last nudge to a member. A nudge is a call that asks the member to sync.
+type sentNudge struct {
+	// digest identifies the documents that the member was meant to fetch.
+	digest []byte
 	time   time.Time
 }
 
-// Run nudges the members that lack documents, and saves the reports, until ctx ends.
+// Run nudges the members whose documents are out of date, and saves the reports, until ctx ends.
 func (c *Controller) Run(ctx context.Context) error {
 	var nudging errgroup.Group
 	nudging.SetLimit(64)
 	defer func() {
 		_ = nudging.Wait()
-		c.save()
+		c.saveReports()
 	}()
+	// wanted is computed anew only when the documents or the trust log are no longer those it came from.
 	var (
-		wanted map[identity.NodeID][]byte
-		ofSet  *signed.Set
-		ofLog  *trust.Log
-		last   = map[identity.NodeID]nudge{}
+		wanted        map[identity.NodeID][]byte
+		wantedFromSet *signed.Set
+		wantedFromLog *trust.Log
 	)
+	lastNudge := map[identity.NodeID]sentNudge{}
 	for ctx.Err() == nil {
 		changed := c.host.State().Watch()
 		set, _ := c.documents()
-		if log := c.member.Trust(); set != ofSet || log != ofLog {
-			wanted = digests(set, log)
-			ofSet = set
-			ofLog = log
+		if log := c.member.Trust(); set != wantedFromSet || log != wantedFromLog {
+			wanted = wantedDigests(set, log)
+			wantedFromSet = set
+			wantedFromLog = log
 		}
-		for _, id := range c.behind(wanted) {
-			before, machine := last[id], c.host.Roster().Machine(id.String())
-			if machine == nil || machine.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE || bytes.Equal(before.wanted, wanted[id]) && time.Since(before.time) < nudgeAgain {
+		for _, id := range c.membersToNudge(wanted) {
+			machine := c.host.Roster().Machine(id.String())
+			unreachable := machine == nil || machine.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE
+			last := lastNudge[id]
+			justNudged := bytes.Equal(last.digest, wanted[id]) && time.Since(last.time) < nudgeRetryInterval
+			if unreachable || justNudged {
 				continue
 			}
 			started := nudging.TryGo(func() error {
-				ctx, cancel := context.WithTimeout(ctx, nudgeTime)
-				defer cancel()
-				if _, err := c.member.Agent(id).Nudge(ctx, &snapshotv1.Nothing{}); err != nil {
-					c.member.Log.Debug("a member was not told of its backup plans", "node", id.Short(), "err", err)
-				}
+				c.nudge(ctx, id)
 				return nil
 			})
 			if started {
-				last[id] = nudge{wanted[id], time.Now()}
+				lastNudge[id] = sentNudge{digest: wanted[id], time: time.Now()}
 			}
 		}
-		c.save()
-		if retry.Pause(ctx, lookEvery/10) {
-			retry.PauseOrWake(ctx, lookEvery, changed)
+		c.saveReports()
+		// The first pause bounds the rate of this loop while the state changes all the time.
+		if retry.Pause(ctx, pollInterval/10) {
+			retry.PauseOrWake(ctx, pollInterval, changed)
 		}
 	}
 	return nil
 }
 
-// digests says what each member that is concerned should hold.
-func digests(set *signed.Set, log *trust.Log) map[identity.NodeID][]byte {
-	out := map[identity.NodeID][]byte{}
-	if len(set.Stores)+len(set.Plans) == 0 {
-		return out
+func (c *Controller) nudge(ctx context.Context, id identity.NodeID) {
+	ctx, cancel := context.WithTimeout(ctx, nudgeTimeout)
+	defer cancel()
+	if _, err := c.member.AgentClient(id).Nudge(ctx, &snapshotv1.Nothing{}); err != nil {
+		c.member.Log.Debug("a member was not told of its backup plans", "node", id.Short(), "err", err)
 	}
-	for d := range log.Devices() {
-		if digest := signed.Digest(set.For(d, log)); digest != nil {
-			out[d.ID] = digest
-		}
-	}
-	return out
 }
 
-func (c *Controller) behind(wanted map[identity.NodeID][]byte) (out []identity.NodeID) {
+// wantedDigests returns the digest of the documents that each member should hold. It leaves out the
+// members that need no document.
+func wantedDigests(set *signed.Set, log *trust.Log) map[identity.NodeID][]byte {
+	digests := map[identity.NodeID][]byte{}
+	if len(set.Stores)+len(set.Plans) == 0 {
+		return digests
+	}
+	for machine := range log.Devices() {
+		if digest := signed.Digest(set.DocumentsFor(machine, log)); digest != nil {
+			digests[machine.ID] = digest
+		}
+	}
+	return digests
+}
+
+// membersToNudge returns the members whose last report shows other documents than the wanted ones,
+// and the members that have a report but no longer need any document.
+func (c *Controller) membersToNudge(wanted map[identity.NodeID][]byte) (ids []identity.NodeID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, digest := range wanted {
 		if !bytes.Equal(c.reports[id].GetHeld(), digest) {
-			out = append(out, id)
+			ids = append(ids, id)
 		}
 	}
 	for id := range c.reports {
 		if wanted[id] == nil {
-			out = append(out, id)
+			ids = append(ids, id)
 		}
 	}
-	return out
+	return ids
 }

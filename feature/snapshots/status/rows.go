@@ -15,160 +15,220 @@ import (
 	"warren/mesh/identity"
 )
 
-// Reports are the last of each member.
+// Reports has the last report of each member.
 type Reports map[identity.NodeID]*snapshotv1.Report
 
-// holdingKey is a store, a repository and a plan.
-type holdingKey [3]string
+// holdingKey identifies a holding by the names of its store, its repository and its plan.
+type holdingKey struct{ store, repository, plan string }
 
-// List gives a row for each machine and plan, and a retired one for backups that no plan continues.
-// offline has the stores' members that are known to be so.
+// List derives from the members' reports a row for each machine and plan, and a retired row for
+// backups that no plan continues. offline says which stores' machines are known to be offline.
 func List(set *signed.Set, log *trust.Log, reports Reports, offline map[identity.NodeID]bool, now time.Time) *snapshotv1.ListResponse {
-	out, holdings := &snapshotv1.ListResponse{}, map[holdingKey]*snapshotv1.Holding{}
-	out.Stores = map[string]*snapshotv1.StoreState{}
-	for _, st := range set.Stores {
-		report := reports[st.Member].GetStores()[st.GetName()]
-		out.Stores[st.GetName()] = storeState(st, report, offline[st.Member], log, now)
-		for _, h := range report.GetHoldings() {
-			holdings[holdingKey{st.GetName(), h.GetRepository(), h.GetPlan()}] = h
+	list := &snapshotv1.ListResponse{Stores: map[string]*snapshotv1.StoreState{}}
+	// unclaimed has the holdings that no row has taken yet. Those that remain are retired.
+	unclaimed := map[holdingKey]*snapshotv1.Holding{}
+	for _, store := range set.Stores {
+		report := reports[store.Member].GetStores()[store.GetName()]
+		list.Stores[store.GetName()] = storeState(store, report, offline[store.Member], log, now)
+		for _, holding := range report.GetHoldings() {
+			unclaimed[holdingKey{store.GetName(), holding.GetRepository(), holding.GetPlan()}] = holding
 		}
-		if holder, _ := log.Device(st.Member); report.GetControllerCopy() != nil && report.GetProblem() == "" && signed.Managed(holder) {
-			c := report.GetControllerCopy()
-			out.ControllerCopies = append(out.ControllerCopies, &snapshotv1.ControllerCopy{
-				Store: st.GetName(), File: c.GetFile(), Time: min(c.GetTime(), now.UnixMilli()), Bytes: c.GetBytes(),
-				StoreNode: st.GetNode(), StoreDevice: holder.Name, Location: st.Location(),
-			})
+		if newest := newestCopy(store, report, log, now); newest != nil {
+			list.ControllerCopies = append(list.ControllerCopies, newest)
 		}
 	}
-	for d := range log.Devices() {
-		for _, p := range set.Plans {
-			if !p.Selects(d) || d.Ended(now) {
+	for machine := range log.Devices() {
+		for _, plan := range set.Plans {
+			if !plan.Selects(machine) || machine.Ended(now) {
 				continue
 			}
-			st, refusal := set.StoreFor(p, d, log, now)
-			key := holdingKey{st.GetName(), signed.Repository(d), p.GetName()}
-			h := cmp.Or(holdings[key], holdings[holdingKey{key[0], key[1]}])
-			delete(holdings, key)
-			row := newRow(d, p.Plan, st, key[1], h, log)
-			row.MaxAgeSeconds, row.MaxRestoreSeconds = p.GetMaxAgeSeconds(), p.GetMaxRestoreSeconds()
-			row.Due = cmp.Or(row.GetLastBackup(), max(p.Version.Time.UnixMilli(), d.NotBefore.UnixMilli())) + 1000*p.GetMaxAgeSeconds()
-			report := reports[st.Member].GetStores()[st.GetName()]
-			facts{row, p.Plan, refusal, report, h, reports[d.ID], offline[st.Member]}.judge(now)
-			out.Rows = append(out.Rows, row)
+			store, refusal := set.StoreFor(plan, machine, log, now)
+			repository := signed.RepositoryName(machine)
+			key := holdingKey{store.GetName(), repository, plan.GetName()}
+			// A repository that is damaged or has vanished has one holding without a plan.
+			holding := cmp.Or(unclaimed[key], unclaimed[holdingKey{store: key.store, repository: repository}])
+			delete(unclaimed, key)
+			row := newRow(machine, plan.Plan, store, repository, holding, log)
+			row.MaxAgeSeconds = plan.GetMaxAgeSeconds()
+			row.MaxRestoreSeconds = plan.GetMaxRestoreSeconds()
+			row.Due = cmp.Or(row.GetLastBackup(), coveredSince(plan, machine)) + 1000*plan.GetMaxAgeSeconds()
+			facts := rowFacts{
+				row: row, plan: plan.Plan, refusal: refusal, holding: holding,
+				store:        reports[store.Member].GetStores()[store.GetName()],
+				machine:      reports[machine.ID],
+				storeOffline: offline[store.Member],
+			}
+			facts.setState(now)
+			list.Rows = append(list.Rows, row)
 		}
 	}
-	for key, h := range holdings {
-		id, customer, _ := signed.Owner(h.GetRepository())
-		st, _ := set.Store(key[0])
-		holder, _ := log.Device(st.Member)
-		if d, known := log.Device(id); known && h.GetLast() != nil && signed.Managed(holder) && signed.MayHold(holder, customer) {
-			p, _ := set.Plan(h.GetPlan())
-			row := newRow(d, &snapshotv1.Plan{Name: h.GetPlan(), Paths: p.GetPaths(), Dumps: p.GetDumps()}, st, h.GetRepository(), h, log)
-			row.Customer = customer
-			row.Retired = true
-			row.State = member.Overdue
-			row.Reason = "no plan continues these backups"
-			out.Rows = append(out.Rows, row)
+	for key, holding := range unclaimed {
+		if row := retiredRow(set, key.store, holding, log); row != nil {
+			list.Rows = append(list.Rows, row)
 		}
 	}
-	slices.SortFunc(out.GetRows(), func(a, b *snapshotv1.Row) int {
-		return cmp.Or(strings.Compare(a.GetDevice(), b.GetDevice()), strings.Compare(a.GetPlan(), b.GetPlan()), cmp.Compare(b.GetLastBackup(), a.GetLastBackup()))
+	slices.SortFunc(list.GetRows(), func(a, b *snapshotv1.Row) int {
+		return cmp.Or(
+			strings.Compare(a.GetDevice(), b.GetDevice()),
+			strings.Compare(a.GetPlan(), b.GetPlan()),
+			cmp.Compare(b.GetLastBackup(), a.GetLastBackup()), // the newest first
+		)
 	})
-	return out
+	return list
 }
 
-func storeState(st signed.Store, report *snapshotv1.StoreReport, offline bool, log *trust.Log, now time.Time) *snapshotv1.StoreState {
-	holder, _ := log.Device(st.Member)
-	switch unsigned := signed.InForce(st.Version, log, now); {
-	case unsigned != nil:
-		return &snapshotv1.StoreState{State: member.Failed, Reason: member.Reason(unsigned)}
-	case !signed.Managed(holder):
-		return &snapshotv1.StoreState{State: member.Failed, Reason: holder.Name + " is no longer a managed machine"}
+// coveredSince returns when the plan was signed or the machine joined, whichever is later, in Unix
+// milliseconds.
+func coveredSince(plan signed.Plan, machine trust.Device) int64 {
+	return max(plan.Version.Time.UnixMilli(), machine.NotBefore.UnixMilli())
+}
+
+// newestCopy returns the newest backup of a controller in a store. It returns nil if the store has
+// reported none, or does not work.
+func newestCopy(store signed.Store, report *snapshotv1.StoreReport, log *trust.Log, now time.Time) *snapshotv1.ControllerCopy {
+	storeMachine, _ := log.Device(store.Member)
+	reported := report.GetControllerCopy()
+	if reported == nil || report.GetProblem() != "" || !signed.Managed(storeMachine) {
+		return nil
+	}
+	return &snapshotv1.ControllerCopy{
+		Store: store.GetName(), File: reported.GetFile(), Time: min(reported.GetTime(), now.UnixMilli()), Bytes: reported.GetBytes(),
+		StoreNode: store.GetNode(), StoreDevice: storeMachine.Name, Location: store.Location(),
+	}
+}
+
+// retiredRow returns the row for a holding that no plan continues. It returns nil if the holding has
+// no backup, its machine is unknown, or the store's machine may not have such backups.
+func retiredRow(set *signed.Set, storeName string, holding *snapshotv1.Holding, log *trust.Log) *snapshotv1.Row {
+	id, customer, _ := signed.ParseRepositoryName(holding.GetRepository())
+	machine, known := log.Device(id)
+	store, _ := set.Store(storeName)
+	storeMachine, _ := log.Device(store.Member)
+	if !known || holding.GetLast() == nil || !signed.Managed(storeMachine) || !signed.MayHold(storeMachine, customer) {
+		return nil
+	}
+	current, _ := set.Plan(holding.GetPlan()) // a plan that was removed has no paths to show
+	plan := &snapshotv1.Plan{Name: holding.GetPlan(), Paths: current.GetPaths(), Dumps: current.GetDumps()}
+	row := newRow(machine, plan, store, holding.GetRepository(), holding, log)
+	row.Customer = customer
+	row.Retired = true
+	row.State = member.Overdue
+	row.Reason = "no plan continues these backups"
+	return row
+}
+
+// storeState says whether a store works. report is nil if the store has not reported.
+func storeState(store signed.Store, report *snapshotv1.StoreReport, offline bool, log *trust.Log, now time.Time) *snapshotv1.StoreState {
+	storeMachine, _ := log.Device(store.Member)
+	authorErr := signed.CheckAuthor(store.Version, log, now)
+	switch {
+	case authorErr != nil:
+		return &snapshotv1.StoreState{State: member.Failed, Reason: member.Reason(authorErr)}
+	case !signed.Managed(storeMachine):
+		return &snapshotv1.StoreState{State: member.Failed, Reason: storeMachine.Name + " is no longer a managed machine"}
 	case offline:
-		return &snapshotv1.StoreState{State: "offline", Reason: holder.Name + " is offline"}
+		return &snapshotv1.StoreState{State: "offline", Reason: storeMachine.Name + " is offline"}
 	case report == nil:
-		return &snapshotv1.StoreState{State: "unknown", Reason: holder.Name + " has not reported"}
+		return &snapshotv1.StoreState{State: "unknown", Reason: storeMachine.Name + " has not reported"}
 	case report.GetProblem() != "":
 		return &snapshotv1.StoreState{State: member.Failed, Reason: report.GetProblem()}
 	}
 	return &snapshotv1.StoreState{State: member.OK}
 }
 
-func newRow(d trust.Device, p *snapshotv1.Plan, st signed.Store, repository string, h *snapshotv1.Holding, log *trust.Log) *snapshotv1.Row {
+// newRow fills in a row's names and figures, but not its state. holding may be nil.
+func newRow(machine trust.Device, plan *snapshotv1.Plan, store signed.Store, repository string, holding *snapshotv1.Holding, log *trust.Log) *snapshotv1.Row {
 	row := &snapshotv1.Row{
-		Node: d.ID.String(), Device: d.Name, Customer: identity.CustomerCode(d.Customer), Site: d.Site, Plan: p.GetName(), Paths: slices.Clone(p.GetPaths()),
-		FirstBackup: h.GetFirst(), LastBackup: h.GetLast().GetTime(), Files: h.GetLast().GetFiles(), Bytes: h.GetLast().GetBytes(), ShrunkFrom: h.GetShrunkFrom(),
-		StoredBytes: h.GetStoredBytes(), LastVerified: h.GetVerification().GetPassed(), RestoreSeconds: h.GetVerification().GetRestoreSeconds(),
-		Damaged: h.GetVerification().GetDamaged(),
+		Node: machine.ID.String(), Device: machine.Name, Customer: identity.CustomerCode(machine.Customer), Site: machine.Site,
+		Plan: plan.GetName(), Paths: slices.Clone(plan.GetPaths()),
+		FirstBackup: holding.GetFirst(), LastBackup: holding.GetLast().GetTime(),
+		Files: holding.GetLast().GetFiles(), Bytes: holding.GetLast().GetBytes(), ShrunkFrom: holding.GetShrunkFrom(),
+		StoredBytes:  holding.GetStoredBytes(),
+		LastVerified: holding.GetVerification().GetPassed(), RestoreSeconds: holding.GetVerification().GetRestoreSeconds(),
+		Damaged: holding.GetVerification().GetDamaged(),
 	}
-	for _, dump := range p.GetDumps() {
+	for _, dump := range plan.GetDumps() {
 		row.Paths = append(row.Paths, "/"+dump.GetName())
 	}
-	if holder, known := log.Device(st.Member); known {
-		row.Store = st.GetName()
-		row.StoreNode = st.GetNode()
-		row.StoreDevice = holder.Name
-		row.StoreSite = holder.Site
-		row.Repository, row.Location = repository, strings.TrimSuffix(st.Location(), "/")+"/"+repository
+	if storeMachine, known := log.Device(store.Member); known {
+		row.Store = store.GetName()
+		row.StoreNode = store.GetNode()
+		row.StoreDevice = storeMachine.Name
+		row.StoreSite = storeMachine.Site
+		row.Repository = repository
+		row.Location = strings.TrimSuffix(store.Location(), "/") + "/" + repository
 	}
 	return row
 }
 
-// facts are what is known of one row. All pointers but the first two may be nil.
-type facts struct {
-	row     *snapshotv1.Row
-	plan    *snapshotv1.Plan
+// rowFacts are what a row's state is derived from.
+type rowFacts struct {
+	row  *snapshotv1.Row
+	plan *snapshotv1.Plan
+	// refusal is why the plan's store cannot be used for this machine, or nil.
 	refusal error
+	// store and machine are the last reports of the two, and are nil if there has been none.
 	store   *snapshotv1.StoreReport
-	holding *snapshotv1.Holding
 	machine *snapshotv1.Report
+	// holding is nil if the store has reported no backup for the row.
+	holding *snapshotv1.Holding
 
 	storeOffline bool
 }
 
-// judge fills in the state and the reason. The worst comes first.
-func (f facts) judge(now time.Time) {
-	attempt, verification := f.machine.GetAttempts()[f.plan.GetName()], f.holding.GetVerification()
-	late := now.UnixMilli() > f.row.GetDue()
-	// A verification may take long, or wait for others, so it counts for twice its interval.
-	verified := now.UnixMilli()-verification.GetPassed() < max(2000*f.plan.GetVerifySeconds(), time.Hour.Milliseconds())
-	var state, reason string
-	switch {
-	case f.refusal != nil:
-		state, reason = member.Failed, member.Reason(f.refusal)
-	case f.store.GetProblem() != "":
-		state, reason = member.Failed, f.store.GetProblem()
-	case verification.GetDamaged(), f.holding.GetVanished():
-		state, reason = member.Failed, verification.GetError()
-	case attempt.GetError() != "":
-		state, reason = member.Failed, attempt.GetError()
-	case f.store == nil && (f.machine == nil || attempt != nil):
-		state, reason = member.Unverified, fmt.Sprintf("nothing is known, since the store on %s has not reported", f.row.GetStoreDevice())
-		if late && now.UnixMilli() > attempt.GetTime()+1000*f.plan.GetMaxAgeSeconds() {
-			state = member.Overdue
-		}
-	case f.row.GetLastBackup() == 0 && f.machine == nil:
-		state, reason = member.Never, "the machine has not confirmed the plan: it may be off, or run an older version of warren"
-	case f.row.GetLastBackup() == 0:
-		state = member.Never
-	case late:
-		state, reason = member.Overdue, "the last backup is older than the plan allows"
-	case f.holding.GetLast().GetPartial() != "":
-		state, reason = member.Partial, f.holding.GetLast().GetPartial()
-	case !bytes.Equal(f.holding.GetLast().GetContent(), signed.Content(f.plan)):
-		state, reason = member.Unverified, "the plan's paths or dumps have changed since the last backup"
-	case f.storeOffline:
-		state = member.Unverified
-		reason = fmt.Sprintf("nothing can be restored now, since the store's machine %s is offline", f.row.GetStoreDevice())
-	case !verified:
-		state, reason = member.Unverified, verification.GetError()
-	default:
-		state, reason = member.OK, verification.GetError()
-	}
+// setState fills in the row's State, Reason and Unreported.
+func (f rowFacts) setState(now time.Time) {
+	state, reason := f.stateAndReason(now)
 	const lossShownFor = 30 * 24 * time.Hour
 	if replaced := time.UnixMilli(f.holding.GetReplaced()); reason == "" && now.Sub(replaced) < lossShownFor {
 		reason = "the backups from before " + replaced.UTC().Format(time.DateOnly) + " have disappeared from the store"
 	}
 	f.row.Unreported = f.store == nil && state != member.Never
-	f.row.State, f.row.Reason = state, fmt.Sprintf("%.1200s", reason)
+	f.row.State = state
+	f.row.Reason = fmt.Sprintf("%.1200s", reason)
+}
+
+// stateAndReason returns the worst state that applies to the row. The cases go from worst to best.
+func (f rowFacts) stateAndReason(now time.Time) (state, reason string) {
+	attempt := f.machine.GetAttempts()[f.plan.GetName()]
+	verification := f.holding.GetVerification()
+	late := now.UnixMilli() > f.row.GetDue()
+	// A verification may take long or wait for others, so a pass is valid for twice the plan's interval.
+	passValidMillis := max(2*1000*f.plan.GetVerifySeconds(), time.Hour.Milliseconds())
+	verified := now.UnixMilli()-verification.GetPassed() < passValidMillis
+	// Without the store, only the machine's own report can show that it has never made a backup.
+	neverTried := f.machine != nil && attempt == nil
+	switch {
+	case f.refusal != nil:
+		return member.Failed, member.Reason(f.refusal)
+	case f.store.GetProblem() != "":
+		return member.Failed, f.store.GetProblem()
+	case verification.GetDamaged(), f.holding.GetVanished():
+		return member.Failed, verification.GetError()
+	case attempt.GetError() != "":
+		return member.Failed, attempt.GetError()
+	case f.store == nil && !neverTried:
+		reason = fmt.Sprintf("nothing is known, since the store on %s has not reported", f.row.GetStoreDevice())
+		attemptTooOld := now.UnixMilli() > attempt.GetTime()+1000*f.plan.GetMaxAgeSeconds()
+		if late && attemptTooOld {
+			return member.Overdue, reason
+		}
+		return member.Unverified, reason
+	case f.row.GetLastBackup() == 0 && f.machine == nil:
+		return member.Never, "the machine has not confirmed the plan: it may be off, or run an older version of warren"
+	case f.row.GetLastBackup() == 0:
+		return member.Never, ""
+	case late:
+		return member.Overdue, "the last backup is older than the plan allows"
+	case f.holding.GetLast().GetPartial() != "":
+		return member.Partial, f.holding.GetLast().GetPartial()
+	case !bytes.Equal(f.holding.GetLast().GetContent(), signed.ContentHash(f.plan)):
+		return member.Unverified, "the plan's paths or dumps have changed since the last backup"
+	case f.storeOffline:
+		return member.Unverified, fmt.Sprintf("nothing can be restored now, since the store's machine %s is offline", f.row.GetStoreDevice())
+	case !verified:
+		return member.Unverified, verification.GetError()
+	default:
+		return member.OK, verification.GetError()
+	}
 }

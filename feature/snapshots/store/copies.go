@@ -12,97 +12,107 @@ import (
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/consensus/archive"
+	"warren/feature/snapshots/backend"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/restic"
-	"warren/feature/snapshots/shelf"
 	"warren/feature/snapshots/signed"
 	"warren/node/fault"
 	"warren/node/peertls"
 )
 
-// copiesFolder holds the backups of controllers. A file is named by copyTime and its controller.
-const copiesFolder, copyTime = "controllers", "2006-01-02T150405Z"
+const (
+	// copiesFolder is the folder of a store that holds copies, which are the encrypted backups of
+	// controllers. A copy is named TIME-CONTROLLER.age, with its time in copyTimeLayout.
+	copiesFolder   = "controllers"
+	copyTimeLayout = "2006-01-02T150405Z"
+)
 
-func isCopy(name string) bool {
+func isCopyName(name string) bool {
 	return regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d{6}Z-[a-z0-9-]+\.age$`).MatchString(name)
 }
 
-// ServeCopies takes a controller's backup with PUT {store}/, and gives one with GET {store}/{file}.
-// They are encrypted, so controllers may fetch them for admins.
+// ServeCopies receives a controller's backup with PUT {store}/, and sends one with GET {store}/{file}.
+// Controllers may do both: the files are encrypted, so a controller may fetch one for an admin. An
+// admin's machine may only fetch.
 func (s *Stores) ServeCopies(w http.ResponseWriter, r *http.Request) {
-	ctx, log := r.Context(), s.member.Trust()
-	from, _ := peertls.PeerFrom(ctx)
-	if !log.IsController(from.ID) && (r.Method != http.MethodGet || !signed.OfAdmin(from.ID, log)) {
-		restic.Refuse(w, fault.New(fault.Denied, "the backups of controllers are for controllers and admins"))
-		return
-	}
-	st, err := s.find(ctx, r.PathValue("store"))
-	switch file := r.PathValue("file"); {
-	case err != nil:
-	case r.Method == http.MethodPut:
-		err = s.takeCopy(ctx, st, s.member.Host.Devices.NameOf(from.ID), r)
-	case !isCopy(file):
-		err = fault.New(fault.Invalid, "%.100q is not the name of a controller's backup", file)
-	default:
-		var content io.ReadCloser
-		var size int64
-		if content, size, err = st.shelf.Get(ctx, copiesFolder+"/"+file, 0, 0); err != nil {
-			err = st.unusable(err)
-			break
-		}
-		defer content.Close()
-		w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
-		_, _ = io.Copy(w, content) // the caller notices an answer that is short
-	}
-	if err != nil {
+	if err := s.serveCopies(w, r); err != nil {
 		restic.Refuse(w, err)
 	}
 }
 
-// takeCopy names the file by this machine's clock, so that a controller cannot push older ones out.
-func (s *Stores) takeCopy(ctx context.Context, st *store, controller string, r *http.Request) error {
-	if r.ContentLength <= 0 || r.ContentLength > archive.MaxSize {
-		return fault.New(fault.Invalid, "a controller's backup needs a length of at most %d MiB", archive.MaxSize>>20)
+func (s *Stores) serveCopies(w http.ResponseWriter, r *http.Request) error {
+	ctx := r.Context()
+	log := s.member.Trust()
+	from, _ := peertls.PeerFrom(ctx)
+	adminFetches := r.Method == http.MethodGet && signed.IsAdminMachine(from.ID, log)
+	if !log.IsController(from.ID) && !adminFetches {
+		return fault.New(fault.Denied, "the backups of controllers are for controllers and admins")
 	}
-	if st.shelf.Free() < r.ContentLength {
-		return st.full()
-	}
-	name := copiesFolder + "/" + time.Now().UTC().Format(copyTime) + "-" + controller + ".age"
-	err := st.shelf.Put(ctx, name, r.Body, r.ContentLength, r.Header.Get(member.SumHeader))
-	if err == nil {
-		err = s.sortCopies(ctx, st)
-	}
-	if err != nil {
-		return st.unusable(err)
-	}
-	s.member.Publish(ctx)
-	return nil
-}
-
-// sortCopies finds the newest backup, and removes old ones. Of each controller it keeps the last
-// five too, since one that was restored from an old file backs that state up at once.
-func (s *Stores) sortCopies(ctx context.Context, st *store) error {
-	const last = 5
-	files, err := st.shelf.Files(ctx, copiesFolder)
-	files = slices.DeleteFunc(files, func(f shelf.File) bool { return !isCopy(f.Name) })
+	st, err := s.workingStore(ctx, r.PathValue("store"))
 	if err != nil {
 		return err
 	}
-	slices.SortFunc(files, func(a, b shelf.File) int { return strings.Compare(a.Name, b.Name) })
-	var newest *snapshotv1.ControllerCopy
-	times := map[string][]time.Time{} // by the rest of the name
-	for _, f := range files {
-		made, _ := time.Parse(copyTime, f.Name[:len(copyTime)]) // isCopy has checked its form
-		rest := f.Name[len(copyTime):]
-		times[rest] = append(times[rest], made)
-		newest = &snapshotv1.ControllerCopy{File: f.Name, Time: made.UnixMilli(), Bytes: f.Size}
+	if r.Method == http.MethodPut {
+		return s.receiveCopy(ctx, st, s.member.Host.Devices.NameOf(from.ID), r)
 	}
-	for rest, all := range times {
-		for i, keep := range kept(all, &snapshotv1.Keep{Hourly: 12, Daily: 14, Monthly: 12}, time.Now().Add(2*recent)) {
-			if !keep && i < len(all)-last {
-				if err := st.shelf.Delete(ctx, copiesFolder+"/"+all[i].Format(copyTime)+rest); err != nil {
-					return err
-				}
+	return st.sendCopy(ctx, w, r.PathValue("file"))
+}
+
+func (st *store) sendCopy(ctx context.Context, w http.ResponseWriter, file string) error {
+	if !isCopyName(file) {
+		return fault.New(fault.Invalid, "%.100q is not the name of a controller's backup", file)
+	}
+	content, size, err := st.backend.Get(ctx, copiesFolder+"/"+file, 0, 0)
+	if err != nil {
+		return st.errUnusable(err)
+	}
+	defer content.Close()
+	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
+	_, _ = io.Copy(w, content) // the caller notices an answer that is short
+	return nil
+}
+
+// receiveCopy stores a controller's backup, and prunes the older ones. It names the file by this
+// machine's clock, so that a controller cannot push older backups out by dating a new one.
+func (s *Stores) receiveCopy(ctx context.Context, st *store, controller string, r *http.Request) error {
+	if r.ContentLength <= 0 || r.ContentLength > archive.MaxSize {
+		return fault.New(fault.Invalid, "a controller's backup needs a length of at most %d MiB", archive.MaxSize>>20)
+	}
+	if st.backend.Free() < r.ContentLength {
+		return st.errFull()
+	}
+	name := copiesFolder + "/" + time.Now().UTC().Format(copyTimeLayout) + "-" + controller + ".age"
+	err := st.backend.Put(ctx, name, r.Body, r.ContentLength, r.Header.Get(member.SumHeader))
+	if err == nil {
+		err = s.pruneCopies(ctx, st)
+	}
+	if err != nil {
+		return st.errUnusable(err)
+	}
+	s.member.SyncNow(ctx)
+	return nil
+}
+
+// pruneCopies removes the expired backups of controllers, and records the newest as st.newestCopy.
+func (s *Stores) pruneCopies(ctx context.Context, st *store) error {
+	files, err := st.backend.Files(ctx, copiesFolder)
+	if err != nil {
+		return err
+	}
+	files = slices.DeleteFunc(files, func(f backend.File) bool { return !isCopyName(f.Name) })
+	slices.SortFunc(files, func(a, b backend.File) int { return strings.Compare(a.Name, b.Name) })
+	var newest *snapshotv1.ControllerCopy
+	timesBySuffix := map[string][]time.Time{} // the suffix is "-CONTROLLER.age"
+	for _, file := range files {
+		made, _ := time.Parse(copyTimeLayout, file.Name[:len(copyTimeLayout)]) // isCopyName has checked its form
+		suffix := file.Name[len(copyTimeLayout):]
+		timesBySuffix[suffix] = append(timesBySuffix[suffix], made)
+		newest = &snapshotv1.ControllerCopy{File: file.Name, Time: made.UnixMilli(), Bytes: file.Size}
+	}
+	for suffix, times := range timesBySuffix {
+		for _, made := range expiredCopies(times) {
+			if err := st.backend.Delete(ctx, copiesFolder+"/"+made.Format(copyTimeLayout)+suffix); err != nil {
+				return err
 			}
 		}
 	}
@@ -110,4 +120,22 @@ func (s *Stores) sortCopies(ctx context.Context, st *store) error {
 	defer s.mu.Unlock()
 	st.newestCopy = newest
 	return nil
+}
+
+// expiredCopies takes the times of one controller's backups, the oldest first, and returns those that
+// are not kept.
+func expiredCopies(times []time.Time) (expired []time.Time) {
+	// The last few always stay, since a controller that was restored from an old file backs that old
+	// state up at once.
+	const alwaysKept = 5
+	rule := &snapshotv1.Keep{Hourly: 12, Daily: 14, Monthly: 12}
+	// A controller backs itself up after every change, so the rule is applied as of a later time, at
+	// which keepAllFor protects no backup.
+	later := time.Now().Add(2 * keepAllFor)
+	for i, stays := range retained(times, rule, later) {
+		if !stays && i < len(times)-alwaysKept {
+			expired = append(expired, times[i])
+		}
+	}
+	return expired
 }

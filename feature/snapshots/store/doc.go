@@ -1,14 +1,18 @@
 // Package store keeps the backups of other machines, and proves that they restore.
 //
-//	machine ── Begin ──> token ── restic, append only ──> Shelf: REPOSITORY/{data,index,...}
+//	machine ── Begin ──> token ── restic, append only ──> backend: REPOSITORY/{data,index,...}
 //	        ── Finish ──> ledger.json: when it arrived, and hashes of samples
 //	on a schedule: check all data ──> restore samples ──> remove what has expired ──> prune
 //
-// The store makes each repository and its password, and is the only way to it. So it needs none of
-// restic's lock files, which a killed process would leave behind: it lets a verification begin
-// only while no token is out, and gives none out meanwhile.
+// A store has one restic repository for each machine. A run is one backup by one plan, and consists
+// of one or more of restic's snapshots. The ledger, which lies beside restic's files, lists a
+// repository's runs and verifications. A holding sums up one plan's runs for the controllers.
+//
+// The store creates each repository and its password, and is the only way to the repository. So it
+// needs none of restic's lock files, which a killed process would leave behind: a verification begins
+// only while no machine has a token for the repository, and no token is issued until it ends.
 //
 // Promises: a machine reads and appends to its own repository alone, and can replace or delete
-// nothing. What is kept goes by the store's clock. Nothing is removed before all data has passed
-// its check.
+// nothing. Retention goes by the store's clock. No backup is removed before all data in the
+// repository has passed restic's check.
 package store

@@ -8,54 +8,69 @@ import (
 	snapshotv1 "warren/api/warren/snapshot/v1"
 )
 
-// recent is how long every backup is kept.
-const recent = 24 * time.Hour
+// keepAllFor is the age up to which every backup is kept, whatever the retention rule says.
+const keepAllFor = 24 * time.Hour
 
-// kept says which of some times, the oldest first, a rule keeps: the last one in each of the latest
-// hours, days and so on that have any, by UTC. No rule counts backups themselves, since a machine
-// in the wrong hands could then push its history out by making many.
-func kept(times []time.Time, k *snapshotv1.Keep, now time.Time) []bool {
-	out := make([]bool, len(times))
-	by := func(layout string) func(time.Time) string {
+// retained applies a retention rule to the times of backups, which are sorted from oldest to newest,
+// and returns for each time whether its backup stays. The rule keeps the last backup in each of the
+// latest hours, days and so on that have a backup, by UTC. The newest backup and those younger than
+// keepAllFor always stay. No rule counts the backups themselves, since a machine in the wrong hands
+// could then push its history out by making many.
+func retained(times []time.Time, keep *snapshotv1.Keep, now time.Time) []bool {
+	stays := make([]bool, len(times))
+	for i, t := range times {
+		stays[i] = now.Sub(t) < keepAllFor || i == len(times)-1
+	}
+	formatAs := func(layout string) func(time.Time) string {
 		return func(t time.Time) string { return t.Format(layout) }
 	}
-	for _, rule := range []struct {
-		count  uint32
-		period func(time.Time) string
+	rules := []struct {
+		count uint32
+		// periodOf names the hour, day, week, month or year in which a time lies.
+		periodOf func(time.Time) string
 	}{
-		{k.GetHourly(), by("2006-01-02 15")},
-		{k.GetDaily(), by(time.DateOnly)},
-		{k.GetWeekly(), func(t time.Time) string { return fmt.Sprint(t.ISOWeek()) }},
-		{k.GetMonthly(), by("2006-01")},
-		{k.GetYearly(), by("2006")},
-	} {
-		last := ""
+		{keep.GetHourly(), formatAs("2006-01-02 15")},
+		{keep.GetDaily(), formatAs(time.DateOnly)},
+		{keep.GetWeekly(), func(t time.Time) string { return fmt.Sprint(t.ISOWeek()) }},
+		{keep.GetMonthly(), formatAs("2006-01")},
+		{keep.GetYearly(), formatAs("2006")},
+	}
+	for _, rule := range rules {
+		remaining := rule.count
+		lastPeriod := ""
 		for i, t := range slices.Backward(times) {
-			out[i] = out[i] || now.Sub(t) < recent || i == len(times)-1
-			if period := rule.period(t.UTC()); period != last && rule.count > 0 {
-				out[i] = true
-				last = period
-				rule.count--
+			period := rule.periodOf(t.UTC())
+			if period != lastPeriod && remaining > 0 {
+				stays[i] = true
+				lastPeriod = period
+				remaining--
 			}
 		}
 	}
-	return out
+	return stays
 }
 
-// expired gives the runs of one plan that its rule does not keep. Partial ones are counted apart,
-// so that they displace no complete backup.
-func expired(runs []*snapshotv1.Run, k *snapshotv1.Keep, now time.Time) (out []*snapshotv1.Run) {
-	for _, partial := range []bool{false, true} {
-		alike := slices.DeleteFunc(slices.Clone(runs), func(r *snapshotv1.Run) bool { return (r.GetPartial() != "") != partial })
-		var times []time.Time
-		for _, r := range alike {
-			times = append(times, time.UnixMilli(r.GetTime()))
+// expiredRuns returns the runs of one plan that its retention rule does not keep. It applies the rule
+// to complete and to partial runs separately, so that a partial run displaces no complete one.
+func expiredRuns(runs []*snapshotv1.Run, keep *snapshotv1.Keep, now time.Time) (expired []*snapshotv1.Run) {
+	var complete, partial []*snapshotv1.Run
+	for _, run := range runs {
+		if run.GetPartial() == "" {
+			complete = append(complete, run)
+		} else {
+			partial = append(partial, run)
 		}
-		for i, keep := range kept(times, k, now) {
-			if !keep {
-				out = append(out, alike[i])
+	}
+	for _, group := range [][]*snapshotv1.Run{complete, partial} {
+		var times []time.Time
+		for _, run := range group {
+			times = append(times, time.UnixMilli(run.GetTime()))
+		}
+		for i, stays := range retained(times, keep, now) {
+			if !stays {
+				expired = append(expired, group[i])
 			}
 		}
 	}
-	return out
+	return expired
 }

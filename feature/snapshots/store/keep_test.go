@@ -17,7 +17,7 @@ func at(text string) time.Time {
 }
 
 func left(l *snapshotv1.Ledger, k *snapshotv1.Keep, now time.Time) (out []string) {
-	gone := expired(l.GetRuns(), k, now)
+	gone := expiredRuns(l.GetRuns(), k, now)
 	for _, r := range l.GetRuns() {
 		if !slices.Contains(gone, r) {
 			out = append(out, time.UnixMilli(r.GetTime()).UTC().Format("2006-01-02 15"))
@@ -29,7 +29,7 @@ func left(l *snapshotv1.Ledger, k *snapshotv1.Keep, now time.Time) (out []string
 func TestWhatIsKeptGoesByArrival(t *testing.T) {
 	l, keep := &snapshotv1.Ledger{}, &snapshotv1.Keep{Daily: 3, Weekly: 2, Monthly: 3}
 	for day := at("2026-10-01 02"); day.Before(at("2026-12-24 00")); day = day.AddDate(0, 0, 1) {
-		record(l, &snapshotv1.Run{}, "files", day)
+		appendRun(l, &snapshotv1.Run{}, "files", day)
 	}
 	want := []string{"2026-10-31 02", "2026-11-30 02", "2026-12-20 02", "2026-12-21 02", "2026-12-22 02", "2026-12-23 02"}
 	if diff := cmp.Diff(want, left(l, keep, at("2031-01-01 00"))); diff != "" {
@@ -37,7 +37,7 @@ func TestWhatIsKeptGoesByArrival(t *testing.T) {
 	}
 	// Ransomware makes many backups, and dates them in the future.
 	for range 1000 {
-		record(l, &snapshotv1.Run{Time: at("2036-01-01 00").UnixMilli()}, "files", at("2026-12-24 09"))
+		appendRun(l, &snapshotv1.Run{Time: at("2036-01-01 00").UnixMilli()}, "files", at("2026-12-24 09"))
 	}
 	want = []string{"2026-10-31 02", "2026-11-30 02", "2026-12-20 02", "2026-12-22 02", "2026-12-23 02", "2026-12-24 09"}
 	if diff := cmp.Diff(want, left(l, keep, at("2026-12-26 00"))); diff != "" {
@@ -47,9 +47,9 @@ func TestWhatIsKeptGoesByArrival(t *testing.T) {
 
 func TestPartialBackupsDisplaceNoCompleteOne(t *testing.T) {
 	l := &snapshotv1.Ledger{}
-	record(l, &snapshotv1.Run{}, "files", at("2026-01-01 02"))
+	appendRun(l, &snapshotv1.Run{}, "files", at("2026-01-01 02"))
 	for day := range 3 {
-		record(l, &snapshotv1.Run{Partial: "a file is open"}, "files", at("2026-01-02 02").AddDate(0, 0, day))
+		appendRun(l, &snapshotv1.Run{Partial: "a file is open"}, "files", at("2026-01-02 02").AddDate(0, 0, day))
 	}
 	if diff := cmp.Diff([]string{"2026-01-01 02", "2026-01-04 02"}, left(l, &snapshotv1.Keep{Daily: 1}, at("2026-02-01 00"))); diff != "" {
 		t.Error(diff)
@@ -65,9 +65,9 @@ func TestKeepingIsBoundedAndWhatExpiredStaysSo(t *testing.T) {
 		for range 100 {
 			times = append(times, times[len(times)-1].Add(time.Duration(random.IntN(6000))*time.Minute))
 		}
-		now := times[len(times)-1].Add(2 * recent)
-		earlier := kept(times[:80], k, now)
-		later := kept(times, k, now)
+		now := times[len(times)-1].Add(2 * keepAllFor)
+		earlier := retained(times[:80], k, now)
+		later := retained(times, k, now)
 		count := uint32(0)
 		for i, keep := range later {
 			if keep {
@@ -86,8 +86,8 @@ func TestKeepingIsBoundedAndWhatExpiredStaysSo(t *testing.T) {
 func TestAShrunkBackupStaysMarkedForThreeRuns(t *testing.T) {
 	l, now := &snapshotv1.Ledger{}, at("2026-01-01 00")
 	for i, c := range [][2]int64{{1000, 0}, {600, 0}, {200, 1000}, {200, 1000}, {200, 600}, {200, 0}} {
-		record(l, &snapshotv1.Run{Bytes: c[0]}, "files", now)
-		record(l, &snapshotv1.Run{Bytes: 1 << 30}, "other", now)
+		appendRun(l, &snapshotv1.Run{Bytes: c[0]}, "files", now)
+		appendRun(l, &snapshotv1.Run{Bytes: 1 << 30}, "other", now)
 		if got := holdings("own", l, 0)[0].GetShrunkFrom(); got != c[1] {
 			t.Errorf("run %d has shrunk from %d, want %d", i, got, c[1])
 		}

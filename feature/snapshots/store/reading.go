@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -22,15 +21,17 @@ import (
 // maxEntries bounds the listing of one folder.
 const maxEntries = 5000
 
-// list calls each for the wanted paths of a run, and for what is directly in them.
-func (p permitted) list(ctx context.Context, paths []string, each func(snapshot, path string, e *snapshotv1.Entry)) error {
-	password, err := p.place.password(ctx, false)
+// list calls visit for each of the given paths that a snapshot of the run contains, and for the
+// entries directly inside those paths.
+func (req authorisedRequest) list(ctx context.Context, paths []string, visit func(snapshotID, path string, entry *snapshotv1.Entry)) error {
+	password, err := req.repo.openPassword(ctx, false)
 	if err != nil {
 		return err
 	}
-	return p.place.withRestic(ctx, password, p.place.restics, func(r restic.Repository) error {
-		for _, s := range p.run.GetSnapshots() {
-			if err := r.List(ctx, s.GetId(), paths, func(path string, e *snapshotv1.Entry) { each(s.GetId(), path, e) }); err != nil {
+	return req.repo.withRestic(ctx, password, req.repo.stores.shortRuns, func(r restic.Repository) error {
+		for _, snapshot := range req.run.GetSnapshots() {
+			err := r.List(ctx, snapshot.GetId(), paths, func(path string, entry *snapshotv1.Entry) { visit(snapshot.GetId(), path, entry) })
+			if err != nil {
 				return err
 			}
 		}
@@ -38,128 +39,158 @@ func (p permitted) list(ctx context.Context, paths []string, each func(snapshot,
 	})
 }
 
-func (p permitted) lacks(path string) error {
-	if strings.ContainsAny(path, "?\ufffd") {
+func errNotInBackup(path string) error {
+	if strings.ContainsAny(path, "?\ufffd") { // these stand in for bytes that are not UTF-8
 		return fault.New(fault.NotFound, "the backup has no %.200q", path).Try("its folder, if the name is not UTF-8")
 	}
 	return fault.New(fault.NotFound, "the backup has no %.200q", path).Try("another path or time; warren snapshots files lists what it has")
 }
 
-// audit takes a sentence with %s for the machine whose backup it is.
-func (p permitted) audit(doing string) (end func(error)) {
-	owner, _, _ := signed.Owner(p.GetRepository())
-	m := p.place.member
-	return p.Audit(m.Host.Activity.Note, policy.Files, p.run.GetUser(), fmt.Sprintf(doing, m.Host.Devices.NameOf(owner)))
+// audit records the request in the audit log, and returns the function that records its end. format
+// describes the work, with %s for the name of the machine whose backup it is.
+func (req authorisedRequest) audit(format string) (end func(error)) {
+	owner, _, _ := signed.ParseRepositoryName(req.GetRepository())
+	m := req.repo.stores.member
+	return req.Audit(m.Host.Activity.Note, policy.Files, req.run.GetUser(), fmt.Sprintf(format, m.Host.Devices.NameOf(owner)))
 }
 
-func describe(run *snapshotv1.Run) *snapshotv1.Backup {
+func describeRun(run *snapshotv1.Run) *snapshotv1.Backup {
 	return &snapshotv1.Backup{Time: run.GetTime(), Files: run.GetFiles(), Bytes: run.GetBytes(), Partial: run.GetPartial() != ""}
 }
 
-// Browse implements StoreService.
-func (s *Stores) Browse(ctx context.Context, req *warrenv1.Statement) (_ *snapshotv1.Folder, err error) {
-	p, err := s.authorise(ctx, req, snapshotv1.Work_WORK_BROWSE, policy.Files)
+// Browse implements StoreService. It lists one folder of a backup, or one file, and all backups of
+// the plan.
+func (s *Stores) Browse(ctx context.Context, statement *warrenv1.Statement) (_ *snapshotv1.Folder, err error) {
+	req, err := s.authorise(ctx, statement, snapshotv1.Work_WORK_BROWSE, policy.Files)
 	if err != nil {
 		return nil, err
 	}
-	end := p.audit("browse a backup of %s")
-	defer func() { end(err) }()
-	folder := restic.SnapshotPath(append(p.GetPaths(), "/")[0])
-	out, found := &snapshotv1.Folder{Time: p.run.GetTime()}, folder == "/"
-	err = p.list(ctx, []string{folder}, func(_, at string, e *snapshotv1.Entry) {
-		found = found || at == folder
-		switch {
-		case path.Dir(at) != folder && (at != folder || e.GetType() == "dir"):
-		case len(out.GetEntries()) == maxEntries:
-			out.More++
-		default:
-			out.Entries = append(out.Entries, e)
+	auditEnd := req.audit("browse a backup of %s")
+	defer func() { auditEnd(err) }()
+	wanted := "/"
+	if paths := req.GetPaths(); len(paths) > 0 {
+		wanted = restic.SnapshotPath(paths[0])
+	}
+	listing := &snapshotv1.Folder{Time: req.run.GetTime()}
+	found := wanted == "/" // restic lists no entry for the root
+	err = req.list(ctx, []string{wanted}, func(_, entryPath string, entry *snapshotv1.Entry) {
+		if entryPath == wanted {
+			found = true
+		}
+		isChild := path.Dir(entryPath) == wanted
+		isWantedFile := entryPath == wanted && !isFolder(entry)
+		if !isChild && !isWantedFile {
+			return
+		}
+		if len(listing.GetEntries()) == maxEntries {
+			listing.More++
+		} else {
+			listing.Entries = append(listing.Entries, entry)
 		}
 	})
 	if err == nil && !found {
-		err = p.lacks(folder)
+		err = errNotInBackup(wanted)
 	}
-	rank := func(e *snapshotv1.Entry) int { return map[bool]int{false: 1}[e.GetType() == "dir"] }
-	slices.SortFunc(out.GetEntries(), func(a, b *snapshotv1.Entry) int {
-		return cmp.Or(rank(a)-rank(b), strings.Compare(a.GetName(), b.GetName()))
-	})
-	for _, run := range slices.Backward(p.runs) {
-		out.Backups = append(out.Backups, describe(run))
+	slices.SortFunc(listing.GetEntries(), foldersFirst)
+	for _, run := range slices.Backward(req.runs) {
+		listing.Backups = append(listing.Backups, describeRun(run))
 	}
-	return out, err
+	return listing, err
 }
 
-// Admit implements StoreService. A permit without a target only asks whether the files are there.
-func (s *Stores) Admit(ctx context.Context, req *warrenv1.Statement) (*snapshotv1.Backup, error) {
-	p, err := s.authorise(ctx, req, snapshotv1.Work_WORK_RESTORE, policy.Files)
+func isFolder(entry *snapshotv1.Entry) bool { return entry.GetType() == "dir" }
+
+// foldersFirst orders folders before other entries, and each group by name.
+func foldersFirst(a, b *snapshotv1.Entry) int {
+	switch {
+	case isFolder(a) == isFolder(b):
+		return strings.Compare(a.GetName(), b.GetName())
+	case isFolder(a):
+		return -1
+	default:
+		return 1
+	}
+}
+
+// Admit implements StoreService. It finds the backup that a restore asks for, and opens a session for
+// the target machine, which then fetches its token with Read. A permit without a target is a dry run,
+// which only checks that the backup has the paths.
+func (s *Stores) Admit(ctx context.Context, statement *warrenv1.Statement) (*snapshotv1.Backup, error) {
+	req, err := s.authorise(ctx, statement, snapshotv1.Work_WORK_RESTORE, policy.Files)
 	if err != nil {
 		return nil, err
 	}
-	access := &snapshotv1.Access{Store: signed.Encode(p.place.store.Version)}
-	if access.Snapshots, err = p.holding(ctx); err != nil || p.GetTarget() == "" {
-		return describe(p.run), err
+	snapshotIDs, err := req.snapshotsWithPaths(ctx)
+	if err != nil || req.GetTarget() == "" {
+		return describeRun(req.run), err
 	}
-	id, _ := identity.ParseNodeID(p.GetTarget()) // no member has the zero ID
-	target, known := s.member.Trust().Device(id)
-	if _, customer, _ := signed.Owner(p.GetRepository()); !known || !signed.Managed(target) || !signed.MayHold(target, customer) {
+	targetID, _ := identity.ParseNodeID(req.GetTarget()) // no member has the zero ID
+	target, known := s.member.Trust().Device(targetID)
+	_, customer, _ := signed.ParseRepositoryName(req.GetRepository())
+	if !known || !signed.Managed(target) || !signed.MayHold(target, customer) {
 		return nil, fault.New(fault.Denied, "a backup is restored only to a managed machine of its own customer, or of none").Try("another machine")
 	}
-	if access.Password, err = p.place.password(ctx, false); err != nil {
+	password, err := req.repo.openPassword(ctx, false)
+	if err != nil {
 		return nil, err
 	}
-	if programs := s.member.Set().Programs; programs != nil {
+	access := &snapshotv1.Access{Store: signed.Encode(req.repo.store.Version), Snapshots: snapshotIDs, Password: password}
+	if programs := s.member.Documents().Programs; programs != nil {
 		access.Programs = signed.Encode(programs)
 	}
-	leave, end := s.member.Meet(id), p.audit("restore a backup of %s to "+target.Name)
-	next := &session{place: p.place, rights: reading, peer: id, access: access, permit: string(p.GetId()), ended: sync.OnceFunc(func() {
-		leave()
-		end(nil)
-	})}
-	if err := s.admit(ctx, next); err != nil {
-		next.ended()
+	releaseTunnel := s.member.KeepTunnel(targetID)
+	auditEnd := req.audit("restore a backup of %s to " + target.Name)
+	onEnd := sync.OnceFunc(func() {
+		releaseTunnel()
+		auditEnd(nil)
+	})
+	sess := &session{repository: req.repo, rights: reading, peer: targetID, access: access, permitID: string(req.GetId()), onEnd: onEnd}
+	if err := s.admit(ctx, sess); err != nil {
+		onEnd()
 		return nil, err
 	}
-	return describe(p.run), nil
+	return describeRun(req.run), nil
 }
 
-// holding gives the snapshots that have the wanted paths. restic restores nothing for a path that
-// is not there, and calls that a success.
-func (p permitted) holding(ctx context.Context) (snapshots []string, _ error) {
-	if len(p.GetPaths()) == 0 {
-		for _, s := range p.run.GetSnapshots() {
-			snapshots = append(snapshots, s.GetId())
+// snapshotsWithPaths returns the IDs of the run's snapshots that contain the permit's paths, or of all
+// its snapshots if the permit names no path. It fails if a path is in none of them, since restic would
+// restore nothing for that path and report success.
+func (req authorisedRequest) snapshotsWithPaths(ctx context.Context) (ids []string, _ error) {
+	if len(req.GetPaths()) == 0 {
+		for _, snapshot := range req.run.GetSnapshots() {
+			ids = append(ids, snapshot.GetId())
 		}
-		return snapshots, nil
+		return ids, nil
 	}
 	var wanted []string
-	for _, path := range p.GetPaths() {
+	for _, path := range req.GetPaths() {
 		wanted = append(wanted, restic.SnapshotPath(path))
 	}
 	missing := slices.Clone(wanted)
-	err := p.list(ctx, wanted, func(snapshot, at string, _ *snapshotv1.Entry) {
-		if slices.Contains(wanted, at) {
-			snapshots = append(snapshots, snapshot)
-			missing = slices.DeleteFunc(missing, func(path string) bool { return path == at })
+	err := req.list(ctx, wanted, func(id, entryPath string, _ *snapshotv1.Entry) {
+		if slices.Contains(wanted, entryPath) {
+			ids = append(ids, id)
+			missing = slices.DeleteFunc(missing, func(path string) bool { return path == entryPath })
 		}
 	})
 	if err == nil && len(missing) > 0 {
-		err = p.lacks(missing[0])
+		err = errNotInBackup(missing[0])
 	}
-	return slices.Compact(snapshots), err
+	return slices.Compact(ids), err
 }
 
-// Read implements StoreService.
-func (s *Stores) Read(ctx context.Context, req *warrenv1.Statement) (*snapshotv1.Access, error) {
-	p, err := s.permit(req, snapshotv1.Work_WORK_RESTORE)
+// Read implements StoreService. It gives the target of a restore the access that Admit has prepared.
+func (s *Stores) Read(ctx context.Context, statement *warrenv1.Statement) (*snapshotv1.Access, error) {
+	permit, err := s.openPermit(statement, snapshotv1.Work_WORK_RESTORE)
 	if err != nil {
 		return nil, err
 	}
 	from, _ := peertls.PeerFrom(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, open := range s.sessions {
-		if open.permit == string(p.GetId()) && open.peer == from.ID {
-			return open.access, nil
+	for _, sess := range s.sessions {
+		if sess.permitID == string(permit.GetId()) && sess.peer == from.ID {
+			return sess.access, nil
 		}
 	}
 	return nil, fault.New(fault.Unavailable, "the store does not expect this restore").Try("again")

@@ -19,245 +19,308 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
+	"warren/feature/snapshots/backend"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/restic"
-	"warren/feature/snapshots/shelf"
 	"warren/internal/disk"
 	"warren/node/fault"
 	"warren/node/recovery"
 )
 
 const (
-	ledgerFile, passwordFile = "ledger.json", "password.age"
-	// passwordsFolder is in the state folder, and has a folder for each store.
+	// ledgerFile and passwordFile lie in each repository, beside restic's files. The password is
+	// encrypted to the admins and to the store's machine.
+	ledgerFile   = "ledger.json"
+	passwordFile = "password.age"
+	// passwordsFolder is a state folder with a subfolder for each store, which holds the plain
+	// password of each repository.
 	passwordsFolder = "passwords"
-	maxLedger       = 32 << 20
-	// blockSize is the least that a file counts for, so that empty ones cannot use up a disk.
+	maxLedgerBytes  = 32 << 20
+	// blockSize is the least number of bytes that a file counts for, so that empty files cannot use
+	// up a disk.
 	blockSize = 4 << 10
 )
 
-var errLedger = errors.New("its ledger is damaged")
+var errDamagedLedger = errors.New("its ledger is damaged")
 
-// repository is what a store remembers of one machine's.
-type repository struct {
+// repositoryState is what a store keeps in memory about one machine's repository. It outlives a
+// change of the store's document, unless the store's location changes.
+type repositoryState struct {
 	name string
-	// editing is held while the ledger or the password changes.
+	// editing is held while the ledger or the password is read or changed.
 	editing sync.Mutex
-	// sealedTo are the keys to which this process has last sealed the password.
+	// sealedTo are the keys to which this process has last encrypted the password.
 	sealedTo []ed25519.PublicKey
 
 	// The following are guarded by Stores.mu.
+
+	// holdings sum up the ledger, one for each plan.
 	holdings []*snapshotv1.Holding
-	// interrupt ends the verification that is running; it is nil if none is.
+	// interrupt cancels the running verification. It is nil while none runs.
 	interrupt context.CancelCauseFunc
-	putOff    time.Time
-	// requests are being answered, perhaps for sessions that have ended.
+	// retryAt is the earliest time at which Run starts another verification.
+	retryAt time.Time
+	// requests counts the REST requests that are being answered, also for sessions that have ended.
 	requests int
 }
 
-// place is a repository in its store.
-type place struct {
-	*Stores
-	store *store
-	*repository
+// repository is one machine's repository, together with the store that it lies in.
+type repository struct {
+	stores *Stores
+	store  *store
+	*repositoryState
 }
 
-func (s *Stores) place(st *store, name string) place {
+// repository returns the named repository of a store, whether or not its files exist.
+func (s *Stores) repository(st *store, name string) repository {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if st.repositories[name] == nil {
-		st.repositories[name] = &repository{name: name}
+		st.repositories[name] = &repositoryState{name: name}
 	}
-	return place{s, st, st.repositories[name]}
+	return repository{stores: s, store: st, repositoryState: st.repositories[name]}
 }
 
-func (p place) file(name string) string { return p.name + "/" + name }
+// path returns the backend's name for a file or folder of the repository.
+func (repo repository) path(name string) string { return repo.name + "/" + name }
 
-// edit reads the ledger, saves it after change unless that is nil, and renews the holdings.
-func (p place) edit(ctx context.Context, change func(*snapshotv1.Ledger)) (*snapshotv1.Ledger, error) {
-	p.editing.Lock()
-	defer p.editing.Unlock()
-	l := &snapshotv1.Ledger{}
-	raw, err := shelf.Read(ctx, p.store.shelf, p.file(ledgerFile), maxLedger)
+// isMissing reports whether the backend says that a file of the repository does not exist. It is
+// false if the backend fails.
+func (repo repository) isMissing(ctx context.Context, name string) bool {
+	_, err := repo.store.backend.Size(ctx, repo.path(name))
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// loadLedger reads the ledger, and updates the holdings from it.
+func (repo repository) loadLedger(ctx context.Context) (*snapshotv1.Ledger, error) {
+	return repo.editLedger(ctx, nil)
+}
+
+// editLedger reads the ledger, applies change and saves the result unless change is nil, and updates
+// the holdings. A missing ledger is empty. A repository that has vanished, or whose ledger is damaged,
+// gets a single holding without a plan, which carries the error.
+func (repo repository) editLedger(ctx context.Context, change func(*snapshotv1.Ledger)) (*snapshotv1.Ledger, error) {
+	repo.editing.Lock()
+	defer repo.editing.Unlock()
+	ledger := &snapshotv1.Ledger{}
+	raw, err := backend.Read(ctx, repo.store.backend, repo.path(ledgerFile), maxLedgerBytes)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && change == nil && p.vanished(ctx):
-		err := fault.New(fault.NotFound, "the machine's backups have disappeared from store %q", p.store.GetName()).
-			Try("put the folder %s back, or begin anew with warren snapshots take", p.name)
-		p.hold([]*snapshotv1.Holding{{Repository: p.name, Verification: &snapshotv1.Verification{Error: member.Reason(err)}, Vanished: true}})
-		return l, nil
-	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrNotExist) && change == nil && repo.vanished(ctx):
+		err := fault.New(fault.NotFound, "the machine's backups have disappeared from store %q", repo.store.GetName()).
+			Try("put the folder %s back, or begin anew with warren snapshots take", repo.name)
+		repo.setHoldings([]*snapshotv1.Holding{{Repository: repo.name, Verification: &snapshotv1.Verification{Error: member.Reason(err)}, Vanished: true}})
+		return ledger, nil
+	case errors.Is(err, fs.ErrNotExist): // no backup has been recorded yet
 	case err != nil:
-		return nil, p.store.unusable(err)
-	case protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(raw, l) != nil:
-		err := fault.New(fault.Conflict, "repository %s in store %q cannot be used: %w", p.name, p.store.GetName(), errLedger).
-			Try("move its %s away; plain restic still restores the older backups", ledgerFile)
-		p.hold([]*snapshotv1.Holding{{Repository: p.name, Verification: &snapshotv1.Verification{Error: member.Reason(err), Damaged: true}}})
-		return nil, err
-	}
-	var unsaved error
-	if change != nil {
-		change(l)
-		if raw, unsaved = (protojson.MarshalOptions{Multiline: true}).Marshal(l); unsaved == nil {
-			unsaved = shelf.Write(ctx, p.store.shelf, p.file(ledgerFile), raw)
+		return nil, repo.store.errUnusable(err)
+	default:
+		decoder := protojson.UnmarshalOptions{DiscardUnknown: true}
+		if err := decoder.Unmarshal(raw, ledger); err != nil {
+			damage := fault.New(fault.Conflict, "repository %s in store %q cannot be used: %w", repo.name, repo.store.GetName(), errDamagedLedger).
+				Try("move its %s away; plain restic still restores the older backups", ledgerFile)
+			repo.setHoldings([]*snapshotv1.Holding{{Repository: repo.name, Verification: &snapshotv1.Verification{Error: member.Reason(damage), Damaged: true}}})
+			return nil, damage
 		}
 	}
-	used, err := p.used(ctx)
-	if err = errors.Join(unsaved, err); err != nil {
-		return nil, p.store.unusable(err)
+	var saveErr error
+	if change != nil {
+		change(ledger)
+		saveErr = repo.saveLedger(ctx, ledger)
 	}
-	p.hold(holdings(p.name, l, used))
-	return l, nil
+	usedBytes, err := repo.usedBytes(ctx)
+	if err = errors.Join(saveErr, err); err != nil {
+		return nil, repo.store.errUnusable(err)
+	}
+	repo.setHoldings(holdings(repo.name, ledger, usedBytes))
+	return ledger, nil
 }
 
-// vanished tells that a repository is gone, although this machine has its password and so has had it.
-func (p place) vanished(ctx context.Context) bool {
-	if _, err := os.Stat(p.plainPassword()); err != nil {
+func (repo repository) saveLedger(ctx context.Context, ledger *snapshotv1.Ledger) error {
+	raw, err := protojson.MarshalOptions{Multiline: true}.Marshal(ledger)
+	if err != nil {
+		return err
+	}
+	return backend.Write(ctx, repo.store.backend, repo.path(ledgerFile), raw)
+}
+
+// vanished reports whether the repository is gone although it once existed, which its plain password
+// on this machine proves.
+func (repo repository) vanished(ctx context.Context) bool {
+	if _, err := os.Stat(repo.plainPasswordPath()); err != nil {
 		return false
 	}
-	// An interrupted restic init leaves the sealed password without a config.
-	_, noPassword := p.store.shelf.Size(ctx, p.file(passwordFile))
-	_, noConfig := p.store.shelf.Size(ctx, p.file("config"))
-	return errors.Is(noPassword, fs.ErrNotExist) && errors.Is(noConfig, fs.ErrNotExist)
+	// A missing config alone is not enough: an interrupted restic init leaves only the password file.
+	passwordMissing := repo.isMissing(ctx, passwordFile)
+	configMissing := repo.isMissing(ctx, "config")
+	return passwordMissing && configMissing
 }
 
-func (p place) hold(all []*snapshotv1.Holding) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.holdings = all
+func (repo repository) setHoldings(all []*snapshotv1.Holding) {
+	repo.stores.mu.Lock()
+	defer repo.stores.mu.Unlock()
+	repo.holdings = all
 }
 
-func (p place) used(ctx context.Context) (total int64, _ error) {
-	files, err := p.store.shelf.Files(ctx, p.name)
+// usedBytes returns the repository's size as the quota counts it.
+func (repo repository) usedBytes(ctx context.Context) (total int64, _ error) {
+	files, err := repo.store.backend.Files(ctx, repo.name)
 	for _, f := range files {
 		total += max(f.Size, blockSize)
 	}
 	return total, err
 }
 
-// runsOf gives the runs of a ledger by plan, the oldest first.
-func runsOf(l *snapshotv1.Ledger) map[string][]*snapshotv1.Run {
-	out := map[string][]*snapshotv1.Run{}
-	for _, run := range l.GetRuns() {
-		out[run.GetPlan()] = append(out[run.GetPlan()], run)
+// runsByPlan groups the runs of a ledger by their plan's name, the oldest first.
+func runsByPlan(ledger *snapshotv1.Ledger) map[string][]*snapshotv1.Run {
+	byPlan := map[string][]*snapshotv1.Run{}
+	for _, run := range ledger.GetRuns() {
+		byPlan[run.GetPlan()] = append(byPlan[run.GetPlan()], run)
 	}
-	return out
+	return byPlan
 }
 
-func holdings(repository string, l *snapshotv1.Ledger, used int64) (out []*snapshotv1.Holding) {
-	// compared is how many earlier backups count, so that one more run does not end the alarm.
-	const compared = 3
-	for plan, runs := range runsOf(l) {
-		h := &snapshotv1.Holding{Repository: repository, Plan: plan, First: runs[0].GetTime(), Last: proto.CloneOf(runs[len(runs)-1]), StoredBytes: used, Verification: l.GetVerifications()[plan]}
-		h.Last.Snapshots = nil
-		h.Replaced = l.GetReplaced()
-		for _, earlier := range runs[max(0, len(runs)-1-compared) : len(runs)-1] {
-			if h.GetLast().GetBytes() < earlier.GetBytes()/2 {
-				h.ShrunkFrom = max(h.GetShrunkFrom(), earlier.GetBytes())
-			}
+// holdings sums up a ledger for the controllers, with one holding for each plan, sorted by plan.
+func holdings(repositoryName string, ledger *snapshotv1.Ledger, usedBytes int64) (result []*snapshotv1.Holding) {
+	for plan, runs := range runsByPlan(ledger) {
+		last := proto.CloneOf(runs[len(runs)-1])
+		last.Snapshots = nil
+		result = append(result, &snapshotv1.Holding{
+			Repository:   repositoryName,
+			Plan:         plan,
+			First:        runs[0].GetTime(),
+			Last:         last,
+			ShrunkFrom:   shrunkFrom(runs),
+			StoredBytes:  usedBytes,
+			Verification: ledger.GetVerifications()[plan],
+			Replaced:     ledger.GetReplaced(),
+		})
+	}
+	slices.SortFunc(result, func(a, b *snapshotv1.Holding) int { return strings.Compare(a.GetPlan(), b.GetPlan()) })
+	return result
+}
+
+// shrunkFrom returns the size of the largest recent run if the last run has less than half of it, and
+// otherwise 0. It looks at several earlier runs, so that one more small run does not end the alert.
+func shrunkFrom(runs []*snapshotv1.Run) (size int64) {
+	const comparedRuns = 3
+	last := len(runs) - 1
+	for _, earlier := range runs[max(0, last-comparedRuns):last] {
+		if runs[last].GetBytes() < earlier.GetBytes()/2 {
+			size = max(size, earlier.GetBytes())
 		}
-		out = append(out, h)
 	}
-	slices.SortFunc(out, func(a, b *snapshotv1.Holding) int { return strings.Compare(a.GetPlan(), b.GetPlan()) })
-	return out
+	return size
 }
 
-// password gives the repository's, and keeps it sealed to this machine and today's admins. With
-// create, a repository that is not there is made.
-func (p place) password(ctx context.Context, create bool) (string, error) {
-	p.editing.Lock()
-	defer p.editing.Unlock()
-	_, err := p.store.shelf.Size(ctx, p.file("config"))
-	fresh := errors.Is(err, fs.ErrNotExist)
+// openPassword returns the repository's password, and keeps the password file encrypted to this
+// machine and the current admins. If the repository does not exist, openPassword creates it if
+// mayCreate is set, and fails with errMissing otherwise.
+func (repo repository) openPassword(ctx context.Context, mayCreate bool) (string, error) {
+	repo.editing.Lock()
+	defer repo.editing.Unlock()
+	_, err := repo.store.backend.Size(ctx, repo.path("config"))
+	isNew := errors.Is(err, fs.ErrNotExist)
 	switch {
-	case fresh && !create:
-		return "", fault.New(fault.NotFound, "repository %s in store %q: %w", p.name, p.store.GetName(), errMissing).Try("warren snapshots take")
-	case err != nil && !fresh:
-		return "", p.store.unusable(err)
+	case isNew && !mayCreate:
+		return "", fault.New(fault.NotFound, "repository %s in store %q: %w", repo.name, repo.store.GetName(), errMissing).Try("warren snapshots take")
+	case err != nil && !isNew:
+		return "", repo.store.errUnusable(err)
 	}
-	password, sealed, err := p.knownPassword(ctx)
-	if fresh && errors.Is(err, fs.ErrNotExist) {
+	password, fromSealedFile, err := repo.knownPassword(ctx)
+	if isNew && errors.Is(err, fs.ErrNotExist) {
 		password, err = []byte(rand.Text()), nil
 	}
 	if err != nil {
-		return "", fault.New(fault.Conflict, "the password of repository %s in store %q does not open on %s", p.name, p.store.GetName(), p.member.Self().Name).
-			Try("open its %s with an admin's key, and save the password there as %s", passwordFile, p.plainPassword())
+		return "", fault.New(fault.Conflict, "the password of repository %s in store %q does not open on %s", repo.name, repo.store.GetName(), repo.stores.member.Self().Name).
+			Try("open its %s with an admin's key, and save the password there as %s", passwordFile, repo.plainPasswordPath())
 	}
-	if err := p.keepPassword(ctx, password, sealed); err != nil && fresh { // else a full disk would prevent restores
-		return "", p.store.unusable(err)
+	// An existing repository stays usable if this fails, or a full disk would prevent restores.
+	if err := repo.savePassword(ctx, password, fromSealedFile); err != nil && isNew {
+		return "", repo.store.errUnusable(err)
 	}
-	if fresh {
-		err = p.withRestic(ctx, string(password), p.restics, func(r restic.Repository) error { return p.create(ctx, r) })
+	if isNew {
+		err = repo.withRestic(ctx, string(password), repo.stores.shortRuns, func(r restic.Repository) error { return repo.create(ctx, r) })
 	}
 	return string(password), err
 }
 
-// plainPassword is the file for plain restic on the store's own machine.
-func (p place) plainPassword() string {
-	return p.member.Path(passwordsFolder, p.store.GetName(), p.name)
+// plainPasswordPath returns the state file with the unencrypted password, which also lets an admin
+// use plain restic on the store's machine.
+func (repo repository) plainPasswordPath() string {
+	return repo.stores.member.StatePath(passwordsFolder, repo.store.GetName(), repo.name)
 }
 
-// knownPassword also tells whether the password came from the sealed file.
-func (p place) knownPassword(ctx context.Context) (password []byte, sealed bool, _ error) {
-	file, err := shelf.Read(ctx, p.store.shelf, p.file(passwordFile), 1<<20)
+// knownPassword decrypts the repository's password file, or else reads the plain password on this
+// machine. If both fail, it returns the error of the encrypted file.
+func (repo repository) knownPassword(ctx context.Context) (password []byte, fromSealedFile bool, _ error) {
+	file, err := backend.Read(ctx, repo.store.backend, repo.path(passwordFile), 1<<20)
 	if err == nil {
-		if password, err = recovery.Decrypt(file, p.member.Host.Machine.Key.Signer()); err == nil {
+		if password, err = recovery.Decrypt(file, repo.stores.member.Host.Machine.Key.Signer()); err == nil {
 			return password, true, nil
 		}
 	}
-	if password, missing := os.ReadFile(p.plainPassword()); missing == nil {
+	if password, plainErr := os.ReadFile(repo.plainPasswordPath()); plainErr == nil {
 		return bytes.TrimSpace(password), false, nil
 	}
 	return nil, false, err
 }
 
-func (p place) keepPassword(ctx context.Context, password []byte, sealed bool) error {
-	keys := append(recovery.AdminKeys(p.member.Trust(), time.Now()), p.member.Host.Machine.Key.Public())
-	if sealed && slices.EqualFunc(keys, p.sealedTo, func(a, b ed25519.PublicKey) bool { return a.Equal(b) }) {
+// savePassword writes the encrypted and the plain password file. It does nothing if the password came
+// from the encrypted file, and this process has already encrypted that to the current keys.
+func (repo repository) savePassword(ctx context.Context, password []byte, fromSealedFile bool) error {
+	m := repo.stores.member
+	keys := append(recovery.AdminKeys(m.Trust(), time.Now()), m.Host.Machine.Key.Public())
+	sameKeys := slices.EqualFunc(keys, repo.sealedTo, func(a, b ed25519.PublicKey) bool { return a.Equal(b) })
+	if fromSealedFile && sameKeys {
 		return nil
 	}
-	file, err := recovery.Encrypt(password, keys)
-	if err == nil {
-		err = shelf.Write(ctx, p.store.shelf, p.file(passwordFile), file)
+	sealed, err := recovery.Encrypt(password, keys)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		err = errors.Join(os.MkdirAll(filepath.Dir(p.plainPassword()), 0o700), disk.Replace(p.plainPassword(), password, 0o600, disk.SyncFile))
+	if err := backend.Write(ctx, repo.store.backend, repo.path(passwordFile), sealed); err != nil {
+		return err
 	}
-	if err == nil {
-		p.sealedTo = keys
+	mkdirErr := os.MkdirAll(filepath.Dir(repo.plainPasswordPath()), 0o700)
+	writeErr := disk.Replace(repo.plainPasswordPath(), password, 0o600, disk.SyncFile)
+	if err := errors.Join(mkdirErr, writeErr); err != nil {
+		return err
 	}
-	return err
+	repo.sealedTo = keys
+	return nil
 }
 
 // create runs restic init, after deleting the keys that an interrupted init has left. It refuses a
-// repository that has snapshots, since that one has lost its file config.
-func (p place) create(ctx context.Context, r restic.Repository) error {
-	if snapshots, err := p.store.shelf.Files(ctx, p.file("snapshots")); err != nil || len(snapshots) > 0 {
-		return fault.New(fault.Conflict, "repository %s in store %q has lost its file config", p.name, p.store.GetName()).Try("move its folder away, so that a new one is begun")
+// repository that has snapshots, since such a repository is not new but has lost its config file.
+func (repo repository) create(ctx context.Context, r restic.Repository) error {
+	if snapshots, err := repo.store.backend.Files(ctx, repo.path("snapshots")); err != nil || len(snapshots) > 0 {
+		return fault.New(fault.Conflict, "repository %s in store %q has lost its file config", repo.name, repo.store.GetName()).Try("move its folder away, so that a new one is begun")
 	}
-	keys, err := p.store.shelf.Files(ctx, p.file("keys"))
+	keys, err := repo.store.backend.Files(ctx, repo.path("keys"))
 	for _, key := range keys {
-		err = errors.Join(err, p.store.shelf.Delete(ctx, p.file("keys/"+key.Name)))
+		err = errors.Join(err, repo.store.backend.Delete(ctx, repo.path("keys/"+key.Name)))
 	}
 	if err == nil {
 		err = r.Init(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("make a repository in store %q: %w", p.store.GetName(), err)
+		return fmt.Errorf("make a repository in store %q: %w", repo.store.GetName(), err)
 	}
 	return nil
 }
 
-// withRestic gives work the repository with all rights, once one of the slots is free.
-func (p place) withRestic(ctx context.Context, password string, limit slots, work func(restic.Repository) error) error {
-	program, err := p.member.Restic(ctx, p.member.Set().Programs)
+// withRestic calls work with a restic that has all rights in the repository. Unless limit is nil, it
+// first waits for a slot of limit.
+func (repo repository) withRestic(ctx context.Context, password string, limit semaphore, work func(restic.Repository) error) error {
+	program, err := repo.stores.member.Restic(ctx, repo.stores.member.Documents().Programs)
 	if err != nil {
 		return err
 	}
 	if limit != nil {
-		if err := limit.take(ctx); err != nil {
+		if err := limit.acquire(ctx); err != nil {
 			return err
 		}
-		defer limit.give()
+		defer limit.release()
 	}
-	return work(restic.Repository{Program: program, Password: password, Handler: &session{place: p, rights: maintaining}})
+	return work(restic.Repository{Program: program, Password: password, Handler: &session{repository: repo, rights: maintaining}})
 }

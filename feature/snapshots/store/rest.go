@@ -14,35 +14,40 @@ import (
 	"strings"
 	"time"
 
+	"warren/feature/snapshots/backend"
 	"warren/feature/snapshots/restic"
-	"warren/feature/snapshots/shelf"
 	"warren/internal/disk"
 	"warren/node/fault"
 )
 
 const (
-	// maxFile is above restic's largest pack and index.
-	maxFile = 256 << 20
-	// uploadTime bounds one upload, which for a pack of 16 MiB makes 75 kbit/s the slowest link.
-	uploadTime = 30 * time.Minute
-	// maxFailures is how often a disk or bucket may fail before restic is told to give up.
+	// maxFileBytes is above the size of restic's largest pack and index.
+	maxFileBytes = 256 << 20
+	// uploadTimeout bounds one upload. With packs of 16 MiB, a link needs at least 75 kbit/s.
+	uploadTimeout = 30 * time.Minute
+	// maxFailures is how often a disk or bucket may fail in one session before restic is told to give up.
 	maxFailures = 8
 )
 
-// object is what a path of restic's REST protocol names. name is empty for the list of a kind.
+// object is the target of a request in restic's REST protocol. kind is a folder such as "data", and
+// is empty for the file "config". name is a file's hash, and is empty for the listing of a kind.
 type object struct{ kind, name string }
 
+// parseObject parses a request's path without its first slash. It accepts only restic's own files.
 func parseObject(path string) (o object, ok bool) {
 	if path == "config" {
 		return object{name: path}, true
 	}
-	o.kind, o.name, ok = strings.Cut(path, "/")
-	return o, ok && slices.Contains([]string{"data", "index", "keys", "locks", "snapshots"}, o.kind) && (o.name == "" || isHash(o.name))
+	kind, name, hasSlash := strings.Cut(path, "/")
+	knownKind := slices.Contains([]string{"data", "index", "keys", "locks", "snapshots"}, kind)
+	validName := name == "" || isHash(name)
+	return object{kind: kind, name: name}, hasSlash && knownKind && validName
 }
 
+// isHash reports whether s is a SHA-256 in lower-case hexadecimal.
 func isHash(s string) bool { return len(s) == 64 && strings.Trim(s, "0123456789abcdef") == "" }
 
-// path is restic's own layout.
+// path returns the object's path in restic's own layout of a repository.
 func (o object) path() string {
 	if o.kind == "data" && o.name != "" {
 		return "data/" + o.name[:2] + "/" + o.name
@@ -55,26 +60,25 @@ func (s *session) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	o, ok := parseObject(strings.TrimPrefix(r.URL.Path, "/"))
 	var err error
 	switch {
-	case r.URL.Path == "/" && s.rights == maintaining: // restic init asks for folders, which come as they are needed
+	case r.URL.Path == "/" && s.rights == maintaining:
+		// restic init asks for the folders to be created. The backend creates them as it needs them.
 	case !ok:
 		w.WriteHeader(http.StatusNotFound)
 	case o.name == "" && r.Method == http.MethodGet:
 		err = s.list(r.Context(), w, o)
-	case o.kind == "locks" && r.Method != http.MethodGet && r.Method != http.MethodHead: // see the package's comment
+	case o.kind == "locks" && r.Method != http.MethodGet && r.Method != http.MethodHead:
+		// A lock is accepted and discarded. The package's comment says why.
 		_, _ = io.CopyN(io.Discard, r.Body, blockSize)
 	case o.name == "":
 		w.WriteHeader(http.StatusMethodNotAllowed)
 	case r.Method == http.MethodHead:
-		var size int64
-		if size, err = s.store.shelf.Size(r.Context(), s.file(o.path())); err == nil {
-			w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
-		}
+		err = s.head(r.Context(), w, o)
 	case r.Method == http.MethodGet:
 		err = s.get(w, r, o)
 	case r.Method == http.MethodPost && s.mayWrite(o):
 		err = s.put(w, r, o)
 	case r.Method == http.MethodDelete && s.rights == maintaining:
-		err = s.store.shelf.Delete(r.Context(), s.file(o.path()))
+		err = s.store.backend.Delete(r.Context(), s.path(o.path()))
 	default:
 		http.Error(w, "a machine can only append to its repository", http.StatusForbidden)
 	}
@@ -83,10 +87,17 @@ func (s *session) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// mayWrite reports whether the session may create an object. A machine may create neither the config
+// nor a key.
 func (s *session) mayWrite(o object) bool {
-	return s.rights == maintaining || s.rights == appending && o.kind != "" && o.kind != "keys"
+	if s.rights == maintaining {
+		return true
+	}
+	return s.rights == appending && o.kind != "" && o.kind != "keys"
 }
 
+// fail answers a request that has failed. A refusal ends restic's run with a message for people,
+// whereas restic handles a plain HTTP status itself, usually by trying again.
 func (s *session) fail(w http.ResponseWriter, err error) {
 	var refusal *fault.Error
 	switch {
@@ -94,45 +105,67 @@ func (s *session) fail(w http.ResponseWriter, err error) {
 		restic.Refuse(w, err)
 	case errors.Is(err, fs.ErrNotExist):
 		w.WriteHeader(http.StatusNotFound)
-	case errors.Is(err, shelf.ErrHash), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, context.Canceled):
+	case errors.Is(err, backend.ErrHash), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, context.Canceled):
 		http.Error(w, err.Error(), http.StatusBadRequest)
 	case disk.Full(err):
-		restic.Refuse(w, s.store.full())
-	case disk.Unwritable(err) || s.failures.Add(1) >= maxFailures:
-		restic.Refuse(w, s.store.unusable(err))
+		restic.Refuse(w, s.store.errFull())
+	case disk.Unwritable(err):
+		restic.Refuse(w, s.store.errUnusable(err))
 	default:
-		w.WriteHeader(http.StatusInternalServerError)
+		failures := s.failures.Add(1)
+		if failures >= maxFailures {
+			restic.Refuse(w, s.store.errUnusable(err))
+		} else {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
 	}
 }
 
-func (st *store) full() error {
+func (st *store) errFull() error {
 	return fault.New(fault.Conflict, "store %q is full", st.GetName()).Try("make room in %s, or keep fewer backups", st.Location())
 }
 
+// list answers with the files of one kind. The list of locks is always empty.
 func (s *session) list(ctx context.Context, w http.ResponseWriter, o object) (err error) {
-	var files []shelf.File
+	var files []backend.File
 	if o.kind != "locks" {
-		if files, err = s.store.shelf.Files(ctx, s.file(o.kind)); err != nil {
+		if files, err = s.store.backend.Files(ctx, s.path(o.kind)); err != nil {
 			return err
 		}
 	}
 	w.Header().Set("Content-Type", "application/vnd.x.restic.rest.v2")
-	_ = json.NewEncoder(w).Encode(append([]shelf.File{}, slices.DeleteFunc(files, func(f shelf.File) bool { return !isHash(f.Name) })...)) // restic asks again
+	listed := []backend.File{} // an empty list must not be encoded as null
+	for _, file := range files {
+		if isHash(file.Name) {
+			listed = append(listed, file)
+		}
+	}
+	_ = json.NewEncoder(w).Encode(listed) // after a failure, restic asks again
 	return nil
 }
 
-// parseRange reads the two forms that restic sends. A length of 0 is the rest.
+func (s *session) head(ctx context.Context, w http.ResponseWriter, o object) error {
+	size, err := s.store.backend.Size(ctx, s.path(o.path()))
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
+	return nil
+}
+
+// parseRange reads the two forms of a Range header that restic sends, "bytes=FIRST-LAST" and
+// "bytes=FIRST-". A length of 0 means the rest of the file.
 func parseRange(header string) (offset, length int64, ok bool) {
 	if header == "" {
 		return 0, 0, true
 	}
 	from, to, ok := strings.Cut(strings.TrimPrefix(header, "bytes="), "-")
-	first, err := strconv.ParseUint(from, 10, 40)
+	first, firstErr := strconv.ParseUint(from, 10, 40)
 	if to == "" {
-		return int64(first), 0, ok && err == nil //nolint:gosec // 40 bits
+		return int64(first), 0, ok && firstErr == nil //nolint:gosec // 40 bits
 	}
-	last, err2 := strconv.ParseUint(to, 10, 40)
-	return int64(first), int64(last-first) + 1, err == nil && err2 == nil && last >= first //nolint:gosec // 40 bits
+	last, lastErr := strconv.ParseUint(to, 10, 40)
+	return int64(first), int64(last-first) + 1, firstErr == nil && lastErr == nil && last >= first //nolint:gosec // 40 bits
 }
 
 func (s *session) get(w http.ResponseWriter, r *http.Request, o object) error {
@@ -141,7 +174,7 @@ func (s *session) get(w http.ResponseWriter, r *http.Request, o object) error {
 		w.WriteHeader(http.StatusRequestedRangeNotSatisfiable)
 		return nil
 	}
-	content, size, err := s.store.shelf.Get(r.Context(), s.file(o.path()), offset, length)
+	content, size, err := s.store.backend.Get(r.Context(), s.path(o.path()), offset, length)
 	if err != nil {
 		return err
 	}
@@ -155,33 +188,37 @@ func (s *session) get(w http.ResponseWriter, r *http.Request, o object) error {
 	return nil
 }
 
+// put stores an uploaded file, which has to have the hash that names it. A file that exists is never
+// replaced, except for the config, which only the store's own restic may write.
 func (s *session) put(w http.ResponseWriter, r *http.Request, o object) error {
 	ctx := r.Context()
-	name := s.file(o.path())
+	name := s.path(o.path())
 	size := r.ContentLength
-	if size < 0 || size > maxFile {
-		return fault.New(fault.Invalid, "a file of a repository needs a length of at most %d MiB", maxFile>>20)
+	if size < 0 || size > maxFileBytes {
+		return fault.New(fault.Invalid, "a file of a repository needs a length of at most %d MiB", maxFileBytes>>20)
 	}
-	if o.kind == "" { // the only file that is not named by its hash
+	if o.kind == "" { // the config is the only file that is not named by its hash
 		config, err := io.ReadAll(r.Body)
 		if err != nil {
 			return err
 		}
-		return s.store.shelf.Put(ctx, name, bytes.NewReader(config), size, shelf.Sum(config))
+		return s.store.backend.Put(ctx, name, bytes.NewReader(config), size, backend.Sum(config))
 	}
-	for _, limit := range []slots{s.ownUploads, s.uploads} {
-		if s.rights == appending {
-			if err := limit.take(ctx); err != nil {
+	if s.rights == appending {
+		// The session's own slot comes first, so that one machine cannot take all slots of the store.
+		for _, limit := range []semaphore{s.ownUploads, s.stores.uploads} {
+			if err := limit.acquire(ctx); err != nil {
 				return err
 			}
-			defer limit.give()
+			defer limit.release()
 		}
 	}
-	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(uploadTime)) // a test's recorder has none
-	if ctx.Err() != nil {                                                         // the session has ended, and its earlier deadline was just replaced
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(uploadTimeout)) // a test's recorder has no deadlines
+	// If the session has ended meanwhile, the line above has replaced the deadline that aborts this request.
+	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if _, err := s.store.shelf.Size(ctx, name); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := s.store.backend.Size(ctx, name); !errors.Is(err, fs.ErrNotExist) {
 		if err == nil { // restic repeats an upload whose answer was lost
 			_, err = io.Copy(io.Discard, r.Body)
 		}
@@ -190,38 +227,38 @@ func (s *session) put(w http.ResponseWriter, r *http.Request, o object) error {
 	if err := s.reserve(size); err != nil {
 		return err
 	}
-	if err := s.store.shelf.Put(ctx, name, r.Body, size, o.name); err != nil {
-		s.stored.Add(-max(size, blockSize))
+	if err := s.store.backend.Put(ctx, name, r.Body, size, o.name); err != nil {
+		s.storedBytes.Add(-max(size, blockSize))
 		return fmt.Errorf("write %s: %w", o.kind, err)
 	}
 	if o.kind == "snapshots" {
-		s.created.Store(o.name, true)
+		s.createdSnapshots.Store(o.name, true)
 	}
 	return nil
 }
 
-// reserve counts an upload against the quota. Without one, a repository may grow for as long as it
-// is smaller than the room that is left, so that no single machine fills the store.
+// reserve counts an upload against the store's quota, or refuses it. Without a quota, a repository may
+// grow for as long as it is smaller than the free space, so that no single machine fills the store.
 func (s *session) reserve(size int64) error {
 	if s.rights != appending {
 		return nil
 	}
 	size = max(size, blockSize)
-	used := s.stored.Add(size)
-	free := s.store.shelf.Free() - size
+	used := s.storedBytes.Add(size)
+	free := s.store.backend.Free() - size
 	quota := s.store.GetQuota()
 	var err error
 	hint := "warren snapshots stores set " + s.store.GetName() + " --quota SIZE, or keep fewer backups"
 	switch {
 	case free < 0:
-		err = s.store.full()
+		err = s.store.errFull()
 	case quota > 0 && used > quota:
 		err = fault.New(fault.Conflict, "the machine has used up its quota in store %q", s.store.GetName()).Try("%s", hint)
 	case quota == 0 && used > free:
 		err = fault.New(fault.Conflict, "store %q is too full: the machine would have more there than is left free", s.store.GetName()).Try("%s", hint)
 	}
 	if err != nil {
-		s.stored.Add(-size)
+		s.storedBytes.Add(-size)
 	}
 	return err
 }

@@ -18,9 +18,9 @@ import (
 	"time"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
+	"warren/feature/snapshots/backend"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/restic"
-	"warren/feature/snapshots/shelf"
 	"warren/feature/snapshots/signed"
 	"warren/internal/restictest"
 	"warren/internal/waittest"
@@ -29,8 +29,8 @@ import (
 // openIn is a session on the repository of that name in a folder.
 func openIn(dir, name string, r rights, quota int64) *session {
 	s := New(nil)
-	st := &store{Store: signed.Store{Store: &snapshotv1.Store{Name: "nas", Dir: dir, Quota: quota}}, shelf: shelf.Folder(dir), repositories: map[string]*repository{}}
-	return &session{place: s.place(st, name), rights: r, ownUploads: make(slots, connections)}
+	st := &store{Store: signed.Store{Store: &snapshotv1.Store{Name: "nas", Dir: dir, Quota: quota}}, backend: backend.Folder(dir), repositories: map[string]*repositoryState{}}
+	return &session{repository: s.repository(st, name), rights: r, ownUploads: make(semaphore, resticConnections)}
 }
 
 func ask(t testing.TB, s *session, method, path string, body []byte) *httptest.ResponseRecorder {
@@ -47,11 +47,11 @@ func TestAMachineOnlyAppendsToItsOwnRepository(t *testing.T) {
 	fresh := []byte("fresh")
 	own, other := openIn(dir, "own", maintaining, 0), openIn(dir, "other", maintaining, 0)
 	for _, kind := range []string{"data", "index", "keys", "snapshots"} {
-		ask(t, own, http.MethodPost, "/"+kind+"/"+shelf.Sum(old), old)
+		ask(t, own, http.MethodPost, "/"+kind+"/"+backend.Sum(old), old)
 	}
 	ask(t, own, http.MethodPost, "/config", old)
-	ask(t, other, http.MethodPost, "/data/"+shelf.Sum(fresh), fresh)
-	if err := shelf.Write(t.Context(), shelf.Folder(dir), "own/"+ledgerFile, old); err != nil {
+	ask(t, other, http.MethodPost, "/data/"+backend.Sum(fresh), fresh)
+	if err := backend.Write(t.Context(), backend.Folder(dir), "own/"+ledgerFile, old); err != nil {
 		t.Fatal(err)
 	}
 	machine := openIn(dir, "own", appending, 0)
@@ -59,41 +59,41 @@ func TestAMachineOnlyAppendsToItsOwnRepository(t *testing.T) {
 		method, path string
 		want         int
 	}{
-		{http.MethodDelete, "/snapshots/" + shelf.Sum(old), 403},
-		{http.MethodDelete, "/data/" + shelf.Sum(old), 403},
+		{http.MethodDelete, "/snapshots/" + backend.Sum(old), 403},
+		{http.MethodDelete, "/data/" + backend.Sum(old), 403},
 		{http.MethodDelete, "/config", 403},
 		{http.MethodPost, "/config", 403},
-		{http.MethodPost, "/keys/" + shelf.Sum(fresh), 403},
-		{http.MethodPut, "/index/" + shelf.Sum(old), 403},
-		{http.MethodPost, "/index/" + shelf.Sum(old), 200}, // taken for a repetition, and dropped
-		{http.MethodPost, "/index/" + shelf.Sum(nil), 400},
-		{http.MethodGet, "/data/" + shelf.Sum(fresh), 404},
-		{http.MethodGet, "/../other/data/" + shelf.Sum(fresh), 404},
+		{http.MethodPost, "/keys/" + backend.Sum(fresh), 403},
+		{http.MethodPut, "/index/" + backend.Sum(old), 403},
+		{http.MethodPost, "/index/" + backend.Sum(old), 200}, // taken for a repetition, and dropped
+		{http.MethodPost, "/index/" + backend.Sum(nil), 400},
+		{http.MethodGet, "/data/" + backend.Sum(fresh), 404},
+		{http.MethodGet, "/../other/data/" + backend.Sum(fresh), 404},
 		{http.MethodGet, "/data/../../other/config", 404},
 		{http.MethodGet, "/" + ledgerFile, 404},
 		{http.MethodPost, "/" + ledgerFile, 404},
-		{http.MethodPost, "/snapshots/" + shelf.Sum(fresh), 200},
+		{http.MethodPost, "/snapshots/" + backend.Sum(fresh), 200},
 	} {
 		if w := ask(t, machine, c.method, c.path, fresh); w.Code != c.want {
 			t.Errorf("%s %s: %d, want %d", c.method, c.path, w.Code, c.want)
 		}
 	}
-	for _, path := range []string{"/config", "/data/" + shelf.Sum(old), "/index/" + shelf.Sum(old), "/snapshots/" + shelf.Sum(old)} {
+	for _, path := range []string{"/config", "/data/" + backend.Sum(old), "/index/" + backend.Sum(old), "/snapshots/" + backend.Sum(old)} {
 		if got := ask(t, machine, http.MethodGet, path, nil).Body.String(); got != "old" {
 			t.Errorf("%s has become %q", path, got)
 		}
 	}
-	if _, ok := machine.created.Load(shelf.Sum(old)); ok {
+	if _, ok := machine.createdSnapshots.Load(backend.Sum(old)); ok {
 		t.Error("an older snapshot counts as made in this session")
 	}
-	if w := ask(t, openIn(dir, "own", reading, 0), http.MethodPost, "/data/"+shelf.Sum(fresh), fresh); w.Code != 403 {
+	if w := ask(t, openIn(dir, "own", reading, 0), http.MethodPost, "/data/"+backend.Sum(fresh), fresh); w.Code != 403 {
 		t.Errorf("the target of a restore could write: %d", w.Code)
 	}
 }
 
 // smallDisk is a fake disk that has little room left.
 type smallDisk struct {
-	shelf.Folder
+	backend.Folder
 	size int64
 }
 
@@ -113,10 +113,10 @@ func TestAMachineCannotFillTheStore(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		s := openIn(dir, "own", appending, c.quota)
-		s.store.shelf = smallDisk{shelf.Folder(dir), 20 * blockSize}
+		s.store.backend = smallDisk{backend.Folder(dir), 20 * blockSize}
 		for i := 0; ; i++ {
 			tiny := fmt.Append(nil, i)
-			if err := restic.Refusal(ask(t, s, http.MethodPost, "/data/"+shelf.Sum(tiny), tiny).Header()); err != nil || i > 100 {
+			if err := restic.Refusal(ask(t, s, http.MethodPost, "/data/"+backend.Sum(tiny), tiny).Header()); err != nil || i > 100 {
 				if fmt.Sprint(i) != c.files || !strings.Contains(fmt.Sprint(err), c.said) {
 					t.Errorf("with a quota of %d, file %d was refused with %v; want %s and %q", c.quota, i, err, c.files, c.said)
 				}
@@ -159,34 +159,34 @@ func TestAPruneThatWasKilledIsCompletedByTheNext(t *testing.T) {
 			kill()
 		}
 	})
-	if err := s.remove(doomed, killed, runs[:1]); !errors.Is(err, context.Canceled) {
+	if err := s.removeRuns(doomed, killed, runs[:1]); !errors.Is(err, context.Canceled) {
 		t.Fatalf("the prune was not killed: %v", err)
 	}
-	before, _ := s.used(ctx)
+	before, _ := s.usedBytes(ctx)
 	if err := r.Check(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.remove(ctx, r, runs[:1]); err != nil {
+	if err := s.removeRuns(ctx, r, runs[:1]); err != nil {
 		t.Fatal(err)
 	}
-	if after, _ := s.used(ctx); before-after < 1<<20 {
+	if after, _ := s.usedBytes(ctx); before-after < 1<<20 {
 		t.Errorf("the repository went from %d to %d bytes", before, after)
 	}
-	if err := s.present(ctx, runs); !errors.Is(err, errMissing) {
+	if err := s.checkSnapshotsExist(ctx, runs); !errors.Is(err, errMissing) {
 		t.Errorf("a snapshot that is gone: %v", err)
 	}
 	sum := sha256.Sum256(content[:100])
 	sample := &snapshotv1.Sample{Path: filepath.Join(data, "file"), Length: 100, Sha256: sum[:]}
 	runs[1].Snapshots[0].Samples = []*snapshotv1.Sample{sample}
-	if compare(ctx, r, runs[1], false) != nil {
+	if compareSamples(ctx, r, runs[1], false) != nil {
 		t.Error("the backup that was kept does not restore")
 	}
 	sample.Length++
-	if !errors.Is(compare(ctx, r, runs[1], false), restic.ErrDiffers) {
+	if !errors.Is(compareSamples(ctx, r, runs[1], false), restic.ErrDiffers) {
 		t.Error("a sample with another hash has passed")
 	}
 	sample.Path += ".tmp"
-	if !errors.Is(compare(ctx, r, runs[1], true), errNoSample) {
+	if !errors.Is(compareSamples(ctx, r, runs[1], true), errNoSample) {
 		t.Error("a backup has passed without any sample")
 	}
 }
@@ -194,23 +194,23 @@ func TestAPruneThatWasKilledIsCompletedByTheNext(t *testing.T) {
 func TestAnUploadEndsWithItsSession(t *testing.T) {
 	s := openIn(t.TempDir(), "own", appending, 0)
 	s.access = &snapshotv1.Access{}
-	if err := s.admit(t.Context(), s); err != nil {
+	if err := s.stores.admit(t.Context(), s); err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(http.HandlerFunc(s.ServeRepository))
+	server := httptest.NewServer(http.HandlerFunc(s.stores.ServeRepository))
 	defer server.Close()
 	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", server.Listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	name := shelf.Sum([]byte("late"))
+	name := backend.Sum([]byte("late"))
 	fmt.Fprintf(conn, "POST %sdata/%s HTTP/1.1\r\nHost: nas\r\n%s: %s\r\nContent-Length: 4\r\n\r\nla", member.RepositoryPath, name, member.TokenHeader, s.access.GetToken())
 	await := func(requests int) {
 		for {
-			s.mu.Lock()
+			s.stores.mu.Lock()
 			now := s.requests
-			s.mu.Unlock()
+			s.stores.mu.Unlock()
 			if now == requests {
 				return
 			}
@@ -218,10 +218,10 @@ func TestAnUploadEndsWithItsSession(t *testing.T) {
 		}
 	}
 	await(1)
-	s.end(s)
+	s.stores.endSession(s)
 	await(0)
 	fmt.Fprint(conn, "te")
-	if _, err := s.store.shelf.Size(t.Context(), "own/data/"+name[:2]+"/"+name); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := s.store.backend.Size(t.Context(), "own/data/"+name[:2]+"/"+name); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the file has arrived after its session: %v", err)
 	}
 }

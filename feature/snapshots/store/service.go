@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -19,107 +18,124 @@ import (
 )
 
 const (
-	// maxRunsADay and maxRunSize bound what one machine can add to its ledger.
+	// maxRunsADay and maxRunBytes bound what one machine can add to its ledger.
 	maxRunsADay = 2000
-	maxRunSize  = 32 << 10
+	maxRunBytes = 32 << 10
 )
 
-// Begin implements StoreService.
+// Begin implements StoreService. It checks the calling machine against the plan, and opens its
+// repository for appending. It creates the repository for a first backup.
 func (s *Stores) Begin(ctx context.Context, req *snapshotv1.BeginRequest) (*snapshotv1.Access, error) {
 	from, err := caller.Peer(ctx)
 	if err != nil {
 		return nil, err
 	}
 	log := s.member.Trust()
-	d, _ := log.Device(from.ID)
-	plan, ok := s.member.Set().Plan(req.GetPlan())
-	if !ok || !plan.Selects(d) {
-		s.member.Publish(ctx) // the machine may have got the plan first
-		if plan, ok = s.member.Set().Plan(req.GetPlan()); !ok || !plan.Selects(d) {
-			return nil, fault.New(fault.Unavailable, "the store has no plan %.70q for %s", req.GetPlan(), d.Name).Try("again when it has reached a controller")
+	machine, _ := log.Device(from.ID)
+	plan, ok := s.member.Documents().Plan(req.GetPlan())
+	if !ok || !plan.Selects(machine) {
+		s.member.SyncNow(ctx) // the machine may have got the plan first
+		plan, ok = s.member.Documents().Plan(req.GetPlan())
+		if !ok || !plan.Selects(machine) {
+			return nil, fault.New(fault.Unavailable, "the store has no plan %.70q for %s", req.GetPlan(), machine.Name).Try("again when it has reached a controller")
 		}
 	}
-	if _, err := s.member.Set().StoreFor(plan, d, log, time.Now()); err != nil {
+	if _, err := s.member.Documents().StoreFor(plan, machine, log, time.Now()); err != nil {
 		return nil, err
 	}
-	st, err := s.find(ctx, plan.GetStore())
+	st, err := s.workingStore(ctx, plan.GetStore())
 	if err != nil {
 		return nil, err
 	}
-	next := &session{place: s.place(st, signed.Repository(d)), rights: appending, peer: d.ID, plan: plan.GetName(), access: &snapshotv1.Access{}}
-	// It is admitted first, so that machines which wait cost no work and little memory.
-	next.preparing.Store(true)
-	defer next.preparing.Store(false)
-	if err := s.admit(ctx, next); err != nil {
+	repo := s.repository(st, signed.RepositoryName(machine))
+	sess := &session{repository: repo, rights: appending, peer: machine.ID, plan: plan.GetName(), access: &snapshotv1.Access{}}
+	// The repository is read only after the session is admitted, so that machines which wait cost no
+	// work and little memory.
+	sess.preparing.Store(true)
+	defer sess.preparing.Store(false)
+	if err := s.admit(ctx, sess); err != nil {
 		return nil, err
 	}
-	if err := next.prepareBackup(ctx, d.Name); err != nil {
-		s.end(next)
+	if err := sess.prepareBackup(ctx, machine.Name); err != nil {
+		s.endSession(sess)
 		return nil, err
 	}
-	return next.access, nil
+	return sess.access, nil
 }
 
-// prepareBackup finds the repository's password and size, unless the machine has made too many backups.
-func (s *session) prepareBackup(ctx context.Context, machine string) (err error) {
-	var noteLoss func(*snapshotv1.Ledger)
+// prepareBackup fills in the repository's password and size, and creates the repository if it is
+// missing. It refuses a machine that has made too many backups.
+func (s *session) prepareBackup(ctx context.Context, machineName string) (err error) {
+	// A repository that has vanished is begun anew, and the new ledger records when that happened.
+	var recordLoss func(*snapshotv1.Ledger)
 	if s.vanished(ctx) {
-		noteLoss = func(l *snapshotv1.Ledger) { l.Replaced = time.Now().UnixMilli() }
+		recordLoss = func(ledger *snapshotv1.Ledger) { ledger.Replaced = time.Now().UnixMilli() }
 	}
-	s.access.Password, err = s.password(ctx, true)
+	s.access.Password, err = s.openPassword(ctx, true)
 	if err != nil {
 		return err
 	}
-	l, err := s.edit(ctx, noteLoss)
+	ledger, err := s.editLedger(ctx, recordLoss)
 	if err != nil {
 		return err
 	}
-	if runs := l.GetRuns(); len(runs) >= maxRunsADay && time.Since(time.UnixMilli(runs[len(runs)-maxRunsADay].GetTime())) < recent {
-		return fault.New(fault.Conflict, "%s has made %d backups within a day", machine, maxRunsADay).Try("again tomorrow, and find out why")
+	if runs := ledger.GetRuns(); len(runs) >= maxRunsADay && time.Since(time.UnixMilli(runs[len(runs)-maxRunsADay].GetTime())) < keepAllFor {
+		return fault.New(fault.Conflict, "%s has made %d backups within a day", machineName, maxRunsADay).Try("again tomorrow, and find out why")
 	}
-	if proto.Size(l) > maxLedger/8 { // it is up to six times as long in JSON
-		return fault.New(fault.Conflict, "the store's list of the backups of %s is full", machine).Try("warren snapshots verify %s, which removes those that have expired", machine)
+	if proto.Size(ledger) > maxLedgerBytes/8 { // the ledger is up to six times as long in JSON
+		return fault.New(fault.Conflict, "the store's list of the backups of %s is full", machineName).Try("warren snapshots verify %s, which removes those that have expired", machineName)
 	}
-	used, err := s.used(ctx)
+	usedBytes, err := s.usedBytes(ctx)
 	if err != nil {
-		return s.store.unusable(err)
+		return s.store.errUnusable(err)
 	}
-	s.stored.Store(used)
-	s.seen.Store(time.Now().UnixNano())
+	s.storedBytes.Store(usedBytes)
+	s.lastRequest.Store(time.Now().UnixNano())
 	return nil
 }
 
-// Finish implements StoreService.
+// Finish implements StoreService. It ends a session, and adds the run of a backup to the ledger.
 func (s *Stores) Finish(ctx context.Context, req *snapshotv1.FinishRequest) (*snapshotv1.Nothing, error) {
-	open, err := s.session(ctx, req.GetToken())
+	sess, err := s.useToken(ctx, req.GetToken())
 	if err != nil {
 		return nil, err
 	}
-	defer s.end(open)
+	defer s.endSession(sess)
 	run := req.GetRun()
-	if run == nil || open.rights != appending {
+	if run == nil || sess.rights != appending {
 		return &snapshotv1.Nothing{}, nil
 	}
-	// A run's snapshots are deleted when it expires, so it may name only those of this session.
-	foreign := func(sn *snapshotv1.Snapshot) bool {
-		_, own := open.created.LoadAndDelete(sn.GetId())
-		return !own
+	acceptable := len(run.GetSnapshots()) > 0 && proto.Size(run) <= maxRunBytes
+	if acceptable {
+		acceptable = sess.claimSnapshots(run)
 	}
-	if len(run.GetSnapshots()) == 0 || proto.Size(run) > maxRunSize || slices.ContainsFunc(run.GetSnapshots(), foreign) {
+	if !acceptable {
 		return nil, fault.New(fault.Invalid, "the backup names snapshots that it has not made, or is too long to record")
 	}
-	_, err = open.edit(ctx, func(l *snapshotv1.Ledger) { record(l, run, open.plan, time.Now()) })
-	s.member.Publish(ctx)
+	_, err = sess.editLedger(ctx, func(ledger *snapshotv1.Ledger) { appendRun(ledger, run, sess.plan, time.Now()) })
+	s.member.SyncNow(ctx)
 	return &snapshotv1.Nothing{}, err
 }
 
-// record adds a run to a ledger. Runs are identified by their time, so it makes that unique. It drops
-// the samples of the plan's earlier runs, since only the last run is compared.
-func record(l *snapshotv1.Ledger, run *snapshotv1.Run, plan string, now time.Time) {
+// claimSnapshots takes a run's snapshots out of those that the session has uploaded, and reports
+// whether all were there. A run's snapshots are deleted when it expires, so it may name only snapshots
+// of its own session, and each only once.
+func (s *session) claimSnapshots(run *snapshotv1.Run) (claimedAll bool) {
+	for _, snapshot := range run.GetSnapshots() {
+		if _, created := s.createdSnapshots.LoadAndDelete(snapshot.GetId()); !created {
+			return false
+		}
+	}
+	return true
+}
+
+// appendRun adds a run to a ledger, dated by the store's clock. The time identifies a run, so it is
+// made unique. The samples of the plan's earlier runs are dropped, since only the last run is compared.
+func appendRun(ledger *snapshotv1.Ledger, run *snapshotv1.Run, plan string, now time.Time) {
 	run.Plan = plan
 	run.Time = now.UnixMilli()
 	run.Partial = fmt.Sprintf("%.1000s", run.GetPartial())
-	for _, earlier := range l.GetRuns() {
+	for _, earlier := range ledger.GetRuns() {
 		if earlier.GetTime() == run.GetTime() {
 			run.Time++
 		}
@@ -129,92 +145,103 @@ func record(l *snapshotv1.Ledger, run *snapshotv1.Run, plan string, now time.Tim
 			}
 		}
 	}
-	l.Runs = append(l.Runs, run)
+	ledger.Runs = append(ledger.Runs, run)
 }
 
-// Prepare implements StoreService.
-func (s *Stores) Prepare(ctx context.Context, req *warrenv1.Statement) (*snapshotv1.Nothing, error) {
-	p, err := s.permit(req, snapshotv1.Work_WORK_PREPARE)
+// Prepare implements StoreService. It sets a store's folder or bucket up before the admin signs the store.
+func (s *Stores) Prepare(ctx context.Context, statement *warrenv1.Statement) (*snapshotv1.Nothing, error) {
+	permit, err := s.openPermit(statement, snapshotv1.Work_WORK_PREPARE)
 	if err != nil {
 		return nil, err
 	}
-	if !p.By.Admin || !signed.Managed(s.member.Self()) {
+	if !permit.Author.Admin || !signed.Managed(s.member.Self()) {
 		return nil, fault.New(fault.Denied, "only an admin can add a store, and only on a managed machine")
 	}
-	return &snapshotv1.Nothing{}, s.prepare(ctx, p.GetDraft())
+	return &snapshotv1.Nothing{}, s.prepare(ctx, permit.GetDraft())
 }
 
-func (s *Stores) permit(req *warrenv1.Statement, work snapshotv1.Work) (signed.Permit, error) {
-	p, err := signed.OpenPermit(req, work, s.member.Trust(), time.Now())
+// openPermit verifies a permit, and checks that it was signed for a store on this machine.
+func (s *Stores) openPermit(statement *warrenv1.Statement, work snapshotv1.Work) (signed.Permit, error) {
+	p, err := signed.OpenPermit(statement, work, s.member.Trust(), time.Now())
 	if err == nil && p.GetStoreNode() != s.member.Host.Machine.ID.String() {
 		err = fault.New(fault.Denied, "the request was signed for another store")
 	}
 	return p, err
 }
 
-// permitted is a request that its author may make, with the backups that it is about.
-type permitted struct {
+// authorisedRequest is a permit whose author has the right to its work, with the backups that it is about.
+type authorisedRequest struct {
 	signed.Permit
-	place place
-	// runs are those of the plan, the oldest first, and run is the one that was asked for.
+	repo repository
+	// runs are all runs of the permit's plan, the oldest first.
 	runs []*snapshotv1.Run
-	run  *snapshotv1.Run
+	// run is the last run up to the permit's time.
+	run *snapshotv1.Run
 }
 
-// authorise checks that a permit's author may use a verb on the machine whose backups it names.
-// Those of a machine that has left, or has moved to another customer, are for admins.
-func (s *Stores) authorise(ctx context.Context, req *warrenv1.Statement, work snapshotv1.Work, verb policy.Verb) (out permitted, err error) {
-	if out.Permit, err = s.permit(req, work); err != nil {
-		return out, err
+// authorise verifies a permit, finds the backup that it names, and checks that its author may use verb
+// on the machine whose backup that is. Only admins reach the backups of a machine that has left, or
+// those from before it moved to another customer.
+func (s *Stores) authorise(ctx context.Context, statement *warrenv1.Statement, work snapshotv1.Work, verb policy.Verb) (req authorisedRequest, err error) {
+	if req.Permit, err = s.openPermit(statement, work); err != nil {
+		return req, err
 	}
-	now := s.member.Host.Machine.View.Now()
-	owner, _, ok := signed.Owner(out.GetRepository())
-	d, _ := now.Log.Device(owner)
-	none := fault.New(fault.NotFound, "the store has no such backup").Try("warren snapshots, which says why")
-	if !ok || !out.By.Admin && signed.Repository(d) != out.GetRepository() {
-		return out, none
+	current := s.member.Host.Machine.View.Now()
+	ownerID, _, validName := signed.ParseRepositoryName(req.GetRepository())
+	owner, _ := current.Log.Device(ownerID)
+	errNoBackup := fault.New(fault.NotFound, "the store has no such backup").Try("warren snapshots, which says why")
+	isCurrentRepository := signed.RepositoryName(owner) == req.GetRepository()
+	if !validName || (!isCurrentRepository && !req.Author.Admin) {
+		return req, errNoBackup
 	}
-	st, err := s.find(ctx, out.GetStore())
+	st, err := s.workingStore(ctx, req.GetStore())
 	if err != nil {
-		return out, err
+		return req, err
 	}
-	out.place = s.place(st, out.GetRepository())
-	l, err := out.place.edit(ctx, nil)
+	req.repo = s.repository(st, req.GetRepository())
+	ledger, err := req.repo.loadLedger(ctx)
 	if err != nil {
-		return out, err
+		return req, err
 	}
-	out.runs = runsOf(l)[out.GetPlan()]
-	if len(out.runs) == 0 {
-		s.member.Publish(ctx) // its row may still say otherwise
-		return out, none
+	req.runs = runsByPlan(ledger)[req.GetPlan()]
+	if len(req.runs) == 0 {
+		s.member.SyncNow(ctx) // the controllers may still list a backup
+		return req, errNoBackup
 	}
-	for _, run := range out.runs {
-		if out.GetAt() == 0 || run.GetTime() <= out.GetAt() {
-			out.run = run
+	for _, run := range req.runs {
+		if req.GetAt() == 0 || run.GetTime() <= req.GetAt() {
+			req.run = run
 		}
 	}
-	if err := out.Allows(now, owner, verb, cmp.Or(out.run, out.runs[0]).GetUser()); err != nil || out.run != nil {
-		return out, err
+	// The right is checked even if no run is old enough, since that error reveals the first run's time.
+	first := req.runs[0]
+	osUser := cmp.Or(req.run, first).GetUser()
+	if err := req.Authorise(current, ownerID, verb, osUser); err != nil {
+		return req, err
 	}
-	return out, fault.New(fault.NotFound, "the first backup of %s is of %s", d.Name, time.UnixMilli(out.runs[0].GetTime()).UTC().Format(time.RFC3339)).Try("a later time")
+	if req.run == nil {
+		return req, fault.New(fault.NotFound, "the first backup of %s is of %s", owner.Name, time.UnixMilli(first.GetTime()).UTC().Format(time.RFC3339)).Try("a later time")
+	}
+	return req, nil
 }
 
-// Verify implements StoreService.
-func (s *Stores) Verify(ctx context.Context, req *warrenv1.Statement) (*snapshotv1.Progress, error) {
-	p, err := s.authorise(ctx, req, snapshotv1.Work_WORK_VERIFY, policy.Run)
+// Verify implements StoreService. It verifies the whole repository, and answers with the result for
+// the permit's plan.
+func (s *Stores) Verify(ctx context.Context, statement *warrenv1.Statement) (*snapshotv1.Progress, error) {
+	req, err := s.authorise(ctx, statement, snapshotv1.Work_WORK_VERIFY, policy.Run)
 	if err != nil {
 		return nil, err
 	}
-	results, err := s.verify(ctx, p.place, true)
+	results, err := req.repo.verify(ctx, true)
 	if err != nil {
 		return nil, err
 	}
-	v := results[p.GetPlan()]
-	out := &snapshotv1.Progress{State: member.OK, Reason: v.GetError(), Files: p.run.GetFiles(), Bytes: p.run.GetBytes(), Time: p.run.GetTime()}
-	if v.GetDamaged() {
-		out.State = member.Failed
-	} else if v.GetError() != "" {
-		out.State = member.Unverified
+	result := results[req.GetPlan()]
+	outcome := &snapshotv1.Progress{State: member.OK, Reason: result.GetError(), Files: req.run.GetFiles(), Bytes: req.run.GetBytes(), Time: req.run.GetTime()}
+	if result.GetDamaged() {
+		outcome.State = member.Failed
+	} else if result.GetError() != "" {
+		outcome.State = member.Unverified
 	}
-	return out, nil
+	return outcome, nil
 }

@@ -19,137 +19,162 @@ import (
 )
 
 const (
-	// maxSessions bounds the machines that are backed up at one time. The others wait.
+	// maxSessions is the number of sessions at which a new backup has to wait. A restore does not.
 	maxSessions = 32
-	// waitStep is how often those who wait look again.
-	waitStep = time.Second / 4
-	// connections is how many restic opens.
-	connections = 5
+	// pollInterval is how often a waiting session or verification checks whether it may begin.
+	pollInterval = time.Second / 4
+	// resticConnections is how many connections one restic opens to its server.
+	resticConnections = 5
 )
 
+// rights says what a session may do in its repository.
 type rights int
 
 const (
+	// reading is for the target of a restore.
 	reading rights = iota
+	// appending is for a machine that is being backed up.
 	appending
-	// maintaining is the store's own restic.
+	// maintaining is for the store's own restic, which may also replace and delete.
 	maintaining
 )
 
-// session is one machine's access to one repository.
+// session is one machine's access to one repository. It serves restic's REST protocol.
 type session struct {
-	place
+	repository
 	rights rights
+	// peer is the only machine that may use the token in access.
 	peer   identity.NodeID
 	access *snapshotv1.Access
-	// plan is that of a backup, and permit the ID of a restore's.
-	plan, permit string
-	// ended, if set, is called when the session is over.
-	ended func()
+	// plan is the name of a backup's plan, and permitID the ID of a restore's permit.
+	plan, permitID string
+	// onEnd, if set, is called when the session ends.
+	onEnd func()
 
-	ownUploads slots
-	// stored is the repository's size in bytes, and seen the time of the last request.
-	stored, seen atomic.Int64
-	failures     atomic.Int32
-	// preparing is set while the machine waits for its token, and so cannot be heard from.
+	// ownUploads bounds this session's share of Stores.uploads.
+	ownUploads semaphore
+	// storedBytes is the repository's size, with the uploads that are under way.
+	storedBytes atomic.Int64
+	// lastRequest is the time of the last request, in Unix nanoseconds.
+	lastRequest atomic.Int64
+	// failures counts the errors of the disk or bucket, up to maxFailures.
+	failures atomic.Int32
+	// preparing is set while the machine waits for its token. It cannot send requests until then, so
+	// the session does not count as idle.
 	preparing atomic.Bool
-	// created has the snapshots that this session has added, by ID.
-	created sync.Map
-	// running aborts each request that is being answered. It is guarded by Stores.mu.
-	running map[*http.Request]func()
+	// createdSnapshots has the IDs of the snapshots that this session has uploaded, as its keys.
+	createdSnapshots sync.Map
+	// aborts has a function that aborts each request being answered. It is guarded by Stores.mu.
+	aborts map[*http.Request]func()
 }
 
-// inUse needs mu.
-func (s *Stores) inUse(r *repository) bool {
-	if r.requests > 0 {
+// inUseLocked reports whether a repository has a session, or a request that is still being answered.
+// The caller holds mu.
+func (s *Stores) inUseLocked(state *repositoryState) bool {
+	if state.requests > 0 {
 		return true
 	}
-	for _, open := range s.sessions {
-		if open.repository == r {
+	for _, sess := range s.sessions {
+		if sess.repositoryState == state {
 			return true
 		}
 	}
 	return false
 }
 
-// admit gives a session its token. A backup waits for a verification, and a restore interrupts one.
-// A machine makes one backup at a time, so a new one replaces what a crash has left of the last.
-func (s *Stores) admit(ctx context.Context, next *session) error {
-	next.access.Token, next.ownUploads = rand.Text(), make(slots, connections)
-	next.running = map[*http.Request]func(){}
+// admit gives a new session its token, and waits until the session may begin.
+func (s *Stores) admit(ctx context.Context, sess *session) error {
+	sess.access.Token = rand.Text()
+	sess.ownUploads = make(semaphore, resticConnections)
+	sess.aborts = map[*http.Request]func(){}
 	for {
-		next.seen.Store(time.Now().UnixNano())
-		s.mu.Lock()
-		for _, open := range s.sessions {
-			if next.rights == appending && open.rights == appending && open.peer == next.peer {
-				s.drop(open)
-			}
-		}
-		free := next.interrupt == nil && (next.rights == reading || len(s.sessions) < maxSessions)
-		if free {
-			s.sessions[next.access.GetToken()] = next
-		} else if next.rights == reading {
-			next.interrupt(fault.New(fault.Conflict, "a restore has interrupted the verification").Try("again when it is done"))
-		}
-		s.mu.Unlock()
-		if free {
+		sess.lastRequest.Store(time.Now().UnixNano())
+		if admitted := s.tryAdmit(sess); admitted {
 			return nil
 		}
-		if !retry.Pause(ctx, waitStep) {
+		if !retry.Pause(ctx, pollInterval) {
 			return ctx.Err()
 		}
 	}
 }
 
-// session finds the one of a token, if it is the caller's.
-func (s *Stores) session(ctx context.Context, token string) (*session, error) {
+// tryAdmit registers a session if it may begin now. A backup has to wait for a verification of its
+// repository, and for a place among maxSessions. A restore interrupts the verification instead.
+func (s *Stores) tryAdmit(sess *session) (admitted bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// A machine makes one backup at a time, so an earlier session of its own is left from a crash.
+	for _, other := range s.sessions {
+		if sess.rights == appending && other.rights == appending && other.peer == sess.peer {
+			s.dropLocked(other)
+		}
+	}
+	isRestore := sess.rights == reading
+	if sess.interrupt != nil {
+		if isRestore {
+			sess.interrupt(fault.New(fault.Conflict, "a restore has interrupted the verification").Try("again when it is done"))
+		}
+		return false
+	}
+	if !isRestore && len(s.sessions) >= maxSessions {
+		return false
+	}
+	s.sessions[sess.access.GetToken()] = sess
+	return true
+}
+
+// useToken returns the session of a token, if the token was issued to the caller. It also restarts
+// the session's idle time.
+func (s *Stores) useToken(ctx context.Context, token string) (*session, error) {
 	from, _ := peertls.PeerFrom(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	open := s.sessions[token]
-	if open == nil || open.peer != from.ID {
+	sess := s.sessions[token]
+	if sess == nil || sess.peer != from.ID {
 		return nil, fault.New(fault.Unavailable, "the store has restarted, or has not heard from the machine for too long").Try("again")
 	}
-	open.seen.Store(time.Now().UnixNano())
-	return open, nil
+	sess.lastRequest.Store(time.Now().UnixNano())
+	return sess, nil
 }
 
-// drop ends a session's token and its requests, so that no upload arrives between a check and
-// its prune. It needs mu.
-func (s *Stores) drop(open *session) {
-	delete(s.sessions, open.access.GetToken())
-	for _, abort := range open.running {
+// dropLocked revokes a session's token and aborts its requests, so that no upload arrives between a
+// verification's check and its prune. The caller holds mu.
+func (s *Stores) dropLocked(sess *session) {
+	delete(s.sessions, sess.access.GetToken())
+	for _, abort := range sess.aborts {
 		abort()
 	}
 }
 
-func (s *Stores) end(open *session) {
+// endSession drops a session, and calls its onEnd.
+func (s *Stores) endSession(sess *session) {
 	s.mu.Lock()
-	s.drop(open)
+	s.dropLocked(sess)
 	s.mu.Unlock()
-	if open.ended != nil {
-		open.ended()
+	if sess.onEnd != nil {
+		sess.onEnd()
 	}
 }
 
-// expire ends the sessions of machines that have gone silent.
-func (s *Stores) expire() {
+// endIdleSessions ends the sessions whose token has not been used for member.TokenIdleTimeout.
+func (s *Stores) endIdleSessions() {
 	var idle []*session
 	s.mu.Lock()
-	for _, open := range s.sessions {
-		if !open.preparing.Load() && time.Since(time.Unix(0, open.seen.Load())) > member.Idle {
-			idle = append(idle, open)
+	for _, sess := range s.sessions {
+		if !sess.preparing.Load() && time.Since(time.Unix(0, sess.lastRequest.Load())) > member.TokenIdleTimeout {
+			idle = append(idle, sess)
 		}
 	}
 	s.mu.Unlock()
-	for _, open := range idle {
-		s.end(open)
+	for _, sess := range idle {
+		s.endSession(sess)
 	}
 }
 
-// ServeRepository answers below member.RepositoryPath. The token alone names the repository.
+// ServeRepository serves restic's REST protocol below member.RepositoryPath. The token alone selects
+// the repository.
 func (s *Stores) ServeRepository(w http.ResponseWriter, r *http.Request) {
-	open, err := s.session(r.Context(), r.Header.Get(member.TokenHeader))
+	sess, err := s.useToken(r.Context(), r.Header.Get(member.TokenHeader))
 	if err != nil {
 		restic.Refuse(w, err)
 		return
@@ -157,23 +182,25 @@ func (s *Stores) ServeRepository(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	s.mu.Lock()
-	current := s.sessions[open.access.GetToken()] == open
-	open.requests++
-	open.running[r] = func() {
+	stillOpen := s.sessions[sess.access.GetToken()] == sess // it may have been dropped since useToken
+	sess.requests++
+	sess.aborts[r] = func() {
 		cancel()
+		// Deadlines also end a read or a write that is blocked. They fail if the connection is gone.
 		conn := http.NewResponseController(w)
-		_, _ = conn.SetReadDeadline(time.Now()), conn.SetWriteDeadline(time.Now()) // the connection may be gone
+		_ = conn.SetReadDeadline(time.Now())
+		_ = conn.SetWriteDeadline(time.Now())
 	}
 	s.mu.Unlock()
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		open.requests--
-		delete(open.running, r)
+		sess.requests--
+		delete(sess.aborts, r)
 	}()
-	if !current {
+	if !stillOpen {
 		w.WriteHeader(http.StatusForbidden)
 		return
 	}
-	http.StripPrefix(strings.TrimSuffix(member.RepositoryPath, "/"), open).ServeHTTP(w, r.WithContext(ctx))
+	http.StripPrefix(strings.TrimSuffix(member.RepositoryPath, "/"), sess).ServeHTTP(w, r.WithContext(ctx))
 }

@@ -14,62 +14,73 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
+	"warren/feature/snapshots/backend"
 	"warren/feature/snapshots/member"
-	"warren/feature/snapshots/shelf"
 	"warren/feature/snapshots/signed"
 	"warren/internal/retry"
 	"warren/node/fault"
 )
 
 const (
-	// markerFile tells a store from the empty folder of a disk that is not mounted.
+	// markerFile distinguishes a store from the empty folder of a disk that is not mounted.
 	markerFile = "warren-store.txt"
 	markerText = "This is a backup store of warren. Each folder is a restic repository, and\n" +
 		"its password.age opens with an admin's key. See docs/backups.md.\n"
-	// lookEvery is how often a store looks for work, and rescanEvery how often it reads all ledgers.
-	lookEvery, rescanEvery = 15 * time.Second, 6 * time.Hour
-	// settle is how long a repository's first backup waits for its verification.
-	settle = 10 * time.Minute
+	// refreshInterval is how often Run checks the stores and looks for a verification that is due.
+	refreshInterval = 15 * time.Second
+	// rescanInterval is how often a store that works reads all its ledgers again.
+	rescanInterval = 6 * time.Hour
+	// firstVerificationDelay is how long a backup that was never verified waits for its verification.
+	firstVerificationDelay = 10 * time.Minute
 )
 
-// Stores are those on one member.
+// Stores serves all stores on this machine, and implements StoreService.
 type Stores struct {
 	member *member.Member
 	// uploads bounds the files that are being received, and with them the memory of a store.
-	// restics bounds the short runs of restic, and verifying the long ones.
-	uploads, restics, verifying slots
-	// looked is what Run has last told the controllers.
-	looked *snapshotv1.Report
+	uploads semaphore
+	// shortRuns bounds the runs of restic that create or list, and verifications those that verify.
+	shortRuns, verifications semaphore
+	// lastReported is the state of the stores when Run last reported it. Only Run uses it.
+	lastReported *snapshotv1.Report
 
 	mu       sync.Mutex
-	open     map[string]*store // by name
-	sessions map[string]*session
+	byName   map[string]*store
+	sessions map[string]*session // by token
 }
 
-// store is one of them.
+// store is one store on this machine. It is replaced when its document changes.
 type store struct {
 	signed.Store
-	shelf shelf.Shelf
+	backend backend.Backend
 
 	// The following are guarded by Stores.mu.
-	repositories map[string]*repository
-	problem      error
-	scanned      time.Time
-	newestCopy   *snapshotv1.ControllerCopy
+
+	repositories map[string]*repositoryState // by name
+	// problem is why the store does not work, or nil.
+	problem error
+	// scanned is when all ledgers were last read. It is zero before the first scan.
+	scanned time.Time
+	// newestCopy is the newest backup of a controller in this store, or nil.
+	newestCopy *snapshotv1.ControllerCopy
 }
 
-// New starts nothing.
+// New returns the stores of a member. It starts nothing.
 func New(m *member.Member) *Stores {
 	return &Stores{
-		member: m, uploads: make(slots, 12), restics: make(slots, 2), verifying: make(slots, 1),
-		open: map[string]*store{}, sessions: map[string]*session{},
+		member:        m,
+		uploads:       make(semaphore, 12),
+		shortRuns:     make(semaphore, 2),
+		verifications: make(semaphore, 1),
+		byName:        map[string]*store{},
+		sessions:      map[string]*session{},
 	}
 }
 
-// slots is a semaphore.
-type slots chan struct{}
+// semaphore has as many slots as the channel has capacity.
+type semaphore chan struct{}
 
-func (s slots) take(ctx context.Context) error {
+func (s semaphore) acquire(ctx context.Context) error {
 	select {
 	case s <- struct{}{}:
 		return nil
@@ -78,198 +89,219 @@ func (s slots) take(ctx context.Context) error {
 	}
 }
 
-func (s slots) give() { <-s }
+func (s semaphore) release() { <-s }
 
-func (s *Stores) shelfOf(st *snapshotv1.Store) (shelf.Shelf, error) {
+// newBackend returns the backend for a store's document. It unseals a bucket's credentials.
+func (s *Stores) newBackend(st *snapshotv1.Store) (backend.Backend, error) {
 	switch {
 	case runtime.GOOS != "linux":
 		return nil, fault.New(fault.Invalid, "%s does not run Linux, so it cannot be a store", s.member.Self().Name).Try("another machine")
 	case st.GetBucket() == "":
-		return shelf.Folder(st.GetDir()), nil
+		return backend.Folder(st.GetDir()), nil
 	}
 	credentials, err := s.member.Host.Machine.Key.Unseal(signed.CredentialsPurpose(st), st.GetCredentials())
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "the bucket's credentials were not sealed to this machine").Try("warren snapshots stores set %s --secret-file FILE", st.GetName())
 	}
-	return shelf.NewBucket(st.GetBucket(), st.GetRegion(), string(credentials))
+	return backend.NewBucket(st.GetBucket(), st.GetRegion(), string(credentials))
 }
 
-// find gives a store of this machine, if it works.
-func (s *Stores) find(ctx context.Context, name string) (*store, error) {
-	st, err := s.named(name)
+// workingStore returns a store of this machine, and fails unless its marker file can be found. It
+// records the outcome as the store's problem.
+func (s *Stores) workingStore(ctx context.Context, name string) (*store, error) {
+	st, err := s.storeNamed(name)
 	if err != nil {
 		return nil, err
 	}
-	if _, err = st.shelf.Size(ctx, markerFile); errors.Is(err, fs.ErrNotExist) {
+	if _, err = st.backend.Size(ctx, markerFile); errors.Is(err, fs.ErrNotExist) {
 		err = fault.New(fault.Unavailable, "store %q has lost its file %s in %s", name, markerFile, st.Location()).
 			Try("mount its disk, or begin anew there with warren snapshots stores set %s", name)
 	} else if err != nil {
-		err = st.unusable(err)
+		err = st.errUnusable(err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err != nil || !st.scanned.IsZero() {
+	if err != nil || !st.scanned.IsZero() { // only a scan clears the problem of a store that has had none
 		st.problem = err
 	}
 	return st, err
 }
 
-func (st *store) unusable(err error) error {
+// errUnusable wraps a failure of the store's disk or bucket in an error for people.
+func (st *store) errUnusable(err error) error {
 	return fault.New(fault.Unavailable, "store %q cannot use %s: %v", st.GetName(), st.Location(), err).Try("again after checking its disk or bucket")
 }
 
-func (s *Stores) named(name string) (*store, error) {
-	current, ok := s.member.Set().Store(name)
-	if !ok || current.Member != s.member.Host.Machine.ID {
+// storeNamed returns a store of this machine, without checking that it works. It sets the store up
+// anew if its document has changed.
+func (s *Stores) storeNamed(name string) (*store, error) {
+	document, ok := s.member.Documents().Store(name)
+	if !ok || document.Member != s.member.Host.Machine.ID {
 		return nil, fault.New(fault.Unavailable, "%s has not received store %.70q", s.member.Self().Name, name).Try("again in a moment, then warren snapshots stores")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	old := s.open[name]
-	if old != nil && old.Version.Hash == current.Version.Hash {
+	old := s.byName[name]
+	if old != nil && old.Version.Hash == document.Version.Hash {
 		return old, nil
 	}
-	files, err := s.shelfOf(current.Store)
+	files, err := s.newBackend(document.Store)
 	if err != nil {
 		return nil, err
 	}
-	st := &store{Store: current, shelf: files, repositories: map[string]*repository{}}
+	st := &store{Store: document, backend: files, repositories: map[string]*repositoryState{}}
 	if old != nil && old.Location() == st.Location() { // backups and verifications may be under way
 		st.repositories = old.repositories
 		st.newestCopy = old.newestCopy
 		st.scanned = old.scanned
 	}
-	s.open[name] = st
+	s.byName[name] = st
 	return st, nil
 }
 
-// Fill adds the stores that have read their ledgers, or know why they cannot.
-func (s *Stores) Fill(r *snapshotv1.Report) {
+// FillReport adds to a report each store that has read its ledgers, or has a problem.
+func (s *Stores) FillReport(r *snapshotv1.Report) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r.Stores = map[string]*snapshotv1.StoreReport{}
-	for name, st := range s.open {
+	for name, st := range s.byName {
 		if st.scanned.IsZero() && st.problem == nil {
 			continue
 		}
 		report := &snapshotv1.StoreReport{Problem: member.Reason(st.problem), ControllerCopy: st.newestCopy}
-		for _, repository := range slices.Sorted(maps.Keys(st.repositories)) {
-			report.Holdings = append(report.Holdings, st.repositories[repository].holdings...)
+		for _, repositoryName := range slices.Sorted(maps.Keys(st.repositories)) {
+			report.Holdings = append(report.Holdings, st.repositories[repositoryName].holdings...)
 		}
 		r.Stores[name] = report
 	}
 }
 
-// Run reads the ledgers, verifies what is due and ends idle sessions, until ctx ends.
+// Run reads the ledgers, starts the verifications that are due and ends idle sessions, until ctx ends.
+// On a machine without a store it only waits for new documents.
 func (s *Stores) Run(ctx context.Context) error {
 	var verifier sync.WaitGroup
 	defer verifier.Wait()
 	for ctx.Err() == nil {
 		changed := s.member.Watch()
-		s.expire()
-		if !s.look(ctx) {
+		s.endIdleSessions()
+		active := s.refresh(ctx)
+		if !active {
 			select {
 			case <-ctx.Done():
 			case <-changed:
 			}
 			continue
 		}
-		if next, ok := s.due(time.Now()); ok && len(s.verifying) == 0 {
+		if repo, ok := s.mostOverdue(time.Now()); ok && len(s.verifications) == 0 {
 			verifier.Go(func() {
-				if _, err := s.verify(ctx, next, false); err != nil {
+				if _, err := repo.verify(ctx, false); err != nil {
 					s.member.Log.Debug("a verification was put off", "err", err)
 				}
 			})
 		}
-		retry.PauseOrWake(ctx, lookEvery, changed)
+		retry.PauseOrWake(ctx, refreshInterval, changed)
 	}
 	return nil
 }
 
-// look brings the stores up to date, and tells whether there is anything to look after.
-func (s *Stores) look(ctx context.Context) bool {
-	var own []string
-	for _, current := range s.member.Set().Stores {
-		if current.Member != s.member.Host.Machine.ID {
+// refresh brings this machine's stores up to date with their documents and their disks, and reports
+// any change to the controllers. active is false if the machine has neither a store nor a session.
+func (s *Stores) refresh(ctx context.Context) (active bool) {
+	var ownNames []string
+	for _, document := range s.member.Documents().Stores {
+		if document.Member != s.member.Host.Machine.ID {
 			continue
 		}
-		own = append(own, current.GetName())
-		st, err := s.named(current.GetName())
-		if err != nil { // Prepare has refused this when the store was added
+		ownNames = append(ownNames, document.GetName())
+		st, err := s.storeNamed(document.GetName())
+		if err != nil { // Prepare would have refused such a store when it was added
 			s.member.Log.Debug("a store was not opened", "err", err)
 			continue
 		}
-		s.mu.Lock()
-		// Each look at a bucket is a request that costs money.
-		stale, cheap := st.problem != nil || time.Since(st.scanned) > rescanEvery, st.GetBucket() == ""
-		s.mu.Unlock()
-		if stale || cheap {
-			if _, err = s.find(ctx, st.GetName()); err == nil && (stale || s.repositoryMoved(ctx, st)) {
-				err = s.scan(ctx, st)
-			}
-			s.mu.Lock()
-			st.problem = err
-			s.mu.Unlock()
-		}
+		s.refreshStore(ctx, st)
 	}
 	s.mu.Lock()
-	maps.DeleteFunc(s.open, func(name string, _ *store) bool { return !slices.Contains(own, name) })
-	busy := len(own)+len(s.sessions) > 0
+	maps.DeleteFunc(s.byName, func(name string, _ *store) bool { return !slices.Contains(ownNames, name) })
+	active = len(ownNames) > 0 || len(s.sessions) > 0
 	s.mu.Unlock()
-	now := &snapshotv1.Report{}
-	s.Fill(now)
-	if !proto.Equal(s.looked, now) && len(now.GetStores()) > 0 && ctx.Err() == nil {
-		s.looked = now
-		s.member.Publish(ctx)
+	report := &snapshotv1.Report{}
+	s.FillReport(report)
+	if !proto.Equal(s.lastReported, report) && len(report.GetStores()) > 0 && ctx.Err() == nil {
+		s.lastReported = report
+		s.member.SyncNow(ctx)
 	}
-	return busy
+	return active
 }
 
-// repositoryMoved tells whether somebody has moved a repository away, or put it back.
-func (s *Stores) repositoryMoved(ctx context.Context, st *store) bool {
-	wasThere := map[string]bool{}
+// refreshStore checks that a store works, and scans it if its last scan may be out of date. A bucket
+// is checked only when it needs a scan, since each request costs money.
+func (s *Stores) refreshStore(ctx context.Context, st *store) {
 	s.mu.Lock()
-	for name, r := range st.repositories {
-		if len(r.holdings) > 0 {
-			wasThere[name] = !r.holdings[0].GetVanished()
+	needsScan := st.problem != nil || time.Since(st.scanned) > rescanInterval
+	s.mu.Unlock()
+	if !needsScan && st.GetBucket() != "" {
+		return
+	}
+	_, err := s.workingStore(ctx, st.GetName())
+	if err == nil && (needsScan || s.repositoryMoved(ctx, st)) {
+		err = s.scan(ctx, st)
+	}
+	s.mu.Lock()
+	st.problem = err
+	s.mu.Unlock()
+}
+
+// repositoryMoved reports whether somebody has moved a repository away, or has put one back, since
+// its ledger was last read.
+func (s *Stores) repositoryMoved(ctx context.Context, st *store) bool {
+	existedBefore := map[string]bool{}
+	s.mu.Lock()
+	for name, state := range st.repositories {
+		if len(state.holdings) > 0 {
+			existedBefore[name] = !state.holdings[0].GetVanished()
 		}
 	}
 	s.mu.Unlock()
-	for name, was := range wasThere {
-		_, err := st.shelf.Size(ctx, name+"/"+ledgerFile)
-		if is := err == nil; is != was {
+	for name, existed := range existedBefore {
+		_, err := st.backend.Size(ctx, name+"/"+ledgerFile)
+		exists := err == nil
+		if exists != existed {
 			return true
 		}
 	}
 	return false
 }
 
-// scan reads all ledgers, which are a store's only list of backups, so that its folder can be moved.
+// scan reads all ledgers of a store, and prunes its backups of controllers. The ledgers are the only
+// list of backups, so a store's folder can be moved to another machine.
 func (s *Stores) scan(ctx context.Context, st *store) error {
-	if folder, ok := st.shelf.(shelf.Folder); ok {
-		folder.Tidy()
+	if folder, ok := st.backend.(backend.Folder); ok {
+		folder.RemoveStaleUploads()
 	}
-	names, err := st.shelf.Folders(ctx)
+	names, err := st.backend.Folders(ctx)
 	if err != nil {
-		return st.unusable(err)
+		return st.errUnusable(err)
 	}
-	// A repository may have vanished, also while this node was not running.
-	passwords, _ := os.ReadDir(s.member.Path(passwordsFolder, st.GetName())) // there may be none
+	// The saved passwords also name the repositories that have vanished, even while this node was down.
+	passwords, _ := os.ReadDir(s.member.StatePath(passwordsFolder, st.GetName())) // the folder may not exist
 	for _, file := range passwords {
 		names = append(names, file.Name())
 	}
 	s.mu.Lock()
 	names = append(names, slices.Collect(maps.Keys(st.repositories))...)
 	s.mu.Unlock()
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		if _, _, ok := signed.Owner(name); ok {
-			if _, err := s.place(st, name).edit(ctx, nil); err != nil && !errors.Is(err, errLedger) {
-				return err
-			}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if _, _, ok := signed.ParseRepositoryName(name); !ok {
+			continue
+		}
+		// A damaged ledger shows in its repository's holdings, and is no problem of the whole store.
+		if _, err := s.repository(st, name).loadLedger(ctx); err != nil && !errors.Is(err, errDamagedLedger) {
+			return err
 		}
 	}
-	if err := s.sortCopies(ctx, st); err != nil {
-		return st.unusable(err)
+	if err := s.pruneCopies(ctx, st); err != nil {
+		return st.errUnusable(err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -277,43 +309,48 @@ func (s *Stores) scan(ctx context.Context, st *store) error {
 	return nil
 }
 
-// due finds the repository that has waited longest for its verification.
-func (s *Stores) due(now time.Time) (next place, ok bool) {
-	set, earliest := s.member.Set(), now
+// mostOverdue finds the idle repository whose verification has been due for longest.
+func (s *Stores) mostOverdue(now time.Time) (repo repository, ok bool) {
+	documents := s.member.Documents()
+	earliest := now
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, st := range s.open {
-		for _, r := range st.repositories {
-			for _, h := range r.holdings {
-				p, known := set.Plan(h.GetPlan())
-				if !known || p.GetStore() != st.GetName() || st.problem != nil {
+	for _, st := range s.byName {
+		for _, state := range st.repositories {
+			for _, holding := range state.holdings {
+				plan, known := documents.Plan(holding.GetPlan())
+				if !known || plan.GetStore() != st.GetName() || st.problem != nil {
 					continue
 				}
-				if at := nextVerification(h, p.Plan); at.Before(earliest) && r.putOff.Before(now) && !s.inUse(r) {
-					next = place{s, st, r}
+				due := nextVerification(holding, plan.Plan)
+				if due.Before(earliest) && state.retryAt.Before(now) && !s.inUseLocked(state) {
+					repo = repository{stores: s, store: st, repositoryState: state}
 					ok = true
-					earliest = at
+					earliest = due
 				}
 			}
 		}
 	}
-	return next, ok
+	return repo, ok
 }
 
-func nextVerification(h *snapshotv1.Holding, p *snapshotv1.Plan) time.Time {
-	v, every := h.GetVerification(), time.Duration(p.GetVerifySeconds())*time.Second
-	switch {
-	case v.GetTried() == 0:
-		return time.UnixMilli(h.GetLast().GetTime()).Add(min(settle, every))
-	case v.GetError() != "":
-		every = min(every, 24*time.Hour)
+// nextVerification returns when a plan's backups in one repository are to be verified: soon after a
+// backup if they never were, within a day after a failure, and otherwise at the plan's interval.
+func nextVerification(holding *snapshotv1.Holding, plan *snapshotv1.Plan) time.Time {
+	last := holding.GetVerification()
+	interval := time.Duration(plan.GetVerifySeconds()) * time.Second
+	if last.GetTried() == 0 {
+		return time.UnixMilli(holding.GetLast().GetTime()).Add(min(firstVerificationDelay, interval))
 	}
-	return time.UnixMilli(v.GetTried()).Add(every)
+	if last.GetError() != "" {
+		interval = min(interval, 24*time.Hour)
+	}
+	return time.UnixMilli(last.GetTried()).Add(interval)
 }
 
-// prepare makes a new store's folder, and shows that it can be written to.
+// prepare creates a new store's folder, writes its marker file, and checks that it can be listed.
 func (s *Stores) prepare(ctx context.Context, draft *snapshotv1.Store) error {
-	files, err := s.shelfOf(draft)
+	files, err := s.newBackend(draft)
 	if err != nil {
 		return err
 	}
@@ -321,7 +358,7 @@ func (s *Stores) prepare(ctx context.Context, draft *snapshotv1.Store) error {
 		err = os.MkdirAll(draft.GetDir(), 0o700)
 	}
 	if err == nil {
-		err = shelf.Write(ctx, files, markerFile, []byte(markerText))
+		err = backend.Write(ctx, files, markerFile, []byte(markerText))
 	}
 	if err == nil {
 		_, err = files.Folders(ctx)

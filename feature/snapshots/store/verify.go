@@ -19,77 +19,96 @@ import (
 )
 
 var (
-	errMissing  = errors.New("it is missing")
+	// errMissing is wrapped in the error for a repository or a snapshot that should exist.
+	errMissing = errors.New("it is missing")
+	// errNoSample fails a verification without meaning that anything is damaged.
 	errNoSample = errors.New("no sample could be compared: the files that the machine has picked were changing, or are excluded")
 )
 
-// verify checks a repository, restores samples of the last backup of each plan, and then removes
-// what has expired. It gives what it has recorded, by plan; an error has recorded nothing. With
-// wait, it waits for the repository's sessions and for other verifications.
-func (s *Stores) verify(ctx context.Context, p place, wait bool) (results map[string]*snapshotv1.Verification, err error) {
-	work, release, err := p.exclusively(ctx, wait)
+// verify checks all data of the repository, restores samples of the last backup of each plan, and then
+// removes the expired backups. It records the results in the ledger, and returns them by plan. If it
+// returns an error, it has recorded nothing. If the repository has a session, verify waits for its
+// end if wait is set, and fails otherwise.
+func (repo repository) verify(ctx context.Context, wait bool) (results map[string]*snapshotv1.Verification, err error) {
+	workCtx, unlock, err := repo.lockForVerification(ctx, wait)
 	if err != nil {
 		return nil, err
 	}
-	defer release()
-	l, err := p.edit(work, nil)
+	defer unlock()
+	ledger, err := repo.loadLedger(workCtx)
 	if err != nil {
 		return nil, err
 	}
-	password, err := p.password(work, false)
+	password, err := repo.openPassword(workCtx, false)
 	if err == nil {
-		err = p.withRestic(work, password, nil, func(r restic.Repository) (err error) {
-			results, err = p.examine(work, r, l)
+		err = repo.withRestic(workCtx, password, nil, func(r restic.Repository) (err error) {
+			results, err = repo.checkAndPrune(workCtx, r, ledger)
 			return err
 		})
 	}
-	if work.Err() != nil {
-		return nil, context.Cause(work)
+	if workCtx.Err() != nil {
+		return nil, context.Cause(workCtx)
 	}
-	if results == nil {
+	if results == nil { // the repository has failed as a whole, which counts for every plan
 		results = map[string]*snapshotv1.Verification{}
-		for plan := range runsOf(l) {
-			results[plan] = failure(err)
+		for plan := range runsByPlan(ledger) {
+			results[plan] = failedVerification(err)
 		}
 	}
-	_, err = p.edit(ctx, func(l *snapshotv1.Ledger) {
-		for plan, v := range results {
-			before := l.GetVerifications()[plan]
-			v.Tried = time.Now().UnixMilli()
-			if v.GetPassed() == 0 {
-				v.Passed, v.RestoreSeconds = before.GetPassed(), before.GetRestoreSeconds()
-				if before.GetDamaged() && !v.GetDamaged() { // only a pass ends that
-					v.Error, v.Damaged = before.GetError(), true
-				}
-			}
-		}
-		l.Verifications = results
-	})
-	s.member.Publish(ctx)
+	_, err = repo.editLedger(ctx, func(ledger *snapshotv1.Ledger) { recordVerifications(ledger, results) })
+	repo.stores.member.SyncNow(ctx)
 	return results, err
 }
 
-// exclusively keeps sessions away from the repository until release is called.
-func (p place) exclusively(ctx context.Context, wait bool) (_ context.Context, release func(), _ error) {
-	work, cancel := context.WithCancelCause(ctx)
-	for p.verifying.take(ctx) == nil {
-		p.mu.Lock()
-		busy := p.inUse(p.repository)
-		if !busy {
-			p.interrupt = cancel
+// recordVerifications dates the results, and puts them into the ledger. A result that has not passed
+// inherits the time of the last pass and any known damage, since only a pass clears damage.
+func recordVerifications(ledger *snapshotv1.Ledger, results map[string]*snapshotv1.Verification) {
+	for plan, result := range results {
+		result.Tried = time.Now().UnixMilli()
+		if result.GetPassed() != 0 {
+			continue
 		}
-		p.mu.Unlock()
-		if !busy {
-			return work, func() {
-				cancel(nil)
-				p.mu.Lock()
-				p.interrupt, p.putOff = nil, time.Now().Add(time.Minute) // in case that nothing was recorded
-				p.mu.Unlock()
-				p.verifying.give()
-			}, nil
+		previous := ledger.GetVerifications()[plan]
+		result.Passed = previous.GetPassed()
+		result.RestoreSeconds = previous.GetRestoreSeconds()
+		if previous.GetDamaged() && !result.GetDamaged() {
+			result.Error = previous.GetError()
+			result.Damaged = true
 		}
-		p.verifying.give()
-		if !wait || !retry.Pause(ctx, waitStep) {
+	}
+	ledger.Verifications = results
+}
+
+// lockForVerification waits for the machine's one verification slot, and keeps new sessions out of the
+// repository until unlock is called. A restore cancels the returned context. If the repository has a
+// session, lockForVerification waits for its end if wait is set, and fails otherwise.
+func (repo repository) lockForVerification(ctx context.Context, wait bool) (_ context.Context, unlock func(), _ error) {
+	s := repo.stores
+	workCtx, cancel := context.WithCancelCause(ctx)
+	unlock = func() {
+		cancel(nil)
+		s.mu.Lock()
+		repo.interrupt = nil
+		// A verification that has recorded nothing is still due, and must not start again at once.
+		repo.retryAt = time.Now().Add(time.Minute)
+		s.mu.Unlock()
+		s.verifications.release()
+	}
+	for {
+		if err := s.verifications.acquire(ctx); err != nil {
+			break
+		}
+		s.mu.Lock()
+		inUse := s.inUseLocked(repo.repositoryState)
+		if !inUse {
+			repo.interrupt = cancel
+		}
+		s.mu.Unlock()
+		if !inUse {
+			return workCtx, unlock, nil
+		}
+		s.verifications.release()
+		if !wait || !retry.Pause(ctx, pollInterval) {
 			break
 		}
 	}
@@ -97,72 +116,82 @@ func (p place) exclusively(ctx context.Context, wait bool) (_ context.Context, r
 	return nil, nil, fault.New(fault.Conflict, "a backup or a restore is using the repository").Try("again when it is done")
 }
 
-// failure tells damage from a verification that could not be made.
-func failure(err error) *snapshotv1.Verification {
+// failedVerification turns an error into a result. It distinguishes damaged backups from a
+// verification that could not be carried out.
+func failedVerification(err error) *snapshotv1.Verification {
 	damaged := errors.Is(err, restic.ErrFailed) || errors.Is(err, restic.ErrDiffers) || errors.Is(err, errMissing)
 	if damaged {
-		err = fault.New(fault.Conflict, "the backups are damaged: %.160s", regexp.MustCompile(`([0-9a-f]{8})[0-9a-f]{56}`).ReplaceAllString(err.Error(), "$1")).
+		withShortHashes := regexp.MustCompile(`([0-9a-f]{8})[0-9a-f]{56}`).ReplaceAllString(err.Error(), "$1")
+		err = fault.New(fault.Conflict, "the backups are damaged: %.160s", withShortHashes).
 			Try("check the store's disk, then see \"A damaged repository\" in the manual's page Backups")
 	}
 	return &snapshotv1.Verification{Error: member.Reason(err), Damaged: damaged}
 }
 
-// examine gives the result for each plan.
-func (p place) examine(ctx context.Context, r restic.Repository, l *snapshotv1.Ledger) (map[string]*snapshotv1.Verification, error) {
+// checkAndPrune does the work of verify, and returns the result for each plan. It returns an error if
+// the repository fails as a whole. It removes backups only if no plan has failed, other than for a
+// lack of samples.
+func (repo repository) checkAndPrune(ctx context.Context, r restic.Repository, ledger *snapshotv1.Ledger) (map[string]*snapshotv1.Verification, error) {
+	m := repo.stores.member
 	began := time.Now()
 	if err := r.Check(ctx); err != nil {
 		return nil, err
 	}
-	reading := time.Since(began)
-	used, err := p.used(ctx)
+	checkDuration := time.Since(began)
+	usedBytes, err := repo.usedBytes(ctx)
 	if err != nil {
-		return nil, p.store.unusable(err)
+		return nil, repo.store.errUnusable(err)
 	}
-	results, sound := map[string]*snapshotv1.Verification{}, true
-	var old []*snapshotv1.Run
-	for name, runs := range runsOf(l) {
-		var ended []*snapshotv1.Run
-		plan, continued := p.member.Set().Plan(name)
-		if !continued && p.forgotten(ctx, runs) {
-			old = append(old, runs...)
+	results := map[string]*snapshotv1.Verification{}
+	mayPrune := true
+	var toRemove []*snapshotv1.Run
+	for name, runs := range runsByPlan(ledger) {
+		plan, planExists := m.Documents().Plan(name)
+		if !planExists && repo.allSnapshotsDeleted(ctx, runs) {
+			toRemove = append(toRemove, runs...)
 			continue
 		}
-		if continued && plan.GetStore() == p.store.GetName() && signed.InForce(plan.Version, p.member.Trust(), began) == nil {
-			ended = expired(runs, plan.GetKeep(), began)
+		// Backups expire only under a valid plan that still uses this store.
+		var expired []*snapshotv1.Run
+		if planExists && plan.GetStore() == repo.store.GetName() && signed.CheckAuthor(plan.Version, m.Trust(), began) == nil {
+			expired = expiredRuns(runs, plan.GetKeep(), began)
 		}
+		toRemove = append(toRemove, expired...)
 		last := runs[len(runs)-1]
-		err := p.present(ctx, slices.DeleteFunc(runs, func(r *snapshotv1.Run) bool { return slices.Contains(ended, r) }))
+		kept := slices.DeleteFunc(runs, func(run *snapshotv1.Run) bool { return slices.Contains(expired, run) })
+		err := repo.checkSnapshotsExist(ctx, kept)
 		if err == nil {
-			err = compare(ctx, r, last, !continued || len(plan.GetExcludes()) > 0)
+			mayHaveExcludes := !planExists || len(plan.GetExcludes()) > 0
+			err = compareSamples(ctx, r, last, mayHaveExcludes)
 		}
-		old = append(old, ended...)
 		if err != nil {
-			results[name] = failure(err)
-			sound = sound && errors.Is(err, errNoSample)
+			results[name] = failedVerification(err)
+			if !errors.Is(err, errNoSample) {
+				mayPrune = false
+			}
 			continue
 		}
-		// A restore has to read the backup's share of the repository, which is all of it at most.
-		share := min(1, float64(last.GetBytes())/float64(max(1, used)))
-		results[name] = &snapshotv1.Verification{Passed: time.Now().UnixMilli(), RestoreSeconds: 1 + int64(share*reading.Seconds())}
+		// The check has read the whole repository. A restore reads the last backup's share of it.
+		share := min(1, float64(last.GetBytes())/float64(max(1, usedBytes)))
+		results[name] = &snapshotv1.Verification{Passed: time.Now().UnixMilli(), RestoreSeconds: 1 + int64(share*checkDuration.Seconds())}
 	}
-	if !sound {
+	if !mayPrune {
 		return results, nil
 	}
-	err = p.remove(ctx, r, old)
-	for _, v := range results {
-		if err != nil {
-			v.Error = "old backups were not removed: " + member.Reason(err)
+	if err := repo.removeRuns(ctx, r, toRemove); err != nil {
+		for _, result := range results {
+			result.Error = "old backups were not removed: " + member.Reason(err)
 		}
 	}
 	return results, nil
 }
 
-// forgotten tells that none of the runs has a snapshot left. That is how a person removes the
-// backups of a plan that no longer exists.
-func (p place) forgotten(ctx context.Context, runs []*snapshotv1.Run) bool {
+// allSnapshotsDeleted reports whether none of the runs has a snapshot left. Deleting the snapshots is
+// how a person removes the backups of a plan that no longer exists.
+func (repo repository) allSnapshotsDeleted(ctx context.Context, runs []*snapshotv1.Run) bool {
 	for _, run := range runs {
 		for _, snapshot := range run.GetSnapshots() {
-			if _, err := p.store.shelf.Size(ctx, p.file("snapshots/"+snapshot.GetId())); !errors.Is(err, fs.ErrNotExist) {
+			if !repo.isMissing(ctx, "snapshots/"+snapshot.GetId()) {
 				return false
 			}
 		}
@@ -170,51 +199,68 @@ func (p place) forgotten(ctx context.Context, runs []*snapshotv1.Run) bool {
 	return true
 }
 
-// present notices snapshots that have vanished, which restic's check cannot know of.
-func (p place) present(ctx context.Context, runs []*snapshotv1.Run) error {
+// checkSnapshotsExist fails with errMissing if a snapshot of the runs is gone. restic's check cannot
+// notice that, since only the ledger says which snapshots there should be.
+func (repo repository) checkSnapshotsExist(ctx context.Context, runs []*snapshotv1.Run) error {
 	for _, run := range runs {
 		for _, snapshot := range run.GetSnapshots() {
-			if _, err := p.store.shelf.Size(ctx, p.file("snapshots/"+snapshot.GetId())); errors.Is(err, fs.ErrNotExist) {
+			if _, err := repo.store.backend.Size(ctx, repo.path("snapshots/"+snapshot.GetId())); errors.Is(err, fs.ErrNotExist) {
 				return fmt.Errorf("snapshot %.8s: %w", snapshot.GetId(), errMissing)
 			} else if err != nil {
-				return p.store.unusable(err)
+				return repo.store.errUnusable(err)
 			}
 		}
 	}
 	return nil
 }
 
-// compare restores the samples of a run. With excluding, a sample may rightly be absent.
-func compare(ctx context.Context, r restic.Repository, run *snapshotv1.Run, excluding bool) error {
+// compareSamples restores the samples of a run, and compares their hashes. A sample may be absent from
+// its snapshot if the run is partial or mayHaveExcludes is set. Each snapshot needs at least one
+// sample that matches, or the error is errNoSample.
+func compareSamples(ctx context.Context, r restic.Repository, run *snapshotv1.Run, mayHaveExcludes bool) error {
+	mayBeAbsent := mayHaveExcludes || run.GetPartial() != ""
 	for _, snapshot := range run.GetSnapshots() {
-		compared := 0
+		matched := 0
 		for _, sample := range snapshot.GetSamples() {
-			switch err := r.Compare(ctx, snapshot.GetId(), sample); {
-			case err == nil:
-				compared++
-			case !(excluding || run.GetPartial() != "") || !strings.Contains(err.Error(), "not found in snapshot"):
+			err := r.CompareSample(ctx, snapshot.GetId(), sample)
+			if err == nil {
+				matched++
+				continue
+			}
+			absent := strings.Contains(err.Error(), "not found in snapshot")
+			if !absent || !mayBeAbsent {
 				return err
 			}
 		}
-		if compared == 0 {
+		if matched == 0 {
 			return errNoSample
 		}
 	}
 	return nil
 }
 
-// remove deletes the snapshots of runs, and prunes. It prunes without any too, which completes a
-// prune that was killed and frees what failed backups have left.
-func (p place) remove(ctx context.Context, r restic.Repository, runs []*snapshotv1.Run) error {
-	// The snapshots go first, because that makes room for the ledger. Nothing interrupts the two.
-	_, err := p.edit(context.WithoutCancel(ctx), func(l *snapshotv1.Ledger) {
-		gone := map[int64]bool{}
+// removeRuns deletes the snapshots of runs, takes the runs out of the ledger, and prunes. It prunes
+// even if runs is empty, which completes a prune that was killed and frees the data of failed backups.
+func (repo repository) removeRuns(ctx context.Context, r restic.Repository, runs []*snapshotv1.Run) error {
+	// The snapshots are deleted before the ledger is saved, because that makes room for the ledger on
+	// a full disk. A cancellation does not come between the two.
+	uncancelled := context.WithoutCancel(ctx)
+	_, err := repo.editLedger(uncancelled, func(ledger *snapshotv1.Ledger) {
+		deleted := map[int64]bool{} // by the run's time, which identifies it
 		for _, run := range runs {
-			gone[run.GetTime()] = !slices.ContainsFunc(run.GetSnapshots(), func(s *snapshotv1.Snapshot) bool {
-				return p.store.shelf.Delete(context.WithoutCancel(ctx), p.file("snapshots/"+s.GetId())) != nil // then the next time
-			})
+			err := repo.deleteSnapshots(uncancelled, run)
+			deleted[run.GetTime()] = err == nil // otherwise the next verification tries again
 		}
-		l.Runs = slices.DeleteFunc(l.GetRuns(), func(r *snapshotv1.Run) bool { return gone[r.GetTime()] })
+		ledger.Runs = slices.DeleteFunc(ledger.GetRuns(), func(run *snapshotv1.Run) bool { return deleted[run.GetTime()] })
 	})
 	return errors.Join(err, r.Prune(ctx))
+}
+
+func (repo repository) deleteSnapshots(ctx context.Context, run *snapshotv1.Run) error {
+	for _, snapshot := range run.GetSnapshots() {
+		if err := repo.store.backend.Delete(ctx, repo.path("snapshots/"+snapshot.GetId())); err != nil {
+			return err
+		}
+	}
+	return nil
 }

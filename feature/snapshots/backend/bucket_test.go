@@ -1,4 +1,4 @@
-package shelf
+package backend
 
 import (
 	"bytes"
@@ -16,16 +16,16 @@ import (
 	"warren/internal/buckettest"
 )
 
-func TestFolderIsAShelf(t *testing.T) {
+func TestFolderIsABackend(t *testing.T) {
 	t.Parallel()
 	folder := Folder(t.TempDir())
-	testShelf(t, folder)
+	testBackend(t, folder)
 	if err := folder.Put(t.Context(), "wrong", strings.NewReader("a"), 1, Sum(nil)); !errors.Is(err, ErrHash) {
 		t.Errorf("a wrong hash gives %v", err)
 	}
 }
 
-func TestBucketIsAShelf(t *testing.T) {
+func TestBucketIsABackend(t *testing.T) {
 	t.Parallel()
 	const key = buckettest.ID + ":" + buckettest.Secret
 	address := buckettest.Bucket(t)
@@ -38,9 +38,9 @@ func TestBucketIsAShelf(t *testing.T) {
 		t.Cleanup(b.client.CloseIdleConnections)
 		return b
 	}
-	t.Run("at the top", func(t *testing.T) { testShelf(t, open(address, key)) })
+	t.Run("at the top", func(t *testing.T) { testBackend(t, open(address, key)) })
 	// The files that the top has by now must not show here.
-	t.Run("in a folder", func(t *testing.T) { testShelf(t, open(address+"/firm/site-1", key)) })
+	t.Run("in a folder", func(t *testing.T) { testBackend(t, open(address+"/firm/site-1", key)) })
 
 	for said, b := range map[string]*Bucket{
 		"SignatureDoesNotMatch": open(address, key+"x"),
@@ -65,8 +65,8 @@ func TestBucketIsAShelf(t *testing.T) {
 
 const digits = "0123456789"
 
-// testShelf holds an empty shelf to the contract, and leaves the file digits in it.
-func testShelf(t *testing.T, s Shelf) {
+// testBackend holds an empty backend to the contract, and leaves the file digits in it.
+func testBackend(t *testing.T, s Backend) {
 	ctx := t.Context()
 	write := func(name, content string) {
 		t.Helper()
@@ -137,7 +137,7 @@ func testShelf(t *testing.T, s Shelf) {
 		t.Errorf("files: %v\n%s", err, diff)
 	}
 	folders, err := s.Folders(ctx)
-	folders = slices.DeleteFunc(folders, func(name string) bool { return name == incoming })
+	folders = slices.DeleteFunc(folders, func(name string) bool { return name == incomingFolder })
 	if diff := cmp.Diff(wantFolders, slices.Sorted(slices.Values(folders))); err != nil || diff != "" {
 		t.Errorf("folders: %v\n%s", err, diff)
 	}
@@ -150,7 +150,7 @@ func testShelf(t *testing.T, s Shelf) {
 	}
 }
 
-func wantContent(t *testing.T, s Shelf, name, want string) {
+func wantContent(t *testing.T, s Backend, name, want string) {
 	t.Helper()
 	got, err := Read(t.Context(), s, name, int64(len(want)))
 	size, sizeErr := s.Size(t.Context(), name)
