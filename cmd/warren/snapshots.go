@@ -17,12 +17,12 @@ import (
 
 type progressStream = rpc.Stream[snapshotv1.Progress]
 
-// bytesWords is size for a count that a machine has given.
-func bytesWords(n int64) string { return size(uint64(max(0, n))) }
+// formatByteCount formats a number of bytes that a machine has reported. A negative number counts as 0.
+func formatByteCount(n int64) string { return size(uint64(max(0, n))) }
 
-func secondsWords(n int64) string { return spanWords(time.Duration(n) * time.Second) }
+func formatSeconds(n int64) string { return spanWords(time.Duration(n) * time.Second) }
 
-// stampOrNull is a time in Unix milliseconds for scripts, and null for never.
+// stampOrNull formats a time in Unix milliseconds for JSON. The time 0 means never, and becomes null.
 func stampOrNull(ms int64) *string {
 	if ms == 0 {
 		return nil
@@ -51,11 +51,26 @@ type snapshotJSON struct {
 	Retired           bool    `json:"retired"`
 }
 
-func snapshotOf(r *snapshotv1.Row) snapshotJSON {
+func newSnapshotJSON(row *snapshotv1.Row) snapshotJSON {
 	return snapshotJSON{
-		r.GetDevice(), r.GetPlan(), r.GetState(), stampOrNull(r.GetLastBackup()), stampOrNull(r.GetLastVerified()), r.GetReason(), stampOrNull(r.GetDue()),
-		r.GetFiles(), r.GetBytes(), r.GetShrunkFrom(), r.GetStoredBytes(), r.GetRestoreSeconds(), r.GetMaxAgeSeconds(), r.GetMaxRestoreSeconds(),
-		r.GetCustomer(), r.GetStore(), r.GetLocation(), r.GetRetired(),
+		Device:            row.GetDevice(),
+		Plan:              row.GetPlan(),
+		State:             row.GetState(),
+		LastBackup:        stampOrNull(row.GetLastBackup()),
+		LastVerified:      stampOrNull(row.GetLastVerified()),
+		Reason:            row.GetReason(),
+		Due:               stampOrNull(row.GetDue()),
+		Files:             row.GetFiles(),
+		Bytes:             row.GetBytes(),
+		ShrunkFrom:        row.GetShrunkFrom(),
+		StoredBytes:       row.GetStoredBytes(),
+		RestoreSeconds:    row.GetRestoreSeconds(),
+		MaxAgeSeconds:     row.GetMaxAgeSeconds(),
+		MaxRestoreSeconds: row.GetMaxRestoreSeconds(),
+		Customer:          row.GetCustomer(),
+		Store:             row.GetStore(),
+		Location:          row.GetLocation(),
+		Retired:           row.GetRetired(),
 	}
 }
 
@@ -75,125 +90,160 @@ To begin, add a store and a plan. warren backup is for a controller's own state.
 		Args: cobra.ArbitraryArgs, ValidArgsFunction: a.completeSelector,
 	}
 	cmd.Flags().BoolVar(&req.Retired, "all", false, "also backups that no plan continues")
-	a.planFlag(cmd, &req.Plan)
+	a.addPlanFlag(cmd, &req.Plan)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		req.Selector = mapped(args, validText)
-		r, err := c.Snapshots.List(ctx, &req)
+		list, err := c.Snapshots.List(ctx, &req)
 		if err != nil {
 			return err
 		}
-		if r.GetWithoutController() {
+		if list.GetWithoutController() {
 			a.say("warning: no controller answers, so this is what the machines in reach say")
 		}
 		switch {
 		case a.json:
-			return a.printJSON(nonNil(mapped(r.GetRows(), snapshotOf)))
-		case len(r.GetRows()) == 0:
-			a.say("No backup plan covers %s. An admin adds one with: %s snapshots plans add", map[bool]string{true: "a machine that you may see", false: "these machines"}[len(args) == 0], a.self())
+			return a.printJSON(nonNil(mapped(list.GetRows(), newSnapshotJSON)))
+		case len(list.GetRows()) == 0:
+			machines := "these machines"
+			if len(args) == 0 {
+				machines = "a machine that you may see"
+			}
+			a.say("No backup plan covers %s. An admin adds one with: %s snapshots plans add", machines, a.self())
 			return nil
 		}
-		return a.snapshotTable(r.GetRows())
+		return a.printSnapshotTable(list.GetRows())
 	})
 	cmd.AddCommand(newSnapshotsTake(a), newSnapshotsVerify(a), newSnapshotsFiles(a), newSnapshotsRestore(a), newSnapshotStores(a), newSnapshotPlans(a), newSnapshotsKey(a))
 	return cmd
 }
 
-func (a *app) snapshotTable(rows []*snapshotv1.Row) error {
-	err := a.table([]string{"DEVICE", "PLAN", "STATE", "LAST BACKUP", "VERIFIED", "SIZE", "RESTORE"}, mapped(rows, func(r *snapshotv1.Row) []string {
-		state := r.GetState()
-		bytes := "-"
-		restore := "-"
-		if r.GetRetired() {
-			state = "retired, in " + r.GetStore()
-		} else if state == "ok" && r.GetShrunkFrom() != 0 {
-			state = "shrunk"
+// printSnapshotTable prints the rows, and then remarks on those that need attention.
+func (a *app) printSnapshotTable(rows []*snapshotv1.Row) error {
+	err := a.table([]string{"DEVICE", "PLAN", "STATE", "LAST BACKUP", "VERIFIED", "SIZE", "RESTORE"}, mapped(rows, snapshotCells))
+	for _, row := range rows {
+		for _, remark := range snapshotRemarks(row) {
+			a.say("%s", printable(row.GetDevice()+", "+row.GetPlan()+": "+remark))
 		}
-		if r.GetLastBackup() != 0 {
-			bytes = bytesWords(r.GetBytes())
-		}
-		if r.GetRestoreSeconds() != 0 {
-			restore = "~" + secondsWords(r.GetRestoreSeconds())
-		}
-		const minutes = "2006-01-02 15:04"
-		none := "never"
-		if r.GetUnreported() {
-			none = "unknown"
-		}
-		when := func(ms int64) string {
-			text := clock(millis(ms))
-			return cmp.Or(text[:min(len(text), len(minutes))], none)
-		}
-		return []string{r.GetDevice(), r.GetPlan(), state, when(r.GetLastBackup()), when(r.GetLastVerified()), bytes, restore}
-	}))
-	for _, r := range rows {
-		remark := func(holds bool, format string, args ...any) {
-			if holds && !r.GetRetired() {
-				a.say("%s", printable(r.GetDevice()+", "+r.GetPlan()+": "+fmt.Sprintf(format, args...)))
-			}
-		}
-		remark(r.GetReason() != "", "%s", r.GetReason())
-		remark(r.GetShrunkFrom() != 0, "the backup has shrunk from %s to %s", bytesWords(r.GetShrunkFrom()), bytesWords(r.GetBytes()))
-		remark(r.GetMaxRestoreSeconds() != 0 && r.GetRestoreSeconds() > r.GetMaxRestoreSeconds(), "a restore would take longer than the plan's %s", secondsWords(r.GetMaxRestoreSeconds()))
 	}
 	return err
 }
 
-func (a *app) planFlag(cmd *cobra.Command, plan *string) {
+// snapshotCells returns a row's line in the table of backups.
+func snapshotCells(row *snapshotv1.Row) []string {
+	state := row.GetState()
+	if row.GetRetired() {
+		state = "retired, in " + row.GetStore()
+	} else if state == "ok" && row.GetShrunkFrom() != 0 {
+		state = "shrunk"
+	}
+	backupSize := "-"
+	if row.GetLastBackup() != 0 {
+		backupSize = formatByteCount(row.GetBytes())
+	}
+	restoreTime := "-"
+	if row.GetRestoreSeconds() != 0 {
+		restoreTime = "~" + formatSeconds(row.GetRestoreSeconds())
+	}
+	noTime := "never"
+	if row.GetUnreported() {
+		noTime = "unknown"
+	}
+	toTheMinute := func(ms int64) string {
+		const layout = "2006-01-02 15:04"
+		text := clock(millis(ms))
+		if text == "" {
+			return noTime
+		}
+		return text[:min(len(text), len(layout))]
+	}
+	return []string{row.GetDevice(), row.GetPlan(), state, toTheMinute(row.GetLastBackup()), toTheMinute(row.GetLastVerified()), backupSize, restoreTime}
+}
+
+// snapshotRemarks says what is wrong with a row's backups. A retired row has no remarks.
+func snapshotRemarks(row *snapshotv1.Row) (remarks []string) {
+	if row.GetRetired() {
+		return nil
+	}
+	if row.GetReason() != "" {
+		remarks = append(remarks, row.GetReason())
+	}
+	if row.GetShrunkFrom() != 0 {
+		remarks = append(remarks, fmt.Sprintf("the backup has shrunk from %s to %s", formatByteCount(row.GetShrunkFrom()), formatByteCount(row.GetBytes())))
+	}
+	if target := row.GetMaxRestoreSeconds(); target != 0 && row.GetRestoreSeconds() > target {
+		remarks = append(remarks, fmt.Sprintf("a restore would take longer than the plan's %s", formatSeconds(target)))
+	}
+	return remarks
+}
+
+func (a *app) addPlanFlag(cmd *cobra.Command, plan *string) {
 	cmd.Flags().StringVar(plan, "plan", "", "only this plan")
 	a.completeFlagWith(cmd, "plan", planNames)
 }
 
-// completeFlagWith completes the value of a flag with what the node lists.
+// completeFlagWith completes the value of a flag with the names that list gets from the node.
 func (a *app) completeFlagWith(cmd *cobra.Command, flag string, list func(context.Context, *client.Local) []string) {
 	_ = cmd.RegisterFlagCompletionFunc(flag, func(cmd *cobra.Command, _ []string, word string) ([]string, cobra.ShellCompDirective) { // the flag exists
 		return a.completing(list)(cmd, nil, word)
 	})
 }
 
-// followBackups shows a stream's progress on a terminal, and gives the last message of each machine.
-func (a *app) followBackups(ctx context.Context, c *client.Local, doing string, open func() (*progressStream, error), ended func(*snapshotv1.Progress)) (results []*snapshotv1.Progress, _ error) {
+// followBackupProgress opens a stream of progress, and reads it to its end. On a terminal it shows a
+// progress line that begins with activity, such as "Restoring". It returns the outcomes, which are the
+// last messages of each machine and plan. Without --json it also passes each to sayOutcome as it
+// arrives. If the technician's key is locked, it unlocks the key and opens the stream again.
+func (a *app) followBackupProgress(ctx context.Context, c *client.Local, activity string, open func() (*progressStream, error), sayOutcome func(*snapshotv1.Progress)) (outcomes []*snapshotv1.Progress, _ error) {
 	stream, err := open()
 	if err != nil {
 		return nil, err
 	}
 	defer stream.Close()
-	meter, running := &copyMeter{out: a.err}, map[string]*snapshotv1.Progress{}
+	meter := &copyMeter{out: a.err}
+	clearLine := func() { meter.replace("", false) }
+	running := map[string]*snapshotv1.Progress{} // by machine and plan
 	for stream.Receive() {
-		p := stream.Msg()
-		running[p.GetDevice()+" "+p.GetPlan()] = p
-		if p.GetState() != "" {
-			delete(running, p.GetDevice()+" "+p.GetPlan())
-			meter.replace("", false)
-			results = append(results, p)
+		progress := stream.Msg()
+		key := progress.GetDevice() + " " + progress.GetPlan()
+		if progress.GetState() != "" { // only an outcome has a state
+			delete(running, key)
+			clearLine()
+			outcomes = append(outcomes, progress)
 			if !a.json {
-				ended(p)
+				sayOutcome(progress)
 			}
-		}
-		if p.GetState() == "" && p.GetReason() != "" && !a.json {
-			meter.replace("", false)
-			a.say("%s: %s ...", printable(p.GetDevice()+", "+p.GetPlan()), printable(p.GetReason()))
-		}
-		var bytes, total int64
-		for _, p := range running {
-			bytes += p.GetBytes()
-			total += max(p.GetBytes(), p.GetTotalBytes())
+		} else {
+			running[key] = progress
+			if waitingFor := progress.GetReason(); waitingFor != "" && !a.json {
+				clearLine()
+				a.say("%s: %s ...", printable(progress.GetDevice()+", "+progress.GetPlan()), printable(waitingFor))
+			}
 		}
 		if len(running) > 0 && isTerminal(a.err) {
-			line := doing
-			if total > 0 {
-				line += fmt.Sprintf(": %s of %s", bytesWords(bytes), bytesWords(total))
-			}
-			meter.replace(line+" ...", true)
+			meter.replace(backupProgressLine(activity, running), true)
 		}
 	}
-	meter.replace("", false)
+	clearLine()
 	if err := stream.Err(); err != nil && fault.Of(err).Reason == client.Locked && c.Unlock != nil {
 		if err := c.Unlock(ctx); err != nil {
 			return nil, err
 		}
-		return a.followBackups(ctx, c, doing, open, ended)
+		return a.followBackupProgress(ctx, c, activity, open, sayOutcome)
 	}
-	return results, stream.Err()
+	return outcomes, stream.Err()
+}
+
+// backupProgressLine sums the running work up in one line.
+func backupProgressLine(activity string, running map[string]*snapshotv1.Progress) string {
+	var done, total int64
+	for _, progress := range running {
+		done += progress.GetBytes()
+		total += max(progress.GetBytes(), progress.GetTotalBytes())
+	}
+	line := activity
+	if total > 0 {
+		line += fmt.Sprintf(": %s of %s", formatByteCount(done), formatByteCount(total))
+	}
+	return line + " ..."
 }
 
 type snapshotResultJSON struct {
@@ -205,43 +255,66 @@ type snapshotResultJSON struct {
 	Bytes  int64  `json:"bytes"`
 }
 
-// onEachPlan makes cmd do work on every plan of the selected machines. It exits as the failure with
-// the lowest exit code does.
-func (a *app) onEachPlan(cmd *cobra.Command, doing, done string, work func(context.Context, *client.Local, *snapshotv1.ListRequest) (*progressStream, error)) *cobra.Command {
+func newSnapshotResultJSON(outcome *snapshotv1.Progress) snapshotResultJSON {
+	return snapshotResultJSON{
+		Device: outcome.GetDevice(), Plan: outcome.GetPlan(), State: outcome.GetState(), Reason: outcome.GetReason(),
+		Files: outcome.GetFiles(), Bytes: outcome.GetBytes(),
+	}
+}
+
+// planWorkCommand completes cmd as a command that starts work on every plan of the selected machines.
+// activity names the work in the progress line, and pastTense in the line about a success. If any
+// plan fails, the command exits with the lowest exit code among the failures.
+func (a *app) planWorkCommand(cmd *cobra.Command, activity, pastTense string, start func(context.Context, *client.Local, *snapshotv1.ListRequest) (*progressStream, error)) *cobra.Command {
 	var req snapshotv1.ListRequest
-	a.planFlag(cmd, &req.Plan)
-	cmd.Args, cmd.ValidArgsFunction = upTo(1<<20, "SELECTOR"), a.completeSelector
+	a.addPlanFlag(cmd, &req.Plan)
+	cmd.Args = upTo(1<<20, "SELECTOR")
+	cmd.ValidArgsFunction = a.completeSelector
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		req.Selector = mapped(args, validText)
-		results, err := a.followBackups(ctx, c, doing, func() (*progressStream, error) { return work(ctx, c, &req) }, func(p *snapshotv1.Progress) {
-			what := printable(p.GetDevice() + ", " + p.GetPlan())
-			if p.GetState() == "ok" {
-				a.say("%s: %s %s with %s.", what, done, count(uint64(max(0, p.GetFiles())), "file"), bytesWords(p.GetBytes()))
-				if p.GetReason() != "" {
-					a.say("warning: %s: %s", what, printable(p.GetReason()))
-				}
-			} else {
-				a.say("%s: %s: %s", what, printable(p.GetState()), printable(p.GetReason()))
-			}
-		})
-		slices.SortFunc(results, func(x, y *snapshotv1.Progress) int {
+		open := func() (*progressStream, error) { return start(ctx, c, &req) }
+		sayOutcome := func(outcome *snapshotv1.Progress) { a.sayPlanOutcome(outcome, pastTense) }
+		outcomes, err := a.followBackupProgress(ctx, c, activity, open, sayOutcome)
+		if err != nil {
+			return err
+		}
+		slices.SortFunc(outcomes, func(x, y *snapshotv1.Progress) int {
 			return cmp.Or(cmp.Compare(x.GetDevice(), y.GetDevice()), cmp.Compare(x.GetPlan(), y.GetPlan()))
 		})
-		if err == nil && a.json {
-			err = a.printJSON(nonNil(mapped(results, func(p *snapshotv1.Progress) snapshotResultJSON {
-				return snapshotResultJSON{p.GetDevice(), p.GetPlan(), p.GetState(), p.GetReason(), p.GetFiles(), p.GetBytes()}
-			})))
+		if a.json {
+			if err := a.printJSON(nonNil(mapped(outcomes, newSnapshotResultJSON))); err != nil {
+				return err
+			}
 		}
-		if codes := slices.DeleteFunc(mapped(results, (*snapshotv1.Progress).GetCode), func(code uint32) bool { return code == 0 }); err == nil && len(codes) > 0 {
-			return exitCode(slices.Min(codes))
+		var failureCodes []uint32
+		for _, outcome := range outcomes {
+			if outcome.GetCode() != 0 {
+				failureCodes = append(failureCodes, outcome.GetCode())
+			}
 		}
-		return err
+		if len(failureCodes) > 0 {
+			return exitCode(slices.Min(failureCodes))
+		}
+		return nil
 	})
 	return cmd
 }
 
+// sayPlanOutcome tells how a backup or a verification of one plan on one machine has ended.
+func (a *app) sayPlanOutcome(outcome *snapshotv1.Progress, pastTense string) {
+	subject := printable(outcome.GetDevice() + ", " + outcome.GetPlan())
+	if outcome.GetState() != "ok" {
+		a.say("%s: %s: %s", subject, printable(outcome.GetState()), printable(outcome.GetReason()))
+		return
+	}
+	a.say("%s: %s %s with %s.", subject, pastTense, count(uint64(max(0, outcome.GetFiles())), "file"), formatByteCount(outcome.GetBytes()))
+	if outcome.GetReason() != "" {
+		a.say("warning: %s: %s", subject, printable(outcome.GetReason()))
+	}
+}
+
 func newSnapshotsTake(a *app) *cobra.Command {
-	return a.onEachPlan(&cobra.Command{
+	return a.planWorkCommand(&cobra.Command{
 		Use:   "take SELECTOR...",
 		Short: "Back up now, and wait for the result",
 		Long: `Run the plans of the selected machines now. It needs the right to run commands
@@ -253,7 +326,7 @@ there. The exit code is 0 only if every backup is complete.`,
 }
 
 func newSnapshotsVerify(a *app) *cobra.Command {
-	return a.onEachPlan(&cobra.Command{
+	return a.planWorkCommand(&cobra.Command{
 		Use:   "verify SELECTOR...",
 		Short: "Check all data, and restore samples",
 		Long: `Have the stores read all data of the selected machines, and restore samples of

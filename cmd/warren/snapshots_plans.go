@@ -18,10 +18,12 @@ import (
 	"warren/node/fault"
 )
 
+// planNames lists plans for completion: those with backups that the caller may see, and for an admin
+// all that are signed.
 func planNames(ctx context.Context, c *client.Local) []string {
-	r, _ := c.Snapshots.List(ctx, &snapshotv1.ListRequest{Retired: true}) // nobody wants to read errors while typing
-	all, _ := backupSettings(ctx, c)
-	names := append(mapped(r.GetRows(), (*snapshotv1.Row).GetPlan), mapped(all.GetPlans(), (*snapshotv1.Plan).GetName)...)
+	list, _ := c.Snapshots.List(ctx, &snapshotv1.ListRequest{Retired: true}) // nobody wants to read errors while typing
+	settings, _ := backupSettings(ctx, c)
+	names := append(mapped(list.GetRows(), (*snapshotv1.Row).GetPlan), mapped(settings.GetPlans(), (*snapshotv1.Plan).GetName)...)
 	slices.Sort(names)
 	return slices.Compact(names)
 }
@@ -43,18 +45,43 @@ type backupPlanJSON struct {
 	VerifySeconds     int64             `json:"verify_seconds"`
 }
 
-func backupPlanOf(p *snapshotv1.Plan) backupPlanJSON {
+func newBackupPlanJSON(plan *snapshotv1.Plan) backupPlanJSON {
 	dumps := map[string]string{}
-	for _, d := range p.GetDumps() {
-		dumps[d.GetName()] = d.GetCommand()
+	for _, dump := range plan.GetDumps() {
+		dumps[dump.GetName()] = dump.GetCommand()
 	}
 	return backupPlanJSON{
-		p.GetName(), nonNil(p.GetSelector()), p.GetStore(), nonNil(p.GetPaths()), nonNil(p.GetExcludes()), dumps, p.GetBefore(), p.GetAfter(),
-		p.GetEvery(), p.GetZone(), keepWords(p.GetKeep()), p.GetMaxAgeSeconds(), p.GetMaxRestoreSeconds(), p.GetVerifySeconds(),
+		Name:              plan.GetName(),
+		Selector:          nonNil(plan.GetSelector()),
+		Store:             plan.GetStore(),
+		Paths:             nonNil(plan.GetPaths()),
+		Excludes:          nonNil(plan.GetExcludes()),
+		Dumps:             dumps,
+		Before:            plan.GetBefore(),
+		After:             plan.GetAfter(),
+		Every:             plan.GetEvery(),
+		Timezone:          plan.GetZone(),
+		Keep:              formatKeep(plan.GetKeep()),
+		MaxAgeSeconds:     plan.GetMaxAgeSeconds(),
+		MaxRestoreSeconds: plan.GetMaxRestoreSeconds(),
+		VerifySeconds:     plan.GetVerifySeconds(),
 	}
 }
 
-// keepRule is one count of a Keep, with its name.
+// planContents returns a plan's paths, followed by the names of its dumps.
+func planContents(plan *snapshotv1.Plan) []string {
+	return slices.Concat(plan.GetPaths(), mapped(plan.GetDumps(), (*snapshotv1.Dump).GetName))
+}
+
+// planCells returns a plan's line in the table of plans.
+func planCells(plan *snapshotv1.Plan) []string {
+	machines := strings.Join(plan.GetSelector(), " ")
+	contents := strings.Join(planContents(plan), " ")
+	keep := strings.ReplaceAll(formatKeep(plan.GetKeep()), ",", " ")
+	return []string{plan.GetName(), machines, contents, plan.GetStore(), plan.GetEvery(), keep}
+}
+
+// keepRule points to one count of a Keep, with the name that --keep has for it.
 type keepRule struct {
 	name  string
 	count *uint32
@@ -64,34 +91,37 @@ func keepRules(k *snapshotv1.Keep) []keepRule {
 	return []keepRule{{"hourly", &k.Hourly}, {"daily", &k.Daily}, {"weekly", &k.Weekly}, {"monthly", &k.Monthly}, {"yearly", &k.Yearly}}
 }
 
-func keepWords(k *snapshotv1.Keep) string {
-	var words []string
-	for _, rule := range keepRules(cmp.Or(k, &snapshotv1.Keep{})) {
+// formatKeep returns a retention rule in the long form that parseKeep reads.
+func formatKeep(keep *snapshotv1.Keep) string {
+	var parts []string
+	for _, rule := range keepRules(cmp.Or(keep, &snapshotv1.Keep{})) {
 		if *rule.count > 0 {
-			words = append(words, fmt.Sprintf("%s=%d", rule.name, *rule.count))
+			parts = append(parts, fmt.Sprintf("%s=%d", rule.name, *rule.count))
 		}
 	}
-	return strings.Join(words, ",")
+	return strings.Join(parts, ",")
 }
 
-// parseKeep reads daily=7,weekly=4 or, shorter, 7d,4w.
+// parseKeep reads the values of --keep, in the long form daily=7,weekly=4 or the short form 7d,4w.
 func parseKeep(words []string) (*snapshotv1.Keep, error) {
-	k := &snapshotv1.Keep{}
-	rules := keepRules(k)
+	keep := &snapshotv1.Keep{}
+	rules := keepRules(keep)
 	for _, word := range words {
-		name, number, long := strings.Cut(strings.TrimSpace(word), "=")
-		if !long {
+		name, number, isLongForm := strings.Cut(strings.TrimSpace(word), "=")
+		if !isLongForm {
 			number = strings.TrimRight(name, "hdwmy")
 			name = name[len(number):]
 		}
 		n, err := strconv.ParseUint(number, 10, 16)
-		i := slices.IndexFunc(rules, func(r keepRule) bool { return r.name == name || !long && r.name[:1] == name })
+		i := slices.IndexFunc(rules, func(rule keepRule) bool {
+			return rule.name == name || (!isLongForm && rule.name[:1] == name)
+		})
 		if err != nil || i < 0 {
 			return nil, badFlag("keep", word, "a number of hourly, daily, weekly, monthly or yearly backups").Try("--keep daily=7,weekly=4,monthly=12")
 		}
 		*rules[i].count = uint32(n)
 	}
-	return k, nil
+	return keep, nil
 }
 
 func newSnapshotPlans(a *app) *cobra.Command {
@@ -102,25 +132,22 @@ func newSnapshotPlans(a *app) *cobra.Command {
 		Example: "  warren snapshots plans",
 		Args:    noArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-			r, err := backupSettings(ctx, c)
+			settings, err := backupSettings(ctx, c)
 			switch {
 			case err != nil:
 				return err
 			case a.json:
-				return a.printJSON(nonNil(mapped(r.GetPlans(), backupPlanOf)))
-			case len(r.GetPlans()) == 0:
+				return a.printJSON(nonNil(mapped(settings.GetPlans(), newBackupPlanJSON)))
+			case len(settings.GetPlans()) == 0:
 				a.say("There is no plan yet. Add one with: %s snapshots plans add NAME SELECTOR --path PATH --store NAME", a.self())
 				return nil
 			}
-			err = a.table([]string{"NAME", "MACHINES", "WHAT", "STORE", "EVERY", "KEEP"}, mapped(r.GetPlans(), func(p *snapshotv1.Plan) []string {
-				what := append(p.GetPaths(), mapped(p.GetDumps(), (*snapshotv1.Dump).GetName)...)
-				return []string{p.GetName(), strings.Join(p.GetSelector(), " "), strings.Join(what, " "), p.GetStore(), p.GetEvery(), strings.ReplaceAll(keepWords(p.GetKeep()), ",", " ")}
-			}))
-			a.warnOfEmptyPlans(ctx, c, r.GetPlans())
+			err = a.table([]string{"NAME", "MACHINES", "WHAT", "STORE", "EVERY", "KEEP"}, mapped(settings.GetPlans(), planCells))
+			a.warnOfEmptyPlans(ctx, c, settings.GetPlans())
 			return err
 		}),
 	}
-	cmd.AddCommand(a.savingPlan(false, &cobra.Command{
+	cmd.AddCommand(a.savePlanCommand(false, &cobra.Command{
 		Use:   "add NAME SELECTOR... --path PATH --store NAME",
 		Short: "Add a backup plan",
 		Long: `Add a plan, and upload restic for its machines to fetch. Tags, sites and
@@ -135,14 +162,16 @@ Windows with cmd.exe. A dump's output is saved as the file /NAME.`,
   warren snapshots plans add shop db-1 --store nas --every 6h \
     --dump 'shop.sql=runuser -u postgres -- pg_dump shop'`,
 		Args: upTo(1<<20, "NAME", "SELECTOR"),
-	}), a.savingPlan(true, &cobra.Command{
+	}))
+	cmd.AddCommand(a.savePlanCommand(true, &cobra.Command{
 		Use:   "set NAME [SELECTOR]...",
 		Short: "Change a backup plan",
 		Long: `Change what the flags name, upload restic, and sign the plan anew. --path,
 --exclude and --dump each replace the whole list, and '' empties it.`,
 		Example: "  warren snapshots plans set files --every 12h --exclude '*.tmp'",
 		Args:    upTo(1<<20, "NAME"),
-	}), a.removingSetting("plan", planNames, func(name string) *snapshotv1.RemoveRequest { return &snapshotv1.RemoveRequest{Plan: name} }))
+	}))
+	cmd.AddCommand(a.removeSettingCommand("plan", planNames, func(name string) *snapshotv1.RemoveRequest { return &snapshotv1.RemoveRequest{Plan: name} }))
 	return cmd
 }
 
@@ -161,64 +190,76 @@ func (a *app) warnOfEmptyPlans(ctx context.Context, c *client.Local, plans []*sn
 	}
 }
 
-// planFlags are those of plans add and set.
+// planFlags holds the flags that plans add and plans set share.
 type planFlags struct {
 	paths, excludes, dumps, keep      []string
 	store, before, after, every, zone string
 	maxAge, maxRestore, verifyEvery   span
 }
 
-func (v *planFlags) add(f *pflag.FlagSet) {
-	f.StringArrayVar(&v.paths, "path", nil, "a file or folder to back up; repeatable")
-	f.StringArrayVar(&v.excludes, "exclude", nil, "a pattern to leave out, such as '*.tmp'; repeatable")
-	f.StringArrayVar(&v.dumps, "dump", nil, "NAME=COMMAND, whose output is backed up; repeatable")
-	f.StringVar(&v.store, "store", "", "where the backups go")
-	f.StringVar(&v.before, "before", "", "a command that has to succeed first")
-	f.StringVar(&v.after, "after", "", "a command that runs afterwards, also after a failure")
-	f.StringVar(&v.every, "every", "", "five cron fields, daily or 6h (default '0 2 * * *')")
-	f.StringVar(&v.zone, "timezone", "", "of the schedule (default: each machine's own)")
-	f.StringSliceVar(&v.keep, "keep", nil, "backups to keep (default daily=7,weekly=4,monthly=12)")
-	f.Var(&v.maxAge, "max-age", "when a backup is overdue (default: 1.5 times the schedule)")
-	f.Var(&v.maxRestore, "max-restore", "how long a restore should take at most")
-	f.Var(&v.verifyEvery, "verify-every", "how often the store verifies (default 7d)")
+func (flags *planFlags) add(set *pflag.FlagSet) {
+	set.StringArrayVar(&flags.paths, "path", nil, "a file or folder to back up; repeatable")
+	set.StringArrayVar(&flags.excludes, "exclude", nil, "a pattern to leave out, such as '*.tmp'; repeatable")
+	set.StringArrayVar(&flags.dumps, "dump", nil, "NAME=COMMAND, whose output is backed up; repeatable")
+	set.StringVar(&flags.store, "store", "", "where the backups go")
+	set.StringVar(&flags.before, "before", "", "a command that has to succeed first")
+	set.StringVar(&flags.after, "after", "", "a command that runs afterwards, also after a failure")
+	set.StringVar(&flags.every, "every", "", "five cron fields, daily or 6h (default '0 2 * * *')")
+	set.StringVar(&flags.zone, "timezone", "", "of the schedule (default: each machine's own)")
+	set.StringSliceVar(&flags.keep, "keep", nil, "backups to keep (default daily=7,weekly=4,monthly=12)")
+	set.Var(&flags.maxAge, "max-age", "when a backup is overdue (default: 1.5 times the schedule)")
+	set.Var(&flags.maxRestore, "max-restore", "how long a restore should take at most")
+	set.Var(&flags.verifyEvery, "verify-every", "how often the store verifies (default 7d)")
 }
 
-// apply changes in a plan what was given.
-func (v *planFlags) apply(f *pflag.FlagSet, p *snapshotv1.Plan) (err error) {
-	list := func(words []string) []string {
-		return slices.DeleteFunc(mapped(words, validText), func(w string) bool { return w == "" })
-	}
-	if f.Changed("every") { // the default follows the schedule
-		p.MaxAgeSeconds = 0
-		p.Every, err = cronOf(validText(v.every))
-	}
-	if f.Changed("keep") && err == nil {
-		p.Keep, err = parseKeep(v.keep)
-	}
-	for flag, set := range map[string]func(){
-		"path": func() { p.Paths = list(v.paths) }, "exclude": func() { p.Excludes = list(v.excludes) },
-		"dump": func() {
-			p.Dumps = mapped(list(v.dumps), func(word string) *snapshotv1.Dump {
-				name, command, _ := strings.Cut(word, "=")
-				return &snapshotv1.Dump{Name: name, Command: command}
-			})
-		},
-		"store": func() { p.Store = validText(v.store) }, "timezone": func() { p.Zone = validText(v.zone) },
-		"before": func() { p.Before = validText(v.before) }, "after": func() { p.After = validText(v.after) },
-		"max-age": func() { p.MaxAgeSeconds = v.maxAge.seconds() }, "max-restore": func() { p.MaxRestoreSeconds = v.maxRestore.seconds() },
-		"verify-every": func() { p.VerifySeconds = v.verifyEvery.seconds() },
-	} {
-		if f.Changed(flag) {
-			set()
+// apply changes the fields of a plan whose flags were given.
+func (flags *planFlags) apply(set *pflag.FlagSet, plan *snapshotv1.Plan) (err error) {
+	if set.Changed("every") {
+		plan.MaxAgeSeconds = 0 // it gets the default for the new schedule, unless --max-age is given
+		if plan.Every, err = cronOf(validText(flags.every)); err != nil {
+			return err
 		}
 	}
-	if err == nil && p.GetStore() == "" {
-		err = fault.New(fault.Invalid, "a plan needs a store").Try("--store NAME; warren snapshots stores lists them")
+	if set.Changed("keep") {
+		if plan.Keep, err = parseKeep(flags.keep); err != nil {
+			return err
+		}
 	}
-	return err
+	// Empty values are dropped, so that --path '' empties a list.
+	nonEmpty := func(values []string) []string {
+		return slices.DeleteFunc(mapped(values, validText), func(value string) bool { return value == "" })
+	}
+	setters := map[string]func(){
+		"path":         func() { plan.Paths = nonEmpty(flags.paths) },
+		"exclude":      func() { plan.Excludes = nonEmpty(flags.excludes) },
+		"dump":         func() { plan.Dumps = mapped(nonEmpty(flags.dumps), parseDump) },
+		"store":        func() { plan.Store = validText(flags.store) },
+		"timezone":     func() { plan.Zone = validText(flags.zone) },
+		"before":       func() { plan.Before = validText(flags.before) },
+		"after":        func() { plan.After = validText(flags.after) },
+		"max-age":      func() { plan.MaxAgeSeconds = flags.maxAge.seconds() },
+		"max-restore":  func() { plan.MaxRestoreSeconds = flags.maxRestore.seconds() },
+		"verify-every": func() { plan.VerifySeconds = flags.verifyEvery.seconds() },
+	}
+	for flag, setField := range setters {
+		if set.Changed(flag) {
+			setField()
+		}
+	}
+	if plan.GetStore() == "" {
+		return fault.New(fault.Invalid, "a plan needs a store").Try("--store NAME; warren snapshots stores lists them")
+	}
+	return nil
 }
 
-func (a *app) savingPlan(replace bool, cmd *cobra.Command) *cobra.Command {
+// parseDump reads NAME=COMMAND. The node checks both parts.
+func parseDump(value string) *snapshotv1.Dump {
+	name, command, _ := strings.Cut(value, "=")
+	return &snapshotv1.Dump{Name: name, Command: command}
+}
+
+// savePlanCommand completes cmd as plans add, or with replace as plans set.
+func (a *app) savePlanCommand(replace bool, cmd *cobra.Command) *cobra.Command {
 	var flags planFlags
 	flags.add(cmd.Flags())
 	a.completeFlagWith(cmd, "store", storeNames)
@@ -230,44 +271,52 @@ func (a *app) savingPlan(replace bool, cmd *cobra.Command) *cobra.Command {
 		}
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-		p := &snapshotv1.Plan{Name: validText(args[0])}
-		saved := func() (*snapshotv1.Plan, error) {
-			all, err := backupSettings(ctx, c)
-			if err != nil {
-				return nil, err
-			}
-			return settingNamed(all.GetPlans(), "plan", args[0])
-		}
-		var err error
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
+		plan := &snapshotv1.Plan{Name: validText(args[0])}
 		if replace {
-			if p, err = saved(); err != nil {
+			if plan, err = savedPlan(ctx, c, args[0]); err != nil {
 				return err
 			}
 		}
 		if len(args) > 1 {
-			p.Selector, p.Scope = mapped(args[1:], validText), nil
+			plan.Selector = mapped(args[1:], validText)
+			plan.Scope = nil // the node derives it from the new selector
 		}
-		if err := flags.apply(cmd.Flags(), p); err != nil {
+		if err := flags.apply(cmd.Flags(), plan); err != nil {
 			return err
 		}
-		_, err = a.followBackups(ctx, c, "Uploading restic", func() (*progressStream, error) {
-			return rpc.Open(c.Snapshots.SavePlan(ctx, &snapshotv1.SavePlanRequest{Plan: p, Replace: replace}))
-		}, func(last *snapshotv1.Progress) {
-			if last.GetFiles() == 0 {
-				a.say("warning: plan %s is saved, but covers no machine yet; warren devices lists their tags", p.GetName())
-				return
-			}
-			a.say("Plan %s saves %s.", p.GetName(), printable(strings.Join(append(p.GetPaths(), mapped(p.GetDumps(), (*snapshotv1.Dump).GetName)...), ", ")))
-			a.say("It covers %s. To back up now: %s snapshots take %s", count(uint64(max(0, last.GetFiles())), "machine"), a.self(), printable(strings.Join(mapped(p.GetSelector(), shellword.Quote), " ")))
-		})
+		open := func() (*progressStream, error) {
+			return rpc.Open(c.Snapshots.SavePlan(ctx, &snapshotv1.SavePlanRequest{Plan: plan, Replace: replace}))
+		}
+		// The outcome of SavePlan has the number of covered machines in Files.
+		sayOutcome := func(outcome *snapshotv1.Progress) { a.sayPlanSaved(plan, outcome.GetFiles()) }
+		_, err = a.followBackupProgress(ctx, c, "Uploading restic", open, sayOutcome)
 		if err != nil || !a.json {
 			return err
 		}
-		if p, err = saved(); err != nil {
+		if plan, err = savedPlan(ctx, c, args[0]); err != nil {
 			return err
 		}
-		return a.printJSON(backupPlanOf(p))
+		return a.printJSON(newBackupPlanJSON(plan))
 	})
 	return cmd
+}
+
+// savedPlan fetches a plan as it is signed, with the defaults that the node has filled in.
+func savedPlan(ctx context.Context, c *client.Local, name string) (*snapshotv1.Plan, error) {
+	settings, err := backupSettings(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	return findBackupSetting(settings.GetPlans(), "plan", name)
+}
+
+func (a *app) sayPlanSaved(plan *snapshotv1.Plan, machines int64) {
+	if machines == 0 {
+		a.say("warning: plan %s is saved, but covers no machine yet; warren devices lists their tags", plan.GetName())
+		return
+	}
+	a.say("Plan %s saves %s.", plan.GetName(), printable(strings.Join(planContents(plan), ", ")))
+	selector := strings.Join(mapped(plan.GetSelector(), shellword.Quote), " ")
+	a.say("It covers %s. To back up now: %s snapshots take %s", count(uint64(max(0, machines)), "machine"), a.self(), printable(selector))
 }

@@ -20,21 +20,23 @@ import (
 	"warren/node/statedir"
 )
 
-// wantedFlags adds --plan and --at, and gives the function that reads DEVICE [PATH]... with them.
-func (a *app) wantedFlags(cmd *cobra.Command) func(args []string) (*snapshotv1.Wanted, error) {
+// addBackupFlags adds --plan and --at, which choose a backup. It returns a function that combines the
+// two flags with the arguments DEVICE [PATH]... into a request.
+func (a *app) addBackupFlags(cmd *cobra.Command) func(args []string) (*snapshotv1.Wanted, error) {
 	var plan string
-	a.planFlag(cmd, &plan)
+	a.addPlanFlag(cmd, &plan)
 	at := cmd.Flags().String("at", "", "the last backup up to a day, a time, or 3d ago")
 	cmd.ValidArgsFunction = a.completeArgs(devices)
 	return func(args []string) (*snapshotv1.Wanted, error) {
-		upTo, err := endOf(*at, time.Now())
-		return &snapshotv1.Wanted{Device: validText(args[0]), Plan: validText(plan), At: upTo, Paths: mapped(args[1:], validText)}, err
+		atMillis, err := parseBackupTime(*at, time.Now())
+		return &snapshotv1.Wanted{Device: validText(args[0]), Plan: validText(plan), At: atMillis, Paths: mapped(args[1:], validText)}, err
 	}
 }
 
-// endOf reads a past day, minute or second as its last millisecond, so that a backup is found by
-// the time that a list shows for it.
-func endOf(text string, now time.Time) (int64, error) {
+// parseBackupTime reads the value of --at as Unix milliseconds. An empty value gives 0, which means the
+// last backup, so every other result is at least 1. A day, a minute or a second stands for its last
+// millisecond, so that a backup is found by the time that a list shows for it.
+func parseBackupTime(text string, now time.Time) (int64, error) {
 	if text == "" {
 		return 0, nil
 	}
@@ -44,14 +46,19 @@ func endOf(text string, now time.Time) (int64, error) {
 	if day, err := time.ParseInLocation(time.DateOnly, text, now.Location()); err == nil {
 		return max(1, day.AddDate(0, 0, 1).UnixMilli()-1), nil
 	}
-	for layout, lasts := range map[string]time.Duration{
-		time.RFC3339: time.Second, time.DateTime: time.Second, "2006-01-02T15:04:05": time.Second, "2006-01-02 15:04": time.Minute, "2006-01-02T15:04": time.Minute,
-	} {
-		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil && t.Nanosecond() == 0 {
-			return max(1, t.Add(lasts).UnixMilli()-1), nil
-		} else if err == nil {
+	precisionByLayout := map[string]time.Duration{
+		time.RFC3339: time.Second, time.DateTime: time.Second, "2006-01-02T15:04:05": time.Second,
+		"2006-01-02 15:04": time.Minute, "2006-01-02T15:04": time.Minute,
+	}
+	for layout, precision := range precisionByLayout {
+		t, err := time.ParseInLocation(layout, text, now.Location())
+		if err != nil {
+			continue
+		}
+		if t.Nanosecond() != 0 { // a time with a fraction of a second is exact
 			return max(1, t.UnixMilli()), nil
 		}
+		return max(1, t.Add(precision).UnixMilli()-1), nil
 	}
 	return 0, badFlag("at", text, "a day or a time").Try("--at %s, --at '%s' or --at 3d", now.Format(time.DateOnly), now.Format("2006-01-02 15:04"))
 }
@@ -79,47 +86,64 @@ are at the top. It needs the right to read the machine's files.`,
 		Example: "  warren snapshots files web-1 /srv/shop --at 2026-11-01\n  warren snapshots files web-1 --times",
 		Args:    upTo(2, "DEVICE"),
 	}
-	wanted, times := a.wantedFlags(cmd), cmd.Flags().Bool("times", false, "list the backups instead")
+	parseWanted := a.addBackupFlags(cmd)
+	times := cmd.Flags().Bool("times", false, "list the backups instead")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-		w, err := wanted(args)
+		wanted, err := parseWanted(args)
 		if err != nil {
 			return err
 		}
-		r, err := c.Snapshots.Browse(ctx, w)
+		folder, err := c.Snapshots.Browse(ctx, wanted)
 		switch {
 		case err != nil:
 			return err
 		case a.json:
 			return a.printJSON(map[string]any{
-				"time": fine(millis(r.GetTime())), "more": r.GetMore(),
-				"entries": nonNil(mapped(r.GetEntries(), func(e *snapshotv1.Entry) backupEntryJSON {
-					return backupEntryJSON{e.GetName(), e.GetType(), e.GetBytes(), stamp(millis(e.GetModified()))}
-				})),
-				"backups": nonNil(mapped(r.GetBackups(), func(b *snapshotv1.Backup) backupJSON {
-					return backupJSON{fine(millis(b.GetTime())), b.GetFiles(), b.GetBytes(), b.GetPartial()}
-				})),
+				"time": fine(millis(folder.GetTime())), "more": folder.GetMore(),
+				"entries": nonNil(mapped(folder.GetEntries(), newBackupEntryJSON)),
+				"backups": nonNil(mapped(folder.GetBackups(), newBackupJSON)),
 			})
 		case *times:
-			return a.table([]string{"TIME", "FILES", "SIZE", "STATE"}, mapped(r.GetBackups(), func(b *snapshotv1.Backup) []string {
-				return []string{clock(millis(b.GetTime())), fmt.Sprint(b.GetFiles()), bytesWords(b.GetBytes()), map[bool]string{true: "partial", false: "complete"}[b.GetPartial()]}
-			}))
+			return a.table([]string{"TIME", "FILES", "SIZE", "STATE"}, mapped(folder.GetBackups(), backupCells))
 		}
-		a.say("The backup of %s, one of %d:", clock(millis(r.GetTime())), len(r.GetBackups()))
-		if r.GetMore() > 0 {
-			a.say("%d more entries are not listed. They are restored with their folder.", r.GetMore())
+		a.say("The backup of %s, one of %d:", clock(millis(folder.GetTime())), len(folder.GetBackups()))
+		if folder.GetMore() > 0 {
+			a.say("%d more entries are not listed. They are restored with their folder.", folder.GetMore())
 		}
-		return a.table([]string{"NAME", "SIZE", "MODIFIED"}, mapped(r.GetEntries(), func(e *snapshotv1.Entry) []string {
-			name, bytes := e.GetName(), bytesWords(e.GetBytes())
-			if e.GetType() == "dir" {
-				name += "/"
-				bytes = "-"
-			} else if e.GetType() != "file" {
-				bytes = e.GetType()
-			}
-			return []string{name, bytes, clock(millis(e.GetModified()))}
-		}))
+		return a.table([]string{"NAME", "SIZE", "MODIFIED"}, mapped(folder.GetEntries(), backupEntryCells))
 	})
 	return cmd
+}
+
+func newBackupJSON(backup *snapshotv1.Backup) backupJSON {
+	return backupJSON{Time: fine(millis(backup.GetTime())), Files: backup.GetFiles(), Bytes: backup.GetBytes(), Partial: backup.GetPartial()}
+}
+
+func newBackupEntryJSON(entry *snapshotv1.Entry) backupEntryJSON {
+	return backupEntryJSON{Name: entry.GetName(), Type: entry.GetType(), Bytes: entry.GetBytes(), Modified: stamp(millis(entry.GetModified()))}
+}
+
+// backupCells returns a backup's line in the table of --times.
+func backupCells(backup *snapshotv1.Backup) []string {
+	state := "complete"
+	if backup.GetPartial() {
+		state = "partial"
+	}
+	return []string{clock(millis(backup.GetTime())), fmt.Sprint(backup.GetFiles()), formatByteCount(backup.GetBytes()), state}
+}
+
+// backupEntryCells returns an entry's line in the listing of a folder. A link or another special file
+// shows its type in place of a size.
+func backupEntryCells(entry *snapshotv1.Entry) []string {
+	name := entry.GetName()
+	sizeCell := formatByteCount(entry.GetBytes())
+	if entry.GetType() == "dir" {
+		name += "/"
+		sizeCell = "-"
+	} else if entry.GetType() != "file" {
+		sizeCell = entry.GetType()
+	}
+	return []string{name, sizeCell, clock(millis(entry.GetModified()))}
 }
 
 func newSnapshotsRestore(a *app) *cobra.Command {
@@ -139,7 +163,8 @@ the second. An admin needs neither the first machine nor a controller.`,
   warren snapshots restore web-1 --at 2026-11-01 --to web-2:/ --overwrite`,
 		Args: upTo(1<<20, "DEVICE"),
 	}
-	wanted, to := a.wantedFlags(cmd), cmd.Flags().String("to", "", "the machine and the folder to restore to")
+	parseWanted := a.addBackupFlags(cmd)
+	to := cmd.Flags().String("to", "", "the machine and the folder to restore to")
 	a.completeFlag(cmd, "to", devices)
 	cmd.Flags().BoolVar(&req.Overwrite, "overwrite", false, "replace files that exist")
 	cmd.Flags().BoolVar(&req.DryRun, "dry-run", false, "find the backup and the paths, and write nothing")
@@ -148,7 +173,7 @@ the second. An admin needs neither the first machine nor a controller.`,
 		if req.GetTarget() == "" || req.GetDir() == "" {
 			return fault.New(fault.Invalid, "a restore needs a machine and a folder").Try("--to %s:/tmp/restored", printable(args[0]))
 		}
-		if req.Wanted, err = wanted(args); err != nil {
+		if req.Wanted, err = parseWanted(args); err != nil {
 			return err
 		}
 		if req.GetOverwrite() || req.GetDryRun() {
@@ -159,36 +184,37 @@ the second. An admin needs neither the first machine nor a controller.`,
 				return err
 			}
 		}
-		results, err := a.followBackups(ctx, c, "Restoring", func() (*progressStream, error) { return rpc.Open(c.Snapshots.Restore(ctx, &req)) }, func(p *snapshotv1.Progress) {
-			a.sayRestored(p, printable(*to), req.GetDryRun())
+		open := func() (*progressStream, error) { return rpc.Open(c.Snapshots.Restore(ctx, &req)) }
+		outcomes, err := a.followBackupProgress(ctx, c, "Restoring", open, func(outcome *snapshotv1.Progress) {
+			a.sayRestored(outcome, printable(*to), req.GetDryRun())
 			if len(args) > 1 && path.Clean(req.GetDir()) != "/" {
 				a.say("Files keep their whole paths, as in %s.", printable(path.Join(req.GetDir(), restic.SnapshotPath(args[1]))))
 			}
 		})
-		if err != nil || !a.json || len(results) == 0 {
+		if err != nil || !a.json || len(outcomes) == 0 {
 			return err
 		}
-		p := results[0]
+		outcome := outcomes[0]
 		return a.printJSON(map[string]any{
-			"device": p.GetDevice(), "plan": p.GetPlan(), "time": fine(millis(p.GetTime())), "target": req.GetTarget(), "dir": req.GetDir(),
-			"restored": p.GetFiles(), "bytes": p.GetBytes(), "skipped": p.GetSkipped(), "warning": p.GetReason(), "dry_run": req.GetDryRun(),
+			"device": outcome.GetDevice(), "plan": outcome.GetPlan(), "time": fine(millis(outcome.GetTime())), "target": req.GetTarget(), "dir": req.GetDir(),
+			"restored": outcome.GetFiles(), "bytes": outcome.GetBytes(), "skipped": outcome.GetSkipped(), "warning": outcome.GetReason(), "dry_run": req.GetDryRun(),
 		})
 	})
 	return cmd
 }
 
-func (a *app) sayRestored(p *snapshotv1.Progress, to string, dry bool) {
-	from := fmt.Sprintf("from %s's backup of %s to %s", printable(p.GetDevice()), clock(millis(p.GetTime())), to)
-	if dry {
+func (a *app) sayRestored(outcome *snapshotv1.Progress, to string, dryRun bool) {
+	from := fmt.Sprintf("from %s's backup of %s to %s", printable(outcome.GetDevice()), clock(millis(outcome.GetTime())), to)
+	if dryRun {
 		a.say("Would restore %s.", from)
 	} else {
-		a.say("Restored %s %s.", bytesWords(p.GetBytes()), from)
+		a.say("Restored %s %s.", formatByteCount(outcome.GetBytes()), from)
 	}
-	if p.GetSkipped() > 0 {
-		a.say("Left %s alone that existed already; --overwrite replaces such files.", count(uint64(p.GetSkipped()), "file"))
+	if outcome.GetSkipped() > 0 {
+		a.say("Left %s alone that existed already; --overwrite replaces such files.", count(uint64(outcome.GetSkipped()), "file"))
 	}
-	if p.GetReason() != "" {
-		a.say("warning: %s", printable(p.GetReason()))
+	if outcome.GetReason() != "" {
+		a.say("warning: %s", printable(outcome.GetReason()))
 	}
 }
 
@@ -209,11 +235,13 @@ where you keep the recovery key.`,
 			if _, err := os.Lstat(args[0]); err == nil {
 				return fault.New(fault.Conflict, "%s already exists", args[0]).Try("another file name")
 			}
-			read := func() ([]byte, error) { return recoveryIdentity(recoveryFile) }
-			if recoveryFile == "" {
-				read = func() ([]byte, error) { return a.ownIdentity(secretFile) }
+			var text []byte
+			var err error
+			if recoveryFile != "" {
+				text, err = recoveryIdentity(recoveryFile)
+			} else {
+				text, err = a.ownIdentity(secretFile)
 			}
-			text, err := read()
 			if err == nil {
 				err = platform.WriteSecret(args[0], text)
 			}
@@ -232,6 +260,7 @@ where you keep the recovery key.`,
 	return cmd
 }
 
+// recoveryIdentity reads the mesh's recovery key from a file, and returns it as an identity for age.
 func recoveryIdentity(file string) ([]byte, error) {
 	text, err := readSmall(file)
 	if err != nil {
@@ -240,12 +269,14 @@ func recoveryIdentity(file string) ([]byte, error) {
 	return recovery.IdentityOfFile(text)
 }
 
+// ownIdentity reads this machine's technician key from the state folder, unlocks it if need be, and
+// returns it as an identity for age.
 func (a *app) ownIdentity(secretFile string) ([]byte, error) {
-	d, err := a.dir()
+	dir, err := a.dir()
 	if err != nil {
 		return nil, err
 	}
-	own, err := recovery.OwnKey(statedir.At(d))
+	own, err := recovery.OwnKey(statedir.At(dir))
 	if err == nil {
 		err = a.unlockToRescue(&own, nil, secretFile)
 	}

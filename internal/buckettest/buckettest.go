@@ -12,13 +12,13 @@ import (
 	"warren/internal/waittest"
 )
 
-// The server's only access key. The secret has the signs that those of AWS have.
+// The server's only access key. The secret contains / and +, as AWS's secrets do.
 const (
 	ID     = "warren-test"
 	Secret = "only/for+tests-0123456789"
 )
 
-// Bucket starts a server that ends with the test, and gives the URL of its empty bucket.
+// Bucket starts a server that ends with the test, and returns the URL of its empty bucket.
 func Bucket(t testing.TB) string {
 	t.Helper()
 	minio, dir := program(), t.TempDir()
@@ -42,7 +42,7 @@ func Bucket(t testing.TB) string {
 	return "http://" + address + "/backups"
 }
 
-// program is where scripts/minio.sh installs it, or else its name on PATH.
+// program returns the path at which scripts/minio.sh has installed MinIO, or else its name on PATH.
 func program() string {
 	dir, _ := os.Getwd() // without it, only PATH is searched
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {

@@ -8,7 +8,7 @@ import (
 	"warren/internal/needtest"
 )
 
-// Folder holds the program, and is empty if there is none.
+// Folder returns the repository's folder bin if it holds restic, and "" otherwise.
 func Folder() string {
 	dir, _ := os.Getwd() // without it, none is found
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
@@ -22,7 +22,7 @@ func Folder() string {
 	return ""
 }
 
-// Program is its path. The test ends if there is none.
+// Program returns the path of restic. The test ends if there is none.
 func Program(t testing.TB) string {
 	t.Helper()
 	if Folder() == "" {
