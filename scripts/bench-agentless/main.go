@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"warren/internal/releasetest"
+	"warren/scripts/benchmesh"
 )
 
 // withoutPollers is the last commit whose members cannot poll.
@@ -84,7 +85,7 @@ func (o options) write(name, page string, err error) error {
 	if o.quick || err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(o.out, name), []byte(page), 0o644)
+	return benchmesh.WritePage(filepath.Join(o.out, name), page)
 }
 
 // enter runs one part of this command in namespaces. The kernel ends their processes when it ends.

@@ -118,8 +118,8 @@ func (b *bench) measureCosts(ctx context.Context) error {
 	pids := map[string]int{b.snmpExporter.name: b.snmpExporter.pid, b.blackbox.name: b.blackbox.pid}
 	for name, pid := range b.nodes {
 		pids[name] = pid
-		if program(pid, "poller") != 0 {
-			pids[name+"/program"] = program(pid, "poller")
+		if benchmesh.EmbeddedProgram(pid, "poller") != 0 {
+			pids[name+"/program"] = benchmesh.EmbeddedProgram(pid, "poller")
 		}
 	}
 	b.snmpExporter.scrapes.Store(0)

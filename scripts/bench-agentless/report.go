@@ -3,11 +3,9 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
-	"runtime"
-	"strings"
-	"time"
+
+	"warren/scripts/benchmesh"
 )
 
 // idle is the mean cost of the members whose names begin with prefix.
@@ -36,47 +34,28 @@ func (c cost) each() float64 { return c.processor.Seconds() * 1000 / float64(c.p
 
 func (b *bench) percent(c cost) float64 { return 100 * c.processor.Seconds() / b.window.Seconds() }
 
-// page is a page of the manual with figures.
-type page struct{ strings.Builder }
-
-// newPage ends with the head of the table of targets.
-func newPage(title string) *page {
-	p := &page{}
-	cpus, _ := os.ReadFile("/proc/cpuinfo")
-	_, model, _ := strings.Cut(string(cpus), "model name\t: ")
-	model, _, _ = strings.Cut(model, "\n")
-	p.line("# %s\n\n`make bench-agentless` wrote this page on %s, on %d cores (%s) that the targets and the controllers share.",
-		title, time.Now().Format(time.DateOnly), runtime.NumCPU(), model)
-	p.line("\n## Targets\n\n| | measured | target | |\n|---|--:|--:|---|")
+// newPage begins a page, up to the head of its table of targets.
+func newPage(title string) *benchmesh.Page {
+	p := benchmesh.NewPage(title, "bench-agentless", "the targets and the controllers share")
+	p.TargetSection("Targets", "")
 	return p
-}
-
-func (p *page) line(format string, args ...any) { fmt.Fprintf(p, format+"\n", args...) }
-
-func (p *page) target(what, format string, got, limit float64) {
-	verdict := "**missed**"
-	if got <= limit {
-		verdict = "met"
-	}
-	p.line("| %s | "+format+" | at most "+format+" | %s |", what, got, limit, verdict)
 }
 
 func (b *bench) page(ctx context.Context) string {
 	p := newPage("Benchmarks of monitoring without an agent")
-	line, target := p.line, p.target
 	full := b.polling(fullPoller)
 	snmp := b.costs[b.snmpExporter.name]
 	blackbox := b.costs[b.blackbox.name]
-	target("processor time of an SNMP poll, as a share of snmp_exporter's", "%.2f", b.polling(snmpPoller).each()/snmp.each(), 0.7)
-	target("processor time of a probe, as a share of blackbox_exporter's", "%.2f", b.polling(probePoller).each()/blackbox.each(), 0.7)
-	target("memory for both, against the two exporters together", "%.0f MB", full.memory, snmp.memory+blackbox.memory)
+	p.AtMost("processor time of an SNMP poll, as a share of snmp_exporter's", "%.2f", b.polling(snmpPoller).each()/snmp.each(), 0.7)
+	p.AtMost("processor time of a probe, as a share of blackbox_exporter's", "%.2f", b.polling(probePoller).each()/blackbox.each(), 0.7)
+	p.AtMost("memory for both, against the two exporters together", "%.0f MB", full.memory, snmp.memory+blackbox.memory)
 	load := fmt.Sprintf("%d interfaces and %d probes every %.0f s", b.switches*ports, b.probes, b.every.Seconds())
-	target(load+": processor", "%.1f %% of a core", b.percent(full), 5)
-	target(load+": memory", "%.0f MB", full.memory, 80)
+	p.AtMost(load+": processor", "%.1f %% of a core", b.percent(full), 5)
+	p.AtMost(load+": memory", "%.0f MB", full.memory, 80)
 	if b.finished {
-		target("with half of the targets dead, the latest poll of the others is late by", "%.2f s", b.late.Seconds(), 1)
-		target(fmt.Sprintf("`warren discover` of a /24 that holds one device with %d addresses", hosts+1), "%.1f s", b.sweep.Seconds(), 10)
-		target(fmt.Sprintf("from the death of a device that is pinged every %s to the webhook", canaryEvery), "%.0f s", b.alert.Seconds(), 3*canaryEvery.Seconds())
+		p.AtMost("with half of the targets dead, the latest poll of the others is late by", "%.2f s", b.late.Seconds(), 1)
+		p.AtMost(fmt.Sprintf("`warren discover` of a /24 that holds one device with %d addresses", hosts+1), "%.1f s", b.sweep.Seconds(), 10)
+		p.AtMost(fmt.Sprintf("from the death of a device that is pinged every %s to the webhook", canaryEvery), "%.0f s", b.alert.Seconds(), 3*canaryEvery.Seconds())
 	}
 	now := b.idle("idle-")
 	before := b.idle("before-")
@@ -86,29 +65,29 @@ func (b *bench) page(ctx context.Context) string {
 			programs++
 		}
 	}
-	target("a member that polls nothing: poller programs", "%.0f", programs, 0)
-	target(fmt.Sprintf("its processor (%.2f against %.2f at commit %.7s)", b.percent(now), b.percent(before), withoutPollers), "%+.2f %% of a core", b.percent(now)-b.percent(before), 0.05)
-	target(fmt.Sprintf("its anonymous memory (%.1f against %.1f)", now.anonymous, before.anonymous), "%+.1f MB", now.anonymous-before.anonymous, 2)
+	p.AtMost("a member that polls nothing: poller programs", "%.0f", programs, 0)
+	p.AtMost(fmt.Sprintf("its processor (%.2f against %.2f at commit %.7s)", b.percent(now), b.percent(before), withoutPollers), "%+.2f %% of a core", b.percent(now)-b.percent(before), 0.05)
+	p.AtMost(fmt.Sprintf("its anonymous memory (%.1f against %.1f)", now.anonymous, before.anonymous), "%+.1f MB", now.anonymous-before.anonymous, 2)
 
-	line("\n## Beside the exporters\n\nAll poll the same targets during the same %.0f seconds. Memory is the mean resident size. "+
+	p.Line("\n## Beside the exporters\n\nAll poll the same targets during the same %.0f seconds. Memory is the mean resident size. "+
 		"warren's figures are its poller program, which is in brackets, and what its node takes more than an idle one.\n", b.window.Seconds())
-	line("| | polls | processor time of one | memory |\n|---|--:|--:|--:|")
+	p.Line("| | polls | processor time of one | memory |\n|---|--:|--:|--:|")
 	ours := func(what, member string) {
 		c, program := b.polling(member), b.costs[member+"/program"]
 		program.polls = c.polls
-		line("| warren, %s | %d | %.2f ms (%.2f) | %.0f MB (%.0f) |", what, c.polls, c.each(), program.each(), c.memory, program.memory)
+		p.Line("| warren, %s | %d | %.2f ms (%.2f) | %.0f MB (%.0f) |", what, c.polls, c.each(), program.each(), c.memory, program.memory)
 	}
 	theirs := func(e *exporter) {
 		version, _ := exec.CommandContext(ctx, "dpkg-query", "-W", "-f", "${source:Upstream-Version}", e.name).Output()
 		c := b.costs[e.name]
-		line("| %s %s | %d | %.2f ms | %.0f MB |", e.name, version, c.polls, c.each(), c.memory)
+		p.Line("| %s %s | %d | %.2f ms | %.0f MB |", e.name, version, c.polls, c.each(), c.memory)
 	}
 	ours("SNMP", snmpPoller)
 	theirs(b.snmpExporter)
 	ours("probes", probePoller)
 	theirs(b.blackbox)
 	ours("both", fullPoller)
-	line(`
+	p.Line(`
 ## Method
 
 - The targets are Debian's snmpd, nginx and dnsmasq, on %d addresses of one network namespace. snmpd shows %d interfaces by v2c. A dead target drops every packet.

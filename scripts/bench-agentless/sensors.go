@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"warren/internal/mqtttest"
@@ -157,7 +156,7 @@ func (s *sensorBench) processes() map[string]int {
 	for name, pid := range s.pids {
 		pids[name] = pid
 		for _, embedded := range []string{"poller", "telemetry"} {
-			if child := program(pid, embedded); child != 0 {
+			if child := benchmesh.EmbeddedProgram(pid, embedded); child != 0 {
 				pids[name+"/"+embedded] = child
 			}
 		}
@@ -199,7 +198,7 @@ func medians(ctx context.Context, commands [][]string, meshes ...*benchmesh.Mesh
 	out := make([][]time.Duration, len(meshes))
 	for m := range meshes {
 		for c := range commands {
-			out[m] = append(out[m], slices.Sorted(slices.Values(times[[2]int{m, c}]))[rounds/2])
+			out[m] = append(out[m], benchmesh.Median(times[[2]int{m, c}]))
 		}
 	}
 	return out, nil

@@ -31,47 +31,47 @@ func (s *sensorBench) page() string {
 		return int(together(s.costs, a).processor - together(s.costs, b).processor)
 	})
 	load, poller := fmt.Sprintf("%d sensors at %.0f messages a second", s.count, float64(s.count)/sensorsEvery.Seconds()), together(s.costs, fullPoller)
-	p.target(load+": the poller's processor", "%.1f %% of a core", percent(poller), 20)
-	p.target("the poller's memory", "%.0f MB", poller.memory, 120)
-	p.target("the processor of the busiest controller", "%.1f %% of a core", percent(together(s.costs, controller)), 25)
+	p.AtMost(load+": the poller's processor", "%.1f %% of a core", percent(poller), 20)
+	p.AtMost("the poller's memory", "%.0f MB", poller.memory, 120)
+	p.AtMost("the processor of the busiest controller", "%.1f %% of a core", percent(together(s.costs, controller)), 25)
 	if s.set > 0 {
-		p.target("from `sensors set` until the last sensor has the setting", "%.0f s", s.set.Seconds(), 60)
+		p.AtMost("from `sensors set` until the last sensor has the setting", "%.0f s", s.set.Seconds(), 60)
 	}
 	if s.searchedAtRest != nil {
 		search := fmt.Sprintf("the slowest search or count over %d sensors", largeFleet*s.count)
-		p.target(search+", while they report", "%.0f ms", milliseconds(slices.Max(s.searchedBusy)), 100)
-		p.target("the same with the controllers at rest", "%.0f ms", milliseconds(slices.Max(s.searchedAtRest)), 100)
+		p.AtMost(search+", while they report", "%.0f ms", milliseconds(slices.Max(s.searchedBusy)), 100)
+		p.AtMost("the same with the controllers at rest", "%.0f ms", milliseconds(slices.Max(s.searchedAtRest)), 100)
 	}
 	slowest := -100.0
 	for i := range s.pagesWith {
 		slowest = max(slowest, 100*(s.pagesWith[i].Seconds()/s.pagesWithout[i].Seconds()-1))
 	}
-	p.target("the other command that the sensors slow most", "%+.0f %%", slowest, 10)
-	p.target("another member's processor", "%+.2f %% of a core", percent(s.costs[bystander])-percent(s.costs[plainPrefix+bystander]), 0.05)
-	p.target("its anonymous memory", "%+.1f MB", s.costs[bystander].anonymous-s.costs[plainPrefix+bystander].anonymous, 2)
+	p.AtMost("the other command that the sensors slow most", "%+.0f %%", slowest, 10)
+	p.AtMost("another member's processor", "%+.2f %% of a core", percent(s.costs[bystander])-percent(s.costs[plainPrefix+bystander]), 0.05)
+	p.AtMost("its anonymous memory", "%+.1f MB", s.costs[bystander].anonymous-s.costs[plainPrefix+bystander].anonymous, 2)
 
-	p.line("\n## Beside a bare subscriber\n\n| | processor | memory | without the source |\n|---|--:|--:|--:|")
+	p.Line("\n## Beside a bare subscriber\n\n| | processor | memory | without the source |\n|---|--:|--:|--:|")
 	for _, row := range [][2]string{{"the poller: node and program", fullPoller}, {"the busiest controller: node and programs", controller}} {
 		with, without := together(s.costs, row[1]), together(s.costs, plainPrefix+row[1])
-		p.line("| %s | %.1f %% | %.0f MB | %.1f %%, %.0f MB |", row[0], percent(with), with.memory, percent(without), without.memory)
+		p.Line("| %s | %.1f %% | %.0f MB | %.1f %%, %.0f MB |", row[0], percent(with), with.memory, percent(without), without.memory)
 	}
 	program, bare := s.costs[fullPoller+"/poller"], s.costs[subscriber]
-	p.line("| the poller program alone | %.1f %% | %.0f MB | |", percent(program), program.memory)
-	p.line("| %s, which only prints the messages | %.1f %% | %.0f MB | |", subscriber, percent(bare), bare.memory)
-	p.line("\nAll sensors were online %.0f s after the source was added, of which up to %.0f s are the wait for each one's next message.", s.found.Seconds(), sensorsEvery.Seconds())
+	p.Line("| the poller program alone | %.1f %% | %.0f MB | |", percent(program), program.memory)
+	p.Line("| %s, which only prints the messages | %.1f %% | %.0f MB | |", subscriber, percent(bare), bare.memory)
+	p.Line("\nAll sensors were online %.0f s after the source was added, of which up to %.0f s are the wait for each one's next message.", s.found.Seconds(), sensorsEvery.Seconds())
 	if s.updated > 0 {
-		p.line("`sensors update` reached the last of them after %.0f s, and each exactly once.", s.updated.Seconds())
+		p.Line("`sensors update` reached the last of them after %.0f s, and each exactly once.", s.updated.Seconds())
 	}
 
-	p.line("\n## Commands\n\n| `warren` | without the sensors | with them |\n|---|--:|--:|")
+	p.Line("\n## Commands\n\n| `warren` | without the sensors | with them |\n|---|--:|--:|")
 	for i, args := range otherPages() {
-		p.line("| `%s` | %.1f ms | %.1f ms |", strings.Join(args, " "), milliseconds(s.pagesWithout[i]), milliseconds(s.pagesWith[i]))
+		p.Line("| `%s` | %.1f ms | %.1f ms |", strings.Join(args, " "), milliseconds(s.pagesWithout[i]), milliseconds(s.pagesWith[i]))
 	}
-	p.line("\n| `warren`, over %d sensors | while they report | at rest |\n|---|--:|--:|", largeFleet*s.count)
+	p.Line("\n| `warren`, over %d sensors | while they report | at rest |\n|---|--:|--:|", largeFleet*s.count)
 	for i, took := range s.searchedAtRest {
-		p.line("| `%s` | %.0f ms | %.0f ms |", strings.Join(searches()[i], " "), milliseconds(s.searchedBusy[i]), milliseconds(took))
+		p.Line("| `%s` | %.0f ms | %.0f ms |", strings.Join(searches()[i], " "), milliseconds(s.searchedBusy[i]), milliseconds(took))
 	}
-	p.line(`
+	p.Line(`
 ## Method
 
 - The broker is Debian's mosquitto. The sensors are simulated on one connection, and each sends flat JSON with four numbers and three texts.

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/scripts/benchmesh"
 	"warren/scripts/viewer"
 )
 
@@ -132,7 +133,7 @@ func (f *filmed) round(ctx context.Context, m *mesh, at place, length time.Durat
 		if began.IsZero() {
 			began = now
 			last = now
-			cpu = spent(m.device)
+			cpu = benchmesh.TreeProcessorTime(m.device)
 			continue
 		}
 		bytes += len(data)
@@ -143,7 +144,7 @@ func (f *filmed) round(ctx context.Context, m *mesh, at place, length time.Durat
 			last = now
 		}
 		if took := now.Sub(began); took >= length {
-			cpu = spent(m.device) - cpu
+			cpu = benchmesh.TreeProcessorTime(m.device) - cpu
 			f.turn(bytes, pictures, cpu, took)
 			return nil
 		}

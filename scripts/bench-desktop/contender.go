@@ -202,41 +202,6 @@ func (m *mesh) devicePage(ctx context.Context, at place) (string, error) {
 	return page.URL + "&to=/devices/" + m.id, err
 }
 
-// spent is the processor time of a process and its children that live, in
-// ticks of 10 ms; and sent what a port's connections have sent, in bytes.
-func spent(pid int) time.Duration {
-	var all time.Duration
-	for _, p := range append(childrenOf(pid), pid) {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p))
-		if err != nil {
-			continue
-		}
-		_, rest, _ := strings.Cut(string(text), ") ")
-		fields := strings.Fields(rest)
-		if len(fields) < 13 {
-			continue
-		}
-		user, _ := strconv.Atoi(fields[11])
-		system, _ := strconv.Atoi(fields[12])
-		all += time.Duration(user+system) * 10 * time.Millisecond
-	}
-	return all
-}
-
-// childrenOf are a process's, by whichever of its threads they were started.
-func childrenOf(pid int) (out []int) {
-	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
-	for _, list := range lists {
-		text, _ := os.ReadFile(list)
-		for word := range strings.FieldsSeq(string(text)) {
-			if n, err := strconv.Atoi(word); err == nil {
-				out = append(append(out, n), childrenOf(n)...)
-			}
-		}
-	}
-	return out
-}
-
 // sent asks the kernel what a port has sent to connections that live.
 func sent(ctx context.Context, in []string, port int) (int64, error) {
 	argv := append(append([]string{}, in...), "ss", "-tinH", "state", "established", fmt.Sprintf("( sport = :%d )", port))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"warren/internal/retry"
+	"warren/scripts/benchmesh"
 )
 
 func main() {
@@ -68,7 +69,7 @@ func bench(ctx context.Context, program, out string, rounds int, quick bool, onl
 		}
 		fmt.Print("device alone: ", report.alone.text())
 	}
-	return os.WriteFile(out, []byte(report.text()), 0o644) //nolint:gosec // a page of the manual
+	return benchmesh.WritePage(out, report.text())
 }
 
 // near measures with all on this machine.

@@ -6,23 +6,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"syscall"
 	"time"
 
 	"warren/internal/retry"
+	"warren/scripts/benchmesh"
 )
 
 // sample is one thing measured several times, in ms.
 type sample []float64
 
-func (s sample) at(p float64) float64 {
-	if len(s) == 0 {
-		return 0
-	}
-	sorted := slices.Sorted(slices.Values(s))
-	return sorted[min(int(p*float64(len(sorted))), len(sorted)-1)]
-}
+func (s sample) at(p float64) float64 { return benchmesh.Quantile(s, p) }
 
 // figures are what is known of one contender.
 type figures struct {
@@ -168,14 +162,14 @@ func (r *run) working(c *contender, w *work, length time.Duration) error {
 	retry.Pause(r.ctx, time.Second)
 	r.painter.forget()
 	before, err := sent(r.ctx, r.at.viewer, c.port)
-	cpu := spent(c.device)
+	cpu := benchmesh.TreeProcessorTime(c.device)
 	began := time.Now()
 	var got answer
 	if err == nil {
 		got, err = r.browser.do("watch", map[string]any{"ms": length.Milliseconds()})
 	}
 	took := time.Since(began)
-	cpu = spent(c.device) - cpu
+	cpu = benchmesh.TreeProcessorTime(c.device) - cpu
 	after, err2 := sent(r.ctx, r.at.viewer, c.port)
 	quality, _ := r.browser.do("quality", nil)
 	stop()

@@ -4,11 +4,12 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
 	"time"
+
+	"warren/scripts/benchmesh"
 )
 
 // names are the contenders in the order of the tables.
@@ -42,8 +43,8 @@ type report struct {
 }
 
 func (r *report) text() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, `# The desktop, measured
+	page := &benchmesh.Page{}
+	fmt.Fprintf(page, `# The desktop, measured
 
 Written by `+"`make bench-desktop`"+`, %s: %s, %d cores that carry the watched machine, the technician's and the browser; %s; Xvfb 1920x1080, headless Chromium. All in one run, in turns; medians are compared.
 
@@ -55,15 +56,15 @@ A number is painted at random intervals of 40 to 73 ms, at all phases of the bro
 
 | | shown: glass to glass, median | p95 | seen | key there and back, median | p95 | in the canvas: glass, median | p95 | key, median | p95 |
 |---|---|---|---|---|---|---|---|---|---|
-`, time.Now().UTC().Format(time.DateOnly), processor(), runtime.NumCPU(), kernel())
+`, time.Now().UTC().Format(time.DateOnly), benchmesh.ProcessorModel(), runtime.NumCPU(), benchmesh.Kernel())
 	for _, name := range names(r.near) {
 		s, e := r.near[name].shown, r.near[name].early
-		fmt.Fprintf(&b, "| %s | %s | %s | %d of %d | %s | %s | %s | %s | %s | %s |\n", name, ms(s.glass.at(0.5)), ms(s.glass.at(0.95)), len(s.glass), s.painted, ms(s.rtt.at(0.5)), ms(s.rtt.at(0.95)),
+		page.Line("| %s | %s | %s | %d of %d | %s | %s | %s | %s | %s | %s |", name, ms(s.glass.at(0.5)), ms(s.glass.at(0.95)), len(s.glass), s.painted, ms(s.rtt.at(0.5)), ms(s.rtt.at(0.95)),
 			ms(e.glass.at(0.5)), ms(e.glass.at(0.95)), ms(e.rtt.at(0.5)), ms(e.rtt.at(0.95)))
 	}
 	us, them := r.near[ours], r.near[rival]
 	if us != nil && them != nil {
-		b.WriteString("\n| warren beside TigerVNC + noVNC | bar | shown | | in the canvas | |\n|---|---|---|---|---|---|\n")
+		page.WriteString("\n| warren beside TigerVNC + noVNC | bar | shown | | in the canvas | |\n|---|---|---|---|---|---|\n")
 		for _, row := range []struct {
 			what string
 			of   func(*view) sample
@@ -75,46 +76,46 @@ A number is painted at random intervals of 40 to 73 ms, at all phases of the bro
 			{"key there and back, median", rttOf, 0.5, 0.6},
 			{"key there and back, p95", rttOf, 0.95, 0.5},
 		} {
-			fmt.Fprintf(&b, "| %s | at most %.1f |", row.what, row.bar)
+			fmt.Fprintf(page, "| %s | at most %.1f |", row.what, row.bar)
 			floor := row.at * frame
 			for _, v := range [][2]*view{{&us.shown, &them.shown}, {&us.early, &them.early}} {
 				mine, other := row.of(v[0]).at(row.at), row.of(v[1]).at(row.at)
 				switch {
 				case mine == 0 || other == 0:
-					b.WriteString(" not measured | |")
+					page.WriteString(" not measured | |")
 				case v[0] == &us.shown && mine > row.bar*other && floor > row.bar*other:
-					fmt.Fprintf(&b, " %.2f | **missed**: the bar is at %s, and the browser's frames take %s |", mine/other, ms(row.bar*other), ms(floor))
+					fmt.Fprintf(page, " %.2f | **missed**: the bar is at %s, and the browser's frames take %s |", mine/other, ms(row.bar*other), ms(floor))
 				default:
-					fmt.Fprintf(&b, " %.2f | %s |", mine/other, verdict(mine/other, row.bar))
+					fmt.Fprintf(page, " %.2f | %s |", mine/other, verdict(mine/other, row.bar))
 				}
 			}
-			b.WriteString("\n")
+			page.WriteString("\n")
 		}
 	}
 	if us != nil && len(us.first) > 0 {
-		fmt.Fprintf(&b, "\nFirst picture after the click on a device's page, warm nodes: %s, the slowest of %d %s (bar: 300 ms, %s).\n", ms(us.first.at(0.5)), len(us.first), ms(us.first.at(1)), verdict(us.first.at(0.5), 300))
+		page.Line("\nFirst picture after the click on a device's page, warm nodes: %s, the slowest of %d %s (bar: 300 ms, %s).", ms(us.first.at(0.5)), len(us.first), ms(us.first.at(1)), verdict(us.first.at(0.5), 300))
 	}
-	b.WriteString("\n## At work\n\nA number is painted with each step of the work, so *behind* is how late the page is, and *shown* how many of the steps it shows. Kilobits are what the page receives; processor is what the watched machine's server takes, its codec helper with it.\n")
-	works(&b, r.near)
+	page.WriteString("\n## At work\n\nA number is painted with each step of the work, so *behind* is how late the page is, and *shown* how many of the steps it shows. Kilobits are what the page receives; processor is what the watched machine's server takes, its codec helper with it.\n")
+	works(page, r.near)
 	if us != nil {
 		if w := us.work["scrolling text"]; w != nil {
-			fmt.Fprintf(&b, "\nScrolling, lossless: %.1f Mbit/s (bar: 5, %s).\n", w.kbit/1000, verdict(w.kbit/1000, 5))
+			page.Line("\nScrolling, lossless: %.1f Mbit/s (bar: 5, %s).", w.kbit/1000, verdict(w.kbit/1000, 5))
 		}
 	}
 	if r.alone != nil {
-		b.WriteString("\n## Full motion, the device by itself\n\n1920x1080 of film, 30 pictures a second. The watched machine's node and its codec helper have one core; X server, painter, the technician's node and who looks have the other. Who looks acknowledges each frame at once and paints nothing.\n\n")
-		b.WriteString(r.alone.text())
+		page.WriteString("\n## Full motion, the device by itself\n\n1920x1080 of film, 30 pictures a second. The watched machine's node and its codec helper have one core; X server, painter, the technician's node and who looks have the other. Who looks acknowledges each frame at once and paints nothing.\n\n")
+		page.WriteString(r.alone.text())
 	}
-	b.WriteString("\n## A thin link: 30 ms there and back, 1 % loss, 5 Mbit/s\n\n")
+	page.WriteString("\n## A thin link: 30 ms there and back, 1 % loss, 5 Mbit/s\n\n")
 	if r.thin == nil {
-		fmt.Fprintf(&b, "Not measured: %s.\n", r.thinWhy)
+		page.Line("Not measured: %s.", r.thinWhy)
 	} else {
-		b.WriteString("Two network namespaces, and between them a program that holds packets back, loses and limits them, for TCP and UDP alike (`scripts/bench-desktop/wire.go`).\n")
-		works(&b, r.thin)
+		page.WriteString("Two network namespaces, and between them a program that holds packets back, loses and limits them, for TCP and UDP alike (`scripts/bench-desktop/wire.go`).\n")
+		works(page, r.thin)
 		if f := r.thin[ours]; f != nil {
 			for _, name := range []string{"typing", "scrolling text"} {
 				if w := f.work[name]; w != nil {
-					fmt.Fprintf(&b, "\nNever more than 250 ms behind at p95, %s: %s (%s).\n", name, ms(w.behind.at(0.95)), verdict(w.behind.at(0.95), 250))
+					page.Line("\nNever more than 250 ms behind at p95, %s: %s (%s).", name, ms(w.behind.at(0.95)), verdict(w.behind.at(0.95), 250))
 				}
 			}
 		}
@@ -122,14 +123,14 @@ A number is painted at random intervals of 40 to 73 ms, at all phases of the bro
 	for _, got := range []map[string]*figures{r.near, r.thin} {
 		for _, name := range names(got) {
 			for _, why := range got[name].failed {
-				fmt.Fprintf(&b, "\nA turn of %s came to nothing: %s.\n", name, why)
+				page.Line("\nA turn of %s came to nothing: %s.", name, why)
 			}
 		}
 	}
-	return b.String()
+	return page.String()
 }
 
-func works(b *strings.Builder, got map[string]*figures) {
+func works(page *benchmesh.Page, got map[string]*figures) {
 	var kinds []string
 	for _, f := range got {
 		for kind := range f.work {
@@ -146,15 +147,15 @@ func works(b *strings.Builder, got map[string]*figures) {
 		}
 		return ia - ic
 	})
-	b.WriteString("\n| work | | behind, median | p95 | shown a second | kbit/s | processor | sent as |\n|---|---|---|---|---|---|---|---|\n")
+	page.WriteString("\n| work | | behind, median | p95 | shown a second | kbit/s | processor | sent as |\n|---|---|---|---|---|---|---|---|\n")
 	for _, kind := range kinds {
 		for _, name := range names(got) {
 			w := got[name].work[kind]
 			if w == nil {
-				fmt.Fprintf(b, "| %s | %s | not measured | | | | | |\n", kind, name)
+				page.Line("| %s | %s | not measured | | | | | |", kind, name)
 				continue
 			}
-			fmt.Fprintf(b, "| %s | %s | %s | %s | %.1f | %.0f | %.0f %% of a core | %s |\n", kind, name, ms(w.behind.at(0.5)), ms(w.behind.at(0.95)), w.shown, w.kbit, w.cpu*100, w.mode)
+			page.Line("| %s | %s | %s | %s | %.1f | %.0f | %.0f %% of a core | %s |", kind, name, ms(w.behind.at(0.5)), ms(w.behind.at(0.95)), w.shown, w.kbit, w.cpu*100, w.mode)
 		}
 	}
 }
@@ -171,19 +172,4 @@ func verdict(got, bar float64) string {
 		return "met"
 	}
 	return fmt.Sprintf("**missed**, %.1f times the bar", got/bar)
-}
-
-func processor() string {
-	text, _ := os.ReadFile("/proc/cpuinfo")
-	for line := range strings.Lines(string(text)) {
-		if name, value, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(name) == "model name" {
-			return strings.TrimSpace(value)
-		}
-	}
-	return runtime.GOARCH
-}
-
-func kernel() string {
-	text, _ := os.ReadFile("/proc/sys/kernel/osrelease")
-	return "Linux " + strings.TrimSpace(string(text))
 }

@@ -10,6 +10,8 @@ import (
 	"runtime"
 	"slices"
 	"time"
+
+	"warren/scripts/benchmesh"
 )
 
 type options struct {
@@ -48,7 +50,7 @@ func run(o options) error {
 	if o.only == "primary" {
 		return measurePrimary(ctx, o)
 	}
-	p := newPage()
+	p := &page{benchmesh.NewPage("Fleet benchmarks", "bench-fleet", "the load generator shares")}
 	for _, part := range []struct {
 		name    string
 		measure func(context.Context, options, *page) error
@@ -65,5 +67,5 @@ func run(o options) error {
 	if o.only != "" {
 		return nil
 	}
-	return os.WriteFile(o.out, []byte(p.String()), 0o644)
+	return benchmesh.WritePage(o.out, p.String())
 }

@@ -57,7 +57,7 @@ func (r *result) serve(ctx context.Context, s, remote *subject) error {
 	}
 	end, cpu := time.Now().Unix(), s.cpu()
 	chart := url.QueryEscape("avg by (customer) (max_over_time(" + series.CPUUsed + "[2m]))")
-	took, err := s.median(ctx, fmt.Sprintf("/api/v1/query_range?query=%s&start=%d&end=%d&step=1m", chart, end-int64(60*r.backlog), end))
+	took, err := s.timeQuery(ctx, fmt.Sprintf("/api/v1/query_range?query=%s&start=%d&end=%d&step=1m", chart, end-int64(60*r.backlog), end))
 	if err != nil {
 		return err
 	}

@@ -3,79 +3,50 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
-	"runtime"
-	"strings"
-	"time"
 
 	"warren/scripts/benchmesh"
 )
 
 // page is the manual's page of the figures.
-type page struct{ strings.Builder }
-
-func newPage() *page {
-	cpus, _ := os.ReadFile("/proc/cpuinfo")
-	_, model, _ := strings.Cut(string(cpus), "model name\t: ")
-	model, _, _ = strings.Cut(model, "\n")
-	p := &page{}
-	p.line("# Fleet benchmarks\n\n`make bench-fleet` wrote this page on %s, on %d cores (%s) that the load generator shares.",
-		time.Now().Format(time.DateOnly), runtime.NumCPU(), model)
-	return p
-}
-
-func (p *page) line(format string, args ...any) { _, _ = fmt.Fprintf(p, format+"\n", args...) }
-
-// table begins a section of targets.
-func (p *page) table(title, method string) {
-	p.line("\n## %s\n\n%s\n\n| | measured | target | |\n|---|--:|--:|---|", title, method)
-}
-
-func (p *page) target(what, format string, got, limit float64) {
-	verdict := "met"
-	if got >= limit {
-		verdict = "**missed**"
-	}
-	p.line("| %s | "+format+" | under "+format+" | %s |", what, got, limit, verdict)
-}
+type page struct{ *benchmesh.Page }
 
 func (p *page) nodes(n *nodes) {
-	p.table("Real nodes", fmt.Sprintf("A demo with three controllers on loopback. %d devices of this build and %[1]d of commit %.7s, which has no monitoring, idle side by side for %s; their means are compared.", pairs, unmonitored, n.idle))
+	p.TargetSection("Real nodes", fmt.Sprintf("A demo with three controllers on loopback. %d devices of this build and %[1]d of commit %.7s, which has no monitoring, idle side by side for %s; their means are compared.", pairs, unmonitored, n.idle))
 	more := func(what, unit string, with, without, limit float64) {
-		p.target(fmt.Sprintf("%s (%.2f against %.2f)", what, with, without), "%+.2f "+unit, with-without, limit)
+		p.Under(fmt.Sprintf("%s (%.2f against %.2f)", what, with, without), "%+.2f "+unit, with-without, limit)
 	}
 	more("resident memory", "MB", n.with.memory, n.without.memory, 5)
 	more("processor, with the programs that it runs", "%% of a core", n.with.processor, n.without.processor, 0.1)
 	more("sent to each controller over TCP, with headers", "kB a minute", n.with.sent, n.without.sent, 2)
-	p.target(fmt.Sprintf("a new process to `warren top`, worst of %d", repeats), "%.2f s", n.live.Seconds(), 2)
-	p.target("a breach just after a reading to the webhook", "%.0f s", n.breach.Seconds(), 120)
-	p.target("`kill -9` of a device to the webhook", "%.0f s", n.dead.Seconds(), 45)
-	p.line("\nEach alert is timed once. The breached rule is evaluated every 30 seconds and has no `for`, like the default rule for a full disk. The daily check for updates falls outside the idle period.")
+	p.Under(fmt.Sprintf("a new process to `warren top`, worst of %d", repeats), "%.2f s", n.live.Seconds(), 2)
+	p.Under("a breach just after a reading to the webhook", "%.0f s", n.breach.Seconds(), 120)
+	p.Under("`kill -9` of a device to the webhook", "%.0f s", n.dead.Seconds(), 45)
+	p.Line("\nEach alert is timed once. The breached rule is evaluated every 30 seconds and has no `for`, like the default rule for a full disk. The daily check for updates falls outside the idle period.")
 }
 
 // stores expects warren's result first.
 func (p *page) stores(ctx context.Context, results []*result) {
 	w := results[0]
-	p.table("One controller", fmt.Sprintf("%d devices each report %d series, spread over %s of real time. The telemetry program holds %d minutes of history and evaluates the default rules.",
+	p.TargetSection("One controller", fmt.Sprintf("%d devices each report %d series, spread over %s of real time. The telemetry program holds %d minutes of history and evaluates the default rules.",
 		w.devices, benchmesh.SeriesPerDevice, w.minute, w.backlog))
-	p.target("processor", "%.2f cores", w.cores, 0.5)
-	p.target("peak resident memory", "%.0f MB", w.steadyMB, 1200)
-	p.target("`"+topk+"`", "%.1f ms", w.steadyTopk, 100)
-	p.target(fmt.Sprintf("%d days of one metric of one device", w.days), "%.1f ms", w.history, 50)
-	p.line("\nThe history was delivered as a backlog, at %.0f samples a second.\n", w.backlogRate)
-	p.line("## Beside Prometheus and VictoriaMetrics\n")
-	p.line("Each starts empty and gets %d minutes of the same fleet as fast as it takes them, one request for each reading, %d at a time. The rates include creating the series. Times are medians of %d queries.\n",
+	p.Under("processor", "%.2f cores", w.cores, 0.5)
+	p.Under("peak resident memory", "%.0f MB", w.steadyMB, 1200)
+	p.Under("`"+topk+"`", "%.1f ms", w.steadyTopk, 100)
+	p.Under(fmt.Sprintf("%d days of one metric of one device", w.days), "%.1f ms", w.history, 50)
+	p.Line("\nThe history was delivered as a backlog, at %.0f samples a second.\n", w.backlogRate)
+	p.Line("## Beside Prometheus and VictoriaMetrics\n")
+	p.Line("Each starts empty and gets %d minutes of the same fleet as fast as it takes them, one request for each reading, %d at a time. The rates include creating the series. Times are medians of %d queries.\n",
 		ingestMinutes, senders, repeats)
-	p.line("| | samples a second | samples a processor second | peak memory | `topk` | `avg by (site)` | %d days of one metric |\n|---|--:|--:|--:|--:|--:|--:|", w.days)
+	p.Line("| | samples a second | samples a processor second | peak memory | `topk` | `avg by (site)` | %d days of one metric |\n|---|--:|--:|--:|--:|--:|--:|", w.days)
 	for _, r := range results {
 		var version []byte
 		if r.name != warren {
 			version, _ = exec.CommandContext(ctx, "dpkg-query", "-W", "-f", " ${source:Upstream-Version}", r.name).Output()
 		}
-		p.line("| %s%s | %.0f | %.0f | %.0f MB | %.1f ms | %.1f ms | %.1f ms |", r.name, version, r.perSecond, r.perCPUSecond, r.ingestMB, r.topk, r.bySite, r.history)
+		p.Line("| %s%s | %.0f | %.0f | %.0f MB | %.1f ms | %.1f ms | %.1f ms |", r.name, version, r.perSecond, r.perCPUSecond, r.ingestMB, r.topk, r.bySite, r.history)
 	}
-	p.line(`
+	p.Line(`
 ### What is simulated
 
 - One process plays all devices. About half of their values are random, the rest constant.

@@ -17,10 +17,10 @@ func measureSearch(ctx context.Context, _ options, p *page) error {
 	if err != nil || found == nil {
 		return fmt.Errorf("BenchmarkSearch gave no figures:\n%s", out)
 	}
-	p.table("Search", "100,000 simulated devices, searched and counted by `os.version` in memory, as a technician's node does. Fetching their summaries from a controller, joining them to the signed records and printing the list are not measured.")
+	p.TargetSection("Search", "100,000 simulated devices, searched and counted by `os.version` in memory, as a technician's node does. Fetching their summaries from a controller, joining them to the signed records and printing the list are not measured.")
 	for _, m := range found {
 		ns, _ := strconv.ParseFloat(m[2], 64)
-		p.target("by "+m[1], "%.1f ms", ns/1e6, 60)
+		p.Under("by "+m[1], "%.1f ms", ns/1e6, 60)
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -84,10 +83,10 @@ func (r *result) ingest(ctx context.Context, s *subject) (err error) {
 	}
 	r.perCPUSecond, r.ingestMB = samples/(s.cpu()-cpu).Seconds(), s.peakMB()
 	at := fmt.Sprint("&time=", start.Unix()-30)
-	if r.topk, err = s.median(ctx, instant(topk)+at); err != nil {
+	if r.topk, err = s.timeQuery(ctx, instant(topk)+at); err != nil {
 		return err
 	}
-	r.bySite, err = s.median(ctx, instant(bySite)+at)
+	r.bySite, err = s.timeQuery(ctx, instant(bySite)+at)
 	return err
 }
 
@@ -109,7 +108,7 @@ func (r *result) month(ctx context.Context, s *subject) (err error) {
 		return err
 	}
 	expr := url.QueryEscape("max_over_time(" + series.CPUUsed + `{device="pos-0"}[2h])`)
-	r.history, err = s.median(ctx, fmt.Sprintf("/api/v1/query_range?query=%s&start=%d&end=%d&step=2h", expr, end.Unix()-int64(60*minutes), end.Unix()))
+	r.history, err = s.timeQuery(ctx, fmt.Sprintf("/api/v1/query_range?query=%s&start=%d&end=%d&step=2h", expr, end.Unix()-int64(60*minutes), end.Unix()))
 	return err
 }
 
@@ -121,7 +120,7 @@ func (r *result) steady(ctx context.Context, s *subject) (err error) {
 	if err := r.sendMinute(ctx, s); err != nil {
 		return err
 	}
-	if r.steadyTopk, err = s.median(ctx, instant(topk)); err != nil {
+	if r.steadyTopk, err = s.timeQuery(ctx, instant(topk)); err != nil {
 		return err
 	}
 	r.steadyMB = s.peakMB()
@@ -187,8 +186,8 @@ func (s *subject) holds(ctx context.Context, readings int) (err error) {
 	return fmt.Errorf("%d readings were sent, but their count is %s", readings, answer)
 }
 
-// median is how many milliseconds a query takes.
-func (s *subject) median(ctx context.Context, path string) (float64, error) {
+// timeQuery repeats a query, and returns the median of its times in milliseconds.
+func (s *subject) timeQuery(ctx context.Context, path string) (float64, error) {
 	var took []float64
 	for range repeats {
 		start := time.Now()
@@ -201,6 +200,5 @@ func (s *subject) median(ctx context.Context, path string) (float64, error) {
 		}
 		took = append(took, time.Since(start).Seconds()*1000)
 	}
-	slices.Sort(took)
-	return took[repeats/2], nil
+	return benchmesh.Median(took), nil
 }

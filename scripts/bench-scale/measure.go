@@ -6,12 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"warren/internal/retry"
@@ -46,7 +43,9 @@ func subjectOf(name string, most bool, nodes ...*node) subject {
 func (m *mesh) subjects() []subject {
 	telemetry, rig := subject{name: "telemetry", most: true}, subject{name: "crowd"}
 	for _, n := range m.controllers {
-		telemetry.pids = append(telemetry.pids, children(n.pid(), "telemetry")...)
+		if pid := benchmesh.EmbeddedProgram(n.pid(), "telemetry"); pid != 0 {
+			telemetry.pids = append(telemetry.pids, pid)
+		}
 	}
 	for _, c := range m.crowds {
 		rig.pids = append(rig.pids, c.cmd.Process.Pid)
@@ -58,23 +57,6 @@ func (m *mesh) subjects() []subject {
 		all = append(all, subjectOf("lighthouse", false, m.nebula[0]), subjectOf("nebula", false, m.nebula[1:]...))
 	}
 	return slices.DeleteFunc(all, func(s subject) bool { return len(s.pids) == 0 })
-}
-
-// children are those of a process whose program has a word in its name.
-func children(pid int, word string) (found []int) {
-	stats, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is valid
-	for _, path := range stats {
-		stat, _ := os.ReadFile(path) // the process may have ended
-		_, rest, _ := strings.Cut(string(stat), ") ")
-		if fields := strings.Fields(rest); len(fields) < 2 || fields[1] != strconv.Itoa(pid) {
-			continue
-		}
-		if program, _ := os.Readlink(filepath.Join(filepath.Dir(path), "exe")); strings.Contains(program, word) {
-			child, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
-			found = append(found, child)
-		}
-	}
-	return found
 }
 
 // measure lets the mesh rest, measures it idle, and then times what a technician does.
@@ -91,12 +73,12 @@ func (m *mesh) measure(ctx context.Context, r *results, column string) error {
 		return fmt.Errorf("after the window at %d devices, with %v: %w", m.size(), f, err)
 	}
 	err := errors.Join(
-		f.median("shell", min(repeats, len(m.devices)), func(i int) (time.Duration, error) { return m.shell(ctx, m.devices[i]) }),
-		f.median("list", repeats, func(int) (time.Duration, error) {
+		f.noteMedian("shell", min(repeats, len(m.devices)), func(i int) (time.Duration, error) { return m.shell(ctx, m.devices[i]) }),
+		f.noteMedian("list", repeats, func(int) (time.Duration, error) {
 			return timed(func() error { return benchmesh.Do(m.laptop.command(ctx, "devices"), nil) })
 		}))
 	if m.browse {
-		err = errors.Join(err, f.median("console", 1, func(int) (time.Duration, error) { return m.console(ctx) }))
+		err = errors.Join(err, f.noteMedian("console", 1, func(int) (time.Duration, error) { return m.console(ctx) }))
 	}
 	return errors.Join(err, r.note(column, f, nil))
 }
@@ -109,7 +91,7 @@ func idle(ctx context.Context, subjects []subject, window time.Duration, f figur
 	busy, began := 0.0, time.Now()
 	// count adds the counters' values at the end to their negatives at the beginning.
 	count := func(sign int) error {
-		busy += float64(sign) * busySeconds()
+		busy += float64(sign) * benchmesh.BusyTime().Seconds()
 		for _, s := range subjects {
 			for _, pid := range s.pids {
 				t, err := benchmesh.ProcessorTime(pid)
@@ -168,22 +150,14 @@ func idle(ctx context.Context, subjects []subject, window time.Duration, f figur
 	return nil
 }
 
-// busySeconds is how long all cores together have worked since the machine started.
-func busySeconds() float64 {
-	stat, _ := os.ReadFile("/proc/stat")
-	var user, nice, system, idle, wait, irq, softirq float64
-	_, _ = fmt.Sscanf(string(stat), "cpu %f %f %f %f %f %f %f", &user, &nice, &system, &idle, &wait, &irq, &softirq)
-	return (user + nice + system + irq + softirq) / 100
-}
-
 func timed(do func() error) (time.Duration, error) {
 	began := time.Now()
 	err := do()
 	return time.Since(began), err
 }
 
-// median notes the median of n times, in seconds.
-func (f figures) median(name string, n int, do func(i int) (time.Duration, error)) error {
+// noteMedian calls do n times, and notes the median of its results in seconds.
+func (f figures) noteMedian(name string, n int, do func(i int) (time.Duration, error)) error {
 	times := make([]time.Duration, n)
 	for i := range times {
 		var err error
@@ -191,8 +165,7 @@ func (f figures) median(name string, n int, do func(i int) (time.Duration, error
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	slices.Sort(times)
-	f[name] = times[n/2].Seconds()
+	f[name] = benchmesh.Median(times).Seconds()
 	return nil
 }
 

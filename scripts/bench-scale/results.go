@@ -17,6 +17,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"warren/scripts/benchmesh"
 )
 
 //go:embed method.md
@@ -85,7 +87,7 @@ func (r *results) note(name string, f figures, failure error) error {
 	say("%s:%s %s", name, line, noted.Error)
 	r.parts[name] = noted
 	kept, err := json.MarshalIndent(r.parts, "", "\t")
-	return errors.Join(err, os.WriteFile(r.file(), append(kept, '\n'), 0o644), os.WriteFile(r.page, []byte(r.render()), 0o644)) //nolint:gosec // documentation
+	return errors.Join(err, os.WriteFile(r.file(), append(kept, '\n'), 0o644), benchmesh.WritePage(r.page, r.render())) //nolint:gosec // documentation
 }
 
 // idleBars are the rows of the idle table with the bars for a number of devices.
@@ -127,12 +129,11 @@ func (r *results) compared(column string) figures {
 }
 
 func (r *results) render() string {
-	var page strings.Builder
-	line := func(format string, args ...any) { fmt.Fprintf(&page, format+"\n", args...) }
-	line("# Scale benchmarks\n\n`make bench-scale` wrote this page. [The method](#method) says which machines are real and which are simulated.")
-	r.renderIdle(line)
+	page := &benchmesh.Page{}
+	page.Line("# Scale benchmarks\n\n`make bench-scale` wrote this page. [The method](#method) says which machines are real and which are simulated.")
+	r.renderIdle(page)
 	if f := r.parts["real"].Figures; f["nebula.memory"] > 0 {
-		line("\n## Beside nebula\n\n%.0f real nodes of each, idle in the same minute.\n\n| | warren | nebula |\n|---|--:|--:|", f["real"])
+		page.Line("\n## Beside nebula\n\n%.0f real nodes of each, idle in the same minute.\n\n| | warren | nebula |\n|---|--:|--:|", f["real"])
 		for _, row := range [][4]string{
 			{"a node: memory", "%.1f MB", "device.memory", "nebula.memory"},
 			{"a node: share of a core", "%.2f %%", "device.cpu", "nebula.cpu"},
@@ -140,44 +141,44 @@ func (r *results) render() string {
 			{"a controller, or the lighthouse: memory", "%.0f MB", "controller.memory", "lighthouse.memory"},
 			{"a controller, or the lighthouse: share of a core", "%.2f %%", "controller.cpu", "lighthouse.cpu"},
 		} {
-			line("| %s | "+row[1]+" | "+row[1]+" |", row[0], f[row[2]], f[row[3]])
+			page.Line("| %s | "+row[1]+" | "+row[1]+" |", row[0], f[row[2]], f[row[3]])
 		}
 	}
-	line("\n## Storms and deadlines\n\n| | devices | measured |\n|---|--:|--:|")
+	page.Line("\n## Storms and deadlines\n\n| | devices | measured |\n|---|--:|--:|")
 	for _, s := range allStorms() {
 		got := r.parts[s.name]
 		for _, b := range s.bars {
-			line("| %s | %s | %s |", b.what, bar{figure: "devices", format: "%.0f"}.cell(got.Figures), b.cell(got.Figures))
+			page.Line("| %s | %s | %s |", b.what, bar{figure: "devices", format: "%.0f"}.cell(got.Figures), b.cell(got.Figures))
 		}
 		if got.Error != "" {
-			line("| **missed**: %s | | |", strings.ReplaceAll(got.Error, "|", "/"))
+			page.Line("| **missed**: %s | | |", strings.ReplaceAll(got.Error, "|", "/"))
 		}
 	}
-	line("\n%s\n## Runs\n", method)
+	page.Line("\n%s\n## Runs\n", method)
 	runs := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(r.parts)) {
 		runs[r.parts[name].Run] = append(runs[r.parts[name].Run], name)
 	}
 	for _, run := range slices.Sorted(maps.Keys(runs)) {
-		line("- Measured %s: %s.", run, strings.Join(runs[run], ", "))
+		page.Line("- Measured %s: %s.", run, strings.Join(runs[run], ", "))
 	}
 	return page.String()
 }
 
-func (r *results) renderIdle(line func(string, ...any)) {
+func (r *results) renderIdle(page *benchmesh.Page) {
 	columns := slices.DeleteFunc(slices.Sorted(maps.Keys(r.parts)), func(name string) bool { return r.parts[name].Figures["window"] == 0 })
 	slices.SortStableFunc(columns, func(a, b string) int { return int(r.parts[a].Figures["devices"] - r.parts[b].Figures["devices"]) })
 	head := "| devices |"
 	for _, column := range columns {
 		head += fmt.Sprintf(" %.0f%s |", r.parts[column].Figures["devices"], map[string]string{"year": ", after a year"}[column])
 	}
-	line("\n## Idle\n\n%s\n|---|%s", head, strings.Repeat("--:|", len(columns)))
+	page.Line("\n## Idle\n\n%s\n|---|%s", head, strings.Repeat("--:|", len(columns)))
 	for i, b := range idleBars(0) {
 		row := "| " + b.what + " |"
 		for _, column := range columns {
 			f := r.compared(column)
 			row += " " + idleBars(f["devices"])[i].cell(f) + " |"
 		}
-		line("%s", row)
+		page.Line("%s", row)
 	}
 }

@@ -313,6 +313,6 @@ func (m *mesh) noController(ctx context.Context, f figures) error {
 	for _, n := range m.controllers {
 		n.kill()
 	}
-	err := f.median("seconds", 1, func(int) (time.Duration, error) { return m.shell(ctx, m.devices[len(m.devices)-2]) })
+	err := f.noteMedian("seconds", 1, func(int) (time.Duration, error) { return m.shell(ctx, m.devices[len(m.devices)-2]) })
 	return errors.Join(err, start(ctx, m.controllers...))
 }

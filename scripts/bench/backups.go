@@ -145,13 +145,13 @@ func (r *run) medianCost(ctx context.Context, pids map[string]int) (memory, core
 			before, early := benchmesh.ProcessorTime(pid)
 			readings, err := r.rest(ctx, pid)
 			after, late := benchmesh.ProcessorTime(pid)
-			sizes[i] = at(readings, 0.5)
+			sizes[i] = benchmesh.Median(readings)
 			shares[i] = ratio(after-before, r.idle) * 100
 			return errors.Join(early, err, late)
 		})
 	}
 	err := watching.Wait()
-	return at(sizes, 0.5), at(shares, 0.5), err
+	return benchmesh.Median(sizes), benchmesh.Median(shares), err
 }
 
 func countFiles(dir string) (n int) {

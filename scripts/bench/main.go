@@ -153,7 +153,7 @@ func bench(ctx context.Context, o options) (err error) {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(o.out, []byte(text+below), 0o644)
+	return benchmesh.WritePage(o.out, text+below)
 }
 
 func (r *run) folders() (err error) {

@@ -104,8 +104,8 @@ func idle(ctx context.Context, r *run, out *report) error {
 		return err
 	}
 	core := float64(after-before) / float64(r.options.idle) * 100
-	r.small = at(sizes, 0.5)
-	worst := at(sizes, 1)
+	r.small = benchmesh.Median(sizes)
+	worst := benchmesh.Quantile(sizes, 1)
 	out.add(rowMemory, fmt.Sprintf("%.1f MB (worst %.1f MB)", r.small, worst), "", "at most 45 MB", atMost(worst, 45, "%.1f MB"))
 	out.add(rowProcessor, fmt.Sprintf("%.2f %% of a core over %s", core, r.options.idle), "", "at most 0.4 %", atMost(core, 0.4, "%.2f %%"))
 	return nil
@@ -155,8 +155,8 @@ func idleAmongMany(ctx context.Context, r *run, out *report) error {
 	if err != nil {
 		return err
 	}
-	median := at(sizes, 0.5)
-	out.add(rowMemoryMany, fmt.Sprintf("%.1f MB (worst %.1f MB, %d devices)", median, at(sizes, 1), len(devices)), "",
+	median := benchmesh.Median(sizes)
+	out.add(rowMemoryMany, fmt.Sprintf("%.1f MB (worst %.1f MB, %d devices)", median, benchmesh.Quantile(sizes, 1), len(devices)), "",
 		"at most 3 MB more than in the demo", atMost(median-r.small, 3, "%+.1f MB"))
 	return nil
 }

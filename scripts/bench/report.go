@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"warren/scripts/benchmesh"
 )
 
 // What is measured, as the report words it.
@@ -73,19 +75,19 @@ func reason(err error) string {
 
 // text is the report as a page of the manual.
 func (r *report) text(of suite, peers []string) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, `# %s
+	page := &benchmesh.Page{}
+	page.Line(`# %s
 
 Written by `+"`make %s`"+`, %s: %s, %d cores, %s, %s. Peers: %s. All in one run on one machine; where two are compared their runs alternate, and medians are compared.
 
 | what | warren | peer | bar | |
-|---|---|---|---|---|
-`, of.title, of.target, time.Now().UTC().Format(time.DateOnly), processor(), runtime.NumCPU(), kernel(), runtime.Version(), strings.Join(peers, ", "))
+|---|---|---|---|---|`,
+		of.title, of.target, time.Now().UTC().Format(time.DateOnly), benchmesh.ProcessorModel(), runtime.NumCPU(), benchmesh.Kernel(), runtime.Version(), strings.Join(peers, ", "))
 	for _, one := range r.rows {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", one.what, one.warren, one.peer, one.bar, one.verdict)
+		page.Row(one.what, one.warren, one.peer, one.bar, one.verdict)
 	}
-	b.WriteString("\n" + of.method)
-	return b.String()
+	page.WriteString("\n" + of.method)
+	return page.String()
 }
 
 // atMost tells whether a figure keeps its bar, and by how much.
@@ -102,21 +104,6 @@ func atLeast(got, bar float64, format string) string {
 		return "met: " + fmt.Sprintf(format, got)
 	}
 	return fmt.Sprintf("**missed**: "+format+", %.2f of the bar", got, got/bar)
-}
-
-func processor() string {
-	text, _ := os.ReadFile("/proc/cpuinfo")
-	for line := range strings.Lines(string(text)) {
-		if name, value, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(name) == "model name" {
-			return strings.TrimSpace(value)
-		}
-	}
-	return runtime.GOARCH
-}
-
-func kernel() string {
-	text, _ := os.ReadFile("/proc/sys/kernel/osrelease")
-	return "Linux " + strings.TrimSpace(string(text))
 }
 
 // sections is what stands in a report from its first heading on: it is of other

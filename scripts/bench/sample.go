@@ -2,8 +2,9 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"time"
+
+	"warren/scripts/benchmesh"
 )
 
 // sample is one thing measured several times.
@@ -21,7 +22,7 @@ func milliseconds(values []float64) sample {
 func (s *sample) add(d time.Duration) { *s = append(*s, d) }
 
 // at gives the value below which the share p of the sample lies.
-func (s sample) at(p float64) time.Duration { return at(s, p) }
+func (s sample) at(p float64) time.Duration { return benchmesh.Quantile(s, p) }
 
 func (s sample) median() time.Duration { return s.at(0.5) }
 
@@ -31,18 +32,10 @@ func (s sample) String() string {
 	return fmt.Sprintf("%s (p95 %s, %d runs)", short(s.median()), short(s.at(0.95)), len(s))
 }
 
-func at[T time.Duration | float64](values []T, p float64) T {
-	if len(values) == 0 {
-		return 0
-	}
-	sorted := slices.Sorted(slices.Values(values))
-	return sorted[min(int(p*float64(len(sorted))), len(sorted)-1)]
-}
-
 // rates are measured several times, in Mbit/s unless a unit is given.
 type rates []float64
 
-func (r rates) median() float64 { return at(r, 0.5) }
+func (r rates) median() float64 { return benchmesh.Median(r) }
 
 func (r rates) String() string { return r.in("Mbit/s") }
 
@@ -51,7 +44,7 @@ func (r rates) in(unit string) string {
 	if r.median() < 20 {
 		format = "%.2f %s (%.2f to %.2f, %d runs)"
 	}
-	return fmt.Sprintf(format, r.median(), unit, at(r, 0), at(r, 1), len(r))
+	return fmt.Sprintf(format, r.median(), unit, benchmesh.Quantile(r, 0), benchmesh.Quantile(r, 1), len(r))
 }
 
 func short(d time.Duration) string {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"warren/scripts/benchmesh"
 	"warren/scripts/peer"
 )
 
@@ -118,7 +119,7 @@ func linkByPing(f figures) (row, bool) {
 
 func lossyEcho(f figures) (row, bool) {
 	r, ok := sooner("warren", "ssh", "ssh", 0.95, noBar)(f)
-	r.bar, r.verdict = "at most RTT + 60 ms", atMost(at(f.list("warren"), 0.95)-at(f.list("ping"), 0.5), 60, "RTT + %.1f ms")
+	r.bar, r.verdict = "at most RTT + 60 ms", atMost(benchmesh.Quantile(f.list("warren"), 0.95)-benchmesh.Median(f.list("ping")), 60, "RTT + %.1f ms")
 	return r, ok
 }
 

@@ -1,3 +1,3 @@
-// Package benchmesh is what the benchmarks share: a demo mesh of real processes that
-// more machines can join, and what Linux tells of the cost of a process.
+// Package benchmesh is what the benchmarks share: a demo mesh of real processes that more machines
+// can join, the readers of Linux's /proc, quantiles, and the pages of docs/measured.
 package benchmesh

@@ -147,13 +147,9 @@ func publish(ctx context.Context, dir string) error {
 		return fmt.Errorf("ask Wine for its version: %w", err)
 	}
 	name, _, _ := strings.Cut(strings.TrimSpace(string(wine)), " ")
-	processor := "unknown processor"
-	if m := regexp.MustCompile(`model name\s*: (.*)`).FindStringSubmatch(text("/proc/cpuinfo")); m != nil {
-		processor = m[1]
-	}
 	section := fmt.Sprintf("\nWritten by `make wine STEPS=-figures`, %s: %s, %d cores, %s, %s. The controller and the technician run on the same machine.\n\n"+
 		"| what | under Wine | target |\n|---|---|---|\n%s\n%s",
-		time.Now().Format(time.DateOnly), processor, runtime.NumCPU(), name, runtime.Version(), text(filepath.Join(dir, rowsFile)), desktop)
+		time.Now().Format(time.DateOnly), benchmesh.ProcessorModel(), runtime.NumCPU(), name, runtime.Version(), text(filepath.Join(dir, rowsFile)), desktop)
 	fmt.Print(section)
 	before, rest, ok := strings.Cut(text(figuresPage), heading)
 	_, after, more := strings.Cut(rest, "\n## ")
