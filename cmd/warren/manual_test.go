@@ -127,6 +127,7 @@ func TestManualNamesRealVerbs(t *testing.T) {
 		t.Fatalf("%d pages: %v", len(pages), err)
 	}
 	root := newRoot(standard())
+	root.InitDefaultHelpCmd()
 	line := regexp.MustCompile("(?m)`(?:sudo )?warren ([a-z][^`\n]*)`|^ *(?:\\$ |sudo )warren ([a-z].*)$|^ *warren ([a-z][^.\n]*--.*)$")
 	for _, page := range pages {
 		text, err := os.ReadFile(page)
