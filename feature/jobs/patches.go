@@ -8,6 +8,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/patch"
+	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/controller"
 )
@@ -21,7 +22,12 @@ func (s patchService) Pending(ctx context.Context, req *jobv1.PendingPatchesRequ
 	if err != nil {
 		return nil, err
 	}
-	found, err := s.jobs.devices.Search(ctx, &fleetv1.SearchRequest{Selector: req.GetSelector()})
+	search := &fleetv1.SearchRequest{Selector: req.GetSelector()}
+	if code := req.GetCustomer(); code != "" {
+		// A further word of the selector would add machines, whereas a query narrows them.
+		search.Query = "customer:" + identity.CustomerCode(code)
+	}
+	found, err := s.jobs.devices.Search(ctx, search)
 	if err != nil {
 		return nil, err
 	}

@@ -86,7 +86,9 @@ func (js *Jobs) startDirect(ctx context.Context, d *jobDraft, events chan<- *job
 	heard := js.peers.Heard()
 	for _, t := range d.matches {
 		unsure := heard[t.ID].Since.IsZero() && (js.machine.Plan().Pool != nil || time.Since(js.machine.Started) < settling || time.Since(t.NotBefore) < settling)
-		req.Targets = append(req.Targets, direct.Target{Node: t.ID, Name: t.Name, Offline: !t.online && !unsure, Refusal: t.refusal, Polled: t.polled})
+		req.Targets = append(req.Targets, direct.Target{
+			Node: t.ID, Name: t.Name, Customer: identity.CustomerCode(t.Customer), Offline: !t.online && !unsure, Refusal: t.refusal, Polled: t.polled,
+		})
 	}
 	return js.direct.Start(ctx, req)
 }

@@ -68,12 +68,18 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 		return nil, err
 	}
 	out, own := &jobv1.ListJobsResponse{}, map[string]bool{}
+	visible := js.caller.Visible(ctx)
 	for _, j := range js.direct.List() {
 		results := resultsOn(j, req.GetDevice(), false)
-		if req.GetAlert() != "" || req.GetRemediations() || len(results) == 0 || !js.anyOf(req.GetCustomer(), results) {
+		if req.GetAlert() != "" || req.GetRemediations() || !anyOf(req.GetCustomer(), results) {
 			continue
 		}
-		out.Jobs = append(out.Jobs, j.Summary())
+		summary := j.Summary()
+		summary.Customers = slices.DeleteFunc(summary.GetCustomers(), func(code string) bool { return !visible.Customer(code) })
+		if req.GetCustomer() != "" && !slices.Contains(summary.GetCustomers(), identity.CustomerCode(req.GetCustomer())) {
+			continue
+		}
+		out.Jobs = append(out.Jobs, summary)
 		own[j.ID.String()] = true
 		if req.GetDevice() != "" {
 			out.Results = append(out.Results, results...)
@@ -97,6 +103,13 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 		return nil, err
 	default:
 		out.Warning = "only the jobs that were run from this machine are listed: " + fault.Of(err).Message
+	}
+	if len(stored.GetJobs()) > 0 && !stored.GetWithCustomers() {
+		// A mesh has boundaries only once all its controllers limit a list to a customer.
+		if req.GetCustomer() != "" && !js.machine.View.Now().Policy.HasBoundaries() {
+			return nil, fault.New(fault.Unavailable, "the controller is too old to list the jobs of one customer").Try("upgrade warren on the controllers, or list the jobs of all customers")
+		}
+		out.CustomersUnknown = js.hasCustomers()
 	}
 	for _, one := range stored.GetJobs() {
 		j, _, err := js.verifyJob(one)
@@ -123,15 +136,20 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 	return out, nil
 }
 
-// anyOf tells whether a result is of a customer's member. Any is of the empty code. Controllers
-// add the jobs for their devices without an agent.
-func (js *Jobs) anyOf(customer string, results []*jobv1.Result) bool {
-	log := js.machine.Shown()
-	return customer == "" || slices.ContainsFunc(results, func(r *jobv1.Result) bool {
-		id, _ := identity.ParseNodeID(r.GetNode())
-		d, _ := log.Device(id)
-		return identity.SameCustomer(d.Customer, customer)
-	})
+// anyOf tells whether one of a direct job's results is of the customer with a code. Every result
+// is of the empty code.
+func anyOf(code string, results []*jobv1.Result) bool {
+	return slices.ContainsFunc(results, func(r *jobv1.Result) bool { return job.Belongs(r.GetCustomer(), code) })
+}
+
+// hasCustomers tells whether any member that this machine is shown has a customer.
+func (js *Jobs) hasCustomers() bool {
+	for d := range js.machine.Shown().Devices() {
+		if d.Customer != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // resultsOn are a direct job's results on one machine, or on all if node is empty.
@@ -266,6 +284,7 @@ func (js *Jobs) verifyJob(stored *jobv1.StoredJob) (*jobv1.Job, job.Header, erro
 		Id: h.ID.String(), Version: h.GetVersion(), Digest: digest[:], Author: author.Name, Created: h.GetCreated(), Expires: h.GetExpires(),
 		User: h.GetUser(), Terms: h.GetTerms(), Direct: h.GetDirect(), Scope: js.scopeWords(h.GetScope()), Targets: cmp.Or(h.GetTargetCount(), p.GetTargets()),
 		Summary: cmp.Or(p.GetSummary(), hiddenWork), State: p.GetState(), Reason: p.GetReason(), Counts: p.GetCounts(), Ring: p.GetRing(), Rings: p.GetRings(), Next: p.GetNext(),
+		Customers: p.GetCustomers(),
 	}
 	for _, key := range h.Signers {
 		if t, ok := log.Technician(key); ok && t.Admin && !bytes.Equal(key, h.GetAuthor()) {

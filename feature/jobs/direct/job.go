@@ -65,6 +65,8 @@ func (r Request) connect(ctx context.Context, t Target) (jobv1connect.RunnerServ
 type Target struct {
 	Node identity.NodeID
 	Name string
+	// Customer is the code of the machine's customer when the job starts; empty for none.
+	Customer string
 	// Offline is what this node believes. Such a machine gets a moment to answer.
 	Offline bool
 	// Refusal is why it is not handed the job.
@@ -89,7 +91,8 @@ type Job struct {
 	Work     *jobv1.Work
 
 	author     string
-	req        Request // zero once the job is over
+	customers  []string // the sorted codes of the targets' customers
+	req        Request  // zero once the job is over
 	connecting chan struct{}
 	changed    chan struct{} // wakes the roll-out
 	cancelled  chan struct{}
@@ -126,7 +129,12 @@ func newJob(req Request) *Job {
 		m := &machine{Target: t, stdout: kept, stderr: kept}
 		m.result = j.own(m, &jobv1.Result{State: jobv1.State_STATE_QUEUED})
 		j.machines = append(j.machines, m)
+		if t.Customer != "" {
+			j.customers = append(j.customers, t.Customer)
+		}
 	}
+	slices.Sort(j.customers)
+	j.customers = slices.Clone(slices.Compact(j.customers))
 	return j
 }
 
@@ -136,6 +144,7 @@ func (j *Job) own(m *machine, r *jobv1.Result) *jobv1.Result {
 	r.Version = j.Manifest.GetVersion()
 	r.Node = cmp.Or(m.Polled.GetDevice(), m.Node.String())
 	r.Device = m.Name
+	r.Customer = m.Customer
 	r.Stdout = nil
 	r.Stderr = nil
 	r.Manifest = nil
@@ -172,7 +181,7 @@ func (j *Job) Summary() *jobv1.Job {
 	m, d := j.Manifest, j.decision
 	out := &jobv1.Job{
 		Id: j.ID.String(), Version: m.GetVersion(), Author: j.author, Created: m.GetCreated(), Expires: m.GetExpires(), User: m.GetUser(),
-		Summary: job.Summary(j.Work), Terms: m.GetTerms(), Direct: true, Reason: d.Stopped,
+		Summary: job.Summary(j.Work), Terms: m.GetTerms(), Direct: true, Reason: d.Stopped, Customers: slices.Clone(j.customers),
 		Counts: map[string]uint32{}, Targets: uint32(len(j.machines)), Ring: uint32(d.Ring), Rings: uint32(d.Rings),
 	}
 	over := true

@@ -30,18 +30,50 @@ func (r *reading) customerOf(v *seen, m *machine, e *results.Entry) string {
 	return fleet.CustomerAt(r.world.roster.Machine(m.hex), at)
 }
 
-// isFor tells whether a job has a machine of a customer, or a scope that names them. Every job
-// is for the empty code, and none for a customer that the reader may not be shown.
+// customersOf returns the sorted codes of the customers that a job's scope names, or whose
+// machines are among its targets. It leaves out the customers that the reader may not be shown.
+func (r *reading) customersOf(v *seen, targets []*machine) []string {
+	labels := map[string]bool{}
+	for _, label := range v.GetScope().GetCustomers() {
+		labels[label] = true
+	}
+	add := func(m *machine, e *results.Entry) {
+		if (v.own || r.scope.Has(m.hex)) && !r.hides(v, m, e) {
+			labels[r.customerOf(v, m, e)] = true
+		}
+	}
+	hasRow := make(map[identity.NodeID]bool, len(v.rows))
+	for _, one := range v.rows {
+		hasRow[one.ID] = true
+		add(one.machine, one.entry)
+	}
+	for _, m := range targets {
+		if !hasRow[m.ID] { // as in a remediation that has not run there yet
+			add(m, nil)
+		}
+	}
+	var codes []string
+	for label := range labels {
+		if label != "" && r.scope.HasCustomer(label) {
+			codes = append(codes, identity.CustomerCode(label))
+		}
+	}
+	slices.Sort(codes)
+	return slices.Compact(codes)
+}
+
+// isFor tells whether a job has a machine of a customer, or a scope that names them. Where one
+// device is asked for, no other machine counts. Every job is for the empty code, and none for a
+// customer that the reader may not be shown.
 func (r *reading) isFor(v *seen, code string) bool {
 	if code == "" {
 		return true
 	}
-	rows := v.rows
-	if !r.device.IsZero() {
-		rows = r.history(v)
+	if r.device.IsZero() {
+		return slices.Contains(v.GetProgress().GetCustomers(), identity.CustomerCode(code))
 	}
 	named := slices.ContainsFunc(v.GetScope().GetCustomers(), func(label string) bool { return identity.SameCustomer(label, code) })
-	return r.scope.HasCustomer(code) && (named || len(r.rowsFor(v, rows, code)) > 0)
+	return r.scope.HasCustomer(code) && (named || len(r.rowsFor(v, r.history(v), code)) > 0)
 }
 
 // rowsFor keeps the rows that are about the customer with a code, or all for the empty code.

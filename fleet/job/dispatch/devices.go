@@ -106,7 +106,10 @@ func (r *reading) keptStatus(ctx context.Context, h *held) *jobv1.Job {
 		return k.status
 	}
 	p := r.progress(ctx, h, r.world, r.now, nil)
-	if now.status, _ = p.status(); Ended(now.status.GetState()) {
+	status, rows := p.status()
+	status.Customers = r.customersOf(&seen{Header: h.Header, customers: h.customers, own: true, rows: rows}, p.machines())
+	now.status = status
+	if Ended(now.status.GetState()) {
 		h.kept.Store(&now)
 	} else if now.status.GetState() == jobv1.JobState_JOB_STATE_ACTIVE {
 		now.until = r.now.Add(min(time.Duration(len(p.targets))*time.Millisecond, matchEvery))

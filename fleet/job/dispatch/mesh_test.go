@@ -64,6 +64,8 @@ type mesh struct {
 	crises   []*fleetv1.Document
 	matching []string        // the names for which every filter holds
 	sensors  []*jobv1.Polled // that every scope has
+	// bobsCustomer, if set, is the code of the only customer that bob may be shown.
+	bobsCustomer string
 }
 
 type controller struct {
@@ -153,7 +155,11 @@ func (m *mesh) publishRoster() {
 			r.Controllers = append(r.Controllers, other.id.String())
 		}
 		for _, name := range []string{"owner", "ann", "bob", "eve"} {
-			r.Readers = append(r.Readers, &fleetv1.Reader{Node: name, Name: name, Admin: slices.Contains(m.admins, name), All: name != "eve"})
+			reader := &fleetv1.Reader{Node: name, Name: name, Admin: slices.Contains(m.admins, name), All: name != "eve"}
+			if name == "bob" && m.bobsCustomer != "" {
+				m.confine(reader, m.bobsCustomer)
+			}
+			r.Readers = append(r.Readers, reader)
 		}
 		for _, one := range m.machines {
 			r.Machines = append(r.Machines, one.listed())

@@ -226,6 +226,15 @@ func (p *progress) row(t target) (row, bool) {
 	return r, true
 }
 
+// machines returns the machines and devices that are the job's targets.
+func (p *progress) machines() []*machine {
+	machines := make([]*machine, len(p.targets))
+	for i, t := range p.targets {
+		machines[i] = t.machine
+	}
+	return machines
+}
+
 // status gives what the manifest does not say of a job, and its rows.
 func (p *progress) status() (*jobv1.Job, []row) {
 	out := &jobv1.Job{Summary: p.summary, Counts: map[string]uint32{}, Targets: uint32(len(p.targets))} //nolint:gosec // a length

@@ -44,7 +44,7 @@ type reading struct {
 }
 
 func (s Service) reading(ctx context.Context, device string) (*reading, error) {
-	r := &reading{Dispatcher: s.Dispatcher, now: time.Now(), out: &jobv1.StoredJobs{ExtendedSchedules: true, ManyDevices: true}, room: maxOutput}
+	r := &reading{Dispatcher: s.Dispatcher, now: time.Now(), out: &jobv1.StoredJobs{ExtendedSchedules: true, ManyDevices: true, WithCustomers: true}, room: maxOutput}
 	r.book, r.world = s.jobs(), s.machines()
 	r.scope = r.world.roster.Scope(rpc.RequestHeader(ctx))
 	if r.world.roster.GetLeader() == "" {
@@ -164,9 +164,7 @@ func (r *reading) look(ctx context.Context, l listed) *seen {
 			earlier := slices.DeleteFunc(slices.Clone(p.all[m.ID]), func(e *results.Entry) bool { return e.Version >= h.GetVersion() })
 			return slices.Concat(p.target(m, false).runs, earlier)
 		}
-		for _, t := range p.targets {
-			concerned = append(concerned, t.machine)
-		}
+		concerned = p.machines()
 		if !r.device.IsZero() && len(p.all[r.device]) > 0 {
 			concerned = append(concerned, p.machine(r.device))
 		}
@@ -186,6 +184,7 @@ func (r *reading) look(ctx context.Context, l listed) *seen {
 		return nil
 	}
 	r.confine(v, concerned)
+	v.Progress.Customers = r.customersOf(v, concerned)
 	v.rows = slices.DeleteFunc(v.rows, func(row row) bool { return !visible(row.machine) })
 	if !r.mayReadWork(v) {
 		v.Progress.Summary = ""

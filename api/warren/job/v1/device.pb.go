@@ -853,8 +853,8 @@ type Result struct {
 	// It is running, but its command has not gone out for a while: the device sleeps, is
 	// out of reach, or is busy with another job.
 	Asleep bool `protobuf:"varint,23,opt,name=asleep,proto3" json:"asleep,omitempty"`
-	// A customer's code. In a preview, it is that of the machine. In a stored job, it is that
-	// of the Target.
+	// A customer's code. In a preview and in a node's own direct job, it is that of the machine.
+	// In a stored job, it is that of the Target.
 	Customer      string `protobuf:"bytes,24,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

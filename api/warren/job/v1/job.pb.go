@@ -677,7 +677,10 @@ type Job struct {
 	// When it runs next; 0 where that is not known.
 	Next int64 `protobuf:"varint,18,opt,name=next,proto3" json:"next,omitempty"`
 	// The hash of the manifest, which is what signatures cover.
-	Digest        []byte `protobuf:"bytes,19,opt,name=digest,proto3" json:"digest,omitempty"`
+	Digest []byte `protobuf:"bytes,19,opt,name=digest,proto3" json:"digest,omitempty"`
+	// The sorted codes of the customers that its scope names or whose devices it is for, as
+	// far as the reader may be shown them. No signature covers this.
+	Customers     []string `protobuf:"bytes,20,rep,name=customers,proto3" json:"customers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -845,6 +848,13 @@ func (x *Job) GetDigest() []byte {
 	return nil
 }
 
+func (x *Job) GetCustomers() []string {
+	if x != nil {
+		return x.Customers
+	}
+	return nil
+}
+
 type JobRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Job   string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -984,7 +994,8 @@ type ListJobsRequest struct {
 	ExtendedSchedules bool `protobuf:"varint,5,opt,name=extended_schedules,json=extendedSchedules,proto3" json:"extended_schedules,omitempty"`
 	// Likewise: it reads packed targets, and scopes of devices without an agent.
 	ManyDevices bool `protobuf:"varint,6,opt,name=many_devices,json=manyDevices,proto3" json:"many_devices,omitempty"`
-	// Only those for the customer with this code. Controllers before format 9 ignore it.
+	// Only those for the customer with this code. Controllers before format 9 ignore it,
+	// and a node refuses their answer.
 	Customer      string `protobuf:"bytes,7,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1076,9 +1087,11 @@ type ListJobsResponse struct {
 	// With a device or an alert: the runs in question, without output.
 	Results []*Result `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
 	// Why the list may be incomplete.
-	Warning       string `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Warning string `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
+	// Machines have customers, but the controller is too old to fill in those of its jobs.
+	CustomersUnknown bool `protobuf:"varint,4,opt,name=customers_unknown,json=customersUnknown,proto3" json:"customers_unknown,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ListJobsResponse) Reset() {
@@ -1130,6 +1143,13 @@ func (x *ListJobsResponse) GetWarning() string {
 		return x.Warning
 	}
 	return ""
+}
+
+func (x *ListJobsResponse) GetCustomersUnknown() bool {
+	if x != nil {
+		return x.CustomersUnknown
+	}
+	return false
 }
 
 type GetJobRequest struct {
@@ -1353,7 +1373,7 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\bRunEvent\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.warren.job.v1.JobR\x03job\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x120\n" +
-	"\x06update\x18\x03 \x01(\v2\x18.warren.job.v1.RunUpdateR\x06update\"\xce\x04\n" +
+	"\x06update\x18\x03 \x01(\v2\x18.warren.job.v1.RunUpdateR\x06update\"\xec\x04\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x16\n" +
@@ -1375,7 +1395,8 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\x04ring\x18\x10 \x01(\rR\x04ring\x12\x14\n" +
 	"\x05rings\x18\x11 \x01(\rR\x05rings\x12\x12\n" +
 	"\x04next\x18\x12 \x01(\x03R\x04next\x12\x16\n" +
-	"\x06digest\x18\x13 \x01(\fR\x06digest\x1a9\n" +
+	"\x06digest\x18\x13 \x01(\fR\x06digest\x12\x1c\n" +
+	"\tcustomers\x18\x14 \x03(\tR\tcustomers\x1a9\n" +
 	"\vCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"6\n" +
@@ -1398,11 +1419,12 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\fremediations\x18\x04 \x01(\bR\fremediations\x12-\n" +
 	"\x12extended_schedules\x18\x05 \x01(\bR\x11extendedSchedules\x12!\n" +
 	"\fmany_devices\x18\x06 \x01(\bR\vmanyDevices\x12\x1a\n" +
-	"\bcustomer\x18\a \x01(\tR\bcustomer\"\x85\x01\n" +
+	"\bcustomer\x18\a \x01(\tR\bcustomer\"\xb2\x01\n" +
 	"\x10ListJobsResponse\x12&\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x12.warren.job.v1.JobR\x04jobs\x12/\n" +
 	"\aresults\x18\x02 \x03(\v2\x15.warren.job.v1.ResultR\aresults\x12\x18\n" +
-	"\awarning\x18\x03 \x01(\tR\awarning\"\x8a\x01\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning\x12+\n" +
+	"\x11customers_unknown\x18\x04 \x01(\bR\x10customersUnknown\"\x8a\x01\n" +
 	"\rGetJobRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x16\n" +

@@ -30,7 +30,9 @@ type PendingPatchesRequest struct {
 	// As in Spec; none is every machine.
 	Selector []string `protobuf:"bytes,1,rep,name=selector,proto3" json:"selector,omitempty"`
 	// Fill in updates too, for which inventories are read.
-	Updates       bool `protobuf:"varint,2,opt,name=updates,proto3" json:"updates,omitempty"`
+	Updates bool `protobuf:"varint,2,opt,name=updates,proto3" json:"updates,omitempty"`
+	// Of the selected machines, only those of the customer with this code.
+	Customer      string `protobuf:"bytes,3,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -77,6 +79,13 @@ func (x *PendingPatchesRequest) GetUpdates() bool {
 		return x.Updates
 	}
 	return false
+}
+
+func (x *PendingPatchesRequest) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
 }
 
 type PendingPatches struct {
@@ -616,10 +625,11 @@ var File_warren_job_v1_patch_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_patch_proto_rawDesc = "" +
 	"\n" +
-	"\x19warren/job/v1/patch.proto\x12\rwarren.job.v1\x1a\x1dwarren/fleet/v1/catalog.proto\x1a\x1awarren/job/v1/device.proto\"M\n" +
+	"\x19warren/job/v1/patch.proto\x12\rwarren.job.v1\x1a\x1dwarren/fleet/v1/catalog.proto\x1a\x1awarren/job/v1/device.proto\"i\n" +
 	"\x15PendingPatchesRequest\x12\x1a\n" +
 	"\bselector\x18\x01 \x03(\tR\bselector\x12\x18\n" +
-	"\aupdates\x18\x02 \x01(\bR\aupdates\"\xb6\x01\n" +
+	"\aupdates\x18\x02 \x01(\bR\aupdates\x12\x1a\n" +
+	"\bcustomer\x18\x03 \x01(\tR\bcustomer\"\xb6\x01\n" +
 	"\x0ePendingPatches\x129\n" +
 	"\bmachines\x18\x01 \x03(\v2\x1d.warren.job.v1.MachinePatchesR\bmachines\x12.\n" +
 	"\aupdates\x18\x02 \x03(\v2\x14.warren.job.v1.PatchR\aupdates\x12\x1b\n" +

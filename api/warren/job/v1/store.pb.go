@@ -102,7 +102,9 @@ type StoredJobs struct {
 	// It hands out the jobs for device sets.
 	ManyDevices bool `protobuf:"varint,5,opt,name=many_devices,json=manyDevices,proto3" json:"many_devices,omitempty"`
 	// As in GetJobResponse.
-	More          uint32 `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
+	More uint32 `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
+	// It fills in the customers of each job.
+	WithCustomers bool `protobuf:"varint,7,opt,name=with_customers,json=withCustomers,proto3" json:"with_customers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -177,6 +179,13 @@ func (x *StoredJobs) GetMore() uint32 {
 		return x.More
 	}
 	return 0
+}
+
+func (x *StoredJobs) GetWithCustomers() bool {
+	if x != nil {
+		return x.WithCustomers
+	}
+	return false
 }
 
 type StoredJob struct {
@@ -590,7 +599,7 @@ var File_warren_job_v1_store_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_store_proto_rawDesc = "" +
 	"\n" +
-	"\x19warren/job/v1/store.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x17warren/job/v1/job.proto\x1a\x1cwarren/job/v1/manifest.proto\"\xeb\x01\n" +
+	"\x19warren/job/v1/store.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x17warren/job/v1/job.proto\x1a\x1cwarren/job/v1/manifest.proto\"\x92\x02\n" +
 	"\n" +
 	"StoredJobs\x12,\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x18.warren.job.v1.StoredJobR\x04jobs\x12/\n" +
@@ -598,7 +607,8 @@ const file_warren_job_v1_store_proto_rawDesc = "" +
 	"\awarning\x18\x03 \x01(\tR\awarning\x12-\n" +
 	"\x12extended_schedules\x18\x04 \x01(\bR\x11extendedSchedules\x12!\n" +
 	"\fmany_devices\x18\x05 \x01(\bR\vmanyDevices\x12\x12\n" +
-	"\x04more\x18\x06 \x01(\rR\x04more\"m\n" +
+	"\x04more\x18\x06 \x01(\rR\x04more\x12%\n" +
+	"\x0ewith_customers\x18\a \x01(\bR\rwithCustomers\"m\n" +
 	"\tStoredJob\x12.\n" +
 	"\bprogress\x18\x01 \x01(\v2\x12.warren.job.v1.JobR\bprogress\x120\n" +
 	"\x06signed\x18\x02 \x01(\v2\x18.warren.job.v1.SignedJobR\x06signed\",\n" +
