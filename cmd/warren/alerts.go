@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
 	"warren/node/fault"
@@ -34,6 +35,7 @@ type alertJSON struct {
 	Stale             bool              `json:"stale"`
 	Remediations      []remediationJSON `json:"remediations"`
 	Customer          string            `json:"customer"`
+	Customers         []string          `json:"customers,omitempty"`
 	Row               string            `json:"row"`
 	CriticalComponent bool              `json:"critical_component"`
 	Operations        []string          `json:"operations"`
@@ -42,34 +44,38 @@ type alertJSON struct {
 func newAlerts(a *app) *cobra.Command {
 	var device string
 	var active bool
+	var customer *customerFilter
 	cmd := &cobra.Command{
 		Use:   "alerts",
 		Short: "List alerts; set thresholds, receivers and silences",
 		Long: `List the alerts of the machines you have access to: those that are firing, those
 that will fire if the condition lasts, and those resolved in the last day.`,
-		Example: "  warren alerts\n  warren alerts --active --device web-1\n  warren alerts ack 3f9a12c4",
+		Example: "  warren alerts\n  warren alerts --active --device web-1\n  warren alerts --customer acme\n  warren alerts ack 3f9a12c4",
 		Args:    noArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
+			view, err := customer.resolve(ctx, c)
+			if err != nil {
+				return err
+			}
 			req := &fleetv1.ListAlertsRequest{}
 			if !a.json {
 				req.MaxMachines = 1 // the table only counts them
 			}
 			if device != "" {
-				var err error
 				if req.Node, err = alertedDevice(ctx, c, device); err != nil {
 					return err
 				}
 			}
-			r, err := c.Alerts.List(ctx, req)
+			r, err := listAlerts(ctx, c.Alerts, req, view.code)
 			if err != nil {
 				return err
 			}
 			r.Alerts = slices.DeleteFunc(r.Alerts, func(one *fleetv1.Alert) bool { return active && one.GetState() == "resolved" })
-			if err := a.printAlerts(r, remediationsOf(ctx, c, r.GetAlerts())); err != nil || a.json {
+			if err := a.printAlerts(r, view, remediationsOf(ctx, c, r.GetAlerts())); err != nil || a.json {
 				return err
 			}
 			if n := r.GetWithheld(); n > 0 {
-				a.say("Left out for lack of access: %s.", count(uint64(n), "machine"))
+				a.say("Left out for lack of access: %s%s.", count(uint64(n), "machine"), onlyIf(view.code != "", ", counted across all customers"))
 			}
 			if off := mention(r.GetSwitchedOff(), (*fleetv1.Adjustment).GetRule); off != "" {
 				a.say("Switched off for some or all machines: %s. See: %s alerts thresholds", printable(off), a.self())
@@ -82,8 +88,37 @@ that will fire if the condition lasts, and those resolved in the last day.`,
 	cmd.Flags().StringVar(&device, "device", "", "only the alerts of this device or source")
 	cmd.Flags().BoolVar(&active, "active", false, "leave out resolved alerts")
 	a.completeFlag(cmd, "device", devices)
+	customer = a.addCustomerFilter(cmd, "alerts")
 	cmd.AddCommand(newAlertsAck(a), newAlertsSilence(a), newAlertsMaintenance(a), newAlertsSilences(a), newAlertsThresholds(a), newAlertsRules(a), newAlertsNotify(a))
 	return cmd
+}
+
+// listAlerts lists the alerts of the customer with a code, or all for the empty code. req has no
+// limit. A grouped alert belongs to each customer that has a machine in it.
+func listAlerts(ctx context.Context, alerts fleetv1connect.AlertServiceClient, req *fleetv1.ListAlertsRequest, code string) (*fleetv1.ListAlertsResponse, error) {
+	r, err := alerts.List(ctx, req)
+	if slices.ContainsFunc(r.GetAlerts(), mayLackCustomers) {
+		req.MaxMachines = 0
+		r, err = alerts.List(ctx, req)
+	}
+	if err != nil || code == "" {
+		return r, err
+	}
+	r.Alerts = slices.DeleteFunc(r.GetAlerts(), func(one *fleetv1.Alert) bool { return !slices.Contains(customersOfAlert(one), code) })
+	r.SwitchedOff = slices.DeleteFunc(r.GetSwitchedOff(), func(rule *fleetv1.Adjustment) bool { return !rule.GetOff() && !belongsTo(code, rule.GetCustomer()) })
+	return r, nil
+}
+
+// mayLackCustomers tells that the machines which were cut from a grouped alert may have customers
+// that it does not name. The devices of one source all have the same customer.
+func mayLackCustomers(one *fleetv1.Alert) bool {
+	return one.GetMoreMachines() > 0 && one.GetCustomer() == "" && one.GetCause() != "source"
+}
+
+// customersOfAlert returns the codes of the customers of an alert and of its machines.
+func customersOfAlert(one *fleetv1.Alert) []string {
+	labels := mapped(one.GetMachines(), (*fleetv1.AlertMachine).GetCustomer)
+	return customerCodes(append(labels, one.GetCustomer())...)
 }
 
 // alertedDevice gives the ID of a member, or else of a device without an agent or a source.
@@ -106,7 +141,7 @@ func (a *app) sayNoReceiver(ctx context.Context, c *client.Local) {
 	}
 }
 
-func (a *app) printAlerts(r *fleetv1.ListAlertsResponse, started map[string][]remediationJSON) error {
+func (a *app) printAlerts(r *fleetv1.ListAlertsResponse, view customerView, started map[string][]remediationJSON) error {
 	for _, p := range r.GetProblems() {
 		a.say("warning: %s", printable(p))
 	}
@@ -129,13 +164,17 @@ func (a *app) printAlerts(r *fleetv1.ListAlertsResponse, started map[string][]re
 	case a.json:
 		return a.printJSON(out)
 	case len(rows) > 0:
-		return cmp.Or(a.table([]string{"ID", "STATE", "SEVERITY", "ALERT", "DEVICE", "SINCE", "SUMMARY"}, rows), a.printRemediations(out))
+		heading := []string{"ID", "STATE", "SEVERITY", "ALERT", "DEVICE", "SINCE", "SUMMARY"}
+		if err := a.tableWithCustomers(view, heading, rows, mapped(r.GetAlerts(), customersOfAlert)); err != nil {
+			return err
+		}
+		return a.printRemediations(out)
 	case r.GetEvaluatedAt() == 0:
 		a.say("The controller has just started and has not evaluated the rules yet.")
 	case r.GetWithheld() > 0:
-		a.say("The machines you have access to have no alerts.")
+		a.say("The machines you have access to%s have no alerts.", prefixed(" at ", view.code))
 	default:
-		a.say("There are no alerts.")
+		a.say("There are no alerts%s.", prefixed(" for ", view.code))
 	}
 	return nil
 }
@@ -171,7 +210,7 @@ func alertOf(one *fleetv1.Alert) alertJSON {
 		SilencedBy: one.GetSilencedBy(), SilencedUntil: stamp(millis(one.GetSilencedUntil())), Reason: one.GetReason(),
 		ResolvedAt: stamp(millis(one.GetResolvedAt())), ResolvedReason: one.GetResolvedReason(),
 		Stale: one.GetStale(), Remediations: []remediationJSON{},
-		Customer: one.GetCustomer(), Row: one.GetRow(), CriticalComponent: one.GetCriticalComponent(),
+		Customer: one.GetCustomer(), Customers: customersOfAlert(one), Row: one.GetRow(), CriticalComponent: one.GetCriticalComponent(),
 		Operations: nonNil(mapped(one.GetOperations(), func(op *fleetv1.AffectedOperation) string { return cmp.Or(op.GetName(), "and others") })),
 	}
 	for _, m := range one.GetMachines() {

@@ -33,11 +33,13 @@ func eventWords(e *fleetv1.Event) string {
 	return onlyIf(e.GetSeverity() != "", e.GetKind()+" "+e.GetSeverity()+": ") + e.GetSummary()
 }
 
-// searchEvents lists the events that hold text, of the devices that match query.
-func (a *app) searchEvents(ctx context.Context, c *client.Local, query, text string) error {
-	req, events := &fleetv1.EventsRequest{Text: text, Limit: allEvents}, &fleetv1.EventsResponse{}
-	if query != "" {
-		found, err := c.Search.Search(ctx, &fleetv1.SearchRequest{Query: query, RecordsOnly: true})
+// searchEvents lists the events that hold text, of the devices that match query. Unless
+// customer is empty, it lists only what they reported as devices of the customer with that code.
+func (a *app) searchEvents(ctx context.Context, c *client.Local, query, customer, text string) error {
+	req, events := &fleetv1.EventsRequest{Text: text, Limit: allEvents, PresentCustomer: customer != ""}, &fleetv1.EventsResponse{}
+	narrowed := query != "" || customer != ""
+	if narrowed {
+		found, err := searchOfCustomer(ctx, c, &fleetv1.SearchRequest{Query: query, RecordsOnly: true}, customer)
 		if err != nil {
 			return err
 		}
@@ -46,7 +48,7 @@ func (a *app) searchEvents(ctx context.Context, c *client.Local, query, text str
 			req.Nodes = append(req.Nodes, hit.GetRecord().GetId())
 		}
 	}
-	if query == "" || len(req.GetNodes()) > 0 {
+	if !narrowed || len(req.GetNodes()) > 0 {
 		var err error
 		if events, err = eventsOf(ctx, c, req); err != nil {
 			return err
@@ -63,7 +65,7 @@ func (a *app) searchEvents(ctx context.Context, c *client.Local, query, text str
 	switch {
 	case a.json:
 		return a.printJSON(out)
-	case query != "" && len(req.GetNodes()) == 0:
+	case narrowed && len(req.GetNodes()) == 0:
 		a.say("No machine matches.")
 	case len(rows) == 0:
 		a.say("No event matches.")
@@ -81,7 +83,7 @@ func eventsOf(ctx context.Context, c *client.Local, req *fleetv1.EventsRequest) 
 	}
 	out := &fleetv1.EventsResponse{}
 	for nodes := range slices.Chunk(req.GetNodes(), atOnce) {
-		part, err := c.Search.Events(ctx, &fleetv1.EventsRequest{Nodes: nodes, Text: req.GetText(), Limit: req.GetLimit()})
+		part, err := c.Search.Events(ctx, &fleetv1.EventsRequest{Nodes: nodes, Text: req.GetText(), Limit: req.GetLimit(), PresentCustomer: req.GetPresentCustomer()})
 		if err != nil {
 			return nil, err
 		}

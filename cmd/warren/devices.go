@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -60,6 +61,7 @@ func inventoryState(hit *fleetv1.SearchHit, separator string) string {
 func newDevices(a *app) *cobra.Command {
 	var countBy, grep string
 	var health, fields, events bool
+	var customer *customerFilter
 	cmd := &cobra.Command{
 		Use:   "devices [QUERY]",
 		Short: "List, search and count the machines in the mesh",
@@ -69,8 +71,11 @@ over device; --fields lists what device has. Sizes are bytes, so write 10 * GB.
 Compare versions with version().
 
 A machine does not match if the answer depends on a field that is unknown for
-it. The command says how many were left out for that reason.`,
+it. The command says how many were left out for that reason.
+
+With --customer, --count-by does not count revoked machines.`,
 		Example: `  warren devices --health
+  warren devices --customer acme
   warren devices 'thinkpad berlin'
   warren devices 'device.disk.free < 10 * GB && "pos" in device.tags'
   warren devices 'version(device.packages.openssl) < version("3.0.15")'
@@ -89,13 +94,24 @@ it. The command says how many were left out for that reason.`,
 					return fault.New(fault.Invalid, "--events and --grep list events, so they do not go with --health or --count-by").Try("one of them")
 				}
 				return a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-					return a.searchEvents(ctx, c, strings.Join(args, ""), grep)
+					view, err := customer.resolve(ctx, c)
+					if err != nil {
+						return err
+					}
+					return a.searchEvents(ctx, c, strings.Join(args, ""), view.code, grep)
 				})(cmd, args)
 			}
 			req := &fleetv1.SearchRequest{Query: strings.Join(args, ""), CountBy: countBy, Json: a.json, RecordsOnly: !a.json && !health}
-			return a.asking(func(ctx context.Context, c *client.Local, _ []string) error { return a.searchDevices(ctx, c, req) })(cmd, args)
+			return a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
+				view, err := customer.resolve(ctx, c)
+				if err != nil {
+					return err
+				}
+				return a.searchDevices(ctx, c, req, view)
+			})(cmd, args)
 		},
 	}
+	customer = a.addCustomerFilter(cmd, "devices")
 	cmd.Flags().StringVar(&countBy, "count-by", "", "count by a field, such as site or os.version")
 	cmd.Flags().BoolVar(&health, "health", false, "show system, CPU, memory, fullest disk and updates")
 	cmd.Flags().BoolVar(&fields, "fields", false, "list the fields that expressions can use")
@@ -106,8 +122,22 @@ it. The command says how many were left out for that reason.`,
 	return cmd
 }
 
-func (a *app) searchDevices(ctx context.Context, c *client.Local, req *fleetv1.SearchRequest) error {
+// searchOfCustomer searches the devices of the customer with a code, or all for the empty code.
+// req has no limit. Hits are filtered here, since a selector would leave out revoked machines.
+func searchOfCustomer(ctx context.Context, c *client.Local, req *fleetv1.SearchRequest, code string) (*fleetv1.SearchResponse, error) {
+	if code != "" && req.GetCountBy() != "" {
+		req.Selector = []string{"customer:" + code}
+	}
 	r, err := c.Search.Search(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	r.Hits = slices.DeleteFunc(r.GetHits(), func(hit *fleetv1.SearchHit) bool { return !belongsTo(code, hit.GetRecord().GetCustomer()) })
+	return r, nil
+}
+
+func (a *app) searchDevices(ctx context.Context, c *client.Local, req *fleetv1.SearchRequest, view customerView) error {
+	r, err := searchOfCustomer(ctx, c, req, view.code)
 	if err != nil {
 		return err
 	}
@@ -124,9 +154,9 @@ func (a *app) searchDevices(ctx context.Context, c *client.Local, req *fleetv1.S
 		a.say("No machine matches.")
 		return nil
 	case req.GetRecordsOnly():
-		return a.printDeviceRecords(r.GetHits())
+		return a.printDeviceRecords(r.GetHits(), view)
 	}
-	return a.printDeviceHealth(r.GetHits())
+	return a.printDeviceHealth(r.GetHits(), view)
 }
 
 func (a *app) printDevicesJSON(hits []*fleetv1.SearchHit) error {
@@ -137,7 +167,7 @@ func (a *app) printDevicesJSON(hits []*fleetv1.SearchHit) error {
 	return a.printJSON(out)
 }
 
-func (a *app) printDeviceRecords(hits []*fleetv1.SearchHit) error {
+func (a *app) printDeviceRecords(hits []*fleetv1.SearchHit, view customerView) error {
 	var rows [][]string
 	for _, hit := range hits {
 		d := hit.GetRecord()
@@ -145,10 +175,14 @@ func (a *app) printDeviceRecords(hits []*fleetv1.SearchHit) error {
 			d.GetName(), d.GetRole(), stateWords(d), shortest(d.GetAddresses()), strings.Join(d.GetTags(), ","), d.GetSite(), d.GetOwnership(),
 		})
 	}
-	return a.table([]string{"NAME", "ROLE", "STATE", "ADDRESS", "TAGS", "SITE", "OWNERSHIP"}, dashed(rows))
+	return a.tableWithCustomers(view, []string{"NAME", "ROLE", "STATE", "ADDRESS", "TAGS", "SITE", "OWNERSHIP"}, dashed(rows), mapped(hits, customersOfHit))
 }
 
-func (a *app) printDeviceHealth(hits []*fleetv1.SearchHit) error {
+func customersOfHit(hit *fleetv1.SearchHit) []string {
+	return customerCodes(hit.GetRecord().GetCustomer())
+}
+
+func (a *app) printDeviceHealth(hits []*fleetv1.SearchHit, view customerView) error {
 	var rows [][]string
 	for _, hit := range hits {
 		inv, now := hit.GetSummary().GetInventory(), cmp.Or(hit.GetSummary().GetReadings(), &fleetv1.LatestReadings{})
@@ -163,7 +197,7 @@ func (a *app) printDeviceHealth(hits []*fleetv1.SearchHit) error {
 			updateWords(inv.GetUpdates()), clock(millis(hit.GetSummary().GetLastSeen())),
 		})
 	}
-	return a.table([]string{"NAME", "STATE", "SYSTEM", "CPU", "MEMORY", "DISK", "UPDATES", "LAST SEEN"}, dashed(rows))
+	return a.tableWithCustomers(view, []string{"NAME", "STATE", "SYSTEM", "CPU", "MEMORY", "DISK", "UPDATES", "LAST SEEN"}, dashed(rows), mapped(hits, customersOfHit))
 }
 
 func (a *app) printDeviceCounts(field string, counts []*fleetv1.SearchCount) error {

@@ -23,14 +23,21 @@ import (
 
 func newJobList(a *app) *cobra.Command {
 	req, active := &jobv1.ListJobsRequest{}, false
+	var customer *customerFilter
 	cmd := &cobra.Command{
-		Use:   "list [--active] [--device DEVICE] [--alert ID]",
+		Use:   "list [--active] [--customer CODE] [--device DEVICE] [--alert ID]",
 		Short: "List jobs, newest first",
 		Long: `List your jobs and those for machines that you have access to, newest first.
-What was started with warren run is among them.`,
-		Example: "  warren job list\n  warren job list --active\n  warren job list --device web-1 --last 10",
+What was started with warren run is among them. A job for several customers is
+listed for each of them, and counts all its machines.`,
+		Example: "  warren job list\n  warren job list --active\n  warren job list --customer acme\n  warren job list --device web-1 --last 10",
 		Args:    noArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
+			view, err := customer.resolve(ctx, c)
+			if err != nil {
+				return err
+			}
+			req.Customer = view.code
 			last := cmp.Or(req.GetLimit(), math.MaxUint32)
 			if active { // a job in force may be older than any number of others
 				req.Limit = math.MaxInt32
@@ -44,17 +51,25 @@ What was started with warren run is among them.`,
 				r.Jobs = r.GetJobs()[:min(int64(len(r.GetJobs())), int64(last))]
 			}
 			a.warnIf(r.GetWarning())
+			if view.column && r.GetCustomersUnknown() {
+				a.say("note: the controller is too old to name the customers of its jobs. Upgrade warren there.")
+			}
 			if a.json {
 				return a.printJSON(nonNil(mapped(r.GetJobs(), jobOf)))
 			}
 			switch {
 			case len(r.GetJobs()) > 0:
 			case active:
-				a.say("No job is running, waiting or in force.")
+				a.say("No job%s is running, waiting or in force.", prefixed(" for ", view.code))
 				return nil
 			default:
-				a.say("There are no jobs.")
+				a.say("There are no jobs%s.", prefixed(" for ", view.code))
 				return nil
+			}
+			if !view.column {
+				for _, j := range r.GetJobs() {
+					j.Customers = nil
+				}
 			}
 			return writeLines(a.out, jobTable(r, columns(a.out), time.Now()))
 		}),
@@ -63,6 +78,7 @@ What was started with warren run is among them.`,
 	cmd.Flags().StringVar(&req.Device, "device", "", "only the jobs of this device")
 	cmd.Flags().StringVar(&req.Alert, "alert", "", "only the remediations that the alert with this `ID` has started")
 	cmd.Flags().Uint32Var(&req.Limit, "last", 200, "the newest `N` jobs")
+	customer = a.addCustomerFilter(cmd, "jobs")
 	a.completeFlag(cmd, "device", devices)
 	return cmd
 }

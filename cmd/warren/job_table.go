@@ -24,7 +24,7 @@ func jobTable(r *jobv1.ListJobsResponse, columns int, now time.Time) []string {
 	for _, one := range slices.Backward(r.GetResults()) {
 		newest[one.GetJob()] = one
 	}
-	rows := [][]string{{"ID", "NAME", "STATE", "MACHINES", "AUTHOR", "CREATED", "WORK"}}
+	var rows [][]string
 	for _, j := range r.GetJobs() {
 		counts := countsOf(j)
 		if one := newest[j.GetId()]; one != nil {
@@ -36,14 +36,16 @@ func jobTable(r *jobv1.ListJobsResponse, columns int, now time.Time) []string {
 		}
 		rows = append(rows, []string{short(j.GetId()), j.GetTerms().GetName(), state, counts, j.GetAuthor(), clock(millis(j.GetCreated())), j.GetSummary()})
 	}
-	rows = dashed(rows)
+	heading := []string{"ID", "NAME", "STATE", "MACHINES", "AUTHOR", "CREATED", "WORK"}
+	rows = appendCustomerColumn(heading, dashed(rows), mapped(r.GetJobs(), (*jobv1.Job).GetCustomers))
 	if columns == 0 {
 		return layOut(rows, 0)
 	}
+	workColumn := len(heading) - 1
 	// excess is how much too wide the table is, with so much of the work at most.
 	excess := func(work int) int {
 		widths := fit(rows, 0, gap)
-		widths[len(widths)-1] = min(widths[len(widths)-1], work)
+		widths[workColumn] = min(widths[workColumn], work)
 		total := gap * (len(widths) - 1)
 		for _, w := range widths {
 			total += w
@@ -57,6 +59,7 @@ func jobTable(r *jobv1.ListJobsResponse, columns int, now time.Time) []string {
 	}
 	if excess(leastWork) > 0 {
 		dropColumn(rows, author)
+		workColumn--
 	}
 	cut := func(column, by, least int) {
 		room := max(fit(rows, 0, gap)[column]-by, least)
@@ -65,8 +68,11 @@ func jobTable(r *jobv1.ListJobsResponse, columns int, now time.Time) []string {
 		}
 	}
 	cut(name, excess(leastWork), 10)
-	cut(len(rows[0])-1, excess(1<<30), 8)
+	cut(workColumn, excess(1<<30), 8)
 	cut(machines, excess(1<<30), 8)
+	if customerColumn := workColumn + 1; customerColumn < len(rows[0]) {
+		cut(customerColumn, excess(1<<30), 8)
+	}
 	return layOut(rows, columns)
 }
 

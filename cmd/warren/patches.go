@@ -38,6 +38,7 @@ type machinePatchesJSON struct {
 	StalestSource  string   `json:"stalest_source"`
 	OldKernels     uint32   `json:"old_kernels"`
 	HeldSecurity   []string `json:"held_security"`
+	Customer       string   `json:"customer,omitempty"`
 }
 
 type patchJSON struct {
@@ -47,10 +48,12 @@ type patchJSON struct {
 	Urgency   string   `json:"urgency"`
 	Installed []string `json:"installed"`
 	Devices   []string `json:"devices"`
+	Customers []string `json:"customers,omitempty"`
 }
 
 func newPatches(a *app) *cobra.Command {
 	var by string
+	var customer *customerFilter
 	cmd := &cobra.Command{
 		Use:   "patches [SELECTOR...]",
 		Short: "Show which updates are waiting, and apply them",
@@ -60,9 +63,11 @@ them. On Windows they come from the last search of Windows Update. A ? is
 unknown, and NOTE says why.
 
 SELECTOR is a device, tag:T, site:S, customer:C, a saved search or an expression.
-Without one, every machine that you have access to is shown.`,
+Without one, every machine that you have access to is shown. --customer narrows
+either to one customer's machines.`,
 		Example: `  warren patches
   warren patches tag:server --by update
+  warren patches tag:server --customer acme
   warren patches apply tag:server --security`,
 		ValidArgsFunction: a.completeSelector,
 		Args:              cobra.ArbitraryArgs,
@@ -70,7 +75,11 @@ Without one, every machine that you have access to is shown.`,
 			if by != "machine" && by != "update" {
 				return fault.New(fault.Invalid, "updates cannot be listed by %q", by).Try("--by machine, or --by update")
 			}
-			r, err := c.Patches.Pending(ctx, &jobv1.PendingPatchesRequest{Selector: args, Updates: by == "update"})
+			view, err := customer.resolve(ctx, c)
+			if err != nil {
+				return err
+			}
+			r, err := c.Patches.Pending(ctx, &jobv1.PendingPatchesRequest{Selector: args, Updates: by == "update", Customer: view.code})
 			if err != nil {
 				return err
 			}
@@ -80,9 +89,9 @@ Without one, every machine that you have access to is shown.`,
 				return a.printJSON(patchesOf(r))
 			case len(r.GetMachines()) == 0:
 			case by == "machine":
-				err = a.table([]string{"NAME", "STATE", "SECURITY", "OTHER", "CHECKED", "NOTE"}, dashed(machinePatchRows(r)))
+				err = a.tableWithCustomers(view, []string{"NAME", "STATE", "SECURITY", "OTHER", "CHECKED", "NOTE"}, dashed(machinePatchRows(r)), customersByMachine(r))
 			case len(r.GetUpdates()) > 0:
-				err = a.table([]string{"PACKAGE", "INSTALLED", "AVAILABLE", "SECURITY", "URGENCY", "MACHINES"}, dashed(patchRows(r)))
+				err = a.tableWithCustomers(view, []string{"PACKAGE", "INSTALLED", "AVAILABLE", "SECURITY", "URGENCY", "MACHINES"}, dashed(patchRows(r)), customersByUpdate(r))
 			}
 			a.sumUpPatches(r)
 			return err
@@ -90,6 +99,7 @@ Without one, every machine that you have access to is shown.`,
 	}
 	cmd.Flags().StringVar(&by, "by", "machine", "one row for each machine, or for each update")
 	a.completeFlag(cmd, "by", oneOf("machine", "update"))
+	customer = a.addCustomerFilter(cmd, "machines")
 	cmd.AddCommand(newPatchesApply(a), newPatchesUndo(a), newPatchesLog(a))
 	return cmd
 }
@@ -101,7 +111,7 @@ func patchesOf(r *jobv1.PendingPatches) patchesJSON {
 			Device: m.GetRecord().GetName(), ID: m.GetRecord().GetId(), State: m.GetRecord().GetState(), OS: m.GetOs(), Unknown: m.GetUnknown(),
 			Checked: stamp(millis(m.GetListsTime())), Stale: m.GetStale(), RebootRequired: m.RebootRequired, LastSeen: stamp(millis(m.GetLastSeen())),
 			Unlisted: m.GetUnlisted(), SecurityReason: m.GetSecurityReason(), StalestSource: m.GetStalestSource(), OldKernels: m.GetOldKernels(),
-			HeldSecurity: nonNil(m.GetHeldSecurity()),
+			HeldSecurity: nonNil(m.GetHeldSecurity()), Customer: m.GetRecord().GetCustomer(),
 		}
 		if m.GetUnknown() == "" {
 			j.Pending = new(m.GetPending())
@@ -111,10 +121,27 @@ func patchesOf(r *jobv1.PendingPatches) patchesJSON {
 		}
 		out.Machines = append(out.Machines, j)
 	}
-	for _, p := range r.GetUpdates() {
-		out.Updates = append(out.Updates, patchJSON{p.GetName(), p.GetAvailable(), p.GetSecurity(), p.GetUrgency(), nonNil(p.GetInstalled()), nonNil(p.GetDevices())})
+	customers := customersByUpdate(r)
+	for i, p := range r.GetUpdates() {
+		out.Updates = append(out.Updates, patchJSON{p.GetName(), p.GetAvailable(), p.GetSecurity(), p.GetUrgency(), nonNil(p.GetInstalled()), nonNil(p.GetDevices()), customers[i]})
 	}
 	return out
+}
+
+// customersByMachine returns, for each machine, the code of its customer if it has one.
+func customersByMachine(r *jobv1.PendingPatches) [][]string {
+	return mapped(r.GetMachines(), func(m *jobv1.MachinePatches) []string { return customerCodes(m.GetRecord().GetCustomer()) })
+}
+
+// customersByUpdate returns, for each update, the codes of the customers on whose machines it waits.
+func customersByUpdate(r *jobv1.PendingPatches) [][]string {
+	labelByName := map[string]string{}
+	for _, m := range r.GetMachines() {
+		labelByName[m.GetRecord().GetName()] = m.GetRecord().GetCustomer()
+	}
+	return mapped(r.GetUpdates(), func(p *jobv1.Patch) []string {
+		return customerCodes(mapped(p.GetDevices(), func(name string) string { return labelByName[name] })...)
+	})
 }
 
 func machinePatchRows(r *jobv1.PendingPatches) (rows [][]string) {

@@ -80,6 +80,9 @@ type jobJSON struct {
 	Created    string            `json:"created"`
 	Expires    string            `json:"expires"`
 	Next       string            `json:"next"`
+	// Customer is set where Customers has exactly one code.
+	Customer  string   `json:"customer,omitempty"`
+	Customers []string `json:"customers,omitempty"`
 }
 
 func jobOf(j *jobv1.Job) jobJSON {
@@ -87,6 +90,10 @@ func jobOf(j *jobv1.Job) jobJSON {
 		ID: j.GetId(), Job: j.GetId(), Version: j.GetVersion(), Name: j.GetTerms().GetName(), Summary: j.GetSummary(), State: jobStateWord(j.GetState()),
 		Reason: j.GetReason(), Author: j.GetAuthor(), ApprovedBy: j.GetApprovedBy(), User: j.GetUser(), Direct: j.GetDirect(), Scope: nonNil(j.GetScope()),
 		Targets: j.GetTargets(), Counts: j.GetCounts(), Created: stamp(millis(j.GetCreated())), Expires: stamp(millis(j.GetExpires())), Next: stamp(millis(j.GetNext())),
+		Customers: j.GetCustomers(),
+	}
+	if len(out.Customers) == 1 {
+		out.Customer = out.Customers[0]
 	}
 	if out.Counts == nil {
 		out.Counts = map[string]uint32{}

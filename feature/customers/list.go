@@ -20,7 +20,10 @@ import (
 )
 
 // List implements CustomerService.
-func (s service) List(ctx context.Context, _ *customerv1.ListCustomersRequest) (*customerv1.ListCustomersResponse, error) {
+func (s service) List(ctx context.Context, req *customerv1.ListCustomersRequest) (*customerv1.ListCustomersResponse, error) {
+	if req.GetOnlyBoundaries() {
+		return &customerv1.ListCustomersResponse{Boundaries: s.customers.view.Now().Policy.HasBoundaries()}, nil
+	}
 	return s.customers.list(ctx), nil
 }
 

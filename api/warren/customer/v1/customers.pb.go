@@ -220,9 +220,11 @@ func (x *Customer) GetAlerts() uint32 {
 }
 
 type ListCustomersRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The answer has only boundaries, for which no controller is asked.
+	OnlyBoundaries bool `protobuf:"varint,1,opt,name=only_boundaries,json=onlyBoundaries,proto3" json:"only_boundaries,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListCustomersRequest) Reset() {
@@ -253,6 +255,13 @@ func (x *ListCustomersRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ListCustomersRequest.ProtoReflect.Descriptor instead.
 func (*ListCustomersRequest) Descriptor() ([]byte, []int) {
 	return file_warren_customer_v1_customers_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ListCustomersRequest) GetOnlyBoundaries() bool {
+	if x != nil {
+		return x.OnlyBoundaries
+	}
+	return false
 }
 
 type ListCustomersResponse struct {
@@ -839,8 +848,9 @@ const file_warren_customer_v1_customers_proto_rawDesc = "" +
 	"\x06online\x18\x04 \x01(\rR\x06online\x12\x18\n" +
 	"\aunknown\x18\x05 \x01(\rR\aunknown\x12\x1b\n" +
 	"\x06alerts\x18\x06 \x01(\rH\x00R\x06alerts\x88\x01\x01B\t\n" +
-	"\a_alerts\"\x16\n" +
-	"\x14ListCustomersRequest\"\x89\x01\n" +
+	"\a_alerts\"?\n" +
+	"\x14ListCustomersRequest\x12'\n" +
+	"\x0fonly_boundaries\x18\x01 \x01(\bR\x0eonlyBoundaries\"\x89\x01\n" +
 	"\x15ListCustomersResponse\x12:\n" +
 	"\tcustomers\x18\x01 \x03(\v2\x1c.warren.customer.v1.CustomerR\tcustomers\x12\x1e\n" +
 	"\n" +
