@@ -47,6 +47,23 @@ describe("the overview's findings", () => {
 		const all = listed(new Array<Alert>(10_000).fill(alert("DiskFull")));
 		expect(findingsOf([], all, true, en)).toMatchObject([{ what: "DiskFull (and 9999 more like it)", to: "#/alerts?q=DiskFull" }]);
 	});
+	it("fold alerts only within a customer, and name the customer", () => {
+		const alerts = ["acme", "globex", "acme", "", "Globex"].map((customer, i) => alert("DiskFull", { id: `${i}`, customer }));
+		expect(findingsOf([], listed(alerts), true, en)).toMatchObject([
+			{ what: "DiskFull (and 1 more like it)", customers: ["acme"], to: "#/alerts?q=DiskFull+acme" },
+			{ what: "DiskFull (and 1 more like it)", customers: ["globex"], to: "#/alerts?q=DiskFull" },
+			{ what: "DiskFull", customers: [] },
+		]);
+	});
+	it("keep an outage of several customers apart from that of one", () => {
+		const outage = (...customers: string[]): Alert => alert("Down", { node: "", machines: customers.map((customer) => ({ customer })) });
+		const found = findingsOf([], listed([outage("globex", "acme"), outage("acme", "acme"), outage("", "")]), true, en);
+		expect(found.map((f) => f.customers)).toEqual([["acme", "globex"], ["acme"], []]);
+	});
+	it("count devices without an agent for each customer", () => {
+		const printers = ["acme", "globex", "acme"].map((customer, i) => create(DeviceSchema, { id: `${i}`, name: `printer-${i}`, state: "offline", customer }));
+		expect(findingsOf([], listed([]), true, en, printers)).toMatchObject([{ what: en.agentless.offline(2, ""), customers: ["acme"] }, { what: "printer-1 is offline", customers: ["globex"] }]);
+	});
 	it("do not take silenced for well", () => {
 		expect(lines([], listed([alert("A", { silencedUntil: 1n })]))).toEqual(["off: 1 alert is silenced"]);
 	});

@@ -70,6 +70,16 @@ async function list(s, page) {
 	await until("the usual columns are back", async () => (await headers(page)) === usual);
 }
 
+/** The three alerts have one rule, and each has another customer. */
+async function findings(s, page) {
+	await navigate(page, "Overview");
+	await page.locator(".health, .findings li").filter({ hasText: `${names[0]} has a fault` }).getByText("Firm 0 Ltd").waitFor();
+	await page.locator(".health, .findings li").filter({ hasText: `${names[2]} has a fault` }).waitFor();
+	assert((await page.getByText("more like it").count()) === 0, "the overview folds the alerts of several customers");
+	await s.show(page, "overview-customers");
+	await navigate(page, "Devices");
+}
+
 async function following(s, page) {
 	await switchTo(page, "Firm 0 Ltd");
 	await page.reload();
@@ -107,7 +117,7 @@ export const customers = {
 		await page.locator(".health h1").waitFor();
 		assert((await page.locator(".nav a").count()) <= 8, "the navigation has more than eight entries");
 		await fakeCustomers(page, 200, 5000, names);
-		for (const part of [list, speed, following]) {
+		for (const part of [list, speed, findings, following]) {
 			await part(s, page);
 		}
 	},

@@ -1,7 +1,7 @@
 import { createClient } from "@connectrpc/connect";
-import { useMemo } from "react";
-import { type Customer, CustomerService, type ListCustomersResponse } from "../gen/customers_pb";
-import { customerCode } from "../lib/customer";
+import { useCallback, useMemo } from "react";
+import { type Customer, CustomerService, type GetCustomerResponse, type ListCustomersResponse } from "../gen/customers_pb";
+import { customerCode, customerLine } from "../lib/customer";
 import { transport } from "./clients";
 import { type Polled, refresh, usePolled } from "./polled";
 import { useWhoami } from "./queries";
@@ -11,6 +11,10 @@ export const customerClient = createClient(CustomerService, transport);
 /** The customers that the technician may see. Until data.boundaries is set, they are the labels that machines bear. */
 export const useCustomers = (): Polled<ListCustomersResponse> =>
 	usePolled(["customers", "list"], (call) => customerClient.list({}, call), { every: 15_000, enabled: Boolean(useWhoami().data?.technician) });
+
+/** A customer's sites and who may work there. It is not asked for the empty code. */
+export const useCustomerDetails = (code: string): Polled<GetCustomerResponse> =>
+	usePolled(["customers", "one", code], (call) => customerClient.get({ customer: code }, call), { every: 5000, enabled: code !== "" });
 
 export const refreshCustomers = (): Promise<void> => refresh("customers");
 
@@ -27,4 +31,10 @@ export function useCustomerNames(): (label: string) => string {
 			return name === undefined || name === code ? label : name;
 		};
 	}, [customers]);
+}
+
+/** Gives a line with the names of the customers that labels stand for, such as "Acme, Globex, +3". */
+export function useCustomerLine(): (labels: string[]) => string {
+	const nameOf = useCustomerNames();
+	return useCallback((labels) => customerLine(labels, nameOf), [nameOf]);
 }

@@ -28,6 +28,22 @@ export function customerCode(label: string): string {
 /** Whether what bears a label belongs to the customer with that code. Everything belongs to "", which is all. */
 export const belongsTo = (code: string, label: string | undefined): boolean => code === "" || customerCode(label ?? "") === code;
 
+/** One label for each customer among these labels, in the order of their codes. */
+export function distinctCustomers(labels: string[]): string[] {
+	const byCode = new Map(labels.filter((label) => label !== "").map((label) => [customerCode(label), label]));
+	return [...byCode].sort(([a], [b]) => a.localeCompare(b)).map(([, label]) => label);
+}
+
+const namedCustomers = 2;
+
+/** Names the first few customers that labels stand for, and counts the others. */
+export function customerLine(labels: string[], nameOf: (label: string) => string): string {
+	const customers = distinctCustomers(labels);
+	const names = customers.slice(0, namedCustomers).map((label) => nameOf(label));
+	const unnamed = customers.length - names.length;
+	return (unnamed > 0 ? [...names, `+${unnamed}`] : names).join(", ");
+}
+
 /** Tells whether a label belongs to the chosen customer. The function changes only with the switch. */
 export function useOfCustomer(): (label: string | undefined) => boolean {
 	const code = useCustomer();

@@ -3,6 +3,7 @@ import { devicesOf, isAgentless } from "../../agentless/model";
 import { caveatOf } from "../../alerts/coverage";
 import { isChecked } from "../../alerts/state";
 import { useAgentless, useDeviceSetSources } from "../../api/agentless";
+import { useCustomerLine } from "../../api/customers";
 import { useIsTechnician } from "../../api/fleet";
 import { useAlertsOf, useCoverageOf, useListedOf, useDeviceSetSourcesOf, useSitesOf } from "../../api/ofCustomer";
 import { useDevices, useWhoami } from "../../api/queries";
@@ -17,6 +18,12 @@ import { type Finding, findingsOf, problemsOf } from "./findings";
 import { useText } from "./text";
 
 type Verdict = Omit<Finding, "key" | "tone"> & { tone: Finding["tone"] | "ok" };
+
+/** Gives the line that says whose a finding is, and where. */
+function usePlace(): (f: Verdict) => string {
+	const customerLine = useCustomerLine();
+	return (f) => [customerLine(f.customers ?? []), f.where].filter(Boolean).join(" · ");
+}
 
 /** The worst that was found, then the rest. The tick is green only where the mesh and the alerts of all machines were checked. customer is a code, or "" for all. */
 export function Headline({ status, at, customer, level: Heading = "h1" }: { status: StatusResponse; at: number; customer: string; level?: "h1" | "h2" }): ReactElement {
@@ -54,6 +61,7 @@ export function Headline({ status, at, customer, level: Heading = "h1" }: { stat
 		return caveat ? { tone: "off", ...caveat } : { tone: "ok", what: t.overview.healthy, next: `${t.alerts.none}. ${next}` };
 	};
 	const v: Verdict = lost ? { tone: "off", what: t.overview.notKnown, next: t.overview.asItWas } : (findings.shift() ?? quiet());
+	const place = usePlace()(v);
 	const title = <bdi>{v.what}</bdi>;
 	return (
 		<>
@@ -69,7 +77,7 @@ export function Headline({ status, at, customer, level: Heading = "h1" }: { stat
 						</p>
 					</div>
 					<p className="bar small">
-						{v.where && <Name>{v.where}</Name>}
+						{place && <Name className="whole">{place}</Name>}
 						{v.since ? (
 							<span>
 								{t.alerts.started} <Time ms={v.since} />
@@ -99,6 +107,7 @@ export function Headline({ status, at, customer, level: Heading = "h1" }: { stat
 }
 
 function Item({ finding: f }: { finding: Finding }): ReactElement {
+	const place = usePlace()(f);
 	const row = (
 		<>
 			<span className={`tag ${f.tone}`}>
@@ -109,7 +118,7 @@ function Item({ finding: f }: { finding: Finding }): ReactElement {
 					<bdi>{f.what}</bdi>
 				</strong>
 				<div className="dim small">
-					<bdi>{[f.where, f.next].filter(Boolean).join(" · ")}</bdi>
+					<bdi>{[place, f.next].filter(Boolean).join(" · ")}</bdi>
 				</div>
 			</div>
 			<span className="dim small">{f.since ? <Time ms={f.since} /> : null}</span>

@@ -5,7 +5,7 @@ import type { Polled } from "../../api/polled";
 import type { Alert, ListAlertsResponse } from "../../gen/alert_pb";
 import type { Device, Problem } from "../../gen/local_pb";
 import type { Site } from "../../gen/site_pb";
-import { customerCode, shortSite } from "../../lib/customer";
+import { customerCode, distinctCustomers, shortSite } from "../../lib/customer";
 import { outageIn } from "../../lib/outage";
 import { href, hrefWith } from "../../lib/router";
 import { stateOf, toneOf } from "../../lib/state";
@@ -20,7 +20,9 @@ export interface Finding {
 	tone: "bad" | "warn" | "off";
 	what: string;
 	next?: string;
-	/** Site, customer, and who has acknowledged it. */
+	/** The labels of the customers that it concerns. */
+	customers?: string[];
+	/** The site, and who has acknowledged it. */
 	where?: string;
 	since?: number;
 	to?: string;
@@ -83,17 +85,31 @@ export function findingsOf(problems: Problem[], alerts: Polled<ListAlertsRespons
 	return all.sort((a, b) => order[a.tone] - order[b.tone]);
 }
 
-/** Devices without an agent that are not online, unless an alert says so already. */
+/** Puts the items that have the same key together, in the order in which the keys first occur. */
+function grouped<T>(items: T[], keyOf: (item: T) => string): [first: T, ...others: T[]][] {
+	const groups = new Map<string, [T, ...T[]]>();
+	for (const item of items) {
+		const key = keyOf(item);
+		const group = groups.get(key);
+		if (group === undefined) {
+			groups.set(key, [item]);
+		} else {
+			group.push(item);
+		}
+	}
+	return [...groups.values()];
+}
+
+/** Each customer's devices without an agent that are not online, unless an alert says so already. */
 function ofAgentless(devices: Listed[], firing: Alert[], t: Text): Finding[] {
 	const alerted = new Set(firing.filter(isDown).flatMap(nodesOf));
 	return (["offline", "unknown"] as const).flatMap((state): Finding[] => {
-		const [first, ...others] = devices.filter((d) => d.state === state && !alerted.has(d.id));
-		if (first === undefined) {
-			return [];
-		}
-		const what = t.agentless[state](others.length + 1, first.name);
-		const about = others.length === 0 ? { next: plain(first.agentless?.reason ?? ""), to: href("devices", first.id) } : { next: t.agentless.seeSources, to: href("sources") };
-		return [{ key: `agentless ${state}`, tone: "warn", what, ...about }];
+		const unalerted = devices.filter((d) => d.state === state && !alerted.has(d.id));
+		return grouped(unalerted, (d) => customerCode(d.customer)).map(([first, ...others]) => {
+			const what = t.agentless[state](others.length + 1, first.name);
+			const about = others.length === 0 ? { next: plain(first.agentless?.reason ?? ""), to: href("devices", first.id) } : { next: t.agentless.seeSources, to: href("sources") };
+			return { key: `agentless ${state} ${first.customer}`, tone: "warn", what, customers: [first.customer], ...about };
+		});
 	});
 }
 
@@ -104,13 +120,13 @@ function ofSources(sources: DeviceSetSource[], firing: Alert[], t: Text): Findin
 	return sources.flatMap((s): Finding[] => {
 		if (s.state !== "online") {
 			const what = t.agentless[s.state === "offline" ? "offline" : "unknown"](1, s.name);
-			return alerted.includes(s.id) ? [] : [{ key: s.id, tone: "warn", what, next: plain(s.reason), to: hrefWith("sources", { q: s.name }) }];
+			return alerted.includes(s.id) ? [] : [{ key: s.id, tone: "warn", what, customers: [s.customer], next: plain(s.reason), to: hrefWith("sources", { q: s.name }) }];
 		}
 		const unlisted = down.reduce((n, a) => n + (a.thing === s.name ? a.moreMachines : 0), 0);
 		const named = { offline: alerted.filter((id) => isOfSource(id, s)).length + unlisted, unknown: 0 };
 		return (["offline", "unknown"] as const)
 			.filter((state) => s.counts[state] > named[state])
-			.map((state) => ({ key: `${s.id} ${state}`, tone: "warn", what: `${s.name}: ${t.agentless.countOf[s.class](s.counts[state])} ${t.state[state]}`, to: listOf(s, state) }));
+			.map((state) => ({ key: `${s.id} ${state}`, tone: "warn", what: `${s.name}: ${t.agentless.countOf[s.class](s.counts[state])} ${t.state[state]}`, customers: [s.customer], to: listOf(s, state) }));
 	});
 }
 
@@ -154,26 +170,26 @@ function ofDoubt(alerts: Polled<ListAlertsResponse>, problems: Problem[], t: Tex
 	}
 }
 
-/** One finding for all alerts of a rule and severity. */
+/** An alert for machines that went down together can have several customers. */
+const customersOf = (a: Alert): string[] => distinctCustomers([a.customer, ...a.machines.map((m) => m.customer)]);
+
+/** One finding for all alerts that have the same rule, severity and customer. */
 function ofAlerts(alerts: Alert[], t: Text): Finding[] {
-	const rules = new Map<string, { first: Alert; more: number }>();
-	for (const a of alerts) {
-		const key = `${a.name} ${a.severity}`;
-		const rule = rules.get(key) ?? { first: a, more: -1 };
-		rule.more++;
-		rules.set(key, rule);
-	}
-	return [...rules.values()].map(({ first: a, more }) => {
+	const keyOf = (a: Alert): string => [a.name, a.severity, ...customersOf(a).map(customerCode)].join(" ");
+	return grouped(alerts, keyOf).map(([a, ...others]) => {
 		const [what, next] = alertWords(a, t);
-		const place = more > 0 ? [] : [shortSite(a.site, a.customer), a.customer];
+		const alone = others.length === 0;
+		// The page of alerts compares text, so a label finds them all only if all spell it alike.
+		const label = others.every((other) => other.customer === a.customer) ? a.customer : "";
 		return {
 			key: a.id,
 			tone: toneOfSeverity(a.severity),
-			what: more > 0 ? t.fleet.andMore(what, more) : what,
+			what: alone ? what : t.fleet.andMore(what, others.length),
 			next,
-			where: [...place, a.acknowledgedBy && t.alerts.acknowledgedBy(a.acknowledgedBy)].filter(Boolean).join(" · "),
+			customers: customersOf(a),
+			where: [alone && shortSite(a.site, a.customer), a.acknowledgedBy && t.alerts.acknowledgedBy(a.acknowledgedBy)].filter(Boolean).join(" · "),
 			since: Number(a.since),
-			to: more === 0 && a.node !== "" ? href("devices", a.node) : hrefWith("alerts", { q: a.name }),
+			to: alone && a.node !== "" ? href("devices", a.node) : hrefWith("alerts", { q: `${a.name} ${label}`.trim() }),
 		};
 	});
 }
