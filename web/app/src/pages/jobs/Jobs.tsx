@@ -1,4 +1,5 @@
 import { type ReactElement, useState } from "react";
+import { useCustomerLine, useCustomerNames } from "../../api/customers";
 import { useIsTechnician } from "../../api/fleet";
 import { useJobs, useOutage } from "../../api/jobs";
 import { useListedWith } from "../../api/agentless";
@@ -9,13 +10,14 @@ import { isLasting, isOver, titleOf } from "../../jobs/state";
 import { useCustomer } from "../../lib/customer";
 import { Haystack } from "../../lib/filter";
 import { deviceOf } from "../../lib/named";
+import { useNarrow } from "../../lib/narrow";
 import { useTitle } from "../../lib/page";
 import { href, useRoute } from "../../lib/router";
 import { useText } from "../../text";
 import { Answer } from "../../ui/Answer";
-import { List } from "../../ui/List";
+import { type Cell, List } from "../../ui/List";
 import { More } from "../../ui/More";
-import { Card, Empty, Name, PageHead, Search, Time } from "../../ui/parts";
+import { Card, Empty, Name, Note, PageHead, Search, Time } from "../../ui/parts";
 import { JobPage } from "./JobPage";
 import { page } from "./page";
 import { StateBar } from "./Progress";
@@ -44,13 +46,16 @@ function All(): ReactElement {
 	const w = useJobText();
 	const device = useRoute().query.get("device") ?? undefined;
 	const name = deviceOf(useListedWith(device === undefined ? [] : [device]), device)?.name ?? device;
-	const customer = useCustomer();
-	const list = useJobs({ device, limit, customer: device === undefined ? customer : "" });
+	const chosen = useCustomer();
+	const customer = device === undefined ? chosen : "";
+	const nameOf = useCustomerNames();
+	const list = useJobs({ device, limit, customer });
 	const outage = useOutage();
 	const [filter, setFilter] = useState("");
 	const [view, setView] = useState<keyof typeof views>("all");
 	const all = list.data?.jobs ?? [];
-	const shown = all.filter(views[view]).filter(new Haystack<Job>((j) => [j.id, j.terms?.name, j.summary, j.author].join("\n")).matcher(filter));
+	const words = new Haystack<Job>((j) => [j.id, j.terms?.name, j.summary, j.author, ...j.customers, ...j.customers.map(nameOf)].join("\n"));
+	const shown = all.filter(views[view]).filter(words.matcher(filter));
 	return (
 		<div className="page">
 			<PageHead
@@ -60,6 +65,7 @@ function All(): ReactElement {
 			/>
 			<Caveats outage={w.outage} />
 			{!outage && <Warning text={list.data?.warning} />}
+			{list.data?.customersUnknown && <Note>{w.customersUnknown}</Note>}
 			{all.length > 0 && (
 				<div className="bar">
 					<Search value={filter} set={setFilter} label={w.filter} />
@@ -76,13 +82,13 @@ function All(): ReactElement {
 				<Answer of={list}>
 					{({ warning }) =>
 						shown.length > 0 ? (
-							<Table jobs={shown} />
+							<Table jobs={shown} narrowed={customer !== ""} />
 						) : all.length > 0 ? (
 							<Empty icon="search" title={t.common.noMatch} />
 						) : warning !== "" ? (
 							<Empty icon="jobs" title={w.noneKnown} />
 						) : (
-							<Empty icon="jobs" title={w.none} action={<a href={href("devices")}>{t.device.allDevices}</a>}>
+							<Empty icon="jobs" title={customer === "" ? w.none : w.noneFor(nameOf(customer))} action={<a href={href("devices")}>{t.device.allDevices}</a>}>
 								{w.noneHint}
 							</Empty>
 						)
@@ -94,9 +100,20 @@ function All(): ReactElement {
 	);
 }
 
-function Table({ jobs }: { jobs: Job[] }): ReactElement {
+/** Where the list is narrowed to one customer, it only counts a job's other customers. */
+function Table({ jobs, narrowed }: { jobs: Job[]; narrowed: boolean }): ReactElement {
 	const t = useText();
 	const w = useJobText();
+	const customerLine = useCustomerLine();
+	const wide = useNarrow() === "";
+	const hasColumn = !narrowed && wide && jobs.some((j) => j.customers.length > 0);
+	const customerCell: Cell<Job> = { header: t.customers.one, look: "job-customer", cell: (j) => <Name className="whole">{customerLine(j.customers) || "–"}</Name> };
+	const belowTitle = (j: Job): string => {
+		if (narrowed) {
+			return j.customers.length > 1 ? w.alsoFor(j.customers.length - 1) : "";
+		}
+		return hasColumn ? "" : customerLine(j.customers);
+	};
 	return (
 		<More rows={jobs} first={50}>
 			{(rows) => (
@@ -115,9 +132,15 @@ function Table({ jobs }: { jobs: Job[] }): ReactElement {
 									<div className="dim small">
 										<Name>{[j.author, whenText(j.terms, w)].filter(Boolean).join(" · ")}</Name>
 									</div>
+									{belowTitle(j) && (
+										<div className="dim small">
+											<Name className="whole">{belowTitle(j)}</Name>
+										</div>
+									)}
 								</>
 							),
 						},
+						...(hasColumn ? [customerCell] : []),
 						{ header: t.common.state, cell: (j) => <JobBadge job={j} /> },
 						{
 							header: w.progress,

@@ -2,16 +2,19 @@ import { createClient } from "@connectrpc/connect";
 import { Tabs } from "radix-ui";
 import { type ReactElement, type ReactNode, useMemo, useState } from "react";
 import { transport } from "../../api/clients";
+import { useCustomerLine, useCustomerNames } from "../../api/customers";
 import { useIsTechnician } from "../../api/fleet";
 import { useRunnable } from "../../api/jobs";
 import { usePolled } from "../../api/polled";
+import { useDevices } from "../../api/queries";
+import type { Result } from "../../gen/device_pb";
 import { type MachinePatches, type Patch, PatchService, type PendingPatches } from "../../gen/patch_pb";
 import { useTask } from "../../jobs/Act";
 import type { Task } from "../../jobs/JobDialog";
 import { Caveats, StateBadge, Warning } from "../../jobs/parts";
 import { stateWord } from "../../jobs/state";
 import { useAct } from "../../lib/act";
-import { useCustomer, useCustomerSelector } from "../../lib/customer";
+import { distinctCustomers, useCustomer, useCustomerSelector } from "../../lib/customer";
 import { download } from "../../lib/download";
 import { Haystack } from "../../lib/filter";
 import { useNarrow } from "../../lib/narrow";
@@ -21,7 +24,7 @@ import { useText } from "../../text";
 import { useSentences } from "../../text/sentences";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
-import { List } from "../../ui/List";
+import { type Cell, List } from "../../ui/List";
 import { More } from "../../ui/More";
 import { Badge, Button, Card, Empty, Fault, Name, Note, PageHead, Search, Time } from "../../ui/parts";
 import { TabList } from "../../ui/TabList";
@@ -77,13 +80,20 @@ function Pending({ updates }: { updates: boolean }): ReactElement {
 	);
 }
 
-type MachineRow = MachinePatches & { id: string; name: string };
+/** What both tables have of a row. customers are labels. */
+interface Row {
+	id: string;
+	name: string;
+	customers: string[];
+}
+
+type MachineRow = MachinePatches & Row;
 
 function ByMachine({ machines }: { machines: MachinePatches[] }): ReactElement {
 	const t = useText();
 	const w = useJobText().patches;
 	const said = useSentences();
-	const rows = useMemo(() => machines.map((m) => ({ ...m, id: m.record?.id ?? "", name: m.record?.name ?? "" })), [machines]);
+	const rows = useMemo(() => machines.map((m) => ({ ...m, id: m.record?.id ?? "", name: m.record?.name ?? "", customers: distinctCustomers([m.record?.customer ?? ""]) })), [machines]);
 	const count = (m: MachineRow, n: number, look = ""): ReactNode => (m.unknown === "" ? <span className={n > 0 ? look : "dim"}>{n}</span> : "?");
 	const security = (m: MachineRow): ReactNode => (m.securityUnknown && m.security === 0 ? "?" : count(m, m.security, "attention"));
 	const columns: Column<MachineRow>[] = useMemo(
@@ -117,7 +127,7 @@ function ByMachine({ machines }: { machines: MachinePatches[] }): ReactElement {
 			sorted="security"
 			label={w.tabs.machines}
 			link={(m) => href("devices", m.id, "inventory")}
-			words={(m) => [m.name, m.os, m.record?.site, m.record?.customer, m.record?.tags].join("\n")}
+			words={(m) => [m.name, m.os, m.record?.site, m.record?.tags].join("\n")}
 			due={(m) => m.pending > 0 || m.oldKernels > 0}
 			task={(chosen) => ({ selector: chosen.map((m) => m.id), form: { kind: "patch" } })}
 			empty={<Empty icon={page.icon} title={w.noMachines} />}
@@ -125,12 +135,16 @@ function ByMachine({ machines }: { machines: MachinePatches[] }): ReactElement {
 	);
 }
 
-type UpdateRow = Patch & { id: string; rank: number };
+type UpdateRow = Patch & Row & { rank: number };
 
 function ByUpdate({ pending }: { pending: PendingPatches }): ReactElement {
 	const t = useText();
 	const w = useJobText().patches;
-	const rows = useMemo(() => pending.updates.map((u, i) => ({ ...u, id: `${u.name} ${u.available}`, rank: -i })), [pending]);
+	const rows = useMemo(() => {
+		const labelByName = new Map(pending.machines.map((m) => [m.record?.name, m.record?.customer]));
+		const customersOf = (u: Patch): string[] => distinctCustomers(u.devices.map((name) => labelByName.get(name) ?? ""));
+		return pending.updates.map((u, i) => ({ ...u, id: `${u.name} ${u.available}`, rank: -i, customers: customersOf(u) }));
+	}, [pending]);
 	const doubtful = pending.machines.filter((m) => m.unknown !== "" || m.stale || m.securityUnknown || m.unlisted > 0).length;
 	const columns: Column<UpdateRow>[] = useMemo(
 		() => [
@@ -163,7 +177,7 @@ function ByUpdate({ pending }: { pending: PendingPatches }): ReactElement {
 }
 
 /** A table in which to select, and then to install. Without a selection, that is all rows that match the filter and are due. */
-function Choice<T extends { id: string; name: string }>(props: {
+function Choice<T extends Row>(props: {
 	rows: T[];
 	columns: Column<T>[];
 	sorted: string;
@@ -179,7 +193,10 @@ function Choice<T extends { id: string; name: string }>(props: {
 	const [filter, setFilter] = useState("");
 	const [ids, setIds] = useState<ReadonlySet<string>>(new Set());
 	const [dialog, open] = useTask();
-	const words = useMemo(() => new Haystack(props.words), [t]);
+	const nameOf = useCustomerNames();
+	const customerLine = useCustomerLine();
+	const hasCustomers = useCustomer() === "" && props.rows.some((r) => r.customers.length > 0);
+	const words = useMemo(() => new Haystack<T>((r) => [props.words(r), ...r.customers, ...r.customers.map(nameOf)].join("\n")), [t, nameOf]);
 	const keep = useMemo(() => words.matcher(filter), [words, filter]);
 	const chosen = props.rows.filter((r) => ids.has(r.id));
 	const wanted = chosen.length > 0 ? chosen : props.rows.filter((r) => keep(r) && props.due(r));
@@ -197,8 +214,16 @@ function Choice<T extends { id: string; name: string }>(props: {
 				)}
 			</span>
 		);
-		return [{ id: "name", header: t.common.name, value: (r) => r.name, width: "minmax(110px, 1.5fr)", cell }, ...props.columns];
-	}, [t, ids, props.columns]);
+		const customer: Column<T> = {
+			id: "customer",
+			header: t.customers.one,
+			value: (r) => customerLine(r.customers).toLowerCase(),
+			width: "minmax(130px, 1.5fr)",
+			hide: "s",
+			cell: (r) => <Name className="uncut patch-customer">{customerLine(r.customers) || "–"}</Name>,
+		};
+		return [{ id: "name", header: t.common.name, value: (r) => r.name, width: "minmax(110px, 1.5fr)", cell }, ...(hasCustomers ? [customer] : []), ...props.columns];
+	}, [t, ids, props.columns, hasCustomers, customerLine]);
 	return (
 		<>
 			<div className="bar">
@@ -233,6 +258,13 @@ function History(): ReactElement {
 	const w = useJobText();
 	const selector = useCustomerSelector();
 	const log = usePolled(["patches", "log", selector], (call) => patches.log({ selector }, call), { every: 30_000 });
+	const nameOf = useCustomerNames();
+	const members = useDevices().data;
+	const labelById = useMemo(() => new Map(members?.map((d) => [d.id, d.customer])), [members]);
+	// A result has a customer only where its job has named one.
+	const customerOf = (r: Result | undefined): string => r?.customer || labelById.get(r?.node ?? "") || "";
+	const hasCustomers = selector.length === 0 && log.data?.runs.some(({ result }) => customerOf(result) !== "");
+	const customer: Cell<Result> = { header: t.customers.one, hide: "m", look: "job-customer", cell: (r) => <Name className="whole">{nameOf(customerOf(r)) || "–"}</Name> };
 	const { busy, error, run } = useAct();
 	const save = (
 		<Button slim icon="save" disabled={busy} onClick={() => void run(async () => download("patches.csv", (await patches.log({ selector, csv: true })).csv))}>
@@ -256,6 +288,7 @@ function History(): ReactElement {
 										id={(r) => `${r.job} ${r.version} ${r.run} ${r.node}`}
 										cells={[
 											{ header: t.sessions.device, cell: (r) => <Name>{r.device}</Name> },
+											...(hasCustomers ? [customer] : []),
 											{
 												header: w.job,
 												cell: (r) => (
