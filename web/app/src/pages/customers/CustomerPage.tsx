@@ -1,6 +1,6 @@
 import { type MouseEvent, type ReactElement, useState } from "react";
 import { isChecked } from "../../alerts/state";
-import { customerName, useCustomers } from "../../api/customers";
+import { customerName, useCustomerDetails, useCustomers } from "../../api/customers";
 import { useAlertsOf, useCoverageOf, useSitesOf } from "../../api/ofCustomer";
 import { usePending, useStatus, useWhoami } from "../../api/queries";
 import type { Customer } from "../../gen/customers_pb";
@@ -15,9 +15,11 @@ import { Facts } from "../../ui/Facts";
 import { OffboardDialog } from "../../ui/OffboardDialog";
 import { Await, Badge, Button, Card, Name, Note, PageHead } from "../../ui/parts";
 import { Tile } from "../../ui/Tile";
+import { DueSoon } from "../due/page";
 import { Headline } from "../overview/page";
+import { Devices } from "./Devices";
 import { ChangeAccess, EditDialog } from "./dialogs";
-import { useDetails, usePatches, usePostures } from "./queries";
+import { usePatches, usePostures } from "./queries";
 import { patchTally, postureTally } from "./standing";
 import { useText } from "./text";
 
@@ -77,11 +79,13 @@ export function CustomerPage({ customer: c }: { customer: Customer }): ReactElem
 				<Tiles customer={c} />
 				<div className="cards top-aligned">
 					<div className="stack">
+						<Devices customer={c.code} />
 						{c.machines > 0 && <Posture customer={c} />}
-						<Report customer={c} />
 					</div>
 					<div className="stack">
+						<DueSoon customer={c.code} />
 						<About customer={c} />
+						<Report customer={c} />
 					</div>
 				</div>
 			</div>
@@ -200,7 +204,7 @@ function About({ customer: c }: { customer: Customer }): ReactElement {
 	const { contact = "", language = "", timezone = "", availabilityTarget = 0 } = c.profile ?? {};
 	return (
 		<Card title={w.about} actions={admin && declared && <ChangeAccess customer={c.code} />}>
-			<Answer of={useDetails(c.code)}>
+			<Answer of={useCustomerDetails(c.code)}>
 				{({ technicians }) => (
 					<Facts
 						list={[

@@ -1,6 +1,6 @@
 import { type ReactElement, type ReactNode, useId, useState } from "react";
 import { WhoIsTold } from "../../alerts/WhoIsTold";
-import { customerName } from "../../api/customers";
+import { customerName, useCustomerDetails } from "../../api/customers";
 import { useListedOf, useSitesOf } from "../../api/ofCustomer";
 import { useWhoami } from "../../api/queries";
 import type { Customer } from "../../gen/customers_pb";
@@ -12,7 +12,6 @@ import { InstallerLink } from "../../ui/InstallerLink";
 import { Card, Dot, Empty, Name, PageHead, TextField } from "../../ui/parts";
 import { Pending } from "../invites/page";
 import { ChangeAccess } from "./dialogs";
-import { useDetails } from "./queries";
 import { useText } from "./text";
 
 const newest = 5;
@@ -25,7 +24,7 @@ export function Onboarding({ customer: c }: { customer: Customer }): ReactElemen
 	const sites = useSitesOf(c.code).map((s) => shortSite(s.name, c.code));
 	const [typed, setSite] = useState<string>();
 	const site = typed ?? sites[0] ?? w.usualSite;
-	const details = useDetails(c.code);
+	const details = useCustomerDetails(c.code);
 	const machines = useListedOf(c.code).filter((d) => !d.revoked && !d.agentless);
 	if (!useWhoami().data?.admin) {
 		return <Empty icon="customers" title={w.adminsOnly} action={<a href={href("customers", c.code)}>{w.done}</a>} />;

@@ -133,12 +133,12 @@ function Omitted({ n }: { n: number }): ReactElement | null {
 	return n > 0 ? <Note tone="warn">{said}</Note> : null;
 }
 
-/** A list with these cells. It adds the customer where the items have several. */
-function Items({ items, first, cells }: { items: DueItem[]; first: number; cells: Cell<DueItem>[] }): ReactElement {
+/** A list with these cells. It adds the customer where the items have one, unless all are of one that is chosen. */
+function Items({ items, first, cells, ofOne }: { items: DueItem[]; first: number; cells: Cell<DueItem>[]; ofOne?: boolean | undefined }): ReactElement {
 	const w = useText().due;
 	const nameOf = useCustomerNames();
 	const customer: Cell<DueItem> = { header: w.customer, hide: "s", cell: (it) => <Name>{nameOf(it.customer)}</Name> };
-	const several = useCustomer() === "" && items.some((it) => it.customer !== "");
+	const several = useCustomer() === "" && !ofOne && items.some((it) => it.customer !== "");
 	return (
 		<More rows={items} first={first}>
 			{(rows) => (
@@ -152,7 +152,8 @@ function Items({ items, first, cells }: { items: DueItem[]; first: number; cells
 
 const linkTo = (it: DueItem): ReactElement => <RowLink row={{ table: it.table, id: it.row, name: it.name }} />;
 
-function DateList({ items, first }: { items: DueItem[]; first: number }): ReactElement {
+/** ofOne is for a card on one customer's page, which has only the date and what is due. */
+export function DateList({ items, first, ofOne }: { items: DueItem[]; first: number; ofOne?: boolean }): ReactElement {
 	const { due: w, term } = useText();
 	const words = useWords();
 	const relative = new Intl.RelativeTimeFormat(locale(useLanguage()), { numeric: "auto" });
@@ -189,9 +190,9 @@ function DateList({ items, first }: { items: DueItem[]; first: number }): ReactE
 				</>
 			),
 		},
-		{ header: w.party, hide: "s", cell: (it) => <Name>{it.party}</Name> },
 	];
-	return <Items items={items} first={first} cells={cells} />;
+	const party: Cell<DueItem> = { header: w.party, hide: "s", cell: (it) => <Name>{it.party}</Name> };
+	return <Items items={items} first={first} cells={ofOne ? cells : [...cells, party]} ofOne={ofOne} />;
 }
 
 function Contracts({ customer }: { customer: string }): ReactElement {

@@ -4,6 +4,9 @@ import { later } from "../../lib/later";
 import type { Page } from "../../lib/page";
 import { Waiting } from "../../ui/Waiting";
 
+/** A customer's page has it. */
+export const DueSoon = later(() => import("./DueSoon"), Waiting);
+
 export const page: Page = {
 	title: { en: "Due", de: "Fristen" },
 	icon: { path: "M4 6h16v14H4zM4 10.500h16M8.500 3.500v4M15.500 3.500v4M8 14.500h3" },
