@@ -6,9 +6,10 @@ import { expect, test } from "vitest";
 import { DeviceSchema, ProblemSchema } from "../src/gen/local_pb";
 import { DevicePostureSchema } from "../src/gen/posture_pb";
 import { SiteSchema } from "../src/gen/site_pb";
-import { belongsTo, customerCode, shortSite } from "../src/lib/customer";
+import { belongsTo, customerCode, customerLine, shortSite } from "../src/lib/customer";
 import { unaccented } from "../src/lib/label";
 import { patchTally, postureTally, standingOf } from "../src/pages/customers/standing";
+import { controllersOf, techniciansOf } from "../src/pages/mesh/narrow";
 import { problemsOf } from "../src/pages/overview/findings";
 import { customerOfSites } from "../src/site/model";
 
@@ -70,4 +71,24 @@ test("a site belongs to the customer of its gateways, or else of all its members
 	const customerOf = customerOfSites([machine("gw", "acme", { site: "Paris" }), machine("g1", "globex", { site: "Paris" }), machine("g2", "globex", { site: "Lyon" }), machine("hq", "", { site: "Paris" })]);
 	const sites = [{ name: "Paris", gateways: [{ id: "gw" }] }, { name: "Paris" }, { name: "Lyon" }, { name: "acme/Depot" }];
 	expect(sites.map((s) => customerOf(create(SiteSchema, s)))).toEqual(["acme", "", "globex", "acme"]);
+});
+
+test("a line names each customer once, and counts those that it has no room for", () => {
+	const line = (...labels: string[]): string => customerLine(labels, (label) => `${customerCode(label)} Ltd`);
+	expect([line(""), line("ACME", "", "acme"), line("d", "c", "b", "a")]).toEqual(["", "acme Ltd", "a Ltd, b Ltd, +2"]);
+});
+
+test("the Mesh page has what concerns the chosen customer", () => {
+	const members = [{ id: "own", customer: "" }, { id: "at-acme", customer: "ACME" }, { id: "at-globex", customer: "globex" }];
+	expect(controllersOf(members, "acme", members).map((c) => c.id)).toEqual(["own", "at-acme"]);
+	expect(controllersOf(members, "", members)).toEqual(members);
+	const technicians = [
+		{ name: "admin", admin: true },
+		{ name: "granted" },
+		{ name: "granted", revoked: true },
+		{ name: "in-house", node: "at-acme" },
+		{ name: "elsewhere", node: "at-globex" },
+		{ name: "colleague" },
+	].map((x) => ({ node: "own", admin: false, revoked: false, ...x }));
+	expect(techniciansOf(technicians, "acme", members, ["granted"]).map((x) => x.name)).toEqual(["admin", "granted", "in-house"]);
 });

@@ -1,6 +1,8 @@
 // What a provider's admin is shown before signing: many waiting machines, their own access at a
-// customer, a machine that changes its customer, and a window that lasts. It has a mesh of its own.
+// customer, a machine that changes its customer, and a window that lasts. Then the pages that name
+// customers and follow the switch. It has a mesh of its own.
 import { assert, editOrRevoke, finding, until, visible } from "../story.mjs";
+import { switchTo } from "./customers.mjs";
 import { button, dialog } from "./sensors.mjs";
 import { up } from "./week.mjs";
 
@@ -66,6 +68,94 @@ async function longWindow(s, page, warren) {
 	await s.show(page, "overview-long-window");
 }
 
+const north = "Nordlicht Steuerberatung mbB";
+const south = "Südstadt Zahnarztpraxis GmbH";
+const card = (page, name) => page.getByRole("region", { name, exact: true });
+const row = (within, text) => within.getByRole("row").filter({ hasText: text });
+const showAll = (page) => page.getByRole("button", { name: "Show all customers" }).click();
+
+async function customerPage(s, page, warren) {
+	warren("customers", "set", "north", "--name", north);
+	warren("customers", "set", "south", "--name", south);
+	await s.go(page, "#/customers/south");
+	await page.reload();
+	await card(page, "Devices").getByText("No device has been added yet.").waitFor();
+	await card(page, "Due soon").getByText("The register has no date in the next 90 days").waitFor();
+
+	const till = join(s, warren, "till", "--customer", "south");
+	warren("approve", "till", "--yes");
+	await up(s, till);
+	const nextWeek = new Date(Date.now() + 7 * 86_400_000).toISOString().slice(0, 10);
+	warren("register", "set", "decisions", "name=Replace the firewall of the main office", `due=${nextWeek}`, "--customer", "north");
+	warren("register", "set", "decisions", "name=Retire the fax", `due=${nextWeek}`, "--customer", "south");
+	await s.go(page, "#/customers/north");
+	await row(card(page, "Devices"), /^pc/).getByText("online").waitFor();
+	await row(card(page, "Devices"), longName).waitFor();
+	await row(card(page, "Due soon"), "Replace the firewall").waitFor();
+	assert((await page.getByText(/^till$|Retire the fax/).count()) === 0, "a customer's page has what is another's");
+	await s.show(page, "customer-devices-due", () => card(page, "Due soon").scrollIntoViewIfNeeded());
+}
+
+async function jobsAndPatches(s, page, warren) {
+	warren("job", "create", "pc", "till", "--name", "for-both", "--every", "@yearly", "--yes", "--", "true");
+	warren("job", "create", "till", "--name", "for-till", "--every", "@yearly", "--yes", "--", "true");
+	await s.go(page, "#/jobs");
+	await row(page, "for-both").getByText(`${north}, ${south}`).waitFor();
+	await row(page, "for-till").getByText(south).waitFor();
+	await s.show(page, "jobs-customers");
+	await s.go(page, "#/patches");
+	await row(page, /^till/).getByText(south).waitFor();
+	await s.show(page, "patches-customers");
+
+	await switchTo(page, north);
+	await row(page, /^pc/).waitFor();
+	assert((await row(page, /^till/).count()) === 0, "Patches has another customer's machine");
+	await s.go(page, "#/jobs");
+	await row(page, "for-both").getByText("also for 1 other customer").waitFor();
+	assert((await page.getByText(new RegExp(`for-till|${south}`, "u")).count()) === 0, "Jobs has another customer's job or name");
+	await showAll(page);
+}
+
+/** Returns the state folder of the technician that it adds. */
+async function meshPage(s, page, warren) {
+	const desk = join(s, warren, "ines-desk", "--role", "technician");
+	warren("approve", "ines-desk", "--yes");
+	const { name } = JSON.parse(warren("technicians", "--json")).find((x) => !x.admin);
+	const grants = [
+		{ src: ["role:admin"], dst: ["*"], verbs: ["*"], users: ["*", "root"] },
+		{ src: [name], dst: ["customer:south"], verbs: ["shell"], users: ["*"] },
+	];
+	warren("policy", "apply", s.file(JSON.stringify({ customers: { north: {}, south: {} }, grants })), "--yes");
+	const technicians = card(page, "Technicians");
+	await s.go(page, "#/mesh");
+	await row(technicians, "ines-desk").waitFor();
+	await switchTo(page, north);
+	await technicians.getByText("Not shown: 1 technician without access to this customer.").waitFor();
+	assert((await row(technicians, "ines-desk").count()) === 0, "Mesh has a technician of another customer");
+	await s.show(page, "mesh-customer");
+	await switchTo(page, south);
+	await row(technicians, "ines-desk").waitFor();
+	return desk;
+}
+
+/** A technician of one customer is shown their machines, but neither the register nor whom else a job is for. */
+async function confined(s, desk) {
+	const hers = await s.enter({}, await up(s, desk));
+	await s.go(hers, "#/customers/south");
+	await row(card(hers, "Devices"), /^till/).waitFor();
+	await card(hers, "Due soon").getByText("register is not open to you").waitFor();
+	await s.go(hers, "#/jobs");
+	await until("she has both jobs", async () => (await row(hers, south).count()) === 2);
+	assert((await hers.getByText(/Nordlicht|north/).count()) === 0, "a job names a customer that she may not see");
+
+	// The story's first node is the only controller.
+	s.children[0].kill("SIGTERM");
+	await s.go(hers, "#/customers/south");
+	await card(hers, "Devices").getByText("No controller answers").waitFor();
+	await row(card(hers, "Devices"), /^till/).waitFor();
+	await s.show(hers, "customer-outage", () => card(hers, "Devices").scrollIntoViewIfNeeded());
+}
+
 export const provider = {
 	async provider(s) {
 		const state = s.folder();
@@ -76,8 +166,10 @@ export const provider = {
 			warren("customers", "add", code, "--yes");
 		}
 		await page.reload();
-		for (const part of [approveAll, ownAccess, move, longWindow]) {
+		for (const part of [approveAll, ownAccess, move, longWindow, customerPage, jobsAndPatches]) {
 			await part(s, page, warren);
 		}
+		const desk = await meshPage(s, page, warren);
+		await confined(s, desk);
 	},
 };

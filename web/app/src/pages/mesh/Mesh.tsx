@@ -1,14 +1,18 @@
 import { type ReactElement, useState } from "react";
+import { useCustomerDetails } from "../../api/customers";
 import { cache, useDevices, useStatus, useTechnicians, useWhoami } from "../../api/queries";
 import type { ListedController } from "../../gen/controllers_pb";
 import type { Technician } from "../../gen/local_pb";
+import { setCustomer, useCustomer } from "../../lib/customer";
 import { go } from "../../lib/router";
 import { useOffboardText } from "../../text/offboard";
+import { Answer } from "../../ui/Answer";
 import { Confirm } from "../../ui/Dialog";
 import { List } from "../../ui/List";
 import { Await, Badge, Button, Card, Command, Dot, Name, Note, PageHead } from "../../ui/parts";
 import { complain, say } from "../../ui/toast";
 import { OwnKey, Until, usePassphraseCells } from "./Key";
+import { controllersOf, techniciansOf } from "./narrow";
 import { controllersService, useControllers } from "./queries";
 import { RemoveTechnician } from "./RemoveTechnician";
 import { useText } from "./text";
@@ -53,8 +57,23 @@ export default function Mesh(): ReactElement {
 	);
 }
 
+/** Says how many rows the customer switch has left out of a list, if any. */
+function LeftOut({ n, sentence }: { n: number; sentence: (n: number) => string }): ReactElement | null {
+	const t = useText();
+	return n === 0 ? null : (
+		<footer>
+			<span className="grow">{sentence(n)}</span>
+			<Button slim look="plain" onClick={() => setCustomer("")}>
+				{t.mesh.showAll}
+			</Button>
+		</footer>
+	);
+}
+
 function Controllers(props: { admin: boolean; query: ReturnType<typeof useControllers> }): ReactElement {
 	const t = useText();
+	const customer = useCustomer();
+	const members = useDevices().data ?? [];
 	const [removing, setRemoving] = useState<ListedController>();
 	const [adding, setAdding] = useState("");
 	const add = async (c: ListedController): Promise<void> => {
@@ -84,10 +103,11 @@ function Controllers(props: { admin: boolean; query: ReturnType<typeof useContro
 			<Await query={props.query}>
 				{(list) => {
 					const voters = list.filter((c) => c.voter).length;
+					const shown = controllersOf(list, customer, members);
 					return (
 						<>
 							<List
-								rows={list}
+								rows={shown}
 								id={(c) => c.id}
 								cells={[
 									{
@@ -134,6 +154,7 @@ function Controllers(props: { admin: boolean; query: ReturnType<typeof useContro
 									<Note tone="warn">{voters === 1 ? t.mesh.one : t.mesh.even}</Note>
 								</div>
 							)}
+							<LeftOut n={list.length - shown.length} sentence={t.mesh.controllersLeftOut} />
 							{removing && <Remove controller={removing} left={voters - 1} close={() => setRemoving(undefined)} />}
 						</>
 					);
@@ -169,6 +190,8 @@ function Technicians({ admin }: { admin: boolean }): ReactElement {
 	const query = useTechnicians();
 	const passphrase = usePassphraseCells(admin);
 	const devices = useDevices().data;
+	const customer = useCustomer();
+	const details = useCustomerDetails(customer);
 	const { takeOver } = useOffboardText();
 	const [revoking, setRevoking] = useState<Technician>();
 	return (
@@ -186,9 +209,9 @@ function Technicians({ admin }: { admin: boolean }): ReactElement {
 			<Await query={query}>
 				{(list) => {
 					const admins = list.filter((x) => x.admin && !x.revoked).length;
-					return (
+					const table = (rows: Technician[]): ReactElement => (
 						<List
-							rows={list}
+							rows={rows}
 							id={(x) => x.key}
 							cells={[
 								{ header: t.common.name, cell: (x) => <Name>{x.name}</Name> },
@@ -222,6 +245,22 @@ function Technicians({ admin }: { admin: boolean }): ReactElement {
 								},
 							]}
 						/>
+					);
+					if (customer === "") {
+						return table(list);
+					}
+					return (
+						<Answer of={details}>
+							{({ technicians: working }) => {
+								const shown = techniciansOf(list, customer, devices ?? [], working);
+								return (
+									<>
+										{table(shown)}
+										<LeftOut n={list.length - shown.length} sentence={t.mesh.techniciansLeftOut} />
+									</>
+								);
+							}}
+						</Answer>
 					);
 				}}
 			</Await>
