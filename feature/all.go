@@ -5,6 +5,14 @@ import (
 	"context"
 	"slices"
 
+	"warren/api/warren/agentless/v1/agentlessv1connect"
+	"warren/api/warren/continuity/v1/continuityv1connect"
+	"warren/api/warren/crisis/v1/crisisv1connect"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/api/warren/gateway/v1/gatewayv1connect"
+	"warren/api/warren/job/v1/jobv1connect"
+	"warren/api/warren/snapshot/v1/snapshotv1connect"
+	"warren/api/warren/v1/warrenv1connect"
 	"warren/feature/agentless"
 	"warren/feature/crisis"
 	"warren/feature/customers"
@@ -20,29 +28,74 @@ import (
 	"warren/node/host"
 )
 
-// All is every feature, for one node. A new plan reaches them in this order: packets are
-// routed before sessions are ended or begun. Every command calls All at its start, so a
-// feature asks the system for nothing until one of its functions is called.
+// All returns every feature for one node, and gives each what it needs of the others.
+//
+// Every command calls All at its start, so a feature asks the system for nothing until one of
+// its functions is called.
 func All() host.Features {
-	gateways := new(sites.Sites)
-	people := new(sessions.Sessions)
-	work := new(jobs.Jobs)
-	polled, backups := new(agentless.Agentless), new(snapshots.Snapshots)
-	work.Agentless = agentless.Power{Poller: &polled.Poller, Sources: &polled.Sources}
-	monitor, storage := monitoring.Feature(work, backups)
-	gateways.Renamed = func(ctx context.Context, label, name string) error {
-		return cmp.Or(polled.Sources.FollowRename(ctx, label, name), storage.FollowRename(ctx, label, name))
+	// These features exist before the list, because others call their methods.
+	var f struct {
+		agentless agentless.Agentless
+		jobs      jobs.Jobs
+		sessions  sessions.Sessions
+		sites     sites.Sites
+		snapshots snapshots.Snapshots
 	}
-	return slices.Concat(host.Features{
-		gateways.Feature(people),
-		people.Feature(gateways),
-		work.Feature(),
-		crisis.Feature(work),
-		monitor,
-		customers.Feature(),
-		keys.Feature(),
-		desk.Feature(storage),
-		offboard.Feature(),
-		backups.Feature(),
-	}, polled.Features(storage), register.Features(storage))
+	monitoringFeature, storage := monitoring.Feature(&f.jobs, &f.snapshots)
+	f.jobs.Agentless = agentless.Power{Poller: &f.agentless.Poller, Sources: &f.agentless.Sources}
+	f.jobs.Monitoring = storage
+	f.sites.Renamed = func(ctx context.Context, label, name string) error {
+		sourcesErr := f.agentless.Sources.FollowRename(ctx, label, name)
+		monitoringErr := storage.FollowRename(ctx, label, name)
+		return cmp.Or(sourcesErr, monitoringErr)
+	}
+
+	// The register and offboarding act for a person, so they call the services which that
+	// person's commands would call, with the same access checks.
+	localAPI := new(host.LocalAPI)
+	local := localAPI.Client()
+	registerNeeds := register.Needs{
+		Monitoring: storage,
+		Jobs:       jobv1connect.NewJobServiceClient(local),           // served by jobs
+		Runs:       jobv1connect.NewRunServiceClient(local),           // served by jobs
+		Snapshots:  snapshotv1connect.NewSnapshotServiceClient(local), // served by snapshots
+		Crises:     crisisv1connect.NewCrisisServiceClient(local),     // served by crisis
+		// The register serves this one itself.
+		Secrets: continuityv1connect.NewSecretServiceClient(local),
+		// The kernel serves these.
+		Invites: warrenv1connect.NewInviteServiceClient(local),
+		Nodes:   warrenv1connect.NewNodeServiceClient(local),
+		Records: warrenv1connect.NewRecordServiceClient(local),
+	}
+	offboardNeeds := offboard.Needs{
+		Jobs:    jobv1connect.NewJobServiceClient(local),          // served by jobs
+		Reports: fleetv1connect.NewReportServiceClient(local),     // served by monitoring
+		Sites:   gatewayv1connect.NewSiteServiceClient(local),     // served by sites
+		Sources: agentlessv1connect.NewSourceServiceClient(local), // served by agentless
+		// The kernel serves these.
+		Audit:   warrenv1connect.NewAuditServiceClient(local),
+		Invites: warrenv1connect.NewInviteServiceClient(local),
+		Nodes:   warrenv1connect.NewNodeServiceClient(local),
+		Search:  fleetv1connect.NewSearchServiceClient(local),
+	}
+
+	// A new plan reaches the features in this order, so that packets are routed before sessions
+	// are ended or begun.
+	return slices.Concat(
+		host.Features{
+			f.sites.Feature(&f.sessions),
+			f.sessions.Feature(&f.sites),
+			f.jobs.Feature(),
+			crisis.Feature(&f.jobs),
+			monitoringFeature,
+			customers.Feature(),
+			keys.Feature(),
+			desk.Feature(storage, storage),
+			offboard.Feature(offboardNeeds),
+			f.snapshots.Feature(),
+		},
+		f.agentless.Features(storage),
+		register.Features(registerNeeds),
+		host.Features{localAPI.Feature()},
+	)
 }

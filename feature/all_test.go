@@ -2,6 +2,7 @@ package feature_test
 
 import (
 	"fmt"
+	"go/ast"
 	"go/parser"
 	"go/token"
 	"io/fs"
@@ -15,20 +16,29 @@ import (
 
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/feature"
 	"warren/node/api"
 	"warren/node/caller"
+	"warren/node/host"
 	"warren/node/host/hosttest"
 	"warren/node/statedir"
 )
 
-// TestFeaturesMeetOnlyInTheList reads the imports of every package below this one.
+// TestFeaturesMeetOnlyInTheList reads the source of every package below this one.
 func TestFeaturesMeetOnlyInTheList(t *testing.T) {
 	list, err := os.ReadFile("all.go")
 	if err != nil {
 		t.Fatal(err)
+	}
+	// These names reach other features' handlers without an import. Each has the only feature
+	// that may use it, if there is one.
+	reserved := map[string]string{
+		"LocalAPI":  "",
+		"Unguarded": "monitoring", // which calls its own routes
+		"NewLocal":  "jobs",       // whose helper process asks the updated node for its status
 	}
 	err = filepath.WalkDir(".", func(path string, _ fs.DirEntry, err error) error {
 		own, _, below := strings.Cut(filepath.ToSlash(path), "/")
@@ -38,7 +48,7 @@ func TestFeaturesMeetOnlyInTheList(t *testing.T) {
 		if own != "internal" && !strings.Contains(string(list), `"warren/feature/`+own+`"`) {
 			return fmt.Errorf("all.go does not list the feature %s", own)
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly)
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}
@@ -48,11 +58,41 @@ func TestFeaturesMeetOnlyInTheList(t *testing.T) {
 				t.Errorf("%s imports the feature %s; declare an interface, and let all.go pass it in", path, other)
 			}
 		}
+		for node := range ast.Preorder(file) {
+			selector, ok := node.(*ast.SelectorExpr)
+			if !ok {
+				continue
+			}
+			if user, isReserved := reserved[selector.Sel.Name]; isReserved && user != own {
+				t.Errorf("%s calls other features through %s; declare an interface, and let all.go pass it in", path, selector.Sel.Name)
+			}
+		}
 		return nil
 	})
 	if err != nil {
 		t.Error(err)
 	}
+}
+
+func TestFeaturesCallTheLocalAPIAsTheirCaller(t *testing.T) {
+	w := hosttest.New(t)
+	w.Member.Pending = &statedir.Pending{Phrase: "six words"}
+	localAPI := new(host.LocalAPI)
+	jobs := jobv1connect.NewJobServiceClient(localAPI.Client())
+	refuses := func(uid int, want string) {
+		t.Helper()
+		_, err := jobs.Get(caller.As(t.Context(), uid), &jobv1.GetJobRequest{})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("user %d gets %v, want %q", uid, err, want)
+		}
+	}
+	refuses(0, "does not serve its local API yet")
+	api.LocalServer(&api.Local{
+		Features: append(feature.All(), localAPI.Feature()), Files: w.Home, Joined: new(atomic.Pointer[api.Member]),
+		Membership: func() statedir.Member { return w.Member },
+	})
+	refuses(0, "waiting for approval")
+	refuses(caller.Nobody, "does not answer to user")
 }
 
 // A machine that waits for its approval has opened no feature, and must still answer.

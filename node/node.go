@@ -136,10 +136,11 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	ctx, d.stop = context.WithCancel(ctx)
 	defer d.stop()
+	server := api.LocalServer(local) // before any part runs, since parts call the local API too
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		// The socket outlives the rest: who asks while the node stops is told.
-		return peertls.Serve(ctx, api.LocalServer(local), socket)
+		return peertls.Serve(ctx, server, socket)
 	})
 	if d.console != nil {
 		g.Go(func() error { return d.console.Run(ctx) })

@@ -2,6 +2,7 @@ package desk
 
 import (
 	"context"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,13 @@ type Register interface {
 	Critical(device string) (critical, known bool)
 }
 
+// Monitoring has the notifier, which sends the notifications about tickets.
+type Monitoring interface {
+	// HTTPClient returns a client for the telemetry program on this controller, without access
+	// checks. It may be called once all features are open.
+	HTTPClient() *http.Client
+}
+
 // desk is the help desk on one member.
 type desk struct {
 	host host.Host
@@ -43,7 +51,7 @@ type desk struct {
 }
 
 // Feature is the help desk for one node.
-func Feature(register Register) host.Feature {
+func Feature(register Register, monitoring Monitoring) host.Feature {
 	d := &desk{}
 	return host.Feature{
 		Open: func(h host.Host) {
@@ -57,9 +65,10 @@ func Feature(register Register) host.Feature {
 			if d.keeper == nil {
 				return nil, nil
 			}
+			notify := func(ctx context.Context) error { return d.keeper.notify(ctx, monitoring) }
 			return []host.Part{
 				{Name: "tickets", On: host.OnController, Run: d.keeper.copyFromOthers, Problems: d.keeper.problems, Optional: true},
-				{Name: "ticket notifications", On: host.OnController, Run: d.keeper.notify, Optional: true},
+				{Name: "ticket notifications", On: host.OnController, Run: notify, Optional: true},
 			}, nil
 		},
 		Local: func(l host.Local) []host.Route {

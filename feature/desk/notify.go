@@ -64,12 +64,12 @@ func (k *keeper) wake() {
 
 // notify shows the notifier every ticket that has changed lately, until it says that nothing is
 // left to send. Every controller does so, and their notifiers agree on which of them sends.
-func (k *keeper) notify(ctx context.Context) error {
+func (k *keeper) notify(ctx context.Context, monitoring Monitoring) error {
 	store, err := k.open()
 	if err != nil {
 		return err
 	}
-	notifier := deskv1connect.NewTicketNoticeServiceClient(rpc.Client(k.host.Controller.Unguarded(), controller.URL+"/peer/notify", client.Options()...))
+	notifier := deskv1connect.NewTicketNoticeServiceClient(rpc.Client(monitoring.HTTPClient(), controller.URL+"/peer/notify", client.Options()...))
 	tickets := map[string]*progress{}
 	for retry.PauseOrWake(ctx, notifyEvery, k.changed) {
 		recent, from := map[string]*progress{}, time.Now().Add(-maxLate).UnixMilli()

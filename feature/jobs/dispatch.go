@@ -27,9 +27,16 @@ import (
 	"warren/node/view"
 )
 
+// Monitoring has the catalogue and the alerts by which a controller picks the targets of jobs.
+type Monitoring interface {
+	// HTTPClient returns a client for CatalogService and AlertService on this controller, without
+	// access checks. It may be called once all features are open.
+	HTTPClient() *http.Client
+}
+
 // openDispatch makes what a controller does for jobs.
 func (js *Jobs) openDispatch(c host.Controller) {
-	own := sync.OnceValue(func() unfiltered { return unfiltered{c.Unguarded()} })
+	own := sync.OnceValue(func() unfiltered { return unfiltered{js.Monitoring.HTTPClient()} })
 	js.results = results.New(results.Config{
 		File: js.machine.Files.Dir().Fleet("results"), Roster: c.Roster, Peers: &http.Client{Transport: js.controllers}, Log: js.machine.Log,
 		InForce: func() func(job.ID, uint32) bool { return js.dispatcher.InForce() },

@@ -30,6 +30,8 @@ import (
 type Jobs struct {
 	// Agentless may be nil.
 	Agentless Agentless
+	// Monitoring is needed on controllers.
+	Monitoring Monitoring
 
 	machine     *host.Machine
 	caller      caller.Keys

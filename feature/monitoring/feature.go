@@ -76,6 +76,10 @@ type Storage struct{ m *monitor }
 // Catalog has the inventories and events.
 func (s Storage) Catalog() *catalog.Catalog { return s.m.catalog }
 
+// HTTPClient returns a client for the routes of the catalogue and of the telemetry program on this
+// controller. Its requests skip the access checks, and say in fleet's headers for whom they ask.
+func (s Storage) HTTPClient() *http.Client { return s.m.controller.Unguarded() }
+
 // DeliverSamples gives a batch to the telemetry program.
 func (s Storage) DeliverSamples(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	return s.m.telemetry.Deliver(ctx, batch)

@@ -19,25 +19,44 @@ import (
 	"warren/node/host"
 )
 
-// Features are the register's, for one node.
-func Features(monitoring alerting.Monitoring) host.Features {
-	known := new(facts.Collector)
-	r := &store.Register{Facts: known.Readable}
+// Needs is what the register uses of other features and of the kernel's local services.
+type Needs struct {
+	// Monitoring raises the register's alerts on controllers.
+	Monitoring alerting.Monitoring
+
+	// Loans ship machines and secure lost ones through these services. Assessment also looks up
+	// the jobs that components link to.
+	Invites loans.Invites
+	Nodes   loans.Nodes
+	Records loans.Records
+	Runs    loans.Runs
+	Jobs    loans.Jobs
+
+	// The continuity plan is made from these services.
+	Snapshots continuity.Snapshots
+	Crises    continuity.Crises
+	Secrets   continuity.Secrets
+}
+
+// Features returns the parts of the register for one node.
+func Features(needs Needs) host.Features {
+	collector := new(facts.Collector)
+	r := &store.Register{Facts: collector.Readable}
 	return host.Features{
-		known.Feature(),
+		collector.Feature(),
 		r.Feature(),
 		editing.Feature(r),
 		importer.Feature(r),
 		export.Feature(r),
 		due.Feature(r),
-		alerting.Feature(r, monitoring),
+		alerting.Feature(r, needs.Monitoring),
 		impact.Feature(r),
-		assess.Feature(r),
+		assess.Feature(r, needs.Jobs),
 		savings.Feature(r),
 		access.Feature(r),
-		loans.Feature(r),
+		loans.Feature(r, loans.Needs{Invites: needs.Invites, Nodes: needs.Nodes, Records: needs.Records, Runs: needs.Runs, Jobs: needs.Jobs}),
 		secrets.Feature(r),
-		continuity.Feature(r),
+		continuity.Feature(r, continuity.Needs{Snapshots: needs.Snapshots, Crises: needs.Crises, Secrets: needs.Secrets}),
 		offboarding.Feature(r),
 	}
 }

@@ -78,7 +78,7 @@ func (l *Local) routes() []host.Route {
 	local := host.Local{Options: l.options, Joined: func() error {
 		_, err := l.joined()
 		return err
-	}, Guard: l.guard, Services: l.Services}
+	}, Guard: l.guard}
 	for _, f := range l.Features {
 		if f.Local != nil {
 			routes = append(routes, f.Local(local)...)
@@ -97,7 +97,7 @@ func machinesOf(ctx context.Context) *records.Machines {
 // Services answers the local API for the caller of the request's context (see
 // caller.As). Every local user may ask for the status, and use the routes for anybody.
 // All else is for root, the user the node runs as, the technician who joined from here, and
-// who joined a machine of their own.
+// who joined a machine of their own. From then on the handler also answers the features' own calls.
 func (l *Local) Services() http.Handler {
 	mux, open := http.NewServeMux(), http.NewServeMux()
 	open.Handle("/", l.known(mux))
@@ -109,6 +109,7 @@ func (l *Local) Services() http.Handler {
 			mux.Handle(r.Path, r.Handler)
 		}
 	}
+	l.Features.ConnectLocalAPI(open)
 	return open
 }
 

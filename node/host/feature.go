@@ -58,6 +58,9 @@ type Feature struct {
 	Agentless func(*fleet.Roster) *fleet.Agentless
 	Gateways  Gateways
 	Opener    Opener
+
+	// localAPI is set only in the Feature of a LocalAPI.
+	localAPI *LocalAPI
 }
 
 // DocumentKind answers DocumentService for a kind that has one document, which cannot be read or

@@ -51,7 +51,4 @@ type Local struct {
 	Joined func() error
 	// Guard calls serve if the node answers to the caller, and logs the error.
 	Guard func(ctx context.Context, path string, serve func() error) error
-	// Services makes the whole local API, for a feature that does what a person could do
-	// command by command. It must not be called while the routes are made.
-	Services func() http.Handler
 }

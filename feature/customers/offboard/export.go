@@ -15,12 +15,9 @@ import (
 
 	customerv1 "warren/api/warren/customer/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/api/warren/fleet/v1/fleetv1connect"
 	gatewayv1 "warren/api/warren/gateway/v1"
-	"warren/api/warren/gateway/v1/gatewayv1connect"
 	jobv1 "warren/api/warren/job/v1"
 	warrenv1 "warren/api/warren/v1"
-	"warren/api/warren/v1/warrenv1connect"
 	"warren/fleet"
 	"warren/fleet/job"
 	"warren/mesh/identity"
@@ -75,7 +72,7 @@ func (e *export) file(name string, content []byte) error {
 func (e *export) selector() []string { return []string{"customer:" + e.code} }
 
 func (e *export) inventories(ctx context.Context) error {
-	search := ask(e.admin, fleetv1connect.NewSearchServiceClient)
+	search := e.needs.Search
 	found, err := search.Search(ctx, &fleetv1.SearchRequest{Selector: e.selector()})
 	if err != nil && fault.KindOf(err) != fault.NotFound {
 		return err
@@ -125,7 +122,7 @@ func (e *export) reports(ctx context.Context) error {
 	}
 	for name, req := range all {
 		req.Selector = e.selector()
-		r, err := ask(e.admin, fleetv1connect.NewReportServiceClient).Render(ctx, req)
+		r, err := e.needs.Reports.Render(ctx, req)
 		if fault.KindOf(err) == fault.NotFound && !e.present {
 			continue
 		}
@@ -143,7 +140,7 @@ func (e *export) reports(ctx context.Context) error {
 }
 
 func (e *export) settings(ctx context.Context) error {
-	all, err := ask(e.admin, gatewayv1connect.NewSiteServiceClient).List(ctx, &gatewayv1.ListSitesRequest{RecordsOnly: true})
+	all, err := e.needs.Sites.List(ctx, &gatewayv1.ListSitesRequest{RecordsOnly: true})
 	if err != nil {
 		return err
 	}
@@ -167,7 +164,7 @@ func (e *export) runs(ctx context.Context) error {
 	var runs []*jobv1.Result
 	listed := map[string]bool{}
 	for _, id := range e.devices {
-		r, err := e.jobService().List(ctx, &jobv1.ListJobsRequest{Device: id, Customer: e.code, Limit: job.MaxListed})
+		r, err := e.needs.Jobs.List(ctx, &jobv1.ListJobsRequest{Device: id, Customer: e.code, Limit: job.MaxListed})
 		if err != nil {
 			return err
 		}
@@ -207,7 +204,7 @@ func (e *export) scripts(ctx context.Context) error {
 			return err
 		}
 	}
-	searches, err := ask(e.admin, fleetv1connect.NewSearchServiceClient).SavedSearches(ctx, &fleetv1.SavedSearchesRequest{})
+	searches, err := e.needs.Search.SavedSearches(ctx, &fleetv1.SavedSearchesRequest{})
 	if err != nil {
 		return err
 	}
@@ -215,7 +212,7 @@ func (e *export) scripts(ctx context.Context) error {
 }
 
 func (e *export) audit(ctx context.Context) error {
-	r, err := ask(e.admin, warrenv1connect.NewAuditServiceClient).List(ctx, &warrenv1.ListAuditRequest{Customer: e.code})
+	r, err := e.needs.Audit.List(ctx, &warrenv1.ListAuditRequest{Customer: e.code})
 	if err != nil {
 		return err
 	}

@@ -3,9 +3,6 @@ package offboard
 import (
 	"context"
 	"crypto/ed25519"
-	"sync"
-
-	"connectrpc.com/connect/v2"
 
 	"warren/api/warren/customer/v1/customerv1connect"
 	"warren/consensus/trust"
@@ -29,17 +26,16 @@ type kernel struct {
 // service implements OffboardingService.
 type service struct {
 	kernel *kernel
-	local  host.Local
+	needs  Needs
 }
 
 // Feature serves OffboardingService.
-func Feature() host.Feature {
+func Feature(needs Needs) host.Feature {
 	k := &kernel{}
 	return host.Feature{
 		Open: func(h host.Host) { *k = kernel{h.Machine.View, h.Caller, h.Documents, h.Records, h.Features} },
 		Local: func(l host.Local) []host.Route {
-			l.Services = sync.OnceValue(l.Services)
-			s := service{k, l}
+			s := service{k, needs}
 			return []host.Route{host.Service(rpc.Service(customerv1connect.RegisterOffboardingServiceHandler).Handler(s, l.Options()))}
 		},
 	}
@@ -48,19 +44,14 @@ func Feature() host.Feature {
 // admin is the caller of one request.
 type admin struct {
 	*kernel
-	local  host.Local
+	needs  Needs
 	person trust.Technician
 	key    ed25519.PrivateKey
 }
 
 func (s service) admin(ctx context.Context) (*admin, error) {
 	person, key, err := s.kernel.caller.Admin(ctx)
-	return &admin{s.kernel, s.local, person, key}, err
+	return &admin{s.kernel, s.needs, person, key}, err
 }
 
 func (a *admin) log() *trust.Log { return a.view.Now().Log }
-
-// ask gives a client of a local service, which answers the caller of each context.
-func ask[C any](a *admin, newClient func(*connect.Client) C) C {
-	return host.Client(a.local, newClient)
-}

@@ -14,9 +14,7 @@ import (
 	customerv1 "warren/api/warren/customer/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
-	"warren/api/warren/job/v1/jobv1connect"
 	warrenv1 "warren/api/warren/v1"
-	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/fleet"
@@ -31,14 +29,10 @@ const (
 	stopWait = 10 * time.Second
 )
 
-func (a *admin) jobService() jobv1connect.JobServiceClient {
-	return ask(a, jobv1connect.NewJobServiceClient)
-}
-
 // standingJobs are those that controllers may still start, or would but for their author's
 // revocation.
 func (a *admin) standingJobs(ctx context.Context) ([]*jobv1.Job, error) {
-	r, err := a.jobService().List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed})
+	r, err := a.needs.Jobs.List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed})
 	if strings.Contains(r.GetWarning(), "only the jobs that were run from this machine") {
 		return nil, fault.New(fault.Unavailable, "%s", r.GetWarning()).Try("warren status")
 	}
@@ -58,7 +52,7 @@ func jobItem(j *jobv1.Job) *item {
 }
 
 func (a *admin) cancel(ctx context.Context, j *jobv1.Job) error {
-	_, err := a.jobService().Cancel(ctx, &jobv1.JobRequest{Job: j.GetId()})
+	_, err := a.needs.Jobs.Cancel(ctx, &jobv1.JobRequest{Job: j.GetId()})
 	if fault.KindOf(err) == fault.Conflict && fault.Of(err).Reason == "" { // it has ended meanwhile
 		return nil
 	}
@@ -136,7 +130,7 @@ func (h *handOver) jobs(ctx context.Context) error {
 		if j.GetAuthor() != h.from.Name {
 			continue
 		}
-		got, err := h.jobService().Get(ctx, &jobv1.GetJobRequest{Job: j.GetId()})
+		got, err := h.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: j.GetId()})
 		if err != nil {
 			return err
 		}
@@ -163,12 +157,12 @@ func (h *handOver) takeJob(ctx context.Context, j *jobv1.Job, it *item) error {
 	terms := j.GetTerms()
 	once := len(j.GetScope()) == 0 && terms.GetSchedule().GetEvery() == "" && it.GetKind() == "job"
 	for end := time.Now().Add(stopWait); time.Now().Before(end); {
-		got, err := h.jobService().Get(ctx, &jobv1.GetJobRequest{Job: j.GetId(), Limit: 1})
+		got, err := h.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: j.GetId(), Limit: 1})
 		if err != nil || dispatch.Ended(got.GetJob().GetState()) || !retry.Pause(ctx, 200*time.Millisecond) {
 			break // Again says what is wrong
 		}
 	}
-	taken, err := h.jobService().Again(ctx, &jobv1.AgainRequest{Job: j.GetId(), Digest: j.GetDigest(), Failed: once})
+	taken, err := h.needs.Jobs.Again(ctx, &jobv1.AgainRequest{Job: j.GetId(), Digest: j.GetDigest(), Failed: once})
 	if err != nil {
 		return err
 	}
@@ -209,7 +203,7 @@ func (h *handOver) schedules(ctx context.Context) error {
 
 // links are their open invites, which nobody can take over: they know the secret.
 func (h *handOver) links(ctx context.Context) error {
-	all, err := ask(h.admin, warrenv1connect.NewInviteServiceClient).List(ctx, &warrenv1.ListInvitesRequest{})
+	all, err := h.needs.Invites.List(ctx, &warrenv1.ListInvitesRequest{})
 	for _, inv := range all.GetInvites() {
 		if inv.GetInviter() == h.from.Name && inv.GetState() == "open" {
 			h.left = append(h.left, &item{Kind: "invite", Name: inv.GetId(), Detail: inv.GetCustomer(), Note: "link"})

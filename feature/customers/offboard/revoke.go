@@ -13,7 +13,6 @@ import (
 	customerv1 "warren/api/warren/customer/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
-	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/trust"
 	"warren/fleet/search"
 	"warren/mesh/identity"
@@ -165,7 +164,7 @@ func (a *admin) revokeSingly(ctx context.Context, t targets, reason string) (ent
 	g.SetLimit(singly)
 	revoke := func(req *warrenv1.RevokeRequest) {
 		g.Go(func() error {
-			r, err := ask(a, warrenv1connect.NewNodeServiceClient).Revoke(ctx, req)
+			r, err := a.needs.Nodes.Revoke(ctx, req)
 			if r.GetOutcome() == "spreading" {
 				spreading.Store(true)
 			}

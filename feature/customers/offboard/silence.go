@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/mesh/identity"
 )
 
@@ -43,7 +42,7 @@ func (a *admin) deviceNames(ctx context.Context, ids []string) (names []string) 
 	if len(polled) == 0 {
 		return names
 	}
-	found, _ := ask(a, fleetv1connect.NewSearchServiceClient).Search(ctx, &fleetv1.SearchRequest{Selector: polled, RecordsOnly: true})
+	found, _ := a.needs.Search.Search(ctx, &fleetv1.SearchRequest{Selector: polled, RecordsOnly: true})
 	byID := map[string]string{}
 	for _, hit := range found.GetHits() {
 		byID[hit.GetRecord().GetId()] = hit.GetRecord().GetName()

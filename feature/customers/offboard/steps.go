@@ -12,11 +12,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
-	"warren/api/warren/agentless/v1/agentlessv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
 	warrenv1 "warren/api/warren/v1"
-	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/invite"
 	"warren/consensus/policy"
 	"warren/consensus/state"
@@ -44,7 +42,7 @@ func (c *customer) invites(ctx context.Context, s *step) error {
 		if !log.InviteRevoked(inv.ID[:]) && mayAdmit(inv, log) {
 			id := hex.EncodeToString(inv.ID[:])
 			s.add(&item{Kind: "invite", Name: id, Id: id}, func(ctx context.Context) error {
-				_, err := ask(c.admin, warrenv1connect.NewInviteServiceClient).Revoke(ctx, &warrenv1.RevokeInviteRequest{Id: id})
+				_, err := c.needs.Invites.Revoke(ctx, &warrenv1.RevokeInviteRequest{Id: id})
 				return err
 			})
 		}
@@ -84,7 +82,7 @@ func (c *customer) jobs(ctx context.Context, s *step) error {
 		var sh share
 		scope := j.GetScope()
 		if len(scope) == 0 {
-			got, err := c.jobService().Get(ctx, &jobv1.GetJobRequest{Job: j.GetId()})
+			got, err := c.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: j.GetId()})
 			if err != nil {
 				return err
 			}
@@ -161,7 +159,7 @@ func (c *customer) reports(ctx context.Context, s *step) error {
 func (c *customer) polled(_ context.Context, s *step) error {
 	for _, source := range c.sources {
 		s.add(&item{Kind: "source", Name: source.GetName(), Id: source.GetId()}, func(ctx context.Context) error {
-			_, err := ask(c.admin, agentlessv1connect.NewSourceServiceClient).Remove(ctx, &agentlessv1.RemoveRequest{Name: source.GetName()})
+			_, err := c.needs.Sources.Remove(ctx, &agentlessv1.RemoveRequest{Name: source.GetName()})
 			return err
 		})
 	}

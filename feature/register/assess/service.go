@@ -4,7 +4,6 @@ import (
 	"context"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/api/warren/job/v1/jobv1connect"
 	"warren/api/warren/register/v1/registerv1connect"
 	"warren/feature/register/book"
 	"warren/feature/register/impact"
@@ -17,18 +16,19 @@ import (
 // service implements AssessService.
 type service struct {
 	register *store.Register
-	jobs     jobs
+	jobs     Jobs
 }
 
-// jobs is the part of JobService that evidence needs. It answers the caller of each context.
-type jobs interface {
+// Jobs is the part of JobService that looks up the job which a component links to. It answers with
+// the rights of the local caller of the context.
+type Jobs interface {
 	Get(context.Context, *jobv1.GetJobRequest) (*jobv1.GetJobResponse, error)
 }
 
 // Feature serves AssessService.
-func Feature(r *store.Register) host.Feature {
+func Feature(r *store.Register, jobs Jobs) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		s := service{r, host.Client(l, jobv1connect.NewJobServiceClient)}
+		s := service{r, jobs}
 		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterAssessServiceHandler).Handler(s, l.Options()))}
 	}}
 }

@@ -12,14 +12,11 @@ import (
 
 	continuityv1 "warren/api/warren/continuity/v1"
 	crisisv1 "warren/api/warren/crisis/v1"
-	"warren/api/warren/crisis/v1/crisisv1connect"
 	registerv1 "warren/api/warren/register/v1"
 	snapshotv1 "warren/api/warren/snapshot/v1"
-	"warren/api/warren/snapshot/v1/snapshotv1connect"
 	"warren/feature/register/store"
 	"warren/node/directory"
 	"warren/node/fault"
-	"warren/node/host"
 )
 
 const keptFile = "continuity"
@@ -50,21 +47,21 @@ type keeper struct {
 type fetcher func(context.Context, *continuityv1.Kept) error
 
 // fetchers returns a fetcher for each part that comes from the controllers.
-func (k *keeper) fetchers(l host.Local) map[string]fetcher {
+func (k *keeper) fetchers(needs Needs) map[string]fetcher {
 	return map[string]fetcher{
 		customersPart: func(ctx context.Context, into *continuityv1.Kept) (err error) {
 			into.Customers, err = k.Host.Records.Profiles(ctx)
 			return err
 		},
 		backupsPart: func(ctx context.Context, into *continuityv1.Kept) (err error) {
-			into.Backups, err = host.Client(l, snapshotv1connect.NewSnapshotServiceClient).List(ctx, &snapshotv1.ListRequest{})
+			into.Backups, err = needs.Snapshots.List(ctx, &snapshotv1.ListRequest{})
 			if into.GetBackups().GetWithoutController() { // such a list lacks the machines that are out of reach
 				return errNoController
 			}
 			return err
 		},
 		updatesPart: func(ctx context.Context, into *continuityv1.Kept) (err error) {
-			into.Crises, err = host.Client(l, crisisv1connect.NewCrisisServiceClient).List(ctx, &crisisv1.ListCrisesRequest{})
+			into.Crises, err = needs.Crises.List(ctx, &crisisv1.ListCrisesRequest{})
 			if into.GetCrises().GetAsOf() != 0 { // the node has answered from its own memory
 				return errNoController
 			}

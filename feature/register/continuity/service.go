@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	continuityv1 "warren/api/warren/continuity/v1"
@@ -26,24 +25,21 @@ const crisesEvery, keepEvery = time.Minute, 5 * time.Minute
 // service implements ContinuityService.
 type service struct {
 	keeper *keeper
-	local  host.Local
+	needs  Needs
 }
 
 // Feature serves ContinuityService, and keeps the plan's inputs current on the machines of the
 // register's readers.
-func Feature(r *store.Register) host.Feature {
+func Feature(r *store.Register, needs Needs) host.Feature {
 	k := &keeper{Register: r}
-	var local atomic.Pointer[host.Local]
 	return host.Feature{
 		Parts: func() ([]host.Part, error) {
 			return []host.Part{r.RefreshPart(keptFile, crisesEvery, func(ctx context.Context) bool {
-				return local.Load() != nil && k.refreshIfDue(ctx, k.fetchers(*local.Load()))
+				return k.refreshIfDue(ctx, k.fetchers(needs))
 			})}, nil
 		},
 		Local: func(l host.Local) []host.Route {
-			l.Services = sync.OnceValue(l.Services)
-			local.CompareAndSwap(nil, &l)
-			return []host.Route{host.Service(rpc.Service(continuityv1connect.RegisterContinuityServiceHandler).Handler(service{k, l}, l.Options()))}
+			return []host.Route{host.Service(rpc.Service(continuityv1connect.RegisterContinuityServiceHandler).Handler(service{k, needs}, l.Options()))}
 		},
 	}
 }
@@ -65,9 +61,9 @@ func (s service) Get(ctx context.Context, req *continuityv1.ContinuityRequest) (
 	var secrets *continuityv1.ListSecretsResponse
 	var secretsErr error
 	var fetching sync.WaitGroup
-	fetching.Go(func() { in.kept, in.parts = k.refresh(ctx, k.fetchers(s.local), directory.OptionalWait) })
+	fetching.Go(func() { in.kept, in.parts = k.refresh(ctx, k.fetchers(s.needs), directory.OptionalWait) })
 	fetching.Go(func() {
-		secrets, secretsErr = host.Client(s.local, continuityv1connect.NewSecretServiceClient).List(ctx, &continuityv1.ListSecretsRequest{})
+		secrets, secretsErr = s.needs.Secrets.List(ctx, &continuityv1.ListSecretsRequest{})
 	})
 	in.book, in.scope, err = k.OpenFor(ctx, req.GetCustomer())
 	fetching.Wait()

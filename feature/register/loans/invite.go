@@ -20,7 +20,7 @@ func (q request) invite(ctx context.Context, loan *book.Row, tags []string, req 
 	if req.GetNoInvite() {
 		return nil
 	}
-	made, err := q.invites.Create(ctx, &warrenv1.CreateInviteRequest{
+	made, err := q.needs.Invites.Create(ctx, &warrenv1.CreateInviteRequest{
 		Role: invite.RoleDevice, Customer: loan.Customer, Uses: 1, Expires: int64(invite.MaxLifetime / time.Second),
 		NoApproval: req.GetNoApproval(), Tags: tags, Site: req.GetSite(),
 	})
@@ -42,7 +42,7 @@ func (q request) hasUnusedInvite(loan *book.Row) bool {
 // cancelInvite revokes a loan's invite, which takes an admin. Since anybody who writes rows can
 // name any invite, it revokes only one that shipping could have made for this customer.
 func (q request) cancelInvite(ctx context.Context, loan *book.Row) error {
-	all, err := q.invites.List(ctx, &warrenv1.ListInvitesRequest{})
+	all, err := q.needs.Invites.List(ctx, &warrenv1.ListInvitesRequest{})
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (q request) cancelInvite(ctx context.Context, loan *book.Row) error {
 		case i.GetState() != "open":
 			return fault.New(fault.Conflict, "a machine has used the invite, and may wait for approval").Try("warren pending")
 		default:
-			_, err = q.invites.Revoke(ctx, &warrenv1.RevokeInviteRequest{Id: i.GetId()})
+			_, err = q.needs.Invites.Revoke(ctx, &warrenv1.RevokeInviteRequest{Id: i.GetId()})
 		}
 	}
 	return err

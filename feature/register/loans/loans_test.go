@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/proto"
 
+	"warren/api/warren/job/v1/jobv1connect"
 	registerv1 "warren/api/warren/register/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
@@ -62,7 +63,16 @@ func (f *fakeInvites) Revoke(_ context.Context, req *warrenv1.RevokeInviteReques
 
 func newFirm(t *testing.T, customers ...string) *firm {
 	f := &firm{World: storetest.New(t, customers...), t: t, api: http.NewServeMux(), invites: &fakeInvites{}}
-	f.service = service{f.Register, clientsOf(host.Local{Services: func() http.Handler { return f.api }})}
+	localAPI := new(host.LocalAPI)
+	host.Features{localAPI.Feature()}.ConnectLocalAPI(f.api)
+	local := localAPI.Client()
+	f.service = service{f.Register, Needs{
+		Invites: warrenv1connect.NewInviteServiceClient(local),
+		Nodes:   warrenv1connect.NewNodeServiceClient(local),
+		Records: warrenv1connect.NewRecordServiceClient(local),
+		Runs:    jobv1connect.NewRunServiceClient(local),
+		Jobs:    jobv1connect.NewJobServiceClient(local),
+	}}
 	f.api.Handle(rpc.Service(warrenv1connect.RegisterInviteServiceHandler).Handler(f.invites, fault.Conversion()))
 	return f
 }
@@ -295,7 +305,7 @@ func TestWhatIf(t *testing.T) {
 // BenchmarkAnswers reads a register of 50,000 rows.
 func BenchmarkAnswers(b *testing.B) {
 	w := storetest.New(b)
-	s := service{w.Register, clients{}}
+	s := service{w.Register, Needs{}}
 	var people, components, loans []book.Edit
 	for i := range 50_000 / 3 {
 		p, c := book.NewRow(book.People, ""), book.NewRow(book.Components, "")

@@ -152,7 +152,7 @@ func (l *loss) check(ctx context.Context) error {
 	case h.Machine.Trust().IsController(d.ID):
 		return fault.New(fault.Invalid, "%q is a controller, which is neither locked nor erased", d.Name).Try("warren revoke %s --reason lost", d.Name)
 	}
-	r, err := l.nodes.Revoke(ctx, &warrenv1.RevokeRequest{Target: l.out.GetDevice(), Reason: lostReason, DryRun: true})
+	r, err := l.needs.Nodes.Revoke(ctx, &warrenv1.RevokeRequest{Target: l.out.GetDevice(), Reason: lostReason, DryRun: true})
 	l.out.Technician = r.GetKind() == "node and technician"
 	return err
 }
@@ -183,7 +183,7 @@ func (l *loss) revoke(ctx context.Context, dry bool) {
 		l.note("revoke", "", done, "it was revoked before")
 	default:
 		l.attempt("revoke", "", dry, func() (string, error) {
-			r, err := l.nodes.Revoke(ctx, &warrenv1.RevokeRequest{Target: l.out.GetDevice(), Reason: lostReason})
+			r, err := l.needs.Nodes.Revoke(ctx, &warrenv1.RevokeRequest{Target: l.out.GetDevice(), Reason: lostReason})
 			if r.GetOutcome() == "spreading" {
 				return "no controller answered, so the revocation spreads from machine to machine", err
 			}

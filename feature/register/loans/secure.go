@@ -38,7 +38,7 @@ func (l *loss) secure(ctx context.Context, folders []string, wait time.Duration,
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	if dry {
-		p, err := l.runs.Preview(ctx, l.spec(folders, true))
+		p, err := l.needs.Runs.Preview(ctx, l.spec(folders, true))
 		if err != nil {
 			settle(steps, notDone, fault.Of(err).Message)
 		}
@@ -70,7 +70,7 @@ func (l *loss) spec(folders []string, lock bool) *jobv1.Spec {
 // cancelled then.
 func (l *loss) run(ctx context.Context, spec *jobv1.Spec) *jobv1.Result {
 	// Starting does not wait for the machine, and must not be cut off half-way.
-	events, err := rpc.Open(l.runs.Run(context.WithoutCancel(ctx), &jobv1.RunRequest{Spec: spec, Detach: true}))
+	events, err := rpc.Open(l.needs.Runs.Run(context.WithoutCancel(ctx), &jobv1.RunRequest{Spec: spec, Detach: true}))
 	if err == nil {
 		defer events.Close()
 		if !events.Receive() {
@@ -83,7 +83,7 @@ func (l *loss) run(ctx context.Context, spec *jobv1.Spec) *jobv1.Result {
 	l.out.Job = events.Msg().GetJob().GetId()
 	last := &jobv1.Result{}
 	for {
-		r, _ := l.jobs.Get(ctx, &jobv1.GetJobRequest{Job: l.out.GetJob(), Output: true}) // no answer leaves the last one
+		r, _ := l.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: l.out.GetJob(), Output: true}) // no answer leaves the last one
 		for _, result := range r.GetResults() {
 			last = result
 		}

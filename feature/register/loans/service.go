@@ -6,10 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"warren/api/warren/job/v1/jobv1connect"
 	registerv1 "warren/api/warren/register/v1"
 	"warren/api/warren/register/v1/registerv1connect"
-	"warren/api/warren/v1/warrenv1connect"
 	"warren/feature/register/book"
 	"warren/feature/register/store"
 	"warren/feature/register/value"
@@ -23,30 +21,13 @@ const maxListed = 1000
 // service implements LoanService.
 type service struct {
 	register *store.Register
-	clients
-}
-
-// clients are those of the node's other local services.
-type clients struct {
-	invites warrenv1connect.InviteServiceClient
-	nodes   warrenv1connect.NodeServiceClient
-	records warrenv1connect.RecordServiceClient
-	runs    jobv1connect.RunServiceClient
-	jobs    jobv1connect.JobServiceClient
-}
-
-func clientsOf(l host.Local) clients {
-	return clients{
-		host.Client(l, warrenv1connect.NewInviteServiceClient), host.Client(l, warrenv1connect.NewNodeServiceClient),
-		host.Client(l, warrenv1connect.NewRecordServiceClient),
-		host.Client(l, jobv1connect.NewRunServiceClient), host.Client(l, jobv1connect.NewJobServiceClient),
-	}
+	needs    Needs
 }
 
 // Feature serves LoanService.
-func Feature(r *store.Register) host.Feature {
+func Feature(r *store.Register, needs Needs) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
-		s := service{r, clientsOf(l)}
+		s := service{r, needs}
 		return []host.Route{host.Service(rpc.Service(registerv1connect.RegisterLoanServiceHandler).Handler(s, l.Options()))}
 	}}
 }
@@ -54,14 +35,15 @@ func Feature(r *store.Register) host.Feature {
 // request is the register, narrowed to what one call is about.
 type request struct {
 	*book.Book
-	clients
+	needs    Needs
 	register *store.Register
 	scope    book.Scope
 	today    value.Date
 }
 
 func (s service) open(ctx context.Context, customer string) (q request, err error) {
-	q.clients, q.today = s.clients, value.DateOf(time.Now())
+	q.needs = s.needs
+	q.today = value.DateOf(time.Now())
 	q.register = s.register
 	q.Book, q.scope, err = s.register.OpenFor(ctx, customer)
 	return q, err

@@ -46,7 +46,7 @@ func (q request) tagMember(ctx context.Context, component *book.Row, out *regist
 // device a laptop, it signs only for a plain device, and only if the tag changes nobody's rights.
 func (q request) signTag(ctx context.Context, device *registerv1.Facts) (changed bool, _ error) {
 	edit := &warrenv1.RecordEdit{Devices: []string{device.GetDevice()}, AddTags: []string{laptopTag}}
-	preview, err := q.records.Preview(ctx, &warrenv1.PreviewRecordsRequest{Edit: edit})
+	preview, err := q.needs.Records.Preview(ctx, &warrenv1.PreviewRecordsRequest{Edit: edit})
 	if err != nil {
 		return false, err
 	}
@@ -58,6 +58,6 @@ func (q request) signTag(ctx context.Context, device *registerv1.Facts) (changed
 	case len(effect.GetAccess())+len(effect.GetAllowed())+len(effect.GetDenied()) > 0:
 		return false, fault.New(fault.Conflict, "the tag would change what the policy allows")
 	}
-	_, err = q.records.Change(ctx, &warrenv1.ChangeRecordsRequest{Edit: edit, Shown: preview.GetShown()})
+	_, err = q.needs.Records.Change(ctx, &warrenv1.ChangeRecordsRequest{Edit: edit, Shown: preview.GetShown()})
 	return err == nil, err
 }
