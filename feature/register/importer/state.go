@@ -8,6 +8,7 @@ import (
 
 	"warren/feature/register/book"
 	"warren/feature/register/due"
+	"warren/feature/register/loans"
 	"warren/feature/register/value"
 )
 
@@ -52,19 +53,12 @@ func (p *planner) reconcile(g *group) {
 	}
 }
 
-// componentStates returns the state that a loan gives its component, for each state of an open
-// loan.
-func componentStates() map[string]string {
-	return map[string]string{"approved": "reserved", "shipped": inUse, "received": inUse, "returned": "to wipe"}
-}
-
 // openLoans returns the loans that keep a component out of stock, by the component's ID.
 func (p *planner) openLoans() map[book.ID]*book.Row {
 	if p.loanByComponent == nil {
 		p.loanByComponent = map[book.ID]*book.Row{}
-		states := componentStates()
 		for loan := range p.book.Rows(book.Loans) {
-			if c := p.book.First(loan, "component"); c != nil && c.Customer == loan.Customer && states[loan.Get("state")] != "" {
+			if c := p.book.First(loan, "component"); c != nil && c.Customer == loan.Customer && loans.ComponentState(loan.Get("state")) != "" {
 				p.loanByComponent[c.ID] = loan
 			}
 		}
@@ -76,7 +70,7 @@ func (p *planner) openLoans() map[book.ID]*book.Row {
 // only to the values that its loan implies.
 func (p *planner) protectLentComponent(g *group, loan *book.Row) {
 	state := loan.Get("state")
-	ofLoan := map[string]string{"state": componentStates()[state], "loan": loan.ID.String()}
+	ofLoan := map[string]string{"state": loans.ComponentState(state), "loan": loan.ID.String()}
 	if state != "returned" {
 		ofLoan["holder"] = loan.Get("person")
 	}

@@ -37,21 +37,35 @@ func isOpen(loan *book.Row) bool {
 // isOut tells that the machine has left the firm's hands.
 func isOut(loan *book.Row) bool { return stateOf(loan) == shipped || stateOf(loan) == received }
 
-// transition is what a step does: to is the loan's new state, and component that of its component.
+// ComponentState returns the state that a loan in the given state gives its component. It is empty
+// where such a loan does not keep a component out of stock.
+func ComponentState(loanState string) string {
+	switch loanState {
+	case approved:
+		return setAside
+	case shipped, received:
+		return inUse
+	case returned:
+		return toWipe
+	}
+	return ""
+}
+
+// transition is the change of state that a step makes: from one of several states to another.
 type transition struct {
-	from          []string
-	to, component string
+	from []string
+	to   string
 }
 
 func transitionOf(step string) (t transition, known bool) {
 	t, known = map[string]transition{
-		"request": {nil, requested, ""},
-		"approve": {[]string{requested}, approved, setAside},
-		"decline": {[]string{requested, approved}, declined, inStock},
-		"ship":    {[]string{approved, shipped}, shipped, inUse},
-		"receive": {[]string{shipped}, received, inUse},
-		"return":  {[]string{shipped, received}, returned, toWipe},
-		"wiped":   {[]string{returned}, wiped, inStock},
+		"request": {nil, requested},
+		"approve": {[]string{requested}, approved},
+		"decline": {[]string{requested, approved}, declined},
+		"ship":    {[]string{approved, shipped}, shipped},
+		"receive": {[]string{shipped}, received},
+		"return":  {[]string{shipped, received}, returned},
+		"wiped":   {[]string{returned}, wiped},
 	}[step]
 	return t, known
 }
@@ -111,7 +125,7 @@ func (q request) step(ctx context.Context, t transition, req *registerv1.LoanSte
 	edit := loan.Set(values)
 	edits := []book.Edit{edit}
 	if component != nil {
-		edits = append(edits, q.follow(component, loan, t.component))
+		edits = append(edits, q.follow(component, loan, cmp.Or(ComponentState(t.to), inStock)))
 	}
 	if _, err := q.register.Write(ctx, store.Change{Cause: "loan", Edits: edits}); err != nil {
 		return nil, err // a new invite's link is shown to nobody, so it cannot be used
