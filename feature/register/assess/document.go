@@ -7,6 +7,7 @@ import (
 
 	registerv1 "warren/api/warren/register/v1"
 	"warren/feature/register/book"
+	"warren/feature/register/store"
 	"warren/fleet/report"
 )
 
@@ -75,11 +76,9 @@ func (p readinessReport) summary() string {
 	return text
 }
 
-func (p readinessReport) warnings() (out []string) {
+func (p readinessReport) warnings() []string {
 	r := p.answer
-	if r.GetFreshness().GetStale() != "" {
-		out = append(out, p.T("The register is this machine's copy, which may be out of date.", "Das Register ist die Kopie auf diesem Gerät und kann veraltet sein."))
-	}
+	out := store.StaleWarnings(p.Language, r.GetFreshness())
 	cut := func(listed int, total uint32, what string) {
 		if int(total) > listed {
 			out = append(out, p.T("This report has the first %d of %d %s.", "Dieser Bericht nennt die ersten %d von %d %s.", listed, total, what))

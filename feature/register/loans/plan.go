@@ -9,6 +9,7 @@ import (
 	registerv1 "warren/api/warren/register/v1"
 	"warren/feature/register/book"
 	"warren/feature/register/impact"
+	"warren/feature/register/store"
 	"warren/feature/register/value"
 	"warren/fleet/report"
 	"warren/node/fault"
@@ -93,11 +94,9 @@ func (p hardwarePlan) summary() string {
 	return missing + p.T(" That costs about %s.", " Das kostet etwa %s.", cost)
 }
 
-func (p hardwarePlan) warnings() (out []string) {
+func (p hardwarePlan) warnings() []string {
 	r := p.answer
-	if r.GetFreshness().GetStale() != "" {
-		out = append(out, p.T("The register is this machine's copy, which may be out of date.", "Das Register ist die Kopie auf diesem Gerät und kann veraltet sein."))
-	}
+	out := store.StaleWarnings(p.Language, r.GetFreshness())
 	if r.GetMatching() == 0 && r.GetPeople() > 0 {
 		out = append(out, p.T("Nobody in the register matches, so all are taken to have no laptop.", "Niemand im Register passt zur Auswahl. Daher gelten alle als ohne Laptop."))
 	}

@@ -7,6 +7,7 @@ import (
 
 	registerv1 "warren/api/warren/register/v1"
 	"warren/feature/register/book"
+	"warren/feature/register/store"
 	"warren/feature/register/value"
 	"warren/fleet/report"
 )
@@ -179,9 +180,7 @@ func (v *survey) document(r *registerv1.SavingsResponse) report.Document {
 		Name: "savings", Title: v.T("Savings report", "Einsparbericht"), Summary: r.GetSummary(), Selection: v.scope.Customer, Machines: len(v.machines), Warnings: slices.Clone(r.GetUnchecked()),
 		Sheet: report.Section{Heading: []string{"kind", "name", "customer", "evidence", "currency", "cost_a_year", "cost_complete", "saving_a_year", "one_off"}, Numeric: []int{5, 7, 8}},
 	}
-	if f := r.GetFreshness(); f.GetStale() != "" {
-		d.Warnings = append(d.Warnings, v.T("The register is this machine's copy, which may be out of date.", "Das Register ist die Kopie auf diesem Gerät und kann veraltet sein."))
-	}
+	d.Warnings = append(d.Warnings, store.StaleWarnings(v.Language, r.GetFreshness())...)
 	saving := v.T("Saving a year", "Ersparnis im Jahr")
 	oneOff := v.T("One-off costs", "Einmalige Kosten")
 	evidence := v.T("Evidence", "Begründung")

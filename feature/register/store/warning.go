@@ -1,0 +1,15 @@
+package store
+
+import (
+	registerv1 "warren/api/warren/register/v1"
+	"warren/fleet/report"
+)
+
+// StaleWarnings returns the warning for a report that was made from a copy of the register which
+// no controller has just confirmed. It returns nil for a current copy.
+func StaleWarnings(language report.Language, freshness *registerv1.Freshness) []string {
+	if freshness.GetStale() == "" {
+		return nil
+	}
+	return []string{language.T("The register is this machine's copy, which may be out of date.", "Das Register ist die Kopie auf diesem Gerät und kann veraltet sein.")}
+}
