@@ -10,11 +10,11 @@ import (
 
 func TestALaptopWithAHolderIsTheirsInEveryState(t *testing.T) {
 	f := newFirm(t)
-	for _, state := range []string{"", inStock, inUse, toWipe, "in repair", "ordered", setAside, "retired", lost} {
+	for _, state := range []string{"", componentInStock, componentInUse, componentToWipe, "in repair", "ordered", componentReserved, "retired", lost} {
 		holder := f.person("", "holder "+state)
 		f.AddRow(book.Components, "", "name", "lt "+state, "kind", "laptop", "state", state, "holder", holder.ID.String())
 	}
-	f.AddRow(book.Components, "", "kind", "laptop", "state", inStock, "holder", book.NewRow(book.People, "").ID.String())
+	f.AddRow(book.Components, "", "kind", "laptop", "state", componentInStock, "holder", book.NewRow(book.People, "").ID.String())
 	f.person("", "Cara")
 
 	r := f.whatIf(&registerv1.WhatIfRequest{})
@@ -35,10 +35,10 @@ func TestNoLaterStepTakesALaptopFromAnotherHolder(t *testing.T) {
 	f.person("", "Cara")
 	laptop := f.laptop("", "lt-1")
 	f.steps("Cara", "request", "approve")
-	f.Write(f.Book().Row(laptop.ID).Set(map[string]string{"holder": anna, "state": inUse}))
+	f.Write(f.Book().Row(laptop.ID).Set(map[string]string{"holder": anna, "state": componentInUse}))
 
 	_, err := f.try("ship", "Cara")
 	refused(t, err, fault.Conflict, `"Anna" holds it`)
 	f.steps("Cara", "decline")
-	equal(t, []string{f.now(laptop, "holder"), f.now(laptop, "state"), f.now(laptop, "loan")}, []string{anna, inUse, ""})
+	equal(t, []string{f.now(laptop, "holder"), f.now(laptop, "state"), f.now(laptop, "loan")}, []string{anna, componentInUse, ""})
 }

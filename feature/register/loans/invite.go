@@ -13,49 +13,57 @@ import (
 	"warren/node/fault"
 )
 
-// invite makes the invite of a shipment. Its link goes into out, and its ID into values.
-func (q request) invite(ctx context.Context, loan *book.Row, tags []string, req *registerv1.LoanStepRequest, values map[string]string, out *registerv1.LoanStepResponse) error {
+// createInvite makes the invite of a shipment. It puts the invite's ID and last day into values,
+// which are the loan's new fields, and the secret link only into the response.
+func (q request) createInvite(ctx context.Context, loan *book.Row, tags []string, req *registerv1.LoanStepRequest, values map[string]string, response *registerv1.LoanStepResponse) error {
 	values["invite"] = ""
 	values["invite_ends"] = ""
 	if req.GetNoInvite() {
 		return nil
 	}
-	made, err := q.needs.Invites.Create(ctx, &warrenv1.CreateInviteRequest{
+	created, err := q.needs.Invites.Create(ctx, &warrenv1.CreateInviteRequest{
 		Role: invite.RoleDevice, Customer: loan.Customer, Uses: 1, Expires: int64(invite.MaxLifetime / time.Second),
 		NoApproval: req.GetNoApproval(), Tags: tags, Site: req.GetSite(),
 	})
 	if err != nil {
 		return err
 	}
-	ends := time.Unix(made.GetExpires(), 0)
-	values["invite"], values["invite_ends"] = made.GetId(), value.DateOf(ends).String()
-	out.Link, out.Expires = made.GetLink(), ends.UnixMilli()
+	expires := time.Unix(created.GetExpires(), 0)
+	values["invite"] = created.GetId()
+	values["invite_ends"] = value.DateOf(expires).String()
+	response.Link = created.GetLink()
+	response.Expires = expires.UnixMilli()
 	return nil
 }
 
-// hasUnusedInvite tells that a loan's invite has let no machine in, and may still do so.
-func (q request) hasUnusedInvite(loan *book.Row) bool {
-	device := q.register.Joined(loan.Get("invite"), loan.Customer).Device
-	return loan.Get("invite") != "" && device == "" && loan.Date("invite_ends") >= q.today
+// joinedDevice returns the ID of the machine that has joined with a loan's invite, or "".
+func (q request) joinedDevice(loan *book.Row) string {
+	return q.register.Joined(loan.Get("invite"), loan.Customer).Device
 }
 
-// cancelInvite revokes a loan's invite, which takes an admin. Since anybody who writes rows can
-// name any invite, it revokes only one that shipping could have made for this customer.
+// hasUnusedInvite tells whether a loan has an invite that has let no machine in, and has not expired.
+func (q request) hasUnusedInvite(loan *book.Row) bool {
+	return loan.Get("invite") != "" && q.joinedDevice(loan) == "" && loan.Date("invite_ends") >= q.today
+}
+
+// cancelInvite revokes a loan's invite, which only an admin may do. Anybody who writes rows can make
+// a loan name any invite, so it revokes only an invite that a shipment for this customer could have made.
 func (q request) cancelInvite(ctx context.Context, loan *book.Row) error {
-	all, err := q.needs.Invites.List(ctx, &warrenv1.ListInvitesRequest{})
+	list, err := q.needs.Invites.List(ctx, &warrenv1.ListInvitesRequest{})
 	if err != nil {
 		return err
 	}
-	for _, i := range all.GetInvites() {
-		switch {
-		case i.GetId() != loan.Get("invite") || i.GetState() == "expired" || i.GetState() == "revoked":
-		case i.GetRole() != invite.RoleDevice || i.GetUses() != 1 || identity.CustomerCode(i.GetCustomer()) != loan.Customer:
-			return fault.New(fault.Conflict, "the invite was not made for this loan")
-		case i.GetState() != "open":
-			return fault.New(fault.Conflict, "a machine has used the invite, and may wait for approval").Try("warren pending")
-		default:
-			_, err = q.needs.Invites.Revoke(ctx, &warrenv1.RevokeInviteRequest{Id: i.GetId()})
+	for _, inv := range list.GetInvites() {
+		if inv.GetId() != loan.Get("invite") || inv.GetState() == "expired" || inv.GetState() == "revoked" {
+			continue
 		}
+		if inv.GetRole() != invite.RoleDevice || inv.GetUses() != 1 || identity.CustomerCode(inv.GetCustomer()) != loan.Customer {
+			return fault.New(fault.Conflict, "the invite was not made for this loan")
+		}
+		if inv.GetState() != "open" {
+			return fault.New(fault.Conflict, "a machine has used the invite, and may wait for approval").Try("warren pending")
+		}
+		_, err = q.needs.Invites.Revoke(ctx, &warrenv1.RevokeInviteRequest{Id: inv.GetId()})
 	}
 	return err
 }

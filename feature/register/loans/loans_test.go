@@ -82,7 +82,7 @@ func (f *firm) person(customer, name string, more ...string) *book.Row {
 }
 
 func (f *firm) laptop(customer, name string) *book.Row {
-	return f.AddRow(book.Components, customer, "name", name, "kind", "laptop", "state", inStock)
+	return f.AddRow(book.Components, customer, "name", name, "kind", "laptop", "state", componentInStock)
 }
 
 func (f *firm) try(step, name string) (*registerv1.LoanStepResponse, error) {
@@ -133,11 +133,11 @@ func TestEachStepChecksTheStateAndKeepsItsDay(t *testing.T) {
 	zofia, laptop := f.person("", "Zofia"), f.laptop("", "lt-1")
 	loan := f.steps("Zofia", "request")
 	for _, s := range []struct{ step, state, holder, refused string }{
-		{"approve", setAside, zofia.ID.String(), "ship receive return wiped"},
-		{"ship", inUse, zofia.ID.String(), "approve receive return wiped"},
-		{"receive", inUse, zofia.ID.String(), "approve decline wiped"},
-		{"return", toWipe, "", "approve decline ship receive wiped"},
-		{"wiped", inStock, "", "approve decline ship receive return"},
+		{"approve", componentReserved, zofia.ID.String(), "ship receive return wiped"},
+		{"ship", componentInUse, zofia.ID.String(), "approve receive return wiped"},
+		{"receive", componentInUse, zofia.ID.String(), "approve decline wiped"},
+		{"return", componentToWipe, "", "approve decline ship receive wiped"},
+		{"wiped", componentInStock, "", "approve decline ship receive return"},
 	} {
 		for step := range strings.FieldsSeq(s.refused) {
 			_, err := f.try(step, loan.ID.String())
@@ -191,7 +191,7 @@ func TestStockIsTheCustomersOwnAndNeverLentTwice(t *testing.T) {
 
 	theirs := f.laptop("acme", "theirs")
 	f.steps("Ann", "approve")
-	f.Write(f.Book().Row(theirs.ID).Set(map[string]string{"state": inStock}))
+	f.Write(f.Book().Row(theirs.ID).Set(map[string]string{"state": componentInStock}))
 	_, err = f.try("approve", "Ben")
 	refused(t, err, fault.Conflict, "no laptop is in stock")
 	f.steps("Ann", "decline")
@@ -251,7 +251,7 @@ func TestRules(t *testing.T) {
 		{"", "", "", unknown},
 	} {
 		person := f.person(p.customer, fmt.Sprint("p", i), "role", p.role, "remote_days", p.days)
-		if got := staffOf(f.Book()).eligible(person); got != p.want {
+		if got := newStaff(f.Book()).eligible(person); got != p.want {
 			t.Errorf("%+v: got %s", p, got)
 		}
 	}
@@ -270,14 +270,14 @@ func TestWhatIf(t *testing.T) {
 	f := newFirm(t, "acme")
 	f.Devices = []*registerv1.Facts{{Device: "own", Kind: "laptop", Private: true}}
 	for i, held := range [][]string{
-		{"kind", "laptop"}, {"kind", "laptop", "state", setAside}, {}, {"kind", "desktop"}, {"kind", "laptop", "state", lost}, {"device", "own"},
+		{"kind", "laptop"}, {"kind", "laptop", "state", componentReserved}, {}, {"kind", "desktop"}, {"kind", "laptop", "state", lost}, {"device", "own"},
 	} {
 		person := f.person("", fmt.Sprint("p", i), "department", []string{"North", "South"}[i%2])
 		f.AddRow(book.Components, "", append(held, "holder", person.ID.String())...)
 	}
 	f.person("acme", "Ann")
 	f.laptop("", "lt-1")
-	f.AddRow(book.Components, "", "name", "box", "state", inStock)
+	f.AddRow(book.Components, "", "name", "box", "state", componentInStock)
 	for i := range 5 {
 		f.laptop("acme", fmt.Sprint("theirs-", i))
 	}
@@ -310,7 +310,7 @@ func BenchmarkAnswers(b *testing.B) {
 	for i := range 50_000 / 3 {
 		p, c := book.NewRow(book.People, ""), book.NewRow(book.Components, "")
 		people = append(people, p.Set(map[string]string{"name": fmt.Sprint("Person ", i), "role": "Sales"}))
-		components = append(components, c.Set(map[string]string{"name": fmt.Sprint("lt-", i), "kind": "laptop", "state": []string{inStock, inUse}[i%2], "holder": p.ID.String()}))
+		components = append(components, c.Set(map[string]string{"name": fmt.Sprint("lt-", i), "kind": "laptop", "state": []string{componentInStock, componentInUse}[i%2], "holder": p.ID.String()}))
 		loans = append(loans, book.NewRow(book.Loans, "").Set(map[string]string{"state": []string{wiped, received}[i%2], "person": p.ID.String(), "component": c.ID.String()}))
 	}
 	w.Write(slices.Concat(people, components, loans)...)

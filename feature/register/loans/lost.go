@@ -20,24 +20,31 @@ import (
 
 // The outcomes of a LostStep.
 const (
-	planned   = "planned"
-	done      = "done"
-	notDone   = "not done"
-	notTold   = "unknown"
-	usualWait = 2 * time.Minute
-	maxWait   = time.Hour
-	// lostReason goes into the trust log and the audit log, so it names nobody.
-	lostReason = "lost"
+	planned        = "planned"
+	done           = "done"
+	notDone        = "not done"
+	outcomeUnknown = "unknown"
 )
 
-// loss is one machine that is lost. Either its device or its component may be missing.
+// How long a lost machine may take to lock and erase itself, by default and at most.
+const (
+	defaultWait = 2 * time.Minute
+	maxWait     = time.Hour
+)
+
+// lostReason goes into the trust log and the audit log, so it names nobody.
+const lostReason = "lost"
+
+// loss is the work on one lost machine. Either its device or its component may be nil.
 type loss struct {
 	request
 	device    *trust.Device
 	component *book.Row
-	// unread is why the register could not be opened.
-	unread error
-	out    *registerv1.LostResponse
+	// registerErr is why the register could not be opened. The Book is empty then.
+	registerErr error
+	// dryRun makes each step only say what it would do.
+	dryRun   bool
+	response *registerv1.LostResponse
 }
 
 // Lost implements LoanService.
@@ -46,74 +53,98 @@ func (s service) Lost(ctx context.Context, req *registerv1.LostRequest) (*regist
 	if err != nil {
 		return nil, err
 	}
-	wait := cmp.Or(time.Duration(req.GetWaitSeconds())*time.Second, usualWait)
 	if err := action.CheckFolders(req.GetErase()); err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
-	} else if wait > maxWait {
+	}
+	wait := cmp.Or(time.Duration(req.GetWaitSeconds())*time.Second, defaultWait)
+	if wait > maxWait {
 		return nil, fault.New(fault.Invalid, "a lost machine is waited for an hour at most").Try("--wait 5m")
 	}
-	if err := l.check(ctx); err != nil {
+	if err := l.prepare(ctx); err != nil {
 		return nil, err
 	}
-	dry := req.GetDryRun()
-	if !dry && req.GetDevice() != l.out.GetDevice() {
+	if !l.dryRun && req.GetDevice() != l.response.GetDevice() {
 		return nil, fault.New(fault.Conflict, "%.100q now stands for another device than the one that was shown, so nothing was done", req.GetName()).Try("again")
 	}
-	l.secure(ctx, req.GetErase(), wait, dry)
+	l.lockAndErase(ctx, req.GetErase(), wait)
 	// A caller who stops waiting for the machine still wants it revoked.
 	ctx = context.WithoutCancel(ctx)
-	l.revoke(ctx, dry)
-	l.mark(ctx, dry)
-	return l.out, nil
+	l.revoke(ctx)
+	l.markLost(ctx)
+	return l.response, nil
 }
 
-// findLoss takes a word for a member first, since a row could name any device. A member can be
-// revoked also where the register does not open.
+// findLoss finds the device and the component that a request names. It goes on without the register
+// where that is unavailable, so that a member can still be revoked.
 func (s service) findLoss(ctx context.Context, req *registerv1.LostRequest) (*loss, error) {
 	q, err := s.open(ctx, req.GetCustomer())
-	l := &loss{request: q, unread: err, out: &registerv1.LostResponse{}}
-	if err != nil && (q.register == nil || fault.KindOf(err) != fault.Unavailable || req.GetCustomer() != "") {
-		return nil, err
-	} else if err != nil {
-		l.Book = book.New(rows.Set{}, nil, policy.RegisterRights{})
+	if err != nil {
+		if fault.KindOf(err) != fault.Unavailable || req.GetCustomer() != "" {
+			return nil, err
+		}
+		q.Book = book.New(rows.Set{}, nil, policy.RegisterRights{})
 	}
 	if book.Clean(req.GetName()) == "" {
 		return nil, fault.New(fault.Invalid, "a device or a component is needed").Try("warren devices")
 	}
-	log, visible := l.register.Host.Machine.Shown(), l.register.Host.Caller.Visible(ctx)
-	member := func(d trust.Device, found bool) *trust.Device {
-		if !found || !visible.Customer(d.Customer) || !l.scope.Has(identity.CustomerCode(d.Customer)) {
-			return nil
-		}
-		return &d
-	}
-	named, err := directory.Find(log, req.GetName())
-	// Part of an ID could as well be an asset tag.
-	l.device = member(named, err == nil && (book.Fold(named.Name) == book.Fold(req.GetName()) || named.ID.String() == req.GetName()))
-	if l.device == nil || l.device.Revoked {
-		switch l.component, err = l.Find(l.scope, book.Components, req.GetName()); {
-		case err == nil:
-			id, _ := identity.ParseNodeID(cmp.Or(l.component.Facts.GetDevice(), l.component.Get("device")))
-			if l.device = member(log.Device(id)); l.device != nil && identity.CustomerCode(l.device.Customer) != l.component.Customer {
-				l.device = nil
-			}
-		case l.device == nil:
-			return nil, cmp.Or(l.unread, err)
-		}
+	l := &loss{request: q, registerErr: err, dryRun: req.GetDryRun(), response: &registerv1.LostResponse{}}
+	if err := l.resolve(ctx, req.GetName()); err != nil {
+		return nil, err
 	}
 	if d := l.device; d != nil {
-		l.component = cmp.Or(l.component, l.componentOf(d))
-		l.out.Device = d.ID.String()
-		l.out.Name = d.Name
-		l.out.Private = d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
+		if l.component == nil {
+			l.component = l.componentOf(d)
+		}
+		l.response.Device = d.ID.String()
+		l.response.Name = d.Name
+		l.response.Private = d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
 	}
-	l.out.Component, l.out.Freshness = l.Message(l.component), l.Freshness
+	l.response.Component = l.Message(l.component)
+	l.response.Freshness = l.Freshness
 	return l, nil
 }
 
-// componentOf also finds the component of a revoked device, which has no facts, or makes one.
+// resolve sets the device or the component that has a name. A member that is not revoked comes
+// before a component, because whoever writes rows can make a component name any device.
+func (l *loss) resolve(ctx context.Context, name string) error {
+	log := l.register.Host.Machine.Shown()
+	visible := l.register.Host.Caller.Visible(ctx)
+	inScope := func(d trust.Device) bool {
+		return visible.Customer(d.Customer) && l.scope.Has(identity.CustomerCode(d.Customer))
+	}
+
+	named, err := directory.Find(log, name)
+	// Find also takes the beginning of an ID, which could as well be an asset tag.
+	exact := err == nil && (book.Fold(named.Name) == book.Fold(name) || named.ID.String() == name)
+	if exact && inScope(named) {
+		l.device = &named
+		if !named.Revoked {
+			return nil
+		}
+	}
+
+	component, err := l.Find(l.scope, book.Components, name)
+	if err != nil {
+		if l.device != nil { // a revoked member has that name
+			return nil
+		}
+		return cmp.Or(l.registerErr, err)
+	}
+	l.component = component
+	l.device = nil
+	id, _ := identity.ParseNodeID(cmp.Or(component.Facts.GetDevice(), component.Get("device")))
+	if d, found := log.Device(id); found && inScope(d) && identity.CustomerCode(d.Customer) == component.Customer {
+		l.device = &d
+	}
+	return nil
+}
+
+// componentOf returns the component of a device, or nil. A revoked device has no facts and so no
+// automatic component. For such a device it also searches the rows and loans that name the device,
+// and as a last resort makes the automatic component.
 func (l *loss) componentOf(d *trust.Device) *book.Row {
-	id, customer := d.ID.String(), identity.CustomerCode(d.Customer)
+	id := d.ID.String()
+	customer := identity.CustomerCode(d.Customer)
 	if c := l.OfDevice(id); c != nil {
 		return c
 	}
@@ -121,10 +152,8 @@ func (l *loss) componentOf(d *trust.Device) *book.Row {
 		if r.Table == book.Components && r.Get("device") == id && r.Facts == nil {
 			return r
 		}
-		if r.Table == book.Loans && isOut(r) {
-			if joined := l.register.Joined(r.Get("invite"), customer).Device; joined == id {
-				return l.heldBy(r)
-			}
+		if r.Table == book.Loans && isOut(r) && l.joinedDevice(r) == id {
+			return l.lentComponent(r)
 		}
 	}
 	if !d.Revoked || !l.Rights.Read.Has(customer) {
@@ -136,8 +165,10 @@ func (l *loss) componentOf(d *trust.Device) *book.Row {
 
 func (l *loss) isMember() bool { return l.device != nil && !l.device.Revoked }
 
-// check refuses what could not be finished, before anything is begun.
-func (l *loss) check(ctx context.Context) error {
+// prepare refuses a loss that could not be dealt with to the end, before any step is taken. For a
+// member it asks for a dry run of the revocation, and notes in the response whether that would
+// revoke a technician too.
+func (l *loss) prepare(ctx context.Context) error {
 	h := &l.register.Host
 	if _, _, err := h.Caller.Person(ctx); err != nil {
 		return err
@@ -152,39 +183,43 @@ func (l *loss) check(ctx context.Context) error {
 	case h.Machine.Trust().IsController(d.ID):
 		return fault.New(fault.Invalid, "%q is a controller, which is neither locked nor erased", d.Name).Try("warren revoke %s --reason lost", d.Name)
 	}
-	r, err := l.needs.Nodes.Revoke(ctx, &warrenv1.RevokeRequest{Target: l.out.GetDevice(), Reason: lostReason, DryRun: true})
-	l.out.Technician = r.GetKind() == "node and technician"
+	preview, err := l.needs.Nodes.Revoke(ctx, &warrenv1.RevokeRequest{Target: l.response.GetDevice(), Reason: lostReason, DryRun: true})
+	l.response.Technician = preview.GetKind() == "node and technician"
 	return err
 }
 
-// note adds a step to the answer.
-func (l *loss) note(what, subject, outcome, detail string) *registerv1.LostStep {
+// addStep adds a step to the response, and returns it.
+func (l *loss) addStep(what, subject, outcome, detail string) *registerv1.LostStep {
 	step := &registerv1.LostStep{What: what, Subject: subject, Outcome: outcome, Detail: detail}
-	l.out.Steps = append(l.out.Steps, step)
+	l.response.Steps = append(l.response.Steps, step)
 	return step
 }
 
-// attempt does a step, unless this is a dry run, and notes how it went.
-func (l *loss) attempt(what, subject string, dry bool, do func() (detail string, _ error)) {
-	if dry {
-		l.note(what, subject, planned, "")
-	} else if detail, err := do(); err != nil {
-		l.note(what, subject, notDone, fault.Of(err).Message)
-	} else {
-		l.note(what, subject, done, detail)
+// attempt calls do, unless this is a dry run, and adds a step with the outcome to the response.
+func (l *loss) attempt(what, subject string, do func() (detail string, _ error)) {
+	if l.dryRun {
+		l.addStep(what, subject, planned, "")
+		return
 	}
+	detail, err := do()
+	if err != nil {
+		l.addStep(what, subject, notDone, fault.Of(err).Message)
+		return
+	}
+	l.addStep(what, subject, done, detail)
 }
 
-func (l *loss) revoke(ctx context.Context, dry bool) {
+// revoke takes the machine out of the mesh.
+func (l *loss) revoke(ctx context.Context) {
 	switch {
 	case l.device == nil:
-		l.note("revoke", "", notDone, "the component stands for no member of the mesh; if it is one, revoke it by its name")
+		l.addStep("revoke", "", notDone, "the component stands for no member of the mesh; if it is one, revoke it by its name")
 	case l.device.Revoked:
-		l.note("revoke", "", done, "it was revoked before")
+		l.addStep("revoke", "", done, "it was revoked before")
 	default:
-		l.attempt("revoke", "", dry, func() (string, error) {
-			r, err := l.needs.Nodes.Revoke(ctx, &warrenv1.RevokeRequest{Target: l.out.GetDevice(), Reason: lostReason})
-			if r.GetOutcome() == "spreading" {
+		l.attempt("revoke", "", func() (string, error) {
+			revoked, err := l.needs.Nodes.Revoke(ctx, &warrenv1.RevokeRequest{Target: l.response.GetDevice(), Reason: lostReason})
+			if revoked.GetOutcome() == "spreading" {
 				return "no controller answered, so the revocation spreads from machine to machine", err
 			}
 			return "", err
@@ -192,28 +227,29 @@ func (l *loss) revoke(ctx context.Context, dry bool) {
 	}
 }
 
-// mark sets the component and its loan to lost, and cancels an invite that travelled with it.
-func (l *loss) mark(ctx context.Context, dry bool) {
+// markLost sets the component and its loan to lost, and cancels an unused invite that was shipped
+// with the machine.
+func (l *loss) markLost(ctx context.Context) {
 	switch {
-	case l.unread != nil:
-		l.note("mark", "", notDone, fault.Of(l.unread).Message)
+	case l.registerErr != nil:
+		l.addStep("mark", "", notDone, fault.Of(l.registerErr).Message)
 		return
 	case l.component == nil:
-		l.note("mark", "", notDone, "no component that you may read stands for it")
+		l.addStep("mark", "", notDone, "no component that you may read stands for it")
 		return
 	}
 	values := map[string]string{"state": lost, "loan": ""}
 	if l.device != nil {
-		values["device"] = l.out.GetDevice()
+		values["device"] = l.response.GetDevice()
 	}
 	edits := []book.Edit{l.component.Set(values)}
-	if loan := l.loanOf(l.component); loan != nil {
+	if loan := l.activeLoanOf(l.component); loan != nil {
 		edits = append(edits, loan.Set(map[string]string{"state": lost, lost: l.today.String()}))
 		if l.hasUnusedInvite(loan) {
-			l.attempt("cancel", loan.Get("invite"), dry, func() (string, error) { return "", l.cancelInvite(ctx, loan) })
+			l.attempt("cancel", loan.Get("invite"), func() (string, error) { return "", l.cancelInvite(ctx, loan) })
 		}
 	}
-	l.attempt("mark", "", dry, func() (string, error) {
+	l.attempt("mark", "", func() (string, error) {
 		_, err := l.register.Write(ctx, store.Change{Cause: lostReason, Edits: edits})
 		return "", err
 	})

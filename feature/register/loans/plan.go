@@ -15,33 +15,34 @@ import (
 	"warren/node/fault"
 )
 
-// hardwarePlan words the answer of WhatIf as a report.
+// hardwarePlan turns the response of WhatIf into a report in one language.
 type hardwarePlan struct {
 	report.Language
-	scope  book.Scope
-	asked  *registerv1.WhatIfRequest
-	answer *registerv1.WhatIfResponse
-	people staff
-	// who is the whole list of people, of which answer.Who has only the beginning.
-	who []*book.Row
+	scope    book.Scope
+	request  *registerv1.WhatIfRequest
+	response *registerv1.WhatIfResponse
+	people   staff
+	// unequipped is the whole list of people, of which response.Who has only the first maxListed.
+	unequipped []*book.Row
 }
 
+// document returns the report. It sorts p.unequipped.
 func (p hardwarePlan) document() report.Document {
 	d := report.Document{
 		Name: "hardware", Title: p.T("Hardware plan for remote work", "Hardwareplan für mobile Arbeit"),
 		Summary: p.summary(), Selection: p.selection(), Warnings: p.warnings(),
 		Sheet: report.Section{Heading: []string{"kind", "name", "customer", "role", "department", "location", "laptop", "by_the_rules", "count", "currency", "price"}, Numeric: []int{8, 10}},
 	}
-	impact.SortBy(p.who, func(person *book.Row) int { return slices.Index([]answer{no, unknown, awaited}, p.people.has(person)) })
-	d.Sections = []report.Section{p.overview(), p.purchases(), p.persons()}
-	for _, purchase := range p.answer.GetPurchases() {
+	impact.SortBy(p.unequipped, p.people.rankByNeed)
+	d.Sections = []report.Section{p.overviewSection(), p.purchaseSection(), p.unequippedSection()}
+	for _, purchase := range p.response.GetPurchases() {
 		currency, amount, _ := strings.Cut(purchase.GetPrice(), " ")
 		d.Sheet.Rows = append(d.Sheet.Rows, []string{"to buy", "", purchase.GetCustomer(), "", "", "", "", "", fmt.Sprint(purchase.GetLaptops()), currency, amount})
 	}
-	for _, person := range p.who {
+	for _, person := range p.unequipped {
 		d.Sheet.Rows = append(d.Sheet.Rows, []string{
 			"person", person.Name(), person.Customer, person.Get("role"), person.Get("department"), person.Get("location"),
-			string(p.people.has(person)), string(p.people.eligible(person)), "", "", "",
+			string(p.people.holdsLaptop(person)), string(p.people.eligible(person)), "", "", "",
 		})
 	}
 	for _, warning := range d.Warnings {
@@ -50,16 +51,18 @@ func (p hardwarePlan) document() report.Document {
 	return d
 }
 
-func (p hardwarePlan) owner(customer string) string {
+// ownerName returns a customer's code, or the words for the provider's own firm.
+func (p hardwarePlan) ownerName(customer string) string {
 	return cmp.Or(customer, p.T("own firm", "eigene Firma"))
 }
 
+// selection says which people the plan covers.
 func (p hardwarePlan) selection() string {
-	words := []string{p.asked.GetDepartment(), p.asked.GetRole(), p.asked.GetLocation()}
+	criteria := []string{p.request.GetDepartment(), p.request.GetRole(), p.request.GetLocation()}
 	if p.scope.Only {
-		words = slices.Insert(words, 0, p.owner(p.scope.Customer))
+		criteria = slices.Insert(criteria, 0, p.ownerName(p.scope.Customer))
 	}
-	return strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), " · ")
+	return strings.Join(slices.DeleteFunc(criteria, func(word string) bool { return word == "" }), " · ")
 }
 
 func (p hardwarePlan) headcount(n uint32) string {
@@ -70,7 +73,7 @@ func (p hardwarePlan) headcount(n uint32) string {
 }
 
 func (p hardwarePlan) summary() string {
-	r := p.answer
+	r := p.response
 	people := p.headcount(r.GetPeople())
 	switch {
 	case r.GetPeople() == 0:
@@ -95,26 +98,26 @@ func (p hardwarePlan) summary() string {
 }
 
 func (p hardwarePlan) warnings() []string {
-	r := p.answer
-	out := store.StaleWarnings(p.Language, r.GetFreshness())
+	r := p.response
+	warnings := store.StaleWarnings(p.Language, r.GetFreshness())
 	if r.GetMatching() == 0 && r.GetPeople() > 0 {
-		out = append(out, p.T("Nobody in the register matches, so all are taken to have no laptop.", "Niemand im Register passt zur Auswahl. Daher gelten alle als ohne Laptop."))
+		warnings = append(warnings, p.T("Nobody in the register matches, so all are taken to have no laptop.", "Niemand im Register passt zur Auswahl. Daher gelten alle als ohne Laptop."))
 	}
 	if n := r.GetUndecided(); n > 0 {
-		out = append(out, p.T("No rule decides on %s without a laptop. They are counted as needing one.", "Für %s ohne Laptop greift keine Regel. Hier wird Bedarf angenommen.", p.headcount(n)))
+		warnings = append(warnings, p.T("No rule decides on %s without a laptop. They are counted as needing one.", "Für %s ohne Laptop greift keine Regel. Hier wird Bedarf angenommen.", p.headcount(n)))
 	}
 	var rules []string
 	for _, rule := range r.GetUnmatched() {
 		rules = append(rules, rule.GetName())
 	}
 	if len(rules) > 0 {
-		out = append(out, p.T("Rules that match nobody: %s.", "Regeln, die zu niemandem passen: %s.", fault.FirstNames(rules)))
+		warnings = append(warnings, p.T("Rules that match nobody: %s.", "Regeln, die zu niemandem passen: %s.", fault.FirstNames(rules)))
 	}
-	return out
+	return warnings
 }
 
-func (p hardwarePlan) overview() report.Section {
-	r := p.answer
+func (p hardwarePlan) overviewSection() report.Section {
+	r := p.response
 	s := report.Section{Title: p.T("Overview", "Übersicht"), Heading: []string{p.T("What", "Was"), p.T("Number", "Anzahl")}, Numeric: []int{1}}
 	add := func(what string, n uint32) { s.Rows = append(s.Rows, []string{what, fmt.Sprint(n)}) }
 	addIfAny := func(what string, n uint32) {
@@ -139,15 +142,15 @@ func (p hardwarePlan) overview() report.Section {
 	return s
 }
 
-func (p hardwarePlan) purchases() report.Section {
+func (p hardwarePlan) purchaseSection() report.Section {
 	s := report.Section{
 		Title: p.T("What to buy", "Was zu kaufen ist"), Numeric: []int{1, 2, 3},
 		Heading: []string{p.T("For", "Für"), "Laptops", p.T("Price of one", "Stückpreis"), p.T("Cost", "Kosten")},
 		Note: p.T("The price is the median cost of the laptops that were bought last. It is unknown where the register has no laptop with a cost.",
 			"Der Preis ist der Median der zuletzt gekauften Laptops. Er ist unbekannt, wenn das Register keinen Laptop mit Kosten hat."),
 	}
-	for _, purchase := range p.answer.GetPurchases() {
-		row := []string{p.owner(purchase.GetCustomer()), fmt.Sprint(purchase.GetLaptops())}
+	for _, purchase := range p.response.GetPurchases() {
+		row := []string{p.ownerName(purchase.GetCustomer()), fmt.Sprint(purchase.GetLaptops())}
 		if price, err := value.ParseMoney(purchase.GetPrice()); err == nil {
 			price.Minor *= int64(purchase.GetLaptops())
 			row = append(row, p.Decimal(purchase.GetPrice()), p.Decimal(price.String()))
@@ -159,21 +162,21 @@ func (p hardwarePlan) purchases() report.Section {
 	return s
 }
 
-func (p hardwarePlan) persons() report.Section {
+func (p hardwarePlan) unequippedSection() report.Section {
 	s := report.Section{
 		Title:   p.T("Who has no laptop", "Wer keinen Laptop hat"),
 		Heading: []string{"Person", p.T("Role", "Rolle"), p.T("Department", "Abteilung"), p.T("Location", "Ort"), p.T("State", "Stand")},
 	}
-	for _, person := range p.who {
+	for _, person := range p.unequipped {
 		name := person.Name()
 		if person.Customer != "" && !p.scope.Only {
 			name += " (" + person.Customer + ")"
 		}
 		state := p.T("needs one", "braucht einen")
-		switch has := p.people.has(person); {
-		case has == awaited:
+		switch holdsLaptop := p.people.holdsLaptop(person); {
+		case holdsLaptop == reserved:
 			state = p.T("one is reserved", "einer ist reserviert")
-		case has == unknown:
+		case holdsLaptop == unknown:
 			state = p.T("holds a machine of unknown kind", "hat ein Gerät unbekannter Art")
 		case p.people.eligible(person) == unknown:
 			state = p.T("no rule decides", "keine Regel greift")

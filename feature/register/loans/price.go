@@ -11,23 +11,23 @@ import (
 )
 
 const (
-	// priceDays is how long before a customer's newest laptop another may have been bought, and
-	// still say what one costs.
-	priceDays = 2 * 365
+	// priceWindowDays is how long before a customer's newest laptop another one may have been bought,
+	// and still count for the typical price.
+	priceWindowDays = 2 * 365
 	// maxPrice, in a currency's smallest unit, keeps the cost of any shortfall within 63 bits.
 	maxPrice = 1 << 30
 )
 
-// priceOf gives the median cost of the laptops that were bought last, in the currency that most
-// of them have, and how many those are. Without laptops it gives the zero Money.
-func priceOf(laptops []*book.Row) (price value.Money, basedOn int) {
+// typicalPrice returns the median cost of the most recently bought laptops, in the currency that most
+// of them have, and the number of laptops behind that median. Without laptops it returns the zero Money.
+func typicalPrice(laptops []*book.Row) (price value.Money, basedOn int) {
 	var newest value.Date
 	for _, c := range laptops {
 		newest = max(newest, c.Date("bought"))
 	}
 	byCurrency := map[string][]value.Money{}
 	for _, c := range laptops {
-		if c.Date("bought") >= newest-priceDays {
+		if c.Date("bought") >= newest-priceWindowDays {
 			cost := c.Money("cost")
 			byCurrency[cost.Currency] = append(byCurrency[cost.Currency], cost)
 		}
@@ -45,30 +45,30 @@ func priceOf(laptops []*book.Row) (price value.Money, basedOn int) {
 	return costs[len(costs)/2], len(costs)
 }
 
-// addPurchases enters the shortfall and its cost. short has the missing laptops by customer. What
-// one customer has paid never prices another's.
-func (q request) addPurchases(out *registerv1.WhatIfResponse, short map[string]uint32) {
-	priced := map[string][]*book.Row{}
+// addPurchases adds the shortfall and its cost to the response. missing has the number of missing
+// laptops by customer code. One customer's prices are never used for another customer.
+func (q request) addPurchases(response *registerv1.WhatIfResponse, missing map[string]uint32) {
+	pricedLaptops := map[string][]*book.Row{}
 	for c := range q.In(q.scope, book.Components) {
 		if cost := c.Money("cost"); cost.Minor > 0 && cost.Minor < maxPrice && isLaptop(c) == yes {
-			priced[c.Customer] = append(priced[c.Customer], c)
+			pricedLaptops[c.Customer] = append(pricedLaptops[c.Customer], c)
 		}
 	}
 	var total value.Sum
-	for _, customer := range slices.Sorted(maps.Keys(short)) {
-		laptops := short[customer]
+	for _, customer := range slices.Sorted(maps.Keys(missing)) {
+		laptops := missing[customer]
 		if laptops == 0 {
 			continue
 		}
-		price, basedOn := priceOf(priced[customer])
-		out.Purchases = append(out.Purchases, &registerv1.LaptopPurchase{Customer: customer, Laptops: laptops, Price: price.String(), BasedOn: uint32(basedOn)})
-		out.Shortfall += laptops
+		price, basedOn := typicalPrice(pricedLaptops[customer])
+		response.Purchases = append(response.Purchases, &registerv1.LaptopPurchase{Customer: customer, Laptops: laptops, Price: price.String(), BasedOn: uint32(basedOn)})
+		response.Shortfall += laptops
 		if basedOn == 0 {
-			out.Unpriced += laptops
+			response.Unpriced += laptops
 		}
 		total.Add(value.Money{Minor: price.Minor * int64(laptops), Currency: price.Currency})
 	}
 	for _, amount := range total {
-		out.Cost = append(out.Cost, amount.String())
+		response.Cost = append(response.Cost, amount.String())
 	}
 }

@@ -7,45 +7,48 @@ import (
 	"warren/feature/register/impact"
 )
 
-// answer is one to a question about a person. No answer is ever taken for no.
+// answer is the answer to a question about a person or a component. Missing information is
+// unknown, and never no.
 type answer string
 
 const (
 	yes     answer = "yes"
 	no      answer = "no"
 	unknown answer = "unknown"
-	// awaited says that a laptop is reserved for them.
-	awaited answer = "reserved"
+	// reserved says that a laptop is reserved or ordered for a person.
+	reserved answer = "reserved"
 )
 
-// The states of components that loans set.
+// The states that loans give their components.
 const (
-	inStock  = "in stock"
-	setAside = "reserved"
-	inUse    = "in use"
-	toWipe   = "to wipe"
+	componentInStock  = "in stock"
+	componentReserved = "reserved"
+	componentInUse    = "in use"
+	componentToWipe   = "to wipe"
 )
 
-// staff answers who should have a laptop, and who has one.
+// staff is an index of a Book that says who should have a laptop, and who has one.
 type staff struct {
 	rules map[audience][]*book.Row
-	// roles has each role that somebody has, without a department.
+	// roles has each role that some person has, as an audience without a department.
 	roles map[audience]bool
-	held  map[book.ID]answer
+	// laptopByHolder says whether a person holds a laptop, by the person's ID. A missing entry is no.
+	laptopByHolder map[book.ID]answer
 }
 
-// audience is whom a rule is written for. Its name and department are folded, and may be empty.
+// audience is the people whom a rule is written for. name is the rule's name, which usually is a
+// role. name and department are folded, and either may be empty.
 type audience struct{ customer, name, department string }
 
 func audienceOf(rule *book.Row) audience {
 	return audience{rule.Customer, book.Fold(rule.Get("name")), book.Fold(rule.Get("department"))}
 }
 
-func staffOf(b *book.Book) staff {
-	s := staff{map[audience][]*book.Row{}, map[audience]bool{}, map[book.ID]answer{}}
-	for r := range b.Rows(book.Rules) {
-		if key := audienceOf(r); key.name != "" || key.department != "" {
-			s.rules[key] = append(s.rules[key], r)
+func newStaff(b *book.Book) staff {
+	s := staff{rules: map[audience][]*book.Row{}, roles: map[audience]bool{}, laptopByHolder: map[book.ID]answer{}}
+	for rule := range b.Rows(book.Rules) {
+		if key := audienceOf(rule); key.name != "" || key.department != "" {
+			s.rules[key] = append(s.rules[key], rule)
 		}
 	}
 	if len(s.rules) > 0 {
@@ -53,21 +56,24 @@ func staffOf(b *book.Book) staff {
 			s.roles[audience{customer: person.Customer, name: book.Fold(person.Get("role"))}] = true
 		}
 	}
-	rank := map[answer]int{unknown: 1, awaited: 2, yes: 3}
-	for c := range b.Rows(book.Components) {
-		if holder := b.First(c, "holder"); holder != nil {
-			if has := gives(c); rank[has] > rank[s.held[holder.ID]] {
-				s.held[holder.ID] = has
-			}
+	// Of a person's components, the one that is nearest to a laptop in hand decides.
+	strength := map[answer]int{unknown: 1, reserved: 2, yes: 3}
+	for component := range b.Rows(book.Components) {
+		holder := b.First(component, "holder")
+		if holder == nil {
+			continue
+		}
+		if provided := providesLaptop(component); strength[provided] > strength[s.laptopByHolder[holder.ID]] {
+			s.laptopByHolder[holder.ID] = provided
 		}
 	}
 	return s
 }
 
-// isLaptop tells whether a component is a laptop of the firm.
-func isLaptop(c *book.Row) answer {
-	switch kind := c.Kind(); {
-	case c.Facts.GetPrivate():
+// isLaptop tells whether a component is a laptop that belongs to the firm.
+func isLaptop(component *book.Row) answer {
+	switch kind := component.Kind(); {
+	case component.Facts.GetPrivate():
 		return no
 	case kind == "laptop":
 		return yes
@@ -77,62 +83,68 @@ func isLaptop(c *book.Row) answer {
 	return no
 }
 
-// gives tells whether a component gives its holder a laptop to take home.
-func gives(c *book.Row) answer {
-	switch state, laptop := c.Get("state"), isLaptop(c); {
-	case impact.Gone(c):
+// providesLaptop tells whether a component gives its holder a laptop to take home.
+func providesLaptop(component *book.Row) answer {
+	if impact.Gone(component) {
 		return no
-	case laptop == yes && (state == setAside || state == "ordered"):
-		return awaited
-	default:
-		return laptop
 	}
+	laptop := isLaptop(component)
+	if state := component.Get("state"); laptop == yes && (state == componentReserved || state == "ordered") {
+		return reserved
+	}
+	return laptop
 }
 
-// has tells whether a person holds a laptop.
-func (s staff) has(person *book.Row) answer {
-	if has, ok := s.held[person.ID]; ok {
-		return has
+// holdsLaptop tells whether a person holds a laptop.
+func (s staff) holdsLaptop(person *book.Row) answer {
+	if holds, ok := s.laptopByHolder[person.ID]; ok {
+		return holds
 	}
 	return no
 }
 
-// matching gives the rules that match a person, in groups of equal precedence. Their customer's
-// come before the provider's. Within each, those for their role in their department come first,
-// then those for their role, and then those for their department.
-func (s staff) matching(person *book.Row) (groups [][]*book.Row) {
+// rankByNeed puts people without a laptop first, then those with a machine of unknown kind, and then
+// those for whom a laptop is reserved.
+func (s staff) rankByNeed(person *book.Row) int {
+	return slices.Index([]answer{no, unknown, reserved}, s.holdsLaptop(person))
+}
+
+// matchingRules returns the rules that match a person, in groups of equal precedence, the highest
+// first. The customer's rules come before the provider's. Within each, rules for the person's role
+// in their department come first, then rules for the role, and then rules for the department.
+func (s staff) matchingRules(person *book.Row) (groups [][]*book.Row) {
+	addGroup := func(rules []*book.Row) {
+		if len(rules) > 0 {
+			groups = append(groups, rules)
+		}
+	}
 	role := book.Fold(person.Get("role"))
 	department := book.Fold(person.Get("department"))
 	for _, customer := range slices.Compact([]string{person.Customer, ""}) {
-		add := func(rules []*book.Row) {
-			if len(rules) > 0 {
-				groups = append(groups, rules)
-			}
-		}
 		if role != "" {
-			add(s.rules[audience{customer, role, department}])
-			add(s.rules[audience{customer, role, ""}])
+			addGroup(s.rules[audience{customer, role, department}])
+			addGroup(s.rules[audience{customer, role, ""}])
 		}
-		rules := s.rules[audience{customer, "", department}]
-		// A rule's name stands for a department where nobody has it as their role.
+		forDepartment := s.rules[audience{customer, "", department}]
+		// A rule's name stands for a department if nobody has that name as their role.
 		if department != "" && !s.roles[audience{customer: person.Customer, name: department}] {
-			rules = slices.Concat(rules, s.rules[audience{customer, department, ""}], s.rules[audience{customer, department, department}])
+			forDepartment = slices.Concat(forDepartment, s.rules[audience{customer, department, ""}], s.rules[audience{customer, department, department}])
 		}
-		add(rules)
+		addGroup(forDepartment)
 	}
 	return groups
 }
 
-// unmatched gives the rules of a scope that match nobody. One of the provider's may match the
+// unmatchedRules returns the rules of a scope that match nobody. A rule of the provider may match the
 // people of any customer.
-func (s staff) unmatched(b *book.Book, scope book.Scope) []*book.Row {
+func (s staff) unmatchedRules(b *book.Book, scope book.Scope) []*book.Row {
 	rules := slices.Collect(b.In(scope, book.Rules))
 	if len(rules) == 0 {
 		return nil
 	}
 	matched := map[*book.Row]bool{}
 	for person := range b.Rows(book.People) {
-		for _, group := range s.matching(person) {
+		for _, group := range s.matchingRules(person) {
 			for _, rule := range group {
 				matched[rule] = true
 			}
@@ -141,31 +153,35 @@ func (s staff) unmatched(b *book.Book, scope book.Scope) []*book.Row {
 	return slices.DeleteFunc(rules, func(rule *book.Row) bool { return matched[rule] })
 }
 
-// eligible tells whether a person gets a laptop. It is unknown without a rule, and where two
-// rules of equal precedence disagree.
+// eligible tells whether a person gets a laptop by the rules. That is unknown if no rule matches, or
+// if the rules of the highest precedence disagree.
 func (s staff) eligible(person *book.Row) answer {
-	groups := s.matching(person)
+	groups := s.matchingRules(person)
 	if len(groups) == 0 {
 		return unknown
 	}
-	verdict := unknown
-	for i, rule := range groups[0] {
-		next := applied(rule, person)
-		if i > 0 && next != verdict {
+	deciding := groups[0]
+	verdict := ruleVerdict(deciding[0], person)
+	for _, rule := range deciding[1:] {
+		if ruleVerdict(rule, person) != verdict {
 			return unknown
 		}
-		verdict = next
 	}
 	return verdict
 }
 
-func applied(rule, person *book.Row) answer {
-	least, bounded := rule.Number("min_remote_days")
-	days, known := person.Number("remote_days")
+// ruleVerdict tells whether one rule gives a person a laptop.
+func ruleVerdict(rule, person *book.Row) answer {
+	minDays, hasMinimum := rule.Number("min_remote_days")
+	days, daysKnown := person.Number("remote_days")
 	switch laptop := answer(rule.Get("laptop")); {
-	case laptop == no, known && days < least:
+	case laptop == no:
 		return no
-	case laptop != yes && !bounded, least > 0 && !known:
+	case daysKnown && days < minDays:
+		return no
+	case laptop != yes && !hasMinimum: // the rule says nothing
+		return unknown
+	case minDays > 0 && !daysKnown:
 		return unknown
 	}
 	return yes
@@ -173,9 +189,9 @@ func applied(rule, person *book.Row) answer {
 
 // Coverage says how far the rules are met.
 type Coverage struct {
-	// Should counts the people who get a laptop by the rules, and Have those of them who hold one.
+	// Should counts the people who get a laptop by the rules, and Have counts how many of them hold one.
 	Should, Have int
-	// Unsure counts those of Should who hold only a machine of unknown kind.
+	// Unsure counts the people in Should who hold only a machine of unknown kind.
 	Unsure int
 	// Undecided counts the people of whom the rules say nothing, or whose remote days are missing.
 	Undecided int
@@ -183,14 +199,15 @@ type Coverage struct {
 
 // CoverageOf counts the people in a scope.
 func CoverageOf(b *book.Book, scope book.Scope) (c Coverage) {
-	s := staffOf(b)
+	s := newStaff(b)
 	for person := range b.In(scope, book.People) {
-		c.add(s.eligible(person), s.has(person))
+		c.add(s.eligible(person), s.holdsLaptop(person))
 	}
 	return c
 }
 
-func (c *Coverage) add(eligible, has answer) {
+// add counts one person.
+func (c *Coverage) add(eligible, holdsLaptop answer) {
 	if eligible == unknown {
 		c.Undecided++
 	}
@@ -198,9 +215,9 @@ func (c *Coverage) add(eligible, has answer) {
 		return
 	}
 	c.Should++
-	if has == yes {
+	if holdsLaptop == yes {
 		c.Have++
-	} else if has == unknown {
+	} else if holdsLaptop == unknown {
 		c.Unsure++
 	}
 }

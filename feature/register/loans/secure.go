@@ -17,117 +17,153 @@ import (
 	"warren/node/fault"
 )
 
-// pollEvery is how often this node's own table of jobs is looked at.
-const pollEvery = 100 * time.Millisecond
+// pollInterval is the pause between two questions to this node about the job's result.
+const pollInterval = 100 * time.Millisecond
 
-// secure has the machine lock its accounts and erase folders, and notes a step for each. Both
-// are one job, so that the machine has all of its orders before it drops off the network.
-func (l *loss) secure(ctx context.Context, folders []string, wait time.Duration, dry bool) {
-	steps := []*registerv1.LostStep{l.note("lock", "", planned, "")}
+// lockAndErase has the machine lock its accounts and erase folders, and adds a step for the lock and
+// for each folder. All of that is one job, so that the machine has its orders before it drops off the
+// network.
+func (l *loss) lockAndErase(ctx context.Context, folders []string, wait time.Duration) {
+	steps := []*registerv1.LostStep{l.addStep("lock", "", planned, "")}
 	for _, folder := range folders {
-		steps = append(steps, l.note("erase", folder, planned, ""))
+		steps = append(steps, l.addStep("erase", folder, planned, ""))
 	}
 	switch {
-	case l.out.GetPrivate():
-		settle(steps, notDone, "a private machine is never locked or erased")
+	case l.response.GetPrivate():
+		setOutcome(steps, notDone, "a private machine is never locked or erased")
 		return
 	case !l.isMember():
-		settle(steps, notDone, "it is no member of the mesh, so it cannot be reached")
+		setOutcome(steps, notDone, "it is no member of the mesh, so it cannot be reached")
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	if dry {
-		p, err := l.needs.Runs.Preview(ctx, l.spec(folders, true))
-		if err != nil {
-			settle(steps, notDone, fault.Of(err).Message)
-		}
-		for _, r := range p.GetTargets() {
-			if r.GetState() == jobv1.State_STATE_DENIED {
-				settle(steps, notDone, r.GetReason())
-			} else {
-				settle(steps, planned, r.GetReason()) // one that seems offline is tried all the same
-			}
-		}
+	if l.dryRun {
+		l.previewJob(ctx, l.jobSpec(folders, true), steps)
 		return
 	}
-	result := l.run(ctx, l.spec(folders, true))
-	if result.GetState() == jobv1.State_STATE_DENIED && len(folders) > 0 { // it may refuse only the lock
-		fillIn(steps[:1], result)
-		steps, result = steps[1:], l.run(ctx, l.spec(folders, false))
+	result := l.runJob(ctx, l.jobSpec(folders, true))
+	// The machine may have refused only the lock, so a second job tries the folders alone.
+	if result.GetState() == jobv1.State_STATE_DENIED && len(folders) > 0 {
+		applyResult(steps[:1], result)
+		steps = steps[1:]
+		result = l.runJob(ctx, l.jobSpec(folders, false))
 	}
-	fillIn(steps, result)
+	applyResult(steps, result)
 }
 
-func (l *loss) spec(folders []string, lock bool) *jobv1.Spec {
+// jobSpec returns the job that erases folders on the lost machine, and locks its accounts if lock is set.
+func (l *loss) jobSpec(folders []string, lock bool) *jobv1.Spec {
 	work := &jobv1.Action{Name: action.Secure, Args: folders, Options: map[string]string{"lock": strconv.FormatBool(lock)}}
 	return &jobv1.Spec{
-		Selector: []string{l.out.GetDevice()}, Terms: &jobv1.Terms{Reason: lostReason}, Work: &jobv1.Work{What: &jobv1.Work_Action{Action: work}},
+		Selector: []string{l.response.GetDevice()},
+		Terms:    &jobv1.Terms{Reason: lostReason},
+		Work:     &jobv1.Work{What: &jobv1.Work_Action{Action: work}},
 	}
 }
 
-// run gives a job's result, or the last that is known of it when ctx ends. The job is not
-// cancelled then.
-func (l *loss) run(ctx context.Context, spec *jobv1.Spec) *jobv1.Result {
-	// Starting does not wait for the machine, and must not be cut off half-way.
-	events, err := rpc.Open(l.needs.Runs.Run(context.WithoutCancel(ctx), &jobv1.RunRequest{Spec: spec, Detach: true}))
-	if err == nil {
-		defer events.Close()
-		if !events.Receive() {
-			err = cmp.Or[error](events.Err(), fault.New(fault.Internal, "the job was not started"))
+// previewJob says in steps whether the job would be tried. It is tried also on a machine that
+// seems to be offline.
+func (l *loss) previewJob(ctx context.Context, spec *jobv1.Spec, steps []*registerv1.LostStep) {
+	preview, err := l.needs.Runs.Preview(ctx, spec)
+	if err != nil {
+		setOutcome(steps, notDone, fault.Of(err).Message)
+	}
+	for _, target := range preview.GetTargets() {
+		if target.GetState() == jobv1.State_STATE_DENIED {
+			setOutcome(steps, notDone, target.GetReason())
+		} else {
+			setOutcome(steps, planned, target.GetReason())
 		}
 	}
+}
+
+// runJob starts a job and returns its result. If ctx ends first, it returns the last known result,
+// and the job goes on.
+func (l *loss) runJob(ctx context.Context, spec *jobv1.Spec) *jobv1.Result {
+	// Starting does not wait for the machine, and must not be cut off half-way.
+	id, err := l.startJob(context.WithoutCancel(ctx), spec)
 	if err != nil {
 		return &jobv1.Result{State: jobv1.State_STATE_SKIPPED, Reason: fault.Of(fault.FromWire(err)).Message}
 	}
-	l.out.Job = events.Msg().GetJob().GetId()
+	l.response.Job = id
 	last := &jobv1.Result{}
 	for {
-		r, _ := l.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: l.out.GetJob(), Output: true}) // no answer leaves the last one
-		for _, result := range r.GetResults() {
+		status, _ := l.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: id, Output: true}) // after an error, the last result stands
+		for _, result := range status.GetResults() {
 			last = result
 		}
-		if client.JobEnded(r.GetJob().GetState()) || !retry.Pause(ctx, pollEvery) {
+		if client.JobEnded(status.GetJob().GetState()) {
+			return last
+		}
+		if !retry.Pause(ctx, pollInterval) {
 			return last
 		}
 	}
 }
 
-func settle(steps []*registerv1.LostStep, outcome, detail string) {
+// startJob starts a job without waiting for its end, and returns its ID.
+func (l *loss) startJob(ctx context.Context, spec *jobv1.Spec) (string, error) {
+	events, err := rpc.Open(l.needs.Runs.Run(ctx, &jobv1.RunRequest{Spec: spec, Detach: true}))
+	if err != nil {
+		return "", err
+	}
+	defer events.Close()
+	if !events.Receive() {
+		return "", cmp.Or[error](events.Err(), fault.New(fault.Internal, "the job was not started"))
+	}
+	return events.Msg().GetJob().GetId(), nil
+}
+
+func setOutcome(steps []*registerv1.LostStep, outcome, detail string) {
 	for _, step := range steps {
-		step.Outcome, step.Detail = outcome, detail
+		step.Outcome = outcome
+		step.Detail = detail
 	}
 }
 
-// fillIn gives steps the outcomes of a result. One is done only where the machine has said so.
-func fillIn(steps []*registerv1.LostStep, r *jobv1.Result) {
-	untouched := []jobv1.State{jobv1.State_STATE_OFFLINE, jobv1.State_STATE_DENIED, jobv1.State_STATE_SKIPPED}
-	if r.Exit != nil || slices.Contains(untouched, r.GetState()) {
-		settle(steps, notDone, r.GetReason())
+// applyResult sets the outcomes of steps from the job's result. A step is done only if the machine
+// has reported its change.
+func applyResult(steps []*registerv1.LostStep, result *jobv1.Result) {
+	neverRan := []jobv1.State{jobv1.State_STATE_OFFLINE, jobv1.State_STATE_DENIED, jobv1.State_STATE_SKIPPED}
+	if result.Exit != nil || slices.Contains(neverRan, result.GetState()) {
+		setOutcome(steps, notDone, result.GetReason())
 	} else {
-		settle(steps, notTold, cmp.Or(r.GetReason(), "the machine did not report the end in time"))
+		setOutcome(steps, outcomeUnknown, cmp.Or(result.GetReason(), "the machine did not report the end in time"))
 	}
 	for _, step := range steps {
-		kind, subject := action.Erased, step.GetSubject()
 		if step.GetWhat() == "lock" {
-			kind, subject = action.Locked, action.Accounts
-			var names []string
-			for _, c := range r.GetChanges() {
-				if c.GetKind() == action.Account {
-					names = append(names, c.GetSubject())
-				}
-			}
-			step.Subject = strings.Join(names, ", ")
-		}
-		for line := range strings.Lines(string(r.GetStderr())) {
-			if why, ok := strings.CutPrefix(line, subject+": "); ok {
-				step.Outcome, step.Detail = notDone, strings.ToValidUTF8(strings.TrimSpace(why), "?")
-			}
-		}
-		for _, c := range r.GetChanges() {
-			if c.GetKind() == kind && c.GetSubject() == subject {
-				step.Outcome, step.Detail = done, c.GetAfter()
-			}
+			step.Subject = strings.Join(changedAccounts(result), ", ")
+			applyReport(step, result, action.Locked, action.Accounts)
+		} else {
+			applyReport(step, result, action.Erased, step.GetSubject())
 		}
 	}
+}
+
+// applyReport sets a step's outcome from what the machine has reported about a subject: a failure
+// as a line "SUBJECT: REASON" on standard error, or a success as a change of the given kind.
+func applyReport(step *registerv1.LostStep, result *jobv1.Result, changeKind, subject string) {
+	for line := range strings.Lines(string(result.GetStderr())) {
+		if reason, ok := strings.CutPrefix(line, subject+": "); ok {
+			step.Outcome = notDone
+			step.Detail = strings.ToValidUTF8(strings.TrimSpace(reason), "?")
+		}
+	}
+	for _, change := range result.GetChanges() {
+		if change.GetKind() == changeKind && change.GetSubject() == subject {
+			step.Outcome = done
+			step.Detail = change.GetAfter()
+		}
+	}
+}
+
+// changedAccounts returns the names of the accounts that the job has locked.
+func changedAccounts(result *jobv1.Result) (names []string) {
+	for _, change := range result.GetChanges() {
+		if change.GetKind() == action.Account {
+			names = append(names, change.GetSubject())
+		}
+	}
+	return names
 }

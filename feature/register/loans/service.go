@@ -15,7 +15,7 @@ import (
 	"warren/node/host"
 )
 
-// maxListed bounds each list of an answer.
+// maxListed is the most rows in each list of a response.
 const maxListed = 1000
 
 // service implements LoanService.
@@ -32,7 +32,7 @@ func Feature(r *store.Register, needs Needs) host.Feature {
 	}}
 }
 
-// request is the register, narrowed to what one call is about.
+// request holds what one call works with: the caller's Book, and the customers that the call covers.
 type request struct {
 	*book.Book
 	needs    Needs
@@ -41,36 +41,35 @@ type request struct {
 	today    value.Date
 }
 
+// open reads the register for the local caller of ctx. After an error, the request may lack its Book.
 func (s service) open(ctx context.Context, customer string) (q request, err error) {
-	q.needs = s.needs
-	q.today = value.DateOf(time.Now())
-	q.register = s.register
+	q = request{needs: s.needs, register: s.register, today: value.DateOf(time.Now())}
 	q.Book, q.scope, err = s.register.OpenFor(ctx, customer)
 	return q, err
 }
 
-// firstListed sorts rows by a rank and then by name, and gives as many as an answer holds.
-func firstListed(rows []*book.Row, rank func(*book.Row) int) []*book.Row {
-	type ranked struct {
+// sortAndLimit returns the first maxListed rows in the order of their rank, and then of their name.
+func sortAndLimit(rows []*book.Row, rank func(*book.Row) int) []*book.Row {
+	type rankedRow struct {
 		row  *book.Row
 		rank int
 		name string
 	}
-	all := make([]ranked, len(rows))
+	ranked := make([]rankedRow, len(rows))
 	for i, r := range rows {
-		all[i] = ranked{r, rank(r), r.Name()}
+		ranked[i] = rankedRow{r, rank(r), r.Name()}
 	}
-	slices.SortFunc(all, func(a, b ranked) int {
+	slices.SortFunc(ranked, func(a, b rankedRow) int {
 		if a.rank != b.rank {
 			return cmp.Compare(a.rank, b.rank)
 		}
 		return cmp.Or(book.CompareText(a.name, b.name), cmp.Compare(a.row.ID, b.row.ID))
 	})
-	out := make([]*book.Row, min(len(all), maxListed))
-	for i := range out {
-		out[i] = all[i].row
+	first := make([]*book.Row, min(len(ranked), maxListed))
+	for i := range first {
+		first[i] = ranked[i].row
 	}
-	return out
+	return first
 }
 
 // List implements LoanService.
@@ -79,65 +78,80 @@ func (s service) List(ctx context.Context, req *registerv1.LoansRequest) (*regis
 	if err != nil {
 		return nil, err
 	}
-	var found []*book.Row
+	var loans []*book.Row
 	for loan := range q.In(q.scope, book.Loans) {
 		if req.GetAll() || isOpen(loan) {
-			found = append(found, loan)
+			loans = append(loans, loan)
 		}
 	}
-	// Those that wait for a technician come first, so that no cut hides them. In each state the
-	// oldest is first.
-	order := []string{requested, approved, returned, shipped, received, lost, wiped, declined}
-	const daysPerState = 1 << 22
-	out, people := &registerv1.LoanList{Total: uint32(len(found)), Freshness: q.Freshness}, staffOf(q.Book)
-	for _, loan := range firstListed(found, func(loan *book.Row) int {
-		state := stateOf(loan)
-		day := loan.Date(state)
-		if state == received {
-			day = cmp.Or(loan.Date("due"), daysPerState-1)
-		}
-		return slices.Index(order, state)*daysPerState + int(day)
-	}) {
-		out.Loans = append(out.Loans, q.loanMessage(loan, people))
+	list := &registerv1.LoanList{Total: uint32(len(loans)), Freshness: q.Freshness}
+	people := newStaff(q.Book)
+	for _, loan := range sortAndLimit(loans, rankByUrgency) {
+		list.Loans = append(list.Loans, q.loanMessage(loan, people))
 	}
-	return out, nil
+	return list, nil
 }
 
-func (q request) loanMessage(loan *book.Row, people staff) *registerv1.Loan {
-	passed := func(key string) bool { return loan.Date(key) != 0 && loan.Date(key) < q.today }
+// rankByUrgency puts the loans that wait for a technician first, so that maxListed does not hide
+// them. Within a state, the loan that has been in it longest is first; received loans are in the
+// order in which they are due back.
+func rankByUrgency(loan *book.Row) int {
+	const ranksPerState = 1 << 22 // more than any date
 	state := stateOf(loan)
-	m := &registerv1.Loan{
-		Row: q.Message(loan), Writable: q.Rights.Write.Has(loan.Customer),
-		Overdue: isOut(loan) && passed("due"), InviteExpired: state == shipped && passed("invite_ends"),
+	day := loan.Date(state)
+	if state == received {
+		day = cmp.Or(loan.Date("due"), ranksPerState-1)
+	}
+	order := []string{requested, approved, returned, shipped, received, lost, wiped, declined}
+	return slices.Index(order, state)*ranksPerState + int(day)
+}
+
+// loanMessage returns a loan as the API shows it.
+func (q request) loanMessage(loan *book.Row, people staff) *registerv1.Loan {
+	isPast := func(key string) bool { return loan.Date(key) != 0 && loan.Date(key) < q.today }
+	state := stateOf(loan)
+	message := &registerv1.Loan{
+		Row:           q.Message(loan),
+		Writable:      q.Rights.Write.Has(loan.Customer),
+		Overdue:       isOut(loan) && isPast("due"),
+		InviteExpired: state == shipped && isPast("invite_ends"),
 	}
 	if person := q.First(loan, "person"); person != nil && state == requested {
-		m.Eligible, m.HasLaptop = string(people.eligible(person)), string(people.has(person))
+		message.Eligible = string(people.eligible(person))
+		message.HasLaptop = string(people.holdsLaptop(person))
 	}
-	return m
+	return message
 }
 
-// loanOf gives the loan that keeps a component out of stock, or nil.
-func (q request) loanOf(component *book.Row) *book.Row {
-	for _, l := range q.Backlinks(component) {
-		if l.Row.Table == book.Loans && l.Key == "component" && l.Row.Customer == component.Customer && isOpen(l.Row) && stateOf(l.Row) != requested {
-			return l.Row
+// activeLoanOf returns the loan that keeps a component out of stock, or nil.
+func (q request) activeLoanOf(component *book.Row) *book.Row {
+	for _, link := range q.Backlinks(component) {
+		loan := link.Row
+		if loan.Table != book.Loans || link.Key != "component" || loan.Customer != component.Customer {
+			continue
+		}
+		if isOpen(loan) && stateOf(loan) != requested {
+			return loan
 		}
 	}
 	return nil
 }
 
-// stock gives the components that can be lent. One that a loan or a holder has is never among
+// stock returns the components that can be lent. A component with a loan or a holder is never among
 // them, whatever somebody has typed as its state.
-func (q request) stock(scope book.Scope) (out []*book.Row) {
+func (q request) stock(scope book.Scope) (components []*book.Row) {
 	for c := range q.In(scope, book.Components) {
-		if c.Get("state") == inStock && c.Get("holder") == "" && !c.Facts.GetPrivate() && q.loanOf(c) == nil {
-			out = append(out, c)
+		if c.Get("state") == componentInStock && c.Get("holder") == "" && !c.Facts.GetPrivate() && q.activeLoanOf(c) == nil {
+			components = append(components, c)
 		}
 	}
-	return out
+	return components
 }
 
-func laptopsFirst(c *book.Row) int { return slices.Index([]answer{yes, unknown, no}, isLaptop(c)) }
+// rankLaptopsFirst puts laptops before components of unknown kind, and those before the rest.
+func rankLaptopsFirst(component *book.Row) int {
+	return slices.Index([]answer{yes, unknown, no}, isLaptop(component))
+}
 
 // Stock implements LoanService.
 func (s service) Stock(ctx context.Context, req *registerv1.LoansRequest) (*registerv1.LoanStock, error) {
@@ -145,27 +159,29 @@ func (s service) Stock(ctx context.Context, req *registerv1.LoansRequest) (*regi
 	if err != nil {
 		return nil, err
 	}
-	all := q.stock(q.scope)
-	kinds := map[answer]uint32{}
-	states := map[string]uint32{}
-	for _, c := range all {
-		kinds[isLaptop(c)]++
-	}
-	var held uint32
-	for c := range q.In(q.scope, book.Components) {
-		state := c.Get("state")
-		states[state]++
-		if state == inStock && c.Get("holder") != "" {
-			held++
+	available := q.stock(q.scope)
+	stock := &registerv1.LoanStock{Total: uint32(len(available)), Freshness: q.Freshness}
+	for _, c := range available {
+		if laptop := isLaptop(c); laptop == yes {
+			stock.Laptops++
+		} else if laptop == unknown {
+			stock.Unknown++
 		}
 	}
-	out := &registerv1.LoanStock{
-		Total: uint32(len(all)), Laptops: kinds[yes], Unknown: kinds[unknown], Reserved: states[setAside], ToWipe: states[toWipe], Held: held, Freshness: q.Freshness,
+	for c := range q.In(q.scope, book.Components) {
+		switch state := c.Get("state"); {
+		case state == componentReserved:
+			stock.Reserved++
+		case state == componentToWipe:
+			stock.ToWipe++
+		case state == componentInStock && c.Get("holder") != "":
+			stock.Held++
+		}
 	}
-	for _, c := range firstListed(all, laptopsFirst) {
-		out.Rows = append(out.Rows, q.Message(c))
+	for _, c := range sortAndLimit(available, rankLaptopsFirst) {
+		stock.Rows = append(stock.Rows, q.Message(c))
 	}
-	return out, nil
+	return stock, nil
 }
 
 // Rules implements LoanService.
@@ -174,57 +190,71 @@ func (s service) Rules(ctx context.Context, req *registerv1.LoansRequest) (*regi
 	if err != nil {
 		return nil, err
 	}
-	var rules, lacking []*book.Row
+	var rules []*book.Row
 	for rule := range q.Rows(book.Rules) {
-		if q.scope.Has(rule.Customer) || rule.Customer == "" {
+		if q.scope.Has(rule.Customer) || rule.Customer == "" { // the provider's rules apply to every customer
 			rules = append(rules, rule)
 		}
 	}
-	var count Coverage
-	people := staffOf(q.Book)
+	var coverage Coverage
+	var lacking []*book.Row
+	people := newStaff(q.Book)
 	for person := range q.In(q.scope, book.People) {
-		eligible, has := people.eligible(person), people.has(person)
-		count.add(eligible, has)
-		if eligible == yes && has != yes {
+		eligible := people.eligible(person)
+		holdsLaptop := people.holdsLaptop(person)
+		coverage.add(eligible, holdsLaptop)
+		if eligible == yes && holdsLaptop != yes {
 			lacking = append(lacking, person)
 		}
 	}
-	out := &registerv1.LaptopRules{
-		TotalRules: uint32(len(rules)), Should: uint32(count.Should), Have: uint32(count.Have), Undecided: uint32(count.Undecided),
-		Lacking: q.unequipped(lacking, people), Freshness: q.Freshness,
-		Rules: q.ruleMessages(rules), Unmatched: q.ruleMessages(people.unmatched(q.Book, q.scope)),
-	}
-	return out, nil
+	return &registerv1.LaptopRules{
+		Rules:      q.ruleMessages(rules),
+		TotalRules: uint32(len(rules)),
+		Unmatched:  q.ruleMessages(people.unmatchedRules(q.Book, q.scope)),
+		Should:     uint32(coverage.Should),
+		Have:       uint32(coverage.Have),
+		Undecided:  uint32(coverage.Undecided),
+		Lacking:    q.unequippedMessages(lacking, people),
+		Freshness:  q.Freshness,
+	}, nil
 }
 
-// ruleMessages lists rules by name, to which it adds their department.
-func (q request) ruleMessages(rules []*book.Row) (out []*registerv1.Row) {
-	for _, rule := range firstListed(rules, func(*book.Row) int { return 0 }) {
-		m := q.Message(rule)
-		if name, department := rule.Get("name"), rule.Get("department"); name == "" {
-			m.Name = cmp.Or(department, m.GetName())
+// ruleMessages returns rules as the API shows them, sorted by name. A rule's department becomes part
+// of its name.
+func (q request) ruleMessages(rules []*book.Row) (messages []*registerv1.Row) {
+	sameRank := func(*book.Row) int { return 0 }
+	for _, rule := range sortAndLimit(rules, sameRank) {
+		message := q.Message(rule)
+		name := rule.Get("name")
+		department := rule.Get("department")
+		if name == "" {
+			message.Name = cmp.Or(department, message.GetName())
 		} else if department != "" && book.Fold(department) != book.Fold(name) {
-			m.Name = name + " (" + department + ")"
+			message.Name = name + " (" + department + ")"
 		}
-		out = append(out, m)
+		messages = append(messages, message)
 	}
-	slices.SortStableFunc(out, func(a, b *registerv1.Row) int { return book.CompareText(a.GetName(), b.GetName()) })
-	return out
+	slices.SortStableFunc(messages, func(a, b *registerv1.Row) int { return book.CompareText(a.GetName(), b.GetName()) })
+	return messages
 }
 
-// unequipped lists people, those first who are known to hold no laptop.
-func (q request) unequipped(who []*book.Row, people staff) (out []*registerv1.Unequipped) {
-	for _, person := range firstListed(who, func(p *book.Row) int { return slices.Index([]answer{no, unknown, awaited}, people.has(p)) }) {
-		out = append(out, &registerv1.Unequipped{Person: q.Message(person), HasLaptop: string(people.has(person)), Requested: q.requestOf(person) != nil})
+// unequippedMessages returns people without a laptop as the API shows them, in the order of their need.
+func (q request) unequippedMessages(unequipped []*book.Row, people staff) (messages []*registerv1.Unequipped) {
+	for _, person := range sortAndLimit(unequipped, people.rankByNeed) {
+		messages = append(messages, &registerv1.Unequipped{
+			Person:    q.Message(person),
+			HasLaptop: string(people.holdsLaptop(person)),
+			Requested: q.pendingRequestOf(person) != nil,
+		})
 	}
-	return out
+	return messages
 }
 
-// requestOf gives a person's loan that waits for approval, or nil.
-func (q request) requestOf(person *book.Row) *book.Row {
-	for _, l := range q.Backlinks(person) {
-		if l.Row.Table == book.Loans && l.Key == "person" && stateOf(l.Row) == requested {
-			return l.Row
+// pendingRequestOf returns a person's loan that waits for approval, or nil.
+func (q request) pendingRequestOf(person *book.Row) *book.Row {
+	for _, link := range q.Backlinks(person) {
+		if link.Row.Table == book.Loans && link.Key == "person" && stateOf(link.Row) == requested {
+			return link.Row
 		}
 	}
 	return nil

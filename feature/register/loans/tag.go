@@ -14,37 +14,39 @@ import (
 // laptopTag tells monitoring that a machine may be switched off.
 const laptopTag = "laptop"
 
-// inviteTags are the tags that were asked for, and laptopTag if the component is a laptop.
-func inviteTags(component *book.Row, asked []string) []string {
-	if isLaptop(component) != yes || slices.Contains(asked, laptopTag) {
-		return asked
+// inviteTags returns the requested tags, with laptopTag if the component is a laptop.
+func inviteTags(component *book.Row, requestedTags []string) []string {
+	if isLaptop(component) != yes || slices.Contains(requestedTags, laptopTag) {
+		return requestedTags
 	}
-	return append(slices.Clone(asked), laptopTag)
+	return append(slices.Clone(requestedTags), laptopTag)
 }
 
-// tagMember tags a shipped laptop that is a member already, and says in out how that went. The
-// shipment stands either way.
-func (q request) tagMember(ctx context.Context, component *book.Row, out *registerv1.LoanStepResponse) {
+// tagMember tags a shipped laptop that is a member already, and reports the outcome in the
+// response. A failure does not undo the shipment.
+func (q request) tagMember(ctx context.Context, component *book.Row, response *registerv1.LoanStepResponse) {
 	device := component.Facts
 	if isLaptop(component) != yes || device == nil {
 		return
 	}
-	// The first two run no agent, and a technician's machine may be switched off without a tag.
+	// Agentless devices and WireGuard clients run no agent, and a technician's machine may be
+	// switched off without a tag.
 	if slices.Contains([]string{"agentless", "client", invite.RoleTechnician}, device.GetRole()) {
 		return
 	}
-	changed, err := q.signTag(ctx, device)
+	changed, err := q.addLaptopTag(ctx, device)
 	if err != nil {
-		out.Untagged = device.GetName()
-		out.UntaggedReason = fault.Of(err).Message
+		response.Untagged = device.GetName()
+		response.UntaggedReason = fault.Of(err).Message
 	} else if changed {
-		out.Tagged = device.GetName()
+		response.Tagged = device.GetName()
 	}
 }
 
-// signTag adds the tag, which only an admin can do. Since anybody who writes rows can call any
-// device a laptop, it signs only for a plain device, and only if the tag changes nobody's rights.
-func (q request) signTag(ctx context.Context, device *registerv1.Facts) (changed bool, _ error) {
+// addLaptopTag signs the tag into a device's record, which only an admin may do. Anybody who writes
+// rows can call any device a laptop, so it signs only for a member with the role "device", and only
+// if the tag changes nobody's rights.
+func (q request) addLaptopTag(ctx context.Context, device *registerv1.Facts) (changed bool, _ error) {
 	edit := &warrenv1.RecordEdit{Devices: []string{device.GetDevice()}, AddTags: []string{laptopTag}}
 	preview, err := q.needs.Records.Preview(ctx, &warrenv1.PreviewRecordsRequest{Edit: edit})
 	if err != nil {

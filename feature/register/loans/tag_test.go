@@ -16,7 +16,7 @@ import (
 func TestTheInviteOfALaptopHasItsTagOnce(t *testing.T) {
 	f := newFirm(t)
 	f.laptop("", "lt-1")
-	f.AddRow(book.Components, "", "name", "tower", "kind", "desktop", "state", inStock)
+	f.AddRow(book.Components, "", "name", "tower", "kind", "desktop", "state", componentInStock)
 	for person, component := range map[string]string{"Ann": "lt-1", "Ben": "tower"} {
 		f.person("", person)
 		f.steps(person, "request")
@@ -64,7 +64,7 @@ func TestShippingTagsAMemberOnlyWhereThatIsHarmless(t *testing.T) {
 			f := newFirm(t)
 			f.api.Handle(rpc.Service(warrenv1connect.RegisterRecordServiceHandler).Handler(&c.records, fault.Conversion()))
 			f.Devices = []*registerv1.Facts{{Device: "id", Name: "travel", Role: c.role}}
-			f.AddRow(book.Components, "", "kind", "laptop", "state", inStock, "device", "id")
+			f.AddRow(book.Components, "", "kind", "laptop", "state", componentInStock, "device", "id")
 			f.person("", "Ann")
 			f.steps("Ann", "request", "approve")
 			r, err := f.Step(f.Ctx, &registerv1.LoanStepRequest{Step: "ship", Name: "Ann", NoInvite: true})
