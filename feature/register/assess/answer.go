@@ -17,140 +17,165 @@ import (
 
 // Answer implements AssessService.
 func (s service) Answer(ctx context.Context, req *registerv1.AnswerRequest) (*registerv1.AnswerResponse, error) {
-	register, g, err := s.open(ctx, req.GetCustomer())
+	g, err := s.open(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
-	components, err := toAnswer(g, req)
+	components, err := rowsToAnswer(g, req)
 	if err != nil {
 		return nil, err
 	}
 	var e evidence
 	if req.GetAccept() {
-		e = s.gather(ctx, g, components)
+		e = s.gatherEvidence(ctx, g, components)
 	}
-	out, change := &registerv1.AnswerResponse{Freshness: g.Book.Freshness}, store.Change{Cause: "edit"}
-	followers := map[*book.Row]bool{}
+	response := &registerv1.AnswerResponse{Freshness: g.Book.Freshness}
+	change := store.Change{Cause: "edit"}
+	inheritors := map[*book.Row]bool{}
 	for _, r := range components {
-		values, err := stored(g, r, req)
+		values, err := parseAnswers(g, r, req)
 		if err != nil {
 			return nil, err
 		}
-		for _, key := range questionsOf(r) {
-			if _, typed := values[key]; req.GetAccept() && !typed && g.models.answer(r, key) == "" {
-				values[key] = e.question(r, key).GetSuggestion()
-			}
+		if req.GetAccept() {
+			e.addSuggestions(r, values)
 		}
 		var claimed []string
 		if !req.GetAll() { // accept --all takes each machine's own evidence, which says nothing of its model
 			claimed = g.models.claim(r, values)
 		}
+		// An answer that the row has already is left out, unless it now holds for the whole model.
 		maps.DeleteFunc(values, func(key, text string) bool { return r.Get(key) == text && !slices.Contains(claimed, key) })
 		if len(values) == 0 {
 			continue
 		}
-		out.Rows++
-		out.Answers += uint32(len(values))
-		for _, machine := range g.models.followers(r, values) {
-			followers[machine] = true
+		response.Rows++
+		response.Answers += uint32(len(values))
+		for _, machine := range g.models.inheritors(r, values) {
+			inheritors[machine] = true
 		}
-		values[forModel] = g.models.claims(r, values)
+		values[forModelField] = g.models.forModelValue(r, values)
 		values["assessed"] = value.DateOf(time.Now()).String()
 		change.Edits = append(change.Edits, r.Set(values))
 	}
 	for _, r := range components {
-		delete(followers, r)
+		delete(inheritors, r)
 	}
-	out.SameModel = uint32(len(followers))
+	response.SameModel = uint32(len(inheritors))
 	if req.GetDryRun() || len(change.Edits) == 0 {
-		return out, nil
+		return response, nil
 	}
-	written, err := register.Write(ctx, change)
+	written, err := s.register.Write(ctx, change)
 	if err != nil {
 		return nil, err
 	}
 	if written.Rows > 0 {
-		out.Change = written.Change.String()
+		response.Change = written.Change.String()
 	}
-	return out, nil
+	return response, nil
 }
 
-// toAnswer gives each component of a request once.
-func toAnswer(g graph, req *registerv1.AnswerRequest) (out []*book.Row, _ error) {
-	switch rows := len(req.GetRows()); {
-	case !req.GetAccept() && len(req.GetAnswers()) == 0:
+// addSuggestions adds to values the suggested answer to each open question about r that values lacks.
+func (e evidence) addSuggestions(r *book.Row, values map[string]string) {
+	for _, key := range questionsOf(r) {
+		if _, typed := values[key]; !typed && e.models.answer(r, key) == "" {
+			values[key] = e.question(r, key).GetSuggestion()
+		}
+	}
+}
+
+// rowsToAnswer returns the rows that a request is about, each once.
+func rowsToAnswer(g graph, req *registerv1.AnswerRequest) (rows []*book.Row, _ error) {
+	names := req.GetRows()
+	hasAnswers := len(req.GetAnswers()) > 0
+	allWithDetails := req.GetAll() && (len(names) > 0 || hasAnswers)
+	nothingNamed := !req.GetAll() && len(names) == 0
+	switch {
+	case !req.GetAccept() && !hasAnswers:
 		return nil, fault.New(fault.Invalid, "no answer is given").Try("critical=yes")
-	case req.GetAll() && (rows > 0 || len(req.GetAnswers()) > 0), !req.GetAll() && rows == 0:
+	case allWithDetails || nothingNamed:
 		return nil, fault.New(fault.Invalid, "it is not clear which components are meant").Try("their names, or warren assess accept --all")
-	case rows > maxComponents:
+	case len(names) > maxComponents:
 		return nil, fault.New(fault.Invalid, "at most %d components can be named at once", maxComponents).Try("warren register import, with a column for each question")
 	case req.GetAll() && g.Book.Rights.Write.None():
 		return nil, store.MayWrite(g.Book.Rights, "")
 	case req.GetAll():
-		return slices.DeleteFunc(slices.Collect(g.Book.In(g.Scope, book.Components)), func(r *book.Row) bool {
-			return impact.Gone(r) || !g.Book.Rights.Write.Has(r.Customer)
-		}), nil
+		for r := range g.Book.In(g.Scope, book.Components) {
+			if !impact.Gone(r) && g.Book.Rights.Write.Has(r.Customer) {
+				rows = append(rows, r)
+			}
+		}
+		return rows, nil
 	}
-	for _, word := range req.GetRows() {
-		r, err := subject(g, word)
+	for _, name := range names {
+		r, err := findAssessable(g, name)
 		if err != nil {
 			return nil, err
 		}
 		if err := store.MayWrite(g.Book.Rights, r.Customer); err != nil {
 			return nil, err
 		}
-		if !slices.Contains(out, r) {
-			out = append(out, r)
+		if !slices.Contains(rows, r) {
+			rows = append(rows, r)
 		}
 	}
-	return out, nil
+	return rows, nil
 }
 
-// stored gives the typed answers about one component in their stored form.
-func stored(g graph, r *book.Row, req *registerv1.AnswerRequest) (_ map[string]string, err error) {
-	values, keys := map[string]string{}, questionsOf(r)
-	for _, key := range slices.Sorted(maps.Keys(req.GetAnswers())) {
-		f, _ := g.Book.Table(book.Components).Field(key)
-		text := req.GetAnswers()[key]
+// parseAnswers returns the stored form of the answers that a person has typed about one row. The
+// answer "unknown" becomes the empty value, which opens the question again.
+func parseAnswers(g graph, r *book.Row, req *registerv1.AnswerRequest) (map[string]string, error) {
+	values := map[string]string{}
+	questions := questionsOf(r)
+	typed := req.GetAnswers()
+	for _, key := range slices.Sorted(maps.Keys(typed)) {
+		field, _ := g.Book.Table(book.Components).Field(key)
+		text := typed[key]
 		switch {
 		case key == "conflicts_with" && r.Table == book.Components && !impact.IsOperation(r):
-			if values[key], err = conflictLinks(g.Book, r, f, text); err != nil {
+			links, err := conflictLinks(g.Book, r, field, text)
+			if err != nil {
 				return nil, err
 			}
-			if values[key] != "" && req.GetAnswers()[compatible] == "" && r.Get(compatible) == "" {
+			values[key] = links
+			// A conflict answers the question of compatibility, unless somebody has done so.
+			if links != "" && typed[compatible] == "" && r.Get(compatible) == "" {
 				values[compatible] = no
 			}
-		case !slices.Contains(keys, key):
-			return nil, fault.New(fault.Invalid, "%.60q is no question about %.100q", key, r.Name()).Try("%s", strings.Join(keys, ", "))
+		case !slices.Contains(questions, key):
+			return nil, fault.New(fault.Invalid, "%.60q is no question about %.100q", key, r.Name()).Try("%s", strings.Join(questions, ", "))
 		case book.Fold(text) == "unknown":
 			values[key] = ""
 		default:
-			if values[key], err = f.Parse(text); err != nil {
+			answer, err := field.Parse(text)
+			if err != nil {
 				return nil, fault.New(fault.Invalid, "%.60q cannot answer %s: %w", text, key, err).Try("%s=unknown leaves the question open", key)
 			}
+			values[key] = answer
 		}
-		if has := g.models.answer(r, key); req.GetOnlyOpen() && has != "" && has != values[key] {
-			return nil, fault.New(fault.Conflict, "%s has been answered with %s for %.100q meanwhile", key, has, r.Name()).Try("warren assess questions %s", r.ID)
+		if current := g.models.answer(r, key); req.GetOnlyOpen() && current != "" && current != values[key] {
+			return nil, fault.New(fault.Conflict, "%s has been answered with %s for %.100q meanwhile", key, current, r.Name()).Try("warren assess questions %s", r.ID)
 		}
 	}
 	return values, nil
 }
 
-// conflictLinks finds the components that text names, with commas between them.
-func conflictLinks(b *book.Book, r *book.Row, f book.Field, text string) (string, error) {
+// conflictLinks returns the stored links to the components that text names, with commas between the names.
+func conflictLinks(b *book.Book, r *book.Row, field book.Field, text string) (string, error) {
 	var ids []book.ID
-	for word := range strings.SplitSeq(text, ",") {
-		if word = strings.TrimSpace(word); word == "" {
+	for name := range strings.SplitSeq(text, ",") {
+		name = strings.TrimSpace(name)
+		if name == "" {
 			continue
 		}
-		to, err := b.FindLink(r.Customer, f, word)
+		other, err := b.FindLink(r.Customer, field, name)
 		if err != nil {
 			return "", err
 		}
-		if to == r {
+		if other == r {
 			return "", fault.New(fault.Invalid, "%.100q cannot conflict with itself", r.Name()).Try("another component")
 		}
-		ids = append(ids, to.ID)
+		ids = append(ids, other.ID)
 	}
 	return book.JoinIDs(ids...), nil
 }

@@ -11,17 +11,17 @@ import (
 	"warren/fleet/report"
 )
 
-// readinessReport words the answer of Readiness as a report.
+// readinessReport turns the response of Readiness into a report in one language.
 type readinessReport struct {
 	report.Language
-	scope  book.Scope
-	answer *registerv1.ReadinessResponse
+	scope    book.Scope
+	response *registerv1.ReadinessResponse
 }
 
 func (p readinessReport) document() report.Document {
 	d := report.Document{
 		Name: "readiness", Title: p.T("Readiness for remote work", "Bereitschaft für mobile Arbeit"), Summary: p.summary(), Warnings: p.warnings(),
-		Sections: []report.Section{p.operations(), p.undecided(), p.decisions(), p.conflicts(), p.steps()},
+		Sections: []report.Section{p.operationSection(), p.undecidedSection(), p.decisionSection(), p.conflictSection(), p.stepSection()},
 		Sheet: report.Section{
 			Heading: []string{"operation", "customer", "critical", "percent", "ready", "not_ready", "unknown", "held_back_by", "not_assessed", "warning"},
 			Numeric: []int{3, 4, 5, 6},
@@ -30,17 +30,17 @@ func (p readinessReport) document() report.Document {
 	if p.scope.Only {
 		d.Selection = cmp.Or(p.scope.Customer, p.T("own firm", "eigene Firma"))
 	}
-	for _, o := range p.answer.GetOperations() {
+	for _, scored := range p.response.GetOperations() {
 		var isCritical, percent string
-		if o.GetOperation().GetCritical() {
+		if scored.GetOperation().GetCritical() {
 			isCritical = yes
 		}
-		if o.Percent != nil {
-			percent = fmt.Sprint(o.GetPercent())
+		if scored.Percent != nil {
+			percent = fmt.Sprint(scored.GetPercent())
 		}
 		d.Sheet.Rows = append(d.Sheet.Rows, []string{
-			o.GetOperation().GetName(), o.GetOperation().GetCustomer(), isCritical, percent,
-			fmt.Sprint(o.GetReady()), fmt.Sprint(o.GetNotReady()), fmt.Sprint(o.GetUnknown()), p.heldBackBy(o), p.unassessed(o), "",
+			scored.GetOperation().GetName(), scored.GetOperation().GetCustomer(), isCritical, percent,
+			fmt.Sprint(scored.GetReady()), fmt.Sprint(scored.GetNotReady()), fmt.Sprint(scored.GetUnknown()), p.heldBackBy(scored), p.unassessed(scored), "",
 		})
 	}
 	for _, warning := range d.Warnings {
@@ -50,57 +50,57 @@ func (p readinessReport) document() report.Document {
 }
 
 func (p readinessReport) summary() string {
-	operations := p.answer.GetOperations()
+	operations := p.response.GetOperations()
 	if len(operations) == 0 {
 		return p.T("The register has no business operation yet, so readiness is not known.", "Das Register hat noch keinen Geschäftsprozess; die Bereitschaft ist daher unbekannt.")
 	}
-	var whole, heldBack, open int
-	for _, o := range operations {
+	var fullyReady, heldBack, notKnown int
+	for _, scored := range operations {
 		switch {
-		case o.GetNotReady() > 0:
+		case scored.GetNotReady() > 0:
 			heldBack++
-		case o.GetUnknown() > 0 || o.GetReady() == 0:
-			open++
+		case scored.GetUnknown() > 0 || scored.GetReady() == 0:
+			notKnown++
 		default:
-			whole++
+			fullyReady++
 		}
 	}
 	text := p.T("%d of %s can be carried out remotely in full.", "Vollständig aus der Ferne möglich: %d von %s.",
-		whole, p.Count(len(operations), "business operation", "Geschäftsprozess", "Geschäftsprozessen"))
+		fullyReady, p.Count(len(operations), "business operation", "Geschäftsprozess", "Geschäftsprozessen"))
 	if heldBack > 0 {
 		text += p.T(" Held back: %d.", " Aufgehalten: %d.", heldBack)
 	}
-	if open > 0 {
-		text += p.T(" Not known yet: %d.", " Noch unbekannt: %d.", open)
+	if notKnown > 0 {
+		text += p.T(" Not known yet: %d.", " Noch unbekannt: %d.", notKnown)
 	}
 	return text
 }
 
 func (p readinessReport) warnings() []string {
-	r := p.answer
-	out := store.StaleWarnings(p.Language, r.GetFreshness())
-	cut := func(listed int, total uint32, what string) {
+	r := p.response
+	warnings := store.StaleWarnings(p.Language, r.GetFreshness())
+	warnIfCut := func(listed int, total uint32, what string) {
 		if int(total) > listed {
-			out = append(out, p.T("This report has the first %d of %d %s.", "Dieser Bericht nennt die ersten %d von %d %s.", listed, total, what))
+			warnings = append(warnings, p.T("This report has the first %d of %d %s.", "Dieser Bericht nennt die ersten %d von %d %s.", listed, total, what))
 		}
 	}
-	cut(len(r.GetOperations()), r.GetTotalOperations(), p.T("business operations", "Geschäftsprozessen"))
-	cut(len(r.GetUndecided()), r.GetTotalUndecided(), p.T("obstacles without a decision", "Hindernissen ohne Entscheidung"))
-	cut(len(r.GetDecisions()), r.GetTotalDecisions(), p.T("decisions", "Entscheidungen"))
-	cut(len(r.GetConflicts()), r.GetTotalConflicts(), p.T("conflicts", "Konflikten"))
-	return out
+	warnIfCut(len(r.GetOperations()), r.GetTotalOperations(), p.T("business operations", "Geschäftsprozessen"))
+	warnIfCut(len(r.GetUndecided()), r.GetTotalUndecided(), p.T("obstacles without a decision", "Hindernissen ohne Entscheidung"))
+	warnIfCut(len(r.GetDecisions()), r.GetTotalDecisions(), p.T("decisions", "Entscheidungen"))
+	warnIfCut(len(r.GetConflicts()), r.GetTotalConflicts(), p.T("conflicts", "Konflikten"))
+	return warnings
 }
 
-// named adds the customer where the report covers several.
-func (p readinessReport) named(name, customer string) string {
+// withCustomer adds a row's customer to its name, if the report covers several customers.
+func (p readinessReport) withCustomer(name, customer string) string {
 	if customer != "" && !p.scope.Only {
 		return name + " (" + customer + ")"
 	}
 	return name
 }
 
-// list joins names, and says how many of total it leaves out.
-func (p readinessReport) list(names []string, total uint32) string {
+// joinNames joins names with commas. If they are fewer than total, it says how many more there are.
+func (p readinessReport) joinNames(names []string, total uint32) string {
 	text := strings.Join(names, ", ")
 	if more := int(total) - len(names); more > 0 {
 		text += p.T(" and %d more", " und %d weitere", more)
@@ -108,115 +108,118 @@ func (p readinessReport) list(names []string, total uint32) string {
 	return text
 }
 
-func (p readinessReport) heldBackBy(o *registerv1.OperationReadiness) string {
+// heldBackBy names the rows that an operation needs and that are not ready.
+func (p readinessReport) heldBackBy(scored *registerv1.OperationReadiness) string {
 	var names []string
-	for _, b := range o.GetBlockers() {
-		names = append(names, b.GetComponent().GetName())
+	for _, blocker := range scored.GetBlockers() {
+		names = append(names, blocker.GetComponent().GetName())
 	}
-	return p.list(names, o.GetNotReady())
+	return p.joinNames(names, scored.GetNotReady())
 }
 
-func (p readinessReport) unassessed(o *registerv1.OperationReadiness) string {
+// unassessed names the rows that an operation needs and whose readiness is unknown.
+func (p readinessReport) unassessed(scored *registerv1.OperationReadiness) string {
 	var names []string
-	for _, row := range o.GetUnassessed() {
+	for _, row := range scored.GetUnassessed() {
 		names = append(names, row.GetName())
 	}
-	text := p.list(names, o.GetUnknown()-o.GetMissing())
-	if n := int(o.GetMissing()); n > 0 {
+	text := p.joinNames(names, scored.GetUnknown()-scored.GetMissing())
+	if n := int(scored.GetMissing()); n > 0 {
 		text += p.T("; %s removed or hidden", "; %s entfernt oder verborgen", p.Count(n, "row", "Eintrag", "Einträge"))
 	}
 	return strings.TrimPrefix(text, "; ")
 }
 
-func (p readinessReport) operations() report.Section {
+func (p readinessReport) operationSection() report.Section {
 	s := report.Section{
 		Title: p.T("Business operations", "Geschäftsprozesse"), Numeric: []int{1},
 		Heading: []string{p.T("Operation", "Prozess"), p.T("Readiness", "Bereitschaft"), p.T("Held back by", "Aufgehalten durch"), p.T("Not assessed", "Nicht bewertet")},
 		Note: p.T("Readiness is the share of all that an operation needs which can be both managed and reached remotely. What nobody has assessed does not count as ready.",
 			"Die Bereitschaft ist der Anteil dessen, was ein Prozess braucht und aus der Ferne verwaltet und erreicht werden kann. Was niemand bewertet hat, gilt nicht als bereit."),
 	}
-	for _, o := range p.answer.GetOperations() {
-		name := p.named(o.GetOperation().GetName(), o.GetOperation().GetCustomer())
-		if o.GetOperation().GetCritical() {
+	for _, scored := range p.response.GetOperations() {
+		name := p.withCustomer(scored.GetOperation().GetName(), scored.GetOperation().GetCustomer())
+		if scored.GetOperation().GetCritical() {
 			name += p.T(" (critical)", " (kritisch)")
 		}
-		score := p.Decimal(fmt.Sprint(o.GetPercent(), "%"))
+		score := p.Decimal(fmt.Sprint(scored.GetPercent(), "%"))
 		switch {
-		case o.Percent == nil:
+		case scored.Percent == nil:
 			score = p.T("unknown", "unbekannt")
-		case o.GetUnknown() > 0:
+		case scored.GetUnknown() > 0:
 			score = p.T("at least %s", "mindestens %s", score)
 		}
-		open := p.unassessed(o)
-		if o.Percent == nil && o.GetUnknown() == 0 {
-			open = p.T("what it needs is not recorded", "was er braucht, ist nicht erfasst")
+		unassessed := p.unassessed(scored)
+		if scored.Percent == nil && scored.GetUnknown() == 0 {
+			unassessed = p.T("what it needs is not recorded", "was er braucht, ist nicht erfasst")
 		}
-		s.Rows = append(s.Rows, []string{name, score, p.heldBackBy(o), open})
+		s.Rows = append(s.Rows, []string{name, score, p.heldBackBy(scored), unassessed})
 	}
 	return s
 }
 
-func (p readinessReport) undecided() report.Section {
+func (p readinessReport) undecidedSection() report.Section {
 	s := report.Section{
 		Title:   p.T("What needs a decision", "Was eine Entscheidung braucht"),
 		Heading: []string{p.T("What", "Was"), p.T("Why it is not ready", "Warum es nicht bereit ist"), p.T("Proposal", "Vorschlag")},
 	}
-	for _, b := range p.answer.GetUndecided() {
+	for _, blocker := range p.response.GetUndecided() {
 		var reasons []string
-		for _, reason := range b.GetReasons() {
-			reasons = append(reasons, p.word(reason))
+		for _, reason := range blocker.GetReasons() {
+			reasons = append(reasons, p.translate(reason))
 		}
-		s.Rows = append(s.Rows, []string{p.named(b.GetComponent().GetName(), b.GetComponent().GetCustomer()), strings.Join(reasons, ", "), p.word(b.GetProposal())})
+		s.Rows = append(s.Rows, []string{p.withCustomer(blocker.GetComponent().GetName(), blocker.GetComponent().GetCustomer()), strings.Join(reasons, ", "), p.translate(blocker.GetProposal())})
 	}
 	return s
 }
 
-func (p readinessReport) decisions() report.Section {
+func (p readinessReport) decisionSection() report.Section {
 	s := report.Section{
 		Title:   p.T("Decisions", "Entscheidungen"),
 		Heading: []string{p.T("Decision", "Entscheidung"), p.T("State", "Stand"), p.T("Responsible", "Zuständig"), p.T("Due", "Fällig")},
 	}
-	for _, d := range p.answer.GetDecisions() {
-		f := d.GetFields()
-		s.Rows = append(s.Rows, []string{p.named(d.GetName(), d.GetCustomer()), p.word(cmp.Or(f["state"], "proposed")), f["responsible"], f["due"]})
+	for _, d := range p.response.GetDecisions() {
+		fields := d.GetFields()
+		state := p.translate(cmp.Or(fields["state"], "proposed"))
+		s.Rows = append(s.Rows, []string{p.withCustomer(d.GetName(), d.GetCustomer()), state, fields["responsible"], fields["due"]})
 	}
 	return s
 }
 
-func (p readinessReport) conflicts() report.Section {
+func (p readinessReport) conflictSection() report.Section {
 	s := report.Section{Title: p.T("Conflicts", "Konflikte"), Heading: []string{p.T("Component", "Komponente"), p.T("Conflicts with", "Verträgt sich nicht mit")}}
-	for _, row := range p.answer.GetConflicts() {
+	for _, row := range p.response.GetConflicts() {
 		var others []string
 		for id := range strings.FieldsSeq(row.GetFields()["conflicts_with"]) {
 			if name := row.GetNames()[id]; name != "" {
 				others = append(others, name)
 			}
 		}
-		s.Rows = append(s.Rows, []string{p.named(row.GetName(), row.GetCustomer()), strings.Join(others, ", ")})
+		s.Rows = append(s.Rows, []string{p.withCustomer(row.GetName(), row.GetCustomer()), strings.Join(others, ", ")})
 	}
 	return s
 }
 
-func (p readinessReport) steps() report.Section {
+func (p readinessReport) stepSection() report.Section {
 	s := report.Section{Title: p.T("Progress", "Fortschritt"), Heading: []string{p.T("Step", "Schritt"), p.T("Done", "Erledigt")}, Numeric: []int{1}}
-	counted := map[string]string{
+	labels := map[string]string{
 		"map":        p.T("Operations that say what they need", "Prozesse, die nennen, was sie brauchen"),
 		"assess":     p.T("Questions that are answered", "Beantwortete Fragen"),
 		"hardware":   p.T("People who should have a laptop and have one", "Personen, denen ein Laptop zusteht und die einen haben"),
 		"continuity": p.T("Critical operations that have a runbook", "Kritische Prozesse mit einer Anleitung"),
 	}
-	for _, step := range p.answer.GetSteps() {
+	for _, step := range p.response.GetSteps() {
 		done := ""
 		if step.GetTotal() > 0 {
 			done = p.T("%d of %d", "%d von %d", step.GetDone(), step.GetTotal())
 		}
-		s.Rows = append(s.Rows, []string{counted[step.GetName()], done})
+		s.Rows = append(s.Rows, []string{labels[step.GetName()], done})
 	}
 	return s
 }
 
-// word gives a reason, a proposal or a decision's state in the report's language.
-func (p readinessReport) word(key string) string {
+// translate returns a reason, a proposal or a decision's state in the report's language.
+func (p readinessReport) translate(key string) string {
 	words, known := map[string][2]string{
 		manageable:              {"cannot be managed remotely", "nicht aus der Ferne verwaltbar"},
 		reachable:               {"cannot be reached remotely", "nicht aus der Ferne erreichbar"},

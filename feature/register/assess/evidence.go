@@ -15,80 +15,83 @@ import (
 	"warren/node/fault"
 )
 
-// goodForDays is how long a contact or a probe suggests an answer.
-const goodForDays = 90
+// maxEvidenceAgeDays is how long a contact with a device or a probe suggests an answer.
+const maxEvidenceAgeDays = 90
 
-// jobsWait bounds the wait for all linked jobs, so that the questions open without controllers.
-const jobsWait = 3 * time.Second
+// jobLookupTimeout bounds the wait for all linked jobs, so that the questions open without controllers.
+const jobLookupTimeout = 3 * time.Second
 
-// evidence is what is known about some components today.
+// evidence holds what is known today about some components, apart from people's answers.
 type evidence struct {
 	book   *book.Book
 	models models
 	today  value.Date
-	// jobs are by the word in the field job.
+	// jobs maps the value of a component's field "job" to that job.
 	jobs map[string]*linkedJob
 }
 
-// linkedJob is what the field job leads to.
+// linkedJob is what is known of the job that a component names.
 type linkedJob struct {
-	// found is the evidence of AssessmentQuestion.
-	found   string
+	// status becomes the evidence of an AssessmentQuestion: "job" for a job in good order, and
+	// else "job-ended", "job-missing" or "job-unknown".
+	status  string
 	lastRun value.Date
 }
 
-// gather asks once for each job that one of the components links to.
-func (s service) gather(ctx context.Context, g graph, components []*book.Row) evidence {
-	e := evidence{g.Book, g.models, value.DateOf(time.Now()), map[string]*linkedJob{}}
-	ctx, cancel := context.WithTimeout(ctx, jobsWait)
+// gatherEvidence looks up each job that one of the components names, once.
+func (s service) gatherEvidence(ctx context.Context, g graph, components []*book.Row) evidence {
+	e := evidence{book: g.Book, models: g.models, today: value.DateOf(time.Now()), jobs: map[string]*linkedJob{}}
+	ctx, cancel := context.WithTimeout(ctx, jobLookupTimeout)
 	defer cancel()
-	var asking errgroup.Group
-	asking.SetLimit(8)
-	for _, r := range components {
-		if word := r.Get("job"); word != "" && e.jobs[word] == nil {
-			j := &linkedJob{found: "job-unknown"}
-			e.jobs[word] = j
-			if ctx.Err() == nil {
-				asking.Go(func() error {
-					*j = s.lookUp(ctx, word)
-					return nil
-				})
-			}
+	var lookups errgroup.Group
+	lookups.SetLimit(8)
+	for _, component := range components {
+		name := component.Get("job")
+		if name == "" || e.jobs[name] != nil {
+			continue
+		}
+		job := &linkedJob{status: "job-unknown"}
+		e.jobs[name] = job
+		if ctx.Err() == nil {
+			lookups.Go(func() error {
+				*job = s.lookUpJob(ctx, name)
+				return nil
+			})
 		}
 	}
-	_ = asking.Wait() // none fails
+	_ = lookups.Wait() // no lookup returns an error
 	return e
 }
 
-func (s service) lookUp(ctx context.Context, word string) (j linkedJob) {
-	r, err := s.jobs.Get(ctx, &jobv1.GetJobRequest{Job: word, Limit: 100})
+func (s service) lookUpJob(ctx context.Context, name string) (job linkedJob) {
+	found, err := s.jobs.Get(ctx, &jobv1.GetJobRequest{Job: name, Limit: 100})
 	switch {
-	case err != nil && fault.KindOf(err) == fault.NotFound:
-		return linkedJob{found: "job-missing"}
+	case fault.KindOf(err) == fault.NotFound:
+		return linkedJob{status: "job-missing"}
 	case err != nil:
-		return linkedJob{found: "job-unknown"}
+		return linkedJob{status: "job-unknown"}
 	}
-	for _, result := range r.GetResults() {
+	for _, result := range found.GetResults() {
 		if result.GetStarted() != 0 {
-			j.lastRun = max(j.lastRun, dateOf(result.GetStarted()))
+			job.lastRun = max(job.lastRun, dateOf(result.GetStarted()))
 		}
 	}
-	switch r.GetJob().GetState() {
+	switch found.GetJob().GetState() {
 	case jobv1.JobState_JOB_STATE_FAILED, jobv1.JobState_JOB_STATE_STOPPED, jobv1.JobState_JOB_STATE_CANCELLED, jobv1.JobState_JOB_STATE_EXPIRED:
-		j.found = "job-ended"
+		job.status = "job-ended"
 	default:
-		j.found = "job"
+		job.status = "job"
 	}
-	return j
+	return job
 }
 
 func dateOf(millis int64) value.Date { return value.DateOf(time.UnixMilli(millis)) }
 
-// question gives the answer to one question about a component, and the evidence beside it.
+// question returns one question about a row, with its answer and its evidence.
 func (e evidence) question(r *book.Row, key string) *registerv1.AssessmentQuestion {
 	q := &registerv1.AssessmentQuestion{Key: key, Answer: e.models.answer(r, key)}
 	if q.GetAnswer() != r.Get(key) {
-		q.AnsweredBy = e.models.source(r, key).Name()
+		q.AnsweredBy = e.models.representative(r, key).Name()
 	}
 	if r.Table != book.Components {
 		return q
@@ -96,71 +99,75 @@ func (e evidence) question(r *book.Row, key string) *registerv1.AssessmentQuesti
 	switch key {
 	case compatible:
 		if names := e.conflicts(r); len(names) > 0 {
-			q.Evidence, q.Subject = "conflict", fault.FirstNames(names)
+			q.Evidence = "conflict"
+			q.Subject = fault.FirstNames(names)
 		}
 	case manageable:
-		e.manageable(q, r.Facts)
+		e.addManageability(q, r.Facts)
 	case automatable:
-		if j := e.jobs[r.Get("job")]; j != nil {
-			q.Evidence = j.found
+		if job := e.jobs[r.Get("job")]; job != nil {
+			q.Evidence = job.status
 			q.Subject = r.Get("job")
-			q.Date = j.lastRun.String()
+			q.Date = job.lastRun.String()
 			// Only a person can tell that a job covers all that the component needs.
-			if j.found == "job" {
+			if job.status == "job" {
 				q.Suggestion = partly
 			}
 		}
 	case reachable:
 		if p, ok := lastProbe(r); ok {
-			q.Evidence, q.Subject = p.outcome, p.from
+			q.Evidence = p.outcome
+			q.Subject = p.from
 			e.suggest(q, p.date, p.suggestion())
 		}
 	}
 	return q
 }
 
-// conflicts names the components that r conflicts with, whichever of the two says so.
+// conflicts returns the names of the components that r conflicts with, whichever row has the link.
 func (e evidence) conflicts(r *book.Row) (names []string) {
 	for _, other := range e.book.Linked(r, "conflicts_with") {
 		names = append(names, other.Name())
 	}
-	for _, l := range e.book.Backlinks(r) {
-		if l.Key == "conflicts_with" && l.Row.Customer == r.Customer {
-			names = append(names, l.Row.Name())
+	for _, link := range e.book.Backlinks(r) {
+		if link.Key == "conflicts_with" && link.Row.Customer == r.Customer {
+			names = append(names, link.Row.Name())
 		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
-// manageable never suggests no: what has no agent may be managed by other means.
-func (e evidence) manageable(q *registerv1.AssessmentQuestion, f *registerv1.Facts) {
-	q.Subject = f.GetName()
+// addManageability adds to q the evidence in the facts of a component's device, which may be nil. It
+// never suggests no, because a device without an agent may be managed by other means.
+func (e evidence) addManageability(q *registerv1.AssessmentQuestion, facts *registerv1.Facts) {
+	q.Subject = facts.GetName()
 	switch {
-	case f == nil:
+	case facts == nil:
 		q.Evidence = "no-device"
 		return
-	case f.GetRole() == client.RoleClient:
+	case facts.GetRole() == client.RoleClient:
 		q.Evidence = "client"
 		return
-	case f.GetPrivate():
+	case facts.GetPrivate():
 		q.Evidence = "private"
 		return
-	case f.GetRole() == "agentless":
+	case facts.GetRole() == "agentless":
 		q.Evidence = "source"
 	default:
 		q.Evidence = "agent"
 	}
-	if f.GetState() == "online" {
+	if facts.GetState() == "online" {
 		e.suggest(q, e.today, yes)
-	} else if f.GetLastContact() != 0 {
-		e.suggest(q, dateOf(f.GetLastContact()), yes)
+	} else if facts.GetLastContact() != 0 {
+		e.suggest(q, dateOf(facts.GetLastContact()), yes)
 	}
 }
 
+// suggest gives q the date of its evidence, and suggests an answer unless that evidence is too old.
 func (e evidence) suggest(q *registerv1.AssessmentQuestion, date value.Date, answer string) {
 	q.Date = date.String()
-	q.Outdated = e.today-date > goodForDays
+	q.Outdated = e.today-date > maxEvidenceAgeDays
 	if !q.GetOutdated() {
 		q.Suggestion = answer
 	}

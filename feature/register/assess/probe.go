@@ -21,18 +21,18 @@ import (
 	"warren/session/forward"
 )
 
-// probeWait is longer than a device tries to connect, so its end means that the device is silent.
-const probeWait = 25 * time.Second
+// probeTimeout is longer than a device tries to connect, so reaching it means that the device is silent.
+const probeTimeout = 25 * time.Second
 
 // connected is the one outcome of a probe that is no failure.
 const connected = "connected"
 
-// probe is one attempt to connect, as the field probe stores it.
+// probe is one attempt to connect to a component. Its String is the value of the field "probe".
 type probe struct {
 	date    value.Date
 	outcome string
 	to      forward.Address
-	// from is a device's name.
+	// from is the name of the machine that tried to connect.
 	from string
 }
 
@@ -40,7 +40,8 @@ func (p probe) String() string {
 	return fmt.Sprintf("%s %s %s from %s", p.date, p.outcome, p.to, p.from)
 }
 
-// suggestion is empty for an outcome of a newer version.
+// suggestion returns the answer to "reachable" that the outcome suggests. It is empty for an outcome
+// that only a newer version knows.
 func (p probe) suggestion() string {
 	switch p.outcome {
 	case connected:
@@ -51,19 +52,26 @@ func (p probe) suggestion() string {
 	return ""
 }
 
-// lastProbe is not ok where there was none, or the component has another address now.
-func lastProbe(r *book.Row) (p probe, ok bool) {
-	words := strings.SplitN(r.Get("probe"), " ", 5)
+// lastProbe returns the probe that a component has stored. ok is false if there is none, or if the
+// component has another address now.
+func lastProbe(component *book.Row) (_ probe, ok bool) {
+	words := strings.SplitN(component.Get("probe"), " ", 5) // DATE OUTCOME ADDRESS from MACHINE
 	if len(words) < 5 {
-		return p, false
+		return probe{}, false
 	}
 	date, err := value.ParseDate(words[0])
-	to, ok := target(r.Get("address"))
-	return probe{date, words[1], to, words[4]}, err == nil && ok && to.String() == words[2]
+	if err != nil {
+		return probe{}, false
+	}
+	address, ok := parseTarget(component.Get("address"))
+	if !ok || address.String() != words[2] {
+		return probe{}, false
+	}
+	return probe{date: date, outcome: words[1], to: address, from: words[4]}, true
 }
 
-// target reads HOST:PORT, or a URL with a port or a well-known scheme.
-func target(address string) (forward.Address, bool) {
+// parseTarget reads HOST:PORT, or a URL with a port or a well-known scheme.
+func parseTarget(address string) (forward.Address, bool) {
 	if !strings.Contains(address, "://") {
 		return forward.ParseTarget(address)
 	}
@@ -77,54 +85,55 @@ func target(address string) (forward.Address, bool) {
 
 // Probe implements AssessService.
 func (s service) Probe(ctx context.Context, req *registerv1.ProbeComponentRequest) (*registerv1.ProbeComponentResponse, error) {
-	register, g, err := s.open(ctx, req.GetCustomer())
+	g, err := s.open(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
-	r, err := find(g, book.Components, req.GetRow())
+	component, err := findRow(g, book.Components, req.GetRow())
 	if err != nil {
 		return nil, err
 	}
-	if err := store.MayWrite(g.Book.Rights, r.Customer); err != nil {
+	if err := store.MayWrite(g.Book.Rights, component.Customer); err != nil {
 		return nil, err
 	}
-	to, ok := target(r.Get("address"))
+	to, ok := parseTarget(component.Get("address"))
 	if !ok {
-		return nil, fault.New(fault.Invalid, "%.100q has no address to connect to, which is HOST:PORT or a URL", r.Name()).
-			Try("warren register set components %s address=HOST:PORT", r.ID)
+		return nil, fault.New(fault.Invalid, "%.100q has no address to connect to, which is HOST:PORT or a URL", component.Name()).
+			Try("warren register set components %s address=HOST:PORT", component.ID)
 	}
-	d, err := register.Host.Devices.Live(req.GetDevice())
+	machine, err := s.register.Host.Devices.Live(req.GetDevice())
 	if err != nil {
 		return nil, err
 	}
 	// The row will name the machine, so it must not be another customer's.
-	if code := identity.CustomerCode(d.Customer); code != "" && code != r.Customer {
-		return nil, fault.New(fault.Invalid, "%q and %.100q do not belong to the same customer", d.Name, r.Name()).Try("a machine of one of its users")
+	if code := identity.CustomerCode(machine.Customer); code != "" && code != component.Customer {
+		return nil, fault.New(fault.Invalid, "%q and %.100q do not belong to the same customer", machine.Name, component.Name()).Try("a machine of one of its users")
 	}
-	if r.Facts.GetDevice() == d.ID.String() {
-		return nil, fault.New(fault.Invalid, "a connection from %q to itself says nothing about its users", d.Name).Try("a machine of one of its users")
+	if component.Facts.GetDevice() == machine.ID.String() {
+		return nil, fault.New(fault.Invalid, "a connection from %q to itself says nothing about its users", machine.Name).Try("a machine of one of its users")
 	}
-	p := probe{date: value.DateOf(time.Now()), to: to, from: d.Name}
-	if p.outcome, err = connect(ctx, register.Host.Features.Opener(), d.ID.String(), p); err != nil {
+	p := probe{date: value.DateOf(time.Now()), to: to, from: machine.Name}
+	p.outcome, err = tryConnection(ctx, s.register.Host.Features.Opener(), machine.ID.String(), p)
+	if err != nil {
 		return nil, err
 	}
-	edit := r.Set(map[string]string{"probe": p.String()})
-	if _, err := register.Write(ctx, store.Change{Cause: "edit", Edits: []book.Edit{edit}}); err != nil {
-		f := fault.Of(err)
-		return nil, fault.New(f.Kind, "the outcome (%s) was not stored: %s", p.outcome, f.Message).Try("%s", cmp.Or(f.Hint, "the same again"))
+	edit := component.Set(map[string]string{"probe": p.String()})
+	if _, err := s.register.Write(ctx, store.Change{Cause: "edit", Edits: []book.Edit{edit}}); err != nil {
+		cause := fault.Of(err)
+		return nil, fault.New(cause.Kind, "the outcome (%s) was not stored: %s", p.outcome, cause.Message).Try("%s", cmp.Or(cause.Hint, "the same again"))
 	}
-	probed := &book.Row{Table: r.Table, Fields: edit.Fields}
+	probed := &book.Row{Table: component.Table, Fields: edit.Fields}
 	question := evidence{today: p.date}.question(probed, reachable)
-	question.Answer = g.models.answer(r, reachable)
+	question.Answer = g.models.answer(component, reachable)
 	return &registerv1.ProbeComponentResponse{
-		Component: impact.Brief(r), Address: to.String(), Freshness: g.Book.Freshness,
+		Component: impact.Brief(component), Address: to.String(), Freshness: g.Book.Freshness,
 		Reachable: question,
 	}, nil
 }
 
-// connect makes a device open one TCP connection and close it again, in a forward session with
-// the caller's rights. Where the device has not tried, there is an error and no outcome.
-func connect(ctx context.Context, opener client.Opener, device string, p probe) (outcome string, _ error) {
+// tryConnection makes a device open one TCP connection and close it again, in a forward session with
+// the caller's rights. If the device has not tried to connect, it returns an error and no outcome.
+func tryConnection(ctx context.Context, opener client.Opener, device string, p probe) (outcome string, _ error) {
 	request := forward.Request{Address: p.to}
 	payload, err := request.Payload()
 	if err != nil {
@@ -135,24 +144,31 @@ func connect(ctx context.Context, opener client.Opener, device string, p probe) 
 		return "", err
 	}
 	defer session.Close()
-	ctx, cancel := context.WithTimeout(ctx, probeWait)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	tunnel, err := forward.Start(ctx, session, request)
-	if err == nil {
-		conn, failed := tunnel.Dial(ctx, p.to)
-		if err = failed; err == nil {
-			_ = conn.Close() // nothing was written
-			return connected, nil
-		}
+	if err != nil {
+		return p.failureOutcome(err)
 	}
-	failure, said := errors.AsType[forward.Failure](err)
+	conn, err := tunnel.Dial(ctx, p.to)
+	if err != nil {
+		return p.failureOutcome(err)
+	}
+	_ = conn.Close() // nothing was written
+	return connected, nil
+}
+
+// failureOutcome returns the outcome for a connection that has failed with err. It returns an error
+// instead if the failure says nothing about the address.
+func (p probe) failureOutcome(err error) (outcome string, _ error) {
+	failure, reportedByDevice := errors.AsType[forward.Failure](err)
 	outcomes := map[forward.Failure]string{forward.Refused: "refused", forward.UnknownHost: "unresolved", forward.Unreachable: "unreachable", forward.TimedOut: "timeout"}
 	switch {
 	case outcomes[failure] != "":
 		return outcomes[failure], nil
 	case failure == forward.NotGranted || failure == forward.Reserved:
 		return "", fault.New(fault.Denied, "%s has not tried %s: %w", p.from, p.to, failure).Try("warren policy show")
-	case said:
+	case reportedByDevice:
 		return "", fault.New(fault.Unavailable, "%s could not tell whether it reaches %s: %w", p.from, p.to, failure).Try("the same again")
 	case errors.As(err, new(*fault.Error)):
 		return "", err

@@ -10,7 +10,7 @@ import (
 	"warren/feature/register/impact"
 )
 
-// maxComponents bounds those of one answer.
+// maxComponents is the most components in one request or response.
 const maxComponents = 1000
 
 // The questions, by the keys of their fields.
@@ -22,13 +22,14 @@ const (
 	reachable   = "reachable"
 )
 
+// The answers.
 const (
 	yes    = "yes"
 	partly = "partly"
 	no     = "no"
 )
 
-// questionsOf gives those that apply to a row. An operation is only critical or not: the rest
+// questionsOf returns the questions that apply to a row. An operation is only critical or not: the rest
 // follows from what it needs. A vendor, a person or a runbook can only be reached or not.
 func questionsOf(r *book.Row) []string {
 	switch {
@@ -40,10 +41,10 @@ func questionsOf(r *book.Row) []string {
 	return []string{critical, compatible, manageable, automatable, reachable}
 }
 
-// neededBy gives the rows that count for some operations, those of the first operation first.
-// first has, for each of them, the first operation that needs it.
-func neededBy(g graph, operations []*book.Row) (needed []*book.Row, first map[*book.Row]*book.Row) {
-	first = map[*book.Row]*book.Row{}
+// rowsNeededBy returns the rows that count for the scores of some operations, in the order of the
+// operations. firstNeededBy maps each of those rows to the first operation that needs it.
+func rowsNeededBy(g graph, operations []*book.Row) (needed []*book.Row, firstNeededBy map[*book.Row]*book.Row) {
+	firstNeededBy = map[*book.Row]*book.Row{}
 	visited := map[*book.Row]bool{}
 	for _, operation := range operations {
 		for queue := []*book.Row{operation}; len(queue) > 0; queue = queue[1:] {
@@ -52,113 +53,130 @@ func neededBy(g graph, operations []*book.Row) (needed []*book.Row, first map[*b
 					visited[r] = true
 					queue = append(queue, r)
 				}
-				// An operation is listed among the operations already, unless it is retired or lost.
-				if first[r] == nil && counts(key, r) && (!impact.IsOperation(r) || impact.Gone(r)) {
-					first[r] = operation
-					needed = append(needed, r)
+				if firstNeededBy[r] != nil || !countsForScore(key, r) {
+					continue
 				}
+				if impact.IsOperation(r) && !impact.Gone(r) { // it is listed among the operations already
+					continue
+				}
+				firstNeededBy[r] = operation
+				needed = append(needed, r)
 			}
 		}
 	}
-	return needed, first
+	return needed, firstNeededBy
 }
 
-// counts tells whether a row that an operation needs is part of its score. key is the field that
-// links to it. Another operation stands for what it needs, unless that is not recorded.
-func counts(key string, r *book.Row) bool {
+// countsForScore tells whether a row that an operation needs is part of that operation's score. key
+// is the field that links to the row. Another operation counts through the rows that it needs, and
+// counts itself only if it is retired or lost, or if its needs are not recorded.
+func countsForScore(key string, r *book.Row) bool {
 	if impact.IsOperation(r) {
 		return impact.Gone(r) || r.Get("needs") == ""
 	}
 	return r.Table == book.Components || key == "needs" || impact.IsLicence(r)
 }
 
-// subjects are the components to assess, in the order in which their questions matter.
+// subjects are the rows to assess, in the order in which their questions matter.
 type subjects struct {
-	// operations are those that are carried on, the critical ones first.
+	// operations are the business operations, the critical ones first.
 	operations []*book.Row
-	// needed and first are what neededBy gives.
-	needed []*book.Row
-	first  map[*book.Row]*book.Row
-	// rest are in no order. None of them is retired or lost.
-	rest []*book.Row
+	// needed and firstNeededBy are the results of rowsNeededBy for the operations.
+	needed        []*book.Row
+	firstNeededBy map[*book.Row]*book.Row
+	// others are the rows that no operation needs, in no order.
+	others []*book.Row
 }
 
-func subjectsOf(g graph) (s subjects) {
+// allSubjects returns the subjects of the whole scope. It leaves out retired and lost components,
+// unless an operation needs them.
+func allSubjects(g graph) (s subjects) {
 	for r := range g.Book.In(g.Scope, book.Components) {
-		switch {
-		case impact.Gone(r):
-		case impact.IsOperation(r):
+		if impact.Gone(r) {
+			continue
+		}
+		if impact.IsOperation(r) {
 			s.operations = append(s.operations, r)
-		default:
-			s.rest = append(s.rest, r)
+		} else {
+			s.others = append(s.others, r)
 		}
 	}
 	impact.Sort(s.operations)
-	s.needed, s.first = neededBy(g, s.operations)
-	s.rest = slices.DeleteFunc(s.rest, func(r *book.Row) bool { return s.first[r] != nil })
+	s.needed, s.firstNeededBy = rowsNeededBy(g, s.operations)
+	s.others = slices.DeleteFunc(s.others, func(r *book.Row) bool { return s.firstNeededBy[r] != nil })
 	return s
 }
 
-func (s subjects) all() []*book.Row { return slices.Concat(s.operations, s.needed, s.rest) }
+// subjectsOfRow returns one row as the subjects, with the rows that it needs if it is an operation.
+func subjectsOfRow(g graph, r *book.Row) subjects {
+	if !impact.IsOperation(r) {
+		return subjects{others: []*book.Row{r}}
+	}
+	s := subjects{operations: []*book.Row{r}}
+	s.needed, s.firstNeededBy = rowsNeededBy(g, s.operations)
+	return s
+}
+
+func (s subjects) all() []*book.Row { return slices.Concat(s.operations, s.needed, s.others) }
 
 // Questions implements AssessService.
 func (s service) Questions(ctx context.Context, req *registerv1.QuestionsRequest) (*registerv1.QuestionsResponse, error) {
-	_, g, err := s.open(ctx, req.GetCustomer())
+	g, err := s.open(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
 	var named *book.Row
-	var of subjects
+	var toAssess subjects
 	if req.GetRow() == "" {
-		of = subjectsOf(g)
-	} else if named, err = subject(g, req.GetRow()); err != nil {
-		return nil, err
-	} else if impact.IsOperation(named) {
-		of.operations = []*book.Row{named}
-		of.needed, of.first = neededBy(g, of.operations)
+		toAssess = allSubjects(g)
 	} else {
-		of.rest = []*book.Row{named}
+		named, err = findAssessable(g, req.GetRow())
+		if err != nil {
+			return nil, err
+		}
+		toAssess = subjectsOfRow(g, named)
 	}
+	impact.Sort(toAssess.others)
 
-	impact.Sort(of.rest)
-	out := &registerv1.QuestionsResponse{Freshness: g.Book.Freshness}
-	count := newTally(g.models)
-	var all []*book.Row
-	// asks has the open questions of the machines that have a model, which share them.
-	asks := map[*book.Row][]string{}
-	for _, r := range of.all() {
+	count := newQuestionCount(g.models)
+	var listed []*book.Row
+	// The machines of a model share their questions. askOnly has the open questions that are asked
+	// about such a machine; its other open questions are left to the rest of its model.
+	askOnly := map[*book.Row][]string{}
+	for _, r := range toAssess.all() {
 		if req.GetWritable() && !g.Book.Rights.Write.Has(r.Customer) {
 			continue
 		}
 		open := count.add(r)
 		if len(open) > 0 || r == named {
-			all = append(all, r)
+			listed = append(listed, r)
 		}
 		if len(open) > 0 && r != named && g.models[r] != nil {
-			asks[r] = open
+			askOnly[r] = open
 		}
 	}
-	out.TotalOpen = count.open
-	out.TotalComponents = uint32(len(all))
-	all = all[min(req.GetOffset(), out.GetTotalComponents()):]
-	all = all[:min(uint32(len(all)), cmp.Or(req.GetLimit(), maxComponents), maxComponents)]
+	response := &registerv1.QuestionsResponse{TotalOpen: count.open, TotalComponents: uint32(len(listed)), Freshness: g.Book.Freshness}
+	limit := min(cmp.Or(req.GetLimit(), maxComponents), maxComponents)
+	page := listed[min(req.GetOffset(), response.GetTotalComponents()):]
+	page = page[:min(uint32(len(page)), limit)]
 
-	e := s.gather(ctx, g, all)
-	for _, r := range all {
-		a := &registerv1.Assessment{Component: impact.Brief(r), Assessed: r.Get("assessed"), Address: r.Get("address")}
-		if operation := of.first[r]; operation != nil {
-			a.NeededBy = operation.Name()
+	e := s.gatherEvidence(ctx, g, page)
+	for _, r := range page {
+		assessment := &registerv1.Assessment{Component: impact.Brief(r), Assessed: r.Get("assessed"), Address: r.Get("address")}
+		if operation := toAssess.firstNeededBy[r]; operation != nil {
+			assessment.NeededBy = operation.Name()
 		}
 		if m := g.models[r]; m != nil {
-			a.Model = m.name
-			a.Machines = uint32(len(m.machines))
+			assessment.Model = m.name
+			assessment.Machines = uint32(len(m.machines))
 		}
 		for _, key := range questionsOf(r) {
-			if q := e.question(r, key); q.GetAnswer() != "" || asks[r] == nil || slices.Contains(asks[r], key) {
-				a.Questions = append(a.Questions, q)
+			question := e.question(r, key)
+			if question.GetAnswer() != "" || askOnly[r] == nil || slices.Contains(askOnly[r], key) {
+				assessment.Questions = append(assessment.Questions, question)
 			}
 		}
-		out.Components = append(out.Components, a)
+		response.Components = append(response.Components, assessment)
 	}
-	return out, nil
+	return response, nil
 }

@@ -141,7 +141,7 @@ func TestAddresses(t *testing.T) {
 		"http://[2001:db8::1]:8080": "[2001:db8::1]:8080", "rdp://pc": "pc:3389",
 		"": "", "web.example": "", "gopher://web.example": "", "https://": "", "a b:22": "", "web:0": "", "web:70000": "",
 	} {
-		if to, ok := target(address); ok != (want != "") || ok && to.String() != want {
+		if to, ok := parseTarget(address); ok != (want != "") || ok && to.String() != want {
 			t.Errorf("%q gives %v, %v; want %q", address, to, ok, want)
 		}
 	}

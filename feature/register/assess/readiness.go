@@ -14,7 +14,8 @@ import (
 	"warren/fleet/report"
 )
 
-// The bounds of one answer. That of operations also bounds its time, since each is one walk.
+// The most entries in each list of a response. maxOperations also bounds the time that a response
+// takes, since each operation costs one walk through the graph.
 const (
 	maxOperations = 500
 	maxBlockers   = 10
@@ -28,30 +29,33 @@ func (s service) Readiness(ctx context.Context, req *registerv1.ReadinessRequest
 	if err != nil {
 		return nil, err
 	}
-	register, g, err := s.open(ctx, req.GetCustomer())
+	g, err := s.open(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
-	out := readiness(g)
+	response := readiness(g)
 	if req.GetFormat() != "" {
-		document := readinessReport{language, g.Scope, out}.document()
-		out.Rendered, err = document.Render(req.GetFormat(), language, register.Host.Machine.MeshName, time.Now())
+		document := readinessReport{language, g.Scope, response}.document()
+		response.Rendered, err = document.Render(req.GetFormat(), language, s.register.Host.Machine.MeshName, time.Now())
 	}
-	return out, err
+	return response, err
 }
 
+// readiness scores the operations of a scope, and lists the obstacles, decisions and conflicts.
 func readiness(g graph) *registerv1.ReadinessResponse {
-	b, of := g.Book, subjectsOf(g)
-	out := &registerv1.ReadinessResponse{Steps: steps(g, of), TotalOperations: uint32(len(of.operations)), Freshness: b.Freshness}
-	scores := scorer{graph: g, nodes: make(map[nodeKey]*node, len(of.first))}
-	for _, operation := range of.operations[:min(len(of.operations), maxOperations)] {
-		out.Operations = append(out.Operations, scores.score(operation))
+	b := g.Book
+	toAssess := allSubjects(g)
+	operations := toAssess.operations
+	response := &registerv1.ReadinessResponse{Steps: progress(g, toAssess), TotalOperations: uint32(len(operations)), Freshness: b.Freshness}
+	scores := scorer{graph: g, nodes: make(map[nodeKey]*scoreNode, len(toAssess.needed))}
+	for _, operation := range operations[:min(len(operations), maxOperations)] {
+		response.Operations = append(response.Operations, scores.score(operation))
 	}
-	for _, r := range of.needed {
-		if len(reasons(g, r)) > 0 && decisionAbout(g, r) == nil {
-			out.TotalUndecided++
-			if len(out.GetUndecided()) < maxFindings {
-				out.Undecided = append(out.Undecided, blocker(g, r))
+	for _, r := range toAssess.needed {
+		if len(notReadyReasons(g, r)) > 0 && decisionAbout(g, r) == nil {
+			response.TotalUndecided++
+			if len(response.GetUndecided()) < maxFindings {
+				response.Undecided = append(response.Undecided, describeBlocker(g, r))
 			}
 		}
 	}
@@ -60,105 +64,140 @@ func readiness(g graph) *registerv1.ReadinessResponse {
 	for r := range b.In(g.Scope, "") {
 		switch {
 		case r.Table == book.Vendors:
-			out.Vendors++
+			response.Vendors++
 		case r.Table == book.Decisions:
 			decisions = append(decisions, r)
 		case r.Table == book.Components && !impact.Gone(r):
-			out.Components++
+			response.Components++
 			if len(b.Linked(r, "conflicts_with")) > 0 {
 				conflicts = append(conflicts, r)
 			}
 		}
 	}
-	states, _ := b.Table(book.Decisions).Field("state")
-	impact.SortBy(decisions, func(r *book.Row) int {
-		const never = math.MaxInt32 >> 8 // later than any date, and leaves room for the state
-		return max(slices.Index(states.Choices, r.Get("state")), 0)*(never+1) + cmp.Or(int(r.Date("due")), never)
-	})
+	sortDecisions(b, decisions)
 	impact.Sort(conflicts)
-	out.Decisions, out.TotalDecisions = messages(b, decisions, maxDecisions)
-	out.Conflicts, out.TotalConflicts = messages(b, conflicts, maxFindings)
-	return out
+	response.Decisions, response.TotalDecisions = firstMessages(b, decisions, maxDecisions)
+	response.Conflicts, response.TotalConflicts = firstMessages(b, conflicts, maxFindings)
+	return response
 }
 
-func messages(b *book.Book, all []*book.Row, limit int) (out []*registerv1.Row, total uint32) {
-	for _, r := range all[:min(len(all), limit)] {
-		out = append(out, b.Message(r))
+// sortDecisions orders decisions by their state, as the table lists the states, and then by the day
+// on which they are due.
+func sortDecisions(b *book.Book, decisions []*book.Row) {
+	const never = math.MaxInt32 >> 8 // later than any date, and leaves room for the state
+	states, _ := b.Table(book.Decisions).Field("state")
+	impact.SortBy(decisions, func(decision *book.Row) int {
+		state := max(slices.Index(states.Choices, decision.Get("state")), 0)
+		due := cmp.Or(int(decision.Date("due")), never)
+		return state*(never+1) + due
+	})
+}
+
+// firstMessages returns up to limit rows as the API shows them, and the number of all rows.
+func firstMessages(b *book.Book, rows []*book.Row, limit int) (messages []*registerv1.Row, total uint32) {
+	for _, r := range rows[:min(len(rows), limit)] {
+		messages = append(messages, b.Message(r))
 	}
-	return out, uint32(len(all))
+	return messages, uint32(len(rows))
 }
 
-// steps says how far each of the four is.
-func steps(g graph, of subjects) []*registerv1.ReadinessStep {
-	mapped, assessed := &registerv1.ReadinessStep{Name: "map", Total: uint32(len(of.operations))}, &registerv1.ReadinessStep{Name: "assess"}
+// progress says how far each of the four steps towards remote work has come.
+func progress(g graph, toAssess subjects) []*registerv1.ReadinessStep {
+	mapped := &registerv1.ReadinessStep{Name: "map", Total: uint32(len(toAssess.operations))}
 	continuity := &registerv1.ReadinessStep{Name: "continuity"}
-	for _, operation := range of.operations {
-		for range g.Needs(operation) {
+	for _, operation := range toAssess.operations {
+		if needsAnything(g, operation) {
 			mapped.Done++
-			break
 		}
-		if !impact.Critical(operation) {
-			continue
-		}
-		continuity.Total++
-		if slices.ContainsFunc(g.Book.Backlinks(operation), func(l book.Backlink) bool {
-			return l.Row.Table == book.Runbooks && g.Scope.Has(l.Row.Customer)
-		}) {
-			continuity.Done++
+		if impact.Critical(operation) {
+			continuity.Total++
+			if hasRunbook(g, operation) {
+				continuity.Done++
+			}
 		}
 	}
-	questions := newTally(g.models)
-	for _, r := range of.all() {
+
+	questions := newQuestionCount(g.models)
+	for _, r := range toAssess.all() {
 		questions.add(r)
 	}
-	assessed.Total = questions.all
-	assessed.Done = questions.all - questions.open
+	assessed := &registerv1.ReadinessStep{Name: "assess", Done: questions.total - questions.open, Total: questions.total}
+
 	laptops := loans.CoverageOf(g.Book, g.Scope)
-	return []*registerv1.ReadinessStep{mapped, assessed, {Name: "hardware", Done: uint32(laptops.Have), Total: uint32(laptops.Should)}, continuity}
+	hardware := &registerv1.ReadinessStep{Name: "hardware", Done: uint32(laptops.Have), Total: uint32(laptops.Should)}
+	return []*registerv1.ReadinessStep{mapped, assessed, hardware, continuity}
 }
 
-// deciding gives those of a row's questions on which its readiness depends.
-func deciding(r *book.Row) []string {
+func needsAnything(g graph, operation *book.Row) bool {
+	for range g.Needs(operation) {
+		return true
+	}
+	return false
+}
+
+func hasRunbook(g graph, operation *book.Row) bool {
+	return slices.ContainsFunc(g.Book.Backlinks(operation), func(link book.Backlink) bool {
+		return link.Row.Table == book.Runbooks && g.Scope.Has(link.Row.Customer)
+	})
+}
+
+// readinessQuestions returns the questions about a row on which its readiness depends.
+func readinessQuestions(r *book.Row) []string {
 	return slices.DeleteFunc(questionsOf(r), func(key string) bool { return key != manageable && key != reachable })
 }
 
+// isReady tells whether a row has questions on which its readiness depends, and yes answers all of them.
 func isReady(g graph, r *book.Row) bool {
-	keys := deciding(r)
-	return len(keys) > 0 && !slices.ContainsFunc(keys, func(key string) bool { return g.models.answer(r, key) != yes })
+	questions := readinessQuestions(r)
+	for _, key := range questions {
+		if g.models.answer(r, key) != yes {
+			return false
+		}
+	}
+	return len(questions) > 0
 }
 
-// reasons says why a row is not ready for remote work. It is empty where that is unknown.
-func reasons(g graph, r *book.Row) (out []string) {
+// notReadyReasons says why a row is not ready for remote work: "retired", "lost", or the questions that
+// are answered with no. It is empty for a row that is ready, and for one whose readiness is unknown.
+func notReadyReasons(g graph, r *book.Row) (reasons []string) {
 	if impact.Gone(r) {
 		return []string{r.Get("state")}
 	}
-	for _, key := range deciding(r) {
+	for _, key := range readinessQuestions(r) {
 		if g.models.answer(r, key) == no {
-			out = append(out, key)
+			reasons = append(reasons, key)
 		}
 	}
-	return out
+	return reasons
 }
 
-func blocker(g graph, r *book.Row) *registerv1.ReadinessBlocker {
-	out := &registerv1.ReadinessBlocker{Component: impact.Brief(r), Reasons: reasons(g, r), Proposal: "replace", Decision: impact.Brief(decisionAbout(g, r))}
-	switch first := out.GetReasons()[0]; {
-	case first == reachable:
-		out.Proposal = "improve remote access"
-	case first == manageable && r.Kind() == "server" && !r.Facts.GetVirtual():
-		out.Proposal = "virtualise"
+// describeBlocker returns the reasons, the proposal and any decision for a row, which has to be one
+// that is not ready.
+func describeBlocker(g graph, r *book.Row) *registerv1.ReadinessBlocker {
+	reasons := notReadyReasons(g, r)
+	proposal := "replace"
+	switch {
+	case reasons[0] == reachable:
+		proposal = "improve remote access"
+	case reasons[0] == manageable && r.Kind() == "server" && !r.Facts.GetVirtual():
+		proposal = "virtualise"
 	}
-	return out
+	return &registerv1.ReadinessBlocker{Component: impact.Brief(r), Reasons: reasons, Proposal: proposal, Decision: impact.Brief(decisionAbout(g, r))}
 }
 
-// decisionAbout gives the decision that deals with a component which is not ready, or nil. One
+// decisionAbout returns the decision that deals with a component which is not ready, or nil. A decision
 // that is done has evidently not helped, unless it was to keep the component as it is.
 func decisionAbout(g graph, r *book.Row) *book.Row {
-	for _, l := range g.Book.Backlinks(r) {
-		if d := l.Row; d.Table == book.Decisions && l.Key == "about" && (g.Scope.Has(d.Customer) || d.Customer == "") {
-			if state := d.Get("state"); state != "rejected" && (state != "done" || d.Get("action") == "keep") {
-				return d
-			}
+	for _, link := range g.Book.Backlinks(r) {
+		decision := link.Row
+		if decision.Table != book.Decisions || link.Key != "about" {
+			continue
+		}
+		inScope := g.Scope.Has(decision.Customer) || decision.Customer == ""
+		state := decision.Get("state")
+		doneInVain := state == "done" && decision.Get("action") != "keep"
+		if inScope && state != "rejected" && !doneInVain {
+			return decision
 		}
 	}
 	return nil

@@ -6,111 +6,121 @@ import (
 	"warren/feature/register/impact"
 )
 
-// standing is how a row counts in a score.
+// standing says how a row counts in an operation's score.
 type standing uint8
 
 const (
-	// passed is a row that only leads to others: a supplier, its contract, another operation.
-	passed standing = iota
+	// uncounted is for a row that only leads to others: a supplier, its contract, another operation.
+	uncounted standing = iota
 	ready
 	notReady
 	unknown
-	// missing is a link to a row that is gone or hidden.
+	// missing is for a link to a row that is removed or hidden.
 	missing
 )
 
-// node is a row whose fields have been read, since many operations need the same rows.
-type node struct {
+// scoreNode is a row in the graph of needs. It caches what was read from the row's fields, since many
+// operations need the same rows.
+type scoreNode struct {
 	row      *book.Row
 	standing standing
-	needs    []*node
+	// needs is filled once expanded is set.
+	needs    []*scoreNode
 	expanded bool
-	// walk is the last one that has reached it.
-	walk    int
+	// lastWalk is the number of the last walk that has reached this node.
+	lastWalk int
+	// blocker is made when the first score lists this row.
 	blocker *registerv1.ReadinessBlocker
 }
 
-// scorer works out the readiness of operations, one after the other.
+// scorer works out the readiness of operations, with one breadth-first walk for each.
 type scorer struct {
 	graph graph
-	nodes map[nodeKey]*node
+	nodes map[nodeKey]*scoreNode
+	// walk is the number of the current walk, and queue has the nodes that it has reached.
 	walk  int
-	queue []*node
+	queue []*scoreNode
 }
 
-// nodeKey identifies a node. A row has two where one link makes it count for the score, and
-// another only leads through it.
+// nodeKey identifies a scoreNode. A row has two nodes if one link makes it count for the score, and
+// another link only leads through it.
 type nodeKey struct {
 	id      book.ID
 	counted bool
 }
 
-// node takes a nil row for a link that leads nowhere.
-func (s *scorer) node(id nodeKey, r *book.Row) *node {
-	if n := s.nodes[id]; n != nil && n.row == r {
+// nodeFor returns the node of a row, and makes it if necessary. r is nil for a link that leads
+// nowhere. The node of such a link does not replace the node of a row that other links reach.
+func (s *scorer) nodeFor(key nodeKey, r *book.Row) *scoreNode {
+	if n := s.nodes[key]; n != nil && n.row == r {
 		return n
 	}
-	n := &node{row: r, standing: unknown}
+	n := &scoreNode{row: r, standing: unknown}
 	switch {
 	case r == nil:
-		n.standing, n.expanded = missing, true
-	case !id.counted:
-		n.standing = passed
-	case len(reasons(s.graph, r)) > 0:
+		n.standing = missing
+		n.expanded = true
+	case !key.counted:
+		n.standing = uncounted
+	case len(notReadyReasons(s.graph, r)) > 0:
 		n.standing = notReady
 	case isReady(s.graph, r):
 		n.standing = ready
 	}
-	if s.nodes[id] == nil || r != nil {
-		s.nodes[id] = n
+	if s.nodes[key] == nil || r != nil {
+		s.nodes[key] = n
 	}
 	return n
 }
 
-func (s *scorer) expand(n *node) {
+// expand fills n.needs.
+func (s *scorer) expand(n *scoreNode) {
 	n.expanded = true
-	for key, r := range s.graph.Needs(n.row) {
-		n.needs = append(n.needs, s.node(nodeKey{r.ID, counts(key, r)}, r))
+	for field, r := range s.graph.Needs(n.row) {
+		n.needs = append(n.needs, s.nodeFor(nodeKey{id: r.ID, counted: countsForScore(field, r)}, r))
 	}
 	for _, id := range s.graph.Missing(n.row) {
-		n.needs = append(n.needs, s.node(nodeKey{id, true}, nil))
+		n.needs = append(n.needs, s.nodeFor(nodeKey{id: id, counted: true}, nil))
 	}
 }
 
+// score returns the readiness of an operation. It has no percentage while nothing that the operation
+// needs is known to be ready or not ready.
 func (s *scorer) score(operation *book.Row) *registerv1.OperationReadiness {
-	out := &registerv1.OperationReadiness{Operation: impact.Brief(operation)}
-	var tally [missing + 1]uint32
+	result := &registerv1.OperationReadiness{Operation: impact.Brief(operation)}
+	var byStanding [missing + 1]uint32
 	s.walk++
-	s.queue = append(s.queue[:0], s.node(nodeKey{id: operation.ID}, operation))
-	s.queue[0].walk = s.walk
+	start := s.nodeFor(nodeKey{id: operation.ID}, operation)
+	start.lastWalk = s.walk
+	s.queue = append(s.queue[:0], start)
 	for i := 0; i < len(s.queue); i++ {
 		n := s.queue[i]
-		tally[n.standing]++
-		if n.standing == notReady && len(out.GetBlockers()) < maxBlockers {
+		byStanding[n.standing]++
+		if n.standing == notReady && len(result.GetBlockers()) < maxBlockers {
 			if n.blocker == nil {
-				n.blocker = blocker(s.graph, n.row)
+				n.blocker = describeBlocker(s.graph, n.row)
 			}
-			out.Blockers = append(out.Blockers, n.blocker)
+			result.Blockers = append(result.Blockers, n.blocker)
 		}
-		if n.standing == unknown && len(out.GetUnassessed()) < maxBlockers {
-			out.Unassessed = append(out.Unassessed, impact.Brief(n.row))
+		if n.standing == unknown && len(result.GetUnassessed()) < maxBlockers {
+			result.Unassessed = append(result.Unassessed, impact.Brief(n.row))
 		}
 		if !n.expanded {
 			s.expand(n)
 		}
 		for _, next := range n.needs {
-			if next.walk != s.walk {
-				next.walk = s.walk
+			if next.lastWalk != s.walk {
+				next.lastWalk = s.walk
 				s.queue = append(s.queue, next)
 			}
 		}
 	}
-	out.Ready = tally[ready]
-	out.NotReady = tally[notReady]
-	out.Unknown = tally[unknown] + tally[missing]
-	out.Missing = tally[missing]
-	if known := tally[ready] + tally[notReady]; known > 0 {
-		out.Percent = new(100 * tally[ready] / (known + out.GetUnknown()))
+	result.Ready = byStanding[ready]
+	result.NotReady = byStanding[notReady]
+	result.Unknown = byStanding[unknown] + byStanding[missing]
+	result.Missing = byStanding[missing]
+	if known := result.GetReady() + result.GetNotReady(); known > 0 {
+		result.Percent = new(100 * result.GetReady() / (known + result.GetUnknown()))
 	}
-	return out
+	return result
 }

@@ -33,51 +33,58 @@ func Feature(r *store.Register, jobs Jobs) host.Feature {
 	}}
 }
 
-// graph is the dependencies of one request, with the models of its machines.
+// graph holds what one request works with: the dependencies between the caller's rows, and the
+// models of the laptops and desktops.
 type graph struct {
 	impact.Graph
 	models models
 }
 
-func (s service) open(ctx context.Context, customer string) (r *store.Register, g graph, err error) {
+// open reads the register for the local caller of ctx.
+func (s service) open(ctx context.Context, customer string) (g graph, err error) {
 	g.Book, g.Scope, err = s.register.OpenFor(ctx, customer)
-	if err == nil {
-		g.models = modelsOf(g.Book)
+	if err != nil {
+		return g, err
 	}
-	return s.register, g, err
+	g.models = indexModels(g.Book)
+	return g, nil
 }
 
-// find finds a row by a word. A customer's operations may need the provider's rows, so those are
-// found for any customer.
-func find(g graph, table, word string) (*book.Row, error) {
+// findRow finds the row of a table that has a name. A customer's operations may need the provider's
+// rows, so it finds those within any customer's scope too.
+func findRow(g graph, table, name string) (*book.Row, error) {
 	if g.Scope.Only {
-		return g.Book.FindLink(g.Scope.Customer, book.Field{To: table}, word)
+		return g.Book.FindLink(g.Scope.Customer, book.Field{To: table}, name)
 	}
-	return g.Book.Find(g.Scope, table, word)
+	return g.Book.Find(g.Scope, table, name)
 }
 
-// subject finds what a word names among the rows that have questions: a component, or else a
-// licence or another row that something needs.
-func subject(g graph, word string) (*book.Row, error) {
-	r, missing := find(g, book.Components, word)
-	if missing == nil || fault.KindOf(missing) != fault.NotFound {
-		return r, missing
+// findAssessable finds the row with a name among the rows that have questions: a component, or else
+// a licence or a row that another row needs.
+func findAssessable(g graph, name string) (*book.Row, error) {
+	component, componentErr := findRow(g, book.Components, name)
+	if fault.KindOf(componentErr) != fault.NotFound {
+		return component, componentErr
 	}
 	for _, table := range book.TableNames() {
-		r, err := find(g, table, word)
-		if err != nil && fault.KindOf(err) != fault.NotFound {
+		r, err := findRow(g, table, name)
+		if fault.KindOf(err) == fault.NotFound {
+			continue
+		}
+		if err != nil {
 			return nil, err
 		}
-		if err == nil && (impact.IsLicence(r) || isNeeded(g, r)) {
+		if impact.IsLicence(r) || isNeeded(g, r) {
 			return r, nil
 		}
 	}
-	return nil, missing
+	return nil, componentErr
 }
 
+// isNeeded tells whether another row needs r in a way that counts for a score.
 func isNeeded(g graph, r *book.Row) bool {
 	for key := range g.NeededBy(r) {
-		if counts(key, r) {
+		if countsForScore(key, r) {
 			return true
 		}
 	}
