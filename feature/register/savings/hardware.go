@@ -7,87 +7,116 @@ import (
 	"warren/feature/register/book"
 )
 
-// A server's score has up to 40 points for low load, 30 for its age and 30 for its warranty.
+// A server's score says how much speaks for making it virtual.
 const (
-	leastScore = 30
-	// busy is the usual processor use from which a server stays physical.
-	busy = 0.5
+	maxLoadPoints     = 40
+	maxAgePoints      = pointsPerYear * maxScoredYears
+	maxWarrantyPoints = 30
+	pointsPerYear     = 6
+	maxScoredYears    = 5
+	// minScore makes a server a finding.
+	minScore = 30
+	// busyP95 is the 95th percentile of processor use from which a server stays physical.
+	busyP95 = 0.5
 )
 
-// A desktop is named if its holder works remotely that often, or at all once it is that old.
-const laptopDays, laptopYears = 2, 4
+// A desktop is a finding if its holder works remotely on minRemoteDays days a week. One day is enough
+// once the desktop is oldDesktopYears old.
+const (
+	minRemoteDays   = 2
+	oldDesktopYears = 4
+)
 
-// age notes how many years old a component is, and is NaN where that is unknown.
-func (v *survey) age(f *finding, r *book.Row) float64 {
+// addAge adds a component's age to the evidence of f. It returns the age in years, rounded down to a
+// tenth, or NaN if the age is unknown.
+func (v *survey) addAge(f *finding, r *book.Row) float64 {
 	bought := r.Date("bought")
 	if bought == 0 {
-		f.say(v.T("Its age is unknown.", "Das Alter ist unbekannt."))
+		f.addEvidence(v.T("Its age is unknown.", "Das Alter ist unbekannt."))
 		return math.NaN()
 	}
 	years := math.Floor(max(0, float64(v.today-bought))/365.25*10) / 10
 	f.figures["age_years"] = years
-	f.say(v.T("It is %s years old.", "Es ist %s Jahre alt.", v.Decimal(fmt.Sprintf("%.1f", years))))
+	f.addEvidence(v.T("It is %s years old.", "Es ist %s Jahre alt.", v.Decimal(fmt.Sprintf("%.1f", years))))
 	return years
 }
 
-// virtualisable finds the physical servers that could be virtual, by their score.
-func (v *survey) virtualisable() *group {
+// findVirtualisable finds the physical servers that could be virtual, by their score.
+func (v *survey) findVirtualisable() *group {
 	g := &group{kind: "virtualise", action: "virtualise", savesPercent: 100, title: v.T("Servers that could be virtual", "Server, die virtuell sein könnten"), method: v.T(
 		"Physical servers with at least %d of 100 points: up to 40 for low load, 6 for each of five years of age, and 30 for a warranty that has ended, or 15 within its last year.",
-		"Physische Server mit mindestens %d von 100 Punkten: bis zu 40 für geringe Last, 6 für jedes von fünf Jahren Alter und 30 für eine abgelaufene Garantie oder 15 in deren letztem Jahr.", leastScore)}
+		"Physische Server mit mindestens %d von 100 Punkten: bis zu 40 für geringe Last, 6 für jedes von fünf Jahren Alter und 30 für eine abgelaufene Garantie oder 15 in deren letztem Jahr.", minScore)}
 	for _, m := range v.machines {
-		if m.kind() != "server" || m.virtual || m.hypervisor || m.private() || m.load != nil && m.load.usual >= busy {
+		if m.kind() != "server" || m.virtual || m.hypervisor || m.isPrivate() {
 			continue
 		}
-		f, open := &finding{figures: map[string]float64{}}, 0.0 // open are the points that are unknown
-		if m.load == nil {
-			open += 40
-			f.say(v.T("Its load is unknown.", "Die Last ist unbekannt."))
-		} else {
-			f.rank, f.figures["cpu_p95"] = 40*(1-m.load.usual/busy), m.load.usual
-			f.say(v.T("Processor use stayed within %s in 95%% of the hours.", "Der Prozessor war in 95 %% der Stunden zu höchstens %s ausgelastet.", v.percent(m.load.usual)))
-		}
-		if years := v.age(f, m.rows[0]); math.IsNaN(years) {
-			open += 30
-		} else {
-			f.rank += 6 * min(years, 5)
-		}
-		switch ends := m.rows[0].Date("warranty_ends"); {
-		case ends == 0:
-			open += 30
-			f.say(v.T("Its warranty is unknown.", "Die Garantie ist unbekannt."))
-		case ends < v.today:
-			f.rank += 30
-			f.say(v.T("Its warranty ended on %s.", "Die Garantie endete am %s.", ends.Time().Format(v.T("2006-01-02", "02.01.2006"))))
-		default:
-			if ends-v.today <= 365 {
-				f.rank += 15
-			}
-			f.say(v.T("Its warranty ends on %s.", "Die Garantie endet am %s.", ends.Time().Format(v.T("2006-01-02", "02.01.2006"))))
-		}
-		if f.rank = math.Round(f.rank); f.rank < leastScore {
-			g.skip(f.rank+open >= leastScore)
+		if m.load != nil && m.load.cpuP95 >= busyP95 {
 			continue
 		}
-		f.figures["score"], f.evidence = f.rank, v.T("%.0f points. ", "%.0f Punkte. ", f.rank)+f.evidence
-		g.add(v.priced(f, m))
+		f := &finding{figures: map[string]float64{}}
+		score, unknownPoints := v.scoreServer(f, m)
+		if score < minScore {
+			g.countNotJudgedIf(score+unknownPoints >= minScore)
+			continue
+		}
+		f.rank = score
+		f.figures["score"] = score
+		f.evidence = v.T("%.0f points. ", "%.0f Punkte. ", score) + f.evidence
+		v.attachMachine(f, m)
+		g.add(f)
 	}
 	return g
 }
 
-// desktops finds those that could be laptops.
-func (v *survey) desktops() *group {
+// scoreServer adds a server's load, age and warranty to the evidence of f, and returns the rounded
+// score. unknownPoints is the most that the missing facts could add to the score.
+func (v *survey) scoreServer(f *finding, m *machine) (score, unknownPoints float64) {
+	if m.load == nil {
+		unknownPoints += maxLoadPoints
+		f.addEvidence(v.T("Its load is unknown.", "Die Last ist unbekannt."))
+	} else {
+		score = maxLoadPoints * (1 - m.load.cpuP95/busyP95)
+		f.figures["cpu_p95"] = m.load.cpuP95
+		f.addEvidence(v.T("Processor use stayed within %s in 95%% of the hours.", "Der Prozessor war in 95 %% der Stunden zu höchstens %s ausgelastet.", v.percent(m.load.cpuP95)))
+	}
+
+	years := v.addAge(f, m.rows[0])
+	if math.IsNaN(years) {
+		unknownPoints += maxAgePoints
+	} else {
+		score += pointsPerYear * min(years, maxScoredYears)
+	}
+
+	dateLayout := v.T("2006-01-02", "02.01.2006")
+	switch ends := m.rows[0].Date("warranty_ends"); {
+	case ends == 0:
+		unknownPoints += maxWarrantyPoints
+		f.addEvidence(v.T("Its warranty is unknown.", "Die Garantie ist unbekannt."))
+	case ends < v.today:
+		score += maxWarrantyPoints
+		f.addEvidence(v.T("Its warranty ended on %s.", "Die Garantie endete am %s.", ends.Time().Format(dateLayout)))
+	default:
+		if ends-v.today <= 365 {
+			score += maxWarrantyPoints / 2
+		}
+		f.addEvidence(v.T("Its warranty ends on %s.", "Die Garantie endet am %s.", ends.Time().Format(dateLayout)))
+	}
+	return math.Round(score), unknownPoints
+}
+
+// findReplaceableDesktops finds the desktops that could be laptops.
+func (v *survey) findReplaceableDesktops() *group {
 	g := &group{kind: "laptop", action: "replace", title: v.T("Desktops that could be laptops", "Desktops, die Laptops sein könnten"), method: v.T(
 		"The holder has no laptop, and works remotely on at least %d days a week, or on one if the desktop is %d years old.",
-		"Die Person hat keinen Laptop und arbeitet an mindestens %d Tagen der Woche außer Haus, oder an einem, wenn der Desktop %d Jahre alt ist.", laptopDays, laptopYears)}
-	equipped := map[*book.Row]bool{}
+		"Die Person hat keinen Laptop und arbeitet an mindestens %d Tagen der Woche außer Haus, oder an einem, wenn der Desktop %d Jahre alt ist.", minRemoteDays, oldDesktopYears)}
+	hasLaptop := map[*book.Row]bool{} // by person
 	for _, m := range v.machines {
-		if m.kind() == "laptop" && !m.private() {
-			equipped[v.First(m.rows[0], "holder")] = true
+		if m.kind() == "laptop" && !m.isPrivate() {
+			hasLaptop[v.First(m.rows[0], "holder")] = true
 		}
 	}
 	for _, m := range v.machines {
-		if m.kind() != "desktop" || m.virtual || m.private() {
+		if m.kind() != "desktop" || m.virtual || m.isPrivate() {
 			continue
 		}
 		holder := v.First(m.rows[0], "holder")
@@ -96,17 +125,20 @@ func (v *survey) desktops() *group {
 			continue
 		}
 		days, known := holder.Number("remote_days")
-		if equipped[holder] || days < 1 {
-			g.skip(!known && !equipped[holder])
+		if hasLaptop[holder] || days < 1 {
+			g.countNotJudgedIf(!known && !hasLaptop[holder])
 			continue
 		}
+		// The findings rank by remote days, and then by age.
 		f := &finding{rank: 1000 * float64(days), figures: map[string]float64{"remote_days": float64(days)}}
-		f.say(v.T("%s works remotely on %s a week.", "%s arbeitet an %s der Woche außer Haus.", holder.Name(), v.Count(days, "day", "Tag", "Tagen")))
-		if years := v.age(f, m.rows[0]); days >= laptopDays || years >= laptopYears {
+		f.addEvidence(v.T("%s works remotely on %s a week.", "%s arbeitet an %s der Woche außer Haus.", holder.Name(), v.Count(days, "day", "Tag", "Tagen")))
+		years := v.addAge(f, m.rows[0])
+		if days >= minRemoteDays || years >= oldDesktopYears {
 			f.rank += f.figures["age_years"]
-			g.add(v.priced(f, m))
+			v.attachMachine(f, m)
+			g.add(f)
 		} else {
-			g.skip(math.IsNaN(years))
+			g.countNotJudgedIf(math.IsNaN(years))
 		}
 	}
 	return g

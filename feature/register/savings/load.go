@@ -14,76 +14,95 @@ import (
 	"warren/fleet/series"
 )
 
-// A machine is judged with readings in that many hours, on that many days. A desk that is
-// on for a working day has both after three weeks.
-const leastHours, leastDays = 100, 14
-
-// The thresholds are shares of the whole machine. Half of an oversized one would still have a
-// fifth to spare in its busiest hour.
+// A machine is judged if it has readings in at least minHours hours, on at least minDays days. A
+// desktop that is on during working hours has both after three weeks.
 const (
-	idleUsual, idlePeak           = 0.02, 0.10
-	oversizedUsual, oversizedPeak = 0.20, 0.40
-	oversizedCores                = 4
+	minHours = 100
+	minDays  = 14
 )
 
-// load is made of the means of hours.
+// The thresholds of processor and memory use are shares of the whole machine. An oversized machine
+// that was halved would still have a fifth to spare in its busiest hour.
+const (
+	idleP95       = 0.02
+	idlePeak      = 0.10
+	oversizedP95  = 0.20
+	oversizedPeak = 0.40
+	// oversizedCores is the fewest cores with which a machine can be oversized.
+	oversizedCores = 4
+)
+
+// load is how busy a machine was, in shares from 0 to 1.
 type load struct {
+	// days is the number of days with readings.
 	days int
-	// usual is the 95th percentile of processor use, and peak its maximum.
-	usual, peak float64
-	// memory is the most in use; NaN where that is unknown.
-	memory float64
+	// cpuP95 and cpuPeak are the 95th percentile and the maximum of the hourly means of processor use.
+	cpuP95, cpuPeak float64
+	// memoryPeak is the most memory in use, or NaN if that is unknown.
+	memoryPeak float64
 }
 
-// loadOf reads one value for each hour, with NaN for gaps. It is nil where there are too few.
-func loadOf(hours []float64) *load {
+// hourlyStats sums up a series that has one value for each hour.
+type hourlyStats struct {
+	// days is the number of days with a value.
+	days      int
+	p95, peak float64
+}
+
+// statsOf sums up hourly values, in which NaN is a gap. enough is false if they are too few to judge by.
+func statsOf(hours []float64) (stats hourlyStats, enough bool) {
 	var known []float64
-	l := &load{memory: math.NaN()}
 	for day := range slices.Chunk(hours, 24) {
-		before := len(known)
-		if known = append(known, slices.DeleteFunc(slices.Clone(day), math.IsNaN)...); len(known) > before {
-			l.days++
+		readings := slices.DeleteFunc(slices.Clone(day), math.IsNaN)
+		if len(readings) > 0 {
+			stats.days++
 		}
+		known = append(known, readings...)
 	}
-	if len(known) < leastHours || l.days < leastDays {
-		return nil
+	if len(known) < minHours || stats.days < minDays {
+		return stats, false
 	}
 	slices.Sort(known)
-	l.usual, l.peak = known[(len(known)*95+99)/100-1], known[len(known)-1]
-	return l
+	rank := (len(known)*95 + 99) / 100 // rounded up
+	stats.p95 = known[rank-1]
+	stats.peak = known[len(known)-1]
+	return stats, true
 }
 
-// measure gives the machines their load.
-func (v *survey) measure(ctx context.Context) {
-	const perQuery = 200 // their IDs fit into one expression
-	var ids, warnings []string
+// measureLoads asks the controllers for the load of each machine that is not private.
+func (v *survey) measureLoads(ctx context.Context) {
+	const machinesPerQuery = 200 // their IDs fit into one expression
+	var quotedIDs, warnings []string
 	for _, m := range v.machines {
-		if m.record != nil && !m.private() {
-			ids = append(ids, regexp.QuoteMeta(m.record.GetId()))
+		if m.record != nil && !m.isPrivate() {
+			quotedIDs = append(quotedIDs, regexp.QuoteMeta(m.record.GetId()))
 		}
 	}
-	what := v.T("the load of machines", "die Auslastung der Geräte")
-	ask(ctx, v, what, fleetv1connect.NewQueryServiceClient, func(ctx context.Context, c fleetv1connect.QueryServiceClient) error {
-		for batch := range slices.Chunk(ids, perQuery) {
-			hourly := func(over, metric string) string {
-				return fmt.Sprintf("max by (node) (%s_over_time(%s{node=~%q}[1h]))", over, metric, strings.Join(batch, "|"))
-			}
+	subject := v.T("the load of machines", "die Auslastung der Geräte")
+	askControllers(ctx, v, subject, fleetv1connect.NewQueryServiceClient, func(ctx context.Context, c fleetv1connect.QueryServiceClient) error {
+		for batch := range slices.Chunk(quotedIDs, machinesPerQuery) {
 			answer, err := c.Query(ctx, &fleetv1.QueryRequest{
-				Expressions: []string{hourly("avg", series.CPUUsed), hourly("max", series.MemoryUsed)},
-				RangeMs:     ((periodDays*24 - 1) * time.Hour).Milliseconds(), StepMs: time.Hour.Milliseconds(), Limit: perQuery,
+				Expressions: []string{hourlyExpression("avg", series.CPUUsed, batch), hourlyExpression("max", series.MemoryUsed, batch)},
+				RangeMs:     ((periodDays*24 - 1) * time.Hour).Milliseconds(),
+				StepMs:      time.Hour.Milliseconds(),
+				Limit:       machinesPerQuery,
 			})
 			if err != nil {
 				return err
 			}
 			for i, result := range answer.GetResults() {
 				warnings = append(warnings, result.GetWarnings()...)
+				isCPU := i == 0
 				for _, s := range result.GetSeries() {
-					switch m, l := v.byDevice[s.GetLabels()["node"]], loadOf(s.GetValues()); {
-					case m == nil || l == nil:
-					case i == 0:
-						m.load = l
-					case m.load != nil:
-						m.load.memory = l.peak
+					m := v.byDevice[s.GetLabels()["node"]]
+					stats, enough := statsOf(s.GetValues())
+					if m == nil || !enough {
+						continue
+					}
+					if isCPU {
+						m.load = &load{days: stats.days, cpuP95: stats.p95, cpuPeak: stats.peak, memoryPeak: math.NaN()}
+					} else if m.load != nil {
+						m.load.memoryPeak = stats.peak
 					}
 				}
 			}
@@ -91,62 +110,76 @@ func (v *survey) measure(ctx context.Context) {
 		return nil
 	})
 	if len(warnings) > 0 {
-		v.notChecked(v.T("a part of the readings", "ein Teil der Messwerte"), warnings[0])
+		v.noteUnchecked(v.T("a part of the readings", "ein Teil der Messwerte"), warnings[0])
 	}
 }
 
+// hourlyExpression returns the PromQL for a metric of some machines, with each hour reduced to its
+// "avg" or its "max".
+func hourlyExpression(aggregate, metric string, quotedIDs []string) string {
+	return fmt.Sprintf("max by (node) (%s_over_time(%s{node=~%q}[1h]))", aggregate, metric, strings.Join(quotedIDs, "|"))
+}
+
+// percent writes a share from 0 to 1 as a percentage.
 func (v *survey) percent(share float64) string { return v.Decimal(fmt.Sprintf("%.1f%%", 100*share)) }
 
-// underused finds the idle machines and the oversized ones.
-func (v *survey) underused() (idle, oversized *group) {
-	coverage := v.T(" A machine is judged with readings in %d hours on %d of the last %d days.", " Beurteilt wird ein Gerät mit Messwerten aus %d Stunden an %d der letzten %d Tage.", leastHours, leastDays, periodDays)
+// findUnderused finds the idle machines and the oversized ones.
+func (v *survey) findUnderused() (idle, oversized *group) {
+	coverage := v.T(" A machine is judged with readings in %d hours on %d of the last %d days.", " Beurteilt wird ein Gerät mit Messwerten aus %d Stunden an %d der letzten %d Tage.", minHours, minDays, periodDays)
 	idle = &group{kind: "idle", action: "consolidate", savesPercent: 100, title: v.T("Idle machines", "Ungenutzte Geräte"), method: v.T(
 		"Processor use is below %.0f%% in 95%% of the hours, and below %.0f%% in the busiest.",
-		"Der Prozessor ist in 95 %% der Stunden zu weniger als %.0f %% ausgelastet, in der stärksten zu weniger als %.0f %%.", 100*idleUsual, 100*idlePeak) + coverage}
+		"Der Prozessor ist in 95 %% der Stunden zu weniger als %.0f %% ausgelastet, in der stärksten zu weniger als %.0f %%.", 100*idleP95, 100*idlePeak) + coverage}
 	oversized = &group{kind: "oversized", action: "replace", savesPercent: 50, title: v.T("Oversized machines", "Überdimensionierte Geräte"), method: v.T(
 		"Half the size would do: processor use is below %.0f%% in 95%% of the hours, and neither it nor memory reaches %.0f%%. Half of its recurring costs can be saved.",
 		"Die halbe Größe würde reichen: Der Prozessor ist in 95 %% der Stunden zu weniger als %.0f %% ausgelastet, und weder er noch der Arbeitsspeicher erreicht %.0f %%. Die Hälfte der laufenden Kosten lässt sich einsparen.",
-		100*oversizedUsual, 100*oversizedPeak) + coverage}
+		100*oversizedP95, 100*oversizedPeak) + coverage}
 	for _, m := range v.machines {
-		if m.record == nil || m.private() {
+		if m.record == nil || m.isPrivate() {
 			continue
 		}
-		l, cores := m.load, m.inventory.GetHardware().GetCores()
+		l := m.load
+		cores := m.inventory.GetHardware().GetCores() // 0 is unknown
 		// Controllers, gateways and technicians' machines are needed however little they do.
-		mayIdle := !m.member() || m.record.GetRole() == "device"
-		mayShrink := m.kind() != "laptop" && m.kind() != "desktop" && m.record.GetRole() != "technician" && (cores == 0 || cores >= oversizedCores)
-		var g *group
+		canBeIdle := !m.isMember() || m.record.GetRole() == "device"
+		isPersonal := m.kind() == "laptop" || m.kind() == "desktop" || m.record.GetRole() == "technician"
+		canBeOversized := !isPersonal && (cores == 0 || cores >= oversizedCores)
 		switch {
 		case l == nil:
-			idle.skip(mayIdle)
-			oversized.skip(mayShrink)
-			continue
-		case mayIdle && l.usual < idleUsual && l.peak < idlePeak:
-			g = idle
-		case !mayShrink || l.usual >= oversizedUsual || l.peak >= oversizedPeak || l.memory >= oversizedPeak:
-			continue
+			idle.countNotJudgedIf(canBeIdle)
+			oversized.countNotJudgedIf(canBeOversized)
+		case canBeIdle && l.cpuP95 < idleP95 && l.cpuPeak < idlePeak:
+			idle.add(v.loadFinding(m))
+		case !canBeOversized || l.needsFullSize():
+			// The machine is judged, and is no finding.
 		case cores == 0:
 			oversized.notJudged++
-			continue
 		default:
-			g = oversized
-		}
-		f := v.priced(&finding{}, m)
-		g.add(f)
-		f.say(v.T("Processor use stayed within %s in 95%% of the hours, and was %s in the busiest, on %d of the last %d days.",
-			"Der Prozessor war in 95 %% der Stunden zu höchstens %s ausgelastet und in der stärksten zu %s, an %d der letzten %d Tage.", v.percent(l.usual), v.percent(l.peak), l.days, periodDays))
-		f.figures = map[string]float64{"cpu_p95": l.usual, "cpu_peak": l.peak, "days": float64(l.days)}
-		if math.IsNaN(l.memory) {
-			f.say(v.T("Memory use is unknown.", "Die Speicherbelegung ist unbekannt."))
-		} else {
-			f.figures["memory_peak"] = l.memory
-			f.say(v.T("Memory use reached %s.", "Der Arbeitsspeicher war zu höchstens %s belegt.", v.percent(l.memory)))
-		}
-		f.rank = -l.usual
-		if g == oversized {
+			f := v.loadFinding(m)
 			f.figures["cores"] = float64(cores)
-			f.say(v.T("It has %d cores.", "Es hat %d Kerne.", cores))
+			f.addEvidence(v.T("It has %d cores.", "Es hat %d Kerne.", cores))
+			oversized.add(f)
 		}
 	}
 	return idle, oversized
+}
+
+// needsFullSize tells whether half of the machine would be too little. Unknown memory use does not count.
+func (l *load) needsFullSize() bool {
+	return l.cpuP95 >= oversizedP95 || l.cpuPeak >= oversizedPeak || l.memoryPeak >= oversizedPeak
+}
+
+// loadFinding returns a finding about a machine whose load is known. The least busy machine ranks first.
+func (v *survey) loadFinding(m *machine) *finding {
+	l := m.load
+	f := &finding{rank: -l.cpuP95, figures: map[string]float64{"cpu_p95": l.cpuP95, "cpu_peak": l.cpuPeak, "days": float64(l.days)}}
+	v.attachMachine(f, m)
+	f.addEvidence(v.T("Processor use stayed within %s in 95%% of the hours, and was %s in the busiest, on %d of the last %d days.",
+		"Der Prozessor war in 95 %% der Stunden zu höchstens %s ausgelastet und in der stärksten zu %s, an %d der letzten %d Tage.", v.percent(l.cpuP95), v.percent(l.cpuPeak), l.days, periodDays))
+	if math.IsNaN(l.memoryPeak) {
+		f.addEvidence(v.T("Memory use is unknown.", "Die Speicherbelegung ist unbekannt."))
+	} else {
+		f.figures["memory_peak"] = l.memoryPeak
+		f.addEvidence(v.T("Memory use reached %s.", "Der Arbeitsspeicher war zu höchstens %s belegt.", v.percent(l.memoryPeak)))
+	}
+	return f
 }

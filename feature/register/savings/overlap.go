@@ -1,7 +1,6 @@
 package savings
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -13,12 +12,17 @@ import (
 	"warren/node/fault"
 )
 
-// product is the licences and components of one name.
+// product groups the licences and components that stand for one program or service.
 type product struct {
-	rows        []*book.Row
-	departments map[string]string // by their folded names
+	rows []*book.Row
+	// departments maps the folded name of each department that uses the product to its name.
+	departments map[string]string
 }
 
+// category is one customer's category of products, with its name folded.
+type category struct{ customer, name string }
+
+// isProduct tells whether a row is a licence, a subscription, or a program or service in use.
 func isProduct(r *book.Row) bool {
 	if r.Table == book.Contracts {
 		return impact.IsLicence(r) || isSubscription(r)
@@ -30,72 +34,93 @@ func isProduct(r *book.Row) bool {
 // service. Contracts of other kinds, such as lines, leases and insurances, are often needed side by
 // side, and so are those for one site each.
 func isSubscription(r *book.Row) bool {
-	has := func(text, list string) bool {
-		words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) })
-		return slices.ContainsFunc(words, func(word string) bool { return value.OneOf(word, list) })
-	}
 	for key := range r.Fields.All() {
-		if has(key, "site location branch address standort filiale adresse") {
+		if hasAnyWord(key, "site location branch address standort filiale adresse") {
 			return false
 		}
 	}
 	const programs = "software saas app apps video conferencing videoconferencing videokonferenz meetings chat messaging collaboration crm erp antivirus helpdesk"
-	return has(r.Get("category"), programs) && !has(r.Name()+" "+r.Get("category"), "lease leasing rental miete maintenance wartung support")
+	return hasAnyWord(r.Get("category"), programs) && !hasAnyWord(r.Name()+" "+r.Get("category"), "lease leasing rental miete maintenance wartung support")
 }
 
-// overlaps finds the categories in which a customer has several products.
-func (v *survey) overlaps() *group {
+// hasAnyWord tells whether text contains a word of list, which has spaces between its lower-case words.
+func hasAnyWord(text, list string) bool {
+	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) })
+	return slices.ContainsFunc(words, func(word string) bool { return value.OneOf(word, list) })
+}
+
+// findOverlaps finds the categories in which a customer has several products.
+func (v *survey) findOverlaps() *group {
 	g := &group{kind: "overlap", action: "consolidate", savesPercent: 100, title: v.T("Products that overlap", "Produkte, die sich überschneiden"), method: v.T(
 		"Several licences, programs or services have the same category. The saving assumes that the one with the highest recurring cost is kept.",
 		"Mehrere Lizenzen, Programme oder Dienste haben dieselbe Kategorie. Die Ersparnis setzt voraus, dass das Produkt mit den höchsten laufenden Kosten bleibt.")}
-	categories := map[[2]string]map[string]*product{}
-	otherContracts := map[[2]string]int{}
+	products := map[category]map[string]*product{} // by category and folded name
+	otherContracts := map[category]int{}
 	for r := range v.In(v.scope, "") {
 		isContract := r.Table == book.Contracts
-		if isContract && !v.holds(r) || !isContract && !isProduct(r) {
+		if isContract && !v.holdsContract(r) {
 			continue
 		}
-		key, name := [2]string{r.Customer, book.Fold(r.Get("category"))}, r.Name()
+		if !isContract && !isProduct(r) {
+			continue
+		}
+		key := category{r.Customer, book.Fold(r.Get("category"))}
 		if !isProduct(r) {
 			otherContracts[key]++
 			continue
 		}
-		if key[1] == "" {
+		if key.name == "" {
 			g.notJudged++
 			continue
 		}
-		for _, l := range v.Linked(r, "contract") { // a program and its licence are one product
-			if isProduct(l) && book.Fold(l.Get("category")) == key[1] {
-				name = l.Name()
-			}
+		if products[key] == nil {
+			products[key] = map[string]*product{}
 		}
-		if categories[key] == nil {
-			categories[key] = map[string]*product{}
+		name := book.Fold(v.productName(r, key))
+		if products[key][name] == nil {
+			products[key][name] = &product{departments: map[string]string{}}
 		}
-		p := cmp.Or(categories[key][book.Fold(name)], &product{departments: map[string]string{}})
-		categories[key][book.Fold(name)] = p
-		p.rows = append(p.rows, r)
-		if department := r.Get("department"); department != "" {
-			p.departments[book.Fold(department)] = department
-		}
+		products[key][name].add(r)
 	}
+	// A contract that is no product may still overlap with the rest of its category.
 	for key, n := range otherContracts {
-		if n+len(categories[key]) > 1 {
+		if n+len(products[key]) > 1 {
 			g.notJudged += n
 		}
 	}
-	for _, products := range categories {
-		if len(products) > 1 {
-			g.add(v.overlap(products))
+	for _, sameCategory := range products {
+		if len(sameCategory) > 1 {
+			g.add(v.overlapFinding(sameCategory))
 		}
 	}
 	return g
 }
 
-func (v *survey) overlap(products map[string]*product) *finding {
-	f, departments := &finding{rank: float64(len(products))}, map[string]string{}
+// productName returns the name of the product that a row belongs to. A program and its licence in the
+// same category are one product, with the licence's name.
+func (v *survey) productName(r *book.Row, in category) string {
+	name := r.Name()
+	for _, contract := range v.Linked(r, "contract") {
+		if isProduct(contract) && book.Fold(contract.Get("category")) == in.name {
+			name = contract.Name()
+		}
+	}
+	return name
+}
+
+func (p *product) add(r *book.Row) {
+	p.rows = append(p.rows, r)
+	if department := r.Get("department"); department != "" {
+		p.departments[book.Fold(department)] = department
+	}
+}
+
+// overlapFinding returns the finding about the products of one category.
+func (v *survey) overlapFinding(products map[string]*product) *finding {
+	f := &finding{rank: float64(len(products))}
+	departments := map[string]string{}
 	var names []string
-	var recurring [][]part // by product
+	var recurringByProduct [][]costShare
 	for _, key := range slices.Sorted(maps.Keys(products)) {
 		p := products[key]
 		maps.Copy(departments, p.departments)
@@ -105,49 +130,55 @@ func (v *survey) overlap(products map[string]*product) *finding {
 		}
 		names = append(names, name)
 		f.rows = append(f.rows, p.rows...)
-		licensed := slices.ContainsFunc(p.rows, func(r *book.Row) bool { return r.Table == book.Contracts })
-		f.recurring = nil
-		for _, r := range p.rows {
-			if r.Table == book.Contracts {
-				v.charge(f, r, nil, v.yearly(r), 1, 1)
-			} else if !licensed {
-				v.chargeComponents(f, r)
-			}
-		}
-		recurring = append(recurring, f.recurring)
+		f.recurring = nil // so that it collects the shares of this product alone
+		v.chargeProduct(f, p)
+		recurringByProduct = append(recurringByProduct, f.recurring)
 	}
-	f.recurring, f.mixed = withoutDearest(recurring)
-	if more := len(names) - maxRows; more > 0 {
-		names = append(names[:maxRows], v.T("and %d more", "und %d weitere", more))
+	f.recurring, f.mixedCurrencies = withoutMostExpensive(recurringByProduct)
+	if more := len(names) - maxRowsPerFinding; more > 0 {
+		names = append(names[:maxRowsPerFinding], v.T("and %d more", "und %d weitere", more))
 	}
-	f.name, f.customer = f.rows[0].Get("category"), f.rows[0].Customer
+	f.name = f.rows[0].Get("category")
+	f.customer = f.rows[0].Customer
 	f.figures = map[string]float64{"products": float64(len(products)), "departments": float64(len(departments))}
-	f.say(v.T("%d products: %s.", "%d Produkte: %s.", len(products), strings.Join(names, ", ")))
+	f.addEvidence(v.T("%d products: %s.", "%d Produkte: %s.", len(products), strings.Join(names, ", ")))
 	return f
 }
 
-// withoutDearest returns the costs of all products but the dearest, which is the least that keeping
-// one saves. Currencies cannot be compared, so it leaves out the dearest in each, and mixed tells
-// that there are several currencies.
-func withoutDearest(products [][]part) (rest []part, mixed bool) {
-	type offer struct {
-		product int
-		cost    value.Money
+// chargeProduct adds to f the costs of a product's contracts, or of its components if it has no contract.
+func (v *survey) chargeProduct(f *finding, p *product) {
+	hasContract := slices.ContainsFunc(p.rows, func(r *book.Row) bool { return r.Table == book.Contracts })
+	for _, r := range p.rows {
+		if r.Table == book.Contracts {
+			v.charge(f, r, nil, v.yearlyCost(r), 1, 1)
+		} else if !hasContract {
+			v.chargeComponents(f, r)
+		}
 	}
-	dearest := map[string]offer{}
-	for i, parts := range products {
-		for _, cost := range sumOf(parts) {
-			if known, ok := dearest[cost.Currency]; !ok || cost.Minor > known.cost.Minor {
-				dearest[cost.Currency] = offer{i, cost}
+}
+
+// withoutMostExpensive returns the costs of all products but the most expensive one. That is the least
+// that keeping only one product saves. Currencies cannot be compared, so it leaves out the most
+// expensive product in each currency.
+func withoutMostExpensive(byProduct [][]costShare) (rest []costShare, mixedCurrencies bool) {
+	type productCost struct {
+		index int
+		cost  value.Money
+	}
+	highest := map[string]productCost{} // by currency
+	for i, shares := range byProduct {
+		for _, cost := range sumOf(shares) {
+			if known, ok := highest[cost.Currency]; !ok || cost.Minor > known.cost.Minor {
+				highest[cost.Currency] = productCost{i, cost}
 			}
 		}
 	}
-	for i, parts := range products {
-		for _, p := range parts {
-			if dearest[p.share.Currency].product != i {
-				rest = append(rest, p)
+	for i, shares := range byProduct {
+		for _, share := range shares {
+			if highest[share.amount.Currency].index != i {
+				rest = append(rest, share)
 			}
 		}
 	}
-	return rest, len(dearest) > 1
+	return rest, len(highest) > 1
 }

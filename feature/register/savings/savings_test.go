@@ -222,7 +222,7 @@ func TestOnlySignedWorkBecomesACommandLine(t *testing.T) {
 	f.member("web", "server")
 	withVariable := command("deploy")
 	withVariable.Parameters = map[string]string{"TO": "test"}
-	for range leastRuns {
+	for range minRuns {
 		f.run(1, command("df"), "", "web").Summary = "rm -r /srv" // a machine lies
 		f.run(1, command("hidden"), "", "web").Summary = ""
 		f.run(1, withVariable, "", "web")
@@ -248,7 +248,7 @@ func TestAShellReadsTheCommandLineAsItWasRun(t *testing.T) {
 		t.Skip("the line is for cmd and PowerShell there")
 	}
 	words := []string{"", "a  b", "it's", `"`, `C:\x y`, "$(false)", "`false`", "*", ";", "'quoted'", "~", "#", "ä"}
-	out, err := exec.Command("sh", "-c", `printf '%s\n' `+commandLine(wordsOf(job.Summary(command(words...))))).Output()
+	out, err := exec.Command("sh", "-c", `printf '%s\n' `+commandLine(splitSummary(job.Summary(command(words...))))).Output()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -257,11 +257,11 @@ func TestAShellReadsTheCommandLineAsItWasRun(t *testing.T) {
 
 func FuzzWorkWords(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
-		wordsOf(text)
+		splitSummary(text)
 		argv := strings.Split(text, "|")
 		encoded, err := proto.Marshal(command(argv...))
 		if summary, hash := job.Summary(command(argv...)), sha256.Sum256(encoded); err == nil && !strings.HasSuffix(summary, "...") {
-			if got := workWords(summary, hash[:]); got != nil && !slices.Equal(got[1:], argv) {
+			if got := workArguments(summary, hash[:]); got != nil && !slices.Equal(got[1:], argv) {
 				t.Errorf("%q became %q", argv, got)
 			}
 		}

@@ -15,9 +15,10 @@ import (
 	"warren/fleet/catalog"
 )
 
-// maxSeated bounds the names of machines in a licence's answer.
-const maxSeated = 200
+// maxSeatedNames is the most machines that the response for a licence names.
+const maxSeatedNames = 200
 
+// seatsOf returns the number of seats of a licence, or nil if that is unknown.
 func seatsOf(licence *book.Row) *uint32 {
 	if n, ok := licence.Number("seats"); ok && n >= 0 {
 		return new(uint32(min(n, math.MaxInt32)))
@@ -25,10 +26,12 @@ func seatsOf(licence *book.Row) *uint32 {
 	return nil
 }
 
-// programsOf gives the names that take a seat, sorted.
+// programsOf returns the sorted names of the programs that take a seat of a licence. Without any, the
+// licence's own name is the program's.
 func programsOf(licence *book.Row) (names []string) {
 	for name := range strings.SplitSeq(licence.Get("program"), ",") {
-		if name = strings.TrimSpace(name); name != "" {
+		name = strings.TrimSpace(name)
+		if name != "" {
 			names = append(names, name)
 		}
 	}
@@ -39,168 +42,207 @@ func programsOf(licence *book.Row) (names []string) {
 	return names
 }
 
-// poolOf is the same for the licences of one customer for the same programs.
-func poolOf(licence *book.Row) string {
+// poolKey returns the same key for all of a customer's licences for the same programs.
+func poolKey(licence *book.Row) string {
 	return licence.Customer + "," + book.Fold(strings.Join(programsOf(licence), ","))
 }
 
-// licences are those that the firm holds, the oldest first.
-func (v *survey) licences() (out []*book.Row) {
+// heldLicences returns the licences that the firm holds today, the oldest first.
+func (v *survey) heldLicences() (licences []*book.Row) {
 	starts := map[*book.Row]string{}
 	for r := range v.In(v.scope, book.Contracts) {
-		if impact.IsLicence(r) && v.holds(r) {
-			out = append(out, r)
+		if impact.IsLicence(r) && v.holdsContract(r) {
+			licences = append(licences, r)
 			starts[r] = r.Get("start")
 		}
 	}
-	slices.SortFunc(out, func(a, b *book.Row) int { return cmp.Or(cmp.Compare(starts[a], starts[b]), cmp.Compare(a.ID, b.ID)) })
-	return out
+	slices.SortFunc(licences, func(a, b *book.Row) int { return cmp.Or(cmp.Compare(starts[a], starts[b]), cmp.Compare(a.ID, b.ID)) })
+	return licences
 }
 
-// pool is licences for the same programs, and the machines that have one of those.
+// pool groups a customer's licences for the same programs, with the machines that have any of those programs.
 type pool struct {
 	licences []*book.Row
 	machines []*machine
-	// outdated counts those of the machines that are among their customer's unknown ones too.
+	// outdated counts the machines of the pool whose list of programs is out of date. They count among
+	// their customer's unknown machines too, and must not take a second seat as such.
 	outdated int
 }
 
-// countSeats asks the catalogue about all licences at once.
+// poolIndex has the pools of some licences, and finds the pools in which a program takes a seat.
+type poolIndex struct {
+	byKey     map[string]*pool
+	byProgram map[customerProgram][]*pool
+	// programs are the programs of all pools, each once.
+	programs []string
+}
+
+// customerProgram is a program on the machines of one customer. program is an index into poolIndex.programs.
+type customerProgram struct {
+	customer string
+	program  uint32
+}
+
+func indexPools(licences []*book.Row) poolIndex {
+	pools := poolIndex{byKey: map[string]*pool{}, byProgram: map[customerProgram][]*pool{}}
+	indexByName := map[string]uint32{}
+	for _, licence := range licences {
+		key := poolKey(licence)
+		if p := pools.byKey[key]; p != nil {
+			p.licences = append(p.licences, licence)
+			continue
+		}
+		p := &pool{licences: []*book.Row{licence}}
+		pools.byKey[key] = p
+		for _, name := range programsOf(licence) {
+			if _, listed := indexByName[name]; !listed {
+				indexByName[name] = uint32(len(pools.programs))
+				pools.programs = append(pools.programs, name)
+			}
+			use := customerProgram{licence.Customer, indexByName[name]}
+			pools.byProgram[use] = append(pools.byProgram[use], p)
+		}
+	}
+	return pools
+}
+
+// addMachine adds a machine to the pool once, however many of the pool's programs it has. All calls
+// for one machine have to follow each other.
+func (p *pool) addMachine(m *machine, outdated bool) {
+	if n := len(p.machines); n > 0 && p.machines[n-1] == m {
+		return
+	}
+	p.machines = append(p.machines, m)
+	if outdated {
+		p.outdated++
+	}
+}
+
+// countSeats returns the use of the seats of each licence. licences has the oldest first.
 func (v *survey) countSeats(ctx context.Context, licences []*book.Row) map[*book.Row]*registerv1.LicenceSeats {
-	type use struct {
-		customer string
-		program  uint32
+	if len(licences) == 0 {
+		return nil
 	}
-	var programs, nodes []string
-	pools := map[string]*pool{}
-	places := map[string]uint32{}
-	wanting := map[use][]*pool{}
-	for _, l := range licences {
-		p := pools[poolOf(l)]
-		if p == nil {
-			p = &pool{}
-			pools[poolOf(l)] = p
-			for _, name := range programsOf(l) {
-				if _, listed := places[name]; !listed {
-					places[name] = uint32(len(programs))
-					programs = append(programs, name)
-				}
-				u := use{l.Customer, places[name]}
-				wanting[u] = append(wanting[u], p)
-			}
-		}
-		p.licences = append(p.licences, l)
-	}
-	unknown := map[string]int{} // machines, by customer
+	pools := indexPools(licences)
+	installations, unchecked := v.findInstallations(ctx, pools.programs)
+
+	// A machine's programs are unknown unless the catalogue has a current list of them.
+	unknownByCustomer := map[string]int{}
 	for _, m := range v.machines {
-		unknown[m.customer]++
-		if m.member() {
-			nodes = append(nodes, m.record.GetId())
-		}
+		unknownByCustomer[m.customer]++
 	}
-	var unchecked string
-	var found []*fleetv1.InstalledOn
-	if len(licences) > 0 {
-		unchecked = ask(ctx, v, v.T("the seats of licences", "die Plätze der Lizenzen"), fleetv1connect.NewCatalogServiceClient, func(ctx context.Context, c fleetv1connect.CatalogServiceClient) error {
-			for batch := range slices.Chunk(nodes, catalog.MaxInstalled) {
-				answer, err := c.Installed(ctx, &fleetv1.InstalledRequest{Nodes: batch, Programs: programs})
-				if err != nil {
-					return err
-				}
-				found = append(found, answer.GetMachines()...)
-			}
-			return nil
-		})
-	}
-	for _, on := range found {
-		m := v.byDevice[on.GetNode()]
+	for _, installed := range installations {
+		m := v.byDevice[installed.GetNode()]
 		if m == nil {
 			continue
 		}
-		if !on.GetOutdated() {
-			unknown[m.customer]--
+		if !installed.GetOutdated() {
+			unknownByCustomer[m.customer]--
 		}
-		for _, program := range on.GetPrograms() {
-			for _, p := range wanting[use{m.customer, program}] {
-				if n := len(p.machines); n > 0 && p.machines[n-1] == m {
-					continue
-				}
-				p.machines = append(p.machines, m)
-				if on.GetOutdated() {
-					p.outdated++
-				}
+		for _, program := range installed.GetPrograms() {
+			for _, p := range pools.byProgram[customerProgram{m.customer, program}] {
+				p.addMachine(m, installed.GetOutdated())
 			}
 		}
 	}
-	out := map[*book.Row]*registerv1.LicenceSeats{}
-	for _, p := range pools {
-		p.fill(out, uint32(max(0, unknown[p.licences[0].Customer]-p.outdated)), unchecked)
+
+	seats := map[*book.Row]*registerv1.LicenceSeats{}
+	for _, p := range pools.byKey {
+		unknown := max(0, unknownByCustomer[p.licences[0].Customer]-p.outdated)
+		p.assignSeats(seats, uint32(unknown), unchecked)
 	}
-	return out
+	return seats
 }
 
-// fill seats the machines, and then keeps a seat for each unknown one. The last licence takes
-// those for which there is none, and so does the first that does not say how many it has.
-func (p *pool) fill(out map[*book.Row]*registerv1.LicenceSeats, unknown uint32, unchecked string) {
-	waiting, reserve := p.machines, unknown
-	for i, l := range p.licences {
-		s := &registerv1.LicenceSeats{
-			Licence: true, Programs: programsOf(l), Seats: seatsOf(l), UnknownMachines: unknown, SharedWith: uint32(len(p.licences) - 1), Unchecked: unchecked,
+// findInstallations asks the catalogue which of the programs each member has. unchecked is the reason
+// if the answer is missing or incomplete.
+func (v *survey) findInstallations(ctx context.Context, programs []string) (installations []*fleetv1.InstalledOn, unchecked string) {
+	var members []string
+	for _, m := range v.machines {
+		if m.isMember() {
+			members = append(members, m.record.GetId())
 		}
-		out[l] = s
-		if len(p.machines) == 0 {
+	}
+	subject := v.T("the seats of licences", "die Plätze der Lizenzen")
+	unchecked = askControllers(ctx, v, subject, fleetv1connect.NewCatalogServiceClient, func(ctx context.Context, c fleetv1connect.CatalogServiceClient) error {
+		for batch := range slices.Chunk(members, catalog.MaxInstalled) {
+			answer, err := c.Installed(ctx, &fleetv1.InstalledRequest{Nodes: batch, Programs: programs})
+			if err != nil {
+				return err
+			}
+			installations = append(installations, answer.GetMachines()...)
+		}
+		return nil
+	})
+	return installations, unchecked
+}
+
+// assignSeats adds an entry to result for each licence of the pool. The machines fill the oldest licence
+// first, and then one free seat is kept for each machine whose programs are unknown. The last licence
+// takes all machines that are left, and so does a licence that does not say how many seats it has.
+func (p *pool) assignSeats(result map[*book.Row]*registerv1.LicenceSeats, unknownMachines uint32, unchecked string) {
+	unseated := p.machines
+	toKeepFree := unknownMachines
+	for i, licence := range p.licences {
+		entry := &registerv1.LicenceSeats{
+			Licence: true, Programs: programsOf(licence), Seats: seatsOf(licence),
+			UnknownMachines: unknownMachines, SharedWith: uint32(len(p.licences) - 1), Unchecked: unchecked,
+		}
+		result[licence] = entry
+		if len(p.machines) == 0 { // a licence that matches no installed program is not judged
 			continue
 		}
-		used := uint32(len(waiting))
-		if s.Seats != nil && i < len(p.licences)-1 {
-			used = min(used, s.GetSeats())
+		used := uint32(len(unseated))
+		if entry.Seats != nil && i < len(p.licences)-1 {
+			used = min(used, entry.GetSeats())
 		}
-		for _, m := range waiting[:min(used, maxSeated)] {
-			s.Machines = append(s.Machines, m.name)
+		for _, m := range unseated[:min(used, maxSeatedNames)] {
+			entry.Machines = append(entry.Machines, m.name)
 		}
-		s.Used = &used
-		waiting = waiting[used:]
-		if s.Seats == nil {
+		entry.Used = &used
+		unseated = unseated[used:]
+		if entry.Seats == nil {
 			continue
 		}
-		free := s.GetSeats() - min(used, s.GetSeats())
-		kept := min(free, reserve)
-		s.Unused = new(free - kept)
-		s.Over = new(used - min(used, s.GetSeats()))
-		reserve -= kept
+		taken := min(used, entry.GetSeats())
+		free := entry.GetSeats() - taken
+		keptFree := min(free, toKeepFree)
+		toKeepFree -= keptFree
+		entry.Unused = new(free - keptFree)
+		entry.Over = new(used - taken)
 	}
 }
 
-// seatFindings finds the licences with unused seats, and those with too few.
+// seatFindings finds the licences with unused seats, and the licences with too few seats.
 func (v *survey) seatFindings(counted map[*book.Row]*registerv1.LicenceSeats) (unused, tooFew *group) {
 	unused = &group{kind: "unused seats", action: "consolidate", savesPercent: 100, title: v.T("Unused seats", "Ungenutzte Lizenzplätze"), method: v.T(
 		"Seats that are free even if each machine with unknown programs takes one. A licence that matches no installed program is not judged. What the free seats of a subscription cost can be saved.",
 		"Plätze, die frei bleiben, auch wenn jedes Gerät mit unbekannten Programmen einen belegt. Eine Lizenz, zu der kein installiertes Programm passt, wird nicht beurteilt. Einsparen lässt sich, was die freien Plätze eines Abonnements kosten.")}
 	tooFew = &group{kind: "too few seats", action: "replace", title: v.T("Too few seats", "Zu wenige Lizenzplätze"), method: v.T(
 		"More machines have the program than there are seats.", "Das Programm ist auf mehr Geräten installiert, als es Plätze gibt.")}
-	for l, s := range counted {
-		if s.GetUnused()+s.GetOver() == 0 {
-			unused.skip(s.Unused == nil || s.GetUsed() < s.GetSeats())
-			tooFew.skip(s.Over == nil || s.GetUnknownMachines() > 0)
+	for licence, seats := range counted {
+		if seats.GetUnused()+seats.GetOver() == 0 {
+			unused.countNotJudgedIf(seats.Unused == nil || seats.GetUsed() < seats.GetSeats())
+			tooFew.countNotJudgedIf(seats.Over == nil || seats.GetUnknownMachines() > 0)
 			continue
 		}
-		f := &finding{name: l.Name(), customer: l.Customer, rows: []*book.Row{l}, rank: float64(s.GetUnused() + s.GetOver()), figures: map[string]float64{
-			"seats": float64(s.GetSeats()), "used": float64(s.GetUsed()), "unused": float64(s.GetUnused()), "over": float64(s.GetOver()),
-			"unknown_machines": float64(s.GetUnknownMachines()),
+		f := &finding{name: licence.Name(), customer: licence.Customer, rows: []*book.Row{licence}, rank: float64(seats.GetUnused() + seats.GetOver()), figures: map[string]float64{
+			"seats": float64(seats.GetSeats()), "used": float64(seats.GetUsed()), "unused": float64(seats.GetUnused()), "over": float64(seats.GetOver()),
+			"unknown_machines": float64(seats.GetUnknownMachines()),
 		}}
-		if s.GetOver() > 0 {
-			f.say(v.T("Installed on %s, with %s.", "Auf %s installiert, bei %s.", v.Machines(int(s.GetUsed()), true), v.Count(int(s.GetSeats()), "seat", "Platz", "Plätzen")))
+		if seats.GetOver() > 0 {
+			f.addEvidence(v.T("Installed on %s, with %s.", "Auf %s installiert, bei %s.", v.Machines(int(seats.GetUsed()), true), v.Count(int(seats.GetSeats()), "seat", "Platz", "Plätzen")))
 			tooFew.add(f)
 		} else {
-			f.say(v.T("Unused: %d of %s. In use: %d.", "Ungenutzt: %d von %s. Belegt: %d.", s.GetUnused(), v.Count(int(s.GetSeats()), "seat", "Platz", "Plätzen"), s.GetUsed()))
-			v.charge(f, l, nil, v.yearly(l), int(s.GetUnused()), int(s.GetSeats()))
+			f.addEvidence(v.T("Unused: %d of %s. In use: %d.", "Ungenutzt: %d von %s. Belegt: %d.", seats.GetUnused(), v.Count(int(seats.GetSeats()), "seat", "Platz", "Plätzen"), seats.GetUsed()))
+			v.charge(f, licence, nil, v.yearlyCost(licence), int(seats.GetUnused()), int(seats.GetSeats()))
 			unused.add(f)
 		}
-		if n := int(s.GetUnknownMachines()); n > 0 {
-			f.say(v.T("The programs of %s are unknown.", "Von %s sind die Programme unbekannt.", v.Machines(n, true)))
+		if n := int(seats.GetUnknownMachines()); n > 0 {
+			f.addEvidence(v.T("The programs of %s are unknown.", "Von %s sind die Programme unbekannt.", v.Machines(n, true)))
 		}
-		if s.GetSharedWith() > 0 {
-			f.say(v.T("%d licences are for these programs, and the oldest is filled first.", "%d Lizenzen gelten für diese Programme; die älteste wird zuerst belegt.", s.GetSharedWith()+1))
+		if seats.GetSharedWith() > 0 {
+			f.addEvidence(v.T("%d licences are for these programs, and the oldest is filled first.", "%d Lizenzen gelten für diese Programme; die älteste wird zuerst belegt.", seats.GetSharedWith()+1))
 		}
 	}
 	return unused, tooFew

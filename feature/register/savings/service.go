@@ -24,11 +24,13 @@ func Feature(r *store.Register) host.Feature {
 	}}
 }
 
+// open starts a survey of the register for the local caller of ctx.
 func (s service) open(ctx context.Context, customer string) (*survey, error) {
 	b, scope, err := s.register.OpenFor(ctx, customer)
 	return newSurvey(&s.register.Host, b, scope, time.Now()), err
 }
 
+// Savings implements SavingsService.
 func (s service) Savings(ctx context.Context, req *registerv1.SavingsRequest) (*registerv1.SavingsResponse, error) {
 	language, err := report.ParseLanguage(req.GetLanguage())
 	if err != nil {
@@ -40,13 +42,16 @@ func (s service) Savings(ctx context.Context, req *registerv1.SavingsRequest) (*
 	}
 	v.Language = language
 	v.findMachines(ctx)
-	v.measure(ctx)
-	idle, oversized := v.underused()
-	unused, tooFew := v.seatFindings(v.countSeats(ctx, v.licences()))
-	groups := []*group{idle, oversized, unused, tooFew, v.overlaps(), v.virtualisable(), v.desktops(), v.repeated(ctx)}
-	return v.answer(groups, req)
+	v.measureLoads(ctx)
+	idle, oversized := v.findUnderused()
+	seats := v.countSeats(ctx, v.heldLicences())
+	unused, tooFew := v.seatFindings(seats)
+	repeated := v.findRepeatedCommands(ctx)
+	groups := []*group{idle, oversized, unused, tooFew, v.findOverlaps(), v.findVirtualisable(), v.findReplaceableDesktops(), repeated}
+	return v.response(groups, req)
 }
 
+// Seats implements SavingsService.
 func (s service) Seats(ctx context.Context, req *registerv1.RowName) (*registerv1.LicenceSeats, error) {
 	v, err := s.open(ctx, req.GetCustomer())
 	if err != nil {
@@ -56,24 +61,22 @@ func (s service) Seats(ctx context.Context, req *registerv1.RowName) (*registerv
 	if err != nil {
 		return nil, err
 	}
-	out := &registerv1.LicenceSeats{Licence: impact.IsLicence(row)}
-	switch {
-	case !out.GetLicence():
-	case !v.holds(row):
-		out.Programs = programsOf(row)
-		out.Seats = seatsOf(row)
-		out.Lapsed = true
-	default:
-		v.scope = book.ScopeOf(row.Customer)
-		v.findMachines(ctx)
-		var same []*book.Row
-		for _, l := range v.licences() {
-			if poolOf(l) == poolOf(row) {
-				same = append(same, l)
-			}
-		}
-		out = v.countSeats(ctx, same)[row]
+	if !impact.IsLicence(row) {
+		return &registerv1.LicenceSeats{Freshness: v.Freshness}, nil
 	}
-	out.Freshness = v.Freshness
-	return out, nil
+	if !v.holdsContract(row) {
+		return &registerv1.LicenceSeats{Licence: true, Programs: programsOf(row), Seats: seatsOf(row), Lapsed: true, Freshness: v.Freshness}, nil
+	}
+	v.scope = book.ScopeOf(row.Customer)
+	v.findMachines(ctx)
+	// Licences for the same programs share the machines, so they are counted together.
+	var samePool []*book.Row
+	for _, licence := range v.heldLicences() {
+		if poolKey(licence) == poolKey(row) {
+			samePool = append(samePool, licence)
+		}
+	}
+	seats := v.countSeats(ctx, samePool)[row]
+	seats.Freshness = v.Freshness
+	return seats, nil
 }

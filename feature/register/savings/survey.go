@@ -18,10 +18,10 @@ import (
 	"warren/node/host"
 )
 
-// periodDays is how far back readings and runs count. It is the default retention of series.
+// periodDays is how far back readings and runs of jobs count. It is the default retention of series.
 const periodDays = 30
 
-// survey is all that one answer is made of.
+// survey holds all that one response is made of, and writes its sentences in one language.
 type survey struct {
 	*book.Book
 	report.Language
@@ -31,21 +31,24 @@ type survey struct {
 	today value.Date
 
 	machines []*machine
-	// byDevice also leads from a virtual machine to the member that runs on it.
+	// byDevice maps a device's ID to its machine. A virtual machine and the member that runs inside
+	// it are one machine.
 	byDevice map[string]*machine
-	// blind is why no controller is asked any more.
-	blind     error
+	// controllerErr is why the list of devices is incomplete. Once it is set, no controller is asked
+	// anything more.
+	controllerErr error
+	// unchecked has a sentence for each part of the survey that could not be done.
 	unchecked []string
-	// sharers counts the components that a contract's cost is divided among.
-	sharers map[*book.Row]int
+	// sharerCounts caches the results of countSharers, by contract.
+	sharerCounts map[*book.Row]int
 }
 
-// machine is a computer in use.
+// machine is a computer in use, physical or virtual.
 type machine struct {
 	name, customer string
-	// rows are its components: its own, and that of the virtual machine that it runs on.
+	// rows are its components. A member inside a virtual machine also has that machine's component.
 	rows []*book.Row
-	// record and inventory are nil for one that was only typed.
+	// record and inventory are nil for a computer that only the register knows.
 	record    *fleetv1.DeviceRecord
 	inventory *fleetv1.Inventory
 	virtual   bool
@@ -56,9 +59,10 @@ type machine struct {
 }
 
 func newSurvey(h *host.Host, b *book.Book, scope book.Scope, now time.Time) *survey {
-	return &survey{Book: b, host: h, scope: scope, now: now, today: value.DateOf(now), byDevice: map[string]*machine{}, sharers: map[*book.Row]int{}}
+	return &survey{Book: b, host: h, scope: scope, now: now, today: value.DateOf(now), byDevice: map[string]*machine{}, sharerCounts: map[*book.Row]int{}}
 }
 
+// kind returns the kind of the machine's first component, or "" if it has none.
 func (m *machine) kind() string {
 	if len(m.rows) == 0 {
 		return ""
@@ -66,58 +70,45 @@ func (m *machine) kind() string {
 	return m.rows[0].Kind()
 }
 
-// member tells whether it runs warren.
-func (m *machine) member() bool {
+// isMember tells whether the machine runs warren.
+func (m *machine) isMember() bool {
 	return m.record != nil && m.record.GetAgentless() == nil && m.record.GetRole() != "client"
 }
 
-func (m *machine) private() bool { return m.record.GetOwnership() == "byod" }
+// isPrivate tells whether the machine is a person's own.
+func (m *machine) isPrivate() bool { return m.record.GetOwnership() == "byod" }
 
+// isComputer tells whether a row, which may be nil, is a laptop, a desktop or a server.
 func isComputer(r *book.Row) bool {
 	return r != nil && (r.Kind() == "laptop" || r.Kind() == "desktop" || r.Kind() == "server")
 }
 
+// inUse tells whether a component counts as being in use.
 func inUse(r *book.Row) bool {
-	state := r.Get("state")
-	return state == "" || state == "in use" || state == "in repair" || state == "in stock" && r.Get("holder") != ""
+	switch r.Get("state") {
+	case "", "in use", "in repair":
+		return true
+	case "in stock":
+		return r.Get("holder") != ""
+	}
+	return false
 }
 
-// findMachines lists the members, the virtual machines, and the other components that are computers.
+// findMachines fills v.machines with the members, the virtual machines, and the other components that
+// are computers.
 func (v *survey) findMachines(ctx context.Context) {
-	members, err := v.host.Devices.SearchAll(ctx, &fleetv1.SearchRequest{WithoutMany: true})
-	v.blind = err
-	if members.GetNoInventory() != "" {
-		v.blind = errors.New(members.GetNoInventory())
-	}
-	var guests *fleetv1.SearchResponse
-	if v.blind == nil {
-		if guests, err = v.host.Devices.SearchAll(ctx, &fleetv1.SearchRequest{OnlyMany: true, Query: `device.class == "vm"`}); err == nil && guests.GetNoAgentless() != "" {
-			err = errors.New(guests.GetNoAgentless())
-		}
-		v.blind = err // without them, seats would look free
-	}
-	hosts := map[[2]string]bool{}
-	for _, hit := range append(members.GetHits(), guests.GetHits()...) {
-		d, inventory := hit.GetRecord(), hit.GetSummary().GetInventory()
-		m := &machine{name: d.GetName(), customer: identity.CustomerCode(d.GetCustomer()), record: d, inventory: inventory}
-		if d.GetRevoked() || !v.scope.Has(m.customer) || !v.Rights.Read.Has(m.customer) {
+	hypervisors := map[hostKey]bool{}
+	for _, hit := range v.searchDevices(ctx) {
+		record := hit.GetRecord()
+		inventory := hit.GetSummary().GetInventory()
+		customer := identity.CustomerCode(record.GetCustomer())
+		if record.GetRevoked() || !v.scope.Has(customer) || !v.Rights.Read.Has(customer) {
 			continue
 		}
-		row, guest := v.OfDevice(d.GetId()), d.GetAgentless().GetClass() == "vm"
-		if guest {
-			hosts[hostKey(m.customer, inventory.GetVm().GetHost())] = true
+		if isVM(record) {
+			hypervisors[newHostKey(customer, inventory.GetVm().GetHost())] = true
 		}
-		if inside := v.byDevice[d.GetAgentless().GetMember()]; inside != nil && inside.customer == m.customer {
-			m = inside
-		} else if m.member() || guest || isComputer(row) {
-			v.machines = append(v.machines, m)
-		} else {
-			continue
-		}
-		v.byDevice[d.GetId()], m.virtual = m, guest || inventory.GetHardware().GetVirtual() || row != nil && row.Facts.GetVirtual()
-		if row != nil {
-			m.rows = append(m.rows, row)
-		}
+		v.addDevice(&machine{name: record.GetName(), customer: customer, record: record, inventory: inventory})
 	}
 	for r := range v.In(v.scope, book.Components) {
 		if isComputer(r) && inUse(r) && v.byDevice[r.Facts.GetDevice()] == nil {
@@ -125,27 +116,74 @@ func (v *survey) findMachines(ctx context.Context) {
 		}
 	}
 	for _, m := range v.machines {
-		m.hypervisor = m.name != "" && hosts[hostKey(m.customer, m.name)]
+		m.hypervisor = m.name != "" && hypervisors[newHostKey(m.customer, m.name)]
 	}
 }
 
-// hostKey leaves out a name's domain.
-func hostKey(customer, name string) [2]string {
-	name, _, _ = strings.Cut(strings.ToLower(name), ".")
-	return [2]string{customer, name}
+// searchDevices returns the devices outside device sets, and then the virtual machines. It sets
+// v.controllerErr if some of them or their inventories are missing.
+func (v *survey) searchDevices(ctx context.Context) []*fleetv1.SearchHit {
+	devices, err := v.host.Devices.SearchAll(ctx, &fleetv1.SearchRequest{WithoutMany: true})
+	v.controllerErr = err
+	if devices.GetNoInventory() != "" {
+		v.controllerErr = errors.New(devices.GetNoInventory())
+	}
+	if v.controllerErr != nil {
+		return devices.GetHits()
+	}
+	// Without the virtual machines, the seats that they take would look free.
+	vms, err := v.host.Devices.SearchAll(ctx, &fleetv1.SearchRequest{OnlyMany: true, Query: `device.class == "vm"`})
+	v.controllerErr = err
+	if err == nil && vms.GetNoAgentless() != "" {
+		v.controllerErr = errors.New(vms.GetNoAgentless())
+	}
+	return append(devices.GetHits(), vms.GetHits()...)
 }
 
-// ask puts a question to the controllers. Where that fails, it notes that what was not checked,
-// and gives the reason.
-func ask[C any](ctx context.Context, v *survey, what string, newClient func(*connect.Client) C, question func(context.Context, C) error) (why string) {
-	const patience = 30 * time.Second
-	err := v.blind
+func isVM(record *fleetv1.DeviceRecord) bool { return record.GetAgentless().GetClass() == "vm" }
+
+// addDevice adds a device to the survey if it is a computer. A virtual machine with a member inside
+// is merged into that member, which has to be added first.
+func (v *survey) addDevice(device *machine) {
+	id := device.record.GetId()
+	row := v.OfDevice(id)
+	m := device
+	if member := v.byDevice[device.record.GetAgentless().GetMember()]; member != nil && member.customer == device.customer {
+		m = member
+	} else if device.isMember() || isVM(device.record) || isComputer(row) {
+		v.machines = append(v.machines, device)
+	} else {
+		return
+	}
+	v.byDevice[id] = m
+	m.virtual = isVM(device.record) || device.inventory.GetHardware().GetVirtual()
+	if row != nil {
+		m.virtual = m.virtual || row.Facts.GetVirtual()
+		m.rows = append(m.rows, row)
+	}
+}
+
+// hostKey matches a machine with the host that a virtual machine names. The name is in lower case,
+// and has no domain.
+type hostKey struct{ customer, name string }
+
+func newHostKey(customer, name string) hostKey {
+	shortName, _, _ := strings.Cut(strings.ToLower(name), ".")
+	return hostKey{customer, shortName}
+}
+
+// askControllers calls ask with a client of a controller's service. If that fails, it notes that
+// subject was not checked, and returns the reason. After a success it returns "".
+func askControllers[C any](ctx context.Context, v *survey, subject string, newClient func(*connect.Client) C, ask func(context.Context, C) error) (reason string) {
+	const timeout = 30 * time.Second
+	err := v.controllerErr
 	if err == nil {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		var c C
-		if c, err = controller.ClientFor(ctx, v.host.Caller, v.host.Controllers, newClient); err == nil {
-			err = question(ctx, c)
+		var client C
+		client, err = controller.ClientFor(ctx, v.host.Caller, v.host.Controllers, newClient)
+		if err == nil {
+			err = ask(ctx, client)
 		}
 		if err != nil && ctx.Err() != nil {
 			err = errors.New("the controller took too long; try one customer at a time")
@@ -154,11 +192,11 @@ func ask[C any](ctx context.Context, v *survey, what string, newClient func(*con
 	if err == nil {
 		return ""
 	}
-	why = strings.TrimSuffix(fault.Of(err).Message, ".")
-	v.notChecked(what, why)
-	return why
+	reason = strings.TrimSuffix(fault.Of(err).Message, ".")
+	v.noteUnchecked(subject, reason)
+	return reason
 }
 
-func (v *survey) notChecked(what, why string) {
-	v.unchecked = append(v.unchecked, v.T("Not checked: %s (%s).", "Nicht geprüft: %s (%s).", what, strings.TrimSuffix(why, ".")))
+func (v *survey) noteUnchecked(subject, reason string) {
+	v.unchecked = append(v.unchecked, v.T("Not checked: %s (%s).", "Nicht geprüft: %s (%s).", subject, strings.TrimSuffix(reason, ".")))
 }
