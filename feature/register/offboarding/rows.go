@@ -15,7 +15,7 @@ import (
 	"warren/node/host"
 )
 
-// rows are the register's, as an admin who offboards a customer sees them.
+// rows exports and erases the register's rows, for the admin who offboards a customer.
 type rows struct{ register *store.Register }
 
 // Feature declares the register's part of offboarding.
@@ -24,22 +24,27 @@ func Feature(register *store.Register) host.Feature {
 	return host.Feature{Offboarding: host.Offboarding{Stage: host.AfterPolicy, Left: r.left, Export: r.export}}
 }
 
-// open gives nil where there can be no rows yet.
+// open returns a Book that the controllers have just confirmed. It returns no Book and no error while
+// a controller is too old for the register, since there can be no rows then.
 func (r rows) open(ctx context.Context) (*book.Book, error) {
 	b, err := r.register.Open(ctx)
-	switch {
-	case err != nil || b.Freshness.GetStale() == "":
-		return b, err
-	case len(r.register.Host.Machine.View.ControllersBefore(command.RowsSince)) > 0:
+	if err != nil {
+		return nil, err
+	}
+	stale := b.Freshness.GetStale()
+	if stale == "" {
+		return b, nil
+	}
+	if len(r.register.Host.Machine.View.ControllersBefore(command.RowsSince)) > 0 {
 		return nil, nil
 	}
-	return nil, fault.New(fault.Unavailable, "the customer's rows of the register are not known: %s", b.Freshness.GetStale()).Try("again once a controller answers; warren status")
+	return nil, fault.New(fault.Unavailable, "the customer's rows of the register are not known: %s", stale).Try("again once a controller answers; warren status")
 }
 
-// export writes a CSV file for each table in which a customer has rows, as register export does.
+// export writes a CSV file for each table in which a customer has rows, as "warren register export" does.
 func (r rows) export(ctx context.Context, customer host.Customer, write host.Archive) error {
 	b, err := r.open(ctx)
-	if b == nil {
+	if err != nil || b == nil {
 		return err
 	}
 	tables := map[string][]*book.Row{}
@@ -49,27 +54,30 @@ func (r rows) export(ctx context.Context, customer host.Customer, write host.Arc
 	for name, rows := range tables {
 		slices.SortStableFunc(rows, func(a, b *book.Row) int { return cmp.Compare(a.Name(), b.Name()) })
 		content, err := export.File(b, rows, b.Table(name), "csv")
-		if err == nil {
-			err = write("register-"+name+".csv", content)
-		}
 		if err != nil {
+			return err
+		}
+		if err := write("register-"+name+".csv", content); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// left counts, in one item, a customer's rows of which some version still has text. Its Id grows
-// with each change of them, and its End drops them with their history.
+// left returns one item for all of a customer's rows that still have text in some version. The item's
+// Name is their number, and its Id grows with each change to them. Its End erases the rows with their
+// history.
 func (r rows) left(ctx context.Context, customer host.Customer) ([]host.Item, error) {
 	b, err := r.open(ctx)
-	if b == nil {
+	if err != nil || b == nil {
 		return nil, err
 	}
 	var revision uint64
 	change := store.Change{Cause: "erase"}
 	for id, history := range b.Histories() {
-		if newest := history[0]; newest.Customer == customer.Code && (!newest.Removed() || len(history) > 1) {
+		newest := history[0]
+		hasText := !newest.Removed() || len(history) > 1
+		if newest.Customer == customer.Code && hasText {
 			change.Edits = append(change.Edits, book.Edit{Row: new(book.RowOf(id, newest)), Remove: true, Erase: true})
 			revision = max(revision, newest.Batch.Sequence)
 		}
