@@ -25,33 +25,36 @@ import (
 	"warren/node/host"
 )
 
-// export is an archive that is being written. It may go to the customer, so it has no secrets,
-// and nothing of others.
+// export is a zip archive that is being written. It may go to the customer, so it has no secrets, and
+// nothing about other customers.
 type export struct {
 	*customer
-	zip    *zip.Writer
-	now    time.Time
+	zip *zip.Writer
+	now time.Time
+	// report is the content of report.html, which addReports sets.
 	report []byte
-	// devices are the IDs of all that jobs can have run on.
-	devices []string
-	// present tells that there is a machine or device that is not revoked.
-	present bool
+	// jobTargets has the IDs of the customer's devices that jobs can have run on, and hasDevices says
+	// that the customer has a device that is not revoked. addInventories sets both.
+	jobTargets []string
+	hasDevices bool
 }
 
 // Export implements OffboardingService.
 func (s service) Export(ctx context.Context, req *customerv1.OffboardRequest) (*customerv1.CustomerExport, error) {
-	c, err := s.customer(ctx, req.GetCustomer())
+	c, err := s.findCustomer(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
-	if began := c.profile.GetOffboarding(); began != 0 && c.profile.GetOffboarded() == 0 {
-		return nil, fault.New(fault.Conflict, "the offboarding of %s began on %s, and its export was made then", c.code, time.UnixMilli(began).Format(time.DateOnly)).
+	if c.isBeingOffboarded() {
+		began := time.UnixMilli(c.profile.GetOffboarding())
+		return nil, fault.New(fault.Conflict, "the offboarding of %s began on %s, and its export was made then", c.code, began.Format(time.DateOnly)).
 			Try("warren report summary customer:%s, which still works", c.code)
 	}
 	var archive bytes.Buffer
 	e := &export{customer: c, zip: zip.NewWriter(&archive), now: time.Now()}
-	for _, part := range []func(context.Context) error{e.inventories, e.reports, e.settings, e.runs, e.scripts, e.declared, e.audit} {
-		if err := part(ctx); err != nil {
+	parts := []func(context.Context) error{e.addInventories, e.addReports, e.addSettings, e.addJobs, e.addLibrary, e.addFeatureFiles, e.addAudit}
+	for _, addPart := range parts {
+		if err := addPart(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -61,90 +64,97 @@ func (s service) Export(ctx context.Context, req *customerv1.OffboardRequest) (*
 	return &customerv1.CustomerExport{Name: c.code + "-offboarding-" + e.now.Format("2006-01-02-150405"), Archive: archive.Bytes(), Report: e.report}, nil
 }
 
-func (e *export) file(name string, content []byte) error {
+// addFile implements host.Archive.
+func (e *export) addFile(name string, content []byte) error {
 	w, err := e.zip.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Deflate, Modified: e.now})
-	if err == nil {
-		_, err = w.Write(content)
+	if err != nil {
+		return err
 	}
+	_, err = w.Write(content)
 	return err
 }
 
 func (e *export) selector() []string { return []string{"customer:" + e.code} }
 
-func (e *export) inventories(ctx context.Context) error {
-	search := e.needs.Search
-	found, err := search.Search(ctx, &fleetv1.SearchRequest{Selector: e.selector()})
+// addInventories adds the list of devices, and a file with each device's inventory. It fails if the
+// controllers cannot give all inventories.
+func (e *export) addInventories(ctx context.Context) error {
+	found, err := e.needs.Search.Search(ctx, &fleetv1.SearchRequest{Selector: e.selector()})
 	if err != nil && fault.KindOf(err) != fault.NotFound {
 		return err
 	}
-	missing := found.GetNoInventory() + found.GetNoAgentless()
+	whyMissing := found.GetNoInventory() + found.GetNoAgentless()
 	var records []*fleetv1.DeviceRecord
 	for _, hit := range found.GetHits() {
-		r := hit.GetRecord()
-		records = append(records, r)
-		e.present = true
+		record := hit.GetRecord()
+		records = append(records, record)
+		e.hasDevices = true
 		inventory := hit.GetSummary().GetInventory()
-		if a := r.GetAgentless(); a == nil || a.GetSource() == r.GetName() { // the summary is all that a sensor has
-			whole, err := search.Describe(ctx, &fleetv1.DescribeRequest{Device: r.GetId()})
+		// A device in a device set has no more inventory than its summary.
+		inDeviceSet := record.GetAgentless() != nil && record.GetAgentless().GetSource() != record.GetName()
+		if !inDeviceSet {
+			described, err := e.needs.Search.Describe(ctx, &fleetv1.DescribeRequest{Device: record.GetId()})
 			if err != nil {
 				return err
 			}
-			inventory = whole.GetInventory()
-			missing += whole.GetNoInventory()
-			e.devices = append(e.devices, r.GetId())
+			inventory = described.GetInventory()
+			whyMissing += described.GetNoInventory()
+			e.jobTargets = append(e.jobTargets, record.GetId())
 		}
-		if missing != "" {
+		if whyMissing != "" {
 			break
 		}
 		if inventory != nil {
 			text := protojson.MarshalOptions{UseProtoNames: true, Multiline: true}.Format(inventory)
-			if err := e.file("inventory-"+r.GetId()+".json", []byte(text)); err != nil {
+			if err := e.addFile("inventory-"+record.GetId()+".json", []byte(text)); err != nil {
 				return err
 			}
 		}
 	}
-	if missing != "" {
-		return fault.New(fault.Unavailable, "the export would lack inventories: %s", missing).Try("again once a controller answers; warren status")
+	if whyMissing != "" {
+		return fault.New(fault.Unavailable, "the export would lack inventories: %s", whyMissing).Try("again once a controller answers; warren status")
 	}
-	return host.WriteJSON(e.file, "machines.json", records)
+	return host.WriteJSON(e.addFile, "machines.json", records)
 }
 
-// reports are the summary of the month in progress, and the history as tables.
-func (e *export) reports(ctx context.Context) error {
-	all := map[string]*fleetv1.RenderReportRequest{
+// addReports adds the summary of the month in progress, and the history as tables.
+func (e *export) addReports(ctx context.Context) error {
+	requestByFile := map[string]*fleetv1.RenderReportRequest{
 		"report.html":   {Report: "summary", Until: e.now.Format(time.RFC3339)},
 		"incidents.csv": {Report: "summary", Month: "all", Format: "csv"},
 	}
-	if e.present {
-		all["machines.csv"] = &fleetv1.RenderReportRequest{Report: "inventory", Format: "csv"}
-		all["availability.csv"] = &fleetv1.RenderReportRequest{Report: "availability", Format: "csv"}
-		all["changes.csv"] = &fleetv1.RenderReportRequest{Report: "changes", Format: "csv"}
+	if e.hasDevices {
+		requestByFile["machines.csv"] = &fleetv1.RenderReportRequest{Report: "inventory", Format: "csv"}
+		requestByFile["availability.csv"] = &fleetv1.RenderReportRequest{Report: "availability", Format: "csv"}
+		requestByFile["changes.csv"] = &fleetv1.RenderReportRequest{Report: "changes", Format: "csv"}
 	}
-	for name, req := range all {
+	for name, req := range requestByFile {
 		req.Selector = e.selector()
-		r, err := e.needs.Reports.Render(ctx, req)
-		if fault.KindOf(err) == fault.NotFound && !e.present {
+		rendered, err := e.needs.Reports.Render(ctx, req)
+		if fault.KindOf(err) == fault.NotFound && !e.hasDevices {
 			continue
 		}
 		if err != nil {
 			return fmt.Errorf("make %s: %w", name, err)
 		}
 		if name == "report.html" {
-			e.report = r.GetContent()
+			e.report = rendered.GetContent()
 		}
-		if err := e.file(name, r.GetContent()); err != nil {
+		if err := e.addFile(name, rendered.GetContent()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (e *export) settings(ctx context.Context) error {
+// addSettings adds the profile, the sites and the sources. It leaves out with whom routes are shared,
+// and the secrets of sources.
+func (e *export) addSettings(ctx context.Context) error {
 	all, err := e.needs.Sites.List(ctx, &gatewayv1.ListSitesRequest{RecordsOnly: true})
 	if err != nil {
 		return err
 	}
-	sites := slices.DeleteFunc(all.GetSites(), func(s *gatewayv1.Site) bool { return !e.hasSite(s.GetName()) })
+	sites := slices.DeleteFunc(all.GetSites(), func(s *gatewayv1.Site) bool { return !e.ownsSite(s.GetName()) })
 	for _, site := range sites {
 		for _, route := range site.GetRoutes() {
 			route.SharedWith = nil
@@ -153,41 +163,47 @@ func (e *export) settings(ctx context.Context) error {
 	for _, source := range e.sources {
 		source.Secret = nil
 	}
-	return errors.Join(host.WriteJSON(e.file, "customer.json", []*customerv1.Profile{e.profile}), host.WriteJSON(e.file, "sites.json", sites), host.WriteJSON(e.file, "sources.json", e.sources))
+	return errors.Join(
+		host.WriteJSON(e.addFile, "customer.json", []*customerv1.Profile{e.profile}),
+		host.WriteJSON(e.addFile, "sites.json", sites),
+		host.WriteJSON(e.addFile, "sources.json", e.sources),
+	)
 }
 
-// runs are the jobs that concern their devices, and what became of them there. Reasons,
-// scopes and counts are left out, since they may tell of others, and so are a job's work and
-// output, which may hold passwords.
-func (e *export) runs(ctx context.Context) error {
+// addJobs adds the jobs that concern the customer's devices, and their results on those devices.
+func (e *export) addJobs(ctx context.Context) error {
 	var jobs []*jobv1.Job
-	var runs []*jobv1.Result
+	var results []*jobv1.Result
 	listed := map[string]bool{}
-	for _, id := range e.devices {
-		r, err := e.needs.Jobs.List(ctx, &jobv1.ListJobsRequest{Device: id, Customer: e.code, Limit: job.MaxListed})
+	for _, id := range e.jobTargets {
+		list, err := e.needs.Jobs.List(ctx, &jobv1.ListJobsRequest{Device: id, Customer: e.code, Limit: job.MaxListed})
 		if err != nil {
 			return err
 		}
-		runs = append(runs, r.GetResults()...)
-		for _, j := range r.GetJobs() {
+		results = append(results, list.GetResults()...)
+		for _, j := range list.GetJobs() {
 			if !listed[j.GetId()] {
 				listed[j.GetId()] = true
-				jobs = append(jobs, j)
+				jobs = append(jobs, redactedJob(j))
 			}
 		}
 	}
-	for i, j := range jobs {
-		terms := j.GetTerms()
-		jobs[i] = &jobv1.Job{
-			Id: j.GetId(), Author: j.GetAuthor(), Created: j.GetCreated(), User: j.GetUser(),
-			Terms: &jobv1.Terms{Name: terms.GetName(), Schedule: terms.GetSchedule(), Check: terms.GetCheck(), Trigger: terms.GetTrigger()},
-		}
-	}
-	return errors.Join(host.WriteJSON(e.file, "jobs.json", jobs), host.WriteJSON(e.file, "job-runs.json", runs))
+	return errors.Join(host.WriteJSON(e.addFile, "jobs.json", jobs), host.WriteJSON(e.addFile, "job-runs.json", results))
 }
 
-func (e *export) scripts(ctx context.Context) error {
-	scripts, err := e.own(ctx, fleet.ScriptDocument)
+// redactedJob returns the fields of a job that the customer may see. The reason, the scope and the counts
+// may tell of other customers, and the work and the output may hold passwords.
+func redactedJob(j *jobv1.Job) *jobv1.Job {
+	terms := j.GetTerms()
+	return &jobv1.Job{
+		Id: j.GetId(), Author: j.GetAuthor(), Created: j.GetCreated(), User: j.GetUser(),
+		Terms: &jobv1.Terms{Name: terms.GetName(), Schedule: terms.GetSchedule(), Check: terms.GetCheck(), Trigger: terms.GetTrigger()},
+	}
+}
+
+// addLibrary adds the customer's scripts and saved searches.
+func (e *export) addLibrary(ctx context.Context) error {
+	scripts, err := e.ownDocuments(ctx, fleet.ScriptDocument)
 	if err != nil {
 		return err
 	}
@@ -200,7 +216,7 @@ func (e *export) scripts(ctx context.Context) error {
 		if !identity.ValidName(strings.TrimPrefix(extension, ".")) {
 			extension = ""
 		}
-		if err := e.file("script-"+v.GetName()+extension, script.GetText()); err != nil {
+		if err := e.addFile("script-"+v.GetName()+extension, script.GetText()); err != nil {
 			return err
 		}
 	}
@@ -208,19 +224,21 @@ func (e *export) scripts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return host.WriteJSON(e.file, "searches.json", slices.DeleteFunc(searches.GetSearches(), func(s *fleetv1.SavedSearch) bool { return !e.searches[s.GetName()] }))
+	ownSearches := slices.DeleteFunc(searches.GetSearches(), func(s *fleetv1.SavedSearch) bool { return !e.searchNames[s.GetName()] })
+	return host.WriteJSON(e.addFile, "searches.json", ownSearches)
 }
 
-func (e *export) audit(ctx context.Context) error {
-	r, err := e.needs.Audit.List(ctx, &warrenv1.ListAuditRequest{Customer: e.code})
+// addAudit adds the customer's records of the audit log.
+func (e *export) addAudit(ctx context.Context) error {
+	list, err := e.needs.Audit.List(ctx, &warrenv1.ListAuditRequest{Customer: e.code})
 	if err != nil {
 		return err
 	}
-	for _, record := range r.GetRecords() { // a shared job's reason, or a move, may name another customer
+	for _, record := range list.GetRecords() { // a shared job's reason, or a move, may name another customer
 		record.Before = nil
 		record.After = nil
 		record.Reason = ""
 		record.Note = nil
 	}
-	return host.WriteJSON(e.file, "audit.json", r.GetRecords())
+	return host.WriteJSON(e.addFile, "audit.json", list.GetRecords())
 }

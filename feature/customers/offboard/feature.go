@@ -33,7 +33,9 @@ type service struct {
 func Feature(needs Needs) host.Feature {
 	k := &kernel{}
 	return host.Feature{
-		Open: func(h host.Host) { *k = kernel{h.Machine.View, h.Caller, h.Documents, h.Records, h.Features} },
+		Open: func(h host.Host) {
+			*k = kernel{view: h.Machine.View, caller: h.Caller, documents: h.Documents, records: h.Records, features: h.Features}
+		},
 		Local: func(l host.Local) []host.Route {
 			s := service{k, needs}
 			return []host.Route{host.Service(rpc.Service(customerv1connect.RegisterOffboardingServiceHandler).Handler(s, l.Options()))}
@@ -41,17 +43,21 @@ func Feature(needs Needs) host.Feature {
 	}
 }
 
-// admin is the caller of one request.
+// admin acts for the admin who has made one request, and signs with their key.
 type admin struct {
 	*kernel
-	needs  Needs
-	person trust.Technician
-	key    ed25519.PrivateKey
+	needs Needs
+	key   ed25519.PrivateKey
 }
 
-func (s service) admin(ctx context.Context) (*admin, error) {
-	person, key, err := s.kernel.caller.Admin(ctx)
-	return &admin{s.kernel, s.needs, person, key}, err
+// asAdmin refuses a local caller who is no admin.
+func (s service) asAdmin(ctx context.Context) (*admin, error) {
+	_, key, err := s.kernel.caller.Admin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &admin{kernel: s.kernel, needs: s.needs, key: key}, nil
 }
 
+// log returns the newest trust log, which may differ from one call to the next.
 func (a *admin) log() *trust.Log { return a.view.Now().Log }

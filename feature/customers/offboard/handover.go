@@ -2,7 +2,6 @@ package offboard
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -18,196 +17,202 @@ import (
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/fleet"
-	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
 	"warren/internal/retry"
 	"warren/node/fault"
 )
 
-const (
-	// stopWait is how long a job of somebody who has just been revoked may take to stop.
-	stopWait = 10 * time.Second
-)
+// stopTimeout is how long a job may take to stop after its author has been revoked.
+const stopTimeout = 10 * time.Second
 
-// standingJobs are those that controllers may still start, or would but for their author's
-// revocation.
-func (a *admin) standingJobs(ctx context.Context) ([]*jobv1.Job, error) {
-	r, err := a.needs.Jobs.List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed})
-	if strings.Contains(r.GetWarning(), "only the jobs that were run from this machine") {
-		return nil, fault.New(fault.Unavailable, "%s", r.GetWarning()).Try("warren status")
-	}
-	return slices.DeleteFunc(r.GetJobs(), func(j *jobv1.Job) bool {
-		return j.GetDirect() || dispatch.Ended(j.GetState()) && j.GetReason() != dispatch.Orphaned
-	}), err
-}
-
-func jobItem(j *jobv1.Job) *item {
-	it := &item{Kind: "job", Name: cmp.Or(j.GetTerms().GetName(), j.GetId()[:8]), Id: fmt.Sprintf("%s.%d", j.GetId(), j.GetVersion()), Detail: j.GetSummary()}
-	if j.GetTerms().GetCheck() != nil {
-		it.Kind = "check"
-	} else if j.GetTerms().GetTrigger() != nil {
-		it.Kind = "remediation"
-	}
-	return it
-}
-
-func (a *admin) cancel(ctx context.Context, j *jobv1.Job) error {
-	_, err := a.needs.Jobs.Cancel(ctx, &jobv1.JobRequest{Job: j.GetId()})
-	if fault.KindOf(err) == fault.Conflict && fault.Of(err).Reason == "" { // it has ended meanwhile
-		return nil
-	}
-	return err
-}
-
-// handOver is what stops without one technician. Each item has an end, which takes it over.
+// handOver finds what stops working without one technician, so that the admin can take it over.
 type handOver struct {
 	*admin
-	step
-	from trust.Technician
+	technician trust.Technician
+	// plan has one function in ends for each item, at the same index. That function takes the item over.
+	plan plan
 }
 
 // HandOver implements OffboardingService.
 func (s service) HandOver(ctx context.Context, req *customerv1.HandOverRequest) (*customerv1.Offboarding, error) {
-	a, err := s.admin(ctx)
+	a, err := s.asAdmin(ctx)
 	if err != nil {
 		return nil, err
 	}
-	h := &handOver{admin: a}
-	for _, t := range a.log().Technicians() { // the name of a revoked one is free again
-		if strings.EqualFold(t.Name, req.GetTechnician()) && (h.from.Name == "" || t.Sequence > h.from.Sequence) {
-			h.from = t
-		}
-	}
+	technician, found := a.newestTechnicianNamed(req.GetTechnician())
 	switch {
-	case h.from.Name == "":
+	case !found:
 		return nil, fault.New(fault.NotFound, "no technician %.70q in this mesh", req.GetTechnician()).Try("warren technicians")
-	case !h.from.Revoked && !req.GetDryRun():
-		return nil, fault.New(fault.Conflict, "%s is still a technician", h.from.Name).Try("warren technicians remove %s", h.from.Name)
+	case !technician.Revoked && !req.GetDryRun():
+		return nil, fault.New(fault.Conflict, "%s is still a technician", technician.Name).Try("warren technicians remove %s", technician.Name)
 	}
-	for _, list := range []func(context.Context) error{h.grants, h.jobs, h.schedules, h.declared, h.links} {
-		if err := list(ctx); err != nil {
+	h := &handOver{admin: a, technician: technician}
+	h.planPolicy()
+	for _, addToPlan := range []func(context.Context) error{h.planJobs, h.planSchedules, h.planFeatureItems, h.planInvites} {
+		if err := addToPlan(ctx); err != nil {
 			return nil, err
 		}
 	}
-	for i, it := range h.items {
-		if req.GetDryRun() || it.GetKind() != "policy" && !slices.Contains(req.GetTake(), it.GetId()) {
+	if !req.GetDryRun() {
+		h.takeOver(ctx, req.GetTake())
+	}
+	return &customerv1.Offboarding{Name: technician.Name, Items: h.plan.items, Left: h.plan.kept}, nil
+}
+
+// newestTechnicianNamed returns the last technician to get a name. There may be several, since a
+// revocation frees the name.
+func (a *admin) newestTechnicianNamed(name string) (newest trust.Technician, found bool) {
+	for _, t := range a.log().Technicians() {
+		if strings.EqualFold(t.Name, name) && (!found || t.Sequence > newest.Sequence) {
+			newest = t
+			found = true
+		}
+	}
+	return newest, found
+}
+
+// takeOver edits the policy, and takes over the items with the chosen IDs. It notes the outcome in each
+// of those items, and goes on after a failure.
+func (h *handOver) takeOver(ctx context.Context, chosenIDs []string) {
+	for i, it := range h.plan.items {
+		if it.GetKind() != "policy" && !slices.Contains(chosenIDs, it.GetId()) {
 			continue
 		}
-		err := h.ends[i](ctx)
-		it.Taken = err == nil
-		if err != nil {
+		if err := h.plan.ends[i](ctx); err != nil {
 			it.Error = fault.Of(err).Error()
+		} else {
+			it.Taken = true
 		}
 	}
-	return &customerv1.Offboarding{Name: h.from.Name, Items: h.items, Left: h.left}, nil
 }
 
-func (h *handOver) grants(context.Context) error {
+// planPolicy takes the technician's name out of the policy. If the policy cannot be edited, that becomes
+// the error of this one item.
+func (h *handOver) planPolicy() {
 	now := h.view.Now()
-	text, err := policy.RemoveTechnician(now.PolicyText, h.from.Name)
-	if err != nil || !bytes.Equal(text, now.PolicyText) {
-		h.add(&item{Kind: "policy", Name: h.from.Name}, func(ctx context.Context) error {
-			if err != nil {
-				return err
-			}
-			return h.apply(ctx, now, text)
-		})
+	it := &item{Kind: "policy", Name: h.technician.Name}
+	text, err := policy.RemoveTechnician(now.PolicyText, h.technician.Name)
+	if err != nil {
+		h.plan.add(it, func(context.Context) error { return err })
+	} else if !bytes.Equal(text, now.PolicyText) {
+		h.plan.add(it, func(ctx context.Context) error { return h.replacePolicy(ctx, now, text) })
 	}
-	return nil
 }
 
-func (h *handOver) jobs(ctx context.Context) error {
-	all, err := h.standingJobs(ctx)
+// planJobs lists the technician's standing jobs. A job with secrets cannot be signed anew and is listed as
+// kept, and so is a job that the technician has approved.
+func (h *handOver) planJobs(ctx context.Context) error {
+	jobs, err := h.standingJobs(ctx)
 	if err != nil {
 		return err
 	}
-	for _, j := range all {
+	for _, j := range jobs {
 		it := jobItem(j)
-		if j.GetApprovedBy() == h.from.Name && !dispatch.Ended(j.GetState()) {
+		if j.GetApprovedBy() == h.technician.Name && !dispatch.Ended(j.GetState()) {
 			it.Note = "approval"
-			h.left = append(h.left, it)
+			h.plan.keep(it)
 		}
-		if j.GetAuthor() != h.from.Name {
+		if j.GetAuthor() != h.technician.Name {
 			continue
 		}
-		got, err := h.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: j.GetId()})
+		details, err := h.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: j.GetId()})
 		if err != nil {
 			return err
 		}
-		if len(got.GetWork().GetSecrets()) > 0 {
+		if len(details.GetWork().GetSecrets()) > 0 {
 			it.Note = "secrets"
-			h.left = append(h.left, it)
+			h.plan.keep(it)
 			continue
 		}
-		if len(j.GetScope()) > 0 && !h.from.Admin {
+		// With an admin's signature, a scope covers machines that the technician had no right to.
+		if len(j.GetScope()) > 0 && !h.technician.Admin {
 			it.Note = "wider"
 		}
-		it.User, it.Targets = j.GetUser(), j.GetScope()
+		it.User = j.GetUser()
+		it.Targets = j.GetScope()
 		if len(it.GetTargets()) == 0 {
-			it.Targets = got.GetTargets()
+			it.Targets = details.GetTargets()
 		}
-		h.add(it, func(ctx context.Context) error { return h.takeJob(ctx, j, it) })
+		h.plan.add(it, func(ctx context.Context) error { return h.takeOverJob(ctx, j, it) })
 	}
 	return nil
 }
 
-// takeJob signs a job as a new one before it cancels the old, so that an interruption loses
-// nothing. One that runs once is not repeated where it is done.
-func (h *handOver) takeJob(ctx context.Context, j *jobv1.Job, it *item) error {
-	terms := j.GetTerms()
-	once := len(j.GetScope()) == 0 && terms.GetSchedule().GetEvery() == "" && it.GetKind() == "job"
-	for end := time.Now().Add(stopWait); time.Now().Before(end); {
-		got, err := h.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: j.GetId(), Limit: 1})
-		if err != nil || dispatch.Ended(got.GetJob().GetState()) || !retry.Pause(ctx, 200*time.Millisecond) {
-			break // Again says what is wrong
-		}
-	}
-	taken, err := h.needs.Jobs.Again(ctx, &jobv1.AgainRequest{Job: j.GetId(), Digest: j.GetDigest(), Failed: once})
+// takeOverJob signs a job anew, and only then cancels the old job, so that an interruption loses nothing.
+// A job that runs only once is not repeated on the machines where it is done.
+func (h *handOver) takeOverJob(ctx context.Context, j *jobv1.Job, it *item) error {
+	h.awaitStop(ctx, j)
+	runsOnce := len(j.GetScope()) == 0 && j.GetTerms().GetSchedule().GetEvery() == "" && it.GetKind() == "job"
+	newJob, err := h.needs.Jobs.Again(ctx, &jobv1.AgainRequest{Job: j.GetId(), Digest: j.GetDigest(), Failed: runsOnce})
 	if err != nil {
 		return err
 	}
-	if taken.GetState() == jobv1.JobState_JOB_STATE_NEEDS_APPROVAL {
+	if newJob.GetState() == jobv1.JobState_JOB_STATE_NEEDS_APPROVAL {
 		it.Note = "approval"
 	}
-	return h.cancel(context.WithoutCancel(ctx), j)
+	return h.cancelJob(context.WithoutCancel(ctx), j)
 }
 
-// schedules are maintenance windows and reports, which count with their author's rights.
-func (h *handOver) schedules(ctx context.Context) error {
+// awaitStop waits up to stopTimeout for a job to stop. It reports no failure, because signing the job
+// anew then says what is wrong.
+func (h *handOver) awaitStop(ctx context.Context, j *jobv1.Job) {
+	deadline := time.Now().Add(stopTimeout)
+	for time.Now().Before(deadline) {
+		details, err := h.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: j.GetId(), Limit: 1})
+		if err != nil || dispatch.Ended(details.GetJob().GetState()) {
+			return
+		}
+		if !retry.Pause(ctx, 200*time.Millisecond) {
+			return
+		}
+	}
+}
+
+// planSchedules lists the technician's maintenance windows and report schedules, which act with their
+// author's rights. A plain silence is not handed over.
+func (h *handOver) planSchedules(ctx context.Context) error {
 	for _, kind := range []string{fleet.SilenceDocument, fleet.ReportDocument} {
-		all, err := h.documents.List(ctx, kind)
+		versions, err := h.documents.List(ctx, kind)
 		if err != nil {
 			return err
 		}
-		for _, v := range all {
-			if v.GetAuthor() != h.from.Name {
+		for _, v := range versions {
+			if v.GetAuthor() != h.technician.Name {
 				continue
 			}
-			it, window := &item{Kind: "report", Name: v.GetName()}, &fleetv1.Silence{}
+			it := &item{Kind: "report", Name: v.GetName()}
+			selectsGroups := true
 			if kind == fleet.SilenceDocument {
-				_ = proto.Unmarshal(v.GetBody(), window) // then it is no window
+				window := &fleetv1.Silence{}
+				_ = proto.Unmarshal(v.GetBody(), window) // a document that cannot be read is no window
 				it = h.silenceItem(ctx, v, window)
+				if it.GetKind() != "window" {
+					continue
+				}
+				selectsGroups = len(window.GetTags())+len(window.GetSites())+len(window.GetCustomers()) > 0
 			}
-			if it.GetKind() == "silence" {
-				continue
-			}
-			if !h.from.Admin && (kind == fleet.ReportDocument || len(window.GetTags())+len(window.GetSites())+len(window.GetCustomers()) > 0) {
+			// With an admin's signature, a group covers machines that the technician had no right to.
+			if selectsGroups && !h.technician.Admin {
 				it.Note = "wider"
 			}
 			it.Id = fmt.Sprintf("%s.%s.%d", kind, v.GetName(), v.GetRevision())
-			h.add(it, func(ctx context.Context) error { return h.documents.SignAnew(ctx, v) })
+			h.plan.add(it, func(ctx context.Context) error { return h.documents.SignAnew(ctx, v) })
 		}
 	}
 	return nil
 }
 
-// links are their open invites, which nobody can take over: they know the secret.
-func (h *handOver) links(ctx context.Context) error {
-	all, err := h.needs.Invites.List(ctx, &warrenv1.ListInvitesRequest{})
-	for _, inv := range all.GetInvites() {
-		if inv.GetInviter() == h.from.Name && inv.GetState() == "open" {
-			h.left = append(h.left, &item{Kind: "invite", Name: inv.GetId(), Detail: inv.GetCustomer(), Note: "link"})
+// planInvites lists the technician's open invites as kept. Nobody can take them over, because the
+// technician knows their secrets.
+func (h *handOver) planInvites(ctx context.Context) error {
+	list, err := h.needs.Invites.List(ctx, &warrenv1.ListInvitesRequest{})
+	if err != nil {
+		return err
+	}
+	for _, inv := range list.GetInvites() {
+		if inv.GetInviter() == h.technician.Name && inv.GetState() == "open" {
+			h.plan.keep(&item{Kind: "invite", Name: inv.GetId(), Detail: inv.GetCustomer(), Note: "link"})
 		}
 	}
-	return err
+	return nil
 }

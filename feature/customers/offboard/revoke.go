@@ -20,166 +20,190 @@ import (
 )
 
 const (
-	// batch is how many revocations one command carries, and orderWait how long controllers
-	// have for it.
-	batch, orderWait = trust.MaxFolds, 5 * time.Second
-	// singly is how many are revoked at a time where no controller takes a batch.
-	singly = 32
+	// batchSize is how many revocations go into one proposal to the controllers.
+	batchSize = trust.MaxFolds
+	// batchTimeout is how long the controllers have to accept one batch.
+	batchTimeout = 5 * time.Second
+	// maxParallelRevocations is how many single revocations run at once, where no controller takes a batch.
+	maxParallelRevocations = 32
 )
 
 // Revoke implements OffboardingService.
 func (s service) Revoke(ctx context.Context, req *customerv1.RevokeGroupRequest) (*customerv1.Offboarding, error) {
-	a, err := s.admin(ctx)
+	a, err := s.asAdmin(ctx)
 	if err != nil {
 		return nil, err
 	}
-	members, err := a.group(req.GetSelector())
+	members, err := a.membersOfGroup(req.GetSelector())
 	if err != nil {
 		return nil, err
 	}
 	if !identity.ValidText(req.GetReason(), trust.MaxReason) {
 		return nil, fault.New(fault.Invalid, "the reason must be one line of at most %d bytes", trust.MaxReason).Try("a shorter one")
 	}
-	found := &step{}
-	all := a.revocable(members, found)
-	out := &customerv1.Offboarding{Items: found.items, Left: found.left, Shown: found.digest()}
-	if len(found.items) == 0 {
+	p := &plan{}
+	targets := a.planRevocations(members, p)
+	if len(p.items) == 0 {
 		return nil, fault.New(fault.Conflict, "%.80q stands only for controllers and machines of admins, which are revoked one by one", req.GetSelector()).
 			Try("warren revoke %s --reason TEXT", members[0].Name)
 	}
-	if err := found.isAsShown(req.GetShown()); err != nil || req.GetDryRun() {
-		return out, err
+	if err := p.checkShown(req.GetShown()); err != nil {
+		return nil, err
 	}
-	entered, err := a.revoke(ctx, all, req.GetReason())
-	out.Outcome = "spreading"
-	if entered {
-		out.Outcome = "entered"
+	response := &customerv1.Offboarding{Items: p.items, Left: p.kept, Shown: p.digest()}
+	if req.GetDryRun() {
+		return response, nil
 	}
-	return out, err
+	recorded, err := a.revoke(ctx, targets, req.GetReason())
+	response.Outcome = "spreading"
+	if recorded {
+		response.Outcome = "entered"
+	}
+	return response, err
 }
 
-// group gives the members of a tag, a site or a customer that are not revoked. A site's name
-// that several customers have is refused.
-func (a *admin) group(word string) (members []trust.Device, _ error) {
-	in := search.Group(word)
-	if kind, name, _ := strings.Cut(word, ":"); in == nil || strings.TrimSpace(name) == "" || kind == "customer" && identity.CustomerCode(name) == "" {
-		return nil, fault.New(fault.Invalid, "%.80q names no tag, site or customer", word).Try("tag:T, site:S or customer:C")
+// membersOfGroup returns the members that "tag:T", "site:S" or "customer:C" selects, without the revoked
+// ones. It refuses a site's name that several customers use, and a selector that matches nothing.
+func (a *admin) membersOfGroup(selector string) (members []trust.Device, _ error) {
+	inGroup := search.Group(selector)
+	kind, name, _ := strings.Cut(selector, ":")
+	noCode := kind == "customer" && identity.CustomerCode(name) == ""
+	if inGroup == nil || strings.TrimSpace(name) == "" || noCode {
+		return nil, fault.New(fault.Invalid, "%.80q names no tag, site or customer", selector).Try("tag:T, site:S or customer:C")
 	}
 	for d := range a.log().Devices() {
-		if d.Revoked || !in(&fleetv1.DeviceRecord{Tags: d.Tags, Site: d.Site, Customer: d.Customer}) {
+		if d.Revoked || !inGroup(&fleetv1.DeviceRecord{Tags: d.Tags, Site: d.Site, Customer: d.Customer}) {
 			continue
 		}
-		if members = append(members, d); strings.HasPrefix(word, "site:") && d.Site != members[0].Site {
-			return nil, fault.New(fault.Conflict, "%.80q stands for several sites", word).Try("%q or %q", "site:"+members[0].Site, "site:"+d.Site)
+		members = append(members, d)
+		if kind == "site" && d.Site != members[0].Site {
+			return nil, fault.New(fault.Conflict, "%.80q stands for several sites", selector).Try("%q or %q", "site:"+members[0].Site, "site:"+d.Site)
 		}
 	}
 	if len(members) == 0 {
-		return nil, fault.New(fault.NotFound, "no machine matches %.80q", word).Try("warren devices")
+		return nil, fault.New(fault.NotFound, "no machine matches %.80q", selector).Try("warren devices")
 	}
 	return members, nil
 }
 
-// spared says why a machine is revoked only by its name, since the mesh depends on it. It is
-// empty for any other.
-func (a *admin) spared(id identity.NodeID) string {
-	switch t, _ := a.log().TechnicianOfNode(id); {
+// reasonToSpare says why a machine is never revoked as part of a group, as the Note of its item. The mesh
+// depends on such a machine, so it can be revoked only by its name. For other machines it returns "".
+func (a *admin) reasonToSpare(id identity.NodeID) string {
+	technician, _ := a.log().TechnicianOfNode(id)
+	switch {
 	case a.log().IsController(id):
 		return "controller"
 	case id == a.caller.Self:
 		return "own"
-	case t.Admin && !t.Revoked:
+	case technician.Admin && !technician.Revoked:
 		return "admin"
 	}
 	return ""
 }
 
-// targets are revoked together.
-type targets struct {
+func (a *admin) isSpared(id identity.NodeID) bool { return a.reasonToSpare(id) != "" }
+
+// revocations are the members and technicians that are revoked together.
+type revocations struct {
 	members     []trust.Device
 	technicians []trust.Technician
 }
 
-// revocable lists machines with their WireGuard clients, and the technicians who work from them.
-func (a *admin) revocable(members []trust.Device, s *step) (out targets) {
-	log, goes := a.log(), map[identity.NodeID]bool{}
+// planRevocations returns what revoking some members covers: those members unless they are spared, the
+// WireGuard clients whose gateway is among them, and the technicians who work from them. It lists all
+// of that in p, but leaves it to the caller to end it.
+func (a *admin) planRevocations(members []trust.Device, p *plan) (targets revocations) {
+	log := a.log()
+	leaving := map[identity.NodeID]bool{}
 	for _, d := range members {
-		why := a.spared(d.ID)
-		goes[d.ID] = why == ""
-		if why != "" && !d.Revoked {
-			s.left = append(s.left, &item{Kind: "machine", Name: d.Name, Id: d.ID.String(), Note: why})
+		reason := a.reasonToSpare(d.ID)
+		if reason == "" {
+			leaving[d.ID] = true
+		} else if !d.Revoked {
+			p.keep(&item{Kind: "machine", Name: d.Name, Id: d.ID.String(), Note: reason})
 		}
 	}
 	for d := range log.Devices() {
 		kind := "machine"
 		if d.Client != nil {
 			kind = "client"
-			goes[d.ID] = goes[d.ID] || goes[d.Client.Gateway]
+			if leaving[d.Client.Gateway] {
+				leaving[d.ID] = true
+			}
 		}
-		if goes[d.ID] && !d.Revoked {
-			out.members = append(out.members, d)
-			s.add(&item{Kind: kind, Name: d.Name, Id: d.ID.String()}, nil)
+		if leaving[d.ID] && !d.Revoked {
+			targets.members = append(targets.members, d)
+			p.add(&item{Kind: kind, Name: d.Name, Id: d.ID.String()}, nil)
 		}
 	}
 	for _, t := range log.Technicians() {
-		if goes[t.Node] && !t.Revoked && !t.Admin {
-			out.technicians = append(out.technicians, t)
-			s.add(&item{Kind: "technician", Name: t.Name}, nil)
+		if leaving[t.Node] && !t.Revoked && !t.Admin {
+			targets.technicians = append(targets.technicians, t)
+			p.add(&item{Kind: "technician", Name: t.Name}, nil)
 		}
 	}
-	return out
+	return targets
 }
 
-// revoke orders revocations in batches. Where no controller takes those, because it is down or
-// older, they go one by one and by gossip too. entered tells that controllers have them all.
-func (a *admin) revoke(ctx context.Context, t targets, reason string) (entered bool, err error) {
-	var all []*warrenv1.Statement
-	sign := func(kind warrenv1.RevocationKind, target []byte) {
-		signed, failed := trust.SignRevocation(a.log().Mesh(), kind, target, reason, time.Now(), a.key)
-		all = append(all, signed)
-		err = errors.Join(err, failed)
-	}
-	for _, one := range t.technicians {
-		sign(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, one.Key)
-	}
-	for _, d := range t.members {
-		sign(warrenv1.RevocationKind_REVOCATION_KIND_NODE, d.ID[:])
-	}
+// revoke proposes revocations to the controllers in batches. If they take no batch, because they are
+// down or too old, it falls back to revokeOneByOne. recorded tells whether the controllers have all
+// the revocations.
+func (a *admin) revoke(ctx context.Context, targets revocations, reason string) (recorded bool, _ error) {
+	statements, err := a.signRevocations(targets, reason)
 	if err != nil {
 		return false, err
 	}
-	for part := range slices.Chunk(all, batch) {
-		bounded, cancel := context.WithTimeout(ctx, orderWait)
-		_, err := a.records.Propose(bounded, &warrenv1.Revoked{Revocation: part[0], More: part[1:]})
+	for batch := range slices.Chunk(statements, batchSize) {
+		batchCtx, cancel := context.WithTimeout(ctx, batchTimeout)
+		_, err := a.records.Propose(batchCtx, &warrenv1.Revoked{Revocation: batch[0], More: batch[1:]})
 		cancel()
 		if err != nil {
-			return a.revokeSingly(ctx, t, reason)
+			return a.revokeOneByOne(ctx, targets, reason)
 		}
 	}
 	return true, nil
 }
 
-func (a *admin) revokeSingly(ctx context.Context, t targets, reason string) (entered bool, _ error) {
-	var g errgroup.Group
+// signRevocations returns a signed statement for each target, the technicians first.
+func (a *admin) signRevocations(targets revocations, reason string) (statements []*warrenv1.Statement, _ error) {
+	var errs []error
+	sign := func(kind warrenv1.RevocationKind, target []byte) {
+		signed, err := trust.SignRevocation(a.log().Mesh(), kind, target, reason, time.Now(), a.key)
+		statements = append(statements, signed)
+		errs = append(errs, err)
+	}
+	for _, t := range targets.technicians {
+		sign(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.Key)
+	}
+	for _, d := range targets.members {
+		sign(warrenv1.RevocationKind_REVOCATION_KIND_NODE, d.ID[:])
+	}
+	return statements, errors.Join(errs...)
+}
+
+// revokeOneByOne revokes each target as "warren revoke" does, which also spreads the revocation by gossip.
+func (a *admin) revokeOneByOne(ctx context.Context, targets revocations, reason string) (recorded bool, _ error) {
+	var calls errgroup.Group
 	var spreading atomic.Bool
-	g.SetLimit(singly)
-	revoke := func(req *warrenv1.RevokeRequest) {
-		g.Go(func() error {
-			r, err := a.needs.Nodes.Revoke(ctx, req)
-			if r.GetOutcome() == "spreading" {
+	calls.SetLimit(maxParallelRevocations)
+	start := func(req *warrenv1.RevokeRequest) {
+		calls.Go(func() error {
+			response, err := a.needs.Nodes.Revoke(ctx, req)
+			if response.GetOutcome() == "spreading" {
 				spreading.Store(true)
 			}
-			if fault.KindOf(err) == fault.Conflict { // it has gone with its gateway, its machine or a batch
+			if fault.KindOf(err) == fault.Conflict { // the target was revoked with its gateway, its machine or a batch
 				return nil
 			}
 			return err
 		})
 	}
-	for _, one := range t.technicians {
-		revoke(&warrenv1.RevokeRequest{Target: one.Name, Technician: true, Reason: reason})
+	for _, t := range targets.technicians {
+		start(&warrenv1.RevokeRequest{Target: t.Name, Technician: true, Reason: reason})
 	}
-	for _, d := range t.members {
-		revoke(&warrenv1.RevokeRequest{Target: d.ID.String(), Reason: reason})
+	for _, d := range targets.members {
+		start(&warrenv1.RevokeRequest{Target: d.ID.String(), Reason: reason})
 	}
-	err := g.Wait()
+	err := calls.Wait()
 	return !spreading.Load(), err
 }

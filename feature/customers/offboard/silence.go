@@ -9,17 +9,17 @@ import (
 	"warren/mesh/identity"
 )
 
-// silenceItem says what a silence or a window mutes, by whom and until when.
-func (a *admin) silenceItem(ctx context.Context, v *fleetv1.DocumentVersion, s *fleetv1.Silence) *item {
+// silenceItem describes a silence or a maintenance window: what it mutes, who has signed it, and when it ends.
+func (a *admin) silenceItem(ctx context.Context, v *fleetv1.DocumentVersion, silence *fleetv1.Silence) *item {
 	it := &item{
-		Kind: "silence", Name: cmp.Or(s.GetReason(), v.GetName()), Id: v.GetName(),
-		Author: v.GetAuthor(), Until: s.GetEnd(), Every: s.GetEvery(), DurationMs: s.GetDurationMs(),
+		Kind: "silence", Name: cmp.Or(silence.GetReason(), v.GetName()), Id: v.GetName(),
+		Author: v.GetAuthor(), Until: silence.GetEnd(), Every: silence.GetEvery(), DurationMs: silence.GetDurationMs(),
 	}
-	if s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE {
+	if silence.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE {
 		it.Kind = "window"
 	}
-	it.Targets = a.deviceNames(ctx, s.GetMachines())
-	for prefix, words := range map[string][]string{"tag:": s.GetTags(), "site:": s.GetSites(), "customer:": s.GetCustomers()} {
+	it.Targets = a.namesOfDevices(ctx, silence.GetMachines())
+	for prefix, words := range map[string][]string{"tag:": silence.GetTags(), "site:": silence.GetSites(), "customer:": silence.GetCustomers()} {
 		for _, word := range words {
 			it.Targets = append(it.Targets, prefix+word)
 		}
@@ -28,27 +28,28 @@ func (a *admin) silenceItem(ctx context.Context, v *fleetv1.DocumentVersion, s *
 	return it
 }
 
-// deviceNames names members and devices without an agent. Where no name is known, the ID stays.
-func (a *admin) deviceNames(ctx context.Context, ids []string) (names []string) {
-	var polled []string
+// namesOfDevices returns the names of members and of devices without an agent. A device whose name is
+// not known keeps its ID.
+func (a *admin) namesOfDevices(ctx context.Context, ids []string) (names []string) {
+	var agentless []string
 	for _, id := range ids {
 		if node, err := identity.ParseNodeID(id); err == nil {
 			d, _ := a.log().Device(node)
 			names = append(names, cmp.Or(d.Name, id))
 		} else {
-			polled = append(polled, id)
+			agentless = append(agentless, id)
 		}
 	}
-	if len(polled) == 0 {
+	if len(agentless) == 0 {
 		return names
 	}
-	found, _ := a.needs.Search.Search(ctx, &fleetv1.SearchRequest{Selector: polled, RecordsOnly: true})
-	byID := map[string]string{}
+	found, _ := a.needs.Search.Search(ctx, &fleetv1.SearchRequest{Selector: agentless, RecordsOnly: true}) // after an error, the IDs stay
+	nameByID := map[string]string{}
 	for _, hit := range found.GetHits() {
-		byID[hit.GetRecord().GetId()] = hit.GetRecord().GetName()
+		nameByID[hit.GetRecord().GetId()] = hit.GetRecord().GetName()
 	}
-	for _, id := range polled {
-		names = append(names, cmp.Or(byID[id], id))
+	for _, id := range agentless {
+		names = append(names, cmp.Or(nameByID[id], id))
 	}
 	return names
 }

@@ -1,7 +1,6 @@
 package offboard
 
 import (
-	"bytes"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -16,7 +15,6 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/invite"
-	"warren/consensus/policy"
 	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/fleet"
@@ -26,139 +24,208 @@ import (
 	"warren/node/view"
 )
 
-// invites also turns down the machines that wait with one, which would keep their places.
-func (c *customer) invites(ctx context.Context, s *step) error {
+// planInvites revokes the customer's invites that can still admit a machine. It also rejects the machines
+// that wait for approval with any of the customer's invites, since they would keep their places.
+func (c *customer) planInvites(ctx context.Context, p *plan) error {
 	ledger, err := c.records.Proposer.Ledger(ctx)
 	if err != nil {
 		return err
 	}
-	log, theirs := c.log(), map[string]invite.Invite{}
+	log := c.log()
+	ownInvites := map[string]invite.Invite{} // by the bytes of their IDs
 	for _, signed := range ledger.GetInvites() {
 		inv, err := invite.Read(signed, log.Mesh())
-		if err != nil || !c.is(inv.Customer) {
+		if err != nil || !c.hasLabel(inv.Customer) {
 			continue
 		}
-		theirs[string(inv.ID[:])] = inv
+		ownInvites[string(inv.ID[:])] = inv
 		if !log.InviteRevoked(inv.ID[:]) && mayAdmit(inv, log) {
 			id := hex.EncodeToString(inv.ID[:])
-			s.add(&item{Kind: "invite", Name: id, Id: id}, func(ctx context.Context) error {
+			p.add(&item{Kind: "invite", Name: id, Id: id}, func(ctx context.Context) error {
 				_, err := c.needs.Invites.Revoke(ctx, &warrenv1.RevokeInviteRequest{Id: id})
 				return err
 			})
 		}
 	}
 	for _, stored := range ledger.GetClaims() {
-		var m warrenv1.Claim
-		if stored.GetState() != warrenv1.ClaimState_CLAIM_STATE_PENDING || identity.Decode(stored.GetClaim(), identity.TypeClaim, &m) != nil {
+		if stored.GetState() != warrenv1.ClaimState_CLAIM_STATE_PENDING {
 			continue
 		}
-		if inv, ok := theirs[string(m.GetInvite())]; ok {
-			node := identity.NodeIDOf(m.GetNode())
-			s.add(&item{Kind: "claim", Name: m.GetName(), Id: node.String()}, func(ctx context.Context) error {
-				rejection, err := state.SignRejection(inv.Mesh, inv.ID, node, time.Now(), c.key)
-				if err == nil {
-					_, err = c.records.Propose(ctx, &warrenv1.ClaimRejected{Rejection: rejection})
-				}
-				return err
-			})
+		var claim warrenv1.Claim
+		if err := identity.Decode(stored.GetClaim(), identity.TypeClaim, &claim); err != nil {
+			continue
+		}
+		if inv, isOwn := ownInvites[string(claim.GetInvite())]; isOwn {
+			node := identity.NodeIDOf(claim.GetNode())
+			p.add(&item{Kind: "claim", Name: claim.GetName(), Id: node.String()}, func(ctx context.Context) error { return c.rejectClaim(ctx, inv, node) })
 		}
 	}
 	return nil
 }
 
-// mayAdmit is false for an invite whose uses have all become members, and for one that has
-// expired by any clock.
+// mayAdmit tells whether an invite can still admit a machine. It cannot once all of its uses have become
+// members, or once it has expired even by a clock that is a day behind.
 func mayAdmit(inv invite.Invite, log *trust.Log) bool {
-	spent := inv.Uses > 0 && len(log.InviteUses(inv.ID[:])) >= inv.Uses
-	return !spent && !errors.Is(inv.At(time.Now().Add(-24*time.Hour)), invite.ErrExpired)
+	usedUp := inv.Uses > 0 && len(log.InviteUses(inv.ID[:])) >= inv.Uses
+	expired := errors.Is(inv.At(time.Now().Add(-24*time.Hour)), invite.ErrExpired)
+	return !usedUp && !expired
 }
 
-func (c *customer) jobs(ctx context.Context, s *step) error {
-	all, err := c.standingJobs(ctx)
+// rejectClaim turns down a machine that waits for approval.
+func (a *admin) rejectClaim(ctx context.Context, inv invite.Invite, node identity.NodeID) error {
+	rejection, err := state.SignRejection(inv.Mesh, inv.ID, node, time.Now(), a.key)
 	if err != nil {
 		return err
 	}
-	for _, j := range all {
-		var sh share
-		scope := j.GetScope()
-		if len(scope) == 0 {
-			got, err := c.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: j.GetId()})
-			if err != nil {
-				return err
-			}
-			var targets []string
-			for _, r := range got.GetResults() {
-				if code := r.GetCustomer(); code != "" { // whoever has the machine now
-					sh.count([]string{code}, c.is)
-				} else {
-					targets = append(targets, r.GetNode())
-				}
-			}
-			sh.count(c.withoutFormer(targets), c.hasDevice)
-		} else if filter, ok := strings.CutPrefix(scope[len(scope)-1], "where "); ok && c.confines(filter) {
-			sh = share{1, 1}
-		} else {
-			sh.count(scope, c.confines)
+	_, err = a.records.Propose(ctx, &warrenv1.ClaimRejected{Rejection: rejection})
+	return err
+}
+
+// planJobs cancels the standing jobs that run only on the customer's devices.
+func (c *customer) planJobs(ctx context.Context, p *plan) error {
+	jobs, err := c.standingJobs(ctx)
+	if err != nil {
+		return err
+	}
+	for _, j := range jobs {
+		targets, err := c.countJobTargets(ctx, j)
+		if err != nil {
+			return err
 		}
-		s.addUnlessShared(sh, jobItem(j), func(ctx context.Context) error { return c.cancel(ctx, j) })
+		p.addUnlessShared(targets, jobItem(j), func(ctx context.Context) error { return c.cancelJob(ctx, j) })
 	}
 	return nil
 }
 
-// withoutFormer leaves out the IDs of others' machines that are revoked.
-func (c *customer) withoutFormer(ids []string) []string {
+// countJobTargets counts the words of a job's scope, or the devices of a job that has no scope.
+func (c *customer) countJobTargets(ctx context.Context, j *jobv1.Job) (targets targetCount, _ error) {
+	if scope := j.GetScope(); len(scope) > 0 {
+		// A filter narrows the whole scope, so a filter for the customer decides alone.
+		if filter, ok := strings.CutPrefix(scope[len(scope)-1], "where "); ok && c.selectsOnlyOwn(filter) {
+			return targetCount{owned: 1, total: 1}, nil
+		}
+		targets.add(scope, c.selectsOnlyOwn)
+		return targets, nil
+	}
+	details, err := c.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: j.GetId()})
+	if err != nil {
+		return targets, err
+	}
+	var codes, deviceIDs []string
+	for _, result := range details.GetResults() {
+		// The customer in a result counts, whoever has the machine now.
+		if code := result.GetCustomer(); code != "" {
+			codes = append(codes, code)
+		} else {
+			deviceIDs = append(deviceIDs, result.GetNode())
+		}
+	}
+	targets.add(codes, c.hasLabel)
+	targets.add(c.dropOthersRevoked(deviceIDs), c.hasDevice)
+	return targets, nil
+}
+
+// dropOthersRevoked deletes from ids the revoked machines that were not the customer's, so that they do
+// not make a job or a silence count as shared. It overwrites ids, as slices.DeleteFunc does.
+func (c *customer) dropOthersRevoked(ids []string) []string {
 	log := c.log()
 	return slices.DeleteFunc(ids, func(id string) bool {
 		node, err := identity.ParseNodeID(id)
-		return err == nil && !c.ids[id] && log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_NODE, node[:])
+		return err == nil && !c.deviceIDs[id] && log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_NODE, node[:])
 	})
 }
 
-func (c *customer) silences(ctx context.Context, s *step) error {
-	all, err := c.documents.List(ctx, fleet.SilenceDocument)
-	for _, v := range all {
-		var one fleetv1.Silence
-		if proto.Unmarshal(v.GetBody(), &one) != nil {
+// planSilences deletes the silences and maintenance windows that mute only the customer's devices.
+func (c *customer) planSilences(ctx context.Context, p *plan) error {
+	versions, err := c.documents.List(ctx, fleet.SilenceDocument)
+	if err != nil {
+		return err
+	}
+	for _, v := range versions {
+		silence := &fleetv1.Silence{}
+		if err := proto.Unmarshal(v.GetBody(), silence); err != nil {
 			continue
 		}
-		sh := share{all: len(one.GetTags())}
-		sh.count(c.withoutFormer(one.GetMachines()), c.hasDevice)
-		sh.count(one.GetSites(), c.selectsOwnSite)
-		sh.count(one.GetCustomers(), c.is)
-		s.addUnlessShared(sh, c.silenceItem(ctx, v, &one), c.documents.Deleting(v))
+		targets := targetCount{total: len(silence.GetTags())} // any customer's machine may have a tag
+		targets.add(c.dropOthersRevoked(silence.GetMachines()), c.hasDevice)
+		targets.add(silence.GetSites(), c.selectsOwnSite)
+		targets.add(silence.GetCustomers(), c.hasLabel)
+		p.addUnlessShared(targets, c.silenceItem(ctx, v, silence), c.documents.Deleting(v))
 	}
-	return err
+	return nil
 }
 
-// reports takes the customer out of a schedule that covers others too, which would fail on a
-// word that names nothing.
-func (c *customer) reports(ctx context.Context, s *step) error {
-	all, err := c.documents.List(ctx, fleet.ReportDocument)
-	for _, v := range all {
+// planReports deletes the report schedules that cover only the customer. From a schedule that covers
+// others too it removes the customer's words, since the report would fail on a word that names nothing.
+func (c *customer) planReports(ctx context.Context, p *plan) error {
+	versions, err := c.documents.List(ctx, fleet.ReportDocument)
+	if err != nil {
+		return err
+	}
+	for _, v := range versions {
 		schedule := &fleetv1.ReportSchedule{}
-		if proto.Unmarshal(v.GetBody(), schedule) != nil || !slices.ContainsFunc(schedule.GetSelector(), c.confines) {
+		if err := proto.Unmarshal(v.GetBody(), schedule); err != nil {
+			continue
+		}
+		if !slices.ContainsFunc(schedule.GetSelector(), c.selectsOnlyOwn) {
 			continue
 		}
 		it := &item{Kind: "report", Name: v.GetName()}
-		schedule.Selector = slices.DeleteFunc(schedule.Selector, c.confines)
+		schedule.Selector = slices.DeleteFunc(schedule.Selector, c.selectsOnlyOwn)
 		if len(schedule.GetSelector()) == 0 {
-			s.add(it, c.documents.Deleting(v))
+			p.add(it, c.documents.Deleting(v))
 			continue
 		}
 		it.Note = "shared"
-		s.add(it, func(ctx context.Context) (err error) {
-			if v.Body, err = proto.Marshal(schedule); err != nil {
+		p.add(it, func(ctx context.Context) error {
+			body, err := proto.Marshal(schedule)
+			if err != nil {
 				return err
 			}
+			v.Body = body
 			return c.documents.SignAnew(ctx, v)
 		})
 	}
-	return err
+	return nil
 }
 
-func (c *customer) polled(_ context.Context, s *step) error {
+// planAlertSettings removes the customer's thresholds, alert routes and receivers.
+func (c *customer) planAlertSettings(ctx context.Context, p *plan) error {
+	found, err := c.documents.DropAlertSettings(ctx, c.code, true) // a dry run
+	if err != nil {
+		return err
+	}
+	if found.Thresholds+found.Routes+len(found.Receivers) == 0 {
+		return nil
+	}
+	p.add(&item{Kind: "alerts", Name: c.code}, func(ctx context.Context) error {
+		_, err := c.documents.DropAlertSettings(ctx, c.code, false)
+		return err
+	})
+	for _, name := range found.Receivers {
+		p.add(&item{Kind: "receiver", Name: name}, nil)
+	}
+	return nil
+}
+
+// planLibrary deletes the customer's scripts and saved searches.
+func (c *customer) planLibrary(ctx context.Context, p *plan) error {
+	for _, kind := range []string{fleet.ScriptDocument, fleet.SearchDocument} {
+		versions, err := c.ownDocuments(ctx, kind)
+		if err != nil {
+			return err
+		}
+		for _, v := range versions {
+			p.add(&item{Kind: kind, Name: v.GetName()}, c.documents.Deleting(v))
+		}
+	}
+	return nil
+}
+
+// planSources removes the customer's sources.
+func (c *customer) planSources(_ context.Context, p *plan) error {
 	for _, source := range c.sources {
-		s.add(&item{Kind: "source", Name: source.GetName(), Id: source.GetId()}, func(ctx context.Context) error {
+		p.add(&item{Kind: "source", Name: source.GetName(), Id: source.GetId()}, func(ctx context.Context) error {
 			_, err := c.needs.Sources.Remove(ctx, &agentlessv1.RemoveRequest{Name: source.GetName()})
 			return err
 		})
@@ -166,156 +233,46 @@ func (c *customer) polled(_ context.Context, s *step) error {
 	return nil
 }
 
-// networks are the routes, hosts and exits of their sites, which go in one change.
-func (c *customer) networks(_ context.Context, s *step) error {
+// planNetworks removes the routes, hosts and exits of the customer's sites, all in one change.
+func (c *customer) planNetworks(_ context.Context, p *plan) error {
 	var changes []*warrenv1.SiteChange
 	for _, site := range c.log().Sites() {
-		if !c.hasSite(site.Name) {
+		if !c.ownsSite(site.Name) {
 			continue
 		}
 		change := &warrenv1.SiteChange{Site: site.Name, RemoveExit: site.Exit != nil}
-		add := func(kind, name string) {
-			s.add(&item{Kind: kind, Name: name, Id: site.Label, Detail: identity.ShortSite(site.Name, c.code)}, nil)
+		addItem := func(kind, name string) {
+			p.add(&item{Kind: kind, Name: name, Id: site.Label, Detail: identity.ShortSite(site.Name, c.code)}, nil)
 		}
-		for _, r := range site.Routes {
-			change.RemoveRoutes = append(change.RemoveRoutes, r.Prefix.String())
-			add("route", r.Prefix.String())
+		for _, route := range site.Routes {
+			change.RemoveRoutes = append(change.RemoveRoutes, route.Prefix.String())
+			addItem("route", route.Prefix.String())
 		}
-		for _, h := range site.Hosts {
-			change.RemoveHosts = append(change.RemoveHosts, h.Name)
-			add("host", h.Name)
+		for _, host := range site.Hosts {
+			change.RemoveHosts = append(change.RemoveHosts, host.Name)
+			addItem("host", host.Name)
 		}
 		if site.Exit != nil {
-			add("exit", site.Exit.Name)
+			addItem("exit", site.Exit.Name)
 		}
 		changes = append(changes, change)
 	}
-	s.ends = append(s.ends, func(ctx context.Context) error {
+	p.ends = append(p.ends, func(ctx context.Context) error {
 		_, err := c.records.Amend(ctx, c.key, func(view.Now) (records.Amendment, error) { return records.Amendment{Sites: changes}, nil })
 		return err
 	})
 	return nil
 }
 
-func (c *customer) machines(_ context.Context, s *step) error {
-	all := c.revocable(c.members, s)
-	s.ends = append(s.ends, func(ctx context.Context) error {
-		entered, err := c.revoke(ctx, all, "the customer was offboarded")
-		if err == nil && !entered {
+// planMachines revokes the customer's members, with their WireGuard clients and technicians.
+func (c *customer) planMachines(_ context.Context, p *plan) error {
+	targets := c.planRevocations(c.members, p)
+	p.ends = append(p.ends, func(ctx context.Context) error {
+		recorded, err := c.revoke(ctx, targets, "the customer was offboarded")
+		if err == nil && !recorded {
 			return fault.New(fault.Unavailable, "no controller has recorded the revocations yet").Try("warren customers offboard %s once one answers", c.code)
 		}
 		return err
 	})
 	return nil
-}
-
-// own are the documents of a kind that say that they are the customer's.
-func (c *customer) own(ctx context.Context, kind string) ([]*fleetv1.DocumentVersion, error) {
-	all, err := c.documents.List(ctx, kind)
-	return slices.DeleteFunc(all, func(v *fleetv1.DocumentVersion) bool { return v.GetCustomer() != c.code }), err
-}
-
-// library is their scripts and saved searches.
-func (c *customer) library(ctx context.Context, s *step) error {
-	for _, kind := range []string{fleet.ScriptDocument, fleet.SearchDocument} {
-		all, err := c.own(ctx, kind)
-		if err != nil {
-			return err
-		}
-		for _, v := range all {
-			s.add(&item{Kind: kind, Name: v.GetName()}, c.documents.Deleting(v))
-		}
-	}
-	return nil
-}
-
-// grants takes the customer and their own technicians out of the policy.
-func (c *customer) grants(_ context.Context, s *step) error {
-	now := c.view.Now()
-	text, err := policy.RemoveCustomer(now.PolicyText, c.code, c.words(now.Log)...)
-	for _, t := range now.Log.Technicians() {
-		bearer, taken := now.Log.TechnicianByName(t.Name)
-		namesake := taken && !bearer.Revoked && !bearer.Key.Equal(t.Key)
-		if err == nil && c.ids[t.Node.String()] && (t.Revoked || !t.Admin && c.spared(t.Node) == "") && !namesake {
-			text, err = policy.RemoveTechnician(text, t.Name)
-		}
-	}
-	if err != nil {
-		return fault.New(fault.Conflict, "the policy in force cannot be edited: %w", err).Try("warren policy show")
-	}
-	if !bytes.Equal(text, now.PolicyText) {
-		s.add(&item{Kind: "policy", Name: c.code}, func(ctx context.Context) error { return c.apply(ctx, now, text) })
-		// A test may need what is removed. That is better known before anything has ended.
-		if err := checkPolicy(now, text); err != nil {
-			s.left = append(s.left, &item{Kind: "policy", Name: c.code, Error: fault.Of(err).Error()})
-		}
-	}
-	return nil
-}
-
-// words are what a policy can call their things by, unless something that stays has the same name.
-func (c *customer) words(log *trust.Log) (out []string) {
-	theirs := map[string]bool{}
-	note := func(word string, is bool) {
-		was, seen := theirs[word]
-		theirs[word] = is && (was || !seen)
-	}
-	for d := range log.Devices() {
-		if c.ids[d.ID.String()] || !d.Revoked {
-			note(d.Name, c.ids[d.ID.String()] && (d.Revoked || c.spared(d.ID) == ""))
-		}
-	}
-	for _, t := range log.Technicians() {
-		if !t.Revoked {
-			note(t.Name, c.ids[t.Node.String()] && c.spared(t.Node) == "")
-		}
-	}
-	for _, source := range c.sources {
-		note(source.GetName(), true)
-	}
-	for label, is := range c.sites {
-		note("site:"+label, is && !c.sharedSites[label])
-	}
-	for _, site := range log.Sites() {
-		is := c.hasSite(site.Name)
-		for _, r := range site.Routes {
-			note(r.Name, is)
-		}
-		for _, h := range site.Hosts {
-			note(h.Name, is)
-		}
-		if site.Exit != nil {
-			note(site.Exit.Name, is)
-		}
-	}
-	for word, is := range theirs {
-		if is {
-			out = append(out, word)
-		}
-	}
-	return out
-}
-
-// checkPolicy runs the tests of a policy's text.
-func checkPolicy(now view.Now, text []byte) error {
-	p, err := policy.Parse(text)
-	if err == nil {
-		members, _ := p.Members(now.Log, time.Now())
-		err = p.Check(members)
-	}
-	if err != nil {
-		return fault.New(fault.Invalid, "%w", err)
-	}
-	return nil
-}
-
-// apply replaces the policy that was in force at a moment. PolicyService would refuse to drop a
-// customer who still has machines.
-func (a *admin) apply(ctx context.Context, was view.Now, text []byte) error {
-	if err := checkPolicy(was, text); err != nil {
-		return err
-	}
-	_, revision := was.Log.Policy()
-	_, err := a.records.ReplacePolicy(ctx, a.key, text, revision)
-	return err
 }
