@@ -27,67 +27,75 @@ func (s service) Add(ctx context.Context, req *customerv1.AddCustomerRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	code, profile, err := wanted(req)
+	code, profile, err := parseAddRequest(req)
 	if err != nil {
 		return nil, err
 	}
 	if err := c.records.Gate(ctx, "customers can be added"); err != nil {
 		return nil, err
 	}
-	a, err := c.draft(ctx, code, profile)
+	a, err := c.planAddition(ctx, code, profile)
 	if err != nil {
 		return nil, err
 	}
-	shown, err := proto.MarshalOptions{Deterministic: true}.Marshal(a.preview)
+	// The preview's digest comes back with the real request, which is refused if its effect differs.
+	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(a.preview)
 	if err != nil {
 		return nil, err
 	}
-	sum := sha256.Sum256(shown)
-	a.preview.Shown = hex.EncodeToString(sum[:16])
+	digest := sha256.Sum256(encoded)
+	a.preview.Shown = hex.EncodeToString(digest[:16])
 	switch {
 	case req.GetDryRun():
 		return a.preview, nil
 	case req.GetShown() != "" && req.GetShown() != a.preview.GetShown():
 		return nil, fault.New(fault.Conflict, "something has changed in the meantime, and the effect would differ from what was shown").Try("again")
 	}
-	return a.preview, c.carryOut(ctx, a, key)
+	return a.preview, c.signAddition(ctx, a, key)
 }
 
-// wanted gives the code and the profile that a request asks for.
-func wanted(req *customerv1.AddCustomerRequest) (string, *customerv1.Profile, error) {
-	typed, p := strings.TrimSpace(req.GetCode()), proto.CloneOf(cmp.Or(req.GetProfile(), &customerv1.Profile{}))
-	p.Name = cmp.Or(strings.TrimSpace(p.GetName()), typed)
-	p.Offboarding = 0
-	p.Offboarded = 0
-	if err := tidy(p); err != nil {
-		return "", nil, err
-	}
-	code := identity.CustomerCode(cmp.Or(typed, p.GetName()))
-	if typed != "" && code != strings.ToLower(typed) || len(code) > maxCode {
-		example := "acme"
-		if len(code) <= maxCode && !strings.HasPrefix(code, "site-") { // as the codes of other scripts begin
-			example = code
-		}
-		return "", nil, fault.New(fault.Invalid, "%.80q cannot be a customer's code, which is 1 to %d of a-z, 0-9 and -", cmp.Or(typed, code), maxCode).
-			Try("warren customers add %s --name NAME; the name can be any text", example)
-	}
-	return code, p, nil
-}
-
-// maxCode leaves room for the names of sites and machines, which a code becomes part of.
+// maxCode is the longest code, in bytes. It leaves room in the names of sites and machines, which
+// contain the code.
 const maxCode = 32
 
-// addition is all that adding a customer signs.
-type addition struct {
-	preview  *customerv1.AddCustomerResponse
-	profiles map[string]*customerv1.Profile
-	moves    moves
-	// text is the policy in place of revision.
-	text     []byte
-	revision uint64
+// parseAddRequest returns the code and the profile that a request asks for. If the request has only a
+// code or only a name, the other is derived from it.
+func parseAddRequest(req *customerv1.AddCustomerRequest) (code string, profile *customerv1.Profile, _ error) {
+	typedCode := strings.TrimSpace(req.GetCode())
+	profile = proto.CloneOf(cmp.Or(req.GetProfile(), &customerv1.Profile{}))
+	profile.Name = cmp.Or(strings.TrimSpace(profile.GetName()), typedCode)
+	profile.Offboarding = 0
+	profile.Offboarded = 0
+	if err := normalizeProfile(profile); err != nil {
+		return "", nil, err
+	}
+	code = identity.CustomerCode(cmp.Or(typedCode, profile.GetName()))
+	hasInvalidCharacters := typedCode != "" && code != strings.ToLower(typedCode)
+	if hasInvalidCharacters || len(code) > maxCode {
+		example := "acme"
+		// A text in another script, such as Cyrillic, gets a code that begins with "site-", which is no good example.
+		if len(code) <= maxCode && !strings.HasPrefix(code, "site-") {
+			example = code
+		}
+		return "", nil, fault.New(fault.Invalid, "%.80q cannot be a customer's code, which is 1 to %d of a-z, 0-9 and -", cmp.Or(typedCode, code), maxCode).
+			Try("warren customers add %s --name NAME; the name can be any text", example)
+	}
+	return code, profile, nil
 }
 
-func (c *customers) draft(ctx context.Context, code string, profile *customerv1.Profile) (*addition, error) {
+// addition holds all that has to be signed to add a customer.
+type addition struct {
+	preview *customerv1.AddCustomerResponse
+	// profiles are by code. The first customer brings along profiles for existing labels.
+	profiles map[string]*customerv1.Profile
+	moves    moves
+	// policyText is the new policy, which replaces the one with the revision policyRevision.
+	policyText     []byte
+	policyRevision uint64
+}
+
+// planAddition works out what adding a customer would sign, and signs nothing.
+func (c *customers) planAddition(ctx context.Context, code string, profile *customerv1.Profile) (*addition, error) {
 	now := c.view.Now()
 	if now.Policy == nil {
 		return nil, fault.New(fault.Unavailable, "this machine cannot read the policy in force").Try("warren status")
@@ -99,7 +107,7 @@ func (c *customers) draft(ctx context.Context, code string, profile *customerv1.
 	if now.Policy.Declares(code) {
 		return nil, fault.New(fault.Conflict, "there is a customer %s already", code).Try("warren customers set %s, or another code", code)
 	}
-	if err := unique(code, profile.GetName(), profiles); err != nil {
+	if err := checkNameIsFree(code, profile.GetName(), profiles); err != nil {
 		return nil, err
 	}
 	a := &addition{
@@ -111,14 +119,13 @@ func (c *customers) draft(ctx context.Context, code string, profile *customerv1.
 	}
 	codes := []string{code}
 	if a.preview.GetFirst() {
-		if codes, err = c.carryOver(ctx, now, a); err != nil {
+		codes, err = c.carryOver(ctx, now, a)
+		if err != nil {
 			return nil, err
 		}
 	}
-	_, a.revision = now.Log.Policy()
-	if a.text, err = policy.AddCustomers(now.PolicyText, codes...); err == nil {
-		err = check(a.text, now)
-	}
+	_, a.policyRevision = now.Log.Policy()
+	a.policyText, err = policyWithCustomers(now, codes)
 	if err != nil {
 		return nil, fault.New(fault.Conflict, "the policy does not hold with customers: %w", err).
 			Try(`warren policy show; add "within": "each" to a test of packets, or "across": true to its grant`)
@@ -126,20 +133,26 @@ func (c *customers) draft(ctx context.Context, code string, profile *customerv1.
 	return a, nil
 }
 
-// check runs the tests of a policy's text.
-func check(text []byte, now view.Now) error {
-	p, err := policy.Parse(text)
+// policyWithCustomers returns the text of the policy in force with more customers declared. It fails
+// if the policy's own tests would then fail.
+func policyWithCustomers(now view.Now, codes []string) ([]byte, error) {
+	text, err := policy.AddCustomers(now.PolicyText, codes...)
 	if err != nil {
-		return err
+		return nil, err
+	}
+	parsed, err := policy.Parse(text)
+	if err != nil {
+		return nil, err
 	}
 	members, _ := policy.Members(now.Log, time.Now())
-	return p.Check(members)
+	return text, parsed.Check(members)
 }
 
-// carryOut signs the policy last, so that an addition that was interrupted can be repeated.
-func (c *customers) carryOut(ctx context.Context, a *addition, key ed25519.PrivateKey) error {
-	for code, p := range a.profiles {
-		if err := c.saveOnceRaised(ctx, code, p); err != nil {
+// signAddition signs all parts of an addition. The policy comes last, so that an addition that was
+// interrupted can be repeated.
+func (c *customers) signAddition(ctx context.Context, a *addition, key ed25519.PrivateKey) error {
+	for code, profile := range a.profiles {
+		if err := c.saveProfileAfterUpgrade(ctx, code, profile); err != nil {
 			return err
 		}
 	}
@@ -149,17 +162,21 @@ func (c *customers) carryOut(ctx context.Context, a *addition, key ed25519.Priva
 	if _, err := c.records.Amend(ctx, key, func(view.Now) (records.Amendment, error) { return a.moves.records, nil }); err != nil {
 		return err
 	}
-	_, err := c.records.ReplacePolicy(ctx, key, a.text, a.revision)
+	_, err := c.records.ReplacePolicy(ctx, key, a.policyText, a.policyRevision)
 	return err
 }
 
-// saveOnceRaised is save with patience for a leader that has yet to raise the format, which it
-// does some seconds after the last controller was upgraded.
-func (c *customers) saveOnceRaised(ctx context.Context, code string, p *customerv1.Profile) error {
-	const tries = 20
-	for try := 1; ; try++ {
-		err := c.save(ctx, code, p)
-		if err == nil || fault.Of(err).Reason != "early" || try == tries || !retry.Pause(ctx, time.Second/2) {
+// saveProfileAfterUpgrade retries saveProfile while the leader has yet to raise the format of the
+// replicated state. The leader does that some seconds after the last controller was upgraded.
+func (c *customers) saveProfileAfterUpgrade(ctx context.Context, code string, profile *customerv1.Profile) error {
+	const maxAttempts = 20
+	for attempt := 1; ; attempt++ {
+		err := c.saveProfile(ctx, code, profile)
+		tooEarly := err != nil && fault.Of(err).Reason == "early"
+		if !tooEarly || attempt == maxAttempts {
+			return err
+		}
+		if !retry.Pause(ctx, time.Second/2) {
 			return err
 		}
 	}

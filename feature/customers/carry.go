@@ -1,7 +1,6 @@
 package customers
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -24,31 +23,32 @@ import (
 	"warren/node/view"
 )
 
-// moves are the records and sources that get another label or site.
+// moves are the changes that give members and sources another label or site.
 type moves struct {
 	records records.Amendment
 	sources []*agentlessv1.Source
 }
 
 func (m moves) signSources(ctx context.Context, client *documents.Client) error {
-	for _, s := range m.sources {
-		body, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
-		if err == nil {
-			_, err = client.Put(ctx, document.Source, s.GetName(), body)
-		}
+	for _, source := range m.sources {
+		body, err := proto.MarshalOptions{Deterministic: true}.Marshal(source)
 		if err != nil {
+			return err
+		}
+		if _, err := client.Put(ctx, document.Source, source.GetName(), body); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// note adds a sentence for people to the preview.
 func (a *addition) note(format string, args ...any) {
 	a.preview.Notes = append(a.preview.Notes, fmt.Sprintf(format, args...))
 }
 
-// codeOf is the customer that a label stands for from now on. One that spells the new customer's
-// name stands for that customer.
+// codeOf returns the code of the customer that a label stands for after the addition. A label that
+// spells the new customer's name stands for the new customer.
 func (a *addition) codeOf(label string) string {
 	code := a.preview.GetCode()
 	if name := a.profiles[code].GetName(); label != "" && (strings.EqualFold(label, name) || identity.SameCustomer(label, name)) {
@@ -57,7 +57,8 @@ func (a *addition) codeOf(label string) string {
 	return identity.CustomerCode(label)
 }
 
-// carryOver adds to the first addition what becomes of labels, sites and grants, and gives all codes.
+// carryOver completes the addition of the first customer with its effects on the existing labels, sites
+// and grants. It returns the codes of all customers that the policy has to declare.
 func (c *customers) carryOver(ctx context.Context, now view.Now, a *addition) ([]string, error) {
 	versions, err := c.documents.List(ctx, document.Source)
 	if err != nil {
@@ -65,22 +66,26 @@ func (c *customers) carryOver(ctx context.Context, now view.Now, a *addition) ([
 	}
 	var sources []*agentlessv1.Source
 	for _, v := range versions {
-		s := &agentlessv1.Source{}
-		if err := proto.Unmarshal(v.GetBody(), s); err != nil {
+		source := &agentlessv1.Source{}
+		if err := proto.Unmarshal(v.GetBody(), source); err != nil {
 			return nil, fmt.Errorf("read source %s: %w", v.GetName(), err)
 		}
-		sources = append(sources, s)
+		sources = append(sources, source)
 	}
 	devices := slices.DeleteFunc(slices.Collect(now.Log.Devices()), func(d trust.Device) bool { return d.Revoked })
 	codes := a.carryLabels(devices, sources)
-	if err := cmp.Or(a.carryMachines(now.Log, devices), a.carrySources(now.Log, sources)); err != nil {
+	if err := a.carryMachines(now.Log, devices); err != nil {
 		return nil, err
 	}
-	after, err := a.moves.records.Preview(now.Log)
+	if err := a.carrySources(now.Log, sources); err != nil {
+		return nil, err
+	}
+	// The preview lists the grants of packets that the new boundaries will cut.
+	logAfter, err := a.moves.records.Preview(now.Log)
 	if err != nil {
 		return nil, err
 	}
-	members, _ := policy.Members(after, time.Now())
+	members, _ := policy.Members(logAfter, time.Now())
 	for _, crossing := range now.Policy.Crossings(members) {
 		a.preview.Cut = append(a.preview.Cut, &customerv1.CutPackets{
 			Line: uint32(crossing.Line), Grant: policy.GrantText(now.PolicyText, crossing.Grant), Customers: crossing.Customers,
@@ -92,58 +97,67 @@ func (c *customers) carryOver(ctx context.Context, now view.Now, a *addition) ([
 	return codes, nil
 }
 
-// carryLabels lists the labels, and makes a customer of each.
+// carryLabels lists the labels of members and sources in the preview, and makes a customer of each
+// label. It returns the sorted codes of those customers and of the new customer.
 func (a *addition) carryLabels(devices []trust.Device, sources []*agentlessv1.Source) (codes []string) {
 	labels := map[string]*customerv1.CarriedLabel{}
-	bears := func(label, site string) *customerv1.CarriedLabel {
-		l := cmp.Or(labels[label], &customerv1.CarriedLabel{Label: label, Code: a.codeOf(label)})
-		labels[label] = l
-		if site != "" && !slices.Contains(l.GetSites(), site) {
-			l.Sites = append(l.Sites, site)
+	// addUse notes that a label is used at a site, and returns the label's entry.
+	addUse := func(label, site string) *customerv1.CarriedLabel {
+		if labels[label] == nil {
+			labels[label] = &customerv1.CarriedLabel{Label: label, Code: a.codeOf(label)}
 		}
-		return l
+		carried := labels[label]
+		if site != "" && !slices.Contains(carried.GetSites(), site) {
+			carried.Sites = append(carried.Sites, site)
+		}
+		return carried
 	}
 	for _, d := range devices {
-		bears(d.Customer, d.Site).Machines++
+		carried := addUse(d.Customer, d.Site)
+		carried.Machines++
 	}
-	for _, s := range sources {
-		bears(s.GetCustomer(), s.GetSite()).Sources++
+	for _, source := range sources {
+		carried := addUse(source.GetCustomer(), source.GetSite())
+		carried.Sources++
 	}
-	delete(labels, "")
+	delete(labels, "") // the provider's own devices
 	codes = []string{a.preview.GetCode()}
 	for _, label := range slices.Sorted(maps.Keys(labels)) {
-		l := labels[label]
-		a.preview.Labels = append(a.preview.Labels, l)
-		codes = append(codes, l.GetCode())
-		if a.profiles[l.GetCode()] == nil && label != l.GetCode() {
-			a.profiles[l.GetCode()] = &customerv1.Profile{Name: label}
+		carried := labels[label]
+		a.preview.Labels = append(a.preview.Labels, carried)
+		codes = append(codes, carried.GetCode())
+		if a.profiles[carried.GetCode()] == nil && label != carried.GetCode() {
+			a.profiles[carried.GetCode()] = &customerv1.Profile{Name: label}
 		}
-		if identity.CustomerCode(label) != l.GetCode() {
-			a.note("The label %q is replaced by %s. Standing jobs, windows, routes of alerts and invites that name it have to be made anew.", label, l.GetCode())
+		if identity.CustomerCode(label) != carried.GetCode() {
+			a.note("The label %q is replaced by %s. Standing jobs, windows, routes of alerts and invites that name it have to be made anew.", label, carried.GetCode())
 		}
 	}
 	slices.Sort(codes)
 	return slices.Compact(codes)
 }
 
-// carryMachines replaces labels that spell the new customer's name, and gives each customer a
-// site of its own where one name stood for the sites of several.
+// carryMachines plans to replace the labels of members that spell the new customer's name. Where
+// several customers share a site, it plans a separate site for each customer that does not own it.
 func (a *addition) carryMachines(log *trust.Log, devices []trust.Device) error {
-	sites, split := records.SitesOf(log), map[string]bool{}
+	sites := records.SitesOf(log)
+	notedSites := map[string]bool{}
 	for _, d := range devices {
-		change, code := &warrenv1.MemberChange{Node: d.ID[:]}, a.codeOf(d.Customer)
+		change := &warrenv1.MemberChange{Node: d.ID[:]}
+		code := a.codeOf(d.Customer)
 		if code != identity.CustomerCode(d.Customer) {
 			change.Customer = &code
 		}
-		if owner := a.codeOf(sites[trust.SiteLabel(d.Site)].Customer); owner != "" && code != "" && code != owner {
+		siteOwner := a.codeOf(sites[trust.SiteLabel(d.Site)].Customer)
+		if siteOwner != "" && code != "" && code != siteOwner {
 			if d.IsGateway() {
-				return fault.New(fault.Conflict, "the site %q has gateways of the customers %s and %s, and each can take over its LAN", d.Site, owner, code).
+				return fault.New(fault.Conflict, "the site %q has gateways of the customers %s and %s, and each can take over its LAN", d.Site, siteOwner, code).
 					Try("warren device set %s --site NAME, then again", d.Name)
 			}
 			change.Site = new(identity.CustomerSite(code, d.Site))
-			if !split[change.GetSite()] {
-				split[change.GetSite()] = true
-				a.note("The site %q stays with %s. The machines of %s there move to %q.", d.Site, owner, code, change.GetSite())
+			if !notedSites[change.GetSite()] {
+				notedSites[change.GetSite()] = true
+				a.note("The site %q stays with %s. The machines of %s there move to %q.", d.Site, siteOwner, code, change.GetSite())
 			}
 		}
 		if change.Customer != nil || change.Site != nil {
@@ -156,25 +170,26 @@ func (a *addition) carryMachines(log *trust.Log, devices []trust.Device) error {
 	return nil
 }
 
-// carrySources replaces labels as carryMachines does. A source without one gets that of its pollers.
+// carrySources plans to replace the labels of sources as carryMachines does. A source without a label
+// gets the customer of its pollers. A source whose poller belongs to another customer is refused.
 func (a *addition) carrySources(log *trust.Log, sources []*agentlessv1.Source) error {
-	for _, s := range sources {
-		code := a.codeOf(s.GetCustomer())
-		for _, d := range records.Pollers(s, log) {
+	for _, source := range sources {
+		code := a.codeOf(source.GetCustomer())
+		for _, d := range records.Pollers(source, log) {
 			if d.Customer == "" {
 				continue
 			}
 			if code == "" {
 				code = a.codeOf(d.Customer)
-				a.note("The source %s goes to %s, whose machine %s polls it.", s.GetName(), code, d.Name)
+				a.note("The source %s goes to %s, whose machine %s polls it.", source.GetName(), code, d.Name)
 			} else if code != a.codeOf(d.Customer) {
-				return fault.New(fault.Conflict, "the source %s belongs to %s, but its poller %s to %s", s.GetName(), code, d.Name, a.codeOf(d.Customer)).
-					Try("warren sources set %s --poller NODE, then again", s.GetName())
+				return fault.New(fault.Conflict, "the source %s belongs to %s, but its poller %s to %s", source.GetName(), code, d.Name, a.codeOf(d.Customer)).
+					Try("warren sources set %s --poller NODE, then again", source.GetName())
 			}
 		}
-		if code != identity.CustomerCode(s.GetCustomer()) {
-			s.Customer = code
-			a.moves.sources = append(a.moves.sources, s)
+		if code != identity.CustomerCode(source.GetCustomer()) {
+			source.Customer = code
+			a.moves.sources = append(a.moves.sources, source)
 		}
 	}
 	return nil

@@ -1,9 +1,11 @@
 // Package customers lists, adds and changes the customers of a service provider.
 //
-// A customer is a code in the policy's key "customers", which every member holds, and a
-// document with its name and what was agreed with it, which only controllers keep. The first
-// customer turns every label that machines and sources bear into a boundary (add.go).
+// A customer consists of two things: a code in the policy's key "customers", which every member
+// holds, and a profile with its name and terms, which is a document that only controllers keep.
 //
-// The package enforces nothing. Package policy decides on access and on who sees whom, and
-// package records on what a site or a customer is called in records.
+// Before the first customer is added, machines and sources have only free-text labels. Adding the
+// first customer makes a customer of every such label, with a boundary around it (carry.go).
+//
+// The package enforces nothing. Package policy decides on access and on who sees whom. Package
+// records decides how sites and customers are named in the records of members.
 package customers

@@ -12,7 +12,7 @@ import (
 	"warren/node/view"
 )
 
-// customers works for the local caller of each context.
+// customers holds what the feature uses of the kernel. Its methods work for the local caller of each context.
 type customers struct {
 	view        *view.Cache
 	caller      caller.Keys
@@ -30,7 +30,7 @@ func Feature() host.Feature {
 	c := &customers{}
 	return host.Feature{
 		Open: func(h host.Host) {
-			*c = customers{h.Machine.View, h.Caller, h.Devices, h.Documents, h.Records, h.Controllers}
+			*c = customers{view: h.Machine.View, caller: h.Caller, devices: h.Devices, documents: h.Documents, records: h.Records, controllers: h.Controllers}
 		},
 		Local: func(l host.Local) []host.Route {
 			return []host.Route{host.Service(rpc.Service(customerv1connect.RegisterCustomerServiceHandler).Handler(service{c}, l.Options()))}

@@ -27,72 +27,79 @@ func (s service) List(ctx context.Context, req *customerv1.ListCustomersRequest)
 	return s.customers.list(ctx), nil
 }
 
+// list returns the customers that the caller may see. Where the controllers do not answer, it returns
+// what this machine knows, with notes on what is missing.
 func (c *customers) list(ctx context.Context) *customerv1.ListCustomersResponse {
-	out := &customerv1.ListCustomersResponse{Boundaries: c.view.Now().Policy.HasBoundaries()}
+	response := &customerv1.ListCustomersResponse{Boundaries: c.view.Now().Policy.HasBoundaries()}
 	codes := c.records.Customers(ctx)
 	if len(codes) == 0 {
-		return out
+		return response
 	}
 	var (
-		asking            sync.WaitGroup
-		profiles          map[string]*customerv1.Profile
-		alerts            map[string]uint32
-		noNames, noAlerts error
+		requests               sync.WaitGroup
+		profiles               map[string]*customerv1.Profile
+		alerts                 map[string]uint32
+		profilesErr, alertsErr error
 	)
-	asking.Go(func() { profiles, noNames = c.records.Profiles(ctx) })
-	asking.Go(func() { alerts, noAlerts = c.firing(ctx) })
+	requests.Go(func() { profiles, profilesErr = c.records.Profiles(ctx) })
+	requests.Go(func() { alerts, alertsErr = c.countFiringAlerts(ctx) })
 	byCode := map[string]*customerv1.Customer{}
 	for _, code := range codes {
 		byCode[code] = &customerv1.Customer{Code: code}
 	}
-	labels, note := c.count(ctx, byCode)
-	asking.Wait()
+	labels, devicesNote := c.countDevices(ctx, byCode)
+	requests.Wait()
 	for _, code := range codes {
-		one := byCode[code]
-		one.Profile = cmp.Or(profiles[code], &customerv1.Profile{Name: cmp.Or(labels[code], code)})
-		if noAlerts == nil {
-			one.Alerts = new(alerts[code])
+		customer := byCode[code]
+		customer.Profile = profiles[code]
+		if customer.Profile == nil {
+			customer.Profile = &customerv1.Profile{Name: cmp.Or(labels[code], code)}
 		}
-		out.Customers = append(out.Customers, one)
+		if alertsErr == nil {
+			customer.Alerts = new(alerts[code])
+		}
+		response.Customers = append(response.Customers, customer)
 	}
 	switch {
-	case noNames != nil:
-		out.Notes = append(out.Notes, "Names and alerts are not known: "+fault.Of(noNames).Message+".")
-	case noAlerts != nil:
-		out.Notes = append(out.Notes, "Alerts are not known: "+fault.Of(noAlerts).Message+".")
+	case profilesErr != nil:
+		response.Notes = append(response.Notes, "Names and alerts are not known: "+fault.Of(profilesErr).Message+".")
+	case alertsErr != nil:
+		response.Notes = append(response.Notes, "Alerts are not known: "+fault.Of(alertsErr).Message+".")
 	}
-	if note != "" {
-		out.Notes = append(out.Notes, note)
+	if devicesNote != "" {
+		response.Notes = append(response.Notes, devicesNote)
 	}
-	return out
+	return response
 }
 
-// count adds each device to its customer, and gives a label for each code.
-func (c *customers) count(ctx context.Context, byCode map[string]*customerv1.Customer) (labels map[string]string, note string) {
+// countDevices adds each device to the counts of its customer in byCode. labels maps each code to the
+// label that one of its devices has. note is a sentence for people if some devices are not counted.
+func (c *customers) countDevices(ctx context.Context, byCode map[string]*customerv1.Customer) (labels map[string]string, note string) {
 	labels = map[string]string{}
 	add := func(label, state string, n uint32) {
-		one := byCode[identity.CustomerCode(label)]
-		if one == nil {
+		customer := byCode[identity.CustomerCode(label)]
+		if customer == nil {
 			return
 		}
-		labels[one.GetCode()] = label
-		one.Machines += n
+		labels[customer.GetCode()] = label
+		customer.Machines += n
 		if state == "online" {
-			one.Online += n
+			customer.Online += n
 		} else if state != "offline" {
-			one.Unknown += n
+			customer.Unknown += n
 		}
 	}
-	f := c.devices.Finder(ctx)
-	devices, note := f.WithAgentless(ctx, f.All(ctx))
+	finder := c.devices.Finder(ctx)
+	devices, note := finder.WithAgentless(ctx, finder.All(ctx))
 	for _, d := range devices {
 		if !d.Record.GetRevoked() {
 			add(d.Record.GetCustomer(), d.Record.GetState(), 1)
 		}
 	}
-	if note != "" || len(f.Sources(ctx)) == 0 {
+	if note != "" || len(finder.Sources(ctx)) == 0 {
 		return labels, note
 	}
+	// That list lacks the devices of device sets, so a controller counts them.
 	for _, state := range []string{"online", "offline", "unknown"} {
 		found, err := c.devices.SearchAll(ctx, &fleetv1.SearchRequest{Query: `device.state == "` + state + `"`, CountBy: "customer", OnlyMany: true})
 		if err != nil {
@@ -105,37 +112,38 @@ func (c *customers) count(ctx context.Context, byCode map[string]*customerv1.Cus
 	return labels, ""
 }
 
-// firing counts the alerts that fire, by code. One of several machines counts once for each customer.
-func (c *customers) firing(ctx context.Context) (map[string]uint32, error) {
+// countFiringAlerts returns the number of firing alerts by customer code. An alert about several
+// machines counts once for each of their customers.
+func (c *customers) countFiringAlerts(ctx context.Context) (map[string]uint32, error) {
 	client, err := controller.ClientFor(ctx, c.caller, c.controllers, fleetv1connect.NewAlertServiceClient)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
 	defer cancel()
-	res, err := client.List(ctx, &fleetv1.ListAlertsRequest{})
+	list, err := client.List(ctx, &fleetv1.ListAlertsRequest{})
 	switch {
 	case ctx.Err() != nil:
 		return nil, fault.New(fault.Unavailable, "no controller answered within %s", directory.OptionalWait)
 	case err != nil:
 		return nil, err
-	case res.GetEvaluatedAt() == 0:
+	case list.GetEvaluatedAt() == 0:
 		return nil, fault.New(fault.Unavailable, "the rules have not been evaluated yet")
 	}
-	out := map[string]uint32{}
-	for _, a := range res.GetAlerts() {
-		if a.GetState() != "firing" {
+	counts := map[string]uint32{}
+	for _, alert := range list.GetAlerts() {
+		if alert.GetState() != "firing" {
 			continue
 		}
-		codes := map[string]bool{identity.CustomerCode(a.GetCustomer()): true}
-		for _, m := range a.GetMachines() {
-			codes[identity.CustomerCode(m.GetCustomer())] = true
+		codes := map[string]bool{identity.CustomerCode(alert.GetCustomer()): true}
+		for _, machine := range alert.GetMachines() {
+			codes[identity.CustomerCode(machine.GetCustomer())] = true
 		}
 		for code := range codes {
-			out[code]++
+			counts[code]++
 		}
 	}
-	return out, nil
+	return counts, nil
 }
 
 // Get implements CustomerService.
@@ -145,36 +153,40 @@ func (s service) Get(ctx context.Context, req *customerv1.GetCustomerRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	all, now := c.list(ctx), c.view.Now()
-	out := &customerv1.GetCustomerResponse{Notes: all.GetNotes()}
-	for _, one := range all.GetCustomers() {
-		if one.GetCode() == code {
-			out.Customer = one
+	all := c.list(ctx)
+	response := &customerv1.GetCustomerResponse{Notes: all.GetNotes()}
+	for _, customer := range all.GetCustomers() {
+		if customer.GetCode() == code {
+			response.Customer = customer
 		}
 	}
-	sites := records.SitesOf(now.Log)
+	sites := records.SitesOf(c.view.Now().Log)
 	for _, label := range slices.Sorted(maps.Keys(sites)) {
 		if sites[label].Customer == code {
-			out.Sites = append(out.Sites, sites[label].Name)
+			response.Sites = append(response.Sites, sites[label].Name)
 		}
 	}
-	out.Technicians = c.technicians(ctx, code)
-	return out, nil
+	response.Technicians = c.technicianNames(ctx, code)
+	return response, nil
 }
 
-// technicians are those who have a verb on a machine of a customer, or will have on its first.
-func (c *customers) technicians(ctx context.Context, code string) (names []string) {
-	now, visible := c.view.Now(), c.caller.Visible(ctx)
+// technicianNames returns the sorted names of the technicians who may open a session on some machine of
+// a customer. It names only technicians whose own machine the caller may see.
+func (c *customers) technicianNames(ctx context.Context, code string) (names []string) {
+	now := c.view.Now()
+	visible := c.caller.Visible(ctx)
 	members, _ := policy.Members(now.Log, time.Now())
+	// A made-up device shows who will have access to a customer that has no machine yet.
 	members.Devices = append(members.Devices, policy.Device{Customer: code, Roles: []string{"device"}})
 	compiled := policy.Compile(now.Policy, members)
 	for _, d := range members.Devices {
 		if identity.CustomerCode(d.Customer) != code {
 			continue
 		}
-		for _, g := range compiled.Sessions(d.ID) {
-			if desk, _ := now.Log.Device(g.Technician.Node); visible.Device(desk) && !slices.Contains(names, g.Technician.Name) {
-				names = append(names, g.Technician.Name)
+		for _, grant := range compiled.Sessions(d.ID) {
+			workstation, _ := now.Log.Device(grant.Technician.Node)
+			if visible.Device(workstation) && !slices.Contains(names, grant.Technician.Name) {
+				names = append(names, grant.Technician.Name)
 			}
 		}
 	}

@@ -21,7 +21,7 @@ type step func(context.Context, *plan) error
 // last, since the customer's other things are recognised by them.
 func (c *customer) steps() []step {
 	return slices.Concat(
-		[]step{c.planInvites, c.planJobs, c.planSilences, c.planReports, c.planAlertSettings, c.planLibrary},
+		[]step{c.planInvites, c.planJobs, c.planSilences, c.planReports, c.planLibrary},
 		c.featureSteps(host.WithLibrary),
 		c.featureSteps(host.BeforePolicy),
 		[]step{c.planPolicy},

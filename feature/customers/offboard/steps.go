@@ -189,25 +189,6 @@ func (c *customer) planReports(ctx context.Context, p *plan) error {
 	return nil
 }
 
-// planAlertSettings removes the customer's thresholds, alert routes and receivers.
-func (c *customer) planAlertSettings(ctx context.Context, p *plan) error {
-	found, err := c.documents.DropAlertSettings(ctx, c.code, true) // a dry run
-	if err != nil {
-		return err
-	}
-	if found.Thresholds+found.Routes+len(found.Receivers) == 0 {
-		return nil
-	}
-	p.add(&item{Kind: "alerts", Name: c.code}, func(ctx context.Context) error {
-		_, err := c.documents.DropAlertSettings(ctx, c.code, false)
-		return err
-	})
-	for _, name := range found.Receivers {
-		p.add(&item{Kind: "receiver", Name: name}, nil)
-	}
-	return nil
-}
-
 // planLibrary deletes the customer's scripts and saved searches.
 func (c *customer) planLibrary(ctx context.Context, p *plan) error {
 	for _, kind := range []string{fleet.ScriptDocument, fleet.SearchDocument} {
