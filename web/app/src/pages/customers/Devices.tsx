@@ -1,7 +1,7 @@
 import type { ReactElement } from "react";
-import { isAgentless, type Listed, listOf, type ManySource, toneOfPolled } from "../../agentless/model";
-import { useAgentless, useManySources } from "../../api/agentless";
-import { useListedOf, useManySourcesOf } from "../../api/ofCustomer";
+import { isAgentless, type Listed, listOf, type DeviceSetSource, toneOfPolled } from "../../agentless/model";
+import { useAgentless, useDeviceSetSources } from "../../api/agentless";
+import { useListedOf, useDeviceSetSourcesOf } from "../../api/ofCustomer";
 import { useDevices } from "../../api/queries";
 import { shortSite } from "../../lib/customer";
 import { href } from "../../lib/router";
@@ -31,8 +31,8 @@ function rowOfDevice(d: Listed, t: Text): Row {
 	return { id: d.id, name: d.name, to: href("devices", d.id), details: [kind, shortSite(d.site, d.customer)], state: stateWord(d, t), tone: toneOf(d) };
 }
 
-function rowOfDeviceSet(s: ManySource, t: Text): Row {
-	const row = { id: s.id, name: s.name, to: listOf(s), details: [t.agentless.many[s.class](s.devices), shortSite(s.site, s.customer)] };
+function rowOfDeviceSet(s: DeviceSetSource, t: Text): Row {
+	const row = { id: s.id, name: s.name, to: listOf(s), details: [t.agentless.countOf[s.class](s.devices), shortSite(s.site, s.customer)] };
 	const fault = s.state === "online" ? (["offline", "unknown"] as const).find((state) => s.counts[state] > 0) : undefined;
 	if (fault === undefined) {
 		return { ...row, state: t.state[s.state], tone: toneOfPolled(s.state) };
@@ -46,11 +46,11 @@ const urgency = (row: Row): number => ["warn", "bad"].indexOf(row.tone);
 export function Devices({ customer }: { customer: string }): ReactElement {
 	const t = useText();
 	const members = useDevices();
-	const polled = [useAgentless(), useManySources()];
+	const polled = [useAgentless(), useDeviceSetSources()];
 	const unanswered = polled.some(({ error }) => error !== undefined);
 	const complete = !unanswered && polled.every(({ data }) => data !== undefined);
 	const devices = useListedOf(customer).filter((d) => !d.revoked);
-	const deviceSets = useManySourcesOf(customer);
+	const deviceSets = useDeviceSetSourcesOf(customer);
 	const rows = [...devices.map((d) => rowOfDevice(d, t)), ...deviceSets.map((s) => rowOfDeviceSet(s, t))];
 	rows.sort((a, b) => urgency(b) - urgency(a) || a.name.localeCompare(b.name));
 	return (
