@@ -102,7 +102,8 @@ func errNoCommonSource() error {
 // leaseService answers the other pollers.
 type leaseService struct{ *Poller }
 
-// Exchange implements LeaseService.
+// Exchange implements LeaseService. Pollers that share a source swap heartbeats through it, and so
+// agree which of them polls that source.
 func (s leaseService) Exchange(ctx context.Context, theirs *agentlessv1.Heartbeat) (*agentlessv1.Heartbeat, error) {
 	from, _ := peertls.PeerFrom(ctx)
 	changed := s.leases.receive(from.ID, theirs, time.Now())

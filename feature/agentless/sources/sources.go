@@ -113,7 +113,7 @@ func describeSource(status *agentlessv1.SourceStatus, source *agentlessv1.Source
 }
 
 // filterByHost keeps the sources that poll an adopted host's address, and that belong to its site
-// or have a poller there. It changes all in place.
+// or have a poller there. It overwrites the slice that it is given.
 func filterByHost(all []Listed, h *directory.Host, log trust.Shown) []Listed {
 	return slices.DeleteFunc(all, func(l Listed) bool {
 		inSite := trust.SiteLabel(l.Signed.GetSite()) == h.Site || slices.ContainsFunc(records.Pollers(l.Signed.Source, log), func(d trust.Device) bool {

@@ -37,7 +37,7 @@ func (e *export) addFeatureFiles(ctx context.Context) error {
 	return nil
 }
 
-// planFeatureItems lists what the technician has signed in each feature.
+// planFeatureItems adds to the plan what the leaving technician has signed in each feature.
 func (h *handOver) planFeatureItems(ctx context.Context) error {
 	for _, f := range h.features {
 		if f.Offboarding.Signed == nil {

@@ -196,11 +196,11 @@ func (p *planner) dropMerged(l, next *line) {
 		if !isSummable || c.rate.perSeat || l.values[c.key] == "" {
 			continue
 		}
-		below := l
+		continuation := l // the line into which the cell of the line above it extends
 		if !l.Cell(c.index).Merged {
-			below = next
+			continuation = next
 		}
-		if below == nil || !below.Cell(c.index).Merged || p.isSeatOfLineAbove(below) {
+		if continuation == nil || !continuation.Cell(c.index).Merged || p.isSeatOfLineAbove(continuation) {
 			continue
 		}
 		delete(l.values, c.key)

@@ -177,7 +177,7 @@ func (p *planner) withCurrency(c *column, l sheet.Line) *column {
 	return &forLine
 }
 
-// readAmount reads a cell with the first of the column's currencies that the cell's sign allows. A
+// readAmount reads a cell with the first of the column's currencies that fits its currency symbol. A
 // dollar sign names no currency in particular, so the currency that the person has given counts for
 // it, even if that currency has another sign.
 func (c *column) readAmount(cell sheet.Cell) (m value.Money, err error) {
@@ -199,6 +199,7 @@ func (c *column) readAmount(cell sheet.Cell) (m value.Money, err error) {
 		}
 	}
 	if c.givenCurrency != "" && strings.Contains(cell.Amount(), "$") {
+		notation.Currency = c.givenCurrency
 		withoutSign := sheet.Cell{Text: strings.Replace(cell.Text, "$", " ", 1), Kind: cell.Kind}
 		if m, err := withoutSign.Money(notation); err == nil {
 			return m, nil

@@ -191,6 +191,7 @@ func (s Service) signedBy(ctx context.Context, technician string) (items []host.
 	return items, nil
 }
 
+// describeSigned returns a document of backups as an item of what a leaving technician has signed.
 func describeSigned(v *fleetv1.DocumentVersion) *customerv1.OffboardingItem {
 	id := fmt.Sprintf("%s.%s.%d", v.GetKind(), v.GetName(), v.GetRevision())
 	shown := &customerv1.OffboardingItem{Kind: v.GetKind(), Name: v.GetName(), Id: id}

@@ -120,7 +120,7 @@ func (m *Member) Load(name string, into proto.Message) bool {
 	return err == nil
 }
 
-// Save writes a state file. A failure is only logged, since backups go on from memory on a full disk.
+// Save writes a state file. A failure is only logged, so that a full disk does not stop backups.
 func (m *Member) Save(name string, message proto.Message) {
 	raw, err := proto.Marshal(message)
 	if err == nil {

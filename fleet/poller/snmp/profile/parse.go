@@ -68,6 +68,7 @@ func (p *parser) fail(n *yaml.Node, format string, args ...any) {
 	}
 }
 
+// profile fills in the Profile that the parser embeds from the top node of its file.
 func (p *parser) profile(n *yaml.Node) {
 	fields := p.fields(n, "description", "object-id", "sys-descr", "when", "class", "reader", "strict", "inventory", "metrics", "components", "states")
 	p.Description = kind.Text(p.scalar(fields["description"]))
