@@ -41,6 +41,9 @@ type Config struct {
 	Devices int
 	// Customers divides the devices between two customers.
 	Customers bool
+	// Tour builds a service provider's mesh in place of the plain one. Devices and Customers
+	// do not count then.
+	Tour bool
 	// Say gets a line of progress for people.
 	Say func(format string, args ...any)
 	// Ready is called once, when all nodes serve.
@@ -61,6 +64,18 @@ type Node struct {
 type Status struct {
 	Dir   string `json:"dir"`
 	Nodes []Node `json:"nodes"`
+	// Tour is set only in the status that Config.Ready gets of a tour.
+	Tour *Tour `json:"tour,omitempty"`
+}
+
+// TechnicianState is the state folder of the machine that the technician works from.
+func (s Status) TechnicianState() string {
+	for _, n := range s.Nodes {
+		if n.Role == "technician" {
+			return n.State
+		}
+	}
+	return filepath.Join(s.Dir, TechnicianNode) // the plain demo has not got that far yet
 }
 
 // DefaultDir is where this user's demo lies unless told otherwise.
@@ -84,6 +99,9 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	if cfg.Devices < 0 || cfg.Devices > MaxDevices {
 		return fault.New(fault.Invalid, "--devices %d is not between 0 and %d", cfg.Devices, MaxDevices).Try("--devices 2")
 	}
+	if cfg.Tour && !Polls {
+		return fault.New(fault.Invalid, "the tour polls devices, which only Linux does").Try("warren demo")
+	}
 	dir, err := filepath.Abs(cfg.Dir)
 	if err != nil {
 		return fault.New(fault.Invalid, "--dir %s: %w", cfg.Dir, err)
@@ -105,12 +123,21 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	d.group.Go(func() error { return d.serve(d.ctx, control) })
 	d.group.Go(func() error {
 		began := time.Now()
-		if err := d.build(d.ctx); err != nil {
-			return err
+		var tour *Tour
+		var err error
+		if cfg.Tour {
+			tour, err = d.buildTour(d.ctx)
+		} else {
+			err = d.build(d.ctx)
+		}
+		if err != nil {
+			return cmp.Or(ctx.Err(), err)
 		}
 		cfg.Say("%d machines are up after %.1f s.", len(d.nodes), time.Since(began).Seconds())
 		if cfg.Ready != nil {
-			cfg.Ready(d.status())
+			status := d.status()
+			status.Tour = tour
+			cfg.Ready(status)
 		}
 		<-d.ctx.Done()
 		return nil
@@ -276,7 +303,7 @@ func join(ctx context.Context, by, p *process, link string) error {
 	}
 	args := []string{"join", link, "--name", p.name, "--yes", "--no-wait"}
 	if p.role == "technician" {
-		args = append(args, "--person", p.name)
+		args = append(args, "--person", cmp.Or(p.person, p.name))
 	}
 	if err := p.verb(ctx, &claim, args...); err != nil {
 		return err

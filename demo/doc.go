@@ -7,6 +7,11 @@
 //	     ^                                                     (one a node)
 //	     +-- control socket: status, stop NAME, start NAME
 //
+// The tour (Config.Tour) is another mesh: that of a service provider with two customers. Its
+// nodes are real too. This package simulates its switch and printer (SNMP) and its sensors (MQTT),
+// and generates its past as files in the nodes' own folders: a backlog in each outbox, and the
+// controllers' history for monthly reports. So no node needs a call that takes invented readings.
+//
 // The nodes share this machine, so each is marked (platform.Dir.Demo) and refuses
 // built-in actions such as a reboot. Commands and scripts do run here.
 //

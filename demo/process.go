@@ -31,6 +31,8 @@ type process struct {
 	role string
 	dir  string
 	port int
+	// person is the name of the technician who works from this node; empty is the node's name.
+	person string
 	// console is a port, 0 for none.
 	console int
 	// flags and env are added to those with which `warren up` runs.
@@ -73,11 +75,11 @@ func lastLine(text string, err error) string {
 }
 
 // environ is this process's environment without what would lead a node to
-// another folder.
+// another folder. The folder with restic may stay.
 func environ() []string {
 	var out []string
 	for _, kv := range os.Environ() {
-		if !strings.HasPrefix(kv, "WARREN_") {
+		if !strings.HasPrefix(kv, "WARREN_") || strings.HasPrefix(kv, "WARREN_RESTIC=") {
 			out = append(out, kv)
 		}
 	}

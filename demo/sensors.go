@@ -21,29 +21,38 @@ const sensorCount, sensorsEvery = 12, 2 * time.Second
 
 // addSensors runs a broker with simulated sensors until ctx ends, and has the gateway read it.
 func (d *Demo) addSensors(ctx context.Context, admin *process) error {
-	server := mochi.New(&mochi.Options{InlineClient: true, Logger: slog.New(slog.DiscardHandler)})
-	listener := listeners.NewTCP(listeners.Config{ID: sensorSource, Address: "127.0.0.1:0"})
-	if err := server.AddHook(new(auth.AllowHook), nil); err != nil {
-		return err
-	}
-	if err := server.AddListener(listener); err != nil {
-		return err
-	}
-	sensors, err := simulated.New(embeddedBroker{server}, sensorCount)
-	if err == nil {
-		err = server.Serve()
-	}
-	d.group.Go(func() error {
-		if sensors != nil {
-			sensors.Run(ctx, sensorsEvery)
-		}
-		return server.Close()
-	})
+	broker, url, err := d.serveBroker()
 	if err != nil {
 		return err
 	}
-	add := []string{"sources", "add", "mqtt", sensorSource, "mqtt://" + listener.Address(), "--site", branchSite, "--tag", sensorSource, "--every", "5s"}
+	sensors, err := simulated.New(broker, sensorCount)
+	if err != nil {
+		return err
+	}
+	d.group.Go(func() error {
+		sensors.Run(ctx, sensorsEvery)
+		return nil
+	})
+	add := []string{"sources", "add", "mqtt", sensorSource, url, "--site", branchSite, "--tag", sensorSource, "--every", "5s"}
 	return admin.verb(ctx, nil, slices.Concat(add, simulated.Flags())...)
+}
+
+// serveBroker runs an MQTT broker on loopback until the demo ends.
+func (d *Demo) serveBroker() (broker simulated.Broker, url string, err error) {
+	server := mochi.New(&mochi.Options{InlineClient: true, Logger: slog.New(slog.DiscardHandler)})
+	listener := listeners.NewTCP(listeners.Config{ID: sensorSource, Address: "127.0.0.1:0"})
+	if err := server.AddHook(new(auth.AllowHook), nil); err != nil {
+		return nil, "", err
+	}
+	if err := server.AddListener(listener); err != nil {
+		return nil, "", err
+	}
+	err = server.Serve()
+	d.group.Go(func() error {
+		<-d.ctx.Done()
+		return server.Close()
+	})
+	return embeddedBroker{server}, "mqtt://" + listener.Address(), err
 }
 
 // embeddedBroker implements simulated.Broker.

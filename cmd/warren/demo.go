@@ -18,7 +18,7 @@ import (
 func newDemo(a *app) *cobra.Command {
 	var dir string
 	var devices int
-	var customers bool
+	var customers, tour bool
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "Try a whole mesh on this machine",
@@ -27,12 +27,23 @@ technician's node and some devices. They are real processes that use only
 loopback. The demo runs until Ctrl-C and leaves nothing behind, except its logs
 if it fails.
 
-Next: in another terminal, run the second example.`,
-		Example: "  warren demo\n  eval \"$(warren demo env)\"; warren devices\n  warren demo stop controllers",
+With --tour it is a service provider's morning: two customers with servers,
+desks, a simulated switch, printer and sensors, a backup and generated history.
+It prints the console's address and what to try there.
+
+Next: in another terminal, run the third example.`,
+		Example: "  warren demo --tour\n  warren demo\n  eval \"$(warren demo env)\"; warren devices\n  warren demo stop controllers",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := mayRunDemo(); err != nil {
 				return err
+			}
+			ready := a.tryThis
+			if tour {
+				if customers || cmd.Flags().Changed("devices") {
+					return fault.New(fault.Invalid, "the tour has its own machines and customers").Try("--tour without --devices and --customers")
+				}
+				ready = a.introduceTour
 			}
 			exe, err := os.Executable()
 			if err != nil {
@@ -41,7 +52,7 @@ Next: in another terminal, run the second example.`,
 			ctx, stop := untilSignal(cmd.Context())
 			defer stop()
 			return demo.Run(ctx, demo.Config{
-				Exe: exe, Dir: dir, Devices: devices, Customers: customers, Say: a.say, Ready: a.tryThis,
+				Exe: exe, Dir: dir, Devices: devices, Customers: customers, Tour: tour, Say: a.say, Ready: ready,
 			})
 		},
 	}
@@ -50,6 +61,7 @@ Next: in another terminal, run the second example.`,
 	f.Lookup("dir").DefValue = "" // said in words: the manual is the same on every machine
 	cmd.Flags().IntVar(&devices, "devices", 2, "number of devices")
 	cmd.Flags().BoolVar(&customers, "customers", false, "divide the devices between two customers, and add a technician who sees only one")
+	cmd.Flags().BoolVar(&tour, "tour", false, "show a service provider's morning, with customers, devices and history")
 	cmd.AddCommand(
 		demoVerb(a, &dir, "status", "Show the demo's machines", "warren demo status"),
 		demoVerb(a, &dir, "stop", "Stop one machine of the demo, or all controllers", "warren demo stop controllers"),
@@ -64,7 +76,7 @@ Next: in another terminal, run the second example.`,
 				if err != nil {
 					return err
 				}
-				state := filepath.Join(s.Dir, demo.TechnicianNode)
+				state := s.TechnicianState()
 				if a.json {
 					return a.printJSON(map[string]string{"WARREN_STATE": state})
 				}
@@ -131,16 +143,21 @@ func (a *app) demoTable(s demo.Status) error {
 	return a.table([]string{"NAME", "ROLE", "STATE", "FOLDER"}, rows)
 }
 
+// demoDirFlag is what leads a command to this demo: nothing, unless it has a folder of its own.
+func demoDirFlag(s demo.Status) string {
+	if s.Dir == demo.DefaultDir() {
+		return ""
+	}
+	return " --dir " + quoted(s.Dir)
+}
+
 // tryThis says what the demo is good for.
 func (a *app) tryThis(s demo.Status) {
 	if a.json {
 		_ = a.printJSON(s)
 		return
 	}
-	exe, folder := os.Args[0], ""
-	if s.Dir != demo.DefaultDir() {
-		folder = " --dir " + quoted(s.Dir)
-	}
+	exe, folder := os.Args[0], demoDirFlag(s)
 	a.say("")
 	_ = a.demoTable(s)
 	a.say("")
@@ -210,5 +227,40 @@ func (a *app) tryThis(s demo.Status) {
 	a.say("  # stop all controllers, then open a shell on %s: it needs none", other)
 	a.say("  %s demo stop controllers%s", exe, folder)
 	a.say("")
+	a.say("For a service provider's morning, with customers and history, end this demo and run: %s demo --tour", exe)
 	a.say("Ctrl-C ends the demo and deletes its files. Then run unset WARREN_STATE in the other terminal.")
+}
+
+// introduceTour prints the console's address, what is not real, and four things to try.
+func (a *app) introduceTour(s demo.Status) {
+	if a.json {
+		_ = a.printJSON(s)
+		return
+	}
+	exe, folder := os.Args[0], demoDirFlag(s)
+	a.say("")
+	a.say("You are the technician of an IT service provider with two invented customers.")
+	a.say("The machines are real nodes on this computer, and report its load, disks and")
+	a.say("security; most alerts about those are switched off. The switch, the printer,")
+	a.say("the sensors and the updates are simulated, and all history is generated.")
+	if s.Tour.NoBackup != "" {
+		a.say("")
+		a.say("The tour has no backup, because %s.", s.Tour.NoBackup)
+	}
+	a.say("")
+	a.say("Open the console:")
+	a.say("")
+	fmt.Fprintf(a.out, "  %s\n", s.Tour.Console)
+	a.say("")
+	a.say("Try this:")
+	a.say("")
+	a.say("  1. Follow the alert to the printer. Its charts of 7 days show the toner run low.")
+	a.say("  2. Under Customers, open Harbour Dental Practice and its report on last month.")
+	a.say("  3. Under Devices, open dental-server, and then a terminal on it.")
+	a.say("  4. Stop a server, and watch the alert arrive within a minute:")
+	a.say("     %s demo stop bakery-server%s", exe, folder)
+	a.say("")
+	a.say("The address works once, within five minutes. For a new one, in another terminal:")
+	a.say("  eval \"$(%s demo env%s)\"; %s console", exe, folder, exe)
+	a.say("Ctrl-C ends the tour and deletes its files.")
 }

@@ -1,0 +1,255 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/series"
+	"warren/internal/retry"
+	"warren/node/fault"
+	"warren/node/platform"
+)
+
+// awaitLimit bounds each wait for the mesh. A busy computer needs far longer than an idle one.
+const awaitLimit = 2 * time.Minute
+
+// await repeats a step until it succeeds. what completes the sentence "wait until ...".
+func await(ctx context.Context, what string, try step) error {
+	deadline := time.Now().Add(awaitLimit)
+	for {
+		err := try(ctx)
+		if err == nil {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return fault.New(fault.Unavailable, "wait until %s: %w", what, err)
+		}
+		if !retry.Pause(ctx, 250*time.Millisecond) {
+			return ctx.Err()
+		}
+	}
+}
+
+// dateIn returns the date that lies some months and days from today.
+func dateIn(months, days int) string {
+	return time.Now().AddDate(0, months, days).Format(time.DateOnly)
+}
+
+// setRows writes rows of a customer's register. A row is the arguments of warren register set,
+// separated by "|".
+func (t *tour) setRows(customer string, rows ...string) step {
+	var steps []step
+	for _, row := range rows {
+		args := strings.Split(row+"|note=Invented for the demo.", "|")
+		steps = append(steps, t.founder.command(slices.Concat([]string{"register", "set", "--customer", customer}, args)...))
+	}
+	return inOrder(steps...)
+}
+
+// addContracts gives each customer a contract. Notice for the bakery's is due in about 19 days.
+func (t *tour) addContracts() step {
+	return together(
+		t.setRows(dental,
+			"vendors|name=Brightdent Software|phone=020 7946 0815",
+			"contracts|name=Practice software|kind=licence|vendor=Brightdent Software|cost=EUR 2340|billed=yearly|expires="+dateIn(0, 75)),
+		t.setRows(bakery,
+			"vendors|name=Citylink Fibre|phone=020 7946 0500",
+			"contracts|name=Fibre line|vendor=Citylink Fibre|start="+dateIn(-21, 20)+"|term_months=24|renews_months=12|notice=3 months|cost=EUR 89|billed=monthly"),
+	)
+}
+
+// addWarranties completes the rows that the register has of the dental practice's devices.
+func (t *tour) addWarranties() step {
+	return t.setRows(dental,
+		"components|dental-server|location=Server cupboard|bought="+dateIn(-34, 0)+"|cost=EUR 3900|warranty_ends="+dateIn(2, 0),
+		"components|"+tourSwitch+"|location=Server cupboard|bought="+dateIn(-20, 0)+"|cost=EUR 420|warranty_ends="+dateIn(40, 0),
+		"components|"+tourPrinter+"|location=Reception|bought="+dateIn(-15, 0)+"|cost=EUR 640|warranty_ends="+dateIn(9, 0))
+}
+
+// hostRules are the alert rules that a real fault of this computer would raise on every node.
+func hostRules() []string {
+	return []string{
+		"DiskFull", "DiskFillingUp", "InodesLow", "MountUnreadable", "MemoryLow", "LoadHigh", "ServiceFailed", "NewListener", "InventoryUnreadable",
+		"RebootPending", "VirusScannerOutdated",
+	}
+}
+
+// setUpAlerts switches hostRules off, has each alert open a ticket, and names the provider in reports.
+func (t *tour) setUpAlerts(ctx context.Context) error {
+	local := t.founder.client()
+	defer local.Close()
+	for _, rule := range hostRules() {
+		err := await(ctx, "the controller knows its alert rules", func(ctx context.Context) error {
+			_, err := local.Thresholds.Set(ctx, &fleetv1.SetThresholdRequest{Rule: rule, Value: "off"})
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return inOrder(
+		t.founder.command("alerts", "notify", "add", "desk", "help-desk"),
+		t.founder.command("report", "branding", "--name", tourProvider),
+	)(ctx)
+}
+
+// runJobs runs one harmless job for each customer, and waits for the results.
+func (t *tour) runJobs(ctx context.Context) error {
+	run := func(customer, name string, command ...string) step {
+		return func(ctx context.Context) error {
+			var job struct {
+				ID    string `json:"id"`
+				State string `json:"state"`
+			}
+			create := []string{"job", "create", "customer:" + customer, "--name", name, "--yes", "--"}
+			if err := t.technician.verb(ctx, &job, append(create, command...)...); err != nil {
+				return err
+			}
+			return await(ctx, "the job "+name+" is done", func(ctx context.Context) error {
+				if err := t.technician.verb(ctx, &job, "job", "show", job.ID); err != nil {
+					return err
+				}
+				if job.State != "done" {
+					return fmt.Errorf("it is %s", job.State)
+				}
+				return nil
+			})
+		}
+	}
+	return together(run(dental, "morning-disk-check", "df", "-h", "/"), run(bakery, "uptime-check", "uptime"))(ctx)
+}
+
+// The backup of the tour.
+const (
+	backedUpMachine = "dental-server"
+	backedUpTag     = "files"
+	backupPlan      = "practice-files"
+)
+
+// planBackup adds a store, and a plan for generated files. It runs while there is one controller,
+// since the first plan copies restic to each. Where restic is missing, the tour goes on without it.
+func (t *tour) planBackup(ctx context.Context) error {
+	files := filepath.Join(t.cfg.Dir, "generated-files")
+	if err := os.Mkdir(files, 0o700); err != nil {
+		return err
+	}
+	for week := 1; week <= 12; week++ {
+		rows := strings.Repeat("09:30,check-up,generated for the demo\n", 20_000)
+		if err := os.WriteFile(filepath.Join(files, fmt.Sprintf("appointments-%02d.csv", week)), []byte(rows), 0o600); err != nil {
+			return err
+		}
+	}
+	err := inOrder(
+		t.founder.command("snapshots", "stores", "add", "vault", "--on", t.founder.name, "--dir", filepath.Join(t.cfg.Dir, "vault")),
+		t.founder.command("snapshots", "plans", "add", backupPlan, "tag:"+backedUpTag, "--store", "vault", "--path", files),
+	)(ctx)
+	if err != nil && strings.Contains(err.Error(), "warren-restic") { // the package that the error advises
+		t.noBackup = "restic is missing; install the package warren-restic, or run make build"
+		return nil
+	}
+	return err
+}
+
+// backUp has restic make the planned backup, and the store verify it.
+func (t *tour) backUp(ctx context.Context) error {
+	if t.noBackup != "" {
+		return nil
+	}
+	if err := await(ctx, "the backup is made", t.founder.command("snapshots", "take", backedUpMachine)); err != nil {
+		return err
+	}
+	return t.founder.command("snapshots", "verify", backedUpMachine)(ctx)
+}
+
+// listedDevice is a part of what warren devices prints.
+type listedDevice struct {
+	ID       string   `json:"id"`
+	Name     string   `json:"name"`
+	Role     string   `json:"role"`
+	Customer string   `json:"customer"`
+	Site     string   `json:"site"`
+	Tags     []string `json:"tags"`
+	State    string   `json:"state"`
+}
+
+// awaitDevices waits until the technician sees every machine and simulated device online.
+func (t *tour) awaitDevices(ctx context.Context) error {
+	const switchAndPrinter = 2
+	want := len(tourMachines()) + switchAndPrinter + len(namedSensors())
+	return await(ctx, "all devices are online", func(ctx context.Context) error {
+		var online []listedDevice
+		if err := t.technician.verb(ctx, &online, "devices", "online"); err != nil {
+			return err
+		}
+		if len(online) < want {
+			return fmt.Errorf("%d of %d are", len(online), want)
+		}
+		return nil
+	})
+}
+
+// awaitFirstAlert waits until the technician sees that the printer's toner is low. The rule is
+// evaluated every 15 s, and also when a threshold changes, so the cold room gets its limit now.
+func (t *tour) awaitFirstAlert(ctx context.Context) error {
+	local := t.technician.client()
+	defer local.Close()
+	err := await(ctx, "the controller has the printer's readings", func(ctx context.Context) error {
+		answer, err := local.Query.Query(ctx, &fleetv1.QueryRequest{Expressions: []string{series.SupplyRemaining + " < 0.1"}})
+		if err == nil && answer.GetResults()[0].GetTotal() == 0 {
+			return errors.New("it has none")
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := t.founder.command("alerts", "thresholds", "set", "SensorHigh:temperature", "8", "--on", "cold-room."+tourBroker)(ctx); err != nil {
+		return err
+	}
+	return await(ctx, "the printer's alert fires", func(ctx context.Context) error {
+		list, err := local.Alerts.List(ctx, &fleetv1.ListAlertsRequest{})
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(list.GetAlerts(), func(a *fleetv1.Alert) bool { return a.GetName() == "SupplyLow" && a.GetState() == "firing" }) {
+			return errors.New("it does not")
+		}
+		return nil
+	})
+}
+
+// generateMonths gives the customers' machines, the switch and the printer a past.
+func (t *tour) generateMonths(ctx context.Context) error {
+	incidents := map[string][]pastIncident{
+		"dental-server": {{rule: "MachineDown", day: 9, hour: 6, lasted: 18 * time.Minute, outage: true}},
+		"bakery-server": {{rule: "ServiceFailed", thing: "till-sync.service", day: 21, hour: 5, lasted: 42 * time.Minute}},
+		tourPrinter:     {{rule: "PrinterFault", thing: "paper jam", day: 17, hour: 11, lasted: 25 * time.Minute}},
+	}
+	var listed []listedDevice
+	if err := t.technician.verb(ctx, &listed, "devices", `device.customer != "" && device.class != "sensor"`); err != nil {
+		return err
+	}
+	var devices []pastDevice
+	for _, d := range listed {
+		past := pastDevice{
+			id: d.ID, name: d.Name, customer: d.Customer, site: d.Site, incidents: incidents[d.Name],
+			desk: slices.Contains(d.Tags, "desk"), agentless: d.Role == "agentless",
+		}
+		if t.noBackup == "" && d.Name == backedUpMachine {
+			past.backupPlan = backupPlan
+		}
+		devices = append(devices, past)
+	}
+	var controllers []platform.Dir
+	for _, p := range t.named("controllers") {
+		controllers = append(controllers, platform.Dir(p.dir))
+	}
+	return writeMonths(controllers, devices, time.Now())
+}
