@@ -10,7 +10,6 @@ import { spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
-import { forDocs, settling } from "./screens.mjs";
 import { agentless } from "./stories/agentless.mjs";
 import { alerting } from "./stories/alerting.mjs";
 import { backups } from "./stories/backups.mjs";
@@ -61,10 +60,8 @@ const elsewhere = { via, notepad };
 const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...provider, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
-if (!forDocs) {
-	// No story depends on this machine's updates. The manual's pictures show real ones.
-	process.env.APT_CONFIG = resolve("../../scripts/testdata/apt.conf");
-}
+// No story depends on this machine's updates.
+process.env.APT_CONFIG = resolve("../../scripts/testdata/apt.conf");
 const only = process.argv.slice(2);
 const known = { ...stories, ...elsewhere };
 const unknown = only.filter((name) => !Object.hasOwn(known, name));
@@ -72,7 +69,7 @@ if (unknown.length > 0) {
 	console.error(`e2e: there is no story ${unknown.join(", ")}; these there are: ${Object.keys(known).sort().join(", ")}`);
 	process.exit(2);
 }
-const limit = 40 * 60_000 + (forDocs ? settling : 0);
+const limit = 40 * 60_000;
 const children = [];
 let story;
 

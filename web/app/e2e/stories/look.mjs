@@ -1,20 +1,11 @@
 // What is looked at: a page shows what the node tells, and its controls do what they say.
-import { forDocs, rest } from "../screens.mjs";
 import { assert, desktop, editOrRevoke, phone, until, visible } from "../story.mjs";
 
 export const look = {
-	// The README shows this page, so it comes before any story that changes the demo.
 	async overview(s) {
-		if (forDocs) {
-			await rest(s);
-		}
 		const page = await s.enter();
 		await page.locator(".health h1").waitFor();
 		await visible(page, "Next steps");
-		if (forDocs) {
-			await page.getByRole("region", { name: "Busiest" }).getByRole("listitem").nth(4).waitFor();
-			await until("every card has loaded", async () => (await page.locator(".skeleton").count()) === 0);
-		}
 		await s.show(page, "overview");
 	},
 

@@ -1,0 +1,149 @@
+// Makes the pictures of the README and the manual from warren demo --tour: `make screens`.
+// They replace all pictures in docs/screens. WARREN_SCREENS names another folder, for a trial.
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { root } from "./screens.mjs";
+import { assert, desktop, openBrowser, patience, until, visible } from "./story.mjs";
+
+const bin = join(root, "bin/warren");
+const docs = join(root, "docs");
+const manualFolder = join(docs, "screens");
+const folder = resolve(root, process.env.WARREN_SCREENS ?? manualFolder);
+// The Backups page shows this folder, so its name is not a random one.
+const tourDir = join(tmpdir(), "warren-tour");
+
+const go = (page, path) => page.evaluate((hash) => location.assign(hash), `#/${path}`);
+
+/** Each picture by its name, with the way to its page. The first three are the README's. */
+const pictures = {
+	async overview(page) {
+		await go(page, "overview");
+		await visible(page, "Black toner of reception-printer is low");
+	},
+	async customer(page) {
+		await go(page, "customers/harbour");
+		await visible(page, "Monthly report");
+	},
+	async switch(page) {
+		await go(page, "devices/dental-switch");
+		await visible(page, /Mbit\/s/);
+	},
+	async job(page) {
+		await go(page, "jobs");
+		await page.getByRole("link", { name: "morning-disk-check" }).click();
+		await visible(page, "Filesystem");
+	},
+	async "backup-list"(page) {
+		await go(page, "backups");
+		await visible(page, "known to restore");
+	},
+	async "ticket-queue"(page) {
+		await go(page, "desk");
+		await visible(page, "The card terminal loses its connection");
+	},
+	async "site-map"(page) {
+		await go(page, "sites");
+		await page.getByRole("link", { name: "Quay Street" }).click();
+		await page.locator(".topology-device").filter({ hasText: "xray-pc" }).waitFor();
+		await page.getByRole("region", { name: "Map" }).scrollIntoViewIfNeeded();
+	},
+	// Last, since it leaves the console.
+	async summary(page, warren) {
+		const file = join(tourDir, "summary.html");
+		warren("report", "summary", "customer:harbour", "--out", file);
+		await page.goto(`file://${file}`);
+	},
+};
+
+const fileOf = (name) => `${name}-light-desktop.png`;
+
+/** Waits for what the tour prints when it is ready. */
+async function readyStatus(tour) {
+	let printed = "";
+	for await (const chunk of tour.stdout) {
+		printed += chunk;
+		if (printed.endsWith("\n}\n")) {
+			return JSON.parse(printed);
+		}
+	}
+	throw new Error("the tour ended before it was ready");
+}
+
+/** Returns the pictures as PNG, by the names of their files. */
+async function takePictures(browser, status) {
+	assert(status.tour.no_backup === "", status.tour.no_backup);
+	const { state } = status.nodes.find((node) => node.role === "technician");
+	const warren = (...args) => {
+		const result = spawnSync(bin, ["--state", state, ...args], { encoding: "utf8" });
+		assert(result.status === 0, `warren ${args.join(" ")}: ${result.stderr}`);
+		return result.stdout;
+	};
+	assert(!warren("version").includes("-dirty"), "the pictures would show a version that ends in -dirty; try: make screens");
+
+	const page = await browser.newPage({ viewport: desktop, locale: "en-GB", colorScheme: "light", reducedMotion: "reduce" });
+	page.setDefaultTimeout(patience);
+	await page.goto(status.tour.console);
+	await visible(page, "Black toner of reception-printer is low");
+
+	warren("tickets", "open", "The card terminal loses its connection", "--device", "reception-pc");
+	warren("tickets", "open", "A new colleague needs an account", "--device", "office-pc");
+	console.error("Waiting until the machines have read their updates ...");
+	const updatesRead = async () => {
+		await sleep(2000);
+		return JSON.parse(warren("devices", "has(device.updates.pending)", "--json")).length === status.nodes.length;
+	};
+	await until("every machine has read its updates", updatesRead);
+
+	const taken = new Map();
+	for (const [name, open] of Object.entries(pictures)) {
+		await open(page, warren);
+		await until(`${name} has loaded`, async () => (await page.locator(".skeleton").count()) === 0);
+		await page.mouse.move(0, 0);
+		await sleep(1500); // for the cards that load without a skeleton
+		taken.set(fileOf(name), await page.screenshot());
+		console.error(fileOf(name));
+	}
+	return taken;
+}
+
+/** The names of the files in docs/screens that the README and the manual link to. */
+function linkedFiles() {
+	const pages = readdirSync(docs, { recursive: true }).filter((name) => name.endsWith(".md"));
+	const text = ["../README.md", ...pages].map((name) => readFileSync(join(docs, name), "utf8")).join("\n");
+	return new Set(Array.from(text.matchAll(/screens\/([\w-]+\.png)/g), (match) => match[1]));
+}
+
+const browser = await openBrowser();
+const tour = spawn(bin, ["demo", "--tour", "--json", "--dir", tourDir], { stdio: ["ignore", "pipe", "inherit"] });
+const ended = once(tour, "exit");
+process.on("exit", () => tour.kill("SIGTERM"));
+let taken;
+try {
+	taken = await takePictures(browser, await readyStatus(tour));
+} finally {
+	tour.kill("SIGTERM");
+	await browser.close();
+	await ended;
+}
+
+mkdirSync(folder, { recursive: true });
+if (folder === manualFolder) {
+	for (const file of readdirSync(folder).filter((name) => name.endsWith(".png"))) {
+		rmSync(join(folder, file));
+	}
+}
+for (const [file, png] of taken) {
+	writeFileSync(join(folder, file), png);
+}
+const linked = linkedFiles();
+for (const file of [...taken.keys()].filter((name) => !linked.has(name))) {
+	console.error(`note: no page links to ${file}`);
+}
+for (const file of [...linked].filter((name) => !taken.has(name))) {
+	console.error(`A page links to ${file}, which is not made. Remove the link, or add the picture to web/app/e2e/pictures.mjs.`);
+	process.exitCode = 1;
+}
