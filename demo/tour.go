@@ -2,6 +2,7 @@ package demo
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
@@ -124,6 +125,7 @@ func (d *Demo) buildTour(ctx context.Context) (*Tour, error) {
 		together(inOrder(t.addCustomers(), t.addContracts()), t.planBackup, t.setUpAlerts),
 		t.announce("Starting the machines, each with a week of generated readings"),
 		together(enrolments...),
+		t.startGateways,
 		t.announce("Polling the simulated switch, printer and sensors"),
 		t.awaitDevices,
 		t.announce("Doing the morning's work"),
@@ -196,7 +198,7 @@ func (t *tour) addCustomers() step {
 	)
 }
 
-// enrol lets a machine join, and starts it. A gateway first gets the devices of its site.
+// enrol lets a machine join, and starts it. A gateway gets the devices of its site, and starts later.
 func (t *tour) enrol(m tourMachine) step {
 	return func(ctx context.Context) error {
 		p := t.members[m.name]
@@ -218,12 +220,42 @@ func (t *tour) enrol(m tourMachine) step {
 			return err
 		}
 		if m.role == "gateway" {
-			if err := t.equipSite(ctx, m); err != nil {
-				return err
-			}
+			return t.equipSite(ctx, m)
 		}
 		return t.startWithBacklog(p)(ctx)
 	}
+}
+
+// startGateways waits until every controller knows who polls each source. Before that, a
+// controller would drop the gateways' backlog of polls.
+func (t *tour) startGateways(ctx context.Context) error {
+	const sourceCount = 3 // the switch, the printer and the broker
+	var waits, starts []step
+	for _, controller := range t.named("controllers") {
+		knowsPollers := func(ctx context.Context) error {
+			var sources []struct {
+				Pollers []string `json:"pollers"`
+			}
+			if err := controller.verb(ctx, &sources, "sources"); err != nil {
+				return err
+			}
+			known := 0
+			for _, s := range sources {
+				known += len(s.Pollers)
+			}
+			if known < sourceCount {
+				return fmt.Errorf("it knows %d of %d", known, sourceCount)
+			}
+			return nil
+		}
+		waits = append(waits, func(ctx context.Context) error { return await(ctx, controller.name+" knows the pollers", knowsPollers) })
+	}
+	for _, m := range tourMachines() {
+		if m.role == "gateway" {
+			starts = append(starts, t.startWithBacklog(t.members[m.name]))
+		}
+	}
+	return inOrder(together(waits...), together(starts...))(ctx)
 }
 
 // startWithBacklog starts a node with generated readings in its outbox.

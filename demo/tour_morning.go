@@ -112,15 +112,19 @@ func (t *tour) runJobs(ctx context.Context) error {
 			if err := t.technician.verb(ctx, &job, append(create, command...)...); err != nil {
 				return err
 			}
-			return await(ctx, "the job "+name+" is done", func(ctx context.Context) error {
+			err := await(ctx, "the job "+name+" has ended", func(ctx context.Context) error {
 				if err := t.technician.verb(ctx, &job, "job", "show", job.ID); err != nil {
 					return err
 				}
-				if job.State != "done" {
+				if job.State != "done" && job.State != "failed" {
 					return fmt.Errorf("it is %s", job.State)
 				}
 				return nil
 			})
+			if err == nil && job.State == "failed" {
+				return fault.New(fault.Internal, "the job %s has failed; it runs as you, so start the tour from an account with a login shell", name)
+			}
+			return err
 		}
 	}
 	return together(run(dental, "morning-disk-check", "df", "-h", "/"), run(bakery, "uptime-check", "uptime"))(ctx)
