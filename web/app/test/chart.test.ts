@@ -50,6 +50,7 @@ describe("plots", () => {
 			["space", [{ label: "/srv", values: [0.5, null] }]],
 		]);
 		expect([now - day, now - 1000].map((joined) => startOf(plots, lastHour, joined))).toEqual([now - hour, now - shortest]);
+		expect(startOf(plots.slice(1), lastHour, now - 1000)).toBe(now - hour);
 	});
 	it.each([
 		["bridge the minute between readings", [5, 35, 5, 35, 65], [], [1, 1, 1, 1, 1]],

@@ -161,5 +161,6 @@ export function plotsOf(answer: QueryResponse, shown: Panel[], machines: Machine
 export function startOf(plots: Plot[], period: Period, joined: number): number {
 	const times = plots[0]?.times ?? [];
 	const [start = 0, end = 0] = [times[0], times.at(-1)];
-	return period.end === 0 && period.length === lengths.hour ? Math.max(start, Math.min(joined, end - shortest)) : start;
+	const beginsWithReading = plots[0]?.lines.some((l) => l.values[0] !== null) ?? false; // as when a backlog is older than the membership
+	return !beginsWithReading && period.end === 0 && period.length === lengths.hour ? Math.max(start, Math.min(joined, end - shortest)) : start;
 }
