@@ -15,7 +15,7 @@ function laidOut(room: number, pairs: string[], ...alone: string[]) {
 describe("a site's map", () => {
 	it("has the switch in the middle on top, and each switch above what hangs on it", () => {
 		const map = laidOut(1100, ["pc sw-a", "sw-a sw-core", "sw-core sw-b", "sw-b printer"], "ups");
-		expect(["sw-core", "sw-a", "sw-b", "pc", "printer"].map(map.y)).toEqual([0, 82, 82, 164, 164]);
+		expect(["sw-core", "sw-a", "sw-b", "pc", "printer"].map(map.y)).toEqual([0, 98, 98, 196, 196]);
 		expect(map.boxes.find((b) => b.node.id === "printer")?.port).toBe("4");
 		expect(map.loose.map((n) => n.id)).toEqual(["ups"]);
 	});

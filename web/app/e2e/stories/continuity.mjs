@@ -41,7 +41,7 @@ async function badBackup(s, page) {
 	const tab = await page.locator(".siblings [aria-current]").boundingBox();
 	assert(tab.x >= 0 && tab.x + tab.width <= phone.width, `the active tab is at ${tab.x}`);
 	const table = card(page, "Backups");
-	for (const word of ["Machine", "kiosk-2", "failed"]) {
+	for (const word of ["kiosk-2", "failed"]) {
 		const box = await table.locator("td").getByText(word, { exact: true }).boundingBox();
 		assert(box.height < 30, `"${word}" is broken across lines`);
 	}

@@ -48,11 +48,11 @@ export function Listing(props: Props): ReactElement {
 	const windows = useWindows([props.remote.device]);
 	const columns = useMemo(
 		(): Column<Row>[] => [
-			{ id: "name", header: t.common.name, value: (r) => r.rank, width: "minmax(120px, 1fr)", cell: (r) => <NameCell row={r} /> },
-			{ id: "size", header: t.files.size, value: (r) => r.size, width: "64px", right: true, cell: (r) => (r.kind === "file" ? bytes(r.size, t.common.decimal) : "–") },
-			{ id: "modified", header: t.files.modified, value: (r) => r.modified, width: "176px", hide: "s", right: true, cell: (r) => whenMs(r.modified * 1000, language) },
-			...(windows ? [] : [{ id: "mode", header: t.files.mode, width: "88px", hide: "m", cell: (r) => <span className="mono small">{r.mode}</span> } satisfies Column<Row>]),
-			{ id: "actions", header: "", width: "32px", right: true, cell: (r) => <Actions row={r} /> },
+			{ id: "name", header: t.common.name, value: (r) => r.rank, cell: (r) => <NameCell row={r} /> },
+			{ id: "size", header: t.files.size, value: (r) => r.size, right: true, cell: (r) => (r.kind === "file" ? bytes(r.size, t.common.decimal) : "–") },
+			{ id: "modified", header: t.files.modified, value: (r) => r.modified, hide: "s", right: true, cell: (r) => whenMs(r.modified * 1000, language) },
+			...(windows ? [] : [{ id: "mode", header: t.files.mode, hide: "m", cell: (r) => <span className="mono small">{r.mode}</span> } satisfies Column<Row>]),
+			{ id: "actions", header: "", right: true, cell: (r) => <Actions row={r} /> },
 		],
 		[t, language, windows],
 	);

@@ -1,4 +1,5 @@
 import type { ReactElement, ReactNode } from "react";
+import { fitTable } from "./fit";
 import { Icon } from "./Icon";
 
 export interface Cell<T> {
@@ -18,38 +19,36 @@ export interface Cell<T> {
 export function List<T>(props: { rows: T[]; id: (row: T) => string; cells: Cell<T>[] }): ReactElement {
 	const classes = (c: Cell<T>, look = ""): string | undefined => [c.hide && `hide-${c.hide}`, look].filter(Boolean).join(" ") || undefined;
 	return (
-		<div className="scroll-x">
-			<table className="list">
-				<thead>
-					<tr>
+		<table className="list fitted" ref={fitTable}>
+			<thead>
+				<tr className="row">
+					{props.cells.map((c) => (
+						<th key={c.header} className={classes(c)} aria-sort={c.sort?.order}>
+							{c.sort ? (
+								<button type="button" onClick={c.sort.by}>
+									{c.header}
+									{c.sort.order && <Icon name={c.sort.order === "ascending" ? "up" : "down"} size={14} />}
+								</button>
+							) : c.acts ? (
+								<span className="only-read">{c.header}</span>
+							) : (
+								c.header
+							)}
+						</th>
+					))}
+				</tr>
+			</thead>
+			<tbody>
+				{props.rows.map((row) => (
+					<tr key={props.id(row)} className="row">
 						{props.cells.map((c) => (
-							<th key={c.header} className={classes(c)} aria-sort={c.sort?.order}>
-								{c.sort ? (
-									<button type="button" onClick={c.sort.by}>
-										{c.header}
-										{c.sort.order && <Icon name={c.sort.order === "ascending" ? "up" : "down"} size={14} />}
-									</button>
-								) : c.acts ? (
-									<span className="only-read">{c.header}</span>
-								) : (
-									c.header
-								)}
-							</th>
+							<td key={c.header} className={classes(c, c.acts ? "acts" : c.look)} data-label={c.acts ? undefined : c.header}>
+								{c.cell(row)}
+							</td>
 						))}
 					</tr>
-				</thead>
-				<tbody>
-					{props.rows.map((row) => (
-						<tr key={props.id(row)}>
-							{props.cells.map((c) => (
-								<td key={c.header} className={classes(c, c.acts ? "acts" : c.look)}>
-									{c.cell(row)}
-								</td>
-							))}
-						</tr>
-					))}
-				</tbody>
-			</table>
-		</div>
+				))}
+			</tbody>
+		</table>
 	);
 }

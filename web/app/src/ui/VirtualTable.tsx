@@ -8,7 +8,8 @@ import {
 	useTable,
 } from "@tanstack/react-table";
 import { useVirtualizer } from "@tanstack/react-virtual";
-import { type KeyboardEvent, type ReactElement, type ReactNode, useEffect, useMemo, useRef } from "react";
+import { type KeyboardEvent, type ReactElement, type ReactNode, useMemo, useRef } from "react";
+import { fitTable } from "./fit";
 import { Icon } from "./Icon";
 
 export interface Column<T> {
@@ -17,12 +18,13 @@ export interface Column<T> {
 	/** What the column is sorted by; without it it is not. */
 	value?: (row: T) => string | number;
 	cell: (row: T) => ReactNode;
-	/** A track of grid-template-columns. */
-	width: string;
 	/** Left out where the page is narrower than 900 (m) or 560 (s) pixels. */
 	hide?: "m" | "s";
 	right?: boolean;
 }
+
+/** The pixels of a row of one line. Rows whose text wraps are measured when they come into view. */
+const rowHeight = 40;
 
 const features = tableFeatures({
 	rowSortingFeature,
@@ -45,12 +47,7 @@ export function VirtualTable<T extends { id: string }>(props: {
 	empty: ReactNode;
 	sorted?: { id: string; desc: boolean };
 	narrow: "" | "m" | "s";
-	/** Rows have two lines. */
-	high?: boolean;
-	/** Where the columns' least widths do not fit, it scrolls sideways. */
-	wide?: boolean;
 }): ReactElement {
-	const rowHeight = props.high ? 58 : 40;
 	const shown = useMemo(
 		() => props.columns.filter((c) => c.hide === undefined || props.narrow === "" || (props.narrow === "m" && c.hide === "s")),
 		[props.columns, props.narrow],
@@ -81,14 +78,10 @@ export function VirtualTable<T extends { id: string }>(props: {
 		count: rows.length,
 		getScrollElement: () => box.current,
 		estimateSize: () => rowHeight,
+		indexAttribute: "data-row",
 		overscan: 16,
 		getItemKey: (i) => rows[i]?.id ?? i,
 	});
-	// What was measured with rows of another height holds no more.
-	useEffect(() => virtual.measure(), [virtual, rowHeight]);
-	const tracks = shown.map((c) => c.width).join(" ");
-	// Each column has a gap of 14 pixels; the rest is padding and the scroll bar.
-	const minWidth = props.wide && rows.length > 0 ? shown.reduce((sum, c) => sum + Number(/\d+/.exec(c.width)) + 14, 28) : undefined;
 
 	const move = (e: KeyboardEvent): void => {
 		const at = Number((e.target as HTMLElement).closest<HTMLElement>("[data-row]")?.dataset.row);
@@ -109,9 +102,9 @@ export function VirtualTable<T extends { id: string }>(props: {
 	};
 
 	return (
-		<div className="grid-table" role="table" aria-label={props.label} aria-rowcount={rows.length + 1}>
-			<div role="rowgroup" style={{ minWidth }}>
-				<div className="grid-head" role="row" aria-rowindex={1} style={{ gridTemplateColumns: tracks }}>
+		<div className="grid-table fitted" ref={fitTable} role="table" aria-label={props.label} aria-rowcount={rows.length + 1}>
+			<div role="rowgroup">
+				<div className="grid-head row" role="row" aria-rowindex={1}>
 					{shown.map((c) => {
 						const column = table.getColumn(c.id);
 						const order = column?.getIsSorted() ?? false;
@@ -141,7 +134,7 @@ export function VirtualTable<T extends { id: string }>(props: {
 				role="rowgroup"
 				onKeyDown={move}
 				tabIndex={props.linkless ? 0 : -1}
-				style={{ minWidth, height: rows.length === 0 ? "auto" : virtual.getTotalSize() }}
+				style={{ height: rows.length === 0 ? "auto" : virtual.getTotalSize() }}
 			>
 				{rows.length === 0 ? (
 					<div role="row">
@@ -156,17 +149,14 @@ export function VirtualTable<T extends { id: string }>(props: {
 									<div
 										key={item.key}
 										role="row"
-										className="grid-row"
+										className="grid-row row"
+										ref={virtual.measureElement}
 										data-row={item.index}
 										aria-rowindex={item.index + 2}
-										style={{
-											gridTemplateColumns: tracks,
-											height: rowHeight,
-											transform: `translateY(${item.start}px)`,
-										}}
+										style={{ transform: `translateY(${item.start}px)` }}
 									>
 										{shown.map((c, i) => (
-											<div key={c.id} role="cell" className={`${i === 0 ? "first" : ""} ${c.right ? "right num" : ""}`}>
+											<div key={c.id} role="cell" className={`${i === 0 ? "first" : ""} ${c.right ? "right num" : ""}`} data-label={c.header || undefined}>
 												{c.cell(row.original)}
 											</div>
 										))}

@@ -32,13 +32,21 @@ export function Button({ icon, look, slim, children, className, ...rest }: Butto
 	);
 }
 
-/** What somebody else named: text and nothing more, clipped, with a direction of its own. */
+/** What somebody else named: text and nothing more, with a direction of its own. */
 export function Name({ children, className }: { children: string; className?: string }): ReactElement {
 	return (
 		<bdi className={`name ${className ?? ""}`} title={children}>
-			{children}
+			{withBreaks(children)}
 		</bdi>
 	);
+}
+
+/** Lets a line end inside a long address or path: after a slash, an at sign, or a dot between letters, and in the middle of an ID. */
+export function withBreaks(text: string): ReactNode {
+	if (!/[^\s-]{20}/.test(text)) {
+		return text;
+	}
+	return text.split(/(?<=[/@]|\p{L}\.)(?=\p{L})|(?<=\b[\da-f]{16})(?=[\da-f]{16}\b)/u).flatMap((part, i) => (i === 0 ? part : [<wbr key={i} />, part]));
 }
 
 export type Tone = "ok" | "warn" | "bad" | "accent" | "off" | "";

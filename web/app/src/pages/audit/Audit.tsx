@@ -83,7 +83,6 @@ function Log(): ReactElement {
 				id: "n",
 				header: "#",
 				value: (r) => Number(r.record.sequence),
-				width: narrow === "s" ? "34px" : "56px",
 				right: true,
 				cell: (r) => (
 					<a
@@ -99,9 +98,8 @@ function Log(): ReactElement {
 				id: "when",
 				header: t.audit.when,
 				value: (r) => Number(r.record.time),
-				width: narrow === "s" ? "76px" : "116px",
 				cell: (r) => (
-					<span className={narrow === "s" ? "small wraps" : ""} title={whenMs(Number(r.record.time), language)}>
+					<span className={narrow === "s" ? "small" : "nowrap"} title={whenMs(Number(r.record.time), language)}>
 						{dayAndMinute(Number(r.record.time), language)}
 					</span>
 				),
@@ -110,7 +108,6 @@ function Log(): ReactElement {
 				id: "act",
 				header: t.audit.act,
 				value: (r) => actWord(r.record, t),
-				width: narrow === "s" ? "minmax(150px, 1fr)" : "minmax(110px, 170px)",
 				cell: (r) =>
 					narrow === "s" ? (
 						<>
@@ -127,7 +124,6 @@ function Log(): ReactElement {
 				id: "who",
 				header: t.audit.actor,
 				value: (r) => r.who,
-				width: "minmax(80px, 1fr)",
 				hide: "s",
 				cell: (r) => <Name>{r.who}</Name>,
 			},
@@ -135,11 +131,10 @@ function Log(): ReactElement {
 				id: "target",
 				header: t.audit.target,
 				value: (r) => r.target,
-				width: "minmax(80px, 1fr)",
 				hide: "s",
 				cell: (r) => <Name>{r.target}</Name>,
 			},
-			{ id: "what", header: t.audit.detail, width: "minmax(120px, 2fr)", hide: "m", cell: (r) => <Name>{r.what}</Name> },
+			{ id: "what", header: t.audit.detail, hide: "m", cell: (r) => <Name>{r.what}</Name> },
 		],
 		[t, language, narrow],
 	);
@@ -168,7 +163,6 @@ function Log(): ReactElement {
 							columns={columns}
 							label={t.audit.table}
 							narrow={narrow}
-							high={narrow === "s"}
 							sorted={{ id: "n", desc: true }}
 							empty={
 								<Empty icon={page.icon} title={empty ? t.audit.empty : t.common.noMatch}>

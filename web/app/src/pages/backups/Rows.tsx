@@ -37,17 +37,7 @@ export function Rows({ rows, now }: { rows: Row[]; now: number }): ReactElement 
 			{w[what].verb}
 		</Button>
 	);
-	// On a phone the rows are cards without a heading above, so each reading names itself.
-	const reading = (header: string, cell: (r: Row) => ReactNode): Cell<Row> => ({
-		header,
-		look: "reading",
-		cell: (r) => (
-			<>
-				<div className="label dim small">{header}</div>
-				{cell(r)}
-			</>
-		),
-	});
+	const reading = (header: string, cell: (r: Row) => ReactNode): Cell<Row> => ({ header, look: "nowrap", cell });
 	// The bar is full at the target. It is green only where the whole row is.
 	const against = (r: Row, value: number, target: bigint): ReactNode =>
 		target > 0n && (

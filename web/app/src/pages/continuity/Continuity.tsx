@@ -1,5 +1,5 @@
 import { createClient } from "@connectrpc/connect";
-import { Fragment, type ReactElement, type ReactNode, useState } from "react";
+import { Fragment, type ReactElement, useState } from "react";
 import { transport } from "../../api/clients";
 import { useCustomerNames } from "../../api/customers";
 import { rowHref, useRegister } from "../../api/register";
@@ -13,7 +13,7 @@ import { useLanguage } from "../../lib/settings";
 import { locale } from "../../lib/time";
 import { RegisterAnswer } from "../../ui/Freshness";
 import { type Cell, List } from "../../ui/List";
-import { Button, Card, Fault, Note, PageHead } from "../../ui/parts";
+import { Button, Card, Fault, Note, PageHead, withBreaks } from "../../ui/parts";
 import { page } from "./page";
 import { useText } from "./text";
 import "../../styles/continuity.css";
@@ -97,17 +97,6 @@ function Plan({ customer }: { customer: string }): ReactElement {
 	);
 }
 
-/** A column whose cells name themselves, since a narrow page shows rows as lists without a heading above. */
-function labelled<T>(header: string, content: (row: T) => ReactNode): Cell<T> {
-	const cell = (row: T): ReactElement => (
-		<>
-			<span className="label dim small">{header}</span>
-			{content(row)}
-		</>
-	);
-	return { header, cell };
-}
-
 /** The kinds of gap that are closed on the Backups page, and not in the register. */
 const backupGaps = ["bad_backup", "shrunk_backup", "backup_on_site"];
 
@@ -124,15 +113,18 @@ function Gaps({ gaps }: { gaps: Gap[] }): ReactElement {
 	const w = t.continuity;
 	const nameOf = useCustomerNames();
 	const cells: Cell<Gap>[] = [
-		labelled(w.missing, (g) => <bdi className="lines">{g.text}</bdi>),
-		labelled(w.remedy, (g) => (
-			<span>
-				{g.remedy} <GapLink gap={g} />
-			</span>
-		)),
+		{ header: w.missing, cell: (g) => <bdi className="lines">{g.text}</bdi> },
+		{
+			header: w.remedy,
+			cell: (g) => (
+				<span>
+					{g.remedy} <GapLink gap={g} />
+				</span>
+			),
+		},
 	];
 	if (gaps.some((g) => g.customer !== "")) {
-		cells.unshift(labelled(t.customers.one, (g) => <bdi>{nameOf(g.customer)}</bdi>));
+		cells.unshift({ header: t.customers.one, cell: (g) => <bdi>{nameOf(g.customer)}</bdi> });
 	}
 	return (
 		<Card title={w.gaps} flush>
@@ -151,7 +143,7 @@ function Table({ section: { kind, title, headings, lines } }: { section: Section
 		);
 	}
 	const rows = lines.map((line, at) => ({ at, cells: line.cells }));
-	const columns = headings.map((header, i) => labelled<(typeof rows)[number]>(header, (row) => <bdi className="lines">{row.cells[i]}</bdi>));
+	const columns = headings.map((header, i): Cell<(typeof rows)[number]> => ({ header, cell: (row) => <bdi className="lines">{withBreaks(row.cells[i] ?? "")}</bdi> }));
 	return (
 		<Card title={heading} flush>
 			<List rows={rows} id={(row) => String(row.at)} cells={columns.filter((_, i) => rows.some((row) => row.cells[i] !== ""))} />

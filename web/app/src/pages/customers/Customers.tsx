@@ -108,24 +108,22 @@ function useColumns(): Column<Row>[] {
 	const t = useText();
 	return useMemo((): Column<Row>[] => {
 		const w = t.customers;
-		const amount = (id: string, header: string, of: (c: Row) => number | undefined, hide?: "s" | "m"): Column<Row> => ({ id, header, hide, width: "92px", right: true, value: (c) => of(c) ?? -1, cell: (c) => of(c) ?? "–" });
+		const amount = (id: string, header: string, of: (c: Row) => number | undefined, hide?: "s" | "m"): Column<Row> => ({ id, header, hide, right: true, value: (c) => of(c) ?? -1, cell: (c) => of(c) ?? "–" });
 		return [
 			{
 				id: "name",
 				header: t.common.name,
-				width: "minmax(120px, 3fr)",
 				value: (c) => customerName(c).toLowerCase(),
 				cell: (c) => (
-					<a href={href("customers", c.code)} className="name uncut" title={customerName(c)}>
+					<a href={href("customers", c.code)} className="name" title={customerName(c)}>
 						<bdi>{customerName(c)}</bdi>
 					</a>
 				),
 			},
-			{ id: "code", header: w.code, width: "minmax(80px, 1fr)", hide: "m", value: (c) => c.code, cell: (c) => <Name className="mono small">{c.code}</Name> },
+			{ id: "code", header: w.code, hide: "m", value: (c) => c.code, cell: (c) => <Name className="mono small">{c.code}</Name> },
 			{
 				id: "standing",
 				header: t.common.state,
-				width: "132px",
 				value: (c) => `${Object.keys(standings).indexOf(standingOf(c))} ${customerName(c).toLowerCase()}`,
 				cell: (c) => <Badge tone={standings[standingOf(c)]}>{w.standings[standingOf(c)]}</Badge>,
 			},

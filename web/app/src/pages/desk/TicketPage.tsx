@@ -9,7 +9,7 @@ import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
 import { CustomerLink } from "../../ui/CustomerLink";
 import { Facts } from "../../ui/Facts";
-import { Button, Card, Command, Fault, Field, Name, Note, PageHead, Time } from "../../ui/parts";
+import { Button, Card, Command, Fault, Field, Name, Note, PageHead, Time, withBreaks } from "../../ui/parts";
 import { Select } from "../../ui/Select";
 import { State } from "./State";
 import { useText } from "./text";
@@ -111,7 +111,7 @@ function Write({ ticket }: { ticket: Ticket }): ReactElement {
 			<Field label={w.write} note={w.writeNote}>
 				{(id, noteId) => <textarea id={id} aria-describedby={noteId} className="input" rows={4} value={text} onChange={(e) => setText(e.target.value)} />}
 			</Field>
-			{ticket.noMailServer && <Note tone="warn">{w.noMailServer(ticket.opening?.mail ?? "")}</Note>}
+			{ticket.noMailServer && <Note tone="warn">{withBreaks(w.noMailServer(ticket.opening?.mail ?? ""))}</Note>}
 			{error !== null && <Fault error={error} />}
 			<div className="bar">
 				{act("answer", true)}

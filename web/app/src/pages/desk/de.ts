@@ -23,7 +23,7 @@ export const de: typeof en = {
 		due: "Antwort fällig",
 		device: "Gerät",
 		deviceNote: "Freiwillig. Das Ticket gehört dann zum Kunden dieses Geräts.",
-		mail: "Mailadresse der anfragenden Person",
+		mail: "Mailadresse für Antworten",
 		mailNote: "Freiwillig. Antworten werden dorthin gesendet.",
 		assignee: "Zuständig",
 		nobody: "Niemand",

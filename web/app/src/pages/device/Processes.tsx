@@ -15,10 +15,9 @@ import { type Text, useText } from "./text";
 type Row = LiveProcess & { id: string };
 
 function columnsOf(t: Text): Column<Row>[] {
-	const text = (id: string, header: string, of: (p: Row) => string, width: string, hide?: "m" | "s"): Column<Row> => ({
+	const text = (id: string, header: string, of: (p: Row) => string, hide?: "m" | "s"): Column<Row> => ({
 		id,
 		header,
-		width,
 		hide,
 		value: (p) => of(p).toLowerCase(),
 		cell: (p) => <Name>{of(p)}</Name>,
@@ -26,17 +25,16 @@ function columnsOf(t: Text): Column<Row>[] {
 	const number = (id: "pid" | "cpu" | "memory" | "threads" | "sockets" | "files", unit: Unit, hide?: "m" | "s"): Column<Row> => ({
 		id,
 		header: t.live.columns[id],
-		width: "74px",
 		hide,
 		right: true,
 		value: (p) => p[id] ?? -1,
 		cell: (p) => figure(p[id], unit, t.common.decimal),
 	});
 	return [
-		text("name", t.common.name, (p) => p.name, "minmax(90px, 2fr)"),
+		text("name", t.common.name, (p) => p.name),
 		number("pid", "number", "s"),
-		text("user", t.live.columns.user, (p) => p.user, "minmax(60px, 1fr)", "s"),
-		text("state", t.common.state, (p) => word(t.inventory.states, p.state), "minmax(0, 1fr)", "m"),
+		text("user", t.live.columns.user, (p) => p.user, "s"),
+		text("state", t.common.state, (p) => word(t.inventory.states, p.state), "m"),
 		number("cpu", "ratio"),
 		number("memory", "bytes"),
 		number("threads", "number", "m"),
@@ -55,7 +53,7 @@ export function Processes({ device, frame, filter }: { device: string; frame: Li
 		const title = (p: Row): string => w.endProcess(`${plain(p.name).slice(0, 15)} (${p.pid})`);
 		const end = (p: Row): void => open({ selector: [device], form: { kind: "process", names: `${p.pid}:${p.name}`, name: title(p) }, complete: true });
 		const cell = (p: Row) => <Button slim look="plain" icon="close" aria-label={title(p)} onClick={() => end(p)} />;
-		return runnable ? [...columnsOf(t), { id: "end", header: "", width: "30px", cell }] : columnsOf(t);
+		return runnable ? [...columnsOf(t), { id: "end", header: "", cell }] : columnsOf(t);
 	}, [t, w, device, runnable, open]);
 	const rows = useMemo(() => frame.processes.map((p) => ({ ...p, id: String(p.pid) })), [frame]);
 	const wanted = filter.trim().toLowerCase();

@@ -108,20 +108,20 @@ interface Table {
 function Rows({ of, rows, box, empty }: Table & { of: DeviceSetClass; rows: Row[] }): ReactElement {
 	const t = useText();
 	const badges = useAlertBadges();
-	const text = (id: Detail, hide: "s" | "m", get: (d: Row) => string | undefined): Column<Row> => ({ id, header: t.agentless.details[id], width: "minmax(70px, 1fr)", hide, cell: (d) => <Name>{get(d) || "–"}</Name> });
+	const text = (id: Detail, hide: "s" | "m", get: (d: Row) => string | undefined): Column<Row> => ({ id, header: t.agentless.details[id], hide, cell: (d) => <Name>{get(d) || "–"}</Name> });
 	const own: Record<DeviceSetClass, Column<Row>[]> = {
 		sensor: [
 			text("area", "s", (d) => d.summary?.inventory?.area),
 			text("model", "m", (d) => d.summary?.inventory?.hardware?.model),
 			text("firmware", "s", (d) => d.summary?.inventory?.hardware?.firmware),
-			{ id: "battery", header: t.charts.panels.battery, width: "64px", hide: "m", right: true, cell: (d) => figure(d.summary?.readings?.battery, "ratio", t.common.decimal) },
-			{ id: "seen", header: t.agentless.lastSeen, width: "120px", hide: "m", cell: (d) => <Time ms={Number(d.summary?.lastSeen ?? 0)} /> },
+			{ id: "battery", header: t.charts.panels.battery, hide: "m", right: true, cell: (d) => figure(d.summary?.readings?.battery, "ratio", t.common.decimal) },
+			{ id: "seen", header: t.agentless.lastSeen, hide: "m", cell: (d) => <Time ms={Number(d.summary?.lastSeen ?? 0)} /> },
 		],
 		vm: [
 			text("size", "s", (d) => d.summary?.inventory?.vm?.size),
 			text("zone", "m", (d) => d.summary?.inventory?.vm?.zone),
 			text("host", "m", (d) => d.summary?.inventory?.vm?.host),
-			{ id: "address", header: t.common.address, width: "126px", hide: "s", cell: (d) => <Name className="mono small">{d.summary?.ips[0] ?? "–"}</Name> },
+			{ id: "address", header: t.common.address, hide: "s", cell: (d) => <Name className="mono small">{d.summary?.ips[0] ?? "–"}</Name> },
 		],
 	};
 	const name = (d: Row): ReactElement => (
@@ -135,8 +135,8 @@ function Rows({ of, rows, box, empty }: Table & { of: DeviceSetClass; rows: Row[
 		</span>
 	);
 	const columns: Column<Row>[] = [
-		{ id: "name", header: t.common.name, width: "minmax(140px, 2.2fr)", cell: name },
-		{ id: "state", header: t.common.state, width: "84px", cell: (d) => <PolledBadge state={d.state} /> },
+		{ id: "name", header: t.common.name, cell: name },
+		{ id: "state", header: t.common.state, cell: (d) => <PolledBadge state={d.state} /> },
 		...own[of],
 	];
 	return <VirtualTable {...{ rows, columns, empty }} label={t.deviceSets.classes[of]} narrow={useNarrow()} />;
@@ -153,7 +153,6 @@ function Groups({ groups, by, filters, confirmed, box, empty }: Table & { groups
 		id: state,
 		header: t.deviceSets.states[state],
 		value: (g) => g[state],
-		width: "84px",
 		hide,
 		right: true,
 		cell: (g) =>
@@ -174,9 +173,9 @@ function Groups({ groups, by, filters, confirmed, box, empty }: Table & { groups
 		</span>
 	);
 	const columns: Column<Line>[] = [
-		{ id: "value", header: t.agentless.details[by], value: (g) => g.place, width: "minmax(90px, 1.4fr)", cell: name },
-		{ id: "count", header: t.devices.title, value: (g) => g.count, width: "68px", right: true, cell: (g) => g.count },
-		{ id: "share", header: t.deviceSets.share, width: "minmax(80px, 2fr)", hide: "s", cell: (g) => <Meter ratio={g.count / all} tone="" /> },
+		{ id: "value", header: t.agentless.details[by], value: (g) => g.place, cell: name },
+		{ id: "count", header: t.devices.title, value: (g) => g.count, right: true, cell: (g) => g.count },
+		{ id: "share", header: t.deviceSets.share, hide: "s", cell: (g) => <Meter ratio={g.count / all} tone="" /> },
 		amount("offline", rows.some((g) => g.unknown > 0) && !rows.some((g) => g.offline > 0) ? "s" : undefined),
 		amount("unknown", rows.some((g) => g.unknown > 0) ? undefined : "s"),
 	];

@@ -19,7 +19,7 @@ import { Waiting } from "../../ui/Waiting";
 import { type Filters, useFilters } from "./address";
 import { ColumnMenu, useChosenIds, useColumns } from "./columns";
 import { allOf, expressionOf, mostIds } from "./expression";
-import { type Line, nameWidth, useLines } from "./lines";
+import { type Line, useLines } from "./lines";
 import { type Matches, useMatches } from "./matches";
 import { useFew } from "./queries";
 import { Remarks } from "./Remarks";
@@ -152,7 +152,7 @@ function Table(props: { listed: Listed[]; few: Listed[] | undefined; wanted: str
 			return next.delete(d.id) ? next : next.set(d.id, d);
 		});
 	}, []);
-	const columns = useShownColumns(useMemo(() => nameWidth(rows, narrow === ""), [rows, narrow]), who?.technician ? chosen : undefined, choose);
+	const columns = useShownColumns(who?.technician ? chosen : undefined, choose);
 	return (
 		<>
 			{chosen.size > 0 && (
@@ -179,7 +179,6 @@ function Table(props: { listed: Listed[]; few: Listed[] | undefined; wanted: str
 						columns={columns}
 						label={t.devices.table}
 						narrow={narrow}
-						wide
 						sorted={{ id: "name", desc: false }}
 						empty={
 							rows.length === 0 ? (
@@ -204,7 +203,7 @@ function Table(props: { listed: Listed[]; few: Listed[] | undefined; wanted: str
 const capital = (s: string): string => s.charAt(0).toUpperCase() + s.slice(1);
 
 /** The name, the columns that are chosen, and the way to a terminal. */
-function useShownColumns(width: number, chosen: ReadonlyMap<string, Listed> | undefined, choose: (d: Listed) => void): Column<Line>[] {
+function useShownColumns(chosen: ReadonlyMap<string, Listed> | undefined, choose: (d: Listed) => void): Column<Line>[] {
 	const t = useText();
 	const self = useWhoami().data?.node;
 	const shells = useShells();
@@ -216,12 +215,11 @@ function useShownColumns(width: number, chosen: ReadonlyMap<string, Listed> | un
 				id: "name",
 				header: t.common.name,
 				value: (d) => d.name.toLowerCase(),
-				width: `minmax(${width + besideName}px, 2.5fr)`,
 				cell: (d) => (
 					<span className="with-dot">
 						{chosen && <input type="checkbox" className="choose" aria-label={t.edit.select(d.name)} checked={chosen.has(d.id)} onChange={() => choose(d)} />}
 						<Dot tone={toneOf(d)} label={stateWord(d, t)} />
-						<a href={href("devices", d.id)} className="name uncut" title={d.name}>
+						<a href={href("devices", d.id)} className="name" title={d.name}>
 							<bdi>{d.name}</bdi>
 						</a>
 					</span>
@@ -231,7 +229,6 @@ function useShownColumns(width: number, chosen: ReadonlyMap<string, Listed> | un
 			{
 				id: "open",
 				header: "",
-				width: "42px",
 				hide: "s",
 				right: true,
 				cell: (d) =>
@@ -246,9 +243,6 @@ function useShownColumns(width: number, chosen: ReadonlyMap<string, Listed> | un
 					) : null,
 			},
 		],
-		[t, self, shells, chosen, choose, width, others, ids],
+		[t, self, shells, chosen, choose, others, ids],
 	);
 }
-
-/** The pixels of the box, the dot and the gaps in front of a name. */
-const besideName = 48;

@@ -94,29 +94,27 @@ export function useColumns(): Column<Line>[] {
 	const customerName = useCustomerNames();
 	return useMemo((): Column<Line>[] => {
 		const { decimal } = t.common;
-		const text = (id: string, header: string, width: string, of: (d: Line) => string): Column<Line> => ({
+		const text = (id: string, header: string, of: (d: Line) => string): Column<Line> => ({
 			id,
 			header,
-			width,
 			value: (d) => of(d).toLowerCase(),
 			cell: (d) => <Name>{of(d) || "–"}</Name>,
 		});
 		const disk = (d: Line): number | undefined => d.summary?.readings?.fullestDisk?.used;
 		const updates = (d: Line) => d.summary?.inventory?.updates;
 		return [
-			text("customer", t.common.customer, "minmax(80px, 1.5fr)", (d) => customerName(d.customer)),
-			{ id: "site", header: t.common.site, value: (d) => d.site, width: "minmax(80px, 1fr)", cell: (d) => <SiteLink site={d.site} customer={d.customer} /> },
-			text("user", t.devices.user, "minmax(70px, 1fr)", (d) => d.summary?.users.join(", ") || d.owner),
+			text("customer", t.common.customer, (d) => customerName(d.customer)),
+			{ id: "site", header: t.common.site, value: (d) => d.site, cell: (d) => <SiteLink site={d.site} customer={d.customer} /> },
+			text("user", t.devices.user, (d) => d.summary?.users.join(", ") || d.owner),
 			{
-				...text("os", t.common.system, "minmax(90px, 1.4fr)", (d) => d.agentless?.class ?? systemOf(d)),
+				...text("os", t.common.system, (d) => d.agentless?.class ?? systemOf(d)),
 				cell: (d) => <Name>{isAgentless(d) ? word(t.agentless.classes, d.agentless?.class || "other") : systemOf(d) || "–"}</Name>,
 			},
-			{ id: "health", header: t.devices.health, value: urgencyOf, width: "116px", cell: (d) => <Health line={d} /> },
+			{ id: "health", header: t.devices.health, value: urgencyOf, cell: (d) => <Health line={d} /> },
 			{
 				id: "disk",
 				header: t.devices.disk,
 				value: (d) => disk(d) ?? -1,
-				width: "58px",
 				right: true,
 				cell: (d) => <span className={(disk(d) ?? 0) > 0.9 ? "attention" : ""}>{figure(disk(d), "ratio", decimal)}</span>,
 			},
@@ -124,7 +122,6 @@ export function useColumns(): Column<Line>[] {
 				id: "updates",
 				header: t.devices.updates,
 				value: (d) => (updates(d)?.security ?? 0) * 1e6 + (updates(d)?.pending ?? -1),
-				width: "68px",
 				right: true,
 				cell: (d) => {
 					const u = updates(d);
@@ -147,29 +144,25 @@ export function useColumns(): Column<Line>[] {
 				id: "seen",
 				header: t.agentless.lastSeen,
 				value: (d) => (d.online ? Number.MAX_SAFE_INTEGER : Number(d.summary?.lastSeen ?? 0)),
-				width: "108px",
 				cell: (d) => (d.online ? t.devices.now : <Time ms={Number(d.summary?.lastSeen ?? 0)} />),
 			},
 			{
 				id: "role",
 				header: t.common.role,
 				value: (d) => d.role,
-				width: "104px",
 				cell: (d) => <span className="dim">{roleWord(d.role, t)}</span>,
 			},
 			{
 				id: "path",
 				header: t.common.path,
 				value: (d) => d.path?.kind ?? "",
-				width: "minmax(110px, 1.4fr)",
 				cell: (d) => (d.online && !isAgentless(d) && d.role !== "client" ? <PathBadge path={d.path?.rttMs ? { ...d.path, rttMs: 0 } : d.path} /> : "–"),
 			},
-			{ id: "rtt", header: t.devices.rtt, value: (d) => d.path?.rttMs || 1e9, width: "68px", right: true, cell: (d) => millis(d.path?.rttMs ?? 0, decimal) },
+			{ id: "rtt", header: t.devices.rtt, value: (d) => d.path?.rttMs || 1e9, right: true, cell: (d) => millis(d.path?.rttMs ?? 0, decimal) },
 			{
 				id: "tags",
 				header: t.common.tags,
 				value: (d) => d.tags.join(" "),
-				width: "minmax(112px, 1.3fr)",
 				cell: (d) => (
 					<span className="tags">
 						{d.tags.map((tag) => (
@@ -182,7 +175,6 @@ export function useColumns(): Column<Line>[] {
 				id: "address",
 				header: t.common.address,
 				value: (d) => d.agentless?.target ?? d.addresses.at(-1) ?? "",
-				width: "126px",
 				cell: (d) => <Name className="mono small">{d.agentless?.target ?? d.addresses.find((a) => a.includes(".")) ?? d.addresses[0] ?? ""}</Name>,
 			},
 		];

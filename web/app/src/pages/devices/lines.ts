@@ -61,9 +61,3 @@ export function urgencyOf(d: Line): number {
 
 /** Whether more security updates may be waiting than the machine counts. */
 export const mayHaveMore = (u: Updates, now: number): boolean => u.securityUnknown || now - Number(u.listsTime) > listsFreshFor;
-
-/** The pixels that a column needs for the longest name to fit: on two lines in any case, and on one if there is room for that. */
-export function nameWidth(devices: readonly { name: string }[], roomy: boolean): number {
-	const longest = devices.reduce((n, d) => Math.max(n, d.name.length), 0);
-	return Math.ceil(Math.min(Math.max(longest * 6.5, roomy ? Math.min(longest * 8.5, 190) : 0, 70), 420));
-}

@@ -168,7 +168,6 @@ export function DateList({ items, first, ofOne }: { items: DueItem[]; first: num
 	const cells: Cell<DueItem>[] = [
 		{
 			header: w.date,
-			look: "due-day",
 			cell: (it) =>
 				it.date === "" ? (
 					term.unknown

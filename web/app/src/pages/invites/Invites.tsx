@@ -188,6 +188,7 @@ function Made({ admin }: { admin: boolean }): ReactElement {
 											{i.ownership === "byod" && <Badge tone="accent">BYOD</Badge>} {i.support !== "" && <Badge>{w.levels[i.support] ?? i.support}</Badge>}
 											{i.lasting && <Badge>{w.installer}</Badge>}
 											{!i.approval && <Badge tone="warn">{w.noApproval}</Badge>}
+											<div className="mono small dim hide-m">{i.id}</div>
 										</>
 									),
 								},
@@ -213,13 +214,12 @@ function Made({ admin }: { admin: boolean }): ReactElement {
 								},
 								{ header: t.invites.by, hide: "s", cell: (i) => <Name>{i.inviter}</Name> },
 								{ header: t.invites.ends, cell: (i) => (i.state !== "open" ? "–" : i.lasting ? w.never : <Time ms={Number(i.expires) * 1000} />) },
-								{ header: t.device.id, hide: "m", look: "mono small dim", cell: (i) => i.id },
 								{
 									header: t.invites.revoke,
 									acts: true,
 									cell: (i) =>
 										i.state === "open" && (
-											<div className="tags wrap">
+											<div className="row-acts">
 												{i.lasting && i.inviter === me && (
 													<Button slim disabled={busy} onClick={() => show(i)}>
 														{w.showAgain}

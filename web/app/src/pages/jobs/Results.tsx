@@ -111,18 +111,17 @@ export function Runs({ results, keep }: { results: Result[]; keep: (r: Result) =
 				id: "device",
 				header: t.sessions.device,
 				value: (r) => r.device,
-				width: "minmax(100px, 1.2fr)",
 				cell: (r) => (
 					<a href={href("devices", r.node)}>
 						<Name>{r.device}</Name>
 					</a>
 				),
 			},
-			{ id: "state", header: t.common.state, value: (r) => states.indexOf(stateWord(r.state)), width: "124px", cell: (r) => <StateBadge state={stateWord(r.state)} /> },
-			{ id: "exit", header: w.exit, value: (r) => r.exit ?? -1, width: "76px", hide: "s", right: true, cell: (r) => r.exit ?? "–" },
-			{ id: "started", header: t.sessions.when, value: time, width: "112px", hide: "m", cell: (r) => <Time ms={time(r)} /> },
-			{ id: "took", header: t.sessions.lasted, value: took, width: "72px", hide: "s", right: true, cell: (r) => (took(r) < 0 ? "–" : lasted(took(r))) },
-			{ id: "reason", header: t.audit.detail, width: "minmax(100px, 2fr)", hide: "m", cell: (r) => <Name>{r.reason}</Name> },
+			{ id: "state", header: t.common.state, value: (r) => states.indexOf(stateWord(r.state)), cell: (r) => <StateBadge state={stateWord(r.state)} /> },
+			{ id: "exit", header: w.exit, value: (r) => r.exit ?? -1, hide: "s", right: true, cell: (r) => r.exit ?? "–" },
+			{ id: "started", header: t.sessions.when, value: time, hide: "m", cell: (r) => <Time ms={time(r)} /> },
+			{ id: "took", header: t.sessions.lasted, value: took, hide: "s", right: true, cell: (r) => (took(r) < 0 ? "–" : lasted(took(r))) },
+			{ id: "reason", header: t.audit.detail, hide: "m", cell: (r) => <Name>{r.reason}</Name> },
 		];
 	}, [t, w]);
 	return (

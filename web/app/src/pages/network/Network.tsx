@@ -77,7 +77,6 @@ function Table({ peers }: { peers: Peer[] }): ReactElement {
 				id: "name",
 				header: t.common.name,
 				value: (p) => p.name.toLowerCase(),
-				width: "minmax(84px, 1.6fr)",
 				cell: (p) => (
 					<span className="with-dot">
 						<Dot tone={p.online ? "ok" : "off"} label={t.state[p.online ? "online" : p.asleep ? "asleep" : "offline"]} />
@@ -87,19 +86,17 @@ function Table({ peers }: { peers: Peer[] }): ReactElement {
 					</span>
 				),
 			},
-			{ id: "role", header: t.common.role, value: (p) => p.role, width: "104px", hide: "s", cell: (p) => <span className="dim">{roleWord(p.role, t)}</span> },
+			{ id: "role", header: t.common.role, value: (p) => p.role, hide: "s", cell: (p) => <span className="dim">{roleWord(p.role, t)}</span> },
 			{
 				id: "path",
 				header: t.common.path,
 				value: (p) => p.path?.kind ?? "",
-				width: "minmax(116px, 1.3fr)",
 				cell: (p) => <PathBadge path={p.path} short />,
 			},
 			{
 				id: "via",
 				header: t.network.via,
 				value: (p) => p.path?.via ?? "",
-				width: "minmax(80px, 1fr)",
 				hide: "m",
 				cell: (p) =>
 					carried.has(p.name) ? <Badge tone="accent">{t.network.carries(carried.get(p.name) ?? 0)}</Badge> : <Name>{p.path?.via || "–"}</Name>,
@@ -108,14 +105,12 @@ function Table({ peers }: { peers: Peer[] }): ReactElement {
 				id: "rtt",
 				header: t.network.rtt,
 				value: (p) => p.path?.rttMs || 1e9,
-				width: narrow === "s" ? "62px" : "88px",
 				right: true,
 				cell: (p) => millis(p.path?.rttMs ?? 0, t.common.decimal),
 			},
 			{
 				id: "endpoint",
 				header: t.device.endpoint,
-				width: "minmax(120px, 1.2fr)",
 				hide: "m",
 				cell: (p) =>
 					p.path?.endpoint ? (
@@ -128,7 +123,6 @@ function Table({ peers }: { peers: Peer[] }): ReactElement {
 				id: "rx",
 				header: t.network.received,
 				value: (p) => Number(p.rxBytes),
-				width: "84px",
 				hide: "m",
 				right: true,
 				cell: (p) => bytes(Number(p.rxBytes), t.common.decimal),
@@ -137,7 +131,6 @@ function Table({ peers }: { peers: Peer[] }): ReactElement {
 				id: "tx",
 				header: t.network.sent,
 				value: (p) => Number(p.txBytes),
-				width: "84px",
 				hide: "m",
 				right: true,
 				cell: (p) => bytes(Number(p.txBytes), t.common.decimal),
@@ -146,7 +139,6 @@ function Table({ peers }: { peers: Peer[] }): ReactElement {
 				id: "since",
 				header: t.common.since,
 				value: (p) => Number(p.path?.since ?? 0),
-				width: "104px",
 				hide: "s",
 				cell: (p) => <Time ms={Number(p.path?.since ?? 0)} />,
 			},

@@ -98,12 +98,11 @@ function ByMachine({ machines }: { machines: MachinePatches[] }): ReactElement {
 	const security = (m: MachineRow): ReactNode => (m.securityUnknown && m.security === 0 ? "?" : count(m, m.security, "attention"));
 	const columns: Column<MachineRow>[] = useMemo(
 		() => [
-			{ id: "security", header: w.security, value: (m) => m.security * 1e6 + m.pending, width: "84px", right: true, cell: security },
-			{ id: "pending", header: t.common.all, value: (m) => m.pending, width: "52px", right: true, cell: (m) => count(m, m.pending) },
+			{ id: "security", header: w.security, value: (m) => m.security * 1e6 + m.pending, right: true, cell: security },
+			{ id: "pending", header: t.common.all, value: (m) => m.pending, right: true, cell: (m) => count(m, m.pending) },
 			{
 				id: "notes",
 				header: t.audit.detail,
-				width: "minmax(120px, 1.5fr)",
 				hide: "s",
 				cell: (m) => (
 					<span className="tags">
@@ -115,8 +114,8 @@ function ByMachine({ machines }: { machines: MachinePatches[] }): ReactElement {
 					</span>
 				),
 			},
-			{ id: "os", header: t.common.system, value: (m) => m.os, width: "minmax(100px, 1.5fr)", hide: "m", cell: (m) => <Name>{m.os || "–"}</Name> },
-			{ id: "lists", header: w.lists, value: (m) => Number(m.listsTime), width: "112px", hide: "m", cell: (m) => <Time ms={Number(m.listsTime)} /> },
+			{ id: "os", header: t.common.system, value: (m) => m.os, hide: "m", cell: (m) => <Name>{m.os || "–"}</Name> },
+			{ id: "lists", header: w.lists, value: (m) => Number(m.listsTime), hide: "m", cell: (m) => <Time ms={Number(m.listsTime)} /> },
 		],
 		[t, w],
 	);
@@ -148,11 +147,11 @@ function ByUpdate({ pending }: { pending: PendingPatches }): ReactElement {
 	const doubtful = pending.machines.filter((m) => m.unknown !== "" || m.stale || m.securityUnknown || m.unlisted > 0).length;
 	const columns: Column<UpdateRow>[] = useMemo(
 		() => [
-			{ id: "kind", header: t.inventory.type, value: (u) => u.rank, width: "84px", cell: (u) => (u.security ? <Badge tone="bad">{w.security}</Badge> : "–") },
-			{ id: "urgency", header: w.urgency, width: "88px", hide: "s", cell: (u) => <Name>{word(w.urgencies, u.urgency) || "–"}</Name> },
-			{ id: "version", header: t.overview.version, width: "minmax(120px, 2fr)", hide: "m", cell: (u) => <Name>{`${u.installed.join(", ")} → ${u.available}`}</Name> },
-			{ id: "count", header: t.offer.where, value: (u) => u.devices.length, width: "72px", right: true, cell: (u) => u.devices.length },
-			{ id: "names", header: w.where, width: "minmax(100px, 1.5fr)", hide: "m", cell: (u) => <Name>{u.devices.slice(0, 30).join(", ") + (u.devices.length > 30 ? ", …" : "")}</Name> },
+			{ id: "kind", header: t.inventory.type, value: (u) => u.rank, cell: (u) => (u.security ? <Badge tone="bad">{w.security}</Badge> : "–") },
+			{ id: "urgency", header: w.urgency, hide: "s", cell: (u) => <Name>{word(w.urgencies, u.urgency) || "–"}</Name> },
+			{ id: "version", header: t.overview.version, hide: "m", cell: (u) => <Name>{`${u.installed.join(", ")} → ${u.available}`}</Name> },
+			{ id: "count", header: t.offer.where, value: (u) => u.devices.length, right: true, cell: (u) => u.devices.length },
+			{ id: "names", header: w.where, hide: "m", cell: (u) => <Name>{u.devices.slice(0, 30).join(", ") + (u.devices.length > 30 ? ", …" : "")}</Name> },
 		],
 		[t, w],
 	);
@@ -218,11 +217,10 @@ function Choice<T extends Row>(props: {
 			id: "customer",
 			header: t.customers.one,
 			value: (r) => customerLine(r.customers).toLowerCase(),
-			width: "minmax(130px, 1.5fr)",
 			hide: "s",
-			cell: (r) => <Name className="uncut patch-customer">{customerLine(r.customers) || "–"}</Name>,
+			cell: (r) => <Name>{customerLine(r.customers) || "–"}</Name>,
 		};
-		return [{ id: "name", header: t.common.name, value: (r) => r.name, width: "minmax(110px, 1.5fr)", cell }, ...(hasCustomers ? [customer] : []), ...props.columns];
+		return [{ id: "name", header: t.common.name, value: (r) => r.name, cell }, ...(hasCustomers ? [customer] : []), ...props.columns];
 	}, [t, ids, props.columns, hasCustomers, customerLine]);
 	return (
 		<>

@@ -1,6 +1,6 @@
 import { Tabs } from "radix-ui";
 import { type ReactElement, useEffect, useRef, useState } from "react";
-import { useCustomerNames, useCustomers } from "../../api/customers";
+import { useCustomerNames } from "../../api/customers";
 import type { Polled } from "../../api/polled";
 import { register, rowHref, useMayWrite, useRegister, useTables } from "../../api/register";
 import { DropZone } from "../../files/Drop";
@@ -210,7 +210,6 @@ function Rows({ table, rows, sort, setSort }: { table: Table | undefined; rows: 
 	const t = useText();
 	const words = useWords();
 	const customerName = useCustomerNames();
-	const anyCustomers = Boolean(useCustomers().data?.customers.length);
 	const allCustomers = useCustomer() === "";
 	const now = sort || "name";
 	const sortBy = (key: string): Cell<Row>["sort"] => ({
@@ -218,10 +217,17 @@ function Rows({ table, rows, sort, setSort }: { table: Table | undefined; rows: 
 		order: now === key ? "ascending" : now === `-${key}` ? "descending" : undefined,
 	});
 	const name = (row: Row): ReactElement => (
-		<span className="with-dot">
-			<RowLink row={row} />
-			{row.automatic && <Badge>{t.rowList.automatic}</Badge>}
-		</span>
+		<>
+			<span className="with-dot">
+				<RowLink row={row} />
+				{row.automatic && <Badge>{t.rowList.automatic}</Badge>}
+			</span>
+			{allCustomers && row.customer !== "" && (
+				<div className="dim small">
+					<Name>{customerName(row.customer)}</Name>
+				</div>
+			)}
+		</>
 	);
 	const cells: Cell<Row>[] = [{ header: words.field("name"), sort: sortBy("name"), look: "row-name", cell: name }];
 	if (table === undefined) {
@@ -234,9 +240,6 @@ function Rows({ table, rows, sort, setSort }: { table: Table | undefined; rows: 
 			hide: i > 3 ? "m" : i > 0 ? "s" : undefined,
 			cell: (row) => (row.fields[field.key] ? <RowValue {...{ row, field }} /> : <Name className="dim">{words.value(field.type, factOf(row, field.key))}</Name>),
 		});
-	}
-	if (anyCustomers && allCustomers) {
-		cells.push({ header: t.customers.one, hide: "s", cell: (row) => <Name>{customerName(row.customer)}</Name> });
 	}
 	return <List rows={rows} id={(row) => row.id} cells={cells} />;
 }

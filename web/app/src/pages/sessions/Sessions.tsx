@@ -75,14 +75,12 @@ function History(): ReactElement {
 				id: "when",
 				header: t.sessions.when,
 				value: (r) => Number(r.first.time),
-				width: "112px",
 				cell: (r) => <Time ms={Number(r.first.time)} />,
 			},
 			{
 				id: "device",
 				header: t.sessions.device,
 				value: device,
-				width: "minmax(90px, 1.4fr)",
 				cell: (r) => (
 					<>
 						<Name>{device(r)}</Name>
@@ -94,14 +92,13 @@ function History(): ReactElement {
 					</>
 				),
 			},
-			{ id: "who", header: t.sessions.technician, value: who, width: "minmax(80px, 1fr)", hide: "s", cell: (r) => <Name>{who(r)}</Name> },
-			{ id: "verb", header: t.sessions.verb, value: (r) => r.verb, width: "minmax(80px, 150px)", hide: "s", cell: (r) => <Badge>{rightWord(r.verb, t) || "–"}</Badge> },
-			{ id: "user", header: t.sessions.user, value: (r) => r.user, width: "minmax(60px, 110px)", hide: "m", cell: (r) => <Name>{r.user || "–"}</Name> },
+			{ id: "who", header: t.sessions.technician, value: who, hide: "s", cell: (r) => <Name>{who(r)}</Name> },
+			{ id: "verb", header: t.sessions.verb, value: (r) => r.verb, hide: "s", cell: (r) => <Badge>{rightWord(r.verb, t) || "–"}</Badge> },
+			{ id: "user", header: t.sessions.user, value: (r) => r.user, hide: "m", cell: (r) => <Name>{r.user || "–"}</Name> },
 			{
 				id: "lasted",
 				header: t.sessions.lasted,
 				value: (r) => (r.last === undefined ? -1 : Number(r.last.time - r.first.time)),
-				width: "minmax(76px, 110px)",
 				cell: (r) =>
 					r.refused ? (
 						<Badge tone="bad">{t.sessions.refused}</Badge>
@@ -113,7 +110,7 @@ function History(): ReactElement {
 						"–"
 					),
 			},
-			{ id: "more", header: t.audit.detail, width: "minmax(110px, 2fr)", hide: "m", cell: (r) => <Name>{[r.first.reason, r.cause].filter(Boolean).join(" · ")}</Name> },
+			{ id: "more", header: t.audit.detail, hide: "m", cell: (r) => <Name>{[r.first.reason, r.cause].filter(Boolean).join(" · ")}</Name> },
 		];
 	}, [t, narrow, live]);
 	return (
@@ -125,7 +122,6 @@ function History(): ReactElement {
 						columns={columns}
 						label={t.sessions.history}
 						narrow={narrow}
-						high={narrow === "s"}
 						linkless
 						sorted={{ id: "when", desc: true }}
 						empty={

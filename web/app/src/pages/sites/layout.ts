@@ -1,7 +1,7 @@
 import { forwards } from "../../agentless/model";
 import type { MapLink, MapNode } from "../../gen/map_pb";
 
-export const boxHeight = 46;
+export const boxHeight = 62;
 const [gap, drop, indent] = [10, 36, 26];
 
 /** A device at its place. x and y are its top left corner. */

@@ -185,8 +185,18 @@ function Table({ sources, first, outage }: { sources: SourceStatus[]; first: str
 								},
 								{ header: t.common.state, hide: "s", cell: (s) => !phone && <State source={s} /> },
 								{ header: t.agentless.poller, hide: "s", cell: (s) => <Name>{s.poller || "–"}</Name> },
-								...(rows.some((s) => s.source?.customer) ? [{ header: t.common.customer, hide: "m" as const, cell: (s: SourceStatus) => <CustomerLink label={s.source?.customer ?? ""} /> }] : []),
-								{ header: t.common.site, hide: "m", cell: (s) => <SiteLink site={s.source?.site ?? ""} customer={s.source?.customer} /> },
+								{
+									header: t.common.site,
+									hide: "m",
+									cell: (s) => (
+										<>
+											<SiteLink site={s.source?.site ?? ""} customer={s.source?.customer} />
+											<div className="small">
+												<CustomerLink label={s.source?.customer ?? ""} />
+											</div>
+										</>
+									),
+								},
 								{ header: w.devices, hide: "s", look: "num", cell: (s) => (hasDeviceSet(s) ? !phone && <Counts source={s} /> : s.devices) },
 								{
 									header: w.actions,

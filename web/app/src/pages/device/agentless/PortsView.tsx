@@ -158,7 +158,6 @@ function useColumns(choose: (name: string) => void): Column<PortRow>[] {
 			id,
 			header,
 			value: (r) => r[id] ?? -1,
-			width: unit === "bits" ? "88px" : "68px",
 			right: true,
 			hide,
 			cell: (r) => <span className={id === "errors" && r.errors ? "attention" : ""}>{figure(r[id], unit, t.common.decimal)}</span>,
@@ -168,20 +167,19 @@ function useColumns(choose: (name: string) => void): Column<PortRow>[] {
 				id: "name",
 				header: t.inventory.port,
 				value: (r) => r.index,
-				width: "minmax(80px, 1.3fr)",
 				cell: ({ port }) => (
 					<button type="button" className="as-link" onClick={() => choose(port.name)}>
 						<Name>{port.name}</Name>
 					</button>
 				),
 			},
-			{ id: "state", header: t.common.state, value: lookOf, width: "minmax(110px, 1.3fr)", cell: (r) => <PortState row={r} /> },
-			{ id: "speed", header: w.speed, value: (r) => Number(r.port.speed), width: "84px", right: true, hide: "m", cell: (r) => speedOf(r, t) },
+			{ id: "state", header: t.common.state, value: lookOf, cell: (r) => <PortState row={r} /> },
+			{ id: "speed", header: w.speed, value: (r) => Number(r.port.speed), right: true, hide: "m", cell: (r) => speedOf(r, t) },
 			amount("received", t.network.received, "bits"),
 			amount("sent", t.network.sent, "bits", "s"),
 			amount("errors", w.errors, "number", "s"),
-			{ id: "neighbour", header: w.neighbour, value: (r) => r.neighbours, width: "minmax(80px, 1.6fr)", hide: "m", cell: (r) => <Name>{r.neighbours}</Name> },
-			{ id: "description", header: t.equipment.description, width: "minmax(80px, 1.2fr)", hide: "m", cell: (r) => <Name className="dim">{r.port.description}</Name> },
+			{ id: "neighbour", header: w.neighbour, value: (r) => r.neighbours, hide: "m", cell: (r) => <Name>{r.neighbours}</Name> },
+			{ id: "description", header: t.equipment.description, hide: "m", cell: (r) => <Name className="dim">{r.port.description}</Name> },
 		];
 	}, [t, choose]);
 }
