@@ -36,6 +36,7 @@ import { jobs } from "./stories/jobs.mjs";
 import { loans } from "./stories/loans.mjs";
 import { look } from "./stories/look.mjs";
 import { matrix } from "./stories/matrix.mjs";
+import { names } from "./stories/names.mjs";
 import { provider } from "./stories/provider.mjs";
 import { mesh as mates, via } from "./stories/mesh.mjs";
 import { readiness } from "./stories/readiness.mjs";
@@ -57,7 +58,7 @@ import { oneBrowser, Story } from "./story.mjs";
 // Meshes that others bring: scripts/lab one where machines cannot meet directly,
 // scripts/wine one with Windows.
 const elsewhere = { via, notepad };
-const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...provider, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday };
+const stories = { ...look, ...work, ...desktop, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...provider, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 // No story depends on this machine's updates.
@@ -82,7 +83,7 @@ function end() {
 }
 
 /** The stories that make a mesh of their own. */
-const alone = ["first", "week", "provider", "forms"];
+const alone = ["first", "week", "provider", "names", "forms"];
 
 async function demo() {
 	if (only.length > 0 && only.every((name) => alone.includes(name))) {
