@@ -25,8 +25,12 @@ export const loans = {
 
 		await s.go(page, "#/loans/what-if");
 		await page.reload(); // The messages of the steps before would cover the list.
-		await page.getByLabel("Department", { exact: true }).fill("surge");
+		await page.getByLabel("Department", { exact: true }).fill("surje");
 		await page.getByLabel("People at home", { exact: true }).fill("40");
+		const nobody = page.getByText("Nobody in the register matches, so all are taken to have no laptop.");
+		await nobody.waitFor();
+		await page.getByLabel("Department", { exact: true }).fill("surge");
+		await nobody.waitFor({ state: "detached" });
 		const { shortfall } = JSON.parse(s.warren("loans", "what-if", "--people", "40", "--department", "surge", "--json"));
 		await visible(page, `${shortfall} laptops are missing for 40 people.`);
 		const saved = page.waitForEvent("download");

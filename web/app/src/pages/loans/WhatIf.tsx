@@ -53,6 +53,7 @@ export function WhatIf(): ReactElement {
 							<Card>
 								{r.people > 0 ? (
 									<div className="stack">
+										{r.matching === 0 && <Note tone="warn">{w.nobodyCounted}</Note>}
 										<Picture of={r} />
 										<div className="bar">
 											<ReportDownloads words={w} render={(format) => loans.whatIf({ ...request, format, language })} />

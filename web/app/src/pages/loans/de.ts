@@ -66,6 +66,7 @@ export const de: typeof en = {
 		people: "Personen zu Hause",
 		everybody: "alle",
 		nobody: "Niemand im Register passt dazu",
+		nobodyCounted: "Niemand im Register passt dazu, daher gelten alle als ohne Laptop. Vergleichen Sie Abteilung, Rolle und Ort mit den Personen im Register.",
 		nobodyHint: "Geben Sie eine Anzahl ein, oder legen Sie Personen im Register an.",
 		severalCustomers: "Jeder Kunde hat sein eigenes Lager. Wählen Sie einen Kunden, oder lassen Sie die Anzahl leer.",
 		onlyOwn: "Nur die eigene Firma",

@@ -65,6 +65,7 @@ export const en = {
 		people: "People at home",
 		everybody: "all",
 		nobody: "Nobody in the register matches",
+		nobodyCounted: "Nobody in the register matches, so all are taken to have no laptop. Compare the department, role and location with the register's people.",
 		nobodyHint: "Type a number of people, or add people to the register.",
 		severalCustomers: "Each customer has a stock of its own. Choose a customer, or leave the number empty.",
 		onlyOwn: "Only your own firm",
