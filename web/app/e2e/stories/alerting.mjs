@@ -14,7 +14,7 @@ async function sign(page) {
 }
 
 async function review(page, text) {
-	await button(dialog(page), "Show the change").click();
+	await button(dialog(page), "Review").click();
 	await page.locator(".cm-changedLine, .cm-deletedChunk").filter({ hasText: text }).first().waitFor();
 }
 
@@ -32,7 +32,7 @@ async function receivers(s, page) {
 
 	await button(item(page, "tickets"), "Change").click();
 	await field(page, "URL").fill(`${address}/elsewhere`);
-	await button(dialog(page), "Show the change").click();
+	await button(dialog(page), "Review").click();
 	await visible(page, "the hidden token was given for another server");
 	await field(page, "URL").fill("");
 	await field(page, "Name").fill("helpdesk");

@@ -14,10 +14,10 @@ export const matrix = {
 				await dialog.getByLabel("Ends (optional)").fill(end);
 			}
 			await s.show(page, "matrix-dialog");
-			await dialog.getByRole("button", { name: "Preview" }).click();
+			await dialog.getByRole("button", { name: "Review" }).click();
 		};
 		const apply = async () => {
-			await dialog.getByRole("button", { name: "Apply" }).click();
+			await dialog.getByRole("button", { name: "Sign and apply" }).click();
 			await dialog.waitFor({ state: "detached" });
 		};
 		await s.go(page, "#/access");
@@ -29,7 +29,7 @@ export const matrix = {
 		await dialog.getByRole("button", { name: "Cancel" }).click();
 
 		await choose("Support", "2099-01-01T12:00");
-		await dialog.getByRole("button", { name: "Apply" }).waitFor();
+		await dialog.getByRole("button", { name: "Sign and apply" }).waitFor();
 		assert(s.warren("policy", "show") === before, "the preview has changed the policy");
 		await s.show(page, "matrix-preview");
 		await apply();
@@ -45,7 +45,7 @@ export const matrix = {
 			await cell.getByRole("button").click();
 			await dialog.getByLabel(/^Register for /).selectOption({ label });
 			await s.show(page, "matrix-register");
-			await dialog.getByRole("button", { name: "Preview" }).click();
+			await dialog.getByRole("button", { name: "Review" }).click();
 			await apply();
 		};
 		await cell.getByText("Support").waitFor({ state: "detached" });

@@ -42,7 +42,7 @@ async function ownAccess(s, page, warren) {
 	await visible(page, "cannot open printer");
 	await s.show(page, "access-hosts");
 	await dialog(page).getByRole("button", { name: /open this customer’s hosts$/ }).click();
-	await button(page, "Apply").click();
+	await button(page, "Sign and apply").click();
 	await closed(page);
 	await button(page, "Change access").click();
 	await until("the grant is shown", async () => (await chosen.textContent()) === "Full");

@@ -84,8 +84,8 @@ async function tuesday(s, page) {
 	await page.getByRole("link", { name: acme }).click();
 	await button(page, "Change access").click();
 	await dialog(page).getByLabel("junior", { exact: true }).selectOption({ label: "Support" });
-	await button(page, "Preview").click();
-	await button(page, "Apply").click();
+	await button(page, "Review").click();
+	await button(page, "Sign and apply").click();
 	await closed(page);
 	await card(page, "About this customer").getByText(/junior/).waitFor();
 
@@ -127,7 +127,7 @@ async function wednesday(s, page) {
 	await button(page, "Add a receiver").click();
 	await field(page, "Kind").selectOption("webhook");
 	await field(page, "URL").fill(`http://127.0.0.1:${server.address().port}/tickets`);
-	await button(page, "Show the change").click();
+	await button(page, "Review").click();
 	await sign(page);
 	await card(page, /Who is told/).getByText("acme", { exact: true }).waitFor();
 

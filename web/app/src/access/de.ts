@@ -88,8 +88,6 @@ export const de: Words = {
 		dialog: (name) => `Wer bei ${name} arbeiten darf`,
 		dialogEverywhere: "Wer auf allen Geräten arbeiten darf",
 		ends: "Ende (optional)",
-		preview: "Vorschau",
 		back: "Zurück",
-		apply: "Anwenden",
 	},
 };

@@ -88,9 +88,7 @@ export const en = {
 		dialog: (name: string) => `Who may work at ${name}`,
 		dialogEverywhere: "Who may work on all machines",
 		ends: "Ends (optional)",
-		preview: "Preview",
 		back: "Back",
-		apply: "Apply",
 	},
 };
 

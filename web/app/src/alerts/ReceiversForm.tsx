@@ -49,7 +49,7 @@ export function ReceiversForm(props: { title: string; file: ReceiversFile; edits
 				<>
 					<Button onClick={shown ? back : props.close}>{shown ? w.back : t.common.cancel}</Button>
 					<Button look="main" type="submit" form={id} disabled={busy}>
-						{shown ? t.edit.sign : w.review}
+						{shown ? t.edit.sign : t.edit.review}
 					</Button>
 				</>
 			}

@@ -70,7 +70,6 @@ export const de: Words = {
 		tlsModes: { "": "Wie für den Port üblich", starttls: "STARTTLS", implicit: "TLS", none: "Keine" },
 		ca: "Eigene Zertifizierungsstelle (PEM, optional)",
 		heartbeat: "Heartbeat-URL (optional)",
-		review: "Änderung anzeigen",
 		back: "Zurück",
 		file: "Die Empfängerdatei",
 		same: "Das ändert nichts.",

@@ -68,7 +68,6 @@ export const en = {
 		tlsModes: { "": "As usual for the port", starttls: "STARTTLS", implicit: "TLS", none: "None" },
 		ca: "Private certificate authority (PEM, optional)",
 		heartbeat: "Heartbeat URL (optional)",
-		review: "Show the change",
 		back: "Back",
 		file: "The receivers file",
 		same: "This changes nothing.",

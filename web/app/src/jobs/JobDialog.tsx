@@ -114,7 +114,7 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 						</Button>
 					) : (
 						<Button key="review" look="main" type="submit" form={id} disabled={busy || (form.kind === "warren" && form.work === undefined)}>
-							{w.review}
+							{t.edit.review}
 						</Button>
 					)}
 				</>

@@ -196,7 +196,6 @@ export const de: JobText = {
 	timeLimit: "Zeitlimit",
 	scope: "Alle Treffer für",
 
-	review: "Prüfen",
 	signNow: "Signieren und ausführen",
 	signLater: "Signieren und planen",
 	runsOn: (n, all) => (n === all ? `Läuft auf ${onMachines(n)}` : `Läuft auf ${n} von ${onMachines(all)}`),

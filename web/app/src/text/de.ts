@@ -61,6 +61,7 @@ export const de: Text = {
 		open: "Bearbeiten",
 		title: (name) => `${name} bearbeiten`,
 		titleMany: (n) => `${n} Geräte bearbeiten`,
+		review: "Prüfen",
 		sign: "Signieren und speichern",
 		done: (n) => `${n} Gerät${e(n)} geändert`,
 		undo: "Rückgängig machen",

@@ -194,7 +194,6 @@ export const en = {
 	timeLimit: "Time limit",
 	scope: "Whatever matches",
 
-	review: "Review",
 	signNow: "Sign and run",
 	signLater: "Sign and schedule",
 	runsOn: (n: number, all: number) => (n === all ? `Runs on ${machines(n)}` : `Runs on ${n} of ${machines(all)}`),

@@ -61,6 +61,8 @@ export const en = {
 		open: "Edit",
 		title: (name: string) => `Edit ${name}`,
 		titleMany: (n: number) => `Edit ${n} machines`,
+		/** The step before signing, in every form. */
+		review: "Review",
 		sign: "Sign and save",
 		done: (n: number) => `${n} machine${s(n)} updated`,
 		undo: "Undo",

@@ -62,7 +62,7 @@ export function CustomerAccess({ customer, only, close }: { customer: string; on
 		<>
 			<Button onClick={() => setPreviewed(undefined)}>{t.matrix.back}</Button>
 			<Button look="main" disabled={busy} onClick={() => void run(() => apply(previewed))}>
-				{t.matrix.apply}
+				{t.access.apply}
 			</Button>
 		</>
 	) : (
@@ -70,7 +70,7 @@ export function CustomerAccess({ customer, only, close }: { customer: string; on
 			<Button onClick={close}>{t.common.cancel}</Button>
 			{who?.admin && (
 				<Button look="main" disabled={busy || choices.size === 0} onClick={() => void run(() => preview(choices))}>
-					{t.matrix.preview}
+					{t.edit.review}
 				</Button>
 			)}
 		</>

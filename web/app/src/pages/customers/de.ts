@@ -46,7 +46,6 @@ export const de: Words = {
 		language: "Sprache der Berichte",
 		timezone: "Zeitzone",
 		timezoneNote: "In dieser Zone beginnen die Monate der Berichte.",
-		review: "Prüfen",
 		sign: "Signieren und hinzufügen",
 		getsCode: "erhält das Kürzel",
 		first: "Das ist Ihr erster Kunde. Mit ihm werden Kunden im ganzen Mesh zu Grenzen.",

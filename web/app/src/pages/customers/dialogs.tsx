@@ -70,7 +70,7 @@ export function AddDialog({ close }: { close: () => void }): ReactElement {
 				<>
 					{preview ? <Button onClick={() => (setPreview(undefined), forget())}>{t.edit.back}</Button> : <Button onClick={close}>{t.common.cancel}</Button>}
 					<Button look="main" type="submit" form={id} disabled={busy}>
-						{preview ? w.sign : w.review}
+						{preview ? w.sign : t.edit.review}
 					</Button>
 				</>
 			}

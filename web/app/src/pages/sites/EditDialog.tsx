@@ -56,7 +56,7 @@ export function EditDialog(props: {
 				<>
 					<Button onClick={props.close}>{t.common.cancel}</Button>
 					<Button look={props.removal ? "danger-main" : "main"} type="submit" form={form} disabled={busy || effect?.changed === false}>
-						{props.removal ?? (effect ? t.edit.sign : t.sites.review)}
+						{props.removal ?? (effect ? t.edit.sign : t.edit.review)}
 					</Button>
 				</>
 			}

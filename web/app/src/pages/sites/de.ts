@@ -26,7 +26,6 @@ export const de: Words = {
 		modes: { kernel: "Kernel-Modus", userspace: "Userspace-Modus" },
 		policyName: "Name in der Richtlinie",
 		actions: "Aktionen",
-		review: "Prüfen",
 		unchanged: "Dadurch würde sich nichts ändern.",
 		behind: (names) => `Diese Geräte erfahren erst nach einem Update von warren von der Änderung: ${names}.`,
 		saved: (name) => `${name} geändert`,

@@ -26,7 +26,6 @@ export const en = {
 		modes: { kernel: "kernel mode", userspace: "userspace mode" },
 		policyName: "Name in the policy",
 		actions: "Actions",
-		review: "Review",
 		unchanged: "This would change nothing.",
 		behind: (names: string) => `These machines learn of the change only after warren is updated on them: ${names}.`,
 		saved: (name: string) => `${name} updated`,
