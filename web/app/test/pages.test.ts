@@ -30,7 +30,7 @@ it("nobody is sent to a page that refuses them", () => {
 
 it("the navigation has at most eight entries, and one with a single page has its title", () => {
 	expect(entriesFor({ technician: "anna", admin: true, ownership: "" }).length).toBeLessThanOrEqual(8);
-	expect(entriesFor({ technician: "", admin: false, ownership: "owner" }).map((e) => e.title.en)).toEqual(["This device", "Devices", "Sessions"]);
+	expect(entriesFor({ technician: "", admin: false, ownership: "owner" }).map((e) => e.title.en)).toEqual(["This machine", "Devices", "Sessions"]);
 });
 
 it("an entry counts what is urgent on its pages before anything else", () => {

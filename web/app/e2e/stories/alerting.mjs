@@ -83,7 +83,7 @@ async function thresholds(s, page) {
 	await button(page, "Everything: off").waitFor();
 	await s.show(page, "thresholds");
 	await s.go(page, "#/alerts");
-	await visible(page, "Switched off for some or all machines: NewListener.");
+	await visible(page, "Switched off for some or all devices: NewListener.");
 	await s.go(page, "#/alerts/thresholds");
 	for (const name of [/: 99 %/, /Everything: off/]) {
 		await page.getByRole("button", { name }).click();
@@ -95,7 +95,7 @@ async function thresholds(s, page) {
 
 async function recurring(s, page) {
 	await button(page, "Plan maintenance").click();
-	await field(page, "Machines").fill("desk");
+	await field(page, "Devices").fill("desk");
 	await field(page, "Repeat on a schedule").check();
 	await field(page, "Time zone").selectOption("Europe/Berlin");
 	await visible(page, "The next window:");

@@ -97,7 +97,7 @@ export const begin = {
 		const x = await display(s);
 		const state = await ownMachine(s, "annas-laptop", x.name);
 		const page = await s.enter({}, state);
-		await page.getByRole("heading", { name: "This device is yours" }).waitFor();
+		await page.getByRole("heading", { name: "This machine is yours" }).waitFor();
 		await visible(page, "Nobody is connected");
 		await page.getByRole("cell", { name: /desk/ }).first().waitFor();
 		await s.show(page, "owner");
@@ -149,7 +149,7 @@ export const begin = {
 		await page.getByRole("button", { name: "Leave the mesh" }).click();
 		await visible(page, "deletes the machine's keys permanently");
 		await page.getByRole("dialog").getByRole("button", { name: "Leave the mesh" }).click();
-		await visible(page, "This device has left the mesh");
+		await visible(page, "This machine has left the mesh");
 		await until("the mesh has heard", () => !JSON.parse(s.warren("devices", "--json")).some((d) => d.name === "annas-laptop" && !d.revoked));
 	},
 };

@@ -36,10 +36,10 @@ async function speed(s, page) {
 	for (let i = 10; i < 17; i++) {
 		opening.push(await painted(page.locator(".nav").getByRole("link", { name: "Customers" }), ".grid-row", "Firm 0 Ltd"));
 		await navigate(page, "Devices");
-		await page.getByText("5000 machines", { exact: true }).waitFor();
+		await page.getByText("5000 devices", { exact: true }).waitFor();
 		await page.getByRole("button", { name: /^Choose a customer/ }).click();
-		turning.push(await painted(page.getByRole("option", { name: `Firm ${i} Ltd` }), ".page-head p", "25 machines"));
-		turning.push(await painted(page.getByRole("button", { name: "Show all customers" }), ".page-head p", "5000 machines"));
+		turning.push(await painted(page.getByRole("option", { name: `Firm ${i} Ltd` }), ".page-head p", "25 devices"));
+		turning.push(await painted(page.getByRole("button", { name: "Show all customers" }), ".page-head p", "5000 devices"));
 	}
 	s.measure("list of 200 customers p50", median(opening));
 	s.measure("switch to one of them p50", median(turning.filter((_, i) => i % 2 === 0)));
@@ -83,7 +83,7 @@ async function findings(s, page) {
 async function following(s, page) {
 	await switchTo(page, "Firm 0 Ltd");
 	await page.reload();
-	await page.getByText("25 machines", { exact: true }).waitFor();
+	await page.getByText("25 devices", { exact: true }).waitFor();
 	await page.locator(".grid-row").filter({ hasText: "host-00200" }).waitFor();
 	await s.show(page, "devices-customer");
 	await page.locator(".nav").getByRole("link", { name: "Monitoring 1" }).waitFor();

@@ -121,7 +121,7 @@ export const edges = {
 		await fakeDevices(page, 10_000, hostile);
 		await page.reload();
 		await s.go(page, "#/devices");
-		await page.getByText("10000 machines", { exact: true }).waitFor();
+		await page.getByText("10000 devices", { exact: true }).waitFor();
 		await page.locator(".grid-row").first().waitFor();
 		const times = await page.evaluate(async () => {
 			const box = document.querySelector("input[type=search]");
@@ -149,7 +149,7 @@ export const edges = {
 		s.measure("filter of 10,000 rows p50", `${middle.toFixed(0)} ms`);
 		s.measure("worst", `${times.at(-1).toFixed(0)} ms`);
 		await page.getByRole("searchbox").fill("");
-		await page.getByText("10000 machines", { exact: true }).waitFor();
+		await page.getByText("10000 devices", { exact: true }).waitFor();
 		// Scrolling leaves no row blank: what is in view is filled, frame by frame.
 		const blank = await page.evaluate(async () => {
 			const body = document.querySelector(".grid-body");

@@ -135,7 +135,7 @@ async function search(s, page) {
 	await listed(page, "kiosk-3");
 	await button(page, "bakery-tills").click();
 	await page.getByRole("link", { name: "Create report" }).click();
-	await visible(page, "2 machines: kiosk-1, kiosk-2");
+	await visible(page, "2 devices: kiosk-1, kiosk-2");
 	await page.getByLabel("Format").selectOption("csv");
 	await s.show(page, "reports");
 	const [file] = await Promise.all([page.waitForEvent("download"), button(page, "Download").click()]);
@@ -157,8 +157,8 @@ async function alerts(s, page) {
 	await row.getByText("Silenced by desk until").waitFor();
 
 	await button(page, "Plan maintenance").click();
-	await page.getByLabel("Machines").fill("site:Ulm");
-	await visible(page, "1 machine: kiosk-2");
+	await page.getByLabel("Devices").fill("site:Ulm");
+	await visible(page, "1 device: kiosk-2");
 	await s.show(page, "maintenance");
 	await sign(page);
 	for (const entry of ["Maintenance: site:Ulm", "Silenced:", "Acknowledged:"]) {

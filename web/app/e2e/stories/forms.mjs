@@ -39,7 +39,7 @@ async function sign(page) {
 
 async function standing(s, page, hq) {
 	await newJob(s, page, "Add a check");
-	assert((await field(page, "Machines").inputValue()) === "customer:acme", "the form does not begin with the chosen customer");
+	assert((await field(page, "Devices").inputValue()) === "customer:acme", "the form does not begin with the chosen customer");
 	await field(page, "Command").fill("true");
 	await field(page, "Name of the check").fill("alive");
 	await s.show(page, "job-check");
@@ -63,7 +63,7 @@ async function standing(s, page, hq) {
 	await visible(page, "when the alert CheckFailing fires · at most 1 run within 1 hour");
 
 	await newJob(s, page, "Install software");
-	await field(page, "Machines").fill("till, hq");
+	await field(page, "Devices").fill("till, hq");
 	await field(page, "Packages").fill("htop\nvim");
 	await button(page, "Recurring").click();
 	await field(page, "Repeat").selectOption("weekly");
@@ -75,7 +75,7 @@ async function standing(s, page, hq) {
 	await button(page, "Review").click();
 	await visible(page, "software install htop vim");
 	await visible(page, "On the second Tuesday of each month at 02:30");
-	await visible(page, "1 machine does not belong to Acme");
+	await visible(page, "1 device does not belong to Acme");
 	await button(page, "Cancel").click();
 }
 

@@ -111,8 +111,8 @@ export const honest = {
 		await page.getByRole("button", { name: "Done" }).click();
 		s.warren("reject", "till-8", "--yes");
 		await s.go(page, "#/alerts");
-		await visible(page, "You cannot see any machine's alerts");
-		await visible(page, /Not included: \d+ machines/);
+		await visible(page, "You cannot see any device's alerts");
+		await visible(page, /Not included: \d+ devices/);
 		await s.go(page, "#/overview");
 		await page.getByRole("link", { name: /Alerts.*no access/ }).waitFor();
 		assert((await page.locator(".health .sign.ok").count()) === 0, "a green tick for machines that may not be read");

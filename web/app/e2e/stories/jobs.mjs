@@ -34,7 +34,7 @@ async function dismiss(page) {
 async function command(s, page, machines, line) {
 	await s.go(page, "#/jobs");
 	await choose(page, "New job", "Run a command");
-	await field(page, "Machines").fill(machines);
+	await field(page, "Devices").fill(machines);
 	await field(page, "Command").fill(line);
 }
 
@@ -69,8 +69,8 @@ async function script(s, page, german) {
 	await field(page, "Secret").nth(1).check();
 	await s.show(page, "job-script");
 	await button(page, "Review").click();
-	await visible(page, "Runs on 3 of 4 machines");
-	await dialog(page).locator(".note-box", { hasText: "1 machine is offline" }).getByText("kiosk-4").waitFor();
+	await visible(page, "Runs on 3 of 4 devices");
+	await dialog(page).locator(".note-box", { hasText: "1 device is offline" }).getByText("kiosk-4").waitFor();
 	assert(!(await dialog(page).innerText()).includes("sesame"), "the preview shows a secret");
 	await s.show(page, "job-preview");
 	assert(!existsSync(`${dir}/first`), "it ran before it was signed");
@@ -80,13 +80,13 @@ async function script(s, page, german) {
 	const answers = page.locator(".answers > li");
 	await answers.first().getByText("<b>disk full</b>", { exact: true }).waitFor();
 	await answers.first().getByText("exit code 3").waitFor();
-	await answers.filter({ hasText: "2 machines" }).getByText("token has 6 characters").waitFor();
+	await answers.filter({ hasText: "2 devices" }).getByText("token has 6 characters").waitFor();
 	await s.show(page, "job");
 	await german(page, "job");
 
 	demo(s, "start", "kiosk-4");
 	await button(page, "Run again").click();
-	await visible(page, "Runs on 2 machines");
+	await visible(page, "Runs on 2 devices");
 	await field(page, "TOKEN").fill("sesame2");
 	await s.axe(page, "again");
 	await sign(page);
@@ -104,7 +104,7 @@ async function rings(s, page) {
 	await field(page, "Name").fill("New till software");
 	await s.show(page, "job-rollout");
 	await page.keyboard.press("Enter");
-	await visible(page, "Runs on 4 machines");
+	await visible(page, "Runs on 4 devices");
 	await sign(page);
 	await page.locator(".rings li[data-stage=running]").getByText("Canary").waitFor();
 	await page.getByRole("img", { name: "1 running, 3 queued" }).waitFor();
@@ -148,7 +148,7 @@ async function device(s, page, german) {
 
 	await choose(page, "Actions", "Reboot");
 	await button(page, "Review").click();
-	await visible(page, "Runs on 1 machine");
+	await visible(page, "Runs on 1 device");
 	await dismiss(page);
 	await until("the focus is back", () => button(page, "Actions").evaluate((e) => e === document.activeElement));
 	await choose(page, "Actions", "Wake");
@@ -205,7 +205,7 @@ async function made(s, page) {
 	await s.show(page, "patches-updates");
 	await button(page, "Update selected (1)").click();
 	await button(page, "Review").click();
-	await visible(page, "Runs on 2 machines");
+	await visible(page, "Runs on 2 devices");
 	await visible(page, "patch apply openssl");
 	await dismiss(page);
 
@@ -249,10 +249,10 @@ async function made(s, page) {
 	await fake(page, "job", "JobService/Get", "GetJobResponseSchema", { job, work, results });
 	const began = Date.now();
 	await s.go(page, `#/jobs/${job.id}`);
-	await page.locator(".answers > li").first().getByText("12 machines").waitFor();
+	await page.locator(".answers > li").first().getByText("12 devices").waitFor();
 	s.measure("a job on 1,000 machines", `${Date.now() - began} ms`);
 	await s.show(page, "job-large");
-	await page.getByRole("tab", { name: "By machine" }).click();
+	await page.getByRole("tab", { name: "By device" }).click();
 	await button(page, "12 failed").click();
 	await page.locator("[role=table][aria-rowcount='13']").waitFor();
 	await button(page, "12 failed").click();
@@ -285,7 +285,7 @@ async function outage(s, page) {
 	await button(page, "Now").click();
 	await button(page, "Review").click();
 	await sign(page);
-	await page.locator(".answers > li", { hasText: "2 machines" }).getByText("still here").waitFor();
+	await page.locator(".answers > li", { hasText: "2 devices" }).getByText("still here").waitFor();
 }
 
 export const jobs = {
@@ -308,10 +308,10 @@ export const jobs = {
 		await command(s, page, "tag:kiosk", "Get-Date");
 		await shellIs("powershell");
 		await s.show(page, "job-windows");
-		await field(page, "Machines").fill("tag:kiosk, desk");
+		await field(page, "Devices").fill("tag:kiosk, desk");
 		await shellIs("sh");
 		await shell.selectOption("cmd");
-		await field(page, "Machines").fill("tag:kiosk");
+		await field(page, "Devices").fill("tag:kiosk");
 		await dialog(page).getByText("root for SYSTEM").waitFor();
 		await shellIs("cmd");
 		await dismiss(page);

@@ -21,7 +21,7 @@ async function approveAll(s, page, warren) {
 	join(s, warren, longName, "--customer", "north", "--site", "Office");
 	join(s, warren, "box", "--customer", "north", "--role", "gateway", "--site", "Office");
 	await s.go(page, "#/invites");
-	await button(page, "Approve 2 devices").click();
+	await button(page, "Approve 2 machines").click();
 	await dialog(page).getByText(longName).waitFor();
 	await s.show(page, "approve-all");
 	join(s, warren, "late", "--customer", "north");

@@ -7,7 +7,7 @@ const logo = '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 2 2"><circle 
 
 async function brand(s, page) {
 	const choose = (name, mimeType, text) => dialog(page).locator("input[type=file]").setInputFiles({ name, mimeType, buffer: Buffer.from(text) });
-	await button(card(page, "Name and logo on summaries"), "Change").click();
+	await button(card(page, "Name and logo on monthly reports"), "Change").click();
 	await field(page, "Your company's name").fill("Nordlicht <IT>");
 	await choose("huge.png", "image/png", "x".repeat(300_000));
 	await visible(page, "That file is too large");

@@ -80,13 +80,13 @@ async function run(s, page) {
 	assert(!(await dialog(page).innerText()).includes("sesame"), "the preview shows a secret");
 	await s.show(page, "script-preview");
 	await sign(page);
-	await page.locator(".answers > li", { hasText: "2 machines" }).getByText("welcome Anna, loud, 6").waitFor();
+	await page.locator(".answers > li", { hasText: "2 devices" }).getByText("welcome Anna, loud, 6").waitFor();
 
 	await s.go(page, "#/scripts/greet");
 	await page.getByRole("link", { name: "Version 1" }).click();
 	await visible(page, "The newest is version 3");
 	await button(page, "Run").click();
-	await field(page, "Machines").fill("kiosk-1");
+	await field(page, "Devices").fill("kiosk-1");
 	await field(page, "WHO").fill("Ben");
 	await button(page, "Review").click();
 	await sign(page);
@@ -99,7 +99,7 @@ async function outage(s, page) {
 	await s.axe(page, "scripts without controllers");
 	await page.getByRole("row", { name: "restart-service-windows" }).getByText("Windows", { exact: true }).waitFor();
 	await button(page, "Run restart-service").click();
-	await field(page, "Machines").fill("kiosk-1");
+	await field(page, "Devices").fill("kiosk-1");
 	await field(page, "SERVICE").fill("no-such-service");
 	await button(page, "Review").click();
 	await sign(page);

@@ -143,7 +143,7 @@ async function drift(s, page, sensors) {
 async function limit(s, page, sensors) {
 	await s.go(page, "#/alerts/thresholds");
 	await button(page.getByRole("listitem").filter({ hasText: "Sensor value above a limit" }), "Adjust").click();
-	await field(page, "Machine").fill("t00004.plant");
+	await field(page, "Device").fill("t00004.plant");
 	await field(page, "Name of the value").fill("warmth");
 	await field(page, "Threshold").fill("8");
 	await visible(page, 't00004.plant reports no value named "warmth"');
@@ -225,7 +225,7 @@ export const sensors = {
 		await tile(page, "Sensors online", /^100\d\d of 100\d\d$/).waitFor();
 		await s.show(page, "overview-sensors");
 		await s.go(page, "#/sites/paris");
-		await page.getByRole("link", { name: /^100\d\d machines$/ }).waitFor();
+		await page.getByRole("link", { name: /^100\d\d devices$/ }).waitFor();
 
 		await timed(s, "list", () => s.go(page, "#/devices"), page.getByRole("link", { name: /^100\d\d sensors, in a list of their own/ }));
 		await row(page, "hq-1").waitFor();
@@ -257,7 +257,7 @@ export const sensors = {
 		s.measure("largest answer", `${largest >> 10} KiB`);
 		assert(largest < 300_000, `a page has fetched ${largest} bytes at once`);
 		await button(page, "Show all results").click();
-		await page.getByRole("tab", { name: "By machine" }).click();
+		await page.getByRole("tab", { name: "By device" }).click();
 		await timed(s, "filter of results", () => page.getByRole("searchbox").fill("t00400"), row(page, /t00400\.works\s*(done|running)/));
 	},
 };

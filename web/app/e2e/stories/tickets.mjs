@@ -23,10 +23,10 @@ export const tickets = {
 		await s.go(page, "#/desk");
 		await button(page, "New ticket").click();
 		await page.getByLabel("Title").fill("Replace the fax");
-		await page.getByLabel("Machine", { exact: true }).fill("nowhere");
+		await page.getByLabel("Device", { exact: true }).fill("nowhere");
 		await button(page, "Open the ticket").click();
 		await page.getByRole("dialog").getByRole("alert").getByText("nowhere").waitFor();
-		await page.getByLabel("Machine", { exact: true }).fill("kiosk-1");
+		await page.getByLabel("Device", { exact: true }).fill("kiosk-1");
 		await page.getByLabel("Requester's mail address").fill("ann@acme.example");
 		await button(page, "Open the ticket").click();
 		await page.waitForURL(/#\/desk\/T-/);

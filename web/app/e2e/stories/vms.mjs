@@ -56,7 +56,7 @@ async function resize(s, page) {
 	await button(page, "Resize").click();
 	await field(page, "Processors").fill("8");
 	await button(page, "Review").click();
-	await visible(page, "1 machine has to be stopped for this resize");
+	await visible(page, "1 virtual machine has to be stopped for this resize");
 	assert(await dialog(page).getByRole("button", { name: /^Sign/ }).isDisabled(), "a resize can be signed without allowing its stop");
 	await s.show(page, "vm-resize");
 	await field(page, "Stop, resize and start again").check();

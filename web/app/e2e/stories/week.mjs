@@ -143,7 +143,7 @@ async function wednesday(s, page) {
 	await page.getByRole("button", { name: /(acme|Acme).*: 97 %/ }).waitFor();
 
 	await button(page, "Plan maintenance").click();
-	assert((await field(page, "Machines").inputValue()) === "customer:acme", "maintenance does not begin with the chosen customer");
+	assert((await field(page, "Devices").inputValue()) === "customer:acme", "maintenance does not begin with the chosen customer");
 	await field(page, "Repeat on a schedule").check();
 	await field(page, "Time zone").selectOption("Europe/Berlin");
 	await visible(page, "The next window:");
@@ -155,7 +155,7 @@ async function thursday(s, page) {
 	await navigate(page, "Automation");
 	await button(page, "New job").click();
 	await page.getByRole("menuitem", { name: "Add a check" }).click();
-	assert((await dialog(page).getByLabel("Machines", { exact: true }).inputValue()) === "customer:acme", "the form does not begin with the chosen customer");
+	assert((await dialog(page).getByLabel("Devices", { exact: true }).inputValue()) === "customer:acme", "the form does not begin with the chosen customer");
 	await dialog(page).getByLabel("Command", { exact: true }).fill("true");
 	await dialog(page).getByLabel("Name of the check").fill("oven");
 	await button(page, "Review").click();
@@ -171,7 +171,7 @@ async function friday(s, page, week) {
 	await dialog(page).getByLabel("Contact").fill("Ms Baker, 555 0100");
 	await sign(page);
 	await card(page, "About this customer").getByText("Ms Baker, 555 0100").waitFor();
-	await page.getByRole("link", { name: /Machines online\s*1 of 1/ }).waitFor();
+	await page.getByRole("link", { name: /Devices online\s*1 of 1/ }).waitFor();
 	await page.getByRole("link", { name: /Security posture\s*\d+ of 100/ }).waitFor();
 	await s.show(page, "customer");
 

@@ -122,7 +122,7 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 		>
 			{shown ? (
 				<>
-					<Targets preview={shown.preview} waits={form.whenOnline || form.continuous || form.kind === "update" || isWatching(form)} later={form.when !== "now"} agentless={task.agentless} />
+					<Targets preview={shown.preview} waits={form.whenOnline || form.continuous || form.kind === "update" || isWatching(form)} later={form.when !== "now"} />
 					<Others customer={customer} preview={shown.preview} />
 					{stops > 0 && (
 						<Note tone="warn">
@@ -136,7 +136,7 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 						<>
 							<Note tone={shown.preview.needsApproval ? "warn" : undefined}>{shown.preview.needsApproval ? w.change.goesOn : w.change.cancels}</Note>
 							<h3>{w.change.before}</h3>
-							<Terms work={replaces.work} terms={replaces.job.terms} user={replaces.job.user} scope={[]} more={[[t.offer.where, replaces.machines]]} />
+							<Terms work={replaces.work} terms={replaces.job.terms} user={replaces.job.user} scope={[]} more={[[t.devices.label, replaces.machines]]} />
 						</>
 					)}
 					{task.note && <Note>{task.note}</Note>}

@@ -8,7 +8,7 @@ import { answersOf } from "./answers";
 import { Machines } from "./parts";
 
 /** Where a job would run, and where not. waits: also on machines that come back. later: not at once. */
-export function Targets({ preview, waits, later, agentless }: { preview: PreviewResponse; waits?: boolean; later?: boolean; agentless?: boolean | undefined }): ReactElement {
+export function Targets({ preview, waits, later }: { preview: PreviewResponse; waits?: boolean; later?: boolean }): ReactElement {
 	const w = useJobText();
 	const names = (state: State): string[] => preview.targets.filter((r) => r.state === state).map((r) => r.device);
 	const [ready, offline] = [names(State.QUEUED), names(State.OFFLINE)];
@@ -22,7 +22,7 @@ export function Targets({ preview, waits, later, agentless }: { preview: Preview
 		<div className="stack targets">
 			<div>
 				<h3 ref={head} tabIndex={-1}>
-					{(agentless ? w.polled : w).runsOn(ready.length + (waits ? offline.length : 0), preview.targets.length)}
+					{w.runsOn(ready.length + (waits ? offline.length : 0), preview.targets.length)}
 				</h3>
 				<Machines names={ready} />
 			</div>

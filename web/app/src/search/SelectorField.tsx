@@ -32,9 +32,9 @@ export function SelectorField({ value, set, required }: { value: string; set: (v
 	return (
 		<>
 			<TextField
-				label={t.offer.where}
+				label={t.devices.label}
 				note={error !== undefined ? problemOf(error).message : (selected ?? t.search.selectorNote)}
-				placeholder={required ? undefined : t.offer.all}
+				placeholder={required ? undefined : t.devices.all}
 				{...{ value, set, list, required }}
 			/>
 			<datalist id={list}>

@@ -30,7 +30,7 @@ export const agentless: Text["agentless"] = {
 	countOf: { sensor: (n) => `${n} ${n === 1 ? "Sensor" : "Sensoren"}`, vm: (n) => `${n} virtuelle ${n === 1 ? "Maschine" : "Maschinen"}` },
 	details: { area: "Bereich", model: "Modell", firmware: "Firmware", size: "Größe", zone: "Zone", host: "Host", source: "Quelle" },
 	alerting: (rule, n, source) => (Object.hasOwn(troubles, rule) ? `${troubles[rule]} bei ${n} ${n === 1 ? "Gerät" : "Geräten"} von ${source}` : undefined),
-	lastSeen: "Zuletzt gehört",
+	lastSeen: "Zuletzt gesehen",
 	drift: "Abweichung",
 	offline: (n, name) => (n === 1 ? `${name} ist offline` : `${n} Geräte ohne Agent sind offline`),
 	unknown: (n, name) => `Der Status von ${n === 1 ? name : `${n} Geräten ohne Agent`} ist unbekannt`,

@@ -2,8 +2,8 @@ import { e, en } from "./de.plural";
 import type { JobText } from "./jobs";
 import { periodWords, scheduleWords } from "./schedule";
 
-export const machines = (n: number): string => `${n} Gerät${e(n)}`;
-export const onMachines = (n: number): string => `${n} Gerät${en(n)}`;
+export const devices = (n: number): string => `${n} Gerät${e(n)}`;
+export const onDevices = (n: number): string => `${n} Gerät${en(n)}`;
 export const are = (n: number): string => (n === 1 ? "ist" : "sind");
 
 export const de: JobText = {
@@ -62,7 +62,6 @@ export const de: JobText = {
 		kept: "Job",
 	},
 	polled: {
-		runsOn: (n, all) => (n === all ? `Läuft auf ${n} ${n === 1 ? "Gerät" : "Geräten"}` : `Läuft auf ${n} von ${all} Geräten`),
 		setting: "Einstellung",
 		addSetting: "Einstellung hinzufügen",
 		settingNote: "Ein leerer Wert nimmt die Vorgabe zurück.",
@@ -78,7 +77,7 @@ export const de: JobText = {
 		cpus: "Prozessoren",
 		cpusNote: "Für vSphere und Proxmox.",
 		memory: "Arbeitsspeicher in GiB",
-		stops: (n) => `Für diese Änderung ${n === 1 ? "muss 1 Maschine" : `müssen ${n} Maschinen`} gestoppt werden.`,
+		stops: (n) => `Für diese Änderung ${n === 1 ? "muss 1 virtuelle Maschine" : `müssen ${n} virtuelle Maschinen`} gestoppt werden.`,
 		forceResize: "Erzwingen: eine Maschine auch dann stoppen, wenn das sie oder ihre Daten zerstören kann",
 		allowStop: "Stoppen, ändern und wieder starten",
 		tag: "Tag",
@@ -179,7 +178,7 @@ export const de: JobText = {
 		cancels: "Damit wird ein neuer Job signiert und der folgende abgebrochen.",
 		goesOn: "Der folgende Job läuft weiter. Brechen Sie ihn ab, sobald der neue genehmigt ist.",
 	},
-	others: (n, customer) => `${machines(n)} ${n === 1 ? "gehört" : "gehören"} nicht zu ${customer}.`,
+	others: (n, customer) => `${devices(n)} ${n === 1 ? "gehört" : "gehören"} nicht zu ${customer}.`,
 	rolloutAndMore: "Rollout, Name und Grund",
 	canary: "Canary",
 	canaryNote: "Geräte, die zuerst an der Reihe sind. Jeder Fehler dort stoppt den Job.",
@@ -198,15 +197,15 @@ export const de: JobText = {
 
 	signNow: "Signieren und ausführen",
 	signLater: "Signieren und planen",
-	runsOn: (n, all) => (n === all ? `Läuft auf ${onMachines(n)}` : `Läuft auf ${n} von ${onMachines(all)}`),
-	offlineCount: (n) => `${machines(n)} ${are(n)} offline.`,
+	runsOn: (n, all) => (n === all ? `Läuft auf ${onDevices(n)}` : `Läuft auf ${n} von ${onDevices(all)}`),
+	offlineCount: (n) => `${devices(n)} ${are(n)} offline.`,
 	offlineLeft: "Dort läuft der Job nicht.",
 	offlineLater: "Der Job läuft nur auf Geräten, die online sind, wenn er fällig ist.",
 	offlineWaits: "Dort läuft der Job später.",
-	deniedCount: (n) => `Auf ${onMachines(n)} nicht erlaubt:`,
+	deniedCount: (n) => `Auf ${onDevices(n)} nicht erlaubt:`,
 	deniedMore: (n) => `Auf ${n} weiteren aus anderen Gründen nicht erlaubt.`,
 	ofCustomers: (n, names) => `${n === 1 ? "Kunde" : "Kunden"}: ${names}`,
-	leftOut: (n) => `${machines(n)} ${are(n)} ausgelassen, weil dort ein Feld der Suche unbekannt ist.`,
+	leftOut: (n) => `${devices(n)} ${are(n)} ausgelassen, weil dort ein Feld der Suche unbekannt ist.`,
 	needsApproval: "Ein Job für so viele Geräte startet erst, wenn ein zweiter Admin ihn genehmigt hat.",
 
 	states: {

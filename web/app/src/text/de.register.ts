@@ -30,7 +30,7 @@ export const register: typeof english = {
 		warranty_ends: "Garantie bis",
 		needs: "Benötigt",
 		address: "Adresse",
-		job: "Auftrag",
+		job: "Job",
 		device: "Gerät",
 		critical: "Kritisch",
 		compatible: "Kompatibel",

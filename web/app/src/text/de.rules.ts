@@ -28,7 +28,7 @@ const sentences: Record<string, RuleSentence> = {
 			: [`In den Messwerten von ${device} fehlen ${round(n)} Einträge der Art ${kind}`, "Die kritischsten bleiben erhalten und lösen weiter Alarme aus."],
 	InodesLow: (device, mount, used) => [`${mount} auf ${device} hat ${round(used * 100)} % seiner Inodes belegt`, "Suchen Sie ein Verzeichnis mit sehr vielen kleinen Dateien."],
 	ServiceFailed: (device, service) => [`${service} ist auf ${device} fehlgeschlagen`, "Lesen Sie das Protokoll des Dienstes, und starten Sie ihn dann neu."],
-	CheckFailing: (device, check, code) => [`Die Prüfung ${check} schlägt auf ${device} mit Exit-Code ${round(code)} fehl`, "Lesen Sie ihre Ausgabe auf der Seite des Auftrags."],
+	CheckFailing: (device, check, code) => [`Die Prüfung ${check} schlägt auf ${device} mit Exit-Code ${round(code)} fehl`, "Lesen Sie ihre Ausgabe auf der Seite des Jobs."],
 	MemoryLow: (device, _, used) => [`Der Arbeitsspeicher von ${device} ist zu ${round(used * 100)} % belegt`, look],
 	LoadHigh: (device, _, load) => [`${device} hat eine Last von ${String(round(load * 10) / 10).replace(".", ",")} je Kern`, look],
 	CPUBusy: (device, _, used) => [`Die CPU von ${device} ist zu ${round(used * 100)} % ausgelastet`, look],

@@ -60,13 +60,13 @@ export const de: Text = {
 	edit: {
 		open: "Bearbeiten",
 		title: (name) => `${name} bearbeiten`,
-		titleMany: (n) => `${n} Geräte bearbeiten`,
+		titleMany: (n) => `${n} Rechner bearbeiten`,
 		review: "Prüfen",
 		sign: "Signieren und speichern",
-		done: (n) => `${n} Gerät${e(n)} geändert`,
+		done: (n) => `${n} Rechner geändert`,
 		undo: "Rückgängig machen",
 		undoLast: "Letzte Änderung zurücknehmen",
-		undone: (n) => (n === 1 ? "Änderung zurückgenommen" : `Änderung an ${n} Geräten zurückgenommen`),
+		undone: (n) => (n === 1 ? "Änderung zurückgenommen" : `Änderung an ${n} Rechnern zurückgenommen`),
 		back: "Zurück",
 		mixed: "Verschiedene Werte",
 		addTags: "Tags hinzufügen",
@@ -87,14 +87,14 @@ export const de: Text = {
 		gains: (who, right, n, lost) => {
 			const when = lost ? "nicht mehr" : "jetzt";
 			if (right === "ping") {
-				return `${who} darf ${when} ${n} ${lost ? "" : `weitere${n === 1 ? "s" : ""} `}Gerät${e(n)} anpingen`;
+				return `${who} darf ${when} ${n} ${lost ? "" : `weitere${n === 1 ? "n" : ""} `}Rechner anpingen`;
 			}
-			return `${who} darf ${when} auf ${n} ${lost ? "" : `weitere${n === 1 ? "m" : "n"} `}Gerät${n === 1 ? "" : "en"} ${bounded(rights, right) ?? `${right} erreichen`}`;
+			return `${who} darf ${when} auf ${n} ${lost ? "" : `weitere${n === 1 ? "m" : "n"} `}Rechner${n === 1 ? "" : "n"} ${bounded(rights, right) ?? `${right} erreichen`}`;
 		},
 	},
 	offer: {
-		where: "Geräte",
-		all: "Alle Geräte",
+		where: "Rechner",
+		all: "Alle Rechner",
 	},
 	why,
 	nav: {
@@ -194,6 +194,8 @@ export const de: Text = {
 		version: "Version",
 	},
 	devices: {
+		label: "Geräte",
+		all: "Alle Geräte",
 		shown: (n, all) => (n === all ? `${all} Gerät${e(all)}` : `${n} von ${all} Geräten`),
 	},
 	path: {

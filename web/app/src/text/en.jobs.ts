@@ -1,7 +1,7 @@
 import { s } from "./en.plural";
 import { periodWords, scheduleWords } from "./schedule";
 
-export const machines = (n: number): string => `${n} machine${s(n)}`;
+export const devices = (n: number): string => `${n} device${s(n)}`;
 export const are = (n: number): string => (n === 1 ? "is" : "are");
 
 export const en = {
@@ -60,7 +60,6 @@ export const en = {
 		kept: "Job",
 	},
 	polled: {
-		runsOn: (n: number, all: number) => (n === all ? `Runs on ${n} device${s(n)}` : `Runs on ${n} of ${all} devices`),
 		setting: "Setting",
 		addSetting: "Add setting",
 		settingNote: "An empty value withdraws what was asked for.",
@@ -76,7 +75,7 @@ export const en = {
 		cpus: "Processors",
 		cpusNote: "For vSphere and Proxmox.",
 		memory: "Memory in GiB",
-		stops: (n: number) => `${machines(n)} ${n === 1 ? "has" : "have"} to be stopped for this resize.`,
+		stops: (n: number) => `${n} virtual machine${s(n)} ${n === 1 ? "has" : "have"} to be stopped for this resize.`,
 		forceResize: "Force: stop a machine even where that can destroy it or its data",
 		allowStop: "Stop, resize and start again",
 		tag: "Tag",
@@ -93,7 +92,7 @@ export const en = {
 		},
 	},
 	updateTo: (version: string) => `Update warren to ${version}`,
-	continuous: "Also run on machines that match later",
+	continuous: "Also run on devices that match later",
 	command: "Command",
 	shell: "Shell",
 	shells: { sh: "sh (on Linux)", powershell: "PowerShell (on Windows)", cmd: "cmd (on Windows)" },
@@ -136,8 +135,8 @@ export const en = {
 	window: "Window",
 	windowNote: "For example 22:00-05:00, or sat,sun 01:00-06:00.",
 	within: (window: string) => `within ${window}`,
-	whenOnline: "Run on offline machines when they come back",
-	alsoWhenOnline: "offline machines when they come back",
+	whenOnline: "Run on offline devices when they come back",
+	alsoWhenOnline: "offline devices when they come back",
 	onAlert: (name: string) => `when the alert ${name} fires`,
 	schedule: (cron: string) => scheduleWords(cron, "en"),
 	period: (seconds: number) => periodWords(seconds, "en"),
@@ -149,7 +148,7 @@ export const en = {
 		interval: "Interval",
 		every: (period: string) => `checked at intervals of ${period}`,
 		alert: "Alert",
-		limit: "Most runs on one machine",
+		limit: "Most runs on one device",
 		period: "Within",
 		atMost: (n: number, period: string) => `at most ${n} run${s(n)} within ${period}`,
 		serviceNote: "Leave empty for the service that the alert is about.",
@@ -177,15 +176,15 @@ export const en = {
 		cancels: "This signs a new job, and cancels the one below.",
 		goesOn: "The job below goes on. Cancel it once the new one has been approved.",
 	},
-	others: (n: number, customer: string) => `${machines(n)} ${n === 1 ? "does" : "do"} not belong to ${customer}.`,
+	others: (n: number, customer: string) => `${devices(n)} ${n === 1 ? "does" : "do"} not belong to ${customer}.`,
 	rolloutAndMore: "Rollout, name and reason",
 	canary: "Canary",
-	canaryNote: "Machines that go first. Any failure there stops the job.",
+	canaryNote: "Devices that go first. Any failure there stops the job.",
 	rings: "Rings",
-	ringsNote: "Machines done after each ring, such as 10%, 50%.",
+	ringsNote: "Devices done after each ring, such as 10%, 50%.",
 	pause: "Pause between rings in minutes",
 	pauseBetween: "Pause between rings",
-	parallel: "Machines at a time",
+	parallel: "Devices at a time",
 	order: "Order",
 	infrastructureLast: "Gateways and controllers last, one at a time",
 	stopAt: "Stop at failures",
@@ -196,16 +195,16 @@ export const en = {
 
 	signNow: "Sign and run",
 	signLater: "Sign and schedule",
-	runsOn: (n: number, all: number) => (n === all ? `Runs on ${machines(n)}` : `Runs on ${n} of ${machines(all)}`),
-	offlineCount: (n: number) => `${machines(n)} ${are(n)} offline.`,
+	runsOn: (n: number, all: number) => (n === all ? `Runs on ${devices(n)}` : `Runs on ${n} of ${devices(all)}`),
+	offlineCount: (n: number) => `${devices(n)} ${are(n)} offline.`,
 	offlineLeft: "The job does not run there.",
-	offlineLater: "The job runs only on machines that are online when it is due.",
+	offlineLater: "The job runs only on devices that are online when it is due.",
 	offlineWaits: "The job runs there later.",
-	deniedCount: (n: number) => `Denied on ${machines(n)}:`,
+	deniedCount: (n: number) => `Denied on ${devices(n)}:`,
 	deniedMore: (n: number) => `Denied on ${n} more for other reasons.`,
 	ofCustomers: (n: number, names: string) => `Customer${s(n)}: ${names}`,
-	leftOut: (n: number) => `${machines(n)} ${are(n)} left out because a field of the search is unknown there.`,
-	needsApproval: "A job for this many machines starts only after a second admin has approved it.",
+	leftOut: (n: number) => `${devices(n)} ${are(n)} left out because a field of the search is unknown there.`,
+	needsApproval: "A job for this many devices starts only after a second admin has approved it.",
 
 	states: { done: "done", failed: "failed", denied: "denied", offline: "offline", running: "running", scheduled: "scheduled", queued: "queued", skipped: "skipped", cancelled: "cancelled" },
 	/** By JobState. */

@@ -193,7 +193,9 @@ export const en = {
 		version: "Version",
 	},
 	devices: {
-		shown: (n: number, all: number) => (n === all ? `${all} machine${s(all)}` : `${n} of ${all} machines`),
+		label: "Devices",
+		all: "All devices",
+		shown: (n: number, all: number) => (n === all ? `${all} device${s(all)}` : `${n} of ${all} devices`),
 	},
 	path: {
 		lan: "local network",

@@ -23,9 +23,9 @@ const en = {
 		noLevel: "Whatever the policy allows on private machines",
 		levels: { inventory: "Inventory only", screen: "Screen sharing", services: "Screen sharing and company services" } as Record<string, string>,
 		means: {
-			inventory: "Nobody can ask for your screen, and this device reaches no company service.",
-			screen: "Technicians may ask to see your screen, and you decide each time. This device reaches no company service.",
-			services: "Technicians may ask to see your screen, and you decide each time. This device may reach these services:",
+			inventory: "Nobody can ask for your screen, and this machine reaches no company service.",
+			screen: "Technicians may ask to see your screen, and you decide each time. This machine reaches no company service.",
+			services: "Technicians may ask to see your screen, and you decide each time. This machine may reach these services:",
 		} as Record<string, string>,
 		noService: "None at present.",
 		services: "Services",

@@ -3,7 +3,7 @@ import { useLanguage } from "../lib/settings";
 const en = {
 	title: "Lost machine",
 	verb: "Report as lost",
-	device: "This is done to the device",
+	device: "This is done to the machine",
 	noDevice: "It stands for no member of the mesh, so it is only marked as lost.",
 	private: "This is a private machine. It is only revoked, and never locked or erased.",
 	final: "Locking, erasing and revoking cannot be undone from here. A machine that is offline is revoked without being locked or erased.",
@@ -11,8 +11,8 @@ const en = {
 	foldersNote: "One full path a line, such as /home/anna or C:\\Users\\anna. Files are deleted, not overwritten.",
 	waiting: "The machine has up to two minutes. It is revoked after that, even if you close this page.",
 	incomplete: "Not everything was done.",
-	steps: { lock: "Lock the accounts and end their logins", erase: "Erase", revoke: "Revoke the device", cancel: "Revoke the invite", mark: "Mark as lost in the register" },
-	technician: "Revoke the device and its technician",
+	steps: { lock: "Lock the accounts and end their logins", erase: "Erase", revoke: "Revoke the machine", cancel: "Revoke the invite", mark: "Mark as lost in the register" },
+	technician: "Revoke the machine and its technician",
 	outcomes: { planned: "planned", done: "done", "not done": "not done", unknown: "no answer" },
 };
 

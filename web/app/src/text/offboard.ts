@@ -83,7 +83,7 @@ const de: typeof en = {
 	nothing: "Von diesem Kunden ist nichts mehr zu beenden.",
 	kinds: {
 		invite: "Einladungen",
-		claim: "Wartende Geräte",
+		claim: "Wartende Rechner",
 		job: "Jobs",
 		check: "Prüfungen",
 		remediation: "Gegenmaßnahmen",
@@ -97,7 +97,7 @@ const de: typeof en = {
 		host: "Hosts",
 		exit: "Internetzugänge",
 		client: "WireGuard-Clients",
-		machine: "Geräte",
+		machine: "Rechner",
 		technician: "Eigene Techniker",
 		script: "Skripte",
 		search: "Gespeicherte Suchen",

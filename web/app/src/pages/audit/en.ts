@@ -9,7 +9,7 @@ export const en = {
 		verifying: "Verifying…",
 		verified: (size: number, by: string) => `All ${size} records are intact, according to ${by} and this machine.`,
 		compared: (checkpoints: number, devices: number, notes: number) =>
-			`Compared with ${checkpoints} checkpoint${s(checkpoints)} on this machine and ${notes} record${s(notes)} signed by ${devices} device${s(devices)}.`,
+			`Compared with ${checkpoints} checkpoint${s(checkpoints)} on this machine and ${notes} record${s(notes)} signed by ${devices} machine${s(devices)}.`,
 		findings: (n: number) => `${n} contradiction${s(n)} found`,
 		adminsOnly: "Only admins can read the audit log",
 		adminsOnlyHint: "Your active sessions are on the Sessions page.",
@@ -26,7 +26,7 @@ export const en = {
 		allMachines: "All machines",
 		hashesOnly: (n: number) => `Of the first ${n} records only the hashes are kept, so they were not searched.`,
 		allActs: "All events",
-		missing: (n: number) => `${n} earlier record${s(n)} from this device never arrived.`,
+		missing: (n: number) => `${n} earlier record${s(n)} from this machine never arrived.`,
 	},
 };
 

@@ -1,4 +1,4 @@
-import { e, en as plural } from "../../text/de.plural";
+import { en as plural } from "../../text/de.plural";
 import type { en } from "./en";
 
 export const de: typeof en = {
@@ -13,7 +13,7 @@ export const de: typeof en = {
 		states: { ok: "Geprüft", unverified: "Nicht geprüft", partial: "Unvollständig", failed: "Fehlgeschlagen", overdue: "Überfällig", never: "Noch keine Sicherung", shrunk: "Viel kleiner", slow: "Dauert zu lange", retired: "Stillgelegt" },
 		filter: "Sicherungen filtern",
 		showRetired: (n) => `Sicherungen anzeigen, die kein Plan fortsetzt (${n})`,
-		machine: "Gerät",
+		machine: "Rechner",
 		lastBackup: "Letzte Sicherung",
 		lastVerified: "Zuletzt geprüft",
 		size: "Größe",
@@ -44,7 +44,7 @@ export const de: typeof en = {
 		restoreChosen: (n) => `Auswahl wiederherstellen (${n})`,
 		restoreTitle: (time) => `Aus der Sicherung vom ${time} wiederherstellen`,
 		everything: "Alles in dieser Sicherung",
-		target: "Auf das Gerät",
+		target: "Auf den Rechner",
 		targetFolder: "In den Ordner",
 		targetNote: "Die Dateien erhalten darunter ihre vollständigen Pfade. Unter Linux legt / sie an ihren ursprünglichen Ort zurück.",
 		overwrite: "Vorhandene Dateien überschreiben",
@@ -68,7 +68,7 @@ export const de: typeof en = {
 			title: "Pläne",
 			what: "Ein Plan legt fest, was auf welchen Geräten wann in welchen Speicher gesichert wird.",
 			add: "Plan hinzufügen",
-			coversNothing: "Umfasst kein Gerät",
+			coversNothing: "Umfasst keinen Rechner",
 			paths: "Dateien und Ordner",
 			pathsNote: "Ein absoluter Pfad pro Zeile.",
 			store: "Speicher",
@@ -87,7 +87,7 @@ export const de: typeof en = {
 			newest: "Neueste Sicherung",
 			lastDrill: "Letzte Übung",
 			drill: "Übung durchführen",
-			opened: (name, n) => `Die Sicherung von ${name} lässt sich öffnen und enthält ${n} Gerät${e(n)}`,
+			opened: (name, n) => `Die Sicherung von ${name} lässt sich öffnen und enthält ${n} Rechner`,
 		},
 	},
 };

@@ -1,12 +1,12 @@
 export const en = {
 	compare: {
-		title: "Compare machines",
-		sub: (n: number) => `Up to ${n} machines in the same charts.`,
-		find: "Find a machine…",
+		title: "Compare devices",
+		sub: (n: number) => `Up to ${n} devices in the same charts.`,
+		find: "Find a device…",
 		add: (name: string) => `Add ${name}`,
 		remove: (name: string) => `Remove ${name}`,
-		none: "Add the machines you want to compare",
-		full: "Remove a machine to add another.",
+		none: "Add the devices you want to compare",
+		full: "Remove a device to add another.",
 	},
 };
 

@@ -127,7 +127,7 @@ function useColumns(): Column<Row>[] {
 				value: (c) => `${Object.keys(standings).indexOf(standingOf(c))} ${customerName(c).toLowerCase()}`,
 				cell: (c) => <Badge tone={standings[standingOf(c)]}>{w.standings[standingOf(c)]}</Badge>,
 			},
-			amount("machines", t.offer.where, (c) => c.machines, "s"),
+			amount("machines", t.devices.label, (c) => c.machines, "s"),
 			amount("online", w.online, (c) => c.online, "s"),
 			amount("alerts", w.alerts, (c) => c.alerts, "s"),
 		];

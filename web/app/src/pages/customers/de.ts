@@ -1,4 +1,3 @@
-import { e } from "../../text/de.plural";
 import type { Words } from "./en";
 
 export const de: Words = {
@@ -8,7 +7,7 @@ export const de: Words = {
 		none: "Noch keine Kunden",
 		noneHint: "Wenn Sie Geräte anderer betreuen, legen Sie jeden als Kunden an. Geräte, Standorte und Alarme bleiben dann getrennt.",
 		noneForYou: "Sie sehen einen Kunden hier, sobald ein Admin Ihnen Zugriff auf dessen Geräte gegeben hat.",
-		onlyLabels: "Bisher sind das nur Bezeichnungen an Geräten, und nichts ist verborgen. Mit dem ersten Kunden wird jede davon zur Grenze, nach einer Vorschau.",
+		onlyLabels: "Bisher sind das nur Bezeichnungen an Geräten, und nichts ist verborgen. Mit dem ersten Kunden wird jede davon zur Grenze, nach einer Prüfung.",
 		notFound: "Kunde nicht gefunden",
 		notFoundHint: "Die Betreuung wurde vielleicht beendet, oder Sie haben keinen Zugriff.",
 		standings: { alerts: "Handlungsbedarf", leaving: "wird beendet", unknown: "unbekannt", empty: "keine Geräte", offline: "teils offline", well: "keine Alarme" },
@@ -16,15 +15,15 @@ export const de: Words = {
 		codeNote: "Ein kurzer Name für die Richtlinie und die Auswahl von Geräten. Er lässt sich später nicht ändern.",
 		online: "Online",
 		alerts: "Alarme",
-		addMachines: "Geräte hinzufügen",
+		addMachines: "Rechner hinzufügen",
 		offboard: "Betreuung beenden",
 		leaving: "Das Beenden der Betreuung wurde begonnen und nicht abgeschlossen. Wählen Sie noch einmal „Betreuung beenden“.",
-		waiting: (n) => `${n} ${n === 1 ? "Gerät wartet" : "Geräte warten"} auf Genehmigung`,
+		waiting: (n) => `${n} ${n === 1 ? "Rechner wartet" : "Rechner warten"} auf Genehmigung`,
 		machinesUp: "Geräte online",
 		of: (n) => `von ${n}`,
 		needPatches: "Geräte mit offenen Sicherheitsupdates",
 		posture: "Sicherheitsstatus",
-		unknownOn: (n) => `für ${n} Gerät${e(n)} unbekannt`,
+		unknownOn: (n) => `für ${n} Rechner unbekannt`,
 		devices: "Geräte",
 		noDevices: "Es wurde noch kein Gerät hinzugefügt.",
 		devicesUnknown: "Kein Controller antwortet. Geräte ohne Agent können daher fehlen, und ihr Status ist unbekannt.",
@@ -63,7 +62,7 @@ export const de: Words = {
 		usualSite: "Zentrale",
 		link: "Installationslink",
 		told: "Wer von Alarmen erfährt",
-		machines: "Geräte des Kunden",
+		machines: "Rechner des Kunden",
 		noMachine: "Noch ist keines beigetreten. Ein Gerät, das mit dem Link installiert wurde, erscheint unten und wartet auf Ihre Genehmigung.",
 		done: "Zur Seite des Kunden",
 	},

@@ -15,7 +15,7 @@ export const de: typeof en = {
 		ticket: "Ticket",
 		title: "Titel",
 		text: "Text",
-		state: "Zustand",
+		state: "Status",
 		states: { open: "Offen", answered: "Beantwortet", closed: "Geschlossen" },
 		overdue: "Überfällig",
 		critical: "Kritisch",

@@ -26,7 +26,7 @@ export const en = {
 		asking: (n: number) => `Waiting for the person at the device to agree. ${n} s left.`,
 		ended: "The session has ended.",
 		open: "Open again",
-		openView: "Only watch",
+		openView: "Watch only",
 		watch: "Watch only",
 		control: "Take keyboard and mouse",
 		watching: "watching only",

@@ -12,7 +12,7 @@ export const en = {
 		delete: "Delete search",
 		deleteWhat: "It is deleted for every technician. Scheduled reports that use it stop working.",
 		ofAlert: "Affected by the alert",
-		undecided: (n: number) => `Not shown: ${n} machine${s(n)} for which a field in this search is unknown.`,
+		undecided: (n: number) => `Not shown: ${n} device${s(n)} for which a field in this search is unknown.`,
 		recordsOnly: "Inventories could not be searched, only names, tags, sites and addresses.",
 	},
 	deviceSets: {

@@ -67,7 +67,7 @@ export function Again(props: { got: GetJobResponse; job: Job; close: () => void 
 			)}
 			{polled.length > 0 && (
 				<div className="targets">
-					<h3>{w.polled.runsOn(polledCount, polledCount)}</h3>
+					<h3>{w.runsOn(polledCount, polledCount)}</h3>
 					<Machines names={polled} />
 				</div>
 			)}

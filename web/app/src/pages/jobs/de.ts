@@ -1,4 +1,4 @@
-import { onMachines } from "../../text/de.jobs";
+import { onDevices } from "../../text/de.jobs";
 import type { Words } from "./en";
 
 export const de: Words = {
@@ -14,7 +14,7 @@ export const de: Words = {
 	created: "Erstellt",
 	next: "Nächster Lauf",
 	progress: "Fortschritt",
-	doneOf: (n) => `von ${onMachines(n)} erledigt`,
+	doneOf: (n) => `von ${onDevices(n)} erledigt`,
 	ring: (n) => `Ring ${n}`,
 	approvedBy: "Genehmigt von",
 	results: "Ergebnisse",

@@ -1,8 +1,8 @@
-import { machines } from "../../text/en.jobs";
+import { devices } from "../../text/en.jobs";
 
 export const en = {
-	sub: "Commands, scripts and actions on your machines, now or on a schedule.",
-	noneHint: "Start one with New job, or select machines in the list of devices.",
+	sub: "Commands, scripts and actions on your devices, now or on a schedule.",
+	noneHint: "Start one with New job, or select some in the list of devices.",
 	notFound: "There is no such job",
 	jobsOn: (name: string) => `Jobs on ${name}`,
 	newest: (n: number) => `The latest ${n} jobs. For older ones, run: warren job list`,
@@ -13,14 +13,14 @@ export const en = {
 	created: "Created",
 	next: "Next run",
 	progress: "Progress",
-	doneOf: (n: number) => `of ${machines(n)} done`,
+	doneOf: (n: number) => `of ${devices(n)} done`,
 	ring: (n: number) => `Ring ${n}`,
 	approvedBy: "Approved by",
 	results: "Results",
 	byAnswer: "By answer",
-	byMachine: "By machine",
-	filterAnswers: "Filter by machine or output…",
-	filterMachines: "Filter by machine…",
+	byMachine: "By device",
+	filterAnswers: "Filter by device or output…",
+	filterMachines: "Filter by device…",
 	moreResults: (n: number, all: number) => `Below are ${n} of ${all} results: failures first, then those that are still open.`,
 	allResults: "Show all results",
 	firmware: {
@@ -43,7 +43,7 @@ export const en = {
 	cancelTitle: "Cancel this job?",
 	cancelWhat: "Whatever it is running is ended, and it starts nowhere else. What it has already done stays.",
 	again: "Run again",
-	onlyUndone: (n: number) => `Only the ${n === 1 ? "machine" : machines(n)} where it is not done`,
+	onlyUndone: (n: number) => `Only the ${n === 1 ? "device" : devices(n)} where it is not done`,
 	secretAgain: "Secrets are not kept, so enter this one again.",
 	approve: "Approve",
 	approveTitle: (name: string) => `Approve this job by ${name}?`,

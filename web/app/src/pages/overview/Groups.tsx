@@ -50,7 +50,7 @@ export function Groups({ by }: { by: "site" | "customer" }): ReactElement | null
 									</a>
 								),
 							},
-							{ header: t.offer.where, hide: "s", cell: (g) => count(g, g.machines, {}) },
+							{ header: t.devices.label, hide: "s", cell: (g) => count(g, g.machines, {}) },
 							{ header: w.online, cell: (g) => count(g, g.online, { state: "online" }) },
 							{ header: w.offline, cell: (g) => count(g, g.offline, { state: "offline" }, "attention") },
 							...(groups.some((g) => g.unknown > 0) ? [{ header: w.unknown, cell: (g: Tally) => count(g, g.unknown, { state: "unknown" }, "attention") }] : []),

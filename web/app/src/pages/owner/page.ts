@@ -3,7 +3,7 @@ import type { Page } from "../../lib/page";
 import { Waiting } from "../../ui/Waiting";
 
 export const page: Page = {
-	title: { en: "This device", de: "Dieses Gerät" },
+	title: { en: "This machine", de: "Dieses Gerät" },
 	icon: "owner",
 	View: later(() => import("./Owner"), Waiting),
 	listed: (who) => who.ownership === "owner",

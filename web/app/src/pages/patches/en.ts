@@ -1,4 +1,7 @@
-import { machines, are } from "../../text/en.jobs";
+import { are } from "../../text/en.jobs";
+import { s } from "../../text/en.plural";
+
+const machines = (n: number): string => `${n} machine${s(n)}`;
 
 export const en = {
 	patches: {
@@ -10,7 +13,7 @@ export const en = {
 		urgencies: { critical: "Critical", high: "High", medium: "Medium", low: "Low" },
 		where: "Waiting on",
 		lists: "Last checked",
-		rebootRequired: "reboot required",
+		rebootRequired: "reboot needed",
 		stale: "not checked for a week",
 		oldKernels: (n: number) => `${n} old kernel${n === 1 ? "" : "s"}`,
 		installAll: (n: number) => `Update all (${n})`,

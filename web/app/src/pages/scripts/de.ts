@@ -29,7 +29,7 @@ export const de: Words = {
 		removeTitle: (name) => `${name} entfernen?`,
 		removeNote: "Alle Versionen werden entfernt. Bereits signierte Jobs laufen weiter.",
 		removed: "Entfernt",
-		owner: "Eigentümer",
+		owner: "Besitzer",
 		versionOf: (version) => `Version ${version}`,
 		versions: "Versionen",
 		savedAt: "Gespeichert",

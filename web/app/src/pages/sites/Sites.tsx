@@ -76,7 +76,7 @@ function SiteList(): ReactElement {
 						{ header: w.gateways, hide: "s", cell: (s) => <Name>{gateways(s) || "–"}</Name> },
 						{ header: t.routes.title, hide: "m", look: "mono", cell: (s) => <Name>{prefixes(s) || "–"}</Name> },
 						{ header: t.hosts.title, hide: "s", look: "num", cell: (s) => s.hosts.length },
-						{ header: t.offer.where, hide: "s", look: "num", cell: (s) => s.members + agentless.filter((d) => d.site === s.name).length + devicesOf(sources?.filter((m) => m.site === s.name)) },
+						{ header: t.devices.label, hide: "s", look: "num", cell: (s) => s.members + agentless.filter((d) => d.site === s.name).length + devicesOf(sources?.filter((m) => m.site === s.name)) },
 					]}
 				/>
 			</Card>

@@ -109,7 +109,7 @@ export const de: Words = {
 		macNote: "Optional, für Wake-on-LAN.",
 		port: (service) => `${service}-Port`,
 		page: "Webseite",
-		wake: "Wecken",
+		wake: "Aufwecken",
 		woken: (name) => `Wake-on-LAN-Paket an ${name} gesendet`,
 		noGrant: (name) => `Keine Regel erlaubt Ihnen eine Sitzung auf ${name}.`,
 		removeWhat: "Sein DNS-Name entfällt und seine Sitzungen enden. Am Host selbst ändert sich nichts.",
