@@ -107,7 +107,7 @@ function Table({ jobs, narrowed }: { jobs: Job[]; narrowed: boolean }): ReactEle
 	const customerLine = useCustomerLine();
 	const wide = useNarrow() === "";
 	const hasColumn = !narrowed && wide && jobs.some((j) => j.customers.length > 0);
-	const customerCell: Cell<Job> = { header: t.customers.one, look: "job-customer", cell: (j) => <Name className="whole">{customerLine(j.customers) || "–"}</Name> };
+	const customerCell: Cell<Job> = { header: t.customers.one, cell: (j) => <Name className="whole">{customerLine(j.customers) || "–"}</Name> };
 	const belowTitle = (j: Job): string => {
 		if (narrowed) {
 			return j.customers.length > 1 ? w.alsoFor(j.customers.length - 1) : "";

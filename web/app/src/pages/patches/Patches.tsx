@@ -262,7 +262,7 @@ function History(): ReactElement {
 	// A result has a customer only where its job has named one.
 	const customerOf = (r: Result | undefined): string => r?.customer || labelById.get(r?.node ?? "") || "";
 	const hasCustomers = selector.length === 0 && log.data?.runs.some(({ result }) => customerOf(result) !== "");
-	const customer: Cell<Result> = { header: t.customers.one, hide: "m", look: "job-customer", cell: (r) => <Name className="whole">{nameOf(customerOf(r)) || "–"}</Name> };
+	const customer: Cell<Result> = { header: t.customers.one, hide: "m", cell: (r) => <Name className="whole">{nameOf(customerOf(r)) || "–"}</Name> };
 	const { busy, error, run } = useAct();
 	const save = (
 		<Button slim icon="save" disabled={busy} onClick={() => void run(async () => download("patches.csv", (await patches.log({ selector, csv: true })).csv))}>
