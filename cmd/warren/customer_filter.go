@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	customerv1 "warren/api/warren/customer/v1"
-	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -54,12 +53,12 @@ func (f *customerFilter) resolve(ctx context.Context, c *client.Local) (customer
 
 // belongsTo tells whether a record's label stands for the customer with a code. Every label
 // belongs to the empty code.
-func belongsTo(code, label string) bool { return code == "" || identity.SameCustomer(code, label) }
+func belongsTo(code, label string) bool { return code == "" || client.CustomerCode(label) == client.CustomerCode(code) }
 
 // customerCodes returns the sorted codes for which labels stand, each once.
 func customerCodes(labels ...string) []string {
 	labels = slices.Compact(slices.Sorted(slices.Values(labels)))
-	codes := slices.DeleteFunc(mapped(labels, identity.CustomerCode), func(code string) bool { return code == "" })
+	codes := slices.DeleteFunc(mapped(labels, client.CustomerCode), func(code string) bool { return code == "" })
 	slices.Sort(codes)
 	return slices.Compact(codes)
 }
