@@ -127,12 +127,14 @@ func (d *Demo) buildTour(ctx context.Context) (*Tour, error) {
 		together(enrolments...),
 		t.startGateways,
 		t.announce("Polling the simulated switch, printer and sensors"),
-		t.awaitDevices,
-		t.announce("Doing the morning's work"),
 		together(
 			t.backUp,
-			// The voters come last, since every change is slower with three.
-			inOrder(together(t.addWarranties(), t.runJobs, t.awaitFirstAlert), t.addVoters()),
+			inOrder(
+				t.awaitDevices,
+				t.announce("Doing the morning's work"),
+				together(t.addWarranties(), t.runJobs, t.awaitFirstAlert),
+				t.addVoters(), // last, since every change is slower with three voters
+			),
 		),
 		t.announce("Generating the history for monthly reports"),
 		t.generateMonths,
