@@ -53,7 +53,9 @@ func (f *customerFilter) resolve(ctx context.Context, c *client.Local) (customer
 
 // belongsTo tells whether a record's label stands for the customer with a code. Every label
 // belongs to the empty code.
-func belongsTo(code, label string) bool { return code == "" || client.CustomerCode(label) == client.CustomerCode(code) }
+func belongsTo(code, label string) bool {
+	return code == "" || client.CustomerCode(label) == client.CustomerCode(code)
+}
 
 // customerCodes returns the sorted codes for which labels stand, each once.
 func customerCodes(labels ...string) []string {
