@@ -105,6 +105,7 @@ async function handOver(s, page, hq) {
 		await until("anna may run jobs", () => s.warrenIn(anna, "job", "create", "hq", "--every", "@yearly", "--name", name, ...user, "--yes", "--json", "--", "true"));
 	}
 	await s.go(page, "#/mesh");
+	await button(page, "Show all customers").click(); // anna does not work at Acme
 	await button(page.getByRole("row").filter({ hasText: "anna" }), "Revoke").click();
 	await dialog(page).getByRole("checkbox", { name: /backup/ }).check();
 	await field(page, "Reason").fill("left the firm");
@@ -115,6 +116,7 @@ async function handOver(s, page, hq) {
 	assert(jobs.includes("backup owner active") && jobs.includes("toy anna stopped"), `the jobs are ${jobs}`);
 	assert(!s.warrenIn(hq, "policy", "show").includes("anna"), "the policy still names anna");
 
+	await switchTo(page, "Acme");
 	await s.go(page, "#/jobs");
 	await page.getByRole("link", { name: "echo mend" }).waitFor();
 	assert((await page.getByRole("link", { name: "toy" }).count()) === 0, "a job that is not the customer's is listed");
