@@ -4,7 +4,10 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"path"
+	"reflect"
 	"strings"
+	"sync"
 
 	"connectrpc.com/connect/v2"
 	"connectrpc.com/connect/v2/connecthttp"
@@ -17,14 +20,33 @@ type Definition[H any] struct{ register func(*connect.Server, H) }
 // cannot infer H from that function and an implementation together.
 func Service[H any](register func(*connect.Server, H)) Definition[H] { return Definition[H]{register} }
 
-// Handler serves an implementation. The path is the service's pattern for an http.ServeMux.
-func (d Definition[H]) Handler(implementation H, options ...Option) (path string, _ http.Handler) {
+// Handler serves an implementation. The pattern is the service's path for an http.ServeMux.
+//
+// The procedures of a generated service are set up at its first request. Most nodes are never
+// asked for most services, whose handlers and parsed schemas would take 2.5 MB.
+func (d Definition[H]) Handler(implementation H, options ...Option) (pattern string, _ http.Handler) {
 	s := settingsOf(options)
-	server := connect.NewServer(s.serve)
-	d.register(server, implementation)
-	h := &handler{procedures: map[string]http.Handler{}}
-	connecthttp.Mount(h, server, s.http...)
-	return h.path, h
+	mounted := sync.OnceValue(func() *handler {
+		server := connect.NewServer(s.serve)
+		d.register(server, implementation)
+		h := &handler{procedures: map[string]http.Handler{}}
+		connecthttp.Mount(h, server, s.http...)
+		return h
+	})
+	pattern, isGenerated := generatedPath(reflect.TypeFor[H]())
+	if !isGenerated {
+		pattern = mounted().path
+	}
+	return pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { mounted().ServeHTTP(w, r) })
+}
+
+// generatedPath returns a service's path by the name of its generated interface, such as
+// "/warren.job.v1.JobService/" for JobServiceHandler in warren/api/warren/job/v1/jobv1connect.
+// buf's linter ensures that a schema's folder spells its package.
+func generatedPath(handlerInterface reflect.Type) (_ string, isGenerated bool) {
+	folder, isGenerated := strings.CutPrefix(path.Dir(handlerInterface.PkgPath()), "warren/api/")
+	service := strings.TrimSuffix(handlerInterface.Name(), "Handler")
+	return "/" + strings.ReplaceAll(folder, "/", ".") + "." + service + "/", isGenerated
 }
 
 // handler answers the procedures of one service.

@@ -58,7 +58,7 @@ type Server struct {
 	hosts     []string // what browsers may call this machine
 	pages     map[string]page
 	importMap string          // what the policy says of it
-	calls     map[string]bool // procedures of a member
+	calls     func() []string // procedures of a member; listing them parses every schema, so that waits for a page
 	api       http.Handler
 	begins    map[string]bool // procedures of a machine in no mesh
 	begin     http.Handler
@@ -98,16 +98,13 @@ func New(cfg Config) (*Server, error) {
 		cfg: cfg, port: int(n), keys: newKeyring(cfg.Key, cfg.Now), listening: make(chan struct{}),
 		hosts: []string{"localhost:" + text, "127.0.0.1:" + text, "[::1]:" + text},
 		known: rate.NewLimiter(knownRate, knownBurst), others: &paces{limit: othersRate, of: map[int]*rate.Limiter{}},
-		calls: map[string]bool{}, begins: map[string]bool{}, api: cfg.Local.Services(), sessions: cfg.Local.Sessions,
+		calls: sync.OnceValue(cfg.Local.Procedures), begins: map[string]bool{}, api: cfg.Local.Services(), sessions: cfg.Local.Sessions,
 	}
 	if s.pages, err = listPages(cfg.Pages); err != nil {
 		return nil, err
 	}
 	if s.importMap, err = mapPolicy(cfg.Pages); err != nil {
 		return nil, err
-	}
-	for _, p := range cfg.Local.Procedures() {
-		s.calls[p] = true
 	}
 	begins, begin := cfg.Local.Beginning()
 	s.begin = begin

@@ -111,7 +111,7 @@ func (s *Server) route(r *http.Request) (serve http.HandlerFunc, method string) 
 		return s.sameOrigin(s.download), http.MethodGet
 	case founding && s.begins[path]:
 		return s.sameOrigin(s.call(s.begin)), http.MethodPost
-	case !founding && s.calls[path]:
+	case !founding && slices.Contains(s.calls(), path):
 		return s.sameOrigin(s.call(s.api)), http.MethodPost
 	}
 	return nil, ""
