@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/mesh/identity"
 )
@@ -104,6 +106,16 @@ func (r *Roster) OfKind(kind string) []*fleetv1.Document {
 		}
 	}
 	return out
+}
+
+// ReadDocument fills body from the document of that kind and name, and reports whether there is one.
+func (r *Roster) ReadDocument(kind, name string, body proto.Message) bool {
+	for _, d := range r.OfKind(kind) {
+		if d.GetName() == name {
+			return proto.Unmarshal(d.GetBody(), body) == nil
+		}
+	}
+	return false
 }
 
 // Scope is what the sender of a request with these headers may read.

@@ -13,6 +13,7 @@ import (
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
+	customerv1 "warren/api/warren/customer/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
@@ -185,7 +186,7 @@ func (s *Scheduler) compose(ctx context.Context, roster *fleet.Roster, i issue) 
 	mail := &fleetv1.MailReportRequest{
 		Id: i.id,
 		Subject: l.T("[%s] %s %s report of %s: %[5]s", "[%s] %s %[6]s vom %[4]s: %[5]s",
-			roster.GetMesh(), often, i.GetReport(), i.until.Format(time.DateOnly), l.Selection(i.GetSelector()), report.GetTitle()),
+			roster.GetMesh(), often, i.GetReport(), i.until.Format(time.DateOnly), selectionWithName(roster, l, i.GetSelector()), report.GetTitle()),
 	}
 	where := l.T("The report is too large to attach. A technician can save it with: warren report %s",
 		"Der Bericht ist zu groß für einen Anhang. Ein Techniker kann ihn so speichern: warren report %s", i.GetReport())
@@ -202,6 +203,16 @@ func (s *Scheduler) compose(ctx context.Context, roster *fleet.Roster, i issue) 
 		mail.Text += l.T("\nScheduled by %s as %q.\n", "\nGeplant von %s als %q.\n", i.GetAuthor(), i.GetName())
 	}
 	return mail, nil
+}
+
+// selectionWithName describes a selector, followed by the customer's name if it selects one customer.
+func selectionWithName(roster *fleet.Roster, l Language, selector []string) string {
+	var profile customerv1.Profile
+	roster.ReadDocument(fleet.CustomerDocument, CustomerOf(selector), &profile)
+	if profile.GetName() == "" {
+		return l.Selection(selector)
+	}
+	return l.Selection(selector) + " (" + profile.GetName() + ")"
 }
 
 // withHeader adds a header to every request.

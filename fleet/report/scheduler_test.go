@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
+	customerv1 "warren/api/warren/customer/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
@@ -111,6 +112,8 @@ func TestScheduledReportIsSentOnceAsItsAuthor(t *testing.T) {
 			Mesh: "home", Readers: []*fleetv1.Reader{{Name: "bob", Node: "bobs"}, {Name: "ann", Node: "anns"}},
 			Documents: []*fleetv1.Document{{Kind: fleet.ReportDocument, Name: "daily", Author: "ann", Time: time.Now().UnixMilli(), Body: body}},
 		}}
+		profile, _ := proto.Marshal(&customerv1.Profile{Name: "Acme Ltd"})
+		c.roster.Documents = append(c.roster.Documents, &fleetv1.Document{Kind: fleet.CustomerDocument, Name: "acme", Body: profile})
 		c.fleet.add("web")
 		s := NewScheduler(SchedulerConfig{
 			Controller: c,
@@ -148,7 +151,7 @@ func TestScheduledReportIsSentOnceAsItsAuthor(t *testing.T) {
 		c.follower = false
 		expect(time.Hour, 1, "[]")
 		contains(t, fmt.Sprint(c.callers), "[anns]")
-		contains(t, c.mails[0].GetSubject(), "[home] Daily changes report of 2000-01-01: customer:acme")
+		contains(t, c.mails[0].GetSubject(), "[home] Daily changes report of 2000-01-01: customer:acme (Acme Ltd)")
 		contains(t, string(c.mails[0].GetContent()), "1999-12-31 07:00 to 2000-01-01 07:00")
 		c.down = true
 		expect(day, 1, `"daily" was not sent: the mail server is down`)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"connectrpc.com/connect/v2"
-	"google.golang.org/protobuf/proto"
 
 	customerv1 "warren/api/warren/customer/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -75,20 +74,13 @@ func (s Service) Render(ctx context.Context, req *fleetv1.RenderSummaryRequest) 
 	return out, nil
 }
 
-// document leaves body empty where there is no such document, and tells whether there is.
-func document(roster *fleet.Roster, kind, name string, body proto.Message) bool {
-	return slices.ContainsFunc(roster.OfKind(kind), func(d *fleetv1.Document) bool {
-		return d.GetName() == name && proto.Unmarshal(d.GetBody(), body) == nil
-	})
-}
-
 // newMonth settles the period, the language and the names. code is that of the one customer, if any.
 func newMonth(roster *fleet.Roster, code string, ask *fleetv1.RenderSummaryRequest, now time.Time) (*month, error) {
 	req := ask.GetRequest()
 	profile := &customerv1.Profile{}
 	brand := &fleetv1.Branding{}
-	document(roster, fleet.CustomerDocument, code, profile)
-	document(roster, providerDocument, "", brand)
+	roster.ReadDocument(fleet.CustomerDocument, code, profile)
+	roster.ReadDocument(providerDocument, "", brand)
 	language, err := report.ParseLanguage(cmp.Or(req.GetLanguage(), profile.GetLanguage()))
 	if err != nil {
 		return nil, err
@@ -138,7 +130,7 @@ func newSelection(roster *fleet.Roster, scope fleet.Scope, req *fleetv1.RenderSu
 		all: len(req.GetCustomers())+len(req.GetNodes()) == 0,
 	}
 	for _, code := range req.GetCustomers() {
-		s.customers[code] = scope.HasCustomer(code) && document(roster, fleet.CustomerDocument, code, &customerv1.Profile{})
+		s.customers[code] = scope.HasCustomer(code) && roster.ReadDocument(fleet.CustomerDocument, code, &customerv1.Profile{})
 	}
 	for m := range roster.Devices() {
 		code := identity.CustomerCode(m.GetCustomer())
