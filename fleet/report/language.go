@@ -51,6 +51,14 @@ func (l Language) Machines(n int, dative bool) string {
 	return l.Count(n, "machine", "Gerät", "Geräte")
 }
 
+// Devices counts things of which some may have no agent, such as switches.
+func (l Language) Devices(n int, dative bool) string {
+	if l == German {
+		return l.Machines(n, dative)
+	}
+	return l.Count(n, "device", "", "")
+}
+
 // Decimal gives a number that is written with a point the language's decimal sign.
 func (l Language) Decimal(number string) string {
 	if l == German {

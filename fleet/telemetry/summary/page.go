@@ -148,7 +148,7 @@ func (m *month) availability(p *report.Page) {
 		return d.uptime[history.Down] == 0 && (m.patchy() || m.tone(d.uptime) != unknown)
 	})
 	paragraph(p, "",
-		when(len(counted) > 0, m.T("Availability is measured on %s that should always be on.", "Gemessen wird die Verfügbarkeit von %s im Dauerbetrieb.", m.Machines(len(counted), true))),
+		when(len(counted) > 0, m.T("Availability is measured on %s that should always be on.", "Gemessen wird die Verfügbarkeit von %s im Dauerbetrieb.", m.Devices(len(counted), true))),
 		when(len(counted) > 0 && m.total[history.Down] == 0, m.T("No outage was recorded.", "Es wurde kein Ausfall aufgezeichnet.")),
 		when(len(desks) > 0, m.T("It leaves out %s that may be switched off, such as desks and laptops.", "Nicht mitgezählt: %s ohne Dauerbetrieb, etwa Arbeitsplätze und Laptops.", m.Machines(len(desks), false))))
 	if len(counted) > 0 {
@@ -166,7 +166,7 @@ func (m *month) availability(p *report.Page) {
 		length := func(s history.State) string { return cmp.Or(when(d.uptime[s] > 0, m.duration(d.uptime[s])), dash) }
 		rows = append(rows, []string{d.Name, fmt.Sprint(outages), length(history.Down), length(history.Unknown), m.percent(d.percent())})
 	}
-	m.table(p, []string{m.T("Machine", "Gerät"), m.T("Outages", "Ausfälle"), m.T("Downtime", "Ausfallzeit"), m.T("Unknown", "Unbekannt"), m.T("Availability", "Verfügbarkeit")}, rows, 1, maxRows)
+	m.table(p, []string{m.T("Device", "Gerät"), m.T("Outages", "Ausfälle"), m.T("Downtime", "Ausfallzeit"), m.T("Unknown", "Unbekannt"), m.T("Availability", "Verfügbarkeit")}, rows, 1, maxRows)
 	periods := func(spans []history.Span) string {
 		var all []string
 		for _, s := range spans {
@@ -205,7 +205,7 @@ func (m *month) incidentList(p *report.Page) {
 		when(len(m.incidents) == 0, m.T("No incident was recorded.", "Es wurde keine Störung aufgezeichnet.")),
 		when(len(reactions) > 0, m.T("A technician acknowledged %d of %d, after %s on average.", "%d von %d hat ein Techniker bestätigt (im Mittel: %s).", len(reactions), len(m.incidents), mean(reactions))),
 		when(len(repairs) > 0, m.T("%d of %d ended, after %s on average.", "Behoben wurden %d von %d (im Mittel: %s).", len(repairs), len(m.incidents), mean(repairs))),
-		when(m.cut, m.T("Some machines had more incidents on one day than are kept.", "Einzelne Geräte hatten an einem Tag mehr Störungen, als gespeichert werden.")),
+		when(m.cut, m.T("Some devices had more incidents on one day than are kept.", "Einzelne Geräte hatten an einem Tag mehr Störungen, als gespeichert werden.")),
 		m.atLeast())
 	m.incidentTable(p, slices.Clone(m.incidents))
 }
@@ -227,7 +227,7 @@ func (m *month) incidentTable(p *report.Page, all []incident) {
 		})
 	}
 	m.table(p, []string{
-		m.T("Began", "Beginn"), m.T("Machine", "Gerät"), m.T("What happened", "Was geschah"), m.T("Time to acknowledge", "Zeit bis Bestätigung"), m.T("Time to resolve", "Zeit bis Behebung"),
+		m.T("Began", "Beginn"), m.T("Device", "Gerät"), m.T("What happened", "Was geschah"), m.T("Time to acknowledge", "Zeit bis Bestätigung"), m.T("Time to resolve", "Zeit bis Behebung"),
 	}, rows, 3, maxIncidents)
 }
 
@@ -321,7 +321,7 @@ func (m *month) planning(p *report.Page) {
 }
 
 func (m *month) coverage(p *report.Page) {
-	p.Add("<h2>%s</h2>\n", m.T("Machines in this report", "Geräte in diesem Bericht"))
+	p.Add("<h2>%s</h2>\n", m.T("Devices in this report", "Geräte in diesem Bericht"))
 	group := func(label string, holds func(*machine) bool) {
 		if all := m.where(holds); len(all) > 0 {
 			p.Add("<p class=\"aside\"><b>%s (%s):</b> %s</p>\n", label, fmt.Sprint(len(all)), m.list(names(all), maxNamed))

@@ -67,7 +67,7 @@ func (m *month) patchy() bool { return m.unrecorded() > 100-m.target }
 
 func (m *month) verdict() verdict {
 	if len(m.machines) == 0 {
-		why := m.T("None of these machines was being looked after in it.", "Keines dieser Geräte wurde in dieser Zeit betreut.")
+		why := m.T("None of these devices was being looked after in it.", "Keines dieser Geräte wurde in dieser Zeit betreut.")
 		if m.patchy() {
 			why = m.T("Availability, incidents and security in it are unknown.", "Verfügbarkeit, Störungen und Sicherheit in dieser Zeit sind unbekannt.")
 		}
@@ -87,7 +87,7 @@ func (m *month) verdict() verdict {
 	tone := m.tone(m.total)
 	switch {
 	case len(m.ofKind(history.AlwaysOn)) == 0:
-		say(true, remarks, m.T("None of the machines is meant to be on at all times, so no availability is measured.",
+		say(true, remarks, m.T("None of the devices is meant to be on at all times, so no availability is measured.",
 			"Keines der Geräte muss ständig laufen; daher wird keine Verfügbarkeit gemessen."))
 	case math.IsNaN(m.total.percent()):
 		say(true, unknown, m.T("The availability is unknown.", "Die Verfügbarkeit ist unbekannt."))
@@ -103,7 +103,7 @@ func (m *month) verdict() verdict {
 	blank := m.where(func(d *machine) bool {
 		return d.Kind == history.AlwaysOn && d.uptime[history.Unknown] > d.measured()+d.uptime[history.Off]+d.uptime[history.Maintenance]
 	})
-	say(!m.patchy() && len(blank) > 0, unknown, m.T("The state of %s was unknown most of the time.", "Der Zustand von %s war die meiste Zeit unbekannt.", on(blank)))
+	say(!m.patchy() && len(blank) > 0, unknown, m.T("The state of %s was unknown most of the time.", "Der Zustand von %s war die meiste Zeit unbekannt.", m.Devices(len(blank), true)))
 
 	open, critical := m.open()
 	count := m.Count(len(m.incidents), "incident", "Störung", "Störungen")
