@@ -6,7 +6,7 @@ import { WatchResponseSchema } from "../src/gen/console_pb";
 import { type Device, DeviceSchema, PathSchema, type Peer, PeerSchema } from "../src/gen/local_pb";
 import { changedLines, lineOf } from "../src/lib/policytext";
 import { Haystack } from "../src/lib/filter";
-import { layout } from "../src/lib/graph";
+import { layout, nameLines } from "../src/lib/graph";
 import { deviceOf } from "../src/lib/named";
 import { href, parseRoute } from "../src/lib/router";
 import { ago, bytes, lasted, millis } from "../src/lib/time";
@@ -104,6 +104,12 @@ describe("the graph", () => {
 		expect(g.lines.map((l) => [l.from, l.to])).toEqual([["", "hub"], ["hub", "b"], ["", "a"]]);
 		expect(g.dots.find((d) => d.id === "hub")?.carries).toBe(1);
 		expect(g.dots).toHaveLength(5);
+	});
+	it("sets a long name in several lines, and cuts only an impossible one", () => {
+		expect(nameLines("desk", 18)).toEqual(["desk"]);
+		expect(nameLines("hollenstein-accounting-server-01", 18)).toEqual(["hollenstein-", "accounting-server-", "01"]);
+		expect(nameLines("abcdefghij", 4)).toEqual(["abcd", "efgh", "ij"]);
+		expect(nameLines(`\u202e${"x".repeat(500)}`, 18).join("")).toBe(`${"x".repeat(63)}…`);
 	});
 	it("leaves what would be too much to the table", () => {
 		const many = Array.from({ length: 500 }, (_, i) => peer(`p${i}`, "lan"));

@@ -5,6 +5,7 @@ import { createServer } from "node:http";
 import { dirname } from "node:path";
 import { layoutFaults } from "../layout.mjs";
 import { assert, desktop, phone, until } from "../story.mjs";
+import { switchTo } from "./customers.mjs";
 import { up } from "./week.mjs";
 
 const bakery = { code: "hollenstein", name: "Hollenstein Bakeries Limited", site: "Production Hall Winterthur" };
@@ -185,6 +186,10 @@ export const names = {
 			const page = await s.enter(options, state);
 			for (const address of [...pageNames().filter((name) => name !== "owner"), ...details]) {
 				await checkPage(s, page, language, address);
+			}
+			if (language === "en") {
+				await switchTo(page, bakery.name);
+				await checkPage(s, page, `${language} switched`, "devices");
 			}
 			await checkPage(s, await s.enter(options, owner), language, "owner");
 		}

@@ -81,3 +81,23 @@ export function layout(peers: Peer[], self: string): Graph {
 	});
 	return { dots, lines, left: peers.length - shown.length, size };
 }
+
+/** No machine's name is longer. Another member could still send a longer one. */
+const longestName = 63;
+
+/**
+ * Sets a name in lines of at most so many letters, since text in a drawing does not wrap. A line
+ * ends after a hyphen where it can. Marks of direction are left out.
+ */
+export function nameLines(name: string, lettersInLine: number): string[] {
+	const letters = [...name.replace(/[\u200e\u200f\u202a-\u202e\u2066-\u2069]/g, "")];
+	let rest = letters.length > longestName ? [...letters.slice(0, longestName), "…"] : letters;
+	const lines: string[] = [];
+	while (rest.length > lettersInLine) {
+		const afterHyphen = rest.lastIndexOf("-", lettersInLine - 1) + 1;
+		const end = afterHyphen > 0 ? afterHyphen : lettersInLine;
+		lines.push(rest.slice(0, end).join(""));
+		rest = rest.slice(end);
+	}
+	return [...lines, rest.join("")];
+}

@@ -4,7 +4,7 @@ import { useListedOf } from "../../api/ofCustomer";
 import { usePeers, useWhoami } from "../../api/queries";
 import type { Peer } from "../../gen/local_pb";
 import { useCustomer } from "../../lib/customer";
-import { layout } from "../../lib/graph";
+import { layout, nameLines } from "../../lib/graph";
 import { useNarrow } from "../../lib/narrow";
 import { go, href, useRoute } from "../../lib/router";
 import { bytes, millis } from "../../lib/time";
@@ -170,6 +170,10 @@ function Graph({ peers }: { peers: Peer[] }): ReactElement {
 	const by = new Map(graph.dots.map((d) => [d.id, d]));
 	const small = useNarrow() === "s";
 	const labels = graph.dots.length <= (small ? 16 : 44);
+	const lettersInLine = small ? 12 : 18;
+	const lineHeight = small ? 28 : 16;
+	const mostLines = Math.max(...graph.dots.map((d) => nameLines(d.name, lettersInLine).length));
+	const margin = (mostLines - 1) * lineHeight;
 	return (
 		<Card
 			title={
@@ -182,7 +186,7 @@ function Graph({ peers }: { peers: Peer[] }): ReactElement {
 		>
 			<svg
 				className="graph"
-				viewBox={`-70 0 ${graph.size + 140} ${graph.size}`}
+				viewBox={`-70 ${-margin} ${graph.size + 140} ${graph.size + 2 * margin}`}
 				role="group"
 				aria-label={t.network.graphLabel(peers.length)}
 			>
@@ -206,6 +210,9 @@ function Graph({ peers }: { peers: Peer[] }): ReactElement {
 				{graph.dots.map((d) => {
 					const middle = d.id === "";
 					const size = middle ? 15 : d.carries > 0 ? 11 : 8;
+					const isAbove = d.y < graph.size / 2 - 20 && !middle;
+					const lines = nameLines(d.name, lettersInLine);
+					const firstLine = isAbove ? d.y - size - 7 - (lines.length - 1) * lineHeight : d.y + size + 17;
 					return (
 						<a
 							key={d.id}
@@ -223,8 +230,12 @@ function Graph({ peers }: { peers: Peer[] }): ReactElement {
 								r={size}
 							/>
 							{(labels || near === d.id || middle || d.carries > 0) && (
-								<text x={d.x} y={d.y + (d.y < graph.size / 2 - 20 && !middle ? -size - 7 : size + 17)} textAnchor="middle" className={d.y < graph.size / 2 - 20 && !middle ? "" : "under"}>
-									{short(d.name, small ? 12 : 18)}
+								<text textAnchor="middle" className={isAbove ? "" : "under"}>
+									{lines.map((line, i) => (
+										<tspan key={`${i} ${line}`} x={d.x} y={firstLine + i * lineHeight}>
+											{line}
+										</tspan>
+									))}
 								</text>
 							)}
 							<title>{d.name}</title>
@@ -235,11 +246,4 @@ function Graph({ peers }: { peers: Peer[] }): ReactElement {
 			{graph.left > 0 && <p className="dim small">{t.network.more(graph.left)}</p>}
 		</Card>
 	);
-}
-
-/** A name without marks of direction, cut: text in a drawing has no box that would clip it. */
-function short(name: string, most: number): string {
-	const plain = name.replace(/[\u200e\u200f\u202a-\u202e\u2066-\u2069]/g, "");
-	const letters = [...plain];
-	return letters.length > most ? `${letters.slice(0, most - 1).join("")}…` : plain;
 }
