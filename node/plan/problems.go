@@ -77,7 +77,7 @@ func (b *builder) admins() {
 	if len(admins) == 0 {
 		b.report(problem.Problem{
 			Code: problem.NoAdmin, Severity: problem.Critical,
-			Summary: "the mesh has no admin, and only the recovery key can appoint one",
+			Summary: "the mesh has no admin, so nobody can change it",
 		})
 		return
 	}
@@ -93,7 +93,7 @@ func (b *builder) admins() {
 	}
 	b.report(problem.Problem{
 		Code: problem.OneAdmin, Severity: problem.Info, Args: []string{only.Name},
-		Summary: fmt.Sprintf("%s is the only admin; if that key is lost, only the recovery key can help", only.Name),
+		Summary: fmt.Sprintf("%s is the only admin; if that key is lost, nobody can change the mesh", only.Name),
 		Hint:    another,
 	})
 }

@@ -69,9 +69,9 @@ export const problems: Problems = {
 	"no-policy": (revision) => [`Auf diesem Gerät ist nichts erlaubt, weil ihm Revision ${revision} der Richtlinie fehlt`, "Die Richtlinie kommt von einem Controller. Wenn einer online ist, aktualisieren Sie warren auf diesem Gerät."],
 	"history-differs": ["Ein Controller meldet einen anderen Verlauf des Mesh", "Vergleichen Sie warren status auf anderen Geräten, und sperren Sie diesen Controller."],
 	"changes-differ": ["Geänderte Namen, Tags und Standorte gelten auf diesem Gerät nicht", "Es hat Änderungen erhalten, die sich widersprechen. Vergleichen Sie mit anderen Geräten; die nächste Änderung eines Admins behebt es."],
-	"no-admin": ["Das Mesh hat keinen Admin", "Nur der Wiederherstellungsschlüssel kann noch helfen."],
+	"no-admin": ["Das Mesh hat keinen Admin", "Niemand kann es ändern. Stellen Sie eine Sicherung aus der Zeit wieder her, als es einen Admin hatte."],
 	"admin-on-controller": (name, controller) => ["Fügen Sie einen Admin auf einem anderen Gerät hinzu", `${name}, der einzige Admin, arbeitet auf Controller ${controller}. Geht dieses Gerät verloren, ist auch der Admin-Schlüssel weg.`],
-	"one-admin": (name) => [`Fügen Sie neben ${name} einen zweiten Admin hinzu`, "Geht der Schlüssel des einzigen Admins verloren, hilft nur noch der Wiederherstellungsschlüssel."],
+	"one-admin": (name) => [`Fügen Sie neben ${name} einen zweiten Admin hinzu`, "Geht der Schlüssel des einzigen Admins verloren, kann niemand mehr das Mesh ändern."],
 
 	"lan-no-carrier": (lans) => [`Das Gateway hat keine Verbindung zu ${lans}`, "Prüfen Sie Kabel und Switch."],
 	"lan-no-route": (lans) => [`Das Gateway hat keine Route zu ${lans}`, "Schließen Sie es an dieses Netz an. Liegt das Netz hinter seinem Standardrouter, geben Sie der Route eine Prüfadresse."],

@@ -73,9 +73,9 @@ export const problems = {
 	"no-policy": (revision) => [`Nothing is allowed on this machine, because it does not have policy revision ${revision}`, "It gets the policy from a controller. If one is online, update warren here."],
 	"history-differs": ["A controller reports a different history of the mesh", "Compare warren status on other machines, and revoke that controller."],
 	"changes-differ": ["Changed names, tags and sites do not apply on this machine", "It received changes that contradict each other. Compare with other machines; the next change by an admin resolves it."],
-	"no-admin": ["The mesh has no admin", "Only the recovery key can help."],
+	"no-admin": ["The mesh has no admin", "Nobody can change it. Restore a backup from the time when it had an admin."],
 	"admin-on-controller": (name, controller) => ["Add an admin on another machine", `${name}, the only admin, works on controller ${controller}. If that machine is lost, so is the admin's key.`],
-	"one-admin": (name) => [`Add a second admin besides ${name}`, "If the only admin's key is lost, only the recovery key can help."],
+	"one-admin": (name) => [`Add a second admin besides ${name}`, "If the only admin's key is lost, nobody can change the mesh."],
 
 	"lan-no-carrier": (lans) => [`The gateway has no link to ${lans}`, "Check the cable and the switch."],
 	"lan-no-route": (lans) => [`The gateway has no route to ${lans}`, "Connect it to that network. If the network is behind its default router, add a probe address to the route."],

@@ -11,7 +11,7 @@ export const de: Words = {
 		founding: "Wird erstellt…",
 		join: "Um stattdessen einem Mesh beizutreten, halten Sie zuerst warren an. Nutzen Sie für beide Befehle sudo, wenn Sie es mit sudo gestartet haben:",
 		recoveryTitle: "Sichern Sie den Wiederherstellungsschlüssel",
-		recoveryWhat: "Wenn die Schlüssel aller Admins verloren sind, hilft nur noch er. Drucken Sie ihn aus, oder schreiben Sie ihn ab, und lassen Sie ihn nicht auf diesem Gerät.",
+		recoveryWhat: "Sie brauchen ihn, wenn ein Admin seine Passphrase vergisst, oder um einen Controller ohne den Schlüssel eines Admins wiederherzustellen. Drucken Sie ihn aus, oder schreiben Sie ihn ab, und lassen Sie ihn nicht auf diesem Gerät.",
 		recoveryFile: (file) => `Eine Kopie liegt in ${file}, bis Sie sie löschen.`,
 		recoveryShow: "Er liegt in einer Datei auf diesem Gerät, bis Sie sie löschen. Dieser Befehl zeigt ihn an, mit sudo, wenn warren als root läuft:",
 		kept: "Ich habe den Schlüssel sicher aufbewahrt",

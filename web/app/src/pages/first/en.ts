@@ -9,7 +9,7 @@ export const en = {
 		founding: "Creating…",
 		join: "To join a mesh instead, stop this node first. Use sudo for both commands if you started it with sudo:",
 		recoveryTitle: "Save your recovery key",
-		recoveryWhat: "If you lose every admin's key, only the recovery key can help. Print it or write it down, and do not leave it on this machine.",
+		recoveryWhat: "You need it if an admin forgets their passphrase, or to restore a controller without an admin's key. Print it or write it down, and do not leave it on this machine.",
 		recoveryFile: (file: string) => `A copy is in ${file} until you delete it.`,
 		recoveryShow: "It is in a file on this machine until you delete it. Run this to see it, with sudo if the node runs as root:",
 		kept: "I have stored the key in a safe place",

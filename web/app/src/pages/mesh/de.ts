@@ -31,7 +31,7 @@ export const de: Words = {
 		keysWhat: "Ihr Techniker-Schlüssel ist auf diesem Gerät gespeichert und wird nur vom warren-Dienst verwendet. Der Browser sieht ihn nie.",
 		backups: "Sicherungen",
 		backupsWhat: "Mit einer Sicherung können Sie das Mesh wiederherstellen, wenn alle Controller verloren sind. Erstellen Sie sie auf einem Controller, und bewahren Sie sie woanders auf:",
-		recoveryWhat: "Wenn die Schlüssel aller Admins verloren sind, brauchen Sie den Wiederherstellungsschlüssel, der mit dem Mesh erstellt wurde. Bewahren Sie ihn auf Papier auf.",
+		recoveryWhat: "Der Wiederherstellungsschlüssel wurde mit dem Mesh erstellt. Sie brauchen ihn, wenn ein Admin seine Passphrase vergisst, oder um einen Controller ohne den Schlüssel eines Admins wiederherzustellen. Bewahren Sie ihn auf Papier auf.",
 		one: "Solange der einzige Controller ausgefallen ist, lässt sich nichts ändern. Laden Sie zwei weitere ein.",
 		even: "Eine gerade Anzahl von Controllern verkraftet nicht mehr Ausfälle als einer weniger.",
 		inviteTechnician: "Techniker einladen",

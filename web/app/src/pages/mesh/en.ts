@@ -29,7 +29,7 @@ export const en = {
 		keysWhat: "Your technician's key is stored on this machine and used only by its node. The browser never sees it.",
 		backups: "Backups",
 		backupsWhat: "With a backup you can restore the mesh if all controllers are lost. Create one on a controller and store it somewhere else:",
-		recoveryWhat: "If every admin's key is lost, you need the recovery key that was created with the mesh. Keep it on paper.",
+		recoveryWhat: "The recovery key was created with the mesh. You need it if an admin forgets their passphrase, or to restore a controller without an admin's key. Keep it on paper.",
 		one: "While the only controller is down, nothing can be changed. Invite two more.",
 		even: "An even number of controllers survives no more failures than one controller fewer.",
 		inviteTechnician: "Invite technician",
