@@ -452,7 +452,7 @@ func (x *ImportPreview) GetFreshness() *Freshness {
 // ImportRemark is about a cell, a line or the whole file.
 type ImportRemark struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A stable word for the reason; docs/import.md lists them.
+	// A stable word for the reason, by which programs can tell it.
 	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
 	// In English.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
