@@ -22,6 +22,9 @@ const (
 
 // begin starts what the steps on loopback need.
 func begin(ctx context.Context, r *run, _ *report) error {
+	if err := uncache(ctx, r.warren); err != nil {
+		return err
+	}
 	var failed, err error
 	if r.mesh, err = benchmesh.Start(ctx, r.warren, r.short, 2); err != nil {
 		failed = err
@@ -32,6 +35,16 @@ func begin(ctx context.Context, r *run, _ *report) error {
 	version, err := peer.SSHVersion(ctx)
 	r.peers = append(r.peers, version)
 	return errors.Join(failed, err)
+}
+
+// uncache drops a file from the page cache, so that it is read from disk as after a restart.
+func uncache(ctx context.Context, file string) error {
+	const script = `sync "$0" && dd if="$0" iflag=nocache count=0`
+	output, err := exec.CommandContext(ctx, "sh", "-c", script, file).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("dropping %s from the page cache: %w: %s", file, err, output)
+	}
+	return nil
 }
 
 var errNoDemo = errors.New("the demo or the sshd did not come up")
@@ -106,7 +119,12 @@ func idle(ctx context.Context, r *run, out *report) error {
 	core := float64(after-before) / float64(r.options.idle) * 100
 	r.small = benchmesh.Median(sizes)
 	worst := benchmesh.Quantile(sizes, 1)
-	out.add(rowMemory, fmt.Sprintf("%.1f MB (worst %.1f MB)", r.small, worst), "", "at most 45 MB", atMost(worst, 45, "%.1f MB"))
+	last, err := benchmesh.ReadMemory(pid)
+	if err != nil {
+		return err
+	}
+	memory := fmt.Sprintf("%.1f MB (worst %.1f MB), of which %.1f MB are not pages of the program's file", r.small, worst, last.Anonymous)
+	out.add(rowMemory, memory, "", "at most 42 MB", atMost(worst, 42, "%.1f MB"))
 	out.add(rowProcessor, fmt.Sprintf("%.2f %% of a core over %s", core, r.options.idle), "", "at most 0.4 %", atMost(core, 0.4, "%.2f %%"))
 	return nil
 }
