@@ -79,7 +79,7 @@ export function VirtualTable<T extends { id: string }>(props: {
 		getScrollElement: () => box.current,
 		estimateSize: () => rowHeight,
 		indexAttribute: "data-row",
-		overscan: 16,
+		overscan: 8,
 		getItemKey: (i) => rows[i]?.id ?? i,
 	});
 

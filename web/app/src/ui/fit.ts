@@ -1,7 +1,9 @@
 import { type ColumnNeed, tableLayout } from "../lib/columns";
 
-/** How long after the last scroll event a table is measured again, in milliseconds. */
-const scrollPause = 150;
+/** How long measuring waits for scrolling or typing to pause, in milliseconds. */
+const pause = 150;
+/** Columns that were fitted to so many rows seldom change, so further rows are painted before they are measured. */
+const enoughRows = 20;
 
 /**
  * A ref for a table of the class "fitted", whose rows have the class "row", the heading first. It keeps
@@ -13,7 +15,11 @@ export function fitTable(table: HTMLElement | null): (() => void) | undefined {
 	}
 	let needs: ColumnNeed[] = [];
 	let needsKey = "";
-	let scrollTimer: number | undefined;
+	let mostRows = 0;
+	let timer: number | undefined;
+
+	let width = table.offsetWidth;
+	const currentKey = (): string => `${width} ${table.querySelector(".row")?.textContent}`;
 
 	const fit = (): void => {
 		const rows = [...table.querySelectorAll<HTMLElement>(".row")];
@@ -22,30 +28,32 @@ export function fitTable(table: HTMLElement | null): (() => void) | undefined {
 			return;
 		}
 		// The same columns at the same width only grow, so that filtering, scrolling and live values do not shake them.
-		const key = `${table.offsetWidth} ${heading.textContent}`;
+		const key = currentKey();
 		const earlier = key === needsKey ? needs : [];
 		const measured = measure(table, heading, rows);
 		needs = measured.needs.map((need, i) => greater(need, earlier[i] ?? need));
 		needsKey = key;
+		mostRows = Math.max(mostRows, rows.length);
 		const layout = tableLayout(needs, measured.room);
 		table.dataset.layout = layout.name;
 		table.style.setProperty("--tracks", layout.tracks);
 	};
 
-	// Measuring costs two layouts, which is too much for each frame of a scroll.
-	const onScroll = (): void => {
-		clearTimeout(scrollTimer);
-		scrollTimer = window.setTimeout(() => {
-			scrollTimer = undefined;
+	// Measuring costs two layouts, which is too much for each frame of a scroll or each key in a filter.
+	const fitLater = (): void => {
+		clearTimeout(timer);
+		timer = window.setTimeout(() => {
+			timer = undefined;
 			fit();
-		}, scrollPause);
+		}, pause);
 	};
 	const contentChanges = new MutationObserver(() => {
-		if (scrollTimer === undefined) {
+		if (mostRows < enoughRows || currentKey() !== needsKey) {
 			fit();
+		} else if (timer === undefined) {
+			fitLater();
 		}
 	});
-	let width = table.offsetWidth;
 	const sizeChanges = new ResizeObserver(() => {
 		if (table.offsetWidth !== width) {
 			width = table.offsetWidth;
@@ -56,12 +64,12 @@ export function fitTable(table: HTMLElement | null): (() => void) | undefined {
 	fit();
 	contentChanges.observe(table, { subtree: true, childList: true, characterData: true });
 	sizeChanges.observe(table);
-	table.addEventListener("scroll", onScroll, { capture: true, passive: true });
+	table.addEventListener("scroll", fitLater, { capture: true, passive: true });
 	return () => {
-		clearTimeout(scrollTimer);
+		clearTimeout(timer);
 		contentChanges.disconnect();
 		sizeChanges.disconnect();
-		table.removeEventListener("scroll", onScroll, { capture: true });
+		table.removeEventListener("scroll", fitLater, { capture: true });
 	};
 }
 
