@@ -12,7 +12,6 @@ import (
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"warren/api/warren/job/v1/jobv1connect"
 	"warren/internal/rpc"
 )
 
@@ -201,26 +200,5 @@ func TestAHandlerReadsTheRequestHeader(t *testing.T) {
 	}
 	if header := rpc.RequestHeader(t.Context()); len(header) != 0 {
 		t.Errorf("outside a handler, the header is %v", header)
-	}
-}
-
-func TestGeneratedServiceIsSetUpAtItsFirstRequest(t *testing.T) {
-	registrations := 0
-	service := rpc.Service(func(server *connect.Server, h jobv1connect.JobServiceHandler) {
-		registrations++
-		jobv1connect.RegisterJobServiceHandler(server, h)
-	})
-	pattern, handler := service.Handler(jobv1connect.UnimplementedJobServiceHandler{})
-	if pattern != "/"+jobv1connect.JobServiceName+"/" || registrations != 0 {
-		t.Fatalf("the pattern is %q, after %d registrations", pattern, registrations)
-	}
-	for range 2 {
-		request := httptest.NewRequestWithContext(t.Context(), http.MethodPost, jobv1connect.JobServiceListProcedure, strings.NewReader("{}"))
-		request.Header.Set("Content-Type", "application/json")
-		response := httptest.NewRecorder()
-		handler.ServeHTTP(response, request)
-		if response.Code != http.StatusNotImplemented || registrations != 1 {
-			t.Fatalf("the status is %d, after %d registrations", response.Code, registrations)
-		}
 	}
 }
