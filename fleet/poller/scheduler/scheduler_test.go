@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -80,6 +81,9 @@ func newBench(poll pollFunc) *bench {
 
 // run calls story in a bubble, which also fails if a goroutine is left.
 func run(t *testing.T, poll pollFunc, story func(*bench)) {
+	// The race detector can crash when two threads fire timers of one bubble at once (go.dev/issue/76052).
+	threads := runtime.GOMAXPROCS(1)
+	defer runtime.GOMAXPROCS(threads)
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(poll)
 		go func() { _ = b.Run(t.Context()) }()
