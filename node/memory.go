@@ -56,25 +56,29 @@ func collectFrom(mode engine.Mode) int64 {
 	return 512 << 20
 }
 
-// percentAtWork is how much garbage may pile up on a busy node with so many stock
-// WireGuard clients. Each of their packets leaves some, and the buffers of two tunnel
-// devices count as in use: workPercent of that would double a large gateway's memory.
-func percentAtWork(clients int) int {
-	const many, percent = 100, 10
-	if clients >= many {
-		return percent
+// percentAtWork is how much garbage may pile up while this node is busy. Packet buffers count as
+// in use, so workPercent is several times what the node really holds.
+func (m *member) percentAtWork() int {
+	const manyClients, withManyClients, leastForController = 100, 10, 15
+	switch p := m.now(); {
+	case len(p.Gateway.Clients) >= manyClients: // each of their packets leaves some
+		return withManyClients
+	case p.Pool != nil && m.controller != nil: // connections that begin among garbage hold its pages for good
+		return max(leastForController, percentSearched(heapInUse(), searchedBytes()))
 	}
 	return workPercent
 }
 
-// percentAtRest is how much garbage may pile up on a resting node that holds so many bytes.
-// With restPercent, collecting doubles the processor time of a controller of 3,000 machines.
-func percentAtRest(inUse uint64) int {
-	const much, percent = 256 << 20, 30
-	if inUse >= much {
-		return max(percent, restPercent)
-	}
-	return restPercent
+// percentAtRest is how much garbage may pile up on a resting node. A collection costs in
+// proportion to the bytes that it searches, and so garbage costs the same in a mesh of any size.
+func percentAtRest(inUse, searched uint64) int {
+	const partOfSearched = 5
+	return max(restPercent, percentSearched(inUse, searched)/partOfSearched)
+}
+
+// percentSearched is the share of the bytes in use that the collector searches for pointers.
+func percentSearched(inUse, searched uint64) int {
+	return int(100 * searched / max(inUse, searched, 1)) //nolint:gosec // at most 100
 }
 
 // calm notices when a node rests that has worked. Both are bytes allocated: when
@@ -93,7 +97,7 @@ func (c *calm) tidy(allocated uint64) bool {
 }
 
 // keepSmall gives memory back that an idle node has no use for, until ctx ends.
-func keepSmall(ctx context.Context, clients func() int) error {
+func keepSmall(ctx context.Context, percentAtWork func() int) error {
 	if os.Getenv("GOGC") != "" { // who sets it knows better
 		return nil
 	}
@@ -112,7 +116,7 @@ func keepSmall(ctx context.Context, clients func() int) error {
 	program := findProgramPages()
 	rest := func() {
 		debug.FreeOSMemory()
-		debug.SetGCPercent(percentAtRest(heapInUse()))
+		debug.SetGCPercent(percentAtRest(heapInUse(), searchedBytes()))
 	}
 	rest()
 	program.drop()
@@ -132,12 +136,12 @@ func keepSmall(ctx context.Context, clients func() int) error {
 		case <-ran:
 		}
 		if !busy(allocated()-was, heapInUse(), time.Since(at)) {
-			debug.SetGCPercent(percentAtRest(heapInUse()))
+			debug.SetGCPercent(percentAtRest(heapInUse(), searchedBytes()))
 			program.drop() // the collector has read tables of all that runs
 			continue
 		}
 		for working := true; working; {
-			debug.SetGCPercent(percentAtWork(clients()))
+			debug.SetGCPercent(percentAtWork())
 			was = allocated()
 			if !retry.Pause(ctx, busyTime) {
 				return nil
@@ -158,6 +162,9 @@ func allocated() uint64 { return runtimeBytes("/gc/heap/allocs:bytes") }
 
 // heapInUse counts the bytes of the objects that the collector last found in use.
 func heapInUse() uint64 { return runtimeBytes("/gc/heap/live:bytes") }
+
+// searchedBytes counts the bytes that may hold pointers, which packet buffers do not.
+func searchedBytes() uint64 { return runtimeBytes("/gc/scan/total:bytes") }
 
 func runtimeBytes(name string) uint64 {
 	s := []metrics.Sample{{Name: name}}

@@ -46,3 +46,15 @@ func TestAMomentIsNoWork(t *testing.T) {
 		t.Error("a node that holds much is judged like a small one")
 	}
 }
+
+// A controller that was starved of processor time in a storm counted as resting, and spent half of
+// that time on collecting.
+func TestGarbageMayGrowWithTheCostOfCollecting(t *testing.T) {
+	t.Parallel()
+	if got := percentAtRest(36<<20, 4<<20); got != restPercent {
+		t.Errorf("a device lets %d percent pile up", got)
+	}
+	if got := percentAtRest(240<<20, 180<<20); got < 15 {
+		t.Errorf("a controller of thousands lets %d percent pile up", got)
+	}
+}
