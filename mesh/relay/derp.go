@@ -101,7 +101,8 @@ func (d *derpServer) upgrade(w http.ResponseWriter, r *http.Request) {
 	c.conn = conn
 	d.mu.Unlock()
 	fmt.Fprint(brw, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: DERP\r\nConnection: Upgrade\r\n\r\n")
-	brw.Reader = bufio.NewReader(&gate{from: brw.Reader, admit: func(box []byte) error { return d.admit(c, box) }})
+	const small = 64 // the reader below the gate has a buffer
+	brw.Reader = bufio.NewReaderSize(&gate{from: brw.Reader, admit: func(box []byte) error { return d.admit(c, box) }}, small)
 	d.server.Accept(r.Context(), conn, brw, conn.RemoteAddr().String())
 }
 

@@ -46,7 +46,7 @@ type Links struct {
 }
 
 // To is the way to one controller.
-func (l *Links) To(id identity.NodeID) *http.Transport {
+func (l *Links) To(id identity.NodeID) Link {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.open == nil {
@@ -57,7 +57,31 @@ func (l *Links) To(id identity.NodeID) *http.Transport {
 		l.remember(l.open[id])
 		dialOnce(l.open[id])
 	}
-	return l.open[id]
+	return Link{l.open[id]}
+}
+
+// Link is the connection to one controller.
+type Link struct{ *http.Transport }
+
+// largestFrame bounds the HTTP/2 frames and TLS records of a request's body. A controller keeps
+// buffers for the largest of each that a connection has carried, up to 48 KiB for each machine.
+const largestFrame = 1 << 10
+
+// RoundTrip implements http.RoundTripper.
+func (l Link) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Body == nil || r.Body == http.NoBody {
+		return l.Transport.RoundTrip(r)
+	}
+	framed := *r
+	framed.Body = smallReads{r.Body}
+	return l.Transport.RoundTrip(&framed)
+}
+
+// smallReads is a body whose reads are short. The transport sends each as a frame.
+type smallReads struct{ io.ReadCloser }
+
+func (b smallReads) Read(p []byte) (int, error) {
+	return b.ReadCloser.Read(p[:min(len(p), largestFrame)])
 }
 
 // remember notes the connections that t makes, so that Reconnect can close them.

@@ -1,8 +1,10 @@
 package controller
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"sync"
@@ -51,6 +53,56 @@ func TestRequestsThatBeginTogetherShareOneDial(t *testing.T) {
 			}
 			links.Reconnect()
 			time.Sleep(time.Second)
+		}
+	})
+}
+
+// measuredConn notes the longest write.
+type measuredConn struct {
+	net.Conn
+	longest *atomic.Int64
+}
+
+func (c measuredConn) Write(p []byte) (int, error) {
+	c.longest.Store(max(c.longest.Load(), int64(len(p))))
+	return c.Conn.Write(p)
+}
+
+func TestALongRequestArrivesWholeInSmallFrames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		var serving sync.WaitGroup
+		defer serving.Wait()
+		defer cancel()
+		pipe := peertls.NewPipe()
+		arrived := make(chan []byte, 1)
+		keep := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			arrived <- body
+		})
+		serving.Go(func() { _ = peertls.Serve(ctx, peertls.Server(keep, nil), pipe) })
+		var longest atomic.Int64
+		links := &Links{Connect: func(identity.NodeID) *http.Transport {
+			return peertls.Transport(func(ctx context.Context) (net.Conn, error) {
+				conn, err := pipe.Dial(ctx)
+				return measuredConn{conn, &longest}, err
+			})
+		}}
+		defer links.Reconnect()
+
+		body := bytes.Repeat([]byte("libexample 1.0\n"), 10_000)
+		req, _ := http.NewRequestWithContext(ctx, http.MethodPost, URL, bytes.NewReader(body))
+		res, err := links.To(identity.NodeID{1}).RoundTrip(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer res.Body.Close()
+		if got := <-arrived; !bytes.Equal(got, body) {
+			t.Errorf("%d of %d bytes arrived", len(got), len(body))
+		}
+		const frameHeader = 9
+		if longest.Load() > largestFrame+frameHeader {
+			t.Errorf("a write had %d bytes", longest.Load())
 		}
 	})
 }

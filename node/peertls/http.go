@@ -34,6 +34,10 @@ func PeerFrom(ctx context.Context) (Peer, bool) {
 	return p, ok
 }
 
+// The tables of HTTP/2's header compression hold the headers that repeat, in bytes. Dates and
+// lengths fill a table of the default size, which then takes 16 KiB at each end of a connection.
+const requestHeaderTable, answerHeaderTable = 1024, 384
+
 // Server is an HTTP/2 server (HTTP/1.1 too) for connections that need no TLS
 // of their own, with the bounds all listeners of a node share.
 func Server(handler http.Handler, connContext func(context.Context, net.Conn) context.Context) *http.Server {
@@ -48,7 +52,8 @@ func Server(handler http.Handler, connContext func(context.Context, net.Conn) co
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    16 << 10,
 		HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams: 250,
+			MaxConcurrentStreams:      250,
+			MaxEncoderHeaderTableSize: answerHeaderTable,
 			// In a large mesh this is how a controller notices a dead machine.
 			SendPingTimeout: 10 * time.Second,
 			PingTimeout:     10 * time.Second,
@@ -99,8 +104,9 @@ func Transport(dial func(ctx context.Context) (net.Conn, error)) *http.Transport
 			return dial(ctx)
 		},
 		HTTP2: &http.HTTP2Config{
-			SendPingTimeout: 15 * time.Second,
-			PingTimeout:     10 * time.Second,
+			MaxEncoderHeaderTableSize: requestHeaderTable,
+			SendPingTimeout:           15 * time.Second,
+			PingTimeout:               10 * time.Second,
 		},
 	}
 }
