@@ -34,7 +34,7 @@ func (m *member) watch(ctx context.Context) error {
 		agreed := m.view.Watch()
 		facts := m.view.Facts().Watch()
 		formats := m.view.WatchFormats()
-		began, log := time.Now(), m.view.Now().Log
+		began, planned := time.Now(), m.view.Now()
 		if err := m.converge(); err != nil {
 			return err
 		}
@@ -48,6 +48,10 @@ func (m *member) watch(ctx context.Context) error {
 			case <-ctx.Done():
 				return nil
 			case <-agreed:
+				agreed = m.view.Watch()
+				if m.view.Now().OnlyRevised(planned) && !due() {
+					continue
+				}
 			case <-time.After(m.nextLook()):
 				if !due() {
 					continue
@@ -59,7 +63,7 @@ func (m *member) watch(ctx context.Context) error {
 			}
 			break
 		}
-		if now := m.view.Now().Log; now != log && (now.Len() < log.Len() || now.Changed() != log.Changed() || len(now.Revocations()) != len(log.Revocations())) {
+		if now, log := m.view.Now().Log, planned.Log; now != log && (now.Len() < log.Len() || now.Changed() != log.Changed() || len(now.Revocations()) != len(log.Revocations())) {
 			m.view.Facts().Prune()
 		}
 	}
@@ -119,7 +123,7 @@ func (m *member) converge() error {
 		}
 	}
 	p, err := plan.For(plan.View{
-		Revision: now.Revision, Log: now.Log, Policy: now.Policy,
+		Log: now.Log, Policy: now.Policy,
 		Keys: m.view.Facts().Keys, Endpoints: m.view.Facts().Endpoints, Now: time.Now(), Vouched: m.vouched(),
 		Older: m.view.BeforePools,
 	}, self)

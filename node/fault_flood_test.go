@@ -296,7 +296,7 @@ func (f *flooding) takeOver(o, to *daemon) (e *engine.Engine, target netip.Addr,
 	}
 	now := cache.Now()
 	p, err := plan.For(plan.View{
-		Revision: now.Revision, Log: now.Log, Policy: now.Policy,
+		Log: now.Log, Policy: now.Policy,
 		Keys: cache.Facts().Keys, Endpoints: cache.Facts().Endpoints, Now: time.Now(),
 	}, plan.Self{ID: key.ID()})
 	if err != nil {

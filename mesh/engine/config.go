@@ -67,9 +67,12 @@ func normalise(c Config, selfKey [32]byte, loopback bool) (Config, error) {
 
 	var errs []error
 	kept := peers[:0]
-	numbers := map[tailcfg.NodeID]identity.NodeID{nodeNumber(c.Self): c.Self}
-	keys := map[[32]byte]identity.NodeID{selfKey: c.Self}
-	addrs := map[netip.Addr]identity.NodeID{}
+	numbers := make(map[tailcfg.NodeID]identity.NodeID, len(peers)+1)
+	numbers[nodeNumber(c.Self)] = c.Self
+	keys := make(map[[32]byte]identity.NodeID, 2*len(peers)+1)
+	keys[selfKey] = c.Self
+	addrs := make(map[netip.Addr]identity.NodeID, 2*len(peers)+len(c.Addresses))
+	meshPrefix := c.Mesh.Prefix()
 	for _, a := range c.Addresses {
 		addrs[a.Addr()] = c.Self
 	}
@@ -93,7 +96,7 @@ func normalise(c Config, selfKey [32]byte, loopback bool) (Config, error) {
 		errs = append(errs, bad)
 		kept[i].Endpoints = slices.DeleteFunc(kept[i].Endpoints, func(ep netip.AddrPort) bool {
 			_, overlay := addrs[ep.Addr()]
-			return overlay || c.Mesh.Prefix().Contains(ep.Addr()) || !usable(ep) ||
+			return overlay || meshPrefix.Contains(ep.Addr()) || !usable(ep) ||
 				(loopback && !ep.Addr().IsLoopback())
 		})
 	}
@@ -147,8 +150,9 @@ func checkPeer(p Peer, self identity.NodeID, mesh identity.MeshID, numbers map[t
 			return fmt.Errorf("peer %s: has a key of %s", p.ID.Short(), other.Short())
 		}
 	}
+	own := mesh.Address(p.ID)
 	for _, a := range p.Addresses {
-		if mesh.Prefix().Contains(a) && a != mesh.Address(p.ID) {
+		if a != own && a.Is6() && mesh.Prefix().Contains(a) {
 			return fmt.Errorf("peer %s: address %s does not follow from its id", p.ID.Short(), a)
 		}
 		if other, ok := addrs[a]; ok {

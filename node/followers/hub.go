@@ -65,9 +65,19 @@ func (h *Hub) Introduce(to []identity.NodeID) {
 
 // Wake has news sent at once to the devices that any of these machines concern.
 func (h *Hub) Wake(about ...identity.NodeID) {
-	h.wake(func(s *stream) bool {
-		return slices.ContainsFunc(about, func(id identity.NodeID) bool { return mesh.Among(s.wanted, id) || mesh.Among(h.common, id) })
-	})
+	about = mesh.Sorted(about)
+	h.mu.Lock()
+	everybody := overlap(about, h.common)
+	h.mu.Unlock()
+	h.wake(func(s *stream) bool { return everybody || overlap(about, s.wanted) })
+}
+
+// overlap tells whether two sorted lists share a machine, at a cost that follows the shorter one.
+func overlap(a, b []identity.NodeID) bool {
+	if len(a) > len(b) {
+		a, b = b, a
+	}
+	return slices.ContainsFunc(a, func(id identity.NodeID) bool { return mesh.Among(b, id) })
 }
 
 func (h *Hub) wake(concerns func(*stream) bool) {
@@ -112,7 +122,7 @@ func (h *Hub) Run(ctx context.Context) error {
 		if everybody || revoked {
 			h.wake(func(*stream) bool { return true })
 		} else if len(about) > 0 {
-			h.Wake(mesh.Sorted(about)...)
+			h.Wake(about...)
 		}
 		retry.Pause(ctx, gather)
 		select {

@@ -159,7 +159,7 @@ func (w *world) revoke(kind warrenv1.RevocationKind, target []byte) {
 
 func (w *world) view(text []byte, now time.Time) plan.View {
 	w.t.Helper()
-	v := plan.View{Revision: w.log.Len(), Log: w.log, Keys: w.directory.Keys, Endpoints: w.directory.Endpoints, Now: now}
+	v := plan.View{Log: w.log, Keys: w.directory.Keys, Endpoints: w.directory.Endpoints, Now: now}
 	sum := sha256.Sum256(text)
 	w.append(&warrenv1.PolicyRecord{Hash: sum[:], Revision: 1})
 	v.Log = w.log

@@ -20,8 +20,7 @@ var ErrNotMember = errors.New("this machine is not in the trust log")
 
 // View is what a machine knows of its mesh, verified.
 type View struct {
-	Revision uint64
-	Log      *trust.Log
+	Log *trust.Log
 	// Policy is the one the log names; nil where its text is not here yet,
 	// which allows nothing.
 	Policy *policy.Policy
@@ -49,11 +48,9 @@ type Self struct {
 
 // Plan is what one machine does.
 type Plan struct {
-	// Revision is the View's.
-	Revision uint64
-	Mesh     mesh.Config
-	Session  session.Plan
-	Gateway  gateway.Plan
+	Mesh    mesh.Config
+	Session session.Plan
+	Gateway gateway.Plan
 	// Limited are those of Self.Limited and of the pool that the policy does not make peers;
 	// sorted. They get a tunnel, and no rights.
 	Limited []mesh.Peer
@@ -90,9 +87,8 @@ func build(view View, self Self) (Plan, error) {
 		return Plan{}, fmt.Errorf("machine %s: %w", self.ID.Short(), ErrNotMember)
 	}
 	p := Plan{
-		Revision: view.Revision,
-		Mesh:     mesh.Config{Self: self.ID, Mesh: view.Log.Mesh()},
-		Session:  session.Plan{Mesh: view.Log.Mesh(), Self: self.ID},
+		Mesh:    mesh.Config{Self: self.ID, Mesh: view.Log.Mesh()},
+		Session: session.Plan{Mesh: view.Log.Mesh(), Self: self.ID},
 	}
 	if record.Revoked {
 		p.Revoked = true

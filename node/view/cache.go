@@ -56,6 +56,13 @@ type Standing struct {
 	Voters []identity.NodeID
 }
 
+// OnlyRevised tells that the revision has moved on since before, and that the log, the policy and
+// the cluster have not. Each audit record, document and job does that.
+func (n Now) OnlyRevised(before Now) bool {
+	return n.Revision != before.Revision && n.Log == before.Log && n.Policy == before.Policy &&
+		n.Leader == before.Leader && slices.Equal(n.Voters, before.Voters)
+}
+
 // PolicyHash is the SHA-256 of the policy text held, for others to tell
 // whether theirs is another.
 func (n Now) PolicyHash() [32]byte { return sha256.Sum256(n.PolicyText) }

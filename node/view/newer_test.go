@@ -1,6 +1,7 @@
 package view_test
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 
@@ -22,5 +23,30 @@ func TestANewcomerToALargeMeshGetsOnlyTheControllersFacts(t *testing.T) {
 		if got := len(c.First(nil).GetFacts()); got != want {
 			t.Errorf("among %d machines a newcomer gets %d statements, want %d", machines, got, want)
 		}
+	}
+}
+
+func TestARevisionAloneIsToldFromOtherNews(t *testing.T) {
+	t.Parallel()
+	m := founded(t, "firm")
+	c := openOn(t, m, &disk{})
+	merge(t, c, m.whole(0))
+	onlyRevises := func(edit func(*warrenv1.View)) bool {
+		before := c.Now()
+		v := m.whole(before.Log.Len())
+		v.Revision = before.Revision + 1
+		edit(v)
+		merge(t, c, v)
+		return c.Now().OnlyRevised(before)
+	}
+	if !onlyRevises(func(*warrenv1.View) {}) {
+		t.Error("an audit record counts as a change of the mesh")
+	}
+	m.device("till", "device")
+	if onlyRevises(func(*warrenv1.View) {}) {
+		t.Error("a new machine counts as no change")
+	}
+	if onlyRevises(func(v *warrenv1.View) { v.Leader = bytes.Repeat([]byte{1}, len(c.Now().Leader)) }) {
+		t.Error("a new leader counts as no change")
 	}
 }
