@@ -16,6 +16,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"warren/scripts/benchmesh"
 )
 
 // baseline is the size of the mesh that all others are compared with. Its devices are real.
@@ -57,6 +59,9 @@ func run() error {
 		if err := prepareNamespace(ctx); err != nil {
 			return err
 		}
+	}
+	if err := benchmesh.Uncache(ctx, o.warren); err != nil {
+		return err
 	}
 	if o.dir, err = os.MkdirTemp("", "bench-scale"); err != nil {
 		return err

@@ -22,7 +22,7 @@ const (
 
 // begin starts what the steps on loopback need.
 func begin(ctx context.Context, r *run, _ *report) error {
-	if err := uncache(ctx, r.warren); err != nil {
+	if err := benchmesh.Uncache(ctx, r.warren); err != nil {
 		return err
 	}
 	var failed, err error
@@ -35,16 +35,6 @@ func begin(ctx context.Context, r *run, _ *report) error {
 	version, err := peer.SSHVersion(ctx)
 	r.peers = append(r.peers, version)
 	return errors.Join(failed, err)
-}
-
-// uncache drops a file from the page cache, so that it is read from disk as after a restart.
-func uncache(ctx context.Context, file string) error {
-	const script = `sync "$0" && dd if="$0" iflag=nocache count=0`
-	output, err := exec.CommandContext(ctx, "sh", "-c", script, file).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("dropping %s from the page cache: %w: %s", file, err, output)
-	}
-	return nil
 }
 
 var errNoDemo = errors.New("the demo or the sshd did not come up")

@@ -1,8 +1,10 @@
 package benchmesh
 
 import (
+	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"runtime"
 	"strings"
 	"time"
@@ -41,4 +43,14 @@ func field(text, name string) (value string, ok bool) {
 		}
 	}
 	return "", false
+}
+
+// Uncache drops a file from the page cache, so that it is read from disk as after a restart.
+func Uncache(ctx context.Context, file string) error {
+	const script = `sync "$0" && dd if="$0" iflag=nocache count=0`
+	output, err := exec.CommandContext(ctx, "sh", "-c", script, file).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("dropping %s from the page cache: %w: %s", file, err, output)
+	}
+	return nil
 }
