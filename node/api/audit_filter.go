@@ -15,6 +15,7 @@ import (
 	"warren/mesh/identity"
 	"warren/node/directory"
 	"warren/node/fault"
+	"warren/node/proposer"
 )
 
 // auditFilter narrows the audit log. It has to be shown every record, the newest first, since
@@ -59,7 +60,7 @@ func (m *Member) auditFilter(ctx context.Context, req *warrenv1.ListAuditRequest
 	if f.customer, err = m.auditCustomer(ctx, req.GetCustomer()); err != nil {
 		return nil, err
 	}
-	ledger, err := m.Proposer.Ledger(ctx)
+	ledger, err := m.Proposer.Ledger(ctx, proposer.AllClaims)
 	for _, s := range ledger.GetInvites() {
 		if inv, err := invite.Read(s, f.log.Mesh()); err == nil {
 			f.labels[string(inv.ID[:])] = inv.Customer

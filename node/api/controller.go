@@ -111,11 +111,19 @@ func (s ControllerService) Attend(ctx context.Context, req *warrenv1.AttendReque
 	}
 	defer leave()
 	defer s.Heartbeats.Attend(peer.ID, req.GetMetadata())()
-	told, _ := gossip.Glance(req.GetMetadata()) // without any it is sent all
-	err = s.Followers.Revocations(ctx, told.Revocations, func(news []*warrenv1.Statement) error {
+	err = s.Followers.Revocations(ctx, heldRevocations(req), func(news []*warrenv1.Statement) error {
 		return cmp.Or(stream.Send(&warrenv1.AttendResponse{Revocations: news}), mustBeMember(s.View.Now().Log, peer.ID))
 	})
 	return cmp.Or(err, replaced(ctx))
+}
+
+// heldRevocations is the digest of those that a member holds. Without metadata it is sent all.
+// Outside of Attend's frame, this lets the stack of each waiting stream shrink to 8 KiB.
+//
+//go:noinline
+func heldRevocations(req *warrenv1.AttendRequest) [16]byte {
+	told, _ := gossip.Glance(req.GetMetadata())
+	return told.Revocations
 }
 
 // lastWord lets a machine that was revoked see so, and nothing else.
@@ -263,7 +271,7 @@ func (s ControllerService) Renew(ctx context.Context, req *warrenv1.RenewRequest
 }
 
 // Ledger implements ControllerService: for machines a technician works from.
-func (s ControllerService) Ledger(ctx context.Context, _ *warrenv1.LedgerRequest) (*warrenv1.LedgerResponse, error) {
+func (s ControllerService) Ledger(ctx context.Context, req *warrenv1.LedgerRequest) (*warrenv1.LedgerResponse, error) {
 	peer, err := s.caller(ctx)
 	if err != nil {
 		return nil, err
@@ -276,7 +284,11 @@ func (s ControllerService) Ledger(ctx context.Context, _ *warrenv1.LedgerRequest
 	// In time for the caller to ask another controller.
 	ctx, cancel := context.WithTimeout(ctx, ledgerTime)
 	defer cancel()
-	ledger, err := s.Proposer.Ledger(ctx)
+	claims := proposer.AllClaims
+	if req.GetPendingOnly() {
+		claims = proposer.PendingClaims
+	}
+	ledger, err := s.Proposer.Ledger(ctx, claims)
 	if err != nil || log.IsController(peer.ID) {
 		return ledger, err
 	}

@@ -16,6 +16,7 @@ import (
 	"warren/mesh/identity"
 	"warren/node/directory"
 	"warren/node/fault"
+	"warren/node/proposer"
 	"warren/node/records"
 )
 
@@ -231,7 +232,7 @@ func (s inviteService) List(ctx context.Context, _ *warrenv1.ListInvitesRequest)
 	if _, err := m.Caller.Who(ctx); err != nil {
 		return nil, err
 	}
-	ledger, err := m.Proposer.Ledger(ctx)
+	ledger, err := m.Proposer.Ledger(ctx, proposer.AllClaims)
 	if err != nil {
 		return nil, err
 	}
@@ -286,7 +287,7 @@ func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteReq
 	if err != nil {
 		return nil, err
 	}
-	ledger, err := m.Proposer.Ledger(ctx)
+	ledger, err := m.Proposer.Ledger(ctx, proposer.PendingClaims)
 	if err != nil {
 		return nil, err
 	}

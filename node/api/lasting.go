@@ -8,6 +8,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/invite"
 	"warren/node/fault"
+	"warren/node/proposer"
 )
 
 // checkLasting says in plain words why a request cannot be for an installer link.
@@ -24,7 +25,7 @@ func checkLasting(req *warrenv1.CreateInviteRequest) error {
 // sameLasting finds the lasting invite that a technician has made earlier on the terms of want, if
 // it still works. Its secret follows from their key.
 func (m *Member) sameLasting(ctx context.Context, want *warrenv1.Invite, key ed25519.PrivateKey) (id invite.ID, found bool, err error) {
-	ledger, err := m.Proposer.Ledger(ctx)
+	ledger, err := m.Proposer.Ledger(ctx, proposer.PendingClaims)
 	if err != nil {
 		return id, false, err
 	}

@@ -20,6 +20,7 @@ import (
 	"warren/node/enrol"
 	"warren/node/fault"
 	"warren/node/platform"
+	"warren/node/proposer"
 	"warren/node/records"
 )
 
@@ -37,7 +38,7 @@ func (w waiting) phrase() string { return invite.Phrase(w.claim.NodeKey, w.invit
 // waiting lists the claims that wait. What does not verify here is left out,
 // whatever the controller says.
 func (m *Member) waiting(ctx context.Context) ([]waiting, error) {
-	ledger, err := m.Proposer.Ledger(ctx)
+	ledger, err := m.Proposer.Ledger(ctx, proposer.PendingClaims)
 	if err != nil {
 		return nil, err
 	}

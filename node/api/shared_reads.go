@@ -9,6 +9,7 @@ import (
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/platform"
+	"warren/node/proposer"
 )
 
 // SharedReads are what the pages of this node share of what they ask others for. A
@@ -53,7 +54,7 @@ func (s *SharedReads) look(ctx context.Context, m *Member) *warrenv1.LedgerRespo
 		return s.ledger
 	}
 	s.revision = m.View.Now().Revision
-	ledger, err := m.Proposer.Ledger(ctx)
+	ledger, err := m.Proposer.Ledger(ctx, proposer.AllClaims)
 	if err != nil {
 		ledger = nil
 	}
@@ -95,7 +96,7 @@ func (m *Member) mayBe(ctx context.Context, d trust.Device, role string) error {
 
 // ask is look for who cannot do with an answer from before a machine joined.
 func (s *SharedReads) ask(ctx context.Context, m *Member) {
-	if ledger, err := m.Proposer.Ledger(ctx); err == nil {
+	if ledger, err := m.Proposer.Ledger(ctx, proposer.AllClaims); err == nil {
 		s.learn(ledger, m.log())
 	}
 }

@@ -188,7 +188,7 @@ func (w *Writer) repeats(old *fleetv1.DocumentVersion) bool {
 
 // confirm is state.ErrStale unless the leader has old in force too.
 func (w *Writer) confirm(ctx context.Context, old *fleetv1.DocumentVersion) error {
-	ledger, err := w.client.Proposer.Ledger(ctx)
+	ledger, err := w.client.Proposer.Ledger(ctx, proposer.PendingClaims)
 	if err != nil {
 		return err
 	}

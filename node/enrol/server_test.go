@@ -16,6 +16,7 @@ import (
 	"warren/mesh/identity"
 	"warren/node/enrol"
 	"warren/node/fault"
+	"warren/node/proposer"
 	"warren/node/peertls"
 )
 
@@ -50,6 +51,25 @@ func TestAnInviteIsForOneMachine(t *testing.T) {
 	}
 	if n := len(w.state.Snapshot().Claims()); n != 1 {
 		t.Errorf("%d claims are kept, want one", n)
+	}
+}
+
+func TestALedgerOfPendingClaimsLeavesOutTheAdmitted(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for i, name := range []string{"admitted", "waiting"} {
+		k, g := w.invite(), newJoiner(t, "192.0.2.1:1")
+		if _, err := w.joins(g, k, name); err != nil {
+			t.Fatal(err)
+		}
+		if i == 0 {
+			w.admit(g, k)
+		}
+	}
+	all := proposer.LedgerOf(w.state.Snapshot(), proposer.AllClaims)
+	short := proposer.LedgerOf(w.state.Snapshot(), proposer.PendingClaims)
+	if len(all.GetClaims()) != 2 || len(short.GetClaims()) != 1 || short.GetClaims()[0].GetState() != pending || len(short.GetInvites()) != 2 {
+		t.Errorf("of %d claims the short ledger has %v", len(all.GetClaims()), short)
 	}
 }
 

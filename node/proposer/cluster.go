@@ -93,14 +93,14 @@ func (c *Cluster) Confirmed(ctx context.Context) bool {
 }
 
 // Ledger implements Proposer.
-func (c *Cluster) Ledger(ctx context.Context) (*warrenv1.LedgerResponse, error) {
+func (c *Cluster) Ledger(ctx context.Context, claims Claims) (*warrenv1.LedgerResponse, error) {
 	if !c.caughtUp() {
-		return c.Remote.Ledger(ctx)
+		return c.Remote.Ledger(ctx, claims)
 	}
 	if err := c.Current(ctx); err != nil {
 		return nil, err
 	}
-	return LedgerOf(c.Store.State().Snapshot()), nil
+	return LedgerOf(c.Store.State().Snapshot(), claims), nil
 }
 
 // caughtUp tells that the replica can be read. A controller that knows no

@@ -30,11 +30,11 @@ func (f Forwarder) Propose(ctx context.Context, body proto.Message) (uint64, err
 }
 
 // Ledger implements Proposer.
-func (f Forwarder) Ledger(ctx context.Context) (*warrenv1.LedgerResponse, error) {
+func (f Forwarder) Ledger(ctx context.Context, claims Claims) (*warrenv1.LedgerResponse, error) {
 	if f.caughtUp() && !f.led(ctx) {
 		return nil, leaderless(errors.New("this controller hears of none"))
 	}
-	return f.Cluster.Ledger(ctx)
+	return f.Cluster.Ledger(ctx, claims)
 }
 
 // led waits until a leader is known.

@@ -26,7 +26,7 @@ type Proposer interface {
 	// Propose orders the command with that body and gives its revision.
 	Propose(ctx context.Context, body proto.Message) (revision uint64, err error)
 	// Ledger lists invites and claims.
-	Ledger(ctx context.Context) (*warrenv1.LedgerResponse, error)
+	Ledger(ctx context.Context, claims Claims) (*warrenv1.LedgerResponse, error)
 	// AddVoter gives a controller its vote, and returns when it votes. It gives the
 	// number of those who do.
 	AddVoter(ctx context.Context, node identity.NodeID) (voters int, err error)
@@ -34,6 +34,15 @@ type Proposer interface {
 	// of its right, or of the machine.
 	RemoveController(ctx context.Context, node identity.NodeID, revocation *warrenv1.Statement) (voters int, err error)
 }
+
+// Claims says which claims a ledger has to list.
+type Claims int
+
+// All claims include one of each machine that joined in the last 30 days, which can be megabytes.
+const (
+	AllClaims Claims = iota
+	PendingClaims
+)
 
 // Local is what a controller does by itself; most of it only the leader can,
 // and the others answer that no-leader is here.
@@ -82,12 +91,15 @@ func (l Local) Current(ctx context.Context) (uint64, error) {
 }
 
 // LedgerOf lists a replica's invites and claims.
-func LedgerOf(s state.View) *warrenv1.LedgerResponse {
+func LedgerOf(s state.View, claims Claims) *warrenv1.LedgerResponse {
 	out := &warrenv1.LedgerResponse{Revision: s.Revision()}
 	for _, i := range s.Invites() {
 		out.Invites = append(out.Invites, i.Statement)
 	}
 	for _, c := range s.Claims() {
+		if claims == PendingClaims && c.State != warrenv1.ClaimState_CLAIM_STATE_PENDING {
+			continue
+		}
 		out.Claims = append(out.Claims, &warrenv1.StoredClaim{
 			Claim: c.Statement, From: c.From, Time: c.Time.UnixMilli(), State: c.State,
 		})
@@ -130,11 +142,11 @@ func (r Remote) Propose(ctx context.Context, body proto.Message) (uint64, error)
 }
 
 // Ledger implements Proposer.
-func (r Remote) Ledger(ctx context.Context) (*warrenv1.LedgerResponse, error) {
+func (r Remote) Ledger(ctx context.Context, claims Claims) (*warrenv1.LedgerResponse, error) {
 	var out *warrenv1.LedgerResponse
 	err := r.try(ctx, func(ctx context.Context, at *client.Controller) error {
 		var err error
-		out, err = at.Ledger(ctx, &warrenv1.LedgerRequest{})
+		out, err = at.Ledger(ctx, &warrenv1.LedgerRequest{PendingOnly: claims == PendingClaims})
 		return err
 	})
 	return out, sentinel(err)

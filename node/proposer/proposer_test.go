@@ -222,7 +222,7 @@ func TestOnlyWhatWasNotBegunIsTriedAgain(t *testing.T) {
 		if err != nil || revision != 7 || c.calls() != 1 {
 			t.Errorf("revision %d, %v, after %d calls", revision, err, c.calls())
 		}
-		ledger, err := remote(t, dead(t), c.controller()).Ledger(waittest.Context(t))
+		ledger, err := remote(t, dead(t), c.controller()).Ledger(waittest.Context(t), proposer.AllClaims)
 		if err != nil || ledger.GetRevision() != 7 {
 			t.Errorf("ledger %v, %v", ledger, err)
 		}
@@ -338,14 +338,14 @@ func alone(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- s.Run(ctx) }()
 		return &proposer.Cluster{
-			Local: proposer.Local{Store: s, Founded: founded}, Self: m.Node.ID(),
-			Remote: proposer.Remote{Controllers: func() []proposer.Controller { return nil }}, IsController: func() bool { return true },
-		}, func() {
-			cancel()
-			if err := <-done; err != nil {
-				t.Error(err)
+				Local: proposer.Local{Store: s, Founded: founded}, Self: m.Node.ID(),
+				Remote: proposer.Remote{Controllers: func() []proposer.Controller { return nil }}, IsController: func() bool { return true },
+			}, func() {
+				cancel()
+				if err := <-done; err != nil {
+					t.Error(err)
+				}
 			}
-		}
 	}
 	l, stop := run()
 
@@ -355,13 +355,13 @@ func alone(t *testing.T) {
 		t.Errorf("before the founding: %v", err)
 	}
 	readable(t, err)
-	if _, err := l.Ledger(within(t, 100*time.Millisecond)); fault.KindOf(err) != fault.Unavailable {
+	if _, err := l.Ledger(within(t, 100*time.Millisecond), proposer.AllClaims); fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("a ledger before the founding: %v", err)
 	}
 
 	// Who can ask another controller is not kept waiting.
 	asked := time.Now()
-	_, err = proposer.Forwarder{Cluster: l}.Ledger(within(t, time.Hour))
+	_, err = proposer.Forwarder{Cluster: l}.Ledger(within(t, time.Hour), proposer.AllClaims)
 	if took := time.Since(asked); fault.Of(err).Reason != "no-leader" || took > proposer.Patience/2 {
 		t.Errorf("a ledger for a member: %v after %s", err, took)
 	}
@@ -391,7 +391,7 @@ func alone(t *testing.T) {
 	// As soon as it answers again it knows all that it has acknowledged.
 	l, stop = run()
 	defer stop()
-	ledger, err := l.Ledger(waittest.Context(t))
+	ledger, err := l.Ledger(waittest.Context(t), proposer.AllClaims)
 	if err != nil || len(ledger.GetInvites()) != 40 || ledger.GetRevision() < revision {
 		t.Errorf("%d invites at revision %d, %v; want 40 at %d", len(ledger.GetInvites()), ledger.GetRevision(), err, revision)
 	}

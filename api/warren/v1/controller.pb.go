@@ -1195,7 +1195,9 @@ func (x *RenewResponse) GetRevision() uint64 {
 }
 
 type LedgerRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Leaves out the claims that are decided, which stay for 30 days. Older controllers send them.
+	PendingOnly   bool `protobuf:"varint,1,opt,name=pending_only,json=pendingOnly,proto3" json:"pending_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1228,6 +1230,13 @@ func (x *LedgerRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use LedgerRequest.ProtoReflect.Descriptor instead.
 func (*LedgerRequest) Descriptor() ([]byte, []int) {
 	return file_warren_v1_controller_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *LedgerRequest) GetPendingOnly() bool {
+	if x != nil {
+		return x.PendingOnly
+	}
+	return false
 }
 
 type LedgerResponse struct {
@@ -1378,8 +1387,9 @@ const file_warren_v1_controller_proto_rawDesc = "" +
 	"\fRenewRequest\x122\n" +
 	"\tstatement\x18\x01 \x01(\v2\x14.warren.v1.StatementR\tstatement\"+\n" +
 	"\rRenewResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\"\x0f\n" +
-	"\rLedgerRequest\"\x8c\x01\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"2\n" +
+	"\rLedgerRequest\x12!\n" +
+	"\fpending_only\x18\x01 \x01(\bR\vpendingOnly\"\x8c\x01\n" +
 	"\x0eLedgerResponse\x12.\n" +
 	"\ainvites\x18\x01 \x03(\v2\x14.warren.v1.StatementR\ainvites\x12.\n" +
 	"\x06claims\x18\x02 \x03(\v2\x16.warren.v1.StoredClaimR\x06claims\x12\x1a\n" +

@@ -20,6 +20,7 @@ import (
 	"warren/fleet"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/proposer"
 	"warren/node/records"
 	"warren/node/view"
 )
@@ -27,7 +28,7 @@ import (
 // planInvites revokes the customer's invites that can still admit a machine. It also rejects the machines
 // that wait for approval with any of the customer's invites, since they would keep their places.
 func (c *customer) planInvites(ctx context.Context, p *plan) error {
-	ledger, err := c.records.Proposer.Ledger(ctx)
+	ledger, err := c.records.Proposer.Ledger(ctx, proposer.AllClaims)
 	if err != nil {
 		return err
 	}

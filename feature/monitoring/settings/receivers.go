@@ -22,6 +22,7 @@ import (
 	"warren/node/controller"
 	"warren/node/documents"
 	"warren/node/fault"
+	"warren/node/proposer"
 )
 
 const (
@@ -236,7 +237,7 @@ func (e *Editor) deleteSecrets(ctx context.Context, namedBefore []string) error 
 		return err
 	}
 	// A controller that is behind would show an older file.
-	ledger, err := e.Proposer.Ledger(ctx)
+	ledger, err := e.Proposer.Ledger(ctx, proposer.PendingClaims)
 	if err != nil {
 		return err
 	}

@@ -74,7 +74,7 @@ func (p fakeProposer) Propose(_ context.Context, body proto.Message) (uint64, er
 	return p.w.Order(body)
 }
 
-func (p fakeProposer) Ledger(context.Context) (*warrenv1.LedgerResponse, error) {
+func (p fakeProposer) Ledger(context.Context, proposer.Claims) (*warrenv1.LedgerResponse, error) {
 	return p.w.Ledger, nil
 }
 
