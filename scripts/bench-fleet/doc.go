@@ -4,6 +4,7 @@
 //
 //	make bench-fleet
 //	make bench-fleet BENCH='-devices 100 -out /tmp/fleet.md'
+//	make bench-fleet BENCH='-only month'
 //	make bench-fleet BENCH='-only primary -devices 3000 -backlog 30'
 //
 // It needs Linux, a quarter of an hour, 2 GB of memory and 1 GB of disk. The page

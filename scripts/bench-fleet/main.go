@@ -23,7 +23,7 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.warren, "warren", "bin/warren", "the binary to measure")
-	flag.StringVar(&o.only, "only", "", "one part, printed and not written: stores, search, nodes, or primary, which runs only by name")
+	flag.StringVar(&o.only, "only", "", "one part, printed and not written: stores, month, search, nodes, or primary, which runs only by name")
 	flag.DurationVar(&o.idle, "idle", 4*time.Minute, "how long idle devices are watched")
 	flag.StringVar(&o.program, "program", "bin/telemetry/"+runtime.GOARCH, "the telemetry program, as make build leaves it")
 	flag.StringVar(&o.out, "out", "docs/measured/fleet.md", "the page to write")
@@ -42,8 +42,8 @@ func run(o options) error {
 	if min(o.devices, o.backlog, o.days) < 1 || o.days > 30 {
 		return errors.New("-devices and -backlog must be positive, and -days between 1 and 30")
 	}
-	if !slices.Contains([]string{"", "stores", "search", "nodes", "primary"}, o.only) {
-		return errors.New("-only must be stores, search, nodes or primary")
+	if !slices.Contains([]string{"", "stores", "month", "search", "nodes", "primary"}, o.only) {
+		return errors.New("-only must be stores, month, search, nodes or primary")
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -54,7 +54,7 @@ func run(o options) error {
 	for _, part := range []struct {
 		name    string
 		measure func(context.Context, options, *page) error
-	}{{"stores", measureStores}, {"search", measureSearch}, {"nodes", measureNodes}} {
+	}{{"stores", measureStores}, {"month", measureMonth}, {"search", measureSearch}, {"nodes", measureNodes}} {
 		if o.only != "" && o.only != part.name {
 			continue
 		}

@@ -33,18 +33,17 @@ func (p *page) stores(ctx context.Context, results []*result) {
 	p.Under("processor", "%.2f cores", w.cores, 0.5)
 	p.Under("peak resident memory", "%.0f MB", w.steadyMB, 1200)
 	p.Under("`"+topk+"`", "%.1f ms", w.steadyTopk, 100)
-	p.Under(fmt.Sprintf("%d days of one metric of one device", w.days), "%.1f ms", w.history, 50)
 	p.Line("\nThe history was delivered as a backlog, at %.0f samples a second.\n", w.backlogRate)
 	p.Line("## Beside Prometheus and VictoriaMetrics\n")
 	p.Line("Each starts empty and gets %d minutes of the same fleet as fast as it takes them, one request for each reading, %d at a time. The rates include creating the series. Times are medians of %d queries.\n",
 		ingestMinutes, senders, repeats)
-	p.Line("| | samples a second | samples a processor second | peak memory | `topk` | `avg by (site)` | %d days of one metric |\n|---|--:|--:|--:|--:|--:|--:|", w.days)
+	p.Line("| | samples a second | samples a processor second | peak memory | `topk` | `avg by (site)` |\n|---|--:|--:|--:|--:|--:|")
 	for _, r := range results {
 		var version []byte
 		if r.name != warren {
 			version, _ = exec.CommandContext(ctx, "dpkg-query", "-W", "-f", " ${source:Upstream-Version}", r.name).Output()
 		}
-		p.Line("| %s%s | %.0f | %.0f | %.0f MB | %.1f ms | %.1f ms | %.1f ms |", r.name, version, r.perSecond, r.perCPUSecond, r.ingestMB, r.topk, r.bySite, r.history)
+		p.Line("| %s%s | %.0f | %.0f | %.0f MB | %.1f ms | %.1f ms |", r.name, version, r.perSecond, r.perCPUSecond, r.ingestMB, r.topk, r.bySite)
 	}
 	p.Line(`
 ### What is simulated
@@ -52,6 +51,5 @@ func (p *page) stores(ctx context.Context, results []*result) {
 - One process plays all devices. About half of their values are random, the rest constant.
 - It talks to the telemetry program directly, over loopback. The controller's node, its TLS connections to devices and the exchange with other controllers are not measured.
 - warren gets its own compact format and evaluates its default rules. The others get remote write with all labels, which also costs the generator more, and have no rules. They are Debian's builds, older than the Prometheus library in warren, and would be faster with larger requests. VictoriaMetrics runs without its cache of answers.
-- The days of one metric are read from a store that holds nothing else, with warm caches.
 - The run does not cover the compaction that happens every two hours, or rules that read weeks of history. Both take more memory and processor time.`)
 }

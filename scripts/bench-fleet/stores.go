@@ -30,7 +30,6 @@ type result struct {
 	name string
 
 	perSecond, perCPUSecond, ingestMB, topk, bySite float64
-	history                                         float64
 	backlogRate, cores, steadyMB, steadyTopk        float64
 }
 
@@ -39,7 +38,7 @@ func measureStores(ctx context.Context, o options, p *page) error {
 	for _, name := range []string{warren, prometheus, victoria} {
 		fmt.Println("measuring", name)
 		r := &result{options: o, name: name}
-		steps := []func(context.Context, *subject) error{r.ingest, r.month}
+		steps := []func(context.Context, *subject) error{r.ingest}
 		if name == warren {
 			steps = append(steps, r.steady)
 		}
@@ -87,28 +86,6 @@ func (r *result) ingest(ctx context.Context, s *subject) (err error) {
 		return err
 	}
 	r.bySite, err = s.timeQuery(ctx, instant(bySite)+at)
-	return err
-}
-
-// month charts one metric of one device.
-func (r *result) month(ctx context.Context, s *subject) (err error) {
-	if err := s.announce(ctx, 1, fleetv1.Presence_PRESENCE_UNSPECIFIED); err != nil {
-		return err
-	}
-	minutes, end := r.days*24*60-10, time.Now().Add(-time.Minute)
-	if err := s.send(ctx, 0, benchmesh.HealthyMetrics()[:1], end, minutes); err != nil {
-		return err
-	}
-	// The history is now written out as blocks.
-	for waited, cpu := 0, -time.Second; waited < 15 && s.cpu()-cpu > 20*time.Millisecond; waited++ {
-		cpu = s.cpu()
-		retry.Pause(ctx, time.Second)
-	}
-	if err := s.holds(ctx, minutes); err != nil {
-		return err
-	}
-	expr := url.QueryEscape("max_over_time(" + series.CPUUsed + `{device="pos-0"}[2h])`)
-	r.history, err = s.timeQuery(ctx, fmt.Sprintf("/api/v1/query_range?query=%s&start=%d&end=%d&step=2h", expr, end.Unix()-int64(60*minutes), end.Unix()))
 	return err
 }
 
@@ -188,17 +165,24 @@ func (s *subject) holds(ctx context.Context, readings int) (err error) {
 
 // timeQuery repeats a query, and returns the median of its times in milliseconds.
 func (s *subject) timeQuery(ctx context.Context, path string) (float64, error) {
-	var took []float64
+	var times []float64
 	for range repeats {
-		start := time.Now()
-		answer, err := s.Get(ctx, path)
+		_, took, err := s.timeOnce(ctx, path)
 		if err != nil {
 			return 0, err
 		}
-		if !strings.Contains(answer, `"metric"`) {
-			return 0, fmt.Errorf("%s found nothing", path)
-		}
-		took = append(took, time.Since(start).Seconds()*1000)
+		times = append(times, took)
 	}
-	return benchmesh.Median(took), nil
+	return benchmesh.Median(times), nil
+}
+
+// timeOnce gives the answer to a query, which must find something, and its time in milliseconds.
+func (s *subject) timeOnce(ctx context.Context, path string) (answer string, took float64, err error) {
+	start := time.Now()
+	answer, err = s.Get(ctx, path)
+	took = time.Since(start).Seconds() * 1000
+	if err == nil && !strings.Contains(answer, `"metric"`) {
+		err = fmt.Errorf("%s found nothing", path)
+	}
+	return answer, took, err
 }

@@ -85,16 +85,31 @@ func (s *subject) announce(ctx context.Context, devices int, presence fleetv1.Pr
 	return err
 }
 
+// simulate makes up readings for some minutes up to last.
+func simulate(metrics []series.Metric, last time.Time, minutes int) [][]fleet.Sample {
+	readings := make([][]fleet.Sample, minutes)
+	for n := range readings {
+		at := last.Add(time.Duration(n+1-minutes) * time.Minute)
+		readings[n] = make([]fleet.Sample, len(metrics))
+		for i, metric := range metrics {
+			readings[n][i] = benchmesh.Simulate(metric, at)
+		}
+	}
+	return readings
+}
+
 // send delivers a device's readings for some minutes up to last, in one request.
 func (s *subject) send(ctx context.Context, device int, metrics []series.Metric, last time.Time, minutes int) error {
+	return s.sendReadings(ctx, device, metrics, simulate(metrics, last, minutes), last)
+}
+
+// sendReadings is send for readings that simulate has made.
+func (s *subject) sendReadings(ctx context.Context, device int, metrics []series.Metric, readings [][]fleet.Sample, last time.Time) error {
 	m := machine(device)
 	batch := &fleetv1.Batch{Node: m.GetId(), Lane: string(fleet.Samples), Stream: 1}
 	var written []telemetrytest.Sample
-	for at := last.Add(time.Duration(1-minutes) * time.Minute); !at.After(last); at = at.Add(time.Minute) {
-		reading := make([]fleet.Sample, len(metrics))
-		for i, metric := range metrics {
-			reading[i] = benchmesh.Simulate(metric, at)
-		}
+	for n, reading := range readings {
+		at := last.Add(time.Duration(n+1-len(readings)) * time.Minute)
 		if s.name == warren {
 			batch.Entries = append(batch.Entries, &fleetv1.Entry{
 				Sequence: uint64(at.UnixMilli()), AgeMs: uint64(time.Since(at).Milliseconds()), Body: series.Encode(reading),
