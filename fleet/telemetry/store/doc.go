@@ -29,6 +29,8 @@
 // there once they are forwarded and no rule reads them (trim.go). Whatever that storage cannot or
 // must not evaluate, the controller does, from its own samples and raw ones read back (readback.go).
 //
+// Queries over a long period read whole chunks (chunks.go), with a decoder of their own (xor.go).
+//
 // After a failed write the program restarts once the disk has room, because only
 // opening the tsdb repairs its write-ahead log.
 package store

@@ -152,7 +152,7 @@ func (c *controller) answer(scope fleet.Scope, expr string, span time.Duration, 
 
 // own reads within a scope what is on the controller.
 func (c *controller) own(scope fleet.Scope) storage.Queryable {
-	return storage.QueryableFunc(func(from, to int64) (storage.Querier, error) { return c.querier(scope, from, to, false) })
+	return storage.QueryableFunc(func(from, to int64) (storage.Querier, error) { return c.querier(scope, from, to, true) })
 }
 
 func (c *controller) admin() fleet.Scope {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,7 +21,7 @@ const maxSelected = 500_000
 
 // Querier reads all series on this controller, and never waits for remote storage.
 func (s *Store) Querier(from, to int64) (storage.Querier, error) {
-	return s.querier(fleet.Scope{All: true}, from, to, false)
+	return s.querier(fleet.Scope{All: true}, from, to, true)
 }
 
 // Queryable reads the series of the machines in scope. Remote-written series need
@@ -28,7 +29,7 @@ func (s *Store) Querier(from, to int64) (storage.Querier, error) {
 // that this controller no longer has come from the remote storage.
 func (s *Store) Queryable(scope fleet.Scope) storage.Queryable {
 	return storage.QueryableFunc(func(from, to int64) (storage.Querier, error) {
-		return s.querier(scope, from, to, true)
+		return s.querier(scope, from, to, false)
 	})
 }
 
@@ -38,28 +39,35 @@ type querier struct {
 	scope    fleet.Scope
 	readsAll bool
 	local    storage.Querier
+	chunks   storage.ChunkQuerier // nil until a long period is selected
 	from, to int64
 	selected int
 	// hidesPast tells that some samples of the period belong to a machine's earlier customer.
 	hidesPast bool
+	forRules  bool
 
 	readsRemote bool
 	readSamples int
 	warnings    annotations.Annotations
 }
 
-func (s *Store) querier(scope fleet.Scope, from, to int64, readsRemote bool) (storage.Querier, error) {
+func (s *Store) querier(scope fleet.Scope, from, to int64, forRules bool) (storage.Querier, error) {
 	local, err := s.db.Querier(from, to)
 	if err != nil {
 		return nil, err
 	}
 	v := s.view.Load()
-	q := &querier{store: s, view: v, scope: scope, readsAll: v.ReadsAll(scope), local: local, from: from, to: to, readsRemote: readsRemote}
+	q := &querier{store: s, view: v, scope: scope, readsAll: v.ReadsAll(scope), local: local, from: from, to: to, forRules: forRules, readsRemote: !forRules}
 	q.hidesPast = q.hidesPastSince(from)
 	return q, nil
 }
 
-func (q *querier) Close() error { return q.local.Close() }
+func (q *querier) Close() error {
+	if q.chunks == nil {
+		return q.local.Close()
+	}
+	return errors.Join(q.local.Close(), q.chunks.Close())
+}
 
 // selector is a set of matchers, divided between the roster and the tsdb.
 type selector struct {
@@ -132,7 +140,7 @@ func (q *querier) each(ctx context.Context, hints storage.SelectHints, sel selec
 	}
 	b := labels.NewScratchBuilder(8)
 	for _, matchers := range lookups {
-		set := q.local.Select(ctx, false, &hints, matchers...)
+		set := q.selectLocal(ctx, &hints, matchers)
 		for set.Next() && ctx.Err() == nil {
 			if s := q.show(&b, sel, set.At()); s != nil {
 				if err := visit(s); err != nil {

@@ -1,0 +1,100 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"math"
+
+	"github.com/prometheus/prometheus/model/histogram"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/prometheus/storage"
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
+	"github.com/prometheus/prometheus/tsdb/chunks"
+)
+
+// longPeriod is the shortest period that is read chunk by chunk. The tsdb copies or encodes anew the
+// chunks at both ends, which pays only with many chunks between them.
+const longPeriod = 12 * hour
+
+// selectLocal selects series in the tsdb. Its own iterators merge the blocks sample by sample, and
+// decode all that a query skips. Rules keep to them, because their long periods are mostly those of hourly
+// series, which have two samples in a chunk.
+func (q *querier) selectLocal(ctx context.Context, hints *storage.SelectHints, matchers []*labels.Matcher) storage.SeriesSet {
+	if q.forRules || hints.End-hints.Start < longPeriod || hints.Func == "series" {
+		return q.local.Select(ctx, false, hints, matchers...)
+	}
+	if q.chunks == nil {
+		opened, err := q.store.db.ChunkQuerier(q.from, q.to)
+		if err != nil {
+			return storage.ErrSeriesSet(err)
+		}
+		q.chunks = opened
+	}
+	return chunkSeriesSet{q.chunks.Select(ctx, false, hints, matchers...)}
+}
+
+// chunkSeriesSet is a storage.SeriesSet over series of chunks.
+type chunkSeriesSet struct{ storage.ChunkSeriesSet }
+
+func (set chunkSeriesSet) At() storage.Series {
+	s := set.ChunkSeriesSet.At()
+	return &storage.SeriesEntry{Lset: s.Labels(), SampleIteratorFn: func(reuse chunkenc.Iterator) chunkenc.Iterator {
+		it, ok := reuse.(*chunkIterator)
+		if !ok {
+			it = &chunkIterator{}
+		}
+		*it = chunkIterator{chunks: s.Iterator(it.chunks), decoder: it.decoder, points: it.points[:0]}
+		return it
+	}}
+}
+
+// chunkIterator is a chunkenc.Iterator over chunks that are in order and do not overlap. It decodes
+// each in one go, and not at all those that Seek passes over.
+type chunkIterator struct {
+	chunks  chunks.Iterator
+	decoder chunkDecoder
+	points  []promql.FPoint // of the current chunk
+	at      int
+	err     error
+}
+
+func (it *chunkIterator) Next() chunkenc.ValueType {
+	it.at++
+	if it.at < len(it.points) {
+		return chunkenc.ValFloat
+	}
+	return it.Seek(math.MinInt64)
+}
+
+func (it *chunkIterator) Seek(t int64) chunkenc.ValueType { //nolint:govet // it is chunkenc.Iterator's Seek, and not io.Seeker's
+	for it.err == nil {
+		for ; it.at < len(it.points); it.at++ {
+			if it.points[it.at].T >= t {
+				return chunkenc.ValFloat
+			}
+		}
+		if !it.chunks.Next() {
+			break
+		}
+		if chunk := it.chunks.At(); chunk.MaxTime >= t {
+			it.points, it.err = it.decoder.decode(it.points[:0], chunk.Chunk)
+			it.at = 0
+		}
+	}
+	return chunkenc.ValNone
+}
+
+func (it *chunkIterator) At() (int64, float64) { return it.points[it.at].T, it.points[it.at].F }
+func (it *chunkIterator) AtT() int64           { return it.points[it.at].T }
+func (it *chunkIterator) Err() error           { return cmp.Or(it.err, it.chunks.Err()) }
+
+// The store has neither start timestamps nor native histograms.
+
+func (*chunkIterator) AtST() int64 { return 0 }
+
+func (*chunkIterator) AtHistogram(*histogram.Histogram) (int64, *histogram.Histogram) { return 0, nil }
+
+func (*chunkIterator) AtFloatHistogram(*histogram.FloatHistogram) (int64, *histogram.FloatHistogram) {
+	return 0, nil
+}
