@@ -91,7 +91,7 @@ func (p period) points() int64 { return (p.end-p.start)/max(p.step, 1) + 1 }
 // evaluate passes an expression's value to use, which must not keep it.
 func (s *service) evaluate(ctx context.Context, scope fleet.Scope, expr string, p period, use func(v parser.Value, warnings []string) error) (err error) {
 	var q promql.Query
-	from := s.store.Queryable(scope)
+	from := &rollups{Queryable: s.store.Queryable(scope)}
 	switch {
 	case len(expr) > maxLength:
 		return invalid("the expression is longer than %d KiB", maxLength>>10)
@@ -115,6 +115,7 @@ func (s *service) evaluate(ctx context.Context, scope fleet.Scope, expr string, 
 		if v, warnings := s.store.Evaluate(ctx, scope, expr, stmt); v != nil {
 			return use(v, warnings)
 		}
+		from.takeOver(stmt)
 	}
 	result := q.Exec(ctx)
 	if result.Err != nil {
