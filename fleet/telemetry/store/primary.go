@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -110,12 +111,17 @@ func (s *Store) Evaluate(ctx context.Context, scope fleet.Scope, text string, st
 }
 
 // check refuses an answer that does not fit its query or the reader's scope, and gives its series
-// the labels that their owners have now. A sum has no owner, and cannot be checked.
+// the labels that their owners have now. A sum has no owner, so only its labels can be checked.
 func (q *querier) check(expr parser.Expr, data results, start, end, step int64) (promql.Matrix, error) {
 	out := promql.Matrix{}
 	index := map[string]int{}
 	b := labels.NewScratchBuilder(8)
 	customers := oneOf(labels.MatchRegexp, "customer", q.customers())
+	hidden := sync.OnceValue(q.hiddenLabels)
+	showsOthers := func(l labels.Labels) (found bool) {
+		l.Range(func(l labels.Label) { found = found || fromRoster(l.Name) && hidden()[l] })
+		return found
+	}
 	owned, nameless := keeps(expr, nodeLabel), dropsName(expr)
 	dropped := slices.DeleteFunc([]string{deviceLabel, classLabel, "site", "customer", "tags"}, func(l string) bool { return keeps(expr, l) })
 	for _, r := range data.Result {
@@ -126,6 +132,9 @@ func (q *querier) check(expr parser.Expr, data results, start, end, step int64) 
 			return nil, errForeign
 		case id == "" && q.scope.Confined() && !customers.Matches(got.Get("customer")):
 			return nil, errForeign
+		case id == "" && q.scope.Confined() && showsOthers(got):
+			// The storage need not be at fault: one of the reader's machines may have had that label.
+			return nil, errors.New("the answer has a label of machines that the reader may not see")
 		case known:
 			l.Reset(shown(&b, q.view.stored(got, id), own))
 			l.Del(slices.DeleteFunc(slices.Clone(dropped), got.Has)...)
@@ -164,6 +173,21 @@ func (q *querier) check(expr parser.Expr, data results, start, end, step int64) 
 		}
 	}
 	return out, nil
+}
+
+// hiddenLabels is true for the names, sites and other labels that only owners outside the reader's scope have.
+func (q *querier) hiddenLabels() map[labels.Label]bool {
+	hidden := map[labels.Label]bool{}
+	for _, owners := range []map[string]labels.Labels{q.view.labels, q.view.devices.labels} {
+		for id, own := range owners {
+			outside := !q.scope.Has(id)
+			own.Range(func(l labels.Label) {
+				soFar, seen := hidden[l]
+				hidden[l] = outside && (soFar || !seen)
+			})
+		}
+	}
+	return hidden
 }
 
 // lacking says if the remote storage lacks samples of a period that the reader may see.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +14,11 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+	"warren/fleet/series"
+	"warren/internal/waittest"
 )
 
 func TestAFaultyPrimaryStorageLeaksNothingAndIsNamed(t *testing.T) {
@@ -47,13 +53,21 @@ func TestAFaultyPrimaryStorageLeaksNothingAndIsNamed(t *testing.T) {
 			_, _ = io.Copy(io.Discard, r.Body)
 			<-r.Context().Done()
 		}, "does not answer in time"},
+		{"no end of the answer", "warren_load1", func(w http.ResponseWriter, r *http.Request) {
+			asked.Add(1)
+			_, _ = io.Copy(io.Discard, r.Body)
+			_, _ = io.WriteString(w, `{"status":"success","data":{"result":[`)
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		}, "does not answer in time"},
 	} {
+		asked.Store(0)
 		p.fault.Store(nil)
 		p.outside.Timeout = time.Minute
 		p.live(20*time.Minute, 10*time.Minute)
 		p.settle()
 		p.fail(c.fault)
-		if c.name == "no answer" {
+		if c.problem == "does not answer in time" {
 			p.outside.Timeout = 100 * time.Millisecond
 		}
 		for range 3 {
@@ -82,6 +96,82 @@ func TestAFaultyPrimaryStorageLeaksNothingAndIsNamed(t *testing.T) {
 	}
 	if got, _ := p.answer(p.tom(), `sum(count_over_time(warren_load1[1d]))`, 0, nil); !strings.Contains(got, "older samples may be missing") {
 		t.Errorf("a day gives %s", got)
+	}
+}
+
+func TestGroupsOfAnotherCustomerAreNotShown(t *testing.T) {
+	p := newPrimary(t, "victoria-metrics", 24*time.Hour)
+	m := p.mesh
+	m.machines[1] = &fleetv1.Machine{Id: "02", Name: "db", Customer: "bank", Site: "zurich", Tags: []string{"safe"}}
+	m.machines = append(m.machines, &fleetv1.Machine{Id: "04", Name: "van", Customer: "bank", Site: "oslo"}) // tom's machine is there too
+	p.live(time.Hour, time.Minute)
+	p.settle()
+	for label, theirs := range map[string]string{"device": "db", "site": "zurich", "tags": ",safe,"} {
+		expr := "sum by (" + label + ") (warren_load1)"
+		p.fault.Store(nil)
+		p.agrees(p.tom(), expr, 40*time.Minute, true)
+		p.fail(func(w http.ResponseWriter, r *http.Request) {
+			_, _ = fmt.Fprintf(w, `{"status":"success","data":{"result":[{"metric":{%q:%q},"values":[[%s,"777"]]}]}}`, label, theirs, r.FormValue("end"))
+		})
+		p.agrees(p.tom(), expr, 40*time.Minute, false)
+	}
+}
+
+func TestAPrimaryStorageShowsNoPastOfAnotherCustomer(t *testing.T) {
+	p := newPrimary(t, "victoria-metrics", 24*time.Hour)
+	m := p.mesh
+	p.live(time.Hour, 10*time.Minute)
+	p.settle()
+	m.pass(time.Minute)
+	m.machines[0] = &fleetv1.Machine{Id: "01", Name: "web", Customer: "mill", Moves: []*fleetv1.CustomerMove{{Time: m.clock.UnixMilli(), From: "shop"}}}
+	p.live(8*time.Hour, 10*time.Minute)
+	p.settle()
+	p.compact()
+	const count = `sum(count_over_time(warren_load1{node="01"}[535m]))` // all of which the storage has
+	admins, _ := p.answer(p.admin(), count, 0, nil)
+	toms, _ := p.answer(p.tom(), count, 0, nil)
+	if admins != "53" || toms != "47" {
+		t.Errorf("an admin reads %s samples, and the new customer's technician %s", admins, toms)
+	}
+}
+
+func TestASlowPrimaryStorageHoldsUpNoDeliveryAndNoRule(t *testing.T) {
+	p := newPrimary(t, "victoria-metrics", 24*time.Hour)
+	m := p.mesh
+	p.live(8*time.Hour, 10*time.Minute)
+	p.settle()
+	p.compact()
+	p.live(time.Hour, 10*time.Minute)
+	var asked atomic.Int32
+	p.fail(func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		if asked.Add(1) == 1 {
+			<-r.Context().Done()
+		}
+	})
+	p.outside.Timeout = 0
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	forwarded := make(chan error, 1)
+	go func() { forwarded <- p.forward(ctx, p.view.Load(), true) }()
+	waittest.Until(t, "a write hangs", func() bool { return asked.Load() == 1 })
+
+	p.deliver("01", entry(p.round+1, 0, fleet.Sample{Name: series.Load5, Value: 7}))
+	if got, _ := p.answer(p.admin(), `count(last_over_time(warren_load1[1d]))`, 0, p.Store); got != "2" || asked.Load() != 1 {
+		t.Errorf("a rule reads %s series, after %d requests to the storage", got, asked.Load())
+	}
+	giveUp()
+	if <-forwarded == nil {
+		t.Error("a write without an answer counts as taken")
+	}
+
+	p.fault.Store(nil)
+	m.pass(5 * time.Minute)
+	p.settle()
+	for expr, want := range map[string]string{series.Load1: "54", series.Load5: "1"} {
+		if got, remote := p.answer(p.tom(), "sum(count_over_time("+expr+"[545m]))", 0, nil); got != want || !remote {
+			t.Errorf("the storage has %s samples of %s, evaluated remotely: %t", got, expr, remote)
+		}
 	}
 }
 

@@ -29,8 +29,10 @@ func TestControllersKeepWhatRulesReadAndWhatIsUnsent(t *testing.T) {
 	m.pass(10 * time.Minute)
 	m.must(p.forwardOnce())
 	recorded := p.Appender(t.Context())
-	_, err := recorded.Append(0, labels.FromStrings(nameLabel, "slow:sum", nodeLabel, "01"), p.now(), 1)
-	m.must(err)
+	for _, name := range []string{"slow:sum", "warren:load_per_core:mean1h", "unread:sum"} { // a default rule reads the second
+		_, err := recorded.Append(0, labels.FromStrings(nameLabel, name, nodeLabel, "01"), p.now(), 1)
+		m.must(err)
+	}
 	m.must(recorded.Commit())
 	p.live(48*time.Hour, 10*time.Minute)
 	p.settle()
@@ -61,6 +63,11 @@ func TestControllersKeepWhatRulesReadAndWhatIsUnsent(t *testing.T) {
 		if l < 6 || l > 4*6 || d < 28*6 || d > 30*6 || r != 1 {
 			t.Errorf("%s keeps %d loads, %d disks and %d recorded samples", c.id, l, d, r)
 		}
+	}
+	hourly := kept(p.controller, `sum(count_over_time(warren:load_per_core:mean1h[9d]))`)
+	unread := kept(p.controller, `sum(count_over_time(unread:sum[9d]))`)
+	if hourly != 1 || unread != 0 {
+		t.Errorf("%d samples of an hourly series are kept, and %d of one that no rule reads", hourly, unread)
 	}
 	wantAll("after trimming")
 	p.restart()
