@@ -44,5 +44,6 @@
 // In a large mesh the peers are the few of a small pool, which node/plan chooses, and
 // they are quiet while a controller answers: its word stands in for their answers to
 // probes, so that no tunnel has to stay open. A member that loses the controllers
-// probes its pool, and is answered.
+// probes its pool, and is answered. It shows a crashed machine as online for 16 s
+// longer, so that a slow and lossy network causes no false death.
 package gossip

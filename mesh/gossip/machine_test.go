@@ -39,7 +39,9 @@ type fleet struct {
 	batch func(n int) bool
 	// resting machines start with quiet peers.
 	resting bool
-	seed    uint64
+	// mergeTime is how long a machine takes to verify a statement.
+	mergeTime time.Duration
+	seed      uint64
 }
 
 // machine is a node as far as gossip is concerned: it believes statements as
@@ -63,6 +65,7 @@ type machine struct {
 	deaf            bool // fetches nothing
 	rests, stranded bool
 	signs           [][]byte
+	signed          []time.Time // when each of them came
 	asked           []identity.NodeID
 	events          []Event
 	// unknown are machines whose records this one has not seen.
@@ -140,6 +143,9 @@ func (f *fleet) stopAll() {
 			}
 		}
 	}
+	if f.net.delay > 0 {
+		time.Sleep(time.Hour) // for what streams still carry
+	}
 }
 
 func (m *machine) id() identity.NodeID { return m.f.ids[m.n] }
@@ -173,6 +179,7 @@ func (m *machine) run() {
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			m.signs = append(m.signs, metadata)
+			m.signed = append(m.signed, time.Now())
 		},
 		Batch: f.batch != nil && f.batch(m.n),
 		Known: func(hash [32]byte, entries uint64) bool {
@@ -238,6 +245,7 @@ func (m *machine) holds(h Head) {
 }
 
 func (m *machine) merge(s *warrenv1.Statement) (bool, error) {
+	time.Sleep(m.f.mergeTime)
 	if s.GetType() != string(identity.TypeRevocation) {
 		news, err := m.dir.Merge(s)
 		if news {

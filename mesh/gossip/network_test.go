@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/internal/faulttest"
 	"warren/mesh"
 	"warren/mesh/identity"
 )
@@ -133,7 +134,7 @@ func (o *overlay) dial(ctx context.Context, from netip.AddrPort, to netip.Addr) 
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	near, far := net.Pipe()
+	near, far := o.stream()
 	a := &pipe{Conn: near, net: o, local: from, remote: h.at}
 	b := &pipe{Conn: far, net: o, local: h.at, remote: netip.AddrPortFrom(from.Addr(), 40000)}
 	select {
@@ -144,6 +145,23 @@ func (o *overlay) dial(ctx context.Context, from netip.AddrPort, to netip.Addr) 
 	case <-h.done:
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errors.New("refused")}
 	}
+}
+
+// stream gives the ends of a connection. On a network with a delay it has that too, and sends what is
+// lost again after a timeout that doubles.
+func (o *overlay) stream() (near, far net.Conn) {
+	if o.delay == 0 {
+		return net.Pipe()
+	}
+	return faulttest.Stream(func() time.Duration {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		took := o.delay
+		for timeout := 2*o.delay + 200*time.Millisecond; o.draw.Float64() < o.loss; timeout *= 2 {
+			took += timeout
+		}
+		return took
+	})
 }
 
 // pipe is one end of a stream. What is written while the hosts are cut off is

@@ -59,8 +59,8 @@ type peerTable struct {
 	notice func(Event)
 	expel  func(identity.NodeID, uint32)
 	heard  func(identity.NodeID)
-	// stranded is Config.Stranded.
-	stranded func(identity.NodeID, []byte)
+	// stranded is Config.Stranded, and remind is Pool.remind.
+	stranded, remind func(identity.NodeID, []byte)
 
 	mu      sync.Mutex // guards the following; never held while calling out
 	peers   map[identity.NodeID]*peer
@@ -68,6 +68,7 @@ type peerTable struct {
 	gone    map[identity.NodeID]uint32 // incarnation of those put out
 	me      own
 	changed chan struct{}
+	patient bool // State.Stranded
 }
 
 // own is this machine as the others may see it.
@@ -97,13 +98,16 @@ type peer struct {
 	newest      statedHead      // of its meta with the highest counter
 	quiet       bool            // as in State
 	spoke       time.Time       // when a packet last came from it
+	upSince     time.Time       // Since, as it was before the library has missed it
+	graceEnds   time.Time       // until when it is shown online all the same
 	dials       int             // streams that may be opened to it although it is quiet
 }
 
-// statedHead is the counter of a meta, and the head that it names.
+// statedHead is a meta with its counter, and the head that it names.
 type statedHead struct {
 	counter uint64
 	head    Head
+	raw     []byte
 }
 
 func newPeerTable(self identity.NodeID, mesh identity.MeshID, member func(identity.NodeID) bool) *peerTable {
@@ -282,11 +286,11 @@ func (t *peerTable) take(source, id identity.NodeID, raw []byte, m meta, incarna
 	was := p.Told
 	before := p.newest
 	newer := m.counter > p.newest.counter
-	if newer {
-		p.newest = statedHead{m.counter, m.Head}
-	}
-	stranded := newer && p.quiet && m.Power&Stranded != 0
 	p.raw = bytes.Clone(raw)
+	if newer {
+		p.newest = statedHead{m.counter, m.Head, p.raw}
+	}
+	stranded := p.quiet && m.Power&Stranded != 0
 	p.Told = m.Told
 	p.counter = m.counter
 	p.ceiling = m.ceiling
@@ -303,8 +307,10 @@ func (t *peerTable) take(source, id identity.NodeID, raw []byte, m meta, incarna
 	if newer && m.Head.Entries < before.head.Entries {
 		t.notice(Event{Kind: HeadBackwards, Node: id, Was: before.head, Now: m.Head})
 	}
-	if stranded {
+	if stranded && newer {
 		t.stranded(id, bytes.Clone(raw))
+	} else if stranded && source == id {
+		t.remind(id, before.raw)
 	}
 	return nil
 }
@@ -474,8 +480,7 @@ func (t *peerTable) mark(id identity.NodeID, online bool, now time.Time) {
 	}
 	defer t.mu.Unlock()
 	if p.Online != online {
-		p.Online, p.Since = online, now
-		t.wake()
+		t.turn(p, now)
 	}
 }
 

@@ -90,6 +90,7 @@ func newPool(cfg Config) *Pool {
 	p.peers = newPeerTable(self, cfg.Mesh, cfg.Member)
 	p.peers.urgent = func() { signal(p.renew) }
 	p.peers.notice, p.peers.stranded = p.notice, cfg.Stranded
+	p.peers.remind = p.remind
 	p.peers.expel = func(id identity.NodeID, incarnation uint32) { p.expel(expelled{id, incarnation, false}) }
 	p.peers.heard = func(id identity.NodeID) {
 		select {
@@ -142,6 +143,7 @@ func (p *Pool) Apply(s State) {
 		signal(p.stale)
 	}
 	if was.Stranded != s.Stranded {
+		p.peers.setPatient(s.Stranded)
 		signal(p.renew)
 	}
 	signal(p.applied)

@@ -63,6 +63,14 @@ func (t *peerTable) mayDial(id identity.NodeID) bool {
 	return p != nil && (!p.quiet || p.dials > 0)
 }
 
+// remind sends a stranded peer the metadata with its highest counter, so that it counts on from there.
+// If it has started with its clock set back, its signs of life would otherwise pass for replays.
+func (p *Pool) remind(id identity.NodeID, metadata []byte) {
+	if t := p.transport.Load(); t != nil {
+		t.send(id, p.metaPacket(id, metadata))
+	}
+}
+
 // untold are the peers that gossip in packets does not reach.
 func (t *peerTable) untold() (out []identity.NodeID) {
 	t.mu.Lock()

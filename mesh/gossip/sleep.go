@@ -31,6 +31,9 @@ func (m Member) Asleep() bool { return !m.Online && m.Power&(Suspending|Standby)
 // shown is the peer as the picture has it.
 func (p *peer) shown() Member {
 	m := p.Member
+	if time.Now().Before(p.graceEnds) {
+		m.Online, m.Since = true, p.upSince
+	}
 	if m.Power&Suspending != 0 && !m.Since.IsZero() {
 		m.Online = false
 		if !p.powered.IsZero() {
@@ -55,8 +58,7 @@ func (p *Pool) SetPower(power Power) {
 		return
 	}
 	p.speak(list)
-	// Incarnation 0 is no news to the library; the guard keeps the metadata all the same.
-	packet := append(p.guard.labelled(), p.guard.packAlive(p.peers.self, 0, p.peers.ownMeta(), []byte{1, protocol, protocol, states, states, states})...)
+	packet := p.metaPacket(p.peers.self, p.peers.ownMeta())
 	var told sync.WaitGroup
 	defer told.Wait()
 	for _, m := range p.peers.all() {
@@ -72,6 +74,12 @@ func (p *Pool) SetPower(power Power) {
 			}
 		})
 	}
+}
+
+// metaPacket carries a member's metadata. Incarnation 0 is no news to the library; the guard keeps
+// the metadata all the same.
+func (p *Pool) metaPacket(id identity.NodeID, metadata []byte) []byte {
+	return append(p.guard.labelled(), p.guard.packAlive(id, 0, metadata, []byte{1, protocol, protocol, states, states, states})...)
 }
 
 // speak signs new metadata and hands it to the library.
