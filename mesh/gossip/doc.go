@@ -26,8 +26,9 @@
 // statement whose signature Merge has checked: a lie can make a machine look
 // offline for some seconds. Peers that Apply leaves out are gone from Picture before it returns,
 // and nothing of theirs is read after that. Packets fit a tunnel of MTU 1,280.
-// What comes in is bounded: 100 packets a second, 10 streams a second and 1 MiB a
-// stream of each peer; queues that are full drop, and what they drop comes again.
+// What comes in is bounded: 100 packets, 10 streams, 200 new facts and 50 new
+// revocations a second of each peer, and 1 MiB a stream; queues that are full drop,
+// and what they drop comes again.
 // Broadcast does not block. Run returns with no goroutine left.
 //
 // A further type of statement, such as "warren/checkpoint/v1" of the

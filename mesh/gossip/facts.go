@@ -75,8 +75,12 @@ func (p *Pool) take(from identity.NodeID, b []byte) {
 			p.stats.old.Add(1)
 			continue
 		}
-		lane := p.plain
-		if s.GetType() == string(identity.TypeRevocation) {
+		lane, revokes := p.plain, s.GetType() == string(identity.TypeRevocation)
+		if !p.peers.mayState(from, revokes) {
+			p.stats.limited.Add(1)
+			continue
+		}
+		if revokes {
 			lane = p.urgent
 		}
 		select {
@@ -85,6 +89,18 @@ func (p *Pool) take(from identity.NodeID, b []byte) {
 			p.stats.dropped.Add(1)
 		}
 	}
+}
+
+// mayState tells whether one more statement of a peer may be verified. Otherwise a peer that sends
+// forgeries would keep the queues full, and the others' statements out.
+func (t *peerTable) mayState(id identity.NodeID, revokes bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.peers[id]
+	if p != nil && revokes {
+		return p.revocations.Allow()
+	}
+	return p != nil && p.facts.Allow()
 }
 
 // merge hands statements over one by one, revocations first.

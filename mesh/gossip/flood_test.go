@@ -2,13 +2,20 @@ package gossip
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"hash/crc32"
 	"math/rand/v2"
 	"runtime"
 	"slices"
+	"sync"
 	"testing"
 	"time"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/internal/faulttest"
+	"warren/internal/retry"
+	"warren/internal/waittest"
 )
 
 // TestFlood: one who sends without measure is cut short, and the pool does not
@@ -41,6 +48,81 @@ func TestFlood(t *testing.T) {
 		}
 		t.Logf("of 10,000 packets %d were cut; merge was asked %d times", s.Limited, s.Refused)
 	})
+}
+
+// TestFaultAMemberFloodsItsPool: a member sends its whole pool forged revocations and endpoints in
+// full streams, and ever new endpoints of its own, which the others pass on. A signature takes these
+// machines a millisecond. They take nobody for dead, and hear the others' statements as soon as ever.
+func TestFaultAMemberFloodsItsPool(t *testing.T) {
+	waittest.Long(t)
+	for name, stranded := range map[string]bool{"with controllers": false, "without": true} {
+		t.Run(name, func(t *testing.T) {
+			fault := faulttest.Begin(t, "a member floods its pool, "+name)
+			simulate(t, fault.Pick(4, 8), fault.Rand(0).Uint64(), func(t *testing.T, f *fleet) {
+				f.batch = func(int) bool { return true }
+				f.mergeTime = time.Millisecond
+				f.startResting()
+				if stranded {
+					f.strandAll()
+				}
+				honest, began := f.machines[1:], time.Now()
+				ctx, cancel := context.WithCancel(t.Context())
+				var flooding sync.WaitGroup
+				defer flooding.Wait()
+				defer cancel()
+				flooding.Go(func() { f.flood(ctx, &flooding) })
+
+				var worst time.Duration
+				for i := range uint64(fault.Pick(5, 20)) {
+					time.Sleep(time.Second + time.Duration(fault.Rand(1+i).Int64N(int64(time.Second))))
+					news := []*warrenv1.Statement{f.revocationOf(testKey(99, i).ID())}
+					if stranded { // otherwise the controllers bring them
+						news = append(news, f.endpointsOf(1, i+1, false))
+					}
+					for _, s := range news {
+						honest[0].say(s)
+						worst = max(worst, f.until(insistAfter+time.Second, "a statement of an honest member", func() bool {
+							return !slices.ContainsFunc(honest, func(m *machine) bool { return !m.has(s) })
+						}))
+					}
+				}
+				if stranded {
+					f.nobodyDiedSince(began, honest)
+				}
+				refused := float64(honest[1].pool.Stats().Refused) / time.Since(began).Seconds()
+				if refused == 0 || refused > 2*(factRate+revocationRate) {
+					t.Errorf("a machine has checked %.0f forgeries a second", refused)
+				}
+				fault.Figure("forgeries_checked_a_second", refused)
+				fault.Figure("worst_ms", worst.Milliseconds())
+			})
+		})
+	}
+}
+
+// flood has machine 0 send all that the others' limits on packets and streams let through.
+func (f *fleet) flood(ctx context.Context, streams *sync.WaitGroup) {
+	var forged [][]byte
+	for i := range uint64(120) {
+		for _, s := range []*warrenv1.Statement{f.revocationOf(testKey(98, i).ID()), f.endpointsOf(0, i+1, false)} {
+			s.Signatures[0].Signature[0] ^= 1
+			forged = append(forged, encoded(f.t, s))
+		}
+	}
+	batch := appendStatements(nil, forged...)
+	var head packer
+	head.begin(kindUser, 1)
+	head.number("UserMsgLen", uint64(len(batch)))
+	message, flooder := slices.Concat(head, batch), &attacker{f, 0}
+	for i := uint64(0); retry.Pause(ctx, time.Second/packetRate); i++ {
+		own := f.endpointsOf(0, i+1, false)
+		for to := 1; to < len(f.machines); to++ {
+			f.machines[0].pool.Tell(f.ids[to], own)
+			if i%(packetRate/streamRate) == 0 {
+				streams.Go(func() { flooder.stream(to, message) })
+			}
+		}
+	}
 }
 
 // TestBombs: a few bytes that claim to be many are refused before anything is

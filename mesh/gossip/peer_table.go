@@ -24,6 +24,9 @@ const (
 	streamRate  = 10 // a second
 	streamBurst = 30
 	streamsEach = 4 // at a time
+	// These count statements that have to be verified. A burst fills half of their queue.
+	factRate, factBurst             = 200, 1024
+	revocationRate, revocationBurst = 50, 128
 )
 
 // fewPeers is how many members are told one by one.
@@ -90,6 +93,8 @@ type peer struct {
 	incarnation uint32 // the highest let through
 	packets     *rate.Limiter
 	streams     *rate.Limiter
+	facts       *rate.Limiter
+	revocations *rate.Limiter
 	open        int             // streams
 	greeted     time.Time       // when it was last to be met because it was heard
 	powered     time.Time       // when it last began or ceased to say Suspending, if that was heard live
@@ -134,9 +139,11 @@ func (t *peerTable) apply(ids []identity.NodeID, quiet ...identity.NodeID) (adde
 		p := t.peers[id]
 		if p == nil {
 			p = &peer{
-				Member:  Member{ID: id},
-				packets: rate.NewLimiter(packetRate, packetBurst),
-				streams: rate.NewLimiter(streamRate, streamBurst),
+				Member:      Member{ID: id},
+				packets:     rate.NewLimiter(packetRate, packetBurst),
+				streams:     rate.NewLimiter(streamRate, streamBurst),
+				facts:       rate.NewLimiter(factRate, factBurst),
+				revocations: rate.NewLimiter(revocationRate, revocationBurst),
 			}
 			added = true
 			delete(t.gone, id)

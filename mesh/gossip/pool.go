@@ -73,8 +73,8 @@ func newPool(cfg Config) *Pool {
 	p := &Pool{
 		cfg:      cfg,
 		wakeTell: make(chan struct{}, 1),
-		urgent:   make(chan arrival, 256),
-		plain:    make(chan arrival, 2048),
+		urgent:   make(chan arrival, 2*revocationBurst),
+		plain:    make(chan arrival, 2*factBurst),
 		feeds:    make(chan feed, 512),
 		expelled: make(chan expelled, 1024),
 		events:   make(chan Event, 64),
