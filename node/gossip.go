@@ -34,6 +34,8 @@ const gossipDial = 3 * time.Second
 type gossiper struct {
 	node *member
 	pool *gossip.Pool
+	// connect dials inside the overlay.
+	connect func(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error)
 
 	mu  sync.Mutex
 	odd map[identity.NodeID]gossip.Event // the last one about a member
@@ -63,7 +65,12 @@ func (m *member) openGossip(ctx context.Context) error {
 		packets.Close()
 		return fmt.Errorf("gossip port: %w", err)
 	}
-	g := &gossiper{node: m, odd: map[identity.NodeID]gossip.Event{}, signs: map[identity.NodeID][]byte{}}
+	return m.joinPool(packets, streams, m.engine.Dial)
+}
+
+// joinPool makes the gossiper, which takes over the sockets.
+func (m *member) joinPool(packets net.PacketConn, streams net.Listener, connect func(context.Context, string, netip.AddrPort) (net.Conn, error)) (err error) {
+	g := &gossiper{node: m, connect: connect, odd: map[identity.NodeID]gossip.Event{}, signs: map[identity.NodeID][]byte{}}
 	self, _ := m.view.Now().Log.Device(m.key.ID())
 	g.pool, err = gossip.New(gossip.Config{
 		Key: m.key, Mesh: m.mesh, Packets: packets, Streams: streams, Dial: g.dial(mesh.GossipPort),
@@ -221,7 +228,7 @@ func (g *gossiper) dial(port uint16) func(context.Context, identity.NodeID) (net
 	return func(ctx context.Context, peer identity.NodeID) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, gossipDial)
 		defer cancel()
-		return g.node.engine.Dial(ctx, "tcp", netip.AddrPortFrom(g.node.mesh.Address(peer), port))
+		return g.connect(ctx, "tcp", netip.AddrPortFrom(g.node.mesh.Address(peer), port))
 	}
 }
 
