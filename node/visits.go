@@ -6,10 +6,10 @@ import (
 	"context"
 	"net"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
@@ -25,14 +25,16 @@ import (
 // A technician's machine links the pools of a large mesh, by visiting one member of each.
 // Fixed links would be cut whenever their machines are off.
 const (
-	// visitEvery is how often it does so while no controller answers.
-	visitEvery = 15 * time.Second
+	// While no controller answers it rests between two rounds for visitEvery, or for restEach
+	// times the members that it has tried if that is longer.
+	visitEvery, restEach = 15 * time.Second, 15 * time.Millisecond
 	// visitAfter lets controllers that answer bring a revocation first.
 	visitAfter = 2 * time.Second
-	// A member has visitTime to answer. After nextAfter the next one of its pool is tried as well.
-	visitTime    = 5 * time.Second
-	nextAfter    = 500 * time.Millisecond
-	visitsAtOnce = 64
+	// A member has visitTime to answer. After each nextAfter, as many again of its pool are tried.
+	visitTime = 5 * time.Second
+	nextAfter = 500 * time.Millisecond
+	// visitPace lies between two tries. A limit on those under way would be used up by dead machines.
+	visitPace = 2 * time.Millisecond
 	// lastWords is how many of the newest revocations are also sent to the machines that they revoke.
 	lastWords = 8
 	// maxVisit bounds what a visit brings, in bytes.
@@ -47,8 +49,8 @@ func (g *gossiper) visitPools(ctx context.Context) error {
 		var again <-chan time.Time
 		if g.stranded.Load() {
 			revoked = g.revoked.Watch()
-			g.visitAll(ctx, revoked)
-			again = time.After(visitEvery)
+			tried := g.visitAll(ctx, revoked)
+			again = time.After(max(visitEvery, time.Duration(tried)*restEach))
 		}
 		for waiting := true; waiting; {
 			select {
@@ -71,12 +73,12 @@ func (g *gossiper) visitPools(ctx context.Context) error {
 	}
 }
 
-// visitAll visits every pool once. It stops early when outdated is closed, since a further
-// revocation begins a new round.
-func (g *gossiper) visitAll(ctx context.Context, outdated <-chan struct{}) {
+// visitAll visits every pool once, and tells how many members it has tried. It stops early when
+// outdated is closed, since a further revocation begins a new round.
+func (g *gossiper) visitAll(ctx context.Context, outdated <-chan struct{}) (tried int) {
 	p := g.node.now().Pool
 	if p == nil || len(p.Others) == 0 {
-		return
+		return 0
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -84,27 +86,18 @@ func (g *gossiper) visitAll(ctx context.Context, outdated <-chan struct{}) {
 		retry.PauseOrWake(ctx, time.Hour, outdated)
 		cancel()
 	}()
-	var pools [][]identity.NodeID
-	for _, pool := range p.Others {
-		if pool = slices.SortedStableFunc(slices.Values(pool), g.likelier); len(pool) > 0 {
-			pools = append(pools, pool)
-		}
-	}
-	slices.SortStableFunc(pools, func(a, b []identity.NodeID) int { return g.likelier(a[0], b[0]) })
 	var load heartbeat.Load
 	go load.Watch(ctx)
-	var visits errgroup.Group
-	visits.SetLimit(visitsAtOnce)
-	answered := make([]bool, len(pools))
-	for i, pool := range pools {
-		visits.Go(func() error {
-			answered[i] = g.visitPool(ctx, pool)
-			return nil
-		})
+	pace := time.NewTicker(visitPace)
+	defer pace.Stop()
+	var visits sync.WaitGroup
+	answered, tries := make([]bool, len(p.Others)), make([]int, len(p.Others))
+	for i, pool := range p.Others {
+		visits.Go(func() { answered[i], tries[i] = g.visitPool(ctx, pool, pace.C) })
 	}
-	_ = visits.Wait()
+	visits.Wait()
 	if ctx.Err() != nil || !g.stranded.Load() {
-		return
+		return 0
 	}
 	// Silence says nothing to a machine that reaches nobody, or was too busy to listen.
 	var silent heartbeat.State
@@ -112,13 +105,15 @@ func (g *gossiper) visitAll(ctx context.Context, outdated <-chan struct{}) {
 	if hears && load.Since().IsZero() {
 		silent.Since = time.Now()
 	}
-	for i, pool := range pools {
+	for i, pool := range p.Others {
+		tried += tries[i]
 		for _, id := range pool {
 			if s := g.node.presence.Get(id); !answered[i] && (s.Online || s.Since.IsZero()) {
 				g.node.presence.Take([]*warrenv1.MemberPresence{silent.Wire(id)})
 			}
 		}
 	}
+	return tried
 }
 
 // likelier puts the online before the unknown, and those before the offline.
@@ -135,27 +130,33 @@ func (g *gossiper) likelier(a, b identity.NodeID) int {
 	return cmp.Compare(rank(g.node.presence.Get(a)), rank(g.node.presence.Get(b)))
 }
 
-// visitPool tries one member after the other until one answers, and tells whether any did.
-func (g *gossiper) visitPool(ctx context.Context, pool []identity.NodeID) bool {
+// visitPool tries ever more members, each at a tick of pace, until one answers. It tells whether
+// any did, and how many it has tried.
+func (g *gossiper) visitPool(ctx context.Context, pool []identity.NodeID, pace <-chan time.Time) (_ bool, tried int) {
 	trying, done := context.WithCancel(ctx)
 	defer done()
-	var tries errgroup.Group
+	var tries sync.WaitGroup
 	var answered atomic.Bool
-	for _, id := range pool {
+	for _, id := range slices.SortedStableFunc(slices.Values(pool), g.likelier) {
+		select {
+		case <-trying.Done():
+			continue
+		case <-pace:
+		}
 		ended := make(chan struct{})
-		tries.Go(func() error {
+		tries.Go(func() {
 			if g.visit(trying, id, pool, &answered) == nil {
 				done()
 			}
 			close(ended)
-			return nil
 		})
-		if !retry.PauseOrWake(trying, nextAfter, ended) {
-			break
+		tried++
+		if tried&(tried-1) == 0 { // a power of two
+			retry.PauseOrWake(trying, nextAfter, ended)
 		}
 	}
-	_ = tries.Wait()
-	return answered.Load()
+	tries.Wait()
+	return answered.Load(), tried
 }
 
 // visit hears how a member's pool is, and brings whichever of the two is behind up to date.
@@ -186,7 +187,7 @@ func (g *gossiper) visit(ctx context.Context, member identity.NodeID, pool []ide
 	if proto.Size(news) > maxVisit {
 		news = &warrenv1.View{FromSequence: held.GetEntries(), Revocations: news.GetRevocations()}
 	}
-	digest := g.pool.RevocationsDigest()
+	digest := gossip.DigestRevocations(news.GetRevocations()) // the pool's own lags by a plan
 	if !bytes.Equal(answer.GetRevocationsDigest(), digest[:]) || g.stranded.Load() && len(news.GetEntries())+len(news.GetChanges())+len(news.GetPolicy()) > 0 {
 		if _, err := c.Visit(ctx, &warrenv1.VisitRequest{News: news}); err != nil {
 			return err
