@@ -89,8 +89,14 @@ func (d *dispatcher) currentAssignments() *assignments {
 	}
 	t := &assignments{set: set, log: log, sources: map[identity.NodeID][]*document.Version{}}
 	t.floor = sync.OnceValue(func() uint64 { return set.Snapshot().GetFloor() })
+	type place struct{ site, named string }
+	pollers := map[place][]trust.Device{} // thousands of sources share a few
 	for _, s := range d.index.Sources(set) {
-		for _, poller := range records.Pollers(s.Source, log) {
+		at := place{s.GetSite(), strings.Join(s.GetPollers(), " ")}
+		if _, known := pollers[at]; !known {
+			pollers[at] = records.Pollers(s.Source, log)
+		}
+		for _, poller := range pollers[at] {
 			t.sources[poller.ID] = append(t.sources[poller.ID], s.Version)
 		}
 	}

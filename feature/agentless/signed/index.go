@@ -22,19 +22,20 @@ func (x *Index) Sources(set document.Set) []Source {
 	if set.Sequence() == x.sequence {
 		return x.sources
 	}
-	known := make(map[[32]byte]Source, len(x.sources))
-	for _, s := range x.sources {
-		known[s.Version.Hash] = s
-	}
+	known := x.sources
 	x.sequence = set.Sequence()
-	x.sources = nil
+	x.sources = make([]Source, 0, len(known)+1)
 	for v := range set.Newest() {
-		if s, ok := known[v.Hash]; ok {
+		if v.Kind != document.Source {
+			continue
+		}
+		for len(known) > 0 && known[0].Version.Name < v.Name {
+			known = known[1:]
+		}
+		if len(known) > 0 && known[0].Version.Hash == v.Hash {
+			x.sources = append(x.sources, known[0])
+		} else if s, err := FromDocument(v); err == nil { // else it is deleted, or not what warren writes
 			x.sources = append(x.sources, s)
-		} else if v.Kind == document.Source {
-			if s, err := FromDocument(v); err == nil { // else it is deleted, or not what warren writes
-				x.sources = append(x.sources, s)
-			}
 		}
 	}
 	return x.sources

@@ -20,6 +20,7 @@ import (
 type Source struct {
 	*agentlessv1.Source
 	Version *document.Version
+	device  string
 }
 
 // Open verifies an encoded StoredDocument, and returns the source in it.
@@ -45,6 +46,7 @@ func FromDocument(v *document.Version) (Source, error) {
 	if err := proto.Unmarshal(v.Body, s.Source); err != nil {
 		return s, fmt.Errorf("read %s: %w", v.Title(), err)
 	}
+	s.device = fleet.DeviceID(s.GetId(), "")
 	if s.GetName() != v.Name || len(s.GetId()) != fleet.SourceIDLength || fleet.SourceOf(s.Device()) == "" {
 		return s, errors.New(v.Title() + " has another name or a malformed ID")
 	}
@@ -52,7 +54,12 @@ func FromDocument(v *document.Version) (Source, error) {
 }
 
 // Device is the ID of the source's device.
-func (s Source) Device() string { return fleet.DeviceID(s.GetId(), "") }
+func (s Source) Device() string {
+	if s.device == "" { // a draft
+		return fleet.DeviceID(s.GetId(), "")
+	}
+	return s.device
+}
 
 // MayRead tells whether a technician may see a source and its devices.
 func MayRead(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1.Source, now time.Time) bool {

@@ -52,6 +52,45 @@ func heapInUse() float64 {
 	return float64(stats.HeapAlloc)
 }
 
+// withSources adds sources that are online.
+func (w *world) withSources(count int) {
+	var polls []*agentlessv1.Poll
+	for i := range count {
+		w.sign(fmt.Sprint("switch-", i))
+		polls = append(polls, pollOf(fmt.Sprint("switch-", i), online, ""))
+	}
+	w.technician("anna")
+	w.grant(`{"grants": [{"src": ["anna"], "dst": ["site:Paris"], "verbs": ["shell"], "users": ["root"]}]}`)
+	w.Refresh()
+	w.report("gw1", 0, polls...)
+	w.tracker.rebuilds.SetLimit(rate.Inf)
+	w.Refresh()
+}
+
+// addSource is all that follows in the tracker and the catalogue from a new source and its first poll.
+func (w *world) addSource() {
+	name := fmt.Sprint("new-", w.set.Sequence())
+	w.sign(name)
+	w.Refresh()
+	w.report("gw1", 0, pollOf(name, online, ""))
+	w.Refresh()
+}
+
+// BenchmarkAddSource includes signing and verifying, but no Raft, poller or telemetry program.
+// The sources stay, so run it with -benchtime 20x.
+func BenchmarkAddSource(b *testing.B) {
+	for _, count := range []int{20, 2000} {
+		b.Run(strconv.Itoa(count), func(b *testing.B) {
+			w := newWorld(b)
+			w.withSources(count)
+			b.ReportAllocs()
+			for b.Loop() {
+				w.addSource()
+			}
+		})
+	}
+}
+
 // BenchmarkSensors measures the tracker and the catalogue, without the telemetry program.
 func BenchmarkSensors(b *testing.B) {
 	for _, count := range []int{10_000, 100_000} {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	agentlessv1 "warren/api/warren/agentless/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/document"
@@ -47,8 +49,12 @@ type device struct {
 	// polls has the newest poll of each poller, by NodeID, and newest is the newest of them.
 	polls  map[string]poll
 	newest poll
-	// row is the device's row in the table.
-	row *fleetv1.Machine
+	// readBy has an entry for each technician of the trust log, which is true for those who may
+	// read the source and are no admins.
+	readBy []bool
+	// row is the device's row in the table, which was built from rowInput.
+	row      *fleetv1.Machine
+	rowInput rowInput
 	// set is nil unless the source has a device set.
 	set *deviceSet
 }
@@ -144,8 +150,8 @@ type verdict struct {
 // judge works out the state of a device. Wherever the outcome depends on a moment that is still to
 // come, it has the table rebuilt at that moment. The caller holds t.mu.
 func (t *Tracker) judge(d *device, roster *fleet.Roster, now time.Time) verdict {
-	var names, unableReasons []string
-	var fresh []poll
+	var unableReasons []string
+	names, fresh := make([]string, 0, source.MaxPollers), make([]poll, 0, source.MaxPollers) // on the stack
 	waitingSince := d.expectedSince
 	ablePollers := 0
 	latePoller := ""
@@ -240,6 +246,26 @@ func (t *Tracker) whyCannotPoll(poller string) string {
 		return ""
 	}
 	return t.CannotPoll(poller)
+}
+
+// rowInput is all that can change a row, apart from its lists of pollers and links.
+type rowInput struct {
+	source                         *agentlessv1.Source
+	state                          agentlessv1.PollState
+	unpolled                       bool
+	poller, reason, address, class string
+}
+
+// updateRow builds the row anew only if its input has changed, and keeps an equal row's pointer.
+func (d *device) updateRow(v verdict, roster *fleet.Roster, links *topology, now time.Time) {
+	input := rowInput{d.source.Source, v.state, v.unpolled, roster.Machine(v.poller).GetName(), v.reason, d.newest.address, links.class(d.id)}
+	if was := d.row.GetPolled(); input == d.rowInput && slices.Equal(was.GetPollers(), d.pollers) && slices.Equal(was.GetLinks(), links.linked(d.id)) {
+		return
+	}
+	d.rowInput = input
+	if row := d.newRow(v, roster, links, now); !proto.Equal(row, d.row) {
+		d.row = row
+	}
 }
 
 // newRow builds the device's row for a verdict. Since stays as it was while the presence does.

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/document"
 	"warren/consensus/policy"
@@ -71,9 +69,11 @@ func (t *Tracker) agentless(roster *fleet.Roster) *fleet.Agentless {
 func (t *Tracker) applyBasis(b basis, set document.Set, now time.Time) {
 	sources := t.index.Sources(set)
 	oldDevices := t.devices
+	t.basis.sequence = b.sequence
+	sameRights := t.basis == b
 	t.basis = b
 	t.devices = make(map[string]*device, len(sources))
-	t.ordered = nil
+	t.ordered = make([]*device, 0, len(sources))
 	t.readers = nil
 	t.allPollers = map[string]bool{}
 	t.setSources = map[string]*device{}
@@ -83,6 +83,7 @@ func (t *Tracker) applyBasis(b basis, set document.Set, now time.Time) {
 			t.newestDocument = v.Time
 		}
 	}
+	technicians := b.log.Technicians()
 	for _, s := range sources {
 		id := s.Device()
 		if t.devices[id] != nil { // two names with one ID, which warren never signs
@@ -92,19 +93,12 @@ func (t *Tracker) applyBasis(b basis, set document.Set, now time.Time) {
 		if d == nil {
 			d = &device{id: id, firstRevision: s.Version, polls: map[string]poll{}}
 		}
-		var pollers []string
-		for _, poller := range records.Pollers(s.Source, b.log) {
-			nodeID := poller.ID.String()
-			pollers = append(pollers, nodeID)
-			t.allPollers[nodeID] = true
+		if !sameRights || s.Source != d.source.Source {
+			t.assign(d, s, technicians, now)
 		}
 		for _, poller := range d.pollers {
-			if !slices.Contains(pollers, poller) {
-				t.formerPollers[sourcePoller{s.GetId(), poller}] = now
-				delete(d.polls, poller)
-			}
+			t.allPollers[poller] = true
 		}
-		d.setSource(s, pollers, now)
 		if d.set != nil {
 			t.setSources[s.GetId()] = d
 		}
@@ -118,19 +112,36 @@ func (t *Tracker) applyBasis(b basis, set document.Set, now time.Time) {
 			}
 		}
 	}
-	if len(sources) == 0 {
-		return
-	}
-	for _, person := range b.log.Technicians() {
+	for i, person := range technicians {
 		reader := &fleetv1.Reader{Node: person.Node.String(), Name: person.Name}
-		for _, s := range sources {
-			if !person.Admin && signed.MayRead(b.policy, b.log, person, s.Source, now) {
-				reader.Machines = append(reader.Machines, s.GetId())
+		for _, d := range t.ordered {
+			if d.readBy[i] {
+				reader.Machines = append(reader.Machines, d.source.GetId())
 			}
 		}
 		if len(reader.GetMachines()) > 0 {
 			t.readers = append(t.readers, reader)
 		}
+	}
+}
+
+// assign gives a device its source, and the pollers and readers that follow from t.basis. The
+// caller holds t.mu.
+func (t *Tracker) assign(d *device, s signed.Source, technicians []trust.Technician, now time.Time) {
+	var pollers []string
+	for _, poller := range records.Pollers(s.Source, t.basis.log) {
+		pollers = append(pollers, poller.ID.String())
+	}
+	for _, poller := range d.pollers {
+		if !slices.Contains(pollers, poller) {
+			t.formerPollers[sourcePoller{s.GetId(), poller}] = now
+			delete(d.polls, poller)
+		}
+	}
+	d.setSource(s, pollers, now)
+	d.readBy = make([]bool, len(technicians))
+	for i, person := range technicians {
+		d.readBy[i] = !person.Admin && signed.MayRead(t.basis.policy, t.basis.log, person, s.Source, now)
 	}
 }
 
@@ -143,15 +154,14 @@ func (t *Tracker) rebuildSourceRows(roster *fleet.Roster, now time.Time) {
 	t.tableTopology = links
 	t.tableDue = now.Add(time.Hour)
 	current := t.table.Wire()
-	next := &fleetv1.AgentlessDevices{Readers: t.readers}
+	next := &fleetv1.AgentlessDevices{Readers: t.readers, Devices: make([]*fleetv1.Machine, 0, len(t.ordered))}
 	for _, d := range t.ordered {
-		state := t.judge(d, roster, now)
-		if row := d.newRow(state, roster, t.tableTopology, now); !proto.Equal(row, d.row) {
-			d.row = row
-		}
+		d.updateRow(t.judge(d, roster, now), roster, links, now)
 		next.Devices = append(next.Devices, d.row)
 	}
-	sameReader := func(a, b *fleetv1.Reader) bool { return a == b || proto.Equal(a, b) }
+	sameReader := func(a, b *fleetv1.Reader) bool {
+		return a.GetNode() == b.GetNode() && a.GetName() == b.GetName() && slices.Equal(a.GetMachines(), b.GetMachines())
+	}
 	if !slices.Equal(next.GetDevices(), current.GetDevices()) || !slices.EqualFunc(next.GetReaders(), current.GetReaders(), sameReader) {
 		t.table = t.table.Next(next)
 	}

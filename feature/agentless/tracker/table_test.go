@@ -131,6 +131,22 @@ func TestTheTableChangesOnlyWithItsDevices(t *testing.T) {
 	})
 }
 
+func TestANewSourceCostsAndChangesNoOther(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.withSources(20)
+		few := testing.AllocsPerRun(3, w.addSource)
+		w = newWorld(w.t)
+		w.withSources(300)
+		before := w.catalog.Summary(deviceID("switch-7"))
+		if many := testing.AllocsPerRun(3, w.addSource); many > few+280/2 {
+			w.t.Errorf("a new source allocates %v times among 300, and %v times among 20", many, few)
+		}
+		if w.catalog.Summary(deviceID("switch-7")) != before {
+			w.t.Error("the summary of another source has changed, and would be sent again")
+		}
+	})
+}
+
 func TestSourcesAreReadByAdminsAndByGrant(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.technician("anna")
