@@ -81,6 +81,7 @@ func TestALargeMesh(t *testing.T) {
 	until(t, 45*time.Second, "the dead machine is alerted", func() bool { return slices.Equal(anna.down(), []string{"till-4"}) })
 	t.Logf("alerted after %s", time.Since(began))
 	anna.finds("till-4", "offline", false)
+	until(t, patience, "anna counts neither the dead nor the sleeping", func() bool { return anna.peersOnline() == 5 })
 	desk.signal(syscall.SIGCONT)
 	desk.logind.PrepareForSleep(false)
 	anna.finds("desk", "online", false)
@@ -99,6 +100,7 @@ func TestALargeMesh(t *testing.T) {
 	paris[3].up()
 	anna.finds("till-4", "online", false)
 	anna.finds("till-1", "online", false)
+	until(t, patience, "anna counts those who are up without a controller", func() bool { return anna.peersOnline() == 4 })
 
 	// A laptop that hears nobody at all cannot tell whose fault that is.
 	running := []*daemon{paris[0], paris[1], paris[3], desk.daemon}
