@@ -15,7 +15,7 @@ type HTTPClient = connecthttp.HTTPClient
 // Client returns what the generated clients are made of. Several services can share it.
 func Client(httpClient HTTPClient, baseURL string, options ...Option) *connect.Client {
 	s := settingsOf(options)
-	return connect.NewClient(transport{connecthttp.NewTransport(httpClient, baseURL, s.http...), s.calls})
+	return connect.NewClient(transport{connecthttp.NewTransport(peekingClient{httpClient}, baseURL, s.http...), s.calls})
 }
 
 // transport adds interceptors and hints to the library's transport.
@@ -33,9 +33,12 @@ func (t transport) NewClientStream(ctx context.Context, spec connect.Spec) (conn
 			})
 		}}, nil
 	}
+	if spec.StreamType == connect.StreamTypeServer {
+		return t.openWaiting(ctx, spec)
+	}
 	stream, err := t.open(ctx, spec)
-	if err != nil || spec.StreamType == connect.StreamTypeServer {
-		return stream, err
+	if err != nil {
+		return nil, err
 	}
 	if err := stream.SendHeaders(); err != nil && !errors.Is(err, io.EOF) {
 		return nil, errors.Join(err, stream.Close())

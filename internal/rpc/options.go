@@ -1,9 +1,11 @@
 package rpc
 
 import (
+	"compress/gzip"
 	"context"
 	"slices"
 
+	"connectrpc.com/connect/v2/connectgzip"
 	"connectrpc.com/connect/v2/connecthttp"
 )
 
@@ -15,8 +17,11 @@ type settings struct {
 	calls, handlers []Interceptor
 }
 
+// fastGzip takes a third of the default level's time. All handlers and clients share its pools.
+var fastGzip = connectgzip.New(connectgzip.WithLevel(gzip.BestSpeed)) //nolint:gochecknoglobals // it is the pools that are global
+
 func settingsOf(options []Option) settings {
-	s := settings{http: []connecthttp.Option{connecthttp.WithReadMaxBytes(0)}}
+	s := settings{http: []connecthttp.Option{connecthttp.WithReadMaxBytes(0), connecthttp.WithCompressors(fastGzip)}}
 	Options(options...)(&s)
 	return s
 }

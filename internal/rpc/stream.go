@@ -36,6 +36,7 @@ func Open[M any](from receiver[M], err error) (*Stream[M], error) {
 // Receive waits for the next message. It returns false once the stream has ended.
 func (s *Stream[M]) Receive() bool {
 	if s.err == nil {
+		s.message = nil // the wait may be long, and the last message large
 		s.message, s.err = s.from.Receive()
 	}
 	return s.err == nil

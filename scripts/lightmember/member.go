@@ -246,7 +246,6 @@ func (m *member) follow(ctx context.Context, id identity.NodeID) error {
 			return err
 		}
 		m.take(stream.Msg())
-		stream.Msg().Reset() // thousands of streams would each keep their last message
 		m.set(func() { m.following = id })
 	}
 	return stream.Err()
