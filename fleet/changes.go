@@ -105,3 +105,26 @@ func (r *Roster) Patch(c *fleetv1.RosterChanges) *Roster {
 func withoutLists(r *fleetv1.Roster) *fleetv1.Roster {
 	return &fleetv1.Roster{Mesh: r.GetMesh(), Self: r.GetSelf(), Leader: r.GetLeader(), Controllers: r.GetControllers(), Overloaded: r.GetOverloaded()}
 }
+
+// Diff is what Patch needs to make the rows of sources in a of those in an earlier table.
+func (a *Agentless) Diff(before *Agentless) *fleetv1.AgentlessDevices {
+	out := &fleetv1.AgentlessDevices{Readers: a.Wire().GetReaders()}
+	was, is := before.Wire().GetDevices(), a.Wire().GetDevices()
+	for len(was) > 0 && len(is) > 0 && was[0] == is[0] {
+		was, is = was[1:], is[1:]
+		out.SameFirst++
+	}
+	for len(was) > 0 && len(is) > 0 && was[len(was)-1] == is[len(is)-1] {
+		was, is = was[:len(was)-1], is[:len(is)-1]
+		out.SameLast++
+	}
+	out.Devices = is
+	return out
+}
+
+// Patch is a with the changes that Diff found.
+func (a *Agentless) Patch(c *fleetv1.AgentlessDevices) *Agentless {
+	was := a.Wire().GetDevices()
+	rows := slices.Concat(was[:c.GetSameFirst()], c.GetDevices(), was[len(was)-int(c.GetSameLast()):])
+	return a.Next(&fleetv1.AgentlessDevices{Devices: rows, Readers: c.GetReaders()})
+}

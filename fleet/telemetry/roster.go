@@ -29,7 +29,7 @@ func (s *rosterService) ApplyRegister(_ context.Context, d *fleetv1.RegisterDige
 func (s *rosterService) ApplyAgentless(_ context.Context, m *fleetv1.AgentlessDevices) (*fleetv1.ApplyRosterResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.agentless = s.agentless.Next(m)
+	s.agentless = s.agentless.Patch(m)
 	return &fleetv1.ApplyRosterResponse{}, nil
 }
 

@@ -60,7 +60,7 @@ func (to *recipient) tell(ctx context.Context, r *fleet.Roster, digest *fleetv1.
 
 func (to *recipient) tellChanges(ctx context.Context, table *fleet.Agentless) error {
 	if table.Wire() != to.told.Wire() {
-		if _, err := to.ApplyAgentless(ctx, table.Wire()); err != nil {
+		if _, err := to.ApplyAgentless(ctx, table.Diff(to.told)); err != nil {
 			return err
 		}
 	}

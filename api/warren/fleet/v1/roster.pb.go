@@ -257,7 +257,11 @@ type AgentlessDevices struct {
 	// One for each source, by name.
 	Devices []*Machine `protobuf:"bytes,1,rep,name=devices,proto3" json:"devices,omitempty"`
 	// Technicians who are no admins. Their machines are the IDs of the sources that they may read.
-	Readers       []*Reader `protobuf:"bytes,2,rep,name=readers,proto3" json:"readers,omitempty"`
+	Readers []*Reader `protobuf:"bytes,2,rep,name=readers,proto3" json:"readers,omitempty"`
+	// For ApplyAgentless alone: so many rows at the start and at the end are as before, and devices
+	// has those between them.
+	SameFirst     uint32 `protobuf:"varint,3,opt,name=same_first,json=sameFirst,proto3" json:"same_first,omitempty"`
+	SameLast      uint32 `protobuf:"varint,4,opt,name=same_last,json=sameLast,proto3" json:"same_last,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -304,6 +308,20 @@ func (x *AgentlessDevices) GetReaders() []*Reader {
 		return x.Readers
 	}
 	return nil
+}
+
+func (x *AgentlessDevices) GetSameFirst() uint32 {
+	if x != nil {
+		return x.SameFirst
+	}
+	return 0
+}
+
+func (x *AgentlessDevices) GetSameLast() uint32 {
+	if x != nil {
+		return x.SameLast
+	}
+	return 0
 }
 
 type AgentlessChanges struct {
@@ -1213,10 +1231,13 @@ const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"\x06roster\x18\x01 \x01(\v2\x17.warren.fleet.v1.RosterR\x06roster\x12\x18\n" +
 	"\aremoved\x18\x02 \x03(\tR\aremoved\x12!\n" +
 	"\fsame_readers\x18\x03 \x01(\bR\vsameReaders\x12%\n" +
-	"\x0esame_documents\x18\x04 \x01(\bR\rsameDocuments\"y\n" +
+	"\x0esame_documents\x18\x04 \x01(\bR\rsameDocuments\"\xb5\x01\n" +
 	"\x10AgentlessDevices\x122\n" +
 	"\adevices\x18\x01 \x03(\v2\x18.warren.fleet.v1.MachineR\adevices\x121\n" +
-	"\areaders\x18\x02 \x03(\v2\x17.warren.fleet.v1.ReaderR\areaders\"v\n" +
+	"\areaders\x18\x02 \x03(\v2\x17.warren.fleet.v1.ReaderR\areaders\x12\x1d\n" +
+	"\n" +
+	"same_first\x18\x03 \x01(\rR\tsameFirst\x12\x1b\n" +
+	"\tsame_last\x18\x04 \x01(\rR\bsameLast\"v\n" +
 	"\x10AgentlessChanges\x12\x14\n" +
 	"\x05clear\x18\x01 \x01(\bR\x05clear\x122\n" +
 	"\adevices\x18\x02 \x03(\v2\x18.warren.fleet.v1.MachineR\adevices\x12\x18\n" +
