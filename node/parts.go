@@ -162,7 +162,7 @@ func (m *member) problems() []problem.Problem {
 
 // memberServer answers members and the other controllers.
 func (m *member) memberServer(r *replica) *http.Server {
-	members := api.ControllerService{
+	members := &api.ControllerService{
 		View: m.view, Proposer: proposer.Forwarder{Cluster: r.cluster}, Enter: r.Enter,
 		Rates: api.NewRates(), Spread: m.gossip.Say, Followers: m.controller.followers, Heartbeats: m.controller.heartbeats,
 	}

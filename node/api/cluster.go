@@ -13,7 +13,7 @@ import (
 
 // ClusterService answers the other controllers, and admins' nodes.
 type ClusterService struct {
-	ControllerService
+	*ControllerService
 	Cluster *proposer.Cluster
 }
 

@@ -63,7 +63,7 @@ type ControllerService struct {
 	Heartbeats *heartbeat.Register
 }
 
-func (s ControllerService) caller(ctx context.Context) (peertls.Peer, error) {
+func (s *ControllerService) caller(ctx context.Context) (peertls.Peer, error) {
 	p, ok := peertls.PeerFrom(ctx)
 	if !ok {
 		return p, fault.New(fault.Denied, "the caller did not prove its key")
@@ -72,7 +72,7 @@ func (s ControllerService) caller(ctx context.Context) (peertls.Peer, error) {
 }
 
 // Follow implements ControllerService.
-func (s ControllerService) Follow(ctx context.Context, req *warrenv1.FollowRequest, stream warrenv1connect.ControllerServiceFollowServerStream) error {
+func (s *ControllerService) Follow(ctx context.Context, req *warrenv1.FollowRequest, stream warrenv1connect.ControllerServiceFollowServerStream) error {
 	peer, err := s.caller(ctx)
 	if err != nil {
 		return s.lastWord(stream, err)
@@ -99,35 +99,53 @@ func replaced(ctx context.Context) error {
 	return nil
 }
 
-// Attend implements ControllerService.
-func (s ControllerService) Attend(ctx context.Context, req *warrenv1.AttendRequest, stream warrenv1connect.ControllerServiceAttendServerStream) error {
-	peer, err := s.caller(ctx)
+// Attend implements ControllerService. What it does at the start is in a function of its own, because
+// a small frame lets the stack of each waiting stream shrink from 16 KiB to 8.
+func (s *ControllerService) Attend(ctx context.Context, req *warrenv1.AttendRequest, stream warrenv1connect.ControllerServiceAttendServerStream) error {
+	a, err := s.enter(ctx, req, stream)
 	if err != nil {
 		return err
 	}
-	ctx, leave, err := s.Rates.Attend(ctx, peer.ID)
-	if err != nil {
+	defer a.leave()
+	if err := s.Followers.Revocations(a.ctx, a.held, a.send); err != nil {
 		return err
 	}
-	defer leave()
-	defer s.Heartbeats.Attend(peer.ID, req.GetMetadata())()
-	err = s.Followers.Revocations(ctx, heldRevocations(req), func(news []*warrenv1.Statement) error {
-		return cmp.Or(stream.Send(&warrenv1.AttendResponse{Revocations: news}), mustBeMember(s.View.Now().Log, peer.ID))
-	})
-	return cmp.Or(err, replaced(ctx))
+	return replaced(a.ctx)
 }
 
-// heldRevocations is the digest of those that a member holds. Without metadata it is sent all.
-// Outside of Attend's frame, this lets the stack of each waiting stream shrink to 8 KiB.
-//
-//go:noinline
-func heldRevocations(req *warrenv1.AttendRequest) [16]byte {
-	told, _ := gossip.Glance(req.GetMetadata())
-	return told.Revocations
+// attendance is an open stream of Attend.
+type attendance struct {
+	ctx context.Context //nolint:containedctx // it ends the stream when newer ones replace it
+	// held is the digest of the revocations that the member holds.
+	held  [16]byte
+	send  func([]*warrenv1.Statement) error
+	leave func()
+}
+
+func (s *ControllerService) enter(ctx context.Context, req *warrenv1.AttendRequest, stream warrenv1connect.ControllerServiceAttendServerStream) (*attendance, error) {
+	peer, err := s.caller(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ctx, uncount, err := s.Rates.Attend(ctx, peer.ID)
+	if err != nil {
+		return nil, err
+	}
+	depart := s.Heartbeats.Attend(peer.ID, req.GetMetadata())
+	told, _ := gossip.Glance(req.GetMetadata()) // without any it is sent all
+	a := &attendance{ctx: ctx, held: told.Revocations}
+	a.send = func(news []*warrenv1.Statement) error {
+		return cmp.Or(stream.Send(&warrenv1.AttendResponse{Revocations: news}), mustBeMember(s.View.Now().Log, peer.ID))
+	}
+	a.leave = func() {
+		depart()
+		uncount()
+	}
+	return a, nil
 }
 
 // lastWord lets a machine that was revoked see so, and nothing else.
-func (s ControllerService) lastWord(stream warrenv1connect.ControllerServiceFollowServerStream, err error) error {
+func (s *ControllerService) lastWord(stream warrenv1connect.ControllerServiceFollowServerStream, err error) error {
 	if fault.Of(err).Reason != "revoked" {
 		return err
 	}
@@ -138,7 +156,7 @@ func (s ControllerService) lastWord(stream warrenv1connect.ControllerServiceFoll
 }
 
 // take keeps the statements a member makes of itself, and no others'.
-func (s ControllerService) take(peer peertls.Peer, facts []*warrenv1.Statement) {
+func (s *ControllerService) take(peer peertls.Peer, facts []*warrenv1.Statement) {
 	for _, f := range facts {
 		for _, sig := range f.GetSignatures() {
 			if identity.NodeIDOf(sig.GetKey()) == peer.ID {
@@ -154,7 +172,7 @@ func (s ControllerService) take(peer peertls.Peer, facts []*warrenv1.Statement) 
 const MostSigns = 256
 
 // Announce implements ControllerService.
-func (s ControllerService) Announce(ctx context.Context, req *warrenv1.AnnounceRequest) (*warrenv1.AnnounceResponse, error) {
+func (s *ControllerService) Announce(ctx context.Context, req *warrenv1.AnnounceRequest) (*warrenv1.AnnounceResponse, error) {
 	peer, err := s.caller(ctx)
 	if err != nil {
 		return nil, err
@@ -184,7 +202,7 @@ func (s ControllerService) Announce(ctx context.Context, req *warrenv1.AnnounceR
 // Propose implements ControllerService. What a command says is signed by those
 // entitled, or refused when it is applied; but even what is refused is written
 // to disk, so that only who has something to say gets that far.
-func (s ControllerService) Propose(ctx context.Context, req *warrenv1.ProposeRequest) (*warrenv1.ProposeResponse, error) {
+func (s *ControllerService) Propose(ctx context.Context, req *warrenv1.ProposeRequest) (*warrenv1.ProposeResponse, error) {
 	peer, err := s.caller(ctx)
 	if err != nil {
 		return nil, err
@@ -208,7 +226,7 @@ func (s ControllerService) Propose(ctx context.Context, req *warrenv1.ProposeReq
 
 // mayOrder: machines a technician works from, and controllers, hand in what
 // people sign; every other machine its own farewell only.
-func (s ControllerService) mayOrder(peer peertls.Peer, c command.Command) error {
+func (s *ControllerService) mayOrder(peer peertls.Peer, c command.Command) error {
 	if c.Kind == command.InviteClaimed || c.Kind == command.MeshFounded || c.Kind == command.FormatRaised {
 		return fault.New(fault.Denied, "a member does not order %s", c.Kind)
 	}
@@ -232,7 +250,7 @@ func (s ControllerService) mayOrder(peer peertls.Peer, c command.Command) error 
 
 // mayWriteRows refuses rows that the policy does not let their signer write. The state cannot
 // ask that, because controllers of different versions may read a policy differently.
-func (s ControllerService) mayWriteRows(c command.Command) error {
+func (s *ControllerService) mayWriteRows(c command.Command) error {
 	body, _ := c.Body.(*warrenv1.RowsChanged)
 	for _, batch := range body.GetBatches() {
 		h, key := rows.Claimed(batch)
@@ -244,7 +262,7 @@ func (s ControllerService) mayWriteRows(c command.Command) error {
 }
 
 // Renew implements ControllerService.
-func (s ControllerService) Renew(ctx context.Context, req *warrenv1.RenewRequest) (*warrenv1.RenewResponse, error) {
+func (s *ControllerService) Renew(ctx context.Context, req *warrenv1.RenewRequest) (*warrenv1.RenewResponse, error) {
 	peer, err := s.caller(ctx)
 	if err != nil {
 		return nil, err
@@ -271,7 +289,7 @@ func (s ControllerService) Renew(ctx context.Context, req *warrenv1.RenewRequest
 }
 
 // Ledger implements ControllerService: for machines a technician works from.
-func (s ControllerService) Ledger(ctx context.Context, req *warrenv1.LedgerRequest) (*warrenv1.LedgerResponse, error) {
+func (s *ControllerService) Ledger(ctx context.Context, req *warrenv1.LedgerRequest) (*warrenv1.LedgerResponse, error) {
 	peer, err := s.caller(ctx)
 	if err != nil {
 		return nil, err

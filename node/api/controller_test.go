@@ -85,7 +85,7 @@ func newController(t *testing.T) *leader {
 	wg.Go(func() { _ = s.Run(ctx) })
 	wg.Go(func() { _ = l.Run(ctx, socket) })
 	wg.Go(func() {
-		_ = peertls.Serve(ctx, ControllerServer(ClusterService{ControllerService: c.service, Cluster: cluster}, c.witness, http.NotFoundHandler()), l.Protocol(peertls.Node))
+		_ = peertls.Serve(ctx, ControllerServer(ClusterService{ControllerService: &c.service, Cluster: cluster}, c.witness, http.NotFoundHandler()), l.Protocol(peertls.Node))
 	})
 	t.Cleanup(func() { cancel(); wg.Wait() })
 
