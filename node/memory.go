@@ -59,7 +59,8 @@ func collectFrom(mode engine.Mode) int64 {
 // percentAtWork is how much garbage may pile up while this node is busy. Packet buffers count as
 // in use, so workPercent is several times what the node really holds.
 func (m *member) percentAtWork() int {
-	const manyClients, withManyClients, leastForController = 100, 10, 15
+	const manyClients, withManyClients = 100, 10
+	const leastForController = 15
 	switch p := m.now(); {
 	case len(p.Gateway.Clients) >= manyClients: // each of their packets leaves some
 		return withManyClients

@@ -16,8 +16,8 @@ import (
 	"warren/mesh/identity"
 	"warren/node/enrol"
 	"warren/node/fault"
-	"warren/node/proposer"
 	"warren/node/peertls"
+	"warren/node/proposer"
 )
 
 const (
