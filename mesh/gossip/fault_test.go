@@ -217,9 +217,9 @@ func TestFaultAPoolWhoseUplinkFlaps(t *testing.T) {
 				for _, m := range f.machines {
 					chance := fault.Rand(uint64(1 + m.n)) //nolint:gosec // not negative
 					site.Go(func() {
-						for half := range 2*lasts/period + 1 {
+						for half := range int(2*lasts/period) + 1 {
 							noticed := time.Duration(chance.Int64N(int64(min(period/2, 15*time.Second))))
-							time.Sleep(time.Until(began.Add(half*period/2 + noticed)))
+							time.Sleep(time.Until(began.Add(time.Duration(half)*period/2 + noticed)))
 							m.rest(half%2 == 0)
 						}
 					})

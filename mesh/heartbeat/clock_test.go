@@ -15,7 +15,7 @@ import (
 func beforeJump(t *testing.T, noted time.Time, jump time.Duration) time.Time {
 	t.Helper()
 	moved := noted.Add(-jump)
-	if noted == noted.Round(0) { //nolint:staticcheck // asks whether it lacks a monotonic reading
+	if noted == noted.Round(0) { // it lacks a monotonic reading
 		return moved
 	}
 	type layout struct {
