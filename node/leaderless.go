@@ -7,6 +7,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/mesh/identity"
+	"warren/node/followers"
 )
 
 // A controller that hears of no leader, cut off from the others, learns nothing
@@ -46,7 +47,11 @@ func (g *leaderlessGrace) hear(v *warrenv1.View) {
 		g.waiting = false
 		f.forgive()
 	case !g.waiting:
-		g.leave.Reset(f.lengthen())
+		grace := f.lengthen()
+		if pool := f.member.now().Pool; pool != nil && pool.Concerns() == nil {
+			grace += followers.LeaderSettles // the controller waits that long only before it tells devices
+		}
+		g.leave.Reset(grace)
 		g.waiting = true
 	}
 }

@@ -50,6 +50,7 @@ type Hub struct {
 	devices map[*stream]struct{}
 	// common are the relays and controllers, which concern everybody; sorted, and replaced whole.
 	common []identity.NodeID
+	leader settledLeader
 }
 
 // New starts nothing.
@@ -119,7 +120,10 @@ func (h *Hub) Run(ctx context.Context) error {
 			}
 		}
 		before = now
-		if everybody || revoked {
+		h.mu.Lock()
+		elected, settled := h.leader.note(now.Leader)
+		h.mu.Unlock()
+		if everybody || revoked || elected {
 			h.wake(func(*stream) bool { return true })
 		} else if len(about) > 0 {
 			h.Wake(about...)
@@ -132,6 +136,7 @@ func (h *Hub) Run(ctx context.Context) error {
 		case <-facts:
 		case <-formats:
 		case <-presence:
+		case <-settled:
 		}
 	}
 }
@@ -164,10 +169,10 @@ func (h *Hub) moved(log *trust.Log, seen *position) (about []identity.NodeID) {
 	return about
 }
 
-// changed tells whom it concerns that one view became another, revocations apart. A new machine
-// is not among them: it introduces itself to those that it may meet.
+// changed tells whom it concerns that one view became another, apart from revocations and the leader.
+// A new machine is not among them: it introduces itself to those that it may meet.
 func changed(before, now view.Now) (about []identity.NodeID, everybody bool) {
-	if now.Leader != before.Leader || !slices.Equal(now.Voters, before.Voters) || !bytes.Equal(now.PolicyText, before.PolicyText) {
+	if !slices.Equal(now.Voters, before.Voters) || !bytes.Equal(now.PolicyText, before.PolicyText) {
 		return nil, true
 	}
 	was, log := before.Log, now.Log

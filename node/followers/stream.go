@@ -158,6 +158,12 @@ func (s *stream) next(beat bool) (v *warrenv1.View, news bool) {
 	cfg, first := s.hub.cfg, s.sent == nil
 	now := cfg.View.Now()
 	v = cfg.View.Newer(s.held)
+	if s.wanted != nil {
+		s.hub.mu.Lock()
+		now.Leader = s.hub.leader.told
+		s.hub.mu.Unlock()
+		v.Leader = slices.Clone(now.Leader[:])
+	}
 	if !first && !v.GetMore() && (s.pooled || now.Log == s.sent) {
 		v.Revocations = beyond(now.Log, s.sent)
 	}
