@@ -18,8 +18,10 @@ import (
 
 const (
 	ruleTimeout = 2 * time.Minute
-	// presencePause limits how often changes of presence cause an evaluation.
-	presencePause = time.Second
+	// Changes of presence cause an evaluation only after a pause. Where thousands of machines come
+	// or go, it is presenceYield times as long as the last evaluation took, within these bounds.
+	presencePause, longestPresencePause = time.Second, 5 * time.Second
+	presenceYield                       = 9
 	// maxNamedNodes is where selecting all machines gets cheaper than naming some.
 	maxNamedNodes = 200
 )
@@ -48,7 +50,7 @@ func (r *runner) run(ctx context.Context) {
 		next := r.evaluate(ctx, now, tick.Equal(last))
 		last = tick
 		if r.set.presence[r.group] != nil {
-			retry.Pause(ctx, presencePause)
+			retry.Pause(ctx, min(max(presenceYield*time.Since(now), presencePause), longestPresencePause))
 		}
 		retry.PauseOrWake(ctx, time.Until(next), r.set.presence[r.group])
 	}
