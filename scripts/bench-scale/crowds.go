@@ -60,7 +60,7 @@ func (m *mesh) crowdFor(more int) (*crowd, error) {
 		return m.crowds[n-1], nil
 	}
 	cmd := exec.Command("/proc/self/exe") //nolint:noctx // end does
-	cmd.Env = append(os.Environ(), crowdVariable+"="+m.lightDir(), "GOGC=50", "GOMEMLIMIT=")
+	cmd.Env = append(os.Environ(), crowdVariable+"="+m.lightDir(), "GOGC=300", "GOMEMLIMIT=4GiB")
 	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()

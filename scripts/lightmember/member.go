@@ -161,11 +161,22 @@ func (m *member) run(ctx context.Context) {
 	for _, id := range controllers {
 		parts.Go(func() { m.keep(ctx, []identity.NodeID{id}, m.attend) })
 	}
-	m.report(ctx, controllers)
+	if m.awaitContact(ctx) {
+		m.report(ctx, controllers)
+	}
 	parts.Wait()
 	for _, id := range controllers {
 		m.links.To(id).CloseIdleConnections()
 	}
+}
+
+// awaitContact waits until the member follows a controller, and is false if ctx ends first. No
+// controller notices what an outbox tries before that, and thousands of such tries starve a Crowd.
+func (m *member) awaitContact(ctx context.Context) (follows bool) {
+	for !follows && retry.Pause(ctx, time.Second) {
+		m.set(func() { follows = !m.following.IsZero() })
+	}
+	return follows
 }
 
 // keep tries one controller after the other, with the pauses of a device, until ctx ends.
