@@ -8,7 +8,7 @@ import (
 
 // LeaderSettles is how long a change of Raft's leader has to last until devices hear of it. Busy
 // controllers lose their leader often. Telling thousands of devices each time, and having them
-// move to another controller, would keep the controllers busy for good.
+// move to another controller, would keep the controllers busy.
 const LeaderSettles = 10 * time.Second
 
 // settledLeader is the leader as devices know it. The zero NodeID means that there is none.

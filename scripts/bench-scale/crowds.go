@@ -26,8 +26,9 @@ import (
 const (
 	// crowdVariable makes this program serve a crowd whose state is in the folder that it names.
 	crowdVariable = "BENCH_SCALE_CROWD"
-	// crowdSize keeps a process below 20,000 open files, with four connections for each member.
-	crowdSize = 4000
+	// crowdSize keeps the garbage collections of a process short. On a saturated machine those of
+	// 3,000 members take so long that the members miss their pings.
+	crowdSize = 1000
 	linkUses  = invite.MaxUses
 	// calmly is how many light members join at the same time outside of a storm.
 	calmly = 48
@@ -60,7 +61,7 @@ func (m *mesh) crowdFor(more int) (*crowd, error) {
 		return m.crowds[n-1], nil
 	}
 	cmd := exec.Command("/proc/self/exe") //nolint:noctx // end does
-	cmd.Env = append(os.Environ(), crowdVariable+"="+m.lightDir(), "GOGC=300", "GOMEMLIMIT=4GiB")
+	cmd.Env = append(os.Environ(), crowdVariable+"="+m.lightDir(), "GOGC=100", "GOMEMLIMIT=", "GOMAXPROCS=1")
 	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()

@@ -66,7 +66,8 @@ func (r *results) file() string { return strings.TrimSuffix(r.page, ".md") + ".j
 func loadResults(ctx context.Context, o options) (*results, error) {
 	commit, _ := exec.CommandContext(ctx, "git", "rev-parse", "--short=8", "HEAD").Output()
 	r := &results{page: o.out, parts: map[string]result{}}
-	r.version = fmt.Sprintf("on %s at commit %s, on %d cores", time.Now().Format(time.DateOnly), strings.TrimSpace(string(commit)), runtime.NumCPU())
+	r.version = fmt.Sprintf("on %s at commit %s, on %d cores (%s)",
+		time.Now().Format(time.DateOnly), strings.TrimSpace(string(commit)), runtime.NumCPU(), benchmesh.ProcessorModel())
 	kept, err := os.ReadFile(r.file())
 	if errors.Is(err, fs.ErrNotExist) {
 		return r, nil

@@ -42,8 +42,6 @@ func allStorms() []storm {
 			{"until `warren revoke` has ended", "command", "%.1f s", 0},
 		}},
 		{"dead", (*mesh).deadMachine, []bar{{"a machine falls silent without closing its connections, until the alert fires", "seconds", "%.0f s", 45}}},
-		{"stall", (*mesh).stall, []bar{{"machines alerted as down because a controller is stopped for a minute", "alerted", "%.0f", none}}},
-		{"firewall", (*mesh).firewall, []bar{{"devices called offline while they reach only one of the controllers", "offline", "%.0f", none}}},
 		{"controller", (*mesh).controllerDies, []bar{
 			{"a controller is killed: devices that followed it", "followers", "%.0f", 0},
 			{"until all follow another", "seconds", "%.1f s", 0},
@@ -51,6 +49,8 @@ func allStorms() []storm {
 			{"devices that waited at its relay", "waiting", "%.0f", 0},
 			{"until all wait at another relay", "relay", "%.0f s", 0},
 		}},
+		{"stall", (*mesh).stall, []bar{{"machines alerted as down because a controller is stopped for a minute", "alerted", "%.0f", none}}},
+		{"firewall", (*mesh).firewall, []bar{{"devices called offline while they reach only one of the controllers", "offline", "%.0f", none}}},
 		{"power", (*mesh).powerReturns, []bar{
 			{"all light members start within a minute behind ten addresses, until all are online", "seconds", "%.0f s", 180},
 			{"the most memory that a controller has had", "peak", "%.0f MB", 0},
