@@ -106,7 +106,7 @@ func withoutLists(r *fleetv1.Roster) *fleetv1.Roster {
 	return &fleetv1.Roster{Mesh: r.GetMesh(), Self: r.GetSelf(), Leader: r.GetLeader(), Controllers: r.GetControllers(), Overloaded: r.GetOverloaded()}
 }
 
-// Diff is what Patch needs to make the rows of sources in a of those in an earlier table.
+// Diff returns the changes with which Patch turns the source rows of before into those of a.
 func (a *Agentless) Diff(before *Agentless) *fleetv1.AgentlessDevices {
 	out := &fleetv1.AgentlessDevices{Readers: a.Wire().GetReaders()}
 	was, is := before.Wire().GetDevices(), a.Wire().GetDevices()

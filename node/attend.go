@@ -26,7 +26,7 @@ const (
 	strandedAtStart = 15 * time.Second
 	// signsEvery is the pause between two calls that hand on signs of life.
 	signsEvery = 2 * time.Second
-	// introduceAfter lets every controller apply the change that one of them has told of.
+	// introduceAfter gives every controller time to apply the change that brought the new peer.
 	introduceAfter = 500 * time.Millisecond
 )
 
@@ -44,7 +44,7 @@ func (m *member) pooledParts() []host.Part {
 	}
 }
 
-// attended are the controllers that go by this machine's heartbeat.
+// attended lists the controllers to which this machine keeps a heartbeat stream.
 func (m *member) attended() []identity.NodeID {
 	if m.now().Pool == nil {
 		return nil
@@ -91,8 +91,8 @@ func (m *member) attendOnce(ctx context.Context, c warrenv1connect.ControllerSer
 	}
 }
 
-// introduce has the controllers tell those machines of this one that it has come to meet: at
-// its start its pool, and always the peers that do not follow everything.
+// introduce asks the controllers to tell this machine's new peers about it, unless they follow all
+// machines anyway. At the start it does the same for the members of its pool.
 func (m *member) introduce(ctx context.Context) error {
 	var told []identity.NodeID
 	for started := false; ; {
@@ -119,7 +119,7 @@ func (m *member) introduce(ctx context.Context) error {
 	}
 }
 
-// tellControllers hands an announcement to each of them, and tells whether any took it.
+// tellControllers sends an announcement to every controller, and reports whether any accepted it.
 func (m *member) tellControllers(ctx context.Context, within time.Duration, req *warrenv1.AnnounceRequest) bool {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -136,7 +136,7 @@ func (m *member) tellControllers(ctx context.Context, within time.Duration, req 
 	return slices.Contains(took, true)
 }
 
-// watchContact wakes the pool while no controller answers.
+// watchContact marks this machine as stranded while no controller answers, so that it probes its pool.
 func (g *gossiper) watchContact(ctx context.Context) error {
 	m := g.node
 	for {
@@ -200,8 +200,8 @@ func (g *gossiper) handOnSigns(ctx context.Context) error {
 	}
 }
 
-// Picture tells how every peer is, sorted by ID. In a large mesh that is the controllers' word,
-// and gossip's for older members, and for the pool while no controller answers.
+// Picture returns the presence of every peer, sorted by ID. In a large mesh it comes from the
+// controllers. Gossip supplies it for older members, and for the pool while no controller answers.
 func (g *gossiper) Picture() []gossip.Member {
 	heard, p := g.pool.Picture(), g.node.now()
 	if c := g.node.controller; c != nil {

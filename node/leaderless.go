@@ -49,7 +49,7 @@ func (g *leaderlessGrace) hear(v *warrenv1.View) {
 	case !g.waiting:
 		grace := f.lengthen()
 		if pool := f.member.now().Pool; pool != nil && pool.Concerns() == nil {
-			grace += followers.LeaderSettles // the controller waits that long only before it tells devices
+			grace += followers.LeaderSettles // devices are told that much later, and this member at once
 		}
 		g.leave.Reset(grace)
 		g.waiting = true

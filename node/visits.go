@@ -25,15 +25,15 @@ import (
 // A technician's machine links the pools of a large mesh, by visiting one member of each.
 // Fixed links would be cut whenever their machines are off.
 const (
-	// While no controller answers it rests between two rounds for visitEvery, or for restEach
-	// times the members that it has tried if that is longer.
+	// While no controller answers, the pause between two rounds is restEach for each member that
+	// was tried, and at least visitEvery.
 	visitEvery, restEach = 15 * time.Second, 15 * time.Millisecond
 	// visitAfter lets controllers that answer bring a revocation first.
 	visitAfter = 2 * time.Second
-	// A member has visitTime to answer. After each nextAfter, as many again of its pool are tried.
+	// A member has visitTime to answer. The number of members tried in a pool doubles every nextAfter.
 	visitTime = 5 * time.Second
 	nextAfter = 500 * time.Millisecond
-	// visitPace lies between two tries. A limit on those under way would be used up by dead machines.
+	// visitPace is the interval between two tries. Dead machines would exhaust a limit on concurrent tries.
 	visitPace = 2 * time.Millisecond
 	// lastWords is how many of the newest revocations are also sent to the machines that they revoke.
 	lastWords = 8
@@ -41,7 +41,7 @@ const (
 	maxVisit = 4 << 20
 )
 
-// visitPools visits after each revocation that may not have got there, and all the time while stranded.
+// visitPools visits all pools after each revocation, and repeatedly while no controller answers.
 func (g *gossiper) visitPools(ctx context.Context) error {
 	m := g.node
 	for revoked := g.revoked.Watch(); ; {
@@ -99,7 +99,7 @@ func (g *gossiper) visitAll(ctx context.Context, outdated <-chan struct{}) (trie
 	if ctx.Err() != nil || !g.stranded.Load() {
 		return 0
 	}
-	// Silence says nothing to a machine that reaches nobody, or was too busy to listen.
+	// A silent pool is offline, or unknown if this machine reaches nobody or was overloaded.
 	var silent heartbeat.State
 	hears := slices.Contains(answered, true) || slices.ContainsFunc(g.pool.Picture(), func(m gossip.Member) bool { return m.Online })
 	if hears && load.Since().IsZero() {
@@ -159,7 +159,7 @@ func (g *gossiper) visitPool(ctx context.Context, pool []identity.NodeID, pace <
 	return answered.Load(), tried
 }
 
-// visit hears how a member's pool is, and brings whichever of the two is behind up to date.
+// visit fetches the presence of a member's pool, and updates whichever of the two machines is behind.
 func (g *gossiper) visit(ctx context.Context, member identity.NodeID, pool []identity.NodeID, answered *atomic.Bool) error {
 	ctx, cancel := context.WithTimeout(ctx, visitTime)
 	defer cancel()
@@ -187,7 +187,7 @@ func (g *gossiper) visit(ctx context.Context, member identity.NodeID, pool []ide
 	if proto.Size(news) > maxVisit {
 		news = &warrenv1.View{FromSequence: held.GetEntries(), Revocations: news.GetRevocations()}
 	}
-	digest := gossip.DigestRevocations(news.GetRevocations()) // the pool's own lags by a plan
+	digest := gossip.DigestRevocations(news.GetRevocations()) // g.pool's digest is stale until the next plan
 	if !bytes.Equal(answer.GetRevocationsDigest(), digest[:]) || g.stranded.Load() && len(news.GetEntries())+len(news.GetChanges())+len(news.GetPolicy()) > 0 {
 		if _, err := c.Visit(ctx, &warrenv1.VisitRequest{News: news}); err != nil {
 			return err
@@ -199,7 +199,7 @@ func (g *gossiper) visit(ctx context.Context, member identity.NodeID, pool []ide
 	return nil
 }
 
-// visited takes what a technician's machine brings, which may be nil, and tells it of this pool.
+// visited merges the news from a technician's machine, which may be nil, and answers with this pool's presence.
 func (g *gossiper) visited(news *warrenv1.View) (*warrenv1.VisitResponse, error) {
 	m := g.node
 	if news != nil {
@@ -233,7 +233,7 @@ func (g *gossiper) visited(news *warrenv1.View) (*warrenv1.VisitResponse, error)
 	return out, nil
 }
 
-// takeVisit passes new revocations on at once. The pool hears of all else by this machine's new head.
+// takeVisit passes new revocations on at once. The pool fetches the rest when it sees the new log head.
 func (g *gossiper) takeVisit(news *warrenv1.View) error {
 	m := g.node
 	before := m.view.Now().Log

@@ -103,8 +103,8 @@ type peer struct {
 	newest      statedHead      // of its meta with the highest counter
 	quiet       bool            // as in State
 	spoke       time.Time       // when a packet last came from it
-	upSince     time.Time       // Since, as it was before the library has missed it
-	graceEnds   time.Time       // until when it is shown online all the same
+	upSince     time.Time       // Since from before memberlist declared the peer dead
+	graceEnds   time.Time       // until then the peer is still shown as online
 	dials       int             // streams that may be opened to it although it is quiet
 }
 

@@ -1,13 +1,13 @@
-// Package heartbeat is presence in a large mesh, where a member's connection to the
+// Package heartbeat tracks presence in a large mesh, where a member's connection to the
 // controllers tells that it is up.
 //
 //	member --Attend--> Register --> Table --> the roster, and those who follow
 //	its pool --signs of life--^       ^-- on other machines: what a controller has sent
 //
-// A machine is online while it attends any controller, and for a few seconds after, in which it may connect
-// again. One that reaches no controller stays online as long as members of its pool hand in
-// signs of life that it has signed. A controller that is too busy to listen calls the silent
-// unknown, never offline.
+// A machine attends a controller by keeping an Attend stream open to it. It is online while it attends
+// any controller, and for a short grace period afterwards. A machine that reaches no controller stays
+// online as long as members of its pool forward its signed signs of life. An overloaded controller
+// reports silent machines as unknown, never as offline.
 //
-// Only Run and Restate block, and nothing here touches the disk or the network.
+// Only Run, Load.Watch and Restate block, and nothing here touches the disk or the network.
 package heartbeat

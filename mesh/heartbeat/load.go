@@ -9,16 +9,16 @@ import (
 	"warren/internal/retry"
 )
 
-// A process that gets no processor time, or has more to do than it can, wakes late. What it
-// is late adds up to a debt, of which each tick forgives a little. It is overloaded from
-// tooLate on until the debt is gone, which takes at most 24 s.
+// A process that is short of processor time wakes late. These delays add up to a debt, which each
+// tick reduces by forgiven. The process counts as overloaded from when the debt reaches tooLate
+// until it is zero again, which takes at most 24 s once the delays stop.
 const (
 	forgiven = tick / 4
 	tooLate  = 4 * time.Second
 	mostDebt = 6 * time.Second
 )
 
-// Load tells whether this process is too busy to hear others in time. The zero value is not.
+// Load tells whether this process is too busy to hear others in time. The zero value is ready to use.
 type Load struct {
 	mu    sync.Mutex
 	due   time.Time // when it should wake next
@@ -33,13 +33,13 @@ func (l *Load) Watch(ctx context.Context) {
 	}
 }
 
-// wait pauses, and notes how much longer that took. It is false when ctx has ended.
+// wait pauses for d, and records how late it woke. It returns false when ctx has ended.
 func (l *Load) wait(ctx context.Context, d time.Duration) bool {
 	l.mu.Lock()
 	l.due = time.Now().Add(d)
 	l.mu.Unlock()
 	ok := retry.Pause(ctx, d)
-	runtime.Gosched() // a timer's goroutine jumps the queue, and others do not
+	runtime.Gosched() // a timer's goroutine runs first, so yield to measure the wait in the run queue
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.note(time.Since(l.due))
@@ -55,7 +55,7 @@ func (l *Load) note(late time.Duration) {
 	l.over = l.debt >= tooLate || l.over && l.debt > 0
 }
 
-// Since is when the overload began, or zero. It is right at once after a long stall.
+// Since is when the overload began, or zero. It reports a long stall even before the next tick has run.
 func (l *Load) Since() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()

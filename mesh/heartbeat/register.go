@@ -14,7 +14,7 @@ const (
 	// grace is how long a machine has to connect again. A connection that falls silent ends
 	// after 20 s, and an alert waits 10 s more: together that stays below 45 s.
 	grace = 10 * time.Second
-	// signLasts is how long a sign of life counts. It outlasts a lost one.
+	// signLasts is how long a sign of life keeps a machine online. It allows for one lost sign.
 	signLasts = 3 * gossip.StrandedEvery
 	// firstSign is how long a machine has to show up, after this controller has started or
 	// has been overloaded.
@@ -22,21 +22,21 @@ const (
 	tick      = time.Second
 )
 
-// Register is a controller's record of who attends. It writes into its Table.
+// Register tracks which machines are connected to the controllers, and writes their presence to a Table.
 type Register struct {
 	table, attending *Table
 	load             Load
 
 	mu       sync.Mutex
 	machines map[identity.NodeID]*machine
-	// waiting are those without a stream that are not offline yet.
+	// waiting are the machines that have no stream and are not yet declared offline.
 	waiting map[identity.NodeID]*machine
 }
 
 type machine struct {
-	// streams are its own here, and witnesses the other controllers that it attends.
+	// streams counts its streams to this controller, and witnesses the other controllers that it attends.
 	streams, witnesses int
-	// left is when it was heard last. It is waited for up to until.
+	// left is when it was last heard, and until is when it will be declared offline.
 	left, until time.Time
 	// counter is that of the newest metadata that it has signed.
 	counter uint64
@@ -44,7 +44,7 @@ type machine struct {
 
 func (m *machine) connected() bool { return m.streams+m.witnesses > 0 }
 
-// NewRegister has heard nobody yet.
+// NewRegister returns an empty Register that writes to t.
 func NewRegister(t *Table) *Register {
 	return &Register{table: t, attending: NewTable(t.mesh), machines: map[identity.NodeID]*machine{}, waiting: map[identity.NodeID]*machine{}}
 }
@@ -52,8 +52,8 @@ func NewRegister(t *Table) *Register {
 // Load is how busy this controller is.
 func (r *Register) Load() *Load { return &r.load }
 
-// Attending has those online who have a stream to this very controller. It is what the other
-// controllers are told, so that none of them repeats another's word.
+// Attending lists as online only the machines with a stream to this controller. The other
+// controllers are sent this table, so that none of them passes on second-hand presence.
 func (r *Register) Attending() *Table { return r.attending }
 
 func (r *Register) of(id identity.NodeID) *machine {
@@ -85,7 +85,7 @@ func (r *Register) Attend(id identity.NodeID, metadata []byte) (leave func()) {
 	}
 }
 
-// left follows the end of a stream, here or elsewhere.
+// left starts the grace period if the machine's last stream to any controller has ended.
 func (r *Register) left(id identity.NodeID, m *machine) {
 	if !m.connected() {
 		r.await(id, m, time.Now(), grace)
@@ -112,8 +112,8 @@ func (r *Register) heard(id identity.NodeID, sleep *gossip.Absentee) {
 	}
 }
 
-// Hear takes metadata that is newer than its machine's last: its word of sleep or waking, or
-// a sign of life that its pool has handed on.
+// Hear accepts a machine's metadata if it is newer than the last: its own announcement of sleep or
+// waking, or a sign of life that its pool has forwarded.
 func (r *Register) Hear(from identity.NodeID, metadata []byte) {
 	a, ok := gossip.Glance(metadata)
 	news := func() bool {
@@ -140,8 +140,8 @@ func (r *Register) Hear(from identity.NodeID, metadata []byte) {
 	}
 }
 
-// Expect waits for a machine that has been up before, unless it is known here already. seen
-// tells when that was, or zero.
+// Expect gives a machine that has been up before firstSign to connect, unless it is known here
+// already. seen returns when it was last up, or zero.
 func (r *Register) Expect(id identity.NodeID, seen func() time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -150,7 +150,7 @@ func (r *Register) Expect(id identity.NodeID, seen func() time.Time) {
 	}
 }
 
-// Forget makes unknown all who are not connected, while the mesh is small and nobody attends.
+// Forget resets all disconnected machines to unknown. It is for a small mesh, where nobody attends.
 func (r *Register) Forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -174,7 +174,7 @@ func (r *Register) Recall(metadata []byte) {
 	}
 }
 
-// Run notices who stays away, and how busy this controller is, until ctx ends.
+// Run declares silent machines offline and measures this controller's load, until ctx ends.
 func (r *Register) Run(ctx context.Context) error {
 	for r.load.wait(ctx, tick) {
 		r.expire(time.Now())
@@ -198,7 +198,7 @@ func (r *Register) expire(now time.Time) {
 			delete(r.waiting, id)
 			since := m.left
 			if s.Online {
-				since = now // as gossip has it, so that alerts wait as long
+				since = now // gossip also dates a death from its detection, so alerts wait equally long
 			}
 			r.table.set(id, State{Since: since, Sleep: s.Sleep})
 		}

@@ -12,10 +12,10 @@ import (
 const restateTime = 5 * time.Second
 
 // Restate runs on a member while it attends a controller. After each change of its power state it
-// calls tell until that succeeds. A controller that missed the word of waking would otherwise call
-// the machine asleep for as long as the stream lasts.
+// calls tell until that succeeds. A controller that missed the wake-up would otherwise report
+// the machine as asleep for as long as the stream lasts.
 //
-// changed is a Watch of power from before the stream's own metadata was read. Call Restate once the
+// changed must come from power.Watch before the stream's metadata was read. Call Restate once the
 // controller has answered on the stream, since that metadata replaces any that arrived earlier.
 func Restate(ctx context.Context, power *wake.Signal, changed <-chan struct{}, tell func(context.Context) error) {
 	for {

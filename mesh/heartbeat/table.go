@@ -10,16 +10,16 @@ import (
 	"warren/mesh/identity"
 )
 
-// State is how a machine is. The zero value is unknown.
+// State is a machine's presence. The zero value means unknown.
 type State struct {
 	Online bool
-	// Since is when that began; zero where it is not known how the machine is.
+	// Since is when the machine went online or offline. It is zero if its presence is unknown.
 	Since time.Time
 	// Sleep is its verified metadata while that announces sleep.
 	Sleep *gossip.Absentee
 }
 
-// Member is the state in the terms of gossip.
+// Member converts the state to a gossip.Member.
 func (s State) Member(id identity.NodeID) gossip.Member {
 	m := gossip.Member{ID: id, Online: s.Online, Since: s.Since}
 	if s.Sleep != nil {
@@ -28,7 +28,7 @@ func (s State) Member(id identity.NodeID) gossip.Member {
 	return m
 }
 
-// Wire is the state as it travels.
+// Wire converts the state to its protobuf message.
 func (s State) Wire(id identity.NodeID) *warrenv1.MemberPresence {
 	out := &warrenv1.MemberPresence{Node: id[:], Online: s.Online}
 	if !s.Since.IsZero() {
@@ -55,7 +55,7 @@ type row struct {
 	version uint64
 }
 
-// NewTable knows nobody yet.
+// NewTable returns an empty Table.
 func NewTable(mesh identity.MeshID) *Table {
 	return &Table{mesh: mesh, rows: map[identity.NodeID]row{}}
 }
@@ -81,7 +81,8 @@ func (t *Table) set(id identity.NodeID, s State) {
 // Watch gives a channel that is closed at the next change. Take it before reading.
 func (t *Table) Watch() <-chan struct{} { return t.changed.Watch() }
 
-// Since tells what has changed after a version, of some machines or of all where that is nil.
+// Since returns the rows that changed after version, and the current version. If only is not nil,
+// it returns the rows of those machines only.
 func (t *Table) Since(version uint64, only []identity.NodeID) (news []*warrenv1.MemberPresence, now uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -100,7 +101,7 @@ func (t *Table) Since(version uint64, only []identity.NodeID) (news []*warrenv1.
 	return news, t.version
 }
 
-// Take keeps what another machine says.
+// Take stores the presence that another machine has sent. Machines that news omits keep their state.
 func (t *Table) Take(news []*warrenv1.MemberPresence) {
 	for _, p := range news {
 		if len(p.GetNode()) != len(identity.NodeID{}) {
@@ -115,7 +116,7 @@ func (t *Table) Take(news []*warrenv1.MemberPresence) {
 	}
 }
 
-// sleep opens metadata in which a machine announces its sleep; any other is nil.
+// sleep verifies and decodes metadata in which a machine announces sleep. It returns nil for any other.
 func (t *Table) sleep(id identity.NodeID, metadata []byte) *gossip.Absentee {
 	a, ok := gossip.Glance(metadata)
 	if !ok || a.ID != id || !a.Asleep() {
@@ -130,7 +131,7 @@ func (t *Table) sleep(id identity.NodeID, metadata []byte) *gossip.Absentee {
 	return &a
 }
 
-// Doubt forgets who was online, when whoever said so is no longer heard.
+// Doubt resets all online machines to unknown. Call it when the source of the table is lost.
 func (t *Table) Doubt() {
 	all, _ := t.Since(0, nil)
 	for _, p := range all {

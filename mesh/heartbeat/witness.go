@@ -5,14 +5,14 @@ import (
 	"warren/mesh/identity"
 )
 
-// Witness is what another controller says of who attends it. A machine that reaches only that
-// one is online here too. It is for one goroutine.
+// Witness tracks the machines that attend another controller, so that a machine which reaches only
+// that controller is online here too. It is not safe for concurrent use.
 type Witness struct {
 	register  *Register
 	attending map[identity.NodeID]bool
 }
 
-// Witness has said nothing yet.
+// Witness returns an empty Witness for one other controller.
 func (r *Register) Witness() *Witness {
 	return &Witness{register: r, attending: map[identity.NodeID]bool{}}
 }
@@ -37,7 +37,7 @@ func (w *Witness) Take(news []*warrenv1.MemberPresence) {
 			m.witnesses++
 		}
 		delete(r.waiting, id)
-		if m.streams == 0 { // what it says here itself is newer
+		if m.streams == 0 { // otherwise its own stream to this controller has newer metadata
 			r.heard(id, sleep)
 		}
 		r.mu.Unlock()
@@ -57,7 +57,7 @@ func (w *Witness) withdraw(id identity.NodeID) {
 	r.left(id, m)
 }
 
-// Close withdraws all that it has said, when the other controller is no longer heard.
+// Close withdraws all of the other controller's reports. Call it when the stream from there ends.
 func (w *Witness) Close() {
 	for id := range w.attending {
 		w.withdraw(id)

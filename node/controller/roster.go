@@ -21,8 +21,8 @@ import (
 // been up before, until it takes it for offline.
 const unheard = 40 * time.Second
 
-// Presence is read before each question. A large roster then rests from that: restForFew for
-// every fewMachines that it has.
+// Presence is read again for each request, but in a large roster only after a pause of restForFew
+// for every fewMachines machines.
 const fewMachines, restForFew = 100, 20 * time.Millisecond
 
 // Mesh is what a roster is made of, at one moment.
@@ -50,7 +50,7 @@ type rosters struct {
 	last  *fleetv1.Roster
 	moves moves
 
-	// What follows from a log and a policy, until a time.
+	// These fields are derived from log and policy, and are valid up to until.
 	log         *trust.Log
 	policy      *policy.Policy
 	until       time.Time
@@ -103,7 +103,7 @@ func same[T comparable](a, b []T) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
 }
 
-// list takes over a log and a policy, and gives their machines with the presence that they had.
+// list rebuilds the rows and readers from a new log or policy. The machines keep their last presence.
 func (r *rosters) list(m Mesh, now time.Time) []*fleetv1.Machine {
 	v := m.View
 	log := v.Log

@@ -2,7 +2,7 @@
 //
 //	view, facts, presence --+--> technicians, relays, older members: all of it, at once
 //	                        '--> Hub.Run --> the devices that a change concerns, at once
-//	                                    a beat --> each other device: what has gathered
+//	                                    a timer (the beat) --> every other device: the accumulated changes
 //
 // A device of a large mesh names the machines that concern it. Revocations, policies, and changes
 // of technicians, controllers and sites concern everybody. So a join, a rename or a new address

@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	// gather is how long changes add up before the next are passed on.
+	// gather is how long changes are batched before they are sent.
 	gather = 100 * time.Millisecond
-	// gatherRevocations is how long a revocation waits before it goes to every device. A laptop's
-	// is followed by its technician's, and Raft orders both before the controller gets busy.
+	// gatherRevocations is how long a revocation waits before it goes to every device. A revoked
+	// laptop's technician is revoked next, and the wait lets Raft commit both before the fan-out begins.
 	gatherRevocations = 500 * time.Millisecond
 )
 
@@ -58,8 +58,8 @@ func New(cfg Config) *Hub {
 	return &Hub{cfg: cfg, devices: map[*stream]struct{}{}}
 }
 
-// Introduce has news sent at once to these devices, which a machine has come to meet. What they
-// follow does not name that machine yet.
+// Introduce wakes the streams of devices that have a new peer. Wake would miss them, because their
+// Follow requests do not name that peer yet.
 func (h *Hub) Introduce(to []identity.NodeID) {
 	h.wake(func(s *stream) bool { return mesh.Among(to, s.member) })
 }
@@ -114,7 +114,7 @@ func (h *Hub) Run(ctx context.Context) error {
 		}
 		about, everybody := changed(before, now)
 		about = append(about, h.moved(now.Log, &seen)...)
-		for _, t := range now.Log.Technicians() { // everybody has to know a new one's machine once it is up
+		for _, t := range now.Log.Technicians() { // every device needs a new technician's endpoints
 			if _, up := v.Facts().Endpoints(t.Node); up && !laptops[t.Node] {
 				laptops[t.Node], everybody = true, true
 			}
@@ -169,8 +169,8 @@ func (h *Hub) moved(log *trust.Log, seen *position) (about []identity.NodeID) {
 	return about
 }
 
-// changed tells whom it concerns that one view became another, apart from revocations and the leader.
-// A new machine is not among them: it introduces itself to those that it may meet.
+// changed returns the machines whose records differ between two views, or that the change concerns
+// everybody. It ignores revocations, the leader, and new machines, which introduce themselves to their peers.
 func changed(before, now view.Now) (about []identity.NodeID, everybody bool) {
 	if !slices.Equal(now.Voters, before.Voters) || !bytes.Equal(now.PolicyText, before.PolicyText) {
 		return nil, true
@@ -190,7 +190,7 @@ func changed(before, now view.Now) (about []identity.NodeID, everybody bool) {
 		for _, m := range c.GetMembers() {
 			d, _ := log.Device(identity.NodeID(m.GetNode())) // the log has checked its length
 			if d.Client != nil || d.IsGateway() || m.Gateway != nil {
-				return nil, true // what lies behind a gateway follows nobody
+				return nil, true // hosts and clients behind a gateway are in no stream's wanted list
 			}
 			about = append(about, d.ID)
 		}
@@ -198,8 +198,8 @@ func changed(before, now view.Now) (about []identity.NodeID, everybody bool) {
 	return about, false
 }
 
-// Revocations sends them all, or none if held is their digest, and then those that are new,
-// until ctx ends or send fails.
+// Revocations sends all revocations, or an empty list if held is their digest. It then sends each
+// new one, until ctx ends or send fails.
 func (h *Hub) Revocations(ctx context.Context, held [16]byte, send func([]*warrenv1.Statement) error) error {
 	sent := h.cfg.View.Now().Log
 	if gossip.DigestRevocations(sent.Revocations()) != held {

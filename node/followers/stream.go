@@ -27,7 +27,7 @@ const (
 	mostWanted = 4096
 )
 
-// position is how far somebody has been told of what lies beside the log.
+// position holds the versions of the facts, formats and presence that have been sent.
 type position struct{ facts, formats, presence uint64 }
 
 // stream is one member that follows.
@@ -35,7 +35,7 @@ type stream struct {
 	hub    *Hub
 	member identity.NodeID
 	pooled bool
-	// presence is what it is told of who is up.
+	// presence is the table that the member is sent.
 	presence *heartbeat.Table
 	// wanted is sorted, and nil for a member that is sent everything.
 	wanted []identity.NodeID
@@ -93,7 +93,7 @@ func (h *Hub) open(member identity.NodeID, req *warrenv1.FollowRequest) (*stream
 		s.presence = h.cfg.Attending
 	}
 	if n := s.held.Entries; n > 0 && !h.cfg.View.Now().Log.Contains(view.Hash(req.GetHead()), n-1) {
-		s.held.Entries = 0 // ahead of us or astray: it compares what it gets
+		s.held.Entries = 0 // its log is ahead or has diverged, so it gets the whole log to compare
 	}
 	if digest, version := h.cfg.View.Facts().Digest(); bytes.Equal(req.GetFactsDigest(), digest[:]) {
 		s.seen.facts = version
@@ -153,7 +153,7 @@ func (s *stream) watch() func(context.Context) (beat bool) {
 	}
 }
 
-// next is what the member lacks, and whether that is anything.
+// next returns what the member lacks, and whether there is anything to send.
 func (s *stream) next(beat bool) (v *warrenv1.View, news bool) {
 	cfg, first := s.hub.cfg, s.sent == nil
 	now := cfg.View.Now()
@@ -168,10 +168,10 @@ func (s *stream) next(beat bool) (v *warrenv1.View, news bool) {
 		v.Revocations = beyond(now.Log, s.sent)
 	}
 	s.held.Entries = v.GetFromSequence() + uint64(len(v.GetEntries()))
-	if first && cfg.Resumed != nil { // any part may be where the histories differ
+	if first && cfg.Resumed != nil { // sent with every part of the first view, since any may show a fork
 		v.Resumed = cfg.Resumed()
 	}
-	if v.GetMore() { // the rest needs the machines that are still to come
+	if v.GetMore() { // facts and presence have to wait for the rest of the log
 		return v, true
 	}
 	s.beside(v, now.Log)
@@ -206,7 +206,7 @@ func (s *stream) beside(v *warrenv1.View, log *trust.Log) {
 		s.hub.mu.Lock()
 		common := s.hub.common
 		s.hub.mu.Unlock()
-		if len(common) != s.common { // a new relay may have spoken before it counted as one
+		if len(common) != s.common { // a new relay's facts may be older than the last message
 			s.common, s.seen.facts = len(common), 0
 		}
 		only = mesh.Sorted(slices.Concat(only, common))
@@ -220,7 +220,7 @@ func (s *stream) beside(v *warrenv1.View, log *trust.Log) {
 		v.Formats, s.seen.formats = cfg.View.FormatsOf(only, s.seen.formats)
 	case works && !t.Revoked || log.IsController(s.member) || s.pooled:
 		v.Formats, s.seen.formats = cfg.View.Formats(s.seen.formats)
-	case s.held.Format >= command.PoolsSince: // it has to know when they are all new enough
+	case s.held.Format >= command.PoolsSince: // it has to learn when all controllers support pools
 		v.Formats, s.seen.formats = cfg.View.FormatsOf(log.Controllers(), s.seen.formats)
 	}
 }

@@ -24,16 +24,16 @@ const (
 
 // Pool is a machine's place in the gossip of a large mesh. Its lists are sorted.
 type Pool struct {
-	// Members are the others in its pools. Controllers, gateways, relays and technicians'
-	// machines form one as far as they are peers; every other machine, and each gateway
-	// too, is in one of its customer.
+	// Members are the other machines in its pools. Controllers, gateways, relays and technicians'
+	// machines share one pool with those of them that are their peers. Devices and gateways are in
+	// a pool of their customer.
 	Members []identity.NodeID
-	// Only are the members that this machine meets for no other reason.
+	// Only are the members that are peers only because of the pool.
 	Only []identity.NodeID
 	// Older are the peers whose version knows no pools, and so gossips with all its peers.
 	Older []identity.NodeID
-	// Unaware are the peers that would not hear at once if this machine came to meet them.
-	// Technicians' machines and controllers hear of everybody, and everybody of them.
+	// Unaware are the peers that follow only some machines, and so need an introduction to this one.
+	// Technicians' machines and controllers follow all machines, and all machines follow them.
 	Unaware []identity.NodeID
 	// Wanted are the machines that concern this one, itself included; nil is all.
 	Wanted []identity.NodeID
@@ -46,7 +46,7 @@ func (p *Pool) Has(id identity.NodeID) bool {
 	return p != nil && mesh.Among(p.Members, id)
 }
 
-// Concerns is Wanted of a pool that may be nil.
+// Concerns returns p.Wanted, or nil if p is nil.
 func (p *Pool) Concerns() []identity.NodeID {
 	if p == nil {
 		return nil
@@ -62,7 +62,7 @@ func (p *Pool) Covers(next *Pool) bool {
 	return !slices.ContainsFunc(next.Wanted, func(id identity.NodeID) bool { return !mesh.Among(p.Wanted, id) })
 }
 
-// pool fills in the pool, unless the mesh is small or a controller still goes by gossip.
+// pool fills in the pool, unless the mesh is small or a controller's version has no pools.
 func (b *builder) pool() {
 	older := func(id identity.NodeID) bool { return b.view.Older != nil && id != b.self.ID && b.view.Older(id) }
 	if b.census.machines <= OnePool || slices.ContainsFunc(b.view.Log.Controllers(), older) {
@@ -132,8 +132,8 @@ type census struct {
 	places   map[place][]identity.NodeID
 }
 
-// count gives a function to call for each machine in force. It is true of those that this
-// one wants as limited peers.
+// count gives a function to call for each machine in force. The function adds the machine to the
+// census, and reports whether this machine wants it as a limited peer.
 func (b *builder) count() func(trust.Device) bool {
 	b.census.places = map[place][]identity.NodeID{}
 	_, works := b.view.Log.TechnicianOfNode(b.self.ID)
@@ -185,7 +185,7 @@ func (b *builder) pools(works map[identity.NodeID]bool) (out [][]identity.NodeID
 }
 
 // halve splits sorted IDs, which are hashes, by one bit after the other. So a machine that
-// comes or goes changes no pool but its own.
+// comes or goes changes only its own pool, which may split or merge with its other half.
 func halve(out [][]identity.NodeID, ids []identity.NodeID, bit int) [][]identity.NodeID {
 	switch {
 	case len(ids) == 0:

@@ -38,7 +38,7 @@ type Proposer interface {
 // Claims says which claims a ledger has to list.
 type Claims int
 
-// All claims include one of each machine that joined in the last 30 days, which can be megabytes.
+// AllClaims lists a claim for each machine that joined in the last 30 days, which can take megabytes.
 const (
 	AllClaims Claims = iota
 	PendingClaims

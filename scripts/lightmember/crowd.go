@@ -88,7 +88,7 @@ func (c *Crowd) Adopt(names []string, _ *struct{}) error {
 	return err
 }
 
-// CatchUp fetches the trust log once for all members, which are off, as if each of them had. The
+// CatchUp fetches the trust log once, and moves all members to its head. They must be off. The
 // link is any invite; it names the mesh and a controller.
 func (c *Crowd) CatchUp(link string, _ *struct{}) error {
 	parsed, err := enrol.ParseLink(link)

@@ -196,7 +196,7 @@ func (m *member) keep(ctx context.Context, controllers []identity.NodeID, try fu
 	}
 }
 
-// state signs the member's keys, and its place with the relay where it waits.
+// state signs the statements of the member's keys and of its endpoints, with home as its relay.
 func (m *member) state(home identity.NodeID) error {
 	mesh, now := m.shared.trust().Mesh(), time.Now()
 	wireguard, disco, err := m.tunnel.Keys()

@@ -12,7 +12,7 @@ import (
 	"warren/node/peertls"
 )
 
-// An idle device asks its home relay so often, with a packet of this length.
+// An idle device sends its home relay an echo at this interval, with a packet of this length.
 const (
 	echoEvery = 20 * time.Second
 	echo      = "warren: do you carry packets?"

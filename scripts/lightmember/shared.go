@@ -21,7 +21,7 @@ type shared struct {
 	log     atomic.Pointer[trust.Log]
 	places  sync.Map // of identity.NodeID to identity.Endpoints
 	trouble atomic.Pointer[error]
-	// handshakes holds one for each that is under way.
+	// handshakes is a semaphore for the handshakes that are under way.
 	handshakes chan struct{}
 }
 
@@ -55,7 +55,7 @@ func (s *shared) learn(id identity.MeshID, v *warrenv1.View) error {
 	return nil
 }
 
-// holds saves verifying the statement of a controller's place that every member is sent.
+// holds reports that a fact is no newer statement of a controller's endpoints, and so needs no verifying.
 func (s *shared) holds(node identity.NodeID, fact *warrenv1.Statement) bool {
 	var e warrenv1.Endpoints
 	return identity.Decode(fact, identity.TypeEndpoints, &e) != nil || e.GetCounter() <= s.place(node).Counter

@@ -55,8 +55,8 @@ func ours(matchers []*labels.Matcher) bool {
 }
 
 // confine gives the matchers with which the remote storage selects what the reader asks for and may see.
-// It has the labels that a machine had when a sample was sent, so those of the roster become IDs.
-// formerLabels tells that the answer could show what such labels were.
+// The storage has the labels that a machine had when a sample was sent, so matchers on the roster's
+// labels are replaced by IDs. formerLabels is true if the answer could reveal such old labels.
 func (q *querier) confine(matchers []*labels.Matcher, formerLabels bool) []*labels.Matcher {
 	var kept, ofOwner []*labels.Matcher
 	for _, m := range matchers {
@@ -76,7 +76,7 @@ func (q *querier) confine(matchers []*labels.Matcher, formerLabels bool) []*labe
 	}
 	ownerless := matches(labels.EmptyLabels(), ofOwner)
 	if len(in) > ownersPerSelector && out != nil && len(out) < len(in) {
-		// This leaves in the machines that have been revoked, which the answer is cleared of.
+		// This also selects revoked machines, which check removes from the answer.
 		if !ownerless {
 			out = append(out, "")
 		}
@@ -100,7 +100,7 @@ func (q *querier) customers() []string {
 }
 
 // rewrite confines every selector of an expression. It gives false if the controller has to evaluate
-// the expression: if that makes up labels by which answers are checked, or if it is too long.
+// the expression: if the expression can forge labels by which answers are checked, or is too long.
 func (q *querier) rewrite(expr parser.Expr) bool {
 	var selectors []*parser.VectorSelector
 	var forges, formerLabels bool

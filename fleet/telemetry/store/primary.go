@@ -24,8 +24,8 @@ import (
 const (
 	// maxLag is how far the remote storage may be behind and still evaluate queries about the present.
 	maxLag = 5 * minute
-	// present is how far back an instant query may read and be left to the controller, which has
-	// the last minute too.
+	// An instant query that reads no further back than present is evaluated by the controller, which
+	// also has the samples that are not sent yet.
 	present = 15 * minute
 	// maxRemoteQuery is about 60,000 IDs. Go's HTTP servers take forms of up to 10 MB.
 	maxRemoteQuery = 4 << 20
@@ -42,9 +42,8 @@ var (
 	errUnprobed = errors.New("it has not been checked yet")
 )
 
-// Evaluate has a primary storage evaluate an expression, of which the engine has made stmt. The value
-// is nil where the controller has to do that itself, through Queryable: it then knows which samples it
-// lacks, and says so.
+// Evaluate has a primary storage evaluate the expression text, whose parsed form is stmt. It returns
+// nil if the controller has to evaluate it through Queryable, which warns of any samples that are missing.
 func (s *Store) Evaluate(ctx context.Context, scope fleet.Scope, text string, stmt *parser.EvalStmt) (_ parser.Value, warnings []string) {
 	v := s.view.Load()
 	if !v.settings.Remote.Primary || stmt.Expr.Type() != parser.ValueTypeVector || s.distrust() != nil || s.hangs() {
@@ -204,7 +203,7 @@ func (q *querier) lacking(m marks, from, to int64) error {
 	return fmt.Errorf("some samples from %s to %s UTC may be missing, as the remote storage has rejected them or they came too late", date(all.From), date(all.To))
 }
 
-// distrust says why the remote storage is neither left to evaluate queries nor to keep samples alone.
+// distrust returns why the remote storage may not evaluate queries or hold the only copy of samples, or nil.
 func (s *Store) distrust() error {
 	if ago := s.now() - s.foreignAt.Load(); ago >= 0 && ago < distrustedFor {
 		return errForeign
@@ -212,8 +211,8 @@ func (s *Store) distrust() error {
 	return *s.probed.Load()
 }
 
-// probe reads back one machine's presence. A storage that answers may still be another one than that
-// which takes the writes, or have lost them.
+// probe reads back one machine's presence. A storage that answers may not be the one that
+// takes the writes, or may have lost them.
 func (s *Store) probe(ctx context.Context, v *view) error {
 	if !v.settings.Remote.Primary {
 		return errUnprobed

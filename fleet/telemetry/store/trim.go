@@ -46,7 +46,7 @@ func date(t int64) string { return time.UnixMilli(t).UTC().Format("2006-01-02 15
 // trimmer deletes the samples that a primary storage has taken and no rule reads.
 type trimmer struct {
 	*Store
-	// rules are the default ones, to which one can go back at any time, and the applied ones.
+	// rules are the applied rules and the defaults, which can be restored at any time.
 	rules   []*rule.File
 	applied []byte
 	// done is the window in which it last deleted.
@@ -108,7 +108,7 @@ func (t *trimmer) trim(ctx context.Context, v *view) error {
 	if err != nil {
 		return err
 	}
-	// Queries have to know what is missing before it is, also after a power failure.
+	// The marks are saved before the deletion, so that queries know of the gap even after a power failure.
 	t.progress.set(m)
 	if err := t.saveMarks(m); err != nil {
 		return err
@@ -125,7 +125,7 @@ func (t *trimmer) trim(ctx context.Context, v *view) error {
 	return t.db.CleanTombstones()
 }
 
-// cutoffs groups the metrics by the time up to which they can go, which lies after start and before limit.
+// cutoffs groups the metrics by the time up to which they can be deleted, between start and limit.
 func (t *trimmer) cutoffs(ctx context.Context, start, limit int64) (map[int64][]string, error) {
 	q, err := t.db.Querier(start, max(start, limit))
 	if err != nil {
