@@ -16,14 +16,16 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
 
-	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/series"
 )
 
 const (
 	// maxLag is how far the remote storage may be behind and still evaluate queries about the present.
-	maxLag = 5 * minute
+	// In normal operation it is up to two minutes behind.
+	maxLag = 3 * minute
+	// reportedLag is how far it has to be behind for a problem to be shown.
+	reportedLag = 10 * minute
 	// An instant query that reads no further back than present is evaluated by the controller, which
 	// also has the samples that are not sent yet.
 	present = 15 * minute
@@ -222,16 +224,10 @@ func (s *Store) probe(ctx context.Context, v *view) error {
 	defer cancel()
 	// A storage takes a while to show what it has taken.
 	to := min(m.sent(), s.now()) - minute
-	from, id := max(to-10*minute, m.Start+1), "-"
-	var written bool
-	if i := slices.IndexFunc(v.ids, func(id string) bool { return v.Machine(id).GetPresence() != fleetv1.Presence_PRESENCE_UNSPECIFIED }); i >= 0 {
-		id = v.ids[i]
-		if err := s.scan(ctx, from, to-minute, metricOf(id, series.Up), func(run) error {
-			written = true
-			return nil
-		}); err != nil {
-			return err
-		}
+	from := max(to-10*minute, m.Start+1)
+	id, written, err := s.presentBetween(ctx, v, from, to-minute)
+	if err != nil {
+		return err
 	}
 	if !written {
 		from, to = s.now()-minute, s.now()
@@ -247,8 +243,27 @@ func (s *Store) probe(ctx context.Context, v *view) error {
 		return errForeign
 	case written && len(data.Result) == 0 && m.Lacking[id].within(from, to).empty():
 		return errNotShown
+	case !written && errors.Is(*s.probed.Load(), errNotShown): // nothing has shown that it is mended
+		return errNotShown
+	case !written:
+		return errUnprobed
 	}
 	return nil
+}
+
+// presentBetween finds a machine of whose presence this controller has a sample in a period. If there is
+// none, it returns an ID that no machine has.
+func (s *Store) presentBetween(ctx context.Context, v *view, from, to int64) (id string, found bool, err error) {
+	for _, id := range v.ids {
+		err := s.scan(ctx, from, to, metricOf(id, series.Up), func(run) error {
+			found = true
+			return nil
+		})
+		if found || err != nil {
+			return id, found, err
+		}
+	}
+	return "-", false, nil
 }
 
 // primaryProblems lists what is wrong with a primary storage.
@@ -259,7 +274,7 @@ func (s *Store) primaryProblems() (out []string) {
 	if err := s.distrust(); err != nil && !errors.Is(err, errUnprobed) {
 		out = append(out, fmt.Sprintf("The remote storage cannot answer queries: %v. Charts may lack older samples; alerts go on. Check it, and warren storage show.", err))
 	}
-	if m := s.progress.overview(); m.Start != 0 && s.now()-m.sent() > 2*maxLag {
+	if m := s.progress.overview(); m.Start != 0 && s.now()-m.sent() > reportedLag {
 		out = append(out, fmt.Sprintf("The remote storage has no samples since %s UTC. The controllers keep them for the retention, and the leader sends them when it can. The leader's status says why it cannot.", date(m.sent())))
 	}
 	return out

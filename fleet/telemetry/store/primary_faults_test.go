@@ -97,6 +97,13 @@ func TestAFaultyPrimaryStorageLeaksNothingAndIsNamed(t *testing.T) {
 	if got, _ := p.answer(p.tom(), `sum(count_over_time(warren_load1[1d]))`, 0, nil); !strings.Contains(got, "older samples may be missing") {
 		t.Errorf("a day gives %s", got)
 	}
+
+	// A probe that has no sample to look for does not clear it.
+	m.machines[0] = &fleetv1.Machine{Id: "01", Name: "web", Customer: "shop"}
+	p.live(time.Hour, 10*time.Minute)
+	m.must(p.forwardOnce())
+	p.compact()
+	p.wantProblem("does not show the samples")
 }
 
 func TestGroupsOfAnotherCustomerAreNotShown(t *testing.T) {
@@ -123,7 +130,10 @@ func TestAPrimaryStorageShowsNoPastOfAnotherCustomer(t *testing.T) {
 	p.live(time.Hour, 10*time.Minute)
 	p.settle()
 	m.pass(time.Minute)
-	m.machines[0] = &fleetv1.Machine{Id: "01", Name: "web", Customer: "mill", Moves: []*fleetv1.CustomerMove{{Time: m.clock.UnixMilli(), From: "shop"}}}
+	m.machines[0] = &fleetv1.Machine{
+		Id: "01", Name: "web", Presence: fleetv1.Presence_PRESENCE_ONLINE,
+		Customer: "mill", Moves: []*fleetv1.CustomerMove{{Time: m.clock.UnixMilli(), From: "shop"}},
+	}
 	p.live(8*time.Hour, 10*time.Minute)
 	p.settle()
 	p.compact()
