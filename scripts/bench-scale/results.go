@@ -93,6 +93,9 @@ func (r *results) note(name string, f figures, failure error) error {
 
 // idleBars are the rows of the idle table with the bars for a number of devices.
 func idleBars(devices float64) []bar {
+	if devices > 9000 { // the limit on open files may keep a mesh just below 10,000
+		devices = 10_000
+	}
 	at := func(limits map[float64]float64) float64 { return limits[devices] }
 	same := func(limit float64) float64 { return at(map[float64]float64{1000: limit, 3000: limit, 10_000: limit}) }
 	upTo3000 := func(limit float64) float64 { return at(map[float64]float64{1000: limit, 3000: limit}) }
