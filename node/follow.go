@@ -14,6 +14,7 @@ import (
 	"warren/internal/retry"
 	"warren/internal/rpc"
 	"warren/internal/wake"
+	"warren/mesh/heartbeat"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
@@ -279,11 +280,10 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller) e
 	}()
 	w := f.wait(cancel)
 	defer w.leave.Stop()
-	takePresence := f.member.presence.Take
+	var witness *heartbeat.Witness
 	if c := f.member.controller; c != nil {
-		witness := c.heartbeats.Witness()
+		witness = c.heartbeats.Witness()
 		defer witness.Close()
-		takePresence = witness.Take
 	}
 	for first := true; stream.Receive(); first = first && stream.Msg().GetMore() {
 		v := stream.Msg()
@@ -311,7 +311,14 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller) e
 		if err != nil {
 			return err
 		}
-		takePresence(v.GetPresence())
+		switch {
+		case witness != nil:
+			witness.Take(v.GetPresence())
+		case first && !v.GetMore(): // this controller may not know what the last one did
+			f.member.presence.Replace(v.GetPresence(), nil)
+		default:
+			f.member.presence.Take(v.GetPresence())
+		}
 		for _, s := range v.GetCheckpoints() {
 			_, _ = f.member.auditor.hear(s) // what contradicts is told there
 		}

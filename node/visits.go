@@ -173,9 +173,9 @@ func (g *gossiper) visit(ctx context.Context, member identity.NodeID, pool []ide
 	m, held := g.node, answer.GetHeld()
 	now := m.view.Now()
 	if g.stranded.Load() {
-		m.presence.Take(slices.DeleteFunc(answer.GetPresence(), func(p *warrenv1.MemberPresence) bool {
+		m.presence.Replace(slices.DeleteFunc(answer.GetPresence(), func(p *warrenv1.MemberPresence) bool {
 			return !slices.ContainsFunc(pool, func(id identity.NodeID) bool { return bytes.Equal(id[:], p.GetNode()) })
-		}))
+		}), pool)
 		for _, f := range answer.GetFacts() {
 			_, _ = m.view.Facts().Merge(f) // a bad one is no reason to stop
 		}

@@ -131,15 +131,24 @@ func (t *Table) sleep(id identity.NodeID, metadata []byte) *gossip.Absentee {
 	return &a
 }
 
-// Doubt resets all online machines to unknown. Call it when the source of the table is lost.
-func (t *Table) Doubt() {
-	all, _ := t.Since(0, nil)
-	for _, p := range all {
-		if p.GetOnline() {
+// Replace is Take for a message that names every machine whose presence its sender knows. Online
+// machines that it omits become unknown. If only is not nil, that holds for those machines only.
+func (t *Table) Replace(news []*warrenv1.MemberPresence, only []identity.NodeID) {
+	t.Take(news)
+	named := make(map[string]bool, len(news))
+	for _, p := range news {
+		named[string(p.GetNode())] = true
+	}
+	held, _ := t.Since(0, only)
+	for _, p := range held {
+		if p.GetOnline() && !named[string(p.GetNode())] {
 			t.set(identity.NodeID(p.GetNode()), State{})
 		}
 	}
 }
+
+// Doubt resets all online machines to unknown. Call it when the source of the table is lost.
+func (t *Table) Doubt() { t.Replace(nil, nil) }
 
 // Asleep lists the machines that are offline and have announced it.
 func (t *Table) Asleep() (out []gossip.Absentee) {

@@ -22,7 +22,7 @@ const (
 	// beatEach times the number of devices, so that they cost a controller the same in any mesh.
 	beatEach     = 60 * time.Millisecond
 	shortestBeat = 30 * time.Second
-	longestBeat  = 5 * time.Minute
+	longestBeat  = 4 * time.Minute // five with its jitter
 	// mostWanted is well above what a plan asks for.
 	mostWanted = 4096
 )
@@ -207,7 +207,7 @@ func (s *stream) beside(v *warrenv1.View, log *trust.Log) {
 		common := s.hub.common
 		s.hub.mu.Unlock()
 		if len(common) != s.common { // a new relay's facts may be older than the last message
-			s.common, s.seen.facts = len(common), 0
+			s.common, s.seen = len(common), position{}
 		}
 		only = mesh.Sorted(slices.Concat(only, common))
 		v.Facts, s.seen.facts = cfg.View.Facts().OfSince(only, s.seen.facts)
