@@ -26,7 +26,7 @@ const (
 	maxLag = 3 * minute
 	// reportedLag is how far it has to be behind for a problem to be shown.
 	reportedLag = 10 * minute
-	// An instant query that reads no further back than present is evaluated by the controller, which
+	// A query that reads no further back than present is evaluated by the controller, which
 	// also has the samples that are not sent yet.
 	present = 15 * minute
 	// maxRemoteQuery is about 60,000 IDs. Go's HTTP servers take forms of up to 10 MB.
@@ -42,6 +42,9 @@ var (
 	errForeign  = errors.New("it answered with series that were not asked for")
 	errNotShown = errors.New("it does not show the samples that it was sent")
 	errUnprobed = errors.New("it has not been checked yet")
+	// errUnproven is the result of a probe that had no sample to look for. Such a storage may evaluate
+	// queries, but not hold the only copy of samples.
+	errUnproven = errors.New("it has not shown a sample yet")
 )
 
 // Evaluate has a primary storage evaluate the expression text, whose parsed form is stmt. It returns
@@ -54,7 +57,7 @@ func (s *Store) Evaluate(ctx context.Context, scope fleet.Scope, text string, st
 	from, to := promql.FindMinMaxTime(stmt)
 	now, m := s.now(), s.progress.overview()
 	switch {
-	case stmt.Interval == 0 && from >= now-present:
+	case from >= now-present:
 		return nil, nil
 	case from <= m.Start && s.oldest() < m.Start: // history from before the storage
 		return nil, nil
@@ -205,12 +208,15 @@ func (q *querier) lacking(m marks, from, to int64) error {
 	return fmt.Errorf("some samples from %s to %s UTC may be missing, as the remote storage has rejected them or they came too late", date(all.From), date(all.To))
 }
 
-// distrust returns why the remote storage may not evaluate queries or hold the only copy of samples, or nil.
+// distrust returns why the remote storage may not evaluate queries, or nil.
 func (s *Store) distrust() error {
 	if ago := s.now() - s.foreignAt.Load(); ago >= 0 && ago < distrustedFor {
 		return errForeign
 	}
-	return *s.probed.Load()
+	if err := *s.probed.Load(); !errors.Is(err, errUnproven) {
+		return err
+	}
+	return nil
 }
 
 // probe reads back one machine's presence. A storage that answers may not be the one that
@@ -246,7 +252,7 @@ func (s *Store) probe(ctx context.Context, v *view) error {
 	case !written && errors.Is(*s.probed.Load(), errNotShown): // nothing has shown that it is mended
 		return errNotShown
 	case !written:
-		return errUnprobed
+		return errUnproven
 	}
 	return nil
 }

@@ -213,6 +213,7 @@ func TestAPrimaryStorageAnswersAsTheControllerDoes(t *testing.T) {
 			}
 			p.agrees(p.tom(), `sum_over_time(warren_load1[1h])`, 0, true)
 			p.agrees(p.tom(), `warren_load1`, 0, false) // the present
+			p.agrees(p.tom(), `warren_load1`, 4*time.Minute, false)
 			p.agrees(fleet.Scope{}, `count({__name__=~".+"})`, time.Hour, true)
 			p.agrees(fleet.Scope{Name: "max", All: true}, `warren_load1 or warren_sensor_value`, time.Hour, true)
 

@@ -162,7 +162,7 @@ func (l *losses) problems(now int64) []string {
 		if len(devices) > named {
 			devices = append(devices[:named], fmt.Sprintf("and %d more", len(devices)-named))
 		}
-		why := fmt.Sprintf(": %v. Its log has the reason.", sum.err)
+		why := fmt.Sprintf(": %v. Check the address in warren storage show. The storage's log has the reason.", sum.err)
 		if old {
 			why = " as too old. The controllers still have them. For Prometheus or Mimir to take late samples, set its out_of_order_time_window."
 		}

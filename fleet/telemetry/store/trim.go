@@ -89,7 +89,7 @@ func (t *trimmer) trim(ctx context.Context, v *view) error {
 		t.readRules(v)
 	}
 	t.reportShortRules(m)
-	if !v.settings.Remote.Primary || t.done == t.now()/window || t.distrust() != nil {
+	if !v.settings.Remote.Primary || t.done == t.now()/window || t.distrust() != nil || *t.probed.Load() != nil {
 		return nil
 	}
 	// A deletion in the head would also hide the samples that arrive there later.
