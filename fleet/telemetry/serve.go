@@ -45,7 +45,7 @@ func serve(ctx context.Context, listener net.Listener, dir string, peers *http.C
 	}
 	alerts, err := alert.New(alert.Config{
 		Dir: filepath.Join(dir, "alerts"), Query: engine, Storage: series, TakesSamples: series.TakesSamples,
-		Notify: notifier.Notify, Peers: peers, Log: log,
+		PrimaryFails: series.PrimaryFails, Notify: notifier.Notify, Peers: peers, Log: log,
 	})
 	if err != nil {
 		return err

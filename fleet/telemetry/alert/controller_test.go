@@ -38,17 +38,17 @@ func idOf(name string) string { return fmt.Sprintf("%064x", name) }
 // It starts with the machines hq (itself), web and db. The admin ann may read all
 // of them, bob only web.
 type controller struct {
-	t        testing.TB
-	dir      string
-	store    *store.Store
-	engine   *Engine
-	stop     func()
-	peers    *http.Client
-	roster   *fleetv1.Roster
-	readings map[string][]fleet.Sample // what each machine reports, by its first name
-	sequence uint64
-	diskFull atomic.Bool
-	poller   fakePoller
+	t                     testing.TB
+	dir                   string
+	store                 *store.Store
+	engine                *Engine
+	stop                  func()
+	peers                 *http.Client
+	roster                *fleetv1.Roster
+	readings              map[string][]fleet.Sample // what each machine reports, by its first name
+	sequence              uint64
+	diskFull, primaryDown atomic.Bool
+	poller                fakePoller
 
 	mu     sync.Mutex
 	alerts []*fleetv1.Alert
@@ -83,6 +83,7 @@ func (c *controller) newEngine() {
 	c.engine = must(New(Config{
 		Dir: c.dir, Query: query.NewEngine(), Storage: c.store, Notify: c.notify, Peers: c.peers,
 		TakesSamples: func() bool { return !c.diskFull.Load() },
+		PrimaryFails: c.primaryDown.Load,
 	}))
 }
 

@@ -48,6 +48,8 @@ type Config struct {
 	Storage rule.Storage
 	// TakesSamples tells whether readings still reach Storage. Nil is always.
 	TakesSamples func() bool
+	// PrimaryFails tells whether a primary remote storage is at fault. Nil is never.
+	PrimaryFails func() bool
 	// Notify is given all alerts after each evaluation, from one goroutine. It
 	// must neither block nor change them. It may be nil.
 	Notify func([]*fleetv1.Alert)
@@ -294,6 +296,7 @@ func (e *Engine) runRules(ctx context.Context, set *ruleSet) {
 // publish hands out all alerts, and tells when to do so again at the latest.
 func (e *Engine) publish(now time.Time) time.Duration {
 	storing := e.cfg.TakesSamples == nil || e.cfg.TakesSamples()
+	primaryFails := e.cfg.PrimaryFails != nil && e.cfg.PrimaryFails()
 	e.mu.Lock()
 	if len(e.rules.Groups) == 0 {
 		e.evaluatedAt = now
@@ -305,6 +308,7 @@ func (e *Engine) publish(now time.Time) time.Duration {
 	e.state.watchContact(e.mesh, now)
 	e.state.watchLoad(e.mesh, now)
 	e.state.watchStorage(e.mesh, storing, now)
+	e.state.watchPrimary(e.mesh, primaryFails, now)
 	e.state.watchRegister(e.mesh, e.rules, now)
 	e.state.watchBackups(e.mesh, e.rules, e.backups, now)
 	if !storing || e.state.CutOff != nil || e.mesh.GetOverloaded() {

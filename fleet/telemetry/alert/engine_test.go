@@ -224,6 +224,20 @@ func TestAFailingRuleIsReportedAndKeepsItsAlerts(t *testing.T) {
 	})
 }
 
+func TestAPrimaryStorageThatStaysDownIsAlerted(t *testing.T) {
+	const summary = "Controller hq cannot use the primary remote storage"
+	story(t, func(_ *testing.T, c *controller) {
+		c.primaryDown.Store(true)
+		c.pass(5 * minute)
+		c.primaryDown.Store(false)
+		c.pass(5 * minute)
+		c.primaryDown.Store(true)
+		c.pass(11*minute, "firing: "+summary)
+		c.primaryDown.Store(false)
+		c.pass(2*minute, "resolved: "+summary)
+	})
+}
+
 func TestAControllerThatStoresNothingSaysSoOnce(t *testing.T) {
 	const summary = "Controller hq cannot store readings, so it misses alerts: its disk is full or failing"
 	story(t, func(_ *testing.T, c *controller) {

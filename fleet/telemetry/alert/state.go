@@ -39,6 +39,7 @@ type state struct {
 	// The alerts that a controller raises about itself.
 	CutOff, StorageFailing *instance
 	Overloaded             *instance `json:",omitzero"`
+	PrimaryFailing         *instance `json:",omitzero"`
 
 	reconnected time.Time // when CutOff last ended
 	restored    bool      // it was read from a file, so this controller is not new

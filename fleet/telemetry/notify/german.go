@@ -104,6 +104,7 @@ func germanRules() map[string][2]string {
 		"DeviceDown":             {"{device} ist offline", power},
 		"ControllerCutOff":       {"Controller {device} erreicht kein anderes Gerät mehr", "Prüfen Sie seine Netzwerkverbindung und seine Firewall."},
 		"ControllerOverloaded":   {"Controller {device} ist überlastet und kann daher nicht erkennen, welche Geräte offline sind", "Sehen Sie nach, was dort sonst läuft, oder geben Sie ihm mehr Prozessorkerne oder Arbeitsspeicher."},
+		"PrimaryStorageFailing":  {"Controller {device} kann den primären Metrikspeicher nicht nutzen", "Prüfen Sie diesen Speicher. Die Ursache nennt warren status auf dem Controller. Neue Messwerte bleiben so lange auf den Controllern."},
 		"SourceDown":             {"Die Quelle {device} ist offline, der Status ihrer Geräte ist daher unbekannt", "Prüfen Sie den Dienst und die Zugangsdaten."},
 		"NoPoller":               {"{device} hat keinen funktionierenden Poller", "Den Grund nennt: warren sources"},
 		"SupplyLow":              {"{thing} von {device} geht zur Neige", "Bestellen Sie Ersatz."},

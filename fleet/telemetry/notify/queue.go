@@ -73,7 +73,7 @@ func (q *queue) ripe(now time.Time) bool {
 // responsible tells whether this controller sends an alert of that name about those machines.
 func (n *Notifier) responsible(elected bool, name string, nodes ...string) bool {
 	// These alerts are known only to the controller that they are about.
-	if (name == rule.CutOff || name == rule.StorageFailing || name == rule.Overloaded) && len(nodes) == 1 && slices.Contains(n.roster.GetControllers(), nodes[0]) {
+	if slices.Contains(rule.Own(), name) && len(nodes) == 1 && slices.Contains(n.roster.GetControllers(), nodes[0]) {
 		return nodes[0] == n.roster.GetSelf()
 	}
 	return elected

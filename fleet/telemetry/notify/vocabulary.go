@@ -52,7 +52,7 @@ func vocabularyOf(roster *fleet.Roster, reader fleet.Scope) vocabulary {
 		text = applied[0].GetBody()
 	}
 	if file, err := rule.Parse(text); err == nil && (!reader.Confined() || reader.Name == "") {
-		v.alerts = append(report.BackupRules(), rule.CutOff, rule.StorageFailing, rule.Overloaded, rule.Due, rule.DueUnknown, fleet.SensorHigh, fleet.SensorLow)
+		v.alerts = slices.Concat(report.BackupRules(), rule.Own(), []string{rule.Due, rule.DueUnknown, fleet.SensorHigh, fleet.SensorLow})
 		for _, r := range file.Rules {
 			v.alerts = append(v.alerts, r.Alert)
 		}

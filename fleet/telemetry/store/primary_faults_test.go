@@ -81,6 +81,9 @@ func TestAFaultyPrimaryStorageLeaksNothingAndIsNamed(t *testing.T) {
 		}
 		p.tend(t.Context(), &trimmer{Store: p.Store}, p.view.Load())
 		p.wantProblem(c.problem)
+		if !p.PrimaryFails() {
+			t.Errorf("%s raises no alert", c.name)
+		}
 		p.want("count(warren_load1)", "2") // as rules read it
 	}
 

@@ -31,7 +31,11 @@ const (
 	CutOff         = "ControllerCutOff"
 	StorageFailing = "ControllerStorageFailing"
 	Overloaded     = "ControllerOverloaded"
+	PrimaryFailing = "PrimaryStorageFailing"
 )
+
+// Own lists the alerts that a controller raises about itself.
+func Own() []string { return []string{CutOff, StorageFailing, Overloaded, PrimaryFailing} }
 
 // The alerts about the register, which no rule file has or replaces.
 const (
