@@ -151,7 +151,12 @@ func (c *Crowd) add(names []string) ([]*member, error) {
 }
 
 func (m *member) join(ctx context.Context, link invite.Link, fetch bool) error {
+	done, err := m.shared.turn(ctx)
+	if err != nil {
+		return err
+	}
 	a, err := enrol.Greet(ctx, m.files, nil, link)
+	done()
 	if err != nil {
 		return err
 	}
