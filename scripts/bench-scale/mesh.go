@@ -76,6 +76,10 @@ func newMesh(ctx context.Context, o options, name string, devices, veterans int)
 	if err := hub.start(ctx); err != nil {
 		return m, err
 	}
+	// A controller with a long log answers some time before it leads.
+	if err := until(ctx, patience, func() error { return hub.ask(ctx, nil, "invite") }); err != nil {
+		return m, err
+	}
 	for i := 2; i <= o.controllers; i++ {
 		n := add(fmt.Sprint("hub-", i))
 		m.controllers = append(m.controllers, n)
