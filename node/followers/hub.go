@@ -27,6 +27,9 @@ const (
 	// gatherRevocations is how long a revocation waits before it goes to every device. A revoked
 	// laptop's technician is revoked next, and the wait lets Raft commit both before the fan-out begins.
 	gatherRevocations = 500 * time.Millisecond
+	// Revocations go out on the heartbeat streams first, where they cost least. The streams of
+	// followers wait headStartEach for each device.
+	headStartEach = 500 * time.Microsecond
 )
 
 // Config of a Hub. Only Self and View are needed where no member is pooled.
@@ -56,6 +59,13 @@ type Hub struct {
 // New starts nothing.
 func New(cfg Config) *Hub {
 	return &Hub{cfg: cfg, devices: map[*stream]struct{}{}}
+}
+
+// each multiplies d by the number of devices that follow.
+func (h *Hub) each(d time.Duration) time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return time.Duration(len(h.devices)) * d
 }
 
 // Introduce wakes the streams of devices that have a new peer. Wake would miss them, because their
@@ -111,6 +121,7 @@ func (h *Hub) Run(ctx context.Context) error {
 			retry.Pause(ctx, gatherRevocations)
 			now = v.Now()
 			h.revoked.Raise()
+			retry.Pause(ctx, h.each(headStartEach))
 		}
 		about, everybody := changed(before, now)
 		about = append(about, h.moved(now.Log, &seen)...)

@@ -124,9 +124,7 @@ func (s *stream) watch() func(context.Context) (beat bool) {
 			presence = s.presence.Watch()
 		}
 	}
-	h.mu.Lock()
-	every := min(max(time.Duration(len(h.devices))*beatEach, shortestBeat), longestBeat)
-	h.mu.Unlock()
+	every := min(max(h.each(beatEach), shortestBeat), longestBeat)
 	return func(ctx context.Context) bool {
 		var beat <-chan time.Time
 		if s.pooled {
