@@ -9,7 +9,8 @@ import (
 )
 
 func TestAMachineThatANewSourceOmitsIsNoLongerOnline(t *testing.T) {
-	named, omitted, dead, elsewhere := identity.NodeID{1}, identity.NodeID{2}, identity.NodeID{3}, identity.NodeID{4}
+	named, omitted := identity.NodeID{1}, identity.NodeID{2}
+	dead, elsewhere := identity.NodeID{3}, identity.NodeID{4}
 	up, down := State{Online: true, Since: time.UnixMilli(1)}, State{Since: time.UnixMilli(2)}
 	table := NewTable(meshID)
 	table.Take([]*warrenv1.MemberPresence{up.Wire(named), up.Wire(omitted), down.Wire(dead), up.Wire(elsewhere)})

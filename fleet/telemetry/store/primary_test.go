@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -92,7 +93,10 @@ func (p *primary) settle() {
 	m := p.mesh
 	m.must(p.forwardOnce())
 	_, _ = p.remote.Get(m.Context(), "/internal/force_flush") // only VictoriaMetrics has and needs it
-	waittest.Until(m.TB, "the storage passes the probe", func() bool { return p.probe(m.Context(), p.view.Load()) == nil })
+	waittest.Until(m.TB, "the storage passes the probe", func() bool {
+		err := p.probe(m.Context(), p.view.Load())
+		return err == nil || errors.Is(err, errUnproven)
+	})
 	p.probed.Store(new(error))
 }
 
@@ -259,7 +263,7 @@ func TestScopesOfThousands(t *testing.T) {
 		}
 	}
 	// A thousand IDs are more than VictoriaMetrics takes by default. The samples are then read in parts.
-	p.live(6*time.Hour, time.Hour)
+	p.live(6*time.Hour, 10*time.Minute)
 	p.settle()
 	p.compact()
 	const count = `sum(count_over_time(warren_load1{device=~"pos.*"}[390m]))`

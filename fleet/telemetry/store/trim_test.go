@@ -192,7 +192,7 @@ func TestAPollThatFillsAGapStaysAndIsToldOf(t *testing.T) {
 	p.polled("02", m.backlog(0, 0)...)
 	p.settle()
 	p.polled("01", m.backlog(29, 20, one("io", 1))...)
-	p.live(8*time.Hour, time.Hour)
+	p.live(8*time.Hour, 10*time.Minute)
 	p.settle()
 	p.compact()
 	const count = `sum(count_over_time(io[10h]))`
