@@ -173,18 +173,21 @@ func textMatcher(text string) func(*Device) bool {
 	whole := Group(text) // "site:New York"
 	// The devices of a cohort come in a row, and lack the same words.
 	var last *fleetv1.DeviceRecord
-	var outside bool
 	return func(d *Device) bool {
-		if d.own == nil || d.Record != last {
-			last = d.Record
-			lacking = lacking[:0]
-			outside = false
-			if whole == nil || !whole(d.Record) {
-				outside = slices.ContainsFunc(groups, func(in func(*fleetv1.DeviceRecord) bool) bool { return !in(d.Record) })
-				lacking = slices.DeleteFunc(append(lacking, words...), func(word string) bool { return cohortMentions(d, word) })
-			}
+		if whole != nil && whole(d.Record) {
+			return true
 		}
-		return !outside && !slices.ContainsFunc(lacking, func(word string) bool { return !ownMentions(d, word) })
+		if slices.ContainsFunc(groups, func(in func(*fleetv1.DeviceRecord) bool) bool { return !in(d.Record) }) {
+			return false
+		}
+		if d.own == nil { // It belongs to no cohort, so the first word that it lacks decides.
+			return !slices.ContainsFunc(words, func(word string) bool { return !ownMentions(d, word) && !cohortMentions(d, word) })
+		}
+		if d.Record != last {
+			last = d.Record
+			lacking = slices.DeleteFunc(append(lacking[:0], words...), func(word string) bool { return cohortMentions(d, word) })
+		}
+		return !slices.ContainsFunc(lacking, func(word string) bool { return !ownMentions(d, word) })
 	}
 }
 
