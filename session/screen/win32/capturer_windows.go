@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/windows"
 
 	"warren/session/screen"
+	"warren/session/screen/raster"
 	"warren/session/screen/tiles"
-	"warren/session/screen/win32/raster"
 	"warren/session/screen/words"
 )
 

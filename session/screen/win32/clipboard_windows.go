@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"warren/session/screen/copies"
-	"warren/session/screen/win32/raster"
+	"warren/session/screen/raster"
 	"warren/session/screen/words"
 )
 

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"warren/session/screen"
-	"warren/session/screen/win32/raster"
+	"warren/session/screen/raster"
 	"warren/session/screen/words"
 )
 

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"warren/session/screen"
-	"warren/session/screen/win32/raster"
+	"warren/session/screen/raster"
 )
 
 // Places of methods in their interfaces' tables (dxgi.h, dxgi1_2.h, d3d11.h).

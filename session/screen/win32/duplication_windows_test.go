@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"warren/session/screen"
-	"warren/session/screen/win32/raster"
+	"warren/session/screen/raster"
 )
 
 // Wine has no Desktop Duplication, so it is tested against fakes.

@@ -6,7 +6,7 @@ import (
 	"unsafe"
 
 	"warren/session/screen"
-	"warren/session/screen/win32/raster"
+	"warren/session/screen/raster"
 )
 
 // Raster operations.

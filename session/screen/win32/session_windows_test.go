@@ -22,7 +22,7 @@ import (
 	"warren/session/screen"
 	"warren/session/screen/copies"
 	"warren/session/screen/keys"
-	"warren/session/screen/win32/raster"
+	"warren/session/screen/raster"
 	"warren/session/screen/win32/vkey"
 	"warren/session/screen/words"
 )

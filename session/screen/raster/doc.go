@@ -1,7 +1,8 @@
-// Package raster is the work on pixels that a Windows desktop needs, apart from Windows, so
-// that it is tested on any system.
+// Package raster is the work on pixels that Windows and Wayland desktops need. It is tested on
+// any system.
 //
 //	GDI         --> Picture.Update: what differs      <-- Scanner: where to look next
+//	Wayland     --> Picture.Update
 //	Duplication --> Picture.Lay: a rotated monitor's changed rectangles
 //	a cursor drawn on black and on white --> Shape
 //	the clipboard's CF_DIB <--> PNG
