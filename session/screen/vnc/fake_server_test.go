@@ -16,6 +16,7 @@ import (
 	"warren/internal/waittest"
 	"warren/session"
 	"warren/session/screen"
+	"warren/session/screen/hands"
 	"warren/session/sessiontest"
 )
 
@@ -174,10 +175,10 @@ func (*fakeConn) SetWriteDeadline(time.Time) error { return nil }
 func TestSilentViewerLetsGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &fakeConn{}
-		s := &seat{d: newDisplay(newConn(c))}
+		s := newSeat(newDisplay(newConn(c)), screen.SeatOptions{})
 		_ = s.Take(t.Context(), &warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Held{}})
 		_ = s.Take(t.Context(), pointer(0, 0, 1))
-		time.Sleep(2 * lapse)
+		time.Sleep(2 * hands.Lapse)
 		_ = s.Take(t.Context(), pointer(0, 0, 1))
 		_ = s.Close()
 		if got := c.sent.Bytes(); !bytes.Equal(got, []byte{5, 1, 0, 0, 0, 0, 5, 0, 0, 0, 0, 0, 5, 0, 0, 0, 0, 0}) {
