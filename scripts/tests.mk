@@ -102,7 +102,7 @@ full: ## make ci and the slow checks, or those in STAGES; as root
 	@scripts/stages.sh $(foreach stage,$(STAGES),'make $(stage)')
 
 full-packages:
-	@scripts/setup.sh base ci codec e2e fleet sessions gateways agentless customers register msi wine
+	@scripts/setup.sh test base ci codec e2e wayland fleet sessions gateways agentless customers register msi wine
 
 full-tools: full-packages pwsh .bin/gotestsum
 	@scripts/moto.sh

@@ -4,8 +4,12 @@ package diagnostics
 
 import (
 	"context"
+	"os"
 
-	"warren/session/screen/x11"
+	"warren/node/platform"
+	"warren/session/screen/wayland"
 )
 
-func displays(ctx context.Context) (open []string, why error) { return x11.New(x11.Config{}).Look(ctx) }
+func displays(ctx context.Context) (open []string, why error) {
+	return wayland.New(wayland.Config{Helper: []string{platform.Program(), os.Args[0]}}).Look(ctx)
+}

@@ -16,7 +16,7 @@
 // message.
 //
 // How a system shows its displays and takes input is behind three interfaces,
-// Backend, Display and Seat; packages x11, win32 and vnc implement them.
+// Backend, Display and Seat; packages x11, wayland, win32 and vnc implement them.
 //
 // Promises: a viewer's picture equals the display's pixel by pixel as soon as
 // the display rests; what waits on the way stays within a tenth of a second on

@@ -104,7 +104,7 @@ func (k *kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 		},
 	}.Serve(ctx, s)
 	var end *session.EndError
-	if errors.As(err, &end) && end.Reason == session.ReasonEnded { // by who is at the device
+	if errors.Is(err, ErrStopped) || errors.As(err, &end) && end.Reason == session.ReasonEnded { // by who is at the device
 		k.viewers.sendAway(r.Technician)
 	}
 	told := ended(err)
@@ -136,6 +136,8 @@ func ended(err error) (told *over) {
 		return told
 	case errors.As(err, &no):
 		return &over{said: no.Said, unavailable: true}
+	case errors.Is(err, ErrStopped):
+		return &over{said: words.Stopped.Say()}
 	case errors.Is(err, ErrGone):
 		return &over{said: words.DisplayEnded.Say(), unavailable: true}
 	}

@@ -48,7 +48,7 @@ func (v *viewer) resize(size image.Point) error {
 	}
 	err := v.display.Resize(size)
 	if errors.Is(err, ErrUnable) {
-		v.say(sentence(err))
+		v.say(SentenceOf(err))
 		return nil
 	}
 	return err

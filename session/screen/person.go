@@ -38,7 +38,8 @@ type Watching struct {
 }
 
 // Person is whoever sits at a display. A Display that can speak to them
-// implements it. Its methods may be called from any goroutine.
+// implements it. Its methods may be called from any goroutine, and give an
+// ErrUnable where the display has no way to show anything.
 type Person interface {
 	// Ask asks whether w may look, and blocks until that is answered: nil is a
 	// yes, ErrNoConsent a no, ErrNoAnswer after AskTime.
@@ -101,6 +102,9 @@ func (v *viewer) meet(ctx context.Context) (told <-chan struct{}, err error) {
 			v.halt(&over{said: words.Stopped.Say()})
 		case err != nil && ctx.Err() == nil && v.request.Rights.Consent:
 			v.halt(fmt.Errorf("the notice cannot be shown: %w", err))
+		case errors.Is(err, ErrUnable):
+			v.audit("the notice cannot be shown")
+			v.say(SentenceOf(err))
 		case err != nil && ctx.Err() == nil:
 			v.audit("the notice was taken away")
 			v.kind.viewers.cfg.Log.Warn("notice of a session was not shown", "session", v.request.ID.String(), "err", err)
@@ -120,6 +124,8 @@ func refused(ctx context.Context, err error) error {
 		return &over{said: words.NoAnswer.Say()}
 	case errors.Is(err, ErrNobody):
 		return &over{said: words.NobodyToAsk.Say()}
+	case errors.Is(err, ErrUnable):
+		return &over{said: SentenceOf(err)}
 	}
 	return &over{said: words.NotAsked.Say(), cause: err}
 }
@@ -155,7 +161,7 @@ func (s *viewerSet) question(technician string) (release func(answer error), err
 	s.asking = true
 	return func(answer error) {
 		switch {
-		case answer == nil, errors.Is(answer, ErrNoAnswer), errors.Is(answer, ErrNobody): // who missed it may be asked again
+		case answer == nil, errors.Is(answer, ErrNoAnswer), errors.Is(answer, ErrNobody), errors.Is(answer, ErrUnable): // who missed it may be asked again
 		case errors.Is(answer, ErrNoConsent), s.tookBack(technician):
 			s.sendAway(technician)
 		}

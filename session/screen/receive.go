@@ -131,7 +131,7 @@ func (v *viewer) give(ctx context.Context, in *warrenv1.ScreenInput) error {
 	v.pressed = v.pressed && in.GetRelease() == nil || in.GetKey().GetDown() || in.GetPointer().GetButtons() != 0
 	err := v.seat.Take(ctx, in)
 	if errors.Is(err, ErrUnable) {
-		v.say(sentence(err))
+		v.say(SentenceOf(err))
 		return nil
 	}
 	if err != nil && !errors.Is(err, session.ErrInvalid) && !errors.Is(err, ErrGone) {

@@ -29,8 +29,8 @@ type unable struct{ said words.Sentence }
 func (u unable) Error() string { return u.said.String() }
 func (unable) Unwrap() error   { return ErrUnable }
 
-// sentence is what the technician is told of an ErrUnable.
-func sentence(err error) words.Sentence {
+// SentenceOf is what the technician is told of an ErrUnable.
+func SentenceOf(err error) words.Sentence {
 	var u unable
 	if errors.As(err, &u) {
 		return u.said
@@ -44,6 +44,8 @@ type Unavailable struct {
 	Said words.Sentence
 	// Displays are there instead of the one that was asked for.
 	Displays []Named
+	// Exists tells that there is a desktop, for which no virtual display may stand in unasked.
+	Exists bool
 }
 
 // Error implements error.
@@ -88,7 +90,8 @@ type Display interface {
 
 // Source is what is looked at. But for Woken, one goroutine at a time calls
 // it; a call may take as long as the display needs to answer. An error that is
-// neither ErrChanged nor ErrUnable is the end of the display: ErrGone, mostly.
+// neither ErrChanged nor ErrUnable is the end of the display: ErrGone, mostly,
+// or ErrStopped.
 type Source interface {
 	// Name is the display's: ":0".
 	Name() string

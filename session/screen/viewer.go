@@ -193,7 +193,7 @@ func (v *viewer) sit(ctx context.Context) error {
 		Request: v.request, Say: v.say, Emit: func(e *warrenv1.ScreenEvent) error { return v.event(ctx, e) },
 	})
 	if errors.Is(err, ErrUnable) {
-		v.limits = append(v.limits, sentence(err))
+		v.limits = append(v.limits, SentenceOf(err))
 		return nil
 	}
 	if err != nil {

@@ -53,6 +53,10 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 	if err != nil {
 		return nil, err
 	}
+	if want.Virtual && want.Display == byName {
+		defer end()
+		return b.openOwn(ctx, want)
+	}
 	d, err := b.cfg.Inner.Open(ctx, want)
 	if err == nil && own == d.Name() {
 		return &display{Display: d, end: end}, nil
@@ -62,15 +66,28 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 	switch {
 	case err == nil:
 		return b.leased(d), nil
-	case !want.Virtual || want.Display != "" || !errors.As(err, &none):
+	case !want.Virtual || !errors.As(err, &none):
+		return nil, err
+	case none.Exists && b.cfg.User != "" && own == "":
+		none.Displays = append(none.Displays, screen.Named{Name: byName})
+		return nil, err
+	case none.Exists || want.Display != "":
 		return nil, err
 	}
+	return b.openOwn(ctx, want)
+}
+
+// byName asks for the virtual display although the machine has a desktop.
+const byName = "virtual"
+
+// openOwn opens the display of this backend, and starts it if it does not run.
+func (b *Backend) openOwn(ctx context.Context, want screen.Want) (screen.Display, error) {
 	name, fresh, end, err := b.lease(ctx, want.Size)
 	if err != nil {
 		return nil, err
 	}
 	want.Display = name
-	d, err = b.cfg.Inner.Open(ctx, want)
+	d, err := b.cfg.Inner.Open(ctx, want)
 	if err != nil {
 		end()
 		return nil, err

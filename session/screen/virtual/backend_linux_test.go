@@ -272,3 +272,26 @@ func TestWhom(t *testing.T) {
 		}
 	}
 }
+
+// locked is a machine whose desktop cannot be shown at the moment.
+type locked struct{ real screen.Backend }
+
+func (l locked) Open(ctx context.Context, want screen.Want) (screen.Display, error) {
+	if want.Display == "" {
+		return nil, &screen.Unavailable{Said: words.Locked.Say(), Exists: true}
+	}
+	return l.real.Open(ctx, want)
+}
+
+func TestALockedDesktopIsNamedAndTheVirtualDisplayOffered(t *testing.T) {
+	needtest.Programs(t, "Xvfb", "openbox")
+	k := newBackend()
+	k.cfg.Inner = locked{x11.New(x11.Config{})}
+	var no *screen.Unavailable
+	if _, err := k.Open(t.Context(), screen.Want{Virtual: true}); !errors.As(err, &no) || no.Said.Code != words.Locked || len(no.Displays) != 1 {
+		t.Fatalf("%v, with %+v", err, no)
+	}
+	if d := open(t, k, screen.Want{Virtual: true, Display: no.Displays[0].Name}); !strings.HasPrefix(d.Name(), ":") {
+		t.Errorf("the display that was offered is %q", d.Name())
+	}
+}

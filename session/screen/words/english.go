@@ -3,7 +3,7 @@ package words
 // english is a code's sentence; what follows "try: " is what to do.
 func (c Code) english() string {
 	const (
-		x11     = "; try: a session on X11 there, or a virtual display"
+		x11     = "; try: log in there, or a virtual display"
 		none    = "this machine has no display, and "
 		exactly = "every pixel is sent as it is"
 		more    = ", and every pixel of what moves would take more"
@@ -48,9 +48,9 @@ func (c Code) english() string {
 		return "only text can be copied over VNC"
 
 	case Wayland:
-		return "a Wayland session runs here, and Wayland cannot be looked at yet; try: log in there with an X11 (Xorg) session"
+		return "this X display belongs to a Wayland desktop, and shows nothing of it; try: the Wayland display, or run the node as root"
 	case NoServer:
-		return "no X server runs on this machine" + x11
+		return "no X server or Wayland desktop runs on this machine" + x11
 	case NoDisplay:
 		return "there is no display %s on this machine, nor any other" + x11
 	case OtherDisplays:
@@ -81,6 +81,27 @@ func (c Code) english() string {
 		return "the virtual display did not start: %s"
 	case VirtualOnLinux:
 		return "virtual displays are made on Linux only"
+
+	case Locked:
+		return "the screen is locked or blanked, and GNOME lets nobody see it then; try: have somebody unlock it there"
+	case LoginScreen:
+		return "the device shows its login screen, which cannot be seen on Wayland; try: have somebody log in there"
+	case UnknownCompositor:
+		return "the Wayland compositor %s cannot be shown; try: log in there with GNOME, a desktop on wlroots, or an X11 session"
+	case NoMonitors:
+		return "the desktop has no monitor; try: connect one, or add a headless output to the compositor"
+	case NoPicture:
+		return "the desktop sends no picture; try: wake its monitors, and on GNOME check that PipeWire and WirePlumber run"
+	case MonitorOff:
+		return "monitor %s has sent no picture yet, and may be switched off"
+	case NoXwayland:
+		return "the person at the device can be neither asked nor told, since the desktop has no Xwayland; try: install and enable it there"
+	case NoVirtualInput:
+		return "keyboard and pointer cannot be used: the compositor offers no virtual ones"
+	case NoClipboard:
+		return "nothing can be copied: the compositor offers no access to its clipboard"
+	case LayoutOnly:
+		return "GNOME types only the characters of the device's keyboard layout; try: paste the others"
 
 	case NoSession:
 		return "no Windows session that the node can reach is on a screen; try: log in there, or install the node as a service"

@@ -55,6 +55,20 @@ const (
 	VNCTextOnly      Code = "vnc-text-only"
 )
 
+// Of a Wayland desktop.
+const (
+	Locked            Code = "screen-locked"
+	LoginScreen       Code = "login-screen"
+	UnknownCompositor Code = "unknown-compositor" // name
+	NoMonitors        Code = "no-monitors"
+	NoPicture         Code = "no-picture"
+	MonitorOff        Code = "monitor-off" // name
+	NoXwayland        Code = "no-xwayland"
+	NoVirtualInput    Code = "no-virtual-input"
+	NoClipboard       Code = "no-clipboard"
+	LayoutOnly        Code = "layout-only"
+)
+
 // Of a Windows device.
 const (
 	NoSession        Code = "no-session"

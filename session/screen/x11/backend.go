@@ -18,9 +18,10 @@ import (
 
 // Backend opens the displays of this machine's X servers.
 type Backend struct {
-	find  func() finding
-	rows  notice.Rows
-	seats seats
+	find        func() finding
+	rows        notice.Rows
+	seats       seats
+	compositors compositors
 }
 
 // Config says who lets go of what seats hold when this process is killed. The
@@ -32,11 +33,14 @@ type Config struct {
 	// Helper is how this program is started so that it calls RunHelper: its path, its
 	// name and more arguments.
 	Helper []string
+	// Compositors lists the machine's Wayland desktops, and their compositors' process IDs. They are
+	// named to viewers in place of their Xwayland displays. Nil has none.
+	Compositors func(context.Context) (desktops []screen.Named, pids []int32)
 }
 
 // New makes the backend.
 func New(cfg Config) *Backend {
-	return &Backend{find: func() finding { return newProbe().look() }, seats: seats{config: cfg}}
+	return &Backend{find: func() finding { return newProbe().look() }, seats: seats{config: cfg}, compositors: cfg.Compositors}
 }
 
 // Open implements screen.Backend.
@@ -46,7 +50,7 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 	if want.Display != "" {
 		n, err := displayNumber(want.Display)
 		if err != nil {
-			return nil, missing(want.Display, listening(ctx, places))
+			return nil, missing(want.Display, b.compositors.listening(ctx, places))
 		}
 		places = slices.DeleteFunc(slices.Clone(places), func(p place) bool { return p.number != n })
 	}
@@ -60,7 +64,8 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 		hangs[p.owner] = p.owner != 0 && errors.Is(err, os.ErrDeadlineExceeded)
 		if err == nil {
 			d.rows, d.seats = &b.rows, &b.seats
-			d.all = listening(ctx, found.places)
+			d.compositors = b.compositors
+			d.all = b.compositors.listening(ctx, found.places)
 			go d.watchOthers() // ends with the connection
 			return d, nil
 		}
@@ -72,13 +77,13 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 		}
 	}
 	if want.Display == "" {
-		return nil, unavailable(found, refused)
+		return nil, unavailable(refused)
 	}
-	others := listening(ctx, found.places)
+	others := b.compositors.listening(ctx, found.places)
 	if len(refused) == 0 {
 		return nil, missing(want.Display, others)
 	}
-	u := unavailable(found, refused)
+	u := unavailable(refused)
 	u.Displays = slices.DeleteFunc(others, func(d screen.Named) bool { return d.Name == places[0].name })
 	return nil, u
 }
@@ -86,9 +91,9 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 // Look tries the displays of this machine and gives the names of those that
 // open, and why the first of the others does not: an *screen.Unavailable.
 func (b *Backend) Look(ctx context.Context) (open []string, why error) {
-	found := b.find()
+	_, places := b.compositors.apart(ctx, b.find().places)
 	var refused []error
-	for _, p := range found.places[:min(len(found.places), mostTried)] {
+	for _, p := range places[:min(len(places), mostTried)] {
 		d, err := openPlace(ctx, p)
 		if errors.Is(err, unix.ECONNREFUSED) { // what a server that is gone has left
 			continue
@@ -101,7 +106,7 @@ func (b *Backend) Look(ctx context.Context) (open []string, why error) {
 		_ = d.Close()
 	}
 	if len(refused) > 0 || len(open) == 0 {
-		why = unavailable(found, refused)
+		why = unavailable(refused)
 	}
 	return open, why
 }
@@ -122,7 +127,7 @@ func missing(name string, others []screen.Named) *screen.Unavailable {
 }
 
 // unavailable says why nothing can be looked at.
-func unavailable(f finding, refused []error) *screen.Unavailable {
+func unavailable(refused []error) *screen.Unavailable {
 	switch {
 	case len(refused) > 0:
 		var u *screen.Unavailable
@@ -130,8 +135,6 @@ func unavailable(f finding, refused []error) *screen.Unavailable {
 			return u
 		}
 		return &screen.Unavailable{Said: words.DisplayRefused.Say(refused[0].Error())}
-	case len(f.wayland) > 0:
-		return errWayland()
 	default:
 		return &screen.Unavailable{Said: words.NoServer.Say()}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/jezek/xgb/xproto"
 
 	"warren/session/screen"
+	"warren/session/screen/internal/logind"
 	"warren/session/screen/notice"
 	"warren/session/screen/tiles"
 	"warren/session/screen/words"
@@ -55,6 +56,8 @@ type Display struct {
 	woken  chan struct{}
 	rows   *notice.Rows // of notices
 	seats  *seats
+	// compositors is Config.Compositors.
+	compositors compositors
 
 	mu sync.Mutex
 	// What events told of since it was asked for last.
@@ -69,7 +72,7 @@ func openPlace(ctx context.Context, p place) (_ *Display, err error) {
 	if d.link, err = connect(ctx, p, d.handle); err != nil {
 		return nil, err
 	}
-	d.owner = owner(d.raw, p.name, sessions()...)
+	d.owner = owner(d.raw, p.name, logind.Folders()...)
 	d.ended = context.AfterFunc(ctx, func() { d.raw.Close() })
 	late := time.AfterFunc(openTime, func() { d.raw.Close() })
 	err = d.begin()

@@ -29,6 +29,6 @@
 // releases them (holding.go, release.go, RunHelper). It starts with the first key, and
 // has namespaces of its own where possible.
 //
-// It does not start displays (see package virtual) and does not know Wayland:
-// Probe names Wayland sessions and says that they cannot be looked at.
+// It does not start displays (see package virtual). On a Wayland desktop it only shows the
+// question and the notice (xwayland.go); package wayland does the rest.
 package x11

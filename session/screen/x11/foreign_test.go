@@ -146,8 +146,6 @@ func TestProbe(t *testing.T) {
 	write("tmp/.X11-unix/X0", "")
 	write("tmp/.X11-unix/X12", "")
 	write("tmp/.X11-unix/Xnothing", "")
-	write("run/user/1000/wayland-0", "")
-	write("run/user/1000/wayland-0.lock", "")
 	write("proc/net/unix", "Num RefCount Protocol Flags Type St Inode Path\n0: 2 0 00010000 1 1 7 @/tmp/.X11-unix/X3\n0: 2 0 00010000 1 1 7 @/tmp/.X11-unix/X0\n0: 3 0 00000000 1 3 8 @/tmp/.X11-unix/X4\n")
 	write("proc/10/cmdline", "/usr/lib/xorg/Xorg\x00:0\x00-auth\x00/run/key\x00")
 	write("proc/10/root/run/key", key("0", first)+key("5", third))
@@ -178,16 +176,13 @@ func TestProbe(t *testing.T) {
 	if first := own.look().places; len(first) != 3 || first[0].name != ":3" || first[1].name != ":0" {
 		t.Errorf("with a display of its own: %v", first)
 	}
-	if !slices.Equal(got.wayland, []string{"/run/user/1000/wayland-0"}) {
-		t.Errorf("Wayland sessions %q", got.wayland)
-	}
 	for name, number := range map[string]int{":1": 1, "1": 1, ":1.0": 1, ":": -1, "a:0": -1, "": -1, ":-1": -1, ":99999": -1} {
 		if n, err := displayNumber(name); (err == nil) != (number >= 0) || err == nil && n != number {
 			t.Errorf("%q is display %d, %v", name, n, err)
 		}
 	}
 	var no *screen.Unavailable
-	if err := unavailable(finding{}, nil); !errors.As(err, &no) {
+	if err := unavailable(nil); !errors.As(err, &no) {
 		t.Errorf("a machine without displays: %v", err)
 	}
 }

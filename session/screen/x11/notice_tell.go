@@ -26,6 +26,11 @@ type banner struct {
 func (d *Display) Tell(ctx context.Context, w screen.Watching) error {
 	row, back := d.rows.Take(d.Name())
 	defer back()
+	return d.tell(ctx, w, row)
+}
+
+// tell shows the notice in a row, counted from the top.
+func (d *Display) tell(ctx context.Context, w screen.Watching, row int) error {
 	b, err := notice.NewBanner(w)
 	if err != nil {
 		return err

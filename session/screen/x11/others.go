@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"warren/session/screen"
+	"warren/session/screen/internal/logind"
 )
 
 const (
@@ -23,8 +24,21 @@ const (
 	othersEvery = time.Second
 )
 
-// listening are the displays at which somebody listens.
-func listening(ctx context.Context, places []place) (out []screen.Named) {
+// compositors lists Wayland desktops, and their compositors' process IDs. Nil has none.
+type compositors func(context.Context) (desktops []screen.Named, pids []int32)
+
+// apart returns the Wayland desktops, and the places that are not their Xwayland.
+func (c compositors) apart(ctx context.Context, places []place) ([]screen.Named, []place) {
+	if c == nil {
+		return nil, places
+	}
+	desktops, pids := c(ctx)
+	return desktops, slices.DeleteFunc(slices.Clone(places), func(p place) bool { return slices.Contains(pids, lockHolder(p)) })
+}
+
+// listening are the Wayland desktops, and the other displays at which somebody listens.
+func (c compositors) listening(ctx context.Context, places []place) []screen.Named {
+	out, places := c.apart(ctx, places)
 	ctx, cancel := context.WithTimeout(ctx, listenTime)
 	defer cancel()
 	for _, p := range places {
@@ -32,10 +46,17 @@ func listening(ctx context.Context, places []place) (out []screen.Named) {
 		if err != nil {
 			continue
 		}
-		out = append(out, screen.Named{Name: p.name, Owner: owner(raw, p.name, sessions()...)})
+		out = append(out, screen.Named{Name: p.name, Owner: owner(raw, p.name, logind.Folders()...)})
 		raw.Close()
 	}
 	return out
+}
+
+// Displays lists the machine's displays, with those of Config.Compositors.
+func (b *Backend) Displays(ctx context.Context) []screen.Named {
+	p := newProbe()
+	at, _ := p.sockets()
+	return b.compositors.listening(ctx, p.placesOf(at))
 }
 
 // watchOthers keeps the machine's displays until the connection has ended.
@@ -52,7 +73,7 @@ func (d *Display) watchOthers() {
 		case <-tick.C:
 		}
 		at, signs := p.sockets()
-		for _, folder := range sessions() { // who logs in on a display that stays
+		for _, folder := range logind.Folders() { // who logs in on a display that stays
 			if s, err := os.Stat(folder); err == nil {
 				signs += s.ModTime().String()
 			}
@@ -61,7 +82,7 @@ func (d *Display) watchOthers() {
 			continue
 		}
 		was, unsettled = signs, signs != was
-		all := listening(context.Background(), p.placesOf(at)) // a moment
+		all := d.compositors.listening(context.Background(), p.placesOf(at)) // a moment
 		d.mu.Lock()
 		changed := !slices.Equal(all, d.all)
 		if changed {
@@ -80,7 +101,7 @@ func (d *Display) Displays() (all []screen.Named, changed bool) {
 	case <-d.done:
 		p := newProbe()
 		at, _ := p.sockets()
-		return listening(context.Background(), p.placesOf(at)), true // a moment
+		return d.compositors.listening(context.Background(), p.placesOf(at)), true // a moment
 	default:
 	}
 	changed = d.take(&d.others)

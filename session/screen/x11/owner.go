@@ -4,15 +4,13 @@ package x11
 
 import (
 	"fmt"
-	"io"
 	"net"
-	"os"
 	"os/user"
-	"path/filepath"
 	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"warren/session/screen/internal/logind"
 )
 
 // listens is the user that a connection's other end runs as.
@@ -35,17 +33,6 @@ func listens(raw net.Conn) (uid uint32, err error) {
 	return who.Uid, nil
 }
 
-const (
-	// logind keeps a file for each session, of lines NAME=VALUE.
-	logind      = "/run/systemd/sessions"
-	maxSession  = 16 << 10
-	maxSessions = 1 << 10
-)
-
-// sessions are where logind's files may be: a service manager hides parts of
-// the system's root.
-func sessions() []string { return []string{logind, "/proc/1/root" + logind} }
-
 // owner names the user whose display it is: as whom its server runs, and where
 // that is root, who has logged in on it.
 func owner(raw net.Conn, display string, folders ...string) string {
@@ -54,9 +41,9 @@ func owner(raw net.Conn, display string, folders ...string) string {
 		return ""
 	}
 	if uid == 0 {
-		for _, folder := range folders {
-			if id, ok := loggedIn(folder, display); ok {
-				uid = id
+		for _, s := range logind.Sessions(folders...) {
+			if s.Display == display && s.Class == "user" {
+				uid = s.UID
 				break
 			}
 		}
@@ -65,33 +52,4 @@ func owner(raw net.Conn, display string, folders ...string) string {
 		return u.Username
 	}
 	return fmt.Sprintf("user %d", uid)
-}
-
-// loggedIn is the user of logind's session on a display.
-func loggedIn(folder, display string) (uid uint32, ok bool) {
-	entries, _ := os.ReadDir(folder)
-	for _, e := range entries[:min(len(entries), maxSessions)] {
-		if !e.Type().IsRegular() {
-			continue
-		}
-		f, err := os.Open(filepath.Join(folder, e.Name()))
-		if err != nil {
-			continue
-		}
-		text, err := io.ReadAll(io.LimitReader(f, maxSession))
-		f.Close()
-		if err != nil {
-			continue
-		}
-		values := map[string]string{}
-		for line := range strings.Lines(string(text)) {
-			name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-			values[name] = value
-		}
-		id, err := strconv.ParseUint(values["UID"], 10, 32)
-		if err == nil && values["DISPLAY"] == display && values["CLASS"] == "user" {
-			return uint32(id), true
-		}
-	}
-	return 0, false
 }

@@ -43,8 +43,6 @@ type place struct {
 type finding struct {
 	// places begin with this process's own display, where it has one.
 	places []place
-	// wayland names sessions that cannot be looked at, by their socket.
-	wayland []string
 }
 
 // probe looks for displays; it connects to none.
@@ -62,15 +60,6 @@ func newProbe() probe {
 
 func (p probe) look() finding {
 	var f finding
-	for _, root := range p.roots {
-		found, _ := filepath.Glob(root + "/run/user/*/wayland-*")
-		for _, path := range found {
-			path = strings.TrimPrefix(path, root)
-			if !strings.HasSuffix(path, ".lock") && !slices.Contains(f.wayland, path) {
-				f.wayland = append(f.wayland, path)
-			}
-		}
-	}
 	at, _ := p.sockets()
 	files := p.authorities(at)
 	f.places = p.placesOf(at)

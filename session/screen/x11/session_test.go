@@ -316,9 +316,6 @@ func TestNothingToOpen(t *testing.T) {
 	if _, err := openPlace(t.Context(), place{name: ":1", socket: gone}); !errors.Is(err, unix.ECONNREFUSED) {
 		t.Errorf("what a server has left: %v", err)
 	}
-	if err := unavailable(finding{wayland: []string{"/run/user/1000/wayland-0"}}, nil); !strings.Contains(err.Error(), "Wayland") {
-		t.Errorf("a Wayland session: %v", err)
-	}
 }
 
 func TestConformance(t *testing.T) {

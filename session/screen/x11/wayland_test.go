@@ -20,9 +20,8 @@ import (
 	"warren/session/screen/words"
 )
 
-// TestWaylandIsNamed: a real Wayland session, Debian's Weston without a screen,
-// is found, and so is the X server beside it, which shows nothing of it; both
-// are refused with a sentence that says so.
+// TestWaylandIsNamed: the X server beside a real Wayland session, Debian's Weston without
+// a screen, shows nothing of it, and is refused with a sentence that says so.
 func TestWaylandIsNamed(t *testing.T) {
 	needtest.Programs(t, "weston", "Xwayland")
 	root := t.TempDir()
@@ -49,12 +48,6 @@ func TestWaylandIsNamed(t *testing.T) {
 		_, err := os.Stat(filepath.Join(runtime, "wayland-7"))
 		return err == nil && display.MatchString(said())
 	})
-	p := newProbe()
-	p.roots = []string{root}
-	found := p.look()
-	if len(found.wayland) != 1 || found.wayland[0] != "/run/user/1000/wayland-7" {
-		t.Errorf("sessions %v", found.wayland)
-	}
 	says := func(err error) {
 		t.Helper()
 		var no *screen.Unavailable
@@ -62,7 +55,6 @@ func TestWaylandIsNamed(t *testing.T) {
 			t.Errorf("%v, want: %s", err, words.Wayland.Say())
 		}
 	}
-	says(unavailable(finding{wayland: found.wayland}, nil))
 	name := display.FindStringSubmatch(said())[1]
 	var err error
 	waittest.Until(t, "the server in it answers", func() bool { // Weston starts it with the first who asks

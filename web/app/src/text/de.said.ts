@@ -1,7 +1,7 @@
 import type { Said, Why } from "./en.said";
 import { moment } from "./moment";
 
-const x11 = "Melden Sie sich dort mit einer X11-Sitzung an, oder starten Sie dort warren up --desktop-user NAME für einen virtuellen Bildschirm.";
+const x11 = "Melden Sie sich dort an, oder starten Sie dort warren up --desktop-user NAME für einen virtuellen Bildschirm.";
 const later = "Versuchen Sie es gleich noch einmal.";
 const asUser = "Starten Sie warren dort neu: warren up --desktop-user NAME.";
 const policy = "Ein Admin kann das in der Richtlinie ändern.";
@@ -51,7 +51,7 @@ export const said: Said = {
 	"vnc-consent": ["Die Richtlinie verlangt eine Zustimmung, aber über VNC kann niemand gefragt werden.", "Ein Admin kann den Zugriff auf diesen Host ohne Zustimmung erlauben."],
 	"vnc-text-only": ["Über VNC lässt sich nur Text kopieren."],
 
-	wayland: ["Das Gerät verwendet Wayland, das noch nicht unterstützt wird.", "Jemand muss sich dort mit einer X11-Sitzung anmelden: auf dem Anmeldebildschirm „Xorg“ wählen."],
+	wayland: ["Dieser Bildschirm gehört zu einem Wayland-Desktop und zeigt nichts von ihm.", "Öffnen Sie den Desktop, ohne einen Bildschirm zu wählen. Scheitert auch das, aktualisieren Sie warren auf dem Gerät und starten Sie es als root."],
 	"no-server": ["Am Gerät ist niemand mit grafischer Oberfläche angemeldet.", x11],
 	"no-display": (name) => [`Das Gerät hat keinen Bildschirm ${name} und auch keinen anderen.`, x11],
 	"other-displays": (name, others) => [`Das Gerät hat keinen Bildschirm ${name}.`, `Wählen Sie einen von diesen: ${others}.`],
@@ -71,6 +71,17 @@ export const said: Said = {
 	"virtual-root": ["Virtuelle Bildschirme können nicht als root laufen.", "Starten Sie warren dort mit einem anderen Benutzer neu: warren up --desktop-user NAME."],
 	"virtual-failed": (words) => [`Der virtuelle Bildschirm ist nicht gestartet: ${words}.`, "Versuchen Sie es erneut. Mehr steht im Log des Geräts."],
 	"virtual-on-linux": ["Virtuelle Bildschirme gibt es nur unter Linux.", "Jemand muss am Gerät angemeldet sein."],
+
+	"screen-locked": ["Der Bildschirm des Geräts ist gesperrt oder abgeschaltet, und GNOME lässt ihn dann niemanden sehen.", "Lassen Sie ihn dort entsperren. Das Bild kommt dann von selbst zurück."],
+	"login-screen": ["Das Gerät zeigt den Anmeldebildschirm, der unter Wayland nicht zu sehen ist.", "Lassen Sie jemanden sich dort anmelden. Das Bild erscheint dann von selbst."],
+	"unknown-compositor": (name) => [`Der Wayland-Compositor des Geräts, ${name}, wird nicht unterstützt.`, "Jemand muss sich dort mit GNOME, einem wlroots-Desktop wie sway oder einer X11-Sitzung anmelden."],
+	"no-monitors": ["Der Desktop des Geräts hat keinen Monitor.", "Schließen Sie einen an, oder fügen Sie dem Compositor einen virtuellen Ausgang hinzu."],
+	"no-picture": ["Der Desktop des Geräts sendet kein Bild.", "Lassen Sie die Monitore dort aufwecken. Prüfen Sie unter GNOME, ob PipeWire und WirePlumber laufen."],
+	"monitor-off": (name) => [`Der Monitor ${name} hat noch kein Bild gesendet und ist vielleicht ausgeschaltet.`],
+	"no-xwayland": ["Die Person am Gerät kann weder gefragt noch informiert werden, weil dem Desktop Xwayland fehlt.", "Installieren und aktivieren Sie Xwayland dort."],
+	"no-virtual-input": ["Tastatur und Maus funktionieren nicht, weil der Compositor des Geräts keine virtuellen anbietet."],
+	"no-clipboard": ["Kopieren ist nicht möglich, weil der Compositor des Geräts keinen Zugriff auf die Zwischenablage bietet."],
+	"layout-only": ["GNOME tippt nur die Zeichen der Tastaturbelegung des Geräts.", "Fügen Sie andere Zeichen über die Zwischenablage ein."],
 
 	"no-session": ["Keine Windows-Sitzung, die warren erreichen kann, ist auf einem Bildschirm.", "Melden Sie sich am Gerät an, oder installieren Sie warren dort als Dienst."],
 	"no-capture": (words) => [`Das Gerät kann seinen Bildschirm nicht aufnehmen: ${words}.`, later],

@@ -5,7 +5,7 @@ export type Told = readonly [what: string, next?: string];
 type Sentence = Told | ((...args: string[]) => Told);
 type Reason = (...args: string[]) => string;
 
-const x11 = "Log in there with an X11 session, or run warren up --desktop-user NAME there to get a virtual display.";
+const x11 = "Log in there, or run warren up --desktop-user NAME there to get a virtual display.";
 const later = "Try again in a moment.";
 const asUser = "Restart the node there with warren up --desktop-user NAME.";
 const policy = "An admin can change this in the policy.";
@@ -55,7 +55,7 @@ export const said = {
 	"vnc-consent": ["The policy requires consent, but nobody can be asked over VNC.", "An admin can grant access to this host without consent."],
 	"vnc-text-only": ["Only text can be copied over VNC."],
 
-	wayland: ["The device uses Wayland, which is not supported yet.", "Somebody has to log in there with an X11 session: choose “Xorg” on the login screen."],
+	wayland: ["This display belongs to a Wayland desktop and shows nothing of it.", "Open the desktop without choosing a display. If that fails too, update warren on the device and run it as root."],
 	"no-server": ["Nobody is logged in on the device with a graphical session.", x11],
 	"no-display": (name) => [`The device has no display ${name}, and no other display either.`, x11],
 	"other-displays": (name, others) => [`The device has no display ${name}.`, `Choose one of these: ${others}.`],
@@ -75,6 +75,17 @@ export const said = {
 	"virtual-root": ["Virtual displays cannot run as root.", "Restart the node there with warren up --desktop-user NAME and another user."],
 	"virtual-failed": (said) => [`The virtual display did not start: ${said}.`, "Try again. The device's log has more."],
 	"virtual-on-linux": ["Virtual displays are available on Linux only.", "Somebody has to be logged in on the device."],
+
+	"screen-locked": ["The device's screen is locked or blanked, and GNOME lets nobody see it then.", "Have somebody unlock it there. The picture then returns by itself."],
+	"login-screen": ["The device shows its login screen, which cannot be seen on Wayland.", "Have somebody log in there. The picture then appears by itself."],
+	"unknown-compositor": (name) => [`The device's Wayland compositor, ${name}, is not supported.`, "Somebody has to log in there with GNOME, a desktop on wlroots such as sway, or an X11 session."],
+	"no-monitors": ["The device's desktop has no monitor.", "Connect one, or add a headless output to its compositor."],
+	"no-picture": ["The device's desktop sends no picture.", "Have somebody wake its monitors. On GNOME, check that PipeWire and WirePlumber run."],
+	"monitor-off": (name) => [`Monitor ${name} has sent no picture yet, and may be switched off.`],
+	"no-xwayland": ["The person at the device can be neither asked nor told, because the desktop has no Xwayland.", "Install and enable Xwayland there."],
+	"no-virtual-input": ["Keyboard and mouse do not work, because the device's compositor offers no virtual ones."],
+	"no-clipboard": ["Nothing can be copied, because the device's compositor offers no access to its clipboard."],
+	"layout-only": ["GNOME types only the characters of the device's keyboard layout.", "Paste the others."],
 
 	"no-session": ["No Windows session that the node can reach is on a screen.", "Log in on the device, or install the node there as a service."],
 	"no-capture": (why) => [`The device cannot capture its screen: ${why}.`, later],

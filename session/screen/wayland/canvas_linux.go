@@ -1,0 +1,131 @@
+package wayland
+
+import (
+	"image"
+	"math"
+	"strconv"
+	"strings"
+	"sync"
+
+	"warren/session/screen"
+	"warren/session/screen/copies"
+	"warren/session/screen/raster"
+	"warren/session/screen/wayland/compositor"
+	"warren/session/screen/words"
+)
+
+// canvas is the helper's compositor.Sink. It joins the monitors into one picture in the shared
+// memory, and reports what has changed.
+type canvas struct {
+	node    *channel
+	picture raster.Picture
+	// monitors never change once the capture runs.
+	monitors []screen.Monitor
+	complete chan struct{} // closed when each monitor has been painted
+
+	mu      sync.Mutex
+	painted map[int]bool
+	pointer image.Point
+}
+
+// arrange lays out the monitors in the memory, which it clears.
+func (c *canvas) arrange(memory []byte, monitors []compositor.Monitor) error {
+	size, placed := arrangement(monitors)
+	if !fits(size) || len(placed) > screen.MaxMonitors {
+		return &screen.Unavailable{Said: words.TooLarge.Say(strconv.Itoa(size.X), strconv.Itoa(size.Y))}
+	}
+	c.picture = raster.Picture{Pix: memory[:4*size.X*size.Y], Stride: 4 * size.X, Size: size}
+	clear(c.picture.Pix)
+	c.monitors = placed
+	c.painted = map[int]bool{}
+	c.complete = make(chan struct{})
+	return nil
+}
+
+// arrangement gives each monitor all its pixels. Their places are stretched by the largest
+// scale, so that monitors with a smaller one leave gaps instead of being overlapped.
+func arrangement(monitors []compositor.Monitor) (size image.Point, placed []screen.Monitor) {
+	var around image.Rectangle
+	var scale float64
+	for _, m := range monitors {
+		around = around.Union(m.Place)
+		scale = max(scale, float64(m.Size.X)/float64(max(1, m.Place.Dx())), float64(m.Size.Y)/float64(max(1, m.Place.Dy())))
+	}
+	for _, m := range monitors {
+		place := m.Place.Min.Sub(around.Min)
+		corner := image.Pt(int(math.Round(float64(place.X)*scale)), int(math.Round(float64(place.Y)*scale)))
+		bounds := image.Rectangle{Max: m.Size}.Add(corner)
+		name := strings.ToValidUTF8(m.Name[:min(len(m.Name), maxName)], "")
+		placed = append(placed, screen.Monitor{Name: name, Bounds: bounds, Primary: m.Primary})
+		size = image.Pt(max(size.X, bounds.Max.X), max(size.Y, bounds.Max.Y))
+	}
+	return size, placed
+}
+
+// blank lists the monitors that have not been painted yet.
+func (c *canvas) blank() (names []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, m := range c.monitors {
+		if !c.painted[i] {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// locate returns the monitor that is nearest to a pixel of the picture, and its own nearest pixel.
+func (c *canvas) locate(at image.Point) (monitor int, pixel image.Point) {
+	nearest := math.MaxInt
+	for i, m := range c.monitors {
+		b := m.Bounds
+		inside := image.Pt(max(b.Min.X, min(at.X, b.Max.X-1)), max(b.Min.Y, min(at.Y, b.Max.Y-1)))
+		off := inside.Sub(at)
+		if distance := off.X*off.X + off.Y*off.Y; distance < nearest {
+			nearest = distance
+			monitor, pixel = i, inside.Sub(b.Min)
+		}
+	}
+	return monitor, pixel
+}
+
+// Paint reports the pixels that differ from the last picture.
+func (c *canvas) Paint(monitor int, picture raster.Picture) {
+	bounds := c.monitors[monitor].Bounds
+	own := raster.Picture{Pix: c.picture.Pix[bounds.Min.Y*c.picture.Stride+4*bounds.Min.X:], Stride: c.picture.Stride, Size: bounds.Size()}
+	damage := own.Update(picture, image.Rectangle{Max: own.Size})
+	for i := range damage {
+		damage[i] = damage[i].Add(bounds.Min)
+	}
+	if len(damage) > 0 {
+		c.node.send(report{Damage: damage})
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.painted[monitor] {
+		c.painted[monitor] = true
+		if len(c.painted) == len(c.monitors) {
+			close(c.complete)
+		}
+	}
+}
+
+func (c *canvas) Pointer(monitor int, at image.Point) {
+	at = at.Add(c.monitors[monitor].Bounds.Min)
+	c.mu.Lock()
+	moved := at != c.pointer
+	c.pointer = at
+	c.mu.Unlock()
+	if moved {
+		c.node.send(report{Pointer: &at})
+	}
+}
+
+func (c *canvas) Cursor(shape screen.Cursor) {
+	if max(shape.Size.X, shape.Size.Y) <= maxCursorSide {
+		c.node.send(report{Cursor: &shape})
+	}
+}
+
+func (c *canvas) Copied(content copies.Content) { c.node.send(report{Copy: content}) }
+func (c *canvas) Note(s words.Sentence)         { c.node.send(report{Note: s}) }

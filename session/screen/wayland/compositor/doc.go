@@ -1,0 +1,15 @@
+// Package compositor shows and controls a Wayland desktop through its compositor's own interfaces,
+// none of which opens a dialog.
+//
+//	           picture                        input and clipboard
+//	GNOME      Mutter's ScreenCast, PipeWire  Mutter's RemoteDesktop, on D-Bus
+//	wlroots    wlr-screencopy                 virtual keyboard and pointer, data control
+//
+// A Desktop lasts as long as its monitors stay as they are. After any change, its caller connects
+// again, which also finds out whether the screen was locked meanwhile.
+//
+// Promises: nothing is captured before Run, and what the clipboard held before is never reported.
+//
+// It runs as the desktop's user in a process of its own, and trusts the compositor no further than
+// that user does. It never unlocks a screen, and does not use the desktop portal.
+package compositor

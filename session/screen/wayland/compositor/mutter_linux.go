@@ -1,0 +1,270 @@
+package compositor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"image"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/godbus/dbus/v5"
+	"golang.org/x/sync/errgroup"
+
+	"warren/session/screen"
+	"warren/session/screen/copies"
+	"warren/session/screen/raster"
+	"warren/session/screen/wayland/pipewire"
+	"warren/session/screen/words"
+)
+
+// Mutter's names on the session bus. Each is also the interface of its object.
+const (
+	remoteDesktop = "org.gnome.Mutter.RemoteDesktop"
+	screenCast    = "org.gnome.Mutter.ScreenCast"
+	displayConfig = "org.gnome.Mutter.DisplayConfig"
+
+	cursorAsMetadata = uint32(2)
+)
+
+type variants = map[string]dbus.Variant
+
+// mutter is GNOME's compositor. Closing the bus connection ends its session and releases its keys.
+type mutter struct {
+	bus     *dbus.Conn
+	signals chan *dbus.Signal
+	options Options
+	sink    Sink
+
+	session  dbus.BusObject
+	monitors []Monitor
+	virtual  bool              // the one monitor is this session's own
+	streams  []dbus.ObjectPath // one for each monitor
+
+	shiftHeld, warnedOfLayout bool
+	offered                   atomic.Pointer[copies.Content]
+	// clipboardSince is the last message before copies are reported.
+	clipboardSince dbus.Sequence
+}
+
+func connectMutter(ctx context.Context, pid int32, o Options, sink Sink) (Desktop, error) {
+	unknown := unavailable(words.UnknownCompositor.Say(programOf(pid)))
+	bus, err := dbus.Connect(sessionBus(pid, o), dbus.WithSignalHandler(dbus.NewSequentialSignalHandler()))
+	if err != nil {
+		return nil, unknown
+	}
+	m := &mutter{bus: bus, signals: make(chan *dbus.Signal), options: o, sink: sink}
+	// The user may have another desktop on the same bus.
+	var owner uint32
+	err = bus.BusObject().CallWithContext(ctx, "org.freedesktop.DBus.GetConnectionUnixProcessID", 0, remoteDesktop).Store(&owner)
+	if err != nil || owner != uint32(pid) {
+		m.Close()
+		return nil, unknown
+	}
+	if err := m.createSession(ctx); err != nil {
+		m.Close()
+		if strings.Contains(err.Error(), "Session creation inhibited") {
+			return nil, unavailable(words.Locked.Say())
+		}
+		return nil, err
+	}
+	return m, nil
+}
+
+// sessionBus is the address of the compositor's session bus.
+func sessionBus(pid int32, o Options) string {
+	environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid)) // unreadable if it has capabilities
+	for variable := range strings.SplitSeq(string(environment), "\x00") {
+		if address, ok := strings.CutPrefix(variable, "DBUS_SESSION_BUS_ADDRESS=unix:"); ok {
+			first, _, _ := strings.Cut(address, ";")
+			return "unix:" + first
+		}
+	}
+	return "unix:path=" + dbus.EscapeBusAddressValue(filepath.Join(o.runtimeFolder(), "bus"))
+}
+
+// service is the object that has the name of its owner as its path.
+func (m *mutter) service(name string) dbus.BusObject {
+	return m.bus.Object(name, dbus.ObjectPath("/"+strings.ReplaceAll(name, ".", "/")))
+}
+
+func (m *mutter) call(ctx context.Context, method string, args ...any) *dbus.Call {
+	return m.session.CallWithContext(ctx, remoteDesktop+".Session."+method, 0, args...)
+}
+
+// createSession prepares a session with a stream for each monitor, but does not start it.
+func (m *mutter) createSession(ctx context.Context) (err error) {
+	for _, sender := range []string{remoteDesktop, screenCast, displayConfig} {
+		if err := m.bus.AddMatchSignalContext(ctx, dbus.WithMatchSender(sender)); err != nil {
+			return err
+		}
+	}
+	if err := m.bus.AddMatchSignalContext(ctx, dbus.WithMatchMember("NameOwnerChanged"), dbus.WithMatchArg(0, remoteDesktop)); err != nil {
+		return err
+	}
+	m.bus.Signal(m.signals)
+	var path dbus.ObjectPath
+	if err := m.service(remoteDesktop).CallWithContext(ctx, remoteDesktop+".CreateSession", 0).Store(&path); err != nil {
+		return err
+	}
+	m.session = m.bus.Object(remoteDesktop, path)
+	id, err := m.sessionID(ctx)
+	if err != nil {
+		return err
+	}
+	// Animations would only cost bandwidth.
+	properties := variants{"remote-desktop-session-id": id, "disable-animations": dbus.MakeVariant(true)}
+	if err := m.service(screenCast).CallWithContext(ctx, screenCast+".CreateSession", 0, properties).Store(&path); err != nil {
+		return err
+	}
+	m.monitors, err = m.readMonitors(ctx)
+	if err != nil {
+		return err
+	}
+	return m.addStreams(ctx, m.bus.Object(screenCast, path))
+}
+
+func (m *mutter) sessionID(ctx context.Context) (id dbus.Variant, err error) {
+	err = m.session.CallWithContext(ctx, "org.freedesktop.DBus.Properties.Get", 0, remoteDesktop+".Session", "SessionId").Store(&id)
+	return id, err
+}
+
+func (m *mutter) pipewireSocket() string {
+	return filepath.Join(m.options.runtimeFolder(), "pipewire-0")
+}
+
+func (m *mutter) addStreams(ctx context.Context, cast dbus.BusObject) error {
+	properties := variants{"cursor-mode": dbus.MakeVariant(cursorAsMetadata)}
+	m.virtual = len(m.monitors) == 0
+	if m.virtual {
+		m.monitors = []Monitor{virtualMonitor(m.options.Size)}
+		m.streams = make([]dbus.ObjectPath, 1)
+		return cast.CallWithContext(ctx, screenCast+".Session.RecordVirtual", 0, properties).Store(&m.streams[0])
+	}
+	m.streams = make([]dbus.ObjectPath, len(m.monitors))
+	for i, monitor := range m.monitors {
+		if err := cast.CallWithContext(ctx, screenCast+".Session.RecordMonitor", 0, monitor.Name, properties).Store(&m.streams[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (*mutter) Name() string          { return "GNOME" }
+func (m *mutter) Monitors() []Monitor { return m.monitors }
+func (m *mutter) Close()              { m.bus.Close() }
+
+func (m *mutter) Limits() []words.Sentence {
+	if !m.options.Control {
+		return nil
+	}
+	return []words.Sentence{words.LayoutOnly.Say()}
+}
+
+func (m *mutter) Run(ctx context.Context) error {
+	// Nothing is said on this connection. It shows afterwards whether PipeWire has ended.
+	witness, err := (&net.Dialer{}).DialContext(ctx, "unix", m.pipewireSocket())
+	if err != nil {
+		return fmt.Errorf("PipeWire does not run: %w", err)
+	}
+	defer witness.Close()
+	if err := m.call(ctx, "Start").Err; err != nil {
+		return err
+	}
+	if m.options.Control {
+		if err := m.takeSeat(ctx); err != nil {
+			return err
+		}
+	}
+	err = m.follow(ctx)
+	if ctx.Err() == nil && m.stoppedByPerson(ctx, witness) {
+		return screen.ErrStopped
+	}
+	return err
+}
+
+// stoppedByPerson tells whether the session was ended with GNOME's own indicator. Mutter gives no
+// reason, so the others are ruled out: a lock, other monitors, and the end of PipeWire.
+func (m *mutter) stoppedByPerson(ctx context.Context, pipewire net.Conn) bool {
+	const pipewireEndsWithin = 200 * time.Millisecond
+	if _, err := m.sessionID(ctx); err == nil {
+		return false
+	}
+	if m.service(remoteDesktop).CallWithContext(ctx, remoteDesktop+".CreateSession", 0).Err != nil {
+		return false
+	}
+	now, err := m.readMonitors(ctx)
+	if err != nil || m.virtual && len(now) > 0 || !m.virtual && !slices.Equal(now, m.monitors) {
+		return false
+	}
+	_ = pipewire.SetReadDeadline(time.Now().Add(pipewireEndsWithin)) // the read fails as well
+	_, err = pipewire.Read(make([]byte, 1))
+	return errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+// follow handles Mutter's signals and shows its streams, until one of them fails.
+func (m *mutter) follow(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		for {
+			select {
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			case s, open := <-m.signals:
+				if !open {
+					return errors.New("the session bus has ended")
+				}
+				if err := m.onSignal(ctx, g, s); err != nil {
+					return err
+				}
+			}
+		}
+	})
+	return g.Wait()
+}
+
+func (m *mutter) onSignal(ctx context.Context, g *errgroup.Group, s *dbus.Signal) error {
+	switch s.Name {
+	case screenCast + ".Stream.PipeWireStreamAdded":
+		var node uint32
+		if i := slices.Index(m.streams, s.Path); i >= 0 && dbus.Store(s.Body, &node) == nil {
+			g.Go(func() error { return m.capture(ctx, i, node) })
+		}
+	case displayConfig + ".MonitorsChanged":
+		now, err := m.readMonitors(ctx)
+		if err != nil {
+			return err
+		}
+		if m.virtual && len(now) > 1 || !m.virtual && !slices.Equal(now, m.monitors) {
+			return errMonitorsChanged
+		}
+	case "org.freedesktop.DBus.NameOwnerChanged":
+		return errors.New("GNOME has ended")
+	}
+	if s.Path != m.session.Path() {
+		return nil
+	}
+	switch strings.TrimPrefix(s.Name, remoteDesktop+".Session.") {
+	case "Closed":
+		return errors.New("GNOME has closed the session")
+	case "SelectionOwnerChanged":
+		m.onCopy(ctx, s)
+	case "SelectionTransfer":
+		m.onPaste(ctx, s)
+	}
+	return nil
+}
+
+// capture shows one monitor.
+func (m *mutter) capture(ctx context.Context, monitor int, node uint32) error {
+	return pipewire.Capture(ctx, m.pipewireSocket(), node, m.monitors[monitor].Size, pipewire.Sink{
+		Picture: func(p raster.Picture) { m.sink.Paint(monitor, p) },
+		Pointer: func(at image.Point) { m.sink.Pointer(monitor, at) },
+		Cursor:  m.sink.Cursor,
+	})
+}

@@ -1,0 +1,160 @@
+package compositor
+
+import (
+	"context"
+	"fmt"
+	"image"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"warren/internal/retry"
+	"warren/session/screen/tiles"
+	"warren/session/screen/wayland/wire"
+)
+
+const (
+	captureOutput       = 0
+	frameDestroy        = 1
+	frameCopyWithDamage = 2
+	shmCreatePool       = 0
+	poolCreateBuffer    = 0
+	poolDestroy         = 1
+
+	onFrameBuffer = 0
+	onFrameFlags  = 1
+	onFrameReady  = 2
+	onFrameFailed = 3
+	flagYInvert   = 1
+
+	// failedPause is the wait after a copy has failed, as it does while a monitor is off.
+	failedPause = 250 * time.Millisecond
+)
+
+// screencopy copies one output, each time that it has changed.
+type screencopy struct {
+	conn         *wire.Conn
+	manager, shm wire.Object
+	output       *output
+	index        int
+	sink         Sink
+
+	layout    bufferLayout
+	buffer    wire.Object
+	pixels    []byte
+	converter converter
+}
+
+// bufferLayout is the buffer that the compositor asks for.
+type bufferLayout struct {
+	format pixelFormat
+	size   image.Point
+	stride int
+}
+
+// copied is the outcome of one copy.
+type copied struct{ ok, upsideDown bool }
+
+func (c *screencopy) run(ctx context.Context) error {
+	defer func() { _ = unix.Munmap(c.pixels) }() // it fails only for what is not mapped
+	for {
+		result, err := c.copy(ctx)
+		switch {
+		case err != nil:
+			return err
+		case result.ok:
+			c.sink.Paint(c.index, c.converter.upright(rawFrame{c.layout, c.pixels, result.upsideDown, c.output.transform}))
+		case !retry.Pause(ctx, failedPause):
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// copy waits until the output has changed, and has the compositor copy it into the buffer.
+func (c *screencopy) copy(ctx context.Context) (copied, error) {
+	asked := make(chan bufferLayout, 1)
+	finished := make(chan copied, 1)
+	var result copied
+	const withPointer = 1 // the protocol has no other way to get its shape
+	frame := c.conn.Create(c.manager, captureOutput, func(e *wire.Event) {
+		switch e.Opcode {
+		case onFrameBuffer:
+			offer(asked, bufferLayout{pixelFormat(e.Uint()), image.Pt(e.Int(), e.Int()), e.Int()})
+		case onFrameFlags:
+			result.upsideDown = e.Uint()&flagYInvert != 0
+		case onFrameReady, onFrameFailed:
+			result.ok = e.Opcode == onFrameReady
+			offer(finished, result)
+		}
+	}, wire.NewID{}, withPointer, c.output.object)
+	defer c.conn.Send(frame, frameDestroy)
+	for {
+		select {
+		case <-ctx.Done():
+			return copied{}, context.Cause(ctx)
+		case outcome := <-finished:
+			outcome.ok = outcome.ok && c.buffer != 0
+			return outcome, nil
+		case layout := <-asked:
+			if err := c.allocate(layout); err != nil {
+				return copied{}, err
+			}
+			c.conn.Send(frame, frameCopyWithDamage, c.buffer)
+		}
+	}
+}
+
+func offer[T any](to chan<- T, value T) {
+	select {
+	case to <- value:
+	default:
+	}
+}
+
+// allocate creates the buffer for the first frame. Later ones have to fit into the same.
+func (c *screencopy) allocate(l bufferLayout) error {
+	switch {
+	case c.buffer != 0 && l == c.layout:
+		return nil
+	case c.buffer != 0, l.size != c.output.mode:
+		return errMonitorsChanged
+	case l.format.bytes() == 0:
+		return fmt.Errorf("the compositor offers only the pixel format %#x", uint32(l.format))
+	case l.stride < l.size.X*l.format.bytes(), l.stride*l.size.Y > 4*tiles.MaxPixels:
+		return fmt.Errorf("the compositor asks for %d rows of %d bytes", l.size.Y, l.stride)
+	}
+	bytes := l.stride * l.size.Y
+	file, err := memoryFile(nil, bytes)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	c.pixels, err = unix.Mmap(int(file.Fd()), 0, bytes, unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		return fmt.Errorf("map a buffer: %w", err)
+	}
+	pool := c.conn.Create(c.shm, shmCreatePool, nil, wire.NewID{}, file, bytes)
+	c.buffer = c.conn.Create(pool, poolCreateBuffer, nil, wire.NewID{}, 0, l.size.X, l.size.Y, l.stride, uint32(l.format))
+	c.conn.Send(pool, poolDestroy)
+	c.layout = l
+	return nil
+}
+
+// memoryFile creates a file without a name that has a size and begins with content.
+func memoryFile(content []byte, size int) (*os.File, error) {
+	fd, err := unix.MemfdCreate("warren", unix.MFD_CLOEXEC)
+	if err != nil {
+		return nil, fmt.Errorf("create shared memory: %w", err)
+	}
+	file := os.NewFile(uintptr(fd), "shared memory")
+	_, err = file.Write(content)
+	if err == nil {
+		err = file.Truncate(int64(size))
+	}
+	if err != nil {
+		file.Close()
+		return nil, fmt.Errorf("fill shared memory: %w", err)
+	}
+	return file, nil
+}

@@ -1,0 +1,171 @@
+package compositor
+
+import (
+	"context"
+	"image"
+
+	"golang.org/x/sys/unix"
+
+	"warren/session/screen/keys"
+	"warren/session/screen/wayland/wire"
+	"warren/session/screen/words"
+)
+
+const (
+	keyboardInterface = "zwp_virtual_keyboard_manager_v1"
+	pointerInterface  = "zwlr_virtual_pointer_manager_v1"
+
+	createDevice = 0 // of both managers
+
+	pointerMotionAbsolute = 1
+	pointerButton         = 2
+	pointerFrame          = 4
+	pointerAxisSource     = 5
+	pointerAxisDiscrete   = 7
+	sourceWheel           = 0
+
+	keyboardKeymap    = 0
+	keyboardKey       = 1
+	keyboardModifiers = 2
+	keymapXKB         = 1
+
+	// fixedOne is 1 as a wl_fixed. notchDistance is how far libinput scrolls for a notch.
+	fixedOne      = 256
+	notchDistance = 15
+)
+
+// takeSeat creates the keyboard, the pointer and the clipboard, as far as the compositor has them.
+func (w *wlroots) takeSeat(copyOut bool) {
+	w.seat = w.conn.BindFirst("wl_seat", 1)
+	keyboards := w.conn.BindFirst(keyboardInterface, 1)
+	pointers := w.conn.BindFirst(pointerInterface, 1)
+	if w.seat == 0 || keyboards == 0 || pointers == 0 {
+		w.limits = append(w.limits, words.NoVirtualInput.Say())
+		return
+	}
+	w.pointer = w.conn.Create(pointers, createDevice, nil, w.seat, wire.NewID{})
+	w.keyboard = virtualKeyboard{conn: w.conn, keymap: newKeymap()}
+	w.keyboard.object = w.conn.Create(keyboards, createDevice, nil, w.seat, wire.NewID{})
+	if err := w.keyboard.upload(); err != nil {
+		w.limits = append(w.limits, words.NoVirtualInput.Say())
+		w.pointer = 0
+	}
+	if !w.clipboard.open(w.conn, w.seat, w.sink) && copyOut {
+		w.limits = append(w.limits, words.NoClipboard.Say())
+	}
+}
+
+// now is the time of an input event, in milliseconds of the clock that compositors use.
+func now() uint32 {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &t) // Linux always has this clock
+	return uint32(t.Nano() / 1e6)
+}
+
+func state(down bool) uint32 {
+	if down {
+		return 1
+	}
+	return 0
+}
+
+// point sends one event of the pointer.
+func (w *wlroots) point(ctx context.Context, opcode uint16, args ...any) error {
+	if w.pointer == 0 {
+		return nil
+	}
+	w.conn.Send(w.pointer, opcode, args...)
+	if opcode == pointerAxisDiscrete { // the source applies to the axis that was named last
+		w.conn.Send(w.pointer, pointerAxisSource, sourceWheel)
+	}
+	w.conn.Send(w.pointer, pointerFrame)
+	return w.conn.Sync(ctx)
+}
+
+// Move gives the place as a fraction of the rectangle around all monitors.
+func (w *wlroots) Move(ctx context.Context, monitor int, at image.Point) error {
+	var all image.Rectangle
+	for _, m := range w.Monitors() {
+		all = all.Union(m.Place)
+	}
+	m := w.outputs[monitor].monitor()
+	corner := m.Place.Min.Sub(all.Min).Mul(fixedOne)
+	// The middle of the pixel, which rounding cannot move into a neighbour.
+	x := corner.X + (2*at.X+1)*m.Place.Dx()*fixedOne/(2*m.Size.X)
+	y := corner.Y + (2*at.Y+1)*m.Place.Dy()*fixedOne/(2*m.Size.Y)
+	return w.point(ctx, pointerMotionAbsolute, now(), x, y, all.Dx()*fixedOne, all.Dy()*fixedOne)
+}
+
+func (w *wlroots) Click(ctx context.Context, button uint32, down bool) error {
+	return w.point(ctx, pointerButton, now(), button, state(down))
+}
+
+func (w *wlroots) Scroll(ctx context.Context, axis Axis, step int) error {
+	return w.point(ctx, pointerAxisDiscrete, now(), uint32(axis), step*notchDistance*fixedOne, step)
+}
+
+func (w *wlroots) Strike(ctx context.Context, strokes []keys.Stroke) error {
+	if w.pointer == 0 {
+		return nil
+	}
+	if err := w.keyboard.strike(strokes); err != nil {
+		return err
+	}
+	return w.conn.Sync(ctx)
+}
+
+// virtualKeyboard has a keymap of its own, so it types the same whatever the desktop's layout is.
+type virtualKeyboard struct {
+	conn   *wire.Conn
+	object wire.Object
+	keymap *keymap
+	held   keys.Mods
+}
+
+func (k *virtualKeyboard) upload() error {
+	text := k.keymap.text()
+	withNUL := len(text) + 1
+	file, err := memoryFile(text, withNUL)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	k.conn.Send(k.object, keyboardKeymap, keymapXKB, file, withNUL)
+	return nil
+}
+
+func (k *virtualKeyboard) strike(strokes []keys.Stroke) error {
+	if k.keymap.add(strokes) {
+		if err := k.upload(); err != nil {
+			return err
+		}
+		k.setModifiers(k.held) // a new keymap resets them
+	}
+	for _, s := range strokes {
+		key := k.keymap.keys[s.Keysym]
+		down := s.Op == keys.Press
+		needed := key.modifiers(k.held)
+		if down && needed != k.held {
+			k.setModifiers(needed)
+		}
+		k.conn.Send(k.object, keyboardKey, now(), key.code, state(down))
+		if down {
+			k.held |= key.turnsOn
+		} else {
+			k.held &^= key.turnsOn
+		}
+		if key.turnsOn != 0 || !down && needed != k.held {
+			k.setModifiers(k.held)
+		}
+	}
+	return nil
+}
+
+func (k *virtualKeyboard) setModifiers(pressed keys.Mods) {
+	const (
+		latched = 0
+		locked  = 0
+		group   = 0
+	)
+	k.conn.Send(k.object, keyboardModifiers, uint32(pressed), latched, locked, group)
+}

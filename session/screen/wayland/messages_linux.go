@@ -1,0 +1,219 @@
+package wayland
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"image"
+	"net"
+	"sync"
+	"time"
+
+	"warren/session/screen"
+	"warren/session/screen/copies"
+	"warren/session/screen/keys"
+	"warren/session/screen/tiles"
+	"warren/session/screen/wayland/compositor"
+	"warren/session/screen/words"
+)
+
+// Requests and reports travel as lines of JSON. Both ends are the same program.
+
+const (
+	// maxLine has room for the largest copy in base64.
+	maxLine = 2 * compositor.MaxCopy
+	// sendTime is how long either end may take to read a message.
+	sendTime = 10 * time.Second
+	// sharedBytes is the size of the shared memory. Only the pages of the picture are ever used.
+	sharedBytes = 4 * tiles.MaxPixels
+	// maxCursorSide and maxName bound a pointer's shape, and names in bytes.
+	maxCursorSide = 512
+	maxName       = 64
+)
+
+// op is what a helper is asked to do.
+type op string
+
+const (
+	opGreet  op = "greet"  // find out whether the desktop can be shown
+	opLayout op = "layout" // capture from now on
+	opAsk    op = "ask"    // show the question
+	opTell   op = "tell"   // show the notice
+	opCancel op = "cancel" // take away what request ID shows; it has no answer of its own
+	opStrike op = "strike"
+	opPoint  op = "point"
+	opScroll op = "scroll"
+	opCopy   op = "copy"
+)
+
+type request struct {
+	ID       uint64
+	Op       op
+	Options  compositor.Options `json:",omitzero"`
+	Watching screen.Watching    `json:",omitzero"`
+	Row      int                `json:",omitzero"` // of the notice
+	Strokes  []keys.Stroke      `json:",omitzero"`
+	At       image.Point        `json:",omitzero"`
+	Buttons  uint32             `json:",omitzero"`
+	Notches  []byte             `json:",omitzero"`
+	Copy     copies.Content     `json:",omitzero"`
+}
+
+// report answers the request with its ID, or is news if that is 0.
+type report struct {
+	ID      uint64         `json:",omitzero"`
+	Outcome outcome        `json:",omitzero"`
+	Desktop string         `json:",omitzero"` // answers opGreet
+	Layout  *screen.Layout `json:",omitzero"` // answers opLayout
+
+	Changed bool              `json:",omitzero"` // the capture has ended, and opLayout begins another
+	Stopped bool              `json:",omitzero"` // by the person at the desktop
+	Damage  []image.Rectangle `json:",omitzero"`
+	Pointer *image.Point      `json:",omitzero"`
+	Cursor  *screen.Cursor    `json:",omitzero"`
+	Copy    copies.Content    `json:",omitzero"`
+	Note    words.Sentence    `json:",omitzero"`
+}
+
+// check refuses a report that the node could not safely act on.
+func (r *report) check() error {
+	sentences := []words.Sentence{r.Note, r.Outcome.Said}
+	if r.Layout != nil {
+		if err := checkLayout(r.Layout); err != nil {
+			return err
+		}
+		sentences = append(sentences, r.Layout.Limits...)
+	}
+	for _, s := range sentences {
+		if !maySay(s) {
+			return fmt.Errorf("the sentence %.40q", s.Code)
+		}
+	}
+	if c := r.Cursor; c != nil {
+		if min(c.Size.X, c.Size.Y) < 0 || max(c.Size.X, c.Size.Y) > maxCursorSide || len(c.RGBA) != 4*c.Size.X*c.Size.Y {
+			return fmt.Errorf("a pointer of size %v in %d bytes", c.Size, len(c.RGBA))
+		}
+	}
+	if len(r.Copy.Data) > compositor.MaxCopy || len(r.Desktop) > maxName {
+		return errors.New("a copy or a name that is too long")
+	}
+	if r.Copy.Data != nil {
+		return r.Copy.Check()
+	}
+	return nil
+}
+
+func checkLayout(l *screen.Layout) error {
+	if !fits(l.Size) || len(l.Monitors) > screen.MaxMonitors || len(l.Limits) > screen.MaxMonitors {
+		return fmt.Errorf("a picture of size %v with %d monitors", l.Size, len(l.Monitors))
+	}
+	for _, m := range l.Monitors {
+		if m.Bounds.Empty() || !m.Bounds.In(image.Rectangle{Max: l.Size}) || len(m.Name) > maxName {
+			return fmt.Errorf("the monitor %.40q at %v", m.Name, m.Bounds)
+		}
+	}
+	return nil
+}
+
+// fits tells whether a picture of a size can be shown.
+func fits(size image.Point) bool {
+	return min(size.X, size.Y) > 0 && max(size.X, size.Y) <= tiles.MaxSide && size.X*size.Y <= tiles.MaxPixels
+}
+
+// maySay tells whether a helper may have a technician told a sentence.
+func maySay(s words.Sentence) bool {
+	const maxArgument = 200
+	for _, argument := range s.Args {
+		if len(argument) > maxArgument {
+			return false
+		}
+	}
+	switch s.Code {
+	case "", words.Locked, words.NoMonitors, words.NoPicture, words.NoXwayland, words.NoVirtualInput, words.NoClipboard, words.LayoutOnly:
+		return len(s.Args) == 0
+	case words.UnknownCompositor, words.MonitorOff, words.NoCapture, words.NotCopied, words.CopyStaysThere:
+		return len(s.Args) == 1
+	case words.TooLarge:
+		return len(s.Args) == 2
+	default:
+		return false
+	}
+}
+
+// outcome is an error on its way from the helper. The zero value is none.
+type outcome struct {
+	Text string
+	// Said is set for a *screen.Unavailable, and with Unable for a screen.ErrUnable.
+	Said   words.Sentence `json:",omitzero"`
+	Unable bool           `json:",omitzero"`
+}
+
+// sentinels are the errors that keep their identity on the way.
+func sentinels() []error {
+	return []error{screen.ErrGone, screen.ErrNoConsent, screen.ErrNoAnswer, screen.ErrStopped}
+}
+
+func outcomeOf(err error) outcome {
+	var no *screen.Unavailable
+	switch {
+	case err == nil:
+		return outcome{}
+	case errors.As(err, &no):
+		return outcome{Said: no.Said}
+	case errors.Is(err, screen.ErrUnable):
+		return outcome{Said: screen.SentenceOf(err), Unable: true}
+	}
+	for _, sentinel := range sentinels() {
+		if errors.Is(err, sentinel) {
+			return outcome{Text: sentinel.Error()}
+		}
+	}
+	return outcome{Text: err.Error()}
+}
+
+func (o outcome) err() error {
+	switch {
+	case o.Said.Code != "" && o.Unable:
+		return screen.Unable(o.Said)
+	case o.Said.Code != "":
+		return &screen.Unavailable{Said: o.Said}
+	case o.Text == "":
+		return nil
+	}
+	for _, sentinel := range sentinels() {
+		if o.Text == sentinel.Error() {
+			return sentinel
+		}
+	}
+	return fmt.Errorf("%.200s", o.Text)
+}
+
+// channel is one end of the socket between node and helper. Any goroutine may send.
+type channel struct {
+	conn    net.Conn
+	lines   *bufio.Scanner
+	sending sync.Mutex
+}
+
+func newChannel(conn net.Conn) *channel {
+	c := &channel{conn: conn, lines: bufio.NewScanner(conn)}
+	c.lines.Buffer(nil, maxLine)
+	return c
+}
+
+// send closes the socket if it fails, which the reading goroutine then notices.
+func (c *channel) send(message any) {
+	c.sending.Lock()
+	defer c.sending.Unlock()
+	if c.conn.SetWriteDeadline(time.Now().Add(sendTime)) != nil || json.NewEncoder(c.conn).Encode(message) != nil {
+		c.conn.Close()
+	}
+}
+
+func (c *channel) receive(message any) error {
+	if !c.lines.Scan() {
+		return errors.Join(net.ErrClosed, c.lines.Err())
+	}
+	return json.Unmarshal(c.lines.Bytes(), message)
+}

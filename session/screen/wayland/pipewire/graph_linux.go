@@ -1,0 +1,225 @@
+package pipewire
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"image"
+	"os"
+	"slices"
+	"sync/atomic"
+	"unsafe"
+
+	"warren/session/screen"
+	"warren/session/screen/raster"
+)
+
+// Sizes of structures in shared memory, and offsets of their fields.
+const (
+	// struct pw_node_activation, as far as it is used
+	activationStatus  = 0
+	activationResult  = 8
+	activationPending = 16
+	activationSize    = 20
+
+	// struct spa_io_buffers
+	ioStatus = 0
+	ioBuffer = 4
+	ioSize   = 8
+
+	// struct spa_chunk
+	chunkOffset = 0
+	chunkBytes  = 4
+	chunkStride = 8
+	chunkFlags  = 12
+	chunkSize   = 16
+
+	// struct spa_meta_header
+	headerTime = 8
+	headerSize = 32
+
+	// struct spa_meta_cursor
+	cursorID       = 0
+	cursorPosition = 8
+	cursorHotspot  = 16
+	cursorBitmap   = 24
+	cursorSize     = 28
+
+	// struct spa_meta_bitmap
+	bitmapFormat = 0
+	bitmapSides  = 4
+	bitmapStride = 12
+	bitmapPixels = 16
+)
+
+// The values of those fields.
+const (
+	nodeTriggered = 1
+	nodeAwake     = 2
+	nodeFinished  = 3
+
+	needData = 1
+	haveData = 2
+
+	chunkCorrupted = 1
+)
+
+// graph is the shared memory through which a node takes part in PipeWire's cycles.
+type graph struct {
+	activation []byte
+	io         []byte
+	followers  map[uint32]follower
+	buffers    []buffer
+	began      bool // a buffer has arrived
+}
+
+// follower is a node that runs once all nodes before it have finished.
+type follower struct {
+	activation []byte
+	wakeUp     *os.File
+}
+
+type buffer struct {
+	header, cursor, chunk, pixels []byte
+	time                          int64 // in its header, when it was last taken
+}
+
+// cycle takes the new buffers each time that the node is woken. Only the newest picture waits in pictures.
+func (s *stream) cycle(ctx context.Context, pictures chan raster.Picture, sink Sink) error {
+	var wakeUp *os.File
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case wakeUp = <-s.wakeUp:
+	}
+	defer wakeUp.Close()
+	defer context.AfterFunc(ctx, func() { wakeUp.Close() })()
+	for count := make([]byte, 8); ; {
+		if _, err := wakeUp.Read(count); err != nil {
+			return fmt.Errorf("wait for PipeWire: %w", err)
+		}
+		s.mu.Lock()
+		arrived := s.graph.run()
+		s.mu.Unlock()
+		for _, b := range arrived {
+			b.deliver(s.size, pictures, sink)
+		}
+	}
+}
+
+func (b buffer) deliver(size image.Point, pictures chan raster.Picture, sink Sink) {
+	if p, ok := b.picture(size); ok {
+		select {
+		case <-pictures:
+		default:
+		}
+		pictures <- p
+	}
+	if word(b.cursor, cursorID) == 0 {
+		return
+	}
+	sink.Pointer(pointAt(b.cursor, cursorPosition))
+	if c, ok := cursorOf(b.cursor); ok {
+		sink.Cursor(c)
+	}
+}
+
+// written returns the buffers that have a new time, the oldest first, and the cycle's own if it
+// has none. A compositor does not wait for a cycle to end, so a buffer that only moves the pointer
+// can take the place of the last picture before this node wakes.
+func (g *graph) written(own uint32) (fresh []buffer) {
+	for i := range g.buffers {
+		b := &g.buffers[i]
+		var now int64
+		if len(b.header) >= headerSize {
+			now = int64(binary.NativeEndian.Uint64(b.header[headerTime:]))
+		}
+		if now != b.time || now == 0 && uint32(i) == own {
+			b.time = now
+			fresh = append(fresh, *b)
+		}
+	}
+	slices.SortStableFunc(fresh, func(a, b buffer) int { return cmp.Compare(a.time, b.time) })
+	return fresh
+}
+
+// run does the node's part of a cycle, and returns the buffers that have arrived.
+func (g *graph) run() []buffer {
+	field(g.activation, activationStatus).Store(nodeAwake)
+	own := invalid
+	// The buffer's ID stays in the area, which hands the buffer back.
+	if g.io != nil && field(g.io, ioStatus).CompareAndSwap(haveData, needData) {
+		own = word(g.io, ioBuffer)
+	}
+	arrived := g.written(own)
+	g.began = g.began || len(arrived) > 0
+	field(g.activation, activationResult).Store(needData)
+	field(g.activation, activationStatus).Store(nodeFinished)
+	for _, f := range g.followers {
+		if field(f.activation, activationPending).Add(-1) == 0 {
+			field(f.activation, activationStatus).Store(nodeTriggered)
+			_, _ = f.wakeUp.Write(binary.NativeEndian.AppendUint64(nil, 1)) // the server tells of a node that is gone
+		}
+	}
+	return arrived
+}
+
+func field(area []byte, offset int) *atomic.Int32 {
+	return (*atomic.Int32)(unsafe.Pointer(&area[offset]))
+}
+
+func pointAt(b []byte, offset int) image.Point {
+	return image.Pt(int(int32(word(b, offset))), int(int32(word(b, offset+4))))
+}
+
+// picture returns the buffer's pixels. A buffer that only moves the pointer has none.
+func (b buffer) picture(size image.Point) (raster.Picture, bool) {
+	if word(b.chunk, chunkBytes) == 0 || word(b.chunk, chunkFlags)&chunkCorrupted != 0 {
+		return raster.Picture{}, false
+	}
+	return pictureIn(b.pixels, word(b.chunk, chunkOffset), word(b.chunk, chunkStride), size)
+}
+
+// pictureIn returns the picture at an offset of an area, if it lies within.
+func pictureIn(area []byte, offset, stride uint32, size image.Point) (raster.Picture, bool) {
+	const longestSide = 1 << 16
+	if size.X < 1 || size.Y < 1 || size.Y > longestSide || size.X > int(stride/4) {
+		return raster.Picture{}, false
+	}
+	if int(offset)+int(stride)*(size.Y-1)+4*size.X > len(area) {
+		return raster.Picture{}, false
+	}
+	return raster.Picture{Pix: area[offset:], Stride: int(stride), Size: size}, true
+}
+
+// cursorOf reads the shape in a cursor's metadata, which has one only when it has changed.
+func cursorOf(meta []byte) (c screen.Cursor, changed bool) {
+	at := word(meta, cursorBitmap)
+	if at < cursorSize || at > uint32(len(meta)) {
+		return c, false
+	}
+	bitmap := meta[at:]
+	format := word(bitmap, bitmapFormat)
+	p, ok := pictureIn(bitmap, word(bitmap, bitmapPixels), word(bitmap, bitmapStride), pointAt(bitmap, bitmapSides))
+	if !ok || format != formatRGBA && format != formatBGRA {
+		return c, true // the pointer is hidden
+	}
+	c = screen.Cursor{Size: p.Size, Hot: pointAt(meta, cursorHotspot)}
+	for y := range p.Size.Y {
+		for row := p.Row(image.Rectangle{Max: p.Size}, y); len(row) > 0; row = row[4:] {
+			pixel := [4]byte(row)
+			if format == formatBGRA {
+				pixel[0], pixel[2] = pixel[2], pixel[0]
+			}
+			// The compositor's colours are multiplied by their alpha.
+			for _, colour := range pixel[:3] {
+				c.RGBA = append(c.RGBA, byte(min(255, 255*int(colour)/max(1, int(pixel[3])))))
+			}
+			c.RGBA = append(c.RGBA, pixel[3])
+		}
+	}
+	c.ID = crc32.ChecksumIEEE(c.RGBA)
+	return c, true
+}

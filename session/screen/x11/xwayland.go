@@ -1,0 +1,81 @@
+//go:build linux
+
+package x11
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"warren/internal/retry"
+	"warren/session/screen"
+	"warren/session/screen/words"
+)
+
+// xwaylandStart is how long a compositor may take to start Xwayland for its first client.
+const xwaylandStart = 10 * time.Second
+
+// Xwayland shows the question and the notice on a Wayland desktop. It has to run as the desktop's
+// user, since Xwayland may admit no other.
+type Xwayland struct {
+	// Compositor is the process ID of the compositor, which reserves Xwayland's display.
+	Compositor int32
+}
+
+// Ask is screen.Person.Ask.
+func (x Xwayland) Ask(ctx context.Context, w screen.Watching) error {
+	return x.with(ctx, func(d *Display) error { return d.Ask(ctx, w) })
+}
+
+// Tell is screen.Person.Tell, in a row of notice.Rows.
+func (x Xwayland) Tell(ctx context.Context, w screen.Watching, row int) error {
+	return x.with(ctx, func(d *Display) error { return d.tell(ctx, w, row) })
+}
+
+// with calls show once Xwayland admits this process. Its key may be found only after it has
+// started. The connection stays open meanwhile, since Xwayland ends with its last client.
+func (x Xwayland) with(ctx context.Context, show func(*Display) error) error {
+	for end := time.Now().Add(xwaylandStart); ; {
+		places := newProbe().look().places
+		// Mutter has a second display, with a higher number, for its own services.
+		i := slices.IndexFunc(places, func(p place) bool { return int(p.owner) == os.Geteuid() && lockHolder(p) == x.Compositor })
+		if i < 0 {
+			return screen.Unable(words.NoXwayland.Say())
+		}
+		l, err := connect(ctx, places[i], func(*link, event) {})
+		if err == nil {
+			defer l.Close()
+			return show(&Display{place: places[i]})
+		}
+		if time.Now().After(end) || !retry.Pause(ctx, listenTime) {
+			return err
+		}
+	}
+}
+
+// lockHolder is the process that the lock file of a display names, or -1. The file counts only if
+// it belongs to the owner of the socket. Connecting would tell the same, but would start Xwayland.
+func lockHolder(p place) int32 {
+	path := filepath.Join(p.socket, "../..", fmt.Sprintf(".X%d-lock", p.number))
+	if !filepath.IsAbs(p.socket) || ownerOf(path) != ownerOf(p.socket) {
+		return -1
+	}
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return -1
+	}
+	defer f.Close()
+	var pid int32
+	if file, err := f.Stat(); err != nil || !file.Mode().IsRegular() {
+		return -1
+	}
+	if _, err := fmt.Fscan(io.LimitReader(f, 32), &pid); err != nil {
+		return -1
+	}
+	return pid
+}
