@@ -147,7 +147,7 @@ export async function same(page, x, box) {
 }
 
 /** A machine that joins the demo's mesh, and runs; up starts it again. */
-export async function joined(s, name, displayName, invite = [], flags = []) {
+export async function joined(s, name, displayName, invite = [], flags = [], env = {}) {
 	const state = s.folder();
 	const { link } = JSON.parse(s.warren("invite", ...invite, "--json"));
 	// A person is called by their account here, unless they say otherwise.
@@ -161,7 +161,7 @@ export async function joined(s, name, displayName, invite = [], flags = []) {
 		}
 	});
 	const args = ["--state", state, "up", "--loopback", "--listen", `:${await s.freePort()}`, ...flags];
-	const up = () => s.run(s.bin, args, { DISPLAY: displayName, XAUTHORITY: "" });
+	const up = () => s.run(s.bin, args, { DISPLAY: displayName, XAUTHORITY: "", ...env });
 	return { node: up(), up, state };
 }
 

@@ -70,6 +70,9 @@ const longestWait = 15_000;
 /** How often a display that is gone is asked for again: for a minute, as its server may only restart. */
 const mostForGone = 8;
 
+/** The picture will come once somebody at the device unlocks its screen or logs in. */
+export const awaitsPerson = (problem: Problem | undefined): boolean => problem?.said?.code === "screen-locked" || problem?.said?.code === "login-screen";
+
 /** The limits there are to choose from, in kbit/s; 0 is none. */
 export const limits = [0, 10_000, 5000, 2000, 1000, 500];
 
@@ -267,7 +270,9 @@ export class Desk {
 			// Where it is the bearer that has ended, this shows it.
 			void cache.invalidateQueries({ queryKey: ["whoami"] });
 		}
-		if (problem.kind === "unavailable" && this.everOpen) {
+		if (awaitsPerson(problem)) {
+			this.again();
+		} else if (problem.kind === "unavailable" && this.everOpen) {
 			if (gone && displays.length === 0) {
 				// There is none to take this one for, so it may be any.
 				this.change({ display: this.first });

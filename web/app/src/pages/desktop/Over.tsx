@@ -1,6 +1,6 @@
 import { type ReactElement, type ReactNode, useState } from "react";
 import type { Problem } from "../../api/fault";
-import type { Desk, Shown } from "../../desk/desk";
+import { awaitsPerson, type Desk, type Shown } from "../../desk/desk";
 import { useNow } from "../../lib/clock";
 import { inWords, saidOf } from "../../text/said";
 import { Button, Name, Note, TextField, Wrong } from "../../ui/parts";
@@ -13,8 +13,9 @@ export function Over(props: { desk: Desk; shown: Shown; choose: (display: string
 	const now = useNow(1000);
 	const { desk, shown } = props;
 	const left = (until: number): number => Math.max(0, Math.ceil((until - now) / 1000));
+	const awaited = awaitsPerson(shown.problem) ? shown.problem : undefined;
 	// There was a picture of it.
-	const ended = shown.gone && shown.ready !== undefined;
+	const ended = shown.gone && shown.ready !== undefined && awaited === undefined;
 	const again = (
 		<Button slim icon="refresh" onClick={() => desk.connect()}>
 			{t.desk.open}
@@ -22,7 +23,7 @@ export function Over(props: { desk: Desk; shown: Shown; choose: (display: string
 	);
 	const told = shown.problem === undefined ? "" : what(shown.problem, t);
 	const others = shown.displays.filter((d) => d.name !== shown.display);
-	const instead = shown.gone && others.length > 0 && (
+	const instead = (shown.gone || awaited !== undefined) && others.length > 0 && (
 		<div className="desk-others" role="group" aria-label={t.desk.others}>
 			<span>{t.desk.others}</span>
 			{others.map((d) => (
@@ -58,7 +59,8 @@ export function Over(props: { desk: Desk; shown: Shown; choose: (display: string
 			return (
 				<Say>
 					<div>
-						{ended ? t.desk.gone(shown.display) : told !== "" && <bdi>{told}</bdi>}
+						{awaited !== undefined && <Why problem={awaited} />}
+						{ended ? t.desk.gone(shown.display) : awaited === undefined && told !== "" && <bdi>{told}</bdi>}
 						<div>{(ended ? t.desk.askedAgain : told !== "" ? t.desk.tryingAgain : t.terminal.reconnecting)(left(shown.retryAt))}</div>
 					</div>
 					{again}

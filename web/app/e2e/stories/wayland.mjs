@@ -1,0 +1,118 @@
+// Desktops on Wayland: Debian's sway and GNOME Shell, without a screen.
+import { spawn, spawnSync } from "node:child_process";
+import { chmodSync, chownSync, existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { joined, keys, opened } from "../screen.mjs";
+import { assert, patience, until, visible } from "../story.mjs";
+
+const nobody = 65_534;
+
+/** A user's runtime folder, and programs that run in it. sway refuses root, so they are then nobody's. */
+function login(s, env) {
+	const dir = mkdtempSync(join(tmpdir(), "warren-e2e-wayland-"));
+	s.folders.push(dir);
+	const user = process.getuid() === 0 ? { uid: nobody, gid: nobody } : {};
+	if (user.uid !== undefined) {
+		chownSync(dir, nobody, nobody);
+		mkdirSync("/tmp/.X11-unix", { recursive: true });
+		chmodSync("/tmp/.X11-unix", 0o1777);
+	}
+	const options = { ...user, cwd: dir, env: { PATH: "/usr/bin:/bin", LANG: "C.UTF-8", HOME: dir, XDG_RUNTIME_DIR: dir, ...env(dir) } };
+	return {
+		dir,
+		start: (program, ...args) => s.children.push(spawn(program, args, { ...options, stdio: "ignore" })),
+		run: (program, ...args) => spawnSync(program, args, { ...options, timeout: 10_000, maxBuffer: 16 << 20 }),
+		has: (file) => until(`${file} exists`, () => existsSync(join(dir, file))),
+	};
+}
+
+/** Opens the desktop of a new machine whose node was started on a compositor, without naming a display. */
+async function shown(s, name, socket) {
+	await joined(s, name, "", [], [], { WAYLAND_DISPLAY: socket });
+	await until("the device is there", () => JSON.parse(s.warren("ping", name, "--json")).ok, 60_000);
+	const page = await (await s.context()).newPage();
+	page.setDefaultTimeout(patience);
+	await page.goto(s.warren("desktop", name, "--no-open"));
+	return page;
+}
+
+/** The page's picture, with three bytes for each pixel. */
+async function pictureOf(page) {
+	const encoded = await page.evaluate(() => {
+		const canvas = document.querySelector(".desk-canvas");
+		const { data } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
+		let text = "";
+		for (let i = 0; i < data.length; i += 4) {
+			text += String.fromCharCode(data[i], data[i + 1], data[i + 2]);
+		}
+		return btoa(text);
+	});
+	return Buffer.from(encoded, "base64");
+}
+
+export const wayland = {
+	async sway(s) {
+		const user = login(s, () => ({ WLR_BACKENDS: "headless", WLR_RENDERER: "pixman", WLR_LIBINPUT_NO_DEVICES: "1" }));
+		const terminal = "xterm -u8 -e sh -c 'seq 4711 4720; touch ready; head -n 1 > typed; sleep 600'";
+		writeFileSync(join(user.dir, "sway.conf"), `swaybg_command -\noutput * mode 800x600\nexec "${terminal}"\n`);
+		user.start("sway", "-c", "sway.conf");
+		await user.has("ready");
+		const page = await shown(s, "till-10", join(user.dir, "wayland-1"));
+		await opened(page);
+		await until("the page shows what grim does, to the pixel", async () => {
+			const screenshot = user.run("env", "WAYLAND_DISPLAY=wayland-1", "grim", "-c", "-t", "ppm", "-").stdout;
+			return (await pictureOf(page)).equals(screenshot.subarray(-3 * 800 * 600));
+		});
+
+		const text = "Hello, World! ~#{}@ äöüß€ Ж\n";
+		await keys(page);
+		await page.keyboard.type(text, { delay: 15 });
+		const typed = () => readFileSync(join(user.dir, "typed"), "utf8");
+		await until("what was typed is there", () => typed().endsWith("\n"));
+		assert(typed() === text, `typed: ${JSON.stringify(typed())}`);
+	},
+
+	async gnome(s) {
+		const user = login(s, (dir) => ({
+			DBUS_SESSION_BUS_ADDRESS: `unix:path=${dir}/bus`,
+			DBUS_SYSTEM_BUS_ADDRESS: `unix:path=${dir}/bus`,
+			GSETTINGS_BACKEND: "memory",
+			LIBGL_ALWAYS_SOFTWARE: "1",
+		}));
+		// The bus starts no services, and WirePlumber's Bluetooth part would need logind.
+		const allowed = '<allow own="*"/><allow send_destination="*"/><allow receive_sender="*"/>';
+		writeFileSync(join(user.dir, "bus.conf"), `<busconfig><listen>unix:path=${user.dir}/bus</listen><policy context="default">${allowed}</policy></busconfig>`);
+		user.run("sh", "-c", "mkdir -p .config/wireplumber/bluetooth.lua.d && touch .config/wireplumber/bluetooth.lua.d/90-enable-all.lua");
+		user.start("dbus-daemon", "--nofork", "--config-file=bus.conf");
+		await user.has("bus");
+		user.start("pipewire");
+		await user.has("pipewire-0");
+		user.start("wireplumber");
+		user.start("gnome-shell", "--headless", "--wayland", "--no-x11", "--unsafe-mode", "--virtual-monitor", "1280x720");
+		const shell = (script) => user.run("gdbus", "call", "-e", "-d", "org.gnome.Shell", "-o", "/org/gnome/Shell", "-m", "org.gnome.Shell.Eval", script).stdout.toString();
+		await until("the shell has started", () => shell("Main.layoutManager._startingUp").includes("(true, 'false')"), 60_000);
+		shell("Main.welcomeDialog?.close(); Main.overview.show()");
+
+		// This is what a lock does. The tests of session/screen/wayland lock a nested shell itself.
+		const lock = "global.backend.get_remote_access_controller().inhibit_remote_access()";
+		const unlock = lock.replace(".inhibit", ".uninhibit");
+		const locked = "The device's screen is locked or blanked, and GNOME lets nobody see it then.";
+		shell(lock);
+		const page = await shown(s, "till-11", join(user.dir, "wayland-0"));
+		await visible(page, locked);
+		shell(unlock);
+		await opened(page);
+
+		await keys(page);
+		await page.keyboard.type("Warren", { delay: 100 });
+		await until("the word is in the search field", () => shell("Main.overview.searchEntry.text").includes('"Warren"'));
+		shell("Main.uiGroup.add_child(new imports.gi.St.Widget({ x: 0, y: 0, width: 40, height: 20, style: 'background-color: rgb(47, 11, 8)' }))");
+		await until("the colour that was painted is on the page", async () => (await pictureOf(page)).subarray(0, 3).equals(Buffer.from([47, 11, 8])));
+
+		shell(lock);
+		await visible(page, locked);
+		shell(unlock);
+		await opened(page);
+	},
+};
