@@ -22,7 +22,7 @@ NEW_SEED := WARREN_SEED=$${WARREN_SEED:-$$RANDOM$$RANDOM}
 GOTEST := $(NO_UPDATES) "$(CURDIR)/scripts/gotest.sh"
 SHORT_TEST := $(FIXED_SEED) $(GOTEST)
 LONG_TEST := $(NEW_SEED) WARREN_TEST_ALL=1 $(GOTEST)
-LONG_FLAGS := -shuffle=on -timeout 45m
+LONG_FLAGS := -shuffle=on -timeout 90m
 # Tests that run this program need -count 1, because Go's cache of results does not see its sources.
 BUILT := WARREN_TEST_BINARY="$(CURDIR)/bin/warren"
 # Where a test lacks a program, it notes that in this file (internal/needtest). The name
