@@ -13,7 +13,10 @@ mapfile -t packages < <(grep -rl --include='*_test.go' '^func TestFault' . | xar
 # One package after the other: they measure, and would disturb each other.
 timed='|^Test(EverythingGoesOn|Revocation|WhatLosesItsRights|ViewFollows|NewsFromAPeer|NewPlaces|KeyToEcho)'
 [ -z "${1:-}" ] || timed=
-WARREN_SOAK=1 go test -v -count=1 -p 1 -timeout 6h -run "^TestFault.*${1:-}$timed" "${packages[@]}" >"$log" 2>&1 || failed=1
+# Each runs in its own folder, since some belong to other modules.
+for package in "${packages[@]}"; do
+	WARREN_SOAK=1 go -C "$package" test -v -count=1 -timeout 6h -run "^TestFault.*${1:-}$timed" || failed=1
+done >"$log" 2>&1
 grep '^{"id":' "$log" | tee bin/soak.jsonl
 if ((failed)); then
 	grep -v '^{"id":\|^=== ' "$log" >&2 || true
