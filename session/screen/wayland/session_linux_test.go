@@ -3,6 +3,7 @@ package wayland
 import (
 	"bytes"
 	"image"
+	"image/color"
 	"slices"
 	"strings"
 	"testing"
@@ -67,6 +68,26 @@ func TestKeysArriveAsTheTechnicianMeansThem(t *testing.T) {
 		if got := window.text(); got != "aZ@~ 1/Bc\x01." {
 			t.Errorf("the window read %q", got)
 		}
+	})
+}
+
+func TestTheNoticeLeavesTheKeyboardWhereItIs(t *testing.T) {
+	onEach(t, func(t *testing.T, d *desktop) {
+		person := d.person()
+		window := d.startTypist()
+		b := d.backend()
+		_, back := b.rows.Take(d.name()) // the first row has the notice of the person's stand-in
+		defer back()
+		view, _ := kindsOf(b)
+		w := d.connect(view, session.Rights{})
+		banner, err := notice.NewBanner(screen.Watching{Technician: "tess"})
+		d.must(err)
+		frame := notice.InRow(image.Rectangle{Max: usualSize}, banner.Size, 1).Add(image.Pt(banner.Size.X/2, 0))
+		w.until("the notice", func() bool {
+			return w.picture != nil && w.picture.NRGBAAt(frame.X, frame.Y) == color.NRGBA(notice.Alarm())
+		})
+		person.write("still here")
+		waittest.Until(t, "the keys arrive", func() bool { return window.text() == "still here" })
 	})
 }
 

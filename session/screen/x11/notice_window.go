@@ -4,6 +4,7 @@ package x11
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"image"
 	"time"
@@ -73,6 +74,9 @@ func (d *Display) openWindow(ctx context.Context, size image.Point, where func(m
 		}
 		const name = "warren"
 		xproto.ChangeProperty(w.Conn, xproto.PropModeReplace, w.id, xproto.AtomWmName, xproto.AtomString, 8, uint32(len(name)), []byte(name))
+		if err := w.markAsNotification(); err != nil {
+			return err
+		}
 		xproto.CreateGC(w.Conn, w.gc, xproto.Drawable(w.id), 0, nil)
 		return xproto.MapWindowChecked(w.Conn, w.id).Check()
 	})
@@ -81,6 +85,22 @@ func (d *Display) openWindow(ctx context.Context, size image.Point, where func(m
 		return nil, err
 	}
 	return w, nil
+}
+
+// markAsNotification keeps sway from taking the keyboard away from the person's program,
+// as it does for any other unmanaged window.
+func (w *window) markAsNotification() error {
+	var atoms []xproto.Atom
+	for _, name := range []string{"_NET_WM_WINDOW_TYPE", "_NET_WM_WINDOW_TYPE_NOTIFICATION"} {
+		r, err := xproto.InternAtom(w.Conn, false, uint16(len(name)), name).Reply()
+		if err != nil {
+			return err
+		}
+		atoms = append(atoms, r.Atom)
+	}
+	value := binary.LittleEndian.AppendUint32(nil, uint32(atoms[1]))
+	xproto.ChangeProperty(w.Conn, xproto.PropModeReplace, w.id, atoms[0], xproto.AtomAtom, 32, 1, value)
+	return nil
 }
 
 // primary is the bounds of the monitor on which people are spoken to, as this
