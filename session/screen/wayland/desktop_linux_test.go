@@ -195,7 +195,8 @@ func startSway(t *testing.T, monitors int, config ...string) *desktop {
 }
 
 func (d *desktop) runSway() {
-	d.compositor = d.start("env", "-u", "SWAYSOCK", "sway", "-c", filepath.Join(d.root, "sway.conf"))
+	// With two monitors, sway 1.7 can leave one stale when it stops scanning out a full-screen window.
+	d.compositor = d.start("env", "-u", "SWAYSOCK", "sway", "-D", "noscanout", "-c", filepath.Join(d.root, "sway.conf"))
 	d.listens("wayland-1")
 	d.env = append(d.env, "SWAYSOCK="+d.await(fmt.Sprintf("sway-ipc.*.%d.sock", d.compositor.cmd.Process.Pid)))
 	d.run("swaymsg", "-t", "get_version")

@@ -43,7 +43,7 @@ type Monitor struct {
 // of Paint at a time for each monitor. Monitors are named by their index.
 type Sink interface {
 	// Paint gets a monitor's whole picture, whose pixels are valid until it returns. It gets no
-	// damage, since Mutter reports too much and sway 1.7 at times too little.
+	// damage, since Mutter reports none or all, and wlroots one box around all.
 	Paint(monitor int, picture raster.Picture)
 	// Pointer and Cursor are not called where the pointer is part of the picture.
 	Pointer(monitor int, at image.Point)
