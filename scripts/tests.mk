@@ -136,6 +136,11 @@ race-telemetry race-poller: race-%: full-tools build
 wine-short: full-packages build
 	$(NO_UPDATES) go run ./scripts/wine -short
 
+.PHONY: debian13
+debian13: ## the tests of Wayland desktops on Debian 13's packages, as root
+	@scripts/setup.sh debian13
+	scripts/debian13.sh
+
 firefox: full-packages build
 	cd web/app && npm run --silent e2e -- firefox
 

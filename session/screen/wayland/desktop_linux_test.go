@@ -18,6 +18,7 @@ import (
 
 	"warren/internal/needtest"
 	"warren/internal/waittest"
+	"warren/session/screen/wayland/wire"
 )
 
 // This file starts Debian's compositors without a screen.
@@ -41,7 +42,14 @@ type desktop struct {
 	uid        int
 	socket     string
 	env        []string
+	helper     string // the path of this program
 	compositor *program
+	// wanted is the display that technicians ask for. Without one, a desktop that is refused gives
+	// way to any X display of the machine, such as another test's.
+	wanted string
+	// window is what KWin shows in place of its monitor. painted is called with each painter's title.
+	window  string
+	painted func(title string)
 }
 
 type program struct {
@@ -82,7 +90,7 @@ func newDesktop(t *testing.T) *desktop {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(root) })
-	d := &desktop{t: t, root: root, uid: os.Geteuid()}
+	d := &desktop{t: t, root: root, uid: os.Geteuid(), helper: "/proc/self/exe", painted: func(string) {}}
 	if d.uid == 0 {
 		d.uid = 65534
 	}
@@ -170,8 +178,8 @@ func (d *desktop) listens(name string) {
 
 // backend finds only this desktop among the Wayland ones.
 func (d *desktop) backend() *Backend {
-	b := New(Config{Helper: []string{"/proc/self/exe", "warren"}})
-	b.machine = machine{runtime: d.root, sessions: []string{filepath.Join(d.root, "sessions")}, env: func(string) string { return "" }}
+	b := New(Config{Helper: []string{d.helper, "warren"}})
+	b.machine = machine{runtime: d.root, sessions: []string{filepath.Join(d.root, "sessions")}, env: func(string) string { return "" }, window: d.window}
 	d.logIn("user")
 	return b
 }
@@ -200,10 +208,18 @@ func (d *desktop) runSway() {
 	d.listens("wayland-1")
 	d.env = append(d.env, "SWAYSOCK="+d.await(fmt.Sprintf("sway-ipc.*.%d.sock", d.compositor.cmd.Process.Pid)))
 	d.run("swaymsg", "-t", "get_version")
+
+	// This pointer stands for a mouse. sway 1.7 can crash when its last one goes while Xwayland asks for it.
+	mouse, err := wire.Dial(d.t.Context(), d.socket, func(wire.Global) {})
+	d.must(err)
+	d.t.Cleanup(mouse.Close)
+	const createPointer = 0
+	mouse.Create(mouse.BindFirst("zwlr_virtual_pointer_manager_v1", 1), createPointer, nil, wire.Object(0), wire.NewID{})
+	d.must(mouse.Sync(d.t.Context()))
 }
 
-// gnome is a desktop with private buses and PipeWire.
-type gnome struct {
+// services is a desktop with a private bus and PipeWire.
+type services struct {
 	*desktop
 	bus                   *dbus.Conn
 	pipewire, wireplumber *program
@@ -213,16 +229,16 @@ type gnome struct {
 const busConfig = `<busconfig><listen>unix:path=%s</listen><auth>EXTERNAL</auth><policy context="default">
 <allow user="*"/><allow own="*"/><allow send_destination="*"/><allow receive_sender="*"/></policy></busconfig>`
 
-func newGNOME(t *testing.T) *gnome {
+func newServices(t *testing.T, kind string) *services {
 	t.Helper()
 	waittest.Long(t)
 	needtest.Programs(t, "mutter", "pipewire", "wireplumber", "dbus-daemon", "wev", "wl-copy", "Xwayland")
-	g := &gnome{desktop: newDesktop(t)}
+	g := &services{desktop: newDesktop(t)}
 	bus := filepath.Join(g.folder, "bus")
 	// WirePlumber's Bluetooth part needs logind.
 	g.write("config/wireplumber/bluetooth.lua.d/90-enable-all.lua", "")
 	g.env = append(g.env, "DBUS_SESSION_BUS_ADDRESS=unix:path="+bus, "DBUS_SYSTEM_BUS_ADDRESS=unix:path="+bus,
-		"XDG_CONFIG_HOME="+filepath.Join(g.root, "config"), "GSETTINGS_BACKEND=keyfile", "XDG_CURRENT_DESKTOP=GNOME",
+		"XDG_CONFIG_HOME="+filepath.Join(g.root, "config"), "GSETTINGS_BACKEND=keyfile", "XDG_CURRENT_DESKTOP="+kind,
 		"LIBGL_ALWAYS_SOFTWARE=1", "LP_NUM_THREADS=1", "NO_AT_BRIDGE=1")
 	g.settings("")
 	g.start("dbus-daemon", "--nofork", "--config-file="+g.write("bus.conf", fmt.Sprintf(busConfig, bus)))
@@ -236,34 +252,34 @@ func newGNOME(t *testing.T) *gnome {
 	return g
 }
 
-func (g *gnome) settings(more string) {
+func (g *services) settings(more string) {
 	g.write("config/glib-2.0/settings/keyfile", "[org/gnome/mutter]\nexperimental-features=['scale-monitor-framebuffer']\n"+
 		"[org/gnome/shell]\nwelcome-dialog-last-shown-version='999'\n"+more)
 }
 
-func (g *gnome) startPipeWire() {
+func (g *services) startPipeWire() {
 	g.pipewire = g.start("pipewire")
 	waittest.Until(g.t, "PipeWire answers", func() bool { return g.command("pw-cli", "info", "0").Run() == nil })
 	g.wireplumber = g.start("wireplumber")
 }
 
-func (g *gnome) startCompositor(args ...string) {
+func (g *services) startCompositor(args ...string) {
 	g.compositor = g.start(args...)
 	g.listens("wayland-0")
 	g.awaitName("org.gnome.Mutter.RemoteDesktop")
 	g.awaitName("org.gnome.Mutter.DisplayConfig")
 }
 
-func (g *gnome) awaitName(name string) {
+func (g *services) awaitName(name string) {
 	waittest.Until(g.t, name+" is on the bus", func() bool {
 		return g.bus.BusObject().Call("org.freedesktop.DBus.GetNameOwner", 0, name).Err == nil
 	})
 }
 
 // startMutter starts Mutter with a monitor of the usual size.
-func startMutter(t *testing.T) *gnome {
+func startMutter(t *testing.T) *services {
 	t.Helper()
-	g := newGNOME(t)
+	g := newServices(t, "GNOME")
 	g.startCompositor("mutter", "--headless", "--wayland", "--virtual-monitor", "800x600")
 	return g
 }

@@ -53,7 +53,7 @@ func (b *Backend) open(ctx context.Context, at place, want screen.Want) (screen.
 		return nil, b.refusal(ctx, at, &screen.Unavailable{Said: words.LoginScreen.Say()})
 	}
 	d := &display{backend: b, place: at, woken: make(chan struct{}, 1), pointer: image.Pt(-1, -1)}
-	d.options = compositor.Options{Socket: at.socket, Size: want.Size}
+	d.options = compositor.Options{Window: b.machine.window, Socket: at.socket, Size: want.Size}
 	var err error
 	d.helper, err = startProcess(b.cfg, at, d.hear)
 	if err != nil {

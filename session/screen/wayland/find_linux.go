@@ -49,6 +49,7 @@ type machine struct {
 	runtime  string   // holds a folder for each user
 	sessions []string // logind's folders
 	env      func(string) string
+	window   string // compositor.Options.Window
 }
 
 func thisMachine() machine {

@@ -15,7 +15,7 @@ import (
 )
 
 // arrange puts Mutter's two monitors side by side, and scales the second.
-func (g *gnome) arrange(scale float64) {
+func (g *services) arrange(scale float64) {
 	g.t.Helper()
 	const name = "org.gnome.Mutter.DisplayConfig"
 	config := g.bus.Object(name, "/org/gnome/Mutter/DisplayConfig")
@@ -41,7 +41,7 @@ func (g *gnome) arrange(scale float64) {
 }
 
 func TestMutterMonitorsWithDifferentScales(t *testing.T) {
-	g := newGNOME(t)
+	g := newServices(t, "GNOME")
 	// Without Xwayland, no notice covers a corner.
 	g.startCompositor("mutter", "--headless", "--wayland", "--no-x11", "--virtual-monitor", "800x600", "--virtual-monitor", "1600x1200")
 	w := g.control()
@@ -55,7 +55,7 @@ func TestMutterMonitorsWithDifferentScales(t *testing.T) {
 }
 
 func TestMutterWithoutAMonitorGetsOne(t *testing.T) {
-	g := newGNOME(t)
+	g := newServices(t, "GNOME")
 	g.startCompositor("mutter", "--headless", "--wayland")
 	w := g.control()
 	g.startPainter(0, 40)
@@ -76,6 +76,7 @@ func TestMutterSendsThePointersShapeAndNamesItsLimit(t *testing.T) {
 
 func TestAPictureNeverFreezesWhenPipeWireEnds(t *testing.T) {
 	g := startMutter(t)
+	g.wanted = g.name()
 	p := g.startPainter(0, 40)
 	w := g.control()
 	g.wireplumber.stop()
@@ -98,9 +99,9 @@ type fakeGDM struct{}
 func (fakeGDM) Get(_, _ string) (dbus.Variant, *dbus.Error) { return dbus.MakeVariant("43.0"), nil }
 
 // startShell starts GNOME Shell inside Xvfb, since a headless one lets a locked screen be seen.
-func startShell(t *testing.T) *gnome {
+func startShell(t *testing.T) *services {
 	t.Helper()
-	g := newGNOME(t)
+	g := newServices(t, "GNOME")
 	needtest.Programs(t, "gnome-shell", "Xvfb")
 	if _, err := os.Stat("/run/systemd/seats"); err != nil {
 		needtest.Missing(t, "/run/systemd/seats")
@@ -117,7 +118,7 @@ func startShell(t *testing.T) *gnome {
 }
 
 // evaluate runs JavaScript in the shell, and returns its result as JSON.
-func (g *gnome) evaluate(script string) string {
+func (g *services) evaluate(script string) string {
 	g.t.Helper()
 	var ok bool
 	var result string
@@ -130,6 +131,7 @@ func (g *gnome) evaluate(script string) string {
 
 func TestGNOMEShellLocksAndStops(t *testing.T) {
 	g := startShell(t)
+	g.wanted = g.name()
 	_, control := kindsOf(g.backend())
 	w := g.connect(control, session.Rights{})
 	w.until("a picture", func() bool { return w.picture != nil })

@@ -130,7 +130,8 @@ func maySay(s words.Sentence) bool {
 		}
 	}
 	switch s.Code {
-	case "", words.Locked, words.NoMonitors, words.NoPicture, words.NoXwayland, words.NoVirtualInput, words.NoClipboard, words.LayoutOnly:
+	case "", words.Locked, words.NoMonitors, words.NoPicture, words.NoXwayland, words.NoVirtualInput, words.NoClipboard, words.LayoutOnly,
+		words.NoLayout, words.KDERefuses, words.KDENeedsOpenGL:
 		return len(s.Args) == 0
 	case words.UnknownCompositor, words.MonitorOff, words.NoCapture, words.NotCopied, words.CopyStaysThere:
 		return len(s.Args) == 1

@@ -1,6 +1,7 @@
 package wayland
 
 import (
+	"crypto/rand"
 	"image"
 	"image/color"
 	"os"
@@ -66,6 +67,7 @@ func (d *desktop) startPainter(monitor int, seed byte) *painter {
 		getXDGSurface = 2
 		getToplevel   = 1
 		ackConfigure  = 4
+		setTitle      = 2
 		setFullscreen = 11
 		commit        = 6
 	)
@@ -80,10 +82,13 @@ func (d *desktop) startPainter(monitor int, seed byte) *painter {
 			p.size = image.Pt(e.Int(), e.Int())
 		}
 	}), wire.NewID{})
+	title := rand.Text()
+	conn.Send(toplevel, setTitle, title)
 	conn.Send(toplevel, setFullscreen, output)
 	conn.Send(p.surface, commit)
 	p.mu.Unlock()
 	p.until("the window has a size", func() bool { return p.size.X > 0 })
+	d.painted(title)
 	return p
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"image"
 	"image/color"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -22,10 +23,11 @@ import (
 
 var usualSize = image.Pt(800, 600)
 
-// onEach runs a test on sway and on Mutter, each with one monitor of the usual size.
+// onEach runs a test on sway, Mutter and KWin, each with one monitor of the usual size.
 func onEach(t *testing.T, test func(*testing.T, *desktop)) {
 	t.Run("sway", func(t *testing.T) { test(t, startSway(t, 1)) })
 	t.Run("mutter", func(t *testing.T) { test(t, startMutter(t).desktop) })
+	t.Run("kwin", func(t *testing.T) { test(t, startKWin(t, "us", "--xwayland").desktop) })
 }
 
 func TestThePictureIsExactAndFollowsChanges(t *testing.T) {
@@ -44,7 +46,8 @@ func TestThePictureIsExactAndFollowsChanges(t *testing.T) {
 			return first.ready.GetDisplay() == d.name() && first.ready.GetOwner() != "" && slices.ContainsFunc(first.ready.GetDisplays(), names)
 		})
 		open, _ := d.backend().Look(t.Context())
-		if !slices.Contains(open, d.name()+" (sway on Wayland)") && !slices.Contains(open, d.name()+" (GNOME on Wayland)") {
+		kind := map[string]string{"sway": "sway", "mutter": "GNOME", "kwin": "KDE"}[path.Base(t.Name())]
+		if !slices.Contains(open, d.name()+" ("+kind+" on Wayland)") {
 			t.Errorf("Look finds %q", open)
 		}
 	})
@@ -73,6 +76,9 @@ func TestKeysArriveAsTheTechnicianMeansThem(t *testing.T) {
 
 func TestTheNoticeLeavesTheKeyboardWhereItIs(t *testing.T) {
 	onEach(t, func(t *testing.T, d *desktop) {
+		if d.window != "" {
+			t.Skip("the picture of a window does not show the notice")
+		}
 		person := d.person()
 		window := d.startTypist()
 		b := d.backend()

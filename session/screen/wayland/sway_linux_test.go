@@ -39,16 +39,24 @@ func TestSwayTypesAnyScript(t *testing.T) {
 
 func TestSwayMonitorsWithDifferentScales(t *testing.T) {
 	d := startSway(t, 2, "output HEADLESS-1 position 0 0", "output HEADLESS-2 mode 1000x800 scale 2 position 800 100")
-	left, right := d.startPainter(0, 40), d.startPainter(1, 120)
 	w := d.control()
-	w.seesQuarters(0, usualSize, 40)
-	w.seesQuarters(1, image.Pt(1000, 800), 120)
-	clicksHitAllCorners(w, left, 0, 1)
-	clicksHitAllCorners(w, right, 1, 2)
+	// The order in which sway announces its monitors differs between releases.
+	var first int
+	w.until("the monitors", func() bool {
+		first = slices.IndexFunc(w.ready.GetMonitors(), func(m *warrenv1.ScreenMonitor) bool { return m.GetName() == "HEADLESS-1" })
+		return first >= 0
+	})
+	second := 1 - first
+	left, right := d.startPainter(first, 40), d.startPainter(second, 120)
+	w.seesQuarters(first, usualSize, 40)
+	w.seesQuarters(second, image.Pt(1000, 800), 120)
+	clicksHitAllCorners(w, left, first, 1)
+	clicksHitAllCorners(w, right, second, 2)
 
 	// A single monitor's clicks count from its own corner.
-	w.input(&warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_View{View: &warrenv1.ScreenView{Monitor: 2}}})
-	w.until("the second monitor alone", func() bool { return w.ready.GetMonitor() == 2 && w.picture != nil })
+	id := uint32(second + 1)
+	w.input(&warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_View{View: &warrenv1.ScreenView{Monitor: id}}})
+	w.until("the second monitor alone", func() bool { return w.ready.GetMonitor() == id && w.picture != nil })
 	w.point(image.Pt(100, 200), 0)
 	right.until("the pointer is on it", func() bool { return right.at == image.Pt(50, 100) })
 }
@@ -73,6 +81,7 @@ func TestSwayMonitorsThatTurnAndCome(t *testing.T) {
 
 func TestSwayWithoutAMonitorSaysSo(t *testing.T) {
 	d := startSway(t, 0)
+	d.wanted = d.name()
 	view, _ := kindsOf(d.backend())
 	d.connect(view, session.Rights{}).endsWith(words.NoMonitors)
 }

@@ -54,7 +54,7 @@ func (d *desktop) control() *technician {
 
 func (d *desktop) connect(kind session.Kind, rights session.Rights) *technician {
 	d.t.Helper()
-	payload, err := screen.Payload(&warrenv1.ScreenRequest{MaxWidth: 1000, MaxHeight: 700})
+	payload, err := screen.Payload(&warrenv1.ScreenRequest{Display: d.wanted, MaxWidth: 1000, MaxHeight: 700})
 	d.must(err)
 	ours, theirs, cut := sessiontest.Pipe()
 	ctx, cancel := context.WithCancel(context.Background())

@@ -87,11 +87,11 @@ func (c Code) english() string {
 	case LoginScreen:
 		return "the device shows its login screen, which cannot be seen on Wayland; try: have somebody log in there"
 	case UnknownCompositor:
-		return "the Wayland compositor %s cannot be shown; try: log in there with GNOME, a desktop on wlroots, or an X11 session"
+		return "the Wayland compositor %s cannot be shown; try: log in there with GNOME, KDE, a desktop on wlroots, or an X11 session"
 	case NoMonitors:
 		return "the desktop has no monitor; try: connect one, or add a headless output to the compositor"
 	case NoPicture:
-		return "the desktop sends no picture; try: wake its monitors, and on GNOME check that PipeWire and WirePlumber run"
+		return "the desktop sends no picture; try: wake its monitors, and on GNOME or KDE check that PipeWire and WirePlumber run"
 	case MonitorOff:
 		return "monitor %s has sent no picture yet, and may be switched off"
 	case NoXwayland:
@@ -101,7 +101,13 @@ func (c Code) english() string {
 	case NoClipboard:
 		return "nothing can be copied: the compositor offers no access to its clipboard"
 	case LayoutOnly:
-		return "GNOME types only the characters of the device's keyboard layout; try: paste the others"
+		return "this desktop types only the characters of the device's keyboard layout; try: paste the others"
+	case NoLayout:
+		return "keys cannot be typed, since KDE's keyboard layout is read from Xwayland; try: install and enable it there"
+	case KDENeedsOpenGL:
+		return "KDE draws without OpenGL, and cannot share its screen then; try: enable 3D graphics on the device, or log in there with an X11 session"
+	case KDERefuses:
+		return "KDE does not let warren see the screen; try: check that the desktop's user can read warren's program and write to ~/.local/share/applications"
 
 	case NoSession:
 		return "no Windows session that the node can reach is on a screen; try: log in there, or install the node as a service"

@@ -67,6 +67,9 @@ const (
 	NoVirtualInput    Code = "no-virtual-input"
 	NoClipboard       Code = "no-clipboard"
 	LayoutOnly        Code = "layout-only"
+	NoLayout          Code = "no-layout"
+	KDENeedsOpenGL    Code = "kde-needs-opengl"
+	KDERefuses        Code = "kde-refuses"
 )
 
 // Of a Windows device.

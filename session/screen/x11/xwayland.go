@@ -14,6 +14,7 @@ import (
 
 	"warren/internal/retry"
 	"warren/session/screen"
+	"warren/session/screen/keys"
 	"warren/session/screen/words"
 )
 
@@ -29,17 +30,32 @@ type Xwayland struct {
 
 // Ask is screen.Person.Ask.
 func (x Xwayland) Ask(ctx context.Context, w screen.Watching) error {
-	return x.with(ctx, func(d *Display) error { return d.Ask(ctx, w) })
+	return x.with(ctx, func(l *link) error { return (&Display{place: l.place}).Ask(ctx, w) })
 }
 
 // Tell is screen.Person.Tell, in a row of notice.Rows.
 func (x Xwayland) Tell(ctx context.Context, w screen.Watching, row int) error {
-	return x.with(ctx, func(d *Display) error { return d.tell(ctx, w, row) })
+	return x.with(ctx, func(l *link) error { return (&Display{place: l.place}).tell(ctx, w, row) })
 }
 
-// with calls show once Xwayland admits this process. Its key may be found only after it has
+// Layout reads the keyboard layouts, which Xwayland has from the compositor.
+func (x Xwayland) Layout(ctx context.Context) (layout keys.Layout, err error) {
+	err = x.with(ctx, func(l *link) error {
+		return l.ask(func() error {
+			k := keyboard{l}
+			if err := k.open(); err != nil {
+				return err
+			}
+			layout, err = k.layout()
+			return err
+		})
+	})
+	return layout, err
+}
+
+// with calls use once Xwayland admits this process. Its key may be found only after it has
 // started. The connection stays open meanwhile, since Xwayland ends with its last client.
-func (x Xwayland) with(ctx context.Context, show func(*Display) error) error {
+func (x Xwayland) with(ctx context.Context, use func(*link) error) error {
 	for end := time.Now().Add(xwaylandStart); ; {
 		places := newProbe().look().places
 		// Mutter has a second display, with a higher number, for its own services.
@@ -50,7 +66,7 @@ func (x Xwayland) with(ctx context.Context, show func(*Display) error) error {
 		l, err := connect(ctx, places[i], func(*link, event) {})
 		if err == nil {
 			defer l.Close()
-			return show(&Display{place: places[i]})
+			return use(l)
 		}
 		if time.Now().After(end) || !retry.Pause(ctx, listenTime) {
 			return err

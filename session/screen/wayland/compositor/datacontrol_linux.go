@@ -42,12 +42,13 @@ type dataControl struct {
 }
 
 // open tells whether the compositor has a clipboard for programs without a window.
-func (d *dataControl) open(conn *wire.Conn, seat wire.Object, sink Sink) bool {
+func (d *dataControl) open(conn *wire.Conn, sink Sink) bool {
+	seat := conn.BindFirst("wl_seat", 1)
 	d.manager = conn.BindFirst("ext_data_control_manager_v1", 1)
 	if d.manager == 0 {
 		d.manager = conn.BindFirst("zwlr_data_control_manager_v1", 1)
 	}
-	if d.manager == 0 {
+	if d.manager == 0 || seat == 0 {
 		return false
 	}
 	d.conn = conn
@@ -88,8 +89,8 @@ func (d *dataControl) receive(offer wire.Object) {
 	go readCopy(ours, mime, d.sink)
 }
 
-func (w *wlroots) Offer(ctx context.Context, c copies.Content) error {
-	d := &w.clipboard
+func (c *client) Offer(ctx context.Context, content copies.Content) error {
+	d := &c.clipboard
 	if d.device == 0 {
 		return screen.Unable(words.NoClipboard.Say())
 	}
@@ -97,13 +98,13 @@ func (w *wlroots) Offer(ctx context.Context, c copies.Content) error {
 	created := d.conn.Create(d.manager, createSource, func(e *wire.Event) {
 		switch e.Opcode {
 		case onSourceSend:
-			go writeCopy(e.File(), c)
+			go writeCopy(e.File(), content)
 		case onSourceCancelled:
 			d.conn.Send(wire.Object(source.Load()), sourceDestroy)
 		}
 	}, wire.NewID{})
 	source.Store(uint32(created))
-	for _, mime := range append(typesOf(c), d.mark) {
+	for _, mime := range append(typesOf(content), d.mark) {
 		d.conn.Send(created, sourceOffer, mime)
 	}
 	d.conn.Send(d.device, deviceSetSelection, created)

@@ -9,11 +9,13 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/godbus/dbus/v5"
+
 	"warren/session/screen"
 	"warren/session/screen/copies"
 	"warren/session/screen/keys"
 	"warren/session/screen/raster"
-	"warren/session/screen/wayland/wire"
+	"warren/session/screen/wayland/pipewire"
 	"warren/session/screen/words"
 )
 
@@ -27,6 +29,9 @@ type Options struct {
 	Size image.Point
 	// Control adds a keyboard and a pointer. CopyOut reports what is copied on the desktop.
 	Control, CopyOut bool
+	// Window is the ID of a window that KWin shows in place of a monitor. It is for tests, since
+	// KWin streams a monitor only from a graphics card.
+	Window string
 }
 
 // Monitor is one screen of a desktop.
@@ -91,27 +96,21 @@ const (
 // Connect connects to a desktop, and returns it with its compositor's process ID. The error is
 // screen.ErrGone if no compositor listens, or a *screen.Unavailable if its desktop cannot be shown.
 func Connect(ctx context.Context, o Options, sink Sink) (Desktop, int32, error) {
-	changed := make(chan struct{}, 1)
-	conn, err := wire.Dial(ctx, o.Socket, func(g wire.Global) {
-		if g.Interface == outputInterface {
-			raise(changed)
-		}
-	})
+	c, err := dial(ctx, o, sink)
 	if err != nil {
-		return nil, 0, errors.Join(screen.ErrGone, err)
+		return nil, 0, err
 	}
-	pid, err := conn.PID()
-	if err != nil {
-		conn.Close()
-		return nil, 0, errors.Join(screen.ErrGone, err)
+	var d Desktop
+	switch {
+	case c.offers(plasmaInterface):
+		d, err = connectKWin(ctx, c, o)
+	case c.offers(screencopyInterface):
+		d, err = connectWlroots(ctx, c, o)
+	default:
+		c.conn.Close()
+		d, err = connectMutter(ctx, c.pid, o, sink)
 	}
-	if len(conn.Globals(screencopyInterface)) > 0 {
-		d, err := connectWlroots(ctx, conn, programOf(pid), changed, o, sink)
-		return d, pid, err
-	}
-	conn.Close()
-	d, err := connectMutter(ctx, pid, o, sink)
-	return d, pid, err
+	return d, c.pid, err
 }
 
 // programOf names the program of a process.
@@ -123,7 +122,36 @@ func programOf(pid int32) string {
 	return strings.TrimSpace(string(name))
 }
 
-func (o Options) runtimeFolder() string { return filepath.Dir(o.Socket) }
+// variableOf reads a variable of a process's environment. It is empty if the process has capabilities.
+func variableOf(pid int32, name string) string {
+	environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
+	for variable := range strings.SplitSeq(string(environment), "\x00") {
+		if value, ok := strings.CutPrefix(variable, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+// sessionBus is the address of the compositor's session bus.
+func sessionBus(pid int32, o Options) string {
+	first, _, _ := strings.Cut(variableOf(pid, "DBUS_SESSION_BUS_ADDRESS"), ";")
+	if strings.HasPrefix(first, "unix:") {
+		return first
+	}
+	return "unix:path=" + dbus.EscapeBusAddressValue(filepath.Join(filepath.Dir(o.Socket), "bus"))
+}
+
+func (o Options) pipewireSocket() string { return filepath.Join(filepath.Dir(o.Socket), "pipewire-0") }
+
+// capture shows a monitor that a PipeWire node streams.
+func capture(ctx context.Context, o Options, node uint32, monitor int, size image.Point, sink Sink) error {
+	return pipewire.Capture(ctx, o.pipewireSocket(), node, size, pipewire.Sink{
+		Picture: func(p raster.Picture) { sink.Paint(monitor, p) },
+		Pointer: func(at image.Point) { sink.Pointer(monitor, at) },
+		Cursor:  sink.Cursor,
+	})
+}
 
 func unavailable(s words.Sentence) error { return &screen.Unavailable{Said: s} }
 

@@ -3,6 +3,7 @@
 //
 //	           picture                        input and clipboard
 //	GNOME      Mutter's ScreenCast, PipeWire  Mutter's RemoteDesktop, on D-Bus
+//	KDE        zkde_screencast, PipeWire      KWin's fake input, data control
 //	wlroots    wlr-screencopy                 virtual keyboard and pointer, data control
 //
 // A Desktop lasts as long as its monitors stay as they are. After any change, its caller connects

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"image"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -18,8 +16,6 @@ import (
 
 	"warren/session/screen"
 	"warren/session/screen/copies"
-	"warren/session/screen/raster"
-	"warren/session/screen/wayland/pipewire"
 	"warren/session/screen/words"
 )
 
@@ -76,18 +72,6 @@ func connectMutter(ctx context.Context, pid int32, o Options, sink Sink) (Deskto
 	return m, nil
 }
 
-// sessionBus is the address of the compositor's session bus.
-func sessionBus(pid int32, o Options) string {
-	environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid)) // unreadable if it has capabilities
-	for variable := range strings.SplitSeq(string(environment), "\x00") {
-		if address, ok := strings.CutPrefix(variable, "DBUS_SESSION_BUS_ADDRESS=unix:"); ok {
-			first, _, _ := strings.Cut(address, ";")
-			return "unix:" + first
-		}
-	}
-	return "unix:path=" + dbus.EscapeBusAddressValue(filepath.Join(o.runtimeFolder(), "bus"))
-}
-
 // service is the object that has the name of its owner as its path.
 func (m *mutter) service(name string) dbus.BusObject {
 	return m.bus.Object(name, dbus.ObjectPath("/"+strings.ReplaceAll(name, ".", "/")))
@@ -134,10 +118,6 @@ func (m *mutter) sessionID(ctx context.Context) (id dbus.Variant, err error) {
 	return id, err
 }
 
-func (m *mutter) pipewireSocket() string {
-	return filepath.Join(m.options.runtimeFolder(), "pipewire-0")
-}
-
 func (m *mutter) addStreams(ctx context.Context, cast dbus.BusObject) error {
 	properties := variants{"cursor-mode": dbus.MakeVariant(cursorAsMetadata)}
 	m.virtual = len(m.monitors) == 0
@@ -168,7 +148,7 @@ func (m *mutter) Limits() []words.Sentence {
 
 func (m *mutter) Run(ctx context.Context) error {
 	// Nothing is said on this connection. It shows afterwards whether PipeWire has ended.
-	witness, err := (&net.Dialer{}).DialContext(ctx, "unix", m.pipewireSocket())
+	witness, err := (&net.Dialer{}).DialContext(ctx, "unix", m.options.pipewireSocket())
 	if err != nil {
 		return fmt.Errorf("PipeWire does not run: %w", err)
 	}
@@ -233,7 +213,7 @@ func (m *mutter) onSignal(ctx context.Context, g *errgroup.Group, s *dbus.Signal
 	case screenCast + ".Stream.PipeWireStreamAdded":
 		var node uint32
 		if i := slices.Index(m.streams, s.Path); i >= 0 && dbus.Store(s.Body, &node) == nil {
-			g.Go(func() error { return m.capture(ctx, i, node) })
+			g.Go(func() error { return capture(ctx, m.options, node, i, m.monitors[i].Size, m.sink) })
 		}
 	case displayConfig + ".MonitorsChanged":
 		now, err := m.readMonitors(ctx)
@@ -258,13 +238,4 @@ func (m *mutter) onSignal(ctx context.Context, g *errgroup.Group, s *dbus.Signal
 		m.onPaste(ctx, s)
 	}
 	return nil
-}
-
-// capture shows one monitor.
-func (m *mutter) capture(ctx context.Context, monitor int, node uint32) error {
-	return pipewire.Capture(ctx, m.pipewireSocket(), node, m.monitors[monitor].Size, pipewire.Sink{
-		Picture: func(p raster.Picture) { m.sink.Paint(monitor, p) },
-		Pointer: func(at image.Point) { m.sink.Pointer(monitor, at) },
-		Cursor:  m.sink.Cursor,
-	})
 }

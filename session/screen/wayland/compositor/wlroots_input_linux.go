@@ -34,24 +34,21 @@ const (
 	notchDistance = 15
 )
 
-// takeSeat creates the keyboard, the pointer and the clipboard, as far as the compositor has them.
-func (w *wlroots) takeSeat(copyOut bool) {
-	w.seat = w.conn.BindFirst("wl_seat", 1)
+// takeSeat creates the keyboard and the pointer, if the compositor has them.
+func (w *wlroots) takeSeat() {
+	seat := w.conn.BindFirst("wl_seat", 1)
 	keyboards := w.conn.BindFirst(keyboardInterface, 1)
 	pointers := w.conn.BindFirst(pointerInterface, 1)
-	if w.seat == 0 || keyboards == 0 || pointers == 0 {
+	if seat == 0 || keyboards == 0 || pointers == 0 {
 		w.limits = append(w.limits, words.NoVirtualInput.Say())
 		return
 	}
-	w.pointer = w.conn.Create(pointers, createDevice, nil, w.seat, wire.NewID{})
+	w.pointer = w.conn.Create(pointers, createDevice, nil, seat, wire.NewID{})
 	w.keyboard = virtualKeyboard{conn: w.conn, keymap: newKeymap()}
-	w.keyboard.object = w.conn.Create(keyboards, createDevice, nil, w.seat, wire.NewID{})
+	w.keyboard.object = w.conn.Create(keyboards, createDevice, nil, seat, wire.NewID{})
 	if err := w.keyboard.upload(); err != nil {
 		w.limits = append(w.limits, words.NoVirtualInput.Say())
 		w.pointer = 0
-	}
-	if !w.clipboard.open(w.conn, w.seat, w.sink) && copyOut {
-		w.limits = append(w.limits, words.NoClipboard.Say())
 	}
 }
 
@@ -88,12 +85,8 @@ func (w *wlroots) Move(ctx context.Context, monitor int, at image.Point) error {
 	for _, m := range w.Monitors() {
 		all = all.Union(m.Place)
 	}
-	m := w.outputs[monitor].monitor()
-	corner := m.Place.Min.Sub(all.Min).Mul(fixedOne)
-	// The middle of the pixel, which rounding cannot move into a neighbour.
-	x := corner.X + (2*at.X+1)*m.Place.Dx()*fixedOne/(2*m.Size.X)
-	y := corner.Y + (2*at.Y+1)*m.Place.Dy()*fixedOne/(2*m.Size.Y)
-	return w.point(ctx, pointerMotionAbsolute, now(), x, y, all.Dx()*fixedOne, all.Dy()*fixedOne)
+	place := w.middleOf(monitor, at).Sub(all.Min.Mul(fixedOne))
+	return w.point(ctx, pointerMotionAbsolute, now(), place.X, place.Y, all.Dx()*fixedOne, all.Dy()*fixedOne)
 }
 
 func (w *wlroots) Click(ctx context.Context, button uint32, down bool) error {

@@ -37,8 +37,9 @@ const (
 	chunkSize   = 16
 
 	// struct spa_meta_header
-	headerTime = 8
-	headerSize = 32
+	headerTime     = 8
+	headerSequence = 24
+	headerSize     = 32
 
 	// struct spa_meta_cursor
 	cursorID       = 0
@@ -83,7 +84,18 @@ type follower struct {
 
 type buffer struct {
 	header, cursor, chunk, pixels []byte
-	time                          int64 // in its header, when it was last taken
+	stamp                         stamp // in its header, when it was last taken
+}
+
+// stamp tells the contents of a buffer apart. Mutter gives each a new time. KWin numbers them, and
+// keeps the time of the last picture when only the pointer moves.
+type stamp struct{ time, sequence uint64 }
+
+func (b *buffer) stamped() stamp {
+	if len(b.header) < headerSize {
+		return stamp{}
+	}
+	return stamp{binary.NativeEndian.Uint64(b.header[headerTime:]), binary.NativeEndian.Uint64(b.header[headerSequence:])}
 }
 
 // cycle takes the new buffers each time that the node is woken. Only the newest picture waits in pictures.
@@ -126,22 +138,21 @@ func (b buffer) deliver(size image.Point, pictures chan raster.Picture, sink Sin
 	}
 }
 
-// written returns the buffers that have a new time, the oldest first, and the cycle's own if it
+// written returns the buffers that have a new stamp, the oldest first, and the cycle's own if it
 // has none. A compositor does not wait for a cycle to end, so a buffer that only moves the pointer
 // can take the place of the last picture before this node wakes.
 func (g *graph) written(own uint32) (fresh []buffer) {
 	for i := range g.buffers {
 		b := &g.buffers[i]
-		var now int64
-		if len(b.header) >= headerSize {
-			now = int64(binary.NativeEndian.Uint64(b.header[headerTime:]))
-		}
-		if now != b.time || now == 0 && uint32(i) == own {
-			b.time = now
+		now := b.stamped()
+		if now != b.stamp || now == (stamp{}) && uint32(i) == own {
+			b.stamp = now
 			fresh = append(fresh, *b)
 		}
 	}
-	slices.SortStableFunc(fresh, func(a, b buffer) int { return cmp.Compare(a.time, b.time) })
+	slices.SortStableFunc(fresh, func(a, b buffer) int {
+		return cmp.Or(cmp.Compare(a.stamp.time, b.stamp.time), cmp.Compare(a.stamp.sequence, b.stamp.sequence))
+	})
 	return fresh
 }
 

@@ -37,6 +37,10 @@ func TestAPictureSurvivesThePointerThatOvertakesIt(t *testing.T) {
 	if again := g.run(); len(again) != 0 {
 		t.Errorf("%d buffers arrive twice", len(again))
 	}
+	binary.NativeEndian.PutUint64(g.buffers[1].header[headerSequence:], 1)
+	if numbered := g.run(); len(numbered) != 1 {
+		t.Errorf("%d buffers arrive after one has a new number and the old time", len(numbered))
+	}
 }
 
 // cursorMetadata has one pixel, which is half transparent.

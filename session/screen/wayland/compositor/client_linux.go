@@ -1,0 +1,175 @@
+package compositor
+
+import (
+	"context"
+	"errors"
+	"image"
+	"sync/atomic"
+
+	"warren/session/screen"
+	"warren/session/screen/wayland/wire"
+	"warren/session/screen/words"
+)
+
+const (
+	outputInterface = "wl_output"
+
+	onOutputGeometry = 0
+	onOutputMode     = 1
+	onOutputName     = 4
+	modeIsCurrent    = 1
+
+	getXDGOutput      = 1
+	onLogicalPosition = 0
+	onLogicalSize     = 1
+)
+
+// client is what wlroots and KWin have in common: a Wayland connection, its outputs and the clipboard.
+type client struct {
+	conn    *wire.Conn
+	pid     int32 // of the process that created the socket
+	name    string
+	sink    Sink
+	changed chan struct{} // an output has come, gone or changed
+	outputs []*output
+	// described is set once the outputs are read. They never change afterwards.
+	described atomic.Bool
+	limits    []words.Sentence
+	clipboard dataControl
+}
+
+// output is a monitor as the compositor describes it.
+type output struct {
+	object    wire.Object
+	name      string
+	mode      image.Point
+	transform transform
+	position  image.Point
+	logical   image.Point
+}
+
+// dial returns screen.ErrGone if no compositor listens.
+func dial(ctx context.Context, o Options, sink Sink) (*client, error) {
+	c := &client{sink: sink, changed: make(chan struct{}, 1)}
+	var err error
+	c.conn, err = wire.Dial(ctx, o.Socket, func(g wire.Global) {
+		if g.Interface == outputInterface {
+			raise(c.changed)
+		}
+	})
+	if err != nil {
+		return nil, errors.Join(screen.ErrGone, err)
+	}
+	c.pid, err = c.conn.PID()
+	if err != nil {
+		c.conn.Close()
+		return nil, errors.Join(screen.ErrGone, err)
+	}
+	c.name = programOf(c.pid)
+	return c, nil
+}
+
+func (c *client) offers(name string) bool { return len(c.conn.Globals(name)) > 0 }
+
+// describe reads the outputs, and opens the clipboard of a session with control.
+func (c *client) describe(ctx context.Context, o Options) error {
+	layout := c.conn.BindFirst("zxdg_output_manager_v1", 1)
+	if layout == 0 {
+		return unavailable(words.UnknownCompositor.Say(c.name))
+	}
+	for _, g := range c.conn.Globals(outputInterface) {
+		out := &output{name: "monitor"}
+		out.object = c.conn.Bind(g, 4, c.describing(out, (*output).onOutput))
+		c.conn.Create(layout, getXDGOutput, c.describing(out, (*output).onLogical), wire.NewID{}, out.object)
+		c.outputs = append(c.outputs, out)
+	}
+	if o.Control && !c.clipboard.open(c.conn, c.sink) && o.CopyOut {
+		c.limits = append(c.limits, words.NoClipboard.Say())
+	}
+	if err := c.conn.Sync(ctx); err != nil {
+		return err
+	}
+	c.described.Store(true)
+	c.clipboard.watching.Store(o.CopyOut)
+	if len(c.outputs) == 0 {
+		return unavailable(words.NoMonitors.Say())
+	}
+	return nil
+}
+
+// describing returns a handler that fills in an output, and later reports whether it has changed.
+func (c *client) describing(out *output, apply func(*output, *wire.Event)) wire.Handler {
+	return func(e *wire.Event) {
+		if !c.described.Load() {
+			apply(out, e)
+			return
+		}
+		now := *out
+		apply(&now, e)
+		if now != *out {
+			raise(c.changed)
+		}
+	}
+}
+
+func (o *output) onOutput(e *wire.Event) {
+	switch e.Opcode {
+	case onOutputGeometry:
+		for range 5 { // position, physical size and subpixel order
+			e.Int()
+		}
+		e.Text() // make
+		e.Text() // model
+		o.transform = transform(e.Uint())
+	case onOutputMode:
+		if e.Uint()&modeIsCurrent != 0 {
+			o.mode = image.Pt(e.Int(), e.Int())
+		}
+	case onOutputName:
+		o.name = e.Text()
+	}
+}
+
+func (o *output) onLogical(e *wire.Event) {
+	switch e.Opcode {
+	case onLogicalPosition:
+		o.position = image.Pt(e.Int(), e.Int())
+	case onLogicalSize:
+		o.logical = image.Pt(e.Int(), e.Int())
+	}
+}
+
+func (o *output) monitor() Monitor {
+	return Monitor{Name: o.name, Size: o.transform.size(o.mode), Place: image.Rectangle{Max: o.logical}.Add(o.position)}
+}
+
+func (c *client) Name() string             { return c.name }
+func (c *client) Limits() []words.Sentence { return c.limits }
+
+func (c *client) Monitors() (all []Monitor) {
+	for _, o := range c.outputs {
+		all = append(all, o.monitor())
+	}
+	return all
+}
+
+// middleOf returns the middle of a monitor's pixel in the compositor's coordinates, as wl_fixed.
+// Rounding cannot move the middle into a neighbouring pixel.
+func (c *client) middleOf(monitor int, pixel image.Point) image.Point {
+	m := c.outputs[monitor].monitor()
+	x := (2*pixel.X + 1) * m.Place.Dx() * fixedOne / (2 * m.Size.X)
+	y := (2*pixel.Y + 1) * m.Place.Dy() * fixedOne / (2 * m.Size.Y)
+	return m.Place.Min.Mul(fixedOne).Add(image.Pt(x, y))
+}
+
+// watch returns when the monitors change, the compositor ends or ctx ends.
+func (c *client) watch(ctx context.Context) error {
+	select {
+	case <-c.changed:
+		return errMonitorsChanged
+	case <-c.conn.Done():
+		return screen.ErrGone
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

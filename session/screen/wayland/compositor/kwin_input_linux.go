@@ -1,0 +1,112 @@
+package compositor
+
+import (
+	"context"
+	"image"
+	"time"
+
+	"github.com/godbus/dbus/v5"
+
+	"warren/session/screen/keys"
+	"warren/session/screen/words"
+	"warren/session/screen/x11"
+)
+
+// The requests of org_kde_kwin_fake_input, in the first version that has keys.
+const (
+	fakeInputVersion = 4
+
+	fakeAuthenticate   = 0
+	fakeButton         = 2
+	fakeAxis           = 3
+	fakeMotionAbsolute = 9
+	fakeKey            = 10
+)
+
+// layoutAge is how long a layout is used before it is read again, since the user may replace it.
+const layoutAge = 2 * time.Second
+
+func (k *kwin) takeSeat() {
+	k.input = k.conn.BindFirst(fakeInputInterface, fakeInputVersion)
+	if k.input == 0 {
+		k.limits = append(k.limits, words.NoVirtualInput.Say())
+		return
+	}
+	k.conn.Send(k.input, fakeAuthenticate, "warren", "remote control")
+	k.limits = append(k.limits, words.LayoutOnly.Say())
+}
+
+func (k *kwin) fake(ctx context.Context, opcode uint16, args ...any) error {
+	if k.input == 0 {
+		return nil
+	}
+	k.conn.Send(k.input, opcode, args...)
+	return k.conn.Sync(ctx)
+}
+
+func (k *kwin) Move(ctx context.Context, monitor int, at image.Point) error {
+	// KWin rounds the place, so the middle of a pixel would count as the next one.
+	place := k.middleOf(monitor, at)
+	return k.fake(ctx, fakeMotionAbsolute, place.X&^(fixedOne-1), place.Y&^(fixedOne-1))
+}
+
+func (k *kwin) Click(ctx context.Context, button uint32, down bool) error {
+	return k.fake(ctx, fakeButton, button, state(down))
+}
+
+func (k *kwin) Scroll(ctx context.Context, axis Axis, step int) error {
+	return k.fake(ctx, fakeAxis, uint32(axis), step*notchDistance*fixedOne)
+}
+
+func (k *kwin) Strike(ctx context.Context, strokes []keys.Stroke) error {
+	if k.input == 0 {
+		return nil
+	}
+	if !k.readLayout(ctx) {
+		k.sink.Note(words.NoLayout.Say())
+		return nil
+	}
+	presses, complete := k.translator.Keycodes(strokes, k.group(ctx))
+	if !complete {
+		k.sink.Note(words.LayoutOnly.Say())
+	}
+	return k.press(ctx, presses)
+}
+
+func (k *kwin) press(ctx context.Context, presses []keys.Stroke) error {
+	if len(presses) == 0 {
+		return nil
+	}
+	for _, p := range presses {
+		k.conn.Send(k.input, fakeKey, uint32(p.Keycode)-xkbOffset, state(p.Op == keys.Press))
+	}
+	return k.conn.Sync(ctx)
+}
+
+// readLayout tells whether a layout is known. The last one stays if it cannot be read again.
+func (k *kwin) readLayout(ctx context.Context) bool {
+	if time.Since(k.layoutReadAt) < layoutAge {
+		return k.translator != nil
+	}
+	layout, err := x11.Xwayland{Compositor: k.pid}.Layout(ctx)
+	k.layoutReadAt = time.Now()
+	switch {
+	case err != nil:
+	case k.translator == nil:
+		k.translator = keys.NewTranslator(layout)
+	default:
+		k.translator.SetLayout(layout)
+	}
+	return k.translator != nil
+}
+
+// group is the index of the layout in effect. Xwayland knows it only while one of its windows has
+// the focus, so KWin is asked, which answers only if there are several.
+func (k *kwin) group(ctx context.Context) int {
+	var index uint32
+	layouts := k.bus.Object("org.kde.keyboard", "/Layouts")
+	if layouts.CallWithContext(ctx, "org.kde.KeyboardLayouts.getLayout", dbus.FlagNoAutoStart).Store(&index) != nil {
+		return 0
+	}
+	return int(index)
+}

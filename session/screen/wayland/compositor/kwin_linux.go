@@ -1,0 +1,189 @@
+package compositor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/godbus/dbus/v5"
+	"golang.org/x/sync/errgroup"
+
+	"warren/internal/retry"
+	"warren/session/screen/keys"
+	"warren/session/screen/wayland/wire"
+	"warren/session/screen/words"
+)
+
+const (
+	plasmaInterface     = "org_kde_plasma_shell" // which KWin offers to every program
+	screencastInterface = "zkde_screencast_unstable_v1"
+	fakeInputInterface  = "org_kde_kwin_fake_input"
+
+	streamOutput      = 0
+	pointerAsMetadata = 4
+	streamWindow      = 1
+	onStreamCreated   = 1
+	onStreamFailed    = 2
+
+	// permitTime is how long KWin may take to notice a new desktop file. It looks at most every 1.5 s.
+	permitTime  = 6 * time.Second
+	permitPause = 500 * time.Millisecond
+)
+
+// kwin is KDE's compositor.
+type kwin struct {
+	*client
+	options Options
+	bus     *dbus.Conn
+	input   wire.Object
+	// translator finds the keys of the desktop's layout, since KWin takes only key codes. It is
+	// nil until a layout has been read.
+	translator   *keys.Translator
+	layoutReadAt time.Time
+}
+
+func connectKWin(ctx context.Context, c *client, o Options) (Desktop, error) {
+	bus, err := dbus.Connect(sessionBus(c.pid, o))
+	if err != nil {
+		c.conn.Close()
+		return nil, fmt.Errorf("connect to the session bus: %w", err)
+	}
+	k := &kwin{client: c, options: o, bus: bus}
+	if err := k.prepare(ctx); err != nil {
+		k.Close()
+		return nil, err
+	}
+	return k, nil
+}
+
+func (k *kwin) prepare(ctx context.Context) error {
+	// Without OpenGL, a stream fails in KWin 6, and can crash KWin 5 with all the user's programs.
+	var renderer string
+	compositing := k.bus.Object("org.kde.KWin", "/Compositor")
+	if err := compositing.CallWithContext(ctx, "org.freedesktop.DBus.Properties.Get", 0, "org.kde.kwin.Compositing", "compositingType").Store(&renderer); err != nil {
+		return fmt.Errorf("ask KWin how it draws: %w", err)
+	}
+	if !strings.HasPrefix(renderer, "gl") {
+		return unavailable(words.KDENeedsOpenGL.Say())
+	}
+	if err := k.permit(ctx); err != nil {
+		return err
+	}
+	k.name = "KDE"
+	if k.options.Control {
+		k.takeSeat()
+	}
+	return k.describe(ctx, k.options)
+}
+
+// permit connects anew until KWin offers its screen. KWin decides once for each connection, by the
+// desktop file that names the client's program.
+func (k *kwin) permit(ctx context.Context) error {
+	if k.offers(screencastInterface) {
+		return nil
+	}
+	refusal := unavailable(words.KDERefuses.Say())
+	if writeDesktopFile(k.pid) != nil {
+		return refusal
+	}
+	for end := time.Now().Add(permitTime); !k.offers(screencastInterface); {
+		if time.Now().After(end) || !retry.Pause(ctx, permitPause) {
+			return refusal
+		}
+		next, err := dial(ctx, k.options, k.sink)
+		if err != nil {
+			return err
+		}
+		k.conn.Close()
+		k.client = next
+	}
+	return nil
+}
+
+// writeDesktopFile names this program among the user's applications, hidden from the menu.
+func writeDesktopFile(compositor int32) error {
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	home := variableOf(compositor, "HOME")
+	if home == "" {
+		owner, err := user.LookupId(fmt.Sprint(os.Geteuid()))
+		if err != nil {
+			return err
+		}
+		home = owner.HomeDir
+	}
+	folder := filepath.Join(cmp.Or(variableOf(compositor, "XDG_DATA_HOME"), filepath.Join(home, ".local/share")), "applications")
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return err
+	}
+	entry := fmt.Sprintf("[Desktop Entry]\nType=Application\nName=warren\nNoDisplay=true\nExec=%q\nX-KDE-Wayland-Interfaces=%s,%s\n",
+		program, screencastInterface, fakeInputInterface)
+	// KDE notices a changed folder, but not a file that is rewritten in place.
+	path := filepath.Join(folder, "warren-screen.desktop")
+	if err := os.WriteFile(path+".new", []byte(entry), 0o600); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
+}
+
+func (k *kwin) Run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	manager := k.conn.BindFirst(screencastInterface, 1)
+	for i := range k.outputs {
+		g.Go(func() error { return k.stream(ctx, manager, i) })
+	}
+	g.Go(func() error { return k.watch(ctx) })
+	return g.Wait()
+}
+
+// stream shows one monitor.
+func (k *kwin) stream(ctx context.Context, manager wire.Object, monitor int) error {
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	created := make(chan uint32, 1)
+	out := k.outputs[monitor]
+	onStream := func(e *wire.Event) {
+		switch e.Opcode {
+		case onStreamCreated:
+			select {
+			case created <- e.Uint():
+			default:
+			}
+		case onStreamFailed:
+			end(fmt.Errorf("KWin reports: %s", e.Text()))
+		default:
+			end(errors.New("KWin has closed the stream"))
+		}
+	}
+	if window := k.options.Window; window != "" {
+		k.conn.Create(manager, streamWindow, onStream, wire.NewID{}, window, pointerAsMetadata)
+	} else {
+		k.conn.Create(manager, streamOutput, onStream, wire.NewID{}, out.object, pointerAsMetadata)
+	}
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case node := <-created:
+		err := capture(ctx, k.options, node, monitor, out.monitor().Size, k.sink)
+		return cmp.Or(context.Cause(ctx), err)
+	}
+}
+
+// Close releases the keys itself, which KWin 5 does not do for a client that has left.
+func (k *kwin) Close() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	if k.translator != nil {
+		_ = k.press(ctx, k.translator.Release()) // nothing is held where no compositor is
+	}
+	k.bus.Close()
+	k.conn.Close()
+}
