@@ -104,6 +104,11 @@ func (c *children) vnc(at place, display, kind string, port, web int) (*contende
 	if err != nil {
 		return nil, err
 	}
+	return c.noVNC(at, kind, server, port, web)
+}
+
+// noVNC starts websockify with noVNC before a server.
+func (c *children) noVNC(at place, kind string, server *exec.Cmd, port, web int) (*contender, error) {
 	// Beside the viewer, as warren's node is.
 	if _, err := c.start(at.viewer, nil, "websockify", "--web", "/usr/share/novnc", fmt.Sprintf("127.0.0.1:%d", web), fmt.Sprintf("%s:%d", at.address, port)); err != nil {
 		return nil, err
@@ -139,6 +144,7 @@ func (m *mesh) ask(ctx context.Context, in []string, into any, args ...string) e
 	return json.Unmarshal(out, into)
 }
 
+// mesh starts the nodes. display is the name of an X display, or the path of a Wayland socket.
 func (c *children) mesh(at place, warren, display string, base int) (*mesh, error) {
 	m := &mesh{warren: warren, display: display, desk: filepath.Join(c.dir, fmt.Sprintf("desk-%d", base)), port: base + 90}
 	state := filepath.Join(c.dir, fmt.Sprintf("screen-%d", base))
@@ -167,7 +173,12 @@ func (c *children) mesh(at place, warren, display string, base int) (*mesh, erro
 	if err := m.ask(c.ctx, at.viewer, nil, "approve", "screen", "--yes"); err != nil {
 		return nil, err
 	}
-	device, err := c.start(at.device, []string{"DISPLAY=" + display}, append([]string{warren, "--state", state}, up(base+10)...)...)
+	variable := "DISPLAY="
+	if filepath.IsAbs(display) {
+		variable = "WAYLAND_DISPLAY="
+		m.display = "" // the node's own is shown
+	}
+	device, err := c.start(at.device, []string{variable + display}, append([]string{warren, "--state", state}, up(base+10)...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -189,6 +200,9 @@ func (m *mesh) contender(at place) *contender {
 		open: func(ctx context.Context) (string, error) {
 			var page struct{ URL string }
 			err := m.ask(ctx, at.viewer, &page, "desktop", "screen")
+			if m.display == "" {
+				return page.URL, err
+			}
 			return page.URL + "?display=" + m.display, err
 		},
 	}

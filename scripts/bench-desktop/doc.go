@@ -12,6 +12,8 @@
 //	(counter)          +--> x0vncserver ------> websockify ---------> noVNC
 //	                   +--> x11vnc -----------> websockify ---------> noVNC
 //
+// A second part does the same on sway, beside wayvnc, and on Mutter.
+//
 // The painter shows a number as a row of black and white blocks, and notes when.
 // A script in the page reads the blocks back from the canvas at every frame of
 // the browser, and notes when it first sees a number: the difference is the time

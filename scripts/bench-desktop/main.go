@@ -22,7 +22,7 @@ func main() {
 	rounds := flag.Int("rounds", 3, "how often each contender has its turn")
 	quick := flag.Bool("quick", false, "short turns, to try the bench itself")
 	only := flag.String("only", "", "one contender alone: warren")
-	part := flag.String("part", "", "one part alone: glass, work, thin or device")
+	part := flag.String("part", "", "one part alone: glass, work, film, wayland, thin or device")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	err := bench(ctx, *warren, *out, *rounds, *quick, *only, *part)
@@ -49,8 +49,14 @@ func bench(ctx context.Context, program, out string, rounds int, quick bool, onl
 	defer cancel()
 
 	report := &report{thinWhy: "not asked for"}
-	if part != "thin" && part != "device" {
+	if part != "thin" && part != "device" && part != "wayland" {
 		if report.near, err = near(ctx, kids, warren, dir, rounds, quick, only, part); err != nil {
+			return err
+		}
+	}
+	if part == "" || part == "wayland" {
+		report.wayland, err = onWayland(ctx, kids, warren, rounds, quick)
+		if err != nil {
 			return err
 		}
 	}
@@ -78,26 +84,18 @@ func near(ctx context.Context, kids *children, warren, dir string, rounds int, q
 		if only != "" {
 			all = slices.DeleteFunc(all, func(c *contender) bool { return c.name != only })
 		}
-		length := 8 * time.Second
-		keys := 75
 		span := 6 * time.Second
 		if quick {
-			length = 3 * time.Second
-			keys = 5
 			span = 3 * time.Second
 		}
-		if part == "work" {
-			return r.works(all, display, dir, span, max(1, rounds/2), 0)
+		switch part {
+		case "work":
+			return r.works(all, display, dir, span, max(1, rounds/2), anyWork)
+		case "film":
+			return r.works(all[:min(2, len(all))], display, dir, span, rounds, films)
 		}
 		for round := range rounds {
-			for _, c := range all {
-				for _, early := range []bool{false, true} {
-					fmt.Printf("round %d: %s\n", round+1, c.name)
-					if err := r.glass(c, early, length, keys); err != nil {
-						r.fail(c, err)
-					}
-				}
-			}
+			r.glassRound(round, all, quick)
 			if all[0].name == ours {
 				r.first(m, all[0])
 			}
@@ -105,8 +103,26 @@ func near(ctx context.Context, kids *children, warren, dir string, rounds int, q
 		if part == "glass" {
 			return nil
 		}
-		return r.works(all, display, dir, span, max(1, rounds/2), 0)
+		return r.works(all, display, dir, span, max(1, rounds/2), anyWork)
 	})
+}
+
+// glassRound gives each contender a turn at the browser's frames, and one in the canvas.
+func (r *run) glassRound(round int, all []*contender, quick bool) {
+	length := 8 * time.Second
+	keys := 75
+	if quick {
+		length = 3 * time.Second
+		keys = 5
+	}
+	for _, c := range all {
+		for _, early := range []bool{false, true} {
+			fmt.Printf("round %d: %s\n", round+1, c.name)
+			if err := r.glass(c, early, length, keys); err != nil {
+				r.fail(c, err)
+			}
+		}
+	}
 }
 
 // atThinLink measures typing and scrolling where the two sides are far apart.
@@ -121,7 +137,7 @@ func atThinLink(ctx context.Context, kids *children, warren, dir string, quick b
 		span = 4 * time.Second
 	}
 	return atPlace(ctx, kids, far, warren, ":88", 46500, func(r *run, _ *mesh, all []*contender, display string) error {
-		return r.works(all, display, dir, span, 1, 2)
+		return r.works(all, display, dir, span, 1, textWork)
 	})
 }
 
@@ -143,7 +159,7 @@ func (r *run) first(m *mesh, c *contender) {
 		r.fail(c, err)
 		return
 	}
-	r.painter.next()
+	r.numbers.next()
 	got, err := r.browser.do("click", map[string]any{"name": "Desktop"})
 	if err != nil {
 		r.fail(c, err)
@@ -152,8 +168,17 @@ func (r *run) first(m *mesh, c *contender) {
 	r.of(c).first = append(r.of(c).first, got.MS)
 }
 
-// works measures all kinds of work, each contender in turn.
-func (r *run) works(all []*contender, display, dir string, length time.Duration, rounds, most int) error {
+// workKinds selects among the kinds of work.
+type workKinds int
+
+const (
+	anyWork workKinds = iota
+	textWork
+	films
+)
+
+// works measures kinds of work, each contender in turn.
+func (r *run) works(all []*contender, display, dir string, length time.Duration, rounds int, which workKinds) error {
 	kinds := []func() (*work, error){
 		func() (*work, error) {
 			return terminalWork(r.ctx, display, dir, "typing", 80*time.Millisecond, randomKey)
@@ -165,8 +190,12 @@ func (r *run) works(all []*contender, display, dir string, length time.Duration,
 		func() (*work, error) { return pictureWork(r.painter, 640, 360) },
 		func() (*work, error) { return pictureWork(r.painter, 1920, 1080) },
 	}
-	if most > 0 {
-		kinds = kinds[:most]
+	switch which {
+	case textWork:
+		kinds = kinds[:2]
+	case films:
+		kinds = kinds[3:]
+	case anyWork:
 	}
 	for _, kind := range kinds {
 		w, err := kind()
@@ -212,7 +241,7 @@ func atPlace(ctx context.Context, kids *children, at place, warren, display stri
 	}
 	defer b.close()
 	retry.Pause(ctx, 2*time.Second) // the servers listen
-	r := &run{ctx: ctx, at: at, painter: p, browser: b, all: slices.Clone(all), got: map[string]*figures{}}
+	r := &run{ctx: ctx, at: at, numbers: p.numbers, painter: p, browser: b, all: slices.Clone(all), got: map[string]*figures{}}
 	return r.got, do(r, m, all, display)
 }
 

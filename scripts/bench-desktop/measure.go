@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"syscall"
 	"time"
 
@@ -61,7 +62,8 @@ func (r *rates) turn(bytes, pictures int, cpu, took time.Duration) {
 type run struct {
 	ctx     context.Context //nolint:containedctx // the run's
 	at      place
-	painter *painter
+	numbers *numbers
+	painter *painter // nil on Wayland
 	browser *browser
 	all     []*contender
 	got     map[string]*figures
@@ -84,7 +86,7 @@ func (r *run) look(c *contender) error {
 		if other == c {
 			s = syscall.SIGCONT
 		}
-		if other.name != ours { // a node that shows nobody anything is still by itself
+		if !strings.HasPrefix(other.name, ours) { // a node that shows nobody anything is still by itself
 			_ = syscall.Kill(other.device, s)
 		}
 	}
@@ -95,7 +97,7 @@ func (r *run) look(c *contender) error {
 	if _, err := r.browser.do("open", map[string]any{"url": url}); err != nil {
 		return err
 	}
-	r.painter.next()
+	r.numbers.next()
 	if _, err := r.browser.do("ready", nil); err != nil {
 		return err
 	}
@@ -108,7 +110,7 @@ func (r *run) leave() { _, _ = r.browser.do("close", nil) }
 // delays are the times from a number's painting to its being seen.
 func (r *run) delays(list []seen) (out sample) {
 	for _, s := range list {
-		if painted, ok := r.painter.when(uint16(s[0])); ok {
+		if painted, ok := r.numbers.when(uint16(s[0])); ok {
 			out = append(out, float64(stamp(s[1]).Sub(painted))/float64(time.Millisecond))
 		}
 	}
@@ -128,11 +130,11 @@ func (r *run) glass(c *contender, early bool, length time.Duration, keys int) er
 			return err
 		}
 	}
-	r.painter.forget()
+	r.numbers.forget()
 	stop, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
-		r.painter.ticks(stop)
+		r.numbers.ticks(stop)
 	}()
 	got, err := r.browser.do("watch", map[string]any{"ms": length.Milliseconds()})
 	close(stop)
@@ -141,10 +143,10 @@ func (r *run) glass(c *contender, early bool, length time.Duration, keys int) er
 		return err
 	}
 	v.glass = append(v.glass, r.delays(got.Seen)...)
-	v.painted += r.painter.count()
+	v.painted += r.numbers.count()
 	fmt.Printf("        glass %.1f ms, p95 %.1f, so far\n", v.glass.at(0.5), v.glass.at(0.95))
-	r.painter.listen(true)
-	defer r.painter.listen(false)
+	r.numbers.listen(true)
+	defer r.numbers.listen(false)
 	retry.Pause(r.ctx, 300*time.Millisecond)
 	got, err = r.browser.do("keys", map[string]any{"n": keys})
 	v.rtt = append(v.rtt, got.RTT...)
@@ -158,9 +160,9 @@ func (r *run) working(c *contender, w *work, length time.Duration) error {
 		return err
 	}
 	defer r.leave()
-	stop := w.play(r.painter.next)
+	stop := w.play(r.numbers.next)
 	retry.Pause(r.ctx, time.Second)
-	r.painter.forget()
+	r.numbers.forget()
 	before, err := sent(r.ctx, r.at.viewer, c.port)
 	cpu := benchmesh.TreeProcessorTime(c.device)
 	began := time.Now()
@@ -185,7 +187,7 @@ func (r *run) working(c *contender, w *work, length time.Duration) error {
 	delays := r.delays(got.Seen)
 	o.behind = append(o.behind, delays...)
 	o.turn(int(after-before), len(delays), cpu, took)
-	o.painted += r.painter.count()
+	o.painted += r.numbers.count()
 	o.mode = quality.Mode
 	return nil
 }

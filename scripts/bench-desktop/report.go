@@ -37,9 +37,9 @@ func rttOf(v *view) sample   { return v.rtt }
 
 // report is everything measured in one run.
 type report struct {
-	near, thin map[string]*figures
-	thinWhy    string // why there are no rows of a thin link
-	alone      *filmed
+	near, thin, wayland map[string]*figures
+	thinWhy             string // why there are no rows of a thin link
+	alone               *filmed
 }
 
 func (r *report) text() string {
@@ -53,15 +53,8 @@ Written by `+"`make bench-desktop`"+`, %s: %s, %d cores that carry the watched m
 A number is painted at random intervals of 40 to 73 ms, at all phases of the browser's frames alike, and read back from the page's canvas. There and back: a key is pressed in the page, at all phases too, and held for 80 ms; the program on the display paints, the page has it. The servers of those whose turn it is not stand still.
 
 *Shown* reads at each of the browser's frames, 60 a second: what is there at once is seen after 8 ms in the median and 16 ms at p95, whoever sent it. *In the canvas* reads as soon as something was painted, in turns of their own: that is what a contender does itself, and what a quicker monitor shows.
-
-| | shown: glass to glass, median | p95 | seen | key there and back, median | p95 | in the canvas: glass, median | p95 | key, median | p95 |
-|---|---|---|---|---|---|---|---|---|---|
 `, time.Now().UTC().Format(time.DateOnly), benchmesh.ProcessorModel(), runtime.NumCPU(), benchmesh.Kernel())
-	for _, name := range names(r.near) {
-		s, e := r.near[name].shown, r.near[name].early
-		page.Line("| %s | %s | %s | %d of %d | %s | %s | %s | %s | %s | %s |", name, ms(s.glass.at(0.5)), ms(s.glass.at(0.95)), len(s.glass), s.painted, ms(s.rtt.at(0.5)), ms(s.rtt.at(0.95)),
-			ms(e.glass.at(0.5)), ms(e.glass.at(0.95)), ms(e.rtt.at(0.5)), ms(e.rtt.at(0.95)))
-	}
+	glasses(page, r.near)
 	us, them := r.near[ours], r.near[rival]
 	if us != nil && them != nil {
 		page.WriteString("\n| warren beside TigerVNC + noVNC | bar | shown | | in the canvas | |\n|---|---|---|---|---|---|\n")
@@ -95,6 +88,7 @@ A number is painted at random intervals of 40 to 73 ms, at all phases of the bro
 	if us != nil && len(us.first) > 0 {
 		page.Line("\nFirst picture after the click on a device's page, warm nodes: %s, the slowest of %d %s (bar: 300 ms, %s).", ms(us.first.at(0.5)), len(us.first), ms(us.first.at(1)), verdict(us.first.at(0.5), 300))
 	}
+	r.onWayland(page)
 	page.WriteString("\n## At work\n\nA number is painted with each step of the work, so *behind* is how late the page is, and *shown* how many of the steps it shows. Kilobits are what the page receives; processor is what the watched machine's server takes, its codec helper with it.\n")
 	works(page, r.near)
 	if us != nil {
@@ -102,6 +96,7 @@ A number is painted at random intervals of 40 to 73 ms, at all phases of the bro
 			page.Line("\nScrolling, lossless: %.1f Mbit/s (bar: 5, %s).", w.kbit/1000, verdict(w.kbit/1000, 5))
 		}
 	}
+	r.films(page)
 	if r.alone != nil {
 		page.WriteString("\n## Full motion, the device by itself\n\n1920x1080 of film, 30 pictures a second. The watched machine's node and its codec helper have one core; X server, painter, the technician's node and who looks have the other. Who looks acknowledges each frame at once and paints nothing.\n\n")
 		page.WriteString(r.alone.text())
@@ -120,7 +115,7 @@ A number is painted at random intervals of 40 to 73 ms, at all phases of the bro
 			}
 		}
 	}
-	for _, got := range []map[string]*figures{r.near, r.thin} {
+	for _, got := range []map[string]*figures{r.near, r.wayland, r.thin} {
 		for _, name := range names(got) {
 			for _, why := range got[name].failed {
 				page.Line("\nA turn of %s came to nothing: %s.", name, why)
@@ -128,6 +123,54 @@ A number is painted at random intervals of 40 to 73 ms, at all phases of the bro
 		}
 	}
 	return page.String()
+}
+
+func glasses(page *benchmesh.Page, got map[string]*figures) {
+	page.Line("\n| | shown: glass to glass, median | p95 | seen | key there and back, median | p95 | in the canvas: glass, median | p95 | key, median | p95 |")
+	page.Line("|---|---|---|---|---|---|---|---|---|---|")
+	for _, name := range names(got) {
+		s, e := got[name].shown, got[name].early
+		page.Line("| %s | %s | %s | %d of %d | %s | %s | %s | %s | %s | %s |", name, ms(s.glass.at(0.5)), ms(s.glass.at(0.95)), len(s.glass), s.painted, ms(s.rtt.at(0.5)), ms(s.rtt.at(0.95)),
+			ms(e.glass.at(0.5)), ms(e.glass.at(0.95)), ms(e.rtt.at(0.5)), ms(e.rtt.at(0.95)))
+	}
+}
+
+// compare writes one line with a ratio and its bar.
+func compare(page *benchmesh.Page, what string, mine, other, bar float64) {
+	if mine == 0 || other == 0 {
+		page.Line("\n%s: not measured.", what)
+		return
+	}
+	page.Line("\n%s: %.2f (bar: %.1f, %s).", what, mine/other, bar, verdict(mine/other, bar))
+}
+
+func (r *report) onWayland(page *benchmesh.Page) {
+	if r.wayland == nil {
+		return
+	}
+	page.Line("\n## On Wayland\n\nA Wayland program that fills a monitor of 1920x1080 paints the number. Both compositors draw without a graphics card, 60 times a second, and that is part of the time.")
+	glasses(page, r.wayland)
+	median := func(f *figures) float64 {
+		if f == nil {
+			return 0
+		}
+		return f.shown.glass.at(0.5)
+	}
+	compare(page, "Glass to glass on sway, beside wayvnc", median(r.wayland[oursOnSway]), median(r.wayland[rivalOnSway]), 0.8)
+	compare(page, "Glass to glass on Mutter, beside warren on X11", median(r.wayland[oursOnMutter]), median(r.near[ours]), 1.5)
+}
+
+func (r *report) films(page *benchmesh.Page) {
+	us, them := r.near[ours], r.near[rival]
+	if us == nil || them == nil {
+		return
+	}
+	for _, name := range []string{"moving picture 640x360", "moving picture 1920x1080"} {
+		if mine, other := us.work[name], them.work[name]; mine != nil && other != nil {
+			compare(page, "Delay of the "+name+", beside TigerVNC", mine.behind.at(0.5), other.behind.at(0.5), 1)
+			compare(page, "Its bytes", mine.kbit, other.kbit, 1)
+		}
+	}
 }
 
 func works(page *benchmesh.Page, got map[string]*figures) {

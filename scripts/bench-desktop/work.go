@@ -179,8 +179,9 @@ func pictureWork(p *painter, wide, high int) (*work, error) {
 	}
 	var step int
 	// The film lies below the number, and both come at once for who looks on.
+	// At exactly 30 a second, all pictures would meet the same phase of the browser's frames.
 	return &work{
-		name: fmt.Sprintf("moving picture %dx%d", wide, high), every: time.Second / 30,
+		name: fmt.Sprintf("moving picture %dx%d", wide, high), every: 33 * time.Millisecond,
 		step: func() {
 			step++
 			at := step % (2*pictures - 2)
