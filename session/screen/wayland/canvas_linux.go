@@ -90,10 +90,10 @@ func (c *canvas) locate(at image.Point) (monitor int, pixel image.Point) {
 }
 
 // Paint reports the pixels that differ from the last picture.
-func (c *canvas) Paint(monitor int, picture raster.Picture) {
+func (c *canvas) Paint(monitor int, picture raster.Picture, changed image.Rectangle) {
 	bounds := c.monitors[monitor].Bounds
 	own := raster.Picture{Pix: c.picture.Pix[bounds.Min.Y*c.picture.Stride+4*bounds.Min.X:], Stride: c.picture.Stride, Size: bounds.Size()}
-	damage := own.Update(picture, image.Rectangle{Max: own.Size})
+	damage := own.Update(picture, changed.Intersect(image.Rectangle{Max: own.Size}))
 	for i := range damage {
 		damage[i] = damage[i].Add(bounds.Min)
 	}

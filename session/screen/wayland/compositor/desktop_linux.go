@@ -47,9 +47,9 @@ type Monitor struct {
 // Sink takes what a desktop shows. Its methods are called from several goroutines, but one call
 // of Paint at a time for each monitor. Monitors are named by their index.
 type Sink interface {
-	// Paint gets a monitor's whole picture, whose pixels are valid until it returns. It gets no
-	// damage, since Mutter reports none or all, and wlroots one box around all.
-	Paint(monitor int, picture raster.Picture)
+	// Paint gets a monitor's whole picture, whose pixels are valid until it returns. Nothing outside
+	// of changed differs from the last picture, and much inside may not.
+	Paint(monitor int, picture raster.Picture, changed image.Rectangle)
 	// Pointer and Cursor are not called where the pointer is part of the picture.
 	Pointer(monitor int, at image.Point)
 	Cursor(c screen.Cursor)
@@ -147,7 +147,7 @@ func (o Options) pipewireSocket() string { return filepath.Join(filepath.Dir(o.S
 // capture shows a monitor that a PipeWire node streams.
 func capture(ctx context.Context, o Options, node uint32, monitor int, size image.Point, sink Sink) error {
 	return pipewire.Capture(ctx, o.pipewireSocket(), node, size, pipewire.Sink{
-		Picture: func(p raster.Picture) { sink.Paint(monitor, p) },
+		Picture: func(p raster.Picture) { sink.Paint(monitor, p, image.Rectangle{Max: p.Size}) },
 		Pointer: func(at image.Point) { sink.Pointer(monitor, at) },
 		Cursor:  sink.Cursor,
 	})

@@ -25,6 +25,7 @@ const (
 	onFrameBuffer = 0
 	onFrameFlags  = 1
 	onFrameReady  = 2
+	onFrameDamage = 4
 	onFrameFailed = 3
 	flagYInvert   = 1
 
@@ -44,6 +45,7 @@ type screencopy struct {
 	buffer    wire.Object
 	pixels    []byte
 	converter converter
+	current   bool // the sink has the last frame
 }
 
 // bufferLayout is the buffer that the compositor asks for.
@@ -54,7 +56,10 @@ type bufferLayout struct {
 }
 
 // copied is the outcome of one copy.
-type copied struct{ ok, upsideDown bool }
+type copied struct {
+	ok, upsideDown bool
+	damage         image.Rectangle // in the buffer
+}
 
 func (c *screencopy) run(ctx context.Context) error {
 	defer func() { _ = unix.Munmap(c.pixels) }() // it fails only for what is not mapped
@@ -64,11 +69,22 @@ func (c *screencopy) run(ctx context.Context) error {
 		case err != nil:
 			return err
 		case result.ok:
-			c.sink.Paint(c.index, c.converter.upright(rawFrame{c.layout, c.pixels, result.upsideDown, c.output.transform}))
+			c.paint(result)
 		case !retry.Pause(ctx, failedPause):
 			return context.Cause(ctx)
 		}
+		c.current = result.ok
 	}
+}
+
+// paint passes the damage on where it counts in the picture's own pixels, and from the last picture.
+func (c *screencopy) paint(frame copied) {
+	picture := c.converter.upright(rawFrame{c.layout, c.pixels, frame.upsideDown, c.output.transform})
+	changed := image.Rectangle{Max: picture.Size}
+	if c.current && !frame.upsideDown && c.output.transform == 0 && !frame.damage.Empty() {
+		changed = changed.Intersect(frame.damage)
+	}
+	c.sink.Paint(c.index, picture, changed)
 }
 
 // copy waits until the output has changed, and has the compositor copy it into the buffer.
@@ -83,6 +99,10 @@ func (c *screencopy) copy(ctx context.Context) (copied, error) {
 			offer(asked, bufferLayout{pixelFormat(e.Uint()), image.Pt(e.Int(), e.Int()), e.Int()})
 		case onFrameFlags:
 			result.upsideDown = e.Uint()&flagYInvert != 0
+		case onFrameDamage:
+			corner := image.Pt(e.Int(), e.Int())
+			size := image.Pt(e.Int(), e.Int())
+			result.damage = result.damage.Union(image.Rectangle{Max: size}.Add(corner))
 		case onFrameReady, onFrameFailed:
 			result.ok = e.Opcode == onFrameReady
 			offer(finished, result)
