@@ -195,7 +195,7 @@ func TestFilmBecomesSmaller(t *testing.T) {
 		packets = append(packets, got.Bytes)
 		quarters = append(quarters, got.Quarters)
 	}
-	if want := []int{4, 3, 2, 4}; !slices.Equal(slices.Compact(quarters), want) {
+	if want := []int{4, 2, 4}; !slices.Equal(slices.Compact(quarters), want) {
 		t.Errorf("quarters %v, want %v", quarters, want)
 	}
 	var sizes []image.Point
@@ -205,7 +205,7 @@ func TestFilmBecomesSmaller(t *testing.T) {
 			sizes = append(sizes, d.size)
 		}
 	}
-	if want := []image.Point{{w, h}, {960, 540}, {640, 360}, {w, h}}; !slices.Equal(sizes, want) {
+	if want := []image.Point{{w, h}, {640, 362}, {w, h}}; !slices.Equal(sizes, want) {
 		t.Errorf("sizes %v, want %v", sizes, want)
 	}
 	if db := got[len(got)-1].psnr(p); db < 30 {

@@ -46,15 +46,16 @@ static int natural(const struct picture *p) {
 // tune leaves out the tools for screens while there is a film, which they make a
 // quarter slower and no better.
 static int tune(const struct picture *p) {
-	static int films;
+	enum { SURE = 5 };
+	static int films = SURE; // the first picture decides by itself
 	films = natural(p) ? films + 1 : 0;
-	int now = film ? films > 0 : films > 5;
+	int now = film ? films > 0 : films > SURE;
 	if (now == film) return 0;
 	film = now;
 	return vpx_codec_control(&ctx, VP9E_SET_TUNE_CONTENT, film ? VP9E_CONTENT_DEFAULT : VP9E_CONTENT_SCREEN);
 }
 
-static const char *encode(const struct picture *p, int64_t ms, int64_t duration, int key, struct packet *out) {
+static const char *encode(const struct picture *p, int64_t ms, int64_t duration, vpx_enc_frame_flags_t flags, struct packet *out) {
 	vpx_image_t img;
 	if (!vpx_img_wrap(&img, VPX_IMG_FMT_I420, p->width, p->height, 1, p->y)) return "VP9 has no room for the picture";
 	img.planes[VPX_PLANE_U] = p->u;
@@ -63,7 +64,7 @@ static const char *encode(const struct picture *p, int64_t ms, int64_t duration,
 	img.stride[VPX_PLANE_U] = img.stride[VPX_PLANE_V] = p->half;
 	img.cs = VPX_CS_BT_601;
 	img.range = VPX_CR_FULL_RANGE;
-	if (vpx_codec_encode(&ctx, &img, ms, duration, key ? VPX_EFLAG_FORCE_KF : 0, VPX_DL_REALTIME)) return "VP9 could not encode the picture";
+	if (vpx_codec_encode(&ctx, &img, ms, duration, flags, VPX_DL_REALTIME)) return "VP9 could not encode the picture";
 	vpx_codec_iter_t at = NULL;
 	const vpx_codec_cx_pkt_t *pkt;
 	while ((pkt = vpx_codec_get_cx_data(&ctx, &at))) {
@@ -80,12 +81,15 @@ static const char *vp9_encode(const struct picture *p, int64_t ms, int64_t durat
 	uint32_t began = micros();
 	if (tune(p)) return "VP9 does not take another kind of content";
 	const struct picture *q = shrink(&size, p);
+	vpx_enc_frame_flags_t flags = key ? VPX_EFLAG_FORCE_KF : 0;
 	if (cfg.g_w != (unsigned)q->width) {
+		// A reference picture of the old size would be scaled anew for each picture.
+		flags |= VP8_EFLAG_FORCE_GF | VP8_EFLAG_FORCE_ARF;
 		cfg.g_w = q->width;
 		cfg.g_h = q->height;
 		if (vpx_codec_enc_config_set(&ctx, &cfg)) return "VP9 does not take another size";
 	}
-	const char *wrong = encode(q, ms, duration, key, out);
+	const char *wrong = encode(q, ms, duration, flags, out);
 	out->quarters = size.quarters;
 	shrink_learn(&size, p, film, micros() - began);
 	return wrong;

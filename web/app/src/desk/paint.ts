@@ -2,6 +2,12 @@ import { coded, type Tile } from "./frame";
 import type { Painting } from "./unpack";
 import type { Shot } from "./video";
 
+function hasGraphicsCard(): boolean {
+	const gl = document.createElement("canvas").getContext("webgl", { failIfMajorPerformanceCaveat: true });
+	gl?.getExtension("WEBGL_lose_context")?.loseContext();
+	return gl !== null;
+}
+
 /**
  * The picture on its canvas, on the page's own thread: what a worker paints on a
  * canvas of its own is shown a frame later, and half of all waiting is that.
@@ -10,6 +16,8 @@ export class Picture {
 	private readonly ctx: CanvasRenderingContext2D;
 	/** A film's picture that is to be stretched. */
 	private small: OffscreenCanvas | undefined;
+	/** Stretching smoothly doubles the work of a page that has no graphics card. */
+	private smooth: boolean | undefined;
 
 	constructor(private readonly canvas: HTMLCanvasElement) {
 		const ctx = canvas.getContext("2d", { alpha: false });
@@ -65,6 +73,8 @@ export class Picture {
 	private stretch(picture: CanvasImageSource, width: number, height: number, t: Tile): void {
 		const w = (t.w * width) / coded(t.w);
 		const h = (t.h * height) / coded(t.h);
+		this.smooth ??= hasGraphicsCard();
+		this.ctx.imageSmoothingEnabled = this.smooth;
 		this.ctx.drawImage(picture, 0, 0, w, h, t.x, t.y, t.w, t.h);
 	}
 }

@@ -9,6 +9,9 @@ const colours: VideoColorSpaceInit = { primaries: "bt709", transfer: "iec61966-2
 /** What is waited for a picture that does not come, in ms. */
 const patience = 2000;
 
+/** Up to so many pixels, a copy of a picture takes longer than turning its colours while painting. */
+const paintedAsItIs = 400_000;
+
 /** A region of video: one packet in, one picture out. */
 export class Video {
 	private decoder: VideoDecoder | undefined;
@@ -93,7 +96,7 @@ export interface Shot {
  */
 export async function shotOf(picture: VideoFrame): Promise<Shot | undefined> {
 	const { displayWidth: width, displayHeight: height } = picture;
-	if (picture.format === null) {
+	if (picture.format === null || width * height <= paintedAsItIs) {
 		return undefined;
 	}
 	const how: VideoFrameCopyToOptions = { format: "RGBA", rect: { x: 0, y: 0, width, height } };
