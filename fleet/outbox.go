@@ -20,6 +20,7 @@ type Outbox interface {
 	// controller counts it once, and within its lane in order. It does not wait
 	// for a controller. Where the lane is full its oldest entries make room; the
 	// inventory and packages lanes keep only the newest. While the disk fails, entries
-	// wait in memory. Safe for concurrent use; the caller may reuse entry.
+	// wait in memory. A lane that is declared lossless returns an error in both cases.
+	// Safe for concurrent use; the caller may reuse entry.
 	Put(lane Lane, entry []byte) error
 }

@@ -8,7 +8,8 @@
 //
 // Put returns when the entry is on disk. A record that a crash tore is dropped at
 // the next start. While the disk is full or read-only, new entries are held and
-// sent from memory, and written when that works again.
+// sent from memory, and written when that works again. A lossless lane refuses
+// an entry instead, and also when it is full of entries that no controller has.
 //
 // A segment is a file of Lane.Batch and is sent as one batch, so there is no index, and one
 // segment of each lane is in memory. The name of a full one summarises it, so that a start

@@ -36,6 +36,7 @@ type lane struct {
 	maxEntries, maxBytes int
 	batch                int           // the size of a full segment
 	quiet                time.Duration // in place of recheck
+	lossless             bool
 	dir                  string
 	stream               uint64
 	times                *timeline
@@ -48,7 +49,9 @@ type lane struct {
 	last     uint64     // no higher sequence number is in use
 	// Entries up to settled keep their numbers: a controller may hold them.
 	settled uint64
-	changed chan struct{} // closed at the next put
+	// delivered ends the newest full segment that a controller has. Only lossless lanes keep it.
+	delivered uint64
+	changed   chan struct{} // closed at the next put
 }
 
 // load reads the folder, and removes the files that are of no use.
@@ -67,6 +70,9 @@ func (l *lane) load() {
 		}
 	}
 	l.settled = l.last
+	if l.lossless {
+		l.loadDelivered()
+	}
 	l.trim()
 }
 
@@ -121,9 +127,12 @@ func (l *lane) release() {
 	}
 }
 
-func (l *lane) put(body []byte) {
+func (l *lane) put(body []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.lossless && !l.hasRoom(len(body)) {
+		return ErrBacklog
+	}
 	now := l.times.now()
 	// The random step keeps two copies of a folder apart whose clock is behind.
 	l.last = max(l.last, uint64(max(now.wall, 0))*1000) + 1 + rand.Uint64N(1<<20)
@@ -132,11 +141,19 @@ func (l *lane) put(body []byte) {
 		s = &segment{path: filepath.Join(l.dir, fmt.Sprintf("%016x%s", l.last, segmentSuffix))}
 		l.segments = append(l.segments, s)
 	}
+	before := *s
 	s.add(record{stream: l.stream, sequence: l.last, at: now, body: body})
+	if l.lossless {
+		if err := s.save(); err != nil {
+			l.takeBack(before)
+			return err
+		}
+	}
 	l.save()
 	l.trim()
 	close(l.changed)
 	l.changed = make(chan struct{})
+	return nil
 }
 
 // save writes what is in memory only. The newest goes first, so that the files'

@@ -23,6 +23,9 @@ type Lane struct {
 	// Quiet is how long a lane without new entries waits before it asks a controller
 	// what it holds; 0 is the usual time.
 	Quiet time.Duration
+	// Lossless makes Put refuse an entry that it cannot write to disk, or that would displace one
+	// that no controller has yet.
+	Lossless bool
 }
 
 // Config is what an Outbox needs.
@@ -45,7 +48,7 @@ func open(cfg Config, c clock) *Outbox {
 	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "outbox")
 	times := &timeline{clock: c}
 	for _, bounds := range cfg.Lanes {
-		l := &lane{name: bounds.Name, maxEntries: bounds.MaxEntries, maxBytes: bounds.MaxBytes, batch: cmp.Or(bounds.Batch, segmentSize), quiet: bounds.Quiet}
+		l := &lane{name: bounds.Name, maxEntries: bounds.MaxEntries, maxBytes: bounds.MaxBytes, batch: cmp.Or(bounds.Batch, segmentSize), quiet: bounds.Quiet, lossless: bounds.Lossless}
 		o.lanes = append(o.lanes, l)
 		l.dir = filepath.Join(cfg.Dir, string(l.name))
 		l.times = times
@@ -56,7 +59,8 @@ func open(cfg Config, c clock) *Outbox {
 	return o
 }
 
-// Put implements fleet.Outbox. A disk that takes no writes is no error: see Err.
+// Put implements fleet.Outbox. A disk that takes no writes is an error only in a lossless lane:
+// see Err.
 func (o *Outbox) Put(name fleet.Lane, entry []byte) error {
 	l, err := o.lane(name)
 	if err != nil {
@@ -65,8 +69,7 @@ func (o *Outbox) Put(name fleet.Lane, entry []byte) error {
 	if len(entry) > MaxEntry {
 		return fmt.Errorf("an entry of %d bytes is too large for the outbox, which takes %d", len(entry), MaxEntry)
 	}
-	l.put(entry)
-	return nil
+	return l.put(entry)
 }
 
 // Err tells why some entries are in memory only. It is nil when all are on disk.

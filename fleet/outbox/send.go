@@ -106,7 +106,13 @@ func (l *lane) deliver(ctx context.Context, to fleetv1connect.DeliveryServiceCli
 	if err != nil {
 		return 0, err
 	}
-	return receipt.GetSequence(), l.acknowledge(receipt.GetSequence())
+	if err := l.acknowledge(receipt.GetSequence()); err != nil {
+		return 0, err
+	}
+	if l.lossless {
+		l.noteDelivered(receipt.GetSequence())
+	}
+	return receipt.GetSequence(), nil
 }
 
 // pause waits for d, give or take a quarter, or until wake is closed.
