@@ -67,9 +67,13 @@ type Link struct{ *http.Transport }
 // buffers for the largest of each that a connection has carried, up to 48 KiB for each machine.
 const largestFrame = 1 << 10
 
+// bulkBody is the size from which a body goes in large frames all the same. Few machines send such
+// bodies, and small frames took a quarter of the processor time of a device with a busy recording.
+const bulkBody = 256 << 10
+
 // RoundTrip implements http.RoundTripper.
 func (l Link) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Body == nil || r.Body == http.NoBody {
+	if r.Body == nil || r.Body == http.NoBody || r.ContentLength >= bulkBody {
 		return l.Transport.RoundTrip(r)
 	}
 	framed := *r
