@@ -21,6 +21,7 @@ import (
 	"warren/feature/jobs"
 	"warren/feature/keys"
 	"warren/feature/monitoring"
+	"warren/feature/recordings"
 	"warren/feature/register"
 	"warren/feature/sessions"
 	"warren/feature/sites"
@@ -35,11 +36,12 @@ import (
 func All() host.Features {
 	// These features exist before the list, because others call their methods.
 	var f struct {
-		agentless agentless.Agentless
-		jobs      jobs.Jobs
-		sessions  sessions.Sessions
-		sites     sites.Sites
-		snapshots snapshots.Snapshots
+		agentless  agentless.Agentless
+		jobs       jobs.Jobs
+		recordings recordings.Recordings
+		sessions   sessions.Sessions
+		sites      sites.Sites
+		snapshots  snapshots.Snapshots
 	}
 	monitoringFeature, storage := monitoring.Feature(&f.jobs, &f.snapshots)
 	f.jobs.Agentless = agentless.Power{Poller: &f.agentless.Poller, Sources: &f.agentless.Sources}
@@ -84,7 +86,8 @@ func All() host.Features {
 	return slices.Concat(
 		host.Features{
 			f.sites.Feature(&f.sessions),
-			f.sessions.Feature(&f.sites),
+			f.sessions.Feature(&f.sites, &f.recordings),
+			f.recordings.Feature(),
 			f.jobs.Feature(),
 			crisis.Feature(&f.jobs),
 			monitoringFeature,

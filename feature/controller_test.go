@@ -119,13 +119,14 @@ func TestTheConnectionSaysWhoAsks(t *testing.T) {
 	}
 }
 
-func TestPrivateMachinesDeliverOnlyTheirInventoryAndTickets(t *testing.T) {
+func TestPrivateMachinesDeliverOnlyTheirInventoryTicketsAndRecordings(t *testing.T) {
 	w := hosttest.New(t)
 	laptop := w.Device("laptop", "laptop", func(r *warrenv1.DeviceRecord) { r.Ownership = warrenv1.Ownership_OWNERSHIP_BYOD })
 	c := controllerOf(w, new(string))
 	for _, lane := range feature.All().Lanes() {
 		want := http.StatusForbidden
-		if lane.Name == fleet.Inventory || lane.Name == "tickets" { // which a person there has written
+		// A person there has written the tickets, and has agreed to each recording.
+		if lane.Name == fleet.Inventory || lane.Name == "tickets" || lane.Name == "recordings" {
 			want = http.StatusOK
 		}
 		if got := ask(t, c, w.Self, laptop.ID, deliver, lane.Name); got.Code != want {

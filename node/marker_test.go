@@ -50,7 +50,7 @@ const markedPolicy = `{
 		{"src": ["anna"], "dst": ["customer:acme"], "register": "write"},
 		{"src": ["group:zebra-team"], "dst": ["customer:zebra"], "register": "write"},
 		// Only the zebra team works on zebra's machines.
-		{"src": ["group:zebra-team"], "dst": ["customer:zebra"], "verbs": ["*"], "users": ["*", "root"]},
+		{"src": ["group:zebra-team"], "dst": ["customer:zebra"], "verbs": ["*"], "users": ["*", "root"], "record": true},
 		{"src": ["acme-srv"], "dst": ["hq"], "ip": ["tcp:420"], "across": true},
 	],
 }`
@@ -176,6 +176,9 @@ func newProvider(t *testing.T) *provider {
 			"expressions": {`{__name__=~"warren_up|ALERTS|zeb.+"}`},
 		},
 	}
+	recording := hq.findsRecording("true", "complete", "zebra-srv")
+	p.words.byName["id"] = append(p.words.byName["id"], recording.ID, recording.Recording)
+	p.words.byName["prefix"] = append(p.words.byName["prefix"], "0", recording.ID)
 	p.fillRegister()
 	p.fillBackups()
 	until(t, patience, "zebra's rule has let go of the machine that has moved", func() bool {
@@ -275,6 +278,7 @@ func (p *provider) sweepOthers(name string, h host.Host) {
 var commands = []string{
 	"status", "doctor", "devices", "names", "ssh-config", "gateway sites", "gateway hosts", "job list", "alerts", "policy show", "patches", "crisis",
 	"job list --device moved", "device moved", "alerts --device moved", "alerts silences",
+	"sessions recordings", "sessions recordings --search true", "sessions export 0 --out -", "__complete sessions export ",
 	"run true --dry-run -- true", "wake true --dry-run", "device set acme-srv --tag x --dry-run", "report health", "report summary customer:acme",
 	"__complete shell ", "__complete ping ", "__complete run ", "__complete devices ", "__complete script show ", "__complete job show ",
 	"__complete customers show ", "__complete policy explain ", "__complete gateway hosts --site ", "__complete sources show ",
@@ -364,6 +368,9 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 	admin.run()
 	if len(admin.found) < 25 {
 		t.Errorf("an admin finds the marker on only %d routes: %v", len(admin.found), admin.found)
+	}
+	if found := fmt.Sprint(admin.found); !strings.Contains(found, "RecordingService/List") {
+		t.Errorf("an admin does not find the marker in the recordings: %s", found)
 	}
 	t.Logf("an admin finds the marker on %d routes", len(admin.found))
 }

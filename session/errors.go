@@ -135,6 +135,9 @@ const (
 	// ReasonAdmin is followed by the admin's name, and by their reason if they gave one.
 	ReasonAdmin  = "ended by admin "
 	ReasonFailed = "the session failed on the device"
+	// ReasonNotRecorded is followed by why the recording has failed.
+	ReasonNotRecorded = "the policy requires a recording, but "
+	ReasonRecordNow   = "the policy now requires a recording; open the session again"
 )
 
 // EndError is the end of a session that the other side called for a reason.

@@ -70,9 +70,11 @@ type Rights struct {
 	ClipboardIn, ClipboardOut bool
 	// Ports are those that a forward may connect to or listen on.
 	Ports Ports
+	// Record is no right but a duty: the strictest grant that matches counts.
+	Record Record
 }
 
-// Within reports whether r allows nothing that o does not.
+// Within reports whether r allows nothing that o does not. It ignores Record.
 func (r Rights) Within(o Rights) bool {
 	return (r.Consent || !o.Consent) && (!r.ClipboardIn || o.ClipboardIn) && (!r.ClipboardOut || o.ClipboardOut) &&
 		r.Ports.Within(o.Ports)
@@ -119,6 +121,7 @@ func (p Plan) Authorise(key []byte, host, verb, osUser string) (Rights, error) {
 			sum.Consent = sum.Consent && g.Consent
 			sum.ClipboardIn = sum.ClipboardIn || g.ClipboardIn
 			sum.ClipboardOut = sum.ClipboardOut || g.ClipboardOut
+			sum.Record = max(sum.Record, g.Record)
 			sum.Ports = append(sum.Ports, g.Ports...)
 		}
 	}

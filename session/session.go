@@ -71,6 +71,8 @@ type Request struct {
 	// Summary sets what the audit log says with the end of the session. Call it
 	// before Serve returns. Nil is nobody.
 	Summary func(what string)
+	// Recorder is nil where the session is not recorded, and in Admit.
+	Recorder Recorder
 	// Payload is what the verb's kind reads: for a shell a ShellRequest.
 	Payload []byte
 	// Accept waits for a side connection: a TCP connection of its own that the

@@ -84,7 +84,8 @@ func newCustomersOffboard(a *app) *cobra.Command {
 		Short: "Export a customer's data, then end everything of theirs",
 		Long: `End everything of a customer: invites, jobs, windows, report schedules, sources,
 routes, hosts, machines, their own technicians, scripts, grants, backup plans
-and stores, their tickets, and their rows of the register. No backup is deleted.
+and stores, their tickets and recordings, and their rows of the register. No backup
+is deleted.
 
 The command shows all that and asks. It then writes the final report and an
 export, and ends nothing if it cannot. If it is interrupted, run it again: it
@@ -205,8 +206,8 @@ func byKind(items []*endedItem) (rows [][]string) {
 			name += " (goes on for others)"
 		} else if it.GetKind() == "register" {
 			name = "its rows (" + name + "), erased with their history"
-		} else if it.GetKind() == "tickets" {
-			name = "its tickets (" + name + "), erased on every controller"
+		} else if it.GetKind() == "tickets" || it.GetKind() == "recordings" {
+			name = "its " + it.GetKind() + " (" + name + "), erased on every controller"
 		}
 		names[it.GetKind()] = append(names[it.GetKind()], name)
 		if !slices.Contains(kinds, it.GetKind()) {
@@ -214,7 +215,7 @@ func byKind(items []*endedItem) (rows [][]string) {
 		}
 	}
 	for _, kind := range kinds {
-		word := cmp.Or(map[string]string{"claim": "waiting machine", "report": "report schedule", "alerts": "set of alert settings", "policy": "part of the policy", "register": "part of the register", "tickets": "part of the help desk"}[kind], strings.ReplaceAll(kind, "-", " "))
+		word := cmp.Or(map[string]string{"claim": "waiting machine", "report": "report schedule", "alerts": "set of alert settings", "policy": "part of the policy", "register": "part of the register", "tickets": "part of the help desk", "recordings": "set of recordings"}[kind], strings.ReplaceAll(kind, "-", " "))
 		if n := len(names[kind]); n > 1 && kind == "search" {
 			word += "es"
 		} else if n > 1 {

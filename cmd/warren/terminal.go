@@ -70,7 +70,7 @@ func (t *localTerminal) run(ctx context.Context, node client.Opener) error {
 	defer t.leave(nil)
 	cfg := terminal.Config{
 		Node: node, Open: t.open, Patience: scriptPatience, Stdout: t.writer(t.app.out), Stderr: t.writer(t.app.err),
-		Opened: func() error { return t.begin(connected) }, Interrupted: t.interrupted, Resumed: t.resumed,
+		Opened: func() error { return t.begin(connected) }, Interrupted: t.interrupted, Resumed: t.resumed, Recorded: t.recorded,
 	}
 	if t.raw {
 		cfg.Patience = terminal.KeepDetached
@@ -181,6 +181,14 @@ func (t *localTerminal) tidy() {
 // onScreen reports whether the program's output and our notices share a terminal.
 func (t *localTerminal) onScreen() bool {
 	return t.open.GetTerminal() && columns(t.app.out) > 0 && columns(t.app.err) > 0
+}
+
+func (t *localTerminal) recorded() {
+	if t.midLine.Load() { // after "reconnecting...", which resumed ends
+		fmt.Fprint(t.app.err, " "+client.RecordedNotice)
+		return
+	}
+	fmt.Fprintln(t.app.err, client.RecordedNotice)
 }
 
 func (t *localTerminal) interrupted() {

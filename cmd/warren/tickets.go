@@ -168,6 +168,7 @@ type ticketEventJSON struct {
 	Text     string    `json:"text"`
 	Assignee string    `json:"assignee"`
 	Device   string    `json:"device"`
+	Recorded bool      `json:"recorded"`
 }
 
 func ticketOf(t *deskv1.Ticket) ticketJSON {
@@ -177,7 +178,7 @@ func ticketOf(t *deskv1.Ticket) ticketJSON {
 		Mail: o.GetMail(), Alert: o.GetAlert(), Assignee: t.GetAssignee(), Critical: t.GetCritical(), Crisis: t.GetCrisis(), Unsent: t.GetUnsent(),
 		Opened: time.UnixMilli(o.GetTime()).UTC(),
 		Timeline: nonNil(mapped(t.GetTimeline(), func(e *deskv1.TicketEvent) ticketEventJSON {
-			return ticketEventJSON{e.GetId(), e.GetKind(), time.UnixMilli(e.GetTime()).UTC(), e.GetAuthor(), e.GetText(), e.GetAssignee(), e.GetDevice()}
+			return ticketEventJSON{e.GetId(), e.GetKind(), time.UnixMilli(e.GetTime()).UTC(), e.GetAuthor(), e.GetText(), e.GetAssignee(), e.GetDevice(), e.GetRecorded()}
 		})),
 	}
 	if t.GetDeadline() != 0 {
@@ -292,6 +293,7 @@ func (a *app) printTicket(from *deskv1.Ticket) error {
 			what += " to " + cmp.Or(e.Assignee, "nobody")
 		case "session":
 			what, e.Text = e.Text+" session on "+e.Device, ""
+			what += onlyIf(e.Recorded, ", recorded as "+short(e.ID))
 		case "job":
 			what += " " + e.ID + " on " + e.Device
 		}

@@ -62,7 +62,11 @@ const (
 //	   be final or have a level of support; an invite may have such a level, or no end
 //	10: the same; a document may be a backup plan or store, a secret, a crisis or a drill
 //	11: the same; members of a large mesh gossip in small pools
-const Newest = 11
+//	12: the same; a grant may have "record"
+const Newest = 12
+
+// RecordingsSince is the first format whose members read "record" in a grant.
+const RecordingsSince = 12
 
 // PoolsSince is the first format whose members attend the controllers and gossip in small pools.
 const PoolsSince = 11

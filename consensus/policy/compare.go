@@ -146,7 +146,7 @@ func productOf(x *index, before, after *Compiled) *product {
 
 // key is equal for two grants that give the same to the same on the same, at the same time.
 func (g *compiled) key() string {
-	return fmt.Sprintf("%d %t %d %q %v %s.", g.verbs, g.Consent, g.Clipboard, g.Users, g.IP, g.Period) +
+	return fmt.Sprintf("%d %t %d %d %q %v %s.", g.verbs, g.Consent, g.Clipboard, g.Record, g.Users, g.IP, g.Period) +
 		g.targets.key() + g.receivers.key() + g.people.key() + g.senders.key()
 }
 

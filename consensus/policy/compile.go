@@ -154,7 +154,7 @@ func (c *Compiled) verb(t, d int, verb Verb, user string) Decision {
 			}
 			continue
 		}
-		limits := c.clipboardWords(t, d, verb) + c.forwardWords(t, d, verb)
+		limits := c.clipboardWords(t, d, verb) + c.forwardWords(t, d, verb) + c.recordWords(t, d, verb, user)
 		return Decision{Allowed: true, Grant: i, Reason: fmt.Sprintf("%s lets %s use %s on %s", c.name(i), who, verb, where) + limits}
 	}
 	if asked >= 0 && n == lan {
@@ -163,7 +163,8 @@ func (c *Compiled) verb(t, d int, verb Verb, user string) Decision {
 	if asked >= 0 {
 		return Decision{
 			Allowed: true, Grant: asked, Consent: true,
-			Reason: fmt.Sprintf("%s lets %s use %s on %s when whoever is there agrees", c.name(asked), who, verb, where) + c.clipboardWords(t, d, verb),
+			Reason: fmt.Sprintf("%s lets %s use %s on %s when whoever is there agrees", c.name(asked), who, verb, where) +
+				c.clipboardWords(t, d, verb) + c.recordWords(t, d, verb, user),
 		}
 	}
 	if otherUser >= 0 {

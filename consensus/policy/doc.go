@@ -24,6 +24,7 @@
 //	       without "users" it is ["*"]
 //	consent    true: whoever is at the machine is asked before view and control
 //	clipboard  both (the default) | in | out | none: copies while control is used
+//	record     true | "required": shell, view and control are recorded
 //	ip     * | icmp | tcp:22 | udp:53 | tcp:8000-8100 | tcp:*
 //	register   read | write: the rows of the customers in dst; * includes the provider's own
 //	within     "each" | [CODE ...]: holds for each customer separately, both ends inside
@@ -48,7 +49,8 @@
 // Any verb but ping lets a technician read their devices.
 //
 // Rights add up: unattended control by one grant and the clipboard by another give
-// both. Compile resolves each selector once, into a bit set over the Directory.
+// both. Of "record", the strictest grant counts.
+// Compile resolves each selector once, into a bit set over the Directory.
 //
 // Promises: Parse is bounded in size and depth and points at line and column
 // of each mistake; a Policy and a Compiled are immutable and may be shared;

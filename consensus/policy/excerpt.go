@@ -41,7 +41,7 @@ func (p *Policy) Shown(v Visibility, dir Directory, sources ...Source) *Policy {
 		}
 		return slices.DeleteFunc(out, hidden)
 	}
-	out := &Policy{boundaries: p.boundaries, newer: p.newer, byCode: map[string]int{}}
+	out := &Policy{boundaries: p.boundaries, newer: p.newer, recording: p.recording, byCode: map[string]int{}}
 	for _, c := range p.Customers {
 		if shows(c.Code) {
 			out.byCode[c.Code], c.Technicians = len(out.Customers), shown(c.Technicians, true)
@@ -110,6 +110,8 @@ func (g *Grant) Text() string {
 	add("users", g.Users != nil && !slices.Equal(g.Users, []string{"*"}), quotedList(g.Users))
 	add("consent", g.Consent, "true")
 	add("clipboard", slices.Contains(g.Verbs, Control) && g.Clipboard != ClipboardIn|ClipboardOut, fmt.Sprintf("%q", g.Clipboard))
+	add("record", g.Record == RecordIfPossible, "true")
+	add("record", g.Record == RecordRequired, `"required"`)
 	add("ip", g.IP != nil, quotedWords(g.IP))
 	add("register", g.Register != NoRows, fmt.Sprintf("%q", g.Register))
 	add("within", g.Within.Each, `"each"`)

@@ -42,7 +42,7 @@ func (l Level) grant() Grant {
 // level is the one that a grant gives to one technician by name. It is NoAccess where the
 // grant says anything else, so that a form has to leave it alone.
 func (g *Grant) level() Level {
-	if !g.plain() || g.Register != NoRows {
+	if !g.plain() || g.Register != NoRows || g.Record != RecordNothing {
 		return NoAccess
 	}
 	for l := Look; l <= Full; l++ {

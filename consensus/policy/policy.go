@@ -30,6 +30,7 @@ type Policy struct {
 	boundaries bool           // "customers" is present
 	declared   bool           // "tags" is present
 	newer      bool           // see HasNewerWords
+	recording  bool           // see HasRecord
 	byCode     map[string]int // places in Customers
 }
 
@@ -64,6 +65,8 @@ type Grant struct {
 	Consent bool
 	// Clipboard is in which directions copies travel while Control is used.
 	Clipboard Clipboard
+	// Record says whether the sessions of the verbs that are Recorded are recorded.
+	Record Record
 	// IP is what machines in Src may send to machines in Dst. It also limits
 	// Forward to its ports.
 	IP []Ports

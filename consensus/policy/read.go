@@ -75,7 +75,7 @@ func (r *reader) grant(v *hujson.Value) {
 	}
 	before := len(r.errs)
 	g := Grant{Place: r.place(v)}
-	var users, consent, clipboard *hujson.Value
+	var users, consent, clipboard, record *hujson.Value
 	if !r.object(v, "a grant",
 		field{"src", func(v *hujson.Value) { r.list(v, `"src"`, false, r.selector(&g.Src, source())) }},
 		field{"dst", func(v *hujson.Value) { r.list(v, `"dst"`, false, r.selector(&g.Dst, destination())) }},
@@ -93,6 +93,10 @@ func (r *reader) grant(v *hujson.Value) {
 			g.Clipboard = r.clipboard(v)
 		}},
 		field{"ip", func(v *hujson.Value) { r.list(v, `"ip"`, false, r.ports(&g.IP)) }},
+		r.newer("record", func(v *hujson.Value) {
+			record = v
+			g.Record = r.record(v)
+		}),
 		r.newer("register", func(v *hujson.Value) { g.Register = r.access(v) }),
 		r.newer("within", r.within(&g.Within)),
 		r.newer("across", func(v *hujson.Value) { g.Across = r.truth(v, `"across"`) }),
@@ -105,6 +109,9 @@ func (r *reader) grant(v *hujson.Value) {
 		r.registerGrant(&g)
 		r.wholeGrant(&g, users)
 		r.watching(&g, consent, clipboard)
+		if record != nil && !slices.ContainsFunc(g.Verbs, Verb.Recorded) {
+			r.fail(r.place(record), `"record" goes with shell, view and control`)
+		}
 	}
 	r.out.Grants = append(r.out.Grants, g)
 }

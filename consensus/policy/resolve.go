@@ -18,6 +18,7 @@ type SessionGrant struct {
 	// user, that user is always asked.
 	Consent   bool
 	Clipboard Clipboard
+	Record    Record
 	// Forward are the ports of TCP and UDP to which that verb is limited.
 	Forward []Ports
 }
@@ -73,7 +74,7 @@ func (c *Compiled) sessions(d int) []SessionGrant {
 			users = nil
 		}
 		for t := range g.people.all() {
-			out = append(out, SessionGrant{g.number, &c.x.dir.Technicians[t], list, users, g.Consent || n == byod, g.Clipboard, g.forward})
+			out = append(out, SessionGrant{g.number, &c.x.dir.Technicians[t], list, users, g.Consent || n == byod, g.Clipboard, g.Record, g.forward})
 		}
 	}
 	at := func(g SessionGrant) int { return c.x.technicians[g.Technician.Name] }

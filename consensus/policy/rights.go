@@ -18,6 +18,8 @@ type right struct {
 	unattended bool
 	// Of Control: one direction.
 	clipboard Clipboard
+	// Of a verb that is Recorded: that it is, in this way. It adds up as a right does.
+	record Record
 }
 
 // otherUser stands for every OS user that neither policy names. It cannot be
@@ -74,13 +76,16 @@ func sessionRights(grants []compiled) rights {
 			list = append(list, right{verb: v, user: u})
 		}
 	}
+	if slices.ContainsFunc(grants, func(g compiled) bool { return g.Record != RecordNothing }) {
+		list = append(list, recordRights(list)...)
+	}
 	return newRights(list, grants, func(g *compiled, one right) bool {
 		if one.verb == Forward {
 			return one.among(g.forward)
 		}
 		// allowsUser takes otherUser for what it is: any user that need not be named.
 		return slices.Contains(g.Verbs, one.verb) && (one.user == "" || allowsUser(g.Users, one.user)) &&
-			(!one.unattended || !g.Consent) && g.Clipboard&one.clipboard == one.clipboard
+			(!one.unattended || !g.Consent) && g.Clipboard&one.clipboard == one.clipboard && g.Record >= one.record
 	})
 }
 
@@ -135,7 +140,7 @@ func (r rights) keep(s set, fits func(right) bool) {
 func (r rights) words(s set) []Change {
 	var forward []Ports
 	var out []Change
-	users := map[Verb][]string{}
+	users := map[right][]string{} // by the right without its user
 	for i := range s.all() {
 		one := r.list[i]
 		switch {
@@ -150,12 +155,16 @@ func (r rights) words(s set) []Change {
 		case one.user == "":
 			out = joinVerb(out, r.word(s, i), nil, nil)
 		default:
-			users[one.verb] = append(users[one.verb], one.user)
+			key := right{verb: one.verb, record: one.record}
+			users[key] = append(users[key], one.user)
 		}
 	}
-	for _, v := range Verbs() {
-		if as, ok := users[v]; ok {
-			out = joinVerb(out, string(v), as, r.except(v, as))
+	for record := RecordNothing; record <= RecordRequired; record++ {
+		for _, v := range Verbs() {
+			key := right{verb: v, record: record}
+			if as, ok := users[key]; ok {
+				out = joinVerb(out, string(v)+record.suffix(), as, r.except(key, as))
+			}
 		}
 	}
 	return out
@@ -175,6 +184,8 @@ func (r rights) ports(s set, verb Verb) (out []Ports) {
 func (r rights) word(s set, i int) string {
 	one := r.list[i]
 	switch {
+	case one.record != RecordNothing:
+		return string(one.verb) + one.record.suffix()
 	case one.unattended:
 		return string(one.verb) + " unattended"
 	case one.clipboard != 0:
@@ -186,13 +197,13 @@ func (r rights) word(s set, i int) string {
 }
 
 // except are the users that "*" would mean and that are not among as.
-func (r rights) except(v Verb, as []string) []string {
+func (r rights) except(of right, as []string) []string {
 	if !slices.Contains(as, otherUser) {
 		return nil
 	}
 	var out []string
 	for _, one := range r.list {
-		if one.verb == v && osuser.CoveredByAny(one.user) && !slices.Contains(as, one.user) {
+		if one.verb == of.verb && one.record == of.record && osuser.CoveredByAny(one.user) && !slices.Contains(as, one.user) {
 			out = append(out, one.user)
 		}
 	}

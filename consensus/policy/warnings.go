@@ -156,6 +156,8 @@ func (x *index) futile(g *Grant, named set) string {
 		return "%s does not run warren, which files and run need"
 	case named.meets(x.byNature[lan]) && g.Consent && slices.ContainsFunc(g.Verbs, Verb.Watches):
 		return "nobody can be asked at %s, so this grant gives no view or control there"
+	case named.meets(x.byNature[lan]) && g.Record != RecordNothing && slices.Contains(g.Verbs, Shell):
+		return `a terminal on %s cannot be recorded, and "required" refuses it`
 	}
 	return ""
 }

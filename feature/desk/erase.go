@@ -3,11 +3,9 @@ package desk
 import (
 	"sync"
 
-	"google.golang.org/protobuf/proto"
-
-	customerv1 "warren/api/warren/customer/v1"
 	"warren/consensus/document"
 	"warren/feature/desk/ticket"
+	"warren/node/host"
 )
 
 // eraser carries out the erasures in the customers' profiles. Only admins can sign those, and
@@ -39,25 +37,11 @@ func (e *eraser) apply(store *ticket.Store, documents document.Set) {
 		return
 	}
 	e.applied = documents.Sequence()
-	e.err = store.Erase(erasuresIn(documents))
+	e.err = store.Erase(host.Erasures(documents))
 }
 
 func (e *eraser) failure() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.err
-}
-
-func erasuresIn(documents document.Set) ticket.Erasures {
-	erasures := ticket.Erasures{}
-	for v := range documents.Newest() {
-		if v.Kind != document.Customer {
-			continue
-		}
-		var profile customerv1.Profile
-		if proto.Unmarshal(v.Body, &profile) == nil && profile.GetErased() != 0 {
-			erasures[v.Name] = profile.GetErased()
-		}
-	}
-	return erasures
 }

@@ -13,6 +13,7 @@ import (
 	"warren/consensus/audit"
 	"warren/fleet/job"
 	"warren/node/fault"
+	"warren/session/recording"
 )
 
 // work finds in the audit log the sessions and jobs whose reason names a ticket, on the machines
@@ -33,6 +34,7 @@ func work(log audit.Log, id string, r reader) (out []*deskv1.TicketEvent) {
 			continue
 		}
 		e := &deskv1.TicketEvent{Ticket: id, Kind: "session", Id: hex.EncodeToString(note.GetSession()), Time: record.GetTime(), Text: note.GetVerb()}
+		_, e.Recorded = recording.ParseMark(note.GetCause())
 		for _, actor := range record.GetActors() {
 			e.Author = actor.GetName()
 		}

@@ -38,17 +38,24 @@ type Gateways interface {
 	FollowHost(ctx context.Context, gateway trust.Device, id string) error
 }
 
+// Recordings is what sessions need of recordings.
+type Recordings interface {
+	// Begin is broker.Config.Record.
+	Begin(session.Request, session.Subject) (broker.Recording, error)
+}
+
 // Sessions is the feature on one member. The zero value is ready for Feature.
 type Sessions struct {
-	machine  *host.Machine
-	caller   caller.Keys
-	devices  *directory.Devices
-	peers    *presence.Tracker
-	records  *records.Editor
-	tunnel   host.Tunnel
-	activity host.Activity
-	gateways Gateways
-	allKinds func() (own, onHosts []session.Kind)
+	machine    *host.Machine
+	caller     caller.Keys
+	devices    *directory.Devices
+	peers      *presence.Tracker
+	records    *records.Editor
+	tunnel     host.Tunnel
+	activity   host.Activity
+	gateways   Gateways
+	recordings Recordings
+	allKinds   func() (own, onHosts []session.Kind)
 
 	hub    *broker.Hub
 	broker *broker.Broker
@@ -62,7 +69,8 @@ type Sessions struct {
 }
 
 // Feature is what sessions add to a node.
-func (ss *Sessions) Feature(gateways Gateways) host.Feature {
+func (ss *Sessions) Feature(gateways Gateways, recordings Recordings) host.Feature {
+	ss.recordings = recordings
 	ss.gateways = gateways
 	return host.Feature{
 		Open: ss.open, Parts: ss.parts, Local: ss.localRoutes, Peer: ss.peerRoutes, Sessions: ss.kinds, Helper: runHelper, Opener: ss,
@@ -99,7 +107,8 @@ func (ss *Sessions) parts() ([]host.Part, error) {
 	}
 	own, onHosts := ss.allKinds()
 	ss.broker, err = broker.New(broker.Config{
-		Key: self.Key, Mesh: self.Mesh, Hub: ss.hub, Kinds: own, HostKinds: onHosts, Serves: ss.gateways.ServesHost, Audit: ss.onSession, Log: self.Log,
+		Key: self.Key, Mesh: self.Mesh, Hub: ss.hub, Kinds: own, HostKinds: onHosts, Serves: ss.gateways.ServesHost,
+		Audit: ss.onSession, Record: ss.recordings.Begin, Log: self.Log,
 	})
 	if err != nil {
 		return nil, err

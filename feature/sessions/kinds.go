@@ -1,6 +1,9 @@
 package sessions
 
 import (
+	"slices"
+	"strings"
+
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/auditqueue"
 	"warren/fleet/job"
@@ -51,21 +54,22 @@ func (ss *Sessions) note(e broker.Event) {
 	}
 	switch e.Kind {
 	case broker.SessionOpened:
-		n.Kind, n.Cause = warrenv1.NoteKind_NOTE_KIND_OPENED, e.What
+		n.Kind = warrenv1.NoteKind_NOTE_KIND_OPENED
 	case broker.SessionEnded:
-		n.Kind, n.Cause = warrenv1.NoteKind_NOTE_KIND_ENDED, e.What
+		n.Kind = warrenv1.NoteKind_NOTE_KIND_ENDED
 	case broker.OfferRefused:
 		n.Kind = warrenv1.NoteKind_NOTE_KIND_REFUSED
 	case broker.SessionNoted:
-		n.Kind, n.Cause = warrenv1.NoteKind_NOTE_KIND_NOTED, e.What
+		n.Kind = warrenv1.NoteKind_NOTE_KIND_NOTED
 	default:
 		return
 	}
+	var failure string
 	if e.Err != nil {
-		n.Cause = e.Err.Error()
-		if e.What != "" {
-			n.Cause += "; " + e.What
-		}
+		failure = e.Err.Error()
 	}
+	// The recording comes first, where its readers look for it and where a long text is not cut.
+	parts := slices.DeleteFunc([]string{e.Recording, failure, e.What}, func(part string) bool { return part == "" })
+	n.Cause = strings.Join(parts, "; ")
 	ss.activity.Note(n)
 }

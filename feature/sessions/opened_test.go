@@ -19,7 +19,7 @@ func TestEndReportsASurvivingTerminal(t *testing.T) {
 	id := session.NewID()
 	device := "unknown"
 	own := &opened{info: &warrenv1.Session{Id: id.String(), Verb: "shell"}, end: func(error) {}}
-	ss.Feature(nil).Open(w.Host)
+	ss.Feature(nil, nil).Open(w.Host)
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() { _ = ss.forwards.Run(t.Context()) })

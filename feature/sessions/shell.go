@@ -11,6 +11,7 @@ import (
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/feature/sessions/hostshell"
 	"warren/feature/sessions/terminal"
+	"warren/node/client"
 	"warren/node/directory"
 	"warren/node/fault"
 	"warren/node/host"
@@ -53,6 +54,7 @@ func (ss *Sessions) Shell(ctx context.Context, program host.Program) error {
 	opened := &warrenv1.ShellOpened{OsUser: open.GetUser(), Attached: b.client.Attached}
 	if s := b.client.Session; s != nil {
 		opened.Session, opened.Path = s.ID().String(), s.Path()
+		opened.Recorded = client.Recorded(s)
 	}
 	if err := b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Opened{Opened: opened}}); err != nil {
 		return err

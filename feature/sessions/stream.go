@@ -82,6 +82,8 @@ func (s *stream) watch(moved func(*warrenv1.Path)) {
 func (s *stream) ID() session.ID       { return s.own.ID() }
 func (s *stream) Path() *warrenv1.Path { return s.own.path }
 
+func (s *stream) Recorded() bool { return s.own.Recorded() }
+
 func (s *stream) Technician(context.Context) string { return s.own.technician }
 
 func (s *stream) Send(ctx context.Context, message []byte) error {
@@ -151,7 +153,7 @@ func (ss *Sessions) passStream(ctx context.Context, r *warrenv1.StreamRequest, t
 	}
 	defer s.Close()
 	id := s.ID()
-	opened, err := proto.Marshal(&warrenv1.StreamOpened{Session: id[:], Path: s.Path(), DeviceId: s.deviceID})
+	opened, err := proto.Marshal(&warrenv1.StreamOpened{Session: id[:], Path: s.Path(), DeviceId: s.deviceID, Recorded: s.Recorded()})
 	if err != nil {
 		return err
 	}

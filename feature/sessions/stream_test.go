@@ -18,7 +18,7 @@ import (
 func TestStrangersGetNoPlainConnection(t *testing.T) {
 	t.Parallel()
 	w := hosttest.New(t)
-	local := &api.Local{Features: host.Features{new(Sessions).Feature(nil)}, Files: w.Home, Membership: func() statedir.Member { return w.Member }}
+	local := &api.Local{Features: host.Features{new(Sessions).Feature(nil, nil)}, Files: w.Home, Membership: func() statedir.Member { return w.Member }}
 	for _, path := range []string{client.StreamPath, client.AttachPath} {
 		r, res := httptest.NewRequestWithContext(caller.As(t.Context(), 4712), http.MethodPost, path, http.NoBody), httptest.NewRecorder()
 		r.Host = client.SocketHost

@@ -56,6 +56,8 @@ const (
 	TypeTicketEvent Type = "warren/ticket-event/v1"
 
 	TypeBackupPermit Type = "warren/backup-permit/v1"
+
+	TypeRecording Type = "warren/recording/v1"
 )
 
 // ErrStatement is what every refusal of a statement wraps.

@@ -10,6 +10,7 @@ import (
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
@@ -78,6 +79,11 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 	}
 	if want := req.GetIfRevision(); want != 0 && want != revision {
 		return nil, fault.New(fault.Conflict, "the policy is now at revision %d, not %d", revision, want).Try("warren policy show")
+	}
+	if p.HasRecord() {
+		if err := m.Records.GateFormat(ctx, command.RecordingsSince, `a grant can have "record"`); err != nil {
+			return nil, err
+		}
 	}
 	if p.HasNewerWords() {
 		if err := m.Records.Gate(ctx, "the policy can have customers, sites and periods"); err != nil {

@@ -15,6 +15,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/api/warren/gateway/v1/gatewayv1connect"
 	"warren/api/warren/job/v1/jobv1connect"
+	"warren/api/warren/recording/v1/recordingv1connect"
 	"warren/api/warren/register/v1/registerv1connect"
 	"warren/api/warren/snapshot/v1/snapshotv1connect"
 	"warren/api/warren/v1/warrenv1connect"
@@ -85,6 +86,7 @@ type Local struct {
 	Customers   customerv1connect.CustomerServiceClient
 	Desk        deskv1connect.DeskServiceClient
 	Offboarding customerv1connect.OffboardingServiceClient
+	Recordings  recordingv1connect.RecordingServiceClient
 	Requests    deskv1connect.RequestServiceClient
 	Secrets     continuityv1connect.SecretServiceClient
 	Snapshots   snapshotv1connect.SnapshotServiceClient
@@ -169,6 +171,7 @@ func NewLocal(d platform.Dir) *Local {
 		Customers:   customerv1connect.NewCustomerServiceClient(recent),
 		Desk:        deskv1connect.NewDeskServiceClient(recent),
 		Offboarding: customerv1connect.NewOffboardingServiceClient(recent),
+		Recordings:  recordingv1connect.NewRecordingServiceClient(recent),
 		Requests:    deskv1connect.NewRequestServiceClient(recent),
 		Secrets:     continuityv1connect.NewSecretServiceClient(recent),
 		Snapshots:   snapshotv1connect.NewSnapshotServiceClient(recent),

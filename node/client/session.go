@@ -57,6 +57,15 @@ type Session interface {
 	Connect(ctx context.Context, label []byte) (session.Conn, error)
 }
 
+// RecordedNotice is what a command line says when Recorded is true.
+const RecordedNotice = "This session is recorded."
+
+// Recorded tells that the device records a session. s may be nil.
+func Recorded(s Session) bool {
+	known, ok := s.(interface{ Recorded() bool })
+	return ok && known.Recorded()
+}
+
 // Opener opens sessions: Local in a verb, api.Local inside the node.
 type Opener interface {
 	// OpenSession gives faults for people. The session ends with ctx: in order,
@@ -141,6 +150,9 @@ func (s *localSession) ID() (id session.ID) {
 }
 
 func (s *localSession) Path() *warrenv1.Path { return s.opened.GetPath() }
+
+// Recorded is for the function Recorded.
+func (s *localSession) Recorded() bool { return s.opened.GetRecorded() }
 
 // DeviceID is for SameDevice.
 func (s *localSession) DeviceID() string { return s.opened.GetDeviceId() }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	customerv1 "warren/api/warren/customer/v1"
+	"warren/consensus/document"
 )
 
 // Offboarding is a feature's part when a customer or a technician leaves. Every field may be left
@@ -56,6 +57,21 @@ type Customer struct {
 	// customer's profile as Erased, which the feature has to follow on every controller. The end
 	// of the offboarding does the same, for what only a controller that is down has.
 	Erase func(context.Context) error
+}
+
+// Erasures gives, by customer, the time in Unix milliseconds that Customer.Erase has signed.
+func Erasures(documents document.Set) map[string]int64 {
+	erasures := map[string]int64{}
+	for v := range documents.Newest() {
+		if v.Kind != document.Customer {
+			continue
+		}
+		var profile customerv1.Profile
+		if proto.Unmarshal(v.Body, &profile) == nil && profile.GetErased() != 0 {
+			erasures[v.Name] = profile.GetErased()
+		}
+	}
+	return erasures
 }
 
 // Item is one thing of a customer or a technician.

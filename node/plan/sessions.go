@@ -43,9 +43,11 @@ func (b *builder) sessions() {
 // screen. Where they act as none, the user a technician asks with means
 // nothing, and any is right.
 func grants(g policy.SessionGrant) []session.Grant {
-	var as, watched, without []string
+	var as, recorded, watched, without []string
 	for _, v := range g.Verbs {
 		switch {
+		case v == policy.Shell && g.Record != policy.RecordNothing:
+			recorded = append(recorded, string(v))
 		case v.TakesUser():
 			as = append(as, string(v))
 		case v.Watches():
@@ -55,13 +57,20 @@ func grants(g policy.SessionGrant) []session.Grant {
 		}
 	}
 	anybody := []string{"", session.Any, "root"}
+	record := map[policy.Record]session.Record{
+		policy.RecordIfPossible: session.RecordIfPossible,
+		policy.RecordRequired:   session.RecordRequired,
+	}[g.Record]
 	var out []session.Grant
+	if recorded != nil {
+		out = append(out, session.Grant{Technician: g.Technician.Key, Verbs: recorded, Users: g.Users, Rights: session.Rights{Record: record}})
+	}
 	if as != nil {
 		out = append(out, session.Grant{Technician: g.Technician.Key, Verbs: as, Users: g.Users})
 	}
 	if watched != nil {
 		out = append(out, session.Grant{Technician: g.Technician.Key, Verbs: watched, Users: anybody, Rights: session.Rights{
-			Consent:     g.Consent,
+			Consent: g.Consent, Record: record,
 			ClipboardIn: g.Clipboard&policy.ClipboardIn != 0, ClipboardOut: g.Clipboard&policy.ClipboardOut != 0,
 		}})
 	}

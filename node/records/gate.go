@@ -16,14 +16,19 @@ const gateWait = time.Second
 // An older member would allow nothing, not even its own update. what begins the sentence,
 // as in "customers can be added".
 func (e *Editor) Gate(ctx context.Context, what string) error {
-	if e.View.Now().Needs() >= command.CustomersSince { // whoever is older is locked out already
+	return e.GateFormat(ctx, command.CustomersSince, what)
+}
+
+// GateFormat is Gate for a feature of any format.
+func (e *Editor) GateFormat(ctx context.Context, format uint32, what string) error {
+	if e.View.Now().Needs() >= format { // whoever is older is locked out already
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, gateWait)
 	defer cancel()
 	for {
 		said := e.View.WatchFormats()
-		older, silent := e.View.Unready(command.CustomersSince, e.Documents.Caller.Self)
+		older, silent := e.View.Unready(format, e.Documents.Caller.Self)
 		if len(older)+len(silent) == 0 {
 			return nil
 		}

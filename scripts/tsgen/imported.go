@@ -20,6 +20,7 @@ import (
 	_ "warren/api/warren/fleet/v1"
 	_ "warren/api/warren/gateway/v1"
 	_ "warren/api/warren/job/v1"
+	_ "warren/api/warren/recording/v1"
 	_ "warren/api/warren/register/v1"
 	_ "warren/api/warren/snapshot/v1"
 	_ "warren/api/warren/v1"

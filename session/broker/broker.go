@@ -38,6 +38,9 @@ type Config struct {
 	// Audit is told of every offer and session, in order for one session, with
 	// the exact reason of a refusal. It must not block; nil is nobody.
 	Audit func(Event)
+	// Record begins the recording of a session. Its errors are told to the technician. With nil,
+	// no session can be recorded.
+	Record func(session.Request, session.Subject) (Recording, error)
 	// Log is for the device's own log; nil is silence.
 	Log *slog.Logger
 	// Now is the clock, with a monotonic reading; nil is time.Now.
@@ -143,8 +146,11 @@ func (b *Broker) Apply(p session.Plan) {
 	defer b.mu.Unlock()
 	b.plan = p
 	for _, l := range b.live {
-		if now, err := b.authorise(l.offer); err != nil || !l.request.Rights.Within(now) || b.hostMoved(l.request) {
+		switch now, err := b.authorise(l.offer); {
+		case err != nil || !l.request.Rights.Within(now) || b.hostMoved(l.request):
 			l.end(session.ReasonRevoked)
+		case mustRecord(l.request.Rights, now):
+			l.end(session.ReasonRecordNow)
 		}
 	}
 }

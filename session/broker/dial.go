@@ -56,8 +56,9 @@ type DialConfig struct {
 
 // Conn is the technician's side of a session. Close it.
 type Conn struct {
-	id     session.ID
-	stream channel
+	id       session.ID
+	stream   channel
+	recorded bool
 
 	// Over TCP only.
 	attach Attacher
@@ -67,6 +68,9 @@ type Conn struct {
 
 // ID names the session.
 func (c *Conn) ID() session.ID { return c.id }
+
+// Recorded tells that the device records the session.
+func (c *Conn) Recorded() bool { return c.recorded }
 
 // Stream is the session's channel.
 func (c *Conn) Stream() session.Stream { return c.stream }
@@ -148,7 +152,7 @@ func Dial(ctx context.Context, cfg DialConfig) (*Conn, error) {
 }
 
 func (cfg DialConfig) overTCP(ctx context.Context, o offer, cert certificate) (*Conn, error) {
-	signed, _, err := cfg.exchange(ctx, o, &warrenv1.Transport{Tcp: true})
+	signed, answer, err := cfg.exchange(ctx, o, &warrenv1.Transport{Tcp: true})
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +160,7 @@ func (cfg DialConfig) overTCP(ctx context.Context, o offer, cert certificate) (*
 	if err != nil {
 		return nil, unreachable("tcp", err)
 	}
-	c := &Conn{id: o.session, attach: cfg.Attach}
+	c := &Conn{id: o.session, attach: cfg.Attach, recorded: answer.GetRecorded()}
 	if c.stream, c.token, err = secure(ctx, conn, roleTechnician, cert, signed, bearable(cfg.Hub.cfg.Silence, cfg.Patient, &c.sides)); err != nil {
 		return nil, err
 	}
@@ -168,12 +172,12 @@ func (cfg DialConfig) overWebRTC(ctx context.Context, o offer, cert certificate)
 	if err != nil {
 		return nil, err
 	}
-	signed, transport, err := cfg.exchange(ctx, o, own.encode())
+	signed, answer, err := cfg.exchange(ctx, o, own.encode())
 	if err != nil {
 		l.close()
 		return nil, err
 	}
-	remote, err := decodeTransport(transport, cfg.Hub.cfg.AllowCandidate)
+	remote, err := decodeTransport(answer.GetTransport(), cfg.Hub.cfg.AllowCandidate)
 	if err != nil {
 		l.close()
 		return nil, errors.Join(session.ErrNoAnswer, err)
@@ -181,7 +185,7 @@ func (cfg DialConfig) overWebRTC(ctx context.Context, o offer, cert certificate)
 	if err := l.establish(ctx, roleTechnician, peer{remote, signed}); err != nil {
 		return nil, err
 	}
-	return &Conn{id: o.session, stream: newStream(l)}, nil
+	return &Conn{id: o.session, stream: newStream(l), recorded: answer.GetRecorded()}, nil
 }
 
 func (cfg DialConfig) check() error {
@@ -195,14 +199,14 @@ func (cfg DialConfig) check() error {
 }
 
 // exchange trades a signed offer for the fingerprint that the device has signed,
-// and its part of the transport.
-func (cfg DialConfig) exchange(ctx context.Context, o offer, own *warrenv1.Transport) (signed [sha256.Size]byte, _ *warrenv1.Transport, err error) {
+// and the rest of its answer.
+func (cfg DialConfig) exchange(ctx context.Context, o offer, own *warrenv1.Transport) (signed [sha256.Size]byte, _ *warrenv1.OpenResponse, err error) {
 	answer, err := cfg.Signal.Open(ctx, &warrenv1.OpenRequest{Offer: o.statement, Transport: own})
 	if err != nil {
 		return signed, nil, err
 	}
 	signed, err = openAnswer(answer.GetAnswer(), o, cfg.DeviceKey)
-	return signed, answer.GetTransport(), err
+	return signed, answer, err
 }
 
 // offer signs what is asked for, with the device's nonce.

@@ -26,6 +26,9 @@ type live struct {
 
 	info    session.Info // Connected is guarded by Broker.mu
 	summary string       // by the kind
+	// recorder is nil without a recording, and mark is what the audit log says of that.
+	recorder session.Recorder
+	mark     string
 
 	once   sync.Once
 	reason string        // written before quit closes
@@ -58,7 +61,7 @@ func (b *Broker) serve(ctx context.Context, l *live) {
 	l.carrier.close()
 	cancel(nil)
 	<-watched
-	b.audit(Event{Kind: SessionEnded, From: l.from, What: l.summary, Err: err}.about(l.offer).on(l.request.Host))
+	b.audit(Event{Kind: SessionEnded, From: l.from, Recording: l.mark, What: l.summary, Err: err}.about(l.offer).on(l.request.Host))
 }
 
 // work connects, serves and closes. It gives nil for an end in order.
@@ -76,6 +79,12 @@ func (b *Broker) work(ctx context.Context, l *live) error {
 		endWithin(haste, s, reasonOf(cause))
 		return cause
 	}
+	stopRecording, err := b.record(ctx, l)
+	if err != nil {
+		endWithin(haste, s, reasonOf(err))
+		return err
+	}
+	defer stopRecording()
 	b.mu.Lock()
 	l.info.Connected = true
 	b.mu.Unlock()
@@ -90,7 +99,7 @@ func (b *Broker) work(ctx context.Context, l *live) error {
 		case <-ctx.Done():
 		}
 	})
-	b.audit(Event{Kind: SessionOpened, From: l.from}.about(l.offer).on(l.request.Host))
+	b.audit(Event{Kind: SessionOpened, From: l.from, Recording: l.mark}.about(l.offer).on(l.request.Host))
 
 	// A session that the device ends is cut at once, while its kind cleans up.
 	cut := make(chan struct{})
@@ -127,6 +136,7 @@ func served(ctx context.Context, l *live, s session.Stream, note func(string)) (
 		}
 	}()
 	r := l.request
+	r.Recorder = l.recorder
 	r.Note, r.Summary = note, func(what string) { l.summary = what }
 	return l.kind.Serve(ctx, s, r)
 }
@@ -170,6 +180,8 @@ type Event struct {
 	// What happened, of SessionNoted and SessionEnded. In every event of a session
 	// on an adopted host it begins with that host.
 	What string
+	// Recording names the session's recording and its hash, or says why there is none.
+	Recording string
 	// Err is the exact reason of a refusal or of an end out of order.
 	Err error
 }
@@ -201,6 +213,9 @@ func (b *Broker) audit(e Event) {
 	log := b.cfg.Log.With("event", string(e.Kind), "from", e.From.Short(), "session", e.Session.String(), "verb", e.Verb, "user", e.OSUser)
 	if e.What != "" {
 		log = log.With("what", e.What)
+	}
+	if e.Recording != "" {
+		log = log.With("recording", e.Recording)
 	}
 	if e.Err != nil {
 		log = log.With("error", e.Err)

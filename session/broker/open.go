@@ -140,11 +140,12 @@ func (b *Broker) start(ctx context.Context, from identity.NodeID, o offer, kind 
 			TechnicianNode: o.node, Reason: request.Reason, Transport: transport, Since: b.cfg.Now(),
 		},
 	}
+	subject, _ := b.subjectOf(s) // serving deals with a session that cannot be recorded
 	if err := b.enter(ctx, s); err != nil {
 		c.close()
 		return nil, err
 	}
-	return &warrenv1.OpenResponse{Answer: answer, Transport: own}, nil
+	return &warrenv1.OpenResponse{Answer: answer, Transport: own, Recorded: subject.Kind != ""}, nil
 }
 
 // enter makes s live and gives it to Run. The plan is asked again under the
@@ -154,7 +155,7 @@ func (b *Broker) enter(ctx context.Context, s *live) error {
 	rights, err := b.authorise(s.offer)
 	switch _, taken := b.live[s.info.ID]; {
 	case err != nil:
-	case !s.request.Rights.Within(rights) || b.hostMoved(s.request):
+	case !s.request.Rights.Within(rights) || b.hostMoved(s.request) || rights.Record > s.request.Rights.Record:
 		err = session.ErrBusy // the policy has just changed; the next offer meets it
 	case taken:
 		err = fmt.Errorf("session %s is live already: %w", s.info.ID, errOffer)

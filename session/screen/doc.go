@@ -28,6 +28,6 @@
 // travels as video (packages video and codec) until it rests; then it is built
 // up without loss. Where the codecs are missing or fail, all stays lossless.
 //
-// It does not record; all frames and events of a session pass viewer.send,
-// which is where a recorder goes.
+// A recording gets the frames and the pointer's place, and now and then the whole
+// picture, from which a replay can begin.
 package screen

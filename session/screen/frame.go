@@ -45,7 +45,13 @@ func (v *viewer) frame(ctx context.Context, now time.Time) error {
 		return nil
 	}
 	v.motion.chooser.Sent(now.Sub(v.begun), len(frame), false)
-	return v.ship(ctx, now, frame, false)
+	if err := v.ship(ctx, now, frame, false); err != nil {
+		return err
+	}
+	if v.motion.region.Empty() && v.recorder.due(now) {
+		v.seekPoint(now)
+	}
+	return nil
 }
 
 // ship sends a frame, of tiles or of a film.
@@ -55,6 +61,7 @@ func (v *viewer) ship(ctx context.Context, now time.Time, frame []byte, film boo
 	v.mu.Unlock()
 	v.meter.bytes += len(frame)
 	v.meter.frames++
+	v.recorder.frame(frame, v.encoder, film)
 	return parts(frame, v.buffer, func(m []byte) error {
 		v.buffer = m
 		return v.send(ctx, m)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/session"
 	"warren/session/screen/tiles"
 	"warren/session/screen/words"
 )
@@ -88,6 +89,7 @@ func (v *viewer) relayout(ctx context.Context) error {
 	if v.encoder, err = tiles.NewEncoder(v.region.Size(), v.number()); err != nil {
 		return err
 	}
+	v.recorder.begin(session.EventScreen, v.region.Size())
 	v.motion.close()
 	v.motion = newMotion(v.region.Size(), time.Now())
 	v.dirt = newDamageMap(v.region.Size())
@@ -116,7 +118,7 @@ func (v *viewer) number() uint32 {
 func (v *viewer) ready() *warrenv1.ScreenReady {
 	out := &warrenv1.ScreenReady{
 		Display: v.display.Name(), Width: uint32(v.region.Dx()), Height: uint32(v.region.Dy()), //nolint:gosec // sides of a picture
-		Monitor: v.monitor, Owner: v.display.Owner(),
+		Monitor: v.monitor, Owner: v.display.Owner(), Recorded: v.request.Recorder != nil,
 	}
 	for _, l := range slices.Concat(v.layout.Limits, v.limits) {
 		out.Limits = append(out.Limits, l.String())

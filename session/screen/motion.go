@@ -202,6 +202,9 @@ func (v *viewer) filmed(ctx context.Context, now time.Time, r filmed) error {
 		return nil
 	}
 	m.quarters = r.packet.Quarters
+	if r.packet.Key && v.recorder.due(now) {
+		v.seekPoint(now)
+	}
 	frame, err := v.encoder.Video(uint32(r.at.Milliseconds()), byte(m.choice.Codec), m.region, r.packet.Key, r.packet.Bytes) //nolint:gosec // wraps after 49 days
 	if err != nil {
 		return err
@@ -227,8 +230,9 @@ func (v *viewer) shoot(ctx context.Context, now time.Time) error {
 	}
 	m.coder.SetBitrate(m.choice.Kbit)
 	at, coder := now.Sub(v.begun), m.coder
+	key := v.recorder.due(now)
 	v.do(ctx, func(ctx context.Context) filmed {
-		packet, err := coder.Encode(ctx, at, false)
+		packet, err := coder.Encode(ctx, at, key)
 		return filmed{packet: packet, at: at, err: err}
 	})
 	return nil

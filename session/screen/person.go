@@ -33,6 +33,8 @@ type Watching struct {
 	Technician, Mesh, Reason string
 	// Control tells that keyboard and pointer are used too.
 	Control bool
+	// Recorded tells that the picture is recorded.
+	Recorded bool
 	// Since is when it began; for what is asked for, when it was asked.
 	Since time.Time
 }
@@ -58,7 +60,7 @@ func (v *viewer) meet(ctx context.Context) (told <-chan struct{}, err error) {
 	person, there := v.display.(Person)
 	w := Watching{
 		Technician: v.request.Technician, Mesh: v.kind.viewers.cfg.Mesh, Reason: v.request.Reason,
-		Control: v.kind.verb == Control, Since: v.begun,
+		Control: v.kind.verb == Control, Since: v.begun, Recorded: v.request.Recorder != nil,
 	}
 	if v.request.Rights.Consent {
 		if !there {

@@ -59,6 +59,7 @@ func (v *viewer) place(ctx context.Context) error {
 		return err
 	}
 	at = at.Sub(v.region.Min)
+	v.recorder.place(at)
 	v.mu.Lock()
 	own := at == v.placed
 	v.mu.Unlock()

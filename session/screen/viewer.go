@@ -48,19 +48,20 @@ type viewer struct {
 	halt    context.CancelCauseFunc // ends the session
 	begun   time.Time
 
-	display Display
-	layout  Layout
-	monitor uint32
-	region  image.Rectangle // of the display: the picture
-	encoder *tiles.Encoder
-	dirt    *damageMap
-	motion  *motion
-	noVideo *words.Sentence // why there is none in this session
-	left    []Named         // displays that are there when this one has ended
-	buffer  []byte
-	cursors map[uint32]bool
-	pointer image.Point
-	limits  []words.Sentence // of this session
+	display  Display
+	layout   Layout
+	monitor  uint32
+	region   image.Rectangle // of the display: the picture
+	encoder  *tiles.Encoder
+	dirt     *damageMap
+	motion   *motion
+	recorder recorder
+	noVideo  *words.Sentence // why there is none in this session
+	left     []Named         // displays that are there when this one has ended
+	buffer   []byte
+	cursors  map[uint32]bool
+	pointer  image.Point
+	limits   []words.Sentence // of this session
 
 	nextFrame, nextPointer, nextQuality time.Time
 	nextShape                           time.Time // of the pointer
@@ -108,7 +109,8 @@ func newViewer(k *kind, s session.Stream, r session.Request, asked *warrenv1.Scr
 	return &viewer{
 		kind: k, stream: s, request: r, asked: asked, begun: time.Now(), pacer: newPacer(), passwords: make(chan string, 1),
 		cursors: map[uint32]bool{}, woken: make(chan struct{}, 1), seating: make(turn, 1), inputs: make(chan *warrenv1.ScreenInput, mostInputs), monitor: asked.GetMonitor(),
-		pointer: image.Pt(-1, -1), placed: image.Pt(-1, -1), pictures: rate.NewLimiter(rate.Every(picturesEvery), mostPictures),
+		recorder: recorder{to: r.Recorder},
+		pointer:  image.Pt(-1, -1), placed: image.Pt(-1, -1), pictures: rate.NewLimiter(rate.Every(picturesEvery), mostPictures),
 	}
 }
 

@@ -35,5 +35,5 @@
 // On Windows a job object stands for the process group, and a terminal is a pseudo
 // console, made by this program run again as the OS user.
 //
-// It does not record, and does not run PAM modules or write utmp.
+// It does not run PAM modules or write utmp.
 package shell

@@ -37,6 +37,9 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 	if asked.agentListener {
 		return k.serveAgent(ctx, s, r, user)
 	}
+	if r.Recorder != nil {
+		s = recordStream(s, r.Recorder, asked)
+	}
 	if asked.hold || asked.resume != nil {
 		if err := k.terminals.serve(ctx, s, r, asked, user); !errors.Is(err, errNotHeld) {
 			return err

@@ -1,6 +1,9 @@
 package vt
 
-import "bytes"
+import (
+	"bytes"
+	"unicode/utf8"
+)
 
 const (
 	esc  = 0x1b
@@ -40,4 +43,33 @@ func stringLength(b []byte) int {
 		return n + 2
 	}
 	return n
+}
+
+// maxUnfinished is the longest string that Unfinished waits for the end of.
+const maxUnfinished = 4096
+
+// Unfinished is how many bytes at the end of output begin a sequence or a character that the next
+// piece may complete.
+func Unfinished(output []byte) int {
+	tail := output[max(0, len(output)-maxUnfinished):]
+	at := bytes.LastIndexByte(tail, esc)
+	if at >= 0 && at == len(tail)-1 { // it may begin the terminator of a string
+		if before := bytes.LastIndexByte(tail[:at], esc); before >= 0 && isOpenString(tail[before:at]) {
+			at = before
+		}
+	}
+	if at >= 0 && (sequenceLength(tail[at:]) == 0 || isOpenString(tail[at:])) {
+		return len(tail) - at
+	}
+	for n := 1; n < utf8.UTFMax && n <= len(tail); n++ {
+		if rest := tail[len(tail)-n:]; utf8.RuneStart(rest[0]) && !utf8.FullRune(rest) {
+			return n
+		}
+	}
+	return 0
+}
+
+// isOpenString tells whether b begins an OSC, DCS or APC string, and has no bell to end it.
+func isOpenString(b []byte) bool {
+	return len(b) > 1 && bytes.ContainsAny(b[1:2], "]P_") && bytes.IndexByte(b, bell) < 0
 }

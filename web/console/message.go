@@ -140,6 +140,9 @@ func write(out *warrenv1.ShellOutput) (data []byte, binary bool, err error) {
 			return nil, false, fmt.Errorf("encode path: %w", err)
 		}
 		opened := map[string]any{"session": o.Opened.GetSession(), "osUser": o.Opened.GetOsUser(), "path": json.RawMessage(path)}
+		if o.Opened.GetRecorded() {
+			opened["recorded"] = true
+		}
 		if at := o.Opened.GetAttached(); at != nil {
 			opened["attached"] = map[string]any{
 				"terminal": at.GetTerminal(), "generation": at.GetGeneration(), "input": at.GetInput(), "output": at.GetOutput(),

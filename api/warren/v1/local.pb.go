@@ -3772,7 +3772,9 @@ type ShellOpened struct {
 	Path    *Path                  `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	OsUser  string                 `protobuf:"bytes,3,opt,name=os_user,json=osUser,proto3" json:"os_user,omitempty"`
 	// Unset where the terminal cannot be resumed.
-	Attached      *ShellAttached `protobuf:"bytes,4,opt,name=attached,proto3" json:"attached,omitempty"`
+	Attached *ShellAttached `protobuf:"bytes,4,opt,name=attached,proto3" json:"attached,omitempty"`
+	// The device records the session.
+	Recorded      bool `protobuf:"varint,5,opt,name=recorded,proto3" json:"recorded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3833,6 +3835,13 @@ func (x *ShellOpened) GetAttached() *ShellAttached {
 		return x.Attached
 	}
 	return nil
+}
+
+func (x *ShellOpened) GetRecorded() bool {
+	if x != nil {
+		return x.Recorded
+	}
+	return false
 }
 
 type ShellExit struct {
@@ -4476,12 +4485,13 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x04exit\x18\x04 \x01(\v2\x14.warren.v1.ShellExitH\x00R\x04exit\x12\x16\n" +
 	"\x05acked\x18\x05 \x01(\x04H\x00R\x05acked\x12%\n" +
 	"\x04path\x18\x06 \x01(\v2\x0f.warren.v1.PathH\x00R\x04pathB\b\n" +
-	"\x06output\"\x9b\x01\n" +
+	"\x06output\"\xb7\x01\n" +
 	"\vShellOpened\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12#\n" +
 	"\x04path\x18\x02 \x01(\v2\x0f.warren.v1.PathR\x04path\x12\x17\n" +
 	"\aos_user\x18\x03 \x01(\tR\x06osUser\x124\n" +
-	"\battached\x18\x04 \x01(\v2\x18.warren.v1.ShellAttachedR\battached\"7\n" +
+	"\battached\x18\x04 \x01(\v2\x18.warren.v1.ShellAttachedR\battached\x12\x1a\n" +
+	"\brecorded\x18\x05 \x01(\bR\brecorded\"7\n" +
 	"\tShellExit\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x16\n" +
 	"\x06signal\x18\x02 \x01(\tR\x06signal\"\x15\n" +

@@ -247,9 +247,11 @@ func (x *OpenRequest) GetTransport() *Transport {
 }
 
 type OpenResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Answer        *Statement             `protobuf:"bytes,1,opt,name=answer,proto3" json:"answer,omitempty"`
-	Transport     *Transport             `protobuf:"bytes,2,opt,name=transport,proto3" json:"transport,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Answer    *Statement             `protobuf:"bytes,1,opt,name=answer,proto3" json:"answer,omitempty"`
+	Transport *Transport             `protobuf:"bytes,2,opt,name=transport,proto3" json:"transport,omitempty"`
+	// The device records the session.
+	Recorded      bool `protobuf:"varint,3,opt,name=recorded,proto3" json:"recorded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -296,6 +298,13 @@ func (x *OpenResponse) GetTransport() *Transport {
 		return x.Transport
 	}
 	return nil
+}
+
+func (x *OpenResponse) GetRecorded() bool {
+	if x != nil {
+		return x.Recorded
+	}
+	return false
 }
 
 // ShellRequest is what an offer with the verb "shell" asks for.
@@ -461,10 +470,11 @@ const file_warren_v1_peer_proto_rawDesc = "" +
 	"\x03tcp\x18\x04 \x01(\bR\x03tcp\"m\n" +
 	"\vOpenRequest\x12*\n" +
 	"\x05offer\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x05offer\x122\n" +
-	"\ttransport\x18\x02 \x01(\v2\x14.warren.v1.TransportR\ttransport\"p\n" +
+	"\ttransport\x18\x02 \x01(\v2\x14.warren.v1.TransportR\ttransport\"\x8c\x01\n" +
 	"\fOpenResponse\x12,\n" +
 	"\x06answer\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x06answer\x122\n" +
-	"\ttransport\x18\x02 \x01(\v2\x14.warren.v1.TransportR\ttransport\"\xa8\x04\n" +
+	"\ttransport\x18\x02 \x01(\v2\x14.warren.v1.TransportR\ttransport\x12\x1a\n" +
+	"\brecorded\x18\x03 \x01(\bR\brecorded\"\xa8\x04\n" +
 	"\fShellRequest\x12\x12\n" +
 	"\x04argv\x18\x01 \x03(\tR\x04argv\x12\x1a\n" +
 	"\bterminal\x18\x02 \x01(\bR\bterminal\x12\x12\n" +

@@ -414,7 +414,9 @@ type ScreenReady struct {
 	// All displays of the machine.
 	Displays []*ScreenDisplay `protobuf:"bytes,11,rep,name=displays,proto3" json:"displays,omitempty"`
 	// Those of limits, one by one.
-	Said          []*Said `protobuf:"bytes,12,rep,name=said,proto3" json:"said,omitempty"`
+	Said []*Said `protobuf:"bytes,12,rep,name=said,proto3" json:"said,omitempty"`
+	// The device records the session.
+	Recorded      bool `protobuf:"varint,13,opt,name=recorded,proto3" json:"recorded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -531,6 +533,13 @@ func (x *ScreenReady) GetSaid() []*Said {
 		return x.Said
 	}
 	return nil
+}
+
+func (x *ScreenReady) GetRecorded() bool {
+	if x != nil {
+		return x.Recorded
+	}
+	return false
 }
 
 type ScreenDisplays struct {
@@ -1890,7 +1899,7 @@ const file_warren_v1_screen_proto_rawDesc = "" +
 	"\x0fpassword_wanted\x18\v \x01(\v2\x1f.warren.v1.ScreenPasswordWantedH\x00R\x0epasswordWantedB\a\n" +
 	"\x05event\",\n" +
 	"\x14ScreenPasswordWanted\x12\x14\n" +
-	"\x05wrong\x18\x01 \x01(\bR\x05wrong\"\x90\x03\n" +
+	"\x05wrong\x18\x01 \x01(\bR\x05wrong\"\xac\x03\n" +
 	"\vScreenReady\x12\x18\n" +
 	"\adisplay\x18\x01 \x01(\tR\adisplay\x12\x14\n" +
 	"\x05width\x18\x02 \x01(\rR\x05width\x12\x16\n" +
@@ -1904,7 +1913,8 @@ const file_warren_v1_screen_proto_rawDesc = "" +
 	"\x05owner\x18\n" +
 	" \x01(\tR\x05owner\x124\n" +
 	"\bdisplays\x18\v \x03(\v2\x18.warren.v1.ScreenDisplayR\bdisplays\x12#\n" +
-	"\x04said\x18\f \x03(\v2\x0f.warren.v1.SaidR\x04said\"F\n" +
+	"\x04said\x18\f \x03(\v2\x0f.warren.v1.SaidR\x04said\x12\x1a\n" +
+	"\brecorded\x18\r \x01(\bR\brecorded\"F\n" +
 	"\x0eScreenDisplays\x124\n" +
 	"\bdisplays\x18\x01 \x03(\v2\x18.warren.v1.ScreenDisplayR\bdisplays\"9\n" +
 	"\rScreenDisplay\x12\x12\n" +

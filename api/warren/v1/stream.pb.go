@@ -210,7 +210,9 @@ type StreamOpened struct {
 	Session []byte                 `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
 	Path    *Path                  `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// The device's NodeID; empty for an adopted host.
-	DeviceId      string `protobuf:"bytes,3,opt,name=device_id,json=deviceId,proto3" json:"device_id,omitempty"`
+	DeviceId string `protobuf:"bytes,3,opt,name=device_id,json=deviceId,proto3" json:"device_id,omitempty"`
+	// The device records the session.
+	Recorded      bool `protobuf:"varint,4,opt,name=recorded,proto3" json:"recorded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -266,6 +268,13 @@ func (x *StreamOpened) GetDeviceId() string {
 	return ""
 }
 
+func (x *StreamOpened) GetRecorded() bool {
+	if x != nil {
+		return x.Recorded
+	}
+	return false
+}
+
 var File_warren_v1_stream_proto protoreflect.FileDescriptor
 
 const file_warren_v1_stream_proto_rawDesc = "" +
@@ -284,11 +293,12 @@ const file_warren_v1_stream_proto_rawDesc = "" +
 	"\apayload\x18\x05 \x01(\fR\apayload\x12\x16\n" +
 	"\x06detail\x18\x06 \x01(\tR\x06detail\x12\x18\n" +
 	"\apatient\x18\a \x01(\bR\apatient\x12\x1c\n" +
-	"\ttransport\x18\b \x01(\tR\ttransport\"j\n" +
+	"\ttransport\x18\b \x01(\tR\ttransport\"\x86\x01\n" +
 	"\fStreamOpened\x12\x18\n" +
 	"\asession\x18\x01 \x01(\fR\asession\x12#\n" +
 	"\x04path\x18\x02 \x01(\v2\x0f.warren.v1.PathR\x04path\x12\x1b\n" +
-	"\tdevice_id\x18\x03 \x01(\tR\bdeviceIdB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
+	"\tdevice_id\x18\x03 \x01(\tR\bdeviceId\x12\x1a\n" +
+	"\brecorded\x18\x04 \x01(\bR\brecordedB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
 var (
 	file_warren_v1_stream_proto_rawDescOnce sync.Once

@@ -190,12 +190,14 @@ func (c *sessionChannel) runSFTP(ctx context.Context) error {
 
 // say writes to the channel's stderr. The proxy's own is not shown to the clients
 // of a ControlMaster.
-func (c *sessionChannel) say(err error) {
+func (c *sessionChannel) say(err error) { c.sayLine(c.sentence(err)) }
+
+func (c *sessionChannel) sayLine(line string) {
 	ending := "\n"
 	if c.request.GetTerminal() {
 		ending = "\r\n"
 	}
-	fmt.Fprint(c.ch.Stderr(), c.sentence(err)+ending)
+	fmt.Fprint(c.ch.Stderr(), line+ending)
 }
 
 // finish tells the client how the program ended, if it still listens.

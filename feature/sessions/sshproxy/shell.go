@@ -22,6 +22,9 @@ func (c *sessionChannel) runShell(ctx context.Context) (shell.Exit, error) {
 		return shell.Exit{}, err
 	}
 	defer c.running.Go(func() { _ = s.Close() }) // the exit status need not wait for it
+	if client.Recorded(s) {
+		c.sayLine(client.RecordedNotice)
+	}
 	if c.agentErr != nil {
 		c.say(fmt.Errorf("the agent is not forwarded: %w", c.agentErr))
 	}

@@ -17,7 +17,7 @@ import (
 const leastBetween = 200 * time.Millisecond
 
 // Config says what a Shell opens, and whom it tells. Run calls the functions one at
-// a time; all are required.
+// a time; all but Recorded are required.
 type Config struct {
 	Node client.Opener
 	Open *warrenv1.ShellOpen
@@ -25,6 +25,9 @@ type Config struct {
 	Patience time.Duration
 	// Stdout and Stderr may block, which makes the program wait.
 	Stdout, Stderr func([]byte)
+	// Recorded is called before any output that the device records, and again only if it
+	// has not recorded in between.
+	Recorded func()
 	// Opened is called once, before any output. An error ends Run.
 	Opened func() error
 	// Interrupted is called when reconnecting starts, and Resumed when it has
@@ -36,9 +39,10 @@ type Config struct {
 // Shell is a command or a terminal on a device. Its methods are safe for concurrent
 // use.
 type Shell struct {
-	cfg   Config
-	input input
-	node  client.Opener // used by Run only
+	cfg      Config
+	input    input
+	node     client.Opener // used by Run only
+	recorded bool          // likewise
 
 	mu    sync.Mutex
 	link  *Link               // nil while there is none
@@ -118,6 +122,11 @@ func (s *Shell) carry(ctx context.Context, l *Link, first bool) (shell.Exit, err
 		resent.Wait()
 	}()
 	dropped := s.continueAt(l.Attached)
+	recorded := client.Recorded(l.Session)
+	if recorded && !s.recorded && s.cfg.Recorded != nil {
+		s.cfg.Recorded()
+	}
+	s.recorded = recorded
 	if first {
 		_ = s.input.attach(ctx, l, true) // any offset is right at first
 		if err := s.cfg.Opened(); err != nil {

@@ -31,6 +31,9 @@ func NewBanner(w screen.Watching) (*Banner, error) {
 		b.does = " controls this computer"
 	}
 	b.does += " since " + w.Since.Local().Format("15:04") //nolint:gosmopolitan // the person's own clock
+	if w.Recorded {
+		b.does += ", and it is recorded"
+	}
 	ruler, err := NewCanvas(1, 1, 1)
 	if err != nil {
 		return nil, err

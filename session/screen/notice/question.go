@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"image"
+	"strings"
 	"time"
 
 	"warren/session/screen"
@@ -125,6 +126,9 @@ func (q *Question) Draw(scale, seconds int) (*Canvas, error) {
 	if w.Control {
 		title = "May this computer be controlled?"
 		does = "They see all of the screen and use keyboard and pointer."
+	}
+	if w.Recorded {
+		title = strings.TrimSuffix(title, "?") + " and recorded?"
 	}
 	var failed error
 	put := func(y int, s Style, words string) {

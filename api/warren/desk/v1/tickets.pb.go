@@ -55,7 +55,9 @@ type TicketEvent struct {
 	// Where answers are mailed to.
 	Mail string `protobuf:"bytes,15,opt,name=mail,proto3" json:"mail,omitempty"`
 	// Only in timelines: what tells the event from all others.
-	Id            string `protobuf:"bytes,16,opt,name=id,proto3" json:"id,omitempty"`
+	Id string `protobuf:"bytes,16,opt,name=id,proto3" json:"id,omitempty"`
+	// Only in timelines: the session was recorded.
+	Recorded      bool `protobuf:"varint,17,opt,name=recorded,proto3" json:"recorded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -200,6 +202,13 @@ func (x *TicketEvent) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *TicketEvent) GetRecorded() bool {
+	if x != nil {
+		return x.Recorded
+	}
+	return false
 }
 
 type Ticket struct {
@@ -1063,7 +1072,7 @@ var File_warren_desk_v1_tickets_proto protoreflect.FileDescriptor
 
 const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\n" +
-	"\x1cwarren/desk/v1/tickets.proto\x12\x0ewarren.desk.v1\x1a\x1dwarren/fleet/v1/catalog.proto\x1a\x19warren/v1/statement.proto\"\xf7\x02\n" +
+	"\x1cwarren/desk/v1/tickets.proto\x12\x0ewarren.desk.v1\x1a\x1dwarren/fleet/v1/catalog.proto\x1a\x19warren/v1/statement.proto\"\x93\x03\n" +
 	"\vTicketEvent\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\tR\x06ticket\x12\x12\n" +
@@ -1081,7 +1090,8 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x06device\x18\r \x01(\tR\x06device\x12\x14\n" +
 	"\x05alert\x18\x0e \x01(\tR\x05alert\x12\x12\n" +
 	"\x04mail\x18\x0f \x01(\tR\x04mail\x12\x0e\n" +
-	"\x02id\x18\x10 \x01(\tR\x02id\"\x8e\x03\n" +
+	"\x02id\x18\x10 \x01(\tR\x02id\x12\x1a\n" +
+	"\brecorded\x18\x11 \x01(\bR\brecorded\"\x8e\x03\n" +
 	"\x06Ticket\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x125\n" +
 	"\aopening\x18\x02 \x01(\v2\x1b.warren.desk.v1.TicketEventR\aopening\x12\x14\n" +

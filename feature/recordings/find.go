@@ -1,0 +1,120 @@
+package recordings
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	recordingv1 "warren/api/warren/recording/v1"
+	"warren/api/warren/recording/v1/recordingv1connect"
+	"warren/consensus/command"
+	"warren/feature/recordings/store"
+	"warren/mesh/identity"
+	"warren/node/client"
+	"warren/node/controller"
+	"warren/node/fault"
+	"warren/session/recording"
+)
+
+const (
+	// askTime bounds one question to a controller.
+	askTime = 20 * time.Second
+	// graceTime is how long the other controllers are waited for once one has answered.
+	graceTime = 2 * time.Second
+)
+
+// copyOn is what one controller has of a recording. Nothing in it is verified but the form of its names.
+type copyOn struct {
+	*recordingv1.Stored
+	controller string
+	client     recordingv1connect.RecordingStoreServiceClient
+}
+
+// page is one page of what all controllers have.
+type page struct {
+	// recordings has the copies of each, the newest recording first.
+	recordings [][]copyOn
+	// total counts those of the following pages too.
+	total  int
+	silent []string
+}
+
+// next is the Before of the request for the following page; empty on the last.
+func (p page) next() string {
+	if p.total <= len(p.recordings) || len(p.recordings) == 0 {
+		return ""
+	}
+	return p.recordings[len(p.recordings)-1][0].GetId()
+}
+
+// answer is one controller's.
+type answer struct {
+	copyOn
+	found *recordingv1.FindResponse
+	err   error
+}
+
+// find asks all controllers at once. It fails only where none answers.
+func (r *Recordings) find(ctx context.Context, req *recordingv1.FindRequest) (page, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	controllers := r.host.Controllers.Controllers()
+	answers := make(chan answer, len(controllers))
+	for _, id := range controllers {
+		go func() { // its answer is waited for below
+			a := answer{copyOn: copyOn{controller: r.host.Devices.NameOf(id), client: r.storeOn(id)}}
+			a.found, a.err = a.client.Find(ctx, req)
+			answers <- a
+		}()
+	}
+	var p page
+	var failure error
+	copies := map[[2]string][]copyOn{}
+	for range controllers {
+		a := <-answers
+		if a.err != nil {
+			p.silent = append(p.silent, a.controller)
+			failure = a.err
+			continue
+		}
+		defer time.AfterFunc(graceTime, cancel).Stop()
+		p.total = max(p.total, int(a.found.GetTotal()))
+		for _, stored := range a.found.GetRecordings() {
+			_, err := identity.ParseNodeID(stored.GetNode())
+			if err == nil && recording.ValidID(stored.GetId()) && (req.GetBefore() == "" || stored.GetId() < req.GetBefore()) {
+				key := [2]string{stored.GetId(), stored.GetNode()}
+				a.Stored = stored
+				copies[key] = append(copies[key], a.copyOn)
+			}
+		}
+	}
+	if len(p.silent) == len(controllers) {
+		return page{}, unanswered(failure)
+	}
+	slices.Sort(p.silent)
+	p.recordings = slices.SortedFunc(maps.Values(copies), func(a, b []copyOn) int { return cmp.Compare(b[0].GetId(), a[0].GetId()) })
+	p.total = max(p.total, len(p.recordings))
+	p.recordings = p.recordings[:min(len(p.recordings), store.PageSize)]
+	return p, nil
+}
+
+// unanswered keeps a failure that says what to do, and words any other.
+func unanswered(err error) error {
+	if err != nil && fault.Of(err).Hint != "" {
+		return err
+	}
+	return client.Unanswered(err)
+}
+
+func (r *Recordings) storeOn(id identity.NodeID) recordingv1connect.RecordingStoreServiceClient {
+	return controller.Client(&http.Client{Transport: r.host.Controllers.To(id)}, recordingv1connect.NewRecordingStoreServiceClient)
+}
+
+// hasStores is false while all controllers are too old to keep recordings.
+func (r *Recordings) hasStores() bool {
+	machine := &r.host.Machine
+	return len(machine.View.ControllersBefore(command.RecordingsSince)) < len(machine.Trust().Controllers())
+}

@@ -1,0 +1,82 @@
+package recordingstest
+
+import (
+	"context"
+	"crypto/ed25519"
+	"testing"
+	"time"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	recordingv1 "warren/api/warren/recording/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/audit"
+	"warren/mesh/identity"
+	"warren/session"
+	"warren/session/recording"
+)
+
+// Device is a machine of the mesh with the zero ID. It encrypts to Admin.
+type Device struct {
+	Key, Admin identity.NodeKey
+	// Lane has all that it has put.
+	Lane *fleetv1.Batch
+	// Log gets its notes. Several devices may share one.
+	Log *audit.Log
+
+	t testing.TB
+}
+
+// NewDevice has recorded nothing yet.
+func NewDevice(t testing.TB, log *audit.Log) *Device {
+	d := &Device{Log: log, t: t}
+	var err error
+	d.Key, err = identity.NewNodeKey()
+	d.check(err)
+	d.Admin, err = identity.NewNodeKey()
+	d.check(err)
+	d.Lane = &fleetv1.Batch{Node: d.Key.ID().String(), Stream: 1}
+	return d
+}
+
+func (d *Device) check(err error) {
+	d.t.Helper()
+	if err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+// Record records a terminal with a seek point before each output, and notes its start. It returns
+// the mark of its end, which is for the test to note.
+func (d *Device) Record(customer string, outputs ...string) recording.Mark {
+	header := &recordingv1.Header{Mesh: make([]byte, len(identity.MeshID{})), Kind: session.TerminalRecording, Customer: customer}
+	w, err := recording.Begin(recording.Config{Header: header, Key: d.Key, Readers: []ed25519.PublicKey{d.Admin.Public()}, Put: d.put})
+	d.check(err)
+	opening, _ := recording.ParseMark(w.Mark())
+	d.Note(warrenv1.NoteKind_NOTE_KIND_OPENED, opening)
+	for _, output := range outputs {
+		w.SeekPoint()
+		w.Add(session.EventOutput, []byte(output))
+	}
+	ended, cancel := context.WithCancel(d.t.Context())
+	cancel()
+	d.check(w.Run(ended, func(string) {}))
+	closing, _ := recording.ParseMark(w.Mark())
+	return closing
+}
+
+func (d *Device) put(piece []byte) error {
+	d.Lane.Entries = append(d.Lane.Entries, &fleetv1.Entry{Sequence: uint64(len(d.Lane.GetEntries())) + 1, Body: piece})
+	return nil
+}
+
+// Note adds a signed note to the audit log.
+func (d *Device) Note(kind warrenv1.NoteKind, mark recording.Mark) {
+	now := time.Now().UnixMilli()
+	note, err := audit.SignNote(&warrenv1.Note{
+		Mesh: make([]byte, len(identity.MeshID{})), Chain: 1, Sequence: 1, Kind: kind, Time: now, Cause: mark.String(),
+		Session: make([]byte, len(session.ID{})), From: make([]byte, len(identity.NodeID{})),
+	}, d.Key)
+	d.check(err)
+	record := &warrenv1.AuditRecord{Sequence: d.Log.Size(), Time: now, Act: warrenv1.AuditAct_AUDIT_ACT_SESSION_NOTED, Note: note}
+	*d.Log = d.Log.Append(audit.Encode(record))
+}

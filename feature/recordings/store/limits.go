@@ -1,0 +1,146 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"warren/internal/disk"
+	"warren/session/recording"
+)
+
+const (
+	// DefaultMaxBytes bounds a controller's recordings. Beyond leastBytes they also take no more
+	// than the disk has free, so that they never fill it.
+	DefaultMaxBytes = 10_000_000_000
+	leastBytes      = 100_000_000
+	// KeepChunks is how long a recording can be played after its end.
+	KeepChunks = 30 * 24 * time.Hour
+	// keepEntries is how long it is listed.
+	keepEntries = 90 * 24 * time.Hour
+	// entryWeight is what an entry counts besides its bytes, so that the limit bounds their number.
+	entryWeight = 32 << 10
+)
+
+// Why the chunks of a recording were deleted.
+const (
+	Expired = "expired"
+	NoRoom  = "no-room"
+)
+
+// Erase deletes each customer's recordings up to a time in Unix milliseconds, and refuses those
+// that still arrive.
+func (s *Store) Erase(erased map[string]int64) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if maps.Equal(erased, s.erased) {
+		return nil
+	}
+	before := s.erased
+	s.erased = erased
+	err := s.each(func(node string, e entry) error {
+		if s.isErased(e.customer, e.id, e.received) {
+			return s.remove(node, e.id)
+		}
+		return nil
+	})
+	if err != nil { // the next call tries again
+		s.erased = before
+	}
+	return err
+}
+
+func (s *Store) isErased(customer, id string, received int64) bool {
+	until, erased := s.erased[customer]
+	return erased && min(recording.Started(id).UnixMilli(), received) <= until
+}
+
+// Expire deletes what is too old, or too much.
+func (s *Store) Expire(now time.Time) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	err := s.each(func(node string, e entry) error {
+		switch age := now.Sub(time.UnixMilli(e.received)); {
+		case age > keepEntries:
+			return s.remove(node, e.id)
+		case age > KeepChunks && e.playable:
+			return s.drop(node, e.id, Expired)
+		}
+		return nil
+	})
+	return cmp.Or(err, s.makeRoom())
+}
+
+// each calls visit for all entries, which it may remove.
+func (s *Store) each(visit func(node string, e entry) error) error {
+	for node, d := range s.devices {
+		for _, e := range slices.Clone(d.entries) {
+			if err := visit(node, e); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// makeRoom deletes the oldest recordings of the device that holds most, until the folder is within
+// its limit.
+func (s *Store) makeRoom() error {
+	for {
+		var total int64
+		var node string
+		largest := &device{}
+		for id, d := range s.devices {
+			total += d.weight
+			if d.weight > largest.weight {
+				node, largest = id, d
+			}
+		}
+		free, _ := disk.Space(s.cfg.Dir)
+		if total <= min(cmp.Or(s.cfg.MaxBytes, DefaultMaxBytes), max(free, leastBytes)) {
+			return nil
+		}
+		if err := s.shrink(node, largest); err != nil {
+			return err
+		}
+	}
+}
+
+// shrink deletes the chunks of a device's oldest recording. It deletes the oldest entry instead
+// where entries without chunks make up most of the device's weight.
+func (s *Store) shrink(node string, d *device) error {
+	var playable int64
+	oldest := ""
+	for _, e := range slices.Backward(d.entries) {
+		if e.playable {
+			playable += e.weight
+			oldest = e.id
+		}
+	}
+	if 2*playable >= d.weight {
+		return s.drop(node, oldest, NoRoom)
+	}
+	at := slices.IndexFunc(d.entries, func(e entry) bool { return !e.playable })
+	return s.remove(node, d.entries[at].id)
+}
+
+// drop deletes a recording's chunks, and notes why.
+func (s *Store) drop(node, id, why string) error {
+	stored, err := s.lookUp(node, id)
+	if err != nil {
+		return err
+	}
+	if stored == nil {
+		return s.remove(node, id)
+	}
+	if err := os.Remove(s.path(node, id+chunksSuffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	stored.Dropped = why
+	stored.Bytes = 0
+	return s.write(stored)
+}

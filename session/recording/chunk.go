@@ -1,0 +1,163 @@
+package recording
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"math"
+
+	"github.com/klauspost/compress/zstd"
+
+	"warren/session"
+)
+
+const (
+	// DescriptorSize is the length of a descriptor, in bytes.
+	DescriptorSize = authenticatedSize + 4 + sha256.Size
+	// authenticatedSize is the length of its times and flags.
+	authenticatedSize = 8 + 8 + 1
+	seekFlag          = 1
+
+	// fullChunk is how many bytes of events end a chunk, and maxPlain is what it then holds at most.
+	fullChunk = 512 << 10
+	maxPlain  = fullChunk + 2*session.MaxEvent
+	// MaxBody bounds the body of a chunk, in bytes.
+	MaxBody = maxPlain + 4<<10
+
+	keySize = 32
+)
+
+// Descriptor is the part of a chunk that is not encrypted.
+type Descriptor struct {
+	// From and To are the times of its first and last event, in milliseconds.
+	From, To int64
+	// Seek tells that a replay can begin with this chunk.
+	Seek bool
+	// Size and Digest are those of its body.
+	Size   int
+	Digest [sha256.Size]byte
+}
+
+func (d Descriptor) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(d.From)) //nolint:gosec // not negative
+	b = binary.BigEndian.AppendUint64(b, uint64(d.To))   //nolint:gosec // not negative
+	var flags byte
+	if d.Seek {
+		flags = seekFlag
+	}
+	b = append(b, flags)
+	b = binary.BigEndian.AppendUint32(b, uint32(d.Size)) //nolint:gosec // at most MaxBody
+	return append(b, d.Digest[:]...)
+}
+
+// ParseDescriptor reads the descriptor that b begins with.
+func ParseDescriptor(b []byte) (Descriptor, error) {
+	if len(b) < DescriptorSize {
+		return Descriptor{}, fmt.Errorf("%w: a chunk has only %d bytes", ErrAltered, len(b))
+	}
+	from := binary.BigEndian.Uint64(b)
+	to := binary.BigEndian.Uint64(b[8:])
+	flags := b[authenticatedSize-1]
+	size := binary.BigEndian.Uint32(b[authenticatedSize:])
+	if from > to || to > math.MaxInt64 || flags > seekFlag || size > MaxBody {
+		return Descriptor{}, fmt.Errorf("%w: a chunk has impossible times, flags or size", ErrAltered)
+	}
+	return Descriptor{
+		From: int64(from), To: int64(to), //nolint:gosec // checked above
+		Seek: flags == seekFlag, Size: int(size), Digest: [sha256.Size]byte(b[authenticatedSize+4:]),
+	}, nil
+}
+
+// Chained is the head of a hash chain after this chunk.
+func (d Descriptor) Chained(head [sha256.Size]byte) [sha256.Size]byte {
+	return sha256.Sum256(d.append(head[:]))
+}
+
+// Event is one thing that happened in a session.
+type Event struct {
+	// Millis is its time from the recording's start.
+	Millis int64
+	Kind   session.EventKind
+	Data   []byte
+}
+
+func (e Event) append(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(e.Millis)) //nolint:gosec // not negative
+	b = append(b, byte(e.Kind))
+	b = binary.AppendUvarint(b, uint64(len(e.Data)))
+	return append(b, e.Data...)
+}
+
+// parseEvents reads the events of a chunk. Their data stays in b.
+func parseEvents(b []byte) (events []Event, _ error) {
+	for len(b) > 0 {
+		millis, n := binary.Uvarint(b)
+		if n <= 0 || n == len(b) || millis > math.MaxInt64 {
+			return nil, fmt.Errorf("%w: an event has no time or kind", ErrAltered)
+		}
+		kind := session.EventKind(b[n])
+		b = b[n+1:]
+		size, n := binary.Uvarint(b)
+		if n <= 0 || size > uint64(len(b)-n) { //nolint:gosec // n is within b
+			return nil, fmt.Errorf("%w: an event is longer than its chunk", ErrAltered)
+		}
+		b = b[n:]
+		events = append(events, Event{Millis: int64(millis), Kind: kind, Data: b[:size:size]})
+		b = b[size:]
+	}
+	return events, nil
+}
+
+func newAEAD(key []byte) (cipher.AEAD, error) {
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		return nil, fmt.Errorf("the recording's key: %w", err)
+	}
+	return cipher.NewGCM(block)
+}
+
+func nonce(index uint64) []byte { return binary.BigEndian.AppendUint64(make([]byte, 4, 12), index) }
+
+// seal makes a chunk of compressed events, and fills in the size and the digest of d.
+func seal(aead cipher.AEAD, index uint64, d *Descriptor, packed []byte) []byte {
+	chunk := make([]byte, DescriptorSize, DescriptorSize+len(packed)+aead.Overhead())
+	chunk = aead.Seal(chunk, nonce(index), packed, d.append(nil)[:authenticatedSize])
+	d.Size = len(chunk) - DescriptorSize
+	d.Digest = sha256.Sum256(chunk[DescriptorSize:])
+	copy(chunk, d.append(nil))
+	return chunk
+}
+
+// Cipher opens the chunks of one recording. It is safe for concurrent use.
+type Cipher struct {
+	aead   cipher.AEAD
+	unpack *zstd.Decoder
+}
+
+// NewCipher takes a key from UnsealKey.
+func NewCipher(key []byte) (*Cipher, error) {
+	aead, err := newAEAD(key)
+	if err != nil {
+		return nil, err
+	}
+	unpack, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxPlain))
+	return &Cipher{aead: aead, unpack: unpack}, err
+}
+
+// Open returns the events in the body of the chunk at index, which has to fit the descriptor d.
+func (c *Cipher) Open(index uint64, d Descriptor, body []byte) ([]Event, error) {
+	if sha256.Sum256(body) != d.Digest {
+		return nil, fmt.Errorf("%w: chunk %d has another hash", ErrAltered, index)
+	}
+	packed, err := c.aead.Open(nil, nonce(index), body, d.append(nil)[:authenticatedSize])
+	if err != nil {
+		return nil, fmt.Errorf("%w: chunk %d was not encrypted for that place", ErrAltered, index)
+	}
+	plain, err := c.unpack.DecodeAll(packed, nil)
+	if err != nil {
+		return nil, fmt.Errorf("%w: chunk %d: %w", ErrAltered, index, err)
+	}
+	return parseEvents(plain)
+}

@@ -1,0 +1,75 @@
+package recording
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/session"
+)
+
+// MarkWord is in the text of every Mark, so that a search of the audit log can skip other records.
+const MarkWord = " recording "
+
+const (
+	customerWords = "of customer "
+	chainFormat   = "has %d chunks with the hash %s"
+	cutWords      = " and is cut short"
+)
+
+// Mark is what a device's note in the audit log says of a recording. It is the beginning of the
+// note's text, up to any semicolon, because controllers refuse a note with a field that they do not
+// know:
+//
+//	terminal recording ID of customer CODE
+//	terminal recording ID has 12 chunks with the hash HASH and is cut short
+type Mark struct {
+	Kind, ID string
+	// Customer is only in the mark that opens a recording.
+	Customer string
+	// Head is the hash chain's after so many Chunks. It is zero in the mark that opens a recording.
+	Head   [sha256.Size]byte
+	Chunks uint64
+	// Cut tells that the rest of the session was not recorded.
+	Cut bool
+}
+
+// Confirms tells that the mark has a hash.
+func (m Mark) Confirms() bool { return m.Head != [sha256.Size]byte{} }
+
+func (m Mark) String() string {
+	text := m.Kind + MarkWord + m.ID
+	switch {
+	case m.Confirms():
+		text += " " + fmt.Sprintf(chainFormat, m.Chunks, hex.EncodeToString(m.Head[:]))
+		if m.Cut {
+			text += cutWords
+		}
+	case m.Customer != "":
+		text += " " + customerWords + m.Customer
+	}
+	return text
+}
+
+// ParseMark reads the mark that a note's text begins with, if it has one.
+func ParseMark(note string) (m Mark, ok bool) {
+	text, _, _ := strings.Cut(note, ";")
+	var rest string
+	m.Kind, rest, _ = strings.Cut(text, MarkWord)
+	m.ID, rest, _ = strings.Cut(rest, " ")
+	kinds := []string{session.TerminalRecording, session.CommandRecording, session.DesktopRecording}
+	if !slices.Contains(kinds, m.Kind) || !ValidID(m.ID) {
+		return Mark{}, false
+	}
+	var hash string
+	if _, err := fmt.Sscanf(rest, chainFormat, &m.Chunks, &hash); err == nil {
+		head, _ := hex.DecodeString(hash) // the comparison below finds a wrong one
+		copy(m.Head[:], head)
+		m.Cut = strings.HasSuffix(rest, cutWords)
+	} else {
+		m.Customer = strings.TrimPrefix(rest, customerWords)
+	}
+	return m, m.String() == text
+}

@@ -1,0 +1,76 @@
+package recording
+
+import (
+	"bytes"
+	"strings"
+	"unicode"
+
+	recordingv1 "warren/api/warren/recording/v1"
+	"warren/session"
+	"warren/session/vt"
+)
+
+const (
+	// MaxSearch bounds the text that is searched for, in bytes.
+	MaxSearch = vt.LineOverlap
+	// MaxMatches is how many matches a Search keeps.
+	MaxMatches = 5
+	// margin is how many bytes of its line a match shows on either side.
+	margin = 80
+)
+
+// Search finds a text in the events of a terminal or a command, in any case and without regard to
+// control sequences.
+type Search struct {
+	text    []byte
+	lines   vt.Lines
+	millis  int64
+	matches []*recordingv1.Match
+}
+
+// NewSearch takes a text of at most MaxSearch bytes.
+func NewSearch(text string) *Search {
+	s := &Search{text: bytes.ToLower([]byte(text))}
+	s.lines.Line = s.line
+	return s
+}
+
+// Add takes the next event, and tells whether further events are of use.
+func (s *Search) Add(e Event) bool {
+	switch e.Kind {
+	case session.EventCommand:
+		s.millis = e.Millis
+		s.lines.Add(e.Data)
+		s.lines.End()
+	case session.EventOutput:
+		s.millis = e.Millis
+		s.lines.Add(e.Data)
+	case session.EventSize, session.EventScreen, session.EventSnapshot:
+	}
+	return len(s.matches) < MaxMatches
+}
+
+// Matches returns the first lines with the text, as printable text. Call it after the last event.
+func (s *Search) Matches() []*recordingv1.Match {
+	s.lines.End()
+	return s.matches
+}
+
+func (s *Search) line(line []byte) {
+	lower := bytes.ToLower(line)
+	at := bytes.Index(lower, s.text)
+	if at < 0 || len(s.matches) == MaxMatches {
+		return
+	}
+	if len(lower) != len(line) { // the place is not the same in both
+		line = lower
+	}
+	shown := line[max(0, at-margin):min(len(line), at+len(s.text)+margin)]
+	printable := strings.Map(func(r rune) rune {
+		if unicode.IsGraphic(r) {
+			return r
+		}
+		return -1
+	}, strings.ToValidUTF8(string(shown), ""))
+	s.matches = append(s.matches, &recordingv1.Match{Millis: s.millis, Line: strings.TrimSpace(printable)})
+}

@@ -1,0 +1,243 @@
+package recording
+
+import (
+	"context"
+	"crypto/cipher"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+	"google.golang.org/protobuf/proto"
+
+	recordingv1 "warren/api/warren/recording/v1"
+	"warren/mesh/identity"
+	"warren/session"
+)
+
+const (
+	// storeEvery is how long an event waits in memory at most.
+	storeEvery = time.Second
+	// confirmEvery is how often the audit log gets the hash of a running recording. Every ten
+	// seconds would take half of a device's allowance of notes.
+	confirmEvery = 10 * time.Minute
+	// maxWaiting is how many chunks may wait for the disk before Add blocks.
+	maxWaiting = 16
+	// packWindow is how far back zstd looks, in bytes. Every recorded session holds that much.
+	packWindow = 128 << 10
+)
+
+// Config says what is recorded, for whom, and where it goes.
+type Config struct {
+	// Header describes the session. Begin fills in its ID and its keys.
+	Header *recordingv1.Header
+	// Key is the device's, and Readers are the node keys of the admins' machines.
+	Key     identity.NodeKey
+	Readers []ed25519.PublicKey
+	// Put returns once an encoded recordingv1.Piece is on disk. Its errors are shown to people.
+	Put func(piece []byte) error
+}
+
+// Writer makes one recording. It implements broker.Recording.
+type Writer struct {
+	put     func([]byte) error
+	aead    cipher.AEAD
+	pack    *zstd.Encoder
+	started time.Time
+	filled  chan struct{} // a chunk waits
+
+	// Only Run uses these.
+	stored Mark
+	head   [sha256.Size]byte
+	packed []byte
+
+	mu      sync.Mutex
+	room    sync.Cond // waiting has shrunk, or stopped is set
+	open    draft
+	waiting []draft
+	spare   []byte
+	cut     bool
+	stopped bool
+}
+
+// draft is a chunk before it is compressed and encrypted.
+type draft struct {
+	Descriptor
+	events []byte
+}
+
+// Begin stores the header of a new recording. Call Run next.
+func Begin(cfg Config) (*Writer, error) {
+	if len(cfg.Readers) == 0 {
+		return nil, errors.New("the mesh has no admin to encrypt it to")
+	}
+	w := &Writer{put: cfg.Put, started: time.Now(), filled: make(chan struct{}, 1)}
+	w.room.L = &w.mu
+	w.open.Seek = true
+	key := make([]byte, keySize)
+	rand.Read(key) // never fails, see crypto/rand
+	hash := sha256.Sum256(key)
+	h := proto.CloneOf(cfg.Header)
+	h.Id = newID(w.started)
+	h.KeyHash = hash[:]
+	for _, reader := range cfg.Readers {
+		sealed, err := SealKey(h.GetId(), key, reader)
+		if err != nil {
+			return nil, err
+		}
+		h.Keys = append(h.Keys, sealed)
+	}
+	signed, err := identity.Sign(identity.TypeRecording, h, cfg.Key.Signer())
+	if err != nil {
+		return nil, err
+	}
+	if w.aead, err = newAEAD(key); err != nil {
+		return nil, err
+	}
+	w.pack, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+		zstd.WithWindowSize(packWindow), zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false))
+	if err != nil {
+		return nil, err
+	}
+	w.stored = Mark{Kind: h.GetKind(), ID: h.GetId(), Customer: h.GetCustomer()}
+	w.head = identity.HashOf(signed)
+	return w, w.putPiece(&recordingv1.Piece{Header: signed})
+}
+
+func (w *Writer) putPiece(p *recordingv1.Piece) error {
+	piece, err := proto.Marshal(p)
+	if err != nil {
+		return err
+	}
+	return w.put(piece)
+}
+
+// Add implements session.Recorder.
+func (w *Writer) Add(kind session.EventKind, data []byte) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for len(w.waiting) >= maxWaiting && !w.stopped {
+		w.room.Wait()
+	}
+	if w.stopped || len(data) == 0 {
+		return
+	}
+	now := time.Since(w.started).Milliseconds()
+	if len(w.open.events) == 0 {
+		w.open.From = now
+	}
+	w.open.To = now
+	w.open.events = Event{Millis: now, Kind: kind, Data: data}.append(w.open.events)
+	if len(w.open.events) >= fullChunk {
+		w.endChunk()
+	}
+}
+
+// SeekPoint implements session.Recorder.
+func (w *Writer) SeekPoint() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.endChunk()
+	w.open.Seek = true
+}
+
+// Cut implements session.Recorder.
+func (w *Writer) Cut() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.cut = true
+}
+
+// endChunk hands the open chunk to Run, unless it is empty. The caller holds w.mu.
+func (w *Writer) endChunk() {
+	if len(w.open.events) == 0 {
+		return
+	}
+	w.waiting = append(w.waiting, w.open)
+	w.open = draft{events: w.spare}
+	w.spare = nil
+	select {
+	case w.filled <- struct{}{}:
+	default:
+	}
+}
+
+// Run implements broker.Recording.
+func (w *Writer) Run(ctx context.Context, note func(string)) error {
+	err := w.storeUntil(ctx, note)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.stopped = true
+	w.room.Broadcast()
+	w.waiting = nil
+	w.stored.Head = w.head
+	w.stored.Cut = w.cut || err != nil
+	return err
+}
+
+func (w *Writer) storeUntil(ctx context.Context, note func(string)) error {
+	second := time.NewTicker(storeEvery)
+	defer second.Stop()
+	confirm := time.NewTicker(confirmEvery)
+	defer confirm.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return w.storeLast()
+		case <-w.filled:
+			if err := w.storeWaiting(); err != nil {
+				return err
+			}
+		case <-second.C:
+			w.mu.Lock()
+			w.endChunk()
+			w.mu.Unlock()
+		case <-confirm.C:
+			if w.stored.Head != w.head {
+				w.stored.Head = w.head
+				note(w.Mark())
+			}
+		}
+	}
+}
+
+// storeLast stores the rest. Its last chunk may be empty, and tells when the session has ended.
+func (w *Writer) storeLast() error {
+	w.mu.Lock()
+	now := time.Since(w.started).Milliseconds()
+	if len(w.open.events) == 0 {
+		w.open.Descriptor = Descriptor{From: now}
+	}
+	w.open.To = now
+	w.waiting = append(w.waiting, w.open)
+	w.stopped = true
+	w.mu.Unlock()
+	return w.storeWaiting()
+}
+
+func (w *Writer) storeWaiting() error {
+	w.mu.Lock()
+	drafts := w.waiting
+	w.waiting = nil
+	w.room.Broadcast()
+	w.mu.Unlock()
+	for _, d := range drafts {
+		w.packed = w.pack.EncodeAll(d.events, w.packed[:0])
+		chunk := seal(w.aead, w.stored.Chunks, &d.Descriptor, w.packed)
+		if err := w.putPiece(&recordingv1.Piece{Id: w.stored.ID, Index: w.stored.Chunks, Chunk: chunk}); err != nil {
+			return err
+		}
+		w.stored.Chunks++
+		w.head = d.Chained(w.head)
+		w.mu.Lock()
+		w.spare = d.events[:0]
+		w.mu.Unlock()
+	}
+	return nil
+}
+
+// Mark implements broker.Recording.
+func (w *Writer) Mark() string { return w.stored.String() }
