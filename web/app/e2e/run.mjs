@@ -43,6 +43,7 @@ import { readiness } from "./stories/readiness.mjs";
 import { register } from "./stories/register.mjs";
 import { reports } from "./stories/reports.mjs";
 import { people } from "./stories/people.mjs";
+import { recordings } from "./stories/recordings.mjs";
 import { resume } from "./stories/resume.mjs";
 import { scripts } from "./stories/scripts.mjs";
 import { sensors } from "./stories/sensors.mjs";
@@ -59,7 +60,7 @@ import { oneBrowser, Story } from "./story.mjs";
 // Meshes that others bring: scripts/lab one where machines cannot meet directly,
 // scripts/wine one with Windows.
 const elsewhere = { via, notepad };
-const stories = { ...look, ...work, ...desktop, ...wayland, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...provider, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday };
+const stories = { ...look, ...work, ...desktop, ...wayland, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...recordings, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...provider, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 // No story depends on this machine's updates.

@@ -12,7 +12,15 @@ export interface Past {
 	user: string;
 	/** Why it ended, was refused, or what happened in it. */
 	cause: string;
+	/** The ID of its recording, if it has one. */
+	recording: string | undefined;
 }
+
+/** How a device's note begins that names a recording: see session/recording's Mark. */
+const mark = /^(?:terminal|command|desktop) recording ([0-9a-f]{32})[^;]*(?:; )?/;
+
+/** The ID of the recording that a record of a session names. */
+export const recordingOf = (r: AuditRecord): string | undefined => mark.exec(r.after.find((v) => v.name === "cause")?.value ?? "")?.[1];
 
 const acts = new Set([AuditAct.SESSION_OPENED, AuditAct.SESSION_ENDED, AuditAct.SESSION_REFUSED, AuditAct.SESSION_NOTED]);
 
@@ -25,11 +33,12 @@ export function pastSessions(records: readonly AuditRecord[]): Past[] {
 		}
 		const value = (name: string): string => r.after.find((v) => v.name === name)?.value ?? "";
 		const id = value("session") || String(r.sequence);
-		const past = by.get(id) ?? { id, first: r, last: undefined, refused: false, verb: "", user: "", cause: "" };
+		const past = by.get(id) ?? { id, first: r, last: undefined, refused: false, verb: "", user: "", cause: "", recording: undefined };
 		by.set(id, past);
 		past.verb ||= value("verb");
 		past.user ||= value("os_user");
-		past.cause = value("cause") || past.cause;
+		past.cause = value("cause").replace(mark, "") || past.cause;
+		past.recording ??= recordingOf(r);
 		past.refused ||= r.act === AuditAct.SESSION_REFUSED;
 		if (r.act === AuditAct.SESSION_ENDED) {
 			past.last = r;

@@ -4,7 +4,7 @@ import { millis } from "../lib/time";
 import { useText } from "../text";
 import { Confirm } from "../ui/Dialog";
 import { pathWord } from "../ui/Path";
-import { Button, Name } from "../ui/parts";
+import { Badge, Button, Name } from "../ui/parts";
 import { say } from "../ui/toast";
 import { Over } from "./Over";
 import { type Shell, shellOf } from "./shell";
@@ -85,6 +85,7 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 							<Name>{t.terminal.as(tab.osUser)}</Name>
 						</span>
 					)}
+					{tab.recorded && <Badge tone="bad">{t.common.recorded}</Badge>}
 					{tab.path !== undefined && tab.path.kind !== "" && (
 						<span className="dim hide-s">
 							{pathWord(tab.path.kind, t)}

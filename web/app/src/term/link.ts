@@ -122,7 +122,7 @@ export class Link {
 		this.socket = socket;
 	}
 
-	private opened({ attached, session, osUser, path }: Opened): void {
+	private opened({ attached, session, osUser, path, recorded }: Opened): void {
 		if (this.tab.terminal === "" && this.everOpen) {
 			this.screen.interrupt("reopened");
 		} else if (this.position.generation === 0) {
@@ -140,7 +140,7 @@ export class Link {
 		}
 		this.everOpen = true;
 		this.attempts = 0;
-		this.change({ phase: "open", terminal: attached?.terminal ?? "", session, osUser, path: pathOf(path), problem: undefined, unsent: false });
+		this.change({ phase: "open", terminal: attached?.terminal ?? "", session, osUser, recorded, path: pathOf(path), problem: undefined, unsent: false });
 		this.resize();
 		this.feed();
 	}

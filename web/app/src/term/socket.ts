@@ -5,6 +5,7 @@ import type { Attached } from "./position";
 export interface Opened {
 	session: string;
 	osUser: string;
+	recorded?: boolean;
 	path?: { kind?: string; via?: string; rttMs?: number };
 	/** Missing if the terminal cannot be resumed. */
 	attached?: Attached;

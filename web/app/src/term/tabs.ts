@@ -21,6 +21,8 @@ export interface Tab {
 	phase: "detached" | "connecting" | "open" | "lost" | "ended";
 	osUser: string;
 	session: string;
+	/** The device records the session. */
+	recorded?: boolean;
 	/** The ID under which the device holds it; empty if it cannot be resumed. */
 	terminal: string;
 	path: Pick<Path, "kind" | "via" | "rttMs"> | undefined;

@@ -104,6 +104,8 @@ export const de: Text = {
 		skip: "Zum Inhalt",
 	},
 	common: {
+		recorded: "wird aufgezeichnet",
+		playRecording: "Aufzeichnung abspielen",
 		unlock: "Entsperren",
 		close: "Schließen",
 		cancel: "Abbrechen",

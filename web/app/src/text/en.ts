@@ -102,6 +102,8 @@ export const en = {
 		skip: "Skip to content",
 	},
 	common: {
+		recorded: "recorded",
+		playRecording: "Play the recording",
 		unlock: "Unlock",
 		close: "Close",
 		cancel: "Cancel",

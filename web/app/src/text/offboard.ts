@@ -35,6 +35,7 @@ const en = {
 		policy: "Grants in the policy",
 		register: "Rows of the register, erased with their history",
 		tickets: "Tickets, erased on every controller",
+		recordings: "Recordings, erased on every controller",
 	} as Record<string, string>,
 	stays: "These stay:",
 	notes: {
@@ -110,6 +111,7 @@ const de: typeof en = {
 		policy: "Freigaben in der Richtlinie",
 		register: "Einträge des Registers, samt Verlauf gelöscht",
 		tickets: "Tickets, auf allen Controllern gelöscht",
+		recordings: "Aufzeichnungen, auf allen Controllern gelöscht",
 	},
 	stays: "Das bleibt:",
 	notes: {

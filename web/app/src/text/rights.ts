@@ -5,7 +5,7 @@ export function verbWord(verb: string, t: Text): string {
 	if (verb.startsWith("forward ")) {
 		return `forward (${verb.split(" ").slice(1).join(", ")})`;
 	}
-	const [, name = verb, how = ""] = /^(view|control|clipboard) (.+)$/.exec(verb) ?? [];
+	const [, name = verb, how = ""] = /^(shell|view|control|clipboard) (.+)$/.exec(verb) ?? [];
 	const word = (t.access.how as Record<string, string>)[how];
 	return word === undefined ? verb : `${name === "clipboard" ? t.access.clipboard : name} ${word}`;
 }

@@ -6,7 +6,8 @@ import { useAct } from "../../lib/act";
 import { useCustomer } from "../../lib/customer";
 import { Haystack } from "../../lib/filter";
 import { useNarrow } from "../../lib/narrow";
-import { go, useRoute } from "../../lib/router";
+import { go, href, useRoute } from "../../lib/router";
+import { recordingOf } from "../../lib/sessions";
 import { useLanguage } from "../../lib/settings";
 import { dayAndMinute, whenMs } from "../../lib/time";
 import { changeOf, valueSaid, valueWord } from "../../lib/values";
@@ -183,6 +184,7 @@ function Log(): ReactElement {
 function Record({ row: { record: r, who, target }, close }: { row: Row; close: () => void }): ReactElement {
 	const t = useText();
 	const language = useLanguage();
+	const recording = recordingOf(r);
 	const values = (vs: AuditValue[]): ReactElement => (
 		<dl className="facts">
 			{vs.map((v) => (
@@ -217,6 +219,7 @@ function Record({ row: { record: r, who, target }, close }: { row: Row; close: (
 					</>
 				)}
 			</dl>
+			{recording !== undefined && <a href={href("recordings", recording)}>{t.common.playRecording}</a>}
 			{r.missing > 0n && <Note tone="warn">{t.audit.missing(Number(r.missing))}</Note>}
 			{r.before.length > 0 && (
 				<>

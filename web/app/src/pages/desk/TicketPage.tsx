@@ -1,6 +1,6 @@
 import { type ReactElement, useState } from "react";
 import { usePolled } from "../../api/polled";
-import { useTechnicians } from "../../api/queries";
+import { useTechnicians, useWhoami } from "../../api/queries";
 import { deskService, writeEvent } from "../../api/tickets";
 import type { Ticket, TicketEvent } from "../../gen/tickets_pb";
 import { useAct } from "../../lib/act";
@@ -73,7 +73,9 @@ function About({ ticket }: { ticket: Ticket }): ReactElement {
 }
 
 function Entry({ event: e }: { event: TicketEvent }): ReactElement {
-	const w = useText().tickets;
+	const t = useText();
+	const w = t.tickets;
+	const admin = useWhoami().data?.admin;
 	const work = e.kind === "session" || e.kind === "job";
 	return (
 		<li data-kind={e.kind}>
@@ -88,6 +90,7 @@ function Entry({ event: e }: { event: TicketEvent }): ReactElement {
 				{e.kind === "job" ? <a href={href("jobs", e.id)}>{e.id}</a> : e.kind === "assigned" ? `→ ${e.assignee || w.nobody}` : e.text}
 				{work && ` · ${e.device}`}
 			</p>
+			{e.recorded && (admin ? <a href={href("recordings", e.id)}>{t.common.playRecording}</a> : <p className="small dim">{w.wasRecorded}</p>)}
 		</li>
 	);
 }

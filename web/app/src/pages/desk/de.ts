@@ -29,6 +29,7 @@ export const de: typeof en = {
 		nobody: "Niemand",
 		back: "Alle Tickets",
 		timeline: "Verlauf",
+		wasRecorded: "Die Sitzung wurde aufgezeichnet. Admins können sie abspielen.",
 		kinds: {
 			requested: "Anfrage",
 			opened: "Eröffnet",

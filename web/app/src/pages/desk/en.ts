@@ -27,6 +27,7 @@ export const en = {
 		nobody: "Nobody",
 		back: "All tickets",
 		timeline: "Timeline",
+		wasRecorded: "The session was recorded. Admins can play it.",
 		kinds: {
 			requested: "Request",
 			opened: "Opened",

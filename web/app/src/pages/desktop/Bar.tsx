@@ -1,6 +1,6 @@
 import { type ReactElement, useEffect, useState } from "react";
 import type { Desk, Shown } from "../../desk/desk";
-import { Button, Dot, Name, type Tone } from "../../ui/parts";
+import { Badge, Button, Dot, Name, type Tone } from "../../ui/parts";
 import { pathWord } from "../../ui/Path";
 import { say } from "../../ui/toast";
 import { Clipboard } from "./Clipboard";
@@ -56,6 +56,7 @@ export function Bar(props: {
 					<Name>{props.name}</Name>
 				</strong>
 			</a>
+			{shown.ready?.recorded && <Badge tone="bad">{t.common.recorded}</Badge>}
 			<Travel shown={shown} />
 			<Screens desk={desk} shown={shown} choose={props.choose} />
 			<Button

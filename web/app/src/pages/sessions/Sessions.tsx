@@ -3,7 +3,7 @@ import { type ReactElement, useMemo } from "react";
 import { useAudit, useSessions, useWhoami } from "../../api/queries";
 import { useCustomer } from "../../lib/customer";
 import { useNarrow } from "../../lib/narrow";
-import { go, useRoute } from "../../lib/router";
+import { go, href, useRoute } from "../../lib/router";
 import { type Past, pastSessions } from "../../lib/sessions";
 import { lasted } from "../../lib/time";
 import { rightWord } from "../../text/rights";
@@ -75,7 +75,14 @@ function History(): ReactElement {
 				id: "when",
 				header: t.sessions.when,
 				value: (r) => Number(r.first.time),
-				cell: (r) => <Time ms={Number(r.first.time)} />,
+				cell: (r) =>
+					r.recording === undefined ? (
+						<Time ms={Number(r.first.time)} />
+					) : (
+						<a href={href("recordings", r.recording)} title={t.common.playRecording}>
+							<Time ms={Number(r.first.time)} />
+						</a>
+					),
 			},
 			{
 				id: "device",
