@@ -22,7 +22,7 @@ func main() {
 	rounds := flag.Int("rounds", 3, "how often each contender has its turn")
 	quick := flag.Bool("quick", false, "short turns, to try the bench itself")
 	only := flag.String("only", "", "one contender alone: warren")
-	part := flag.String("part", "", "one part alone: glass, work, film, wayland, thin or device")
+	part := flag.String("part", "", "one part alone: glass, work, film, wayland, record, thin or device")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	err := bench(ctx, *warren, *out, *rounds, *quick, *only, *part)
@@ -49,13 +49,19 @@ func bench(ctx context.Context, program, out string, rounds int, quick bool, onl
 	defer cancel()
 
 	report := &report{thinWhy: "not asked for"}
-	if part != "thin" && part != "device" && part != "wayland" {
+	if !slices.Contains([]string{"thin", "device", "wayland", "record"}, part) {
 		if report.near, err = near(ctx, kids, warren, dir, rounds, quick, only, part); err != nil {
 			return err
 		}
 	}
 	if part == "" || part == "wayland" {
 		report.wayland, err = onWayland(ctx, kids, warren, rounds, quick)
+		if err != nil {
+			return err
+		}
+	}
+	if part == "" || part == "record" {
+		report.recorded, err = recorded(ctx, kids, warren, dir, max(1, rounds-1), quick)
 		if err != nil {
 			return err
 		}

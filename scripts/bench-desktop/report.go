@@ -37,9 +37,9 @@ func rttOf(v *view) sample   { return v.rtt }
 
 // report is everything measured in one run.
 type report struct {
-	near, thin, wayland map[string]*figures
-	thinWhy             string // why there are no rows of a thin link
-	alone               *filmed
+	near, thin, wayland, recorded map[string]*figures
+	thinWhy                       string // why there are no rows of a thin link
+	alone                         *filmed
 }
 
 func (r *report) text() string {
@@ -97,6 +97,7 @@ A number is painted at random intervals of 40 to 73 ms, at all phases of the bro
 		}
 	}
 	r.films(page)
+	r.recording(page)
 	if r.alone != nil {
 		page.WriteString("\n## Full motion, the device by itself\n\n1920x1080 of film, 30 pictures a second. The watched machine's node and its codec helper have one core; X server, painter, the technician's node and who looks have the other. Who looks acknowledges each frame at once and paints nothing.\n\n")
 		page.WriteString(r.alone.text())
@@ -115,7 +116,7 @@ A number is painted at random intervals of 40 to 73 ms, at all phases of the bro
 			}
 		}
 	}
-	for _, got := range []map[string]*figures{r.near, r.wayland, r.thin} {
+	for _, got := range []map[string]*figures{r.near, r.wayland, r.recorded, r.thin} {
 		for _, name := range names(got) {
 			for _, why := range got[name].failed {
 				page.Line("\nA turn of %s came to nothing: %s.", name, why)

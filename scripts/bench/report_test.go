@@ -94,8 +94,8 @@ func TestSteps(t *testing.T) {
 			seen[name] = true
 		}
 	}
-	if len(seen) != 39 {
-		t.Errorf("%d rows, want 39", len(seen))
+	if len(seen) != 42 {
+		t.Errorf("%d rows, want 42", len(seen))
 	}
 }
 

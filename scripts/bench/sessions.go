@@ -36,6 +36,10 @@ func sessionSteps() []step {
 			rowMaker{"a key's echo with `--transport tcp`, p50", sooner("tcp", "ssh", "ssh", 0.5, noBar)},
 			rowMaker{"a key's echo, p99", sooner("warren", "ssh", "ssh", 0.99, noBar)},
 			rowMaker{"the floor: a bare TCP echo through the tunnel, p50", sooner("overlay", "wireguard", "wireguard-go", 0.5, noBar)}),
+		labStep("recording",
+			rowMaker{"recorded: a key's echo, p50", sooner("recorded_keys", "plain_keys", "unrecorded", 0.5, 1.1)},
+			rowMaker{"recorded: output in a terminal", faster("recorded_output", "plain_output", "unrecorded", "MB/s", 0.9)},
+			rowMaker{"recorded: the device's processor time for that output", recordingCost}),
 		labStep("lossy-keys",
 			rowMaker{"lossy link: ping outside the tunnels", linkByPing},
 			rowMaker{"lossy link: a key's echo, p95", lossyEcho}),
@@ -108,6 +112,15 @@ func sooner(ours, theirs, peerName string, p, bar float64) cells {
 		}
 		return r, len(a) > 0 && len(b) > 0
 	}
+}
+
+func recordingCost(f figures) (row, bool) {
+	const bar = 1.1
+	a, b := milliseconds(f.list("recorded_processor")), milliseconds(f.list("plain_processor"))
+	return row{
+		warren: short(a.at(0.5)), peer: "unrecorded: " + short(b.at(0.5)),
+		bar: fmt.Sprintf("at most %.1f of unrecorded", bar), verdict: atMost(ratio(a.at(0.5), b.at(0.5)), bar, "%.2f"),
+	}, len(a) > 0 && len(b) > 0
 }
 
 func linkByPing(f figures) (row, bool) {

@@ -62,6 +62,7 @@ func stories() []story {
 		benchModes(),
 		benchKeys(),
 		benchOutput(),
+		benchRecording(),
 		benchLargeFile(),
 		benchSmallFiles(),
 		benchForward(),
