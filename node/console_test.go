@@ -262,7 +262,7 @@ func TestTerminalInThePage(t *testing.T) {
 
 	// What is no beginning, and nobody.
 	for what, first := range map[string]any{
-		"nothing": "x", "another bearer": map[string]any{"bearer": p.bearer[:len(p.bearer)-2] + "AA", "open": map[string]any{"device": "kiosk"}},
+		"nothing": "x", "another bearer": map[string]any{"bearer": p.bearer[:len(p.bearer)-12] + "AAAAAAAAAAAA", "open": map[string]any{"device": "kiosk"}},
 		"no such device": map[string]any{"bearer": p.bearer, "open": map[string]any{"device": "nosuch"}},
 	} {
 		ws := p.dial()
