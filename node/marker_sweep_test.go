@@ -234,6 +234,8 @@ func (s *sweep) exchange(method, path, kind string, body []byte) (status int, an
 
 // excerpt quotes the first match with what is around it; empty for none.
 func excerpt(needles *regexp.Regexp, text []byte) string {
+	// The six random words that a joining machine logs may include the marker.
+	text = regexp.MustCompile(`phrase=\\?"[a-z]+( [a-z]+){5}`).ReplaceAll(text, nil)
 	at := needles.FindIndex(text)
 	if at == nil {
 		return ""
