@@ -71,6 +71,8 @@ type Request struct {
 	// Summary sets what the audit log says with the end of the session. Call it
 	// before Serve returns. Nil is nobody.
 	Summary func(what string)
+	// Detail sets Info.Detail. Nil is nobody.
+	Detail func(string)
 	// Recorder is nil where the session is not recorded, and in Admit.
 	Recorder Recorder
 	// Payload is what the verb's kind reads: for a shell a ShellRequest.
@@ -125,6 +127,8 @@ type Info struct {
 	// Host is as in Request.
 	Host      *Host
 	Transport Transport
+	// Detail is what its kind says of it for lists, such as the display that it shows.
+	Detail string
 	// Since is when the device accepted the offer.
 	Since time.Time
 	// Connected tells that the channel is open; until then the session waits

@@ -37,23 +37,32 @@ DEVICE may be an adopted host that runs a VNC server.`,
 			if err != nil {
 				return err
 			}
-			var query []string
-			if view {
-				query = append(query, "view")
-			}
-			if reason != "" {
-				query = append(query, "reason="+strings.ReplaceAll(url.QueryEscape(reason), "+", "%20"))
-			}
-			if len(query) > 0 {
-				page += "?" + strings.Join(query, "&")
-			}
-			return a.enter(ctx, c, page, noOpen)
+			return a.enter(ctx, c, page+desktopQuery(view, "", reason), noOpen)
 		}),
 	}
 	cmd.Flags().BoolVar(&view, "view", false, "only watch")
 	cmd.Flags().StringVar(&reason, "reason", "", "reason, shown to whoever has to agree and recorded on the device")
 	cmd.Flags().BoolVar(&noOpen, "no-open", false, "only print the address")
 	return cmd
+}
+
+// desktopQuery is the end of a desktop page's address. An empty display is the device's choice.
+func desktopQuery(view bool, display, reason string) string {
+	escaped := func(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
+	var query []string
+	if view {
+		query = append(query, "view")
+	}
+	if display != "" {
+		query = append(query, "display="+escaped(display))
+	}
+	if reason != "" {
+		query = append(query, "reason="+escaped(reason))
+	}
+	if len(query) == 0 {
+		return ""
+	}
+	return "?" + strings.Join(query, "&")
 }
 
 // desktopPage is the console's page for the screen of a device or an adopted host.

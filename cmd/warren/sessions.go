@@ -80,7 +80,7 @@ An ID from warren forwards works too.`,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			return a.killSession(ctx, c, args[0])
 		}),
-	}, newSessionsEnd(a), newSessionsRecordings(a), newSessionsExport(a))
+	}, newSessionsEnd(a), newSessionsWatch(a), newSessionsHandOver(a), newSessionsRecordings(a), newSessionsExport(a))
 	cmd.Flags().BoolVar(&all, "all", false, "list who is on any machine that you may read")
 	cmd.Flags().StringVar(&where.Customer, "customer", "", "like --all, for the machines of the customer with this code")
 	cmd.Flags().StringVar(&where.Device, "machine", "", "like --all, for this machine")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +16,9 @@ import (
 // overseenJSON is a session or, with Unknown, a machine whose sessions are not known.
 type overseenJSON struct {
 	sessionJSON
-	Unknown string `json:"unknown"`
+	Unknown   string `json:"unknown"`
+	Terminal  string `json:"terminal,omitempty"`
+	OfferedTo string `json:"offered_to,omitempty"`
 }
 
 // listEverywhere prints who is on which machine.
@@ -28,11 +31,15 @@ func (a *app) listEverywhere(ctx context.Context, c *client.Local, req *warrenv1
 	out := []overseenJSON{}
 	var rows [][]string
 	for _, s := range r.GetSessions() {
-		out = append(out, overseenJSON{sessionJSON: sessionJSONOf(s)})
-		rows = append(rows, []string{short(s.GetId()), s.GetTechnician(), s.GetDevice(), s.GetVerb(), s.GetOsUser(), clock(millis(s.GetSince())), s.GetDetail()})
+		out = append(out, overseenJSON{sessionJSON: sessionJSONOf(s), Terminal: s.GetTerminal(), OfferedTo: s.GetOfferedTo()})
+		detail := s.GetDetail()
+		if s.GetOfferedTo() != "" {
+			detail = strings.TrimPrefix(detail+", offered to "+s.GetOfferedTo(), ", ")
+		}
+		rows = append(rows, []string{short(s.GetId()), s.GetTechnician(), s.GetDevice(), s.GetVerb(), s.GetOsUser(), clock(millis(s.GetSince())), detail})
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.GetUnknown())) {
-		out = append(out, overseenJSON{sessionJSON{Device: name}, r.GetUnknown()[name]})
+		out = append(out, overseenJSON{sessionJSON: sessionJSON{Device: name}, Unknown: r.GetUnknown()[name]})
 	}
 	switch {
 	case a.json:
@@ -69,15 +76,9 @@ and the audit log records it. They can open a new one as long as the policy lets
 them.
 
 Only admins can end the sessions of others.`,
-		Example: "  warren sessions end 1a2b3c4d\n  warren sessions end 1a2b3c4d --machine web-1 --reason 'wrong server'",
-		Args:    exactArgs("ID"),
-		ValidArgsFunction: a.completing(func(ctx context.Context, c *client.Local) (ids []string) {
-			r, _ := c.Oversight.List(ctx, &warrenv1.OverseeRequest{})
-			for _, s := range r.GetSessions() {
-				ids = append(ids, short(s.GetId())+"\t"+printable(s.GetTechnician()+" on "+s.GetDevice()))
-			}
-			return ids
-		}),
+		Example:           "  warren sessions end 1a2b3c4d\n  warren sessions end 1a2b3c4d --machine web-1 --reason 'wrong server'",
+		Args:              exactArgs("ID"),
+		ValidArgsFunction: a.completing(sessionsEverywhere),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			if who, err := c.Console.Whoami(ctx, &warrenv1.WhoamiRequest{}); err != nil {
 				return err
@@ -88,20 +89,11 @@ Only admins can end the sessions of others.`,
 				}
 				return a.killSession(ctx, c, args[0])
 			}
-			r, err := c.Oversight.List(ctx, &warrenv1.OverseeRequest{Device: req.GetDevice()})
+			s, servedBy, err := findEverywhere(ctx, c, req.GetDevice(), args[0])
 			if err != nil {
 				return err
 			}
-			req.Id, err = matchSession(r.GetSessions(), nil, args[0])
-			switch unknown := slices.Sorted(maps.Keys(r.GetUnknown())); {
-			case fault.KindOf(err) == fault.NotFound && len(unknown) > 0:
-				return fault.New(fault.Unavailable, "session %.40q was not found, and the sessions on %s are not known", args[0], fault.FirstNames(unknown)).Try("warren sessions --all")
-			case fault.KindOf(err) == fault.NotFound:
-				return fault.New(fault.NotFound, "there is no open session %.40q", args[0]).Try("warren sessions --all")
-			case err != nil:
-				return err
-			}
-			req.Device = r.GetServedBy()[req.GetId()]
+			req.Id, req.Device = s.GetId(), servedBy
 			if _, err := c.Oversight.End(ctx, req); err != nil {
 				return err
 			}
@@ -113,4 +105,35 @@ Only admins can end the sessions of others.`,
 	a.completeFlag(cmd, "machine", devices)
 	a.completeFlag(cmd, "reason", oneOf())
 	return cmd
+}
+
+// sessionsEverywhere completes the ID of anybody's session.
+func sessionsEverywhere(ctx context.Context, c *client.Local) (ids []string) {
+	r, _ := c.Oversight.List(ctx, &warrenv1.OverseeRequest{})
+	for _, s := range r.GetSessions() {
+		ids = append(ids, short(s.GetId())+"\t"+printable(s.GetTechnician()+" on "+s.GetDevice()))
+	}
+	return ids
+}
+
+// findEverywhere finds the session whose ID, or whose terminal's, begins with word, and the machine
+// that serves it. An empty machine asks all.
+func findEverywhere(ctx context.Context, c *client.Local, machine, word string) (_ *warrenv1.Session, servedBy string, _ error) {
+	r, err := c.Oversight.List(ctx, &warrenv1.OverseeRequest{Device: machine})
+	if err != nil {
+		return nil, "", err
+	}
+	prefix := strings.ToLower(word)
+	found := slices.DeleteFunc(r.GetSessions(), func(s *warrenv1.Session) bool {
+		return word == "" || !strings.HasPrefix(s.GetId(), prefix) && !strings.HasPrefix(s.GetTerminal(), prefix)
+	})
+	switch unknown := slices.Sorted(maps.Keys(r.GetUnknown())); {
+	case len(found) == 1:
+		return found[0], r.GetServedBy()[found[0].GetId()], nil
+	case len(found) > 1:
+		return nil, "", fault.New(fault.Invalid, "%d sessions begin with %.40q", len(found), word).Try("more of the ID, from warren sessions --all --json")
+	case len(unknown) > 0:
+		return nil, "", fault.New(fault.Unavailable, "session %.40q was not found, and the sessions on %s are not known", word, fault.FirstNames(unknown)).Try("warren sessions --all")
+	}
+	return nil, "", fault.New(fault.NotFound, "there is no open session %.40q", word).Try("warren sessions --all")
 }

@@ -40,6 +40,9 @@ func (a *app) listTerminals(ctx context.Context, c *client.Local, device string)
 		if t.GetDetached() != 0 {
 			j.State, j.Expires = "detached", fine(millis(t.GetDetached()).Add(terminal.KeepDetached))
 		}
+		if t.GetOffered() {
+			j.State = "offered"
+		}
 		if t.GetExited() {
 			j.State = "exited"
 		}

@@ -47,6 +47,8 @@ type localTerminal struct {
 	noInput bool
 	opened  atomic.Bool
 	midLine atomic.Bool // a notice has not ended its line
+	// state is what the device has last announced, or nil.
+	state *warrenv1.TerminalState
 
 	mu    sync.Mutex
 	undo  func() // while it is raw
@@ -71,6 +73,7 @@ func (t *localTerminal) run(ctx context.Context, node client.Opener) error {
 	cfg := terminal.Config{
 		Node: node, Open: t.open, Patience: scriptPatience, Stdout: t.writer(t.app.out), Stderr: t.writer(t.app.err),
 		Opened: func() error { return t.begin(connected) }, Interrupted: t.interrupted, Resumed: t.resumed, Recorded: t.recorded,
+		State: t.announced,
 	}
 	if t.raw {
 		cfg.Patience = terminal.KeepDetached
@@ -94,7 +97,7 @@ func (t *localTerminal) run(ctx context.Context, node client.Opener) error {
 	}
 	patience, cancel := context.WithTimeout(running, patienceAtEnd)
 	defer cancel()
-	if !errors.Is(why, errDetached) && t.shell.HangUp(patience) {
+	if !errors.Is(why, errDetached) && !t.open.GetWatch() && t.shell.HangUp(patience) {
 		<-patience.Done()
 	}
 	disconnect()
@@ -116,6 +119,9 @@ func (t *localTerminal) writer(w io.Writer) func([]byte) {
 // finished is the verb's result where the shell has ended by itself. It tells a
 // session that never was from one that was lost.
 func (t *localTerminal) finished(err error) error {
+	if t.open.GetWatch() && t.opened.Load() {
+		return t.watchedToEnd(err)
+	}
 	if errors.Is(err, exitCode(0)) {
 		return nil
 	}
@@ -125,7 +131,7 @@ func (t *localTerminal) finished(err error) error {
 	t.tidy()
 	f := fault.New(fault.Unavailable, "the session was lost: %w", err).Try("again")
 	switch code := fault.Of(err).Said.Code; {
-	case code == fault.TerminalGone || code == fault.TerminalTaken:
+	case code == fault.TerminalGone || code == fault.TerminalTaken || code == fault.TerminalHanded:
 		f = fault.Of(err)
 	case code == fault.SessionRevoked:
 		f = f.Try("warren policy history: the policy no longer grants this session")
@@ -146,6 +152,9 @@ func (t *localTerminal) left(why, result error) error {
 	}
 	t.tidy()
 	switch {
+	case t.open.GetWatch():
+		t.app.say("You have stopped watching.")
+		return nil
 	case errors.Is(why, errDetached):
 		if t.shell.Unsent() {
 			t.app.say("What you typed while disconnected was not sent.")
@@ -165,7 +174,11 @@ func (t *localTerminal) left(why, result error) error {
 }
 
 func (t *localTerminal) resumeCommand() string {
-	return fmt.Sprintf("%s shell %s --resume %s", t.app.self(), quoted(t.open.GetDevice()), short(t.shell.ID()))
+	return resumeCommand(t.app.self(), t.open.GetDevice(), t.shell.ID())
+}
+
+func resumeCommand(program, device, id string) string {
+	return fmt.Sprintf("%s shell %s --resume %s", program, quoted(device), short(id))
 }
 
 // tidy undoes what a program that did not finish has done to this terminal.
@@ -193,18 +206,23 @@ func (t *localTerminal) recorded() {
 
 func (t *localTerminal) interrupted() {
 	notice := "warren: connection lost, reconnecting..."
-	if t.raw {
+	if t.raw && !t.open.GetWatch() {
 		notice = "warren: connection lost, reconnecting (Enter ~. quits)..."
 	}
 	if t.onScreen() {
-		if t.shell.Modes().FullScreen() { // on the last line, until the program repaints
-			fmt.Fprintf(t.app.err, "\x1b7\x1b[9999;1H\x1b[0;7m\x1b[2K%.*s\x1b8", columns(t.app.err)-1, notice)
+		if t.shell.Modes().FullScreen() {
+			t.onLastLine(notice)
 			return
 		}
 		notice = "\r\n" + notice
 	}
 	t.midLine.Store(true)
 	fmt.Fprint(t.app.err, notice)
+}
+
+// onLastLine shows a notice over a program's screen, until the program paints there again.
+func (t *localTerminal) onLastLine(notice string) {
+	fmt.Fprintf(t.app.err, "\x1b7\x1b[9999;1H\x1b[0;7m\x1b[2K%.*s\x1b8", columns(t.app.err)-1, notice)
 }
 
 func (t *localTerminal) resumed(dropped uint64) {
@@ -234,7 +252,11 @@ func (t *localTerminal) begin(ctx context.Context) error {
 		}
 		go t.resizes(ctx)
 	}
-	go t.stdin()
+	if t.open.GetWatch() {
+		go t.awaitQuit()
+	} else {
+		go t.stdin()
+	}
 	return nil
 }
 
@@ -317,7 +339,7 @@ func (t *localTerminal) signals(ctx context.Context, heard chan os.Signal) {
 			if !first.IsZero() && time.Since(first) < oneSignal {
 				continue
 			}
-			if t.raw || !first.IsZero() {
+			if t.raw || t.open.GetWatch() || !first.IsZero() {
 				t.leave(signalled{s})
 				return
 			}

@@ -144,7 +144,7 @@ func (ss *Sessions) peerRoutes() []host.Route {
 	return []host.Route{
 		host.Service(rpc.Service(warrenv1connect.RegisterPeerServiceHandler).Handler(peerService{ss.broker}, options...)),
 		{Path: "POST " + client.AttachPath, Handler: rawconn.Handler(peerService{ss.broker}.attach)},
-		host.Service(rpc.Service(warrenv1connect.RegisterPeerTerminalServiceHandler).Handler(peerTerminals{ss.terminals}, options...)),
+		host.Service(rpc.Service(warrenv1connect.RegisterPeerTerminalServiceHandler).Handler(peerTerminals{ss}, options...)),
 		host.Service(rpc.Service(warrenv1connect.RegisterPeerUserServiceHandler).Handler(users, options...)),
 		host.Service(rpc.Service(warrenv1connect.RegisterOversightServiceHandler).Handler(peerOversight{ss: ss}, options...)),
 	}

@@ -201,6 +201,9 @@ func endedBy(ctx context.Context, err error) error {
 		if who, ok := strings.CutPrefix(end.Reason, session.ReasonAdmin); ok {
 			return fault.New(fault.Denied, "%w", err).Try("ask that admin before you open another").Says(fault.EndedByAdmin, who)
 		}
+		if owner, ok := strings.CutPrefix(end.Reason, session.ReasonHandedOver); ok {
+			return fault.New(fault.Conflict, "%s", end.Reason).Try("warren sessions --all, and warren sessions watch to look on").Says(fault.TerminalHanded, owner)
+		}
 		return fault.New(fault.Denied, "%w", err).Says(endOf(end.Reason))
 	}
 	if end != nil {

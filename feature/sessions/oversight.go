@@ -31,6 +31,10 @@ const (
 	overseeAtOnce = 128
 	overseeWait   = 4 * time.Second
 	overseeLimit  = 25 * time.Second
+	// Gossip takes some seconds to notice a machine that has just started, or that a new grant has
+	// just made a peer. So up to fewOffline machines that seem offline are asked too, for offlineWait.
+	fewOffline  = 32
+	offlineWait = time.Second
 )
 
 // oversight asks machines who is on them. Each answers for itself, so it works without
@@ -44,12 +48,21 @@ func (s oversight) List(ctx context.Context, req *warrenv1.OverseeRequest) (*war
 		return nil, err
 	}
 	seen := s.sessions.peers.Sight()
+	offline := 0
+	for _, d := range machines {
+		if seen.State(d) == presence.StateOffline {
+			offline++
+		}
+	}
 	return gather(ctx, machines, func(ctx context.Context, d trust.Device) ([]*warrenv1.Session, string) {
 		switch seen.State(d) {
 		case presence.StateNoAccess:
 			return nil, "no-access"
 		case presence.StateOffline:
-			return nil, "offline"
+			if offline > fewOffline {
+				return nil, "offline"
+			}
+			return s.sessions.sessionsIfUp(ctx, d)
 		}
 		return s.sessions.sessionsOn(ctx, d)
 	}), nil
@@ -136,6 +149,17 @@ func (ss *Sessions) overseen(ctx context.Context, req *warrenv1.OverseeRequest) 
 	return out, nil
 }
 
+// sessionsIfUp is sessionsOn for a machine that seems offline.
+func (ss *Sessions) sessionsIfUp(ctx context.Context, d trust.Device) (_ []*warrenv1.Session, why string) {
+	ctx, cancel := context.WithTimeout(ctx, offlineWait)
+	defer cancel()
+	sessions, why := ss.sessionsOn(ctx, d)
+	if why != "" {
+		return nil, "offline"
+	}
+	return sessions, ""
+}
+
 // sessionsOn gives the sessions that d serves, or why they are not known.
 func (ss *Sessions) sessionsOn(ctx context.Context, d trust.Device) (_ []*warrenv1.Session, why string) {
 	c, done := ss.oversightOf(d)
@@ -169,16 +193,11 @@ func (s oversight) End(ctx context.Context, req *warrenv1.EndAnySessionRequest) 
 	if err != nil {
 		return nil, err
 	}
-	d, err := ss.devices.Live(req.GetDevice())
-	if err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, 2*openTime)
 	defer cancel()
-	if d.ID != ss.machine.ID {
-		if _, err := ss.peers.ReachOnline(ctx, d); err != nil {
-			return nil, err
-		}
+	d, err := ss.reach(ctx, req.GetDevice())
+	if err != nil {
+		return nil, err
 	}
 	ask := &warrenv1.EndAnySessionRequest{Id: req.GetId(), Reason: req.GetReason()}
 	claim, options := endClaim(ss.machine.ID, d.ID, ask)
@@ -193,6 +212,16 @@ func (s oversight) End(ctx context.Context, req *warrenv1.EndAnySessionRequest) 
 			Try("warren sessions kill on that machine, or upgrade warren there")
 	}
 	return out, err
+}
+
+// reach finds a device, and the way to it.
+func (ss *Sessions) reach(ctx context.Context, device string) (trust.Device, error) {
+	d, err := ss.devices.Live(device)
+	if err != nil || d.ID == ss.machine.ID {
+		return d, err
+	}
+	_, err = ss.peers.ReachOnline(ctx, d)
+	return d, err
 }
 
 // endClaim is what an admin signs to end a session. No session's ID is used twice, so a

@@ -81,8 +81,23 @@ func (s peerOversight) List(ctx context.Context, _ *warrenv1.OverseeRequest) (*w
 			terminals = append(terminals, one.GetTerminal())
 		}
 		out.Sessions = client.WithDetached(out.GetSessions(), terminals, "in")
+		nameTerminals(out.GetSessions(), terminals)
 	}
 	return out, nil
+}
+
+// nameTerminals says in each session which held terminal it stands for.
+func nameTerminals(sessions []*warrenv1.Session, terminals []*warrenv1.HeldTerminal) {
+	bySession := map[string]*warrenv1.HeldTerminal{}
+	for _, t := range terminals {
+		bySession[t.GetId()] = t
+		bySession[t.GetSession()] = t
+	}
+	for _, s := range sessions {
+		t := bySession[s.GetId()]
+		s.Terminal = t.GetId()
+		s.OfferedTo = t.GetOfferedTo()
+	}
 }
 
 // End implements OversightService.
@@ -124,7 +139,7 @@ func (s peerOversight) End(ctx context.Context, req *warrenv1.EndAnySessionReque
 func served(in session.Info, self string) *warrenv1.Session {
 	out := &warrenv1.Session{
 		Id: in.ID.String(), Verb: in.Verb, Technician: in.Technician, Device: self, OsUser: in.OSUser,
-		Since: in.Since.UnixMilli(), Direction: "in", Transport: string(in.Transport),
+		Since: in.Since.UnixMilli(), Direction: "in", Transport: string(in.Transport), Detail: in.Detail,
 	}
 	if in.Host != nil {
 		out.Device, out.Detail = in.Host.String(), in.Host.Endpoint(in.Verb)

@@ -39,14 +39,20 @@ func (ss *Sessions) Shell(ctx context.Context, program host.Program) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	b := &bridge{program: program, paths: make(chan *warrenv1.Path, 1)}
-	b.client, err = ss.openShell(ctx, open, shell.Output{
+	out := shell.Output{
 		Stdout: func(p []byte) {
 			b.printed(shell.Stdout, &warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Stdout{Stdout: p}}, len(p))
 		},
 		Stderr: func(p []byte) {
 			b.printed(shell.Stderr, &warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Stderr{Stderr: p}}, len(p))
 		},
-	}, b.moved)
+	}
+	if open.GetAnnounce() {
+		out.State = func(state *warrenv1.TerminalState) {
+			_ = b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_State{State: state}}) // as in printed
+		}
+	}
+	b.client, err = ss.openShell(ctx, open, out, b.moved)
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,6 @@ import (
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/session"
-	"warren/session/shell"
 )
 
 const (
@@ -78,10 +77,10 @@ func (ss *Sessions) endTerminal(ctx context.Context, req *warrenv1.EndTerminalRe
 	return nil, fault.New(fault.NotFound, "you have no terminal %.40q", req.GetId()).Try("warren shell --list").Says(fault.TerminalGone)
 }
 
-// terminalOf is the terminal that a session has opened or last attached to, or nil.
+// terminalOf is the caller's own terminal that a session has opened or last attached to, or nil.
 func terminalOf(all *warrenv1.ListTerminalsResponse, sessionID string) *warrenv1.HeldTerminal {
 	for _, t := range all.GetTerminals() {
-		if t.GetId() == sessionID || t.GetSession() == sessionID {
+		if !t.GetOffered() && (t.GetId() == sessionID || t.GetSession() == sessionID) {
 			return t
 		}
 	}
@@ -121,7 +120,7 @@ func (ss *Sessions) terminalsAnywhere(ctx context.Context) *warrenv1.ListTermina
 	return out
 }
 
-// terminalsOn gives the terminals on d that were opened from this node.
+// terminalsOn gives the terminals on d that this node's technician can resume.
 func (ss *Sessions) terminalsOn(ctx context.Context, d trust.Device) ([]*warrenv1.HeldTerminal, error) {
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
@@ -144,7 +143,7 @@ func (ss *Sessions) terminalsOn(ctx context.Context, d trust.Device) ([]*warrenv
 
 func (ss *Sessions) askTerminals(ctx context.Context, d trust.Device) (*warrenv1.ListTerminalsResponse, error) {
 	if d.ID == ss.machine.ID {
-		return peerTerminals{ss.terminals}.openedFrom(ctx, ss.machine.ID)
+		return peerTerminals{ss}.resumableFrom(ctx, ss.machine.ID)
 	}
 	if _, err := ss.peers.ReachOnline(ctx, d); err != nil {
 		return nil, err
@@ -162,7 +161,7 @@ func (ss *Sessions) askTerminals(ctx context.Context, d trust.Device) (*warrenv1
 }
 
 // peerTerminals answers members inside the overlay.
-type peerTerminals struct{ held *shell.Terminals }
+type peerTerminals struct{ ss *Sessions }
 
 // List implements PeerTerminalService.
 func (s peerTerminals) List(ctx context.Context, _ *warrenv1.ListTerminalsRequest) (*warrenv1.ListTerminalsResponse, error) {
@@ -170,14 +169,25 @@ func (s peerTerminals) List(ctx context.Context, _ *warrenv1.ListTerminalsReques
 	if err != nil {
 		return nil, err
 	}
-	return s.openedFrom(ctx, p.ID)
+	return s.resumableFrom(ctx, p.ID)
 }
 
-func (s peerTerminals) openedFrom(ctx context.Context, node identity.NodeID) (*warrenv1.ListTerminalsResponse, error) {
-	all, err := s.held.List(ctx)
+// Offered implements PeerTerminalService. A device that lies is only asked in vain.
+func (s peerTerminals) Offered(ctx context.Context, _ *warrenv1.TerminalOfferedRequest) (*warrenv1.TerminalOfferedResponse, error) {
+	p, err := caller.Peer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.ss.terminalHosts.add(p.ID)
+	return &warrenv1.TerminalOfferedResponse{}, nil
+}
+
+func (s peerTerminals) resumableFrom(ctx context.Context, node identity.NodeID) (*warrenv1.ListTerminalsResponse, error) {
+	all, err := s.ss.terminals.List(ctx)
 	out := &warrenv1.ListTerminalsResponse{}
 	for _, t := range all {
-		if bytes.Equal(t.GetOwner().GetNode(), node[:]) {
+		t.Terminal.Offered = bytes.Equal(t.GetOfferedTo().GetNode(), node[:])
+		if t.GetTerminal().GetOffered() || bytes.Equal(t.GetOwner().GetNode(), node[:]) {
 			out.Terminals = append(out.Terminals, t.GetTerminal())
 		}
 	}

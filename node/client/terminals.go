@@ -17,7 +17,7 @@ func WithDetached(sessions []*warrenv1.Session, terminals []*warrenv1.HeldTermin
 		listed[s.GetId()] = true
 	}
 	for _, t := range terminals {
-		if t.GetDetached() != 0 && !listed[t.GetId()] && !listed[t.GetSession()] {
+		if t.GetDetached() != 0 && !t.GetOffered() && !listed[t.GetId()] && !listed[t.GetSession()] {
 			sessions = append(sessions, &warrenv1.Session{
 				Id: t.GetId(), Verb: "shell", Technician: t.GetTechnician(), Device: t.GetDevice(), OsUser: t.GetOsUser(),
 				Since: t.GetSince(), Direction: direction, Detail: detached,

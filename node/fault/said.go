@@ -52,6 +52,7 @@ const (
 	EndedByAdmin    Code = "ended-by-admin" // name with any reason
 	TerminalGone    Code = "terminal-gone"
 	TerminalTaken   Code = "terminal-taken"
+	TerminalHanded  Code = "terminal-handed-over" // the new owner's name
 	ConsoleOver     Code = "console-over"
 	NotLetIn        Code = "not-let-in"
 	TooManyOpen     Code = "too-many-open" // how many are

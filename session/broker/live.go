@@ -24,7 +24,7 @@ type live struct {
 	carrier carrier
 	from    identity.NodeID
 
-	info    session.Info // Connected is guarded by Broker.mu
+	info    session.Info // Connected and Detail are guarded by Broker.mu
 	summary string       // by the kind
 	// recorder is nil without a recording, and mark is what the audit log says of that.
 	recorder session.Recorder
@@ -107,9 +107,7 @@ func (b *Broker) work(ctx context.Context, l *live) error {
 		defer close(cut)
 		endWithin(haste, s, reasonOf(context.Cause(ctx)))
 	})
-	err = served(ctx, l, s, func(what string) {
-		b.audit(Event{Kind: SessionNoted, From: l.from, What: what}.about(l.offer).on(l.request.Host))
-	})
+	err = b.served(ctx, l, s)
 	if ctx.Err() != nil || !stop() {
 		<-cut
 		return context.Cause(ctx)
@@ -129,7 +127,7 @@ func (b *Broker) work(ctx context.Context, l *live) error {
 }
 
 // served calls the kind; a kind that panics ends its own session only.
-func served(ctx context.Context, l *live, s session.Stream, note func(string)) (err error) {
+func (b *Broker) served(ctx context.Context, l *live, s session.Stream) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%q panicked: %v", l.request.Verb, p)
@@ -137,7 +135,15 @@ func served(ctx context.Context, l *live, s session.Stream, note func(string)) (
 	}()
 	r := l.request
 	r.Recorder = l.recorder
-	r.Note, r.Summary = note, func(what string) { l.summary = what }
+	r.Summary = func(what string) { l.summary = what }
+	r.Note = func(what string) {
+		b.audit(Event{Kind: SessionNoted, From: l.from, What: what}.about(l.offer).on(l.request.Host))
+	}
+	r.Detail = func(detail string) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		l.info.Detail = detail
+	}
 	return l.kind.Serve(ctx, s, r)
 }
 

@@ -156,6 +156,9 @@ func (v *viewer) run(ctx context.Context) (err error) {
 		<-told
 	}()
 	defer v.kind.viewers.enter(v)()
+	if v.request.Detail != nil {
+		v.request.Detail(v.display.Name())
+	}
 	if v.asked.GetResize() {
 		if err := v.resize(size); err != nil {
 			return err

@@ -39,11 +39,26 @@ func (c *Client) Attach(ctx context.Context) (*warrenv1.ShellAttached, error) {
 	}
 	c.stdin.sent, c.stdin.acked = at.GetInput(), at.GetInputTaken()
 	c.received[Stdout] = &receiver{received: at.GetOutput(), consumed: at.GetOutput(), told: at.GetOutput()}
+	if at.GetAnnounces() && c.out.State != nil {
+		_ = c.send(ctx, frame{kind: frameListen}.encode()) // Run finds out why not
+	}
 	return at, nil
 }
 
+// announced hands a frameState on.
+func (c *Client) announced(f frame) error {
+	state := &warrenv1.TerminalState{}
+	if err := proto.Unmarshal(f.data, state); err != nil {
+		return fmt.Errorf("the terminal's state: %w", errors.Join(errFrame, err))
+	}
+	if c.out.State != nil {
+		c.out.State(state)
+	}
+	return nil
+}
+
 // HangUp ends a held terminal; Run then gives ErrGone. The device also keeps an
-// exit code until it is called.
+// exit code until it is called. A watcher only leaves by it.
 func (c *Client) HangUp(ctx context.Context) error {
 	return c.send(ctx, frame{kind: frameHangUp}.encode())
 }

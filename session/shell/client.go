@@ -13,12 +13,14 @@ import (
 	"warren/session"
 )
 
-// Output takes what the process prints. Both are called from Run, one at a
+// Output takes what the process prints. All are called from Run, one at a
 // time, and may block: the process is made to wait. The slice is theirs.
 type Output struct {
 	Stdout func([]byte)
 	// Stderr is not called where the session has a terminal.
 	Stderr func([]byte)
+	// State is told who is on a held terminal. While an owner without it is attached, nobody can watch.
+	State func(*warrenv1.TerminalState)
 }
 
 // Exit is how the process ended.
@@ -73,6 +75,8 @@ func (c *Client) Run(ctx context.Context) (Exit, error) {
 			for _, r := range c.received {
 				r.widen()
 			}
+		case frameState:
+			err = c.announced(f)
 		case frameExit:
 			return c.exit(f)
 		default:

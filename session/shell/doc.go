@@ -24,7 +24,8 @@
 //	Client <--> Kind.Serve <--> holder: held <--> serving <--> PTY
 //
 // It outlives its session and the node, until it is hung up, Terminals finds it no
-// longer granted, or it has been detached for KeepDetached.
+// longer granted, or it has been detached for KeepDetached. Colleagues can
+// watch it, which its owner is told, and it can be handed over to one of them.
 //
 // Promises: output arrives whole, in order and before the exit code, however
 // slowly it is read, also what comes from the background after the end; a

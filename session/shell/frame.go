@@ -31,6 +31,10 @@ const (
 	frameGone      frameKind = 12 // last: ErrGone
 	frameTaken     frameKind = 13 // last: ErrTaken
 	frameWide      frameKind = 14 // first, from the device: all windows are wideWindow
+	// Those below are used only with a holder that announces.
+	frameListen    frameKind = 15 // first, from the technician: asks for frameState
+	frameState     frameKind = 16 // a TerminalState
+	frameDismissed frameKind = 17 // last, from the holder: the reason for which its node ends the session
 )
 
 const (
@@ -87,6 +91,8 @@ func dataFrame(buffer []byte, c Channel, offset uint64, data []byte) []byte {
 	return append(buffer, data...)
 }
 
+func dismissal(reason string) frame { return frame{kind: frameDismissed, data: []byte(reason)} }
+
 // encode writes any frame.
 func (f frame) encode() []byte {
 	b := []byte{byte(f.kind)}
@@ -106,7 +112,7 @@ func (f frame) encode() []byte {
 		b = binary.BigEndian.AppendUint64(b, f.stdout)
 		b = binary.BigEndian.AppendUint64(b, f.stderr)
 		return append(b, f.name...)
-	case frameAttached:
+	case frameAttached, frameState, frameDismissed:
 		return append(b, f.data...)
 	default:
 		return b
@@ -134,9 +140,9 @@ func (f *frame) read(body []byte) (ok bool) {
 			f.offset = binary.BigEndian.Uint64(body)
 			f.data = body[8:]
 		}
-	case frameAttached:
+	case frameAttached, frameState, frameDismissed:
 		f.data, ok = body, true
-	case frameStdoutEnd, frameHangUp, frameGone, frameTaken, frameWide:
+	case frameStdoutEnd, frameHangUp, frameGone, frameTaken, frameWide, frameListen:
 		ok = len(body) == 0
 	case frameStdinEnd:
 		if ok = len(body) == 8; ok {

@@ -10,6 +10,7 @@ import (
 
 	holderv1 "warren/api/warren/holder/v1"
 	warrenv1 "warren/api/warren/v1"
+	"warren/session"
 	"warren/session/holder"
 )
 
@@ -27,16 +28,21 @@ const (
 //	    ^-----------------------------------'
 type held struct {
 	serving *serving
-	owner   *holderv1.Owner
 	limits  limits
 	hangUp  context.CancelFunc
 
 	mu         sync.Mutex
 	info       *warrenv1.HeldTerminal
-	conn       *holder.Conn // nil while detached
+	owner      *holderv1.Owner
+	offeredTo  *holderv1.Owner // may become the owner by resuming; nil without an offer
+	offeredBy  string
+	conn       *holder.Conn // the owner's; nil while detached
+	listening  bool         // conn has asked for announcements
+	watchers   []*watcher
+	watched    []string // who has watched, and the owner has not been told
 	generation uint64
 	history    history
-	exit       []byte // the frame, once there is one
+	exit       *frame // nil while the program runs
 	dropping   bool   // output waits for nobody
 	gone       bool
 	columns    uint16
@@ -55,43 +61,66 @@ func (t *held) Send(_ context.Context, message []byte) error {
 	switch frameKind(message[0]) {
 	case frameStdout:
 		t.history.add(message[dataHeader:])
+		for _, w := range t.watchers {
+			w.add(message[dataHeader:], &t.history)
+		}
 		if t.dropping {
 			return t.serving.sent[Stdout].ack(t.history.end())
 		}
 	case frameExit:
-		t.exit, t.info.Exited = slices.Clone(message), true
+		exit, err := decode(message)
+		if err != nil {
+			return err
+		}
+		t.exit = &exit
+		t.info.Exited = true
+		for _, w := range t.watchers {
+			w.finish(t.exit)
+		}
 	default:
 	}
 	return nil
 }
 
-// attach makes c the terminal's connection and sends what it lacks, or tells it why
-// not.
-func (t *held) attach(c *holder.Conn, asked request, session string) bool {
+// attach answers a request for the terminal. It makes c the terminal's connection and sends what
+// that lacks, or tells it why not.
+func (t *held) attach(c *holder.Conn, asked request, o *holderv1.Open) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	takeover, wanted := asked.resume.GetGeneration() == 0, asked.resume.GetOutput()
+	owns := sameTechnician(t.owner, o.GetOwner())
+	accepts := takeover && sameTechnician(t.offeredTo, o.GetOwner())
 	switch {
-	case t.gone || wanted > t.history.end():
-		c.Send(frame{kind: frameGone}.encode())
+	case t.gone || wanted > t.history.end() || takeover && !owns && !accepts:
+		turnAway(c, frame{kind: frameGone})
 		return false
-	case takeover:
-		t.dismiss(frameTaken)
+	case !takeover && !owns: // a former owner, who was disconnected at the time
+		turnAway(c, dismissal(session.ReasonHandedOver+t.owner.GetName()))
+		return false
+	case !takeover && asked.resume.GetGeneration() != t.generation:
+		turnAway(c, frame{kind: frameTaken})
+		return false
+	}
+	reply(c, &holderv1.Reply{Terminals: []*holderv1.Terminal{t.describeLocked()}})
+	if accepts {
+		t.changeOwner(o.GetOwner())
+	}
+	if takeover {
+		t.dismiss(frame{kind: frameTaken})
 		t.generation++
 		t.serving.input.reopen()
-	case asked.resume.GetGeneration() != t.generation:
-		c.Send(frame{kind: frameTaken}.encode())
-		return false
-	case t.conn != nil:
+	} else if t.conn != nil {
 		t.conn.Interrupt() // the same technician, whose loss was not noticed here yet
 	}
 	t.stopTimer()
 	t.dropping, t.overdue = false, false
 	t.conn = c
-	t.info.Session = session
+	t.listening = false
+	t.info.Session = o.GetSession()
 	t.info.Detached = 0
 
-	at := &warrenv1.ShellAttached{Terminal: t.info.GetId(), Generation: t.generation}
+	at := t.attachment()
+	at.Generation = t.generation
 	at.Input, at.InputTaken = t.serving.input.received.position()
 	at.Output = t.serving.sent[Stdout].rewind(max(wanted, t.history.start))
 	if takeover || at.GetOutput() > wanted {
@@ -103,7 +132,13 @@ func (t *held) attach(c *holder.Conn, asked request, session string) bool {
 		t.columns, t.rows = asked.columns, asked.rows
 	}
 	t.redraw()
+	t.announce()
 	return true
+}
+
+// attachment is what the owner and a watcher are both told first.
+func (t *held) attachment() *warrenv1.ShellAttached {
+	return &warrenv1.ShellAttached{Terminal: t.info.GetId(), Announces: true}
 }
 
 func (t *held) replay(offset uint64) {
@@ -114,7 +149,7 @@ func (t *held) replay(offset uint64) {
 		offset += uint64(len(data))
 	}
 	if t.exit != nil {
-		t.conn.Send(t.exit)
+		t.conn.Send(t.exit.encode())
 	}
 }
 
@@ -163,6 +198,14 @@ func (t *held) take(ctx context.Context, c *holder.Conn, message []byte) bool {
 		return false
 	}
 	f, err := decode(message)
+	if f.kind == frameListen {
+		t.listening = true
+		t.announce()
+		return true
+	}
+	if !t.listening { // that would have been its first frame
+		t.dismissWatchers(reasonUnannounced)
+	}
 	if t.overdue && f.kind == frameStdin {
 		t.restoreSize()
 	}
@@ -172,6 +215,9 @@ func (t *held) take(ctx context.Context, c *holder.Conn, message []byte) bool {
 	}
 	if f.kind == frameResize && f.columns > 0 && f.rows > 0 {
 		t.columns, t.rows = f.columns, f.rows
+		if len(t.watchers) > 0 {
+			t.announce()
+		}
 	}
 	return true
 }
@@ -182,7 +228,14 @@ func (t *held) detach(c *holder.Conn) {
 	if t.conn != c {
 		return
 	}
-	t.conn, t.info.Detached = nil, time.Now().UnixMilli()
+	t.awaitOwner()
+}
+
+// awaitOwner marks the terminal as detached from now on.
+func (t *held) awaitOwner() {
+	t.conn = nil
+	t.listening = false
+	t.info.Detached = time.Now().UnixMilli()
 	t.after(t.limits.pause, func() {
 		t.dropping = true
 		_ = t.serving.sent[Stdout].ack(t.history.end()) // never more than was sent
@@ -199,17 +252,21 @@ func (t *held) end() {
 
 func (t *held) endLocked() {
 	t.gone = true
-	t.dismiss(frameGone)
+	t.dismiss(frame{kind: frameGone})
+	for _, w := range t.watchers {
+		w.finish(&frame{kind: frameGone})
+	}
 	t.stopTimer()
 	t.hangUp()
 }
 
 // dismiss tells whoever is attached why that is over.
-func (t *held) dismiss(why frameKind) {
+func (t *held) dismiss(why frame) {
 	if t.conn != nil {
-		t.conn.Send(frame{kind: why}.encode())
+		t.conn.Send(why.encode())
 		t.conn.Interrupt()
 		t.conn = nil
+		t.listening = false
 	}
 }
 
@@ -241,5 +298,12 @@ func (t *held) describe() *holderv1.Terminal {
 	if t.gone {
 		return nil
 	}
-	return &holderv1.Terminal{Terminal: proto.CloneOf(t.info), Owner: t.owner}
+	return t.describeLocked()
+}
+
+func (t *held) describeLocked() *holderv1.Terminal {
+	info := proto.CloneOf(t.info)
+	info.Technician = t.owner.GetName()
+	info.OfferedTo = t.offeredTo.GetName()
+	return &holderv1.Terminal{Terminal: info, Owner: t.owner, OfferedTo: t.offeredTo}
 }

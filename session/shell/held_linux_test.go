@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	holderv1 "warren/api/warren/holder/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/internal/waittest"
 	"warren/session"
@@ -30,6 +29,9 @@ type holdingDevice struct {
 	holding *holding
 	user    string
 	key     []byte // of the technician who opens next
+	name    string // likewise
+	// older makes the next technician's side one that knows no announcements.
+	older   bool
 	running sync.WaitGroup
 }
 
@@ -61,22 +63,39 @@ type attachment struct {
 	err    error
 	output bytes.Buffer
 	cut    func()
+
+	mu     sync.Mutex // guards output too, for those who read it while Run runs
+	states []*warrenv1.TerminalState
+	notes  []string
+	served chan error // what Serve gave
+}
+
+func (a *attachment) locked(f func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	f()
 }
 
 func (d *holdingDevice) attach(r *warrenv1.ShellRequest) *attachment {
 	r.Terminal, r.Hold = true, true
 	request := ask(d.user)
 	request.Payload, request.TechnicianKey = must(Payload(r)), d.key
+	request.Technician = d.name
 	technician, device, cut := sessiontest.Pipe()
+	a := &attachment{cut: cut, served: make(chan error, 1)}
+	request.Note = func(what string) { a.locked(func() { a.notes = append(a.notes, what) }) }
 	d.running.Go(func() {
-		_ = New(Holding(d.Terminals)).Serve(d.t.Context(), device, request) // the technician sees how it ends
+		a.served <- New(Holding(d.Terminals)).Serve(d.t.Context(), device, request)
 		device.Close()
 	})
-	a := &attachment{cut: cut}
-	a.Client = NewClient(technician, Output{Stdout: func(p []byte) {
-		a.output.Write(p)
+	out := Output{Stdout: func(p []byte) {
+		a.locked(func() { a.output.Write(p) })
 		_ = a.Acked(d.t.Context(), Stdout, len(p))
-	}})
+	}}
+	if !d.older {
+		out.State = func(s *warrenv1.TerminalState) { a.locked(func() { a.states = append(a.states, s) }) }
+	}
+	a.Client = NewClient(technician, out)
 	a.at, a.err = a.Attach(waittest.Context(d.t))
 	return a
 }
@@ -152,7 +171,7 @@ func TestOnlyItsOwnerResumes(t *testing.T) {
 	if err := d.resume(a, 1, 1<<40).err; !errors.Is(err, ErrGone) {
 		t.Errorf("output that never was: %v", err)
 	}
-	if _, err := d.holding.owned(a.at.GetTerminal(), &holderv1.Open{Owner: &holderv1.Owner{Key: owner}, Account: &holderv1.Account{Name: "other"}}); err == nil {
+	if _, err := d.holding.runningAs(a.at.GetTerminal(), "other"); err == nil {
 		t.Error("resumed as another user")
 	}
 	d.key = bytes.Repeat([]byte{1}, 32)

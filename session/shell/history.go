@@ -34,9 +34,22 @@ func (h *history) replayFrom(offset uint64) []byte {
 	return h.modes.Restore()
 }
 
+// latest gives the last window of output, which stays the history's, and the modes before it.
+func (h *history) latest() (vt.Modes, []byte) {
+	older := max(0, len(h.data)-Window)
+	modes := h.modes
+	modes.Follow(h.data[:older])
+	return modes, h.data[older:]
+}
+
 // fullScreen reports whether the output ends on the alternate screen.
 func (h *history) fullScreen() bool {
+	modes := h.modesAtEnd()
+	return modes.FullScreen()
+}
+
+func (h *history) modesAtEnd() vt.Modes {
 	modes := h.modes
 	modes.Follow(h.data)
-	return modes.FullScreen()
+	return modes
 }

@@ -1,7 +1,6 @@
 package shell
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +17,9 @@ import (
 	"warren/session/holder"
 	"warren/session/login"
 )
+
+// unknownRequest is how every version of the holder refuses a request of a newer one.
+const unknownRequest = "the holder's version does not know this request"
 
 // limits bound what a holder keeps.
 type limits struct {
@@ -51,26 +53,53 @@ func (h *holding) serve(ctx context.Context, c *holder.Conn) {
 	if message, err := c.Receive(); err != nil || proto.Unmarshal(message, &r) != nil {
 		return
 	}
-	reply := &holderv1.Reply{}
+	answer := &holderv1.Reply{}
+	var err error
 	switch r.GetRequest().(type) {
 	case *holderv1.Request_Open:
-		err := h.open(ctx, c, r.GetOpen(), &running)
+		err = h.open(ctx, c, r.GetOpen(), &running)
 		if err == nil {
 			return
 		}
-		reply.Refused = strings.ToValidUTF8(err.Error(), "?")
 	case *holderv1.Request_List:
-		reply.Terminals = h.list()
+		answer.Terminals = h.list()
 	case *holderv1.Request_End:
 		if t := h.find(r.GetEnd()); t != nil {
 			t.end()
 		}
+	case *holderv1.Request_HandOver:
+		answer.Terminals, err = h.handOver(r.GetHandOver())
 	default:
-		reply.Refused = "the holder's version does not know this request"
+		err = errors.New(unknownRequest)
 	}
-	if message, err := proto.Marshal(reply); err == nil {
+	if err != nil {
+		answer.Refused = strings.ToValidUTF8(err.Error(), "?")
+	}
+	reply(c, answer)
+}
+
+func reply(c *holder.Conn, r *holderv1.Reply) {
+	if message, err := proto.Marshal(r); err == nil {
 		c.Send(message)
 	}
+}
+
+// turnAway answers a request for a terminal with a single frame, which says why.
+func turnAway(c *holder.Conn, why frame) {
+	reply(c, &holderv1.Reply{})
+	c.Send(why.encode())
+}
+
+func (h *holding) handOver(r *holderv1.HandOver) ([]*holderv1.Terminal, error) {
+	t := h.find(r.GetTerminal())
+	if t == nil {
+		return nil, ErrGone
+	}
+	after, err := t.handOver(r)
+	if err != nil {
+		return nil, err
+	}
+	return []*holderv1.Terminal{after}, nil
 }
 
 // open serves a terminal on c. After an error nothing has been started or sent.
@@ -81,15 +110,18 @@ func (h *holding) open(ctx context.Context, c *holder.Conn, o *holderv1.Open, ru
 	}
 	var t *held
 	if asked.resume != nil {
-		t, err = h.owned(asked.resume.GetTerminal(), o)
+		t, err = h.runningAs(asked.resume.GetTerminal(), o.GetAccount().GetName())
 	} else {
 		ctx, t, err = h.start(ctx, asked, o)
 	}
 	if err != nil {
 		return err
 	}
-	c.Send(nil) // an empty Reply
-	attached := t.attach(c, asked, o.GetSession())
+	if asked.watch {
+		t.watch(ctx, c, o.GetOwner().GetName())
+		return nil
+	}
+	attached := t.attach(c, asked, o)
 	if asked.resume == nil {
 		running.Go(func() { h.run(ctx, o.GetSession(), t) })
 	}
@@ -99,10 +131,10 @@ func (h *holding) open(ctx context.Context, c *holder.Conn, o *holderv1.Open, ru
 	return nil
 }
 
-// owned finds a terminal for the technician and the OS user that opened it.
-func (h *holding) owned(id string, o *holderv1.Open) (*held, error) {
+// runningAs finds a terminal that runs as the OS user for whom the technician has a grant.
+func (h *holding) runningAs(id, osUser string) (*held, error) {
 	t := h.find(id)
-	if t == nil || !bytes.Equal(t.owner.GetKey(), o.GetOwner().GetKey()) || t.describe().GetTerminal().GetOsUser() != o.GetAccount().GetName() {
+	if t == nil || t.describe().GetTerminal().GetOsUser() != osUser {
 		return nil, ErrGone
 	}
 	return t, nil
@@ -134,7 +166,7 @@ func (h *holding) start(ctx context.Context, asked request, o *holderv1.Open) (c
 		program = asked.argv[0]
 	}
 	t := &held{owner: o.GetOwner(), limits: h.limits, info: &warrenv1.HeldTerminal{
-		Id: o.GetSession(), OsUser: as.Name, Technician: r.Technician, Program: filepath.Base(program), Since: time.Now().UnixMilli(),
+		Id: o.GetSession(), OsUser: as.Name, Program: filepath.Base(program), Since: time.Now().UnixMilli(),
 	}}
 	t.serving = newServing(t, p)
 	ctx, t.hangUp = context.WithCancel(ctx)

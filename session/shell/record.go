@@ -8,6 +8,9 @@ import (
 	"strings"
 	"sync"
 
+	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
 	"warren/session"
 	"warren/session/vt"
 )
@@ -38,6 +41,8 @@ type recordedStream struct {
 	session.Stream
 	recorder session.Recorder
 	terminal bool
+	// watching says that the sizes are the owner's, which the device announces.
+	watching bool
 
 	mu         sync.Mutex
 	size       []byte
@@ -47,7 +52,7 @@ type recordedStream struct {
 }
 
 func recordStream(s session.Stream, recorder session.Recorder, asked request) *recordedStream {
-	r := &recordedStream{Stream: s, recorder: recorder, terminal: asked.terminal}
+	r := &recordedStream{Stream: s, recorder: recorder, terminal: asked.terminal, watching: asked.watch}
 	r.resized(asked.columns, asked.rows)
 	if command := cmp.Or(asked.command, strings.Join(asked.argv, " ")); command != "" {
 		recorder.Add(session.EventCommand, []byte(command))
@@ -57,8 +62,15 @@ func recordStream(s session.Stream, recorder session.Recorder, asked request) *r
 
 // Send implements session.Stream.
 func (r *recordedStream) Send(ctx context.Context, message []byte) error {
-	if f, err := decode(message); err == nil && (f.kind == frameStdout || f.kind == frameStderr) {
+	f, _ := decode(message) // what is no frame has no kind
+	if f.kind == frameStdout || f.kind == frameStderr {
 		r.printed(f.data)
+	}
+	if f.kind == frameState && r.watching {
+		var state warrenv1.TerminalState
+		if proto.Unmarshal(f.data, &state) == nil {
+			r.resized(side(int(state.GetColumns())), side(int(state.GetRows())))
+		}
 	}
 	return r.Stream.Send(ctx, message)
 }
@@ -69,7 +81,7 @@ func (r *recordedStream) Receive(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f, err := decode(message); err == nil && f.kind == frameResize && f.columns > 0 && f.rows > 0 && r.terminal {
+	if f, err := decode(message); err == nil && f.kind == frameResize && f.columns > 0 && f.rows > 0 && r.terminal && !r.watching {
 		r.resized(f.columns, f.rows)
 	}
 	return message, nil

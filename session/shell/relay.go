@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -22,16 +23,22 @@ func (ts *Terminals) serve(ctx context.Context, s session.Stream, r session.Requ
 		return errNotHeld
 	}
 	defer wake(ts.check) // the plan may have changed before the terminal was listed
-	c, err := ts.open(ctx, r, asked, a)
-	if err != nil {
-		if asked.resume == nil {
-			ts.log.Warn("terminal cannot be resumed", "session", r.ID.String(), "err", err)
-		}
+	c, before, err := ts.open(ctx, r, asked, a)
+	switch {
+	case asked.watch && TooNew(err):
+		return &session.EndError{Reason: reasonOlderHolder}
+	case err != nil && asked.resume == nil:
+		ts.log.Warn("terminal cannot be resumed", "session", r.ID.String(), "err", err)
+		return err
+	case err != nil:
 		return err
 	}
 	defer c.Close()
-	if asked.resume != nil && r.Note != nil {
-		r.Note(fmt.Sprintf("attached to terminal %.8s", asked.resume.GetTerminal()))
+	if what := attachmentNote(r, asked, before); what != "" && r.Note != nil {
+		r.Note(what)
+	}
+	if asked.watch && r.Detail != nil {
+		r.Detail(Watching)
 	}
 	err = session.Work{
 		Take: func(_ context.Context, message []byte) error {
@@ -48,6 +55,21 @@ func (ts *Terminals) serve(ctx context.Context, s session.Stream, r session.Requ
 	return err
 }
 
+// attachmentNote is what the audit log says of a session that has asked for an existing terminal.
+// before is nil if the holder has turned the session away, or is an older one.
+func attachmentNote(r session.Request, asked request, before *holderv1.Terminal) string {
+	id, owner := asked.resume.GetTerminal(), before.GetOwner()
+	switch {
+	case asked.resume == nil || asked.watch && before == nil:
+		return ""
+	case asked.watch:
+		return fmt.Sprintf("watches terminal %.8s of %s", id, owner.GetName())
+	case before != nil && !bytes.Equal(owner.GetKey(), r.TechnicianKey):
+		return fmt.Sprintf("took terminal %.8s over from %s", id, owner.GetName())
+	}
+	return fmt.Sprintf("attached to terminal %.8s", id)
+}
+
 // relay passes the holder's frames on until it has no more.
 func relay(ctx context.Context, c *holder.Conn, s session.Stream) error {
 	defer context.AfterFunc(ctx, c.Interrupt)()
@@ -56,6 +78,9 @@ func relay(ctx context.Context, c *holder.Conn, s session.Stream) error {
 		if err != nil {
 			return nil // the technician has been told why, or will ask again
 		}
+		if len(message) > 0 && frameKind(message[0]) == frameDismissed {
+			return &session.EndError{Reason: string(message[1:])}
+		}
 		if s.Send(ctx, message) != nil {
 			<-ctx.Done() // the technician's last frames, a hang-up perhaps, are still to be read
 			return nil
@@ -63,7 +88,8 @@ func relay(ctx context.Context, c *holder.Conn, s session.Stream) error {
 	}
 }
 
-func (ts *Terminals) open(ctx context.Context, r session.Request, asked request, a account.Account) (*holder.Conn, error) {
+// open asks the holder for a terminal, and gives it as it was before, if the holder says that.
+func (ts *Terminals) open(ctx context.Context, r session.Request, asked request, a account.Account) (*holder.Conn, *holderv1.Terminal, error) {
 	ctx, cancel := context.WithTimeout(ctx, holderTime)
 	defer cancel()
 	dial := ts.dialer.DialOrStart
@@ -75,9 +101,9 @@ func (ts *Terminals) open(ctx context.Context, r session.Request, asked request,
 		if asked.resume == nil || errors.Is(err, holder.ErrNotRunning) {
 			err = fmt.Errorf("%w: %w", errNotHeld, err)
 		}
-		return nil, err
+		return nil, nil, err
 	}
-	_, err = call(ctx, c, &holderv1.Request{Request: &holderv1.Request_Open{Open: &holderv1.Open{
+	answer, err := call(ctx, c, &holderv1.Request{Request: &holderv1.Request_Open{Open: &holderv1.Open{
 		Payload: r.Payload, Session: r.ID.String(),
 		Owner:   &holderv1.Owner{Key: r.TechnicianKey, Node: r.TechnicianNode[:], Name: r.Technician},
 		Account: &holderv1.Account{Name: a.Name, Uid: a.UID, Gid: a.GID, Groups: a.Groups, Home: a.Home, Shell: a.Shell, Change: a.Change},
@@ -87,9 +113,17 @@ func (ts *Terminals) open(ctx context.Context, r session.Request, asked request,
 			c.Send(frame{kind: frameHangUp}.encode()) // in case it starts after all
 		}
 		_ = c.Close()
-		return nil, err
+		return nil, nil, err
 	}
-	return c, nil
+	return c, onlyTerminal(answer), nil
+}
+
+// onlyTerminal is the terminal that a reply is about, or nil.
+func onlyTerminal(r *holderv1.Reply) *holderv1.Terminal {
+	if len(r.GetTerminals()) != 1 {
+		return nil
+	}
+	return r.GetTerminals()[0]
 }
 
 // ask makes one request. Without a holder the reply is empty.
@@ -114,15 +148,15 @@ func call(ctx context.Context, c *holder.Conn, r *holderv1.Request) (*holderv1.R
 		return nil, fmt.Errorf("%w: %w", errNotHeld, err)
 	}
 	c.Send(message)
-	reply := &holderv1.Reply{}
+	answer := &holderv1.Reply{}
 	if message, err = c.Receive(); err == nil {
-		err = proto.Unmarshal(message, reply)
+		err = proto.Unmarshal(message, answer)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("ask the holder of terminals: %w", err)
 	}
-	if reply.GetRefused() != "" {
-		return nil, fmt.Errorf("%w: %s", errNotHeld, reply.GetRefused())
+	if answer.GetRefused() != "" {
+		return nil, fmt.Errorf("%w: %s", errNotHeld, answer.GetRefused())
 	}
-	return reply, nil
+	return answer, nil
 }

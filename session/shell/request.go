@@ -54,6 +54,7 @@ type request struct {
 	agentSocket   string
 	hold          bool
 	resume        *warrenv1.ShellResume
+	watch         bool
 }
 
 // decodeRequest reads an offer's request; what it refuses is ErrInvalid.
@@ -72,7 +73,7 @@ func decodeRequest(b []byte) (request, error) {
 		argv: m.GetArgv(), terminal: m.GetTerminal(), term: m.GetTerm(),
 		columns: side(int(min(m.GetColumns(), maxSide))), rows: side(int(min(m.GetRows(), maxSide))),
 		command: string(m.GetCommand()), modes: m.GetModes(), agentListener: m.GetAgentListener(), agentSocket: m.GetAgentSocket(),
-		hold: m.GetHold(), resume: m.GetResume(),
+		hold: m.GetHold(), resume: m.GetResume(), watch: m.GetWatch(),
 	}
 	switch {
 	case r.command != "" && len(r.argv) > 0:
@@ -81,6 +82,8 @@ func decodeRequest(b []byte) (request, error) {
 		return request{}, invalid("the command line or the agent's socket holds a zero byte")
 	case (r.hold || r.resume != nil) && !r.terminal:
 		return request{}, invalid("only a terminal can be held or resumed")
+	case r.watch && r.resume == nil:
+		return request{}, invalid("no terminal to watch is named")
 	case len(r.argv) > maxArguments:
 		return request{}, invalid("%d arguments, want at most %d", len(r.argv), maxArguments)
 	case len(r.argv) > 0 && r.argv[0] == "":

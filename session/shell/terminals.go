@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -16,9 +17,14 @@ import (
 const (
 	// KeepDetached is how long a device holds a terminal that nobody is attached to.
 	KeepDetached = 24 * time.Hour
+	// Watching is the detail that lists show of a session that watches a terminal.
+	Watching = "watching"
 	// holderTime bounds the holder's answers, its start included.
 	holderTime = 15 * time.Second
 )
+
+// ErrOlderHolder means that the terminals are held by a version that hands none over.
+var ErrOlderHolder = errors.New("the terminal is held by an older version of warren")
 
 // Terminals is the node's view of the terminals in its holder. A nil one lists none.
 type Terminals struct {
@@ -89,12 +95,28 @@ func (ts *Terminals) List(ctx context.Context) ([]*holderv1.Terminal, error) {
 	if ts == nil {
 		return nil, nil
 	}
-	reply, err := ts.ask(ctx, &holderv1.Request{Request: &holderv1.Request_List{List: true}})
-	return reply.GetTerminals(), err
+	answer, err := ts.ask(ctx, &holderv1.Request{Request: &holderv1.Request_List{List: true}})
+	return answer.GetTerminals(), err
 }
 
 // End hangs a terminal up, if it is there.
 func (ts *Terminals) End(ctx context.Context, id string) error {
 	_, err := ts.ask(ctx, &holderv1.Request{Request: &holderv1.Request_End{End: id}})
 	return err
+}
+
+// HandOver offers a terminal to a technician, and gives the terminal as it is then. The caller has
+// checked that this is allowed.
+func (ts *Terminals) HandOver(ctx context.Context, h *holderv1.HandOver) (*holderv1.Terminal, error) {
+	answer, err := ts.ask(ctx, &holderv1.Request{Request: &holderv1.Request_HandOver{HandOver: h}})
+	switch {
+	case err != nil && strings.Contains(err.Error(), unknownRequest):
+		return nil, ErrOlderHolder
+	case err != nil:
+		return nil, err
+	case onlyTerminal(answer) == nil:
+		return nil, ErrGone
+	}
+	wake(ts.check) // the plan may have changed since the caller asked it
+	return onlyTerminal(answer), nil
 }

@@ -37,6 +37,7 @@ type first struct {
 		Term    string                `json:"term"`
 		Hold    bool                  `json:"hold"`
 		Resume  *warrenv1.ShellResume `json:"resume"`
+		Watch   bool                  `json:"watch"`
 	} `json:"open"`
 }
 
@@ -58,6 +59,7 @@ func readFirst(text []byte) (first, error) {
 func (m first) open() *warrenv1.ShellOpen {
 	return &warrenv1.ShellOpen{
 		Device: m.Open.Device, User: m.Open.User, Terminal: true, Term: m.Open.Term, Hold: m.Open.Hold, Resume: m.Open.Resume,
+		Watch: m.Open.Watch, Announce: true,
 		Window: &warrenv1.WindowSize{Columns: m.Open.Columns, Rows: m.Open.Rows},
 		// A page reads UTF-8 and has no locale; the device's own comes before this.
 		Environment: map[string]string{"LANG": "C.UTF-8"},
@@ -150,6 +152,12 @@ func write(out *warrenv1.ShellOutput) (data []byte, binary bool, err error) {
 			}
 		}
 		m = map[string]any{"opened": opened}
+	case *warrenv1.ShellOutput_State:
+		state, err := protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(o.State)
+		if err != nil {
+			return nil, false, fmt.Errorf("encode the terminal's state: %w", err)
+		}
+		m = map[string]any{"state": json.RawMessage(state)}
 	case *warrenv1.ShellOutput_Exit:
 		m = map[string]any{"exit": map[string]any{"code": o.Exit.GetCode(), "signal": o.Exit.GetSignal()}}
 	case *warrenv1.ShellOutput_Acked:

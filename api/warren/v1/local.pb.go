@@ -3454,7 +3454,11 @@ type ShellOpen struct {
 	// Attaches to a held terminal; user must be the one it runs as.
 	Resume *ShellResume `protobuf:"bytes,10,opt,name=resume,proto3" json:"resume,omitempty"`
 	// "webrtc" or "tcp". Empty is WebRTC for a terminal, and TCP for a command.
-	Transport     string `protobuf:"bytes,11,opt,name=transport,proto3" json:"transport,omitempty"`
+	Transport string `protobuf:"bytes,11,opt,name=transport,proto3" json:"transport,omitempty"`
+	// With resume: watches that terminal, whoever owns it. Input is ignored.
+	Watch bool `protobuf:"varint,12,opt,name=watch,proto3" json:"watch,omitempty"`
+	// The program shows ShellOutput.state to the person. Otherwise nobody can watch while it is attached.
+	Announce      bool `protobuf:"varint,13,opt,name=announce,proto3" json:"announce,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3566,6 +3570,20 @@ func (x *ShellOpen) GetTransport() string {
 	return ""
 }
 
+func (x *ShellOpen) GetWatch() bool {
+	if x != nil {
+		return x.Watch
+	}
+	return false
+}
+
+func (x *ShellOpen) GetAnnounce() bool {
+	if x != nil {
+		return x.Announce
+	}
+	return false
+}
+
 type WindowSize struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Columns       uint32                 `protobuf:"varint,1,opt,name=columns,proto3" json:"columns,omitempty"`
@@ -3628,6 +3646,7 @@ type ShellOutput struct {
 	//	*ShellOutput_Exit
 	//	*ShellOutput_Acked
 	//	*ShellOutput_Path
+	//	*ShellOutput_State
 	Output        isShellOutput_Output `protobuf_oneof:"output"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3724,6 +3743,15 @@ func (x *ShellOutput) GetPath() *Path {
 	return nil
 }
 
+func (x *ShellOutput) GetState() *TerminalState {
+	if x != nil {
+		if x, ok := x.Output.(*ShellOutput_State); ok {
+			return x.State
+		}
+	}
+	return nil
+}
+
 type isShellOutput_Output interface {
 	isShellOutput_Output()
 }
@@ -3754,6 +3782,10 @@ type ShellOutput_Path struct {
 	Path *Path `protobuf:"bytes,6,opt,name=path,proto3,oneof"`
 }
 
+type ShellOutput_State struct {
+	State *TerminalState `protobuf:"bytes,7,opt,name=state,proto3,oneof"`
+}
+
 func (*ShellOutput_Opened) isShellOutput_Output() {}
 
 func (*ShellOutput_Stdout) isShellOutput_Output() {}
@@ -3765,6 +3797,8 @@ func (*ShellOutput_Exit) isShellOutput_Output() {}
 func (*ShellOutput_Acked) isShellOutput_Output() {}
 
 func (*ShellOutput_Path) isShellOutput_Output() {}
+
+func (*ShellOutput_State) isShellOutput_Output() {}
 
 type ShellOpened struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -3993,10 +4027,14 @@ type Session struct {
 	Path *Path `protobuf:"bytes,7,opt,name=path,proto3" json:"path,omitempty"`
 	// "out" where this node opened it, "in" where this node serves it.
 	Direction string `protobuf:"bytes,8,opt,name=direction,proto3" json:"direction,omitempty"`
-	// What it copies or forwards, for people; empty where the verb says all.
+	// What it copies or forwards, or the display that it shows; empty where the verb says all.
 	Detail string `protobuf:"bytes,9,opt,name=detail,proto3" json:"detail,omitempty"`
 	// "webrtc" or "tcp"; empty for a detached terminal.
-	Transport     string `protobuf:"bytes,10,opt,name=transport,proto3" json:"transport,omitempty"`
+	Transport string `protobuf:"bytes,10,opt,name=transport,proto3" json:"transport,omitempty"`
+	// From OversightService only: the ID of the held terminal that it is attached to as the owner,
+	// and to whom that is offered.
+	Terminal      string `protobuf:"bytes,11,opt,name=terminal,proto3" json:"terminal,omitempty"`
+	OfferedTo     string `protobuf:"bytes,12,opt,name=offered_to,json=offeredTo,proto3" json:"offered_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4097,6 +4135,20 @@ func (x *Session) GetDetail() string {
 func (x *Session) GetTransport() string {
 	if x != nil {
 		return x.Transport
+	}
+	return ""
+}
+
+func (x *Session) GetTerminal() string {
+	if x != nil {
+		return x.Terminal
+	}
+	return ""
+}
+
+func (x *Session) GetOfferedTo() string {
+	if x != nil {
+		return x.OfferedTo
 	}
 	return ""
 }
@@ -4457,7 +4509,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x06signal\x18\x05 \x01(\tH\x00R\x06signal\x12\x16\n" +
 	"\x05acked\x18\x06 \x01(\x04H\x00R\x05acked\x12\x19\n" +
 	"\ahang_up\x18\a \x01(\bH\x00R\x06hangUpB\a\n" +
-	"\x05input\"\xad\x03\n" +
+	"\x05input\"\xdf\x03\n" +
 	"\tShellOpen\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -4470,21 +4522,24 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x04hold\x18\t \x01(\bR\x04hold\x12.\n" +
 	"\x06resume\x18\n" +
 	" \x01(\v2\x16.warren.v1.ShellResumeR\x06resume\x12\x1c\n" +
-	"\ttransport\x18\v \x01(\tR\ttransport\x1a>\n" +
+	"\ttransport\x18\v \x01(\tR\ttransport\x12\x14\n" +
+	"\x05watch\x18\f \x01(\bR\x05watch\x12\x1a\n" +
+	"\bannounce\x18\r \x01(\bR\bannounce\x1a>\n" +
 	"\x10EnvironmentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\":\n" +
 	"\n" +
 	"WindowSize\x12\x18\n" +
 	"\acolumns\x18\x01 \x01(\rR\acolumns\x12\x12\n" +
-	"\x04rows\x18\x02 \x01(\rR\x04rows\"\xe8\x01\n" +
+	"\x04rows\x18\x02 \x01(\rR\x04rows\"\x9a\x02\n" +
 	"\vShellOutput\x120\n" +
 	"\x06opened\x18\x01 \x01(\v2\x16.warren.v1.ShellOpenedH\x00R\x06opened\x12\x18\n" +
 	"\x06stdout\x18\x02 \x01(\fH\x00R\x06stdout\x12\x18\n" +
 	"\x06stderr\x18\x03 \x01(\fH\x00R\x06stderr\x12*\n" +
 	"\x04exit\x18\x04 \x01(\v2\x14.warren.v1.ShellExitH\x00R\x04exit\x12\x16\n" +
 	"\x05acked\x18\x05 \x01(\x04H\x00R\x05acked\x12%\n" +
-	"\x04path\x18\x06 \x01(\v2\x0f.warren.v1.PathH\x00R\x04pathB\b\n" +
+	"\x04path\x18\x06 \x01(\v2\x0f.warren.v1.PathH\x00R\x04path\x120\n" +
+	"\x05state\x18\a \x01(\v2\x18.warren.v1.TerminalStateH\x00R\x05stateB\b\n" +
 	"\x06output\"\xb7\x01\n" +
 	"\vShellOpened\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12#\n" +
@@ -4497,7 +4552,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x06signal\x18\x02 \x01(\tR\x06signal\"\x15\n" +
 	"\x13ListSessionsRequest\"F\n" +
 	"\x14ListSessionsResponse\x12.\n" +
-	"\bsessions\x18\x01 \x03(\v2\x12.warren.v1.SessionR\bsessions\"\x8d\x02\n" +
+	"\bsessions\x18\x01 \x03(\v2\x12.warren.v1.SessionR\bsessions\"\xc8\x02\n" +
 	"\aSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04verb\x18\x02 \x01(\tR\x04verb\x12\x1e\n" +
@@ -4511,7 +4566,10 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\tdirection\x18\b \x01(\tR\tdirection\x12\x16\n" +
 	"\x06detail\x18\t \x01(\tR\x06detail\x12\x1c\n" +
 	"\ttransport\x18\n" +
-	" \x01(\tR\ttransport\"#\n" +
+	" \x01(\tR\ttransport\x12\x1a\n" +
+	"\bterminal\x18\v \x01(\tR\bterminal\x12\x1d\n" +
+	"\n" +
+	"offered_to\x18\f \x01(\tR\tofferedTo\"#\n" +
 	"\x11EndSessionRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x14\n" +
 	"\x12EndSessionResponse2\x8a\x04\n" +
@@ -4616,7 +4674,8 @@ var file_warren_v1_local_proto_goTypes = []any{
 	nil,                          // 58: warren.v1.ShellOpen.EnvironmentEntry
 	(*Said)(nil),                 // 59: warren.v1.Said
 	(*ShellResume)(nil),          // 60: warren.v1.ShellResume
-	(*ShellAttached)(nil),        // 61: warren.v1.ShellAttached
+	(*TerminalState)(nil),        // 61: warren.v1.TerminalState
+	(*ShellAttached)(nil),        // 62: warren.v1.ShellAttached
 }
 var file_warren_v1_local_proto_depIdxs = []int32{
 	3,  // 0: warren.v1.StatusResponse.node:type_name -> warren.v1.Node
@@ -4646,57 +4705,58 @@ var file_warren_v1_local_proto_depIdxs = []int32{
 	49, // 24: warren.v1.ShellOutput.opened:type_name -> warren.v1.ShellOpened
 	50, // 25: warren.v1.ShellOutput.exit:type_name -> warren.v1.ShellExit
 	10, // 26: warren.v1.ShellOutput.path:type_name -> warren.v1.Path
-	10, // 27: warren.v1.ShellOpened.path:type_name -> warren.v1.Path
-	61, // 28: warren.v1.ShellOpened.attached:type_name -> warren.v1.ShellAttached
-	53, // 29: warren.v1.ListSessionsResponse.sessions:type_name -> warren.v1.Session
-	10, // 30: warren.v1.Session.path:type_name -> warren.v1.Path
-	0,  // 31: warren.v1.NodeService.Status:input_type -> warren.v1.StatusRequest
-	5,  // 32: warren.v1.NodeService.Down:input_type -> warren.v1.DownRequest
-	7,  // 33: warren.v1.NodeService.Peers:input_type -> warren.v1.PeersRequest
-	11, // 34: warren.v1.NodeService.Ping:input_type -> warren.v1.PingRequest
-	13, // 35: warren.v1.NodeService.Devices:input_type -> warren.v1.DevicesRequest
-	15, // 36: warren.v1.NodeService.Device:input_type -> warren.v1.DeviceRequest
-	18, // 37: warren.v1.NodeService.Revoke:input_type -> warren.v1.RevokeRequest
-	20, // 38: warren.v1.NodeService.Technicians:input_type -> warren.v1.TechniciansRequest
-	23, // 39: warren.v1.InviteService.Create:input_type -> warren.v1.CreateInviteRequest
-	25, // 40: warren.v1.InviteService.List:input_type -> warren.v1.ListInvitesRequest
-	28, // 41: warren.v1.InviteService.Revoke:input_type -> warren.v1.RevokeInviteRequest
-	30, // 42: warren.v1.InviteService.Pending:input_type -> warren.v1.PendingRequest
-	35, // 43: warren.v1.InviteService.Approve:input_type -> warren.v1.ApproveRequest
-	33, // 44: warren.v1.InviteService.ApproveMany:input_type -> warren.v1.ApproveManyRequest
-	37, // 45: warren.v1.InviteService.Reject:input_type -> warren.v1.RejectRequest
-	39, // 46: warren.v1.PolicyService.Get:input_type -> warren.v1.GetPolicyRequest
-	41, // 47: warren.v1.PolicyService.Apply:input_type -> warren.v1.ApplyPolicyRequest
-	43, // 48: warren.v1.PolicyService.Grant:input_type -> warren.v1.GrantRequest
-	45, // 49: warren.v1.SessionService.Shell:input_type -> warren.v1.ShellInput
-	51, // 50: warren.v1.SessionService.List:input_type -> warren.v1.ListSessionsRequest
-	54, // 51: warren.v1.SessionService.End:input_type -> warren.v1.EndSessionRequest
-	1,  // 52: warren.v1.NodeService.Status:output_type -> warren.v1.StatusResponse
-	6,  // 53: warren.v1.NodeService.Down:output_type -> warren.v1.DownResponse
-	8,  // 54: warren.v1.NodeService.Peers:output_type -> warren.v1.PeersResponse
-	12, // 55: warren.v1.NodeService.Ping:output_type -> warren.v1.PingResponse
-	14, // 56: warren.v1.NodeService.Devices:output_type -> warren.v1.DevicesResponse
-	16, // 57: warren.v1.NodeService.Device:output_type -> warren.v1.DeviceResponse
-	19, // 58: warren.v1.NodeService.Revoke:output_type -> warren.v1.RevokeResponse
-	21, // 59: warren.v1.NodeService.Technicians:output_type -> warren.v1.TechniciansResponse
-	24, // 60: warren.v1.InviteService.Create:output_type -> warren.v1.CreateInviteResponse
-	26, // 61: warren.v1.InviteService.List:output_type -> warren.v1.ListInvitesResponse
-	29, // 62: warren.v1.InviteService.Revoke:output_type -> warren.v1.RevokeInviteResponse
-	31, // 63: warren.v1.InviteService.Pending:output_type -> warren.v1.PendingResponse
-	36, // 64: warren.v1.InviteService.Approve:output_type -> warren.v1.ApproveResponse
-	34, // 65: warren.v1.InviteService.ApproveMany:output_type -> warren.v1.ApproveManyResponse
-	38, // 66: warren.v1.InviteService.Reject:output_type -> warren.v1.RejectResponse
-	40, // 67: warren.v1.PolicyService.Get:output_type -> warren.v1.GetPolicyResponse
-	42, // 68: warren.v1.PolicyService.Apply:output_type -> warren.v1.ApplyPolicyResponse
-	44, // 69: warren.v1.PolicyService.Grant:output_type -> warren.v1.GrantResponse
-	48, // 70: warren.v1.SessionService.Shell:output_type -> warren.v1.ShellOutput
-	52, // 71: warren.v1.SessionService.List:output_type -> warren.v1.ListSessionsResponse
-	55, // 72: warren.v1.SessionService.End:output_type -> warren.v1.EndSessionResponse
-	52, // [52:73] is the sub-list for method output_type
-	31, // [31:52] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	61, // 27: warren.v1.ShellOutput.state:type_name -> warren.v1.TerminalState
+	10, // 28: warren.v1.ShellOpened.path:type_name -> warren.v1.Path
+	62, // 29: warren.v1.ShellOpened.attached:type_name -> warren.v1.ShellAttached
+	53, // 30: warren.v1.ListSessionsResponse.sessions:type_name -> warren.v1.Session
+	10, // 31: warren.v1.Session.path:type_name -> warren.v1.Path
+	0,  // 32: warren.v1.NodeService.Status:input_type -> warren.v1.StatusRequest
+	5,  // 33: warren.v1.NodeService.Down:input_type -> warren.v1.DownRequest
+	7,  // 34: warren.v1.NodeService.Peers:input_type -> warren.v1.PeersRequest
+	11, // 35: warren.v1.NodeService.Ping:input_type -> warren.v1.PingRequest
+	13, // 36: warren.v1.NodeService.Devices:input_type -> warren.v1.DevicesRequest
+	15, // 37: warren.v1.NodeService.Device:input_type -> warren.v1.DeviceRequest
+	18, // 38: warren.v1.NodeService.Revoke:input_type -> warren.v1.RevokeRequest
+	20, // 39: warren.v1.NodeService.Technicians:input_type -> warren.v1.TechniciansRequest
+	23, // 40: warren.v1.InviteService.Create:input_type -> warren.v1.CreateInviteRequest
+	25, // 41: warren.v1.InviteService.List:input_type -> warren.v1.ListInvitesRequest
+	28, // 42: warren.v1.InviteService.Revoke:input_type -> warren.v1.RevokeInviteRequest
+	30, // 43: warren.v1.InviteService.Pending:input_type -> warren.v1.PendingRequest
+	35, // 44: warren.v1.InviteService.Approve:input_type -> warren.v1.ApproveRequest
+	33, // 45: warren.v1.InviteService.ApproveMany:input_type -> warren.v1.ApproveManyRequest
+	37, // 46: warren.v1.InviteService.Reject:input_type -> warren.v1.RejectRequest
+	39, // 47: warren.v1.PolicyService.Get:input_type -> warren.v1.GetPolicyRequest
+	41, // 48: warren.v1.PolicyService.Apply:input_type -> warren.v1.ApplyPolicyRequest
+	43, // 49: warren.v1.PolicyService.Grant:input_type -> warren.v1.GrantRequest
+	45, // 50: warren.v1.SessionService.Shell:input_type -> warren.v1.ShellInput
+	51, // 51: warren.v1.SessionService.List:input_type -> warren.v1.ListSessionsRequest
+	54, // 52: warren.v1.SessionService.End:input_type -> warren.v1.EndSessionRequest
+	1,  // 53: warren.v1.NodeService.Status:output_type -> warren.v1.StatusResponse
+	6,  // 54: warren.v1.NodeService.Down:output_type -> warren.v1.DownResponse
+	8,  // 55: warren.v1.NodeService.Peers:output_type -> warren.v1.PeersResponse
+	12, // 56: warren.v1.NodeService.Ping:output_type -> warren.v1.PingResponse
+	14, // 57: warren.v1.NodeService.Devices:output_type -> warren.v1.DevicesResponse
+	16, // 58: warren.v1.NodeService.Device:output_type -> warren.v1.DeviceResponse
+	19, // 59: warren.v1.NodeService.Revoke:output_type -> warren.v1.RevokeResponse
+	21, // 60: warren.v1.NodeService.Technicians:output_type -> warren.v1.TechniciansResponse
+	24, // 61: warren.v1.InviteService.Create:output_type -> warren.v1.CreateInviteResponse
+	26, // 62: warren.v1.InviteService.List:output_type -> warren.v1.ListInvitesResponse
+	29, // 63: warren.v1.InviteService.Revoke:output_type -> warren.v1.RevokeInviteResponse
+	31, // 64: warren.v1.InviteService.Pending:output_type -> warren.v1.PendingResponse
+	36, // 65: warren.v1.InviteService.Approve:output_type -> warren.v1.ApproveResponse
+	34, // 66: warren.v1.InviteService.ApproveMany:output_type -> warren.v1.ApproveManyResponse
+	38, // 67: warren.v1.InviteService.Reject:output_type -> warren.v1.RejectResponse
+	40, // 68: warren.v1.PolicyService.Get:output_type -> warren.v1.GetPolicyResponse
+	42, // 69: warren.v1.PolicyService.Apply:output_type -> warren.v1.ApplyPolicyResponse
+	44, // 70: warren.v1.PolicyService.Grant:output_type -> warren.v1.GrantResponse
+	48, // 71: warren.v1.SessionService.Shell:output_type -> warren.v1.ShellOutput
+	52, // 72: warren.v1.SessionService.List:output_type -> warren.v1.ListSessionsResponse
+	55, // 73: warren.v1.SessionService.End:output_type -> warren.v1.EndSessionResponse
+	53, // [53:74] is the sub-list for method output_type
+	32, // [32:53] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_local_proto_init() }
@@ -4722,6 +4782,7 @@ func file_warren_v1_local_proto_init() {
 		(*ShellOutput_Exit)(nil),
 		(*ShellOutput_Acked)(nil),
 		(*ShellOutput_Path)(nil),
+		(*ShellOutput_State)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -219,11 +219,136 @@ func (x *EndAnySessionRequest) GetProof() []byte {
 	return nil
 }
 
+type HandOverRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The machine that holds the terminal; empty between peers.
+	Device   string `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
+	Terminal string `protobuf:"bytes,2,opt,name=terminal,proto3" json:"terminal,omitempty"`
+	// A technician's name.
+	To string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	// Between peers: the caller's signature over both machines, the terminal and the name.
+	Proof         []byte `protobuf:"bytes,4,opt,name=proof,proto3" json:"proof,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandOverRequest) Reset() {
+	*x = HandOverRequest{}
+	mi := &file_warren_v1_oversight_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandOverRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandOverRequest) ProtoMessage() {}
+
+func (x *HandOverRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_oversight_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandOverRequest.ProtoReflect.Descriptor instead.
+func (*HandOverRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_oversight_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *HandOverRequest) GetDevice() string {
+	if x != nil {
+		return x.Device
+	}
+	return ""
+}
+
+func (x *HandOverRequest) GetTerminal() string {
+	if x != nil {
+		return x.Terminal
+	}
+	return ""
+}
+
+func (x *HandOverRequest) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *HandOverRequest) GetProof() []byte {
+	if x != nil {
+		return x.Proof
+	}
+	return nil
+}
+
+type HandOverResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The terminal as it is now.
+	Terminal *HeldTerminal `protobuf:"bytes,1,opt,name=terminal,proto3" json:"terminal,omitempty"`
+	// Who owned it before the request.
+	From          string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandOverResponse) Reset() {
+	*x = HandOverResponse{}
+	mi := &file_warren_v1_oversight_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandOverResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandOverResponse) ProtoMessage() {}
+
+func (x *HandOverResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_oversight_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandOverResponse.ProtoReflect.Descriptor instead.
+func (*HandOverResponse) Descriptor() ([]byte, []int) {
+	return file_warren_v1_oversight_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *HandOverResponse) GetTerminal() *HeldTerminal {
+	if x != nil {
+		return x.Terminal
+	}
+	return nil
+}
+
+func (x *HandOverResponse) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
 var File_warren_v1_oversight_proto protoreflect.FileDescriptor
 
 const file_warren_v1_oversight_proto_rawDesc = "" +
 	"\n" +
-	"\x19warren/v1/oversight.proto\x12\twarren.v1\x1a\x15warren/v1/local.proto\"D\n" +
+	"\x19warren/v1/oversight.proto\x12\twarren.v1\x1a\x15warren/v1/local.proto\x1a\x18warren/v1/terminal.proto\"D\n" +
 	"\x0eOverseeRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\"\xe0\x02\n" +
@@ -242,10 +367,19 @@ const file_warren_v1_oversight_proto_rawDesc = "" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05proof\x18\x04 \x01(\fR\x05proof2\x98\x01\n" +
+	"\x05proof\x18\x04 \x01(\fR\x05proof\"k\n" +
+	"\x0fHandOverRequest\x12\x16\n" +
+	"\x06device\x18\x01 \x01(\tR\x06device\x12\x1a\n" +
+	"\bterminal\x18\x02 \x01(\tR\bterminal\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\x12\x14\n" +
+	"\x05proof\x18\x04 \x01(\fR\x05proof\"[\n" +
+	"\x10HandOverResponse\x123\n" +
+	"\bterminal\x18\x01 \x01(\v2\x17.warren.v1.HeldTerminalR\bterminal\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from2\xdd\x01\n" +
 	"\x10OversightService\x12=\n" +
 	"\x04List\x12\x19.warren.v1.OverseeRequest\x1a\x1a.warren.v1.OverseeResponse\x12E\n" +
-	"\x03End\x12\x1f.warren.v1.EndAnySessionRequest\x1a\x1d.warren.v1.EndSessionResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
+	"\x03End\x12\x1f.warren.v1.EndAnySessionRequest\x1a\x1d.warren.v1.EndSessionResponse\x12C\n" +
+	"\bHandOver\x12\x1a.warren.v1.HandOverRequest\x1a\x1b.warren.v1.HandOverResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
 var (
 	file_warren_v1_oversight_proto_rawDescOnce sync.Once
@@ -259,29 +393,35 @@ func file_warren_v1_oversight_proto_rawDescGZIP() []byte {
 	return file_warren_v1_oversight_proto_rawDescData
 }
 
-var file_warren_v1_oversight_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_warren_v1_oversight_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_warren_v1_oversight_proto_goTypes = []any{
 	(*OverseeRequest)(nil),       // 0: warren.v1.OverseeRequest
 	(*OverseeResponse)(nil),      // 1: warren.v1.OverseeResponse
 	(*EndAnySessionRequest)(nil), // 2: warren.v1.EndAnySessionRequest
-	nil,                          // 3: warren.v1.OverseeResponse.ServedByEntry
-	nil,                          // 4: warren.v1.OverseeResponse.UnknownEntry
-	(*Session)(nil),              // 5: warren.v1.Session
-	(*EndSessionResponse)(nil),   // 6: warren.v1.EndSessionResponse
+	(*HandOverRequest)(nil),      // 3: warren.v1.HandOverRequest
+	(*HandOverResponse)(nil),     // 4: warren.v1.HandOverResponse
+	nil,                          // 5: warren.v1.OverseeResponse.ServedByEntry
+	nil,                          // 6: warren.v1.OverseeResponse.UnknownEntry
+	(*Session)(nil),              // 7: warren.v1.Session
+	(*HeldTerminal)(nil),         // 8: warren.v1.HeldTerminal
+	(*EndSessionResponse)(nil),   // 9: warren.v1.EndSessionResponse
 }
 var file_warren_v1_oversight_proto_depIdxs = []int32{
-	5, // 0: warren.v1.OverseeResponse.sessions:type_name -> warren.v1.Session
-	3, // 1: warren.v1.OverseeResponse.served_by:type_name -> warren.v1.OverseeResponse.ServedByEntry
-	4, // 2: warren.v1.OverseeResponse.unknown:type_name -> warren.v1.OverseeResponse.UnknownEntry
-	0, // 3: warren.v1.OversightService.List:input_type -> warren.v1.OverseeRequest
-	2, // 4: warren.v1.OversightService.End:input_type -> warren.v1.EndAnySessionRequest
-	1, // 5: warren.v1.OversightService.List:output_type -> warren.v1.OverseeResponse
-	6, // 6: warren.v1.OversightService.End:output_type -> warren.v1.EndSessionResponse
-	5, // [5:7] is the sub-list for method output_type
-	3, // [3:5] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	7, // 0: warren.v1.OverseeResponse.sessions:type_name -> warren.v1.Session
+	5, // 1: warren.v1.OverseeResponse.served_by:type_name -> warren.v1.OverseeResponse.ServedByEntry
+	6, // 2: warren.v1.OverseeResponse.unknown:type_name -> warren.v1.OverseeResponse.UnknownEntry
+	8, // 3: warren.v1.HandOverResponse.terminal:type_name -> warren.v1.HeldTerminal
+	0, // 4: warren.v1.OversightService.List:input_type -> warren.v1.OverseeRequest
+	2, // 5: warren.v1.OversightService.End:input_type -> warren.v1.EndAnySessionRequest
+	3, // 6: warren.v1.OversightService.HandOver:input_type -> warren.v1.HandOverRequest
+	1, // 7: warren.v1.OversightService.List:output_type -> warren.v1.OverseeResponse
+	9, // 8: warren.v1.OversightService.End:output_type -> warren.v1.EndSessionResponse
+	4, // 9: warren.v1.OversightService.HandOver:output_type -> warren.v1.HandOverResponse
+	7, // [7:10] is the sub-list for method output_type
+	4, // [4:7] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_oversight_proto_init() }
@@ -290,13 +430,14 @@ func file_warren_v1_oversight_proto_init() {
 		return
 	}
 	file_warren_v1_local_proto_init()
+	file_warren_v1_terminal_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_oversight_proto_rawDesc), len(file_warren_v1_oversight_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

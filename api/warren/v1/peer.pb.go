@@ -330,7 +330,9 @@ type ShellRequest struct {
 	// The terminal outlives the session, and can be resumed.
 	Hold bool `protobuf:"varint,11,opt,name=hold,proto3" json:"hold,omitempty"`
 	// Runs nothing new: attaches to a held terminal.
-	Resume        *ShellResume `protobuf:"bytes,12,opt,name=resume,proto3" json:"resume,omitempty"`
+	Resume *ShellResume `protobuf:"bytes,12,opt,name=resume,proto3" json:"resume,omitempty"`
+	// With resume: only gets a copy of that terminal's output, whose offsets start at 0.
+	Watch         bool `protobuf:"varint,13,opt,name=watch,proto3" json:"watch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -449,6 +451,13 @@ func (x *ShellRequest) GetResume() *ShellResume {
 	return nil
 }
 
+func (x *ShellRequest) GetWatch() bool {
+	if x != nil {
+		return x.Watch
+	}
+	return false
+}
+
 var File_warren_v1_peer_proto protoreflect.FileDescriptor
 
 const file_warren_v1_peer_proto_rawDesc = "" +
@@ -474,7 +483,7 @@ const file_warren_v1_peer_proto_rawDesc = "" +
 	"\fOpenResponse\x12,\n" +
 	"\x06answer\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x06answer\x122\n" +
 	"\ttransport\x18\x02 \x01(\v2\x14.warren.v1.TransportR\ttransport\x12\x1a\n" +
-	"\brecorded\x18\x03 \x01(\bR\brecorded\"\xa8\x04\n" +
+	"\brecorded\x18\x03 \x01(\bR\brecorded\"\xbe\x04\n" +
 	"\fShellRequest\x12\x12\n" +
 	"\x04argv\x18\x01 \x03(\tR\x04argv\x12\x1a\n" +
 	"\bterminal\x18\x02 \x01(\bR\bterminal\x12\x12\n" +
@@ -488,7 +497,8 @@ const file_warren_v1_peer_proto_rawDesc = "" +
 	"\fagent_socket\x18\n" +
 	" \x01(\tR\vagentSocket\x12\x12\n" +
 	"\x04hold\x18\v \x01(\bR\x04hold\x12.\n" +
-	"\x06resume\x18\f \x01(\v2\x16.warren.v1.ShellResumeR\x06resume\x1a>\n" +
+	"\x06resume\x18\f \x01(\v2\x16.warren.v1.ShellResumeR\x06resume\x12\x14\n" +
+	"\x05watch\x18\r \x01(\bR\x05watch\x1a>\n" +
 	"\x10EnvironmentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +

@@ -23,6 +23,78 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type TerminalOfferedRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TerminalOfferedRequest) Reset() {
+	*x = TerminalOfferedRequest{}
+	mi := &file_warren_v1_terminal_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TerminalOfferedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TerminalOfferedRequest) ProtoMessage() {}
+
+func (x *TerminalOfferedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_terminal_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TerminalOfferedRequest.ProtoReflect.Descriptor instead.
+func (*TerminalOfferedRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{0}
+}
+
+type TerminalOfferedResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TerminalOfferedResponse) Reset() {
+	*x = TerminalOfferedResponse{}
+	mi := &file_warren_v1_terminal_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TerminalOfferedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TerminalOfferedResponse) ProtoMessage() {}
+
+func (x *TerminalOfferedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_terminal_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TerminalOfferedResponse.ProtoReflect.Descriptor instead.
+func (*TerminalOfferedResponse) Descriptor() ([]byte, []int) {
+	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{1}
+}
+
 type ListTerminalsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty asks the devices on which this node has opened terminals.
@@ -33,7 +105,7 @@ type ListTerminalsRequest struct {
 
 func (x *ListTerminalsRequest) Reset() {
 	*x = ListTerminalsRequest{}
-	mi := &file_warren_v1_terminal_proto_msgTypes[0]
+	mi := &file_warren_v1_terminal_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -45,7 +117,7 @@ func (x *ListTerminalsRequest) String() string {
 func (*ListTerminalsRequest) ProtoMessage() {}
 
 func (x *ListTerminalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_terminal_proto_msgTypes[0]
+	mi := &file_warren_v1_terminal_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -58,7 +130,7 @@ func (x *ListTerminalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTerminalsRequest.ProtoReflect.Descriptor instead.
 func (*ListTerminalsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{0}
+	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ListTerminalsRequest) GetDevice() string {
@@ -80,7 +152,7 @@ type ListTerminalsResponse struct {
 
 func (x *ListTerminalsResponse) Reset() {
 	*x = ListTerminalsResponse{}
-	mi := &file_warren_v1_terminal_proto_msgTypes[1]
+	mi := &file_warren_v1_terminal_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -92,7 +164,7 @@ func (x *ListTerminalsResponse) String() string {
 func (*ListTerminalsResponse) ProtoMessage() {}
 
 func (x *ListTerminalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_terminal_proto_msgTypes[1]
+	mi := &file_warren_v1_terminal_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -105,7 +177,7 @@ func (x *ListTerminalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTerminalsResponse.ProtoReflect.Descriptor instead.
 func (*ListTerminalsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{1}
+	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListTerminalsResponse) GetTerminals() []*HeldTerminal {
@@ -137,15 +209,20 @@ type HeldTerminal struct {
 	// Unix milliseconds; 0 while a session is attached.
 	Detached int64 `protobuf:"varint,7,opt,name=detached,proto3" json:"detached,omitempty"`
 	// The program has ended; its last output and exit code wait.
-	Exited        bool   `protobuf:"varint,8,opt,name=exited,proto3" json:"exited,omitempty"`
-	Technician    string `protobuf:"bytes,9,opt,name=technician,proto3" json:"technician,omitempty"`
+	Exited bool `protobuf:"varint,8,opt,name=exited,proto3" json:"exited,omitempty"`
+	// Its owner.
+	Technician string `protobuf:"bytes,9,opt,name=technician,proto3" json:"technician,omitempty"`
+	// The technician who becomes its owner by resuming it, if any.
+	OfferedTo string `protobuf:"bytes,10,opt,name=offered_to,json=offeredTo,proto3" json:"offered_to,omitempty"`
+	// It is another's, and offered to the caller.
+	Offered       bool `protobuf:"varint,11,opt,name=offered,proto3" json:"offered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HeldTerminal) Reset() {
 	*x = HeldTerminal{}
-	mi := &file_warren_v1_terminal_proto_msgTypes[2]
+	mi := &file_warren_v1_terminal_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -157,7 +234,7 @@ func (x *HeldTerminal) String() string {
 func (*HeldTerminal) ProtoMessage() {}
 
 func (x *HeldTerminal) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_terminal_proto_msgTypes[2]
+	mi := &file_warren_v1_terminal_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -170,7 +247,7 @@ func (x *HeldTerminal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldTerminal.ProtoReflect.Descriptor instead.
 func (*HeldTerminal) Descriptor() ([]byte, []int) {
-	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{2}
+	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *HeldTerminal) GetId() string {
@@ -236,6 +313,117 @@ func (x *HeldTerminal) GetTechnician() string {
 	return ""
 }
 
+func (x *HeldTerminal) GetOfferedTo() string {
+	if x != nil {
+		return x.OfferedTo
+	}
+	return ""
+}
+
+func (x *HeldTerminal) GetOffered() bool {
+	if x != nil {
+		return x.Offered
+	}
+	return false
+}
+
+// TerminalState is what a device announces to the owner and the watchers of a held terminal,
+// whenever it changes. Technicians are given by name.
+type TerminalState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Owner string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Sorted, and each name once.
+	Watchers []string `protobuf:"bytes,2,rep,name=watchers,proto3" json:"watchers,omitempty"`
+	// Who has watched while the owner was detached. The owner is told once.
+	Watched []string `protobuf:"bytes,3,rep,name=watched,proto3" json:"watched,omitempty"`
+	// As in HeldTerminal, and who has made that offer.
+	OfferedTo     string `protobuf:"bytes,4,opt,name=offered_to,json=offeredTo,proto3" json:"offered_to,omitempty"`
+	OfferedBy     string `protobuf:"bytes,5,opt,name=offered_by,json=offeredBy,proto3" json:"offered_by,omitempty"`
+	Columns       uint32 `protobuf:"varint,6,opt,name=columns,proto3" json:"columns,omitempty"`
+	Rows          uint32 `protobuf:"varint,7,opt,name=rows,proto3" json:"rows,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TerminalState) Reset() {
+	*x = TerminalState{}
+	mi := &file_warren_v1_terminal_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TerminalState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TerminalState) ProtoMessage() {}
+
+func (x *TerminalState) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_terminal_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TerminalState.ProtoReflect.Descriptor instead.
+func (*TerminalState) Descriptor() ([]byte, []int) {
+	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *TerminalState) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *TerminalState) GetWatchers() []string {
+	if x != nil {
+		return x.Watchers
+	}
+	return nil
+}
+
+func (x *TerminalState) GetWatched() []string {
+	if x != nil {
+		return x.Watched
+	}
+	return nil
+}
+
+func (x *TerminalState) GetOfferedTo() string {
+	if x != nil {
+		return x.OfferedTo
+	}
+	return ""
+}
+
+func (x *TerminalState) GetOfferedBy() string {
+	if x != nil {
+		return x.OfferedBy
+	}
+	return ""
+}
+
+func (x *TerminalState) GetColumns() uint32 {
+	if x != nil {
+		return x.Columns
+	}
+	return 0
+}
+
+func (x *TerminalState) GetRows() uint32 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
 type EndTerminalRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Device        string                 `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
@@ -246,7 +434,7 @@ type EndTerminalRequest struct {
 
 func (x *EndTerminalRequest) Reset() {
 	*x = EndTerminalRequest{}
-	mi := &file_warren_v1_terminal_proto_msgTypes[3]
+	mi := &file_warren_v1_terminal_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -258,7 +446,7 @@ func (x *EndTerminalRequest) String() string {
 func (*EndTerminalRequest) ProtoMessage() {}
 
 func (x *EndTerminalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_terminal_proto_msgTypes[3]
+	mi := &file_warren_v1_terminal_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -271,7 +459,7 @@ func (x *EndTerminalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTerminalRequest.ProtoReflect.Descriptor instead.
 func (*EndTerminalRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{3}
+	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *EndTerminalRequest) GetDevice() string {
@@ -296,7 +484,7 @@ type EndTerminalResponse struct {
 
 func (x *EndTerminalResponse) Reset() {
 	*x = EndTerminalResponse{}
-	mi := &file_warren_v1_terminal_proto_msgTypes[4]
+	mi := &file_warren_v1_terminal_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -308,7 +496,7 @@ func (x *EndTerminalResponse) String() string {
 func (*EndTerminalResponse) ProtoMessage() {}
 
 func (x *EndTerminalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_terminal_proto_msgTypes[4]
+	mi := &file_warren_v1_terminal_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -321,7 +509,7 @@ func (x *EndTerminalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTerminalResponse.ProtoReflect.Descriptor instead.
 func (*EndTerminalResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{4}
+	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{7}
 }
 
 // ShellResume names a held terminal, and where to continue.
@@ -340,7 +528,7 @@ type ShellResume struct {
 
 func (x *ShellResume) Reset() {
 	*x = ShellResume{}
-	mi := &file_warren_v1_terminal_proto_msgTypes[5]
+	mi := &file_warren_v1_terminal_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -352,7 +540,7 @@ func (x *ShellResume) String() string {
 func (*ShellResume) ProtoMessage() {}
 
 func (x *ShellResume) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_terminal_proto_msgTypes[5]
+	mi := &file_warren_v1_terminal_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -365,7 +553,7 @@ func (x *ShellResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellResume.ProtoReflect.Descriptor instead.
 func (*ShellResume) Descriptor() ([]byte, []int) {
-	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{5}
+	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ShellResume) GetTerminal() string {
@@ -405,14 +593,16 @@ type ShellAttached struct {
 	Output uint64 `protobuf:"varint,5,opt,name=output,proto3" json:"output,omitempty"`
 	// After a takeover or dropped output: control sequences that bring a terminal
 	// from its default modes to those in force at output. They count in no offset.
-	Modes         []byte `protobuf:"bytes,6,opt,name=modes,proto3" json:"modes,omitempty"`
+	Modes []byte `protobuf:"bytes,6,opt,name=modes,proto3" json:"modes,omitempty"`
+	// The device sends a TerminalState if it is asked to.
+	Announces     bool `protobuf:"varint,7,opt,name=announces,proto3" json:"announces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShellAttached) Reset() {
 	*x = ShellAttached{}
-	mi := &file_warren_v1_terminal_proto_msgTypes[6]
+	mi := &file_warren_v1_terminal_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -424,7 +614,7 @@ func (x *ShellAttached) String() string {
 func (*ShellAttached) ProtoMessage() {}
 
 func (x *ShellAttached) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_terminal_proto_msgTypes[6]
+	mi := &file_warren_v1_terminal_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -437,7 +627,7 @@ func (x *ShellAttached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellAttached.ProtoReflect.Descriptor instead.
 func (*ShellAttached) Descriptor() ([]byte, []int) {
-	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{6}
+	return file_warren_v1_terminal_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ShellAttached) GetTerminal() string {
@@ -482,16 +672,25 @@ func (x *ShellAttached) GetModes() []byte {
 	return nil
 }
 
+func (x *ShellAttached) GetAnnounces() bool {
+	if x != nil {
+		return x.Announces
+	}
+	return false
+}
+
 var File_warren_v1_terminal_proto protoreflect.FileDescriptor
 
 const file_warren_v1_terminal_proto_rawDesc = "" +
 	"\n" +
-	"\x18warren/v1/terminal.proto\x12\twarren.v1\".\n" +
+	"\x18warren/v1/terminal.proto\x12\twarren.v1\"\x18\n" +
+	"\x16TerminalOfferedRequest\"\x19\n" +
+	"\x17TerminalOfferedResponse\".\n" +
 	"\x14ListTerminalsRequest\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\"p\n" +
 	"\x15ListTerminalsResponse\x125\n" +
 	"\tterminals\x18\x01 \x03(\v2\x17.warren.v1.HeldTerminalR\tterminals\x12 \n" +
-	"\vunreachable\x18\x02 \x03(\tR\vunreachable\"\xed\x01\n" +
+	"\vunreachable\x18\x02 \x03(\tR\vunreachable\"\xa6\x02\n" +
 	"\fHeldTerminal\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12\x16\n" +
@@ -503,7 +702,21 @@ const file_warren_v1_terminal_proto_rawDesc = "" +
 	"\x06exited\x18\b \x01(\bR\x06exited\x12\x1e\n" +
 	"\n" +
 	"technician\x18\t \x01(\tR\n" +
-	"technician\"<\n" +
+	"technician\x12\x1d\n" +
+	"\n" +
+	"offered_to\x18\n" +
+	" \x01(\tR\tofferedTo\x12\x18\n" +
+	"\aoffered\x18\v \x01(\bR\aoffered\"\xc7\x01\n" +
+	"\rTerminalState\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x1a\n" +
+	"\bwatchers\x18\x02 \x03(\tR\bwatchers\x12\x18\n" +
+	"\awatched\x18\x03 \x03(\tR\awatched\x12\x1d\n" +
+	"\n" +
+	"offered_to\x18\x04 \x01(\tR\tofferedTo\x12\x1d\n" +
+	"\n" +
+	"offered_by\x18\x05 \x01(\tR\tofferedBy\x12\x18\n" +
+	"\acolumns\x18\x06 \x01(\rR\acolumns\x12\x12\n" +
+	"\x04rows\x18\a \x01(\rR\x04rows\"<\n" +
 	"\x12EndTerminalRequest\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\"\x15\n" +
@@ -513,7 +726,7 @@ const file_warren_v1_terminal_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12\x16\n" +
-	"\x06output\x18\x03 \x01(\x04R\x06output\"\xb0\x01\n" +
+	"\x06output\x18\x03 \x01(\x04R\x06output\"\xce\x01\n" +
 	"\rShellAttached\x12\x1a\n" +
 	"\bterminal\x18\x01 \x01(\tR\bterminal\x12\x1e\n" +
 	"\n" +
@@ -523,12 +736,14 @@ const file_warren_v1_terminal_proto_rawDesc = "" +
 	"\vinput_taken\x18\x04 \x01(\x04R\n" +
 	"inputTaken\x12\x16\n" +
 	"\x06output\x18\x05 \x01(\x04R\x06output\x12\x14\n" +
-	"\x05modes\x18\x06 \x01(\fR\x05modes2\xa2\x01\n" +
+	"\x05modes\x18\x06 \x01(\fR\x05modes\x12\x1c\n" +
+	"\tannounces\x18\a \x01(\bR\tannounces2\xa2\x01\n" +
 	"\x0fTerminalService\x12I\n" +
 	"\x04List\x12\x1f.warren.v1.ListTerminalsRequest\x1a .warren.v1.ListTerminalsResponse\x12D\n" +
-	"\x03End\x12\x1d.warren.v1.EndTerminalRequest\x1a\x1e.warren.v1.EndTerminalResponse2`\n" +
+	"\x03End\x12\x1d.warren.v1.EndTerminalRequest\x1a\x1e.warren.v1.EndTerminalResponse2\xb2\x01\n" +
 	"\x13PeerTerminalService\x12I\n" +
-	"\x04List\x12\x1f.warren.v1.ListTerminalsRequest\x1a .warren.v1.ListTerminalsResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
+	"\x04List\x12\x1f.warren.v1.ListTerminalsRequest\x1a .warren.v1.ListTerminalsResponse\x12P\n" +
+	"\aOffered\x12!.warren.v1.TerminalOfferedRequest\x1a\".warren.v1.TerminalOfferedResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
 var (
 	file_warren_v1_terminal_proto_rawDescOnce sync.Once
@@ -542,26 +757,31 @@ func file_warren_v1_terminal_proto_rawDescGZIP() []byte {
 	return file_warren_v1_terminal_proto_rawDescData
 }
 
-var file_warren_v1_terminal_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_warren_v1_terminal_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_warren_v1_terminal_proto_goTypes = []any{
-	(*ListTerminalsRequest)(nil),  // 0: warren.v1.ListTerminalsRequest
-	(*ListTerminalsResponse)(nil), // 1: warren.v1.ListTerminalsResponse
-	(*HeldTerminal)(nil),          // 2: warren.v1.HeldTerminal
-	(*EndTerminalRequest)(nil),    // 3: warren.v1.EndTerminalRequest
-	(*EndTerminalResponse)(nil),   // 4: warren.v1.EndTerminalResponse
-	(*ShellResume)(nil),           // 5: warren.v1.ShellResume
-	(*ShellAttached)(nil),         // 6: warren.v1.ShellAttached
+	(*TerminalOfferedRequest)(nil),  // 0: warren.v1.TerminalOfferedRequest
+	(*TerminalOfferedResponse)(nil), // 1: warren.v1.TerminalOfferedResponse
+	(*ListTerminalsRequest)(nil),    // 2: warren.v1.ListTerminalsRequest
+	(*ListTerminalsResponse)(nil),   // 3: warren.v1.ListTerminalsResponse
+	(*HeldTerminal)(nil),            // 4: warren.v1.HeldTerminal
+	(*TerminalState)(nil),           // 5: warren.v1.TerminalState
+	(*EndTerminalRequest)(nil),      // 6: warren.v1.EndTerminalRequest
+	(*EndTerminalResponse)(nil),     // 7: warren.v1.EndTerminalResponse
+	(*ShellResume)(nil),             // 8: warren.v1.ShellResume
+	(*ShellAttached)(nil),           // 9: warren.v1.ShellAttached
 }
 var file_warren_v1_terminal_proto_depIdxs = []int32{
-	2, // 0: warren.v1.ListTerminalsResponse.terminals:type_name -> warren.v1.HeldTerminal
-	0, // 1: warren.v1.TerminalService.List:input_type -> warren.v1.ListTerminalsRequest
-	3, // 2: warren.v1.TerminalService.End:input_type -> warren.v1.EndTerminalRequest
-	0, // 3: warren.v1.PeerTerminalService.List:input_type -> warren.v1.ListTerminalsRequest
-	1, // 4: warren.v1.TerminalService.List:output_type -> warren.v1.ListTerminalsResponse
-	4, // 5: warren.v1.TerminalService.End:output_type -> warren.v1.EndTerminalResponse
-	1, // 6: warren.v1.PeerTerminalService.List:output_type -> warren.v1.ListTerminalsResponse
-	4, // [4:7] is the sub-list for method output_type
-	1, // [1:4] is the sub-list for method input_type
+	4, // 0: warren.v1.ListTerminalsResponse.terminals:type_name -> warren.v1.HeldTerminal
+	2, // 1: warren.v1.TerminalService.List:input_type -> warren.v1.ListTerminalsRequest
+	6, // 2: warren.v1.TerminalService.End:input_type -> warren.v1.EndTerminalRequest
+	2, // 3: warren.v1.PeerTerminalService.List:input_type -> warren.v1.ListTerminalsRequest
+	0, // 4: warren.v1.PeerTerminalService.Offered:input_type -> warren.v1.TerminalOfferedRequest
+	3, // 5: warren.v1.TerminalService.List:output_type -> warren.v1.ListTerminalsResponse
+	7, // 6: warren.v1.TerminalService.End:output_type -> warren.v1.EndTerminalResponse
+	3, // 7: warren.v1.PeerTerminalService.List:output_type -> warren.v1.ListTerminalsResponse
+	1, // 8: warren.v1.PeerTerminalService.Offered:output_type -> warren.v1.TerminalOfferedResponse
+	5, // [5:9] is the sub-list for method output_type
+	1, // [1:5] is the sub-list for method input_type
 	1, // [1:1] is the sub-list for extension type_name
 	1, // [1:1] is the sub-list for extension extendee
 	0, // [0:1] is the sub-list for field type_name
@@ -578,7 +798,7 @@ func file_warren_v1_terminal_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_terminal_proto_rawDesc), len(file_warren_v1_terminal_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

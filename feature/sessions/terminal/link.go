@@ -47,6 +47,11 @@ func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out
 	request := &warrenv1.ShellRequest{
 		Argv: open.GetArgv(), Terminal: open.GetTerminal(), Term: open.GetTerm(), Environment: shell.Portable(open.GetEnvironment()),
 		Columns: open.GetWindow().GetColumns(), Rows: open.GetWindow().GetRows(), Hold: open.GetHold(), Resume: open.GetResume(),
+		Watch: open.GetWatch(),
+	}
+	var detail string
+	if open.GetWatch() {
+		detail = shell.Watching
 	}
 	transport := session.Transport(open.GetTransport())
 	if transport == "" && open.GetTerminal() {
@@ -59,7 +64,7 @@ func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out
 		}
 		return node.OpenSession(ctx, client.SessionRequest{
 			Device: open.GetDevice(), Verb: shell.Verb, User: open.GetUser(), Reason: open.GetReason(), Payload: payload, Moved: moved,
-			Transport: transport,
+			Transport: transport, Detail: detail,
 		})
 	}
 	s, err := ask()
@@ -67,6 +72,10 @@ func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out
 		return openThroughOlderNode(ctx, local, open, out)
 	}
 	if shell.TooNew(err) {
+		if request.GetWatch() {
+			return nil, fault.New(fault.Conflict, "device %q runs an older version of warren, whose terminals cannot be watched", open.GetDevice()).
+				Try("upgrade warren on %s", open.GetDevice())
+		}
 		if request.GetResume() != nil {
 			return nil, TooOld(open.GetDevice())
 		}

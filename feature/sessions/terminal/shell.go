@@ -17,7 +17,7 @@ import (
 const leastBetween = 200 * time.Millisecond
 
 // Config says what a Shell opens, and whom it tells. Run calls the functions one at
-// a time; all but Recorded are required.
+// a time; all but Recorded and State are required.
 type Config struct {
 	Node client.Opener
 	Open *warrenv1.ShellOpen
@@ -28,6 +28,8 @@ type Config struct {
 	// Recorded is called before any output that the device records, and again only if it
 	// has not recorded in between.
 	Recorded func()
+	// State is as in shell.Output.
+	State func(*warrenv1.TerminalState)
 	// Opened is called once, before any output. An error ends Run.
 	Opened func() error
 	// Interrupted is called when reconnecting starts, and Resumed when it has
@@ -94,6 +96,7 @@ func (s *Shell) connect(ctx context.Context) (l *Link, err error) {
 			s.cfg.Stderr(p)
 			_ = l.Acked(ctx, shell.Stderr, len(p))
 		},
+		State: s.cfg.State,
 	}, nil)
 	if err != nil {
 		return nil, err

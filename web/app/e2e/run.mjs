@@ -51,6 +51,7 @@ import { sights } from "./stories/sights.mjs";
 import { sites } from "./stories/sites.mjs";
 import { tickets } from "./stories/tickets.mjs";
 import { vms } from "./stories/vms.mjs";
+import { watching } from "./stories/watching.mjs";
 import { wayland } from "./stories/wayland.mjs";
 import { week } from "./stories/week.mjs";
 import { notepad } from "./stories/windows.mjs";
@@ -60,7 +61,7 @@ import { oneBrowser, Story } from "./story.mjs";
 // Meshes that others bring: scripts/lab one where machines cannot meet directly,
 // scripts/wine one with Windows.
 const elsewhere = { via, notepad };
-const stories = { ...look, ...work, ...desktop, ...wayland, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...recordings, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...provider, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday };
+const stories = { ...look, ...work, ...desktop, ...wayland, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...provider, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 // No story depends on this machine's updates.

@@ -52,7 +52,7 @@ const tab = () => terminals.get().at(-1);
 const wait = () => vi.advanceTimersByTime(60_000);
 
 function connected(held: boolean) {
-	const screen = { size: () => ({ columns: 80, rows: 24 }), write: vi.fn(), clear: vi.fn(), interrupt: vi.fn(), inputLost: vi.fn() };
+	const screen = { size: () => ({ columns: 80, rows: 24 }), write: vi.fn(), clear: vi.fn(), interrupt: vi.fn(), inputLost: vi.fn(), announced: vi.fn() };
 	const link = new Link(addTab("id", "kiosk", ""), screen);
 	link.open();
 	socket().open(held);

@@ -33,6 +33,7 @@ type Request struct {
 	//	*Request_Open
 	//	*Request_List
 	//	*Request_End
+	//	*Request_HandOver
 	Request       isRequest_Request `protobuf_oneof:"request"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -102,6 +103,15 @@ func (x *Request) GetEnd() string {
 	return ""
 }
 
+func (x *Request) GetHandOver() *HandOver {
+	if x != nil {
+		if x, ok := x.Request.(*Request_HandOver); ok {
+			return x.HandOver
+		}
+	}
+	return nil
+}
+
 type isRequest_Request interface {
 	isRequest_Request()
 }
@@ -119,13 +129,99 @@ type Request_End struct {
 	End string `protobuf:"bytes,3,opt,name=end,proto3,oneof"`
 }
 
+type Request_HandOver struct {
+	HandOver *HandOver `protobuf:"bytes,4,opt,name=hand_over,json=handOver,proto3,oneof"`
+}
+
 func (*Request_Open) isRequest_Request() {}
 
 func (*Request_List) isRequest_Request() {}
 
 func (*Request_End) isRequest_Request() {}
 
-// Open starts or resumes a terminal. Unless it is refused, the shell's frames
+func (*Request_HandOver) isRequest_Request() {}
+
+// HandOver offers a terminal to a technician. The node has checked that this is allowed.
+type HandOver struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Terminal string                 `protobuf:"bytes,1,opt,name=terminal,proto3" json:"terminal,omitempty"`
+	// The key of the owner for whom the node has checked it.
+	From []byte `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	To   *Owner `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	// The name of who asks for it.
+	By string `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
+	// The terminal changes its owner now, and not when it is resumed.
+	AtOnce        bool `protobuf:"varint,5,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandOver) Reset() {
+	*x = HandOver{}
+	mi := &file_warren_holder_v1_holder_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandOver) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandOver) ProtoMessage() {}
+
+func (x *HandOver) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_holder_v1_holder_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandOver.ProtoReflect.Descriptor instead.
+func (*HandOver) Descriptor() ([]byte, []int) {
+	return file_warren_holder_v1_holder_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *HandOver) GetTerminal() string {
+	if x != nil {
+		return x.Terminal
+	}
+	return ""
+}
+
+func (x *HandOver) GetFrom() []byte {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *HandOver) GetTo() *Owner {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *HandOver) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *HandOver) GetAtOnce() bool {
+	if x != nil {
+		return x.AtOnce
+	}
+	return false
+}
+
+// Open starts, resumes or watches a terminal. Unless it is refused, the shell's frames
 // follow the Reply in both directions.
 type Open struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -140,7 +236,7 @@ type Open struct {
 
 func (x *Open) Reset() {
 	*x = Open{}
-	mi := &file_warren_holder_v1_holder_proto_msgTypes[1]
+	mi := &file_warren_holder_v1_holder_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -152,7 +248,7 @@ func (x *Open) String() string {
 func (*Open) ProtoMessage() {}
 
 func (x *Open) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_holder_v1_holder_proto_msgTypes[1]
+	mi := &file_warren_holder_v1_holder_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -165,7 +261,7 @@ func (x *Open) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Open.ProtoReflect.Descriptor instead.
 func (*Open) Descriptor() ([]byte, []int) {
-	return file_warren_holder_v1_holder_proto_rawDescGZIP(), []int{1}
+	return file_warren_holder_v1_holder_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Open) GetPayload() []byte {
@@ -196,7 +292,7 @@ func (x *Open) GetAccount() *Account {
 	return nil
 }
 
-// Owner is the technician who opened a terminal.
+// Owner is the technician who has opened a terminal, or taken it over.
 type Owner struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -208,7 +304,7 @@ type Owner struct {
 
 func (x *Owner) Reset() {
 	*x = Owner{}
-	mi := &file_warren_holder_v1_holder_proto_msgTypes[2]
+	mi := &file_warren_holder_v1_holder_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -220,7 +316,7 @@ func (x *Owner) String() string {
 func (*Owner) ProtoMessage() {}
 
 func (x *Owner) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_holder_v1_holder_proto_msgTypes[2]
+	mi := &file_warren_holder_v1_holder_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -233,7 +329,7 @@ func (x *Owner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owner.ProtoReflect.Descriptor instead.
 func (*Owner) Descriptor() ([]byte, []int) {
-	return file_warren_holder_v1_holder_proto_rawDescGZIP(), []int{2}
+	return file_warren_holder_v1_holder_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Owner) GetKey() []byte {
@@ -273,7 +369,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_warren_holder_v1_holder_proto_msgTypes[3]
+	mi := &file_warren_holder_v1_holder_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -285,7 +381,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_holder_v1_holder_proto_msgTypes[3]
+	mi := &file_warren_holder_v1_holder_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -298,7 +394,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_warren_holder_v1_holder_proto_rawDescGZIP(), []int{3}
+	return file_warren_holder_v1_holder_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Account) GetName() string {
@@ -353,7 +449,8 @@ func (x *Account) GetChange() bool {
 type Reply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Why nothing was done; empty otherwise.
-	Refused       string      `protobuf:"bytes,1,opt,name=refused,proto3" json:"refused,omitempty"`
+	Refused string `protobuf:"bytes,1,opt,name=refused,proto3" json:"refused,omitempty"`
+	// For a list, all. For an Open, that terminal as it was before, and for a HandOver as it is after.
 	Terminals     []*Terminal `protobuf:"bytes,2,rep,name=terminals,proto3" json:"terminals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -361,7 +458,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_warren_holder_v1_holder_proto_msgTypes[4]
+	mi := &file_warren_holder_v1_holder_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -373,7 +470,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_holder_v1_holder_proto_msgTypes[4]
+	mi := &file_warren_holder_v1_holder_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -386,7 +483,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_warren_holder_v1_holder_proto_rawDescGZIP(), []int{4}
+	return file_warren_holder_v1_holder_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Reply) GetRefused() string {
@@ -407,13 +504,14 @@ type Terminal struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Terminal      *v1.HeldTerminal       `protobuf:"bytes,1,opt,name=terminal,proto3" json:"terminal,omitempty"`
 	Owner         *Owner                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	OfferedTo     *Owner                 `protobuf:"bytes,3,opt,name=offered_to,json=offeredTo,proto3" json:"offered_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Terminal) Reset() {
 	*x = Terminal{}
-	mi := &file_warren_holder_v1_holder_proto_msgTypes[5]
+	mi := &file_warren_holder_v1_holder_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -425,7 +523,7 @@ func (x *Terminal) String() string {
 func (*Terminal) ProtoMessage() {}
 
 func (x *Terminal) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_holder_v1_holder_proto_msgTypes[5]
+	mi := &file_warren_holder_v1_holder_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -438,7 +536,7 @@ func (x *Terminal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Terminal.ProtoReflect.Descriptor instead.
 func (*Terminal) Descriptor() ([]byte, []int) {
-	return file_warren_holder_v1_holder_proto_rawDescGZIP(), []int{5}
+	return file_warren_holder_v1_holder_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Terminal) GetTerminal() *v1.HeldTerminal {
@@ -455,16 +553,30 @@ func (x *Terminal) GetOwner() *Owner {
 	return nil
 }
 
+func (x *Terminal) GetOfferedTo() *Owner {
+	if x != nil {
+		return x.OfferedTo
+	}
+	return nil
+}
+
 var File_warren_holder_v1_holder_proto protoreflect.FileDescriptor
 
 const file_warren_holder_v1_holder_proto_rawDesc = "" +
 	"\n" +
-	"\x1dwarren/holder/v1/holder.proto\x12\x10warren.holder.v1\x1a\x18warren/v1/terminal.proto\"l\n" +
+	"\x1dwarren/holder/v1/holder.proto\x12\x10warren.holder.v1\x1a\x18warren/v1/terminal.proto\"\xa7\x01\n" +
 	"\aRequest\x12,\n" +
 	"\x04open\x18\x01 \x01(\v2\x16.warren.holder.v1.OpenH\x00R\x04open\x12\x14\n" +
 	"\x04list\x18\x02 \x01(\bH\x00R\x04list\x12\x12\n" +
-	"\x03end\x18\x03 \x01(\tH\x00R\x03endB\t\n" +
-	"\arequest\"\x9e\x01\n" +
+	"\x03end\x18\x03 \x01(\tH\x00R\x03end\x129\n" +
+	"\thand_over\x18\x04 \x01(\v2\x1a.warren.holder.v1.HandOverH\x00R\bhandOverB\t\n" +
+	"\arequest\"\x8c\x01\n" +
+	"\bHandOver\x12\x1a\n" +
+	"\bterminal\x18\x01 \x01(\tR\bterminal\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\fR\x04from\x12'\n" +
+	"\x02to\x18\x03 \x01(\v2\x17.warren.holder.v1.OwnerR\x02to\x12\x0e\n" +
+	"\x02by\x18\x04 \x01(\tR\x02by\x12\x17\n" +
+	"\aat_once\x18\x05 \x01(\bR\x06atOnce\"\x9e\x01\n" +
 	"\x04Open\x12\x18\n" +
 	"\apayload\x18\x01 \x01(\fR\apayload\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12-\n" +
@@ -484,10 +596,12 @@ const file_warren_holder_v1_holder_proto_rawDesc = "" +
 	"\x06change\x18\a \x01(\bR\x06change\"[\n" +
 	"\x05Reply\x12\x18\n" +
 	"\arefused\x18\x01 \x01(\tR\arefused\x128\n" +
-	"\tterminals\x18\x02 \x03(\v2\x1a.warren.holder.v1.TerminalR\tterminals\"n\n" +
+	"\tterminals\x18\x02 \x03(\v2\x1a.warren.holder.v1.TerminalR\tterminals\"\xa6\x01\n" +
 	"\bTerminal\x123\n" +
 	"\bterminal\x18\x01 \x01(\v2\x17.warren.v1.HeldTerminalR\bterminal\x12-\n" +
-	"\x05owner\x18\x02 \x01(\v2\x17.warren.holder.v1.OwnerR\x05ownerB&Z$warren/api/warren/holder/v1;holderv1b\x06proto3"
+	"\x05owner\x18\x02 \x01(\v2\x17.warren.holder.v1.OwnerR\x05owner\x126\n" +
+	"\n" +
+	"offered_to\x18\x03 \x01(\v2\x17.warren.holder.v1.OwnerR\tofferedToB&Z$warren/api/warren/holder/v1;holderv1b\x06proto3"
 
 var (
 	file_warren_holder_v1_holder_proto_rawDescOnce sync.Once
@@ -501,28 +615,32 @@ func file_warren_holder_v1_holder_proto_rawDescGZIP() []byte {
 	return file_warren_holder_v1_holder_proto_rawDescData
 }
 
-var file_warren_holder_v1_holder_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_warren_holder_v1_holder_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_warren_holder_v1_holder_proto_goTypes = []any{
 	(*Request)(nil),         // 0: warren.holder.v1.Request
-	(*Open)(nil),            // 1: warren.holder.v1.Open
-	(*Owner)(nil),           // 2: warren.holder.v1.Owner
-	(*Account)(nil),         // 3: warren.holder.v1.Account
-	(*Reply)(nil),           // 4: warren.holder.v1.Reply
-	(*Terminal)(nil),        // 5: warren.holder.v1.Terminal
-	(*v1.HeldTerminal)(nil), // 6: warren.v1.HeldTerminal
+	(*HandOver)(nil),        // 1: warren.holder.v1.HandOver
+	(*Open)(nil),            // 2: warren.holder.v1.Open
+	(*Owner)(nil),           // 3: warren.holder.v1.Owner
+	(*Account)(nil),         // 4: warren.holder.v1.Account
+	(*Reply)(nil),           // 5: warren.holder.v1.Reply
+	(*Terminal)(nil),        // 6: warren.holder.v1.Terminal
+	(*v1.HeldTerminal)(nil), // 7: warren.v1.HeldTerminal
 }
 var file_warren_holder_v1_holder_proto_depIdxs = []int32{
-	1, // 0: warren.holder.v1.Request.open:type_name -> warren.holder.v1.Open
-	2, // 1: warren.holder.v1.Open.owner:type_name -> warren.holder.v1.Owner
-	3, // 2: warren.holder.v1.Open.account:type_name -> warren.holder.v1.Account
-	5, // 3: warren.holder.v1.Reply.terminals:type_name -> warren.holder.v1.Terminal
-	6, // 4: warren.holder.v1.Terminal.terminal:type_name -> warren.v1.HeldTerminal
-	2, // 5: warren.holder.v1.Terminal.owner:type_name -> warren.holder.v1.Owner
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	2, // 0: warren.holder.v1.Request.open:type_name -> warren.holder.v1.Open
+	1, // 1: warren.holder.v1.Request.hand_over:type_name -> warren.holder.v1.HandOver
+	3, // 2: warren.holder.v1.HandOver.to:type_name -> warren.holder.v1.Owner
+	3, // 3: warren.holder.v1.Open.owner:type_name -> warren.holder.v1.Owner
+	4, // 4: warren.holder.v1.Open.account:type_name -> warren.holder.v1.Account
+	6, // 5: warren.holder.v1.Reply.terminals:type_name -> warren.holder.v1.Terminal
+	7, // 6: warren.holder.v1.Terminal.terminal:type_name -> warren.v1.HeldTerminal
+	3, // 7: warren.holder.v1.Terminal.owner:type_name -> warren.holder.v1.Owner
+	3, // 8: warren.holder.v1.Terminal.offered_to:type_name -> warren.holder.v1.Owner
+	9, // [9:9] is the sub-list for method output_type
+	9, // [9:9] is the sub-list for method input_type
+	9, // [9:9] is the sub-list for extension type_name
+	9, // [9:9] is the sub-list for extension extendee
+	0, // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_warren_holder_v1_holder_proto_init() }
@@ -534,6 +652,7 @@ func file_warren_holder_v1_holder_proto_init() {
 		(*Request_Open)(nil),
 		(*Request_List)(nil),
 		(*Request_End)(nil),
+		(*Request_HandOver)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -541,7 +660,7 @@ func file_warren_holder_v1_holder_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_holder_v1_holder_proto_rawDesc), len(file_warren_holder_v1_holder_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

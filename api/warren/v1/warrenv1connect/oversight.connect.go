@@ -29,6 +29,8 @@ const (
 	OversightServiceListProcedure = "/warren.v1.OversightService/List"
 	// OversightServiceEndProcedure is the procedure name of the OversightService's End RPC.
 	OversightServiceEndProcedure = "/warren.v1.OversightService/End"
+	// OversightServiceHandOverProcedure is the procedure name of the OversightService's HandOver RPC.
+	OversightServiceHandOverProcedure = "/warren.v1.OversightService/HandOver"
 )
 
 var (
@@ -46,6 +48,13 @@ var (
 			Procedure:  OversightServiceEndProcedure,
 		}
 	})
+	oversightServiceHandOverSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_oversight_proto.Services().ByName("OversightService").Methods().ByName("HandOver"),
+			Procedure:  OversightServiceHandOverProcedure,
+		}
+	})
 )
 
 // OversightServiceClient is a client for the warren.v1.OversightService service.
@@ -54,6 +63,9 @@ type OversightServiceClient interface {
 	List(context.Context, *v1.OverseeRequest) (*v1.OverseeResponse, error)
 	// End ends anybody's session, and its held terminal. It is for admins.
 	End(context.Context, *v1.EndAnySessionRequest) (*v1.EndSessionResponse, error)
+	// HandOver offers a held terminal to a technician. It is for the terminal's owner and for admins.
+	// Naming the owner withdraws an offer, and an admin who names themselves owns the terminal at once.
+	HandOver(context.Context, *v1.HandOverRequest) (*v1.HandOverResponse, error)
 }
 
 // NewOversightServiceClient constructs a client for the warren.v1.OversightService service.
@@ -68,6 +80,9 @@ type OversightServiceHandler interface {
 	List(context.Context, *v1.OverseeRequest) (*v1.OverseeResponse, error)
 	// End ends anybody's session, and its held terminal. It is for admins.
 	End(context.Context, *v1.EndAnySessionRequest) (*v1.EndSessionResponse, error)
+	// HandOver offers a held terminal to a technician. It is for the terminal's owner and for admins.
+	// Naming the owner withdraws an offer, and an admin who names themselves owns the terminal at once.
+	HandOver(context.Context, *v1.HandOverRequest) (*v1.HandOverResponse, error)
 }
 
 // RegisterOversightServiceHandler registers svc as the warren.v1.OversightService implementation on
@@ -77,6 +92,7 @@ func RegisterOversightServiceHandler(server *connect.Server, svc OversightServic
 	server.Register(
 		connect.Method{Spec: oversightServiceListSpec(), Handler: adapter.list},
 		connect.Method{Spec: oversightServiceEndSpec(), Handler: adapter.end},
+		connect.Method{Spec: oversightServiceHandOverSpec(), Handler: adapter.handOver},
 	)
 }
 
@@ -89,6 +105,10 @@ func (UnimplementedOversightServiceHandler) List(context.Context, *v1.OverseeReq
 
 func (UnimplementedOversightServiceHandler) End(context.Context, *v1.EndAnySessionRequest) (*v1.EndSessionResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.OversightService.End is not implemented")
+}
+
+func (UnimplementedOversightServiceHandler) HandOver(context.Context, *v1.HandOverRequest) (*v1.HandOverResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.OversightService.HandOver is not implemented")
 }
 
 type oversightServiceClient struct {
@@ -106,6 +126,14 @@ func (c *oversightServiceClient) List(ctx context.Context, req *v1.OverseeReques
 func (c *oversightServiceClient) End(ctx context.Context, req *v1.EndAnySessionRequest) (*v1.EndSessionResponse, error) {
 	var res v1.EndSessionResponse
 	if err := c.client.CallUnary(ctx, oversightServiceEndSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *oversightServiceClient) HandOver(ctx context.Context, req *v1.HandOverRequest) (*v1.HandOverResponse, error) {
+	var res v1.HandOverResponse
+	if err := c.client.CallUnary(ctx, oversightServiceHandOverSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -131,6 +159,18 @@ func (h oversightServiceHandler) end(ctx context.Context, _ connect.Spec, stream
 		return err
 	}
 	res, err := h.svc.End(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h oversightServiceHandler) handOver(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.HandOverRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.HandOver(ctx, &req)
 	if err != nil {
 		return err
 	}

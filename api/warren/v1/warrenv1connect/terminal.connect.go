@@ -33,6 +33,9 @@ const (
 	TerminalServiceEndProcedure = "/warren.v1.TerminalService/End"
 	// PeerTerminalServiceListProcedure is the procedure name of the PeerTerminalService's List RPC.
 	PeerTerminalServiceListProcedure = "/warren.v1.PeerTerminalService/List"
+	// PeerTerminalServiceOfferedProcedure is the procedure name of the PeerTerminalService's Offered
+	// RPC.
+	PeerTerminalServiceOfferedProcedure = "/warren.v1.PeerTerminalService/Offered"
 )
 
 var (
@@ -149,12 +152,22 @@ var (
 			Procedure:  PeerTerminalServiceListProcedure,
 		}
 	})
+	peerTerminalServiceOfferedSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_terminal_proto.Services().ByName("PeerTerminalService").Methods().ByName("Offered"),
+			Procedure:  PeerTerminalServiceOfferedProcedure,
+		}
+	})
 )
 
 // PeerTerminalServiceClient is a client for the warren.v1.PeerTerminalService service.
 type PeerTerminalServiceClient interface {
-	// List gives the terminals that were opened from the calling node.
+	// List gives the terminals that belong to the calling node's technician, or are offered to them.
 	List(context.Context, *v1.ListTerminalsRequest) (*v1.ListTerminalsResponse, error)
+	// Offered tells a technician's node that the calling device has a terminal for them, so that
+	// their lists ask it.
+	Offered(context.Context, *v1.TerminalOfferedRequest) (*v1.TerminalOfferedResponse, error)
 }
 
 // NewPeerTerminalServiceClient constructs a client for the warren.v1.PeerTerminalService service.
@@ -165,8 +178,11 @@ func NewPeerTerminalServiceClient(client *connect.Client) PeerTerminalServiceCli
 
 // PeerTerminalServiceHandler is an implementation of the warren.v1.PeerTerminalService service.
 type PeerTerminalServiceHandler interface {
-	// List gives the terminals that were opened from the calling node.
+	// List gives the terminals that belong to the calling node's technician, or are offered to them.
 	List(context.Context, *v1.ListTerminalsRequest) (*v1.ListTerminalsResponse, error)
+	// Offered tells a technician's node that the calling device has a terminal for them, so that
+	// their lists ask it.
+	Offered(context.Context, *v1.TerminalOfferedRequest) (*v1.TerminalOfferedResponse, error)
 }
 
 // RegisterPeerTerminalServiceHandler registers svc as the warren.v1.PeerTerminalService
@@ -175,6 +191,7 @@ func RegisterPeerTerminalServiceHandler(server *connect.Server, svc PeerTerminal
 	adapter := peerTerminalServiceHandler{svc: svc}
 	server.Register(
 		connect.Method{Spec: peerTerminalServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: peerTerminalServiceOfferedSpec(), Handler: adapter.offered},
 	)
 }
 
@@ -183,6 +200,10 @@ type UnimplementedPeerTerminalServiceHandler struct{}
 
 func (UnimplementedPeerTerminalServiceHandler) List(context.Context, *v1.ListTerminalsRequest) (*v1.ListTerminalsResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.PeerTerminalService.List is not implemented")
+}
+
+func (UnimplementedPeerTerminalServiceHandler) Offered(context.Context, *v1.TerminalOfferedRequest) (*v1.TerminalOfferedResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.PeerTerminalService.Offered is not implemented")
 }
 
 type peerTerminalServiceClient struct {
@@ -197,6 +218,14 @@ func (c *peerTerminalServiceClient) List(ctx context.Context, req *v1.ListTermin
 	return &res, nil
 }
 
+func (c *peerTerminalServiceClient) Offered(ctx context.Context, req *v1.TerminalOfferedRequest) (*v1.TerminalOfferedResponse, error) {
+	var res v1.TerminalOfferedResponse
+	if err := c.client.CallUnary(ctx, peerTerminalServiceOfferedSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
 type peerTerminalServiceHandler struct{ svc PeerTerminalServiceHandler }
 
 func (h peerTerminalServiceHandler) list(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
@@ -205,6 +234,18 @@ func (h peerTerminalServiceHandler) list(ctx context.Context, _ connect.Spec, st
 		return err
 	}
 	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h peerTerminalServiceHandler) offered(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TerminalOfferedRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Offered(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ export function Over({ tab, shell }: { tab: Tab; shell: Shell }): ReactElement |
 					<div>
 						<strong>{t.terminal.retrying}</strong>{" "}
 						<bdi>{problem === undefined ? t.terminal.noNode : (saidOf(problem.said, t)?.[0] ?? problem.message)}</bdi>
-						{tab.osUser !== "" && <div className="small dim">{held ? t.terminal.inputWaits : t.terminal.notHeld}</div>}
+						{tab.osUser !== "" && tab.watch !== true && <div className="small dim">{held ? t.terminal.inputWaits : t.terminal.notHeld}</div>}
 					</div>
 					{tab.unsent && (
 						<Button slim onClick={act("discardUnsent")}>
@@ -54,9 +54,9 @@ export function Over({ tab, shell }: { tab: Tab; shell: Shell }): ReactElement |
 							{tab.exit && ` · ${tab.exit.signal !== "" ? t.terminal.signal(tab.exit.signal) : t.terminal.exit(tab.exit.code)}`}
 						</div>
 					)}
-					{(problem === undefined || !asksForUser(problem)) && (
+					{(tab.watch === true ? held : problem === undefined || !asksForUser(problem)) && (
 						<Button slim icon="refresh" onClick={act("open")}>
-							{held ? t.terminal.resumeHere : t.terminal.reconnect}
+							{held && tab.watch !== true ? t.terminal.resumeHere : t.terminal.reconnect}
 						</Button>
 					)}
 				</div>

@@ -1,4 +1,4 @@
-import { type ReactElement, useState } from "react";
+import { type ReactElement, type ReactNode, useState } from "react";
 import { endTerminal, useDevices, useHeldTerminals } from "../api/queries";
 import type { HeldTerminal } from "../gen/terminal_pb";
 import { deviceOf } from "../lib/named";
@@ -18,13 +18,14 @@ export function Resumable({ device = "" }: { device?: string }): ReactElement | 
 	const devices = useDevices().data ?? [];
 	const tabs = useStore(terminals).filter((tab) => tab.phase !== "ended" && tab.phase !== "detached");
 	const [ending, setEnding] = useState<HeldTerminal>();
-	const rows = data?.terminals.filter((h) => !tabs.some((tab) => tab.terminal === h.id)) ?? [];
+	const rows = data?.terminals.filter((h) => !tabs.some((tab) => tab.terminal === h.id && tab.watch !== true)) ?? [];
 	const unreachable = data?.unreachable ?? [];
 	if (rows.length + unreachable.length === 0 && error === null) {
 		return null;
 	}
 	const resume = (h: HeldTerminal): void =>
 		resumeTerminal({ device: deviceOf(devices, h.device)?.id ?? h.device, name: h.device, osUser: h.osUser, terminal: h.id });
+	const lastUsed = (h: HeldTerminal): ReactNode => (h.exited ? w.exited : h.detached === 0n ? w.elsewhere : <Time ms={Number(h.detached)} />);
 	return (
 		<Card title={w.title} flush>
 			{rows.length > 0 && (
@@ -36,18 +37,20 @@ export function Resumable({ device = "" }: { device?: string }): ReactElement | 
 						{ header: t.sessions.user, hide: "s", cell: (h) => <Name>{h.osUser}</Name> },
 						{ header: t.inventory.program, hide: "s", cell: (h) => <Name>{h.program}</Name> },
 						{ header: t.sessions.when, hide: "m", cell: (h) => <Time ms={Number(h.since)} /> },
-						{ header: w.lastUsed, cell: (h) => (h.exited ? w.exited : h.detached === 0n ? w.elsewhere : <Time ms={Number(h.detached)} />) },
+						{ header: w.lastUsed, cell: (h) => (h.offered ? <Name>{w.offered(h.technician)}</Name> : lastUsed(h)) },
 						{
 							header: w.resume,
 							acts: true,
 							cell: (h) => (
 								<div className="row-acts">
 									<Button slim onClick={() => resume(h)}>
-										{w.resume}
+										{h.offered ? t.terminal.takeOver : w.resume}
 									</Button>
-									<Button slim look="danger" onClick={() => setEnding(h)}>
-										{t.sessions.end}
-									</Button>
+									{!h.offered && (
+										<Button slim look="danger" onClick={() => setEnding(h)}>
+											{t.sessions.end}
+										</Button>
+									)}
 								</div>
 							),
 						},

@@ -6,6 +6,7 @@ import { Confirm } from "../ui/Dialog";
 import { pathWord } from "../ui/Path";
 import { Badge, Button, Name } from "../ui/parts";
 import { say } from "../ui/toast";
+import { Company, HandOver, Watching } from "./Company";
 import { Over } from "./Over";
 import { type Shell, shellOf } from "./shell";
 import type { Tab } from "./tabs";
@@ -32,7 +33,7 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 		// Lines run as they arrive where the program takes a paste for typing.
 		const pasted = (e: ClipboardEvent): void => {
 			const text = e.clipboardData?.getData("text/plain") ?? "";
-			if (risky(text, s)) {
+			if (tab.watch !== true && risky(text, s)) {
 				e.preventDefault();
 				e.stopPropagation();
 				setPaste(text);
@@ -100,10 +101,13 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 					<Button look="plain" slim icon="search" aria-label={`${t.terminal.find} (Ctrl+Shift+F)`} onClick={() => setFinding(true)} />
 				)}
 				<Button look="plain" slim icon="copy" aria-label={t.terminal.copy} onClick={() => shell?.copy()} />
-				<Button look="plain" slim icon="paste" aria-label={t.terminal.paste} onClick={() => void pasteNow()} />
+				{tab.watch !== true && <Button look="plain" slim icon="paste" aria-label={t.terminal.paste} onClick={() => void pasteNow()} />}
+				<HandOver tab={tab} />
 			</div>
+			<Watching tab={tab} />
 			<div className="term-view" ref={box}>
-				<Drop device={tab.device} name={tab.name} user={tab.user} />
+				{tab.watch !== true && <Drop device={tab.device} name={tab.name} user={tab.user} />}
+				<Company tab={tab} />
 				{shell !== undefined && <Over tab={tab} shell={shell} />}
 			</div>
 			<Confirm

@@ -4,7 +4,7 @@ import { cache } from "../api/queries";
 import { line } from "../api/watch";
 import { afterUnlock } from "../lib/unlock";
 import { Position } from "./position";
-import { type Opened, TerminalSocket } from "./socket";
+import { type Opened, type State, TerminalSocket } from "./socket";
 import { changeTab, type Tab } from "./tabs";
 
 /** What a link needs of the terminal emulator. */
@@ -16,12 +16,14 @@ export interface Screen {
 	/** What follows does not continue what came before. */
 	interrupt(why: "reopened" | "outputLost"): void;
 	inputLost(): void;
+	/** The device has announced who is on the terminal. */
+	announced(now: State, before: State | undefined): void;
 }
 
 const firstWait = 500;
 const longestWait = 10_000;
 /** After these there is nothing to resume. */
-const final = ["terminal-gone", "ended-here", "ended-there"];
+const final = ["terminal-gone", "terminal-handed-over", "ended-here", "ended-there"];
 const signedOut = ["console-over", "not-let-in"];
 
 /** Keeps a tab connected to its terminal, over one socket after another. */
@@ -58,9 +60,9 @@ export class Link {
 	};
 
 	type(bytes: Uint8Array): void {
-		const { phase, terminal, unsent } = this.tab;
+		const { phase, terminal, unsent, watch } = this.tab;
 		// What was meant for one shell is never sent to another.
-		if (phase === "ended" || (phase === "lost" && terminal === "")) {
+		if (watch === true || phase === "ended" || (phase === "lost" && terminal === "")) {
 			return;
 		}
 		this.position.type(bytes);
@@ -97,9 +99,9 @@ export class Link {
 		clearTimeout(this.retry);
 		this.retry = undefined;
 		this.socket?.close();
-		const { device, user, osUser, terminal } = this.tab;
+		const { device, user, osUser, terminal, watch } = this.tab;
 		const { generation, output } = this.position;
-		const which = terminal === "" ? { user, hold: true } : { user: osUser, resume: { terminal, generation, output } };
+		const which = terminal === "" ? { user, hold: true } : { user: osUser, resume: { terminal, generation, output }, watch };
 		const socket = new TerminalSocket({ device, term: "xterm-256color", ...this.screen.size(), ...which }, this.challenge, {
 			proves: (proof) => (this.proof ??= proof) === proof,
 			opened: (o) => this.opened(o),
@@ -112,6 +114,12 @@ export class Link {
 				this.feed();
 			},
 			path: (p) => this.change({ path: pathOf(p) }),
+			state: (state) => {
+				this.screen.announced(state, this.tab.state);
+				if (state.owner !== "") {
+					this.change({ state });
+				}
+			},
 			exit: (code, signal) => this.change({ phase: "ended", terminal: "", exit: { code, signal } }),
 			error: (problem) => {
 				this.failed(problem);

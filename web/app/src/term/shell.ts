@@ -6,6 +6,7 @@ import { say } from "../ui/toast";
 import { composes } from "./compose";
 import { Link } from "./link";
 import { OptionKey } from "./option";
+import type { State } from "./socket";
 import { dropTab, type Tab, terminals } from "./tabs";
 import { themedTerminal } from "./theme";
 
@@ -21,6 +22,9 @@ export interface Notices {
 	outputLost: string;
 	inputLost: string;
 	refusedClip: string;
+	startsWatching(name: string): string;
+	hasWatched(name: string): string;
+	offeredBy(by: string, to: string): string;
 }
 
 /** One terminal and its connection. It lives on while other pages are shown. */
@@ -32,13 +36,16 @@ export class Shell {
 	private readonly host = document.createElement("div");
 	private readonly option = new OptionKey();
 	private readonly unfollow: () => void;
+	/** A watched terminal has its owner's size. */
+	private readonly watching: boolean;
 
 	constructor(
 		tab: Tab,
 		private readonly notices: Notices,
 		label: string,
 	) {
-		this.host.className = "term-host";
+		this.watching = tab.watch === true;
+		this.host.className = this.watching ? "term-host watched" : "term-host";
 		const { term, unfollow } = themedTerminal({ allowProposedApi: true, macOptionIsMeta: true });
 		this.term = term;
 		this.unfollow = unfollow;
@@ -56,6 +63,7 @@ export class Shell {
 			clear: () => this.term.write(fullReset),
 			interrupt: (why) => this.interrupt(why),
 			inputLost: () => say(notices.inputLost),
+			announced: (now, before) => this.announced(now, before),
 		});
 		this.term.onData((text) => this.link.type(encoder.encode(text)));
 		this.term.onBinary((text) => this.link.type(Uint8Array.from(text, (c) => c.charCodeAt(0) & 255)));
@@ -120,8 +128,25 @@ export class Shell {
 	}
 
 	measure(): void {
-		if (this.host.isConnected && this.host.clientWidth > 0) {
+		if (!this.watching && this.host.isConnected && this.host.clientWidth > 0) {
 			this.fit.fit();
+		}
+	}
+
+	private announced(now: State, before: State | undefined): void {
+		if (now.offeredTo !== "" && now.offeredTo !== before?.offeredTo) {
+			say(this.notices.offeredBy(now.offeredBy, now.offeredTo));
+		}
+		if (this.watching) {
+			// Output that is still queued was made for the earlier size.
+			this.term.write("", () => this.term.resize(now.columns, now.rows));
+			return;
+		}
+		for (const name of now.watched) {
+			say(this.notices.hasWatched(name));
+		}
+		for (const name of now.watchers.filter((w) => before?.watchers.includes(w) !== true)) {
+			say(this.notices.startsWatching(name));
 		}
 	}
 

@@ -11,6 +11,18 @@ export interface Opened {
 	attached?: Attached;
 }
 
+/** Who is on a held terminal, by name. A watcher's first one has only the size. */
+export interface State {
+	owner: string;
+	watchers: string[];
+	/** Who has watched while the owner was disconnected. */
+	watched: string[];
+	offeredTo: string;
+	offeredBy: string;
+	columns: number;
+	rows: number;
+}
+
 export interface Heard {
 	/** Whether this answer to the challenge is the node's. Another program may have its port while it is down. */
 	proves(proof: string): boolean;
@@ -19,6 +31,7 @@ export interface Heard {
 	/** So much of this connection's input has been passed on. */
 	taken(total: number): void;
 	path(p: Opened["path"]): void;
+	state(s: State): void;
 	exit(code: number, signal: string): void;
 	error(problem: Problem): void;
 	/** The connection is gone, and neither exit nor error came before. */
@@ -33,6 +46,7 @@ export interface Open {
 	term: string;
 	hold?: boolean;
 	resume?: Pick<Attached, "terminal" | "generation" | "output">;
+	watch?: boolean;
 }
 
 const normalClosure = 1000;
@@ -91,6 +105,8 @@ export class TerminalSocket {
 			heard.taken(w.taken);
 		} else if (w.path !== undefined) {
 			heard.path(w.path);
+		} else if (w.state !== undefined) {
+			heard.state(w.state);
 		} else if (w.exit !== undefined) {
 			this.hungUp?.(true);
 			this.close();
@@ -140,6 +156,7 @@ interface Word {
 	opened?: Opened;
 	taken?: number;
 	path?: Opened["path"];
+	state?: State;
 	exit?: { code?: number; signal?: string };
 	error?: ToldError;
 }

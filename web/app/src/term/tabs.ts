@@ -2,6 +2,7 @@ import type { Problem } from "../api/fault";
 import type { Path } from "../gen/local_pb";
 import { go, href } from "../lib/router";
 import { createStore } from "../lib/store";
+import type { State } from "./socket";
 
 /**
  * One terminal, as the pages show it. The terminal itself lives in shell.ts,
@@ -25,6 +26,10 @@ export interface Tab {
 	recorded?: boolean;
 	/** The ID under which the device holds it; empty if it cannot be resumed. */
 	terminal: string;
+	/** The page only watches that terminal. */
+	watch?: boolean;
+	/** Who is on it, as the device has last announced. Missing where it announces nothing. */
+	state?: State;
 	path: Pick<Path, "kind" | "via" | "rttMs"> | undefined;
 	/** How it ended, or why it did not open. */
 	exit: { code: number; signal: string } | undefined;
@@ -33,8 +38,8 @@ export interface Tab {
 	unsent: boolean;
 }
 
-/** What it takes to resume a terminal. */
-type Held = Pick<Tab, "device" | "name" | "osUser" | "terminal">;
+/** What it takes to resume or watch a terminal. */
+type Held = Pick<Tab, "device" | "name" | "osUser" | "terminal" | "watch">;
 
 export const terminals = createStore<Tab[]>([]);
 export const activeTerminal = createStore("");
@@ -68,9 +73,9 @@ export function openTerminal(device: string, name: string, user = ""): void {
 	go(href("terminal"));
 }
 
-const addHeld = ({ device, name, osUser, terminal }: Held): Tab => addTab(device, name, osUser, { phase: "detached", osUser, terminal });
+const addHeld = ({ device, name, osUser, terminal, watch }: Held): Tab => addTab(device, name, osUser, { phase: "detached", osUser, terminal, watch });
 
-/** Takes a held terminal over, on the page of terminals. */
+/** Takes a held terminal over or watches it, on the page of terminals. */
 export function resumeTerminal(held: Held): void {
 	terminals.set(terminals.get().filter((t) => t.terminal !== held.terminal || t.device !== held.device));
 	addHeld(held);
@@ -97,7 +102,7 @@ export function keepTabs(): void {
 		const stored = terminals
 			.get()
 			.filter((t) => t.terminal !== "" && t.phase !== "ended")
-			.map(({ key, device, name, osUser, terminal }) => ({ device, name, osUser, terminal, active: key === activeTerminal.get() }));
+			.map(({ key, device, name, osUser, terminal, watch }) => ({ device, name, osUser, terminal, watch, active: key === activeTerminal.get() }));
 		sessionStorage.setItem(storageKey, JSON.stringify(stored));
 	});
 	addEventListener("beforeunload", (e) => {

@@ -12,7 +12,7 @@ export const sessions: Text["sessions"] = {
 	end: "Beenden",
 	endTitle: "Diese Sitzung beenden?",
 	endWhat: (device) => `Die Sitzung auf ${device} endet, und alles, was darin läuft.`,
-	details: { detached: "getrennt", "file panel": "Dateiansicht" },
+	details: { detached: "getrennt", watching: "sieht zu", "file panel": "Dateiansicht" },
 	endFiles: "Laufende Übertragungen werden abgebrochen. Bereits kopierte Dateien bleiben erhalten.",
 	ended: "Sitzung beendet",
 	out: "ausgehend",

@@ -173,6 +173,7 @@ export const said: Said = {
 	"ended-there": ["Jemand hat die Sitzung am Gerät beendet.", "Sprechen Sie miteinander, bevor Sie sie erneut öffnen."],
 	"ended-here": ["Jemand hat die Sitzung auf diesem Gerät beendet.", "Öffnen Sie sie erneut, wenn Sie sie brauchen."],
 	"terminal-gone": ["Dieses Terminal gibt es auf dem Gerät nicht mehr.", "Es wurde beendet oder ist abgelaufen, oder das Gerät wurde neu gestartet. Sie können ein neues öffnen."],
+	"terminal-handed-over": (owner) => [`Dieses Terminal gehört jetzt ${owner}.`, "Die Programme darin laufen weiter. Unter Sitzungen, Wer ist wo, können Sie zusehen."],
 	"terminal-taken": ["Dieses Terminal wurde anderswo fortgesetzt.", "Wenn Sie es hier fortsetzen, wird es dort getrennt."],
 	"console-over": ["Ihre Anmeldung ist abgelaufen, daher wurde die Sitzung beendet.", "Führen Sie auf diesem Gerät warren console aus, und öffnen Sie sie dann erneut."],
 	"not-let-in": ["Sie sind nicht angemeldet.", "Führen Sie auf diesem Gerät warren console aus."],

@@ -10,7 +10,7 @@ export const sessions = {
 	end: "End",
 	endTitle: "End this session?",
 	endWhat: (device: string) => `The session on ${device} ends, and everything running in it.`,
-	details: { detached: "detached", "file panel": "file panel" },
+	details: { detached: "detached", watching: "watching", "file panel": "file panel" },
 	endFiles: "Transfers in progress stop. Files that were already copied stay.",
 	ended: "Session ended",
 	out: "outgoing",

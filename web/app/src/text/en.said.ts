@@ -177,6 +177,7 @@ export const said = {
 	"ended-there": ["Somebody ended the session on the device.", "Talk to them before you open it again."],
 	"ended-here": ["Somebody ended the session on this machine.", "Open it again when you need it."],
 	"terminal-gone": ["This terminal no longer exists on the device.", "It was ended or has expired, or the device has rebooted. You can open a new one."],
+	"terminal-handed-over": (owner) => [`This terminal now belongs to ${owner}.`, "Its programs run on. You can watch it from Sessions, under Who is where."],
 	"terminal-taken": ["This terminal was resumed somewhere else.", "If you resume it here, it disconnects there."],
 	"console-over": ["Your sign-in has expired, so the session was ended.", "Run warren console on this machine, then open it again."],
 	"not-let-in": ["You are not signed in.", "Run warren console on this machine."],

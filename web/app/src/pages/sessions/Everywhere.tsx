@@ -1,10 +1,9 @@
-import { createClient } from "@connectrpc/connect";
 import { type ReactElement, useState } from "react";
-import { transport } from "../../api/clients";
+import { oversight } from "../../api/oversight";
 import { refresh, usePolled } from "../../api/polled";
 import { useWhoami } from "../../api/queries";
 import type { Session } from "../../gen/local_pb";
-import { type OverseeResponse, OversightService } from "../../gen/oversight_pb";
+import type { OverseeResponse } from "../../gen/oversight_pb";
 import { useNow } from "../../lib/clock";
 import { useCustomer } from "../../lib/customer";
 import { lasted } from "../../lib/time";
@@ -15,9 +14,8 @@ import { Confirm } from "../../ui/Dialog";
 import { type Cell, List } from "../../ui/List";
 import { Badge, Button, Card, Empty, Name, Note, TextField } from "../../ui/parts";
 import { say } from "../../ui/toast";
+import { Join } from "./Join";
 import { useText } from "./text";
-
-const oversight = createClient(OversightService, transport);
 
 /** Each answer costs every machine a question, so a large fleet is asked less often. */
 const every = (r: OverseeResponse): number => Math.min(5000 + 20 * r.answered, 120_000);
@@ -38,20 +36,26 @@ export function Everywhere(): ReactElement {
 			hide: "s",
 			cell: (s) => (
 				<>
-					<Badge>{rightWord(s.verb, t)}</Badge> {s.detail !== "" && <Name className="whole small dim">{word(t.sessions.details, s.detail)}</Name>}
+					<Badge>{rightWord(s.verb, t)}</Badge> {s.detail !== "" && <Name className="whole small dim">{word(t.sessions.details, s.detail)}</Name>}{" "}
+					{s.offeredTo !== "" && <Name className="whole small dim">{t.sessions.offeredTo(s.offeredTo)}</Name>}
 				</>
 			),
 		},
 		{ header: t.sessions.user, hide: "m", cell: (s) => <Name>{s.osUser || "–"}</Name> },
 		{ header: t.sessions.lasts, look: "num nowrap", cell: (s) => lasted(now - Number(s.since)) },
 	];
-	const end: Cell<Session> = {
-		header: t.sessions.end,
+	const acts: Cell<Session> = {
+		header: t.sessions.watch,
 		acts: true,
 		cell: (s) => (
-			<Button slim look="danger" onClick={() => setEnding(s)}>
-				{t.sessions.end}
-			</Button>
+			<div className="row-acts">
+				<Join session={s} />
+				{admin && (
+					<Button slim look="danger" onClick={() => setEnding(s)}>
+						{t.sessions.end}
+					</Button>
+				)}
+			</div>
 		),
 	};
 	return (
@@ -61,7 +65,7 @@ export function Everywhere(): ReactElement {
 					<>
 						<Card flush>
 							{r.sessions.length > 0 ? (
-								<List rows={r.sessions} id={(s) => s.id} cells={admin ? [...cells, end] : cells} />
+								<List rows={r.sessions} id={(s) => s.id} cells={[...cells, acts]} />
 							) : (
 								<Empty icon="sessions" title={t.sessions.nobodyOn(r.answered)} />
 							)}

@@ -31,7 +31,7 @@ export default function Terminal(): ReactElement {
 		ended: t.terminal.ended,
 	};
 	const close = (tab: Tab): void => {
-		if (tab.phase === "open" || (tab.terminal !== "" && tab.phase !== "ended")) {
+		if (tab.watch !== true && (tab.phase === "open" || (tab.terminal !== "" && tab.phase !== "ended"))) {
 			setClosing(tab);
 		} else {
 			dropTab(tab.key);
