@@ -146,8 +146,14 @@ type talk struct {
 
 func (o *daemon) talk(device string) *talk {
 	o.mesh.t.Helper()
+	return o.talkThrough("shell", device, "--", "cat")
+}
+
+// talkThrough starts a verb that keeps running.
+func (o *daemon) talkThrough(args ...string) *talk {
+	o.mesh.t.Helper()
 	s := &talk{t: o.mesh.t, out: &process{}, done: make(chan struct{})}
-	cmd := o.command(o.mesh.t.Context(), "shell", device, "--", "cat")
+	cmd := o.command(o.mesh.t.Context(), args...)
 	cmd.Stdout, cmd.Stderr = s.out, s.out
 	var err error
 	if s.in, err = cmd.StdinPipe(); err != nil {

@@ -76,3 +76,31 @@ func TestADeviceEndsSessionsOnlyForAnAdminsSignature(t *testing.T) {
 		t.Errorf("a technician without a grant lists: %v", err)
 	}
 }
+
+func TestADeviceHandsOverOnlyWhatWasSigned(t *testing.T) {
+	t.Parallel()
+	w := hosttest.New(t)
+	for _, one := range w.Log().Technicians() {
+		w.Plan.Session.Technicians = append(w.Plan.Session.Technicians, session.Technician{Key: one.Key, Name: one.Name, Node: one.Node})
+	}
+	ss := &Sessions{machine: &w.Host.Machine}
+	_, stranger, _ := ed25519.GenerateKey(nil)
+	asked := &warrenv1.HandOverRequest{Terminal: "a", To: "bob"}
+	for what, test := range map[string]struct {
+		key    ed25519.PrivateKey
+		signed *warrenv1.HandOverRequest
+		want   fault.Kind
+	}{
+		"another key":       {stranger, asked, fault.Denied},
+		"another colleague": {w.Owner, &warrenv1.HandOverRequest{Terminal: "a", To: "carl"}, fault.Denied},
+		"another terminal":  {w.Owner, &warrenv1.HandOverRequest{Terminal: "b", To: "bob"}, fault.Denied},
+		"the same request, which gets as far as to the terminal": {w.Owner, asked, fault.NotFound},
+	} {
+		claim, options := handOverClaim(w.Self, w.Self, test.signed)
+		proof, _ := test.key.Sign(nil, claim, options)
+		req := &warrenv1.HandOverRequest{Terminal: asked.GetTerminal(), To: asked.GetTo(), Proof: proof}
+		if _, err := (peerOversight{ss, true}).HandOver(t.Context(), req); fault.KindOf(err) != test.want {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+}

@@ -53,7 +53,9 @@ type recordedStream struct {
 
 func recordStream(s session.Stream, recorder session.Recorder, asked request) *recordedStream {
 	r := &recordedStream{Stream: s, recorder: recorder, terminal: asked.terminal, watching: asked.watch}
-	r.resized(asked.columns, asked.rows)
+	if !asked.watch {
+		r.resized(asked.columns, asked.rows)
+	}
 	if command := cmp.Or(asked.command, strings.Join(asked.argv, " ")); command != "" {
 		recorder.Add(session.EventCommand, []byte(command))
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	warrenv1 "warren/api/warren/v1"
 	"warren/session"
 	"warren/session/sessiontest"
 )
@@ -46,6 +47,14 @@ func TestOutputAndSizesAreRecordedButNeitherInputNorTheClipboard(t *testing.T) {
 	}
 	if want := []string{"2 80x24", "3 sudo vim", "1 Password:", "2 100x30", "1 \x1b]52;\a"}; !slices.Equal(got, want) {
 		t.Errorf("it records %q, want %q", got, want)
+	}
+}
+
+func TestAWatchersRecordingHasTheOwnersSize(t *testing.T) {
+	state, _ := decode(stateFrame(&warrenv1.TerminalState{Columns: 132, Rows: 43}))
+	events, _ := recorded(t, request{terminal: true, watch: true, columns: 80, rows: 24}, state, frame{kind: frameResize, columns: 40, rows: 10})
+	if len(events) != 1 || string(events[0].Data) != "132x43" {
+		t.Errorf("it records %+v", events)
 	}
 }
 

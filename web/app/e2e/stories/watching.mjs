@@ -88,7 +88,7 @@ export const watching = {
 		await until("the list names the display", () => JSON.parse(s.warren("sessions", "--machine", name, "--json")).some((one) => one.detail === x.name));
 		await fromTheList(s, hers.page, "Join");
 		await opened(hers.page);
-		await same(hers.page, x);
+		await until("she sees that display", () => same(hers.page, x));
 		await visible(desktop, colleague);
 		const session = JSON.parse(s.warren("sessions", "--machine", name, "--json")).find((one) => one.verb === "control");
 		const address = s.warrenIn(hers.state, "sessions", "watch", session.id, "--no-open");

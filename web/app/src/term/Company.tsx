@@ -6,18 +6,20 @@ import { Confirm, Dialog } from "../ui/Dialog";
 import { Await, Button, Field, Note } from "../ui/parts";
 import { resumeTerminal, type Tab } from "./tabs";
 
-/** Tells the owner who watches, and to whom the terminal is offered. It lies over the terminal, whose size must not change by it. */
+/** Tells the owner who watches, and to whom the terminal is offered. It is part of the bar, since a line of its own would resize the terminal. */
 export function Company({ tab }: { tab: Tab }): ReactElement | null {
 	const t = useText();
 	const { state } = tab;
 	if (state === undefined || tab.watch === true || tab.phase !== "open" || (state.watchers.length === 0 && state.offeredTo === "")) {
 		return null;
 	}
+	const watched = state.watchers.length > 0 ? t.terminal.watchedBy(state.watchers.join(", ")) : "";
+	const offered = state.offeredTo !== "" ? t.terminal.offeredTo(state.offeredTo) : "";
+	const text = `${watched} ${offered}`.trim();
 	return (
-		<div className="term-company over small" role="status">
-			{state.watchers.length > 0 && <bdi>{t.terminal.watchedBy(state.watchers.join(", "))}</bdi>}
-			{state.offeredTo !== "" && <bdi>{t.terminal.offeredTo(state.offeredTo)}</bdi>}
-		</div>
+		<bdi className="term-company" role="status" title={text}>
+			{text}
+		</bdi>
 	);
 }
 
@@ -30,7 +32,7 @@ export function Watching({ tab }: { tab: Tab }): ReactElement | null {
 		return null;
 	}
 	return (
-		<div className="term-company small" role="status">
+		<div className="term-watching small" role="status">
 			<bdi>{t.terminal.watchingOf(state.owner)}</bdi>
 			{state.offeredTo !== "" && <bdi>{t.terminal.offeredTo(state.offeredTo)}</bdi>}
 			{(state.offeredTo === me || state.owner === me) && (

@@ -87,6 +87,7 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 						</span>
 					)}
 					{tab.recorded && <Badge tone="bad">{t.common.recorded}</Badge>}
+					<Company tab={tab} />
 					{tab.path !== undefined && tab.path.kind !== "" && (
 						<span className="dim hide-s">
 							{pathWord(tab.path.kind, t)}
@@ -107,7 +108,6 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 			<Watching tab={tab} />
 			<div className="term-view" ref={box}>
 				{tab.watch !== true && <Drop device={tab.device} name={tab.name} user={tab.user} />}
-				<Company tab={tab} />
 				{shell !== undefined && <Over tab={tab} shell={shell} />}
 			</div>
 			<Confirm
