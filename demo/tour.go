@@ -132,7 +132,7 @@ func (d *Demo) buildTour(ctx context.Context) (*Tour, error) {
 			inOrder(
 				t.awaitDevices,
 				t.announce("Doing the morning's work"),
-				together(t.addWarranties(), t.runJobs, t.awaitFirstAlert),
+				together(t.addWarranties(), t.runJobs, t.recordTerminal, t.awaitFirstAlert),
 				t.addVoters(), // last, since every change is slower with three voters
 			),
 		),

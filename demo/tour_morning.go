@@ -11,6 +11,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	warrenv1 "warren/api/warren/v1"
 	"warren/fleet/series"
 	"warren/internal/retry"
 	"warren/node/fault"
@@ -128,6 +129,46 @@ func (t *tour) runJobs(ctx context.Context) error {
 		}
 	}
 	return together(run(dental, "morning-disk-check", "df", "-h", "/"), run(bakery, "uptime-check", "uptime"))(ctx)
+}
+
+// recordTerminal has the dental practice's terminals recorded, and opens one.
+func (t *tour) recordTerminal(ctx context.Context) error {
+	const grants = "\n\t\"grants\": [\n"
+	const recorded = `		// Terminals at the dental practice are recorded.
+		{"src": ["role:admin"], "dst": ["customer:` + dental + `"], "verbs": ["shell"], "users": ["*", "root"], "record": true},
+
+`
+	var inForce struct {
+		Revision uint64 `json:"revision"`
+		Policy   string `json:"policy"`
+	}
+	if err := t.founder.verb(ctx, &inForce, "policy", "show"); err != nil {
+		return err
+	}
+	file := filepath.Join(t.cfg.Dir, "policy.hujson")
+	if err := os.WriteFile(file, []byte(strings.Replace(inForce.Policy, grants, grants+recorded, 1)), 0o600); err != nil {
+		return err
+	}
+	if err := await(ctx, "the policy asks for recordings", t.founder.command("policy", "apply", file)); err != nil {
+		return err
+	}
+	server := t.members["dental-server"]
+	err := await(ctx, server.name+" has that policy", func(ctx context.Context) error {
+		local := server.client()
+		defer local.Close()
+		has, err := local.Policy.Get(ctx, &warrenv1.GetPolicyRequest{})
+		if err == nil && has.GetRevision() <= inForce.Revision {
+			return fmt.Errorf("it has revision %d", has.GetRevision())
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	const work = `for line in uptime 'df -h /' 'free -h'; do printf '\033[1;32m$\033[m %s\n' "$line"; $line; sleep 1; done`
+	return await(ctx, "a terminal has run on "+server.name, func(ctx context.Context) error {
+		return t.technician.verb(ctx, nil, "shell", server.name, "-t", "--reason", "The practice software is slow", "--", "sh", "-c", work)
+	})
 }
 
 // The backup of the tour.

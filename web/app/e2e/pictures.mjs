@@ -45,6 +45,11 @@ const pictures = {
 		await go(page, "desk");
 		await visible(page, "The card terminal loses its connection");
 	},
+	async recording(page) {
+		await go(page, "recordings");
+		await page.getByRole("link", { name: /\d:\d\d/ }).first().click();
+		await visible(page, "Mem:");
+	},
 	async "site-map"(page) {
 		await go(page, "sites");
 		await page.getByRole("link", { name: "Quay Street" }).click();
