@@ -119,7 +119,7 @@ func newTechnician(ctx context.Context, s session.Stream) *technician {
 			_ = c.Acked(ctx, channel, len(p))
 		}
 	}
-	c.Client = NewClient(s, Output{Stdout: into(Stdout, &c.stdout), Stderr: into(Stderr, &c.stderr)})
+	c.Client = NewClient(s, Output{Stdout: into(Stdout, &c.stdout), Stderr: into(Stderr, &c.stderr), State: func(*warrenv1.TerminalState) {}})
 	return c
 }
 
@@ -308,6 +308,23 @@ func TestTerminalOutlivesAKilledNode(t *testing.T) {
 	}
 	if exit, err := wait(); err != nil || exit.Code != 3 || !strings.Contains(c.stdout.String(), "got-again") {
 		t.Errorf("%+v, %v, %q", exit, err, c.stdout.String())
+	}
+}
+
+func TestAHeldTerminalIsWatched(t *testing.T) {
+	socket := filepath.Join(t.TempDir(), "s")
+	owner, _ := afterKilledNode(t, socket, "answer", "ready")
+	kind := holdingKind(socket)
+	id := must(kind.terminals.List(t.Context()))[0].GetTerminal().GetId()
+	watcher := open(t, kind, &warrenv1.ShellRequest{Terminal: true, Watch: true, Resume: &warrenv1.ShellResume{Terminal: id}})
+	must(watcher.Attach(waittest.Context(t)))
+	wait := watcher.background(t)
+	watcher.await(t, "ready")
+	if err := owner.Write(t.Context(), []byte("again\r")); err != nil {
+		t.Fatal(err)
+	}
+	if exit, err := wait(); err != nil || exit.Code != 3 || !strings.Contains(watcher.stdout.String(), "got-again") {
+		t.Errorf("%+v, %v, %q", exit, err, watcher.stdout.String())
 	}
 }
 
