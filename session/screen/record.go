@@ -14,11 +14,12 @@ import (
 const (
 	// seekWork is what a slow browser without a graphics card does in about half a second.
 	seekWork = 500_000_000
-	// This is the work for any frame and each of its bytes, for a pixel of a tile, and for one of a film.
-	frameWork = 500_000
-	byteWork  = 250
-	tileWork  = 60
-	filmWork  = 10
+
+	frameWork = 500_000 // for each frame
+	byteWork  = 250     // for each byte of a frame
+	tileWork  = 60      // for each pixel of a tile
+	filmWork  = 10      // for each pixel of a film
+
 	// Seek points lie at least leastSeekGap apart, and add at most seekRate bytes a second.
 	leastSeekGap = time.Second
 	seekRate     = 250_000
@@ -35,7 +36,7 @@ type recorder struct {
 	to      session.Recorder
 	buffer  []byte
 	pointer image.Point
-	// work is a player's since the last seek point.
+	// work is what a player has to do from the last seek point to here.
 	work     int64
 	earliest time.Time // of the next seek point
 }

@@ -40,7 +40,7 @@ type Hands struct {
 	device Device
 	say    func(words.Sentence)
 
-	mu      sync.Mutex // against idle
+	mu      sync.Mutex // the idle timer calls in from its own goroutine
 	board   keys.Symbolic
 	wheel   screen.Wheel
 	region  image.Rectangle

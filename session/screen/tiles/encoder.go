@@ -202,11 +202,12 @@ func (e *Encoder) swap() {
 	le := binary.LittleEndian
 	e.pixels = append(e.pixels[:0], e.raw...)
 	for out := e.pixels; len(out) >= 4; out = out[4:] {
-		le.PutUint32(out, travelling(le.Uint32(out)))
+		le.PutUint32(out, toRGBA(le.Uint32(out)))
 	}
 }
 
-func travelling(p uint32) uint32 { return p&0xff00 | p>>16&0xff | p&0xff<<16 | 0xff000000 }
+// toRGBA turns a little-endian pixel B G R X into R G B 255.
+func toRGBA(p uint32) uint32 { return p&0xff00 | p>>16&0xff | p&0xff<<16 | 0xff000000 }
 
 // Finish packs the frame and gives it, good until the next Finish, and what
 // of the pixels was left out after all, because they were packed worse than

@@ -18,12 +18,12 @@ func (e *Encoder) Snapshot(film image.Rectangle) iter.Seq[[]byte] {
 			band := image.Rect(0, top, e.size.X, min(top+rows, e.size.Y))
 			seen := e.seen[band.Min.Y*e.stride : band.Max.Y*e.stride]
 			for i := 0; i < len(seen); i += 4 {
-				le.PutUint32(pixels[i:], travelling(le.Uint32(seen[i:])))
+				le.PutUint32(pixels[i:], toRGBA(le.Uint32(seen[i:])))
 			}
 			black := film.Intersect(band)
 			for y := black.Min.Y; y < black.Max.Y; y++ {
 				for x := black.Min.X; x < black.Max.X; x++ {
-					le.PutUint32(pixels[(y-top)*e.stride+4*x:], travelling(0))
+					le.PutUint32(pixels[(y-top)*e.stride+4*x:], toRGBA(0))
 				}
 			}
 			frame = Frame{Tiles: []image.Rectangle{band}, Raw: len(seen)}.append(frame[:0])
@@ -35,7 +35,7 @@ func (e *Encoder) Snapshot(film image.Rectangle) iter.Seq[[]byte] {
 	}
 }
 
-// Pixels is how many the last frame moves, and how many it paints.
+// Pixels returns how many pixels the last frame moves, and how many it paints.
 func (e *Encoder) Pixels() (moved, painted int) {
 	for _, m := range e.frame.Copies {
 		moved += m.From.Dx() * m.From.Dy()

@@ -53,7 +53,7 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 	if err != nil {
 		return nil, err
 	}
-	if want.Virtual && want.Display == byName {
+	if want.Virtual && want.Display == virtualName {
 		defer end()
 		return b.openOwn(ctx, want)
 	}
@@ -69,7 +69,7 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 	case !want.Virtual || !errors.As(err, &none):
 		return nil, err
 	case none.Exists && b.cfg.User != "" && own == "":
-		none.Displays = append(none.Displays, screen.Named{Name: byName})
+		none.Displays = append(none.Displays, screen.Named{Name: virtualName})
 		return nil, err
 	case none.Exists || want.Display != "":
 		return nil, err
@@ -77,8 +77,8 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 	return b.openOwn(ctx, want)
 }
 
-// byName asks for the virtual display although the machine has a desktop.
-const byName = "virtual"
+// virtualName is the name by which a viewer asks for the virtual display although the machine has a desktop.
+const virtualName = "virtual"
 
 // openOwn opens the display of this backend, and starts it if it does not run.
 func (b *Backend) openOwn(ctx context.Context, want screen.Want) (screen.Display, error) {

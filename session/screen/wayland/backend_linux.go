@@ -39,7 +39,7 @@ func (b *Backend) compositors(ctx context.Context) (desktops []screen.Named, pid
 
 // Open implements screen.Backend.
 func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, error) {
-	if want.Display != "" && !isName(want.Display) {
+	if want.Display != "" && !isWaylandName(want.Display) {
 		return b.x11.Open(ctx, want)
 	}
 	places := b.machine.places(ctx)

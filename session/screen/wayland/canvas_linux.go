@@ -74,7 +74,8 @@ func (c *canvas) blank() (names []string) {
 	return names
 }
 
-// locate returns the monitor that is nearest to a pixel of the picture, and its own nearest pixel.
+// locate maps a pixel of the picture to a monitor and a pixel of that monitor. A pixel in a gap
+// maps to the nearest one.
 func (c *canvas) locate(at image.Point) (monitor int, pixel image.Point) {
 	nearest := math.MaxInt
 	for i, m := range c.monitors {

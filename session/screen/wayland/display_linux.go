@@ -31,20 +31,20 @@ type display struct {
 	woken   chan struct{}
 	work    sync.WaitGroup
 
-	// Of the goroutine that has the Source.
+	// Only the viewer's goroutine, which calls the methods of screen.Source, uses these.
 	options compositor.Options
 	picture raster.Picture
 	grabbed []byte
 
-	mu      sync.Mutex
-	all     []screen.Named
-	others  bool // than were told
-	changed bool // since Layout
-	stopped bool
-	damage  []image.Rectangle
-	pointer image.Point
-	cursor  *screen.Cursor // nil once it is told
-	seat    *seat
+	mu         sync.Mutex
+	all        []screen.Named // the machine's displays
+	allChanged bool           // since Displays last returned them
+	changed    bool           // the capture has ended since the last Layout
+	stopped    bool           // the person at the desktop has ended the capture
+	damage     []image.Rectangle
+	pointer    image.Point
+	cursor     *screen.Cursor // nil once Cursor has returned it
+	seat       *seat
 }
 
 // open starts a helper for a place, and has it find out whether the desktop can be shown.
@@ -83,8 +83,9 @@ func (b *Backend) refusal(ctx context.Context, at place, err error) error {
 // watch ends the display with ctx, and keeps the list of displays until the helper is gone.
 func (d *display) watch(ctx context.Context) {
 	defer d.wake()
+	hangUp := func() { d.helper.fail(context.Cause(ctx)) }
 	// The seat gets a moment to release its keys.
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(partingTime, func() { d.helper.fail(context.Cause(ctx)) }) })()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(partingTime, hangUp) })()
 	tick := time.NewTicker(othersEvery)
 	defer tick.Stop()
 	for {
@@ -102,7 +103,8 @@ func (d *display) list(ctx context.Context) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !slices.Equal(all, d.all) {
-		d.all, d.others = all, true
+		d.all = all
+		d.allChanged = true
 		d.wake()
 	}
 }
@@ -150,14 +152,15 @@ func (d *display) Displays() ([]screen.Named, bool) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	others := d.others
-	d.others = false
-	return d.all, others
+	changed := d.allChanged
+	d.allChanged = false
+	return d.all, changed
 }
 
 func (d *display) Layout() (screen.Layout, error) {
 	d.mu.Lock()
-	d.changed, d.damage = false, nil
+	d.changed = false
+	d.damage = nil
 	d.mu.Unlock()
 	answer, err := d.helper.ask(request{Op: opLayout, Options: d.options})
 	if err == nil && answer.Layout == nil {
@@ -228,7 +231,7 @@ func (d *display) Cursor() (c screen.Cursor, changed bool, err error) {
 	return c, true, nil
 }
 
-// Pointer is nowhere if the compositor paints the pointer into the picture.
+// Pointer returns (-1, -1) if the compositor paints the pointer into the picture.
 func (d *display) Pointer() (image.Point, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -243,7 +246,7 @@ func (*display) Resize(image.Point) error { return screen.Unable(words.FixedSize
 
 // Ask implements screen.Person.
 func (d *display) Ask(ctx context.Context, w screen.Watching) error {
-	// All technicians' input rests during a question, so a helper must not keep it open.
+	// A question suspends the input of all technicians, so a helper must not be able to prolong it.
 	ctx, cancel := context.WithTimeoutCause(ctx, screen.AskTime+answerTime, screen.ErrNoAnswer)
 	defer cancel()
 	_, err := d.helper.await(ctx, request{Op: opAsk, Watching: w})
@@ -252,8 +255,8 @@ func (d *display) Ask(ctx context.Context, w screen.Watching) error {
 
 // Tell implements screen.Person.
 func (d *display) Tell(ctx context.Context, w screen.Watching) error {
-	row, back := d.backend.rows.Take(d.Name())
-	defer back()
+	row, release := d.backend.rows.Take(d.Name())
+	defer release()
 	_, err := d.helper.await(ctx, request{Op: opTell, Watching: w, Row: row})
 	if d.helper.failure() != nil { // the picture is gone too, so nobody has taken the notice away
 		<-ctx.Done()

@@ -1,5 +1,5 @@
-// Package wayland is the desktops of Wayland compositors. Its Backend also opens the X displays,
-// and so is package screen's Backend for Linux.
+// Package wayland shows and controls Wayland desktops. Its Backend also opens X displays, and so
+// is package screen's Backend for Linux.
 //
 // Each viewer gets a helper, which is this program started once more as the desktop's user.
 //

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// socketsOfUser bounds the sockets that are tried in one runtime folder.
-	socketsOfUser = 4
-	dialTime      = 100 * time.Millisecond
+	// socketsPerUser bounds the sockets that are tried in one runtime folder.
+	socketsPerUser = 4
+	dialTime       = 100 * time.Millisecond
 )
 
 // rank orders the places when no display is asked for. The X displays come between
@@ -56,8 +56,8 @@ func thisMachine() machine {
 	return machine{runtime: "/run/user", sessions: logind.Folders(), env: os.Getenv}
 }
 
-// isName tells the name of a Wayland display from that of an X display.
-func isName(name string) bool { return strings.Contains(name, "@") }
+// isWaylandName tells the name of a Wayland display from that of an X display.
+func isWaylandName(name string) bool { return strings.Contains(name, "@") }
 
 // places lists the compositors that this process may start a helper for, by rank.
 func (m machine) places(ctx context.Context) (all []place) {
@@ -84,12 +84,12 @@ func (m machine) places(ctx context.Context) (all []place) {
 	return all
 }
 
-// sockets lists the paths at which compositors usually listen. Folders are not listed, since
-// their users can fill them.
+// sockets lists the paths at which compositors usually listen. It does not read the users' folders,
+// since a user could fill theirs with any number of files.
 func (m machine) sockets() (paths []string) {
 	users, _ := os.ReadDir(m.runtime)
 	for _, u := range users {
-		for n := range socketsOfUser {
+		for n := range socketsPerUser {
 			paths = append(paths, filepath.Join(m.runtime, u.Name(), "wayland-"+strconv.Itoa(n)))
 		}
 	}

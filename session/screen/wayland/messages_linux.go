@@ -121,7 +121,7 @@ func fits(size image.Point) bool {
 	return min(size.X, size.Y) > 0 && max(size.X, size.Y) <= tiles.MaxSide && size.X*size.Y <= tiles.MaxPixels
 }
 
-// maySay tells whether a helper may have a technician told a sentence.
+// maySay tells whether a sentence from a helper may be shown to the technician.
 func maySay(s words.Sentence) bool {
 	const maxArgument = 200
 	for _, argument := range s.Args {

@@ -127,7 +127,7 @@ func (h *helper) do(r request) (report, error) {
 		}
 		return report{}, err
 	}
-	// A compositor that takes no input is connected to anew, which says what is wrong.
+	// If input fails, the capture ends. The next opLayout connects again, and reports the cause.
 	if err := h.capture.input(ctx, r); err != nil {
 		h.capture.awaitEnd(time.Second)
 	}
@@ -268,7 +268,10 @@ func (c *capture) hold(ctx context.Context, buttons uint32) error {
 
 // scroll takes the notches of screen.Wheel, which are X11's buttons 4 to 7.
 func (c *capture) scroll(ctx context.Context, notches []byte) error {
-	const up, left = 4, 6
+	const (
+		up   = 4
+		left = 6
+	)
 	for _, button := range notches {
 		axis, step := compositor.Vertical, 1
 		if button >= left {

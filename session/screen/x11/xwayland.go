@@ -53,10 +53,12 @@ func (x Xwayland) Layout(ctx context.Context) (layout keys.Layout, err error) {
 	return layout, err
 }
 
-// with calls use once Xwayland admits this process. Its key may be found only after it has
-// started. The connection stays open meanwhile, since Xwayland ends with its last client.
+// with calls use once Xwayland admits this process. It tries repeatedly, since Xwayland's cookie
+// may be found only after it has started. The connection stays open while use runs, since Xwayland
+// ends with its last client.
 func (x Xwayland) with(ctx context.Context, use func(*link) error) error {
-	for end := time.Now().Add(xwaylandStart); ; {
+	deadline := time.Now().Add(xwaylandStart)
+	for {
 		places := newProbe().look().places
 		// Mutter has a second display, with a higher number, for its own services.
 		i := slices.IndexFunc(places, func(p place) bool { return int(p.owner) == os.Geteuid() && lockHolder(p) == x.Compositor })
@@ -68,7 +70,7 @@ func (x Xwayland) with(ctx context.Context, use func(*link) error) error {
 			defer l.Close()
 			return use(l)
 		}
-		if time.Now().After(end) || !retry.Pause(ctx, listenTime) {
+		if time.Now().After(deadline) || !retry.Pause(ctx, listenTime) {
 			return err
 		}
 	}

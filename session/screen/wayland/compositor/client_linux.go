@@ -54,7 +54,7 @@ func dial(ctx context.Context, o Options, sink Sink) (*client, error) {
 	var err error
 	c.conn, err = wire.Dial(ctx, o.Socket, func(g wire.Global) {
 		if g.Interface == outputInterface {
-			raise(c.changed)
+			trySend(c.changed, struct{}{})
 		}
 	})
 	if err != nil {
@@ -83,8 +83,11 @@ func (c *client) describe(ctx context.Context, o Options) error {
 		c.conn.Create(layout, getXDGOutput, c.describing(out, (*output).onLogical), wire.NewID{}, out.object)
 		c.outputs = append(c.outputs, out)
 	}
-	if o.Control && !c.clipboard.open(c.conn, c.sink) && o.CopyOut {
-		c.limits = append(c.limits, words.NoClipboard.Say())
+	if o.Control {
+		hasClipboard := c.clipboard.open(c.conn, c.sink)
+		if !hasClipboard && o.CopyOut {
+			c.limits = append(c.limits, words.NoClipboard.Say())
+		}
 	}
 	if err := c.conn.Sync(ctx); err != nil {
 		return err
@@ -107,7 +110,7 @@ func (c *client) describing(out *output, apply func(*output, *wire.Event)) wire.
 		now := *out
 		apply(&now, e)
 		if now != *out {
-			raise(c.changed)
+			trySend(c.changed, struct{}{})
 		}
 	}
 }

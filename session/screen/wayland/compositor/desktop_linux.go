@@ -122,7 +122,8 @@ func programOf(pid int32) string {
 	return strings.TrimSpace(string(name))
 }
 
-// variableOf reads a variable of a process's environment. It is empty if the process has capabilities.
+// variableOf reads a variable of a process's environment. It is empty if that cannot be read, as
+// where the process has capabilities.
 func variableOf(pid int32, name string) string {
 	environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 	for variable := range strings.SplitSeq(string(environment), "\x00") {
@@ -155,9 +156,10 @@ func capture(ctx context.Context, o Options, node uint32, monitor int, size imag
 
 func unavailable(s words.Sentence) error { return &screen.Unavailable{Said: s} }
 
-func raise(signal chan<- struct{}) {
+// trySend drops the value if the channel is full.
+func trySend[T any](to chan<- T, value T) {
 	select {
-	case signal <- struct{}{}:
+	case to <- value:
 	default:
 	}
 }

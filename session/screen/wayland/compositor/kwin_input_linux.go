@@ -51,7 +51,7 @@ func (k *kwin) Move(ctx context.Context, monitor int, at image.Point) error {
 }
 
 func (k *kwin) Click(ctx context.Context, button uint32, down bool) error {
-	return k.fake(ctx, fakeButton, button, state(down))
+	return k.fake(ctx, fakeButton, button, pressState(down))
 }
 
 func (k *kwin) Scroll(ctx context.Context, axis Axis, step int) error {
@@ -78,7 +78,7 @@ func (k *kwin) press(ctx context.Context, presses []keys.Stroke) error {
 		return nil
 	}
 	for _, p := range presses {
-		k.conn.Send(k.input, fakeKey, uint32(p.Keycode)-xkbOffset, state(p.Op == keys.Press))
+		k.conn.Send(k.input, fakeKey, uint32(p.Keycode)-xkbOffset, pressState(p.Op == keys.Press))
 	}
 	return k.conn.Sync(ctx)
 }
@@ -101,7 +101,7 @@ func (k *kwin) readLayout(ctx context.Context) bool {
 }
 
 // group is the index of the layout in effect. Xwayland knows it only while one of its windows has
-// the focus, so KWin is asked, which answers only if there are several.
+// the focus, so KWin is asked. KWin answers only if the user has several layouts.
 func (k *kwin) group(ctx context.Context) int {
 	var index uint32
 	layouts := k.bus.Object("org.kde.keyboard", "/Layouts")

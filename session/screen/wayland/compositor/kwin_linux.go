@@ -92,8 +92,9 @@ func (k *kwin) permit(ctx context.Context) error {
 	if writeDesktopFile(k.pid) != nil {
 		return refusal
 	}
-	for end := time.Now().Add(permitTime); !k.offers(screencastInterface); {
-		if time.Now().After(end) || !retry.Pause(ctx, permitPause) {
+	deadline := time.Now().Add(permitTime)
+	for !k.offers(screencastInterface) {
+		if time.Now().After(deadline) || !retry.Pause(ctx, permitPause) {
 			return refusal
 		}
 		next, err := dial(ctx, k.options, k.sink)
@@ -153,10 +154,7 @@ func (k *kwin) stream(ctx context.Context, manager wire.Object, monitor int) err
 	onStream := func(e *wire.Event) {
 		switch e.Opcode {
 		case onStreamCreated:
-			select {
-			case created <- e.Uint():
-			default:
-			}
+			trySend(created, e.Uint())
 		case onStreamFailed:
 			end(fmt.Errorf("KWin reports: %s", e.Text()))
 		default:

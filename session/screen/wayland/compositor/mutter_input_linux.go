@@ -93,7 +93,10 @@ func (m *mutter) Offer(ctx context.Context, c copies.Content) error {
 // onCopy fetches what a program has copied. Mutter refuses while it still reads the copy before.
 func (m *mutter) onCopy(ctx context.Context, s *dbus.Signal) {
 	var news variants
-	if !m.options.CopyOut || s.Sequence < m.clipboardSince || dbus.Store(s.Body, &news) != nil || news["session-is-owner"].Value() == true {
+	if !m.options.CopyOut || s.Sequence < m.clipboardSince || dbus.Store(s.Body, &news) != nil {
+		return
+	}
+	if news["session-is-owner"].Value() == true { // it is the technician's own copy
 		return
 	}
 	// Mutter wraps the list in a struct.
@@ -101,8 +104,12 @@ func (m *mutter) onCopy(ctx context.Context, s *dbus.Signal) {
 	if types, ok := news["mime-types"]; !ok || types.Store(&offered) != nil && types.Store(&offered.Types) != nil {
 		return
 	}
+	mime := bestType(offered.Types)
+	if mime == "" {
+		return
+	}
 	var pipe dbus.UnixFD
-	if mime := bestType(offered.Types); mime != "" && m.call(ctx, "SelectionRead", mime).Store(&pipe) == nil {
+	if m.call(ctx, "SelectionRead", mime).Store(&pipe) == nil {
 		go readCopy(fdconn.Adopt(int(pipe)), mime, m.sink) // ends by transferTime
 	}
 }

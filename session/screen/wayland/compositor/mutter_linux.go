@@ -44,7 +44,7 @@ type mutter struct {
 
 	shiftHeld, warnedOfLayout bool
 	offered                   atomic.Pointer[copies.Content]
-	// clipboardSince is the last message before copies are reported.
+	// clipboardSince is the bus message that enabled the clipboard. Earlier copies are not reported.
 	clipboardSince dbus.Sequence
 }
 
@@ -72,7 +72,7 @@ func connectMutter(ctx context.Context, pid int32, o Options, sink Sink) (Deskto
 	return m, nil
 }
 
-// service is the object that has the name of its owner as its path.
+// service returns the main object of a bus name, whose path is that name with slashes.
 func (m *mutter) service(name string) dbus.BusObject {
 	return m.bus.Object(name, dbus.ObjectPath("/"+strings.ReplaceAll(name, ".", "/")))
 }
@@ -147,7 +147,7 @@ func (m *mutter) Limits() []words.Sentence {
 }
 
 func (m *mutter) Run(ctx context.Context) error {
-	// Nothing is said on this connection. It shows afterwards whether PipeWire has ended.
+	// This connection stays idle. If it is closed when the capture ends, PipeWire has ended.
 	witness, err := (&net.Dialer{}).DialContext(ctx, "unix", m.options.pipewireSocket())
 	if err != nil {
 		return fmt.Errorf("PipeWire does not run: %w", err)

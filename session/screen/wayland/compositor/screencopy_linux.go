@@ -25,8 +25,8 @@ const (
 	onFrameBuffer = 0
 	onFrameFlags  = 1
 	onFrameReady  = 2
-	onFrameDamage = 4
 	onFrameFailed = 3
+	onFrameDamage = 4
 	flagYInvert   = 1
 
 	// failedPause is the wait after a copy has failed, as it does while a monitor is off.
@@ -77,7 +77,8 @@ func (c *screencopy) run(ctx context.Context) error {
 	}
 }
 
-// paint passes the damage on where it counts in the picture's own pixels, and from the last picture.
+// paint hands a frame to the sink. The compositor's damage is used only if the frame is upright and
+// the sink has the one before it.
 func (c *screencopy) paint(frame copied) {
 	picture := c.converter.upright(rawFrame{c.layout, c.pixels, frame.upsideDown, c.output.transform})
 	changed := image.Rectangle{Max: picture.Size}
@@ -96,7 +97,7 @@ func (c *screencopy) copy(ctx context.Context) (copied, error) {
 	frame := c.conn.Create(c.manager, captureOutput, func(e *wire.Event) {
 		switch e.Opcode {
 		case onFrameBuffer:
-			offer(asked, bufferLayout{pixelFormat(e.Uint()), image.Pt(e.Int(), e.Int()), e.Int()})
+			trySend(asked, bufferLayout{format: pixelFormat(e.Uint()), size: image.Pt(e.Int(), e.Int()), stride: e.Int()})
 		case onFrameFlags:
 			result.upsideDown = e.Uint()&flagYInvert != 0
 		case onFrameDamage:
@@ -105,7 +106,7 @@ func (c *screencopy) copy(ctx context.Context) (copied, error) {
 			result.damage = result.damage.Union(image.Rectangle{Max: size}.Add(corner))
 		case onFrameReady, onFrameFailed:
 			result.ok = e.Opcode == onFrameReady
-			offer(finished, result)
+			trySend(finished, result)
 		}
 	}, wire.NewID{}, withPointer, c.output.object)
 	defer c.conn.Send(frame, frameDestroy)
@@ -122,13 +123,6 @@ func (c *screencopy) copy(ctx context.Context) (copied, error) {
 			}
 			c.conn.Send(frame, frameCopyWithDamage, c.buffer)
 		}
-	}
-}
-
-func offer[T any](to chan<- T, value T) {
-	select {
-	case to <- value:
-	default:
 	}
 }
 

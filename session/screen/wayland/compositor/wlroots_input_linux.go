@@ -52,14 +52,15 @@ func (w *wlroots) takeSeat() {
 	}
 }
 
-// now is the time of an input event, in milliseconds of the clock that compositors use.
-func now() uint32 {
+// eventTime is the time of an input event, in milliseconds of the clock that compositors use.
+func eventTime() uint32 {
 	var t unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &t) // Linux always has this clock
 	return uint32(t.Nano() / 1e6)
 }
 
-func state(down bool) uint32 {
+// pressState is the state of a key or a button in Wayland's requests.
+func pressState(down bool) uint32 {
 	if down {
 		return 1
 	}
@@ -86,15 +87,15 @@ func (w *wlroots) Move(ctx context.Context, monitor int, at image.Point) error {
 		all = all.Union(m.Place)
 	}
 	place := w.middleOf(monitor, at).Sub(all.Min.Mul(fixedOne))
-	return w.point(ctx, pointerMotionAbsolute, now(), place.X, place.Y, all.Dx()*fixedOne, all.Dy()*fixedOne)
+	return w.point(ctx, pointerMotionAbsolute, eventTime(), place.X, place.Y, all.Dx()*fixedOne, all.Dy()*fixedOne)
 }
 
 func (w *wlroots) Click(ctx context.Context, button uint32, down bool) error {
-	return w.point(ctx, pointerButton, now(), button, state(down))
+	return w.point(ctx, pointerButton, eventTime(), button, pressState(down))
 }
 
 func (w *wlroots) Scroll(ctx context.Context, axis Axis, step int) error {
-	return w.point(ctx, pointerAxisDiscrete, now(), uint32(axis), step*notchDistance*fixedOne, step)
+	return w.point(ctx, pointerAxisDiscrete, eventTime(), uint32(axis), step*notchDistance*fixedOne, step)
 }
 
 func (w *wlroots) Strike(ctx context.Context, strokes []keys.Stroke) error {
@@ -141,7 +142,7 @@ func (k *virtualKeyboard) strike(strokes []keys.Stroke) error {
 		if down && needed != k.held {
 			k.setModifiers(needed)
 		}
-		k.conn.Send(k.object, keyboardKey, now(), key.code, state(down))
+		k.conn.Send(k.object, keyboardKey, eventTime(), key.code, pressState(down))
 		if down {
 			k.held |= key.turnsOn
 		} else {

@@ -108,7 +108,8 @@ func (s *stream) cycle(ctx context.Context, pictures chan raster.Picture, sink S
 	}
 	defer wakeUp.Close()
 	defer context.AfterFunc(ctx, func() { wakeUp.Close() })()
-	for count := make([]byte, 8); ; {
+	count := make([]byte, 8)
+	for {
 		if _, err := wakeUp.Read(count); err != nil {
 			return fmt.Errorf("wait for PipeWire: %w", err)
 		}
@@ -138,9 +139,10 @@ func (b buffer) deliver(size image.Point, pictures chan raster.Picture, sink Sin
 	}
 }
 
-// written returns the buffers that have a new stamp, the oldest first, and the cycle's own if it
-// has none. A compositor does not wait for a cycle to end, so a buffer that only moves the pointer
-// can take the place of the last picture before this node wakes.
+// written returns the buffers that have a new stamp, the oldest first. A buffer without a stamp
+// counts if it is own, the one that this cycle names. All are checked because a compositor does not
+// wait for a cycle to end: a buffer that only moves the pointer can take the place of the last
+// picture before this node wakes.
 func (g *graph) written(own uint32) (fresh []buffer) {
 	for i := range g.buffers {
 		b := &g.buffers[i]

@@ -57,7 +57,10 @@ func property(key uint32, value []byte) []byte { return append(uint32s(key, 0), 
 
 // choice encodes alternatives of a type that has 32 bits.
 func choice(how, kind uint32, values ...uint32) []byte {
-	const noFlags, valueSize = 0, 4
+	const (
+		noFlags   = 0
+		valueSize = 4
+	)
 	return pod(podChoice, uint32s(how, noFlags, valueSize, kind), uint32s(values...))
 }
 
