@@ -177,7 +177,7 @@ func (a *app) printRecordings(list []*recordingv1.Recording, req *recordingv1.Li
 	return err
 }
 
-// sayUnread names what a list or a search could not take in.
+// sayUnread names the recordings that could not be searched, and the controllers that did not answer.
 func (a *app) sayUnread(all *recordingv1.ListRecordingsResponse) {
 	byState := map[string][]string{}
 	for _, r := range all.GetUnsearched() {

@@ -36,7 +36,7 @@ func (r *Recordings) Begin(request session.Request, subject session.Subject) (br
 	return w, nil
 }
 
-// put words its errors for the technician.
+// put adds a piece to the outbox. Its errors are worded for the technician.
 func (r *Recordings) put(piece []byte) error {
 	switch err := r.host.Outbox.Put(lane, piece); {
 	case err == nil:

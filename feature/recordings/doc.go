@@ -7,9 +7,9 @@
 // The device encrypts a recording to the machines of the admins of that moment (package
 // session/recording has the format). An admin's machine passes the keys on to later admins.
 //
-// Promises: recording needs no controller. A reader believes nothing that a controller says of a
-// recording but what the device has signed, asks all controllers, and names those that do not
-// answer. Only a recording whose last note in the audit log fits its chunks is called complete.
+// Promises: recording needs no controller. A reader asks all controllers, and names those that do
+// not answer. It checks headers, notes and chunks against what the device has signed. A list takes
+// the number of chunks and their hash from the controllers, and opening a recording checks both.
 //
 // It does not decide what is recorded, which the policy does, nor what of a session is kept, which
 // each session kind does.

@@ -50,11 +50,12 @@ func (p page) next() string {
 	return p.recordings[len(p.recordings)-1][0].GetId()
 }
 
-// answer is one controller's.
+// answer is one controller's response to Find.
 type answer struct {
-	copyOn
-	found *recordingv1.FindResponse
-	err   error
+	controller string
+	client     recordingv1connect.RecordingStoreServiceClient
+	found      *recordingv1.FindResponse
+	err        error
 }
 
 // find asks all controllers at once. It fails only where none answers.
@@ -65,13 +66,14 @@ func (r *Recordings) find(ctx context.Context, req *recordingv1.FindRequest) (pa
 	answers := make(chan answer, len(controllers))
 	for _, id := range controllers {
 		go func() { // its answer is waited for below
-			a := answer{copyOn: copyOn{controller: r.host.Devices.NameOf(id), client: r.storeOn(id)}}
+			a := answer{controller: r.host.Devices.NameOf(id), client: r.storeOn(id)}
 			a.found, a.err = a.client.Find(ctx, req)
 			answers <- a
 		}()
 	}
 	var p page
 	var failure error
+	var grace *time.Timer // runs from the first answer on
 	copies := map[[2]string][]copyOn{}
 	for range controllers {
 		a := <-answers
@@ -80,14 +82,16 @@ func (r *Recordings) find(ctx context.Context, req *recordingv1.FindRequest) (pa
 			failure = a.err
 			continue
 		}
-		defer time.AfterFunc(graceTime, cancel).Stop()
+		if grace == nil {
+			grace = time.AfterFunc(graceTime, cancel)
+			defer grace.Stop()
+		}
 		p.total = max(p.total, int(a.found.GetTotal()))
 		for _, stored := range a.found.GetRecordings() {
 			_, err := identity.ParseNodeID(stored.GetNode())
 			if err == nil && recording.ValidID(stored.GetId()) && (req.GetBefore() == "" || stored.GetId() < req.GetBefore()) {
 				key := [2]string{stored.GetId(), stored.GetNode()}
-				a.Stored = stored
-				copies[key] = append(copies[key], a.copyOn)
+				copies[key] = append(copies[key], copyOn{Stored: stored, controller: a.controller, client: a.client})
 			}
 		}
 	}
@@ -101,7 +105,7 @@ func (r *Recordings) find(ctx context.Context, req *recordingv1.FindRequest) (pa
 	return p, nil
 }
 
-// unanswered keeps a failure that says what to do, and words any other.
+// unanswered returns an error that has a hint unchanged, and turns any other into client.Unanswered.
 func unanswered(err error) error {
 	if err != nil && fault.Of(err).Hint != "" {
 		return err

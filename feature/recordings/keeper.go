@@ -24,7 +24,7 @@ type keeper struct {
 
 	mu    sync.Mutex
 	store *store.Store // nil until it is first needed
-	// documents is the Sequence of the documents whose erasures the store has.
+	// documents is the Sequence of the documents when their erasures were last applied to the store.
 	documents uint64
 }
 

@@ -84,7 +84,7 @@ func (v *verified) unplayable() error {
 		Try("again once the device has reached a controller")
 }
 
-// fault words what went wrong with a copy.
+// fault turns an error of a copy into a message for people.
 func (c copyOn) fault(err error) error {
 	if errors.Is(err, recording.ErrAltered) {
 		return fault.New(fault.Conflict, "the copy of the recording on %s was altered or is damaged, since %w", c.controller, err).
@@ -129,7 +129,8 @@ func (v *verified) index(ctx context.Context, c copyOn) (chunks []chunk, _ error
 // whole tells that the list has all confirmed chunks, which is when their hash was checked.
 func (r *reader) whole() bool { return uint64(len(r.chunks)) >= r.confirmed.Chunks }
 
-// correct puts what the list shows in place of what controllers have claimed.
+// correct replaces the length and the state that controllers have claimed by those of the checked
+// list of chunks.
 func (r *reader) correct(out *recordingv1.Recording) {
 	out.Millis = 0
 	if len(r.chunks) > 0 {
@@ -145,7 +146,7 @@ func (r *reader) correct(out *recordingv1.Recording) {
 	}
 }
 
-// seek returns the index of the count-th seek point before a moment, or else 0.
+// seek goes back count seek points from a moment, and returns that chunk's index, or else 0.
 func (r *reader) seek(millis int64, count int) int {
 	for i, c := range slices.Backward(r.chunks) {
 		if c.Seek && c.From <= millis {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// pageBytes is how much data ends a page of events. Each event counts eventBytes more.
+	// A page of events ends once it has pageBytes. Each event counts as its data and eventBytes.
 	pageBytes  = 1 << 20
 	eventBytes = 64
 	// exportBytes is the size of the messages of an export.
@@ -36,10 +36,11 @@ func (r *Recordings) verify(copies []copyOn) *verified {
 
 // named finds the one recording whose ID, or whose session's, begins with word.
 func (s service) named(ctx context.Context, word string) (*verified, error) {
+	prefix := strings.ToLower(word)
 	var p page
 	if word != "" && s.hasStores() {
 		var err error
-		if p, err = s.find(ctx, &recordingv1.FindRequest{Prefix: strings.ToLower(word)}); err != nil {
+		if p, err = s.find(ctx, &recordingv1.FindRequest{Prefix: prefix}); err != nil {
 			return nil, err
 		}
 	}
@@ -52,7 +53,7 @@ func (s service) named(ctx context.Context, word string) (*verified, error) {
 	case len(p.recordings) == 1:
 		v := s.verify(p.recordings[0])
 		// A controller could answer with another recording.
-		if prefix := strings.ToLower(word); strings.HasPrefix(v.id, prefix) || v.header == nil || strings.HasPrefix(v.header.GetSession(), prefix) {
+		if strings.HasPrefix(v.id, prefix) || v.header == nil || strings.HasPrefix(v.header.GetSession(), prefix) {
 			return v, nil
 		}
 	}

@@ -57,6 +57,7 @@ func verify(copies []copyOn, mesh identity.MeshID, self identity.NodeKey) *verif
 	var passed []*recordingv1.SealedKey
 	var last copyOn
 	for _, c := range copies {
+		// Copies usually have the same notes, whose signatures need only one check.
 		if !proto.Equal(c.GetOpened(), last.GetOpened()) {
 			v.takeNote(c.GetOpened(), mesh)
 		}
@@ -146,7 +147,8 @@ func (v *verified) stateIfWhole() string {
 	return complete
 }
 
-// describe is the recording as lists show it. Without a header it has the names of today.
+// describe is the recording as lists show it. Without a header, the names of the device and the
+// technician come from the trust log as it is now.
 func (v *verified) describe(log *trust.Log) *recordingv1.Recording {
 	out := &recordingv1.Recording{Id: v.id, Started: recording.Started(v.id).UnixMilli(), State: v.state()}
 	if len(v.playable) > 0 {

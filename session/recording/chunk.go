@@ -20,7 +20,7 @@ const (
 	authenticatedSize = 8 + 8 + 1
 	seekFlag          = 1
 
-	// fullChunk is how many bytes of events end a chunk, and maxPlain is what it then holds at most.
+	// A chunk ends once it has fullChunk bytes of events. maxPlain leaves room for the last event.
 	fullChunk = 512 << 10
 	maxPlain  = fullChunk + 2*session.MaxEvent
 	// MaxBody bounds the body of a chunk, in bytes.
@@ -70,7 +70,7 @@ func ParseDescriptor(b []byte) (Descriptor, error) {
 	}, nil
 }
 
-// Chained is the head of a hash chain after this chunk.
+// Chained returns the head of the hash chain after this chunk, given the head before it.
 func (d Descriptor) Chained(head [sha256.Size]byte) [sha256.Size]byte {
 	return sha256.Sum256(d.append(head[:]))
 }

@@ -20,8 +20,9 @@
 // length and head into the audit log. So a reader can check the list of descriptors against that log,
 // and then any one chunk against its descriptor, without reading the others.
 //
-// Promises: without the key nobody can read, alter or reorder chunks, and nobody at all can alter or
-// remove one unnoticed that a Mark confirms. Times and sizes of chunks are not secret.
+// Promises: without the key nobody can read, alter or reorder chunks. Once a Mark confirms a chunk,
+// not even a holder of the key can alter or remove it unnoticed. Times and sizes of chunks are not
+// secret.
 //
-// The package stores and carries nothing.
+// The package neither stores nor sends recordings; feature/recordings does.
 package recording

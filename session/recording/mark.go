@@ -29,7 +29,8 @@ type Mark struct {
 	Kind, ID string
 	// Customer is only in the mark that opens a recording.
 	Customer string
-	// Head is the hash chain's after so many Chunks. It is zero in the mark that opens a recording.
+	// Head is the head of the hash chain after that many Chunks. It is zero in the mark that opens
+	// a recording.
 	Head   [sha256.Size]byte
 	Chunks uint64
 	// Cut tells that the rest of the session was not recorded.

@@ -13,8 +13,8 @@ import (
 const (
 	// MaxSearch bounds the text that is searched for, in bytes.
 	MaxSearch = vt.LineOverlap
-	// MaxMatches is how many matches a Search keeps.
-	MaxMatches = 5
+	// maxMatches is how many matches a Search keeps.
+	maxMatches = 5
 	// margin is how many bytes of its line a match shows on either side.
 	margin = 80
 )
@@ -47,7 +47,7 @@ func (s *Search) Add(e Event) bool {
 		s.lines.Add(e.Data)
 	case session.EventSize, session.EventScreen, session.EventSnapshot:
 	}
-	return len(s.matches) < MaxMatches
+	return len(s.matches) < maxMatches
 }
 
 // Matches returns the first lines with the text, as printable text. Call it after the last event.
@@ -59,10 +59,10 @@ func (s *Search) Matches() []*recordingv1.Match {
 func (s *Search) line(line []byte) {
 	lower := bytes.ToLower(line)
 	at := bytes.Index(lower, s.text)
-	if at < 0 || len(s.matches) == MaxMatches {
+	if at < 0 || len(s.matches) == maxMatches {
 		return
 	}
-	if len(lower) != len(line) { // the place is not the same in both
+	if len(lower) != len(line) { // lowering has changed the length, so at is no offset of line
 		line = lower
 	}
 	shown := line[max(0, at-margin):min(len(line), at+len(s.text)+margin)]

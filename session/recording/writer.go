@@ -50,15 +50,15 @@ type Writer struct {
 	filled  chan struct{} // a chunk waits
 
 	// Only Run uses these.
-	stored Mark
-	head   [sha256.Size]byte
+	stored Mark              // its Head is the one that the audit log was last given
+	head   [sha256.Size]byte // after the last chunk that was stored
 	packed []byte
 
 	mu      sync.Mutex
 	room    sync.Cond // waiting has shrunk, or stopped is set
 	open    draft
 	waiting []draft
-	spare   []byte
+	spare   []byte // the buffer of a stored chunk, for reuse
 	cut     bool
 	stopped bool
 }

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// DefaultMaxBytes bounds a controller's recordings. Beyond leastBytes they also take no more
-	// than the disk has free, so that they never fill it.
-	DefaultMaxBytes = 10_000_000_000
+	// defaultMaxBytes bounds a controller's recordings. Beyond leastBytes they also take no more
+	// than the disk still has free, so that they never fill it.
+	defaultMaxBytes = 10_000_000_000
 	leastBytes      = 100_000_000
 	// KeepChunks is how long a recording can be played after its end.
 	KeepChunks = 30 * 24 * time.Hour
@@ -101,7 +101,8 @@ func (s *Store) makeRoom() error {
 			}
 		}
 		free, _ := disk.Space(s.cfg.Dir)
-		if total <= min(cmp.Or(s.cfg.MaxBytes, DefaultMaxBytes), max(free, leastBytes)) {
+		limit := min(cmp.Or(s.cfg.MaxBytes, defaultMaxBytes), max(free, leastBytes))
+		if total <= limit {
 			return nil
 		}
 		if err := s.shrink(node, largest); err != nil {

@@ -56,6 +56,7 @@ func (s *Store) note(record *warrenv1.AuditRecord) error {
 	if err != nil {
 		return err
 	}
+	ended := noteIn(stored.GetConfirmed()).GetKind() == warrenv1.NoteKind_NOTE_KIND_ENDED
 	switch {
 	case note.GetKind() == warrenv1.NoteKind_NOTE_KIND_OPENED && !s.isErased(mark.Customer, mark.ID, record.GetTime()):
 		if stored == nil {
@@ -64,9 +65,9 @@ func (s *Store) note(record *warrenv1.AuditRecord) error {
 			}
 		}
 		stored.Opened = record.GetNote()
-	case stored != nil && mark.Confirms() && noteIn(stored.GetConfirmed()).GetKind() != warrenv1.NoteKind_NOTE_KIND_ENDED:
+	case stored != nil && mark.Confirms() && !ended: // not even the device can replace the last hash
 		stored.Confirmed = record.GetNote()
-	default: // not even the device can replace the hash with which a recording has ended
+	default:
 		return nil
 	}
 	stored.AuditSize = record.GetSequence() + 1

@@ -27,7 +27,7 @@ const (
 type Config struct {
 	Dir  string
 	Mesh identity.MeshID
-	// MaxBytes bounds the folder; 0 is DefaultMaxBytes.
+	// MaxBytes bounds the folder; 0 is 10 GB.
 	MaxBytes int64
 }
 
