@@ -5,14 +5,14 @@ import { download } from "../../lib/download";
 import { href, useRoute } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
 import { useStore } from "../../lib/store";
-import { whenMs } from "../../lib/time";
+import { lasted, whenMs } from "../../lib/time";
 import { word } from "../../text/word";
 import { Facts } from "../../ui/Facts";
 import { Button, Card, Fault, Loading, Name, Note, PageHead } from "../../ui/parts";
 import { DesktopStage } from "./desktop";
 import { joined, Playback } from "./playback";
 import { recordingService, useRecording } from "./queries";
-import { playTime, stateOf, toneOf } from "./State";
+import { stateOf, toneOf } from "./State";
 import { TerminalStage } from "./terminal";
 import { useText } from "./text";
 
@@ -45,7 +45,7 @@ function Verdict({ recording, playable }: { recording: Recording; playable: bool
 	const unconfirmed = playable && recording.confirmedMillis < recording.millis;
 	return (
 		<Note tone={toneOf(recording)}>
-			{word(w.why, stateOf(recording))} {unconfirmed && w.unconfirmed(playTime(recording.confirmedMillis))}
+			{word(w.why, stateOf(recording))} {unconfirmed && w.unconfirmed(lasted(Number(recording.confirmedMillis)))}
 		</Note>
 	);
 }
@@ -94,13 +94,13 @@ function Controls({ playback, length }: { playback: Playback; length: number }):
 				<input
 					type="range"
 					aria-label={w.position}
-					aria-valuetext={playTime(position)}
+					aria-valuetext={lasted(position)}
 					max={Math.ceil(length / 1000)}
 					value={position < length ? Math.floor(position / 1000) : Math.ceil(length / 1000)}
 					onChange={(e) => playback.seek(1000 * Number(e.target.value))}
 				/>
 				<span className="num nowrap">
-					{playTime(position)} / {playTime(length)}
+					{lasted(position)} / {lasted(length)}
 				</span>
 				<select className="input" aria-label={w.speed} value={speed} onChange={(e) => playback.adjust({ speed: Number(e.target.value) })}>
 					{speeds.map((factor) => (

@@ -5,14 +5,14 @@ import { customerSelector, useCustomer } from "../../lib/customer";
 import { later } from "../../lib/later";
 import { go, href, hrefWith, useRoute } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
-import { dayAndMinute } from "../../lib/time";
+import { dayAndMinute, lasted } from "../../lib/time";
 import { word } from "../../text/word";
 import { type Cell, List } from "../../ui/List";
 import { Button, Card, Empty, Fault, Loading, Name, Note, PageHead, Search } from "../../ui/parts";
 import { Waiting } from "../../ui/Waiting";
 import { page } from "./page";
 import { useRecordings } from "./queries";
-import { playTime, State } from "./State";
+import { State } from "./State";
 import { useText } from "./text";
 import "../../styles/recordings.css";
 
@@ -107,7 +107,7 @@ function Found({ search }: { search: string }): ReactElement {
 	);
 }
 
-/** What a list or a search could not take in. */
+/** Names the controllers that did not answer, and the recordings that could not be searched. */
 function Unread({ pages }: { pages: ListRecordingsResponse[] }): ReactElement {
 	const w = useText().recordings;
 	const silent = [...new Set(pages.flatMap((p) => p.silent))];
@@ -149,7 +149,7 @@ function Table({ rows }: { rows: Recording[] }): ReactElement {
 		},
 		{ header: w.technician, hide: "s", cell: (r) => <Name>{r.technician}</Name> },
 		{ header: w.kind, hide: "s", cell: (r) => word(w.kinds, r.kind) },
-		{ header: w.length, hide: "s", look: "num nowrap", cell: (r) => playTime(r.millis) },
+		{ header: w.length, hide: "s", look: "num nowrap", cell: (r) => lasted(Number(r.millis)) },
 		{ header: t.common.reason, hide: "m", cell: (r) => <Name>{r.reason}</Name> },
 		{ header: w.state, cell: (r) => <State recording={r} /> },
 	];
@@ -159,7 +159,7 @@ function Table({ rows }: { rows: Recording[] }): ReactElement {
 function Matches({ recording }: { recording: Recording }): ReactElement[] {
 	return recording.matches.map((match, i) => (
 		<a key={i} className="replay-match mono small" href={`${href("recordings", recording.id)}?at=${match.millis}`}>
-			{playTime(match.millis)} <bdi>{match.line}</bdi>
+			{lasted(Number(match.millis))} <bdi>{match.line}</bdi>
 		</a>
 	));
 }

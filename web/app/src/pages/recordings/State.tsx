@@ -17,11 +17,3 @@ export function toneOf(r: Recording): "ok" | "warn" | "bad" {
 export function State({ recording }: { recording: Recording }): ReactElement {
 	return <Badge tone={toneOf(recording)}>{word(useText().recordings.states, stateOf(recording))}</Badge>;
 }
-
-/** A time within a recording: 1:05, or 2:01:05. */
-export function playTime(millis: number | bigint): string {
-	const seconds = Math.floor(Number(millis) / 1000);
-	const minutes = Math.floor(seconds / 60);
-	const two = (n: number): string => String(n % 60).padStart(2, "0");
-	return minutes < 60 ? `${minutes}:${two(seconds)}` : `${Math.floor(minutes / 60)}:${two(minutes)}:${two(seconds)}`;
-}

@@ -91,7 +91,8 @@ export class DesktopStage implements Stage {
 			this.framebuffer = new Framebuffer(event.value.width, event.value.height);
 			this.picture.resize(event.value.width, event.value.height);
 		} else if (event.case === "pointer") {
-			const [x, y] = [event.value.x / this.canvas.width, event.value.y / this.canvas.height];
+			const x = event.value.x / this.canvas.width;
+			const y = event.value.y / this.canvas.height;
 			this.pointer.style.left = `${100 * x}%`;
 			this.pointer.style.top = `${100 * y}%`;
 			this.pointer.hidden = Math.min(x, y) < 0 || Math.max(x, y) > 1;

@@ -25,9 +25,11 @@ export interface Progress {
 	error: unknown;
 }
 
-/** Times in milliseconds: between two steps, the most that one step advances, and the longest pause that is not skipped. */
+/** Milliseconds between two steps. */
 const tick = 25;
+/** The most milliseconds that one step advances at normal speed. */
 const longestStep = 250;
+/** A longer pause is shortened to this many milliseconds when pauses are skipped. */
 const longestPause = 1500;
 
 /** Feeds a stage with a recording's events in time. It holds one page of them. */
@@ -38,6 +40,7 @@ export class Playback {
 	private next = 0;
 	/** Nothing but a snapshot has come since the last seek. */
 	private inSnapshot = false;
+	/** The position of a seek that has not begun yet. */
 	private wanted: number | undefined;
 	private running = false;
 	private disposed = false;
