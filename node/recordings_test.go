@@ -158,7 +158,7 @@ func TestAFullDiskStopsOnlyARequiredRecordingsSession(t *testing.T) {
 	kiosk.exe = ""
 	hq.prints("first", "shell", "kiosk", "--", "echo", "first")
 
-	const full = "the policy requires a recording, but the device's disk is full; free some space there"
+	const full = "the policy requires a recording, but the device's disk is full; try: free some space there"
 	if r := hq.run("shell", "kiosk", "--", "sh", "-c", "sleep 3; head -c 200000 /dev/urandom; sleep 600"); r.code == 0 || !strings.Contains(r.err, full) {
 		t.Errorf("a session that fills the disk ends with %d: %s", r.code, r.err)
 	}

@@ -49,7 +49,7 @@ func TestWatchingAndHandingOverAmongOlderMembers(t *testing.T) {
 	u.to(till)
 	terminal.types("second words")
 	u.hq.prints(`"terminal"`, "sessions", "--all", "--json")
-	u.hq.refused(3, "still held by an older version", "sessions", "watch", id)
+	u.hq.refused(5, "still held by an older version", "sessions", "watch", id)
 	u.hq.refused(5, "held by an older version", "sessions", "hand-over", id, "--to", "owner")
 	terminal.types("third words")
 	u.hq.must("sessions", "end", id)
@@ -60,7 +60,7 @@ func TestWatchingAndHandingOverAmongOlderMembers(t *testing.T) {
 
 	// An older technician cannot be watched, but is told who takes the terminal, and can accept one.
 	terminal, id = older.opensTerminal("till")
-	u.hq.refused(3, "cannot tell them that somebody watches", "sessions", "watch", id)
+	u.hq.refused(5, "cannot tell them that somebody watches", "sessions", "watch", id)
 	u.hq.must("sessions", "hand-over", id, "--to", "owner")
 	terminal.shows("the terminal now belongs to owner")
 	u.hq.must("sessions", "hand-over", id, "--to", "older")
@@ -69,7 +69,7 @@ func TestWatchingAndHandingOverAmongOlderMembers(t *testing.T) {
 	terminal.types("back again")
 }
 
-func TestAWatchersSessionIsRecordedByTheirOwnGrant(t *testing.T) {
+func TestRecordingsNameTheColleagueWhoseWorkTheyShow(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
@@ -87,12 +87,13 @@ func TestAWatchersSessionIsRecordedByTheirOwnGrant(t *testing.T) {
 	watcher.shows("recorded")
 	terminal.shows("owner is watching this terminal")
 	terminal.types("later words")
-	terminal.end()
-	watcher.shows("ended with exit code 0")
+	hq.must("sessions", "hand-over", id, "--to", "owner")
+	terminal = hq.talkThrough("shell", "till", "--resume", id)
+	terminal.types("last words")
+	hq.must("sessions", "end", id)
+	watcher.shows("The terminal was ended")
 
-	file := filepath.Join(m.dir, "watched.cast")
-	hq.must("sessions", "export", hq.findsRecording("later words", "complete").ID, "--out", file)
-	if cast, err := os.ReadFile(file); !strings.Contains(string(cast), "first words") {
-		t.Errorf("the watcher's recording is %s, %v", cast, err)
-	}
+	// Both recordings show anna's words, and say that they are hers.
+	hq.prints("owner, watching anna", "sessions", "recordings", "--search", "first words")
+	hq.prints("owner, after anna", "sessions", "recordings", "--search", "first words")
 }

@@ -135,6 +135,8 @@ const (
 	// ReasonAdmin is followed by the admin's name, and by their reason if they gave one.
 	ReasonAdmin  = "ended by admin "
 	ReasonFailed = "the session failed on the device"
+	// ReasonNotWatched is followed by why a watcher is turned away.
+	ReasonNotWatched = "the terminal cannot be watched: "
 	// ReasonHandedOver is followed by the name of the terminal's new owner.
 	ReasonHandedOver = "the terminal now belongs to "
 	// ReasonNotRecorded is followed by why the recording has failed.

@@ -25,6 +25,10 @@ type Subject struct {
 	Kind string
 	// Resumes is the ID of the held terminal that the session attaches to, if any.
 	Resumes string
+	// Watches is that terminal's owner, where the technician only watches it.
+	Watches string
+	// TakenFrom is its former owner, whose output the session may begin with.
+	TakenFrom string
 }
 
 // Recordable is a Kind that tells Request.Recorder what the technician is sent.

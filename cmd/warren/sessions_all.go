@@ -127,6 +127,11 @@ func findEverywhere(ctx context.Context, c *client.Local, machine, word string) 
 	found := slices.DeleteFunc(r.GetSessions(), func(s *warrenv1.Session) bool {
 		return word == "" || !strings.HasPrefix(s.GetId(), prefix) && !strings.HasPrefix(s.GetTerminal(), prefix)
 	})
+	// The session that has opened a terminal is still listed for a moment after another has taken over.
+	if at := slices.IndexFunc(found, func(s *warrenv1.Session) bool { return s.GetTerminal() != "" }); at >= 0 {
+		owning := found[at]
+		found = slices.DeleteFunc(found, func(s *warrenv1.Session) bool { return s != owning && s.GetId() == owning.GetTerminal() })
+	}
 	switch unknown := slices.Sorted(maps.Keys(r.GetUnknown())); {
 	case len(found) == 1:
 		return found[0], r.GetServedBy()[found[0].GetId()], nil

@@ -34,6 +34,8 @@ type recordingJSON struct {
 	OSUser     string      `json:"os_user"`
 	Reason     string      `json:"reason"`
 	Resumes    string      `json:"resumes"`
+	Watches    string      `json:"watches,omitempty"`
+	TakenFrom  string      `json:"taken_from,omitempty"`
 	Bytes      int64       `json:"bytes"`
 	Matches    []matchJSON `json:"matches,omitempty"`
 }
@@ -49,11 +51,23 @@ func recordingJSONOf(r *recordingv1.Recording) recordingJSON {
 		Started: fine(millis(r.GetStarted())), Seconds: float64(r.GetMillis()) / 1000, Complete: r.GetState() == "complete",
 		State: r.GetState(), Locked: r.GetLocked(), Recording: r.GetId(), Customer: r.GetCustomer(),
 		OSUser: r.GetOsUser(), Reason: r.GetReason(), Resumes: r.GetResumes(), Bytes: r.GetBytes(),
+		Watches: r.GetWatches(), TakenFrom: r.GetTakenFrom(),
 	}
 	for _, m := range r.GetMatches() {
 		out.Matches = append(out.Matches, matchJSON{Seconds: float64(m.GetMillis()) / 1000, Line: m.GetLine()})
 	}
 	return out
+}
+
+// whoIsRecorded names the technician, and the colleague whose work they were shown.
+func whoIsRecorded(r *recordingv1.Recording) string {
+	switch {
+	case r.GetWatches() != "":
+		return r.GetTechnician() + ", watching " + r.GetWatches()
+	case r.GetTakenFrom() != "":
+		return r.GetTechnician() + ", after " + r.GetTakenFrom()
+	}
+	return r.GetTechnician()
 }
 
 // recordingState is a recording's state in a word, with "locked" where this machine has no key.
@@ -70,7 +84,7 @@ func explainState(state string) string {
 		"unfinished": "the session still runs, or its end is not in the audit log, which may not confirm the last ten minutes",
 		"cut":        "the session went on without being recorded; warren audit says why, unless it is a command with over 1 MiB of output",
 		"missing":    "no controller has all of it; the device sends the rest when it reaches one, if it still has it",
-		"altered":    "no controller's copy is what the device has signed; check their disks, and run warren audit verify",
+		"altered":    "no controller's copy is what the device has signed; check their disks, and who has had access to them",
 		"expired":    "it was deleted after 30 days",
 		"no-room":    "it was deleted to make room for newer ones",
 		"locked":     "it is older than your admin right; the machine of an earlier admin passes the key on when it is online",
@@ -147,7 +161,7 @@ func (a *app) printRecordings(list []*recordingv1.Recording, req *recordingv1.Li
 	for _, r := range list {
 		out = append(out, recordingJSONOf(r))
 		states[recordingState(r)] = true
-		row := []string{short(r.GetSession()), clock(millis(r.GetStarted())), r.GetTechnician(), r.GetDevice()}
+		row := []string{short(r.GetSession()), clock(millis(r.GetStarted())), whoIsRecorded(r), r.GetDevice()}
 		if req.GetSearch() == "" {
 			rows = append(rows, append(row, r.GetKind(), playTime(r.GetMillis()), recordingState(r), r.GetReason()))
 		}
@@ -197,8 +211,8 @@ func newSessionsExport(a *app) *cobra.Command {
 		Use:   "export ID --out FILE",
 		Short: "Save a recorded terminal as asciicast v2",
 		Long: `Save the recording of a terminal or a command as asciicast v2, which asciinema
-plays. The beginning of the ID is enough. Every part is checked against the hash in
-the audit log, and no file is written of a recording that was altered.
+plays. The beginning of the ID is enough. Every part is checked, and no file is
+written of a recording that was altered.
 
 The file is not encrypted, and only you can read it.`,
 		Example: "  warren sessions export 1a2b3c4d --out session.cast\n  warren sessions export 1a2b3c4d --out - | asciinema play -",

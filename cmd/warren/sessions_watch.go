@@ -39,7 +39,7 @@ in your browser, as with warren desktop --view.`,
 			if err != nil {
 				return err
 			}
-			if s.GetVerb() != "view" && s.GetVerb() != "control" {
+			if !isDesktop(s) {
 				return a.watchTerminal(ctx, c, s, reason)
 			}
 			page, err := desktopPage(ctx, c, s.GetDevice())
@@ -71,7 +71,7 @@ func (a *app) watchTerminal(ctx context.Context, c *client.Local, s *warrenv1.Se
 	open := &warrenv1.ShellOpen{
 		Device: s.GetDevice(), User: s.GetOsUser(), Reason: reason, Terminal: true, Watch: true, Resume: &warrenv1.ShellResume{Terminal: s.GetTerminal()},
 	}
-	t := &localTerminal{app: a, open: open, raw: a.interactive()}
+	t := &localTerminal{app: a, open: open, raw: a.interactive() && columns(a.out) > 0}
 	return t.run(ctx, c)
 }
 
@@ -88,9 +88,17 @@ func findStarted(ctx context.Context, c *client.Local, machine, word string) (s 
 
 // noTerminal is the fault of a session that cannot be watched or handed over, as done says.
 func noTerminal(s *warrenv1.Session, done string) error {
+	switch {
+	case isDesktop(s):
+		return fault.New(fault.Conflict, "session %s shows a desktop, which has no owner", short(s.GetId())).Try("warren desktop %s on the colleague's machine", s.GetDevice())
+	case s.GetVerb() == "shell" && s.GetDetail() == "watching":
+		return fault.New(fault.Conflict, "session %s only watches a terminal", short(s.GetId())).Try("the ID of the owner's session, from warren sessions --all")
+	}
 	return fault.New(fault.Conflict, "session %s cannot be %s, since it owns no terminal that %s holds", short(s.GetId()), done, s.GetDevice()).
-		Try("a terminal from warren shell or the console, on a member with a current warren; commands, ssh and watchers have none")
+		Try("a terminal from warren shell or the console, on a member with a current warren; commands and ssh have none")
 }
+
+func isDesktop(s *warrenv1.Session) bool { return s.GetVerb() == "view" || s.GetVerb() == "control" }
 
 type handedOverJSON struct {
 	ID     string `json:"id"`

@@ -48,7 +48,9 @@ type localTerminal struct {
 	opened  atomic.Bool
 	midLine atomic.Bool // a notice has not ended its line
 	// state is what the device has last announced, or nil.
-	state *warrenv1.TerminalState
+	state atomic.Pointer[warrenv1.TerminalState]
+	// paintedOver is what the owner was told over a program's screen, or nil. It is shown again afterwards.
+	paintedOver atomic.Pointer[string]
 
 	mu    sync.Mutex
 	undo  func() // while it is raw
@@ -95,6 +97,9 @@ func (t *localTerminal) run(ctx context.Context, node client.Opener) error {
 	if why == nil {
 		return t.finished(context.Cause(running))
 	}
+	if errors.As(why, new(signalled)) && t.state.Load().GetOfferedTo() != "" {
+		why = errDetached // whoever closes the window after an offer leaves the terminal to the colleague
+	}
 	patience, cancel := context.WithTimeout(running, patienceAtEnd)
 	defer cancel()
 	if !errors.Is(why, errDetached) && !t.open.GetWatch() && t.shell.HangUp(patience) {
@@ -112,6 +117,9 @@ func (t *localTerminal) writer(w io.Writer) func([]byte) {
 	return func(data []byte) {
 		if _, err := w.Write(data); err != nil {
 			t.leave(errNoReader)
+		}
+		if t.paintedOver.Load() != nil && !t.shell.Modes().Painted() {
+			t.repeatNotice()
 		}
 	}
 }
@@ -131,7 +139,11 @@ func (t *localTerminal) finished(err error) error {
 	t.tidy()
 	f := fault.New(fault.Unavailable, "the session was lost: %w", err).Try("again")
 	switch code := fault.Of(err).Said.Code; {
-	case code == fault.TerminalGone || code == fault.TerminalTaken || code == fault.TerminalHanded:
+	case code == fault.TerminalHanded:
+		f = fault.Of(err).Try("%s sessions watch %s, to look on", t.app.self(), short(t.shell.ID()))
+	case fault.Of(err).Reason == client.MustRecord && t.shell.ID() != "":
+		f = fault.Of(err).Try("%s; the terminal is kept for %s", fault.Of(err).Hint, t.resumeCommand())
+	case code == fault.TerminalGone || code == fault.TerminalTaken || fault.Of(err).Reason == client.MustRecord:
 		f = fault.Of(err)
 	case code == fault.SessionRevoked:
 		f = f.Try("warren policy history: the policy no longer grants this session")
@@ -189,6 +201,7 @@ func (t *localTerminal) tidy() {
 	} else if t.midLine.Load() {
 		fmt.Fprintln(t.app.err)
 	}
+	t.repeatNotice()
 }
 
 // onScreen reports whether the program's output and our notices share a terminal.
@@ -226,6 +239,11 @@ func (t *localTerminal) onLastLine(notice string) {
 }
 
 func (t *localTerminal) resumed(dropped uint64) {
+	if t.open.GetWatch() && t.onScreen() { // the latest output follows again
+		t.midLine.Store(false)
+		t.state.Store(nil)
+		fmt.Fprintf(t.app.err, "%s\x1b[m\x1b[H\x1b[2J", t.shell.Modes().Reset())
+	}
 	if !t.midLine.Swap(false) {
 		return
 	}

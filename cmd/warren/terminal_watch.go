@@ -12,15 +12,18 @@ import (
 	"warren/node/fault"
 )
 
-const controlC = 0x03
+const (
+	controlC = 0x03
+	// maxRepeated bounds the notices that are kept to be shown again, in bytes.
+	maxRepeated = 4 << 10
+)
 
 // announced tells the person who has come to the terminal or left it, and what is offered.
 func (t *localTerminal) announced(now *warrenv1.TerminalState) {
 	if now.GetOwner() == "" { // only the size, before a watcher's first output
 		return
 	}
-	before := t.state
-	t.state = now
+	before := t.state.Swap(now)
 	var sentences []string
 	if t.open.GetWatch() {
 		sentences = t.watchersNews(before, now)
@@ -43,7 +46,7 @@ func (t *localTerminal) announced(now *warrenv1.TerminalState) {
 // ownersNews says how the watchers have changed.
 func ownersNews(before, now *warrenv1.TerminalState) (sentences []string) {
 	for _, name := range now.GetWatched() {
-		sentences = append(sentences, name+" watched this terminal while you were disconnected.")
+		sentences = append(sentences, name+" has watched this terminal meanwhile.")
 	}
 	for _, name := range now.GetWatchers() {
 		if !slices.Contains(before.GetWatchers(), name) {
@@ -86,8 +89,25 @@ func (t *localTerminal) notify(notice string) {
 	case t.shell.Modes().Painted():
 		t.onLastLine(notice)
 		fmt.Fprint(t.app.err, "\a") // the program may paint over it at once
+		if !t.open.GetWatch() {
+			t.keepNotice(notice)
+		}
 	default:
 		fmt.Fprintf(t.app.err, "\r\n%s\r\n", notice)
+	}
+}
+
+// keepNotice adds a notice to those that are shown again.
+func (t *localTerminal) keepNotice(notice string) {
+	if earlier := t.paintedOver.Load(); earlier != nil && len(*earlier) < maxRepeated {
+		notice = *earlier + "\r\n" + notice
+	}
+	t.paintedOver.Store(&notice)
+}
+
+func (t *localTerminal) repeatNotice() {
+	if notice := t.paintedOver.Swap(nil); notice != nil {
+		fmt.Fprintf(t.app.err, "\r\n%s\r\n", *notice)
 	}
 }
 

@@ -23,6 +23,7 @@ func (r *Recordings) Begin(request session.Request, subject session.Subject) (br
 	self, _ := log.Device(machine.ID)
 	header := &recordingv1.Header{
 		Mesh: machine.Mesh[:], Session: request.ID.String(), Kind: subject.Kind, Resumes: subject.Resumes,
+		Watches: subject.Watches, TakenFrom: subject.TakenFrom,
 		Device: self.Name, Customer: identity.CustomerCode(self.Customer),
 		Technician: request.Technician, OsUser: request.OSUser, Reason: request.Reason,
 	}

@@ -88,7 +88,7 @@ func (v *verified) unplayable() error {
 func (c copyOn) fault(err error) error {
 	if errors.Is(err, recording.ErrAltered) {
 		return fault.New(fault.Conflict, "the copy of the recording on %s was altered or is damaged, since %w", c.controller, err).
-			Try("check the disk of %s, and run warren audit verify", c.controller)
+			Try("check the disk of %s, and who has had access to it", c.controller)
 	}
 	return unanswered(err)
 }

@@ -165,6 +165,8 @@ func (v *verified) describe(log *trust.Log) *recordingv1.Recording {
 		out.OsUser = h.GetOsUser()
 		out.Reason = h.GetReason()
 		out.Resumes = h.GetResumes()
+		out.Watches = h.GetWatches()
+		out.TakenFrom = h.GetTakenFrom()
 		return out
 	}
 	node, _ := identity.ParseNodeID(v.node) // find has checked it

@@ -1,6 +1,7 @@
 package sessions
 
 import (
+	"bytes"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -50,7 +51,8 @@ func (s oversight) HandOver(ctx context.Context, req *warrenv1.HandOverRequest) 
 	return out, err
 }
 
-// handOverClaim is what a technician signs to hand a terminal over.
+// handOverClaim is what a technician signs to hand a terminal over. It has no time in it: only the
+// signer's own node can repeat it, only while they own the terminal or are an admin, and never unannounced.
 func handOverClaim(from, device identity.NodeID, r *warrenv1.HandOverRequest) ([]byte, *ed25519.Options) {
 	return slices.Concat(from[:], device[:], []byte(r.GetTerminal()+"\x00"+r.GetTo())), &ed25519.Options{Context: "warren hand over terminal"}
 }
@@ -85,7 +87,9 @@ func (s peerOversight) HandOver(ctx context.Context, req *warrenv1.HandOverReque
 		return nil, fault.New(fault.Conflict, "%w", err).Try("warren sessions --all, and then again")
 	}
 	ss.noteHandOver(asker, before.GetTerminal(), after.GetTerminal())
-	ss.tellOffered(ctx, to.Node)
+	if !bytes.Equal(to.Key, before.GetOwner().GetKey()) {
+		ss.tellOffered(ctx, to.Node)
+	}
 	return &warrenv1.HandOverResponse{Terminal: after.GetTerminal(), From: before.GetOwner().GetName()}, nil
 }
 
@@ -125,13 +129,14 @@ func (ss *Sessions) nextOwner(name, osUser string) (session.Technician, error) {
 // noteHandOver enters into the audit log what asker has changed, if anything.
 func (ss *Sessions) noteHandOver(asker trust.Technician, before, after *warrenv1.HeldTerminal) {
 	var what string
-	switch id := after.GetId(); {
+	terminal := after.GetId()
+	switch {
 	case after.GetTechnician() != before.GetTechnician():
-		what = fmt.Sprintf("took terminal %.8s over from %s", id, before.GetTechnician())
+		what = fmt.Sprintf("took terminal %.8s over from %s", terminal, before.GetTechnician())
 	case after.GetOfferedTo() != "":
-		what = fmt.Sprintf("offered terminal %.8s of %s to %s", id, after.GetTechnician(), after.GetOfferedTo())
+		what = fmt.Sprintf("offered terminal %.8s of %s to %s", terminal, after.GetTechnician(), after.GetOfferedTo())
 	case before.GetOfferedTo() != "":
-		what = fmt.Sprintf("withdrew the offer of terminal %.8s to %s", id, before.GetOfferedTo())
+		what = fmt.Sprintf("withdrew the offer of terminal %.8s to %s", terminal, before.GetOfferedTo())
 	default:
 		return
 	}

@@ -1,6 +1,7 @@
 package sessions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -202,7 +203,13 @@ func endedBy(ctx context.Context, err error) error {
 			return fault.New(fault.Denied, "%w", err).Try("ask that admin before you open another").Says(fault.EndedByAdmin, who)
 		}
 		if owner, ok := strings.CutPrefix(end.Reason, session.ReasonHandedOver); ok {
-			return fault.New(fault.Conflict, "%s", end.Reason).Try("warren sessions --all, and warren sessions watch to look on").Says(fault.TerminalHanded, owner)
+			return fault.New(fault.Conflict, "%s", end.Reason).Try("warren sessions watch, to look on").Says(fault.TerminalHanded, owner)
+		}
+		if strings.HasPrefix(end.Reason, session.ReasonNotWatched) {
+			return advised(fault.Conflict, end.Reason)
+		}
+		if strings.HasPrefix(end.Reason, session.ReasonNotRecorded) || end.Reason == session.ReasonRecordNow {
+			return advised(fault.Denied, end.Reason).Because(client.MustRecord)
 		}
 		return fault.New(fault.Denied, "%w", err).Says(endOf(end.Reason))
 	}
@@ -210,6 +217,12 @@ func endedBy(ctx context.Context, err error) error {
 		return fault.New(fault.Unavailable, "%w", err).Says(endOf(end.Reason))
 	}
 	return fault.New(fault.Unavailable, "%w", err).Says(fault.ConnectionLost)
+}
+
+// advised is the fault of a device's reason, which may say after a semicolon what to do.
+func advised(kind fault.Kind, reason string) *fault.Error {
+	what, advice, _ := strings.Cut(reason, "; ")
+	return fault.New(kind, "%s", what).Try("%s", cmp.Or(advice, "ask an admin"))
 }
 
 // endOf is the code of a reason that any session may end for; a kind's own it

@@ -90,8 +90,10 @@ func (s peerOversight) List(ctx context.Context, _ *warrenv1.OverseeRequest) (*w
 func nameTerminals(sessions []*warrenv1.Session, terminals []*warrenv1.HeldTerminal) {
 	bySession := map[string]*warrenv1.HeldTerminal{}
 	for _, t := range terminals {
-		bySession[t.GetId()] = t
 		bySession[t.GetSession()] = t
+		if t.GetDetached() != 0 { // it is listed under its own ID
+			bySession[t.GetId()] = t
+		}
 	}
 	for _, s := range sessions {
 		t := bySession[s.GetId()]

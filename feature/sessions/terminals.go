@@ -172,7 +172,7 @@ func (s peerTerminals) List(ctx context.Context, _ *warrenv1.ListTerminalsReques
 	return s.resumableFrom(ctx, p.ID)
 }
 
-// Offered implements PeerTerminalService. A device that lies is only asked in vain.
+// Offered implements PeerTerminalService. It only adds the device to those that lists ask.
 func (s peerTerminals) Offered(ctx context.Context, _ *warrenv1.TerminalOfferedRequest) (*warrenv1.TerminalOfferedResponse, error) {
 	p, err := caller.Peer(ctx)
 	if err != nil {

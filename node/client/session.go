@@ -57,6 +57,9 @@ type Session interface {
 	Connect(ctx context.Context, label []byte) (session.Conn, error)
 }
 
+// MustRecord is the reason of a fault where a session has ended because it could not be recorded.
+const MustRecord = "must-record"
+
 // RecordedNotice is what a command line says when Recorded is true.
 const RecordedNotice = "This session is recorded."
 

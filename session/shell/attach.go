@@ -58,7 +58,7 @@ func (c *Client) announced(f frame) error {
 }
 
 // HangUp ends a held terminal; Run then gives ErrGone. The device also keeps an
-// exit code until it is called. A watcher only leaves by it.
+// exit code until it is called. For a watcher, it only ends the watching.
 func (c *Client) HangUp(ctx context.Context) error {
 	return c.send(ctx, frame{kind: frameHangUp}.encode())
 }

@@ -31,24 +31,25 @@ type held struct {
 	limits  limits
 	hangUp  context.CancelFunc
 
-	mu         sync.Mutex
-	info       *warrenv1.HeldTerminal
-	owner      *holderv1.Owner
-	offeredTo  *holderv1.Owner // may become the owner by resuming; nil without an offer
-	offeredBy  string
-	conn       *holder.Conn // the owner's; nil while detached
-	listening  bool         // conn has asked for announcements
-	watchers   []*watcher
-	watched    []string // who has watched, and the owner has not been told
-	generation uint64
-	history    history
-	exit       *frame // nil while the program runs
-	dropping   bool   // output waits for nobody
-	gone       bool
-	columns    uint16
-	rows       uint16
-	overdue    bool // the program is slow to repaint; input ends the wait
-	timer      *time.Timer
+	mu          sync.Mutex
+	info        *warrenv1.HeldTerminal
+	owner       *holderv1.Owner
+	offeredTo   *holderv1.Owner // may become the owner by resuming; nil without an offer
+	offeredBy   string
+	formerOwner string
+	conn        *holder.Conn // the owner's; nil while detached
+	listening   bool         // conn has asked for announcements
+	watchers    []*watcher
+	watched     []string // the watchers of whom the owner may not have heard yet
+	generation  uint64
+	history     history
+	exit        *frame // nil while the program runs
+	dropping    bool   // output waits for nobody
+	gone        bool
+	columns     uint16
+	rows        uint16
+	overdue     bool // the program is slow to repaint; input ends the wait
+	timer       *time.Timer
 }
 
 // Send takes a frame for the technician.
@@ -199,11 +200,12 @@ func (t *held) take(ctx context.Context, c *holder.Conn, message []byte) bool {
 	}
 	f, err := decode(message)
 	if f.kind == frameListen {
-		t.listening = true
-		t.announce()
+		t.welcome()
 		return true
 	}
-	if !t.listening { // that would have been its first frame
+	if t.listening {
+		t.watched = nil // the connection lives, so it has carried the announcements
+	} else if f.kind != frameHangUp { // frameListen would have been its first frame
 		t.dismissWatchers(reasonUnannounced)
 	}
 	if t.overdue && f.kind == frameStdin {
@@ -228,11 +230,11 @@ func (t *held) detach(c *holder.Conn) {
 	if t.conn != c {
 		return
 	}
-	t.awaitOwner()
+	t.markDetached()
 }
 
-// awaitOwner marks the terminal as detached from now on.
-func (t *held) awaitOwner() {
+// markDetached starts the time for which the terminal is kept without its owner.
+func (t *held) markDetached() {
 	t.conn = nil
 	t.listening = false
 	t.info.Detached = time.Now().UnixMilli()
@@ -305,5 +307,5 @@ func (t *held) describeLocked() *holderv1.Terminal {
 	info := proto.CloneOf(t.info)
 	info.Technician = t.owner.GetName()
 	info.OfferedTo = t.offeredTo.GetName()
-	return &holderv1.Terminal{Terminal: info, Owner: t.owner, OfferedTo: t.offeredTo}
+	return &holderv1.Terminal{Terminal: info, Owner: t.owner, OfferedTo: t.offeredTo, FormerOwner: t.formerOwner}
 }

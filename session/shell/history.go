@@ -34,12 +34,12 @@ func (h *history) replayFrom(offset uint64) []byte {
 	return h.modes.Restore()
 }
 
-// latest gives the last window of output, which stays the history's, and the modes before it.
-func (h *history) latest() (vt.Modes, []byte) {
-	older := max(0, len(h.data)-Window)
-	modes := h.modes
-	modes.Follow(h.data[:older])
-	return modes, h.data[older:]
+// latest splits off the last window of output, and gives the modes before it. Both slices stay the history's.
+func (h *history) latest() (modes vt.Modes, older, output []byte) {
+	at := max(0, len(h.data)-Window)
+	modes = h.modes
+	modes.Follow(h.data[:at])
+	return modes, h.data[:at], h.data[at:]
 }
 
 // fullScreen reports whether the output ends on the alternate screen.

@@ -40,15 +40,15 @@ func (t *held) handOver(h *holderv1.HandOver) (*holderv1.Terminal, error) {
 // changeOwner disconnects the former owner, and leaves the terminal detached.
 func (t *held) changeOwner(to *holderv1.Owner) {
 	t.dismiss(dismissal(session.ReasonHandedOver + to.GetName()))
-	t.generation++
+	t.generation++ // even the former owner's counts are stale, should the terminal come back to them
+	t.formerOwner = t.owner.GetName()
 	t.owner = to
 	t.offeredTo, t.offeredBy = nil, ""
 	t.watched = nil
-	t.awaitOwner()
+	t.markDetached()
 }
 
-// announce tells the owner and the watchers who is on the terminal.
-func (t *held) announce() {
+func (t *held) state() *warrenv1.TerminalState {
 	state := &warrenv1.TerminalState{
 		Owner: t.owner.GetName(), OfferedTo: t.offeredTo.GetName(), OfferedBy: t.offeredBy, Columns: uint32(t.columns), Rows: uint32(t.rows),
 	}
@@ -57,14 +57,26 @@ func (t *held) announce() {
 	}
 	slices.Sort(state.Watchers)
 	state.Watchers = slices.Compact(state.Watchers)
+	return state
+}
+
+// announce tells the owner and the watchers who is on the terminal.
+func (t *held) announce() {
+	message := stateFrame(t.state())
 	for _, w := range t.watchers {
-		w.conn.Send(stateFrame(state))
+		w.conn.Send(message)
 	}
-	if !t.listening {
-		return
+	if t.listening {
+		t.conn.Send(message)
 	}
+}
+
+// welcome starts the announcements to an owner who has attached, with the watchers that they may have missed.
+func (t *held) welcome() {
+	state := t.state()
 	state.Watched = slices.DeleteFunc(t.watched, func(name string) bool { return slices.Contains(state.GetWatchers(), name) })
 	t.watched = nil
+	t.listening = true
 	t.conn.Send(stateFrame(state))
 }
 

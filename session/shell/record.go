@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/shellword"
 	"warren/session"
 	"warren/session/vt"
 )
@@ -22,18 +23,42 @@ const (
 	cutNotice   = "\r\n[warren: the output after the first MiB was not recorded]\r\n"
 	// seekEvery is how many bytes of output lie between two seek points.
 	seekEvery = 256 << 10
+	// seekEveryPainted replaces it while a program paints the screen, of which a seek loses what was
+	// painted before its seek point. A browser replays twice this much within a second.
+	seekEveryPainted = 4 << 20
 )
 
 // Subject implements session.Recordable.
-func (*Kind) Subject(r session.Request) session.Subject {
+func (k *Kind) Subject(r session.Request) session.Subject {
 	asked, err := decodeRequest(r.Payload)
 	switch {
 	case err != nil || asked.agentListener: // nothing is run
 		return session.Subject{}
+	case asked.resume != nil:
+		return k.resumedSubject(r, asked)
 	case asked.terminal:
-		return session.Subject{Kind: session.TerminalRecording, Resumes: fmt.Sprintf("%.32s", asked.resume.GetTerminal())}
+		return session.Subject{Kind: session.TerminalRecording}
 	}
 	return session.Subject{Kind: session.CommandRecording}
+}
+
+// resumedSubject names the colleague whose work the recording shows, so that nobody takes it for
+// the technician's own.
+func (k *Kind) resumedSubject(r session.Request, asked request) session.Subject {
+	subject := session.Subject{Kind: session.TerminalRecording, Resumes: fmt.Sprintf("%.32s", asked.resume.GetTerminal())}
+	all, _ := k.terminals.List(context.Background()) // without the holder the session shows nothing
+	for _, t := range all {
+		switch {
+		case t.GetTerminal().GetId() != subject.Resumes:
+		case asked.watch:
+			subject.Watches = t.GetOwner().GetName()
+		case !bytes.Equal(t.GetOwner().GetKey(), r.TechnicianKey):
+			subject.TakenFrom = t.GetOwner().GetName()
+		default:
+			subject.TakenFrom = t.GetFormerOwner()
+		}
+	}
+	return subject
 }
 
 // recordedStream records the output and the sizes that pass a stream, and never the input.
@@ -47,6 +72,7 @@ type recordedStream struct {
 	mu         sync.Mutex
 	size       []byte
 	clipboard  vt.ClipboardFilter
+	modes      vt.Modes
 	total      int
 	sincePoint int
 }
@@ -56,7 +82,11 @@ func recordStream(s session.Stream, recorder session.Recorder, asked request) *r
 	if !asked.watch {
 		r.resized(asked.columns, asked.rows)
 	}
-	if command := cmp.Or(asked.command, strings.Join(asked.argv, " ")); command != "" {
+	var words []string
+	for _, word := range asked.argv {
+		words = append(words, shellword.Quote(word))
+	}
+	if command := cmp.Or(asked.command, strings.Join(words, " ")); command != "" {
 		recorder.Add(session.EventCommand, []byte(command))
 	}
 	return r
@@ -116,11 +146,12 @@ func (r *recordedStream) printed(output []byte) {
 }
 
 func (r *recordedStream) add(output []byte) {
-	if r.sincePoint >= seekEvery {
+	if r.sincePoint >= seekEveryPainted || r.sincePoint >= seekEvery && !r.modes.Painted() {
 		r.sincePoint = 0
 		r.recorder.SeekPoint()
 		r.recorder.Add(session.EventSize, r.size)
 	}
 	r.sincePoint += len(output)
+	r.modes.Follow(output)
 	r.recorder.Add(session.EventOutput, r.clipboard.Filter(output))
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/shellword"
 	"warren/session"
 	"warren/session/sessiontest"
 )
@@ -35,7 +36,7 @@ func recorded(t *testing.T, asked request, frames ...frame) (events []sessiontes
 }
 
 func TestOutputAndSizesAreRecordedButNeitherInputNorTheClipboard(t *testing.T) {
-	events, _ := recorded(t, request{terminal: true, columns: 80, rows: 24, argv: []string{"sudo", "vim"}},
+	events, _ := recorded(t, request{terminal: true, columns: 80, rows: 24, argv: []string{"sudo", "vim", "a b"}},
 		frame{kind: frameStdout, data: []byte("Password:")},
 		frame{kind: frameStdin, data: []byte("hunter2\r")},
 		frame{kind: frameResize, columns: 100, rows: 30},
@@ -45,7 +46,7 @@ func TestOutputAndSizesAreRecordedButNeitherInputNorTheClipboard(t *testing.T) {
 	for _, e := range events {
 		got = append(got, fmt.Sprint(e.Kind, " ", string(e.Data)))
 	}
-	if want := []string{"2 80x24", "3 sudo vim", "1 Password:", "2 100x30", "1 \x1b]52;\a"}; !slices.Equal(got, want) {
+	if want := []string{"2 80x24", "3 sudo vim " + shellword.Quote("a b"), "1 Password:", "2 100x30", "1 \x1b]52;\a"}; !slices.Equal(got, want) {
 		t.Errorf("it records %q, want %q", got, want)
 	}
 }
@@ -55,6 +56,15 @@ func TestAWatchersRecordingHasTheOwnersSize(t *testing.T) {
 	events, _ := recorded(t, request{terminal: true, watch: true, columns: 80, rows: 24}, state, frame{kind: frameResize, columns: 40, rows: 10})
 	if len(events) != 1 || string(events[0].Data) != "132x43" {
 		t.Errorf("it records %+v", events)
+	}
+}
+
+func TestAPaintedScreenHasFewSeekPoints(t *testing.T) {
+	piece := frame{kind: frameStdout, data: bytes.Repeat([]byte("x"), 8<<10)}
+	frames := append([]frame{{kind: frameStdout, data: []byte("header\x1b[2;24r")}}, slices.Repeat([]frame{piece}, 600)...)
+	events, _ := recorded(t, request{terminal: true, columns: 80, rows: 24}, frames...)
+	if points := slices.DeleteFunc(events, func(e sessiontest.Recorded) bool { return !e.Seek }); len(points) != 1 {
+		t.Errorf("4.7 MiB in a scroll region have %d seek points", len(points))
 	}
 }
 

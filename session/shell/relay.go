@@ -34,18 +34,20 @@ func (ts *Terminals) serve(ctx context.Context, s session.Stream, r session.Requ
 		return err
 	}
 	defer c.Close()
-	if what := attachmentNote(r, asked, before); what != "" && r.Note != nil {
-		r.Note(what)
-	}
-	if asked.watch && r.Detail != nil {
-		r.Detail(Watching)
+	attached := func() {
+		if asked.resume != nil && r.Note != nil {
+			r.Note(attachmentNote(r, asked, before))
+		}
+		if asked.watch && r.Detail != nil {
+			r.Detail(Watching)
+		}
 	}
 	err = session.Work{
 		Take: func(_ context.Context, message []byte) error {
 			c.Send(message)
 			return nil
 		},
-		Run: func(ctx context.Context) error { return relay(ctx, c, s) },
+		Run: func(ctx context.Context) error { return relay(ctx, c, s, attached) },
 	}.Serve(ctx, s)
 	// A session that is lost, or whose node stops, only detaches.
 	var end *session.EndError
@@ -55,13 +57,11 @@ func (ts *Terminals) serve(ctx context.Context, s session.Stream, r session.Requ
 	return err
 }
 
-// attachmentNote is what the audit log says of a session that has asked for an existing terminal.
-// before is nil if the holder has turned the session away, or is an older one.
+// attachmentNote is what the audit log says of a session that has attached to an existing terminal.
+// before is nil if the holder is an older one.
 func attachmentNote(r session.Request, asked request, before *holderv1.Terminal) string {
 	id, owner := asked.resume.GetTerminal(), before.GetOwner()
 	switch {
-	case asked.resume == nil || asked.watch && before == nil:
-		return ""
 	case asked.watch:
 		return fmt.Sprintf("watches terminal %.8s of %s", id, owner.GetName())
 	case before != nil && !bytes.Equal(owner.GetKey(), r.TechnicianKey):
@@ -70,16 +70,21 @@ func attachmentNote(r session.Request, asked request, before *holderv1.Terminal)
 	return fmt.Sprintf("attached to terminal %.8s", id)
 }
 
-// relay passes the holder's frames on until it has no more.
-func relay(ctx context.Context, c *holder.Conn, s session.Stream) error {
+// relay passes the holder's frames on until it has no more. It calls attached unless the holder
+// turns the session away.
+func relay(ctx context.Context, c *holder.Conn, s session.Stream, attached func()) error {
 	defer context.AfterFunc(ctx, c.Interrupt)()
 	for {
 		message, err := c.Receive()
 		if err != nil {
 			return nil // the technician has been told why, or will ask again
 		}
-		if len(message) > 0 && frameKind(message[0]) == frameDismissed {
-			return &session.EndError{Reason: string(message[1:])}
+		f, _ := decode(message) // a newer holder's frames are passed on too
+		if f.kind == frameDismissed {
+			return &session.EndError{Reason: string(f.data)}
+		}
+		if f.kind == frameAttached {
+			attached()
 		}
 		if s.Send(ctx, message) != nil {
 			<-ctx.Done() // the technician's last frames, a hang-up perhaps, are still to be read

@@ -9,6 +9,7 @@ import (
 	holderv1 "warren/api/warren/holder/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/internal/retry"
+	"warren/session"
 	"warren/session/holder"
 	"warren/session/vt"
 )
@@ -26,8 +27,9 @@ const (
 
 // Why a watcher is turned away.
 const (
-	reasonUnannounced = "the owner's version of warren cannot tell them that somebody watches; they have to upgrade it"
-	reasonOlderHolder = "the device's terminals are still held by an older version of warren, which lets nobody watch; that changes once they have all ended"
+	reasonUnannounced = session.ReasonNotWatched + "the owner's version of warren cannot tell them that somebody watches; ask them to upgrade it"
+	reasonOlderHolder = session.ReasonNotWatched + "it is still held by an older version of warren; a new terminal, once all on that device have ended"
+	reasonCrowded     = session.ReasonNotWatched + "it has 8 watchers already; again when one of them has left"
 )
 
 // watcher gets a copy of a terminal's output, with offsets and a window of its own, so that the
@@ -55,7 +57,7 @@ func (t *held) watch(ctx context.Context, c *holder.Conn, name string) {
 	defer t.release(w)
 	for {
 		message, err := c.Receive()
-		if err != nil || !t.hear(w, message) {
+		if err != nil || !t.takeFromWatcher(w, message) {
 			return
 		}
 	}
@@ -86,7 +88,7 @@ func (t *held) admit(c *holder.Conn, name string) *watcher {
 		turnAway(c, dismissal(reasonUnannounced))
 		return nil
 	case len(t.watchers) >= maxWatchers:
-		turnAway(c, dismissal(fmt.Sprintf("the terminal has %d watchers already; one of them has to leave first", maxWatchers)))
+		turnAway(c, dismissal(reasonCrowded))
 		return nil
 	}
 	reply(c, &holderv1.Reply{Terminals: []*holderv1.Terminal{t.describeLocked()}})
@@ -94,12 +96,13 @@ func (t *held) admit(c *holder.Conn, name string) *watcher {
 
 	w := &watcher{name: name, conn: c, last: t.exit}
 	t.watchers = append(t.watchers, w)
-	if !t.listening && !slices.Contains(t.watched, name) {
+	if !slices.Contains(t.watched, name) {
 		t.watched = append(t.watched, name)
 	}
 	// The size has to come before the output, and what people are told would scroll away there.
 	c.Send(stateFrame(&warrenv1.TerminalState{Columns: uint32(t.columns), Rows: uint32(t.rows)}))
-	modes, output := t.history.latest()
+	modes, older, output := t.history.latest()
+	w.clipboard.Filter(older) // the output may begin inside a clipboard's content
 	output = slices.Clone(w.clipboard.Filter(output))
 	vt.Mute(modes, output)
 	w.waiting = append(modes.Restore(), output...)
@@ -108,9 +111,9 @@ func (t *held) admit(c *holder.Conn, name string) *watcher {
 	return w
 }
 
-// hear takes a watcher's frame, and reports whether the watcher stays. Nothing that a watcher
-// sends reaches the program.
-func (t *held) hear(w *watcher, message []byte) bool {
+// takeFromWatcher reports whether the watcher stays after a frame. Nothing that a watcher sends
+// reaches the program.
+func (t *held) takeFromWatcher(w *watcher, message []byte) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f, err := decode(message)

@@ -198,6 +198,48 @@ func TestNobodyWatchesUnannounced(t *testing.T) {
 	}
 }
 
+func TestAnOwnerBehindADeadLinkHearsOfAWatcherLater(t *testing.T) {
+	d := newHoldingDevice(t, limits{})
+	anna := d.as("anna").start("cat") // reads nothing, and sends nothing more
+	carl := d.as("carl").watch(anna)
+	d.runs(carl)
+	_ = d.as("bob").watch(anna).HangUp(t.Context())
+	carl.isTold(t, "anna [carl] []")
+	waittest.Until(t, "the watcher's end", func() bool {
+		held := d.holding.find(anna.at.GetTerminal())
+		held.mu.Lock()
+		defer held.mu.Unlock()
+		return len(held.watchers) == 1
+	})
+	back := d.as("anna").resume(anna, 1, 0)
+	d.runs(back)
+	back.isTold(t, "anna [carl] [bob]")
+}
+
+func TestWatchersHearThatTheTerminalIsGone(t *testing.T) {
+	d := newHoldingDevice(t, limits{})
+	anna := d.as("anna").start("cat")
+	bobs := d.runs(d.as("bob").watch(anna))
+	d.older = true // as is the side that attaches only to hang up
+	_ = d.as("anna").resume(anna, 0, 0).HangUp(t.Context())
+	if got := <-bobs; !errors.Is(got.err, ErrGone) {
+		t.Errorf("the watcher got %+v", got)
+	}
+}
+
+func TestAWatchersFirstOutputMayBeginInsideTheClipboard(t *testing.T) {
+	d := newHoldingDevice(t, limits{})
+	anna := d.as("anna").start(fmt.Sprintf(`printf '\033]52;c;AAAAAAAAAAAAAAAAAAAAc2VjcmV0\a'; head -c %d /dev/zero | tr '\0' ' '; printf end; cat`, Window-20))
+	d.runs(anna)
+	anna.shows(t, "end")
+	bob := d.as("bob").watch(anna)
+	d.runs(bob)
+	bob.shows(t, "end")
+	if strings.Contains(bob.text(), "c2VjcmV0") {
+		t.Errorf("the watcher got %.40q", bob.text())
+	}
+}
+
 func TestWatchersAreBounded(t *testing.T) {
 	d := newHoldingDevice(t, limits{})
 	anna := d.as("anna").start("cat")
@@ -215,8 +257,8 @@ func TestATerminalChangesItsOwnerWhenTheOfferIsTaken(t *testing.T) {
 	d.runs(anna)
 	refused := func(name string) {
 		t.Helper()
-		if err := d.as(name).resume(anna, 0, 0).err; !errors.Is(err, ErrGone) {
-			t.Fatalf("%s resumed the terminal: %v", name, err)
+		if a := d.as(name).resume(anna, 0, 0); !errors.Is(a.err, ErrGone) || len(a.notes) > 0 {
+			t.Fatalf("%s resumed the terminal: %v, %q", name, a.err, a.notes)
 		}
 	}
 	offer := func(to, told string) {

@@ -64,9 +64,11 @@ func (m *Modes) Follow(output []byte) {
 // FullScreen reports whether the alternate screen is in use.
 func (m *Modes) FullScreen() bool { return m.changed[alternateScreen] != change{} }
 
-// Painted reports whether a program places its output on the screen itself, so that a line from
-// somebody else would displace it. Those like top stay on the main screen, but hide the cursor.
-func (m *Modes) Painted() bool { return m.FullScreen() || m.changed[cursorVisible] != change{} }
+// Painted reports whether a program places its output on the screen itself. Those like top and apt
+// stay on the main screen, but hide the cursor or set a scroll region.
+func (m *Modes) Painted() bool {
+	return m.FullScreen() || m.changed[cursorVisible] != change{} || m.changed[scrollRegion] != change{}
+}
 
 // Restore brings a terminal from its defaults to where the next output continues.
 func (m *Modes) Restore() (sequences []byte) {

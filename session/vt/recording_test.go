@@ -1,6 +1,7 @@
 package vt_test
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -52,6 +53,10 @@ func TestLines(t *testing.T) {
 		"systemctl res \rtart nginx\r\n":                          {"systemctl restart nginx"},
 		"10%\r20%\r\n":                                            {"10%", "20%"},
 		"\x1b[2;1Hone\x1b[3;1Htwo\x1b[1Cwords\x1bP+q\x1b\\!":      {"one", "two words!"},
+		"$ chmod 600 f\r\x1b[C\x1b[C\x1b[5@sudo \r\n":             {"$ chmod 600 f", "$ sudo chmod 600 f"},
+		"rm /srv/ä\b\b\b\b\b\b-rf /srv/ä\x1b[6D\r\n":              {"rm -rf /srv/ä"},
+		"ls -läa x\x1b[4D\x1b[2P\r\n":                             {"ls -l x"},
+		"ab\b \b\r\n":                                             {"a"},
 		"\x1b]0;no end\r\nseen":                                   {"seen"},
 	} {
 		inPieces(output, func(pieces [][]byte) {
@@ -68,6 +73,22 @@ func TestALongLineHidesNoText(t *testing.T) {
 		lines := linesOf([]byte(strings.Repeat("x", before) + needle + "y"))
 		if !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, needle) }) {
 			t.Fatalf("no line has the text that follows %d bytes", before)
+		}
+	}
+}
+
+func TestLinesAreTheSameInAnyPiecesAndStayBounded(t *testing.T) {
+	parts := []string{"a", "ä", "\xc3", "\x80", " ", "\r", "\b", "\x1b[", "\x1b[3@", "\x1b[9999@", "\x1b[2P", "\x1b[C", "\x1b[4D", "\x1b[K", " \rb", strings.Repeat("x", 900)}
+	random := rand.New(rand.NewPCG(45, 1))
+	for range 2000 {
+		var pieces [][]byte
+		for range 40 {
+			pieces = append(pieces, []byte(parts[random.IntN(len(parts))]))
+		}
+		whole := linesOf(slices.Concat(pieces...))
+		tooLong := slices.ContainsFunc(whole, func(line string) bool { return len(line) > 4096 })
+		if tooLong || !slices.Equal(whole, linesOf(pieces...)) {
+			t.Fatalf("%.20q gives %.20q", pieces, whole)
 		}
 	}
 }

@@ -82,6 +82,9 @@ func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out
 		request.Hold = false
 		s, err = ask()
 	}
+	if err != nil && request.GetResume() != nil && fault.Of(err).Said.Code == fault.NoGrantUser {
+		return nil, fault.Of(err).Try("ask an admin for that grant; a terminal keeps the user that it was opened as")
+	}
 	if err != nil {
 		return nil, err
 	}

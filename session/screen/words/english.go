@@ -93,7 +93,7 @@ func (c Code) english() string {
 	case NoPicture:
 		return "the desktop sends no picture; try: wake its monitors, and on GNOME or KDE check that PipeWire and WirePlumber run"
 	case MonitorOff:
-		return "monitor %s has sent no picture yet, and may be switched off"
+		return "monitor %s sends no picture, and may be switched off"
 	case NoXwayland:
 		return "the person at the device can be neither asked nor told, since the desktop has no Xwayland; try: install and enable it there"
 	case NoVirtualInput:

@@ -501,10 +501,12 @@ func (x *Reply) GetTerminals() []*Terminal {
 }
 
 type Terminal struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Terminal      *v1.HeldTerminal       `protobuf:"bytes,1,opt,name=terminal,proto3" json:"terminal,omitempty"`
-	Owner         *Owner                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
-	OfferedTo     *Owner                 `protobuf:"bytes,3,opt,name=offered_to,json=offeredTo,proto3" json:"offered_to,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Terminal  *v1.HeldTerminal       `protobuf:"bytes,1,opt,name=terminal,proto3" json:"terminal,omitempty"`
+	Owner     *Owner                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	OfferedTo *Owner                 `protobuf:"bytes,3,opt,name=offered_to,json=offeredTo,proto3" json:"offered_to,omitempty"`
+	// The name of who owned it before its last hand-over.
+	FormerOwner   string `protobuf:"bytes,4,opt,name=former_owner,json=formerOwner,proto3" json:"former_owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -560,6 +562,13 @@ func (x *Terminal) GetOfferedTo() *Owner {
 	return nil
 }
 
+func (x *Terminal) GetFormerOwner() string {
+	if x != nil {
+		return x.FormerOwner
+	}
+	return ""
+}
+
 var File_warren_holder_v1_holder_proto protoreflect.FileDescriptor
 
 const file_warren_holder_v1_holder_proto_rawDesc = "" +
@@ -596,12 +605,13 @@ const file_warren_holder_v1_holder_proto_rawDesc = "" +
 	"\x06change\x18\a \x01(\bR\x06change\"[\n" +
 	"\x05Reply\x12\x18\n" +
 	"\arefused\x18\x01 \x01(\tR\arefused\x128\n" +
-	"\tterminals\x18\x02 \x03(\v2\x1a.warren.holder.v1.TerminalR\tterminals\"\xa6\x01\n" +
+	"\tterminals\x18\x02 \x03(\v2\x1a.warren.holder.v1.TerminalR\tterminals\"\xc9\x01\n" +
 	"\bTerminal\x123\n" +
 	"\bterminal\x18\x01 \x01(\v2\x17.warren.v1.HeldTerminalR\bterminal\x12-\n" +
 	"\x05owner\x18\x02 \x01(\v2\x17.warren.holder.v1.OwnerR\x05owner\x126\n" +
 	"\n" +
-	"offered_to\x18\x03 \x01(\v2\x17.warren.holder.v1.OwnerR\tofferedToB&Z$warren/api/warren/holder/v1;holderv1b\x06proto3"
+	"offered_to\x18\x03 \x01(\v2\x17.warren.holder.v1.OwnerR\tofferedTo\x12!\n" +
+	"\fformer_owner\x18\x04 \x01(\tR\vformerOwnerB&Z$warren/api/warren/holder/v1;holderv1b\x06proto3"
 
 var (
 	file_warren_holder_v1_holder_proto_rawDescOnce sync.Once

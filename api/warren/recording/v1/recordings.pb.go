@@ -46,8 +46,12 @@ type Header struct {
 	// The terminal that was resumed: the ID of the session that opened it.
 	Resumes string `protobuf:"bytes,11,opt,name=resumes,proto3" json:"resumes,omitempty"`
 	// SHA-256 of the recording's key.
-	KeyHash       []byte       `protobuf:"bytes,12,opt,name=key_hash,json=keyHash,proto3" json:"key_hash,omitempty"`
-	Keys          []*SealedKey `protobuf:"bytes,13,rep,name=keys,proto3" json:"keys,omitempty"`
+	KeyHash []byte       `protobuf:"bytes,12,opt,name=key_hash,json=keyHash,proto3" json:"key_hash,omitempty"`
+	Keys    []*SealedKey `protobuf:"bytes,13,rep,name=keys,proto3" json:"keys,omitempty"`
+	// The owner of the terminal, where the technician only watches it.
+	Watches string `protobuf:"bytes,14,opt,name=watches,proto3" json:"watches,omitempty"`
+	// The terminal's former owner, whose output the recording may begin with.
+	TakenFrom     string `protobuf:"bytes,15,opt,name=taken_from,json=takenFrom,proto3" json:"taken_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -171,6 +175,20 @@ func (x *Header) GetKeys() []*SealedKey {
 		return x.Keys
 	}
 	return nil
+}
+
+func (x *Header) GetWatches() string {
+	if x != nil {
+		return x.Watches
+	}
+	return ""
+}
+
+func (x *Header) GetTakenFrom() string {
+	if x != nil {
+		return x.TakenFrom
+	}
+	return ""
 }
 
 // SealedKey is a recording's key, encrypted to the machine of one admin.
@@ -1085,7 +1103,10 @@ type Recording struct {
 	// Of Get: up to when the audit log confirms it, from its start.
 	ConfirmedMillis int64 `protobuf:"varint,15,opt,name=confirmed_millis,json=confirmedMillis,proto3" json:"confirmed_millis,omitempty"`
 	// Of a search: the first lines that match.
-	Matches       []*Match `protobuf:"bytes,16,rep,name=matches,proto3" json:"matches,omitempty"`
+	Matches []*Match `protobuf:"bytes,16,rep,name=matches,proto3" json:"matches,omitempty"`
+	// As in Header.
+	Watches       string `protobuf:"bytes,17,opt,name=watches,proto3" json:"watches,omitempty"`
+	TakenFrom     string `protobuf:"bytes,18,opt,name=taken_from,json=takenFrom,proto3" json:"taken_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1230,6 +1251,20 @@ func (x *Recording) GetMatches() []*Match {
 		return x.Matches
 	}
 	return nil
+}
+
+func (x *Recording) GetWatches() string {
+	if x != nil {
+		return x.Watches
+	}
+	return ""
+}
+
+func (x *Recording) GetTakenFrom() string {
+	if x != nil {
+		return x.TakenFrom
+	}
+	return ""
 }
 
 type Match struct {
@@ -1585,7 +1620,7 @@ var File_warren_recording_v1_recordings_proto protoreflect.FileDescriptor
 
 const file_warren_recording_v1_recordings_proto_rawDesc = "" +
 	"\n" +
-	"$warren/recording/v1/recordings.proto\x12\x13warren.recording.v1\x1a\x19warren/v1/statement.proto\"\xdc\x02\n" +
+	"$warren/recording/v1/recordings.proto\x12\x13warren.recording.v1\x1a\x19warren/v1/statement.proto\"\x95\x03\n" +
 	"\x06Header\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
@@ -1602,7 +1637,10 @@ const file_warren_recording_v1_recordings_proto_rawDesc = "" +
 	" \x01(\tR\x06reason\x12\x18\n" +
 	"\aresumes\x18\v \x01(\tR\aresumes\x12\x19\n" +
 	"\bkey_hash\x18\f \x01(\fR\akeyHash\x122\n" +
-	"\x04keys\x18\r \x03(\v2\x1e.warren.recording.v1.SealedKeyR\x04keys\"1\n" +
+	"\x04keys\x18\r \x03(\v2\x1e.warren.recording.v1.SealedKeyR\x04keys\x12\x18\n" +
+	"\awatches\x18\x0e \x01(\tR\awatches\x12\x1d\n" +
+	"\n" +
+	"taken_from\x18\x0f \x01(\tR\ttakenFrom\"1\n" +
 	"\tSealedKey\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\"q\n" +
@@ -1672,7 +1710,7 @@ const file_warren_recording_v1_recordings_proto_rawDesc = "" +
 	"\x06silent\x18\x04 \x03(\tR\x06silent\x12>\n" +
 	"\n" +
 	"unsearched\x18\x05 \x03(\v2\x1e.warren.recording.v1.RecordingR\n" +
-	"unsearched\"\xbf\x03\n" +
+	"unsearched\"\xf8\x03\n" +
 	"\tRecording\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12\x12\n" +
@@ -1692,7 +1730,10 @@ const file_warren_recording_v1_recordings_proto_rawDesc = "" +
 	"\x05state\x18\r \x01(\tR\x05state\x12\x16\n" +
 	"\x06locked\x18\x0e \x01(\bR\x06locked\x12)\n" +
 	"\x10confirmed_millis\x18\x0f \x01(\x03R\x0fconfirmedMillis\x124\n" +
-	"\amatches\x18\x10 \x03(\v2\x1a.warren.recording.v1.MatchR\amatches\"3\n" +
+	"\amatches\x18\x10 \x03(\v2\x1a.warren.recording.v1.MatchR\amatches\x12\x18\n" +
+	"\awatches\x18\x11 \x01(\tR\awatches\x12\x1d\n" +
+	"\n" +
+	"taken_from\x18\x12 \x01(\tR\ttakenFrom\"3\n" +
 	"\x05Match\x12\x16\n" +
 	"\x06millis\x18\x01 \x01(\x03R\x06millis\x12\x12\n" +
 	"\x04line\x18\x02 \x01(\tR\x04line\"%\n" +

@@ -77,6 +77,8 @@ export const watching = {
 		await button(owner, "Take over").click();
 		await button(owner.getByRole("dialog"), "Take over").click();
 		await visible(hers.page, "This terminal now belongs to");
+		await button(hers.page, "Watch").click();
+		await visible(hers.page, "and cannot type");
 		await shows(owner, /hers-1/);
 		await type(owner, "exit\n");
 		await visible(owner, "exit 0");

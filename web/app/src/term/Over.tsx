@@ -4,7 +4,7 @@ import { saidOf } from "../text/said";
 import { Button } from "../ui/parts";
 import { asksForUser, Refusal, UserField } from "../ui/UserField";
 import type { Shell } from "./shell";
-import { addTab, dropTab, type Tab } from "./tabs";
+import { addTab, dropTab, resumeTerminal, type Tab } from "./tabs";
 
 /** Says why a terminal is not connected, and what happens next. */
 export function Over({ tab, shell }: { tab: Tab; shell: Shell }): ReactElement | null {
@@ -41,11 +41,27 @@ export function Over({ tab, shell }: { tab: Tab; shell: Shell }): ReactElement |
 				</div>
 			);
 		case "ended":
+			if (problem?.said?.code === "terminal-handed-over") {
+				return (
+					<div className="term-over" role="status">
+						<div>
+							<bdi>{saidOf(problem.said, t)?.join(" ")}</bdi>
+						</div>
+						<Button slim onClick={() => resumeTerminal({ ...tab, watch: true })}>
+							{t.terminal.watch}
+						</Button>
+					</div>
+				);
+			}
 			return (
 				<div className="term-over" role="status">
 					{problem !== undefined ? (
 						<div className="stack">
-							<Refusal problem={problem} device={tab.device} verb="shell" choose={(user) => reopen(tab, user)} />
+							{held && problem.said?.code === "no-grant-user" ? (
+								<bdi>{t.terminal.noGrantAs(tab.osUser)}</bdi>
+							) : (
+								<Refusal problem={problem} device={tab.device} verb="shell" choose={(user) => reopen(tab, user)} />
+							)}
 							{tab.osUser === "" && ["denied", "not found"].includes(problem.kind) && <AsAnother tab={tab} />}
 						</div>
 					) : (

@@ -6,7 +6,7 @@ import { Confirm } from "../ui/Dialog";
 import { pathWord } from "../ui/Path";
 import { Badge, Button, Name } from "../ui/parts";
 import { say } from "../ui/toast";
-import { Company, HandOver, Watching } from "./Company";
+import { HandOver, Watchers, Watching } from "./Colleagues";
 import { Over } from "./Over";
 import { type Shell, shellOf } from "./shell";
 import type { Tab } from "./tabs";
@@ -87,7 +87,7 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 						</span>
 					)}
 					{tab.recorded && <Badge tone="bad">{t.common.recorded}</Badge>}
-					<Company tab={tab} />
+					<Watchers tab={tab} />
 					{tab.path !== undefined && tab.path.kind !== "" && (
 						<span className="dim hide-s">
 							{pathWord(tab.path.kind, t)}

@@ -1,4 +1,5 @@
 import { type ReactElement, useEffect, useRef, useState } from "react";
+import { problemOf } from "../../api/fault";
 import type { Recording } from "../../gen/recordings_pb";
 import { useAct } from "../../lib/act";
 import { download } from "../../lib/download";
@@ -12,7 +13,7 @@ import { Button, Card, Fault, Loading, Name, Note, PageHead } from "../../ui/par
 import { DesktopStage } from "./desktop";
 import { joined, Playback } from "./playback";
 import { recordingService, useRecording } from "./queries";
-import { stateOf, toneOf } from "./State";
+import { stateOf, toneOf, whoOf } from "./State";
 import { TerminalStage } from "./terminal";
 import { useText } from "./text";
 
@@ -22,18 +23,19 @@ const speeds = [1, 2, 4, 8];
 export default function Player({ id }: { id: string }): ReactElement {
 	const w = useText().recordings;
 	const { data: recording, error, refetch } = useRecording(id);
+	const [altered, setAltered] = useState(false);
 	const playable = recording !== undefined && recording.bytes > 0n && !recording.locked;
 	return (
 		<div className="page">
 			<PageHead
-				title={recording === undefined ? w.title : <Name className="whole">{w.of(recording.technician, recording.device)}</Name>}
+				title={recording === undefined ? w.title : <Name className="whole">{w.of(whoOf(recording, w), recording.device)}</Name>}
 				sub={<a href={href("recordings")}>{w.back}</a>}
 			/>
 			<div className="stack">
 				{error !== null && <Fault error={error} again={() => void refetch()} />}
 				{error === null && recording === undefined && <Loading />}
-				{recording !== undefined && <Verdict recording={recording} playable={playable} />}
-				{playable && <Replay recording={recording} />}
+				{recording !== undefined && <Verdict recording={altered ? { ...recording, state: "altered" } : recording} playable={playable} />}
+				{playable && <Replay recording={recording} setAltered={setAltered} />}
 				{recording !== undefined && <About recording={recording} playable={playable} />}
 			</div>
 		</div>
@@ -50,7 +52,7 @@ function Verdict({ recording, playable }: { recording: Recording; playable: bool
 	);
 }
 
-function Replay({ recording }: { recording: Recording }): ReactElement {
+function Replay({ recording, setAltered }: { recording: Recording; setAltered: (altered: boolean) => void }): ReactElement {
 	const w = useText().recordings;
 	const at = Number(useRoute().query.get("at")) || 0;
 	const host = useRef<HTMLDivElement>(null);
@@ -69,8 +71,18 @@ function Replay({ recording }: { recording: Recording }): ReactElement {
 			made.play();
 		}
 		setPlayback(made);
-		return () => made.dispose();
-	}, [id, kind, millis, at, label]);
+		// A part's content is checked only when it is read.
+		const unfollow = made.progress.subscribe(() => {
+			const { error } = made.progress.get();
+			if (error !== null && problemOf(error).kind === "conflict") {
+				setAltered(true);
+			}
+		});
+		return () => {
+			unfollow();
+			made.dispose();
+		};
+	}, [id, kind, millis, at, label, setAltered]);
 	return (
 		<section className="card replay">
 			{playback !== undefined && <Controls playback={playback} length={Number(millis)} />}

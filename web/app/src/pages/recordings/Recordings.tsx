@@ -12,7 +12,7 @@ import { Button, Card, Empty, Fault, Loading, Name, Note, PageHead, Search } fro
 import { Waiting } from "../../ui/Waiting";
 import { page } from "./page";
 import { useRecordings } from "./queries";
-import { State } from "./State";
+import { State, whoOf } from "./State";
 import { useText } from "./text";
 import "../../styles/recordings.css";
 
@@ -147,7 +147,7 @@ function Table({ rows }: { rows: Recording[] }): ReactElement {
 				</>
 			),
 		},
-		{ header: w.technician, hide: "s", cell: (r) => <Name>{r.technician}</Name> },
+		{ header: w.technician, cell: (r) => <Name className="whole">{whoOf(r, w)}</Name> },
 		{ header: w.kind, hide: "s", cell: (r) => word(w.kinds, r.kind) },
 		{ header: w.length, hide: "s", look: "num nowrap", cell: (r) => lasted(Number(r.millis)) },
 		{ header: t.common.reason, hide: "m", cell: (r) => <Name>{r.reason}</Name> },

@@ -2,6 +2,7 @@ import type { ReactElement } from "react";
 import type { Recording } from "../../gen/recordings_pb";
 import { word } from "../../text/word";
 import { Badge } from "../../ui/parts";
+import type { Words } from "./en";
 import { useText } from "./text";
 
 /** A recording's state, or "locked" where this machine has no key for it. */
@@ -14,6 +15,16 @@ export function toneOf(r: Recording): "ok" | "warn" | "bad" {
 	return stateOf(r) === "complete" ? "ok" : "warn";
 }
 
+/** Names the technician, and the colleague whose work they were shown. */
+export function whoOf(r: Recording, w: Words["recordings"]): string {
+	if (r.watches !== "") {
+		return w.watching(r.technician, r.watches);
+	}
+	return r.takenFrom !== "" ? w.after(r.technician, r.takenFrom) : r.technician;
+}
+
+/** A list has not read the recording, so it shows none in green. */
 export function State({ recording }: { recording: Recording }): ReactElement {
-	return <Badge tone={toneOf(recording)}>{word(useText().recordings.states, stateOf(recording))}</Badge>;
+	const tone = toneOf(recording);
+	return <Badge tone={tone === "ok" ? undefined : tone}>{word(useText().recordings.states, stateOf(recording))}</Badge>;
 }

@@ -33,7 +33,6 @@ export function Everywhere(): ReactElement {
 		{ header: t.sessions.device, cell: (s) => <Name>{s.device}</Name> },
 		{
 			header: t.sessions.verb,
-			hide: "s",
 			cell: (s) => (
 				<>
 					<Badge>{rightWord(s.verb, t)}</Badge> {s.detail !== "" && <Name className="whole small dim">{word(t.sessions.details, s.detail)}</Name>}{" "}
@@ -45,7 +44,7 @@ export function Everywhere(): ReactElement {
 		{ header: t.sessions.lasts, look: "num nowrap", cell: (s) => lasted(now - Number(s.since)) },
 	];
 	const acts: Cell<Session> = {
-		header: t.sessions.watch,
+		header: t.terminal.watch,
 		acts: true,
 		cell: (s) => (
 			<div className="row-acts">

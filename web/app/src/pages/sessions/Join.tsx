@@ -45,7 +45,7 @@ export function Join({ session }: { session: Session }): ReactElement | null {
 	return (
 		<>
 			<Button slim onClick={() => resumeTerminal({ ...held, watch: true })}>
-				{t.sessions.watch}
+				{t.terminal.watch}
 			</Button>
 			{(offered || me?.admin === true) && (
 				<Button slim onClick={() => (offered ? resumeTerminal(held) : setTaking(true))}>

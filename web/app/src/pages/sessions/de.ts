@@ -9,7 +9,6 @@ export const de: Words = {
 		unknownOn: (n, why) => `Unbekannt auf ${n === 1 ? "1 Rechner" : `${n} Rechnern`}: ${why}`,
 		unknownWhy: { offline: "offline", silent: "keine Antwort", "no-access": "die Richtlinie gibt Ihnen keinen Zugriff", older: "eine ältere Version von warren", failed: "ein Fehler auf dem Gerät" },
 		endAnothers: (who, device) => `Die Sitzung von ${who} auf ${device} endet mit den Programmen darin. Die Person erfährt, wer sie beendet hat, und das Protokoll hält es fest.`,
-		watch: "Zusehen",
 		join: "Beitreten",
 		offeredTo: (name) => `${name} angeboten`,
 		takeTitle: (who) => `Terminal von ${who} übernehmen?`,

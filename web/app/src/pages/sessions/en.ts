@@ -7,7 +7,6 @@ export const en = {
 		unknownOn: (n: number, why: string) => `Unknown on ${n === 1 ? "1 machine" : `${n} machines`}: ${why}`,
 		unknownWhy: { offline: "offline", silent: "no answer", "no-access": "the policy gives you no access", older: "an older version of warren", failed: "an error there" },
 		endAnothers: (who: string, device: string) => `The session of ${who} on ${device} ends, with the programs in it. They are told who ended it, and the audit log records it.`,
-		watch: "Watch",
 		join: "Join",
 		offeredTo: (name: string) => `offered to ${name}`,
 		takeTitle: (who: string) => `Take the terminal of ${who} over?`,

@@ -7,7 +7,7 @@ import { Await, Button, Field, Note } from "../ui/parts";
 import { resumeTerminal, type Tab } from "./tabs";
 
 /** Tells the owner who watches, and to whom the terminal is offered. It is part of the bar, since a line of its own would resize the terminal. */
-export function Company({ tab }: { tab: Tab }): ReactElement | null {
+export function Watchers({ tab }: { tab: Tab }): ReactElement | null {
 	const t = useText();
 	const { state } = tab;
 	if (state === undefined || tab.watch === true || tab.phase !== "open" || (state.watchers.length === 0 && state.offeredTo === "")) {
@@ -17,7 +17,7 @@ export function Company({ tab }: { tab: Tab }): ReactElement | null {
 	const offered = state.offeredTo !== "" ? t.terminal.offeredTo(state.offeredTo) : "";
 	const text = `${watched} ${offered}`.trim();
 	return (
-		<bdi className="term-company" role="status" title={text}>
+		<bdi className="term-watchers" role="status" title={text}>
 			{text}
 		</bdi>
 	);
@@ -57,11 +57,12 @@ export function HandOver({ tab }: { tab: Tab }): ReactElement | null {
 	if (state === undefined || tab.watch === true || tab.phase !== "open") {
 		return null;
 	}
+	const label = state.offeredTo === "" ? t.terminal.handOver : t.terminal.withdraw;
 	const close = (): void => setDialog(undefined);
 	return (
 		<>
-			<Button look="plain" slim onClick={() => setDialog(state.offeredTo === "" ? "offer" : "withdraw")}>
-				{state.offeredTo === "" ? t.terminal.handOver : t.terminal.withdraw}
+			<Button look="plain" slim icon="hand" aria-label={label} onClick={() => setDialog(state.offeredTo === "" ? "offer" : "withdraw")}>
+				<span className="hide-s">{label}</span>
 			</Button>
 			{dialog === "offer" && <ChooseColleague tab={tab} close={close} />}
 			<Confirm open={dialog === "withdraw"} close={close} title={t.terminal.withdraw} verb={t.terminal.withdraw} act={() => offer(tab, state.owner)}>
