@@ -18,8 +18,8 @@ import (
 )
 
 type recorded struct {
-	ID, Recording, Device, Customer, State string
-	Complete, Locked                       bool
+	ID, Recording, Device, Customer, Kind, State string
+	Complete, Locked                             bool
 }
 
 // recordPolicy lets admins do everything, with a grant's word for "record".
@@ -131,6 +131,44 @@ func TestRecordingsOutlastControllersAndAKilledNode(t *testing.T) {
 	}
 	if r := anna.run("sessions", "recordings", "--search", "nowhere"); !strings.Contains(r.err, "Not searched in full (altered): "+whole.ID[:8]) {
 		t.Errorf("a search passes over an altered recording: %v", r)
+	}
+}
+
+func TestOpenSSHIsRecordedAndItsFileTransfersAreNot(t *testing.T) {
+	waittest.Long(t)
+	needtest.Programs(t, "ssh", "scp")
+	t.Parallel()
+	m := newMesh(t)
+	hq := m.found()
+	kiosk := m.join(hq, "kiosk")
+	hq.appliesRecord(`"required"`)
+	agree(t, hq, kiosk)
+	hq.env = append(hq.env, "HOME="+m.dir, "XDG_CONFIG_HOME="+m.dir)
+	config := m.file("ssh_config", hq.must("ssh-config"))
+	openSSH := func(program string, args ...string) string {
+		t.Helper()
+		out, err := exec.CommandContext(t.Context(), program, append([]string{"-F", config}, args...)...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s %q: %v\n%s", program, args, err, out)
+		}
+		return string(out)
+	}
+
+	openSSH("scp", "kiosk:"+m.file("original", "content"), filepath.Join(m.dir, "copy"))
+	for i, terminal := range []string{"-T", "-tt"} {
+		// The quotes keep the search from finding the command line.
+		command := fmt.Sprintf("echo answer '%d' >&2", i)
+		if out := openSSH("ssh", terminal, "kiosk", command); !strings.Contains(out, "This session is recorded.") {
+			t.Errorf("ssh %s prints %q", terminal, out)
+		}
+		hq.findsRecording(fmt.Sprint("answer ", i), "complete")
+	}
+	var kinds []string
+	for _, r := range read[[]recorded](hq, "sessions", "recordings") {
+		kinds = append(kinds, r.Kind)
+	}
+	if want := []string{"terminal", "command"}; !slices.Equal(kinds, want) {
+		t.Errorf("the recordings are of the kinds %q, want %q", kinds, want)
 	}
 }
 
