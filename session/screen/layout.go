@@ -83,13 +83,16 @@ func (v *viewer) relayout(ctx context.Context) error {
 	if v.monitor > 0 {
 		v.region = layout.Monitors[v.monitor-1].Bounds
 	}
+	// A player shows a first snapshot whatever its time, so the replay is black until the picture begins.
+	recordAs := session.EventSnapshot
 	if v.encoder != nil {
+		recordAs = session.EventScreen
 		v.encoder.Close()
 	}
 	if v.encoder, err = tiles.NewEncoder(v.region.Size(), v.number()); err != nil {
 		return err
 	}
-	v.recorder.begin(session.EventScreen, v.region.Size())
+	v.recorder.begin(recordAs, v.region.Size())
 	v.motion.close()
 	v.motion = newMotion(v.region.Size(), time.Now())
 	v.dirt = newDamageMap(v.region.Size())

@@ -68,6 +68,9 @@ func TestEverySeekPointLeadsToTheExactPicture(t *testing.T) {
 				continue
 			}
 			points++
+			if e.Kind != session.EventSnapshot {
+				t.Errorf("seek point %d is no snapshot, so a seek to an earlier moment keeps the old picture", points)
+			}
 			if !backend.Equal(replay(t, events[i:]), all) {
 				t.Errorf("seek point %d leads to another picture", points)
 			}
