@@ -79,6 +79,21 @@ func TestSwayMonitorsThatTurnAndCome(t *testing.T) {
 	w.until("a second monitor", func() bool { return len(w.ready.GetMonitors()) == 2 })
 }
 
+func TestSwayNamesAMonitorThatIsSwitchedOff(t *testing.T) {
+	d := startSway(t, 1)
+	p := d.startPainter(0, 40)
+	w := d.control()
+	w.seesQuarters(0, usualSize, 40)
+	d.run("swaymsg", "output HEADLESS-1 dpms off")
+	if !strings.Contains(d.run("swaymsg", "-r", "-t", "get_outputs"), `"power": false`) {
+		t.Skip("sway 1.7 cannot switch off a headless monitor")
+	}
+	w.isTold(words.MonitorOff)
+	d.run("swaymsg", "output HEADLESS-1 dpms on")
+	p.repaint(120)
+	w.seesQuarters(0, usualSize, 120)
+}
+
 func TestSwayWithoutAMonitorSaysSo(t *testing.T) {
 	d := startSway(t, 0)
 	d.wanted = d.name()

@@ -12,6 +12,7 @@ import (
 	"warren/internal/retry"
 	"warren/session/screen/tiles"
 	"warren/session/screen/wayland/wire"
+	"warren/session/screen/words"
 )
 
 const (
@@ -31,6 +32,9 @@ const (
 
 	// failedPause is the wait after a copy has failed, as it does while a monitor is off.
 	failedPause = 250 * time.Millisecond
+	probeEvery  = time.Second
+	// failuresWhenOff is how many copies fail in a row before the technician is told.
+	failuresWhenOff = 8
 )
 
 // screencopy copies one output, each time that it has changed.
@@ -46,6 +50,7 @@ type screencopy struct {
 	pixels    []byte
 	converter converter
 	current   bool // the sink has the last frame
+	untilOff  int  // how many more copies may fail before the monitor counts as off
 }
 
 // bufferLayout is the buffer that the compositor asks for.
@@ -70,8 +75,14 @@ func (c *screencopy) run(ctx context.Context) error {
 			return err
 		case result.ok:
 			c.paint(result)
+			c.untilOff = failuresWhenOff
 		case !retry.Pause(ctx, failedPause):
 			return context.Cause(ctx)
+		default:
+			c.untilOff--
+			if c.untilOff == 0 {
+				c.sink.Note(words.MonitorOff.Say(c.output.name))
+			}
 		}
 		c.current = result.ok
 	}
@@ -86,6 +97,17 @@ func (c *screencopy) paint(frame copied) {
 		changed = changed.Intersect(frame.damage)
 	}
 	c.sink.Paint(c.index, picture, changed)
+}
+
+// probe fails a waiting copy if the monitor has been switched off, which wlroots tells only a new frame.
+func (c *screencopy) probe(finished chan copied) {
+	const withoutPointer = 0
+	frame := c.conn.Create(c.manager, captureOutput, func(e *wire.Event) {
+		if e.Opcode == onFrameFailed {
+			trySend(finished, copied{})
+		}
+	}, wire.NewID{}, withoutPointer, c.output.object)
+	c.conn.Send(frame, frameDestroy)
 }
 
 // copy waits until the output has changed, and has the compositor copy it into the buffer.
@@ -114,6 +136,8 @@ func (c *screencopy) copy(ctx context.Context) (copied, error) {
 		select {
 		case <-ctx.Done():
 			return copied{}, context.Cause(ctx)
+		case <-time.After(probeEvery):
+			c.probe(finished)
 		case outcome := <-finished:
 			outcome.ok = outcome.ok && c.buffer != 0
 			return outcome, nil
