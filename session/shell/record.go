@@ -25,7 +25,7 @@ const (
 	seekEvery = 256 << 10
 	// seekEveryPainted replaces it while a program paints the screen, of which a seek loses what was
 	// painted before its seek point. A browser replays twice this much within a second.
-	seekEveryPainted = 4 << 20
+	seekEveryPainted = 1 << 20
 )
 
 // Subject implements session.Recordable.

@@ -61,10 +61,10 @@ func TestAWatchersRecordingHasTheOwnersSize(t *testing.T) {
 
 func TestAPaintedScreenHasFewSeekPoints(t *testing.T) {
 	piece := frame{kind: frameStdout, data: bytes.Repeat([]byte("x"), 8<<10)}
-	frames := append([]frame{{kind: frameStdout, data: []byte("header\x1b[2;24r")}}, slices.Repeat([]frame{piece}, 600)...)
+	frames := append([]frame{{kind: frameStdout, data: []byte("header\x1b[2;24r")}}, slices.Repeat([]frame{piece}, 150)...)
 	events, _ := recorded(t, request{terminal: true, columns: 80, rows: 24}, frames...)
 	if points := slices.DeleteFunc(events, func(e sessiontest.Recorded) bool { return !e.Seek }); len(points) != 1 {
-		t.Errorf("4.7 MiB in a scroll region have %d seek points", len(points))
+		t.Errorf("1.2 MiB in a scroll region have %d seek points", len(points))
 	}
 }
 

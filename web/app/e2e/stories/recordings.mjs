@@ -1,5 +1,5 @@
 // Recorded sessions: a terminal is found and replayed, and a desktop is sought in.
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { countFilm, desk, display, filmOn, keys, opened, same, terminalOn, watched } from "../screen.mjs";
 import { assert, navigate, rows, terminal, until, visible } from "../story.mjs";
@@ -85,6 +85,28 @@ export const recordings = {
 		await page.getByRole("link", { name: /^Record \d+/ }).first().click();
 		await page.getByRole("link", { name: "Play the recording" }).click();
 		await page.getByRole("slider", { name: "Position" }).waitFor();
+
+		// A part that fails its check takes the good verdict back.
+		const copies = readdirSync(s.mesh.dir, { recursive: true }).filter((path) => path.endsWith(`${recording}.chunks`));
+		assert(copies.length > 0, "no controller has the recording");
+		for (const path of copies.map((copy) => join(s.mesh.dir, copy))) {
+			const bytes = readFileSync(path);
+			bytes[bytes.length - 1] ^= 1;
+			writeFileSync(path, bytes);
+		}
+		await page.reload();
+		await visible(page, "No controller's copy is what the device has signed");
+		assert((await page.getByText("has the hash that the device").count()) === 0, "the altered recording is called intact");
+
+		// A seek replays nearly two seek points' worth of a program that paints, and so keeps its header.
+		const paints = String.raw`printf '\033[2J\033[Hthe header\033[2;24r\033[2H'; seq -f 'line %050.0f' 35000; sleep 2; echo the end`;
+		s.run("sh", ["-c", '"$@" > /dev/null', "sh", s.bin, "--state", s.mesh.state, "shell", name, "-t", "-n", "--", "sh", "-c", paints]);
+		await until("the second terminal is listed", () => listed(s, name).filter((r) => r.kind === "terminal").length > 1);
+		const painted = await newest(s, name, "terminal");
+		await s.go(page, `#/recordings/${painted.recording}?at=1`);
+		await page.getByRole("button", { name: "Play", exact: true }).waitFor();
+		s.measure("a seek through 1.9 MiB of a painted terminal", `${await seek(page, Math.ceil(painted.seconds))} ms`);
+		await until("the header is there at the end", async () => /^the.header.*the.end/s.test(await rows(page).innerText()));
 	},
 
 	async replay(s) {

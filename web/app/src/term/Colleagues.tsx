@@ -61,7 +61,7 @@ export function HandOver({ tab }: { tab: Tab }): ReactElement | null {
 	const close = (): void => setDialog(undefined);
 	return (
 		<>
-			<Button look="plain" slim icon="hand" aria-label={label} onClick={() => setDialog(state.offeredTo === "" ? "offer" : "withdraw")}>
+			<Button look="plain" slim icon="invites" aria-label={label} onClick={() => setDialog(state.offeredTo === "" ? "offer" : "withdraw")}>
 				<span className="hide-s">{label}</span>
 			</Button>
 			{dialog === "offer" && <ChooseColleague tab={tab} close={close} />}
