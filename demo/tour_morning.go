@@ -165,7 +165,7 @@ func (t *tour) recordTerminal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	const work = `for line in uptime 'df -h /' 'free -h'; do printf '\033[1;32m$\033[m %s\n' "$line"; $line; sleep 1; done`
+	const work = "uptime; sleep 1; df -h /; sleep 1; free -h"
 	return await(ctx, "a terminal has run on "+server.name, func(ctx context.Context) error {
 		return t.technician.verb(ctx, nil, "shell", server.name, "-t", "--reason", "The practice software is slow", "--", "sh", "-c", work)
 	})
