@@ -31,12 +31,13 @@ func newInstall(a *app) *cobra.Command {
 		Use:   "install",
 		Short: "Run this machine's node as a service",
 		Long: `Run this machine's node as a service that starts at boot: a systemd unit on
-Linux, the service warren on Windows. Put options of warren up into warren.yaml
-in the state folder.
+Linux, the service warren on Windows, a launchd daemon on macOS. Put options of
+warren up into warren.yaml in the state folder.
 
 If you installed warren from a Linux package, the service exists already. Start
 it with systemctl start warren. On Windows, run this as an administrator; it
-copies the program to Program Files and allows it through the firewall.
+copies the program to Program Files and allows it through the firewall. On macOS
+it copies the program to /Library/warren.
 
 With --invite the machine also joins, as with warren join --unattended. That
 works without a network: the service then joins by itself later.`,

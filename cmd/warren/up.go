@@ -70,7 +70,7 @@ creates one, provided it runs in a terminal or with --console.`,
 	f.StringArrayVar(&given.WatchCertificates, "watch-certificates", nil, "report when the certificates in these files expire: a path or pattern; repeatable")
 	f.StringArrayVar(&given.WatchBackups, "watch-backups", nil, "report how old the newest of these files is: a path or pattern; repeatable")
 	f.BoolVar(&debug, "debug", false, "log more")
-	f.BoolVar(&asService, "service", false, "run under the service manager of Windows; warren install sets this")
+	f.BoolVar(&asService, "service", false, "run under the service manager of Windows or macOS; warren install sets this")
 	a.completeFlag(cmd, "tun", oneOf("auto", "kernel", "userspace"))
 	a.completeFlag(cmd, "names", oneOf("auto", "resolved", "hosts", "off"))
 	return cmd

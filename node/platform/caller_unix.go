@@ -8,18 +8,8 @@ import (
 	"strconv"
 )
 
-// Words and commands for hints, which differ between systems.
-const (
-	// Admin is who may do everything on this machine.
-	Admin = "root"
-	// StartSystemNode starts the node of the system's folder.
-	StartSystemNode = "sudo warren up"
-	// RestartService restarts it where it is a service.
-	RestartService = "sudo systemctl restart warren"
-	// EnterMesh and JoinHint are how a machine comes into a mesh.
-	EnterMesh = "warren init --name MESH or warren join LINK"
-	JoinHint  = "warren init --name MESH, or warren join LINK"
-)
+// Admin is who may do everything on this machine.
+const Admin = "root"
 
 // StartCommand starts the node of the folder.
 func (Dir) StartCommand() string { return "warren up" }

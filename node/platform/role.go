@@ -2,6 +2,7 @@ package platform
 
 import (
 	"runtime"
+	"strings"
 
 	"warren/node/fault"
 )
@@ -12,16 +13,18 @@ func MayBe(role string) error { return SystemMayBe(runtime.GOOS, "this machine",
 // SystemMayBe refuses a role that a machine of the system, a GOOS, cannot have. machine
 // is what the error calls it.
 func SystemMayBe(system, machine, role string) error {
-	if system != "windows" {
+	name := map[string]string{"windows": "Windows", "darwin": "macOS"}[system]
+	if name == "" {
 		return nil
 	}
+	reason := strings.ToLower(name)
 	switch role {
 	case "controller":
-		return fault.New(fault.Invalid, "%s runs Windows, so it cannot be a controller: a controller's log and monitoring store need Linux", machine).
-			Try("a Linux machine as the controller; Windows joins as a device or a technician").Because("windows")
+		return fault.New(fault.Invalid, "%s runs %s, so it cannot be a controller: a controller's log and monitoring store need Linux", machine, name).
+			Try("a Linux machine as the controller; %s joins as a device or a technician", name).Because(reason)
 	case "gateway":
-		return fault.New(fault.Invalid, "%s runs Windows, so it cannot be a gateway: routing for a LAN needs Linux", machine).
-			Try("a Linux machine in that LAN as the gateway; Windows joins as a device or a technician").Because("windows")
+		return fault.New(fault.Invalid, "%s runs %s, so it cannot be a gateway: routing for a LAN needs Linux", machine, name).
+			Try("a Linux machine in that LAN as the gateway; %s joins as a device or a technician", name).Because(reason)
 	}
 	return nil
 }

@@ -7,12 +7,14 @@ import (
 	"warren/node/fault"
 )
 
-func TestWindowsIsNeitherControllerNorGateway(t *testing.T) {
+func TestOnlyLinuxIsControllerOrGateway(t *testing.T) {
 	t.Parallel()
 	for role, refused := range map[string]bool{"controller": true, "gateway": true, "device": false, "technician": false} {
-		err := SystemMayBe("windows", "desk", role)
-		if (err != nil) != refused || refused && (!strings.HasPrefix(err.Error(), "desk runs Windows, so it cannot be a "+role) || fault.Of(err).Hint == "") {
-			t.Errorf("%s: %v", role, err)
+		for system, name := range map[string]string{"windows": "Windows", "darwin": "macOS"} {
+			err := SystemMayBe(system, "desk", role)
+			if (err != nil) != refused || refused && (!strings.HasPrefix(err.Error(), "desk runs "+name+", so it cannot be a "+role) || fault.Of(err).Hint == "") {
+				t.Errorf("%s on %s: %v", role, name, err)
+			}
 		}
 		for _, system := range []string{"linux", ""} {
 			if err := SystemMayBe(system, "desk", role); err != nil {

@@ -1,4 +1,4 @@
-// Package service installs the node as a service of systemd or of Windows. For
+// Package service installs the node as a service of systemd, Windows or launchd. For
 // systemd it writes the unit, and asks systemctl for the rest.
 //
 //	warren install --now           systemd
@@ -31,4 +31,8 @@
 //
 // Run reports "running" at once, and asks for a restart by exiting unannounced,
 // because the manager can recover only from all exit codes or from none.
+//
+// On macOS, Install copies the program to /Library/warren and writes a launchd daemon,
+// whose Run keeps the same log. That code is built for Linux too, where it is tested
+// with a fake launchctl.
 package service

@@ -2,10 +2,16 @@ package service
 
 import (
 	"os"
+	"runtime/debug"
 	"sync"
 
+	"warren/internal/disk"
+	"warren/node/fault"
 	"warren/node/platform"
 )
+
+// logLimit bounds each of the two log files, in bytes.
+const logLimit = 4 << 20
 
 // logFile is a log of at most twice limit bytes: the file at path, and the one before
 // it with ".1" appended. Where the disk is full, lines are lost until it has room again.
@@ -60,8 +66,30 @@ func (l *logFile) Close() error {
 	return f.Close()
 }
 
-// LogFile is where the Windows service of dir logs.
+// LogFile is where the service of dir logs on Windows and macOS.
 func LogFile(dir platform.Dir) string { return dir.Logs("warren.log") }
 
-// CrashFile is where the Windows service of dir writes its crash reports.
+// CrashFile is where that service writes its crash reports.
 func CrashFile(dir platform.Dir) string { return dir.Logs("crash.log") }
+
+// openLog writes nothing into a folder that cannot be trusted.
+func openLog(dir platform.Dir) (*logFile, error) {
+	err := dir.Check()
+	if fault.KindOf(err) == fault.NotFound {
+		err = dir.Create()
+	}
+	if err != nil && !disk.Unwritable(err) {
+		return nil, err
+	}
+	_ = os.Mkdir(dir.Logs(), 0o700) // a node runs without a log too
+	// A service has no standard error, where Go would report a panic.
+	crashes, how := CrashFile(dir), os.O_APPEND
+	if info, err := os.Stat(crashes); err == nil && info.Size() > logLimit {
+		how = os.O_TRUNC
+	}
+	if f, err := os.OpenFile(crashes, os.O_WRONLY|os.O_CREATE|how, 0o600); err == nil {
+		_ = debug.SetCrashOutput(f, debug.CrashOptions{})
+		_ = f.Close()
+	}
+	return &logFile{path: LogFile(dir), limit: logLimit}, nil
+}

@@ -4,25 +4,18 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os"
-	"runtime/debug"
 	"time"
 
 	"golang.org/x/sys/windows"
 	"golang.org/x/sys/windows/svc"
 	"golang.org/x/sys/windows/svc/eventlog"
 
-	"warren/internal/disk"
 	"warren/node/fault"
 	"warren/node/platform"
 )
 
-const (
-	// logLimit bounds each of the two log files, in bytes.
-	logLimit = 4 << 20
-	// stopTime is how long a node may take to stop.
-	stopTime = 20 * time.Second
-)
+// stopTime is how long a node may take to stop.
+const stopTime = 20 * time.Second
 
 // Run is the service: it runs node until that ends, or the service manager ends its
 // context. The process has to end when Run returns. The manager then starts it again,
@@ -121,41 +114,12 @@ func sessionChange(event uint32) string {
 	}[event]
 }
 
-// openLog writes nothing into a folder that cannot be trusted.
-func openLog(dir platform.Dir) (*logFile, error) {
-	err := dir.Check()
-	if fault.KindOf(err) == fault.NotFound {
-		err = dir.Create()
-	}
-	if err != nil && !disk.Unwritable(err) {
-		return nil, err
-	}
-	_ = os.Mkdir(dir.Logs(), 0o700) // a node runs without a log too
-	// A service has no standard error, where Go would report a panic.
-	crashes, how := CrashFile(dir), os.O_APPEND
-	if info, err := os.Stat(crashes); err == nil && info.Size() > logLimit {
-		how = os.O_TRUNC
-	}
-	if f, err := os.OpenFile(crashes, os.O_WRONLY|os.O_CREATE|how, 0o600); err == nil {
-		_ = debug.SetCrashOutput(f, debug.CrashOptions{})
-		_ = f.Close()
-	}
-	return &logFile{path: LogFile(dir), limit: logLimit}, nil
-}
-
 // report puts why the node ended into the Application event log.
 func report(cause error) {
 	if events, err := eventlog.Open(serviceName); err == nil {
 		_ = events.Error(1, fault.Format(cause))
 		_ = events.Close()
 	}
-}
-
-// final tells that starting again cannot help, as RestartPreventExitStatus does in the
-// unit: invalid options, revoked, no mesh.
-func final(err error) bool {
-	kind := fault.KindOf(Verdict(err))
-	return kind == fault.Invalid || kind == fault.Denied || kind == fault.NotFound
 }
 
 // passesHere takes every error of Windows for one that time may cure: even access is

@@ -32,3 +32,10 @@ func Verdict(err error) error {
 	f.Kind = fault.Unavailable
 	return f
 }
+
+// final tells that starting again cannot help, as RestartPreventExitStatus does in the
+// unit: invalid options, revoked, no mesh.
+func final(err error) bool {
+	kind := fault.KindOf(Verdict(err))
+	return kind == fault.Invalid || kind == fault.Denied || kind == fault.NotFound
+}

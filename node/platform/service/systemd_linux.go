@@ -1,5 +1,3 @@
-//go:build !windows
-
 package service
 
 import (
@@ -30,7 +28,7 @@ func RetryStarts(context.Context) error { return nil }
 
 // Run refuses: systemd runs a program as it is.
 func Run(context.Context, platform.Dir, Node) error {
-	return fault.New(fault.Invalid, "--service is for the service manager of Windows").Try("warren install")
+	return fault.New(fault.Invalid, "--service is for the service managers of Windows and macOS").Try("warren install")
 }
 
 // passesHere knows no causes beside passing.

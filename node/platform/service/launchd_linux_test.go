@@ -1,0 +1,195 @@
+package service
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"warren/internal/needtest"
+	"warren/node/fault"
+	"warren/node/platform"
+)
+
+// fakeLaunchd stands in for launchd, which only macOS has. Like the real one, it loads no
+// daemon that is disabled or loaded already, and unloads one only after a while.
+type fakeLaunchd struct {
+	launchd
+	t                          *testing.T
+	isLoaded, enabled, running bool
+	// lingering counts the calls of print that still find a daemon after its bootout.
+	lingering int
+	starts    int
+	// blocked is a daemon that the owner has switched off under Login Items.
+	blocked bool
+}
+
+func newFakeLaunchd(t *testing.T) *fakeLaunchd {
+	f := &fakeLaunchd{t: t}
+	f.launchd = launchd{root: t.TempDir(), launchctl: f.answer}
+	return f
+}
+
+func (f *fakeLaunchd) answer(_ context.Context, args ...string) (string, error) {
+	failure := errors.New("exit status 5")
+	switch strings.Join(args, " ") {
+	case "enable system/warren":
+		f.enabled = true
+	case "bootstrap system /Library/LaunchDaemons/warren.plist":
+		if f.isLoaded || f.lingering > 0 || !f.enabled || f.blocked {
+			return "Bootstrap failed: 5: Input/output error\n", failure
+		}
+		f.isLoaded = true
+	case "kickstart system/warren":
+		if !f.isLoaded {
+			return "Could not find service\n", failure
+		}
+		if !f.running {
+			f.starts++
+		}
+		f.running = true
+	case "bootout system/warren":
+		f.isLoaded = false
+		f.running = false
+		f.lingering = 3
+	case "print system/warren":
+		switch {
+		case f.running:
+			return "system/warren = {\n\tstate = running\n\tpid = 412\n}\n", nil
+		case f.lingering > 0:
+			f.lingering--
+		case !f.isLoaded:
+			return "Could not find service\n", failure
+		}
+		return "system/warren = {\n\tstate = not running\n\tlast exit code = 0\n}\n", nil
+	default:
+		f.t.Errorf("launchctl was called with %q", args)
+	}
+	return "", nil
+}
+
+// installVersion installs a program whose file holds version.
+func (f *fakeLaunchd) installVersion(version string, dir platform.Dir, now bool) (bool, error) {
+	program := filepath.Join(f.t.TempDir(), "warren")
+	if err := os.WriteFile(program, []byte(version), 0o600); err != nil {
+		f.t.Fatal(err)
+	}
+	return f.install(f.t.Context(), program, dir, now)
+}
+
+func TestPropertyListAsPythonReadsIt(t *testing.T) {
+	t.Parallel()
+	needtest.Programs(t, "python3")
+	const dir = `/Volumes/R&D <"Büro's"> 100%s/warren`
+	python := exec.CommandContext(t.Context(), "python3", "-c", "import json, plistlib, sys; print(json.dumps(plistlib.loads(sys.stdin.buffer.read())))")
+	python.Stdin = strings.NewReader(propertyList(dir))
+	printed, err := python.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, printed)
+	}
+	var got map[string]any
+	if err := json.Unmarshal(printed, &got); err != nil {
+		t.Fatal(err)
+	}
+	want := map[string]any{
+		"Label":            "warren",
+		"ProgramArguments": []any{"/Library/warren/warren", "--state", dir, "up", "--service"},
+		"RunAtLoad":        true, "KeepAlive": map[string]any{"SuccessfulExit": false},
+		"ExitTimeOut": 20.0, "AbandonProcessGroup": true, "ProcessType": "Interactive",
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestDaemonIsInstalledUpgradedAndRemoved(t *testing.T) {
+	t.Parallel()
+	f := newFakeLaunchd(t)
+	dir := platform.Dir(filepath.Join(t.TempDir(), "R&D"))
+	for _, step := range []struct {
+		what, version       string
+		down, now, isChange bool
+		starts              int
+	}{
+		{what: "without --now", version: "1", isChange: true},
+		{what: "the first start", version: "1", now: true, starts: 1},
+		{what: "nothing new", version: "1", now: true, starts: 1},
+		{what: "after warren down", version: "1", down: true, now: true, starts: 2},
+		{what: "an upgrade", version: "2", now: true, isChange: true, starts: 3},
+	} {
+		f.running = f.running && !step.down
+		changed, err := f.installVersion(step.version, dir, step.now)
+		if err != nil || changed != step.isChange || f.starts != step.starts || f.active(t.Context()) != step.now {
+			t.Fatalf("%s: changed %v, %d starts, running %v: %v", step.what, changed, f.starts, f.running, err)
+		}
+	}
+	program, _ := os.ReadFile(f.path(daemonProgram))
+	info, err := os.Stat(f.path(daemonProgram))
+	if err != nil || string(program) != "2" || info.Mode() != 0o755 {
+		t.Errorf("the installed program holds %q: %v, %v", program, info, err)
+	}
+
+	if err := errors.Join(dir.Create(), os.WriteFile(dir.HolderSocket(), nil, 0o600), f.uninstall(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{f.path(daemonFile), f.path(daemonFolder), f.path(pathsFile), dir.HolderSocket()} {
+		if _, err := os.Lstat(path); err == nil {
+			t.Errorf("%s is left", path)
+		}
+	}
+	if err := dir.Check(); err != nil || f.isLoaded {
+		t.Errorf("loaded %v; the state folder: %v", f.isLoaded, err)
+	}
+}
+
+func TestDaemonThatCannotBeInstalled(t *testing.T) {
+	t.Parallel()
+	f := newFakeLaunchd(t)
+	f.blocked = true
+	_, err := f.installVersion("1", "/var/lib/warren", true)
+	if said := fault.Format(err); !strings.Contains(said, "Bootstrap failed: 5") || !strings.Contains(said, "Login Items") {
+		t.Errorf("a blocked daemon: %s", said)
+	}
+
+	const foreign = "<plist/>"
+	if err := os.WriteFile(f.path(daemonFile), []byte(foreign), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err = f.installVersion("1", "/var/lib/warren", true)
+	removal := f.uninstall(t.Context())
+	kept, _ := os.ReadFile(f.path(daemonFile))
+	if fault.KindOf(err) != fault.Conflict || fault.KindOf(removal) != fault.Conflict || string(kept) != foreign {
+		t.Errorf("somebody else's daemon: install %v, uninstall %v, and the file holds %q", err, removal, kept)
+	}
+}
+
+func TestLaunchdRestartsOnlyWhatCanWork(t *testing.T) {
+	for name, c := range map[string]struct {
+		end   error
+		again bool
+	}{
+		"no mesh":     {fault.New(fault.NotFound, "this machine is not in a mesh"), false},
+		"revoked":     {fault.New(fault.Denied, "this machine was revoked"), false},
+		"no network":  {fault.New(fault.Invalid, "listen: %w", syscall.EADDRNOTAVAIL), true},
+		"other fault": {errors.New("boom"), true},
+	} {
+		dir := platform.Dir(filepath.Join(t.TempDir(), "state"))
+		err := runDaemon(t.Context(), dir, func(_ context.Context, log io.Writer, _ <-chan struct{}) error {
+			fmt.Fprintln(log, "started")
+			return c.end
+		})
+		log, _ := os.ReadFile(LogFile(dir))
+		if (err != nil) != c.again || !strings.HasPrefix(string(log), "started\n") || !strings.Contains(string(log), c.end.Error()) {
+			t.Errorf("%s: it ends with %v, and logs %q", name, err, log)
+		}
+	}
+}
