@@ -10,7 +10,7 @@ import (
 )
 
 // Names are the users that Find may accept, root aside: the node's own, and for root
-// those of /etc/passwd. A directory service has more.
+// the local ones. A directory service has more.
 func Names() (names []string) {
 	if own := os.Geteuid(); own != 0 {
 		if me, err := user.LookupId(strconv.Itoa(own)); err == nil {
@@ -18,8 +18,7 @@ func Names() (names []string) {
 		}
 		return names
 	}
-	passwd, _ := os.ReadFile("/etc/passwd") // without it there are none to list
-	return loginNames(string(passwd))
+	return localNames()
 }
 
 // loginNames puts people before system accounts that have a shell, such as postgres.

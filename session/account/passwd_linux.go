@@ -85,3 +85,8 @@ func getent(database, key string) ([]string, error) {
 	}
 	return fields, nil
 }
+
+func localNames() []string {
+	passwd, _ := os.ReadFile("/etc/passwd") // without it there are none to list
+	return loginNames(string(passwd))
+}

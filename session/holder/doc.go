@@ -16,6 +16,5 @@
 // stands in the socket's place. The service's holder answers SYSTEM and elevated
 // administrators.
 //
-// It has no keys, no policy and no network, and writes no files. It runs on Linux and
-// Windows.
+// It has no keys, no policy and no network, and writes no files.
 package holder

@@ -5,12 +5,6 @@ import (
 	"strings"
 )
 
-// The PATH of a login, as Debian's login.defs has it.
-const (
-	pathOfRoot = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-	pathOfUser = "/usr/local/bin:/usr/bin:/bin:/usr/local/games:/usr/games"
-)
-
 // Files hold the variables that every login of this machine gets, of each group
 // the first that is there: pam_env reads the first two where sshd runs PAM on
 // Debian, systemd's own file is what others have.

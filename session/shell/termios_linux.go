@@ -6,23 +6,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// prepareTerminal makes erasing in line mode erase whole UTF-8 characters, and
-// sets the modes that were asked for.
-func prepareTerminal(slave *os.File, modes map[uint32]uint32) {
-	raw, err := slave.SyscallConn()
-	if err != nil {
-		return
-	}
-	_ = raw.Control(func(fd uintptr) {
-		if t, err := unix.IoctlGetTermios(int(fd), unix.TCGETS); err == nil {
-			t.Iflag |= unix.IUTF8
-			setModes(t, modes)
-			_ = unix.IoctlSetTermios(int(fd), unix.TCSETS, t)
-		}
-	})
-}
+// termiosFlags is the type of the flags in unix.Termios.
+type termiosFlags = uint32
 
-const getTermios = unix.TCGETS
+const (
+	getTermios = unix.TCGETS
+	setTermios = unix.TCSETS
+	// noCharacter switches a control character off (_POSIX_VDISABLE).
+	noCharacter = 0
+	// These flags are for terminals that have only capital letters.
+	lowerInput  = unix.IUCLC
+	escapeCase  = unix.XCASE
+	upperOutput = unix.OLCUC
+)
 
 // unread tells that what was typed last waits for somebody to read it.
 func unread(terminal *os.File) (waits bool) {

@@ -1,0 +1,9 @@
+//go:build !darwin
+
+package login
+
+// The PATH of a login, as Debian's login.defs has it.
+const (
+	pathOfRoot = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+	pathOfUser = "/usr/local/bin:/usr/bin:/bin:/usr/local/games:/usr/games"
+)
