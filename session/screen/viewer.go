@@ -123,12 +123,10 @@ func (v *viewer) wake() {
 
 // run shows the display until ctx ends, or the display does.
 func (v *viewer) run(ctx context.Context) (err error) {
-	if v.request.Host != nil && v.request.Rights.Consent {
-		return Denied(words.VNCConsent.Say())
-	}
 	size := image.Pt(int(v.asked.GetMaxWidth()), int(v.asked.GetMaxHeight()))
 	v.display, err = v.kind.viewers.cfg.Backend.Open(ctx, Want{
 		Display: v.asked.GetDisplay(), Virtual: v.asked.GetVirtual(), Size: size, Host: v.request.Host, Password: v.password,
+		Consent: v.request.Rights.Consent,
 	})
 	if err != nil {
 		return err

@@ -37,6 +37,41 @@ type Backend struct{}
 // Open implements screen.Backend.
 func (Backend) Open(ctx context.Context, want screen.Want) (screen.Display, error) {
 	address := want.Host.Endpoint(screen.View)
+	return server{address: address, name: want.Host.String(), absent: words.VNCUnreachable.Say(address), noLogin: noKnownSecurity}.open(ctx, want)
+}
+
+func noKnownSecurity(offered []uint32) words.Sentence {
+	return words.VNCSecurity.Say(securityNames(offered))
+}
+
+// server is a VNC server, and what a technician is told where it does not serve.
+type server struct {
+	address, name string
+	absent        words.Sentence
+	// noLogin is for a server that offers only these security types, none of them supported.
+	noLogin func(offered []uint32) words.Sentence
+}
+
+// unsupportedSecurity lists the security types of a server that offers no supported one.
+type unsupportedSecurity []uint32
+
+func (u unsupportedSecurity) Error() string { return "security types " + securityNames(u) }
+
+// explain turns an error of connecting into one for the technician.
+func (s server) explain(err error) error {
+	if offered, ok := errors.AsType[unsupportedSecurity](err); ok {
+		return screen.Denied(s.noLogin(offered))
+	}
+	if errors.Is(err, screen.ErrGone) {
+		return &screen.Unavailable{Said: s.absent}
+	}
+	return err
+}
+
+func (s server) open(ctx context.Context, want screen.Want) (screen.Display, error) {
+	if want.Consent {
+		return nil, screen.Denied(words.VNCConsent.Say())
+	}
 	for try := range passwordTries {
 		var password string
 		var asked bool
@@ -47,20 +82,18 @@ func (Backend) Open(ctx context.Context, want screen.Want) (screen.Display, erro
 			asked = true
 			return password, err
 		}
-		d, err := connect(ctx, address, ask)
+		d, err := connect(ctx, s.address, ask)
 		if asked && errors.Is(err, screen.ErrGone) { // the server did not wait for the typing
-			d, err = connect(ctx, address, ask)
+			d, err = connect(ctx, s.address, ask)
 		}
 		switch {
 		case err == nil:
-			d.start(ctx, want.Host.String())
+			d.start(ctx, s.name)
 			return d, nil
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
-		case errors.Is(err, screen.ErrGone):
-			return nil, &screen.Unavailable{Said: words.VNCUnreachable.Say(address)}
 		case !errors.Is(err, errWrongPassword):
-			return nil, err
+			return nil, s.explain(err)
 		}
 	}
 	return nil, screen.Denied(words.VNCWrongPassword.Say())
@@ -160,7 +193,7 @@ func (c *conn) security(minor int) uint32 {
 		c.refused()
 		return 0
 	case i < 0:
-		c.fail(screen.Denied(words.VNCSecurity.Say(securityNames(offered))))
+		c.fail(unsupportedSecurity(offered))
 		return 0
 	case minor > 3:
 		c.fail(c.send(byte(offered[i])))

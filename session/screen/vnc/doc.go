@@ -1,5 +1,5 @@
 // Package vnc is the screen.Backend with which a gateway shows an adopted host's VNC
-// server: a client of RFB 3.3 to 3.8 (RFC 6143).
+// server, and a Mac its own Screen Sharing: a client of RFB 3.3 to 3.8 (RFC 6143).
 //
 //	VNC server --Raw, CopyRect--> framebuffer --> session/screen --> viewer
 //	           <--keys, pointer, clipboard-- seat <--

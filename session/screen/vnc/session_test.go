@@ -43,6 +43,12 @@ type technician struct {
 
 // open answers each question for a password with the next of passwords.
 func open(t *testing.T, server net.Addr, verb string, rights session.Rights, passwords ...string) *technician {
+	at := netip.MustParseAddrPort(server.String())
+	host := &session.Host{Name: "printer", Site: "paris", Address: at.Addr(), VNC: at.Port()}
+	return openWith(t, Backend{}, session.Request{Verb: verb, Rights: rights, Host: host}, passwords...)
+}
+
+func openWith(t *testing.T, backend screen.Backend, request session.Request, passwords ...string) *technician {
 	near, far, cut := sessiontest.Pipe()
 	v := &technician{t: t, ended: make(chan error, 1), cut: cut}
 	v.client = screentest.NewClient(near, screentest.Output{
@@ -57,16 +63,12 @@ func open(t *testing.T, server net.Addr, verb string, rights session.Rights, pas
 			v.with(func() { v.picture = image.NRGBA{Pix: slices.Clone(p.Pix), Stride: p.Stride, Rect: p.Rect} })
 		},
 	})
-	at := netip.MustParseAddrPort(server.String())
-	request := session.Request{
-		Verb: verb, Rights: rights, Host: &session.Host{Name: "printer", Site: "paris", Address: at.Addr(), VNC: at.Port()},
-		Note: func(what string) { v.with(func() { v.audit = append(v.audit, what) }) },
-	}
+	request.Note = func(what string) { v.with(func() { v.audit = append(v.audit, what) }) }
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() { _ = v.client.Run(t.Context()) })
-	for _, kind := range screen.Kinds(screen.Config{Backend: Backend{}}) {
-		if kind.Verb() == verb {
+	for _, kind := range screen.Kinds(screen.Config{Backend: backend}) {
+		if kind.Verb() == request.Verb {
 			running.Go(func() { v.ended <- kind.Serve(t.Context(), far, request) })
 		}
 	}

@@ -44,6 +44,10 @@ func (c Code) english() string {
 		return "the host does not follow the VNC protocol: %s; try: check the host's VNC port"
 	case VNCConsent:
 		return "the policy requires consent, and nobody can be asked over VNC; try: a grant on this host without consent"
+	case SharingOff:
+		return "Screen Sharing is off on this Mac; try: have somebody switch it on in System Settings, General, Sharing"
+	case SharingNoPassword:
+		return "Screen Sharing on this Mac has no VNC password; try: have somebody set one in its options, under VNC viewers may control screen with password"
 	case VNCTextOnly:
 		return "only text can be copied over VNC"
 
@@ -63,8 +67,6 @@ func (c Code) english() string {
 		return "the X server has no %s extension, so nobody tells what is painted"
 	case TooLarge:
 		return "the display has %s by %s pixels, more than is supported"
-	case NoSystem:
-		return "the screens of this device's system cannot be looked at yet"
 	case NoXvfb:
 		return none + "Xvfb for a virtual one is not installed; try: apt install xvfb openbox, or dnf install xorg-x11-server-Xvfb openbox, there"
 	case NoWindows:

@@ -32,7 +32,6 @@ const (
 	Depth          Code = "depth"           // bits a pixel
 	NoDamage       Code = "no-damage"       // extension
 	TooLarge       Code = "too-large"       // width, height
-	NoSystem       Code = "no-system"
 	NoXvfb         Code = "no-xvfb"
 	NoWindows      Code = "no-windows"
 	VirtualAsNode  Code = "virtual-as-node" // user
@@ -53,6 +52,12 @@ const (
 	VNCProtocol      Code = "vnc-protocol" // what
 	VNCConsent       Code = "vnc-consent"
 	VNCTextOnly      Code = "vnc-text-only"
+)
+
+// Of a Mac's Screen Sharing.
+const (
+	SharingOff        Code = "sharing-off"
+	SharingNoPassword Code = "sharing-no-password"
 )
 
 // Of a Wayland desktop.

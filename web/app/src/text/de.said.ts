@@ -49,6 +49,8 @@ export const said: Said = {
 	"vnc-no-password": ["Das VNC-Passwort wurde nicht rechtzeitig eingegeben.", "Öffnen Sie den Desktop erneut."],
 	"vnc-protocol": (what) => [`Der Host hält sich nicht an das VNC-Protokoll: ${what}.`, "Prüfen Sie den VNC-Port des Hosts."],
 	"vnc-consent": ["Die Richtlinie verlangt eine Zustimmung, aber über VNC kann niemand gefragt werden.", "Ein Admin kann den Zugriff auf diesen Host ohne Zustimmung erlauben."],
+	"sharing-off": ["Auf diesem Mac ist die Bildschirmfreigabe ausgeschaltet.", "Lassen Sie sie in den Systemeinstellungen unter Allgemein, Teilen einschalten."],
+	"sharing-no-password": ["Die Bildschirmfreigabe dieses Macs hat kein VNC-Passwort.", "Lassen Sie in ihren Optionen ein Passwort für VNC-Benutzer festlegen."],
 	"vnc-text-only": ["Über VNC lässt sich nur Text kopieren."],
 
 	wayland: ["Dieser Bildschirm gehört zu einem Wayland-Desktop und zeigt nichts von ihm.", "Öffnen Sie den Desktop, ohne einen Bildschirm zu wählen. Scheitert auch das, aktualisieren Sie warren auf dem Gerät und starten Sie es als root."],
@@ -59,7 +61,6 @@ export const said: Said = {
 	depth: (bits) => [`Der Bildschirm verwendet ein Farbformat mit ${bits} Bit pro Pixel, das nicht unterstützt wird.`, "Stellen Sie ihn dort auf 24 Bit pro Pixel."],
 	"no-damage": (name) => [`Dem X-Server des Geräts fehlt die Erweiterung ${name}, die Änderungen am Bild meldet.`, "Aktivieren Sie die Erweiterung dort."],
 	"too-large": (width, height) => [`Der Bildschirm ist zu groß: ${width} × ${height} Pixel.`, "Wählen Sie dort eine niedrigere Auflösung."],
-	"no-system": ["Für das System dieses Geräts gibt es noch keine Bildschirmübertragung.", "Verwenden Sie stattdessen ein Terminal."],
 	"no-xvfb": ["Das Gerät hat keinen Bildschirm, und Xvfb für einen virtuellen ist nicht installiert.", "Installieren Sie es dort: apt install xvfb openbox, oder dnf install xorg-x11-server-Xvfb openbox."],
 	"no-windows": ["Das Gerät hat keinen Bildschirm, und ein Fenstermanager für einen virtuellen ist nicht installiert.", "Installieren Sie dort einen: apt install openbox, oder dnf install openbox."],
 	"virtual-as-node": (user) => [

@@ -53,6 +53,8 @@ export const said = {
 	"vnc-no-password": ["No VNC password was entered in time.", "Open the desktop again."],
 	"vnc-protocol": (what) => [`The host does not follow the VNC protocol: ${what}.`, "Check the host's VNC port."],
 	"vnc-consent": ["The policy requires consent, but nobody can be asked over VNC.", "An admin can grant access to this host without consent."],
+	"sharing-off": ["Screen Sharing is off on this Mac.", "Have somebody switch it on in System Settings, General, Sharing."],
+	"sharing-no-password": ["Screen Sharing on this Mac has no VNC password.", "Have somebody set one in its options, under “VNC viewers may control screen with password”."],
 	"vnc-text-only": ["Only text can be copied over VNC."],
 
 	wayland: ["This display belongs to a Wayland desktop and shows nothing of it.", "Open the desktop without choosing a display. If that fails too, update warren on the device and run it as root."],
@@ -63,7 +65,6 @@ export const said = {
 	depth: (bits) => [`The display uses an unsupported colour format with ${bits} bits per pixel.`, "Set it to 24 bits per pixel there."],
 	"no-damage": (name) => [`The device's X server lacks the ${name} extension, which reports changes on the screen.`, "Enable the extension there."],
 	"too-large": (width, height) => [`The display is too large: ${width} × ${height} pixels.`, "Choose a lower resolution there."],
-	"no-system": ["Remote desktop is not available for this device's system yet.", "Use a terminal instead."],
 	"no-xvfb": ["The device has no display, and Xvfb for a virtual one is not installed.", "Install it there: apt install xvfb openbox, or dnf install xorg-x11-server-Xvfb openbox."],
 	"no-windows": ["The device has no display, and a window manager for a virtual one is not installed.", "Install one there: apt install openbox, or dnf install openbox."],
 	"virtual-as-node": (user) => [

@@ -1,0 +1,42 @@
+package vnc
+
+import (
+	"context"
+	"errors"
+
+	"warren/session/screen"
+	"warren/session/screen/words"
+)
+
+// ScreenSharingAddress is where a Mac's Screen Sharing listens once it is switched on.
+const ScreenSharingAddress = "127.0.0.1:5900"
+
+// ScreenSharing is the screen.Backend of a Mac, which shows its screen through the VNC
+// server of macOS.
+type ScreenSharing struct{ Address string }
+
+func (s ScreenSharing) server() server {
+	return server{
+		address: s.Address, name: "Screen Sharing", absent: words.SharingOff.Say(),
+		noLogin: func([]uint32) words.Sentence { return words.SharingNoPassword.Say() },
+	}
+}
+
+// Open implements screen.Backend.
+func (s ScreenSharing) Open(ctx context.Context, want screen.Want) (screen.Display, error) {
+	return s.server().open(ctx, want)
+}
+
+// Look names the display if a technician with the VNC password can view it, and otherwise
+// says why not. It tries no password.
+func (s ScreenSharing) Look(ctx context.Context) (open []string, why error) {
+	asked := errors.New("it asks for the password")
+	server := s.server()
+	d, err := connect(ctx, server.address, func() (string, error) { return "", asked })
+	if err == nil {
+		_ = d.c.raw.Close() // nothing is lost
+	} else if !errors.Is(err, asked) {
+		return nil, server.explain(err)
+	}
+	return []string{server.name}, nil
+}
