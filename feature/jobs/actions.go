@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"runtime"
@@ -28,14 +29,10 @@ func actions() []job.Action {
 }
 
 // permitWork keeps a demo from changing the computer that it runs on, other than by
-// what its user has written. No machine takes a starter script for another system.
+// what its user has written.
 func (js *Jobs) permitWork(w *jobv1.Work) error {
-	if other := script.Counterpart(w, runtime.GOOS); other != "" {
-		reason := "this machine runs Linux, and the starter script is for Windows"
-		if runtime.GOOS == script.Windows {
-			reason = "this machine runs Windows, and the starter script is for Linux"
-		}
-		return &runner.Refusal{Reason: reason, Hint: "--library " + other}
+	if err := permitOnSystem(runtime.GOOS, w); err != nil {
+		return err
 	}
 	_, err := os.Lstat(js.machine.Files.Dir().Demo())
 	switch demo := !errors.Is(err, fs.ErrNotExist); {
@@ -55,6 +52,26 @@ func (js *Jobs) permitWork(w *jobv1.Work) error {
 		Reason: "this is a demo machine, which runs on your own computer, so it refuses actions that would change that computer",
 		Hint:   "warren run tag:kiosk -- uptime",
 	}
+}
+
+// permitOnSystem refuses built-in work that is for another system than this GOOS.
+func permitOnSystem(system string, w *jobv1.Work) error {
+	const instead = "warren run with a command or script of your own"
+	if system == "darwin" && script.IsStarter(w) {
+		return &runner.Refusal{Reason: "this machine runs macOS, and starter scripts are for Linux and Windows", Hint: instead}
+	}
+	if a := w.GetAction(); system == "darwin" && a != nil && a.GetName() != action.WakeName {
+		return &runner.Refusal{Reason: fmt.Sprintf("this machine runs macOS, and %.64s works only on Linux and Windows", a.GetName()), Hint: instead}
+	}
+	other := script.Counterpart(w, system)
+	if other == "" {
+		return nil
+	}
+	reason := "this machine runs Linux, and the starter script is for Windows"
+	if system == script.Windows {
+		reason = "this machine runs Windows, and the starter script is for Linux"
+	}
+	return &runner.Refusal{Reason: reason, Hint: "--library " + other}
 }
 
 // permitSecure spares controllers, and the accounts of a computer on which a node is only tried out.

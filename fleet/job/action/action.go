@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"time"
 
@@ -48,16 +47,7 @@ func (m machine) actions() []job.Action {
 			Do: func(ctx context.Context, c job.Call) error { return m.services(ctx, c, verb) },
 		})
 	}
-	if runtime.GOOS != "linux" && runtime.GOOS != "windows" {
-		for i := range all {
-			all[i].Do = unsupported
-		}
-	}
 	return all
-}
-
-func unsupported(_ context.Context, c job.Call) error {
-	return fmt.Errorf("%s works on Linux and Windows only; use warren run with this system's own command", c.GetName())
 }
 
 // checkShape refuses too many arguments, and options other than those named.

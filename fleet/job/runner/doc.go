@@ -42,5 +42,6 @@
 // again, and one whose command may be out only awaits the outcome. A device has one order of
 // each action at a time.
 //
-// Jobs run on Linux and Windows.
+// macOS has the wrapper of Linux but no /proc, so a node that restarts ends its runs and
+// reports them as interrupted. The spool is an unnamed file on the disk.
 package runner

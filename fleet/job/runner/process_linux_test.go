@@ -1,8 +1,11 @@
 package runner
 
 import (
+	"errors"
+	"io"
 	"os"
 	"os/exec"
+	"syscall"
 	"testing"
 
 	jobv1 "warren/api/warren/job/v1"
@@ -38,4 +41,26 @@ func TestOnlyTheFilesThatAWrapperWasGivenAreAdopted(t *testing.T) {
 		p.release(false)
 		_ = spool.Close()
 	}
+}
+
+// macOS calls abandon in place of adopt.
+func TestAnAbandonedRunEndsWithAllItsProcesses(t *testing.T) {
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", "sleep 600 & setsid sleep 600 & echo started; wait")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	output := must(cmd.StdoutPipe())
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() })
+	must(io.ReadFull(output, make([]byte, len("started\n"))))
+	s, _ := readStat(cmd.Process.Pid)
+	record := &jobv1.LedgerProcess{Pid: int64(cmd.Process.Pid), Since: s.since + 1}
+	if err := abandon(record); !errors.Is(err, os.ErrProcessDone) || len(members(cmd.Process.Pid, "")) != 3 {
+		t.Errorf("a later process with the wrapper's number was not left alone: %v", err)
+	}
+	record.Since = s.since
+	if err := abandon(record); !errors.Is(err, errAbandoned) {
+		t.Fatal(err)
+	}
+	must(io.ReadAll(output)) // it ends when all three have
 }

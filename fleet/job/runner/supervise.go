@@ -16,6 +16,8 @@ import (
 // maxResumed bounds how often an action goes on from a checkpoint.
 const maxResumed = 5
 
+var errAbandoned = errors.New("the node was restarted, which ends a run on macOS")
+
 // attempt is one try of a run, as its goroutine sees it.
 type attempt struct {
 	*Runner
@@ -91,6 +93,9 @@ func (a *attempt) work(ctx context.Context) *jobv1.Result {
 			a.process = nil
 		} else {
 			killMarked(recorded.GetMark())
+		}
+		if errors.Is(err, errAbandoned) {
+			by = err.Error()
 		}
 	}
 	removeFiles(recorded.GetMark())

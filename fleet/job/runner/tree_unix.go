@@ -1,17 +1,15 @@
+//go:build unix
+
 package runner
 
 import (
-	"bytes"
 	"context"
 	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/fleet/job"
 	"warren/internal/retry"
 )
 
@@ -52,6 +50,17 @@ func (p *process) kill() { killAll(int(p.record.GetPid()), p.record.GetMark()) }
 
 // killMarked is kill where the wrapper is gone, and its number may be another's.
 func killMarked(mark string) { killAll(0, mark) }
+
+// abandon ends a run that an earlier node has started, for a system on which it cannot be
+// taken up again.
+func abandon(record *jobv1.LedgerProcess) error {
+	pid := int(record.GetPid())
+	if s, ok := readStat(pid); !ok || s.since != record.GetSince() {
+		return os.ErrProcessDone
+	}
+	killAll(pid, record.GetMark())
+	return errAbandoned
+}
 
 // killSpent ends a wrapper that is no longer needed, if it is still there. What its
 // program has left running stays.
@@ -135,45 +144,8 @@ func members(leader int, mark string) map[int]stat {
 	return found
 }
 
-func marked(pid int, mark string) bool {
-	has := func(file, text string) bool {
-		data, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/" + file)
-		return bytes.Contains(data, []byte(text))
-	}
-	return mark != "" && (has("cgroup", mark) || has("environ", job.MarkVariable+"="+mark))
-}
-
-func allProcesses() (pids []int) {
-	dir, err := os.Open("/proc")
-	if err != nil {
-		return nil
-	}
-	defer dir.Close()
-	names, _ := dir.Readdirnames(-1)
-	for _, name := range names {
-		if pid, err := strconv.Atoi(name); err == nil {
-			pids = append(pids, pid)
-		}
-	}
-	return pids
-}
-
-// stat is what proc_pid_stat(5) says of a process.
+// stat is what the kernel says of a process.
 type stat struct {
 	parent, group, session int
 	since                  uint64
-}
-
-// readStat is false for a process that has ended.
-func readStat(pid int) (s stat, ok bool) {
-	data, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	fields := strings.Fields(string(data[bytes.LastIndexByte(data, ')')+1:]))
-	if len(fields) < 20 || fields[0] == "Z" && fields[17] == "1" {
-		return s, false
-	}
-	s.parent, _ = strconv.Atoi(fields[1])
-	s.group, _ = strconv.Atoi(fields[2])
-	s.session, _ = strconv.Atoi(fields[3])
-	s.since, _ = strconv.ParseUint(fields[19], 10, 64)
-	return s, true
 }

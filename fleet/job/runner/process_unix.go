@@ -1,17 +1,15 @@
+//go:build unix
+
 package runner
 
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
 	"os"
-	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
-	"google.golang.org/protobuf/proto"
 
 	jobv1 "warren/api/warren/job/v1"
 )
@@ -91,84 +89,9 @@ func startProcess(user User, argv, environment []string, program, journal, spool
 	if err != nil {
 		return nil, err
 	}
-	s, _ := readStat(p.leader.Pid) // without /proc it cannot be taken up again
+	s, _ := readStat(p.leader.Pid) // without it, the wrapper cannot be taken up again
 	p.record.Pid, p.record.Since = int64(p.leader.Pid), s.since
 	return p, nil
-}
-
-// pipe has a read end that stays non-blocking when a child inherits it.
-func pipe(roomy bool) (r, w *os.File, err error) {
-	var fds [2]int
-	if err := unix.Pipe2(fds[:], unix.O_CLOEXEC); err != nil {
-		return nil, nil, fmt.Errorf("make a pipe: %w", err)
-	}
-	_ = unix.SetNonblock(fds[0], true)
-	_ = unix.Fchmod(fds[0], 0o666) // another user's script may open /dev/stdout
-	// Room for the time without a node. Other users have a small budget for it.
-	if roomy && os.Geteuid() == 0 {
-		_, _ = unix.FcntlInt(uintptr(fds[0]), unix.F_SETPIPE_SZ, maxPipe)
-	}
-	return os.NewFile(uintptr(fds[0]), "pipe"), os.NewFile(uintptr(fds[1]), "pipe"), nil
-}
-
-const maxPipe = 1 << 20
-
-// adopt takes up the wrapper that an earlier node has started, and gives its spool.
-func adopt(record *jobv1.LedgerProcess) (_ *process, spool *os.File, err error) {
-	pid := int(record.GetPid())
-	p := &process{record: record}
-	if p.leader, err = os.FindProcess(pid); err != nil {
-		return nil, nil, err
-	}
-	ours := func() error {
-		if s, ok := readStat(pid); !ok || s.since != record.GetSince() {
-			return os.ErrProcessDone
-		}
-		return nil
-	}
-	err = ours()
-	open := func(fd, flag int) (f *os.File) {
-		if err == nil {
-			f, err = reopen(record, fd, flag)
-		}
-		return f
-	}
-	const reading = os.O_RDONLY | unix.O_NONBLOCK
-	spool = open(6, os.O_RDWR)
-	p.pipes[stdout] = open(7, reading)
-	p.pipes[stderr] = open(8, reading)
-	if err == nil {
-		p.ending = open(9, reading)
-		if errors.Is(err, fs.ErrNotExist) {
-			err = nil
-		}
-	}
-	if err = errors.Join(err, ours()); err != nil {
-		_, _ = spool.Close(), p.leader.Release()
-		p.close()
-		return nil, nil, err
-	}
-	return p, spool, nil
-}
-
-// reopen opens a descriptor of the wrapper if it still is what the wrapper was given.
-// The job's user can put any other file there, so it is first opened as a mere path,
-// which has no effect even on a device.
-func reopen(record *jobv1.LedgerProcess, fd, flag int) (*os.File, error) {
-	const first = 6
-	path, err := os.OpenFile(fmt.Sprintf("/proc/%d/fd/%d", record.GetPid(), fd), unix.O_PATH, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer path.Close()
-	file, err := identify(path)
-	if err != nil {
-		return nil, err
-	}
-	if given := record.GetFiles(); fd-first >= len(given) || !proto.Equal(file, given[fd-first]) {
-		return nil, fmt.Errorf("descriptor %d of the wrapper was replaced", fd)
-	}
-	return os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", path.Fd()), flag, 0)
 }
 
 func identify(f *os.File) (*jobv1.LedgerFile, error) {
@@ -214,7 +137,7 @@ func (p *process) stopReading(after time.Duration) {
 // unread is what waits in a pipe.
 func (p *process) unread(stream int) []byte {
 	fd := int(p.pipes[stream].Fd())
-	waiting, _ := unix.IoctlGetInt(fd, unix.TIOCINQ)
+	waiting, _ := unix.IoctlGetInt(fd, bytesWaiting)
 	b := make([]byte, waiting)
 	n, _ := unix.Read(fd, b)
 	return b[:max(n, 0)]
@@ -223,7 +146,7 @@ func (p *process) unread(stream int) []byte {
 // discard leaves a reader on a stream that a daemon has kept, which would otherwise
 // die of its next line.
 func (p *process) discard(stream int, user User) {
-	blocking, err := os.Open(fmt.Sprintf("/proc/self/fd/%d", p.pipes[stream].Fd()))
+	blocking, err := blockingReader(p.pipes[stream])
 	if err != nil {
 		return
 	}
@@ -263,38 +186,6 @@ func (p *process) close() {
 type memory = os.File
 
 func newMemory(uint64) (*memory, error) { return memoryFile("output") }
-
-func memoryFile(name string) (*os.File, error) {
-	fd, err := unix.MemfdCreate("warren-"+name, unix.MFD_CLOEXEC)
-	if err != nil {
-		return nil, fmt.Errorf("make a file in memory: %w", err)
-	}
-	return os.NewFile(uintptr(fd), name), nil
-}
-
-// allocate sets blocks aside behind the end of a file, where the file system can.
-func allocate(f *os.File, from, size int64) {
-	_ = unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, from, size)
-}
-
-// bootID changes whenever all processes have ended: with the kernel, or with the
-// first process of a container.
-func bootID() string {
-	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
-		return fmt.Sprint(time.Now().UnixNano())
-	}
-	first, _ := readStat(1)
-	return fmt.Sprint(strings.TrimSpace(string(id)), "/", first.since)
-}
-
-// uptime is a clock that all nodes of one boot share, that nobody sets, and that stands
-// still while the machine sleeps.
-func uptime() time.Duration {
-	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &t) // every kernel has this clock
-	return time.Duration(t.Nano())
-}
 
 func sameVariable(a, b string) bool { return a == b }
 

@@ -1,3 +1,5 @@
+//go:build unix
+
 package runner
 
 import (
@@ -25,7 +27,7 @@ import (
 // the state folder. Neither is below /tmp, where anybody could put a node_modules.
 func (r *Runner) shelves() (own, others string) {
 	own, _ = filepath.Abs(filepath.Join(r.cfg.Dir, "scripts")) // without it, making the folder fails
-	return own, fmt.Sprintf("/var/cache/warren-scripts-%.4x", sha256.Sum256([]byte(own)))
+	return own, fmt.Sprintf("%s/warren-scripts-%.4x", sharedShelves, sha256.Sum256([]byte(own)))
 }
 
 // onShelves runs f alone, and where programs see their files.
@@ -53,7 +55,7 @@ func (r *Runner) shelve(user User, s *jobv1.Script, text []byte) (path string, k
 		}
 		return cmp.Or(
 			os.Chmod(shelf, 0o711),
-			unix.FcntlFlock(keep.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_RDLCK}),
+			lockShared(keep),
 			writeScript(folder, name, text, user.UID),
 			keep.Chown(user.UID, -1))
 	})
@@ -125,6 +127,5 @@ func inUse(folder string) bool {
 		return true
 	}
 	defer f.Close()
-	lock := unix.Flock_t{Type: unix.F_WRLCK}
-	return unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock) != nil || lock.Type != unix.F_UNLCK
+	return isLocked(f)
 }

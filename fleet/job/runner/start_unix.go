@@ -1,3 +1,5 @@
+//go:build unix
+
 package runner
 
 import (
@@ -13,10 +15,6 @@ import (
 	"warren/fleet/internal/textfile"
 	"warren/fleet/job"
 )
-
-// programPath is where a child finds warren itself, or a script that could not be made a
-// file. It works from a noexec folder, a full disk and as any user.
-const programPath = "/proc/self/fd/3"
 
 // start leaves the wrapper of some work waiting for proceed.
 func (r *Runner) start(user User, work *jobv1.Work, variables []string, _ string, l launch) (*process, error) {
@@ -60,7 +58,7 @@ func (r *Runner) program(user User, work *jobv1.Work, variables []string, journa
 		if program, err = os.Open(r.cfg.Helper[0]); err == nil {
 			journal, err = openJournal(journalAt, what.Action)
 		}
-		return slices.Concat([]string{programPath}, r.cfg.Helper[2:], []string{helperWord}), program, journal, err
+		return slices.Concat([]string{helperPath(r.cfg.Helper[0])}, r.cfg.Helper[2:], []string{helperWord}), program, journal, err
 	}
 	return work.GetCommand().GetArgv(), nil, nil, nil
 }
@@ -73,14 +71,14 @@ func interpreterOf(s *jobv1.Script, text []byte, variables []string) ([]string, 
 	case hasPath, language == job.UnnamedLanguage, language == job.UnixScript:
 		return words, nil
 	case language == job.Batch:
-		return nil, &Refusal{Reason: "this machine runs Linux, and the script is a batch file for Windows", Hint: "a shell script, or leave the machine out of the selection"}
+		return nil, &Refusal{Reason: "this machine runs " + systemName + ", and the script is a batch file for Windows", Hint: "a shell script, or leave the machine out of the selection"}
 	}
 	for _, dir := range filepath.SplitList(valueOf(variables, "PATH")) {
 		if path, err := exec.LookPath(dir + "/pwsh"); err == nil {
 			return []string{path, "-NoLogo", "-NoProfile", "-NonInteractive", "-File"}, nil
 		}
 	}
-	return nil, &Refusal{Reason: "the script is PowerShell, and this Linux machine has no pwsh", Hint: "install PowerShell there, or leave the machine out of the selection"}
+	return nil, &Refusal{Reason: "the script is PowerShell, and this " + systemName + " machine has no pwsh", Hint: "install PowerShell there, or leave the machine out of the selection"}
 }
 
 func valueOf(variables []string, name string) (value string) {
