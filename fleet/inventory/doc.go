@@ -19,8 +19,8 @@
 // Linux is read from files and the system's own programs; apt, dnf and smartctl wait
 // until the node has settled. Windows is read by interval alone, from its registry and
 // libraries, since PowerShell each minute would cost more than the whole node. Only
-// Defender, BitLocker and other vendors' products need WMI. Other systems report only
-// names and network interfaces.
+// Defender, BitLocker and other vendors' products need WMI. macOS is read by interval too,
+// from what its own programs print.
 //
 // Certificates are parsed with encoding/asn1, because crypto/x509 refuses serial
 // numbers, curves and extensions that servers use.

@@ -77,7 +77,7 @@ func (c *Collector) posture() *fleetv1.DeviceSummary {
 		return &fleetv1.Inventory{}
 	}
 	inv := &fleetv1.Inventory{
-		Os: &fleetv1.OperatingSystem{Name: runtime.GOOS}, RebootRequired: of("os").RebootRequired, Updates: of("updates").GetUpdates(),
+		Os: &fleetv1.OperatingSystem{Name: cmp.Or(of("os").GetOs().GetName(), runtime.GOOS)}, RebootRequired: of("os").RebootRequired, Updates: of("updates").GetUpdates(),
 		DiskEncrypted: cmp.Or(of("filesystems").DiskEncrypted, of("disk_encryption").DiskEncrypted),
 		Firewall:      of("firewall").GetFirewall(), Antivirus: of("antivirus").GetAntivirus(),
 		PasswordRules: of("password_rules").GetPasswordRules(), ScreenLockRules: of("screen_lock_rules").GetScreenLockRules(),

@@ -105,11 +105,15 @@ func packages(manager packageManager) reader {
 		if err != nil {
 			return reading{}, err
 		}
-		list := packageList(all)
-		r := found(&fleetv1.Inventory{PackageCount: uint32(len(list.Packages))})
-		r.packages = list
-		return r, nil
+		return packagesReading(all), nil
 	}
+}
+
+func packagesReading(all []*fleetv1.InstalledPackage) reading {
+	list := packageList(all)
+	r := found(&fleetv1.Inventory{PackageCount: uint32(len(list.Packages))})
+	r.packages = list
+	return r
 }
 
 // packageList sorts packages and joins the versions of one name.

@@ -2,4 +2,9 @@
 
 package inventory
 
-func (m machine) platform() platform { return m }
+func (m machine) platform() platform {
+	if m.has(macVersionFile) {
+		return mac{m}
+	}
+	return m
+}

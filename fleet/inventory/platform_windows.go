@@ -61,7 +61,7 @@ func (w *windowsMachine) system(version string) reader {
 		if err != nil {
 			return reading{}, err
 		}
-		return systemReading(w, version, strconv.FormatUint(boot.ID, 16), boot.Time.Unix())
+		return systemReading(w.operatingSystem(), version, strconv.FormatUint(boot.ID, 16), boot.Time.Unix(), new(w.needsReboot()))
 	}
 }
 

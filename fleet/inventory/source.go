@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"runtime"
 	"strings"
 	"time"
 
@@ -22,8 +21,6 @@ type source struct {
 	// A costly source waits until the node has settled, and rests for a minute
 	// between readings. The changes of a minor one may be sent late.
 	costly, minor bool
-	// portable tells that it works on all systems.
-	portable bool
 	// merge adds its part to the inventory; nil is proto.Merge.
 	merge func(inv, part *fleetv1.Inventory)
 
@@ -91,15 +88,15 @@ func (m machine) sources(cfg Config) []*source {
 
 func (m machine) ownSources(cfg Config) []*source {
 	manager := m.packageManager()
-	all := []*source{
-		{section: "os", read: m.system(cfg.Version), every: 5 * time.Minute, portable: true, watch: []string{"/etc/os-release", "/etc/hostname", rebootFlag, suseRebootFlag, "/boot"}},
+	return []*source{
+		{section: "os", read: m.system(cfg.Version), every: 5 * time.Minute, watch: []string{"/etc/os-release", "/etc/hostname", rebootFlag, suseRebootFlag, "/boot"}},
 		{section: "hardware", read: m.hardware, every: time.Hour},
 		{section: "memory_modules", read: m.memoryModules, every: day},
 		{section: "disks", read: m.disks, every: 5 * time.Minute},
 		{section: "disk_health", read: m.diskHealth, every: 30 * time.Minute, costly: true, merge: mergeHealth},
 		{section: "arrays", read: m.arrays, every: time.Minute},
 		{section: "filesystems", read: m.filesystems, every: 5 * time.Minute, minor: true},
-		{section: "interfaces", read: interfaces, every: 5 * time.Minute, minor: true, portable: true},
+		{section: "interfaces", read: interfaces, every: 5 * time.Minute, minor: true},
 		{section: "packages", read: packages(manager), every: day, watch: manager.database()},
 		{section: "updates", read: updates(manager), every: day, costly: true, watch: append(manager.database(), manager.lists()...)},
 		// systemd keeps a link in this folder for each active unit.
@@ -113,18 +110,6 @@ func (m machine) ownSources(cfg Config) []*source {
 		{section: "password_rules", read: m.passwordRules, every: time.Hour, watch: []string{"/etc/pam.d", "/etc/shadow", PasswordQualityFile}},
 		{section: "screen_lock_rules", read: m.screenLockRules, every: time.Hour, watch: []string{"/etc/dconf/db", "/etc/dconf/profile", KDELockFile}},
 	}
-	for _, s := range all {
-		if runtime.GOOS != "linux" && !s.portable {
-			s.read = linuxOnly
-			s.watch = nil
-			s.costly = false
-		}
-	}
-	return all
-}
-
-func linuxOnly(context.Context, request) (reading, error) {
-	return reading{}, lacking("warren reads this on Linux and Windows only")
 }
 
 // poll starts a reading if one is due and waits for it as long as patience. A

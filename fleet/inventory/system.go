@@ -19,25 +19,26 @@ const rebootFlag, suseRebootFlag = "/run/reboot-required", "/run/reboot-needed"
 
 func (m machine) system(version string) reader {
 	return func(context.Context, request) (reading, error) {
-		return systemReading(m, version, m.text("/proc/sys/kernel/random/boot_id"), m.bootTime())
+		boot := m.bootTime()
+		return systemReading(m.operatingSystem(), version, m.text("/proc/sys/kernel/random/boot_id"), boot, pick(boot > 0, new(m.needsReboot()), nil))
 	}
 }
 
-// systemReading takes the time of the boot in Unix seconds; 0 where unknown.
-func systemReading(p platform, version, bootID string, boot int64) (reading, error) {
+// systemReading takes the time of the boot in Unix seconds, or 0 where it is unknown.
+// needsReboot is nil where that is unknown.
+func systemReading(system *fleetv1.OperatingSystem, version, bootID string, boot int64, needsReboot *bool) (reading, error) {
 	hostname, err := os.Hostname()
 	if err != nil {
 		return reading{}, err
 	}
-	system := p.operatingSystem()
 	system.Arch = runtime.GOARCH
 	r := found(&fleetv1.Inventory{AgentVersion: version, Os: system, Hostname: hostname},
 		fact("boot", bootID), fact("os", words(system.Name, system.Version)),
 		fact("kernel", system.Kernel), fact("agent", version), fact("hostname", hostname))
-	if boot > 0 {
-		reboot := p.needsReboot()
-		r.Part.BootTime, r.Part.RebootRequired = boot*1000, &reboot
-		r.Gauges = []gauge{boolean(series.RebootRequired, "", reboot)}
+	r.Part.BootTime = boot * 1000
+	r.Part.RebootRequired = needsReboot
+	if needsReboot != nil {
+		r.Gauges = []gauge{boolean(series.RebootRequired, "", *needsReboot)}
 	}
 	return r, nil
 }

@@ -36,7 +36,9 @@ func mountPoints(ctx context.Context) []volume {
 	var points []volume
 	seen := map[string]bool{}
 	for _, p := range partitions {
-		if !seen[p.Device] && !slices.Contains(p.Opts, "ro") && p.Fstype != "devfs" && p.Fstype != "autofs" {
+		// The hidden volumes of macOS share their free space with the one that has the users' files.
+		hidden := slices.Contains(p.Opts, "nobrowse") && p.Mountpoint != "/System/Volumes/Data"
+		if !seen[p.Device] && !hidden && !slices.Contains(p.Opts, "ro") && p.Fstype != "devfs" && p.Fstype != "autofs" {
 			seen[p.Device] = true
 			points = append(points, volume{point: p.Mountpoint})
 		}

@@ -95,6 +95,9 @@ func diskEncryption(m machine) verdict {
 	if windows(m.Inventory) {
 		return flag(m.DiskEncrypted, true, "BitLocker protects the system drive", "BitLocker does not protect the system drive")
 	}
+	if macOS(m.Inventory) {
+		return flag(m.DiskEncrypted, true, "FileVault protects the startup disk", "FileVault does not protect the startup disk")
+	}
 	return flag(m.DiskEncrypted, true, "the root file system is encrypted", "the root file system is not encrypted")
 }
 

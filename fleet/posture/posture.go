@@ -64,13 +64,32 @@ func (r rule) onWindows() rule {
 	return r
 }
 
+// onMacOS is r with the sections and remedies of macOS.
+func (r rule) onMacOS() rule {
+	switch r.id {
+	case Firewall:
+		r.byHand = "switch it on in System Settings, Network"
+	case DiskEncryption:
+		r.section = "disk_encryption"
+		r.byHand = "switch FileVault on in System Settings, Privacy & Security"
+	}
+	return r
+}
+
+func macOS(inv *fleetv1.Inventory) bool { return inv.GetOs().GetName() == "macos" }
+
 func windows(inv *fleetv1.Inventory) bool { return inv.GetOs().GetName() == "windows" }
 
 // rulesOf are in the same order on every system.
 func rulesOf(inv *fleetv1.Inventory) [10]rule {
 	all := rules()
-	for i := 0; i < len(all) && windows(inv); i++ {
-		all[i] = all[i].onWindows()
+	for i, r := range all {
+		switch {
+		case windows(inv):
+			all[i] = r.onWindows()
+		case macOS(inv):
+			all[i] = r.onMacOS()
+		}
 	}
 	return all
 }
@@ -172,6 +191,8 @@ func whyUnknown(s *fleetv1.DeviceSummary, r rule) string {
 		return "this private machine does not report it"
 	case u != nil:
 		return u.GetReason()
+	case macOS(s.GetInventory()):
+		return "warren does not read this on macOS"
 	case r.id == DiskEncryption && !windows(s.GetInventory()):
 		return "the root file system is on no disk that the machine can see"
 	}

@@ -44,13 +44,13 @@ export function useLines(devices: Listed[]): { lines: Line[]; unanswered: boolea
 	return { lines, unanswered };
 }
 
-/** "Debian 12.5" or "Windows 11 Pro". */
+/** "Debian 12.5", "Windows 11 Pro" or "macOS 15.6". */
 export function systemOf(d: Line): string {
 	const os = d.summary?.inventory?.os;
 	if (!os?.name) {
 		return d.os;
 	}
-	return os.name === "windows" ? os.prettyName || os.name : `${os.name.charAt(0).toUpperCase()}${os.name.slice(1)} ${os.version}`.trim();
+	return os.name === "windows" || os.name === "macos" ? os.prettyName || os.name : `${os.name.charAt(0).toUpperCase()}${os.name.slice(1)} ${os.version}`.trim();
 }
 
 /** Sorts the worst first. */
