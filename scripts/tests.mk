@@ -85,10 +85,11 @@ quick: telemetry poller bin/restic ## the short tests of PKG=./FOLDER/..., or th
 	@$(NO_UPDATES) $(FIXED_SEED) $(if $(RACE),$(RACE_BUILD)) scripts/quick.sh '$(PKG)' \
 		-run '$(value RUN)' $(if $(LONG),-timeout 45m,-short) $(if $(RACE),-race)
 
-ci: form test lint windows promises ## the gate: make check, make test, types for Windows, and the tests of the promises
+ci: form test lint windows promises ## the gate: make check, make test, types for Windows and macOS, and the tests of the promises
 
 windows:
 	go run ./scripts/typecheck windows ./...
+	go run ./scripts/typecheck darwin ./...
 
 # The long tests that the gate runs. The upgrade is that from the newest released format.
 PROMISES := TestUpgradeFromFormat9|TestNobodySeesAnotherCustomer|TestEverythingGoesOnWithoutControllers|TestEvilControllerIsFoundOut|TestRestoreFromBackup

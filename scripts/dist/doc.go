@@ -9,6 +9,7 @@
 //	  the unit -------------+
 //
 //	bin/dist/windows/warren.exe --> warren_VERSION_windows_amd64.msi, .zip, .cdx.json
+//	bin/dist/macos/ARCH/warren --> dist-macos/warren_VERSION_darwin_ARCH.tar.gz, .cdx.json
 //	bin/dist/restic/restic-OS-ARCH --> dist-restic/: one deb, rpm and tar.gz for all systems
 //
 // Package msi makes the installer. With SIGN='OPTIONS', osslsigncode signs it and the

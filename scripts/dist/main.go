@@ -25,6 +25,7 @@ type options struct {
 	nfpm    string
 	restic  string   // the folder of the restics; empty makes no package of them
 	windows string   // the program for Windows; empty makes nothing for Windows
+	macOS   string   // the folder of the programs for macOS; empty makes nothing for macOS
 	sign    []string // options of osslsigncode sign
 }
 
@@ -36,6 +37,7 @@ func main() {
 	flag.StringVar(&o.to, "to", "dist", "`folder` for what is made; what is there goes")
 	flag.StringVar(&o.nfpm, "nfpm", ".bin/nfpm", "the program that makes deb and rpm")
 	flag.StringVar(&o.windows, "windows", "", "warren.exe, for an MSI and a zip; what follows -- are options of osslsigncode sign")
+	flag.StringVar(&o.macOS, "macos", "", "`folder` with ARCH/warren for macOS")
 	flag.StringVar(&o.restic, "restic", "", "`folder` with restic-OS-ARCH, for the package warren-restic")
 	flag.Parse()
 	o.sign = flag.Args()
@@ -83,6 +85,12 @@ func dist(o options) error {
 		r := release{options: o, version: version, when: when, system: "windows", arch: "amd64", scratch: filepath.Join(scratch, "windows")}
 		if err := r.makeWindows(); err != nil {
 			return fmt.Errorf("windows: %w", err)
+		}
+	}
+	if o.macOS != "" {
+		r := release{options: o, version: version, when: when, system: "darwin", scratch: filepath.Join(scratch, "macos")}
+		if err := r.makeMacFolder(); err != nil {
+			return fmt.Errorf("macOS: %w", err)
 		}
 	}
 	if o.restic != "" {
