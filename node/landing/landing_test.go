@@ -63,7 +63,7 @@ func TestPageInBothLanguages(t *testing.T) {
 			}
 		}
 		if !strings.Contains(body, "<h3>macOS</h3>\n<p>") {
-			t.Errorf("%q: a command for macOS, where warren only compiles", language)
+			t.Errorf("%q: a command for macOS, where warren has never run", language)
 		}
 		if got := header.Get("Content-Language"); !strings.Contains(body, `<html lang="`+got+`">`) {
 			t.Errorf("%q: said to be %q", language, got)
