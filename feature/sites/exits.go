@@ -130,8 +130,8 @@ func (x exits) refusal(site trust.Site) error {
 			Try(`ask an admin for the grant {"src": [%q], "dst": [%q], "ip": ["*"]}`, self.Name, site.Exit.Name)
 	case !x.sites.router.InKernel():
 		hint := "run it as root, with --tun kernel"
-		if runtime.GOOS == "windows" {
-			hint = "warren socks GATEWAY; Windows has no other mode"
+		if runtime.GOOS != "linux" {
+			hint = "warren socks GATEWAY; only Linux has another mode"
 		}
 		return fault.New(fault.Conflict, "this node runs in userspace mode, so it cannot route the machine's traffic").Try("%s", hint)
 	}

@@ -5,6 +5,7 @@ package platform
 import (
 	"errors"
 	"os"
+	"runtime"
 	"syscall"
 )
 
@@ -13,4 +14,4 @@ func AddrInUse(err error) bool { return errors.Is(err, syscall.EADDRINUSE) }
 
 // MayTun reports whether this process may ask for a TUN device. Whether it gets
 // one that works, only the attempt tells.
-func MayTun() bool { return os.Geteuid() == 0 }
+func MayTun() bool { return runtime.GOOS == "linux" && os.Geteuid() == 0 }

@@ -44,6 +44,9 @@ func Install(ctx context.Context, program string, dir platform.Dir, now bool) (c
 	if err := Ready("install"); err != nil {
 		return false, err
 	}
+	if _, err := os.Stat(dir.Path("member")); err != nil {
+		now = false // without a mesh the node would end at once
+	}
 	signal.Ignore(syscall.SIGHUP) // a session that ends with the old node must not keep the new one from starting
 	return thisLaunchd().install(ctx, program, dir, now)
 }

@@ -29,6 +29,7 @@ type fakeLaunchd struct {
 	// lingering counts the calls of print that still find a daemon after its bootout.
 	lingering int
 	starts    int
+	unloads   int
 	// blocked is a daemon that the owner has switched off under Login Items.
 	blocked bool
 }
@@ -57,7 +58,11 @@ func (f *fakeLaunchd) answer(_ context.Context, args ...string) (string, error) 
 			f.starts++
 		}
 		f.running = true
+	case "kickstart -k system/warren":
+		f.running = true
+		f.starts++
 	case "bootout system/warren":
+		f.unloads++
 		f.isLoaded = false
 		f.running = false
 		f.lingering = 3
@@ -117,19 +122,22 @@ func TestDaemonIsInstalledUpgradedAndRemoved(t *testing.T) {
 	dir := platform.Dir(filepath.Join(t.TempDir(), "R&D"))
 	for _, step := range []struct {
 		what, version       string
+		dir                 platform.Dir
 		down, now, isChange bool
-		starts              int
+		starts, unloads     int
 	}{
-		{what: "without --now", version: "1", isChange: true},
-		{what: "the first start", version: "1", now: true, starts: 1},
-		{what: "nothing new", version: "1", now: true, starts: 1},
-		{what: "after warren down", version: "1", down: true, now: true, starts: 2},
-		{what: "an upgrade", version: "2", now: true, isChange: true, starts: 3},
+		{what: "without --now", version: "0", dir: "/first", isChange: true},
+		{what: "the first start", version: "0", dir: "/first", now: true, starts: 1},
+		{what: "nothing new", version: "0", dir: "/first", now: true, starts: 1},
+		{what: "after warren down", version: "0", dir: "/first", down: true, now: true, starts: 2},
+		{what: "an upgrade", version: "1", dir: "/first", now: true, isChange: true, starts: 3},
+		{what: "an upgrade without --now", version: "2", dir: "/first", isChange: true, starts: 4},
+		{what: "another state folder", version: "2", dir: dir, now: true, isChange: true, starts: 5, unloads: 1},
 	} {
 		f.running = f.running && !step.down
-		changed, err := f.installVersion(step.version, dir, step.now)
-		if err != nil || changed != step.isChange || f.starts != step.starts || f.active(t.Context()) != step.now {
-			t.Fatalf("%s: changed %v, %d starts, running %v: %v", step.what, changed, f.starts, f.running, err)
+		changed, err := f.installVersion(step.version, step.dir, step.now)
+		if err != nil || changed != step.isChange || f.starts != step.starts || f.unloads != step.unloads || f.active(t.Context()) != (step.starts > 0) {
+			t.Fatalf("%s: changed %v, %d starts, %d unloads, running %v: %v", step.what, changed, f.starts, f.unloads, f.running, err)
 		}
 	}
 	program, _ := os.ReadFile(f.path(daemonProgram))

@@ -38,7 +38,7 @@ const (
 	// stateArgument precedes the state folder in the property list.
 	stateArgument = "<string>--state</string>\n\t\t<string>"
 
-	// unloadPolls is how often Install looks whether launchd has let go of the daemon.
+	// unloadPolls is how many times unload checks that the daemon is gone.
 	// Together they last longer than ExitTimeOut.
 	unloadPolls = 100
 )
@@ -110,7 +110,7 @@ func (l launchd) definition() (string, error) {
 }
 
 // install copies the program and writes the property list, which launchd loads at the next
-// boot. With now it starts the daemon, or restarts it if anything has changed.
+// boot. With now it starts the daemon. One that runs is restarted if anything has changed.
 func (l launchd) install(ctx context.Context, program string, dir platform.Dir, now bool) (changed bool, err error) {
 	if _, err := l.definition(); err != nil {
 		return false, err
@@ -119,26 +119,40 @@ func (l launchd) install(ctx context.Context, program string, dir platform.Dir, 
 	if err != nil {
 		return false, fmt.Errorf("read this program: %w", err)
 	}
-	for _, file := range []struct {
-		name    string
-		content []byte
-		mode    fs.FileMode
-	}{
-		{daemonProgram, binary, 0o755},
-		{pathsFile, []byte(daemonFolder + "\n"), 0o644},
-		{daemonFile, []byte(propertyList(dir)), 0o644},
-	} {
-		written, err := update(l.path(file.name), file.content, file.mode)
-		if err != nil {
-			return changed, fmt.Errorf("write %s: %w", file.name, err)
-		}
-		changed = changed || written
+	newProgram, err := update(l.path(daemonProgram), binary, 0o755)
+	if err != nil {
+		return false, fmt.Errorf("copy the program: %w", err)
 	}
+	if _, err := update(l.path(pathsFile), []byte(daemonFolder+"\n"), 0o644); err != nil {
+		return false, fmt.Errorf("add the program to the PATH: %w", err)
+	}
+	newDefinition, err := update(l.path(daemonFile), []byte(propertyList(dir)), 0o644)
+	if err != nil {
+		return false, fmt.Errorf("write the daemon's definition: %w", err)
+	}
+	changed = newProgram || newDefinition
 	// launchd remembers that a daemon was disabled, even after its removal.
-	if err := l.do(ctx, "enable", daemonTarget); err != nil || !now {
+	if err := l.do(ctx, "enable", daemonTarget); err != nil {
 		return changed, err
 	}
-	return changed, l.start(ctx, changed)
+	wasRunning := l.active(ctx)
+	if newDefinition { // launchd reads it only when it loads the daemon
+		if err := l.unload(ctx); err != nil {
+			return changed, err
+		}
+	}
+	switch {
+	case !now && !wasRunning:
+		return changed, nil
+	case !l.loaded(ctx):
+		if err := l.do(ctx, "bootstrap", "system", daemonFile); err != nil {
+			return changed, err
+		}
+	case newProgram:
+		// One request stops and starts it, since this process may end with the old node.
+		return changed, l.do(ctx, "kickstart", "-k", daemonTarget)
+	}
+	return changed, l.do(ctx, "kickstart", daemonTarget)
 }
 
 // update writes a file unless it has that content. The file is a new one, since macOS
@@ -155,20 +169,6 @@ func update(path string, content []byte, mode fs.FileMode) (written bool, err er
 		return false, err
 	}
 	return true, disk.Publish(path, content, mode, disk.Rename)
-}
-
-func (l launchd) start(ctx context.Context, reload bool) error {
-	if reload {
-		if err := l.unload(ctx); err != nil {
-			return err
-		}
-	}
-	if !l.loaded(ctx) {
-		if err := l.do(ctx, "bootstrap", "system", daemonFile); err != nil {
-			return err
-		}
-	}
-	return l.do(ctx, "kickstart", daemonTarget)
 }
 
 // unload waits until the daemon is gone: bootout may return sooner, and until then
@@ -198,14 +198,11 @@ func (l launchd) active(ctx context.Context) bool {
 	return err == nil && strings.Contains(printed, "\n\tpid = ")
 }
 
-// uninstall stops the daemon, removes its files, and last of all ends the terminals, in
-// one of which this may run.
+// uninstall removes the files, stops the daemon and ends the terminals, in this order: it may
+// run in a session that ends with either.
 func (l launchd) uninstall(ctx context.Context) error {
 	text, err := l.definition()
 	if err != nil {
-		return err
-	}
-	if err := l.unload(ctx); err != nil {
 		return err
 	}
 	for _, name := range []string{daemonFile, pathsFile, daemonProgram} {
@@ -214,6 +211,9 @@ func (l launchd) uninstall(ctx context.Context) error {
 		}
 	}
 	_ = os.Remove(l.path(daemonFolder)) // it stays if somebody keeps other files there
+	if err := l.unload(ctx); err != nil {
+		return err
+	}
 	if _, rest, found := strings.Cut(text, stateArgument); found {
 		dir, _, _ := strings.Cut(rest, "<")
 		_ = os.Remove(platform.Dir(html.UnescapeString(dir)).HolderSocket()) // there is none without terminals

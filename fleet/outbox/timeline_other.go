@@ -1,5 +1,0 @@
-//go:build !linux && !windows
-
-package outbox
-
-func systemClock() clock { return processClock() }
