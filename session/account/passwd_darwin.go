@@ -1,27 +1,25 @@
 package account
 
 import (
+	"bytes"
+	"cmp"
 	"os"
 	"os/exec"
 	"os/user"
 	"slices"
-	"strings"
 )
-
-const defaultShell = "/bin/sh"
 
 func lookupUser(name string) (*user.User, error) { return user.Lookup(name) }
 
-// loginShell asks the directory service of macOS.
+// loginShell is the last field of the passwd entry, which id also has for users of a
+// directory service. A user whose shell is unknown may not log in.
 func loginShell(u *user.User) string {
-	out, err := exec.Command("/usr/bin/dscl", ".", "-read", "/Users/"+u.Username, "UserShell").Output()
+	entry, err := exec.Command("/usr/bin/id", "-P", "--", u.Username).Output()
 	if err != nil {
-		return defaultShell
+		return "/usr/bin/false"
 	}
-	if shell := strings.TrimSpace(strings.TrimPrefix(string(out), "UserShell:")); strings.HasPrefix(shell, "/") {
-		return shell
-	}
-	return defaultShell
+	shell := entry[bytes.LastIndexByte(entry, ':')+1:]
+	return cmp.Or(string(bytes.TrimSpace(shell)), "/bin/sh")
 }
 
 // groupsOf gives the primary group and as many others as setgroups(2) takes. An

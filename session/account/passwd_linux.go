@@ -90,3 +90,23 @@ func localNames() []string {
 	passwd, _ := os.ReadFile("/etc/passwd") // without it there are none to list
 	return loginNames(string(passwd))
 }
+
+// loginNames puts people before system accounts that have a shell, such as postgres.
+func loginNames(passwd string) []string {
+	const firstPerson = 1000 // UID_MIN of login.defs(5)
+	var people, system []string
+	for line := range strings.Lines(passwd) {
+		fields := strings.Split(strings.TrimSpace(line), ":")
+		if len(fields) != 7 || !mayLogIn(fields[6]) {
+			continue
+		}
+		switch uid, err := number(fields[2]); {
+		case err != nil || uid == 0:
+		case uid < firstPerson:
+			system = append(system, fields[0])
+		default:
+			people = append(people, fields[0])
+		}
+	}
+	return append(people, system...)
+}

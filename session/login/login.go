@@ -29,6 +29,9 @@ func (v Variables) Login(name, home, shell string, uid uint32, files [][]string)
 	v.Set("SHELL=" + shell)
 	v.Runtime(uid)
 	v.Machine(files)
+	if v["LANG"] == "C.UTF-8" {
+		v["LANG"] = plainUTF8
+	}
 }
 
 // Account sets what follows from who logs in.

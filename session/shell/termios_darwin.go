@@ -20,5 +20,17 @@ const (
 	upperOutput = 0
 )
 
-// unread is not to be had here: the end is typed again now and then.
-func unread(*os.File) bool { return false }
+// unread tells that what was typed last waits for somebody to read it. On macOS, FIONREAD
+// counts that input at either end of a terminal.
+func unread(terminal *os.File) (waits bool) {
+	const fionread = 0x4004667f // sys/filio.h
+	raw, err := terminal.SyscallConn()
+	if err != nil {
+		return false
+	}
+	_ = raw.Control(func(fd uintptr) {
+		n, err := unix.IoctlGetInt(int(fd), fionread)
+		waits = err == nil && n > 0
+	})
+	return waits
+}

@@ -39,10 +39,6 @@ func modeOf(info fs.FileInfo) fs.FileMode      { return info.Mode() }
 func portable(err error) error                 { return err }
 func patiently(f func() error) error           { return f() }
 
-type spellings struct{}
-
-func (spellings) admit(folder, string) error { return nil }
-
 // linkedTo is what an entry points to. It is nil for a dead link, and for any other entry.
 func linkedTo(dir folder, name string, info fs.FileInfo) (linked fs.FileInfo) {
 	if isLink(info) {

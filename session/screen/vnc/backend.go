@@ -37,7 +37,11 @@ type Backend struct{}
 // Open implements screen.Backend.
 func (Backend) Open(ctx context.Context, want screen.Want) (screen.Display, error) {
 	address := want.Host.Endpoint(screen.View)
-	return server{address: address, name: want.Host.String(), absent: words.VNCUnreachable.Say(address), noLogin: noKnownSecurity}.open(ctx, want)
+	host := server{
+		address: address, name: want.Host.String(),
+		absent: words.VNCUnreachable.Say(address), noConsent: words.VNCConsent.Say(), noLogin: noKnownSecurity,
+	}
+	return host.open(ctx, want)
 }
 
 func noKnownSecurity(offered []uint32) words.Sentence {
@@ -47,7 +51,10 @@ func noKnownSecurity(offered []uint32) words.Sentence {
 // server is a VNC server, and what a technician is told where it does not serve.
 type server struct {
 	address, name string
-	absent        words.Sentence
+	// altIsCommand tells that the server takes Alt for a Mac's Command key, and Meta for Option.
+	altIsCommand bool
+
+	absent, noConsent words.Sentence
 	// noLogin is for a server that offers only these security types, none of them supported.
 	noLogin func(offered []uint32) words.Sentence
 }
@@ -70,7 +77,7 @@ func (s server) explain(err error) error {
 
 func (s server) open(ctx context.Context, want screen.Want) (screen.Display, error) {
 	if want.Consent {
-		return nil, screen.Denied(words.VNCConsent.Say())
+		return nil, screen.Denied(s.noConsent)
 	}
 	for try := range passwordTries {
 		var password string
@@ -88,6 +95,7 @@ func (s server) open(ctx context.Context, want screen.Want) (screen.Display, err
 		}
 		switch {
 		case err == nil:
+			d.altIsCommand = s.altIsCommand
 			d.start(ctx, s.name)
 			return d, nil
 		case ctx.Err() != nil:

@@ -26,6 +26,8 @@ type display struct {
 	woken chan struct{}
 	stop  context.CancelFunc
 	done  chan struct{}
+	// altIsCommand is the server's.
+	altIsCommand bool
 
 	// The reader's alone.
 	budget *rate.Limiter

@@ -17,7 +17,8 @@ type ScreenSharing struct{ Address string }
 
 func (s ScreenSharing) server() server {
 	return server{
-		address: s.Address, name: "Screen Sharing", absent: words.SharingOff.Say(),
+		address: s.Address, name: "Screen Sharing", altIsCommand: true,
+		absent: words.SharingOff.Say(), noConsent: words.SharingConsent.Say(),
 		noLogin: func([]uint32) words.Sentence { return words.SharingNoPassword.Say() },
 	}
 }

@@ -1,12 +1,16 @@
 package vnc
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
+	warrenv1 "warren/api/warren/v1"
 	"warren/session"
 	"warren/session/screen"
+	"warren/session/screen/keys"
 )
 
 // A Mac offers Apple's own security types, and type 2 only if it has a VNC password. Screen
@@ -32,6 +36,29 @@ func TestMacShowsItsScreenAfterThePassword(t *testing.T) {
 	}
 }
 
+func TestAltIsTheOptionKeyOfAMac(t *testing.T) {
+	for mac, keysym := range map[bool]uint32{true: 0xffe7, false: 0xffe9} {
+		at, accepted := fakeServer(t, greeting)
+		var v *technician
+		if mac {
+			v = openWith(t, ScreenSharing{Address: at.String()}, session.Request{Verb: screen.Control})
+		} else {
+			v = open(t, at, screen.Control, session.Rights{})
+		}
+		v.sees(1, 1, 0)
+		v.send(&warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Key{Key: &warrenv1.ScreenKey{Code: "AltLeft", Key: "Alt", Down: true, Modifiers: uint32(keys.FlagAlt)}}})
+		v.send(&warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Key{Key: &warrenv1.ScreenKey{Code: "Delete", Key: "Delete", Down: true, Modifiers: uint32(keys.FlagAlt)}}})
+		v.send(&warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Special{Special: "none"}}) // its note shows that the keys have been dealt with
+		v.told("a note", func(e *warrenv1.ScreenEvent) bool { return e.GetNote().GetSaid().GetCode() == "no-special" })
+		v.cut()
+		server := <-accepted
+		if sent := must(io.ReadAll(server)); !bytes.Contains(sent, encode(keyEvent, true, [2]byte{}, keysym)) {
+			t.Errorf("the key %x was not pressed: %x", keysym, sent)
+		}
+		server.Close()
+	}
+}
+
 func TestMacSaysWhyItShowsNoScreen(t *testing.T) {
 	for want, script := range map[string][]byte{
 		"Screen Sharing is off on this Mac; try":      nil,
@@ -49,7 +76,7 @@ func TestMacSaysWhyItShowsNoScreen(t *testing.T) {
 		t.Errorf("on a Mac that is ready the doctor finds %q and %v", open, why)
 	}
 	withConsent := session.Request{Verb: screen.View, Rights: session.Rights{Consent: true}}
-	if got := openWith(t, fakeMac(t, ready), withConsent).reason(); !strings.Contains(got, "nobody can be asked") {
+	if got := openWith(t, fakeMac(t, ready), withConsent).reason(); !strings.Contains(got, "nobody can be asked on a Mac") {
 		t.Errorf("a session that needs consent is told %q", got)
 	}
 }

@@ -55,9 +55,24 @@ func (s *seat) Take(ctx context.Context, in *warrenv1.ScreenInput) error {
 func (s *seat) Strike(strokes []keys.Stroke) error {
 	var events []any
 	for _, one := range strokes {
-		events = append(events, keyEvent, one.Op == keys.Press, [2]byte{}, uint32(one.Keysym))
+		events = append(events, keyEvent, one.Op == keys.Press, [2]byte{}, s.keysym(one))
 	}
 	return s.d.c.send(events...)
+}
+
+// keysym makes the Alt key a Mac's Option key. Otherwise there would be none, and
+// Alt+Delete would move files to the Trash.
+func (s *seat) keysym(stroke keys.Stroke) uint32 {
+	const (
+		metaLeft = 0xffe7
+		altLeft  = 0xffe9
+		altRight = 0xffea
+	)
+	keysym := uint32(stroke.Keysym)
+	if s.d.altIsCommand && (keysym == altLeft || keysym == altRight) {
+		return keysym - altLeft + metaLeft
+	}
+	return keysym
 }
 
 func (s *seat) Point(at image.Point, buttons uint32) error {

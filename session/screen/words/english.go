@@ -46,6 +46,8 @@ func (c Code) english() string {
 		return "the policy requires consent, and nobody can be asked over VNC; try: a grant on this host without consent"
 	case SharingOff:
 		return "Screen Sharing is off on this Mac; try: have somebody switch it on in System Settings, General, Sharing"
+	case SharingConsent:
+		return "the session needs consent, and nobody can be asked on a Mac; try: a terminal, or on a company's Mac a grant without consent"
 	case SharingNoPassword:
 		return "Screen Sharing on this Mac has no VNC password; try: have somebody set one in its options, under VNC viewers may control screen with password"
 	case VNCTextOnly:

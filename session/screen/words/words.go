@@ -57,6 +57,7 @@ const (
 // Of a Mac's Screen Sharing.
 const (
 	SharingOff        Code = "sharing-off"
+	SharingConsent    Code = "sharing-consent"
 	SharingNoPassword Code = "sharing-no-password"
 )
 

@@ -50,6 +50,7 @@ export const said: Said = {
 	"vnc-protocol": (what) => [`Der Host hält sich nicht an das VNC-Protokoll: ${what}.`, "Prüfen Sie den VNC-Port des Hosts."],
 	"vnc-consent": ["Die Richtlinie verlangt eine Zustimmung, aber über VNC kann niemand gefragt werden.", "Ein Admin kann den Zugriff auf diesen Host ohne Zustimmung erlauben."],
 	"sharing-off": ["Auf diesem Mac ist die Bildschirmfreigabe ausgeschaltet.", "Lassen Sie sie in den Systemeinstellungen unter Allgemein, Teilen einschalten."],
+	"sharing-consent": ["Die Sitzung braucht eine Zustimmung, aber auf einem Mac kann niemand gefragt werden.", "Verwenden Sie ein Terminal. Auf einem Firmen-Mac kann ein Admin den Zugriff ohne Zustimmung erlauben."],
 	"sharing-no-password": ["Die Bildschirmfreigabe dieses Macs hat kein VNC-Passwort.", "Lassen Sie in ihren Optionen ein Passwort für VNC-Benutzer festlegen."],
 	"vnc-text-only": ["Über VNC lässt sich nur Text kopieren."],
 

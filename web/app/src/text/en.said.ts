@@ -54,6 +54,7 @@ export const said = {
 	"vnc-protocol": (what) => [`The host does not follow the VNC protocol: ${what}.`, "Check the host's VNC port."],
 	"vnc-consent": ["The policy requires consent, but nobody can be asked over VNC.", "An admin can grant access to this host without consent."],
 	"sharing-off": ["Screen Sharing is off on this Mac.", "Have somebody switch it on in System Settings, General, Sharing."],
+	"sharing-consent": ["The session needs consent, but nobody can be asked on a Mac.", "Use a terminal. On a company's Mac, an admin can grant access without consent."],
 	"sharing-no-password": ["Screen Sharing on this Mac has no VNC password.", "Have somebody set one in its options, under “VNC viewers may control screen with password”."],
 	"vnc-text-only": ["Only text can be copied over VNC."],
 

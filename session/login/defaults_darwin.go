@@ -6,3 +6,6 @@ const (
 	pathOfRoot = "/usr/bin:/bin:/usr/sbin:/sbin"
 	pathOfUser = pathOfRoot
 )
+
+// plainUTF8 stands in for the locale C.UTF-8, which macOS has only since version 15.
+const plainUTF8 = "en_US.UTF-8"

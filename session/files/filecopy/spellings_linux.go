@@ -1,0 +1,5 @@
+package filecopy
+
+type spellings struct{}
+
+func (spellings) admit(folder, string) error { return nil }
