@@ -66,7 +66,7 @@ func (m mac) kernel(ctx context.Context) (macfacts.Kernel, error) {
 }
 
 func (m mac) operatingSystem() *fleetv1.OperatingSystem {
-	system, _, _ := m.version(context.Background()) // a private machine then reports the name alone
+	system, _, _ := m.version(context.Background()) // after an error, system still has its name
 	return system
 }
 
@@ -74,7 +74,7 @@ func (m mac) operatingSystem() *fleetv1.OperatingSystem {
 func (m mac) version(ctx context.Context) (*fleetv1.OperatingSystem, macfacts.Kernel, error) {
 	system, err := ask(ctx, m, macfacts.ParseVersion, "sw_vers")
 	if err != nil {
-		return &fleetv1.OperatingSystem{Name: macfacts.SystemName}, macfacts.Kernel{}, err
+		return &fleetv1.OperatingSystem{Name: posture.MacOS}, macfacts.Kernel{}, err
 	}
 	kernel, err := m.kernel(ctx)
 	system.Kernel = kernel.Release
@@ -106,7 +106,7 @@ func (m mac) hardware(ctx context.Context, _ request) (reading, error) {
 	return hardwareReading(h), nil
 }
 
-// drives gives the disks, and apart from them their health by name.
+// drives gives the disks, and each disk's health by its name.
 func (m mac) drives(ctx context.Context) ([]*fleetv1.Disk, map[string]string, error) {
 	disks, err := ask(ctx, m, macfacts.ParseDisks, "system_profiler", "-json", "SPNVMeDataType", "SPSerialATADataType")
 	if err == nil && len(disks) == 0 {
@@ -195,6 +195,9 @@ func (m mac) updates(ctx context.Context, req request) (reading, error) {
 		return reading{}, errors.New("softwareupdate lists none of the updates that its last search found; softwareupdate --list searches again")
 	}
 	u := &fleetv1.Updates{Packages: pending, ListsTime: search.Time.UnixMilli()}
+	if !search.Counted {
+		doubt(u, "Software Update has not noted how many updates it found")
+	}
 	if old := posture.OldLists(u, req.now); old != "" {
 		doubt(u, old)
 	}
@@ -238,6 +241,7 @@ func (m mac) firewall(ctx context.Context, req request) (reading, error) {
 	return firewallReading(&fleetv1.Firewall{Name: "Application Firewall", Enabled: enabled}, "", req), nil
 }
 
+// needsReboot is asked only by the patch actions, which a Mac refuses.
 func (mac) needsReboot() bool { return false }
 
 func (mac) acceptedFirewall() string { return "" }

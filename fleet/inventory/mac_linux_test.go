@@ -13,8 +13,8 @@ import (
 	"warren/fleet/series"
 )
 
-// macOutput is what the programs of a Mac print, by command line. It was written by hand in
-// their published forms.
+// macOutput is what the programs of a Mac print, by command line. It was written by a model,
+// and not captured from a Mac.
 func macOutput(now time.Time) map[string]string {
 	return map[string]string{
 		"sw_vers": "ProductName:\t\tmacOS\nProductVersion:\t\t15.6.1\nBuildVersion:\t\t24G90\n",
@@ -141,6 +141,7 @@ func TestAMacCallsNothingUnknownFine(t *testing.T) {
 	for _, c := range []struct{ line, printed, check, want string }{
 		{search, "{\n}\n", posture.SecurityUpdates, "has not searched yet"},
 		{search, macSearch(time.Now().Add(-30*day-time.Hour), 0), posture.SecurityUpdates, "30 days old"},
+		{search, strings.Replace(macSearch(time.Now(), 0), "LastRecommended", "Other", 1), posture.SecurityUpdates, "has not noted how many"},
 		{search, macSearch(time.Now(), 2), posture.SecurityUpdates, "lists none of the updates"},
 		{"softwareupdate --list --no-scan", "usage: softwareupdate\n", posture.SecurityUpdates, "unknown form"},
 		{"fdesetup status", "Error: This command must be run as root\n", posture.DiskEncryption, "unknown form"},

@@ -20,7 +20,11 @@ const rebootFlag, suseRebootFlag = "/run/reboot-required", "/run/reboot-needed"
 func (m machine) system(version string) reader {
 	return func(context.Context, request) (reading, error) {
 		boot := m.bootTime()
-		return systemReading(m.operatingSystem(), version, m.text("/proc/sys/kernel/random/boot_id"), boot, pick(boot > 0, new(m.needsReboot()), nil))
+		var needsReboot *bool
+		if boot > 0 {
+			needsReboot = new(m.needsReboot())
+		}
+		return systemReading(m.operatingSystem(), version, m.text("/proc/sys/kernel/random/boot_id"), boot, needsReboot)
 	}
 }
 

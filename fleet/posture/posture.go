@@ -76,7 +76,10 @@ func (r rule) onMacOS() rule {
 	return r
 }
 
-func macOS(inv *fleetv1.Inventory) bool { return inv.GetOs().GetName() == "macos" }
+// MacOS is the name of a Mac's operating system in its inventory.
+const MacOS = "macos"
+
+func macOS(inv *fleetv1.Inventory) bool { return inv.GetOs().GetName() == MacOS }
 
 func windows(inv *fleetv1.Inventory) bool { return inv.GetOs().GetName() == "windows" }
 

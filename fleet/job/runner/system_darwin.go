@@ -61,7 +61,7 @@ func blockingReader(pipe *os.File) (*os.File, error) {
 // lockShared takes a read lock that lasts as long as any copy of the descriptor.
 func lockShared(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) }
 
-// isLocked is also true where that is unknown. Closing f undoes the test.
+// isLocked is also true where that is unknown. It takes an exclusive lock, which closing f releases.
 func isLocked(f *os.File) bool { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil }
 
 // memoryFile is a file without a name. macOS has none in memory, so it needs room on the disk.
@@ -70,7 +70,7 @@ func memoryFile(name string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make a temporary file: %w", err)
 	}
-	_ = os.Remove(f.Name()) // otherwise macOS clears the folder at the next boot
+	_ = os.Remove(f.Name()) // if this fails, macOS clears the folder at the next boot
 	return f, nil
 }
 

@@ -20,7 +20,7 @@ const (
 	bytesWaiting = unix.TIOCINQ
 )
 
-// helperPath is how the wrapper starts the program that the node finds at a path.
+// helperPath is the path by which the wrapper starts warren: its descriptor 3.
 func helperPath(string) string { return programPath }
 
 // pipe has a read end that stays non-blocking when a child inherits it.

@@ -11,6 +11,7 @@ func parsers() map[string]func(string) error {
 		"version": errorOf(ParseVersion), "kernel": errorOf(ParseKernel), "FileVault": errorOf(ParseFileVault), "firewall": errorOf(ParseFirewall),
 		"volumes": errorOf(ParseVolumes), "attribute": errorOf(ParseAttribute), "members": errorOf(ParseMembers), "logins": errorOf(ParseLogins),
 		"hardware": errorOf(ParseHardware), "disks": errorOf(ParseDisks), "applications": errorOf(ParseApplications), "updates": errorOf(ParseUpdates),
+		"search": errorOf(ParseLastSearch),
 	}
 }
 
@@ -24,7 +25,7 @@ func errorOf[T any](parse func(string) (T, error)) func(string) error {
 func TestUnknownOutputIsNoReading(t *testing.T) {
 	t.Parallel()
 	for name, parse := range parsers() {
-		if parse("Error: try later\n") == nil {
+		if parse("Error: the service is busy, try later\n") == nil {
 			t.Errorf("%s takes a complaint for a reading", name)
 		}
 		if name != "logins" && parse("") == nil {
@@ -77,7 +78,6 @@ func FuzzParsers(f *testing.F) {
 				t.Errorf("%s gives an error of %d bytes", name, len(err.Error()))
 			}
 		}
-		_, _ = ParseLastSearch(printed)
 		values := pairs(printed, " ")
 		for _, a := range Accounts(values, values, strings.Fields(printed)) {
 			if a.GetUid() == 0 && strings.Trim(values[a.GetName()], "0") != "" {

@@ -94,7 +94,8 @@ func ParseApplications(printed string) (installed []*fleetv1.InstalledPackage, e
 		return nil, errors.New("it lists no applications, as it does while Spotlight is off")
 	}
 	for _, a := range report.Applications {
-		if a.Name != "" && !strings.HasPrefix(a.Path, "/System/") {
+		builtIn := strings.HasPrefix(a.Path, "/System/") && !strings.HasSuffix(a.Path, "/Safari.app") // Safari has updates of its own
+		if a.Name != "" && !builtIn {
 			installed = append(installed, &fleetv1.InstalledPackage{Name: a.Name, Version: a.Version})
 		}
 	}

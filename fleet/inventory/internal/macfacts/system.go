@@ -9,10 +9,8 @@ import (
 	"strings"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/posture"
 )
-
-// SystemName is the name of the operating system in the inventory.
-const SystemName = "macos"
 
 func unknownForm(printed string) error {
 	return fmt.Errorf("it has an unknown form: %.80q", printed)
@@ -35,7 +33,7 @@ func ParseVersion(printed string) (*fleetv1.OperatingSystem, error) {
 	if version == "" {
 		return nil, unknownForm(printed)
 	}
-	return &fleetv1.OperatingSystem{Name: SystemName, Version: version, PrettyName: "macOS " + version}, nil
+	return &fleetv1.OperatingSystem{Name: posture.MacOS, Version: version, PrettyName: "macOS " + version}, nil
 }
 
 // Kernel is what sysctl says of the machine.
@@ -151,7 +149,7 @@ const nobody = 1<<32 - 2
 func ParseLogins(printed string) (logins []*fleetv1.Login, err error) {
 	for line := range strings.Lines(printed) {
 		fields := strings.Fields(line) // user, terminal, month, day, time, and perhaps (host)
-		if len(fields) < 5 {
+		if len(fields) < 5 || !strings.Contains(fields[4], ":") {
 			return nil, unknownForm(line)
 		}
 		logins = append(logins, &fleetv1.Login{User: fields[0], Terminal: fields[1], From: strings.Trim(strings.Join(fields[5:], " "), "()")})

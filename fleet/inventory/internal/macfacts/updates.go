@@ -13,12 +13,16 @@ import (
 type Search struct {
 	// Time is zero if there has been none.
 	Time time.Time
-	// Found counts the recommended updates.
-	Found int
+	// Found counts the recommended updates, if Counted.
+	Found   int
+	Counted bool
 }
 
 // ParseLastSearch reads defaults read /Library/Preferences/com.apple.SoftwareUpdate.
 func ParseLastSearch(printed string) (s Search, err error) {
+	if !strings.HasPrefix(printed, "{") {
+		return Search{}, unknownForm(printed)
+	}
 	values := pairs(printed, "=")
 	date := strings.Trim(values["LastFullSuccessfulDate"], `";`)
 	if date == "" {
@@ -28,7 +32,8 @@ func ParseLastSearch(printed string) (s Search, err error) {
 	if err != nil {
 		return Search{}, unknownForm(date)
 	}
-	s.Found, _ = strconv.Atoi(strings.TrimSuffix(values["LastRecommendedUpdatesAvailable"], ";")) // some versions do not note it
+	s.Found, err = strconv.Atoi(strings.TrimSuffix(values["LastRecommendedUpdatesAvailable"], ";"))
+	s.Counted = err == nil
 	return s, nil
 }
 
