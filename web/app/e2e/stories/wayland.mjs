@@ -3,7 +3,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { chmodSync, chownSync, existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { joined, keys, opened } from "../screen.mjs";
+import { display, joined, keys, opened } from "../screen.mjs";
 import { assert, patience, until, visible } from "../story.mjs";
 
 const nobody = 65_534;
@@ -51,6 +51,16 @@ async function pictureOf(page) {
 	return Buffer.from(encoded, "base64");
 }
 
+/** A fake of the display manager, for gjs. GNOME Shell has no lock screen unless GDM tells its version. */
+const fakeGDM = `
+const { Gio, GLib } = imports.gi;
+const description = '<node><interface name="org.gnome.DisplayManager.Manager"><property name="Version" type="s" access="read"/></interface></node>';
+const manager = Gio.DBusExportedObject.wrapJSObject(description, { Version: "43.0" });
+manager.export(Gio.DBus.system, "/org/gnome/DisplayManager/Manager");
+Gio.DBus.system.own_name("org.gnome.DisplayManager", 0, () => GLib.file_set_contents("gdm-ready", ""), null);
+new GLib.MainLoop(null, false).run();
+`;
+
 export const wayland = {
 	async sway(s) {
 		const user = login(s, () => ({ WLR_BACKENDS: "headless", WLR_RENDERER: "pixman", WLR_LIBINPUT_NO_DEVICES: "1" }));
@@ -74,7 +84,10 @@ export const wayland = {
 	},
 
 	async gnome(s) {
+		// The shell runs inside an X display, since a headless one lets a locked screen be seen.
+		const outer = await display(s, "800x600");
 		const user = login(s, (dir) => ({
+			DISPLAY: outer.name,
 			DBUS_SESSION_BUS_ADDRESS: `unix:path=${dir}/bus`,
 			DBUS_SYSTEM_BUS_ADDRESS: `unix:path=${dir}/bus`,
 			GSETTINGS_BACKEND: "memory",
@@ -89,30 +102,38 @@ export const wayland = {
 		user.start("pipewire");
 		await user.has("pipewire-0");
 		user.start("wireplumber");
-		user.start("gnome-shell", "--headless", "--wayland", "--no-x11", "--unsafe-mode", "--virtual-monitor", "1280x720");
+		user.start("gjs", "-c", fakeGDM);
+		await user.has("gdm-ready");
+		user.start("gnome-shell", "--nested", "--wayland", "--no-x11", "--unsafe-mode");
 		const shell = (script) => user.run("gdbus", "call", "-e", "-d", "org.gnome.Shell", "-o", "/org/gnome/Shell", "-m", "org.gnome.Shell.Eval", script).stdout.toString();
 		await until("the shell has started", () => shell("Main.layoutManager._startingUp").includes("(true, 'false')"), 60_000);
-		shell("Main.welcomeDialog?.close(); Main.overview.show()");
+		shell("Main.welcomeDialog?.close()");
 
-		// This is what a lock does. The tests of session/screen/wayland lock a nested shell itself.
-		const lock = "global.backend.get_remote_access_controller().inhibit_remote_access()";
-		const unlock = lock.replace(".inhibit", ".uninhibit");
+		const lock = "Main.screenShield.lock(false)";
+		const unlock = "Main.screenShield.deactivate(false)";
 		const locked = "The device's screen is locked or blanked, and GNOME lets nobody see it then.";
 		shell(lock);
 		const page = await shown(s, "till-11", join(user.dir, "wayland-0"));
 		await visible(page, locked);
+		assert(shell("Main.screenShield.locked").includes("(true, 'true')"), "the session has unlocked the screen");
 		shell(unlock);
 		await opened(page);
 
+		shell("Main.overview.show()");
 		await keys(page);
 		await page.keyboard.type("Warren", { delay: 100 });
 		await until("the word is in the search field", () => shell("Main.overview.searchEntry.text").includes('"Warren"'));
-		shell("Main.uiGroup.add_child(new imports.gi.St.Widget({ x: 0, y: 0, width: 40, height: 20, style: 'background-color: rgb(47, 11, 8)' }))");
-		await until("the colour that was painted is on the page", async () => (await pictureOf(page)).subarray(0, 3).equals(Buffer.from([47, 11, 8])));
+		/** Paints a number as the colour of a corner, and waits until the page has it. */
+		const paint = async (number) => {
+			shell(`Main.uiGroup.add_child(new imports.gi.St.Widget({ x: 0, y: 0, width: 40, height: 20, style: 'background-color: #${number}' }))`);
+			await until(`the page shows ${number}`, async () => (await pictureOf(page)).toString("hex", 0, 3) === number);
+		};
+		await paint("471108");
 
 		shell(lock);
 		await visible(page, locked);
 		shell(unlock);
 		await opened(page);
+		await paint("081547");
 	},
 };
