@@ -42,6 +42,7 @@
 // again, and one whose command may be out only awaits the outcome. A device has one order of
 // each action at a time.
 //
-// macOS has the wrapper of Linux but no /proc, so a node that restarts ends its runs and
-// reports them as interrupted. The spool is an unnamed file on the disk.
+// macOS uses the same wrapper as Linux, but has no /proc through which to reopen its pipes.
+// So a node that restarts there ends its runs and reports them as interrupted.
+// The spool is an unnamed file on the disk.
 package runner

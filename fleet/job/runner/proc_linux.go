@@ -24,7 +24,7 @@ func adopt(record *jobv1.LedgerProcess) (_ *process, spool *os.File, err error) 
 		return nil, nil, err
 	}
 	ours := func() error {
-		if s, ok := readStat(pid); !ok || s.since != record.GetSince() {
+		if !wrapperAlive(record) {
 			return os.ErrProcessDone
 		}
 		return nil

@@ -22,10 +22,14 @@ import (
 //	6     the spool, which starts with the exit status
 //	7, 8  the read ends of stdout and stderr, so that the program never gets SIGPIPE
 //	9     a pipe that it closes when the program has ended
+//
+// The descriptors are closed by a command of their own, because an old bash, which is the sh of
+// macOS, lets a program inherit copies of those that its own command line closes.
 const wrapper = `read -r WARREN_STOPPED || exit
 trap WARREN_STOPPED=stopped HUP INT TERM
 (command -v -- "$1" >/dev/null || [ -e "$1" ] || { printf '%s: command not found\n' "$1" >&5; exit 127; }
-exec "$@" </dev/null 2>&5 5>&- 6>&- 7<&- 8<&- 9>&-)
+exec </dev/null 2>&5 5>&- 6>&- 7<&- 8<&- 9>&-
+exec "$@")
 echo "$? $WARREN_STOPPED" >&6
 exec >&- 3<&- 4>&- 5>&- 9>&-
 `
@@ -89,7 +93,7 @@ func startProcess(user User, argv, environment []string, program, journal, spool
 	if err != nil {
 		return nil, err
 	}
-	s, _ := readStat(p.leader.Pid) // without it, the wrapper cannot be taken up again
+	s, _ := readStat(p.leader.Pid) // without its start time, a later node cannot recognise the wrapper
 	p.record.Pid, p.record.Since = int64(p.leader.Pid), s.since
 	return p, nil
 }

@@ -78,7 +78,7 @@ func interpreterOf(s *jobv1.Script, text []byte, variables []string) ([]string, 
 			return []string{path, "-NoLogo", "-NoProfile", "-NonInteractive", "-File"}, nil
 		}
 	}
-	return nil, &Refusal{Reason: "the script is PowerShell, and this " + systemName + " machine has no pwsh", Hint: "install PowerShell there, or leave the machine out of the selection"}
+	return nil, &Refusal{Reason: "the script is PowerShell, and this " + systemName + " machine has no pwsh", Hint: "install PowerShell there, name its path in the script's #! line, or leave the machine out of the selection"}
 }
 
 func valueOf(variables []string, name string) (value string) {

@@ -61,7 +61,8 @@ func blockingReader(pipe *os.File) (*os.File, error) {
 // lockShared takes a read lock that lasts as long as any copy of the descriptor.
 func lockShared(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) }
 
-// isLocked is also true where that is unknown. It takes an exclusive lock, which closing f releases.
+// isLocked reports whether a run holds a lock on f, and true if the check fails.
+// It takes an exclusive lock, which closing f releases.
 func isLocked(f *os.File) bool { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil }
 
 // memoryFile is a file without a name. macOS has none in memory, so it needs room on the disk.

@@ -50,7 +50,7 @@ func lockShared(f *os.File) error {
 	return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_RDLCK})
 }
 
-// isLocked is also true where that is unknown.
+// isLocked reports whether a run holds a lock on f, and true if the check fails.
 func isLocked(f *os.File) bool {
 	lock := unix.Flock_t{Type: unix.F_WRLCK}
 	return unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock) != nil || lock.Type != unix.F_UNLCK

@@ -51,11 +51,17 @@ func (p *process) kill() { killAll(int(p.record.GetPid()), p.record.GetMark()) }
 // killMarked is kill where the wrapper is gone, and its number may be another's.
 func killMarked(mark string) { killAll(0, mark) }
 
+// wrapperAlive reports whether the recorded PID still belongs to the wrapper.
+func wrapperAlive(record *jobv1.LedgerProcess) bool {
+	s, ok := readStat(int(record.GetPid()))
+	return ok && s.since == record.GetSince()
+}
+
 // abandon ends a run that an earlier node has started, for a system on which it cannot be
 // taken up again.
 func abandon(record *jobv1.LedgerProcess) error {
 	pid := int(record.GetPid())
-	if s, ok := readStat(pid); !ok || s.since != record.GetSince() {
+	if !wrapperAlive(record) {
 		return os.ErrProcessDone
 	}
 	killAll(pid, record.GetMark())
@@ -69,7 +75,7 @@ func killSpent(record *jobv1.LedgerProcess) {
 		return
 	}
 	pid := int(record.GetPid())
-	if s, ok := readStat(pid); ok && s.since == record.GetSince() && marked(pid, record.GetMark()) {
+	if wrapperAlive(record) && marked(pid, record.GetMark()) {
 		_ = unix.Kill(pid, unix.SIGKILL)
 	}
 }
