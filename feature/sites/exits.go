@@ -131,7 +131,7 @@ func (x exits) refusal(site trust.Site) error {
 	case !x.sites.router.InKernel():
 		hint := "run it as root, with --tun kernel"
 		if runtime.GOOS != "linux" {
-			hint = "warren socks GATEWAY; only Linux has another mode"
+			hint = "warren socks GATEWAY; routing all traffic needs Linux"
 		}
 		return fault.New(fault.Conflict, "this node runs in userspace mode, so it cannot route the machine's traffic").Try("%s", hint)
 	}

@@ -66,12 +66,12 @@ func (m mac) kernel(ctx context.Context) (macfacts.Kernel, error) {
 }
 
 func (m mac) operatingSystem() *fleetv1.OperatingSystem {
-	system, _, _ := m.version(context.Background()) // after an error, system still has its name
+	system, _, _ := m.systemAndKernel(context.Background()) // after an error, system still has its name
 	return system
 }
 
-// version gives at least the system's name, also with an error.
-func (m mac) version(ctx context.Context) (*fleetv1.OperatingSystem, macfacts.Kernel, error) {
+// systemAndKernel runs sw_vers and sysctl. Even after an error, the system has its name.
+func (m mac) systemAndKernel(ctx context.Context) (*fleetv1.OperatingSystem, macfacts.Kernel, error) {
 	system, err := ask(ctx, m, macfacts.ParseVersion, "sw_vers")
 	if err != nil {
 		return &fleetv1.OperatingSystem{Name: posture.MacOS}, macfacts.Kernel{}, err
@@ -84,7 +84,7 @@ func (m mac) version(ctx context.Context) (*fleetv1.OperatingSystem, macfacts.Ke
 // system leaves it unknown whether an update waits for a reboot.
 func (m mac) system(version string) reader {
 	return func(ctx context.Context, _ request) (reading, error) {
-		system, kernel, err := m.version(ctx)
+		system, kernel, err := m.systemAndKernel(ctx)
 		if err != nil {
 			return reading{}, err
 		}

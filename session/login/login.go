@@ -29,6 +29,7 @@ func (v Variables) Login(name, home, shell string, uid uint32, files [][]string)
 	v.Set("SHELL=" + shell)
 	v.Runtime(uid)
 	v.Machine(files)
+	// The console asks for C.UTF-8, which older releases of macOS lack.
 	if v["LANG"] == "C.UTF-8" {
 		v["LANG"] = plainUTF8
 	}

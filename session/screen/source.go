@@ -65,7 +65,8 @@ type Want struct {
 	Size image.Point
 	// Host is the adopted host whose display it is; nil is this machine.
 	Host *session.Host
-	// Consent tells that the person at the display has to agree first.
+	// Consent tells that the person at the display has to agree first. A backend that
+	// cannot ask that person must refuse in Open.
 	Consent bool
 	// Password asks the technician for the host's password, and may take minutes. wrong
 	// says that the last one was refused.

@@ -78,12 +78,3 @@ func LogCommand(dir platform.Dir) string { return "sudo tail " + shellword.Quote
 
 // Carried reports false: there is no package for macOS.
 func Carried(string, platform.Dir) bool { return false }
-
-// OpenFirewall does nothing: the firewall is the administrator's.
-func OpenFirewall(context.Context) error { return nil }
-
-// RetryStarts does nothing: launchd's restarts cover a start that has failed.
-func RetryStarts(context.Context) error { return nil }
-
-// passesHere knows no causes beside passing.
-func passesHere(error) bool { return false }

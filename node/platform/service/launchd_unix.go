@@ -119,14 +119,14 @@ func (l launchd) install(ctx context.Context, program string, dir platform.Dir, 
 	if err != nil {
 		return false, fmt.Errorf("read this program: %w", err)
 	}
-	newProgram, err := update(l.path(daemonProgram), binary, 0o755)
+	newProgram, err := writeIfChanged(l.path(daemonProgram), binary, 0o755)
 	if err != nil {
 		return false, fmt.Errorf("copy the program: %w", err)
 	}
-	if _, err := update(l.path(pathsFile), []byte(daemonFolder+"\n"), 0o644); err != nil {
+	if _, err := writeIfChanged(l.path(pathsFile), []byte(daemonFolder+"\n"), 0o644); err != nil {
 		return false, fmt.Errorf("add the program to the PATH: %w", err)
 	}
-	newDefinition, err := update(l.path(daemonFile), []byte(propertyList(dir)), 0o644)
+	newDefinition, err := writeIfChanged(l.path(daemonFile), []byte(propertyList(dir)), 0o644)
 	if err != nil {
 		return false, fmt.Errorf("write the daemon's definition: %w", err)
 	}
@@ -155,9 +155,9 @@ func (l launchd) install(ctx context.Context, program string, dir platform.Dir, 
 	return changed, l.do(ctx, "kickstart", daemonTarget)
 }
 
-// update writes a file unless it has that content. The file is a new one, since macOS
-// kills a program whose file was changed in place.
-func update(path string, content []byte, mode fs.FileMode) (written bool, err error) {
+// writeIfChanged replaces a file unless it has that content already. It renames a new
+// file into place, since macOS kills a program whose file is overwritten.
+func writeIfChanged(path string, content []byte, mode fs.FileMode) (written bool, err error) {
 	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, content) {
 		return false, nil
 	}

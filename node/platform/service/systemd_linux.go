@@ -20,19 +20,10 @@ func LogCommand(platform.Dir) string { return "journalctl -u warren" }
 // Definition is what Install would write.
 func Definition(program string, dir platform.Dir) string { return Unit(program, dir) }
 
-// OpenFirewall does nothing: the firewall is the administrator's.
-func OpenFirewall(context.Context) error { return nil }
-
-// RetryStarts does nothing: the unit's restarts cover a start that has failed.
-func RetryStarts(context.Context) error { return nil }
-
 // Run refuses: systemd runs a program as it is.
 func Run(context.Context, platform.Dir, Node) error {
 	return fault.New(fault.Invalid, "--service is for the service managers of Windows and macOS").Try("warren install")
 }
-
-// passesHere knows no causes beside passing.
-func passesHere(error) bool { return false }
 
 // older tells that text is a unit for dir that another version of warren install
 // wrote.

@@ -39,7 +39,7 @@ func (Backend) Open(ctx context.Context, want screen.Want) (screen.Display, erro
 	address := want.Host.Endpoint(screen.View)
 	host := server{
 		address: address, name: want.Host.String(),
-		absent: words.VNCUnreachable.Say(address), noConsent: words.VNCConsent.Say(), noLogin: noKnownSecurity,
+		unreachable: words.VNCUnreachable.Say(address), cannotAskConsent: words.VNCConsent.Say(), unsupportedLogin: noKnownSecurity,
 	}
 	return host.open(ctx, want)
 }
@@ -48,15 +48,15 @@ func noKnownSecurity(offered []uint32) words.Sentence {
 	return words.VNCSecurity.Say(securityNames(offered))
 }
 
-// server is a VNC server, and what a technician is told where it does not serve.
+// server is a VNC server, with the messages that say why a session cannot start.
 type server struct {
 	address, name string
 	// altIsCommand tells that the server takes Alt for a Mac's Command key, and Meta for Option.
 	altIsCommand bool
 
-	absent, noConsent words.Sentence
-	// noLogin is for a server that offers only these security types, none of them supported.
-	noLogin func(offered []uint32) words.Sentence
+	unreachable, cannotAskConsent words.Sentence
+	// unsupportedLogin is for a server that offers only these security types, none of them supported.
+	unsupportedLogin func(offered []uint32) words.Sentence
 }
 
 // unsupportedSecurity lists the security types of a server that offers no supported one.
@@ -67,17 +67,17 @@ func (u unsupportedSecurity) Error() string { return "security types " + securit
 // explain turns an error of connecting into one for the technician.
 func (s server) explain(err error) error {
 	if offered, ok := errors.AsType[unsupportedSecurity](err); ok {
-		return screen.Denied(s.noLogin(offered))
+		return screen.Denied(s.unsupportedLogin(offered))
 	}
 	if errors.Is(err, screen.ErrGone) {
-		return &screen.Unavailable{Said: s.absent}
+		return &screen.Unavailable{Said: s.unreachable}
 	}
 	return err
 }
 
 func (s server) open(ctx context.Context, want screen.Want) (screen.Display, error) {
 	if want.Consent {
-		return nil, screen.Denied(s.noConsent)
+		return nil, screen.Denied(s.cannotAskConsent)
 	}
 	for try := range passwordTries {
 		var password string

@@ -26,7 +26,7 @@ type display struct {
 	woken chan struct{}
 	stop  context.CancelFunc
 	done  chan struct{}
-	// altIsCommand is the server's.
+	// altIsCommand tells that the server takes Alt for a Mac's Command key.
 	altIsCommand bool
 
 	// The reader's alone.

@@ -18,8 +18,8 @@ type ScreenSharing struct{ Address string }
 func (s ScreenSharing) server() server {
 	return server{
 		address: s.Address, name: "Screen Sharing", altIsCommand: true,
-		absent: words.SharingOff.Say(), noConsent: words.SharingConsent.Say(),
-		noLogin: func([]uint32) words.Sentence { return words.SharingNoPassword.Say() },
+		unreachable: words.SharingOff.Say(), cannotAskConsent: words.SharingConsent.Say(),
+		unsupportedLogin: func([]uint32) words.Sentence { return words.SharingNoPassword.Say() },
 	}
 }
 

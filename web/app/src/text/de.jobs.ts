@@ -97,7 +97,7 @@ export const de: JobText = {
 	continuous: "Auch auf Geräten ausführen, die später dazukommen",
 	command: "Befehl",
 	shell: "Shell",
-	shells: { sh: "sh (unter Linux)", powershell: "PowerShell (unter Windows)", cmd: "cmd (unter Windows)" },
+	shells: { sh: "sh (unter Linux und macOS)", powershell: "PowerShell (unter Windows)", cmd: "cmd (unter Windows)" },
 	script: "Skript",
 	scriptNote: "Ausgeführt vom Interpreter in der ersten Zeile (#!), sonst von sh. Für Windows mit #!powershell oder #!cmd beginnen.",
 	args: "Argumente",

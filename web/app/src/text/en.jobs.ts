@@ -95,7 +95,7 @@ export const en = {
 	continuous: "Also run on devices that match later",
 	command: "Command",
 	shell: "Shell",
-	shells: { sh: "sh (on Linux)", powershell: "PowerShell (on Windows)", cmd: "cmd (on Windows)" },
+	shells: { sh: "sh (on Linux and macOS)", powershell: "PowerShell (on Windows)", cmd: "cmd (on Windows)" },
 	script: "Script",
 	scriptNote: "Run by the interpreter in its first line (#!), otherwise by sh. For Windows, begin with #!powershell or #!cmd.",
 	args: "Arguments",

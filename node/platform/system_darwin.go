@@ -1,15 +1,18 @@
-//go:build !linux && !windows
-
 package platform
 
 import (
 	"net/netip"
 	"os"
+	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
-// SystemName is the system's name as its makers write it; empty where it does
-// not say.
-func SystemName() string { return "" }
+// SystemName is the system's name and version, such as "macOS 15.6".
+func SystemName() string {
+	version, _ := unix.Sysctl("kern.osproductversion") // the name alone will do
+	return strings.TrimSpace("macOS " + version)
+}
 
 // Routes are the IPv4 networks this machine has a route to, as far as this
 // system tells.
