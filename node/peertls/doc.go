@@ -17,6 +17,9 @@
 // listener of Anyone without proving anything, and no further. Clients that accept
 // no Ed25519 certificate, such as browsers, are shown one of another kind there.
 //
+// On an ingress, a connection for a name below its domain gets no handshake here. It goes to
+// Passed as it came.
+//
 // Promises: a handshake ends within HandshakeTimeout; at most MaxHandshakes
 // are under way; a connection whose key loses its right is closed by Recheck.
 // It does not authorise calls: handlers do, with Peer.

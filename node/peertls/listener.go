@@ -52,7 +52,9 @@ type Config struct {
 	Anyone *tls.Certificate
 	// Browsers is shown in its place to who takes no Ed25519; nil is Anyone's.
 	Browsers *tls.Certificate
-	Log      *slog.Logger
+	// PassDomain, in lower case, is the domain whose subdomains go to Passed; empty for none.
+	PassDomain string
+	Log        *slog.Logger
 }
 
 // Listener accepts TLS connections and hands each to its protocol's queue.
@@ -60,6 +62,7 @@ type Listener struct {
 	cfg    Config
 	tls    *tls.Config
 	queues map[string]*queue
+	passed chan Passed
 
 	sources sources
 
@@ -73,7 +76,7 @@ func NewListener(cfg Config, protocols ...string) (*Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Listener{cfg: cfg, tls: conf, queues: map[string]*queue{}, live: map[*Conn]struct{}{}}
+	l := &Listener{cfg: cfg, tls: conf, queues: map[string]*queue{}, passed: make(chan Passed), live: map[*Conn]struct{}{}}
 	if cfg.Anyone != nil {
 		conf.GetConfigForClient = forAnyone(protocols, cfg.Anyone, cfg.Browsers)
 		protocols = append(slices.Clone(protocols), Anyone)
@@ -176,6 +179,12 @@ func (l *Listener) greet(ctx context.Context, raw net.Conn, from netip.Addr) {
 	defer l.sources.greeted(from)
 	hctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
 	defer cancel()
+	if l.cfg.PassDomain != "" {
+		raw = l.divert(hctx, raw, from)
+		if raw == nil {
+			return
+		}
+	}
 	t := tls.Server(raw, l.tls)
 	if err := t.HandshakeContext(hctx); err != nil {
 		l.cfg.Log.Debug("handshake refused", "from", raw.RemoteAddr(), "err", err)

@@ -20,13 +20,21 @@ func NewPipe() *Pipe { return &Pipe{conns: make(chan net.Conn), closed: make(cha
 // Dial waits until the connection is accepted.
 func (p *Pipe) Dial(ctx context.Context) (net.Conn, error) {
 	near, far := net.Pipe()
+	if err := p.Deliver(ctx, far); err != nil {
+		return nil, err
+	}
+	return near, nil
+}
+
+// Deliver waits until a connection that was made elsewhere is accepted.
+func (p *Pipe) Deliver(ctx context.Context, conn net.Conn) error {
 	select {
-	case p.conns <- far:
-		return near, nil
+	case p.conns <- conn:
+		return nil
 	case <-p.closed:
-		return nil, net.ErrClosed
+		return net.ErrClosed
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return ctx.Err()
 	}
 }
 

@@ -1,0 +1,85 @@
+package peertls
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"strings"
+)
+
+// maxHello bounds what is read of a connection to find its server name, in bytes.
+const maxHello = 32 << 10
+
+// Passed is a connection for a name below Config.PassDomain. Its TLS handshake has not been
+// answered, and reading it begins with the ClientHello.
+type Passed struct {
+	net.Conn
+	// ServerName is in lower case.
+	ServerName string
+	// Source is the address that limits count by, which in IPv6 is a network.
+	Source netip.Addr
+}
+
+// Passed delivers the connections for names below Config.PassDomain. The receiver limits and
+// closes them.
+func (l *Listener) Passed() <-chan Passed { return l.passed }
+
+// divert passes a connection on or closes it, and then returns nil. If the connection is for this
+// listener, it returns one that still has all of its bytes to be read.
+func (l *Listener) divert(ctx context.Context, raw net.Conn, from netip.Addr) net.Conn {
+	name, whole, err := peekServerName(ctx, raw)
+	if err != nil {
+		l.cfg.Log.Debug("handshake refused", "from", raw.RemoteAddr(), "err", err)
+		_ = raw.Close()
+		return nil
+	}
+	if !strings.HasSuffix(name, "."+l.cfg.PassDomain) {
+		return whole
+	}
+	select {
+	case l.passed <- Passed{Conn: whole, ServerName: name, Source: from}:
+	case <-ctx.Done():
+		_ = raw.Close()
+	}
+	return nil
+}
+
+var errPeeked = errors.New("the ClientHello has been read")
+
+// peekServerName has crypto/tls parse the ClientHello, however it is split into records and
+// segments. It writes nothing to raw.
+func peekServerName(ctx context.Context, raw net.Conn) (name string, whole net.Conn, err error) {
+	var read bytes.Buffer
+	parser := tls.Server(readOnly{raw, io.TeeReader(io.LimitReader(raw, maxHello), &read)}, &tls.Config{
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			name = strings.ToLower(hello.ServerName)
+			return nil, errPeeked
+		},
+	})
+	if err := parser.HandshakeContext(ctx); !errors.Is(err, errPeeked) {
+		return "", nil, fmt.Errorf("read the ClientHello: %w", err)
+	}
+	return name, rewound{raw, io.MultiReader(&read, raw)}, nil
+}
+
+// readOnly reads from a reader, and drops what is written.
+type readOnly struct {
+	net.Conn
+	reader io.Reader
+}
+
+func (c readOnly) Read(p []byte) (int, error) { return c.reader.Read(p) }
+func (readOnly) Write(p []byte) (int, error)  { return len(p), nil }
+
+// rewound is a connection whose first bytes are read a second time.
+type rewound struct {
+	net.Conn
+	reader io.Reader
+}
+
+func (c rewound) Read(p []byte) (int, error) { return c.reader.Read(p) }
