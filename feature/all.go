@@ -14,6 +14,7 @@ import (
 	"warren/api/warren/snapshot/v1/snapshotv1connect"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/feature/agentless"
+	"warren/feature/browsers"
 	"warren/feature/crisis"
 	"warren/feature/customers"
 	"warren/feature/customers/offboard"
@@ -93,6 +94,7 @@ func All() host.Features {
 			monitoringFeature,
 			customers.Feature(),
 			keys.Feature(),
+			browsers.Feature(),
 			desk.Feature(storage, storage),
 			offboard.Feature(offboardNeeds),
 			f.snapshots.Feature(),

@@ -44,12 +44,12 @@ func (m *member) openFeatures() {
 		Machine: host.Machine{
 			ID: self, Key: m.key, Mesh: m.mesh, MeshName: own.MeshName, OwnerUID: own.OwnerUID, Files: m.files,
 			Options: m.cfg.Up, Version: m.cfg.Version, Helper: m.cfg.Helper, SessionChanges: m.cfg.SessionChanges, Started: m.started,
-			View: m.view, Plan: m.now, Restored: m.auditor.lastResumed, Log: m.log,
+			Proxy: m.proxy, View: m.view, Plan: m.now, Restored: m.auditor.lastResumed, Log: m.log,
 		},
 		Caller: keys, Peers: peers, Documents: signed, Controllers: links,
 		Devices: &directory.Devices{View: m.view, Caller: keys, Peers: peers, Documents: signed, Controllers: links},
 		Records: &records.Editor{View: m.view, Proposer: m.proposer, Documents: signed, Log: m.log.With("part", "api")},
-		Tunnel:  m.engine, Router: m.engine,
+		Tunnel:  m.engine, Router: m.engine, Passed: m.port.Passed(),
 		Outbox: m.outbox, Activity: activity{m.power, m.auditor.queue}, Replan: m.converge, Features: features,
 	}
 	if m.cluster != nil {

@@ -173,7 +173,9 @@ func (m *member) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.port, err = peertls.NewListener(peertls.Config{Key: m.key, Admit: m.admit, Anyone: anyone, Browsers: browsers, Log: m.log.With("part", "port")}, peertls.Enrol, peertls.Node, peertls.Raft)
+	m.port, err = peertls.NewListener(peertls.Config{
+		Key: m.key, Admit: m.admit, Anyone: anyone, Browsers: browsers, PassDomain: m.cfg.Up.Ingress, Log: m.log.With("part", "port"),
+	}, peertls.Enrol, peertls.Node, peertls.Raft)
 	if err != nil {
 		return err
 	}
@@ -310,6 +312,6 @@ func (m *member) api() *api.Member {
 		Caller: h.Caller, Devices: h.Devices, Peers: h.Peers, Documents: h.Documents, Records: h.Records,
 		SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS), Audit: m.auditor.api(),
 		Controllers: m.controllerStates, Contact: m.follower.contact, Clocks: m.clocks, Backup: m.backup, Problems: m.problems,
-		Log: m.log.With("part", "api"),
+		ExamineFeatures: m.cfg.Features.Examine, Log: m.log.With("part", "api"),
 	}
 }

@@ -55,6 +55,7 @@ creates one, provided it runs in a terminal or with --console.`,
 	f := cmd.Flags()
 	f.StringVar(&given.Listen, "listen", platform.DefaultListen, "UDP and TCP address; relays also use the next three ports")
 	f.IntVar(&given.ListenTLS, "listen-tls", 0, "accept TLS on one more TCP port, such as 443")
+	f.StringVar(&given.Ingress, "ingress", "", "pass browsers' connections for TECHNICIAN.DOMAIN on to that technician's machine; takes the DOMAIN")
 	f.IntVar(&given.ClientsPort, "clients-port", 51820, "UDP port for stock WireGuard clients, on a gateway that has some")
 	f.StringSliceVar(&given.Public, "public", nil, "HOST:PORT at which others can reach this machine from anywhere; repeatable")
 	f.BoolVar(&given.Loopback, "loopback", false, "stay on this machine: loopback addresses only, no kernel interface")
@@ -110,6 +111,9 @@ func overlay(cmd *cobra.Command, up *platform.Config, given platform.Config) {
 	}
 	if f.Changed("listen-tls") {
 		up.ListenTLS = given.ListenTLS
+	}
+	if f.Changed("ingress") {
+		up.Ingress = given.Ingress
 	}
 	if f.Changed("clients-port") {
 		up.ClientsPort = given.ClientsPort

@@ -22,7 +22,7 @@ import (
 
 const maxCertificate = 1 << 20
 
-func certificates(patterns []string) reader {
+func certificates(patterns []string, own string) reader {
 	return func(_ context.Context, req request) (reading, error) {
 		r := found(&fleetv1.Inventory{})
 		r.Kept = map[string]string{} // the pattern by which each file was found
@@ -32,6 +32,9 @@ func certificates(patterns []string) reader {
 				paths = append(paths, path)
 				r.Kept[path] = pattern
 			}
+		}
+		if _, err := os.Stat(own); err == nil {
+			paths = append(paths, own)
 		}
 		var errs []error
 		for _, path := range distinct(paths) {

@@ -39,14 +39,19 @@ func (s diagnosticsService) Examine(ctx context.Context, _ *warrenv1.ExamineRequ
 		out.Findings = append(out.Findings, findingOf("mesh", false, "", "%v", err))
 		return out, nil
 	}
+	ofFeatures := make(chan []*warrenv1.Finding, 1)
+	go func() { ofFeatures <- m.ExamineFeatures(ctx) }() // they wait for the network, as the clocks do
 	clocks := m.Clocks(ctx)
 	out.Findings = append(out.Findings, m.udp(ctx, clocks), m.contact(clocks), clock(clocks), m.record(time.Now()), m.lawful())
+	out.Findings = append(out.Findings, <-ofFeatures...)
 	for _, p := range s.local.problems(ctx) {
 		switch p.Code {
 		case problem.DeviceOffline, problem.DevicesOffline, problem.DeviceNeverUp, problem.ControllerDown, problem.NoController:
 			// Status has how others are; contact says it of controllers.
 		case problem.RecoveryKey:
 			// The check of the files says it.
+		case problem.NoCertificate, problem.CertificateNotRenewed:
+			// The check of the certificate says it.
 		case problem.NoNftables, problem.ForwardingFailed, problem.ForwardingBlocked, problem.RouteHidden, problem.ExitUnusable:
 			out.Findings = append(out.Findings, findingOf("routes", p.Severity != problem.Critical, p.Hint, "%s", p.Summary))
 		case problem.TunnelInUserspace, problem.TunnelBroken, problem.RangeOfTailscale:

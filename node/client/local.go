@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"warren/api/warren/agentless/v1/agentlessv1connect"
+	"warren/api/warren/browser/v1/browserv1connect"
 	"warren/api/warren/continuity/v1/continuityv1connect"
 	"warren/api/warren/crisis/v1/crisisv1connect"
 	"warren/api/warren/customer/v1/customerv1connect"
@@ -86,6 +87,7 @@ type Local struct {
 	Customers   customerv1connect.CustomerServiceClient
 	Desk        deskv1connect.DeskServiceClient
 	Offboarding customerv1connect.OffboardingServiceClient
+	Publish     browserv1connect.PublishServiceClient
 	Recordings  recordingv1connect.RecordingServiceClient
 	Requests    deskv1connect.RequestServiceClient
 	Secrets     continuityv1connect.SecretServiceClient
@@ -171,6 +173,7 @@ func NewLocal(d platform.Dir) *Local {
 		Customers:   customerv1connect.NewCustomerServiceClient(recent),
 		Desk:        deskv1connect.NewDeskServiceClient(recent),
 		Offboarding: customerv1connect.NewOffboardingServiceClient(recent),
+		Publish:     browserv1connect.NewPublishServiceClient(recent),
 		Recordings:  recordingv1connect.NewRecordingServiceClient(recent),
 		Requests:    deskv1connect.NewRequestServiceClient(recent),
 		Secrets:     continuityv1connect.NewSecretServiceClient(recent),

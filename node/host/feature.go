@@ -44,6 +44,8 @@ type Feature struct {
 	Documents map[string]DocumentKind
 	// Offboarding is its part when a customer or a technician leaves.
 	Offboarding Offboarding
+	// Examine adds checks to warren doctor, within five seconds.
+	Examine func(context.Context) []*warrenv1.Finding
 
 	// The kernel asks one feature each for the following.
 
@@ -104,6 +106,16 @@ func (all Features) Sessions() (own, onHosts []session.Kind) {
 		}
 	}
 	return own, onHosts
+}
+
+// Examine runs the checks of all features.
+func (all Features) Examine(ctx context.Context) (out []*warrenv1.Finding) {
+	for _, f := range all {
+		if f.Examine != nil {
+			out = append(out, f.Examine(ctx)...)
+		}
+	}
+	return out
 }
 
 // DocumentKind finds the feature's functions for a kind of document.

@@ -12,11 +12,13 @@ import (
 	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/fleet"
+	"warren/internal/webproxy"
 	"warren/mesh/identity"
 	"warren/node/caller"
 	"warren/node/controller"
 	"warren/node/directory"
 	"warren/node/documents"
+	"warren/node/peertls"
 	"warren/node/plan"
 	"warren/node/platform"
 	"warren/node/presence"
@@ -42,6 +44,8 @@ type Host struct {
 	Router   Router
 	Outbox   fleet.Outbox
 	Activity Activity
+	// Passed delivers browsers' connections where this machine is an ingress.
+	Passed <-chan peertls.Passed
 	// Replan returns when a plan with what features want now is in force.
 	Replan func() error
 	// Features are all of them, for one that carries out what others declare.
@@ -64,6 +68,8 @@ type Machine struct {
 	Helper         []string
 	SessionChanges <-chan struct{}
 	Started        time.Time
+	// Proxy is the web proxy for hosts outside the mesh; nil is none.
+	Proxy *webproxy.Proxy
 
 	View *view.Cache
 	// Plan is the one in force. It is empty during Open.

@@ -35,6 +35,8 @@ type Config struct {
 	Tun       string   // "auto", "kernel" or "userspace"
 	Names     string   // "auto", "resolved", "hosts" or "off"
 	Console   string   // "localhost:PORT"
+	// Ingress is the domain below which this machine passes browsers on to technicians' nodes.
+	Ingress string
 	// Proxy is the URL of a web proxy, which may hold a password, or "off".
 	Proxy string
 	// ClientsPort is the UDP port at which a gateway expects stock WireGuard clients.
@@ -82,6 +84,7 @@ func (c *Config) options() []option {
 		{"jobs-per-hour", number(&c.JobsPerHour), func() error { return checkJobsPerHour(c.JobsPerHour) }},
 		{"watch-certificates", texts(&c.WatchCertificates), func() error { return checkPatterns(c.WatchCertificates) }},
 		{"watch-backups", texts(&c.WatchBackups), func() error { return checkPatterns(c.WatchBackups) }},
+		{"ingress", text(&c.Ingress), func() error { return checkDomain(c.Ingress) }},
 	}
 }
 
@@ -93,7 +96,7 @@ func (c Config) Check() error {
 			return fault.New(fault.Invalid, "--%s: %w", o.name, err)
 		}
 	}
-	return nil
+	return c.Settled().checkIngress()
 }
 
 // Given are the options that were given, by the names they have in warren.yaml.
@@ -108,6 +111,7 @@ func (c Config) Given() map[string]any {
 	set("listen-tls", c.ListenTLS != 0, c.ListenTLS)
 	set("clients-port", c.ClientsPort != 0, c.ClientsPort)
 	set("public", len(c.Public) > 0, c.Public)
+	set("ingress", c.Ingress != "", c.Ingress)
 	set("loopback", c.Loopback, c.Loopback)
 	set("tun", c.Tun != "", c.Tun)
 	set("console", c.Console != "", c.Console)
@@ -261,6 +265,7 @@ func (c Config) Settled() Config {
 		}
 	}
 	c.Public = public
+	c.Ingress = strings.ToLower(strings.TrimSuffix(c.Ingress, "."))
 	return c
 }
 

@@ -65,6 +65,12 @@ const (
 	RecoveryKey        Code = "recovery-key" // file
 )
 
+// Of this machine's public name.
+const (
+	NoCertificate         Code = "no-certificate"          // name, why
+	CertificateNotRenewed Code = "certificate-not-renewed" // name, why
+)
+
 // Of routes and forwarding on this machine.
 const (
 	NoNftables        Code = "no-nftables"

@@ -232,7 +232,7 @@ func (f Files) Files() []string {
 	return []string{
 		f.memberPath(), f.dir.NodeKey(), f.tunnelPath(), f.dir.TechnicianKey(), f.dir.View(), f.auditQueuePath(), f.checkpointsPath(), f.consolePath(),
 		f.sharingPath(), f.exitPath(), f.ForwardsPath(), f.HostKeysPath(), f.NeighboursPath(), f.terminalHostsPath(), f.clientsPortPath(),
-		f.sleepersPath(), f.proxyPath(), f.viewTailPath(),
+		f.sleepersPath(), f.proxyPath(), f.viewTailPath(), f.PublicNamePath(), f.PublicKeyPairPath(),
 	}
 }
 
@@ -247,6 +247,15 @@ func (f Files) ForwardsPath() string {
 	return f.dir.Path("forwards")
 }
 
+// PublicNamePath is the state file of a technician's public name, with the key of its ACME account.
+func (f Files) PublicNamePath() string { return f.dir.Path("public-name") }
+
+// PublicKeyPairPath is the state file of that name's certificate and private key.
+func (f Files) PublicKeyPairPath() string { return f.dir.Path("public-name.key") }
+
+// PublicCertificatePath is a plain PEM file of that certificate, which monitoring watches.
+func (f Files) PublicCertificatePath() string { return f.dir.Path("public-name.pem") }
+
 // Leave removes every trace of membership, keys included, the marker first.
 func (f Files) Leave() error {
 	for _, path := range f.Files() {
@@ -256,7 +265,7 @@ func (f Files) Leave() error {
 	}
 	var errs []error
 	// The last three are a technician's copies for use without controllers.
-	for _, path := range []string{f.View().LogDir(), f.dir.Raft(), f.dir.Fleet(), f.dir.Path("register"), f.dir.Path("secrets"), f.dir.Path("continuity")} {
+	for _, path := range []string{f.View().LogDir(), f.dir.Raft(), f.dir.Fleet(), f.PublicCertificatePath(), f.dir.Path("register"), f.dir.Path("secrets"), f.dir.Path("continuity")} {
 		errs = append(errs, platform.RemoveAll(path))
 	}
 	return errors.Join(append(errs, f.EndTerminals())...)

@@ -64,6 +64,8 @@ export const problems: Problems = {
 	"part-failed": (part, why) => [`Ein Teil von warren ist auf diesem Gerät ausgefallen (${part}): ${why}`, "Er wird immer wieder neu gestartet. Einzelheiten zeigt warren doctor."],
 	"monitoring-impaired": (what) => ["Die Überwachung läuft auf diesem Controller nur eingeschränkt", `${what.replace(/\.$/, "")}.`],
 	"readings-unsaved": () => ["Dieses Gerät kann seine Messwerte nicht speichern", "Bei einem Neustart geht verloren, was noch kein Controller hat. Prüfen Sie den Datenträger."],
+	"no-certificate": (name, why) => [`${name} hat kein gültiges Zertifikat, daher können sich Browser nicht verbinden: ${why}`, "Führen Sie warren doctor aus. Es prüft die DNS-Einträge und den Ingress."],
+	"certificate-not-renewed": (name, why) => [`Das Zertifikat von ${name} lässt sich nicht erneuern: ${why}`, "Führen Sie warren doctor aus. Es sagt, wann das Zertifikat abläuft und was zu tun ist."],
 	"recovery-key": (file) => ["Der Wiederherstellungsschlüssel liegt noch auf diesem Gerät", `Drucken Sie ihn aus, oder schreiben Sie ihn ab, und löschen Sie dann die Datei ${file}.`],
 
 	"no-policy": (revision) => [`Auf diesem Gerät ist nichts erlaubt, weil ihm Revision ${revision} der Richtlinie fehlt`, "Die Richtlinie kommt von einem Controller. Wenn einer online ist, aktualisieren Sie warren auf diesem Gerät."],

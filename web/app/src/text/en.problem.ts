@@ -68,6 +68,8 @@ export const problems = {
 	"part-failed": (part, why) => [`A part of this node has failed (${part}): ${why}`, "The node keeps restarting it. Run warren doctor for details."],
 	"monitoring-impaired": (what) => ["Monitoring does not work fully on this controller", `${what.replace(/\.$/, "")}.`],
 	"readings-unsaved": () => ["This machine cannot save its readings", "A restart loses those that no controller has yet. Check its disk."],
+	"no-certificate": (name, why) => [`${name} has no valid certificate, so browsers cannot connect: ${why}`, "Run warren doctor, which checks the DNS records and the ingress."],
+	"certificate-not-renewed": (name, why) => [`The certificate of ${name} cannot be renewed: ${why}`, "Run warren doctor, which says when it expires and what to do."],
 	"recovery-key": (file) => ["The recovery key is still on this machine", `Print it or write it down, then delete the file ${file}.`],
 
 	"no-policy": (revision) => [`Nothing is allowed on this machine, because it does not have policy revision ${revision}`, "It gets the policy from a controller. If one is online, update warren here."],

@@ -1,0 +1,111 @@
+package publish
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/tls"
+	"os"
+	"strings"
+	"time"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"warren/node/fault"
+)
+
+const (
+	maxFileSize = 1 << 20
+	// expiryWarning is that of the default alert CertificateExpiring.
+	expiryWarning = 14 * 24 * time.Hour
+)
+
+// reloadFiles serves the certificate in the files if it is usable. It also returns an error if
+// the files should have been renewed by now.
+func (s *site) reloadFiles() error {
+	certificate, err := s.readFiles()
+	if err != nil {
+		return err
+	}
+	if !sameChain(certificate, s.certificate.Load()) {
+		s.certificate.Store(certificate)
+	}
+	if time.Until(certificate.Leaf.NotAfter) < min(expiryWarning, lifetime(certificate)/4) {
+		return fault.New(fault.Unavailable, "%s has not been renewed", s.CertificateFile).Try("replace the files; the node reads them by itself")
+	}
+	return nil
+}
+
+func (s settings) readFiles() (*tls.Certificate, error) {
+	chain, err := readPEM(s.CertificateFile)
+	if err != nil {
+		return nil, err
+	}
+	keyFile := cmp.Or(s.KeyFile, s.CertificateFile)
+	key, err := readPEM(keyFile)
+	switch {
+	case err != nil:
+		return nil, err
+	case !bytes.Contains(chain, []byte("BEGIN CERTIFICATE-")):
+		return nil, fault.New(fault.Invalid, "%s holds no certificate", s.CertificateFile).Try("--cert with the chain, and --key with its private key")
+	case !bytes.Contains(key, []byte("PRIVATE KEY-")):
+		return nil, fault.New(fault.Invalid, "%s holds no private key", keyFile).Try("--key FILE")
+	case bytes.Contains(key, []byte("ENCRYPTED")):
+		return nil, fault.New(fault.Invalid, "the key in %s has a passphrase", keyFile).Try("a copy without one, from openssl pkey")
+	}
+	certificate, err := usableFor(s.Name, chain, key)
+	if err != nil {
+		return nil, err
+	}
+	// The library skips what it cannot decode.
+	if len(certificate.Certificate) != bytes.Count(chain, []byte("BEGIN CERTIFICATE-")) {
+		return nil, fault.New(fault.Invalid, "a certificate in %s is cut off or damaged", s.CertificateFile).Try("copy the file again")
+	}
+	if begins := certificate.Leaf.NotBefore; time.Now().Before(begins) {
+		return nil, fault.New(fault.Invalid, "the certificate is not valid before %s", moment(begins)).Try("again then, or set this machine's clock")
+	}
+	return certificate, nil
+}
+
+// readPEM reads a file as editors and shells save it: in UTF-8 or UTF-16, with any line ends,
+// indented, or joined to another without a line break.
+func readPEM(path string) ([]byte, error) {
+	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > maxFileSize) {
+		return nil, fault.New(fault.Invalid, "%s is not an ordinary file of at most 1 MiB", path).Try("the path of a PEM file")
+	}
+	data, err := os.ReadFile(path) //nolint:gosec // only the node's own user or root may name it
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "%w", err).Try("a file that the node can read; as a service it does not see /tmp")
+	}
+	if len(data) == 0 {
+		return nil, fault.New(fault.Invalid, "%s is empty", path).Try("copy the file again")
+	}
+	text, _, err := transform.String(unicode.BOMOverride(transform.Nop), string(data))
+	if err != nil || !strings.Contains(text, "-----BEGIN ") {
+		return nil, fault.New(fault.Invalid, "%s is not in PEM form", path).Try("convert it with openssl x509, pkey or pkcs12")
+	}
+	var tidy []byte
+	for line := range strings.Lines(strings.NewReplacer("\r", "\n", "\ufeff", "", "-----BEGIN ", "\n-----BEGIN ").Replace(text)) {
+		tidy = append(tidy, strings.TrimSpace(line)+"\n"...)
+	}
+	return tidy, nil
+}
+
+// usableFor parses a chain and its key, and checks that they can serve a name.
+func usableFor(name string, chain, key []byte) (*tls.Certificate, error) {
+	certificate, err := tls.X509KeyPair(chain, key)
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "the certificate and the key cannot be used: %w", err).Try("a chain that begins with the certificate of this key")
+	}
+	leaf := certificate.Leaf
+	if leaf.VerifyHostname(name) != nil {
+		return nil, fault.New(fault.Invalid, "the certificate is for %.200q, and not for %s", strings.Join(leaf.DNSNames, ", "), name).
+			Try("one that has %s as a subject alternative name", name)
+	}
+	if time.Now().After(leaf.NotAfter) {
+		return nil, fault.New(fault.Invalid, "the certificate expired on %s", moment(leaf.NotAfter)).Try("renew it, or set this machine's clock")
+	}
+	return &certificate, nil
+}
+
+func moment(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
