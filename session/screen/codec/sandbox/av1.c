@@ -10,6 +10,8 @@ static aom_codec_enc_cfg_t cfg;
 static const char *av1_open(const struct settings *s) {
 	if (aom_codec_enc_config_default(aom_codec_av1_cx(), &cfg, AOM_USAGE_REALTIME)) return "AV1 has no settings to begin with";
 	REAL_TIME(cfg, s);
+	// AV1 serves thin links, whose rate already bounds the bits. VP9's coarser limit would tint flat colours.
+	cfg.rc_min_quantizer = 2;
 	cfg.rc_end_usage = AOM_CBR;
 	cfg.rc_resize_mode = 0;
 	cfg.kf_mode = AOM_KF_DISABLED;

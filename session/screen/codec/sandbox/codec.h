@@ -15,10 +15,6 @@ struct settings {
 	uint32_t kbit;
 };
 
-// The lowest quantiser, of 63. A finer one spends ten times the bits and three
-// times the time on a film's grain, and a picture that rests is sent exactly anyway.
-enum { FINEST = 16 };
-
 // What both libraries' settings call by the same names: pictures as they come,
 // one packet each, at a constant rate.
 #define REAL_TIME(cfg, s) \
@@ -31,7 +27,6 @@ enum { FINEST = 16 };
 		(cfg).g_lag_in_frames = 0; \
 		(cfg).g_error_resilient = 0; \
 		(cfg).rc_target_bitrate = (s)->kbit; \
-		(cfg).rc_min_quantizer = FINEST; \
 		(cfg).rc_max_quantizer = 56; \
 		(cfg).rc_undershoot_pct = 50; \
 		(cfg).rc_overshoot_pct = 50; \

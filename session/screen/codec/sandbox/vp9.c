@@ -12,6 +12,9 @@ static struct shrink size = {.quarters = 4};
 static const char *vp9_open(const struct settings *s) {
 	if (vpx_codec_enc_config_default(vpx_codec_vp9_cx(), &cfg, 0)) return "VP9 has no settings to begin with";
 	REAL_TIME(cfg, s);
+	// The lowest quantiser, of 63. A finer one spends ten times the bits and three
+	// times the time on a film's grain, and a picture that rests is sent exactly anyway.
+	cfg.rc_min_quantizer = 16;
 	cfg.rc_end_usage = VPX_CBR;
 	cfg.rc_resize_allowed = 0;
 	cfg.kf_mode = VPX_KF_DISABLED;
