@@ -74,6 +74,10 @@ func (r *Router) Describe(ctx context.Context, _ *browserv1.DescribeRequest) (*b
 	if technician, ok := r.Host.Machine.Trust().TechnicianOfNode(from.ID); !ok || technician.Revoked {
 		return nil, fault.New(fault.Denied, "the ingress knows no technician who works from this machine").Try("again in a moment, then warren status")
 	}
+	// A relay meets all machines, also those from which its customer is hidden.
+	if _, shown := r.Host.Machine.View.Shown(from.ID).Device(r.Host.Machine.ID); !shown {
+		return nil, fault.New(fault.Denied, "the policy hides that machine from you").Try("another ingress")
+	}
 	return r.description(ctx)
 }
 
