@@ -135,6 +135,10 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 		return nil, fault.New(fault.Invalid, "receivers can have the keys desk and tickets once every controller has the help desk, but %s", fault.RunOlder(older)).
 			Because("early").Try("upgrade the controllers")
 	}
+	if older := e.View.ControllersBefore(command.RecordingsSince); len(older) > 0 && unreadable == nil && file.HasKey("console") {
+		return nil, fault.New(fault.Invalid, "receivers can have the key console once every controller has this version of warren, but %s", fault.RunOlder(older)).
+			Because("early").Try("upgrade the controllers")
+	}
 	checked, err := client.NewChecker(rpc.Client(e.Controllers, controller.URL, client.Options()...)).Check(ctx, fleet.ReceiversDocument, text)
 	if err != nil {
 		return nil, e.Refused(err)

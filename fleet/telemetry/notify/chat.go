@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/nicholas-fedor/shoutrrr/pkg/router"
+	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/discord"
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/matrix"
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/slack"
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/telegram"
@@ -144,6 +145,24 @@ func chatText(m *message) string {
 	return massMention.ReplaceAllString(m.subject()+"\n\n"+m.text(maxChatText), "@\u200b$1")
 }
 
+// placeLink sets a service up to carry the message's link, and returns the text to send.
+func placeLink(service types.Service, m *message) string {
+	if m.console == "" {
+		return chatText(m)
+	}
+	switch s := service.(type) {
+	case *ntfy.Service:
+		if s.Config.Click == "" {
+			s.Config.Click = m.link()
+			return chatText(m.withoutLinks())
+		}
+	case *discord.Service:
+		// When shoutrrr v0.13.2 splits more than ten lines, the later ones overwrite the first.
+		s.Config.SplitLines = false
+	}
+	return chatText(m)
+}
+
 // recipientsOf is the list of a service that sends to each of its recipients in
 // turn, or nil.
 func recipientsOf(service types.Service) *[]string {
@@ -182,7 +201,8 @@ func (c *chat) sendTo(ctx context.Context, recipient string, m *message) error {
 			if list := recipientsOf(service); list != nil {
 				*list = []string{recipient}
 			}
-			return service.Send(chatText(m), &types.Params{})
+			text := placeLink(service, m)
+			return service.Send(text, &types.Params{})
 		})
 	}()
 	select {

@@ -27,7 +27,7 @@ func (l language) word(english string) string {
 		"Ended: ": "Ende: ", "Reason: ": "Grund: ", "Escalated: ": "Eskaliert: ", "What to do: ": "Was zu tun ist: ",
 		"Acknowledge: ": "Bestätigen: ", "Notification ": "Benachrichtigung ", "not acknowledged within ": "nicht bestätigt binnen ",
 		"Affects: ": "Betrifft: ", "and others": "und weitere", "grouped": "zusammengefasst",
-		" at ": " bei ", "%d customers": "%d Kunden", " and elsewhere": " und anderswo",
+		" at ": " bei ", "%d customers": "%d Kunden", " and elsewhere": " und anderswo", "Open in the console": "In der Konsole öffnen",
 		"And %d more; see them all with: warren alerts":   "Und %d weitere; alle zeigt: warren alerts",
 		"This is a test sent by %s. No action is needed.": "Dies ist ein Test von %s. Es ist nichts zu tun.",
 	}[english]; known {

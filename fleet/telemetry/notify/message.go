@@ -25,6 +25,7 @@ type message struct {
 	alerts             []*notice      // at least one, the most severe first
 	zone               *time.Location // of the times in its text; nil is UTC
 	language           language
+	console            consoleURL
 	customers          customerNames
 	// skips tells which of a receiver's recipients do not get it now; nil is none.
 	skips func(recipient string) bool
@@ -198,10 +199,19 @@ func (m *message) subject() string {
 }
 
 // text describes as many alerts as fit into about limit bytes, and counts the rest.
+// The link comes first, because some services cut off the end of a long text. For the
+// same reason, only a mail also links to each of several alerts.
 func (m *message) text(limit int) string {
 	var b strings.Builder
+	if m.console != "" {
+		b.WriteString(m.language.linkLine(m.link()) + "\n")
+	}
+	linksEach := m.console != "" && len(m.alerts) > 1 && limit >= maxMailText
 	for i, a := range m.alerts {
 		paragraph := a.text(cmp.Or(m.zone, time.UTC), m.language, m.customers)
+		if linksEach {
+			paragraph += m.language.linkLine(m.console.alert(a.ID))
+		}
 		if i > 0 && b.Len()+len(paragraph) > limit {
 			fmt.Fprintf(&b, m.language.word("And %d more; see them all with: warren alerts")+"\n\n", len(m.alerts)-i)
 			break

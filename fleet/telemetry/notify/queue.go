@@ -237,7 +237,7 @@ func (n *Notifier) prepare(r *receiver, q *queue, now time.Time) []*entry {
 
 // compose makes a message of its entries.
 func (n *Notifier) compose(r *receiver, p pendingMessage) *message {
-	m := &message{id: p.id, mesh: n.roster.GetMesh(), receiver: r.name, zone: r.zone, language: r.language, customers: customerNamesOf(n.roster)}
+	m := &message{id: p.id, mesh: n.roster.GetMesh(), receiver: r.name, zone: r.zone, language: r.language, console: r.console, customers: customerNamesOf(n.roster)}
 	for _, e := range p.entries {
 		m.alerts = append(m.alerts, e.Alert)
 	}

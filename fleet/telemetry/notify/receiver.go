@@ -17,6 +17,7 @@ type receiver struct {
 	zone     *time.Location
 	timeout  time.Duration // of one attempt
 	language language
+	console  consoleURL
 	sender
 }
 
@@ -38,7 +39,7 @@ func (r *receiver) attempt(ctx context.Context, m *message) error {
 }
 
 func (p *parser) receiver(n *yaml.Node, server *smtpServer) *receiver {
-	f := p.fields(n, "name", "webhook", "mail", "teams", "url", "desk", "token", "language", "tickets")
+	f := p.fields(n, "name", "webhook", "mail", "teams", "url", "desk", "token", "language", "tickets", "console")
 	name := p.require(n, f, "name")
 	r := &receiver{name: p.text(name), timeout: sendTimeout}
 	if !plainWord.MatchString(r.name) {
@@ -47,6 +48,7 @@ func (p *parser) receiver(n *yaml.Node, server *smtpServer) *receiver {
 	if r.language = language(p.text(f["language"])); f["language"] != nil && r.language != german && r.language != "en" {
 		p.fail(f["language"].Line, "language is en or de")
 	}
+	r.console = p.console(f["console"])
 	kinds := slices.DeleteFunc([]string{"webhook", "mail", "teams", "url", "desk"}, func(kind string) bool { return f[kind] == nil })
 	if len(kinds) != 1 {
 		p.fail(n.Line, "a receiver needs exactly one of webhook, mail, teams and url, or desk")
@@ -67,11 +69,14 @@ func (p *parser) receiver(n *yaml.Node, server *smtpServer) *receiver {
 		r.sender = webhook{e}
 		if f["tickets"] != nil {
 			p.wantTrue(f["tickets"])
-			r.sender = ticketHook{e}
+			r.sender = ticketHook{e, r.console}
 		}
 	case "desk":
 		p.wantTrue(value)
 		r.sender = desk{p.known.desk}
+		if r.console != "" {
+			p.warn("receiver %q opens tickets and sends no messages, so its console is not used", r.name)
+		}
 	case "teams":
 		r.sender = teams{p.endpoint(value)}
 	case "mail":

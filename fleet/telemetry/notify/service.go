@@ -116,7 +116,7 @@ func (s service) Test(ctx context.Context, req *fleetv1.TestReceiversRequest) (*
 				Id: testAlert, Name: "TestNotification", Severity: "info", Since: time.Now().UnixMilli(),
 				Summary: fmt.Sprintf(r.language.word("This is a test sent by %s. No action is needed."), scope.Name),
 			})
-			err := r.send(sending, &message{id: digest(rand.Text()), mesh: mesh, receiver: r.name, zone: r.zone, language: r.language, alerts: []*notice{alert}})
+			err := r.send(sending, &message{id: digest(rand.Text()), mesh: mesh, receiver: r.name, zone: r.zone, language: r.language, console: r.console, alerts: []*notice{alert}})
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if ctx.Err() == nil {

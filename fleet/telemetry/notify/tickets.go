@@ -60,7 +60,10 @@ func (d desk) send(ctx context.Context, m *message) error {
 func cut(text string, most int) string { return strings.ToValidUTF8(text[:min(len(text), most)], "") }
 
 // ticketHook is a webhook that gets tickets in place of alerts.
-type ticketHook struct{ *endpoint }
+type ticketHook struct {
+	*endpoint
+	console consoleURL
+}
 
 type ticketBody struct {
 	ID       string    `json:"id"`
@@ -77,11 +80,15 @@ type ticketBody struct {
 	Assignee string    `json:"assignee"`
 	Critical bool      `json:"critical"`
 	Deadline time.Time `json:"deadline,omitzero"`
+	URL      string    `json:"url,omitempty"`
 }
 
 // send is called for test notifications only.
 func (h ticketHook) send(ctx context.Context, m *message) error {
-	return h.post(ctx, m.id, ticketBody{ID: m.id, Key: "test", Status: "closed", Event: "test", Time: time.Now().UTC(), Title: m.alerts[0].Annotations["summary"]})
+	return h.post(ctx, m.id, ticketBody{
+		ID: m.id, Key: "test", Status: "closed", Event: "test", Time: time.Now().UTC(), Title: m.alerts[0].Annotations["summary"],
+		URL: h.console.page("desk"),
+	})
 }
 
 func (h ticketHook) event(ctx context.Context, t *deskv1.Ticket, e *deskv1.TicketEvent, closed bool) error {
@@ -89,6 +96,7 @@ func (h ticketHook) event(ctx context.Context, t *deskv1.Ticket, e *deskv1.Ticke
 	body := ticketBody{
 		ID: e.GetId(), Key: t.GetId(), Status: "open", Event: e.GetKind(), Time: time.UnixMilli(e.GetTime()).UTC(), Author: e.GetAuthor(), Text: e.GetText(),
 		Title: opening.GetTitle(), Customer: opening.GetCustomer(), Device: opening.GetDevice(), Mail: opening.GetMail(), Assignee: t.GetAssignee(), Critical: t.GetCritical(),
+		URL: h.console.ticket(t.GetId()),
 	}
 	if closed {
 		body.Status = "closed"

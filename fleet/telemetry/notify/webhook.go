@@ -131,6 +131,7 @@ func (w webhook) send(ctx context.Context, m *message) error {
 	body := webhookBody{
 		ID: m.id, Version: "4", Status: m.status(), Receiver: m.receiver, GroupLabels: map[string]string{}, ResolvedReason: m.alerts[0].Reason,
 		CommonLabels: maps.Clone(m.alerts[0].Labels), CommonAnnotations: maps.Clone(m.alerts[0].Annotations),
+		ExternalURL: string(m.console), // Templates written for Alertmanager append the page to it.
 	}
 	var ids []string
 	for _, a := range m.alerts {
@@ -143,7 +144,7 @@ func (w webhook) send(ctx context.Context, m *message) error {
 		}
 		body.Alerts = append(body.Alerts, webhookAlert{
 			ID: a.ID, Fingerprint: a.ID, Status: m.status(), ResolvedReason: a.Reason,
-			Labels: a.Labels, Annotations: a.Annotations, StartsAt: a.Start, EndsAt: a.End,
+			Labels: a.Labels, Annotations: a.Annotations, StartsAt: a.Start, EndsAt: a.End, GeneratorURL: m.console.alert(a.ID),
 		})
 	}
 	body.GroupKey = digest(ids...)
@@ -156,13 +157,17 @@ type teams struct{ *endpoint }
 
 func (t teams) send(ctx context.Context, m *message) error {
 	var blocks []object
-	for line := range strings.FieldsFuncSeq(m.subject()+"\n"+m.text(maxChatText), func(r rune) bool { return r == '\n' }) {
+	for line := range strings.FieldsFuncSeq(m.subject()+"\n"+m.withoutLinks().text(maxChatText), func(r rune) bool { return r == '\n' }) {
 		// A TextRun, unlike a TextBlock, is not read as Markdown.
 		blocks = append(blocks, object{"type": "RichTextBlock", "inlines": []object{{"type": "TextRun", "text": line}}})
 	}
+	card := object{"type": "AdaptiveCard", "version": "1.2", "body": blocks}
+	if m.console != "" {
+		card["actions"] = []object{{"type": "Action.OpenUrl", "title": m.language.word("Open in the console"), "url": m.link()}}
+	}
 	return t.post(ctx, m.id, object{"type": "message", "attachments": []object{{
 		"contentType": "application/vnd.microsoft.card.adaptive",
-		"content":     object{"type": "AdaptiveCard", "version": "1.2", "body": blocks},
+		"content":     card,
 	}}})
 }
 

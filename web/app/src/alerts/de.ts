@@ -31,6 +31,8 @@ export const de: Words = {
 		forget: "Gespeicherten Wert entfernen",
 		language: "Sprache der Nachrichten",
 		languages: { "": "Englisch", de: "Deutsch" },
+		console: "Konsole für Links (optional)",
+		consoleNote: "Nachrichten verlinken ihren Alarm oder ihr Ticket unter dieser Adresse, etwa https://anna.help.example.org.",
 		alertsOf: "Alarme von",
 		routes: "Routen",
 		noRoutes: "Keine Route führt zu einem Empfänger, daher wird niemand benachrichtigt.",

@@ -29,6 +29,8 @@ export const en = {
 		forget: "Remove the stored secret",
 		language: "Language of the messages",
 		languages: { "": "English", de: "German" },
+		console: "Console to link to (optional)",
+		consoleNote: "Messages link to their alert or ticket at this address, such as https://anna.help.example.org.",
 		alertsOf: "Alerts of",
 		routes: "Routes",
 		noRoutes: "No route leads to a receiver, so nobody is notified.",

@@ -41,7 +41,7 @@ export function ReceiverDialog({ file, item, customer, close }: Props): ReactEle
 	const needsServer = kind === "mail" && !settings.before["smtp.server"];
 	const edits = (): Edit[] => [
 		{ section: "", fields: needsServer ? settings.changes() : {} },
-		{ section: "receivers", id: item?.id, fields: receiver.changes() },
+		{ section: "receivers", id: item?.id, fields: { ...receiver.changes(), ...(kind === "desk" ? { console: "" } : {}) } },
 		...(item ? [] : [{ section: "routes" as const, fields: { ...route.changes(), to: receiver.get("name") } }]),
 	];
 	return (
@@ -54,6 +54,7 @@ export function ReceiverDialog({ file, item, customer, close }: Props): ReactEle
 			{kind === "webhook" && <Choice label={w.gets} {...receiver.of("tickets")} options={w.contents} />}
 			{needsServer && <MailServer draft={settings} required />}
 			<Choice label={w.language} {...receiver.of("language")} options={w.languages} />
+			{kind !== "desk" && <TextField label={w.console} note={w.consoleNote} {...receiver.of("console")} />}
 			{!item && (
 				<>
 					<CustomerField label={tickets ? w.ticketsOf : w.alertsOf} none={t.customers.all} {...route.of("customer")} />
