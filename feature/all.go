@@ -11,10 +11,12 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/api/warren/gateway/v1/gatewayv1connect"
 	"warren/api/warren/job/v1/jobv1connect"
+	"warren/api/warren/register/v1/registerv1connect"
 	"warren/api/warren/snapshot/v1/snapshotv1connect"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/feature/agentless"
 	"warren/feature/browsers"
+	"warren/feature/browsers/assist"
 	"warren/feature/crisis"
 	"warren/feature/customers"
 	"warren/feature/customers/offboard"
@@ -53,8 +55,8 @@ func All() host.Features {
 		return cmp.Or(sourcesErr, monitoringErr)
 	}
 
-	// The register and offboarding act for a person, so they call the services which that
-	// person's commands would call, with the same access checks.
+	// The register, offboarding and quick support act for a person, so they call the services which
+	// that person's commands would call, with the same access checks.
 	localAPI := new(host.LocalAPI)
 	local := localAPI.Client()
 	registerNeeds := register.Needs{
@@ -81,6 +83,11 @@ func All() host.Features {
 		Nodes:   warrenv1connect.NewNodeServiceClient(local),
 		Search:  fleetv1connect.NewSearchServiceClient(local),
 	}
+	browsersFeature, rooms := browsers.Feature(assist.Needs{
+		Invites:  warrenv1connect.NewInviteServiceClient(local),
+		Register: registerv1connect.NewRegisterServiceClient(local),
+	})
+	f.sessions.Rooms = rooms
 
 	// A new plan reaches the features in this order, so that packets are routed before sessions
 	// are ended or begun.
@@ -94,7 +101,7 @@ func All() host.Features {
 			monitoringFeature,
 			customers.Feature(),
 			keys.Feature(),
-			browsers.Feature(),
+			browsersFeature,
 			desk.Feature(storage, storage),
 			offboard.Feature(offboardNeeds),
 			f.snapshots.Feature(),

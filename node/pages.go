@@ -12,12 +12,14 @@ import (
 	"warren/node/api"
 	"warren/node/enrol"
 	"warren/node/fault"
+	"warren/node/host"
 	"warren/node/platform"
 )
 
 // Console serves the local API to a browser on this machine.
 type Console interface {
 	api.Console
+	host.Console
 	// Listen opens the console's port. It may be called again.
 	Listen(ctx context.Context) error
 	// Run serves from the first Listen until ctx ends.

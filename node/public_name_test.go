@@ -79,7 +79,7 @@ func fetchAt(t *testing.T, port int, roots, url, body string) string {
 }
 
 func reachesWarren(t *testing.T, port int, roots, name string) bool {
-	return strings.HasPrefix(fetchAt(t, port, roots, "https://"+name+"/", ""), "HTTP/2.0\nYou have reached warren")
+	return fetchAt(t, port, roots, "https://"+name+"/nowhere", "") == "HTTP/2.0\nthere is nothing here\n"
 }
 
 // doctorFinds waits until a check of warren doctor has a result and some words.
@@ -119,6 +119,7 @@ func TestAPublicNameFromFiles(t *testing.T) {
 		t.Fatal("the published name does not answer")
 	}
 	anna.doctorFinds("caa", false, "not known")
+	anna.doctorFinds("turn", true, "hq answers TURN on TCP port")
 
 	// The technician who works from the ingress itself.
 	hq.refused(2, "and not for owner.help.example", publish...)

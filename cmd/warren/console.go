@@ -34,7 +34,7 @@ what you can do on the command line, for twelve hours.`,
 		}),
 	}
 	cmd.Flags().BoolVar(&noOpen, "no-open", false, "only print the address")
-	cmd.AddCommand(newConsolePublish(a))
+	cmd.AddCommand(newConsolePublish(a), newConsolePair(a), newConsolePasskeys(a))
 	return cmd
 }
 

@@ -45,8 +45,8 @@ func newConsolePublish(a *app) *cobra.Command {
 		Short: "Give this machine a public name with a certificate",
 		Long: `Give this machine the name TECHNICIAN.DOMAIN, and print its DNS records. Browsers
 reach it through an ingress, which is a controller or gateway that runs with
---ingress DOMAIN and passes on only encrypted bytes. No page is offered under the
-name yet.
+--ingress DOMAIN and passes on only encrypted bytes. warren assist and warren
+console pair need the name.
 
 The node orders and renews the certificate by ACME, and accepts the authority's
 terms of service for you. The first order fails until the records exist; repeat

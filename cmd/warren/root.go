@@ -122,7 +122,7 @@ func allVerbs(a *app) verbGroups {
 	}, {
 		topic: "remote-access", title: "Remote access",
 		daily: verbs(newShell, newDesktop, newCp, newForward),
-		other: verbs(newSocks, newForwards, newProxy, newSSHConfig, newSessions),
+		other: verbs(newAssist, newSocks, newForwards, newProxy, newSSHConfig, newSessions),
 	}, {
 		topic: "automation", title: "Automation",
 		daily: verbs(newRun, newJob, newPatches),

@@ -2,31 +2,55 @@ package browsers
 
 import (
 	"net/http"
+	"sync"
 
 	"warren/api/warren/browser/v1/browserv1connect"
+	"warren/feature/browsers/assist"
 	"warren/feature/browsers/ingress"
+	"warren/feature/browsers/passkey"
 	"warren/feature/browsers/publish"
 	"warren/internal/rpc"
 	"warren/node/host"
 	"warren/node/rawconn"
 )
 
-// Feature is the ingress and the public name of a technician's node.
-func Feature() host.Feature {
+// Feature returns the feature, and its rooms for the lists of sessions.
+func Feature(needs assist.Needs) (host.Feature, *assist.Rooms) {
 	kernel := new(host.Host)
 	router := &ingress.Router{Host: kernel}
-	publisher := &publish.Publisher{Host: kernel, Pages: http.HandlerFunc(offerNothing), AskIngress: router.Ask}
+	publisher := &publish.Publisher{Host: kernel, AskIngress: router.Ask, HoldRoom: router.HoldRoomAt}
 	router.DeliverHere = publisher.Accept
+	rooms := assist.New(assist.Config{Needs: needs, Host: kernel, Address: publisher.Address, HoldRoom: router.HoldRoomAt})
+	passkeys := &passkey.Store{Host: kernel, Site: publisher}
+
+	// These are all the routes under the public name. Most machines never need them.
+	routes := sync.OnceValue(func() http.Handler {
+		mux := http.NewServeMux()
+		mux.Handle(assist.SocketPath, rooms)
+		mux.Handle(passkeys.SignInRoute())
+		if kernel.Console != nil {
+			mux.Handle("/", kernel.Console.Outside(passkeys))
+		}
+		return mux
+	})
+	publisher.Pages = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { routes().ServeHTTP(w, r) })
+
 	return host.Feature{
 		Open: func(h host.Host) { *kernel = h },
 		Parts: func() ([]host.Part, error) {
 			return []host.Part{
 				{Name: "ingress", Run: router.Run, Optional: true},
+				{Name: "TURN", Run: router.RunTURN, Optional: true},
 				{Name: "public name", Run: publisher.Run, Problems: publisher.Problems, Optional: true},
+				{Name: "quick support", Run: rooms.Run, Optional: true},
 			}, nil
 		},
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(rpc.Service(browserv1connect.RegisterPublishServiceHandler).Handler(publisher, l.Options()))}
+			return []host.Route{
+				host.Service(rpc.Service(browserv1connect.RegisterPublishServiceHandler).Handler(publisher, l.Options())),
+				host.Service(rpc.Service(browserv1connect.RegisterAssistServiceHandler).Handler(rooms, l.Options())),
+				host.Service(rpc.Service(browserv1connect.RegisterPasskeyServiceHandler).Handler(passkeys, l.Options())),
+			}
 		},
 		Peer: func() []host.Route {
 			return []host.Route{
@@ -35,10 +59,5 @@ func Feature() host.Feature {
 			}
 		},
 		Examine: publisher.Examine,
-	}
-}
-
-// offerNothing answers every request from outside.
-func offerNothing(w http.ResponseWriter, _ *http.Request) {
-	http.Error(w, "You have reached warren. It offers no page at this address.", http.StatusNotFound)
+	}, rooms
 }

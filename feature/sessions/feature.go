@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/trust"
 	"warren/feature/sessions/forwards"
@@ -44,8 +45,18 @@ type Recordings interface {
 	Begin(session.Request, session.Subject) (broker.Recording, error)
 }
 
+// Rooms are the sessions of quick support, which are listed and ended with all others.
+type Rooms interface {
+	Sessions() []*warrenv1.Session
+	// EndSession returns the session that it has ended, or nil.
+	EndSession(id session.ID, byAnAdmin bool) *warrenv1.Session
+}
+
 // Sessions is the feature on one member. The zero value is ready for Feature.
 type Sessions struct {
+	// Rooms may be nil.
+	Rooms Rooms
+
 	machine    *host.Machine
 	caller     caller.Keys
 	devices    *directory.Devices

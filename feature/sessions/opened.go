@@ -157,6 +157,9 @@ func (s sessionService) List(ctx context.Context, _ *warrenv1.ListSessionsReques
 // Live lists the sessions that this node opened and those it serves, the oldest first.
 func (ss *Sessions) Live() []*warrenv1.Session {
 	out := ss.withForwards(ss.opened.list())
+	if ss.Rooms != nil {
+		out = append(out, ss.Rooms.Sessions()...)
+	}
 	if ss.broker != nil {
 		self, _ := ss.machine.Trust().Device(ss.machine.ID)
 		for _, in := range ss.broker.Sessions() {

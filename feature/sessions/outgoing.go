@@ -11,6 +11,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
+	"warren/node/caller"
 	"warren/node/client"
 	"warren/node/directory"
 	"warren/node/fault"
@@ -92,6 +93,12 @@ func (o *outgoing) beside(ctx context.Context, moved func(*warrenv1.Path) error,
 func (ss *Sessions) openSession(ctx context.Context, to destination, ask broker.DialConfig) (*broker.Conn, *warrenv1.Path, error) {
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
+	if passkey := caller.PasskeyOf(ctx).Name; passkey != "" {
+		if to.device.ID == ss.machine.ID {
+			return nil, nil, fault.New(fault.Denied, "a phone opens no session on or through the machine that holds your key").Try("another device")
+		}
+		ask.Reason = cmp.Or(ask.Reason, "signed in with the passkey "+passkey)
+	}
 	t, key, err := ss.caller.Person(ctx)
 	if err != nil {
 		return nil, nil, err

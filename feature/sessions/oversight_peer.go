@@ -71,6 +71,9 @@ func (s peerOversight) List(ctx context.Context, _ *warrenv1.OverseeRequest) (*w
 			out.Sessions = append(out.Sessions, served(in, ""))
 		}
 	}
+	if s.ss.Rooms != nil && (t.Admin || reads[""]) {
+		out.Sessions = append(out.Sessions, s.ss.Rooms.Sessions()...)
+	}
 	if t.Admin || reads[""] {
 		held, err := s.ss.terminals.List(ctx)
 		if err != nil { // a list without them would be good news that nobody has checked
@@ -156,6 +159,11 @@ func served(in session.Info, self string) *warrenv1.Session {
 // told too. That waits for the session's end, or the technician would hear of a hang-up and
 // not of the reason.
 func (ss *Sessions) endServed(ctx context.Context, id session.ID, reason string) (ended *warrenv1.Session, _ error) {
+	if ss.Rooms != nil {
+		if room := ss.Rooms.EndSession(id, reason != session.ReasonEnded); room != nil {
+			return room, nil
+		}
+	}
 	live := func(id string) *warrenv1.Session {
 		for _, in := range ss.broker.Sessions() {
 			if in.ID.String() == id {

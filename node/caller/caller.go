@@ -37,6 +37,26 @@ func As(ctx context.Context, uid int) context.Context {
 	return context.WithValue(ctx, callerKey{}, uid)
 }
 
+type passkeyKey struct{}
+
+// Passkey is how a caller from outside has signed in. The zero value is a caller on this machine.
+type Passkey struct {
+	Name string
+	// Removed is closed when the passkey is removed.
+	Removed <-chan struct{}
+}
+
+// WithPasskey notes in ctx how the caller has signed in.
+func WithPasskey(ctx context.Context, passkey Passkey) context.Context {
+	return context.WithValue(ctx, passkeyKey{}, passkey)
+}
+
+// PasskeyOf returns what WithPasskey has noted.
+func PasskeyOf(ctx context.Context) Passkey {
+	passkey, _ := ctx.Value(passkeyKey{}).(Passkey)
+	return passkey
+}
+
 // Peer is the machine that a request inside the overlay comes from.
 func Peer(ctx context.Context) (peertls.Peer, error) {
 	p, ok := peertls.PeerFrom(ctx)

@@ -88,6 +88,8 @@ type Local struct {
 	Desk        deskv1connect.DeskServiceClient
 	Offboarding customerv1connect.OffboardingServiceClient
 	Publish     browserv1connect.PublishServiceClient
+	Assist      browserv1connect.AssistServiceClient
+	Passkeys    browserv1connect.PasskeyServiceClient
 	Recordings  recordingv1connect.RecordingServiceClient
 	Requests    deskv1connect.RequestServiceClient
 	Secrets     continuityv1connect.SecretServiceClient
@@ -174,6 +176,8 @@ func NewLocal(d platform.Dir) *Local {
 		Desk:        deskv1connect.NewDeskServiceClient(recent),
 		Offboarding: customerv1connect.NewOffboardingServiceClient(recent),
 		Publish:     browserv1connect.NewPublishServiceClient(recent),
+		Assist:      browserv1connect.NewAssistServiceClient(recent),
+		Passkeys:    browserv1connect.NewPasskeyServiceClient(recent),
 		Recordings:  recordingv1connect.NewRecordingServiceClient(recent),
 		Requests:    deskv1connect.NewRequestServiceClient(recent),
 		Secrets:     continuityv1connect.NewSecretServiceClient(recent),

@@ -46,6 +46,8 @@ type Host struct {
 	Activity Activity
 	// Passed delivers browsers' connections where this machine is an ingress.
 	Passed <-chan peertls.Passed
+	// Console is nil on a node that serves no pages.
+	Console Console
 	// Replan returns when a plan with what features want now is in force.
 	Replan func() error
 	// Features are all of them, for one that carries out what others declare.

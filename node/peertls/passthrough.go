@@ -15,10 +15,12 @@ import (
 // maxHello bounds what is read of a connection to find its server name, in bytes.
 const maxHello = 32 << 10
 
-// Passed is a connection for a name below Config.PassDomain. Its TLS handshake has not been
-// answered, and reading it begins with the ClientHello.
+// Passed is a connection for a name below Config.PassDomain, or for TURN. It has not been
+// answered, and reading it begins with its first byte.
 type Passed struct {
 	net.Conn
+	// TURN says that it begins with a STUN request instead of a ClientHello.
+	TURN bool
 	// ServerName is in lower case.
 	ServerName string
 	// Source is the address that limits count by, which in IPv6 is a network.
@@ -32,21 +34,38 @@ func (l *Listener) Passed() <-chan Passed { return l.passed }
 // divert passes a connection on or closes it, and then returns nil. If the connection is for this
 // listener, it returns one that still has all of its bytes to be read.
 func (l *Listener) divert(ctx context.Context, raw net.Conn, from netip.Addr) net.Conn {
-	name, whole, err := peekServerName(ctx, raw)
+	passed, err := classify(ctx, raw)
 	if err != nil {
 		l.cfg.Log.Debug("handshake refused", "from", raw.RemoteAddr(), "err", err)
 		_ = raw.Close()
 		return nil
 	}
-	if !strings.HasSuffix(name, "."+l.cfg.PassDomain) {
-		return whole
+	if !passed.TURN && !strings.HasSuffix(passed.ServerName, "."+l.cfg.PassDomain) {
+		return passed.Conn
 	}
+	passed.Source = from
 	select {
-	case l.passed <- Passed{Conn: whole, ServerName: name, Source: from}:
+	case l.passed <- passed:
 	case <-ctx.Done():
 		_ = raw.Close()
 	}
 	return nil
+}
+
+// classify tells TURN from TLS by the first byte, which is 0 in a STUN request and 22 in a handshake.
+func classify(ctx context.Context, raw net.Conn) (Passed, error) {
+	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
+	defer stop()
+	first := make([]byte, 1)
+	if _, err := io.ReadFull(raw, first); err != nil {
+		return Passed{}, err
+	}
+	conn := rewound{raw, io.MultiReader(bytes.NewReader(first), raw)}
+	if first[0] == 0 {
+		return Passed{Conn: conn, TURN: true}, nil
+	}
+	name, whole, err := peekServerName(ctx, conn)
+	return Passed{Conn: whole, ServerName: name}, err
 }
 
 var errPeeked = errors.New("the ClientHello has been read")

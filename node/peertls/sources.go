@@ -26,8 +26,11 @@ type holding struct{ handshakes, strangers, members int }
 const wide6 = 64
 
 // source is the address a connection comes from, or its network in IPv6.
-func source(c net.Conn) netip.Addr {
-	a, err := netip.ParseAddrPort(c.RemoteAddr().String())
+func source(c net.Conn) netip.Addr { return SourceOf(c.RemoteAddr().String()) }
+
+// SourceOf returns the address by which limits count a remote IP:PORT, which in IPv6 is a network.
+func SourceOf(remote string) netip.Addr {
+	a, err := netip.ParseAddrPort(remote)
 	if err != nil {
 		return netip.Addr{}
 	}

@@ -232,7 +232,7 @@ func (f Files) Files() []string {
 	return []string{
 		f.memberPath(), f.dir.NodeKey(), f.tunnelPath(), f.dir.TechnicianKey(), f.dir.View(), f.auditQueuePath(), f.checkpointsPath(), f.consolePath(),
 		f.sharingPath(), f.exitPath(), f.ForwardsPath(), f.HostKeysPath(), f.NeighboursPath(), f.terminalHostsPath(), f.clientsPortPath(),
-		f.sleepersPath(), f.proxyPath(), f.viewTailPath(), f.PublicNamePath(), f.PublicKeyPairPath(),
+		f.sleepersPath(), f.proxyPath(), f.viewTailPath(), f.PublicNamePath(), f.PublicKeyPairPath(), f.PasskeysPath(),
 	}
 }
 
@@ -246,6 +246,9 @@ func (f Files) NeighboursPath() string { return f.dir.Path("neighbours") }
 func (f Files) ForwardsPath() string {
 	return f.dir.Path("forwards")
 }
+
+// PasskeysPath is the state file of the passkeys that sign in under the public name.
+func (f Files) PasskeysPath() string { return f.dir.Path("passkeys") }
 
 // PublicNamePath is the state file of a technician's public name, with the key of its ACME account.
 func (f Files) PublicNamePath() string { return f.dir.Path("public-name") }

@@ -13,6 +13,7 @@ import (
 
 	// These packages put their descriptors into protobuf's registry.
 	_ "warren/api/warren/agentless/v1"
+	_ "warren/api/warren/browser/v1"
 	_ "warren/api/warren/continuity/v1"
 	_ "warren/api/warren/crisis/v1"
 	_ "warren/api/warren/customer/v1"

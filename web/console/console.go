@@ -55,7 +55,8 @@ type Server struct {
 	cfg       Config
 	port      int
 	keys      *keyring
-	hosts     []string // what browsers may call this machine
+	signIns   host.SignIns // nil in the local console
+	hosts     []string     // what browsers may call this machine
 	pages     map[string]page
 	importMap string          // what the policy says of it
 	calls     func() []string // procedures of a member; listing them parses every schema, so that waits for a page

@@ -30,6 +30,10 @@
 // Local users whom the node does not know have a few connections and a rate of
 // their own until they show a bearer, so that they take nothing from others.
 //
+// Outside is a second, small console for the public name. It has the guest's page,
+// the pages for a phone, terminals and a list of procedures, and takes only the
+// bearers of passkeys.
+//
 // Promises: what a page sends is bounded in size, rate and time; a terminal's
 // output stops where the page does not acknowledge it, and a desktop's where
 // the page does not read; a page that reads nothing is disconnected a second after

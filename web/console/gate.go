@@ -52,6 +52,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// Whatever is not written exactly as declared names nothing: no escapes, no
 	// query, no other case, nothing to be cleaned.
 	serve, method := s.route(r)
+	dispatch(w, r, serve, method)
+}
+
+// dispatch calls serve, which may be nil, if the request has its method.
+func dispatch(w http.ResponseWriter, r *http.Request, serve http.HandlerFunc, method string) {
 	if serve == nil {
 		http.Error(w, "there is nothing here", http.StatusNotFound)
 		return
@@ -78,6 +83,9 @@ func (s *Server) secure(h http.Header, r *http.Request) {
 		"connect-src 'self'"
 	if slices.Contains(s.hosts, r.Host) {
 		policy += " ws://" + r.Host // browsers differ in whether 'self' has it
+	}
+	if s.signIns != nil {
+		policy += " wss://" + r.Host
 	}
 	h.Set("Content-Security-Policy", policy+"; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
 }
@@ -118,7 +126,10 @@ func (s *Server) route(r *http.Request) (serve http.HandlerFunc, method string) 
 }
 
 // own tells whether an Origin is this console's.
-func (s *Server) own(origin string) bool {
+func (s *Server) own(r *http.Request, origin string) bool {
+	if s.signIns != nil {
+		return origin == "https://"+r.Host
+	}
 	host, ok := strings.CutPrefix(origin, "http://")
 	return ok && slices.Contains(s.hosts, host)
 }
@@ -128,7 +139,7 @@ func (s *Server) own(origin string) bool {
 func (s *Server) sameOrigin(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		origins, site := r.Header.Values("Origin"), r.Header.Get("Sec-Fetch-Site")
-		if len(origins) > 1 || len(origins) == 1 && !s.own(origins[0]) || site != "" && site != "same-origin" && site != "none" {
+		if len(origins) > 1 || len(origins) == 1 && !s.own(r, origins[0]) || site != "" && site != "same-origin" && site != "none" {
 			http.Error(w, "this comes from another page", http.StatusForbidden)
 			return
 		}
@@ -200,7 +211,7 @@ func (s *Server) bearer(r *http.Request) (pass, error) {
 	if !ok {
 		return pass{}, errBearer
 	}
-	return s.keys.check(text, ownerOf(r.Context()))
+	return s.checkBearer(text, ownerOf(r.Context()))
 }
 
 // pace answers where too much comes at once. Who has no bearer cannot use up

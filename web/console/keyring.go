@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/platform"
 )
@@ -98,7 +99,7 @@ func (k *keyring) exchange(token string, owner int) (bearer string, expires time
 		return "", expires, fmt.Errorf("make bearer: %w", err)
 	}
 	expires = k.now().Add(bearerLife)
-	return k.bearer(pass{found.uid, expires}, owner, random), expires, nil
+	return k.bearer(pass{uid: found.uid, expires: expires}, owner, random), expires, nil
 }
 
 func (k *keyring) bearer(p pass, owner int, random []byte) string {
@@ -131,6 +132,7 @@ func (k *keyring) seal(label string, body []byte) []byte {
 type pass struct {
 	uid     int
 	expires time.Time
+	passkey caller.Passkey
 }
 
 // check reads a bearer that came over a connection of owner.

@@ -22,12 +22,13 @@ type lease struct {
 	server  *Server
 	uid     int
 	owner   int
+	passkey caller.Passkey
 	expires atomic.Int64 // Unix seconds
 	end     func()       // for who was admitted
 }
 
 func (s *Server) lease(p pass, owner int, end func()) *lease {
-	l := &lease{server: s, uid: p.uid, owner: owner, end: end}
+	l := &lease{server: s, uid: p.uid, owner: owner, passkey: p.passkey, end: end}
 	l.expires.Store(p.expires.Unix())
 	return l
 }
@@ -35,7 +36,7 @@ func (s *Server) lease(p pass, owner int, end func()) *lease {
 // during calls what the lease is for, as its local user, and errOver ends it
 // with the lease.
 func (l *lease) during(ctx context.Context, what func(context.Context) error) error {
-	bounded, cancel := context.WithCancelCause(caller.As(ctx, l.uid))
+	bounded, cancel := context.WithCancelCause(caller.WithPasskey(caller.As(ctx, l.uid), l.passkey))
 	watched := make(chan struct{})
 	go func() { // ends with bounded, which is waited for
 		defer close(watched)
@@ -47,6 +48,8 @@ func (l *lease) during(ctx context.Context, what func(context.Context) error) er
 			}
 			select {
 			case <-bounded.Done():
+			case <-l.passkey.Removed:
+				cancel(errOver)
 			case <-time.After(min(left, leaseLook)):
 			}
 		}
@@ -65,8 +68,8 @@ func (l *lease) during(ctx context.Context, what func(context.Context) error) er
 // renew prolongs the lease to the end of another bearer. One that does not
 // hold, or is another user's, changes nothing.
 func (l *lease) renew(bearer string) {
-	p, err := l.server.keys.check(bearer, l.owner)
-	if err == nil && p.uid == l.uid && p.expires.Unix() > l.expires.Load() {
+	p, err := l.server.checkBearer(bearer, l.owner)
+	if err == nil && p.uid == l.uid && p.passkey == l.passkey && p.expires.Unix() > l.expires.Load() {
 		l.expires.Store(p.expires.Unix())
 	}
 }

@@ -102,7 +102,7 @@ func TestProof(t *testing.T) {
 	if proof := k.prove("a"); proof != ring(1).prove("a") || proof == ring(2).prove("a") || proof == k.prove("b") {
 		t.Error("a proof must depend on the key and the challenge, and on nothing else")
 	}
-	raw, err := base64.RawURLEncoding.DecodeString(k.bearer(pass{0, time.Unix(1, 0)}, 0, make([]byte, 8)))
+	raw, err := base64.RawURLEncoding.DecodeString(k.bearer(pass{expires: time.Unix(1, 0)}, 0, make([]byte, 8)))
 	if err != nil || k.prove(string(raw[:bearerBody])) == base64.RawURLEncoding.EncodeToString(raw[bearerBody:]) {
 		t.Errorf("a challenge yields the seal of a bearer (%v)", err)
 	}
@@ -158,7 +158,7 @@ func FuzzControl(f *testing.F) {
 func FuzzBearer(f *testing.F) {
 	now := time.Unix(1_800_000_000, 0)
 	k := newKeyring(make([]byte, 32), func() time.Time { return now })
-	good := k.bearer(pass{1000, now.Add(time.Hour)}, 1000, make([]byte, 8))
+	good := k.bearer(pass{uid: 1000, expires: now.Add(time.Hour)}, 1000, make([]byte, 8))
 	f.Add(good)
 	f.Add(good + "=")
 	f.Add("")

@@ -19,7 +19,7 @@ const firstTime = 10 * time.Second
 // socket takes a page's WebSocket through the gates that hold for each, hands
 // it to carry, and tells the page how it ended.
 func (s *Server) socket(w http.ResponseWriter, r *http.Request, protocol string, carry func(context.Context, *websocket.Conn) error) {
-	if origins := r.Header.Values("Origin"); len(origins) != 1 || !s.own(origins[0]) {
+	if origins := r.Header.Values("Origin"); len(origins) != 1 || !s.own(r, origins[0]) {
 		http.Error(w, "this comes from another page", http.StatusForbidden)
 		return
 	}
@@ -36,6 +36,9 @@ func (s *Server) socket(w http.ResponseWriter, r *http.Request, protocol string,
 		return
 	}
 	ctx := r.Context()
+	if s.signIns != nil {
+		go keepAlive(ctx, conn) // ends with the request
+	}
 	err = carry(ctx, conn)
 	if err == nil {
 		_ = conn.Close(websocket.StatusNormalClosure, "")
@@ -89,7 +92,7 @@ func (s *Server) admit(ctx context.Context, bearer string, open *atomic.Int32, m
 
 // person is who bears the bearer of a first message.
 func (s *Server) person(ctx context.Context, bearer string) (pass, error) {
-	p, err := s.keys.check(bearer, ownerOf(ctx))
+	p, err := s.checkBearer(bearer, ownerOf(ctx))
 	if err != nil {
 		return p, err
 	}

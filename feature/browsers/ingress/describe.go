@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect/v2"
 
@@ -35,8 +36,7 @@ func (r *Router) Ask(ctx context.Context, ingress trust.Device) (*browserv1.Desc
 	if _, err := r.Host.Peers.ReachOnline(ctx, ingress); err != nil {
 		return nil, err
 	}
-	dial := func(ctx context.Context) (net.Conn, error) { return r.Host.Peers.Dial(ctx, ingress) }
-	service, done := client.PeerService(dial, browserv1connect.NewIngressServiceClient)
+	service, done := r.serviceOf(ingress)
 	defer done()
 	answer, err := service.Describe(ctx, &browserv1.DescribeRequest{})
 	switch {
@@ -48,6 +48,11 @@ func (r *Router) Ask(ctx context.Context, ingress trust.Device) (*browserv1.Desc
 		return nil, fault.New(fault.Conflict, "%s names a domain, port or address that is not valid", ingress.Name).Try("warren doctor there")
 	}
 	return answer, nil
+}
+
+func (r *Router) serviceOf(ingress trust.Device) (_ browserv1connect.IngressServiceClient, done func()) {
+	dial := func(ctx context.Context) (net.Conn, error) { return r.Host.Peers.Dial(ctx, ingress) }
+	return client.PeerService(dial, browserv1connect.NewIngressServiceClient)
 }
 
 // wellFormed checks an answer, since people copy it into their DNS zone.
@@ -67,18 +72,26 @@ func wellFormed(answer *browserv1.DescribeResponse) bool {
 
 // Describe implements IngressService.
 func (r *Router) Describe(ctx context.Context, _ *browserv1.DescribeRequest) (*browserv1.DescribeResponse, error) {
-	from, err := caller.Peer(ctx)
-	if err != nil {
+	if _, err := r.callingTechnician(ctx); err != nil {
 		return nil, err
 	}
-	if technician, ok := r.Host.Machine.Trust().TechnicianOfNode(from.ID); !ok || technician.Revoked {
-		return nil, fault.New(fault.Denied, "the ingress knows no technician who works from this machine").Try("again in a moment, then warren status")
+	return r.description(ctx)
+}
+
+// callingTechnician returns the machine that calls, if its technician may use this ingress.
+func (r *Router) callingTechnician(ctx context.Context) (identity.NodeID, error) {
+	from, err := caller.Peer(ctx)
+	if err != nil {
+		return from.ID, err
+	}
+	if technician, ok := r.Host.Machine.Trust().TechnicianOfNode(from.ID); !ok || technician.Revoked || technician.Ended(time.Now()) {
+		return from.ID, fault.New(fault.Denied, "the ingress knows no technician who works from this machine").Try("again in a moment, then warren status")
 	}
 	// A relay meets all machines, also those from which its customer is hidden.
 	if _, shown := r.Host.Machine.View.Shown(from.ID).Device(r.Host.Machine.ID); !shown {
-		return nil, fault.New(fault.Denied, "the policy hides that machine from you").Try("another ingress")
+		return from.ID, fault.New(fault.Denied, "the policy hides that machine from you").Try("another ingress")
 	}
-	return r.description(ctx)
+	return from.ID, r.usable()
 }
 
 func (r *Router) description(ctx context.Context) (*browserv1.DescribeResponse, error) {

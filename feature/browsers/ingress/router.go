@@ -10,6 +10,7 @@ import (
 	"time"
 
 	browserv1 "warren/api/warren/browser/v1"
+	"warren/feature/browsers/turnserver"
 	"warren/node/host"
 	"warren/node/peertls"
 	"warren/node/rawconn"
@@ -36,6 +37,8 @@ type Router struct {
 	Host *host.Host
 	// DeliverHere serves PassPath for the technician who works from this machine.
 	DeliverHere func(context.Context, *browserv1.PassRequest, rawconn.Take) error
+
+	turn turnserver.Server
 
 	mu       sync.Mutex
 	open     int
@@ -95,8 +98,11 @@ func (r *Router) release(source netip.Addr) {
 	}
 }
 
-// pass copies between a browser and its technician's node until either ends.
+// pass copies between a browser and its technician's node, or the TURN server, until either ends.
 func (r *Router) pass(ctx context.Context, browser peertls.Passed) error {
+	if browser.TURN {
+		return r.turn.ServeTCP(ctx, browser)
+	}
 	defer browser.Close()
 	node, err := r.connect(ctx, &browserv1.PassRequest{Name: browser.ServerName, Source: browser.RemoteAddr().String()})
 	if err != nil {

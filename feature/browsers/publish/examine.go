@@ -27,7 +27,7 @@ const (
 	otherResolver = "check this machine's DNS server, or publish again with --resolver IP"
 )
 
-// Examine checks the ingress, the DNS records and the certificate, for warren doctor.
+// Examine checks the ingress, the DNS records, the certificate and TURN, for warren doctor.
 func (p *Publisher) Examine(ctx context.Context) []*warrenv1.Finding {
 	s, err := p.current()
 	if err != nil || s.Name == "" { // Run reports the error
@@ -54,14 +54,15 @@ func (p *Publisher) Examine(ctx context.Context) []*warrenv1.Finding {
 	start("public-name", func() (string, error) { return s.checkName(ctx) })
 	start("caa", func() (string, error) { return s.checkCAA(ctx) })
 	start("certificate", s.checkCertificate)
+	start("turn", func() (string, error) { return p.checkTURN(ctx, s) })
 	checks.Wait()
 	return findings
 }
 
 func (p *Publisher) checkIngress(ctx context.Context, s *site) (string, error) {
-	device, ok := p.Host.Machine.Shown().Device(s.Ingress)
-	if !ok || device.Revoked {
-		return "", fault.New(fault.NotFound, "the ingress is no longer in the mesh").Try(republish)
+	device, err := s.ingress()
+	if err != nil {
+		return "", err
 	}
 	ingress, err := p.AskIngress(ctx, device)
 	if err != nil && ctx.Err() != nil {

@@ -26,6 +26,7 @@ type Publisher struct {
 	// Pages answers the requests from outside.
 	Pages      http.Handler
 	AskIngress func(context.Context, trust.Device) (*browserv1.DescribeResponse, error)
+	HoldRoom   func(context.Context, trust.Device, *browserv1.HoldRoomRequest) (*browserv1.HoldRoomResponse, error)
 
 	// changing lets one call at a time change the settings.
 	changing sync.Mutex

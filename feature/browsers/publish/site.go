@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -77,6 +78,7 @@ func (s *site) run(ctx context.Context, pages http.Handler) error {
 func (s *site) serve(ctx context.Context, pages http.Handler) error {
 	server := &http.Server{
 		Handler:        s.guard(pages),
+		BaseContext:    func(net.Listener) context.Context { return ctx },
 		ReadTimeout:    strangerTimeout,
 		WriteTimeout:   time.Minute,
 		IdleTimeout:    time.Minute,

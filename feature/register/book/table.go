@@ -151,6 +151,9 @@ func specificFields(table string) []Field {
 			plain("job", Text),     // the job that automates it
 			internal(plain("device", Text)),
 			internal(link("loan", Link, Loans)), // the loan under which it is out now
+			// What a guest's browser has said about the device, and when.
+			internal(plain("browser_report", Text)),
+			internal(plain("reported", Date)),
 
 			// The fields of the assessment.
 			plain("critical", Bool),

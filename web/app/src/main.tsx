@@ -30,6 +30,7 @@ import "./styles/agentless.css";
 import "./styles/device-sets.css";
 import "./styles/customers.css";
 import "./styles/register.css";
+import "./styles/oncall.css";
 
 const root = document.getElementById("root");
 if (root === null) {

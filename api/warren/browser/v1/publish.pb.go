@@ -580,6 +580,121 @@ func (x *DescribeResponse) GetAddresses() []string {
 	return nil
 }
 
+// The node chooses the passwords, so that they outlast a restart of the ingress.
+type HoldRoomRequest struct {
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Room               string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	GuestPassword      string                 `protobuf:"bytes,2,opt,name=guest_password,json=guestPassword,proto3" json:"guest_password,omitempty"`
+	TechnicianPassword string                 `protobuf:"bytes,3,opt,name=technician_password,json=technicianPassword,proto3" json:"technician_password,omitempty"`
+	// End the room now.
+	Release       bool `protobuf:"varint,4,opt,name=release,proto3" json:"release,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoldRoomRequest) Reset() {
+	*x = HoldRoomRequest{}
+	mi := &file_warren_browser_v1_publish_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldRoomRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldRoomRequest) ProtoMessage() {}
+
+func (x *HoldRoomRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_browser_v1_publish_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldRoomRequest.ProtoReflect.Descriptor instead.
+func (*HoldRoomRequest) Descriptor() ([]byte, []int) {
+	return file_warren_browser_v1_publish_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *HoldRoomRequest) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+func (x *HoldRoomRequest) GetGuestPassword() string {
+	if x != nil {
+		return x.GuestPassword
+	}
+	return ""
+}
+
+func (x *HoldRoomRequest) GetTechnicianPassword() string {
+	if x != nil {
+		return x.TechnicianPassword
+	}
+	return ""
+}
+
+func (x *HoldRoomRequest) GetRelease() bool {
+	if x != nil {
+		return x.Release
+	}
+	return false
+}
+
+type HoldRoomResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 0 if the ingress answers TURN only over TCP.
+	UdpPort       uint32 `protobuf:"varint,1,opt,name=udp_port,json=udpPort,proto3" json:"udp_port,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoldRoomResponse) Reset() {
+	*x = HoldRoomResponse{}
+	mi := &file_warren_browser_v1_publish_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldRoomResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldRoomResponse) ProtoMessage() {}
+
+func (x *HoldRoomResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_browser_v1_publish_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldRoomResponse.ProtoReflect.Descriptor instead.
+func (*HoldRoomResponse) Descriptor() ([]byte, []int) {
+	return file_warren_browser_v1_publish_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *HoldRoomResponse) GetUdpPort() uint32 {
+	if x != nil {
+		return x.UdpPort
+	}
+	return 0
+}
+
 // PassRequest precedes the bytes of a browser's connection, from the ingress to a technician's node.
 type PassRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -593,7 +708,7 @@ type PassRequest struct {
 
 func (x *PassRequest) Reset() {
 	*x = PassRequest{}
-	mi := &file_warren_browser_v1_publish_proto_msgTypes[10]
+	mi := &file_warren_browser_v1_publish_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -605,7 +720,7 @@ func (x *PassRequest) String() string {
 func (*PassRequest) ProtoMessage() {}
 
 func (x *PassRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_browser_v1_publish_proto_msgTypes[10]
+	mi := &file_warren_browser_v1_publish_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -618,7 +733,7 @@ func (x *PassRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassRequest.ProtoReflect.Descriptor instead.
 func (*PassRequest) Descriptor() ([]byte, []int) {
-	return file_warren_browser_v1_publish_proto_rawDescGZIP(), []int{10}
+	return file_warren_browser_v1_publish_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PassRequest) GetName() string {
@@ -672,16 +787,24 @@ const file_warren_browser_v1_publish_proto_rawDesc = "" +
 	"\x10DescribeResponse\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12\x1c\n" +
-	"\taddresses\x18\x03 \x03(\tR\taddresses\"9\n" +
+	"\taddresses\x18\x03 \x03(\tR\taddresses\"\x97\x01\n" +
+	"\x0fHoldRoomRequest\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x12%\n" +
+	"\x0eguest_password\x18\x02 \x01(\tR\rguestPassword\x12/\n" +
+	"\x13technician_password\x18\x03 \x01(\tR\x12technicianPassword\x12\x18\n" +
+	"\arelease\x18\x04 \x01(\bR\arelease\"-\n" +
+	"\x10HoldRoomResponse\x12\x19\n" +
+	"\budp_port\x18\x01 \x01(\rR\audpPort\"9\n" +
 	"\vPassRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source2\xa1\x02\n" +
 	"\x0ePublishService\x12P\n" +
 	"\aPublish\x12!.warren.browser.v1.PublishRequest\x1a\".warren.browser.v1.PublishResponse\x12V\n" +
 	"\tUnpublish\x12#.warren.browser.v1.UnpublishRequest\x1a$.warren.browser.v1.UnpublishResponse\x12e\n" +
-	"\x0eGetPublication\x12(.warren.browser.v1.GetPublicationRequest\x1a).warren.browser.v1.GetPublicationResponse2e\n" +
+	"\x0eGetPublication\x12(.warren.browser.v1.GetPublicationRequest\x1a).warren.browser.v1.GetPublicationResponse2\xba\x01\n" +
 	"\x0eIngressService\x12S\n" +
-	"\bDescribe\x12\".warren.browser.v1.DescribeRequest\x1a#.warren.browser.v1.DescribeResponseB(Z&warren/api/warren/browser/v1;browserv1b\x06proto3"
+	"\bDescribe\x12\".warren.browser.v1.DescribeRequest\x1a#.warren.browser.v1.DescribeResponse\x12S\n" +
+	"\bHoldRoom\x12\".warren.browser.v1.HoldRoomRequest\x1a#.warren.browser.v1.HoldRoomResponseB(Z&warren/api/warren/browser/v1;browserv1b\x06proto3"
 
 var (
 	file_warren_browser_v1_publish_proto_rawDescOnce sync.Once
@@ -695,7 +818,7 @@ func file_warren_browser_v1_publish_proto_rawDescGZIP() []byte {
 	return file_warren_browser_v1_publish_proto_rawDescData
 }
 
-var file_warren_browser_v1_publish_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_warren_browser_v1_publish_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_warren_browser_v1_publish_proto_goTypes = []any{
 	(*PublishRequest)(nil),         // 0: warren.browser.v1.PublishRequest
 	(*PublishResponse)(nil),        // 1: warren.browser.v1.PublishResponse
@@ -707,25 +830,29 @@ var file_warren_browser_v1_publish_proto_goTypes = []any{
 	(*DnsRecord)(nil),              // 7: warren.browser.v1.DnsRecord
 	(*DescribeRequest)(nil),        // 8: warren.browser.v1.DescribeRequest
 	(*DescribeResponse)(nil),       // 9: warren.browser.v1.DescribeResponse
-	(*PassRequest)(nil),            // 10: warren.browser.v1.PassRequest
+	(*HoldRoomRequest)(nil),        // 10: warren.browser.v1.HoldRoomRequest
+	(*HoldRoomResponse)(nil),       // 11: warren.browser.v1.HoldRoomResponse
+	(*PassRequest)(nil),            // 12: warren.browser.v1.PassRequest
 }
 var file_warren_browser_v1_publish_proto_depIdxs = []int32{
-	6, // 0: warren.browser.v1.PublishResponse.publication:type_name -> warren.browser.v1.Publication
-	6, // 1: warren.browser.v1.GetPublicationResponse.publication:type_name -> warren.browser.v1.Publication
-	7, // 2: warren.browser.v1.Publication.records:type_name -> warren.browser.v1.DnsRecord
-	0, // 3: warren.browser.v1.PublishService.Publish:input_type -> warren.browser.v1.PublishRequest
-	2, // 4: warren.browser.v1.PublishService.Unpublish:input_type -> warren.browser.v1.UnpublishRequest
-	4, // 5: warren.browser.v1.PublishService.GetPublication:input_type -> warren.browser.v1.GetPublicationRequest
-	8, // 6: warren.browser.v1.IngressService.Describe:input_type -> warren.browser.v1.DescribeRequest
-	1, // 7: warren.browser.v1.PublishService.Publish:output_type -> warren.browser.v1.PublishResponse
-	3, // 8: warren.browser.v1.PublishService.Unpublish:output_type -> warren.browser.v1.UnpublishResponse
-	5, // 9: warren.browser.v1.PublishService.GetPublication:output_type -> warren.browser.v1.GetPublicationResponse
-	9, // 10: warren.browser.v1.IngressService.Describe:output_type -> warren.browser.v1.DescribeResponse
-	7, // [7:11] is the sub-list for method output_type
-	3, // [3:7] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	6,  // 0: warren.browser.v1.PublishResponse.publication:type_name -> warren.browser.v1.Publication
+	6,  // 1: warren.browser.v1.GetPublicationResponse.publication:type_name -> warren.browser.v1.Publication
+	7,  // 2: warren.browser.v1.Publication.records:type_name -> warren.browser.v1.DnsRecord
+	0,  // 3: warren.browser.v1.PublishService.Publish:input_type -> warren.browser.v1.PublishRequest
+	2,  // 4: warren.browser.v1.PublishService.Unpublish:input_type -> warren.browser.v1.UnpublishRequest
+	4,  // 5: warren.browser.v1.PublishService.GetPublication:input_type -> warren.browser.v1.GetPublicationRequest
+	8,  // 6: warren.browser.v1.IngressService.Describe:input_type -> warren.browser.v1.DescribeRequest
+	10, // 7: warren.browser.v1.IngressService.HoldRoom:input_type -> warren.browser.v1.HoldRoomRequest
+	1,  // 8: warren.browser.v1.PublishService.Publish:output_type -> warren.browser.v1.PublishResponse
+	3,  // 9: warren.browser.v1.PublishService.Unpublish:output_type -> warren.browser.v1.UnpublishResponse
+	5,  // 10: warren.browser.v1.PublishService.GetPublication:output_type -> warren.browser.v1.GetPublicationResponse
+	9,  // 11: warren.browser.v1.IngressService.Describe:output_type -> warren.browser.v1.DescribeResponse
+	11, // 12: warren.browser.v1.IngressService.HoldRoom:output_type -> warren.browser.v1.HoldRoomResponse
+	8,  // [8:13] is the sub-list for method output_type
+	3,  // [3:8] is the sub-list for method input_type
+	3,  // [3:3] is the sub-list for extension type_name
+	3,  // [3:3] is the sub-list for extension extendee
+	0,  // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_warren_browser_v1_publish_proto_init() }
@@ -739,7 +866,7 @@ func file_warren_browser_v1_publish_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_browser_v1_publish_proto_rawDesc), len(file_warren_browser_v1_publish_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -3,13 +3,16 @@ import { api } from "../api/clients";
 import { useCustomerNames } from "../api/customers";
 import { endSilence } from "../api/fleet";
 import { refresh } from "../api/polled";
+import { useShells, useWhoami } from "../api/queries";
 import type { Alert } from "../gen/alert_pb";
 import { Remediations } from "../jobs/Recent";
 import { useAct } from "../lib/act";
 import { shortSite } from "../lib/customer";
-import { href, hrefWith } from "../lib/router";
+import { outside } from "../lib/outside";
+import { go, href, hrefWith } from "../lib/router";
 import { useLanguage } from "../lib/settings";
 import { dayAndMinute } from "../lib/time";
+import { addTab } from "../term/tabs";
 import { useText } from "../text";
 import { alertWords } from "../text/alert";
 import { word } from "../text/word";
@@ -68,17 +71,11 @@ function Item({ alert: a, here, silence }: { alert: Alert; here?: boolean; silen
 				)}
 				<p className="bar dim small">
 					<Badge tone={tone}>{word(w.severities, a.severity)}</Badge>
-					{a.node !== "" && !here && (
-						<a href={href("devices", a.node)}>
-							<Name>{a.device}</Name>
-						</a>
-					)}
-					{a.row !== "" && <a href={a.row.includes("/") ? href("register", ...a.row.split("/")) : href("due")}>{w.openRow}</a>}
-					{a.machines.length > 0 && <a href={hrefWith("devices", { alerts: a.id })}>{t.devices.shown(machineCount(a), machineCount(a))}</a>}
+					{outside ? <Name className="whole">{a.machines.map((m) => m.device).join(", ") || a.device}</Name> : <Subjects alert={a} here={here} />}
 					{!here && a.site + a.customer !== "" && <Name>{[shortSite(a.site, a.customer), nameOf(a.customer)].filter(Boolean).join(" · ")}</Name>}
 					<Course alert={a} />
 				</p>
-				{a.state !== "pending" && <Remediations alert={a} />}
+				{a.state !== "pending" && !outside && <Remediations alert={a} />}
 				{error !== null && <Fault error={error} />}
 			</div>
 			<span className="bar">
@@ -97,8 +94,43 @@ function Item({ alert: a, here, silence }: { alert: Alert; here?: boolean; silen
 						{w.silence}
 					</Button>
 				)}
+				{outside && <OpenTerminal alert={a} />}
 			</span>
 		</li>
+	);
+}
+
+/** Links to what the alert is about. */
+function Subjects({ alert: a, here }: { alert: Alert; here?: boolean }): ReactElement {
+	const t = useText();
+	return (
+		<>
+			{a.node !== "" && !here && (
+				<a href={href("devices", a.node)}>
+					<Name>{a.device}</Name>
+				</a>
+			)}
+			{a.row !== "" && <a href={a.row.includes("/") ? href("register", ...a.row.split("/")) : href("due")}>{t.alerts.openRow}</a>}
+			{a.machines.length > 0 && <a href={hrefWith("devices", { alerts: a.id })}>{t.devices.shown(machineCount(a), machineCount(a))}</a>}
+		</>
+	);
+}
+
+/** A phone has no page of the device, so the alert itself leads to a terminal. */
+function OpenTerminal({ alert: a }: { alert: Alert }): ReactElement | null {
+	const t = useText();
+	const self = useWhoami().data?.node;
+	if (!useShells().has(a.node) || a.node === self) {
+		return null;
+	}
+	const open = (): void => {
+		addTab(a.node, a.device, "");
+		go(href("terminal"));
+	};
+	return (
+		<Button slim onClick={open}>
+			{t.terminal.new}
+		</Button>
 	);
 }
 

@@ -49,7 +49,21 @@ async function arrive(): Promise<void> {
 		await enter(token);
 		return;
 	}
+	resume();
+}
+
+/** Goes on with the bearer that this tab had before a reload, if any. */
+export function resume(): void {
 	access.set(bearer === "" ? { kind: "none" } : { kind: "in" });
+}
+
+/** Signs this tab in until end, in Unix milliseconds. */
+export function keepBearer(token: string, end: number): void {
+	bearer = token;
+	sessionStorage.setItem(key, bearer);
+	sessionStorage.setItem(endKey, String(end));
+	ends.set(end);
+	access.set({ kind: "in" });
 }
 
 export async function enter(token: string): Promise<void> {
@@ -72,12 +86,8 @@ export async function enter(token: string): Promise<void> {
 		if (got === undefined) {
 			throw new Error(`HTTP ${res.status}`);
 		}
-		bearer = got;
-		sessionStorage.setItem(key, bearer);
 		const end = objectOf(body).expires;
-		sessionStorage.setItem(endKey, String(typeof end === "number" ? end * 1000 : 0));
-		ends.set(Number(sessionStorage.getItem(endKey)));
-		access.set({ kind: "in" });
+		keepBearer(got, typeof end === "number" ? end * 1000 : 0);
 	} catch (e) {
 		if (inside) {
 			throw e;

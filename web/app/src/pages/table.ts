@@ -13,7 +13,7 @@ const table: { title: Title; pages: string[] }[] = [
 	{ title: { en: "Devices", de: "Geräte" }, pages: ["devices", "sources", "sites", "network"] },
 	{ title: { en: "Register", de: "Register" }, pages: ["register", "due", "readiness", "loans", "savings", "backups", "continuity", "secrets"] },
 	{ title: { en: "Monitoring", de: "Überwachung" }, pages: ["alerts", "desk", "compare", "reports"] },
-	{ title: { en: "Remote access", de: "Fernzugriff" }, pages: ["terminal", "sessions", "recordings"] },
+	{ title: { en: "Remote access", de: "Fernzugriff" }, pages: ["terminal", "assist", "sessions", "recordings"] },
 	{ title: { en: "Automation", de: "Automatisierung" }, pages: ["jobs", "scripts", "patches"] },
 	{ title: { en: "Administration", de: "Verwaltung" }, pages: ["access", "invites", "audit", "mesh"] },
 ];

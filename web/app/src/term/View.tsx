@@ -1,5 +1,6 @@
 import { type ReactElement, useEffect, useRef, useState } from "react";
 import { Drop } from "../files/Drop";
+import { outside } from "../lib/outside";
 import { millis } from "../lib/time";
 import { useText } from "../text";
 import { Confirm } from "../ui/Dialog";
@@ -9,6 +10,7 @@ import { say } from "../ui/toast";
 import { HandOver, Watchers, Watching } from "./Colleagues";
 import { Over } from "./Over";
 import { type Shell, shellOf } from "./shell";
+import { TouchKeys } from "./TouchKeys";
 import type { Tab } from "./tabs";
 
 /** The bar above a terminal, and the terminal. */
@@ -103,13 +105,14 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 				)}
 				<Button look="plain" slim icon="copy" aria-label={t.terminal.copy} onClick={() => shell?.copy()} />
 				{tab.watch !== true && <Button look="plain" slim icon="paste" aria-label={t.terminal.paste} onClick={() => void pasteNow()} />}
-				<HandOver tab={tab} />
+				{!outside && <HandOver tab={tab} />}
 			</div>
 			<Watching tab={tab} />
 			<div className="term-view" ref={box}>
-				{tab.watch !== true && <Drop device={tab.device} name={tab.name} user={tab.user} />}
+				{tab.watch !== true && !outside && <Drop device={tab.device} name={tab.name} user={tab.user} />}
 				{shell !== undefined && <Over tab={tab} shell={shell} />}
 			</div>
+			{tab.watch !== true && shell !== undefined && <TouchKeys shell={shell} />}
 			<Confirm
 				open={paste !== ""}
 				close={() => setPaste("")}

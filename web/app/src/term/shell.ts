@@ -116,6 +116,9 @@ export class Shell {
 		if (this.term.element === undefined) {
 			this.term.open(this.host);
 			this.term.textarea?.setAttribute("aria-label", this.label);
+			if (matchMedia("(pointer: coarse)").matches) {
+				this.term.textarea?.setAttribute("inputmode", "none"); // a phone's keyboard types into TouchKeys
+			}
 			this.measure();
 			this.link.open();
 		} else {

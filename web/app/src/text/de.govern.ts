@@ -12,7 +12,8 @@ export const sessions: Text["sessions"] = {
 	end: "Beenden",
 	endTitle: "Diese Sitzung beenden?",
 	endWhat: (device) => `Die Sitzung auf ${device} endet, und alles, was darin läuft.`,
-	details: { detached: "getrennt", watching: "sieht zu", "file panel": "Dateiansicht" },
+	details: { detached: "getrennt", watching: "sieht zu", "file panel": "Dateiansicht", "the link waits": "der Link wartet", "with a guest": "mit einem Gast" },
+	endAssist: "Der Link wird ungültig, und sein Gast wird getrennt.",
 	endFiles: "Laufende Übertragungen werden abgebrochen. Bereits kopierte Dateien bleiben erhalten.",
 	ended: "Sitzung beendet",
 	out: "ausgehend",
@@ -27,6 +28,7 @@ export const sessions: Text["sessions"] = {
 	when: "Beginn",
 	direction: "Richtung",
 	verbs: {
+		assist: "Soforthilfe",
 		shell: "Terminal",
 		view: "Zusehen",
 		control: "Steuern",

@@ -40,6 +40,8 @@ export const register: typeof english = {
 		reachable: "Aus der Ferne erreichbar",
 		assessed: "Bewertet am",
 		for_model: "Antworten für das Modell",
+		browser_report: "Vom Browser gemeldet",
+		reported: "Gemeldet am",
 		probe: "Letzter Verbindungstest",
 		contact: "Kontakt",
 		email: "E-Mail",

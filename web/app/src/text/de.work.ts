@@ -1,6 +1,7 @@
 import type { Text } from ".";
 
 export const terminal: Text["terminal"] = {
+	touch: { line: "Befehlszeile", control: "Strg", hide: "Geheim", type: "Tippen" },
 	new: "Neues Terminal",
 	device: "Gerät",
 	user: "Benutzer auf dem Gerät",

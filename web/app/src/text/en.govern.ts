@@ -10,7 +10,8 @@ export const sessions = {
 	end: "End",
 	endTitle: "End this session?",
 	endWhat: (device: string) => `The session on ${device} ends, and everything running in it.`,
-	details: { detached: "detached", watching: "watching", "file panel": "file panel" },
+	details: { detached: "detached", watching: "watching", "file panel": "file panel", "the link waits": "the link waits", "with a guest": "with a guest" },
+	endAssist: "The link stops working, and its guest is disconnected.",
 	endFiles: "Transfers in progress stop. Files that were already copied stay.",
 	ended: "Session ended",
 	out: "outgoing",
@@ -25,6 +26,7 @@ export const sessions = {
 	when: "Started",
 	direction: "Direction",
 	verbs: {
+		assist: "quick support",
 		shell: "terminal",
 		view: "watch",
 		control: "control",

@@ -38,6 +38,8 @@ export const register = {
 		reachable: "Users reach it remotely",
 		assessed: "Assessed",
 		for_model: "Answers for its model",
+		browser_report: "Reported by its browser",
+		reported: "Reported on",
 		probe: "Last connection test",
 		contact: "Contact",
 		email: "Email",

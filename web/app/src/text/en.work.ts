@@ -1,4 +1,5 @@
 export const terminal = {
+	touch: { line: "Command line", control: "Ctrl", hide: "Hide", type: "Type" },
 	new: "New terminal",
 	device: "Device",
 	user: "User on the device",

@@ -21,6 +21,7 @@ export function SessionTable({ sessions, here }: { sessions: Session[]; here?: b
 	const devices = useDevices().data;
 	const self = useWhoami().data?.name;
 	const [ending, setEnding] = useState<Session>();
+	const consequences: Record<string, string> = { files: t.sessions.endFiles, forward: t.forwards.endWhat, assist: t.sessions.endAssist };
 	const idOf = (s: Session): string | undefined => devices?.find((d) => d.name === s.device)?.id;
 	const device: Cell<Session> = {
 		header: t.sessions.device,
@@ -85,7 +86,7 @@ export function SessionTable({ sessions, here }: { sessions: Session[]; here?: b
 					}}
 				>
 					<p>
-						<bdi>{ending.verb === "files" ? t.sessions.endFiles : ending.verb === "forward" ? t.forwards.endWhat : t.sessions.endWhat(ending.device)}</bdi>
+						<bdi>{consequences[ending.verb] ?? t.sessions.endWhat(ending.device)}</bdi>
 					</p>
 				</Confirm>
 			)}

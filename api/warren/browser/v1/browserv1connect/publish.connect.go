@@ -36,6 +36,8 @@ const (
 	PublishServiceGetPublicationProcedure = "/warren.browser.v1.PublishService/GetPublication"
 	// IngressServiceDescribeProcedure is the procedure name of the IngressService's Describe RPC.
 	IngressServiceDescribeProcedure = "/warren.browser.v1.IngressService/Describe"
+	// IngressServiceHoldRoomProcedure is the procedure name of the IngressService's HoldRoom RPC.
+	IngressServiceHoldRoomProcedure = "/warren.browser.v1.IngressService/HoldRoom"
 )
 
 var (
@@ -184,11 +186,20 @@ var (
 			Procedure:  IngressServiceDescribeProcedure,
 		}
 	})
+	ingressServiceHoldRoomSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_browser_v1_publish_proto.Services().ByName("IngressService").Methods().ByName("HoldRoom"),
+			Procedure:  IngressServiceHoldRoomProcedure,
+		}
+	})
 )
 
 // IngressServiceClient is a client for the warren.browser.v1.IngressService service.
 type IngressServiceClient interface {
 	Describe(context.Context, *v1.DescribeRequest) (*v1.DescribeResponse, error)
+	// HoldRoom lets two browsers use TURN for the next two minutes.
+	HoldRoom(context.Context, *v1.HoldRoomRequest) (*v1.HoldRoomResponse, error)
 }
 
 // NewIngressServiceClient constructs a client for the warren.browser.v1.IngressService service.
@@ -200,6 +211,8 @@ func NewIngressServiceClient(client *connect.Client) IngressServiceClient {
 // IngressServiceHandler is an implementation of the warren.browser.v1.IngressService service.
 type IngressServiceHandler interface {
 	Describe(context.Context, *v1.DescribeRequest) (*v1.DescribeResponse, error)
+	// HoldRoom lets two browsers use TURN for the next two minutes.
+	HoldRoom(context.Context, *v1.HoldRoomRequest) (*v1.HoldRoomResponse, error)
 }
 
 // RegisterIngressServiceHandler registers svc as the warren.browser.v1.IngressService
@@ -208,6 +221,7 @@ func RegisterIngressServiceHandler(server *connect.Server, svc IngressServiceHan
 	adapter := ingressServiceHandler{svc: svc}
 	server.Register(
 		connect.Method{Spec: ingressServiceDescribeSpec(), Handler: adapter.describe},
+		connect.Method{Spec: ingressServiceHoldRoomSpec(), Handler: adapter.holdRoom},
 	)
 }
 
@@ -216,6 +230,10 @@ type UnimplementedIngressServiceHandler struct{}
 
 func (UnimplementedIngressServiceHandler) Describe(context.Context, *v1.DescribeRequest) (*v1.DescribeResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.browser.v1.IngressService.Describe is not implemented")
+}
+
+func (UnimplementedIngressServiceHandler) HoldRoom(context.Context, *v1.HoldRoomRequest) (*v1.HoldRoomResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.browser.v1.IngressService.HoldRoom is not implemented")
 }
 
 type ingressServiceClient struct {
@@ -230,6 +248,14 @@ func (c *ingressServiceClient) Describe(ctx context.Context, req *v1.DescribeReq
 	return &res, nil
 }
 
+func (c *ingressServiceClient) HoldRoom(ctx context.Context, req *v1.HoldRoomRequest) (*v1.HoldRoomResponse, error) {
+	var res v1.HoldRoomResponse
+	if err := c.client.CallUnary(ctx, ingressServiceHoldRoomSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
 type ingressServiceHandler struct{ svc IngressServiceHandler }
 
 func (h ingressServiceHandler) describe(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
@@ -238,6 +264,18 @@ func (h ingressServiceHandler) describe(ctx context.Context, _ connect.Spec, str
 		return err
 	}
 	res, err := h.svc.Describe(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h ingressServiceHandler) holdRoom(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.HoldRoomRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.HoldRoom(ctx, &req)
 	if err != nil {
 		return err
 	}

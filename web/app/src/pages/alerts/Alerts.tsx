@@ -1,9 +1,9 @@
 import { Tabs } from "radix-ui";
 import { type ReactElement, useState } from "react";
 import { AlertList } from "../../alerts/AlertList";
-import { caveatOf } from "../../alerts/coverage";
+import { Caveats, NoAlerts } from "../../alerts/Caveats";
 import { NoReceivers } from "../../alerts/Receivers";
-import { doubtOf, isChecked } from "../../alerts/state";
+import { isChecked } from "../../alerts/state";
 import { api } from "../../api/clients";
 import { useIsTechnician } from "../../api/fleet";
 import { useAlertsOf, useCoverageOf } from "../../api/ofCustomer";
@@ -91,18 +91,11 @@ function Filtered({ first, state }: { first: string; state: "firing" | "pending"
 	const count = shown.reduce((n, a) => n + a.moreMachines, machines.length);
 	const members = new Set(useDevices().data?.map((d) => d.id));
 	const runnable = machines.filter((id) => members.has(id));
-	const doubt = doubtOf(alerts);
-	const caveat = caveatOf(useCoverageOf(customer), t);
 	return (
 		<div className="stack">
 			<NoReceivers />
 			<Lacking neededOnly />
-			{caveat?.next && <Note>{caveat.next}</Note>}
-			{[...(alerts.data?.problems ?? []), ...(doubt === "overdue" ? [t.fleet.overdue] : [])].map((p) => (
-				<Note key={p} tone="warn">
-					<bdi>{p}</bdi>
-				</Note>
-			))}
+			<Caveats />
 			{all.length > 0 && (
 				<div className="bar">
 					<Search value={filter} set={setFilter} label={w.filter} />
@@ -121,12 +114,8 @@ function Filtered({ first, state }: { first: string; state: "firing" | "pending"
 							<AlertList alerts={shown} />
 						) : all.length > 0 ? (
 							<Empty icon="search" title={t.common.noMatch} action={<Button onClick={() => setFilter("")}>{t.common.clear}</Button>} />
-						) : doubt !== undefined ? (
-							<Empty icon="alerts" title={doubt === "waiting" ? t.fleet.checking : t.fleet.notAllChecked} />
-						) : caveat && state === "firing" ? (
-							<Empty icon="alerts" title={caveat.what} />
 						) : (
-							<Empty icon={caveat ? "alerts" : "check"} title={{ firing: w.none, pending: w.nonePending, resolved: w.noneResolved }[state]} />
+							<NoAlerts firing={state === "firing"} none={{ firing: w.none, pending: w.nonePending, resolved: w.noneResolved }[state]} />
 						)
 					}
 				</Answer>

@@ -4,7 +4,7 @@ import { useTechnicians, useWhoami } from "../../api/queries";
 import { deskService, writeEvent } from "../../api/tickets";
 import type { Ticket, TicketEvent } from "../../gen/tickets_pb";
 import { useAct } from "../../lib/act";
-import { href } from "../../lib/router";
+import { href, hrefWith } from "../../lib/router";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
 import { CustomerLink } from "../../ui/CustomerLink";
@@ -67,6 +67,7 @@ function About({ ticket }: { ticket: Ticket }): ReactElement {
 				{error !== null && <Fault error={error} />}
 				<p className="dim small">{w.work}</p>
 				<Command text={ticket.id} />
+				<a href={hrefWith("assist", { reason: ticket.id })}>{w.assist}</a>
 			</div>
 		</Card>
 	);

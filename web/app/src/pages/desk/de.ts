@@ -44,6 +44,7 @@ export const de: typeof en = {
 			session: "Sitzung",
 			job: "Job",
 		},
+		assist: "Soforthilfe zu diesem Ticket",
 		work: "Sitzungen und Jobs erscheinen hier, wenn ihr Grund diese Kennung enthält:",
 		write: "Antwort oder Notiz",
 		noMailServer: (address) => `An ${address} wird nichts gesendet, weil kein Mailserver eingerichtet ist. Ein Admin kann ihn bei den Empfängern der Alarme eintragen.`,

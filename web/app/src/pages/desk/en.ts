@@ -42,6 +42,7 @@ export const en = {
 			session: "Session",
 			job: "Job",
 		},
+		assist: "Quick support for this ticket",
 		work: "Sessions and jobs appear here if their reason has this id:",
 		write: "Answer or note",
 		noMailServer: (address: string) => `Nothing is mailed to ${address}, because no mail server is set up. An admin can add one to the receivers of alerts.`,

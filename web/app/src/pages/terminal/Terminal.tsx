@@ -149,6 +149,7 @@ function OpenForm({ opened }: { opened: () => void }): ReactElement {
 							onChange={(e) => setDevice(e.target.value)}
 							placeholder={t.terminal.choose}
 							autoComplete="off"
+							autoCapitalize="none"
 							autoFocus
 						/>
 						<datalist id={`${id}-list`}>

@@ -1,0 +1,60 @@
+package ingress
+
+import (
+	"context"
+	"net"
+	"strconv"
+
+	"connectrpc.com/connect/v2"
+
+	browserv1 "warren/api/warren/browser/v1"
+	"warren/consensus/trust"
+	"warren/feature/browsers/turnserver"
+	"warren/node/fault"
+)
+
+// RunTURN answers STUN and TURN until ctx ends. It returns at once if this machine is no ingress.
+func (r *Router) RunTURN(ctx context.Context) error {
+	if r.Host.Machine.Options.Ingress == "" {
+		return nil
+	}
+	address := ":" + strconv.Itoa(turnserver.Port)
+	relayIP := net.IPv4(192, 0, 2, 1) // reserved for documentation (RFC 5737), so no host has it
+	if r.Host.Machine.Options.Loopback {
+		address = "127.0.0.1:0"
+		relayIP = net.IPv4(127, 0, 2, 1)
+	}
+	udp, err := new(net.ListenConfig).ListenPacket(ctx, "udp", address)
+	if err != nil {
+		r.Host.Machine.Log.Warn("TURN is answered only over TCP", "err", err)
+	}
+	return r.turn.Run(ctx, udp, relayIP)
+}
+
+// HoldRoom implements IngressService.
+func (r *Router) HoldRoom(ctx context.Context, request *browserv1.HoldRoomRequest) (*browserv1.HoldRoomResponse, error) {
+	from, err := r.callingTechnician(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return r.turn.Hold(from, request)
+}
+
+// HoldRoomAt calls HoldRoom on an ingress, which may be this machine.
+func (r *Router) HoldRoomAt(ctx context.Context, ingress trust.Device, request *browserv1.HoldRoomRequest) (*browserv1.HoldRoomResponse, error) {
+	if ingress.ID == r.Host.Machine.ID {
+		return r.turn.Hold(ingress.ID, request)
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	service, done := r.serviceOf(ingress)
+	defer done()
+	answer, err := service.HoldRoom(ctx, request)
+	switch {
+	case connect.CodeOf(err) == connect.CodeUnimplemented:
+		return nil, fault.New(fault.Conflict, "the ingress %s runs a version of warren without TURN", ingress.Name).Try("upgrade it")
+	case err != nil && ctx.Err() != nil:
+		return nil, fault.New(fault.Unavailable, "the ingress %s does not answer", ingress.Name).Try("warren ping %s", ingress.Name)
+	}
+	return answer, err
+}

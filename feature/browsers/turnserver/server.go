@@ -1,0 +1,193 @@
+package turnserver
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pion/logging"
+	"github.com/pion/turn/v5"
+
+	browserv1 "warren/api/warren/browser/v1"
+	"warren/mesh/identity"
+	"warren/node/fault"
+	"warren/node/peertls"
+)
+
+// The two sides of a room.
+const (
+	Guest      = "guest"
+	Technician = "technician"
+)
+
+// Port is the standard UDP port of STUN and TURN.
+const Port = 3478
+
+const (
+	realm = "warren"
+	// holdTime is how long a room outlasts its last Hold. Pages give up sooner.
+	holdTime         = 2 * time.Minute
+	maxRoomsPerOwner = 128
+	// maxCredential bounds a room's name and its passwords, in bytes.
+	maxCredential = 64
+)
+
+// Username returns the TURN user of one side of a room.
+func Username(room, side string) string { return side + ":" + room }
+
+// Server is the TURN server of an ingress. The zero value is ready for Run.
+type Server struct {
+	mu       sync.Mutex
+	arrivals *peertls.Pipe // nil unless it runs
+	udpPort  int
+	rooms    map[string]*room
+	streams  map[string]*stream // by remote address
+}
+
+// Run serves the connections of ServeTCP and a UDP socket, which may be nil, until ctx ends.
+// relayIP is the IPv4 address of all allocations. Browsers also try to reach it directly.
+func (s *Server) Run(ctx context.Context, udp net.PacketConn, relayIP net.IP) error {
+	arrivals := peertls.NewPipe()
+	addresses := allocator{s, relayIP}
+	permits := func(_ net.Addr, peer net.IP) bool { return peer.Equal(relayIP) }
+	config := turn.ServerConfig{
+		Realm: realm, AuthHandler: s.authenticate, LoggerFactory: silent(), InboundMTU: maxFrame,
+		StrictAddressFamily: true, // so that a browser with only IPv6 meets one with only IPv4
+		ListenerConfigs:     []turn.ListenerConfig{{Listener: arrivals, RelayAddressGenerator: addresses, PermissionHandler: permits}},
+		EventHandler: turn.EventHandler{
+			OnAllocationCreated: func(from, _ net.Addr, _, _, _ string, _ net.Addr, _ int) { s.setDeadline(from, time.Time{}) },
+			OnAllocationDeleted: func(from, _ net.Addr, _, _, _ string) { s.setDeadline(from, time.Now()) },
+		},
+	}
+	udpPort := 0
+	if udp != nil {
+		config.PacketConnConfigs = []turn.PacketConnConfig{{PacketConn: udp, RelayAddressGenerator: addresses, PermissionHandler: permits}}
+		udpPort = udp.LocalAddr().(*net.UDPAddr).Port
+	}
+	server, err := turn.NewServer(config)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	s.arrivals = arrivals
+	s.udpPort = udpPort
+	s.rooms = map[string]*room{}
+	s.streams = map[string]*stream{}
+	s.mu.Unlock()
+
+	<-ctx.Done()
+	s.mu.Lock()
+	s.arrivals = nil
+	for _, r := range s.rooms {
+		s.remove(r)
+	}
+	s.mu.Unlock()
+	return server.Close()
+}
+
+// silent drops the library's log, to which any stranger could add lines.
+func silent() logging.LoggerFactory {
+	return &logging.DefaultLoggerFactory{DefaultLogLevel: logging.LogLevelDisabled}
+}
+
+// Hold opens, prolongs or releases a room of a technician's node.
+func (s *Server) Hold(owner identity.NodeID, request *browserv1.HoldRoomRequest) (*browserv1.HoldRoomResponse, error) {
+	for _, text := range []string{request.GetRoom(), request.GetGuestPassword(), request.GetTechnicianPassword()} {
+		if text == "" || len(text) > maxCredential {
+			return nil, fault.New(fault.Invalid, "a room needs a name and two passwords of at most %d bytes", maxCredential)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := s.rooms[request.GetRoom()]
+	switch {
+	case s.arrivals == nil:
+		return nil, fault.New(fault.Unavailable, "the TURN server of the ingress does not run").Try("warren status there")
+	case r != nil && r.owner != owner:
+		return nil, fault.New(fault.Denied, "that room is another technician's")
+	case r != nil:
+		r.lapse.Reset(holdTime)
+	case s.countRooms(owner) >= maxRoomsPerOwner:
+		return nil, fault.New(fault.Unavailable, "the ingress holds %d rooms of yours, which is its limit", maxRoomsPerOwner).Try("again in two minutes")
+	default:
+		r = s.add(owner, request)
+	}
+	if request.GetRelease() {
+		s.remove(r)
+	}
+	return &browserv1.HoldRoomResponse{UdpPort: uint32(s.udpPort)}, nil //nolint:gosec // a port fits
+}
+
+// countRooms, add and remove are called with s.mu held.
+func (s *Server) countRooms(owner identity.NodeID) (count int) {
+	for _, r := range s.rooms {
+		if r.owner == owner {
+			count++
+		}
+	}
+	return count
+}
+
+func (s *Server) add(owner identity.NodeID, request *browserv1.HoldRoomRequest) *room {
+	r := &room{
+		name: request.GetRoom(), owner: owner,
+		passwords: map[string]string{Guest: request.GetGuestPassword(), Technician: request.GetTechnicianPassword()},
+	}
+	r.lapse = time.AfterFunc(holdTime, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.remove(r)
+	})
+	s.rooms[r.name] = r
+	return r
+}
+
+func (s *Server) remove(r *room) {
+	if s.rooms[r.name] == r {
+		delete(s.rooms, r.name)
+	}
+	r.lapse.Stop()
+	r.closeAllocations()
+}
+
+func (s *Server) authenticate(request *turn.RequestAttributes) (user string, key []byte, ok bool) {
+	side, name, _ := strings.Cut(request.Username, ":")
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := s.rooms[name]
+	if r == nil || r.passwords[side] == "" {
+		return "", nil, false
+	}
+	return request.Username, turn.GenerateAuthKey(request.Username, realm, r.passwords[side]), true
+}
+
+// allocator implements turn.RelayAddressGenerator without sockets.
+type allocator struct {
+	server *Server
+	ip     net.IP
+}
+
+func (allocator) Validate() error { return nil }
+
+func (a allocator) AllocatePacketConn(config turn.AllocateListenerConfig) (net.PacketConn, net.Addr, error) {
+	side, name, _ := strings.Cut(config.UserID, ":")
+	a.server.mu.Lock()
+	defer a.server.mu.Unlock()
+	r := a.server.rooms[name]
+	if r == nil || config.Network != "udp4" {
+		return nil, nil, errors.ErrUnsupported
+	}
+	conn := r.allocate(side, a.ip)
+	return conn, conn.address, nil
+}
+
+func (allocator) AllocateListener(turn.AllocateListenerConfig) (net.Listener, net.Addr, error) {
+	return nil, nil, errors.ErrUnsupported
+}
+
+func (allocator) AllocateConn(turn.AllocateConnConfig) (net.Conn, error) {
+	return nil, errors.ErrUnsupported
+}

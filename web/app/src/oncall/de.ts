@@ -1,0 +1,26 @@
+import type { Words } from "./en";
+
+export const de: Words = {
+	onCall: {
+		signIn: {
+			title: "Bereitschaft",
+			what: "Melden Sie sich mit dem gekoppelten Passkey an. Dieser Tab bleibt dann eine Stunde lang angemeldet.",
+			verb: "Mit Passkey anmelden",
+			refused: "Dieser Passkey wurde nicht angenommen. Versuchen Sie es noch einmal. Wurde er entfernt, führen Sie warren console pair auf Ihrem Rechner aus.",
+		},
+		pair: {
+			title: "Dieses Handy koppeln",
+			what: "Es entsteht ein Passkey, den Ihre Bildschirmsperre schützt. Damit bearbeiten Sie Alarme und Tickets und öffnen Terminals. Speichern Sie die nächste Seite als Lesezeichen.",
+			verb: "Passkey erstellen",
+			refused: "Dieser Link wurde schon benutzt oder ist abgelaufen. Einen neuen erhalten Sie mit warren console pair.",
+		},
+		noPasskey:
+			"Der Browser hat keinen Passkey geliefert. Versuchen Sie es noch einmal, und bestätigen Sie mit Ihrer Bildschirmsperre. Passkeys brauchen eine Bildschirmsperre und ein vertrauenswürdiges Zertifikat und funktionieren in anderen Apps nicht immer.",
+		signedOut: "Sie sind abgemeldet, weil die Stunde vorbei ist oder der Passkey entfernt wurde.",
+		signOut: "Abmelden",
+		lost: "Ihr Rechner ist nicht erreichbar, diese Seite kann also veraltet sein. Der Rechner, der Ingress oder Ihr Netz ist ausgefallen.",
+		onlyLocal: "Diese Seite öffnet sich nur in der Konsole auf Ihrem Rechner",
+		allAlerts: "Alle aktiven Alarme",
+		unknownAlert: "Dieser Alarm steht nicht in der Liste. Er ist vielleicht lange vorbei oder betrifft einen Rechner, den Sie nicht sehen dürfen.",
+	},
+};

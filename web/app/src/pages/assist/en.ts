@@ -1,0 +1,30 @@
+export const en = {
+	assist: {
+		sub: "See the screen or the camera of somebody who has only a browser.",
+		notPublished: "This machine needs a public name with a valid certificate first",
+		howToPublish: "The manual says how to set that up.",
+		reason: "Reason (optional)",
+		reasonNote: "It goes into the audit log, and the guest does not see it. With a ticket's ID, the session appears in that ticket.",
+		create: "Make a link",
+		states: { waiting: "the link waits", open: "with a guest", ended: "ended" },
+		guest: "The guest's own name",
+		created: "Created",
+		expires: "Expires",
+		device: "Reported by its browser",
+		open: "Open your page",
+		invite: "Invite as a private machine",
+		inviteWhat: "The guest's page shows an invite that works once, for an hour. Once they have joined and you have approved the machine, you can ask to control its screen.",
+		inviteVerb: "Show the invite",
+		invited: "The guest was shown an invite. Their machine appears under Invites when it joins.",
+		save: "Save in the register",
+		saveWhat: "A browser tells nothing about updates, encryption or apps, so the device never counts as healthy or compliant.",
+		saveVerb: "Save",
+		saved: "Its row in the register",
+		name: "Name (optional)",
+		holder: "Holder",
+		same: "The same device as",
+		sameNote: "Choose its WireGuard client or its row, if it has one. Otherwise a row is added.",
+	},
+};
+
+export type Words = typeof en;
