@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -132,7 +133,7 @@ func (d *Demo) buildTour(ctx context.Context) (*Tour, error) {
 			inOrder(
 				t.awaitDevices,
 				t.announce("Doing the morning's work"),
-				together(t.addWarranties(), t.runJobs, t.recordTerminal, t.awaitFirstAlert),
+				together(t.addWarranties(), t.runJobs, t.recordTerminal, t.publishName, t.awaitFirstAlert),
 				t.addVoters(), // last, since every change is slower with three voters
 			),
 		),
@@ -153,7 +154,7 @@ func (p *process) client() *client.Local { return client.NewLocal(platform.Dir(p
 // addProcesses gives each machine its ports and its folder, and starts nothing.
 func (t *tour) addProcesses() error {
 	machines := tourMachines()
-	ports, err := FreePorts(len(machines) + 2)
+	ports, err := FreePorts(len(machines) + 3)
 	if err != nil {
 		return err
 	}
@@ -174,6 +175,7 @@ func (t *tour) addProcesses() error {
 	t.founder = t.nodes[0]
 	t.founder.console = ports[len(machines)]
 	t.technician.console = ports[len(machines)+1]
+	t.founder.flags = []string{"--listen-tls", strconv.Itoa(ports[len(machines)+2]), "--ingress", tourDomain}
 	t.technician.person = tourTechnician
 	return nil
 }

@@ -62,7 +62,7 @@ func (m *member) percentAtWork() int {
 	const manyClients, withManyClients = 100, 10
 	const leastForController = 15
 	switch p := m.now(); {
-	case len(p.Gateway.Clients) >= manyClients: // each of their packets leaves some
+	case len(p.Gateway.Clients) >= manyClients || m.cfg.Features.Relaying(): // each of their packets leaves some
 		return withManyClients
 	case p.Pool != nil && m.controller != nil: // connections that begin among garbage hold its pages for good
 		return max(leastForController, percentSearched(heapInUse(), searchedBytes()))

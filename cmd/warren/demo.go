@@ -260,6 +260,8 @@ func (a *app) introduceTour(s demo.Status) {
 	a.say("     afterwards under Remote access, Recordings.")
 	a.say("  4. Stop a server, and watch the alert arrive within a minute:")
 	a.say("     %s demo stop bakery-server%s", exe, folder)
+	a.say("  5. Under Remote access, Quick support, make a link and open it as the guest.")
+	a.say("     Your browser warns first, since the tour signs its own certificate.")
 	a.say("")
 	a.say("The address works once, within five minutes. For a new one, in another terminal:")
 	a.say("  eval \"$(%s demo env%s)\"; %s console", exe, folder, exe)

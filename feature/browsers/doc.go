@@ -5,5 +5,8 @@
 //
 // TLS ends on the technician's node, which alone has the certificate's key. Nothing listens
 // until the ingress has the option --ingress and the technician has published a name.
-// DESIGN.md gives the reasons.
+//
+// Under the name, package assist keeps the rooms of quick support, whose pictures package
+// turnserver relays where it has to. Package passkey signs phones in to the pages that web/console
+// serves outside. DESIGN.md gives the reasons.
 package browsers

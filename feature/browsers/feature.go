@@ -58,6 +58,7 @@ func Feature(needs assist.Needs) (host.Feature, *assist.Rooms) {
 				{Path: "POST " + ingress.PassPath, Handler: rawconn.Handler(publisher.Accept)},
 			}
 		},
-		Examine: publisher.Examine,
+		Examine:  publisher.Examine,
+		Relaying: router.TURN.HasRooms,
 	}, rooms
 }

@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -46,6 +47,9 @@ type Feature struct {
 	Offboarding Offboarding
 	// Examine adds checks to warren doctor, within five seconds.
 	Examine func(context.Context) []*warrenv1.Finding
+	// Relaying reports whether it passes on packets that each leave garbage. A busy node then
+	// collects that sooner.
+	Relaying func() bool
 
 	// The kernel asks one feature each for the following.
 
@@ -116,6 +120,11 @@ func (all Features) Examine(ctx context.Context) (out []*warrenv1.Finding) {
 		}
 	}
 	return out
+}
+
+// Relaying reports whether any feature is.
+func (all Features) Relaying() bool {
+	return slices.ContainsFunc(all, func(f Feature) bool { return f.Relaying != nil && f.Relaying() })
 }
 
 // DocumentKind finds the feature's functions for a kind of document.

@@ -9,6 +9,7 @@ func stories() []story {
 		directBehindNAT(),
 		throughMember(),
 		inBrowser(),
+		quickSupport(),
 		udpBlocked(),
 		natMatrix(),
 		homeDies(),

@@ -2,6 +2,7 @@ package assist
 
 import (
 	"crypto/rand"
+	"slices"
 	"strings"
 )
 
@@ -27,14 +28,17 @@ solo sport station steak student studio sultan super sushi symbol system talent 
 tennis terrier texas ticket tiger toast tofu tornado tourist trainer trick tuba tunnel turbine
 uniform vase venus video villa vitamin warm wild wind winter wolf yoga zebra zoo`
 
-// drawWords returns four random words with dashes between them, which hold 32 bits.
+// drawWords returns four random words with dashes between them, which hold 32 bits. They differ,
+// since a listener takes a word that is said twice for one.
 func drawWords() string {
 	all := strings.Fields(vocabulary)
-	var random [4]byte
-	_, _ = rand.Read(random[:]) // never fails
 	var words []string
-	for _, index := range random {
-		words = append(words, all[index])
+	for len(words) < 4 {
+		var random [1]byte
+		_, _ = rand.Read(random[:]) // never fails
+		if word := all[random[0]]; !slices.Contains(words, word) {
+			words = append(words, word)
+		}
 	}
 	return strings.Join(words, "-")
 }

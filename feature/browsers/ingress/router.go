@@ -37,8 +37,7 @@ type Router struct {
 	Host *host.Host
 	// DeliverHere serves PassPath for the technician who works from this machine.
 	DeliverHere func(context.Context, *browserv1.PassRequest, rawconn.Take) error
-
-	turn turnserver.Server
+	TURN        turnserver.Server
 
 	mu       sync.Mutex
 	open     int
@@ -101,7 +100,7 @@ func (r *Router) release(source netip.Addr) {
 // pass copies between a browser and its technician's node, or the TURN server, until either ends.
 func (r *Router) pass(ctx context.Context, browser peertls.Passed) error {
 	if browser.TURN {
-		return r.turn.ServeTCP(ctx, browser)
+		return r.TURN.ServeTCP(ctx, browser)
 	}
 	defer browser.Close()
 	node, err := r.connect(ctx, &browserv1.PassRequest{Name: browser.ServerName, Source: browser.RemoteAddr().String()})

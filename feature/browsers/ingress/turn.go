@@ -28,7 +28,7 @@ func (r *Router) RunTURN(ctx context.Context) error {
 	if err != nil {
 		r.Host.Machine.Log.Warn("TURN is answered only over TCP", "err", err)
 	}
-	return r.turn.Run(ctx, udp, relayIP)
+	return r.TURN.Run(ctx, udp, relayIP)
 }
 
 // HoldRoom implements IngressService.
@@ -37,13 +37,13 @@ func (r *Router) HoldRoom(ctx context.Context, request *browserv1.HoldRoomReques
 	if err != nil {
 		return nil, err
 	}
-	return r.turn.Hold(from, request)
+	return r.TURN.Hold(from, request)
 }
 
 // HoldRoomAt calls HoldRoom on an ingress, which may be this machine.
 func (r *Router) HoldRoomAt(ctx context.Context, ingress trust.Device, request *browserv1.HoldRoomRequest) (*browserv1.HoldRoomResponse, error) {
 	if ingress.ID == r.Host.Machine.ID {
-		return r.turn.Hold(ingress.ID, request)
+		return r.TURN.Hold(ingress.ID, request)
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()

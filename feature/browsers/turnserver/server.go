@@ -121,6 +121,13 @@ func (s *Server) Hold(owner identity.NodeID, request *browserv1.HoldRoomRequest)
 	return &browserv1.HoldRoomResponse{UdpPort: uint32(s.udpPort)}, nil //nolint:gosec // a port fits
 }
 
+// HasRooms reports whether any room is held.
+func (s *Server) HasRooms() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.rooms) > 0
+}
+
 // countRooms, add and remove are called with s.mu held.
 func (s *Server) countRooms(owner identity.NodeID) (count int) {
 	for _, r := range s.rooms {

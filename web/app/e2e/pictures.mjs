@@ -6,6 +6,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { addAuthenticator, android, button } from "./outside.mjs";
 import { root } from "./screens.mjs";
 import { assert, desktop, openBrowser, patience, until, visible } from "./story.mjs";
 
@@ -64,6 +65,33 @@ const pictures = {
 	},
 };
 
+/** The pictures of a phone under the technician's public name, by the names of their files. */
+async function phonePictures(browser, warren) {
+	const page = await browser.newPage({ ...android, locale: "en-GB", colorScheme: "light", ignoreHTTPSErrors: true });
+	await addAuthenticator(page);
+	const taken = new Map();
+	const take = async (name, text) => {
+		await visible(page, text);
+		await sleep(1500);
+		taken.set(`${name}-light-phone.png`, await page.screenshot());
+	};
+	await page.goto(warren("assist", "--no-open"));
+	await take("guest", "Share my camera");
+	await page.goto(warren("console", "pair", "phone", "--trust-ingress"));
+	await button(page, "Make a passkey").tap();
+	await take("on-call", "Black toner");
+	await go(page, "terminal");
+	await button(page, "New terminal").tap();
+	await page.getByRole("combobox", { name: "Device" }).fill("bakery-server");
+	await button(page, "Open").tap();
+	await page.getByLabel("Command line").fill("PS1='$ '; clear; df -h --output=size,used,pcent /");
+	await button(page, "Enter").tap();
+	await take("touch-terminal", "Use%");
+	await page.getByLabel("Command line").fill("exit");
+	await button(page, "Enter").tap();
+	return taken;
+}
+
 const fileOf = (name) => `${name}-light-desktop.png`;
 
 /** Waits for what the tour prints when it is ready. */
@@ -112,7 +140,7 @@ async function takePictures(browser, status) {
 		taken.set(fileOf(name), await page.screenshot());
 		console.error(fileOf(name));
 	}
-	return taken;
+	return new Map([...taken, ...(await phonePictures(browser, warren))]);
 }
 
 /** The names of the files in docs/screens that the README and the manual link to. */

@@ -12,6 +12,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { agentless } from "./stories/agentless.mjs";
 import { alerting } from "./stories/alerting.mjs";
+import { quickSupport, quickSupportInLab } from "./stories/assist.mjs";
 import { backups } from "./stories/backups.mjs";
 import { begin } from "./stories/begin.mjs";
 import { clips } from "./stories/clips.mjs";
@@ -37,6 +38,7 @@ import { loans } from "./stories/loans.mjs";
 import { look } from "./stories/look.mjs";
 import { matrix } from "./stories/matrix.mjs";
 import { names } from "./stories/names.mjs";
+import { onCall } from "./stories/oncall.mjs";
 import { provider } from "./stories/provider.mjs";
 import { mesh as mates, via } from "./stories/mesh.mjs";
 import { readiness } from "./stories/readiness.mjs";
@@ -60,8 +62,8 @@ import { oneBrowser, Story } from "./story.mjs";
 
 // Meshes that others bring: scripts/lab one where machines cannot meet directly,
 // scripts/wine one with Windows.
-const elsewhere = { via, notepad };
-const stories = { ...look, ...work, ...desktop, ...wayland, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...provider, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday };
+const elsewhere = { via, notepad, ...quickSupportInLab };
+const stories = { ...look, ...work, ...desktop, ...wayland, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...provider, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...quickSupport, ...onCall };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 // No story depends on this machine's updates.
@@ -86,7 +88,7 @@ function end() {
 }
 
 /** The stories that make a mesh of their own. */
-const alone = ["first", "week", "provider", "names", "forms"];
+const alone = ["first", "week", "provider", "names", "forms", "assist", "assistOutages", "phones", "oncall"];
 
 async function demo() {
 	if (only.length > 0 && only.every((name) => alone.includes(name))) {

@@ -22,9 +22,9 @@ export function installed(name, program) {
 }
 
 /** Chromium: without a window, or on a display. */
-export function openBrowser(display) {
+export function openBrowser(display, args = [], executablePath = installed("chromium", "chromium")) {
 	return chromium.launch({
-		executablePath: installed("chromium", "chromium"),
+		executablePath,
 		headless: display === undefined,
 		env: { ...process.env, ...(display && { DISPLAY: display.name }) },
 		args: [
@@ -36,6 +36,7 @@ export function openBrowser(display) {
 			"--disable-background-networking",
 			"--disable-component-update",
 			"--disable-sync",
+			...args,
 		],
 	});
 }
@@ -58,6 +59,7 @@ export class Story {
 		this.wrong = [];
 		this.measured = [];
 		this.contexts = [];
+		this.browsers = [];
 		this.folders = [];
 		this.children = [];
 		this.endings = [];
@@ -128,8 +130,8 @@ export class Story {
 	}
 
 	/** A new browser profile; it keeps what the pages complain about. */
-	async context(options = {}) {
-		const context = await this.browser.newContext({
+	async context(options = {}, browser = this.browser) {
+		const context = await browser.newContext({
 			viewport: desktop,
 			locale: "en-GB",
 			permissions: ["clipboard-read", "clipboard-write"],
@@ -239,7 +241,7 @@ export class Story {
 	}
 
 	async close() {
-		for (const c of this.contexts) {
+		for (const c of [...this.contexts, ...this.browsers]) {
 			await c.close();
 		}
 		for (const c of this.children) {

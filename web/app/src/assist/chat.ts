@@ -56,7 +56,7 @@ export class Chat {
 		if (this.log.childElementCount > maxEntries) {
 			this.log.firstElementChild?.remove();
 		}
-		requestAnimationFrame(() => this.log.scrollTo(0, this.log.scrollHeight));
+		requestAnimationFrame(() => body.scrollIntoView({ block: "nearest" }));
 		return body;
 	}
 }

@@ -8,7 +8,7 @@ export function showTechnician(key: string): void {
 	const link = element("code", {});
 	const words = element("p", { className: "words" });
 	const copy = button(t.copyLink, () => void navigator.clipboard.writeText(link.textContent).then(() => setText(copy, t.copied)));
-	const waiting = element("section", { className: "card while-live", hidden: true }, element("p", {}, t.dictate(location.host)), words, link, copy);
+	const waiting = element("section", { className: "card while-live", hidden: true }, element("p", {}, t.dictate(location.origin)), words, link, copy);
 	const notSharing = element("p", { className: "card while-live", hidden: true }, t.notSharing);
 	const reported = element("p", { className: "card", hidden: true }, t.device.reported);
 	const stage = element("div", { className: "stage", tabIndex: 0 }, picture.view);

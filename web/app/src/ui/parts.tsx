@@ -193,7 +193,7 @@ export function Await<T>(props: {
 	of?: "controllers";
 }): ReactElement {
 	const { data, error, refetch, failureReason, dataUpdatedAt = 0 } = props.query;
-	const outage = outageIn(useStatus().data?.problems);
+	const outage = outageIn(useStatus(props.of === "controllers").data?.problems);
 	const away = props.of === "controllers" ? outage : undefined;
 	const failed = error ?? failureReason;
 	const answer = props.of === "controllers" && outage === undefined;

@@ -7,7 +7,7 @@ export const en = {
 		reasonNote: "It goes into the audit log, and the guest does not see it. With a ticket's ID, the session appears in that ticket.",
 		create: "Make a link",
 		states: { waiting: "the link waits", open: "with a guest", ended: "ended" },
-		guest: "The guest's own name",
+		guest: "Name as typed",
 		created: "Created",
 		expires: "Expires",
 		device: "Reported by its browser",

@@ -1,0 +1,142 @@
+// A night on call, on Chromium's emulation of a phone and with its virtual authenticator.
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { json as readJSON } from "node:stream/consumers";
+import { addAuthenticator, android, browserFor, button, json, loadsAtMost, pageIn, publishedMesh } from "../outside.mjs";
+import { assert, phone, rows, until, visible } from "../story.mjs";
+
+const summary = "The nightly export of the accounting database has not finished";
+const rules = `groups:\n  - name: own\n    rules:\n      - alert: ExportLate\n        expr: warren_up{device="hq"} == 1\n        annotations: {summary: ${summary}}\n`;
+
+async function show(s, page, name) {
+	await s.show(page, name);
+	await page.setViewportSize(phone);
+}
+
+const open = (page, title) => page.getByRole("navigation").getByRole("link", { name: title }).tap();
+
+/** Raises an alert, and returns the links in its notifications as they arrive. */
+async function raiseAlert(s, state, url) {
+	const links = [];
+	const server = createServer((request, response) => {
+		void readJSON(request).then(({ alerts }) => {
+			links.push(...alerts.filter((alert) => alert.labels.alertname === "ExportLate").map((alert) => alert.generatorURL));
+			response.end();
+		});
+	});
+	await once(server.listen(0, "127.0.0.1"), "listening");
+	s.endings.push(() => server.close());
+	s.warrenIn(state, "alerts", "notify", "apply", s.file(`receivers:\n  - name: anna\n    webhook: http://127.0.0.1:${server.address().port}/\n    console: ${url}\nroutes:\n  - to: [anna]\n`), "--yes");
+	s.warrenIn(state, "alerts", "rules", "apply", s.file(rules), "--yes");
+	return links;
+}
+
+async function useTerminalByTouch(s, page, devtools) {
+	const line = page.getByLabel("Command line");
+	const file = s.file("");
+	await button(page, "New terminal").tap();
+	await page.getByRole("tab", { name: /open ?hq/ }).waitFor();
+	await line.fill("echo $((6*7))-ready; sleep 600");
+	await button(page, "Enter").tap();
+	await rows(page).getByText("42-ready").waitFor();
+	await button(page, "Ctrl").tap();
+	await show(s, page, "oncall-terminal");
+	await button(page, "^C").tap();
+	await rows(page).getByText("^C").waitFor();
+
+	// Android's keyboard composes and corrects a word before it commits it. Tab completes the path.
+	await line.tap();
+	for (const text of ["e", "ecj", "echo"]) {
+		await devtools.send("Input.imeSetComposition", { text, selectionStart: text.length, selectionEnd: text.length });
+	}
+	await devtools.send("Input.insertText", { text: "echo once >> " });
+	await devtools.send("Input.imeSetComposition", { text: file.slice(0, -4), selectionStart: 0, selectionEnd: 0 });
+	await button(page, "Tab").tap();
+	await button(page, "Enter").tap();
+	await until("the line has run once", () => readFileSync(file, "utf8") === "once\n");
+	await button(page, "↑").tap();
+	await button(page, "Enter").tap();
+	await until("the arrow has repeated it", () => readFileSync(file, "utf8") === "once\nonce\n");
+}
+
+async function oncall(s) {
+	const { hq, anna, url } = await publishedMesh(s);
+	const warren = (...args) => json(s, anna.state, ...args);
+	const links = await raiseAlert(s, anna.state, url);
+	const ticket = warren("tickets", "open", "The card terminal loses its connection").id;
+	const page = await pageIn(s, await browserFor(s, anna.state), warren("console", "pair", "annas-phone").link, android);
+	page.on("response", (response) => response.status() === 404 && s.wrong.push(`${response.url()} is not served outside`));
+	const { devtools, authenticatorId } = await addAuthenticator(page);
+	await show(s, page, "oncall-pair");
+	await button(page, "Make a passkey").tap();
+	await button(page, "Sign out").tap();
+	await button(page, "Sign in with a passkey").waitFor();
+
+	const desk = await s.enter({}, anna.state);
+	await s.go(desk, "#/mesh");
+	await button(desk, "Set a passphrase").click();
+	await desk.getByLabel("New passphrase", { exact: true }).fill("correct horse");
+	await desk.getByLabel("Repeat the new passphrase").fill("correct horse");
+	await desk.keyboard.press("Enter");
+	await desk.getByRole("dialog").waitFor({ state: "detached" });
+	await s.contexts.pop().close();
+	s.warrenIn(anna.state, "lock");
+
+	await until("the notification arrives", () => links.length > 0);
+	await page.goto(links[0]);
+	await devtools.send("WebAuthn.setUserVerified", { authenticatorId, isUserVerified: false });
+	await button(page, "Sign in with a passkey").tap();
+	await visible(page, "The browser gave no passkey");
+	await devtools.send("WebAuthn.setUserVerified", { authenticatorId, isUserVerified: true });
+	await button(page, "Sign in with a passkey").tap();
+	await visible(page, summary);
+	await visible(page, "All alerts that fire");
+	await show(s, page, "oncall-alert");
+	await loadsAtMost(s, page, 300);
+	await button(page, "Acknowledge").tap();
+	await page.getByLabel("Passphrase").fill("correct horse");
+	await button(page, "Unlock").tap();
+	await visible(page, /acknowledged by anna/i);
+	await button(page, "Silence").tap();
+	await button(page.getByRole("dialog"), "Silence").tap();
+	await visible(page, /silenced by anna/i);
+	await useTerminalByTouch(s, page, devtools);
+
+	await open(page, "Desk");
+	await page.getByRole("link", { name: "The card terminal" }).tap();
+	await page.locator("textarea").fill("I am on it.");
+	await page.locator(".ticket .btn.main").tap();
+	await until("the ticket is answered", () => warren("tickets", "show", ticket).state === "answered");
+	await show(s, page, "oncall-ticket");
+	await open(page, "Quick support");
+	const opened = page.context().waitForEvent("page");
+	await button(page, "Make a link").tap();
+	const support = await opened;
+	await visible(support, "The link is waiting");
+	assert((await support.evaluate(() => sessionStorage.length)) === 0, "the page that shows a stranger's content has the bearer");
+	await open(page, "Terminal");
+	await button(page, "New terminal").tap();
+	await page.getByRole("combobox", { name: "Device" }).fill("hq");
+	await button(page, "Open").tap();
+	await until("two terminals are open", async () => (await page.getByRole("tab", { name: /open ?hq/ }).count()) === 2);
+
+	hq.process.kill("SIGTERM");
+	await once(hq.process, "exit");
+	await visible(page, "Your machine cannot be reached");
+	await hq.up();
+	await page.getByText("Your machine cannot be reached").waitFor({ state: "detached" });
+	await until("both terminals are back", async () => (await page.getByRole("tab", { name: /open ?hq/ }).count()) === 2);
+
+	const began = Date.now();
+	warren("console", "passkeys", "remove", "annas-phone");
+	await visible(page, "You are signed out");
+	s.measure("signed out after", `${Date.now() - began} ms`);
+	await visible(support, "ended the session");
+	await until("its terminals are disconnected", () => json(s, hq.state, "sessions").every((session) => session.detail === "detached"));
+	for (const { id } of json(s, hq.state, "sessions")) {
+		s.warrenIn(hq.state, "sessions", "kill", id);
+	}
+}
+
+export const onCall = { oncall };
