@@ -193,11 +193,13 @@ func TestOnlyTheListedRoutesAnswerFromOutside(t *testing.T) {
 			}
 		})
 	}
-	flood.Wait()
 	_, answer = desk.post("/console/enter", "", fmt.Sprintf(`{"token": %q}`, ticket))
 	desk.expect(200, whoami, fmt.Sprint(answer["bearer"]))
 	desk.expect(401, whoami, bearer)
 	phone.expect(401, whoami, fmt.Sprint(answer["bearer"]))
+	phone.expect(200, whoami, bearer)
+	flood.Wait()
+	desk.expect(200, whoami, fmt.Sprint(answer["bearer"]))
 	phone.expect(200, whoami, bearer)
 
 	account, _ := user.Current()
@@ -228,6 +230,19 @@ func TestOnlyTheListedRoutesAnswerFromOutside(t *testing.T) {
 	}
 	hq.must("sessions", "end", room.ID, "--yes")
 	phone.await(page, `"over":"admin"`)
+}
+
+func TestQuickSupportAppearsInTheTicketOfATechnicianWithNarrowGrants(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	m := newMesh(t)
+	hq, port := m.foundIngress()
+	anna, guest := m.publishAnna(hq, "hq", port)
+	hq.must("device", "set", "hq", "--tag", "+desk", "--yes")
+	hq.must("technicians", "grant", "anna", "--on", "tag:desk", "--yes")
+	ticket := read[struct{ ID string }](hq, "tickets", "open", "The printer jams", "--device", "hq").ID
+	guest.enterRoom(read[assistRoom](anna, "assist", "--reason", ticket).words(), rand.Text())
+	anna.prints("assist session", "tickets", "show", ticket)
 }
 
 type assistRoom struct {

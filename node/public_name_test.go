@@ -147,7 +147,7 @@ func TestAGatewayIsAnIngressWhileTheControllerIsDown(t *testing.T) {
 	t.Parallel()
 	u := meshOf(t, format9)
 	hq := u.found()
-	anna := u.join(hq, "anna", "--role", "technician")
+	anna := u.join(hq, "anna", "--role", "technician", "--admin")
 	edge := u.join(hq, "edge", "--role", "gateway")
 	port := porttest.Port(t)
 	u.file("edge/warren.yaml", fmt.Sprintf("listen-tls: %d\ningress: help.example\n", port))
@@ -157,6 +157,8 @@ func TestAGatewayIsAnIngressWhileTheControllerIsDown(t *testing.T) {
 	file := u.file("pair.pem", pair.Certificate+pair.Key)
 	anna.succeeds("ping", "hq")
 	anna.refused(5, "a version of warren that cannot be an ingress", "console", "publish", "--via", "hq", "--cert", file)
+	receivers := u.file("receivers.yaml", "receivers:\n  - name: anna\n    webhook: http://127.0.0.1:1/\n    console: https://"+annasName+"\n")
+	anna.refused(2, "the key console once every controller", "alerts", "notify", "apply", receivers, "--yes")
 	anna.succeeds("ping", "edge")
 
 	hq.crash()

@@ -100,10 +100,10 @@ func newAssistList(a *app) *cobra.Command {
 				a.say("There is no link yet. warren assist makes one.")
 				return nil
 			}
-			return a.table([]string{"ID", "STATE", "SINCE", "WORDS", "GUEST", "DEVICE", "REASON"}, mapped(list.GetRooms(), func(r *browserv1.Room) []string {
+			return a.table([]string{"ID", "STATE", "SINCE", "WORDS", "GUEST", "DEVICE", "SAVED AS", "REASON"}, mapped(list.GetRooms(), func(r *browserv1.Room) []string {
 				_, words, _ := strings.Cut(r.GetLink(), "#")
 				device := strings.TrimSpace(r.GetDevice().GetKind() + " " + r.GetDevice().GetModel())
-				return []string{short(r.GetId()), r.GetState(), clock(millis(r.GetCreated())), dash(words), dash(r.GetGuest()), dash(device), dash(r.GetReason())}
+				return []string{short(r.GetId()), r.GetState(), clock(millis(r.GetCreated())), dash(words), dash(r.GetGuest()), dash(device), dash(r.GetRow()), dash(r.GetReason())}
 			}))
 		}),
 	}
@@ -128,14 +128,14 @@ name that with --row, so that it stays one device.`,
 			if a.json {
 				return a.printJSON(map[string]string{"row": saved.GetRow(), "name": saved.GetName()})
 			}
-			a.say("Saved %q. To see it: warren register show %s", saved.GetName(), saved.GetRow())
+			a.say("Saved %q. To see it: warren register show components %s", saved.GetName(), saved.GetRow())
 			return nil
 		}),
 	}
 	cmd.Flags().StringVar(&request.Holder, "holder", "", "the person of the register who has the device")
 	cmd.Flags().StringVar(&request.Row, "row", "", "the WireGuard client or other component that the device is")
 	cmd.Flags().StringVar(&request.Name, "name", "", "the row's name (default: the model and the guest's name)")
-	cmd.Flags().StringVar(&request.Customer, "customer", "", "the code of the customer whose register it goes into")
+	cmd.Flags().StringVar(&request.Customer, "customer", "", "the code of the customer whose register it goes into (default: your own firm)")
 	_ = cmd.RegisterFlagCompletionFunc("customer", a.completeCustomer) // the flag is there
 	return cmd
 }

@@ -67,6 +67,9 @@ Without flags, the command shows the name and its certificate.`,
 			if _, err := c.Publish.Unpublish(ctx, &browserv1.UnpublishRequest{}); err != nil {
 				return err
 			}
+			if !a.json {
+				a.say("Any quick support has ended. Passkeys are kept, and work again under the same name.")
+			}
 			return a.printPublication(nil)
 		}
 		current, err := c.Publish.GetPublication(ctx, &browserv1.GetPublicationRequest{})

@@ -30,7 +30,7 @@ func work(log audit.Log, id string, r reader) (out []*deskv1.TicketEvent) {
 		var note warrenv1.Note
 		record, err := audit.Decode(raw)
 		if err != nil || record.GetAct() != warrenv1.AuditAct_AUDIT_ACT_SESSION_OPENED || proto.Unmarshal(record.GetNote().GetPayload(), &note) != nil ||
-			!strings.Contains(strings.ToUpper(record.GetReason()), id) || !r.Admin && !r.Has(hex.EncodeToString(record.GetTarget().GetId())) {
+			!strings.Contains(strings.ToUpper(record.GetReason()), id) || !r.seesWork(record, &note) {
 			continue
 		}
 		e := &deskv1.TicketEvent{Ticket: id, Kind: "session", Id: hex.EncodeToString(note.GetSession()), Time: record.GetTime(), Text: note.GetVerb()}
@@ -54,4 +54,15 @@ func work(log audit.Log, id string, r reader) (out []*deskv1.TicketEvent) {
 		e.Device = fault.FirstNames(slices.Compact(slices.Sorted(slices.Values(machines[e.GetId()]))))
 	}
 	return out
+}
+
+// seesWork reports whether the reader may read the machine of a session or job. Quick support is
+// noted on the technician's own machine, for which they need no grant.
+func (r reader) seesWork(record *warrenv1.AuditRecord, note *warrenv1.Note) bool {
+	for _, actor := range record.GetActors() {
+		if note.GetVerb() == "assist" && actor.GetName() == r.Name {
+			return true
+		}
+	}
+	return r.Admin || r.Has(hex.EncodeToString(record.GetTarget().GetId()))
 }

@@ -12,6 +12,7 @@ import (
 	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/node/directory"
+	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/passphrase"
 	"warren/node/statedir"
@@ -65,7 +66,11 @@ func (s service) Unlock(ctx context.Context, req *warrenv1.KeyRequest) (*warrenv
 	if err != nil {
 		return nil, err
 	}
-	k.caller.Unlocked.Hold(seed, cmp.Or(time.Duration(req.GetSeconds())*time.Second, workingDay))
+	length := cmp.Or(time.Duration(req.GetSeconds())*time.Second, workingDay)
+	if caller.PasskeyOf(ctx).Name != "" { // a phone's sign-in lasts no longer
+		length = min(length, time.Hour)
+	}
+	k.caller.Unlocked.Hold(seed, length)
 	k.tellLater()
 	return k.state(ctx)
 }

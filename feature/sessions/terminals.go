@@ -142,6 +142,9 @@ func (ss *Sessions) terminalsOn(ctx context.Context, d trust.Device) ([]*warrenv
 }
 
 func (ss *Sessions) askTerminals(ctx context.Context, d trust.Device) (*warrenv1.ListTerminalsResponse, error) {
+	if d.ID == ss.machine.ID && caller.PasskeyOf(ctx).Name != "" { // a phone cannot resume them
+		return &warrenv1.ListTerminalsResponse{}, nil
+	}
 	if d.ID == ss.machine.ID {
 		return peerTerminals{ss}.resumableFrom(ctx, ss.machine.ID)
 	}

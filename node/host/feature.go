@@ -122,7 +122,7 @@ func (all Features) Examine(ctx context.Context) (out []*warrenv1.Finding) {
 	return out
 }
 
-// Relaying reports whether any feature is.
+// Relaying reports whether any feature is relaying packets.
 func (all Features) Relaying() bool {
 	return slices.ContainsFunc(all, func(f Feature) bool { return f.Relaying != nil && f.Relaying() })
 }

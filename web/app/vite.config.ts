@@ -5,7 +5,6 @@ import react from "@vitejs/plugin-react";
 import { defineConfig, type Plugin } from "vite";
 
 const dist = join(import.meta.dirname, "../dist");
-const documents = ["index.html", "oncall.html"];
 
 /**
  * Whoever had the port before may have left files in the browser's cache. The
@@ -18,6 +17,7 @@ function integrity(): Plugin {
 		name: "integrity",
 		apply: "build", // and not when tests have the server
 		closeBundle() {
+			const index = join(dist, "index.html");
 			const hashes = new Map(
 				readdirSync(join(dist, "assets")).map((name) => {
 					const hash = createHash("sha384").update(readFileSync(join(dist, "assets", name))).digest("base64");
@@ -26,16 +26,14 @@ function integrity(): Plugin {
 			);
 			const scripts = [...hashes].filter(([path]) => path.endsWith(".js")).sort();
 			const map = JSON.stringify({ integrity: Object.fromEntries(scripts) });
-			for (const index of documents.map((name) => join(dist, name))) {
-				const text = readFileSync(index, "utf8").replace(/(?:src|href)="(\.\/assets\/[^"]+)"/g, (at, path: string) => {
-					const hash = hashes.get(path);
-					if (hash === undefined) {
-						throw new Error(`${path} is not among the assets`);
-					}
-					return `${at} integrity="${hash}"`;
-				});
-				writeFileSync(index, text.replace("<script ", `<script type="importmap">${map}</script>\n\t\t<script `));
-			}
+			const text = readFileSync(index, "utf8").replace(/(?:src|href)="(\.\/assets\/[^"]+)"/g, (at, path: string) => {
+				const hash = hashes.get(path);
+				if (hash === undefined) {
+					throw new Error(`${path} is not among the assets`);
+				}
+				return `${at} integrity="${hash}"`;
+			});
+			writeFileSync(index, text.replace("<script ", `<script type="importmap">${map}</script>\n\t\t<script `));
 		},
 	};
 }
@@ -49,7 +47,7 @@ export default defineConfig({
 	worker: { format: "es" },
 	build: {
 		outDir: dist,
-		rolldownOptions: { input: documents },
+		rolldownOptions: { input: ["index.html", "oncall.html"] },
 		cssCodeSplit: false,
 		emptyOutDir: true,
 		assetsInlineLimit: 0,

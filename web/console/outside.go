@@ -76,9 +76,11 @@ type outside struct {
 // Outside implements host.Console.
 func (s *Server) Outside(signIns host.SignIns) http.Handler {
 	o := &outside{files: map[string]http.HandlerFunc{}, console: &Server{
-		cfg: s.cfg, keys: s.keys, signIns: signIns, importMap: s.importMap, api: s.api, sessions: s.sessions,
+		cfg: s.cfg, signIns: signIns, api: s.api, sessions: s.sessions,
+		// A phone must not get the proofs by which local terminals recognise this node.
+		keys:  newKeyring(s.keys.seal("warren console outside v1\x00", nil), s.cfg.Now),
 		known: rate.NewLimiter(knownRate, knownBurst),
-		// A wrong bearer costs no more than status 429 would, and a phone has to learn that it is signed out.
+		// Wrong bearers are not throttled, so that a phone that is signed out always gets status 401.
 		others: &paces{limit: rate.Inf, of: map[int]*rate.Limiter{}},
 	}}
 	for path, p := range s.pages {

@@ -14,7 +14,7 @@ import (
 // signalQueue holds an offer and all its candidates.
 const signalQueue = 64
 
-// attendance is a page on its seat.
+// attendance says in which room and on which seat a WebSocket is.
 type attendance struct {
 	room *room
 	seat *seat
@@ -44,7 +44,11 @@ func (rs *Rooms) admit(h hello, remote string) (attendance, *toPage) {
 		r.opened = wallClock()
 		r.technician.since = r.opened
 		ip, _, _ := net.SplitHostPort(remote)
-		rs.note(r, warrenv1.NoteKind_NOTE_KIND_OPENED, fmt.Sprintf("a guest came from %s and gave the name %q", ip, h.Name))
+		cause := "a guest came from " + ip
+		if h.Name != "" {
+			cause += fmt.Sprintf(" and gave the name %q", h.Name)
+		}
+		rs.note(r, warrenv1.NoteKind_NOTE_KIND_OPENED, cause)
 	}
 	s.page = &page{id: h.Page, signals: make(chan json.RawMessage, signalQueue)}
 	r.changed.Raise()

@@ -63,7 +63,7 @@ type room struct {
 	guestName         string
 	invite            string
 	device            *browserv1.ReportedDevice
-	reported          time.Time
+	reported          time.Time // set once, with device
 	row               string
 }
 

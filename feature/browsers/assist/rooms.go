@@ -37,6 +37,7 @@ type Needs struct {
 		Create(context.Context, *warrenv1.CreateInviteRequest) (*warrenv1.CreateInviteResponse, error)
 	}
 	Register interface {
+		Get(context.Context, *registerv1.GetRowRequest) (*registerv1.GetRowResponse, error)
 		Set(context.Context, *registerv1.SetRowRequest) (*registerv1.SetRowResponse, error)
 	}
 }
@@ -122,7 +123,7 @@ func (rs *Rooms) end(r *room, why ending) {
 		rs.note(r, warrenv1.NoteKind_NOTE_KIND_ENDED, why.sentence())
 	}
 	if len(rs.all)-len(rs.live()) > maxEnded {
-		oldest := slices.IndexFunc(rs.all, (*room).hasEnded)
+		oldest := slices.IndexFunc(rs.all, func(other *room) bool { return other != r && other.hasEnded() })
 		rs.all = slices.Delete(rs.all, oldest, oldest+1)
 	}
 }

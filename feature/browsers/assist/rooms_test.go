@@ -173,6 +173,9 @@ func TestAPhoneHasOnlyItsOwnRoomsWhichEndWithItsPasskey(t *testing.T) {
 	if _, err := f.List(caller.As(t.Context(), hosttest.Technician+1), nil); fault.KindOf(err) != fault.Denied {
 		t.Errorf("another user gets %v", err)
 	}
+	if _, err := f.Create(phone, &browserv1.CreateRoomRequest{WaitMs: time.Hour.Milliseconds()}); fault.KindOf(err) != fault.Invalid {
+		t.Errorf("a link that outlasts the sign-in: %v", err)
+	}
 	at := f.expect(onPhone, "")
 	close(removed)
 	waittest.Until(t, "the phone's room ends", at.room.hasEnded)

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	browserv1 "warren/api/warren/browser/v1"
-	registerv1 "warren/api/warren/register/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/feature/browsers/turnserver"
 	"warren/mesh/identity"
@@ -37,8 +35,12 @@ func (rs *Rooms) Create(ctx context.Context, request *browserv1.CreateRoomReques
 	if err != nil {
 		return nil, err
 	}
-	if request.GetWaitMs() < 0 || request.GetWaitMs() > maxWait.Milliseconds() {
-		return nil, fault.New(fault.Invalid, "a link can wait for at most 24 hours").Try("--for 15m")
+	longest := maxWait
+	if caller.PasskeyOf(ctx).Name != "" { // a stolen phone must not lay in links beyond its sign-in
+		longest = DefaultWait
+	}
+	if request.GetWaitMs() < 0 || request.GetWaitMs() > longest.Milliseconds() {
+		return nil, fault.New(fault.Invalid, "a link can wait for at most 24 hours, or 15 minutes if a phone makes it").Try("--for 15m")
 	}
 	if !identity.ValidText(request.GetReason(), maxReason) {
 		return nil, fault.New(fault.Invalid, "the reason has to be one line of at most %d bytes", maxReason).Try("a shorter one")
@@ -60,6 +62,8 @@ func (rs *Rooms) Create(ctx context.Context, request *browserv1.CreateRoomReques
 	}
 	answer := r.describe()
 	if err := rs.add(r); err != nil {
+		turn.Release = true
+		_, _ = rs.cfg.HoldRoom(ctx, address.Ingress, turn) // it would lapse by itself
 		return nil, err
 	}
 	select {
@@ -103,33 +107,38 @@ func (rs *Rooms) shown(ctx context.Context) []*room {
 	return slices.DeleteFunc(slices.Clone(rs.all), func(r *room) bool { return passkey.Name != "" && r.passkey != passkey })
 }
 
-// withRoom calls change, with rs.mu held, for the room whose ID begins with id. It returns the
-// room as it is afterwards.
-func (rs *Rooms) withRoom(ctx context.Context, id string, change func(*room)) (*browserv1.Room, error) {
+// find returns the room whose ID begins with id, and its description.
+func (rs *Rooms) find(ctx context.Context, id string) (*room, *browserv1.Room, error) {
 	if _, err := rs.cfg.Host.Caller.Who(ctx); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	found := slices.DeleteFunc(rs.shown(ctx), func(r *room) bool { return !strings.HasPrefix(r.id.String(), strings.ToLower(id)) })
 	switch {
 	case id == "" || len(found) == 0:
-		return nil, fault.New(fault.NotFound, "there is no session of quick support with that ID").Try("warren assist list")
+		return nil, nil, fault.New(fault.NotFound, "there is no session of quick support with that ID").Try("warren assist list")
 	case len(found) > 1:
-		return nil, fault.New(fault.Invalid, "%d sessions begin with %q", len(found), id).Try("more of the ID")
+		return nil, nil, fault.New(fault.Invalid, "%d sessions begin with %q", len(found), id).Try("more of the ID")
 	}
-	change(found[0])
-	return found[0].describe(), nil
+	return found[0], found[0].describe(), nil
 }
 
 // End implements AssistService.
 func (rs *Rooms) End(ctx context.Context, request *browserv1.EndRoomRequest) (*browserv1.Room, error) {
-	return rs.withRoom(ctx, request.GetId(), func(r *room) { rs.end(r, byTechnician) })
+	r, _, err := rs.find(ctx, request.GetId())
+	if err != nil {
+		return nil, err
+	}
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	rs.end(r, byTechnician)
+	return r.describe(), nil
 }
 
 // Invite implements AssistService.
 func (rs *Rooms) Invite(ctx context.Context, request *browserv1.InviteGuestRequest) (*browserv1.Room, error) {
-	found, err := rs.withRoom(ctx, request.GetId(), func(*room) {})
+	r, found, err := rs.find(ctx, request.GetId())
 	if err != nil {
 		return nil, err
 	}
@@ -142,44 +151,10 @@ func (rs *Rooms) Invite(ctx context.Context, request *browserv1.InviteGuestReque
 	if err != nil {
 		return nil, err
 	}
-	return rs.withRoom(ctx, found.GetId(), func(r *room) {
-		r.invite = invite.GetLink()
-		r.changed.Raise()
-		rs.note(r, warrenv1.NoteKind_NOTE_KIND_NOTED, "showed the guest the invite "+invite.GetId())
-	})
-}
-
-// SaveDevice implements AssistService.
-func (rs *Rooms) SaveDevice(ctx context.Context, request *browserv1.SaveDeviceRequest) (*browserv1.SaveDeviceResponse, error) {
-	var reported time.Time
-	found, err := rs.withRoom(ctx, request.GetId(), func(r *room) { reported = r.reported })
-	if err != nil {
-		return nil, err
-	}
-	device := found.GetDevice()
-	if device == nil {
-		return nil, fault.New(fault.Conflict, "the guest has not sent the details of their device").Try(`ask them to open "About this device" on their page`)
-	}
-	details := slices.DeleteFunc([]string{device.GetModel(), device.GetSystem(), device.GetBrowser(), device.GetScreen()}, func(s string) bool { return s == "" })
-	values := map[string]string{
-		"name": request.GetName(), "holder": request.GetHolder(), "kind": device.GetKind(),
-		"browser_report": strings.Join(details, ", "), "reported": reported.Format(time.DateOnly),
-	}
-	row := cmp.Or(request.GetRow(), found.GetRow())
-	if row == "" { // an existing row may have a better model, from an MDM or an invoice
-		values["model"] = device.GetModel()
-		values["name"] = cmp.Or(request.GetName(), strings.TrimSpace(cmp.Or(device.GetModel(), device.GetKind())+" "+found.GetGuest()))
-	}
-	maps.DeleteFunc(values, func(_, value string) bool { return value == "" }) // an empty value would clear its field
-	saved, err := rs.cfg.Register.Set(ctx, &registerv1.SetRowRequest{
-		Name: &registerv1.RowName{Table: "components", Row: row, Customer: request.GetCustomer()}, Values: values,
-	})
-	if err != nil {
-		return nil, err
-	}
-	if len(saved.GetConflicts()) > 0 {
-		return nil, fault.New(fault.Conflict, "somebody else has just changed that row").Try("again")
-	}
-	_, err = rs.withRoom(ctx, found.GetId(), func(r *room) { r.row = saved.GetRow().GetId() })
-	return &browserv1.SaveDeviceResponse{Row: saved.GetRow().GetId(), Name: saved.GetRow().GetName()}, err
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	r.invite = invite.GetLink()
+	r.changed.Raise()
+	rs.note(r, warrenv1.NoteKind_NOTE_KIND_NOTED, "showed the guest the invite "+invite.GetId())
+	return r.describe(), nil
 }

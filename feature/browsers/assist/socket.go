@@ -77,6 +77,9 @@ func (rs *Rooms) receive(ctx context.Context, conn *websocket.Conn, at attendanc
 		if err != nil {
 			return sendLast(ctx, conn, toPage{Over: malformed})
 		}
+		if signals == nil {
+			continue
+		}
 		select {
 		case signals <- message.Signal:
 		default: // a lost signal makes the guest's page call again

@@ -38,7 +38,7 @@ func (s *Store) Pair(ctx context.Context, request *browserv1.PairRequest) (*brow
 	}
 	// The expiry is by the wall clock, which goes on while the machine sleeps.
 	link := pairing{name: request.GetName(), token: rand.Text(), origin: address.Origin, uid: caller.UID(ctx), expires: time.Now().Add(pairingLife).Round(0)}
-	if err := s.await(link); err != nil {
+	if err := s.setPairing(link); err != nil {
 		return nil, err
 	}
 	out := &browserv1.PairResponse{Link: address.Origin + "/console#pair=" + link.token, Expires: link.expires.UnixMilli()}
@@ -51,8 +51,8 @@ func (s *Store) Pair(ctx context.Context, request *browserv1.PairRequest) (*brow
 	return out, nil
 }
 
-// await puts a link in the place of any earlier one.
-func (s *Store) await(link pairing) error {
+// setPairing puts a link in the place of any earlier one.
+func (s *Store) setPairing(link pairing) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.load(); err != nil {

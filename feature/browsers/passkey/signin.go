@@ -138,10 +138,10 @@ func (s signInService) SignIn(_ context.Context, credential *browserv1.Credentia
 		return nil, refused
 	}
 	key := s.passkeys[index]
-	if !expires.After(key.answered) || !signedBy(credential, key.PublicKey) {
+	if !expires.After(key.lastChallenge) || !signedBy(credential, key.PublicKey) {
 		return nil, refused
 	}
-	key.answered = expires
+	key.lastChallenge = expires
 	key.LastUsed = time.Now()
 	if err := s.save(s.passkeys); err != nil { // whoever is on call may be needed for that very disk
 		s.Host.Machine.Log.Warn("the time of a sign-in was not saved", "err", err)

@@ -49,9 +49,9 @@ type passkey struct {
 	Paired    time.Time `json:"paired"`
 	LastUsed  time.Time `json:"last_used"`
 
-	// answered is the expiry of the newest challenge that it has answered. Only later ones count.
-	answered time.Time
-	removed  chan struct{}
+	// lastChallenge is the expiry of the newest challenge that it has answered. Only later ones count.
+	lastChallenge time.Time
+	removed       chan struct{}
 }
 
 // pairing is a link that waits for a phone.

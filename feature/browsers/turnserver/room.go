@@ -14,6 +14,8 @@ import (
 const (
 	// maxAllocations is for each side. A browser makes two for each of its network interfaces.
 	maxAllocations = 16
+	// maxChannels is for each allocation. The library would bind thousands, each with a timer.
+	maxChannels = 4 * maxAllocations
 	// queueLength holds a key frame of a large screen, in packets.
 	queueLength = 256
 	// Relayed ports are the dynamic ones, which no browser blocks.
@@ -60,6 +62,20 @@ func (r *room) closeAllocations() {
 	}
 }
 
+// countChannel closes an allocation that has bound too many channels.
+func (r *room) countChannel(relayed net.Addr) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, a := range r.allocations {
+		if a.address.String() == relayed.String() {
+			a.channels++
+		}
+		if a.channels > maxChannels {
+			_ = a.Close()
+		}
+	}
+}
+
 // opposite returns the allocation of the other side that has an address, or nil.
 func (r *room) opposite(side string, address *net.UDPAddr) *allocation {
 	r.mu.Lock()
@@ -82,6 +98,7 @@ type allocation struct {
 	room      *room
 	side      string
 	address   *net.UDPAddr
+	channels  int // guarded by room.mu
 	queue     chan packet
 	closed    chan struct{}
 	closeOnce sync.Once

@@ -60,6 +60,7 @@ func (s *Server) Run(ctx context.Context, udp net.PacketConn, relayIP net.IP) er
 		EventHandler: turn.EventHandler{
 			OnAllocationCreated: func(from, _ net.Addr, _, _, _ string, _ net.Addr, _ int) { s.setDeadline(from, time.Time{}) },
 			OnAllocationDeleted: func(from, _ net.Addr, _, _, _ string) { s.setDeadline(from, time.Now()) },
+			OnChannelCreated:    func(_, _ net.Addr, _, user, _ string, relayed, _ net.Addr, _ uint16) { s.countChannel(user, relayed) },
 		},
 	}
 	udpPort := 0
@@ -169,6 +170,15 @@ func (s *Server) authenticate(request *turn.RequestAttributes) (user string, key
 		return "", nil, false
 	}
 	return request.Username, turn.GenerateAuthKey(request.Username, realm, r.passwords[side]), true
+}
+
+func (s *Server) countChannel(user string, relayed net.Addr) {
+	_, name, _ := strings.Cut(user, ":")
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r := s.rooms[name]; r != nil {
+		r.countChannel(relayed)
+	}
 }
 
 // allocator implements turn.RelayAddressGenerator without sockets.

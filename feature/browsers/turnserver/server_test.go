@@ -141,14 +141,27 @@ func TestAllocationsNeedAHeldRoomAndItsPassword(t *testing.T) {
 		t.Errorf("another node gets %v", err)
 	}
 	_, _ = f.Hold(identity.NodeID{}, room)
-	waittest.Until(t, "the guest's connection is closed", func() bool {
+	f.awaitNoConnection()
+	if _, err := f.try("tcp", Username(room.GetRoom(), Guest), room.GetGuestPassword()); err == nil {
+		t.Error("a released room admits its guest")
+	}
+}
+
+func TestTooManyChannelsEndAnAllocation(t *testing.T) {
+	f := start(t)
+	guest := f.allocate("tcp", f.hold(), Guest)
+	for i := range maxChannels + 1 {
+		_, _ = guest.WriteTo([]byte("this binds a channel"), &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: firstPort + i})
+	}
+	f.awaitNoConnection()
+}
+
+func (f *fixture) awaitNoConnection() {
+	waittest.Until(f.t, "the guest's connection is closed", func() bool {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		return len(f.streams) == 0
 	})
-	if _, err := f.try("tcp", Username(room.GetRoom(), Guest), room.GetGuestPassword()); err == nil {
-		t.Error("a released room admits its guest")
-	}
 }
 
 func TestAGuestCannotCrowdTheTechnicianOut(t *testing.T) {

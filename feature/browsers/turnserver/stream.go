@@ -59,8 +59,8 @@ func (s *Server) setDeadline(from net.Addr, deadline time.Time) {
 	}
 }
 
-// stream gives the library one whole message with each Read. Its own framing recurses for each
-// partial read, so a message that came byte by byte would take megabytes of stack.
+// stream gives the library one whole message with each Read. The library's framing recurses for
+// each partial read, so a message that came byte by byte would take megabytes of stack.
 type stream struct {
 	net.Conn
 	reader *bufio.Reader

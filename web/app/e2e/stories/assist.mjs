@@ -1,4 +1,5 @@
 // Quick support between two Chromiums, in meshes of their own. The guest shares a real X display.
+import { throws } from "node:assert";
 import { randomBytes } from "node:crypto";
 import { readFileSync, truncateSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -182,10 +183,15 @@ async function assistOutages(s) {
 	const fingerprints = async (page) => (await statistics(page, "certificate")).map((one) => one.fingerprint);
 	assert(new Set([...(await fingerprints(pages.guest)), ...(await fingerprints(pages.technician))]).size === 2, "DTLS does not end in the two browsers");
 
+	const waiting = await pages.technician.context().newPage();
+	await waiting.goto(json(s, anna.state, "assist").technician_link);
+	await visible(waiting, "The link is waiting");
 	hq.process.kill("SIGSTOP");
 	await bothSay(pages, "cannot be reached").finally(() => hq.process.kill("SIGKILL"));
 	await until("hq has ended", () => hq.process.signalCode);
+	await button(waiting, "Stop").click();
 	await hq.up();
+	await until("the node hears of that Stop", () => json(s, anna.state, "sessions").length === 1);
 	await seesColour(s, pages, "green");
 	await bothSay(pages, "Connected through the relay");
 
@@ -244,7 +250,9 @@ async function phones(s) {
 	await tablet.getByLabel("Kind of device").selectOption("Tablet");
 	await button(tablet, "Send these details").click();
 	await visible(tablet, "The details were sent");
+	throws(() => warren("assist", "save", second.id, "--row", "edge"), /is monitored/);
 	warren("assist", "save", second.id, "--holder", "Zofia Nowak");
+	throws(() => warren("assist", "save", second.id), /in the register already/);
 	const rows = warren("register", "list", "components").map((row) => row.fields).filter((row) => ["phone", "tablet"].includes(row.kind));
 	assert(rows.length === 2 && rows.every((row) => row.holder === "Zofia Nowak" && row.reported), JSON.stringify(rows));
 	assert(!/SM-X710|zofias-phone/.test(s.warrenIn(anna.state, "posture")), "a phone is judged for its posture");
@@ -258,17 +266,19 @@ function meetInLab(s) {
 	return meet(s, s.mesh.state, { namespace: "guest" });
 }
 
-async function sharesInLab(s, path) {
+async function sharesInLab(s, path, barMs = Infinity) {
 	const pages = await meetInLab(s);
-	s.measure("first picture", `${await share(pages.guest, pages.technician)} ms`);
+	const ms = await share(pages.guest, pages.technician);
+	s.measure("first picture", `${ms} ms`);
+	assert(ms <= barMs, `the first picture takes ${ms} ms`);
 	await bothSay(pages, path);
 	await seesColour(s, pages, "red");
 	return pages;
 }
 
 export const quickSupportInLab = {
-	assistDirect: (s) => sharesInLab(s, "Connected directly"),
-	assistRelayed: (s) => sharesInLab(s, "Connected through the relay"),
+	assistDirect: (s) => sharesInLab(s, "Connected directly", 2000),
+	assistRelayed: (s) => sharesInLab(s, "Connected through the relay", 4000),
 	async assistSlow(s) {
 		const { x, guest, technician } = await sharesInLab(s, "Connected");
 		terminalOn(s, x, "while sleep 0.1; do head -c 3000 /dev/urandom | base64 -w 180; done", "180x50+0+0");

@@ -106,7 +106,7 @@ async function oncall(s) {
 	await open(page, "Desk");
 	await page.getByRole("link", { name: "The card terminal" }).tap();
 	await page.locator("textarea").fill("I am on it.");
-	await page.locator(".ticket .btn.main").tap();
+	await button(page, "Send the answer").tap();
 	await until("the ticket is answered", () => warren("tickets", "show", ticket).state === "answered");
 	await show(s, page, "oncall-ticket");
 	await open(page, "Quick support");

@@ -5,9 +5,9 @@ import { endSilence } from "../api/fleet";
 import { refresh } from "../api/polled";
 import { useShells, useWhoami } from "../api/queries";
 import type { Alert } from "../gen/alert_pb";
-import { Remediations } from "../jobs/Recent";
 import { useAct } from "../lib/act";
 import { shortSite } from "../lib/customer";
+import { later } from "../lib/later";
 import { outside } from "../lib/outside";
 import { go, href, hrefWith } from "../lib/router";
 import { useLanguage } from "../lib/settings";
@@ -22,6 +22,8 @@ import { Badge, Button, Fault, Name, Time } from "../ui/parts";
 import { say } from "../ui/toast";
 import { SilenceDialog } from "./dialogs";
 import { isFiring, isSilenced, machineCount, toneOfSeverity } from "./state";
+
+const Remediations = later(async () => ({ default: (await import("../jobs/Recent")).Remediations }), () => null);
 
 /** Alerts with what can be done about them. here: on the page of their machine, where pending ones fold away behind those that fire. */
 export function AlertList({ alerts, here }: { alerts: Alert[]; here?: boolean }): ReactElement {

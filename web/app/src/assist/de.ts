@@ -100,7 +100,7 @@ export const de: Words = {
 		kind: "Art des Geräts",
 		kinds: { phone: "Handy", tablet: "Tablet", laptop: "Laptop", desktop: "Desktop-Computer" },
 		send: "Diese Angaben senden",
-		sent: "Die Angaben wurden gesendet.",
+		sent: "Die Angaben wurden gesendet. Wenn Sie nichts weiter brauchen, drücken Sie Beenden.",
 		reported: "Der Gast hat die Angaben zu seinem Gerät gesendet. Speichern Sie sie unter Soforthilfe in der Konsole auf Ihrem Rechner oder mit warren assist save.",
 	},
 };

@@ -96,7 +96,7 @@ export const en = {
 		kind: "Kind of device",
 		kinds: { phone: "Phone", tablet: "Tablet", laptop: "Laptop", desktop: "Desktop computer" },
 		send: "Send these details",
-		sent: "The details were sent.",
+		sent: "The details were sent. If you need nothing else, press Stop.",
 		reported: "The guest has sent the details of their device. Save them under Quick support in the console on your machine, or with warren assist save.",
 	},
 };

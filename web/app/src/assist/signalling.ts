@@ -35,11 +35,14 @@ interface Listener {
 const silenceMs = 12_000;
 const giveUpMs = 60_000;
 const retryMs = 2000;
+/** A tab that was suspended for that minute still gets a few attempts. */
+const minAttempts = 3;
 
 /** The WebSocket to the technician's node. It connects again until it has heard nothing for a minute. */
 export class Signalling {
 	private socket: WebSocket | undefined;
 	private heard = Date.now();
+	private failures = 0;
 	private timer: number | undefined;
 
 	constructor(
@@ -60,6 +63,7 @@ export class Signalling {
 
 	private receive(text: string): void {
 		this.heard = Date.now();
+		this.failures = 0;
 		this.after(silenceMs, () => this.retry());
 		const { state, signal, over } = JSON.parse(text) as { state?: RoomState; signal?: Signal | null; over?: Ending };
 		if (over !== undefined) {
@@ -74,7 +78,8 @@ export class Signalling {
 
 	private retry(): void {
 		this.close();
-		if (Date.now() - this.heard >= giveUpMs) {
+		this.failures++;
+		if (Date.now() - this.heard >= giveUpMs && this.failures >= minAttempts) {
 			this.listener.over("lost");
 			return;
 		}
@@ -84,7 +89,7 @@ export class Signalling {
 
 	private after(ms: number, action: () => void): void {
 		clearTimeout(this.timer);
-		this.timer = window.setTimeout(action, Math.min(ms, this.heard + giveUpMs - Date.now()));
+		this.timer = window.setTimeout(action, ms);
 	}
 
 	/** The message is lost while there is no connection. */

@@ -72,6 +72,10 @@ export class Visit {
 	}
 
 	private onState(room: RoomState): void {
+		if (this.ended) {
+			this.signalling?.send({ stop: true }); // the node was out of reach when Stop was pressed
+			return;
+		}
 		this.room = room;
 		this.nodeAnswers = true;
 		this.side.state(room);
@@ -84,6 +88,9 @@ export class Visit {
 	}
 
 	private onSignal(signal: Signal): void {
+		if (this.ended) {
+			return;
+		}
 		if (this.side.role === "technician" && signal.description?.type === "offer") {
 			this.replaceCall(signal.call);
 		}
@@ -152,9 +159,11 @@ export class Visit {
 	}
 
 	private end(why: Ending): void {
+		if (this.ended) {
+			return;
+		}
 		this.ended = true;
 		this.side.ended?.();
-		this.signalling?.close();
 		this.hangUp();
 		document.body.dataset.phase = "ended";
 		document.body.classList.remove("connected");

@@ -13,7 +13,6 @@ import { page as desk } from "../pages/desk/page";
 import { page as terminal } from "../pages/terminal/page";
 import { Icon, Mark } from "../ui/Icon";
 import { Await, Button, Empty, Name } from "../ui/parts";
-import { Settings } from "../ui/Settings";
 import { Toasts } from "../ui/toast";
 import { Alerts } from "./Alerts";
 import { Ending, SignIn } from "./SignIn";
@@ -51,7 +50,6 @@ function Frame(): ReactElement {
 			<header className="top">
 				<Mark />
 				<Name className="grow">{who.data === undefined ? "" : `${who.data.technician} · ${who.data.mesh}`}</Name>
-				<Settings />
 				<Button slim onClick={signOut}>
 					{t.onCall.signOut}
 				</Button>

@@ -4,7 +4,7 @@ import { ends } from "../api/bearer";
 import { useAct } from "../lib/act";
 import { useNow } from "../lib/clock";
 import { useStore } from "../lib/store";
-import { Alone } from "../ui/Alone";
+import { Mark } from "../ui/Icon";
 import { Button, Fault, Note } from "../ui/parts";
 import { pair, signIn } from "./passkey";
 import { useText } from "./text";
@@ -15,15 +15,18 @@ export function SignIn({ token, expired }: { token: string | undefined; expired:
 	const { busy, error, run } = useAct();
 	const words = token === undefined ? w.signIn : w.pair;
 	return (
-		<Alone>
-			<h1>{words.title}</h1>
-			{expired && <Note tone="warn">{w.signedOut}</Note>}
-			<p>{words.what}</p>
-			<Button look="main" disabled={busy} onClick={() => void run(() => (token === undefined ? signIn() : pair(token)))}>
-				{words.verb}
-			</Button>
-			{error !== null && <Refusal error={error} refused={words.refused} />}
-		</Alone>
+		<main className="alone">
+			<div className="card gate">
+				<Mark size={36} />
+				<h1>{words.title}</h1>
+				{expired && <Note tone="warn">{w.signedOut}</Note>}
+				<p>{words.what}</p>
+				<Button look="main" disabled={busy} onClick={() => void run(() => (token === undefined ? signIn() : pair(token)))}>
+					{words.verb}
+				</Button>
+				{error !== null && <Refusal error={error} refused={words.refused} />}
+			</div>
+		</main>
 	);
 }
 

@@ -4,6 +4,7 @@ import { useTechnicians, useWhoami } from "../../api/queries";
 import { deskService, writeEvent } from "../../api/tickets";
 import type { Ticket, TicketEvent } from "../../gen/tickets_pb";
 import { useAct } from "../../lib/act";
+import { outside } from "../../lib/outside";
 import { href, hrefWith } from "../../lib/router";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
@@ -59,7 +60,7 @@ function About({ ticket }: { ticket: Ticket }): ReactElement {
 						[w.state, <State key="state" ticket={ticket} />],
 						[w.due, ticket.deadline > 0n && <Time ms={Number(ticket.deadline)} />],
 						[t.customers.one, customer && <CustomerLink label={customer} />],
-						[w.device, machine && link],
+						[w.device, machine && (outside ? device : link)],
 						[w.mail, mail],
 					]}
 				/>
