@@ -278,7 +278,8 @@ func (v visitor) enterRoom(words, key string) net.PacketConn {
 // The browsers are fakes, which send 1 Mbit/s each for ten seconds. The controller is down meanwhile.
 func TestAnIngressCarriesFiftyGuests(t *testing.T) {
 	waittest.Long(t)
-	const guests, packets, packetSize = 50, 1000, 1250
+	const guests = 50
+	const packets, packetSize = 1000, 1250
 	m := newMesh(t)
 	hq := m.found()
 	edge := m.join(hq, "edge", "--role", "gateway")

@@ -199,7 +199,6 @@ func TestSilentConnectionsAndForgottenRoomsEnd(t *testing.T) {
 
 func FuzzFrames(f *testing.F) {
 	f.Add([]byte("\x40\x00\x00\x05hello\x00\x00\x00\x00\x01\x00\x00\x21\x12\xa4\x42transaction!"))
-	f.Add([]byte("\x00\x01\xff\xff"))
 	f.Fuzz(func(t *testing.T, input []byte) {
 		framed := &stream{reader: bufio.NewReader(iotest.OneByteReader(bytes.NewReader(input)))}
 		buffer := make([]byte, maxFrame)

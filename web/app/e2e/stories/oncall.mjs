@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { json as readJSON } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 import { addAuthenticator, android, browserFor, button, json, loadsAtMost, pageIn, publishedMesh } from "../outside.mjs";
 import { assert, phone, rows, until, visible } from "../story.mjs";
 
@@ -32,7 +33,7 @@ async function raiseAlert(s, state, url) {
 	return links;
 }
 
-async function useTerminalByTouch(s, page, devtools) {
+async function typeByTouch(s, page, devtools) {
 	const line = page.getByLabel("Command line");
 	const file = s.file("");
 	await button(page, "New terminal").tap();
@@ -58,6 +59,23 @@ async function useTerminalByTouch(s, page, devtools) {
 	await button(page, "↑").tap();
 	await button(page, "Enter").tap();
 	await until("the arrow has repeated it", () => readFileSync(file, "utf8") === "once\nonce\n");
+}
+
+async function pasteAndSwipe(page, devtools) {
+	await page.getByLabel("Command line").evaluate((field) => {
+		const clipboardData = new DataTransfer();
+		clipboardData.setData("text/plain", "clear\nseq -f row-%03g 200");
+		field.dispatchEvent(new ClipboardEvent("paste", { clipboardData, bubbles: true, cancelable: true }));
+	});
+	await page.getByRole("dialog").getByRole("button", { name: /^Paste/ }).tap();
+	await button(page, "Enter").tap();
+	await rows(page).getByText("row-200").waitFor();
+	for (let y = 200; y <= 500; y += 50) {
+		await devtools.send("Input.dispatchTouchEvent", { type: y === 200 ? "touchStart" : "touchMove", touchPoints: [{ x: 40, y }] });
+	}
+	await sleep(300); // after a fling, the next tap would only stop that
+	await devtools.send("Input.dispatchTouchEvent", { type: "touchEnd", touchPoints: [] });
+	await rows(page).getByText("row-162").waitFor();
 }
 
 async function oncall(s) {
@@ -101,7 +119,8 @@ async function oncall(s) {
 	await button(page, "Silence").tap();
 	await button(page.getByRole("dialog"), "Silence").tap();
 	await visible(page, /silenced by anna/i);
-	await useTerminalByTouch(s, page, devtools);
+	await typeByTouch(s, page, devtools);
+	await pasteAndSwipe(page, devtools);
 
 	await open(page, "Desk");
 	await page.getByRole("link", { name: "The card terminal" }).tap();

@@ -55,6 +55,11 @@ export class Visit {
 			return;
 		}
 		document.body.dataset.phase = "open";
+		addEventListener("beforeunload", (event) => {
+			if (this.call?.connected) {
+				event.preventDefault(); // the browser then asks before the chat and the picture are lost
+			}
+		});
 		this.signalling = new Signalling(
 			{ ...hello, page: crypto.randomUUID() },
 			{

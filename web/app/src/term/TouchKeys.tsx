@@ -1,4 +1,4 @@
-import { type ReactElement, useRef, useState } from "react";
+import { type ClipboardEvent, type ReactElement, useRef, useState } from "react";
 import { useText } from "../text";
 import { Button } from "../ui/parts";
 import type { Shell } from "./shell";
@@ -10,7 +10,7 @@ const controls = ["A", "B", "C", "D", "E", "K", "L", "O", "R", "U", "W", "X", "Z
  * The keys that a phone's keyboard lacks, and a field for a line. Android's keyboards rewrite words
  * while they are typed, which a terminal gets twice, so the line is sent only when it is finished.
  */
-export function TouchKeys({ shell }: { shell: Shell }): ReactElement {
+export function TouchKeys({ shell, confirmPaste }: { shell: Shell; confirmPaste: (lines: string) => void }): ReactElement {
 	const w = useText().terminal.touch;
 	const field = useRef<HTMLInputElement>(null);
 	const [control, setControl] = useState(false);
@@ -24,6 +24,15 @@ export function TouchKeys({ shell }: { shell: Shell }): ReactElement {
 		setSecret(false);
 	};
 	const sendArrow = (letter: string): void => sendLineAnd((shell.term.modes.applicationCursorKeysMode ? "\x1bO" : "\x1b[") + letter);
+	// The field would join several lines into one command.
+	const onPaste = (e: ClipboardEvent): void => {
+		const text = e.clipboardData.getData("text/plain");
+		if (/[\r\n]/.test(text.trimEnd())) {
+			e.preventDefault();
+			sendLineAnd("");
+			confirmPaste(text);
+		}
+	};
 	return (
 		<form
 			className="term-touch"
@@ -59,6 +68,7 @@ export function TouchKeys({ shell }: { shell: Shell }): ReactElement {
 					autoCorrect="off"
 					spellCheck={false}
 					enterKeyHint="send"
+					onPaste={onPaste}
 				/>
 				<Key label={w.hide} pressed={secret} press={() => setSecret(!secret)} />
 				<Key label={w.type} press={() => sendLineAnd("")} />

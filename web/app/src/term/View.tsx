@@ -112,7 +112,7 @@ export function TerminalView({ tab }: { tab: Tab }): ReactElement {
 				{tab.watch !== true && !outside && <Drop device={tab.device} name={tab.name} user={tab.user} />}
 				{shell !== undefined && <Over tab={tab} shell={shell} />}
 			</div>
-			{tab.watch !== true && shell !== undefined && <TouchKeys shell={shell} />}
+			{tab.watch !== true && shell !== undefined && <TouchKeys shell={shell} confirmPaste={setPaste} />}
 			<Confirm
 				open={paste !== ""}
 				close={() => setPaste("")}

@@ -7,6 +7,7 @@ import { composes } from "./compose";
 import { Link } from "./link";
 import { OptionKey } from "./option";
 import type { State } from "./socket";
+import { scrollBySwiping } from "./swipe";
 import { dropTab, type Tab, terminals } from "./tabs";
 import { themedTerminal } from "./theme";
 
@@ -70,6 +71,9 @@ export class Shell {
 		this.term.onResize(() => this.link.resize());
 		this.term.attachCustomKeyEventHandler((e) => this.key(e));
 		composes(this.host, (text) => this.term.input(text));
+		if (!this.watching) {
+			scrollBySwiping(this.host, this.term);
+		}
 		this.label = label;
 	}
 

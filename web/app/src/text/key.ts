@@ -4,7 +4,7 @@ import { pageText } from "./page";
 const en = {
 	key: {
 		unlockTitle: "Unlock your key",
-		unlockWhat: "Your key has a passphrase. It stays unlocked for ten hours, or until you lock it or this machine's node stops.",
+		unlockWhat: "Your key has a passphrase. It stays unlocked for ten hours (one from a phone), or until you lock it or this machine's node stops.",
 		passphrase: "Passphrase",
 		unlock: "Unlock",
 		forgotten: "Forgotten it? See: warren technicians passphrase --help",
@@ -33,7 +33,7 @@ const en = {
 const de: typeof en = {
 	key: {
 		unlockTitle: "Schlüssel entsperren",
-		unlockWhat: "Ihr Schlüssel hat eine Passphrase. Er bleibt zehn Stunden entsperrt, oder bis Sie ihn sperren oder der Dienst auf diesem Gerät endet.",
+		unlockWhat: "Ihr Schlüssel hat eine Passphrase. Er bleibt zehn Stunden (vom Handy aus eine) entsperrt, oder bis Sie ihn sperren oder der Dienst auf diesem Gerät endet.",
 		passphrase: "Passphrase",
 		unlock: "Entsperren",
 		forgotten: "Vergessen? Siehe: warren technicians passphrase --help",
