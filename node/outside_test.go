@@ -103,7 +103,7 @@ func (v visitor) socket(path string, first any, words string) (*websocket.Conn, 
 	if err != nil {
 		v.t.Fatal(err)
 	}
-	v.t.Cleanup(func() { conn.CloseNow() })
+	v.t.Cleanup(func() { _ = conn.CloseNow() })
 	_ = wsjson.Write(ctx, conn, first)
 	return conn, v.await(conn, words)
 }

@@ -192,7 +192,7 @@ func TestSocketsPassSignalsAndRefuseTheRest(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { conn.CloseNow() })
+		t.Cleanup(func() { _ = conn.CloseNow() })
 		for _, message := range messages {
 			_ = wsjson.Write(ctx, conn, message)
 		}
