@@ -32,6 +32,7 @@ func Changed(before, after *trust.Log, s *warrenv1.Statement) ([]*warrenv1.Audit
 		r := resting(warrenv1.AuditAct_AUDIT_ACT_MACHINE_CHANGED, s)
 		machine(r, before, after, identity.NodeID(one.GetNode()))
 		r.Target = Machine(before, identity.NodeID(one.GetNode())) // under the name it was known by
+		r.Reason = one.GetRemoval().GetReason()
 		out = append(out, r)
 	}
 	for _, one := range m.GetSites() {

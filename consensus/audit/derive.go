@@ -58,6 +58,11 @@ func ofEntry(s *warrenv1.Statement, e *warrenv1.Entry) (warrenv1.AuditAct, []byt
 		return warrenv1.AuditAct_AUDIT_ACT_MESH_FOUNDED, hash[:], nil
 	case *warrenv1.Entry_Technician:
 		return warrenv1.AuditAct_AUDIT_ACT_TECHNICIAN_ADMITTED, body.Technician.GetKey(), nil
+	case *warrenv1.Entry_Mandate:
+		if body.Mandate.GetWithdrawn() {
+			return warrenv1.AuditAct_AUDIT_ACT_MANAGER_REMOVED, body.Mandate.GetTechnician(), nil
+		}
+		return warrenv1.AuditAct_AUDIT_ACT_MANAGER_NAMED, body.Mandate.GetTechnician(), nil
 	case *warrenv1.Entry_Controller:
 		return warrenv1.AuditAct_AUDIT_ACT_CONTROLLER_NAMED, node(body.Controller.GetKey()), nil
 	case *warrenv1.Entry_Device:
@@ -114,6 +119,10 @@ func Entry(before, after *trust.Log, s *warrenv1.Statement) (*warrenv1.AuditReco
 		r.Target = Technician(after, target)
 		r.After = values("name", t.GetName(), "admin", strconv.FormatBool(t.GetAdmin()), "machine", hex.EncodeToString(t.GetNode()),
 			"until", until(unix(t.GetNotAfter())))
+	case *warrenv1.Entry_Mandate:
+		m := body.Mandate
+		r.Target = Technician(after, target)
+		r.After = values("customer", m.GetCustomer(), "tags", strings.Join(m.GetTags(), ","), "sites", strings.Join(m.GetSites(), ","))
 	case *warrenv1.Entry_Controller:
 		r.Target = Machine(after, identity.NodeID(target))
 		r.Before, r.After = values("controller", "false"), values("controller", "true")
@@ -293,6 +302,12 @@ func deviceValues(d trust.Device) []*warrenv1.AuditValue {
 	out := values("name", d.Name, "roles", strings.Join(d.Roles, ","), "tags", strings.Join(d.Tags, ","), "site", d.Site,
 		"customer", d.Customer, "ownership", ownership(d.Ownership), "owner", d.Owner, "ipv4", d.IPv4.String(),
 		"routes", strings.Join(routes, ","), "until", until(d.NotAfter), "epoch", strconv.FormatUint(d.Epoch, 10))
+	if d.Unconfirmed {
+		out = append(out, values("unconfirmed", "true")...)
+	}
+	if d.Removed {
+		out = append(out, values("removed", "true")...)
+	}
 	if c := d.Client; c != nil {
 		out = append(out, values("gateway", c.Gateway.String(), "wireguard_key", base64.StdEncoding.EncodeToString(c.WireGuard[:]), "expires", until(c.Expires))...)
 	}

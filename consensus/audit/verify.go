@@ -366,6 +366,7 @@ func restsOnLog(a warrenv1.AuditAct) bool {
 	case warrenv1.AuditAct_AUDIT_ACT_MACHINE_ADMITTED,
 		warrenv1.AuditAct_AUDIT_ACT_MACHINE_RENEWED, warrenv1.AuditAct_AUDIT_ACT_TECHNICIAN_ADMITTED,
 		warrenv1.AuditAct_AUDIT_ACT_CONTROLLER_NAMED, warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED,
+		warrenv1.AuditAct_AUDIT_ACT_MANAGER_NAMED, warrenv1.AuditAct_AUDIT_ACT_MANAGER_REMOVED,
 		warrenv1.AuditAct_AUDIT_ACT_MESH_FOUNDED:
 		return true
 	default:

@@ -63,8 +63,8 @@ const (
 //	10: the same; a document may be a backup plan or store, a secret, a crisis or a drill
 //	11: the same; members of a large mesh gossip in small pools
 //	12: the same; a grant may have "record"
-//	13: and 16; an entry may be a mandate, a machine may be unconfirmed, and a document may
-//	   list published packages or hold a customer's alert settings
+//	13: the same; an entry may be a mandate, a machine may be unconfirmed, an inviter may revoke
+//	   their invite, and a document may list published packages or a customer's alert settings
 const Newest = 13
 
 // ProvidersSince is the first format with managers, unconfirmed machines and published packages.

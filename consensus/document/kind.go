@@ -19,6 +19,8 @@ type Kind struct {
 	// Admin kinds are written by admins. The others are written by any technician,
 	// and replaced only by their author or an admin.
 	Admin bool
+	// Delegable kinds are Admin kinds that a manager may write too, for their customer.
+	Delegable bool
 	// Sealed kinds hold secrets.
 	Sealed bool
 	// Since is the first format of commands with the kind, where that came after
@@ -46,7 +48,8 @@ type Readers int
 const (
 	// Everybody is every technician.
 	Everybody Readers = iota
-	// Admins alone read what names customers and their addresses.
+	// Admins alone read what names customers and their addresses. A manager reads the versions
+	// of Delegable kinds that belong to their customer.
 	Admins
 	// OfCustomer is for those who may see the customer that a version belongs to.
 	OfCustomer
@@ -144,7 +147,7 @@ func KindOf(kind string) (Kind, bool) {
 	case "script":
 		return Kind{MaxBody: 320 << 10, History: 20, Named: true, Since: jobsSince, quota: quota{MaxScriptBytes / 2, MaxScriptBytes, 0}}, true
 	case Source:
-		return Kind{MaxBody: 32 << 10, History: 1, Named: true, Admin: true, Readers: Admins, Since: sourcesSince, quota: quota{32 << 20, 32 << 20, MaxSources}}, true
+		return Kind{MaxBody: 32 << 10, History: 1, Named: true, Admin: true, Delegable: true, Readers: Admins, Since: sourcesSince, quota: quota{32 << 20, 32 << 20, MaxSources}}, true
 	case Profile:
 		return Kind{MaxBody: 32 << 10, History: 1, Named: true, Admin: true, Since: sourcesSince, quota: quota{4 << 20, 4 << 20, MaxProfiles}}, true
 	case Customer:
@@ -153,6 +156,11 @@ func KindOf(kind string) (Kind, bool) {
 		return Kind{MaxBody: 256 << 10, History: 1, Admin: true, InRoster: true, Since: customersSince}, true
 	case Thresholds:
 		return Kind{MaxBody: 256 << 10, History: 10, Admin: true, Readers: Admins, InRoster: true, Since: customersSince}, true
+	case CustomerThresholds, CustomerReceivers:
+		return Kind{
+			MaxBody: 32 << 10, History: 1, Named: true, Admin: true, Delegable: true, Readers: Admins, InRoster: true, Since: managersSince,
+			quota: quota{32 << 20, 32 << 20, 2 * MaxCustomers},
+		}, true
 	case ReceiverSecret:
 		return Kind{MaxBody: 256 << 10, History: 1, Named: true, Admin: true, Sealed: true, Readers: Admins, InRoster: true, Since: customersSince, quota: quota{6 << 20, 6 << 20, 5000}}, true
 	case KeyProtection:

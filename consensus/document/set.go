@@ -121,6 +121,11 @@ func (s Set) admit(v *Version, before history, log *trust.Log) error {
 	if err != nil {
 		return err
 	}
+	if v.byManager {
+		if err := admitDelegated(v, before, log); err != nil {
+			return err
+		}
+	}
 	revision, floor := uint64(0), s.floor
 	if len(before) > 0 {
 		revision, floor = before[0].Revision, max(floor, before[0].Seen+1)
@@ -135,7 +140,7 @@ func (s Set) admit(v *Version, before history, log *trust.Log) error {
 		return fmt.Errorf("%w: there is no %s %s", ErrInvalid, v.kind.Of, v.Name)
 	case v.Kind == KeyProtection && v.Name != v.Author:
 		return fmt.Errorf("%w: only %s can say that", ErrDenied, v.Name)
-	case owner != "" && !admin && owner != v.Author:
+	case owner != "" && !admin && !v.byManager && owner != v.Author:
 		return fmt.Errorf("%w: %s belongs to %s", ErrDenied, v.Title(), owner)
 	case !v.Deleted && !v.InForce(v.Time):
 		return fmt.Errorf("%w: by the leader's clock %s has expired already", ErrInvalid, v.Title())
@@ -229,7 +234,7 @@ func (s Set) room(v *Version) error {
 	if q == (quota{}) || v.Deleted {
 		return nil
 	}
-	var own, all, documents int
+	var own, all, documents, ownDocuments int
 	for _, h := range s.documents {
 		if h[0].kind.quota != q {
 			continue
@@ -238,9 +243,12 @@ func (s Set) room(v *Version) error {
 		documents++
 		if h[0].Author == v.Author {
 			own += h.size()
+			ownDocuments++
 		}
 	}
 	switch {
+	case v.byManager && (own > maxPerManager || ownDocuments > maxDocumentsPerManager):
+		return fmt.Errorf("%w: a manager has at most %d, of %d MiB together", ErrFull, maxDocumentsPerManager, maxPerManager>>20)
 	case own > q.perAuthor:
 		return fmt.Errorf("%w: those of %s take over %d MiB", ErrFull, v.Author, q.perAuthor>>20)
 	case all > q.bytes:

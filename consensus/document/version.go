@@ -84,15 +84,16 @@ type Version struct {
 	Time time.Time
 	Body []byte
 
-	kind   Kind
-	signer ed25519.PublicKey
-	stored *warrenv1.StoredDocument
-	size   int // of stored
-	passed []passedKey
+	kind      Kind
+	byManager bool
+	signer    ed25519.PublicKey
+	stored    *warrenv1.StoredDocument
+	size      int // of stored
+	passed    []passedKey
 }
 
 // Open verifies what stays true of a version: its author may have been revoked
-// since. The sealed part may be left out.
+// since, or have lost their mandate. The sealed part may be left out.
 func Open(m *warrenv1.StoredDocument, log *trust.Log) (*Version, error) {
 	doc, h := m.GetDocument(), &warrenv1.DocumentHeader{}
 	signers, err := identity.Open(doc.GetHeader(), identity.TypeDocument, h)
@@ -108,7 +109,8 @@ func Open(m *warrenv1.StoredDocument, log *trust.Log) (*Version, error) {
 		return nil, fmt.Errorf("%w: %.80q %s", ErrInvalid, v.Title(), flaw)
 	}
 	t, ok := log.Technician(v.signer)
-	if !ok || v.kind.Admin && !t.Admin {
+	v.byManager = v.kind.Admin && !t.Admin
+	if !ok || v.byManager && !slices.ContainsFunc(log.MandatesEver(v.signer, v.Customer), v.within) {
 		return nil, fmt.Errorf("%w: %s", ErrDenied, v.Title())
 	}
 	v.Author = t.Name

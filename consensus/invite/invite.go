@@ -16,7 +16,9 @@ import (
 const (
 	MaxUses     = 1000
 	MaxLifetime = 7 * 24 * time.Hour
-	MaxTags     = 32
+	// MaxLongLifetime is the bound for an invite without approval. See Invite.Long.
+	MaxLongLifetime = 90 * 24 * time.Hour
+	MaxTags         = 32
 	// MaxText bounds site, customer and the like, in bytes.
 	MaxText = 128
 )
@@ -148,6 +150,18 @@ func Open(s *warrenv1.Statement, mesh identity.MeshID, log Log) (Invite, error) 
 // Newer tells that versions before format 9 refuse the invite.
 func (i Invite) Newer() bool { return i.Lasting || i.Support != warrenv1.Support_SUPPORT_UNSPECIFIED }
 
+// Long tells that the invite lasts longer than MaxLifetime, so that the machines which it admits
+// are unconfirmed. Versions before format 13 refuse it.
+func (i Invite) Long() bool { return !i.Lasting && i.NotAfter.Sub(i.NotBefore) > MaxLifetime }
+
+// LongestLife is how long an invite with or without approval may last.
+func LongestLife(approval bool) time.Duration {
+	if approval {
+		return MaxLifetime
+	}
+	return MaxLongLifetime
+}
+
 // Spent tells that no use is left after that many.
 func (i Invite) Spent(used int) bool { return !i.Lasting && used >= i.Uses }
 
@@ -215,11 +229,12 @@ func checkLife(m *warrenv1.Invite) error {
 		}
 		return nil
 	}
+	longest := LongestLife(m.GetApproval())
 	switch {
 	case m.GetUses() == 0 || m.GetUses() > MaxUses:
 		return fmt.Errorf("%w: %d uses, want 1 to %d", ErrInvalid, m.GetUses(), MaxUses)
-	case m.GetNotBefore() < 0 || m.GetNotAfter() <= m.GetNotBefore() || m.GetNotAfter()-m.GetNotBefore() > int64(MaxLifetime/time.Second):
-		return fmt.Errorf("%w: it must end after it begins, and within %s", ErrInvalid, MaxLifetime)
+	case m.GetNotBefore() < 0 || m.GetNotAfter() <= m.GetNotBefore() || m.GetNotAfter()-m.GetNotBefore() > int64(longest/time.Second):
+		return fmt.Errorf("%w: it must end after it begins, and within %s", ErrInvalid, longest)
 	}
 	return nil
 }

@@ -72,12 +72,17 @@ func compileOn(p *Policy, x *index) *Compiled {
 			}
 		}
 		for _, s := range g.Dst {
-			g.targets.join(x.targets(s))
+			targets := x.targets(s)
+			if s.Kind == Name { // an unconfirmed machine has chosen its own name
+				targets = targets.without(x.byNature[unconfirmed])
+			}
+			g.targets.join(targets)
 		}
 		g.nodes = x.nodesOf(g.people)
 		g.senders.subtract(x.unrouted)
 		g.senders.subtract(x.exits)
 		g.senders.subtract(x.closed)
+		g.senders.subtract(x.byNature[unconfirmed])
 		g.receivers, g.reached = g.targets.without(x.unrouted), slices.Clone(g.targets)
 		g.receivers.subtract(x.closed)
 		for n := range natures {

@@ -40,6 +40,10 @@ type Device struct {
 	Sequence uint64
 	// Client is set for a stock WireGuard client.
 	Client *trust.Client
+	// Unconfirmed machines match no name or tag of a grant, send no packets and run no jobs.
+	Unconfirmed bool
+	// Approver is the name of the technician who has let the machine in.
+	Approver string
 }
 
 // BYOD reports whether the machine belongs to its user.
@@ -51,6 +55,8 @@ type Technician struct {
 	Key   ed25519.PublicKey
 	Admin bool
 	Node  identity.NodeID
+	// Manages has the codes of the customers for which they have a mandate.
+	Manages []string
 }
 
 // index finds positions in a Directory. Those of resources follow the devices'.
@@ -109,7 +115,9 @@ func newIndex(dir Directory) *index {
 		if d.Client != nil {
 			x.clients.add(i)
 		}
-		x.mark(x.tags, d.Tags, i)
+		if !d.Unconfirmed {
+			x.mark(x.tags, d.Tags, i)
+		}
 		x.mark(x.roles, d.Roles, i)
 		if d.Support == warrenv1.Support_SUPPORT_INVENTORY || d.Support == warrenv1.Support_SUPPORT_SCREEN {
 			x.closed.add(i)

@@ -11,6 +11,7 @@ type nature uint8
 
 const (
 	managed nature = iota
+	unconfirmed
 	byod
 	inventory // a private machine that only reports its inventory
 	client
@@ -31,6 +32,8 @@ func (x *index) nature(i int) nature {
 		return inventory
 	case x.dir.Devices[i].BYOD():
 		return byod
+	case x.dir.Devices[i].Unconfirmed:
+		return unconfirmed
 	}
 	return managed
 }
@@ -40,6 +43,8 @@ func (n nature) verbs() verbSet {
 	switch n {
 	case managed:
 		return ^verbSet(0)
+	case unconfirmed:
+		return ^Run.bit()
 	case byod:
 		return Ping.bit() | View.bit() | Control.bit()
 	case client, inventory:
@@ -56,6 +61,8 @@ func (n nature) takes(v Verb) bool { return n.verbs()&v.bit() != 0 }
 // refusal says why a destination called where does not take a verb.
 func (n nature) refusal(where string, v Verb) string {
 	switch n {
+	case unconfirmed:
+		return fmt.Sprintf("%s is unconfirmed, and runs no jobs until warren approve confirms it", where)
 	case byod:
 		return fmt.Sprintf("%s belongs to its user, who can be asked for %s and %s alone, not for %s", where, View, Control, v)
 	case inventory:
@@ -78,9 +85,12 @@ func (g *compiled) verbsOn(n nature) verbSet {
 	return g.verbs & n.verbs()
 }
 
-// closedEnd says that the level of support of s or d allows no packets, or is empty. Such a
-// machine still answers the pings of those that it meets.
+// closedEnd says that s is unconfirmed, or that the level of support of s or d allows no packets,
+// or is empty. Such a machine still answers the pings of those that it meets.
 func (x *index) closedEnd(s, d int) string {
+	if x.byNature[unconfirmed].has(s) {
+		return fmt.Sprintf("%s is unconfirmed, and opens no connections until warren approve confirms it", x.name(s))
+	}
 	for _, i := range []int{s, d} {
 		if x.closed.has(i) {
 			level := "screen sharing"

@@ -36,7 +36,7 @@ func members(log trust.Records, now time.Time, keep func(trust.Device) bool) (di
 	var gateways []trust.Device
 	controllers, overlay := log.Controllers(), log.Mesh().Prefix()
 	for d := range log.DevicesByID() {
-		if d.Revoked || d.Client != nil && !within(now, time.Time{}, d.Client.Expires, 0, next) {
+		if d.Revoked || d.Removed || d.Client != nil && !within(now, time.Time{}, d.Client.Expires, 0, next) {
 			continue
 		}
 		controller := slices.Contains(controllers, d.ID)
@@ -64,7 +64,7 @@ func members(log trust.Records, now time.Time, keep func(trust.Device) bool) (di
 	dir.attach(gateways, log.Sites())
 	for _, t := range log.Technicians() {
 		if !t.Revoked && within(now, t.NotBefore, t.NotAfter, 0, next) && !dir.Clock.Ended(t.NotAfter) {
-			dir.Technicians = append(dir.Technicians, Technician{Name: t.Name, Key: t.Key, Admin: t.Admin, Node: t.Node})
+			dir.Technicians = append(dir.Technicians, Technician{Name: t.Name, Key: t.Key, Admin: t.Admin, Node: t.Node, Manages: t.Managed()})
 		}
 	}
 	return dir, until
@@ -107,7 +107,7 @@ func member(overlay netip.Prefix, d trust.Device, controller bool) Device {
 	copy(address[overlay.Bits()/8:], d.ID[:])
 	out := Device{
 		ID: d.ID, Name: d.Name, Tags: d.Tags, Roles: d.Roles, Ownership: d.Ownership, Support: d.Support,
-		Site: d.Site, Customer: d.Customer, Sequence: d.Sequence, Client: d.Client,
+		Site: d.Site, Customer: d.Customer, Sequence: d.Sequence, Client: d.Client, Unconfirmed: d.Unconfirmed, Approver: d.Approver,
 		Addresses: append(make([]netip.Addr, 0, 2), netip.AddrFrom16(address)),
 	}
 	if listed := slices.Contains(d.Roles, trust.RoleController); listed != controller {

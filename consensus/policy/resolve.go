@@ -98,6 +98,7 @@ func (c *Compiled) Readable(technician string) []*Device {
 		}
 		if g.verbsOn(managed)&^Ping.bit() != 0 {
 			out.join(g.targets.both(c.x.byNature[managed]))
+			out.join(g.targets.both(c.x.byNature[unconfirmed]))
 		}
 		if g.verbsOn(byod)&^Ping.bit() != 0 {
 			out.join(g.targets.both(c.x.byNature[byod]))

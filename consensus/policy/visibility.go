@@ -51,8 +51,9 @@ func (c *Compiled) VisibleOn(node identity.NodeID) Visibility {
 }
 
 // VisibleTo is what a technician is shown: what their machine is, and every customer on which,
-// or on one of whose things, they have a verb, or whose register they may read. Admins are shown
-// everything, and so is whoever has a verb or the register on "*" by a grant without "within".
+// or on one of whose things, they have a verb, whose register they may read, or that they manage.
+// Admins are shown everything, and so is whoever has a verb or the register on "*" by a grant
+// without "within".
 func (c *Compiled) VisibleTo(technician string) Visibility {
 	t, ok := c.x.technicians[technician]
 	if !ok {
@@ -63,7 +64,7 @@ func (c *Compiled) VisibleTo(technician string) Visibility {
 	if v.All || rows.All { // admins read all rows
 		return Visibility{All: true}
 	}
-	v.Customers = append(v.Customers, rows.Codes...)
+	v.Customers = slices.Concat(v.Customers, rows.Codes, c.x.dir.Technicians[t].Manages)
 	reached := c.x.setOf()
 	for i := range c.grants {
 		g := &c.grants[i]

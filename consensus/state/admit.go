@@ -119,7 +119,7 @@ func (ch *change) answered(log *trust.Log, id []byte, node identity.NodeID) (*in
 		return nil, nil, fmt.Errorf("%w: machine %s claimed no use of invite %s", ErrUnknown, node.Short(), inviteKey(inviteID))
 	case claim.State == rejected:
 		return nil, nil, fmt.Errorf("%w: machine %s was turned down", ErrDenied, node.Short())
-	case log.InviteRevoked(inviteID[:]):
+	case row.revoked(log):
 		return nil, nil, fmt.Errorf("%w: invite %s", ErrRevoked, inviteKey(inviteID))
 	}
 	return row, claim, nil

@@ -67,7 +67,7 @@ func (ch *change) isOpen(row *inviteRow) bool {
 	if row.invite.Lasting {
 		return !ch.withdrawn(row)
 	}
-	return ch.now.Before(row.invite.NotAfter) && !ch.meta.log.InviteRevoked(row.invite.ID[:]) &&
+	return ch.now.Before(row.invite.NotAfter) && !row.revoked(ch.meta.log) &&
 		len(all[claimRow](ch.txn, tableClaims, byInvite, row.ID)) < row.invite.Uses
 }
 

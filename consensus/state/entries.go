@@ -2,6 +2,7 @@ package state
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"time"
 
@@ -88,6 +89,12 @@ func (ch *change) appendAll(entries []*warrenv1.Statement) error {
 	if next.HasNewerRecords() && ch.meta.commands() < command.CustomersSince {
 		return fmt.Errorf("%w: the record is of format %d, in force is %d", ErrEarly, command.CustomersSince, ch.meta.commands())
 	}
+	if next.HasProviderRecords() && ch.meta.commands() < command.ProvidersSince {
+		return fmt.Errorf("%w: the entry is of format %d, in force is %d", ErrEarly, command.ProvidersSince, ch.meta.commands())
+	}
+	if err := vouchesForAll(log, entries); err != nil {
+		return err
+	}
 	if err := unmistaken(next, entries); err != nil {
 		return err
 	}
@@ -144,6 +151,11 @@ func (ch *change) revoke(m *warrenv1.Revoked) error {
 
 func (ch *change) revokeOne(s *warrenv1.Statement) error {
 	log, err := ch.meta.log.Revoke(s)
+	if errors.Is(err, trust.ErrUnauthorised) {
+		if row := ch.ownInvite(s); row != nil {
+			return ch.withdraw(row, s)
+		}
+	}
 	if err != nil {
 		return err
 	}
@@ -183,13 +195,24 @@ func holds(log *trust.Log, entries []*warrenv1.Statement) (bool, error) {
 // was revoked himself.
 func folds(log *trust.Log, entries []*warrenv1.Statement) error {
 	for _, s := range entries {
-		if e, err := entryIn(s); err != nil || e.GetAdmission() != nil || e.GetRenewal() != nil {
+		if e, err := entryIn(s); err != nil || e.GetAdmission() != nil || e.GetRenewal() != nil || log.SignedByManager(s) {
 			continue
 		}
 		if !log.FoldsAll(s) {
 			return fmt.Errorf("%w: something was revoked", ErrStale)
 		}
 		return nil
+	}
+	return nil
+}
+
+// vouchesForAll asks of each mandate that it names the newest change. Otherwise members would
+// doubt what its manager has signed in the meantime.
+func vouchesForAll(log *trust.Log, entries []*warrenv1.Statement) error {
+	for _, s := range entries {
+		if e, err := entryIn(s); err == nil && e.GetMandate() != nil && e.GetMandate().GetChanges() < log.Changed() {
+			return fmt.Errorf("%w: a machine was changed", ErrStale)
+		}
 	}
 	return nil
 }

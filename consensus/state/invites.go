@@ -34,8 +34,8 @@ func (ch *change) makeInvite(m *warrenv1.InviteMade) error {
 	if err != nil {
 		return err
 	}
-	if inv.Newer() && ch.meta.commands() < command.CustomersSince {
-		return fmt.Errorf("%w: the invite is of format %d, in force is %d", ErrEarly, command.CustomersSince, ch.meta.commands())
+	if needs := FormatOf(inv); ch.meta.commands() < needs {
+		return fmt.Errorf("%w: the invite is of format %d, in force is %d", ErrEarly, needs, ch.meta.commands())
 	}
 	if row := get[inviteRow](ch.txn, tableInvites, byID, inviteKey(inv.ID)); row != nil {
 		if identity.HashOf(row.statement) == identity.HashOf(s) {
@@ -59,6 +59,17 @@ func (ch *change) makeInvite(m *warrenv1.InviteMade) error {
 	ch.meta.invites++
 	ch.record(audit.InviteMade(ch.meta.log, inv, s))
 	return nil
+}
+
+// FormatOf is the oldest format that reads an invite, or 0 where any does.
+func FormatOf(inv invite.Invite) uint32 {
+	switch {
+	case inv.Long():
+		return command.ProvidersSince
+	case inv.Newer():
+		return command.CustomersSince
+	}
+	return 0
 }
 
 // usable is Invite.At with the leader's clock, which may lag.
@@ -108,7 +119,7 @@ func (ch *change) forget(rows []*inviteRow, after time.Duration) {
 
 // withdrawn tells that an invite or its inviter was revoked.
 func (ch *change) withdrawn(row *inviteRow) bool {
-	return ch.meta.log.InviteRevoked(row.invite.ID[:]) || ch.meta.log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, row.invite.Signer)
+	return row.revoked(ch.meta.log) || ch.meta.log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, row.invite.Signer)
 }
 
 func countPending(claims []*claimRow) (n int) {
@@ -181,7 +192,7 @@ func (ch *change) claimed(s *warrenv1.Statement) (*inviteRow, invite.Claim, erro
 func (ch *change) open(row *inviteRow, claim invite.Claim) error {
 	log := ch.meta.log
 	switch {
-	case log.InviteRevoked(claim.Invite[:]):
+	case row.revoked(log):
 		return fmt.Errorf("%w: invite %s", ErrRevoked, row.ID)
 	case log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_NODE, claim.Node[:]):
 		return fmt.Errorf("%w: machine %s; it needs a new key", ErrRevoked, claim.Node.Short())
@@ -235,7 +246,7 @@ func (ch *change) rejectClaim(m *warrenv1.ClaimRejected) error {
 	if err != nil {
 		return err
 	}
-	if !admin {
+	if t, _ := ch.meta.log.Technician(signer); !admin && !t.Manages(ch.customerOfPlain(id)) {
 		return fmt.Errorf("%w: %s is no admin", ErrDenied, name)
 	}
 	claim := get[claimRow](ch.txn, tableClaims, byID, claimKey(id, node))
@@ -250,6 +261,16 @@ func (ch *change) rejectClaim(m *warrenv1.ClaimRejected) error {
 	ch.decide(claim, rejected, s)
 	ch.record(audit.Rejected(ch.meta.log, claim.claim, s))
 	return nil
+}
+
+// customerOfPlain is the customer of an invite for plain managed devices, whose claims that
+// customer's managers may reject. It is empty for any other invite.
+func (ch *change) customerOfPlain(id invite.ID) string {
+	row := get[inviteRow](ch.txn, tableInvites, byID, inviteKey(id))
+	if row == nil || row.invite.Role != invite.RoleDevice || row.invite.Ownership != warrenv1.Ownership_OWNERSHIP_MANAGED {
+		return ""
+	}
+	return row.invite.Customer
 }
 
 // readRejection checks what needs no log.
@@ -275,7 +296,7 @@ func readRejection(s *warrenv1.Statement, mesh identity.MeshID) (id invite.ID, n
 }
 
 // SignRejection makes the statement that turns node's claim on an invite down,
-// with an admin's key.
+// with the key of an admin or a manager.
 func SignRejection(mesh identity.MeshID, id invite.ID, node identity.NodeID, now time.Time, admin ed25519.PrivateKey) (*warrenv1.Statement, error) {
 	return identity.Sign(identity.TypeRejection, &warrenv1.Rejection{
 		Mesh: mesh[:], Invite: id[:], Node: node[:], Time: now.UnixMilli(),

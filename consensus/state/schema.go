@@ -46,12 +46,13 @@ type (
 		rows                             int // their weight, in bytes
 	}
 	inviteRow struct {
-		ID        string
-		Signer    string // hex
-		invite    invite.Invite
-		made      time.Time // the leader's clock when it was taken in
-		statement *warrenv1.Statement
-		refused   Refused
+		ID         string
+		Signer     string // hex
+		invite     invite.Invite
+		made       time.Time // the leader's clock when it was taken in
+		statement  *warrenv1.Statement
+		refused    Refused
+		withdrawal *warrenv1.Statement // nil unless the inviter has revoked it
 	}
 	// chainRow is where a device's notes are.
 	chainRow struct {

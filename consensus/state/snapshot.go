@@ -45,6 +45,9 @@ func (v View) Marshal() ([]byte, error) {
 	for _, row := range all[inviteRow](txn, tableInvites, byID) {
 		m.Invites = append(m.Invites, row.statement)
 		m.InviteTimes = append(m.InviteTimes, row.made.UnixMilli())
+		if row.withdrawal != nil {
+			m.Withdrawals = append(m.Withdrawals, row.withdrawal)
+		}
 		if r := row.refused; r.Count != 0 {
 			m.Refused = append(m.Refused, &warrenv1.RefusedClaims{
 				Invite: row.invite.ID[:], Count: uint32(r.Count), Node: r.Node[:], From: r.From, Time: r.Time.UnixMilli(),
@@ -132,6 +135,13 @@ func (ch *change) restore(m *warrenv1.Snapshot) error {
 		if err := ch.restoreInvite(s, m.GetInviteTimes()[i]); err != nil {
 			return fmt.Errorf("invite %d: %w", i, err)
 		}
+	}
+	for i, s := range m.GetWithdrawals() {
+		row := ch.ownInvite(s)
+		if row == nil {
+			return fmt.Errorf("withdrawal %d: %w: it is not signed by the inviter", i, ErrDenied)
+		}
+		ch.putWithdrawal(*row, s)
 	}
 	for i, r := range m.GetRefused() {
 		if err := ch.restoreRefused(r); err != nil {
@@ -250,7 +260,8 @@ func (ch *change) stands(row *claimRow) error {
 		if err != nil {
 			return err
 		}
-		if t, ok := ch.meta.log.Technician(signer); !ok || !t.Admin || claimKey(id, node) != row.ID {
+		wasManager := len(ch.meta.log.MandatesEver(signer, ch.customerOfPlain(id))) > 0
+		if t, _ := ch.meta.log.Technician(signer); !t.Admin && !wasManager || claimKey(id, node) != row.ID {
 			return fmt.Errorf("%w: rejection by nobody who may", ErrDenied)
 		}
 		return nil

@@ -124,7 +124,7 @@ func (v View) invite(txn *memdb.Txn, row *inviteRow) InviteRow {
 	for _, c := range claims {
 		out.Nodes = append(out.Nodes, c.claim.Node)
 	}
-	out.Revoked = v.meta.log.InviteRevoked(row.invite.ID[:])
+	out.Revoked = row.revoked(v.meta.log)
 	return out
 }
 

@@ -72,6 +72,9 @@ func (m *meta) weight() int { return 0 } // see total
 
 func (r *inviteRow) weight() int {
 	w := field + proto.Size(r.statement) + number
+	if r.withdrawal != nil {
+		w += field + proto.Size(r.withdrawal)
+	}
 	if r.refused.Count != 0 {
 		w += field + field + len(r.invite.ID) + number + field + len(r.refused.Node) + field + len(r.refused.From) + number
 	}

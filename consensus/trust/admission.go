@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/invite"
 )
@@ -41,6 +43,7 @@ func (w *writer) admission(m *warrenv1.Admission) error {
 		ID: claim.Node, Key: claim.NodeKey, Name: claim.Name, Roles: []string{inv.Role}, Tags: inv.Tags,
 		Site: inv.Site, Customer: inv.Customer, Ownership: inv.Ownership, IPv4: claim.IPv4,
 		NotBefore: claim.Time, NotAfter: claim.Time.Add(ManagedLifetime), Invite: inv.ID[:], Approver: inv.Inviter,
+		Unconfirmed: inv.Long(),
 	})
 }
 
@@ -53,4 +56,19 @@ func kindOf(err error) error {
 	default:
 		return ErrInvalid
 	}
+}
+
+// Admission gives the invite and the claim by which a machine has come in without approval.
+func (l *Log) Admission(d Device) (invite.Invite, invite.Claim, error) {
+	stored, _ := l.entries.get(ordinal(d.Sequence))
+	var e warrenv1.Entry
+	if err := proto.Unmarshal(stored.statement.GetPayload(), &e); err != nil {
+		return invite.Invite{}, invite.Claim{}, err
+	}
+	inv, err := invite.Read(e.GetAdmission().GetInvite(), l.mesh)
+	if err != nil {
+		return inv, invite.Claim{}, err
+	}
+	claim, err := invite.OpenClaim(e.GetAdmission().GetClaim(), inv)
+	return inv, claim, err
 }

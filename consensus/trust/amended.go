@@ -73,6 +73,13 @@ func (e edit) apply(d Device) Device {
 	if !slices.Contains(d.Roles, RoleGateway) {
 		d.Routes = nil
 	}
+	if name := e.GetConfirmedBy(); name != "" {
+		d.Unconfirmed, d.Approver = false, name
+	}
+	if removal := e.GetRemoval(); removal != nil {
+		d.Removed, d.Final = true, true
+		d.NotAfter = unix(removal.GetTime())
+	}
 	d.Client = e.client
 	return d
 }
@@ -90,6 +97,9 @@ func (p past) edit(m *warrenv1.MemberChange) (need uint32, err error) {
 	before := first
 	if known {
 		before = e.apply(first)
+	}
+	if err := checkStanding(before, m); err != nil {
+		return 0, err
 	}
 	e = edit{MemberChange: merged(e.MemberChange, m), routes: e.routes, client: e.client}
 	if m.Gateway != nil && !m.GetGateway() && m.Routes == nil {
@@ -123,6 +133,22 @@ func (p past) edit(m *warrenv1.MemberChange) (need uint32, err error) {
 		need = p.thresholds.gateway
 	}
 	return max(need, p.deviceThreshold(before.Roles), p.deviceThreshold(after.Roles)), nil
+}
+
+// checkStanding checks what a change means for an unconfirmed or a removed machine.
+func checkStanding(d Device, m *warrenv1.MemberChange) error {
+	switch removal := m.GetRemoval(); {
+	case m.GetConfirmedBy() != "" && !d.Unconfirmed:
+		return fmt.Errorf("%w: %s needs no confirmation", ErrInvalid, d.Name)
+	case (d.Unconfirmed || d.Removed) && (m.GetGateway() || m.Client != nil):
+		return fmt.Errorf("%w: %s is unconfirmed or removed, so it cannot have another role", ErrInvalid, d.Name)
+	case removal == nil:
+	case d.Removed:
+		return fmt.Errorf("%w: %s has been removed already", ErrInvalid, d.Name)
+	case removal.GetTime() == 0 || !validPeriod(0, removal.GetTime()) || !identity.ValidText(removal.GetReason(), MaxReason):
+		return fmt.Errorf("%w: a removal needs a time, and a reason of one line with at most %d bytes", ErrInvalid, MaxReason)
+	}
+	return nil
 }
 
 // rename gives a machine a name that nobody bears or bore first: the log keeps
@@ -268,7 +294,7 @@ func (l *Log) Reversals(machines []identity.NodeID) (map[identity.NodeID]*warren
 		if r.last == nil {
 			continue
 		}
-		// Becoming a client cannot be undone.
+		// A confirmation, a removal and becoming a client cannot be undone.
 		if back := reversal(r.before, r.last); !proto.Equal(back, &warrenv1.MemberChange{Node: id[:]}) {
 			out[id] = back
 		}

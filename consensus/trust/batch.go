@@ -106,7 +106,11 @@ func (b *batch) append(d decoded) error {
 		next.dropOutdated()
 		next.unproven = slices.DeleteFunc(slices.Clone(next.unproven), func(key string) bool { return next.folded.targets.has([]byte(key)) })
 	}
-	next.head, next.signed = d.hash, d.time()
+	next.head = d.hash
+	// Timed grants end by this time, so a manager could end those of other customers.
+	if _, byManager := l.manager(d.signers, l.Len()); !byManager {
+		next.signed = d.time()
+	}
 	next.entries = next.entries.with(ordinal(d.entry.GetSequence()), link{d.statement, d.hash})
 	next.size += sizeOf(d.statement)
 	b.log = &next

@@ -115,13 +115,15 @@ func (l *Log) Changes(from uint64) []*warrenv1.Statement {
 //
 // Beyond that, a change by somebody whom held knows to be revoked is taken only
 // together with a later one by others, who say by theirs that it came first:
-// else a stolen key could go on signing on old entries. held is the log before
-// what came with the changes; nil knows of nobody.
+// else a stolen key could go on signing on old entries. The same goes for a mandate
+// that has ended. Only admins vouch in this way, by a change or by a mandate that
+// names one. held is the log before what came with the changes; nil knows of nobody.
 //
 // Where a change cannot be taken, those before it are, and err says why.
 func (l *Log) Amend(held *Log, statements ...*warrenv1.Statement) (*Log, error) {
 	next, vouched := l, l
 	for _, s := range statements {
+		waits := vouched != next
 		c, err := decodeChange(s, l.mesh)
 		if err == nil {
 			next, err = next.amend(c)
@@ -129,7 +131,9 @@ func (l *Log) Amend(held *Log, statements ...*warrenv1.Statement) (*Log, error) 
 		if err = cmp.Or(l.Err(), err); err != nil {
 			return vouched, fmt.Errorf("change %d: %w", c.body.GetSequence(), err)
 		}
-		if held == nil || !slices.ContainsFunc(c.signers, func(key ed25519.PublicKey) bool { return held.Revoked(kindTechnician, key) }) {
+		_, byManager := l.manager(c.signers, c.body.GetHeadSequence())
+		doubtful := held.outdates(c) || waits && byManager
+		if !doubtful || l.vouchedChanges.has(c.hash[:]) {
 			vouched = next
 		}
 	}
@@ -174,7 +178,7 @@ func (l *Log) amend(c change) (*Log, error) {
 	if err != nil {
 		return l, err
 	}
-	if err := then.authorise(c, need); err != nil {
+	if err := (past{Log: l, entry: then.entry}).authorise(c, need); err != nil {
 		return l, err
 	}
 	client := slices.ContainsFunc(m.GetMembers(), func(one *warrenv1.MemberChange) bool { return one.GetClient() != nil })
@@ -254,9 +258,11 @@ func (p past) admins() int {
 	return n
 }
 
-// authorise asks for min(k, admins) admins, each in force.
+// authorise asks for min(k, admins) admins, each in force, or for one manager. p has the records
+// as they were before the change.
 func (p past) authorise(c change, k uint32) error {
 	at := time.UnixMilli(c.body.GetTime())
+	manager, byManager := p.manager(c.signers, p.entry)
 	for _, key := range c.signers {
 		t, ok := p.technicians.get(key)
 		switch {
@@ -264,12 +270,24 @@ func (p past) authorise(c change, k uint32) error {
 			return fmt.Errorf("%w: key %s is no technician's", ErrUnauthorised, identity.NodeIDOf(key).Short())
 		case p.revoked(kindTechnician, key):
 			return fmt.Errorf("%w: technician %s", ErrRevoked, t.Name)
-		case !t.Admin:
+		case !t.Admin && !byManager:
 			return fmt.Errorf("%w: %s is no admin", ErrUnauthorised, t.Name)
 		}
 		if err := t.validAt(at); err != nil {
 			return err
 		}
+	}
+	first, _ := p.technicians.get(c.signers[0])
+	for _, m := range c.body.GetMembers() {
+		if name := m.GetConfirmedBy(); name != "" && name != first.Name {
+			return fmt.Errorf("%w: %s confirms a machine in the name of %.70q", ErrUnauthorised, first.Name, name)
+		}
+		if m.Removal != nil && !byManager {
+			return fmt.Errorf("%w: an admin removes a machine by a revocation", ErrInvalid)
+		}
+	}
+	if byManager {
+		return p.mayChange(manager, c.body)
 	}
 	if need := min(int(k), p.admins()); len(c.signers) < need {
 		return fmt.Errorf("%w: %d admins signed, %d must", ErrUnauthorised, len(c.signers), need)

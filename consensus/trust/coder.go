@@ -64,6 +64,14 @@ func code[V any](c *coder, value *V) {
 		c.fixed(v.Node[:])
 		c.time(&v.NotBefore, &v.NotAfter)
 		number(c, &v.Sequence)
+	case *Mandate:
+		c.text(&v.Customer)
+		list(c, &v.Tags)
+		list(c, &v.Sites)
+		list(c, &v.LongerCodes)
+		number(c, &v.Sequence)
+		number(c, &v.approvals)
+		c.flag(&v.withdrawn)
 	case *revocation:
 		c.statement(&v.statement)
 		c.fixed(v.hash[:])
@@ -131,7 +139,7 @@ func (c *coder) device(d *Device) {
 	list(c, &d.Routes)
 	c.address(&d.IPv4)
 	c.time(&d.NotBefore, &d.NotAfter)
-	c.flag(&d.Final)
+	c.flag(&d.Final, &d.Unconfirmed)
 	number(c, &d.Ownership)
 	number(c, &d.Support)
 	number(c, &d.Epoch, &d.Sequence)
@@ -161,14 +169,19 @@ func number[N ~int | ~int32 | ~int64 | ~uint16 | ~uint32 | ~uint64](c *coder, va
 	}
 }
 
-func (c *coder) flag(v *bool) {
-	n := 0
-	if *v {
-		n = 1
+// flag codes its values as the bits of one number, so a further value leaves the layout as it is.
+func (c *coder) flag(values ...*bool) {
+	bits := 0
+	for i, v := range values {
+		if *v {
+			bits |= 1 << i
+		}
 	}
-	number(c, &n)
-	if c.reading {
-		*v = n != 0
+	number(c, &bits)
+	for i, v := range values {
+		if c.reading {
+			*v = bits&(1<<i) != 0
+		}
 	}
 }
 

@@ -41,6 +41,10 @@ type Device struct {
 	NotAfter time.Time
 	// Final says that the record ends at NotAfter to the second, and cannot be renewed.
 	Final bool
+	// Removed says that a manager has ended the record. It is final then, and has ended by any clock.
+	Removed bool
+	// Unconfirmed says that a long link has admitted the machine, and nobody has confirmed it.
+	Unconfirmed bool
 	// Support is the level of a private machine.
 	Support warrenv1.Support
 	Epoch   uint64
@@ -48,7 +52,7 @@ type Device struct {
 	Invite   []byte
 	Sequence uint64
 	Revoked  bool
-	// Approver is the technician who signed, or whose invite needed nobody.
+	// Approver is the technician who signed or confirmed, or whose invite needed nobody.
 	Approver string
 	// Client is nil for a machine that runs warren.
 	Client *Client
@@ -84,6 +88,8 @@ type Technician struct {
 	Invite   []byte
 	Sequence uint64
 	Revoked  bool
+	// Mandates are those in force, by customer. A revoked technician has none.
+	Mandates []Mandate
 }
 
 // Device finds a machine, revoked or not, as its first record and all changes
@@ -196,9 +202,21 @@ func (l *Log) Technician(key []byte) (Technician, bool) {
 		return Technician{}, false
 	}
 	if ok {
-		t.Revoked = l.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, key)
+		t = l.currentTechnician(t)
 	}
 	return t, ok
+}
+
+// currentTechnician is a technician's record as it is now.
+func (l *Log) currentTechnician(t Technician) Technician {
+	t.Revoked = l.Revoked(kindTechnician, t.Key)
+	if !t.Revoked {
+		t.Mandates = l.Mandates(t.Key)
+	}
+	if l.whole != nil {
+		t.Mandates = slices.DeleteFunc(t.Mandates, func(m Mandate) bool { return !l.visible.Customer(m.Customer) })
+	}
+	return t
 }
 
 // TechnicianByName finds the last technician of that name in any case.
@@ -226,8 +244,7 @@ func (l *Log) Technicians() []Technician {
 		if l.hidesMachine(t.Node) {
 			continue
 		}
-		t.Revoked = l.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.Key)
-		out = append(out, t)
+		out = append(out, l.currentTechnician(t))
 	}
 	slices.SortFunc(out, func(a, b Technician) int {
 		return strings.Compare(a.Name+"\x00"+string(a.Key), b.Name+"\x00"+string(b.Key))

@@ -28,6 +28,9 @@
 // it is now. The same chain holds the sites, with their routes, hosts and exits, and
 // marks devices as stock WireGuard clients.
 //
+// A mandate makes a technician the manager of one customer. A manager signs the first
+// records and the changes of that customer's plain devices, and vouches for nothing else.
+//
 // A Log is a verified value. It never changes, and copies share what is equal,
 // so that adding a machine to ten thousand costs what adding it to ten does.
 // Pack writes one to two files that the caller passes in, and gives an equal Log

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	warrenv1 "warren/api/warren/v1"
 	"warren/mesh/identity"
 )
@@ -29,8 +31,8 @@ func Genesis(now time.Time, g *warrenv1.Genesis) *warrenv1.Entry {
 
 // Draft makes the entry that follows the head, with the revocations that
 // stand beside the chain folded in. Body is a *warrenv1.DeviceRecord,
-// TechnicianRecord, ControllerRecord, PolicyRecord, Admission or Renewal; an entry with
-// any other has no body, and no log takes it.
+// TechnicianRecord, ControllerRecord, PolicyRecord, MandateRecord, Admission or Renewal; an
+// entry with any other has no body, and no log takes it.
 func (l *Log) Draft(now time.Time, body any) *warrenv1.Entry {
 	e := &warrenv1.Entry{Parent: bytes.Clone(l.head[:]), Sequence: l.Len(), Time: now.UnixMilli()}
 	switch b := body.(type) {
@@ -46,6 +48,10 @@ func (l *Log) Draft(now time.Time, body any) *warrenv1.Entry {
 		e.Body = &warrenv1.Entry_Technician{Technician: b}
 	case *warrenv1.ControllerRecord:
 		e.Body = &warrenv1.Entry_Controller{Controller: b}
+	case *warrenv1.MandateRecord:
+		b = proto.CloneOf(b)
+		b.Changes, b.LastChange = l.Changed(), bytes.Clone(l.changes.head[:])
+		e.Body = &warrenv1.Entry_Mandate{Mandate: b}
 	case *warrenv1.PolicyRecord:
 		e.Body = &warrenv1.Entry_Policy{Policy: b}
 	}

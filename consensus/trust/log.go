@@ -58,9 +58,9 @@ type Log struct {
 	head    [32]byte
 	entries tree[link] // by sequence
 	size    int        // of the entries
-	signed  time.Time  // of the last
+	signed  time.Time
 
-	newerRecords bool
+	newerRecords, providerRecords bool
 
 	devices   tree[Device]          // by NodeID
 	listing   tree[identity.NodeID] // by name, 0, NodeID
@@ -73,6 +73,9 @@ type Log struct {
 	technicianNames tree[string]     // name to key, the last to bear it
 	technicianNodes tree[string]     // NodeID to key, the last to work there
 	admins          int              // not revoked by the chain
+
+	mandates       tree[Mandate]  // by technician's key, customer, 0, sequence
+	vouchedChanges tree[struct{}] // the hashes of changes that mandates name
 
 	controllers tree[identity.NodeID]
 	policy      [32]byte
@@ -195,7 +198,7 @@ func (l *Log) Name() string { return l.name }
 // Head is the hash of the last entry.
 func (l *Log) Head() [32]byte { return l.head }
 
-// Signed is the time of the last entry.
+// Signed is the time of the last entry that is not a manager's.
 func (l *Log) Signed() time.Time { return l.signed }
 
 // Len is the number of entries; the last one's sequence is Len() - 1.

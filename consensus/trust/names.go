@@ -38,3 +38,12 @@ func (l *Log) numbered(name string, free func(string) bool) string {
 
 // SiteLabel is a site's name as a DNS label.
 func SiteLabel(name string) string { return identity.Label(name) }
+
+// FreeManagedName is FreeName for a machine that a manager lets in: NAME-CODE, NAME-2-CODE and so on.
+func (l *Log) FreeManagedName(name string, m Mandate) string {
+	candidate := m.Suffixed(name)
+	for n := 2; m.CheckName(candidate) != nil || l.FreeName(candidate, false) != candidate; n++ {
+		candidate = identity.Suffixed(name, fmt.Sprintf("-%d-%s", n, m.Customer))
+	}
+	return candidate
+}

@@ -70,6 +70,9 @@ func (l *Log) trees() (large, small []packable) {
 		&l.technicians, &l.technicianNames, &l.technicianNodes, &l.controllers, &l.gateways,
 		&l.sites.byLabel, &l.sites.names, &l.sites.own, &l.sites.virtual, &l.sites.removed, &l.sites.retired,
 	}
+	if l.providerRecords { // other logs keep the layout that older versions read
+		small = append(small, &l.mandates, &l.vouchedChanges)
+	}
 	return large, small
 }
 
@@ -82,7 +85,7 @@ func (l *Log) code(c *coder) {
 	c.bytes((*[]byte)(&l.recovery))
 	c.prefix(&l.ipv4)
 	c.time(&l.signed)
-	c.flag(&l.newerRecords)
+	c.flag(&l.newerRecords, &l.providerRecords)
 	t := &l.thresholds
 	number(c, &t.admin, &t.controller, &t.device, &t.gateway, &t.policy)
 	number(c, &l.size, &l.admins, &l.folded.size, &l.changes.size)
@@ -229,7 +232,11 @@ func (l *Log) RevocationsSince(earlier *Log) []*warrenv1.Statement {
 func (l *Log) ChainSize() int { return l.Size() - l.pending.size }
 
 // TakesNothing reports whether l, which descends from earlier, has the same revocations,
-// changes and policy: its further entries only add or renew members.
+// changes, mandates and policy: its further entries only add or renew members.
 func (l *Log) TakesNothing(earlier *Log) bool {
-	return l.revision == earlier.revision && l.folded.size == earlier.folded.size && l.pending.size == earlier.pending.size && l.changes.size == earlier.changes.size
+	return l.revision == earlier.revision && l.folded.size == earlier.folded.size && l.pending.size == earlier.pending.size && l.changes.size == earlier.changes.size &&
+		l.SameMandates(earlier)
 }
+
+// SameMandates reports whether l, which descends from earlier, has no further entry with a mandate.
+func (l *Log) SameMandates(earlier *Log) bool { return l.mandates.len() == earlier.mandates.len() }

@@ -169,11 +169,13 @@ func TestPackedLogAnswersAlike(t *testing.T) {
 	}
 }
 
-// Whoever adds a field has to add it to the layout in coder.go, and to raise packFormat.
+// Whoever adds a field has to add it to the layout in coder.go, and to raise packFormat unless the
+// files of a log that does not use the field stay as they are.
 func TestPackedLayoutHasEveryField(t *testing.T) {
 	for typ, fields := range map[reflect.Type]int{
-		reflect.TypeFor[trust.Log](): 32, reflect.TypeFor[trust.Device](): 22, reflect.TypeFor[trust.Technician](): 9, reflect.TypeFor[trust.Client](): 3,
+		reflect.TypeFor[trust.Log](): 35, reflect.TypeFor[trust.Device](): 24, reflect.TypeFor[trust.Technician](): 10, reflect.TypeFor[trust.Client](): 3,
 		reflect.TypeFor[trust.Site](): 5, reflect.TypeFor[trust.Route](): 5, reflect.TypeFor[trust.Host](): 7, reflect.TypeFor[trust.Exit](): 2,
+		reflect.TypeFor[trust.Mandate](): 7,
 	} {
 		if typ.NumField() != fields {
 			t.Errorf("%s has %d fields, and the layout was made for %d", typ, typ.NumField(), fields)

@@ -254,6 +254,7 @@ func (w *writer) device(d Device) error {
 		return fmt.Errorf("%w: device name %s", ErrDuplicate, d.Name)
 	}
 	w.newerRecords = w.newerRecords || d.Final || d.Support != warrenv1.Support_SUPPORT_UNSPECIFIED
+	w.providerRecords = w.providerRecords || d.Unconfirmed
 	w.devices = w.devices.with(d.ID[:], d)
 	w.listing = w.listing.with(append([]byte(d.Name+"\x00"), d.ID[:]...), d.ID)
 	w.indexGateway(Device{}, d)

@@ -286,3 +286,10 @@ func (l *Log) FoldsAll(s *warrenv1.Statement) bool {
 	}
 	return true
 }
+
+// OpenInviteRevocation verifies the signature of a statement that revokes an invite, and gives the
+// invite's ID and the signer. Whether they may revoke it is left to the caller.
+func OpenInviteRevocation(s *warrenv1.Statement, mesh identity.MeshID) (id []byte, signer ed25519.PublicKey, ok bool) {
+	r, err := decodeRevocation(s, mesh)
+	return r.target, r.signer, err == nil && r.kind == kindInvite
+}

@@ -46,7 +46,7 @@ func TestRevoke(t *testing.T) {
 	if tech, _ := got.TechnicianByName("cat"); !tech.Revoked {
 		t.Error("cat is in force by name")
 	}
-	if list := fmt.Sprint(got.Technicians()); strings.Count(list, "true} ")+strings.Count(list, "true}]") != 1 {
+	if list := fmt.Sprintf("%+v", got.Technicians()); strings.Count(list, "Revoked:true") != 1 {
 		t.Errorf("technicians %s", list)
 	}
 	got = revoke(t, l, revocation(t, l, inviteKind, inviteID[:], ann))

@@ -32,7 +32,15 @@ func (w *writer) write() error {
 			return err
 		}
 		return w.controller(body.Controller)
+	case *warrenv1.Entry_Mandate:
+		if _, err := w.authorise(max(w.thresholds.admin, w.thresholds.device), false); err != nil {
+			return err
+		}
+		return w.mandate(body.Mandate)
 	case *warrenv1.Entry_Device:
+		if t, ok := w.manager(w.signers, w.Len()); ok {
+			return w.approval(t, body.Device)
+		}
 		approver, err := w.authorise(w.deviceThreshold(body.Device.GetRoles()), false)
 		if err != nil {
 			return err

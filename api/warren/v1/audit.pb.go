@@ -56,6 +56,9 @@ const (
 	AuditAct_AUDIT_ACT_DOCUMENT_CHANGED AuditAct = 20
 	// Likewise, with a site as the target.
 	AuditAct_AUDIT_ACT_SITE_CHANGED AuditAct = 21
+	// From format 13 on.
+	AuditAct_AUDIT_ACT_MANAGER_NAMED   AuditAct = 22
+	AuditAct_AUDIT_ACT_MANAGER_REMOVED AuditAct = 23
 )
 
 // Enum value maps for AuditAct.
@@ -83,6 +86,8 @@ var (
 		19: "AUDIT_ACT_MACHINE_CHANGED",
 		20: "AUDIT_ACT_DOCUMENT_CHANGED",
 		21: "AUDIT_ACT_SITE_CHANGED",
+		22: "AUDIT_ACT_MANAGER_NAMED",
+		23: "AUDIT_ACT_MANAGER_REMOVED",
 	}
 	AuditAct_value = map[string]int32{
 		"AUDIT_ACT_UNSPECIFIED":         0,
@@ -107,6 +112,8 @@ var (
 		"AUDIT_ACT_MACHINE_CHANGED":     19,
 		"AUDIT_ACT_DOCUMENT_CHANGED":    20,
 		"AUDIT_ACT_SITE_CHANGED":        21,
+		"AUDIT_ACT_MANAGER_NAMED":       22,
+		"AUDIT_ACT_MANAGER_REMOVED":     23,
 	}
 )
 
@@ -1693,6 +1700,123 @@ func (x *ListAuditResponse) GetHashesOnly() uint64 {
 	return 0
 }
 
+type ExcerptRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its customer is a code, or empty for all that the caller manages.
+	Query *ListAuditRequest `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
+	// Only records with a lower sequence are wanted; 0 is no bound.
+	Before        uint64 `protobuf:"varint,2,opt,name=before,proto3" json:"before,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExcerptRequest) Reset() {
+	*x = ExcerptRequest{}
+	mi := &file_warren_v1_audit_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExcerptRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExcerptRequest) ProtoMessage() {}
+
+func (x *ExcerptRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_audit_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExcerptRequest.ProtoReflect.Descriptor instead.
+func (*ExcerptRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ExcerptRequest) GetQuery() *ListAuditRequest {
+	if x != nil {
+		return x.Query
+	}
+	return nil
+}
+
+func (x *ExcerptRequest) GetBefore() uint64 {
+	if x != nil {
+		return x.Before
+	}
+	return 0
+}
+
+type ExcerptResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The newest first.
+	Records []*AuditRecord `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	// The answer is full, and older records may match too.
+	More bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	// As in ListAuditResponse.
+	HashesOnly    uint64 `protobuf:"varint,3,opt,name=hashes_only,json=hashesOnly,proto3" json:"hashes_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExcerptResponse) Reset() {
+	*x = ExcerptResponse{}
+	mi := &file_warren_v1_audit_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExcerptResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExcerptResponse) ProtoMessage() {}
+
+func (x *ExcerptResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_audit_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExcerptResponse.ProtoReflect.Descriptor instead.
+func (*ExcerptResponse) Descriptor() ([]byte, []int) {
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ExcerptResponse) GetRecords() []*AuditRecord {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+func (x *ExcerptResponse) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *ExcerptResponse) GetHashesOnly() uint64 {
+	if x != nil {
+		return x.HashesOnly
+	}
+	return 0
+}
+
 type VerifyAuditRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1701,7 +1825,7 @@ type VerifyAuditRequest struct {
 
 func (x *VerifyAuditRequest) Reset() {
 	*x = VerifyAuditRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[20]
+	mi := &file_warren_v1_audit_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1713,7 +1837,7 @@ func (x *VerifyAuditRequest) String() string {
 func (*VerifyAuditRequest) ProtoMessage() {}
 
 func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[20]
+	mi := &file_warren_v1_audit_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1726,7 +1850,7 @@ func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditRequest.ProtoReflect.Descriptor instead.
 func (*VerifyAuditRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{20}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{22}
 }
 
 type VerifyAuditResponse struct {
@@ -1754,7 +1878,7 @@ type VerifyAuditResponse struct {
 
 func (x *VerifyAuditResponse) Reset() {
 	*x = VerifyAuditResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[21]
+	mi := &file_warren_v1_audit_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1766,7 +1890,7 @@ func (x *VerifyAuditResponse) String() string {
 func (*VerifyAuditResponse) ProtoMessage() {}
 
 func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[21]
+	mi := &file_warren_v1_audit_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1779,7 +1903,7 @@ func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditResponse.ProtoReflect.Descriptor instead.
 func (*VerifyAuditResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{21}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *VerifyAuditResponse) GetController() string {
@@ -1865,7 +1989,7 @@ type AuditFinding struct {
 
 func (x *AuditFinding) Reset() {
 	*x = AuditFinding{}
-	mi := &file_warren_v1_audit_proto_msgTypes[22]
+	mi := &file_warren_v1_audit_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1877,7 +2001,7 @@ func (x *AuditFinding) String() string {
 func (*AuditFinding) ProtoMessage() {}
 
 func (x *AuditFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[22]
+	mi := &file_warren_v1_audit_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1890,7 +2014,7 @@ func (x *AuditFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditFinding.ProtoReflect.Descriptor instead.
 func (*AuditFinding) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{22}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AuditFinding) GetFirst() uint64 {
@@ -1930,7 +2054,7 @@ type Witnessed struct {
 
 func (x *Witnessed) Reset() {
 	*x = Witnessed{}
-	mi := &file_warren_v1_audit_proto_msgTypes[23]
+	mi := &file_warren_v1_audit_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1942,7 +2066,7 @@ func (x *Witnessed) String() string {
 func (*Witnessed) ProtoMessage() {}
 
 func (x *Witnessed) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[23]
+	mi := &file_warren_v1_audit_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1955,7 +2079,7 @@ func (x *Witnessed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Witnessed.ProtoReflect.Descriptor instead.
 func (*Witnessed) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{23}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Witnessed) GetLine() []*Statement {
@@ -1997,7 +2121,7 @@ type Contradicting struct {
 
 func (x *Contradicting) Reset() {
 	*x = Contradicting{}
-	mi := &file_warren_v1_audit_proto_msgTypes[24]
+	mi := &file_warren_v1_audit_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2009,7 +2133,7 @@ func (x *Contradicting) String() string {
 func (*Contradicting) ProtoMessage() {}
 
 func (x *Contradicting) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[24]
+	mi := &file_warren_v1_audit_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2022,7 +2146,7 @@ func (x *Contradicting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contradicting.ProtoReflect.Descriptor instead.
 func (*Contradicting) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{24}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Contradicting) GetHeld() *Statement {
@@ -2063,7 +2187,7 @@ type Notebook struct {
 
 func (x *Notebook) Reset() {
 	*x = Notebook{}
-	mi := &file_warren_v1_audit_proto_msgTypes[25]
+	mi := &file_warren_v1_audit_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2075,7 +2199,7 @@ func (x *Notebook) String() string {
 func (*Notebook) ProtoMessage() {}
 
 func (x *Notebook) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[25]
+	mi := &file_warren_v1_audit_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2088,7 +2212,7 @@ func (x *Notebook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notebook.ProtoReflect.Descriptor instead.
 func (*Notebook) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{25}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Notebook) GetChain() *NoteChain {
@@ -2237,6 +2361,14 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"controller\x18\x02 \x01(\tR\n" +
 	"controller\x12\x1f\n" +
 	"\vhashes_only\x18\x03 \x01(\x04R\n" +
+	"hashesOnly\"[\n" +
+	"\x0eExcerptRequest\x121\n" +
+	"\x05query\x18\x01 \x01(\v2\x1b.warren.v1.ListAuditRequestR\x05query\x12\x16\n" +
+	"\x06before\x18\x02 \x01(\x04R\x06before\"x\n" +
+	"\x0fExcerptResponse\x120\n" +
+	"\arecords\x18\x01 \x03(\v2\x16.warren.v1.AuditRecordR\arecords\x12\x12\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1f\n" +
+	"\vhashes_only\x18\x03 \x01(\x04R\n" +
 	"hashesOnly\"\x14\n" +
 	"\x12VerifyAuditRequest\"\xbb\x02\n" +
 	"\x13VerifyAuditResponse\x12\x1e\n" +
@@ -2271,7 +2403,7 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\x05chain\x18\x01 \x01(\v2\x14.warren.v1.NoteChainR\x05chain\x12.\n" +
 	"\awaiting\x18\x02 \x03(\v2\x14.warren.v1.StatementR\awaiting\x12\x18\n" +
 	"\adropped\x18\x03 \x01(\x04R\adropped\x12#\n" +
-	"\x04open\x18\x04 \x03(\v2\x0f.warren.v1.NoteR\x04open*\xaa\x05\n" +
+	"\x04open\x18\x04 \x03(\v2\x0f.warren.v1.NoteR\x04open*\xe6\x05\n" +
 	"\bAuditAct\x12\x19\n" +
 	"\x15AUDIT_ACT_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16AUDIT_ACT_MESH_FOUNDED\x10\x01\x12\x19\n" +
@@ -2295,7 +2427,9 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\x17AUDIT_ACT_SESSION_NOTED\x10\x12\x12\x1d\n" +
 	"\x19AUDIT_ACT_MACHINE_CHANGED\x10\x13\x12\x1e\n" +
 	"\x1aAUDIT_ACT_DOCUMENT_CHANGED\x10\x14\x12\x1a\n" +
-	"\x16AUDIT_ACT_SITE_CHANGED\x10\x15*\xc2\x02\n" +
+	"\x16AUDIT_ACT_SITE_CHANGED\x10\x15\x12\x1b\n" +
+	"\x17AUDIT_ACT_MANAGER_NAMED\x10\x16\x12\x1d\n" +
+	"\x19AUDIT_ACT_MANAGER_REMOVED\x10\x17*\xc2\x02\n" +
 	"\x0eAuditPartyKind\x12 \n" +
 	"\x1cAUDIT_PARTY_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15AUDIT_PARTY_KIND_MESH\x10\x01\x12\x1c\n" +
@@ -2312,13 +2446,14 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\x10NOTE_KIND_OPENED\x10\x01\x12\x13\n" +
 	"\x0fNOTE_KIND_ENDED\x10\x02\x12\x15\n" +
 	"\x11NOTE_KIND_REFUSED\x10\x03\x12\x13\n" +
-	"\x0fNOTE_KIND_NOTED\x10\x042\xa4\x02\n" +
+	"\x0fNOTE_KIND_NOTED\x10\x042\xe6\x02\n" +
 	"\x0eWitnessService\x127\n" +
 	"\x04Note\x12\x16.warren.v1.NoteRequest\x1a\x17.warren.v1.NoteResponse\x12I\n" +
 	"\n" +
 	"Checkpoint\x12\x1c.warren.v1.CheckpointRequest\x1a\x1d.warren.v1.CheckpointResponse\x12L\n" +
 	"\vConsistency\x12\x1d.warren.v1.ConsistencyRequest\x1a\x1e.warren.v1.ConsistencyResponse\x12@\n" +
-	"\aRecords\x12\x19.warren.v1.RecordsRequest\x1a\x1a.warren.v1.RecordsResponse2\x9a\x01\n" +
+	"\aRecords\x12\x19.warren.v1.RecordsRequest\x1a\x1a.warren.v1.RecordsResponse\x12@\n" +
+	"\aExcerpt\x12\x19.warren.v1.ExcerptRequest\x1a\x1a.warren.v1.ExcerptResponse2\x9a\x01\n" +
 	"\fAuditService\x12A\n" +
 	"\x04List\x12\x1b.warren.v1.ListAuditRequest\x1a\x1c.warren.v1.ListAuditResponse\x12G\n" +
 	"\x06Verify\x12\x1d.warren.v1.VerifyAuditRequest\x1a\x1e.warren.v1.VerifyAuditResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
@@ -2336,7 +2471,7 @@ func file_warren_v1_audit_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_v1_audit_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_warren_v1_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_warren_v1_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_warren_v1_audit_proto_goTypes = []any{
 	(AuditAct)(0),               // 0: warren.v1.AuditAct
 	(AuditPartyKind)(0),         // 1: warren.v1.AuditPartyKind
@@ -2361,13 +2496,15 @@ var file_warren_v1_audit_proto_goTypes = []any{
 	(*RecordsResponse)(nil),     // 20: warren.v1.RecordsResponse
 	(*ListAuditRequest)(nil),    // 21: warren.v1.ListAuditRequest
 	(*ListAuditResponse)(nil),   // 22: warren.v1.ListAuditResponse
-	(*VerifyAuditRequest)(nil),  // 23: warren.v1.VerifyAuditRequest
-	(*VerifyAuditResponse)(nil), // 24: warren.v1.VerifyAuditResponse
-	(*AuditFinding)(nil),        // 25: warren.v1.AuditFinding
-	(*Witnessed)(nil),           // 26: warren.v1.Witnessed
-	(*Contradicting)(nil),       // 27: warren.v1.Contradicting
-	(*Notebook)(nil),            // 28: warren.v1.Notebook
-	(*Statement)(nil),           // 29: warren.v1.Statement
+	(*ExcerptRequest)(nil),      // 23: warren.v1.ExcerptRequest
+	(*ExcerptResponse)(nil),     // 24: warren.v1.ExcerptResponse
+	(*VerifyAuditRequest)(nil),  // 25: warren.v1.VerifyAuditRequest
+	(*VerifyAuditResponse)(nil), // 26: warren.v1.VerifyAuditResponse
+	(*AuditFinding)(nil),        // 27: warren.v1.AuditFinding
+	(*Witnessed)(nil),           // 28: warren.v1.Witnessed
+	(*Contradicting)(nil),       // 29: warren.v1.Contradicting
+	(*Notebook)(nil),            // 30: warren.v1.Notebook
+	(*Statement)(nil),           // 31: warren.v1.Statement
 }
 var file_warren_v1_audit_proto_depIdxs = []int32{
 	0,  // 0: warren.v1.AuditRecord.act:type_name -> warren.v1.AuditAct
@@ -2375,45 +2512,49 @@ var file_warren_v1_audit_proto_depIdxs = []int32{
 	4,  // 2: warren.v1.AuditRecord.target:type_name -> warren.v1.AuditParty
 	5,  // 3: warren.v1.AuditRecord.before:type_name -> warren.v1.AuditValue
 	5,  // 4: warren.v1.AuditRecord.after:type_name -> warren.v1.AuditValue
-	29, // 5: warren.v1.AuditRecord.note:type_name -> warren.v1.Statement
+	31, // 5: warren.v1.AuditRecord.note:type_name -> warren.v1.Statement
 	1,  // 6: warren.v1.AuditParty.kind:type_name -> warren.v1.AuditPartyKind
-	29, // 7: warren.v1.AuditNoted.notes:type_name -> warren.v1.Statement
+	31, // 7: warren.v1.AuditNoted.notes:type_name -> warren.v1.Statement
 	2,  // 8: warren.v1.Note.kind:type_name -> warren.v1.NoteKind
 	11, // 9: warren.v1.AuditSnapshot.chains:type_name -> warren.v1.NoteChain
-	29, // 10: warren.v1.NoteRequest.notes:type_name -> warren.v1.Statement
-	29, // 11: warren.v1.NoteResponse.checkpoint:type_name -> warren.v1.Statement
+	31, // 10: warren.v1.NoteRequest.notes:type_name -> warren.v1.Statement
+	31, // 11: warren.v1.NoteResponse.checkpoint:type_name -> warren.v1.Statement
 	14, // 12: warren.v1.NoteResponse.noted:type_name -> warren.v1.NotedRecord
 	11, // 13: warren.v1.NoteResponse.chain:type_name -> warren.v1.NoteChain
-	29, // 14: warren.v1.CheckpointResponse.checkpoints:type_name -> warren.v1.Statement
-	29, // 15: warren.v1.RecordsResponse.checkpoint:type_name -> warren.v1.Statement
+	31, // 14: warren.v1.CheckpointResponse.checkpoints:type_name -> warren.v1.Statement
+	31, // 15: warren.v1.RecordsResponse.checkpoint:type_name -> warren.v1.Statement
 	3,  // 16: warren.v1.ListAuditResponse.records:type_name -> warren.v1.AuditRecord
-	25, // 17: warren.v1.VerifyAuditResponse.findings:type_name -> warren.v1.AuditFinding
-	29, // 18: warren.v1.Witnessed.line:type_name -> warren.v1.Statement
-	29, // 19: warren.v1.Witnessed.heard:type_name -> warren.v1.Statement
-	27, // 20: warren.v1.Witnessed.against:type_name -> warren.v1.Contradicting
-	29, // 21: warren.v1.Witnessed.resumed:type_name -> warren.v1.Statement
-	29, // 22: warren.v1.Contradicting.held:type_name -> warren.v1.Statement
-	29, // 23: warren.v1.Contradicting.told:type_name -> warren.v1.Statement
-	11, // 24: warren.v1.Notebook.chain:type_name -> warren.v1.NoteChain
-	29, // 25: warren.v1.Notebook.waiting:type_name -> warren.v1.Statement
-	7,  // 26: warren.v1.Notebook.open:type_name -> warren.v1.Note
-	12, // 27: warren.v1.WitnessService.Note:input_type -> warren.v1.NoteRequest
-	15, // 28: warren.v1.WitnessService.Checkpoint:input_type -> warren.v1.CheckpointRequest
-	17, // 29: warren.v1.WitnessService.Consistency:input_type -> warren.v1.ConsistencyRequest
-	19, // 30: warren.v1.WitnessService.Records:input_type -> warren.v1.RecordsRequest
-	21, // 31: warren.v1.AuditService.List:input_type -> warren.v1.ListAuditRequest
-	23, // 32: warren.v1.AuditService.Verify:input_type -> warren.v1.VerifyAuditRequest
-	13, // 33: warren.v1.WitnessService.Note:output_type -> warren.v1.NoteResponse
-	16, // 34: warren.v1.WitnessService.Checkpoint:output_type -> warren.v1.CheckpointResponse
-	18, // 35: warren.v1.WitnessService.Consistency:output_type -> warren.v1.ConsistencyResponse
-	20, // 36: warren.v1.WitnessService.Records:output_type -> warren.v1.RecordsResponse
-	22, // 37: warren.v1.AuditService.List:output_type -> warren.v1.ListAuditResponse
-	24, // 38: warren.v1.AuditService.Verify:output_type -> warren.v1.VerifyAuditResponse
-	33, // [33:39] is the sub-list for method output_type
-	27, // [27:33] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	21, // 17: warren.v1.ExcerptRequest.query:type_name -> warren.v1.ListAuditRequest
+	3,  // 18: warren.v1.ExcerptResponse.records:type_name -> warren.v1.AuditRecord
+	27, // 19: warren.v1.VerifyAuditResponse.findings:type_name -> warren.v1.AuditFinding
+	31, // 20: warren.v1.Witnessed.line:type_name -> warren.v1.Statement
+	31, // 21: warren.v1.Witnessed.heard:type_name -> warren.v1.Statement
+	29, // 22: warren.v1.Witnessed.against:type_name -> warren.v1.Contradicting
+	31, // 23: warren.v1.Witnessed.resumed:type_name -> warren.v1.Statement
+	31, // 24: warren.v1.Contradicting.held:type_name -> warren.v1.Statement
+	31, // 25: warren.v1.Contradicting.told:type_name -> warren.v1.Statement
+	11, // 26: warren.v1.Notebook.chain:type_name -> warren.v1.NoteChain
+	31, // 27: warren.v1.Notebook.waiting:type_name -> warren.v1.Statement
+	7,  // 28: warren.v1.Notebook.open:type_name -> warren.v1.Note
+	12, // 29: warren.v1.WitnessService.Note:input_type -> warren.v1.NoteRequest
+	15, // 30: warren.v1.WitnessService.Checkpoint:input_type -> warren.v1.CheckpointRequest
+	17, // 31: warren.v1.WitnessService.Consistency:input_type -> warren.v1.ConsistencyRequest
+	19, // 32: warren.v1.WitnessService.Records:input_type -> warren.v1.RecordsRequest
+	23, // 33: warren.v1.WitnessService.Excerpt:input_type -> warren.v1.ExcerptRequest
+	21, // 34: warren.v1.AuditService.List:input_type -> warren.v1.ListAuditRequest
+	25, // 35: warren.v1.AuditService.Verify:input_type -> warren.v1.VerifyAuditRequest
+	13, // 36: warren.v1.WitnessService.Note:output_type -> warren.v1.NoteResponse
+	16, // 37: warren.v1.WitnessService.Checkpoint:output_type -> warren.v1.CheckpointResponse
+	18, // 38: warren.v1.WitnessService.Consistency:output_type -> warren.v1.ConsistencyResponse
+	20, // 39: warren.v1.WitnessService.Records:output_type -> warren.v1.RecordsResponse
+	24, // 40: warren.v1.WitnessService.Excerpt:output_type -> warren.v1.ExcerptResponse
+	22, // 41: warren.v1.AuditService.List:output_type -> warren.v1.ListAuditResponse
+	26, // 42: warren.v1.AuditService.Verify:output_type -> warren.v1.VerifyAuditResponse
+	36, // [36:43] is the sub-list for method output_type
+	29, // [29:36] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_audit_proto_init() }
@@ -2428,7 +2569,7 @@ func file_warren_v1_audit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_audit_proto_rawDesc), len(file_warren_v1_audit_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

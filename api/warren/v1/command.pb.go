@@ -642,7 +642,9 @@ type Snapshot struct {
 	// From commands of format 7 on.
 	Jobs *DocumentSnapshot `protobuf:"bytes,23,opt,name=jobs,proto3" json:"jobs,omitempty"`
 	// From commands of format 9 on.
-	Rows          []*StoredRows `protobuf:"bytes,24,rep,name=rows,proto3" json:"rows,omitempty"`
+	Rows []*StoredRows `protobuf:"bytes,24,rep,name=rows,proto3" json:"rows,omitempty"`
+	// Revocations of invites by their inviters, who are no admins. From commands of format 13 on.
+	Withdrawals   []*Statement `protobuf:"bytes,25,rep,name=withdrawals,proto3" json:"withdrawals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -778,6 +780,13 @@ func (x *Snapshot) GetJobs() *DocumentSnapshot {
 func (x *Snapshot) GetRows() []*StoredRows {
 	if x != nil {
 		return x.Rows
+	}
+	return nil
+}
+
+func (x *Snapshot) GetWithdrawals() []*Statement {
+	if x != nil {
+		return x.Withdrawals
 	}
 	return nil
 }
@@ -978,7 +987,7 @@ const file_warren_v1_command_proto_rawDesc = "" +
 	"\x06format\x18\x01 \x01(\rR\x06format\"p\n" +
 	"\x0eMembersChanged\x12.\n" +
 	"\achanges\x18\x01 \x03(\v2\x14.warren.v1.StatementR\achanges\x12.\n" +
-	"\aentries\x18\x02 \x03(\v2\x14.warren.v1.StatementR\aentries\"\x88\x05\n" +
+	"\aentries\x18\x02 \x03(\v2\x14.warren.v1.StatementR\aentries\"\xc0\x05\n" +
 	"\bSnapshot\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12.\n" +
 	"\aentries\x18\x02 \x03(\v2\x14.warren.v1.StatementR\aentries\x126\n" +
@@ -994,7 +1003,8 @@ const file_warren_v1_command_proto_rawDesc = "" +
 	"\achanges\x18\x15 \x03(\v2\x14.warren.v1.StatementR\achanges\x129\n" +
 	"\tdocuments\x18\x16 \x01(\v2\x1b.warren.v1.DocumentSnapshotR\tdocuments\x12/\n" +
 	"\x04jobs\x18\x17 \x01(\v2\x1b.warren.v1.DocumentSnapshotR\x04jobs\x12)\n" +
-	"\x04rows\x18\x18 \x03(\v2\x15.warren.v1.StoredRowsR\x04rows\"y\n" +
+	"\x04rows\x18\x18 \x03(\v2\x15.warren.v1.StoredRowsR\x04rows\x126\n" +
+	"\vwithdrawals\x18\x19 \x03(\v2\x14.warren.v1.StatementR\vwithdrawals\"y\n" +
 	"\rRefusedClaims\x12\x16\n" +
 	"\x06invite\x18\x01 \x01(\fR\x06invite\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x12\n" +
@@ -1069,14 +1079,15 @@ var file_warren_v1_command_proto_depIdxs = []int32{
 	16, // 17: warren.v1.Snapshot.documents:type_name -> warren.v1.DocumentSnapshot
 	16, // 18: warren.v1.Snapshot.jobs:type_name -> warren.v1.DocumentSnapshot
 	17, // 19: warren.v1.Snapshot.rows:type_name -> warren.v1.StoredRows
-	14, // 20: warren.v1.StoredClaim.claim:type_name -> warren.v1.Statement
-	0,  // 21: warren.v1.StoredClaim.state:type_name -> warren.v1.ClaimState
-	14, // 22: warren.v1.StoredClaim.rejection:type_name -> warren.v1.Statement
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	14, // 20: warren.v1.Snapshot.withdrawals:type_name -> warren.v1.Statement
+	14, // 21: warren.v1.StoredClaim.claim:type_name -> warren.v1.Statement
+	0,  // 22: warren.v1.StoredClaim.state:type_name -> warren.v1.ClaimState
+	14, // 23: warren.v1.StoredClaim.rejection:type_name -> warren.v1.Statement
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_command_proto_init() }

@@ -166,7 +166,9 @@ type WhoamiResponse struct {
 	// False while the machine is in no mesh: then only FoundService is there.
 	Founded bool `protobuf:"varint,9,opt,name=founded,proto3" json:"founded,omitempty"`
 	// What Found takes where no other name is given; empty once founded.
-	Suggested     string `protobuf:"bytes,10,opt,name=suggested,proto3" json:"suggested,omitempty"`
+	Suggested string `protobuf:"bytes,10,opt,name=suggested,proto3" json:"suggested,omitempty"`
+	// One for each customer that the technician manages.
+	Mandates      []*Mandate `protobuf:"bytes,11,rep,name=mandates,proto3" json:"mandates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -269,6 +271,13 @@ func (x *WhoamiResponse) GetSuggested() string {
 		return x.Suggested
 	}
 	return ""
+}
+
+func (x *WhoamiResponse) GetMandates() []*Mandate {
+	if x != nil {
+		return x.Mandates
+	}
+	return nil
 }
 
 type WatchRequest struct {
@@ -523,7 +532,7 @@ const file_warren_v1_console_proto_rawDesc = "" +
 	"\rEnterResponse\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x18\n" +
 	"\aexpires\x18\x02 \x01(\x03R\aexpires\"\x0f\n" +
-	"\rWhoamiRequest\"\x86\x02\n" +
+	"\rWhoamiRequest\"\xb6\x02\n" +
 	"\x0eWhoamiResponse\x12\x1e\n" +
 	"\n" +
 	"technician\x18\x01 \x01(\tR\n" +
@@ -537,7 +546,8 @@ const file_warren_v1_console_proto_rawDesc = "" +
 	"\aversion\x18\b \x01(\tR\aversion\x12\x18\n" +
 	"\afounded\x18\t \x01(\bR\afounded\x12\x1c\n" +
 	"\tsuggested\x18\n" +
-	" \x01(\tR\tsuggested\"\x0e\n" +
+	" \x01(\tR\tsuggested\x12.\n" +
+	"\bmandates\x18\v \x03(\v2\x12.warren.v1.MandateR\bmandates\"\x0e\n" +
 	"\fWatchRequest\"\x91\x01\n" +
 	"\rWatchResponse\x12\x18\n" +
 	"\achanged\x18\x01 \x03(\tR\achanged\x12+\n" +
@@ -582,25 +592,27 @@ var file_warren_v1_console_proto_goTypes = []any{
 	(*WatchResponse)(nil),  // 5: warren.v1.WatchResponse
 	(*FoundRequest)(nil),   // 6: warren.v1.FoundRequest
 	(*FoundResponse)(nil),  // 7: warren.v1.FoundResponse
-	(*Device)(nil),         // 8: warren.v1.Device
-	(*Peer)(nil),           // 9: warren.v1.Peer
+	(*Mandate)(nil),        // 8: warren.v1.Mandate
+	(*Device)(nil),         // 9: warren.v1.Device
+	(*Peer)(nil),           // 10: warren.v1.Peer
 }
 var file_warren_v1_console_proto_depIdxs = []int32{
-	8, // 0: warren.v1.WatchResponse.devices:type_name -> warren.v1.Device
-	9, // 1: warren.v1.WatchResponse.peers:type_name -> warren.v1.Peer
-	0, // 2: warren.v1.ConsoleService.Enter:input_type -> warren.v1.EnterRequest
-	2, // 3: warren.v1.ConsoleService.Whoami:input_type -> warren.v1.WhoamiRequest
-	4, // 4: warren.v1.ConsoleService.Watch:input_type -> warren.v1.WatchRequest
-	6, // 5: warren.v1.FoundService.Found:input_type -> warren.v1.FoundRequest
-	1, // 6: warren.v1.ConsoleService.Enter:output_type -> warren.v1.EnterResponse
-	3, // 7: warren.v1.ConsoleService.Whoami:output_type -> warren.v1.WhoamiResponse
-	5, // 8: warren.v1.ConsoleService.Watch:output_type -> warren.v1.WatchResponse
-	7, // 9: warren.v1.FoundService.Found:output_type -> warren.v1.FoundResponse
-	6, // [6:10] is the sub-list for method output_type
-	2, // [2:6] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	8,  // 0: warren.v1.WhoamiResponse.mandates:type_name -> warren.v1.Mandate
+	9,  // 1: warren.v1.WatchResponse.devices:type_name -> warren.v1.Device
+	10, // 2: warren.v1.WatchResponse.peers:type_name -> warren.v1.Peer
+	0,  // 3: warren.v1.ConsoleService.Enter:input_type -> warren.v1.EnterRequest
+	2,  // 4: warren.v1.ConsoleService.Whoami:input_type -> warren.v1.WhoamiRequest
+	4,  // 5: warren.v1.ConsoleService.Watch:input_type -> warren.v1.WatchRequest
+	6,  // 6: warren.v1.FoundService.Found:input_type -> warren.v1.FoundRequest
+	1,  // 7: warren.v1.ConsoleService.Enter:output_type -> warren.v1.EnterResponse
+	3,  // 8: warren.v1.ConsoleService.Whoami:output_type -> warren.v1.WhoamiResponse
+	5,  // 9: warren.v1.ConsoleService.Watch:output_type -> warren.v1.WatchResponse
+	7,  // 10: warren.v1.FoundService.Found:output_type -> warren.v1.FoundResponse
+	7,  // [7:11] is the sub-list for method output_type
+	3,  // [3:7] is the sub-list for method input_type
+	3,  // [3:3] is the sub-list for extension type_name
+	3,  // [3:3] is the sub-list for extension extendee
+	0,  // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_console_proto_init() }

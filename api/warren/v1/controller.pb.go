@@ -1240,10 +1240,12 @@ func (x *LedgerRequest) GetPendingOnly() bool {
 }
 
 type LedgerResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Invites       []*Statement           `protobuf:"bytes,1,rep,name=invites,proto3" json:"invites,omitempty"`
-	Claims        []*StoredClaim         `protobuf:"bytes,2,rep,name=claims,proto3" json:"claims,omitempty"`
-	Revision      uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Invites  []*Statement           `protobuf:"bytes,1,rep,name=invites,proto3" json:"invites,omitempty"`
+	Claims   []*StoredClaim         `protobuf:"bytes,2,rep,name=claims,proto3" json:"claims,omitempty"`
+	Revision uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The IDs of the invites that their inviters have withdrawn. The trust log does not list these.
+	Withdrawn     [][]byte `protobuf:"bytes,4,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1297,6 +1299,13 @@ func (x *LedgerResponse) GetRevision() uint64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *LedgerResponse) GetWithdrawn() [][]byte {
+	if x != nil {
+		return x.Withdrawn
+	}
+	return nil
 }
 
 var File_warren_v1_controller_proto protoreflect.FileDescriptor
@@ -1389,11 +1398,12 @@ const file_warren_v1_controller_proto_rawDesc = "" +
 	"\rRenewResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\"2\n" +
 	"\rLedgerRequest\x12!\n" +
-	"\fpending_only\x18\x01 \x01(\bR\vpendingOnly\"\x8c\x01\n" +
+	"\fpending_only\x18\x01 \x01(\bR\vpendingOnly\"\xaa\x01\n" +
 	"\x0eLedgerResponse\x12.\n" +
 	"\ainvites\x18\x01 \x03(\v2\x14.warren.v1.StatementR\ainvites\x12.\n" +
 	"\x06claims\x18\x02 \x03(\v2\x16.warren.v1.StoredClaimR\x06claims\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision2\xc2\x01\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x1c\n" +
+	"\twithdrawn\x18\x04 \x03(\fR\twithdrawn2\xc2\x01\n" +
 	"\fEnrolService\x12:\n" +
 	"\x05Greet\x12\x17.warren.v1.GreetRequest\x1a\x18.warren.v1.GreetResponse\x12:\n" +
 	"\x05Claim\x12\x17.warren.v1.ClaimRequest\x1a\x18.warren.v1.ClaimResponse\x12:\n" +

@@ -1173,7 +1173,11 @@ type Device struct {
 	// It was let in for a time: expires cannot be put off, and after it the state is "expired".
 	Final bool `protobuf:"varint,20,opt,name=final,proto3" json:"final,omitempty"`
 	// It is no fault if it is offline: it is a desk or laptop, or somebody's own.
-	MayBeOff      bool `protobuf:"varint,22,opt,name=may_be_off,json=mayBeOff,proto3" json:"may_be_off,omitempty"`
+	MayBeOff bool `protobuf:"varint,22,opt,name=may_be_off,json=mayBeOff,proto3" json:"may_be_off,omitempty"`
+	// A link of over seven days has admitted it, and nobody has confirmed it yet.
+	Unconfirmed bool `protobuf:"varint,23,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	// A manager has removed it. Its state is "expired".
+	Removed       bool `protobuf:"varint,24,opt,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1362,6 +1366,20 @@ func (x *Device) GetMayBeOff() bool {
 	return false
 }
 
+func (x *Device) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
+}
+
+func (x *Device) GetRemoved() bool {
+	if x != nil {
+		return x.Removed
+	}
+	return false
+}
+
 type RevokeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A node's or a technician's name, id prefix or address.
@@ -1440,7 +1458,9 @@ type RevokeResponse struct {
 	// "entered" where the controllers have it in the log, "spreading" where none
 	// answered: then it holds here, goes from machine to machine, and they enter
 	// it when they are back. Empty with dry_run.
-	Outcome       string `protobuf:"bytes,4,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	Outcome string `protobuf:"bytes,4,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	// The caller is a manager, so the machine's record ends and its name stays taken.
+	Removal       bool `protobuf:"varint,5,opt,name=removal,proto3" json:"removal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1501,6 +1521,13 @@ func (x *RevokeResponse) GetOutcome() string {
 		return x.Outcome
 	}
 	return ""
+}
+
+func (x *RevokeResponse) GetRemoval() bool {
+	if x != nil {
+		return x.Removal
+	}
+	return false
 }
 
 type TechniciansRequest struct {
@@ -1592,7 +1619,8 @@ type Technician struct {
 	Node    string `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
 	Revoked bool   `protobuf:"varint,5,opt,name=revoked,proto3" json:"revoked,omitempty"`
 	// When their access ends by itself, in Unix seconds; 0 is never.
-	Until         int64 `protobuf:"varint,6,opt,name=until,proto3" json:"until,omitempty"`
+	Until         int64      `protobuf:"varint,6,opt,name=until,proto3" json:"until,omitempty"`
+	Mandates      []*Mandate `protobuf:"bytes,7,rep,name=mandates,proto3" json:"mandates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1669,6 +1697,206 @@ func (x *Technician) GetUntil() int64 {
 	return 0
 }
 
+func (x *Technician) GetMandates() []*Mandate {
+	if x != nil {
+		return x.Mandates
+	}
+	return nil
+}
+
+// Mandate is what the manager of a customer may assign.
+type Mandate struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Customer      string                 `protobuf:"bytes,1,opt,name=customer,proto3" json:"customer,omitempty"`
+	Tags          []string               `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty"`
+	Sites         []string               `protobuf:"bytes,3,rep,name=sites,proto3" json:"sites,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Mandate) Reset() {
+	*x = Mandate{}
+	mi := &file_warren_v1_local_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Mandate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Mandate) ProtoMessage() {}
+
+func (x *Mandate) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_local_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Mandate.ProtoReflect.Descriptor instead.
+func (*Mandate) Descriptor() ([]byte, []int) {
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *Mandate) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
+}
+
+func (x *Mandate) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *Mandate) GetSites() []string {
+	if x != nil {
+		return x.Sites
+	}
+	return nil
+}
+
+type SetMandateRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The technician's name.
+	Technician    string   `protobuf:"bytes,1,opt,name=technician,proto3" json:"technician,omitempty"`
+	Mandate       *Mandate `protobuf:"bytes,2,opt,name=mandate,proto3" json:"mandate,omitempty"`
+	Withdraw      bool     `protobuf:"varint,3,opt,name=withdraw,proto3" json:"withdraw,omitempty"`
+	DryRun        bool     `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetMandateRequest) Reset() {
+	*x = SetMandateRequest{}
+	mi := &file_warren_v1_local_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetMandateRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetMandateRequest) ProtoMessage() {}
+
+func (x *SetMandateRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_local_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetMandateRequest.ProtoReflect.Descriptor instead.
+func (*SetMandateRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *SetMandateRequest) GetTechnician() string {
+	if x != nil {
+		return x.Technician
+	}
+	return ""
+}
+
+func (x *SetMandateRequest) GetMandate() *Mandate {
+	if x != nil {
+		return x.Mandate
+	}
+	return nil
+}
+
+func (x *SetMandateRequest) GetWithdraw() bool {
+	if x != nil {
+		return x.Withdraw
+	}
+	return false
+}
+
+func (x *SetMandateRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type SetMandateResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The customer is a code, and the sites are spelled as in records.
+	Mandate *Mandate `protobuf:"bytes,1,opt,name=mandate,proto3" json:"mandate,omitempty"`
+	// What the policy gives to machines with these tags and sites, a line each.
+	Opens []string `protobuf:"bytes,2,rep,name=opens,proto3" json:"opens,omitempty"`
+	// No grant lets the technician open sessions on the customer's machines.
+	NeedsGrant    bool `protobuf:"varint,3,opt,name=needs_grant,json=needsGrant,proto3" json:"needs_grant,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetMandateResponse) Reset() {
+	*x = SetMandateResponse{}
+	mi := &file_warren_v1_local_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetMandateResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetMandateResponse) ProtoMessage() {}
+
+func (x *SetMandateResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_local_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetMandateResponse.ProtoReflect.Descriptor instead.
+func (*SetMandateResponse) Descriptor() ([]byte, []int) {
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *SetMandateResponse) GetMandate() *Mandate {
+	if x != nil {
+		return x.Mandate
+	}
+	return nil
+}
+
+func (x *SetMandateResponse) GetOpens() []string {
+	if x != nil {
+		return x.Opens
+	}
+	return nil
+}
+
+func (x *SetMandateResponse) GetNeedsGrant() bool {
+	if x != nil {
+		return x.NeedsGrant
+	}
+	return false
+}
+
 type CreateInviteRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Role        string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
@@ -1696,7 +1924,7 @@ type CreateInviteRequest struct {
 
 func (x *CreateInviteRequest) Reset() {
 	*x = CreateInviteRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[23]
+	mi := &file_warren_v1_local_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1708,7 +1936,7 @@ func (x *CreateInviteRequest) String() string {
 func (*CreateInviteRequest) ProtoMessage() {}
 
 func (x *CreateInviteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[23]
+	mi := &file_warren_v1_local_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1721,7 +1949,7 @@ func (x *CreateInviteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInviteRequest.ProtoReflect.Descriptor instead.
 func (*CreateInviteRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{23}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CreateInviteRequest) GetRole() string {
@@ -1824,14 +2052,16 @@ type CreateInviteResponse struct {
 	// The lasting link was made earlier.
 	Again bool `protobuf:"varint,4,opt,name=again,proto3" json:"again,omitempty"`
 	// The grants that are added to the policy for its services.
-	Grants        []string `protobuf:"bytes,5,rep,name=grants,proto3" json:"grants,omitempty"`
+	Grants []string `protobuf:"bytes,5,rep,name=grants,proto3" json:"grants,omitempty"`
+	// The machines that it admits are restricted until somebody confirms them.
+	Unconfirmed   bool `protobuf:"varint,10,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateInviteResponse) Reset() {
 	*x = CreateInviteResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[24]
+	mi := &file_warren_v1_local_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1843,7 +2073,7 @@ func (x *CreateInviteResponse) String() string {
 func (*CreateInviteResponse) ProtoMessage() {}
 
 func (x *CreateInviteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[24]
+	mi := &file_warren_v1_local_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1856,7 +2086,7 @@ func (x *CreateInviteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInviteResponse.ProtoReflect.Descriptor instead.
 func (*CreateInviteResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{24}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CreateInviteResponse) GetId() string {
@@ -1894,6 +2124,13 @@ func (x *CreateInviteResponse) GetGrants() []string {
 	return nil
 }
 
+func (x *CreateInviteResponse) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
+}
+
 type ListInvitesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1902,7 +2139,7 @@ type ListInvitesRequest struct {
 
 func (x *ListInvitesRequest) Reset() {
 	*x = ListInvitesRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[25]
+	mi := &file_warren_v1_local_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1914,7 +2151,7 @@ func (x *ListInvitesRequest) String() string {
 func (*ListInvitesRequest) ProtoMessage() {}
 
 func (x *ListInvitesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[25]
+	mi := &file_warren_v1_local_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1927,7 +2164,7 @@ func (x *ListInvitesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitesRequest.ProtoReflect.Descriptor instead.
 func (*ListInvitesRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{25}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{28}
 }
 
 type ListInvitesResponse struct {
@@ -1939,7 +2176,7 @@ type ListInvitesResponse struct {
 
 func (x *ListInvitesResponse) Reset() {
 	*x = ListInvitesResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[26]
+	mi := &file_warren_v1_local_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1951,7 +2188,7 @@ func (x *ListInvitesResponse) String() string {
 func (*ListInvitesResponse) ProtoMessage() {}
 
 func (x *ListInvitesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[26]
+	mi := &file_warren_v1_local_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1964,7 +2201,7 @@ func (x *ListInvitesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitesResponse.ProtoReflect.Descriptor instead.
 func (*ListInvitesResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{26}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListInvitesResponse) GetInvites() []*InviteInfo {
@@ -2000,7 +2237,7 @@ type InviteInfo struct {
 
 func (x *InviteInfo) Reset() {
 	*x = InviteInfo{}
-	mi := &file_warren_v1_local_proto_msgTypes[27]
+	mi := &file_warren_v1_local_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2012,7 +2249,7 @@ func (x *InviteInfo) String() string {
 func (*InviteInfo) ProtoMessage() {}
 
 func (x *InviteInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[27]
+	mi := &file_warren_v1_local_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2025,7 +2262,7 @@ func (x *InviteInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteInfo.ProtoReflect.Descriptor instead.
 func (*InviteInfo) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{27}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *InviteInfo) GetId() string {
@@ -2149,7 +2386,7 @@ type RevokeInviteRequest struct {
 
 func (x *RevokeInviteRequest) Reset() {
 	*x = RevokeInviteRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[28]
+	mi := &file_warren_v1_local_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2398,7 @@ func (x *RevokeInviteRequest) String() string {
 func (*RevokeInviteRequest) ProtoMessage() {}
 
 func (x *RevokeInviteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[28]
+	mi := &file_warren_v1_local_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2411,7 @@ func (x *RevokeInviteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeInviteRequest.ProtoReflect.Descriptor instead.
 func (*RevokeInviteRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{28}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RevokeInviteRequest) GetId() string {
@@ -2194,7 +2431,7 @@ type RevokeInviteResponse struct {
 
 func (x *RevokeInviteResponse) Reset() {
 	*x = RevokeInviteResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[29]
+	mi := &file_warren_v1_local_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2206,7 +2443,7 @@ func (x *RevokeInviteResponse) String() string {
 func (*RevokeInviteResponse) ProtoMessage() {}
 
 func (x *RevokeInviteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[29]
+	mi := &file_warren_v1_local_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2219,7 +2456,7 @@ func (x *RevokeInviteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeInviteResponse.ProtoReflect.Descriptor instead.
 func (*RevokeInviteResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{29}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RevokeInviteResponse) GetId() string {
@@ -2237,7 +2474,7 @@ type PendingRequest struct {
 
 func (x *PendingRequest) Reset() {
 	*x = PendingRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[30]
+	mi := &file_warren_v1_local_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2249,7 +2486,7 @@ func (x *PendingRequest) String() string {
 func (*PendingRequest) ProtoMessage() {}
 
 func (x *PendingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[30]
+	mi := &file_warren_v1_local_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2262,7 +2499,7 @@ func (x *PendingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingRequest.ProtoReflect.Descriptor instead.
 func (*PendingRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{30}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{33}
 }
 
 type PendingResponse struct {
@@ -2274,7 +2511,7 @@ type PendingResponse struct {
 
 func (x *PendingResponse) Reset() {
 	*x = PendingResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[31]
+	mi := &file_warren_v1_local_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2286,7 +2523,7 @@ func (x *PendingResponse) String() string {
 func (*PendingResponse) ProtoMessage() {}
 
 func (x *PendingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[31]
+	mi := &file_warren_v1_local_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2299,7 +2536,7 @@ func (x *PendingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingResponse.ProtoReflect.Descriptor instead.
 func (*PendingResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{31}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PendingResponse) GetPending() []*PendingClaim {
@@ -2340,14 +2577,18 @@ type PendingClaim struct {
 	Renamed string `protobuf:"bytes,20,opt,name=renamed,proto3" json:"renamed,omitempty"`
 	// It is for a managed device, brings no technician and has no warning, so that ApproveMany
 	// takes it.
-	Plain         bool `protobuf:"varint,21,opt,name=plain,proto3" json:"plain,omitempty"`
+	Plain bool `protobuf:"varint,21,opt,name=plain,proto3" json:"plain,omitempty"`
+	// The machine is a member already, and an approval confirms it.
+	Unconfirmed bool `protobuf:"varint,22,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	// The caller is an admin, or a manager who may approve it.
+	Approvable    bool `protobuf:"varint,23,opt,name=approvable,proto3" json:"approvable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PendingClaim) Reset() {
 	*x = PendingClaim{}
-	mi := &file_warren_v1_local_proto_msgTypes[32]
+	mi := &file_warren_v1_local_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2359,7 +2600,7 @@ func (x *PendingClaim) String() string {
 func (*PendingClaim) ProtoMessage() {}
 
 func (x *PendingClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[32]
+	mi := &file_warren_v1_local_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2372,7 +2613,7 @@ func (x *PendingClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingClaim.ProtoReflect.Descriptor instead.
 func (*PendingClaim) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{32}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PendingClaim) GetId() string {
@@ -2522,6 +2763,20 @@ func (x *PendingClaim) GetPlain() bool {
 	return false
 }
 
+func (x *PendingClaim) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
+}
+
+func (x *PendingClaim) GetApprovable() bool {
+	if x != nil {
+		return x.Approvable
+	}
+	return false
+}
+
 type ApproveManyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Each with its whole ID, and without seconds.
@@ -2532,7 +2787,7 @@ type ApproveManyRequest struct {
 
 func (x *ApproveManyRequest) Reset() {
 	*x = ApproveManyRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[33]
+	mi := &file_warren_v1_local_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2544,7 +2799,7 @@ func (x *ApproveManyRequest) String() string {
 func (*ApproveManyRequest) ProtoMessage() {}
 
 func (x *ApproveManyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[33]
+	mi := &file_warren_v1_local_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2557,7 +2812,7 @@ func (x *ApproveManyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveManyRequest.ProtoReflect.Descriptor instead.
 func (*ApproveManyRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{33}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ApproveManyRequest) GetClaims() []*ApproveRequest {
@@ -2578,7 +2833,7 @@ type ApproveManyResponse struct {
 
 func (x *ApproveManyResponse) Reset() {
 	*x = ApproveManyResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[34]
+	mi := &file_warren_v1_local_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2590,7 +2845,7 @@ func (x *ApproveManyResponse) String() string {
 func (*ApproveManyResponse) ProtoMessage() {}
 
 func (x *ApproveManyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[34]
+	mi := &file_warren_v1_local_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2603,7 +2858,7 @@ func (x *ApproveManyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveManyResponse.ProtoReflect.Descriptor instead.
 func (*ApproveManyResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{34}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ApproveManyResponse) GetApproved() []*ApproveResponse {
@@ -2634,7 +2889,7 @@ type ApproveRequest struct {
 
 func (x *ApproveRequest) Reset() {
 	*x = ApproveRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[35]
+	mi := &file_warren_v1_local_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2646,7 +2901,7 @@ func (x *ApproveRequest) String() string {
 func (*ApproveRequest) ProtoMessage() {}
 
 func (x *ApproveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[35]
+	mi := &file_warren_v1_local_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2659,7 +2914,7 @@ func (x *ApproveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveRequest.ProtoReflect.Descriptor instead.
 func (*ApproveRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{35}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ApproveRequest) GetId() string {
@@ -2694,14 +2949,16 @@ type ApproveResponse struct {
 	// lets the new technician do nothing yet.
 	Offer *GrantRequest `protobuf:"bytes,5,opt,name=offer,proto3" json:"offer,omitempty"`
 	// The end that was signed, in Unix seconds; 0 is none.
-	Until         int64 `protobuf:"varint,6,opt,name=until,proto3" json:"until,omitempty"`
+	Until int64 `protobuf:"varint,6,opt,name=until,proto3" json:"until,omitempty"`
+	// The machine was a member already, and is now confirmed.
+	Confirmed     bool `protobuf:"varint,7,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApproveResponse) Reset() {
 	*x = ApproveResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[36]
+	mi := &file_warren_v1_local_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2713,7 +2970,7 @@ func (x *ApproveResponse) String() string {
 func (*ApproveResponse) ProtoMessage() {}
 
 func (x *ApproveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[36]
+	mi := &file_warren_v1_local_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2726,7 +2983,7 @@ func (x *ApproveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveResponse.ProtoReflect.Descriptor instead.
 func (*ApproveResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{36}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ApproveResponse) GetId() string {
@@ -2771,6 +3028,13 @@ func (x *ApproveResponse) GetUntil() int64 {
 	return 0
 }
 
+func (x *ApproveResponse) GetConfirmed() bool {
+	if x != nil {
+		return x.Confirmed
+	}
+	return false
+}
+
 type RejectRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2780,7 +3044,7 @@ type RejectRequest struct {
 
 func (x *RejectRequest) Reset() {
 	*x = RejectRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[37]
+	mi := &file_warren_v1_local_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2792,7 +3056,7 @@ func (x *RejectRequest) String() string {
 func (*RejectRequest) ProtoMessage() {}
 
 func (x *RejectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[37]
+	mi := &file_warren_v1_local_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2805,7 +3069,7 @@ func (x *RejectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectRequest.ProtoReflect.Descriptor instead.
 func (*RejectRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{37}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RejectRequest) GetId() string {
@@ -2825,7 +3089,7 @@ type RejectResponse struct {
 
 func (x *RejectResponse) Reset() {
 	*x = RejectResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[38]
+	mi := &file_warren_v1_local_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2837,7 +3101,7 @@ func (x *RejectResponse) String() string {
 func (*RejectResponse) ProtoMessage() {}
 
 func (x *RejectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[38]
+	mi := &file_warren_v1_local_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2850,7 +3114,7 @@ func (x *RejectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectResponse.ProtoReflect.Descriptor instead.
 func (*RejectResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{38}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RejectResponse) GetId() string {
@@ -2875,7 +3139,7 @@ type GetPolicyRequest struct {
 
 func (x *GetPolicyRequest) Reset() {
 	*x = GetPolicyRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[39]
+	mi := &file_warren_v1_local_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2887,7 +3151,7 @@ func (x *GetPolicyRequest) String() string {
 func (*GetPolicyRequest) ProtoMessage() {}
 
 func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[39]
+	mi := &file_warren_v1_local_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2900,7 +3164,7 @@ func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{39}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{42}
 }
 
 type GetPolicyResponse struct {
@@ -2918,7 +3182,7 @@ type GetPolicyResponse struct {
 
 func (x *GetPolicyResponse) Reset() {
 	*x = GetPolicyResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[40]
+	mi := &file_warren_v1_local_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2930,7 +3194,7 @@ func (x *GetPolicyResponse) String() string {
 func (*GetPolicyResponse) ProtoMessage() {}
 
 func (x *GetPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[40]
+	mi := &file_warren_v1_local_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2943,7 +3207,7 @@ func (x *GetPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyResponse.ProtoReflect.Descriptor instead.
 func (*GetPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{40}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetPolicyResponse) GetPolicy() []byte {
@@ -2993,7 +3257,7 @@ type ApplyPolicyRequest struct {
 
 func (x *ApplyPolicyRequest) Reset() {
 	*x = ApplyPolicyRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[41]
+	mi := &file_warren_v1_local_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3005,7 +3269,7 @@ func (x *ApplyPolicyRequest) String() string {
 func (*ApplyPolicyRequest) ProtoMessage() {}
 
 func (x *ApplyPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[41]
+	mi := &file_warren_v1_local_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3018,7 +3282,7 @@ func (x *ApplyPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyPolicyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{41}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ApplyPolicyRequest) GetPolicy() []byte {
@@ -3053,7 +3317,7 @@ type ApplyPolicyResponse struct {
 
 func (x *ApplyPolicyResponse) Reset() {
 	*x = ApplyPolicyResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[42]
+	mi := &file_warren_v1_local_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3065,7 +3329,7 @@ func (x *ApplyPolicyResponse) String() string {
 func (*ApplyPolicyResponse) ProtoMessage() {}
 
 func (x *ApplyPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[42]
+	mi := &file_warren_v1_local_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3078,7 +3342,7 @@ func (x *ApplyPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyPolicyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{42}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ApplyPolicyResponse) GetRevision() uint64 {
@@ -3118,7 +3382,7 @@ type GrantRequest struct {
 
 func (x *GrantRequest) Reset() {
 	*x = GrantRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[43]
+	mi := &file_warren_v1_local_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3130,7 +3394,7 @@ func (x *GrantRequest) String() string {
 func (*GrantRequest) ProtoMessage() {}
 
 func (x *GrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[43]
+	mi := &file_warren_v1_local_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3143,7 +3407,7 @@ func (x *GrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRequest.ProtoReflect.Descriptor instead.
 func (*GrantRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{43}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GrantRequest) GetTechnician() string {
@@ -3218,7 +3482,7 @@ type GrantResponse struct {
 
 func (x *GrantResponse) Reset() {
 	*x = GrantResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[44]
+	mi := &file_warren_v1_local_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3230,7 +3494,7 @@ func (x *GrantResponse) String() string {
 func (*GrantResponse) ProtoMessage() {}
 
 func (x *GrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[44]
+	mi := &file_warren_v1_local_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3243,7 +3507,7 @@ func (x *GrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantResponse.ProtoReflect.Descriptor instead.
 func (*GrantResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{44}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GrantResponse) GetText() string {
@@ -3292,7 +3556,7 @@ type ShellInput struct {
 
 func (x *ShellInput) Reset() {
 	*x = ShellInput{}
-	mi := &file_warren_v1_local_proto_msgTypes[45]
+	mi := &file_warren_v1_local_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3304,7 +3568,7 @@ func (x *ShellInput) String() string {
 func (*ShellInput) ProtoMessage() {}
 
 func (x *ShellInput) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[45]
+	mi := &file_warren_v1_local_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3317,7 +3581,7 @@ func (x *ShellInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellInput.ProtoReflect.Descriptor instead.
 func (*ShellInput) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{45}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ShellInput) GetInput() isShellInput_Input {
@@ -3465,7 +3729,7 @@ type ShellOpen struct {
 
 func (x *ShellOpen) Reset() {
 	*x = ShellOpen{}
-	mi := &file_warren_v1_local_proto_msgTypes[46]
+	mi := &file_warren_v1_local_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3477,7 +3741,7 @@ func (x *ShellOpen) String() string {
 func (*ShellOpen) ProtoMessage() {}
 
 func (x *ShellOpen) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[46]
+	mi := &file_warren_v1_local_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3490,7 +3754,7 @@ func (x *ShellOpen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellOpen.ProtoReflect.Descriptor instead.
 func (*ShellOpen) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{46}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ShellOpen) GetDevice() string {
@@ -3594,7 +3858,7 @@ type WindowSize struct {
 
 func (x *WindowSize) Reset() {
 	*x = WindowSize{}
-	mi := &file_warren_v1_local_proto_msgTypes[47]
+	mi := &file_warren_v1_local_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3606,7 +3870,7 @@ func (x *WindowSize) String() string {
 func (*WindowSize) ProtoMessage() {}
 
 func (x *WindowSize) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[47]
+	mi := &file_warren_v1_local_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3619,7 +3883,7 @@ func (x *WindowSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowSize.ProtoReflect.Descriptor instead.
 func (*WindowSize) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{47}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *WindowSize) GetColumns() uint32 {
@@ -3654,7 +3918,7 @@ type ShellOutput struct {
 
 func (x *ShellOutput) Reset() {
 	*x = ShellOutput{}
-	mi := &file_warren_v1_local_proto_msgTypes[48]
+	mi := &file_warren_v1_local_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3666,7 +3930,7 @@ func (x *ShellOutput) String() string {
 func (*ShellOutput) ProtoMessage() {}
 
 func (x *ShellOutput) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[48]
+	mi := &file_warren_v1_local_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3679,7 +3943,7 @@ func (x *ShellOutput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellOutput.ProtoReflect.Descriptor instead.
 func (*ShellOutput) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{48}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ShellOutput) GetOutput() isShellOutput_Output {
@@ -3815,7 +4079,7 @@ type ShellOpened struct {
 
 func (x *ShellOpened) Reset() {
 	*x = ShellOpened{}
-	mi := &file_warren_v1_local_proto_msgTypes[49]
+	mi := &file_warren_v1_local_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3827,7 +4091,7 @@ func (x *ShellOpened) String() string {
 func (*ShellOpened) ProtoMessage() {}
 
 func (x *ShellOpened) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[49]
+	mi := &file_warren_v1_local_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3840,7 +4104,7 @@ func (x *ShellOpened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellOpened.ProtoReflect.Descriptor instead.
 func (*ShellOpened) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{49}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ShellOpened) GetSession() string {
@@ -3889,7 +4153,7 @@ type ShellExit struct {
 
 func (x *ShellExit) Reset() {
 	*x = ShellExit{}
-	mi := &file_warren_v1_local_proto_msgTypes[50]
+	mi := &file_warren_v1_local_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3901,7 +4165,7 @@ func (x *ShellExit) String() string {
 func (*ShellExit) ProtoMessage() {}
 
 func (x *ShellExit) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[50]
+	mi := &file_warren_v1_local_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3914,7 +4178,7 @@ func (x *ShellExit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellExit.ProtoReflect.Descriptor instead.
 func (*ShellExit) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{50}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ShellExit) GetCode() int32 {
@@ -3939,7 +4203,7 @@ type ListSessionsRequest struct {
 
 func (x *ListSessionsRequest) Reset() {
 	*x = ListSessionsRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[51]
+	mi := &file_warren_v1_local_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3951,7 +4215,7 @@ func (x *ListSessionsRequest) String() string {
 func (*ListSessionsRequest) ProtoMessage() {}
 
 func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[51]
+	mi := &file_warren_v1_local_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3964,7 +4228,7 @@ func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsRequest.ProtoReflect.Descriptor instead.
 func (*ListSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{51}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{54}
 }
 
 type ListSessionsResponse struct {
@@ -3977,7 +4241,7 @@ type ListSessionsResponse struct {
 
 func (x *ListSessionsResponse) Reset() {
 	*x = ListSessionsResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[52]
+	mi := &file_warren_v1_local_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3989,7 +4253,7 @@ func (x *ListSessionsResponse) String() string {
 func (*ListSessionsResponse) ProtoMessage() {}
 
 func (x *ListSessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[52]
+	mi := &file_warren_v1_local_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4002,7 +4266,7 @@ func (x *ListSessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsResponse.ProtoReflect.Descriptor instead.
 func (*ListSessionsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{52}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListSessionsResponse) GetSessions() []*Session {
@@ -4041,7 +4305,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_warren_v1_local_proto_msgTypes[53]
+	mi := &file_warren_v1_local_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4053,7 +4317,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[53]
+	mi := &file_warren_v1_local_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4066,7 +4330,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{53}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Session) GetId() string {
@@ -4162,7 +4426,7 @@ type EndSessionRequest struct {
 
 func (x *EndSessionRequest) Reset() {
 	*x = EndSessionRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[54]
+	mi := &file_warren_v1_local_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4174,7 +4438,7 @@ func (x *EndSessionRequest) String() string {
 func (*EndSessionRequest) ProtoMessage() {}
 
 func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[54]
+	mi := &file_warren_v1_local_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4187,7 +4451,7 @@ func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSessionRequest.ProtoReflect.Descriptor instead.
 func (*EndSessionRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{54}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *EndSessionRequest) GetId() string {
@@ -4205,7 +4469,7 @@ type EndSessionResponse struct {
 
 func (x *EndSessionResponse) Reset() {
 	*x = EndSessionResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[55]
+	mi := &file_warren_v1_local_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4217,7 +4481,7 @@ func (x *EndSessionResponse) String() string {
 func (*EndSessionResponse) ProtoMessage() {}
 
 func (x *EndSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[55]
+	mi := &file_warren_v1_local_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4230,7 +4494,7 @@ func (x *EndSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSessionResponse.ProtoReflect.Descriptor instead.
 func (*EndSessionResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{55}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{58}
 }
 
 var File_warren_v1_local_proto protoreflect.FileDescriptor
@@ -4318,7 +4582,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\rDeviceRequest\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\";\n" +
 	"\x0eDeviceResponse\x12)\n" +
-	"\x06device\x18\x01 \x01(\v2\x11.warren.v1.DeviceR\x06device\"\x9b\x04\n" +
+	"\x06device\x18\x01 \x01(\v2\x11.warren.v1.DeviceR\x06device\"\xd7\x04\n" +
 	"\x06Device\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -4343,22 +4607,25 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x06server\x18\x13 \x01(\bR\x06server\x12\x14\n" +
 	"\x05final\x18\x14 \x01(\bR\x05final\x12\x1c\n" +
 	"\n" +
-	"may_be_off\x18\x16 \x01(\bR\bmayBeOff\"x\n" +
+	"may_be_off\x18\x16 \x01(\bR\bmayBeOff\x12 \n" +
+	"\vunconfirmed\x18\x17 \x01(\bR\vunconfirmed\x12\x18\n" +
+	"\aremoved\x18\x18 \x01(\bR\aremoved\"x\n" +
 	"\rRevokeRequest\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1e\n" +
 	"\n" +
 	"technician\x18\x04 \x01(\bR\n" +
-	"technician\"b\n" +
+	"technician\"|\n" +
 	"\x0eRevokeResponse\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x18\n" +
-	"\aoutcome\x18\x04 \x01(\tR\aoutcome\"\x14\n" +
+	"\aoutcome\x18\x04 \x01(\tR\aoutcome\x12\x18\n" +
+	"\aremoval\x18\x05 \x01(\bR\aremoval\"\x14\n" +
 	"\x12TechniciansRequest\"N\n" +
 	"\x13TechniciansResponse\x127\n" +
-	"\vtechnicians\x18\x01 \x03(\v2\x15.warren.v1.TechnicianR\vtechnicians\"\x8c\x01\n" +
+	"\vtechnicians\x18\x01 \x03(\v2\x15.warren.v1.TechnicianR\vtechnicians\"\xbc\x01\n" +
 	"\n" +
 	"Technician\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
@@ -4366,7 +4633,24 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x05admin\x18\x03 \x01(\bR\x05admin\x12\x12\n" +
 	"\x04node\x18\x04 \x01(\tR\x04node\x12\x18\n" +
 	"\arevoked\x18\x05 \x01(\bR\arevoked\x12\x14\n" +
-	"\x05until\x18\x06 \x01(\x03R\x05until\"\xde\x02\n" +
+	"\x05until\x18\x06 \x01(\x03R\x05until\x12.\n" +
+	"\bmandates\x18\a \x03(\v2\x12.warren.v1.MandateR\bmandates\"O\n" +
+	"\aMandate\x12\x1a\n" +
+	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x12\n" +
+	"\x04tags\x18\x02 \x03(\tR\x04tags\x12\x14\n" +
+	"\x05sites\x18\x03 \x03(\tR\x05sites\"\x96\x01\n" +
+	"\x11SetMandateRequest\x12\x1e\n" +
+	"\n" +
+	"technician\x18\x01 \x01(\tR\n" +
+	"technician\x12,\n" +
+	"\amandate\x18\x02 \x01(\v2\x12.warren.v1.MandateR\amandate\x12\x1a\n" +
+	"\bwithdraw\x18\x03 \x01(\bR\bwithdraw\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"y\n" +
+	"\x12SetMandateResponse\x12,\n" +
+	"\amandate\x18\x01 \x01(\v2\x12.warren.v1.MandateR\amandate\x12\x14\n" +
+	"\x05opens\x18\x02 \x03(\tR\x05opens\x12\x1f\n" +
+	"\vneeds_grant\x18\x03 \x01(\bR\n" +
+	"needsGrant\"\xde\x02\n" +
 	"\x13CreateInviteRequest\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12!\n" +
 	"\fowner_device\x18\x02 \x01(\bR\vownerDevice\x12\x12\n" +
@@ -4382,13 +4666,15 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	" \x01(\bR\alasting\x12\x18\n" +
 	"\asupport\x18\v \x01(\tR\asupport\x12\x1a\n" +
 	"\bservices\x18\f \x03(\tR\bservices\x12\x17\n" +
-	"\adry_run\x18\r \x01(\bR\x06dryRun\"\x82\x01\n" +
+	"\adry_run\x18\r \x01(\bR\x06dryRun\"\xa4\x01\n" +
 	"\x14CreateInviteResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04link\x18\x02 \x01(\tR\x04link\x12\x18\n" +
 	"\aexpires\x18\x03 \x01(\x03R\aexpires\x12\x14\n" +
 	"\x05again\x18\x04 \x01(\bR\x05again\x12\x16\n" +
-	"\x06grants\x18\x05 \x03(\tR\x06grants\"\x14\n" +
+	"\x06grants\x18\x05 \x03(\tR\x06grants\x12 \n" +
+	"\vunconfirmed\x18\n" +
+	" \x01(\bR\vunconfirmed\"\x14\n" +
 	"\x12ListInvitesRequest\"F\n" +
 	"\x13ListInvitesResponse\x12/\n" +
 	"\ainvites\x18\x01 \x03(\v2\x15.warren.v1.InviteInfoR\ainvites\"\x86\x03\n" +
@@ -4417,7 +4703,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x10\n" +
 	"\x0ePendingRequest\"D\n" +
 	"\x0fPendingResponse\x121\n" +
-	"\apending\x18\x01 \x03(\v2\x17.warren.v1.PendingClaimR\apending\"\xe3\x04\n" +
+	"\apending\x18\x01 \x03(\v2\x17.warren.v1.PendingClaimR\apending\"\xa5\x05\n" +
 	"\fPendingClaim\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -4440,7 +4726,11 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\asupport\x18\x12 \x01(\tR\asupport\x12\x1a\n" +
 	"\bservices\x18\x13 \x03(\tR\bservices\x12\x18\n" +
 	"\arenamed\x18\x14 \x01(\tR\arenamed\x12\x14\n" +
-	"\x05plain\x18\x15 \x01(\bR\x05plain\x1a8\n" +
+	"\x05plain\x18\x15 \x01(\bR\x05plain\x12 \n" +
+	"\vunconfirmed\x18\x16 \x01(\bR\vunconfirmed\x12\x1e\n" +
+	"\n" +
+	"approvable\x18\x17 \x01(\bR\n" +
+	"approvable\x1a8\n" +
 	"\n" +
 	"FactsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -4456,14 +4746,15 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x0eApproveRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05shown\x18\x02 \x01(\tR\x05shown\x12\x18\n" +
-	"\aseconds\x18\x03 \x01(\x03R\aseconds\"\xb0\x01\n" +
+	"\aseconds\x18\x03 \x01(\x03R\aseconds\"\xce\x01\n" +
 	"\x0fApproveResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x03 \x03(\tR\taddresses\x12\x16\n" +
 	"\x06person\x18\x04 \x01(\tR\x06person\x12-\n" +
 	"\x05offer\x18\x05 \x01(\v2\x17.warren.v1.GrantRequestR\x05offer\x12\x14\n" +
-	"\x05until\x18\x06 \x01(\x03R\x05until\"\x1f\n" +
+	"\x05until\x18\x06 \x01(\x03R\x05until\x12\x1c\n" +
+	"\tconfirmed\x18\a \x01(\bR\tconfirmed\"\x1f\n" +
 	"\rRejectRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"4\n" +
 	"\x0eRejectResponse\x12\x0e\n" +
@@ -4589,11 +4880,13 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\aPending\x12\x19.warren.v1.PendingRequest\x1a\x1a.warren.v1.PendingResponse\x12@\n" +
 	"\aApprove\x12\x19.warren.v1.ApproveRequest\x1a\x1a.warren.v1.ApproveResponse\x12L\n" +
 	"\vApproveMany\x12\x1d.warren.v1.ApproveManyRequest\x1a\x1e.warren.v1.ApproveManyResponse\x12=\n" +
-	"\x06Reject\x12\x18.warren.v1.RejectRequest\x1a\x19.warren.v1.RejectResponse2\xd5\x01\n" +
+	"\x06Reject\x12\x18.warren.v1.RejectRequest\x1a\x19.warren.v1.RejectResponse2\xa0\x02\n" +
 	"\rPolicyService\x12@\n" +
 	"\x03Get\x12\x1b.warren.v1.GetPolicyRequest\x1a\x1c.warren.v1.GetPolicyResponse\x12F\n" +
 	"\x05Apply\x12\x1d.warren.v1.ApplyPolicyRequest\x1a\x1e.warren.v1.ApplyPolicyResponse\x12:\n" +
-	"\x05Grant\x12\x17.warren.v1.GrantRequest\x1a\x18.warren.v1.GrantResponse2\xd9\x01\n" +
+	"\x05Grant\x12\x17.warren.v1.GrantRequest\x1a\x18.warren.v1.GrantResponse\x12I\n" +
+	"\n" +
+	"SetMandate\x12\x1c.warren.v1.SetMandateRequest\x1a\x1d.warren.v1.SetMandateResponse2\xd9\x01\n" +
 	"\x0eSessionService\x12:\n" +
 	"\x05Shell\x12\x15.warren.v1.ShellInput\x1a\x16.warren.v1.ShellOutput(\x010\x01\x12G\n" +
 	"\x04List\x12\x1e.warren.v1.ListSessionsRequest\x1a\x1f.warren.v1.ListSessionsResponse\x12B\n" +
@@ -4611,7 +4904,7 @@ func file_warren_v1_local_proto_rawDescGZIP() []byte {
 	return file_warren_v1_local_proto_rawDescData
 }
 
-var file_warren_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_warren_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_warren_v1_local_proto_goTypes = []any{
 	(*StatusRequest)(nil),        // 0: warren.v1.StatusRequest
 	(*StatusResponse)(nil),       // 1: warren.v1.StatusResponse
@@ -4636,46 +4929,49 @@ var file_warren_v1_local_proto_goTypes = []any{
 	(*TechniciansRequest)(nil),   // 20: warren.v1.TechniciansRequest
 	(*TechniciansResponse)(nil),  // 21: warren.v1.TechniciansResponse
 	(*Technician)(nil),           // 22: warren.v1.Technician
-	(*CreateInviteRequest)(nil),  // 23: warren.v1.CreateInviteRequest
-	(*CreateInviteResponse)(nil), // 24: warren.v1.CreateInviteResponse
-	(*ListInvitesRequest)(nil),   // 25: warren.v1.ListInvitesRequest
-	(*ListInvitesResponse)(nil),  // 26: warren.v1.ListInvitesResponse
-	(*InviteInfo)(nil),           // 27: warren.v1.InviteInfo
-	(*RevokeInviteRequest)(nil),  // 28: warren.v1.RevokeInviteRequest
-	(*RevokeInviteResponse)(nil), // 29: warren.v1.RevokeInviteResponse
-	(*PendingRequest)(nil),       // 30: warren.v1.PendingRequest
-	(*PendingResponse)(nil),      // 31: warren.v1.PendingResponse
-	(*PendingClaim)(nil),         // 32: warren.v1.PendingClaim
-	(*ApproveManyRequest)(nil),   // 33: warren.v1.ApproveManyRequest
-	(*ApproveManyResponse)(nil),  // 34: warren.v1.ApproveManyResponse
-	(*ApproveRequest)(nil),       // 35: warren.v1.ApproveRequest
-	(*ApproveResponse)(nil),      // 36: warren.v1.ApproveResponse
-	(*RejectRequest)(nil),        // 37: warren.v1.RejectRequest
-	(*RejectResponse)(nil),       // 38: warren.v1.RejectResponse
-	(*GetPolicyRequest)(nil),     // 39: warren.v1.GetPolicyRequest
-	(*GetPolicyResponse)(nil),    // 40: warren.v1.GetPolicyResponse
-	(*ApplyPolicyRequest)(nil),   // 41: warren.v1.ApplyPolicyRequest
-	(*ApplyPolicyResponse)(nil),  // 42: warren.v1.ApplyPolicyResponse
-	(*GrantRequest)(nil),         // 43: warren.v1.GrantRequest
-	(*GrantResponse)(nil),        // 44: warren.v1.GrantResponse
-	(*ShellInput)(nil),           // 45: warren.v1.ShellInput
-	(*ShellOpen)(nil),            // 46: warren.v1.ShellOpen
-	(*WindowSize)(nil),           // 47: warren.v1.WindowSize
-	(*ShellOutput)(nil),          // 48: warren.v1.ShellOutput
-	(*ShellOpened)(nil),          // 49: warren.v1.ShellOpened
-	(*ShellExit)(nil),            // 50: warren.v1.ShellExit
-	(*ListSessionsRequest)(nil),  // 51: warren.v1.ListSessionsRequest
-	(*ListSessionsResponse)(nil), // 52: warren.v1.ListSessionsResponse
-	(*Session)(nil),              // 53: warren.v1.Session
-	(*EndSessionRequest)(nil),    // 54: warren.v1.EndSessionRequest
-	(*EndSessionResponse)(nil),   // 55: warren.v1.EndSessionResponse
-	nil,                          // 56: warren.v1.PendingClaim.FactsEntry
-	nil,                          // 57: warren.v1.ApproveManyResponse.FailedEntry
-	nil,                          // 58: warren.v1.ShellOpen.EnvironmentEntry
-	(*Said)(nil),                 // 59: warren.v1.Said
-	(*ShellResume)(nil),          // 60: warren.v1.ShellResume
-	(*TerminalState)(nil),        // 61: warren.v1.TerminalState
-	(*ShellAttached)(nil),        // 62: warren.v1.ShellAttached
+	(*Mandate)(nil),              // 23: warren.v1.Mandate
+	(*SetMandateRequest)(nil),    // 24: warren.v1.SetMandateRequest
+	(*SetMandateResponse)(nil),   // 25: warren.v1.SetMandateResponse
+	(*CreateInviteRequest)(nil),  // 26: warren.v1.CreateInviteRequest
+	(*CreateInviteResponse)(nil), // 27: warren.v1.CreateInviteResponse
+	(*ListInvitesRequest)(nil),   // 28: warren.v1.ListInvitesRequest
+	(*ListInvitesResponse)(nil),  // 29: warren.v1.ListInvitesResponse
+	(*InviteInfo)(nil),           // 30: warren.v1.InviteInfo
+	(*RevokeInviteRequest)(nil),  // 31: warren.v1.RevokeInviteRequest
+	(*RevokeInviteResponse)(nil), // 32: warren.v1.RevokeInviteResponse
+	(*PendingRequest)(nil),       // 33: warren.v1.PendingRequest
+	(*PendingResponse)(nil),      // 34: warren.v1.PendingResponse
+	(*PendingClaim)(nil),         // 35: warren.v1.PendingClaim
+	(*ApproveManyRequest)(nil),   // 36: warren.v1.ApproveManyRequest
+	(*ApproveManyResponse)(nil),  // 37: warren.v1.ApproveManyResponse
+	(*ApproveRequest)(nil),       // 38: warren.v1.ApproveRequest
+	(*ApproveResponse)(nil),      // 39: warren.v1.ApproveResponse
+	(*RejectRequest)(nil),        // 40: warren.v1.RejectRequest
+	(*RejectResponse)(nil),       // 41: warren.v1.RejectResponse
+	(*GetPolicyRequest)(nil),     // 42: warren.v1.GetPolicyRequest
+	(*GetPolicyResponse)(nil),    // 43: warren.v1.GetPolicyResponse
+	(*ApplyPolicyRequest)(nil),   // 44: warren.v1.ApplyPolicyRequest
+	(*ApplyPolicyResponse)(nil),  // 45: warren.v1.ApplyPolicyResponse
+	(*GrantRequest)(nil),         // 46: warren.v1.GrantRequest
+	(*GrantResponse)(nil),        // 47: warren.v1.GrantResponse
+	(*ShellInput)(nil),           // 48: warren.v1.ShellInput
+	(*ShellOpen)(nil),            // 49: warren.v1.ShellOpen
+	(*WindowSize)(nil),           // 50: warren.v1.WindowSize
+	(*ShellOutput)(nil),          // 51: warren.v1.ShellOutput
+	(*ShellOpened)(nil),          // 52: warren.v1.ShellOpened
+	(*ShellExit)(nil),            // 53: warren.v1.ShellExit
+	(*ListSessionsRequest)(nil),  // 54: warren.v1.ListSessionsRequest
+	(*ListSessionsResponse)(nil), // 55: warren.v1.ListSessionsResponse
+	(*Session)(nil),              // 56: warren.v1.Session
+	(*EndSessionRequest)(nil),    // 57: warren.v1.EndSessionRequest
+	(*EndSessionResponse)(nil),   // 58: warren.v1.EndSessionResponse
+	nil,                          // 59: warren.v1.PendingClaim.FactsEntry
+	nil,                          // 60: warren.v1.ApproveManyResponse.FailedEntry
+	nil,                          // 61: warren.v1.ShellOpen.EnvironmentEntry
+	(*Said)(nil),                 // 62: warren.v1.Said
+	(*ShellResume)(nil),          // 63: warren.v1.ShellResume
+	(*TerminalState)(nil),        // 64: warren.v1.TerminalState
+	(*ShellAttached)(nil),        // 65: warren.v1.ShellAttached
 }
 var file_warren_v1_local_proto_depIdxs = []int32{
 	3,  // 0: warren.v1.StatusResponse.node:type_name -> warren.v1.Node
@@ -4683,80 +4979,85 @@ var file_warren_v1_local_proto_depIdxs = []int32{
 	2,  // 2: warren.v1.StatusResponse.problems:type_name -> warren.v1.Problem
 	9,  // 3: warren.v1.PeersResponse.peers:type_name -> warren.v1.Peer
 	10, // 4: warren.v1.Peer.path:type_name -> warren.v1.Path
-	59, // 5: warren.v1.Path.said:type_name -> warren.v1.Said
+	62, // 5: warren.v1.Path.said:type_name -> warren.v1.Said
 	10, // 6: warren.v1.PingResponse.path:type_name -> warren.v1.Path
 	17, // 7: warren.v1.DevicesResponse.devices:type_name -> warren.v1.Device
 	17, // 8: warren.v1.DeviceResponse.device:type_name -> warren.v1.Device
 	10, // 9: warren.v1.Device.path:type_name -> warren.v1.Path
 	22, // 10: warren.v1.TechniciansResponse.technicians:type_name -> warren.v1.Technician
-	27, // 11: warren.v1.ListInvitesResponse.invites:type_name -> warren.v1.InviteInfo
-	32, // 12: warren.v1.PendingResponse.pending:type_name -> warren.v1.PendingClaim
-	56, // 13: warren.v1.PendingClaim.facts:type_name -> warren.v1.PendingClaim.FactsEntry
-	59, // 14: warren.v1.PendingClaim.said:type_name -> warren.v1.Said
-	35, // 15: warren.v1.ApproveManyRequest.claims:type_name -> warren.v1.ApproveRequest
-	36, // 16: warren.v1.ApproveManyResponse.approved:type_name -> warren.v1.ApproveResponse
-	57, // 17: warren.v1.ApproveManyResponse.failed:type_name -> warren.v1.ApproveManyResponse.FailedEntry
-	43, // 18: warren.v1.ApproveResponse.offer:type_name -> warren.v1.GrantRequest
-	46, // 19: warren.v1.ShellInput.open:type_name -> warren.v1.ShellOpen
-	47, // 20: warren.v1.ShellInput.window:type_name -> warren.v1.WindowSize
-	47, // 21: warren.v1.ShellOpen.window:type_name -> warren.v1.WindowSize
-	58, // 22: warren.v1.ShellOpen.environment:type_name -> warren.v1.ShellOpen.EnvironmentEntry
-	60, // 23: warren.v1.ShellOpen.resume:type_name -> warren.v1.ShellResume
-	49, // 24: warren.v1.ShellOutput.opened:type_name -> warren.v1.ShellOpened
-	50, // 25: warren.v1.ShellOutput.exit:type_name -> warren.v1.ShellExit
-	10, // 26: warren.v1.ShellOutput.path:type_name -> warren.v1.Path
-	61, // 27: warren.v1.ShellOutput.state:type_name -> warren.v1.TerminalState
-	10, // 28: warren.v1.ShellOpened.path:type_name -> warren.v1.Path
-	62, // 29: warren.v1.ShellOpened.attached:type_name -> warren.v1.ShellAttached
-	53, // 30: warren.v1.ListSessionsResponse.sessions:type_name -> warren.v1.Session
-	10, // 31: warren.v1.Session.path:type_name -> warren.v1.Path
-	0,  // 32: warren.v1.NodeService.Status:input_type -> warren.v1.StatusRequest
-	5,  // 33: warren.v1.NodeService.Down:input_type -> warren.v1.DownRequest
-	7,  // 34: warren.v1.NodeService.Peers:input_type -> warren.v1.PeersRequest
-	11, // 35: warren.v1.NodeService.Ping:input_type -> warren.v1.PingRequest
-	13, // 36: warren.v1.NodeService.Devices:input_type -> warren.v1.DevicesRequest
-	15, // 37: warren.v1.NodeService.Device:input_type -> warren.v1.DeviceRequest
-	18, // 38: warren.v1.NodeService.Revoke:input_type -> warren.v1.RevokeRequest
-	20, // 39: warren.v1.NodeService.Technicians:input_type -> warren.v1.TechniciansRequest
-	23, // 40: warren.v1.InviteService.Create:input_type -> warren.v1.CreateInviteRequest
-	25, // 41: warren.v1.InviteService.List:input_type -> warren.v1.ListInvitesRequest
-	28, // 42: warren.v1.InviteService.Revoke:input_type -> warren.v1.RevokeInviteRequest
-	30, // 43: warren.v1.InviteService.Pending:input_type -> warren.v1.PendingRequest
-	35, // 44: warren.v1.InviteService.Approve:input_type -> warren.v1.ApproveRequest
-	33, // 45: warren.v1.InviteService.ApproveMany:input_type -> warren.v1.ApproveManyRequest
-	37, // 46: warren.v1.InviteService.Reject:input_type -> warren.v1.RejectRequest
-	39, // 47: warren.v1.PolicyService.Get:input_type -> warren.v1.GetPolicyRequest
-	41, // 48: warren.v1.PolicyService.Apply:input_type -> warren.v1.ApplyPolicyRequest
-	43, // 49: warren.v1.PolicyService.Grant:input_type -> warren.v1.GrantRequest
-	45, // 50: warren.v1.SessionService.Shell:input_type -> warren.v1.ShellInput
-	51, // 51: warren.v1.SessionService.List:input_type -> warren.v1.ListSessionsRequest
-	54, // 52: warren.v1.SessionService.End:input_type -> warren.v1.EndSessionRequest
-	1,  // 53: warren.v1.NodeService.Status:output_type -> warren.v1.StatusResponse
-	6,  // 54: warren.v1.NodeService.Down:output_type -> warren.v1.DownResponse
-	8,  // 55: warren.v1.NodeService.Peers:output_type -> warren.v1.PeersResponse
-	12, // 56: warren.v1.NodeService.Ping:output_type -> warren.v1.PingResponse
-	14, // 57: warren.v1.NodeService.Devices:output_type -> warren.v1.DevicesResponse
-	16, // 58: warren.v1.NodeService.Device:output_type -> warren.v1.DeviceResponse
-	19, // 59: warren.v1.NodeService.Revoke:output_type -> warren.v1.RevokeResponse
-	21, // 60: warren.v1.NodeService.Technicians:output_type -> warren.v1.TechniciansResponse
-	24, // 61: warren.v1.InviteService.Create:output_type -> warren.v1.CreateInviteResponse
-	26, // 62: warren.v1.InviteService.List:output_type -> warren.v1.ListInvitesResponse
-	29, // 63: warren.v1.InviteService.Revoke:output_type -> warren.v1.RevokeInviteResponse
-	31, // 64: warren.v1.InviteService.Pending:output_type -> warren.v1.PendingResponse
-	36, // 65: warren.v1.InviteService.Approve:output_type -> warren.v1.ApproveResponse
-	34, // 66: warren.v1.InviteService.ApproveMany:output_type -> warren.v1.ApproveManyResponse
-	38, // 67: warren.v1.InviteService.Reject:output_type -> warren.v1.RejectResponse
-	40, // 68: warren.v1.PolicyService.Get:output_type -> warren.v1.GetPolicyResponse
-	42, // 69: warren.v1.PolicyService.Apply:output_type -> warren.v1.ApplyPolicyResponse
-	44, // 70: warren.v1.PolicyService.Grant:output_type -> warren.v1.GrantResponse
-	48, // 71: warren.v1.SessionService.Shell:output_type -> warren.v1.ShellOutput
-	52, // 72: warren.v1.SessionService.List:output_type -> warren.v1.ListSessionsResponse
-	55, // 73: warren.v1.SessionService.End:output_type -> warren.v1.EndSessionResponse
-	53, // [53:74] is the sub-list for method output_type
-	32, // [32:53] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	23, // 11: warren.v1.Technician.mandates:type_name -> warren.v1.Mandate
+	23, // 12: warren.v1.SetMandateRequest.mandate:type_name -> warren.v1.Mandate
+	23, // 13: warren.v1.SetMandateResponse.mandate:type_name -> warren.v1.Mandate
+	30, // 14: warren.v1.ListInvitesResponse.invites:type_name -> warren.v1.InviteInfo
+	35, // 15: warren.v1.PendingResponse.pending:type_name -> warren.v1.PendingClaim
+	59, // 16: warren.v1.PendingClaim.facts:type_name -> warren.v1.PendingClaim.FactsEntry
+	62, // 17: warren.v1.PendingClaim.said:type_name -> warren.v1.Said
+	38, // 18: warren.v1.ApproveManyRequest.claims:type_name -> warren.v1.ApproveRequest
+	39, // 19: warren.v1.ApproveManyResponse.approved:type_name -> warren.v1.ApproveResponse
+	60, // 20: warren.v1.ApproveManyResponse.failed:type_name -> warren.v1.ApproveManyResponse.FailedEntry
+	46, // 21: warren.v1.ApproveResponse.offer:type_name -> warren.v1.GrantRequest
+	49, // 22: warren.v1.ShellInput.open:type_name -> warren.v1.ShellOpen
+	50, // 23: warren.v1.ShellInput.window:type_name -> warren.v1.WindowSize
+	50, // 24: warren.v1.ShellOpen.window:type_name -> warren.v1.WindowSize
+	61, // 25: warren.v1.ShellOpen.environment:type_name -> warren.v1.ShellOpen.EnvironmentEntry
+	63, // 26: warren.v1.ShellOpen.resume:type_name -> warren.v1.ShellResume
+	52, // 27: warren.v1.ShellOutput.opened:type_name -> warren.v1.ShellOpened
+	53, // 28: warren.v1.ShellOutput.exit:type_name -> warren.v1.ShellExit
+	10, // 29: warren.v1.ShellOutput.path:type_name -> warren.v1.Path
+	64, // 30: warren.v1.ShellOutput.state:type_name -> warren.v1.TerminalState
+	10, // 31: warren.v1.ShellOpened.path:type_name -> warren.v1.Path
+	65, // 32: warren.v1.ShellOpened.attached:type_name -> warren.v1.ShellAttached
+	56, // 33: warren.v1.ListSessionsResponse.sessions:type_name -> warren.v1.Session
+	10, // 34: warren.v1.Session.path:type_name -> warren.v1.Path
+	0,  // 35: warren.v1.NodeService.Status:input_type -> warren.v1.StatusRequest
+	5,  // 36: warren.v1.NodeService.Down:input_type -> warren.v1.DownRequest
+	7,  // 37: warren.v1.NodeService.Peers:input_type -> warren.v1.PeersRequest
+	11, // 38: warren.v1.NodeService.Ping:input_type -> warren.v1.PingRequest
+	13, // 39: warren.v1.NodeService.Devices:input_type -> warren.v1.DevicesRequest
+	15, // 40: warren.v1.NodeService.Device:input_type -> warren.v1.DeviceRequest
+	18, // 41: warren.v1.NodeService.Revoke:input_type -> warren.v1.RevokeRequest
+	20, // 42: warren.v1.NodeService.Technicians:input_type -> warren.v1.TechniciansRequest
+	26, // 43: warren.v1.InviteService.Create:input_type -> warren.v1.CreateInviteRequest
+	28, // 44: warren.v1.InviteService.List:input_type -> warren.v1.ListInvitesRequest
+	31, // 45: warren.v1.InviteService.Revoke:input_type -> warren.v1.RevokeInviteRequest
+	33, // 46: warren.v1.InviteService.Pending:input_type -> warren.v1.PendingRequest
+	38, // 47: warren.v1.InviteService.Approve:input_type -> warren.v1.ApproveRequest
+	36, // 48: warren.v1.InviteService.ApproveMany:input_type -> warren.v1.ApproveManyRequest
+	40, // 49: warren.v1.InviteService.Reject:input_type -> warren.v1.RejectRequest
+	42, // 50: warren.v1.PolicyService.Get:input_type -> warren.v1.GetPolicyRequest
+	44, // 51: warren.v1.PolicyService.Apply:input_type -> warren.v1.ApplyPolicyRequest
+	46, // 52: warren.v1.PolicyService.Grant:input_type -> warren.v1.GrantRequest
+	24, // 53: warren.v1.PolicyService.SetMandate:input_type -> warren.v1.SetMandateRequest
+	48, // 54: warren.v1.SessionService.Shell:input_type -> warren.v1.ShellInput
+	54, // 55: warren.v1.SessionService.List:input_type -> warren.v1.ListSessionsRequest
+	57, // 56: warren.v1.SessionService.End:input_type -> warren.v1.EndSessionRequest
+	1,  // 57: warren.v1.NodeService.Status:output_type -> warren.v1.StatusResponse
+	6,  // 58: warren.v1.NodeService.Down:output_type -> warren.v1.DownResponse
+	8,  // 59: warren.v1.NodeService.Peers:output_type -> warren.v1.PeersResponse
+	12, // 60: warren.v1.NodeService.Ping:output_type -> warren.v1.PingResponse
+	14, // 61: warren.v1.NodeService.Devices:output_type -> warren.v1.DevicesResponse
+	16, // 62: warren.v1.NodeService.Device:output_type -> warren.v1.DeviceResponse
+	19, // 63: warren.v1.NodeService.Revoke:output_type -> warren.v1.RevokeResponse
+	21, // 64: warren.v1.NodeService.Technicians:output_type -> warren.v1.TechniciansResponse
+	27, // 65: warren.v1.InviteService.Create:output_type -> warren.v1.CreateInviteResponse
+	29, // 66: warren.v1.InviteService.List:output_type -> warren.v1.ListInvitesResponse
+	32, // 67: warren.v1.InviteService.Revoke:output_type -> warren.v1.RevokeInviteResponse
+	34, // 68: warren.v1.InviteService.Pending:output_type -> warren.v1.PendingResponse
+	39, // 69: warren.v1.InviteService.Approve:output_type -> warren.v1.ApproveResponse
+	37, // 70: warren.v1.InviteService.ApproveMany:output_type -> warren.v1.ApproveManyResponse
+	41, // 71: warren.v1.InviteService.Reject:output_type -> warren.v1.RejectResponse
+	43, // 72: warren.v1.PolicyService.Get:output_type -> warren.v1.GetPolicyResponse
+	45, // 73: warren.v1.PolicyService.Apply:output_type -> warren.v1.ApplyPolicyResponse
+	47, // 74: warren.v1.PolicyService.Grant:output_type -> warren.v1.GrantResponse
+	25, // 75: warren.v1.PolicyService.SetMandate:output_type -> warren.v1.SetMandateResponse
+	51, // 76: warren.v1.SessionService.Shell:output_type -> warren.v1.ShellOutput
+	55, // 77: warren.v1.SessionService.List:output_type -> warren.v1.ListSessionsResponse
+	58, // 78: warren.v1.SessionService.End:output_type -> warren.v1.EndSessionResponse
+	57, // [57:79] is the sub-list for method output_type
+	35, // [35:57] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_local_proto_init() }
@@ -4766,7 +5067,7 @@ func file_warren_v1_local_proto_init() {
 	}
 	file_warren_v1_said_proto_init()
 	file_warren_v1_terminal_proto_init()
-	file_warren_v1_local_proto_msgTypes[45].OneofWrappers = []any{
+	file_warren_v1_local_proto_msgTypes[48].OneofWrappers = []any{
 		(*ShellInput_Open)(nil),
 		(*ShellInput_Stdin)(nil),
 		(*ShellInput_StdinEnd)(nil),
@@ -4775,7 +5076,7 @@ func file_warren_v1_local_proto_init() {
 		(*ShellInput_Acked)(nil),
 		(*ShellInput_HangUp)(nil),
 	}
-	file_warren_v1_local_proto_msgTypes[48].OneofWrappers = []any{
+	file_warren_v1_local_proto_msgTypes[51].OneofWrappers = []any{
 		(*ShellOutput_Opened)(nil),
 		(*ShellOutput_Stdout)(nil),
 		(*ShellOutput_Stderr)(nil),
@@ -4790,7 +5091,7 @@ func file_warren_v1_local_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_local_proto_rawDesc), len(file_warren_v1_local_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   59,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

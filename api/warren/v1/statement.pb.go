@@ -323,6 +323,7 @@ type Entry struct {
 	//	*Entry_Policy
 	//	*Entry_Admission
 	//	*Entry_Renewal
+	//	*Entry_Mandate
 	Body          isEntry_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -456,6 +457,15 @@ func (x *Entry) GetRenewal() *Renewal {
 	return nil
 }
 
+func (x *Entry) GetMandate() *MandateRecord {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_Mandate); ok {
+			return x.Mandate
+		}
+	}
+	return nil
+}
+
 type isEntry_Body interface {
 	isEntry_Body()
 }
@@ -488,6 +498,11 @@ type Entry_Renewal struct {
 	Renewal *Renewal `protobuf:"bytes,16,opt,name=renewal,proto3,oneof"`
 }
 
+type Entry_Mandate struct {
+	// From format 13 on.
+	Mandate *MandateRecord `protobuf:"bytes,17,opt,name=mandate,proto3,oneof"`
+}
+
 func (*Entry_Genesis) isEntry_Body() {}
 
 func (*Entry_Technician) isEntry_Body() {}
@@ -501,6 +516,8 @@ func (*Entry_Policy) isEntry_Body() {}
 func (*Entry_Admission) isEntry_Body() {}
 
 func (*Entry_Renewal) isEntry_Body() {}
+
+func (*Entry_Mandate) isEntry_Body() {}
 
 // Genesis founds a mesh. The hash of its entry is the mesh id.
 type Genesis struct {
@@ -766,6 +783,114 @@ func (x *TechnicianRecord) GetInvite() []byte {
 	return nil
 }
 
+// MandateRecord makes a technician the manager of one customer. It replaces their earlier mandate
+// for that customer.
+type MandateRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 32-byte Ed25519 public key.
+	Technician []byte `protobuf:"bytes,1,opt,name=technician,proto3" json:"technician,omitempty"`
+	// The customer's code.
+	Customer string `protobuf:"bytes,2,opt,name=customer,proto3" json:"customer,omitempty"`
+	// The tags and sites that the manager may assign.
+	Tags  []string `protobuf:"bytes,3,rep,name=tags,proto3" json:"tags,omitempty"`
+	Sites []string `protobuf:"bytes,4,rep,name=sites,proto3" json:"sites,omitempty"`
+	// The codes of other customers that end in "-" and this customer's code.
+	LongerCodes []string `protobuf:"bytes,5,rep,name=longer_codes,json=longerCodes,proto3" json:"longer_codes,omitempty"`
+	Withdrawn   bool     `protobuf:"varint,6,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`
+	// The number of changes that the admin held, and the hash of the last one. The admin vouches
+	// for these changes, so they stay valid when the mandate under which they were signed ends.
+	Changes       uint64 `protobuf:"varint,7,opt,name=changes,proto3" json:"changes,omitempty"`
+	LastChange    []byte `protobuf:"bytes,8,opt,name=last_change,json=lastChange,proto3" json:"last_change,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MandateRecord) Reset() {
+	*x = MandateRecord{}
+	mi := &file_warren_v1_statement_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MandateRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MandateRecord) ProtoMessage() {}
+
+func (x *MandateRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_statement_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MandateRecord.ProtoReflect.Descriptor instead.
+func (*MandateRecord) Descriptor() ([]byte, []int) {
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *MandateRecord) GetTechnician() []byte {
+	if x != nil {
+		return x.Technician
+	}
+	return nil
+}
+
+func (x *MandateRecord) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
+}
+
+func (x *MandateRecord) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *MandateRecord) GetSites() []string {
+	if x != nil {
+		return x.Sites
+	}
+	return nil
+}
+
+func (x *MandateRecord) GetLongerCodes() []string {
+	if x != nil {
+		return x.LongerCodes
+	}
+	return nil
+}
+
+func (x *MandateRecord) GetWithdrawn() bool {
+	if x != nil {
+		return x.Withdrawn
+	}
+	return false
+}
+
+func (x *MandateRecord) GetChanges() uint64 {
+	if x != nil {
+		return x.Changes
+	}
+	return 0
+}
+
+func (x *MandateRecord) GetLastChange() []byte {
+	if x != nil {
+		return x.LastChange
+	}
+	return nil
+}
+
 // ControllerRecord lets a node's key order what all agree on.
 type ControllerRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -777,7 +902,7 @@ type ControllerRecord struct {
 
 func (x *ControllerRecord) Reset() {
 	*x = ControllerRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[6]
+	mi := &file_warren_v1_statement_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -789,7 +914,7 @@ func (x *ControllerRecord) String() string {
 func (*ControllerRecord) ProtoMessage() {}
 
 func (x *ControllerRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[6]
+	mi := &file_warren_v1_statement_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -802,7 +927,7 @@ func (x *ControllerRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerRecord.ProtoReflect.Descriptor instead.
 func (*ControllerRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{6}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ControllerRecord) GetKey() []byte {
@@ -844,7 +969,7 @@ type DeviceRecord struct {
 
 func (x *DeviceRecord) Reset() {
 	*x = DeviceRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[7]
+	mi := &file_warren_v1_statement_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -856,7 +981,7 @@ func (x *DeviceRecord) String() string {
 func (*DeviceRecord) ProtoMessage() {}
 
 func (x *DeviceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[7]
+	mi := &file_warren_v1_statement_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -869,7 +994,7 @@ func (x *DeviceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceRecord.ProtoReflect.Descriptor instead.
 func (*DeviceRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{7}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeviceRecord) GetKey() []byte {
@@ -998,7 +1123,7 @@ type PolicyRecord struct {
 
 func (x *PolicyRecord) Reset() {
 	*x = PolicyRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[8]
+	mi := &file_warren_v1_statement_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1010,7 +1135,7 @@ func (x *PolicyRecord) String() string {
 func (*PolicyRecord) ProtoMessage() {}
 
 func (x *PolicyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[8]
+	mi := &file_warren_v1_statement_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1023,7 +1148,7 @@ func (x *PolicyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRecord.ProtoReflect.Descriptor instead.
 func (*PolicyRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{8}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PolicyRecord) GetHash() []byte {
@@ -1053,7 +1178,7 @@ type Admission struct {
 
 func (x *Admission) Reset() {
 	*x = Admission{}
-	mi := &file_warren_v1_statement_proto_msgTypes[9]
+	mi := &file_warren_v1_statement_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1065,7 +1190,7 @@ func (x *Admission) String() string {
 func (*Admission) ProtoMessage() {}
 
 func (x *Admission) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[9]
+	mi := &file_warren_v1_statement_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1078,7 +1203,7 @@ func (x *Admission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admission.ProtoReflect.Descriptor instead.
 func (*Admission) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{9}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Admission) GetInvite() *Statement {
@@ -1107,7 +1232,7 @@ type Renewal struct {
 
 func (x *Renewal) Reset() {
 	*x = Renewal{}
-	mi := &file_warren_v1_statement_proto_msgTypes[10]
+	mi := &file_warren_v1_statement_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1119,7 +1244,7 @@ func (x *Renewal) String() string {
 func (*Renewal) ProtoMessage() {}
 
 func (x *Renewal) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[10]
+	mi := &file_warren_v1_statement_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1132,7 +1257,7 @@ func (x *Renewal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renewal.ProtoReflect.Descriptor instead.
 func (*Renewal) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{10}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Renewal) GetStatement() *Statement {
@@ -1159,7 +1284,7 @@ type StillHere struct {
 
 func (x *StillHere) Reset() {
 	*x = StillHere{}
-	mi := &file_warren_v1_statement_proto_msgTypes[11]
+	mi := &file_warren_v1_statement_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1171,7 +1296,7 @@ func (x *StillHere) String() string {
 func (*StillHere) ProtoMessage() {}
 
 func (x *StillHere) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[11]
+	mi := &file_warren_v1_statement_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1184,7 +1309,7 @@ func (x *StillHere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StillHere.ProtoReflect.Descriptor instead.
 func (*StillHere) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{11}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StillHere) GetMesh() []byte {
@@ -1241,7 +1366,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_warren_v1_statement_proto_msgTypes[12]
+	mi := &file_warren_v1_statement_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1253,7 +1378,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[12]
+	mi := &file_warren_v1_statement_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1266,7 +1391,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{12}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Change) GetMesh() []byte {
@@ -1342,14 +1467,19 @@ type MemberChange struct {
 	// CIDR texts a gateway may route, all of them.
 	Routes *TextList `protobuf:"bytes,8,opt,name=routes,proto3" json:"routes,omitempty"`
 	// Makes the record that of a stock WireGuard client. From format 6 on.
-	Client        *ClientRecord `protobuf:"bytes,9,opt,name=client,proto3" json:"client,omitempty"`
+	Client *ClientRecord `protobuf:"bytes,9,opt,name=client,proto3" json:"client,omitempty"`
+	// Confirms a machine that a long link has admitted. It is the name of the first signer. From
+	// format 13 on.
+	ConfirmedBy string `protobuf:"bytes,10,opt,name=confirmed_by,json=confirmedBy,proto3" json:"confirmed_by,omitempty"`
+	// Only a manager removes a machine in this way. From format 13 on.
+	Removal       *Removal `protobuf:"bytes,11,opt,name=removal,proto3" json:"removal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MemberChange) Reset() {
 	*x = MemberChange{}
-	mi := &file_warren_v1_statement_proto_msgTypes[13]
+	mi := &file_warren_v1_statement_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1361,7 +1491,7 @@ func (x *MemberChange) String() string {
 func (*MemberChange) ProtoMessage() {}
 
 func (x *MemberChange) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[13]
+	mi := &file_warren_v1_statement_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1374,7 +1504,7 @@ func (x *MemberChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberChange.ProtoReflect.Descriptor instead.
 func (*MemberChange) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{13}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MemberChange) GetNode() []byte {
@@ -1440,6 +1570,74 @@ func (x *MemberChange) GetClient() *ClientRecord {
 	return nil
 }
 
+func (x *MemberChange) GetConfirmedBy() string {
+	if x != nil {
+		return x.ConfirmedBy
+	}
+	return ""
+}
+
+func (x *MemberChange) GetRemoval() *Removal {
+	if x != nil {
+		return x.Removal
+	}
+	return nil
+}
+
+// Removal ends a machine's record at once and for good.
+type Removal struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Unix seconds, for people to read.
+	Time          int64  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
+	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Removal) Reset() {
+	*x = Removal{}
+	mi := &file_warren_v1_statement_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Removal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Removal) ProtoMessage() {}
+
+func (x *Removal) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_statement_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Removal.ProtoReflect.Descriptor instead.
+func (*Removal) Descriptor() ([]byte, []int) {
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Removal) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *Removal) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // ClientRecord ties a device to the gateway at which its tunnel ends. Only the
 // expiry can be changed later.
 type ClientRecord struct {
@@ -1456,7 +1654,7 @@ type ClientRecord struct {
 
 func (x *ClientRecord) Reset() {
 	*x = ClientRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[14]
+	mi := &file_warren_v1_statement_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1468,7 +1666,7 @@ func (x *ClientRecord) String() string {
 func (*ClientRecord) ProtoMessage() {}
 
 func (x *ClientRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[14]
+	mi := &file_warren_v1_statement_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1481,7 +1679,7 @@ func (x *ClientRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientRecord.ProtoReflect.Descriptor instead.
 func (*ClientRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{14}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ClientRecord) GetGateway() []byte {
@@ -1526,7 +1724,7 @@ type SiteChange struct {
 
 func (x *SiteChange) Reset() {
 	*x = SiteChange{}
-	mi := &file_warren_v1_statement_proto_msgTypes[15]
+	mi := &file_warren_v1_statement_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1538,7 +1736,7 @@ func (x *SiteChange) String() string {
 func (*SiteChange) ProtoMessage() {}
 
 func (x *SiteChange) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[15]
+	mi := &file_warren_v1_statement_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1551,7 +1749,7 @@ func (x *SiteChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteChange.ProtoReflect.Descriptor instead.
 func (*SiteChange) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{15}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SiteChange) GetSite() string {
@@ -1627,7 +1825,7 @@ type RouteRecord struct {
 
 func (x *RouteRecord) Reset() {
 	*x = RouteRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[16]
+	mi := &file_warren_v1_statement_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1639,7 +1837,7 @@ func (x *RouteRecord) String() string {
 func (*RouteRecord) ProtoMessage() {}
 
 func (x *RouteRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[16]
+	mi := &file_warren_v1_statement_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1652,7 +1850,7 @@ func (x *RouteRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteRecord.ProtoReflect.Descriptor instead.
 func (*RouteRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{16}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RouteRecord) GetPrefix() string {
@@ -1709,7 +1907,7 @@ type HostRecord struct {
 
 func (x *HostRecord) Reset() {
 	*x = HostRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[17]
+	mi := &file_warren_v1_statement_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1721,7 +1919,7 @@ func (x *HostRecord) String() string {
 func (*HostRecord) ProtoMessage() {}
 
 func (x *HostRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[17]
+	mi := &file_warren_v1_statement_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1734,7 +1932,7 @@ func (x *HostRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostRecord.ProtoReflect.Descriptor instead.
 func (*HostRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{17}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *HostRecord) GetName() string {
@@ -1798,7 +1996,7 @@ type ExitRecord struct {
 
 func (x *ExitRecord) Reset() {
 	*x = ExitRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[18]
+	mi := &file_warren_v1_statement_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1810,7 +2008,7 @@ func (x *ExitRecord) String() string {
 func (*ExitRecord) ProtoMessage() {}
 
 func (x *ExitRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[18]
+	mi := &file_warren_v1_statement_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1823,7 +2021,7 @@ func (x *ExitRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExitRecord.ProtoReflect.Descriptor instead.
 func (*ExitRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{18}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ExitRecord) GetName() string {
@@ -1850,7 +2048,7 @@ type TextList struct {
 
 func (x *TextList) Reset() {
 	*x = TextList{}
-	mi := &file_warren_v1_statement_proto_msgTypes[19]
+	mi := &file_warren_v1_statement_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1862,7 +2060,7 @@ func (x *TextList) String() string {
 func (*TextList) ProtoMessage() {}
 
 func (x *TextList) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[19]
+	mi := &file_warren_v1_statement_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1875,7 +2073,7 @@ func (x *TextList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TextList.ProtoReflect.Descriptor instead.
 func (*TextList) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{19}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TextList) GetValues() []string {
@@ -1903,7 +2101,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_warren_v1_statement_proto_msgTypes[20]
+	mi := &file_warren_v1_statement_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1915,7 +2113,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[20]
+	mi := &file_warren_v1_statement_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1928,7 +2126,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{20}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Revocation) GetMesh() []byte {
@@ -1990,7 +2188,7 @@ type Keys struct {
 
 func (x *Keys) Reset() {
 	*x = Keys{}
-	mi := &file_warren_v1_statement_proto_msgTypes[21]
+	mi := &file_warren_v1_statement_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2002,7 +2200,7 @@ func (x *Keys) String() string {
 func (*Keys) ProtoMessage() {}
 
 func (x *Keys) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[21]
+	mi := &file_warren_v1_statement_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2015,7 +2213,7 @@ func (x *Keys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keys.ProtoReflect.Descriptor instead.
 func (*Keys) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{21}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Keys) GetMesh() []byte {
@@ -2098,7 +2296,7 @@ type Endpoints struct {
 
 func (x *Endpoints) Reset() {
 	*x = Endpoints{}
-	mi := &file_warren_v1_statement_proto_msgTypes[22]
+	mi := &file_warren_v1_statement_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2110,7 +2308,7 @@ func (x *Endpoints) String() string {
 func (*Endpoints) ProtoMessage() {}
 
 func (x *Endpoints) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[22]
+	mi := &file_warren_v1_statement_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2123,7 +2321,7 @@ func (x *Endpoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoints.ProtoReflect.Descriptor instead.
 func (*Endpoints) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{22}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Endpoints) GetMesh() []byte {
@@ -2200,7 +2398,7 @@ type Rendezvous struct {
 
 func (x *Rendezvous) Reset() {
 	*x = Rendezvous{}
-	mi := &file_warren_v1_statement_proto_msgTypes[23]
+	mi := &file_warren_v1_statement_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2410,7 @@ func (x *Rendezvous) String() string {
 func (*Rendezvous) ProtoMessage() {}
 
 func (x *Rendezvous) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[23]
+	mi := &file_warren_v1_statement_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2423,7 @@ func (x *Rendezvous) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rendezvous.ProtoReflect.Descriptor instead.
 func (*Rendezvous) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{23}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Rendezvous) GetCertificate() []byte {
@@ -2294,7 +2492,7 @@ type Invite struct {
 
 func (x *Invite) Reset() {
 	*x = Invite{}
-	mi := &file_warren_v1_statement_proto_msgTypes[24]
+	mi := &file_warren_v1_statement_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2306,7 +2504,7 @@ func (x *Invite) String() string {
 func (*Invite) ProtoMessage() {}
 
 func (x *Invite) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[24]
+	mi := &file_warren_v1_statement_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2319,7 +2517,7 @@ func (x *Invite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invite.ProtoReflect.Descriptor instead.
 func (*Invite) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{24}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Invite) GetMesh() []byte {
@@ -2482,7 +2680,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_warren_v1_statement_proto_msgTypes[25]
+	mi := &file_warren_v1_statement_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2494,7 +2692,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[25]
+	mi := &file_warren_v1_statement_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2507,7 +2705,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{25}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Claim) GetMesh() []byte {
@@ -2595,7 +2793,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_warren_v1_statement_proto_msgTypes[26]
+	mi := &file_warren_v1_statement_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2607,7 +2805,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[26]
+	mi := &file_warren_v1_statement_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +2818,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{26}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Rejection) GetMesh() []byte {
@@ -2683,7 +2881,7 @@ type Offer struct {
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_warren_v1_statement_proto_msgTypes[27]
+	mi := &file_warren_v1_statement_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2695,7 +2893,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[27]
+	mi := &file_warren_v1_statement_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2708,7 +2906,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{27}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Offer) GetMesh() []byte {
@@ -2819,7 +3017,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_warren_v1_statement_proto_msgTypes[28]
+	mi := &file_warren_v1_statement_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2831,7 +3029,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[28]
+	mi := &file_warren_v1_statement_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2844,7 +3042,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{28}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Answer) GetOffer() []byte {
@@ -2895,7 +3093,7 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"signatures\";\n" +
 	"\tSignature\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1c\n" +
-	"\tsignature\x18\x02 \x01(\fR\tsignature\"\xf3\x03\n" +
+	"\tsignature\x18\x02 \x01(\fR\tsignature\"\xa9\x04\n" +
 	"\x05Entry\x12\x16\n" +
 	"\x06parent\x18\x01 \x01(\fR\x06parent\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x12\n" +
@@ -2912,7 +3110,8 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\x06device\x18\r \x01(\v2\x17.warren.v1.DeviceRecordH\x00R\x06device\x121\n" +
 	"\x06policy\x18\x0e \x01(\v2\x17.warren.v1.PolicyRecordH\x00R\x06policy\x124\n" +
 	"\tadmission\x18\x0f \x01(\v2\x14.warren.v1.AdmissionH\x00R\tadmission\x12.\n" +
-	"\arenewal\x18\x10 \x01(\v2\x12.warren.v1.RenewalH\x00R\arenewalB\x06\n" +
+	"\arenewal\x18\x10 \x01(\v2\x12.warren.v1.RenewalH\x00R\arenewal\x124\n" +
+	"\amandate\x18\x11 \x01(\v2\x18.warren.v1.MandateRecordH\x00R\amandateB\x06\n" +
 	"\x04body\"\xe3\x01\n" +
 	"\aGenesis\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
@@ -2941,7 +3140,19 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\n" +
 	"not_before\x18\x05 \x01(\x03R\tnotBefore\x12\x1b\n" +
 	"\tnot_after\x18\x06 \x01(\x03R\bnotAfter\x12\x16\n" +
-	"\x06invite\x18\a \x01(\fR\x06invite\"$\n" +
+	"\x06invite\x18\a \x01(\fR\x06invite\"\xf1\x01\n" +
+	"\rMandateRecord\x12\x1e\n" +
+	"\n" +
+	"technician\x18\x01 \x01(\fR\n" +
+	"technician\x12\x1a\n" +
+	"\bcustomer\x18\x02 \x01(\tR\bcustomer\x12\x12\n" +
+	"\x04tags\x18\x03 \x03(\tR\x04tags\x12\x14\n" +
+	"\x05sites\x18\x04 \x03(\tR\x05sites\x12!\n" +
+	"\flonger_codes\x18\x05 \x03(\tR\vlongerCodes\x12\x1c\n" +
+	"\twithdrawn\x18\x06 \x01(\bR\twithdrawn\x12\x18\n" +
+	"\achanges\x18\a \x01(\x04R\achanges\x12\x1f\n" +
+	"\vlast_change\x18\b \x01(\fR\n" +
+	"lastChange\"$\n" +
 	"\x10ControllerRecord\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\"\xb2\x03\n" +
 	"\fDeviceRecord\x12\x10\n" +
@@ -2984,7 +3195,7 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\rhead_sequence\x18\x05 \x01(\x04R\fheadSequence\x12\x12\n" +
 	"\x04time\x18\x06 \x01(\x03R\x04time\x121\n" +
 	"\amembers\x18\a \x03(\v2\x17.warren.v1.MemberChangeR\amembers\x12+\n" +
-	"\x05sites\x18\b \x03(\v2\x15.warren.v1.SiteChangeR\x05sites\"\xeb\x02\n" +
+	"\x05sites\x18\b \x03(\v2\x15.warren.v1.SiteChangeR\x05sites\"\xbc\x03\n" +
 	"\fMemberChange\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x17\n" +
 	"\x04name\x18\x02 \x01(\tH\x00R\x04name\x88\x01\x01\x12'\n" +
@@ -2994,13 +3205,19 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\x05owner\x18\x06 \x01(\tH\x03R\x05owner\x88\x01\x01\x12\x1d\n" +
 	"\agateway\x18\a \x01(\bH\x04R\agateway\x88\x01\x01\x12+\n" +
 	"\x06routes\x18\b \x01(\v2\x13.warren.v1.TextListR\x06routes\x12/\n" +
-	"\x06client\x18\t \x01(\v2\x17.warren.v1.ClientRecordR\x06clientB\a\n" +
+	"\x06client\x18\t \x01(\v2\x17.warren.v1.ClientRecordR\x06client\x12!\n" +
+	"\fconfirmed_by\x18\n" +
+	" \x01(\tR\vconfirmedBy\x12,\n" +
+	"\aremoval\x18\v \x01(\v2\x12.warren.v1.RemovalR\aremovalB\a\n" +
 	"\x05_nameB\a\n" +
 	"\x05_siteB\v\n" +
 	"\t_customerB\b\n" +
 	"\x06_ownerB\n" +
 	"\n" +
-	"\b_gateway\"`\n" +
+	"\b_gateway\"5\n" +
+	"\aRemoval\x12\x12\n" +
+	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"`\n" +
 	"\fClientRecord\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\fR\agateway\x12\x1c\n" +
 	"\twireguard\x18\x02 \x01(\fR\twireguard\x12\x18\n" +
@@ -3169,7 +3386,7 @@ func file_warren_v1_statement_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_v1_statement_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_warren_v1_statement_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_warren_v1_statement_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_warren_v1_statement_proto_goTypes = []any{
 	(Ownership)(0),           // 0: warren.v1.Ownership
 	(Support)(0),             // 1: warren.v1.Support
@@ -3180,66 +3397,70 @@ var file_warren_v1_statement_proto_goTypes = []any{
 	(*Genesis)(nil),          // 6: warren.v1.Genesis
 	(*Thresholds)(nil),       // 7: warren.v1.Thresholds
 	(*TechnicianRecord)(nil), // 8: warren.v1.TechnicianRecord
-	(*ControllerRecord)(nil), // 9: warren.v1.ControllerRecord
-	(*DeviceRecord)(nil),     // 10: warren.v1.DeviceRecord
-	(*PolicyRecord)(nil),     // 11: warren.v1.PolicyRecord
-	(*Admission)(nil),        // 12: warren.v1.Admission
-	(*Renewal)(nil),          // 13: warren.v1.Renewal
-	(*StillHere)(nil),        // 14: warren.v1.StillHere
-	(*Change)(nil),           // 15: warren.v1.Change
-	(*MemberChange)(nil),     // 16: warren.v1.MemberChange
-	(*ClientRecord)(nil),     // 17: warren.v1.ClientRecord
-	(*SiteChange)(nil),       // 18: warren.v1.SiteChange
-	(*RouteRecord)(nil),      // 19: warren.v1.RouteRecord
-	(*HostRecord)(nil),       // 20: warren.v1.HostRecord
-	(*ExitRecord)(nil),       // 21: warren.v1.ExitRecord
-	(*TextList)(nil),         // 22: warren.v1.TextList
-	(*Revocation)(nil),       // 23: warren.v1.Revocation
-	(*Keys)(nil),             // 24: warren.v1.Keys
-	(*Endpoints)(nil),        // 25: warren.v1.Endpoints
-	(*Rendezvous)(nil),       // 26: warren.v1.Rendezvous
-	(*Invite)(nil),           // 27: warren.v1.Invite
-	(*Claim)(nil),            // 28: warren.v1.Claim
-	(*Rejection)(nil),        // 29: warren.v1.Rejection
-	(*Offer)(nil),            // 30: warren.v1.Offer
-	(*Answer)(nil),           // 31: warren.v1.Answer
-	nil,                      // 32: warren.v1.Claim.FactsEntry
+	(*MandateRecord)(nil),    // 9: warren.v1.MandateRecord
+	(*ControllerRecord)(nil), // 10: warren.v1.ControllerRecord
+	(*DeviceRecord)(nil),     // 11: warren.v1.DeviceRecord
+	(*PolicyRecord)(nil),     // 12: warren.v1.PolicyRecord
+	(*Admission)(nil),        // 13: warren.v1.Admission
+	(*Renewal)(nil),          // 14: warren.v1.Renewal
+	(*StillHere)(nil),        // 15: warren.v1.StillHere
+	(*Change)(nil),           // 16: warren.v1.Change
+	(*MemberChange)(nil),     // 17: warren.v1.MemberChange
+	(*Removal)(nil),          // 18: warren.v1.Removal
+	(*ClientRecord)(nil),     // 19: warren.v1.ClientRecord
+	(*SiteChange)(nil),       // 20: warren.v1.SiteChange
+	(*RouteRecord)(nil),      // 21: warren.v1.RouteRecord
+	(*HostRecord)(nil),       // 22: warren.v1.HostRecord
+	(*ExitRecord)(nil),       // 23: warren.v1.ExitRecord
+	(*TextList)(nil),         // 24: warren.v1.TextList
+	(*Revocation)(nil),       // 25: warren.v1.Revocation
+	(*Keys)(nil),             // 26: warren.v1.Keys
+	(*Endpoints)(nil),        // 27: warren.v1.Endpoints
+	(*Rendezvous)(nil),       // 28: warren.v1.Rendezvous
+	(*Invite)(nil),           // 29: warren.v1.Invite
+	(*Claim)(nil),            // 30: warren.v1.Claim
+	(*Rejection)(nil),        // 31: warren.v1.Rejection
+	(*Offer)(nil),            // 32: warren.v1.Offer
+	(*Answer)(nil),           // 33: warren.v1.Answer
+	nil,                      // 34: warren.v1.Claim.FactsEntry
 }
 var file_warren_v1_statement_proto_depIdxs = []int32{
 	4,  // 0: warren.v1.Statement.signatures:type_name -> warren.v1.Signature
 	6,  // 1: warren.v1.Entry.genesis:type_name -> warren.v1.Genesis
 	8,  // 2: warren.v1.Entry.technician:type_name -> warren.v1.TechnicianRecord
-	9,  // 3: warren.v1.Entry.controller:type_name -> warren.v1.ControllerRecord
-	10, // 4: warren.v1.Entry.device:type_name -> warren.v1.DeviceRecord
-	11, // 5: warren.v1.Entry.policy:type_name -> warren.v1.PolicyRecord
-	12, // 6: warren.v1.Entry.admission:type_name -> warren.v1.Admission
-	13, // 7: warren.v1.Entry.renewal:type_name -> warren.v1.Renewal
-	8,  // 8: warren.v1.Genesis.founder:type_name -> warren.v1.TechnicianRecord
-	7,  // 9: warren.v1.Genesis.thresholds:type_name -> warren.v1.Thresholds
-	0,  // 10: warren.v1.DeviceRecord.ownership:type_name -> warren.v1.Ownership
-	1,  // 11: warren.v1.DeviceRecord.support:type_name -> warren.v1.Support
-	3,  // 12: warren.v1.Admission.invite:type_name -> warren.v1.Statement
-	3,  // 13: warren.v1.Admission.claim:type_name -> warren.v1.Statement
-	3,  // 14: warren.v1.Renewal.statement:type_name -> warren.v1.Statement
-	16, // 15: warren.v1.Change.members:type_name -> warren.v1.MemberChange
-	18, // 16: warren.v1.Change.sites:type_name -> warren.v1.SiteChange
-	22, // 17: warren.v1.MemberChange.tags:type_name -> warren.v1.TextList
-	22, // 18: warren.v1.MemberChange.routes:type_name -> warren.v1.TextList
-	17, // 19: warren.v1.MemberChange.client:type_name -> warren.v1.ClientRecord
-	19, // 20: warren.v1.SiteChange.routes:type_name -> warren.v1.RouteRecord
-	20, // 21: warren.v1.SiteChange.hosts:type_name -> warren.v1.HostRecord
-	21, // 22: warren.v1.SiteChange.exit:type_name -> warren.v1.ExitRecord
-	2,  // 23: warren.v1.Revocation.kind:type_name -> warren.v1.RevocationKind
-	26, // 24: warren.v1.Endpoints.rendezvous:type_name -> warren.v1.Rendezvous
-	0,  // 25: warren.v1.Invite.ownership:type_name -> warren.v1.Ownership
-	1,  // 26: warren.v1.Invite.support:type_name -> warren.v1.Support
-	3,  // 27: warren.v1.Claim.keys:type_name -> warren.v1.Statement
-	32, // 28: warren.v1.Claim.facts:type_name -> warren.v1.Claim.FactsEntry
-	29, // [29:29] is the sub-list for method output_type
-	29, // [29:29] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	10, // 3: warren.v1.Entry.controller:type_name -> warren.v1.ControllerRecord
+	11, // 4: warren.v1.Entry.device:type_name -> warren.v1.DeviceRecord
+	12, // 5: warren.v1.Entry.policy:type_name -> warren.v1.PolicyRecord
+	13, // 6: warren.v1.Entry.admission:type_name -> warren.v1.Admission
+	14, // 7: warren.v1.Entry.renewal:type_name -> warren.v1.Renewal
+	9,  // 8: warren.v1.Entry.mandate:type_name -> warren.v1.MandateRecord
+	8,  // 9: warren.v1.Genesis.founder:type_name -> warren.v1.TechnicianRecord
+	7,  // 10: warren.v1.Genesis.thresholds:type_name -> warren.v1.Thresholds
+	0,  // 11: warren.v1.DeviceRecord.ownership:type_name -> warren.v1.Ownership
+	1,  // 12: warren.v1.DeviceRecord.support:type_name -> warren.v1.Support
+	3,  // 13: warren.v1.Admission.invite:type_name -> warren.v1.Statement
+	3,  // 14: warren.v1.Admission.claim:type_name -> warren.v1.Statement
+	3,  // 15: warren.v1.Renewal.statement:type_name -> warren.v1.Statement
+	17, // 16: warren.v1.Change.members:type_name -> warren.v1.MemberChange
+	20, // 17: warren.v1.Change.sites:type_name -> warren.v1.SiteChange
+	24, // 18: warren.v1.MemberChange.tags:type_name -> warren.v1.TextList
+	24, // 19: warren.v1.MemberChange.routes:type_name -> warren.v1.TextList
+	19, // 20: warren.v1.MemberChange.client:type_name -> warren.v1.ClientRecord
+	18, // 21: warren.v1.MemberChange.removal:type_name -> warren.v1.Removal
+	21, // 22: warren.v1.SiteChange.routes:type_name -> warren.v1.RouteRecord
+	22, // 23: warren.v1.SiteChange.hosts:type_name -> warren.v1.HostRecord
+	23, // 24: warren.v1.SiteChange.exit:type_name -> warren.v1.ExitRecord
+	2,  // 25: warren.v1.Revocation.kind:type_name -> warren.v1.RevocationKind
+	28, // 26: warren.v1.Endpoints.rendezvous:type_name -> warren.v1.Rendezvous
+	0,  // 27: warren.v1.Invite.ownership:type_name -> warren.v1.Ownership
+	1,  // 28: warren.v1.Invite.support:type_name -> warren.v1.Support
+	3,  // 29: warren.v1.Claim.keys:type_name -> warren.v1.Statement
+	34, // 30: warren.v1.Claim.facts:type_name -> warren.v1.Claim.FactsEntry
+	31, // [31:31] is the sub-list for method output_type
+	31, // [31:31] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_statement_proto_init() }
@@ -3255,16 +3476,17 @@ func file_warren_v1_statement_proto_init() {
 		(*Entry_Policy)(nil),
 		(*Entry_Admission)(nil),
 		(*Entry_Renewal)(nil),
+		(*Entry_Mandate)(nil),
 	}
-	file_warren_v1_statement_proto_msgTypes[13].OneofWrappers = []any{}
-	file_warren_v1_statement_proto_msgTypes[15].OneofWrappers = []any{}
+	file_warren_v1_statement_proto_msgTypes[14].OneofWrappers = []any{}
+	file_warren_v1_statement_proto_msgTypes[17].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_statement_proto_rawDesc), len(file_warren_v1_statement_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   30,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

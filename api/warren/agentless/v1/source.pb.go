@@ -172,7 +172,10 @@ type Source struct {
 	// Absent where it has none.
 	Secret *Secret `protobuf:"bytes,11,opt,name=secret,proto3" json:"secret,omitempty"`
 	// When its first revision was signed; Unix milliseconds.
-	Added         int64 `protobuf:"varint,12,opt,name=added,proto3" json:"added,omitempty"`
+	Added int64 `protobuf:"varint,12,opt,name=added,proto3" json:"added,omitempty"`
+	// The managers of its customer may change it. Only that customer's machines poll it, and its
+	// secret is bound to that. From format 13 on.
+	Delegated     bool `protobuf:"varint,13,opt,name=delegated,proto3" json:"delegated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -289,6 +292,13 @@ func (x *Source) GetAdded() int64 {
 		return x.Added
 	}
 	return 0
+}
+
+func (x *Source) GetDelegated() bool {
+	if x != nil {
+		return x.Delegated
+	}
+	return false
 }
 
 type Secret struct {
@@ -729,7 +739,7 @@ var File_warren_agentless_v1_source_proto protoreflect.FileDescriptor
 
 const file_warren_agentless_v1_source_proto_rawDesc = "" +
 	"\n" +
-	" warren/agentless/v1/source.proto\x12\x13warren.agentless.v1\"\x9c\x03\n" +
+	" warren/agentless/v1/source.proto\x12\x13warren.agentless.v1\"\xba\x03\n" +
 	"\x06Source\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -743,7 +753,8 @@ const file_warren_agentless_v1_source_proto_rawDesc = "" +
 	"\aoptions\x18\n" +
 	" \x03(\v2(.warren.agentless.v1.Source.OptionsEntryR\aoptions\x123\n" +
 	"\x06secret\x18\v \x01(\v2\x1b.warren.agentless.v1.SecretR\x06secret\x12\x14\n" +
-	"\x05added\x18\f \x01(\x03R\x05added\x1a:\n" +
+	"\x05added\x18\f \x01(\x03R\x05added\x12\x1c\n" +
+	"\tdelegated\x18\r \x01(\bR\tdelegated\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x94\x01\n" +

@@ -214,7 +214,8 @@ type OffboardingItem struct {
 	// Why it is left: "controller", "own" (the caller works from it), "admin" (another admin
 	// does), "shared" (it also covers others). Of HandOver: "secrets" (it cannot be signed
 	// anew without them), "wider" (an admin's signature makes it count for all that it
-	// matches), "approval" (it needs a second admin's approval), "link" (its secret is theirs).
+	// matches), "approval" (it needs a second admin's approval), "link" (its secret is theirs),
+	// "managed" (they added it as a manager, and it stays).
 	Note string `protobuf:"bytes,5,opt,name=note,proto3" json:"note,omitempty"`
 	// Of HandOver: it has been taken over, or why that has failed. Of a policy that is left:
 	// why it is refused without the customer.

@@ -409,6 +409,8 @@ type DeviceRecord struct {
 	Agentless *AgentlessRecord `protobuf:"bytes,17,opt,name=agentless,proto3" json:"agentless,omitempty"`
 	// It was let in for a time: expires cannot be put off, and after it the state is "expired".
 	Final         bool `protobuf:"varint,18,opt,name=final,proto3" json:"final,omitempty"`
+	Unconfirmed   bool `protobuf:"varint,20,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	Removed       bool `protobuf:"varint,21,opt,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -572,6 +574,20 @@ func (x *DeviceRecord) GetAgentless() *AgentlessRecord {
 func (x *DeviceRecord) GetFinal() bool {
 	if x != nil {
 		return x.Final
+	}
+	return false
+}
+
+func (x *DeviceRecord) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
+}
+
+func (x *DeviceRecord) GetRemoved() bool {
+	if x != nil {
+		return x.Removed
 	}
 	return false
 }
@@ -2662,7 +2678,7 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\x06record\x18\x01 \x01(\v2\x1d.warren.fleet.v1.DeviceRecordR\x06record\x12H\n" +
 	"\x0finventory_state\x18\x02 \x01(\x0e2\x1f.warren.fleet.v1.InventoryStateR\x0einventoryState\x128\n" +
 	"\asummary\x18\x03 \x01(\v2\x1e.warren.fleet.v1.DeviceSummaryR\asummary\x12%\n" +
-	"\x0einventory_json\x18\x04 \x01(\tR\rinventoryJson\"\xf6\x03\n" +
+	"\x0einventory_json\x18\x04 \x01(\tR\rinventoryJson\"\xb2\x04\n" +
 	"\fDeviceRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -2683,7 +2699,9 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\x06routes\x18\x0f \x03(\tR\x06routes\x12\x16\n" +
 	"\x06asleep\x18\x10 \x01(\bR\x06asleep\x12>\n" +
 	"\tagentless\x18\x11 \x01(\v2 .warren.fleet.v1.AgentlessRecordR\tagentless\x12\x14\n" +
-	"\x05final\x18\x12 \x01(\bR\x05final\"\xe7\x01\n" +
+	"\x05final\x18\x12 \x01(\bR\x05final\x12 \n" +
+	"\vunconfirmed\x18\x14 \x01(\bR\vunconfirmed\x12\x18\n" +
+	"\aremoved\x18\x15 \x01(\bR\aremoved\"\xe7\x01\n" +
 	"\x0fAgentlessRecord\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +

@@ -28,7 +28,9 @@ type CheckReceiversRequest struct {
 	// The file as it was saved, at most 64 KiB.
 	Text []byte `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
 	// Placeholders may stand for secrets that the controllers have. For admins only.
-	Placeholders  bool `protobuf:"varint,2,opt,name=placeholders,proto3" json:"placeholders,omitempty"`
+	Placeholders bool `protobuf:"varint,2,opt,name=placeholders,proto3" json:"placeholders,omitempty"`
+	// The code of the customer whose own file this is, or empty for the mesh's file.
+	Customer      string `protobuf:"bytes,3,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -75,6 +77,13 @@ func (x *CheckReceiversRequest) GetPlaceholders() bool {
 		return x.Placeholders
 	}
 	return false
+}
+
+func (x *CheckReceiversRequest) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
 }
 
 type CheckReceiversResponse struct {
@@ -576,10 +585,11 @@ var File_warren_fleet_v1_notify_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_notify_proto_rawDesc = "" +
 	"\n" +
-	"\x1cwarren/fleet/v1/notify.proto\x12\x0fwarren.fleet.v1\"O\n" +
+	"\x1cwarren/fleet/v1/notify.proto\x12\x0fwarren.fleet.v1\"k\n" +
 	"\x15CheckReceiversRequest\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\fR\x04text\x12\"\n" +
-	"\fplaceholders\x18\x02 \x01(\bR\fplaceholders\"\xbf\x01\n" +
+	"\fplaceholders\x18\x02 \x01(\bR\fplaceholders\x12\x1a\n" +
+	"\bcustomer\x18\x03 \x01(\tR\bcustomer\"\xbf\x01\n" +
 	"\x16CheckReceiversResponse\x127\n" +
 	"\x06errors\x18\x01 \x03(\v2\x1f.warren.fleet.v1.ReceiversErrorR\x06errors\x12\x1a\n" +
 	"\bredacted\x18\x02 \x01(\tR\bredacted\x12\x1c\n" +

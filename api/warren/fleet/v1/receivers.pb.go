@@ -27,8 +27,11 @@ type EditReceiversRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Edits []*ReceiversItem       `protobuf:"bytes,1,rep,name=edits,proto3" json:"edits,omitempty"`
 	// Refuse unless this revision is in force; 0 stands for no file.
-	IfRevision    *uint64 `protobuf:"varint,2,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`
-	DryRun        bool    `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	IfRevision *uint64 `protobuf:"varint,2,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`
+	DryRun     bool    `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// The code of the customer whose own file is meant. Where it is empty, admins edit the mesh's
+	// file, and managers that of the customer that a route names, or of their only customer.
+	Customer      string `protobuf:"bytes,4,opt,name=customer,proto3" json:"customer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -82,6 +85,13 @@ func (x *EditReceiversRequest) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *EditReceiversRequest) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
 }
 
 // ReceiversItem is a receiver, a route or the rest of the file, or a change of one.
@@ -242,12 +252,13 @@ var File_warren_fleet_v1_receivers_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_receivers_proto_rawDesc = "" +
 	"\n" +
-	"\x1fwarren/fleet/v1/receivers.proto\x12\x0fwarren.fleet.v1\"\x9b\x01\n" +
+	"\x1fwarren/fleet/v1/receivers.proto\x12\x0fwarren.fleet.v1\"\xb7\x01\n" +
 	"\x14EditReceiversRequest\x124\n" +
 	"\x05edits\x18\x01 \x03(\v2\x1e.warren.fleet.v1.ReceiversItemR\x05edits\x12$\n" +
 	"\vif_revision\x18\x02 \x01(\x04H\x00R\n" +
 	"ifRevision\x88\x01\x01\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRunB\x0e\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1a\n" +
+	"\bcustomer\x18\x04 \x01(\tR\bcustomerB\x0e\n" +
 	"\f_if_revision\"\xd0\x01\n" +
 	"\rReceiversItem\x12\x18\n" +
 	"\asection\x18\x01 \x01(\tR\asection\x12\x0e\n" +

@@ -1014,8 +1014,10 @@ type Reader struct {
 	Confined  bool     `protobuf:"varint,6,opt,name=confined,proto3" json:"confined,omitempty"`
 	Customers []string `protobuf:"bytes,7,rep,name=customers,proto3" json:"customers,omitempty"`
 	// Whose register they may read: everybody's, or that of these codes. "" is the provider.
-	AllRegisters  bool     `protobuf:"varint,8,opt,name=all_registers,json=allRegisters,proto3" json:"all_registers,omitempty"`
-	Registers     []string `protobuf:"bytes,9,rep,name=registers,proto3" json:"registers,omitempty"`
+	AllRegisters bool     `protobuf:"varint,8,opt,name=all_registers,json=allRegisters,proto3" json:"all_registers,omitempty"`
+	Registers    []string `protobuf:"bytes,9,rep,name=registers,proto3" json:"registers,omitempty"`
+	// The codes of the customers that they manage.
+	Manages       []string `protobuf:"bytes,10,rep,name=manages,proto3" json:"manages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1109,6 +1111,13 @@ func (x *Reader) GetAllRegisters() bool {
 func (x *Reader) GetRegisters() []string {
 	if x != nil {
 		return x.Registers
+	}
+	return nil
+}
+
+func (x *Reader) GetManages() []string {
+	if x != nil {
+		return x.Manages
 	}
 	return nil
 }
@@ -1296,7 +1305,7 @@ const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"\x05added\x18\x06 \x01(\x03R\x05added\x12\x1b\n" +
 	"\tis_source\x18\a \x01(\bR\bisSource\x12\x1f\n" +
 	"\vmax_devices\x18\b \x01(\rR\n" +
-	"maxDevices\"\xf1\x01\n" +
+	"maxDevices\"\x8b\x02\n" +
 	"\x06Reader\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -1306,7 +1315,9 @@ const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"\bconfined\x18\x06 \x01(\bR\bconfined\x12\x1c\n" +
 	"\tcustomers\x18\a \x03(\tR\tcustomers\x12#\n" +
 	"\rall_registers\x18\b \x01(\bR\fallRegisters\x12\x1c\n" +
-	"\tregisters\x18\t \x03(\tR\tregisters\"\xaa\x01\n" +
+	"\tregisters\x18\t \x03(\tR\tregisters\x12\x18\n" +
+	"\amanages\x18\n" +
+	" \x03(\tR\amanages\"\xaa\x01\n" +
 	"\bDocument\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +

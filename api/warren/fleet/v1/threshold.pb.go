@@ -79,8 +79,11 @@ type Adjustment struct {
 	// In the rule's unit.
 	Value *float64 `protobuf:"fixed64,4,opt,name=value,proto3,oneof" json:"value,omitempty"`
 	// In answers only: on as people type it, and the code of the customer that it concerns.
-	Target        string `protobuf:"bytes,5,opt,name=target,proto3" json:"target,omitempty"`
-	Customer      string `protobuf:"bytes,6,opt,name=customer,proto3" json:"customer,omitempty"`
+	Target   string `protobuf:"bytes,5,opt,name=target,proto3" json:"target,omitempty"`
+	Customer string `protobuf:"bytes,6,opt,name=customer,proto3" json:"customer,omitempty"`
+	// It stands in the customer's own document, which managers write, and holds only for that
+	// customer. Controllers set this and customer when they read that document.
+	Delegated     bool `protobuf:"varint,7,opt,name=delegated,proto3" json:"delegated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -155,6 +158,13 @@ func (x *Adjustment) GetCustomer() string {
 		return x.Customer
 	}
 	return ""
+}
+
+func (x *Adjustment) GetDelegated() bool {
+	if x != nil {
+		return x.Delegated
+	}
+	return false
 }
 
 type ListThresholdsRequest struct {
@@ -500,7 +510,7 @@ const file_warren_fleet_v1_threshold_proto_rawDesc = "" +
 	"\n" +
 	"\x1fwarren/fleet/v1/threshold.proto\x12\x0fwarren.fleet.v1\"L\n" +
 	"\vAdjustments\x12=\n" +
-	"\vadjustments\x18\x01 \x03(\v2\x1b.warren.fleet.v1.AdjustmentR\vadjustments\"\x9b\x01\n" +
+	"\vadjustments\x18\x01 \x03(\v2\x1b.warren.fleet.v1.AdjustmentR\vadjustments\"\xb9\x01\n" +
 	"\n" +
 	"Adjustment\x12\x12\n" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x0e\n" +
@@ -508,7 +518,8 @@ const file_warren_fleet_v1_threshold_proto_rawDesc = "" +
 	"\x03off\x18\x03 \x01(\bR\x03off\x12\x19\n" +
 	"\x05value\x18\x04 \x01(\x01H\x00R\x05value\x88\x01\x01\x12\x16\n" +
 	"\x06target\x18\x05 \x01(\tR\x06target\x12\x1a\n" +
-	"\bcustomer\x18\x06 \x01(\tR\bcustomerB\b\n" +
+	"\bcustomer\x18\x06 \x01(\tR\bcustomer\x12\x1c\n" +
+	"\tdelegated\x18\a \x01(\bR\tdelegatedB\b\n" +
 	"\x06_value\"+\n" +
 	"\x15ListThresholdsRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\"N\n" +

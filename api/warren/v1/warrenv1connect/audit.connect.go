@@ -36,6 +36,8 @@ const (
 	WitnessServiceConsistencyProcedure = "/warren.v1.WitnessService/Consistency"
 	// WitnessServiceRecordsProcedure is the procedure name of the WitnessService's Records RPC.
 	WitnessServiceRecordsProcedure = "/warren.v1.WitnessService/Records"
+	// WitnessServiceExcerptProcedure is the procedure name of the WitnessService's Excerpt RPC.
+	WitnessServiceExcerptProcedure = "/warren.v1.WitnessService/Excerpt"
 	// AuditServiceListProcedure is the procedure name of the AuditService's List RPC.
 	AuditServiceListProcedure = "/warren.v1.AuditService/List"
 	// AuditServiceVerifyProcedure is the procedure name of the AuditService's Verify RPC.
@@ -71,6 +73,13 @@ var (
 			Procedure:  WitnessServiceRecordsProcedure,
 		}
 	})
+	witnessServiceExcerptSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_audit_proto.Services().ByName("WitnessService").Methods().ByName("Excerpt"),
+			Procedure:  WitnessServiceExcerptProcedure,
+		}
+	})
 )
 
 // WitnessServiceClient is a client for the warren.v1.WitnessService service.
@@ -84,6 +93,8 @@ type WitnessServiceClient interface {
 	Consistency(context.Context, *v1.ConsistencyRequest) (*v1.ConsistencyResponse, error)
 	// Records gives a part of the log; machines of admins and controllers only.
 	Records(context.Context, *v1.RecordsRequest) (*v1.RecordsResponse, error)
+	// Excerpt gives a manager's machine the records of their customers.
+	Excerpt(context.Context, *v1.ExcerptRequest) (*v1.ExcerptResponse, error)
 }
 
 // NewWitnessServiceClient constructs a client for the warren.v1.WitnessService service. Multiple
@@ -103,6 +114,8 @@ type WitnessServiceHandler interface {
 	Consistency(context.Context, *v1.ConsistencyRequest) (*v1.ConsistencyResponse, error)
 	// Records gives a part of the log; machines of admins and controllers only.
 	Records(context.Context, *v1.RecordsRequest) (*v1.RecordsResponse, error)
+	// Excerpt gives a manager's machine the records of their customers.
+	Excerpt(context.Context, *v1.ExcerptRequest) (*v1.ExcerptResponse, error)
 }
 
 // RegisterWitnessServiceHandler registers svc as the warren.v1.WitnessService implementation on
@@ -114,6 +127,7 @@ func RegisterWitnessServiceHandler(server *connect.Server, svc WitnessServiceHan
 		connect.Method{Spec: witnessServiceCheckpointSpec(), Handler: adapter.checkpoint},
 		connect.Method{Spec: witnessServiceConsistencySpec(), Handler: adapter.consistency},
 		connect.Method{Spec: witnessServiceRecordsSpec(), Handler: adapter.records},
+		connect.Method{Spec: witnessServiceExcerptSpec(), Handler: adapter.excerpt},
 	)
 }
 
@@ -134,6 +148,10 @@ func (UnimplementedWitnessServiceHandler) Consistency(context.Context, *v1.Consi
 
 func (UnimplementedWitnessServiceHandler) Records(context.Context, *v1.RecordsRequest) (*v1.RecordsResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.WitnessService.Records is not implemented")
+}
+
+func (UnimplementedWitnessServiceHandler) Excerpt(context.Context, *v1.ExcerptRequest) (*v1.ExcerptResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.WitnessService.Excerpt is not implemented")
 }
 
 type witnessServiceClient struct {
@@ -167,6 +185,14 @@ func (c *witnessServiceClient) Consistency(ctx context.Context, req *v1.Consiste
 func (c *witnessServiceClient) Records(ctx context.Context, req *v1.RecordsRequest) (*v1.RecordsResponse, error) {
 	var res v1.RecordsResponse
 	if err := c.client.CallUnary(ctx, witnessServiceRecordsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *witnessServiceClient) Excerpt(ctx context.Context, req *v1.ExcerptRequest) (*v1.ExcerptResponse, error) {
+	var res v1.ExcerptResponse
+	if err := c.client.CallUnary(ctx, witnessServiceExcerptSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -216,6 +242,18 @@ func (h witnessServiceHandler) records(ctx context.Context, _ connect.Spec, stre
 		return err
 	}
 	res, err := h.svc.Records(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h witnessServiceHandler) excerpt(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ExcerptRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Excerpt(ctx, &req)
 	if err != nil {
 		return err
 	}

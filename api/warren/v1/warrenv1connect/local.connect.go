@@ -67,6 +67,8 @@ const (
 	PolicyServiceApplyProcedure = "/warren.v1.PolicyService/Apply"
 	// PolicyServiceGrantProcedure is the procedure name of the PolicyService's Grant RPC.
 	PolicyServiceGrantProcedure = "/warren.v1.PolicyService/Grant"
+	// PolicyServiceSetMandateProcedure is the procedure name of the PolicyService's SetMandate RPC.
+	PolicyServiceSetMandateProcedure = "/warren.v1.PolicyService/SetMandate"
 	// SessionServiceShellProcedure is the procedure name of the SessionService's Shell RPC.
 	SessionServiceShellProcedure = "/warren.v1.SessionService/Shell"
 	// SessionServiceListProcedure is the procedure name of the SessionService's List RPC.
@@ -709,6 +711,13 @@ var (
 			Procedure:  PolicyServiceGrantProcedure,
 		}
 	})
+	policyServiceSetMandateSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("PolicyService").Methods().ByName("SetMandate"),
+			Procedure:  PolicyServiceSetMandateProcedure,
+		}
+	})
 )
 
 // PolicyServiceClient is a client for the warren.v1.PolicyService service.
@@ -718,6 +727,8 @@ type PolicyServiceClient interface {
 	// Grant adds one grant for a technician to the policy in force, whose text
 	// stays as it is otherwise.
 	Grant(context.Context, *v1.GrantRequest) (*v1.GrantResponse, error)
+	// SetMandate makes a technician the manager of a customer, or ends that. Admins only.
+	SetMandate(context.Context, *v1.SetMandateRequest) (*v1.SetMandateResponse, error)
 }
 
 // NewPolicyServiceClient constructs a client for the warren.v1.PolicyService service. Multiple
@@ -733,6 +744,8 @@ type PolicyServiceHandler interface {
 	// Grant adds one grant for a technician to the policy in force, whose text
 	// stays as it is otherwise.
 	Grant(context.Context, *v1.GrantRequest) (*v1.GrantResponse, error)
+	// SetMandate makes a technician the manager of a customer, or ends that. Admins only.
+	SetMandate(context.Context, *v1.SetMandateRequest) (*v1.SetMandateResponse, error)
 }
 
 // RegisterPolicyServiceHandler registers svc as the warren.v1.PolicyService implementation on
@@ -743,6 +756,7 @@ func RegisterPolicyServiceHandler(server *connect.Server, svc PolicyServiceHandl
 		connect.Method{Spec: policyServiceGetSpec(), Handler: adapter.get},
 		connect.Method{Spec: policyServiceApplySpec(), Handler: adapter.apply},
 		connect.Method{Spec: policyServiceGrantSpec(), Handler: adapter.grant},
+		connect.Method{Spec: policyServiceSetMandateSpec(), Handler: adapter.setMandate},
 	)
 }
 
@@ -759,6 +773,10 @@ func (UnimplementedPolicyServiceHandler) Apply(context.Context, *v1.ApplyPolicyR
 
 func (UnimplementedPolicyServiceHandler) Grant(context.Context, *v1.GrantRequest) (*v1.GrantResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.PolicyService.Grant is not implemented")
+}
+
+func (UnimplementedPolicyServiceHandler) SetMandate(context.Context, *v1.SetMandateRequest) (*v1.SetMandateResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.PolicyService.SetMandate is not implemented")
 }
 
 type policyServiceClient struct {
@@ -784,6 +802,14 @@ func (c *policyServiceClient) Apply(ctx context.Context, req *v1.ApplyPolicyRequ
 func (c *policyServiceClient) Grant(ctx context.Context, req *v1.GrantRequest) (*v1.GrantResponse, error) {
 	var res v1.GrantResponse
 	if err := c.client.CallUnary(ctx, policyServiceGrantSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *policyServiceClient) SetMandate(ctx context.Context, req *v1.SetMandateRequest) (*v1.SetMandateResponse, error) {
+	var res v1.SetMandateResponse
+	if err := c.client.CallUnary(ctx, policyServiceSetMandateSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -821,6 +847,18 @@ func (h policyServiceHandler) grant(ctx context.Context, _ connect.Spec, stream 
 		return err
 	}
 	res, err := h.svc.Grant(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h policyServiceHandler) setMandate(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SetMandateRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.SetMandate(ctx, &req)
 	if err != nil {
 		return err
 	}

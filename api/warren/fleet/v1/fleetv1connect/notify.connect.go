@@ -73,7 +73,7 @@ type NotifyServiceClient interface {
 	// in the response, not an error.
 	Check(context.Context, *v1.CheckReceiversRequest) (*v1.CheckReceiversResponse, error)
 	// Test sends a test notification from this controller and waits up to 30 s for
-	// the outcome. Admins only.
+	// the outcome. It is for admins, and for managers with their customers' own receivers.
 	Test(context.Context, *v1.TestReceiversRequest) (*v1.ReceiverList, error)
 	// ListReceivers gives the outcome of the last delivery to each receiver, whichever
 	// controller made it.
@@ -95,7 +95,7 @@ type NotifyServiceHandler interface {
 	// in the response, not an error.
 	Check(context.Context, *v1.CheckReceiversRequest) (*v1.CheckReceiversResponse, error)
 	// Test sends a test notification from this controller and waits up to 30 s for
-	// the outcome. Admins only.
+	// the outcome. It is for admins, and for managers with their customers' own receivers.
 	Test(context.Context, *v1.TestReceiversRequest) (*v1.ReceiverList, error)
 	// ListReceivers gives the outcome of the last delivery to each receiver, whichever
 	// controller made it.

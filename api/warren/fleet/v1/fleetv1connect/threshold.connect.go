@@ -52,7 +52,7 @@ var (
 type ThresholdServiceClient interface {
 	// List gives the alerting rules in force, with the adjustments that concern the caller.
 	List(context.Context, *v1.ListThresholdsRequest) (*v1.ListThresholdsResponse, error)
-	// Set adds, replaces or removes adjustments of one rule. Admins only.
+	// Set adds, replaces or removes adjustments of one rule. It is for admins and managers.
 	Set(context.Context, *v1.SetThresholdRequest) (*v1.SetThresholdResponse, error)
 }
 
@@ -66,7 +66,7 @@ func NewThresholdServiceClient(client *connect.Client) ThresholdServiceClient {
 type ThresholdServiceHandler interface {
 	// List gives the alerting rules in force, with the adjustments that concern the caller.
 	List(context.Context, *v1.ListThresholdsRequest) (*v1.ListThresholdsResponse, error)
-	// Set adds, replaces or removes adjustments of one rule. Admins only.
+	// Set adds, replaces or removes adjustments of one rule. It is for admins and managers.
 	Set(context.Context, *v1.SetThresholdRequest) (*v1.SetThresholdResponse, error)
 }
 

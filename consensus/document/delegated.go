@@ -1,0 +1,73 @@
+package document
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/consensus/trust"
+)
+
+// The kinds that hold a customer's own alert settings, under the customer's code.
+const (
+	CustomerThresholds = "customer-thresholds"
+	CustomerReceivers  = "customer-receivers"
+)
+
+const (
+	managersSince = 13
+	// maxPerManager bounds the bytes that one manager takes of a quota, so that they cannot use up
+	// the room of other customers.
+	maxPerManager = 1 << 20
+	// maxDocumentsPerManager bounds their number in the same way.
+	maxDocumentsPerManager = 1000
+)
+
+// DelegatedTo tells whether a technician, as a manager, may write, replace or delete a version.
+func (v *Version) DelegatedTo(t trust.Technician) bool {
+	return slices.ContainsFunc(t.Mandates, v.within)
+}
+
+// within tells whether a mandate covers the version.
+func (v *Version) within(m trust.Mandate) bool {
+	switch {
+	case !v.kind.Delegable || v.Customer != m.Customer || v.Expires != 0:
+		return false
+	case v.Kind != Source:
+		return v.Name == m.Customer
+	case v.Deleted:
+		return m.CheckName(v.Name) == nil
+	}
+	var s agentlessv1.Source
+	return proto.Unmarshal(v.Body, &s) == nil && s.GetName() == v.Name && CheckDelegatedSource(&s, m) == nil
+}
+
+// CheckDelegatedSource refuses a source that a mandate does not cover, with a trust.OutsideMandate.
+func CheckDelegatedSource(s *agentlessv1.Source, m trust.Mandate) error {
+	if !s.GetDelegated() || s.GetCustomer() != m.Customer || s.GetId() != DelegatedSourceID(s) {
+		return trust.OutsideMandate(fmt.Sprintf("the source %.70s is not one of those that the managers of %s have added", s.GetName(), m.Customer))
+	}
+	return cmp.Or(m.CheckName(s.GetName()), m.CheckLabels(s.GetTags(), s.GetSite()))
+}
+
+// DelegatedSourceID is the ID of a source that a manager adds. It is a hash, because whoever could
+// choose the ID of another source would take over its devices and their history.
+func DelegatedSourceID(s *agentlessv1.Source) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "warren delegated source %q %q %d", s.GetCustomer(), s.GetName(), s.GetAdded()))
+	return hex.EncodeToString(sum[:8])
+}
+
+// admitDelegated asks whether a manager may put v in the place of the versions before it.
+func admitDelegated(v *Version, before history, log *trust.Log) error {
+	t, _ := log.Technician(v.signer)
+	replaces := len(before) > 0 && before[0].InForce(v.Time)
+	if !v.DelegatedTo(t) || replaces && !before[0].DelegatedTo(t) {
+		return fmt.Errorf("%w: %s", ErrDenied, v.Title())
+	}
+	return nil
+}

@@ -1,0 +1,84 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/trust"
+	"warren/mesh/identity"
+)
+
+// Opens says, a line each, what a machine of a mandate's customer gains by each tag and site of the
+// mandate, and which names in the policy its manager could give. p may be nil.
+func (p *Policy) Opens(m trust.Mandate, dir Directory) (lines []string) {
+	if p == nil {
+		return nil
+	}
+	with := func(tags []string, site string) Directory {
+		out := dir
+		out.Devices = append(slices.Clip(dir.Devices), Device{
+			Name: "the machine", Roles: []string{trust.RoleDevice}, Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED,
+			Customer: m.Customer, Tags: tags, Site: site,
+		})
+		return out
+	}
+	add := func(word string, after Directory) {
+		for _, c := range CompareMembers(p, with(nil, ""), after).Allowed {
+			lines = append(lines, fmt.Sprintf("%s lets %s use %s on %s", word, firstFew(c.Who), c.Right(), firstFew(c.On)))
+		}
+	}
+	for _, tag := range m.Tags {
+		add("tag:"+tag, with([]string{tag}, ""))
+	}
+	for _, site := range m.Sites {
+		add("site:"+identity.Label(site), with(nil, site))
+	}
+	for _, g := range p.Grants {
+		for _, s := range slices.Concat(g.Src, g.Dst) {
+			if s.Kind == Name && assignable(m, s) {
+				lines = append(lines, fmt.Sprintf("the grant in line %d names %s, which the manager can call a machine while the name is free", g.Line, s.Name))
+			}
+		}
+	}
+	return lines
+}
+
+func firstFew(names []string) string {
+	const most = 5
+	if len(names) <= most {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+}
+
+// Assignable warns of each selector in a grant that one of the technicians, as a manager, can make
+// a machine match.
+func (g *Grant) Assignable(technicians []trust.Technician) (warnings []string) {
+	for _, s := range slices.Concat(g.Src, g.Dst) {
+		var managers []string
+		for _, t := range technicians {
+			if slices.ContainsFunc(t.Mandates, func(m trust.Mandate) bool { return assignable(m, s) }) {
+				managers = append(managers, t.Name)
+			}
+		}
+		if len(managers) > 0 {
+			warnings = append(warnings, fmt.Sprintf("%d:%d: the new grant names %s, which these managers can assign: %s", s.Line, s.Column, s, firstFew(managers)))
+		}
+	}
+	return warnings
+}
+
+func assignable(m trust.Mandate, s Selector) bool {
+	switch s.Kind {
+	case Name:
+		return m.CheckName(s.Name) == nil
+	case WithTag:
+		return slices.Contains(m.Tags, s.Name)
+	case AtSite:
+		return slices.ContainsFunc(m.Sites, func(site string) bool { return slices.Contains(siteLabels(site, m.Customer), s.Name) })
+	case Everyone, InGroup, InRole, OfCustomer:
+	}
+	return false
+}

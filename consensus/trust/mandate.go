@@ -1,0 +1,177 @@
+package trust
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"fmt"
+	"slices"
+	"strings"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/mesh/identity"
+)
+
+// Bounds of a mandate.
+const (
+	// MaxApprovals is how many machines a manager can let in before an admin has to sign anew.
+	MaxApprovals = 1000
+	// MaxMandateSites bounds the sites of a mandate.
+	MaxMandateSites = 256
+	// MaxManagedCode bounds the customer's code, which has to leave room for names that end in it.
+	MaxManagedCode = 48
+)
+
+// Mandate makes a technician the manager of one customer. Its slices are shared, and must not be
+// changed.
+type Mandate struct {
+	// Customer is a code.
+	Customer string
+	// Tags and Sites are those that the manager may assign.
+	Tags, Sites []string
+	// LongerCodes are the codes of other customers that end like the names of this one.
+	LongerCodes []string
+	// Sequence is that of its entry.
+	Sequence uint64
+
+	withdrawn bool
+	approvals int
+}
+
+// OutsideMandate is an ErrUnauthorised. Its text says what a manager may not do, and names nothing
+// of another customer.
+type OutsideMandate string
+
+func (e OutsideMandate) Error() string { return string(e) }
+
+func (OutsideMandate) Unwrap() error { return ErrUnauthorised }
+
+func outsideMandate(format string, args ...any) error {
+	return OutsideMandate(fmt.Sprintf(format, args...))
+}
+
+// CheckName refuses a name that the manager may not give. Whoever takes a free name inherits the
+// grants that mention it, so each customer has names of its own.
+func (m Mandate) CheckName(name string) error {
+	if !strings.HasSuffix(name, "-"+m.Customer) {
+		return outsideMandate("a name that a manager gives has to end in -%s, like %s", m.Customer, m.Suffixed(name))
+	}
+	if slices.ContainsFunc(m.LongerCodes, func(code string) bool { return strings.HasSuffix("-"+name, "-"+code) }) {
+		return outsideMandate("the name %.70q is not available", name)
+	}
+	return nil
+}
+
+// Suffixed is name with the customer's code at its end, unless it is there already.
+func (m Mandate) Suffixed(name string) string {
+	return identity.Suffixed(strings.TrimSuffix(name, "-"+m.Customer), "-"+m.Customer)
+}
+
+// CheckLabels refuses tags or a site that the mandate does not list. The empty site is allowed.
+func (m Mandate) CheckLabels(tags []string, site string) error {
+	for _, tag := range tags {
+		if !slices.Contains(m.Tags, tag) {
+			return outsideMandate("the mandate for %s does not list the tag %.70q", m.Customer, tag)
+		}
+	}
+	if site != "" && !slices.Contains(m.Sites, site) {
+		return outsideMandate("the mandate for %s does not list the site %.130q", m.Customer, site)
+	}
+	return nil
+}
+
+// Mandate finds the technician's mandate for the customer with a label.
+func (t Technician) Mandate(label string) (Mandate, bool) {
+	for _, m := range t.Mandates {
+		if identity.SameCustomer(m.Customer, label) {
+			return m, true
+		}
+	}
+	return Mandate{}, false
+}
+
+// Manages tells whether the technician has a mandate for the customer with a label.
+func (t Technician) Manages(label string) bool {
+	_, ok := t.Mandate(label)
+	return ok
+}
+
+// Managed lists the codes of the customers that the technician manages, sorted.
+func (t Technician) Managed() (codes []string) {
+	for _, m := range t.Mandates {
+		codes = append(codes, m.Customer)
+	}
+	return codes
+}
+
+// Mandates are those of a technician that no admin has withdrawn or replaced, by customer. Unlike
+// Technician.Mandates, it also lists those of a revoked technician.
+func (l *Log) Mandates(key []byte) []Mandate { return l.mandatesAt(key, l.Len()) }
+
+// MandatesEver lists all that a technician has ever had for a customer, the oldest first.
+func (l *Log) MandatesEver(key []byte, label string) []Mandate {
+	all := slices.Collect(l.mandates.all(mandatesOf(key, identity.CustomerCode(label))))
+	return slices.DeleteFunc(all, func(m Mandate) bool { return m.withdrawn })
+}
+
+// mandatesAt is Mandates as the log stood at an entry.
+func (l *Log) mandatesAt(key []byte, entry uint64) (out []Mandate) {
+	if l.mandates.len() == 0 || len(key) != ed25519.PublicKeySize {
+		return nil
+	}
+	for m := range l.mandates.all(key) {
+		if m.Sequence > entry {
+			continue
+		}
+		if last := len(out) - 1; last >= 0 && out[last].Customer == m.Customer {
+			out = out[:last]
+		}
+		if !m.withdrawn {
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
+// mandatesOf is how the keys of one technician's mandates for one customer begin.
+func mandatesOf(key []byte, code string) []byte { return slices.Concat(key, []byte(code), []byte{0}) }
+
+func (w *writer) putMandate(key []byte, m Mandate) {
+	w.mandates = w.mandates.with(append(mandatesOf(key, m.Customer), ordinal(m.Sequence)...), m)
+}
+
+// mandate enters a record that admins have signed.
+func (w *writer) mandate(r *warrenv1.MandateRecord) error {
+	m := Mandate{
+		Customer: r.GetCustomer(), Tags: r.GetTags(), Sites: r.GetSites(), LongerCodes: r.GetLongerCodes(),
+		Sequence: w.entry.GetSequence(), withdrawn: r.GetWithdrawn(),
+	}
+	t, known := w.technicians.get(r.GetTechnician())
+	validSite := func(site string) bool { return site != "" && identity.ValidText(site, MaxText) }
+	switch {
+	case !known:
+		return fmt.Errorf("%w: a mandate for a key that is no technician's", ErrInvalid)
+	case t.Admin:
+		return fmt.Errorf("%w: %s is an admin, and manages every customer already", ErrInvalid, t.Name)
+	case !t.NotAfter.IsZero():
+		return fmt.Errorf("%w: %s was let in for a time, and as a manager could let machines in for good", ErrInvalid, t.Name)
+	case !m.withdrawn && w.folded.has(kindTechnician, t.Key):
+		return fmt.Errorf("%w: technician %s", ErrRevoked, t.Name)
+	case !identity.ValidName(m.Customer) || identity.CustomerCode(m.Customer) != m.Customer || len(m.Customer) > MaxManagedCode:
+		return fmt.Errorf("%w: a manager's customer needs a code of at most %d characters", ErrInvalid, MaxManagedCode)
+	case len(m.Sites) > MaxMandateSites || !distinct(m.Sites, validSite):
+		return fmt.Errorf("%w: a mandate lists at most %d different sites", ErrInvalid, MaxMandateSites)
+	case !distinct(m.LongerCodes, identity.ValidName) || len(r.GetLastChange()) != len(w.changes.head):
+		return fmt.Errorf("%w: a mandate with a malformed code or hash", ErrInvalid)
+	}
+	if err := checkTags(m.Tags); err != nil {
+		return err
+	}
+	w.providerRecords = true
+	w.putMandate(t.Key, m)
+	w.vouchedChanges = w.vouchedChanges.with(bytes.Clone(r.GetLastChange()), struct{}{})
+	return nil
+}
+
+// HasProviderRecords tells that the log has a mandate, or a machine that a long link has admitted.
+// Versions before format 13 refuse the log from that entry on.
+func (l *Log) HasProviderRecords() bool { return l.providerRecords }
