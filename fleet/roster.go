@@ -23,6 +23,10 @@ const (
 
 	ThresholdsDocument     = "thresholds"      // a fleetv1.Adjustments
 	ReceiverSecretDocument = "receiver-secret" // what a placeholder in the receivers file stands for
+
+	// A customer's own thresholds and receivers, which its managers write, under the customer's code.
+	CustomerThresholdsDocument = "customer-thresholds"
+	CustomerReceiversDocument  = "customer-receivers"
 )
 
 // A controller's node says in these headers who asks. It drops what the caller
@@ -74,6 +78,7 @@ func scopesOf(readers []*fleetv1.Reader) map[string]Scope {
 		s := Scope{Name: reader.GetName(), Admin: reader.GetAdmin(), All: reader.GetAll(), machines: make(map[string]bool, len(reader.GetMachines()))}
 		s.everyCustomer, s.customers = !reader.GetConfined(), reader.GetCustomers()
 		s.everyRegister, s.registers = reader.GetAllRegisters(), reader.GetRegisters()
+		s.Manages = reader.GetManages()
 		for _, id := range reader.GetMachines() {
 			s.machines[id] = true
 		}
@@ -141,8 +146,10 @@ type Scope struct {
 	// Name is the technician's; empty where none asks.
 	Name       string
 	Admin, All bool
-	machines   map[string]bool
-	sources    map[string]bool
+	// Manages has the codes of the customers for which they have a mandate.
+	Manages  []string
+	machines map[string]bool
+	sources  map[string]bool
 
 	everyCustomer bool
 	customers     []string // sorted codes

@@ -35,7 +35,7 @@ type provider struct {
 	*mesh
 	hq *daemon
 	// callers are those of acme: a technician of the provider, one who works from a machine of
-	// acme, a server, a gateway and a private machine.
+	// acme, a server, a gateway, a private machine, and acme's manager, who has no grant.
 	callers []*daemon
 	words   words
 	needles *regexp.Regexp
@@ -87,6 +87,7 @@ func newProvider(t *testing.T) *provider {
 		m.join(hq, "acme-srv", of("acme", "--tag", "web", "--site", "Main Office")...),
 		m.join(hq, "acme-gw", of("acme", "--role", "gateway", "--site", "Main Office")...),
 		m.join(hq, "acme-own", of("acme", "--owner-device")...),
+		m.join(hq, "jo", "--role", "technician"),
 	}
 	theirs := []*daemon{
 		m.join(hq, "zebra-it", of(marker, "--role", "technician")...),
@@ -106,6 +107,8 @@ func newProvider(t *testing.T) *provider {
 		hq.must(append([]string{"--yes", "gateway"}, strings.Fields(line)...)...)
 	}
 	hq.apply(markedPolicy)
+	hq.must("technicians", "grant", "jo", "--on", "customer:acme", "--manage", "--tag", "web", "--site", "Main Office", "--yes")
+	hq.must("technicians", "grant", "zebra-it", "--on", "customer:zebra", "--manage", "--tag", "zebra-tag", "--site", "Zebra Works", "--yes")
 	agree(t, slices.Concat(p.callers, theirs, []*daemon{hq, moved})...)
 
 	link := read[struct{ Link string }](hq, "invite", "--customer", marker, "--tag", "zebra-new", "--uses", "5").Link
@@ -113,7 +116,13 @@ func newProvider(t *testing.T) *provider {
 	hq.must("sources", "add", "http", "acme-shop", web.URL+"/acme", "--customer", "acme", "--poller", "acme-gw", "--tag", "web")
 	hq.must("sources", "add", "http", "zebra-shop", web.URL+"/zebra", "--customer", marker, "--poller", "zebra-gw", "--tag", "web")
 	hq.signs(markedRules, "alerts", "rules")
-	hq.signs(fmt.Sprintf("receivers:\n- {name: zebra-desk, webhook: %s/zebra}\nroutes:\n- {to: [zebra-desk], customer: zebra}\n", web.URL), "alerts", "notify")
+	hq.signs(fmt.Sprintf("smtp: {server: '127.0.0.1:1', from: warren@example.com}\nreceivers:\n- {name: zebra-desk, webhook: %s/zebra}\nroutes:\n- {to: [zebra-desk], customer: zebra}\n", web.URL), "alerts", "notify")
+
+	theirs[0].must("sources", "add", "http", "till", web.URL+"/zebra", "--poller", "zebra-gw")
+	theirs[0].must("alerts", "notify", "add", "mail", "office", "it@zebra.example", "--severity", "info")
+	theirs[0].must("alerts", "thresholds", "set", "DiskFull", "97", "--on", "customer:zebra", "--on", "moved")
+	long := read[madeInvite](hq, "invite", "--customer", marker, "--no-approval", "--expires", "30d").Link
+	m.at("zebra-pc").must("join", long, "--name", "zebra-pc", "--yes", "--no-wait")
 
 	hq.must("script", "add", m.file("zebra-fix.sh", "echo zebra"), "--customer", marker)
 	hq.must("script", "add", m.file("old.sh", "echo written for zebra before there were customers"))
@@ -164,7 +173,7 @@ func newProvider(t *testing.T) *provider {
 			"job":      jobs,
 			"ticket":   append(tickets, "T-"),
 			"id":       {claim, server},
-			"kind":     {"script", "search", "silence", "rules", "receivers", "report", "profile", "source", "customer", "thresholds", "crisis", "job"},
+			"kind":     {"script", "search", "silence", "rules", "receivers", "report", "profile", "source", "customer", "thresholds", "crisis", "job", "customer-thresholds", "customer-receivers"},
 			"name":     {"acme-srv", "zebr", "tidy", "old", "theirs"},
 			"customer": {"acme", "zebr", "Zebr Crossing plc"},
 			"selector": {"true", "customer:acme", "customer:zebr", "site:Main Office", "tag:zebr-tag", "zebr-srv", "theirs", server},
@@ -277,6 +286,7 @@ func (p *provider) sweepOthers(name string, h host.Host) {
 // commands put together what several routes give, or need a request that a sweep cannot make.
 var commands = []string{
 	"status", "doctor", "devices", "names", "ssh-config", "gateway sites", "gateway hosts", "job list", "alerts", "policy show", "patches", "crisis",
+	"audit --limit 0 --json", "audit --machine moved", "device set moved --undo --dry-run", "device set acme-srv --tag -web --dry-run", "alerts notify show",
 	"job list --device moved", "device moved", "alerts --device moved", "alerts silences",
 	"sessions recordings", "sessions recordings --search true", "sessions export 0 --out -", "__complete sessions export ",
 	"run true --dry-run -- true", "wake true --dry-run", "device set acme-srv --tag x --dry-run", "report health", "report summary customer:acme",
@@ -307,10 +317,10 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 	t.Parallel()
 	restictest.Program(t)
 	p := newProvider(t)
-	anna := p.callers[0]
+	anna, manager := p.callers[0], p.callers[5]
 
 	var all sync.WaitGroup
-	for _, o := range p.callers {
+	for _, o := range p.callers[:5] {
 		all.Go(func() { p.sweep(o.socket()).findsNothing(o.name+" on its socket", 20) })
 	}
 	all.Wait()
@@ -325,6 +335,9 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 		for _, line := range []string{
 			"device WORD-srv", "ping WORD-nas", "names WORD-gw", "customers show WORD", "script show WORD-fix", "job show WORD-job", "sources show WORD-shop", "devices WORD-servers",
 			"register show components WORD-srv", "register show vendors WORDwholesale --impact", "register history vendors WORDformer", "register list people --customer WORD",
+			"audit --customer WORD", "audit --person WORD-it", "audit --machine WORD-srv", "revoke WORD-srv --reason x --dry-run", "approve WORD-new --yes",
+			"device set acme-srv --customer WORD --dry-run", "device set acme-srv --name WORD-srv --dry-run", "alerts notify test WORD-desk",
+			"sources add tcp x 127.0.0.1:1 --poller WORD-gw --dry-run", "alerts thresholds set DiskFull 90 --on customer:WORD --dry-run",
 			"report access --customer WORD", "snapshots WORD-srv --all", "snapshots files WORD-srv", "snapshots take acme-srv --plan WORD-plan",
 		} {
 			answer := func(word string) string {
@@ -342,6 +355,7 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 
 	// Hiding has taken nothing of acme, and of a job for both it leaves what happened there.
 	anna.prints("acme-gw", "devices")
+	manager.prints("acme-srv", "audit", "--limit", "0")
 	anna.prints("printer", "gateway", "hosts")
 	anna.prints("echo tidy", "script", "show", "tidy")
 	anna.prints("IsUp", "alerts")
@@ -373,4 +387,7 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 		t.Errorf("an admin does not find the marker in the recordings: %s", found)
 	}
 	t.Logf("an admin finds the marker on %d routes", len(admin.found))
+
+	// This comes last, because the requests of a manager do change and remove the machines of acme.
+	p.sweep(manager.socket()).findsNothing("the manager on their socket", 20)
 }

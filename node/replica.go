@@ -134,6 +134,15 @@ func (r *replica) Enter(ctx context.Context, body any, done func(*trust.Log) boo
 
 func (r *replica) Needs() uint32 { return r.member.view.Now().Needs() }
 
+// AllRead implements enrol.Ledger.
+func (r *replica) AllRead(format uint32) bool {
+	if r.Needs() >= format { // whoever is older is locked out already
+		return true
+	}
+	older, silent := r.member.view.Unready(format, r.member.key.ID())
+	return len(older)+len(silent) == 0
+}
+
 func (r *replica) Heard(node identity.NodeID, format uint32) {
 	r.member.view.Heard(node, format, time.Now())
 }

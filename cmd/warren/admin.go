@@ -27,3 +27,11 @@ func (a *app) confirmAsAdmin(ctx context.Context, c *client.Local, question stri
 	}
 	return a.confirm(question)
 }
+
+// confirmAsManager is confirmAsAdmin for what managers may do too.
+func (a *app) confirmAsManager(ctx context.Context, c *client.Local, question string) error {
+	if who, _ := c.Console.Whoami(ctx, &warrenv1.WhoamiRequest{}); len(who.GetMandates()) > 0 {
+		return a.confirm(question)
+	}
+	return a.confirmAsAdmin(ctx, c, question)
+}

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -21,7 +22,22 @@ type receiverJSON struct {
 }
 
 func receiverSettings(a *app) settingsFile {
-	return settingsFile{app: a, kind: client.Receivers, verb: "alerts notify", what: "receivers", afterReset: "Nobody is notified of alerts after that."}
+	return settingsFile{
+		app: a, kind: client.Receivers, verb: "alerts notify", what: "receivers", afterReset: "Nobody is notified of alerts after that.",
+		note: a.sayCustomersReceivers,
+	}
+}
+
+// sayCustomersReceivers shows an admin the files that managers have written, which count beside the mesh's.
+func (a *app) sayCustomersReceivers(ctx context.Context, c *client.Local) {
+	if helper(ctx, c) != "" {
+		return
+	}
+	files, _ := c.Documents.List(ctx, &fleetv1.ListDocumentsRequest{Kind: client.CustomerReceivers}) // an older controller has none
+	for _, file := range files.GetDocuments() {
+		a.say("note: the customer %s also has receivers of its own, last changed by %s:", file.GetName(), printable(file.GetAuthor()))
+		a.sayEach(mapped(strings.Split(strings.TrimSpace(string(file.GetBody())), "\n"), printable))
+	}
 }
 
 func newAlertsNotify(a *app) *cobra.Command {

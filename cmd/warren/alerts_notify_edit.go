@@ -27,7 +27,10 @@ file's smtp section. The URL of the others is a secret, so it is asked for or re
 from --secret-file. Without conditions the receiver gets every alert.
 
 The kind desk takes no address: it opens a ticket of the help desk for each
-alert. A webhook with --tickets gets the desk's tickets in place of alerts.`,
+alert. A webhook with --tickets gets the desk's tickets in place of alerts.
+
+A manager adds mail receivers to their customer's own file. Lists show these as
+CODE:NAME, and they get only that customer's alerts.`,
 		Example: `  warren alerts notify add mail acme-it it@acme.example --customer acme --language de
   warren alerts notify add webhook tickets --secret-file url.txt --severity critical`,
 		Args: upTo(100, "KIND", "NAME"),
@@ -111,7 +114,7 @@ func newNotifyRemove(a *app) *cobra.Command {
 				return fault.New(fault.Invalid, "the receiver's name is empty").Try("warren alerts notify status")
 			}
 			if !dry {
-				if err := a.confirmAsAdmin(ctx, c, fmt.Sprintf("Remove the receiver %q, with its secrets and its routes?", args[0])); err != nil {
+				if err := a.confirmAsManager(ctx, c, fmt.Sprintf("Remove the receiver %q, with its secrets and its routes?", args[0])); err != nil {
 					return err
 				}
 			}

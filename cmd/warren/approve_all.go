@@ -106,7 +106,7 @@ func (a *app) approveAll(ctx context.Context, c *client.Local, b bulkApproval) e
 	a.sayByInvite(plain)
 	if len(out.Left) > 0 {
 		names := mapped(out.Left, func(m bulkMachineJSON) string { return m.Name })
-		a.say("Left out, because their words have to be compared: %s. See: %s pending", some(names, 0), a.self())
+		a.say("Left out, because their words have to be compared%s: %s. See: %s pending", onlyIf(helper(ctx, c) != "", " or an admin has to approve them"), some(names, 0), a.self())
 	}
 	switch {
 	case len(plain) == 0:
@@ -118,7 +118,7 @@ func (a *app) approveAll(ctx context.Context, c *client.Local, b bulkApproval) e
 		a.say("Would approve %s.", count(uint64(len(plain)), "machine"))
 	default:
 		question := fmt.Sprintf("Whoever has such a link can ask to join. Do you expect exactly this list of %s?", count(uint64(len(plain)), "machine"))
-		if err := a.confirmAsAdmin(ctx, c, question); err != nil {
+		if err := a.confirmAsManager(ctx, c, question); err != nil {
 			return err
 		}
 		if err := a.approveEach(ctx, c, plain, &out); err != nil {
@@ -146,7 +146,7 @@ func (a *app) sayByInvite(claims []*warrenv1.PendingClaim) {
 	})
 	lines := layOut(mapped(claims, func(p *warrenv1.PendingClaim) []string {
 		system := cmp.Or(p.GetFacts()["system"], p.GetFacts()["os"])
-		return []string{cmp.Or(p.GetRenamed(), p.GetName()), short(p.GetId()), dash(system), "from " + p.GetFrom()}
+		return []string{cmp.Or(p.GetRenamed(), p.GetName()), short(p.GetId()), dash(system), "from " + p.GetFrom() + onlyIf(p.GetUnconfirmed(), ", unconfirmed")}
 	}), 0)
 	for i, p := range claims {
 		if i == 0 || p.GetInvite() != claims[i-1].GetInvite() {

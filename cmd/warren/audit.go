@@ -46,7 +46,7 @@ func newAudit(a *app) *cobra.Command {
 		Short: "Show who did what in the mesh",
 		Long: `Show who did what in the mesh: every action of an admin, with the values before
 and after, and every session. The order is the one the controllers agreed on.
-Only admins can read the log.
+Admins read the whole log, and managers the records of their customers.
 
 --customer, --person and --machine narrow it, before --limit counts. A machine's
 records belong to the customer that it had at the time.`,

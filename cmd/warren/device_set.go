@@ -145,7 +145,7 @@ func (a *app) setDevices(ctx context.Context, c *client.Local, edit *warrenv1.Re
 		a.sayWithoutSite(ctx, c, edit.GetDevices())
 	}
 	if n := len(effect.GetRecords()); n > 0 && !dry {
-		if err := a.confirmAsAdmin(ctx, c, fmt.Sprintf("Change %s?", count(uint64(n), "record"))); err != nil {
+		if err := a.confirmAsManager(ctx, c, fmt.Sprintf("Change %s?", count(uint64(n), "record"))); err != nil {
 			return err
 		}
 		r, err := c.Records.Change(ctx, &warrenv1.ChangeRecordsRequest{Edit: edit, Shown: p.GetShown()})

@@ -16,24 +16,26 @@ import (
 )
 
 type deviceJSON struct {
-	ID        string   `json:"id"`
-	Name      string   `json:"name"`
-	Role      string   `json:"role"`
-	Addresses []string `json:"addresses"`
-	Tags      []string `json:"tags"`
-	Site      string   `json:"site"`
-	Customer  string   `json:"customer"`
-	Ownership string   `json:"ownership"`
-	Support   string   `json:"support,omitempty"`
-	Owner     string   `json:"owner"`
-	Online    bool     `json:"online"`
-	Revoked   bool     `json:"revoked"`
-	Joined    string   `json:"joined"`
-	Expires   string   `json:"expires"`
-	Final     bool     `json:"final,omitempty"`
-	State     string   `json:"state"`
-	Asleep    bool     `json:"asleep"`
-	Routes    []string `json:"routes"`
+	ID          string   `json:"id"`
+	Name        string   `json:"name"`
+	Role        string   `json:"role"`
+	Addresses   []string `json:"addresses"`
+	Tags        []string `json:"tags"`
+	Site        string   `json:"site"`
+	Customer    string   `json:"customer"`
+	Ownership   string   `json:"ownership"`
+	Support     string   `json:"support,omitempty"`
+	Owner       string   `json:"owner"`
+	Online      bool     `json:"online"`
+	Revoked     bool     `json:"revoked"`
+	Joined      string   `json:"joined"`
+	Expires     string   `json:"expires"`
+	Final       bool     `json:"final,omitempty"`
+	Unconfirmed bool     `json:"unconfirmed,omitempty"`
+	Removed     bool     `json:"removed,omitempty"`
+	State       string   `json:"state"`
+	Asleep      bool     `json:"asleep"`
+	Routes      []string `json:"routes"`
 
 	Inventory      json.RawMessage `json:"inventory"`
 	InventoryState string          `json:"inventory_state"`
@@ -49,7 +51,7 @@ func deviceOf(hit *fleetv1.SearchHit) deviceJSON {
 		Ownership: d.GetOwnership(), Support: d.GetSupport(), Owner: d.GetOwner(), Online: d.GetOnline(), Revoked: d.GetRevoked(),
 		Joined: stamp(millis(d.GetJoined())), Expires: stamp(millis(d.GetExpires())), Final: d.GetFinal(),
 		State: d.GetState(), Asleep: d.GetAsleep(), Inventory: json.RawMessage(cmp.Or(hit.GetInventoryJson(), "null")), InventoryState: inventoryState(hit, "-"),
-		agentlessJSON: agentlessOf(hit),
+		Unconfirmed: d.GetUnconfirmed(), Removed: d.GetRemoved(), agentlessJSON: agentlessOf(hit),
 	}
 }
 
@@ -230,6 +232,10 @@ func stateWords(d *fleetv1.DeviceRecord) string {
 	switch {
 	case d.GetRevoked():
 		return "revoked"
+	case d.GetRemoved():
+		return "removed " + clock(millis(d.GetExpires()))
+	case d.GetUnconfirmed():
+		return strings.ReplaceAll(d.GetState(), "-", " ") + ", unconfirmed"
 	case d.GetFinal() && d.GetState() == "expired":
 		return "expired " + clock(millis(d.GetExpires()))
 	case d.GetFinal():

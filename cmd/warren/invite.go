@@ -53,6 +53,9 @@ With --lasting it is an installer link: it works for any number of machines
 until it is revoked, and each machine needs approval. The same command shows
 you the same link again.
 
+With --no-approval it can last up to 90 days. Beyond seven days, the machines
+that it admits are monitored, but restricted until warren approve confirms them.
+
 Next: run the printed command on the other machine. It shows six words and waits
 until you let it in with warren approve.`,
 		Example: "  warren invite\n  warren invite --role technician --expires 1d\n  warren invite --no-approval --tag server --uses 10\n" +
@@ -77,6 +80,9 @@ until you let it in with warren approve.`,
 		r, err := c.Invites.Create(ctx, req)
 		if err != nil {
 			return err
+		}
+		if r.GetUnconfirmed() {
+			defer a.sayLongLink(r.GetId())
 		}
 		if a.json {
 			return a.printJSON(inviteJSON{ID: r.GetId(), Link: r.GetLink(), Expires: stamp(seconds(r.GetExpires())), Grants: r.GetGrants()})
@@ -110,7 +116,7 @@ until you let it in with warren approve.`,
 	f.StringVar(&req.Site, "site", "", "site the machine belongs to")
 	f.StringVar(&req.Customer, "customer", "", "customer the machine belongs to")
 	f.Uint32Var(&req.Uses, "uses", 1, "how many machines may use the link")
-	f.Var(&expires, "expires", "how long the link works, at most 7d; never is --lasting")
+	f.Var(&expires, "expires", "how long the link works, at most 7d, or 90d with --no-approval; never is --lasting")
 	f.BoolVar(&req.Lasting, "lasting", false, "an installer link, which works until it is revoked")
 	f.StringVar(&req.Support, "support", "", "level of support of a private machine: inventory, screen or services")
 	f.StringSliceVar(&req.Services, "service", nil, "NAME:PORT of a service that the private machine may reach; repeatable")
@@ -245,22 +251,6 @@ func newInvites(a *app) *cobra.Command {
 			return a.table(heading, rows)
 		}),
 	}
-	cmd.AddCommand(&cobra.Command{
-		Use:     "revoke ID",
-		Short:   "Cancel an invite, so that its link no longer works",
-		Example: "  warren invites revoke 1a2b3c4d5e6f7a8b",
-		Args:    exactArgs("ID"),
-		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-			r, err := c.Invites.Revoke(ctx, &warrenv1.RevokeInviteRequest{Id: args[0]})
-			if err != nil {
-				return err
-			}
-			if a.json {
-				return a.printJSON(map[string]string{"id": r.GetId(), "state": "revoked"})
-			}
-			a.say("Revoked invite %s.", r.GetId())
-			return nil
-		}),
-	})
+	cmd.AddCommand(newInvitesRevoke(a))
 	return cmd
 }

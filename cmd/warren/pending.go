@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -35,13 +36,16 @@ type pendingJSON struct {
 	Renamed  string   `json:"renamed,omitempty"`
 	Support  string   `json:"support,omitempty"`
 	Services []string `json:"services,omitempty"`
+	// Unconfirmed tells that the machine is a member already, and an approval confirms it.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 func newPending(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "pending",
 		Short: "List machines that are waiting for approval",
-		Long: `List machines that are waiting for approval, with their six words.
+		Long: `List machines that are waiting for approval, with their six words. It also lists
+the unconfirmed machines, which a link of over seven days has let in.
 
 Next: if the machine's own screen shows the same words, let it in with warren
 approve. Otherwise turn it away with warren reject.`,
@@ -63,7 +67,7 @@ approve. Otherwise turn it away with warren reject.`,
 						ID: p.GetId(), Name: p.GetName(), Role: p.GetRole(), Phrase: p.GetPhrase(), From: p.GetFrom(),
 						Facts: facts, Invite: p.GetInvite(), Tags: nonNil(p.GetTags()), Site: p.GetSite(), Customer: p.GetCustomer(),
 						Ownership: p.GetOwnership(), Inviter: p.GetInviter(), Warnings: nonNil(p.GetWarnings()), Person: p.GetPerson(),
-						Renamed: p.GetRenamed(), Support: p.GetSupport(), Services: p.GetServices(),
+						Renamed: p.GetRenamed(), Support: p.GetSupport(), Services: p.GetServices(), Unconfirmed: p.GetUnconfirmed(),
 					})
 				}
 				return a.printJSON(out)
@@ -81,11 +85,14 @@ approve. Otherwise turn it away with warren reject.`,
 }
 
 func (a *app) printClaim(p *warrenv1.PendingClaim) {
-	fmt.Fprintf(a.out, "%s  %s, wants to join as a %s\n", p.GetId(), printable(p.GetName()), p.GetRole())
+	standing := cmp.Or(onlyIf(p.GetUnconfirmed(), "has joined and is unconfirmed"), "wants to join as a "+p.GetRole())
+	fmt.Fprintf(a.out, "%s  %s, %s\n", p.GetId(), printable(p.GetName()), standing)
 	if p.GetPerson() != "" {
 		fmt.Fprintf(a.out, "  person  %s\n", printable(p.GetPerson()))
 	}
-	fmt.Fprintf(a.out, "  phrase  %s\n", p.GetPhrase())
+	if !p.GetUnconfirmed() {
+		fmt.Fprintf(a.out, "  phrase  %s\n", p.GetPhrase())
+	}
 	fmt.Fprintf(a.out, "  from    %s, with invite %s from %s\n", printable(p.GetFrom()), p.GetInvite(), printable(p.GetInviter()))
 	fmt.Fprintf(a.out, "  record  %s\n", printable(record(p)))
 	var facts []string
@@ -132,7 +139,10 @@ from now. Then their sessions end by themselves. The end cannot be put off.
 
 After a silent install nobody has seen the words. --all lists the waiting
 devices by invite, and asks whether you expect them. It leaves out technicians,
-gateways, controllers, private machines, and any machine that comes later.`,
+gateways, controllers, private machines, and any machine that comes later.
+
+Approving an unconfirmed machine lifts its restrictions. A machine that a
+manager approves gets a name that ends in the customer's code.`,
 		Example: "  warren approve 1a2b3c4d\n  warren approve web-1 --yes\n  warren approve printer-firm --for 4h\n  warren approve --all --customer acme",
 		Args:    bulk.checkArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
@@ -151,9 +161,13 @@ gateways, controllers, private machines, and any machine that comes later.`,
 				if stay != 0 {
 					fmt.Fprintf(a.out, "  ends    %s after this approval, for good\n", stay.String())
 				}
-				err := a.confirmAsAdmin(ctx, c, "Does the machine's screen show the same six words?")
+				question, reason := "Does the machine's screen show the same six words?", "the words differ"
+				if claim.GetUnconfirmed() {
+					question, reason = "Do you expect this machine?", "you do not know it"
+				}
+				err := a.confirmAsManager(ctx, c, question)
 				if f := fault.Of(err); f != nil && f.Reason == declined {
-					return f.Try("warren reject %s, if the words differ", claim.GetId()[:8])
+					return f.Try("warren reject %s, if %s", claim.GetId()[:8], reason)
 				}
 				if err != nil {
 					return err
@@ -173,6 +187,10 @@ gateways, controllers, private machines, and any machine that comes later.`,
 					NeedsGrant bool   `json:"needs_grant"`
 					Until      string `json:"until"`
 				}{r.GetId(), r.GetName(), nonNil(r.GetAddresses()), r.GetPerson(), r.GetOffer() != nil, stamp(seconds(r.GetUntil()))})
+			}
+			if r.GetConfirmed() {
+				a.say("%s is confirmed.", printable(r.GetName()))
+				return nil
 			}
 			a.say("%s has joined the mesh: %s", printable(r.GetName()), strings.Join(r.GetAddresses(), ", "))
 			if r.GetUntil() != 0 {
@@ -208,7 +226,7 @@ func newReject(a *app) *cobra.Command {
 		Use:   "reject ID",
 		Short: "Turn a waiting machine away",
 		Long: `Turn a waiting machine away, for example because the six words differ. To join
-after all, it needs a new invite link.`,
+after all, it needs a new invite link. An unconfirmed machine is revoked.`,
 		Example: "  warren reject 1a2b3c4d",
 		Args:    exactArgs("ID"),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {

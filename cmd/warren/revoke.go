@@ -39,7 +39,10 @@ machines of admins, which are revoked by name.
 
 No controller is needed: the revocation applies on this machine at once and
 spreads from machine to machine. To remove this machine itself, use warren
-leave.`,
+leave.
+
+A manager removes the plain devices of their customer, one by one. That needs a
+controller, and the name stays taken until an admin revokes the machine.`,
 		Example:           "  warren revoke lost-laptop --reason 'stolen on the train'\n  warren revoke tag:kiosk --reason replaced --dry-run",
 		Args:              exactArgs("NODE or TECHNICIAN"),
 		ValidArgsFunction: a.completeArgs(both(devices, technicians, after("tag:", tags))),
@@ -165,6 +168,10 @@ func technicianOf(ctx context.Context, c *client.Local, r *warrenv1.RevokeRespon
 }
 
 func (a *app) sayRevoked(r *warrenv1.RevokeResponse, dry bool) {
+	if r.GetRemoval() && !dry {
+		a.say("Removed %s (%.8s). Its name stays taken until an admin revokes it.", printable(r.GetName()), r.GetId())
+		return
+	}
 	word := "Revoked"
 	if dry {
 		word = "Would revoke"

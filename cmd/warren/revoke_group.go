@@ -22,15 +22,24 @@ func namesGroup(word string) bool {
 	return found && (kind == "tag" || kind == "site" || kind == "customer")
 }
 
-// revokeGroup shows the members of a group, asks, and revokes those that it has shown.
+// revokeGroup is warren revoke for a tag, a site or a customer.
 func (a *app) revokeGroup(ctx context.Context, c *client.Local, selector, reason string, dry bool) error {
+	r, err := a.revokeShown(ctx, c, selector, reason, dry)
+	if err != nil || !a.json {
+		return err
+	}
+	return a.printJSON(revokedGroupJSON{selector, dry, r.GetOutcome(), endedItemsJSON(r.GetItems()), endedItemsJSON(r.GetLeft())})
+}
+
+// revokeShown shows the members of a group, asks, and revokes those that it has shown.
+func (a *app) revokeShown(ctx context.Context, c *client.Local, selector, reason string, dry bool) (*customerv1.Offboarding, error) {
 	req := &customerv1.RevokeGroupRequest{Selector: selector, Reason: reason, DryRun: true}
 	r, err := c.Offboarding.Revoke(ctx, req)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := a.showEnding(r); err != nil {
-		return err
+		return nil, err
 	}
 	if code, ok := strings.CutPrefix(selector, "customer:"); ok {
 		a.say("Their invites, jobs and sources stay. To export and end everything: %s customers offboard %s", a.self(), quoted(printable(code)))
@@ -40,11 +49,11 @@ func (a *app) revokeGroup(ctx context.Context, c *client.Local, selector, reason
 		a.say("Would revoke %s.", what)
 	} else {
 		if err := a.confirm("Revoke " + what + " for good?"); err != nil {
-			return err
+			return nil, err
 		}
 		req.DryRun, req.Shown = false, r.GetShown()
 		if r, err = c.Offboarding.Revoke(ctx, req); err != nil {
-			return err
+			return nil, err
 		}
 		a.say("Revoked %s.", what)
 	}
@@ -56,8 +65,5 @@ func (a *app) revokeGroup(ctx context.Context, c *client.Local, selector, reason
 			a.sayWhatStops(ctx, c, it.GetName())
 		}
 	}
-	if a.json {
-		return a.printJSON(revokedGroupJSON{selector, dry, r.GetOutcome(), endedItemsJSON(r.GetItems()), endedItemsJSON(r.GetLeft())})
-	}
-	return nil
+	return r, nil
 }

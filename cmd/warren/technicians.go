@@ -20,7 +20,8 @@ type technicianJSON struct {
 	Revoked bool   `json:"revoked"`
 	Until   string `json:"until"`
 	// Passphrase is "set", "none" or "unknown".
-	Passphrase string `json:"passphrase"`
+	Passphrase string        `json:"passphrase"`
+	Manages    []mandateJSON `json:"manages"`
 }
 
 func newTechnicians(a *app) *cobra.Command {
@@ -46,11 +47,13 @@ word: nobody can check it from another machine.`,
 				until := seconds(t.GetUntil())
 				out = append(out, technicianJSON{
 					Name: t.GetName(), Key: t.GetKey(), Admin: t.GetAdmin(), Node: t.GetNode(), Revoked: t.GetRevoked(),
-					Until: stamp(until), Passphrase: passphrase(t),
+					Until: stamp(until), Passphrase: passphrase(t), Manages: nonNil(mapped(t.GetMandates(), mandateOf)),
 				})
 				role, state := "technician", "active"
 				if t.GetAdmin() {
 					role = "admin"
+				} else if len(t.GetMandates()) > 0 {
+					role = "manager"
 				}
 				switch {
 				case t.GetRevoked():
@@ -73,6 +76,7 @@ word: nobody can check it from another machine.`,
 			if shown {
 				head = append(head, "PASSPHRASE")
 			}
+			defer a.sayMandates(r.GetTechnicians())
 			return a.table(head, rows)
 		}),
 	}
@@ -100,6 +104,7 @@ func (a *app) offer(ctx context.Context, c *client.Local, offer *warrenv1.GrantR
 func newTechniciansGrant(a *app) *cobra.Command {
 	req := &warrenv1.GrantRequest{}
 	var from, until string
+	var mandate mandateFlags
 	cmd := &cobra.Command{
 		Use:   "grant NAME",
 		Short: "Give a technician access to machines",
@@ -110,20 +115,29 @@ grant and asks before it adds it.
 With --register they may read or write the register of the customers in --on,
 or with --on '*' all of it. That alone opens no machine.
 
+With --manage they become the manager of one customer, and the policy stays as
+it is. A manager approves, tags, renames and removes that customer's devices,
+adds its sources, sets its thresholds and mail receivers, and reads its part of
+the audit log. They may assign only the tags and sites that you list here, which
+replace those of an earlier --manage.
+
 A TIME is a length such as 4h or 7d, a date, which is its midnight, or a time
 such as '2026-11-01 18:00', both in this machine's time zone. At the end open
 sessions are closed.`,
-		Example:           "  warren technicians grant anna --on tag:office\n  warren technicians grant anna --on customer:acme --until 7d\n  warren technicians grant anna --on '*' --verb view --verb control\n  warren technicians grant anna --on customer:acme --register write",
+		Example:           "  warren technicians grant anna --on tag:office\n  warren technicians grant anna --on customer:acme --until 7d\n  warren technicians grant anna --on '*' --verb view --verb control\n  warren technicians grant anna --on customer:acme --register write\n  warren technicians grant jo --on customer:acme --manage --tag desk --site Lyon",
 		Args:              exactArgs("NAME"),
 		ValidArgsFunction: a.completeArgs(technicians),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			req.Technician = args[0]
+			if mandate.given() {
+				return a.setMandate(ctx, c, &mandate, req)
+			}
 			if len(req.GetDst()) == 0 {
 				return fault.New(fault.Invalid, "--on is missing: which machines may they use?").Try("--on tag:TAG, --on customer:CODE, --on NAME, or --on '*' for all")
 			}
 			if err := setPeriod(req, from, until, time.Now()); err != nil {
 				return err
 			}
-			req.Technician = args[0]
 			dry := req.GetDryRun()
 			req.DryRun = true
 			r, err := c.Policy.Grant(ctx, req)
@@ -176,6 +190,7 @@ sessions are closed.`,
 	f.StringSliceVar(&req.Users, "user", nil, "user on the machine (default: any except root); repeatable")
 	f.StringVar(&req.Register, "register", "", "read or write: access to the register")
 	f.BoolVar(&req.DryRun, "dry-run", false, "show the grant, change nothing")
+	mandate.addTo(a, cmd)
 	// The only error is a flag that is not there.
 	_ = cmd.RegisterFlagCompletionFunc("register", cobra.FixedCompletions([]string{"read", "write"}, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("on", func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {

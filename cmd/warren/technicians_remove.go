@@ -177,7 +177,20 @@ func (a *app) sayStanding(name string, all *customerv1.Offboarding, unknown erro
 		"approval": "may need another admin's approval again: warren job approve NAME",
 		"link":     "cannot be taken over; make a new one with warren invite",
 	}
-	rows := mapped(append(workIn(all), all.GetLeft()...), func(it *endedItem) []string {
+	var stopping []*endedItem
+	var staying [][]string
+	for _, it := range append(workIn(all), all.GetLeft()...) {
+		if it.GetNote() == "managed" {
+			staying = append(staying, []string{it.GetKind(), it.GetName(), it.GetDetail()})
+		} else {
+			stopping = append(stopping, it)
+		}
+	}
+	if len(staying) > 0 {
+		a.say("These stay from the time of %s as a manager. Check that none is their own:", name)
+		a.sayEach(layOut(staying, 0))
+	}
+	rows := mapped(stopping, func(it *endedItem) []string {
 		detail := it.GetDetail()
 		if it.GetUser() != "" {
 			detail += ", as " + it.GetUser() + " on " + some(it.GetTargets(), 0)

@@ -259,7 +259,7 @@ func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 	slices.Sort(signed) // their order changes as they come and go
 	fmt.Fprint(digest, signed)
 	d.preview.Digest = digest.Sum(nil)
-	d.preview.NeedsApproval = membersOf(now.Log, time.Now()).NeedsSecond(&jobv1.Manifest{Scope: scope, TargetCount: uint32(d.count())})
+	d.preview.NeedsApproval = membersOf(now.Log, time.Now()).NeedsSecond(&jobv1.Manifest{Author: d.author.Key, Scope: scope, TargetCount: uint32(d.count())})
 }
 
 // count is how many targets are signed.

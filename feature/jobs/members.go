@@ -26,8 +26,8 @@ func membersOf(log *trust.Log, now time.Time) job.Members {
 	})
 	members.Machines = func(yield func(job.Machine) bool) {
 		for _, d := range devices() {
-			runsJobs := d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
-			if runsJobs && !yield(job.Machine{ID: d.ID, Tags: d.Tags, Site: d.Site, Customer: d.Customer}) {
+			runsJobs := d.Client == nil && !d.Unconfirmed && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
+			if runsJobs && !yield(job.Machine{ID: d.ID, Tags: d.Tags, Site: d.Site, Customer: d.Customer, Approver: d.Approver}) {
 				return
 			}
 		}

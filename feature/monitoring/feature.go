@@ -115,7 +115,7 @@ func Feature(jobs Jobs, backups Backups) (host.Feature, Storage) {
 			{Lane: outbox.Lane{Name: fleet.Events, MaxEntries: 20_000, MaxBytes: 8 << 20}, Receive: m.receive},
 		},
 		Documents:   map[string]host.DocumentKind{fleet.ReceiversDocument: m.settings.ReceiversKind()},
-		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: m.settings.Left},
+		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: m.settings.Left, Signed: m.settings.Signed},
 		LastSeen:    func(node string) time.Time { return m.catalog.LastSeen(node) },
 		Chassis:     func(node string) string { return Storage{m}.Hardware(node).GetChassis() },
 	}, Storage{m}

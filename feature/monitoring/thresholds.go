@@ -10,6 +10,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/consensus/trust"
 	"warren/fleet"
 	"warren/fleet/search"
 	"warren/mesh/identity"
@@ -49,7 +50,8 @@ func (s Storage) FollowRename(ctx context.Context, label, name string) error {
 // Set implements ThresholdService.
 func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequest) (*fleetv1.SetThresholdResponse, error) {
 	m := s.monitor
-	if _, err := m.caller.WhoAdmin(ctx); err != nil {
+	who, err := m.caller.WhoManager(ctx)
+	if err != nil {
 		return nil, err
 	}
 	list, err := s.List(ctx, &fleetv1.ListThresholdsRequest{})
@@ -74,12 +76,25 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 			return nil, err
 		}
 	}
+	customer, err := m.thresholdsOf(ctx, who, rule, targets)
+	if err != nil {
+		return nil, err
+	}
+	named := func(a *fleetv1.Adjustment) bool {
+		_, ok := targets[a.GetOn()]
+		return ok && a.GetRule() == rule.GetRule()
+	}
+	// others are a manager's adjustments for an admin, and an admin's for a manager.
+	others := slices.DeleteFunc(rule.GetAdjustments(), func(a *fleetv1.Adjustment) bool { return !named(a) || a.GetDelegated() != who.Admin })
+	if !who.Admin && removes && len(others) > 0 {
+		return nil, fault.New(fault.Denied, "an admin has adjusted %s for %s", rule.GetRule(), others[0].GetTarget()).Try("setting another value, or ask an admin")
+	}
 	out := &fleetv1.SetThresholdResponse{Before: rule}
-	err = m.settings.EditThresholds(ctx, req.GetDryRun(), func(all []*fleetv1.Adjustment) (kept []*fleetv1.Adjustment) {
-		rule.Adjustments, out.After = nil, nil
+	err = m.settings.EditThresholds(ctx, customer, req.GetDryRun(), func(all []*fleetv1.Adjustment) (kept []*fleetv1.Adjustment) {
+		rule.Adjustments, out.After = slices.Clone(others), nil
 		for _, a := range all {
-			if target, named := targets[a.GetOn()]; named && a.GetRule() == rule.GetRule() {
-				a.Target = target
+			if named(a) {
+				a.Target = targets[a.GetOn()]
 				rule.Adjustments = append(rule.Adjustments, a)
 			} else {
 				kept = append(kept, a)
@@ -93,11 +108,49 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 		}
 		return kept
 	})
+	for _, a := range others {
+		if err == nil && who.Admin { // a manager's adjustment would override the admin's
+			err = m.settings.EditThresholds(ctx, a.GetCustomer(), req.GetDryRun(), func(all []*fleetv1.Adjustment) []*fleetv1.Adjustment {
+				return slices.DeleteFunc(all, named)
+			})
+		}
+	}
 	if err == nil && removes && len(rule.GetAdjustments()) == 0 {
 		err = fault.New(fault.NotFound, "%s is not adjusted for %.80s", rule.GetRule(), cmp.Or(strings.Join(req.GetSelector(), " "), "everything")).
 			Try("warren alerts thresholds %s", rule.GetRule())
 	}
 	return out, err
+}
+
+// thresholdsOf gives the code of the customer into whose own document a manager's adjustments go. It is
+// empty for an admin. It refuses targets that are not all of one customer that they manage.
+func (m *monitor) thresholdsOf(ctx context.Context, who trust.Technician, rule *fleetv1.RuleThreshold, targets map[string]string) (code string, _ error) {
+	if who.Admin {
+		return "", nil
+	}
+	owners := map[string]string{}
+	for _, managed := range who.Managed() {
+		owners[fleet.OnCustomer+managed] = managed
+	}
+	for _, a := range rule.GetAdjustments() {
+		owners[a.GetOn()] = a.GetCustomer()
+	}
+	f := m.devices.Finder(ctx)
+	all, _ := f.WithAgentless(ctx, f.All(ctx)) // without a controller nothing can be stored either
+	for _, d := range all {
+		if mandate, ok := who.Mandate(d.Record.GetCustomer()); ok {
+			owners[fleet.OnDevice+d.Record.GetId()] = mandate.Customer
+			owners[fleet.OnSite+d.Record.GetSite()] = mandate.Customer
+		}
+	}
+	for on := range targets {
+		code = cmp.Or(code, owners[on])
+		if owners[on] != code || !who.Manages(code) {
+			return "", fault.New(fault.Denied, "a manager sets thresholds for one of their customers at a time, or for its sites and devices").
+				Try("--on customer:%s", who.Mandates[0].Customer)
+		}
+	}
+	return code, nil
 }
 
 // ruleNamed finds a rule in any case. A limit on a sensor's value need not be listed yet.
@@ -150,7 +203,7 @@ func (m *monitor) targets(ctx context.Context, rule *fleetv1.RuleThreshold, sele
 		if i := slices.IndexFunc(rule.GetAdjustments(), func(a *fleetv1.Adjustment) bool { return word != "" && (a.GetTarget() == word || a.GetOn() == word) }); i >= 0 {
 			out[rule.GetAdjustments()[i].GetOn()] = rule.GetAdjustments()[i].GetTarget()
 			continue
-		} else if isCustomer && m.machine.View.Now().Policy.Declares(code) {
+		} else if isCustomer && m.machine.View.Now().Policy.Declares(code) && m.caller.Visible(ctx).Customer(code) {
 			out[fleet.OnCustomer+code] = fleet.OnCustomer + code
 			continue
 		} else if strings.TrimSpace(word) == "" || isCustomer && code == "" || word == fleet.OnSite {

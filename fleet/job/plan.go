@@ -33,6 +33,8 @@ type Machine struct {
 	ID             identity.NodeID
 	Tags           []string
 	Site, Customer string
+	// Approver is the name of the technician who has let it in.
+	Approver string
 }
 
 // In tells whether a scope covers the machine, leaving its filter aside.
@@ -74,7 +76,7 @@ type Technician struct {
 type Members struct {
 	Mesh        identity.MeshID
 	Technicians []Technician
-	// Machines leaves out WireGuard clients and private machines.
+	// Machines leaves out WireGuard clients, and private and unconfirmed machines.
 	Machines iter.Seq[Machine]
 }
 
@@ -90,7 +92,8 @@ func (ms Members) Technician(key []byte) (Technician, bool) {
 // NeedsSecond tells whether one signature is too few for a job. A scope counts with
 // the machines that it covers now. Devices without an agent count as targets, but not
 // towards the fleet, since no machine can verify how many there are. So a scope of
-// theirs counts as large unless it lists them.
+// theirs counts as large unless it lists them. The machines that a manager has let in are no
+// part of the fleet for that manager's jobs, since they may be dummies.
 func (ms Members) NeedsSecond(m *jobv1.Manifest) bool {
 	admins := 0
 	for _, t := range ms.Technicians {
@@ -105,8 +108,11 @@ func (ms Members) NeedsSecond(m *jobv1.Manifest) bool {
 		return !fewDevices(m.GetScope())
 	}
 	fleet, targets := 0, int(m.GetTargetCount())
+	author, known := ms.Technician(m.GetAuthor())
 	for machine := range ms.Machines {
-		fleet++
+		if !known || author.Admin || machine.Approver != author.Name {
+			fleet++
+		}
 		if machine.In(m.GetScope()) {
 			targets++
 		}

@@ -343,3 +343,10 @@ func (f *File) DropCustomer(code string) (routes int, receivers []string) {
 	}
 	return routes, receivers
 }
+
+// CustomerName is what a receiver in a customer's own file is called outside that file: "acme:office".
+// No name within a file has a colon.
+func CustomerName(code, name string) string { return code + ":" + name }
+
+// CutCustomerName undoes CustomerName. ok is false for a name of the mesh's file.
+func CutCustomerName(whole string) (code, name string, ok bool) { return strings.Cut(whole, ":") }

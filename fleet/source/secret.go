@@ -16,6 +16,9 @@ import (
 func Binding(s *agentlessv1.Source) string {
 	sum := sha256.New()
 	fmt.Fprintf(sum, "%q %x %q %q", s.GetId(), s.GetSecret().GetId(), s.GetKind(), s.GetTarget())
+	if s.GetDelegated() { // so that a manager cannot copy the sealed secret of an admin's source
+		fmt.Fprintf(sum, " delegated to %q", s.GetCustomer())
+	}
 	for _, name := range slices.Sorted(maps.Keys(s.GetOptions())) {
 		if OptionOf(KindOf(s.GetKind()), name).GetBindsSecret() {
 			fmt.Fprintf(sum, " %q=%q", name, s.GetOptions()[name])

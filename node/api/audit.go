@@ -57,8 +57,12 @@ func (a Audit) anyway(ctx context.Context, ask func(ctx context.Context, w Way) 
 // List implements AuditService.
 func (s auditService) List(ctx context.Context, req *warrenv1.ListAuditRequest) (*warrenv1.ListAuditResponse, error) {
 	m := memberOf(ctx)
-	if _, err := m.Caller.WhoAdmin(ctx); err != nil {
+	who, err := m.Caller.WhoManager(ctx)
+	if err != nil {
 		return nil, err
+	}
+	if !who.Admin {
+		return m.auditExcerpt(ctx, req)
 	}
 	filter, err := m.auditFilter(ctx, req)
 	if err != nil {

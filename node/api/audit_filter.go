@@ -21,8 +21,10 @@ import (
 // auditFilter narrows the audit log. It has to be shown every record, the newest first, since
 // it follows machines back to the customers that they had before.
 type auditFilter struct {
-	log              trust.Shown
-	customer, person string
+	log trust.Shown
+	// customers are codes.
+	customers []string
+	person    string
 	// machine is a member's ID, and host how the notes of sessions on an adopted host begin.
 	machine []byte
 	host    string
@@ -36,7 +38,22 @@ func (m *Member) auditFilter(ctx context.Context, req *warrenv1.ListAuditRequest
 	if req.GetCustomer() == "" && req.GetPerson() == "" && req.GetMachine() == "" {
 		return nil, nil
 	}
-	f := &auditFilter{log: m.log(), labels: map[string]string{}}
+	f, err := newAuditFilter(m.log(), req)
+	if err != nil || req.GetCustomer() == "" {
+		return f, err
+	}
+	code, err := m.auditCustomer(ctx, req.GetCustomer())
+	if err != nil {
+		return nil, err
+	}
+	ledger, err := m.Proposer.Ledger(ctx, proposer.AllClaims)
+	f.narrowTo([]string{code}, m.log(), ledger)
+	return f, err
+}
+
+// newAuditFilter narrows by the person and the machine of a request, which it looks up in log.
+func newAuditFilter(log trust.Shown, req *warrenv1.ListAuditRequest) (*auditFilter, error) {
+	f := &auditFilter{log: log, labels: map[string]string{}}
 	if name := req.GetPerson(); name != "" {
 		t, ok := f.log.TechnicianByName(name)
 		if !ok {
@@ -53,14 +70,12 @@ func (m *Member) auditFilter(ctx context.Context, req *warrenv1.ListAuditRequest
 			return nil, err
 		}
 	}
-	if req.GetCustomer() == "" {
-		return f, nil
-	}
-	var err error
-	if f.customer, err = m.auditCustomer(ctx, req.GetCustomer()); err != nil {
-		return nil, err
-	}
-	ledger, err := m.Proposer.Ledger(ctx, proposer.AllClaims)
+	return f, nil
+}
+
+// narrowTo keeps only the records of the customers with these codes. whole hides no customer.
+func (f *auditFilter) narrowTo(codes []string, whole trust.Shown, ledger *warrenv1.LedgerResponse) {
+	f.customers, f.log = codes, whole
 	for _, s := range ledger.GetInvites() {
 		if inv, err := invite.Read(s, f.log.Mesh()); err == nil {
 			f.labels[string(inv.ID[:])] = inv.Customer
@@ -76,7 +91,6 @@ func (m *Member) auditFilter(ctx context.Context, req *warrenv1.ListAuditRequest
 			f.labels[string(id[:])] = f.labels[string(c.GetInvite())]
 		}
 	}
-	return f, err
 }
 
 // auditCustomer also knows a former customer, by the machines that were revoked.
@@ -96,7 +110,7 @@ func (m *Member) auditCustomer(ctx context.Context, word string) (string, error)
 func (f *auditFilter) keeps(r *warrenv1.AuditRecord) bool {
 	parties := append(slices.Clip(r.GetActors()), r.GetTarget())
 	switch {
-	case f.customer != "" && !f.ofCustomer(r): // first, since it has to see every record
+	case f.customers != nil && !f.ofCustomer(r): // first, since it has to see every record
 		return false
 	case f.person != "" && !slices.ContainsFunc(parties, f.isPerson):
 		return false
@@ -141,13 +155,13 @@ func (f *auditFilter) ofCustomer(r *warrenv1.AuditRecord) bool {
 		}
 	default:
 	}
-	return slices.ContainsFunc(labels, func(label string) bool { return label != "" && identity.CustomerCode(label) == f.customer })
+	return slices.ContainsFunc(labels, func(label string) bool { return slices.Contains(f.customers, identity.CustomerCode(label)) })
 }
 
 // customerOfSite goes by the site's name, or else by the gateways that it has now.
 func (f *auditFilter) customerOfSite(site string) string {
-	if identity.ShortSite(site, f.customer) != site {
-		return f.customer
+	if code, _, ok := strings.Cut(site, "/"); ok && slices.Contains(f.customers, code) {
+		return code
 	}
 	key, label := "site "+site, trust.SiteLabel(site)
 	if _, known := f.labels[key]; !known {

@@ -6,33 +6,42 @@ import (
 
 	"warren/consensus/command"
 	"warren/consensus/document"
+	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/directory"
 	"warren/node/enrol"
 )
 
-// nameFor is what a waiting machine is called if it is approved now. A name that is taken gives way
-// to a free one in a mesh with customers, and for installer links. Older programs would refuse that.
-func (m *Member) nameFor(w waiting) string {
-	now := m.View.Now()
-	_, in := now.Log.Device(w.claim.Node)
-	if in || w.claim.Format() < command.CustomersSince || !now.Policy.HasBoundaries() && !w.invite.Lasting {
+// nameFor is what a waiting machine is called if a technician approves it on top of log. A name that
+// is taken gives way to a free one in a mesh with customers, and for installer links. Older programs
+// would refuse that. A manager's names end in the customer's code.
+func (m *Member) nameFor(log *trust.Log, w waiting, who trust.Technician) string {
+	boundaries := m.View.Now().Policy.HasBoundaries()
+	_, in := log.Device(w.claim.Node)
+	if mandate, ok := who.Mandate(w.invite.Customer); ok && (!in || mandate.CheckName(w.claim.Name) != nil) {
+		if name := log.FreeManagedName(w.claim.Name, mandate); w.checkMandate(who, name) == nil {
+			return name
+		}
+	}
+	if in || w.claim.Format() < command.CustomersSince || !boundaries && !w.invite.Lasting {
 		return w.claim.Name
 	}
-	return enrol.FreeName(now.Log, w.invite, w.claim.Name, now.Policy.HasBoundaries())
+	return enrol.FreeName(log, w.invite, w.claim.Name, boundaries)
 }
 
-// named gives a claim the name for its record, which no source has either.
-func (m *Member) named(ctx context.Context, w waiting) waiting {
-	now := m.View.Now()
-	w.claim.Name = m.nameFor(w)
-	if !now.Policy.HasBoundaries() {
-		return w
+// unusedName is nameFor, or another name where a source has that one.
+func (m *Member) unusedName(ctx context.Context, log *trust.Log, w waiting, who trust.Technician) string {
+	name := m.nameFor(log, w, who)
+	if !m.View.Now().Policy.HasBoundaries() {
+		return name
 	}
 	ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
 	defer cancel()
-	if stored, err := m.Documents.ReadAsMachine(ctx, document.Source, &w.claim.Name); err == nil && stored.InForce() != nil {
-		w.claim.Name = now.Log.FreeName(identity.Suffixed(w.claim.Name, "-"+cmp.Or(identity.CustomerCode(w.invite.Customer), "2")), true)
+	if stored, err := m.Documents.ReadAsMachine(ctx, document.Source, &name); err != nil || stored.InForce() == nil {
+		return name
 	}
-	return w
+	if mandate, ok := who.Mandate(w.invite.Customer); ok {
+		return log.FreeManagedName(w.claim.Name+"-2", mandate)
+	}
+	return log.FreeName(identity.Suffixed(name, "-"+cmp.Or(identity.CustomerCode(w.invite.Customer), "2")), true)
 }

@@ -75,7 +75,7 @@ func (s *ControllerService) caller(ctx context.Context) (peertls.Peer, error) {
 func (s *ControllerService) Follow(ctx context.Context, req *warrenv1.FollowRequest, stream warrenv1connect.ControllerServiceFollowServerStream) error {
 	peer, err := s.caller(ctx)
 	if err != nil {
-		return s.lastWord(stream, err)
+		return s.lastWord(peer.ID, req, stream, err)
 	}
 	ctx, leave, err := s.Rates.Follow(ctx, peer.ID)
 	if err != nil {
@@ -86,7 +86,7 @@ func (s *ControllerService) Follow(ctx context.Context, req *warrenv1.FollowRequ
 	s.take(peer, req.GetFacts())
 	member := func() error { return mustBeMember(s.View.Now().Log, peer.ID) }
 	if err := s.Followers.Serve(ctx, peer.ID, req, member, stream.Send); err != nil {
-		return s.lastWord(stream, err)
+		return s.lastWord(peer.ID, req, stream, err)
 	}
 	return replaced(ctx)
 }
@@ -144,14 +144,20 @@ func (s *ControllerService) enter(ctx context.Context, req *warrenv1.AttendReque
 	return a, nil
 }
 
-// lastWord lets a machine that was revoked see so, and nothing else.
-func (s *ControllerService) lastWord(stream warrenv1connect.ControllerServiceFollowServerStream, err error) error {
-	if fault.Of(err).Reason != "revoked" {
+// lastWord lets a machine that was revoked or removed see so, and nothing that came later.
+func (s *ControllerService) lastWord(id identity.NodeID, req *warrenv1.FollowRequest, stream warrenv1connect.ControllerServiceFollowServerStream, err error) error {
+	reason := fault.Of(err).Reason
+	if reason != "revoked" && reason != "removed" {
 		return err
 	}
 	log := s.View.Now().Log
 	mesh := log.Mesh()
-	_ = stream.Send(&warrenv1.View{Mesh: mesh[:], Revocations: log.Revocations()}) // it may have gone
+	v := &warrenv1.View{Mesh: mesh[:], Revocations: log.Revocations()}
+	if reason == "removed" {
+		v.FromSequence, v.FromChange = req.GetEntries(), req.GetChanges()
+		v.Entries, v.Changes = log.UpToRemoval(id, req.GetEntries(), req.GetChanges())
+	}
+	_ = stream.Send(v) // it may have gone
 	return err
 }
 

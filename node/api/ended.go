@@ -14,13 +14,15 @@ import (
 // maxStay is the longest time for which somebody is let in.
 const maxStay = 366 * 24 * time.Hour
 
-// stay is how long an approval is to last; 0 is without end. seconds is what was asked for.
-func (m *Member) stay(ctx context.Context, w waiting, seconds int64) (time.Duration, error) {
+// stayOf is how long an approval is to last; 0 is without end. seconds is what was asked for.
+func (m *Member) stayOf(ctx context.Context, w waiting, seconds int64) (time.Duration, error) {
 	switch {
 	case seconds == 0:
 		return 0, nil
 	case seconds < 0 || seconds > int64(maxStay/time.Second):
 		return 0, fault.New(fault.Invalid, "access that ends by itself lasts from one second to 366 days").Try("--for 4h")
+	case w.unconfirmed:
+		return 0, fault.New(fault.Invalid, "%s is a member already, so it cannot be let in for a time", w.claim.Name).Try("again without --for")
 	case w.invite.Admin:
 		return 0, fault.New(fault.Invalid, "an admin cannot be let in for a time, since they could let themselves in for good").
 			Try("warren reject %s, then invite them without --admin", w.claim.Node.Short())
@@ -51,6 +53,11 @@ func ownEnd(self trust.Device, now time.Time) []problem.Problem {
 	switch {
 	case !self.Final || self.Revoked:
 		return nil
+	case self.Removed:
+		return []problem.Problem{{
+			Code: problem.Removed, Severity: problem.Critical, Target: problem.Here, Since: self.NotAfter,
+			Summary: "a manager has removed this machine from the mesh", Hint: "warren leave; to join again, ask for a new invite",
+		}}
 	case self.Ended(now):
 		return []problem.Problem{{
 			Code: problem.AccessEnded, Severity: problem.Critical, Target: problem.Here, Since: self.NotAfter, Args: []string{end},
@@ -69,7 +76,7 @@ func ownEnd(self trust.Device, now time.Time) []problem.Problem {
 // revoked, a device whose clock is behind may still let them in.
 func (m *Member) leftBehind(at time.Time) (out []problem.Problem) {
 	now := m.View.Now()
-	if admin, ok := now.Log.TechnicianOfNode(m.Self); !ok || !admin.Admin || admin.Revoked || !now.Log.HasNewerRecords() {
+	if admin, ok := now.Log.TechnicianOfNode(m.Self); !ok || !admin.Admin || admin.Revoked || !now.Log.HasNewerRecords() && !now.Log.HasProviderRecords() {
 		return nil
 	}
 	for d := range now.Log.Devices() {

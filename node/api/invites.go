@@ -11,6 +11,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/command"
 	"warren/consensus/invite"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
@@ -54,6 +55,12 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 		return nil, err
 	}
 	out, link := &warrenv1.CreateInviteResponse{Expires: inv.GetNotAfter(), Grants: grants}, invite.Link{Mesh: m.log().Mesh(), Controllers: endpoints}
+	if !inv.GetLasting() && req.GetExpires() > int64(invite.MaxLifetime/time.Second) {
+		out.Unconfirmed = true
+		if err := m.Records.GateFormat(ctx, command.ProvidersSince, "a link without approval can last over seven days"); err != nil {
+			return nil, err
+		}
+	}
 	if inv.GetLasting() {
 		if link.ID, out.Again, err = m.sameLasting(ctx, inv, key); err == nil && !out.GetAgain() {
 			err = m.Records.Gate(ctx, "a link can last until it is revoked")
@@ -124,6 +131,7 @@ func checkInvite(req *warrenv1.CreateInviteRequest, t trust.Technician) error {
 	default:
 		return fault.New(fault.Invalid, "there is no role %q", req.GetRole()).Try("--role device, gateway, controller or technician")
 	}
+	longest := invite.LongestLife(!req.GetNoApproval())
 	plain := req.GetRole() == invite.RoleDevice && !req.GetOwnerDevice()
 	switch {
 	case req.GetAdmin() && req.GetRole() != invite.RoleTechnician:
@@ -140,8 +148,9 @@ func checkInvite(req *warrenv1.CreateInviteRequest, t trust.Technician) error {
 		return fault.New(fault.Invalid, "--uses %d is not between 1 and %d", req.GetUses(), invite.MaxUses).Try("--uses 10")
 	case req.GetUses() > 1 && !plain:
 		return fault.New(fault.Invalid, "only invites for devices can be used more than once").Try("--uses 1")
-	case req.GetExpires() <= 0 || req.GetExpires() > int64(invite.MaxLifetime/time.Second):
-		return fault.New(fault.Invalid, "an invite can be valid for at most %.0f days", invite.MaxLifetime.Hours()/24).Try("--expires 7d")
+	case req.GetExpires() <= 0 || req.GetExpires() > int64(longest/time.Second):
+		days := longest.Hours() / 24
+		return fault.New(fault.Invalid, "an invite can be valid for at most %.0f days", days).Try("--expires %.0fd", days)
 	}
 	for _, tag := range req.GetTags() {
 		if !identity.ValidName(tag) {
@@ -251,13 +260,13 @@ func (s inviteService) List(ctx context.Context, _ *warrenv1.ListInvitesRequest)
 			continue
 		}
 		if visible.Customer(inv.Customer) {
-			out.Invites = append(out.Invites, m.inviteInfo(inv, used[string(inv.ID[:])]))
+			out.Invites = append(out.Invites, m.inviteInfo(inv, used[string(inv.ID[:])], isWithdrawn(ledger, inv.ID)))
 		}
 	}
 	return out, nil
 }
 
-func (m *Member) inviteInfo(inv invite.Invite, used uint32) *warrenv1.InviteInfo {
+func (m *Member) inviteInfo(inv invite.Invite, used uint32, withdrawn bool) *warrenv1.InviteInfo {
 	out := &warrenv1.InviteInfo{
 		Id: hex.EncodeToString(inv.ID[:]), Role: inv.Role, Inviter: inv.Inviter, Tags: inv.Tags, Site: inv.Site,
 		Customer: inv.Customer, Ownership: "managed", Uses: uint32(inv.Uses), Used: used, //nolint:gosec // at most 1,000
@@ -268,7 +277,7 @@ func (m *Member) inviteInfo(inv invite.Invite, used uint32) *warrenv1.InviteInfo
 		out.Ownership = "byod"
 	}
 	switch log := m.View.Now().Log; {
-	case log.InviteRevoked(inv.ID[:]):
+	case withdrawn, log.InviteRevoked(inv.ID[:]):
 		out.State = "revoked"
 	case inv.Spent(int(used)):
 		out.State = "used"
@@ -283,7 +292,7 @@ func (m *Member) inviteInfo(inv invite.Invite, used uint32) *warrenv1.InviteInfo
 // Revoke implements InviteService.
 func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteRequest) (*warrenv1.RevokeInviteResponse, error) {
 	m := memberOf(ctx)
-	_, key, err := m.Caller.Admin(ctx)
+	t, key, err := m.Caller.Person(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -292,16 +301,26 @@ func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteReq
 		return nil, err
 	}
 	var found []byte
+	var own bool
+	visible := m.Caller.Visible(ctx)
 	word := strings.ToLower(req.GetId())
 	for _, stmt := range ledger.GetInvites() {
 		inv, err := invite.Read(stmt, m.log().Mesh())
-		if err != nil || word == "" || !strings.HasPrefix(hex.EncodeToString(inv.ID[:]), word) {
+		if err != nil || !visible.Customer(inv.Customer) || word == "" || !strings.HasPrefix(hex.EncodeToString(inv.ID[:]), word) {
 			continue
 		}
 		if found != nil && !bytes.Equal(found, inv.ID[:]) {
 			return nil, fault.New(fault.Conflict, "%q matches several invites", word).Try("warren invites, then use the full ID")
 		}
 		found = bytes.Clone(inv.ID[:])
+		own = inv.Signer.Equal(t.Key)
+	}
+	if !t.Admin && !own {
+		return nil, fault.New(fault.Denied, "technician %q is not an admin, and can only revoke their own invites", t.Name).Try("warren invites, or ask an admin")
+	}
+	if older := m.View.ControllersBefore(command.ProvidersSince); !t.Admin && len(older) > 0 {
+		return nil, fault.New(fault.Unavailable, "technicians can revoke their own invites once every controller has this version of warren, but %s", fault.RunOlder(older)).
+			Because("early").Try("ask an admin to revoke it, or to upgrade %s", older[0])
 	}
 	if found == nil {
 		return nil, fault.New(fault.NotFound, "there is no invite %q", req.GetId()).Try("warren invites")

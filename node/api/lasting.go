@@ -32,7 +32,7 @@ func (m *Member) sameLasting(ctx context.Context, want *warrenv1.Invite, key ed2
 	log := m.View.Now().Log
 	for _, stmt := range ledger.GetInvites() {
 		inv, err := invite.Read(stmt, log.Mesh())
-		if err == nil && inv.Lasting && !log.InviteRevoked(inv.ID[:]) && inv.Role == want.GetRole() &&
+		if err == nil && inv.Lasting && !log.InviteRevoked(inv.ID[:]) && !isWithdrawn(ledger, inv.ID) && inv.Role == want.GetRole() &&
 			inv.Site == want.GetSite() && inv.Customer == want.GetCustomer() &&
 			slices.Equal(slices.Sorted(slices.Values(inv.Tags)), slices.Sorted(slices.Values(want.GetTags()))) &&
 			inv.Signer.Equal(key.Public()) && inv.Key.Equal(invite.Key(invite.LastingSecret(key, inv.ID)).Public()) {

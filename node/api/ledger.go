@@ -1,6 +1,9 @@
 package api
 
 import (
+	"bytes"
+	"slices"
+
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/invite"
 	"warren/consensus/policy"
@@ -20,6 +23,7 @@ func visibleLedger(ledger *warrenv1.LedgerResponse, mesh identity.MeshID, visibl
 			shown[string(inv.ID[:])] = true
 		}
 	}
+	out.Withdrawn = slices.DeleteFunc(slices.Clone(ledger.GetWithdrawn()), func(id []byte) bool { return !shown[string(id)] })
 	for _, c := range ledger.GetClaims() {
 		var claim warrenv1.Claim
 		if _, err := identity.Open(c.GetClaim(), identity.TypeClaim, &claim); err == nil && shown[string(claim.GetInvite())] {
@@ -27,4 +31,9 @@ func visibleLedger(ledger *warrenv1.LedgerResponse, mesh identity.MeshID, visibl
 		}
 	}
 	return out
+}
+
+// isWithdrawn tells that an inviter who is no admin has revoked their invite.
+func isWithdrawn(ledger *warrenv1.LedgerResponse, id invite.ID) bool {
+	return slices.ContainsFunc(ledger.GetWithdrawn(), func(other []byte) bool { return bytes.Equal(other, id[:]) })
 }

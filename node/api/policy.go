@@ -77,6 +77,7 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 	for _, w := range p.Warnings(members, shown.sources()...) {
 		out.Notes = append(out.Notes, w.String())
 	}
+	out.Notes = append(out.Notes, shown.newlyAssignable(p, text)...)
 	if want := req.GetIfRevision(); want != 0 && want != revision {
 		return nil, fault.New(fault.Conflict, "the policy is now at revision %d, not %d", revision, want).Try("warren policy show")
 	}
@@ -140,6 +141,8 @@ func mustBeMember(log *trust.Log, id identity.NodeID) error {
 		return fault.New(fault.Denied, "node %s is not a member", id.Short()).Because("no-member")
 	case d.Revoked:
 		return fault.New(fault.Denied, "node %s was revoked", id.Short()).Because("revoked")
+	case d.Removed:
+		return fault.New(fault.Denied, "a manager has removed %s from the mesh", d.Name).Because("removed").Try("warren leave; to join again, ask for a new invite")
 	case d.Ended(time.Now()):
 		return fault.New(fault.Denied, "the access of %s ended at %s", d.Name, moment(d.NotAfter)).Because("ended").Try("ask an admin for a new invite")
 	}

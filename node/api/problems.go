@@ -72,7 +72,7 @@ func (m *Member) problems(ctx context.Context) []problem.Problem {
 		if out = m.cutOff(ctx); out == nil {
 			out = append(controllersDown(m.listControllers(ctx), m.Contact), m.peersDown(ctx)...)
 		}
-		out = slices.Concat(out, m.voters(), m.technicianOut(), ownEnd(self, time.Now()), m.leftBehind(time.Now()))
+		out = slices.Concat(out, m.voters(), m.technicianOut(), ownEnd(self, time.Now()), ownRestriction(self), m.leftBehind(time.Now()))
 	}
 	if now.PolicyErr != nil {
 		_, revision := now.Log.Policy()

@@ -12,10 +12,13 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
+	"warren/node/caller"
 	"warren/node/directory"
 	"warren/node/fault"
 	"warren/node/presence"
 	"warren/node/proposer"
+	"warren/node/records"
+	"warren/node/view"
 )
 
 // target is what a revocation means: a machine, a technician, or both where
@@ -64,13 +67,16 @@ func (m *Member) target(word string, technicianOnly bool) (target, error) {
 // Revoke implements NodeService.
 func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*warrenv1.RevokeResponse, error) {
 	m := memberOf(ctx)
-	_, key, err := m.Caller.Admin(ctx)
+	who, key, err := m.Caller.Manager(ctx)
 	if err != nil {
 		return nil, err
 	}
 	t, err := m.target(req.GetTarget(), req.GetTechnician())
 	if err != nil {
 		return nil, err
+	}
+	if !who.Admin {
+		return m.remove(ctx, who, key, t, req)
 	}
 	out := &warrenv1.RevokeResponse{}
 	var all []*warrenv1.Statement
@@ -123,7 +129,35 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 	if entered {
 		out.Outcome = "entered"
 	}
+	if entered && t.technician != nil {
+		if err := m.Records.AlignMandates(ctx, key, m.View.Now().Policy); err != nil {
+			m.Log.Warn("the mandates of a revoked technician were not withdrawn", "err", err)
+		}
+	}
 	return out, nil
+}
+
+// remove is a manager's Revoke. It is a change, since only changes are ordered with the moves of
+// machines between customers.
+func (m *Member) remove(ctx context.Context, manager trust.Technician, key ed25519.PrivateKey, t target, req *warrenv1.RevokeRequest) (*warrenv1.RevokeResponse, error) {
+	if t.technician != nil {
+		return nil, caller.Refusal(trust.OutsideMandate("only an admin removes a technician or their machine"))
+	}
+	if t.device.Removed {
+		return nil, fault.New(fault.Conflict, "%s has been removed already", t.device.Name).Try("ask an admin to revoke it, which frees its name")
+	}
+	out := &warrenv1.RevokeResponse{Kind: "node", Name: t.device.Name, Id: t.device.ID.String(), Removal: true}
+	change := &warrenv1.MemberChange{Node: t.device.ID[:], Removal: &warrenv1.Removal{Time: time.Now().Unix(), Reason: req.GetReason()}}
+	removal := records.Amendment{Members: []*warrenv1.MemberChange{change}}
+	if err := m.View.Now().Log.MayChange(manager, removal.Members); err != nil || req.GetDryRun() {
+		return out, caller.Refusal(err)
+	}
+	_, err := m.Records.Amend(ctx, key, func(view.Now) (records.Amendment, error) { return removal, nil })
+	if fault.KindOf(err) == fault.Unavailable {
+		return nil, fault.New(fault.Unavailable, "a manager needs a controller to remove a machine: %w", err).Try("again, or ask an admin, who needs none")
+	}
+	out.Outcome = "entered"
+	return out, err
 }
 
 // revocation signs one, and asks the log whether it holds: a refusal then names

@@ -265,6 +265,9 @@ func (w *watcher) compare() {
 		next := w.member.deviceNow(w.shown, d, seen)
 		if before, known := w.devices[d.ID]; !known || !proto.Equal(before, next) {
 			w.row(d.ID, next)
+			if before.GetUnconfirmed() || next.GetUnconfirmed() {
+				w.changed["pending"] = true
+			}
 		}
 	}
 	for id := range gone {
@@ -329,7 +332,7 @@ func (w *watcher) count(ledger *warrenv1.LedgerResponse) {
 	before := w.ledger
 	w.counted = ledger
 	for i, m := range []proto.Message{
-		&warrenv1.LedgerResponse{Invites: ledger.GetInvites()}, &warrenv1.LedgerResponse{Claims: ledger.GetClaims()},
+		&warrenv1.LedgerResponse{Invites: ledger.GetInvites()}, &warrenv1.LedgerResponse{Claims: ledger.GetClaims(), Withdrawn: ledger.GetWithdrawn()},
 	} {
 		text, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 		if err != nil {

@@ -141,6 +141,46 @@ func (k Keys) Admin(ctx context.Context) (trust.Technician, ed25519.PrivateKey, 
 	return k.Person(ctx)
 }
 
+// WhoManager is Who, where that person is an admin or the manager of some customer. The caller
+// still has to check that what is asked lies within their mandates.
+func (k Keys) WhoManager(ctx context.Context) (trust.Technician, error) {
+	if t, err := k.Who(ctx); err == nil && len(t.Mandates) > 0 {
+		return t, nil
+	}
+	return k.WhoAdmin(ctx)
+}
+
+// Manager is WhoManager with the key to sign with.
+func (k Keys) Manager(ctx context.Context) (trust.Technician, ed25519.PrivateKey, error) {
+	if t, err := k.WhoManager(ctx); err != nil {
+		return t, nil, err
+	}
+	return k.Person(ctx)
+}
+
+// MandateFor gives a manager's mandate for the customer with a label, or their only one where the
+// label is empty.
+func MandateFor(t trust.Technician, label string) (trust.Mandate, error) {
+	m, ok := t.Mandate(label)
+	switch {
+	case ok:
+		return m, nil
+	case label == "" && len(t.Mandates) == 1:
+		return t.Mandates[0], nil
+	case label == "" && len(t.Mandates) > 1:
+		return m, fault.New(fault.Invalid, "%s manages several customers, and none is named", t.Name).Try("--customer %s", t.Mandates[0].Customer)
+	}
+	return m, Refusal(trust.OutsideMandate(t.Name + " does not manage that customer"))
+}
+
+// Refusal says for people that something lies outside a mandate. Other errors stay as they are.
+func Refusal(err error) error {
+	if outside, ok := errors.AsType[trust.OutsideMandate](err); ok {
+		return fault.New(fault.Denied, "%w", outside).Because("outside-mandate").Try("ask an admin; warren technicians lists them, and your mandates")
+	}
+	return err
+}
+
 // Reader refuses a local caller who may not ask the controllers about the fleet. The
 // technician may, and on a controller without one, whoever runs the node.
 func (k Keys) Reader(ctx context.Context) error {

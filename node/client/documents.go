@@ -51,6 +51,9 @@ func NewChecker(c *connect.Client) Checker {
 	}
 }
 
+// CustomerReceivers is the kind of a customer's own receivers file.
+const CustomerReceivers = fleet.CustomerReceiversDocument
+
 // Checked is what a valid file comes to.
 type Checked struct {
 	// Shown is the text without its secrets.
@@ -70,17 +73,22 @@ func (c Checker) Check(ctx context.Context, kind string, text []byte) (Checked, 
 		summary := fmt.Sprintf("Alerting rules: %d. Recording rules: %d.", r.GetAlertingRules(), r.GetRecordingRules())
 		return Checked{string(text), []string{summary}, r.GetWarnings()}, err
 	case Receivers:
-		r, err := c.Notify.Check(ctx, &fleetv1.CheckReceiversRequest{Text: text, Placeholders: true})
-		if len(r.GetErrors()) > 0 {
-			return Checked{}, mistakes(r.GetErrors())
-		}
-		summary := fmt.Sprintf("Receivers: %d. Routes: %d.", len(r.GetReceivers()), r.GetRoutes())
-		return Checked{r.GetRedacted(), []string{summary}, r.GetWarnings()}, err
+		return c.CheckReceivers(ctx, &fleetv1.CheckReceiversRequest{Text: text, Placeholders: true})
 	case Storage:
 		r, err := c.Query.CheckStorage(ctx, &fleetv1.CheckStorageRequest{Body: text})
 		return Checked{Shown: r.GetRedacted(), Summary: r.GetSummary()}, err
 	}
 	return Checked{}, fault.New(fault.Invalid, "documents of kind %.40q are not written as files", kind).Try("rules, receivers or storage")
+}
+
+// CheckReceivers is Check for the mesh's receivers file, or for a customer's own.
+func (c Checker) CheckReceivers(ctx context.Context, req *fleetv1.CheckReceiversRequest) (Checked, error) {
+	r, err := c.Notify.Check(ctx, req)
+	if len(r.GetErrors()) > 0 {
+		return Checked{}, mistakes(r.GetErrors())
+	}
+	summary := fmt.Sprintf("Receivers: %d. Routes: %d.", len(r.GetReceivers()), r.GetRoutes())
+	return Checked{r.GetRedacted(), []string{summary}, r.GetWarnings()}, err
 }
 
 func mistakes(list []*fleetv1.ReceiversError) error {

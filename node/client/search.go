@@ -24,7 +24,7 @@ func DeviceRecord(d *warrenv1.Device) *fleetv1.DeviceRecord {
 		Id: d.GetId(), Name: d.GetName(), Role: d.GetRole(), Addresses: d.GetAddresses(), Tags: d.GetTags(), Support: d.GetSupport(),
 		Site: d.GetSite(), Customer: d.GetCustomer(), Ownership: d.GetOwnership(), Owner: d.GetOwner(), Routes: d.GetRoutes(),
 		Online: d.GetOnline(), Revoked: d.GetRevoked(), Joined: d.GetJoined() * 1000, Expires: d.GetExpires() * 1000, State: d.GetState(),
-		Asleep: d.GetAsleep(), Final: d.GetFinal(),
+		Asleep: d.GetAsleep(), Final: d.GetFinal(), Unconfirmed: d.GetUnconfirmed(), Removed: d.GetRemoved(),
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -231,18 +232,36 @@ func (r *rosters) presence(row *row, was *fleetv1.Machine, heard *gossip.Member,
 }
 
 // readers are the technicians whose own machine is in force, each with the machines
-// on which the policy gives them any verb but ping.
+// on which the policy gives them any verb but ping, and the managed machines of the
+// customers that they manage.
 func readers(p *policy.Policy, members policy.Directory) []*fleetv1.Reader {
 	members.Devices = slices.DeleteFunc(slices.Clone(members.Devices), func(d policy.Device) bool { return d.Client != nil })
 	compiled := policy.Compile(p, members)
+	managed := sync.OnceValue(func() map[string][]string {
+		byCustomer := map[string][]string{}
+		for _, d := range members.Devices {
+			if !d.BYOD() {
+				code := identity.CustomerCode(d.Customer)
+				byCustomer[code] = append(byCustomer[code], d.ID.String())
+			}
+		}
+		return byCustomer
+	})
 	var out []*fleetv1.Reader
 	for _, t := range members.Technicians {
 		if !compiled.Has(t.Node) {
 			continue
 		}
-		reader := &fleetv1.Reader{Node: t.Node.String(), Name: t.Name, Admin: t.Admin}
+		reader := &fleetv1.Reader{Node: t.Node.String(), Name: t.Name, Admin: t.Admin, Manages: t.Manages}
 		for _, d := range compiled.Readable(t.Name) {
 			reader.Machines = append(reader.Machines, d.ID.String())
+		}
+		if len(t.Manages) > 0 {
+			for _, code := range t.Manages {
+				reader.Machines = append(reader.Machines, managed()[code]...)
+			}
+			slices.Sort(reader.GetMachines())
+			reader.Machines = slices.Compact(reader.GetMachines())
 		}
 		visible := compiled.VisibleTo(t.Name)
 		reader.Confined, reader.Customers = !visible.All, visible.Customers

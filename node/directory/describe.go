@@ -21,6 +21,7 @@ func Describe(log trust.Shown, d trust.Device, seen presence.Sight) *warrenv1.De
 		out.Ownership, out.Support = "byod", invite.SupportWord(d.Support)
 	}
 	out.Expires, out.Final = UnixOrZero(d.NotAfter), d.Final
+	out.Unconfirmed, out.Removed = d.Unconfirmed, d.Removed
 	if d.Client != nil {
 		out.Role, out.Expires = client.RoleClient, UnixOrZero(d.Client.Expires)
 	}

@@ -2,6 +2,7 @@ package documents
 
 import (
 	"context"
+	"slices"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/document"
@@ -41,6 +42,8 @@ func hidden(v *document.Version, reader fleet.Scope) bool {
 	switch kind, _ := document.KindOf(v.Kind); {
 	case kind.Of != "": // it goes with its job
 		return false
+	case kind.Delegable && reader.Name != "" && !reader.Admin:
+		return !slices.Contains(reader.Manages, v.Customer)
 	case !reader.Confined(), v.Author == reader.Name, v.Customer == document.EveryCustomer, v.Kind == document.Provider, v.Kind == fleet.SilenceDocument:
 		return false
 	case v.Kind == document.Customer:

@@ -77,7 +77,7 @@ func mayRead(scope fleet.Scope, kind string) error {
 		return fault.New(fault.Invalid, "there are no documents of kind %.40q", kind).Try("rules, receivers, storage, silence, search or report")
 	case scope.Name == "" && !scope.All:
 		return fault.New(fault.Denied, "no technician works from this machine").Try("again on a technician's machine").Says(fault.NoTechnician)
-	case scope.Name != "" && !scope.Admin && rules.Readers == document.Admins:
+	case scope.Name != "" && !scope.Admin && rules.Readers == document.Admins && (!rules.Delegable || len(scope.Manages) == 0):
 		return fault.New(fault.Denied, "technician %q is not an admin", scope.Name).
 			Try("again on an admin's machine; warren technicians lists them").Says(fault.NotAdmin)
 	case scope.Confined() && !rules.Named && kind != document.Provider:

@@ -16,6 +16,7 @@ import (
 	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
+	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/proposer"
 )
@@ -61,7 +62,9 @@ func (c *Client) Write(ctx context.Context, d document.Draft) (*fleetv1.Document
 func (c *Client) NewWriter(ctx context.Context, d document.Draft) (*Writer, error) {
 	kind, known := document.KindOf(d.Kind)
 	signer := c.Caller.Person
-	if kind.Admin {
+	if kind.Delegable {
+		signer = c.Caller.Manager
+	} else if kind.Admin {
 		signer = c.Caller.Admin
 	}
 	author, key, err := signer(ctx)
@@ -167,7 +170,7 @@ func (w *Writer) mayReplace(old *fleetv1.DocumentVersion) error {
 		return OtherRevision(old.GetRevision(), *w.IfRevision)
 	case old == nil && d.Deleted:
 		return noDocument(d.Kind, d.Name)
-	case old != nil && w.Kind.Of == "" && !w.Author.Admin && old.GetAuthor() != w.Author.Name:
+	case old != nil && w.Kind.Of == "" && !w.Author.Admin && !w.Kind.Delegable && old.GetAuthor() != w.Author.Name:
 		return fault.New(fault.Denied, "%s %q belongs to %s", d.Kind, d.Name, old.GetAuthor()).Try("ask %s or an admin", old.GetAuthor())
 	}
 	return nil
@@ -209,6 +212,8 @@ func (w *Writer) refused(err error) error {
 		return w.client.Refused(err)
 	case errors.Is(err, state.ErrEarly):
 		return w.client.HeldBack(w.Draft.Kind, w.Kind.Since)
+	case errors.Is(err, state.ErrDenied) && w.Kind.Delegable && !w.Author.Admin:
+		return caller.Refusal(trust.OutsideMandate(fmt.Sprintf("no mandate of %s covers the %s %s", w.Author.Name, w.Draft.Kind, w.Draft.Name)))
 	case errors.Is(err, state.ErrFull) && w.Kind.Job:
 		return fault.New(fault.Conflict, "the controllers have no room for more jobs").Because("full").
 			Try("warren run, which needs none; a job makes room %d days after it has expired or was cancelled", document.JobRetention/(24*time.Hour))

@@ -12,12 +12,12 @@ import (
 
 // Admit signs the records that a claim leads to, as entries that follow log:
 // a technician's own record, the machine's, and a controller's.
-func Admit(log *trust.Log, inv invite.Invite, claim invite.Claim, admin ed25519.PrivateKey, now time.Time) ([]*warrenv1.Statement, error) {
-	return AdmitFor(log, inv, claim, admin, now, 0)
+func Admit(log *trust.Log, inv invite.Invite, claim invite.Claim, approver ed25519.PrivateKey, now time.Time) ([]*warrenv1.Statement, error) {
+	return AdmitFor(log, inv, claim, approver, now, 0)
 }
 
 // AdmitFor is Admit with records that end for good after stay, unless that is 0.
-func AdmitFor(log *trust.Log, inv invite.Invite, claim invite.Claim, admin ed25519.PrivateKey, now time.Time, stay time.Duration) ([]*warrenv1.Statement, error) {
+func AdmitFor(log *trust.Log, inv invite.Invite, claim invite.Claim, approver ed25519.PrivateKey, now time.Time, stay time.Duration) ([]*warrenv1.Statement, error) {
 	var end int64
 	if stay > 0 {
 		end = now.Add(stay).Round(time.Second).Unix()
@@ -37,7 +37,11 @@ func AdmitFor(log *trust.Log, inv invite.Invite, claim invite.Claim, admin ed255
 		case *warrenv1.TechnicianRecord: // one person may work from several machines
 			record.Name, record.NotAfter = log.FreeTechnicianName(claim.Person()), end
 		}
-		entry, err := trust.SignEntry(log.Draft(now, body), admin)
+		draft := log.Draft(now, body)
+		if signer, _ := approver.Public().(ed25519.PublicKey); len(log.Mandates(signer)) > 0 {
+			draft.Revocations = nil // a manager folds none
+		}
+		entry, err := trust.SignEntry(draft, approver)
 		if err != nil {
 			return nil, err
 		}

@@ -60,6 +60,8 @@ type Ledger interface {
 	Heard(node identity.NodeID, format uint32)
 	// Needs is the oldest format with which a machine can be a member.
 	Needs() uint32
+	// AllRead tells that no member would be locked out by a statement of that format.
+	AllRead(format uint32) bool
 	// First is the View a newly admitted machine starts with: all of it where from is
 	// nil, else the part that begins with that entry.
 	First(from *uint64) *warrenv1.View
@@ -108,7 +110,7 @@ func (s *Server) Greet(ctx context.Context, req *warrenv1.GreetRequest) (*warren
 	if err := s.usable(row, peer.ID); err != nil {
 		return nil, err
 	}
-	if req.GetFormat() < s.ledger.Needs() || req.GetFormat() < command.CustomersSince && row.Invite.Newer() {
+	if req.GetFormat() < max(s.ledger.Needs(), state.FormatOf(row.Invite)) {
 		return nil, TooOld("this machine")
 	}
 	nonce, err := s.issue(peer.ID)
@@ -145,6 +147,11 @@ func (s *Server) Claim(ctx context.Context, req *warrenv1.ClaimRequest) (*warren
 	}
 	if err := s.usable(row, peer.ID); err != nil {
 		return nil, err
+	}
+	// An older machine may have joined since the link was made, and could not read this admission.
+	if row.Invite.Long() && !s.ledger.AllRead(command.ProvidersSince) {
+		return nil, fault.New(fault.Unavailable, "a link of over seven days works only while every member of the mesh runs a version of warren that knows such links").
+			Because("early").Try("ask an admin to upgrade the older members, or for a shorter link")
 	}
 	if err := s.checkName(row, claim); err != nil { // before it is ordered, or it would wait for good
 		return nil, err

@@ -34,6 +34,8 @@ import (
 // world is a founded mesh, its one controller's replica without Raft, and the
 // Server there.
 type world struct {
+	hasOlderMember bool
+
 	t      testing.TB
 	mesh   identity.MeshID
 	files  statedir.Files
@@ -125,6 +127,8 @@ func (w *world) Enter(ctx context.Context, body any, done func(*trust.Log) bool)
 }
 
 func (w *world) Needs() uint32 { return 0 }
+
+func (w *world) AllRead(uint32) bool { return !w.hasOlderMember }
 
 func (w *world) Heard(identity.NodeID, uint32) {}
 
@@ -234,7 +238,7 @@ func (w *world) claim(g joiner, k ticket, name string, nonce []byte, edit ...fun
 }
 
 func (w *world) greet(g joiner, k ticket) (*warrenv1.GreetResponse, error) {
-	return w.server.Greet(g.calls(w.t.Context()), &warrenv1.GreetRequest{Mesh: w.mesh[:], Invite: k.id[:]})
+	return w.server.Greet(g.calls(w.t.Context()), &warrenv1.GreetRequest{Mesh: w.mesh[:], Invite: k.id[:], Format: command.Newest})
 }
 
 // joins greets and claims.

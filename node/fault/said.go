@@ -67,8 +67,9 @@ const (
 
 // What is to be known of a machine that waits.
 const (
-	MakesAdmin Code = "makes-admin"
-	NameTaken  Code = "name-taken" // to a newcomer: name, a free one
+	MakesAdmin   Code = "makes-admin"
+	LeftToAdmins Code = "left-to-admins"
+	NameTaken    Code = "name-taken" // to a newcomer: name, a free one
 )
 
 // What somebody typed that cannot be taken.

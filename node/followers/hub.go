@@ -190,7 +190,8 @@ func changed(before, now view.Now) (about []identity.NodeID, everybody bool) {
 	if log == was {
 		return nil, false
 	}
-	if len(log.Technicians()) != len(was.Technicians()) || !slices.Equal(log.Controllers(), was.Controllers()) || log.Changed() < was.Changed() {
+	if len(log.Technicians()) != len(was.Technicians()) || !slices.Equal(log.Controllers(), was.Controllers()) || log.Changed() < was.Changed() ||
+		!log.SameMandates(was) {
 		return nil, true
 	}
 	for _, s := range log.Changes(was.Changed()) {

@@ -1,6 +1,7 @@
 package plan_test
 
 import (
+	"crypto/ed25519"
 	"fmt"
 	"strings"
 	"testing"
@@ -57,6 +58,25 @@ func BenchmarkFor5000(b *testing.B) {
 
 // BenchmarkForProvider has the same bar, with 200 customers and 50 technicians.
 func BenchmarkForProvider(b *testing.B) {
+	benchmarkFor(b, providerWorld(b).view(policytest.Provider(), day0.Add(time.Hour)))
+}
+
+// BenchmarkForManagers has the same bar, with one more technician as the manager of each customer.
+func BenchmarkForManagers(b *testing.B) {
+	w := providerWorld(b)
+	for i := range 200 {
+		name := fmt.Sprint("manager-", i)
+		customer, site, tags := policytest.Place(i)
+		w.device(&warrenv1.DeviceRecord{Name: name, Roles: []string{"technician"}}, false)
+		w.state(name, name)
+		w.technician(name, name, false, time.Time{})
+		w.append(&warrenv1.MandateRecord{Technician: personKey(name)[ed25519.SeedSize:], Customer: customer, Tags: tags, Sites: []string{site}})
+	}
+	benchmarkFor(b, w.view(policytest.Provider(), day0.Add(time.Hour)))
+}
+
+func providerWorld(b *testing.B) *world {
+	b.Helper()
 	w := found(b, "n-3")
 	for i := range 5000 {
 		name := fmt.Sprint("n-", i)
@@ -75,7 +95,7 @@ func BenchmarkForProvider(b *testing.B) {
 			w.technician(fmt.Sprint("t-", i-4), name, i < 6, time.Time{})
 		}
 	}
-	benchmarkFor(b, w.view(policytest.Provider(), day0.Add(time.Hour)))
+	return w
 }
 
 func benchmarkFor(b *testing.B, view plan.View) {

@@ -112,17 +112,17 @@ func (b *builder) pool() {
 }
 
 // place is what the machines of a pool have in common. No pool spans two customers, and
-// private machines keep to themselves.
+// private and unconfirmed machines keep to themselves.
 type place struct {
-	customer, site string
-	private        bool
+	customer, site       string
+	private, unconfirmed bool
 }
 
 func placeOf(d trust.Device) place {
 	if d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
 		return place{customer: d.Customer, private: true}
 	}
-	return place{customer: d.Customer, site: d.Site}
+	return place{customer: d.Customer, site: d.Site, unconfirmed: d.Unconfirmed}
 }
 
 // census is what pools need to know of the machines in force, most of which a device's

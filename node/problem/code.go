@@ -48,8 +48,10 @@ const (
 	RecordEnds         Code = "record-ends"        // day it ends, day it leaves
 	RecordEnded        Code = "record-ended"       // day it ended
 	AccessEnds         Code = "access-ends"        // time
-	AccessEnded        Code = "access-ended"       // time
-	ClientsPort        Code = "clients-port"       // why
+	Removed            Code = "removed"
+	Unconfirmed        Code = "unconfirmed"
+	AccessEnded        Code = "access-ended" // time
+	ClientsPort        Code = "clients-port" // why
 	NoConsole          Code = "no-console"
 	DiskFull           Code = "disk-full" // why it takes no changes
 	DiskStopsLog       Code = "disk-stops-log"

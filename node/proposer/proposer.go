@@ -95,6 +95,9 @@ func LedgerOf(s state.View, claims Claims) *warrenv1.LedgerResponse {
 	out := &warrenv1.LedgerResponse{Revision: s.Revision()}
 	for _, i := range s.Invites() {
 		out.Invites = append(out.Invites, i.Statement)
+		if id := i.Invite.ID[:]; i.Revoked && !s.Log().InviteRevoked(id) {
+			out.Withdrawn = append(out.Withdrawn, id)
+		}
 	}
 	for _, c := range s.Claims() {
 		if claims == PendingClaims && c.State != warrenv1.ClaimState_CLAIM_STATE_PENDING {

@@ -76,9 +76,9 @@ func (a Amendment) Preview(log *trust.Log) (*trust.Log, error) {
 	return after, checkCustomers(log, after, a.Members)
 }
 
-// Amend signs what draft gives with an admin's key, and waits until it is ordered. Where
-// others sign at the same moment, it drafts again on top of theirs. An empty amendment
-// is a success.
+// Amend signs what draft gives with the key of an admin or a manager, and waits until it is
+// ordered. Where others sign at the same moment, it drafts again on top of theirs.
+// An empty amendment is a success.
 func (e *Editor) Amend(ctx context.Context, key ed25519.PrivateKey, draft func(view.Now) (Amendment, error)) (revision uint64, err error) {
 	const tries = 30
 	var last [32]byte

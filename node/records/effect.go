@@ -18,8 +18,8 @@ import (
 	"warren/node/view"
 )
 
-// effectOf says what changes would do, in records and in what is allowed.
-func (m *Machines) effectOf(now view.Now, after *trust.Log, changes []*warrenv1.MemberChange) *warrenv1.RecordEffect {
+// effectOf says what changes would do, in records and in what is allowed among the visible members.
+func (m *Machines) effectOf(now view.Now, after *trust.Log, visible policy.Visibility, changes []*warrenv1.MemberChange) *warrenv1.RecordEffect {
 	out := &warrenv1.RecordEffect{}
 	for _, change := range changes {
 		id := identity.NodeID(change.GetNode())
@@ -31,8 +31,8 @@ func (m *Machines) effectOf(now view.Now, after *trust.Log, changes []*warrenv1.
 	}
 	slices.SortFunc(out.Records, func(a, b *warrenv1.RecordChange) int { return strings.Compare(a.GetName(), b.GetName()) })
 	at := time.Now()
-	before, _ := policy.Members(now.Log, at)
-	then, _ := policy.Members(after, at)
+	before, _ := policy.Members(view.ShownTo(now.Log, visible), at)
+	then, _ := policy.Members(view.ShownTo(after, visible), at)
 	diff := policy.CompareMembers(now.Policy, before, then)
 	out.Allowed, out.Denied = ChangesOf(diff.Allowed), ChangesOf(diff.Denied)
 	out.Devices = uint32(len(before.Devices)) //nolint:gosec // thousands

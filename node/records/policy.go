@@ -8,14 +8,28 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/policy"
 	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/node/fault"
 )
 
 // ReplacePolicy signs a text that the caller has checked, in place of a revision, and gives the
-// revision that has it.
+// revision that has it. The mandates follow the customers that the text declares.
 func (e *Editor) ReplacePolicy(ctx context.Context, key ed25519.PrivateKey, text []byte, revision uint64) (uint64, error) {
+	revision, err := e.orderPolicy(ctx, key, text, revision)
+	if err != nil {
+		return 0, err
+	}
+	p, _ := policy.Parse(text) // the caller has checked it
+	if err := e.AlignMandates(ctx, key, p); err != nil {
+		return 0, fault.New(fault.KindOf(err), "the policy is in force, but the managers' mandates were not brought in line with its customers: %w", err).
+			Try("warren technicians, then warren technicians grant NAME --on customer:CODE --manage, or --manage=false")
+	}
+	return revision, nil
+}
+
+func (e *Editor) orderPolicy(ctx context.Context, key ed25519.PrivateKey, text []byte, revision uint64) (uint64, error) {
 	hash := sha256.Sum256(text)
 	const tries = 10
 	for range tries {

@@ -23,13 +23,21 @@ func Pollers(s *agentlessv1.Source, log trust.Records) []trust.Device {
 	if len(s.GetPollers()) == 0 && s.GetSite() != "" {
 		pollers = slices.Clone(log.Gateways(trust.SiteLabel(s.GetSite())))
 	}
-	return slices.DeleteFunc(pollers, func(d trust.Device) bool { return !CanPoll(d) })
+	return slices.DeleteFunc(pollers, func(d trust.Device) bool {
+		return !CanPoll(d) || s.GetDelegated() && !IsOwnPoller(d, s.GetCustomer())
+	})
 }
 
-// CanPoll reports whether the record of a member allows it to be a poller. Revoked members,
-// WireGuard clients and private machines never poll.
+// IsOwnPoller reports whether a member may poll what the managers of a customer add. Through any
+// other machine they could probe the provider's network.
+func IsOwnPoller(d trust.Device, customer string) bool {
+	return identity.SameCustomer(d.Customer, customer) && (d.Role() == trust.RoleDevice || d.Role() == trust.RoleGateway)
+}
+
+// CanPoll reports whether the record of a member allows it to be a poller. Revoked, removed and
+// unconfirmed members, WireGuard clients and private machines never poll.
 func CanPoll(d trust.Device) bool {
-	return !d.Revoked && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
+	return !d.Revoked && !d.Removed && !d.Unconfirmed && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
 }
 
 // PollerFitsCustomer reports whether a poller that belongs to pollerCustomer may hold the secrets

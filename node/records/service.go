@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/caller"
@@ -39,10 +40,8 @@ type Machines struct {
 // Preview implements RecordService.
 func (s Service) Preview(ctx context.Context, req *warrenv1.PreviewRecordsRequest) (*warrenv1.PreviewRecordsResponse, error) {
 	m := s.Machines(ctx)
-	if !m.Caller.Visible(ctx).All { // the effect is on the whole mesh
-		if _, err := m.Caller.WhoAdmin(ctx); err != nil {
-			return nil, err
-		}
+	if _, err := m.Caller.WhoManager(ctx); err != nil && !m.Caller.Visible(ctx).All {
+		return nil, err
 	}
 	edit, err := m.resolved(ctx, req.GetEdit())
 	if err != nil {
@@ -51,7 +50,7 @@ func (s Service) Preview(ctx context.Context, req *warrenv1.PreviewRecordsReques
 	if err := m.mayRoute(ctx, edit); err != nil {
 		return nil, err
 	}
-	_, effect, err := m.edited(m.Editor.View.Now(), edit)
+	_, effect, err := m.edited(ctx, m.Editor.View.Now(), edit)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +61,7 @@ func (s Service) Preview(ctx context.Context, req *warrenv1.PreviewRecordsReques
 // signs anew on top of theirs, as long as the edit does what was shown.
 func (s Service) Change(ctx context.Context, req *warrenv1.ChangeRecordsRequest) (*warrenv1.ChangeRecordsResponse, error) {
 	m := s.Machines(ctx)
-	_, key, err := m.Caller.Admin(ctx)
+	_, key, err := m.Caller.Manager(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +74,7 @@ func (s Service) Change(ctx context.Context, req *warrenv1.ChangeRecordsRequest)
 	}
 	out := &warrenv1.ChangeRecordsResponse{}
 	out.Revision, err = m.Editor.Amend(ctx, key, func(now view.Now) (a Amendment, err error) {
-		if a, out.Effect, err = m.edited(now, edit); err != nil {
+		if a, out.Effect, err = m.edited(ctx, now, edit); err != nil {
 			return a, err
 		}
 		if shown := req.GetShown(); shown != "" && shown != shownEffect(out.GetEffect()) {
@@ -117,9 +116,15 @@ func (m *Machines) resolved(ctx context.Context, e *warrenv1.RecordEdit) (*warre
 }
 
 // edited is what an edit comes to: the changes to sign, and what they do.
-func (m *Machines) edited(now view.Now, e *warrenv1.RecordEdit) (a Amendment, _ *warrenv1.RecordEffect, err error) {
-	if a.Members, err = m.memberChanges(now, e); err != nil {
+func (m *Machines) edited(ctx context.Context, now view.Now, e *warrenv1.RecordEdit) (a Amendment, _ *warrenv1.RecordEffect, err error) {
+	visible := m.Caller.Visible(ctx)
+	if a.Members, err = m.memberChanges(now, visible, e); err != nil {
 		return a, nil, err
+	}
+	if t, _ := m.Caller.Who(ctx); len(t.Mandates) > 0 {
+		if err := now.Log.MayChange(t, a.Members); err != nil {
+			return a, nil, caller.Refusal(err)
+		}
 	}
 	after, err := a.Preview(now.Log)
 	if err != nil {
@@ -137,10 +142,10 @@ func (m *Machines) edited(now view.Now, e *warrenv1.RecordEdit) (a Amendment, _ 
 	if err := cmp.Or(err, checkRoles(now.Log, a.Members)); err != nil {
 		return a, nil, err
 	}
-	return a, m.effectOf(now, after, a.Members), nil
+	return a, m.effectOf(now, after, visible, a.Members), nil
 }
 
-func (m *Machines) memberChanges(now view.Now, e *warrenv1.RecordEdit) ([]*warrenv1.MemberChange, error) {
+func (m *Machines) memberChanges(now view.Now, visible policy.Visibility, e *warrenv1.RecordEdit) ([]*warrenv1.MemberChange, error) {
 	if err := CheckEdit(e); err != nil {
 		return nil, err
 	}
@@ -166,7 +171,7 @@ func (m *Machines) memberChanges(now view.Now, e *warrenv1.RecordEdit) ([]*warre
 	var changes []*warrenv1.MemberChange
 	var sites Sites // nil until the mesh has customers
 	if now.Policy.HasBoundaries() {
-		sites = SitesOf(now.Log)
+		sites = SitesOf(view.ShownTo(now.Log, visible))
 	}
 	for _, d := range devices {
 		own, err := sites.editFor(d, e)

@@ -89,10 +89,13 @@ func (d *dispatcher) currentAssignments() *assignments {
 	}
 	t := &assignments{set: set, log: log, sources: map[identity.NodeID][]*document.Version{}}
 	t.floor = sync.OnceValue(func() uint64 { return set.Snapshot().GetFloor() })
-	type place struct{ site, named string }
+	type place struct{ site, named, delegatedTo string }
 	pollers := map[place][]trust.Device{} // thousands of sources share a few
 	for _, s := range d.index.Sources(set) {
-		at := place{s.GetSite(), strings.Join(s.GetPollers(), " ")}
+		at := place{site: s.GetSite(), named: strings.Join(s.GetPollers(), " ")}
+		if s.GetDelegated() {
+			at.delegatedTo = s.GetCustomer()
+		}
 		if _, known := pollers[at]; !known {
 			pollers[at] = records.Pollers(s.Source, log)
 		}

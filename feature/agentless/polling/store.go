@@ -24,6 +24,7 @@ import (
 	"warren/internal/disk"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/records"
 )
 
 // keyOf returns the key of a document in an Assignment, which is also the path of its file.
@@ -160,7 +161,7 @@ func (s *store) evaluate(e entry) *entry {
 	switch kind := source.KindOf(src.GetKind()); {
 	case src == nil: // a profile
 	case e.untrustedAuthor:
-		e.problem = fault.New(fault.Denied, "the source was last saved by %s, who is no longer an admin", e.Version.Author).Try("warren sources set %s, to sign it again", src.GetName())
+		e.problem = fault.New(fault.Denied, "the source was last saved by %s, who is no longer an admin or its manager", e.Version.Author).Try("warren sources set %s, to sign it again", src.GetName())
 	case kind == nil, len(src.ProtoReflect().GetUnknown())+len(src.GetSecret().ProtoReflect().GetUnknown()) > 0:
 		e.problem = fault.New(fault.Unavailable, "the source needs a newer version of warren").Try("again after upgrading the poller")
 	default:
@@ -187,6 +188,14 @@ func maySignSources(key []byte, log *trust.Log, now time.Time) bool {
 	return ok && t.Admin && !t.Revoked && (t.NotAfter.IsZero() || now.Before(t.NotAfter))
 }
 
+// delegated reports whether the technician with a key manages the customer of this machine, and may
+// write, replace or delete a version, which may be nil.
+func (s *store) delegated(v *document.Version, key []byte, log *trust.Log) bool {
+	t, _ := log.Technician(key)
+	self, _ := log.Device(s.key.ID())
+	return v != nil && v.DelegatedTo(t) && records.IsOwnPoller(self, v.Customer)
+}
+
 // applyAssignment stores what a controller has sent. It goes on after a document that cannot be
 // verified, and returns the last such error; a newer trust log may accept that document.
 func (s *store) applyAssignment(from identity.NodeID, a *agentlessv1.Assignment, log *trust.Log, now time.Time) (refused error) {
@@ -196,7 +205,7 @@ func (s *store) applyAssignment(from identity.NodeID, a *agentlessv1.Assignment,
 			refused = err
 			continue
 		}
-		s.add(opened, maySignSources(opened.Version.Signer(), log, now))
+		s.add(opened, log, now)
 	}
 	for _, header := range a.GetEnded() {
 		if err := s.applyEnded(from, header, log, now); err != nil {
@@ -214,7 +223,7 @@ func (s *store) applyAssignment(from identity.NodeID, a *agentlessv1.Assignment,
 
 // add stores a verified revision, unless it is below the floor. A source by an untrusted author is
 // only kept if no trusted revision is held.
-func (s *store) add(opened signed.Source, authorTrusted bool) {
+func (s *store) add(opened signed.Source, log *trust.Log, now time.Time) {
 	v := opened.Version
 	key := keyOf(v.Kind, v.Name)
 	s.mu.Lock()
@@ -222,7 +231,7 @@ func (s *store) add(opened signed.Source, authorTrusted bool) {
 	old := s.entryOrEmpty(key)
 	switch {
 	case position(v.DocumentHeader) < old.floor:
-	case authorTrusted:
+	case maySignSources(v.Signer(), log, now), s.delegated(v, v.Signer(), log) && (old.Version == nil || old.untrustedAuthor || s.delegated(old.Version, v.Signer(), log)):
 		s.put(key, s.evaluate(entry{Source: opened, floor: position(v.DocumentHeader) + 1, passedSecret: old.passedSecret}))
 	case opened.Source != nil && (old.Version == nil || old.untrustedAuthor):
 		s.entries[key] = s.evaluate(entry{Source: opened, floor: old.floor, restoreTime: s.restoreTime, untrustedAuthor: true})
@@ -252,7 +261,7 @@ func (s *store) applyEnded(from identity.NodeID, header *warrenv1.Statement, log
 	defer s.mu.Unlock()
 	switch old := s.entries[key]; {
 	case old == nil, floor < old.floor, position(&h) <= old.position():
-	case maySignSources(signers[0], log, now):
+	case maySignSources(signers[0], log, now), s.delegated(old.Version, signers[0], log):
 		s.put(key, &entry{floor: floor, passedSecret: old.passedSecret})
 	default:
 		s.recordEndedClaim(from, key, position(&h)-1)

@@ -3,14 +3,17 @@ package signed
 import (
 	"bytes"
 	"crypto/ed25519"
+	"slices"
 	"time"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/document"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/records"
 )
 
 // RequestLifetime is how long a request to poll is valid. It allows for clocks that differ.
@@ -23,9 +26,9 @@ func SignRequest(r *agentlessv1.Request, log *trust.Log, poller identity.NodeID,
 	return identity.Sign(identity.TypePollRequest, complete, key)
 }
 
-// OpenRequest verifies a request to poll, and returns it with its author. Only an admin may have a
-// draft polled. The caller has to check that the request is for this poller, and that the author
-// may read a source that it names.
+// OpenRequest verifies a request to poll, and returns it with its author. Only an admin or a manager
+// may have a draft polled. The caller has to check that the request is for this poller, and that
+// the author may read a source that it names.
 func OpenRequest(s *warrenv1.Statement, log *trust.Log, now time.Time) (*agentlessv1.Request, trust.Technician, error) {
 	r := &agentlessv1.Request{}
 	signers, err := identity.Open(s, identity.TypePollRequest, r)
@@ -36,10 +39,17 @@ func OpenRequest(s *warrenv1.Statement, log *trust.Log, now time.Time) (*agentle
 	switch mesh := log.Mesh(); {
 	case !known || !policy.InForce(t, now) || !bytes.Equal(r.GetMesh(), mesh[:]):
 		return nil, t, fault.New(fault.Denied, "the request to poll is not signed by a technician of this mesh").Try("warren technicians")
-	case r.GetDraft() != nil && !t.Admin:
+	case r.GetDraft() != nil && !t.Admin && !withinMandate(r, t, log):
 		return nil, t, fault.New(fault.Denied, "technician %q is not an admin", t.Name).Try("again on an admin's machine").Says(fault.NotAdmin)
 	case now.UnixMilli() > r.GetExpires():
 		return nil, t, fault.New(fault.Denied, "the request to poll has expired").Try("again after checking the clocks of this machine and the poller")
 	}
 	return r, t, nil
+}
+
+// withinMandate tells whether a manager could store the draft of a request, with its poller.
+func withinMandate(r *agentlessv1.Request, t trust.Technician, log *trust.Log) bool {
+	mandate, ok := t.Mandate(r.GetDraft().GetCustomer())
+	isAsked := func(d trust.Device) bool { return d.ID.String() == r.GetPoller() }
+	return ok && document.CheckDelegatedSource(r.GetDraft(), mandate) == nil && slices.ContainsFunc(records.Pollers(r.GetDraft(), log), isAsked)
 }

@@ -18,9 +18,9 @@ import (
 // customer and checks that its pollers may serve that customer. A new source without a customer
 // gets the customer of its site or of its pollers. before is nil for a new source.
 func (s *Sources) assignCustomerAndPollers(ctx context.Context, draft, before *agentlessv1.Source, pollers []string) (err error) {
-	now := s.view.Now()
+	now, log := s.view.Now(), s.view.Shown(s.caller.Self)
 	if !now.Policy.HasBoundaries() {
-		return assignPollers(draft, pollers, before == nil, now.Log)
+		return assignPollers(draft, pollers, before == nil, log)
 	}
 	if before != nil && draft.GetSite() == before.GetSite() && !identity.SameCustomer(draft.GetCustomer(), before.GetCustomer()) {
 		// The source moves to another customer, and so to that customer's site of the same name.
@@ -30,12 +30,12 @@ func (s *Sources) assignCustomerAndPollers(ctx context.Context, draft, before *a
 		return err
 	}
 	if len(pollers) == 0 && draft.GetSite() == "" && draft.GetCustomer() != "" {
-		draft.Site = defaultSite(hostOf(draft), now.Log, func(d trust.Device) bool { return identity.SameCustomer(d.Customer, draft.GetCustomer()) })
+		draft.Site = defaultSite(hostOf(draft), log, func(d trust.Device) bool { return identity.SameCustomer(d.Customer, draft.GetCustomer()) })
 	}
-	if err := assignPollers(draft, pollers, before == nil, now.Log); err != nil {
+	if err := assignPollers(draft, pollers, before == nil, log); err != nil {
 		return err
 	}
-	for _, d := range records.Pollers(draft, now.Log) {
+	for _, d := range records.Pollers(draft, log) {
 		if before == nil {
 			draft.Customer = cmp.Or(draft.GetCustomer(), identity.CustomerCode(d.Customer))
 		}
@@ -48,23 +48,23 @@ func (s *Sources) assignCustomerAndPollers(ctx context.Context, draft, before *a
 }
 
 // withUniqueName renames a customer's new source from NAME to NAME-CODE if something of another
-// customer is called NAME. It does not change req, but returns a copy.
+// customer is called NAME, or if a manager adds it. It does not change req, but returns a copy.
 func (s *Sources) withUniqueName(ctx context.Context, req *agentlessv1.SaveRequest) (*agentlessv1.SaveRequest, error) {
 	now := s.view.Now()
 	given := req.GetSource()
 	if !now.Policy.HasBoundaries() || req.GetRevision() != 0 || !identity.ValidName(given.GetName()) {
 		return req, nil
 	}
-	if _, err := s.caller.WhoAdmin(ctx); err != nil {
-		return nil, err
-	}
-	_, code, err := s.records.Place(ctx, given.GetSite(), given.GetCustomer())
+	who, err := s.caller.WhoManager(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, word := range given.GetPollers() {
-		d, _ := directory.Find(now.Log.Unfiltered(), word) // assignPollers refuses an unknown poller
-		code = cmp.Or(code, identity.CustomerCode(d.Customer))
+	if !who.Admin {
+		return s.forManager(ctx, who, req)
+	}
+	code, err := s.customerOf(ctx, given)
+	if err != nil {
+		return nil, err
 	}
 	if code == "" || !s.records.OthersHave(ctx, given.GetName(), code, false) {
 		return req, nil
@@ -72,4 +72,14 @@ func (s *Sources) withUniqueName(ctx context.Context, req *agentlessv1.SaveReque
 	req = proto.CloneOf(req)
 	req.Source.Name = identity.Suffixed(given.GetName(), "-"+code)
 	return req, nil
+}
+
+// customerOf returns the code of the customer that a new source names, or else of its site or pollers.
+func (s *Sources) customerOf(ctx context.Context, given *agentlessv1.Source) (string, error) {
+	_, code, err := s.records.Place(ctx, given.GetSite(), given.GetCustomer())
+	for _, word := range given.GetPollers() {
+		d, _ := directory.Find(s.view.Shown(s.caller.Self), word) // assignPollers refuses an unknown poller
+		code = cmp.Or(code, identity.CustomerCode(d.Customer))
+	}
+	return code, err
 }

@@ -73,6 +73,9 @@ func (s *Sources) write(ctx context.Context, draft *agentlessv1.Source, revision
 	if err != nil {
 		return nil, err
 	}
+	if draft.GetDelegated() {
+		w.Draft.Customer = draft.GetCustomer()
+	}
 	w.IfRevision = &revision
 	w.DryRun = dryRun
 	return w.Write(ctx)
@@ -89,10 +92,11 @@ func checkName(req *agentlessv1.SaveRequest, log *trust.Log) error {
 	return nil
 }
 
-// buildSource checks an admin's request, and turns it into the source that is to be signed: with an
+// buildSource checks a request, and turns it into the source that is to be signed: with an
 // ID, defaults, pollers and the sealed secret.
 func (s *Sources) buildSource(ctx context.Context, req *agentlessv1.SaveRequest) (*agentlessv1.Source, error) {
-	if _, err := s.caller.WhoAdmin(ctx); err != nil {
+	who, err := s.caller.WhoManager(ctx)
+	if err != nil {
 		return nil, err
 	}
 	var before *agentlessv1.Source
@@ -102,6 +106,9 @@ func (s *Sources) buildSource(ctx context.Context, req *agentlessv1.SaveRequest)
 			return nil, err
 		}
 		before = old.Signed.Source
+		if err := mayChange(who, before); err != nil {
+			return nil, err
+		}
 	}
 	given := req.GetSource()
 	log := s.view.Now().Log
@@ -120,6 +127,9 @@ func (s *Sources) buildSource(ctx context.Context, req *agentlessv1.SaveRequest)
 		return nil, err
 	}
 	if err := s.assignCustomerAndPollers(ctx, built, before, given.GetPollers()); err != nil {
+		return nil, err
+	}
+	if err := delegate(who, built, before, len(req.GetSecret()) > 0, log); err != nil {
 		return nil, err
 	}
 	if req.Secret == nil && before.GetSecret() != nil {
@@ -147,13 +157,15 @@ func checkLabels(s *agentlessv1.Source) error {
 // assignPollers sets the pollers of a source from the words that name them, and its site. A source
 // with neither gets the site that defaultSite finds. A new source without a customer gets the
 // customer that all gateways of its site have. It is an error if no machine could poll the source.
-func assignPollers(s *agentlessv1.Source, pollers []string, isNew bool, log *trust.Log) error {
+func assignPollers(s *agentlessv1.Source, pollers []string, isNew bool, log trust.Shown) error {
 	for _, word := range pollers {
-		d, err := directory.Find(log.Unfiltered(), word)
+		d, err := directory.Find(log, word)
 		switch {
 		case err != nil:
 			return err
-		case d.Revoked && !isNew && word == d.ID.String(): // a former poller is dropped without an error
+		case (d.Revoked || d.Removed) && !isNew && word == d.ID.String(): // a former poller is dropped without an error
+		case d.Unconfirmed:
+			return fault.New(fault.Invalid, "%s cannot be a poller while it is unconfirmed", d.Name).Try("warren approve %s", d.Name)
 		case !records.CanPoll(d):
 			return fault.New(fault.Invalid, "%s cannot be a poller: it is a private machine, a WireGuard client or revoked", d.Name).Try("a managed Linux member")
 		case !slices.Contains(s.GetPollers(), d.ID.String()):
@@ -185,7 +197,7 @@ func assignPollers(s *agentlessv1.Source, pollers []string, isNew bool, log *tru
 
 // defaultSite returns the label of the only site with a route to host, or else of the only site
 // with a gateway, or else "". It considers only the gateways for which fits is true.
-func defaultSite(host string, log *trust.Log, fits func(gateway trust.Device) bool) string {
+func defaultSite(host string, log trust.Records, fits func(gateway trust.Device) bool) string {
 	address, _ := netip.ParseAddr(host)
 	var routed, all []string
 	for d := range log.Devices() {
@@ -240,6 +252,9 @@ func sealSecret(s *agentlessv1.Source, kind *agentlessv1.Kind, secret []byte, lo
 // pollers.
 func keepSecret(s, before *agentlessv1.Source, log *trust.Log) error {
 	s.Secret = &agentlessv1.Secret{Id: before.GetSecret().GetId(), Sealed: map[string][]byte{}}
+	if s.GetDelegated() != before.GetDelegated() {
+		return fault.New(fault.Invalid, "a manager gave the secret, and it is bound to their customer's own pollers").Because(client.SecretNeeded).Try("again with --secret-file FILE")
+	}
 	if source.Binding(s) != source.Binding(before) {
 		return fault.New(fault.Invalid, "the secret is bound to the target, the user and the certificate, and one of them changes").Because(client.SecretNeeded).Try("again with --secret-file FILE")
 	}

@@ -87,6 +87,8 @@ func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 		describeSource(status, source.Source, shown)
 		if author, _ := log.Technician(v.Signer()); author.Revoked {
 			status.Warnings = append(status.Warnings, fmt.Sprintf("its author %s was revoked, so no new poller takes it; sign it again with: warren sources set %s", v.Author, v.Name))
+		} else if !author.Admin && !v.DelegatedTo(author) {
+			status.Warnings = append(status.Warnings, fmt.Sprintf("no mandate of its author %s covers it any more, so no new poller takes it; sign it again with: warren sources set %s", v.Author, v.Name))
 		}
 		if holder := memberNames[v.Name]; holder != "" {
 			status.Warnings = append(status.Warnings, fmt.Sprintf("%s has the same name, so a grant on that name covers both", holder))
@@ -138,10 +140,14 @@ func (s *Sources) Taken(ctx context.Context) (func(name string) bool, error) {
 
 // Remove deletes a source, and returns its last status.
 func (s *Sources) Remove(ctx context.Context, name string, dryRun bool) (*agentlessv1.SourceStatus, error) {
-	if _, err := s.caller.WhoAdmin(ctx); err != nil {
+	who, err := s.caller.WhoManager(ctx)
+	if err != nil {
 		return nil, err
 	}
 	removed, err := s.get(ctx, name)
+	if err == nil {
+		err = mayChange(who, removed.Signed.Source)
+	}
 	if err == nil && !dryRun {
 		_, err = s.documents.Delete(ctx, document.Source, name)
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/consensus/trust"
@@ -15,17 +17,23 @@ import (
 	"warren/node/records"
 )
 
-// PollOnce has a poller poll a draft of a source once, without storing it. Only admins may.
+// PollOnce has a poller poll a draft of a source once, without storing it. Admins and managers may.
 func (s *Sources) PollOnce(ctx context.Context, draft *agentlessv1.Source, secret []byte) (*agentlessv1.TryResponse, error) {
 	return s.tryDraft(ctx, &agentlessv1.SaveRequest{Source: draft, Secret: secret})
 }
 
 func (s *Sources) tryDraft(ctx context.Context, req *agentlessv1.SaveRequest) (*agentlessv1.TryResponse, error) {
+	req = proto.CloneOf(req)
+	req.Source = cmp.Or(req.GetSource(), &agentlessv1.Source{})
+	req.Source.Name = cmp.Or(req.GetSource().GetName(), "test")
+	req, err := s.withUniqueName(ctx, req)
+	if err != nil {
+		return nil, err
+	}
 	draft, err := s.buildSource(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	draft.Name = cmp.Or(draft.GetName(), "test")
 	holdsSecret := func(d trust.Device) bool { return draft.GetSecret().GetSealed()[d.ID.String()] != nil }
 	return s.pollByFirstAble(ctx, draft, holdsSecret, &agentlessv1.Request{What: &agentlessv1.Request_Draft{Draft: draft}})
 }

@@ -48,6 +48,7 @@ func (s service) HandOver(ctx context.Context, req *customerv1.HandOverRequest) 
 	}
 	h := &handOver{admin: a, technician: technician}
 	h.planPolicy()
+	h.planApproved()
 	for _, addToPlan := range []func(context.Context) error{h.planJobs, h.planSchedules, h.planFeatureItems, h.planInvites} {
 		if err := addToPlan(ctx); err != nil {
 			return nil, err
@@ -96,6 +97,21 @@ func (h *handOver) planPolicy() {
 		h.plan.add(it, func(context.Context) error { return err })
 	} else if !bytes.Equal(text, now.PolicyText) {
 		h.plan.add(it, func(ctx context.Context) error { return h.replacePolicy(ctx, now, text) })
+	} else if h.technician.Revoked && len(now.Log.Mandates(h.technician.Key)) > 0 { // no controller answered at the revocation
+		h.plan.add(it, func(ctx context.Context) error { return h.records.AlignMandates(ctx, h.key, now.Policy) })
+	}
+}
+
+// planApproved lists the machines that the technician has let in as a manager. They stay, and some may be
+// the technician's own.
+func (h *handOver) planApproved() {
+	if h.technician.Admin {
+		return
+	}
+	for d := range h.log().Devices() {
+		if d.Approver == h.technician.Name && !d.Revoked && !d.Removed {
+			h.plan.keep(&item{Kind: "machine", Name: d.Name, Id: d.ID.String(), Detail: d.Customer, Note: "managed"})
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package offboard
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"slices"
 	"strings"
@@ -64,9 +65,13 @@ func (s service) Revoke(ctx context.Context, req *customerv1.RevokeGroupRequest)
 
 // membersOfGroup returns the members that "tag:T", "site:S" or "customer:C" selects, without the revoked
 // ones. It refuses a site's name that several customers use, and a selector that matches nothing.
+// "invite:ID" selects what an invite has let in, and "unconfirmed:ID" the unconfirmed part of that.
 func (a *admin) membersOfGroup(selector string) (members []trust.Device, _ error) {
 	inGroup := search.Group(selector)
 	kind, name, _ := strings.Cut(selector, ":")
+	if kind == "invite" || kind == "unconfirmed" {
+		return a.admittedBy(name, kind == "unconfirmed")
+	}
 	noCode := kind == "customer" && identity.CustomerCode(name) == ""
 	if inGroup == nil || strings.TrimSpace(name) == "" || noCode {
 		return nil, fault.New(fault.Invalid, "%.80q names no tag, site or customer", selector).Try("tag:T, site:S or customer:C")
@@ -82,6 +87,21 @@ func (a *admin) membersOfGroup(selector string) (members []trust.Device, _ error
 	}
 	if len(members) == 0 {
 		return nil, fault.New(fault.NotFound, "no machine matches %.80q", selector).Try("warren devices")
+	}
+	return members, nil
+}
+
+// admittedBy returns the members that came with the invite whose whole ID is given.
+func (a *admin) admittedBy(invite string, unconfirmedOnly bool) (members []trust.Device, _ error) {
+	log := a.log()
+	id, _ := hex.DecodeString(invite) // a malformed ID has let nobody in
+	for _, node := range log.InviteUses(id) {
+		if d, _ := log.Device(node); !d.Revoked && (d.Unconfirmed || !unconfirmedOnly) {
+			members = append(members, d)
+		}
+	}
+	if len(members) == 0 {
+		return nil, fault.New(fault.NotFound, "no such machine of the invite %.40q is in the mesh", invite).Try("warren invites")
 	}
 	return members, nil
 }
@@ -161,7 +181,7 @@ func (a *admin) revoke(ctx context.Context, targets revocations, reason string) 
 			return a.revokeOneByOne(ctx, targets, reason)
 		}
 	}
-	return true, nil
+	return true, a.records.AlignMandates(ctx, a.key, a.view.Now().Policy)
 }
 
 // signRevocations returns a signed statement for each target, the technicians first.

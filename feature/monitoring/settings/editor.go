@@ -17,7 +17,11 @@ func (e *Editor) ReceiversKind() host.DocumentKind {
 	return host.DocumentKind{
 		Get: e.Receivers,
 		Put: func(ctx context.Context, text []byte, ifRevision *uint64, dryRun bool) (*fleetv1.PutDocumentResponse, error) {
-			file, err := e.PutReceivers(ctx, text, ifRevision, dryRun)
+			customer, err := e.fileOf(ctx, "")
+			if err != nil {
+				return nil, err
+			}
+			file, err := e.putFile(ctx, customer, text, ifRevision, dryRun)
 			return &fleetv1.PutDocumentResponse{Revision: file.GetRevision(), Warnings: file.GetWarnings()}, err
 		},
 		Delete: e.DeleteReceivers,
@@ -27,7 +31,7 @@ func (e *Editor) ReceiversKind() host.DocumentKind {
 // Left lists the alert settings of a customer who is being offboarded.
 func (e *Editor) Left(ctx context.Context, customer host.Customer) ([]host.Item, error) {
 	found, err := e.dropCustomer(ctx, customer.Code, true)
-	if err != nil || found.thresholds+found.routes+len(found.receivers) == 0 {
+	if err != nil || found.thresholds+found.documents+found.routes+len(found.receivers) == 0 {
 		return nil, err
 	}
 	items := []host.Item{{

@@ -34,6 +34,9 @@ const (
 
 // Receivers is the receivers file in force. It is exposed to whoever any of its secrets is.
 func (e *Editor) Receivers(ctx context.Context) (*fleetv1.DocumentVersion, error) {
+	if who, _ := e.Caller.Who(ctx); len(who.Mandates) > 0 {
+		return e.managedReceivers(ctx, who)
+	}
 	v, err := e.Get(ctx, fleet.ReceiversDocument, "")
 	if err != nil {
 		return nil, err
@@ -50,13 +53,14 @@ func (e *Editor) Receivers(ctx context.Context) (*fleetv1.DocumentVersion, error
 	return v, err
 }
 
-// receiversInForce gives an admin the file as it is shown, and its revision. Both are empty where
-// there is none.
-func (e *Editor) receiversInForce(ctx context.Context) (*receivers.File, uint64, error) {
-	if _, err := e.Caller.WhoAdmin(ctx); err != nil {
-		return nil, 0, err
+// receiversInForce gives the mesh's file as it is shown, or a customer's own, and its revision. Both
+// are empty where there is none.
+func (e *Editor) receiversInForce(ctx context.Context, customer string) (*receivers.File, uint64, error) {
+	kind := fleet.ReceiversDocument
+	if customer != "" {
+		kind = document.CustomerReceivers
 	}
-	stored, err := e.Read(ctx, fleet.ReceiversDocument, new(string))
+	stored, err := e.Read(ctx, kind, &customer)
 	if err != nil {
 		return nil, 0, e.Refused(err)
 	}
@@ -66,7 +70,11 @@ func (e *Editor) receiversInForce(ctx context.Context) (*receivers.File, uint64,
 
 // EditReceivers changes the file in force key by key.
 func (e *Editor) EditReceivers(ctx context.Context, req *fleetv1.EditReceiversRequest) (*fleetv1.ReceiversFile, error) {
-	return e.editReceivers(ctx, req.IfRevision, req.GetDryRun(), func(file *receivers.File) (bool, error) {
+	customer, err := e.fileEditedBy(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	return e.editReceivers(ctx, customer, req.IfRevision, req.GetDryRun(), func(file *receivers.File) (bool, error) {
 		err := file.Edit(req.GetEdits()...)
 		if errors.Is(err, receivers.ErrNoItem) {
 			return false, fault.New(fault.NotFound, "%w", err).Try("warren alerts notify show")
@@ -77,8 +85,8 @@ func (e *Editor) EditReceivers(ctx context.Context, req *fleetv1.EditReceiversRe
 	})
 }
 
-func (e *Editor) editReceivers(ctx context.Context, ifRevision *uint64, dryRun bool, edit func(*receivers.File) (changed bool, _ error)) (*fleetv1.ReceiversFile, error) {
-	file, revision, err := e.receiversInForce(ctx)
+func (e *Editor) editReceivers(ctx context.Context, customer string, ifRevision *uint64, dryRun bool, edit func(*receivers.File) (changed bool, _ error)) (*fleetv1.ReceiversFile, error) {
+	file, revision, err := e.receiversInForce(ctx, customer)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +106,7 @@ func (e *Editor) editReceivers(ctx context.Context, ifRevision *uint64, dryRun b
 	if err == nil && changed {
 		var text string
 		if text, err = file.Text(); err == nil {
-			out, err = e.PutReceivers(ctx, []byte(text), &revision, dryRun)
+			out, err = e.putFile(ctx, customer, []byte(text), &revision, dryRun)
 		}
 	}
 	if err != nil {
@@ -117,7 +125,7 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 		return nil, err
 	}
 	w.IfRevision, w.DryRun = ifRevision, dryRun
-	old, revision, err := e.receiversInForce(ctx)
+	old, revision, err := e.receiversInForce(ctx, "")
 	if err != nil {
 		return nil, err
 	}
@@ -248,7 +256,7 @@ func (e *Editor) deleteSecrets(ctx context.Context, namedBefore []string) error 
 	if _, err := e.Store().Await(ctx, &fleetv1.AwaitDocumentsRequest{Revision: ledger.GetRevision()}); err != nil {
 		return err
 	}
-	file, _, err := e.receiversInForce(ctx)
+	file, _, err := e.receiversInForce(ctx, "")
 	if err != nil {
 		return err
 	}
@@ -268,7 +276,7 @@ func (e *Editor) deleteSecrets(ctx context.Context, namedBefore []string) error 
 
 // DeleteReceivers removes the receivers file with its secrets.
 func (e *Editor) DeleteReceivers(ctx context.Context) (*fleetv1.DocumentVersion, error) {
-	old, _, err := e.receiversInForce(ctx)
+	old, _, err := e.receiversInForce(ctx, "")
 	if err != nil {
 		return nil, err
 	}

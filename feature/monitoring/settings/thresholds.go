@@ -19,23 +19,28 @@ import (
 )
 
 // EditThresholds passes the adjustments of alert rules through edit, and signs the result if it
-// differs. It calls edit again where another admin came first.
-func (e *Editor) EditThresholds(ctx context.Context, dryRun bool, edit func([]*fleetv1.Adjustment) []*fleetv1.Adjustment) error {
+// differs. It calls edit again where somebody else came first. customer is the code of the
+// customer whose own document is meant, or empty for the mesh's.
+func (e *Editor) EditThresholds(ctx context.Context, customer string, dryRun bool, edit func([]*fleetv1.Adjustment) []*fleetv1.Adjustment) error {
 	const attempts = 3
 	for attempt := 1; ; attempt++ {
-		err := e.editThresholds(ctx, dryRun, edit)
+		err := e.editThresholds(ctx, customer, dryRun, edit)
 		if err == nil || fault.KindOf(err) != fault.Conflict || attempt == attempts {
 			return err
 		}
 	}
 }
 
-func (e *Editor) editThresholds(ctx context.Context, dryRun bool, edit func([]*fleetv1.Adjustment) []*fleetv1.Adjustment) error {
-	w, err := e.NewWriter(ctx, document.Draft{Kind: fleet.ThresholdsDocument})
+func (e *Editor) editThresholds(ctx context.Context, customer string, dryRun bool, edit func([]*fleetv1.Adjustment) []*fleetv1.Adjustment) error {
+	draft := document.Draft{Kind: fleet.ThresholdsDocument}
+	if customer != "" {
+		draft = document.Draft{Kind: document.CustomerThresholds, Name: customer, Customer: customer}
+	}
+	w, err := e.NewWriter(ctx, draft)
 	if err != nil {
 		return err
 	}
-	stored, err := e.Read(ctx, fleet.ThresholdsDocument, new(string))
+	stored, err := e.Read(ctx, draft.Kind, &draft.Name)
 	if err != nil {
 		return err
 	}
@@ -79,20 +84,27 @@ func (e *Editor) FollowRename(ctx context.Context, label, name string) error {
 	if len(e.View.ControllersBefore(command.CustomersSince)) > 0 { // then there are none
 		return nil
 	}
-	return e.EditThresholds(ctx, false, func(all []*fleetv1.Adjustment) []*fleetv1.Adjustment {
+	rename := func(all []*fleetv1.Adjustment) []*fleetv1.Adjustment {
 		for _, a := range all {
 			if site, ok := strings.CutPrefix(a.GetOn(), fleet.OnSite); ok && trust.SiteLabel(site) == label {
 				a.On = fleet.OnSite + name
 			}
 		}
 		return all
-	})
+	}
+	own, err := e.ListIfSupported(ctx, document.CustomerThresholds)
+	for _, v := range own {
+		err = cmp.Or(err, e.EditThresholds(ctx, v.GetName(), false, rename))
+	}
+	return cmp.Or(err, e.EditThresholds(ctx, "", false, rename))
 }
 
 // dropped is what dropCustomer removes.
 type dropped struct {
 	thresholds, routes int
-	receivers          []string
+	// documents counts the customer's own, which its managers wrote.
+	documents int
+	receivers []string
 }
 
 // dropCustomer removes the thresholds of a customer, their sites and their members, takes
@@ -103,7 +115,7 @@ func (e *Editor) dropCustomer(ctx context.Context, code string, dryRun bool) (ou
 		only, seen := theirs[d.Site]
 		theirs[d.Site] = (only || !seen) && identity.SameCustomer(d.Customer, code)
 	}
-	err := e.EditThresholds(ctx, dryRun, func(all []*fleetv1.Adjustment) []*fleetv1.Adjustment {
+	err := e.EditThresholds(ctx, "", dryRun, func(all []*fleetv1.Adjustment) []*fleetv1.Adjustment {
 		n := len(all)
 		all = slices.DeleteFunc(all, func(a *fleetv1.Adjustment) bool {
 			if site, ok := strings.CutPrefix(a.GetOn(), fleet.OnSite); ok {
@@ -117,7 +129,10 @@ func (e *Editor) dropCustomer(ctx context.Context, code string, dryRun bool) (ou
 	if err != nil {
 		return out, err
 	}
-	_, err = e.editReceivers(ctx, nil, dryRun, func(file *receivers.File) (bool, error) {
+	if out.documents, err = e.dropOwnDocuments(ctx, code, dryRun); err != nil {
+		return out, err
+	}
+	_, err = e.editReceivers(ctx, "", nil, dryRun, func(file *receivers.File) (bool, error) {
 		out.routes, out.receivers = file.DropCustomer(code)
 		return out.routes > 0, nil
 	})

@@ -110,7 +110,7 @@ type ruleSet struct {
 	names       map[string]bool // of the alerting rules
 	thresholds  map[*rule.Rule]*rule.Threshold
 	adjusted    map[string]adjustments // by the rule's name
-	adjustedBy  []byte                 // the document's body
+	adjustedBy  []*fleetv1.Document
 	adjustedErr error
 }
 
@@ -174,11 +174,7 @@ func (e *Engine) Apply(roster *fleet.Roster) {
 	if all := roster.OfKind(fleet.RulesDocument); len(all) > 0 {
 		document = all[0]
 	}
-	var adjustments []byte
-	if all := roster.OfKind(fleet.ThresholdsDocument); len(all) > 0 {
-		adjustments = all[0].GetBody()
-	}
-	e.adopt(document, adjustments)
+	e.adopt(document, slices.Concat(roster.OfKind(fleet.ThresholdsDocument), roster.OfKind(fleet.CustomerThresholdsDocument)))
 	if !e.silencesChanged && e.mesh.silencesDiffer(before) {
 		e.silencesChanged, e.silencesShown = true, make(chan struct{})
 	}
@@ -196,11 +192,13 @@ func (set *ruleSet) wakePresence() {
 	}
 }
 
-// adopt puts a document's rules in force, or the default ones if it is nil, with the body
-// of the thresholds document.
-func (e *Engine) adopt(document *fleetv1.Document, adjustments []byte) {
+// adopt puts a document's rules in force, or the default ones if it is nil, with the
+// documents that hold thresholds.
+func (e *Engine) adopt(document *fleetv1.Document, adjustments []*fleetv1.Document) {
 	e.rulesErr = nil
-	adjustedAlike := e.rules != nil && bytes.Equal(e.rules.adjustedBy, adjustments)
+	adjustedAlike := e.rules != nil && slices.EqualFunc(e.rules.adjustedBy, adjustments, func(a, b *fleetv1.Document) bool {
+		return a.GetName() == b.GetName() && bytes.Equal(a.GetBody(), b.GetBody())
+	})
 	if adjustedAlike && bytes.Equal(e.rules.document.GetBody(), document.GetBody()) {
 		e.rules.document = document
 		return

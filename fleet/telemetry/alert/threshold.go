@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -18,22 +19,38 @@ import (
 )
 
 // adjustments are those of one rule, by what they are on.
-type adjustments map[string]*fleetv1.Adjustment
+type adjustments map[adjustmentKey]*fleetv1.Adjustment
 
-// readAdjustments gives those of a document by the names of their rules.
-func readAdjustments(body []byte) (map[string]adjustments, error) {
-	var all fleetv1.Adjustments
-	if err := proto.Unmarshal(body, &all); err != nil {
-		return nil, err
-	}
-	out := map[string]adjustments{}
-	for _, a := range all.GetAdjustments() {
-		if out[a.GetRule()] == nil {
-			out[a.GetRule()] = adjustments{}
+// adjustmentKey is what an adjustment is on. customer is the code of the customer in whose own document it
+// stands, and to whose machines it is limited. It is empty for an admin's adjustment.
+type adjustmentKey struct{ customer, on string }
+
+// readAdjustments gives those of the mesh's document and of the customers', by the names of their
+// rules. The error is about the mesh's document, since a manager must not spoil anything for others.
+func readAdjustments(documents []*fleetv1.Document) (out map[string]adjustments, unreadable error) {
+	out = map[string]adjustments{}
+	for _, d := range documents {
+		delegated := d.GetKind() == fleet.CustomerThresholdsDocument
+		var all fleetv1.Adjustments
+		if err := proto.Unmarshal(d.GetBody(), &all); err != nil {
+			if !delegated {
+				unreadable = err
+			}
+			continue
 		}
-		out[a.GetRule()][a.GetOn()] = a
+		for _, a := range all.GetAdjustments() {
+			// All customers share one query with the widest value, which NaN would empty.
+			if delegated && (a.GetOn() == "" || math.IsNaN(a.GetValue()) || math.Abs(a.GetValue()) > rule.MaxLimit) {
+				continue
+			}
+			a.Delegated, a.Customer = delegated, d.GetName()
+			if out[a.GetRule()] == nil {
+				out[a.GetRule()] = adjustments{}
+			}
+			out[a.GetRule()][adjustmentKey{a.GetCustomer(), a.GetOn()}] = a
+		}
 	}
-	return out, nil
+	return out, unreadable
 }
 
 // holding is the adjustment that decides for a machine, or nil where the rule is as it was
@@ -47,10 +64,11 @@ func (all adjustments) holding(m *fleetv1.Machine) *fleetv1.Adjustment {
 		source = fleet.DeviceID(source, "")
 	}
 	on := false
+	code := identity.CustomerCode(m.GetCustomer())
 	for _, scope := range [...]string{
-		fleet.OnDevice + m.GetId(), fleet.OnDevice + source, fleet.OnSite + m.GetSite(), fleet.OnCustomer + identity.CustomerCode(m.GetCustomer()), "",
+		fleet.OnDevice + m.GetId(), fleet.OnDevice + source, fleet.OnSite + m.GetSite(), fleet.OnCustomer + code, "",
 	} {
-		switch a := all[scope]; {
+		switch a := cmp.Or(all[adjustmentKey{code, scope}], all[adjustmentKey{on: scope}]); {
 		case a == nil:
 		case a.GetOff() && !on, !a.GetOff() && a.Value != nil:
 			return a

@@ -61,7 +61,7 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 	shown := m.showing(scope)
 	for name, all := range set.adjusted {
 		for _, a := range all {
-			if a = shown(a); a == nil {
+			if a = shown(a); a == nil || all.overridden(a) {
 				continue
 			}
 			if _, value := fleet.SensorLimit(name); value != "" && rules[name] == nil {
@@ -85,6 +85,12 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 	return &fleetv1.ListThresholdsResponse{
 		Rules: slices.SortedFunc(maps.Values(rules), func(a, b *fleetv1.RuleThreshold) int { return cmp.Compare(a.GetRule(), b.GetRule()) }),
 	}, nil
+}
+
+// overridden tells that a manager has set another value in the place of an admin's adjustment, which
+// is as showing gives it.
+func (all adjustments) overridden(a *fleetv1.Adjustment) bool {
+	return !a.GetDelegated() && a.GetCustomer() != "" && all[adjustmentKey{a.GetCustomer(), a.GetOn()}] != nil
 }
 
 func sensorLimitOf(name string) *fleetv1.RuleThreshold {
@@ -115,6 +121,11 @@ func (m *mesh) showing(scope fleet.Scope) func(*fleetv1.Adjustment) *fleetv1.Adj
 			customer = device.GetCustomer()
 			visible = device != nil && scope.Has(name)
 		}
+		if a.GetDelegated() {
+			// A site can have machines of several customers, and a device may have moved.
+			visible = strings.HasPrefix(a.GetOn(), fleet.OnSite) || visible && identity.SameCustomer(customer, a.GetCustomer())
+			customer = a.GetCustomer()
+		}
 		if !visible || !scope.HasCustomer(customer) {
 			return nil
 		}
@@ -137,13 +148,13 @@ func (e *Engine) switchedOff(m *mesh, scope fleet.Scope, node string) (out []*fl
 			continue
 		}
 		if node != "" {
-			all = adjustments{"": all.holding(m.Machine(node))}
+			all = adjustments{{}: all.holding(m.Machine(node))}
 		}
 		for _, a := range all {
 			if !a.GetOff() || a.GetOn() == "" && scope.Confined() && !e.defaultNames[name] {
 				continue
 			}
-			if a = shown(a); a != nil {
+			if a = shown(a); a != nil && !all.overridden(a) {
 				// A site or a device of the provider's own is not everything.
 				out = append(out, &fleetv1.Adjustment{Rule: name, Customer: a.GetCustomer(), Off: a.GetOn() == ""})
 			}

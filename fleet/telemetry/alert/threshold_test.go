@@ -62,10 +62,32 @@ func TestTheNearestAdjustmentWins(t *testing.T) {
 		all := adjustments{}
 		for text := range strings.FieldsSeq(set) {
 			a := adjustment("", words.Replace(text))
-			all[a.On] = a
+			all[adjustmentKey{on: a.On}] = a
 		}
 		if got := all.holding(machine); (got == nil) != (want == "") || got != nil && !proto.Equal(got, adjustment("", words.Replace(want))) {
 			t.Errorf("with %q: %v holds, want %q", set, got, want)
+		}
+	}
+}
+
+func TestEscalation10AManagersThresholdsHoldOnlyForTheirCustomer(t *testing.T) {
+	document := func(kind, name string, texts ...string) *fleetv1.Document {
+		all := &fleetv1.Adjustments{}
+		for _, text := range texts {
+			all.Adjustments = append(all.Adjustments, adjustment("DiskFull", text))
+		}
+		return &fleetv1.Document{Kind: kind, Name: name, Body: must(proto.Marshal(all))}
+	}
+	all := must(readAdjustments([]*fleetv1.Document{
+		document(fleet.ThresholdsDocument, "", "=80", "customer:acme=85"),
+		document(fleet.CustomerThresholdsDocument, "acme", "=off", "customer:acme=97", "customer:beta=off", "site:Rack=off", "device:b=off", "device:a=NaN"),
+		{Kind: fleet.CustomerThresholdsDocument, Name: "spoilt", Body: []byte{0xff}},
+	}))["DiskFull"]
+	for machine, want := range map[*fleetv1.Machine]float64{
+		{Id: "a", Customer: "acme"}: 97, {Id: "b", Customer: "beta", Site: "Rack"}: 80, {Id: "c", Site: "Rack"}: 80,
+	} {
+		if got := all.holding(machine); got.GetValue() != want {
+			t.Errorf("for %v holds %v, want %v", machine, got, want)
 		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"warren/api/warren/desk/v1/deskv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
@@ -49,13 +51,16 @@ type Notifier struct {
 	settings   *settings // nil until a receivers file has been applied
 	revision   uint64
 	unreadable string // why that revision is not in use
-	alerts     map[string]*fleetv1.Alert
-	returned   map[string]int64 // when a grouped alert about each machine ended
-	evaluated  time.Time
-	behind     bool // see status
-	queues     map[string]*queue
-	busy       map[string]bool // the queues that are being sent from
-	nextBeat   time.Time
+	// customerFiles are those that settings includes, and unusedFiles says why any is left out.
+	customerFiles []*fleetv1.Document
+	unusedFiles   []string
+	alerts        map[string]*fleetv1.Alert
+	returned      map[string]int64 // when a grouped alert about each machine ended
+	evaluated     time.Time
+	behind        bool // see status
+	queues        map[string]*queue
+	busy          map[string]bool // the queues that are being sent from
+	nextBeat      time.Time
 }
 
 const (
@@ -103,7 +108,15 @@ func (n *Notifier) Apply(r *fleet.Roster) {
 		n.unreadable = ""
 		return
 	}
+	files := r.OfKind(fleet.CustomerReceiversDocument)
+	sameFiles := slices.EqualFunc(files, n.customerFiles, func(a, b *fleetv1.Document) bool { return proto.Equal(a, b) })
+	n.customerFiles = files
 	if n.settings != nil && docs[0].GetRevision() == n.revision {
+		if !sameFiles { // the queues stay, or a manager could delay the messages of others
+			n.settings, n.unusedFiles = n.settings.withCustomers(files)
+			n.journal.expire(n.settings, time.Now())
+			n.poke()
+		}
 		return
 	}
 	s, result := parse(docs[0].GetBody(), vocabulary{secrets: secretsOf(r), desk: deskv1connect.NewTicketStoreServiceClient(rpc.Client(n.client, "http://"+r.GetSelf()))})
@@ -114,7 +127,8 @@ func (n *Notifier) Apply(r *fleet.Roster) {
 		n.unreadable = result.GetErrors()[0].GetMessage()
 		return
 	}
-	n.journal.expire(s, time.Now())
+	n.settings, n.unusedFiles = s.withCustomers(files)
+	n.journal.expire(n.settings, time.Now())
 	n.queues, n.nextBeat = map[string]*queue{}, time.Time{}
 	n.poke()
 }
@@ -273,7 +287,7 @@ func (n *Notifier) Problems() []string {
 	if n.settings == nil {
 		return nil
 	}
-	var out []string
+	out := slices.Clone(n.unusedFiles)
 	for _, r := range n.settings.receivers {
 		if reason := n.stateOf(r).GetError(); reason != "" {
 			out = append(out, fmt.Sprintf("notifications to %q fail: %s; once that is fixed, run warren alerts notify test", r.name, reason))

@@ -12,7 +12,9 @@ import (
 // receiver is a named destination, with the routes that lead to it.
 type receiver struct {
 	name, kind string
-	routes     []route
+	// customer is the code of the customer in whose own file it stands, or empty.
+	customer string
+	routes   []route
 	// zone is that of the times in its messages; nil is UTC.
 	zone     *time.Location
 	timeout  time.Duration // of one attempt

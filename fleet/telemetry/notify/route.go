@@ -27,6 +27,9 @@ type route struct {
 	// from and until are minutes of the day. Hours that pass midnight belong to the
 	// day on which they start.
 	from, until int
+	// delegated tells that a manager wrote it. A mandate gives no access to the register, so the
+	// route selects no alert about that.
+	delegated bool
 }
 
 const minutesPerDay = 24 * 60
@@ -162,7 +165,8 @@ func (r route) matches(a *fleetv1.Alert, now time.Time) bool {
 
 // selects tells whether the route is for an alert or a part of it, at whatever time.
 func (r route) selects(a *fleetv1.Alert) bool {
-	if !r.names(a) || !allows(r.severities, a.GetSeverity()) {
+	ofRegister := a.GetName() == rule.Due || a.GetName() == rule.DueUnknown
+	if r.delegated && ofRegister || !r.names(a) || !allows(r.severities, a.GetSeverity()) {
 		return false
 	}
 	return len(a.GetMachines()) == 0 && r.covers(a.GetSite(), a.GetCustomer()) ||

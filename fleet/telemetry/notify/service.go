@@ -39,27 +39,33 @@ func (s service) scope(ctx context.Context) fleet.Scope {
 	return s.roster.Scope(rpc.RequestHeader(ctx))
 }
 
-// find is the receiver of that name, or all for an empty name, with the file's revision.
-func (s service) find(name string) ([]*receiver, uint64, error) {
+// find is the receiver of that name, or all for an empty name, with the file's revision. It knows
+// only the eligible ones.
+func (s service) find(name string, eligible func(*receiver) bool) ([]*receiver, uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	var known settings
+	if s.settings != nil {
+		known.receivers = slices.DeleteFunc(slices.Clone(s.settings.receivers), func(r *receiver) bool { return !eligible(r) })
+	}
 	switch {
-	case s.settings == nil || len(s.settings.receivers) == 0:
+	case len(known.receivers) == 0:
 		return nil, 0, rpc.Refuse(connect.CodeNotFound, "warren alerts notify apply FILE", "there are no receivers yet")
 	case name == "":
-		return s.settings.receivers, s.revision, nil
-	case s.settings.receiver(name) == nil:
+		return known.receivers, s.revision, nil
+	case known.receiver(name) == nil:
 		return nil, 0, rpc.Refuse(connect.CodeNotFound, "warren alerts notify show", "there is no receiver named %q", name)
 	}
-	return []*receiver{s.settings.receiver(name)}, s.revision, nil
+	return []*receiver{known.receiver(name)}, s.revision, nil
 }
 
 func (s service) Check(ctx context.Context, req *fleetv1.CheckReceiversRequest) (*fleetv1.CheckReceiversResponse, error) {
 	s.mu.Lock()
-	roster := s.roster
+	roster, mesh := s.roster, s.settings
 	s.mu.Unlock()
 	scope := s.scope(ctx)
 	known := vocabularyOf(roster, scope)
+	known.customer, known.mesh = req.GetCustomer(), mesh
 	if req.GetPlaceholders() && scope.Admin {
 		known.allowPlaceholders(roster)
 	}
@@ -96,10 +102,10 @@ func (r *receiver) isOnlyFor(reader fleet.Scope) bool {
 
 func (s service) Test(ctx context.Context, req *fleetv1.TestReceiversRequest) (*fleetv1.ReceiverList, error) {
 	scope := s.scope(ctx)
-	if !scope.Admin {
+	if !scope.Admin && len(scope.Manages) == 0 {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "ask an admin", "only admins may send test notifications")
 	}
-	receivers, revision, err := s.find(req.GetReceiver())
+	receivers, revision, err := s.find(req.GetReceiver(), func(r *receiver) bool { return scope.Admin || slices.Contains(scope.Manages, r.customer) })
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +152,8 @@ func (s service) Mail(ctx context.Context, req *fleetv1.MailReportRequest) (*fle
 	if s.journal.get(name, subject).Sequence > 0 {
 		return &fleetv1.MailReportResponse{Sent: true}, nil
 	}
-	receivers, revision, err := s.find(name)
+	// A report may cover other customers than the one whose manager chooses the addresses.
+	receivers, revision, err := s.find(name, func(r *receiver) bool { return r.customer == "" })
 	if err != nil {
 		return nil, err
 	}

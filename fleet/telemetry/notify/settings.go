@@ -20,8 +20,9 @@ import (
 // settings is a receivers file that has been read. It is immutable.
 type settings struct {
 	receivers      []*receiver
-	server         *smtpServer // nil is none
-	heartbeat      sender      // nil is none
+	server         *smtpServer    // nil is none
+	zone           *time.Location // nil is none
+	heartbeat      sender         // nil is none
 	heartbeatEvery time.Duration
 }
 
@@ -128,28 +129,13 @@ func (p *parser) document(file []byte) (root *yaml.Node) {
 }
 
 func (p *parser) settings(root *yaml.Node) *settings {
+	if p.known.customer != "" {
+		return p.customerSettings(root)
+	}
 	f := p.fields(root, "receivers", "routes", "smtp", "timezone", "heartbeat")
 	s := &settings{}
 	s.server = p.smtp(f["smtp"])
-	for _, n := range p.list(f["receivers"]) {
-		r := p.receiver(n, s.server)
-		if s.receiver(r.name) != nil {
-			p.fail(n.Line, "there is already a receiver named %q", r.name)
-		}
-		s.receivers = append(s.receivers, r)
-		p.result.Receivers = append(p.result.Receivers, r.name)
-	}
-	zone := p.zone(f["timezone"])
-	for _, n := range p.list(f["routes"]) {
-		p.route(n, s, zone)
-		p.result.Routes++
-	}
-	for _, r := range s.receivers {
-		r.zone = cmp.Or(r.zone, zone)
-		if len(r.routes) == 0 {
-			p.warn("no route leads to receiver %q, so it gets no alerts", r.name)
-		}
-	}
+	p.receiversAndRoutes(f, s)
 	if n := f["heartbeat"]; n != nil {
 		s.heartbeatEvery = time.Minute
 		if n.Kind == yaml.MappingNode {
@@ -162,6 +148,29 @@ func (p *parser) settings(root *yaml.Node) *settings {
 		s.heartbeat = ping{p.endpoint(n)}
 	}
 	return s
+}
+
+// receiversAndRoutes reads these two sections of a file into s, and its time zone.
+func (p *parser) receiversAndRoutes(f map[string]*yaml.Node, s *settings) {
+	for _, n := range p.list(f["receivers"]) {
+		r := p.receiver(n, s.server)
+		if s.receiver(r.name) != nil {
+			p.fail(n.Line, "there is already a receiver named %q", r.name)
+		}
+		s.receivers = append(s.receivers, r)
+		p.result.Receivers = append(p.result.Receivers, r.name)
+	}
+	s.zone = cmp.Or(p.zone(f["timezone"]), s.zone)
+	for _, n := range p.list(f["routes"]) {
+		p.route(n, s, s.zone)
+		p.result.Routes++
+	}
+	for _, r := range s.receivers {
+		r.zone = cmp.Or(r.zone, s.zone)
+		if len(r.routes) == 0 {
+			p.warn("no route leads to receiver %q, so it gets no alerts", r.name)
+		}
+	}
 }
 
 func isNull(n *yaml.Node) bool { return n.ShortTag() == "!!null" }

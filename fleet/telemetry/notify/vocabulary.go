@@ -25,6 +25,10 @@ type vocabulary struct {
 	// placeholder is looked up in inForce, which may be nil.
 	secrets map[string][]byte
 	inForce *fleetv1.Document
+	// customer is the code of the customer whose own file is read, and mesh then the settings in
+	// the mesh's file, or nil.
+	customer string
+	mesh     *settings
 }
 
 // secretsOf gives the unsealed secrets of a roster by their names.

@@ -1,0 +1,57 @@
+package notify
+
+import (
+	"fmt"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/receivers"
+	"warren/mesh/identity"
+)
+
+// customerSettings reads a customer's own file, which its managers write. It has only mail receivers,
+// because a webhook would leave from the controllers' network. They use the mesh's mail server, and
+// every route is limited to the customer.
+func (p *parser) customerSettings(root *yaml.Node) *settings {
+	code, mesh := p.known.customer, p.known.mesh
+	f := p.fields(root, "receivers", "routes", "timezone")
+	s := &settings{}
+	if mesh != nil {
+		s.server, s.zone = mesh.server, mesh.zone
+	}
+	for _, n := range p.list(f["receivers"]) {
+		if s.server == nil {
+			p.fail(n.Line, `the mesh has no mail server; ask an admin to add "smtp" to its receivers file`)
+		}
+		p.fields(n, "name", "mail", "language")
+	}
+	p.receiversAndRoutes(f, s)
+	for _, r := range s.receivers {
+		r.name, r.customer = receivers.CustomerName(code, r.name), code
+		for i, to := range r.routes {
+			if slices.ContainsFunc(to.customers, func(label string) bool { return !identity.SameCustomer(label, code) }) {
+				p.fail(0, "a route in the file of %s cannot be for another customer", code)
+			}
+			r.routes[i].customers, r.routes[i].delegated = []string{code}, true
+		}
+	}
+	return s
+}
+
+// withCustomers returns the mesh's settings with the receivers in these customers' files, in place of
+// those that it had of customers. Each problem is a sentence about a file that is not used.
+func (s *settings) withCustomers(files []*fleetv1.Document) (_ *settings, problems []string) {
+	all := *s
+	all.receivers = slices.DeleteFunc(slices.Clone(s.receivers), func(r *receiver) bool { return r.customer != "" })
+	for _, file := range files {
+		own, result := parse(file.GetBody(), vocabulary{customer: file.GetName(), mesh: s})
+		if own == nil {
+			problems = append(problems, fmt.Sprintf("the receivers that managers have set for %s get nothing: %s", file.GetName(), result.GetErrors()[0].GetMessage()))
+			continue
+		}
+		all.receivers = append(all.receivers, own.receivers...)
+	}
+	return &all, problems
+}

@@ -1,0 +1,154 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/audit"
+	"warren/consensus/policy"
+	"warren/consensus/trust"
+	"warren/mesh/identity"
+	"warren/node/caller"
+	"warren/node/fault"
+	"warren/node/proposer"
+	"warren/node/view"
+)
+
+// auditExcerpt is a manager's List. A controller selects the records, so they cannot be verified here.
+func (m *Member) auditExcerpt(ctx context.Context, req *warrenv1.ListAuditRequest) (out *warrenv1.ListAuditResponse, err error) {
+	if req.GetCustomer() != "" {
+		if req.Customer, err = m.Records.Customer(ctx, req.GetCustomer()); err != nil {
+			return nil, err
+		}
+	}
+	err = m.Audit.anyway(ctx, func(ctx context.Context, w Way) error {
+		out = &warrenv1.ListAuditResponse{Controller: m.Devices.NameOf(w.Node)}
+		for ask := (&warrenv1.ExcerptRequest{Query: req}); ; {
+			page, err := w.Excerpt(ctx, ask)
+			out.Records = append(out.Records, page.GetRecords()...)
+			out.HashesOnly = page.GetHashesOnly()
+			if !page.GetMore() || len(page.GetRecords()) == 0 {
+				return err
+			}
+			ask.Before = out.GetRecords()[len(out.GetRecords())-1].GetSequence()
+		}
+	})
+	slices.Reverse(out.GetRecords())
+	return out, err
+}
+
+// Excerpt implements WitnessService: for machines that a manager works from.
+func (s WitnessService) Excerpt(ctx context.Context, req *warrenv1.ExcerptRequest) (*warrenv1.ExcerptResponse, error) {
+	id, err := s.caller(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.Replica.Current(ctx); err != nil {
+		return nil, err
+	}
+	log, query := s.View.Now().Log, req.GetQuery()
+	t, _ := log.TechnicianOfNode(id)
+	codes := t.Managed()
+	if len(codes) == 0 {
+		return nil, fault.New(fault.Denied, "no manager works from node %s", id.Short()).Because("no-technician").Try("ask an admin")
+	}
+	if query.GetCustomer() != "" {
+		mandate, err := caller.MandateFor(t, query.GetCustomer())
+		if err != nil {
+			return nil, err
+		}
+		codes = []string{mandate.Customer}
+	}
+	visible := s.View.Visible(id, t.Name)
+	reader := excerptReader{visible: visible, shown: view.ShownTo(log, visible), whole: log}
+	filter, err := newAuditFilter(reader.shown, query)
+	if err != nil {
+		return nil, err
+	}
+	state := s.Replica.State().Snapshot()
+	filter.narrowTo(codes, log.Unfiltered(), proposer.LedgerOf(state, proposer.AllClaims))
+	return reader.page(state.Audit(), filter, req)
+}
+
+// excerptReader is what a manager may be shown.
+type excerptReader struct {
+	visible policy.Visibility
+	shown   trust.Shown
+	whole   *trust.Log
+}
+
+// page fills one answer. Each begins at the newest record, since the filter has to see them all.
+func (e excerptReader) page(log audit.Log, filter *auditFilter, req *warrenv1.ExcerptRequest) (*warrenv1.ExcerptResponse, error) {
+	out, limit := &warrenv1.ExcerptResponse{}, int(req.GetQuery().GetLimit())
+	var matched, size int
+	for next := log.Size(); next > log.First(); next-- {
+		r, err := audit.Decode(log.Record(next - 1))
+		if err != nil {
+			return nil, err
+		}
+		if r.GetTime() < req.GetQuery().GetSince() || limit > 0 && matched == limit {
+			return out, nil
+		}
+		if !filter.keeps(audit.Shown(r)) {
+			continue
+		}
+		matched++
+		if req.GetBefore() != 0 && r.GetSequence() >= req.GetBefore() {
+			continue
+		}
+		size += proto.Size(r)
+		if size > maxRecords {
+			out.More = true
+			return out, nil
+		}
+		e.redact(r)
+		out.Records = append(out.Records, r)
+	}
+	out.HashesOnly = log.First()
+	return out, nil
+}
+
+// redact takes out of a record what it tells of hidden customers.
+func (e excerptReader) redact(r *warrenv1.AuditRecord) {
+	another := []*warrenv1.AuditValue{{Name: "customer", Value: "(another)"}}
+	if !e.visible.Customer(valueOf(r.GetBefore(), "customer")) {
+		r.Before = another
+		r.Target.Name = cmp.Or(valueOf(r.GetAfter(), "name"), r.GetTarget().GetName())
+	}
+	if !e.visible.Customer(valueOf(r.GetAfter(), "customer")) {
+		r.After = another
+	}
+	// A job may be for several customers, and its name and reason may say so.
+	keepsText := valueOf(r.GetAfter(), "verb") != string(policy.Run)
+	for i, actor := range r.GetActors() {
+		if e.hides(actor) {
+			r.Actors[i] = &warrenv1.AuditParty{Kind: actor.GetKind(), Name: "(hidden)"}
+			keepsText = false
+		}
+	}
+	if !keepsText && !e.visible.All {
+		r.Note, r.Reason = nil, ""
+		r.After = slices.DeleteFunc(r.After, func(v *warrenv1.AuditValue) bool { return v.GetName() == "cause" })
+	}
+	if target := r.GetTarget(); target.GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_TECHNICIAN && e.hides(target) {
+		r.Target = &warrenv1.AuditParty{Kind: target.GetKind(), Name: "(hidden)"}
+	}
+}
+
+// hides tells that a party is a technician or a machine of a hidden customer.
+func (e excerptReader) hides(p *warrenv1.AuditParty) bool {
+	if _, known := e.whole.Technician(p.GetId()); known {
+		_, shown := e.shown.Technician(p.GetId())
+		return !shown
+	}
+	if len(p.GetId()) != len(identity.NodeID{}) {
+		return false
+	}
+	_, known := e.whole.Device(identity.NodeID(p.GetId()))
+	_, shown := e.shown.Device(identity.NodeID(p.GetId()))
+	return known && !shown
+}

@@ -1,0 +1,117 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/command"
+	"warren/consensus/policy"
+	"warren/consensus/trust"
+	"warren/mesh/identity"
+	"warren/node/fault"
+	"warren/node/records"
+)
+
+// SetMandate implements PolicyService.
+func (s policyService) SetMandate(ctx context.Context, req *warrenv1.SetMandateRequest) (*warrenv1.SetMandateResponse, error) {
+	m := memberOf(ctx)
+	_, key, err := m.Caller.Admin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	now := m.View.Now()
+	t, known := now.Log.TechnicianByName(req.GetTechnician())
+	if !known || t.Revoked {
+		return nil, fault.New(fault.NotFound, "no technician %.70q in this mesh", req.GetTechnician()).Try("warren technicians")
+	}
+	mandate, held := t.Mandate(req.GetMandate().GetCustomer())
+	if !req.GetWithdraw() {
+		if mandate, err = m.draftMandate(ctx, req.GetMandate()); err != nil {
+			return nil, err
+		}
+	} else if !held {
+		return nil, fault.New(fault.NotFound, "%s does not manage a customer with the code %.70q", t.Name, req.GetMandate().GetCustomer()).Try("warren technicians")
+	}
+	record := records.MandateRecord(t, mandate, now.Policy)
+	record.Withdrawn = req.GetWithdraw()
+	sign := func(log *trust.Log) ([]*warrenv1.Statement, error) { return records.SignMandates(log, key, record) }
+	if _, err := sign(now.Log); err != nil {
+		return nil, fault.Of(err).Try("warren technicians grant --help")
+	}
+	if err := m.Records.GateFormat(ctx, command.ProvidersSince, "a customer can have a manager"); err != nil {
+		return nil, err
+	}
+	out := &warrenv1.SetMandateResponse{Mandate: mandateMessage(mandate)}
+	if !req.GetWithdraw() {
+		members, _ := policy.Members(now.Log, time.Now())
+		mandate.LongerCodes = record.GetLongerCodes()
+		out.Opens = now.Policy.Opens(mandate, members)
+		out.NeedsGrant = !hasGrantOn(now.Policy, members, t.Name, mandate.Customer)
+	}
+	if req.GetDryRun() {
+		return out, nil
+	}
+	return out, m.Records.Append(ctx, sign)
+}
+
+// draftMandate spells the customer, tags and sites that an admin has typed as records do.
+func (m *Member) draftMandate(ctx context.Context, typed *warrenv1.Mandate) (mandate trust.Mandate, err error) {
+	if mandate.Customer, err = m.Records.Customer(ctx, typed.GetCustomer()); err != nil {
+		return mandate, err
+	}
+	if !m.View.Now().Policy.Declares(mandate.Customer) {
+		return mandate, fault.New(fault.Conflict, "%s is only a label of machines, and a manager needs a customer", mandate.Customer).Try("warren customers add %s", mandate.Customer)
+	}
+	for _, word := range typed.GetSites() {
+		site, _, err := m.Records.Place(ctx, word, mandate.Customer)
+		if err != nil {
+			return mandate, err
+		}
+		if site != "" && !slices.Contains(mandate.Sites, site) {
+			mandate.Sites = append(mandate.Sites, site)
+		}
+	}
+	for _, word := range typed.GetTags() {
+		if tag := strings.TrimPrefix(word, "tag:"); tag != "" && !slices.Contains(mandate.Tags, tag) {
+			mandate.Tags = append(mandate.Tags, tag)
+		}
+	}
+	return mandate, records.CheckWords("", mandate.Tags)
+}
+
+// hasGrantOn tells whether a technician has a verb on a machine of a customer, or would on a new one.
+func hasGrantOn(p *policy.Policy, members policy.Directory, technician, code string) bool {
+	members.Devices = append(slices.Clip(members.Devices), policy.Device{Roles: []string{trust.RoleDevice}, Customer: code})
+	readable := policy.Compile(p, members).Readable(technician)
+	return slices.ContainsFunc(readable, func(d *policy.Device) bool { return identity.SameCustomer(d.Customer, code) })
+}
+
+func mandateMessage(m trust.Mandate) *warrenv1.Mandate {
+	return &warrenv1.Mandate{Customer: m.Customer, Tags: m.Tags, Sites: m.Sites}
+}
+
+func mandatesOf(t trust.Technician) (out []*warrenv1.Mandate) {
+	for _, m := range t.Mandates {
+		out = append(out, mandateMessage(m))
+	}
+	return out
+}
+
+// newlyAssignable warns of the grants in a policy that the one in force lacks, and that name what
+// a manager can assign. p is the parsed text.
+func (s shownPolicy) newlyAssignable(p *policy.Policy, text []byte) (warnings []string) {
+	managers := slices.DeleteFunc(s.log.Technicians(), func(t trust.Technician) bool { return len(t.Mandates) == 0 })
+	if len(managers) == 0 {
+		return nil
+	}
+	inForce := policy.GrantTexts(s.text)
+	for i, grant := range policy.GrantTexts(text) {
+		if !slices.Contains(inForce, grant) {
+			warnings = append(warnings, p.Grants[i].Assignable(managers)...)
+		}
+	}
+	return warnings
+}
