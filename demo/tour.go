@@ -30,6 +30,7 @@ const (
 	tourMesh       = "northlight-demo"
 	tourProvider   = "Northlight IT (generated demo)"
 	tourTechnician = "anna"
+	tourManager    = "ben"
 
 	dental = "harbour"
 	bakery = "lindner"
@@ -50,6 +51,7 @@ func tourMachines() []tourMachine {
 		{"hq-2", "controller", "", "Data Centre", "server"},
 		{"hq-3", "controller", "", "Data Centre", "server"},
 		{"anna-laptop", "technician", "", "Data Centre", "laptop"},
+		{"ben-laptop", "technician", "", "Data Centre", "laptop"},
 		{"dental-server", "gateway", dental, "Quay Street", "server"},
 		{"reception-pc", "device", dental, "Quay Street", "desk"},
 		{"xray-pc", "device", dental, "Quay Street", "desk"},
@@ -134,6 +136,7 @@ func (d *Demo) buildTour(ctx context.Context) (*Tour, error) {
 				t.awaitDevices,
 				t.announce("Doing the morning's work"),
 				together(t.addWarranties(), t.runJobs, t.recordTerminal, t.publishName, t.awaitFirstAlert),
+				t.founder.command("technicians", "grant", tourManager, "--on", "customer:"+dental, "--manage", "--tag", "desk", "--site", "Quay Street"),
 				t.addVoters(), // last, since every change is slower with three voters
 			),
 		),
@@ -168,10 +171,9 @@ func (t *tour) addProcesses() error {
 		p := &process{demo: t.Demo, name: m.name, role: m.role, dir: filepath.Join(t.cfg.Dir, m.name), port: ports[i], env: []string{apt}}
 		t.members[m.name] = p
 		t.nodes = append(t.nodes, p)
-		if m.role == "technician" {
-			t.technician = p
-		}
 	}
+	t.technician = t.members["anna-laptop"]
+	t.members["ben-laptop"].person = tourManager
 	t.founder = t.nodes[0]
 	t.founder.console = ports[len(machines)]
 	t.technician.console = ports[len(machines)+1]

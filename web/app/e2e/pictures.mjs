@@ -33,6 +33,11 @@ const pictures = {
 		await go(page, "devices/dental-switch");
 		await visible(page, /Mbit\/s/);
 	},
+	async manager(page) {
+		await go(page, "customers/harbour");
+		await button(page, "Edit").click();
+		await page.getByLabel("Sites that they may assign").scrollIntoViewIfNeeded();
+	},
 	async job(page) {
 		await go(page, "jobs");
 		await page.getByRole("link", { name: "morning-disk-check" }).click();

@@ -1,5 +1,6 @@
 // A service provider's week, from onboarding to offboarding, in a mesh of its own. The provider
-// uses only the console. The command line is for what happens on other people's machines.
+// uses only the console: an admin sets things up, and the manager of one customer does the rest there.
+// The command line is for what happens on other people's machines.
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -67,8 +68,8 @@ async function monday(s, page, week) {
 	week.link = await onboard(s, page, globex, "globex", false);
 }
 
-/** A junior may work at one customer, and sees nothing of the other. */
-async function tuesday(s, page) {
+/** A junior may work at one customer and becomes its manager, and sees nothing of the other. */
+async function tuesday(s, page, week) {
 	await button(page, "Show all customers").click();
 	await navigate(page, "Administration", "Invites");
 	await button(page, "Create invite").click();
@@ -90,6 +91,12 @@ async function tuesday(s, page) {
 	await card(page, "About this customer").getByText(/junior/).waitFor();
 
 	const junior = await s.enter({}, laptop);
+	await button(page, "Edit").click();
+	await field(page, "junior manages this customer").check();
+	await visible(page, "The policy gives a machine nothing more for these tags and sites.");
+	await s.show(page, "customer-manager");
+	await sign(page);
+	await card(page, "About this customer").getByText("Managers").waitFor();
 	await navigate(junior, "Devices");
 	await junior.locator(".grid-row").filter({ hasText: acme }).waitFor();
 	for (const entry of await junior.locator(".nav a").all()) {
@@ -108,7 +115,7 @@ async function tuesday(s, page) {
 	await junior.keyboard.press("Escape");
 	await s.go(junior, "#/customers/globex");
 	await visible(junior, "Customer not found");
-	await junior.close();
+	week.manager = junior;
 }
 
 /** Who is told, when, and when not. */
@@ -193,6 +200,109 @@ async function friday(s, page, week) {
 	assert(report.includes(acme) && !/globex/i.test(report), "the report is not on that customer alone");
 }
 
+/** The manager rolls out a machine, and gives it a name and a source. */
+async function managersMachines(s, _, { manager }) {
+	await s.go(manager, "#/customers/acme");
+	await button(manager, "Add machines").click();
+	await button(manager, "Show installer link").click();
+	await joins(s, manager, await manager.locator("[data-link]").innerText(), "till");
+	await s.show(manager, "manager-onboarding");
+
+	await s.go(manager, "#/devices/till-acme");
+	await deviceMenu(manager, "Edit");
+	await field(manager, "Tags").fill("server");
+	await visible(manager, /does not list the tag "server"/);
+	await field(manager, "Tags").fill("desk");
+	await field(manager, "Name").fill("counter-acme");
+	await dialog(manager).locator("ins", { hasText: "counter-acme" }).waitFor();
+	await sign(manager);
+
+	await s.go(manager, "#/sources?add");
+	await field(manager, "Kind").selectOption("tcp");
+	await field(manager, "Name").fill("oven");
+	await field(manager, "Target").fill("127.0.0.1:1");
+	await field(manager, "Pollers").fill("counter-acme");
+	await sign(manager);
+	await button(manager, "Edit oven-acme").waitFor();
+}
+
+async function deviceMenu(page, entry) {
+	await button(page, "Edit or revoke").click();
+	await page.getByRole("menuitem", { name: entry }).click();
+}
+
+/** The admin provides a mail server, and the manager says who is told, and when. */
+async function managersAlerts(s, page, { manager }) {
+	await s.go(page, "#/alerts/receivers");
+	await button(page, "Mail server and heartbeat").click();
+	await field(page, "Mail server").fill("127.0.0.1:1");
+	await field(page, "Sender's address").fill("warren@example.com");
+	await button(page, "Review").click();
+	await sign(page);
+
+	await s.go(manager, "#/alerts/receivers");
+	await button(manager, "Add a receiver").click();
+	await field(manager, "Name").fill("bakery");
+	await field(manager, "Mail addresses").fill("it@acme.example");
+	await button(manager, "Review").click();
+	await sign(manager);
+	await card(manager, `Mail receivers of ${acme}`).getByText(/it@acme.example/).waitFor();
+	await s.show(manager, "manager-receivers");
+
+	await manager.getByRole("tab", { name: "Thresholds" }).click();
+	await button(item(manager, "DiskFull"), "Adjust").click();
+	await field(manager, "Threshold").fill("93");
+	await sign(manager);
+	await manager.getByRole("button", { name: /(acme|Acme).*: 93 %/ }).waitFor();
+}
+
+/** An admin's long link admits two machines. The manager confirms one, and the other goes with the link. */
+async function longLink(s, page, { manager }) {
+	await s.go(page, "#/invites?make");
+	await dialog(page).getByRole("checkbox", { name: /without approval/i }).check();
+	await dialog(page).getByRole("spinbutton").fill("40");
+	await dialog(page).getByLabel("Expires").selectOption({ label: "90 days" });
+	await button(dialog(page), "Create invite").click();
+	const link = await page.locator("[data-link]").innerText();
+	await button(page, "Done").click();
+	for (const name of ["scales", "stranger"]) {
+		s.warrenIn(s.folder(), "join", link, "--yes", "--no-wait", "--name", name);
+	}
+	await s.go(manager, "#/invites");
+	await manager.locator(".claim").filter({ hasText: "stranger" }).waitFor();
+	await s.show(manager, "manager-unconfirmed");
+	await button(manager.locator(".claim").filter({ hasText: "scales" }), "Confirm").click();
+	await button(manager, "I expect it, confirm").click();
+	await visible(manager, "scales-acme is confirmed");
+
+	await button(page.getByRole("row").filter({ hasText: "No approval" }), "Revoke").click();
+	await field(page, "Its machines").selectOption("unconfirmed");
+	await visible(page, "1 machine will be revoked for good:");
+	await s.show(page, "invite-revoke");
+	await button(dialog(page), "Revoke").click();
+	await closed(page);
+	await visible(manager, "No pending requests");
+}
+
+/** The manager withdraws their link and removes a machine, and finds that in the audit log. */
+async function managerTidiesUp(s, _, { manager }) {
+	await button(manager, "Revoke").click();
+	await button(dialog(manager), "Revoke").click();
+	await visible(manager, "Invite revoked");
+
+	await s.go(manager, "#/devices/scales-acme");
+	await deviceMenu(manager, "Revoke");
+	await dialog(manager).getByLabel("Reason").fill("sent back");
+	await button(dialog(manager), "Revoke").click();
+	await manager.getByRole("img", { name: "removed" }).waitFor();
+
+	await s.go(manager, "#/audit");
+	await visible(manager, "sent back");
+	assert(!/globex/i.test(await manager.content()), "the manager's audit log names the other customer");
+	await s.show(manager, "manager-audit");
+	await manager.close();
+}
+
 async function offboarding(s, page, week) {
 	await switchTo(page, globex);
 	await navigate(page, "Customers");
@@ -206,7 +316,7 @@ async function offboarding(s, page, week) {
 	await page.getByText("1 customer", { exact: true }).waitFor();
 	await s.show(page, "customers");
 	await navigate(page, "Devices");
-	await page.locator(".grid-row").filter({ hasText: acme }).waitFor();
+	await page.locator(".grid-row").filter({ hasText: acme }).first().waitFor();
 	assert(!/globex/i.test(await page.locator("main").innerText()), "the former customer's machine is still listed");
 	let admitted = true;
 	try {
@@ -224,7 +334,7 @@ export const week = {
 		const page = await s.enter({}, await up(s, state));
 		await page.locator(".health h1").waitFor();
 		const week = { state };
-		for (const day of [monday, tuesday, wednesday, thursday, friday, offboarding]) {
+		for (const day of [monday, tuesday, wednesday, thursday, friday, managersMachines, managersAlerts, longLink, managerTidiesUp, offboarding]) {
 			await day(s, page, week);
 		}
 	},

@@ -18,8 +18,11 @@ const service = createClient(ReceiverService, transport);
 export const useReceiversFile = (): Polled<ReceiversFile> =>
 	usePolled(["receivers", "file"], (call) => service.edit({}, call), { every: 30_000, enabled: useWhoami().data?.admin ?? false });
 
-/** A dialog that edits the file as it was when the dialog opened, and shows the change before it is signed. */
-export function ReceiversForm(props: { title: string; file: ReceiversFile; edits: () => Edit[]; close: () => void; children: ReactNode }): ReactElement {
+/** A customer's own file, which its managers write. */
+export const useCustomersFile = (customer: string): Polled<ReceiversFile> => usePolled(["receivers", "file", customer], (call) => service.edit({ customer }, call), { every: 30_000 });
+
+/** A dialog that edits the file as it was when the dialog opened, and shows the change before it is signed. With owner, it is that customer's own file. */
+export function ReceiversForm(props: { title: string; owner?: string; file: ReceiversFile; edits: () => Edit[]; close: () => void; children: ReactNode }): ReactElement {
 	const t = useText();
 	const w = t.told;
 	const id = useId();
@@ -29,9 +32,9 @@ export function ReceiversForm(props: { title: string; file: ReceiversFile; edits
 	const submit = async (): Promise<void> => {
 		if (shown === undefined) {
 			const edits = props.edits();
-			return setShown({ edits, file: await service.edit({ edits, ifRevision, dryRun: true }) });
+			return setShown({ edits, file: await service.edit({ customer: props.owner, edits, ifRevision, dryRun: true }) });
 		}
-		await service.edit({ edits: shown.edits, ifRevision });
+		await service.edit({ customer: props.owner, edits: shown.edits, ifRevision });
 		say(w.saved);
 		await refresh("receivers");
 		props.close();

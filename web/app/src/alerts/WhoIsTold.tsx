@@ -6,17 +6,19 @@ import { Dialog } from "../ui/Dialog";
 import { Button, Name } from "../ui/parts";
 import { itemsOf, reaches, valuesOf } from "./file";
 import { ReceiverDialog, useRouteWords } from "./forms";
+import { OwnReceivers, useOwners } from "./OwnReceivers";
 import { useReceiversFile } from "./ReceiversForm";
 import { useText } from "./text";
 
-/** The receivers that a customer's alerts reach, and a button that adds one. Only admins see it. */
+/** The receivers that a customer's alerts reach, and a button that adds one. A manager sees only the customer's own. */
 export function WhoIsTold({ customer }: { customer: string }): ReactElement | null {
 	const w = useText().told;
 	const words = useRouteWords();
 	const answer = useReceiversFile();
 	const [adding, setAdding] = useState(false);
+	const own = useOwners().includes(customer) ? <OwnReceivers customer={customer} /> : null;
 	if (!useWhoami().data?.admin) {
-		return null;
+		return own;
 	}
 	return (
 		<Answer of={answer} rows={1}>
@@ -24,7 +26,7 @@ export function WhoIsTold({ customer }: { customer: string }): ReactElement | nu
 				const routes = itemsOf(file, "routes").filter((r) => reaches(r, customer));
 				return (
 					<div className="stack">
-						{routes.length === 0 && <p className="dim">{w.nobody}</p>}
+						{routes.length === 0 && !own && <p className="dim">{w.nobody}</p>}
 						{routes.map((r) => (
 							<p key={r.id}>
 								<strong>
@@ -36,6 +38,7 @@ export function WhoIsTold({ customer }: { customer: string }): ReactElement | nu
 						<div>
 							<Button onClick={() => setAdding(true)}>{w.add}</Button>
 						</div>
+						{own}
 						{adding && <ReceiverDialog file={file} customer={customer} close={() => setAdding(false)} />}
 					</div>
 				);

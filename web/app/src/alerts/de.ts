@@ -42,6 +42,8 @@ export const de: Words = {
 		removeRouteWhat: "Ihre Empfänger bleiben erhalten.",
 		to: "Empfänger",
 		when: "Alarme",
+		own: (customer) => `Mail-Empfänger von ${customer}`,
+		ownWhat: "Die Verwalter des Kunden legen diese Empfänger fest. Sie erhalten nur dessen Alarme.",
 		everyAlert: "jeder Alarm",
 		severities: "Schweregrade",
 		anyOf: "Ohne Auswahl gelten alle.",

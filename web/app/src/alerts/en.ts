@@ -40,6 +40,8 @@ export const en = {
 		removeRouteWhat: "Its receivers stay.",
 		to: "Receivers",
 		when: "Alerts",
+		own: (customer: string) => `Mail receivers of ${customer}`,
+		ownWhat: "The customer's managers set these receivers, which get only its alerts.",
 		everyAlert: "every alert",
 		severities: "Severities",
 		anyOf: "With none chosen, all match.",

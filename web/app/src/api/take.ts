@@ -15,6 +15,7 @@ export function take(cache: QueryClient, message: WatchResponse): void {
 	if (changed.has("technicians")) {
 		// It comes with any change of records, and what a policy allows goes by those.
 		changed.add("policy");
+		changed.add("whoami"); // a mandate may have begun or ended
 	}
 	for (const topic of changed) {
 		if (topic !== "many") {

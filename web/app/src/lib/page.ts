@@ -3,7 +3,7 @@ import type { WhoamiResponse } from "../gen/console_pb";
 import type { Drawing } from "../ui/Icon";
 import { type Language, useLanguage } from "./settings";
 
-export type Viewer = Pick<WhoamiResponse, "technician" | "admin" | "ownership">;
+export type Viewer = Pick<WhoamiResponse, "technician" | "admin" | "ownership"> & Partial<Pick<WhoamiResponse, "mandates">>;
 
 /** What the console knows of a page before it is opened. All of it is in the first load. */
 export interface Page {

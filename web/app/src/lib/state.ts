@@ -2,7 +2,7 @@ import type { Device } from "../gen/local_pb";
 import type { Text } from "../text";
 import type { Tone } from "../ui/parts";
 
-type Seen = Pick<Device, "online" | "revoked" | "state"> & Partial<Pick<Device, "role" | "asleep" | "mayBeOff">>;
+type Seen = Pick<Device, "online" | "revoked" | "state"> & Partial<Pick<Device, "role" | "asleep" | "mayBeOff" | "removed">>;
 export type State = keyof Text["state"];
 
 /** How a machine is, as seen from this node; one of an older version knows two states. */
@@ -26,7 +26,7 @@ export function stateOf(d: Seen): State {
 }
 
 /** The state as people read it. A machine that sleeps is offline to everything else. */
-export const stateWord = (d: Seen, t: Text): string => t.state[d.asleep && stateOf(d) === "offline" ? "asleep" : stateOf(d)];
+export const stateWord = (d: Seen, t: Text): string => (d.removed && !d.revoked ? t.state.removed : t.state[d.asleep && stateOf(d) === "offline" ? "asleep" : stateOf(d)]);
 
 /** Only what should be up, was asked, and is silent is a fault: people shut their laptops. */
 export function toneOf(d: Seen & Pick<Device, "role">): Tone {

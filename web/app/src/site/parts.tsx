@@ -1,6 +1,7 @@
 import { type ReactElement, type ReactNode, useMemo, useState } from "react";
 import { useStatus, useWhoami } from "../api/queries";
 import { Haystack } from "../lib/filter";
+import { manages } from "../lib/manages";
 import { outageIn } from "../lib/outage";
 import { href } from "../lib/router";
 import { useText } from "../text";
@@ -27,12 +28,12 @@ export function Tags({ tags }: { tags: string[] }): ReactElement {
 	);
 }
 
-/** Begins a signed change. Only admins see it, and it waits for the controllers. */
-export function EditButton(props: { icon?: IconName; label?: string; disabled?: boolean; onClick: () => void; children?: ReactNode }): ReactElement | null {
-	const admin = useWhoami().data?.admin;
+/** Begins a signed change. Admins see it, and the managers of customer if that is given. It waits for the controllers. */
+export function EditButton(props: { customer?: string; icon?: IconName; label?: string; disabled?: boolean; onClick: () => void; children?: ReactNode }): ReactElement | null {
+	const who = useWhoami().data;
 	const outage = outageIn(useStatus().data?.problems);
-	const { label, disabled, ...rest } = props;
-	return admin ? <Button slim look={label === undefined ? undefined : "plain"} aria-label={label} disabled={disabled || outage !== undefined} {...rest} /> : null;
+	const { customer = "", label, disabled, ...rest } = props;
+	return manages(who, customer) ? <Button slim look={label === undefined ? undefined : "plain"} aria-label={label} disabled={disabled || outage !== undefined} {...rest} /> : null;
 }
 
 /** The line that the policy lacks. */

@@ -73,8 +73,13 @@ export const audit: Text["audit"] = {
 		"Gerät bearbeitet",
 		"Dokument geändert",
 		"Standort geändert",
+		"Verwalter ernannt",
+		"Verwalter abberufen",
 	],
 	values: {
+		sites: "Standorte",
+		unconfirmed: "Unbestätigt",
+		removed: "Entfernt",
 		hosts: "Hosts",
 		host: "Host",
 		exit: "Exit",

@@ -37,6 +37,8 @@ export const problems: Problems = {
 	"waits-for-approval": ["Dieses Gerät wartet auf Genehmigung", "Ein Admin muss seine sechs Wörter vergleichen und den Beitritt genehmigen."],
 	revoked: ["Dieses Gerät wurde gesperrt", "Um zurückzukommen, braucht es eine neue Einladung."],
 	"technician-revoked": (name) => [`${name} arbeitet von diesem Gerät aus und wurde gesperrt`, "Das Gerät selbst ist noch im Mesh. Um es ebenfalls zu entfernen, führen Sie dort warren leave aus."],
+	removed: () => ["Ein Verwalter hat dieses Gerät aus dem Netz entfernt", "Führen Sie warren leave aus. Für einen neuen Beitritt brauchen Sie eine neue Einladung."],
+	unconfirmed: () => ["Dieses Gerät ist unbestätigt", "Es wird überwacht, öffnet aber keine Verbindungen und erhält keine Aufträge oder Sicherungen, bis ein Admin oder Verwalter es bestätigt."],
 	"access-ends": (time) => [`Dieses Gerät ist bis ${moment(time, "de-DE")} zugelassen`, "Dann enden seine Sitzungen von selbst. Das Ende lässt sich nicht verschieben."],
 	"access-ended": (time) => [`Der Zugang dieses Geräts endete am ${moment(time, "de-DE")}`, "Um wieder zu arbeiten, führen Sie warren leave aus, und bitten Sie einen Admin um eine neue Einladung."],
 	"left-behind": (who, time, person, machine, grant) => [

@@ -40,6 +40,8 @@ export const de: Text = {
 		online: "online",
 		offline: "offline",
 		asleep: "im Energiesparmodus",
+		removed: "entfernt",
+		unconfirmed: "unbestätigt",
 		stopped: "gestoppt",
 		"no-access": "kein Zugriff",
 		"not-asked": "nicht geprüft",

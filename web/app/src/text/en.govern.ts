@@ -71,8 +71,13 @@ export const audit = {
 		"machine edited",
 		"document changed",
 		"site changed",
+		"manager named",
+		"manager removed",
 	] as string[],
 	values: {
+		sites: "Sites",
+		unconfirmed: "Unconfirmed",
+		removed: "Removed",
 		hosts: "Hosts",
 		host: "Host",
 		exit: "Exit",

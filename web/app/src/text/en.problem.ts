@@ -41,6 +41,8 @@ export const problems = {
 	"waits-for-approval": ["This machine is waiting for approval", "An admin has to compare its six words and approve it."],
 	revoked: ["This machine was revoked", "To come back, it needs a new invite."],
 	"technician-revoked": (name) => [`${name}, who works from this machine, was revoked`, "The machine itself is still in the mesh. To take it out too, run warren leave there."],
+	removed: () => ["A manager has removed this machine from the mesh", "Run warren leave. To join again, ask for a new invite."],
+	unconfirmed: () => ["This machine is unconfirmed", "It is monitored, but opens no connections and gets no jobs or backups until an admin or a manager confirms it."],
 	"access-ends": (time) => [`This machine was let in until ${moment(time, "en-GB")}`, "Then its sessions end by themselves. The end cannot be put off."],
 	"access-ended": (time) => [`The access of this machine ended on ${moment(time, "en-GB")}`, "To work again, run warren leave, and ask an admin for a new invite."],
 	"left-behind": (who, time, person, machine, grant) => [

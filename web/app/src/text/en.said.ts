@@ -200,6 +200,7 @@ export const said = {
 	"bad-name": (name) => [name ? `The name “${name}” is not valid.` : "The name is missing.", "Use up to 63 lowercase letters, digits and hyphens, with no hyphen at the start or end."],
 	"bad-tag": (tag) => [`The tag “${tag}” is not valid.`, "Use up to 63 lowercase letters, digits and hyphens, with no hyphen at the start or end."],
 	"name-held": (name, free) => [`The name ${name} is still reserved for a machine that left.`, `Choose another one: ${free} is free.`],
+	"left-to-admins": ["An admin has to approve this machine, because your mandate does not cover its customer, role, tags or site."],
 	"makes-admin": ["This person becomes an admin, with full access to every machine."],
 	// Who approves reads it without the names.
 	"name-taken": (name, free) =>

@@ -40,6 +40,8 @@ export const en = {
 		online: "online",
 		offline: "offline",
 		asleep: "asleep",
+		removed: "removed",
+		unconfirmed: "unconfirmed",
 		stopped: "stopped",
 		"no-access": "no access",
 		"not-asked": "not checked",

@@ -84,7 +84,7 @@ function Form({ role: first, made }: { role: string; made: (i: Invite) => void }
 	// The grants that were shown, and the request that they are for.
 	const [shown, setShown] = useState<{ request: string; grants: string[] }>();
 	const [uses, setUses] = useState(1);
-	const [life, setLife] = useState(3600);
+	const [chosenLife, setLife] = useState(3600);
 	const { busy, error, run } = useAct();
 	const plain = role === "device";
 	const ownerDevice = plain && owner;
@@ -104,6 +104,8 @@ function Form({ role: first, made }: { role: string; made: (i: Invite) => void }
 		customer: customer.trim(),
 		uses,
 	};
+	const lives = request.noApproval ? { ...t.invites.hours, ...t.joining.longLives } : t.invites.hours;
+	const life = chosenLife in lives ? chosenLife : 3600;
 	const grants = shown?.request === JSON.stringify(request) ? shown.grants : undefined;
 	const make = async (): Promise<void> => {
 		const expires = BigInt(life);
@@ -164,10 +166,10 @@ function Form({ role: first, made }: { role: string; made: (i: Invite) => void }
 							/>
 						)}
 					</Field>
-					<Select label={t.invites.expires} value={String(life)} set={(s) => setLife(Number(s))} options={Object.entries(t.invites.hours)} />
+					<Select label={t.invites.expires} value={String(life)} set={(s) => setLife(Number(s))} options={Object.entries(lives)} />
 				</div>
 			)}
-			{request.noApproval && <Note tone="warn">{t.invites.noApprovalNote}</Note>}
+			{request.noApproval && <Note tone="warn">{life in t.joining.longLives ? t.joining.longLink : t.invites.noApprovalNote}</Note>}
 			{grants && (
 				<div className="stack" role="status">
 					<p>{t.joining.grants}</p>

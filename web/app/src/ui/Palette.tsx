@@ -9,6 +9,7 @@ import type { WhoamiResponse } from "../gen/console_pb";
 import type { ListRowsResponse } from "../gen/register_pb";
 import type { Site } from "../gen/site_pb";
 import { belongsTo, useCustomer } from "../lib/customer";
+import { manages } from "../lib/manages";
 import { go, href } from "../lib/router";
 import { type Language, setLanguage, setTheme, useLanguage, useShownTheme } from "../lib/settings";
 import { useSettled } from "../lib/settled";
@@ -106,7 +107,7 @@ function Choices({ who }: { who: WhoamiResponse }): ReactElement {
 			...pagesOf(t, language, who),
 			...(who.technician === "" ? [] : [{ id: "invite", label: t.palette.makeInvite, hint: t.palette.action, icon: "plus" as const, run: () => go("#/invites?make") }]),
 			...(who.admin ? [{ id: "customer", label: t.customers.add, hint: t.palette.action, icon: "plus" as const, run: () => go("#/customers?add") }] : []),
-			...(who.admin ? [{ id: "source", label: t.agentless.add, hint: t.palette.action, icon: "plus" as const, run: () => go("#/sources?add") }] : []),
+			...(manages(who) ? [{ id: "source", label: t.agentless.add, hint: t.palette.action, icon: "plus" as const, run: () => go("#/sources?add") }] : []),
 			...(who.admin ? [{ id: "verify", label: t.palette.verify, hint: t.palette.action, icon: "check" as const, run: () => go("#/audit?verify") }] : []),
 			{
 				id: "theme",

@@ -18,6 +18,7 @@ export function Who({ claim: c }: { claim: PendingClaim }): ReactElement {
 					<Name>{c.name}</Name>
 				</strong>
 				<Badge>{roleWord(c.role, t)}</Badge>
+				{c.unconfirmed && <Badge tone="warn">{t.state.unconfirmed}</Badge>}
 				{c.person !== "" && c.person !== c.name && <span className="dim">{t.invites.person(c.person)}</span>}
 				{c.ownership === "byod" && <Badge tone="accent">{t.device.byod}</Badge>}
 				{c.support !== "" && <Badge tone="accent">{t.joining.levels[c.support] ?? c.support}</Badge>}

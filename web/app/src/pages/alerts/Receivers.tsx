@@ -1,16 +1,19 @@
 import { type ReactElement, type ReactNode, useState } from "react";
 import { itemsOf, reaches, routesTo, valuesOf } from "../../alerts/file";
 import { ReceiverDialog, RemoveDialog, RouteDialog, SettingsDialog, useRouteWords } from "../../alerts/forms";
+import { OwnReceivers, ownerOf, useOwners } from "../../alerts/OwnReceivers";
 import { useReceiversFile } from "../../alerts/ReceiversForm";
 import { useText } from "../../alerts/text";
 import { api } from "../../api/clients";
+import { useCustomerNames } from "../../api/customers";
 import { useReceivers } from "../../api/fleet";
 import { refresh } from "../../api/polled";
 import { useWhoami } from "../../api/queries";
 import type { ReceiverState } from "../../gen/notify_pb";
 import type { ReceiversFile, ReceiversItem } from "../../gen/receivers_pb";
 import { useAct } from "../../lib/act";
-import { useCustomer } from "../../lib/customer";
+import { belongsTo, useCustomer } from "../../lib/customer";
+import { manages } from "../../lib/manages";
 import { Answer } from "../../ui/Answer";
 import { List } from "../../ui/List";
 import { Badge, Button, Card, Empty, Fault, Name, Time } from "../../ui/parts";
@@ -27,6 +30,8 @@ export function Receivers(): ReactElement {
 	const answer = useReceiversFile();
 	const file = answer.data;
 	const words = useRouteWords();
+	const nameOf = useCustomerNames();
+	const owners = useOwners().filter((code) => belongsTo(customer, code));
 	const [form, setForm] = useState<{ kind: Form; file: ReceiversFile; item?: ReceiversItem }>();
 	const open = (kind: Form, item?: ReceiversItem) => () => file && setForm({ kind, file, item });
 	const acts = (item: ReceiversItem | undefined): ReactNode =>
@@ -41,6 +46,9 @@ export function Receivers(): ReactElement {
 			</>
 		);
 	const concerns = (r: ReceiverState): boolean => {
+		if (ownerOf(r.name) !== "") {
+			return belongsTo(customer, ownerOf(r.name));
+		}
 		const routes = routesTo(file, r.name);
 		return routes.length === 0 || routes.some((route) => reaches(route, customer));
 	};
@@ -99,6 +107,11 @@ export function Receivers(): ReactElement {
 					</Answer>
 				</Card>
 			)}
+			{owners.map((code) => (
+				<Card key={code} title={w.own(nameOf(code))}>
+					<OwnReceivers customer={code} />
+				</Card>
+			))}
 			{props && form.kind === "receivers" && <ReceiverDialog {...props} />}
 			{props && form.kind === "routes" && <RouteDialog {...props} />}
 			{props && form.kind === "settings" && <SettingsDialog {...props} />}
@@ -109,7 +122,7 @@ export function Receivers(): ReactElement {
 
 function Item({ receiver: r, children }: { receiver: ReceiverState; children: ReactNode }): ReactElement {
 	const w = useText().receivers;
-	const admin = useWhoami().data?.admin;
+	const mayTest = manages(useWhoami().data, ownerOf(r.name));
 	const { busy, error, run } = useAct();
 	const test = async (): Promise<void> => {
 		const { receivers } = await api.notify.test({ receiver: r.name });
@@ -140,7 +153,7 @@ function Item({ receiver: r, children }: { receiver: ReceiverState; children: Re
 				)}
 				{error !== null && <Fault error={error} />}
 			</div>
-			{admin && (
+			{mayTest && (
 				<span className="bar">
 					<Button slim disabled={busy} onClick={() => void run(test)}>
 						{w.test}

@@ -7,6 +7,7 @@ import { refresh, usePolled } from "../../api/polled";
 import { useWhoami } from "../../api/queries";
 import { type Adjustment, type RuleThreshold, ThresholdService } from "../../gen/threshold_pb";
 import { belongsTo, shortSite, useCustomer } from "../../lib/customer";
+import { manages } from "../../lib/manages";
 import { useSettled } from "../../lib/settled";
 import { quantity } from "../../text/alert";
 import { word } from "../../text/word";
@@ -63,7 +64,7 @@ export function Thresholds(): ReactElement {
 	const t = useText();
 	const w = t.thresholds;
 	const customer = useCustomer();
-	const admin = useWhoami().data?.admin;
+	const who = useWhoami().data;
 	const { where, what, title } = useWords();
 	const [filter, setFilter] = useState("");
 	const [device, setDevice] = useState("");
@@ -107,14 +108,14 @@ export function Thresholds(): ReactElement {
 											{shown(r).length > 0 && (
 												<p className="bar small">
 													{shown(r).map((a) => (
-														<Button key={a.on} slim disabled={!admin} onClick={() => setEditing({ rule: r, adjustment: a })}>
+														<Button key={a.on} slim disabled={!manages(who, a.customer)} onClick={() => setEditing({ rule: r, adjustment: a })}>
 															<Name>{`${where(a)}: ${what(a, r)}`}</Name>
 														</Button>
 													))}
 												</p>
 											)}
 										</div>
-										{admin && !r.missing && (
+										{manages(who) && !r.missing && (
 											<Button slim onClick={() => setEditing({ rule: r })}>
 												{w.adjust}
 											</Button>
@@ -134,7 +135,8 @@ export function Thresholds(): ReactElement {
 function ThresholdDialog({ rule, adjustment: old, close }: { rule: RuleThreshold; adjustment?: Adjustment; close: () => void }): ReactElement {
 	const t = useText();
 	const w = t.thresholds;
-	const customer = useCustomer();
+	const who = useWhoami().data;
+	const customer = useCustomer() || (who?.mandates[0]?.customer ?? "");
 	const { where, what, title } = useWords();
 	const [level, setLevel] = useState(rule.sensorLimit ? "device" : customer === "" ? "" : "customer");
 	const [name, setName] = useState(rule.sensorLimit ? "" : customer);
@@ -164,7 +166,7 @@ function ThresholdDialog({ rule, adjustment: old, close }: { rule: RuleThreshold
 	const changing = after ?? before;
 	return (
 		<FormDialog title={title(rule)} verb={t.edit.sign} close={close} submit={submit} waiting={change === undefined || error !== undefined}>
-			{!old && <Select label={w.level} value={level} set={chooseLevel} options={Object.entries(w.levels)} />}
+			{!old && <Select label={w.level} value={level} set={chooseLevel} options={Object.entries(w.levels).filter(([key]) => who?.admin || key !== "")} />}
 			{!old && level === "customer" && <CustomerField value={name} set={setName} none="" free />}
 			{!old && level === "site" && <Select label={t.common.site} value={name} set={setName} options={["", ...[...sites].sort()].map((s) => [s, s])} />}
 			{!old && level === "device" && <DeviceField label={w.device} value={name} set={setName} required />}

@@ -5,6 +5,7 @@ import type { AuditRecord, AuditValue, VerifyAuditResponse } from "../../gen/aud
 import { useAct } from "../../lib/act";
 import { useCustomer } from "../../lib/customer";
 import { Haystack } from "../../lib/filter";
+import { manages } from "../../lib/manages";
 import { useNarrow } from "../../lib/narrow";
 import { go, href, useRoute } from "../../lib/router";
 import { recordingOf } from "../../lib/sessions";
@@ -29,7 +30,7 @@ interface Row {
 
 export default function Audit(): ReactElement {
 	const t = useText();
-	if (useWhoami().data?.admin) {
+	if (manages(useWhoami().data)) {
 		return <Log />;
 	}
 	return (
@@ -49,6 +50,7 @@ function Log(): ReactElement {
 	const route = useRoute();
 	const language = useLanguage();
 	const narrow = useNarrow();
+	const admin = useWhoami().data?.admin;
 	const customer = useCustomer();
 	const [narrowed, setNarrowed] = useState({ person: "", machine: "" });
 	const audit = useAudit({ customer, ...narrowed });
@@ -141,7 +143,7 @@ function Log(): ReactElement {
 	);
 	return (
 		<div className="page tall">
-			<PageHead title={t.audit.title} sub={t.audit.sub} actions={<Verify now={route.query.has("verify")} />} />
+			<PageHead title={t.audit.title} sub={admin ? t.audit.sub : t.audit.excerpt} actions={admin && <Verify now={route.query.has("verify")} />} />
 			<div className="bar">
 				<Search value={filter} set={setFilter} label={t.audit.filter} />
 				<select

@@ -11,8 +11,9 @@ export const de: Words = {
 		compared: (checkpoints, devices, notes) =>
 			`Verglichen mit ${checkpoints === 1 ? "1 Prüfpunkt" : `${checkpoints} Prüfpunkten`} auf diesem Rechner und ${notes === 1 ? "1 Eintrag" : `${notes} Einträgen`}, signiert von ${devices === 1 ? "1 Rechner" : `${devices} Rechnern`}.`,
 		findings: (n) => (n === 1 ? "1 Widerspruch gefunden" : `${n} Widersprüche gefunden`),
+		excerpt: "Die Einträge der Kunden, die Sie verwalten. Ein Controller wählt sie aus, und nur ein Admin kann das Protokoll prüfen.",
 		adminsOnly: "Nur Admins können das Protokoll lesen",
-		adminsOnlyHint: "Ihre aktiven Sitzungen finden Sie auf der Seite „Sitzungen“.",
+		adminsOnlyHint: "Wer einen Kunden verwaltet, liest dessen Einträge. Ihre aktiven Sitzungen finden Sie auf der Seite „Sitzungen“.",
 		emptyHint: "Es beginnt, wenn ein Mesh erstellt wird.",
 		act: "Ereignis",
 		target: "Betrifft",

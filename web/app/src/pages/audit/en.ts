@@ -11,8 +11,9 @@ export const en = {
 		compared: (checkpoints: number, devices: number, notes: number) =>
 			`Compared with ${checkpoints} checkpoint${s(checkpoints)} on this machine and ${notes} record${s(notes)} signed by ${devices} machine${s(devices)}.`,
 		findings: (n: number) => `${n} contradiction${s(n)} found`,
+		excerpt: "The records of the customers that you manage. A controller selects them, and only an admin can verify the log.",
 		adminsOnly: "Only admins can read the audit log",
-		adminsOnlyHint: "Your active sessions are on the Sessions page.",
+		adminsOnlyHint: "The manager of a customer reads its records. Your active sessions are on the Sessions page.",
 		emptyHint: "It starts when a mesh is created.",
 		act: "Event",
 		target: "Target",

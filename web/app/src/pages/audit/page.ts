@@ -1,4 +1,5 @@
 import { later } from "../../lib/later";
+import { manages } from "../../lib/manages";
 import type { Page } from "../../lib/page";
 import { Waiting } from "../../ui/Waiting";
 
@@ -7,5 +8,5 @@ export const page: Page = {
 	icon: { path: "M6 3h9l4 4v14H6zM14.500 3v4.500H19M9 12h7M9 16h5" },
 	View: later(() => import("./Audit"), Waiting),
 	// Only admins may read the log.
-	listed: (who) => who.technician !== "" && who.admin,
+	listed: (who) => who.technician !== "" && manages(who),
 };

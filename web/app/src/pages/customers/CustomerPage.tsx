@@ -2,9 +2,10 @@ import { type MouseEvent, type ReactElement, useState } from "react";
 import { isChecked } from "../../alerts/state";
 import { customerName, useCustomerDetails, useCustomers } from "../../api/customers";
 import { useAlertsOf, useCoverageOf, useSitesOf } from "../../api/ofCustomer";
-import { usePending, useStatus, useWhoami } from "../../api/queries";
+import { usePending, useStatus, useTechnicians, useWhoami } from "../../api/queries";
 import type { Customer } from "../../gen/customers_pb";
 import { belongsTo, setCustomer, shortSite } from "../../lib/customer";
+import { manages } from "../../lib/manages";
 import { go, href, hrefWith } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
 import { locale } from "../../lib/time";
@@ -27,7 +28,7 @@ import { useText } from "./text";
 export function CustomerPage({ customer: c }: { customer: Customer }): ReactElement {
 	const t = useText();
 	const w = t.customers;
-	const admin = useWhoami().data?.admin;
+	const who = useWhoami().data;
 	const declared = useCustomers().data?.boundaries;
 	const status = useStatus();
 	const waiting = usePending().data?.filter((claim) => belongsTo(c.code, claim.customer)).length ?? 0;
@@ -54,22 +55,26 @@ export function CustomerPage({ customer: c }: { customer: Customer }): ReactElem
 					</span>
 				}
 				actions={
-					admin &&
+					manages(who, c.code) &&
 					declared && (
 						<>
 							<Button look="main" icon="plus" onClick={() => go(onboarding)}>
 								{w.addMachines}
 							</Button>
-							<Button onClick={() => setDialog("edit")}>{t.edit.open}</Button>
-							<Button look="danger" onClick={() => setDialog("offboard")}>
-								{w.offboard}
-							</Button>
+							{who?.admin && (
+								<>
+									<Button onClick={() => setDialog("edit")}>{t.edit.open}</Button>
+									<Button look="danger" onClick={() => setDialog("offboard")}>
+										{w.offboard}
+									</Button>
+								</>
+							)}
 						</>
 					)
 				}
 			/>
 			{c.profile?.offboarding ? <Note tone="warn">{w.leaving}</Note> : null}
-			{admin && waiting > 0 && (
+			{manages(who, c.code) && waiting > 0 && (
 				<Note>
 					<a href={onboarding}>{w.waiting(waiting)}</a>
 				</Note>
@@ -201,6 +206,7 @@ function About({ customer: c }: { customer: Customer }): ReactElement {
 			<Name>{shortSite(s.name, c.code)}</Name>
 		</a>
 	));
+	const managers = useTechnicians().data?.filter((x) => x.mandates.some((m) => m.customer === c.code));
 	const { contact = "", language = "", timezone = "", availabilityTarget = 0 } = c.profile ?? {};
 	return (
 		<Card title={w.about} actions={admin && declared && <ChangeAccess customer={c.code} />}>
@@ -210,6 +216,7 @@ function About({ customer: c }: { customer: Customer }): ReactElement {
 						list={[
 							[w.sites, sites.length === 0 ? w.noSites : <span className="bar">{sites}</span>],
 							[w.technicians, technicians.join(", ") || w.nobody],
+							[t.managers.title, managers?.map((x) => x.name).join(", ")],
 							[w.contact, contact],
 							[w.target, `${String(availabilityTarget || 99.5).replace(".", t.common.decimal)}\u00a0%`],
 							[w.language, language === "de" ? "Deutsch" : "English"],

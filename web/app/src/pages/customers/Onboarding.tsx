@@ -5,6 +5,7 @@ import { useListedOf, useSitesOf } from "../../api/ofCustomer";
 import { useWhoami } from "../../api/queries";
 import type { Customer } from "../../gen/customers_pb";
 import { shortSite } from "../../lib/customer";
+import { manages } from "../../lib/manages";
 import { href } from "../../lib/router";
 import { stateWord, toneOf } from "../../lib/state";
 import { Answer } from "../../ui/Answer";
@@ -21,12 +22,15 @@ export function Onboarding({ customer: c }: { customer: Customer }): ReactElemen
 	const t = useText();
 	const w = t.onboarding;
 	const list = useId();
-	const sites = useSitesOf(c.code).map((s) => shortSite(s.name, c.code));
+	const who = useWhoami().data;
+	const mandate = who?.mandates.find((m) => m.customer === c.code);
+	const known = useSitesOf(c.code).map((s) => s.name);
+	const sites = (mandate?.sites ?? known).map((name) => shortSite(name, c.code));
 	const [typed, setSite] = useState<string>();
-	const site = typed ?? sites[0] ?? w.usualSite;
+	const site = typed ?? sites[0] ?? (mandate ? "" : w.usualSite);
 	const details = useCustomerDetails(c.code);
 	const machines = useListedOf(c.code).filter((d) => !d.revoked && !d.agentless);
-	if (!useWhoami().data?.admin) {
+	if (!manages(who, c.code)) {
 		return <Empty icon="customers" title={w.adminsOnly} action={<a href={href("customers", c.code)}>{w.done}</a>} />;
 	}
 	return (
@@ -47,9 +51,11 @@ export function Onboarding({ customer: c }: { customer: Customer }): ReactElemen
 				<Answer of={details} rows={1}>
 					{({ technicians }) => <Name className="whole">{technicians.join(", ") || t.customers.nobody}</Name>}
 				</Answer>
-				<div>
-					<ChangeAccess customer={c.code} />
-				</div>
+				{who?.admin && (
+					<div>
+						<ChangeAccess customer={c.code} />
+					</div>
+				)}
 			</Step>
 			<Step n={4} title={w.told}>
 				<WhoIsTold customer={c.code} />
@@ -72,7 +78,7 @@ export function Onboarding({ customer: c }: { customer: Customer }): ReactElemen
 					{machines.length > newest && <li className="dim">{t.edit.more(machines.length - newest)}</li>}
 				</ul>
 			</Step>
-			<Pending admin customer={c.code} />
+			<Pending customer={c.code} />
 			<div>
 				<a className="btn" href={href("customers", c.code)}>
 					{w.done}

@@ -13,6 +13,7 @@ import { FormDialog } from "../../ui/FormDialog";
 import { List } from "../../ui/List";
 import { Button, Fault, Name, Note, TextField } from "../../ui/parts";
 import { Select } from "../../ui/Select";
+import { Managers, type MandateChoices, signMandates } from "./Managers";
 import { useText } from "./text";
 
 /** A profile as it is typed. */
@@ -151,18 +152,23 @@ export function EditDialog({ customer: c, close }: { customer: Customer; close: 
 	const { contact = "", language, timezone = "", availabilityTarget } = c.profile ?? {};
 	const [before] = useState<Form>({ name: customerName(c), contact, language: language || "en", timezone, target: String(availabilityTarget || 99.5) });
 	const [form, setForm] = useState(before);
+	const [mandates, setMandates] = useState<MandateChoices>(new Map());
 	const labels: Form = { name: t.common.name, contact: w.contact, language: w.language, timezone: w.timezone, target: w.target };
 	const changed = (Object.keys(labels) as (keyof Form)[]).filter((key) => form[key] !== before[key]);
 	// Only what was changed is sent, so that a colleague's change to another field stays.
 	const submit = async (): Promise<void> => {
 		const { target, ...texts }: Partial<Form> = Object.fromEntries(changed.map((key) => [key, form[key]]));
-		await customerClient.set({ customer: c.code, ...texts, availabilityTarget: target === undefined ? undefined : Number(target) });
+		if (changed.length > 0) {
+			await customerClient.set({ customer: c.code, ...texts, availabilityTarget: target === undefined ? undefined : Number(target) });
+		}
+		await signMandates(c.code, mandates);
 		await refreshCustomers();
 	};
 	return (
-		<FormDialog title={t.edit.title(before.name)} verb={t.edit.sign} close={close} submit={submit} waiting={changed.length === 0}>
+		<FormDialog title={t.edit.title(before.name)} verb={t.edit.sign} close={close} submit={submit} waiting={changed.length + mandates.size === 0}>
 			<TextField label={t.common.name} value={form.name} set={(name) => setForm({ ...form, name })} required autoFocus />
 			<Fields form={form} set={setForm} />
+			<Managers customer={c.code} choices={mandates} set={setMandates} />
 			<ul className="changes small" aria-live="polite">
 				{changed.map((key) => (
 					<li key={key}>

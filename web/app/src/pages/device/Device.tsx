@@ -14,6 +14,7 @@ import type { Device as DeviceRow, Path } from "../../gen/local_pb";
 import Act, { Menu } from "../../jobs/Act";
 import { useAct } from "../../lib/act";
 import { later } from "../../lib/later";
+import { managesDevice } from "../../lib/manages";
 import { deviceOf } from "../../lib/named";
 import { go, href, hrefWith } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
@@ -22,6 +23,7 @@ import { bytes, dayOf, millis, whenMs } from "../../lib/time";
 import { allows } from "../../site/model";
 import { addTab, openTerminal } from "../../term/tabs";
 import { roleWord } from "../../text";
+import { useJoiningText } from "../../text/joining";
 import { inWords } from "../../text/said";
 import { word } from "../../text/word";
 import { ActiveSessions } from "../../ui/ActiveSessions";
@@ -168,7 +170,7 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 								</Button>
 							)}
 							{!client && d.ownership !== "byod" && <Act devices={[d.id]} />}
-							{who?.admin && (
+							{managesDevice(who, d) && (
 								<Menu items={[{ label: t.edit.open, act: () => setEditing(true) }, ...(self ? [] : [{ label: t.device.revoke, act: () => setRevoking(true) }])]}>
 									<Button icon="more" aria-label={t.device.more} />
 								</Menu>
@@ -178,6 +180,7 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 				}
 			/>
 			{works && remote && !d.revoked && (d.ownership === "byod" || (mineKnown && !shell && !screen && !may("files", "forward", "run"))) && <NoAccess device={d} />}
+			{d.unconfirmed && !d.revoked && !d.removed && <Unconfirmed />}
 			{client && <Note>{t.clients.what}</Note>}
 			{monitoring.length > 1 && <RunsOn member={d} />}
 			{!d.revoked && <InRegister device={d.id} />}
@@ -398,5 +401,14 @@ function TerminalAs({ device: d }: { device: DeviceRow }): ReactElement {
 				</Button>
 			</form>
 		</Card>
+	);
+}
+
+function Unconfirmed(): ReactElement {
+	const w = useJoiningText().joining;
+	return (
+		<Note tone="warn">
+			{w.unconfirmed} <a href={href("invites")}>{w.toConfirm}</a>
+		</Note>
 	);
 }

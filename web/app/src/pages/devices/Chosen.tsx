@@ -4,6 +4,7 @@ import { useWhoami } from "../../api/queries";
 import { mostLines } from "../../chart/panels";
 import Act from "../../jobs/Act";
 import { PolledActs } from "../../jobs/PolledActs";
+import { managesDevice } from "../../lib/manages";
 import { useTitle } from "../../lib/page";
 import { go, href } from "../../lib/router";
 import { EditDevices } from "../../ui/EditDevices";
@@ -15,7 +16,7 @@ import { useText } from "./text";
 export default function Chosen({ devices, edited }: { devices: Listed[]; edited: () => void }): ReactElement {
 	const t = useText();
 	const compareTitle = useTitle(comparePage);
-	const admin = useWhoami().data?.admin;
+	const who = useWhoami().data;
 	const [editing, setEditing] = useState(false);
 	const ids = devices.map((d) => d.id);
 	const members = devices.filter((d) => !isAgentless(d));
@@ -24,7 +25,7 @@ export default function Chosen({ devices, edited }: { devices: Listed[]; edited:
 		<>
 			{alike && ids.length > 0 && <PolledActs of={alike} selector={ids} count={ids.length} slim />}
 			{members.length > 0 && <Act devices={members.map((d) => d.id)} slim main />}
-			{admin && members.length > 0 && (
+			{members.length > 0 && members.every((d) => managesDevice(who, d)) && (
 				<Button slim onClick={() => setEditing(true)}>
 					{t.edit.open}
 				</Button>

@@ -82,7 +82,7 @@ function Health({ line: d }: { line: Line }): ReactElement {
 	);
 	return (
 		<span className="with-dot">
-			{state}
+			{d.unconfirmed && d.online ? <Badge tone="warn">{t.state.unconfirmed}</Badge> : state}
 			{d.firing && <AlertsBadge {...d.firing} />}
 		</span>
 	);

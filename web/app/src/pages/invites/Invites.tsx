@@ -5,6 +5,7 @@ import { cache, usePending, useWhoami } from "../../api/queries";
 import type { GrantRequest, InviteInfo, PendingClaim } from "../../gen/local_pb";
 import { useAct } from "../../lib/act";
 import { belongsTo, shortSite, useCustomer, useOfCustomer } from "../../lib/customer";
+import { manages } from "../../lib/manages";
 import { go, useRoute } from "../../lib/router";
 import { roleWord } from "../../text";
 import { useJoiningText } from "../../text/joining";
@@ -20,6 +21,7 @@ import { Who } from "../../ui/Who";
 import { ApproveAll } from "./ApproveAll";
 import { OfferGrant } from "./OfferGrant";
 import { useInvites } from "./queries";
+import { hasMachines, RevokeInvite } from "./RevokeInvite";
 import { Stay } from "./Stay";
 import { useText } from "./text";
 
@@ -42,7 +44,7 @@ export default function Invites(): ReactElement {
 					)
 				}
 			/>
-			<Pending admin={who?.admin ?? false} customer={useCustomer()} />
+			<Pending customer={useCustomer()} />
 			<Made admin={who?.admin ?? false} />
 			{making !== null && <InviteDialog role={making} close={() => go("#/invites")} />}
 		</div>
@@ -50,8 +52,9 @@ export default function Invites(): ReactElement {
 }
 
 /** The machines that wait for approval: those of the customer with that code, or all for "". */
-export function Pending({ admin, customer }: { admin: boolean; customer: string }): ReactElement {
+export function Pending({ customer }: { customer: string }): ReactElement {
 	const t = useText();
+	const who = useWhoami().data;
 	const w = useJoiningText().joining;
 	const pending = usePending();
 	const invites = useInvites().data;
@@ -65,11 +68,17 @@ export function Pending({ admin, customer }: { admin: boolean; customer: string 
 		void cache.invalidateQueries({ queryKey: ["devices"] });
 		void cache.invalidateQueries({ queryKey: ["invites"] });
 	};
-	const plain = pending.data?.filter((c) => c.plain && ofCustomer(c.customer)) ?? [];
+	const rejectionWords = (c: PendingClaim): string => {
+		if (c.unconfirmed) {
+			return t.device.revokeWhat;
+		}
+		return invites?.some((i) => i.id === c.invite && i.lasting) ? w.rejectWhat : t.invites.rejectWhat;
+	};
+	const plain = pending.data?.filter((c) => c.plain && c.approvable && ofCustomer(c.customer)) ?? [];
 	const [all, setAll] = useState<PendingClaim[]>();
-	const approveAll = admin && plain.length > 1 && <Button onClick={() => setAll(plain)}>{t.invites.approveAll(plain.length)}</Button>;
+	const approveAll = plain.length > 1 && <Button onClick={() => setAll(plain)}>{t.invites.approveAll(plain.length)}</Button>;
 	return (
-		<Card title={admin ? t.invites.pending : t.invites.pendingAdmins} actions={approveAll} flush>
+		<Card title={manages(who) ? t.invites.pending : t.invites.pendingAdmins} actions={approveAll} flush>
 			<Await query={pending} rows={2} of="controllers">
 				{(all) =>
 					!all.some((c) => ofCustomer(c.customer)) ? (
@@ -81,20 +90,20 @@ export function Pending({ admin, customer }: { admin: boolean; customer: string 
 							<div className="claim" key={c.id}>
 								<div className="stack">
 									<Who claim={c} />
-									<Phrase words={c.phrase} />
+									{!c.unconfirmed && <Phrase words={c.phrase} />}
 									{c.warnings.map((warning, i) => (
 										<Note key={warning} tone="warn">
 											<bdi>{inWords(c.said[i], warning, t)}</bdi>
 										</Note>
 									))}
 								</div>
-								{admin && (
+								{c.approvable && (
 									<div className="acts">
 										<Button icon="close" onClick={() => setRejecting(c)}>
 											{t.invites.reject}
 										</Button>
 										<Button look="main" icon="check" onClick={() => (setStay(0), setApproving(c))}>
-											{t.invites.approve}
+											{c.unconfirmed ? t.invites.confirm : t.invites.approve}
 										</Button>
 									</div>
 								)}
@@ -108,18 +117,24 @@ export function Pending({ admin, customer }: { admin: boolean; customer: string 
 					open
 					close={() => setApproving(undefined)}
 					title={t.invites.approveTitle(approving.name)}
-					verb={t.invites.approveVerb}
+					verb={approving.unconfirmed ? t.invites.confirmVerb : t.invites.approveVerb}
 					act={async () => {
 						const res = await api.invites.approve({ id: approving.id, shown: approving.shown, seconds: BigInt(stay) });
-						say(t.invites.approved(res.name));
+						say(res.confirmed ? t.invites.confirmed(res.name) : t.invites.approved(res.name));
 						setOffer(res.offer);
 						refresh();
 					}}
 				>
 					<Who claim={approving} />
-					<p>{t.invites.approveWhat}</p>
-					<Phrase words={approving.phrase} big />
-					<Stay claim={approving} seconds={stay} set={setStay} />
+					{approving.unconfirmed ? (
+						<p>{w.unconfirmed}</p>
+					) : (
+						<>
+							<p>{t.invites.approveWhat}</p>
+							<Phrase words={approving.phrase} big />
+							<Stay claim={approving} seconds={stay} set={setStay} />
+						</>
+					)}
 				</Confirm>
 			)}
 			{all && <ApproveAll claims={all} close={() => setAll(undefined)} changed={refresh} />}
@@ -137,7 +152,7 @@ export function Pending({ admin, customer }: { admin: boolean; customer: string 
 						refresh();
 					}}
 				>
-					<p>{invites?.some((i) => i.id === rejecting.invite && i.lasting) ? w.rejectWhat : t.invites.rejectWhat}</p>
+					<p>{rejectionWords(rejecting)}</p>
 				</Confirm>
 			)}
 		</Card>
@@ -218,14 +233,14 @@ function Made({ admin }: { admin: boolean }): ReactElement {
 									header: t.invites.revoke,
 									acts: true,
 									cell: (i) =>
-										i.state === "open" && (
+										(i.state === "open" || (admin && hasMachines(i))) && (
 											<div className="row-acts">
 												{i.lasting && i.inviter === me && (
 													<Button slim disabled={busy} onClick={() => show(i)}>
 														{w.showAgain}
 													</Button>
 												)}
-												{admin && (
+												{(admin || i.inviter === me) && (
 													<Button slim look="danger" onClick={() => setRevoking(i)}>
 														{t.invites.revoke}
 													</Button>
@@ -243,22 +258,7 @@ function Made({ admin }: { admin: boolean }): ReactElement {
 					<InstallCommands {...shown} />
 				</Dialog>
 			)}
-			{revoking && (
-				<Confirm
-					open
-					close={() => setRevoking(undefined)}
-					title={t.invites.revokeTitle}
-					verb={t.invites.revoke}
-					danger
-					act={async () => {
-						await api.invites.revoke({ id: revoking.id });
-						say(t.invites.revoked);
-						void cache.invalidateQueries({ queryKey: ["invites"] });
-					}}
-				>
-					<p>{revoking.lasting ? w.revokeWhat : t.invites.revokeWhat(revoking.uses - revoking.used)}</p>
-				</Confirm>
-			)}
+			{revoking && <RevokeInvite invite={revoking} close={() => setRevoking(undefined)} />}
 		</Card>
 	);
 }

@@ -1,4 +1,4 @@
-import { usePending, useWhoami } from "../../api/queries";
+import { usePending } from "../../api/queries";
 import { useOfCustomer } from "../../lib/customer";
 import { later } from "../../lib/later";
 import type { Page } from "../../lib/page";
@@ -13,7 +13,7 @@ export const page: Page = {
 	View: later(() => import("./Invites"), Waiting),
 	useCount() {
 		const ofCustomer = useOfCustomer();
-		const n = usePending().data?.filter((c) => ofCustomer(c.customer)).length ?? 0;
-		return { n: useWhoami().data?.admin ? n : 0, urgent: true };
+		const n = usePending().data?.filter((c) => c.approvable && ofCustomer(c.customer)).length ?? 0;
+		return { n, urgent: true };
 	},
 };

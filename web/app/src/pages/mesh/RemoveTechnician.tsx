@@ -75,7 +75,8 @@ export function RemoveTechnician({ technician: { name, revoked }, close }: { tec
 				</Note>
 			)}
 			{(known.error !== undefined || known.data?.freshness?.stale) && <Note tone="warn">{w.secretsUnknown}</Note>}
-			<Noted title={w.lost} items={data?.left ?? []} />
+			<Noted title={w.lost} items={data?.left.filter((it) => it.note !== "managed") ?? []} />
+			<Noted title={w.managed} items={data?.left.filter((it) => it.note === "managed") ?? []} />
 		</Confirm>
 	);
 }

@@ -9,6 +9,7 @@ import { useAlertsOf, useCoverageOf, useListedOf, useDeviceSetSourcesOf, useSess
 import { useAudit, usePeers, usePending, useStatus, useWhoami } from "../../api/queries";
 import type { StatusResponse } from "../../gen/local_pb";
 import { belongsTo, useCustomer } from "../../lib/customer";
+import { manages } from "../../lib/manages";
 import { outageIn } from "../../lib/outage";
 import { useTitle } from "../../lib/page";
 import { href, hrefWith } from "../../lib/router";
@@ -83,7 +84,7 @@ const useWaiting = (customer: string): number => usePending().data?.filter((c) =
 function Tiles({ status }: { status: StatusResponse }): ReactElement {
 	const t = useText();
 	const alertsTitle = useTitle(alertsPage);
-	const admin = useWhoami().data?.admin ?? false;
+	const approves = manages(useWhoami().data);
 	const out = outageIn(status.problems) !== undefined;
 	const customer = useCustomer();
 	const pending = useWaiting(customer);
@@ -130,7 +131,7 @@ function Tiles({ status }: { status: StatusResponse }): ReactElement {
 				}
 				more={<Name>{status.leader === "" ? t.overview.noLeader : t.overview.leads(status.leader)}</Name>}
 			/>
-			{admin && <Tile to={href("invites")} what={t.overview.waiting} big={out ? "–" : pending} call={pending > 0} />}
+			{approves && <Tile to={href("invites")} what={t.overview.waiting} big={out ? "–" : pending} call={pending > 0} />}
 			<Tile to={href("sessions")} what={t.overview.sessions} big={sessions} />
 		</div>
 	);
@@ -194,7 +195,7 @@ function useTodos(status: StatusResponse): Todo[] {
 	const agentless = useAgentless().data;
 	const sources = useDeviceSetSources().data;
 	const todos: Todo[] = [];
-	if (pending > 0 && who?.admin) {
+	if (pending > 0 && manages(who)) {
 		const [title, hint] = [t.overview.approveThem(pending), t.overview.approveHint];
 		todos.push({ key: "approve", icon: "check", to: href("invites"), title, hint });
 	}

@@ -10,6 +10,7 @@ import { sourceService, useSources } from "../../api/sources";
 import type { SourceStatus } from "../../gen/status_pb";
 import { useOfCustomer } from "../../lib/customer";
 import { Haystack } from "../../lib/filter";
+import { manages } from "../../lib/manages";
 import { useNarrow } from "../../lib/narrow";
 import { outageIn } from "../../lib/outage";
 import { useTitle } from "../../lib/page";
@@ -41,20 +42,21 @@ function Page({ tab }: { tab: "list" | "profiles" }): ReactElement {
 	const w = t.sources;
 	const title = useTitle(page);
 	const { query } = useRoute();
-	const admin = useWhoami().data?.admin;
+	const who = useWhoami().data;
+	const admin = who?.admin;
 	const outage = outageIn(useStatus().data?.problems) !== undefined;
 	const every = useSources();
 	const ofCustomer = useOfCustomer();
 	const sources = useMemo(() => ({ ...every, data: every.data?.filter((s) => ofCustomer(s.source?.customer)) }), [every, ofCustomer]);
 	const counts = countStates(sources.data ?? []);
 	const edited = every.data?.find((s) => s.source?.name === query.get("edit"));
-	const add = admin && (
+	const add = manages(who) && (
 		<Button look="main" icon="plus" disabled={outage} onClick={() => go("#/sources?add")}>
 			{t.agentless.add}
 		</Button>
 	);
-	const empty = admin ? (
-		<Empty icon={page.icon} title={w.empty} action={<a href={href("sites")}>{w.orDiscover}</a>}>
+	const empty = manages(who) ? (
+		<Empty icon={page.icon} title={w.empty} action={admin && <a href={href("sites")}>{w.orDiscover}</a>}>
 			{w.emptyHint}
 		</Empty>
 	) : (
@@ -86,7 +88,7 @@ function Page({ tab }: { tab: "list" | "profiles" }): ReactElement {
 			) : (
 				list
 			)}
-			{admin && (query.has("add") || edited) && <Editing stored={edited} />}
+			{manages(who) && (query.has("add") || edited) && <Editing stored={edited} />}
 		</div>
 	);
 }
@@ -107,6 +109,7 @@ function Editing({ stored }: { stored: SourceStatus | undefined }): ReactElement
 }
 
 const nameOf = (s: SourceStatus): string => s.source?.name ?? "";
+const delegatedTo = (s: SourceStatus): string => (s.source?.delegated ? s.source.customer : "");
 const words = new Haystack<SourceStatus>(({ source: s, state, poller }) => [s?.name, s?.kind, s?.target, s?.site, s?.customer, state, poller, ...(s?.tags.map((tag) => `tag:${tag}`) ?? [])].join("\n"));
 const urgency = (s: SourceStatus): number => ["online", "unknown", "offline"].indexOf(polledState(s.state));
 
@@ -206,8 +209,8 @@ function Table({ sources, first, outage }: { sources: SourceStatus[]; first: str
 											<Button slim icon="refresh" aria-label={t.agentless.testIt(nameOf(s))} disabled={outage} onClick={() => setOpen({ action: "test", name: nameOf(s) })}>
 												<span className="hide-s">{t.agentless.test}</span>
 											</Button>
-											<EditButton icon="pencil" label={t.edit.title(nameOf(s))} onClick={() => go(hrefWith("sources", { q: first || undefined, edit: nameOf(s) }))} />
-											<EditButton icon="trash" label={w.removeIt(nameOf(s))} onClick={() => setOpen({ action: "remove", name: nameOf(s) })} />
+											<EditButton customer={delegatedTo(s)} icon="pencil" label={t.edit.title(nameOf(s))} onClick={() => go(hrefWith("sources", { q: first || undefined, edit: nameOf(s) }))} />
+											<EditButton customer={delegatedTo(s)} icon="trash" label={w.removeIt(nameOf(s))} onClick={() => setOpen({ action: "remove", name: nameOf(s) })} />
 										</div>
 									),
 								},

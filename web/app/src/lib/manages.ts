@@ -1,0 +1,15 @@
+import type { WhoamiResponse } from "../gen/console_pb";
+import type { Device } from "../gen/local_pb";
+import { belongsTo } from "./customer";
+
+type Who = Pick<WhoamiResponse, "admin"> & Partial<Pick<WhoamiResponse, "mandates">>;
+
+/** Whether somebody is an admin, or the manager of the customer with a label. Without a label, any customer will do. */
+export function manages(who: Who | undefined, label?: string): boolean {
+	return who !== undefined && (who.admin || (who.mandates ?? []).some((m) => label === undefined || belongsTo(m.customer, label)));
+}
+
+/** Whether somebody may change and remove a machine. Managers handle plain managed devices only. */
+export function managesDevice(who: Who | undefined, d: Pick<Device, "customer" | "role" | "ownership" | "removed">): boolean {
+	return Boolean(who?.admin) || (manages(who, d.customer) && d.role === "device" && d.ownership !== "byod" && !d.removed);
+}
