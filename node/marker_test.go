@@ -120,7 +120,7 @@ func newProvider(t *testing.T) *provider {
 
 	theirs[0].must("sources", "add", "http", "till", web.URL+"/zebra", "--poller", "zebra-gw")
 	theirs[0].must("alerts", "notify", "add", "mail", "office", "it@zebra.example", "--severity", "info")
-	theirs[0].must("alerts", "thresholds", "set", "DiskFull", "97", "--on", "customer:zebra", "--on", "moved")
+	theirs[0].must("alerts", "thresholds", "set", "BackupFailed", "off", "--on", "customer:zebra", "--on", "moved")
 	long := read[madeInvite](hq, "invite", "--customer", marker, "--no-approval", "--expires", "30d").Link
 	m.at("zebra-pc").must("join", long, "--name", "zebra-pc", "--yes", "--no-wait")
 
@@ -337,7 +337,7 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 			"register show components WORD-srv", "register show vendors WORDwholesale --impact", "register history vendors WORDformer", "register list people --customer WORD",
 			"audit --customer WORD", "audit --person WORD-it", "audit --machine WORD-srv", "revoke WORD-srv --reason x --dry-run", "approve WORD-new --yes",
 			"device set acme-srv --customer WORD --dry-run", "device set acme-srv --name WORD-srv --dry-run", "alerts notify test WORD-desk",
-			"sources add tcp x 127.0.0.1:1 --poller WORD-gw --dry-run", "alerts thresholds set DiskFull 90 --on customer:WORD --dry-run",
+			"sources add tcp x 127.0.0.1:1 --poller WORD-gw --dry-run", "alerts thresholds set BackupFailed off --on customer:WORD --dry-run",
 			"report access --customer WORD", "snapshots WORD-srv --all", "snapshots files WORD-srv", "snapshots take acme-srv --plan WORD-plan",
 		} {
 			answer := func(word string) string {

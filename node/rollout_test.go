@@ -106,6 +106,7 @@ func TestAManagerIsRefusedBesideFormat9(t *testing.T) {
 	t.Parallel()
 	u := meshOf(t, format9)
 	old, late := u.at("old"), u.at("late")
+	old.exe, late.exe = u.exe, u.exe
 	u.exe = u.now
 	hq := u.found()
 	jo := u.join(hq, "jo", "--role", "technician")

@@ -160,8 +160,10 @@ func (s *store) evaluate(e entry) *entry {
 	e.lacksSecret = false
 	switch kind := source.KindOf(src.GetKind()); {
 	case src == nil: // a profile
+	case e.untrustedAuthor && src.GetDelegated():
+		e.problem = fault.New(fault.Denied, "the source was last saved by %s, who may no longer sign it", e.Version.Author).Try("warren sources set %s, to sign it again", src.GetName())
 	case e.untrustedAuthor:
-		e.problem = fault.New(fault.Denied, "the source was last saved by %s, who is no longer an admin or its manager", e.Version.Author).Try("warren sources set %s, to sign it again", src.GetName())
+		e.problem = fault.New(fault.Denied, "the source was last saved by %s, who is no longer an admin", e.Version.Author).Try("warren sources set %s, to sign it again", src.GetName())
 	case kind == nil, len(src.ProtoReflect().GetUnknown())+len(src.GetSecret().ProtoReflect().GetUnknown()) > 0:
 		e.problem = fault.New(fault.Unavailable, "the source needs a newer version of warren").Try("again after upgrading the poller")
 	default:

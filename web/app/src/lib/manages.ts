@@ -1,5 +1,6 @@
 import type { WhoamiResponse } from "../gen/console_pb";
 import type { Device } from "../gen/local_pb";
+import type { Text } from "../text";
 import { belongsTo } from "./customer";
 
 type Who = Pick<WhoamiResponse, "admin"> & Partial<Pick<WhoamiResponse, "mandates">>;
@@ -12,4 +13,12 @@ export function manages(who: Who | undefined, label?: string): boolean {
 /** Whether somebody may change and remove a machine. Managers handle plain managed devices only. */
 export function managesDevice(who: Who | undefined, d: Pick<Device, "customer" | "role" | "ownership" | "removed">): boolean {
 	return Boolean(who?.admin) || (manages(who, d.customer) && d.role === "device" && d.ownership !== "byod" && !d.removed);
+}
+
+/** Whether somebody is an admin, a manager or a technician, in a word. */
+export function rankWord(who: Who, t: Text): string {
+	if (who.admin) {
+		return t.common.admin;
+	}
+	return manages(who) ? t.common.manager : t.common.technician;
 }

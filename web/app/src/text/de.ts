@@ -141,6 +141,7 @@ export const de: Text = {
 		language: "Sprache",
 		settings: "Design und Sprache",
 		admin: "Admin",
+		manager: "Verwalter",
 		technician: "Techniker",
 		nobody: "kein Techniker",
 		decimal: ",",

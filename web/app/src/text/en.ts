@@ -139,6 +139,7 @@ export const en = {
 		language: "Language",
 		settings: "Theme and language",
 		admin: "admin",
+		manager: "manager",
 		technician: "technician",
 		nobody: "no technician",
 		decimal: ".",

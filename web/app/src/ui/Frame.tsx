@@ -4,6 +4,7 @@ import { left, line } from "../api/watch";
 import { Transfers } from "../files/Transfers";
 import type { WhoamiResponse } from "../gen/console_pb";
 import { useTitle } from "../lib/page";
+import { rankWord } from "../lib/manages";
 import { pageOf, useRoute } from "../lib/router";
 import { useStore } from "../lib/store";
 import { pageNamed } from "../pages/table";
@@ -100,7 +101,7 @@ function Side({ who }: { who: WhoamiResponse }): ReactElement {
 					<Name>{who.technician || t.common.nobody}</Name>
 					{who.technician !== "" && (
 						<div className="dim">
-							{who.admin ? t.common.admin : t.common.technician} · {who.version}
+							{rankWord(who, t)} · {who.version}
 						</div>
 					)}
 					<div>

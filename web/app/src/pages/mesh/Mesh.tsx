@@ -4,6 +4,7 @@ import { cache, useDevices, useStatus, useTechnicians, useWhoami } from "../../a
 import type { ListedController } from "../../gen/controllers_pb";
 import type { Technician } from "../../gen/local_pb";
 import { setCustomer, useCustomer } from "../../lib/customer";
+import { rankWord } from "../../lib/manages";
 import { go } from "../../lib/router";
 import { useOffboardText } from "../../text/offboard";
 import { Answer } from "../../ui/Answer";
@@ -222,7 +223,7 @@ function Technicians({ admin }: { admin: boolean }): ReactElement {
 											{x.revoked ? (
 												<Badge tone="bad">{t.state.revoked}</Badge>
 											) : (
-												<Badge tone={x.admin ? "accent" : ""}>{x.admin ? t.common.admin : t.common.technician}</Badge>
+												<Badge tone={x.admin ? "accent" : ""}>{rankWord(x, t)}</Badge>
 											)}
 											{x.admin && !x.revoked && admins === 1 && <Badge>{t.mesh.onlyAdminHere}</Badge>}
 											<Until of={x} />
