@@ -167,7 +167,7 @@ func (g *gossiper) Say(s *warrenv1.Statement) {
 
 func (g *gossiper) member(id identity.NodeID) bool {
 	d, ok := g.node.view.Now().Log.Device(id)
-	return ok && !d.Revoked && d.Client == nil
+	return ok && !d.Gone() && d.Client == nil
 }
 
 // merge takes in what others state, each after its own verification.

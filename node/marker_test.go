@@ -123,6 +123,7 @@ func newProvider(t *testing.T) *provider {
 	theirs[0].must("alerts", "thresholds", "set", "BackupFailed", "off", "--on", "customer:zebra", "--on", "moved")
 	long := read[madeInvite](hq, "invite", "--customer", marker, "--no-approval", "--expires", "30d").Link
 	m.at("zebra-pc").must("join", long, "--name", "zebra-pc", "--yes", "--no-wait")
+	m.at("zebra-pc").up()
 
 	hq.must("script", "add", m.file("zebra-fix.sh", "echo zebra"), "--customer", marker)
 	hq.must("script", "add", m.file("old.sh", "echo written for zebra before there were customers"))

@@ -36,7 +36,7 @@ func members(log trust.Records, now time.Time, keep func(trust.Device) bool) (di
 	var gateways []trust.Device
 	controllers, overlay := log.Controllers(), log.Mesh().Prefix()
 	for d := range log.DevicesByID() {
-		if d.Revoked || d.Removed || d.Client != nil && !within(now, time.Time{}, d.Client.Expires, 0, next) {
+		if d.Gone() || d.Client != nil && !within(now, time.Time{}, d.Client.Expires, 0, next) {
 			continue
 		}
 		controller := slices.Contains(controllers, d.ID)

@@ -112,6 +112,9 @@ func (ch *change) forget(rows []*inviteRow, after time.Duration) {
 			ch.meta.claims--
 		}
 		ch.meta.pending -= waiting
+		if row.invite.Lasting && row.withdrawal != nil {
+			continue // without its withdrawal the invite could be handed in again
+		}
 		ch.drop(tableInvites, row)
 		ch.meta.invites--
 	}

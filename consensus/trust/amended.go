@@ -34,7 +34,8 @@ func (l *Log) amended(first Device) Device {
 		}
 	}
 	holder, taken := l.changes.names.get([]byte(first.Name))
-	if taken && holder != first.ID && !l.Revoked(kindNode, holder[:]) || l.sites.names.has([]byte(first.Name)) && !l.Revoked(kindNode, first.ID[:]) {
+	if taken && holder == first.ID && l.contested(first) ||
+		taken && holder != first.ID && !l.Revoked(kindNode, holder[:]) || l.sites.names.has([]byte(first.Name)) && !l.Revoked(kindNode, first.ID[:]) {
 		// Controllers refuse a newcomer this name. Where one was made to take
 		// it in, nobody is to be mistaken for the machine that bears it.
 		first.Name = fmt.Sprintf("%.50s-%s", first.Name, first.ID.Short())

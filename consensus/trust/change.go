@@ -30,12 +30,19 @@ type changes struct {
 	names tree[identity.NodeID] // names that changes gave, to who bears them
 
 	clientKeys tree[struct{}] // every WireGuard key that a client ever had
+	byMandate  tree[int]      // how many changes of machines a manager has signed, by the mandate's sequence
 }
 
 // bears reports whether a machine has a name by a change.
 func (c changes) bears(name string, id identity.NodeID) bool {
 	holder, ok := c.names.get([]byte(name))
 	return ok && holder == id
+}
+
+// renames reports whether a machine has any name by a change.
+func (c changes) renames(id identity.NodeID) bool {
+	e, _ := c.edits.get(id[:])
+	return c.bears(e.GetName(), id)
 }
 
 // change is a decoded one whose signatures hold.
@@ -179,6 +186,9 @@ func (l *Log) amend(c change) (*Log, error) {
 		return l, err
 	}
 	if err := (past{Log: l, entry: then.entry}).authorise(c, need); err != nil {
+		return l, err
+	}
+	if err := next.countChange(c); err != nil {
 		return l, err
 	}
 	client := slices.ContainsFunc(m.GetMembers(), func(one *warrenv1.MemberChange) bool { return one.GetClient() != nil })

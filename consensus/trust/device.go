@@ -170,7 +170,7 @@ func (l *Log) Devices() iter.Seq[Device] {
 		renamed := slices.Collect(l.changes.names.all(nil)) // by name, and few
 		for id := range l.listing.all(nil) {
 			d, ok := l.Device(id)
-			if !ok || l.changes.names.len() != 0 && l.changes.bears(d.Name, id) {
+			if !ok || l.changes.names.len() != 0 && l.changes.renames(id) {
 				continue
 			}
 			for len(renamed) != 0 {

@@ -14,6 +14,9 @@ import (
 // Ended tells that the record is final, and that its time is up at now.
 func (d Device) Ended(now time.Time) bool { return d.Removed || d.Final && !now.Before(d.NotAfter) }
 
+// Gone tells that an admin has revoked the machine, or a manager has removed it.
+func (d Device) Gone() bool { return d.Revoked || d.Removed }
+
 // Ended tells that the person was let in for a time, and that it is up at now.
 func (t Technician) Ended(now time.Time) bool { return !t.NotAfter.IsZero() && !now.Before(t.NotAfter) }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -79,7 +80,11 @@ func (w *writer) approval(t Technician, record *warrenv1.DeviceRecord) error {
 	m.approvals++
 	w.putMandate(t.Key, m)
 	d.Approver = t.Name
-	return w.device(d)
+	// The record may name any invite, and must not spend another customer's link without approval.
+	used := w.used
+	err = w.device(d)
+	w.used = used
+	return err
 }
 
 // MayChange refuses changes of machines that a technician who is no admin may not sign now.
@@ -136,6 +141,33 @@ func (t Technician) mayEdit(before Device, c *warrenv1.MemberChange) error {
 		return slices.Contains(before.Tags, tag) && slices.Contains(after.Tags, tag)
 	})
 	return m.CheckLabels(addedOrRemoved, c.GetSite())
+}
+
+// countChange charges a manager's change to their newest mandate. Every member keeps all changes, and
+// their records push older ones out of the audit log.
+func (l *Log) countChange(c change) error {
+	t, byManager := l.manager(c.signers, c.body.GetHeadSequence())
+	if !byManager {
+		return nil
+	}
+	newest := slices.MaxFunc(t.Mandates, func(a, b Mandate) int { return cmp.Compare(a.Sequence, b.Sequence) })
+	count, _ := l.changes.byMandate.get(ordinal(newest.Sequence))
+	count += len(c.body.GetMembers())
+	if count > MaxChanges {
+		return outsideMandate("a manager can change machines %d times, and then an admin has to sign one of their mandates anew", MaxChanges)
+	}
+	l.changes.byMandate = l.changes.byMandate.with(ordinal(newest.Sequence), count)
+	return nil
+}
+
+// contested tells that a change has given a machine a name like a manager's, under which another
+// machine has joined. A manager could bring that about by signing on an entry before the other's record.
+func (l *Log) contested(d Device) bool {
+	if l.mandates.len() == 0 || !strings.HasSuffix(d.Name, "-"+identity.CustomerCode(d.Customer)) {
+		return false
+	}
+	first, ok := l.names.get([]byte(d.Name))
+	return ok && first != d.ID && !l.Revoked(kindNode, first[:])
 }
 
 // outdates tells that a signer of a change has been revoked, or that one of their mandates was

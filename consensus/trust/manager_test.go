@@ -178,6 +178,38 @@ func TestEscalation5AManagerTakesAName(t *testing.T) {
 	}
 }
 
+func TestEscalation5AManagerTakesANameOnAnOldEntry(t *testing.T) {
+	before := withManagers(t)
+	l := add(t, before, device(newcomer, "backup-acme"), ann)
+	l, err := l.Amend(l, signChange(t, before.DraftChange(noon, member(till, named("backup-acme"))), jo))
+	if name := find(t, l, till).Name; err != nil || name == "backup-acme" {
+		t.Errorf("the manager's machine is called %s: %v", name, err)
+	}
+	if listed, all := len(slices.Collect(l.Devices())), len(slices.Collect(l.DevicesByID())); listed != all {
+		t.Errorf("%d of %d machines are listed", listed, all)
+	}
+}
+
+func TestAManagerSpendsNoLink(t *testing.T) {
+	l := add(t, withManagers(t), device(newcomer, "pc-acme", of("acme"), func(d *warrenDevice) { d.Invite = inviteID[:] }), jo)
+	add(t, l, &warrenv1.Admission{Invite: open(t, l, 1, ann), Claim: claim(t, l, lab, "lab")}, hub)
+}
+
+func TestAManagersChangesAreBounded(t *testing.T) {
+	l := withManagers(t)
+	var all []*warrenv1.MemberChange
+	for n := byte(200); n < 250; n++ {
+		l = add(t, l, device(n, fmt.Sprintf("pc-%d-acme", n), of("acme")), jo)
+		all = append(all, member(n, tagged("desk")))
+	}
+	for range trust.MaxChanges / len(all) {
+		l = amend(t, l, jo, all...)
+	}
+	l = new(shelf).pack(t, l)
+	deniedChange(t, l, "one too many", all[0])
+	amend(t, add(t, l, acmeMandate(), ann), jo, all[0])
+}
+
 func TestEscalation6AManagerVouchesForARevokedAdmin(t *testing.T) {
 	before := withManagers(t)
 	l := revokeTechnician(t, before, ben, ann)

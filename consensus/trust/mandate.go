@@ -15,6 +15,8 @@ import (
 const (
 	// MaxApprovals is how many machines a manager can let in before an admin has to sign anew.
 	MaxApprovals = 1000
+	// MaxChanges is the same for changes of machines, confirmations and removals included.
+	MaxChanges = 10_000
 	// MaxMandateSites bounds the sites of a mandate.
 	MaxMandateSites = 256
 	// MaxManagedCode bounds the customer's code, which has to leave room for names that end in it.

@@ -71,7 +71,7 @@ func (l *Log) trees() (large, small []packable) {
 		&l.sites.byLabel, &l.sites.names, &l.sites.own, &l.sites.virtual, &l.sites.removed, &l.sites.retired,
 	}
 	if l.providerRecords { // other logs keep the layout that older versions read
-		small = append(small, &l.mandates, &l.vouchedChanges)
+		small = append(small, &l.mandates, &l.vouchedChanges, &l.changes.byMandate)
 	}
 	return large, small
 }

@@ -242,7 +242,7 @@ func (s *ControllerService) mayOrder(peer peertls.Peer, c command.Command) error
 			Because("format").Try("again after upgrading this machine to the version of the controllers")
 	}
 	if t, ok := log.TechnicianOfNode(peer.ID); ok && !t.Revoked || log.IsController(peer.ID) {
-		return s.mayWriteRows(c)
+		return cmp.Or(s.mayWriteRows(c), takesNoName(log, c))
 	}
 	if body, ok := c.Body.(*warrenv1.Revoked); ok && len(body.GetMore()) == 0 {
 		var m warrenv1.Revocation

@@ -115,3 +115,21 @@ func (s shownPolicy) newlyAssignable(p *policy.Policy, text []byte) (warnings []
 	}
 	return warnings
 }
+
+// takesNoName refuses a manager's change that gives a name which is taken by now. The log judges a change
+// by the entry that it was signed on, and would take the name from both machines.
+func takesNoName(log *trust.Log, c command.Command) error {
+	body, _ := c.Body.(*warrenv1.MembersChanged)
+	for _, s := range body.GetChanges() {
+		var change warrenv1.Change
+		if !log.SignedByManager(s) || identity.Decode(s, identity.TypeChange, &change) != nil || change.GetSequence() < log.Changed() {
+			continue
+		}
+		for _, m := range change.GetMembers() {
+			if holder, ok := log.DeviceByName(m.GetName()); ok && !holder.Revoked && holder.Sequence > change.GetHeadSequence() {
+				return fault.New(fault.Conflict, "the name %.70q is not available", m.GetName()).Try("another name")
+			}
+		}
+	}
+	return nil
+}

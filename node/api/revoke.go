@@ -130,9 +130,7 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 		out.Outcome = "entered"
 	}
 	if entered && t.technician != nil {
-		if err := m.Records.AlignMandates(ctx, key, m.View.Now().Policy); err != nil {
-			m.Log.Warn("the mandates of a revoked technician were not withdrawn", "err", err)
-		}
+		m.Records.FollowRevocation(ctx, key)
 	}
 	return out, nil
 }

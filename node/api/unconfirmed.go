@@ -19,7 +19,7 @@ func (m *Member) unconfirmed(ctx context.Context) (out []waiting, _ error) {
 	}
 	position := map[identity.NodeID]int{}
 	for d := range log.Devices() {
-		if !d.Unconfirmed || d.Revoked || d.Removed || !visible.Customer(d.Customer) {
+		if !d.Unconfirmed || d.Gone() || !visible.Customer(d.Customer) {
 			continue
 		}
 		inv, claim, err := log.Admission(d)

@@ -50,6 +50,9 @@ func (x *Devices) Live(word string) (trust.Device, error) {
 	if d.Revoked {
 		return d, fault.New(fault.Denied, "device %q was revoked", d.Name).Because("revoked").Try("a new invite, to let it join again").Says(fault.DeviceRevoked, d.Name)
 	}
+	if d.Removed {
+		return d, fault.New(fault.Denied, "a manager has removed device %q", d.Name).Because("revoked").Try("a new invite, to let it join again").Says(fault.DeviceRevoked, d.Name)
+	}
 	return d, nil
 }
 

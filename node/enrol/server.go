@@ -230,7 +230,12 @@ func (s *Server) taken(row state.InviteRow, claim invite.Claim) error {
 		return fault.New(fault.Conflict, "the mesh already has a machine named %q", claim.Name).
 			Try("--name NAME").Says(fault.NameTaken, claim.Name, log.FreeName(claim.Name, row.Invite.Approval))
 	}
-	if t, ok := log.TechnicianByName(claim.Name); ok && !t.Revoked && claim.Technician != nil && claim.Person() == claim.Name {
+	t, known := log.TechnicianByName(claim.Name)
+	if known && !t.Revoked && row.Invite.Long() { // whoever revokes a stranger by name would revoke the technician too
+		free := log.FreeName(identity.Suffixed(claim.Name, "-2"), false)
+		return fault.New(fault.Conflict, "this machine can join as %s", free).Because(Renamed).Try("--name %s", free).Says(fault.NameHeld, claim.Name, free)
+	}
+	if known && !t.Revoked && claim.Technician != nil && claim.Person() == claim.Name {
 		return fault.New(fault.Conflict, "the mesh already has a technician named %q", claim.Name).Try("--name NAME")
 	}
 	return nil
@@ -291,7 +296,7 @@ func (s *Server) Await(ctx context.Context, req *warrenv1.AwaitRequest) (*warren
 		case !ok:
 			return nil, s.refuse(peer, fault.New(fault.Denied, "there is no such join request").Because("unknown"))
 		case c.State == warrenv1.ClaimState_CLAIM_STATE_ADMITTED:
-			if dev, ok := s.view().Log().Device(peer.ID); !ok || dev.Revoked {
+			if dev, ok := s.view().Log().Device(peer.ID); !ok || dev.Gone() {
 				return nil, fault.New(fault.Denied, "this machine's key was revoked").Because("revoked").Try("warren leave, then join with a new link")
 			}
 			if err := s.awaitTurn(ctx); err != nil {
@@ -417,7 +422,7 @@ func (s *Server) caller(ctx context.Context) (peertls.Peer, error) {
 // knows reports whether a machine is a member, or has claimed an invite and
 // waits: what others do behind its address does not concern it.
 func (s *Server) knows(id identity.NodeID) bool {
-	if dev, ok := s.view().Log().Device(id); ok && !dev.Revoked {
+	if dev, ok := s.view().Log().Device(id); ok && !dev.Gone() {
 		return true
 	}
 	return slices.ContainsFunc(s.view().Pending(), func(c state.ClaimRow) bool { return c.Claim.Node == id })

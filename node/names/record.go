@@ -45,7 +45,7 @@ func Lookup(log trust.Records, name string) (Record, bool) {
 	}
 	first, label, isHost := strings.Cut(short, ".")
 	if !isHost {
-		if d, ok := log.DeviceByName(first); ok && !d.Revoked {
+		if d, ok := log.DeviceByName(first); ok && resolves(d) {
 			return deviceRecord(log, d), true
 		}
 	} else if site, ok := log.Site(label); ok && site.Label == label {
@@ -81,7 +81,7 @@ func Reverse(log trust.Records, a netip.Addr) (Record, bool) {
 func All(log trust.Records) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		for d := range log.Devices() {
-			if !d.Revoked && !yield(deviceRecord(log, d)) {
+			if resolves(d) && !yield(deviceRecord(log, d)) {
 				return
 			}
 		}
@@ -119,3 +119,6 @@ func Virtual(site trust.Site, h trust.Host) netip.Addr {
 	}
 	return netip.Addr{}
 }
+
+// resolves tells whether a member has a name in DNS. An unconfirmed one has chosen its own.
+func resolves(d trust.Device) bool { return !d.Gone() && !d.Unconfirmed }

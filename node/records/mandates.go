@@ -83,3 +83,11 @@ func (e *Editor) AlignMandates(ctx context.Context, key ed25519.PrivateKey, p *p
 		return SignMandates(log, key, outdated...)
 	})
 }
+
+// FollowRevocation is AlignMandates after technicians were revoked. That holds by itself, so a failure
+// is only logged. The next policy, or warren technicians remove, makes up for it.
+func (e *Editor) FollowRevocation(ctx context.Context, key ed25519.PrivateKey) {
+	if err := e.AlignMandates(ctx, key, e.View.Now().Policy); err != nil {
+		e.Log.Warn("the mandates of a revoked technician were not withdrawn", "err", err)
+	}
+}

@@ -37,7 +37,7 @@ func IsOwnPoller(d trust.Device, customer string) bool {
 // CanPoll reports whether the record of a member allows it to be a poller. Revoked, removed and
 // unconfirmed members, WireGuard clients and private machines never poll.
 func CanPoll(d trust.Device) bool {
-	return !d.Revoked && !d.Removed && !d.Unconfirmed && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
+	return !d.Gone() && !d.Unconfirmed && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
 }
 
 // PollerFitsCustomer reports whether a poller that belongs to pollerCustomer may hold the secrets

@@ -127,7 +127,7 @@ func (c *Cache) known(id identity.NodeID) bool {
 		return false
 	}
 	d, ok := log.Device(id)
-	return ok && !d.Revoked && d.Client == nil
+	return ok && !d.Gone() && d.Client == nil
 }
 
 // Now is the newest picture.

@@ -174,6 +174,9 @@ func (c *Cache) resume(v *warrenv1.View) error {
 		if err := proto.Unmarshal(s.GetPayload(), &e); err != nil {
 			return err
 		}
+		if t, ok := before.Log.Technician(s.GetSignatures()[0].GetKey()); ok && !t.Admin {
+			continue // with a date in the future, a manager could block every restore
+		}
 		if time.UnixMilli(e.GetTime()).After(*p.resumed) && !next.Log.Contains(identity.HashOf(s), e.GetSequence()) {
 			return fmt.Errorf("entry %d is newer than the resumed history: %w", e.GetSequence(), ErrFork)
 		}

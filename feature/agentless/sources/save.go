@@ -163,7 +163,7 @@ func assignPollers(s *agentlessv1.Source, pollers []string, isNew bool, log trus
 		switch {
 		case err != nil:
 			return err
-		case (d.Revoked || d.Removed) && !isNew && word == d.ID.String(): // a former poller is dropped without an error
+		case d.Gone() && !isNew && word == d.ID.String(): // a former poller is dropped without an error
 		case d.Unconfirmed:
 			return fault.New(fault.Invalid, "%s cannot be a poller while it is unconfirmed", d.Name).Try("warren approve %s", d.Name)
 		case !records.CanPoll(d):

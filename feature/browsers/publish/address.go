@@ -36,7 +36,7 @@ func (p *Publisher) Address() (Address, error) {
 
 func (s *site) ingress() (trust.Device, error) {
 	device, ok := s.machine.Shown().Device(s.Ingress)
-	if !ok || device.Revoked {
+	if !ok || device.Gone() {
 		return device, fault.New(fault.NotFound, "the ingress is no longer in the mesh").Try(republish)
 	}
 	return device, nil

@@ -109,7 +109,7 @@ func (h *handOver) planApproved() {
 		return
 	}
 	for d := range h.log().Devices() {
-		if d.Approver == h.technician.Name && !d.Revoked && !d.Removed {
+		if d.Approver == h.technician.Name && !d.Gone() {
 			h.plan.keep(&item{Kind: "machine", Name: d.Name, Id: d.ID.String(), Detail: d.Customer, Note: "managed"})
 		}
 	}

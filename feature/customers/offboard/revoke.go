@@ -181,7 +181,10 @@ func (a *admin) revoke(ctx context.Context, targets revocations, reason string) 
 			return a.revokeOneByOne(ctx, targets, reason)
 		}
 	}
-	return true, a.records.AlignMandates(ctx, a.key, a.view.Now().Policy)
+	if len(targets.technicians) > 0 {
+		a.records.FollowRevocation(ctx, a.key)
+	}
+	return true, nil
 }
 
 // signRevocations returns a signed statement for each target, the technicians first.

@@ -45,7 +45,8 @@ func (e *Editor) editThresholds(ctx context.Context, customer string, dryRun boo
 		return err
 	}
 	var before fleetv1.Adjustments
-	if err := proto.Unmarshal(stored.InForce().GetBody(), &before); err != nil {
+	// A customer's document that cannot be read has no effect, and may be overwritten.
+	if err := proto.Unmarshal(stored.InForce().GetBody(), &before); err != nil && customer == "" {
 		return fault.New(fault.Conflict, "this machine cannot read the thresholds: %w", err).Try("again after upgrading it")
 	}
 	after := &fleetv1.Adjustments{Adjustments: edit(proto.CloneOf(&before).GetAdjustments())}

@@ -115,7 +115,7 @@ func findByName[T interface{ GetName() string }](list []T, name string) (none T,
 // Managed reports whether a machine can be backed up, restored to, or hold a store. Revoked members,
 // clients that do not run warren, and private machines cannot.
 func Managed(d trust.Device) bool {
-	return !d.Revoked && !d.Removed && !d.Unconfirmed && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
+	return !d.Gone() && !d.Unconfirmed && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
 }
 
 // Selects reports whether the plan covers a machine.

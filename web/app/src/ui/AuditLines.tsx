@@ -8,6 +8,9 @@ export function actWord(record: AuditRecord, t: Text): string {
 	if (act === AuditAct.MACHINE_REVOKED && actors.some((a) => target !== undefined && hex(a.id) === hex(target.id))) {
 		return t.audit.leftMesh;
 	}
+	if (record.after.some((v) => v.name === "removed")) {
+		return t.audit.removed;
+	}
 	return jobWord(record, t) ?? t.audit.acts[act] ?? t.audit.acts[0] ?? "";
 }
 
