@@ -15,15 +15,18 @@ import (
 	"warren/api/warren/snapshot/v1/snapshotv1connect"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/feature/agentless"
+	"warren/feature/agentless/polling"
 	"warren/feature/browsers"
 	"warren/feature/browsers/assist"
 	"warren/feature/crisis"
 	"warren/feature/customers"
 	"warren/feature/customers/offboard"
 	"warren/feature/desk"
+	"warren/feature/internal/embedded"
 	"warren/feature/jobs"
 	"warren/feature/keys"
 	"warren/feature/monitoring"
+	"warren/feature/monitoring/program"
 	"warren/feature/recordings"
 	"warren/feature/register"
 	"warren/feature/sessions"
@@ -46,7 +49,10 @@ func All() host.Features {
 		sites      sites.Sites
 		snapshots  snapshots.Snapshots
 	}
-	monitoringFeature, storage := monitoring.Feature(&f.jobs, &f.snapshots)
+	images := embedded.Images{Telemetry: program.NewImage(), Poller: polling.NewImage()}
+	f.agentless.Poller.Image = images.Poller
+	f.jobs.Images = images
+	monitoringFeature, storage := monitoring.Feature(&f.jobs, &f.snapshots, images.Telemetry)
 	f.jobs.Agentless = agentless.Power{Poller: &f.agentless.Poller, Sources: &f.agentless.Sources}
 	f.jobs.Monitoring = storage
 	f.sites.Renamed = func(ctx context.Context, label, name string) error {
@@ -97,6 +103,7 @@ func All() host.Features {
 			f.sessions.Feature(&f.sites, &f.recordings),
 			f.recordings.Feature(),
 			f.jobs.Feature(),
+			images.Feature(f.jobs.Packages()),
 			crisis.Feature(&f.jobs),
 			monitoringFeature,
 			customers.Feature(),

@@ -98,6 +98,9 @@ func (d *daemon) found(uid int, mesh, name string) (*warrenv1.FoundResponse, err
 	if d.member.Mesh != "" {
 		return nil, fault.New(fault.Conflict, "this machine is already in mesh %q", d.member.MeshName)
 	}
+	if err := enrol.MayBeFirstController(); err != nil {
+		return nil, err
+	}
 	member, err := enrol.Found(d.files, enrol.Founding{Mesh: mesh, Node: name, UID: uid, Now: time.Now()})
 	if err != nil {
 		return nil, err

@@ -239,6 +239,9 @@ Next: start the node with warren up.`,
 			if err := platform.MayBe("controller"); err != nil {
 				return err
 			}
+			if err := enrol.MayBeFirstController(); err != nil {
+				return err
+			}
 			d, err := a.dir()
 			if err != nil {
 				return err

@@ -39,6 +39,9 @@ Next: start the node with warren up, then add machines with warren invite.`,
 			if err := platform.MayBe("controller"); err != nil {
 				return err
 			}
+			if err := enrol.MayBeFirstController(); err != nil {
+				return err
+			}
 			if mesh == "" {
 				return fault.New(fault.Invalid, "the mesh needs a name").Try("warren init --name MESH")
 			}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"warren/internal/small"
 	"warren/node/view"
 )
 
@@ -27,7 +28,11 @@ func newVersion(a *app) *cobra.Command {
 			if a.json {
 				return a.printJSON(versionOf())
 			}
-			_, err := fmt.Fprintf(a.out, "warren %s (%s, %s/%s)\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			build := runtime.GOOS + "/" + runtime.GOARCH
+			if small.Build() {
+				build += ", small package"
+			}
+			_, err := fmt.Fprintf(a.out, "warren %s (%s, %s)\n", version, runtime.Version(), build)
 			return err
 		},
 	}

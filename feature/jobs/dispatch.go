@@ -66,7 +66,7 @@ func (js *Jobs) openDispatch(c host.Controller) {
 
 func (js *Jobs) controllerRoutes() []controller.Route {
 	path, store := rpc.Service(jobv1connect.RegisterJobStoreServiceHandler).Handler(dispatch.Service{Dispatcher: js.dispatcher}, controller.Options()...)
-	_, packages := rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(update.NewStore(js.machine.Files.Dir().Fleet("updates")), controller.BulkOptions()...)
+	_, packages := rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(js.Images.Serve(update.NewStore(js.machine.Files.Dir().Fleet("updates"))), controller.BulkOptions()...)
 	relayPath, relayHandler := rpc.Service(jobv1connect.RegisterRunnerServiceHandler).Handler(relay{jobs: js}, controller.Options()...)
 	return []controller.Route{
 		{Path: relayPath, Access: controller.People, Handler: relayHandler},

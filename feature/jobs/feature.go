@@ -6,6 +6,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/job/v1/jobv1connect"
+	"warren/feature/internal/embedded"
 	"warren/feature/jobs/direct"
 	"warren/fleet"
 	"warren/fleet/job"
@@ -30,8 +31,9 @@ import (
 type Jobs struct {
 	// Agentless may be nil.
 	Agentless Agentless
-	// Monitoring is needed on controllers.
+	// Monitoring and Images are needed on controllers.
 	Monitoring Monitoring
+	Images     embedded.Images
 
 	machine     *host.Machine
 	caller      caller.Keys

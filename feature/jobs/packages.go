@@ -19,6 +19,9 @@ import (
 // packageService passes warren's own packages on to the controllers, and from them.
 type packageService struct{ jobs *Jobs }
 
+// Packages reads from the controllers' stores, once the feature is open.
+func (js *Jobs) Packages() jobv1connect.PackageServiceClient { return packageService{js} }
+
 func (js *Jobs) packagesOn(id identity.NodeID) jobv1connect.PackageServiceClient {
 	return jobv1connect.NewPackageServiceClient(rpc.Client(&http.Client{Transport: js.controllers.To(id)}, controller.URL, client.Options()...))
 }

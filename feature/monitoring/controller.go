@@ -22,7 +22,7 @@ import (
 func (m *monitor) openStorage() {
 	dir, log := m.machine.Files.Dir(), m.machine.Log
 	m.catalog = catalog.New(catalog.Config{Dir: dir.Catalog(), Peers: &http.Client{Transport: m.controllers}, Log: log})
-	m.telemetry = program.NewSupervisor(dir.Fleet("telemetry"), m.controllers, m.backups.Alerts, log)
+	m.telemetry = program.NewSupervisor(m.image, dir.Fleet("telemetry"), m.controllers, m.backups.Alerts, log)
 }
 
 func (m *monitor) controllerParts() []host.Part {

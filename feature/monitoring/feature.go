@@ -9,6 +9,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/feature/internal/embedded"
 	"warren/feature/monitoring/program"
 	"warren/feature/monitoring/settings"
 	"warren/fleet"
@@ -55,6 +56,7 @@ type monitor struct {
 	tunnel      host.Tunnel
 	jobs        Jobs
 	backups     Backups
+	image       *embedded.Image
 
 	inventory *inventory.Collector
 	metrics   http.Handler
@@ -103,9 +105,9 @@ func (s Storage) Critical(device string) (critical, known bool) {
 }
 
 // Feature is monitoring for one node.
-func Feature(jobs Jobs, backups Backups) (host.Feature, Storage) {
+func Feature(jobs Jobs, backups Backups, telemetry *embedded.Image) (host.Feature, Storage) {
 	const minutesInWeek = 7 * 24 * 60
-	m := &monitor{jobs: jobs, backups: backups}
+	m := &monitor{jobs: jobs, backups: backups, image: telemetry}
 	return host.Feature{
 		Open: m.open, Parts: m.parts, Local: m.localRoutes, Peer: m.peerRoutes, Controller: m.controllerRoutes,
 		Lanes: []controller.Lane{

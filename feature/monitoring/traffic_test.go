@@ -55,7 +55,7 @@ func (r *receiver) Deliver(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receip
 
 // runMachine runs a machine's sampler and outbox with the real lanes, until ctx ends.
 func runMachine(ctx context.Context, t *testing.T, running *sync.WaitGroup, to ...fleetv1connect.DeliveryServiceClient) *outbox.Outbox {
-	feature, _ := Feature(nil, nil)
+	feature, _ := Feature(nil, nil, nil)
 	cfg := outbox.Config{Dir: t.TempDir()}
 	for _, lane := range feature.Lanes {
 		cfg.Lanes = append(cfg.Lanes, lane.Lane)

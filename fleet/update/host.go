@@ -20,6 +20,7 @@ import (
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/fleet/internal/debver"
 	"warren/internal/retry"
+	"warren/internal/small"
 )
 
 const (
@@ -27,6 +28,8 @@ const (
 	lockTime = 10 * time.Minute
 	// askTime bounds a program that only tells something.
 	askTime = 30 * time.Second
+	// systemState is the state folder of a Linux service whose command line names none.
+	systemState = "/var/lib/warren"
 )
 
 // Node is the local API of this machine's node.
@@ -55,6 +58,8 @@ type Connect func(state string) Node
 type host struct {
 	// root is Program Files on Windows.
 	root, os, arch string
+	// small tells that it runs the small build.
+	small bool
 	// services is nil except on Windows.
 	services scm
 	// run gives what a program has printed.
@@ -66,7 +71,7 @@ type host struct {
 
 func thisHost(connect Connect) host {
 	root, services := place()
-	return host{root: root, services: services, os: runtime.GOOS, arch: runtime.GOARCH, run: run, free: freeSpace, locked: recordLocked, connect: connect}
+	return host{root: root, services: services, os: runtime.GOOS, arch: runtime.GOARCH, small: small.Build(), run: run, free: freeSpace, locked: recordLocked, connect: connect}
 }
 
 func run(ctx context.Context, name string, args ...string) (string, error) {
@@ -168,19 +173,32 @@ func (h host) fit(in installation, r request) (*Package, *Refusal) {
 	if h.services != nil {
 		format = zipped
 	}
-	switch p, found := r.choose(h.arch, format); {
+	p, found := r.choose(h.arch, format, false)
+	smallPackage, hasSmall := r.choose(h.arch, format, true)
+	if hasSmall && h.staysSmall(in) {
+		p, found = smallPackage, true
+	}
+	switch {
 	case Same(in.version, r.version) && (in.format == "" || in.recorded == r.version):
 		return nil, nil
 	case !r.downgrade && current != "" && debver.Compare(r.version, current) < 0:
 		return nil, &Refusal{fmt.Sprintf("it runs warren %s, which is newer than %s", current, r.version), "warren update --downgrade"}
 	case in.held:
 		return nil, &Refusal{"the package warren is held back", "apt-mark unhold warren on that machine"}
+	case !found && hasSmall:
+		return nil, &Refusal{"it needs the full package, and the update has only the small one", "warren update with the files of dist/ too"}
 	case !found:
 		kind := strings.TrimSpace(h.arch + " " + format)
 		return nil, &Refusal{"the update has no " + kind + " package", "warren update with that package too"}
 	default:
 		return &p, nil
 	}
+}
+
+// staysSmall is false for a machine that has needed the programs which the small build leaves out.
+// It takes the full package, so that no update leaves it without them.
+func (h host) staysSmall(in installation) bool {
+	return h.small && !exists(small.Folder(h.path(cmp.Or(in.state, systemState))))
 }
 
 // Admit is asked by a node before it accepts the action. What it cannot find out, it

@@ -15,6 +15,8 @@ import (
 	"path"
 	"strconv"
 	"strings"
+
+	"github.com/klauspost/compress/zstd"
 )
 
 // The formats of packages.
@@ -32,11 +34,21 @@ const (
 	packageUnit    = "/usr/lib/systemd/system/warren.service"
 )
 
+// A small package is the package warren too, so that either replaces the other. Its revision
+// sorts before that of the full package. SmallName begins its file's name, and a tarball's folder.
+const (
+	SmallName     = "warren-device"
+	SmallRevision = "1~device"
+)
+
 // In bytes.
 const (
 	maxPackage = 256 << 20
 	maxProgram = 1 << 30
+	maxWindow  = 64 << 20
 )
+
+const zstdMagic = "\x28\xb5\x2f\xfd"
 
 // Package is a deb, an rpm, a tarball or a zip of warren.
 type Package struct {
@@ -46,6 +58,8 @@ type Package struct {
 	// Sum is its SHA-256, hexadecimal.
 	Sum  string
 	Size int64
+	// Small is a package without the telemetry and poller programs.
+	Small bool
 }
 
 // ErrNoPackage is wrapped by the error about a file of another kind.
@@ -124,16 +138,22 @@ func unpack(from source, visit visitor) (p Package, err error) {
 	return p, err
 }
 
-func gunzip(r io.Reader) (io.Reader, error) {
+func decompress(compressed io.Reader) (io.Reader, error) {
+	r := bufio.NewReader(compressed)
+	if magic, _ := r.Peek(len(zstdMagic)); string(magic) == zstdMagic {
+		// Without concurrency the decoder starts no goroutine, and need not be closed.
+		z, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
+		return io.LimitReader(z, 2*maxProgram), err
+	}
 	z, err := gzip.NewReader(r)
 	if errors.Is(err, gzip.ErrHeader) {
-		return nil, errors.New("it is not compressed with gzip, as the packages of make dist are")
+		return nil, errors.New("it is not compressed with gzip or zstd, as the packages of make dist are")
 	}
 	return io.LimitReader(z, 2*maxProgram), err
 }
 
 func walkTar(compressed io.Reader, visit visitor) error {
-	z, err := gunzip(compressed)
+	z, err := decompress(compressed)
 	if err != nil {
 		return err
 	}
@@ -186,6 +206,7 @@ func unpackDeb(r *bufio.Reader, visit visitor) (Package, error) {
 			return p, ErrNoPackage
 		default:
 			p.Version, p.Arch = withoutRevision(fields["Version"]), fields["Architecture"]
+			p.Small = strings.HasSuffix(fields["Version"], "-"+SmallRevision)
 			return p, walkTar(member, visit)
 		}
 		skip = member.N + size%2
@@ -207,6 +228,7 @@ func unpackRPM(r io.Reader, visit visitor) (Package, error) {
 		lead    = 96
 		name    = 1000
 		version = 1001
+		release = 1002
 		arch    = 1022
 	)
 	_, size, err := rpmHeader(r, lead)
@@ -221,7 +243,8 @@ func unpackRPM(r io.Reader, visit visitor) (Package, error) {
 		return Package{}, ErrNoPackage
 	}
 	p := Package{Format: rpm, Version: tags[version], Arch: strings.NewReplacer("x86_64", "amd64", "aarch64", "arm64").Replace(tags[arch])}
-	z, err := gunzip(r)
+	p.Small = tags[release] == SmallRevision
+	z, err := decompress(r)
 	if err != nil {
 		return p, err
 	}
@@ -294,8 +317,8 @@ func walkCPIO(r io.Reader, visit visitor) error {
 	}
 }
 
-// unpackTarball shows only the program, which is warren-VERSION/warren. Its ELF
-// header has the architecture.
+// unpackTarball shows only the program, which is warren-VERSION/warren or
+// warren-device-VERSION/warren. Its ELF header has the architecture.
 func unpackTarball(r io.Reader, visit visitor) (Package, error) {
 	p := Package{Format: tarball}
 	err := walkTar(r, func(name string, size int64, content io.Reader) error {
@@ -307,7 +330,7 @@ func unpackTarball(r io.Reader, visit visitor) (Package, error) {
 		if elf, _ := program.Peek(20); len(elf) == 20 && bytes.HasPrefix(elf, []byte("\x7fELF")) {
 			p.Arch = map[uint16]string{62: "amd64", 183: "arm64"}[binary.LittleEndian.Uint16(elf[18:])]
 		}
-		p.Version = version
+		p.Version, p.Small = strings.CutPrefix(version, "device-")
 		return visit(packageProgram, size, program)
 	})
 	if errors.Is(err, tar.ErrHeader) {

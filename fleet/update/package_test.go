@@ -56,7 +56,7 @@ func TestPackagesSayWhatTheyAre(t *testing.T) {
 	r, err := parse(a)
 	must(t, err)
 	for _, want := range all {
-		if got, _ := r.choose(want.Arch, want.Format); got != want {
+		if got, _ := r.choose(want.Arch, want.Format, want.Small); got != want {
 			t.Errorf("signed and read again: %s", cmp.Diff(want, got))
 		}
 	}
@@ -119,7 +119,7 @@ func TestOlderMembersPassOverTheZip(t *testing.T) {
 	}
 	r, err := parse(a)
 	must(t, err)
-	if p, found := r.choose("amd64", ""); found {
+	if p, found := r.choose("amd64", "", false); found {
 		t.Errorf("Linux takes %+v", p)
 	}
 }

@@ -15,12 +15,14 @@ import (
 // "amd64.deb" is "SHA256:SIZE". "downgrade" is "true" where an older version is meant.
 //
 // The zip for Windows is "windowsamd64.tar". Older members fail a job that has a format
-// which they do not know, but pass over a package for another architecture.
+// which they do not know, but pass over a package for another architecture. For the same reason
+// a small package is "smallamd64.deb".
 const Name = "warren.update"
 
 const (
 	downgradeOption = "downgrade"
 	windowsPrefix   = "windows"
+	smallPrefix     = "small"
 )
 
 type request struct {
@@ -36,6 +38,9 @@ func Request(packages []Package, downgrade bool) (*jobv1.Action, error) {
 		key, value := p.Arch+"."+p.Format, fmt.Sprint(p.Sum, ":", p.Size)
 		if p.Format == zipped {
 			key = windowsPrefix + p.Arch + "." + tarball
+		}
+		if p.Small {
+			key = smallPrefix + key
 		}
 		switch other, twice := a.GetOptions()[key]; {
 		case p.Version != packages[0].Version:
@@ -72,6 +77,7 @@ func parse(a *jobv1.Action) (r request, err error) {
 		if arch, forWindows := strings.CutPrefix(p.Arch, windowsPrefix); forWindows {
 			p.Arch, p.Format = arch, zipped
 		}
+		p.Arch, p.Small = strings.CutPrefix(p.Arch, smallPrefix)
 		r.packages = append(r.packages, p)
 	}
 	if len(r.packages) == 0 {
@@ -81,9 +87,9 @@ func parse(a *jobv1.Action) (r request, err error) {
 }
 
 // choose gives a package of that format, or any for Linux if it is empty.
-func (r request) choose(arch, format string) (Package, bool) {
+func (r request) choose(arch, format string, small bool) (Package, bool) {
 	i := slices.IndexFunc(r.packages, func(p Package) bool {
-		return p.Arch == arch && (p.Format == format || format == "" && p.Format != zipped)
+		return p.Arch == arch && p.Small == small && (p.Format == format || format == "" && p.Format != zipped)
 	})
 	if i < 0 {
 		return Package{}, false

@@ -23,8 +23,8 @@ import (
 const (
 	// PartSize is how many bytes of a package travel in one call.
 	PartSize = 512 << 10
-	// A store keeps about four releases in all formats.
-	maxFiles  = 24
+	// A store keeps about two releases in all formats and both sizes.
+	maxFiles  = 48
 	maxStored = 1 << 30
 	// spare is the disk space that packages leave to everything else, in bytes.
 	spare      = 64 << 20

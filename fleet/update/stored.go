@@ -3,8 +3,10 @@ package update
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"warren/api/warren/job/v1/jobv1connect"
 )
@@ -29,4 +31,29 @@ func InspectStored(ctx context.Context, from jobv1connect.PackageServiceClient, 
 		return Package{}, err
 	}
 	return Inspect(file)
+}
+
+// IsProgram reports whether a file is named like one of the programs that small packages leave out.
+func IsProgram(name string) bool {
+	return strings.HasPrefix(filepath.Base(name), SmallName) && filepath.Ext(name) == ".zst"
+}
+
+// InspectProgram gives the Sum and Size of such a program. Nothing signs them, since the machines
+// that fetch it know its hash.
+func InspectProgram(name string) (p Package, err error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return p, err
+	}
+	defer f.Close()
+	content, err := decompress(f)
+	if err == nil {
+		_, err = io.Copy(io.Discard, content)
+	}
+	if err != nil {
+		return p, fmt.Errorf("it is damaged or cut short: %w", err)
+	}
+	p.Size = sizeOf(name)
+	p.Sum, err = sumOf(name)
+	return p, err
 }

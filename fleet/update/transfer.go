@@ -25,6 +25,13 @@ const (
 	copies = 3
 )
 
+// The errors of a download wrap these.
+var (
+	ErrNotStored  = errors.New("no controller has the package any more")
+	ErrAltered    = errors.New("the controllers' package does not have the SHA-256 that was signed")
+	ErrNotFetched = errors.New("the package could not be fetched")
+)
+
 // Upload sends p, which is in file, to one controller. It goes on where an earlier
 // upload has stopped, and tells progress how many bytes are there.
 func Upload(ctx context.Context, to jobv1connect.PackageServiceClient, controller string, p Package, file io.ReaderAt, progress func(int64)) error {
@@ -80,7 +87,7 @@ func download(ctx context.Context, from jobv1connect.PackageServiceClient, p Pac
 		}
 		_ = os.Remove(to) // else the next attempt fails too
 	}
-	return fmt.Errorf("the controllers' package does not have the SHA-256 that was signed (%.12s): warren update uploads it again", p.Sum)
+	return fmt.Errorf("%w (%.12s): warren update uploads it again", ErrAltered, p.Sum)
 }
 
 func fetch(ctx context.Context, from jobv1connect.PackageServiceClient, req *jobv1.ReadPackageRequest, size int64, to string) error {
@@ -103,9 +110,9 @@ func fetch(ctx context.Context, from jobv1connect.PackageServiceClient, req *job
 			progressed = time.Now()
 			backoff.Reset()
 		case connect.CodeOf(err) == connect.CodeNotFound:
-			return errors.New("no controller has the package any more: warren update uploads it again")
+			return fmt.Errorf("%w: warren update uploads it again", ErrNotStored)
 		case !passing(err) || time.Since(progressed) > outageTime || !retry.Pause(ctx, backoff.Next()):
-			return fmt.Errorf("the package could not be fetched (%w): run the job again, which goes on where this stopped", err)
+			return fmt.Errorf("%w (%w): run the job again, which goes on where this stopped", ErrNotFetched, err)
 		}
 	}
 }

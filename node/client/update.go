@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 
 	jobv1 "warren/api/warren/job/v1"
@@ -24,6 +25,7 @@ type Release struct {
 	// Size is that of all packages, in bytes.
 	Size int64
 
+	// files and packages include the programs that small packages leave out.
 	files    []string
 	packages []update.Package
 }
@@ -32,7 +34,11 @@ type Release struct {
 func ReadRelease(files []string, downgrade bool) (r Release, err error) {
 	const hint = "the deb, rpm, tar.gz and zip files of one version, from make dist"
 	for _, name := range files {
-		p, err := update.Inspect(name)
+		inspect := update.Inspect
+		if update.IsProgram(name) {
+			inspect = update.InspectProgram
+		}
+		p, err := inspect(name)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return r, fault.New(fault.NotFound, "there is no file %s", name).Try(hint)
@@ -46,10 +52,11 @@ func ReadRelease(files []string, downgrade bool) (r Release, err error) {
 			r.Size += p.Size
 		}
 	}
-	if len(r.packages) == 0 {
+	installable := slices.DeleteFunc(slices.Clone(r.packages), func(p update.Package) bool { return p.Format == "" })
+	if len(installable) == 0 {
 		return r, fault.New(fault.Invalid, "none of the files is a package that updates use").Try("%s; Windows takes the zip, not the MSI, warren.exe or a zip of your own", hint)
 	}
-	if r.Action, err = update.Request(r.packages, downgrade); err != nil {
+	if r.Action, err = update.Request(installable, downgrade); err != nil {
 		return r, fault.New(fault.Invalid, "%w", err).Try(hint)
 	}
 	return r, nil

@@ -62,6 +62,7 @@ const (
 	RangeOfTailscale   Code = "range-of-tailscale"  // the mesh's IPv4 range
 	NamesUnresolved    Code = "names-unresolved"    // why
 	PartFailed         Code = "part-failed"         // part, why
+	ProgramMissing     Code = "program-missing"     // program, why, this machine's name
 	MonitoringImpaired Code = "monitoring-impaired" // what is wrong
 	ReadingsUnsaved    Code = "readings-unsaved"
 	RecoveryKey        Code = "recovery-key" // file

@@ -108,7 +108,7 @@ func (l *loop) step(ctx context.Context) time.Time {
 	if restored {
 		l.followers.runOnly(ctx, nil) // they start again below, and list the documents anew
 	}
-	broken := l.runner.broken()
+	broken := cmp.Or(l.Image.Missing(), l.runner.broken())
 	before := l.duties.Load()
 	d := before
 	log := l.machine.Trust()

@@ -2,7 +2,6 @@ package polling
 
 import (
 	"context"
-	"io/fs"
 	"log/slog"
 	"math"
 	"net"
@@ -38,8 +37,9 @@ const (
 	saveRetryPause = 10 * time.Second
 )
 
-// Poller is one node's part in polling. The zero value is ready for Feature.
+// Poller is one node's part in polling. It is ready for Feature once it has its Image.
 type Poller struct {
+	Image *embedded.Image
 	// Swept is called with every poll of a source of the kind "subnet", scheduled or not. It may be
 	// nil. Other reports wait until it returns.
 	Swept func(*agentlessv1.Source, *agentlessv1.Poll)
@@ -49,9 +49,7 @@ type Poller struct {
 	peers       *presence.Tracker
 	dial        func(context.Context, trust.Device) (net.Conn, error)
 	replan      func() error
-	// built holds the embedded poller program.
-	built fs.FS
-	log   *slog.Logger
+	log         *slog.Logger
 
 	store    *store
 	leases   *leases
@@ -80,6 +78,9 @@ type Poller struct {
 	saveErr atomic.Pointer[error]
 }
 
+// NewImage returns the poller program for one node.
+func NewImage() *embedded.Image { return embedded.NewImage(programName, built) }
+
 // Feature returns polling as a feature of one node.
 func (p *Poller) Feature() host.Feature {
 	return host.Feature{
@@ -95,7 +96,7 @@ func (p *Poller) open(h host.Host) {
 	p.peers = h.Peers
 	p.dial = h.Peers.Dial
 	p.replan = h.Replan
-	p.built = built
+	p.Image.InUse = func() bool { return len(p.duties.Load().byName) > 0 }
 	p.log = m.Log.With("part", programName)
 	p.wake = make(chan struct{}, 1)
 	p.stepRequests = make(chan chan struct{})
@@ -107,7 +108,7 @@ func (p *Poller) open(h host.Host) {
 	p.reporter = &reporter{outbox: h.Outbox, log: p.log, queue: make(chan queuedPolls, 16)}
 	programRoutes := http.NewServeMux()
 	programRoutes.Handle(rpc.Service(agentlessv1connect.RegisterRecallServiceHandler).Handler(recallService{p}, rpc.CompressFrom(math.MaxInt)))
-	embeddedProgram := embedded.Program{Name: programName, Built: built, Dir: m.Files.Dir().Fleet(programName), Peers: programRoutes, Log: p.log}
+	embeddedProgram := embedded.Program{Image: p.Image, Dir: m.Files.Dir().Fleet(programName), Peers: programRoutes, Log: p.log}
 	p.runner = &runner{start: embeddedProgram.Run, report: p.report, onBrokenChange: p.wakeLoop, log: p.log}
 	if h.Controller != nil {
 		p.dispatcher = &dispatcher{
@@ -235,12 +236,12 @@ func (p *Poller) report(ctx context.Context, r *agentlessv1.Report) {
 // whyUnable returns why this machine can poll no source at all, or "" if it can poll.
 func (p *Poller) whyUnable() string {
 	self, _ := p.machine.Trust().Device(p.machine.ID)
-	switch _, err := fs.Stat(p.built, "built/"+runtime.GOARCH+"/"+programName+".zst"); {
+	switch {
 	case !records.CanPoll(self):
 		return "it is a private machine"
 	case runtime.GOOS != "linux":
 		return "it does not run Linux"
-	case err != nil:
+	case !p.Image.Known():
 		return "its build of warren carries no poller program"
 	}
 	return ""
@@ -248,6 +249,9 @@ func (p *Poller) whyUnable() string {
 
 func (p *Poller) problems() []problem.Problem {
 	err := p.runner.broken()
+	if p.Image.Missing() != nil { // which is a problem of its own
+		err = nil
+	}
 	effect := "this machine polls no source"
 	if saveErr := p.saveErr.Load(); err == nil && saveErr != nil {
 		err = *saveErr

@@ -13,6 +13,7 @@ import (
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/document"
+	"warren/feature/internal/embedded"
 )
 
 func atSite(t *testing.T, story func(*testing.T, *site)) {
@@ -212,7 +213,8 @@ func TestWhatThisVersionCannotPollIsUnknown(t *testing.T) {
 func TestTheControllerLearnsWhyAMemberCannotPoll(t *testing.T) {
 	atSite(t, func(t *testing.T, s *site) {
 		able, bare := s.gateway("gw-1"), s.gateway("gw-2")
-		bare.built = fstest.MapFS{}
+		synctest.Wait()
+		bare.Image = embedded.NewImage(programName, fstest.MapFS{})
 		s.save(shop("shop"))
 		time.Sleep(peerTimeout + 2*time.Second)
 		s.polledBy("shop", able)

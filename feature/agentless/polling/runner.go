@@ -221,7 +221,7 @@ func (r *runner) sendWork(ctx context.Context, c program) error {
 				s.accepted = state.work
 				s.failure = nil
 			})
-			if state.failure != nil {
+			if state.failure != nil || state.accepted == nil { // a program that starts may have been missing
 				r.onBrokenChange()
 			}
 			continue

@@ -23,6 +23,7 @@ import (
 	"warren/consensus/document"
 	"warren/consensus/state"
 	"warren/consensus/trust"
+	"warren/feature/internal/embedded"
 	"warren/fleet"
 	"warren/fleet/source"
 	"warren/internal/rpc"
@@ -126,7 +127,7 @@ func (s *site) add(name string, key identity.NodeKey) *member {
 func (m *member) start() {
 	s := m.site
 	h := m.site.Host
-	p := &Poller{}
+	p := &Poller{Image: embedded.NewImage(programName, fstest.MapFS{"built/" + runtime.GOARCH + "/poller.zst": {}})}
 	h.Machine.ID = m.key.ID()
 	h.Machine.Key = m.key
 	h.Machine.Files = m.files
@@ -141,7 +142,6 @@ func (m *member) start() {
 	}
 	p.open(h)
 	p.dial, p.runner.start = m.connect, m.program
-	p.built = fstest.MapFS{"built/" + runtime.GOARCH + "/poller.zst": {}}
 
 	mux, port := http.NewServeMux(), peertls.NewPipe()
 	for _, r := range p.peerRoutes() {

@@ -4,4 +4,7 @@
 // It runs from memory, since a state folder may be mounted noexec, and it dies with its
 // node, so that it never holds its folder against the next start. The two talk over Unix
 // sockets in that folder. Package internal/child is the program's side.
+//
+// The small build carries only the hash of each program. It fetches the program from the
+// controllers' stores of packages, keeps it in the state folder, and checks it at every start.
 package embedded

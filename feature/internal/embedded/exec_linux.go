@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"runtime"
 	"syscall"
 
 	"github.com/klauspost/compress/zstd"
@@ -18,10 +17,10 @@ import (
 // command unpacks the program into a file in memory, since a state folder may be
 // mounted noexec. The caller passes the file on as descriptor 4, and closes it.
 func (p Program) command() (*exec.Cmd, *os.File, error) {
-	programName := "warren-" + p.Name
-	packed, err := p.Built.Open("built/" + runtime.GOARCH + "/" + p.Name + ".zst")
+	programName := "warren-" + p.Image.name
+	packed, err := p.Image.open()
 	if err != nil {
-		return nil, nil, p.missing()
+		return nil, nil, err
 	}
 	defer packed.Close()
 	fd, err := unix.MemfdCreate(programName, unix.MFD_CLOEXEC|unix.MFD_EXEC)
@@ -29,11 +28,11 @@ func (p Program) command() (*exec.Cmd, *os.File, error) {
 		fd, err = unix.MemfdCreate(programName, unix.MFD_CLOEXEC)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("make room for the %s program: %w", p.Name, err)
+		return nil, nil, fmt.Errorf("make room for the %s program: %w", p.Image.name, err)
 	}
 	file := os.NewFile(uintptr(fd), programName)
 	if err := unpack(file, packed); err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("unpack the %s program: %w", p.Name, err), file.Close())
+		return nil, nil, errors.Join(fmt.Errorf("unpack the %s program: %w", p.Image.name, err), file.Close())
 	}
 	return &exec.Cmd{
 		Path: "/proc/self/fd/4", Args: []string{programName},

@@ -7,4 +7,4 @@ import (
 	"os/exec"
 )
 
-func (p Program) command() (*exec.Cmd, *os.File, error) { return nil, nil, p.missing() }
+func (p Program) command() (*exec.Cmd, *os.File, error) { return nil, nil, p.Image.notBuilt() }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"net"
 	"net/http"
@@ -27,22 +26,19 @@ const (
 
 // Program is one embedded program and its folder.
 type Program struct {
-	// Name is "telemetry" for the file built/GOARCH/telemetry.zst in Built.
-	Name  string
-	Built fs.FS
+	Image *Image
 	Dir   string
 	// Peers answers what the program asks of the node. It may be nil.
 	Peers http.Handler
 	Log   *slog.Logger
 }
 
-func (p Program) missing() error {
-	return fmt.Errorf("this build of warren carries no %s program; make build adds it", p.Name)
-}
-
-// Run starts the program and calls use with the way to it. It returns once the
-// program has ended: by itself, or because use has returned.
+// Run fetches the program if need be, starts it and calls use with the way to it. It returns
+// once the program has ended: by itself, or because use has returned.
 func (p Program) Run(ctx context.Context, use func(context.Context, http.RoundTripper) error) error {
+	if err := p.Image.Fetch(ctx); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(p.Dir, 0o700); err != nil {
 		return err
 	}
@@ -115,7 +111,7 @@ func (p Program) execute(ctx context.Context, on *net.UnixListener) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start the %s program: %w", p.Name, err)
+		return fmt.Errorf("start the %s program: %w", p.Image.name, err)
 	}
 	defer context.AfterFunc(ctx, func() {
 		_ = input.Close()
@@ -129,5 +125,5 @@ func (p Program) execute(ctx context.Context, on *net.UnixListener) error {
 	if why == "" {
 		why = cmd.ProcessState.String()
 	}
-	return fmt.Errorf("the %s program ended: %s", p.Name, why)
+	return fmt.Errorf("the %s program ended: %s", p.Image.name, why)
 }

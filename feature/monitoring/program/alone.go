@@ -23,7 +23,7 @@ func Alone(ctx context.Context, use func(rpc.HTTPClient) error) error {
 		return fault.New(fault.Unavailable, "no temporary folder: %w", err).Try("again with TMPDIR set to a folder that you can write to")
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	p := embedded.Program{Name: name, Built: built, Dir: dir, Log: slog.New(slog.DiscardHandler)}
+	p := embedded.Program{Image: NewImage(), Dir: dir, Log: slog.New(slog.DiscardHandler)}
 	return p.Run(ctx, func(ctx context.Context, way http.RoundTripper) error {
 		_, err := recipientAt(way).tell(ctx, fleet.NewRoster(&fleetv1.Roster{
 			Self: self, Controllers: []string{self}, Readers: []*fleetv1.Reader{{Node: self, Name: self, Admin: true, All: true}},

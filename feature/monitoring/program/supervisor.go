@@ -14,6 +14,7 @@ import (
 	"warren/feature/internal/embedded"
 	"warren/fleet"
 	"warren/fleet/report"
+	"warren/internal/retry"
 	"warren/internal/rpc"
 	"warren/node/controller"
 	"warren/node/fault"
@@ -23,6 +24,8 @@ const (
 	name = "telemetry"
 	// askEvery is how often the program is asked what it finds wrong.
 	askEvery = 10 * time.Second
+	// fetchEvery is how often a missing program is asked for.
+	fetchEvery = 3 * time.Second
 	// readyTime is how long a request waits for a program that is starting.
 	readyTime = 10 * time.Second
 )
@@ -42,11 +45,14 @@ type Supervisor struct {
 	changed chan struct{} // closed when state is another
 }
 
+// NewImage returns the telemetry program for one node.
+func NewImage() *embedded.Image { return embedded.NewImage(name, built) }
+
 // NewSupervisor starts nothing. dir is the program's folder, and peers reaches the other
 // controllers for it. backups lists the alerts about backups.
-func NewSupervisor(dir string, peers http.RoundTripper, backups func(now time.Time) []report.BackupAlert, log *slog.Logger) *Supervisor {
+func NewSupervisor(image *embedded.Image, dir string, peers http.RoundTripper, backups func(now time.Time) []report.BackupAlert, log *slog.Logger) *Supervisor {
 	s := &Supervisor{backups: backups, wake: make(chan struct{}, 1), changed: make(chan struct{})}
-	s.program = embedded.Program{Name: name, Built: built, Dir: dir, Peers: controller.Proxy(peers.RoundTrip), Log: log}
+	s.program = embedded.Program{Image: image, Dir: dir, Peers: controller.Proxy(peers.RoundTrip), Log: log}
 	s.samples = fleetv1connect.NewDeliveryServiceClient(rpc.Client(s, controller.URL))
 	s.roster.Store(fleet.NewRoster(nil))
 	return s
@@ -105,6 +111,13 @@ func (s *Supervisor) set(state programState) {
 
 // Run runs the program and keeps its roster current, until ctx ends or it fails.
 func (s *Supervisor) Run(ctx context.Context) error {
+	// While the program is missing, requests go to another controller at once.
+	for missing := s.program.Image.Missing(); missing != nil; missing = s.program.Image.Fetch(ctx) {
+		s.set(programState{ended: missing})
+		if !retry.Pause(ctx, fetchEvery) {
+			return nil
+		}
+	}
 	s.set(programState{})
 	err := s.program.Run(ctx, func(ctx context.Context, way http.RoundTripper) error {
 		backups := &backupsTold{way: way, list: s.backups}

@@ -64,6 +64,7 @@ export const problems: Problems = {
 	"range-of-tailscale": (range) => [`Tailscale verwirft auf diesem Gerät Pakete von den IPv4-Adressen des Mesh (${range})`, "Terminals und Desktops funktionieren. Andere Programme erreichen das Mesh über seine IPv6-Adressen."],
 	"names-unresolved": (why) => [`Andere Programme auf diesem Gerät können die Namen des Mesh nicht auflösen: ${why}`, "Verwenden Sie systemd-resolved oder machen Sie /etc/hosts beschreibbar. Mit warren up --names off verzichten Sie auf Namen."],
 	"part-failed": (part, why) => [`Ein Teil von warren ist auf diesem Gerät ausgefallen (${part}): ${why}`, "Er wird immer wieder neu gestartet. Einzelheiten zeigt warren doctor."],
+	"program-missing": (program, why, name) => [`Dieses Gerät hat das kleine Paket, und ihm fehlt das Programm ${program}: ${why}`, `Wenn das so bleibt, führen Sie als Admin warren update ${name} -- dist/* dist-device/* aus, oder installieren Sie das vollständige Paket.`],
 	"monitoring-impaired": (what) => ["Die Überwachung läuft auf diesem Controller nur eingeschränkt", `${what.replace(/\.$/, "")}.`],
 	"readings-unsaved": () => ["Dieses Gerät kann seine Messwerte nicht speichern", "Bei einem Neustart geht verloren, was noch kein Controller hat. Prüfen Sie den Datenträger."],
 	"no-certificate": (name, why) => [`${name} hat kein gültiges Zertifikat, daher können sich Browser nicht verbinden: ${why}`, "Führen Sie warren doctor aus. Es prüft die DNS-Einträge und den Ingress."],

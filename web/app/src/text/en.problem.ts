@@ -68,6 +68,7 @@ export const problems = {
 	"range-of-tailscale": (range) => [`Tailscale on this machine drops packets from the mesh's IPv4 addresses (${range})`, "Terminals and desktops work. Other programs can use the mesh's IPv6 addresses."],
 	"names-unresolved": (why) => [`Other programs on this machine cannot resolve the mesh's names: ${why}`, "Use systemd-resolved, or make /etc/hosts writable. To do without names, run warren up --names off."],
 	"part-failed": (part, why) => [`A part of this node has failed (${part}): ${why}`, "The node keeps restarting it. Run warren doctor for details."],
+	"program-missing": (program, why, name) => [`This machine has the small package, and lacks the ${program} program: ${why}`, `If this lasts, run warren update ${name} -- dist/* dist-device/* as an admin, or install the full package.`],
 	"monitoring-impaired": (what) => ["Monitoring does not work fully on this controller", `${what.replace(/\.$/, "")}.`],
 	"readings-unsaved": () => ["This machine cannot save its readings", "A restart loses those that no controller has yet. Check its disk."],
 	"no-certificate": (name, why) => [`${name} has no valid certificate, so browsers cannot connect: ${why}`, "Run warren doctor, which checks the DNS records and the ingress."],
