@@ -23,6 +23,7 @@ type options struct {
 	from    string
 	to      string
 	nfpm    string
+	device  string   // the folder of the small binaries; empty makes no small packages
 	restic  string   // the folder of the restics; empty makes no package of them
 	windows string   // the program for Windows; empty makes nothing for Windows
 	macOS   string   // the folder of the programs for macOS; empty makes nothing for macOS
@@ -39,6 +40,7 @@ func main() {
 	flag.StringVar(&o.windows, "windows", "", "warren.exe, for an MSI and a zip; what follows -- are options of osslsigncode sign")
 	flag.StringVar(&o.macOS, "macos", "", "`folder` with ARCH/warren for macOS")
 	flag.StringVar(&o.restic, "restic", "", "`folder` with restic-OS-ARCH, for the package warren-restic")
+	flag.StringVar(&o.device, "device", "", "`folder` with the small ARCH/warren")
 	flag.Parse()
 	o.sign = flag.Args()
 	if err := dist(o); err != nil {
@@ -79,6 +81,12 @@ func dist(o options) error {
 		r := release{options: o, version: version, when: when, system: "linux", arch: arch, share: share, scratch: filepath.Join(scratch, arch)}
 		if err := r.make(); err != nil {
 			return fmt.Errorf("%s: %w", arch, err)
+		}
+	}
+	if o.device != "" {
+		r := release{options: o, version: version, when: when, system: "linux", share: share, scratch: filepath.Join(scratch, "device")}
+		if err := r.makeDeviceFolder(); err != nil {
+			return fmt.Errorf("small packages: %w", err)
 		}
 	}
 	if o.windows != "" {

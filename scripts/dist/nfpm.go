@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"warren/fleet/update"
 )
 
 //go:embed scripts
@@ -41,6 +43,9 @@ type recipe struct {
 		Summary     string `yaml:"summary"`
 		Compression string `yaml:"compression"`
 	} `yaml:"rpm"`
+	Deb struct {
+		Compression string `yaml:"compression,omitempty"`
+	} `yaml:"deb"`
 }
 
 type content struct {
@@ -95,6 +100,11 @@ func (r release) recipe(name, summary, description, licence string) recipe {
 func (r release) pack(format string, entries []entry) error {
 	c := r.recipe("warren", summary, description, "Apache-2.0")
 	c.Recommends = []string{"nftables"} // for gateways
+	if r.small {                        // with gzip it would exceed maxDownload
+		c.Release = update.SmallRevision
+		c.Deb.Compression = "zstd:19"
+		c.RPM.Compression = "zstd:19"
+	}
 	for _, when := range []string{"preinstall", "postinstall", "preremove", "postremove"} {
 		text, err := scriptOf(when)
 		if err != nil {
@@ -127,7 +137,11 @@ func (r release) runNFPM(format string, c recipe, entries []entry) error {
 	if err := write(path, text); err != nil {
 		return err
 	}
-	cmd := exec.Command(r.nfpm, "package", "-f", path, "-p", format, "-t", r.to) //nolint:noctx // ends by itself
+	target := r.to
+	if r.small {
+		target = filepath.Join(r.to, r.smallFile(format))
+	}
+	cmd := exec.Command(r.nfpm, "package", "-f", path, "-p", format, "-t", target) //nolint:noctx // ends by itself
 	cmd.Env = append(os.Environ(), "SOURCE_DATE_EPOCH="+strconv.FormatInt(r.epoch, 10))
 	var said bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &said, &said

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"warren/fleet/update"
 	"warren/node/platform/service"
 )
 
@@ -22,6 +23,7 @@ type release struct {
 	arch    string
 	share   string // what the program wrote of itself
 	scratch string
+	small   bool // without the telemetry and poller programs
 }
 
 // entry is a file of a package.
@@ -40,6 +42,7 @@ func (r release) make() error {
 	if err != nil {
 		return err
 	}
+	// A small package names their parts too, since it may fetch and run those programs.
 	if parts, err = withEmbedded(parts, r.arch); err != nil {
 		return err
 	}
@@ -59,7 +62,7 @@ func (r release) make() error {
 	if err := write(filepath.Join(r.to, r.name()+".cdx.json"), bom); err != nil {
 		return err
 	}
-	if err := r.tarball("warren", r.name(), entries); err != nil {
+	if err := r.tarball(r.product(), r.name(), entries); err != nil {
 		return err
 	}
 	for _, format := range []string{"deb", "rpm"} {
@@ -71,7 +74,14 @@ func (r release) make() error {
 }
 
 // name is that of what has no name by its own rules, as deb and rpm have.
-func (r release) name() string { return "warren_" + r.version + "_" + r.system + "_" + r.arch }
+func (r release) name() string { return r.product() + "_" + r.version + "_" + r.system + "_" + r.arch }
+
+func (r release) product() string {
+	if r.small {
+		return update.SmallName
+	}
+	return "warren"
+}
 
 // stage lays out all files below scratch.
 func (r release) stage(binary string, bom, licences []byte) ([]entry, error) {

@@ -2,26 +2,18 @@ package main
 
 import (
 	"archive/tar"
-	"compress/gzip"
-	"errors"
+	"bytes"
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 )
 
 // tarball packs everything for systems without deb and rpm, as file.tar.gz with the folder name-VERSION.
-func (r release) tarball(name, file string, entries []entry) (err error) {
-	f, err := os.Create(filepath.Join(r.to, file+".tar.gz"))
-	if err != nil {
-		return fmt.Errorf("make tarball: %w", err)
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	z, err := gzip.NewWriterLevel(f, gzip.BestCompression)
-	if err != nil {
-		return fmt.Errorf("make tarball: %w", err)
-	}
-	t := tar.NewWriter(z)
+func (r release) tarball(name, file string, entries []entry) error {
+	var archive bytes.Buffer
+	t := tar.NewWriter(&archive)
 	for _, e := range entries {
 		if e.tar == "" {
 			continue
@@ -30,7 +22,21 @@ func (r release) tarball(name, file string, entries []entry) (err error) {
 			return fmt.Errorf("pack %s: %w", e.tar, err)
 		}
 	}
-	return errors.Join(t.Close(), z.Close())
+	if err := t.Close(); err != nil {
+		return fmt.Errorf("make tarball: %w", err)
+	}
+	path := filepath.Join(r.to, file+".tar.gz")
+	if !r.small {
+		return write(path, squeezed(archive.Bytes()))
+	}
+	// With Go's gzip it would exceed maxDownload.
+	cmd := exec.Command("libdeflate-gzip", "-12") //nolint:noctx // ends by itself
+	cmd.Stdin = &archive
+	packed, err := cmd.Output()
+	if err != nil {
+		return fmt.Errorf("compress the tarball: %w; try: scripts/setup.sh dist", err)
+	}
+	return write(path, packed)
 }
 
 func (r release) addTo(t *tar.Writer, name string, e entry) error {

@@ -13,9 +13,6 @@ import (
 	"warren/scripts/msi"
 )
 
-// maxInstaller is the most that the MSI may weigh, in bytes.
-const maxInstaller = 60e6
-
 // makeWindows writes the installer, a zip with the same program, and their bill.
 func (r release) makeWindows() error {
 	parts, err := partsOf(r.windows)
@@ -37,11 +34,6 @@ func (r release) packWindows(p msi.Package, parts []part) error {
 	program, err := p.Build(context.Background(), base+".msi")
 	if err != nil {
 		return err
-	}
-	if info, err := os.Stat(base + ".msi"); err != nil {
-		return err
-	} else if info.Size() > maxInstaller {
-		return fmt.Errorf("the installer has %d MB, more than %.0f; look for what has made the program grow", info.Size()/1e6, maxInstaller/1e6)
 	}
 	// The bill has the hash of the program as it is installed.
 	installed := filepath.Join(r.scratch, "warren.exe")
@@ -73,5 +65,8 @@ func (r release) packWindows(p msi.Package, parts []part) error {
 	if err := cmp.Or(z.SetComment(update.ZipComment+r.version), z.Close()); err != nil {
 		return fmt.Errorf("make zip: %w", err)
 	}
-	return write(base+".zip", archive.Bytes())
+	if err := write(base+".zip", archive.Bytes()); err != nil {
+		return err
+	}
+	return checkDownloads(r.to, r.name())
 }
