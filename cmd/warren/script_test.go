@@ -16,6 +16,7 @@ import (
 	"warren/internal/needtest"
 	"warren/internal/porttest"
 	"warren/internal/restictest"
+	"warren/internal/small"
 	"warren/internal/waittest"
 )
 
@@ -37,6 +38,7 @@ import (
 //	ended CODE REGEXP       the node ends by itself, or has
 //	found NAME [FLAG ...]   a mesh with one controller, which is up
 //	enrol NAME [FLAG ...]   invites with the flags, joins, approves, up
+//	build full|small|other  the build of what follows; see chooseBuild
 //	lanhost                 starts a host to adopt; see lanHost
 //	broker COUNT            starts mosquitto with simulated sensors; see startBroker
 //	sensor NAME HOW ...     changes or looks at simulated sensors; see changeSensor
@@ -59,6 +61,7 @@ import (
 // root, $USERID the number; $CONSOLE is a free port; $MUCH is what a long output has, in
 // bytes.
 func TestMain(m *testing.M) {
+	small.Programs = os.Getenv(leftOutVariable)
 	if len(os.Args) == 2 && os.Args[1] == "perform-action" { // a job starts it by a descriptor, not by its name
 		main()
 	}
@@ -77,7 +80,7 @@ func TestScripts(t *testing.T) {
 		Setup:               setup,
 		Condition:           condition,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"on": on, "as": as, "input": input, "needs": needs,
+			"on": on, "as": as, "input": input, "needs": needs, "build": chooseBuild,
 			"ok": ok, "fails": fails, "exits": exits, "until": until, "retries": retries,
 			"up": up, "starting": starting, "says": says, "halt": halt, "crash": crash, "ended": ended,
 			"found": found, "enrol": enrolled, "lanhost": lanHost, "oldernode": fakeOlderNode,

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,11 +29,11 @@ type result struct {
 
 // command prepares this program with args, as the story's user.
 func (s *story) command(ctx context.Context, ts *testscript.TestScript, args []string) *exec.Cmd {
-	path, err := exec.LookPath(filepath.Join(ts.Getenv("PROGRAM"), "bin", "warren"))
+	path, err := exec.LookPath(cmp.Or(ts.Getenv(smallVariable), filepath.Join(ts.Getenv("PROGRAM"), "bin", "warren")))
 	ts.Check(err)
 	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Dir = ts.Getenv("WORK")
-	for _, name := range []string{"PATH", "HOME", "LANG", "TMPDIR", "TERM", "WARREN_STATE", "WARREN_RESTIC", "XDG_STATE_HOME", "SUDO_UID", "DISPLAY", "GORACE", "GOGC", "APT_CONFIG", "GOCOVERDIR", "JOURNAL_STREAM", "VISUAL", "TOKEN", "PASSWORD"} {
+	for _, name := range []string{"PATH", "HOME", "LANG", "TMPDIR", "TERM", "WARREN_STATE", "WARREN_RESTIC", "XDG_STATE_HOME", "SUDO_UID", "DISPLAY", "GORACE", "GOGC", "APT_CONFIG", "GOCOVERDIR", "JOURNAL_STREAM", "VISUAL", "TOKEN", "PASSWORD", leftOutVariable} {
 		if v := ts.Getenv(name); v != "" {
 			cmd.Env = append(cmd.Env, name+"="+v)
 		}
