@@ -96,16 +96,16 @@ PROMISES := TestUpgradeFromFormat9|TestNobodySeesAnotherCustomer|TestEverythingG
 promises: test-packages build .bin/gotestsum
 	@$(BUILT) WARREN_TEST_ALL=1 $(SHORT_TEST) ./node -count 1 -run '^($(PROMISES))$$'
 
-STAGES ?= form lint test windows promises long race wine-short firefox cross
+STAGES ?= form lint test windows promises long race wine-short firefox cross packaging
 full: ## make ci and the slow checks, or those in STAGES; as root
 	@[ "$$(id -u)" = 0 ] || { echo "full: it installs packages and makes namespaces, which needs root; try: sudo make full" >&2; exit 1; }
 	@scripts/disk.sh $(or $(DISK),20)
 	@scripts/stages.sh $(foreach stage,$(STAGES),'make $(stage)')
 
 full-packages:
-	@scripts/setup.sh test base ci codec e2e wayland fleet sessions gateways agentless customers register msi wine
+	@scripts/setup.sh test base ci codec e2e wayland fleet sessions gateways agentless customers register msi wine dist release
 
-full-tools: full-packages pwsh .bin/gotestsum
+full-tools: full-packages pwsh .bin/gotestsum .bin/nfpm
 	@scripts/moto.sh
 	@scripts/minio.sh
 
@@ -154,6 +154,18 @@ $(CROSS): cross-%:
 
 cross-lint: .bin/golangci-lint
 	GOOS=windows .bin/golangci-lint run --allow-parallel-runners ./...
+
+# make dist fails where a download for devices is too large.
+.PHONY: packaging workflows
+packaging: workflows dist .bin/gotestsum
+	@WARREN_TEST_SMALL="$(CURDIR)/bin/dist/device/$(GOARCH_HERE)/warren" $(LONG_TEST) ./cmd/warren -count 1 -run '^TestScripts$$/^small$$'
+
+.bin/actionlint: tools/actionlint/go.mod tools/actionlint/go.sum
+	cd tools/actionlint && GOBIN="$(CURDIR)/.bin" $(GO) install tool
+	@touch $@
+
+workflows: .bin/actionlint ## lint the workflow for GitHub
+	.bin/actionlint .github/workflows/*.yml
 
 # Debian has no PowerShell, and Wine only a stub.
 export PATH := $(PATH):$(CURDIR)/bin/powershell/bin
