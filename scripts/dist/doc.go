@@ -13,12 +13,15 @@
 //	bin/dist/macos/ARCH/warren --> dist-macos/warren_VERSION_darwin_ARCH.tar.gz, .cdx.json
 //	bin/dist/restic/restic-OS-ARCH --> dist-restic/: one deb, rpm and tar.gz for all systems
 //
+// make release then signs the sums, and builds apt and rpm repositories, in dist-release/.
+// That folder has the time of its signatures, and is not reproducible.
+//
 // Package msi makes the installer. With SIGN='OPTIONS', osslsigncode signs it and the
 // program; signed files differ from build to build.
 //
 // The same commit, the same Go and the same SOURCE_DATE_EPOCH give the same
 // bytes, in any folder, on any machine; make reproduce builds twice and
-// compares. So nothing here reads a clock, a host name, a user or the order of
+// compares. So no package depends on a clock, a host name, a user or the order of
 // a map.
 //
 // The list of materials is what the linker wrote into the binary, not what

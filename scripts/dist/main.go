@@ -41,9 +41,16 @@ func main() {
 	flag.StringVar(&o.macOS, "macos", "", "`folder` with ARCH/warren for macOS")
 	flag.StringVar(&o.restic, "restic", "", "`folder` with restic-OS-ARCH, for the package warren-restic")
 	flag.StringVar(&o.device, "device", "", "`folder` with the small ARCH/warren")
+	key := flag.String("release", "", "make no packages, but sign those that are there with the gpg key of this `fingerprint`")
 	flag.Parse()
 	o.sign = flag.Args()
-	if err := dist(o); err != nil {
+	var err error
+	if *key == "" {
+		err = dist(o)
+	} else {
+		err = publisher{key: *key, from: filepath.Clean(o.to), when: time.Now()}.publish()
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "dist:", err)
 		os.Exit(1)
 	}
@@ -133,21 +140,33 @@ func packageVersion(described string, when time.Time) (string, error) {
 	return "0.0.0+" + when.Format("20060102.150405") + ".g" + strings.Replace(described, "-", ".", 1), nil
 }
 
+const sumsFile = "SHA256SUMS"
+
 // sums writes SHA256SUMS, as sha256sum -c reads it.
 func sums(dir string) error {
+	text, err := sumsOf(dir)
+	if err != nil {
+		return err
+	}
+	return write(filepath.Join(dir, sumsFile), text)
+}
+
+func sumsOf(dir string) (text []byte, err error) {
 	list, err := os.ReadDir(dir) // sorted by name
 	if err != nil {
-		return fmt.Errorf("sum up: %w", err)
+		return nil, fmt.Errorf("sum up: %w", err)
 	}
-	var b strings.Builder
 	for _, e := range list {
+		if e.Name() == sumsFile {
+			continue
+		}
 		sum, err := sumOf(filepath.Join(dir, e.Name()))
 		if err != nil {
-			return err
+			return nil, err
 		}
-		fmt.Fprintf(&b, "%x  %s\n", sum, e.Name())
+		text = fmt.Appendf(text, "%x  %s\n", sum, e.Name())
 	}
-	return write(filepath.Join(dir, "SHA256SUMS"), []byte(b.String()))
+	return text, nil
 }
 
 func sumOf(path string) ([]byte, error) {

@@ -93,6 +93,11 @@ func (r release) recipe(name, summary, description, licence string) recipe {
 	c.RPM.Group = "System Environment/Daemons"
 	c.RPM.Summary = summary
 	c.RPM.Compression = "gzip"
+	if r.small { // with gzip it would exceed maxDownload
+		c.Release = update.SmallRevision
+		c.Deb.Compression = "zstd:19"
+		c.RPM.Compression = "zstd:19"
+	}
 	return c
 }
 
@@ -100,11 +105,6 @@ func (r release) recipe(name, summary, description, licence string) recipe {
 func (r release) pack(format string, entries []entry) error {
 	c := r.recipe("warren", summary, description, "Apache-2.0")
 	c.Recommends = []string{"nftables"} // for gateways
-	if r.small {                        // with gzip it would exceed maxDownload
-		c.Release = update.SmallRevision
-		c.Deb.Compression = "zstd:19"
-		c.RPM.Compression = "zstd:19"
-	}
 	for _, when := range []string{"preinstall", "postinstall", "preremove", "postremove"} {
 		text, err := scriptOf(when)
 		if err != nil {

@@ -53,7 +53,7 @@ func (o *office) measure(ctx context.Context, idle time.Duration) error {
 	if err := o.terminal(ctx); err != nil {
 		return err
 	}
-	rows := row("size of the MSI", float64(installer.Size())/1e6, 1, "MB", 60) +
+	rows := row("size of the MSI", float64(installer.Size())/1e6, 1, "MB", 28) +
 		row("from starting `msiexec` with an invite to a command answered in a terminal", time.Since(began).Seconds(), 1, "s", 10)
 
 	fmt.Printf("wine: watching the idle service for %s\n", min(settle, idle)+idle)
