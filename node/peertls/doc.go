@@ -8,14 +8,15 @@
 //	            +-> warren-enrol/1  strangers with an invite
 //	TCP -> TLS -+-> warren-node/1   members
 //	            +-> warren-raft/1   controllers
-//	            +-> none of these   anyone, on a relay: DERP, the landing page
+//	            +-> none of these   anyone: DERP, the landing page, published packages
 //
 // There is no certificate authority and no session resumption. HTTP handlers
 // run behind it as HTTP/2 without a second TLS layer (Serve and Client).
 //
-// On a relay, TLS clients that name none of the protocols get to the
+// On a relay or a controller, TLS clients that name none of the protocols get to the
 // listener of Anyone without proving anything, and no further. Clients that accept
 // no Ed25519 certificate, such as browsers, are shown one of another kind there.
+// Only that certificate is also offered with TLS 1.2.
 //
 // On an ingress, a connection for a name below its domain gets no handshake here. It goes to
 // Passed as it came.

@@ -100,11 +100,21 @@ func forAnyone(protocols []string, anyone, browsers *tls.Certificate) func(*tls.
 		},
 		MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true,
 	}
+	// Windows 10 and Server 2019 have no TLS 1.3, and have to download packages. They never meet
+	// the node's key, only the certificate for browsers, which nothing trusts.
+	older := &tls.Config{
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return browsers, nil },
+		CipherSuites:   []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384},
+		MinVersion:     tls.VersionTLS12, SessionTicketsDisabled: true,
+	}
 	return func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		for _, p := range hello.SupportedProtos {
 			if slices.Contains(protocols, p) {
 				return nil, nil //nolint:nilnil // means the configuration for members
 			}
+		}
+		if browsers != nil && !slices.Contains(hello.SupportedVersions, tls.VersionTLS13) {
+			return older, nil
 		}
 		return open, nil
 	}
