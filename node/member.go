@@ -29,6 +29,7 @@ import (
 	"warren/node/controller"
 	"warren/node/fault"
 	"warren/node/host"
+	"warren/node/landing"
 	"warren/node/peertls"
 	"warren/node/plan"
 	"warren/node/platform"
@@ -75,6 +76,8 @@ type member struct {
 	// Where this machine is a relay, that and its ports.
 	relay    *relay.Server
 	services *identity.RelayService
+	// downloads is nil but on a controller that is no relay.
+	downloads *landing.Downloads
 	// active are the parts that take plans and report problems.
 	active []host.Part
 	// converging lets one plan at a time reach them.
@@ -169,7 +172,7 @@ func (m *member) open(ctx context.Context) error {
 	if err := m.openEngine(ctx); err != nil {
 		return err
 	}
-	anyone, browsers, err := m.openRelay()
+	anyone, browsers, err := m.openToAnyone()
 	if err != nil {
 		return err
 	}

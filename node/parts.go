@@ -53,6 +53,9 @@ func (m *member) parts(listeners []net.Listener) ([]host.Part, error) {
 		{Name: "public names", Run: func(ctx context.Context) error { return m.public.run(ctx, m.engine.Refresh) }, Optional: true},
 		m.outboxPart(),
 	})
+	if m.downloads != nil {
+		all = append(all, host.Part{Name: "downloads", Run: m.serveDownloads})
+	}
 	if m.relay != nil {
 		all = append(all, host.Part{
 			Name: "relay", Run: m.runRelay,

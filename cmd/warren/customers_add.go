@@ -122,8 +122,10 @@ func (a *app) printAddition(added addedCustomerJSON) {
 
 func (a *app) sayNextSteps(code string) {
 	a.say(`Added the customer %[2]s. The console's page Customers leads through the next steps, which are:
-  # get an installer link for their machines at a site
-  %[1]s invite --lasting --customer %[2]s --site 'Main Office'
+  # get the install lines for their desks at a site, which may be switched off
+  %[1]s invite --lasting --customer %[2]s --site 'Main Office' --tag desk
+  # and for their servers, which raise an alert when they are down
+  %[1]s invite --lasting --customer %[2]s --site 'Main Office' --tag server
   # say who may work there
   %[1]s technicians grant NAME --on customer:%[2]s
   # and who may keep their register

@@ -23,6 +23,8 @@ type inviteJSON struct {
 	Expires string `json:"expires"`
 	// Grants are those that were added to the policy for its services.
 	Grants []string `json:"grants,omitempty"`
+	// Install is there for managed devices and gateways.
+	Install *installLinesJSON `json:"install,omitempty"`
 }
 
 // expiry is the value of --expires: a length of time, or "never".
@@ -84,8 +86,9 @@ until you let it in with warren approve.`,
 		if r.GetUnconfirmed() {
 			defer a.sayLongLink(r.GetId())
 		}
+		lines := a.installLines(ctx, c, req, r.GetLink())
 		if a.json {
-			return a.printJSON(inviteJSON{ID: r.GetId(), Link: r.GetLink(), Expires: stamp(seconds(r.GetExpires())), Grants: r.GetGrants()})
+			return a.printJSON(inviteJSON{ID: r.GetId(), Link: r.GetLink(), Expires: stamp(seconds(r.GetExpires())), Grants: r.GetGrants(), Install: lines})
 		}
 		if _, err := fmt.Fprintln(a.out, r.GetLink()); err != nil {
 			return err
@@ -98,6 +101,7 @@ until you let it in with warren approve.`,
 		if req.GetLasting() {
 			a.say("This link works until you run %s invites revoke %s. Each machine needs approval.", a.self(), r.GetId())
 			a.sayInstall(r.GetLink())
+			a.sayInstallLines(lines)
 			return nil
 		}
 		a.say("Run this on the machine that joins, before %s (invite %s):", clock(seconds(r.GetExpires())), r.GetId())
@@ -107,6 +111,7 @@ until you let it in with warren approve.`,
 			a.say("")
 			a.say(`On Windows, as administrator: msiexec /i FILE.msi INVITE="LINK"`)
 		}
+		a.sayInstallLines(lines)
 		return nil
 	})
 	f := cmd.Flags()

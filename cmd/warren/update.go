@@ -43,18 +43,24 @@ upload.
 One machine goes first, then 10% of them, then the rest, with an hour between
 these rings. Gateways and controllers go last, one at a time. A machine that is
 not back in the mesh within 2 minutes rolls back to its old version, and that
-stops the job.`,
+stops the job.
+
+With --publish and no SELECTOR, no machine is updated. The controllers offer the
+deb, rpm and MSI files to new machines, in place of those published before, and
+warren invite shows a line that downloads, checks and installs one.`,
 		Example: `  warren update true --when-online -- dist/*
   warren update tag:kiosk --pause 10m -- warren_1.2.0-1_amd64.deb
   warren update tag:desk -- warren_1.2.0_windows_amd64.zip
-  warren update web-1 --downgrade -- warren_1.1.0-1_amd64.deb`,
+  warren update web-1 --downgrade -- warren_1.1.0-1_amd64.deb
+  warren update --publish -- dist/* dist-device/*`,
 	})
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-		if len(args) > 0 && strings.ContainsAny(word, "./") {
+		if cmd.Flags().Changed("publish") || len(args) > 0 && strings.ContainsAny(word, "./") {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
 		return a.completeSelector(cmd, args, word)
 	}
+	a.addPublish(cmd)
 	f := cmd.Flags()
 	f.BoolVar(&downgrade, "downgrade", false, "install it also where a newer version runs")
 	v.flags.canary = "1"

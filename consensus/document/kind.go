@@ -103,6 +103,9 @@ const (
 	Drill = "drill"
 )
 
+// Packages has the hashes of the packages of warren that controllers offer to new machines.
+const Packages = "packages"
+
 // EveryCustomer stands for the customer of a document that every technician may read.
 const EveryCustomer = "*"
 
@@ -126,6 +129,7 @@ const (
 	sourcesSince   = 8
 	customersSince = 9
 	badDaysSince   = 10
+	providersSince = 13
 )
 
 // KindOf looks a kind up.
@@ -175,6 +179,8 @@ func KindOf(kind string) (Kind, bool) {
 		return Kind{MaxBody: 4 << 10, History: 20, Admin: true, Since: badDaysSince}, true
 	case Crisis:
 		return Kind{MaxBody: 16 << 10, History: 3, Named: true, Admin: true, Readers: OfCustomer, InRoster: true, Since: badDaysSince, quota: quota{2 << 20, 2 << 20, MaxCustomers + 1}}, true
+	case Packages:
+		return Kind{MaxBody: 4 << 10, History: 1, Admin: true, Since: providersSince}, true
 	case Job:
 		return Kind{MaxBody: 960 << 10, History: 1, Named: true, Since: jobsSince, Job: true, quota: quota{MaxJobBytes / 2, MaxJobBytes, MaxJobs}}, true
 	case JobApproval:

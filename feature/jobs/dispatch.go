@@ -36,6 +36,8 @@ type Monitoring interface {
 
 // openDispatch makes what a controller does for jobs.
 func (js *Jobs) openDispatch(c host.Controller) {
+	js.packages = update.NewPublishingStore(js.machine.Files.Dir().Fleet("updates"), func() *jobv1.Publication { return publishedIn(c.Documents()) })
+	js.packageMissed = make(chan struct{}, 1)
 	own := sync.OnceValue(func() unfiltered { return unfiltered{js.Monitoring.HTTPClient()} })
 	js.results = results.New(results.Config{
 		File: js.machine.Files.Dir().Fleet("results"), Roster: c.Roster, Peers: &http.Client{Transport: js.controllers}, Log: js.machine.Log,
@@ -66,7 +68,7 @@ func (js *Jobs) openDispatch(c host.Controller) {
 
 func (js *Jobs) controllerRoutes() []controller.Route {
 	path, store := rpc.Service(jobv1connect.RegisterJobStoreServiceHandler).Handler(dispatch.Service{Dispatcher: js.dispatcher}, controller.Options()...)
-	_, packages := rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(js.Images.Serve(update.NewStore(js.machine.Files.Dir().Fleet("updates"))), controller.BulkOptions()...)
+	_, packages := rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(js.Images.Serve(js.packages), controller.BulkOptions()...)
 	relayPath, relayHandler := rpc.Service(jobv1connect.RegisterRunnerServiceHandler).Handler(relay{jobs: js}, controller.Options()...)
 	return []controller.Route{
 		{Path: relayPath, Access: controller.People, Handler: relayHandler},

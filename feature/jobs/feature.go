@@ -53,6 +53,9 @@ type Jobs struct {
 	// These are nil but on controllers.
 	dispatcher *dispatch.Dispatcher
 	results    *results.Store
+	packages   *update.Store
+	// packageMissed wakes copyPublished.
+	packageMissed chan struct{}
 }
 
 // Feature is what jobs add to a node.
@@ -72,8 +75,9 @@ func (js *Jobs) Feature() host.Feature {
 				return js.results.DeliverPolled(ctx, batch)
 			},
 		}},
-		Actions: actions,
-		Helper:  runHelper,
+		Actions:  actions,
+		Helper:   runHelper,
+		Download: js.openPublished,
 	}
 }
 
@@ -103,6 +107,7 @@ func (js *Jobs) parts() ([]host.Part, error) {
 		}, Optional: true},
 		{Name: "own jobs", Run: js.serveSelf},
 		{Name: "job results", On: host.OnController, Run: js.results.Run, Optional: true},
+		{Name: "published packages", On: host.OnController, Run: js.copyPublished, Optional: true},
 		{Name: "dispatch", On: host.OnLeader, Run: func(ctx context.Context) error {
 			js.dispatcher.Lead(ctx)
 			return nil

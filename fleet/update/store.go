@@ -32,11 +32,14 @@ const (
 )
 
 // Store is a controller's packages: a file for each, named by its hash. A new one
-// displaces those that were uploaded longest ago. The store does not ask who calls.
+// displaces those that were uploaded longest ago, unless they are published. The store does
+// not ask who calls.
 type Store struct {
 	dir  string
 	free func(dir string) int64
-	mu   sync.Mutex
+	// published is nil in a store that publishes nothing.
+	published func() *jobv1.Publication
+	mu        sync.Mutex
 }
 
 // NewStore creates the folder only when it is needed.
@@ -108,7 +111,7 @@ func (s *Store) makeRoom(own string, size, stored int64) error {
 	}
 	var others []fs.FileInfo
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil && e.Name() != own {
+		if info, err := e.Info(); err == nil && e.Name() != own && !s.isPublished(e.Name()) {
 			others = append(others, info)
 		}
 	}

@@ -64,6 +64,7 @@ type Local struct {
 
 	Jobs     jobv1connect.JobServiceClient
 	Packages jobv1connect.PackageServiceClient
+	Releases jobv1connect.ReleaseServiceClient
 	Patches  jobv1connect.PatchServiceClient
 	Runs     jobv1connect.RunServiceClient
 	Scripts  jobv1connect.ScriptServiceClient
@@ -152,6 +153,7 @@ func NewLocal(d platform.Dir) *Local {
 
 		Jobs:     jobv1connect.NewJobServiceClient(recent),
 		Packages: jobv1connect.NewPackageServiceClient(recent),
+		Releases: jobv1connect.NewReleaseServiceClient(recent),
 		Patches:  jobv1connect.NewPatchServiceClient(recent),
 		Runs:     jobv1connect.NewRunServiceClient(recent),
 		Scripts:  jobv1connect.NewScriptServiceClient(recent),

@@ -182,11 +182,11 @@ func OtherRevision(inForce, expected uint64) error {
 }
 
 // repeats tells whether the draft would add nothing but a line to the history. Of
-// secrets that cannot be known. The hashes of restic count only while their author is an admin,
-// so signing the same ones anew is a change.
+// secrets that cannot be known. The hashes of restic and of packages count only while their author
+// is an admin, so signing the same ones anew is a change.
 func (w *Writer) repeats(old *fleetv1.DocumentVersion) bool {
 	return old != nil && !w.Kind.Sealed && !w.Kind.Named && !w.Draft.Deleted && w.Draft.Kind != document.BackupProgram &&
-		bytes.Equal(old.GetBody(), w.Draft.Body)
+		w.Draft.Kind != document.Packages && bytes.Equal(old.GetBody(), w.Draft.Body)
 }
 
 // confirm is state.ErrStale unless the leader has old in force too.

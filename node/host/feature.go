@@ -2,6 +2,8 @@ package host
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -62,8 +64,10 @@ type Feature struct {
 	// Agentless gives, on a controller, the devices without an agent that go with the members
 	// of a roster. It is called for every question, and gives the same pointer until they change.
 	Agentless func(*fleet.Roster) *fleet.Agentless
-	Gateways  Gateways
-	Opener    Opener
+	// Download opens a published package on a controller, as landing.NewDownloads describes.
+	Download func(sum string) (fs.File, error)
+	Gateways Gateways
+	Opener   Opener
 
 	// localAPI is set only in the Feature of a LocalAPI.
 	localAPI *LocalAPI
@@ -155,6 +159,16 @@ func (all Features) Agentless() func(*fleet.Roster) *fleet.Agentless {
 		}
 	}
 	return nil
+}
+
+// Download opens a published package.
+func (all Features) Download(sum string) (fs.File, error) {
+	for _, f := range all {
+		if f.Download != nil {
+			return f.Download(sum)
+		}
+	}
+	return nil, errors.ErrUnsupported
 }
 
 // Opener is nil where no feature opens sessions.

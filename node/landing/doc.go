@@ -17,6 +17,10 @@
 // browser runs on Windows; each address gets so many pages a minute.
 // Safe for concurrent use.
 //
+// Downloads serves the packages that an admin has published, each by its hash and with a
+// rate limit of its own. It lists nothing. The command that fetches and checks one comes
+// from a technician's node, since a hash on a controller's page would pin nothing.
+//
 // Browsers take no Ed25519 certificates, so Certificate makes one of another
 // kind, with a key that ends with the process. No authority vouches for it and
 // browsers say so; nothing here needs to be believed, because warren join

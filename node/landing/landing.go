@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Path is where an invite link leads, without its fragment.
@@ -39,6 +40,7 @@ func New(mesh, id string) (*Page, error) {
 	hash := sha256.Sum256(style)
 	p := &Page{
 		pages: map[string][]byte{},
+		rates: rates{gap: time.Minute / perMinute, burst: atOnce},
 		policy: "default-src 'none'; style-src 'sha256-" + base64.StdEncoding.EncodeToString(hash[:]) +
 			"'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
 	}

@@ -21,6 +21,10 @@ const (
 
 // rates count what each address asks for.
 type rates struct {
+	// An address may ask burst times at once, and then once in each gap.
+	gap   time.Duration
+	burst int
+
 	mu      sync.Mutex
 	sources map[netip.Addr]*rate.Limiter
 }
@@ -39,7 +43,7 @@ func (r *rates) allow(remote string) bool {
 		if r.sources == nil || len(r.sources) >= maxSources {
 			r.sources = map[netip.Addr]*rate.Limiter{}
 		}
-		l = rate.NewLimiter(rate.Every(time.Minute/perMinute), atOnce)
+		l = rate.NewLimiter(rate.Every(r.gap), r.burst)
 		r.sources[from] = l
 	}
 	return l.Allow()

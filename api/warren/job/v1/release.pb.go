@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: warren/job/v1/release.proto
 
-// Updates of warren for pages, which cannot read packages themselves.
+// Packages of warren: described for pages, which cannot read them, and published for new machines.
 
 package jobv1
 
@@ -68,6 +68,317 @@ func (x *DescribeReleaseRequest) GetPackages() map[string]int64 {
 	return nil
 }
 
+// Publication is the body of the document "packages".
+type Publication struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	Packages      []*PublishedPackage    `protobuf:"bytes,2,rep,name=packages,proto3" json:"packages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Publication) Reset() {
+	*x = Publication{}
+	mi := &file_warren_job_v1_release_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Publication) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Publication) ProtoMessage() {}
+
+func (x *Publication) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_release_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Publication.ProtoReflect.Descriptor instead.
+func (*Publication) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_release_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Publication) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *Publication) GetPackages() []*PublishedPackage {
+	if x != nil {
+		return x.Packages
+	}
+	return nil
+}
+
+type PublishedPackage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The architecture in Go's words and the format, such as "amd64.deb" or "amd64.msi".
+	Target string `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
+	// Hexadecimal.
+	Sha256 string `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// In bytes.
+	Size          int64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PublishedPackage) Reset() {
+	*x = PublishedPackage{}
+	mi := &file_warren_job_v1_release_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PublishedPackage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PublishedPackage) ProtoMessage() {}
+
+func (x *PublishedPackage) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_release_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PublishedPackage.ProtoReflect.Descriptor instead.
+func (*PublishedPackage) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_release_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *PublishedPackage) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *PublishedPackage) GetSha256() string {
+	if x != nil {
+		return x.Sha256
+	}
+	return ""
+}
+
+func (x *PublishedPackage) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+type PublishPackagesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Publication   *Publication           `protobuf:"bytes,1,opt,name=publication,proto3" json:"publication,omitempty"`
+	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PublishPackagesRequest) Reset() {
+	*x = PublishPackagesRequest{}
+	mi := &file_warren_job_v1_release_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PublishPackagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PublishPackagesRequest) ProtoMessage() {}
+
+func (x *PublishPackagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_release_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PublishPackagesRequest.ProtoReflect.Descriptor instead.
+func (*PublishPackagesRequest) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_release_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *PublishPackagesRequest) GetPublication() *Publication {
+	if x != nil {
+		return x.Publication
+	}
+	return nil
+}
+
+func (x *PublishPackagesRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type PublishPackagesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PublishPackagesResponse) Reset() {
+	*x = PublishPackagesResponse{}
+	mi := &file_warren_job_v1_release_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PublishPackagesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PublishPackagesResponse) ProtoMessage() {}
+
+func (x *PublishPackagesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_release_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PublishPackagesResponse.ProtoReflect.Descriptor instead.
+func (*PublishPackagesResponse) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_release_proto_rawDescGZIP(), []int{4}
+}
+
+type InstallLinesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// It does not leave this machine.
+	Link          string `protobuf:"bytes,1,opt,name=link,proto3" json:"link,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InstallLinesRequest) Reset() {
+	*x = InstallLinesRequest{}
+	mi := &file_warren_job_v1_release_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InstallLinesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InstallLinesRequest) ProtoMessage() {}
+
+func (x *InstallLinesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_release_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InstallLinesRequest.ProtoReflect.Descriptor instead.
+func (*InstallLinesRequest) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_release_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *InstallLinesRequest) GetLink() string {
+	if x != nil {
+		return x.Link
+	}
+	return ""
+}
+
+type InstallLinesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty while nothing is published.
+	Version string `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	// For sh and for PowerShell. Each is empty where no package for that system is published.
+	Linux         string `protobuf:"bytes,2,opt,name=linux,proto3" json:"linux,omitempty"`
+	Windows       string `protobuf:"bytes,3,opt,name=windows,proto3" json:"windows,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InstallLinesResponse) Reset() {
+	*x = InstallLinesResponse{}
+	mi := &file_warren_job_v1_release_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InstallLinesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InstallLinesResponse) ProtoMessage() {}
+
+func (x *InstallLinesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_release_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InstallLinesResponse.ProtoReflect.Descriptor instead.
+func (*InstallLinesResponse) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_release_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *InstallLinesResponse) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *InstallLinesResponse) GetLinux() string {
+	if x != nil {
+		return x.Linux
+	}
+	return ""
+}
+
+func (x *InstallLinesResponse) GetWindows() string {
+	if x != nil {
+		return x.Windows
+	}
+	return ""
+}
+
 var File_warren_job_v1_release_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_release_proto_rawDesc = "" +
@@ -77,9 +388,28 @@ const file_warren_job_v1_release_proto_rawDesc = "" +
 	"\bpackages\x18\x01 \x03(\v23.warren.job.v1.DescribeReleaseRequest.PackagesEntryR\bpackages\x1a;\n" +
 	"\rPackagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x012Z\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"d\n" +
+	"\vPublication\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12;\n" +
+	"\bpackages\x18\x02 \x03(\v2\x1f.warren.job.v1.PublishedPackageR\bpackages\"V\n" +
+	"\x10PublishedPackage\x12\x16\n" +
+	"\x06target\x18\x01 \x01(\tR\x06target\x12\x16\n" +
+	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"o\n" +
+	"\x16PublishPackagesRequest\x12<\n" +
+	"\vpublication\x18\x01 \x01(\v2\x1a.warren.job.v1.PublicationR\vpublication\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\x19\n" +
+	"\x17PublishPackagesResponse\")\n" +
+	"\x13InstallLinesRequest\x12\x12\n" +
+	"\x04link\x18\x01 \x01(\tR\x04link\"`\n" +
+	"\x14InstallLinesResponse\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12\x14\n" +
+	"\x05linux\x18\x02 \x01(\tR\x05linux\x12\x18\n" +
+	"\awindows\x18\x03 \x01(\tR\awindows2\x8d\x02\n" +
 	"\x0eReleaseService\x12H\n" +
-	"\bDescribe\x12%.warren.job.v1.DescribeReleaseRequest\x1a\x15.warren.job.v1.ActionB Z\x1ewarren/api/warren/job/v1;jobv1b\x06proto3"
+	"\bDescribe\x12%.warren.job.v1.DescribeReleaseRequest\x1a\x15.warren.job.v1.Action\x12X\n" +
+	"\aPublish\x12%.warren.job.v1.PublishPackagesRequest\x1a&.warren.job.v1.PublishPackagesResponse\x12W\n" +
+	"\fInstallLines\x12\".warren.job.v1.InstallLinesRequest\x1a#.warren.job.v1.InstallLinesResponseB Z\x1ewarren/api/warren/job/v1;jobv1b\x06proto3"
 
 var (
 	file_warren_job_v1_release_proto_rawDescOnce sync.Once
@@ -93,21 +423,33 @@ func file_warren_job_v1_release_proto_rawDescGZIP() []byte {
 	return file_warren_job_v1_release_proto_rawDescData
 }
 
-var file_warren_job_v1_release_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_warren_job_v1_release_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_warren_job_v1_release_proto_goTypes = []any{
-	(*DescribeReleaseRequest)(nil), // 0: warren.job.v1.DescribeReleaseRequest
-	nil,                            // 1: warren.job.v1.DescribeReleaseRequest.PackagesEntry
-	(*Action)(nil),                 // 2: warren.job.v1.Action
+	(*DescribeReleaseRequest)(nil),  // 0: warren.job.v1.DescribeReleaseRequest
+	(*Publication)(nil),             // 1: warren.job.v1.Publication
+	(*PublishedPackage)(nil),        // 2: warren.job.v1.PublishedPackage
+	(*PublishPackagesRequest)(nil),  // 3: warren.job.v1.PublishPackagesRequest
+	(*PublishPackagesResponse)(nil), // 4: warren.job.v1.PublishPackagesResponse
+	(*InstallLinesRequest)(nil),     // 5: warren.job.v1.InstallLinesRequest
+	(*InstallLinesResponse)(nil),    // 6: warren.job.v1.InstallLinesResponse
+	nil,                             // 7: warren.job.v1.DescribeReleaseRequest.PackagesEntry
+	(*Action)(nil),                  // 8: warren.job.v1.Action
 }
 var file_warren_job_v1_release_proto_depIdxs = []int32{
-	1, // 0: warren.job.v1.DescribeReleaseRequest.packages:type_name -> warren.job.v1.DescribeReleaseRequest.PackagesEntry
-	0, // 1: warren.job.v1.ReleaseService.Describe:input_type -> warren.job.v1.DescribeReleaseRequest
-	2, // 2: warren.job.v1.ReleaseService.Describe:output_type -> warren.job.v1.Action
-	2, // [2:3] is the sub-list for method output_type
-	1, // [1:2] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	7, // 0: warren.job.v1.DescribeReleaseRequest.packages:type_name -> warren.job.v1.DescribeReleaseRequest.PackagesEntry
+	2, // 1: warren.job.v1.Publication.packages:type_name -> warren.job.v1.PublishedPackage
+	1, // 2: warren.job.v1.PublishPackagesRequest.publication:type_name -> warren.job.v1.Publication
+	0, // 3: warren.job.v1.ReleaseService.Describe:input_type -> warren.job.v1.DescribeReleaseRequest
+	3, // 4: warren.job.v1.ReleaseService.Publish:input_type -> warren.job.v1.PublishPackagesRequest
+	5, // 5: warren.job.v1.ReleaseService.InstallLines:input_type -> warren.job.v1.InstallLinesRequest
+	8, // 6: warren.job.v1.ReleaseService.Describe:output_type -> warren.job.v1.Action
+	4, // 7: warren.job.v1.ReleaseService.Publish:output_type -> warren.job.v1.PublishPackagesResponse
+	6, // 8: warren.job.v1.ReleaseService.InstallLines:output_type -> warren.job.v1.InstallLinesResponse
+	6, // [6:9] is the sub-list for method output_type
+	3, // [3:6] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_release_proto_init() }
@@ -122,7 +464,7 @@ func file_warren_job_v1_release_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_job_v1_release_proto_rawDesc), len(file_warren_job_v1_release_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

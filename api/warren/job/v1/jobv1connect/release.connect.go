@@ -2,7 +2,7 @@
 //
 // Source: warren/job/v1/release.proto
 
-// Updates of warren for pages, which cannot read packages themselves.
+// Packages of warren: described for pages, which cannot read them, and published for new machines.
 package jobv1connect
 
 import (
@@ -27,6 +27,11 @@ const (
 const (
 	// ReleaseServiceDescribeProcedure is the procedure name of the ReleaseService's Describe RPC.
 	ReleaseServiceDescribeProcedure = "/warren.job.v1.ReleaseService/Describe"
+	// ReleaseServicePublishProcedure is the procedure name of the ReleaseService's Publish RPC.
+	ReleaseServicePublishProcedure = "/warren.job.v1.ReleaseService/Publish"
+	// ReleaseServiceInstallLinesProcedure is the procedure name of the ReleaseService's InstallLines
+	// RPC.
+	ReleaseServiceInstallLinesProcedure = "/warren.job.v1.ReleaseService/InstallLines"
 )
 
 var (
@@ -37,6 +42,20 @@ var (
 			Procedure:  ReleaseServiceDescribeProcedure,
 		}
 	})
+	releaseServicePublishSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_release_proto.Services().ByName("ReleaseService").Methods().ByName("Publish"),
+			Procedure:  ReleaseServicePublishProcedure,
+		}
+	})
+	releaseServiceInstallLinesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_release_proto.Services().ByName("ReleaseService").Methods().ByName("InstallLines"),
+			Procedure:  ReleaseServiceInstallLinesProcedure,
+		}
+	})
 )
 
 // ReleaseServiceClient is a client for the warren.job.v1.ReleaseService service.
@@ -44,6 +63,10 @@ type ReleaseServiceClient interface {
 	// Describe fetches uploaded packages from the controllers, checks their hashes, and gives
 	// the action that installs them.
 	Describe(context.Context, *v1.DescribeReleaseRequest) (*v1.Action, error)
+	// Publish signs the hashes of uploaded packages, in place of those that were published before.
+	Publish(context.Context, *v1.PublishPackagesRequest) (*v1.PublishPackagesResponse, error)
+	// InstallLines gives the commands that install a published package and join with a link.
+	InstallLines(context.Context, *v1.InstallLinesRequest) (*v1.InstallLinesResponse, error)
 }
 
 // NewReleaseServiceClient constructs a client for the warren.job.v1.ReleaseService service.
@@ -57,6 +80,10 @@ type ReleaseServiceHandler interface {
 	// Describe fetches uploaded packages from the controllers, checks their hashes, and gives
 	// the action that installs them.
 	Describe(context.Context, *v1.DescribeReleaseRequest) (*v1.Action, error)
+	// Publish signs the hashes of uploaded packages, in place of those that were published before.
+	Publish(context.Context, *v1.PublishPackagesRequest) (*v1.PublishPackagesResponse, error)
+	// InstallLines gives the commands that install a published package and join with a link.
+	InstallLines(context.Context, *v1.InstallLinesRequest) (*v1.InstallLinesResponse, error)
 }
 
 // RegisterReleaseServiceHandler registers svc as the warren.job.v1.ReleaseService implementation on
@@ -65,6 +92,8 @@ func RegisterReleaseServiceHandler(server *connect.Server, svc ReleaseServiceHan
 	adapter := releaseServiceHandler{svc: svc}
 	server.Register(
 		connect.Method{Spec: releaseServiceDescribeSpec(), Handler: adapter.describe},
+		connect.Method{Spec: releaseServicePublishSpec(), Handler: adapter.publish},
+		connect.Method{Spec: releaseServiceInstallLinesSpec(), Handler: adapter.installLines},
 	)
 }
 
@@ -73,6 +102,14 @@ type UnimplementedReleaseServiceHandler struct{}
 
 func (UnimplementedReleaseServiceHandler) Describe(context.Context, *v1.DescribeReleaseRequest) (*v1.Action, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.ReleaseService.Describe is not implemented")
+}
+
+func (UnimplementedReleaseServiceHandler) Publish(context.Context, *v1.PublishPackagesRequest) (*v1.PublishPackagesResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.ReleaseService.Publish is not implemented")
+}
+
+func (UnimplementedReleaseServiceHandler) InstallLines(context.Context, *v1.InstallLinesRequest) (*v1.InstallLinesResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.ReleaseService.InstallLines is not implemented")
 }
 
 type releaseServiceClient struct {
@@ -87,6 +124,22 @@ func (c *releaseServiceClient) Describe(ctx context.Context, req *v1.DescribeRel
 	return &res, nil
 }
 
+func (c *releaseServiceClient) Publish(ctx context.Context, req *v1.PublishPackagesRequest) (*v1.PublishPackagesResponse, error) {
+	var res v1.PublishPackagesResponse
+	if err := c.client.CallUnary(ctx, releaseServicePublishSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *releaseServiceClient) InstallLines(ctx context.Context, req *v1.InstallLinesRequest) (*v1.InstallLinesResponse, error) {
+	var res v1.InstallLinesResponse
+	if err := c.client.CallUnary(ctx, releaseServiceInstallLinesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
 type releaseServiceHandler struct{ svc ReleaseServiceHandler }
 
 func (h releaseServiceHandler) describe(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
@@ -95,6 +148,30 @@ func (h releaseServiceHandler) describe(ctx context.Context, _ connect.Spec, str
 		return err
 	}
 	res, err := h.svc.Describe(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h releaseServiceHandler) publish(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PublishPackagesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Publish(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h releaseServiceHandler) installLines(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.InstallLinesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.InstallLines(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/node/client"
+	"warren/node/fault"
+)
+
+type publishedPackageJSON struct {
+	File   string `json:"file"`
+	Target string `json:"target"`
+	SHA256 string `json:"sha256"`
+	Size   int64  `json:"size"`
+}
+
+type publishedPackagesJSON struct {
+	Version  string                 `json:"version"`
+	Packages []publishedPackageJSON `json:"packages"`
+	DryRun   bool                   `json:"dry_run"`
+}
+
+// addPublish gives warren update the flag --publish, with which it creates no job.
+func (a *app) addPublish(cmd *cobra.Command) {
+	publish := cmd.Flags().Bool("publish", false, "offer the packages to new machines, and update none")
+	rollOut := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !*publish {
+			return rollOut(cmd, args)
+		}
+		if err := checkPublishUsage(cmd, args); err != nil {
+			return err
+		}
+		dry, _ := cmd.Flags().GetBool("dry-run") // the flag is there
+		return a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			return a.publishPackages(ctx, c, args, dry)
+		})(cmd, args)
+	}
+}
+
+func checkPublishUsage(cmd *cobra.Command, args []string) error {
+	const hint = "warren update --publish -- FILE..."
+	var surplus string
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Changed && f.Name != "publish" && f.Name != "dry-run" {
+			surplus = "--" + f.Name
+		}
+	})
+	if cmd.ArgsLenAtDash() > 0 {
+		surplus = "SELECTOR"
+	}
+	switch {
+	case surplus != "":
+		return fault.New(fault.Invalid, "--publish updates no machine, so it takes no %s", surplus).Try(hint)
+	case len(args) == 0:
+		return fault.New(fault.Invalid, "FILE is missing").Try(hint)
+	}
+	return nil
+}
+
+func (a *app) publishPackages(ctx context.Context, c *client.Local, args []string, dry bool) error {
+	files, err := localFiles(args)
+	if err != nil {
+		return err
+	}
+	release, publication, err := client.ReadInstallers(files)
+	if err != nil {
+		return err
+	}
+	// A refusal should come before the upload, which can take minutes.
+	if _, err := c.Releases.Publish(ctx, &jobv1.PublishPackagesRequest{Publication: publication, DryRun: true}); err != nil {
+		return err
+	}
+	if !dry {
+		if err := a.upload(ctx, c, release); err != nil {
+			return err
+		}
+		if _, err := c.Releases.Publish(ctx, &jobv1.PublishPackagesRequest{Publication: publication}); err != nil {
+			return err
+		}
+	}
+	out := publishedPackagesJSON{Version: publication.GetVersion(), DryRun: dry}
+	var rows [][]string
+	for i, p := range publication.GetPackages() {
+		file := release.Files()[i]
+		out.Packages = append(out.Packages, publishedPackageJSON{File: file, Target: p.GetTarget(), SHA256: p.GetSha256(), Size: p.GetSize()})
+		rows = append(rows, []string{p.GetTarget(), size(uint64(p.GetSize())), file})
+	}
+	if a.json {
+		return a.printJSON(out)
+	}
+	if err := a.table([]string{"FOR", "SIZE", "FILE"}, rows); err != nil {
+		return err
+	}
+	if len(release.Skipped) > 0 {
+		a.say("Left out %s that install lines do not use.", count(uint64(len(release.Skipped)), "file"))
+	}
+	if dry {
+		a.say("Would publish warren %s.", out.Version)
+		return nil
+	}
+	a.say("Published warren %s. Install lines for other packages no longer work. Next: %s invite", out.Version, a.self())
+	return nil
+}

@@ -1,0 +1,142 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/consensus/command"
+	"warren/consensus/document"
+	"warren/consensus/policy"
+	"warren/fleet/update"
+	"warren/node/enrol"
+	"warren/node/fault"
+	"warren/node/landing"
+)
+
+const publishHint = "warren update --publish -- FILES, as an admin"
+
+// Publish implements ReleaseService.
+func (s releaseService) Publish(ctx context.Context, req *jobv1.PublishPackagesRequest) (*jobv1.PublishPackagesResponse, error) {
+	body, err := proto.Marshal(req.GetPublication())
+	if err != nil {
+		return nil, err
+	}
+	writer, err := s.jobs.documents.NewWriter(ctx, document.Draft{Kind: document.Packages, Body: body})
+	if err != nil {
+		return nil, err
+	}
+	if err := update.CheckPublication(req.GetPublication()); err != nil {
+		return nil, fault.New(fault.Invalid, "this cannot be published: %w", err).Try(publishHint)
+	}
+	writer.DryRun = req.GetDryRun()
+	if _, err := writer.Write(ctx); err != nil {
+		return nil, err
+	}
+	return &jobv1.PublishPackagesResponse{}, nil
+}
+
+// InstallLines implements ReleaseService.
+func (s releaseService) InstallLines(ctx context.Context, req *jobv1.InstallLinesRequest) (*jobv1.InstallLinesResponse, error) {
+	if _, err := s.jobs.caller.Who(ctx); err != nil {
+		return nil, err
+	}
+	link, err := enrol.ParseLink(req.GetLink())
+	if err != nil {
+		return nil, err
+	}
+	if link.Mesh != s.jobs.machine.Mesh {
+		return nil, fault.New(fault.Invalid, "the link is for another mesh").Try("warren invite")
+	}
+	publication, err := s.verifiedPublication(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := &jobv1.InstallLinesResponse{Version: publication.GetVersion()}
+	if out.GetVersion() == "" {
+		return out, nil
+	}
+	var urls []string
+	for _, c := range link.Controllers {
+		urls = append(urls, "https://"+c.Address+landing.DownloadPath)
+	}
+	out.Linux, out.Windows, err = update.InstallLines(publication, urls, link.String(""))
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "%w", err).Try("a new link, or %s", publishHint)
+	}
+	return out, nil
+}
+
+// verifiedPublication returns what an admin in force has signed. It is empty if nothing is published.
+func (s releaseService) verifiedPublication(ctx context.Context) (*jobv1.Publication, error) {
+	publication := &jobv1.Publication{}
+	if len(s.jobs.machine.View.ControllersBefore(command.ProvidersSince)) > 0 {
+		return publication, nil
+	}
+	stored, err := s.jobs.documents.Read(ctx, document.Packages, new(string))
+	version := stored.InForce()
+	if err != nil || version == nil {
+		return publication, err
+	}
+	// A stolen key and a controller could otherwise choose what new machines run, even after the
+	// key's revocation.
+	author, _ := s.jobs.machine.Trust().TechnicianByName(version.GetAuthor())
+	if version.GetAuthorRevoked() || !author.Admin || !policy.InForce(author, time.Now()) {
+		return nil, fault.New(fault.Conflict, "the packages were published by %s, who is no longer an admin", version.GetAuthor()).Try(publishHint)
+	}
+	if err := proto.Unmarshal(version.GetBody(), publication); err != nil {
+		return nil, fault.New(fault.Conflict, "the list of published packages is unreadable: %w", err).Try(publishHint)
+	}
+	return publication, nil
+}
+
+// publishedIn returns the publication that a controller with these documents serves, or nil.
+func publishedIn(documents document.Set) *jobv1.Publication {
+	history := documents.History(document.Packages, "")
+	if len(history) == 0 || !history[0].InForce(time.Now()) {
+		return nil
+	}
+	publication := &jobv1.Publication{}
+	if proto.Unmarshal(history[0].Body, publication) != nil || update.CheckPublication(publication) != nil {
+		return nil
+	}
+	return publication
+}
+
+// openPublished implements host.Feature.Download.
+func (js *Jobs) openPublished(sum string) (fs.File, error) {
+	if js.packages == nil {
+		return nil, update.ErrNotPublished
+	}
+	file, err := js.packages.OpenPublished(sum)
+	if errors.Is(err, fs.ErrNotExist) {
+		select {
+		case js.packageMissed <- struct{}{}:
+		default:
+		}
+	}
+	return file, err
+}
+
+// copyPublished gives a controller the packages whose upload it has missed. It looks every minute,
+// and when somebody asks for one that is not there.
+func (js *Jobs) copyPublished(ctx context.Context) error {
+	failing := false
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-js.packageMissed:
+		case <-time.After(time.Minute):
+		}
+		err := js.packages.CopyPublished(ctx, packageService{js})
+		if err != nil && !failing && ctx.Err() == nil {
+			js.machine.Log.Warn("published packages were not copied", "err", err)
+		}
+		failing = err != nil
+	}
+}

@@ -1,0 +1,95 @@
+package update
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	jobv1 "warren/api/warren/job/v1"
+)
+
+// msi is the format of the installer for Windows. New machines take it, and updates do not.
+const msi = "msi"
+
+// InspectInstaller is Inspect that also takes an MSI, whose version comes from the file's name.
+func InspectInstaller(name string) (Package, error) {
+	if filepath.Ext(name) != ".msi" {
+		return Inspect(name)
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return Package{}, err
+	}
+	defer f.Close()
+	parts := regexp.MustCompile(`^warren(?:-device)?_(.+)_windows_amd64\.msi$`).FindStringSubmatch(filepath.Base(name))
+	if parts == nil {
+		return Package{}, errors.New("an MSI has to keep its name, warren_VERSION_windows_amd64.msi")
+	}
+	p := Package{Version: parts[1], Arch: "amd64", Format: msi, Size: sizeOf(name)}
+	if !isCompoundFile(f, p.Size) {
+		return Package{}, errors.New("it is not an MSI, or it is cut short")
+	}
+	p.Sum, err = sumOf(name)
+	return p, err
+}
+
+// isCompoundFile checks the header of [MS-CFB], section 2.2, against the file's size. The directory
+// follows the content in warren's MSI, so a file that is cut lacks it.
+func isCompoundFile(r io.Reader, size int64) bool {
+	header := make([]byte, 512)
+	if _, err := io.ReadFull(r, header); err != nil || !bytes.HasPrefix(header, []byte("\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1")) {
+		return false
+	}
+	sector := int64(1) << min(header[30], 12)
+	directory := int64(binary.LittleEndian.Uint32(header[48:]))
+	return size%sector == 0 && (directory+2)*sector <= size
+}
+
+// Installs reports whether install lines can use the package.
+func (p Package) Installs() bool { return slices.Contains(installTargets(), p.Target()) }
+
+// Target names the machines that the package is for, such as "amd64.deb".
+func (p Package) Target() string { return p.Arch + "." + p.Format }
+
+const windowsTarget = "amd64." + msi
+
+func installTargets() []string {
+	return []string{"amd64.deb", "arm64.deb", "amd64.rpm", "arm64.rpm", windowsTarget}
+}
+
+// Publication lists packages of one version for publishing. There is at least one.
+func Publication(packages []Package) (*jobv1.Publication, error) {
+	out := &jobv1.Publication{Version: packages[0].Version}
+	for _, p := range packages {
+		if p.Version != out.GetVersion() {
+			return nil, fmt.Errorf("the packages are of two versions, %s and %s", out.GetVersion(), p.Version)
+		}
+		out.Packages = append(out.Packages, &jobv1.PublishedPackage{Target: p.Target(), Sha256: p.Sum, Size: p.Size})
+	}
+	return out, CheckPublication(out)
+}
+
+// CheckPublication refuses what must not become a file name or a part of a command. It allows
+// targets that this version does not know, which install lines pass over.
+func CheckPublication(publication *jobv1.Publication) error {
+	if !validVersion(publication.GetVersion()) || len(publication.GetPackages()) == 0 {
+		return errors.New("it takes a version and at least one package")
+	}
+	seen := map[string]bool{}
+	for _, p := range publication.GetPackages() {
+		if !validSum(p.GetSha256()) || p.GetSize() <= 0 || p.GetSize() > maxPackage {
+			return fmt.Errorf("a package needs a SHA-256, and a size of at most %d MiB", maxPackage>>20)
+		}
+		if seen[p.GetTarget()] {
+			return fmt.Errorf("there are two packages for %.20q", p.GetTarget())
+		}
+		seen[p.GetTarget()] = true
+	}
+	return nil
+}

@@ -1,0 +1,98 @@
+package update
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	jobv1 "warren/api/warren/job/v1"
+)
+
+// Both lines accept any certificate, because only the hash is trusted. They go round the
+// controllers three times, since a port drops handshakes when a whole office starts at once.
+
+// linuxLine leaves an installed warren alone: a line in a deployment tool outlives its version, and
+// dpkg would downgrade. Words after the link go to warren install.
+const linuxLine = `sh -c 'set -ef;
+	fail() { echo "error: $*" >&2; exit 1; };
+	has() { command -v $1 >/dev/null; };
+	s=; [ $(id -u) = 0 ] || s=sudo;
+	if ! has warren; then
+		if dpkg -s dpkg >/dev/null 2>&1; then t=deb i="dpkg -i"; elif has rpm; then t=rpm i="rpm -U"; else fail "this needs dpkg or rpm; use the tar.gz"; fi;
+		if has curl; then g="curl -fgksS -y 30 --connect-timeout 10"; elif has wget; then g="wget -qO- -t 1 -T 30 --no-check-certificate"; else fail "install curl or wget first"; fi;
+		t=$(uname -m).$t;
+		case $t in {CASES} *) fail "no $t is published; see warren update --help";; esac;
+		d=$(mktemp -d); trap "rm -r \"\$d\"" 0; f=$d/$t; u="{URLS}"; ok=;
+		echo Downloading warren;
+		for a in $u $u $u; do
+			$g $a$h | head -c $n >"$f";
+			if [ "$(sha256sum <"$f" | head -c 64)" = $h ]; then ok=1; break; fi;
+			sleep 1;
+		done;
+		[ "$ok" ] || fail "{REFUSAL}";
+		$s $i "$f" >/dev/null;
+	fi;
+	$s warren install --now --invite "$@"' sh '{LINK}'`
+
+// windowsLine uses Windows' own curl.exe, because PowerShell 5.1 and 7 have no common way to accept
+// a certificate. The installer's exit code 3010 is a success that asks for a restart.
+const windowsLine = `& {
+	$h = '{SUM}'; $ok = $false;
+	$f = Join-Path ([IO.Path]::GetTempPath()) "warren-$(New-Guid).msi";
+	try {
+		'Downloading warren';
+		foreach ($a in (-split '{URLS}') * 3) {
+			curl.exe -fgksS -y 30 --connect-timeout 10 --max-filesize {SIZE} -o $f "$a$h";
+			$ok = (Test-Path $f) -and (Get-FileHash $f -Algorithm SHA256).Hash -eq $h;
+			if ($ok) { break };
+			Start-Sleep 1
+		};
+		if (-not $ok) { throw '{REFUSAL}' };
+		$c = (Start-Process msiexec.exe -Wait -PassThru -ArgumentList ('/i "{0}" /qn /l*v "{0}.log" INVITE="{LINK}"' -f $f)).ExitCode;
+		if ($c -notin 0, 3010) { throw "the installer ended with $c; run this as administrator, or read $f.log" };
+		Remove-Item "$f.log" -ErrorAction Ignore;
+		'Installed warren'
+	} finally { Remove-Item $f -ErrorAction Ignore }
+}`
+
+const refusal = "no download had the signed SHA-256, so nothing was installed; check the network, or ask for a new line"
+
+// InstallLines returns the commands that download a published package, compare its hash, install it
+// and join with link. A package is at one of urls followed by its hash. A line is empty where no
+// package for its system is published.
+func InstallLines(publication *jobv1.Publication, urls []string, link string) (linux, windows string, _ error) {
+	if err := CheckPublication(publication); err != nil {
+		return "", "", err
+	}
+	// Controllers announce their own addresses, and the zone of an IPv6 address may be any text.
+	urls = slices.DeleteFunc(slices.Clone(urls), func(url string) bool { return !plainInShells(url) })
+	if len(urls) == 0 || !plainInShells(link) {
+		return "", "", errors.New("the link has no address that a command can use")
+	}
+	fill := func(line string, more ...string) string {
+		line = strings.NewReplacer("\n", " ", "\t", "").Replace(line)
+		more = append(more, "{URLS}", strings.Join(urls, " "), "{LINK}", link, "{REFUSAL}", refusal)
+		return strings.NewReplacer(more...).Replace(line)
+	}
+	var cases []string
+	asUname := strings.NewReplacer("amd64", "x86_64", "arm64", "aarch64")
+	for _, p := range publication.GetPackages() {
+		switch {
+		case p.GetTarget() == windowsTarget:
+			windows = fill(windowsLine, "{SUM}", p.GetSha256(), "{SIZE}", strconv.FormatInt(p.GetSize(), 10))
+		case slices.Contains(installTargets(), p.GetTarget()):
+			cases = append(cases, fmt.Sprintf("%s) h=%s n=%d;;", asUname.Replace(p.GetTarget()), p.GetSha256(), p.GetSize()))
+		}
+	}
+	if len(cases) > 0 {
+		linux = fill(linuxLine, "{CASES}", strings.Join(cases, " "))
+	}
+	return linux, windows, nil
+}
+
+// plainInShells reports whether text means nothing but itself between quotes, to sh and PowerShell.
+func plainInShells(text string) bool {
+	return only(text, digits+letters+strings.ToUpper(letters)+"-_.:/#[]")
+}
