@@ -3,6 +3,7 @@ import { api } from "../api/clients";
 import { cache } from "../api/queries";
 import { useAct } from "../lib/act";
 import { useJoiningText } from "../text/joining";
+import { InstallLines } from "./InstallLines";
 import { Button, Command, Copy, Fault } from "./parts";
 
 type Terms = { customer: string; site: string; role?: string; tags?: string[] };
@@ -40,6 +41,7 @@ export function InstallCommands({ link, windows }: { link: string; windows: bool
 	const w = useJoiningText().joining;
 	return (
 		<div className="stack">
+			<InstallLines link={link} windows={windows} />
 			<p>{w.what}</p>
 			<p className="dim">{w.linux}</p>
 			<Command text={`sudo WARREN_INVITE='${link}' apt install ./warren.deb`} link />

@@ -9,6 +9,7 @@ import { useJoiningText } from "../text/joining";
 import { CustomerField } from "./CustomerField";
 import { Dialog } from "./Dialog";
 import { InstallCommands, Link } from "./InstallerLink";
+import { InstallLines } from "./InstallLines";
 import { Button, Command, Fault, Field, Note, TextField, Time } from "./parts";
 import { Qr } from "./Qr";
 import { Select } from "./Select";
@@ -43,6 +44,7 @@ export function Made({ invite }: { invite: Invite }): ReactElement {
 	const open = invite.link.startsWith("https:");
 	return (
 		<div className="stack">
+			{invite.installer && <InstallLines link={invite.link} windows />}
 			<p>{t.invites.madeWhat}</p>
 			<JoinCommand link={invite.link} />
 			{invite.installer && (

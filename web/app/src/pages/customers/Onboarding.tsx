@@ -17,6 +17,9 @@ import { useText } from "./text";
 
 const newest = 5;
 
+/** What a link is for. All but "mixed" are also the tag that its machines get. */
+const purposes = ["desk", "server", "mixed"] as const;
+
 /** Leads from a new customer to their first machine, and later to further ones. Its steps can be taken in any order. */
 export function Onboarding({ customer: c }: { customer: Customer }): ReactElement {
 	const t = useText();
@@ -28,6 +31,8 @@ export function Onboarding({ customer: c }: { customer: Customer }): ReactElemen
 	const sites = (mandate?.sites ?? known).map((name) => shortSite(name, c.code));
 	const [typed, setSite] = useState<string>();
 	const site = typed ?? sites[0] ?? (mandate ? "" : w.usualSite);
+	const [purpose, setPurpose] = useState<(typeof purposes)[number]>("mixed");
+	const offered = purposes.filter((p) => p === "mixed" || mandate === undefined || mandate.tags.includes(p));
 	const details = useCustomerDetails(c.code);
 	const machines = useListedOf(c.code).filter((d) => !d.revoked && !d.agentless);
 	if (!manages(who, c.code)) {
@@ -45,7 +50,19 @@ export function Onboarding({ customer: c }: { customer: Customer }): ReactElemen
 				</datalist>
 			</Step>
 			<Step n={2} title={w.link}>
-				<InstallerLink customer={c.code} site={site} />
+				<fieldset hidden={offered.length === 1}>
+					<legend>{w.purpose}</legend>
+					<div className="radio-row">
+						{offered.map((p) => (
+							<label key={p}>
+								<input type="radio" name="purpose" value={p} checked={purpose === p} onChange={() => setPurpose(p)} />
+								{w.purposes[p]}
+							</label>
+						))}
+					</div>
+				</fieldset>
+				<p className="dim small">{w.purposeNotes[purpose]}</p>
+				<InstallerLink customer={c.code} site={site} tags={purpose === "mixed" ? [] : [purpose]} />
 			</Step>
 			<Step n={3} title={t.customers.technicians}>
 				<Answer of={details} rows={1}>

@@ -65,6 +65,13 @@ export const de: Words = {
 		needsGrant: "Das öffnet keine Terminals oder Bildschirme. Dafür gibt es „Zugriff ändern“.",
 	},
 	onboarding: {
+		purpose: "Ist dieser Link für Arbeitsplätze oder für Server?",
+		purposes: { desk: "Arbeitsplätze", server: "Server", mixed: "Beides" },
+		purposeNotes: {
+			desk: "Die Geräte erhalten das Tag desk. Das Ausschalten löst keinen Alarm aus.",
+			server: "Die Geräte erhalten das Tag server. Ein Ausfall löst einen Alarm aus.",
+			mixed: "Die Geräte erhalten kein Tag. Außer bei Laptops löst das Ausschalten einen Alarm aus.",
+		},
 		title: (name) => `${name} einrichten`,
 		sub: "Alles, was das erste Gerät braucht. Für weitere Geräte können Sie hierher zurückkommen.",
 		adminsOnly: "Nur Admins und seine Verwalter können einen Kunden einrichten",

@@ -65,6 +65,13 @@ export const en = {
 		needsGrant: "This opens no terminals or screens. Use Change access for those.",
 	},
 	onboarding: {
+		purpose: "Is this link for desks or for servers?",
+		purposes: { desk: "Desks", server: "Servers", mixed: "Both" },
+		purposeNotes: {
+			desk: "The machines get the tag desk. Switching one off raises no alert.",
+			server: "The machines get the tag server. One that is down raises an alert.",
+			mixed: "The machines get no tag. All but laptops raise an alert when they are switched off.",
+		},
 		title: (name: string) => `Set up ${name}`,
 		sub: "Everything that their first machine needs. You can come back here to add more.",
 		adminsOnly: "Only admins and its managers can set up a customer",
