@@ -16,13 +16,19 @@ import (
 )
 
 func newDoctor(a *app) *cobra.Command {
-	return &cobra.Command{
+	return a.withSelfTest(&cobra.Command{
 		Use:   "doctor",
 		Short: "Find problems with this node, and how to fix them",
 		Long: `Find problems with this machine's node, and say how to fix them. If the node is
 running, the mesh is checked too. The exit code is 0 if all is well, otherwise
-1.`,
-		Example: "  warren doctor\n  warren doctor --json",
+1.
+
+With --on it tries what is harmless on a device, with your rights: a terminal, a
+file, a script, the inventory, a screenshot and a search for updates. Each has
+passed, failed or was not tried, in a report that you can paste into a bug
+report. The exit code is 1 if one failed, 6 if the device is offline, and 3 if
+nothing could be tried.`,
+		Example: "  warren doctor\n  warren doctor --json\n  warren doctor --on desk-1",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := a.dir()
@@ -40,7 +46,7 @@ running, the mesh is checked too. The exit code is 0 if all is well, otherwise
 			}
 			return verdict(list)
 		},
-	}
+	})
 }
 
 // nodeWait bounds how long the node may look around.

@@ -23,7 +23,7 @@ const (
 	Remove  = "software.remove"
 )
 
-// Actions are those that change this machine's packages.
+// Actions are those that change or search this machine's packages.
 func Actions() []job.Action {
 	h := thisHost()
 	h.lockWait = 10 * time.Minute
@@ -60,6 +60,7 @@ func (h host) actions() []job.Action {
 	return []job.Action{
 		define(Apply, parseApply, (*run).apply), define(Undo, parseUndo, (*run).undo),
 		define(Install, parseInstall, (*run).install), define(Remove, parseRemove, (*run).remove),
+		h.searchAction(),
 	}
 }
 

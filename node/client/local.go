@@ -45,6 +45,7 @@ type Local struct {
 	Records     warrenv1connect.RecordServiceClient
 	Sessions    warrenv1connect.SessionServiceClient
 	Terminals   warrenv1connect.TerminalServiceClient
+	Users       warrenv1connect.UserServiceClient
 
 	Documents  fleetv1connect.DocumentServiceClient
 	Live       fleetv1connect.LiveServiceClient
@@ -134,6 +135,7 @@ func NewLocal(d platform.Dir) *Local {
 		Records:     warrenv1connect.NewRecordServiceClient(plain),
 		Sessions:    warrenv1connect.NewSessionServiceClient(plain),
 		Terminals:   warrenv1connect.NewTerminalServiceClient(recent),
+		Users:       warrenv1connect.NewUserServiceClient(recent),
 
 		Documents:  fleetv1connect.NewDocumentServiceClient(plain),
 		Live:       fleetv1connect.NewLiveServiceClient(plain),

@@ -32,6 +32,7 @@ func steps() []step {
 		{"copy", "a file there and back", false, (*office).copy},
 		{"inventory", "the system, and warren among its software", false, (*office).inventory},
 		{"job", "a stored job and its output", false, (*office).job},
+		{"doctor", "warren doctor --on passes what Wine has, and nothing else", true, (*office).doctor},
 		{"software", "another MSI is installed, and removed by its name", true, (*office).software},
 		{"desktop", "Notepad, typed into from Chromium", true, (*office).desktop},
 		{"laptop", "a technician's node without a service: its console, and every verb", true, (*office).laptop},
@@ -198,6 +199,21 @@ func (o *office) job(ctx context.Context) error {
 		}
 		return err
 	})
+}
+
+// doctor must not pass the script, since Wine's powershell.exe is a stub that prints nothing.
+func (o *office) doctor(ctx context.Context) error {
+	if err := o.inventory(ctx); err != nil {
+		return err
+	}
+	out, err := o.output(o.verb(ctx, "doctor", "--on", "desk", "--user", o.user))
+	fmt.Println(out)
+	for _, want := range []string{"Device: warren " + o.version + " on .*Windows", "terminal +passed", "file +passed", "script +FAILED"} {
+		if !regexp.MustCompile(want).MatchString(out) {
+			return errors.Join(fmt.Errorf("the report lacks %q", want), err)
+		}
+	}
+	return nil
 }
 
 // desktop opens a file in Notepad, and leaves the rest to a story of web/app/e2e.

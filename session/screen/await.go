@@ -1,0 +1,36 @@
+package screen
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/session"
+)
+
+// AwaitFrame reads a viewer's end of a session until a whole frame has arrived, and drops that.
+// It passes the events before it to told.
+func AwaitFrame(ctx context.Context, from session.Stream, told func(*warrenv1.ScreenEvent)) error {
+	var joiner Joiner
+	for {
+		message, err := from.Receive(ctx)
+		if err != nil {
+			return err
+		}
+		whole, err := joiner.Add(message)
+		switch {
+		case err != nil:
+			return err
+		case whole == nil:
+			continue
+		case whole[0] == kindLast:
+			return nil
+		}
+		event := &warrenv1.ScreenEvent{}
+		if err := proto.Unmarshal(whole[1:], event); err != nil {
+			return err
+		}
+		told(event)
+	}
+}
