@@ -67,6 +67,7 @@ func deeds() []deedOnTheWay {
 		{"a route", (*upgrade).addsRoute},
 		{"a source", (*upgrade).addsSource},
 		{"backups", (*upgrade).addsBackups},
+		{"published packages", (*upgrade).publishesPackages},
 	}
 }
 

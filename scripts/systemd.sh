@@ -9,6 +9,7 @@
 #   upgrade  an older deb and rpm, upgraded from within a terminal of their node
 #   begin    the deb on a machine in no mesh: a page founds one, the service takes over
 #   rpm      the rpm of dist/, by Debian's rpm: its scripts, run by rpm
+#   line     the install line: an altered download, then from nothing to a monitored machine
 #   inventory  services, accounts and logins, as the confined service reads them
 #   names    split DNS by systemd-resolved, /etc/hosts, and a gateway under the unit
 #   actions  services, the firewall fix, a reboot and a shutdown, as jobs
@@ -24,7 +25,7 @@ cd "$(dirname "$0")/.."
 [ "$(id -u)" = 0 ] || { echo "systemd: the container needs root; try: sudo make lab-systemd" >&2; exit 3; }
 
 debian=$PWD/bin/lab/debian
-packages=systemd,systemd-sysv,dbus,iproute2,needrestart,procps,rpm,tmux,xvfb,openbox,systemd-resolved,dnsmasq-base,nftables
+packages=systemd,systemd-sysv,dbus,iproute2,needrestart,procps,rpm,tmux,xvfb,openbox,systemd-resolved,dnsmasq-base,nftables,wget
 if [ "$(cat "$debian/done" 2>/dev/null)" != "$packages" ]; then
 	rm -rf "$debian"
 	mkdir -p "$debian"
@@ -180,7 +181,7 @@ pong() { tech ping box; }
 # state is what systemd says of the service.
 state() { box systemctl "${1:-is-active}" warren 2>/dev/null || true; }
 
-for story in service return package upgrade begin rpm inventory names actions jobs later disk patches update; do
+for story in service return package upgrade begin rpm line inventory names actions jobs later disk patches update; do
 	[ -z "${LAB:-}" ] || [ "$LAB" = "$story" ] || continue
 	echo "systemd: $story"
 	power_on

@@ -174,7 +174,7 @@ pwsh:
 		{ echo "pwsh: it is missing, and micromamba did not install it; try: install either, and run this again" >&2; exit 1; }
 
 powershell: pwsh .bin/gotestsum ## the PowerShell wrapper and starter scripts, with PowerShell 7
-	@$(LONG_TEST) './fleet/script ./fleet/job/runner' $(LONG_FLAGS) -run 'PowerShell|Windows'
+	@$(LONG_TEST) './fleet/script ./fleet/job/runner ./fleet/update' $(LONG_FLAGS) -run 'PowerShell|Windows'
 
 soak: ## the long forms of the fault tests, a line of figures each
 	@scripts/soak.sh $(SOAK)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"warren/mesh/identity"
+	"warren/node/landing"
 	"warren/node/peertls"
 )
 
@@ -66,5 +67,35 @@ func TestAnyoneGetsNoFurther(t *testing.T) {
 	}
 	if id, _ := next(t, d.Protocol(peertls.Node)).Peer(); id != caller.ID() {
 		t.Errorf("the caller is %s, want %s", id, caller.ID())
+	}
+}
+
+func TestOnlyTheBrowsersCertificateIsOfferedWithTLS12(t *testing.T) {
+	t.Parallel()
+	var g admission
+	key := newKey(t)
+	g.set(key.ID(), true)
+	own, err := identity.Certificate(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	browsers, err := landing.Certificate()
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := run(t, peertls.Config{Key: key, Admit: g.admit, Anyone: &own, Browsers: browsers, Log: slog.New(slog.DiscardHandler)}, peertls.Node)
+	dialer := tls.Dialer{Config: &tls.Config{Certificates: []tls.Certificate{own}, InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}}
+	c, err := dialer.DialContext(t.Context(), "tcp", d.address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if string(c.(*tls.Conn).ConnectionState().PeerCertificates[0].Raw) != string(browsers.Certificate[0]) {
+		t.Error("the node's key was used with TLS 1.2")
+	}
+	dialer.Config.NextProtos = []string{peertls.Node}
+	if c, err := dialer.DialContext(t.Context(), "tcp", d.address); err == nil {
+		c.Close()
+		t.Error("a member's protocol was spoken with TLS 1.2")
 	}
 }

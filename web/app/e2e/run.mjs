@@ -34,6 +34,7 @@ import { hands } from "./stories/hands.mjs";
 import { harm } from "./stories/harm.mjs";
 import { honest } from "./stories/honest.mjs";
 import { jobs } from "./stories/jobs.mjs";
+import { lines } from "./stories/lines.mjs";
 import { loans } from "./stories/loans.mjs";
 import { look } from "./stories/look.mjs";
 import { matrix } from "./stories/matrix.mjs";
@@ -63,7 +64,7 @@ import { oneBrowser, Story } from "./story.mjs";
 // Meshes that others bring: scripts/lab one where machines cannot meet directly,
 // scripts/wine one with Windows.
 const elsewhere = { via, notepad, ...quickSupportInLab };
-const stories = { ...look, ...work, ...desktop, ...wayland, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...provider, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...quickSupport, ...onCall };
+const stories = { ...look, ...work, ...desktop, ...wayland, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...lines, ...provider, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...quickSupport, ...onCall };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 // No story depends on this machine's updates.
@@ -88,7 +89,7 @@ function end() {
 }
 
 /** The stories that make a mesh of their own. */
-const alone = ["first", "week", "provider", "names", "forms", "assist", "assistOutages", "phones", "oncall"];
+const alone = ["first", "week", "lines", "provider", "names", "forms", "assist", "assistOutages", "phones", "oncall"];
 
 async function demo() {
 	if (only.length > 0 && only.every((name) => alone.includes(name))) {
