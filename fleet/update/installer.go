@@ -2,6 +2,7 @@ package update
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	jobv1 "warren/api/warren/job/v1"
 )
@@ -17,11 +19,25 @@ import (
 // msi is the format of the installer for Windows. New machines take it, and updates do not.
 const msi = "msi"
 
-// InspectInstaller is Inspect that also takes an MSI, whose version comes from the file's name.
+// programTarget is that of the programs which a small package fetches on a gateway or poller. They
+// are published with it, since the controllers may have another version or architecture.
+const programTarget = "program"
+
+// InspectInstaller is Inspect that also takes an MSI, and the programs of small packages. A program
+// has only a Sum and a Size.
 func InspectInstaller(name string) (Package, error) {
-	if filepath.Ext(name) != ".msi" {
-		return Inspect(name)
+	switch extension := filepath.Ext(name); {
+	case extension == ".msi":
+		return inspectMSI(name)
+	case extension == ".zst" && strings.HasPrefix(filepath.Base(name), "warren-device"):
+		sum, err := sumOf(name)
+		return Package{Sum: sum, Size: sizeOf(name)}, err
 	}
+	return Inspect(name)
+}
+
+// inspectMSI takes the version from the file's name.
+func inspectMSI(name string) (Package, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return Package{}, err
@@ -51,11 +67,18 @@ func isCompoundFile(r io.Reader, size int64) bool {
 	return size%sector == 0 && (directory+2)*sector <= size
 }
 
-// Installs reports whether install lines can use the package.
-func (p Package) Installs() bool { return slices.Contains(installTargets(), p.Target()) }
+// Publishable reports whether new machines can use the package.
+func (p Package) Publishable() bool {
+	return p.Target() == programTarget || slices.Contains(installTargets(), p.Target())
+}
 
 // Target names the machines that the package is for, such as "amd64.deb".
-func (p Package) Target() string { return p.Arch + "." + p.Format }
+func (p Package) Target() string {
+	if p.Format == "" {
+		return programTarget
+	}
+	return p.Arch + "." + p.Format
+}
 
 const windowsTarget = "amd64." + msi
 
@@ -63,14 +86,18 @@ func installTargets() []string {
 	return []string{"amd64.deb", "arm64.deb", "amd64.rpm", "arm64.rpm", windowsTarget}
 }
 
-// Publication lists packages of one version for publishing. There is at least one.
+// Publication lists packages of one version for publishing.
 func Publication(packages []Package) (*jobv1.Publication, error) {
-	out := &jobv1.Publication{Version: packages[0].Version}
+	out := &jobv1.Publication{}
 	for _, p := range packages {
-		if p.Version != out.GetVersion() {
+		out.Version = cmp.Or(out.GetVersion(), p.Version)
+		if p.Version != "" && p.Version != out.GetVersion() {
 			return nil, fmt.Errorf("the packages are of two versions, %s and %s", out.GetVersion(), p.Version)
 		}
 		out.Packages = append(out.Packages, &jobv1.PublishedPackage{Target: p.Target(), Sha256: p.Sum, Size: p.Size})
+	}
+	if out.GetVersion() == "" {
+		return nil, errors.New("none of the files is a package that install lines use")
 	}
 	return out, CheckPublication(out)
 }
@@ -86,7 +113,7 @@ func CheckPublication(publication *jobv1.Publication) error {
 		if !validSum(p.GetSha256()) || p.GetSize() <= 0 || p.GetSize() > maxPackage {
 			return fmt.Errorf("a package needs a SHA-256, and a size of at most %d MiB", maxPackage>>20)
 		}
-		if seen[p.GetTarget()] {
+		if seen[p.GetTarget()] && p.GetTarget() != programTarget {
 			return fmt.Errorf("there are two packages for %.20q", p.GetTarget())
 		}
 		seen[p.GetTarget()] = true

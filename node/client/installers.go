@@ -30,7 +30,7 @@ func ReadInstallers(files []string) (Release, *jobv1.Publication, error) {
 			r.Skipped = append(r.Skipped, name)
 		case err != nil:
 			return r, nil, fault.New(fault.Invalid, "%s: %w", name, err).Try(hint)
-		case !p.Installs(), slices.Contains(r.packages, p), !isSmall(name) && smallVersions[p.Target()] == p.Version:
+		case !p.Publishable(), slices.Contains(r.packages, p), !isSmall(name) && smallVersions[p.Target()] == p.Version:
 			r.Skipped = append(r.Skipped, name)
 		default:
 			if isSmall(name) {
@@ -40,9 +40,6 @@ func ReadInstallers(files []string) (Release, *jobv1.Publication, error) {
 			r.packages = append(r.packages, p)
 			r.Size += p.Size
 		}
-	}
-	if len(r.packages) == 0 {
-		return r, nil, fault.New(fault.Invalid, "none of the files is a package that install lines use").Try(hint)
 	}
 	publication, err := update.Publication(r.packages)
 	if err != nil {

@@ -4,7 +4,7 @@
 
 founded
 mkdir "$work/root/opt/packages"
-cp dist/*.{deb,rpm,msi} dist-device/*.{deb,rpm} "$work/root/opt/packages"
+cp dist/warren* dist-device/warren* "$work/root/opt/packages"
 box sh -c '/opt/tech --state /root/tech update --publish -- /opt/packages/*'
 line="$(tech invite --no-approval --tag server 2>&1 | grep '^sh -c') --name box"
 

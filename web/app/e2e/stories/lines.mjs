@@ -30,7 +30,7 @@ export const lines = {
 		s.warrenIn(state, "customers", "add", "acme", "--name", "Acme", "--yes");
 		await navigate(page, "Customers");
 		await page.getByRole("link", { name: "Acme" }).click();
-		await page.getByRole("link", { name: "Add machines" }).first().click();
+		await page.getByRole("button", { name: "Add machines" }).click();
 		const showFor = async (name) => {
 			await page.getByRole("radio", { name }).check();
 			await page.getByRole("button", { name: "Show installer link" }).click();
