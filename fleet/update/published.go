@@ -51,6 +51,9 @@ func (s *Store) copyFrom(ctx context.Context, from jobv1connect.PackageServiceCl
 	whole := filepath.Join(s.dir, p.GetSha256())
 	part := whole + ".copy" // apart from an upload of the same package
 	s.mu.Lock()
+	if sizeOf(whole) != p.GetSize() {
+		_ = os.Remove(whole) // a copy that is cut, which this store would fetch from itself
+	}
 	err := s.makeRoom(filepath.Base(part), p.GetSize(), sizeOf(part))
 	s.mu.Unlock()
 	if err != nil {
