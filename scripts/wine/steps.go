@@ -201,14 +201,14 @@ func (o *office) job(ctx context.Context) error {
 	})
 }
 
-// doctor must not pass the script, since Wine's powershell.exe is a stub that prints nothing.
+// doctor must not pass the script or the updates, since Wine has only stubs for both.
 func (o *office) doctor(ctx context.Context) error {
 	if err := o.inventory(ctx); err != nil {
 		return err
 	}
 	out, err := o.output(o.verb(ctx, "doctor", "--on", "desk", "--user", o.user))
 	fmt.Println(out)
-	for _, want := range []string{"Device: warren " + o.version + " on .*Windows", "terminal +passed", "file +passed", "script +FAILED"} {
+	for _, want := range []string{"Device: warren " + o.version + " on .*Windows", "terminal +passed", "file +passed", "script +FAILED", "updates +FAILED .*search for updates"} {
 		if !regexp.MustCompile(want).MatchString(out) {
 			return errors.Join(fmt.Errorf("the report lacks %q", want), err)
 		}

@@ -47,17 +47,22 @@ func (t *tester) runJob(ctx context.Context, work *jobv1.Work) (string, error) {
 		return "", err
 	}
 	defer stream.Close()
-	var printed output
+	var printed, complaints output
 	var result *jobv1.Result
 	for stream.Receive() {
 		update := stream.Msg().GetUpdate()
 		printed.add(update.GetStdout())
+		complaints.add(update.GetStderr())
 		result = cmp.Or(update.GetResult(), result)
 	}
 	if result == nil || !client.RunOver(result.GetState()) {
 		return "", cmp.Or(stream.Err(), errors.New("the job ended without a result"))
 	}
-	return string(printed), judgeRun(result)
+	err = judgeRun(result)
+	if err != nil && len(complaints) > 0 {
+		err = fmt.Errorf("%w: %.400s", err, withoutAddresses(string(complaints)))
+	}
+	return string(printed), err
 }
 
 // judgeRun returns nil for a run that is done.

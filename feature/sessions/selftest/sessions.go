@@ -39,7 +39,7 @@ func (t *tester) terminal(ctx context.Context) (string, error) {
 		Terminal: true, Hold: true, Term: "xterm", Argv: []string{"sh", "-c", "test -t 1 && echo " + word},
 	}
 	if t.onWindows() {
-		open.Argv = []string{"cmd", "/c", "echo " + word}
+		open.Argv = []string{"cmd", "/c", "echo " + word + " >CONOUT$"} // the console itself, which a pipe would not pass for
 	}
 	var printed output
 	link, err := terminal.Open(ctx, t.Node, open, shell.Output{Stdout: printed.add, Stderr: printed.add}, nil)
