@@ -21,7 +21,8 @@ func linesFrom(t *testing.T, ways string) (linux, windows string) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		way, sum := path.Split(r.URL.Path)
 		for _, p := range everyTarget().GetPackages() {
-			if content := p.GetTarget(); p.GetSha256() == sum {
+			content := p.GetTarget()
+			if p.GetSha256() == sum {
 				_, _ = io.WriteString(w, map[string]string{"/good/": content, "/cut/": content[:5], "/altered/": strings.ToUpper(content)}[way])
 			}
 		}
