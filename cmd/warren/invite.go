@@ -24,7 +24,7 @@ type inviteJSON struct {
 	// Grants are those that were added to the policy for its services.
 	Grants []string `json:"grants,omitempty"`
 	// Install is there for managed devices and gateways.
-	Install *installLinesJSON `json:"install,omitempty"`
+	Install *installLinesJSON `json:"install,omitzero"`
 }
 
 // expiry is the value of --expires: a length of time, or "never".

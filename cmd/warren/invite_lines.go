@@ -15,6 +15,9 @@ type installLinesJSON struct {
 	Windows string `json:"windows"`
 }
 
+// IsZero leaves the lines out of the JSON while nothing is published.
+func (l *installLinesJSON) IsZero() bool { return l == nil || l.Version == "" }
+
 // installLines returns the lines for the link that req has made. It returns nil where joining asks
 // questions. It also does where the node fails, and then only warns, since the link works anyway.
 func (a *app) installLines(ctx context.Context, c *client.Local, req *warrenv1.CreateInviteRequest, link string) *installLinesJSON {
