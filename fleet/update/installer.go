@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 
 	jobv1 "warren/api/warren/job/v1"
 )
@@ -26,12 +25,11 @@ const programTarget = "program"
 // InspectInstaller is Inspect that also takes an MSI, and the programs of small packages. A program
 // has only a Sum and a Size.
 func InspectInstaller(name string) (Package, error) {
-	switch extension := filepath.Ext(name); {
-	case extension == ".msi":
+	switch {
+	case filepath.Ext(name) == ".msi":
 		return inspectMSI(name)
-	case extension == ".zst" && strings.HasPrefix(filepath.Base(name), "warren-device"):
-		sum, err := sumOf(name)
-		return Package{Sum: sum, Size: sizeOf(name)}, err
+	case IsProgram(name):
+		return InspectProgram(name)
 	}
 	return Inspect(name)
 }

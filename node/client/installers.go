@@ -16,7 +16,7 @@ import (
 // package where the small one for the same machines is among the files. The Release has no Action.
 func ReadInstallers(files []string) (Release, *jobv1.Publication, error) {
 	const hint = "the deb, rpm and MSI files of one version, from make dist"
-	isSmall := func(name string) bool { return strings.HasPrefix(filepath.Base(name), "warren-device") }
+	isSmall := func(name string) bool { return strings.HasPrefix(filepath.Base(name), update.SmallName) }
 	full := slices.DeleteFunc(slices.Clone(files), isSmall)
 	small := slices.DeleteFunc(slices.Clone(files), func(name string) bool { return !isSmall(name) })
 	smallVersions := map[string]string{} // by target
