@@ -5,8 +5,10 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"net/netip"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -15,7 +17,7 @@ const DownloadPath = "/p/"
 
 const (
 	// One address may start downloadsAtOnce downloads, which lets an office behind one NAT install
-	// and try again, and then one in each downloadGap.
+	// and try again, and then one in each downloadGap. It never has more than that running.
 	downloadsAtOnce = 120
 	downloadGap     = 6 * time.Second
 	// maxDownloads run at a time, from all addresses.
@@ -27,10 +29,13 @@ const (
 
 // Downloads serves published packages to anybody.
 type Downloads struct {
-	open    func(sum string) (fs.File, error)
-	others  http.Handler
-	rates   rates
-	running chan struct{}
+	open   func(sum string) (fs.File, error)
+	others http.Handler
+	rates  rates
+
+	mu      sync.Mutex
+	running map[netip.Addr]int
+	total   int
 }
 
 // NewDownloads answers below DownloadPath, and leaves all other paths to others. open gets a
@@ -40,7 +45,7 @@ func NewDownloads(open func(sum string) (fs.File, error), others http.Handler) *
 	return &Downloads{
 		open: open, others: others,
 		rates:   rates{gap: downloadGap, burst: downloadsAtOnce},
-		running: make(chan struct{}, maxDownloads),
+		running: map[netip.Addr]int{},
 	}
 }
 
@@ -59,13 +64,12 @@ func (d *Downloads) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "too many downloads from your address; try again in a minute", http.StatusTooManyRequests)
 		return
 	}
-	select {
-	case d.running <- struct{}{}:
-		defer func() { <-d.running }()
-	default:
+	from := sourceOf(r.RemoteAddr)
+	if !d.begin(from) {
 		http.Error(w, "too many downloads are running; try again in a minute", http.StatusServiceUnavailable)
 		return
 	}
+	defer d.end(from)
 	switch file, err := d.open(sum); {
 	case errors.Is(err, fs.ErrNotExist):
 		http.Error(w, "this controller has no copy yet; try again in a minute", http.StatusServiceUnavailable)
@@ -74,6 +78,28 @@ func (d *Downloads) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		defer file.Close()
 		send(w, file)
+	}
+}
+
+// begin counts a download as running, and returns false if there is no room for it.
+func (d *Downloads) begin(from netip.Addr) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.total >= maxDownloads || d.running[from] >= downloadsAtOnce {
+		return false
+	}
+	d.total++
+	d.running[from]++
+	return true
+}
+
+func (d *Downloads) end(from netip.Addr) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.total--
+	d.running[from]--
+	if d.running[from] == 0 {
+		delete(d.running, from)
 	}
 }
 

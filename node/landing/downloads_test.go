@@ -72,3 +72,29 @@ func TestAnOfficeDownloadsAndAFloodDoesNot(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowDownloadsOfOneAddressLeaveRoomForOthers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := NewDownloads(func(sum string) (fs.File, error) {
+			if sum == "slow" {
+				<-t.Context().Done()
+			}
+			return fstest.MapFS{"sum": {}}.Open(sum)
+		}, nil)
+		get := func(from, sum string) int {
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, DownloadPath+sum, nil)
+			r.RemoteAddr = from
+			w := httptest.NewRecorder()
+			d.ServeHTTP(w, r)
+			return w.Code
+		}
+		for range maxDownloads {
+			go get("192.0.2.1:1", "slow")
+			time.Sleep(downloadGap)
+		}
+		if status := get("192.0.2.2:1", "sum"); status != http.StatusOK {
+			t.Errorf("another address got the status %d", status)
+		}
+	})
+}

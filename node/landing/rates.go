@@ -29,13 +29,19 @@ type rates struct {
 	sources map[netip.Addr]*rate.Limiter
 }
 
-func (r *rates) allow(remote string) bool {
+// sourceOf returns the address that a caller is counted under.
+func sourceOf(remote string) netip.Addr {
 	at, _ := netip.ParseAddrPort(remote) // what is no address counts as one
 	from := at.Addr().Unmap().WithZone("")
 	if from.Is6() {
 		p, _ := from.Prefix(wide6) // of an address there always is one
 		from = p.Addr()
 	}
+	return from
+}
+
+func (r *rates) allow(remote string) bool {
+	from := sourceOf(remote)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	l := r.sources[from]
