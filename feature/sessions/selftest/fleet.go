@@ -97,17 +97,22 @@ func (t *tester) inventory(context.Context) (string, error) {
 }
 
 func judgeSections(unread []*fleetv1.UnreadSection) (string, error) {
-	var failed, others []string
+	var failed, pending, others []string
 	for _, s := range unread {
-		if s.GetCause() == "failed" {
+		switch s.GetCause() {
+		case "failed":
 			failed = append(failed, s.GetSection()+": "+s.GetReason())
-		} else {
+		case "pending":
+			pending = append(pending, s.GetSection())
+		default:
 			others = append(others, s.GetSection()+" ("+s.GetCause()+")")
 		}
 	}
 	switch {
 	case len(failed) > 0:
 		return "", errors.New(strings.Join(failed, "; "))
+	case len(pending) > 0:
+		return "", skipped("the machine has not yet read " + strings.Join(pending, ", ") + "; test again in a few minutes")
 	case len(others) > 0:
 		return "it was reported without " + strings.Join(others, ", "), nil
 	}
