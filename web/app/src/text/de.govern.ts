@@ -117,6 +117,6 @@ export const audit: Text["audit"] = {
 		verb: "Art",
 	},
 	jobs: { signed: "Job signiert", approved: "Job genehmigt", cancelled: "Job abgebrochen", started: "Job gestartet", ended: "Job beendet", denied: "Job abgelehnt", script: "Skript geändert" },
-	removed: "Gerät entfernt",
+	machineRemoved: "Gerät entfernt",
 	leftMesh: "Mesh verlassen",
 };

@@ -115,6 +115,6 @@ export const audit = {
 		verb: "Type",
 	} as Record<string, string>,
 	jobs: { signed: "job signed", approved: "job approved", cancelled: "job cancelled", started: "job started", ended: "job ended", denied: "job denied", script: "script changed" },
-	removed: "machine removed",
+	machineRemoved: "machine removed",
 	leftMesh: "machine left",
 };

@@ -9,7 +9,7 @@ export function actWord(record: AuditRecord, t: Text): string {
 		return t.audit.leftMesh;
 	}
 	if (record.after.some((v) => v.name === "removed")) {
-		return t.audit.removed;
+		return t.audit.machineRemoved;
 	}
 	return jobWord(record, t) ?? t.audit.acts[act] ?? t.audit.acts[0] ?? "";
 }
