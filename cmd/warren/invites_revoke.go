@@ -31,8 +31,8 @@ func newInvitesRevoke(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revoke ID",
 		Short: "Cancel an invite, so that its link no longer works",
-		Long: `Cancel an invite, so that its link no longer works. Admins can cancel any invite,
-and every technician their own.
+		Long: `Cancel an invite, so that its link no longer works. Admins can cancel any
+invite, and every technician their own.
 
 The machines that have joined with it stay, unless an admin gives --machines. The
 command then cancels the invite, lists its machines and asks before it revokes
