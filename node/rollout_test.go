@@ -55,6 +55,7 @@ func TestAManagerApproves500MachinesAtOnce(t *testing.T) {
 	hq.must("technicians", "grant", "jo", "--on", "customer:acme", "--manage", "--yes")
 	agree(t, hq, jo)
 	claimMany(t, read[madeInvite](jo, "invite", "--customer", "acme", "--uses", "500").Link, 500)
+	hq.must("sources", "add", "tcp", "pc-7-acme", "127.0.0.1:1", "--poller", "hq", "--customer", "acme")
 
 	passphrase := m.file("passphrase", "a long passphrase")
 	jo.must("technicians", "passphrase", "--secret-file", passphrase)
@@ -62,10 +63,15 @@ func TestAManagerApproves500MachinesAtOnce(t *testing.T) {
 	jo.refused(3, "locked", "approve", "--all", "--yes")
 	jo.must("unlock", "--secret-file", passphrase)
 	began := time.Now()
-	approved := read[struct{ Approved []any }](jo, "approve", "--all", "--yes").Approved
+	approved := read[struct{ Approved []struct{ Name string } }](jo, "approve", "--all", "--yes").Approved
 	t.Logf("%d machines were approved in %s", len(approved), time.Since(began))
-	if members := len(read[[]any](hq, "devices")); len(approved) != 500 || members != 502 {
-		t.Errorf("%d were approved, and the mesh has %d members", len(approved), members)
+	if members := len(read[[]any](hq, "devices")); len(approved) != 500 || members != 503 {
+		t.Errorf("%d were approved, and the mesh has %d members and sources", len(approved), members)
+	}
+	for _, machine := range approved {
+		if machine.Name == "pc-7-acme" {
+			t.Error("a machine was given the name of a source")
+		}
 	}
 
 	// A mandate ends with its customer.

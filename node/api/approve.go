@@ -148,11 +148,11 @@ func (a approver) approve(ctx context.Context, batch ...waiting) (out []*warrenv
 }
 
 // check gives a claim the name that it gets on top of log, or says why it cannot be approved.
-func (a approver) check(ctx context.Context, log *trust.Log, w waiting) (waiting, error) {
+func (a approver) check(log *trust.Log, w waiting, isSource func(string) bool) (waiting, error) {
 	if shown := a.pendingOf(log, w, a.who); a.bulk && !shown.GetPlain() {
 		return w, fault.New(fault.Conflict, "%s", strings.Join(append(shown.GetWarnings(), "it needs an approval of its own"), "; "))
 	}
-	w.claim.Name = a.unusedName(ctx, log, w, a.who)
+	w.claim.Name = a.unusedName(log, w, a.who, isSource)
 	err := cmp.Or(
 		w.checkMandate(a.who, w.claim.Name),
 		platform.SystemMayBe(w.claim.Facts["os"], w.claim.Name, w.invite.Role),
@@ -170,10 +170,11 @@ func (a approver) check(ctx context.Context, log *trust.Log, w waiting) (waiting
 // admit orders the first records of newcomers, and gives the log that has them.
 func (a approver) admit(ctx context.Context, batch []waiting) (after *trust.Log, _ error) {
 	const otherName = "warren reject %s, then join under another name"
+	isSource := a.Records.SourceLookup(ctx, len(batch))
 	err := a.Records.Append(ctx, func(before *trust.Log) ([]*warrenv1.Statement, error) {
 		after = before
 		for _, w := range batch {
-			w, err := a.check(ctx, after, w)
+			w, err := a.check(after, w, isSource)
 			if err != nil {
 				return nil, err
 			}
@@ -195,10 +196,11 @@ func (a approver) admit(ctx context.Context, batch []waiting) (after *trust.Log,
 
 // confirm orders the change that confirms members, and gives the log that has it.
 func (a approver) confirm(ctx context.Context, batch []waiting) (after *trust.Log, _ error) {
+	isSource := a.Records.SourceLookup(ctx, len(batch))
 	_, err := a.Records.Amend(ctx, a.key, func(now view.Now) (all records.Amendment, _ error) {
 		after = now.Log
 		for _, w := range batch {
-			named, err := a.check(ctx, after, w)
+			named, err := a.check(after, w, isSource)
 			if err != nil {
 				return all, err
 			}

@@ -2,13 +2,10 @@ package api
 
 import (
 	"cmp"
-	"context"
 
 	"warren/consensus/command"
-	"warren/consensus/document"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
-	"warren/node/directory"
 	"warren/node/enrol"
 )
 
@@ -30,14 +27,9 @@ func (m *Member) nameFor(log *trust.Log, w waiting, who trust.Technician) string
 }
 
 // unusedName is nameFor, or another name where a source has that one.
-func (m *Member) unusedName(ctx context.Context, log *trust.Log, w waiting, who trust.Technician) string {
+func (m *Member) unusedName(log *trust.Log, w waiting, who trust.Technician, isSource func(string) bool) string {
 	name := m.nameFor(log, w, who)
-	if !m.View.Now().Policy.HasBoundaries() {
-		return name
-	}
-	ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
-	defer cancel()
-	if stored, err := m.Documents.ReadAsMachine(ctx, document.Source, &name); err != nil || stored.InForce() == nil {
+	if !m.View.Now().Policy.HasBoundaries() || !isSource(name) {
 		return name
 	}
 	if mandate, ok := who.Mandate(w.invite.Customer); ok {

@@ -12,6 +12,7 @@ import (
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/directory"
+	"warren/node/documents"
 	"warren/node/fault"
 )
 
@@ -42,21 +43,36 @@ func Names(log trust.Records) map[string]string {
 	return out
 }
 
+// SourceLookup returns a function that tells whether a source is known to have a name. For several
+// lookups it lists the sources once, since a controller limits the rate of a member's calls.
+func (e *Editor) SourceLookup(ctx context.Context, lookups int) func(name string) bool {
+	read := func(name *string) (documents.Stored, error) {
+		ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
+		defer cancel()
+		return e.Documents.ReadAsMachine(ctx, document.Source, name)
+	}
+	if lookups <= 1 {
+		return func(name string) bool {
+			stored, err := read(&name)
+			return err == nil && stored.InForce() != nil
+		}
+	}
+	all, _ := read(nil) // where no controller answers, the change itself will say so
+	names := map[string]bool{}
+	for _, source := range all.Versions {
+		names[source.GetName()] = true
+	}
+	return func(name string) bool { return names[name] }
+}
+
 // CheckNames refuses a change that gives something the name of a source, since a grant on that
 // name would cover both. Where no controller tells, the change itself will say why.
 func (e *Editor) CheckNames(ctx context.Context, before, after *trust.Log) error {
-	ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
-	defer cancel()
 	old, next := Names(before), Names(after)
+	maps.DeleteFunc(next, func(name, _ string) bool { return old[name] != "" })
+	isSource := e.SourceLookup(ctx, len(next))
 	for _, name := range slices.Sorted(maps.Keys(next)) {
-		if old[name] != "" {
-			continue
-		}
-		stored, err := e.Documents.ReadAsMachine(ctx, document.Source, &name)
-		if err != nil {
-			break
-		}
-		if stored.InForce() != nil {
+		if isSource(name) {
 			return fault.New(fault.Conflict, "%s cannot be called %q, which is the name of a source", next[name], name).Try("another name")
 		}
 	}
