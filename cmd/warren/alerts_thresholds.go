@@ -85,7 +85,8 @@ wins. With --device, say what holds there and why.`,
 			Use:   "set RULE VALUE",
 			Short: "Set the threshold of a rule, or switch it off or on",
 			Long: `Set the threshold of a rule in its unit. The value off switches the rule off, and
-on switches it on again where it is off for a wider group. For admins.
+on switches it on again where it is off for a wider group. For admins and
+managers.
 
 SensorHigh:NAME and SensorLow:NAME are limits on the sensors' value with that
 name, in the sensor's own unit. Put -- before a number below zero.`,

@@ -169,7 +169,8 @@ func newSourcesAdd(a *app) *cobra.Command {
 		Short: "Poll a switch, printer, server, service, broker or cloud",
 		Long: `Add a source, which is then a device called NAME. The sensors of a broker and the
 virtual machines of a cloud or hypervisor are devices called LABEL.NAME. The secret
-is sealed to the pollers, and can be used for this target alone. For admins.
+is sealed to the pollers, and can be used for this target alone. For admins and
+managers.
 
 ` + kindsHelp(),
 		Example: `  warren sources add snmp core-switch 10.1.0.2 --site Paris --secret-file community.txt
@@ -203,7 +204,8 @@ func newSourcesSet(a *app) *cobra.Command {
 		Short: "Change a source",
 		Long: `Change what the flags name, and keep the rest and the history. An empty value
 removes a setting. A new target, user or certificate needs the secret again.
-"warren sources kinds KIND" lists the further flags of each kind. For admins.`,
+"warren sources kinds KIND" lists the further flags of each kind. For admins and
+managers.`,
 		Example:           "  warren sources set core-switch --every 30s --tag +core\n  warren sources set shop --poller ''",
 		Args:              exactArgs("NAME"),
 		ValidArgsFunction: a.completing(sourceNames),

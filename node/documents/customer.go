@@ -44,7 +44,7 @@ func hidden(v *document.Version, reader fleet.Scope) bool {
 		return false
 	case kind.Delegable && reader.Name != "" && !reader.Admin:
 		return !slices.Contains(reader.Manages, v.Customer)
-	case !reader.Confined(), v.Author == reader.Name, v.Customer == document.EveryCustomer, v.Kind == document.Provider, v.Kind == fleet.SilenceDocument:
+	case !reader.Confined(), v.Author == reader.Name, v.Customer == document.EveryCustomer, forEveryTechnician(v.Kind), v.Kind == fleet.SilenceDocument:
 		return false
 	case v.Kind == document.Customer:
 		return !reader.HasCustomer(v.Name)

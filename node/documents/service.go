@@ -69,6 +69,11 @@ func (s Service) Read(ctx context.Context, req *fleetv1.ReadDocumentsRequest) (*
 	return out, nil
 }
 
+// forEveryTechnician tells that a kind's one document says nothing about any customer.
+func forEveryTechnician(kind string) bool {
+	return kind == document.Provider || kind == document.Packages
+}
+
 // mayRead refuses a caller who is not among the Readers of the kind.
 func mayRead(scope fleet.Scope, kind string) error {
 	rules, known := document.KindOf(kind)
@@ -80,7 +85,7 @@ func mayRead(scope fleet.Scope, kind string) error {
 	case scope.Name != "" && !scope.Admin && rules.Readers == document.Admins && (!rules.Delegable || len(scope.Manages) == 0):
 		return fault.New(fault.Denied, "technician %q is not an admin", scope.Name).
 			Try("again on an admin's machine; warren technicians lists them").Says(fault.NotAdmin)
-	case scope.Confined() && !rules.Named && kind != document.Provider:
+	case scope.Confined() && !rules.Named && !forEveryTechnician(kind):
 		return fault.New(fault.Denied, "the %s file is for all customers, and technician %q sees only some", kind, scope.Name).Try("ask an admin")
 	}
 	return nil
