@@ -70,7 +70,7 @@ func Free(h statedir.Files, link invite.Link) error {
 	}
 	name := m.Name
 	if _, self, ok := stored(h); ok {
-		if self.Revoked {
+		if self.Gone() {
 			return fault.New(fault.Conflict, "this machine was revoked, and still has its old keys of mesh %q", m.MeshName).
 				Try("warren leave, then join again with the same link")
 		}

@@ -24,6 +24,7 @@ func (p *parser) customerSettings(root *yaml.Node) *settings {
 	for _, n := range p.list(f["receivers"]) {
 		if s.server == nil {
 			p.fail(n.Line, `the mesh has no mail server; ask an admin to add "smtp" to its receivers file`)
+			return s
 		}
 		p.fields(n, "name", "mail", "language")
 	}
