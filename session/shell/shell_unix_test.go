@@ -455,6 +455,10 @@ func TestEnvironmentIsClean(t *testing.T) {
 		"HOME": home, "USER": me(t), "LOGNAME": me(t), "SHELL": got["SHELL"], "PATH": got["PATH"],
 		"WARREN_TECHNICIAN": "tess", "LANG": "de_DE.UTF-8", "LC_TIME": "C", "COLORTERM": "truecolor",
 	}
+	runtimeFolder := "/run/user/" + strconv.Itoa(os.Getuid())
+	if _, err := os.Stat(runtimeFolder); err == nil {
+		want["XDG_RUNTIME_DIR"] = runtimeFolder
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
