@@ -12,10 +12,12 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"warren/internal/restictest"
+	"warren/internal/waittest"
 )
 
 // TestResticPackage packs this system's restic under all three names, and reads what nfpm is told.
 func TestResticPackage(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	restic := restictest.Program(t)
 	r := release{
