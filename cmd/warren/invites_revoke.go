@@ -34,9 +34,9 @@ func newInvitesRevoke(a *app) *cobra.Command {
 		Long: `Cancel an invite, so that its link no longer works. Admins can cancel any
 invite, and every technician their own.
 
-The machines that have joined with it stay, unless an admin gives --machines. The
-command then cancels the invite, lists its machines and asks before it revokes
-them for good.`,
+The machines that have joined with it stay, unless an admin gives --machines.
+The command then cancels the invite, lists its machines and asks before it
+revokes them for good.`,
 		Example: "  warren invites revoke 1a2b3c4d5e6f7a8b\n  warren invites revoke 1a2b3c4d5e6f7a8b --machines --keep-confirmed",
 		Args:    exactArgs("ID"),
 		RunE:    a.asking(r.run),
