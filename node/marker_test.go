@@ -350,7 +350,7 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 			}
 		}
 	}
-	for _, o := range p.callers {
+	for _, o := range p.callers[:5] {
 		o.inside(func(h host.Host) { p.sweepOthers(o.name, h) })
 	}
 
@@ -388,7 +388,16 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 		t.Errorf("an admin does not find the marker in the recordings: %s", found)
 	}
 	t.Logf("an admin finds the marker on %d routes", len(admin.found))
+}
 
+// A manager's sweeps have a mesh of their own, which keeps them out of the time that CI has.
+func TestAManagerSeesNoOtherCustomer(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	restictest.Program(t)
+	p := newProvider(t)
+	manager := p.callers[5]
+	manager.inside(func(h host.Host) { p.sweepOthers(manager.name, h) })
 	// This comes last, because the requests of a manager do change and remove the machines of acme.
 	p.sweep(manager.socket()).findsNothing("the manager on their socket", 20)
 }

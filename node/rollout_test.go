@@ -53,9 +53,9 @@ func TestAManagerApproves500MachinesAtOnce(t *testing.T) {
 	until(t, patience, "the customer is added", func() bool { return hq.run("customers", "add", "acme", "--yes").code == 0 })
 	jo := m.join(hq, "jo", "--role", "technician")
 	hq.must("technicians", "grant", "jo", "--on", "customer:acme", "--manage", "--yes")
-	agree(t, hq, jo)
+	agree(t, hq, jo, m.join(hq, "poller", "--customer", "acme"))
+	jo.must("sources", "add", "tcp", "pc-7-acme", "127.0.0.1:1", "--poller", "poller")
 	claimMany(t, read[madeInvite](jo, "invite", "--customer", "acme", "--uses", "500").Link, 500)
-	hq.must("sources", "add", "tcp", "pc-7-acme", "127.0.0.1:1", "--poller", "hq", "--customer", "acme")
 
 	passphrase := m.file("passphrase", "a long passphrase")
 	jo.must("technicians", "passphrase", "--secret-file", passphrase)
@@ -65,7 +65,7 @@ func TestAManagerApproves500MachinesAtOnce(t *testing.T) {
 	began := time.Now()
 	approved := read[struct{ Approved []struct{ Name string } }](jo, "approve", "--all", "--yes").Approved
 	t.Logf("%d machines were approved in %s", len(approved), time.Since(began))
-	if members := len(read[[]any](hq, "devices")); len(approved) != 500 || members != 503 {
+	if members := len(read[[]any](hq, "devices")); len(approved) != 500 || members != 504 {
 		t.Errorf("%d were approved, and the mesh has %d members and sources", len(approved), members)
 	}
 	for _, machine := range approved {
