@@ -13,20 +13,27 @@ import (
 // connect it, so that the Directory does not grow with the mesh. also, unless nil, is called for
 // every machine in force, and keeps those of which it is true. p may be nil.
 func (p *Policy) Around(self identity.NodeID, log *trust.Log, now time.Time, also func(trust.Device) bool) (Directory, time.Time) {
+	own, _ := log.Device(self)
+	concerns := p.concerning(own, log)
+	dir, until := members(log, now, func(d trust.Device) bool { return also != nil && also(d) || concerns(d) })
+	return dir, sooner(until, p.NextChange(log, now))
+}
+
+// concerning gives a function that tells whether a machine can matter to own.
+func (p *Policy) concerning(own trust.Device, log *trust.Log) func(trust.Device) bool {
+	plain := func(d trust.Device) bool {
+		return len(d.Roles) == 1 && d.Roles[0] == trust.RoleDevice && d.Client == nil
+	}
+	if _, works := log.TechnicianOfNode(own.ID); works || !plain(own) {
+		return func(trust.Device) bool { return true }
+	}
 	works := map[identity.NodeID]bool{}
 	for _, t := range log.Technicians() {
 		works[t.Node] = true
 	}
-	plain := func(d trust.Device) bool {
-		return len(d.Roles) == 1 && d.Roles[0] == trust.RoleDevice && d.Client == nil && !works[d.ID]
-	}
-	own, _ := log.Device(self)
 	near := &neighbours{known: map[[2]string]placed{}}
 	near.find(p, own)
-	dir, until := members(log, now, func(d trust.Device) bool {
-		return also != nil && also(d) || !plain(own) || !plain(d) || d.ID == self || near.has(d)
-	})
-	return dir, sooner(until, p.NextChange(log, now))
+	return func(d trust.Device) bool { return !plain(d) || works[d.ID] || d.ID == own.ID || near.has(d) }
 }
 
 // neighbours are the plain devices that may have an "ip" grant with one of them. They can be

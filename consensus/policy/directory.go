@@ -297,14 +297,22 @@ func (x *index) targets(s Selector) set {
 	case InRole:
 		return x.roles[s.Name]
 	case OfCustomer:
-		return x.customers[s.Name].without(x.exits)
+		return x.withoutExits(x.customers[s.Name])
 	case AtSite:
-		return x.sites[s.Name].without(x.exits)
+		return x.withoutExits(x.sites[s.Name])
 	case Name:
 		return x.named(s.Name)
 	case InGroup:
 	}
 	return nil
+}
+
+// withoutExits copies s only if that is needed.
+func (x *index) withoutExits(s set) set {
+	if s.meets(x.exits) {
+		return s.without(x.exits)
+	}
+	return s
 }
 
 // named is what a name selects, or nil. In a Question it may be "HOST.SITE" or an address.

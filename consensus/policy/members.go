@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"warren/consensus/trust"
@@ -33,6 +34,7 @@ func members(log trust.Records, now time.Time, keep func(trust.Device) bool) (di
 		}
 	}
 	dir.Clock = clockOf(log, now)
+	var kept []*Device // pointers sort several times faster than devices
 	var gateways []trust.Device
 	controllers, overlay := log.Controllers(), log.Mesh().Prefix()
 	for d := range log.DevicesByID() {
@@ -52,15 +54,16 @@ func members(log trust.Records, now time.Time, keep func(trust.Device) bool) (di
 		if !keep(d) {
 			continue
 		}
-		if n := len(dir.Devices); n == cap(dir.Devices) {
-			dir.Devices = slices.Grow(dir.Devices, n) // append grows by quarters
-		}
-		dir.Devices = append(dir.Devices, member(overlay, d, controller))
+		kept = append(kept, new(member(overlay, d, controller)))
 		if d.IsGateway() {
 			gateways = append(gateways, d)
 		}
 	}
-	slices.SortFunc(dir.Devices, func(a, b Device) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(kept, func(a, b *Device) int { return strings.Compare(a.Name, b.Name) })
+	dir.Devices = slices.Grow(dir.Devices, len(kept))
+	for _, d := range kept {
+		dir.Devices = append(dir.Devices, *d)
+	}
 	dir.attach(gateways, log.Sites())
 	for _, t := range log.Technicians() {
 		if !t.Revoked && within(now, t.NotBefore, t.NotAfter, 0, next) && !dir.Clock.Ended(t.NotAfter) {

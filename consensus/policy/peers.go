@@ -29,7 +29,7 @@ func (c *Compiled) Peers(device identity.NodeID) iter.Seq[*Device] {
 // behind it, has a grant with, in either direction.
 func (c *Compiled) Remote(device identity.NodeID) Parties {
 	d, ok := c.x.byID[device]
-	if !ok {
+	if !ok || c.x.clients.empty() && len(c.x.dir.Resources) == 0 {
 		return Parties{}
 	}
 	here := c.x.servedBy(d)

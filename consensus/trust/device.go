@@ -2,6 +2,7 @@ package trust
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"iter"
 	"net/netip"
@@ -247,7 +248,7 @@ func (l *Log) Technicians() []Technician {
 		out = append(out, l.currentTechnician(t))
 	}
 	slices.SortFunc(out, func(a, b Technician) int {
-		return strings.Compare(a.Name+"\x00"+string(a.Key), b.Name+"\x00"+string(b.Key))
+		return cmp.Or(strings.Compare(a.Name, b.Name), bytes.Compare(a.Key, b.Key))
 	})
 	return out
 }

@@ -17,6 +17,9 @@ const unaccented = "aaaaaaaceeeeiiiidnooooo-ouuuuyts" + "aaaaaaaceeeeiiiidnooooo
 // "Zürich" is "zurich". A name with letters of another script ends in a hash of the
 // name. Only the empty name has an empty label, and a label is its own label.
 func Label(name string) string {
+	if ValidName(name) && !strings.Contains(name, "--") {
+		return name
+	}
 	var letters strings.Builder
 	lossy := false
 	for _, r := range name {

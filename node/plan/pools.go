@@ -74,12 +74,12 @@ func (b *builder) pool() {
 		works[t.Node] = true
 	}
 	core := func(id identity.NodeID, roles []string) bool { return works[id] || MayRelay(roles) }
+	selfIsCore := core(b.self.ID, b.self.Roles)
 	for i := range b.dir.Devices {
 		switch d := &b.dir.Devices[i]; {
-		case b.findPeer(d.ID) == nil:
-		case older(d.ID):
+		case older(d.ID) && b.findPeer(d.ID) != nil:
 			p.Older = append(p.Older, d.ID)
-		case core(d.ID, d.Roles) && core(b.self.ID, b.self.Roles):
+		case selfIsCore && core(d.ID, d.Roles) && b.findPeer(d.ID) != nil:
 			p.Members = append(p.Members, d.ID)
 		}
 	}

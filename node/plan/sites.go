@@ -3,6 +3,7 @@ package plan
 import (
 	"bytes"
 	"slices"
+	"sort"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"
@@ -93,7 +94,7 @@ func (b *builder) peersAmong(ids []identity.NodeID) []identity.NodeID {
 
 func (b *builder) findPeer(id identity.NodeID) *mesh.Peer {
 	peers := b.plan.Mesh.Peers
-	if i, ok := slices.BinarySearchFunc(peers, id, func(p mesh.Peer, id identity.NodeID) int { return bytes.Compare(p.ID[:], id[:]) }); ok {
+	if i, ok := sort.Find(len(peers), func(i int) int { return bytes.Compare(id[:], peers[i].ID[:]) }); ok {
 		return &peers[i]
 	}
 	return nil
