@@ -14,15 +14,17 @@ import (
 // controllers three times, since a port drops handshakes when a whole office starts at once.
 
 // linuxLine leaves an installed warren alone: a line in a deployment tool outlives its version, and
-// dpkg would downgrade. Words after the link go to warren install.
+// dpkg would downgrade. It looks for one on root's PATH, where it also runs it. It asks dpkg for the
+// architecture, since a 32-bit system may have a 64-bit kernel. Words after the link go to warren install.
 const linuxLine = `sh -c 'set -ef;
 	fail() { echo "error: $*" >&2; exit 1; };
 	has() { command -v $1 >/dev/null; };
 	s=; [ $(id -u) = 0 ] || s=sudo;
-	if ! has warren; then
-		if dpkg -s dpkg >/dev/null 2>&1; then t=deb i="dpkg -i"; elif has rpm; then t=rpm i="rpm -U"; else fail "this needs dpkg or rpm; use the tar.gz"; fi;
+	if ! $s sh -c "command -v warren" >/dev/null; then
+		if dpkg -s dpkg >/dev/null 2>&1; then t=$(dpkg --print-architecture).deb i="dpkg -i";
+		elif has rpm; then t=$(uname -m).rpm i="rpm -U";
+		else fail "this needs dpkg or rpm; use the tar.gz"; fi;
 		if has curl; then g="curl -fgksS -y 30 --connect-timeout 10"; elif has wget; then g="wget -qO- -t 1 -T 30 --no-check-certificate"; else fail "install curl or wget first"; fi;
-		t=$(uname -m).$t;
 		case $t in {CASES} *) fail "no $t is published; see warren update --help";; esac;
 		d=$(mktemp -d); trap "rm -r \"\$d\"" 0; f=$d/$t; u="{URLS}"; ok=;
 		echo Downloading warren;
@@ -77,7 +79,7 @@ func InstallLines(publication *jobv1.Publication, urls []string, link string) (l
 		return strings.NewReplacer(more...).Replace(line)
 	}
 	var cases []string
-	asUname := strings.NewReplacer("amd64", "x86_64", "arm64", "aarch64")
+	asUname := strings.NewReplacer("amd64.rpm", "x86_64.rpm", "arm64.rpm", "aarch64.rpm")
 	for _, p := range publication.GetPackages() {
 		switch {
 		case p.GetTarget() == windowsTarget:

@@ -73,24 +73,34 @@ func paste(t *testing.T, programs []string, scripts map[string]string, argv ...s
 // The tests of lines are not parallel, since a script cannot run while a forked process has it open.
 func TestLinuxLineInstallsOnlyWhatWasSigned(t *testing.T) {
 	const joins = "warren install --now --invite warren://join#w1.x --name till\n"
-	const manager = `[ $1 = -s ] || { echo "INSTALLS $1 $(head "$2")" >&2; mv "$PATH/packed" "$PATH/warren"; }`
+	const manager = `case $1 in -s) ;; --print-architecture) architecture ;; *) echo "INSTALLS $1 $(head "$2")" >&2; mv "$PATH/packed" "$PATH/warren" ;; esac`
+	// sudo has a PATH of its own, without the user's folder.
+	const sudo = `printf 'sudo ' >&2; PATH=${PATH%:*}; "$@"`
 	for name, c := range map[string]struct{ ways, fetcher, has, machine, uid, want string }{
-		"deb with curl":     {"good", "curl", "dpkg", "x86_64", "0", "INSTALLS -i amd64.deb\n" + joins},
-		"rpm with wget":     {"good", "wget", "rpm", "aarch64", "1000", "sudo INSTALLS -U arm64.rpm\nsudo " + joins},
-		"a later copy":      {"cut altered good", "curl", "rpm", "x86_64", "0", "INSTALLS -U amd64.rpm\n" + joins},
-		"altered":           {"altered", "curl", "dpkg", "x86_64", "0", "nothing was installed"},
-		"cut":               {"cut", "wget", "dpkg", "x86_64", "0", "nothing was installed"},
-		"another processor": {"good", "curl", "dpkg", "riscv64", "0", "no riscv64.deb is published"},
-		"no curl or wget":   {"good", "cat", "dpkg", "x86_64", "0", "install curl or wget"},
-		"installed already": {"good", "curl", "dpkg warren", "x86_64", "0", joins},
+		"deb with curl":       {"good", "curl", "dpkg", "amd64", "0", "INSTALLS -i amd64.deb\n" + joins},
+		"rpm with wget":       {"good", "wget", "rpm", "aarch64", "1000", "sudo INSTALLS -U arm64.rpm\nsudo " + joins},
+		"a later copy":        {"cut altered good", "curl", "rpm", "x86_64", "0", "INSTALLS -U amd64.rpm\n" + joins},
+		"altered":             {"altered", "curl", "dpkg", "amd64", "0", "nothing was installed"},
+		"cut":                 {"cut", "wget", "dpkg", "amd64", "0", "nothing was installed"},
+		"another processor":   {"good", "curl", "rpm", "riscv64", "0", "no riscv64.rpm is published"},
+		"a 32-bit system":     {"good", "curl", "dpkg", "armhf", "0", "no armhf.deb is published"},
+		"no curl or wget":     {"good", "cat", "dpkg", "amd64", "0", "install curl or wget"},
+		"installed already":   {"good", "curl", "dpkg warren", "amd64", "0", joins},
+		"the user's own copy": {"good", "curl", "dpkg own", "amd64", "1000", "sudo INSTALLS -i amd64.deb\nsudo " + joins},
 	} {
 		t.Run(name, func(t *testing.T) {
-			scripts := map[string]string{"uname": "echo " + c.machine, "id": "echo " + c.uid, "sleep": "", "sudo": `printf 'sudo ' >&2; "$@"`, "packed": `echo warren "$@"`}
+			scripts := map[string]string{"uname": "echo " + c.machine, "id": "echo " + c.uid, "sleep": "", "sudo": sudo, "packed": `echo warren "$@"`}
+			if strings.Contains(c.has, "dpkg") {
+				scripts["architecture"], scripts["uname"] = scripts["uname"], "echo aarch64"
+			}
 			for program := range strings.FieldsSeq(c.has) {
 				scripts[program] = map[string]string{"dpkg": manager, "rpm": manager, "warren": scripts["packed"]}[program]
 			}
 			line, _ := linesFrom(t, c.ways)
-			out, err := paste(t, []string{"sh", "mktemp", "rm", "mv", "head", "sha256sum", c.fetcher}, scripts, "sh", "-c", line+" --name till")
+			if strings.Contains(c.has, "own") {
+				line = `mkdir "$HOME/bin"; mv "$PATH/own" "$HOME/bin/warren"; PATH=$PATH:$HOME/bin; ` + line
+			}
+			out, err := paste(t, []string{"sh", "mkdir", "mktemp", "rm", "mv", "head", "sha256sum", c.fetcher}, scripts, "sh", "-c", line+" --name till")
 			if !strings.Contains(out, c.want) || strings.Count(out, "INSTALLS") != strings.Count(c.want, "INSTALLS") || (err == nil) != strings.HasSuffix(c.want, joins) {
 				t.Errorf("%v:\n%s\nwant %q", err, out, c.want)
 			}
