@@ -16,6 +16,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
+	"warren/fleet/receivers"
 	"warren/internal/rpc"
 )
 
@@ -53,10 +54,18 @@ func (s service) find(name string, eligible func(*receiver) bool) ([]*receiver, 
 		return nil, 0, rpc.Refuse(connect.CodeNotFound, "warren alerts notify apply FILE", "there are no receivers yet")
 	case name == "":
 		return known.receivers, s.revision, nil
-	case known.receiver(name) == nil:
-		return nil, 0, rpc.Refuse(connect.CodeNotFound, "warren alerts notify show", "there is no receiver named %q", name)
+	case known.receiver(name) != nil:
+		return []*receiver{known.receiver(name)}, s.revision, nil
 	}
-	return []*receiver{known.receiver(name)}, s.revision, nil
+	// A customer's own file has the name without the code.
+	own := slices.DeleteFunc(known.receivers, func(r *receiver) bool { return r.name != receivers.CustomerName(r.customer, name) })
+	switch len(own) {
+	case 0:
+		return nil, 0, rpc.Refuse(connect.CodeNotFound, "warren alerts notify show", "there is no receiver named %q", name)
+	case 1:
+		return own, s.revision, nil
+	}
+	return nil, 0, rpc.Refuse(connect.CodeInvalidArgument, "the whole name, such as "+own[0].name, "several customers have a receiver named %q", name)
 }
 
 func (s service) Check(ctx context.Context, req *fleetv1.CheckReceiversRequest) (*fleetv1.CheckReceiversResponse, error) {
@@ -105,16 +114,16 @@ func (s service) Test(ctx context.Context, req *fleetv1.TestReceiversRequest) (*
 	if !scope.Admin && len(scope.Manages) == 0 {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "ask an admin", "only admins may send test notifications")
 	}
-	receivers, revision, err := s.find(req.GetReceiver(), func(r *receiver) bool { return scope.Admin || slices.Contains(scope.Manages, r.customer) })
+	chosen, revision, err := s.find(req.GetReceiver(), func(r *receiver) bool { return scope.Admin || slices.Contains(scope.Manages, r.customer) })
 	if err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
 	mesh := s.roster.GetMesh()
 	s.mu.Unlock()
-	out := &fleetv1.ReceiverList{Receivers: make([]*fleetv1.ReceiverState, len(receivers))}
+	out := &fleetv1.ReceiverList{Receivers: make([]*fleetv1.ReceiverState, len(chosen))}
 	var wg sync.WaitGroup
-	for i, r := range receivers {
+	for i, r := range chosen {
 		wg.Go(func() {
 			sending, cancel := context.WithTimeout(ctx, sendTimeout)
 			defer cancel()
@@ -153,11 +162,11 @@ func (s service) Mail(ctx context.Context, req *fleetv1.MailReportRequest) (*fle
 		return &fleetv1.MailReportResponse{Sent: true}, nil
 	}
 	// A report may cover other customers than the one whose manager chooses the addresses.
-	receivers, revision, err := s.find(name, func(r *receiver) bool { return r.customer == "" })
+	chosen, revision, err := s.find(name, func(r *receiver) bool { return r.customer == "" })
 	if err != nil {
 		return nil, err
 	}
-	mailer, ok := receivers[0].sender.(*mailer)
+	mailer, ok := chosen[0].sender.(*mailer)
 	if !ok || name == "" {
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "warren alerts notify show", "%q is not a mail receiver", name)
 	}
