@@ -34,8 +34,10 @@ type Client struct {
 // Stored is a controller's answer, verified.
 type Stored struct {
 	Versions []*fleetv1.DocumentVersion
-	sequence uint64
-	Now      time.Time // the controller's clock
+	// TakenNames are those of sources that are hidden from a manager. Nothing verifies them.
+	TakenNames []string
+	sequence   uint64
+	Now        time.Time // the controller's clock
 }
 
 // InForce is the version of one document's history that counts, or nil.
@@ -70,7 +72,7 @@ func (c *Client) ReadAsMachine(ctx context.Context, kind string, name *string) (
 	if err != nil {
 		return Stored{}, err
 	}
-	out := Stored{sequence: r.GetSequence(), Now: time.UnixMilli(r.GetNow())}
+	out := Stored{TakenNames: r.GetTakenNames(), sequence: r.GetSequence(), Now: time.UnixMilli(r.GetNow())}
 	for _, raw := range r.GetVersions() {
 		v, err := openVersion(raw, c.View.Now().Log)
 		if err == nil && (v.GetKind() != kind || name != nil && v.GetName() != *name) {

@@ -3,6 +3,7 @@ package documents
 import (
 	"context"
 	"slices"
+	"strings"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/document"
@@ -50,4 +51,10 @@ func hidden(v *document.Version, reader fleet.Scope) bool {
 		return !reader.HasCustomer(v.Name)
 	}
 	return v.Customer == "" || !reader.HasCustomer(v.Customer)
+}
+
+// takesManagedName tells that a version is a source whose name ends in the code of a customer that
+// the reader manages.
+func takesManagedName(v *document.Version, reader fleet.Scope) bool {
+	return v.Kind == document.Source && slices.ContainsFunc(reader.Manages, func(code string) bool { return strings.HasSuffix(v.Name, "-"+code) })
 }

@@ -50,6 +50,9 @@ func (s Service) Read(ctx context.Context, req *fleetv1.ReadDocumentsRequest) (*
 	}
 	out := &fleetv1.ReadDocumentsResponse{Sequence: set.Sequence(), Now: now.UnixMilli()}
 	for i, v := range versions {
+		if hidden(v, scope) && (i == 0 || req.Name == nil) && v.InForce(now) && takesManagedName(v, scope) {
+			out.TakenNames = append(out.TakenNames, v.Name)
+		}
 		if hidden(v, scope) || v.Kind == fleet.SilenceDocument && !concerns(v, scope, roster) {
 			if i == 0 && req.Name != nil { // an earlier version would pass for the one in force
 				break

@@ -54,13 +54,16 @@ func (e *Editor) SourceLookup(ctx context.Context, lookups int) func(name string
 	if lookups <= 1 {
 		return func(name string) bool {
 			stored, err := read(&name)
-			return err == nil && stored.InForce() != nil
+			return err == nil && (stored.InForce() != nil || slices.Contains(stored.TakenNames, name))
 		}
 	}
 	all, _ := read(nil) // where no controller answers, the change itself will say so
 	names := map[string]bool{}
 	for _, source := range all.Versions {
 		names[source.GetName()] = true
+	}
+	for _, name := range all.TakenNames {
+		names[name] = true
 	}
 	return func(name string) bool { return names[name] }
 }

@@ -1022,7 +1022,9 @@ type ReadDocumentsResponse struct {
 	// How many changes of documents this controller has applied.
 	Sequence uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// The controller's clock.
-	Now           int64 `protobuf:"varint,3,opt,name=now,proto3" json:"now,omitempty"`
+	Now int64 `protobuf:"varint,3,opt,name=now,proto3" json:"now,omitempty"`
+	// The names of hidden sources that the reader, as a manager, could otherwise give to a machine.
+	TakenNames    []string `protobuf:"bytes,4,rep,name=taken_names,json=takenNames,proto3" json:"taken_names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1076,6 +1078,13 @@ func (x *ReadDocumentsResponse) GetNow() int64 {
 		return x.Now
 	}
 	return 0
+}
+
+func (x *ReadDocumentsResponse) GetTakenNames() []string {
+	if x != nil {
+		return x.TakenNames
+	}
+	return nil
 }
 
 type AwaitDocumentsRequest struct {
@@ -1238,11 +1247,13 @@ const file_warren_fleet_v1_document_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x17\n" +
 	"\x04name\x18\x02 \x01(\tH\x00R\x04name\x88\x01\x01\x12\x16\n" +
 	"\x06sealed\x18\x03 \x01(\bR\x06sealedB\a\n" +
-	"\x05_name\"a\n" +
+	"\x05_name\"\x82\x01\n" +
 	"\x15ReadDocumentsResponse\x12\x1a\n" +
 	"\bversions\x18\x01 \x03(\fR\bversions\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x10\n" +
-	"\x03now\x18\x03 \x01(\x03R\x03now\"3\n" +
+	"\x03now\x18\x03 \x01(\x03R\x03now\x12\x1f\n" +
+	"\vtaken_names\x18\x04 \x03(\tR\n" +
+	"takenNames\"3\n" +
 	"\x15AwaitDocumentsRequest\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\"\x18\n" +
 	"\x16AwaitDocumentsResponse2\xb8\x03\n" +
