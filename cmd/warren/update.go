@@ -47,7 +47,8 @@ stops the job.
 
 With --publish and no SELECTOR, no machine is updated. The controllers offer the
 deb, rpm and MSI files to new machines, in place of those published before, and
-warren invite shows a line that downloads, checks and installs one.`,
+warren invite shows a line that downloads, checks and installs one.
+--unpublish ends that.`,
 		Example: `  warren update true --when-online -- dist/*
   warren update tag:kiosk --pause 10m -- warren_1.2.0-1_amd64.deb
   warren update tag:desk -- warren_1.2.0_windows_amd64.zip

@@ -24,29 +24,36 @@ type publishedPackagesJSON struct {
 	DryRun   bool                   `json:"dry_run"`
 }
 
-// addPublish gives warren update the flag --publish, with which it creates no job.
+// addPublish gives warren update the flags --publish and --unpublish, with which it creates no job.
 func (a *app) addPublish(cmd *cobra.Command) {
 	publish := cmd.Flags().Bool("publish", false, "offer the packages to new machines, and update none")
+	unpublish := cmd.Flags().Bool("unpublish", false, "stop offering packages to new machines")
 	rollOut := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if !*publish {
+		if !*publish && !*unpublish {
 			return rollOut(cmd, args)
 		}
-		if err := checkPublishUsage(cmd, args); err != nil {
+		if err := checkPublishUsage(cmd, args, *publish); err != nil {
 			return err
 		}
 		dry, _ := cmd.Flags().GetBool("dry-run") // the flag is there
 		return a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+			if *unpublish {
+				return a.unpublishPackages(ctx, c, dry)
+			}
 			return a.publishPackages(ctx, c, args, dry)
 		})(cmd, args)
 	}
 }
 
-func checkPublishUsage(cmd *cobra.Command, args []string) error {
-	const hint = "warren update --publish -- FILE..."
+func checkPublishUsage(cmd *cobra.Command, args []string, publish bool) error {
+	mode, hint := "unpublish", "warren update --unpublish"
+	if publish {
+		mode, hint = "publish", "warren update --publish -- FILE..."
+	}
 	var surplus string
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Changed && f.Name != "publish" && f.Name != "dry-run" {
+		if f.Changed && f.Name != mode && f.Name != "dry-run" {
 			surplus = "--" + f.Name
 		}
 	})
@@ -55,10 +62,33 @@ func checkPublishUsage(cmd *cobra.Command, args []string) error {
 	}
 	switch {
 	case surplus != "":
-		return fault.New(fault.Invalid, "--publish updates no machine, so it takes no %s", surplus).Try(hint)
-	case len(args) == 0:
-		return fault.New(fault.Invalid, "FILE is missing").Try(hint)
+		return fault.New(fault.Invalid, "--%s updates no machine, so it takes no %s", mode, surplus).Try("%s", hint)
+	case publish && len(args) == 0:
+		return fault.New(fault.Invalid, "FILE is missing").Try("%s", hint)
+	case !publish && len(args) > 0:
+		return fault.New(fault.Invalid, "--unpublish is for all packages, and takes no arguments").Try("%s", hint)
 	}
+	return nil
+}
+
+func (a *app) unpublishPackages(ctx context.Context, c *client.Local, dry bool) error {
+	if _, err := c.Releases.Unpublish(ctx, &jobv1.UnpublishPackagesRequest{DryRun: true}); err != nil {
+		return err
+	}
+	done := "Would stop offering packages to new machines."
+	if !dry {
+		if err := a.confirm("Stop offering packages? All install lines stop working."); err != nil {
+			return err
+		}
+		if _, err := c.Releases.Unpublish(ctx, &jobv1.UnpublishPackagesRequest{}); err != nil {
+			return err
+		}
+		done = "No packages are published now. The links in earlier install lines still work until you revoke them."
+	}
+	if a.json {
+		return a.printJSON(publishedPackagesJSON{Packages: []publishedPackageJSON{}, DryRun: dry})
+	}
+	a.say("%s", done)
 	return nil
 }
 

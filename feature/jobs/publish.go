@@ -40,6 +40,20 @@ func (s releaseService) Publish(ctx context.Context, req *jobv1.PublishPackagesR
 	return &jobv1.PublishPackagesResponse{}, nil
 }
 
+// Unpublish implements ReleaseService.
+func (s releaseService) Unpublish(ctx context.Context, req *jobv1.UnpublishPackagesRequest) (*jobv1.UnpublishPackagesResponse, error) {
+	writer, err := s.jobs.documents.NewWriter(ctx, document.Draft{Kind: document.Packages, Deleted: true})
+	if err != nil {
+		return nil, err
+	}
+	writer.DryRun = req.GetDryRun()
+	_, err = writer.Write(ctx)
+	if fault.KindOf(err) == fault.NotFound {
+		return nil, fault.New(fault.NotFound, "no packages are published").Try(publishHint)
+	}
+	return &jobv1.UnpublishPackagesResponse{}, err
+}
+
 // InstallLines implements ReleaseService.
 func (s releaseService) InstallLines(ctx context.Context, req *jobv1.InstallLinesRequest) (*jobv1.InstallLinesResponse, error) {
 	if _, err := s.jobs.caller.Who(ctx); err != nil {

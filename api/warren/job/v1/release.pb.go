@@ -272,6 +272,86 @@ func (*PublishPackagesResponse) Descriptor() ([]byte, []int) {
 	return file_warren_job_v1_release_proto_rawDescGZIP(), []int{4}
 }
 
+type UnpublishPackagesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	DryRun        bool                   `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnpublishPackagesRequest) Reset() {
+	*x = UnpublishPackagesRequest{}
+	mi := &file_warren_job_v1_release_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnpublishPackagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnpublishPackagesRequest) ProtoMessage() {}
+
+func (x *UnpublishPackagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_release_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnpublishPackagesRequest.ProtoReflect.Descriptor instead.
+func (*UnpublishPackagesRequest) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_release_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *UnpublishPackagesRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type UnpublishPackagesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnpublishPackagesResponse) Reset() {
+	*x = UnpublishPackagesResponse{}
+	mi := &file_warren_job_v1_release_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnpublishPackagesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnpublishPackagesResponse) ProtoMessage() {}
+
+func (x *UnpublishPackagesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_release_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnpublishPackagesResponse.ProtoReflect.Descriptor instead.
+func (*UnpublishPackagesResponse) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_release_proto_rawDescGZIP(), []int{6}
+}
+
 type InstallLinesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// It does not leave this machine.
@@ -282,7 +362,7 @@ type InstallLinesRequest struct {
 
 func (x *InstallLinesRequest) Reset() {
 	*x = InstallLinesRequest{}
-	mi := &file_warren_job_v1_release_proto_msgTypes[5]
+	mi := &file_warren_job_v1_release_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -294,7 +374,7 @@ func (x *InstallLinesRequest) String() string {
 func (*InstallLinesRequest) ProtoMessage() {}
 
 func (x *InstallLinesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_release_proto_msgTypes[5]
+	mi := &file_warren_job_v1_release_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -307,7 +387,7 @@ func (x *InstallLinesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLinesRequest.ProtoReflect.Descriptor instead.
 func (*InstallLinesRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_release_proto_rawDescGZIP(), []int{5}
+	return file_warren_job_v1_release_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *InstallLinesRequest) GetLink() string {
@@ -330,7 +410,7 @@ type InstallLinesResponse struct {
 
 func (x *InstallLinesResponse) Reset() {
 	*x = InstallLinesResponse{}
-	mi := &file_warren_job_v1_release_proto_msgTypes[6]
+	mi := &file_warren_job_v1_release_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -342,7 +422,7 @@ func (x *InstallLinesResponse) String() string {
 func (*InstallLinesResponse) ProtoMessage() {}
 
 func (x *InstallLinesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_release_proto_msgTypes[6]
+	mi := &file_warren_job_v1_release_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -355,7 +435,7 @@ func (x *InstallLinesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLinesResponse.ProtoReflect.Descriptor instead.
 func (*InstallLinesResponse) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_release_proto_rawDescGZIP(), []int{6}
+	return file_warren_job_v1_release_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *InstallLinesResponse) GetVersion() string {
@@ -399,16 +479,20 @@ const file_warren_job_v1_release_proto_rawDesc = "" +
 	"\x16PublishPackagesRequest\x12<\n" +
 	"\vpublication\x18\x01 \x01(\v2\x1a.warren.job.v1.PublicationR\vpublication\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\x19\n" +
-	"\x17PublishPackagesResponse\")\n" +
+	"\x17PublishPackagesResponse\"3\n" +
+	"\x18UnpublishPackagesRequest\x12\x17\n" +
+	"\adry_run\x18\x01 \x01(\bR\x06dryRun\"\x1b\n" +
+	"\x19UnpublishPackagesResponse\")\n" +
 	"\x13InstallLinesRequest\x12\x12\n" +
 	"\x04link\x18\x01 \x01(\tR\x04link\"`\n" +
 	"\x14InstallLinesResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x14\n" +
 	"\x05linux\x18\x02 \x01(\tR\x05linux\x12\x18\n" +
-	"\awindows\x18\x03 \x01(\tR\awindows2\x8d\x02\n" +
+	"\awindows\x18\x03 \x01(\tR\awindows2\xed\x02\n" +
 	"\x0eReleaseService\x12H\n" +
 	"\bDescribe\x12%.warren.job.v1.DescribeReleaseRequest\x1a\x15.warren.job.v1.Action\x12X\n" +
-	"\aPublish\x12%.warren.job.v1.PublishPackagesRequest\x1a&.warren.job.v1.PublishPackagesResponse\x12W\n" +
+	"\aPublish\x12%.warren.job.v1.PublishPackagesRequest\x1a&.warren.job.v1.PublishPackagesResponse\x12^\n" +
+	"\tUnpublish\x12'.warren.job.v1.UnpublishPackagesRequest\x1a(.warren.job.v1.UnpublishPackagesResponse\x12W\n" +
 	"\fInstallLines\x12\".warren.job.v1.InstallLinesRequest\x1a#.warren.job.v1.InstallLinesResponseB Z\x1ewarren/api/warren/job/v1;jobv1b\x06proto3"
 
 var (
@@ -423,33 +507,37 @@ func file_warren_job_v1_release_proto_rawDescGZIP() []byte {
 	return file_warren_job_v1_release_proto_rawDescData
 }
 
-var file_warren_job_v1_release_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_warren_job_v1_release_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_warren_job_v1_release_proto_goTypes = []any{
-	(*DescribeReleaseRequest)(nil),  // 0: warren.job.v1.DescribeReleaseRequest
-	(*Publication)(nil),             // 1: warren.job.v1.Publication
-	(*PublishedPackage)(nil),        // 2: warren.job.v1.PublishedPackage
-	(*PublishPackagesRequest)(nil),  // 3: warren.job.v1.PublishPackagesRequest
-	(*PublishPackagesResponse)(nil), // 4: warren.job.v1.PublishPackagesResponse
-	(*InstallLinesRequest)(nil),     // 5: warren.job.v1.InstallLinesRequest
-	(*InstallLinesResponse)(nil),    // 6: warren.job.v1.InstallLinesResponse
-	nil,                             // 7: warren.job.v1.DescribeReleaseRequest.PackagesEntry
-	(*Action)(nil),                  // 8: warren.job.v1.Action
+	(*DescribeReleaseRequest)(nil),    // 0: warren.job.v1.DescribeReleaseRequest
+	(*Publication)(nil),               // 1: warren.job.v1.Publication
+	(*PublishedPackage)(nil),          // 2: warren.job.v1.PublishedPackage
+	(*PublishPackagesRequest)(nil),    // 3: warren.job.v1.PublishPackagesRequest
+	(*PublishPackagesResponse)(nil),   // 4: warren.job.v1.PublishPackagesResponse
+	(*UnpublishPackagesRequest)(nil),  // 5: warren.job.v1.UnpublishPackagesRequest
+	(*UnpublishPackagesResponse)(nil), // 6: warren.job.v1.UnpublishPackagesResponse
+	(*InstallLinesRequest)(nil),       // 7: warren.job.v1.InstallLinesRequest
+	(*InstallLinesResponse)(nil),      // 8: warren.job.v1.InstallLinesResponse
+	nil,                               // 9: warren.job.v1.DescribeReleaseRequest.PackagesEntry
+	(*Action)(nil),                    // 10: warren.job.v1.Action
 }
 var file_warren_job_v1_release_proto_depIdxs = []int32{
-	7, // 0: warren.job.v1.DescribeReleaseRequest.packages:type_name -> warren.job.v1.DescribeReleaseRequest.PackagesEntry
-	2, // 1: warren.job.v1.Publication.packages:type_name -> warren.job.v1.PublishedPackage
-	1, // 2: warren.job.v1.PublishPackagesRequest.publication:type_name -> warren.job.v1.Publication
-	0, // 3: warren.job.v1.ReleaseService.Describe:input_type -> warren.job.v1.DescribeReleaseRequest
-	3, // 4: warren.job.v1.ReleaseService.Publish:input_type -> warren.job.v1.PublishPackagesRequest
-	5, // 5: warren.job.v1.ReleaseService.InstallLines:input_type -> warren.job.v1.InstallLinesRequest
-	8, // 6: warren.job.v1.ReleaseService.Describe:output_type -> warren.job.v1.Action
-	4, // 7: warren.job.v1.ReleaseService.Publish:output_type -> warren.job.v1.PublishPackagesResponse
-	6, // 8: warren.job.v1.ReleaseService.InstallLines:output_type -> warren.job.v1.InstallLinesResponse
-	6, // [6:9] is the sub-list for method output_type
-	3, // [3:6] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	9,  // 0: warren.job.v1.DescribeReleaseRequest.packages:type_name -> warren.job.v1.DescribeReleaseRequest.PackagesEntry
+	2,  // 1: warren.job.v1.Publication.packages:type_name -> warren.job.v1.PublishedPackage
+	1,  // 2: warren.job.v1.PublishPackagesRequest.publication:type_name -> warren.job.v1.Publication
+	0,  // 3: warren.job.v1.ReleaseService.Describe:input_type -> warren.job.v1.DescribeReleaseRequest
+	3,  // 4: warren.job.v1.ReleaseService.Publish:input_type -> warren.job.v1.PublishPackagesRequest
+	5,  // 5: warren.job.v1.ReleaseService.Unpublish:input_type -> warren.job.v1.UnpublishPackagesRequest
+	7,  // 6: warren.job.v1.ReleaseService.InstallLines:input_type -> warren.job.v1.InstallLinesRequest
+	10, // 7: warren.job.v1.ReleaseService.Describe:output_type -> warren.job.v1.Action
+	4,  // 8: warren.job.v1.ReleaseService.Publish:output_type -> warren.job.v1.PublishPackagesResponse
+	6,  // 9: warren.job.v1.ReleaseService.Unpublish:output_type -> warren.job.v1.UnpublishPackagesResponse
+	8,  // 10: warren.job.v1.ReleaseService.InstallLines:output_type -> warren.job.v1.InstallLinesResponse
+	7,  // [7:11] is the sub-list for method output_type
+	3,  // [3:7] is the sub-list for method input_type
+	3,  // [3:3] is the sub-list for extension type_name
+	3,  // [3:3] is the sub-list for extension extendee
+	0,  // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_release_proto_init() }
@@ -464,7 +552,7 @@ func file_warren_job_v1_release_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_job_v1_release_proto_rawDesc), len(file_warren_job_v1_release_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

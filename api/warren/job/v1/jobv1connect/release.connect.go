@@ -6,9 +6,10 @@
 package jobv1connect
 
 import (
-	connect "connectrpc.com/connect/v2"
 	context "context"
 	sync "sync"
+
+	connect "connectrpc.com/connect/v2"
 	v1 "warren/api/warren/job/v1"
 )
 
@@ -29,6 +30,8 @@ const (
 	ReleaseServiceDescribeProcedure = "/warren.job.v1.ReleaseService/Describe"
 	// ReleaseServicePublishProcedure is the procedure name of the ReleaseService's Publish RPC.
 	ReleaseServicePublishProcedure = "/warren.job.v1.ReleaseService/Publish"
+	// ReleaseServiceUnpublishProcedure is the procedure name of the ReleaseService's Unpublish RPC.
+	ReleaseServiceUnpublishProcedure = "/warren.job.v1.ReleaseService/Unpublish"
 	// ReleaseServiceInstallLinesProcedure is the procedure name of the ReleaseService's InstallLines
 	// RPC.
 	ReleaseServiceInstallLinesProcedure = "/warren.job.v1.ReleaseService/InstallLines"
@@ -49,6 +52,13 @@ var (
 			Procedure:  ReleaseServicePublishProcedure,
 		}
 	})
+	releaseServiceUnpublishSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_release_proto.Services().ByName("ReleaseService").Methods().ByName("Unpublish"),
+			Procedure:  ReleaseServiceUnpublishProcedure,
+		}
+	})
 	releaseServiceInstallLinesSpec = sync.OnceValue(func() connect.Spec {
 		return connect.Spec{
 			StreamType: connect.StreamTypeUnary,
@@ -65,6 +75,8 @@ type ReleaseServiceClient interface {
 	Describe(context.Context, *v1.DescribeReleaseRequest) (*v1.Action, error)
 	// Publish signs the hashes of uploaded packages, in place of those that were published before.
 	Publish(context.Context, *v1.PublishPackagesRequest) (*v1.PublishPackagesResponse, error)
+	// Unpublish ends the downloads for new machines.
+	Unpublish(context.Context, *v1.UnpublishPackagesRequest) (*v1.UnpublishPackagesResponse, error)
 	// InstallLines gives the commands that install a published package and join with a link.
 	InstallLines(context.Context, *v1.InstallLinesRequest) (*v1.InstallLinesResponse, error)
 }
@@ -82,6 +94,8 @@ type ReleaseServiceHandler interface {
 	Describe(context.Context, *v1.DescribeReleaseRequest) (*v1.Action, error)
 	// Publish signs the hashes of uploaded packages, in place of those that were published before.
 	Publish(context.Context, *v1.PublishPackagesRequest) (*v1.PublishPackagesResponse, error)
+	// Unpublish ends the downloads for new machines.
+	Unpublish(context.Context, *v1.UnpublishPackagesRequest) (*v1.UnpublishPackagesResponse, error)
 	// InstallLines gives the commands that install a published package and join with a link.
 	InstallLines(context.Context, *v1.InstallLinesRequest) (*v1.InstallLinesResponse, error)
 }
@@ -93,6 +107,7 @@ func RegisterReleaseServiceHandler(server *connect.Server, svc ReleaseServiceHan
 	server.Register(
 		connect.Method{Spec: releaseServiceDescribeSpec(), Handler: adapter.describe},
 		connect.Method{Spec: releaseServicePublishSpec(), Handler: adapter.publish},
+		connect.Method{Spec: releaseServiceUnpublishSpec(), Handler: adapter.unpublish},
 		connect.Method{Spec: releaseServiceInstallLinesSpec(), Handler: adapter.installLines},
 	)
 }
@@ -106,6 +121,10 @@ func (UnimplementedReleaseServiceHandler) Describe(context.Context, *v1.Describe
 
 func (UnimplementedReleaseServiceHandler) Publish(context.Context, *v1.PublishPackagesRequest) (*v1.PublishPackagesResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.ReleaseService.Publish is not implemented")
+}
+
+func (UnimplementedReleaseServiceHandler) Unpublish(context.Context, *v1.UnpublishPackagesRequest) (*v1.UnpublishPackagesResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.ReleaseService.Unpublish is not implemented")
 }
 
 func (UnimplementedReleaseServiceHandler) InstallLines(context.Context, *v1.InstallLinesRequest) (*v1.InstallLinesResponse, error) {
@@ -127,6 +146,14 @@ func (c *releaseServiceClient) Describe(ctx context.Context, req *v1.DescribeRel
 func (c *releaseServiceClient) Publish(ctx context.Context, req *v1.PublishPackagesRequest) (*v1.PublishPackagesResponse, error) {
 	var res v1.PublishPackagesResponse
 	if err := c.client.CallUnary(ctx, releaseServicePublishSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *releaseServiceClient) Unpublish(ctx context.Context, req *v1.UnpublishPackagesRequest) (*v1.UnpublishPackagesResponse, error) {
+	var res v1.UnpublishPackagesResponse
+	if err := c.client.CallUnary(ctx, releaseServiceUnpublishSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -160,6 +187,18 @@ func (h releaseServiceHandler) publish(ctx context.Context, _ connect.Spec, stre
 		return err
 	}
 	res, err := h.svc.Publish(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h releaseServiceHandler) unpublish(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.UnpublishPackagesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Unpublish(ctx, &req)
 	if err != nil {
 		return err
 	}
