@@ -182,7 +182,10 @@ func changeOf(r *warrenv1.AuditRecord) string {
 		out = append(out, text+shortValue(v.GetValue()))
 	}
 	for _, v := range r.GetBefore() {
-		if was, ok := before[v.GetName()]; ok {
+		switch was, ended := before[v.GetName()]; {
+		case ended && v.GetName() == "unconfirmed":
+			out = append(out, "confirmed")
+		case ended:
 			out = append(out, v.GetName()+" "+shortValue(was)+" -> none")
 		}
 	}

@@ -86,6 +86,9 @@ until you let it in with warren approve.`,
 		if r.GetUnconfirmed() {
 			defer a.sayLongLink(r.GetId())
 		}
+		if r.GetOutsideMandate() {
+			defer a.say("warning: your mandates do not cover this link's customer, tags and site, so an admin has to approve its machines. See: %s technicians", a.self())
+		}
 		lines := a.installLines(ctx, c, req, r.GetLink())
 		if a.json {
 			return a.printJSON(inviteJSON{ID: r.GetId(), Link: r.GetLink(), Expires: stamp(seconds(r.GetExpires())), Grants: r.GetGrants(), Install: lines})

@@ -237,6 +237,9 @@ func (a *app) apply(ctx context.Context, h statedir.Files, text string, o joinOp
 	if len(inv.Tags) > 0 {
 		a.say("Tags       %s", printable(strings.Join(inv.Tags, ", ")))
 	}
+	if inv.Long() {
+		a.say("State      unconfirmed: monitored, but restricted until somebody confirms the machine")
+	}
 	if inv.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
 		a.say("Ownership  stays yours: others get no terminals or files, and see your screen only if you agree")
 		if level := app.Support(); level != "" {

@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	agentlessv1 "warren/api/warren/agentless/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/internal/retry"
 	"warren/node/client"
@@ -96,8 +98,24 @@ func (a *app) sayWhatGoes(r *warrenv1.RevokeResponse) {
 	}
 }
 
+// sayOnlyPoller names the sources that nothing polls without a machine, if a controller answers.
+func (a *app) sayOnlyPoller(ctx context.Context, c *client.Local, machine string) {
+	ctx, cancel := context.WithTimeout(ctx, waitingFor)
+	defer cancel()
+	all, _ := c.Sources.List(ctx, &agentlessv1.ListRequest{})
+	var names []string
+	for _, s := range all.GetSources() {
+		if slices.Equal(s.GetPollers(), []string{machine}) {
+			names = append(names, s.GetSource().GetName())
+		}
+	}
+	if len(names) > 0 {
+		a.say("warning: %s is the only poller of %s. To name another: %s sources set NAME --poller NODE", printable(machine), some(names, 0), a.self())
+	}
+}
+
 // decidedWait is how long a revocation with --yes waits for the controllers to tell what stops
-// with a technician. Their answer is still shown if it comes later.
+// with its target. Their answer is still shown if it comes later.
 const decidedWait = 500 * time.Millisecond
 
 // revoke looks the target up, asks, and revokes.
@@ -125,6 +143,9 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 		defer close(said)
 		if name != "" {
 			a.sayWhatStops(cmd.Context(), c, name)
+		}
+		if !a.json && r.GetKind() != "technician" {
+			a.sayOnlyPoller(cmd.Context(), c, r.GetName())
 		}
 	}()
 	if a.yes && !dry {

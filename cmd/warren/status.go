@@ -67,12 +67,11 @@ examine this machine more closely, run warren doctor.`,
 			if a.json {
 				return a.printJSON(statusOf(s))
 			}
-			var names []string
-			approve := ""
+			var waiting []claimant
 			if s.GetLeader() != "" {
-				names, approve = a.waiting(ctx, c)
+				waiting = a.waiting(ctx, c)
 			}
-			return a.printStatus(s, names, approve)
+			return a.printStatus(s, waiting)
 		}),
 	}
 }
@@ -101,9 +100,8 @@ func statusOf(s *warrenv1.StatusResponse) statusJSON {
 	return out
 }
 
-// printStatus shows a status to people, with the machines that wait for approval
-// and how they get it: see waiting.
-func (a *app) printStatus(s *warrenv1.StatusResponse, waiting []string, approve string) error {
+// printStatus shows a status to people, with the machines that wait for approval.
+func (a *app) printStatus(s *warrenv1.StatusResponse, waiting []claimant) error {
 	n := s.GetNode()
 	if s.GetMesh() == "" {
 		_, err := fmt.Fprintln(a.out, "This machine is not in a mesh yet. To create one in your browser, run warren console.")
@@ -155,8 +153,15 @@ func (a *app) printStatus(s *warrenv1.StatusResponse, waiting []string, approve 
 	fmt.Fprintf(&b, "  controllers  %s\n", strings.Join(names, ", "))
 	fmt.Fprintf(&b, "  revision     %d\n", s.GetRevision())
 	fmt.Fprintf(&b, "  peers        %d of %d online\n", s.GetPeersOnline(), s.GetPeersTotal())
-	for _, name := range waiting {
-		fmt.Fprintf(&b, "  %-11s  %s is waiting for approval\n  %-11s  try: %s\n", "to do", printable(name), "", printable(approve+name))
+	toDo := func(what, command string) {
+		fmt.Fprintf(&b, "  %-11s  %s\n  %-11s  try: %s\n", "to do", printable(what), "", printable(command))
+	}
+	const mostListed = 5
+	for _, w := range waiting[:min(len(waiting), mostListed)] {
+		toDo(w.name+" is waiting for approval", w.approve)
+	}
+	if len(waiting) > mostListed {
+		toDo(fmt.Sprintf("in all, %d machines are waiting for approval", len(waiting)), a.self()+" pending")
 	}
 	for _, p := range s.GetProblems() {
 		if p.GetSeverity() == advice {

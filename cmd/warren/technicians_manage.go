@@ -109,7 +109,7 @@ func (a *app) setMandate(ctx context.Context, c *client.Local, flags *mandateFla
 	}
 	a.say("%s", done)
 	if r.GetNeedsGrant() {
-		a.say("A mandate opens no sessions. For those: %s technicians grant %s --on customer:%s", a.self(), name, code)
+		a.say("A mandate opens no sessions, so %s sees the machines' readings, but their state as \"no access\". To give access: %s technicians grant %s --on customer:%s", name, a.self(), name, code)
 	}
 	return nil
 }

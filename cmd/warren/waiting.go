@@ -13,24 +13,31 @@ import (
 // waitingFor is how long a verb that is about something else asks who waits.
 const waitingFor = 2 * time.Second
 
-// waiting names the machines that wait for approval; none where the controllers do
-// not answer, or no technician works from here. With a name behind it, approve is how
-// one gets its approval, which only admins give.
-func (a *app) waiting(ctx context.Context, c *client.Local) (names []string, approve string) {
+// claimant is a machine that waits for approval.
+type claimant struct {
+	name string
+	// approve is the command that lets it in, with where to run that if it is not here.
+	approve string
+}
+
+// waiting lists the machines that wait for approval; none where the controllers do
+// not answer, or no technician works from here.
+func (a *app) waiting(ctx context.Context, c *client.Local) (out []claimant) {
 	ctx, cancel := context.WithTimeout(ctx, waitingFor)
 	defer cancel()
 	r, err := c.Invites.Pending(ctx, &warrenv1.PendingRequest{})
 	if err != nil || len(r.GetPending()) == 0 {
-		return nil, ""
+		return nil
 	}
-	approve = a.self() + " approve "
-	if helper(ctx, c) != "" {
-		approve = "on an admin's machine: warren approve "
-	}
+	admin := helper(ctx, c) == ""
 	for _, p := range r.GetPending() {
-		names = append(names, p.GetName())
+		program := "on an admin's machine: warren"
+		if admin || p.GetApprovable() {
+			program = a.self()
+		}
+		out = append(out, claimant{name: p.GetName(), approve: program + " approve " + p.GetName()})
 	}
-	return names, approve
+	return out
 }
 
 // orWaiting gives err, and where it is about a machine that the mesh does not
@@ -43,11 +50,10 @@ func (a *app) orWaiting(ctx context.Context, c *client.Local, err error) error {
 	if polled := notForAgentless(ctx, c, f.Said.Args[0]); polled != nil {
 		return polled
 	}
-	names, approve := a.waiting(ctx, c)
-	for _, name := range names {
-		if strings.EqualFold(name, f.Said.Args[0]) {
-			f.Message = printable(name) + " is not in the mesh yet: it is waiting for approval"
-			return f.Try("%s", approve+name)
+	for _, w := range a.waiting(ctx, c) {
+		if strings.EqualFold(w.name, f.Said.Args[0]) {
+			f.Message = printable(w.name) + " is not in the mesh yet: it is waiting for approval"
+			return f.Try("%s", w.approve)
 		}
 	}
 	return err

@@ -55,6 +55,7 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 		return nil, err
 	}
 	out, link := &warrenv1.CreateInviteResponse{Expires: inv.GetNotAfter(), Grants: grants}, invite.Link{Mesh: m.log().Mesh(), Controllers: endpoints}
+	out.OutsideMandate = outsideMandates(t, inv)
 	if !inv.GetLasting() && req.GetExpires() > int64(invite.MaxLifetime/time.Second) {
 		out.Unconfirmed = true
 		if err := m.Records.GateFormat(ctx, command.ProvidersSince, "a link without approval can last over seven days"); err != nil {
@@ -150,7 +151,11 @@ func checkInvite(req *warrenv1.CreateInviteRequest, t trust.Technician) error {
 		return fault.New(fault.Invalid, "only invites for devices can be used more than once").Try("--uses 1")
 	case req.GetExpires() <= 0 || req.GetExpires() > int64(longest/time.Second):
 		days := longest.Hours() / 24
-		return fault.New(fault.Invalid, "an invite can be valid for at most %.0f days", days).Try("--expires %.0fd", days)
+		hint := fmt.Sprintf("--expires %.0fd", days)
+		if plain && !req.GetNoApproval() {
+			hint += ", --lasting for a link without an end, or --no-approval for up to 90 days"
+		}
+		return fault.New(fault.Invalid, "an invite can be valid for at most %.0f days", days).Try("%s", hint)
 	}
 	for _, tag := range req.GetTags() {
 		if !identity.ValidName(tag) {

@@ -89,6 +89,12 @@ func hasGrantOn(p *policy.Policy, members policy.Directory, technician, code str
 	return slices.ContainsFunc(readable, func(d *policy.Device) bool { return identity.SameCustomer(d.Customer, code) })
 }
 
+// outsideMandates tells that a manager could not approve the machines of an invite.
+func outsideMandates(t trust.Technician, inv *warrenv1.Invite) bool {
+	mandate, held := t.Mandate(inv.GetCustomer())
+	return len(t.Mandates) > 0 && (!held || mandate.CheckLabels(inv.GetTags(), inv.GetSite()) != nil)
+}
+
 func mandateMessage(m trust.Mandate) *warrenv1.Mandate {
 	return &warrenv1.Mandate{Customer: m.Customer, Tags: m.Tags, Sites: m.Sites}
 }

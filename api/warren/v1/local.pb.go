@@ -2054,9 +2054,11 @@ type CreateInviteResponse struct {
 	// The grants that are added to the policy for its services.
 	Grants []string `protobuf:"bytes,5,rep,name=grants,proto3" json:"grants,omitempty"`
 	// The machines that it admits are restricted until somebody confirms them.
-	Unconfirmed   bool `protobuf:"varint,10,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Unconfirmed bool `protobuf:"varint,10,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	// The inviter is a manager, and no mandate of theirs has its customer, tags and site.
+	OutsideMandate bool `protobuf:"varint,11,opt,name=outside_mandate,json=outsideMandate,proto3" json:"outside_mandate,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CreateInviteResponse) Reset() {
@@ -2127,6 +2129,13 @@ func (x *CreateInviteResponse) GetGrants() []string {
 func (x *CreateInviteResponse) GetUnconfirmed() bool {
 	if x != nil {
 		return x.Unconfirmed
+	}
+	return false
+}
+
+func (x *CreateInviteResponse) GetOutsideMandate() bool {
+	if x != nil {
+		return x.OutsideMandate
 	}
 	return false
 }
@@ -4666,7 +4675,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	" \x01(\bR\alasting\x12\x18\n" +
 	"\asupport\x18\v \x01(\tR\asupport\x12\x1a\n" +
 	"\bservices\x18\f \x03(\tR\bservices\x12\x17\n" +
-	"\adry_run\x18\r \x01(\bR\x06dryRun\"\xa4\x01\n" +
+	"\adry_run\x18\r \x01(\bR\x06dryRun\"\xcd\x01\n" +
 	"\x14CreateInviteResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04link\x18\x02 \x01(\tR\x04link\x12\x18\n" +
@@ -4674,7 +4683,8 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x05again\x18\x04 \x01(\bR\x05again\x12\x16\n" +
 	"\x06grants\x18\x05 \x03(\tR\x06grants\x12 \n" +
 	"\vunconfirmed\x18\n" +
-	" \x01(\bR\vunconfirmed\"\x14\n" +
+	" \x01(\bR\vunconfirmed\x12'\n" +
+	"\x0foutside_mandate\x18\v \x01(\bR\x0eoutsideMandate\"\x14\n" +
 	"\x12ListInvitesRequest\"F\n" +
 	"\x13ListInvitesResponse\x12/\n" +
 	"\ainvites\x18\x01 \x03(\v2\x15.warren.v1.InviteInfoR\ainvites\"\x86\x03\n" +

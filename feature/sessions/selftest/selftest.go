@@ -102,6 +102,9 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	if t.device.GetRole() == client.RoleClient {
 		return Report{}, client.NoSessions(t.device.GetName())
 	}
+	if t.device.GetRevoked() || t.device.GetRemoved() {
+		return Report{}, fault.New(fault.Denied, "device %q was removed from the mesh", t.device.GetName()).Try("a new invite, to let it join again")
+	}
 	t.described, t.describeErr = cfg.Node.Search.Describe(ctx, &fleetv1.DescribeRequest{Device: t.device.GetId()})
 	inventory := t.described.GetInventory()
 	system := inventory.GetOs()
