@@ -204,6 +204,13 @@ async function friday(s, page, week) {
 async function managersMachines(s, _, { manager }) {
 	await s.go(manager, "#/customers/acme");
 	await button(manager, "Add machines").click();
+	const site = card(manager, /Site/).getByRole("combobox");
+	const listed = await site.inputValue();
+	await site.fill("Bakehouse");
+	await button(manager, "Show installer link").click();
+	await visible(manager, /so an admin has to approve its machines/);
+	await s.show(manager, "manager-outside-mandate");
+	await site.fill(listed);
 	await button(manager, "Show installer link").click();
 	await joins(s, manager, await manager.locator("[data-link]").innerText(), "till");
 	await s.show(manager, "manager-onboarding");
@@ -286,7 +293,7 @@ async function longLink(s, page, { manager }) {
 
 /** The manager withdraws their link and removes a machine, and finds that in the audit log. */
 async function managerTidiesUp(s, _, { manager }) {
-	await button(manager, "Revoke").click();
+	await button(manager.getByRole("row").filter({ hasText: "Bakehouse" }), "Revoke").click();
 	await button(dialog(manager), "Revoke").click();
 	await visible(manager, "Invite revoked");
 
@@ -297,7 +304,9 @@ async function managerTidiesUp(s, _, { manager }) {
 	await manager.getByRole("img", { name: "removed" }).waitFor();
 
 	await s.go(manager, "#/audit");
-	await visible(manager, "sent back");
+	for (const text of ["sent back", "machine confirmed", "thresholds changed"]) {
+		await visible(manager, text);
+	}
 	assert(!/globex/i.test(await manager.content()), "the manager's audit log names the other customer");
 	await s.show(manager, "manager-audit");
 	await manager.close();

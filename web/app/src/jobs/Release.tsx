@@ -15,6 +15,8 @@ import type { Props } from "./fields";
 const packages = createClient(PackageService, transport);
 const part = 512 << 10;
 const isPackage = (file: File): boolean => /\.(deb|rpm|tar\.gz|zip)$/i.test(file.name);
+/** The programs that small packages leave out. They are uploaded, but the job does not name them. */
+const isProgram = (file: File): boolean => /^warren-device.*\.zst$/.test(file.name);
 
 /** Goes on where an earlier upload has stopped. */
 async function upload(controller: string, sha256: string, content: Uint8Array, progress: (ratio: number) => void): Promise<void> {
@@ -38,16 +40,18 @@ export function ReleaseField({ form, set }: Props): ReactElement {
 	const [without, setWithout] = useState<string[]>([]);
 	const [skipped, setSkipped] = useState<string[]>([]);
 	const choose = async (chosen: File[]): Promise<void> => {
-		const files = chosen.filter(isPackage);
+		const files = chosen.filter((file) => isPackage(file) || isProgram(file));
 		set({ work: undefined });
-		setSkipped(chosen.filter((file) => !isPackage(file)).map((file) => file.name));
+		setSkipped(chosen.filter((file) => !files.includes(file)).map((file) => file.name));
 		const { controllers } = await createClient(ControllersService, transport).list({});
 		const sizes: Record<string, bigint> = {};
 		const failures = new Map<string, unknown>();
 		for (const [i, file] of files.entries()) {
 			const content = new Uint8Array(await file.arrayBuffer());
 			const sum = Array.from(new Uint8Array(await crypto.subtle.digest("SHA-256", content)), (b) => b.toString(16).padStart(2, "0")).join("");
-			sizes[sum] = BigInt(content.length);
+			if (isPackage(file)) {
+				sizes[sum] = BigInt(content.length);
+			}
 			for (const [k, c] of controllers.entries()) {
 				if (!failures.has(c.name)) {
 					await upload(c.id, sum, content, (done) => setRatio((i + (k + done) / controllers.length) / files.length)).catch((e: unknown) => failures.set(c.name, e));

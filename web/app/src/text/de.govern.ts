@@ -118,5 +118,8 @@ export const audit: Text["audit"] = {
 	},
 	jobs: { signed: "Job signiert", approved: "Job genehmigt", cancelled: "Job abgebrochen", started: "Job gestartet", ended: "Job beendet", denied: "Job abgelehnt", script: "Skript geändert" },
 	machineRemoved: "Gerät entfernt",
+	machineConfirmed: "Gerät bestätigt",
+	thresholdsChanged: "Schwellenwerte geändert",
+	receiversChanged: "Empfänger geändert",
 	leftMesh: "Mesh verlassen",
 };

@@ -116,5 +116,8 @@ export const audit = {
 	} as Record<string, string>,
 	jobs: { signed: "job signed", approved: "job approved", cancelled: "job cancelled", started: "job started", ended: "job ended", denied: "job denied", script: "script changed" },
 	machineRemoved: "machine removed",
+	machineConfirmed: "machine confirmed",
+	thresholdsChanged: "thresholds changed",
+	receiversChanged: "receivers changed",
 	leftMesh: "machine left",
 };

@@ -11,16 +11,29 @@ export function actWord(record: AuditRecord, t: Text): string {
 	if (record.after.some((v) => v.name === "removed")) {
 		return t.audit.machineRemoved;
 	}
-	return jobWord(record, t) ?? t.audit.acts[act] ?? t.audit.acts[0] ?? "";
+	if (record.before.some((v) => v.name === "unconfirmed") && !record.after.some((v) => v.name === "unconfirmed")) {
+		return t.audit.machineConfirmed;
+	}
+	return documentWord(record, t) ?? runWord(record, t) ?? t.audit.acts[act] ?? t.audit.acts[0] ?? "";
 }
 
-/** The log has a job as a document, and each of its runs as a session. */
-function jobWord({ act, target, after }: AuditRecord, t: Text): string | undefined {
+/** A document's record has its kind as the first word of the target. */
+function documentWord({ act, target }: AuditRecord, t: Text): string | undefined {
+	const { jobs, thresholdsChanged, receiversChanged } = t.audit;
+	const words = new Map([
+		["job", jobs.signed],
+		["job-approval", jobs.approved],
+		["job-cancellation", jobs.cancelled],
+		["script", jobs.script],
+		["customer-thresholds", thresholdsChanged],
+		["customer-receivers", receiversChanged],
+	]);
+	return act === AuditAct.DOCUMENT_CHANGED ? words.get(target?.name.split(" ")[0] ?? "") : undefined;
+}
+
+/** The log has each run of a job as a session. */
+function runWord({ act, after }: AuditRecord, t: Text): string | undefined {
 	const w = t.audit.jobs;
-	if (act === AuditAct.DOCUMENT_CHANGED) {
-		const words = { job: w.signed, "job-approval": w.approved, "job-cancellation": w.cancelled, script: w.script };
-		return new Map(Object.entries(words)).get(target?.name.split(" ")[0] ?? "");
-	}
 	const words: Partial<Record<AuditAct, string>> = { [AuditAct.SESSION_OPENED]: w.started, [AuditAct.SESSION_ENDED]: w.ended, [AuditAct.SESSION_REFUSED]: w.denied };
 	return after.some((v) => v.name === "verb" && v.value === "run") ? words[act] : undefined;
 }

@@ -1,34 +1,40 @@
 import { type ReactElement, useState } from "react";
 import { api } from "../api/clients";
 import { cache } from "../api/queries";
+import type { CreateInviteResponse } from "../gen/local_pb";
 import { useAct } from "../lib/act";
 import { useJoiningText } from "../text/joining";
 import { InstallLines } from "./InstallLines";
-import { Button, Command, Copy, Fault } from "./parts";
+import { Button, Command, Copy, Fault, Note } from "./parts";
 
 type Terms = { customer: string; site: string; role?: string; tags?: string[] };
 
 /** Gives the caller's installer link for these terms, and makes one where they have none. */
-export async function installerLink({ customer, site, role = "device", tags = [] }: Terms): Promise<string> {
-	const { link } = await api.invites.create({ role, customer, site: site.trim(), tags, lasting: true });
+export async function installerLink({ customer, site, role = "device", tags = [] }: Terms): Promise<CreateInviteResponse> {
+	const made = await api.invites.create({ role, customer, site: site.trim(), tags, lasting: true });
 	void cache.invalidateQueries({ queryKey: ["invites"] });
-	return link;
+	return made;
 }
 
 /** Shows the installer link of a customer's site when asked to. */
 export function InstallerLink(terms: Terms): ReactElement {
 	const t = useJoiningText();
 	const { busy, error, run } = useAct();
-	const [shown, setShown] = useState<{ terms: string; link: string }>();
+	const [shown, setShown] = useState<{ terms: string; made: CreateInviteResponse }>();
 	const now = JSON.stringify(terms);
 	if (shown?.terms === now) {
-		return <InstallCommands link={shown.link} windows={terms.role !== "gateway"} />;
+		return (
+			<div className="stack">
+				{shown.made.outsideMandate && <Note tone="warn">{t.joining.outsideMandate}</Note>}
+				<InstallCommands link={shown.made.link} windows={terms.role !== "gateway"} />
+			</div>
+		);
 	}
 	return (
 		<div className="stack">
 			{error !== null && <Fault error={error} />}
 			<div>
-				<Button look="main" disabled={busy} onClick={() => void run(async () => setShown({ terms: now, link: await installerLink(terms) }))}>
+				<Button look="main" disabled={busy} onClick={() => void run(async () => setShown({ terms: now, made: await installerLink(terms) }))}>
 					{t.joining.show}
 				</Button>
 			</div>

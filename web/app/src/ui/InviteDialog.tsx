@@ -21,7 +21,7 @@ type Invite = CreateInviteResponse & { installer: boolean };
 
 /** Makes an invite, and shows its link. */
 export function InviteDialog({ role, close }: { role: string; close: () => void }): ReactElement {
-	const t = useText();
+	const t = useJoiningText();
 	const [made, setMade] = useState<Invite>();
 	return (
 		<Dialog
@@ -30,7 +30,10 @@ export function InviteDialog({ role, close }: { role: string; close: () => void 
 			title={made === undefined ? t.invites.make : t.invites.made}
 			footer={made && <Button look="main" onClick={close}>{t.invites.done}</Button>}
 		>
-			{made === undefined ? <Form role={role} made={setMade} /> : <Made invite={made} />}
+			<div className="stack">
+				{made?.outsideMandate && <Note tone="warn">{t.joining.outsideMandate}</Note>}
+				{made === undefined ? <Form role={role} made={setMade} /> : <Made invite={made} />}
+			</div>
 		</Dialog>
 	);
 }

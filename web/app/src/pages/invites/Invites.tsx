@@ -175,7 +175,7 @@ function Made({ admin }: { admin: boolean }): ReactElement {
 	const me = useWhoami().data?.technician;
 	const { busy, error, run } = useAct();
 	const [shown, setShown] = useState<{ link: string; windows: boolean }>();
-	const show = (i: InviteInfo): void => void run(async () => setShown({ link: await installerLink(i), windows: i.role === "device" }));
+	const show = (i: InviteInfo): void => void run(async () => setShown({ link: (await installerLink(i)).link, windows: i.role === "device" }));
 	const [revoking, setRevoking] = useState<InviteInfo>();
 	return (
 		<Card title={t.invites.list} flush>
