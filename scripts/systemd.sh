@@ -10,6 +10,7 @@
 #   begin    the deb on a machine in no mesh: a page founds one, the service takes over
 #   rpm      the rpm of dist/, by Debian's rpm: its scripts, run by rpm
 #   line     the install line: an altered download, then from nothing to a monitored machine
+#   small    the small deb: its update, and the poller program that it fetches as a gateway
 #   inventory  services, accounts and logins, as the confined service reads them
 #   names    split DNS by systemd-resolved, /etc/hosts, and a gateway under the unit
 #   actions  services, the firewall fix, a reboot and a shutdown, as jobs
@@ -181,7 +182,7 @@ pong() { tech ping box; }
 # state is what systemd says of the service.
 state() { box systemctl "${1:-is-active}" warren 2>/dev/null || true; }
 
-for story in service return package upgrade begin rpm line inventory names actions jobs later disk patches update; do
+for story in service return package upgrade begin rpm line small inventory names actions jobs later disk patches update; do
 	[ -z "${LAB:-}" ] || [ "$LAB" = "$story" ] || continue
 	echo "systemd: $story"
 	power_on
