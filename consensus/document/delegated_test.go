@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -35,6 +36,9 @@ func acmeSource(name string, edit func(*agentlessv1.Source)) document.Draft {
 func TestEscalation9AManagerSignsOtherDocuments(t *testing.T) {
 	w := newWorld(t)
 	w.mandate("ann", "acme", false)
+	misnamed, expiring := acmeSource("nas-acme", nil), acmeSource("nas-acme", nil)
+	misnamed.Name = "nas-globex"
+	expiring.Expires = time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC)
 	for what, d := range map[string]document.Draft{
 		"a job's approval":              {Kind: document.JobApproval, Name: "acme", Customer: "acme"},
 		"the customer's profile":        {Kind: document.Customer, Name: "acme", Customer: "acme"},
@@ -47,6 +51,8 @@ func TestEscalation9AManagerSignsOtherDocuments(t *testing.T) {
 		"a source of another customer":  acmeSource("nas-acme", func(s *agentlessv1.Source) { s.Customer = "globex" }),
 		"a source for any poller":       acmeSource("nas-acme", func(s *agentlessv1.Source) { s.Delegated = false }),
 		"the ID of another source":      acmeSource("nas-acme", func(s *agentlessv1.Source) { s.Id = "0123456789abcdef" }),
+		"a source under another name":   misnamed,
+		"a source that expires":         expiring,
 		"an unlisted tag":               acmeSource("nas-acme", func(s *agentlessv1.Source) { s.Tags = []string{"server"} }),
 		"an unlisted site":              acmeSource("nas-acme", func(s *agentlessv1.Source) { s.Site = "Rack" }),
 	} {
@@ -57,6 +63,10 @@ func TestEscalation9AManagerSignsOtherDocuments(t *testing.T) {
 	w.want(w.put("founder", document.Draft{Kind: document.Source, Name: "firewall-acme"}), nil)
 	w.want(w.put("ann", acmeSource("firewall-acme", nil)), document.ErrDenied)
 	w.want(w.put("ann", document.Draft{Kind: document.Source, Name: "firewall-acme", Customer: "acme", Deleted: true}), document.ErrDenied)
+	unlabelled := acmeSource("ups-acme", nil)
+	unlabelled.Customer = ""
+	w.want(w.put("founder", unlabelled), nil)
+	w.want(w.put("ann", acmeSource("ups-acme", nil)), document.ErrDenied)
 }
 
 func TestAManagersDocumentsOutlastTheMandate(t *testing.T) {

@@ -190,6 +190,23 @@ func TestEscalation5AManagerTakesANameOnAnOldEntry(t *testing.T) {
 	}
 }
 
+func TestAManagerSignsAlone(t *testing.T) {
+	l := withManagers(t)
+	for _, change := range []*warrenv1.MemberChange{member(till, named("pc-acme")), member(theirs, named("pc-globex"))} {
+		next, err := l.Amend(l, signChange(t, l.DraftChange(noon, change), jo, kim))
+		if next != l || !errors.Is(err, trust.ErrUnauthorised) {
+			t.Errorf("%s, signed by two managers: %v", change.GetName(), err)
+		}
+	}
+}
+
+func TestATemporaryTechnicianCannotBeAManager(t *testing.T) {
+	temporary := technician(jo, "jo", false)
+	temporary.NotAfter = noon.Add(time.Hour).Unix()
+	next, err := try(t, add(t, office(t), temporary, ann), acmeMandate(), ann)
+	refused(t, "a mandate", next, err, trust.ErrInvalid)
+}
+
 func TestAManagerSpendsNoLink(t *testing.T) {
 	l := add(t, withManagers(t), device(newcomer, "pc-acme", of("acme"), func(d *warrenDevice) { d.Invite = inviteID[:] }), jo)
 	add(t, l, &warrenv1.Admission{Invite: open(t, l, 1, ann), Claim: claim(t, l, lab, "lab")}, hub)
