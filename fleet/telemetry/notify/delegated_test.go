@@ -48,3 +48,20 @@ func TestEscalation10AManagerRoutesOtherAlerts(t *testing.T) {
 		t.Error("a report went to a manager's receiver")
 	}
 }
+
+func TestAShortNameFindsOnlyOneCustomersReceiver(t *testing.T) {
+	sink := newMailSink(t, "none", "")
+	c := alone(t, sink.settings)
+	r := rosterWith(sink.settings)
+	for _, code := range []string{"acme", "beta"} {
+		r.Documents = append(r.Documents, &fleetv1.Document{Kind: fleet.CustomerReceiversDocument, Name: code, Revision: 1, Body: []byte(mailToJo)})
+	}
+	c.Apply(fleet.NewRoster(r))
+	found, _, err := service{c.Notifier}.find("jo", func(r *receiver) bool { return r.customer == "beta" })
+	if err != nil || len(found) != 1 || found[0].name != "beta:jo" {
+		t.Errorf("the manager of beta finds %v, %v", found, err)
+	}
+	if _, _, err := (service{c.Notifier}).find("jo", func(*receiver) bool { return true }); err == nil || !strings.Contains(err.Error(), "several customers") {
+		t.Errorf("an admin is told %v", err)
+	}
+}
