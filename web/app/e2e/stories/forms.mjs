@@ -1,8 +1,8 @@
 // Standing work from forms, its hand-over, and the end of a customer, in a mesh of its own. Its
 // machines are all this one, so software and updates of warren are reviewed and never signed.
 import { execFileSync } from "node:child_process";
-import { randomBytes } from "node:crypto";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { createHash, randomBytes } from "node:crypto";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { userInfo } from "node:os";
 import { assert, until, visible } from "../story.mjs";
@@ -79,17 +79,19 @@ async function standing(s, page, hq) {
 	await button(page, "Cancel").click();
 }
 
-async function update(s, page) {
+async function update(s, page, hq) {
 	const dir = dirname(s.folder());
 	mkdirSync(join(dir, "warren-1.2.0"));
 	writeFileSync(join(dir, "warren-1.2.0/warren"), Buffer.concat([Buffer.from("7f454c4602010100000000000000000002003e00", "hex"), randomBytes(1_200_000)]));
 	execFileSync("tar", ["czf", "new.tar.gz", "warren-1.2.0"], { cwd: dir });
 	writeFileSync(join(dir, "bad.deb"), "no package");
+	writeFileSync(join(dir, "warren-device_poller.zst"), "a program");
 	await newJob(s, page, "Update warren");
 	await field(page, "Packages of warren").setInputFiles(join(dir, "bad.deb"));
 	await visible(page, "it is not a deb, rpm, tar.gz or zip package of warren");
-	await field(page, "Packages of warren").setInputFiles(join(dir, "new.tar.gz"));
+	await field(page, "Packages of warren").setInputFiles([join(dir, "new.tar.gz"), join(dir, "warren-device_poller.zst")]);
 	await visible(page, "Version 1.2.0 is ready.");
+	assert(existsSync(join(hq, "fleet/updates", createHash("sha256").update("a program").digest("hex"))), "the program of small packages was not uploaded");
 	await s.show(page, "job-update");
 	await button(page, "Review").click();
 	await visible(page, "warren update 1.2.0 amd64.");
@@ -132,7 +134,7 @@ export const forms = {
 		const page = await s.enter({}, hq);
 		await switchTo(page, "Acme");
 		await standing(s, page, hq);
-		await update(s, page);
+		await update(s, page, hq);
 		await handOver(s, page, hq);
 
 		await s.go(page, "#/customers/acme");
