@@ -26,5 +26,6 @@ echo "ok  its inventory and its readings are there $(($(date +%s%3N) - began)) m
 same "it starts at boot" "$(state is-enabled)" enabled
 refused "the same line again" 0 'in mesh lab already' box bash -c "$line"
 
+eventually says '^inventory +passed' tech doctor --on box # the slow sections come later
 refused "the self-test" 0 '5 passed, 0 failed, 1 not tried' tech doctor --on box
 grep -q 'screenshot  not tried  the machine has no display' "$work/last" || fail "the report: $(cat "$work/last")"
