@@ -6,10 +6,9 @@
 package jobv1connect
 
 import (
+	connect "connectrpc.com/connect/v2"
 	context "context"
 	sync "sync"
-
-	connect "connectrpc.com/connect/v2"
 	v1 "warren/api/warren/job/v1"
 )
 
