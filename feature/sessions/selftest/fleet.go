@@ -97,15 +97,17 @@ func (t *tester) inventory(context.Context) (string, error) {
 }
 
 func judgeSections(unread []*fleetv1.UnreadSection) (string, error) {
-	var failed, pending, others []string
+	var failed, pending, unknown, others []string
 	for _, s := range unread {
 		switch s.GetCause() {
 		case "failed":
 			failed = append(failed, s.GetSection()+": "+s.GetReason())
 		case "pending":
 			pending = append(pending, s.GetSection())
-		default:
+		case "unsupported", "denied":
 			others = append(others, s.GetSection()+" ("+s.GetCause()+")")
+		default:
+			unknown = append(unknown, s.GetSection())
 		}
 	}
 	switch {
@@ -113,6 +115,8 @@ func judgeSections(unread []*fleetv1.UnreadSection) (string, error) {
 		return "", errors.New(strings.Join(failed, "; "))
 	case len(pending) > 0:
 		return "", skipped("the machine has not yet read " + strings.Join(pending, ", ") + "; test again in a few minutes")
+	case len(unknown) > 0:
+		return "", skipped("it lacks " + strings.Join(unknown, ", ") + " for a cause that this version does not know; upgrade warren here")
 	case len(others) > 0:
 		return "it was reported without " + strings.Join(others, ", "), nil
 	}

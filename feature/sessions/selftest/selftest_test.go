@@ -18,6 +18,7 @@ func TestOnlyAnAnswerPasses(t *testing.T) {
 	offline := fault.New(fault.Unavailable, "offline").Says(fault.DeviceOffline)
 	_, unread := judgeSections([]*fleetv1.UnreadSection{{Section: "disks", Cause: "failed"}})
 	_, pending := judgeSections([]*fleetv1.UnreadSection{{Section: "disks", Cause: "pending"}})
+	_, unknown := judgeSections([]*fleetv1.UnreadSection{{Section: "disks", Cause: "a later cause"}})
 	older := judgeRun(&jobv1.Result{State: jobv1.State_STATE_FAILED, Hint: "upgrade warren on till"})
 	broken := judgeRun(&jobv1.Result{State: jobv1.State_STATE_FAILED})
 	for name, c := range map[string]struct {
@@ -29,6 +30,7 @@ func TestOnlyAnAnswerPasses(t *testing.T) {
 		"offline in the midst": {[]error{nil, offline}, []Outcome{Passed, Failed}},
 		"jobs":                 {[]error{older, broken}, []Outcome{NotTried, Failed}},
 		"a section is pending": {[]error{pending}, []Outcome{NotTried}},
+		"an unknown cause":     {[]error{unknown}, []Outcome{NotTried}},
 		"a section has failed": {[]error{unread}, []Outcome{Failed}},
 	} {
 		var r Report
