@@ -48,7 +48,8 @@ func (r *rollups) takeOver(stmt *parser.EvalStmt) {
 			return nil
 		}
 		selector, ok := matrix.VectorSelector.(*parser.VectorSelector)
-		if !ok || selector.Timestamp != nil {
+		// Anchored and smoothed selectors read samples outside their range.
+		if !ok || selector.Timestamp != nil || selector.Anchored || selector.Smoothed {
 			return nil
 		}
 		r.bySelector[selector.LabelMatchers[0]] = rollup{call.Func.Name, matrix.Range.Milliseconds()}

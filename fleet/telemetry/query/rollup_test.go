@@ -26,8 +26,11 @@ func unevenDay(t *testing.T, now time.Time) (st *store.Store, sue fleet.Scope) {
 	must(t, err)
 	t.Cleanup(func() { must(t, st.Close()) })
 	moves := []*fleetv1.CustomerMove{{Time: now.Add(-14*time.Hour - 5*time.Minute).UnixMilli(), From: "north"}}
+	// The warren_up of an online machine starts the head at the present. Otherwise the day would
+	// start a compaction, which in the tsdb races with the creation of the first chunk file.
+	web := &fleetv1.Machine{Id: "01", Name: "web", Presence: fleetv1.Presence_PRESENCE_ONLINE}
 	roster := fleet.NewRoster(&fleetv1.Roster{
-		Machines: []*fleetv1.Machine{{Id: "01", Name: "web"}, {Id: "02", Name: "db", Moves: moves}, {Id: "03", Name: "vault"}},
+		Machines: []*fleetv1.Machine{web, {Id: "02", Name: "db", Moves: moves}, {Id: "03", Name: "vault"}},
 		Readers:  []*fleetv1.Reader{{Name: "sue", Machines: []string{"01", "02"}, Confined: true}},
 	})
 	st.Apply(roster)
@@ -73,6 +76,8 @@ func TestRollupsAnswerAsTheEngineDoes(t *testing.T) {
 		`avg_over_time(warren_load1[1h] @ end())`:                                            0,
 		`avg_over_time(warren_load1[1h:7m])`:                                                 0,
 		`sum_over_time(max_over_time(warren_load1[1h])[2h:13m])`:                             0,
+		`increase(warren_load1[1h] anchored)`:                                                0,
+		`rate(warren_load1[1h] smoothed)`:                                                    0,
 		`quantile_over_time(0.5, warren_load1[1h])`:                                          0,
 		`absent_over_time(warren_load1{device="none"}[1h])`:                                  0,
 	}

@@ -139,6 +139,9 @@ func (q *querier) rewrite(expr parser.Expr) bool {
 	}
 	size := 0
 	for _, s := range selectors {
+		if s.Anchored || s.Smoothed { // a remote storage may not know these modifiers
+			return false
+		}
 		// In the remote storage, remote-written series cannot be told from recorded ones.
 		if q.scope.All && !q.readsAll && !ours(s.LabelMatchers) {
 			return false

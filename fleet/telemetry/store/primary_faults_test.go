@@ -239,3 +239,15 @@ func FuzzAnswersStayInScopeAndRange(f *testing.F) {
 		}
 	})
 }
+
+func TestAnchoredAndSmoothedSelectorsAreEvaluatedLocally(t *testing.T) {
+	for text, remote := range map[string]bool{`rate(a[1h])`: true, `rate(a[1h] anchored)`: false, `a smoothed`: false} {
+		expr, err := parser.NewParser(parser.Options{}).ParseExpr(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := tomsQuerier(t).rewrite(expr); got != remote {
+			t.Errorf("%s goes to the remote storage: %t, want %t", text, got, remote)
+		}
+	}
+}

@@ -1,3 +1,0 @@
-// Package rest has the names that Prometheus needs to compile without
-// the Kubernetes client. The telemetry program calls none of them.
-package rest
