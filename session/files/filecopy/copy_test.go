@@ -152,7 +152,11 @@ func TestSpecialFilesAndBitsStayBehind(t *testing.T) {
 
 func TestSparseFile(t *testing.T) {
 	t.Chdir(t.TempDir())
-	const size, at = 1 << 40, 5<<30 - 10 // reading the holes would take hours
+	const at = 5<<30 - 10
+	size := int64(1 << 40)        // reading the holes would take hours
+	if runtime.GOOS == "darwin" { // where they are read
+		size = 6 << 30
+	}
 	src, err := os.Create("src")
 	check(t, err)
 	_, err = src.WriteAt(noise(100), at)

@@ -3,9 +3,7 @@
 package filecopy
 
 import (
-	"errors"
 	"io/fs"
-	"math"
 	"os"
 	"syscall"
 	"time"
@@ -45,18 +43,6 @@ func linkedTo(dir folder, name string, info fs.FileInfo) (linked fs.FileInfo) {
 		linked, _ = os.Stat(within(dir, name))
 	}
 	return linked
-}
-
-// nextData skips the hole at offset, if there is one.
-func nextData(f *os.File, offset int64) int64 {
-	next, err := f.Seek(offset, unix.SEEK_DATA)
-	switch {
-	case errors.Is(err, unix.ENXIO):
-		return math.MaxInt64
-	case err != nil:
-		return offset
-	}
-	return next
 }
 
 // inherit gives p the owner of the file it replaces, or else its group, if allowed.
