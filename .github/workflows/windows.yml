@@ -38,7 +38,7 @@ jobs:
           fetch-depth: 0 # the version comes from the tags
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version-file: tools/go.mod # make dist also builds the tools, which need a newer Go
       - uses: actions/setup-node@v5
         with:
           node-version: 22
