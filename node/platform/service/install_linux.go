@@ -41,6 +41,9 @@ func Install(ctx context.Context, program string, dir platform.Dir, now bool) (c
 	if err := safe(program); err != nil {
 		return false, err
 	}
+	if err := checkSELinuxLabel(program, selinuxEnforce); err != nil {
+		return false, err
+	}
 	if Carried(program, dir) {
 		return false, enable(ctx, now, false)
 	}
