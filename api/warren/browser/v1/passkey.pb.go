@@ -221,9 +221,12 @@ type Passkey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The public name under which alone it works.
-	Host          string `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
-	Paired        int64  `protobuf:"varint,3,opt,name=paired,proto3" json:"paired,omitempty"`
-	LastUsed      int64  `protobuf:"varint,4,opt,name=last_used,json=lastUsed,proto3" json:"last_used,omitempty"`
+	Host     string `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	Paired   int64  `protobuf:"varint,3,opt,name=paired,proto3" json:"paired,omitempty"`
+	LastUsed int64  `protobuf:"varint,4,opt,name=last_used,json=lastUsed,proto3" json:"last_used,omitempty"`
+	// Whether its provider may copy it to other devices. Absent until a passkey
+	// that an earlier version paired has signed in again.
+	Synced        *bool `protobuf:"varint,5,opt,name=synced,proto3,oneof" json:"synced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -284,6 +287,13 @@ func (x *Passkey) GetLastUsed() int64 {
 		return x.LastUsed
 	}
 	return 0
+}
+
+func (x *Passkey) GetSynced() bool {
+	if x != nil && x.Synced != nil {
+		return *x.Synced
+	}
+	return false
 }
 
 type RemovePasskeyRequest struct {
@@ -591,12 +601,14 @@ const file_warren_browser_v1_passkey_proto_rawDesc = "" +
 	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\x15\n" +
 	"\x13ListPasskeysRequest\"N\n" +
 	"\x14ListPasskeysResponse\x126\n" +
-	"\bpasskeys\x18\x01 \x03(\v2\x1a.warren.browser.v1.PasskeyR\bpasskeys\"f\n" +
+	"\bpasskeys\x18\x01 \x03(\v2\x1a.warren.browser.v1.PasskeyR\bpasskeys\"\x8e\x01\n" +
 	"\aPasskey\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x16\n" +
 	"\x06paired\x18\x03 \x01(\x03R\x06paired\x12\x1b\n" +
-	"\tlast_used\x18\x04 \x01(\x03R\blastUsed\"*\n" +
+	"\tlast_used\x18\x04 \x01(\x03R\blastUsed\x12\x1b\n" +
+	"\x06synced\x18\x05 \x01(\bH\x00R\x06synced\x88\x01\x01B\t\n" +
+	"\a_synced\"*\n" +
 	"\x14RemovePasskeyRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x17\n" +
 	"\x15RemovePasskeyResponse\"\x12\n" +
@@ -676,6 +688,7 @@ func file_warren_browser_v1_passkey_proto_init() {
 	if File_warren_browser_v1_passkey_proto != nil {
 		return
 	}
+	file_warren_browser_v1_passkey_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -1943,7 +1943,10 @@ type InstalledPackage struct {
 	// Unique in a list. With ":arch" for a foreign architecture.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Where several are installed side by side, all of them, separated by ", ".
-	Version       string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	// On macOS, the application's file name without ".app", if that differs from
+	// name, which macOS translates.
+	Bundle        string `protobuf:"bytes,3,opt,name=bundle,proto3" json:"bundle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1988,6 +1991,13 @@ func (x *InstalledPackage) GetName() string {
 func (x *InstalledPackage) GetVersion() string {
 	if x != nil {
 		return x.Version
+	}
+	return ""
+}
+
+func (x *InstalledPackage) GetBundle() string {
+	if x != nil {
+		return x.Bundle
 	}
 	return ""
 }
@@ -3516,10 +3526,11 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\x02up\x18\x03 \x01(\bR\x02up\x12\x1c\n" +
 	"\taddresses\x18\x04 \x03(\tR\taddresses\"L\n" +
 	"\vPackageList\x12=\n" +
-	"\bpackages\x18\x01 \x03(\v2!.warren.fleet.v1.InstalledPackageR\bpackages\"@\n" +
+	"\bpackages\x18\x01 \x03(\v2!.warren.fleet.v1.InstalledPackageR\bpackages\"X\n" +
 	"\x10InstalledPackage\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"\xdb\x02\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
+	"\x06bundle\x18\x03 \x01(\tR\x06bundle\"\xdb\x02\n" +
 	"\aUpdates\x12\x18\n" +
 	"\apending\x18\x01 \x01(\rR\apending\x12\x1a\n" +
 	"\bsecurity\x18\x02 \x01(\rR\bsecurity\x12:\n" +
