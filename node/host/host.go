@@ -25,6 +25,7 @@ import (
 	"warren/node/records"
 	"warren/node/statedir"
 	"warren/node/view"
+	"warren/session/detach"
 )
 
 // Host is what a feature may use of the kernel.
@@ -98,6 +99,16 @@ func (m *Machine) Name() string {
 func (m *Machine) Private() bool {
 	d, _ := m.Trust().Device(m.ID)
 	return d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
+}
+
+// WithHostFiles calls f in the host's view of the files, where a service manager confines the node.
+// Every path that a person has named needs it. The view extends to the programs that f starts, but
+// not to its goroutines. A file that f opens can be used anywhere.
+func (m *Machine) WithHostFiles(f func() error) error {
+	if m.Options.HostFiles {
+		return detach.Files(f)
+	}
+	return f()
 }
 
 // Controller is this machine as a controller.

@@ -116,7 +116,14 @@ func noProgress(*snapshotv1.Progress) {}
 
 // Run cleans up after a crash, and then follows the plans' schedules until ctx ends.
 func (a *Agent) Run(ctx context.Context) error {
-	a.cleanUpAfterCrash(ctx)
+	err := a.member.Host.Machine.WithHostFiles(func() error {
+		a.cleanUpAfterCrash(ctx)
+		return nil
+	})
+	if err != nil {
+		a.member.Log.Warn("interrupted backups and restores were not cleaned up", "err", err)
+	}
+
 	retries := map[string]*planRetry{}
 	for ctx.Err() == nil {
 		changed := a.member.Watch()

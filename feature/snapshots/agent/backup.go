@@ -18,6 +18,7 @@ import (
 	"warren/feature/snapshots/restic"
 	"warren/feature/snapshots/signed"
 	"warren/node/fault"
+	"warren/node/host"
 )
 
 const (
@@ -46,16 +47,16 @@ func (a *Agent) backup(ctx context.Context, plan signed.Plan, progress func(*sna
 		return nil, err
 	}
 	s := &saver{
-		plan:      plan.Plan,
-		label:     restic.Label{Host: m.Self().Name, Plan: plan.GetName()},
-		protected: a.protectedFolders(),
-		excludes:  append([]string{stagePrefix + "*"}, plan.GetExcludes()...),
-		progress:  progress,
-		run:       &snapshotv1.Run{User: member.OSUser(), Content: signed.ContentHash(plan.Plan)},
+		plan:     plan.Plan,
+		label:    restic.Label{Host: m.Self().Name, Plan: plan.GetName()},
+		machine:  &m.Host.Machine,
+		excludes: append([]string{stagePrefix + "*"}, plan.GetExcludes()...),
+		progress: progress,
+		run:      &snapshotv1.Run{User: member.OSUser(), Content: signed.ContentHash(plan.Plan)},
 	}
 	err = m.WithRepository(ctx, store.Member, access, func(ctx context.Context, repo restic.Repository) error {
 		repo.Program = program
-		return a.saveBetweenCommands(ctx, s, repo)
+		return s.machine.WithHostFiles(func() error { return a.saveBetweenCommands(ctx, s, repo) })
 	})
 	s.run.Partial = strings.Join(s.omissions, "; ")
 	finish := &snapshotv1.FinishRequest{Token: access.GetToken()}
@@ -71,7 +72,7 @@ func (a *Agent) backup(ctx context.Context, plan signed.Plan, progress func(*sna
 }
 
 // saveBetweenCommands runs the plan's command before, saves the files and dumps, and runs the command
-// after. If only the command after fails, the backup is partial.
+// after. If only the command after fails, the backup is partial. It needs the host's view of the files.
 func (a *Agent) saveBetweenCommands(ctx context.Context, s *saver, repo restic.Repository) error {
 	name := s.plan.GetName()
 	if err := a.runOwedCommand(ctx, name); err != nil {
@@ -83,6 +84,7 @@ func (a *Agent) saveBetweenCommands(ctx context.Context, s *saver, repo restic.R
 	}
 	err := runCommand(ctx, "the command before the backup", s.plan.GetBefore())
 	if err == nil {
+		s.protected = a.protectedFolders() // only now, since the command may have mounted a disk
 		err = s.saveAll(ctx, repo)
 	}
 	// The command after also runs for a backup that is cancelled, but cannot hold the node up for
@@ -136,8 +138,9 @@ func (a *Agent) protectedFolders() (protected []string) {
 
 // saver saves the files and dumps of one backup, and collects the result.
 type saver struct {
-	plan  *snapshotv1.Plan
-	label restic.Label
+	plan    *snapshotv1.Plan
+	label   restic.Label
+	machine *host.Machine
 	// protected are the folders that are never backed up.
 	protected []string
 	// excludes are patterns for restic. resolve adds to them.

@@ -93,8 +93,11 @@ func (s *saver) saveDump(ctx context.Context, repo restic.Repository, dump *snap
 	var size int64
 	var dumping sync.WaitGroup
 	dumping.Go(func() {
-		var err error
-		size, err = runDump(ctx, description, dump.GetCommand(), io.MultiWriter(sum, pipeWriter, timerResetter{idle}))
+		// A new goroutine does not inherit the host's view of the files.
+		err := s.machine.WithHostFiles(func() (err error) {
+			size, err = runDump(ctx, description, dump.GetCommand(), io.MultiWriter(sum, pipeWriter, timerResetter{idle}))
+			return err
+		})
 		if err != nil {
 			cancel(dumpError{err})
 		}

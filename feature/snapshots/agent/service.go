@@ -110,6 +110,8 @@ func (a *Agent) Restore(ctx context.Context, req *warrenv1.Statement, stream sna
 		if repo.Program, err = m.Restic(ctx, programs, store); err != nil {
 			return err
 		}
-		return a.restore(ctx, repo, access.GetSnapshots(), permit.Permit, stream.Send)
+		return m.Host.Machine.WithHostFiles(func() error {
+			return a.restore(ctx, repo, access.GetSnapshots(), permit.Permit, stream.Send)
+		})
 	})
 }

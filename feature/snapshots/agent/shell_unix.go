@@ -4,8 +4,12 @@ package agent
 
 import (
 	"context"
+	"os"
 	"os/exec"
+	"os/user"
+	"slices"
 	"strconv"
+	"strings"
 
 	"warren/feature/snapshots/restic"
 )
@@ -18,7 +22,20 @@ func shellCommand(ctx context.Context, line string) *exec.Cmd {
 		cmd = restic.Command(ctx, bash, "-o", "pipefail", "-c", line)
 	}
 	cmd.Dir = "/"
+	cmd.Env = commandEnvironment(cmd.Environ())
 	return cmd
+}
+
+// commandEnvironment adapts the node's environment for a plan's command. A service has no HOME, in
+// which the clients of databases look for their passwords. With NOTIFY_SOCKET, a program would report
+// its state to systemd as the node's.
+func commandEnvironment(ofNode []string) []string {
+	var variables []string
+	if self, err := user.LookupId(strconv.Itoa(os.Geteuid())); err == nil {
+		variables = []string{"HOME=" + self.HomeDir, "USER=" + self.Username, "LOGNAME=" + self.Username}
+	}
+	variables = append(variables, ofNode...) // the last value of a name counts
+	return slices.DeleteFunc(variables, func(v string) bool { return strings.HasPrefix(v, "NOTIFY_SOCKET=") })
 }
 
 // runGuarded runs a command from shellCommand. If the node is killed meanwhile, a guard process kills

@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -99,13 +100,7 @@ func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, 
 	cmd.Stdin = stdin
 	cmd.Stdout = stdout
 	cmd.Stderr = &lineWriter{onLine: stderr.add}
-	err = cmd.Start()
-	if err == nil {
-		if r.background {
-			lowerPriority(cmd)
-		}
-		err = cmd.Wait()
-	}
+	err = r.runProcess(cmd)
 	if err != nil {
 		_ = server.Shutdown(ctx) // waits for a handler that has refused, but has not cancelled ctx yet
 	}
@@ -123,6 +118,22 @@ func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, 
 		return cmp.Or(stderr.String(), "some files could not be read"), nil
 	}
 	return "", fmt.Errorf("%w: %s", ErrFailed, cmp.Or(stderr.String(), stderr.lastNotice, err.Error()))
+}
+
+// runProcess starts restic, and waits until it has ended.
+func (r Repository) runProcess(cmd *exec.Cmd) error {
+	// Linux kills restic when the thread that started it ends. Unless that thread is reserved, the
+	// next visit to the host's files may use it up.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	if r.background {
+		lowerPriority(cmd)
+	}
+	return cmd.Wait()
 }
 
 // guardedHandler wraps Handler for one run. Any user of the machine can reach the loopback port, so

@@ -97,7 +97,7 @@ func (s *Stores) newBackend(st *snapshotv1.Store) (backend.Backend, error) {
 	case runtime.GOOS != "linux":
 		return nil, fault.New(fault.Invalid, "%s does not run Linux, so it cannot be a store", s.member.Self().Name).Try("another machine")
 	case st.GetBucket() == "":
-		return backend.Folder(st.GetDir()), nil
+		return backend.HostFolder{Folder: backend.Folder(st.GetDir()), WithHostFiles: s.member.Host.Machine.WithHostFiles}, nil
 	}
 	credentials, err := s.member.Host.Machine.Key.Unseal(signed.CredentialsPurpose(st), st.GetCredentials())
 	if err != nil {
@@ -275,7 +275,7 @@ func (s *Stores) repositoryMoved(ctx context.Context, st *store) bool {
 // scan reads all ledgers of a store, and prunes its backups of controllers. The ledgers are the only
 // list of backups, so a store's folder can be moved to another machine.
 func (s *Stores) scan(ctx context.Context, st *store) error {
-	if folder, ok := st.backend.(backend.Folder); ok {
+	if folder, ok := st.backend.(backend.HostFolder); ok {
 		folder.RemoveStaleUploads()
 	}
 	names, err := st.backend.Folders(ctx)
@@ -354,8 +354,8 @@ func (s *Stores) prepare(ctx context.Context, draft *snapshotv1.Store) error {
 	if err != nil {
 		return err
 	}
-	if draft.GetBucket() == "" {
-		err = os.MkdirAll(draft.GetDir(), 0o700)
+	if folder, ok := files.(backend.HostFolder); ok {
+		err = folder.Create()
 	}
 	if err == nil {
 		err = backend.Write(ctx, files, markerFile, []byte(markerText))
