@@ -22,7 +22,8 @@ func (ss *Sessions) kinds() (own, onHosts []session.Kind) {
 		options = append(options, shell.HostFiles)
 	}
 	log := ss.machine.Log.With("part", "screen")
-	return append(screen.Kinds(screen.Config{Backend: ss.displays(log), Mesh: ss.machine.MeshName, Log: log}), shell.New(options...), forward.New(ss.forwardNetwork()),
+	screens := screen.Config{Backend: ss.displays(log), Mesh: ss.machine.MeshName, Log: log, ProgramDir: ss.machine.Files.Dir().Path()}
+	return append(screen.Kinds(screens), shell.New(options...), forward.New(ss.forwardNetwork()),
 		files.New(files.Config{Helper: ss.machine.Helper, HostFiles: ss.machine.Options.HostFiles})), nil
 }
 

@@ -28,6 +28,8 @@ type Config struct {
 	Mesh string
 	// Log is for the device's own log; nil is silence.
 	Log *slog.Logger
+	// ProgramDir is that of codec.Options.
+	ProgramDir string
 }
 
 // Kinds gives the kinds "view" and "control" of a device. They know of each

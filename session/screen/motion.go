@@ -170,6 +170,7 @@ func (v *viewer) turn(ctx context.Context, choice video.Choice) {
 		return
 	}
 	o := codec.Options{Codec: choice.Codec, Width: choice.Region.Dx(), Height: choice.Region.Dy(), Kbit: choice.Kbit, Log: v.kind.viewers.cfg.Log}
+	o.ProgramDir = v.kind.viewers.cfg.ProgramDir
 	v.do(ctx, func(ctx context.Context) filmed {
 		c, err := v.kind.viewers.cfg.Video(ctx, o)
 		return filmed{coder: c, err: err}

@@ -2,9 +2,13 @@ package restic
 
 import (
 	"context"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"syscall"
 	"time"
+
+	"warren/internal/executable"
 )
 
 // Command is exec.CommandContext for a process that must not linger. The process is killed when
@@ -15,6 +19,27 @@ func Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = 5 * time.Second
 	return cmd
+}
+
+// startProgram starts restic from its file, or from a copy in memory if that file is mounted noexec.
+func startProgram(cmd *exec.Cmd) error {
+	if !executable.Noexec(cmd.Path) {
+		return cmd.Start()
+	}
+	onDisk, err := os.Open(cmd.Path)
+	if err != nil {
+		return err
+	}
+	defer onDisk.Close()
+	inMemory, err := executable.Create("warren-restic", filepath.Dir(cmd.Path), onDisk)
+	if err != nil {
+		return err
+	}
+	defer inMemory.Close()
+
+	cmd.Path = "/proc/self/fd/3"
+	cmd.ExtraFiles = []*os.File{inMemory}
+	return cmd.Start()
 }
 
 // lowerPriority sets the process group of a started Command to nice 10.

@@ -15,5 +15,7 @@ func Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	return cmd
 }
 
+func startProgram(cmd *exec.Cmd) error { return cmd.Start() }
+
 // lowerPriority does nothing on this system.
 func lowerPriority(*exec.Cmd) {}

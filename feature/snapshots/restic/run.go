@@ -127,7 +127,7 @@ func (r Repository) runProcess(cmd *exec.Cmd) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
-	if err := cmd.Start(); err != nil {
+	if err := startProgram(cmd); err != nil {
 		return err
 	}
 	if r.background {

@@ -27,8 +27,8 @@ const (
 	RestartFile = "/etc/needrestart/conf.d/warren.conf"
 	RestartText = `# Terminals, in which packages are installed, end with the node.
 $nrconf{override_rc}{qr(^warren\.service$)} = 0;
-# The programs that the node carries run from memory, and would always look outdated.
-push @{$nrconf{blacklist}}, qr(^/memfd:warren-);
+# The programs that the node carries run from memory or a deleted file, and would always look outdated.
+push @{$nrconf{blacklist}}, qr(^/memfd:warren-), qr(/warren-\w+\.program-\d+);
 `
 )
 

@@ -60,6 +60,9 @@ type Options struct {
 	Patience time.Duration
 	// Log is told of helpers that die. Nil is nobody.
 	Log *slog.Logger
+	// ProgramDir is where the helper is unpacked if it may not run from memory. Empty is the
+	// folder for temporary files.
+	ProgramDir string
 }
 
 // Packet is an encoded picture.

@@ -60,7 +60,7 @@ func TestWithoutSeccomp(t *testing.T) {
 	if _, err := start(t.Context(), o, text); err == nil || !strings.Contains(err.Error(), "not confined") {
 		t.Errorf("a helper without seccomp: %v", err)
 	}
-	p, err := newProgram(text)
+	p, err := newProgram(text, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +168,7 @@ func TestParent(t *testing.T) {
 // TestHelperTakesAnything: whatever is sent, it answers, or ends by itself.
 func TestHelperTakesAnything(t *testing.T) {
 	text := plain(t)
-	p, err := newProgram(text)
+	p, err := newProgram(text, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}

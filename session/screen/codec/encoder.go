@@ -63,7 +63,7 @@ func start(ctx context.Context, options Options, text []byte) (_ *Encoder, err e
 			err = fmt.Errorf("start video: %w", err)
 		}
 	}()
-	if e.program, err = newProgram(text); err != nil {
+	if e.program, err = newProgram(text, options.ProgramDir); err != nil {
 		return nil, err
 	}
 	size := options.coded()

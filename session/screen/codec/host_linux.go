@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -10,35 +11,26 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"warren/internal/executable"
 )
 
-// program is the helper as a file in memory that nobody can change.
+// program is the helper as a file without a name.
 type program struct{ file *os.File }
 
-func newProgram(text []byte) (*program, error) {
-	// Kernels before 6.3 do not know that it is meant to be run.
-	fd, err := unix.MemfdCreate("warren-codec", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING|unix.MFD_EXEC)
-	if errors.Is(err, unix.EINVAL) {
-		fd, err = unix.MemfdCreate("warren-codec", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
-	}
+func newProgram(text []byte, dir string) (*program, error) {
+	file, err := executable.Create("warren-codec", dir, bytes.NewReader(text))
 	if err != nil {
-		return nil, fmt.Errorf("make room for the codec helper: %w", err)
+		return nil, fmt.Errorf("unpack the codec helper: %w", err)
 	}
+	defer file.Close()
+
 	// Out of the way of the numbers that the child gives its own files.
-	high, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 64)
-	_ = unix.Close(fd)
+	high, err := unix.FcntlInt(file.Fd(), unix.F_DUPFD_CLOEXEC, 64)
 	if err != nil {
 		return nil, fmt.Errorf("make room for the codec helper: %w", err)
 	}
-	p := &program{os.NewFile(uintptr(high), "warren-codec")}
-	if _, err = p.file.Write(text); err == nil {
-		_, err = unix.FcntlInt(uintptr(high), unix.F_ADD_SEALS, unix.F_SEAL_SEAL|unix.F_SEAL_SHRINK|unix.F_SEAL_GROW|unix.F_SEAL_WRITE)
-	}
-	if err != nil {
-		_ = p.close()
-		return nil, fmt.Errorf("lay down the codec helper: %w", err)
-	}
-	return p, nil
+	return &program{os.NewFile(uintptr(high), "warren-codec")}, nil
 }
 
 func (p *program) close() error {

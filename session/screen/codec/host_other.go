@@ -9,8 +9,8 @@ type (
 	shared  struct{ bytes []byte }
 )
 
-func newProgram([]byte) (*program, error)     { return nil, ErrMissing }
-func newShared(int) (*shared, error)          { return nil, ErrMissing }
-func (*program) run(*shared) (*helper, error) { return nil, ErrMissing }
-func (*program) close() error                 { return nil }
-func (*shared) close() error                  { return nil }
+func newProgram([]byte, string) (*program, error) { return nil, ErrMissing }
+func newShared(int) (*shared, error)              { return nil, ErrMissing }
+func (*program) run(*shared) (*helper, error)     { return nil, ErrMissing }
+func (*program) close() error                     { return nil }
+func (*shared) close() error                      { return nil }
