@@ -33,6 +33,9 @@ type diagnosticsService struct{ local *Local }
 func (s diagnosticsService) Examine(ctx context.Context, _ *warrenv1.ExamineRequest) (*warrenv1.ExamineResponse, error) {
 	out := &warrenv1.ExamineResponse{Listen: s.local.Up.Listen, Loopback: s.local.Up.Loopback, Tun: s.local.Up.Tun, Public: s.local.Up.Public}
 	out.Findings = s.local.proxyFindings(ctx)
+	for _, f := range diagnostics.Programs(s.local.Files.Dir(), s.local.Up.HostFiles) {
+		out.Findings = append(out.Findings, findingOf(f.Check, f.OK, f.Hint, "%s", f.Detail))
+	}
 	m := s.local.Joined.Load()
 	if m == nil {
 		_, err := s.local.joined()
@@ -52,6 +55,8 @@ func (s diagnosticsService) Examine(ctx context.Context, _ *warrenv1.ExamineRequ
 			// The check of the files says it.
 		case problem.NoCertificate, problem.CertificateNotRenewed:
 			// The check of the certificate says it.
+		case problem.PartFailed, problem.ProgramMissing:
+			out.Findings = append(out.Findings, failedPart(p))
 		case problem.NoNftables, problem.ForwardingFailed, problem.ForwardingBlocked, problem.RouteHidden, problem.ExitUnusable:
 			out.Findings = append(out.Findings, findingOf("routes", p.Severity != problem.Critical, p.Hint, "%s", p.Summary))
 		case problem.TunnelInUserspace, problem.TunnelBroken, problem.RangeOfTailscale:
@@ -61,6 +66,15 @@ func (s diagnosticsService) Examine(ctx context.Context, _ *warrenv1.ExamineRequ
 		}
 	}
 	return out, nil
+}
+
+// failedPart is wrong whatever the problem's severity is. Its hint does not lead back to doctor.
+func failedPart(p problem.Problem) *warrenv1.Finding {
+	hint := p.Hint
+	if hint == "" || hint == "warren doctor" {
+		hint = "remove that cause, and restart the node or wait for its next try; its log has the details"
+	}
+	return findingOf("parts", false, hint, "%s", p.Summary)
 }
 
 func findingOf(check string, ok bool, hint, format string, args ...any) *warrenv1.Finding {

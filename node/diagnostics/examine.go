@@ -65,7 +65,8 @@ func Examine(ctx context.Context, dir platform.Dir, running *platform.Config) []
 		m, _ := statedir.At(dir).Member()
 		out = append(out, Proxy(ctx, via, m.Controllers)...)
 	}
-	return append(out, names(ctx, dir, up))
+	out = append(out, names(ctx, dir, up))
+	return append(out, Programs(dir, false)...)
 }
 
 func system() Finding {
