@@ -145,7 +145,7 @@ func (m *monitor) openReadings(box fleet.Outbox) {
 		Dir: self.Files.Dir().Fleet("inventory"), Outbox: box, Version: self.Version, Log: self.Log,
 		Private: self.Private(), OwnerUID: self.OwnerUID, Sharing: func() fleetv1.Sharing { return sharingOf(self.Files) },
 		Certificates: options.WatchCertificates, Backups: options.WatchBackups, SessionChanges: self.SessionChanges,
-		OwnCertificate: self.Files.PublicCertificatePath(),
+		OwnCertificate: self.Files.PublicCertificatePath(), WithHostFiles: self.WithHostFiles,
 	})
 	if self.Private() {
 		m.metrics = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

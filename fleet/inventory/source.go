@@ -76,13 +76,13 @@ const day = 24 * time.Hour
 
 // sources are those of the machine's platform, none of them read yet.
 func (m machine) sources(cfg Config) []*source {
-	expiry := &source{section: "certificates", read: certificates(cfg.Certificates, cfg.OwnCertificate), every: pick(len(cfg.Certificates) > 0, interval, day)}
+	expiry := &source{section: "certificates", read: cfg.readOnHost(certificates(cfg.Certificates, cfg.OwnCertificate)), every: pick(len(cfg.Certificates) > 0, interval, day)}
 	// The other files are not watched: looking at one on a dead mount would hold up all sources.
 	if cfg.OwnCertificate != "" {
 		expiry.watch = []string{cfg.OwnCertificate}
 	}
 	all := append(m.platform().ownSources(cfg), expiry,
-		&source{section: "backups", read: backups(cfg.Backups), every: 5 * time.Minute, minor: true})
+		&source{section: "backups", read: cfg.readOnHost(backups(cfg.Backups)), every: 5 * time.Minute, minor: true})
 	for _, s := range all {
 		s.unread = &fleetv1.UnreadSection{Section: s.section, Cause: pending, Reason: "the node has just started"}
 	}

@@ -20,6 +20,20 @@ const maxBackupEntries = 2000
 
 func distinct(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
+// readOnHost lets a reader see the folders that are hidden from the service, such as /var/tmp.
+func (cfg Config) readOnHost(read reader) reader {
+	if cfg.WithHostFiles == nil {
+		return read
+	}
+	return func(ctx context.Context, req request) (r reading, err error) {
+		err = cfg.WithHostFiles(func() error {
+			r, err = read(ctx, req)
+			return err
+		})
+		return r, err
+	}
+}
+
 // backups lets one that is missing or unreadable go on ageing, from its last file
 // or from when it was first looked for.
 func backups(patterns []string) reader {

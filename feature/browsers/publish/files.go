@@ -23,7 +23,7 @@ const (
 // reloadFiles serves the certificate in the files if it is usable. It also returns an error if
 // the files should have been renewed by now.
 func (s *site) reloadFiles() error {
-	certificate, err := s.readFiles()
+	certificate, err := s.readHostFiles()
 	if err != nil {
 		return err
 	}
@@ -34,6 +34,15 @@ func (s *site) reloadFiles() error {
 		return fault.New(fault.Unavailable, "%s has not been renewed", s.CertificateFile).Try("replace the files; the node reads them by itself")
 	}
 	return nil
+}
+
+// readHostFiles also finds the files in a folder that is hidden from the service, such as /tmp.
+func (s *site) readHostFiles() (certificate *tls.Certificate, err error) {
+	err = s.machine.WithHostFiles(func() error {
+		certificate, err = s.readFiles()
+		return err
+	})
+	return certificate, err
 }
 
 func (s settings) readFiles() (*tls.Certificate, error) {
@@ -75,7 +84,7 @@ func readPEM(path string) ([]byte, error) {
 	}
 	data, err := os.ReadFile(path) //nolint:gosec // only the node's own user or root may name it
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "%w", err).Try("a file that the node can read; as a service it does not see /tmp")
+		return nil, fault.New(fault.Invalid, "%w", err).Try("a file that the node can read")
 	}
 	if len(data) == 0 {
 		return nil, fault.New(fault.Invalid, "%s is empty", path).Try("copy the file again")

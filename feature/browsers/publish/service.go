@@ -94,7 +94,7 @@ func resolverAddress(text string) (string, error) {
 // prepare reads the files of a site that does not run yet, or registers its account.
 func (s *site) prepare(ctx context.Context) (terms string, err error) {
 	if !s.byACME() {
-		certificate, err := s.readFiles()
+		certificate, err := s.readHostFiles()
 		s.certificate.Store(certificate)
 		return "", err
 	}

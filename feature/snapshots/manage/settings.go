@@ -193,7 +193,7 @@ func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, 
 				Try("a store on a machine of the same customer, or of none")
 		}
 	}
-	if err := s.provideRestic(ctx, stream); err != nil {
+	if err := s.Host.Machine.WithHostFiles(func() error { return s.provideRestic(ctx, stream) }); err != nil {
 		return err
 	}
 	plan.Selector = nil // see withSelector
