@@ -180,7 +180,7 @@ func (h Health) lacks(before Health) string {
 // record has the package manager install the version that already runs.
 func (h host) record(ctx context.Context, t trial) error {
 	argv := map[string][]string{
-		deb: {"dpkg", "--force-confold", "--install", t.Package},
+		deb: h.allowPackageScripts("dpkg", "--force-confold", "--install", t.Package),
 		rpm: {"rpm", "--upgrade", "--oldpackage", "--replacepkgs", t.Package},
 	}[t.Format]
 	if argv == nil {

@@ -4,5 +4,5 @@
 // Either place will do. Where both are forbidden, the error names both settings, and no third place
 // is tried. The files have no name, so a crash leaves nothing behind.
 //
-// The package is empty on other systems.
+// Other systems have only Noexec.
 package executable
