@@ -9,8 +9,9 @@
 //	     <----- packets
 //
 // The helper is a static C program (folder sandbox) that make build compiles
-// from Debian's libraries and packs into the binary; it runs from sealed memory
-// and never touches a disk. Before it reads a byte it gives up root, privileges,
+// from Debian's libraries and packs into the binary; it runs from sealed memory,
+// or from a file without a name where that is forbidden.
+// Before it reads a byte it gives up root, privileges,
 // files, and all system calls but those for memory, time, threads and its two
 // pipes; after its first picture it makes no more threads. Where the kernel
 // permits, it has namespaces of its own. So a codec that a picture can break is
