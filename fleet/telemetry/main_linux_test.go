@@ -159,3 +159,29 @@ func TestRetryAfterPausesAServiceOfShoutrrr(t *testing.T) {
 		return strings.Contains(string(journal), fmt.Sprintf(`"wait":%d`, 90*time.Second))
 	})
 }
+
+// The tsdb panics, with a series locked, when it finds a chunk file that it has not made.
+func TestAPanicInARequestEndsTheProgram(t *testing.T) {
+	dir := t.TempDir()
+	p := start(t, dir)
+	_, err := p.deliver("02", 1, 5, 5)
+	must(t, err)
+
+	header := []byte{0x01, 0x30, 0xbc, 0x91, 1, 0, 0, 0}
+	must(t, os.WriteFile(dir+"/series/tsdb/chunks_head/000001", header, 0o600))
+	if _, err := p.deliver("01", 1, 300, 300); err == nil {
+		t.Fatal("the late samples caused no panic")
+	}
+	if _, err := p.Get(t.Context(), "/api/v1/query?query=1"); err == nil {
+		t.Fatal("the program runs on after the panic")
+	}
+	if err := p.Stop(); !strings.Contains(fmt.Sprint(err), "expected newly cut file") {
+		t.Errorf("the log lacks the panic: %v", err)
+	}
+
+	p = start(t, dir)
+	p.want(loadCount, `"5"`)
+	_, err = p.deliver("01", 1, 300, 300)
+	must(t, err)
+	p.want(loadCount, `"300"`)
+}

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"sync"
 	"syscall"
 	"time"
@@ -58,7 +59,7 @@ func run(program Program, dir, peerSocket string, log *slog.Logger) error {
 	return program(ctx, listener, dir, peers, log)
 }
 
-// Serve returns once ctx has ended and no handler runs any more.
+// Serve returns once ctx has ended and no handler runs any more. A handler's panic ends the process.
 func Serve(ctx context.Context, listener net.Listener, handler http.Handler, log *slog.Logger) error {
 	var serving sync.RWMutex
 	server := &http.Server{
@@ -67,6 +68,7 @@ func Serve(ctx context.Context, listener net.Listener, handler http.Handler, log
 				panic(http.ErrAbortHandler)
 			}
 			defer serving.RUnlock()
+			defer exitOnPanic(log)
 			handler.ServeHTTP(w, r)
 		}),
 		Protocols:   new(http.Protocols),
@@ -82,4 +84,21 @@ func Serve(ctx context.Context, listener net.Listener, handler http.Handler, log
 		return nil
 	}
 	return err
+}
+
+// exitOnPanic ends the process, so that the node starts a new one. net/http would recover and
+// go on, although the handler may have left locks held.
+func exitOnPanic(log *slog.Logger) {
+	value := recover()
+	if value == nil {
+		return
+	}
+	if err, ok := value.(error); ok && errors.Is(err, http.ErrAbortHandler) {
+		panic(value)
+	}
+
+	// The node shows err to people. The panic's value may hold anything, so only the log gets it.
+	log.Error("an embedded program panicked", "err", "it panicked; the node's log has the details",
+		"stack", fmt.Sprintf("%v\n%s", value, debug.Stack()))
+	os.Exit(1) //nolint:forbidigo // an orderly end would wait for those locks
 }
