@@ -697,7 +697,9 @@ type Machine struct {
 	// The changes of a member's customer, oldest first.
 	Moves []*CustomerMove `protobuf:"bytes,14,rep,name=moves,proto3" json:"moves,omitempty"`
 	// As in Hardware; empty where the member has reported none.
-	Chassis       string `protobuf:"bytes,15,opt,name=chassis,proto3" json:"chassis,omitempty"`
+	Chassis string `protobuf:"bytes,15,opt,name=chassis,proto3" json:"chassis,omitempty"`
+	// It is offline, and has said that a job reboots it.
+	Rebooting     bool `protobuf:"varint,16,opt,name=rebooting,proto3" json:"rebooting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -835,6 +837,13 @@ func (x *Machine) GetChassis() string {
 		return x.Chassis
 	}
 	return ""
+}
+
+func (x *Machine) GetRebooting() bool {
+	if x != nil {
+		return x.Rebooting
+	}
+	return false
 }
 
 // CustomerMove ends the time in which a machine belonged to a customer.
@@ -1275,7 +1284,7 @@ const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"operations\x18\x02 \x03(\v2\".warren.fleet.v1.AffectedOperationR\n" +
 	"operations\"1\n" +
 	"\x13ApplyRosterResponse\x12\x1a\n" +
-	"\bproblems\x18\x01 \x03(\tR\bproblems\"\xbc\x03\n" +
+	"\bproblems\x18\x01 \x03(\tR\bproblems\"\xda\x03\n" +
 	"\aMachine\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -1292,7 +1301,8 @@ const file_warren_fleet_v1_roster_proto_rawDesc = "" +
 	"\x06server\x18\f \x01(\bR\x06server\x125\n" +
 	"\x06polled\x18\r \x01(\v2\x1d.warren.fleet.v1.PolledDeviceR\x06polled\x123\n" +
 	"\x05moves\x18\x0e \x03(\v2\x1d.warren.fleet.v1.CustomerMoveR\x05moves\x12\x18\n" +
-	"\achassis\x18\x0f \x01(\tR\achassis\"6\n" +
+	"\achassis\x18\x0f \x01(\tR\achassis\x12\x1c\n" +
+	"\trebooting\x18\x10 \x01(\bR\trebooting\"6\n" +
 	"\fCustomerMove\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\"\x83\x02\n" +
