@@ -62,7 +62,7 @@ func paste(t *testing.T, programs []string, scripts map[string]string, argv ...s
 	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
 	cmd.Env = []string{"PATH=" + bin, "TMPDIR=" + temp, "HOME=" + t.TempDir(), "POWERSHELL_TELEMETRY_OPTOUT=1"}
 	out, err := cmd.CombinedOutput()
-	for _, pattern := range []string{"tmp.*", "*.msi"} {
+	for _, pattern := range []string{"tmp.*", "warren-*"} {
 		if left, _ := filepath.Glob(filepath.Join(temp, pattern)); len(left) > 0 {
 			t.Errorf("%v is left", left)
 		}
@@ -129,5 +129,28 @@ func TestWindowsLineInPowerShell(t *testing.T) {
 				t.Errorf("%v:\n%s\nwant %q", err, out, c.want)
 			}
 		})
+	}
+}
+
+func TestWindowsLineKeepsTheInstallationRepairable(t *testing.T) {
+	waittest.Long(t)
+	needtest.Programs(t, "pwsh")
+	programFiles := t.TempDir()
+	_, line := linesFrom(t, "good")
+	run := func() (string, error) {
+		scripts := map[string]string{"msiexec.exe": `echo "INSTALLS ${2##*/}"`}
+		return paste(t, []string{"curl.exe", "dirname"}, scripts, "pwsh", "-NoProfile", "-Command", "$env:ProgramW6432 = '"+programFiles+"'; "+line)
+	}
+	if out, err := run(); err != nil || !strings.Contains(out, "INSTALLS warren_1.2.0_windows_amd64.msi\n") {
+		t.Errorf("the first run: %v\n%s", err, out)
+	}
+
+	must(t, os.Mkdir(programFiles+"/warren", 0o700))
+	for exit, works := range map[string]bool{"0": true, "3": false} {
+		must(t, os.WriteFile(programFiles+"/warren/warren.exe", []byte("#!/bin/sh\necho $*; exit "+exit), 0o700))
+		out, err := run()
+		if (err == nil) != works || !strings.Contains(out, "install --now --invite warren://join#w1.x\n") || strings.Contains(out, "INSTALLS") {
+			t.Errorf("where warren is installed and exits with %s: %v\n%s", exit, err, out)
+		}
 	}
 }

@@ -177,11 +177,12 @@ func (h Health) lacks(before Health) string {
 	return ""
 }
 
-// record has the package manager install the version that already runs.
+// record has the package manager install the version that already runs. The package has matched
+// the hash that an admin signed, which takes the place of the signature that rpm 6 demands.
 func (h host) record(ctx context.Context, t trial) error {
 	argv := map[string][]string{
 		deb: h.allowPackageScripts("dpkg", "--force-confold", "--install", t.Package),
-		rpm: {"rpm", "--upgrade", "--oldpackage", "--replacepkgs", t.Package},
+		rpm: {"rpm", "--upgrade", "--oldpackage", "--replacepkgs", "--nosignature", t.Package},
 	}[t.Format]
 	if argv == nil {
 		return nil
