@@ -8,7 +8,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
-	"math/big"
 	"net/netip"
 	"time"
 )
@@ -20,13 +19,14 @@ func Certificate(hosts ...string) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make key of the landing page: %w", err)
 	}
+	// Package x509 picks a random serial number. Firefox refuses a second certificate with
+	// the same issuer and number.
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1),
-		Subject:      pkix.Name{CommonName: "warren"},
-		NotBefore:    time.Date(1970, 1, 1, 0, 0, 0, 0, time.UTC),
-		NotAfter:     time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
-		KeyUsage:     x509.KeyUsageDigitalSignature,
-		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		Subject:     pkix.Name{CommonName: "warren"},
+		NotBefore:   time.Date(1970, 1, 1, 0, 0, 0, 0, time.UTC),
+		NotAfter:    time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	for _, host := range hosts {
 		if a, err := netip.ParseAddr(host); err == nil {

@@ -282,3 +282,20 @@ func TestThePageSaysWhatMachinesReport(t *testing.T) {
 		}
 	}
 }
+
+func TestEachCertificateHasItsOwnSerialNumber(t *testing.T) {
+	serial := func() string {
+		certificate, err := Certificate("hq.example")
+		if err != nil {
+			t.Fatal(err)
+		}
+		leaf, err := x509.ParseCertificate(certificate.Certificate[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		return leaf.SerialNumber.String()
+	}
+	if first := serial(); serial() == first {
+		t.Errorf("both have the number %s", first)
+	}
+}

@@ -9,7 +9,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
-	"math/big"
 	"sync"
 	"time"
 
@@ -49,11 +48,12 @@ func newCertificate() (certificate, error) {
 	}
 	// The dates are wide and fixed: nobody reads them but pion, which refuses
 	// to use a certificate that the local clock, however wrong, calls expired.
+	// Package x509 picks a random serial number. Firefox refuses a second certificate with
+	// the same issuer and number.
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1),
-		Subject:      pkix.Name{CommonName: "warren"},
-		NotBefore:    time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC),
-		NotAfter:     time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC),
+		Subject:   pkix.Name{CommonName: "warren"},
+		NotBefore: time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC),
+		NotAfter:  time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC),
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {

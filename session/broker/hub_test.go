@@ -245,4 +245,7 @@ func TestCertificateAge(t *testing.T) {
 	if next, err := c.current(now.Add(certificateAge)); err != nil || next.fingerprint == first.fingerprint {
 		t.Errorf("a day later it is the same, %v", err)
 	}
+	if serial := first.tls.Leaf.SerialNumber; serial.Cmp(c.last.tls.Leaf.SerialNumber) == 0 {
+		t.Errorf("both have the serial number %s", serial)
+	}
 }
