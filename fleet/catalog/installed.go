@@ -47,6 +47,7 @@ func (s service) Installed(ctx context.Context, req *fleetv1.InstalledRequest) (
 		var found []uint32
 		for _, p := range d.Inventory.GetPackages() {
 			found = append(found, wanted.matching(p.GetName())...)
+			found = append(found, wanted.matching(p.GetBundle())...)
 		}
 		slices.Sort(found)
 		outdated := !search.Known(d.Inventory, string(fleet.Packages), 0)

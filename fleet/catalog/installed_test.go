@@ -53,3 +53,11 @@ func TestInstalledTellsOnlyWhatIsKnownAndMayBeRead(t *testing.T) {
 		t.Error("too many stars were taken")
 	}
 }
+
+func TestInstalledFindsATranslatedApplication(t *testing.T) {
+	c := first(t)
+	c.send("web", fleet.Inventory, 1, host(1, "web"))
+	c.send("web", fleet.Packages, 1, entry(1, 0, &fleetv1.PackageList{Packages: []*fleetv1.InstalledPackage{{Name: "Dessin", Bundle: "Draw"}, {Name: "vim"}}}))
+	req := &fleetv1.InstalledRequest{Nodes: []string{"web"}, Programs: []string{"Draw", "", "Dessin"}}
+	same(t, "the programs", must(c.as("admin").Installed(t.Context(), req)).GetMachines()[0].GetPrograms(), []uint32{0, 2})
+}

@@ -191,6 +191,9 @@ func (m mac) updates(ctx context.Context, req request) (reading, error) {
 	if err != nil {
 		return reading{}, err
 	}
+	if len(pending) == 0 { // macOS 12 lists nothing without a new search
+		pending = search.Recommended
+	}
 	if len(pending) == 0 && search.Found > 0 {
 		return reading{}, errors.New("softwareupdate lists none of the updates that its last search found; softwareupdate --list searches again")
 	}
@@ -213,6 +216,10 @@ func (m mac) accounts(ctx context.Context, _ request) (reading, error) {
 		return reading{}, err
 	}
 	inv := &fleetv1.Inventory{Accounts: macfacts.Accounts(ids, shells, members)}
+	if err := m.markIndirectAdmins(ctx, inv.Accounts); err != nil {
+		return reading{}, err
+	}
+
 	accounts := factsOf("account")
 	admins := factsOf("admin")
 	for _, a := range inv.Accounts {
@@ -222,6 +229,22 @@ func (m mac) accounts(ctx context.Context, _ request) (reading, error) {
 		}
 	}
 	return found(inv, accounts, admins), nil
+}
+
+// markIndirectAdmins finds the admins whom the group admin does not name, such as the members of a
+// directory's group that is nested in it.
+func (m mac) markIndirectAdmins(ctx context.Context, accounts []*fleetv1.Account) error {
+	for _, a := range accounts {
+		if a.Admin {
+			continue
+		}
+		member, err := ask(ctx, m, macfacts.ParseMembership, "dsmemberutil", "checkmembership", "-U", a.Name, "-G", "admin")
+		if err != nil && causeOf(err) != unsupported {
+			return err
+		}
+		a.Admin = member
+	}
+	return nil
 }
 
 func (m mac) logins(ctx context.Context, _ request) (reading, error) {

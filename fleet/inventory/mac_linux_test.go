@@ -36,11 +36,15 @@ func macOutput(now time.Time) map[string]string {
 		"dscl . -list /Users UniqueID":      "_www      70\nann       501\nbob       502\nnobody    -2\nroot      0\n",
 		"dscl . -list /Users UserShell":     "_www      /usr/bin/false\nann       /bin/zsh\nbob       /bin/zsh\nnobody    /usr/bin/false\nroot      /bin/sh\n",
 		macAdmins:                           "GroupMembership: root ann\n",
+		macIsBobAdmin:                       "user is not a member of the group\n",
 		"who":                               "ann      console      Sep 21 14:14 \nbob      ttys001      Sep 22 09:30 (192.0.2.7)\n",
 	}
 }
 
-const macAdmins = "dscl . -read /Groups/admin GroupMembership"
+const (
+	macAdmins     = "dscl . -read /Groups/admin GroupMembership"
+	macIsBobAdmin = "dsmemberutil checkmembership -U bob -G admin"
+)
 
 func macSearch(at time.Time, found int) string {
 	return fmt.Sprintf("{\n    LastFullSuccessfulDate = %q;\n    LastRecommendedUpdatesAvailable = %d;\n}\n", at.UTC().Format("2006-01-02 15:04:05 -0700"), found)
@@ -143,6 +147,8 @@ func TestAMacCallsNothingUnknownFine(t *testing.T) {
 		{search, macSearch(time.Now().Add(-30*day-time.Hour), 0), posture.SecurityUpdates, "30 days old"},
 		{search, strings.Replace(macSearch(time.Now(), 0), "LastRecommended", "Other", 1), posture.SecurityUpdates, "has not noted how many"},
 		{search, macSearch(time.Now(), 2), posture.SecurityUpdates, "lists none of the updates"},
+		{search, macSearchWithList(0, "Safari"), posture.SecurityUpdates, "unknown form"},
+		{search, macSearchWithList(0, "{\n}"), posture.SecurityUpdates, "unknown form"},
 		{"softwareupdate --list --no-scan", "usage: softwareupdate\n", posture.SecurityUpdates, "unknown form"},
 		{"fdesetup status", "Error: This command must be run as root\n", posture.DiskEncryption, "unknown form"},
 		{macFirewall + " --getglobalstate", "", posture.Firewall, "unknown form"},
@@ -168,4 +174,51 @@ func TestAPrivateMacSharesVersionAndEncryption(t *testing.T) {
 		Sharing: fleetv1.Sharing_SHARING_ON, AgentVersion: "1.0", DiskEncrypted: new(true),
 		Os: &fleetv1.OperatingSystem{Name: "macos", Version: "15.6.1", PrettyName: "macOS 15.6.1", Kernel: "24.6.0"},
 	})
+}
+
+// macSearchWithList is a search of just now with the array RecommendedUpdates, which another array follows.
+func macSearchWithList(counter int, entries string) string {
+	return strings.TrimSuffix(macSearch(time.Now(), counter), "}\n") + "    RecommendedUpdates =     (\n" + entries + "\n    );\n    Tags = (\n{\nIdentifier = x;\n}\n);\n}\n"
+}
+
+func TestAMacsListOfUpdatesOutranksItsCounter(t *testing.T) {
+	t.Parallel()
+	f := newFakeMac(t)
+	f.prints("defaults read "+macUpdateRecords, macSearchWithList(0, `{
+		"Display Name" = Safari;
+		"Display Version" = "15.5";
+	},
+	{
+		"Display Name" = "macOS\\U00a0Monterey 12.4 (a)";
+		"Display Version" = "12.4 (a)";
+	}`))
+	f.start()
+	equal(t, f.inventory().GetUpdates().GetPackages(), []*fleetv1.PendingUpdate{{Name: "Safari", Available: "15.5"}, {Name: "macOS Monterey", Available: "12.4 (a)"}})
+
+	stale := macSearchWithList(2, "")
+	for _, printed := range []string{stale, strings.Replace(stale, "LastRecommended", "Other", 1)} {
+		f.prints("defaults read "+macUpdateRecords, printed)
+		f.after(7 * time.Hour)
+		equal(t, f.judged(posture.SecurityUpdates), "PASS: no security update is pending")
+	}
+}
+
+func TestAMacsAdminThroughANestedGroup(t *testing.T) {
+	t.Parallel()
+	f := newFakeMac(t)
+	f.start()
+	f.prints(macIsBobAdmin, "user is a member of the group\n")
+	f.after(time.Hour)
+	f.expect("admin user bob appeared")
+}
+
+func TestAMacsTranslatedApplicationHasItsBundleName(t *testing.T) {
+	t.Parallel()
+	f := newFakeMac(t)
+	f.prints("system_profiler -json SPApplicationsDataType", `{"SPApplicationsDataType": [
+		{"_name": "Dessin", "path": "/Applications/Draw.app", "version": "2"}, {"_name": "Dessin", "path": "/Users/ann/Dessin.app", "version": "1"}]}`)
+	f.start()
+	var list fleetv1.PackageList
+	f.newest(fleet.Packages, &list)
+	equal(t, list.GetPackages(), []*fleetv1.InstalledPackage{{Name: "Dessin", Version: "1, 2", Bundle: "Draw"}})
 }

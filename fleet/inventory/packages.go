@@ -119,7 +119,7 @@ func packagesReading(all []*fleetv1.InstalledPackage) reading {
 // packageList sorts packages and joins the versions of one name.
 func packageList(all []*fleetv1.InstalledPackage) *fleetv1.PackageList {
 	slices.SortFunc(all, func(a, b *fleetv1.InstalledPackage) int {
-		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Version, b.Version))
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Version, b.Version), cmp.Compare(a.Bundle, b.Bundle))
 	})
 	out := all[:0]
 	for _, p := range all {
@@ -128,6 +128,8 @@ func packageList(all []*fleetv1.InstalledPackage) *fleetv1.PackageList {
 		} else if out[n].Version != p.Version {
 			out[n].Version += ", " + p.Version
 		}
+		joined := out[len(out)-1]
+		joined.Bundle = cmp.Or(joined.Bundle, p.Bundle)
 	}
 	return &fleetv1.PackageList{Packages: out}
 }

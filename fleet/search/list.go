@@ -67,6 +67,10 @@ func packages(d *Device) ref.Val {
 	out := make(map[string]string, len(list))
 	for _, p := range list {
 		out[p.GetName()] = p.GetVersion()
+		// A Mac's application is also found by its untranslated name.
+		if bundle := p.GetBundle(); bundle != "" && out[bundle] == "" {
+			out[bundle] = p.GetVersion()
+		}
 	}
 	return types.NewStringStringMap(types.DefaultTypeAdapter, out)
 }

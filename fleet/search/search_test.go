@@ -148,6 +148,20 @@ func TestUnknownIsNotZero(t *testing.T) {
 	}
 }
 
+func TestATranslatedApplicationIsFoundByBothNames(t *testing.T) {
+	t.Parallel()
+	d := till("12")
+	d.Inventory.Packages = []*fleetv1.InstalledPackage{
+		{Name: "Dessin", Bundle: "Draw", Version: "2"}, {Name: "Notes", Version: "3"}, {Name: "Notizen", Bundle: "Notes", Version: "4"},
+	}
+	expect(t, d, map[string]Verdict{
+		`"Dessin" in device.packages`:  Yes,
+		`device.packages.Draw == "2"`:  Yes,
+		`device.packages.Notes == "3"`: Yes,
+		`"" in device.packages`:        No,
+	})
+}
+
 func TestLoopOverManyPackages(t *testing.T) {
 	t.Parallel()
 	d := till("12")

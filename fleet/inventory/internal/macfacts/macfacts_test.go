@@ -11,7 +11,7 @@ func parsers() map[string]func(string) error {
 		"version": errorOf(ParseVersion), "kernel": errorOf(ParseKernel), "FileVault": errorOf(ParseFileVault), "firewall": errorOf(ParseFirewall),
 		"volumes": errorOf(ParseVolumes), "attribute": errorOf(ParseAttribute), "members": errorOf(ParseMembers), "logins": errorOf(ParseLogins),
 		"hardware": errorOf(ParseHardware), "disks": errorOf(ParseDisks), "applications": errorOf(ParseApplications), "updates": errorOf(ParseUpdates),
-		"search": errorOf(ParseLastSearch),
+		"search": errorOf(ParseLastSearch), "membership": errorOf(ParseMembership),
 	}
 }
 

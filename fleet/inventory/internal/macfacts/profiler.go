@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"path"
 	"slices"
 	"strings"
 
@@ -95,9 +96,15 @@ func ParseApplications(printed string) (installed []*fleetv1.InstalledPackage, e
 	}
 	for _, a := range report.Applications {
 		builtIn := strings.HasPrefix(a.Path, "/System/") && !strings.HasSuffix(a.Path, "/Safari.app") // Safari has updates of its own
-		if a.Name != "" && !builtIn {
-			installed = append(installed, &fleetv1.InstalledPackage{Name: a.Name, Version: a.Version})
+		if a.Name == "" || builtIn {
+			continue
 		}
+
+		application := &fleetv1.InstalledPackage{Name: a.Name, Version: a.Version}
+		if bundle, ok := strings.CutSuffix(path.Base(a.Path), ".app"); ok && bundle != a.Name {
+			application.Bundle = bundle
+		}
+		installed = append(installed, application)
 	}
 	return installed, nil
 }

@@ -122,6 +122,17 @@ func ParseMembers(printed string) ([]string, error) {
 	return strings.Fields(members), nil
 }
 
+// ParseMembership reads dsmemberutil checkmembership.
+func ParseMembership(printed string) (member bool, err error) {
+	switch strings.TrimSpace(printed) {
+	case "user is a member of the group":
+		return true, nil
+	case "user is not a member of the group":
+		return false, nil
+	}
+	return false, unknownForm(printed)
+}
+
 // Accounts are the admins and the people who can log in, by name. An admin from a directory
 // service has no shell here, and the ID of nobody.
 func Accounts(ids, shells map[string]string, admins []string) (accounts []*fleetv1.Account) {

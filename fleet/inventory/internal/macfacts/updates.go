@@ -1,6 +1,7 @@
 package macfacts
 
 import (
+	"cmp"
 	"regexp"
 	"strconv"
 	"strings"
@@ -16,6 +17,8 @@ type Search struct {
 	// Found counts the recommended updates, if Counted.
 	Found   int
 	Counted bool
+	// Recommended lists them, where Software Update has noted more than their number.
+	Recommended []*fleetv1.PendingUpdate
 }
 
 // ParseLastSearch reads defaults read /Library/Preferences/com.apple.SoftwareUpdate.
@@ -32,9 +35,46 @@ func ParseLastSearch(printed string) (s Search, err error) {
 	if err != nil {
 		return Search{}, unknownForm(date)
 	}
+
+	// The list comes first, because newer versions of macOS leave the counter stale or out.
+	if _, listed := values["RecommendedUpdates"]; listed {
+		s.Recommended, err = parseRecommended(printed)
+		s.Found = len(s.Recommended)
+		s.Counted = true
+		return s, err
+	}
 	s.Found, err = strconv.Atoi(strings.TrimSuffix(values["LastRecommendedUpdatesAvailable"], ";"))
 	s.Counted = err == nil
 	return s, nil
+}
+
+// parseRecommended reads the array RecommendedUpdates, which holds a dictionary for each update.
+func parseRecommended(printed string) (pending []*fleetv1.PendingUpdate, err error) {
+	array := regexp.MustCompile(`(?s)\sRecommendedUpdates =\s*\(((?:\s*\{.*?\})??)\s*\);`).FindStringSubmatch(printed)
+	if array == nil {
+		return nil, unknownForm(printed)
+	}
+
+	for _, entry := range strings.Split(array[1], "{")[1:] {
+		values := pairs(entry, "=")
+		name := unquoteValue(cmp.Or(values[`"Display Name"`], values["Identifier"]))
+		if name == "" {
+			return nil, unknownForm(entry)
+		}
+		version := unquoteValue(values[`"Display Version"`])
+		pending = append(pending, &fleetv1.PendingUpdate{Name: strings.TrimSuffix(name, " "+version), Available: version})
+	}
+	return pending, nil
+}
+
+// unquoteValue decodes a string that defaults has printed, and makes all its spaces plain ones.
+// That program escapes characters outside ASCII, with one backslash or two.
+func unquoteValue(value string) string {
+	value = strings.TrimSuffix(value, ";")
+	if text, err := strconv.Unquote(strings.NewReplacer(`\\U`, `\u`, `\U`, `\u`).Replace(value)); err == nil {
+		value = text
+	}
+	return strings.Join(strings.Fields(value), " ")
 }
 
 // ParseUpdates reads softwareupdate --list. That there is no update is said on standard error.
