@@ -41,7 +41,7 @@ type Sampler struct {
 func New(cfg Config) *Sampler {
 	cfg.Every = cmp.Or(cfg.Every, time.Minute)
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "metrics")
-	return &Sampler{cfg: cfg, filesystems: filesystems{usage: usage}, ready: make(chan struct{})}
+	return &Sampler{cfg: cfg, filesystems: filesystems{usage: withPurgeableSpace(usage, askMacCapacity)}, ready: make(chan struct{})}
 }
 
 // Run puts a reading into the outbox after a second, then one each interval, until ctx ends.
