@@ -64,6 +64,7 @@ func (s *site) setFailure(err error) {
 
 // orderIfDue returns the error of the last order, which may be an earlier one.
 func (s *site) orderIfDue(ctx context.Context, orders *schedule) error {
+	s.followRenewalInfo(ctx, orders)
 	if time.Now().Before(orders.due) {
 		return orders.err
 	}
@@ -81,6 +82,7 @@ func (s *site) orderIfDue(ctx context.Context, orders *schedule) error {
 // schedule says when the next certificate is ordered.
 type schedule struct {
 	due     time.Time // by the wall clock
+	nextARI time.Time // when the authority is next asked whether to renew earlier
 	err     error     // of the last order
 	backoff retry.Backoff
 }
@@ -100,6 +102,7 @@ func (s *schedule) record(now time.Time, current *tls.Certificate, err error) {
 	s.err = err
 	if err == nil {
 		s.backoff.Reset()
+		s.nextARI = now.Add(time.Hour) // bounds the orders if an authority always advises one
 		// Its life counts from now, or one that is dated far back would be due at once.
 		s.due = current.Leaf.NotAfter.Add(-current.Leaf.NotAfter.Sub(now) / 3)
 		return
