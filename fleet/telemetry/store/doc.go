@@ -26,7 +26,8 @@
 //
 // A primary remote storage holds the series and evaluates queries (Evaluate), whose selectors are
 // confined to the reader's machines (confine.go). Samples still pass through the tsdb, and are deleted
-// there once they are forwarded and no rule reads them (trim.go). Whatever that storage cannot or
+// there once that storage shows them (verify.go) and no rule reads them (trim.go).
+// Whatever that storage cannot or
 // must not evaluate, the controller does, from its own samples and raw ones read back (readback.go).
 //
 // Queries over a long period read whole chunks (chunks.go), with a decoder of their own (xor.go).

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -21,6 +22,8 @@ import (
 
 const (
 	forwardEvery = 30 * time.Second
+	// rateLimitPause follows a status 429 that names no pause itself.
+	rateLimitPause = time.Second
 	// Samples outside readings have no ledger to tell when they are complete. They
 	// are forwarded at this age.
 	forwardDelay = minute
@@ -124,6 +127,9 @@ func (s *Store) runForward(ctx context.Context) {
 		s.tend(ctx, t, v)
 		status, _ := errors.AsType[statusError](err)
 		led, wait = v.GetLeader() == v.GetSelf(), max(forwardEvery, status.wait)
+		if status.code == http.StatusTooManyRequests {
+			wait = max(rateLimitPause, status.wait)
+		}
 	}
 }
 
@@ -133,6 +139,7 @@ func (s *Store) tend(ctx context.Context, t *trimmer, v *view) {
 	s.problems.set("Samples that the remote storage has are not deleted here", t.trim(ctx, v), "Check the disk of "+s.cfg.Dir+".")
 	if !v.settings.Remote.Primary {
 		s.problems.set(longQueries, nil, "")
+		s.problems.set(unverified, nil, "")
 	}
 }
 
@@ -213,6 +220,7 @@ type forwarder struct {
 	sent    marks
 	batched map[string]mark // the marks once out has been sent
 	splits  int             // see maxSplits
+	paused  time.Duration   // for the storage's rate limit
 }
 
 // unsent is the samples of one owner that are to be forwarded.
@@ -298,7 +306,7 @@ func (f *forwarder) advance(ctx context.Context, u *unsent, until int64) error {
 }
 
 func (f *forwarder) send(ctx context.Context, runs []run) error {
-	err := f.view.settings.Remote.write(ctx, f.outside, runs)
+	err := f.writeWithinRate(ctx, runs)
 	if refused(err) {
 		f.cfg.Log.Warn("remote storage rejected samples", "err", err)
 		err = f.salvage(ctx, runs)
@@ -309,4 +317,22 @@ func (f *forwarder) send(ctx context.Context, runs []run) error {
 	maps.Copy(f.sent.Owners, f.batched)
 	clear(f.batched)
 	return nil
+}
+
+// writeWithinRate repeats a request that exceeds the storage's rate limit, since a backlog hardly
+// shrinks at one burst a round. It bounds the pauses of a round, so that the marks are saved.
+func (f *forwarder) writeWithinRate(ctx context.Context, runs []run) error {
+	for {
+		err := f.view.settings.Remote.write(ctx, f.outside, runs)
+		status, _ := errors.AsType[statusError](err)
+		if status.code != http.StatusTooManyRequests {
+			return err
+		}
+
+		pause := max(rateLimitPause, status.wait)
+		f.paused += pause
+		if f.paused > forwardEvery || !retry.Pause(ctx, pause) {
+			return err
+		}
+	}
 }

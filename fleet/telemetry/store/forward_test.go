@@ -209,3 +209,24 @@ func TestPrometheusRefusingOneMachineCostsNoOther(t *testing.T) {
 		t.Errorf("Prometheus has %s samples of web: %s", count("web"), got)
 	}
 }
+
+func TestARoundWaitsForARateLimitUnlessThatTakesLong(t *testing.T) {
+	for retryAfter, wantRequests := range map[string]int32{"": 2, "3600": 1} {
+		var requests atomic.Int32
+		fakeRemote := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if requests.Add(1) == 1 {
+				w.Header().Set("Retry-After", retryAfter)
+				w.WriteHeader(http.StatusTooManyRequests)
+			}
+		}))
+		t.Cleanup(fakeRemote.Close)
+		m := newMesh(t)
+		m.storage = fmt.Sprintf("remote: {write: %q}", fakeRemote.URL)
+		c := m.add()
+		c.deliver("01", minutes(1, 3)...)
+
+		if err := c.forwardOnce(); requests.Load() != wantRequests || (err == nil) != (wantRequests == 2) {
+			t.Errorf("with Retry-After %q, the round ends after %d requests with %v", retryAfter, requests.Load(), err)
+		}
+	}
+}

@@ -46,7 +46,7 @@ func (f *forwarder) salvage(ctx context.Context, runs []run) error {
 // sendPart sends samples of about the same age. If they are refused for another
 // reason than that, it sends each half of their owners by itself.
 func (f *forwarder) sendPart(ctx context.Context, runs []run) error {
-	err := f.view.settings.Remote.write(ctx, f.outside, runs)
+	err := f.writeWithinRate(ctx, runs)
 	if !refused(err) {
 		return err
 	}

@@ -49,8 +49,10 @@ type trimmer struct {
 	// rules are the applied rules and the defaults, which can be restored at any time.
 	rules   []*rule.File
 	applied []byte
-	// done is the window in which it last deleted.
+	// done is the window in which it last deleted, or could not verify the samples.
 	done int64
+	// missing has, by owner, what the remote storage did not show at the last verification.
+	missing map[string]interval
 }
 
 func (t *trimmer) readRules(v *view) {
@@ -108,6 +110,13 @@ func (t *trimmer) trim(ctx context.Context, v *view) error {
 	if err != nil {
 		return err
 	}
+
+	spared, verified := t.verifyRemote(ctx, v, m, byCutoff, spared)
+	if !verified {
+		t.done = t.now() / window // counting is too costly to repeat in every round
+		return nil
+	}
+
 	// The marks are saved before the deletion, so that queries know of the gap even after a power failure.
 	t.progress.set(m)
 	if err := t.saveMarks(m); err != nil {
