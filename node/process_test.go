@@ -182,7 +182,7 @@ func (o *daemon) command(ctx context.Context, args ...string) *exec.Cmd {
 		exe = o.mesh.exe
 	}
 	cmd := exec.CommandContext(ctx, exe, append([]string{"--state", o.dir}, args...)...)
-	cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0", "WARREN_STATE=", "WARREN_RESTIC="+restictest.Folder())
+	cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0 halt_on_error=1", "WARREN_STATE=", "WARREN_RESTIC="+restictest.Folder())
 	if testing.Short() { // a node that starts collects garbage all the time, to stay small
 		cmd.Env = append(cmd.Env, "GOGC=400")
 	}

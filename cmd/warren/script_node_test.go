@@ -85,6 +85,7 @@ func (s *story) start(ts *testscript.TestScript, flags []string) *daemon {
 		_ = n.cmd.Wait()
 		close(n.done)
 	}()
+	s.started = append(s.started, n)
 	return n
 }
 
@@ -148,15 +149,13 @@ func (n *daemon) end(ts *testscript.TestScript, code int) {
 	if got := n.cmd.ProcessState.ExitCode(); got != code {
 		ts.Fatalf("the node ended with %d, want %d:\n%s", got, code, n.text())
 	}
-	n.clean(ts)
 }
 
-func (n *daemon) clean(ts *testscript.TestScript) {
-	for _, word := range []string{"DATA RACE", "panic:", "goroutine "} {
-		if strings.Contains(n.text(), word) {
-			ts.Fatalf("the node has a defect:\n%s", n.text())
-		}
-	}
+// hasDefect reports whether the node has printed a race report or a crash.
+func (n *daemon) hasDefect() bool {
+	return slices.ContainsFunc([]string{"DATA RACE", "panic:", "fatal error:", "goroutine "}, func(word string) bool {
+		return strings.Contains(n.text(), word)
+	})
 }
 
 func ended(ts *testscript.TestScript, neg bool, args []string) {
@@ -177,14 +176,15 @@ func ended(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// endAll leaves no process behind, however the script ended.
+// endAll leaves no process behind, however the script ended. It fails the script if any node
+// that the script started has a defect.
 func (s *story) endAll() {
-	for _, n := range s.nodes {
-		if n.cmd == nil || n.ended() {
-			continue
-		}
+	for _, n := range s.started {
 		_ = n.cmd.Process.Kill()
 		<-n.done
+		if n.hasDefect() {
+			s.t.Errorf("a node has a defect:\n%s", n.text())
+		}
 	}
 }
 

@@ -103,6 +103,8 @@ type story struct {
 	stdin string             // file for the next verb
 	uid   int                // of the verbs that follow; -1 is this process's own
 	last  string             // what the last verb printed, or said where it printed nothing
+	// started are all nodes, also those that a restart has replaced in nodes.
+	started []*daemon
 	sourced
 }
 
@@ -114,7 +116,7 @@ func setup(env *testscript.Env) error {
 	s := &story{t: t, nodes: map[string]*daemon{}, uid: -1}
 	env.Values[storyKey{}] = s
 	env.Setenv("WARREN_STATE", filepath.Join(env.WorkDir, "hq"))
-	env.Setenv("GORACE", "atexit_sleep_ms=0")
+	env.Setenv("GORACE", "atexit_sleep_ms=0 halt_on_error=1")
 	env.Setenv("APT_CONFIG", os.Getenv("APT_CONFIG")) // see the Makefile
 	if testing.Short() {                              // a node that starts collects garbage all the time, to stay small
 		env.Setenv("GOGC", "400")
