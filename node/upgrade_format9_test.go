@@ -31,7 +31,7 @@ const format9Policy = `{
 	],
 }`
 
-// format9Upgrade is a mesh that the release of format 9 has made and filled.
+// format9Upgrade is a mesh that a release has made, and filled with what format 9 can hold.
 type format9Upgrade struct {
 	*upgrade
 	// hq2 is the second controller, and ben is a technician for the customer acme alone.
@@ -40,6 +40,8 @@ type format9Upgrade struct {
 	// also listens to the sensors.
 	acmePoller, boltPoller   *daemon
 	acmeService, boltService *service
+	// policy is the text of the policy that the release applies.
+	policy string
 	// step counts the calls of keepsWorking, so that each call writes new values.
 	step int
 }
@@ -50,13 +52,24 @@ type format9Upgrade struct {
 func TestUpgradeFromFormat9(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
-	u := &format9Upgrade{upgrade: meshOf(t, format9)}
+	u := &format9Upgrade{upgrade: meshOf(t, format9), policy: format9Policy}
+	u.fill()
+	u.upgradeInTurn(backedUpLists(), u.keepsWorking)
+}
+
+func (u *format9Upgrade) fill() {
+	u.t.Helper()
 	u.addMachines()
 	u.addSources()
 	u.addSensors()
 	u.addRows()
+}
 
-	inBackup := u.anna.answers(backedUpLists())
+// upgradeInTurn upgrades all machines, and calls keepsWorking for each mixture of builds. Then it
+// restores a controller from the release's backup, and compares the lists that a backup holds.
+func (u *format9Upgrade) upgradeInTurn(backedUp map[string][]string, keepsWorking func()) {
+	t := u.t
+	inBackup := u.anna.answers(backedUp)
 	withSensors := u.anna.answers(sensorLists())
 	expected := maps.Clone(inBackup)
 	maps.Copy(expected, withSensors)
@@ -68,7 +81,7 @@ func TestUpgradeFromFormat9(t *testing.T) {
 	t.Log("A new technician and a new poller work with old controllers.")
 	u.to(u.ben)
 	u.to(u.boltPoller)
-	u.keepsWorking()
+	keepsWorking()
 
 	// Any controller may answer a query, and each dates the samples by its own clock. So the
 	// history is read, now and later, while hq is the only controller that is up.
@@ -79,7 +92,7 @@ func TestUpgradeFromFormat9(t *testing.T) {
 	t.Log("An old and a new controller work together. Each change needs the votes of both.")
 	u.hq2.exe = u.now
 	u.hq2.up()
-	u.keepsWorking()
+	keepsWorking()
 
 	t.Log("A new controller opens what the release wrote. No other machine can send it the sensors again.")
 	u.acmePoller.stop()
@@ -93,7 +106,7 @@ func TestUpgradeFromFormat9(t *testing.T) {
 
 	t.Log("An old admin and an old poller work with new controllers.")
 	u.writesInNewerFormat()
-	u.keepsWorking()
+	keepsWorking()
 	u.sealsSecret(u.hq, u.acmePoller)
 	u.sealsSecret(u.anna, u.boltPoller)
 	u.anna.stillAnswers(expected)
@@ -109,7 +122,7 @@ func TestUpgradeFromFormat9(t *testing.T) {
 
 	t.Log("All machines are new.")
 	u.to(u.anna)
-	u.keepsWorking()
+	keepsWorking()
 	u.anna.stillAnswers(expected)
 	agree(t, u.members...)
 
@@ -139,7 +152,7 @@ func (u *format9Upgrade) addMachines() {
 	u.devices = []*daemon{u.acmePoller, u.boltPoller}
 	u.members = []*daemon{u.hq, u.hq2, u.anna, u.ben, u.acmePoller, u.boltPoller}
 	agree(u.t, u.members...)
-	u.anna.apply(format9Policy)
+	u.anna.apply(u.policy)
 }
 
 func (u *format9Upgrade) addSources() {
@@ -291,7 +304,7 @@ func (u *format9Upgrade) rewordsPolicy() map[string]any {
 	u.t.Helper()
 	const comment = "Ben still works for Acme alone"
 	earlier := u.acmePoller.policyRevision()
-	u.hq.apply(strings.Replace(format9Policy, "Ben works for Acme alone", comment, 1))
+	u.hq.apply(strings.Replace(u.policy, "Ben works for Acme alone", comment, 1))
 	until(u.t, patience, "the old poller has the policy", func() bool { return u.acmePoller.policyRevision() > earlier })
 	return u.anna.answers(map[string][]string{"policy show": {comment}})
 }
