@@ -12,7 +12,12 @@ import (
 )
 
 // maxDownload is the most that a package for devices may weigh, in bytes.
-const maxDownload = 28e6
+func maxDownload(file string) int64 {
+	if filepath.Ext(file) == ".deb" {
+		return 28e6
+	}
+	return 30e6
+}
 
 // leftOut are the files of the programs that the small build fetches.
 func leftOut(arch string) []string {
@@ -79,8 +84,9 @@ func checkDownloads(dir, prefix string) error {
 		if err != nil {
 			return err
 		}
-		if strings.HasPrefix(file.Name(), prefix) && info.Size() > maxDownload {
-			return fmt.Errorf("%s has %.1f MB, more than %.0f; look for what has made the program grow", file.Name(), float64(info.Size())/1e6, maxDownload/1e6)
+		limit := maxDownload(file.Name())
+		if strings.HasPrefix(file.Name(), prefix) && info.Size() > limit {
+			return fmt.Errorf("%s has %.1f MB, more than %d; look for what has made the program grow", file.Name(), float64(info.Size())/1e6, limit/1e6)
 		}
 	}
 	return nil

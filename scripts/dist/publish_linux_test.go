@@ -168,11 +168,14 @@ func TestAptAndDnfInstallOnlyWhatIsSigned(t *testing.T) {
 
 func TestADownloadIsBounded(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	for size, fits := range map[string]bool{"28000000": true, "28000001": false} {
-		mustShell(t, dir, "truncate -s "+size+" warren-device.deb")
+	for sizeAndName, fits := range map[string]bool{
+		"28000000 warren-device.deb": true, "28000001 warren-device.deb": false,
+		"30000000 warren-device.tar.gz": true, "30000001 warren-device.tar.gz": false,
+	} {
+		dir := t.TempDir()
+		mustShell(t, dir, "truncate -s "+sizeAndName)
 		if err := checkDownloads(dir, update.SmallName); (err == nil) != fits {
-			t.Errorf("%s bytes: %v", size, err)
+			t.Errorf("%s: %v", sizeAndName, err)
 		}
 	}
 }

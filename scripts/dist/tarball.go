@@ -29,7 +29,7 @@ func (r release) tarball(name, file string, entries []entry) error {
 	if !r.small {
 		return write(path, squeezed(archive.Bytes()))
 	}
-	// With Go's gzip it would exceed maxDownload.
+	// Go's gzip would make a larger download.
 	cmd := exec.Command("libdeflate-gzip", "-12") //nolint:noctx // ends by itself
 	cmd.Stdin = &archive
 	packed, err := cmd.Output()
