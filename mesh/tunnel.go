@@ -48,3 +48,15 @@ type Forwarder struct {
 	// Join copies between two TCP connections until they end, and closes them.
 	Join func(a, b io.ReadWriteCloser) error
 }
+
+// ProbeResult is what this host does with a packet that begins a flow from the tunnel.
+type ProbeResult int
+
+const (
+	// ProbeDropped is a packet that the firewall has dropped, or rejected by ICMP.
+	ProbeDropped ProbeResult = iota
+	// ProbeRefused is a TCP reset. Either nothing listens, or the firewall pretends so.
+	ProbeRefused
+	// ProbeAccepted is a packet that has passed the firewall.
+	ProbeAccepted
+)

@@ -49,7 +49,7 @@ func (m *member) openFeatures() {
 		Caller: keys, Peers: peers, Documents: signed, Controllers: links,
 		Devices: &directory.Devices{View: m.view, Caller: keys, Peers: peers, Documents: signed, Controllers: links},
 		Records: &records.Editor{View: m.view, Proposer: m.proposer, Documents: signed, Log: m.log.With("part", "api")},
-		Tunnel:  m.engine, Router: m.engine, Passed: m.port.Passed(), Console: m.console,
+		Tunnel:  m.engine, Router: m.engine, Firewall: m.engine, Passed: m.port.Passed(), Console: m.console,
 		Outbox: m.outbox, Activity: activity{m.power, m.auditor.queue}, Replan: m.converge, Features: features,
 	}
 	if m.cluster != nil {

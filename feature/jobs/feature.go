@@ -39,6 +39,7 @@ type Jobs struct {
 	caller      caller.Keys
 	devices     *directory.Devices
 	peers       *presence.Tracker
+	firewall    host.Firewall
 	documents   *documents.Client
 	controllers *controller.Links
 	activity    host.Activity
@@ -86,6 +87,7 @@ func (js *Jobs) open(h host.Host) {
 	js.caller = h.Caller
 	js.devices = h.Devices
 	js.peers = h.Peers
+	js.firewall = h.Firewall
 	js.documents = h.Documents
 	js.controllers = h.Controllers
 	js.activity = h.Activity

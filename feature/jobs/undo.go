@@ -11,6 +11,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/consensus/command"
+	"warren/consensus/trust"
 	"warren/fleet/job"
 	"warren/internal/rpc"
 	"warren/mesh/identity"
@@ -37,9 +38,27 @@ func (js *Jobs) checkUndo(j *job.Job) error {
 }
 
 // reachable has members connect to this machine, since a firewall may let it call out and
-// nobody in. Neighbours do not count: they still reach a machine that has lost its default
-// route. Only a controller asks others too, as it may be the only one.
+// nobody in.
 func (js *Jobs) reachable(ctx context.Context, ask ...identity.NodeID) bool {
+	return js.anyWitness(ctx, ask, func(ctx context.Context, d trust.Device) bool {
+		witness, hangUp := client.PeerService(func(context.Context) (net.Conn, error) { return js.peers.Dial(ctx, d) }, jobv1connect.NewProbationServiceClient)
+		defer hangUp()
+		_, err := witness.CallBack(ctx, &jobv1.CallBackRequest{})
+		return err == nil
+	})
+}
+
+// firewallOpen reports whether the host's firewall lets connections with a witness pass.
+func (js *Jobs) firewallOpen(ctx context.Context, ask ...identity.NodeID) bool {
+	return js.anyWitness(ctx, ask, func(ctx context.Context, d trust.Device) bool {
+		return js.firewall.OpenTo(ctx, js.machine.Mesh.Address(d.ID))
+	})
+}
+
+// anyWitness reports whether confirms is true for a controller or one of the members in ask.
+// Neighbours do not count: they still reach a machine that has lost its default route. Only a
+// controller asks others too, as it may be the only one.
+func (js *Jobs) anyWitness(ctx context.Context, ask []identity.NodeID, confirms func(context.Context, trust.Device) bool) bool {
 	log := js.machine.Trust()
 	ask = append(ask, log.Controllers()...)
 	if log.IsController(js.machine.ID) {
@@ -64,9 +83,7 @@ func (js *Jobs) reachable(ctx context.Context, ask ...identity.NodeID) bool {
 			continue
 		}
 		asking.Go(func() {
-			witness, hangUp := client.PeerService(func(context.Context) (net.Conn, error) { return js.peers.Dial(ctx, d) }, jobv1connect.NewProbationServiceClient)
-			defer hangUp()
-			if _, err := witness.CallBack(ctx, &jobv1.CallBackRequest{}); err == nil {
+			if confirms(ctx, d) {
 				reached.Store(true)
 				stop()
 			}

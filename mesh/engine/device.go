@@ -44,11 +44,11 @@ func (e *Engine) attach(in tun.Device, logf logger.Logf) (tun.Device, router.Rou
 		return nil, nil, fmt.Errorf("name tun device: %w", err)
 	}
 	netmon.SetTailscaleInterfaceProps(e.device, 0)
-	if offloading, ok := dev.(tun.GRODevice); ok {
-		e.guard.bursts = newBursts(offloading, e.opts.MTU)
-		return e.guard.bursts, rt, nil
+	if e.bypass, err = newBypass(dev, e.device, &e.guard, e.opts.MTU); err != nil {
+		return nil, nil, err
 	}
-	return dev, rt, nil
+	e.guard.bursts = newBursts(e.bypass, e.opts.MTU)
+	return e.guard.bursts, rt, nil
 }
 
 // TryDevice tells whether ModeKernel would work here: it makes a device for a

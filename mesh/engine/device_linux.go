@@ -16,7 +16,7 @@ import (
 
 // openDevice makes the TUN device and the router that gives it addresses. Its
 // errors are ErrNoDevice.
-func openDevice(opts Options) (tun.Device, router.Router, error) {
+func openDevice(opts Options) (tun.GRODevice, router.Router, error) {
 	dev, err := tun.CreateTUN(opts.Device, opts.MTU)
 	if err != nil {
 		return nil, nil, &noDevice{whyNoTUN(opts.Device, err), err}
@@ -25,7 +25,7 @@ func openDevice(opts Options) (tun.Device, router.Router, error) {
 	if err == nil {
 		if err = rt.try(); err == nil {
 			rt.limitSegments(opts.MTU)
-			return dev, rt, nil
+			return dev.(*tun.NativeTun), rt, nil
 		}
 		_ = rt.nl.Close()
 	}

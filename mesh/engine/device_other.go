@@ -10,7 +10,7 @@ import (
 	"tailscale.com/wgengine/router"
 )
 
-func openDevice(Options) (tun.Device, router.Router, error) {
+func openDevice(Options) (tun.GRODevice, router.Router, error) {
 	return nil, nil, &noDevice{"this system has no tunnel device for warren yet", ErrUnsupported}
 }
 

@@ -13,7 +13,8 @@
 //	               +----------------------------------------+
 //
 // Overlay packets meet IP in one of two places. In ModeKernel a TUN device
-// gives them to the system, and Listen and Dial are the system's sockets. In
+// gives them to the system, and Listen and Dial are the system's sockets, except
+// where the host's firewall blocks the node's own ports (see bypass). In
 // ModeUserspace they end in a TCP/IP stack inside this process, and only
 // Listen, ListenPacket and Dial reach it; nothing is passed on to ports of the
 // host. With Options.Loopback nothing leaves the machine at all: the kernel

@@ -51,6 +51,7 @@ type Engine struct {
 	sock    *magicsock.Conn
 	tun     *tstun.Wrapper
 	stack   ipStack
+	bypass  *bypass // nil in ModeUserspace
 	router  router.Router
 	trouble atomic.Pointer[error]
 
@@ -184,7 +185,7 @@ func open(opts Options, watch watcher) (*Engine, error) {
 	e.guard.datagrams.mtu, e.guard.datagrams.inject = opts.MTU, e.guard.send
 	e.guard.datagrams.isSelf = func(a netip.Addr) bool { return e.view.Load().isSelf(a) }
 	if e.opts.Mode == ModeKernel {
-		e.stack = &hostStack{device: e.device, own: &e.guard.own}
+		e.stack = e.bypass
 	} else {
 		us, err := newUserStack(e.guard.fromStack, opts.MTU, true)
 		if err != nil {

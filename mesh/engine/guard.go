@@ -33,6 +33,7 @@ type guard struct {
 	echoes    echoes
 	flows     flows
 	own       speakers
+	probes    probes
 	datagrams datagrams
 	bursts    *bursts // nil without a kernel's device
 	port      func() uint16
@@ -116,6 +117,9 @@ func (s *guard) out(p *packet.Parsed, _ *tstun.Wrapper, g *gro.GRO) (filter.Resp
 	if p.IPProto == ipproto.UDP && p.Src.Port() == s.port() {
 		return filter.DropSilently, g
 	}
+	if s.probes.take(p) {
+		return filter.DropSilently, g
+	}
 	if mesh.OwnPort(p.Dst.Port()) && !s.own.may(p) {
 		return filter.DropSilently, g
 	}
@@ -140,6 +144,11 @@ func (s *guard) refuse(v *view, p *packet.Parsed) {
 
 // reset makes an IP packet with a TCP segment of flag RST alone.
 func reset(from, to netip.AddrPort, seq uint32) []byte {
+	return emptySegment(from, to, seq, header.TCPFlagRst)
+}
+
+// emptySegment makes an IP packet with a TCP segment that has no data and no options.
+func emptySegment(from, to netip.AddrPort, seq uint32, flags header.TCPFlags) []byte {
 	src, dst := tcpip.AddrFromSlice(from.Addr().AsSlice()), tcpip.AddrFromSlice(to.Addr().AsSlice())
 	ipLen := header.IPv6MinimumSize
 	if to.Addr().Is4() {
@@ -162,7 +171,7 @@ func reset(from, to netip.AddrPort, seq uint32) []byte {
 	t := header.TCP(b[ipLen:])
 	t.Encode(&header.TCPFields{
 		SrcPort: from.Port(), DstPort: to.Port(), SeqNum: seq,
-		DataOffset: header.TCPMinimumSize, Flags: header.TCPFlagRst,
+		DataOffset: header.TCPMinimumSize, Flags: flags,
 	})
 	sum := header.PseudoHeaderChecksum(header.TCPProtocolNumber, src, dst, header.TCPMinimumSize)
 	t.SetChecksum(^checksum.Checksum(t, sum))

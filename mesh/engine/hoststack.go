@@ -79,8 +79,6 @@ func (s *hostStack) dial(ctx context.Context, network string, to netip.AddrPort)
 	return d.DialContext(ctx, "tcp", to.String())
 }
 
-func (s *hostStack) close() {}
-
 // control does something with a socket before it is used.
 func control(c syscall.RawConn, do func(fd uintptr) error) error {
 	var failed error

@@ -31,14 +31,19 @@ func (i *intake) Write(packets [][]byte, offset int) (int, error) {
 	for rest := packets; len(rest) > 0; {
 		to, r := i.stackFor(rest[0][offset:]), gather(rest, offset)
 		rest = rest[r.count:]
-		if protocol, ok := r.protocol(); ok && to != nil {
-			pkt := gstack.NewPacketBuffer(gstack.PacketBufferOptions{Payload: buffer.MakeWithView(r.view())})
-			to.DeliverNetworkPacket(protocol, pkt)
-			pkt.DecRef()
-		}
+		r.deliver(to)
 	}
 	forgetBuffers(packets)
 	return len(packets), nil
+}
+
+// deliver hands a copy of the run to a stack, which may be nil.
+func (r run) deliver(to gstack.NetworkDispatcher) {
+	if protocol, ok := r.protocol(); ok && to != nil {
+		pkt := gstack.NewPacketBuffer(gstack.PacketBufferOptions{Payload: buffer.MakeWithView(r.view())})
+		to.DeliverNetworkPacket(protocol, pkt)
+		pkt.DecRef()
+	}
 }
 
 // forgetBuffers empties the slice in which WireGuard has passed a peer's packets to a device. Each

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net"
+	"net/netip"
 	"os"
 	"sync/atomic"
 	"syscall"
@@ -73,14 +74,19 @@ func (c *userConn) abort() {
 	if local == nil || remote == nil {
 		return
 	}
-	near, far := fullAddress(local.AddrPort()), fullAddress(remote.AddrPort())
-	id := gstack.TransportEndpointID{LocalAddress: near.Addr, LocalPort: near.Port, RemoteAddress: far.Addr, RemotePort: far.Port}
-	found := c.ip.FindTransportEndpoint(protocolOf(local.AddrPort().Addr()), header.TCPProtocolNumber, id, nic)
-	if ep, ok := found.(tcpip.Endpoint); ok {
+	if ep := findTCPEndpoint(c.ip, local.AddrPort(), remote.AddrPort()); ep != nil {
 		if _, err := ep.GetRemoteAddress(); err == nil { // else it is the port's listener
 			ep.Abort()
 		}
 	}
+}
+
+// findTCPEndpoint returns the connection between two ports, or else the listener of the local one, or nil.
+func findTCPEndpoint(ip *gstack.Stack, local, remote netip.AddrPort) tcpip.Endpoint {
+	near, far := fullAddress(local), fullAddress(remote)
+	id := gstack.TransportEndpointID{LocalAddress: near.Addr, LocalPort: near.Port, RemoteAddress: far.Addr, RemotePort: far.Port}
+	found, _ := ip.FindTransportEndpoint(protocolOf(local.Addr()), header.TCPProtocolNumber, id, nic).(tcpip.Endpoint)
+	return found
 }
 
 func (c *userConn) Read(b []byte) (int, error) {

@@ -43,6 +43,7 @@ type Host struct {
 
 	Tunnel   Tunnel
 	Router   Router
+	Firewall Firewall
 	Outbox   fleet.Outbox
 	Activity Activity
 	// Passed delivers browsers' connections where this machine is an ingress.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"warren/mesh"
+	"warren/mesh/filter"
 	"warren/mesh/identity"
 )
 
@@ -43,4 +44,11 @@ type Router interface {
 	Forward(mesh.Forwarder)
 	ToClients(deliver func(packet []byte))
 	FromClient(packet []byte)
+}
+
+// Firewall finds out what the host's firewall does with the tunnel's packets. Any goroutine may
+// call it. mesh/engine implements it, and describes each method.
+type Firewall interface {
+	Probe(ctx context.Context, protocol filter.Protocol, from netip.Addr, to netip.AddrPort) (mesh.ProbeResult, error)
+	OpenTo(ctx context.Context, member netip.Addr) bool
 }

@@ -57,6 +57,9 @@ type Config struct {
 	// Reachable tells whether another member can connect to this machine now. It asks those
 	// that are named, among others. It is needed for jobs with an undo script.
 	Reachable func(ctx context.Context, ask ...identity.NodeID) bool
+	// FirewallOpen reports whether the host's firewall lets connections with such a member pass.
+	// The node is reachable even where it does not. nil stands for a host without a firewall.
+	FirewallOpen func(ctx context.Context, ask ...identity.NodeID) bool
 	// Note tells the audit log. It must not block.
 	Note func(Note)
 	// PerHour limits newly accepted jobs and versions; 0 is DefaultPerHour.

@@ -34,11 +34,12 @@ func (a *attempt) guarded(ctx context.Context) *jobv1.Result {
 		return a.work(ctx)
 	}
 	if fresh {
-		if refusal := a.arm(ctx); refusal != nil || ctx.Err() != nil {
+		p = &jobv1.LedgerProbation{}
+		if refusal := a.arm(ctx, p); refusal != nil || ctx.Err() != nil {
 			return refusal
 		}
-		p = &jobv1.LedgerProbation{}
 	}
+	a.needsOpenFirewall = !p.GetFirewallWasClosed()
 	if p.GetEnd() == nil {
 		p.End, p.Failure = a.watchedWork(ctx)
 		if p.GetEnd() == nil || fresh && !a.started {
@@ -67,9 +68,9 @@ func (a *attempt) guarded(ctx context.Context) *jobv1.Result {
 	return a.undo(ctx, p.GetFailure())
 }
 
-// arm records the probation. It refuses the job if the machine is unreachable already, or the undo
+// arm fills in and records the probation. It refuses the job if the machine is unreachable already, or the undo
 // script cannot start. It returns nil on success and when ctx ends.
-func (a *attempt) arm(ctx context.Context) *jobv1.Result {
+func (a *attempt) arm(ctx context.Context, p *jobv1.LedgerProbation) *jobv1.Result {
 	limit, _ := a.probation(a.job.Work)
 	err := probation.Await(ctx, limit, 0, a.reading)
 	if ctx.Err() != nil {
@@ -88,20 +89,38 @@ func (a *attempt) arm(ctx context.Context) *jobv1.Result {
 		return a.notStarted(fmt.Errorf("its undo script cannot run: %w", err))
 	}
 	trial.release(true)
-	if err := a.record(true, func(run *jobv1.LedgerRun) { run.Probation, a.run.Stop = &jobv1.LedgerProbation{}, run.GetStop() }); err != nil {
+
+	p.FirewallWasClosed = !a.firewallOpen(ctx)
+	if ctx.Err() != nil {
+		return nil
+	}
+	if err := a.record(true, func(run *jobv1.LedgerRun) { run.Probation, a.run.Stop = proto.CloneOf(p), run.GetStop() }); err != nil {
 		return a.unrecorded(err)
 	}
 	return nil
 }
 
-// reading asks whoever has handed the job over, and its author.
-func (a *attempt) reading(ctx context.Context) (probation.Reading, error) {
+// witnesses are the machine that has handed the job over, and that of its author.
+func (a *attempt) witnesses() []identity.NodeID {
 	var from identity.NodeID
 	copy(from[:], a.run.GetNote().GetFrom())
-	if a.cfg.Reachable(ctx, from, a.job.Author.Node) {
-		return probation.Reading{}, nil
+	return []identity.NodeID{from, a.job.Author.Node}
+}
+
+func (a *attempt) firewallOpen(ctx context.Context) bool {
+	return a.cfg.FirewallOpen == nil || a.cfg.FirewallOpen(ctx, a.witnesses()...)
+}
+
+// reading counts a firewall that the work has closed as being cut off. The node is still
+// reached then, but the host's other services are not.
+func (a *attempt) reading(ctx context.Context) (probation.Reading, error) {
+	if !a.cfg.Reachable(ctx, a.witnesses()...) {
+		return probation.Reading{Lack: "could not be reached", Silent: true}, nil
 	}
-	return probation.Reading{Lack: "could not be reached", Silent: true}, nil
+	if a.needsOpenFirewall && !a.firewallOpen(ctx) {
+		return probation.Reading{Lack: "could not be reached through its firewall", Silent: true}, nil
+	}
+	return probation.Reading{}, nil
 }
 
 // watchedWork is work that is ended if the machine stays out of reach, since a program may

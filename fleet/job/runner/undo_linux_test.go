@@ -28,6 +28,7 @@ func newGuarded(t *testing.T) *machine {
 		r.cfg.Reachable = func(_ context.Context, ask ...identity.NodeID) bool {
 			return !has("cut") && slices.Contains(ask, annasNode)
 		}
+		r.cfg.FirewallOpen = func(context.Context, ...identity.NodeID) bool { return !has("firewall") }
 		r.probation = func(*jobv1.Work) (limit, steady time.Duration) {
 			if has("patient") {
 				return time.Hour, time.Hour
@@ -74,6 +75,24 @@ func TestAMachineThatIsCutOffUndoesTheChangeAndDoesNotRetry(t *testing.T) {
 	res := m.follow(m.sign("echo changed; touch cut", undoneBy(mend)))
 	m.want(res, failed, "undone: the machine could not be reached within 1 s")
 	m.equal(string(res.GetStdout())+m.file("undone"), "changed\nmended it\nx\n")
+}
+
+func TestWorkThatClosesTheFirewallIsUndoneAlsoAfterAReboot(t *testing.T) {
+	m := newGuarded(t)
+	j := m.onProbation("touch firewall", "rm firewall")
+	m.remove("patient")
+	m.reboot(time.Minute)
+	m.want(m.end(j, 1), failed, "undone: the machine could not be reached through its firewall")
+}
+
+func TestAFirewallThatWasClosedBeforeUndoesNothing(t *testing.T) {
+	m := newGuarded(t)
+	m.write("firewall", "")
+	j := m.onProbation("true", mend)
+	m.remove("patient")
+	m.reboot(time.Minute)
+	m.want(m.end(j, 1), done, "")
+	m.want(m.follow(m.sign("touch cut", undoneBy(mend))), failed, "undone: ")
 }
 
 func TestWorkThatHangsWhileCutOffIsEndedAndUndone(t *testing.T) {

@@ -828,9 +828,11 @@ type LedgerProbation struct {
 	// How often the machine or the node has started since the work ended.
 	Restarts uint32 `protobuf:"varint,3,opt,name=restarts,proto3" json:"restarts,omitempty"`
 	// How often the undo script was started.
-	Tries         uint32 `protobuf:"varint,4,opt,name=tries,proto3" json:"tries,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Tries uint32 `protobuf:"varint,4,opt,name=tries,proto3" json:"tries,omitempty"`
+	// The host's firewall was closed to the tunnel before the work, so that is no reason to undo it.
+	FirewallWasClosed bool `protobuf:"varint,5,opt,name=firewall_was_closed,json=firewallWasClosed,proto3" json:"firewall_was_closed,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *LedgerProbation) Reset() {
@@ -889,6 +891,13 @@ func (x *LedgerProbation) GetTries() uint32 {
 		return x.Tries
 	}
 	return 0
+}
+
+func (x *LedgerProbation) GetFirewallWasClosed() bool {
+	if x != nil {
+		return x.FirewallWasClosed
+	}
+	return false
 }
 
 type LedgerProcess struct {
@@ -1353,12 +1362,13 @@ const file_warren_job_v1_ledger_proto_rawDesc = "" +
 	"\x04note\x18\v \x01(\v2\x19.warren.job.v1.LedgerNoteR\x04note\x122\n" +
 	"\x05spent\x18\f \x01(\v2\x1c.warren.job.v1.LedgerProcessR\x05spent\x12\x12\n" +
 	"\x04sent\x18\r \x01(\bR\x04sent\x12<\n" +
-	"\tprobation\x18\x0e \x01(\v2\x1e.warren.job.v1.LedgerProbationR\tprobation\"\x86\x01\n" +
+	"\tprobation\x18\x0e \x01(\v2\x1e.warren.job.v1.LedgerProbationR\tprobation\"\xb6\x01\n" +
 	"\x0fLedgerProbation\x12'\n" +
 	"\x03end\x18\x01 \x01(\v2\x15.warren.job.v1.ResultR\x03end\x12\x18\n" +
 	"\afailure\x18\x02 \x01(\tR\afailure\x12\x1a\n" +
 	"\brestarts\x18\x03 \x01(\rR\brestarts\x12\x14\n" +
-	"\x05tries\x18\x04 \x01(\rR\x05tries\"\x98\x01\n" +
+	"\x05tries\x18\x04 \x01(\rR\x05tries\x12.\n" +
+	"\x13firewall_was_closed\x18\x05 \x01(\bR\x11firewallWasClosed\"\x98\x01\n" +
 	"\rLedgerProcess\x12\x10\n" +
 	"\x03pid\x18\x01 \x01(\x03R\x03pid\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x04R\x05since\x12\x12\n" +

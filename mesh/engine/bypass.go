@@ -1,0 +1,218 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/tailscale/wireguard-go/tun"
+	"gvisor.dev/gvisor/pkg/tcpip/transport/tcp"
+	"tailscale.com/net/packet"
+	"tailscale.com/types/ipproto"
+
+	"warren/mesh"
+)
+
+const (
+	// maxSynDelay is how long a new connection waits for the answer to its probe.
+	maxSynDelay = 100 * time.Millisecond
+	// blockedFor is how long a blocked port is not probed again, since firewalls log each probe.
+	blockedFor = 5 * time.Minute
+	// maxProbes bounds the probes for new connections. Further connections go to gVisor.
+	maxProbes = 256
+	// firstBypassPort begins gVisor's source ports, above those that Linux uses by default.
+	firstBypassPort = 61000
+)
+
+// bypass keeps the node's own TCP ports working in ModeKernel where the host's firewall blocks
+// them. It wraps the kernel's device, and has each of those sockets in both stacks:
+//
+//	tunnel -> rules -> guard -> bypass -+-> device -> firewall -> kernel -+-> Listen, Dial
+//	                                    +-> gVisor -----------------------+
+//
+// The kernel is faster, so it gets each connection that a probe shows it would accept. Packets
+// of all other ports always go to the device.
+type bypass struct {
+	tun.GRODevice
+	guard *guard
+	host  *hostStack
+	user  *userStack
+
+	// dialsBlocked is set while the latest dial has succeeded only from gVisor.
+	dialsBlocked atomic.Bool
+	probing      sync.WaitGroup
+
+	mu         sync.RWMutex // guards the following
+	admissions map[inbound]admission
+	probeCount int
+	closed     bool
+}
+
+// inbound stands for the connections of one member to one of the node's ports.
+type inbound struct {
+	from netip.Addr
+	port uint16
+}
+
+// admission is what is known of how the firewall treats an inbound.
+type admission struct {
+	// usedKernel is set once the kernel has been given a connection.
+	usedKernel   bool
+	blockedUntil time.Time
+}
+
+func newBypass(dev tun.GRODevice, name string, g *guard, mtu int) (*bypass, error) {
+	user, err := newUserStack(g.fromStack, mtu, true)
+	if err != nil {
+		return nil, err
+	}
+	_ = user.ip.SetPortRange(firstBypassPort, 1<<16-1) // fails only for an empty range
+
+	host := &hostStack{device: name, own: &g.own}
+	return &bypass{GRODevice: dev, guard: g, host: host, user: user, admissions: map[inbound]admission{}}, nil
+}
+
+func (b *bypass) setAddresses(want []netip.Prefix) error {
+	return errors.Join(b.host.setAddresses(want), b.user.setAddresses(want))
+}
+
+func (b *bypass) close() {
+	b.mu.Lock()
+	b.closed = true
+	b.mu.Unlock()
+
+	b.probing.Wait()
+	b.user.close()
+}
+
+// Write implements tun.Device. It gives each packet to the stack that has its connection.
+func (b *bypass) Write(packets [][]byte, offset int) (int, error) {
+	forKernel := packets[:0]
+	var forUser [][]byte
+	var p packet.Parsed
+	var previous flow
+	var to receiver
+	for _, raw := range packets {
+		p.Decode(raw[offset:])
+		if !isNodeSegment(&p) {
+			forKernel = append(forKernel, raw)
+			continue
+		}
+
+		// Most segments of a batch continue the connection of the one before.
+		current := flow{p.Src, p.Dst}
+		if current != previous || p.IsTCPSyn() || to == heldForProbe {
+			to = b.chooseReceiver(&p)
+			previous = current
+		}
+		switch to {
+		case kernelReceives:
+			forKernel = append(forKernel, raw)
+		case userReceives:
+			forUser = append(forUser, raw)
+		case heldForProbe:
+		}
+	}
+
+	b.writeToUser(forUser, offset)
+	if len(forKernel) == 0 {
+		return len(packets), nil
+	}
+	return b.GRODevice.Write(forKernel, offset)
+}
+
+func isNodeSegment(p *packet.Parsed) bool {
+	return p.IPProto == ipproto.TCP && (mesh.NodePort(p.Dst.Port()) || mesh.OwnPort(p.Src.Port()))
+}
+
+// receiver is where a segment goes.
+type receiver int
+
+const (
+	kernelReceives receiver = iota
+	userReceives
+	heldForProbe
+)
+
+func (b *bypass) chooseReceiver(p *packet.Parsed) receiver {
+	socket := findTCPEndpoint(b.user.ip, p.Dst, p.Src)
+	if socket == nil || b.guard.view.Load().byAddr[p.Src.Addr()] == nil {
+		return kernelReceives
+	}
+	if tcp.EndpointState(socket.State()) != tcp.StateListen {
+		return userReceives
+	}
+
+	key := inbound{p.Src.Addr(), p.Dst.Port()}
+	if p.IsTCPSyn() {
+		return b.startProbe(key, p)
+	}
+
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	if b.admissions[key].usedKernel {
+		return kernelReceives
+	}
+	// gVisor resets a connection from before the node's start, which a firewall would leave hanging.
+	return userReceives
+}
+
+// startProbe holds a SYN back while the firewall is probed, unless that is known to block it.
+// A successful probe is never remembered, since a firewall can be switched on at any moment.
+func (b *bypass) startProbe(key inbound, p *packet.Parsed) receiver {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.closed || b.probeCount == maxProbes || time.Now().Before(b.admissions[key].blockedUntil) {
+		return userReceives
+	}
+
+	b.probeCount++
+	syn := slices.Clone(p.Buffer())
+	to := p.Dst
+	b.probing.Go(func() { b.deliverAfterProbe(key, to, syn) })
+	return heldForProbe
+}
+
+// deliverAfterProbe lets the probe go on after the SYN has stopped waiting for it. So a
+// machine that is only busy is not taken for one with a firewall.
+func (b *bypass) deliverAfterProbe(key inbound, to netip.AddrPort, syn []byte) {
+	useBypass := func() { b.writeToUser([][]byte{syn}, 0) }
+	timeout := time.AfterFunc(maxSynDelay, useBypass)
+	accepted := b.probeTCP(context.Background(), key.from, to) == mesh.ProbeAccepted
+	stillHeld := timeout.Stop()
+
+	b.mu.Lock()
+	b.probeCount--
+	known := b.admissions[key]
+	if accepted {
+		known.usedKernel = true
+	} else {
+		known.blockedUntil = time.Now().Add(blockedFor)
+	}
+	b.admissions[key] = known
+	b.mu.Unlock()
+
+	switch {
+	case stillHeld && accepted:
+		b.writeToKernel(syn)
+	case stillHeld:
+		useBypass()
+	}
+}
+
+func (b *bypass) writeToUser(packets [][]byte, offset int) {
+	for len(packets) > 0 {
+		r := gather(packets, offset)
+		r.deliver(b.user.link.attached())
+		packets = packets[r.count:]
+	}
+}
+
+func (b *bypass) writeToKernel(p []byte) {
+	const offset = 16                                                                  // the device puts its virtio header before the packet
+	_, _ = b.GRODevice.Write([][]byte{slices.Concat(make([]byte, offset), p)}, offset) // fails only while the device is down
+}
