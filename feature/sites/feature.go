@@ -45,6 +45,7 @@ type Sites struct {
 	records  *records.Editor
 	tunnel   host.Tunnel
 	router   host.Router
+	firewall host.Firewall
 	sessions Sessions
 
 	exit    *exitChoice
@@ -62,7 +63,7 @@ func (st *Sites) Feature(sessions Sessions) host.Feature {
 	st.sessions = sessions
 	return host.Feature{
 		Open: st.open, Parts: st.parts, Local: st.localRoutes, Peer: st.peerRoutes, Sessions: st.hostKinds,
-		Helper: runNamesHelper, Wants: st.wantExit, Gateways: st,
+		Helper: runNamesHelper, Wants: st.wantExit, Gateways: st, Examine: st.examineFirewall,
 	}
 }
 
@@ -74,6 +75,7 @@ func (st *Sites) open(h host.Host) {
 	st.records = h.Records
 	st.tunnel = h.Tunnel
 	st.router = h.Router
+	st.firewall = h.Firewall
 	loopback := st.machine.Options.Loopback
 	st.exit = st.openExitChoice(h.Replan)
 	st.names = st.openNames()

@@ -106,6 +106,16 @@ func (s *sockets) read(ctx context.Context, _ request) (reading, error) {
 	return found(inv, open), nil
 }
 
+// ListeningSockets returns the addresses at which programs of this Linux machine listen, by "tcp" and "udp".
+func ListeningSockets() (map[string][]netip.AddrPort, error) {
+	all, err := new(sockets).listening()
+	byProtocol := map[string][]netip.AddrPort{}
+	for _, s := range all {
+		byProtocol[s.protocol] = append(byProtocol[s.protocol], s.address)
+	}
+	return byProtocol, err
+}
+
 // listening lists sockets by port, one for each address.
 func (s *sockets) listening() (all []socket, err error) {
 	for _, table := range []string{"tcp", "tcp6", "udp", "udp6"} {

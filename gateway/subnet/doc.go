@@ -21,5 +21,6 @@
 // own flows around the exit.
 //
 // It does not enforce the policy, which the tunnel's filter has done, and it never
-// edits another firewall: Status says what to type where one is in the way.
+// edits another firewall: Status says what to type where one is in the way, and
+// CommandsToOpen does so for the ports of any member.
 package subnet

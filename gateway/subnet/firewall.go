@@ -24,6 +24,7 @@ type table struct {
 	iptables     string // the command that edits it, if it is not nft
 	chains       map[string]*chain
 	forward      []string // the chains at the forward hook
+	input        []string // the chains at the input hook
 }
 
 type chain struct {
@@ -82,7 +83,7 @@ func (t *table) remedy(chain, tunnel string) Block {
 		// A zone of its own, so that the policy opens the way to nothing but the tunnel.
 		const set = "firewall-cmd --permanent "
 		return Block{"firewalld", []string{
-			set + "--new-zone=warren", set + "--zone=warren --set-target=ACCEPT", set + "--zone=warren --add-interface=" + tunnel,
+			set + "--new-zone=warren", set + "--zone=warren --set-target=ACCEPT", set + "--zone=warren --change-interface=" + tunnel,
 			set + "--new-policy=to-warren", set + "--policy=to-warren --set-target=ACCEPT",
 			set + "--policy=to-warren --add-ingress-zone=ANY", set + "--policy=to-warren --add-egress-zone=warren",
 			"firewall-cmd --reload",

@@ -29,6 +29,9 @@ func parseNft(text string) []*table {
 			if strings.Contains(line, "hook forward") {
 				t.forward = append(t.forward, name)
 			}
+			if strings.Contains(line, "hook input") {
+				t.input = append(t.input, name)
+			}
 		default:
 			t.chains[name].rules = append(t.chains[name].rules, parseRule(w))
 		}
@@ -38,7 +41,7 @@ func parseNft(text string) []*table {
 
 // parseIptables reads the output of iptables-save -t filter.
 func parseIptables(text string) *table {
-	t := &table{name: "filter", chains: map[string]*chain{"FORWARD": {}}, forward: []string{"FORWARD"}}
+	t := &table{name: "filter", chains: map[string]*chain{"FORWARD": {}}, forward: []string{"FORWARD"}, input: []string{"INPUT"}}
 	for line := range strings.Lines(text) {
 		switch w := words(line); {
 		case len(w) < 2:

@@ -69,7 +69,7 @@ func nftTables(ctx context.Context) []*table {
 	var out []*table
 	for _, t := range parseNft(text) {
 		for _, f := range families() {
-			if t.family == string(f) && t.name == "filter" && t.chains["FORWARD"] != nil {
+			if t.family == string(f) && t.name == "filter" && (t.chains["FORWARD"] != nil || t.chains["INPUT"] != nil) {
 				t.iptables = iptablesFor(ctx, f, "nft", "nf_tables")
 			}
 		}
@@ -87,13 +87,33 @@ func legacyTables(ctx context.Context) []*table {
 			continue
 		}
 		if command := iptablesFor(ctx, f, "legacy", "legacy"); command != "" {
-			text, _ := run(ctx, "", command+"-save", "-t", "filter") // likewise
-			t := parseIptables(text)
-			t.family, t.iptables = string(f), command
-			out = append(out, t)
+			out = append(out, savedTable(ctx, f, command))
 		}
 	}
 	return out
+}
+
+// hostTables are the tables of all firewalls. ufw works without nft, and iptables then lists its tables.
+func hostTables(ctx context.Context) []*table {
+	tables := legacyTables(ctx)
+	if program("nft") != "" {
+		return append(tables, nftTables(ctx)...)
+	}
+	for _, f := range families() {
+		if command := iptablesFor(ctx, f, "nft", "nf_tables"); command != "" {
+			tables = append(tables, savedTable(ctx, f, command))
+		}
+	}
+	return tables
+}
+
+// savedTable reads the filter table that an iptables command edits.
+func savedTable(ctx context.Context, f family, command string) *table {
+	text, _ := run(ctx, "", command+"-save", "-t", "filter") // what cannot be read is not judged
+	t := parseIptables(text)
+	t.family = string(f)
+	t.iptables = command
+	return t
 }
 
 // iptablesFor names the command that edits one back end's tables, or nothing.

@@ -12,3 +12,5 @@ func Undo(context.Context, Config) error { return nil }
 
 // AnswerDirectly has nothing to do: only Linux uses an exit.
 func AnswerDirectly(context.Context, string) error { return nil }
+
+func hostTables(context.Context) []*table { return nil }

@@ -21,6 +21,7 @@ func stories() []story {
 		lanMulticast(),
 		roaming(),
 		partition(),
+		hostFirewall(),
 		jobUndone(),
 		badDay(),
 		phoneThroughKernel(),

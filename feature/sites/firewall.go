@@ -1,0 +1,156 @@
+package sites
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/fleet/inventory"
+	"warren/gateway/subnet"
+	"warren/mesh"
+	"warren/mesh/filter"
+)
+
+// maxPortProbes bounds the probes of one check, which all run at once.
+const maxPortProbes = 1024
+
+// portProbe is a flow to a service of this host that the policy grants.
+type portProbe struct {
+	protocol filter.Protocol
+	from     netip.Addr
+	to       netip.AddrPort
+	// listening is set where a program has the port, and named where the grant is not for all ports.
+	listening, named bool
+}
+
+// examineFirewall is doctor's check for granted ports that the host's firewall blocks.
+func (st *Sites) examineFirewall(ctx context.Context) []*warrenv1.Finding {
+	if !st.router.InKernel() {
+		return nil
+	}
+	finding := &warrenv1.Finding{Check: "firewall"}
+	blocked, err := st.findBlockedPorts(ctx)
+	switch {
+	case err != nil:
+		finding.Detail = "it is unknown whether the firewall blocks a granted port: " + err.Error()
+		finding.Hint = "connect to those ports from another member"
+	case len(blocked) == 0:
+		finding.Ok = true
+		finding.Detail = "no granted port was found blocked, and warren's own ports inside the tunnel need no rule"
+	default:
+		// A grant of all ports does not say that each service is meant to be reached.
+		finding.Ok = !slices.ContainsFunc(blocked, func(p portProbe) bool { return p.named })
+		finding.Detail, finding.Hint = describeBlocked(ctx, st.router.Device(), blocked)
+	}
+	return []*warrenv1.Finding{finding}
+}
+
+func (st *Sites) findBlockedPorts(ctx context.Context) ([]portProbe, error) {
+	listeners, err := inventory.ListeningSockets()
+	if err != nil {
+		return nil, err
+	}
+	probes := planProbes(st.machine.Plan().Mesh, listeners)
+	if len(probes) > maxPortProbes {
+		return nil, fmt.Errorf("the grants need %d probes, and the limit is %d", len(probes), maxPortProbes)
+	}
+
+	results := make([]mesh.ProbeResult, len(probes))
+	var probing errgroup.Group
+	for i, p := range probes {
+		probing.Go(func() (err error) {
+			results[i], err = st.firewall.Probe(ctx, p.protocol, p.from, p.to)
+			return err
+		})
+	}
+	if err := probing.Wait(); err != nil {
+		return nil, err
+	}
+
+	var blocked []portProbe
+	for i, p := range probes {
+		if results[i] == mesh.ProbeDropped || results[i] == mesh.ProbeRefused && p.listening {
+			blocked = append(blocked, p)
+		}
+	}
+	return blocked, nil
+}
+
+// planProbes returns the probes for each grant and each overlay address of this host, from the
+// grant's first source. listeners are the host's sockets by protocol.
+func planProbes(cfg mesh.Config, listeners map[string][]netip.AddrPort) []portProbe {
+	if cfg.Filter == nil {
+		return nil
+	}
+	var probes []portProbe
+	for _, rule := range cfg.Filter.List {
+		for _, own := range cfg.Addresses {
+			source := slices.IndexFunc(rule.Srcs, func(p netip.Prefix) bool { return p != own && p.Addr().Is4() == own.Addr().Is4() })
+			if source >= 0 && slices.Contains(rule.Dsts, own) {
+				probes = append(probes, probesForRule(rule, rule.Srcs[source].Addr(), own.Addr(), listeners)...)
+			}
+		}
+	}
+	return probes
+}
+
+// probesForRule probes a single port always, and of a range the ports on which a program listens.
+// A grant of all ports is probed for TCP alone, since many UDP sockets are those of clients.
+func probesForRule(rule filter.Rule, from, own netip.Addr, listeners map[string][]netip.AddrPort) []portProbe {
+	named := rule.Ports.First > 1 || rule.Ports.Last < filter.AllPorts().Last
+	protocol := rule.Protocol
+	if protocol == filter.Any {
+		protocol = filter.TCP
+	}
+	if protocol == filter.ICMP || protocol == filter.UDP && !named {
+		return nil
+	}
+
+	listening := map[uint16]bool{}
+	if rule.Ports.First == rule.Ports.Last {
+		listening[rule.Ports.First] = false
+	}
+	for _, at := range listeners[protocol.String()] {
+		reachable := at.Addr() == own || at.Addr().IsUnspecified()
+		if reachable && rule.Ports.Contains(at.Port()) {
+			// A socket on [::] may or may not take IPv4, so a reset there proves nothing.
+			listening[at.Port()] = listening[at.Port()] || at.Addr().Is4() == own.Is4()
+		}
+	}
+
+	var probes []portProbe
+	for port, listens := range listening {
+		if !mesh.NodePort(port) {
+			probes = append(probes, portProbe{protocol: protocol, from: from, to: netip.AddrPortFrom(own, port), listening: listens, named: named})
+		}
+	}
+	return probes
+}
+
+func describeBlocked(ctx context.Context, tunnel string, blocked []portProbe) (detail, hint string) {
+	slices.SortFunc(blocked, func(a, b portProbe) int {
+		return cmp.Or(cmp.Compare(a.to.Port(), b.to.Port()), cmp.Compare(a.protocol, b.protocol))
+	})
+	var ports []subnet.Port
+	var names []string
+	for _, p := range blocked {
+		port := subnet.Port{Protocol: p.protocol.String(), Number: p.to.Port()}
+		if !slices.Contains(ports, port) {
+			ports = append(ports, port)
+			names = append(names, port.String())
+		}
+	}
+
+	detail = "this machine's firewall blocks " + strings.Join(names, ", ") + ", which the policy grants to other machines"
+	commands := subnet.CommandsToOpen(ctx, tunnel, ports)
+	if len(commands) == 0 {
+		return detail, "allow those ports on the interface " + tunnel + " in the firewall"
+	}
+	return detail, "sudo " + strings.Join(commands, " && sudo ")
+}
