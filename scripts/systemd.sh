@@ -3,6 +3,7 @@
 # in a container. It needs root, and about a minute once for the Debian, which
 # stays in bin/lab. Each story of scripts/systemd has a Debian of its own:
 #
+#   readme   each command of the README, on six Debians with the deb and ufw
 #   service  warren install, confinement, terminals through it, kill -9
 #   return   what ends the node, and what is left to run from terminals
 #   package  the deb of dist/: installed, joined, upgraded, removed, purged
@@ -20,7 +21,7 @@
 #   patches  apt through the node: an installation, an update with a reboot, its undo
 #   update   warren update: good packages, broken ones that are rolled back, a power failure
 #
-# LAB=NAME tells one alone. Ends with "systemd: all is well", or at what is not.
+# LAB="NAME ..." tells only those. Ends with "systemd: all is well", or at what is not.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [ "$(id -u)" = 0 ] || { echo "systemd: the container needs root; try: sudo make lab-systemd" >&2; exit 3; }
@@ -38,8 +39,11 @@ fi
 
 work=$(mktemp -d)
 container=
+# shellcheck source=/dev/null
+. scripts/systemd/machines.sh
 # power_off ends the container, and what the story did to the Debian is gone.
 power_off() {
+	remove_machines
 	if [ -n "$container" ]; then
 		kill "$container" 2>/dev/null || true
 		wait "$container" 2>/dev/null || true
@@ -53,6 +57,7 @@ finish() {
 	trap - EXIT
 	if [ $status != 0 ] && [ -n "$container" ]; then
 		box journalctl -u warren -u warren-update -u tech -n 30 --no-pager >&2 || true
+		show_journals_of_machines
 	fi
 	power_off
 	rmdir "$work" 2>/dev/null || true
@@ -182,8 +187,8 @@ pong() { tech ping box; }
 # state is what systemd says of the service.
 state() { box systemctl "${1:-is-active}" warren 2>/dev/null || true; }
 
-for story in service return package upgrade begin rpm line small inventory names actions jobs later disk patches update; do
-	[ -z "${LAB:-}" ] || [ "$LAB" = "$story" ] || continue
+for story in service return package upgrade begin rpm line small inventory names actions jobs later disk patches update readme; do
+	[ -z "${LAB:-}" ] || [[ " $LAB " == *" $story "* ]] || continue
 	echo "systemd: $story"
 	power_on
 	# shellcheck source=/dev/null

@@ -96,7 +96,7 @@ PROMISES := TestUpgradeFromFormat13|TestNobodySeesAnotherCustomer|TestEverything
 promises: test-packages build .bin/gotestsum
 	@$(BUILT) WARREN_TEST_ALL=1 $(SHORT_TEST) ./node -count 1 -run '^($(PROMISES))$$'
 
-STAGES ?= form lint test windows promises long race wine-short firefox cross packaging
+STAGES ?= form lint test windows promises long race wine-short firefox cross packaging installed
 full: ## make ci and the slow checks, or those in STAGES; as root
 	@[ "$$(id -u)" = 0 ] || { echo "full: it installs packages and makes namespaces, which needs root; try: sudo make full" >&2; exit 1; }
 	@scripts/disk.sh $(or $(DISK),20)
@@ -159,6 +159,10 @@ cross-lint: .bin/golangci-lint
 .PHONY: packaging workflows
 packaging: workflows dist .bin/gotestsum
 	@WARREN_TEST_SMALL="$(CURDIR)/bin/dist/device/$(GOARCH_HERE)/warren" $(LONG_TEST) ./cmd/warren -count 1 -run '^TestScripts$$/^small$$'
+
+.PHONY: installed
+installed: ## the README's commands and real logins, in booted Debians with the deb and ufw; as root
+	@$(MAKE) lab-systemd LAB="readme confined noexec login"
 
 .bin/actionlint: tools/actionlint/go.mod tools/actionlint/go.sum
 	cd tools/actionlint && GOBIN="$(CURDIR)/.bin" $(GO) install tool
