@@ -50,6 +50,7 @@ type passkeyJSON struct {
 	Host     string `json:"host"`
 	Paired   string `json:"paired"`
 	LastUsed string `json:"last_used"`
+	Synced   *bool  `json:"synced"`
 }
 
 func newConsolePasskeys(a *app) *cobra.Command {
@@ -66,15 +67,21 @@ func newConsolePasskeys(a *app) *cobra.Command {
 			}
 			if a.json {
 				return a.printJSON(nonNil(mapped(list.GetPasskeys(), func(p *browserv1.Passkey) passkeyJSON {
-					return passkeyJSON{p.GetName(), p.GetHost(), fine(millis(p.GetPaired())), fine(millis(p.GetLastUsed()))}
+					return passkeyJSON{p.GetName(), p.GetHost(), fine(millis(p.GetPaired())), fine(millis(p.GetLastUsed())), p.Synced}
 				})))
 			}
 			if len(list.GetPasskeys()) == 0 {
 				a.say("There is no passkey. warren console pair NAME adds one.")
 				return nil
 			}
-			return a.table([]string{"NAME", "HOST", "PAIRED", "LAST SIGN-IN"}, mapped(list.GetPasskeys(), func(p *browserv1.Passkey) []string {
-				return []string{p.GetName(), p.GetHost(), clock(millis(p.GetPaired())), clock(millis(p.GetLastUsed()))}
+			return a.table([]string{"NAME", "HOST", "PAIRED", "LAST SIGN-IN", "SYNCED"}, mapped(list.GetPasskeys(), func(p *browserv1.Passkey) []string {
+				synced := "no"
+				if p.Synced == nil {
+					synced = "unknown"
+				} else if p.GetSynced() {
+					synced = "yes"
+				}
+				return []string{p.GetName(), p.GetHost(), clock(millis(p.GetPaired())), clock(millis(p.GetLastUsed())), synced}
 			}))
 		}),
 	}

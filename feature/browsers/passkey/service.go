@@ -80,7 +80,9 @@ func (s *Store) List(ctx context.Context, _ *browserv1.ListPasskeysRequest) (*br
 	}
 	out := &browserv1.ListPasskeysResponse{}
 	for _, key := range s.passkeys {
-		out.Passkeys = append(out.Passkeys, &browserv1.Passkey{Name: key.Name, Host: key.Host, Paired: key.Paired.UnixMilli(), LastUsed: key.LastUsed.UnixMilli()})
+		out.Passkeys = append(out.Passkeys, &browserv1.Passkey{
+			Name: key.Name, Host: key.Host, Paired: key.Paired.UnixMilli(), LastUsed: key.LastUsed.UnixMilli(), Synced: key.Synced,
+		})
 	}
 	return out, nil
 }

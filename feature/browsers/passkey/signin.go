@@ -110,7 +110,7 @@ func (s signInService) Register(_ context.Context, credential *browserv1.Credent
 	now := time.Now()
 	key := &passkey{
 		Name: s.pairing.name, Host: address.Name, UID: s.pairing.uid, ID: credential.GetId(), PublicKey: credential.GetPublicKey(),
-		BearerKey: rand.Text(), Paired: now, LastUsed: now, removed: make(chan struct{}),
+		BearerKey: rand.Text(), Paired: now, LastUsed: now, Synced: new(maySync(credential)), removed: make(chan struct{}),
 	}
 	if err := s.save(append(s.passkeys, key)); err != nil {
 		return nil, err
@@ -143,6 +143,7 @@ func (s signInService) SignIn(_ context.Context, credential *browserv1.Credentia
 	}
 	key.lastChallenge = expires
 	key.LastUsed = time.Now()
+	key.Synced = new(maySync(credential))
 	if err := s.save(s.passkeys); err != nil { // whoever is on call may be needed for that very disk
 		s.Host.Machine.Log.Warn("the time of a sign-in was not saved", "err", err)
 	}

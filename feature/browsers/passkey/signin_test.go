@@ -231,3 +231,26 @@ func FuzzCredential(f *testing.F) {
 		}
 	})
 }
+
+func TestTheListTellsWhichPasskeysAreSynced(t *testing.T) {
+	for flags, want := range map[byte]bool{0b00101: false, 0b01101: true, 0b11101: true} {
+		f := newFixture(t)
+		check := func(when string) {
+			restarted := &Store{Host: f.Host, Site: f.site}
+			list, err := restarted.List(f.root(), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := list.GetPasskeys()[0]; got.Synced == nil || got.GetSynced() != want {
+				t.Errorf("with the flags %b, %s: %v", flags, when, got)
+			}
+		}
+		f.phone.Flags = flags
+		f.register(f.phone, f.token("phone"))
+		check("after pairing")
+
+		f.passkeys[0].Synced = nil // as an earlier version stored it
+		f.signIn(f.phone.Answer("get", f.challenge()))
+		check("after a sign-in")
+	}
+}

@@ -48,6 +48,8 @@ type passkey struct {
 	BearerKey string    `json:"bearer_key"`
 	Paired    time.Time `json:"paired"`
 	LastUsed  time.Time `json:"last_used"`
+	// Synced is nil until a passkey that an earlier version paired has signed in again.
+	Synced *bool `json:"synced,omitempty"`
 
 	// lastChallenge is the expiry of the newest challenge that it has answered. Only later ones count.
 	lastChallenge time.Time

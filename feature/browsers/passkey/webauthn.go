@@ -16,12 +16,13 @@ import (
 	"warren/feature/browsers/publish"
 )
 
-// The layout of authenticator data (WebAuthn Level 2, section 6.1).
+// The layout of authenticator data (WebAuthn Level 3, section 6.1).
 const (
 	flagsOffset          = sha256.Size
 	minAuthenticatorData = flagsOffset + 1 + 4
 	userPresent          = 1 << 0
 	userVerified         = 1 << 2
+	backupEligible       = 1 << 3
 )
 
 // challengeOf returns the challenge that a credential answers. It returns nil unless the credential
@@ -47,6 +48,12 @@ func challengeOf(credential *browserv1.Credential, ceremony string, address publ
 		return nil
 	}
 	return challenge
+}
+
+// maySync reports whether the provider of a passkey may copy it to other devices. It ignores the flag
+// for a copy that exists, which can change between sign-ins. challengeOf must have accepted the credential.
+func maySync(credential *browserv1.Credential) bool {
+	return credential.GetAuthenticatorData()[flagsOffset]&backupEligible != 0
 }
 
 // parseKey returns a key for ES256 or RS256, or nil.
