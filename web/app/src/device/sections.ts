@@ -74,6 +74,6 @@ export function sectionsOf(i: Inventory, filter: string, t: Text, language: Lang
 		section("logins", [name, w.from, t.common.since], i.logins, (l) => [l.user, l.from || l.terminal, when(l.since)]),
 		section("certificates", [w.file, name, t.invites.ends], i.certificates, (c) => [c.path, c.subject, dayOf(Number(c.notAfter), language)]),
 		section("backups", [w.file, w.newest], i.backups, (b) => [b.path, b.time > 0n ? when(b.time) : t.common.never], (b) => b.time === 0n),
-		section("packages", [name, t.overview.version], i.packages, (p) => [p.name, p.version]),
+		section("packages", [name, t.overview.version], i.packages, (p) => [`${p.name}\n${p.bundle}`, p.version]),
 	].filter((s) => s.rows.length > 0);
 }
