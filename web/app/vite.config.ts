@@ -52,7 +52,8 @@ export default defineConfig({
 		emptyOutDir: true,
 		assetsInlineLimit: 0,
 		modulePreload: { polyfill: false },
-		target: "es2023",
+		// Safari 16 is the oldest that can pair a passkey.
+		target: ["es2023", "safari16", "ios16"],
 		chunkSizeWarningLimit: 700,
 	},
 });

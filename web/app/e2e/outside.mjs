@@ -104,9 +104,15 @@ function watchWebRTC(iceTransportPolicy) {
 }
 
 /** A page in a new profile. With the camera's permission, Chromium announces no address by multicast. */
-export async function pageIn(s, browser, url, { relayOnly, ...options } = {}) {
+export async function pageIn(s, browser, url, { relayOnly, asSafari16, ...options } = {}) {
 	const context = await s.context({ permissions: ["camera"], ...options }, browser);
 	await context.addInitScript(watchWebRTC, relayOnly ? "relay" : "all");
+	if (asSafari16) {
+		await context.addInitScript(() => {
+			delete AbortSignal.any;
+			delete Document.prototype.adoptedStyleSheets;
+		});
+	}
 	const page = await context.newPage();
 	await page.goto(url);
 	return page;

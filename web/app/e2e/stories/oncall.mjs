@@ -83,7 +83,7 @@ async function oncall(s) {
 	const warren = (...args) => json(s, anna.state, ...args);
 	const links = await raiseAlert(s, anna.state, url);
 	const ticket = warren("tickets", "open", "The card terminal loses its connection").id;
-	const page = await pageIn(s, await browserFor(s, anna.state), warren("console", "pair", "annas-phone").link, android);
+	const page = await pageIn(s, await browserFor(s, anna.state), warren("console", "pair", "annas-phone").link, { ...android, asSafari16: true });
 	page.on("response", (response) => response.status() === 404 && s.wrong.push(`${response.url()} is not served outside`));
 	const { devtools, authenticatorId } = await addAuthenticator(page);
 	await show(s, page, "oncall-pair");

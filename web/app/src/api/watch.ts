@@ -33,8 +33,9 @@ export async function follow(cache: QueryClient, stop: AbortSignal): Promise<voi
 		const hidden = new AbortController();
 		const hide = (): void => hidden.abort();
 		addEventListener("visibilitychange", hide);
+		stop.addEventListener("abort", hide);
 		try {
-			await listen(cache, AbortSignal.any([stop, hidden.signal]));
+			await listen(cache, hidden.signal);
 		} catch (e) {
 			// Whatever else it was: it shows as "lost", and is tried again.
 			if (e instanceof ConnectError && e.code === Code.Unauthenticated) {
@@ -42,6 +43,7 @@ export async function follow(cache: QueryClient, stop: AbortSignal): Promise<voi
 			}
 		}
 		removeEventListener("visibilitychange", hide);
+		stop.removeEventListener("abort", hide);
 		if (stop.aborted) {
 			return;
 		}
@@ -58,9 +60,9 @@ export async function follow(cache: QueryClient, stop: AbortSignal): Promise<voi
 async function listen(cache: QueryClient, stop: AbortSignal): Promise<void> {
 	const quiet = new AbortController();
 	let timer = setTimeout(() => quiet.abort(), silence);
+	stop.addEventListener("abort", () => quiet.abort());
 	try {
-		const signal = AbortSignal.any([stop, quiet.signal]);
-		for await (const message of api.console.watch({}, { signal })) {
+		for await (const message of api.console.watch({}, { signal: quiet.signal })) {
 			clearTimeout(timer);
 			timer = setTimeout(() => quiet.abort(), silence);
 			take(cache, message);

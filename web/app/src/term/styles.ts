@@ -7,17 +7,50 @@
  * constructable style sheet, and a span takes a style attribute as properties.
  */
 
-function sheetElement(): HTMLElement {
+interface Sheet {
+	replace(text: string): void;
+	remove(): void;
+}
+
+function adoptSheet(): Sheet {
 	const sheet = new CSSStyleSheet();
+	document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];
+	return {
+		replace: (text) => sheet.replaceSync(text),
+		remove: () => {
+			document.adoptedStyleSheets = document.adoptedStyleSheets.filter((s) => s !== sheet);
+		},
+	};
+}
+
+/** Safari constructs no style sheets before 16.4. There, the text becomes one rule at the end of the page's own sheet. */
+function extendSheet(sheet: CSSStyleSheet): Sheet {
+	let rule: CSSRule | undefined;
+	const remove = (): void => {
+		if (rule !== undefined) {
+			sheet.deleteRule([...sheet.cssRules].indexOf(rule));
+			rule = undefined;
+		}
+	};
+	const replace = (text: string): void => {
+		remove();
+		const index = sheet.insertRule(`@media all { ${text} }`, sheet.cssRules.length);
+		rule = sheet.cssRules[index];
+	};
+	return { replace, remove };
+}
+
+function sheetElement(): HTMLElement {
+	const own = document.styleSheets[0];
+	const sheet = "adoptedStyleSheets" in document || own === undefined ? adoptSheet() : extendSheet(own);
 	const el = create("span");
 	el.hidden = true;
-	document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];
 	const remove = el.remove.bind(el);
 	Object.defineProperties(el, {
-		textContent: { set: (text: string) => sheet.replaceSync(text), get: () => "" },
+		textContent: { set: (text: string) => sheet.replace(text), get: () => "" },
 		remove: {
 			value: () => {
-				document.adoptedStyleSheets = document.adoptedStyleSheets.filter((s) => s !== sheet);
+				sheet.remove();
 				remove();
 			},
 		},

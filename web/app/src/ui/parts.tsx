@@ -46,7 +46,8 @@ export function withBreaks(text: string): ReactNode {
 	if (!/[^\s-]{20}/.test(text)) {
 		return text;
 	}
-	return text.split(/(?<=[/@]|\p{L}\.)(?=\p{L})|(?<=\b[\da-f]{16})(?=[\da-f]{16}\b)/u).flatMap((part, i) => (i === 0 ? part : [<wbr key={i} />, part]));
+	const marked = text.replace(/(?:[/@]|\p{L}\.)(?=\p{L})|\b[\da-f]{16}(?=[\da-f]{16}\b)/gu, "$&\0");
+	return marked.split("\0").flatMap((part, i) => (i === 0 ? part : [<wbr key={i} />, part]));
 }
 
 export type Tone = "ok" | "warn" | "bad" | "accent" | "off" | "";

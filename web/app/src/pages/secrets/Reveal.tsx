@@ -27,7 +27,7 @@ export function Reveal({ me, secret, passing, close }: { me: string; secret: Sec
 	let answered = false;
 	const ask = async (): Promise<void> => {
 		// A share may have been broken over several lines on its way.
-		const request = { name: secret.name, reason, to, shares: shares.split(/(?<!\S)(?=share:)/).filter((share) => share.trim() !== "") };
+		const request = { name: secret.name, reason, to, shares: shares.split(/\s(?=share:)/).filter((share) => share.trim() !== "") };
 		setText((await (passing ? secretService.share(request) : secretService.open(request))).text);
 		answered = true;
 	};
