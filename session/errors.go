@@ -56,6 +56,12 @@ const (
 	CauseNotLoggedIn
 	// CauseAmbiguous: people of two Windows domains are logged in under the name.
 	CauseAmbiguous
+	// CauseExpired: the account has expired.
+	CauseExpired
+	// CauseLoginsClosed: a nologin file keeps everybody but root out.
+	CauseLoginsClosed
+	// CauseDirectory: the directory service that knows the users did not answer.
+	CauseDirectory
 )
 
 // Refusal is a device's no to a technician it knows, and says what is missing.
@@ -67,6 +73,8 @@ type Refusal struct {
 	Host string
 	// Offered is an OS user that the device does offer, if it names one.
 	Offered string
+	// Detail names the nologin file, and quotes it.
+	Detail string
 }
 
 // Error says what is missing.
@@ -103,6 +111,12 @@ func (r *Refusal) Error() string {
 		return fmt.Sprintf("the user %q is not logged in on this device", r.User)
 	case CauseAmbiguous:
 		return fmt.Sprintf("users of several domains are logged in as %q on this device", r.User)
+	case CauseExpired:
+		return fmt.Sprintf("the account of the user %q has expired on this device", r.User)
+	case CauseLoginsClosed:
+		return "only root may log in on this device, because of " + r.Detail
+	case CauseDirectory:
+		return fmt.Sprintf("this device's user directory did not answer about the user %q", r.User)
 	default:
 		return "not granted"
 	}

@@ -2,6 +2,7 @@ package sessions
 
 import (
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"strings"
@@ -34,14 +35,14 @@ const (
 // than they would find out by trying.
 type peerUsers struct {
 	Plan func() session.Plan
-	// Names and Find are those of package account.
+	// Names and Find are account.Names and account.Identify.
 	Names func() []string
 	Find  func(session.Request) (account.Account, error)
 }
 
 // newPeerUsers answers by this machine's accounts.
 func newPeerUsers(plan func() session.Plan) peerUsers {
-	return peerUsers{Plan: plan, Names: account.Names, Find: account.Find}
+	return peerUsers{Plan: plan, Names: account.Names, Find: account.Identify}
 }
 
 // List implements PeerUserService.
@@ -68,7 +69,11 @@ func (s peerUsers) listFor(ctx context.Context, node identity.NodeID, req *warre
 		}
 	}
 	var found []account.Account
-	for _, name := range candidates(req.GetPreferred(), slices.Concat(s.Names(), named)) {
+	local, directoryHangs := s.Names(), false
+	for _, name := range candidates(req.GetPreferred(), slices.Concat(local, named)) {
+		if directoryHangs && name != session.Root && !slices.Contains(local, name) {
+			continue // the caller would not wait a second time
+		}
 		if _, err := plan.Authorise(key, "", req.GetVerb(), name); err != nil {
 			continue
 		}
@@ -79,6 +84,9 @@ func (s peerUsers) listFor(ctx context.Context, node identity.NodeID, req *warre
 		a, err := s.Find(session.Request{Verb: req.GetVerb(), OSUser: name})
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
+		}
+		if refusal, ok := errors.AsType[*session.Refusal](err); ok && refusal.Cause == session.CauseDirectory {
+			directoryHangs = true
 		}
 		// On Windows an account has several names.
 		if err == nil && !slices.ContainsFunc(found, func(b account.Account) bool { return a.SID != "" && a.SID == b.SID }) {

@@ -80,3 +80,28 @@ func TestUsersAreThoseThatTheGrantAllowsAndTheDeviceHas(t *testing.T) {
 		t.Errorf("the hint is %q", hint)
 	}
 }
+
+func TestUsersWhileTheDirectoryHangs(t *testing.T) {
+	key, node := make([]byte, 32), identity.NodeID{1}
+	plan := session.Plan{
+		Technicians: []session.Technician{{Key: key, Node: node}},
+		Grants:      []session.Grant{{Technician: key, Verbs: []string{"shell"}, Users: []string{"*", "dora", "dirk", "root"}}},
+	}
+	waits := 0
+	users := peerUsers{
+		Plan:  func() session.Plan { return plan },
+		Names: func() []string { return []string{"kim"} },
+		Find: func(r session.Request) (account.Account, error) {
+			if r.OSUser == "kim" || r.OSUser == "root" {
+				return account.Account{}, nil
+			}
+			waits++
+			return account.Account{}, &session.Refusal{Cause: session.CauseDirectory}
+		},
+	}
+
+	got, err := users.listFor(t.Context(), node, &warrenv1.ListUsersRequest{Verb: "shell", Preferred: "anna"})
+	if err != nil || waits != 1 || !slices.Equal(got.GetUsers(), []string{"kim", "root"}) {
+		t.Errorf("got %v, %v after %d waits", got, err, waits)
+	}
+}

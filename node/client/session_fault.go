@@ -19,6 +19,12 @@ func SessionFault(err error) error {
 		switch refusal.Cause {
 		case session.CauseUser, session.CauseNoUser, session.CauseNoLogin, session.CauseOtherUser, session.CauseNotLoggedIn, session.CauseAmbiguous:
 			return f.Try("%s", refusal.UserFlag())
+		case session.CauseExpired:
+			return f.Try("--user NAME, or have root renew the account with chage")
+		case session.CauseLoginsClosed:
+			return f.Try("--user root, or again when that file is gone")
+		case session.CauseDirectory:
+			return fault.New(fault.Unavailable, "%w", err).Try("--user root, or again in a moment")
 		case session.CauseTechnician, session.CauseVerb:
 			return f.Try("warren policy show")
 		case session.CauseNoHost:
@@ -57,7 +63,7 @@ func refusalCode(r *session.Refusal) (fault.Code, []string) {
 		return fault.NotOffered, []string{r.Verb}
 	case session.CauseNoUser:
 		return fault.NoUser, []string{r.User}
-	case session.CauseNoLogin:
+	case session.CauseNoLogin, session.CauseExpired, session.CauseLoginsClosed:
 		return fault.NoLogin, []string{r.User}
 	case session.CauseOtherUser:
 		return fault.OwnUserOnly, []string{r.Offered, r.User}
@@ -65,7 +71,7 @@ func refusalCode(r *session.Refusal) (fault.Code, []string) {
 		return fault.NotSupported, []string{r.Verb}
 	case session.CauseNotLoggedIn:
 		return fault.NotLoggedIn, []string{r.User, r.Offered}
-	case session.CauseNoHost, session.CauseHostAddress, session.CauseAmbiguous:
+	case session.CauseNoHost, session.CauseHostAddress, session.CauseAmbiguous, session.CauseDirectory:
 	}
 	return "", nil
 }

@@ -57,14 +57,14 @@ func TestAccounts(t *testing.T) {
 
 // TestRootByAnotherName: a grant for any user but root must not lead there.
 func TestRootByAnotherName(t *testing.T) {
-	lookup := func(name string) (*user.User, error) {
-		return &user.User{Username: name, Uid: "0", Gid: "0", HomeDir: "/"}, nil
+	lookup := func(name string) (entry, error) {
+		return entry{User: &user.User{Username: name, Uid: "0", Gid: "0", HomeDir: "/"}}, nil
 	}
 	var refusal *session.Refusal
 	if _, err := find(ask("toor"), 0, lookup); !errors.As(err, &refusal) || refusal.Cause != session.CauseNoLogin {
 		t.Errorf("got %v", err)
 	}
-	lookup = func(string) (*user.User, error) { return user.Lookup("root") } // a directory that folds names
+	lookup = func(string) (entry, error) { return lookupUser("root") } // a directory that folds names
 	if _, err := find(ask("ROOT"), 0, lookup); !errors.As(err, &refusal) {
 		t.Errorf("got %v", err)
 	}

@@ -3,6 +3,8 @@
 package account
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"os/user"
@@ -13,73 +15,113 @@ import (
 	"warren/session"
 )
 
+// errNoAnswer means that the system's directory service is down or too slow.
+var errNoAnswer = errors.New("the user directory did not answer")
+
+// entry is what the system knows about a user.
+type entry struct {
+	*user.User
+	shell   string
+	expired bool
+}
+
 // Find gives the user that r names. As root, any account that may log in
 // will do; otherwise only the node's own. A no is a *session.Refusal.
-func Find(r session.Request) (Account, error) { return find(r, os.Geteuid(), lookupUser) }
-
-// find is Find for a node that runs as own.
-func find(r session.Request, own int, lookup func(name string) (*user.User, error)) (Account, error) {
-	refuse := func(cause session.Cause) error {
-		return &session.Refusal{Cause: cause, Verb: r.Verb, User: r.OSUser}
-	}
-	if own != 0 {
-		me, err := user.LookupId(strconv.Itoa(own))
-		if err != nil {
-			if me, err = user.Current(); err != nil {
-				return Account{}, fmt.Errorf("look up the node's own user: %w", err)
-			}
-		}
-		if me.Username != r.OSUser {
-			return Account{}, &session.Refusal{Cause: session.CauseOtherUser, Verb: r.Verb, User: r.OSUser, Offered: me.Username}
-		}
-		a, err := newAccount(me, false)
-		if err == nil && !mayLogIn(a.Shell) {
-			err = refuse(session.CauseNoLogin)
-		}
+func Find(r session.Request) (Account, error) {
+	a, err := Identify(r)
+	if err != nil || !a.Change {
 		return a, err
 	}
-	u, err := lookup(r.OSUser)
-	if err != nil {
-		return Account{}, refuse(session.CauseNoUser)
-	}
-	// A wildcard grant covers no root by another name.
-	if u.Username != r.OSUser || u.Uid == "0" && u.Username != "root" {
-		return Account{}, refuse(session.CauseNoLogin)
-	}
-	a, err := newAccount(u, true)
-	if err == nil && !mayLogIn(a.Shell) {
-		err = refuse(session.CauseNoLogin)
+
+	a.Groups, err = Groups(&user.User{Username: a.Name, Uid: fmt.Sprint(a.UID), Gid: fmt.Sprint(a.GID)})
+	if errors.Is(err, errNoAnswer) {
+		return Account{}, refuse(r, session.CauseDirectory)
 	}
 	return a, err
 }
 
-func newAccount(u *user.User, change bool) (Account, error) {
-	a := Account{Name: u.Username, Home: u.HomeDir, Shell: loginShell(u), Change: change}
-	var err error
-	if a.UID, err = number(u.Uid); err != nil {
-		return a, err
+// Identify is Find without the groups, for callers that start no program. It asks no
+// directory service about a local user.
+func Identify(r session.Request) (Account, error) { return find(r, os.Geteuid(), lookupUser) }
+
+// find is Identify for a node that runs as own.
+func find(r session.Request, own int, lookup func(name string) (entry, error)) (Account, error) {
+	if own != 0 {
+		return findOwn(r, own, lookup)
 	}
-	if a.GID, err = number(u.Gid); err != nil {
-		return a, err
+
+	e, err := lookup(r.OSUser)
+	switch {
+	case errors.Is(err, errNoAnswer):
+		return Account{}, refuse(r, session.CauseDirectory)
+	case err != nil:
+		return Account{}, refuse(r, session.CauseNoUser)
+	case e.Username != r.OSUser || e.Uid == "0" && e.Username != "root":
+		// A wildcard grant covers no root by another name.
+		return Account{}, refuse(r, session.CauseNoLogin)
 	}
+	return admitUser(r, e, true)
+}
+
+// findOwn is find for a node that cannot change users.
+func findOwn(r session.Request, own int, lookup func(name string) (entry, error)) (Account, error) {
+	me, err := user.LookupId(strconv.Itoa(own))
+	if err != nil {
+		if me, err = user.Current(); err != nil {
+			return Account{}, fmt.Errorf("look up the node's own user: %w", err)
+		}
+	}
+	if me.Username != r.OSUser {
+		return Account{}, &session.Refusal{Cause: session.CauseOtherUser, Verb: r.Verb, User: r.OSUser, Offered: me.Username}
+	}
+
+	e, err := lookup(me.Username)
+	if errors.Is(err, errNoAnswer) {
+		return Account{}, refuse(r, session.CauseDirectory)
+	}
+	e.User = me // in a container, the node's user may have no entry
+	return admitUser(r, e, false)
+}
+
+// admitUser returns the account of e, if it may be used now.
+func admitUser(r session.Request, e entry, change bool) (Account, error) {
+	if !mayLogIn(e.shell) {
+		return Account{}, refuse(r, session.CauseNoLogin)
+	}
+	err := checkOpen(r, e.expired, nologinFiles())
+	if err != nil {
+		return Account{}, err
+	}
+
+	a := Account{Name: e.Username, Home: e.HomeDir, Shell: cmp.Or(e.shell, "/bin/sh"), Change: change}
 	if !path.IsAbs(a.Home) {
 		a.Home = "/"
 	}
-	if !change {
-		return a, nil
+	if a.UID, err = number(e.Uid); err != nil {
+		return a, err
 	}
+	a.GID, err = number(e.Gid)
+	return a, err
+}
+
+func refuse(r session.Request, cause session.Cause) *session.Refusal {
+	return &session.Refusal{Cause: cause, Verb: r.Verb, User: r.OSUser}
+}
+
+// Groups returns all of a user's groups, including those of a directory service.
+func Groups(u *user.User) ([]uint32, error) {
 	texts, err := groupsOf(u)
 	if err != nil {
-		return a, fmt.Errorf("look up the groups of %q: %w", u.Username, err)
+		return nil, fmt.Errorf("look up the groups of %q: %w", u.Username, err)
 	}
-	for _, text := range texts {
-		g, err := number(text)
-		if err != nil {
-			return a, err
+
+	groups := make([]uint32, len(texts))
+	for i, text := range texts {
+		if groups[i], err = number(text); err != nil {
+			return nil, err
 		}
-		a.Groups = append(a.Groups, g)
 	}
-	return a, nil
+	return groups, nil
 }
 
 func number(s string) (uint32, error) {

@@ -50,6 +50,12 @@ func Names() []string {
 	return m.names()
 }
 
+// Identify is Find, which looks up no groups here.
+func Identify(r session.Request) (Account, error) { return Find(r) }
+
+// CheckOpen refuses nobody: Windows checks an account when its person logs in.
+func CheckOpen(session.Request) error { return nil }
+
 func readLogons() (m logons, err error) {
 	if m.computer, err = windows.ComputerName(); err != nil {
 		return m, err

@@ -9,7 +9,16 @@ import (
 	"slices"
 )
 
-func lookupUser(name string) (*user.User, error) { return user.Lookup(name) }
+func lookupUser(name string) (entry, error) {
+	u, err := user.Lookup(name)
+	if err != nil {
+		return entry{}, err
+	}
+	return entry{User: u, shell: loginShell(u)}, nil
+}
+
+// hasExpiredLocally is false, since macOS has no shadow file.
+func hasExpiredLocally(string) bool { return false }
 
 // loginShell is the last field of the passwd entry, which id also has for users of a
 // directory service. A user whose shell is unknown may not log in.

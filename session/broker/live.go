@@ -113,12 +113,15 @@ func (b *Broker) work(ctx context.Context, l *live) error {
 		return context.Cause(ctx)
 	}
 	var end *session.EndError
+	var refusal *session.Refusal
 	reason := ""
 	switch {
 	case errors.Is(err, io.EOF):
 		err = nil
 	case errors.As(err, &end):
 		reason = words(end)
+	case errors.As(err, &refusal):
+		reason = words(&session.EndError{Reason: refusal.Error(), Unavailable: refusal.Cause == session.CauseDirectory})
 	case err != nil && !errors.Is(err, session.ErrLost):
 		reason = session.ReasonFailed
 	}

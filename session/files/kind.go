@@ -40,24 +40,24 @@ func (*Kind) Verb() string { return Verb }
 
 // Admit implements session.Admitter.
 func (k *Kind) Admit(r session.Request) error {
-	_, _, err := k.admit(r)
+	_, _, err := k.admit(r, account.Identify)
 	return err
 }
 
-func (k *Kind) admit(r session.Request) (protocol string, user account.Account, err error) {
+func (k *Kind) admit(r session.Request, find func(session.Request) (account.Account, error)) (protocol string, user account.Account, err error) {
 	if protocol, err = protocolOf(r.Payload); err != nil {
 		return "", user, err
 	}
 	if len(k.cfg.Helper) == 0 {
 		return "", user, &session.Refusal{Cause: session.CauseUnsupported, Verb: r.Verb, User: r.OSUser}
 	}
-	user, err = k.find(r)
+	user, err = find(r)
 	return protocol, user, err
 }
 
 // Serve implements session.Kind.
 func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) error {
-	protocol, user, err := k.admit(r)
+	protocol, user, err := k.admit(r, k.find)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/session"
+	"warren/session/account"
 )
 
 // Kind serves forwards on a device.
@@ -33,8 +34,13 @@ func (*Kind) Verb() string { return Verb }
 
 // Admit implements session.Admitter.
 func (*Kind) Admit(r session.Request) error {
-	_, err := parseRequest(r.Payload)
-	return err
+	if _, err := parseRequest(r.Payload); err != nil {
+		return err
+	}
+	if r.OSUser == "" || r.Host != nil { // only ssh names a user of this machine
+		return nil
+	}
+	return account.CheckOpen(r)
 }
 
 // served is one forward on the device.

@@ -21,7 +21,7 @@ func (k *Kind) Admit(r session.Request) error {
 	if _, err := decodeRequest(r.Payload); err != nil {
 		return err
 	}
-	_, err := account.Find(r)
+	_, err := account.Identify(r)
 	return err
 }
 

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"warren/feature/sessions/forwards"
+	"warren/mesh/identity/osuser"
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/session/forward"
@@ -58,7 +59,7 @@ func Serve(ctx context.Context, conn net.Conn, cfg Config) error {
 		return fault.New(fault.Invalid, "no SSH client completed a handshake on standard input: %w", err).
 			Try("warren ssh-config, or add a PORT")
 	}
-	cfg.Opener = patient{cfg.Opener}
+	cfg.Opener = patient{loggedIn{cfg.Opener, sshConn.User()}}
 	s := &server{Config: cfg, conn: sshConn, end: end, opening: make(chan struct{}, maxOpening), listeners: map[forward.Address]context.CancelFunc{}}
 	s.running.Go(func() { s.serveRequests(ctx, requests) })
 	for ch := range channels {
@@ -76,6 +77,20 @@ type patient struct{ client.Opener }
 func (p patient) OpenSession(ctx context.Context, r client.SessionRequest) (client.Session, error) {
 	r.Patient = true
 	return p.Opener.OpenSession(ctx, r)
+}
+
+// loggedIn names the client's user in forwards too, so that the device refuses a
+// closed account as sshd does.
+type loggedIn struct {
+	client.Opener
+	user string
+}
+
+func (l loggedIn) OpenSession(ctx context.Context, r client.SessionRequest) (client.Session, error) {
+	if osuser.CoveredByAny(l.user) { // a grant of forwards names no service account
+		r.User = l.user
+	}
+	return l.Opener.OpenSession(ctx, r)
 }
 
 // Refuse shows the client why as a banner, and closes conn.

@@ -18,6 +18,8 @@ import (
 	"syscall"
 	"time"
 
+	"warren/session"
+	"warren/session/account"
 	"warren/session/detach"
 	"warren/session/login"
 	"warren/session/screen"
@@ -124,16 +126,8 @@ func whom(name string, uid int) (as, error) {
 		return as{}, &screen.Unavailable{Said: words.VirtualRoot.Say()}
 	}
 	out.credential = &syscall.Credential{Uid: out.uid, Gid: out.gid}
-	groups, err := u.GroupIds()
-	if err != nil {
-		return as{}, err
-	}
-	for _, s := range groups {
-		if n, err := strconv.ParseUint(s, 10, 32); err == nil {
-			out.credential.Groups = append(out.credential.Groups, uint32(n))
-		}
-	}
-	return out, nil
+	out.credential.Groups, err = account.Groups(u)
+	return out, err
 }
 
 // start runs a display until stop; ctx bounds the start alone.
@@ -145,6 +139,9 @@ func start(ctx context.Context, cfg Config, size image.Point) (*server, error) {
 	who, err := whom(cfg.User, os.Geteuid())
 	if err != nil {
 		return nil, err
+	}
+	if err := account.CheckOpen(session.Request{OSUser: who.Username}); err != nil {
+		return nil, &screen.Unavailable{Said: words.VirtualFailed.Say(err.Error())}
 	}
 	s := &server{quit: make(chan struct{}), done: make(chan struct{})}
 	began := make(chan error, 1)
