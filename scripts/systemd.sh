@@ -6,6 +6,7 @@
 #   readme   each command of the README, on six Debians with the deb and ufw
 #   service  warren install, confinement, terminals through it, kill -9
 #   return   what ends the node, and what is left to run from terminals
+#   login    a terminal beside one of sshd; closed accounts, a broken PAM, a hung directory
 #   package  the deb of dist/: installed, joined, upgraded, removed, purged
 #   upgrade  an older deb and rpm, upgraded from within a terminal of their node
 #   begin    the deb on a machine in no mesh: a page founds one, the service takes over
@@ -187,7 +188,7 @@ pong() { tech ping box; }
 # state is what systemd says of the service.
 state() { box systemctl "${1:-is-active}" warren 2>/dev/null || true; }
 
-for story in service return package upgrade begin rpm line small inventory names actions jobs later disk patches update readme; do
+for story in service return login package upgrade begin rpm line small inventory names actions jobs later disk patches update readme; do
 	[ -z "${LAB:-}" ] || [[ " $LAB " == *" $story "* ]] || continue
 	echo "systemd: $story"
 	power_on

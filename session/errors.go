@@ -153,6 +153,8 @@ const (
 	ReasonNotWatched = "the terminal cannot be watched: "
 	// ReasonHandedOver is followed by the name of the terminal's new owner.
 	ReasonHandedOver = "the terminal now belongs to "
+	// ReasonNoPAM is followed by what PAM said, and by what to do.
+	ReasonNoPAM = "PAM opened no session"
 	// ReasonNotRecorded is followed by why the recording has failed.
 	ReasonNotRecorded = "the policy requires a recording, but "
 	ReasonRecordNow   = "the policy now requires a recording; open the session again"

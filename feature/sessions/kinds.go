@@ -17,7 +17,7 @@ import (
 
 // kinds are the sessions this machine serves.
 func (ss *Sessions) kinds() (own, onHosts []session.Kind) {
-	options := []shell.Option{shell.Named(ss.machine.Name), shell.Holding(ss.terminals)}
+	options := []shell.Option{shell.Named(ss.machine.Name), shell.Holding(ss.terminals), shell.PAM(ss.machine.Helper)}
 	if ss.machine.Options.HostFiles {
 		options = append(options, shell.HostFiles)
 	}

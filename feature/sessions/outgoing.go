@@ -215,6 +215,9 @@ func endedBy(ctx context.Context, err error) error {
 		if strings.HasPrefix(end.Reason, session.ReasonNotWatched) {
 			return advised(fault.Conflict, end.Reason)
 		}
+		if strings.HasPrefix(end.Reason, session.ReasonNoPAM) {
+			return advised(fault.Denied, end.Reason)
+		}
 		if strings.HasPrefix(end.Reason, session.ReasonNotRecorded) || end.Reason == session.ReasonRecordNow {
 			return advised(fault.Denied, end.Reason).Because(client.MustRecord)
 		}

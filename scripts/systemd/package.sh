@@ -68,7 +68,7 @@ survives() {
 in_scope() { box grep -q "$2.*scope" "/proc/$(box pgrep -f "$1")/cgroup"; }
 survives "its start"
 until_true in_scope ' hold-terminals$' warren-holder-
-until_true in_scope '^sleep 1005$' warren-shell-
+until_true in_scope '^sleep 1005$' /session-
 echo 'kill $!' >&8
 box systemctl restart warren
 survives "systemctl restart"

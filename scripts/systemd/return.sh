@@ -21,11 +21,11 @@ tech shell box --user root -- sh -c 'setsid sleep 1004 </dev/null >/dev/null 2>&
 running() { box pgrep -fc '^sleep 100[1-4]' || true; }
 same "tmux, nohup and a daemon run" "$(running)" 4
 box systemctl list-units --no-legend --plain 'warren-*.scope' | sed 's/^/    /'
-# They are moved a moment after they were started.
+# A login has a scope from logind. Root's command is moved a moment after its start.
 scoped() {
 	local pid
 	for pid in $(box pgrep -f '^sleep 100[1-4]'); do
-		box grep 'warren-shell-.*scope' "/proc/$pid/cgroup" || return 1
+		box grep -E '/(session|warren-shell)-.*scope' "/proc/$pid/cgroup" || return 1
 	done
 }
 until_true scoped

@@ -14,6 +14,6 @@
 // session. A virtual desktop gets neither XDG_RUNTIME_DIR nor the user's bus, or its
 // programs would open on that user's Wayland screen.
 //
-// It reads nothing of the node's own environment, runs no PAM modules, and does
-// not start programs.
+// It reads nothing of the node's own environment. PAM's modules are run by
+// session/pam.
 package login

@@ -36,5 +36,6 @@
 // On Windows a job object stands for the process group, and a terminal is a pseudo
 // console, made by this program run again as the OS user.
 //
-// It does not run PAM modules or write utmp.
+// On Linux a root node runs the program in a PAM session (session/pam). If PAM fails,
+// root goes on without one, and everybody else is refused.
 package shell

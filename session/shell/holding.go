@@ -36,6 +36,7 @@ func usualLimits() limits { return limits{terminals: 512, pause: 30 * time.Secon
 // holding is all terminals of a holder.
 type holding struct {
 	limits limits
+	helper []string // as the option PAM takes it
 
 	mu        sync.Mutex
 	terminals map[string]*held
@@ -114,6 +115,10 @@ func (h *holding) open(ctx context.Context, c *holder.Conn, o *holderv1.Open, ru
 	} else {
 		ctx, t, err = h.start(ctx, asked, o)
 	}
+	if end, ok := errors.AsType[*session.EndError](err); ok {
+		turnAway(c, dismissal(end.Reason)) // after an error the node would ask PAM again
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -150,12 +155,12 @@ func (h *holding) start(ctx context.Context, asked request, o *holderv1.Open) (c
 	if err != nil {
 		return nil, nil, err
 	}
-	as := runAs{Account: user, files: login.Files()}
+	as := runAs{Account: user, files: login.Files(), helper: h.helper}
 	if err := h.reserve(o.GetSession()); err != nil {
 		return nil, nil, err
 	}
 	r := session.Request{ID: id, Verb: Verb, OSUser: as.Name, Technician: o.GetOwner().GetName()}
-	p, err := start(asked, as, r)
+	p, err := start(ctx, asked, as, r)
 	if err != nil {
 		h.forget(o.GetSession())
 		return nil, nil, err

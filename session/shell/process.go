@@ -13,6 +13,12 @@ const (
 	grace  = 700 * time.Millisecond
 )
 
+// How long PAM may take to open a session. Root waits less, and then goes on without.
+const (
+	pamTime     = 30 * time.Second
+	rootPAMTime = 5 * time.Second
+)
+
 // startError is a command that could not be started, with the exit code a
 // shell would give.
 type startError struct {

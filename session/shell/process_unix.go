@@ -4,6 +4,7 @@ package shell
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -20,6 +21,7 @@ import (
 
 	"warren/session"
 	"warren/session/account"
+	"warren/session/pam"
 )
 
 // process is a started child. It leads a session and a process group of its
@@ -30,59 +32,79 @@ type process struct {
 	stdin    *os.File
 	stdout   *os.File
 	stderr   *os.File
+	login    *pam.Session // nil without one, and after logOut
+	warnings string       // for the technician, before any output
 
 	closing sync.Once
 }
 
-// start runs what was asked for as the account.
-func start(asked request, as runAs, r session.Request) (*process, error) {
-	environment := as.environment(asked, r)
+// start runs what was asked for as the account; ctx bounds only the start.
+func start(ctx context.Context, asked request, as runAs, r session.Request) (*process, error) {
+	p := &process{}
+	files, err := p.wire(asked, as)
+	for _, f := range files {
+		defer f.Close()
+	}
+	if err != nil {
+		p.close()
+		return nil, fmt.Errorf("prepare %s: %w", r.Verb, err)
+	}
+	if asked.terminal {
+		files = []*os.File{files[0], files[0], files[0]}
+	}
+
+	if err := p.logInAndRun(ctx, asked, as, r, files); err != nil {
+		p.logOut()
+		p.close()
+		return nil, err
+	}
+	if (as.Change || asked.terminal) && !exists(as.Home) {
+		p.warnings += fmt.Sprintf("warren: the home folder %q does not exist, so this starts in /\n", as.Home)
+	}
+	return p, nil
+}
+
+// run starts the child on files, inside the PAM session if there is one.
+func (p *process) run(ctx context.Context, asked request, as runAs, r session.Request, files []*os.File) (err error) {
+	environment := as.environment(asked, r, p.login)
+	if asked.terminal {
+		environment.FitTerminal(ctx)
+	}
+
 	path, argv := as.Shell, []string{"-" + filepath.Base(as.Shell)}
 	if asked.command != "" {
 		argv = []string{filepath.Base(as.Shell), "-c", asked.command}
 	}
 	if len(asked.argv) > 0 {
 		argv = asked.argv
-		found, err := lookPath(argv[0], environment["PATH"])
-		if err != nil {
-			return nil, err
+		if path, err = lookPath(argv[0], environment["PATH"]); err != nil {
+			return err
 		}
-		path = found
 	}
-	p := &process{}
-	child, err := p.wire(asked, as)
-	if err != nil {
-		p.close()
-		return nil, fmt.Errorf("prepare %s: %w", r.Verb, err)
+
+	p.child, err = p.launch(as.Account, account.Command{Path: path, Argv: argv, Env: environment.List(), Files: files, Terminal: asked.terminal})
+	switch {
+	case err == nil, errors.Is(err, pam.ErrNoSession):
+		return err
+	case len(asked.argv) == 0 && !exists(as.Shell):
+		return &startError{as.Shell, 127, fmt.Sprintf("the login shell of %q is not installed on this device%s", as.Name, as.try("-t -- sh"))}
 	}
-	defer func() {
-		for _, f := range child {
-			_ = f.Close()
-		}
-	}()
-	command := account.Command{Path: path, Argv: argv, Env: environment.List(), Files: child, Terminal: asked.terminal}
-	if asked.terminal {
-		command.Files = []*os.File{child[0], child[0], child[0]}
-	}
-	p.child, err = launch(as.Account, command)
-	if err != nil {
-		p.close()
-		if len(asked.argv) == 0 && !exists(as.Shell) {
-			return nil, &startError{as.Shell, 127, fmt.Sprintf("the login shell of %q is not installed on this device%s", as.Name, as.try("-t -- sh"))}
-		}
-		return nil, startFailure(argv[0], err)
-	}
-	return p, nil
+	return startFailure(argv[0], err)
 }
 
 // launch starts the program of a session; every session's goes through here.
-func launch(as account.Account, c account.Command) (*os.Process, error) {
-	child, err := as.Start(c)
+func (p *process) launch(as account.Account, c account.Command) (*os.Process, error) {
+	start := as.Start
+	if p.login != nil {
+		start = p.login.Start
+	}
+
+	child, err := start(c)
 	if errors.Is(err, unix.ENOEXEC) && isText(c.Path, as.Directory()) {
 		// As execvp(3) and every shell have it, a script without #! is sh's.
 		c.Argv = append([]string{"sh", "--", c.Path}, c.Argv[1:]...)
 		c.Path = "/bin/sh"
-		return as.Start(c)
+		return start(c)
 	}
 	return child, err
 }
@@ -235,6 +257,9 @@ func outlive(kill func(syscall.Signal) bool) {
 // wait blocks for the child's end. Exit has room for all there is to say of it.
 func (p *process) wait() (_ Exit, note string) {
 	state, err := p.child.Wait()
+	if p.terminal != nil {
+		p.logOut() // su keeps the terminal open, so its output would not end
+	}
 	if err != nil {
 		return Exit{Code: 255}, ""
 	}
@@ -249,8 +274,8 @@ func (p *process) wait() (_ Exit, note string) {
 // adapt leaves output as it is.
 func (*process) adapt([]byte) {}
 
-// release has nothing to let go of: what is left of the group runs on.
-func (*process) release() {}
+// release closes the PAM session. What is left of the group runs on.
+func (p *process) release() { p.logOut() }
 
 // left tells whether what the process left running may still write to output, and
 // how long that has run.

@@ -2,6 +2,7 @@ package shell
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -26,6 +27,7 @@ type process struct {
 	stdin    *os.File
 	stdout   *os.File
 	stderr   *os.File
+	warnings string // for the technician, before any output
 
 	ended    time.Time // set by wait
 	killedBy atomic.Pointer[Exit]
@@ -34,7 +36,7 @@ type process struct {
 }
 
 // start runs what was asked for as the account.
-func start(asked request, as runAs, r session.Request) (*process, error) {
+func start(_ context.Context, asked request, as runAs, r session.Request) (*process, error) {
 	command, err := as.command(asked, r)
 	if err != nil {
 		return nil, err

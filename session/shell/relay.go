@@ -95,13 +95,15 @@ func relay(ctx context.Context, c *holder.Conn, s session.Stream, attached func(
 
 // open asks the holder for a terminal, and gives it as it was before, if the holder says that.
 func (ts *Terminals) open(ctx context.Context, r session.Request, asked request, a account.Account) (*holder.Conn, *holderv1.Terminal, error) {
-	ctx, cancel := context.WithTimeout(ctx, holderTime)
+	ctx, cancel := context.WithTimeout(ctx, holderTime+pamTime)
 	defer cancel()
+	dialing, stopDialing := context.WithTimeout(ctx, holderTime)
+	defer stopDialing()
 	dial := ts.dialer.DialOrStart
 	if asked.resume != nil {
 		dial = ts.dialer.Dial
 	}
-	c, err := dial(ctx)
+	c, err := dial(dialing)
 	if err != nil {
 		if asked.resume == nil || errors.Is(err, holder.ErrNotRunning) {
 			err = fmt.Errorf("%w: %w", errNotHeld, err)

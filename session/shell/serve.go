@@ -52,10 +52,10 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 			return err
 		}
 	}
-	as := runAs{Account: user, device: k.device(), files: login.Files()}
+	as := runAs{Account: user, device: k.device(), files: login.Files(), helper: k.helper}
 	var p *process
 	run := func() (err error) {
-		p, err = start(asked, as, r)
+		p, err = start(ctx, asked, as, r)
 		return err
 	}
 	if k.hostFiles {
@@ -141,6 +141,9 @@ func (v *serving) run(ctx context.Context) error {
 		v.process.terminate(v.exited)
 	})
 
+	if v.process.warnings != "" {
+		_ = v.say(ctx, v.process.warnings) // the pumps notice a broken stream
+	}
 	var pumps errgroup.Group
 	for c, file := range v.process.outputs() {
 		pumps.Go(func() error {

@@ -8,6 +8,7 @@ type Kind struct {
 	hostFiles bool
 	terminals *Terminals
 	device    func() string
+	helper    []string
 }
 
 // Option changes how a Kind serves.
@@ -22,6 +23,10 @@ func Named(name func() string) Option { return func(k *Kind) { k.device = name }
 
 // Holding lets terminals outlive their sessions, where that is asked for.
 func Holding(ts *Terminals) Option { return func(k *Kind) { k.terminals = ts } }
+
+// PAM gives programs a PAM session, where the node is root on Linux. helper starts this
+// program so that it calls RunHelper: its path and its name.
+func PAM(helper []string) Option { return func(k *Kind) { k.helper = helper } }
 
 // New makes the kind.
 func New(options ...Option) *Kind {

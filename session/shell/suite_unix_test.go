@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/user"
 	"strings"
 	"testing"
@@ -20,6 +21,9 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	if code, ours := shell.RunHelper(os.Args); ours {
+		os.Exit(code)
+	}
 	sessiontest.PlainLogin()
 	m.Run()
 }

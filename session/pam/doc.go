@@ -1,0 +1,22 @@
+// Package pam runs a program in a PAM session of its user, on Linux.
+//
+// A static binary cannot load PAM's modules, so the system's su opens the session and
+// keeps it open around a placeholder. The program starts beside su, and takes over what
+// the modules have made of su's process:
+//
+//	caller --+-- su ---- sh       reports umask and environment, and waits for Close
+//	         |    :
+//	         |    : control group, mounts, limits, priority, groups, no_new_privs
+//	         |    v
+//	         +-- helper, which becomes the user and executes the program
+//
+// The helper is this program, run again. It also sets the login UID, and a terminal is
+// entered in utmp and wtmp; su does neither.
+//
+// Promises: the program is the caller's own child and leads its own session, as with
+// account.Start. Nothing that PAM prints reaches its output, and PAM reads none of its
+// input. The session is closed when the caller dies.
+//
+// It does not take over keyrings, capabilities, a changed root directory, terminal
+// auditing, or the labels of SELinux and AppArmor.
+package pam

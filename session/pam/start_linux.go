@@ -1,0 +1,145 @@
+package pam
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"unsafe"
+
+	"warren/session/account"
+)
+
+const (
+	// helperWord is the helper's first argument. The home, the program's path and its
+	// argv follow.
+	helperWord = "enter-login"
+	// helperSocket is the descriptor on which the helper gets its request. It answers
+	// with the number of exec's error, with the text of another error, or not at all.
+	helperSocket = 3
+)
+
+// request is what the helper is told besides its arguments.
+type request struct {
+	Su, UID, GID, Umask int
+	// Environment is separated by zero bytes. The helper runs as root, so it must not
+	// have these variables itself.
+	Environment []byte
+}
+
+// Start is account.Start inside the session, for a command with three files. An error
+// that is not the program's own is ErrNoSession.
+func (s *Session) Start(c account.Command) (*os.Process, error) {
+	ours, theirs, err := socketPair()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNoSession, err)
+	}
+	defer ours.Close()
+
+	user := s.cfg.Account
+	child, err := account.Account{Home: "/"}.Start(account.Command{
+		Path: s.cfg.Helper[0], Argv: slices.Concat(s.cfg.Helper[1:], []string{helperWord, user.Directory(), c.Path}, c.Argv),
+		Files: append(slices.Clone(c.Files), theirs), Terminal: c.Terminal,
+		Env: []string{"GOMAXPROCS=1", "GOGC=off"}, // its threads count towards the user's limit of processes
+	})
+	_ = theirs.Close()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNoSession, err)
+	}
+
+	// The helper waits for its request, so the program finds itself in utmp.
+	if s.cfg.Terminal != nil {
+		s.record = recordLogin(s.cfg, child.Pid)
+	}
+	err = askHelper(ours, request{
+		Su: s.su.Pid, UID: int(user.UID), GID: int(user.GID), Umask: s.umask, Environment: []byte(strings.Join(c.Env, "\x00")),
+	})
+	if err != nil {
+		_ = child.Kill()
+		_, _ = child.Wait()
+		s.record.logOut()
+		s.record = nil
+		return nil, err
+	}
+	return child, nil
+}
+
+// askHelper returns nil once the helper has executed the program.
+func askHelper(socket *os.File, r request) error {
+	message, _ := json.Marshal(r) // numbers and bytes always encode
+	if _, err := socket.Write(message); err != nil {
+		return fmt.Errorf("%w: %w", ErrNoSession, err)
+	}
+
+	answer, err := io.ReadAll(socket)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrNoSession, err)
+	}
+	if len(answer) == 0 {
+		return nil
+	}
+	if errno, err := strconv.Atoi(string(answer)); err == nil {
+		return syscall.Errno(errno)
+	}
+	return fmt.Errorf("%w: %s", ErrNoSession, answer)
+}
+
+// RunHelper is main for the process that Start starts, and returns only if that fails.
+// For any other command line ours is false.
+func RunHelper(args []string) (code int, ours bool) {
+	if len(args) < 5 || args[1] != helperWord {
+		return 0, false
+	}
+	syscall.CloseOnExec(helperSocket)
+	socket := os.NewFile(helperSocket, "socket")
+	var r request
+	if json.NewDecoder(socket).Decode(&r) != nil {
+		fmt.Fprintf(os.Stderr, "warren: %s is only for the node to run\n", helperWord)
+		return 2, true
+	}
+
+	runtime.LockOSThread() // mounts, priority and login UID belong to a thread
+	if errno, err := r.execute(args[2], args[3], args[4:]); err != nil {
+		fmt.Fprint(socket, err)
+	} else {
+		fmt.Fprint(socket, int(errno))
+	}
+	return 1, true
+}
+
+// execute enters the session and replaces this process. The Errno is why the program
+// cannot be run.
+func (r request) execute(home, path string, argv []string) (syscall.Errno, error) {
+	// syscall.Exec would allocate these later, when the user's limits may leave Go no
+	// memory. None of the strings can hold a zero byte.
+	rawPath, _ := syscall.BytePtrFromString(path)
+	rawArgv, _ := syscall.SlicePtrFromStrings(argv)
+	rawEnvironment, _ := syscall.SlicePtrFromStrings(strings.Split(string(r.Environment), "\x00"))
+
+	// Kernels without auditing, and some containers, have no login UID to set.
+	_ = os.WriteFile(fmt.Sprintf("/proc/self/task/%d/loginuid", syscall.Gettid()), fmt.Append(nil, uint32(r.UID)), 0)
+	if err := inherit(r.Su); err != nil {
+		return 0, err
+	}
+	syscall.Umask(r.Umask)
+	if err := syscall.Setgid(r.GID); err != nil {
+		return 0, os.NewSyscallError("setgid", err)
+	}
+	if err := syscall.Setuid(r.UID); err != nil {
+		return 0, os.NewSyscallError("setuid", err)
+	}
+
+	// A home that the user cannot enter matters only to a program that is named relative to it.
+	if syscall.Chdir(home) != nil && !filepath.IsAbs(path) {
+		return syscall.EACCES, nil
+	}
+	_, _, errno := syscall.RawSyscall(syscall.SYS_EXECVE,
+		uintptr(unsafe.Pointer(rawPath)), uintptr(unsafe.Pointer(&rawArgv[0])), uintptr(unsafe.Pointer(&rawEnvironment[0])))
+	return errno, nil
+}
