@@ -76,7 +76,7 @@ refused "nor see /tmp" 2 'No such file' inside ls /tmp/outside
 same "the state folder is 0711" "$(box stat -c '%a %U' /var/lib/warren)" "711 root"
 
 # Its log, and its end.
-box journalctl -u warren -o cat --no-pager | grep -q '^ready$' || fail "the journal does not say ready"
+box journalctl -u warren -o cat --no-pager | grep '^ready$' >/dev/null || fail "the journal does not say ready"
 echo "ok  the journal has its log"
 before=$(main)
 box mkdir -p /var/lib/warren/held
