@@ -28,9 +28,13 @@ type volume struct {
 	point string
 	// id tells it from one that was mounted there earlier, and may still hang.
 	id string
-	// broken tells that errors have made it read-only.
+	// broken tells that errors have made it read-only, as far as /proc and /sys show.
 	broken bool
+	// probe asks the file system itself, and overrules broken. It may hang, and may be nil.
+	probe func() (broken bool)
 }
+
+func (v volume) key() string { return v.id + " " + v.point }
 
 // filesystems measures mounts that may hang, as those of a dead file server do.
 type filesystems struct {
@@ -39,7 +43,7 @@ type filesystems struct {
 	measured map[string]bool
 
 	mu      sync.Mutex
-	pending map[volume]bool // those that have not answered yet
+	pending map[string]bool // the keys of the volumes that have not answered yet
 }
 
 // errNoSize is for the single files that are mounted into containers, and for file
@@ -63,8 +67,9 @@ func usage(mount string) (*disk.UsageStat, error) {
 }
 
 type answer struct {
-	usage *disk.UsageStat
-	err   error
+	usage  *disk.UsageStat
+	err    error
+	broken bool
 }
 
 func (f *filesystems) read(ctx context.Context, volumes []volume) (r reading) {
@@ -84,7 +89,7 @@ func (f *filesystems) read(ctx context.Context, volumes []volume) (r reading) {
 			default:
 				r.addOf(series.MountUnreadable, v.point, 1)
 			}
-			if v.broken {
+			if a.broken {
 				r.addOf(series.MountReadOnly, v.point, 1)
 			}
 		}
@@ -100,7 +105,7 @@ func (f *filesystems) ask(ctx context.Context, volumes []volume) []answer {
 	answers, done := make([]answer, len(volumes)), make(chan func(), len(volumes))
 	asked := 0
 	for i, v := range volumes {
-		answers[i].err = os.ErrDeadlineExceeded
+		answers[i] = answer{err: os.ErrDeadlineExceeded, broken: v.broken}
 		if !f.begin(v) {
 			continue
 		}
@@ -109,10 +114,14 @@ func (f *filesystems) ask(ctx context.Context, volumes []volume) []answer {
 		// There is at most one for each mount.
 		go func() {
 			u, err := f.usage(v.point)
+			broken := v.broken
+			if v.probe != nil {
+				broken = v.probe()
+			}
 			f.mu.Lock()
-			delete(f.pending, v)
+			delete(f.pending, v.key())
 			f.mu.Unlock()
-			done <- func() { answers[i] = answer{u, err} }
+			done <- func() { answers[i] = answer{u, err, broken} }
 		}()
 	}
 	for range asked {
@@ -130,13 +139,13 @@ func (f *filesystems) ask(ctx context.Context, volumes []volume) []answer {
 func (f *filesystems) begin(v volume) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.pending[v] || len(f.pending) >= maxHanging {
+	if f.pending[v.key()] || len(f.pending) >= maxHanging {
 		return false
 	}
 	if f.pending == nil {
-		f.pending = map[volume]bool{}
+		f.pending = map[string]bool{}
 	}
-	f.pending[v] = true
+	f.pending[v.key()] = true
 	return true
 }
 

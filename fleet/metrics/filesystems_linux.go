@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -52,7 +50,9 @@ func realMounts(root string) []volume {
 		}
 		if broken := m.broken(root, all); broken || m.canFill() {
 			seen[m.device] = true
-			volumes = append(volumes, volume{unescape.Replace(m.point), m.id, broken})
+			point := unescape.Replace(m.point)
+			probe := func() bool { return m.probe(root, point, broken) }
+			volumes = append(volumes, volume{point: point, id: m.id, broken: broken, probe: probe})
 		}
 	}
 	return volumes
@@ -78,42 +78,4 @@ func (m mount) canFill() bool {
 		return !readOnly || !strings.HasPrefix(m.source, "/dev/loop")
 	}
 	return m.point == "/" && !readOnly // a container's
-}
-
-// broken tells whether the kernel has made the file system read-only after errors.
-func (m mount) broken(root string, all []mount) bool {
-	switch {
-	case !m.onDisk() && m.kind != "ubifs":
-		return false
-	case hasOption(m.superOptions, "emergency_ro"), hasOption(m.superOptions, "shutdown"): // ext4 since Linux 6.15
-		return true
-	case !hasOption(m.superOptions, "ro"):
-		// Linux 6.12 to 6.14 stop ext4 without a trace in mountinfo.
-		if m.kind != "ext4" || !slices.ContainsFunc([]string{"6.12.", "6.13.", "6.14."}, func(version string) bool {
-			return strings.HasPrefix(readText(root+"/proc/sys/kernel/osrelease"), version)
-		}) {
-			return false
-		}
-		name := m.blockName(root)
-		last, _ := firstNumber(readText(root + "/sys/fs/ext4/" + name + "/last_error_time"))
-		_, rest, _ := strings.Cut(readText(root+"/proc/stat"), "\nbtime ")
-		boot, known := firstNumber(rest)
-		return known && last >= boot && strings.Contains(readText(root+"/proc/fs/ext4/"+name+"/options"), "errors=remount-ro")
-	}
-	if n, _ := firstNumber(readText(root + "/sys/fs/ext4/" + m.blockName(root) + "/errors_count")); n > 0 {
-		return true
-	}
-	// People make a mount read-only along with its superblock, errors the superblock
-	// alone. The service has its own copies of the mounts, so those of init count.
-	same := func(other mount) bool { return other.device == m.device }
-	if ofInit := parseMounts(readText(root + "/proc/1/mountinfo")); slices.ContainsFunc(ofInit, same) {
-		all = ofInit
-	}
-	return !slices.ContainsFunc(all, func(other mount) bool { return same(other) && hasOption(other.options, "ro") })
-}
-
-// blockName is the kernel's name of the device, such as "dm-0".
-func (m mount) blockName(root string) string {
-	target, _ := os.Readlink(root + "/sys/dev/block/" + m.device)
-	return filepath.Base(cmp.Or(target, m.source))
 }

@@ -57,7 +57,11 @@ func TestReadOnlyAfterErrorsInFakeKernelFiles(t *testing.T) {
 		"Linux 6.12":                    {silent("6.12.48+deb13-amd64", "1001", "remount-ro"), "/a!"},
 		"Linux 6.12, before the boot":   {silent("6.12.48+deb13-amd64", "999", "remount-ro"), "/a"},
 		"Linux 6.12, told to go on":     {silent("6.12.48+deb13-amd64", "1001", "continue"), "/a"},
-		"Linux 6.1, mounted again":      {silent("6.1.0-18-amd64", "1001", "remount-ro"), "/a"},
+		"Debian's Linux 6.1":            {silent("6.1.0-50-cloud-amd64", "1001", "remount-ro"), "/a!"},
+		"Linux 5.15":                    {silent("5.15.0-140-generic", "1001", "remount-ro"), "/a!"},
+		"Linux 6.15, mounted again":     {silent("6.15.0", "1001", "remount-ro"), "/a"},
+		"btrfs, read-only on purpose":   {map[string]string{self: line("ro", "btrfs", "ro")}, "/a"},
+		"btrfs beside its snapshot":     {map[string]string{self: line("rw", "btrfs", "ro") + "6 1 8:1 /old /b ro - btrfs /dev/sda1 ro\n"}, "/a!"},
 	} {
 		if got := mountsOf(t, c.files); !slices.Equal(got, []string{c.want}) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
