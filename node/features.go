@@ -50,7 +50,7 @@ func (m *member) openFeatures() {
 		Devices: &directory.Devices{View: m.view, Caller: keys, Peers: peers, Documents: signed, Controllers: links},
 		Records: &records.Editor{View: m.view, Proposer: m.proposer, Documents: signed, Log: m.log.With("part", "api")},
 		Tunnel:  m.engine, Router: m.engine, Firewall: m.engine, Passed: m.port.Passed(), Console: m.console,
-		Outbox: m.outbox, Activity: activity{m.power, m.auditor.queue}, Replan: m.converge, Features: features,
+		Outbox: m.outbox, Activity: activity{m.power, m.auditor.queue, m.announceReboot}, Replan: m.converge, Features: features,
 	}
 	if m.cluster != nil {
 		m.controller = m.openServing()
@@ -125,7 +125,10 @@ func (m *member) peerPort() host.Part {
 // activity implements host.Activity.
 type activity struct {
 	*power.Monitor
-	queue *auditqueue.Queue
+	queue          *auditqueue.Queue
+	announceReboot func() (withdraw func())
 }
 
 func (a activity) Note(e auditqueue.Event) { a.queue.Add(e) }
+
+func (a activity) AnnounceReboot() (withdraw func()) { return a.announceReboot() }

@@ -234,8 +234,14 @@ func (o *daemon) socket() *http.Transport {
 // inside runs the machine's kernel in this process in place of its program, so that use can call
 // other machines as it.
 func (o *daemon) inside(use func(host.Host)) {
-	t := o.mesh.t
 	o.stop()
+	o.runInProcess(use)
+	o.up()
+}
+
+// runInProcess runs the kernel of a machine that is stopped, until use returns.
+func (o *daemon) runInProcess(use func(host.Host)) {
+	t := o.mesh.t
 	ctx, cancel := context.WithCancel(t.Context())
 	var h host.Host
 	ready, ended := make(chan struct{}), make(chan error, 1)
@@ -255,7 +261,6 @@ func (o *daemon) inside(use func(host.Host)) {
 		cancel()
 		t.Errorf("%s does not start: %v", o.name, err)
 	}
-	o.up()
 }
 
 // sweepOthers calls the controller on its node port, and each peer on its ports in the overlay.

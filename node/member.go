@@ -67,6 +67,7 @@ type member struct {
 	plan    atomic.Pointer[plan.Plan]
 	// replanned tells of each new plan, and powered of each sleep and waking.
 	replanned, powered wake.Signal
+	powerState         powerState
 	public             *public
 	// run is this process's; clones has seen others, and repeat asks for another
 	// statement of where this machine is.
@@ -142,6 +143,8 @@ func (m *member) runParts(ctx context.Context, listeners []net.Listener) error {
 	if err := m.converge(); err != nil {
 		return err
 	}
+	ctx, release := delayStop(ctx, parts)
+	defer release()
 	g, ctx := errgroup.WithContext(ctx)
 	m.start(ctx, g, m.active)
 	if m.host.Machine.Private() { // its owner sees there who may do what

@@ -130,6 +130,24 @@ func always(look func()) func(view.Now, plan.Plan) error {
 	}
 }
 
+// delayStop returns a context that ends once ctx has ended and each part's BeforeStop has returned.
+func delayStop(ctx context.Context, parts []host.Part) (_ context.Context, release func()) {
+	delayed, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	unregister := context.AfterFunc(ctx, func() {
+		for _, p := range parts {
+			if p.BeforeStop != nil {
+				p.BeforeStop(delayed)
+			}
+		}
+		cancel(context.Cause(ctx))
+	})
+
+	return delayed, func() {
+		unregister()
+		cancel(nil)
+	}
+}
+
 // start runs the parts in g.
 func (m *member) start(ctx context.Context, g *errgroup.Group, parts []host.Part) {
 	for _, p := range parts {

@@ -87,7 +87,7 @@ func (m *member) saveSleepers(saved [][]byte) [][]byte {
 	}
 	var now [][]byte
 	for _, a := range m.gossip.absent() {
-		if a.Asleep() {
+		if a.AnnouncedAbsence() {
 			now = append(now, a.Metadata)
 		}
 	}

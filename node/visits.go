@@ -222,7 +222,7 @@ func (g *gossiper) visited(news *warrenv1.View) (*warrenv1.VisitResponse, error)
 	absent := g.pool.Absent()
 	for _, peer := range g.pool.Picture() {
 		s := heartbeat.State{Online: peer.Online, Since: peer.Since}
-		if n := slices.IndexFunc(absent, func(a gossip.Absentee) bool { return a.ID == peer.ID }); n >= 0 && peer.Asleep() {
+		if n := slices.IndexFunc(absent, func(a gossip.Absentee) bool { return a.ID == peer.ID }); n >= 0 && peer.AnnouncedAbsence() {
 			s.Sleep = &absent[n]
 		}
 		if pool.Has(peer.ID) && !peer.Since.IsZero() {

@@ -103,7 +103,7 @@ func (js *Jobs) open(h host.Host) {
 func (js *Jobs) parts() ([]host.Part, error) {
 	return []host.Part{
 		{Name: "direct jobs", Run: js.direct.Run},
-		{Name: "jobs", Run: js.runner.Run, Apply: func(view.Now, plan.Plan) error {
+		{Name: "jobs", Run: js.runner.Run, BeforeStop: js.announceScriptReboot, Apply: func(view.Now, plan.Plan) error {
 			js.runner.Recheck()
 			return nil
 		}, Optional: true},

@@ -12,6 +12,7 @@ import (
 	"warren/consensus/auditqueue"
 	"warren/fleet"
 	"warren/fleet/job"
+	"warren/fleet/job/action"
 	"warren/fleet/job/runner"
 	"warren/internal/rpc"
 	"warren/mesh/identity"
@@ -26,6 +27,7 @@ func (js *Jobs) openRunner(box fleet.Outbox) *runner.Runner {
 	return runner.New(runner.Config{
 		Dir: js.machine.Files.Dir().Fleet("runs"), Key: js.machine.Key, Name: js.machine.Name, Plan: js.jobPlan, User: js.jobUser, Permit: js.permitWork, Confine: detach.Confine,
 		Files: js.jobFiles, Act: js.act, Carry: js.carry, Reachable: js.reachable, FirewallOpen: js.firewallOpen,
+		OrdersReboot: action.OrdersReboot, AnnounceReboot: func() func() { return js.activity.AnnounceReboot() },
 		Caller: func(ctx context.Context) (identity.NodeID, bool) {
 			p, ok := peertls.PeerFrom(ctx)
 			return p.ID, ok
@@ -64,6 +66,14 @@ func (js *Jobs) onRun(n runner.Note) {
 		e.Kind = warrenv1.NoteKind_NOTE_KIND_NOTED
 	}
 	js.activity.Note(e)
+}
+
+// announceScriptReboot runs when the node is told to stop. Unlike an action, a script gives no
+// earlier sign that it reboots the machine.
+func (js *Jobs) announceScriptReboot(ctx context.Context) {
+	if js.runner.MayHaveOrderedReboot() && action.IsRebooting(ctx) {
+		js.activity.AnnounceReboot()
+	}
 }
 
 // Samples are the states of this machine's checks.

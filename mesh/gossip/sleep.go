@@ -10,7 +10,7 @@ import (
 	"warren/mesh/identity"
 )
 
-// Power is what a member says about its sleep, as bits. Zero is awake.
+// Power is what a member says about its sleep or reboot, as bits. Zero is awake.
 type Power uint8
 
 const (
@@ -23,10 +23,19 @@ const (
 	Server
 	// Stranded is no sleep: a member of a small pool reaches no controller.
 	Stranded
+	// Rebooting means that a job has ordered its reboot. It counts as online for as long
+	// as it answers.
+	Rebooting
 )
 
 // Asleep tells whether the member is offline and has announced that.
 func (m Member) Asleep() bool { return !m.Online && m.Power&(Suspending|Standby) != 0 }
+
+// Rebooting reports whether the member is offline and has announced a reboot.
+func (m Member) Rebooting() bool { return !m.Online && m.Power&Rebooting != 0 }
+
+// AnnouncedAbsence reports whether the member is offline and has said why.
+func (m Member) AnnouncedAbsence() bool { return m.Asleep() || m.Rebooting() }
 
 // shown is the peer as the picture has it.
 func (p *peer) shown() Member {

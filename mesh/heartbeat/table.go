@@ -15,7 +15,7 @@ type State struct {
 	Online bool
 	// Since is when the machine went online or offline. It is zero if its presence is unknown.
 	Since time.Time
-	// Sleep is its verified metadata while that announces sleep.
+	// Sleep is its verified metadata while that announces sleep or a reboot.
 	Sleep *gossip.Absentee
 }
 
@@ -116,10 +116,11 @@ func (t *Table) Take(news []*warrenv1.MemberPresence) {
 	}
 }
 
-// sleep verifies and decodes metadata in which a machine announces sleep. It returns nil for any other.
+// sleep verifies and decodes metadata in which a machine announces sleep or a reboot.
+// It returns nil for any other.
 func (t *Table) sleep(id identity.NodeID, metadata []byte) *gossip.Absentee {
 	a, ok := gossip.Glance(metadata)
-	if !ok || a.ID != id || !a.Asleep() {
+	if !ok || a.ID != id || !a.AnnouncedAbsence() {
 		return nil
 	}
 	if held := t.Get(id).Sleep; held != nil && held.Counter == a.Counter {

@@ -189,7 +189,7 @@ func (r *rosters) judge(machines []*fleetv1.Machine, m Mesh, moved map[identity.
 			server = !MayBeOff(d, *heard, chassis)
 		}
 		if presence == was.GetPresence() && since == was.GetSince() && address == was.GetAddress() && asleep == was.GetAsleep() && server == was.GetServer() &&
-			chassis == was.GetChassis() {
+			chassis == was.GetChassis() && heard.Rebooting() == was.GetRebooting() {
 			continue
 		}
 		if !copied {
@@ -202,6 +202,7 @@ func (r *rosters) judge(machines []*fleetv1.Machine, m Mesh, moved map[identity.
 		is.Asleep = asleep
 		is.Server = server
 		is.Chassis = chassis
+		is.Rebooting = heard.Rebooting()
 		machines[row.at] = is
 	}
 	return machines

@@ -136,4 +136,7 @@ type Activity interface {
 	// Hold keeps the machine awake until Release is called with the same key.
 	Hold(key any)
 	Release(key any)
+	// AnnounceReboot tells the controllers that this machine is about to reboot, so that they
+	// wait for it before they alert. It and withdraw may block for a few seconds.
+	AnnounceReboot() (withdraw func())
 }

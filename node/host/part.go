@@ -17,6 +17,9 @@ type Part struct {
 	// Run works until ctx ends. A part that ends without an error has nothing to
 	// do on this machine.
 	Run func(ctx context.Context) error
+	// BeforeStop is called when the node is told to stop, while all parts still run. It
+	// returns within a few seconds.
+	BeforeStop func(ctx context.Context)
 	// Apply gives it its share of a new plan: quick, and harmless when repeated.
 	// A part that cannot take it keeps what it had.
 	Apply func(view.Now, plan.Plan) error

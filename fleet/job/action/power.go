@@ -23,6 +23,8 @@ const (
 	// In seconds: how long a machine may take to go down, and how long a shutdown
 	// leaves its result to reach the technician and the controllers.
 	goingDown, lastWords = 600, 20
+	// announceSeconds is the time that the node gets to tell the controllers of a reboot.
+	announceSeconds = 1
 )
 
 // Notice is the warning that people on a machine get before it goes down.
@@ -39,9 +41,19 @@ type Notice struct {
 //
 // The process ends with the machine. Reboot has called c.Checkpoint by then, so the
 // action is done again with c.Resumed, and has to call Reboot with that. Only such a
-// call returns nil, once the boot id is another. An action with state of its own
-// passes a Call whose Checkpoint and Resumed wrap and unwrap it.
+// call returns nil, once the boot id is another. The checkpoint has to be saved as it
+// is, so that OrdersReboot recognises it.
 func Reboot(ctx context.Context, c job.Call, n Notice) error { return here().reboot(ctx, c, n) }
+
+// OrdersReboot reports whether a checkpoint is that of a Reboot whose delay is over, and
+// which has yet to take place.
+func OrdersReboot(checkpoint []byte) bool {
+	var r rebooting
+	return json.Unmarshal(checkpoint, &r) == nil && r.Ordered && r.Boot == here().bootID()
+}
+
+// IsRebooting reports whether the system is known to be stopping its services for a reboot.
+func IsRebooting(ctx context.Context) bool { return here().isRebooting(ctx) }
 
 // InUse tells whether somebody is logged in to this machine, or may be.
 func InUse(ctx context.Context) bool { return here().inUse(ctx) }
@@ -166,6 +178,7 @@ func (m machine) orderReboot(ctx context.Context, c job.Call, n Notice, r reboot
 	fmt.Fprintln(c.Stdout, "rebooting")
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
+	m.wait(ctx, announceSeconds)
 	return m.give(ctx, "reboot", order)
 }
 

@@ -55,6 +55,22 @@ func TestRebootIsDoneOnlyWithAnotherBootID(t *testing.T) {
 	f.logged("")
 }
 
+func TestOnlyAnOrderOfThisBootIsAnnounced(t *testing.T) {
+	boot := `{"boot": "` + here().bootID() + `"`
+	equal(t, OrdersReboot([]byte(boot+`, "ordered": true}`)), true)
+	for _, checkpoint := range []string{boot + `}`, `{"boot": "earlier", "ordered": true}`, "another action's", ""} {
+		equal(t, OrdersReboot([]byte(checkpoint)), false)
+	}
+}
+
+func TestAShutdownIsNoReboot(t *testing.T) {
+	for target, want := range map[string]bool{"reboot": true, "soft-reboot": true, "kexec": true, "poweroff": false} {
+		f := withPower(t)
+		f.programs["systemctl"] = "echo 412 " + target + ".target start waiting"
+		equal(t, f.isRebooting(t.Context()), want)
+	}
+}
+
 func TestRebootBySomebodyWhoWasWarnedCounts(t *testing.T) {
 	f := withPower(t)
 	f.put("state", "stopping\n")

@@ -99,6 +99,17 @@ func (m machine) stopping(ctx context.Context) bool {
 	return strings.TrimSpace(state) == "stopping"
 }
 
+func (m machine) isRebooting(ctx context.Context) bool {
+	if !m.hasSystemd() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+
+	jobs, _ := m.run(ctx, "", "systemctl", "list-jobs", "--no-legend", "--full") // a failure lists none
+	return strings.Contains(jobs, "reboot.target") || strings.Contains(jobs, "kexec.target")
+}
+
 // tell writes to all terminals and desktops, as far as the machine has the programs
 // for it. One that hangs holds nothing up for long.
 func (m machine) tell(ctx context.Context, text string) {

@@ -70,6 +70,9 @@ func (machine) stopping(context.Context) bool {
 	return uint32(yes) != 0
 }
 
+// isRebooting is false, since a service gets the same notice for a reboot as for a shutdown.
+func (machine) isRebooting(context.Context) bool { return false }
+
 func (m machine) tell(_ context.Context, text string) { m.announce(text) }
 
 // announce waits for no answer. A box closes by itself, since the next waits behind it.

@@ -60,6 +60,10 @@ type Config struct {
 	// FirewallOpen reports whether the host's firewall lets connections with such a member pass.
 	// The node is reachable even where it does not. nil stands for a host without a firewall.
 	FirewallOpen func(ctx context.Context, ask ...identity.NodeID) bool
+	// OrdersReboot reports whether an action with this checkpoint is rebooting the machine.
+	// AnnounceReboot is then called, and withdraw if the run ends first. Both may be nil together.
+	OrdersReboot   func(checkpoint []byte) bool
+	AnnounceReboot func() (withdraw func())
 	// Note tells the audit log. It must not block.
 	Note func(Note)
 	// PerHour limits newly accepted jobs and versions; 0 is DefaultPerHour.
@@ -105,6 +109,10 @@ type Runner struct {
 	recheck        atomic.Bool
 	samples        atomic.Pointer[[]fleet.Sample]
 	complaints     atomic.Pointer[map[string]string]
+
+	// programs counts the runs in progress, and scriptEnded is when a script or command last ended.
+	programs    atomic.Int32
+	scriptEnded atomic.Pointer[time.Time]
 
 	desk *desk
 

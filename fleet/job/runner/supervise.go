@@ -172,6 +172,11 @@ func (a *attempt) launch(ctx context.Context) *jobv1.Result {
 }
 
 func (a *attempt) watch(ctx context.Context) *jobv1.Result {
+	defer a.countRunning()()
+	if a.job.Work.GetAction() != nil && a.cfg.OrdersReboot != nil {
+		defer a.watchForReboot(ctx)()
+	}
+
 	w := a.observe(ctx, a.process, a.job, launch{secrets: a.secrets, journal: a.journal, output: a.output}, a.stop)
 	status, ended := a.output.status()
 	switch {

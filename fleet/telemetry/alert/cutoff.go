@@ -48,7 +48,7 @@ func lostEverybody(m *mesh, self *fleetv1.Machine, now time.Time) bool {
 	var last int64
 	var lost []*fleetv1.Machine
 	for _, other := range m.GetMachines() {
-		if offline(other) && !fleet.MayBeOff(other) && !known(m.Agentless.Host(other.GetId())) &&
+		if offline(other) && !fleet.MayBeOff(other) && !isRebooting(other, now) && !known(m.Agentless.Host(other.GetId())) &&
 			!m.maintenanceEnd(other, now).After(time.UnixMilli(other.GetSince())) {
 			lost = append(lost, other)
 			last = max(last, other.GetSince())

@@ -140,6 +140,9 @@ func (s *state) update(m *mesh, ev evaluation) (again bool) {
 			continue
 		}
 		id, thing := identify(ev.rule, machine, inSet, match.Series)
+		if down && isRebooting(machine, ev.now) && !active[id].firesNow() {
+			continue
+		}
 		matched[id] = true
 		holding[machine.GetId()]++
 		in := active[id]

@@ -37,14 +37,15 @@ func (m *mesh) polledDue(in *instance, machine *fleetv1.Machine, ev evaluation) 
 }
 
 // excuses tells whether another alert stands for a pending instance: that of its pollers, of its
-// source, of what it is linked with, or of the device at the other end of its uplink.
+// source, of what it is linked with, or of the device at the other end of its uplink. The reboot of
+// a poller, or of the member on a virtual machine, excuses it too.
 func (s *state) excuses(m *mesh, in *instance, lostPollers map[string]string, now time.Time) bool {
 	device := m.Machine(in.Node)
 	switch {
 	case in.Unpolled:
-		return lostPollers[pollersOf(device)] != "" || s.unsure(now)
+		return lostPollers[pollersOf(device)] != "" || s.unsure(now) || m.anyRebooting(now, device.GetPolled().GetPollers()...)
 	case in.Down:
-		return m.hostStopped(in) || s.reportedByLinkedAlert(m, in)
+		return m.hostStopped(in) || s.reportedByLinkedAlert(m, in) || m.anyRebooting(now, device.GetPolled().GetRecord().GetMember())
 	case m.Agentless.InDeviceSet(in.Node):
 		return !known(device)
 	}
