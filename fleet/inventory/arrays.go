@@ -3,24 +3,28 @@ package inventory
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/series"
 )
 
-// arrays reads the state of md arrays and ZFS pools.
+// arrays reads the state of md arrays, btrfs file systems and ZFS pools.
 func (m machine) arrays(ctx context.Context, _ request) (reading, error) {
 	r := found(&fleetv1.Inventory{})
 	mdstat, err := os.ReadFile(m.path("/proc/mdstat"))
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	r.Gauges = parseMdstat(string(mdstat))
+	btrfs, btrfsErr := m.btrfsArrays()
+	err = errors.Join(err, btrfsErr)
+	r.Gauges = append(parseMdstat(string(mdstat)), btrfs...)
 	pool := func(name, state string) {
 		r.Gauges = append(r.Gauges, boolean(series.ArrayDegraded, name, strings.TrimSpace(state) != "ONLINE"))
 	}
@@ -63,4 +67,32 @@ func parseMdstat(text string) (arrays []gauge) {
 		arrays = append(arrays, boolean(series.ArrayDegraded, m[1], m[2] != "active" || mdMissing.MatchString(m[3])))
 	}
 	return arrays
+}
+
+// btrfsLostWrites matches the error_stats of a disk that has missed writes.
+var btrfsLostWrites = regexp.MustCompile(`(?m)^(write|flush)_errs [1-9]`)
+
+// btrfsArrays reads the mounted btrfs file systems that have several disks. A disk that dies while
+// it is mounted does not count as missing, and shows only in its error counters.
+func (m machine) btrfsArrays() (arrays []gauge, _ error) {
+	for _, path := range m.glob("/sys/fs/btrfs/*/devinfo") {
+		uuid := filepath.Base(filepath.Dir(path))
+		dir := "/sys/fs/btrfs/" + uuid
+		disks, err := m.names(dir + "/devinfo")
+		if err != nil {
+			return arrays, err
+		}
+		if len(disks) < 2 {
+			continue
+		}
+
+		degraded := slices.ContainsFunc(disks, func(id string) bool {
+			disk := dir + "/devinfo/" + id
+			return m.text(disk+"/missing") != "0" || btrfsLostWrites.MatchString(m.text(disk+"/error_stats"))
+		})
+		// Labels are optional, and need not be unique.
+		name := strings.TrimSpace(fmt.Sprintf("btrfs %.8s %s", uuid, m.text(dir+"/label")))
+		arrays = append(arrays, boolean(series.ArrayDegraded, name, degraded))
+	}
+	return arrays, nil
 }

@@ -212,6 +212,25 @@ func TestArraysFromFakeKernelFilesAndZpool(t *testing.T) {
 	f.expectSeries(series.ArrayDegraded, things{"md0": 0, "md1": 1, "md2": 1, "md3": 1, "md126": 0, "rpool": 0, "tank": 1})
 }
 
+func TestBtrfsArraysFromFakeKernelFiles(t *testing.T) {
+	f := newFakeMachine(t)
+	addDisk := func(uuid, id, missing, writeErrors string) {
+		dir := "/sys/fs/btrfs/" + uuid + "/devinfo/" + id
+		f.write(dir+"/missing", missing+"\n")
+		f.write(dir+"/error_stats", "write_errs "+writeErrors+"\nread_errs 3\nflush_errs 0\n")
+	}
+	for _, uuid := range []string{"aaaaaaaa-1", "bbbbbbbb-1", "cccccccc-1", "dddddddd-1"} {
+		addDisk(uuid, "1", "0", "0")
+	}
+	addDisk("aaaaaaaa-1", "2", "0", "0")
+	addDisk("bbbbbbbb-1", "2", "1", "0")
+	addDisk("cccccccc-1", "2", "0", "10")
+	f.write("/sys/fs/btrfs/bbbbbbbb-1/label", "data\n")
+
+	f.start()
+	f.expectSeries(series.ArrayDegraded, things{"btrfs aaaaaaaa": 0, "btrfs bbbbbbbb data": 1, "btrfs cccccccc": 1})
+}
+
 // fakeSmartctl answers from files named after the device and its type.
 const fakeSmartctl = `cat "$(echo "$@" | sed -E 's/.*--(scan|attributes|info -d) ?//; s,/dev/,,; s,[/ ],-,g; s/^/smart-/')" 2>/dev/null || echo {}`
 

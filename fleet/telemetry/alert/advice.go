@@ -1,6 +1,7 @@
 package alert
 
 import (
+	"maps"
 	"slices"
 	"strings"
 )
@@ -51,4 +52,13 @@ func adviceFor(reason string) (_ advice, ok bool) {
 		}
 	}
 	return advice{code: "other", action: "Remove the cause that the alert names"}, true
+}
+
+// adviseOnBtrfs replaces the advice of the default rule, which names the tools of md and ZFS. The
+// rule itself has to stay as released, or the copies in people's files would count as their own.
+func (in *instance) adviseOnBtrfs() {
+	if in.DefaultRule && in.Rule == "ArrayDegraded" && strings.HasPrefix(in.Thing, "btrfs ") {
+		in.Annotations = maps.Clone(in.Annotations)
+		in.Annotations["action"] = "Check the backup, then find the failed disk with btrfs filesystem show and btrfs device stats."
+	}
 }

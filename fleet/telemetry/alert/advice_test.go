@@ -43,3 +43,15 @@ func TestAdviceFitsTheReasonOfAFailedPoll(t *testing.T) {
 		t.Errorf("a virtual machine: %v", got)
 	}
 }
+
+func TestADegradedArrayNamesItsOwnTool(t *testing.T) {
+	for array, tool := range map[string]string{"md0": "mdadm", "btrfs 1a2b3c4d data": "btrfs device stats"} {
+		story(t, func(t *testing.T, c *controller) {
+			c.says(of(series.ArrayDegraded, array, 1))
+			c.pass(minute, "firing: Array "+array+" of web is degraded")
+			if got := c.only().Action; !strings.Contains(got, tool) {
+				t.Errorf("the advice for %s is %q", array, got)
+			}
+		})
+	}
+}

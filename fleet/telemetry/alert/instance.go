@@ -165,6 +165,7 @@ func (s *state) update(m *mesh, ev evaluation) (again bool) {
 		in.Value = finite(match.Value)
 		in.Down = down
 		in.DefaultRule = ev.isDefault
+		in.adviseOnBtrfs()
 		in.Limit = nil
 		if len(ev.set.adjusted[ev.rule.Adjusted()]) > 0 {
 			in.Limit = ev.set.limitOf(ev.rule, in.machine(m))
