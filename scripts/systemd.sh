@@ -5,6 +5,8 @@
 #
 #   readme   each command of the README, on six Debians with the deb and ufw
 #   service  warren install, confinement, terminals through it, kill -9
+#   confined backups, restores and all else that takes a path, in /home and /tmp
+#   noexec   helper programs on a noexec /var, with vm.memfd_noexec=2, and with both
 #   return   what ends the node, and what is left to run from terminals
 #   login    a terminal beside one of sshd; closed accounts, a broken PAM, a hung directory
 #   package  the deb of dist/: installed, joined, upgraded, removed, purged
@@ -188,7 +190,7 @@ pong() { tech ping box; }
 # state is what systemd says of the service.
 state() { box systemctl "${1:-is-active}" warren 2>/dev/null || true; }
 
-for story in service return login package upgrade begin rpm line small inventory names actions jobs later disk patches update readme; do
+for story in service confined noexec return login package upgrade begin rpm line small inventory names actions jobs later disk patches update readme; do
 	[ -z "${LAB:-}" ] || [[ " $LAB " == *" $story "* ]] || continue
 	echo "systemd: $story"
 	power_on

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/signal"
@@ -16,19 +17,21 @@ import (
 const frame = 3
 
 func main() {
-	if len(os.Args) != 3 {
+	video := flag.Bool("video", false, "ask for video, and end at its first frame")
+	flag.Parse()
+	if flag.NArg() != 2 {
 		fmt.Fprintln(os.Stderr, "look: ADDRESS and DEVICE are missing")
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
-	if err := look(ctx, os.Args[1], os.Args[2]); err != nil && ctx.Err() == nil {
+	if err := look(ctx, flag.Arg(0), flag.Arg(1), *video); err != nil && ctx.Err() == nil {
 		fmt.Fprintln(os.Stderr, "look:", err)
 		os.Exit(1)
 	}
 }
 
-func look(ctx context.Context, address, device string) error {
+func look(ctx context.Context, address, device string, video bool) error {
 	ws, err := viewer.Open(ctx, address, viewer.Begin{Device: device, Verb: "control", Virtual: true})
 	if err != nil {
 		return err
@@ -41,6 +44,8 @@ func look(ctx context.Context, address, device string) error {
 			return err
 		case kind == websocket.MessageText:
 			fmt.Println(string(data))
+		case data[0] == frame && video:
+			return awaitVideo(ctx, ws, data)
 		case data[0] == frame && !seen:
 			seen = true
 			fmt.Println("a picture")
