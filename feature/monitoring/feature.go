@@ -154,7 +154,7 @@ func (m *monitor) openReadings(box fleet.Outbox) {
 		return
 	}
 	m.sampler = metrics.New(metrics.Config{
-		Outbox: withComplaints{box, m.jobs}, Every: time.Duration(options.SampleSeconds) * time.Second, Log: self.Log,
+		Outbox: withComplaints{box, m.jobs}, Every: time.Duration(options.SampleSeconds) * time.Second, Log: self.Log, WithHostFiles: self.WithHostFiles,
 		More: func() []fleet.Sample { return slices.Concat(m.inventory.Samples(), m.jobs.Samples()) },
 	})
 	m.metrics = m.sampler

@@ -62,7 +62,7 @@ type Config struct {
 	// Certificates are files whose expiry is watched, Backups files or folders whose
 	// age is. Both may be patterns of filepath.Match.
 	Certificates, Backups []string
-	// WithHostFiles calls a function where those files are seen. Nil calls it in place.
+	// WithHostFiles calls a function outside the service's view of the files. Nil calls it in place.
 	WithHostFiles func(func() error) error
 	// OwnCertificate is a file of the node whose expiry is watched as long as it exists.
 	OwnCertificate string

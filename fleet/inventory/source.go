@@ -98,7 +98,7 @@ func (m machine) ownSources(cfg Config) []*source {
 		{section: "disks", read: m.disks, every: 5 * time.Minute},
 		{section: "disk_health", read: m.diskHealth, every: 30 * time.Minute, costly: true, merge: mergeHealth},
 		{section: "arrays", read: m.arrays, every: time.Minute},
-		{section: "filesystems", read: m.filesystems, every: 5 * time.Minute, minor: true},
+		{section: "filesystems", read: cfg.readOnHost(m.filesystems), every: 5 * time.Minute, minor: true},
 		{section: "interfaces", read: interfaces, every: 5 * time.Minute, minor: true},
 		{section: "packages", read: packages(manager), every: day, watch: manager.database()},
 		{section: "updates", read: updates(manager), every: day, costly: true, watch: append(manager.database(), manager.lists()...)},

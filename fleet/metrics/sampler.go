@@ -24,6 +24,8 @@ type Config struct {
 	More func() []fleet.Sample
 	// Every is the time between readings; zero is a minute.
 	Every time.Duration
+	// WithHostFiles calls a function outside the service's view of the files. It may be nil.
+	WithHostFiles func(func() error) error
 	// Log may be nil.
 	Log *slog.Logger
 }
@@ -41,7 +43,7 @@ type Sampler struct {
 func New(cfg Config) *Sampler {
 	cfg.Every = cmp.Or(cfg.Every, time.Minute)
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "metrics")
-	return &Sampler{cfg: cfg, filesystems: filesystems{usage: withPurgeableSpace(usage, askMacCapacity)}, ready: make(chan struct{})}
+	return &Sampler{cfg: cfg, filesystems: filesystems{usage: withPurgeableSpace(cfg.usageOnHost, askMacCapacity)}, ready: make(chan struct{})}
 }
 
 // Run puts a reading into the outbox after a second, then one each interval, until ctx ends.

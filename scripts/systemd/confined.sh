@@ -17,6 +17,7 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -s
 	-addext 'subjectAltName=DNS:*.help.example' -keyout - 2>/dev/null | box tee /tmp/cert.pem >/dev/null
 box sh -c 'mkdir /tmp/data; echo scratch >/tmp/data/a; echo rows >/var/tmp/dump.sql; touch -d @1700000000 /var/tmp/dump.sql'
 box su lena -c 'echo letter >~/letter'
+box mount --mkdir -t tmpfs /dev/fake-disk /var/tmp/scratch
 box warren install --now >/dev/null 2>&1
 until_true says '"leader": "box"' box warren status --json
 
@@ -67,6 +68,9 @@ writes /tmp/former customers offboard acme --yes --out /tmp/former
 until_true says watched-in-tmp box warren device box --json
 until_true says '1700000000000|2023-11-14' box warren device box --json
 echo "ok  files in /tmp and /var/tmp are watched"
+until_true says '"mount": "/var/tmp/scratch"' box warren device box --json
+until_true says /var/tmp/scratch box warren query warren_disk_size_bytes
+echo "ok  a disk below /var/tmp is listed and measured"
 
 # Without its abstract socket, this display is found only through /tmp.
 box sh -c 'printf "\377\377\0\0\0\0017\0\022MIT-MAGIC-COOKIE-1\0\020%s" 0123456789abcdef >/tmp/authority'
