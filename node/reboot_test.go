@@ -24,7 +24,8 @@ func TestAnAnnouncedRebootRaisesNoMachineDown(t *testing.T) {
 			}
 			web := m.join(hq, "web")
 			db := m.join(hq, "db")
-			hq.sees("warren_up == 1", "db", "hq", "web")
+			m.join(hq, "till") // or the controller would take itself for cut off
+			hq.sees("warren_up == 1", "db", "hq", "till", "web")
 
 			stopAfter := func(o *daemon, announce func(host.Activity)) {
 				o.stop()
