@@ -97,6 +97,7 @@ type peer struct {
 	revocations *rate.Limiter
 	open        int             // streams
 	greeted     time.Time       // when it was last to be met because it was heard
+	announced   time.Time       // when it last began or ceased to say Rebooting
 	powered     time.Time       // when it last began or ceased to say Suspending, if that was heard live
 	buriedBy    identity.NodeID // who said first that it is dead, in
 	buriedAs    uint32          // this incarnation
@@ -280,7 +281,7 @@ func (t *peerTable) take(source, id identity.NodeID, raw []byte, m meta, incarna
 		t.mu.Unlock()
 		return errStranger
 	}
-	if m.counter < p.counter && source != id {
+	if m.counter < p.counter && (source != id || time.Since(p.announced) < announcementHold) {
 		t.mu.Unlock()
 		return errReplayed
 	}
@@ -301,6 +302,9 @@ func (t *peerTable) take(source, id identity.NodeID, raw []byte, m meta, incarna
 	p.Told = m.Told
 	p.counter = m.counter
 	p.ceiling = m.ceiling
+	if (was.Power^m.Power)&Rebooting != 0 {
+		p.announced = time.Now()
+	}
 	if (was.Power^m.Power)&Suspending != 0 {
 		p.powered = time.Time{}
 		if p.Online {

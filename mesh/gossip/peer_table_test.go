@@ -188,3 +188,22 @@ func TestApply(t *testing.T) {
 		t.Errorf("after its return: %+v", r.picture())
 	}
 }
+
+func TestALateMessageDoesNotUndoTheAnnouncementOfAReboot(t *testing.T) {
+	r := newTable(t)
+	id := r.f.ids[1]
+	older := r.word(1, 50, 10, Head{})
+	if err := r.vouch(id, id, Sign(r.f.keys[1], r.f.mesh, 60, Rebooting), 0); err != nil {
+		t.Fatal(err)
+	}
+
+	if err := r.vouch(id, id, older, 3); !errors.Is(err, errReplayed) {
+		t.Errorf("right after the announcement, older metadata gave %v", err)
+	}
+
+	// It may return with its clock set back.
+	r.peers[id].announced = r.peers[id].announced.Add(-announcementHold)
+	if err := r.vouch(id, id, older, 3); err != nil {
+		t.Errorf("after the reboot, older metadata gave %v", err)
+	}
+}

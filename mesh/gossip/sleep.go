@@ -28,6 +28,10 @@ const (
 	Rebooting
 )
 
+// announcementHold is how long older metadata cannot replace the announcement of a reboot, even if
+// the member itself sends it. The library goes on sending a queued refutation after an update.
+const announcementHold = 10 * time.Second
+
 // Asleep tells whether the member is offline and has announced that.
 func (m Member) Asleep() bool { return !m.Online && m.Power&(Suspending|Standby) != 0 }
 
