@@ -131,11 +131,22 @@ func (r *linkRouter) restore() (added int, err error) {
 	}
 	// IPv6 was switched off for all devices. Through this one go packets of the
 	// mesh alone, and without it nobody gets in to help.
-	if os.WriteFile("/proc/sys/net/ipv6/conf/"+r.name+"/disable_ipv6", []byte("0"), 0) != nil {
+	if r.enableIPv6() != nil {
 		return added, r.explain(err)
 	}
 	more, err := r.add()
 	return added + more, err
+}
+
+// enableIPv6 switches IPv6 on for this device. /proc/sys is read-only for the service, which therefore
+// uses the host's mount of it. Either mount shows the network namespace of the writer.
+func (r *linkRouter) enableIPv6() error {
+	setting := "/proc/sys/net/ipv6/conf/" + r.name + "/disable_ipv6"
+	err := os.WriteFile(setting, []byte("0"), 0)
+	if errors.Is(err, unix.EROFS) {
+		return os.WriteFile("/proc/1/root"+setting, []byte("0"), 0)
+	}
+	return err
 }
 
 // add gives the device what it does not have.

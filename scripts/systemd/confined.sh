@@ -78,6 +78,11 @@ box systemd-run -q Xvfb :7 -auth /tmp/authority -nolisten local -screen 0 640x48
 until_true says '^screenshot +passed' box warren doctor --on box
 echo "ok  a display with its socket and its key in /tmp"
 
+box sysctl -qw net.ipv6.conf.all.disable_ipv6=1
+until_true says 'inet6 fd' box ip address show warren0
+box sysctl -qw net.ipv6.conf.all.disable_ipv6=0
+echo "ok  the tunnel gets its address back when IPv6 is switched off"
+
 main() { box systemctl show -P MainPID warren; }
 refused "the node still cannot write to homes" 1 'Read-only file system' box nsenter -t "$(main)" -m touch /home/by-node
 confined() { [ "$(box sh -c "readlink /proc/$(main)/task/*/ns/mnt" | sort -u | wc -l)" = 1 ]; }
