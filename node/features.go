@@ -8,17 +8,20 @@ import (
 	"slices"
 	"strings"
 
+	"warren/api/warren/introduction/v1/introductionv1connect"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/auditqueue"
 	"warren/internal/power"
 	"warren/internal/rpc"
 	"warren/mesh"
 	"warren/mesh/gossip"
+	"warren/mesh/identity"
 	"warren/node/api"
 	"warren/node/caller"
 	"warren/node/directory"
 	"warren/node/documents"
 	"warren/node/host"
+	"warren/node/introduction"
 	"warren/node/passphrase"
 	"warren/node/peertls"
 	"warren/node/presence"
@@ -33,7 +36,7 @@ func (m *member) openFeatures() {
 	own := m.membership()
 	keys := caller.Keys{Self: self, Files: m.files, View: m.view, Unlocked: new(passphrase.Unlocked)}
 	links := m.links
-	tracking := presence.Config{Self: self, View: m.view, Plan: m.now, Engine: m.engine, Caller: keys, Picture: func() []gossip.Member { return m.gossip.Picture() }}
+	tracking := presence.Config{Self: self, View: m.view, Plan: m.now, Engine: m.introducer(), Caller: keys, Picture: func() []gossip.Member { return m.gossip.Picture() }}
 	if gateways := features.Gateways(); gateways != nil {
 		tracking.AskGateways = gateways.AskAbout
 	}
@@ -63,6 +66,14 @@ func (m *member) openFeatures() {
 	}
 }
 
+func (m *member) introducer() introduction.Introducer {
+	return introduction.Introducer{
+		Engine:      m.engine,
+		Tunnel:      func() mesh.Config { return m.now().Tunnels() },
+		Controllers: func() []identity.NodeID { return m.view.Now().Log.Controllers() },
+	}
+}
+
 // featureParts are the parts of all features that run on this machine.
 func (m *member) featureParts() (out []host.Part, _ error) {
 	for _, f := range m.cfg.Features {
@@ -85,6 +96,7 @@ func (m *member) peerPort() host.Part {
 	service.Facts, service.Visited = m.gossip.peersFacts, m.gossip.visited
 	path, news := rpc.Service(warrenv1connect.RegisterNewsServiceHandler).Handler(service, host.PeerOptions(maxVisit)...)
 	mux.Handle(path, news)
+	mux.Handle(rpc.Service(introductionv1connect.RegisterIntroductionServiceHandler).Handler(m.introducer(), host.PeerOptions(1<<10)...))
 	for _, f := range m.cfg.Features {
 		if f.Peer == nil {
 			continue

@@ -102,7 +102,7 @@ echo "systemd: monitoring"
 until_true says web-1 hq query 'warren_firewall_enabled == 1'
 readme hq 'warren alerts' 'SEVERITY|[Nn]o alert'
 readme hq 'warren device web-1' '[Dd]ebian'
-hq gateway routes add 192.0.2.0/28 --site paris
+hq gateway routes add 192.0.2.0/28 --site paris >/dev/null 2>&1
 readme hq 'warren discover paris' '192\.0\.2\.1 '
 readme hq 'warren discover adopt --all' '192\.0\.2\.1'
 until_true says '192\.0\.2\.1.*online' hq sources
@@ -161,7 +161,8 @@ readme hq 'warren due --within 90d' 'Fibre'
 echo "systemd: backups"
 readme hq 'warren snapshots stores add nas --on nas-1 --dir /srv/backups' 'nas'
 readme hq 'warren snapshots plans add files tag:server --path /srv --store nas' 'files'
-until_true hq snapshots take web-1
+until_true says "^web-1 +files" hq snapshots
+refused "a device reaches its store, although the mesh has no relay" 0 'backed up' hq snapshots take web-1
 readme hq 'warren snapshots restore web-1 /srv/shop --to web-2:/tmp/restored' '[Rr]estored'
 same "the files are in the host's /tmp" "$(on web-2 cat /tmp/restored/srv/shop/index.html)" orders
 
@@ -188,7 +189,7 @@ refused "doctor is content" 0 '^ok *firewall' on web-1 warren doctor
 
 # A certificate from files stands in for Let's Encrypt, and nobody's DNS has a CAA record.
 echo "systemd: browsers"
-printf 'public: [192.0.2.10:41820]\nlisten-tls: "443"\ningress: help.example.org\n' >"$work/hq/root/var/lib/warren/warren.yaml"
+printf 'public: [192.0.2.10:41820]\nlisten-tls: 443\ningress: help.example.org\n' >"$work/hq/root/var/lib/warren/warren.yaml"
 on hq sh -c 'ufw allow 443/tcp && ufw allow 3478/udp && systemctl restart warren' >/dev/null
 until_true on anna warren ping hq
 openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=anna -addext subjectAltName=DNS:anna.help.example.org \
