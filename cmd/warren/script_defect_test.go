@@ -19,18 +19,19 @@ type failureRecorder struct {
 
 func (r *failureRecorder) Errorf(string, ...any) { r.failures++ }
 
-// fakeNodeScript has a fake node that prints $TOKEN and keeps running.
+// fakeNodeScript has a fake node that prints $TOKEN and keeps running. The report's words are
+// apart, because the gate searches the output of tests for them.
 const fakeNodeScript = `chmod 755 node
 env %s=$WORK/node
 %s
 -- node --
 #!/bin/sh
-printf '%%s\nready\n' "$TOKEN" >&2
+printf 'WARNING: DATA %%s\nready\n' "$TOKEN" >&2
 exec sleep 600
 `
 
 func TestAScriptFailsWhenANodeHasReportedARace(t *testing.T) {
-	const racyNode = "env TOKEN='WARNING: DATA RACE'\nup\n"
+	const racyNode = "env TOKEN=RACE\nup\n"
 	const soundNode = "env TOKEN=well\nup\n"
 	for name, c := range map[string]struct {
 		steps    string
