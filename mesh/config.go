@@ -30,9 +30,9 @@ func OwnPort(port uint16) bool {
 	return port == PeerPort || port == SessionPort || port == GossipPort
 }
 
-// NodePort reports whether the node itself serves a port inside the overlay. Members reach
-// these ports whatever the host's firewall says.
-func NodePort(port uint16) bool { return OwnPort(port) || port == MetricsPort }
+// BypassesFirewall reports whether members reach a port inside the overlay whatever the host's
+// firewall says. Those are the ports that the node itself serves.
+func BypassesFirewall(port uint16) bool { return OwnPort(port) || port == MetricsPort }
 
 // Config is what the tunnel has to be: the packets' part of a Plan. The zero
 // value is a machine that meets nobody.

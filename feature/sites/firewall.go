@@ -126,7 +126,7 @@ func probesForRule(rule filter.Rule, from, own netip.Addr, listeners map[string]
 
 	var probes []portProbe
 	for port, listens := range listening {
-		if !mesh.NodePort(port) {
+		if !mesh.BypassesFirewall(port) {
 			probes = append(probes, portProbe{protocol: protocol, from: from, to: netip.AddrPortFrom(own, port), listening: listens, named: named})
 		}
 	}

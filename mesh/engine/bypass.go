@@ -125,8 +125,9 @@ func (b *bypass) Write(packets [][]byte, offset int) (int, error) {
 	return b.GRODevice.Write(forKernel, offset)
 }
 
+// isNodeSegment reports whether p goes to a port that the node serves, or comes from one that it dials.
 func isNodeSegment(p *packet.Parsed) bool {
-	return p.IPProto == ipproto.TCP && (mesh.NodePort(p.Dst.Port()) || mesh.OwnPort(p.Src.Port()))
+	return p.IPProto == ipproto.TCP && (mesh.BypassesFirewall(p.Dst.Port()) || mesh.OwnPort(p.Src.Port()))
 }
 
 // receiver is where a segment goes.

@@ -75,7 +75,7 @@ func (b *bypass) dial(ctx context.Context, network string, to netip.AddrPort) (n
 
 func (b *bypass) listen(ctx context.Context, at netip.AddrPort) (net.Listener, error) {
 	host, err := b.host.listen(ctx, at)
-	if err != nil || !mesh.NodePort(at.Port()) {
+	if err != nil || !mesh.BypassesFirewall(at.Port()) {
 		return host, err
 	}
 	user, err := b.user.listen(ctx, at)

@@ -1,8 +1,8 @@
 // Package pam runs a program in a PAM session of its user, on Linux.
 //
 // A static binary cannot load PAM's modules, so the system's su opens the session and
-// keeps it open around a placeholder. The program starts beside su, and takes over what
-// the modules have made of su's process:
+// keeps it open around a placeholder. The program starts beside su, and copies the settings
+// that the modules have given su's process:
 //
 //	caller --+-- su ---- sh       reports umask and environment, and waits for Close
 //	         |    :

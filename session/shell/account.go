@@ -13,7 +13,7 @@ type runAs struct {
 	account.Account
 	device string     // what this machine is called, for hints
 	files  [][]string // as login.Files gives them
-	helper []string   // as the option PAM takes it; without one there is no PAM session
+	helper []string   // the path and name that start the login helper; without one there is no PAM session
 }
 
 // Admit implements session.Admitter: the user, and that the request makes

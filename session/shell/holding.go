@@ -36,7 +36,7 @@ func usualLimits() limits { return limits{terminals: 512, pause: 30 * time.Secon
 // holding is all terminals of a holder.
 type holding struct {
 	limits limits
-	helper []string // as the option PAM takes it
+	helper []string // the path and name that start the login helper
 
 	mu        sync.Mutex
 	terminals map[string]*held

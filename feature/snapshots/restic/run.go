@@ -122,8 +122,8 @@ func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, 
 
 // runProcess starts restic, and waits until it has ended.
 func (r Repository) runProcess(cmd *exec.Cmd) error {
-	// Linux kills restic when the thread that started it ends. Unless that thread is reserved, the
-	// next visit to the host's files may use it up.
+	// Linux kills restic when the thread that started it ends. Unless that thread is reserved,
+	// detach.Files may pick it, and ends it afterwards.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
