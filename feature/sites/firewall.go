@@ -4,20 +4,23 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/fleet/inventory"
 	"warren/gateway/subnet"
+	"warren/internal/retry"
 	"warren/mesh"
 	"warren/mesh/filter"
 )
 
-// maxPortProbes bounds the probes of one check, which all run at once.
+// maxPortProbes bounds the probes of one check, so that it ends within three seconds.
 const maxPortProbes = 1024
 
 // portProbe is a flow to a service of this host that the policy grants.
@@ -64,6 +67,7 @@ func (st *Sites) findBlockedPorts(ctx context.Context) ([]portProbe, error) {
 	results := make([]mesh.ProbeResult, len(probes))
 	var probing errgroup.Group
 	for i, p := range probes {
+		retry.Pause(ctx, time.Millisecond) // a burst of answers would overflow the device's queue
 		probing.Go(func() (err error) {
 			results[i], err = st.firewall.Probe(ctx, p.protocol, p.from, p.to)
 			return err
@@ -88,16 +92,18 @@ func planProbes(cfg mesh.Config, listeners map[string][]netip.AddrPort) []portPr
 	if cfg.Filter == nil {
 		return nil
 	}
-	var probes []portProbe
+	probes := map[portProbe]bool{} // grants often overlap
 	for _, rule := range cfg.Filter.List {
 		for _, own := range cfg.Addresses {
 			source := slices.IndexFunc(rule.Srcs, func(p netip.Prefix) bool { return p != own && p.Addr().Is4() == own.Addr().Is4() })
 			if source >= 0 && slices.Contains(rule.Dsts, own) {
-				probes = append(probes, probesForRule(rule, rule.Srcs[source].Addr(), own.Addr(), listeners)...)
+				for _, p := range probesForRule(rule, rule.Srcs[source].Addr(), own.Addr(), listeners) {
+					probes[p] = true
+				}
 			}
 		}
 	}
-	return probes
+	return slices.Collect(maps.Keys(probes))
 }
 
 // probesForRule probes a single port always, and of a range the ports on which a program listens.

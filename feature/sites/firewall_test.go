@@ -38,7 +38,7 @@ func TestWhichGrantedPortsAreProbed(t *testing.T) {
 		{filter.Rule{Srcs: other, Dsts: other, Protocol: filter.TCP, Ports: filter.Port(22)}, ""},
 	} {
 		var got []string
-		for _, p := range planProbes(mesh.Config{Addresses: here, Filter: &filter.Rules{List: []filter.Rule{c.rule}}}, listeners) {
+		for _, p := range planProbes(mesh.Config{Addresses: here, Filter: &filter.Rules{List: []filter.Rule{c.rule, c.rule}}}, listeners) {
 			got = append(got, fmt.Sprintf("%s:%d %t %t", p.protocol, p.to.Port(), p.listening, p.named))
 			if p.from != other[0].Addr() {
 				t.Errorf("%v is probed from %s", c.rule, p.from)

@@ -146,7 +146,7 @@ func TestProbesTellWhatTheFirewallDoes(t *testing.T) {
 		return
 	}
 	host, peer := firewalledPair(t)
-	setFirewall(t, "input", "meta l4proto { tcp, udp } th dport 23 drop")
+	setFirewall(t, "input", "meta l4proto { tcp, udp } th dport 23 drop; tcp flags syn tcp option maxseg missing drop")
 	for own, from := range map[netip.Addr]netip.Addr{host.addr: peer.addr, host.addr4: peer.addr4} {
 		host.echo(netip.AddrPortFrom(own, servicePort))
 		for _, c := range []struct {

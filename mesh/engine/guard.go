@@ -147,14 +147,18 @@ func reset(from, to netip.AddrPort, seq uint32) []byte {
 	return emptySegment(from, to, seq, header.TCPFlagRst)
 }
 
-// emptySegment makes an IP packet with a TCP segment that has no data and no options.
+// emptySegment makes an IP packet with a TCP segment that has no data.
 func emptySegment(from, to netip.AddrPort, seq uint32, flags header.TCPFlags) []byte {
 	src, dst := tcpip.AddrFromSlice(from.Addr().AsSlice()), tcpip.AddrFromSlice(to.Addr().AsSlice())
 	ipLen := header.IPv6MinimumSize
 	if to.Addr().Is4() {
 		ipLen = header.IPv4MinimumSize
 	}
-	b := make([]byte, ipLen+header.TCPMinimumSize)
+	tcpLen := header.TCPMinimumSize
+	if flags == header.TCPFlagSyn { // hardened firewalls drop a SYN without a usual MSS
+		tcpLen += header.TCPOptionMSSLength
+	}
+	b := make([]byte, ipLen+tcpLen)
 	if to.Addr().Is4() {
 		ip := header.IPv4(b)
 		ip.Encode(&header.IPv4Fields{
@@ -164,16 +168,19 @@ func emptySegment(from, to netip.AddrPort, seq uint32, flags header.TCPFlags) []
 		ip.SetChecksum(^ip.CalculateChecksum())
 	} else {
 		header.IPv6(b).Encode(&header.IPv6Fields{
-			PayloadLength: header.TCPMinimumSize, HopLimit: 64,
+			PayloadLength: uint16(tcpLen), HopLimit: 64,
 			TransportProtocol: header.TCPProtocolNumber, SrcAddr: src, DstAddr: dst,
 		})
 	}
 	t := header.TCP(b[ipLen:])
 	t.Encode(&header.TCPFields{
 		SrcPort: from.Port(), DstPort: to.Port(), SeqNum: seq,
-		DataOffset: header.TCPMinimumSize, Flags: flags,
+		DataOffset: uint8(tcpLen), Flags: flags,
 	})
-	sum := header.PseudoHeaderChecksum(header.TCPProtocolNumber, src, dst, header.TCPMinimumSize)
+	if flags == header.TCPFlagSyn {
+		header.EncodeMSSOption(defaultMTU-header.IPv6MinimumSize-header.TCPMinimumSize, t.Options())
+	}
+	sum := header.PseudoHeaderChecksum(header.TCPProtocolNumber, src, dst, uint16(tcpLen))
 	t.SetChecksum(^checksum.Checksum(t, sum))
 	return b
 }
