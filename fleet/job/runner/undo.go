@@ -90,7 +90,7 @@ func (a *attempt) arm(ctx context.Context, p *jobv1.LedgerProbation) *jobv1.Resu
 	}
 	trial.release(true)
 
-	p.FirewallWasClosed = !a.firewallOpen(ctx)
+	p.FirewallWasClosed = a.firewallStaysClosed(ctx)
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -109,6 +109,17 @@ func (a *attempt) witnesses() []identity.NodeID {
 
 func (a *attempt) firewallOpen(ctx context.Context) bool {
 	return a.cfg.FirewallOpen == nil || a.cfg.FirewallOpen(ctx, a.witnesses()...)
+}
+
+// firewallStaysClosed looks several times. If lost packets made an open firewall seem closed, work
+// that closes it would be kept.
+func (a *attempt) firewallStaysClosed(ctx context.Context) bool {
+	for range 3 {
+		if a.firewallOpen(ctx) {
+			return false
+		}
+	}
+	return true
 }
 
 // reading counts a firewall that the work has closed as being cut off. The node is still

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,7 +29,8 @@ func newGuarded(t *testing.T) *machine {
 		r.cfg.Reachable = func(_ context.Context, ask ...identity.NodeID) bool {
 			return !has("cut") && slices.Contains(ask, annasNode)
 		}
-		r.cfg.FirewallOpen = func(context.Context, ...identity.NodeID) bool { return !has("firewall") }
+		var looks atomic.Int32 // the first one fails, as after a lost packet
+		r.cfg.FirewallOpen = func(context.Context, ...identity.NodeID) bool { return looks.Add(1) > 1 && !has("firewall") }
 		r.probation = func(*jobv1.Work) (limit, steady time.Duration) {
 			if has("patient") {
 				return time.Hour, time.Hour
