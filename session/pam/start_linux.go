@@ -21,8 +21,10 @@ const (
 	// argv follow.
 	helperWord = "enter-login"
 	// helperSocket is the descriptor on which the helper gets its request. It answers
-	// with the number of exec's error, with the text of another error, or not at all.
+	// with the number of exec's error, with the text of another error, or with executing alone.
 	helperSocket = 3
+	// executing is what the helper writes just before exec, so that its death is not taken for success.
+	executing = "!"
 )
 
 // request is what the helper is told besides its arguments.
@@ -81,10 +83,13 @@ func askHelper(socket *os.File, r request) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNoSession, err)
 	}
-	if len(answer) == 0 {
+	switch string(answer) {
+	case executing:
 		return nil
+	case "":
+		return fmt.Errorf("%w: the login's process ended early, perhaps at a limit", ErrNoSession)
 	}
-	if errno, err := strconv.Atoi(string(answer)); err == nil {
+	if errno, err := strconv.Atoi(strings.TrimPrefix(string(answer), executing)); err == nil {
 		return syscall.Errno(errno)
 	}
 	return fmt.Errorf("%w: %s", ErrNoSession, answer)
@@ -139,6 +144,7 @@ func (r request) execute(home, path string, argv []string) (syscall.Errno, error
 	if syscall.Chdir(home) != nil && !filepath.IsAbs(path) {
 		return syscall.EACCES, nil
 	}
+	_, _ = syscall.Write(helperSocket, []byte(executing)) // without it the caller ends this process
 	_, _, errno := syscall.RawSyscall(syscall.SYS_EXECVE,
 		uintptr(unsafe.Pointer(rawPath)), uintptr(unsafe.Pointer(&rawArgv[0])), uintptr(unsafe.Pointer(&rawEnvironment[0])))
 	return errno, nil
