@@ -94,6 +94,12 @@ refused "... nor a forward of ssh" 255 'has expired' by_proxy -W 127.0.0.1:22 go
 CGO_ENABLED=0 go build -o "$machine/opt/look" ./scripts/look
 echo "127.0.0.1 localhost" >>"$machine/etc/hosts"
 refused "... nor a virtual desktop" 1 'has expired' box timeout 30 /opt/look "$(tech desktop box --no-open)" box
+box chage -E -1 gone
+box /opt/look "$(tech desktop box --no-open)" box >"$work/looks" 2>&1 &
+until_true says '^a picture$' cat "$work/looks"
+box chage -E 1 gone
+refused "... nor one that runs already" 1 'has expired' box timeout 30 /opt/look "$(tech desktop box --no-open)" box
+box pkill -x look
 box chage -E -1 -d 0 gone
 refused "a password that must be changed is named" 3 'change your password' sees gone id
 root_gets_in() { refused "$1" 0 '^uid=0' sees root id; }

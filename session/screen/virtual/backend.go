@@ -7,7 +7,10 @@ import (
 	"log/slog"
 	"sync"
 
+	"warren/session"
+	"warren/session/account"
 	"warren/session/screen"
+	"warren/session/screen/words"
 )
 
 // Config says where displays come from.
@@ -47,6 +50,28 @@ func New(cfg Config) *Backend {
 
 // Open implements screen.Backend.
 func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, error) {
+	d, err := b.open(ctx, want)
+	if _, virtual := d.(*display); !virtual {
+		return d, err
+	}
+
+	// The account may have been closed since another session started the display.
+	if err := b.cfg.checkAccount(); err != nil {
+		_ = d.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+// checkAccount refuses a desktop user who may not log in now.
+func (cfg Config) checkAccount() error {
+	if err := account.CheckOpen(session.Request{OSUser: cfg.User}); err != nil {
+		return &screen.Unavailable{Said: words.VirtualFailed.Say(err.Error())}
+	}
+	return nil
+}
+
+func (b *Backend) open(ctx context.Context, want screen.Want) (screen.Display, error) {
 	// Held while the inner one looks, which may find the display of this backend:
 	// it is not to end just then.
 	own, end, err := b.hold(ctx)

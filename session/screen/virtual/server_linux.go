@@ -18,7 +18,6 @@ import (
 	"syscall"
 	"time"
 
-	"warren/session"
 	"warren/session/account"
 	"warren/session/detach"
 	"warren/session/login"
@@ -140,8 +139,8 @@ func start(ctx context.Context, cfg Config, size image.Point) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := account.CheckOpen(session.Request{OSUser: who.Username}); err != nil {
-		return nil, &screen.Unavailable{Said: words.VirtualFailed.Say(err.Error())}
+	if err := cfg.checkAccount(); err != nil {
+		return nil, err
 	}
 	s := &server{quit: make(chan struct{}), done: make(chan struct{})}
 	began := make(chan error, 1)
