@@ -48,6 +48,7 @@ func sessionSteps() []step {
 			rowMaker{"lossy link: `cp`", withSize(faster("warren", "scp", "scp", "MB/s", 1))}),
 		labStep("terminals", rowMaker{"a device's memory with 200 open terminals", terminalMemory}),
 		labStep("leaks", rowMaker{"left behind by 1,000 terminals", leftBehind}),
+		firewallStep(),
 	}
 }
 

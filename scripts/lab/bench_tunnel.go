@@ -48,14 +48,17 @@ func benchTunnel() story {
 
 // pair is the smallest mesh that measures something: a technician at the place
 // given, a device on the internet, and packets of every kind allowed.
-func (t *teller) pair(from *place) (t1, d1 *machine) {
-	c1 := t.found("c1")
-	t1 = t.technician(c1, "t1", from)
-	d1 = t.enrol(c1, "d1", t.internet())
+func (t *teller) pair(from *place) (t1, d1 *machine) { return t.namedPair("", from) }
+
+// namedPair is pair for a story with several meshes. The machines' names begin with prefix.
+func (t *teller) namedPair(prefix string, from *place) (t1, d1 *machine) {
+	c1 := t.found(prefix + "c1")
+	t1 = t.technician(c1, prefix+"t1", from)
+	d1 = t.enrol(c1, prefix+"d1", t.internet())
 	t1.up()
 	d1.up()
 	t.open(c1)
-	_, _ = t1.reaches("d1", 10*time.Second, "directly", path.direct)
+	_, _ = t1.reaches(d1.name, 10*time.Second, "directly", path.direct)
 	t.until(10*time.Second, "packets pass between t1 and d1", func() bool { return t1.pingable(d1.overlayIPv4()) })
 	return t1, d1
 }

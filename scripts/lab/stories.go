@@ -68,6 +68,7 @@ func stories() []story {
 		benchLargeFile(),
 		benchSmallFiles(),
 		benchForward(),
+		benchFirewall(),
 		benchLossyKeys(),
 		benchLossyBulk(),
 		benchTerminals(),
