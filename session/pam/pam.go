@@ -3,6 +3,7 @@ package pam
 import (
 	"errors"
 	"os"
+	"time"
 
 	"warren/session"
 	"warren/session/account"
@@ -22,4 +23,6 @@ type Config struct {
 	Mark string
 	// Helper starts this program so that it calls RunHelper: its path and its name.
 	Helper []string
+	// Timeout bounds Open, and each Start.
+	Timeout time.Duration
 }

@@ -53,6 +53,7 @@ func Open(ctx context.Context, cfg Config) (*Session, error) {
 		return nil, fmt.Errorf("%w: %w", ErrNoSession, err)
 	}
 
+	_ = s.socket.SetReadDeadline(time.Now().Add(cfg.Timeout)) // socketPair has made it heed deadlines
 	stop := context.AfterFunc(ctx, func() { _ = s.socket.SetReadDeadline(time.Now()) })
 	defer stop()
 	if err := s.readReport(); err != nil {

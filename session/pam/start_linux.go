@@ -2,6 +2,7 @@ package pam
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"warren/session/account"
@@ -59,6 +61,7 @@ func (s *Session) Start(c account.Command) (*os.Process, error) {
 	if s.cfg.Terminal != nil {
 		s.record = recordLogin(s.cfg, child.Pid)
 	}
+	_ = ours.SetDeadline(time.Now().Add(s.cfg.Timeout)) // socketPair has made it heed deadlines
 	err = askHelper(ours, request{
 		Su: s.su.Pid, UID: int(user.UID), GID: int(user.GID), Umask: s.umask, Environment: []byte(strings.Join(c.Env, "\x00")),
 	})
@@ -80,6 +83,9 @@ func askHelper(socket *os.File, r request) error {
 	}
 
 	answer, err := io.ReadAll(socket)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return fmt.Errorf("%w: the program did not start in time, perhaps because the home folder hangs", ErrNoSession)
+	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNoSession, err)
 	}
@@ -126,6 +132,7 @@ func (r request) execute(home, path string, argv []string) (syscall.Errno, error
 	rawPath, _ := syscall.BytePtrFromString(path)
 	rawArgv, _ := syscall.SlicePtrFromStrings(argv)
 	rawEnvironment, _ := syscall.SlicePtrFromStrings(strings.Split(string(r.Environment), "\x00"))
+	homeWarning := fmt.Appendf(nil, "warren: the home folder %q cannot be entered, so this starts in /\n", home)
 
 	// Kernels without auditing, and some containers, have no login UID to set.
 	_ = os.WriteFile(fmt.Sprintf("/proc/self/task/%d/loginuid", syscall.Gettid()), fmt.Append(nil, uint32(r.UID)), 0)
@@ -140,9 +147,11 @@ func (r request) execute(home, path string, argv []string) (syscall.Errno, error
 		return 0, os.NewSyscallError("setuid", err)
 	}
 
-	// A home that the user cannot enter matters only to a program that is named relative to it.
-	if syscall.Chdir(home) != nil && !filepath.IsAbs(path) {
-		return syscall.EACCES, nil
+	if syscall.Chdir(home) != nil {
+		if !filepath.IsAbs(path) { // it would name another program there
+			return syscall.EACCES, nil
+		}
+		_, _ = syscall.Write(syscall.Stderr, homeWarning)
 	}
 	_, _ = syscall.Write(helperSocket, []byte(executing)) // without it the caller ends this process
 	_, _, errno := syscall.RawSyscall(syscall.SYS_EXECVE,

@@ -43,14 +43,10 @@ func (p *process) logIn(ctx context.Context, as runAs, r session.Request, input 
 		return nil
 	}
 
-	limit := pamTime
+	cfg := pam.Config{Account: as.Account, From: "warren/" + r.Technician, Mark: "WARREN_SESSION=" + r.ID.String(), Helper: as.helper, Timeout: pamTime}
 	if as.UID == 0 {
-		limit = rootPAMTime
+		cfg.Timeout = rootPAMTime
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-
-	cfg := pam.Config{Account: as.Account, From: "warren/" + r.Technician, Mark: "WARREN_SESSION=" + r.ID.String(), Helper: as.helper}
 	if p.terminal != nil {
 		cfg.Terminal = input
 	}

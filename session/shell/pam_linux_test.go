@@ -162,3 +162,27 @@ func TestMissingHomeIsNamed(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestClosedHomeIsNamed(t *testing.T) {
+	usePAM(t, "")
+	as := pamUser("nobody")
+	as.Home = "/run/closed"
+	if err := os.Mkdir(as.Home, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := runLogin(t, as, true, "pwd"); !strings.Contains(got, `"/run/closed" cannot be entered`) || !strings.HasSuffix(got, "\n/\n") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestRootLogsInAlthoughAFakeHelperDiesOrHangs(t *testing.T) {
+	t.Parallel()
+	usePAM(t, "")
+	for script, reason := range map[string]string{"dd bs=1M count=1 <&3 >/dev/null 2>&1": "ended early", "exec sleep 60": "did not start in time"} {
+		as := pamUser("root")
+		as.helper = []string{"/bin/sh", "sh", "-c", script}
+		if got, _ := runLogin(t, as, true, "id -u"); !strings.Contains(got, reason) || !strings.HasSuffix(got, "\n0\n") {
+			t.Errorf("%s: root's terminal shows %q", script, got)
+		}
+	}
+}

@@ -95,7 +95,7 @@ func relay(ctx context.Context, c *holder.Conn, s session.Stream, attached func(
 
 // open asks the holder for a terminal, and gives it as it was before, if the holder says that.
 func (ts *Terminals) open(ctx context.Context, r session.Request, asked request, a account.Account) (*holder.Conn, *holderv1.Terminal, error) {
-	ctx, cancel := context.WithTimeout(ctx, holderTime+pamTime)
+	ctx, cancel := context.WithTimeout(ctx, holderTime+2*pamTime)
 	defer cancel()
 	dialing, stopDialing := context.WithTimeout(ctx, holderTime)
 	defer stopDialing()
