@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"maps"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -106,12 +104,12 @@ func (t *trimmer) trim(ctx context.Context, v *view) error {
 			m.Cut[name] = max(m.Cut[name], cutoff)
 		}
 	}
-	spared, err := t.spared(ctx, v, m)
+	unsent, err := t.ownersWithUnsent(ctx, v, m)
 	if err != nil {
 		return err
 	}
 
-	spared, verified := t.verifyRemote(ctx, v, m, byCutoff, spared)
+	spared, verified := t.verifyRemote(ctx, v, m, byCutoff, unsent)
 	if !verified {
 		t.done = t.now() / window // counting is too costly to repeat in every round
 		return nil
@@ -151,9 +149,10 @@ func (t *trimmer) cutoffs(ctx context.Context, start, limit int64) (map[int64][]
 	return out, err
 }
 
-// spared lists the owners of which the remote storage lacks samples.
-func (t *trimmer) spared(ctx context.Context, v *view, m marks) ([]string, error) {
-	out, f := slices.Collect(maps.Keys(m.Lacking)), &forwarder{Store: t.Store, view: v, sent: m}
+// ownersWithUnsent lists the owners that have samples to forward in the period that is deleted.
+func (t *trimmer) ownersWithUnsent(ctx context.Context, v *view, m marks) ([]string, error) {
+	var out []string
+	f := &forwarder{Store: t.Store, view: v, sent: m}
 	for _, owner := range ownersWith(v.owners()) {
 		u, err := f.unsentOf(ctx, owner)
 		if err != nil {

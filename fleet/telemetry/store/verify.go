@@ -18,6 +18,8 @@ const (
 	// countSlack widens the period in which the remote storage counts. It has the leader's dates
 	// for readings, which differ a little from this controller's.
 	countSlack = 5 * second
+	// countSpan is the longest period of one count, so that none outgrows the storage's limits.
+	countSpan = 12 * hour
 
 	unverified = "This controller keeps samples that the remote storage has acknowledged"
 )
@@ -33,9 +35,9 @@ type tally struct {
 // false if nothing may be deleted.
 //
 // An owner enters m.Lacking only at the second failure, because a backlog that was sent a moment
-// ago may not be visible yet.
-func (t *trimmer) verifyRemote(ctx context.Context, v *view, m marks, byCutoff map[int64][]string, spared []string) (keep []string, ok bool) {
-	missing, err := t.findMissing(ctx, v, byCutoff, spared)
+// ago may not be visible yet. Its later samples are still compared, since the loss may go on.
+func (t *trimmer) verifyRemote(ctx context.Context, v *view, m marks, byCutoff map[int64][]string, unsent []string) (keep []string, ok bool) {
+	missing, err := t.findMissing(ctx, v, byCutoff, unsent)
 	if err != nil {
 		t.problems.set(unverified, fmt.Errorf("they could not be counted: %w", err), "Check the storage's log and its limits for queries. The next attempt is within two hours.")
 		return nil, false
@@ -44,7 +46,8 @@ func (t *trimmer) verifyRemote(ctx context.Context, v *view, m marks, byCutoff m
 	var all interval
 	for owner, period := range missing {
 		all = all.with(period)
-		if !t.missing[owner].within(period.From, period.To).empty() {
+		failedBefore := !t.missing[owner].within(period.From, period.To).empty()
+		if failedBefore || !m.Lacking[owner].empty() {
 			m.Lacking[owner] = m.Lacking[owner].with(period)
 		}
 	}
@@ -54,39 +57,51 @@ func (t *trimmer) verifyRemote(ctx context.Context, v *view, m marks, byCutoff m
 		err = fmt.Errorf("it does not show all of those from %s to %s UTC", date(all.From), date(all.To))
 	}
 	t.problems.set(unverified, err, "Check the storage's log, and its limits for labels, series and the age of samples.")
-	return slices.AppendSeq(spared, maps.Keys(missing)), true
+	keep = slices.AppendSeq(unsent, maps.Keys(m.Lacking))
+	return slices.AppendSeq(keep, maps.Keys(missing)), true
 }
 
 // findMissing returns, by owner, the period in which the remote storage has less than this controller.
-func (t *trimmer) findMissing(ctx context.Context, v *view, byCutoff map[int64][]string, spared []string) (map[string]interval, error) {
+func (t *trimmer) findMissing(ctx context.Context, v *view, byCutoff map[int64][]string, unsent []string) (map[string]interval, error) {
 	owners := map[string]bool{writtenOwner: true}
 	for _, owner := range v.owners() {
 		owners[owner] = true
 	}
-	for _, owner := range spared {
+	for _, owner := range unsent {
 		delete(owners, owner)
 	}
 
 	missing := map[string]interval{}
+	start := max(t.progress.overview().Start, t.horizon()) + 1
 	for cutoff, names := range byCutoff {
 		for _, name := range names {
-			if err := t.compareMetric(ctx, v, name, cutoff, owners, missing); err != nil {
-				return nil, err
+			for to := cutoff; to >= start; to -= countSpan {
+				period := interval{max(start, to-countSpan+1), to}
+				if err := t.compareMetric(ctx, v, name, period, owners, missing); err != nil {
+					return nil, err
+				}
 			}
 		}
 	}
 	return missing, nil
 }
 
-// compareMetric adds to missing what the remote storage lacks of one metric up to cutoff.
-func (t *trimmer) compareMetric(ctx context.Context, v *view, name string, cutoff int64, owners map[string]bool, missing map[string]interval) error {
+// compareMetric adds to missing what the remote storage lacks of one metric in a period.
+func (t *trimmer) compareMetric(ctx context.Context, v *view, name string, period interval, owners map[string]bool, missing map[string]interval) error {
 	m := t.progress.overview()
-	start := max(m.Start, t.horizon()) + 1
-	// Each controller derives the other series by itself, so theirs need not equal the leader's.
-	isDelivered := func(owner string) bool {
-		return owners[owner] && (owner == writtenOwner || readingsOf(owner).only(name) && !v.hides(owner, name))
+	sinceDeletion := max(period.From, m.Cut[name]+1)
+	firstToCount := func(owner string) int64 {
+		// Each controller derives the other series by itself, so theirs need not equal the leader's.
+		isDelivered := owner == writtenOwner || readingsOf(owner).only(name) && !v.hides(owner, name)
+		switch lacking := m.Lacking[owner]; {
+		case !owners[owner] || !isDelivered:
+			return math.MaxInt64
+		case !lacking.empty():
+			return max(sinceDeletion, lacking.To+1)
+		}
+		return period.From
 	}
-	local, err := t.countLocal(ctx, name, interval{start, cutoff}, isDelivered)
+	local, err := t.countLocal(ctx, name, period, firstToCount)
 	if err != nil {
 		return err
 	}
@@ -94,12 +109,12 @@ func (t *trimmer) compareMetric(ctx context.Context, v *view, name string, cutof
 	// Most owners are counted together, since the last deletion. A backlog begins before that.
 	byStart := map[int64][]string{}
 	for owner, held := range local {
-		from := min(max(start, m.Cut[name]+1), held.period.From/minute*minute)
+		from := min(sinceDeletion, held.period.From/minute*minute)
 		byStart[from] = append(byStart[from], owner)
 	}
 
 	for from, group := range byStart {
-		remote, err := t.countRemote(ctx, v, name, interval{from - countSlack, cutoff + countSlack}, group)
+		remote, err := t.countRemote(ctx, v, name, interval{from - countSlack, period.To + countSlack}, group)
 		if err != nil {
 			return err
 		}
@@ -114,7 +129,7 @@ func (t *trimmer) compareMetric(ctx context.Context, v *view, name string, cutof
 
 // countLocal counts a metric by owner. It leaves out what a sound storage need not count: NaN,
 // which includes staleness markers, and what deduplication to one sample a second removes.
-func (s *Store) countLocal(ctx context.Context, name string, period interval, wanted func(owner string) bool) (map[string]tally, error) {
+func (s *Store) countLocal(ctx context.Context, name string, period interval, firstToCount func(owner string) int64) (map[string]tally, error) {
 	q, err := s.db.Querier(period.From, period.To)
 	if err != nil {
 		return nil, err
@@ -126,12 +141,12 @@ func (s *Store) countLocal(ctx context.Context, name string, period interval, wa
 	set := q.Select(ctx, false, nil, equal(nameLabel, name))
 	for set.Next() {
 		owner := set.At().Labels().Get(nodeLabel)
-		if !wanted(owner) {
+		next := firstToCount(owner)
+		if next > period.To {
 			continue
 		}
 
 		sum := out[owner]
-		next := period.From
 		for it = set.At().Iterator(it); it.Next() == chunkenc.ValFloat; {
 			if at, value := it.At(); next <= at && at <= period.To && !math.IsNaN(value) {
 				sum.samples++

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -25,6 +26,17 @@ func (p *primary) forwardDropping(drops func(run) bool) {
 	})
 	p.mesh.must(p.forwardOnce())
 	p.fault.Store(nil)
+}
+
+func (p *primary) refuseQueries(pattern *regexp.Regexp) {
+	p.fail(func(w http.ResponseWriter, r *http.Request) {
+		if pattern.MatchString(r.FormValue("query")) {
+			w.WriteHeader(http.StatusUnprocessableEntity)
+			return
+		}
+		answer, _ := p.remote.Get(r.Context(), r.URL.Path+"?"+r.Form.Encode())
+		fmt.Fprint(w, answer)
+	})
 }
 
 func (p *primary) countKept(selector string) string {
@@ -69,6 +81,47 @@ func TestSamplesThatWereAcknowledgedAndDroppedStay(t *testing.T) {
 	}
 }
 
+func TestALossThatGoesOnIsStillReported(t *testing.T) {
+	waittest.Long(t)
+	p := newPrimary(t, "victoria-metrics", 48*time.Hour)
+	p.live(time.Hour, 10*time.Minute)
+	p.settle()
+	m := p.progress.get()
+	m.Lacking["02"] = interval{p.now() - minute, p.now()}
+	p.progress.set(m)
+
+	p.live(8*time.Hour, 10*time.Minute)
+	p.forwardDropping(func(r run) bool { return r.labels.Get(deviceLabel) == "db" })
+	p.live(8*time.Hour, 10*time.Minute)
+	p.settle()
+	p.compact()
+	p.wantProblem("does not show all")
+	if got, _ := p.answer(p.admin(), `sum(count_over_time(warren_load1[12h]))`, 0, nil); !strings.Contains(got, "may be missing") {
+		t.Errorf("a query of the later loss gives %q", got)
+	}
+
+	p.live(4*time.Hour, 10*time.Minute)
+	p.settle()
+	p.compact()
+	if len(p.Problems()) > 0 {
+		t.Errorf("after the loss has ended: %q", p.Problems())
+	}
+}
+
+func TestDaysOfSamplesAreCountedWithinALimitOfTheStorage(t *testing.T) {
+	waittest.Long(t)
+	p := newPrimary(t, "victoria-metrics", 72*time.Hour)
+	p.live(time.Hour, 10*time.Minute)
+	p.settle()
+	p.live(48*time.Hour, 10*time.Minute)
+	p.settle()
+	p.refuseQueries(regexp.MustCompile(`\[\d{6,}s\]`))
+	p.compact()
+	if got := p.countKept(`warren_load1[3d] offset 7h`); got != "" || len(p.Problems()) > 0 {
+		t.Errorf("the controller keeps %q samples: %q", got, p.Problems())
+	}
+}
+
 func TestADroppedBacklogStaysAmongManyMachines(t *testing.T) {
 	waittest.Long(t)
 	p := newPrimary(t, "victoria-metrics", 24*time.Hour)
@@ -102,14 +155,7 @@ func TestNothingIsDeletedThatCannotBeCounted(t *testing.T) {
 	p := newPrimary(t, "victoria-metrics", 24*time.Hour)
 	p.live(8*time.Hour, 10*time.Minute)
 	p.settle()
-	p.fail(func(w http.ResponseWriter, r *http.Request) {
-		if strings.Contains(r.FormValue("query"), "count_over_time") {
-			w.WriteHeader(http.StatusUnprocessableEntity)
-			return
-		}
-		answer, _ := p.remote.Get(r.Context(), r.URL.Path+"?"+r.Form.Encode())
-		fmt.Fprint(w, answer)
-	})
+	p.refuseQueries(regexp.MustCompile("count_over_time"))
 	p.compact()
 	const oldest = `warren_load1[1d] offset 7h`
 	if got := p.countKept(oldest); got != "10" {
