@@ -110,7 +110,7 @@ func (js *Jobs) carry(ctx context.Context, use func(job.Program) error) error {
 
 // jobUser finds the account that a terminal would run as.
 func (js *Jobs) jobUser(name string) (runner.User, error) {
-	a, err := account.Find(session.Request{Verb: job.Verb, OSUser: name})
+	a, err := account.Identify(session.Request{Verb: job.Verb, OSUser: name})
 	if refusal := (*session.Refusal)(nil); errors.As(err, &refusal) {
 		hint := "--user NAME"
 		if refusal.Offered != "" {

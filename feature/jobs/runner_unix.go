@@ -5,7 +5,9 @@ package jobs
 import (
 	"os"
 
+	"warren/fleet/job"
 	"warren/fleet/job/runner"
+	"warren/session"
 	"warren/session/account"
 	"warren/session/detach"
 	"warren/session/login"
@@ -17,8 +19,13 @@ func (js *Jobs) runAs(a account.Account) (runner.User, error) {
 	v := login.Variables{}
 	v.Login(a.Name, a.Home, a.Shell, a.UID, login.Files())
 	start := func(path string, argv, environment []string, files []*os.File) (p *os.Process, err error) {
+		// The groups are looked up only now, since a directory that hangs delays each question.
+		withGroups, err := account.Find(session.Request{Verb: job.Verb, OSUser: a.Name})
+		if err != nil {
+			return nil, err
+		}
 		err = js.jobFiles(func() (err error) {
-			p, err = a.Start(account.Command{Path: path, Argv: argv, Env: environment, Files: files})
+			p, err = withGroups.Start(account.Command{Path: path, Argv: argv, Env: environment, Files: files})
 			return err
 		})
 		return p, err

@@ -134,6 +134,7 @@ mkfifo "$directory"/{passwd,group,shadow}
 refused "a directory that hangs is named" 6 'directory did not answer' sees dora id
 root_gets_in "... and root gets in"
 same "... as does its job" "$(tech run box --user root -- id -u)" 0
+same "... and that of a local user" "$(tech run box --user lena -- echo ran)" ran
 rm -r "$directory"
 mv "$directory.kept" "$directory"
 
