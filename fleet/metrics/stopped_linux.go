@@ -80,8 +80,15 @@ func (m mount) probe(root, point string, presumed bool) bool {
 	if !slices.Contains([]string{"ext3", "ext4", "xfs"}, m.kind) {
 		return presumed
 	}
+	// The service's own mounts are read-only, and its private folders hide those below /tmp.
+	onHost := root + "/proc/1/root" + point
+
 	// After a shutdown they fail even this read, while ext4 still tells its free space.
-	if _, err := unix.Getxattr(point, absentAttribute, nil); errors.Is(err, unix.EIO) {
+	_, err := unix.Getxattr(point, absentAttribute, nil)
+	if errors.Is(err, unix.ENOENT) {
+		_, err = unix.Getxattr(onHost, absentAttribute, nil)
+	}
+	if errors.Is(err, unix.EIO) {
 		return true
 	}
 
@@ -90,7 +97,7 @@ func (m mount) probe(root, point string, presumed bool) bool {
 	if !hasJournal || m.ext4Number(root, "errors_count") == 0 || !m.mayStopSilently(root) {
 		return presumed
 	}
-	for _, path := range []string{point, root + "/proc/1/root" + point} { // the service's own mounts are read-only
+	for _, path := range []string{point, onHost} {
 		if !m.isMountedWritableAt(path) {
 			continue
 		}

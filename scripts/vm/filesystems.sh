@@ -31,6 +31,8 @@ new_filesystem ext4-dead ext4 errors=continue
 new_filesystem ext4-shutdown ext4
 new_filesystem xfs-shutdown xfs
 new_filesystem btrfs-dead btrfs
+new_filesystem hidden xfs
+box sh -ec "umount /mnt/hidden; rmdir /mnt/hidden; mount --mkdir ${disk[hidden]} /var/tmp/hidden"
 
 # These have to raise no alert.
 new_filesystem ext4-continues ext4 errors=continue
@@ -51,6 +53,7 @@ kill_disk ext4-dead
 kill_disk btrfs-dead
 box xfs_io -x -c shutdown /mnt/ext4-shutdown
 box xfs_io -x -c shutdown /mnt/xfs-shutdown
+box xfs_io -x -c shutdown /var/tmp/hidden
 for name in ext4-error ext4-dead ext4-shutdown xfs-shutdown btrfs-dead; do
 	until_true refuses_files $name
 done
@@ -68,13 +71,14 @@ kill_disk dying-2
 takes_writes dying || fail "the mirror has not outlived one disk"
 
 becomes "the stopped file systems alert, and no others" \
-	"/mnt/btrfs-dead, /mnt/ext4-dead, /mnt/ext4-error, /mnt/ext4-shutdown, /mnt/xfs-shutdown" critical_alerts MountReadOnly
+	"/mnt/btrfs-dead, /mnt/ext4-dead, /mnt/ext4-error, /mnt/ext4-shutdown, /mnt/xfs-shutdown, /var/tmp/hidden" critical_alerts MountReadOnly
 becomes "the degraded mirrors alert, and no others" "btrfs 22222222 missing, btrfs 33333333 dying" critical_alerts ArrayDegraded
 
 # Without a repair, ext4 still remembers its error.
 for name in ext4-error ext4-shutdown xfs-shutdown; do
 	box umount /mnt/$name
 done
+box sh -ec "umount /var/tmp/hidden; mount ${disk[hidden]} /var/tmp/hidden"
 box mount -o errors=remount-ro "${disk[ext4-error]}" /mnt/ext4-error
 box mount "${disk[ext4-shutdown]}" /mnt/ext4-shutdown
 box mount "${disk[xfs-shutdown]}" /mnt/xfs-shutdown
@@ -83,4 +87,4 @@ box btrfs replace start -B 2 "$(new_disk spare)" /mnt/missing >/dev/null
 becomes "mounting them again ends their alerts" "/mnt/btrfs-dead, /mnt/ext4-dead" critical_alerts MountReadOnly
 becomes "a new disk ends the mirror's alert" "btrfs 33333333 dying" critical_alerts ArrayDegraded
 
-box sh -ec 'umount /mnt/*; losetup --detach-all; rm /srv/*.img'
+box sh -ec 'umount /mnt/* /var/tmp/hidden; losetup --detach-all; rm /srv/*.img'
