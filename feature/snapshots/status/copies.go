@@ -182,6 +182,7 @@ func (c *Controller) Problems() []problem.Problem {
 	case len(c.copyOmissions) > 0:
 		cause = strings.Join(c.copyOmissions, "; ")
 		p.Summary = "this controller backs itself up, but " + cause
+		p.Hint = "repair those files, and the next daily backup will have them"
 	default:
 		return nil
 	}
