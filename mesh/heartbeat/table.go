@@ -151,7 +151,7 @@ func (t *Table) Replace(news []*warrenv1.MemberPresence, only []identity.NodeID)
 // Doubt resets all online machines to unknown. Call it when the source of the table is lost.
 func (t *Table) Doubt() { t.Replace(nil, nil) }
 
-// Asleep lists the machines that are offline and have announced it.
+// Asleep lists the machines that are offline and have announced sleep or a reboot.
 func (t *Table) Asleep() (out []gossip.Absentee) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
