@@ -23,6 +23,8 @@ const (
 	// With these pauses, at most four orders fail in an hour. Let's Encrypt allows five.
 	firstRetry   = 5 * time.Minute
 	longestRetry = 6 * time.Hour
+	// comfortableLead leaves a renewal a week before CertificateExpiring fires.
+	comfortableLead = expiryWarning + 7*24*time.Hour
 )
 
 // keepCertificate renews and stores the certificate until ctx ends.
@@ -87,11 +89,20 @@ type schedule struct {
 	backoff retry.Backoff
 }
 
-// newSchedule renews a certificate after two thirds of its life. Without one, an order is due at once.
+// renewalLead is how long before its end a certificate is renewed. That is a third of its life, or
+// up to a half where this gives comfortableLead.
+func renewalLead(life time.Duration) time.Duration {
+	if life < 2*comfortableLead {
+		return life / 3
+	}
+	return max(life/3, comfortableLead)
+}
+
+// newSchedule plans the renewal of a certificate. Without one, an order is due at once.
 func newSchedule(current *tls.Certificate) *schedule {
 	s := &schedule{backoff: retry.Backoff{First: firstRetry, Max: longestRetry}}
 	if current != nil {
-		s.due = current.Leaf.NotAfter.Add(-lifetime(current) / 3)
+		s.due = current.Leaf.NotAfter.Add(-renewalLead(lifetime(current)))
 	}
 	return s
 }
@@ -104,7 +115,7 @@ func (s *schedule) record(now time.Time, current *tls.Certificate, err error) {
 		s.backoff.Reset()
 		s.nextARI = now.Add(time.Hour) // bounds the orders if an authority always advises one
 		// Its life counts from now, or one that is dated far back would be due at once.
-		s.due = current.Leaf.NotAfter.Add(-current.Leaf.NotAfter.Sub(now) / 3)
+		s.due = current.Leaf.NotAfter.Add(-renewalLead(current.Leaf.NotAfter.Sub(now)))
 		return
 	}
 	pause := s.backoff.Next()

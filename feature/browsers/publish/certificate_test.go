@@ -83,11 +83,11 @@ func TestOrdersAreDueInTimeAndWithinRateLimits(t *testing.T) {
 	if n := failUntil(first, nil, start.Add(time.Hour)); n != 4 {
 		t.Errorf("%d orders in the first hour", n)
 	}
-	for _, life := range []time.Duration{day, 45 * day, 90 * day} {
+	for life, age := range map[time.Duration]time.Duration{day: 16 * time.Hour, 45 * day: 24 * day, 90 * day: 60 * day} {
 		current := &tls.Certificate{Leaf: &x509.Certificate{NotBefore: start, NotAfter: start.Add(life)}}
 		first.record(start, current, nil)
 		restarted := newSchedule(current)
-		if want := start.Add(life / 3 * 2); !first.due.Equal(want) || !restarted.due.Equal(want) || first.err != nil {
+		if want := start.Add(age); !first.due.Equal(want) || !restarted.due.Equal(want) || first.err != nil {
 			t.Errorf("a life of %s is renewed at %s, and after a restart at %s", life, first.due, restarted.due)
 		}
 		if n := failUntil(restarted, current, current.Leaf.NotAfter); n < 10 || n > 130 {
