@@ -89,6 +89,13 @@ until_true leads
 refused "a version that hangs is rolled back after a power failure" 1 'rolled back to v90.0.0.*machine restarted' outcome "$job"
 whole "... to the old version"
 
+box sh -ec 'mount --bind /var /var; mount -o remount,bind,noexec /var; systemctl restart warren'
+until_true pong
+refused "a downgrade with a noexec /var" 0 'warren was updated' update box --downgrade -- /opt/first.deb
+refused "... and an update" 0 'warren was updated to 90.0.0' update box -- /opt/90.0.0.deb
+whole "... which dpkg records"
+box mount -o remount,bind,exec /var
+
 box mkdir -p /var/lib/warren-patches
 box cp /usr/bin/warren /usr/local/bin/warren
 box dpkg --purge warren >/dev/null
