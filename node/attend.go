@@ -38,6 +38,7 @@ func (m *member) pooledParts() []host.Part {
 			return nil
 		}},
 		{Name: "introductions", Run: m.introduce},
+		{Name: "keepalive", Run: m.introducer().KeepFirewallOpen},
 		{Name: "contact", Run: m.gossip.watchContact},
 		{Name: "signs of life", Run: m.gossip.handOnSigns},
 		{Name: "visits", Run: m.gossip.visitPools},

@@ -92,3 +92,24 @@ func TestAnIntroductionHidesThatTheOtherMemberIsDown(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyALargeMeshWithoutARelaySendsKeepalives(t *testing.T) {
+	for name, c := range map[string]struct {
+		tunnel mesh.Config
+		want   int
+	}{
+		"small":              {mesh.Config{}, 0},
+		"large":              {mesh.Config{Large: true}, 3},
+		"large with a relay": {mesh.Config{Large: true, Relays: []mesh.Relay{{Name: "hq"}}}, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			in, engine := newIntroducer(device)
+			in.Tunnel = func() mesh.Config { return c.tunnel }
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+			defer cancel()
+			if err := in.KeepFirewallOpen(ctx); err != nil || len(engine.pinged) != c.want {
+				t.Errorf("%s: %d pings in two minutes, and the error %v", name, len(engine.pinged), err)
+			}
+		})
+	}
+}

@@ -5,6 +5,7 @@ package main
 import (
 	"crypto/rand"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -52,6 +53,34 @@ func hostFirewall() story {
 			t1.jobIn("harmless", "done")
 
 			t.followFirewallAdvice(c1, t1, d1)
+		},
+	}
+}
+
+// hostFirewallInLargeMesh has no relay that could wake an idle device.
+func hostFirewallInLargeMesh() story {
+	return story{
+		id: "host-firewall-large", about: "an idle device behind a host firewall is reached in a large mesh without a relay", limit: 8 * time.Minute,
+		tell: func(t *teller) {
+			c1 := t.machine("c1", t.internet())
+			c1.must("init", "--name", "lab", "--node", c1.name)
+			t.in(c1.name, "nft", outgoingOnly+"; add rule inet host input meta l4proto { tcp, udp } th dport 41820 accept")
+			c1.up()
+			t.until(readyTime, "c1 leads", func() bool { return want[struct{ Leader string }](c1, "status").Leader == c1.name })
+			for n := range 32 {
+				t.enrol(c1, fmt.Sprint("off", n), t.internet())
+			}
+
+			t1 := t.technician(c1, "t1", t.internet())
+			for _, m := range []*machine{t1, t.enrol(c1, "d1", t.internet())} {
+				t.in(m.name, "nft", outgoingOnly)
+				t.in(m.name, "sysctl", "-qw", "net.netfilter.nf_conntrack_udp_timeout_stream=60") // as short as Windows has it
+				m.up()
+			}
+			t.say("the mesh rests for longer than the firewalls remember")
+			t.pause(195 * time.Second)
+			t1.worksOn("d1")
+			c1.worksOn("d1")
 		},
 	}
 }

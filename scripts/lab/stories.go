@@ -22,6 +22,7 @@ func stories() []story {
 		roaming(),
 		partition(),
 		hostFirewall(),
+		hostFirewallInLargeMesh(),
 		jobUndone(),
 		badDay(),
 		phoneThroughKernel(),
