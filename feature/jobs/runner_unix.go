@@ -25,12 +25,12 @@ func (js *Jobs) runAs(a account.Account) (runner.User, error) {
 			return nil, err
 		}
 		err = js.jobFiles(func() (err error) {
-			p, err = withGroups.Start(account.Command{Path: path, Argv: argv, Env: environment, Files: files})
+			p, err = withGroups.StartOutsideHome(account.Command{Path: path, Argv: argv, Env: environment, Files: files})
 			return err
 		})
 		return p, err
 	}
-	return runner.User{UID: int(a.UID), Environment: v.List(), Start: start}, nil
+	return runner.User{UID: int(a.UID), Environment: v.List(), Start: start, Home: a.Home}, nil
 }
 
 // jobFiles runs f where the programs of jobs see their files.

@@ -81,6 +81,20 @@ same "a terminal gives its exit code after a restart" "$code" 7
 same "... and was still a login" "$(grep -cE '^lena |^active' "$work/shown")" 2
 until_true logged_out
 
+# bindfs stands in for a file server, which first keeps root out and then hangs.
+box useradd --create-home --shell /bin/bash nils
+box sh -ec 'test -e /dev/fuse || mknod -m 666 /dev/fuse c 10 229; mv /home/nils /srv/nils; install -d -o nils /home/nils'
+box systemd-run -q --unit home --uid nils bindfs -f --no-allow-other -o attr_timeout=0 /srv/nils /home/nils
+until_true box grep -q /home/nils /proc/mounts
+same "a terminal starts in a home that is closed to root" "$(sees nils pwd)" /home/nils
+same "... as does a job" "$(tech run box --user nils -- pwd)" /home/nils
+tech cp --user nils /etc/hostname box:copied 2>/dev/null
+same "... and a copy" "$(box ls /srv/nils)" copied
+box systemctl kill --signal STOP home
+refused "a job whose home hangs ends at its timeout" 124 'tim' box timeout -s KILL 60 /opt/tech --state /root/tech run box --user nils --timeout 2s -- true
+box systemctl kill --signal CONT home
+box systemctl stop home
+
 # Closed accounts.
 box useradd --create-home --shell /bin/bash --expiredate 1970-01-02 gone
 refused "an expired account gets no terminal" 3 '"gone" has expired' sees gone id

@@ -30,6 +30,13 @@ func (a Account) Start(c Command) (*os.Process, error) {
 	return child, err
 }
 
+// StartOutsideHome is Start in /, for a program that enters the home itself. A home on a file
+// server may be closed to root, and one that hangs then holds up only that program.
+func (a Account) StartOutsideHome(c Command) (*os.Process, error) {
+	a.Home = "/"
+	return a.Start(c)
+}
+
 // resetSignals makes sure that no child ignores a signal because whoever started
 // the node had it do so: nohup, and a script's &. What the node hears is the
 // default again in its children.

@@ -20,6 +20,8 @@ import (
 const (
 	// helperWord is the argument that makes this program a helper.
 	helperWord = "serve-files"
+	// homeVariable names the folder that the helper enters, unless it was started there.
+	homeVariable = "WARREN_FILES_HOME"
 	// exitPatience is how long a helper gets before grace, unless its session is cancelled.
 	exitPatience = 20 * time.Second
 	// grace is how long a helper gets to clean up, and then again to die.
@@ -45,6 +47,10 @@ func serve(protocol string) (summary string, _ error) {
 	if err != nil {
 		return "", err
 	}
+	if home := os.Getenv(homeVariable); home != "" {
+		_ = os.Chdir(home) // absolute paths work without a home
+	}
+
 	if protocol == protocolCopy {
 		return filecopy.Serve(context.Background(), conn)
 	}

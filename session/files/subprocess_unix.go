@@ -33,7 +33,8 @@ func launch(user account.Account, c account.Command, printing *os.File) (*os.Pro
 	defer socket.Close()
 	c.Files = []*os.File{socket, printing, printing}
 	c.Env = []string{"PATH=/usr/bin:/bin"} // for getent, which knows the ~name of a directory's users
-	process, err := user.Start(c)
+	c.Env = append(c.Env, homeVariable+"="+user.Home)
+	process, err := user.StartOutsideHome(c)
 	if err != nil {
 		conn.Close()
 		return nil, nil, err

@@ -48,7 +48,7 @@ func (s *Session) Start(c account.Command) (*os.Process, error) {
 
 	user := s.cfg.Account
 	child, err := account.Account{Home: "/"}.Start(account.Command{
-		Path: s.cfg.Helper[0], Argv: slices.Concat(s.cfg.Helper[1:], []string{helperWord, user.Directory(), c.Path}, c.Argv),
+		Path: s.cfg.Helper[0], Argv: slices.Concat(s.cfg.Helper[1:], []string{helperWord, user.Home, c.Path}, c.Argv),
 		Files: append(slices.Clone(c.Files), theirs), Terminal: c.Terminal,
 		Env: []string{"GOMAXPROCS=1", "GOGC=off"}, // its threads count towards the user's limit of processes
 	})
@@ -147,7 +147,7 @@ func (r request) execute(home, path string, argv []string) (syscall.Errno, error
 		return 0, os.NewSyscallError("setuid", err)
 	}
 
-	if syscall.Chdir(home) != nil {
+	if err := syscall.Chdir(home); err != nil && !errors.Is(err, syscall.ENOENT) { // the caller names a missing home
 		if !filepath.IsAbs(path) { // it would name another program there
 			return syscall.EACCES, nil
 		}

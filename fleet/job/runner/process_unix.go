@@ -3,6 +3,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -14,7 +15,8 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 )
 
-// wrapper is the parent of a job's program. Its descriptors are
+// wrapper is the parent of a job's program. Its first argument is the user's home, which it
+// enters within the job's timeout. Its descriptors are
 //
 //	0     the gate: a line lets it start, the end tells that the node is gone
 //	1, 5  the write ends of stdout and stderr; 2 is /dev/null, for its own messages
@@ -27,7 +29,10 @@ import (
 // macOS, lets a program inherit copies of those that its own command line closes.
 const wrapper = `read -r WARREN_STOPPED || exit
 trap WARREN_STOPPED=stopped HUP INT TERM
-(command -v -- "$1" >/dev/null || [ -e "$1" ] || { printf '%s: command not found\n' "$1" >&5; exit 127; }
+(cd -P -- "$1" || printf 'warren: the home folder "%s" cannot be entered, so this starts in /\n' "$1" >&5
+unset OLDPWD
+shift
+command -v -- "$1" >/dev/null || [ -e "$1" ] || { printf '%s: command not found\n' "$1" >&5; exit 127; }
 exec </dev/null 2>&5 5>&- 6>&- 7<&- 8<&- 9>&-
 exec "$@")
 echo "$? $WARREN_STOPPED" >&6
@@ -88,7 +93,7 @@ func startProcess(user User, argv, environment []string, program, journal, spool
 	if outlives {
 		text += outliving
 	}
-	p.leader, err = user.Start("/bin/sh", append([]string{"sh", "-c", text, "warren-job"}, argv...), environment,
+	p.leader, err = user.Start("/bin/sh", append([]string{"sh", "-c", text, "warren-job", cmp.Or(user.Home, ".")}, argv...), environment,
 		[]*os.File{theirs[0], theirs[1], null, program, journal, theirs[2], spool, p.pipes[stdout], p.pipes[stderr], theirs[3]})
 	if err != nil {
 		return nil, err

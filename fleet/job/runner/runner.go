@@ -86,6 +86,8 @@ type User struct {
 	// LookPath finds a program as the user would, or gives fs.ErrNotExist. Only Windows
 	// needs it.
 	LookPath func(command string, environment []string) (string, error)
+	// Home is the working directory of a job on Unix. If it is empty, Start chooses one.
+	Home string
 }
 
 // Refusal is an error that says what to do.
