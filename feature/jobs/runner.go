@@ -26,7 +26,7 @@ import (
 func (js *Jobs) openRunner(box fleet.Outbox) *runner.Runner {
 	return runner.New(runner.Config{
 		Dir: js.machine.Files.Dir().Fleet("runs"), Key: js.machine.Key, Name: js.machine.Name, Plan: js.jobPlan, User: js.jobUser, Permit: js.permitWork, Confine: detach.Confine,
-		Files: js.jobFiles, Act: js.act, Carry: js.carry, Reachable: js.reachable, FirewallOpen: js.firewallOpen,
+		Files: js.jobFiles, Act: js.act, Carry: js.carry, Reachable: js.reachable, FirewallOpen: js.firewallOpen, FirewallLetsOut: js.firewallLetsOut,
 		OrdersReboot: action.OrdersReboot, AnnounceReboot: func() func() { return js.activity.AnnounceReboot() },
 		Caller: func(ctx context.Context) (identity.NodeID, bool) {
 			p, ok := peertls.PeerFrom(ctx)

@@ -55,6 +55,13 @@ func (js *Jobs) firewallOpen(ctx context.Context, ask ...identity.NodeID) bool {
 	})
 }
 
+// firewallLetsOut reports whether the host's firewall lets this machine connect to a witness.
+func (js *Jobs) firewallLetsOut(ctx context.Context, ask ...identity.NodeID) bool {
+	return js.anyWitness(ctx, ask, func(ctx context.Context, d trust.Device) bool {
+		return js.firewall.LetsOutTo(ctx, js.machine.Mesh.Address(d.ID))
+	})
+}
+
 // anyWitness reports whether confirms is true for a controller or one of the members in ask.
 // Neighbours do not count: they still reach a machine that has lost its default route. Only a
 // controller asks others too, as it may be the only one.

@@ -48,7 +48,16 @@ func (e *Engine) OpenTo(ctx context.Context, member netip.Addr) bool {
 		return true
 	}
 	own := netip.AddrPortFrom(b.host.address(member), mesh.PeerPort)
-	if !own.IsValid() || b.probeTCP(ctx, member, own) != mesh.ProbeAccepted || e.openFor(ctx, member) != nil {
+	return own.IsValid() && b.probeTCP(ctx, member, own) == mesh.ProbeAccepted && e.LetsOutTo(ctx, member)
+}
+
+// LetsOutTo is OpenTo for outgoing connections alone.
+func (e *Engine) LetsOutTo(ctx context.Context, member netip.Addr) bool {
+	b := e.bypass
+	if b == nil {
+		return true
+	}
+	if e.openFor(ctx, member) != nil {
 		return false
 	}
 

@@ -51,4 +51,5 @@ type Router interface {
 type Firewall interface {
 	Probe(ctx context.Context, protocol filter.Protocol, from netip.Addr, to netip.AddrPort) (mesh.ProbeResult, error)
 	OpenTo(ctx context.Context, member netip.Addr) bool
+	LetsOutTo(ctx context.Context, member netip.Addr) bool
 }

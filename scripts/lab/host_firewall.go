@@ -52,6 +52,15 @@ func hostFirewall() story {
 			t1.must("job", "create", "d1", "--name", "harmless", "--undo", undo, "--undo-after", "10s", "--", "true")
 			t1.jobIn("harmless", "done")
 
+			t.say("a job that forbids outgoing connections is undone, although the open tunnel still passes")
+			t.check(os.WriteFile(undo, []byte("nft flush chain inet host output\n"), 0o600))
+			t1.must("job", "create", "d1", "--name", "outgoing", "--undo", undo, "--undo-after", "10s", "--",
+				"nft", "add chain inet host output { type filter hook output priority filter; ct state new drop; }")
+			t.until(90*time.Second, "d1 has undone it", func() bool {
+				t.pause(time.Second)
+				return strings.Contains(t1.must("--json", "job", "show", "outgoing"), "undone: ")
+			})
+
 			t.followFirewallAdvice(c1, t1, d1)
 		},
 	}

@@ -59,7 +59,9 @@ type Config struct {
 	Reachable func(ctx context.Context, ask ...identity.NodeID) bool
 	// FirewallOpen reports whether the host's firewall lets connections with such a member pass.
 	// The node is reachable even where it does not. nil stands for a host without a firewall.
-	FirewallOpen func(ctx context.Context, ask ...identity.NodeID) bool
+	FirewallOpen FirewallCheck
+	// FirewallLetsOut is FirewallOpen for outgoing connections alone.
+	FirewallLetsOut FirewallCheck
 	// OrdersReboot reports whether an action with this checkpoint is rebooting the machine.
 	// AnnounceReboot is then called, and withdraw if the run ends first. Both may be nil together.
 	OrdersReboot   func(checkpoint []byte) bool
@@ -71,6 +73,9 @@ type Config struct {
 	// Log may be nil.
 	Log *slog.Logger
 }
+
+// FirewallCheck tries the host's firewall with a controller, or with one of the members in ask.
+type FirewallCheck func(ctx context.Context, ask ...identity.NodeID) bool
 
 // User is an OS user that jobs can run as.
 type User struct {

@@ -38,8 +38,8 @@ type attempt struct {
 	orderly bool
 	// started tells that this node has let a program start.
 	started bool
-	// needsOpenFirewall is set where the firewall was open before work that has an undo script.
-	needsOpenFirewall bool
+	// firewallCheck is the strictest check that passed before work with an undo script, or nil.
+	firewallCheck FirewallCheck
 }
 
 // supervise sees an attempt that is claimed through to its end, or until ctx ends.

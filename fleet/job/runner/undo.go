@@ -39,7 +39,12 @@ func (a *attempt) guarded(ctx context.Context) *jobv1.Result {
 			return refusal
 		}
 	}
-	a.needsOpenFirewall = !p.GetFirewallWasClosed()
+	switch {
+	case !p.GetFirewallWasClosed():
+		a.firewallCheck = a.cfg.FirewallOpen
+	case p.GetFirewallLetOut():
+		a.firewallCheck = a.cfg.FirewallLetsOut
+	}
 	if p.GetEnd() == nil {
 		p.End, p.Failure = a.watchedWork(ctx)
 		if p.GetEnd() == nil || fresh && !a.started {
@@ -90,7 +95,8 @@ func (a *attempt) arm(ctx context.Context, p *jobv1.LedgerProbation) *jobv1.Resu
 	}
 	trial.release(true)
 
-	p.FirewallWasClosed = a.firewallStaysClosed(ctx)
+	p.FirewallWasClosed = a.firewallStaysClosed(ctx, a.cfg.FirewallOpen)
+	p.FirewallLetOut = p.GetFirewallWasClosed() && !a.firewallStaysClosed(ctx, a.cfg.FirewallLetsOut)
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -107,15 +113,15 @@ func (a *attempt) witnesses() []identity.NodeID {
 	return []identity.NodeID{from, a.job.Author.Node}
 }
 
-func (a *attempt) firewallOpen(ctx context.Context) bool {
-	return a.cfg.FirewallOpen == nil || a.cfg.FirewallOpen(ctx, a.witnesses()...)
+func (a *attempt) firewallPasses(ctx context.Context, check FirewallCheck) bool {
+	return check == nil || check(ctx, a.witnesses()...)
 }
 
 // firewallStaysClosed looks several times. If lost packets made an open firewall seem closed, work
 // that closes it would be kept.
-func (a *attempt) firewallStaysClosed(ctx context.Context) bool {
+func (a *attempt) firewallStaysClosed(ctx context.Context, check FirewallCheck) bool {
 	for range 3 {
-		if a.firewallOpen(ctx) {
+		if a.firewallPasses(ctx, check) {
 			return false
 		}
 	}
@@ -128,7 +134,7 @@ func (a *attempt) reading(ctx context.Context) (probation.Reading, error) {
 	if !a.cfg.Reachable(ctx, a.witnesses()...) {
 		return probation.Reading{Lack: "could not be reached", Silent: true}, nil
 	}
-	if a.needsOpenFirewall && !a.firewallOpen(ctx) {
+	if !a.firewallPasses(ctx, a.firewallCheck) {
 		return probation.Reading{Lack: "could not be reached through its firewall", Silent: true}, nil
 	}
 	return probation.Reading{}, nil

@@ -31,6 +31,7 @@ func newGuarded(t *testing.T) *machine {
 		}
 		var looks atomic.Int32 // the first one fails, as after a lost packet
 		r.cfg.FirewallOpen = func(context.Context, ...identity.NodeID) bool { return looks.Add(1) > 1 && !has("firewall") }
+		r.cfg.FirewallLetsOut = func(context.Context, ...identity.NodeID) bool { return !has("outgoing") }
 		r.probation = func(*jobv1.Work) (limit, steady time.Duration) {
 			if has("patient") {
 				return time.Hour, time.Hour
@@ -95,6 +96,12 @@ func TestAFirewallThatWasClosedBeforeUndoesNothing(t *testing.T) {
 	m.reboot(time.Minute)
 	m.want(m.end(j, 1), done, "")
 	m.want(m.follow(m.sign("touch cut", undoneBy(mend))), failed, "undone: ")
+}
+
+func TestWorkThatForbidsOutgoingConnectionsIsUndoneBehindAFirewall(t *testing.T) {
+	m := newGuarded(t)
+	m.write("firewall", "")
+	m.want(m.follow(m.sign("touch outgoing", undoneBy("rm outgoing"))), failed, "through its firewall")
 }
 
 func TestWorkThatHangsWhileCutOffIsEndedAndUndone(t *testing.T) {

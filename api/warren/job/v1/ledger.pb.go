@@ -831,8 +831,10 @@ type LedgerProbation struct {
 	Tries uint32 `protobuf:"varint,4,opt,name=tries,proto3" json:"tries,omitempty"`
 	// The host's firewall was closed to the tunnel before the work, so that is no reason to undo it.
 	FirewallWasClosed bool `protobuf:"varint,5,opt,name=firewall_was_closed,json=firewallWasClosed,proto3" json:"firewall_was_closed,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// That closed firewall still let connections out, and has to go on doing so.
+	FirewallLetOut bool `protobuf:"varint,6,opt,name=firewall_let_out,json=firewallLetOut,proto3" json:"firewall_let_out,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *LedgerProbation) Reset() {
@@ -896,6 +898,13 @@ func (x *LedgerProbation) GetTries() uint32 {
 func (x *LedgerProbation) GetFirewallWasClosed() bool {
 	if x != nil {
 		return x.FirewallWasClosed
+	}
+	return false
+}
+
+func (x *LedgerProbation) GetFirewallLetOut() bool {
+	if x != nil {
+		return x.FirewallLetOut
 	}
 	return false
 }
@@ -1362,13 +1371,14 @@ const file_warren_job_v1_ledger_proto_rawDesc = "" +
 	"\x04note\x18\v \x01(\v2\x19.warren.job.v1.LedgerNoteR\x04note\x122\n" +
 	"\x05spent\x18\f \x01(\v2\x1c.warren.job.v1.LedgerProcessR\x05spent\x12\x12\n" +
 	"\x04sent\x18\r \x01(\bR\x04sent\x12<\n" +
-	"\tprobation\x18\x0e \x01(\v2\x1e.warren.job.v1.LedgerProbationR\tprobation\"\xb6\x01\n" +
+	"\tprobation\x18\x0e \x01(\v2\x1e.warren.job.v1.LedgerProbationR\tprobation\"\xe0\x01\n" +
 	"\x0fLedgerProbation\x12'\n" +
 	"\x03end\x18\x01 \x01(\v2\x15.warren.job.v1.ResultR\x03end\x12\x18\n" +
 	"\afailure\x18\x02 \x01(\tR\afailure\x12\x1a\n" +
 	"\brestarts\x18\x03 \x01(\rR\brestarts\x12\x14\n" +
 	"\x05tries\x18\x04 \x01(\rR\x05tries\x12.\n" +
-	"\x13firewall_was_closed\x18\x05 \x01(\bR\x11firewallWasClosed\"\x98\x01\n" +
+	"\x13firewall_was_closed\x18\x05 \x01(\bR\x11firewallWasClosed\x12(\n" +
+	"\x10firewall_let_out\x18\x06 \x01(\bR\x0efirewallLetOut\"\x98\x01\n" +
 	"\rLedgerProcess\x12\x10\n" +
 	"\x03pid\x18\x01 \x01(\x03R\x03pid\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x04R\x05since\x12\x12\n" +
