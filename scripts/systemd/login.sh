@@ -27,6 +27,7 @@ id
 pwd
 umask
 nice
+setarch -R cat /proc/self/personality
 cat /proc/self/limits
 grep -E '^(Sig(Blk|Ign)|NoNewPrivs|Cap(Inh|Amb))' /proc/self/status
 echo "login: $(logname) $(cat /proc/self/loginuid)"

@@ -145,11 +145,10 @@ KeyringMode=private
 # SystemCallArchitectures, ...Filter  32-bit and special programs in a terminal
 # ProtectClock, ProtectHostname       setting both in a terminal
 # ProtectKernelLogs, ProcSubset       dmesg and ps in a terminal
+# LockPersonality, RestrictRealtime   gdb, setarch and chrt in a terminal
 # UMask                               files made in a terminal
 # TasksMax, limits                    terminals share them
 TasksMax=infinity
-LockPersonality=yes
-RestrictRealtime=yes
 # Without BPF programs. From a root terminal systemd-run loads those.
 CapabilityBoundingSet=CAPABILITIES
 
