@@ -95,6 +95,10 @@ func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, 
 		serving.Wait()
 	}()
 
+	if err := checkLoopback(ctx, listener.Addr()); err != nil {
+		return "", err
+	}
+
 	var stderr complaints
 	cmd := r.command(ctx, listener.Addr(), secret, args)
 	cmd.Stdin = stdin
@@ -118,6 +122,20 @@ func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, 
 		return cmp.Or(stderr.String(), "some files could not be read"), nil
 	}
 	return "", fmt.Errorf("%w: %s", ErrFailed, cmp.Or(stderr.String(), stderr.lastNotice, err.Error()))
+}
+
+// checkLoopback connects to the repository's address, since restic would silently try for many minutes.
+func checkLoopback(ctx context.Context, address net.Addr) error {
+	dialer := net.Dialer{Timeout: 15 * time.Second}
+	conn, err := dialer.DialContext(ctx, "tcp", address.String())
+	switch {
+	case err == nil:
+		return conn.Close()
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	}
+	return fault.New(fault.Unavailable, "restic cannot reach its node over the loopback interface: %w", err).
+		Try("allow connections to 127.0.0.1 in that machine's firewall")
 }
 
 // runProcess starts restic, and waits until it has ended.
