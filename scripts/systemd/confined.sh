@@ -43,6 +43,18 @@ works "a restore to /tmp" snapshots restore box --to box:/tmp/restored
 same "... has /home, /tmp, the command's file and the dump" \
 	"$(box sh -c 'cd /tmp/restored && cat home/lena/letter tmp/data/a tmp/data/before db' | xargs)" "letter scratch /root rows"
 
+box sh -c 'echo invoice >/tmp/disk/store/invoice'
+works "a plan for a folder that holds a store and other files" snapshots plans add disk box --store nas --every '0 2 29 2 *' --path /tmp/disk
+works "... and its backup" snapshots take box --plan disk
+works "... and its restore" snapshots restore box --plan disk --to box:/tmp/shared
+same "... have only the other files" "$(box ls -A /tmp/shared/tmp/disk/store)" invoice
+works "... and that plan's removal" snapshots plans remove disk --yes
+works "a later backup of the first plan" snapshots take box
+
+box nft 'add table ip lab; add chain ip lab input { type filter hook input priority filter; ip daddr 127.0.0.1 ct state new drop; }'
+refused "a firewall that blocks loopback is named" 6 'loopback' box timeout 60 warren snapshots take box
+box nft delete table ip lab
+
 box umount /tmp/disk
 refused "the store's disk can be unmounted, and is missed" 6 'mount its disk' box warren snapshots files box /home
 box mount --bind /mnt/disk /tmp/disk

@@ -17,6 +17,7 @@ import (
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/restic"
 	"warren/feature/snapshots/signed"
+	"warren/feature/snapshots/store"
 	"warren/node/fault"
 	"warren/node/host"
 )
@@ -120,9 +121,9 @@ func (a *Agent) runOwedCommand(ctx context.Context, plan string) error {
 // kernel's virtual file systems.
 func (a *Agent) protectedFolders() (protected []string) {
 	folders := []string{a.member.Host.Machine.Files.Dir().Path()}
-	for _, store := range a.member.Documents().Stores {
-		if store.Member == a.member.Host.Machine.ID && store.GetDir() != "" {
-			folders = append(folders, store.GetDir())
+	for _, st := range a.member.Documents().Stores {
+		if st.Member == a.member.Host.Machine.ID && st.GetDir() != "" {
+			folders = append(folders, store.OwnPaths(st.GetDir())...)
 		}
 	}
 	if runtime.GOOS == "linux" {

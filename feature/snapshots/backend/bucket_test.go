@@ -137,7 +137,7 @@ func testBackend(t *testing.T, s Backend) {
 		t.Errorf("files: %v\n%s", err, diff)
 	}
 	folders, err := s.Folders(ctx)
-	folders = slices.DeleteFunc(folders, func(name string) bool { return name == incomingFolder })
+	folders = slices.DeleteFunc(folders, func(name string) bool { return name == IncomingFolder })
 	if diff := cmp.Diff(wantFolders, slices.Sorted(slices.Values(folders))); err != nil || diff != "" {
 		t.Errorf("folders: %v\n%s", err, diff)
 	}

@@ -14,8 +14,8 @@ import (
 	"warren/internal/disk"
 )
 
-// incomingFolder holds files while they are being written.
-const incomingFolder = ".incoming"
+// IncomingFolder holds files while they are being written.
+const IncomingFolder = ".incoming"
 
 // Folder is a Backend in a folder on this machine's disk. It creates subfolders as it needs them,
 // but never the folder itself, so that a disk which is not mounted does not get a new store in its place.
@@ -54,13 +54,13 @@ func (f Folder) Size(_ context.Context, name string) (int64, error) {
 
 // Put implements Backend.
 func (f Folder) Put(_ context.Context, name string, content io.Reader, size int64, sum string) error {
-	if err := os.Mkdir(f.path(incomingFolder), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := os.Mkdir(f.path(IncomingFolder), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	if err := mkdirDurably(filepath.Dir(f.path(name))); err != nil {
 		return err
 	}
-	temp, err := os.CreateTemp(f.path(incomingFolder), "")
+	temp, err := os.CreateTemp(f.path(IncomingFolder), "")
 	if err != nil {
 		return err
 	}
@@ -93,10 +93,10 @@ func mkdirDurably(dir string) error {
 // RemoveStaleUploads removes the unfinished files that a crash has left. A file counts as abandoned
 // when nothing was written to it for an hour.
 func (f Folder) RemoveStaleUploads() {
-	entries, _ := os.ReadDir(f.path(incomingFolder)) // the folder may not exist
+	entries, _ := os.ReadDir(f.path(IncomingFolder)) // the folder may not exist
 	for _, entry := range entries {
 		if info, err := entry.Info(); err == nil && time.Since(info.ModTime()) > time.Hour {
-			_ = os.Remove(filepath.Join(f.path(incomingFolder), entry.Name())) // the next call tries again
+			_ = os.Remove(filepath.Join(f.path(IncomingFolder), entry.Name())) // the next call tries again
 		}
 	}
 }
