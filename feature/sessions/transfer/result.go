@@ -94,6 +94,9 @@ func (l *leg) explain(f filecopy.Failure) *fault.Error {
 		if at.device != "" {
 			hint = "another path, or --user with another user than " + at.user
 		}
+		if at.device != "" && f.AtTarget && !strings.ContainsAny(f.Path, `/\`) {
+			hint += "; if that user has no home folder yet, a first terminal may create it"
+		}
 	case filecopy.Invalid:
 		kind, hint = fault.Invalid, "warren cp --help"
 	case filecopy.NotRecursive:
