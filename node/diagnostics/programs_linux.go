@@ -27,5 +27,5 @@ func Programs(dir platform.Dir, hostFiles bool) []Finding {
 		return []Finding{wrong("programs", "sysctl vm.memfd_noexec=1, or mount "+string(dir)+" with exec; then restart the node",
 			"the helper programs for history, alerts, polling, backups and video cannot run: %v", err)}
 	}
-	return []Finding{good("programs", "helper programs may run from memory or from the state folder")}
+	return []Finding{good("programs", "helper programs can run on this machine")}
 }
