@@ -30,7 +30,7 @@ cd "$(dirname "$0")/.."
 [ "$(id -u)" = 0 ] || { echo "systemd: the container needs root; try: sudo make lab-systemd" >&2; exit 3; }
 
 debian=$PWD/bin/lab/debian
-packages=systemd,systemd-sysv,dbus,iproute2,needrestart,procps,rpm,tmux,xvfb,openbox,systemd-resolved,dnsmasq-base,nftables,wget,ufw,openssh-server,sudo,libpam-systemd,dbus-user-session,libnss-extrausers,locales,xterm,bindfs,fuse3
+packages=systemd,systemd-sysv,dbus,iproute2,needrestart,procps,rpm,tmux,xvfb,openbox,systemd-resolved,dnsmasq-base,nftables,wget,ufw,openssh-server,sudo,libpam-systemd,dbus-user-session,libnss-extrausers,locales,xterm,bindfs
 if [ "$(cat "$debian/done" 2>/dev/null)" != "$packages" ]; then
 	rm -rf "$debian"
 	mkdir -p "$debian"

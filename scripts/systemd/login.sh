@@ -92,7 +92,7 @@ same "... as does a job" "$(tech run box --user nils -- pwd)" /home/nils
 tech cp --user nils /etc/hostname box:copied 2>/dev/null
 same "... and a copy" "$(box ls /srv/nils)" copied
 box systemctl kill --signal STOP home
-refused "a job whose home hangs ends at its timeout" 124 'tim' box timeout -s KILL 60 /opt/tech --state /root/tech run box --user nils --timeout 2s -- true
+refused "a job whose home hangs ends at its timeout" 255 'timed out\|timeout' box timeout -s KILL 60 /opt/tech --state /root/tech run box --user nils --timeout 2s -- true
 box systemctl kill --signal CONT home
 box systemctl stop home
 
