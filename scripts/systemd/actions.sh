@@ -26,6 +26,7 @@ before=$(pid warren)
 same "the node restarts itself, and reports it" "$(tech service restart box --yes -- warren 2>/dev/null)" "warren is running"
 [ "$(pid warren)" != "$before" ] || fail "the node still has the pid $before"
 
+box dpkg --purge ufw >/dev/null # warren makes no firewall beside it
 refused "a firewall and password rules" 0 'password-rules: fixed' tech posture fix box --yes
 until_true pong
 refused "Ctrl-C calls a reboot off" 124 'called off' box timeout --foreground -s INT 5 /opt/tech --state /root/tech reboot box --yes --delay 1h

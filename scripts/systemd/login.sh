@@ -83,6 +83,7 @@ same "... and was still a login" "$(grep -cE '^lena |^active' "$work/shown")" 2
 until_true logged_out
 
 # bindfs stands in for a file server, which first keeps root out and then hangs.
+sed -i /pam_mkhomedir/d "$machine/etc/pam.d/common-session" # it fails for such a home
 box useradd --create-home --shell /bin/bash nils
 box sh -ec 'test -e /dev/fuse || mknod -m 666 /dev/fuse c 10 229; mv /home/nils /srv/nils; install -d -o nils /home/nils'
 box systemd-run -q --unit home --uid nils bindfs -f --no-allow-other -o attr_timeout=0 /srv/nils /home/nils
@@ -95,6 +96,7 @@ box systemctl kill --signal STOP home
 refused "a job whose home hangs ends at its timeout" 255 'timed out\|timeout' box timeout -s KILL 60 /opt/tech --state /root/tech run box --user nils --timeout 2s -- true
 box systemctl kill --signal CONT home
 box systemctl stop home
+box usermod --shell /usr/sbin/nologin nils
 
 # Closed accounts.
 box useradd --create-home --shell /bin/bash --expiredate 1970-01-02 gone
