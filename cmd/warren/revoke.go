@@ -139,13 +139,14 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 		a.sayClientsGo(cmd.Context(), c, r)
 	}
 	name, said := technicianOf(cmd.Context(), c, r), make(chan struct{})
+	target := r // r is replaced while the goroutine may still run
 	go func() {
 		defer close(said)
 		if name != "" {
 			a.sayWhatStops(cmd.Context(), c, name)
 		}
-		if !a.json && r.GetKind() != "technician" {
-			a.sayOnlyPoller(cmd.Context(), c, r.GetName())
+		if !a.json && target.GetKind() != "technician" {
+			a.sayOnlyPoller(cmd.Context(), c, target.GetName())
 		}
 	}()
 	if a.yes && !dry {
