@@ -81,7 +81,7 @@ session required pam_exec.so stdout /bin/echo a greeting`)
 	putFile(t, "/run/limits", "nobody soft nofile 77\nnobody hard nofile 88\nnobody - as 200000\nnobody - priority 19\nnobody - nonewprivs 1\n")
 	putFile(t, "/run/environment", "FROM_PAM=yes\n")
 	const script = `echo $(ulimit -Sn; ulimit -Hn; ulimit -v; nice; umask; id -u; id -G) $FROM_PAM
-		grep -E 'CapPrm|NoNewPrivs' /proc/self/status; ls /proc/$$/fd | grep '^[3-9]$'`
+		grep -E 'CapPrm|NoNewPrivs' /proc/self/status; for n in 3 4 5 6 7 8 9; do test -e /proc/$$/fd/$n && echo $n; done`
 
 	for _, terminal := range []bool{false, true} {
 		got, _ := runLogin(t, pamUser("nobody"), terminal, script)
