@@ -84,8 +84,13 @@ power_on() {
 	box ip link set lan1 up
 }
 
+# make starts its recipes with glibc's two reserved signals ignored, and every service in the
+# container would inherit that. Only the system call itself can reset those two.
+# shellcheck disable=SC2016
+reset_reserved_signals='require "syscall.ph"; my $default = "\0" x 32; syscall(SYS_rt_sigaction(), $_, $default, 0, 8) for 32, 33; exec @ARGV'
+
 boot_container() {
-	systemd-nspawn -q -D "$work/root" --boot --register=no --keep-unit --private-network --console=pipe \
+	perl -e "$reset_reserved_signals" systemd-nspawn -q -D "$work/root" --boot --register=no --keep-unit --private-network --console=pipe \
 		</dev/null >"$work/boot.log" 2>&1 &
 	container=$!
 }
