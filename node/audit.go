@@ -259,6 +259,9 @@ func (a *auditor) resume(s *warrenv1.Statement) error {
 	})
 	if news {
 		a.remember(true)
+		if !a.member.isController() {
+			a.member.view.ForgetRevision()
+		}
 	}
 	return err
 }
@@ -450,7 +453,7 @@ func (a *auditor) ask(ctx context.Context, q audit.Question) bool {
 }
 
 // findOut is what to do about a controller that is at odds with its own log.
-const findOut = "warren audit verify, and revoke that controller, unless it was restored from a backup"
+const findOut = problem.AfterRollback + "warren audit verify, and revoke that controller"
 
 // contradicted says of each controller that it vouched for two histories, by the
 // first contradiction: each later change of its log brings more.

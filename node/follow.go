@@ -32,11 +32,12 @@ type follower struct {
 	// ceases to answer.
 	news, changed wake.Signal
 
-	mu      sync.Mutex
-	reached map[identity.NodeID]bool
-	why     map[identity.NodeID]fault.Kind // why those that do not answer do not, as logged
-	heard   time.Time                      // the last controller that does not answer any more
-	grace   time.Duration                  // what the last one without a leader had
+	mu        sync.Mutex
+	reached   map[identity.NodeID]bool
+	why       map[identity.NodeID]fault.Kind // why those that do not answer do not, as logged
+	heard     time.Time                      // the last controller that does not answer any more
+	grace     time.Duration                  // what the last one without a leader had
+	unknownTo identity.NodeID                // a controller that has said that it has no record of this machine
 }
 
 func newFollower(m *member) *follower {
@@ -62,6 +63,7 @@ func (f *follower) set(id identity.NodeID, reached bool) {
 	f.reached[id] = reached
 	if reached {
 		delete(f.why, id)
+		f.unknownTo = identity.NodeID{}
 	}
 }
 
@@ -131,9 +133,12 @@ func (f *follower) inOrder() []proposer.Controller {
 // for a while.
 func (f *follower) try(ctx context.Context, controller proposer.Controller) bool {
 	began := time.Now()
-	err := f.follow(ctx, controller)
-	for errors.Is(err, errWantsMore) && ctx.Err() == nil {
-		err = f.follow(ctx, controller)
+	err := f.follow(ctx, controller, false)
+	for (errors.Is(err, errWantsMore) || errors.Is(err, errStartOver)) && ctx.Err() == nil {
+		err = f.follow(ctx, controller, errors.Is(err, errStartOver))
+	}
+	if !f.follows(controller.Node) && turnedAway(err) {
+		f.offerAsStranger(ctx, controller)
 	}
 	f.set(controller.Node, false)
 	if ctx.Err() == nil {
@@ -237,8 +242,9 @@ func (f *follower) fetch(ctx context.Context) error {
 	}
 }
 
-// follow takes over what one controller sends until it stops.
-func (f *follower) follow(ctx context.Context, controller proposer.Controller) error {
+// follow takes over what one controller sends until it stops. With startOver it asks for the whole
+// history, to replace the one that this machine holds.
+func (f *follower) follow(ctx context.Context, controller proposer.Controller, startOver bool) error {
 	ctx, end := context.WithCancelCause(ctx)
 	cancel := func() { end(nil) }
 	defer cancel()
@@ -255,7 +261,7 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller) e
 	for _, id := range pool.Concerns() {
 		req.Wanted = append(req.Wanted, id[:])
 	}
-	if now.Log != nil {
+	if now.Log != nil && !startOver {
 		last := now.Log.LastChange()
 		req.Changes, req.LastChange = now.Log.Changed(), last[:]
 		head := now.Log.Head()
@@ -285,6 +291,7 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller) e
 		witness = c.heartbeats.Witness()
 		defer witness.Close()
 	}
+	history := historyStream{member: f.member, controller: controller, startOver: startOver}
 	for first := true; stream.Receive(); first = first && stream.Msg().GetMore() {
 		v := stream.Msg()
 		switch {
@@ -296,19 +303,7 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller) e
 		}
 		f.set(controller.Node, true)
 		w.hear(v)
-		for _, s := range v.GetResumed() {
-			if err := f.member.auditor.resume(s); err != nil {
-				f.member.log.Warn("that a controller was restored is not believed", "part", "follow", "node", controller.Node.Short(), "err", err)
-			}
-		}
-		if r := f.member.replica.Load(); r != nil && r.current() && r.isController() {
-			byReplica(v)
-		}
-		_, err := f.member.view.Merge(v)
-		if errors.Is(err, view.ErrFork) {
-			err = f.resume(controller.Node, v, err)
-		}
-		if err != nil {
+		if err := history.take(ctx, v, first); err != nil {
 			return err
 		}
 		switch {
@@ -330,20 +325,6 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller) e
 		return why
 	}
 	return stream.Err()
-}
-
-// resume takes over another history than this machine holds, if the controller that
-// tells it was restored, and an admin says so.
-func (f *follower) resume(controller identity.NodeID, v *warrenv1.View, fork error) error {
-	log := f.member.log.With("part", "follow", "node", controller.Short())
-	if until, ok := f.member.auditor.resumedAt(controller); ok {
-		if fork = f.member.view.Resume(v, until); fork == nil {
-			log.Warn("controller was restored, and this machine follows it from its backup on")
-			return nil
-		}
-	}
-	log.Error("controller tells another history than this machine holds", "err", fork)
-	return fork
 }
 
 // announceTime is what a controller may take to hear where this machine is. A

@@ -19,6 +19,7 @@ import (
 	"warren/mesh"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
+	"warren/node/catchup"
 	"warren/node/client"
 	"warren/node/plan"
 	"warren/node/problem"
@@ -232,38 +233,39 @@ func (g *gossiper) dial(port uint16) func(context.Context, identity.NodeID) (net
 	}
 }
 
-// behind fetches from a peer what it holds and this machine does not.
-func (g *gossiper) behind(ctx context.Context, peer identity.NodeID) error {
+// askNewer asks a peer, through the tunnel, for what it holds beyond req.
+func (g *gossiper) askNewer(ctx context.Context, peer identity.NodeID, req *warrenv1.NewerRequest) (*warrenv1.View, error) {
 	dial := g.dial(mesh.PeerPort)
 	c, done := client.NewNews(func(ctx context.Context) (net.Conn, error) { return dial(ctx, peer) })
 	defer done()
-	req := heldIn(g.node.view.Now())
+	return c.Newer(ctx, req)
+}
+
+// behind fetches from a peer what it holds and this machine does not.
+func (g *gossiper) behind(ctx context.Context, peer identity.NodeID) error {
+	req := g.node.view.Now().Request()
 	entries, head := g.node.view.Verified() // a long log comes with one part for each call
 	req.Entries, req.Head = entries, head[:]
-	v, err := c.Newer(ctx, req)
+	v, err := g.askNewer(ctx, peer, req)
 	if err != nil {
 		return err
 	}
 	if v.GetFromSequence() != entries {
 		return errors.New("it sent entries nobody asked for")
 	}
-	if r := g.node.replica.Load(); r != nil && r.current() && r.isController() {
-		byReplica(v)
+	if r := g.node.replica.Load(); r != nil && len(v.GetEntries())+len(v.GetChanges()) > 0 {
+		r.catchUp.Hear(peer, catchup.PositionOf(v))
 	}
-	_, err = g.node.view.Merge(hearsay(v))
-	return err
+	return g.mergeFromPeer(v)
 }
 
-// heldIn tells a peer how far this machine is.
-func heldIn(now view.Now) *warrenv1.NewerRequest {
-	id := now.Log.Mesh()
-	head := now.Log.Head()
-	policy := now.PolicyHash()
-	last := now.Log.LastChange()
-	return &warrenv1.NewerRequest{
-		Mesh: id[:], Entries: now.Log.Len(), Head: head[:], Policy: policy[:],
-		Format: view.Format, Changes: now.Log.Changed(), LastChange: last[:],
+// mergeFromPeer takes over as much of a View as a peer may tell this machine.
+func (g *gossiper) mergeFromPeer(v *warrenv1.View) error {
+	if g.node.replica.Load().feedsView() || g.node.isDiscarded(v) {
+		byReplica(v)
 	}
+	_, err := g.node.view.Merge(hearsay(v))
+	return err
 }
 
 // hearsay is a peer's View without what only controllers say of themselves.
@@ -273,6 +275,7 @@ func hearsay(v *warrenv1.View) *warrenv1.View {
 	v.Voters = nil
 	v.Revision = 0
 	v.Formats = nil
+	v.KeptElsewhere = nil
 	return v
 }
 
@@ -309,7 +312,7 @@ func oddHead(name string, m gossip.Member, e gossip.Event, known func([32]byte, 
 		p.Severity = problem.Critical
 		p.Args = []string{name, fmt.Sprint(m.Head.Entries)}
 		p.Summary = fmt.Sprintf("machine %q holds another history of the mesh than this one, of %d entries", name, m.Head.Entries)
-		p.Hint = "warren status on other machines to compare, and revoke the one that is wrong"
+		p.Hint = problem.AfterRollback + "warren status on other machines to compare, and revoke the one that is wrong"
 		return p, true
 	case e.Kind == gossip.HeadBackwards && m.Head.Entries < e.Was.Entries:
 		p.Code = problem.LogWentBack

@@ -81,6 +81,8 @@ type member struct {
 	downloads *landing.Downloads
 	// active are the parts that take plans and report problems.
 	active []host.Part
+	// discardedUntil is when the controller was restored with --discard-newer, in Unix milliseconds, or 0.
+	discardedUntil atomic.Int64
 	// converging lets one plan at a time reach them.
 	converging sync.Mutex
 }
@@ -208,7 +210,7 @@ func (m *member) openController() error {
 	if log := m.view.Now().Log; log == nil || !log.IsController(m.key.ID()) {
 		return nil
 	}
-	m.cluster = &proposer.Cluster{Remote: m.remote(), Self: m.key.ID(), IsController: m.isController}
+	m.cluster = &proposer.Cluster{Remote: m.remote(), Self: m.key.ID(), IsController: m.isController, Fenced: m.isFenced}
 	m.proposer = m.cluster
 	err := m.openReplica()
 	if disk.Unwritable(err) {
@@ -294,7 +296,7 @@ func (m *member) admit(id identity.NodeID, _ ed25519.PublicKey, protocol string)
 		}
 		return nil
 	case peertls.Raft:
-		if !log.IsController(id) {
+		if !log.IsController(id) || m.isFenced(id) {
 			return fmt.Errorf("node %s is no controller", id.Short())
 		}
 		return nil
@@ -318,6 +320,6 @@ func (m *member) api() *api.Member {
 		Caller: h.Caller, Devices: h.Devices, Peers: h.Peers, Documents: h.Documents, Records: h.Records,
 		SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS), Audit: m.auditor.api(),
 		Controllers: m.controllerStates, Contact: m.follower.contact, Clocks: m.clocks, Backup: m.backup, Problems: m.problems,
-		ExamineFeatures: m.cfg.Features.Examine, Log: m.log.With("part", "api"),
+		AwaitCatchUp: m.awaitCatchUp, ExamineFeatures: m.cfg.Features.Examine, Log: m.log.With("part", "api"),
 	}
 }

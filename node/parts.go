@@ -66,7 +66,7 @@ func (m *member) parts(listeners []net.Listener) ([]host.Part, error) {
 		})
 	}
 	if m.controller == nil {
-		all = append(all, host.Part{Name: "follower", Run: m.follower.run})
+		all = append(all, host.Part{Name: "follower", Run: m.follower.run, Problems: m.follower.problems})
 	} else {
 		all = append(append(all, m.controller.parts()...), host.Part{
 			Name: "controller", Run: m.runController,
@@ -105,7 +105,7 @@ func (m *member) runController(ctx context.Context) error {
 	m.start(ctx, g, []host.Part{
 		{Name: "follower", Run: m.follower.run},
 		{Name: "controller", Run: r.run},
-		{Name: "enrolment", Run: serve(api.EnrolServer(r.enrolment), peertls.Enrol)},
+		{Name: "enrolment", Run: serve(r.catchUp.Mount(api.EnrolServer(r.enrolment)), peertls.Enrol)},
 		{Name: "checkpoints", Run: func(ctx context.Context) error {
 			m.auditor.vouch(ctx, r)
 			return nil
@@ -186,7 +186,8 @@ func (m *member) memberServer(r *replica) *http.Server {
 	members := &api.ControllerService{
 		View: m.view, Proposer: proposer.Forwarder{Cluster: r.cluster}, Enter: r.Enter,
 		Rates: api.NewRates(), Spread: m.gossip.Say, Followers: m.controller.followers, Heartbeats: m.controller.heartbeats,
+		Holds: r.catchUp.Hear,
 	}
 	controllers := api.ClusterService{ControllerService: members, Cluster: r.cluster}
-	return api.ControllerServer(controllers, m.auditor.service(api.Caller), m.controller)
+	return r.catchUp.Mount(api.ControllerServer(controllers, m.auditor.service(api.Caller), m.controller))
 }

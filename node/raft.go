@@ -59,7 +59,7 @@ func (l *raftLayer) Dial(address store.Address, timeout time.Duration) (net.Conn
 }
 
 func (l *raftLayer) may(id identity.NodeID) error {
-	if !l.member.view.Now().Log.IsController(id) {
+	if !l.member.view.Now().Log.IsController(id) || l.member.isFenced(id) {
 		return fmt.Errorf("node %s is no controller", id.Short())
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"warren/consensus/store"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
+	"warren/node/catchup"
 	"warren/node/enrol"
 	"warren/node/fault"
 	"warren/node/platform"
@@ -33,6 +34,7 @@ type replica struct {
 	cluster   *proposer.Cluster
 	appender  *proposer.Appender
 	enrolment *enrol.Server
+	catchUp   *catchup.Collector
 	founded   chan struct{} // closed when the store holds what this machine had seen
 }
 
@@ -47,6 +49,12 @@ func (r *replica) current() bool {
 	default:
 		return false
 	}
+}
+
+// feedsView tells that this machine takes entries and changes from its own replica alone. The only
+// controller does so from its start, since no other can have ordered any.
+func (r *replica) feedsView() bool {
+	return r != nil && r.isController() && (r.current() || len(r.member.view.Now().Log.Controllers()) == 1)
 }
 
 // recheck ends the connections to those who are controllers no more.
@@ -65,7 +73,7 @@ func (r *replica) problems() []problem.Problem {
 	if r == nil {
 		return nil
 	}
-	var out []problem.Problem
+	out := r.catchUp.Problems()
 	if err := r.store.Trouble(); err != nil {
 		out = append(out, problem.Problem{
 			Code: problem.DiskStopsLog, Severity: problem.Critical, Target: problem.Here,
@@ -114,7 +122,11 @@ func (m *member) openReplica() error {
 	r := &replica{member: m, store: s, layer: layer, cluster: m.cluster, founded: make(chan struct{})}
 	r.appender = proposer.NewAppender(r, m.key.Signer())
 	r.enrolment = enrol.NewServer(m.mesh, r, m.log.With("part", "enrolment"))
-	m.cluster.Local = proposer.Local{Store: s, Founded: r.founded} // read after isController only
+	r.catchUp = catchup.New(catchup.Config{
+		Self: m.key.ID(), View: m.view, Store: s, Rescue: m.membership().Rescue, SaveRescue: m.saveRescue,
+		Ask: m.askMember, EnterRevocations: r.enterRevocations, Log: m.log,
+	})
+	m.cluster.Local = proposer.Local{Store: s, Founded: r.founded, Hold: r.catchUp.Hold} // read after isController only
 	m.replica.Store(r)
 	return nil
 }
@@ -176,6 +188,7 @@ func (r *replica) run(ctx context.Context) error {
 		return r.feed(work)
 	})
 	g.Go(func() error { return r.lead(work) })
+	g.Go(func() error { return r.catchUp.Run(work) })
 	return g.Wait()
 }
 
@@ -183,7 +196,7 @@ func (r *replica) run(ctx context.Context) error {
 func (r *replica) begin(ctx context.Context) error {
 	now := r.member.view.Now()
 	c, err := command.New(&warrenv1.MeshFounded{
-		Entries: now.Log.Entries(0), Policy: now.PolicyText, Format: command.Newest,
+		Entries: now.Log.Entries(0), Policy: now.PolicyText, Format: command.NewestWritten,
 	})
 	if err != nil {
 		return err
@@ -273,6 +286,7 @@ func (m *member) backup(ctx context.Context) (part []byte, stale bool, err error
 		return nil, false, fault.New(fault.Unavailable, "this controller has not caught up yet").Try("again in a moment")
 	}
 	d, _ := s.Log().Device(m.key.ID())
-	part, err = recovery.Part(s, m.view.Facts().All(), d.Name, time.Now())
+	formats, _ := m.view.Formats(0)
+	part, err = recovery.Part(s, m.view.Facts().All(), d.Name, time.Now(), formats...)
 	return part, stale, err
 }

@@ -39,7 +39,7 @@ func (m *member) openServing() *serving {
 	s.heartbeats.Attend(m.key.ID(), nil) // for as long as it runs
 	s.followers = followers.New(followers.Config{
 		Self: m.key.ID(), View: m.view, Presence: m.presence, Attending: s.heartbeats.Attending(),
-		Checkpoints: m.auditor.witness.Statements, Resumed: m.auditor.resumed,
+		Checkpoints: m.auditor.witness.Statements, Resumed: m.auditor.resumed, DiscardsNewer: m.membership().Rescue.DiscardNewer,
 	})
 	s.documents = documents.New(documents.Config{
 		State: s.State, Trust: func() *trust.Log { return m.view.Now().Log }, Key: m.key,

@@ -208,7 +208,7 @@ func (g *gossiper) visited(news *warrenv1.View) (*warrenv1.VisitResponse, error)
 		}
 	}
 	self, digest := m.key.ID(), g.pool.RevocationsDigest()
-	out := &warrenv1.VisitResponse{Held: heldIn(m.view.Now()), RevocationsDigest: digest[:]}
+	out := &warrenv1.VisitResponse{Held: m.view.Now().Request(), RevocationsDigest: digest[:]}
 	out.Presence = append(out.Presence, heartbeat.State{Online: true, Since: m.started}.Wire(self))
 	pool := m.now().Pool
 	if pool == nil {
@@ -240,7 +240,7 @@ func (g *gossiper) takeVisit(news *warrenv1.View) error {
 	for _, s := range news.GetRevocations()[max(0, len(news.GetRevocations())-lastWords):] {
 		g.lastWord(s, g.pool.Tell)
 	}
-	_, err := m.view.Merge(hearsay(news))
+	err := g.mergeFromPeer(news)
 	for _, s := range view.Beyond(m.view.Now().Log, before) {
 		_ = g.pool.Broadcast(s) // a revocation always travels
 	}

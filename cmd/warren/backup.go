@@ -220,14 +220,19 @@ func unread(file string, err error) error {
 
 func newRestore(a *app) *cobra.Command {
 	var passphrase, identity, recoveryFile, secretFile string
-	var dry bool
+	var dry, discardNewer bool
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Rebuild the mesh from a backup",
 		Long: `Rebuild the mesh from a backup, on a new machine or on the old one after its
 state folder was lost. This machine becomes the controller that was backed up,
 and the only one: the others are removed and must not be started again as they
-are. Changes made since the backup are lost.
+are.
+
+At its start the controller takes back from its members what was signed since
+the backup: machines, people, revocations, tags, sites and the policy. Other
+changes since then are lost. With --discard-newer the mesh goes back to the
+backup on purpose, and only revocations stay.
 
 Do not restore while more than half of the controllers are running. Add a new
 one instead: warren controllers add.
@@ -266,6 +271,8 @@ Next: start the node with warren up.`,
 			for _, omission := range r.Omissions() {
 				a.say("warning: %s", omission)
 			}
+			r.DiscardNewer = discardNewer
+			a.sayLosses(r)
 			if !dry {
 				if err := a.confirm(fmt.Sprintf("Make this machine %s, the only controller?", printable(r.Name))); err != nil {
 					return err
@@ -294,7 +301,23 @@ Next: start the node with warren up.`,
 	f.StringVar(&recoveryFile, "recovery-key", "", "file with the mesh's recovery key, needed if the backup has no admin's key")
 	f.StringVar(&secretFile, "secret-file", "", rescueSecretHelp)
 	f.BoolVar(&dry, "dry-run", false, "verify the backup and show what would happen, change nothing")
+	f.BoolVar(&discardNewer, "discard-newer", false, "give up what was signed since the backup, except for revocations")
 	return cmd
+}
+
+// sayLosses says what a restore may lose.
+func (a *app) sayLosses(r *recovery.Restoration) {
+	if !a.json {
+		if r.DiscardNewer {
+			a.say("Newer changes to machines, people, tags, sites and the policy will be lost, and newer machines have to join again. Revocations stay.")
+		} else {
+			a.say("Members will bring back newer machines, people, revocations, tags, sites and the policy. Keep them running: what none of them brings back before the next change is lost.")
+		}
+		a.say("Newer changes to invites, jobs, rules, sources, backup plans, secrets, tickets and the register are lost, as are newer audit records of sessions.")
+	}
+	if old := r.TooOld(); len(old) > 0 {
+		a.say("warning: as far as the backup knows, the version of warren on %s is too old to remember a revocation that the controller does not get back; check warren technicians and warren devices afterwards", fault.FirstNames(old))
+	}
 }
 
 func (a *app) openBackup(file, passphrase, identity, recoveryFile string) (*recovery.Restoration, error) {

@@ -17,7 +17,7 @@ import (
 )
 
 func newControllersRecover(a *app) *cobra.Command {
-	var recoveryFile, secretFile string
+	var recoveryFile, secretFile, from string
 	var dry bool
 	cmd := &cobra.Command{
 		Use:   "recover",
@@ -28,7 +28,11 @@ node is stopped. It keeps all its data and becomes the only voter; the other
 controllers are removed.
 
 Do not start the others again as they are. If one comes back, run warren leave
-on it, then join with a new link.`,
+on it, then join with a new link.
+
+Also run this on a controller whose disk was rolled back, so that its members
+accept its older state. It then takes newer changes back from them. If they
+disagree about those, --from names the member to believe.`,
 		Example: "  warren down\n  warren controllers recover\n  warren up",
 		Args:    noArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -55,6 +59,11 @@ on it, then join with a new link.`,
 			if err != nil {
 				return err
 			}
+			if from != "" {
+				if err := r.ChooseHistory(from); err != nil {
+					return err
+				}
+			}
 			name := printable(r.Name)
 			if !a.json {
 				for _, name := range r.Removed() {
@@ -78,6 +87,7 @@ on it, then join with a new link.`,
 	cmd.Flags().StringVar(&recoveryFile, "recovery-key", "", "file with the mesh's recovery key, needed if no admin's key is on this machine")
 	cmd.Flags().StringVar(&secretFile, "secret-file", "", rescueSecretHelp)
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "show what would happen, change nothing")
+	cmd.Flags().StringVar(&from, "from", "", "take newer changes only from this member, given by name or ID")
 	return cmd
 }
 

@@ -65,7 +65,16 @@ const (
 //	12: the same; a grant may have "record"
 //	13: the same; an entry may be a mandate, a machine may be unconfirmed, an inviter may revoke
 //	   their invite, and a document may list published packages or a customer's alert settings
-const Newest = 13
+//	14: the same; a member keeps its revocations through a restore, and offers its log to a
+//	   controller that lacks some of it
+const Newest = 14
+
+// NewestWritten is the newest format that changes what controllers write. A mesh goes no higher,
+// because that would only keep its controllers from going back to an older version.
+const NewestWritten = ProvidersSince
+
+// RecoverySince is the first format whose members keep their revocations through a restore.
+const RecoverySince = 14
 
 // ProvidersSince is the first format with managers, unconfirmed machines and published packages.
 const ProvidersSince = 13

@@ -36,8 +36,16 @@ func (ch *change) amend(m *warrenv1.MembersChanged) error {
 	if ch.meta.commands() < command.SitesSince && next.HasSiteChanges() {
 		return fmt.Errorf("%w: sites and clients are of format %d, in force is %d", ErrEarly, command.SitesSince, ch.meta.commands())
 	}
-	before := log
-	for _, s := range m.GetChanges() {
+	if err := ch.recordChanges(log, m.GetChanges()); err != nil {
+		return err
+	}
+	ch.grow(next)
+	return nil
+}
+
+// recordChanges records each of the changes that follow those of before.
+func (ch *change) recordChanges(before *trust.Log, changes []*warrenv1.Statement) error {
+	for _, s := range changes {
 		after, err := before.Amend(nil, s)
 		if err != nil {
 			return err
@@ -51,7 +59,6 @@ func (ch *change) amend(m *warrenv1.MembersChanged) error {
 		}
 		before = after
 	}
-	ch.grow(next)
 	return nil
 }
 

@@ -113,6 +113,8 @@ func (s *Store) apply(ctx context.Context, raw []byte) (uint64, error) {
 	got := make(chan answer, 1)
 	go func() {
 		defer s.inflight.Done()
+		s.applying.RLock()
+		defer s.applying.RUnlock()
 		future := s.raft.Apply(raw, rpcTimeout)
 		err := future.Error()
 		result, _ := future.Response().(state.Result)

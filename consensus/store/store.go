@@ -80,6 +80,9 @@ type Store struct {
 
 	configuring sync.Mutex // held while Raft's settings are changed
 
+	applying  sync.RWMutex // shared by the commands that Raft holds, and held by Replace
+	replacing sync.Mutex   // held by Replace, since Raft panics if it is shut down meanwhile
+
 	mu       sync.Mutex
 	ending   bool
 	inflight sync.WaitGroup // Add only under mu with !ending
@@ -129,6 +132,9 @@ func Open(cfg Config) (*Store, error) {
 	covered, err := s.snaps.covered()
 	if err == nil {
 		err = d.whole(covered)
+	}
+	if err == nil {
+		err = d.dropOvertaken(covered)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -192,7 +198,9 @@ func (s *Store) Run(ctx context.Context) error {
 	s.stop()
 	deaf()
 	s.drain()
+	s.replacing.Lock()
 	down := r.Shutdown()
+	s.replacing.Unlock()
 	cause = errors.Join(cause, s.trans.Close(), down.Error())
 	close(s.down)
 	s.trans.CloseStreams()

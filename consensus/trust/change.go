@@ -128,6 +128,12 @@ func (l *Log) Changes(from uint64) []*warrenv1.Statement {
 //
 // Where a change cannot be taken, those before it are, and err says why.
 func (l *Log) Amend(held *Log, statements ...*warrenv1.Statement) (*Log, error) {
+	shared := l.withoutKept()
+	next, err := shared.amendAll(held.withoutKept(), statements)
+	return l.carryKept(shared, next), err
+}
+
+func (l *Log) amendAll(held *Log, statements []*warrenv1.Statement) (*Log, error) {
 	next, vouched := l, l
 	for _, s := range statements {
 		waits := vouched != next

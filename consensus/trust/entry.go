@@ -71,6 +71,19 @@ func SignEntry(e *warrenv1.Entry, keys ...ed25519.PrivateKey) (*warrenv1.Stateme
 	return identity.Sign(identity.TypeEntry, e, keys...)
 }
 
+// SignedAt is the time that an entry or a change states. It verifies nothing.
+func SignedAt(s *warrenv1.Statement) time.Time {
+	var m interface {
+		proto.Message
+		GetTime() int64
+	} = &warrenv1.Entry{}
+	if identity.Type(s.GetType()) == identity.TypeChange {
+		m = &warrenv1.Change{}
+	}
+	_ = proto.Unmarshal(s.GetPayload(), m) // no log takes what cannot be decoded
+	return time.UnixMilli(m.GetTime())
+}
+
 // decoded is an entry whose signatures hold. Whether its signers may sign it
 // is the log's question.
 type decoded struct {

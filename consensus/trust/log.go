@@ -84,6 +84,7 @@ type Log struct {
 	folded  folded
 	pending pending
 	changes changes
+	kept    tree[*warrenv1.KeptRevocation] // by kind and target; see Keep
 	// unproven are the targets of pending revocations that entries from ExtendPart
 	// relied on, as targetKey has them. The chain has to fold each.
 	unproven []string
@@ -155,7 +156,8 @@ func (l *Log) Append(entries ...*warrenv1.Statement) (*Log, error) {
 // entries may fold those revocations; afterwards the rest are taken as by
 // Revoke. Refused holds an error for each of the rest that could not be.
 func (l *Log) Extend(entries, revocations []*warrenv1.Statement) (next *Log, refused []error, err error) {
-	b, err := l.run(entries, revocations, false)
+	shared := l.withoutKept()
+	b, err := shared.run(entries, revocations, false)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -174,7 +176,7 @@ func (l *Log) Extend(entries, revocations []*warrenv1.Statement) (next *Log, ref
 	if err := l.Err(); err != nil {
 		return nil, nil, err
 	}
-	return next, refused, nil
+	return l.carryKept(shared, next), refused, nil
 }
 
 // ExtendPart is Extend for entries of which more follow, so that a long log is verified as a
@@ -182,11 +184,12 @@ func (l *Log) Extend(entries, revocations []*warrenv1.Statement) (next *Log, ref
 // Pack, ExtendPart, and Extend with the last part, which refuses what one call for all parts
 // would have refused.
 func (l *Log) ExtendPart(entries, revocations []*warrenv1.Statement) (*Log, error) {
-	b, err := l.run(entries, revocations, true)
+	shared := l.withoutKept()
+	b, err := shared.run(entries, revocations, true)
 	if err != nil {
 		return nil, err
 	}
-	return b.log, nil
+	return l.carryKept(shared, b.log), nil
 }
 
 // Mesh is the hash of the genesis.

@@ -121,7 +121,7 @@ func (t *tree[V]) unpack(packed *table, count int, resident bool) {
 // Unpack needs. earlier is nil, or a log that Pack or Unpack gave for the same f.Entries and
 // that l descends from; its entries are not written again.
 //
-// The revocations beside the chain are in the log that Pack gives, but not in the files.
+// Kept revocations and those beside the chain are in the log that Pack gives, but not in the files.
 func (l *Log) Pack(f Files, earlier *Log) (packed *Log, sealed []byte, err error) {
 	var index coder
 	l.code(&index)
@@ -151,6 +151,7 @@ func (l *Log) Pack(f Files, earlier *Log) (packed *Log, sealed []byte, err error
 		return nil, nil, err
 	}
 	packed.pending, packed.unproven = l.pending, l.unproven
+	packed.kept = l.kept
 	var c coder
 	(&seal{packFormat, tables.offset, int64(len(index.out)), sha256.Sum256(index.out)}).code(&c)
 	return packed, c.out, nil

@@ -178,11 +178,12 @@ func (l *Log) Revoke(s *warrenv1.Statement) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	next, err := l.revoke(r)
+	shared := l.withoutKept()
+	next, err := shared.revoke(r)
 	if l.Err() != nil {
 		return nil, l.Err()
 	}
-	return next, err
+	return l.carryKept(shared, next), err
 }
 
 func (l *Log) revoke(r revocation) (*Log, error) {
@@ -254,10 +255,10 @@ func (l *Log) revocations(skip int) []*warrenv1.Statement {
 	return out
 }
 
-// Revoked reports whether a target was revoked, in the chain or beside it.
-// A target is a NodeID, a technician's key or an invite's id.
+// Revoked reports whether a target was revoked, in the chain, beside it, or in
+// an earlier history (see Keep). A target is a NodeID, a technician's key or an invite's id.
 func (l *Log) Revoked(kind warrenv1.RevocationKind, target []byte) bool {
-	if l.folded.has(kind, target) || l.Err() != nil {
+	if l.folded.has(kind, target) || l.keeps(kind, target) || l.Err() != nil {
 		return true
 	}
 	// A shorter target would be the beginning of others.

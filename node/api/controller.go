@@ -61,6 +61,8 @@ type ControllerService struct {
 	Spread     func(*warrenv1.Statement)
 	Followers  *followers.Hub
 	Heartbeats *heartbeat.Register
+	// Holds is told how much of the trust log each follower has, unless nil.
+	Holds func(identity.NodeID, *warrenv1.NewerRequest)
 }
 
 func (s *ControllerService) caller(ctx context.Context) (peertls.Peer, error) {
@@ -84,6 +86,9 @@ func (s *ControllerService) Follow(ctx context.Context, req *warrenv1.FollowRequ
 	defer leave()
 	s.View.Heard(peer.ID, req.GetFormat(), time.Now())
 	s.take(peer, req.GetFacts())
+	if s.Holds != nil {
+		s.Holds(peer.ID, &warrenv1.NewerRequest{Entries: req.GetEntries(), Head: req.GetHead(), Changes: req.GetChanges(), LastChange: req.GetLastChange()})
+	}
 	member := func() error { return mustBeMember(s.View.Now().Log, peer.ID) }
 	if err := s.Followers.Serve(ctx, peer.ID, req, member, stream.Send); err != nil {
 		return s.lastWord(peer.ID, req, stream, err)

@@ -16,7 +16,7 @@ import (
 // Grant implements PolicyService.
 func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*warrenv1.GrantResponse, error) {
 	m := memberOf(ctx)
-	shown := m.shownPolicy(ctx)
+	shown := m.currentPolicy(ctx)
 	if err := shown.hasTechnician(req.GetTechnician()); err != nil {
 		return nil, err
 	}

@@ -37,8 +37,7 @@ func NewNewsService(v *view.Cache, absent func() []gossip.Absentee) NewsService 
 	return NewsService{Facts: v.Facts().All, view: v, absent: absent, rates: newRates(newerPerSecond, newerAtOnce, newerWait), busy: make(chan struct{}, newerTogether)}
 }
 
-// Newer implements NewsService. A caller that is further, or holds another
-// history, gets revocations and facts only.
+// Newer implements NewsService.
 func (s NewsService) Newer(ctx context.Context, req *warrenv1.NewerRequest) (*warrenv1.View, error) {
 	p, err := caller.Peer(ctx)
 	if err != nil {
@@ -53,26 +52,11 @@ func (s NewsService) Newer(ctx context.Context, req *warrenv1.NewerRequest) (*wa
 	default:
 		return nil, fault.New(fault.Unavailable, "too many requests at once").Try("another peer")
 	}
-	held, log := req.GetEntries(), s.view.Now().Log
-	if mesh := log.Mesh(); string(req.GetMesh()) != string(mesh[:]) {
+	if mesh := s.view.Now().Log.Mesh(); string(req.GetMesh()) != string(mesh[:]) {
 		return nil, fault.New(fault.Invalid, "this machine is in another mesh")
 	}
-	v := s.view.Newer(view.Held{
-		Entries: min(held, log.Len()), Policy: view.Hash(req.GetPolicy()),
-		Format: req.GetFormat(), Changes: req.GetChanges(), LastChange: view.Hash(req.GetLastChange()),
-	})
-	if held == 0 || held > log.Len() || !log.Contains(view.Hash(req.GetHead()), held-1) {
-		v.Entries = nil
-		v.FromSequence = held
-		v.Policy = nil
-		v.Changes = nil
-	}
+	v := s.view.Answer(req)
 	v.Facts = s.Facts()
-	// Which revision that is, who leads and who votes, is no peer's to say.
-	v.Controller = nil
-	v.Leader = nil
-	v.Voters = nil
-	v.Revision = 0
 	return v, nil
 }
 

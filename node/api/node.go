@@ -55,6 +55,8 @@ type Member struct {
 	Clocks func(ctx context.Context) []Clock
 	// Backup gives what a controller's backup is made of.
 	Backup func(ctx context.Context) (part []byte, stale bool, err error)
+	// AwaitCatchUp waits while a controller that has just started may get a newer policy from its members. It may be nil.
+	AwaitCatchUp func(ctx context.Context)
 	// ExamineFeatures runs the checks that features add to warren doctor.
 	ExamineFeatures func(ctx context.Context) []*warrenv1.Finding
 	// Problems are what the parts of the node find wrong just now.

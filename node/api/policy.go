@@ -21,10 +21,18 @@ import (
 
 type policyService struct{}
 
+// currentPolicy is shownPolicy for whoever may be about to change it.
+func (m *Member) currentPolicy(ctx context.Context) shownPolicy {
+	if m.AwaitCatchUp != nil {
+		m.AwaitCatchUp(ctx)
+	}
+	return m.shownPolicy(ctx)
+}
+
 // Get implements PolicyService.
 func (s policyService) Get(ctx context.Context, _ *warrenv1.GetPolicyRequest) (*warrenv1.GetPolicyResponse, error) {
 	m := memberOf(ctx)
-	shown := m.shownPolicy(ctx)
+	shown := m.currentPolicy(ctx)
 	out := &warrenv1.GetPolicyResponse{Policy: shown.text, Revision: shown.revision, Excerpt: shown.confined}
 	if all := history(m.View.Now().Log, shown.log); len(all) > 0 {
 		out.Author, out.Time = strings.Join(all[0].GetAuthors(), ", "), all[0].GetTime()
@@ -48,7 +56,7 @@ func (m *Member) sources(ctx context.Context, visible policy.Visibility) (out []
 // Apply implements PolicyService.
 func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyRequest) (*warrenv1.ApplyPolicyResponse, error) {
 	m := memberOf(ctx)
-	shown := m.shownPolicy(ctx)
+	shown := m.currentPolicy(ctx)
 	text, p, kept, err := shown.read(req.GetPolicy())
 	if err != nil {
 		return nil, err

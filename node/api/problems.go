@@ -85,17 +85,17 @@ func (m *Member) problems(ctx context.Context) []problem.Problem {
 		out = append(out, problem.Problem{
 			Code: problem.HistoryDiffers, Severity: problem.Critical, Target: problem.Here,
 			Summary: "a controller sent this machine a different history of the mesh: " + now.Fork.Error(),
-			Hint:    "warren status on other machines to find the odd one out, then revoke that controller",
+			Hint:    problem.AfterRollback + "warren status on other machines to find the odd one out, then revoke that controller",
 		})
 	}
 	if now.Astray != nil {
 		out = append(out, problem.Problem{
 			Code: problem.ChangesDiffer, Severity: problem.Warning, Target: problem.Here,
 			Summary: "changed names, tags and sites of machines do not apply here: " + now.Astray.Error(),
-			Hint:    "any new change by an admin, if the one who signed the last was revoked since; otherwise compare warren device on other machines",
+			Hint:    "any new change by an admin, if the one who signed the last was revoked since; " + problem.AfterRollback + "compare warren device on other machines",
 		})
 	}
-	out = append(out, m.older()...)
+	out = slices.Concat(out, m.older(), m.keptRevocations())
 	if m.Problems != nil {
 		out = append(out, m.Problems()...)
 	}
@@ -111,7 +111,7 @@ func (m *Member) advised(list []problem.Problem) []problem.Problem {
 	for i, p := range list {
 		switch p.Code {
 		case problem.OneController, problem.OneVoter, problem.TwoVoters, problem.OneAdmin, problem.AdminOnController,
-			problem.SameKey, problem.AuditContradicted, problem.AuditRefuted, problem.AuditUnsettled:
+			problem.SameKey, problem.AuditContradicted, problem.AuditRefuted, problem.AuditUnsettled, problem.RevocationsKept:
 			list[i].Hint = "on an admin's machine: " + p.Hint
 		default: // anybody can follow it
 		}

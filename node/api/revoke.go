@@ -52,10 +52,11 @@ func (m *Member) target(word string, technicianOnly bool) (target, error) {
 			return t, err
 		}
 	}
-	if t.device != nil && t.device.Revoked {
+	whole := m.View.Now().Log // a revocation that only this machine keeps can be signed again
+	if t.device != nil && t.device.Revoked && !whole.OnlyKeeps(warrenv1.RevocationKind_REVOCATION_KIND_NODE, t.device.ID[:]) {
 		t.device = nil
 	}
-	if t.technician != nil && t.technician.Revoked {
+	if t.technician != nil && t.technician.Revoked && !whole.OnlyKeeps(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.technician.Key) {
 		t.technician = nil
 	}
 	if t.device == nil && t.technician == nil {

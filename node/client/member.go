@@ -57,6 +57,13 @@ func NewWitness(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, a
 // Close drops the connection.
 func (w *Witness) Close() { w.transport.CloseIdleConnections() }
 
+// NewCatchUp prepares a client of the controller id, and gives the function that drops its
+// connection. A machine that the controller does not know has to use the protocol peertls.Enrol.
+func NewCatchUp(via *webproxy.Proxy, key identity.NodeKey, id identity.NodeID, protocol string, addresses []string) (warrenv1connect.CatchUpServiceClient, func()) {
+	hc, t := over(via, key, id, protocol, addresses)
+	return warrenv1connect.NewCatchUpServiceClient(rpc.Client(hc, "http://controller", Options()...)), t.CloseIdleConnections
+}
+
 // Enrol speaks to one controller as a newcomer.
 type Enrol struct {
 	warrenv1connect.EnrolServiceClient

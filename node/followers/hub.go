@@ -42,6 +42,8 @@ type Config struct {
 	Checkpoints func() []*warrenv1.Statement
 	// Resumed are the controllers that resumed an older state; it may be nil.
 	Resumed func() []*warrenv1.Statement
+	// DiscardsNewer tells members to give up what was signed between this controller's backup and its restore.
+	DiscardsNewer bool
 }
 
 // Hub serves the followers of one controller.

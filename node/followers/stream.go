@@ -27,8 +27,8 @@ const (
 	mostWanted = 4096
 )
 
-// position holds the versions of the facts, formats and presence that have been sent.
-type position struct{ facts, formats, presence uint64 }
+// position holds the versions of the facts, formats, presence and kept revocations that have been sent.
+type position struct{ facts, formats, presence, kept uint64 }
 
 // stream is one member that follows.
 type stream struct {
@@ -168,6 +168,7 @@ func (s *stream) next(beat bool) (v *warrenv1.View, news bool) {
 	s.held.Entries = v.GetFromSequence() + uint64(len(v.GetEntries()))
 	if first && cfg.Resumed != nil { // sent with every part of the first view, since any may show a fork
 		v.Resumed = cfg.Resumed()
+		v.DiscardsNewer = cfg.DiscardsNewer
 	}
 	if v.GetMore() { // facts and presence have to wait for the rest of the log
 		return v, true
@@ -183,7 +184,7 @@ func (s *stream) next(beat bool) (v *warrenv1.View, news bool) {
 		v.Formats = append(v.Formats, &warrenv1.MemberFormat{Node: cfg.Self[:], Format: view.Format, Time: time.Now().UnixMilli()})
 	}
 	news = first || now.Leader != s.cluster.Leader || !slices.Equal(now.Voters, s.cluster.Voters) || now.Revision != s.cluster.Revision && (beat || s.wanted == nil) ||
-		len(v.GetEntries())+len(v.GetRevocations())+len(v.GetChanges())+len(v.GetPolicy())+len(v.GetFacts())+len(v.GetFormats())+len(v.GetPresence())+len(v.GetCheckpoints()) > 0
+		len(v.GetEntries())+len(v.GetRevocations())+len(v.GetChanges())+len(v.GetPolicy())+len(v.GetFacts())+len(v.GetFormats())+len(v.GetPresence())+len(v.GetCheckpoints())+len(v.GetKeptElsewhere()) > 0
 	if news {
 		s.cluster = view.Now{Leader: now.Leader, Voters: now.Voters, Revision: now.Revision}
 	}
@@ -213,7 +214,11 @@ func (s *stream) beside(v *warrenv1.View, log *trust.Log) {
 	if s.pooled {
 		v.Presence, s.seen.presence = s.presence.Since(s.seen.presence, only)
 	}
-	switch t, works := log.TechnicianOfNode(s.member); {
+	t, works := log.TechnicianOfNode(s.member)
+	if t.Admin && !t.Revoked || log.IsController(s.member) {
+		v.KeptElsewhere, s.seen.kept = cfg.View.KeptElsewhere(s.seen.kept)
+	}
+	switch {
 	case only != nil:
 		v.Formats, s.seen.formats = cfg.View.FormatsOf(only, s.seen.formats)
 	case works && !t.Revoked || log.IsController(s.member) || s.pooled:

@@ -97,6 +97,20 @@ const (
 	LongWindow        Code = "long-window"         // what is muted, the author, the last day or nothing if it recurs, the ID
 )
 
+// Of a controller that was restored or rolled back.
+const (
+	CatchingUp        Code = "catching-up"
+	CatchUpBlocked    Code = "catch-up-blocked"   // why, what to do; both in English
+	HistoryRefused    Code = "history-refused"    // member, why in English
+	RolledBack        Code = "rolled-back"        // the member that held more
+	ControllersFenced Code = "controllers-fenced" // their names, the first one
+	RevocationsKept   Code = "revocations-kept"   // who was revoked, who remembers it, the first of the revoked
+	NotRecorded       Code = "not-recorded"       // controller
+)
+
+// AfterRollback begins the hint of a problem that a rolled-back controller causes as well as a dishonest one.
+const AfterRollback = "if the controller was rolled back, warren down, warren controllers recover and warren up there; otherwise "
+
 // Of sites: on a gateway, and on the members that use it.
 const (
 	LANNoCarrier      Code = "lan-no-carrier"      // prefixes

@@ -25,6 +25,8 @@ type Cluster struct {
 	Self   identity.NodeID
 	// IsController tells that this machine is still a controller.
 	IsController func() bool
+	// Fenced tells that a controller must stay out of the cluster although nobody has revoked it. It may be nil.
+	Fenced func(identity.NodeID) bool
 
 	lines   leaderConn
 	seating sync.Mutex // one change of the cluster at a time
@@ -35,6 +37,9 @@ type Cluster struct {
 func (c *Cluster) Propose(ctx context.Context, body proto.Message) (uint64, error) {
 	if !c.IsController() {
 		return c.Remote.Propose(ctx, body)
+	}
+	if err := c.awaitRelease(ctx, body, CatchUpTime); err != nil {
+		return 0, err
 	}
 	made, err := command.New(body)
 	if err != nil {

@@ -65,7 +65,7 @@ func TestLeaderRaisesTheFormat(t *testing.T) {
 			t.Error("who is no controller is in the cluster")
 		}
 	}
-	if got := s.State().Snapshot().Format(); got != command.Newest {
-		t.Errorf("the format is %d, want %d", got, command.Newest)
+	if got := s.State().Snapshot().Format(); got != command.NewestWritten {
+		t.Errorf("the format is %d, want %d", got, command.NewestWritten)
 	}
 }

@@ -26,6 +26,11 @@ func (f Forwarder) Propose(ctx context.Context, body proto.Message) (uint64, err
 		}
 		return 0, leaderless(errors.New("this controller hears of none"))
 	}
+	if f.IsController() {
+		if err := f.awaitRelease(ctx, body, leaderWait); err != nil {
+			return 0, err
+		}
+	}
 	return f.Cluster.Propose(ctx, body)
 }
 

@@ -51,6 +51,20 @@ type Local struct {
 	// Founded is closed once the store holds what this machine has seen of the
 	// mesh; before, there is nothing a command could refer to.
 	Founded <-chan struct{}
+	// Hold returns once a command of that kind may be ordered, or says why it may not. Nil holds nothing.
+	Hold func(context.Context, command.Kind) error
+}
+
+// awaitRelease waits for Hold, up to limit.
+func (l Local) awaitRelease(ctx context.Context, body proto.Message, limit time.Duration) error {
+	c, err := command.New(body)
+	if err != nil || l.Hold == nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return l.Hold(ctx, c.Kind)
 }
 
 // Propose orders a command on the leader.
@@ -62,6 +76,9 @@ func (l Local) Propose(ctx context.Context, body proto.Message) (uint64, error) 
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 	if err := l.founded(ctx); err != nil {
+		return 0, err
+	}
+	if err := l.awaitRelease(ctx, body, leaderWait); err != nil {
 		return 0, err
 	}
 	revision, err := l.Store.Propose(ctx, c)

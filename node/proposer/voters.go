@@ -200,7 +200,7 @@ func (c *Cluster) Reconcile(ctx context.Context) error {
 		}
 	}
 	for _, id := range log.Controllers() {
-		if seated[id] {
+		if seated[id] || c.Fenced != nil && c.Fenced(id) {
 			continue
 		}
 		s, err := c.standing(ctx, id)
@@ -220,10 +220,10 @@ func (c *Cluster) Reconcile(ctx context.Context) error {
 // with a copy of the log knows. While one does not answer, nothing is raised.
 func (c *Cluster) raise(ctx context.Context) error {
 	in := c.Store.State().Snapshot().Format()
-	if in >= command.Newest {
+	if in >= command.NewestWritten {
 		return nil
 	}
-	lowest := uint32(command.Newest)
+	lowest := uint32(command.NewestWritten)
 	for _, v := range c.Store.Voters() {
 		s, err := c.standing(ctx, v.Node)
 		if err != nil {

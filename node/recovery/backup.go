@@ -10,6 +10,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/archive"
+	"warren/consensus/command"
 	"warren/consensus/state"
 	"warren/consensus/store"
 	"warren/consensus/trust"
@@ -53,13 +54,13 @@ func Complete(h statedir.Files, part []byte) (*warrenv1.Backup, error) {
 }
 
 // Part is what a controller's node gives for a backup: all but the keys.
-func Part(s state.View, facts []*warrenv1.Statement, name string, now time.Time) ([]byte, error) {
+func Part(s state.View, facts []*warrenv1.Statement, name string, now time.Time, formats ...*warrenv1.MemberFormat) ([]byte, error) {
 	snapshot, err := s.Marshal()
 	if err != nil {
 		return nil, err
 	}
 	return proto.Marshal(&warrenv1.Backup{
-		Format: archive.Format, Snapshot: snapshot, Facts: facts,
+		Format: archive.Format, Snapshot: snapshot, Facts: facts, Formats: formats,
 		MeshName: s.Log().Name(), Name: name, Time: now.UnixMilli(),
 	})
 }
@@ -69,6 +70,8 @@ type Restoration struct {
 	Mesh, Name string
 	Made       time.Time
 	Technician string // who works from here afterwards; may be empty
+	// DiscardNewer has Run give up what was signed since the backup, but for revocations.
+	DiscardNewer bool
 
 	AdminKey
 	others []trust.Device
@@ -106,6 +109,23 @@ func (r *Restoration) Log() *trust.Log { return r.state.Log() }
 // Removed are the controllers that lose their right to order.
 func (r *Restoration) Removed() []string { return names(r.others) }
 
+// TooOld names the members that, as far as the backup knows, run a version which can forget a revocation.
+func (r *Restoration) TooOld() []string {
+	remembers := map[string]bool{}
+	for _, f := range r.backup.GetFormats() {
+		remembers[string(f.GetNode())] = f.GetFormat() >= command.RecoverySince
+	}
+
+	var old []string
+	for d := range r.Log().Devices() {
+		isMember := !d.Revoked && !d.Ended(time.Now()) && d.Client == nil
+		if isMember && !r.Log().IsController(d.ID) && !remembers[string(d.ID[:])] {
+			old = append(old, d.Name)
+		}
+	}
+	return old
+}
+
 // Run makes the folder h what the backup says: the same controller, the only
 // one. The folder must be locked and belong to no mesh. What makes it a
 // member's is written last, so that it may be repeated if it is interrupted.
@@ -115,6 +135,9 @@ func (r *Restoration) Run(h statedir.Files, recovery ed25519.PrivateKey, uid int
 	revocations, err := fence(held, r.others, "lost; "+r.Name+" was restored alone", r.seed, recovery, now)
 	if err != nil {
 		return err
+	}
+	if _, err := signer(held, r.seed, recovery); err != nil && (r.DiscardNewer || recovery != nil) {
+		return needsSigner(err)
 	}
 	if err := h.Leave(); err != nil { // what an interrupted one left
 		return err
@@ -152,5 +175,6 @@ func (r *Restoration) Run(h statedir.Files, recovery ed25519.PrivateKey, uid int
 	}
 	return h.SaveMember(statedir.Member{
 		Mesh: held.Mesh().String(), MeshName: r.Mesh, Name: r.Name, Role: trust.RoleController,
+		Rescue: statedir.Rescue{Time: now, Pending: true, DiscardNewer: r.DiscardNewer},
 	})
 }

@@ -76,7 +76,17 @@ func signer(log *trust.Log, technician []byte, recovery ed25519.PrivateKey) (ed2
 			return key, nil
 		}
 	}
-	return nil, errors.New("no admin's key is here to remove them from the controllers")
+	return nil, errNoAdmin
+}
+
+var errNoAdmin = errors.New("no admin's key is here to remove them from the controllers")
+
+// needsSigner is the error of signer where members are to give up a part of their history.
+func needsSigner(err error) error {
+	if errors.Is(err, errNoAdmin) {
+		err = errors.New("members give up newer changes only on an admin's word, and no admin's key is here")
+	}
+	return fault.New(fault.Denied, "%w", err).Try("--recovery-key FILE, with this mesh's recovery key").Because("no-key")
 }
 
 func missing(err error) bool { return errors.Is(err, fs.ErrNotExist) }

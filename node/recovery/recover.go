@@ -24,6 +24,8 @@ type Recovery struct {
 	files  statedir.Files
 	mesh   identity.MeshID
 	cache  *view.Cache
+	member statedir.Member
+	from   string // see ChooseHistory
 }
 
 // Survivor looks at the folder of a controller; nothing is changed. The folder
@@ -36,7 +38,7 @@ func Survivor(h statedir.Files) (*Recovery, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Recovery{Mesh: m.MeshName, files: h}
+	r := &Recovery{Mesh: m.MeshName, files: h, member: m}
 	if r.mesh, err = m.MeshID(); err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
@@ -66,12 +68,27 @@ func Survivor(h statedir.Files) (*Recovery, error) {
 // Removed are the controllers that lose their right to order.
 func (r *Recovery) Removed() []string { return names(r.others) }
 
+// ChooseHistory has the controller catch up from one member alone, given by its name or its whole ID.
+func (r *Recovery) ChooseHistory(member string) error {
+	id, err := identity.ParseNodeID(member)
+	if d, named := r.cache.Now().Log.DeviceByName(member); named {
+		id = d.ID
+	} else if err != nil {
+		return fault.New(fault.NotFound, "this controller knows no machine %.70q", member).Try("the name or the whole ID that warren status showed")
+	}
+	r.from = id.String()
+	return nil
+}
+
 // Run makes the survivor the only controller. It may be repeated if it is
 // interrupted.
 func (r *Recovery) Run(recovery ed25519.PrivateKey, log *slog.Logger) error {
 	revocations, err := fence(r.cache.Now().Log, r.others, "lost; "+r.Name+" was recovered alone", r.seed, recovery, time.Now())
 	if err != nil {
 		return err
+	}
+	if _, err := signer(r.cache.Now().Log, r.seed, recovery); err != nil && (r.from != "" || recovery != nil) {
+		return needsSigner(err)
 	}
 	for _, s := range revocations { // first: from now on this machine refuses them
 		if _, err := r.cache.Revoke(s); err != nil {
@@ -87,5 +104,17 @@ func (r *Recovery) Run(recovery ed25519.PrivateKey, log *slog.Logger) error {
 	case err != nil:
 		return fault.New(fault.Invalid, "%w", err).Try("warren restore FILE")
 	}
-	return resumed(r.files, r.cache.Now().Log, went.Snapshot().Audit().Size(), r.seed, recovery)
+
+	// Nobody knows at which record the audit log of a rolled-back controller has forked, so none of
+	// its earlier checkpoints can count. A controller that was alone is recovered for no other reason.
+	undisputed := went.Snapshot().Audit().Size()
+	if len(r.others) == 0 || len(storedWitness(r.files, r.cache.Now().Log).Contradictions()) > 0 {
+		undisputed = 0
+	}
+	if err := resumed(r.files, r.cache.Now().Log, undisputed, r.seed, recovery); err != nil {
+		return err
+	}
+
+	r.member.Rescue = statedir.Rescue{Time: time.Now(), Pending: true, From: r.from}
+	return r.files.SaveMember(r.member)
 }

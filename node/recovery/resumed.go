@@ -26,10 +26,7 @@ func resumed(h statedir.Files, log *trust.Log, size uint64, technician []byte, r
 	if err != nil {
 		return err
 	}
-	w := audit.NewWitness(log.Mesh(), log.IsController)
-	if data, err := h.Checkpoints(); err == nil && len(data) > 0 {
-		_ = w.Unmarshal(data) // what cannot be read is lost either way
-	}
+	w := storedWitness(h, log)
 	if _, err := w.Resume(statement, func(ed25519.PublicKey) bool { return true }); err != nil {
 		return fault.New(fault.Internal, "%w", err)
 	}
@@ -38,4 +35,13 @@ func resumed(h statedir.Files, log *trust.Log, size uint64, technician []byte, r
 		return err
 	}
 	return h.SaveCheckpoints(data)
+}
+
+// storedWitness is what the machine remembers of the audit log.
+func storedWitness(h statedir.Files, log *trust.Log) *audit.Witness {
+	w := audit.NewWitness(log.Mesh(), log.IsController)
+	if data, err := h.Checkpoints(); err == nil && len(data) > 0 {
+		_ = w.Unmarshal(data) // what cannot be read is lost either way
+	}
+	return w
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"time"
 
 	"warren/internal/disk"
 	"warren/mesh/identity"
@@ -73,6 +74,21 @@ type Member struct {
 	// OwnerUID is the local user who joined a machine of their own (BYOD); 0
 	// elsewhere.
 	OwnerUID int `json:"owner_uid,omitempty"`
+	// Rescue is zero but on a controller that was restored or recovered.
+	Rescue Rescue `json:"rescue,omitzero"`
+}
+
+// Rescue is what the last restore or recovery of a controller has left for its node to do.
+type Rescue struct {
+	Time time.Time `json:"time"`
+	// Pending is set until the node has asked the members for what was signed before Time.
+	Pending bool `json:"pending,omitempty"`
+	// DiscardNewer says that only revocations are taken from them.
+	DiscardNewer bool `json:"discard_newer,omitempty"`
+	// From is the ID of the one member whose history counts, if an admin has chosen one.
+	From string `json:"from,omitempty"`
+	// Fenced are the IDs of the controllers that only the members knew of, so that nobody has revoked them.
+	Fenced []string `json:"fenced,omitempty"`
 }
 
 // Pending is an enrolment under way.

@@ -75,6 +75,7 @@ type Cache struct {
 	facts   *mesh.Directory
 	wanted  atomic.Pointer[[]identity.NodeID]
 	formats formats
+	reports keptReports
 	visible visibilities
 	shown   shown
 
@@ -225,6 +226,7 @@ func (c *Cache) mergeBeside(v *warrenv1.View) {
 		_, _ = c.facts.Merge(f)
 	}
 	c.mergeFormats(v.GetFormats())
+	c.NoteKeptElsewhere(v.GetKeptElsewhere())
 }
 
 // grown is next with what v has beyond it. held is as amend's, and late as merge's.
@@ -334,7 +336,7 @@ func joined(log, held *trust.Log) (*trust.Log, error) {
 	if log.Len() == held.Len() && log.LastChange() == held.LastChange() && len(Beyond(log, held)) == 0 {
 		return held, nil
 	}
-	return log, nil
+	return log.Keep(held.Kept()), nil
 }
 
 // Beyond are the revocations that log has and other has not.

@@ -19,6 +19,41 @@ func (c *Cache) Whole() *warrenv1.View {
 // long log in parts. Each but the last has More set, and neither changes nor the policy.
 func (c *Cache) Newer(h Held) *warrenv1.View { return c.newer(h, h.Format >= command.PoolsSince) }
 
+// Answer is what a peer is given that asks with req, but for facts. A peer that is further, or
+// holds another history, gets only the revocations.
+func (c *Cache) Answer(req *warrenv1.NewerRequest) *warrenv1.View {
+	held, log := req.GetEntries(), c.Now().Log
+	v := c.Newer(Held{
+		Entries: min(held, log.Len()), Policy: Hash(req.GetPolicy()),
+		Format: req.GetFormat(), Changes: req.GetChanges(), LastChange: Hash(req.GetLastChange()),
+	})
+	if held == 0 || held > log.Len() || !log.Contains(Hash(req.GetHead()), held-1) {
+		v.Entries = nil
+		v.FromSequence = held
+		v.Policy = nil
+		v.Changes = nil
+	}
+
+	// Which revision that is, who leads and who votes, is no peer's to say.
+	v.Controller = nil
+	v.Leader = nil
+	v.Voters = nil
+	v.Revision = 0
+	return v
+}
+
+// Request asks a peer for what it holds beyond n.
+func (n Now) Request() *warrenv1.NewerRequest {
+	id := n.Log.Mesh()
+	head := n.Log.Head()
+	policy := n.PolicyHash()
+	last := n.Log.LastChange()
+	return &warrenv1.NewerRequest{
+		Mesh: id[:], Entries: n.Log.Len(), Head: head[:], Policy: policy[:],
+		Format: Format, Changes: n.Log.Changed(), LastChange: last[:],
+	}
+}
+
 // First is what a newcomer starts with: all of it where from is nil, else the part that begins
 // with that entry. Changes of records come when it follows, and says what it reads.
 func (c *Cache) First(from *uint64) *warrenv1.View {

@@ -1,7 +1,6 @@
 package view
 
 import (
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -11,7 +10,6 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
-	"warren/mesh/identity"
 )
 
 // partSize is how many bytes of entries are sent and verified at once.
@@ -128,72 +126,4 @@ func (c *Cache) advance(p *partial, next Now, v *warrenv1.View) (_ Now, late, er
 	}
 	next.Log = p.log
 	return c.grown(next, p.held, v)
-}
-
-// Resume replaces the history held by that of a controller which an admin let go on
-// from an older one: what was signed until then and is not in it is lost. An entry of
-// later than that is ErrFork, since nobody has given it up. Revocations stay. If v has
-// More, Merge takes the further parts.
-func (c *Cache) Resume(v *warrenv1.View, until time.Time) error {
-	c.merging.Lock()
-	defer c.merging.Unlock()
-	held, p := c.Now().Log, &partial{resumed: &until}
-	if held == nil || v.GetFromSequence() > held.Len() {
-		return fmt.Errorf("resumed history: %w", ErrFork)
-	}
-	if n := v.GetFromSequence(); n > 0 { // the earlier parts were the same as ours
-		if first, more := firstPart(held.Stream(0)); !more || n < uint64(len(first)) {
-			return fmt.Errorf("resumed history lacks its first entries: %w", ErrFork)
-		}
-		shared := &warrenv1.View{Entries: held.Entries(0), Revocations: held.Revocations(), More: true}
-		if err := held.Err(); err != nil {
-			return err
-		}
-		shared.Entries = shared.GetEntries()[:n]
-		if _, _, err := c.advance(p, Now{}, shared); err != nil {
-			return err
-		}
-	}
-	c.partial = p
-	return c.resume(v)
-}
-
-func (c *Cache) resume(v *warrenv1.View) error {
-	before, p := c.Now(), c.partial
-	c.partial = nil
-	next, _, err := c.advance(p, Now{PolicyText: before.PolicyText, Policy: before.Policy, PolicyErr: before.PolicyErr}, v)
-	if err == nil && v.GetMore() && p.log != nil {
-		c.partial = p
-		return nil
-	}
-	if err != nil || next.Log == nil {
-		return errors.Join(fmt.Errorf("resumed history: %w", ErrFork), err)
-	}
-	for s := range before.Log.Stream(0) {
-		var e warrenv1.Entry
-		if err := proto.Unmarshal(s.GetPayload(), &e); err != nil {
-			return err
-		}
-		if t, ok := before.Log.Technician(s.GetSignatures()[0].GetKey()); ok && !t.Admin {
-			continue // with a date in the future, a manager could block every restore
-		}
-		if time.UnixMilli(e.GetTime()).After(*p.resumed) && !next.Log.Contains(identity.HashOf(s), e.GetSequence()) {
-			return fmt.Errorf("entry %d is newer than the resumed history: %w", e.GetSequence(), ErrFork)
-		}
-	}
-	next.Log, _, err = next.Log.Extend(nil, Beyond(before.Log, next.Log))
-	if err = errors.Join(err, before.Log.Err()); err != nil {
-		return err
-	}
-	c.packed = p.packed
-	c.swap(next, true)
-	c.mergeBeside(v)
-	if err := c.save(); err != nil {
-		return err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.stored = next.Revision // revisions begin again from there
-	c.wake()
-	return nil
 }

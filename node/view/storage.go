@@ -51,6 +51,7 @@ func (c *Cache) load() error {
 	if c.now, _, err = c.grown(c.now, nil, v); err != nil {
 		return fmt.Errorf("stored view: %w", err)
 	}
+	c.now.Log = c.now.Log.Keep(v.GetKept())
 	if c.packed == nil && len(data) > packFrom { // an older version may have left it unpacked
 		c.storeLater()
 	}
@@ -87,6 +88,7 @@ func (c *Cache) save() error {
 	if now.Log != nil && now.Log.Err() != nil {
 		return now.Log.Err()
 	}
+	v.Kept = now.Log.Kept()
 	v.Leader, v.Facts = nil, c.facts.All()
 	v.Formats, _ = c.Formats(0)
 	v.Formats = slices.DeleteFunc(v.Formats, func(m *warrenv1.MemberFormat) bool { return !c.known(identity.NodeID(m.GetNode())) })

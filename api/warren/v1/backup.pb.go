@@ -51,8 +51,10 @@ type Backup struct {
 	// many such files were damaged, could not be read or did not fit.
 	Sensors        map[string][]byte `protobuf:"bytes,13,rep,name=sensors,proto3" json:"sensors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	SensorsLeftOut uint32            `protobuf:"varint,14,opt,name=sensors_left_out,json=sensorsLeftOut,proto3" json:"sensors_left_out,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The formats that members had reported. Versions before format 14 wrote none.
+	Formats       []*MemberFormat `protobuf:"bytes,15,rep,name=formats,proto3" json:"formats,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Backup) Reset() {
@@ -183,11 +185,18 @@ func (x *Backup) GetSensorsLeftOut() uint32 {
 	return 0
 }
 
+func (x *Backup) GetFormats() []*MemberFormat {
+	if x != nil {
+		return x.Formats
+	}
+	return nil
+}
+
 var File_warren_v1_backup_proto protoreflect.FileDescriptor
 
 const file_warren_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x16warren/v1/backup.proto\x12\twarren.v1\x1a\x19warren/v1/statement.proto\"\x8a\x05\n" +
+	"\x16warren/v1/backup.proto\x12\twarren.v1\x1a\x1awarren/v1/controller.proto\x1a\x19warren/v1/statement.proto\"\xbd\x05\n" +
 	"\x06Backup\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\fR\bsnapshot\x12*\n" +
@@ -203,7 +212,8 @@ const file_warren_v1_backup_proto_rawDesc = "" +
 	"\atickets\x18\v \x03(\v2\x1e.warren.v1.Backup.TicketsEntryR\atickets\x12(\n" +
 	"\x10tickets_left_out\x18\f \x01(\rR\x0eticketsLeftOut\x128\n" +
 	"\asensors\x18\r \x03(\v2\x1e.warren.v1.Backup.SensorsEntryR\asensors\x12(\n" +
-	"\x10sensors_left_out\x18\x0e \x01(\rR\x0esensorsLeftOut\x1a:\n" +
+	"\x10sensors_left_out\x18\x0e \x01(\rR\x0esensorsLeftOut\x121\n" +
+	"\aformats\x18\x0f \x03(\v2\x17.warren.v1.MemberFormatR\aformats\x1a:\n" +
 	"\fTicketsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\x1a:\n" +
@@ -225,20 +235,22 @@ func file_warren_v1_backup_proto_rawDescGZIP() []byte {
 
 var file_warren_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_warren_v1_backup_proto_goTypes = []any{
-	(*Backup)(nil),    // 0: warren.v1.Backup
-	nil,               // 1: warren.v1.Backup.TicketsEntry
-	nil,               // 2: warren.v1.Backup.SensorsEntry
-	(*Statement)(nil), // 3: warren.v1.Statement
+	(*Backup)(nil),       // 0: warren.v1.Backup
+	nil,                  // 1: warren.v1.Backup.TicketsEntry
+	nil,                  // 2: warren.v1.Backup.SensorsEntry
+	(*Statement)(nil),    // 3: warren.v1.Statement
+	(*MemberFormat)(nil), // 4: warren.v1.MemberFormat
 }
 var file_warren_v1_backup_proto_depIdxs = []int32{
 	3, // 0: warren.v1.Backup.facts:type_name -> warren.v1.Statement
 	1, // 1: warren.v1.Backup.tickets:type_name -> warren.v1.Backup.TicketsEntry
 	2, // 2: warren.v1.Backup.sensors:type_name -> warren.v1.Backup.SensorsEntry
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 3: warren.v1.Backup.formats:type_name -> warren.v1.MemberFormat
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_backup_proto_init() }
@@ -246,6 +258,7 @@ func file_warren_v1_backup_proto_init() {
 	if File_warren_v1_backup_proto != nil {
 		return
 	}
+	file_warren_v1_controller_proto_init()
 	file_warren_v1_statement_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

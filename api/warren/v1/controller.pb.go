@@ -402,7 +402,14 @@ type View struct {
 	Checkpoints []*Statement      `protobuf:"bytes,20,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
 	// The sender holds further entries, which come next. Only who says format 11 or
 	// more is sent a long log in parts.
-	More          bool `protobuf:"varint,21,opt,name=more,proto3" json:"more,omitempty"`
+	More bool `protobuf:"varint,21,opt,name=more,proto3" json:"more,omitempty"`
+	// The sender was restored with --discard-newer. It counts only together with the
+	// sender's statement in resumed.
+	DiscardsNewer bool `protobuf:"varint,22,opt,name=discards_newer,json=discardsNewer,proto3" json:"discards_newer,omitempty"`
+	// What this machine refuses although its log does not revoke it. Only a stored View has it.
+	Kept []*KeptRevocation `protobuf:"bytes,23,rep,name=kept,proto3" json:"kept,omitempty"`
+	// What other members say that they refuse. It is sent to admins' machines, and only shown.
+	KeptElsewhere []*KeptRevocation `protobuf:"bytes,24,rep,name=kept_elsewhere,json=keptElsewhere,proto3" json:"kept_elsewhere,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -556,6 +563,90 @@ func (x *View) GetMore() bool {
 	return false
 }
 
+func (x *View) GetDiscardsNewer() bool {
+	if x != nil {
+		return x.DiscardsNewer
+	}
+	return false
+}
+
+func (x *View) GetKept() []*KeptRevocation {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+func (x *View) GetKeptElsewhere() []*KeptRevocation {
+	if x != nil {
+		return x.KeptElsewhere
+	}
+	return nil
+}
+
+// KeptRevocation is the target of a revocation that a member verified in a history that
+// was given up. Nobody else can verify it.
+type KeptRevocation struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Kind   RevocationKind         `protobuf:"varint,1,opt,name=kind,proto3,enum=warren.v1.RevocationKind" json:"kind,omitempty"`
+	Target []byte                 `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	// In kept_elsewhere, the NodeID of a member that has reported it.
+	Reporter      []byte `protobuf:"bytes,3,opt,name=reporter,proto3" json:"reporter,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeptRevocation) Reset() {
+	*x = KeptRevocation{}
+	mi := &file_warren_v1_controller_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeptRevocation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeptRevocation) ProtoMessage() {}
+
+func (x *KeptRevocation) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_controller_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeptRevocation.ProtoReflect.Descriptor instead.
+func (*KeptRevocation) Descriptor() ([]byte, []int) {
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *KeptRevocation) GetKind() RevocationKind {
+	if x != nil {
+		return x.Kind
+	}
+	return RevocationKind_REVOCATION_KIND_UNSPECIFIED
+}
+
+func (x *KeptRevocation) GetTarget() []byte {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *KeptRevocation) GetReporter() []byte {
+	if x != nil {
+		return x.Reporter
+	}
+	return nil
+}
+
 // MemberPresence is how a machine is, as far as the sender knows.
 type MemberPresence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -572,7 +663,7 @@ type MemberPresence struct {
 
 func (x *MemberPresence) Reset() {
 	*x = MemberPresence{}
-	mi := &file_warren_v1_controller_proto_msgTypes[7]
+	mi := &file_warren_v1_controller_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -584,7 +675,7 @@ func (x *MemberPresence) String() string {
 func (*MemberPresence) ProtoMessage() {}
 
 func (x *MemberPresence) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[7]
+	mi := &file_warren_v1_controller_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -597,7 +688,7 @@ func (x *MemberPresence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberPresence.ProtoReflect.Descriptor instead.
 func (*MemberPresence) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{7}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *MemberPresence) GetNode() []byte {
@@ -642,7 +733,7 @@ type MemberFormat struct {
 
 func (x *MemberFormat) Reset() {
 	*x = MemberFormat{}
-	mi := &file_warren_v1_controller_proto_msgTypes[8]
+	mi := &file_warren_v1_controller_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -654,7 +745,7 @@ func (x *MemberFormat) String() string {
 func (*MemberFormat) ProtoMessage() {}
 
 func (x *MemberFormat) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[8]
+	mi := &file_warren_v1_controller_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -667,7 +758,7 @@ func (x *MemberFormat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberFormat.ProtoReflect.Descriptor instead.
 func (*MemberFormat) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{8}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MemberFormat) GetNode() []byte {
@@ -722,7 +813,7 @@ type FollowRequest struct {
 
 func (x *FollowRequest) Reset() {
 	*x = FollowRequest{}
-	mi := &file_warren_v1_controller_proto_msgTypes[9]
+	mi := &file_warren_v1_controller_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -734,7 +825,7 @@ func (x *FollowRequest) String() string {
 func (*FollowRequest) ProtoMessage() {}
 
 func (x *FollowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[9]
+	mi := &file_warren_v1_controller_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -747,7 +838,7 @@ func (x *FollowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowRequest.ProtoReflect.Descriptor instead.
 func (*FollowRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{9}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FollowRequest) GetMesh() []byte {
@@ -837,7 +928,7 @@ type AttendRequest struct {
 
 func (x *AttendRequest) Reset() {
 	*x = AttendRequest{}
-	mi := &file_warren_v1_controller_proto_msgTypes[10]
+	mi := &file_warren_v1_controller_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -849,7 +940,7 @@ func (x *AttendRequest) String() string {
 func (*AttendRequest) ProtoMessage() {}
 
 func (x *AttendRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[10]
+	mi := &file_warren_v1_controller_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -862,7 +953,7 @@ func (x *AttendRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttendRequest.ProtoReflect.Descriptor instead.
 func (*AttendRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{10}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AttendRequest) GetMetadata() []byte {
@@ -882,7 +973,7 @@ type AttendResponse struct {
 
 func (x *AttendResponse) Reset() {
 	*x = AttendResponse{}
-	mi := &file_warren_v1_controller_proto_msgTypes[11]
+	mi := &file_warren_v1_controller_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -894,7 +985,7 @@ func (x *AttendResponse) String() string {
 func (*AttendResponse) ProtoMessage() {}
 
 func (x *AttendResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[11]
+	mi := &file_warren_v1_controller_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -907,7 +998,7 @@ func (x *AttendResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttendResponse.ProtoReflect.Descriptor instead.
 func (*AttendResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{11}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AttendResponse) GetRevocations() []*Statement {
@@ -931,7 +1022,7 @@ type AnnounceRequest struct {
 
 func (x *AnnounceRequest) Reset() {
 	*x = AnnounceRequest{}
-	mi := &file_warren_v1_controller_proto_msgTypes[12]
+	mi := &file_warren_v1_controller_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1034,7 @@ func (x *AnnounceRequest) String() string {
 func (*AnnounceRequest) ProtoMessage() {}
 
 func (x *AnnounceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[12]
+	mi := &file_warren_v1_controller_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1047,7 @@ func (x *AnnounceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceRequest.ProtoReflect.Descriptor instead.
 func (*AnnounceRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{12}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AnnounceRequest) GetFacts() []*Statement {
@@ -988,7 +1079,7 @@ type AnnounceResponse struct {
 
 func (x *AnnounceResponse) Reset() {
 	*x = AnnounceResponse{}
-	mi := &file_warren_v1_controller_proto_msgTypes[13]
+	mi := &file_warren_v1_controller_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1000,7 +1091,7 @@ func (x *AnnounceResponse) String() string {
 func (*AnnounceResponse) ProtoMessage() {}
 
 func (x *AnnounceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[13]
+	mi := &file_warren_v1_controller_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1013,7 +1104,7 @@ func (x *AnnounceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceResponse.ProtoReflect.Descriptor instead.
 func (*AnnounceResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{13}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{14}
 }
 
 type ProposeRequest struct {
@@ -1026,7 +1117,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_warren_v1_controller_proto_msgTypes[14]
+	mi := &file_warren_v1_controller_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +1129,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[14]
+	mi := &file_warren_v1_controller_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +1142,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{14}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -1070,7 +1161,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_warren_v1_controller_proto_msgTypes[15]
+	mi := &file_warren_v1_controller_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1173,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[15]
+	mi := &file_warren_v1_controller_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1186,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{15}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ProposeResponse) GetRevision() uint64 {
@@ -1115,7 +1206,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_warren_v1_controller_proto_msgTypes[16]
+	mi := &file_warren_v1_controller_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1127,7 +1218,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[16]
+	mi := &file_warren_v1_controller_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1140,7 +1231,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{16}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RenewRequest) GetStatement() *Statement {
@@ -1159,7 +1250,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_warren_v1_controller_proto_msgTypes[17]
+	mi := &file_warren_v1_controller_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1171,7 +1262,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[17]
+	mi := &file_warren_v1_controller_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1184,7 +1275,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{17}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RenewResponse) GetRevision() uint64 {
@@ -1204,7 +1295,7 @@ type LedgerRequest struct {
 
 func (x *LedgerRequest) Reset() {
 	*x = LedgerRequest{}
-	mi := &file_warren_v1_controller_proto_msgTypes[18]
+	mi := &file_warren_v1_controller_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1216,7 +1307,7 @@ func (x *LedgerRequest) String() string {
 func (*LedgerRequest) ProtoMessage() {}
 
 func (x *LedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[18]
+	mi := &file_warren_v1_controller_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1229,7 +1320,7 @@ func (x *LedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRequest.ProtoReflect.Descriptor instead.
 func (*LedgerRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{18}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LedgerRequest) GetPendingOnly() bool {
@@ -1252,7 +1343,7 @@ type LedgerResponse struct {
 
 func (x *LedgerResponse) Reset() {
 	*x = LedgerResponse{}
-	mi := &file_warren_v1_controller_proto_msgTypes[19]
+	mi := &file_warren_v1_controller_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1264,7 +1355,7 @@ func (x *LedgerResponse) String() string {
 func (*LedgerResponse) ProtoMessage() {}
 
 func (x *LedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_controller_proto_msgTypes[19]
+	mi := &file_warren_v1_controller_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1277,7 +1368,7 @@ func (x *LedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerResponse.ProtoReflect.Descriptor instead.
 func (*LedgerResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_controller_proto_rawDescGZIP(), []int{19}
+	return file_warren_v1_controller_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LedgerResponse) GetInvites() []*Statement {
@@ -1335,7 +1426,7 @@ const file_warren_v1_controller_proto_rawDesc = "" +
 	"\b_entries\"a\n" +
 	"\rAwaitResponse\x12+\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x15.warren.v1.ClaimStateR\x05state\x12#\n" +
-	"\x04view\x18\x02 \x01(\v2\x0f.warren.v1.ViewR\x04view\"\x8e\x05\n" +
+	"\x04view\x18\x02 \x01(\v2\x0f.warren.v1.ViewR\x04view\"\xa6\x06\n" +
 	"\x04View\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12#\n" +
@@ -1356,7 +1447,14 @@ const file_warren_v1_controller_proto_rawDesc = "" +
 	"\aresumed\x18\x12 \x03(\v2\x14.warren.v1.StatementR\aresumed\x125\n" +
 	"\bpresence\x18\x13 \x03(\v2\x19.warren.v1.MemberPresenceR\bpresence\x126\n" +
 	"\vcheckpoints\x18\x14 \x03(\v2\x14.warren.v1.StatementR\vcheckpoints\x12\x12\n" +
-	"\x04more\x18\x15 \x01(\bR\x04more\"n\n" +
+	"\x04more\x18\x15 \x01(\bR\x04more\x12%\n" +
+	"\x0ediscards_newer\x18\x16 \x01(\bR\rdiscardsNewer\x12-\n" +
+	"\x04kept\x18\x17 \x03(\v2\x19.warren.v1.KeptRevocationR\x04kept\x12@\n" +
+	"\x0ekept_elsewhere\x18\x18 \x03(\v2\x19.warren.v1.KeptRevocationR\rkeptElsewhere\"s\n" +
+	"\x0eKeptRevocation\x12-\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x19.warren.v1.RevocationKindR\x04kind\x12\x16\n" +
+	"\x06target\x18\x02 \x01(\fR\x06target\x12\x1a\n" +
+	"\breporter\x18\x03 \x01(\fR\breporter\"n\n" +
 	"\x0eMemberPresence\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x16\n" +
 	"\x06online\x18\x02 \x01(\bR\x06online\x12\x14\n" +
@@ -1428,7 +1526,7 @@ func file_warren_v1_controller_proto_rawDescGZIP() []byte {
 	return file_warren_v1_controller_proto_rawDescData
 }
 
-var file_warren_v1_controller_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_warren_v1_controller_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_warren_v1_controller_proto_goTypes = []any{
 	(*GreetRequest)(nil),     // 0: warren.v1.GreetRequest
 	(*GreetResponse)(nil),    // 1: warren.v1.GreetResponse
@@ -1437,67 +1535,72 @@ var file_warren_v1_controller_proto_goTypes = []any{
 	(*AwaitRequest)(nil),     // 4: warren.v1.AwaitRequest
 	(*AwaitResponse)(nil),    // 5: warren.v1.AwaitResponse
 	(*View)(nil),             // 6: warren.v1.View
-	(*MemberPresence)(nil),   // 7: warren.v1.MemberPresence
-	(*MemberFormat)(nil),     // 8: warren.v1.MemberFormat
-	(*FollowRequest)(nil),    // 9: warren.v1.FollowRequest
-	(*AttendRequest)(nil),    // 10: warren.v1.AttendRequest
-	(*AttendResponse)(nil),   // 11: warren.v1.AttendResponse
-	(*AnnounceRequest)(nil),  // 12: warren.v1.AnnounceRequest
-	(*AnnounceResponse)(nil), // 13: warren.v1.AnnounceResponse
-	(*ProposeRequest)(nil),   // 14: warren.v1.ProposeRequest
-	(*ProposeResponse)(nil),  // 15: warren.v1.ProposeResponse
-	(*RenewRequest)(nil),     // 16: warren.v1.RenewRequest
-	(*RenewResponse)(nil),    // 17: warren.v1.RenewResponse
-	(*LedgerRequest)(nil),    // 18: warren.v1.LedgerRequest
-	(*LedgerResponse)(nil),   // 19: warren.v1.LedgerResponse
-	(*Statement)(nil),        // 20: warren.v1.Statement
-	(ClaimState)(0),          // 21: warren.v1.ClaimState
-	(*StoredClaim)(nil),      // 22: warren.v1.StoredClaim
+	(*KeptRevocation)(nil),   // 7: warren.v1.KeptRevocation
+	(*MemberPresence)(nil),   // 8: warren.v1.MemberPresence
+	(*MemberFormat)(nil),     // 9: warren.v1.MemberFormat
+	(*FollowRequest)(nil),    // 10: warren.v1.FollowRequest
+	(*AttendRequest)(nil),    // 11: warren.v1.AttendRequest
+	(*AttendResponse)(nil),   // 12: warren.v1.AttendResponse
+	(*AnnounceRequest)(nil),  // 13: warren.v1.AnnounceRequest
+	(*AnnounceResponse)(nil), // 14: warren.v1.AnnounceResponse
+	(*ProposeRequest)(nil),   // 15: warren.v1.ProposeRequest
+	(*ProposeResponse)(nil),  // 16: warren.v1.ProposeResponse
+	(*RenewRequest)(nil),     // 17: warren.v1.RenewRequest
+	(*RenewResponse)(nil),    // 18: warren.v1.RenewResponse
+	(*LedgerRequest)(nil),    // 19: warren.v1.LedgerRequest
+	(*LedgerResponse)(nil),   // 20: warren.v1.LedgerResponse
+	(*Statement)(nil),        // 21: warren.v1.Statement
+	(ClaimState)(0),          // 22: warren.v1.ClaimState
+	(RevocationKind)(0),      // 23: warren.v1.RevocationKind
+	(*StoredClaim)(nil),      // 24: warren.v1.StoredClaim
 }
 var file_warren_v1_controller_proto_depIdxs = []int32{
-	20, // 0: warren.v1.GreetResponse.invite:type_name -> warren.v1.Statement
-	20, // 1: warren.v1.GreetResponse.vouchers:type_name -> warren.v1.Statement
-	20, // 2: warren.v1.ClaimRequest.claim:type_name -> warren.v1.Statement
-	21, // 3: warren.v1.ClaimResponse.state:type_name -> warren.v1.ClaimState
-	21, // 4: warren.v1.AwaitResponse.state:type_name -> warren.v1.ClaimState
+	21, // 0: warren.v1.GreetResponse.invite:type_name -> warren.v1.Statement
+	21, // 1: warren.v1.GreetResponse.vouchers:type_name -> warren.v1.Statement
+	21, // 2: warren.v1.ClaimRequest.claim:type_name -> warren.v1.Statement
+	22, // 3: warren.v1.ClaimResponse.state:type_name -> warren.v1.ClaimState
+	22, // 4: warren.v1.AwaitResponse.state:type_name -> warren.v1.ClaimState
 	6,  // 5: warren.v1.AwaitResponse.view:type_name -> warren.v1.View
-	20, // 6: warren.v1.View.entries:type_name -> warren.v1.Statement
-	20, // 7: warren.v1.View.revocations:type_name -> warren.v1.Statement
-	20, // 8: warren.v1.View.facts:type_name -> warren.v1.Statement
-	20, // 9: warren.v1.View.changes:type_name -> warren.v1.Statement
-	8,  // 10: warren.v1.View.formats:type_name -> warren.v1.MemberFormat
-	20, // 11: warren.v1.View.resumed:type_name -> warren.v1.Statement
-	7,  // 12: warren.v1.View.presence:type_name -> warren.v1.MemberPresence
-	20, // 13: warren.v1.View.checkpoints:type_name -> warren.v1.Statement
-	20, // 14: warren.v1.FollowRequest.facts:type_name -> warren.v1.Statement
-	20, // 15: warren.v1.AttendResponse.revocations:type_name -> warren.v1.Statement
-	20, // 16: warren.v1.AnnounceRequest.facts:type_name -> warren.v1.Statement
-	20, // 17: warren.v1.RenewRequest.statement:type_name -> warren.v1.Statement
-	20, // 18: warren.v1.LedgerResponse.invites:type_name -> warren.v1.Statement
-	22, // 19: warren.v1.LedgerResponse.claims:type_name -> warren.v1.StoredClaim
-	0,  // 20: warren.v1.EnrolService.Greet:input_type -> warren.v1.GreetRequest
-	2,  // 21: warren.v1.EnrolService.Claim:input_type -> warren.v1.ClaimRequest
-	4,  // 22: warren.v1.EnrolService.Await:input_type -> warren.v1.AwaitRequest
-	9,  // 23: warren.v1.ControllerService.Follow:input_type -> warren.v1.FollowRequest
-	10, // 24: warren.v1.ControllerService.Attend:input_type -> warren.v1.AttendRequest
-	12, // 25: warren.v1.ControllerService.Announce:input_type -> warren.v1.AnnounceRequest
-	14, // 26: warren.v1.ControllerService.Propose:input_type -> warren.v1.ProposeRequest
-	16, // 27: warren.v1.ControllerService.Renew:input_type -> warren.v1.RenewRequest
-	18, // 28: warren.v1.ControllerService.Ledger:input_type -> warren.v1.LedgerRequest
-	1,  // 29: warren.v1.EnrolService.Greet:output_type -> warren.v1.GreetResponse
-	3,  // 30: warren.v1.EnrolService.Claim:output_type -> warren.v1.ClaimResponse
-	5,  // 31: warren.v1.EnrolService.Await:output_type -> warren.v1.AwaitResponse
-	6,  // 32: warren.v1.ControllerService.Follow:output_type -> warren.v1.View
-	11, // 33: warren.v1.ControllerService.Attend:output_type -> warren.v1.AttendResponse
-	13, // 34: warren.v1.ControllerService.Announce:output_type -> warren.v1.AnnounceResponse
-	15, // 35: warren.v1.ControllerService.Propose:output_type -> warren.v1.ProposeResponse
-	17, // 36: warren.v1.ControllerService.Renew:output_type -> warren.v1.RenewResponse
-	19, // 37: warren.v1.ControllerService.Ledger:output_type -> warren.v1.LedgerResponse
-	29, // [29:38] is the sub-list for method output_type
-	20, // [20:29] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	21, // 6: warren.v1.View.entries:type_name -> warren.v1.Statement
+	21, // 7: warren.v1.View.revocations:type_name -> warren.v1.Statement
+	21, // 8: warren.v1.View.facts:type_name -> warren.v1.Statement
+	21, // 9: warren.v1.View.changes:type_name -> warren.v1.Statement
+	9,  // 10: warren.v1.View.formats:type_name -> warren.v1.MemberFormat
+	21, // 11: warren.v1.View.resumed:type_name -> warren.v1.Statement
+	8,  // 12: warren.v1.View.presence:type_name -> warren.v1.MemberPresence
+	21, // 13: warren.v1.View.checkpoints:type_name -> warren.v1.Statement
+	7,  // 14: warren.v1.View.kept:type_name -> warren.v1.KeptRevocation
+	7,  // 15: warren.v1.View.kept_elsewhere:type_name -> warren.v1.KeptRevocation
+	23, // 16: warren.v1.KeptRevocation.kind:type_name -> warren.v1.RevocationKind
+	21, // 17: warren.v1.FollowRequest.facts:type_name -> warren.v1.Statement
+	21, // 18: warren.v1.AttendResponse.revocations:type_name -> warren.v1.Statement
+	21, // 19: warren.v1.AnnounceRequest.facts:type_name -> warren.v1.Statement
+	21, // 20: warren.v1.RenewRequest.statement:type_name -> warren.v1.Statement
+	21, // 21: warren.v1.LedgerResponse.invites:type_name -> warren.v1.Statement
+	24, // 22: warren.v1.LedgerResponse.claims:type_name -> warren.v1.StoredClaim
+	0,  // 23: warren.v1.EnrolService.Greet:input_type -> warren.v1.GreetRequest
+	2,  // 24: warren.v1.EnrolService.Claim:input_type -> warren.v1.ClaimRequest
+	4,  // 25: warren.v1.EnrolService.Await:input_type -> warren.v1.AwaitRequest
+	10, // 26: warren.v1.ControllerService.Follow:input_type -> warren.v1.FollowRequest
+	11, // 27: warren.v1.ControllerService.Attend:input_type -> warren.v1.AttendRequest
+	13, // 28: warren.v1.ControllerService.Announce:input_type -> warren.v1.AnnounceRequest
+	15, // 29: warren.v1.ControllerService.Propose:input_type -> warren.v1.ProposeRequest
+	17, // 30: warren.v1.ControllerService.Renew:input_type -> warren.v1.RenewRequest
+	19, // 31: warren.v1.ControllerService.Ledger:input_type -> warren.v1.LedgerRequest
+	1,  // 32: warren.v1.EnrolService.Greet:output_type -> warren.v1.GreetResponse
+	3,  // 33: warren.v1.EnrolService.Claim:output_type -> warren.v1.ClaimResponse
+	5,  // 34: warren.v1.EnrolService.Await:output_type -> warren.v1.AwaitResponse
+	6,  // 35: warren.v1.ControllerService.Follow:output_type -> warren.v1.View
+	12, // 36: warren.v1.ControllerService.Attend:output_type -> warren.v1.AttendResponse
+	14, // 37: warren.v1.ControllerService.Announce:output_type -> warren.v1.AnnounceResponse
+	16, // 38: warren.v1.ControllerService.Propose:output_type -> warren.v1.ProposeResponse
+	18, // 39: warren.v1.ControllerService.Renew:output_type -> warren.v1.RenewResponse
+	20, // 40: warren.v1.ControllerService.Ledger:output_type -> warren.v1.LedgerResponse
+	32, // [32:41] is the sub-list for method output_type
+	23, // [23:32] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_controller_proto_init() }
@@ -1514,7 +1617,7 @@ func file_warren_v1_controller_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_controller_proto_rawDesc), len(file_warren_v1_controller_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -23,6 +23,76 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type OfferMessage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first message has these three. The revocations are those that the controller lacks.
+	Held        *NewerRequest     `protobuf:"bytes,1,opt,name=held,proto3" json:"held,omitempty"`
+	Revocations []*Statement      `protobuf:"bytes,2,rep,name=revocations,proto3" json:"revocations,omitempty"`
+	Kept        []*KeptRevocation `protobuf:"bytes,3,rep,name=kept,proto3" json:"kept,omitempty"`
+	// Each further message has the answer to a request.
+	Answer        *View `protobuf:"bytes,4,opt,name=answer,proto3" json:"answer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OfferMessage) Reset() {
+	*x = OfferMessage{}
+	mi := &file_warren_v1_news_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OfferMessage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OfferMessage) ProtoMessage() {}
+
+func (x *OfferMessage) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_news_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OfferMessage.ProtoReflect.Descriptor instead.
+func (*OfferMessage) Descriptor() ([]byte, []int) {
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *OfferMessage) GetHeld() *NewerRequest {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+func (x *OfferMessage) GetRevocations() []*Statement {
+	if x != nil {
+		return x.Revocations
+	}
+	return nil
+}
+
+func (x *OfferMessage) GetKept() []*KeptRevocation {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+func (x *OfferMessage) GetAnswer() *View {
+	if x != nil {
+		return x.Answer
+	}
+	return nil
+}
+
 type VisitRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What the callee lacked at the last visit, if anything. It verifies all of it.
@@ -33,7 +103,7 @@ type VisitRequest struct {
 
 func (x *VisitRequest) Reset() {
 	*x = VisitRequest{}
-	mi := &file_warren_v1_news_proto_msgTypes[0]
+	mi := &file_warren_v1_news_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -45,7 +115,7 @@ func (x *VisitRequest) String() string {
 func (*VisitRequest) ProtoMessage() {}
 
 func (x *VisitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[0]
+	mi := &file_warren_v1_news_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -58,7 +128,7 @@ func (x *VisitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VisitRequest.ProtoReflect.Descriptor instead.
 func (*VisitRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{0}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *VisitRequest) GetNews() *View {
@@ -83,7 +153,7 @@ type VisitResponse struct {
 
 func (x *VisitResponse) Reset() {
 	*x = VisitResponse{}
-	mi := &file_warren_v1_news_proto_msgTypes[1]
+	mi := &file_warren_v1_news_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -95,7 +165,7 @@ func (x *VisitResponse) String() string {
 func (*VisitResponse) ProtoMessage() {}
 
 func (x *VisitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[1]
+	mi := &file_warren_v1_news_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -108,7 +178,7 @@ func (x *VisitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VisitResponse.ProtoReflect.Descriptor instead.
 func (*VisitResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{1}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *VisitResponse) GetHeld() *NewerRequest {
@@ -157,7 +227,7 @@ type NewerRequest struct {
 
 func (x *NewerRequest) Reset() {
 	*x = NewerRequest{}
-	mi := &file_warren_v1_news_proto_msgTypes[2]
+	mi := &file_warren_v1_news_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -169,7 +239,7 @@ func (x *NewerRequest) String() string {
 func (*NewerRequest) ProtoMessage() {}
 
 func (x *NewerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[2]
+	mi := &file_warren_v1_news_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -182,7 +252,7 @@ func (x *NewerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewerRequest.ProtoReflect.Descriptor instead.
 func (*NewerRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{2}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *NewerRequest) GetMesh() []byte {
@@ -243,7 +313,7 @@ type AbsentRequest struct {
 
 func (x *AbsentRequest) Reset() {
 	*x = AbsentRequest{}
-	mi := &file_warren_v1_news_proto_msgTypes[3]
+	mi := &file_warren_v1_news_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -255,7 +325,7 @@ func (x *AbsentRequest) String() string {
 func (*AbsentRequest) ProtoMessage() {}
 
 func (x *AbsentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[3]
+	mi := &file_warren_v1_news_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -268,7 +338,7 @@ func (x *AbsentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbsentRequest.ProtoReflect.Descriptor instead.
 func (*AbsentRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{3}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *AbsentRequest) GetMachines() []*AbsentMachine {
@@ -289,7 +359,7 @@ type AbsentMachine struct {
 
 func (x *AbsentMachine) Reset() {
 	*x = AbsentMachine{}
-	mi := &file_warren_v1_news_proto_msgTypes[4]
+	mi := &file_warren_v1_news_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -301,7 +371,7 @@ func (x *AbsentMachine) String() string {
 func (*AbsentMachine) ProtoMessage() {}
 
 func (x *AbsentMachine) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[4]
+	mi := &file_warren_v1_news_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -314,7 +384,7 @@ func (x *AbsentMachine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbsentMachine.ProtoReflect.Descriptor instead.
 func (*AbsentMachine) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{4}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AbsentMachine) GetNode() []byte {
@@ -341,7 +411,7 @@ type AbsentResponse struct {
 
 func (x *AbsentResponse) Reset() {
 	*x = AbsentResponse{}
-	mi := &file_warren_v1_news_proto_msgTypes[5]
+	mi := &file_warren_v1_news_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -353,7 +423,7 @@ func (x *AbsentResponse) String() string {
 func (*AbsentResponse) ProtoMessage() {}
 
 func (x *AbsentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_news_proto_msgTypes[5]
+	mi := &file_warren_v1_news_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -366,7 +436,7 @@ func (x *AbsentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbsentResponse.ProtoReflect.Descriptor instead.
 func (*AbsentResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_news_proto_rawDescGZIP(), []int{5}
+	return file_warren_v1_news_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AbsentResponse) GetMetadata() [][]byte {
@@ -380,7 +450,12 @@ var File_warren_v1_news_proto protoreflect.FileDescriptor
 
 const file_warren_v1_news_proto_rawDesc = "" +
 	"\n" +
-	"\x14warren/v1/news.proto\x12\twarren.v1\x1a\x1awarren/v1/controller.proto\x1a\x19warren/v1/statement.proto\"3\n" +
+	"\x14warren/v1/news.proto\x12\twarren.v1\x1a\x1awarren/v1/controller.proto\x1a\x19warren/v1/statement.proto\"\xcb\x01\n" +
+	"\fOfferMessage\x12+\n" +
+	"\x04held\x18\x01 \x01(\v2\x17.warren.v1.NewerRequestR\x04held\x126\n" +
+	"\vrevocations\x18\x02 \x03(\v2\x14.warren.v1.StatementR\vrevocations\x12-\n" +
+	"\x04kept\x18\x03 \x03(\v2\x19.warren.v1.KeptRevocationR\x04kept\x12'\n" +
+	"\x06answer\x18\x04 \x01(\v2\x0f.warren.v1.ViewR\x06answer\"3\n" +
 	"\fVisitRequest\x12#\n" +
 	"\x04news\x18\x01 \x01(\v2\x0f.warren.v1.ViewR\x04news\"\xce\x01\n" +
 	"\rVisitResponse\x12+\n" +
@@ -407,7 +482,9 @@ const file_warren_v1_news_proto_rawDesc = "" +
 	"\vNewsService\x121\n" +
 	"\x05Newer\x12\x17.warren.v1.NewerRequest\x1a\x0f.warren.v1.View\x12=\n" +
 	"\x06Absent\x12\x18.warren.v1.AbsentRequest\x1a\x19.warren.v1.AbsentResponse\x12:\n" +
-	"\x05Visit\x12\x17.warren.v1.VisitRequest\x1a\x18.warren.v1.VisitResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
+	"\x05Visit\x12\x17.warren.v1.VisitRequest\x1a\x18.warren.v1.VisitResponse2O\n" +
+	"\x0eCatchUpService\x12=\n" +
+	"\x05Offer\x12\x17.warren.v1.OfferMessage\x1a\x17.warren.v1.NewerRequest(\x010\x01B\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
 var (
 	file_warren_v1_news_proto_rawDescOnce sync.Once
@@ -421,35 +498,43 @@ func file_warren_v1_news_proto_rawDescGZIP() []byte {
 	return file_warren_v1_news_proto_rawDescData
 }
 
-var file_warren_v1_news_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_warren_v1_news_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_warren_v1_news_proto_goTypes = []any{
-	(*VisitRequest)(nil),   // 0: warren.v1.VisitRequest
-	(*VisitResponse)(nil),  // 1: warren.v1.VisitResponse
-	(*NewerRequest)(nil),   // 2: warren.v1.NewerRequest
-	(*AbsentRequest)(nil),  // 3: warren.v1.AbsentRequest
-	(*AbsentMachine)(nil),  // 4: warren.v1.AbsentMachine
-	(*AbsentResponse)(nil), // 5: warren.v1.AbsentResponse
-	(*View)(nil),           // 6: warren.v1.View
-	(*MemberPresence)(nil), // 7: warren.v1.MemberPresence
-	(*Statement)(nil),      // 8: warren.v1.Statement
+	(*OfferMessage)(nil),   // 0: warren.v1.OfferMessage
+	(*VisitRequest)(nil),   // 1: warren.v1.VisitRequest
+	(*VisitResponse)(nil),  // 2: warren.v1.VisitResponse
+	(*NewerRequest)(nil),   // 3: warren.v1.NewerRequest
+	(*AbsentRequest)(nil),  // 4: warren.v1.AbsentRequest
+	(*AbsentMachine)(nil),  // 5: warren.v1.AbsentMachine
+	(*AbsentResponse)(nil), // 6: warren.v1.AbsentResponse
+	(*Statement)(nil),      // 7: warren.v1.Statement
+	(*KeptRevocation)(nil), // 8: warren.v1.KeptRevocation
+	(*View)(nil),           // 9: warren.v1.View
+	(*MemberPresence)(nil), // 10: warren.v1.MemberPresence
 }
 var file_warren_v1_news_proto_depIdxs = []int32{
-	6, // 0: warren.v1.VisitRequest.news:type_name -> warren.v1.View
-	2, // 1: warren.v1.VisitResponse.held:type_name -> warren.v1.NewerRequest
-	7, // 2: warren.v1.VisitResponse.presence:type_name -> warren.v1.MemberPresence
-	8, // 3: warren.v1.VisitResponse.facts:type_name -> warren.v1.Statement
-	4, // 4: warren.v1.AbsentRequest.machines:type_name -> warren.v1.AbsentMachine
-	2, // 5: warren.v1.NewsService.Newer:input_type -> warren.v1.NewerRequest
-	3, // 6: warren.v1.NewsService.Absent:input_type -> warren.v1.AbsentRequest
-	0, // 7: warren.v1.NewsService.Visit:input_type -> warren.v1.VisitRequest
-	6, // 8: warren.v1.NewsService.Newer:output_type -> warren.v1.View
-	5, // 9: warren.v1.NewsService.Absent:output_type -> warren.v1.AbsentResponse
-	1, // 10: warren.v1.NewsService.Visit:output_type -> warren.v1.VisitResponse
-	8, // [8:11] is the sub-list for method output_type
-	5, // [5:8] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	3,  // 0: warren.v1.OfferMessage.held:type_name -> warren.v1.NewerRequest
+	7,  // 1: warren.v1.OfferMessage.revocations:type_name -> warren.v1.Statement
+	8,  // 2: warren.v1.OfferMessage.kept:type_name -> warren.v1.KeptRevocation
+	9,  // 3: warren.v1.OfferMessage.answer:type_name -> warren.v1.View
+	9,  // 4: warren.v1.VisitRequest.news:type_name -> warren.v1.View
+	3,  // 5: warren.v1.VisitResponse.held:type_name -> warren.v1.NewerRequest
+	10, // 6: warren.v1.VisitResponse.presence:type_name -> warren.v1.MemberPresence
+	7,  // 7: warren.v1.VisitResponse.facts:type_name -> warren.v1.Statement
+	5,  // 8: warren.v1.AbsentRequest.machines:type_name -> warren.v1.AbsentMachine
+	3,  // 9: warren.v1.NewsService.Newer:input_type -> warren.v1.NewerRequest
+	4,  // 10: warren.v1.NewsService.Absent:input_type -> warren.v1.AbsentRequest
+	1,  // 11: warren.v1.NewsService.Visit:input_type -> warren.v1.VisitRequest
+	0,  // 12: warren.v1.CatchUpService.Offer:input_type -> warren.v1.OfferMessage
+	9,  // 13: warren.v1.NewsService.Newer:output_type -> warren.v1.View
+	6,  // 14: warren.v1.NewsService.Absent:output_type -> warren.v1.AbsentResponse
+	2,  // 15: warren.v1.NewsService.Visit:output_type -> warren.v1.VisitResponse
+	3,  // 16: warren.v1.CatchUpService.Offer:output_type -> warren.v1.NewerRequest
+	13, // [13:17] is the sub-list for method output_type
+	9,  // [9:13] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_news_proto_init() }
@@ -465,9 +550,9 @@ func file_warren_v1_news_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_news_proto_rawDesc), len(file_warren_v1_news_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_warren_v1_news_proto_goTypes,
 		DependencyIndexes: file_warren_v1_news_proto_depIdxs,

@@ -15,6 +15,8 @@ import (
 const (
 	// NewsServiceName is the fully-qualified name of the NewsService service.
 	NewsServiceName = "warren.v1.NewsService"
+	// CatchUpServiceName is the fully-qualified name of the CatchUpService service.
+	CatchUpServiceName = "warren.v1.CatchUpService"
 )
 
 // These constants are the procedure names of the RPCs defined in this package. They're exposed at
@@ -31,6 +33,8 @@ const (
 	NewsServiceAbsentProcedure = "/warren.v1.NewsService/Absent"
 	// NewsServiceVisitProcedure is the procedure name of the NewsService's Visit RPC.
 	NewsServiceVisitProcedure = "/warren.v1.NewsService/Visit"
+	// CatchUpServiceOfferProcedure is the procedure name of the CatchUpService's Offer RPC.
+	CatchUpServiceOfferProcedure = "/warren.v1.CatchUpService/Offer"
 )
 
 var (
@@ -176,4 +180,128 @@ func (h newsServiceHandler) visit(ctx context.Context, _ connect.Spec, stream co
 		return err
 	}
 	return stream.Send(res)
+}
+
+var (
+	catchUpServiceOfferSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeBidi,
+			Schema:     v1.File_warren_v1_news_proto.Services().ByName("CatchUpService").Methods().ByName("Offer"),
+			Procedure:  CatchUpServiceOfferProcedure,
+		}
+	})
+)
+
+// CatchUpServiceClient is a client for the warren.v1.CatchUpService service.
+type CatchUpServiceClient interface {
+	// Offer begins with what the caller holds. The caller then answers each request as it
+	// would answer NewsService.Newer, until the controller ends the stream.
+	Offer(context.Context) (CatchUpServiceOfferClientStream, error)
+}
+
+// NewCatchUpServiceClient constructs a client for the warren.v1.CatchUpService service. Multiple
+// service clients may share a single connect.Client.
+func NewCatchUpServiceClient(client *connect.Client) CatchUpServiceClient {
+	return &catchUpServiceClient{client: client}
+}
+
+// CatchUpServiceOfferClientStream is the client stream for the CatchUpService's Offer RPC.
+type CatchUpServiceOfferClientStream struct {
+	stream connect.ClientStream
+}
+
+// SendHeaders opens the stream and flushes the request headers without a message. The first Send or
+// Receive does this implicitly.
+func (s CatchUpServiceOfferClientStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a request message to the server.
+func (s CatchUpServiceOfferClientStream) Send(req *v1.OfferMessage) error {
+	return s.stream.Send(req)
+}
+
+// CloseSend closes the request side of the stream.
+func (s CatchUpServiceOfferClientStream) CloseSend() error {
+	return s.stream.CloseSend()
+}
+
+// Receive returns the next response message from the server.
+func (s CatchUpServiceOfferClientStream) Receive() (*v1.NewerRequest, error) {
+	var res v1.NewerRequest
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s CatchUpServiceOfferClientStream) Close() error {
+	return s.stream.Close()
+}
+
+// CatchUpServiceHandler is an implementation of the warren.v1.CatchUpService service.
+type CatchUpServiceHandler interface {
+	// Offer begins with what the caller holds. The caller then answers each request as it
+	// would answer NewsService.Newer, until the controller ends the stream.
+	Offer(context.Context, CatchUpServiceOfferServerStream) error
+}
+
+// RegisterCatchUpServiceHandler registers svc as the warren.v1.CatchUpService implementation on
+// server.
+func RegisterCatchUpServiceHandler(server *connect.Server, svc CatchUpServiceHandler) {
+	adapter := catchUpServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: catchUpServiceOfferSpec(), Handler: adapter.offer},
+	)
+}
+
+// CatchUpServiceOfferServerStream is the server stream for the CatchUpService's Offer RPC.
+type CatchUpServiceOfferServerStream struct {
+	stream connect.ServerStream
+}
+
+// Receive returns the next request message from the client.
+func (s CatchUpServiceOfferServerStream) Receive() (*v1.OfferMessage, error) {
+	var req v1.OfferMessage
+	if err := s.stream.Receive(&req); err != nil {
+		return nil, err
+	}
+	return &req, nil
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s CatchUpServiceOfferServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s CatchUpServiceOfferServerStream) Send(res *v1.NewerRequest) error {
+	return s.stream.Send(res)
+}
+
+// UnimplementedCatchUpServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedCatchUpServiceHandler struct{}
+
+func (UnimplementedCatchUpServiceHandler) Offer(context.Context, CatchUpServiceOfferServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.v1.CatchUpService.Offer is not implemented")
+}
+
+type catchUpServiceClient struct {
+	client *connect.Client
+}
+
+func (c *catchUpServiceClient) Offer(ctx context.Context) (CatchUpServiceOfferClientStream, error) {
+	stream, err := c.client.CallClientStream(ctx, catchUpServiceOfferSpec())
+	if err != nil {
+		return CatchUpServiceOfferClientStream{}, err
+	}
+	return CatchUpServiceOfferClientStream{stream: stream}, nil
+}
+
+type catchUpServiceHandler struct{ svc CatchUpServiceHandler }
+
+func (h catchUpServiceHandler) offer(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	return h.svc.Offer(ctx, CatchUpServiceOfferServerStream{stream: stream})
 }

@@ -76,7 +76,7 @@ export const problems = {
 	"recovery-key": (file) => ["The recovery key is still on this machine", `Print it or write it down, then delete the file ${file}.`],
 
 	"no-policy": (revision) => [`Nothing is allowed on this machine, because it does not have policy revision ${revision}`, "It gets the policy from a controller. If one is online, update warren here."],
-	"history-differs": ["A controller reports a different history of the mesh", "Compare warren status on other machines, and revoke that controller."],
+	"history-differs": ["A controller reports a different history of the mesh", "If the controller was rolled back, run warren controllers recover on it. Otherwise compare warren status on other machines, and revoke it."],
 	"changes-differ": ["Changed names, tags and sites do not apply on this machine", "It received changes that contradict each other. Compare with other machines; the next change by an admin resolves it."],
 	"no-admin": ["The mesh has no admin", "Nobody can change it. Restore a backup from the time when it had an admin."],
 	"admin-on-controller": (name, controller) => ["Add an admin on another machine", `${name}, the only admin, works on controller ${controller}. If that machine is lost, so is the admin's key.`],
@@ -88,10 +88,17 @@ export const problems = {
 	"lan-loopback": (lans) => [`The gateway does not serve ${lans}`, "A node serves loopback routes if it runs with --loopback, and other routes if it does not."],
 	"site-unreachable": (site, network) => [`No gateway of ${site} responds and reaches ${network}`, "The site's page shows the state of each gateway."],
 	"gateway-failed-over": (site, serving, first) => [`Traffic to ${site} goes through ${serving} instead of ${first}`, `It moves back once ${first} is stable again.`],
-	"audit-contradicted": (name) => [`Controller ${name} contradicts the audit log`, "Verify the log, and revoke that controller, unless it was restored from a backup."],
+	"audit-contradicted": (name) => [`Controller ${name} contradicts the audit log`, "If the controller was rolled back, run warren controllers recover on it. Otherwise verify the log, and revoke it."],
 	"audit-refuted": (name) => [`Controller ${name} could not prove that its audit log is intact`, "Verify the log, and revoke that controller."],
 	"audit-unsettled": (name) => [`The audit log of controller ${name} could not be compared yet`, "This is repeated when the controllers are online."],
 	"audit-dropped": (n) => [`${n} session record${s(Number(n))} of this machine ${n === "1" ? "is" : "are"} lost`, "No controller accepted them in time."],
+	"catching-up": ["This controller is asking its members for lost changes", "Its lists may be outdated for a minute."],
+	"catch-up-blocked": ["This controller refuses changes, because it cannot take back what it has lost", "Run warren status on it to see the cause and the remedy."],
+	"history-refused": (name) => [`This controller has refused the longer log of ${name}`, "Run warren status on the controller to see why."],
+	"rolled-back": (name) => ["This controller was rolled back", `It has taken members and the policy back from ${name}. Stop it, run warren controllers recover, and start it again.`],
+	"controllers-fenced": (names, first) => [`Members still trust lost controllers: ${names}`, `Run warren controllers remove ${first}.`],
+	"revocations-kept": (names, keepers, first) => [`According to ${keepers}, a restore has lost the revocation of ${names}`, `An admin can sign it again with warren revoke ${first}.`],
+	"not-recorded": (name) => [`Controller ${name} has gone on from a backup without this machine`, "Run warren leave, then join with a new link."],
 	"audit-resumed": (name, day) => [`Controller ${name} was restored on ${day}`, "What was recorded after its backup is lost."],
 } satisfies Record<string, Sentence>;
 

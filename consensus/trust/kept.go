@@ -1,0 +1,109 @@
+package trust
+
+import (
+	"slices"
+
+	warrenv1 "warren/api/warren/v1"
+)
+
+// Keep gives a log in which the targets count as revoked, although no statement in it says so. It
+// is for revocations that this machine has verified in another history of the mesh.
+//
+// Only look-ups know of them. Entries, changes and revocations are judged without them, since all
+// machines have to judge those alike.
+func (l *Log) Keep(revocations []*warrenv1.KeptRevocation) *Log {
+	for _, r := range revocations {
+		if l != nil && !l.Revoked(r.GetKind(), r.GetTarget()) {
+			next := *l
+			next.kept = l.kept.with(targetKey(r.GetKind(), r.GetTarget()), r)
+			l = &next
+		}
+	}
+	return l
+}
+
+// KeepFrom is Keep for all people, machines and controllers that are out of the mesh in other.
+func (l *Log) KeepFrom(other *Log) *Log {
+	out := other.Kept()
+	add := func(kind warrenv1.RevocationKind, target []byte) {
+		out = append(out, &warrenv1.KeptRevocation{Kind: kind, Target: target})
+	}
+
+	for _, t := range other.Technicians() {
+		if t.Revoked {
+			add(kindTechnician, t.Key)
+		}
+	}
+	for d := range other.DevicesByID() {
+		if other.Revoked(kindController, d.ID[:]) {
+			add(kindController, d.ID[:])
+		}
+		if !d.Gone() {
+			continue
+		}
+		if here, _ := l.Device(d.ID); !here.Removed {
+			add(kindNode, d.ID[:])
+		}
+	}
+	return l.Keep(out)
+}
+
+// Kept lists what Keep has added and nobody has signed again. The log may be nil.
+func (l *Log) Kept() []*warrenv1.KeptRevocation {
+	if l == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Collect(l.kept.all(nil)), func(r *warrenv1.KeptRevocation) bool {
+		return !l.OnlyKeeps(r.GetKind(), r.GetTarget())
+	})
+}
+
+// OnlyKeeps tells that a target is revoked by Keep alone.
+func (l *Log) OnlyKeeps(kind warrenv1.RevocationKind, target []byte) bool {
+	return l.keeps(kind, target) && !l.withoutKept().Revoked(kind, target)
+}
+
+// StillAdmits tells that the target of a kept revocation is in the mesh for the machines that do not keep it.
+func (l *Log) StillAdmits(r *warrenv1.KeptRevocation) bool {
+	shared := l.withoutKept()
+	target := r.GetTarget()
+	switch r.GetKind() {
+	case kindTechnician:
+		return l.technicians.has(target) && !shared.Revoked(kindTechnician, target)
+	case kindNode:
+		return l.devices.has(target) && !shared.Revoked(kindNode, target)
+	case kindController:
+		id, ok := l.controllers.get(target)
+		return ok && shared.IsController(id)
+	default:
+		return false
+	}
+}
+
+func (l *Log) keeps(kind warrenv1.RevocationKind, target []byte) bool {
+	return l.kept.len() != 0 && l.kept.has(targetKey(kind, target))
+}
+
+// withoutKept is the log as all machines have it. The log may be nil.
+func (l *Log) withoutKept() *Log {
+	if l == nil || l.kept.len() == 0 {
+		return l
+	}
+	shared := *l
+	shared.kept = tree[*warrenv1.KeptRevocation]{}
+	return &shared
+}
+
+// carryKept puts the kept revocations of l back into next, which has grown from shared, the result
+// of l.withoutKept. If next has not grown, it gives l, since callers compare the pointers.
+func (l *Log) carryKept(shared, next *Log) *Log {
+	switch {
+	case next == shared:
+		return l
+	case next == nil || shared == l:
+		return next
+	}
+	grown := *next
+	grown.kept = l.kept
+	return &grown
+}

@@ -1,0 +1,175 @@
+package catchup
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"warren/consensus/state"
+	"warren/consensus/store"
+	"warren/consensus/trust"
+	"warren/mesh/identity"
+	"warren/node/fault"
+	"warren/node/statedir"
+)
+
+// settle compares the tails of a round, and adopts what they agree on.
+func (c *Collector) settle(ctx context.Context) {
+	c.mu.Lock()
+	tails := c.tails
+	c.tails = nil
+	c.mu.Unlock()
+
+	own := c.ownLog()
+	tails = slices.DeleteFunc(tails, func(t tail) bool { return !t.log.Descends(own) }) // the log has grown since
+	if len(tails) == 0 || ctx.Err() != nil {
+		return
+	}
+	isWanted := func(t tail) bool { return t.extends(own) && !c.isDiscarded(t, own) }
+
+	merged, disagreement := mergeTails(tails)
+	switch {
+	case disagreement != nil && slices.ContainsFunc(tails, isWanted):
+		longer, other := c.nameOf(disagreement.longer), c.nameOf(disagreement.other)
+		c.giveUp(disagreement.longer, fault.New(fault.Conflict, "%s and %s disagree about the changes that this controller has lost: %w", longer, other, disagreement).
+			Try("on the controller: warren down, warren controllers recover --from MEMBER with the member that you trust, and warren up"))
+	case disagreement != nil: // each member keeps its own revocations, and reports them
+	case isWanted(merged):
+		if err := c.adopt(ctx, merged, own); err != nil && ctx.Err() == nil {
+			c.giveUp(merged.member, err)
+		}
+	default:
+		if err := c.cfg.View.KeepRevocationsOf(merged.log); err != nil {
+			c.cfg.Log.Error("revocations of the members were not stored", "err", err)
+		}
+	}
+}
+
+// adopt replaces the replica's state by one that has the tail.
+func (c *Collector) adopt(ctx context.Context, t tail, own *trust.Log) *fault.Error {
+	announced := c.currentRescue().Pending || t.beginsBefore(own, c.cfg.Rescue.Time)
+	others := c.unseatedControllers(t.log)
+	added := slices.DeleteFunc(slices.Clone(others), own.IsController)
+	if !announced && len(added) > 0 { // they may be running, and ordering, as a cluster of their own
+		other, _ := t.log.Device(added[0])
+		return fault.New(fault.Conflict, "this controller was rolled back to before %s became a controller", other.Name).
+			Try("if the other controllers run, warren controllers remove %s there; if they are lost, warren down, warren controllers recover and warren up here", c.nameOf(c.cfg.Self))
+	}
+
+	var err error
+	if announced {
+		err = c.fence(others)
+	}
+	if err == nil {
+		err = c.cfg.Store.Replace(ctx, func(current state.View, revision uint64) ([]byte, error) {
+			if err := t.checkContinues(current.Log()); err != nil {
+				return nil, err
+			}
+			return current.CaughtUp(t.log, t.policy, revision, time.Now())
+		})
+	}
+	if err != nil {
+		return fault.New(fault.Conflict, "this controller could not take over the newer changes that %s holds: %w", c.nameOf(t.member), err).
+			Try("check its clock and disk, and restart it; to go on without them, warren down, warren controllers recover --from %s and warren up", c.nameOf(c.cfg.Self))
+	}
+
+	c.cfg.Log.Warn("controller took lost changes back from a member", "node", t.member.Short(), "was", own.Len(), "now", t.log.Len())
+	if !announced {
+		c.mu.Lock()
+		c.rolledBackBy = t.member
+		c.mu.Unlock()
+	}
+	c.awaitView(ctx, t.log)
+	return nil
+}
+
+// awaitView waits until this machine's View has a log, so that the commands that were held are signed anew on that.
+func (c *Collector) awaitView(ctx context.Context, log *trust.Log) {
+	ctx, cancel := context.WithTimeout(ctx, waitForFirst)
+	defer cancel()
+	for changed := c.cfg.View.Watch(); !c.cfg.View.Now().Log.Descends(log); changed = c.cfg.View.Watch() {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// unseatedControllers are the controllers of log that are not in this controller's cluster.
+func (c *Collector) unseatedControllers(log *trust.Log) []identity.NodeID {
+	seated := c.cfg.Store.Voters()
+	return slices.DeleteFunc(log.Controllers(), func(id identity.NodeID) bool {
+		return slices.ContainsFunc(seated, func(v store.Voter) bool { return v.Node == id })
+	})
+}
+
+// fence keeps lost controllers out of the cluster. The restore has revoked only those that its
+// backup knew, and the others could overwrite this controller's log if they came back.
+func (c *Collector) fence(controllers []identity.NodeID) error {
+	rescue := c.currentRescue()
+	for _, id := range controllers {
+		if !slices.Contains(rescue.Fenced, id.String()) {
+			rescue.Fenced = append(slices.Clip(rescue.Fenced), id.String())
+		}
+	}
+	return c.saveRescue(rescue)
+}
+
+func (c *Collector) currentRescue() statedir.Rescue {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.rescue
+}
+
+func (c *Collector) saveRescue(rescue statedir.Rescue) error {
+	c.mu.Lock()
+	c.rescue = rescue
+	c.mu.Unlock()
+	return c.cfg.SaveRescue(rescue)
+}
+
+// giveUp leaves a verified tail untaken. At the start that blocks changes, since they would fork the
+// log. Later it does not, or anybody who can sign a change could stop a healthy mesh.
+func (c *Collector) giveUp(member identity.NodeID, why *fault.Error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.starting {
+		c.refuse(member, why)
+		return
+	}
+	c.cfg.Log.Error("controller refuses changes until an admin has acted", "err", why)
+	c.blocked = why
+}
+
+// release ends a round, and lets the commands that were held go on.
+func (c *Collector) release(ctx context.Context) {
+	mayAdopt := c.mayAdopt()
+	if mayAdopt && c.Holding() {
+		_ = c.cfg.EnterRevocations(ctx) // the leader tries again, and logs what fails
+	}
+	if rescue := c.currentRescue(); mayAdopt && rescue.Pending {
+		rescue.Pending = false
+		if err := c.saveRescue(rescue); err != nil {
+			c.cfg.Log.Warn("end of the restore was not stored", "err", err)
+		}
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !mayAdopt {
+		c.tails = nil
+	}
+	own := c.ownLog()
+	c.holding = slices.ContainsFunc(c.tails, func(t tail) bool { return t.extends(own) }) // it was offered meanwhile
+	c.starting = false
+	c.released.Raise()
+}
+
+// nameOf is a machine's name, or its ID if it has joined since the backup.
+func (c *Collector) nameOf(id identity.NodeID) string {
+	if d, ok := c.cfg.View.Now().Log.Device(id); ok {
+		return d.Name
+	}
+	return id.String()
+}

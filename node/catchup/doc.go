@@ -1,0 +1,18 @@
+// Package catchup gives a controller that was restored or rolled back the part of the trust log
+// that it has lost. Every member holds that part, which is called its tail here.
+//
+//	Follow, gossip ── Hear ──> ask through the tunnel ──┐
+//	                                                    ├─> verify ─> compare ─> Store.Replace
+//	member, or a machine that joined since ── Offer ────┘
+//
+// A controller cannot know that its disk was rolled back, so it asks at every start. Its first own
+// entry would fork the log, so Hold keeps changes back until members have answered, and for a minute
+// at most. A tail that turns up later is still taken if it continues the log.
+//
+// People signed the tails, so neither the controller nor a member gains a right. But an admin who
+// was revoked after the backup can sign a tail that verifies. Therefore several members are asked
+// before any tail is taken, and where they disagree an admin has to choose.
+//
+// It does not bring back what only controllers keep: documents, jobs, the register, invites and the
+// audit log's records of sessions.
+package catchup

@@ -1,0 +1,168 @@
+package catchup
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/state"
+	"warren/consensus/trust"
+	"warren/mesh/identity"
+	"warren/node/view"
+)
+
+// tail is the controller's log, continued by what one member holds. It is verified.
+type tail struct {
+	member identity.NodeID
+	log    *trust.Log
+	policy []byte
+}
+
+var (
+	errUnanswered = errors.New("the member did not answer")
+	errForked     = errors.New("it does not continue this controller's log")
+)
+
+// askFunc gets one part of a member's log.
+type askFunc func(*warrenv1.NewerRequest) (*warrenv1.View, error)
+
+// fetchTail asks for a member's log part by part, and verifies each part before it asks for the next.
+func fetchTail(base state.View, member identity.NodeID, ask askFunc) (tail, error) {
+	log := base.Log()
+	for {
+		v, err := ask(view.Now{Log: log, PolicyText: base.Policy()}.Request())
+		if err != nil {
+			return tail{}, fmt.Errorf("%w: %w", errUnanswered, err)
+		}
+		if !v.GetMore() || len(v.GetEntries()) == 0 {
+			return finishTail(base, tail{member: member, log: log}, v)
+		}
+		if log, err = log.ExtendPart(v.GetEntries(), v.GetRevocations()); err != nil {
+			return tail{}, err
+		}
+	}
+}
+
+// finishTail adds the last part, which has the changes and the policy's text.
+func finishTail(base state.View, t tail, last *warrenv1.View) (_ tail, err error) {
+	if t.log, _, err = t.log.Extend(last.GetEntries(), last.GetRevocations()); err != nil {
+		return tail{}, err
+	}
+
+	changes := last.GetChanges()
+	for from := last.GetFromChange(); len(changes) > 0 && from < t.log.Changed(); from++ {
+		if !t.log.ContainsChange(identity.HashOf(changes[0]), from) {
+			return tail{}, errForked
+		}
+		changes = changes[1:]
+	}
+	// The last changes are left out if their signer was revoked and nobody has signed on top of them.
+	if t.log, err = t.log.Amend(base.Log(), changes...); err != nil && !errors.Is(err, trust.ErrRevoked) {
+		return tail{}, err
+	}
+
+	hash, revision := t.log.Policy()
+	for _, t.policy = range [][]byte{base.Policy(), last.GetPolicy()} {
+		if revision == 0 || sha256.Sum256(t.policy) == hash {
+			return t, nil
+		}
+	}
+	return tail{}, fmt.Errorf("it lacks the text of policy revision %d", revision)
+}
+
+// extends tells that the tail has all entries and changes of log, and more.
+func (t tail) extends(log *trust.Log) bool { return t.log.Descends(log) && !log.Descends(t.log) }
+
+// beginsBefore tells that the tail's first entry or first change beyond log was signed before a time.
+func (t tail) beginsBefore(log *trust.Log, moment time.Time) bool {
+	for _, chain := range [][]*warrenv1.Statement{t.log.Entries(log.Len()), t.log.Changes(log.Changed())} {
+		if len(chain) > 0 && trust.SignedAt(chain[0]).Before(moment) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkContinues says why a machine that holds the log earlier would not accept the tail.
+func (t tail) checkContinues(earlier *trust.Log) error {
+	if !t.log.Descends(earlier) {
+		return errors.New("the logs have forked")
+	}
+
+	// An admin's change vouches for the changes before it, so only the last one counts.
+	changes := t.log.Changes(earlier.Changed())
+	for _, s := range slices.Concat(t.log.Entries(earlier.Len()), changes[max(0, len(changes)-1):]) {
+		for _, signature := range s.GetSignatures() {
+			if signer, _ := earlier.Technician(signature.GetKey()); signer.Revoked {
+				return fmt.Errorf("%s has signed in one log, and is revoked in the other", signer.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// disagreementError says that the tails of two members cannot both be true.
+type disagreementError struct {
+	longer, other identity.NodeID
+	cause         error
+}
+
+func (e *disagreementError) Error() string { return e.cause.Error() }
+
+// mergeTails gives the longest of the tails with the revocations of all, if each of them agrees with it.
+func mergeTails(tails []tail) (tail, *disagreementError) {
+	merged := slices.MaxFunc(tails, func(a, b tail) int {
+		return cmp.Or(cmp.Compare(a.log.Len(), b.log.Len()), cmp.Compare(a.log.Changed(), b.log.Changed()))
+	})
+	for _, other := range tails {
+		err := merged.checkContinues(other.log)
+		if err == nil {
+			merged.log, err = addRevocations(merged.log, other.log)
+		}
+		if err != nil {
+			return tail{}, &disagreementError{longer: merged.member, other: other.member, cause: err}
+		}
+	}
+	return merged, nil
+}
+
+// addRevocations gives log with the revocations of other. It fails if two admins have revoked each other.
+func addRevocations(log, other *trust.Log) (*trust.Log, error) {
+	log, _, err := log.Extend(nil, view.Beyond(other, log))
+	if err != nil {
+		return nil, err
+	}
+	for _, there := range other.Technicians() {
+		if here, _ := log.Technician(there.Key); there.Revoked && !here.Revoked {
+			return nil, fmt.Errorf("%s is revoked in only one of the logs", there.Name)
+		}
+	}
+	return log, nil
+}
+
+// PositionOf tells how many entries and changes the sender of a View holds.
+func PositionOf(v *warrenv1.View) *warrenv1.NewerRequest {
+	return &warrenv1.NewerRequest{
+		Entries: v.GetFromSequence() + uint64(len(v.GetEntries())),
+		Changes: v.GetFromChange() + uint64(len(v.GetChanges())),
+	}
+}
+
+// Exceeds tells that a counts more entries or more changes than b.
+func Exceeds(a, b *warrenv1.NewerRequest) bool {
+	return a.GetEntries() > b.GetEntries() || a.GetChanges() > b.GetChanges()
+}
+
+func exceedsLog(held *warrenv1.NewerRequest, log *trust.Log) bool {
+	return Exceeds(held, &warrenv1.NewerRequest{Entries: log.Len(), Changes: log.Changed()})
+}
+
+// covers tells that the tail has the newest entry and the newest change that a member holds.
+func (t tail) covers(held *warrenv1.NewerRequest) bool {
+	hasChanges := held.GetChanges() == 0 || t.log.ContainsChange(view.Hash(held.GetLastChange()), held.GetChanges()-1)
+	return hasChanges && t.log.Contains(view.Hash(held.GetHead()), held.GetEntries()-1)
+}
