@@ -17,6 +17,10 @@ const TimedOut = "timed out"
 // HeldBack begins the reason of a job, or of a run, that waits for the end of a crisis.
 const HeldBack = "a crisis holds it back"
 
+// RestartNotice is the entry of the lane "results" by which a machine says that it has started
+// while it holds stored jobs. It is no result, so older controllers drop it.
+const RestartNotice = "restarted"
+
 // Over tells whether a run will not change any more.
 func Over(s jobv1.State) bool { return s >= jobv1.State_STATE_DONE }
 

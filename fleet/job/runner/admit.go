@@ -219,6 +219,9 @@ func (e *entry) take(o offer, now time.Time) {
 		e.Triggered = nil
 		e.Checked = nil
 		e.InDoubt = false
+		if o.GetVersion() > 1 && !o.GetDirect() {
+			e.EndedBy = o.req.GetAssignment().GetManifest()
+		}
 		e.Accepted = append(slices.DeleteFunc(e.Accepted, func(at int64) bool { return !withinHour(at, now) }), now.UnixMilli())
 	}
 	e.Assignment, e.header = o.req.GetAssignment(), o.Header

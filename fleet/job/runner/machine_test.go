@@ -112,6 +112,9 @@ type machine struct {
 	results []*jobv1.Result
 	entries map[fleet.Lane]int
 	notes   []Note
+
+	// restarted tells that the outbox has got a job.RestartNotice.
+	restarted atomic.Bool
 }
 
 func newMachine(t *testing.T, tune ...func(*Runner)) *machine {
@@ -159,6 +162,10 @@ func (m *machine) config() Config {
 }
 
 func (m *machine) Put(lane fleet.Lane, entry []byte) error {
+	if string(entry) == job.RestartNotice {
+		m.restarted.Store(true)
+		return nil
+	}
 	res, many := &jobv1.Result{}, &jobv1.Results{}
 	m.heard.Lock()
 	defer m.heard.Unlock()

@@ -158,6 +158,7 @@ func (r *Runner) Run(ctx context.Context) error {
 		return err
 	}
 	r.tidy()
+	r.reportRestart()
 	r.recheck.Store(true) // rights may have gone while nothing watched
 	var workers sync.WaitGroup
 	defer r.report() // what ended last

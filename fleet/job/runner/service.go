@@ -11,6 +11,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
+	warrenv1 "warren/api/warren/v1"
 	"warren/fleet/job"
 	"warren/internal/rpc"
 	"warren/mesh/identity"
@@ -223,7 +224,7 @@ func (r *Runner) Cancel(ctx context.Context, req *jobv1.CancelRunsRequest) (*job
 			err = r.cancelEarly(&jobv1.LedgerCancellation{Id: c.GetId(), Version: c.GetVersion(), Signer: key, Admin: signer.Admin})
 		case len(entries) > 0 && (signer.Admin || bytes.Equal(key, entries[0].GetAuthor())):
 			for _, e := range entries {
-				err = cmp.Or(r.cancel(e, c.GetVersion()), err)
+				err = cmp.Or(r.cancel(e, c.GetVersion(), req.GetCancellation()), err)
 			}
 		default:
 			continue
@@ -240,7 +241,7 @@ func (r *Runner) unavailable(err error) error {
 	return rpc.Refuse(connect.CodeUnavailable, "warren shell "+r.cfg.Name()+", to check its disk", "the machine cannot record it: %w", err)
 }
 
-func (r *Runner) cancel(e *entry, version uint32) error {
+func (r *Runner) cancel(e *entry, version uint32, cancellation *warrenv1.Statement) error {
 	if version <= e.GetCancelled() {
 		return r.ledger.flush()
 	}
@@ -251,6 +252,9 @@ func (r *Runner) cancel(e *entry, version uint32) error {
 		}
 	}
 	if e.GetVersion() <= version {
+		if !e.header.GetDirect() {
+			e.EndedBy = cancellation
+		}
 		e.hold(nil)
 		e.check.reset()
 		r.publishChecks()

@@ -731,6 +731,151 @@ func (*WithdrawResponse) Descriptor() ([]byte, []int) {
 	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{10}
 }
 
+type ListHeldRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListHeldRequest) Reset() {
+	*x = ListHeldRequest{}
+	mi := &file_warren_job_v1_device_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListHeldRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListHeldRequest) ProtoMessage() {}
+
+func (x *ListHeldRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_device_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListHeldRequest.ProtoReflect.Descriptor instead.
+func (*ListHeldRequest) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{11}
+}
+
+type HeldJobs struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The runs that are not over, with the job's name as their summary. A job that the machine
+	// starts by its own clock has a scheduled run 0. Direct jobs are left out.
+	Runs          []*Result   `protobuf:"bytes,1,rep,name=runs,proto3" json:"runs,omitempty"`
+	Ended         []*EndedJob `protobuf:"bytes,2,rep,name=ended,proto3" json:"ended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeldJobs) Reset() {
+	*x = HeldJobs{}
+	mi := &file_warren_job_v1_device_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeldJobs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeldJobs) ProtoMessage() {}
+
+func (x *HeldJobs) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_device_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeldJobs.ProtoReflect.Descriptor instead.
+func (*HeldJobs) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *HeldJobs) GetRuns() []*Result {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
+
+func (x *HeldJobs) GetEnded() []*EndedJob {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
+}
+
+// EndedJob is a job of which the machine knows that some versions have ended.
+type EndedJob struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Hexadecimal.
+	Job string `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	// A Cancellation, or the Manifest of the version that has replaced them.
+	Proof         *v1.Statement `protobuf:"bytes,2,opt,name=proof,proto3" json:"proof,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndedJob) Reset() {
+	*x = EndedJob{}
+	mi := &file_warren_job_v1_device_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndedJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndedJob) ProtoMessage() {}
+
+func (x *EndedJob) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_device_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndedJob.ProtoReflect.Descriptor instead.
+func (*EndedJob) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *EndedJob) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *EndedJob) GetProof() *v1.Statement {
+	if x != nil {
+		return x.Proof
+	}
+	return nil
+}
+
 type DescribeRunnerRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -739,7 +884,7 @@ type DescribeRunnerRequest struct {
 
 func (x *DescribeRunnerRequest) Reset() {
 	*x = DescribeRunnerRequest{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[11]
+	mi := &file_warren_job_v1_device_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -751,7 +896,7 @@ func (x *DescribeRunnerRequest) String() string {
 func (*DescribeRunnerRequest) ProtoMessage() {}
 
 func (x *DescribeRunnerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[11]
+	mi := &file_warren_job_v1_device_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -764,7 +909,7 @@ func (x *DescribeRunnerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRunnerRequest.ProtoReflect.Descriptor instead.
 func (*DescribeRunnerRequest) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{11}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{14}
 }
 
 type DescribeRunnerResponse struct {
@@ -777,7 +922,7 @@ type DescribeRunnerResponse struct {
 
 func (x *DescribeRunnerResponse) Reset() {
 	*x = DescribeRunnerResponse{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[12]
+	mi := &file_warren_job_v1_device_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -789,7 +934,7 @@ func (x *DescribeRunnerResponse) String() string {
 func (*DescribeRunnerResponse) ProtoMessage() {}
 
 func (x *DescribeRunnerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[12]
+	mi := &file_warren_job_v1_device_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -802,7 +947,7 @@ func (x *DescribeRunnerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRunnerResponse.ProtoReflect.Descriptor instead.
 func (*DescribeRunnerResponse) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{12}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DescribeRunnerResponse) GetExtendedSchedules() bool {
@@ -862,7 +1007,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[13]
+	mi := &file_warren_job_v1_device_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +1019,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[13]
+	mi := &file_warren_job_v1_device_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +1032,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{13}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Result) GetJob() string {
@@ -1073,7 +1218,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_warren_job_v1_device_proto_msgTypes[14]
+	mi := &file_warren_job_v1_device_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1085,7 +1230,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_device_proto_msgTypes[14]
+	mi := &file_warren_job_v1_device_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1098,7 +1243,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{14}
+	return file_warren_job_v1_device_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Change) GetKind() string {
@@ -1180,7 +1325,14 @@ const file_warren_job_v1_device_proto_rawDesc = "" +
 	"\x0fWithdrawRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04more\x18\x02 \x03(\fR\x04more\"\x12\n" +
-	"\x10WithdrawResponse\"\x17\n" +
+	"\x10WithdrawResponse\"\x11\n" +
+	"\x0fListHeldRequest\"d\n" +
+	"\bHeldJobs\x12)\n" +
+	"\x04runs\x18\x01 \x03(\v2\x15.warren.job.v1.ResultR\x04runs\x12-\n" +
+	"\x05ended\x18\x02 \x03(\v2\x17.warren.job.v1.EndedJobR\x05ended\"H\n" +
+	"\bEndedJob\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12*\n" +
+	"\x05proof\x18\x02 \x01(\v2\x14.warren.v1.StatementR\x05proof\"\x17\n" +
 	"\x15DescribeRunnerRequest\"G\n" +
 	"\x16DescribeRunnerResponse\x12-\n" +
 	"\x12extended_schedules\x18\x01 \x01(\bR\x11extendedSchedules\"\xb0\x05\n" +
@@ -1230,14 +1382,15 @@ const file_warren_job_v1_device_proto_rawDesc = "" +
 	"\rSTATE_OFFLINE\x10\x06\x12\x10\n" +
 	"\fSTATE_DENIED\x10\a\x12\x13\n" +
 	"\x0fSTATE_CANCELLED\x10\b\x12\x11\n" +
-	"\rSTATE_SKIPPED\x10\t2\x90\x03\n" +
+	"\rSTATE_SKIPPED\x10\t2\xd7\x03\n" +
 	"\rRunnerService\x12B\n" +
 	"\x06Submit\x12\x1c.warren.job.v1.SubmitRequest\x1a\x18.warren.job.v1.RunUpdate0\x01\x12F\n" +
 	"\n" +
 	"SubmitMany\x12 .warren.job.v1.SubmitManyRequest\x1a\x16.warren.job.v1.Results\x12M\n" +
 	"\x06Cancel\x12 .warren.job.v1.CancelRunsRequest\x1a!.warren.job.v1.CancelRunsResponse\x12K\n" +
 	"\bWithdraw\x12\x1e.warren.job.v1.WithdrawRequest\x1a\x1f.warren.job.v1.WithdrawResponse\x12W\n" +
-	"\bDescribe\x12$.warren.job.v1.DescribeRunnerRequest\x1a%.warren.job.v1.DescribeRunnerResponse2_\n" +
+	"\bDescribe\x12$.warren.job.v1.DescribeRunnerRequest\x1a%.warren.job.v1.DescribeRunnerResponse\x12E\n" +
+	"\bListHeld\x12\x1e.warren.job.v1.ListHeldRequest\x1a\x17.warren.job.v1.HeldJobs0\x012_\n" +
 	"\x10ProbationService\x12K\n" +
 	"\bCallBack\x12\x1e.warren.job.v1.CallBackRequest\x1a\x1f.warren.job.v1.CallBackResponseB Z\x1ewarren/api/warren/job/v1;jobv1b\x06proto3"
 
@@ -1254,7 +1407,7 @@ func file_warren_job_v1_device_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_job_v1_device_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_job_v1_device_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_warren_job_v1_device_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_warren_job_v1_device_proto_goTypes = []any{
 	(State)(0),                     // 0: warren.job.v1.State
 	(*CallBackRequest)(nil),        // 1: warren.job.v1.CallBackRequest
@@ -1268,43 +1421,51 @@ var file_warren_job_v1_device_proto_goTypes = []any{
 	(*CancelRunsResponse)(nil),     // 9: warren.job.v1.CancelRunsResponse
 	(*WithdrawRequest)(nil),        // 10: warren.job.v1.WithdrawRequest
 	(*WithdrawResponse)(nil),       // 11: warren.job.v1.WithdrawResponse
-	(*DescribeRunnerRequest)(nil),  // 12: warren.job.v1.DescribeRunnerRequest
-	(*DescribeRunnerResponse)(nil), // 13: warren.job.v1.DescribeRunnerResponse
-	(*Result)(nil),                 // 14: warren.job.v1.Result
-	(*Change)(nil),                 // 15: warren.job.v1.Change
-	(*Assignment)(nil),             // 16: warren.job.v1.Assignment
-	(*v1.Statement)(nil),           // 17: warren.v1.Statement
-	(*Polled)(nil),                 // 18: warren.job.v1.Polled
+	(*ListHeldRequest)(nil),        // 12: warren.job.v1.ListHeldRequest
+	(*HeldJobs)(nil),               // 13: warren.job.v1.HeldJobs
+	(*EndedJob)(nil),               // 14: warren.job.v1.EndedJob
+	(*DescribeRunnerRequest)(nil),  // 15: warren.job.v1.DescribeRunnerRequest
+	(*DescribeRunnerResponse)(nil), // 16: warren.job.v1.DescribeRunnerResponse
+	(*Result)(nil),                 // 17: warren.job.v1.Result
+	(*Change)(nil),                 // 18: warren.job.v1.Change
+	(*Assignment)(nil),             // 19: warren.job.v1.Assignment
+	(*v1.Statement)(nil),           // 20: warren.v1.Statement
+	(*Polled)(nil),                 // 21: warren.job.v1.Polled
 }
 var file_warren_job_v1_device_proto_depIdxs = []int32{
-	16, // 0: warren.job.v1.SubmitRequest.assignment:type_name -> warren.job.v1.Assignment
-	17, // 1: warren.job.v1.SubmitManyRequest.manifest:type_name -> warren.v1.Statement
+	19, // 0: warren.job.v1.SubmitRequest.assignment:type_name -> warren.job.v1.Assignment
+	20, // 1: warren.job.v1.SubmitManyRequest.manifest:type_name -> warren.v1.Statement
 	5,  // 2: warren.job.v1.SubmitManyRequest.runs:type_name -> warren.job.v1.PolledRun
-	14, // 3: warren.job.v1.Results.results:type_name -> warren.job.v1.Result
-	17, // 4: warren.job.v1.Results.manifest:type_name -> warren.v1.Statement
-	14, // 5: warren.job.v1.RunUpdate.result:type_name -> warren.job.v1.Result
-	17, // 6: warren.job.v1.CancelRunsRequest.cancellation:type_name -> warren.v1.Statement
-	0,  // 7: warren.job.v1.Result.state:type_name -> warren.job.v1.State
-	15, // 8: warren.job.v1.Result.changes:type_name -> warren.job.v1.Change
-	17, // 9: warren.job.v1.Result.manifest:type_name -> warren.v1.Statement
-	18, // 10: warren.job.v1.Result.polled:type_name -> warren.job.v1.Polled
-	3,  // 11: warren.job.v1.RunnerService.Submit:input_type -> warren.job.v1.SubmitRequest
-	4,  // 12: warren.job.v1.RunnerService.SubmitMany:input_type -> warren.job.v1.SubmitManyRequest
-	8,  // 13: warren.job.v1.RunnerService.Cancel:input_type -> warren.job.v1.CancelRunsRequest
-	10, // 14: warren.job.v1.RunnerService.Withdraw:input_type -> warren.job.v1.WithdrawRequest
-	12, // 15: warren.job.v1.RunnerService.Describe:input_type -> warren.job.v1.DescribeRunnerRequest
-	1,  // 16: warren.job.v1.ProbationService.CallBack:input_type -> warren.job.v1.CallBackRequest
-	7,  // 17: warren.job.v1.RunnerService.Submit:output_type -> warren.job.v1.RunUpdate
-	6,  // 18: warren.job.v1.RunnerService.SubmitMany:output_type -> warren.job.v1.Results
-	9,  // 19: warren.job.v1.RunnerService.Cancel:output_type -> warren.job.v1.CancelRunsResponse
-	11, // 20: warren.job.v1.RunnerService.Withdraw:output_type -> warren.job.v1.WithdrawResponse
-	13, // 21: warren.job.v1.RunnerService.Describe:output_type -> warren.job.v1.DescribeRunnerResponse
-	2,  // 22: warren.job.v1.ProbationService.CallBack:output_type -> warren.job.v1.CallBackResponse
-	17, // [17:23] is the sub-list for method output_type
-	11, // [11:17] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	17, // 3: warren.job.v1.Results.results:type_name -> warren.job.v1.Result
+	20, // 4: warren.job.v1.Results.manifest:type_name -> warren.v1.Statement
+	17, // 5: warren.job.v1.RunUpdate.result:type_name -> warren.job.v1.Result
+	20, // 6: warren.job.v1.CancelRunsRequest.cancellation:type_name -> warren.v1.Statement
+	17, // 7: warren.job.v1.HeldJobs.runs:type_name -> warren.job.v1.Result
+	14, // 8: warren.job.v1.HeldJobs.ended:type_name -> warren.job.v1.EndedJob
+	20, // 9: warren.job.v1.EndedJob.proof:type_name -> warren.v1.Statement
+	0,  // 10: warren.job.v1.Result.state:type_name -> warren.job.v1.State
+	18, // 11: warren.job.v1.Result.changes:type_name -> warren.job.v1.Change
+	20, // 12: warren.job.v1.Result.manifest:type_name -> warren.v1.Statement
+	21, // 13: warren.job.v1.Result.polled:type_name -> warren.job.v1.Polled
+	3,  // 14: warren.job.v1.RunnerService.Submit:input_type -> warren.job.v1.SubmitRequest
+	4,  // 15: warren.job.v1.RunnerService.SubmitMany:input_type -> warren.job.v1.SubmitManyRequest
+	8,  // 16: warren.job.v1.RunnerService.Cancel:input_type -> warren.job.v1.CancelRunsRequest
+	10, // 17: warren.job.v1.RunnerService.Withdraw:input_type -> warren.job.v1.WithdrawRequest
+	15, // 18: warren.job.v1.RunnerService.Describe:input_type -> warren.job.v1.DescribeRunnerRequest
+	12, // 19: warren.job.v1.RunnerService.ListHeld:input_type -> warren.job.v1.ListHeldRequest
+	1,  // 20: warren.job.v1.ProbationService.CallBack:input_type -> warren.job.v1.CallBackRequest
+	7,  // 21: warren.job.v1.RunnerService.Submit:output_type -> warren.job.v1.RunUpdate
+	6,  // 22: warren.job.v1.RunnerService.SubmitMany:output_type -> warren.job.v1.Results
+	9,  // 23: warren.job.v1.RunnerService.Cancel:output_type -> warren.job.v1.CancelRunsResponse
+	11, // 24: warren.job.v1.RunnerService.Withdraw:output_type -> warren.job.v1.WithdrawResponse
+	16, // 25: warren.job.v1.RunnerService.Describe:output_type -> warren.job.v1.DescribeRunnerResponse
+	13, // 26: warren.job.v1.RunnerService.ListHeld:output_type -> warren.job.v1.HeldJobs
+	2,  // 27: warren.job.v1.ProbationService.CallBack:output_type -> warren.job.v1.CallBackResponse
+	21, // [21:28] is the sub-list for method output_type
+	14, // [14:21] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_device_proto_init() }
@@ -1313,14 +1474,14 @@ func file_warren_job_v1_device_proto_init() {
 		return
 	}
 	file_warren_job_v1_manifest_proto_init()
-	file_warren_job_v1_device_proto_msgTypes[13].OneofWrappers = []any{}
+	file_warren_job_v1_device_proto_msgTypes[16].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_job_v1_device_proto_rawDesc), len(file_warren_job_v1_device_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

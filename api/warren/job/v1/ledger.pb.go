@@ -14,6 +14,7 @@ import (
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+	v1 "warren/api/warren/v1"
 )
 
 const (
@@ -259,7 +260,9 @@ type LedgerJob struct {
 	// book for each version.
 	Many bool `protobuf:"varint,16,opt,name=many,proto3" json:"many,omitempty"`
 	// The versions whose books have something left to do.
-	Books         []uint32 `protobuf:"varint,17,rep,packed,name=books,proto3" json:"books,omitempty"`
+	Books []uint32 `protobuf:"varint,17,rep,packed,name=books,proto3" json:"books,omitempty"`
+	// As the proof in EndedJob, for controllers that have lost it.
+	EndedBy       *v1.Statement `protobuf:"bytes,18,opt,name=ended_by,json=endedBy,proto3" json:"ended_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -409,6 +412,13 @@ func (x *LedgerJob) GetMany() bool {
 func (x *LedgerJob) GetBooks() []uint32 {
 	if x != nil {
 		return x.Books
+	}
+	return nil
+}
+
+func (x *LedgerJob) GetEndedBy() *v1.Statement {
+	if x != nil {
+		return x.EndedBy
 	}
 	return nil
 }
@@ -1291,7 +1301,7 @@ var File_warren_job_v1_ledger_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_ledger_proto_rawDesc = "" +
 	"\n" +
-	"\x1awarren/job/v1/ledger.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x1cwarren/job/v1/manifest.proto\"\x98\x01\n" +
+	"\x1awarren/job/v1/ledger.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x1cwarren/job/v1/manifest.proto\x1a\x19warren/v1/statement.proto\"\x98\x01\n" +
 	"\fLedgerRecord\x12*\n" +
 	"\x03job\x18\x01 \x01(\v2\x18.warren.job.v1.LedgerJobR\x03job\x12'\n" +
 	"\x0fsame_assignment\x18\x02 \x01(\bR\x0esameAssignment\x123\n" +
@@ -1305,7 +1315,7 @@ const file_warren_job_v1_ledger_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x16\n" +
 	"\x06signer\x18\x03 \x01(\fR\x06signer\x12\x14\n" +
-	"\x05admin\x18\x04 \x01(\bR\x05admin\"\xf0\x03\n" +
+	"\x05admin\x18\x04 \x01(\bR\x05admin\"\xa1\x04\n" +
 	"\tLedgerJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x12\n" +
@@ -1326,7 +1336,8 @@ const file_warren_job_v1_ledger_proto_rawDesc = "" +
 	"\bin_doubt\x18\x0e \x01(\bR\ainDoubt\x12\x0e\n" +
 	"\x02of\x18\x0f \x01(\fR\x02of\x12\x12\n" +
 	"\x04many\x18\x10 \x01(\bR\x04many\x12\x14\n" +
-	"\x05books\x18\x11 \x03(\rR\x05books\"\x8d\x01\n" +
+	"\x05books\x18\x11 \x03(\rR\x05books\x12/\n" +
+	"\bended_by\x18\x12 \x01(\v2\x14.warren.v1.StatementR\aendedBy\"\x8d\x01\n" +
 	"\n" +
 	"BookRecord\x129\n" +
 	"\n" +
@@ -1438,9 +1449,10 @@ var file_warren_job_v1_ledger_proto_goTypes = []any{
 	(*JournalRecord)(nil),      // 12: warren.job.v1.JournalRecord
 	(*Assignment)(nil),         // 13: warren.job.v1.Assignment
 	(*Result)(nil),             // 14: warren.job.v1.Result
-	(State)(0),                 // 15: warren.job.v1.State
-	(*Action)(nil),             // 16: warren.job.v1.Action
-	(*Change)(nil),             // 17: warren.job.v1.Change
+	(*v1.Statement)(nil),       // 15: warren.v1.Statement
+	(State)(0),                 // 16: warren.job.v1.State
+	(*Action)(nil),             // 17: warren.job.v1.Action
+	(*Change)(nil),             // 18: warren.job.v1.Change
 }
 var file_warren_job_v1_ledger_proto_depIdxs = []int32{
 	3,  // 0: warren.job.v1.LedgerRecord.job:type_name -> warren.job.v1.LedgerJob
@@ -1449,28 +1461,29 @@ var file_warren_job_v1_ledger_proto_depIdxs = []int32{
 	13, // 3: warren.job.v1.LedgerJob.assignment:type_name -> warren.job.v1.Assignment
 	6,  // 4: warren.job.v1.LedgerJob.runs:type_name -> warren.job.v1.LedgerRun
 	14, // 5: warren.job.v1.LedgerJob.checked:type_name -> warren.job.v1.Result
-	13, // 6: warren.job.v1.BookRecord.assignment:type_name -> warren.job.v1.Assignment
-	5,  // 7: warren.job.v1.BookRecord.orders:type_name -> warren.job.v1.BookOrder
-	15, // 8: warren.job.v1.BookOrder.state:type_name -> warren.job.v1.State
-	14, // 9: warren.job.v1.BookOrder.stop:type_name -> warren.job.v1.Result
-	14, // 10: warren.job.v1.LedgerRun.result:type_name -> warren.job.v1.Result
-	13, // 11: warren.job.v1.LedgerRun.assignment:type_name -> warren.job.v1.Assignment
-	8,  // 12: warren.job.v1.LedgerRun.process:type_name -> warren.job.v1.LedgerProcess
-	14, // 13: warren.job.v1.LedgerRun.stop:type_name -> warren.job.v1.Result
-	10, // 14: warren.job.v1.LedgerRun.stdout:type_name -> warren.job.v1.LedgerOutput
-	10, // 15: warren.job.v1.LedgerRun.stderr:type_name -> warren.job.v1.LedgerOutput
-	11, // 16: warren.job.v1.LedgerRun.note:type_name -> warren.job.v1.LedgerNote
-	8,  // 17: warren.job.v1.LedgerRun.spent:type_name -> warren.job.v1.LedgerProcess
-	7,  // 18: warren.job.v1.LedgerRun.probation:type_name -> warren.job.v1.LedgerProbation
-	14, // 19: warren.job.v1.LedgerProbation.end:type_name -> warren.job.v1.Result
-	9,  // 20: warren.job.v1.LedgerProcess.files:type_name -> warren.job.v1.LedgerFile
-	16, // 21: warren.job.v1.JournalRecord.action:type_name -> warren.job.v1.Action
-	17, // 22: warren.job.v1.JournalRecord.change:type_name -> warren.job.v1.Change
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	15, // 6: warren.job.v1.LedgerJob.ended_by:type_name -> warren.v1.Statement
+	13, // 7: warren.job.v1.BookRecord.assignment:type_name -> warren.job.v1.Assignment
+	5,  // 8: warren.job.v1.BookRecord.orders:type_name -> warren.job.v1.BookOrder
+	16, // 9: warren.job.v1.BookOrder.state:type_name -> warren.job.v1.State
+	14, // 10: warren.job.v1.BookOrder.stop:type_name -> warren.job.v1.Result
+	14, // 11: warren.job.v1.LedgerRun.result:type_name -> warren.job.v1.Result
+	13, // 12: warren.job.v1.LedgerRun.assignment:type_name -> warren.job.v1.Assignment
+	8,  // 13: warren.job.v1.LedgerRun.process:type_name -> warren.job.v1.LedgerProcess
+	14, // 14: warren.job.v1.LedgerRun.stop:type_name -> warren.job.v1.Result
+	10, // 15: warren.job.v1.LedgerRun.stdout:type_name -> warren.job.v1.LedgerOutput
+	10, // 16: warren.job.v1.LedgerRun.stderr:type_name -> warren.job.v1.LedgerOutput
+	11, // 17: warren.job.v1.LedgerRun.note:type_name -> warren.job.v1.LedgerNote
+	8,  // 18: warren.job.v1.LedgerRun.spent:type_name -> warren.job.v1.LedgerProcess
+	7,  // 19: warren.job.v1.LedgerRun.probation:type_name -> warren.job.v1.LedgerProbation
+	14, // 20: warren.job.v1.LedgerProbation.end:type_name -> warren.job.v1.Result
+	9,  // 21: warren.job.v1.LedgerProcess.files:type_name -> warren.job.v1.LedgerFile
+	17, // 22: warren.job.v1.JournalRecord.action:type_name -> warren.job.v1.Action
+	18, // 23: warren.job.v1.JournalRecord.change:type_name -> warren.job.v1.Change
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_ledger_proto_init() }

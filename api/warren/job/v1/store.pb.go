@@ -40,6 +40,8 @@ const (
 	Finding_FINDING_OLDER Finding = 5
 	// It no longer matches a standing job.
 	Finding_FINDING_WITHDRAWN Finding = 6
+	// The job was withdrawn because the controllers have lost it or its end, as in a restore.
+	Finding_FINDING_LOST Finding = 7
 )
 
 // Enum value maps for Finding.
@@ -52,6 +54,7 @@ var (
 		4: "FINDING_REFUSED",
 		5: "FINDING_OLDER",
 		6: "FINDING_WITHDRAWN",
+		7: "FINDING_LOST",
 	}
 	Finding_value = map[string]int32{
 		"FINDING_UNSPECIFIED": 0,
@@ -61,6 +64,7 @@ var (
 		"FINDING_REFUSED":     4,
 		"FINDING_OLDER":       5,
 		"FINDING_WITHDRAWN":   6,
+		"FINDING_LOST":        7,
 	}
 )
 
@@ -633,7 +637,7 @@ const file_warren_job_v1_store_proto_rawDesc = "" +
 	"\x04peer\x18\x02 \x01(\bR\x04peer\x12\x16\n" +
 	"\x06stream\x18\x03 \x01(\x06R\x06stream\x12\x1a\n" +
 	"\bsequence\x18\x04 \x01(\x04R\bsequence\x12\x16\n" +
-	"\x06polled\x18\x05 \x01(\bR\x06polled*\x9f\x01\n" +
+	"\x06polled\x18\x05 \x01(\bR\x06polled*\xb1\x01\n" +
 	"\aFinding\x12\x17\n" +
 	"\x13FINDING_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fFINDING_OFFLINE\x10\x01\x12\x13\n" +
@@ -641,7 +645,8 @@ const file_warren_job_v1_store_proto_rawDesc = "" +
 	"\x0eFINDING_SILENT\x10\x03\x12\x13\n" +
 	"\x0fFINDING_REFUSED\x10\x04\x12\x11\n" +
 	"\rFINDING_OLDER\x10\x05\x12\x15\n" +
-	"\x11FINDING_WITHDRAWN\x10\x062\x94\x01\n" +
+	"\x11FINDING_WITHDRAWN\x10\x06\x12\x10\n" +
+	"\fFINDING_LOST\x10\a2\x94\x01\n" +
 	"\x0fJobStoreService\x12A\n" +
 	"\x04List\x12\x1e.warren.job.v1.ListJobsRequest\x1a\x19.warren.job.v1.StoredJobs\x12>\n" +
 	"\x03Get\x12\x1c.warren.job.v1.GetJobRequest\x1a\x19.warren.job.v1.StoredJobs2a\n" +

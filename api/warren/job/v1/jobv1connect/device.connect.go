@@ -38,6 +38,8 @@ const (
 	RunnerServiceWithdrawProcedure = "/warren.job.v1.RunnerService/Withdraw"
 	// RunnerServiceDescribeProcedure is the procedure name of the RunnerService's Describe RPC.
 	RunnerServiceDescribeProcedure = "/warren.job.v1.RunnerService/Describe"
+	// RunnerServiceListHeldProcedure is the procedure name of the RunnerService's ListHeld RPC.
+	RunnerServiceListHeldProcedure = "/warren.job.v1.RunnerService/ListHeld"
 	// ProbationServiceCallBackProcedure is the procedure name of the ProbationService's CallBack RPC.
 	ProbationServiceCallBackProcedure = "/warren.job.v1.ProbationService/CallBack"
 )
@@ -78,6 +80,13 @@ var (
 			Procedure:  RunnerServiceDescribeProcedure,
 		}
 	})
+	runnerServiceListHeldSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_warren_job_v1_device_proto.Services().ByName("RunnerService").Methods().ByName("ListHeld"),
+			Procedure:  RunnerServiceListHeldProcedure,
+		}
+	})
 )
 
 // RunnerServiceClient is a client for the warren.job.v1.RunnerService service.
@@ -96,6 +105,9 @@ type RunnerServiceClient interface {
 	Withdraw(context.Context, *v1.WithdrawRequest) (*v1.WithdrawResponse, error)
 	// Describe says which jobs the machine can read. Older machines lack the call.
 	Describe(context.Context, *v1.DescribeRunnerRequest) (*v1.DescribeRunnerResponse, error)
+	// ListHeld tells a controller what the machine has of stored jobs, in as many messages
+	// as that takes. Older machines lack the call.
+	ListHeld(context.Context, *v1.ListHeldRequest) (RunnerServiceListHeldClientStream, error)
 }
 
 // NewRunnerServiceClient constructs a client for the warren.job.v1.RunnerService service. Multiple
@@ -124,6 +136,26 @@ func (s RunnerServiceSubmitClientStream) Close() error {
 	return s.stream.Close()
 }
 
+// RunnerServiceListHeldClientStream is the client stream for the RunnerService's ListHeld RPC.
+type RunnerServiceListHeldClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s RunnerServiceListHeldClientStream) Receive() (*v1.HeldJobs, error) {
+	var res v1.HeldJobs
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s RunnerServiceListHeldClientStream) Close() error {
+	return s.stream.Close()
+}
+
 // RunnerServiceHandler is an implementation of the warren.job.v1.RunnerService service.
 type RunnerServiceHandler interface {
 	// Submit hands over one run. Repeating it starts nothing again. The first update
@@ -140,6 +172,9 @@ type RunnerServiceHandler interface {
 	Withdraw(context.Context, *v1.WithdrawRequest) (*v1.WithdrawResponse, error)
 	// Describe says which jobs the machine can read. Older machines lack the call.
 	Describe(context.Context, *v1.DescribeRunnerRequest) (*v1.DescribeRunnerResponse, error)
+	// ListHeld tells a controller what the machine has of stored jobs, in as many messages
+	// as that takes. Older machines lack the call.
+	ListHeld(context.Context, *v1.ListHeldRequest, RunnerServiceListHeldServerStream) error
 }
 
 // RegisterRunnerServiceHandler registers svc as the warren.job.v1.RunnerService implementation on
@@ -152,6 +187,7 @@ func RegisterRunnerServiceHandler(server *connect.Server, svc RunnerServiceHandl
 		connect.Method{Spec: runnerServiceCancelSpec(), Handler: adapter.cancel},
 		connect.Method{Spec: runnerServiceWithdrawSpec(), Handler: adapter.withdraw},
 		connect.Method{Spec: runnerServiceDescribeSpec(), Handler: adapter.describe},
+		connect.Method{Spec: runnerServiceListHeldSpec(), Handler: adapter.listHeld},
 	)
 }
 
@@ -167,6 +203,21 @@ func (s RunnerServiceSubmitServerStream) SendHeaders() error {
 
 // Send sends a response message to the client.
 func (s RunnerServiceSubmitServerStream) Send(res *v1.RunUpdate) error {
+	return s.stream.Send(res)
+}
+
+// RunnerServiceListHeldServerStream is the server stream for the RunnerService's ListHeld RPC.
+type RunnerServiceListHeldServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s RunnerServiceListHeldServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s RunnerServiceListHeldServerStream) Send(res *v1.HeldJobs) error {
 	return s.stream.Send(res)
 }
 
@@ -191,6 +242,10 @@ func (UnimplementedRunnerServiceHandler) Withdraw(context.Context, *v1.WithdrawR
 
 func (UnimplementedRunnerServiceHandler) Describe(context.Context, *v1.DescribeRunnerRequest) (*v1.DescribeRunnerResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.job.v1.RunnerService.Describe is not implemented")
+}
+
+func (UnimplementedRunnerServiceHandler) ListHeld(context.Context, *v1.ListHeldRequest, RunnerServiceListHeldServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "warren.job.v1.RunnerService.ListHeld is not implemented")
 }
 
 type runnerServiceClient struct {
@@ -235,6 +290,14 @@ func (c *runnerServiceClient) Describe(ctx context.Context, req *v1.DescribeRunn
 		return nil, err
 	}
 	return &res, nil
+}
+
+func (c *runnerServiceClient) ListHeld(ctx context.Context, req *v1.ListHeldRequest) (RunnerServiceListHeldClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, runnerServiceListHeldSpec(), req)
+	if err != nil {
+		return RunnerServiceListHeldClientStream{}, err
+	}
+	return RunnerServiceListHeldClientStream{stream: stream}, nil
 }
 
 type runnerServiceHandler struct{ svc RunnerServiceHandler }
@@ -293,6 +356,14 @@ func (h runnerServiceHandler) describe(ctx context.Context, _ connect.Spec, stre
 		return err
 	}
 	return stream.Send(res)
+}
+
+func (h runnerServiceHandler) listHeld(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListHeldRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.ListHeld(ctx, &req, RunnerServiceListHeldServerStream{stream: stream})
 }
 
 var (

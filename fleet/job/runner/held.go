@@ -1,0 +1,97 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"connectrpc.com/connect/v2"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/api/warren/job/v1/jobv1connect"
+	"warren/fleet"
+	"warren/fleet/job"
+	"warren/internal/rpc"
+)
+
+// heldAtOnce is how many runs or jobs share a message of ListHeld.
+const heldAtOnce = 200
+
+// ListHeld implements RunnerService.
+func (r *Runner) ListHeld(ctx context.Context, _ *jobv1.ListHeldRequest, out jobv1connect.RunnerServiceListHeldServerStream) error {
+	return r.sendHeld(ctx, out.Send)
+}
+
+func (r *Runner) sendHeld(ctx context.Context, send func(*jobv1.HeldJobs) error) error {
+	if from, ok := r.cfg.Caller(ctx); !ok || !r.cfg.IsController(from) {
+		return rpc.Refuse(connect.CodePermissionDenied, "warren job list", "only a controller can ask which jobs a machine holds")
+	}
+	held, err := r.collectHeld()
+	if err != nil {
+		return r.unavailable(err)
+	}
+
+	for runs := range slices.Chunk(held.GetRuns(), heldAtOnce) {
+		if err := send(&jobv1.HeldJobs{Runs: runs}); err != nil {
+			return err
+		}
+	}
+	for ended := range slices.Chunk(held.GetEnded(), heldAtOnce) {
+		if err := send(&jobv1.HeldJobs{Ended: ended}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// collectHeld lists what the books and the ledger have of stored jobs.
+func (r *Runner) collectHeld() (*jobv1.HeldJobs, error) {
+	r.desk.mu.Lock()
+	defer r.desk.mu.Unlock()
+	if err := r.desk.load(); err != nil {
+		return nil, err
+	}
+
+	held := &jobv1.HeldJobs{}
+	addRun := func(h job.Header, run *jobv1.Result) {
+		if h.Manifest == nil || h.GetDirect() || job.Over(run.GetState()) {
+			return
+		}
+		held.Runs = append(held.Runs, &jobv1.Result{
+			Job: h.ID.String(), Version: cmp.Or(run.GetVersion(), h.GetVersion()), Run: run.GetRun(), Summary: h.GetTerms().GetName(),
+			State: run.GetState(), Due: run.GetDue(), Alert: run.GetAlert(), Asleep: run.GetAsleep(), Polled: run.GetPolled(),
+		})
+	}
+	for _, b := range r.desk.books {
+		for o := range b.open {
+			addRun(b.job.Header, o.result(r.cfg.Key.ID()))
+		}
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, e := range r.ledger.entries {
+		if e.header.SelfTimed() {
+			addRun(e.header, e.standing(r.now()))
+		}
+		for _, run := range e.GetRuns() {
+			addRun(e.header, run.GetResult())
+		}
+		if e.GetEndedBy() != nil {
+			held.Ended = append(held.Ended, &jobv1.EndedJob{Job: e.job().String(), Proof: e.GetEndedBy()})
+		}
+	}
+	return held, nil
+}
+
+// reportRestart has the leader ask for the jobs that this machine holds, if there are any. Its
+// state may have been rolled back, and gossip does not notice a quick restart.
+func (r *Runner) reportRestart() {
+	held, err := r.collectHeld()
+	if len(held.GetRuns()) > 0 {
+		err = r.cfg.Outbox.Put(fleet.Results, []byte(job.RestartNotice))
+	}
+	if err != nil {
+		r.cfg.Log.Warn("restart was not reported", "error", err)
+	}
+}
