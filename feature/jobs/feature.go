@@ -68,6 +68,7 @@ func (js *Jobs) Feature() host.Feature {
 			// Controllers also get results from each other, so an idle machine seldom has to ask.
 			Lane: outbox.Lane{Name: fleet.Results, MaxEntries: 20_000, MaxBytes: 16 << 20, Quiet: 6 * time.Hour},
 			Receive: func(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
+				js.dispatcher.NoticeRestart(batch)
 				return js.results.Deliver(ctx, batch)
 			},
 		}, {

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"connectrpc.com/connect/v2"
+	"google.golang.org/protobuf/proto"
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
@@ -18,6 +19,9 @@ import (
 	"warren/mesh/identity"
 	"warren/node/fault"
 )
+
+// A machine's list of jobs is read up to these bounds.
+const maxHeldRuns, maxHeldBytes = 100_000, 16 << 20
 
 // machines implements dispatch.Machines, with a connection for each call.
 type machines struct{ jobs *Jobs }
@@ -84,4 +88,24 @@ func (m machines) Withdraw(ctx context.Context, node identity.NodeID, ids ...job
 		_, err := c.Withdraw(ctx, req)
 		return err
 	})
+}
+
+// ListHeld implements dispatch.Machines.
+func (m machines) ListHeld(ctx context.Context, node identity.NodeID) (*jobv1.HeldJobs, error) {
+	held := &jobv1.HeldJobs{}
+	err := m.call(ctx, node, func(c jobv1connect.RunnerServiceClient) error {
+		parts, err := rpc.Open(c.ListHeld(ctx, &jobv1.ListHeldRequest{}))
+		if err != nil {
+			return err
+		}
+		defer parts.Close()
+
+		// An empty run takes two bytes on the wire, but as much memory as any other.
+		for size := 0; size < maxHeldBytes && len(held.GetRuns())+len(held.GetEnded()) < maxHeldRuns && parts.Receive(); {
+			size += proto.Size(parts.Msg())
+			proto.Merge(held, parts.Msg())
+		}
+		return parts.Err()
+	})
+	return held, err
 }

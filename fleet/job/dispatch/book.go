@@ -79,15 +79,15 @@ type held struct {
 func (d *Dispatcher) nextBook(sequence uint64, all iter.Seq[Document]) *book {
 	b := &book{sequence: sequence, byID: make(map[job.ID]*held, len(d.book.byID))}
 	for doc := range all {
-		id, err := hex.DecodeString(doc.Name)
-		if err != nil || len(id) != len(job.ID{}) {
+		id := parseID(doc.Name)
+		if id == (job.ID{}) {
 			continue
 		}
-		h := d.book.byID[job.ID(id)]
+		h := d.book.byID[id]
 		if h == nil || !h.doc.Job.same(doc.Job) || !h.doc.Approval.same(doc.Approval) || !h.doc.Cancellation.same(doc.Cancellation) {
 			h = &held{doc: doc, since: doc.Job.Time}
 			h.unread = h.read(d.cfg.Zone)
-			h.ID = job.ID(id)
+			h.ID = id
 			if h.unread != nil {
 				d.cfg.Log.Warn("a job cannot be handed out", "job", h.ID.Short(), "err", h.unread)
 			}
@@ -99,6 +99,15 @@ func (d *Dispatcher) nextBook(sequence uint64, all iter.Seq[Document]) *book {
 		return cmp.Or(b.doc.Job.Time.Compare(a.doc.Job.Time), bytes.Compare(a.ID[:], b.ID[:]))
 	})
 	return b
+}
+
+// parseID returns zero for a text that is no ID in hexadecimal.
+func parseID(text string) job.ID {
+	id, err := hex.DecodeString(text)
+	if err != nil || len(id) != len(job.ID{}) {
+		return job.ID{}
+	}
+	return job.ID(id)
 }
 
 func (h *held) read(own *time.Location) error {

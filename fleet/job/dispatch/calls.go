@@ -46,6 +46,8 @@ type call struct {
 	again bool
 	// renews offers a self-timed job again, in case the machine has lost it.
 	renews bool
+	// lost withdraws a job that the controllers have lost.
+	lost bool
 	// Of a remediation.
 	alert, thing string
 	firing       int64
@@ -268,7 +270,9 @@ func (l *leader) take(c *call, refused *RefusedError, mem *memory, now time.Time
 		l.submitted(c, refused, mem)
 	case refused != nil:
 		set(&mem.told, c.Node, now.Add(refusedAgain))
-	case c.verb == withdraw && c.seen.Asleep: // the poller reports whether it came in time
+	case c.lost:
+		l.noteLost(c)
+	case c.verb == withdraw && c.of != nil && c.seen != nil && c.seen.Asleep: // the poller reports whether it came in time
 		set(&mem.told, c.Node, now.Add(refusedAgain))
 	case c.verb == withdraw:
 		l.note(c.Key, c.seen, jobv1.Finding_FINDING_WITHDRAWN, &jobv1.Result{State: jobv1.State_STATE_SKIPPED, Reason: "the job was withdrawn from it", Polled: c.polled})

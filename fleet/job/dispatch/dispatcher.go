@@ -68,6 +68,9 @@ type Machines interface {
 	Cancel(ctx context.Context, node identity.NodeID, cancellation *warrenv1.Statement) error
 	// Withdraw takes at least one ID.
 	Withdraw(context.Context, identity.NodeID, ...job.ID) error
+	// ListHeld gives the whole answer, which the caller may change. A machine that lacks
+	// the call gives ErrOlder, although it may run jobs.
+	ListHeld(context.Context, identity.NodeID) (*jobv1.HeldJobs, error)
 }
 
 // Errors of Machines, after which the machine has done nothing.
@@ -95,6 +98,8 @@ type Dispatcher struct {
 	cacheMu sync.Mutex
 	matches map[string]match
 	opened  map[*held]*job.Job
+
+	surveys surveys
 }
 
 // New starts nothing.

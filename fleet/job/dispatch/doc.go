@@ -12,6 +12,10 @@
 // The leader looks at a job when its documents or results change, when a time that it
 // waits for has come and, unless it is finished, when a machine comes or goes.
 //
+// A machine or a controller may have been rolled back. So the leader surveys the machines: it asks
+// each which jobs it holds, once in a term and after each reconnect or restart. It repeats
+// cancellations, and withdraws the jobs that the documents lack.
+//
 // The devices of device sets share their poller's calls, up to job.MaxRuns in one.
 // In a standing job, a device stays with the poller that has taken its run.
 //

@@ -60,6 +60,8 @@ type memory struct {
 	keep bool
 	// stopped says that the run to hand out starts on no further machine.
 	stopped bool
+	// withdrawFrom is when the versions that controllers do not have may be withdrawn.
+	withdrawFrom time.Time
 	// told is until when a cancellation or withdrawal is not repeated.
 	told  map[identity.NodeID]time.Time
 	tries map[identity.NodeID]int
@@ -102,6 +104,7 @@ func (d *Dispatcher) Lead(ctx context.Context) {
 	l := &leader{Dispatcher: d, since: time.Now(), book: &book{}, open: map[job.ID]*memory{}, dirty: map[job.ID]bool{}, calls: newCalls()}
 	alerts, wanted := make(chan []*fleetv1.Alert), make(chan struct{}, 1)
 	wait.Go(func() { d.pollAlerts(ctx, wanted, alerts) })
+	wait.Go(func() { d.surveyMachines(ctx) })
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
 	var seen uint64
@@ -206,7 +209,7 @@ func (l *leader) pass(ctx context.Context, now time.Time) time.Time {
 		l.open[id] = m
 		switch {
 		case h == nil:
-			l.forgotten(id, m, now)
+			l.withdrawUnknown(l.cfg.Results.Of(results.Job{ID: id}), 0, m, now)
 		case h.unread == nil:
 			steering{l, l.progress(ctx, h, l.world, now, m.offered), m}.steer()
 		}

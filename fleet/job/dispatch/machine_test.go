@@ -46,7 +46,13 @@ type machine struct {
 	ledger    map[results.Key]*run
 	standing  map[job.ID]int // how many signatures each has
 	cancelled map[job.ID]uint32
-	outbox    []*fleetv1.Entry
+	// headers are those of the standing jobs, and endedBy has what it shows of ended versions.
+	headers map[job.ID]job.Header
+	endedBy map[job.ID]*warrenv1.Statement
+	// surveys counts the calls of ListHeld, which it lacks with cannotList.
+	surveys                          int
+	cannotList, refusesCancellations bool
+	outbox                           []*fleetv1.Entry
 	// polled is the lane "polled-results", and pending what goes into its next entry.
 	polled  []*fleetv1.Entry
 	pending []*jobv1.Result
@@ -62,6 +68,7 @@ func newMachine(m *mesh, name string) *machine {
 	one := &machine{
 		mesh: m, name: name, key: publicOf(name), id: nodeOf(name), news: make(chan struct{}, 1), done: make(chan struct{}), since: time.Now(), takes: time.Second,
 		ledger: map[results.Key]*run{}, standing: map[job.ID]int{}, cancelled: map[job.ID]uint32{},
+		headers: map[job.ID]job.Header{}, endedBy: map[job.ID]*warrenv1.Statement{},
 	}
 	go one.send()
 	return one
@@ -217,7 +224,13 @@ func (m *machine) submit(req *jobv1.SubmitRequest, j job.Accepted, err error) *j
 		return &jobv1.Result{State: jobv1.State_STATE_DENIED, Reason: `"0 2 * * 2#2" is not a schedule: use five cron fields`}
 	case m.cancelled[j.ID] >= j.GetVersion():
 		return &jobv1.Result{State: jobv1.State_STATE_CANCELLED}
+	case m.headers[j.ID].GetVersion() > j.GetVersion():
+		return &jobv1.Result{State: jobv1.State_STATE_SKIPPED}
 	case j.GetTerms().GetCheck() != nil || j.Schedule.Recurs() && !j.Staged():
+		m.headers[j.ID] = j.Header
+		if j.GetVersion() > 1 {
+			m.endedBy[j.ID] = req.GetAssignment().GetManifest()
+		}
 		if m.standing[j.ID] == 0 {
 			m.standing[j.ID] = len(j.Signers)
 		}
@@ -322,7 +335,13 @@ func (n network) Cancel(ctx context.Context, id identity.NodeID, s *warrenv1.Sta
 	if _, err := identity.Open(s, identity.TypeJobCancellation, &c); err != nil {
 		return err
 	}
+	refuses := false
+	n.byID[id].with(func() { refuses = n.byID[id].refusesCancellations })
+	if refuses {
+		return &dispatch.RefusedError{Reason: "only its author or an admin can cancel a job"}
+	}
 	return n.call(ctx, id, func(m *machine) {
+		m.endedBy[job.ID(c.GetId())] = s
 		m.cancelled[job.ID(c.GetId())] = c.GetVersion()
 		delete(m.standing, job.ID(c.GetId()))
 		for k, r := range m.ledger {
@@ -343,4 +362,32 @@ func (n network) Withdraw(ctx context.Context, id identity.NodeID, ids ...job.ID
 			}
 		}
 	})
+}
+
+func (n network) ListHeld(_ context.Context, id identity.NodeID) (*jobv1.HeldJobs, error) {
+	m := n.byID[id]
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.surveys++
+	switch {
+	case m.offline:
+		return nil, dispatch.ErrUnreached
+	case m.older || m.cannotList:
+		return nil, dispatch.ErrOlder
+	}
+
+	held := &jobv1.HeldJobs{}
+	for id := range m.standing {
+		h := m.headers[id]
+		held.Runs = append(held.Runs, &jobv1.Result{Job: id.String(), Version: h.GetVersion(), State: jobv1.State_STATE_SCHEDULED, Summary: h.GetTerms().GetName()})
+	}
+	for _, r := range m.ledger {
+		if !job.Over(r.GetState()) {
+			held.Runs = append(held.Runs, proto.CloneOf(r.Result))
+		}
+	}
+	for id, proof := range m.endedBy {
+		held.Ended = append(held.Ended, &jobv1.EndedJob{Job: id.String(), Proof: proof})
+	}
+	return held, nil
 }

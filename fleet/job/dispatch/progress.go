@@ -36,6 +36,8 @@ type progress struct {
 	// unsigned is why machines would refuse the job's signatures.
 	unsigned error
 	match    match
+	// lostEnd tells that a machine has proved this version to be cancelled or replaced.
+	lostEnd bool
 }
 
 // target is one machine of a job.
@@ -54,6 +56,8 @@ type target struct {
 func (d *Dispatcher) progress(ctx context.Context, h *held, w *world, now time.Time, offered map[string]*jobv1.Polled) *progress {
 	p := &progress{held: h, world: w, now: now, all: d.cfg.Results.Of(results.Job{ID: h.ID})}
 	p.author, p.unsigned = w.members.Author(h.Header)
+	end := h.lostEndKey()
+	p.lostEnd = !h.cancelled && findEntry(p.all[end.Node], end) != nil
 	p.findRun()
 	scope := h.GetScope()
 	if p.searches() && p.inForce() {
@@ -100,7 +104,7 @@ func (p *progress) searches() bool {
 	return p.GetScope().GetFilter() != "" || p.GetScope().GetAgentless()
 }
 
-func (p *progress) inForce() bool { return !p.cancelled && !p.Expired(p.now) }
+func (p *progress) inForce() bool { return !p.cancelled && !p.lostEnd && !p.Expired(p.now) }
 
 func (p *progress) findRun() {
 	if !p.numbered() {
@@ -189,7 +193,7 @@ func (p *progress) row(t target) (row, bool) {
 		return row{}, false
 	case len(t.runs) == 0:
 	case p.cancelled && e != nil && !job.Over(e.State) && job.Over(t.runs[0].State): // it may start another
-	case p.remediates(), p.SelfTimed() && (e == nil || e.State == jobv1.State_STATE_SCHEDULED || e.State == jobv1.State_STATE_CANCELLED):
+	case p.remediates(), p.SelfTimed() && (e == nil || e.State == jobv1.State_STATE_SCHEDULED || p.cancelled && e.State == jobv1.State_STATE_CANCELLED):
 		e = t.runs[0]
 	}
 	r := row{machine: t.machine, state: jobv1.State_STATE_SKIPPED}
@@ -209,6 +213,8 @@ func (p *progress) row(t target) (row, bool) {
 		r.reason = "it is no longer a member that runs jobs"
 	case p.cancelled:
 		r.state, r.reason = jobv1.State_STATE_CANCELLED, "the job was cancelled before its turn"
+	case p.lostEnd:
+		r.reason = "the job was stopped before its turn"
 	case p.Expired(p.now):
 		r.reason = "the job expired before its turn"
 	case !t.wanted:
@@ -291,6 +297,7 @@ const Orphaned = "its author is no longer a technician"
 func (p *progress) state(counts map[jobv1.State]int, offline int, d rollout.Decision) (jobv1.JobState, string) {
 	lasting, running := job.Lasting(p.Manifest), counts[jobv1.State_STATE_RUNNING]
 	open := running + counts[jobv1.State_STATE_SCHEDULED] + counts[jobv1.State_STATE_QUEUED]
+	endedOn := p.countEndedOn()
 	switch {
 	case !lasting && counts[jobv1.State_STATE_DONE] == len(p.targets):
 		return jobv1.JobState_JOB_STATE_DONE, ""
@@ -298,6 +305,8 @@ func (p *progress) state(counts map[jobv1.State]int, offline int, d rollout.Deci
 		return jobv1.JobState_JOB_STATE_CANCELLED, p.doc.Cancellation.Author + " cancelled it"
 	case running > 0:
 		return jobv1.JobState_JOB_STATE_RUNNING, d.Stopped
+	case p.lostEnd, endedOn > 0 && endedOn == len(p.targets) && p.SelfTimed() && p.GetScope() == nil:
+		return jobv1.JobState_JOB_STATE_STOPPED, LostEnd
 	case d.Stopped != "" && !p.numbered():
 		return jobv1.JobState_JOB_STATE_STOPPED, d.Stopped
 	case p.Expired(p.now) && (lasting || counts[jobv1.State_STATE_SKIPPED] > 0):
@@ -312,6 +321,8 @@ func (p *progress) state(counts map[jobv1.State]int, offline int, d rollout.Deci
 		return jobv1.JobState_JOB_STATE_WAITING, "it pauses between two rings"
 	case p.match.err != nil:
 		return jobv1.JobState_JOB_STATE_ACTIVE, "its search cannot be evaluated: " + p.match.err.Error()
+	case lasting && endedOn > 0:
+		return jobv1.JobState_JOB_STATE_ACTIVE, "some of its machines say that " + LostEnd
 	case lasting && d.Stopped != "":
 		return jobv1.JobState_JOB_STATE_ACTIVE, "its last run was stopped: " + d.Stopped
 	case lasting:

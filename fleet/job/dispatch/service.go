@@ -319,6 +319,9 @@ func (s Service) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.S
 		return nil, err
 	}
 	remediations := req.GetRemediations() || req.GetAlert() != ""
+	if r.privileged() && !remediations && req.GetDevice() == "" && req.GetCustomer() == "" {
+		r.warnOfLost()
+	}
 	for _, l := range r.all() {
 		if len(r.out.GetJobs()) >= int(min(cmp.Or(req.GetLimit(), defaultLimit), maxLimit)) {
 			break

@@ -15,7 +15,7 @@ import (
 
 const (
 	// catchUp is how long a new leader waits for the other controllers' results before
-	// it moves a staged job on.
+	// it moves a staged job on, and for the first surveys before it hands out an earlier leader's job.
 	catchUp = 2 * time.Second
 	// patience is how long a machine may be unheard of or out of reach before it counts
 	// as offline, and how long a new leader waits before it finds any machine silent.
@@ -38,6 +38,12 @@ type steering struct {
 
 func (s steering) steer() {
 	s.spreadCancellation()
+	unknownFrom := s.GetVersion() + 1
+	if s.lostEnd {
+		unknownFrom = 0
+	}
+	s.l.withdrawUnknown(s.all, unknownFrom, s.mem, s.now)
+
 	for _, t := range s.targets {
 		for _, e := range t.runs {
 			if t.runsJobs && !job.Over(e.State) {
@@ -68,7 +74,7 @@ func (s steering) steer() {
 	case s.unsigned != nil:
 	case s.remediates():
 		s.remediate()
-	case s.Staged() && s.now.Before(s.l.since.Add(catchUp)):
+	case (s.Staged() || s.since.Before(s.l.since)) && s.now.Before(s.l.since.Add(catchUp)):
 		s.mem.await(s.l.since.Add(catchUp))
 	default:
 		s.roll()
@@ -96,11 +102,11 @@ func (s steering) withdrawEarlier() {
 
 // tell makes a call that ends a job on a machine, unless that has been done.
 func (l *leader) tell(c *call, m *machine, mem *memory, now time.Time) {
-	if until := mem.told[m.ID]; now.Before(until) {
-		if until.Sub(now) <= refusedAgain {
-			mem.await(until)
-		}
-	} else if l.reachable(m, mem, now) {
+	switch until := mem.told[m.ID]; {
+	case now.Before(until) && until.Sub(now) <= refusedAgain:
+		mem.await(until)
+	case now.Before(until) && c.verb == cancel && c.seen == nil: // it has confirmed, and no result says otherwise
+	case l.reachable(m, mem, now):
 		c.polled = m.polled
 		l.enqueue(c, mem)
 	}
@@ -116,10 +122,12 @@ func (s steering) spreadCancellation() {
 	}
 	// Between two runs, a machine would still take the next from any controller.
 	betweenRuns := s.cancelled && (s.remediates() || s.numbered())
+	// Whoever cancels a job again doubts what the results say.
+	repeated := s.cancelled && s.doc.Cancellation.Revision > 1
 	for node, runs := range s.all {
-		m := s.machine(node)
-		if betweenRuns || slices.ContainsFunc(runs, holds) {
-			s.cancelOn(s.target(m, false))
+		t := s.target(s.machine(node), false)
+		if betweenRuns || repeated || slices.ContainsFunc(runs, holds) || s.keepsCancelled(t) {
+			s.cancelOn(t)
 		}
 	}
 	if !s.cancelled || !s.SelfTimed() {
@@ -143,29 +151,22 @@ func (s steering) spreadCancellation() {
 	}
 }
 
+// keepsCancelled tells whether the results show that a machine still has a cancelled self-timed
+// job, or has it again.
+func (s steering) keepsCancelled(t target) bool {
+	return s.cancelled && s.SelfTimed() && t.entry != nil && (!job.Over(t.entry.State) || ranAfter(t.runs[0], t.entry))
+}
+
 func (s steering) cancelOn(t target) {
 	if job.InDeviceSet(t.polled) { // one call ends all that a poller has of the job
 		t = target{machine: s.world.machine(job.PollerOf(t.polled))}
 	}
 	c := &call{verb: cancel, Key: s.key(t, 0), of: s.held}
-	if s.cancelled && s.SelfTimed() && t.entry != nil && !job.Over(t.entry.State) {
+	if s.keepsCancelled(t) {
 		c.seen = t.entry // whose end the machine does not report
 	}
 	if t.runsJobs {
 		s.l.tell(c, t.machine, s.mem, s.now)
-	}
-}
-
-// forgotten withdraws a job that controllers no longer have from the machines that do:
-// those were away for as long as its cancellation was kept.
-func (l *leader) forgotten(id job.ID, mem *memory, now time.Time) {
-	for node, runs := range l.cfg.Results.Of(results.Job{ID: id}) {
-		i := slices.IndexFunc(runs, func(e *results.Entry) bool {
-			return e.Run == 0 && e.Version == runs[0].Version && e.State == jobv1.State_STATE_SCHEDULED
-		})
-		if m := l.world.target(node, runs[0].Polled); i >= 0 && m.runsJobs {
-			l.tell(&call{verb: withdraw, Key: runs[i].Key, seen: runs[i]}, m, mem, now)
-		}
 	}
 }
 
@@ -370,7 +371,8 @@ func (s steering) retries(t target) bool {
 	switch {
 	case denied && !s.mayRun(t.ID):
 		return false
-	case e.Finding == jobv1.Finding_FINDING_WITHDRAWN, s.standsBy() && (denied || e.Finding == jobv1.Finding_FINDING_OLDER):
+	case e.Finding == jobv1.Finding_FINDING_WITHDRAWN, e.Finding == jobv1.Finding_FINDING_LOST,
+		s.standsBy() && (denied || e.Finding == jobv1.Finding_FINDING_OLDER):
 		if t.online && t.since.After(refused) { // it may have been upgraded or mended
 			at = s.now
 		}

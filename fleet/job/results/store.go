@@ -84,6 +84,9 @@ type Entry struct {
 	gone       bool
 }
 
+// StoredAfter tells whether this controller has stored e later than other.
+func (e *Entry) StoredAfter(other *Entry) bool { return e.sequence > other.sequence }
+
 // runs are the results of one job.
 type runs struct {
 	Job
@@ -193,6 +196,17 @@ func (s *Store) Direct() map[Job]int64 {
 		}
 	}
 	return out
+}
+
+// ChangedSince lists the stored jobs that have got a result since a time.
+func (s *Store) ChangedSince(t time.Time) (ids []job.ID) {
+	defer s.reading()()
+	for j, r := range s.jobs {
+		if !j.Direct() && r.sequence >= uint64(max(t.UnixMicro(), 0)) { // sequence numbers follow the clock
+			ids = append(ids, j.ID)
+		}
+	}
+	return ids
 }
 
 // Touched lists the stored jobs whose results have changed after a sequence number,
