@@ -171,11 +171,12 @@ func (s jobService) Cancel(ctx context.Context, req *jobv1.JobRequest) (*jobv1.J
 		return nil, fault.New(fault.Denied, "job %s belongs to %s", j.ID.Short(), shown.GetAuthor()).Try("ask %s or an admin", shown.GetAuthor())
 	}
 	cancellation, err := j.Cancel(key)
-	// A machine that was found silent may still have a job that has stopped or failed.
+	// A machine that was found silent may still have a job that has stopped or failed. One that
+	// was rolled back may have a cancelled job, so the leader is given its cancellation again.
 	switch state := shown.GetState(); {
 	case err != nil:
 		return nil, err
-	case state == jobv1.JobState_JOB_STATE_CANCELLED:
+	case state == jobv1.JobState_JOB_STATE_CANCELLED && j.GetDirect():
 		return shown, nil
 	case state == jobv1.JobState_JOB_STATE_DONE, j.GetDirect() && dispatch.Ended(state):
 		return nil, hasEnded(shown)
@@ -270,6 +271,10 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 	d.Customers = j.whole.Customers
 	if d.Manifest, err = nextManifest(j.Header, d.author, time.Now()); err != nil {
 		return nil, err
+	}
+	if j.shown.GetJob().GetReason() == dispatch.LostEnd { // machines may have had the next version already
+		d.Manifest.Nonce = nil
+		d.Manifest.Version = 1
 	}
 	done := map[string]bool{}
 	for _, r := range j.shown.GetResults() {
