@@ -26,17 +26,9 @@ func newRestoreStory(t *testing.T) restoreStory {
 	return restoreStory{m, m.found()}
 }
 
-func (s restoreStory) writeFile(name, text string) string {
-	path := filepath.Join(s.dir, name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
-	return path
-}
-
 // policyFile lets every technician do everything, so that only a revocation keeps anybody out.
 func (s restoreStory) policyFile(comment string) string {
-	return s.writeFile("policy", "// "+comment+"\n"+`{"grants": [{"src": ["*"], "dst": ["*"], "verbs": ["*"], "users": ["*", "root"]}]}`)
+	return s.file("policy", "// "+comment+"\n"+`{"grants": [{"src": ["*"], "dst": ["*"], "verbs": ["*"], "users": ["*", "root"]}]}`)
 }
 
 func (s restoreStory) applyPolicy(comment string, readers ...*daemon) {
@@ -48,7 +40,8 @@ func (s restoreStory) applyPolicy(comment string, readers ...*daemon) {
 }
 
 func (s restoreStory) backUp() {
-	s.hq.must("backup", "--passphrase-file", s.writeFile("pass", "correct horse"), filepath.Join(s.dir, "mesh.age"))
+	_ = os.Remove(filepath.Join(s.dir, "mesh.age")) // there may be none yet
+	s.hq.must("backup", "--passphrase-file", s.file("pass", "correct horse"), filepath.Join(s.dir, "mesh.age"))
 }
 
 // restore replaces hq by its backup without starting it, and returns what the command has said.
@@ -91,19 +84,13 @@ func (s restoreStory) revokeBobAfterABackup(pc *daemon) (anna, bob *daemon) {
 	s.backUp()
 
 	anna = s.join(s.hq, "anna", "--role", "technician", "--admin")
-	anna.succeeds("revoke", "bob", "--yes")
+	anna.succeeds("revoke", "bob", "--reason", "left", "--yes")
 	s.hq.must("device", "set", "pc", "--tag", "+later", "--yes")
 	s.applyPolicy("after the backup", pc, anna)
 	return anna, bob
 }
 
-func hasRevokedBob(o *daemon) bool {
-	type technician struct {
-		Name    string
-		Revoked bool
-	}
-	return slices.Contains(read[[]technician](o, "technicians"), technician{"bob", true})
-}
+func hasRevokedBob(o *daemon) bool { return revokedByName(o)["bob"] }
 
 func awaitTags(o *daemon, tags ...string) {
 	o.mesh.t.Helper()
@@ -189,7 +176,7 @@ func TestGoingBackOnPurposeKeepsRevocations(t *testing.T) {
 	awaitProblem(anna, "not-recorded")
 
 	awaitProblem(s.hq, "revocations-kept")
-	s.hq.must("revoke", "bob", "--yes")
+	s.hq.must("revoke", "bob", "--reason", "left", "--yes")
 	awaitNoProblem(s.hq, "revocations-kept")
 	awaitNoProblem(pc, "revocations-kept", "critical")
 }

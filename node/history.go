@@ -118,7 +118,7 @@ func (m *member) offerHistory(ctx context.Context, to proposer.Controller, proto
 // turnedAway tells that a controller has proved its key and then closed the connection without an
 // answer, as it does with a key that it does not know.
 func turnedAway(err error) bool {
-	return err != nil && fault.KindOf(err) == fault.Unavailable && fault.Of(err).Reason == ""
+	return err != nil && fault.KindOf(err) == fault.Unavailable && slices.Contains([]string{"", "broken"}, fault.Of(err).Reason)
 }
 
 // offerAsStranger offers the log to a controller whose backup may be older than this machine.

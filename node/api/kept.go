@@ -40,7 +40,7 @@ func (m *Member) keptRevocations() []problem.Problem {
 	return []problem.Problem{{
 		Code: problem.RevocationsKept, Severity: problem.Warning, Args: []string{who, where, revoked[0]},
 		Summary: fmt.Sprintf("according to %s, a restore has lost the revocation of %s; it holds only on the machines that remember it", where, who),
-		Hint:    "warren revoke " + revoked[0] + ", to sign it again",
+		Hint:    "warren revoke " + revoked[0] + " --reason TEXT, to sign it again",
 	}}
 }
 
