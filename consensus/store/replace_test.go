@@ -37,7 +37,9 @@ func TestAReplacedStateReachesEveryController(t *testing.T) {
 }
 
 func TestReplaceRefusesABadSnapshotAndSurvivesACrash(t *testing.T) {
-	m, ctx, dir := statetest.New(t, "acme"), waittest.Context(t), t.TempDir()
+	m := statetest.New(t, "acme")
+	ctx := waittest.Context(t)
+	dir := t.TempDir()
 	s := start(t, config(dir, m.Node.ID(), &storetest.Network{}))
 	if err := s.Bootstrap(ctx, founding(t, m)); err != nil {
 		t.Fatal(err)
