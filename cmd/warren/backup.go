@@ -315,6 +315,9 @@ func (a *app) sayLosses(r *recovery.Restoration) {
 		}
 		a.say("Newer changes to invites, jobs, rules, sources, backup plans, secrets, tickets and the register are lost, as are newer audit records of sessions.")
 	}
+	if r.LeavesNoAdmin() {
+		a.say("warning: no admin's key survives: the admins worked from controllers, and this backup has none of their keys. Once the node is up, appoint an admin: %s technicians recover NAME --recovery-key FILE", a.self())
+	}
 	if old := r.TooOld(); len(old) > 0 {
 		a.say("warning: as far as the backup knows, the version of warren on %s is too old to remember a revocation that the controller does not get back; check warren technicians and warren devices afterwards", fault.FirstNames(old))
 	}

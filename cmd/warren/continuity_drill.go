@@ -26,10 +26,13 @@ restored. The continuity plan shows the last drill.`,
 		if err != nil {
 			return err
 		}
+		if r.GetNeedsRecoveryKey() {
+			a.say("warning: no admin's key would survive the loss of the controllers. You would need the recovery key, to open this backup and for %s technicians recover. Check that you have it, or add an admin on another machine.", a.self())
+		}
 		if a.json {
 			return a.printJSON(map[string]any{
 				"time": stamp(millis(r.GetTime())), "store": r.GetStore(), "controller": r.GetController(), "made": stamp(millis(r.GetMade())),
-				"machines": r.GetMachines(), "technicians": r.GetTechnicians(),
+				"machines": r.GetMachines(), "technicians": r.GetTechnicians(), "needs_recovery_key": r.GetNeedsRecoveryKey(),
 			})
 		}
 		a.say("The backup of controller %s in store %s opens. It was made at %s, and has %s and %s. The drill is recorded.", printable(r.GetController()), r.GetStore(),

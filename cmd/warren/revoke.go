@@ -65,8 +65,11 @@ controller, and the name stays taken until an admin revokes the machine.`,
 	return cmd
 }
 
-// sayMachineStays tells that the machine outlasts the revocation of who works from it.
-func (a *app) sayMachineStays(ctx context.Context, c *client.Local, r *warrenv1.RevokeResponse) {
+// sayWhatOutlasts tells that a technician's changes and machine outlast their revocation.
+func (a *app) sayWhatOutlasts(ctx context.Context, c *client.Local, r *warrenv1.RevokeResponse) {
+	if changed := r.GetChanged(); len(changed) > 0 {
+		a.say("Their latest changes to %s stay in force, and you vouch for them. If the key was stolen, check them with %s audit.", printable(fault.FirstNames(changed)), a.self())
+	}
 	if r.GetKind() != "technician" {
 		return
 	}
@@ -76,7 +79,7 @@ func (a *app) sayMachineStays(ctx context.Context, c *client.Local, r *warrenv1.
 			if t.GetKey() != r.GetId() {
 				continue
 			}
-			if d, err := c.Node.Device(ctx, &warrenv1.DeviceRequest{Device: t.GetNode()}); err == nil && !d.GetDevice().GetRevoked() {
+			if d, err := c.Node.Device(ctx, &warrenv1.DeviceRequest{Device: t.GetNode()}); err == nil && !d.GetDevice().GetRevoked() && d.GetDevice().GetRole() != "controller" {
 				node := printable(t.GetNode())
 				a.say("%s, the machine that %s works from, stays in the mesh. To remove it too: %s revoke %s --reason TEXT", node, name, a.self(), node)
 			}
@@ -131,7 +134,7 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 		return a.orWaiting(cmd.Context(), c, err)
 	}
 	if !a.json {
-		a.sayMachineStays(cmd.Context(), c, r)
+		a.sayWhatOutlasts(cmd.Context(), c, r)
 		a.sayWhatGoes(r)
 		if r.GetKind() != "technician" {
 			a.sayCustomersOf(cmd.Context(), c, r.GetId())

@@ -80,7 +80,7 @@ word: nobody can check it from another machine.`,
 			return a.table(head, rows)
 		}),
 	}
-	cmd.AddCommand(newTechniciansGrant(a), newTechniciansRemove(a), newTechniciansPassphrase(a))
+	cmd.AddCommand(newTechniciansGrant(a), newTechniciansRemove(a), newTechniciansPassphrase(a), newTechniciansRecover(a), newTechniciansReplaceRecoveryKey(a))
 	return cmd
 }
 

@@ -87,7 +87,7 @@ func (r *technicianRemoval) run(ctx context.Context, c *client.Local, args []str
 		return unknown
 	}
 	name := printable(who.GetName())
-	r.sayMachineStays(ctx, c, who)
+	r.sayWhatOutlasts(ctx, c, who)
 	r.sayStanding(name, all, unknown)
 	if len(work) < len(all.GetItems()) {
 		r.say("The name %s is taken out of the policy, so that no namesake gets their access.", name)
@@ -112,12 +112,12 @@ func (r *technicianRemoval) run(ctx context.Context, c *client.Local, args []str
 		r.say("Once a controller answers, finish with: %s technicians remove %s", r.self(), name)
 		return r.finish(who, all)
 	}
-	return r.handOver(ctx, c, who, work)
+	return r.handOver(ctx, c, args[0], who, work)
 }
 
 // handOver follows the revocation. It ends with an error if anything that was asked for has failed.
-func (r *technicianRemoval) handOver(ctx context.Context, c *client.Local, who *warrenv1.RevokeResponse, work []*endedItem) error {
-	req, name := &customerv1.HandOverRequest{Technician: who.GetName()}, printable(who.GetName())
+func (r *technicianRemoval) handOver(ctx context.Context, c *client.Local, nameOrKey string, who *warrenv1.RevokeResponse, work []*endedItem) error {
+	req, name := &customerv1.HandOverRequest{Technician: nameOrKey}, printable(nameOrKey)
 	if r.takeOver {
 		req.Take = mapped(work, (*endedItem).GetId)
 	}

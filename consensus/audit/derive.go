@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
@@ -69,6 +68,8 @@ func ofEntry(s *warrenv1.Statement, e *warrenv1.Entry) (warrenv1.AuditAct, []byt
 		return warrenv1.AuditAct_AUDIT_ACT_MACHINE_ADMITTED, node(body.Device.GetKey()), nil
 	case *warrenv1.Entry_Policy:
 		return warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED, nil, nil
+	case *warrenv1.Entry_RecoveryKey:
+		return warrenv1.AuditAct_AUDIT_ACT_RECOVERY_KEY_REPLACED, body.RecoveryKey.GetKey(), nil
 	case *warrenv1.Entry_Admission:
 		var c warrenv1.Claim
 		err := proto.Unmarshal(body.Admission.GetClaim().GetPayload(), &c)
@@ -123,6 +124,8 @@ func Entry(before, after *trust.Log, s *warrenv1.Statement) (*warrenv1.AuditReco
 		m := body.Mandate
 		r.Target = Technician(after, target)
 		r.After = values("customer", m.GetCustomer(), "tags", strings.Join(m.GetTags(), ","), "sites", strings.Join(m.GetSites(), ","))
+	case *warrenv1.Entry_RecoveryKey:
+		r.Target = keyholder(after, target)
 	case *warrenv1.Entry_Controller:
 		r.Target = Machine(after, identity.NodeID(target))
 		r.Before, r.After = values("controller", "false"), values("controller", "true")
@@ -255,7 +258,7 @@ func keyholder(log *trust.Log, key []byte) *warrenv1.AuditParty {
 	if _, ok := log.Technician(key); ok {
 		return Technician(log, key)
 	}
-	if bytes.Equal(log.RecoveryKey(), key) {
+	if log.WasRecoveryKey(key) {
 		return &warrenv1.AuditParty{Kind: warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_RECOVERY_KEY, Id: key, Name: "recovery key"}
 	}
 	return Machine(log, identity.NodeIDOf(key))

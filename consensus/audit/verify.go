@@ -367,7 +367,7 @@ func restsOnLog(a warrenv1.AuditAct) bool {
 		warrenv1.AuditAct_AUDIT_ACT_MACHINE_RENEWED, warrenv1.AuditAct_AUDIT_ACT_TECHNICIAN_ADMITTED,
 		warrenv1.AuditAct_AUDIT_ACT_CONTROLLER_NAMED, warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED,
 		warrenv1.AuditAct_AUDIT_ACT_MANAGER_NAMED, warrenv1.AuditAct_AUDIT_ACT_MANAGER_REMOVED,
-		warrenv1.AuditAct_AUDIT_ACT_MESH_FOUNDED:
+		warrenv1.AuditAct_AUDIT_ACT_MESH_FOUNDED, warrenv1.AuditAct_AUDIT_ACT_RECOVERY_KEY_REPLACED:
 		return true
 	default:
 		return false

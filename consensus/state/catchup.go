@@ -7,6 +7,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
+	"warren/consensus/command"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 )
@@ -65,6 +66,9 @@ func (ch *change) catchUp(longer *trust.Log) error {
 		if _, joined := next.Device(claim.claim.Node); joined {
 			ch.decide(claim, admitted, nil)
 		}
+	}
+	if next.HasRecoveryRecords() {
+		ch.meta.format = max(ch.meta.format, command.RecoverySince)
 	}
 	ch.grow(next)
 	return nil

@@ -92,6 +92,9 @@ func (ch *change) appendAll(entries []*warrenv1.Statement) error {
 	if next.HasProviderRecords() && ch.meta.commands() < command.ProvidersSince {
 		return fmt.Errorf("%w: the entry is of format %d, in force is %d", ErrEarly, command.ProvidersSince, ch.meta.commands())
 	}
+	if next.HasRecoveryRecords() && ch.meta.commands() < command.RecoverySince {
+		return fmt.Errorf("%w: the entry is of format %d, in force is %d", ErrEarly, command.RecoverySince, ch.meta.commands())
+	}
 	if err := vouchesForAll(log, entries); err != nil {
 		return err
 	}

@@ -55,6 +55,9 @@ func code[V any](c *coder, value *V) {
 	case *link:
 		c.fixed(v.hash[:])
 		c.statement(&v.statement)
+	case *replacedKey:
+		c.bytes(&v.key)
+		number(c, &v.entry)
 	case *Device:
 		c.device(v)
 	case *Technician:

@@ -60,7 +60,8 @@ type Log struct {
 	size    int        // of the entries
 	signed  time.Time
 
-	newerRecords, providerRecords bool
+	newerRecords, providerRecords, recoveryRecords bool
+	replacedKeys                                   []replacedKey
 
 	devices   tree[Device]          // by NodeID
 	listing   tree[identity.NodeID] // by name, 0, NodeID

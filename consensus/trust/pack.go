@@ -85,7 +85,10 @@ func (l *Log) code(c *coder) {
 	c.bytes((*[]byte)(&l.recovery))
 	c.prefix(&l.ipv4)
 	c.time(&l.signed)
-	c.flag(&l.newerRecords, &l.providerRecords)
+	c.flag(&l.newerRecords, &l.providerRecords, &l.recoveryRecords)
+	if l.recoveryRecords { // other logs keep the layout that older versions read
+		list(c, &l.replacedKeys)
+	}
 	t := &l.thresholds
 	number(c, &t.admin, &t.controller, &t.device, &t.gateway, &t.policy)
 	number(c, &l.size, &l.admins, &l.folded.size, &l.changes.size)

@@ -107,7 +107,7 @@ func (w *writer) technician(m *warrenv1.TechnicianRecord) error {
 	switch {
 	case w.folded.has(kindTechnician, t.Key):
 		return fmt.Errorf("%w: the key of technician %s; a new one is needed", ErrRevoked, t.Name)
-	case w.technicians.has(t.Key) || t.Key.Equal(w.recovery) || w.isNodeKey(t.Key):
+	case w.technicians.has(t.Key) || w.WasRecoveryKey(t.Key) || w.isNodeKey(t.Key):
 		return fmt.Errorf("%w: the key of technician %s", ErrDuplicate, t.Name)
 	}
 	if key, ok := w.technicianNames.get([]byte(t.Name)); ok && !w.folded.has(kindTechnician, []byte(key)) {
@@ -243,7 +243,7 @@ func (w *writer) device(d Device) error {
 		return CheckName(d.Name)
 	case w.folded.has(kindNode, d.ID[:]):
 		return fmt.Errorf("%w: machine %s; it needs a new key", ErrRevoked, d.ID.Short())
-	case w.devices.has(d.ID[:]) || w.technicians.has(d.Key) || d.Key.Equal(w.recovery):
+	case w.devices.has(d.ID[:]) || w.technicians.has(d.Key) || w.WasRecoveryKey(d.Key):
 		return fmt.Errorf("%w: the key of device %s", ErrDuplicate, d.Name)
 	case !w.hostAddress(d.IPv4):
 		return fmt.Errorf("%w: IPv4 address %s is none of %s", ErrInvalid, d.IPv4, w.ipv4)

@@ -20,9 +20,12 @@ const MaxVouchers = 64
 func (l *Log) Vouchers(key []byte) ([]*warrenv1.Statement, error) {
 	var way []*warrenv1.Statement
 	for range MaxVouchers {
-		if l.recovery.Equal(ed25519.PublicKey(key)) {
-			genesis, _ := l.entries.get(ordinal(0))
-			return append([]*warrenv1.Statement{genesis.statement}, way...), l.Err()
+		if generation := l.recoveryGeneration(key); generation >= 0 {
+			start := []*warrenv1.Statement{l.entryAt(0)}
+			for _, replaced := range l.replacedKeys[:generation] {
+				start = append(start, l.entryAt(replaced.entry))
+			}
+			return append(start, way...), l.Err()
 		}
 		t, ok := l.technicians.get(key)
 		if !ok {
@@ -45,8 +48,9 @@ func (l *Log) Vouchers(key []byte) ([]*warrenv1.Statement, error) {
 // far as signatures tell. What was revoked since, he learns with the whole log
 // when he is let in. It is an invite.Log.
 type Vouched struct {
-	genesis *Log
-	known   map[string]Technician
+	genesis  *Log
+	recovery ed25519.PublicKey
+	known    map[string]Technician
 }
 
 // OpenVouchers verifies what Vouchers gave, against the mesh id that a link
@@ -62,7 +66,7 @@ func OpenVouchers(mesh identity.MeshID, vouchers []*warrenv1.Statement) (*Vouche
 	if err != nil {
 		return nil, err
 	}
-	v := &Vouched{genesis: l, known: map[string]Technician{}}
+	v := &Vouched{genesis: l, recovery: l.recovery, known: map[string]Technician{}}
 	for _, t := range l.Technicians() {
 		v.known[string(t.Key)] = t
 	}
@@ -79,12 +83,16 @@ func (v *Vouched) add(s *warrenv1.Statement) error {
 	if err != nil {
 		return err
 	}
+	if next := d.entry.GetRecoveryKey(); next != nil && d.signers.Has(v.recovery) {
+		v.recovery = next.GetKey()
+		return nil
+	}
 	m := d.entry.GetTechnician()
 	if m == nil {
 		return fmt.Errorf("%w: a voucher that is no technician's record", ErrInvalid)
 	}
 	for _, key := range d.signers {
-		if key.Equal(v.genesis.recovery) {
+		if key.Equal(v.recovery) {
 			continue
 		}
 		if _, admin, err := v.Inviter(key, d.time()); err != nil || !admin {

@@ -15,11 +15,13 @@ import (
 	"warren/node/caller"
 	"warren/node/documents"
 	"warren/node/host"
+	"warren/node/records"
 )
 
 type keys struct {
 	caller    caller.Keys
 	documents *documents.Client
+	records   *records.Editor
 	// changed has one where what admins see may be out of date.
 	changed chan struct{}
 	// changing is held while the key's file is replaced, and telling while its document is.
@@ -30,7 +32,11 @@ type keys struct {
 func Feature() host.Feature {
 	k := &keys{changed: make(chan struct{}, 1)}
 	return host.Feature{
-		Open: func(h host.Host) { k.caller, k.documents = h.Caller, h.Documents },
+		Open: func(h host.Host) {
+			k.caller = h.Caller
+			k.documents = h.Documents
+			k.records = h.Records
+		},
 		Parts: func() ([]host.Part, error) {
 			return []host.Part{{Name: "key protection", Run: k.run, Optional: true}}, nil
 		},
@@ -43,7 +49,11 @@ func Feature() host.Feature {
 // run tells the controllers what could not be told when the passphrase was set or removed.
 func (k *keys) run(ctx context.Context) error {
 	if _, err := k.caller.Files.Technician(); errors.Is(err, fs.ErrNotExist) {
-		return nil
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-k.changed: // the recovery key has appointed somebody here, who has set a passphrase
+		}
 	}
 	backoff := retry.Backoff{First: 2 * time.Second, Max: 10 * time.Minute}
 	for retry.PauseOrWake(ctx, backoff.Next(), k.changed) {

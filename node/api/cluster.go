@@ -62,7 +62,7 @@ func (s ClusterService) Order(ctx context.Context, req *warrenv1.OrderRequest) (
 	if c.Kind == command.MeshFounded || c.Kind == command.FormatRaised {
 		return nil, fault.New(fault.Denied, "nobody passes on %s", c.Kind)
 	}
-	revision, err := s.Cluster.Local.Propose(ctx, c.Body)
+	revision, err := s.Cluster.ProposeHere(ctx, c.Body)
 	return &warrenv1.OrderResponse{Revision: revision}, err
 }
 

@@ -236,7 +236,7 @@ func (s *ControllerService) Propose(ctx context.Context, req *warrenv1.ProposeRe
 }
 
 // mayOrder: machines a technician works from, and controllers, hand in what
-// people sign; every other machine its own farewell only.
+// people sign; every other machine only its own farewell, and what the recovery key has signed.
 func (s *ControllerService) mayOrder(peer peertls.Peer, c command.Command) error {
 	if c.Kind == command.InviteClaimed || c.Kind == command.MeshFounded || c.Kind == command.FormatRaised {
 		return fault.New(fault.Denied, "a member does not order %s", c.Kind)
@@ -248,6 +248,9 @@ func (s *ControllerService) mayOrder(peer peertls.Peer, c command.Command) error
 	}
 	if t, ok := log.TechnicianOfNode(peer.ID); ok && !t.Revoked || log.IsController(peer.ID) {
 		return cmp.Or(s.mayWriteRows(c), takesNoName(log, c))
+	}
+	if signedByRecoveryKey(log, c) {
+		return nil
 	}
 	if body, ok := c.Body.(*warrenv1.Revoked); ok && len(body.GetMore()) == 0 {
 		var m warrenv1.Revocation

@@ -95,7 +95,7 @@ func (m *Member) problems(ctx context.Context) []problem.Problem {
 			Hint:    "any new change by an admin, if the one who signed the last was revoked since; " + problem.AfterRollback + "compare warren device on other machines",
 		})
 	}
-	out = slices.Concat(out, m.older(), m.keptRevocations())
+	out = slices.Concat(out, m.older(), m.keptRevocations(), m.recoveredAdmins(time.Now()), m.unvouchedChanges())
 	if m.Problems != nil {
 		out = append(out, m.Problems()...)
 	}
@@ -111,7 +111,7 @@ func (m *Member) advised(list []problem.Problem) []problem.Problem {
 	for i, p := range list {
 		switch p.Code {
 		case problem.OneController, problem.OneVoter, problem.TwoVoters, problem.OneAdmin, problem.AdminOnController,
-			problem.SameKey, problem.AuditContradicted, problem.AuditRefuted, problem.AuditUnsettled, problem.RevocationsKept:
+			problem.SameKey, problem.AuditContradicted, problem.AuditRefuted, problem.AuditUnsettled, problem.RevocationsKept, problem.AdminRecovered:
 			list[i].Hint = "on an admin's machine: " + p.Hint
 		default: // anybody can follow it
 		}
@@ -261,10 +261,16 @@ func (m *Member) peersDown(ctx context.Context) []problem.Problem {
 }
 
 // technicianOut says that the person who works from this machine was revoked,
-// and the machine was not.
+// and the machine was not, or that their key is lost.
 func (m *Member) technicianOut() []problem.Problem {
 	t, ok := m.log().TechnicianOfNode(m.Self)
-	if !ok || !t.Revoked {
+	if !ok {
+		return nil
+	}
+	if !t.Revoked {
+		return m.keyLost(t)
+	}
+	if m.log().IsController(m.Self) { // the founder has left, and the controller is still needed
 		return nil
 	}
 	return []problem.Problem{{

@@ -104,6 +104,7 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 		}
 	}
 	if t.technician != nil {
+		out.Changed = m.View.Now().Log.LastChangedBy(t.technician.Key)
 		if t.device != nil {
 			out.Kind = "node and technician"
 		} else {

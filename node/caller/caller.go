@@ -14,6 +14,7 @@ import (
 	"warren/node/passphrase"
 	"warren/node/peertls"
 	"warren/node/platform"
+	"warren/node/problem"
 	"warren/node/statedir"
 	"warren/node/view"
 )
@@ -80,8 +81,12 @@ type Keys struct {
 func (k Keys) Kept(ctx context.Context) (t trust.Technician, none statedir.Technician, _ error) {
 	kept, err := k.Files.Technician()
 	if errors.Is(err, fs.ErrNotExist) {
+		hint := "again on the machine that you joined from as a technician"
+		if lost, _ := k.View.Now().Log.TechnicianOfNode(k.Self); lost.Admin {
+			hint += "; if no admin's key is left, " + problem.AppointAdmin
+		}
 		return t, none, fault.New(fault.Denied, "no technician works from this machine").
-			Try("again on the machine that you joined from as a technician").Because("no-technician").Says(fault.NoTechnician)
+			Try("%s", hint).Because("no-technician").Says(fault.NoTechnician)
 	}
 	if err != nil {
 		return t, none, err

@@ -4,12 +4,10 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/base32"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net/netip"
-	"strings"
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
@@ -81,7 +79,7 @@ func Found(h statedir.Files, f Founding) (statedir.Member, error) {
 	if err := h.SaveTechnician(statedir.Technician{Seed: owner.Seed(), UID: f.UID}); err != nil {
 		return statedir.Member{}, err
 	}
-	if err := writeRecovery(h, f.Mesh, log.Mesh(), recoveryKey); err != nil {
+	if err := platform.WriteSecret(h.Dir().Recovery(), statedir.RecoveryText(f.Mesh, log.Mesh().String(), recoveryKey)); err != nil {
 		return statedir.Member{}, err
 	}
 	cache, err := view.Open(log.Mesh(), emptied{h.View()})
@@ -166,26 +164,6 @@ func found(f Founding, node identity.NodeKey, owner ed25519.PrivateKey, recovery
 		}
 	}
 	return log, text, nil
-}
-
-func writeRecovery(h statedir.Files, name string, mesh identity.MeshID, key ed25519.PrivateKey) error {
-	code := base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(key.Seed())
-	var groups []string
-	for len(code) > 4 {
-		groups = append(groups, code[:4])
-		code = code[4:]
-	}
-	groups = append(groups, code)
-	text := fmt.Sprintf(`Recovery key of the warren mesh %q
-mesh id %s
-
-%s
-
-Who holds this key can revoke anyone and take the mesh over when every admin
-key is lost. Print it or write it down, keep it away from any computer, and
-delete this file.
-`, name, mesh, strings.Join(groups, "-"))
-	return platform.WriteSecret(h.Dir().Recovery(), []byte(text))
 }
 
 // emptied forgets what a founding that did not finish left behind.

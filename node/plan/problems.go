@@ -77,7 +77,7 @@ func (b *builder) admins() {
 	if len(admins) == 0 {
 		b.report(problem.Problem{
 			Code: problem.NoAdmin, Severity: problem.Critical,
-			Summary: "the mesh has no admin, so nobody can change it",
+			Summary: "the mesh has no admin, so nobody can change it", Hint: problem.AppointAdmin,
 		})
 		return
 	}

@@ -91,6 +91,9 @@ const (
 	NoAdmin           Code = "no-admin"
 	AdminOnController Code = "admin-on-controller" // name, controller
 	OneAdmin          Code = "one-admin"           // name
+	AdminRecovered Code = "admin-recovered" // name, day
+	TechnicianKeyLost Code = "technician-key-lost" // name
+	ChangesUnvouched Code = "changes-unvouched" // name of their signer
 	SecretsUnreadable Code = "secrets-unreadable"  // the command that applies them
 	SecretsExposed    Code = "secrets-exposed"     // former controllers, the command that applies them
 	RegisterCopy      Code = "register-copy"       // the reason, in English
@@ -129,3 +132,6 @@ const (
 	AuditDropped      Code = "audit-dropped"      // how many notes
 	AuditResumed      Code = "audit-resumed"      // controller, day
 )
+
+// AppointAdmin is the hint for a mesh in which no admin's key is left.
+const AppointAdmin = "warren technicians recover NAME --recovery-key FILE"

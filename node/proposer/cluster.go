@@ -51,7 +51,7 @@ func (c *Cluster) Propose(ctx context.Context, body proto.Message) (uint64, erro
 	}
 	var revision uint64
 	err = c.lead(ctx, Patience, func(ctx context.Context) error {
-		revision, err = c.Local.Propose(ctx, body)
+		revision, err = c.ProposeHere(ctx, body)
 		return err
 	}, func(ctx context.Context, at *client.Controller) error {
 		res, err := at.Council.Order(ctx, &warrenv1.OrderRequest{Command: raw})

@@ -213,27 +213,5 @@ func (c *Cluster) Reconcile(ctx context.Context) error {
 		}
 		errs = append(errs, c.Store.AddReplica(ctx, id))
 	}
-	return errors.Join(append(errs, c.raise(ctx))...)
-}
-
-// raise brings the newest format of commands into force that every controller
-// with a copy of the log knows. While one does not answer, nothing is raised.
-func (c *Cluster) raise(ctx context.Context) error {
-	in := c.Store.State().Snapshot().Format()
-	if in >= command.NewestWritten {
-		return nil
-	}
-	lowest := uint32(command.NewestWritten)
-	for _, v := range c.Store.Voters() {
-		s, err := c.standing(ctx, v.Node)
-		if err != nil {
-			return nil
-		}
-		lowest = min(lowest, s.GetFormat())
-	}
-	if lowest <= in {
-		return nil
-	}
-	_, err := c.Local.Propose(ctx, &warrenv1.FormatRaised{Format: lowest})
-	return err
+	return errors.Join(append(errs, c.raiseFormat(ctx, command.NewestWritten))...)
 }

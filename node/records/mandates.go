@@ -14,6 +14,7 @@ import (
 	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/node/fault"
+	"warren/node/view"
 )
 
 // Append orders the entries that sign gives for the newest log. Where others sign at the same moment,
@@ -26,6 +27,10 @@ func (e *Editor) Append(ctx context.Context, sign func(*trust.Log) ([]*warrenv1.
 			return err
 		}
 		_, err = e.Propose(ctx, &warrenv1.EntriesAppended{Entries: entries})
+		if errors.Is(err, state.ErrEarly) {
+			return fault.New(fault.Unavailable, "this needs every controller to be up, with this version of warren and no update under way").
+				Because("early").Try("again in a few minutes; warren controllers lists them")
+		}
 		if !errors.Is(err, state.ErrStale) {
 			return err
 		}
@@ -34,6 +39,20 @@ func (e *Editor) Append(ctx context.Context, sign func(*trust.Log) ([]*warrenv1.
 		}
 	}
 	return fault.New(fault.Unavailable, "too many changes at once").Try("again")
+}
+
+// SigningEntry is the argument of Append for one entry. trust.Log.Draft lists the bodies.
+func SigningEntry(body any, keys ...ed25519.PrivateKey) func(*trust.Log) ([]*warrenv1.Statement, error) {
+	return func(log *trust.Log) ([]*warrenv1.Statement, error) {
+		entry, err := trust.SignEntry(log.Draft(time.Now(), body), keys...)
+		if err == nil {
+			_, err = log.Append(entry)
+		}
+		if err != nil {
+			return nil, Unchangeable(cmp.Or(errors.Unwrap(err), err)) // without the entry's number
+		}
+		return []*warrenv1.Statement{entry}, nil
+	}
 }
 
 // MandateRecord is what an admin signs to give a technician a mandate, while p is in force.
@@ -84,10 +103,27 @@ func (e *Editor) AlignMandates(ctx context.Context, key ed25519.PrivateKey, p *p
 	})
 }
 
-// FollowRevocation is AlignMandates after technicians were revoked. That holds by itself, so a failure
-// is only logged. The next policy, or warren technicians remove, makes up for it.
-func (e *Editor) FollowRevocation(ctx context.Context, key ed25519.PrivateKey) {
+// FinishRevocation withdraws the mandates of revoked technicians. It also vouches for their latest
+// changes, which newcomers would otherwise ignore, with a change that leaves this machine as it is.
+func (e *Editor) FinishRevocation(ctx context.Context, key ed25519.PrivateKey) error {
 	if err := e.AlignMandates(ctx, key, e.View.Now().Policy); err != nil {
-		e.Log.Warn("the mandates of a revoked technician were not withdrawn", "err", err)
+		return err
+	}
+
+	_, err := e.Amend(ctx, key, func(now view.Now) (Amendment, error) {
+		if _, unvouched := now.Log.UnvouchedSigner(); !unvouched {
+			return Amendment{}, nil
+		}
+		self, _ := now.Log.Device(e.Documents.Caller.Self)
+		return Amendment{Members: []*warrenv1.MemberChange{{Node: self.ID[:], Owner: &self.Owner}}}, nil
+	})
+	return err
+}
+
+// FollowRevocation is FinishRevocation right after a revocation. That holds by itself, so a failure
+// is only logged, and warren technicians remove makes up for it.
+func (e *Editor) FollowRevocation(ctx context.Context, key ed25519.PrivateKey) {
+	if err := e.FinishRevocation(ctx, key); err != nil {
+		e.Log.Warn("the mandates and changes of a revoked technician were not settled", "err", err)
 	}
 }

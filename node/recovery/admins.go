@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"io"
 	"regexp"
+	"slices"
 	"time"
 
 	"filippo.io/age"
@@ -30,6 +31,14 @@ func AdminKeys(log *trust.Log, now time.Time) (out []ed25519.PublicKey) {
 		out = append(out, key)
 	}
 	return out
+}
+
+// AdminOutlivesControllers tells that some admin works from a machine that is no controller.
+func AdminOutlivesControllers(log *trust.Log) bool {
+	return slices.ContainsFunc(log.Technicians(), func(t trust.Technician) bool {
+		machine, _ := log.Device(t.Node)
+		return t.Admin && policy.InForce(t, time.Now()) && !machine.Gone() && !log.IsController(t.Node)
+	})
 }
 
 // recipients are the keys as age takes those of SSH, so that the age program can open the file.

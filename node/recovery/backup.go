@@ -109,6 +109,9 @@ func (r *Restoration) Log() *trust.Log { return r.state.Log() }
 // Removed are the controllers that lose their right to order.
 func (r *Restoration) Removed() []string { return names(r.others) }
 
+// LeavesNoAdmin tells that every admin's key was on a controller, and that the backup has none.
+func (r *Restoration) LeavesNoAdmin() bool { return !r.admin && !AdminOutlivesControllers(r.Log()) }
+
 // TooOld names the members that, as far as the backup knows, run a version which can forget a revocation.
 func (r *Restoration) TooOld() []string {
 	remembers := map[string]bool{}

@@ -64,10 +64,7 @@ func fence(log *trust.Log, list []trust.Device, reason string, technician []byte
 
 func signer(log *trust.Log, technician []byte, recovery ed25519.PrivateKey) (ed25519.PrivateKey, error) {
 	if recovery != nil {
-		if public, _ := recovery.Public().(ed25519.PublicKey); !public.Equal(log.RecoveryKey()) {
-			return nil, errors.New("the recovery key given is another mesh's")
-		}
-		return recovery, nil
+		return recovery, log.CheckRecoveryKey(recovery)
 	}
 	if len(technician) == ed25519.SeedSize {
 		key := ed25519.NewKeyFromSeed(technician)

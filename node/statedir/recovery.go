@@ -3,12 +3,33 @@ package statedir
 import (
 	"crypto/ed25519"
 	"encoding/base32"
+	"fmt"
 	"strings"
 	"unicode"
 
 	"warren/consensus/policy"
 	"warren/node/fault"
 )
+
+// RecoveryText is the file of a recovery key, for the mesh with that name and ID.
+func RecoveryText(name, mesh string, key ed25519.PrivateKey) []byte {
+	code := base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(key.Seed())
+	var groups []string
+	for len(code) > 4 {
+		groups = append(groups, code[:4])
+		code = code[4:]
+	}
+	groups = append(groups, code)
+	return fmt.Appendf(nil, `Recovery key of the warren mesh %q
+mesh id %s
+
+%s
+
+Who holds this key can revoke anyone and take the mesh over when every admin
+key is lost. Print it or write it down, keep it away from any computer, and
+delete this file.
+`, name, mesh, strings.Join(groups, "-"))
+}
 
 // ReadRecoveryKey finds the key in the text that init wrote, or in what somebody
 // has typed from paper: in one line or several, with anything between its groups.

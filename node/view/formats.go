@@ -128,6 +128,9 @@ func (c *Cache) Unready(format uint32, self identity.NodeID) (older, silent []st
 // Needs is the oldest format with which a member can read the log and the policy. It is 0
 // where any will do.
 func (n Now) Needs() uint32 {
+	if n.Log != nil && n.Log.HasRecoveryRecords() {
+		return command.RecoverySince
+	}
 	if n.Log != nil && n.Log.HasProviderRecords() {
 		return command.ProvidersSince
 	}

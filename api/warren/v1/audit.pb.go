@@ -59,6 +59,8 @@ const (
 	// From format 13 on.
 	AuditAct_AUDIT_ACT_MANAGER_NAMED   AuditAct = 22
 	AuditAct_AUDIT_ACT_MANAGER_REMOVED AuditAct = 23
+	// From format 14 on.
+	AuditAct_AUDIT_ACT_RECOVERY_KEY_REPLACED AuditAct = 24
 )
 
 // Enum value maps for AuditAct.
@@ -88,32 +90,34 @@ var (
 		21: "AUDIT_ACT_SITE_CHANGED",
 		22: "AUDIT_ACT_MANAGER_NAMED",
 		23: "AUDIT_ACT_MANAGER_REMOVED",
+		24: "AUDIT_ACT_RECOVERY_KEY_REPLACED",
 	}
 	AuditAct_value = map[string]int32{
-		"AUDIT_ACT_UNSPECIFIED":         0,
-		"AUDIT_ACT_MESH_FOUNDED":        1,
-		"AUDIT_ACT_INVITE_MADE":         2,
-		"AUDIT_ACT_INVITE_REVOKED":      3,
-		"AUDIT_ACT_MACHINE_CLAIMED":     4,
-		"AUDIT_ACT_CLAIM_REFUSED":       5,
-		"AUDIT_ACT_CLAIM_REJECTED":      6,
-		"AUDIT_ACT_MACHINE_ADMITTED":    7,
-		"AUDIT_ACT_MACHINE_RENEWED":     8,
-		"AUDIT_ACT_MACHINE_REVOKED":     9,
-		"AUDIT_ACT_TECHNICIAN_ADMITTED": 10,
-		"AUDIT_ACT_TECHNICIAN_REVOKED":  11,
-		"AUDIT_ACT_CONTROLLER_NAMED":    12,
-		"AUDIT_ACT_POLICY_REPLACED":     13,
-		"AUDIT_ACT_SESSION_OPENED":      14,
-		"AUDIT_ACT_SESSION_ENDED":       15,
-		"AUDIT_ACT_SESSION_REFUSED":     16,
-		"AUDIT_ACT_CONTROLLER_REMOVED":  17,
-		"AUDIT_ACT_SESSION_NOTED":       18,
-		"AUDIT_ACT_MACHINE_CHANGED":     19,
-		"AUDIT_ACT_DOCUMENT_CHANGED":    20,
-		"AUDIT_ACT_SITE_CHANGED":        21,
-		"AUDIT_ACT_MANAGER_NAMED":       22,
-		"AUDIT_ACT_MANAGER_REMOVED":     23,
+		"AUDIT_ACT_UNSPECIFIED":           0,
+		"AUDIT_ACT_MESH_FOUNDED":          1,
+		"AUDIT_ACT_INVITE_MADE":           2,
+		"AUDIT_ACT_INVITE_REVOKED":        3,
+		"AUDIT_ACT_MACHINE_CLAIMED":       4,
+		"AUDIT_ACT_CLAIM_REFUSED":         5,
+		"AUDIT_ACT_CLAIM_REJECTED":        6,
+		"AUDIT_ACT_MACHINE_ADMITTED":      7,
+		"AUDIT_ACT_MACHINE_RENEWED":       8,
+		"AUDIT_ACT_MACHINE_REVOKED":       9,
+		"AUDIT_ACT_TECHNICIAN_ADMITTED":   10,
+		"AUDIT_ACT_TECHNICIAN_REVOKED":    11,
+		"AUDIT_ACT_CONTROLLER_NAMED":      12,
+		"AUDIT_ACT_POLICY_REPLACED":       13,
+		"AUDIT_ACT_SESSION_OPENED":        14,
+		"AUDIT_ACT_SESSION_ENDED":         15,
+		"AUDIT_ACT_SESSION_REFUSED":       16,
+		"AUDIT_ACT_CONTROLLER_REMOVED":    17,
+		"AUDIT_ACT_SESSION_NOTED":         18,
+		"AUDIT_ACT_MACHINE_CHANGED":       19,
+		"AUDIT_ACT_DOCUMENT_CHANGED":      20,
+		"AUDIT_ACT_SITE_CHANGED":          21,
+		"AUDIT_ACT_MANAGER_NAMED":         22,
+		"AUDIT_ACT_MANAGER_REMOVED":       23,
+		"AUDIT_ACT_RECOVERY_KEY_REPLACED": 24,
 	}
 )
 
@@ -2403,7 +2407,7 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\x05chain\x18\x01 \x01(\v2\x14.warren.v1.NoteChainR\x05chain\x12.\n" +
 	"\awaiting\x18\x02 \x03(\v2\x14.warren.v1.StatementR\awaiting\x12\x18\n" +
 	"\adropped\x18\x03 \x01(\x04R\adropped\x12#\n" +
-	"\x04open\x18\x04 \x03(\v2\x0f.warren.v1.NoteR\x04open*\xe6\x05\n" +
+	"\x04open\x18\x04 \x03(\v2\x0f.warren.v1.NoteR\x04open*\x8b\x06\n" +
 	"\bAuditAct\x12\x19\n" +
 	"\x15AUDIT_ACT_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16AUDIT_ACT_MESH_FOUNDED\x10\x01\x12\x19\n" +
@@ -2429,7 +2433,8 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\x1aAUDIT_ACT_DOCUMENT_CHANGED\x10\x14\x12\x1a\n" +
 	"\x16AUDIT_ACT_SITE_CHANGED\x10\x15\x12\x1b\n" +
 	"\x17AUDIT_ACT_MANAGER_NAMED\x10\x16\x12\x1d\n" +
-	"\x19AUDIT_ACT_MANAGER_REMOVED\x10\x17*\xc2\x02\n" +
+	"\x19AUDIT_ACT_MANAGER_REMOVED\x10\x17\x12#\n" +
+	"\x1fAUDIT_ACT_RECOVERY_KEY_REPLACED\x10\x18*\xc2\x02\n" +
 	"\x0eAuditPartyKind\x12 \n" +
 	"\x1cAUDIT_PARTY_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15AUDIT_PARTY_KIND_MESH\x10\x01\x12\x1c\n" +

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: warren/v1/key.proto
 
-// The passphrase of a technician's key.
+// The passphrase of a technician's key, and the uses of the recovery key.
 
 package warrenv1
 
@@ -23,6 +23,260 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type RecoverRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The seed of the recovery key, which is never stored.
+	Recovery []byte `protobuf:"bytes,2,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	// The names of the technicians to revoke.
+	Revoke []string `protobuf:"bytes,3,rep,name=revoke,proto3" json:"revoke,omitempty"`
+	// The local user who gets the key, if the caller is root.
+	Uid           int64 `protobuf:"varint,4,opt,name=uid,proto3" json:"uid,omitempty"`
+	DryRun        bool  `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoverRequest) Reset() {
+	*x = RecoverRequest{}
+	mi := &file_warren_v1_key_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoverRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoverRequest) ProtoMessage() {}
+
+func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_key_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoverRequest.ProtoReflect.Descriptor instead.
+func (*RecoverRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_key_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *RecoverRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RecoverRequest) GetRecovery() []byte {
+	if x != nil {
+		return x.Recovery
+	}
+	return nil
+}
+
+func (x *RecoverRequest) GetRevoke() []string {
+	if x != nil {
+		return x.Revoke
+	}
+	return nil
+}
+
+func (x *RecoverRequest) GetUid() int64 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *RecoverRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type RecoverResponse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Revoked []*RevokeResponse      `protobuf:"bytes,1,rep,name=revoked,proto3" json:"revoked,omitempty"`
+	// The technician whose key this machine has lost. That key is revoked too.
+	Lost          *RevokeResponse `protobuf:"bytes,2,opt,name=lost,proto3" json:"lost,omitempty"`
+	OtherAdmins   []string        `protobuf:"bytes,3,rep,name=other_admins,json=otherAdmins,proto3" json:"other_admins,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoverResponse) Reset() {
+	*x = RecoverResponse{}
+	mi := &file_warren_v1_key_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoverResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoverResponse) ProtoMessage() {}
+
+func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_key_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoverResponse.ProtoReflect.Descriptor instead.
+func (*RecoverResponse) Descriptor() ([]byte, []int) {
+	return file_warren_v1_key_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RecoverResponse) GetRevoked() []*RevokeResponse {
+	if x != nil {
+		return x.Revoked
+	}
+	return nil
+}
+
+func (x *RecoverResponse) GetLost() *RevokeResponse {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
+func (x *RecoverResponse) GetOtherAdmins() []string {
+	if x != nil {
+		return x.OtherAdmins
+	}
+	return nil
+}
+
+type ReplaceRecoveryKeyRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The seed of the old key.
+	Recovery []byte `protobuf:"bytes,1,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	// The public half of the new key.
+	Next          []byte `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	DryRun        bool   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceRecoveryKeyRequest) Reset() {
+	*x = ReplaceRecoveryKeyRequest{}
+	mi := &file_warren_v1_key_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceRecoveryKeyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceRecoveryKeyRequest) ProtoMessage() {}
+
+func (x *ReplaceRecoveryKeyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_key_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceRecoveryKeyRequest.ProtoReflect.Descriptor instead.
+func (*ReplaceRecoveryKeyRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_key_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ReplaceRecoveryKeyRequest) GetRecovery() []byte {
+	if x != nil {
+		return x.Recovery
+	}
+	return nil
+}
+
+func (x *ReplaceRecoveryKeyRequest) GetNext() []byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *ReplaceRecoveryKeyRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type ReplaceRecoveryKeyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mesh          string                 `protobuf:"bytes,1,opt,name=mesh,proto3" json:"mesh,omitempty"`
+	MeshId        string                 `protobuf:"bytes,2,opt,name=mesh_id,json=meshId,proto3" json:"mesh_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceRecoveryKeyResponse) Reset() {
+	*x = ReplaceRecoveryKeyResponse{}
+	mi := &file_warren_v1_key_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceRecoveryKeyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceRecoveryKeyResponse) ProtoMessage() {}
+
+func (x *ReplaceRecoveryKeyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_key_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceRecoveryKeyResponse.ProtoReflect.Descriptor instead.
+func (*ReplaceRecoveryKeyResponse) Descriptor() ([]byte, []int) {
+	return file_warren_v1_key_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ReplaceRecoveryKeyResponse) GetMesh() string {
+	if x != nil {
+		return x.Mesh
+	}
+	return ""
+}
+
+func (x *ReplaceRecoveryKeyResponse) GetMeshId() string {
+	if x != nil {
+		return x.MeshId
+	}
+	return ""
+}
+
 type KeyRequest struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Passphrase string                 `protobuf:"bytes,1,opt,name=passphrase,proto3" json:"passphrase,omitempty"`
@@ -38,7 +292,7 @@ type KeyRequest struct {
 
 func (x *KeyRequest) Reset() {
 	*x = KeyRequest{}
-	mi := &file_warren_v1_key_proto_msgTypes[0]
+	mi := &file_warren_v1_key_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -50,7 +304,7 @@ func (x *KeyRequest) String() string {
 func (*KeyRequest) ProtoMessage() {}
 
 func (x *KeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_key_proto_msgTypes[0]
+	mi := &file_warren_v1_key_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -63,7 +317,7 @@ func (x *KeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRequest.ProtoReflect.Descriptor instead.
 func (*KeyRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_key_proto_rawDescGZIP(), []int{0}
+	return file_warren_v1_key_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *KeyRequest) GetPassphrase() string {
@@ -109,7 +363,7 @@ type KeyState struct {
 
 func (x *KeyState) Reset() {
 	*x = KeyState{}
-	mi := &file_warren_v1_key_proto_msgTypes[1]
+	mi := &file_warren_v1_key_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -121,7 +375,7 @@ func (x *KeyState) String() string {
 func (*KeyState) ProtoMessage() {}
 
 func (x *KeyState) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_key_proto_msgTypes[1]
+	mi := &file_warren_v1_key_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -134,7 +388,7 @@ func (x *KeyState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyState.ProtoReflect.Descriptor instead.
 func (*KeyState) Descriptor() ([]byte, []int) {
-	return file_warren_v1_key_proto_rawDescGZIP(), []int{1}
+	return file_warren_v1_key_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *KeyState) GetTechnician() string {
@@ -182,7 +436,7 @@ type ProtectedKeys struct {
 
 func (x *ProtectedKeys) Reset() {
 	*x = ProtectedKeys{}
-	mi := &file_warren_v1_key_proto_msgTypes[2]
+	mi := &file_warren_v1_key_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -194,7 +448,7 @@ func (x *ProtectedKeys) String() string {
 func (*ProtectedKeys) ProtoMessage() {}
 
 func (x *ProtectedKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_key_proto_msgTypes[2]
+	mi := &file_warren_v1_key_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -207,7 +461,7 @@ func (x *ProtectedKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProtectedKeys.ProtoReflect.Descriptor instead.
 func (*ProtectedKeys) Descriptor() ([]byte, []int) {
-	return file_warren_v1_key_proto_rawDescGZIP(), []int{2}
+	return file_warren_v1_key_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ProtectedKeys) GetTechnicians() []string {
@@ -221,7 +475,24 @@ var File_warren_v1_key_proto protoreflect.FileDescriptor
 
 const file_warren_v1_key_proto_rawDesc = "" +
 	"\n" +
-	"\x13warren/v1/key.proto\x12\twarren.v1\"v\n" +
+	"\x13warren/v1/key.proto\x12\twarren.v1\x1a\x15warren/v1/local.proto\"\x83\x01\n" +
+	"\x0eRecoverRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
+	"\brecovery\x18\x02 \x01(\fR\brecovery\x12\x16\n" +
+	"\x06revoke\x18\x03 \x03(\tR\x06revoke\x12\x10\n" +
+	"\x03uid\x18\x04 \x01(\x03R\x03uid\x12\x17\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"\x98\x01\n" +
+	"\x0fRecoverResponse\x123\n" +
+	"\arevoked\x18\x01 \x03(\v2\x19.warren.v1.RevokeResponseR\arevoked\x12-\n" +
+	"\x04lost\x18\x02 \x01(\v2\x19.warren.v1.RevokeResponseR\x04lost\x12!\n" +
+	"\fother_admins\x18\x03 \x03(\tR\votherAdmins\"d\n" +
+	"\x19ReplaceRecoveryKeyRequest\x12\x1a\n" +
+	"\brecovery\x18\x01 \x01(\fR\brecovery\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\fR\x04next\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"I\n" +
+	"\x1aReplaceRecoveryKeyResponse\x12\x12\n" +
+	"\x04mesh\x18\x01 \x01(\tR\x04mesh\x12\x17\n" +
+	"\amesh_id\x18\x02 \x01(\tR\x06meshId\"v\n" +
 	"\n" +
 	"KeyRequest\x12\x1e\n" +
 	"\n" +
@@ -239,14 +510,16 @@ const file_warren_v1_key_proto_rawDesc = "" +
 	"\x05until\x18\x04 \x01(\x03R\x05until\x12\x16\n" +
 	"\x06untold\x18\x05 \x01(\bR\x06untold\"1\n" +
 	"\rProtectedKeys\x12 \n" +
-	"\vtechnicians\x18\x01 \x03(\tR\vtechnicians2\x9f\x02\n" +
+	"\vtechnicians\x18\x01 \x03(\tR\vtechnicians2\xc4\x03\n" +
 	"\n" +
 	"KeyService\x121\n" +
 	"\x03Get\x12\x15.warren.v1.KeyRequest\x1a\x13.warren.v1.KeyState\x124\n" +
 	"\x06Unlock\x12\x15.warren.v1.KeyRequest\x1a\x13.warren.v1.KeyState\x122\n" +
 	"\x04Lock\x12\x15.warren.v1.KeyRequest\x1a\x13.warren.v1.KeyState\x12;\n" +
 	"\rSetPassphrase\x12\x15.warren.v1.KeyRequest\x1a\x13.warren.v1.KeyState\x127\n" +
-	"\x04List\x12\x15.warren.v1.KeyRequest\x1a\x18.warren.v1.ProtectedKeysB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
+	"\x04List\x12\x15.warren.v1.KeyRequest\x1a\x18.warren.v1.ProtectedKeys\x12@\n" +
+	"\aRecover\x12\x19.warren.v1.RecoverRequest\x1a\x1a.warren.v1.RecoverResponse\x12a\n" +
+	"\x12ReplaceRecoveryKey\x12$.warren.v1.ReplaceRecoveryKeyRequest\x1a%.warren.v1.ReplaceRecoveryKeyResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
 var (
 	file_warren_v1_key_proto_rawDescOnce sync.Once
@@ -260,28 +533,39 @@ func file_warren_v1_key_proto_rawDescGZIP() []byte {
 	return file_warren_v1_key_proto_rawDescData
 }
 
-var file_warren_v1_key_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_warren_v1_key_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_warren_v1_key_proto_goTypes = []any{
-	(*KeyRequest)(nil),    // 0: warren.v1.KeyRequest
-	(*KeyState)(nil),      // 1: warren.v1.KeyState
-	(*ProtectedKeys)(nil), // 2: warren.v1.ProtectedKeys
+	(*RecoverRequest)(nil),             // 0: warren.v1.RecoverRequest
+	(*RecoverResponse)(nil),            // 1: warren.v1.RecoverResponse
+	(*ReplaceRecoveryKeyRequest)(nil),  // 2: warren.v1.ReplaceRecoveryKeyRequest
+	(*ReplaceRecoveryKeyResponse)(nil), // 3: warren.v1.ReplaceRecoveryKeyResponse
+	(*KeyRequest)(nil),                 // 4: warren.v1.KeyRequest
+	(*KeyState)(nil),                   // 5: warren.v1.KeyState
+	(*ProtectedKeys)(nil),              // 6: warren.v1.ProtectedKeys
+	(*RevokeResponse)(nil),             // 7: warren.v1.RevokeResponse
 }
 var file_warren_v1_key_proto_depIdxs = []int32{
-	0, // 0: warren.v1.KeyService.Get:input_type -> warren.v1.KeyRequest
-	0, // 1: warren.v1.KeyService.Unlock:input_type -> warren.v1.KeyRequest
-	0, // 2: warren.v1.KeyService.Lock:input_type -> warren.v1.KeyRequest
-	0, // 3: warren.v1.KeyService.SetPassphrase:input_type -> warren.v1.KeyRequest
-	0, // 4: warren.v1.KeyService.List:input_type -> warren.v1.KeyRequest
-	1, // 5: warren.v1.KeyService.Get:output_type -> warren.v1.KeyState
-	1, // 6: warren.v1.KeyService.Unlock:output_type -> warren.v1.KeyState
-	1, // 7: warren.v1.KeyService.Lock:output_type -> warren.v1.KeyState
-	1, // 8: warren.v1.KeyService.SetPassphrase:output_type -> warren.v1.KeyState
-	2, // 9: warren.v1.KeyService.List:output_type -> warren.v1.ProtectedKeys
-	5, // [5:10] is the sub-list for method output_type
-	0, // [0:5] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	7, // 0: warren.v1.RecoverResponse.revoked:type_name -> warren.v1.RevokeResponse
+	7, // 1: warren.v1.RecoverResponse.lost:type_name -> warren.v1.RevokeResponse
+	4, // 2: warren.v1.KeyService.Get:input_type -> warren.v1.KeyRequest
+	4, // 3: warren.v1.KeyService.Unlock:input_type -> warren.v1.KeyRequest
+	4, // 4: warren.v1.KeyService.Lock:input_type -> warren.v1.KeyRequest
+	4, // 5: warren.v1.KeyService.SetPassphrase:input_type -> warren.v1.KeyRequest
+	4, // 6: warren.v1.KeyService.List:input_type -> warren.v1.KeyRequest
+	0, // 7: warren.v1.KeyService.Recover:input_type -> warren.v1.RecoverRequest
+	2, // 8: warren.v1.KeyService.ReplaceRecoveryKey:input_type -> warren.v1.ReplaceRecoveryKeyRequest
+	5, // 9: warren.v1.KeyService.Get:output_type -> warren.v1.KeyState
+	5, // 10: warren.v1.KeyService.Unlock:output_type -> warren.v1.KeyState
+	5, // 11: warren.v1.KeyService.Lock:output_type -> warren.v1.KeyState
+	5, // 12: warren.v1.KeyService.SetPassphrase:output_type -> warren.v1.KeyState
+	6, // 13: warren.v1.KeyService.List:output_type -> warren.v1.ProtectedKeys
+	1, // 14: warren.v1.KeyService.Recover:output_type -> warren.v1.RecoverResponse
+	3, // 15: warren.v1.KeyService.ReplaceRecoveryKey:output_type -> warren.v1.ReplaceRecoveryKeyResponse
+	9, // [9:16] is the sub-list for method output_type
+	2, // [2:9] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_key_proto_init() }
@@ -289,13 +573,14 @@ func file_warren_v1_key_proto_init() {
 	if File_warren_v1_key_proto != nil {
 		return
 	}
+	file_warren_v1_local_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_key_proto_rawDesc), len(file_warren_v1_key_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

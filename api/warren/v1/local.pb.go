@@ -1460,7 +1460,9 @@ type RevokeResponse struct {
 	// it when they are back. Empty with dry_run.
 	Outcome string `protobuf:"bytes,4,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	// The caller is a manager, so the machine's record ends and its name stays taken.
-	Removal       bool `protobuf:"varint,5,opt,name=removal,proto3" json:"removal,omitempty"`
+	Removal bool `protobuf:"varint,5,opt,name=removal,proto3" json:"removal,omitempty"`
+	// The machines and sites that the technician was the last to change. Those changes stay in force.
+	Changed       []string `protobuf:"bytes,6,rep,name=changed,proto3" json:"changed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1528,6 +1530,13 @@ func (x *RevokeResponse) GetRemoval() bool {
 		return x.Removal
 	}
 	return false
+}
+
+func (x *RevokeResponse) GetChanged() []string {
+	if x != nil {
+		return x.Changed
+	}
+	return nil
 }
 
 type TechniciansRequest struct {
@@ -4625,13 +4634,14 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1e\n" +
 	"\n" +
 	"technician\x18\x04 \x01(\bR\n" +
-	"technician\"|\n" +
+	"technician\"\x96\x01\n" +
 	"\x0eRevokeResponse\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x18\n" +
 	"\aoutcome\x18\x04 \x01(\tR\aoutcome\x12\x18\n" +
-	"\aremoval\x18\x05 \x01(\bR\aremoval\"\x14\n" +
+	"\aremoval\x18\x05 \x01(\bR\aremoval\x12\x18\n" +
+	"\achanged\x18\x06 \x03(\tR\achanged\"\x14\n" +
 	"\x12TechniciansRequest\"N\n" +
 	"\x13TechniciansResponse\x127\n" +
 	"\vtechnicians\x18\x01 \x03(\v2\x15.warren.v1.TechnicianR\vtechnicians\"\xbc\x01\n" +

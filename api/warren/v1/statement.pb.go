@@ -324,6 +324,7 @@ type Entry struct {
 	//	*Entry_Admission
 	//	*Entry_Renewal
 	//	*Entry_Mandate
+	//	*Entry_RecoveryKey
 	Body          isEntry_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -466,6 +467,15 @@ func (x *Entry) GetMandate() *MandateRecord {
 	return nil
 }
 
+func (x *Entry) GetRecoveryKey() *RecoveryKeyRecord {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_RecoveryKey); ok {
+			return x.RecoveryKey
+		}
+	}
+	return nil
+}
+
 type isEntry_Body interface {
 	isEntry_Body()
 }
@@ -503,6 +513,11 @@ type Entry_Mandate struct {
 	Mandate *MandateRecord `protobuf:"bytes,17,opt,name=mandate,proto3,oneof"`
 }
 
+type Entry_RecoveryKey struct {
+	// From format 14 on.
+	RecoveryKey *RecoveryKeyRecord `protobuf:"bytes,18,opt,name=recovery_key,json=recoveryKey,proto3,oneof"`
+}
+
 func (*Entry_Genesis) isEntry_Body() {}
 
 func (*Entry_Technician) isEntry_Body() {}
@@ -518,6 +533,54 @@ func (*Entry_Admission) isEntry_Body() {}
 func (*Entry_Renewal) isEntry_Body() {}
 
 func (*Entry_Mandate) isEntry_Body() {}
+
+func (*Entry_RecoveryKey) isEntry_Body() {}
+
+// RecoveryKeyRecord replaces the recovery key. The old key signs it together with the admins.
+type RecoveryKeyRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The new Ed25519 public key.
+	Key           []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoveryKeyRecord) Reset() {
+	*x = RecoveryKeyRecord{}
+	mi := &file_warren_v1_statement_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveryKeyRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveryKeyRecord) ProtoMessage() {}
+
+func (x *RecoveryKeyRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_statement_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveryKeyRecord.ProtoReflect.Descriptor instead.
+func (*RecoveryKeyRecord) Descriptor() ([]byte, []int) {
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RecoveryKeyRecord) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
 
 // Genesis founds a mesh. The hash of its entry is the mesh id.
 type Genesis struct {
@@ -538,7 +601,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_warren_v1_statement_proto_msgTypes[3]
+	mi := &file_warren_v1_statement_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -550,7 +613,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[3]
+	mi := &file_warren_v1_statement_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -563,7 +626,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{3}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Genesis) GetName() string {
@@ -623,7 +686,7 @@ type Thresholds struct {
 
 func (x *Thresholds) Reset() {
 	*x = Thresholds{}
-	mi := &file_warren_v1_statement_proto_msgTypes[4]
+	mi := &file_warren_v1_statement_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -635,7 +698,7 @@ func (x *Thresholds) String() string {
 func (*Thresholds) ProtoMessage() {}
 
 func (x *Thresholds) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[4]
+	mi := &file_warren_v1_statement_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -648,7 +711,7 @@ func (x *Thresholds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Thresholds.ProtoReflect.Descriptor instead.
 func (*Thresholds) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{4}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Thresholds) GetAdmin() uint32 {
@@ -706,7 +769,7 @@ type TechnicianRecord struct {
 
 func (x *TechnicianRecord) Reset() {
 	*x = TechnicianRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[5]
+	mi := &file_warren_v1_statement_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -718,7 +781,7 @@ func (x *TechnicianRecord) String() string {
 func (*TechnicianRecord) ProtoMessage() {}
 
 func (x *TechnicianRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[5]
+	mi := &file_warren_v1_statement_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -731,7 +794,7 @@ func (x *TechnicianRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TechnicianRecord.ProtoReflect.Descriptor instead.
 func (*TechnicianRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{5}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TechnicianRecord) GetName() string {
@@ -807,7 +870,7 @@ type MandateRecord struct {
 
 func (x *MandateRecord) Reset() {
 	*x = MandateRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[6]
+	mi := &file_warren_v1_statement_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -819,7 +882,7 @@ func (x *MandateRecord) String() string {
 func (*MandateRecord) ProtoMessage() {}
 
 func (x *MandateRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[6]
+	mi := &file_warren_v1_statement_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -832,7 +895,7 @@ func (x *MandateRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MandateRecord.ProtoReflect.Descriptor instead.
 func (*MandateRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{6}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *MandateRecord) GetTechnician() []byte {
@@ -902,7 +965,7 @@ type ControllerRecord struct {
 
 func (x *ControllerRecord) Reset() {
 	*x = ControllerRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[7]
+	mi := &file_warren_v1_statement_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -914,7 +977,7 @@ func (x *ControllerRecord) String() string {
 func (*ControllerRecord) ProtoMessage() {}
 
 func (x *ControllerRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[7]
+	mi := &file_warren_v1_statement_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -927,7 +990,7 @@ func (x *ControllerRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerRecord.ProtoReflect.Descriptor instead.
 func (*ControllerRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{7}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ControllerRecord) GetKey() []byte {
@@ -969,7 +1032,7 @@ type DeviceRecord struct {
 
 func (x *DeviceRecord) Reset() {
 	*x = DeviceRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[8]
+	mi := &file_warren_v1_statement_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -981,7 +1044,7 @@ func (x *DeviceRecord) String() string {
 func (*DeviceRecord) ProtoMessage() {}
 
 func (x *DeviceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[8]
+	mi := &file_warren_v1_statement_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -994,7 +1057,7 @@ func (x *DeviceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceRecord.ProtoReflect.Descriptor instead.
 func (*DeviceRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{8}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeviceRecord) GetKey() []byte {
@@ -1123,7 +1186,7 @@ type PolicyRecord struct {
 
 func (x *PolicyRecord) Reset() {
 	*x = PolicyRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[9]
+	mi := &file_warren_v1_statement_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1135,7 +1198,7 @@ func (x *PolicyRecord) String() string {
 func (*PolicyRecord) ProtoMessage() {}
 
 func (x *PolicyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[9]
+	mi := &file_warren_v1_statement_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1148,7 +1211,7 @@ func (x *PolicyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRecord.ProtoReflect.Descriptor instead.
 func (*PolicyRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{9}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PolicyRecord) GetHash() []byte {
@@ -1178,7 +1241,7 @@ type Admission struct {
 
 func (x *Admission) Reset() {
 	*x = Admission{}
-	mi := &file_warren_v1_statement_proto_msgTypes[10]
+	mi := &file_warren_v1_statement_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1190,7 +1253,7 @@ func (x *Admission) String() string {
 func (*Admission) ProtoMessage() {}
 
 func (x *Admission) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[10]
+	mi := &file_warren_v1_statement_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1203,7 +1266,7 @@ func (x *Admission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admission.ProtoReflect.Descriptor instead.
 func (*Admission) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{10}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Admission) GetInvite() *Statement {
@@ -1232,7 +1295,7 @@ type Renewal struct {
 
 func (x *Renewal) Reset() {
 	*x = Renewal{}
-	mi := &file_warren_v1_statement_proto_msgTypes[11]
+	mi := &file_warren_v1_statement_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1244,7 +1307,7 @@ func (x *Renewal) String() string {
 func (*Renewal) ProtoMessage() {}
 
 func (x *Renewal) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[11]
+	mi := &file_warren_v1_statement_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1257,7 +1320,7 @@ func (x *Renewal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renewal.ProtoReflect.Descriptor instead.
 func (*Renewal) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{11}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Renewal) GetStatement() *Statement {
@@ -1284,7 +1347,7 @@ type StillHere struct {
 
 func (x *StillHere) Reset() {
 	*x = StillHere{}
-	mi := &file_warren_v1_statement_proto_msgTypes[12]
+	mi := &file_warren_v1_statement_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1296,7 +1359,7 @@ func (x *StillHere) String() string {
 func (*StillHere) ProtoMessage() {}
 
 func (x *StillHere) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[12]
+	mi := &file_warren_v1_statement_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1309,7 +1372,7 @@ func (x *StillHere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StillHere.ProtoReflect.Descriptor instead.
 func (*StillHere) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{12}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StillHere) GetMesh() []byte {
@@ -1366,7 +1429,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_warren_v1_statement_proto_msgTypes[13]
+	mi := &file_warren_v1_statement_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1378,7 +1441,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[13]
+	mi := &file_warren_v1_statement_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1391,7 +1454,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{13}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Change) GetMesh() []byte {
@@ -1479,7 +1542,7 @@ type MemberChange struct {
 
 func (x *MemberChange) Reset() {
 	*x = MemberChange{}
-	mi := &file_warren_v1_statement_proto_msgTypes[14]
+	mi := &file_warren_v1_statement_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1491,7 +1554,7 @@ func (x *MemberChange) String() string {
 func (*MemberChange) ProtoMessage() {}
 
 func (x *MemberChange) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[14]
+	mi := &file_warren_v1_statement_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1504,7 +1567,7 @@ func (x *MemberChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberChange.ProtoReflect.Descriptor instead.
 func (*MemberChange) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{14}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MemberChange) GetNode() []byte {
@@ -1596,7 +1659,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_warren_v1_statement_proto_msgTypes[15]
+	mi := &file_warren_v1_statement_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1608,7 +1671,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[15]
+	mi := &file_warren_v1_statement_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1621,7 +1684,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{15}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Removal) GetTime() int64 {
@@ -1654,7 +1717,7 @@ type ClientRecord struct {
 
 func (x *ClientRecord) Reset() {
 	*x = ClientRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[16]
+	mi := &file_warren_v1_statement_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1666,7 +1729,7 @@ func (x *ClientRecord) String() string {
 func (*ClientRecord) ProtoMessage() {}
 
 func (x *ClientRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[16]
+	mi := &file_warren_v1_statement_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1679,7 +1742,7 @@ func (x *ClientRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientRecord.ProtoReflect.Descriptor instead.
 func (*ClientRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{16}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ClientRecord) GetGateway() []byte {
@@ -1724,7 +1787,7 @@ type SiteChange struct {
 
 func (x *SiteChange) Reset() {
 	*x = SiteChange{}
-	mi := &file_warren_v1_statement_proto_msgTypes[17]
+	mi := &file_warren_v1_statement_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1736,7 +1799,7 @@ func (x *SiteChange) String() string {
 func (*SiteChange) ProtoMessage() {}
 
 func (x *SiteChange) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[17]
+	mi := &file_warren_v1_statement_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1749,7 +1812,7 @@ func (x *SiteChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteChange.ProtoReflect.Descriptor instead.
 func (*SiteChange) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{17}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SiteChange) GetSite() string {
@@ -1825,7 +1888,7 @@ type RouteRecord struct {
 
 func (x *RouteRecord) Reset() {
 	*x = RouteRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[18]
+	mi := &file_warren_v1_statement_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1837,7 +1900,7 @@ func (x *RouteRecord) String() string {
 func (*RouteRecord) ProtoMessage() {}
 
 func (x *RouteRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[18]
+	mi := &file_warren_v1_statement_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1850,7 +1913,7 @@ func (x *RouteRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteRecord.ProtoReflect.Descriptor instead.
 func (*RouteRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{18}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RouteRecord) GetPrefix() string {
@@ -1907,7 +1970,7 @@ type HostRecord struct {
 
 func (x *HostRecord) Reset() {
 	*x = HostRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[19]
+	mi := &file_warren_v1_statement_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1919,7 +1982,7 @@ func (x *HostRecord) String() string {
 func (*HostRecord) ProtoMessage() {}
 
 func (x *HostRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[19]
+	mi := &file_warren_v1_statement_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1932,7 +1995,7 @@ func (x *HostRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostRecord.ProtoReflect.Descriptor instead.
 func (*HostRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{19}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *HostRecord) GetName() string {
@@ -1996,7 +2059,7 @@ type ExitRecord struct {
 
 func (x *ExitRecord) Reset() {
 	*x = ExitRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[20]
+	mi := &file_warren_v1_statement_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +2071,7 @@ func (x *ExitRecord) String() string {
 func (*ExitRecord) ProtoMessage() {}
 
 func (x *ExitRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[20]
+	mi := &file_warren_v1_statement_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +2084,7 @@ func (x *ExitRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExitRecord.ProtoReflect.Descriptor instead.
 func (*ExitRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{20}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ExitRecord) GetName() string {
@@ -2048,7 +2111,7 @@ type TextList struct {
 
 func (x *TextList) Reset() {
 	*x = TextList{}
-	mi := &file_warren_v1_statement_proto_msgTypes[21]
+	mi := &file_warren_v1_statement_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2060,7 +2123,7 @@ func (x *TextList) String() string {
 func (*TextList) ProtoMessage() {}
 
 func (x *TextList) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[21]
+	mi := &file_warren_v1_statement_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2073,7 +2136,7 @@ func (x *TextList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TextList.ProtoReflect.Descriptor instead.
 func (*TextList) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{21}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TextList) GetValues() []string {
@@ -2101,7 +2164,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_warren_v1_statement_proto_msgTypes[22]
+	mi := &file_warren_v1_statement_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2113,7 +2176,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[22]
+	mi := &file_warren_v1_statement_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2126,7 +2189,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{22}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Revocation) GetMesh() []byte {
@@ -2188,7 +2251,7 @@ type Keys struct {
 
 func (x *Keys) Reset() {
 	*x = Keys{}
-	mi := &file_warren_v1_statement_proto_msgTypes[23]
+	mi := &file_warren_v1_statement_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2200,7 +2263,7 @@ func (x *Keys) String() string {
 func (*Keys) ProtoMessage() {}
 
 func (x *Keys) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[23]
+	mi := &file_warren_v1_statement_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2213,7 +2276,7 @@ func (x *Keys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keys.ProtoReflect.Descriptor instead.
 func (*Keys) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{23}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Keys) GetMesh() []byte {
@@ -2296,7 +2359,7 @@ type Endpoints struct {
 
 func (x *Endpoints) Reset() {
 	*x = Endpoints{}
-	mi := &file_warren_v1_statement_proto_msgTypes[24]
+	mi := &file_warren_v1_statement_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2371,7 @@ func (x *Endpoints) String() string {
 func (*Endpoints) ProtoMessage() {}
 
 func (x *Endpoints) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[24]
+	mi := &file_warren_v1_statement_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2384,7 @@ func (x *Endpoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoints.ProtoReflect.Descriptor instead.
 func (*Endpoints) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{24}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Endpoints) GetMesh() []byte {
@@ -2398,7 +2461,7 @@ type Rendezvous struct {
 
 func (x *Rendezvous) Reset() {
 	*x = Rendezvous{}
-	mi := &file_warren_v1_statement_proto_msgTypes[25]
+	mi := &file_warren_v1_statement_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2410,7 +2473,7 @@ func (x *Rendezvous) String() string {
 func (*Rendezvous) ProtoMessage() {}
 
 func (x *Rendezvous) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[25]
+	mi := &file_warren_v1_statement_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2423,7 +2486,7 @@ func (x *Rendezvous) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rendezvous.ProtoReflect.Descriptor instead.
 func (*Rendezvous) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{25}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Rendezvous) GetCertificate() []byte {
@@ -2492,7 +2555,7 @@ type Invite struct {
 
 func (x *Invite) Reset() {
 	*x = Invite{}
-	mi := &file_warren_v1_statement_proto_msgTypes[26]
+	mi := &file_warren_v1_statement_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2504,7 +2567,7 @@ func (x *Invite) String() string {
 func (*Invite) ProtoMessage() {}
 
 func (x *Invite) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[26]
+	mi := &file_warren_v1_statement_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2517,7 +2580,7 @@ func (x *Invite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invite.ProtoReflect.Descriptor instead.
 func (*Invite) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{26}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Invite) GetMesh() []byte {
@@ -2680,7 +2743,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_warren_v1_statement_proto_msgTypes[27]
+	mi := &file_warren_v1_statement_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2692,7 +2755,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[27]
+	mi := &file_warren_v1_statement_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2705,7 +2768,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{27}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Claim) GetMesh() []byte {
@@ -2793,7 +2856,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_warren_v1_statement_proto_msgTypes[28]
+	mi := &file_warren_v1_statement_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2805,7 +2868,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[28]
+	mi := &file_warren_v1_statement_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2818,7 +2881,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{28}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Rejection) GetMesh() []byte {
@@ -2881,7 +2944,7 @@ type Offer struct {
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_warren_v1_statement_proto_msgTypes[29]
+	mi := &file_warren_v1_statement_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2893,7 +2956,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[29]
+	mi := &file_warren_v1_statement_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2906,7 +2969,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{29}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Offer) GetMesh() []byte {
@@ -3017,7 +3080,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_warren_v1_statement_proto_msgTypes[30]
+	mi := &file_warren_v1_statement_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3029,7 +3092,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[30]
+	mi := &file_warren_v1_statement_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3042,7 +3105,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{30}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Answer) GetOffer() []byte {
@@ -3093,7 +3156,7 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"signatures\";\n" +
 	"\tSignature\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1c\n" +
-	"\tsignature\x18\x02 \x01(\fR\tsignature\"\xa9\x04\n" +
+	"\tsignature\x18\x02 \x01(\fR\tsignature\"\xec\x04\n" +
 	"\x05Entry\x12\x16\n" +
 	"\x06parent\x18\x01 \x01(\fR\x06parent\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x12\n" +
@@ -3111,8 +3174,11 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\x06policy\x18\x0e \x01(\v2\x17.warren.v1.PolicyRecordH\x00R\x06policy\x124\n" +
 	"\tadmission\x18\x0f \x01(\v2\x14.warren.v1.AdmissionH\x00R\tadmission\x12.\n" +
 	"\arenewal\x18\x10 \x01(\v2\x12.warren.v1.RenewalH\x00R\arenewal\x124\n" +
-	"\amandate\x18\x11 \x01(\v2\x18.warren.v1.MandateRecordH\x00R\amandateB\x06\n" +
-	"\x04body\"\xe3\x01\n" +
+	"\amandate\x18\x11 \x01(\v2\x18.warren.v1.MandateRecordH\x00R\amandate\x12A\n" +
+	"\frecovery_key\x18\x12 \x01(\v2\x1c.warren.v1.RecoveryKeyRecordH\x00R\vrecoveryKeyB\x06\n" +
+	"\x04body\"%\n" +
+	"\x11RecoveryKeyRecord\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\"\xe3\x01\n" +
 	"\aGenesis\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\afounder\x18\x02 \x01(\v2\x1b.warren.v1.TechnicianRecordR\afounder\x12!\n" +
@@ -3386,81 +3452,83 @@ func file_warren_v1_statement_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_v1_statement_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_warren_v1_statement_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_warren_v1_statement_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_warren_v1_statement_proto_goTypes = []any{
-	(Ownership)(0),           // 0: warren.v1.Ownership
-	(Support)(0),             // 1: warren.v1.Support
-	(RevocationKind)(0),      // 2: warren.v1.RevocationKind
-	(*Statement)(nil),        // 3: warren.v1.Statement
-	(*Signature)(nil),        // 4: warren.v1.Signature
-	(*Entry)(nil),            // 5: warren.v1.Entry
-	(*Genesis)(nil),          // 6: warren.v1.Genesis
-	(*Thresholds)(nil),       // 7: warren.v1.Thresholds
-	(*TechnicianRecord)(nil), // 8: warren.v1.TechnicianRecord
-	(*MandateRecord)(nil),    // 9: warren.v1.MandateRecord
-	(*ControllerRecord)(nil), // 10: warren.v1.ControllerRecord
-	(*DeviceRecord)(nil),     // 11: warren.v1.DeviceRecord
-	(*PolicyRecord)(nil),     // 12: warren.v1.PolicyRecord
-	(*Admission)(nil),        // 13: warren.v1.Admission
-	(*Renewal)(nil),          // 14: warren.v1.Renewal
-	(*StillHere)(nil),        // 15: warren.v1.StillHere
-	(*Change)(nil),           // 16: warren.v1.Change
-	(*MemberChange)(nil),     // 17: warren.v1.MemberChange
-	(*Removal)(nil),          // 18: warren.v1.Removal
-	(*ClientRecord)(nil),     // 19: warren.v1.ClientRecord
-	(*SiteChange)(nil),       // 20: warren.v1.SiteChange
-	(*RouteRecord)(nil),      // 21: warren.v1.RouteRecord
-	(*HostRecord)(nil),       // 22: warren.v1.HostRecord
-	(*ExitRecord)(nil),       // 23: warren.v1.ExitRecord
-	(*TextList)(nil),         // 24: warren.v1.TextList
-	(*Revocation)(nil),       // 25: warren.v1.Revocation
-	(*Keys)(nil),             // 26: warren.v1.Keys
-	(*Endpoints)(nil),        // 27: warren.v1.Endpoints
-	(*Rendezvous)(nil),       // 28: warren.v1.Rendezvous
-	(*Invite)(nil),           // 29: warren.v1.Invite
-	(*Claim)(nil),            // 30: warren.v1.Claim
-	(*Rejection)(nil),        // 31: warren.v1.Rejection
-	(*Offer)(nil),            // 32: warren.v1.Offer
-	(*Answer)(nil),           // 33: warren.v1.Answer
-	nil,                      // 34: warren.v1.Claim.FactsEntry
+	(Ownership)(0),            // 0: warren.v1.Ownership
+	(Support)(0),              // 1: warren.v1.Support
+	(RevocationKind)(0),       // 2: warren.v1.RevocationKind
+	(*Statement)(nil),         // 3: warren.v1.Statement
+	(*Signature)(nil),         // 4: warren.v1.Signature
+	(*Entry)(nil),             // 5: warren.v1.Entry
+	(*RecoveryKeyRecord)(nil), // 6: warren.v1.RecoveryKeyRecord
+	(*Genesis)(nil),           // 7: warren.v1.Genesis
+	(*Thresholds)(nil),        // 8: warren.v1.Thresholds
+	(*TechnicianRecord)(nil),  // 9: warren.v1.TechnicianRecord
+	(*MandateRecord)(nil),     // 10: warren.v1.MandateRecord
+	(*ControllerRecord)(nil),  // 11: warren.v1.ControllerRecord
+	(*DeviceRecord)(nil),      // 12: warren.v1.DeviceRecord
+	(*PolicyRecord)(nil),      // 13: warren.v1.PolicyRecord
+	(*Admission)(nil),         // 14: warren.v1.Admission
+	(*Renewal)(nil),           // 15: warren.v1.Renewal
+	(*StillHere)(nil),         // 16: warren.v1.StillHere
+	(*Change)(nil),            // 17: warren.v1.Change
+	(*MemberChange)(nil),      // 18: warren.v1.MemberChange
+	(*Removal)(nil),           // 19: warren.v1.Removal
+	(*ClientRecord)(nil),      // 20: warren.v1.ClientRecord
+	(*SiteChange)(nil),        // 21: warren.v1.SiteChange
+	(*RouteRecord)(nil),       // 22: warren.v1.RouteRecord
+	(*HostRecord)(nil),        // 23: warren.v1.HostRecord
+	(*ExitRecord)(nil),        // 24: warren.v1.ExitRecord
+	(*TextList)(nil),          // 25: warren.v1.TextList
+	(*Revocation)(nil),        // 26: warren.v1.Revocation
+	(*Keys)(nil),              // 27: warren.v1.Keys
+	(*Endpoints)(nil),         // 28: warren.v1.Endpoints
+	(*Rendezvous)(nil),        // 29: warren.v1.Rendezvous
+	(*Invite)(nil),            // 30: warren.v1.Invite
+	(*Claim)(nil),             // 31: warren.v1.Claim
+	(*Rejection)(nil),         // 32: warren.v1.Rejection
+	(*Offer)(nil),             // 33: warren.v1.Offer
+	(*Answer)(nil),            // 34: warren.v1.Answer
+	nil,                       // 35: warren.v1.Claim.FactsEntry
 }
 var file_warren_v1_statement_proto_depIdxs = []int32{
 	4,  // 0: warren.v1.Statement.signatures:type_name -> warren.v1.Signature
-	6,  // 1: warren.v1.Entry.genesis:type_name -> warren.v1.Genesis
-	8,  // 2: warren.v1.Entry.technician:type_name -> warren.v1.TechnicianRecord
-	10, // 3: warren.v1.Entry.controller:type_name -> warren.v1.ControllerRecord
-	11, // 4: warren.v1.Entry.device:type_name -> warren.v1.DeviceRecord
-	12, // 5: warren.v1.Entry.policy:type_name -> warren.v1.PolicyRecord
-	13, // 6: warren.v1.Entry.admission:type_name -> warren.v1.Admission
-	14, // 7: warren.v1.Entry.renewal:type_name -> warren.v1.Renewal
-	9,  // 8: warren.v1.Entry.mandate:type_name -> warren.v1.MandateRecord
-	8,  // 9: warren.v1.Genesis.founder:type_name -> warren.v1.TechnicianRecord
-	7,  // 10: warren.v1.Genesis.thresholds:type_name -> warren.v1.Thresholds
-	0,  // 11: warren.v1.DeviceRecord.ownership:type_name -> warren.v1.Ownership
-	1,  // 12: warren.v1.DeviceRecord.support:type_name -> warren.v1.Support
-	3,  // 13: warren.v1.Admission.invite:type_name -> warren.v1.Statement
-	3,  // 14: warren.v1.Admission.claim:type_name -> warren.v1.Statement
-	3,  // 15: warren.v1.Renewal.statement:type_name -> warren.v1.Statement
-	17, // 16: warren.v1.Change.members:type_name -> warren.v1.MemberChange
-	20, // 17: warren.v1.Change.sites:type_name -> warren.v1.SiteChange
-	24, // 18: warren.v1.MemberChange.tags:type_name -> warren.v1.TextList
-	24, // 19: warren.v1.MemberChange.routes:type_name -> warren.v1.TextList
-	19, // 20: warren.v1.MemberChange.client:type_name -> warren.v1.ClientRecord
-	18, // 21: warren.v1.MemberChange.removal:type_name -> warren.v1.Removal
-	21, // 22: warren.v1.SiteChange.routes:type_name -> warren.v1.RouteRecord
-	22, // 23: warren.v1.SiteChange.hosts:type_name -> warren.v1.HostRecord
-	23, // 24: warren.v1.SiteChange.exit:type_name -> warren.v1.ExitRecord
-	2,  // 25: warren.v1.Revocation.kind:type_name -> warren.v1.RevocationKind
-	28, // 26: warren.v1.Endpoints.rendezvous:type_name -> warren.v1.Rendezvous
-	0,  // 27: warren.v1.Invite.ownership:type_name -> warren.v1.Ownership
-	1,  // 28: warren.v1.Invite.support:type_name -> warren.v1.Support
-	3,  // 29: warren.v1.Claim.keys:type_name -> warren.v1.Statement
-	34, // 30: warren.v1.Claim.facts:type_name -> warren.v1.Claim.FactsEntry
-	31, // [31:31] is the sub-list for method output_type
-	31, // [31:31] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	7,  // 1: warren.v1.Entry.genesis:type_name -> warren.v1.Genesis
+	9,  // 2: warren.v1.Entry.technician:type_name -> warren.v1.TechnicianRecord
+	11, // 3: warren.v1.Entry.controller:type_name -> warren.v1.ControllerRecord
+	12, // 4: warren.v1.Entry.device:type_name -> warren.v1.DeviceRecord
+	13, // 5: warren.v1.Entry.policy:type_name -> warren.v1.PolicyRecord
+	14, // 6: warren.v1.Entry.admission:type_name -> warren.v1.Admission
+	15, // 7: warren.v1.Entry.renewal:type_name -> warren.v1.Renewal
+	10, // 8: warren.v1.Entry.mandate:type_name -> warren.v1.MandateRecord
+	6,  // 9: warren.v1.Entry.recovery_key:type_name -> warren.v1.RecoveryKeyRecord
+	9,  // 10: warren.v1.Genesis.founder:type_name -> warren.v1.TechnicianRecord
+	8,  // 11: warren.v1.Genesis.thresholds:type_name -> warren.v1.Thresholds
+	0,  // 12: warren.v1.DeviceRecord.ownership:type_name -> warren.v1.Ownership
+	1,  // 13: warren.v1.DeviceRecord.support:type_name -> warren.v1.Support
+	3,  // 14: warren.v1.Admission.invite:type_name -> warren.v1.Statement
+	3,  // 15: warren.v1.Admission.claim:type_name -> warren.v1.Statement
+	3,  // 16: warren.v1.Renewal.statement:type_name -> warren.v1.Statement
+	18, // 17: warren.v1.Change.members:type_name -> warren.v1.MemberChange
+	21, // 18: warren.v1.Change.sites:type_name -> warren.v1.SiteChange
+	25, // 19: warren.v1.MemberChange.tags:type_name -> warren.v1.TextList
+	25, // 20: warren.v1.MemberChange.routes:type_name -> warren.v1.TextList
+	20, // 21: warren.v1.MemberChange.client:type_name -> warren.v1.ClientRecord
+	19, // 22: warren.v1.MemberChange.removal:type_name -> warren.v1.Removal
+	22, // 23: warren.v1.SiteChange.routes:type_name -> warren.v1.RouteRecord
+	23, // 24: warren.v1.SiteChange.hosts:type_name -> warren.v1.HostRecord
+	24, // 25: warren.v1.SiteChange.exit:type_name -> warren.v1.ExitRecord
+	2,  // 26: warren.v1.Revocation.kind:type_name -> warren.v1.RevocationKind
+	29, // 27: warren.v1.Endpoints.rendezvous:type_name -> warren.v1.Rendezvous
+	0,  // 28: warren.v1.Invite.ownership:type_name -> warren.v1.Ownership
+	1,  // 29: warren.v1.Invite.support:type_name -> warren.v1.Support
+	3,  // 30: warren.v1.Claim.keys:type_name -> warren.v1.Statement
+	35, // 31: warren.v1.Claim.facts:type_name -> warren.v1.Claim.FactsEntry
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_statement_proto_init() }
@@ -3477,16 +3545,17 @@ func file_warren_v1_statement_proto_init() {
 		(*Entry_Admission)(nil),
 		(*Entry_Renewal)(nil),
 		(*Entry_Mandate)(nil),
+		(*Entry_RecoveryKey)(nil),
 	}
-	file_warren_v1_statement_proto_msgTypes[14].OneofWrappers = []any{}
-	file_warren_v1_statement_proto_msgTypes[17].OneofWrappers = []any{}
+	file_warren_v1_statement_proto_msgTypes[15].OneofWrappers = []any{}
+	file_warren_v1_statement_proto_msgTypes[18].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_statement_proto_rawDesc), len(file_warren_v1_statement_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   32,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3,6 +3,8 @@ package offboard
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -61,9 +63,12 @@ func (s service) HandOver(ctx context.Context, req *customerv1.HandOverRequest) 
 }
 
 // newestTechnicianNamed returns the last technician to get a name. There may be several, since a
-// revocation frees the name.
+// revocation frees the name. An earlier one is named by their key in hex.
 func (a *admin) newestTechnicianNamed(name string) (newest trust.Technician, found bool) {
 	for _, t := range a.log().Technicians() {
+		if hex.EncodeToString(t.Key) == name {
+			return t, true
+		}
 		if strings.EqualFold(t.Name, name) && (!found || t.Sequence > newest.Sequence) {
 			newest = t
 			found = true
@@ -93,12 +98,17 @@ func (h *handOver) planPolicy() {
 	now := h.view.Now()
 	it := &item{Kind: "policy", Name: h.technician.Name}
 	text, err := policy.RemoveTechnician(now.PolicyText, h.technician.Name)
-	if err != nil {
+	bearer, _ := h.newestTechnicianNamed(h.technician.Name)
+	_, unvouched := now.Log.UnvouchedSigner()
+	finish := func(ctx context.Context) error { return h.records.FinishRevocation(ctx, h.key) }
+
+	switch {
+	case err != nil:
 		h.plan.add(it, func(context.Context) error { return err })
-	} else if !bytes.Equal(text, now.PolicyText) {
-		h.plan.add(it, func(ctx context.Context) error { return h.replacePolicy(ctx, now, text) })
-	} else if h.technician.Revoked && len(now.Log.Mandates(h.technician.Key)) > 0 { // no controller answered at the revocation
-		h.plan.add(it, func(ctx context.Context) error { return h.records.AlignMandates(ctx, h.key, now.Policy) })
+	case !bytes.Equal(text, now.PolicyText) && bearer.Key.Equal(h.technician.Key):
+		h.plan.add(it, func(ctx context.Context) error { return errors.Join(h.replacePolicy(ctx, now, text), finish(ctx)) })
+	case h.technician.Revoked && (unvouched || len(now.Log.Mandates(h.technician.Key)) > 0): // no controller answered at the revocation
+		h.plan.add(it, finish)
 	}
 }
 

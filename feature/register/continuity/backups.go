@@ -131,6 +131,11 @@ func (c *chapter) writeControllers() {
 	if drill != nil {
 		add(c.formatTime(drill.GetTime()), drill.GetTechnician(), drill.GetStore(), c.formatTime(drill.GetMade()))
 	}
+	if c.needsRecoveryKey {
+		c.addGap("no_surviving_admin", "", nil, c.T("No admin's key would survive the loss of the controllers.", "Kein Admin-Schlüssel würde den Verlust der Controller überstehen."),
+			c.T("Add an admin on another machine. Until then, keep the recovery key ready for warren technicians recover.",
+				"Fügen Sie einen Admin auf einem anderen Gerät hinzu. Halten Sie bis dahin den Wiederherstellungsschlüssel für warren technicians recover bereit."))
+	}
 	if !c.wasRead(backupsPart) {
 		return
 	}

@@ -30,6 +30,8 @@ type inputs struct {
 	// admin says that the reader is an admin, and seesAll that no customer is hidden from the
 	// reader.
 	admin, seesAll bool
+	// needsRecoveryKey says that no admin's key would survive the loss of the controllers.
+	needsRecoveryKey bool
 
 	kept    *continuityv1.Kept
 	secrets []*continuityv1.Secret

@@ -16,6 +16,7 @@ import (
 	"warren/node/directory"
 	"warren/node/fault"
 	"warren/node/host"
+	"warren/node/recovery"
 )
 
 // crisesEvery is how often an idle machine asks the controllers for crises, and keepEvery how often
@@ -58,6 +59,7 @@ func (s service) Get(ctx context.Context, req *continuityv1.ContinuityRequest) (
 		return nil, err
 	}
 	in := inputs{Language: language, now: time.Now(), site: req.GetSite(), admin: person.Admin, seesAll: k.Host.Caller.Visible(ctx).All}
+	in.needsRecoveryKey = !recovery.AdminOutlivesControllers(k.Host.Machine.Trust())
 	var secrets *continuityv1.ListSecretsResponse
 	var secretsErr error
 	var fetching sync.WaitGroup

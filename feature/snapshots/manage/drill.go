@@ -56,7 +56,7 @@ func (s Service) Drill(ctx context.Context, req *snapshotv1.DrillRequest) (*snap
 	}
 	record := &snapshotv1.DrillRecord{
 		Time: time.Now().UnixMilli(), Technician: admin.Name, Store: newest.GetStore(), Controller: opened.Name, Made: opened.Made.UnixMilli(),
-		Milliseconds: time.Since(began).Milliseconds(),
+		Milliseconds: time.Since(began).Milliseconds(), NeedsRecoveryKey: !recovery.AdminOutlivesControllers(s.Host.Machine.Trust()),
 	}
 	for d := range opened.Log().Devices() {
 		if !d.Revoked {

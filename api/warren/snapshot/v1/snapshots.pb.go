@@ -1824,11 +1824,13 @@ type DrillRecord struct {
 	Controller string `protobuf:"bytes,4,opt,name=controller,proto3" json:"controller,omitempty"`
 	Made       int64  `protobuf:"varint,5,opt,name=made,proto3" json:"made,omitempty"`
 	// What it holds.
-	Machines      uint32 `protobuf:"varint,6,opt,name=machines,proto3" json:"machines,omitempty"`
-	Technicians   uint32 `protobuf:"varint,7,opt,name=technicians,proto3" json:"technicians,omitempty"`
-	Milliseconds  int64  `protobuf:"varint,8,opt,name=milliseconds,proto3" json:"milliseconds,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Machines     uint32 `protobuf:"varint,6,opt,name=machines,proto3" json:"machines,omitempty"`
+	Technicians  uint32 `protobuf:"varint,7,opt,name=technicians,proto3" json:"technicians,omitempty"`
+	Milliseconds int64  `protobuf:"varint,8,opt,name=milliseconds,proto3" json:"milliseconds,omitempty"`
+	// Every admin works from a controller, so only the recovery key would be left after their loss.
+	NeedsRecoveryKey bool `protobuf:"varint,9,opt,name=needs_recovery_key,json=needsRecoveryKey,proto3" json:"needs_recovery_key,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *DrillRecord) Reset() {
@@ -1915,6 +1917,13 @@ func (x *DrillRecord) GetMilliseconds() int64 {
 		return x.Milliseconds
 	}
 	return 0
+}
+
+func (x *DrillRecord) GetNeedsRecoveryKey() bool {
+	if x != nil {
+		return x.NeedsRecoveryKey
+	}
+	return false
 }
 
 var File_warren_snapshot_v1_snapshots_proto protoreflect.FileDescriptor
@@ -2080,7 +2089,7 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\x10\n" +
 	"\x0eRemoveResponse\"$\n" +
 	"\fDrillRequest\x12\x14\n" +
-	"\x05store\x18\x01 \x01(\tR\x05store\"\xed\x01\n" +
+	"\x05store\x18\x01 \x01(\tR\x05store\"\x9b\x02\n" +
 	"\vDrillRecord\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x1e\n" +
 	"\n" +
@@ -2093,7 +2102,8 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\x04made\x18\x05 \x01(\x03R\x04made\x12\x1a\n" +
 	"\bmachines\x18\x06 \x01(\rR\bmachines\x12 \n" +
 	"\vtechnicians\x18\a \x01(\rR\vtechnicians\x12\"\n" +
-	"\fmilliseconds\x18\b \x01(\x03R\fmilliseconds2\x94\x06\n" +
+	"\fmilliseconds\x18\b \x01(\x03R\fmilliseconds\x12,\n" +
+	"\x12needs_recovery_key\x18\t \x01(\bR\x10needsRecoveryKey2\x94\x06\n" +
 	"\x0fSnapshotService\x12I\n" +
 	"\x04List\x12\x1f.warren.snapshot.v1.ListRequest\x1a .warren.snapshot.v1.ListResponse\x12G\n" +
 	"\x04Take\x12\x1f.warren.snapshot.v1.ListRequest\x1a\x1c.warren.snapshot.v1.Progress0\x01\x12I\n" +

@@ -2,7 +2,7 @@
 //
 // Source: warren/v1/key.proto
 
-// The passphrase of a technician's key.
+// The passphrase of a technician's key, and the uses of the recovery key.
 package warrenv1connect
 
 import (
@@ -35,6 +35,11 @@ const (
 	KeyServiceSetPassphraseProcedure = "/warren.v1.KeyService/SetPassphrase"
 	// KeyServiceListProcedure is the procedure name of the KeyService's List RPC.
 	KeyServiceListProcedure = "/warren.v1.KeyService/List"
+	// KeyServiceRecoverProcedure is the procedure name of the KeyService's Recover RPC.
+	KeyServiceRecoverProcedure = "/warren.v1.KeyService/Recover"
+	// KeyServiceReplaceRecoveryKeyProcedure is the procedure name of the KeyService's
+	// ReplaceRecoveryKey RPC.
+	KeyServiceReplaceRecoveryKeyProcedure = "/warren.v1.KeyService/ReplaceRecoveryKey"
 )
 
 var (
@@ -73,6 +78,20 @@ var (
 			Procedure:  KeyServiceListProcedure,
 		}
 	})
+	keyServiceRecoverSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_key_proto.Services().ByName("KeyService").Methods().ByName("Recover"),
+			Procedure:  KeyServiceRecoverProcedure,
+		}
+	})
+	keyServiceReplaceRecoveryKeySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_key_proto.Services().ByName("KeyService").Methods().ByName("ReplaceRecoveryKey"),
+			Procedure:  KeyServiceReplaceRecoveryKeyProcedure,
+		}
+	})
 )
 
 // KeyServiceClient is a client for the warren.v1.KeyService service.
@@ -85,6 +104,10 @@ type KeyServiceClient interface {
 	SetPassphrase(context.Context, *v1.KeyRequest) (*v1.KeyState, error)
 	// List is for admins.
 	List(context.Context, *v1.KeyRequest) (*v1.ProtectedKeys, error)
+	// Recover appoints an admin who works from this machine. It needs no technician.
+	Recover(context.Context, *v1.RecoverRequest) (*v1.RecoverResponse, error)
+	// ReplaceRecoveryKey is for admins.
+	ReplaceRecoveryKey(context.Context, *v1.ReplaceRecoveryKeyRequest) (*v1.ReplaceRecoveryKeyResponse, error)
 }
 
 // NewKeyServiceClient constructs a client for the warren.v1.KeyService service. Multiple service
@@ -103,6 +126,10 @@ type KeyServiceHandler interface {
 	SetPassphrase(context.Context, *v1.KeyRequest) (*v1.KeyState, error)
 	// List is for admins.
 	List(context.Context, *v1.KeyRequest) (*v1.ProtectedKeys, error)
+	// Recover appoints an admin who works from this machine. It needs no technician.
+	Recover(context.Context, *v1.RecoverRequest) (*v1.RecoverResponse, error)
+	// ReplaceRecoveryKey is for admins.
+	ReplaceRecoveryKey(context.Context, *v1.ReplaceRecoveryKeyRequest) (*v1.ReplaceRecoveryKeyResponse, error)
 }
 
 // RegisterKeyServiceHandler registers svc as the warren.v1.KeyService implementation on server.
@@ -114,6 +141,8 @@ func RegisterKeyServiceHandler(server *connect.Server, svc KeyServiceHandler) {
 		connect.Method{Spec: keyServiceLockSpec(), Handler: adapter.lock},
 		connect.Method{Spec: keyServiceSetPassphraseSpec(), Handler: adapter.setPassphrase},
 		connect.Method{Spec: keyServiceListSpec(), Handler: adapter.list},
+		connect.Method{Spec: keyServiceRecoverSpec(), Handler: adapter.recover},
+		connect.Method{Spec: keyServiceReplaceRecoveryKeySpec(), Handler: adapter.replaceRecoveryKey},
 	)
 }
 
@@ -138,6 +167,14 @@ func (UnimplementedKeyServiceHandler) SetPassphrase(context.Context, *v1.KeyRequ
 
 func (UnimplementedKeyServiceHandler) List(context.Context, *v1.KeyRequest) (*v1.ProtectedKeys, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.KeyService.List is not implemented")
+}
+
+func (UnimplementedKeyServiceHandler) Recover(context.Context, *v1.RecoverRequest) (*v1.RecoverResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.KeyService.Recover is not implemented")
+}
+
+func (UnimplementedKeyServiceHandler) ReplaceRecoveryKey(context.Context, *v1.ReplaceRecoveryKeyRequest) (*v1.ReplaceRecoveryKeyResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.KeyService.ReplaceRecoveryKey is not implemented")
 }
 
 type keyServiceClient struct {
@@ -179,6 +216,22 @@ func (c *keyServiceClient) SetPassphrase(ctx context.Context, req *v1.KeyRequest
 func (c *keyServiceClient) List(ctx context.Context, req *v1.KeyRequest) (*v1.ProtectedKeys, error) {
 	var res v1.ProtectedKeys
 	if err := c.client.CallUnary(ctx, keyServiceListSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *keyServiceClient) Recover(ctx context.Context, req *v1.RecoverRequest) (*v1.RecoverResponse, error) {
+	var res v1.RecoverResponse
+	if err := c.client.CallUnary(ctx, keyServiceRecoverSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *keyServiceClient) ReplaceRecoveryKey(ctx context.Context, req *v1.ReplaceRecoveryKeyRequest) (*v1.ReplaceRecoveryKeyResponse, error) {
+	var res v1.ReplaceRecoveryKeyResponse
+	if err := c.client.CallUnary(ctx, keyServiceReplaceRecoveryKeySpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -240,6 +293,30 @@ func (h keyServiceHandler) list(ctx context.Context, _ connect.Spec, stream conn
 		return err
 	}
 	res, err := h.svc.List(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h keyServiceHandler) recover(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RecoverRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Recover(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h keyServiceHandler) replaceRecoveryKey(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ReplaceRecoveryKeyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ReplaceRecoveryKey(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -75,6 +75,7 @@ export const audit: Text["audit"] = {
 		"Standort geändert",
 		"Verwalter ernannt",
 		"Verwalter abberufen",
+		"Wiederherstellungsschlüssel ersetzt",
 	],
 	values: {
 		sites: "Standorte",

@@ -73,6 +73,7 @@ export const audit = {
 		"site changed",
 		"manager named",
 		"manager removed",
+		"recovery key replaced",
 	] as string[],
 	values: {
 		sites: "Sites",

@@ -78,7 +78,10 @@ export const problems = {
 	"no-policy": (revision) => [`Nothing is allowed on this machine, because it does not have policy revision ${revision}`, "It gets the policy from a controller. If one is online, update warren here."],
 	"history-differs": ["A controller reports a different history of the mesh", "If the controller was rolled back, run warren controllers recover on it. Otherwise compare warren status on other machines, and revoke it."],
 	"changes-differ": ["Changed names, tags and sites do not apply on this machine", "It received changes that contradict each other. Compare with other machines; the next change by an admin resolves it."],
-	"no-admin": ["The mesh has no admin", "Nobody can change it. Restore a backup from the time when it had an admin."],
+	"no-admin": ["The mesh has no admin", "Nobody can change it. Appoint one with warren technicians recover and the recovery key."],
+	"admin-recovered": (name, day) => [`${name} was made an admin with the recovery key on ${day}`, "If that was not agreed, revoke them and run warren technicians replace-recovery-key."],
+	"technician-key-lost": (name) => [`This machine has lost the key of ${name}`, "Run warren technicians recover with the recovery key, or have another admin remove them."],
+	"changes-unvouched": (name) => [`New machines ignore the latest changes by ${name}, who is revoked`, `To vouch for them, run warren technicians remove ${name}.`],
 	"admin-on-controller": (name, controller) => ["Add an admin on another machine", `${name}, the only admin, works on controller ${controller}. If that machine is lost, so is the admin's key.`],
 	"one-admin": (name) => [`Add a second admin besides ${name}`, "If the only admin's key is lost, nobody can change the mesh."],
 

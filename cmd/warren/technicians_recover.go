@@ -1,0 +1,202 @@
+package main
+
+import (
+	"context"
+	"crypto/ed25519"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	customerv1 "warren/api/warren/customer/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/node/client"
+	"warren/node/fault"
+	"warren/node/platform"
+	"warren/node/statedir"
+)
+
+// recoverySeed is nil without a file, which the node then asks for.
+func recoverySeed(file string) ([]byte, error) {
+	key, err := recoveryKey(file)
+	if key == nil {
+		return nil, err
+	}
+	return key.Seed(), nil
+}
+
+func newTechniciansRecover(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "recover NAME",
+		Short: "Appoint an admin with the recovery key",
+		Long: `Make a new key on this machine, and appoint NAME as an admin with it. Run this
+when no admin's key is left, on a member from which nobody works. A controller
+has to be up. Every admin sees the appointment in warren status for 30 days.
+
+If a key was stolen, name its owner with --revoke, or the thief could revoke the
+new admin. A key that this machine has lost is always revoked, and NAME takes
+over the jobs, backup plans and other standing work that it had signed.`,
+		Example: "  warren technicians recover anna --recovery-key recovery.txt\n  warren technicians recover anna --recovery-key recovery.txt --revoke anna",
+		Args:    exactArgs("NAME"),
+	}
+	file := cmd.Flags().String("recovery-key", "", "file with the mesh's recovery key")
+	revoke := cmd.Flags().StringSlice("revoke", nil, "technician whose key is lost or stolen; repeatable")
+	dry := cmd.Flags().Bool("dry-run", false, "check the key and show what would happen, change nothing")
+	_ = cmd.RegisterFlagCompletionFunc("revoke", func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+		return technicians(a.names(cmd.Context())), cobra.ShellCompDirectiveNoFileComp
+	})
+
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+		seed, err := recoverySeed(*file)
+		if err != nil {
+			return err
+		}
+		req := &warrenv1.RecoverRequest{Name: validText(args[0]), Recovery: seed, Revoke: mapped(*revoke, validText), Uid: int64(platform.CallerUID())}
+		return a.recoverAdmin(ctx, c, req, *dry)
+	})
+	return cmd
+}
+
+func (a *app) recoverAdmin(ctx context.Context, c *client.Local, req *warrenv1.RecoverRequest, dry bool) error {
+	req.DryRun = true
+	r, err := c.Keys.Recover(ctx, req)
+	if err != nil {
+		return err
+	}
+	a.previewRecovery(ctx, c, req.GetName(), r)
+
+	if !dry {
+		if err := a.confirm("Appoint " + req.GetName() + " as an admin?"); err != nil {
+			return err
+		}
+		req.DryRun = false
+		if r, err = c.Keys.Recover(ctx, req); err != nil {
+			return err
+		}
+		a.say("%s is an admin now. Take the recovery key off this machine again.", req.GetName())
+		a.finishRecovery(ctx, c, req.GetName(), r)
+	}
+	if !a.json {
+		return nil
+	}
+
+	revoked := mapped(r.GetRevoked(), (*warrenv1.RevokeResponse).GetName)
+	if r.GetLost() != nil {
+		revoked = append(revoked, r.GetLost().GetName())
+	}
+	return a.printJSON(map[string]any{"name": req.GetName(), "revoked": nonNil(revoked), "other_admins": nonNil(r.GetOtherAdmins()), "dry_run": dry})
+}
+
+func (a *app) previewRecovery(ctx context.Context, c *client.Local, name string, r *warrenv1.RecoverResponse) {
+	a.say("The recovery key is valid. %s will be an admin who works from this machine.", name)
+	if lost := r.GetLost(); lost != nil {
+		a.say("This machine has lost the key of %s. That key will be revoked, and %s takes over its standing work.", lost.GetName(), name)
+	}
+	for _, who := range r.GetRevoked() {
+		a.say("The key of %s will be revoked.", who.GetName())
+		a.sayWhatOutlasts(ctx, c, who)
+	}
+	if others := r.GetOtherAdmins(); len(others) > 0 {
+		a.say("These stay admins: %s. Name with --revoke anybody whom you do not trust.", strings.Join(others, ", "))
+	}
+}
+
+// finishRecovery takes over the work of the lost key. What a stolen key has signed needs a look first.
+func (a *app) finishRecovery(ctx context.Context, c *client.Local, name string, r *warrenv1.RecoverResponse) {
+	unfinished := r.GetRevoked()
+	if lost := r.GetLost(); lost != nil {
+		if err := a.takeOverAll(ctx, c, lost.GetId()); err != nil {
+			a.say("warning: not all work of %s was taken over: %s", lost.GetName(), printable(fault.Of(err).Message))
+			unfinished = append(unfinished, lost)
+		}
+	}
+
+	for _, who := range unfinished {
+		word := who.GetName()
+		if word == name { // the name means the new admin now
+			word = who.GetId()
+		}
+		a.say("Jobs, backup plans and stores that the old key of %s has signed have stopped. To review them and sign them anew: %s technicians remove %s --take-over", who.GetName(), a.self(), word)
+	}
+}
+
+func (a *app) takeOverAll(ctx context.Context, c *client.Local, technician string) error {
+	all, err := c.Offboarding.HandOver(ctx, &customerv1.HandOverRequest{Technician: technician, DryRun: true})
+	if err != nil {
+		return err
+	}
+	done, err := c.Offboarding.HandOver(ctx, &customerv1.HandOverRequest{Technician: technician, Take: mapped(workIn(all), (*endedItem).GetId)})
+	if err != nil {
+		return err
+	}
+
+	for _, it := range workIn(done) {
+		if it.GetError() != "" {
+			return fault.New(fault.Conflict, "%s %s: %s", it.GetKind(), it.GetName(), it.GetError())
+		}
+		a.say("Took over %s %s.", it.GetKind(), printable(it.GetName()))
+	}
+	a.sayStanding("the old key", &customerv1.Offboarding{Left: done.GetLeft()}, nil)
+	return nil
+}
+
+func newTechniciansReplaceRecoveryKey(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "replace-recovery-key FILE",
+		Short: "Replace the mesh's recovery key",
+		Long: `Write a new recovery key to FILE, and make the old one invalid. This needs an
+admin and the old key together, and this version of warren on every machine.
+
+Backups that were made before still open with the old key, and only with that or
+an admin's key.`,
+		Example: "  warren technicians replace-recovery-key new.txt --recovery-key recovery.txt",
+		Args:    exactArgs("FILE"),
+	}
+	oldFile := cmd.Flags().String("recovery-key", "", "file with the old recovery key")
+	dry := cmd.Flags().Bool("dry-run", false, "check that it is possible, change nothing")
+
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+		seed, err := recoverySeed(*oldFile)
+		if err != nil {
+			return err
+		}
+		if err := a.replaceRecoveryKey(ctx, c, seed, args[0], *dry); err != nil || !a.json {
+			return err
+		}
+		return a.printJSON(map[string]any{"file": args[0], "dry_run": *dry})
+	})
+	return cmd
+}
+
+func (a *app) replaceRecoveryKey(ctx context.Context, c *client.Local, oldSeed []byte, file string, dry bool) error {
+	if _, err := os.Lstat(file); err == nil {
+		return fault.New(fault.Conflict, "%s already exists", file).Try("another file name")
+	}
+	r, err := c.Keys.ReplaceRecoveryKey(ctx, &warrenv1.ReplaceRecoveryKeyRequest{Recovery: oldSeed, DryRun: true})
+	if err != nil {
+		return err
+	}
+	a.say("Older backups still open with the old key. So does an admin's key file, until that admin sets their passphrase again.")
+	a.say("Afterwards no machine can go back to an earlier version of warren.")
+	if dry {
+		a.say("Would write a new recovery key to %s.", file)
+		return nil
+	}
+	if err := a.confirm("Replace the recovery key?"); err != nil {
+		return err
+	}
+
+	public, key, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return err
+	}
+	if err := platform.WriteSecret(file, statedir.RecoveryText(r.GetMesh(), r.GetMeshId(), key)); err != nil {
+		return err
+	}
+	if _, err := c.Keys.ReplaceRecoveryKey(ctx, &warrenv1.ReplaceRecoveryKeyRequest{Recovery: oldSeed, Next: public}); err != nil {
+		a.say("Keep both keys for now. If the next attempt says that the old key was replaced, the one in %s is valid.", file)
+		return err
+	}
+	a.say("The new recovery key is in %s. Move it off this machine: whoever has it controls the mesh.", file)
+	return nil
+}

@@ -1,0 +1,173 @@
+package keys
+
+import (
+	"context"
+	"crypto/ed25519"
+	"encoding/hex"
+	"slices"
+	"time"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/command"
+	"warren/consensus/trust"
+	"warren/node/caller"
+	"warren/node/fault"
+	"warren/node/records"
+	"warren/node/statedir"
+)
+
+// validRecoveryKey returns the key of a seed if that is this mesh's recovery key.
+func (k *keys) validRecoveryKey(seed []byte) (ed25519.PrivateKey, error) {
+	if len(seed) != ed25519.SeedSize {
+		return nil, fault.New(fault.Invalid, "this needs the mesh's recovery key").Try("--recovery-key FILE, with the recovery.txt that warren init wrote")
+	}
+	key := ed25519.NewKeyFromSeed(seed)
+	log := k.caller.View.Now().Log
+	if err := log.CheckRecoveryKey(key); err != nil {
+		return nil, fault.New(fault.Denied, "%w", err).Try("the newest recovery key of the mesh %s", log.Name())
+	}
+	return key, nil
+}
+
+// Recover implements KeyService. It can be repeated after a failure.
+func (s service) Recover(ctx context.Context, req *warrenv1.RecoverRequest) (*warrenv1.RecoverResponse, error) {
+	k := s.keys
+	k.changing.Lock()
+	defer k.changing.Unlock()
+	recoveryKey, err := k.validRecoveryKey(req.GetRecovery())
+	if err != nil {
+		return nil, err
+	}
+	leaving, err := k.findLeaving(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+
+	out := k.describeRecovery(leaving, req.GetRevoke())
+	if req.GetDryRun() {
+		return out, nil
+	}
+	// The revocations come first, so that a thief never gets to revoke the new admin.
+	err = k.revokeAll(ctx, leaving, recoveryKey)
+	if err == nil {
+		err = k.appointAdmin(ctx, req, recoveryKey)
+	}
+	if err != nil && fault.Of(err).Reason == "no-technician" {
+		return nil, fault.New(fault.Unavailable, "the controller's version of warren is too old to take this from here").Try("again after upgrading the controllers")
+	}
+	return out, err
+}
+
+// findLeaving lists those whom the request names, and the technician of this machine if their key is lost.
+func (k *keys) findLeaving(ctx context.Context, req *warrenv1.RecoverRequest) (leaving []trust.Technician, _ error) {
+	if trust.CheckName(req.GetName()) != nil {
+		return nil, fault.New(fault.Invalid, "%.70q cannot be a technician's name", req.GetName()).Try("up to 63 of a-z, 0-9 and '-'")
+	}
+	log := k.caller.View.Now().Log
+	for _, name := range req.GetRevoke() {
+		if _, known := log.TechnicianByName(name); !known {
+			return nil, fault.New(fault.NotFound, "no technician %.70q in this mesh", name).Try("warren technicians")
+		}
+	}
+	if t, err := k.caller.Who(caller.As(ctx, 0)); err == nil && !slices.Contains(req.GetRevoke(), t.Name) {
+		return nil, fault.New(fault.Conflict, "technician %s works from this machine", t.Name).
+			Try("again on a member from which nobody works, or with --revoke %s", t.Name)
+	}
+
+	for _, t := range log.Technicians() {
+		switch {
+		case t.Revoked && !log.OnlyKeeps(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.Key):
+		case t.Node == k.caller.Self || slices.Contains(req.GetRevoke(), t.Name):
+			leaving = append(leaving, t)
+		case t.Name == req.GetName():
+			return nil, fault.New(fault.Conflict, "there is a technician %s already", t.Name).Try("another name, or --revoke %s if that key is lost", t.Name)
+		}
+	}
+	return leaving, nil
+}
+
+func (k *keys) describeRecovery(leaving []trust.Technician, named []string) *warrenv1.RecoverResponse {
+	log := k.caller.View.Now().Log
+	out := &warrenv1.RecoverResponse{}
+	for _, t := range log.Technicians() {
+		leaves := slices.ContainsFunc(leaving, func(other trust.Technician) bool { return other.Key.Equal(t.Key) })
+		if !leaves {
+			if t.Admin && !t.Revoked {
+				out.OtherAdmins = append(out.OtherAdmins, t.Name)
+			}
+			continue
+		}
+
+		who := &warrenv1.RevokeResponse{Kind: "technician", Name: t.Name, Id: hex.EncodeToString(t.Key), Changed: log.LastChangedBy(t.Key)}
+		if slices.Contains(named, t.Name) || t.Revoked || t.Ended(time.Now()) {
+			out.Revoked = append(out.Revoked, who)
+		} else {
+			out.Lost = who
+		}
+	}
+	return out
+}
+
+func (k *keys) revokeAll(ctx context.Context, technicians []trust.Technician, recoveryKey ed25519.PrivateKey) error {
+	if len(technicians) == 0 {
+		return nil
+	}
+	mesh := k.caller.View.Now().Log.Mesh()
+	var all []*warrenv1.Statement
+	for _, t := range technicians {
+		s, err := trust.SignRevocation(mesh, warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.Key, "lost or stolen", time.Now(), recoveryKey)
+		if err != nil {
+			return err
+		}
+		all = append(all, s)
+	}
+
+	_, err := k.records.Propose(ctx, &warrenv1.Revoked{Revocation: all[0], More: all[1:]})
+	return err
+}
+
+// appointAdmin stores the new key first, so that no crash leaves an admin without a key.
+func (k *keys) appointAdmin(ctx context.Context, req *warrenv1.RecoverRequest, recoveryKey ed25519.PrivateKey) error {
+	public, key, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return err
+	}
+	uid := caller.UID(ctx)
+	if uid == 0 {
+		uid = int(req.GetUid())
+	}
+	k.caller.Unlocked.Lock()
+	if err := k.caller.Files.ReplaceTechnician(statedir.Technician{Seed: key.Seed(), UID: uid}); err != nil {
+		return err
+	}
+
+	record := &warrenv1.TechnicianRecord{Name: req.GetName(), Key: public, Admin: true, Node: k.caller.Self[:], NotBefore: time.Now().Unix()}
+	if err := k.records.Append(ctx, records.SigningEntry(record, recoveryKey)); err != nil {
+		return err
+	}
+	k.records.FollowRevocation(ctx, key)
+	return nil
+}
+
+// ReplaceRecoveryKey implements KeyService.
+func (s service) ReplaceRecoveryKey(ctx context.Context, req *warrenv1.ReplaceRecoveryKeyRequest) (*warrenv1.ReplaceRecoveryKeyResponse, error) {
+	k := s.keys
+	_, adminKey, err := k.caller.Admin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	oldKey, err := k.validRecoveryKey(req.GetRecovery())
+	if err != nil {
+		return nil, err
+	}
+	if err := k.records.GateFormat(ctx, command.RecoverySince, "the recovery key can be replaced"); err != nil {
+		return nil, err
+	}
+
+	log := k.caller.View.Now().Log
+	out := &warrenv1.ReplaceRecoveryKeyResponse{Mesh: log.Name(), MeshId: log.Mesh().String()}
+	if req.GetDryRun() {
+		return out, nil
+	}
+	return out, k.records.Append(ctx, records.SigningEntry(&warrenv1.RecoveryKeyRecord{Key: req.GetNext()}, adminKey, oldKey))
+}

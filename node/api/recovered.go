@@ -1,0 +1,92 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/command"
+	"warren/consensus/trust"
+	"warren/mesh/identity"
+	"warren/node/problem"
+)
+
+// recoveryNotice is how long admins are told that the recovery key was used.
+const recoveryNotice = 30 * 24 * time.Hour
+
+// recoveredAdmins tells admins and controllers whom the recovery key has appointed lately.
+func (m *Member) recoveredAdmins(now time.Time) (out []problem.Problem) {
+	log := m.View.Now().Log
+	if own, _ := log.TechnicianOfNode(m.Self); !own.Admin && !log.IsController(m.Self) {
+		return nil
+	}
+
+	for _, t := range log.Technicians() {
+		at, recovered := log.RecoveredAt(t)
+		if !recovered || now.Sub(at) > recoveryNotice {
+			continue
+		}
+		severity := problem.Warning
+		if t.Node == m.Self {
+			severity = problem.Info
+		}
+		day := at.UTC().Format(time.DateOnly)
+		out = append(out, problem.Problem{
+			Code: problem.AdminRecovered, Severity: severity, Target: t.Name, Since: at, Args: []string{t.Name, day},
+			Summary: fmt.Sprintf("%s was made an admin with the recovery key on %s", t.Name, day),
+			Hint:    "if that was not agreed: warren technicians remove " + t.Name + ", then warren technicians replace-recovery-key",
+		})
+	}
+	return out
+}
+
+// unvouchedChanges tells admins that newcomers would ignore the latest changes, since their signer
+// was revoked while no controller answered, or has revoked themselves.
+func (m *Member) unvouchedChanges() []problem.Problem {
+	log := m.View.Now().Log
+	signer, unvouched := log.UnvouchedSigner()
+	if own, _ := log.TechnicianOfNode(m.Self); !unvouched || !own.Admin || own.Revoked {
+		return nil
+	}
+	return []problem.Problem{{
+		Code: problem.ChangesUnvouched, Severity: problem.Warning, Args: []string{signer.Name},
+		Summary: "new machines ignore the latest changes of names, tags and sites, because " + signer.Name + " has signed them and is revoked",
+		Hint:    "warren technicians remove " + signer.Name + ", to vouch for them",
+	}}
+}
+
+// signedByRecoveryKey tells that the recovery key has signed every statement of a command.
+func signedByRecoveryKey(log *trust.Log, c command.Command) bool {
+	allSigned := func(statements []*warrenv1.Statement, kind identity.Type, body proto.Message) bool {
+		return len(statements) > 0 && !slices.ContainsFunc(statements, func(s *warrenv1.Statement) bool {
+			signers, err := identity.Open(s, kind, body)
+			return err != nil || !signers.Has(log.RecoveryKey())
+		})
+	}
+
+	switch body := c.Body.(type) {
+	case *warrenv1.EntriesAppended:
+		return len(body.GetEntries()) == 1 && allSigned(body.GetEntries(), identity.TypeEntry, &warrenv1.Entry{})
+	case *warrenv1.Revoked:
+		return len(body.GetMore()) < trust.MaxFolds && allSigned(append(body.GetMore(), body.GetRevocation()), identity.TypeRevocation, &warrenv1.Revocation{})
+	default:
+		return false
+	}
+}
+
+// keyLost says that this machine lacks the key of its technician, as after a restore from a store.
+func (m *Member) keyLost(t trust.Technician) []problem.Problem {
+	if _, err := m.Files.Technician(); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return []problem.Problem{{
+		Code: problem.TechnicianKeyLost, Severity: problem.Warning, Target: problem.Here, Args: []string{t.Name},
+		Summary: "this machine has lost the key of technician " + t.Name,
+		Hint:    problem.AppointAdmin + "; or warren technicians remove " + t.Name + " on an admin's machine",
+	}}
+}
