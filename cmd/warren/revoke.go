@@ -23,6 +23,7 @@ type revokedJSON struct {
 	ID      string `json:"id"`
 	DryRun  bool   `json:"dry_run"`
 	Outcome string `json:"outcome"`
+	leavingJSON
 }
 
 func newRevoke(a *app) *cobra.Command {
@@ -143,10 +144,11 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 	}
 	name, said := technicianOf(cmd.Context(), c, r), make(chan struct{})
 	target := r // r is replaced while the goroutine may still run
+	var leaving leavingJSON
 	go func() {
 		defer close(said)
 		if name != "" {
-			a.sayWhatStops(cmd.Context(), c, name)
+			leaving = a.sayWhatStops(cmd.Context(), c, name)
 		}
 		if !a.json && target.GetKind() != "technician" {
 			a.sayOnlyPoller(cmd.Context(), c, target.GetName())
@@ -169,7 +171,7 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 		}
 	}
 	if a.json {
-		return a.printJSON(revokedJSON{Kind: r.GetKind(), Name: r.GetName(), ID: r.GetId(), DryRun: dry, Outcome: r.GetOutcome()})
+		return a.printJSON(revokedJSON{Kind: r.GetKind(), Name: r.GetName(), ID: r.GetId(), DryRun: dry, Outcome: r.GetOutcome(), leavingJSON: leaving})
 	}
 	a.sayRevoked(r, dry)
 	if d, err := c.Node.Device(cmd.Context(), &warrenv1.DeviceRequest{Device: r.GetId()}); err == nil && r.GetOutcome() != "spreading" && d.GetDevice().GetRole() == "controller" {

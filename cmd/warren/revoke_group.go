@@ -44,6 +44,9 @@ func (a *app) revokeShown(ctx context.Context, c *client.Local, selector, reason
 	if code, ok := strings.CutPrefix(selector, "customer:"); ok {
 		a.say("Their invites, jobs and sources stay. To export and end everything: %s customers offboard %s", a.self(), quoted(printable(code)))
 	}
+	if !a.yes {
+		a.sayWhatStopsWithGroup(ctx, c, r)
+	}
 	what := strings.Join(mapped(byKind(r.GetItems()), func(row []string) string { return row[1] + " " + row[0] }), ", ")
 	if dry {
 		a.say("Would revoke %s.", what)
@@ -60,10 +63,15 @@ func (a *app) revokeShown(ctx context.Context, c *client.Local, selector, reason
 	if r.GetOutcome() == "spreading" {
 		a.say("No controller answers. The revocations apply on this machine and are spreading from machine to machine; the controllers record them when they are back.")
 	}
-	for _, it := range r.GetItems() {
-		if it.GetKind() == "technician" {
-			a.sayWhatStops(ctx, c, it.GetName())
-		}
+	if a.yes { // a revocation that is decided does not wait for the controllers' answers
+		a.sayWhatStopsWithGroup(ctx, c, r)
 	}
 	return r, nil
+}
+
+func (a *app) sayWhatStopsWithGroup(ctx context.Context, c *client.Local, group *customerv1.Offboarding) {
+	names := mapped(itemsOfKind(group, "technician"), (*endedItem).GetName)
+	for _, name := range names {
+		a.sayWhatStops(ctx, c, name, names...)
+	}
 }

@@ -253,8 +253,15 @@ func newSecretsRemove(a *app) *cobra.Command {
 	return cmd
 }
 
-// saySecretsKnownTo lists the passwords to change when a technician leaves, and gives their names.
-func (a *app) saySecretsKnownTo(ctx context.Context, c *client.Local, technician string) []string {
+// knownSecretsJSON names the secrets that a leaving technician could read, and those of them that nobody
+// can open afterwards.
+type knownSecretsJSON struct {
+	Secrets    []string `json:"secrets,omitempty"`
+	Unreadable []string `json:"unreadable_secrets,omitempty"`
+}
+
+// saySecretsKnownTo lists the passwords to change when a technician leaves, alone or in a group.
+func (a *app) saySecretsKnownTo(ctx context.Context, c *client.Local, technician string, group ...string) knownSecretsJSON {
 	ctx, cancel := context.WithTimeout(ctx, standingWait)
 	defer cancel()
 	r, err := c.Secrets.List(ctx, &continuityv1.ListSecretsRequest{KnownTo: validText(technician)})
@@ -271,5 +278,35 @@ func (a *app) saySecretsKnownTo(ctx context.Context, c *client.Local, technician
 	if r.GetFreshness().GetStale() != "" {
 		a.say("They may know secrets that this machine's copy lacks. To check later: %s secrets --known-to %s", a.self(), name)
 	}
-	return mapped(r.GetSecrets(), (*continuityv1.Secret).GetName)
+
+	unreadable := a.sayUnreadable(r.GetSecrets(), technician, group)
+	return knownSecretsJSON{mapped(r.GetSecrets(), (*continuityv1.Secret).GetName), unreadable}
+}
+
+// sayUnreadable lists and returns the secrets that have too few readers without a technician and their group.
+func (a *app) sayUnreadable(secrets []*continuityv1.Secret, technician string, group []string) []string {
+	leaves := func(reader string) bool { return reader == technician || slices.Contains(group, reader) }
+	var atRisk, lost []string
+	for _, s := range secrets {
+		staying := slices.DeleteFunc(slices.Clone(s.GetReaders()), leaves)
+		switch needs := int(s.GetNeeds()); {
+		case len(s.GetReaders()) < needs:
+			lost = append(lost, s.GetName())
+		case len(staying) < needs:
+			atRisk = append(atRisk, s.GetName())
+		}
+	}
+
+	set := a.self() + " secrets set NAME --reader NAMES"
+	if len(atRisk) > 0 {
+		a.say("Without %s, nobody can open these secrets: %s", printable(technician), printable(strings.Join(atRisk, ", ")))
+		a.say("Have them hand each over first: %s", set)
+		a.say("If it is break-glass or somebody else wrote it, have them open it, and run that yourself with --secret-file FILE.")
+	}
+	if len(lost) > 0 {
+		a.say("Nobody can open these secrets any more: %s", printable(strings.Join(lost, ", ")))
+		a.say("Reset each password on its system, then: %s --needs N --secret-file FILE", set)
+	}
+
+	return append(atRisk, lost...)
 }

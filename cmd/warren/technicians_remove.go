@@ -23,13 +23,27 @@ type standingJSON struct {
 	TakenOver bool `json:"taken_over"`
 }
 
+// leavingJSON is what the revocation of a technician adds to revokedJSON.
+type leavingJSON struct {
+	Standing []standingJSON `json:"standing,omitempty"`
+	knownSecretsJSON
+}
+
+func leavingOf(all *customerv1.Offboarding, known knownSecretsJSON) leavingJSON {
+	out := leavingJSON{knownSecretsJSON: known}
+	items := slices.Concat(workIn(all), all.GetLeft(), itemsOfKind(all, "ticket"))
+	for i, one := range endedItemsJSON(items) {
+		out.Standing = append(out.Standing, standingJSON{one, items[i].GetTaken()})
+	}
+	return out
+}
+
 // technicianRemoval is one call of technicians remove.
 type technicianRemoval struct {
 	*app
 	reason        string
 	dry, takeOver bool
-	// secrets are the names of those that the technician could read.
-	secrets []string
+	known         knownSecretsJSON
 }
 
 func newTechniciansRemove(a *app) *cobra.Command {
@@ -37,14 +51,17 @@ func newTechniciansRemove(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove NAME",
 		Short: "Remove a technician for good",
-		Long: `Revoke a technician's key, and take their name out of the policy.
+		Long: `Revoke a technician's key, take their name out of the policy, and free their
+tickets.
 
 Their standing jobs, checks, remediations, maintenance windows, report
-schedules, backup plans and stores stop. The command lists them, and offers to
-sign them anew as yours. With --yes it does that only if --take-over is given
-too. You can also run it with --take-over after they have been removed.
+schedules, backup plans and stores stop, and no new poller takes their sources
+and SNMP profiles. The command lists them, and offers to sign them anew as
+yours. With --yes it does that only if --take-over is given too. You can also
+run it with --take-over after they have been removed.
 
-It also lists the secrets that they could read, until each password is changed.`,
+It also lists the secrets that they could read, until each password is changed.
+Use --dry-run first: it names the secrets that nobody can open without them.`,
 		Example:           "  warren technicians remove anna --dry-run\n  warren technicians remove anna --take-over --reason 'left the firm'",
 		Args:              exactArgs("NAME"),
 		ValidArgsFunction: a.completeArgs(technicians),
@@ -52,7 +69,7 @@ It also lists the secrets that they could read, until each password is changed.`
 	}
 	cmd.Flags().StringVar(&r.reason, "reason", "removed", "reason, recorded in the log that all members hold")
 	cmd.Flags().BoolVar(&r.dry, "dry-run", false, "show who would be removed and what would stop, change nothing")
-	cmd.Flags().BoolVar(&r.takeOver, "take-over", false, "sign their jobs, checks, windows and schedules anew as yours")
+	cmd.Flags().BoolVar(&r.takeOver, "take-over", false, "sign their jobs, checks, windows, schedules and sources anew as yours")
 	return cmd
 }
 
@@ -64,7 +81,11 @@ func standing(ctx context.Context, c *client.Local, name string) (*customerv1.Of
 
 // workIn are the items that can be taken over.
 func workIn(all *customerv1.Offboarding) []*endedItem {
-	return slices.DeleteFunc(slices.Clone(all.GetItems()), func(it *endedItem) bool { return it.GetKind() == "policy" })
+	return slices.DeleteFunc(slices.Clone(all.GetItems()), func(it *endedItem) bool { return it.GetKind() == "policy" || it.GetKind() == "ticket" })
+}
+
+func itemsOfKind(all *customerv1.Offboarding, kind string) []*endedItem {
+	return slices.DeleteFunc(slices.Clone(all.GetItems()), func(it *endedItem) bool { return it.GetKind() != kind })
 }
 
 func (r *technicianRemoval) run(ctx context.Context, c *client.Local, args []string) error {
@@ -76,9 +97,9 @@ func (r *technicianRemoval) run(ctx context.Context, c *client.Local, args []str
 	all, unknown := standing(ctx, c, args[0])
 	work := workIn(all)
 	offered := len(work) > 0 && !r.dry && !r.yes && r.interactive()
-	r.secrets = r.saySecretsKnownTo(ctx, c, cmp.Or(who.GetName(), args[0]))
+	r.known = r.saySecretsKnownTo(ctx, c, cmp.Or(who.GetName(), args[0]))
 	if gone != nil { // of one who is revoked already, something may be left to do
-		if len(work) == len(all.GetItems()) && (len(work) == 0 || !r.takeOver && !offered && !r.dry) && (len(r.secrets) == 0 || !r.dry) {
+		if len(work) == len(all.GetItems()) && (len(work) == 0 || !r.takeOver && !offered && !r.dry) && (len(r.known.Secrets) == 0 || !r.dry) {
 			return gone
 		}
 		who = &warrenv1.RevokeResponse{Kind: "technician", Name: cmp.Or(all.GetName(), args[0])}
@@ -89,7 +110,10 @@ func (r *technicianRemoval) run(ctx context.Context, c *client.Local, args []str
 	name := printable(who.GetName())
 	r.sayWhatOutlasts(ctx, c, who)
 	r.sayStanding(name, all, unknown)
-	if len(work) < len(all.GetItems()) {
+	if len(itemsOfKind(all, "ticket")) > 0 {
+		r.say("Their tickets are freed for others to take.")
+	}
+	if len(itemsOfKind(all, "policy")) > 0 {
 		r.say("The name %s is taken out of the policy, so that no namesake gets their access.", name)
 	}
 	if r.dry {
@@ -136,6 +160,8 @@ func (r *technicianRemoval) handOver(ctx context.Context, c *client.Local, nameO
 			stopped++
 		case it.GetNote() == "approval":
 			r.say("Took over %s. It waits for the approval of another admin.", what)
+		case it.GetKind() == "ticket":
+			r.say("Freed %s.", what)
 		case it.GetKind() != "policy":
 			r.say("Took over %s.", what)
 		}
@@ -154,16 +180,7 @@ func (r *technicianRemoval) finish(who *warrenv1.RevokeResponse, all *customerv1
 		r.sayRevoked(who, r.dry)
 		return nil
 	}
-	out := struct {
-		revokedJSON
-		Standing []standingJSON `json:"standing,omitempty"`
-		Secrets  []string       `json:"secrets,omitempty"`
-	}{revokedJSON: revokedJSON{who.GetKind(), who.GetName(), who.GetId(), r.dry, who.GetOutcome()}, Secrets: r.secrets}
-	items := append(workIn(all), all.GetLeft()...)
-	for i, one := range endedItemsJSON(items) {
-		out.Standing = append(out.Standing, standingJSON{one, items[i].GetTaken()})
-	}
-	return r.printJSON(out)
+	return r.printJSON(revokedJSON{who.GetKind(), who.GetName(), who.GetId(), r.dry, who.GetOutcome(), leavingOf(all, r.known)})
 }
 
 // sayStanding lists what stops without a technician, or why that is not known.
@@ -176,6 +193,7 @@ func (a *app) sayStanding(name string, all *customerv1.Offboarding, unknown erro
 		"secrets":  "has secrets, so it has to be created anew",
 		"approval": "may need another admin's approval again: warren job approve NAME",
 		"link":     "cannot be taken over; make a new one with warren invite",
+		"pollers":  "its pollers go on, but no new poller takes it",
 	}
 	var stopping []*endedItem
 	var staying [][]string
@@ -187,7 +205,7 @@ func (a *app) sayStanding(name string, all *customerv1.Offboarding, unknown erro
 		}
 	}
 	if len(staying) > 0 {
-		a.say("These stay from the time of %s as a manager. Check that none is their own:", name)
+		a.say("These stay from the time of %s as a manager. Check that none is their own, and that each is still wanted:", name)
 		a.sayEach(layOut(staying, 0))
 	}
 	rows := mapped(stopping, func(it *endedItem) []string {
@@ -202,18 +220,29 @@ func (a *app) sayStanding(name string, all *customerv1.Offboarding, unknown erro
 		a.sayEach(layOut(rows, 0))
 	}
 	a.sayMuted(workIn(all))
+
+	if tickets := itemsOfKind(all, "ticket"); len(tickets) > 0 {
+		a.say("These tickets are assigned to %s:", name)
+		a.sayEach(layOut(mapped(tickets, func(it *endedItem) []string { return []string{it.GetName(), it.GetDetail()} }), 0))
+	}
 }
 
-// sayWhatStops warns whoever revokes a technician in another way than by technicians remove.
-func (a *app) sayWhatStops(ctx context.Context, c *client.Local, technician string) {
+// sayWhatStops warns whoever revokes a technician in another way than by technicians remove. group
+// names all who are revoked together.
+func (a *app) sayWhatStops(ctx context.Context, c *client.Local, technician string, group ...string) leavingJSON {
 	all, unknown := standing(ctx, c, technician)
 	name := printable(technician)
 	a.sayStanding(name, all, unknown)
 	if len(workIn(all)) > 0 {
 		a.say("To sign them anew as yours: %s technicians remove %s --take-over", a.self(), name)
 	}
-	a.saySecretsKnownTo(ctx, c, technician)
-	if p, err := c.Policy.Get(ctx, &warrenv1.GetPolicyRequest{}); err == nil && (len(workIn(all)) < len(all.GetItems()) || client.NamesTechnician(p.GetPolicy(), technician)) {
+	if len(itemsOfKind(all, "ticket")) > 0 {
+		a.say("To free their tickets: %s technicians remove %s", a.self(), name)
+	}
+	known := a.saySecretsKnownTo(ctx, c, technician, group...)
+	if p, err := c.Policy.Get(ctx, &warrenv1.GetPolicyRequest{}); err == nil && (len(itemsOfKind(all, "policy")) > 0 || client.NamesTechnician(p.GetPolicy(), technician)) {
 		a.say("The policy still names %s: whoever joins under that name gets the same access. To change that: %s technicians remove %[1]s", name, a.self())
 	}
+
+	return leavingOf(all, known)
 }

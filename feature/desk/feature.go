@@ -94,7 +94,7 @@ func Feature(register Register, monitoring Monitoring) host.Feature {
 			Lane: outbox.Lane{Name: lane, MaxEntries: 2000, MaxBytes: 4 << 20, Quiet: time.Hour}, Private: true,
 			Receive: func(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) { return d.keeper.receive(b) },
 		}},
-		Offboarding: host.Offboarding{Stage: host.AfterPolicy, Left: d.left, Export: d.export},
+		Offboarding: host.Offboarding{Stage: host.AfterPolicy, Left: d.left, Export: d.export, Signed: d.assignedTo},
 	}
 }
 

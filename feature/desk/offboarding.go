@@ -42,6 +42,25 @@ func (d *desk) left(ctx context.Context, customer host.Customer) ([]host.Item, e
 	return []host.Item{{Shown: shown, End: customer.Erase}}, nil
 }
 
+// assignedTo lists a technician's tickets that are not closed, each with the step that frees it.
+func (d *desk) assignedTo(ctx context.Context, technician string) (items []host.Item, _ error) {
+	list, err := d.controllers().Queue(ctx, &deskv1.ListTicketsRequest{Assignee: technician, Limit: maxListed})
+	if err != nil {
+		return nil, d.unlessTooOld(err)
+	}
+
+	for _, t := range list.GetTickets() {
+		shown := &customerv1.OffboardingItem{Kind: "ticket", Name: t.GetId(), Id: t.GetId(), Detail: t.GetOpening().GetTitle(), Note: "assigned"}
+		free := func(ctx context.Context) error {
+			_, err := deskService{d}.Write(ctx, &deskv1.TicketEvent{Kind: ticket.Assigned, Ticket: t.GetId()})
+			return err
+		}
+		items = append(items, host.Item{Shown: shown, End: free})
+	}
+
+	return items, nil
+}
+
 // export writes a customer's tickets, if they have any, from the events whose signatures hold.
 func (d *desk) export(ctx context.Context, customer host.Customer, archive host.Archive) error {
 	records, err := d.recordsOf(ctx, customer.Code)

@@ -48,6 +48,7 @@ func (s *Sources) Feature() host.Feature {
 		Local: func(l host.Local) []host.Route {
 			return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterSourceServiceHandler).Handler(service{s}, l.Options(agentlessv1connect.SourceServiceKindsProcedure)))}
 		},
+		Offboarding: host.Offboarding{Signed: s.signedBy},
 	}
 }
 

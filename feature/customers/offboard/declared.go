@@ -2,6 +2,7 @@ package offboard
 
 import (
 	"context"
+	"slices"
 
 	"warren/node/host"
 )
@@ -46,6 +47,11 @@ func (h *handOver) planFeatureItems(ctx context.Context) error {
 		items, err := f.Offboarding.Signed(ctx, h.technician.Name)
 		if err != nil {
 			return err
+		}
+
+		// Tickets are assigned to a name, so they stay with whoever has it now.
+		if bearer, _ := h.newestTechnicianNamed(h.technician.Name); !bearer.Key.Equal(h.technician.Key) {
+			items = slices.DeleteFunc(items, func(it host.Item) bool { return it.Shown.GetKind() == "ticket" })
 		}
 		h.plan.addFeatureItems(items)
 	}

@@ -77,11 +77,12 @@ func (a *admin) newestTechnicianNamed(name string) (newest trust.Technician, fou
 	return newest, found
 }
 
-// takeOver edits the policy, and takes over the items with the chosen IDs. It notes the outcome in each
-// of those items, and goes on after a failure.
+// takeOver edits the policy, frees the tickets, and takes over the items with the chosen IDs. It notes the
+// outcome in each of those items, and goes on after a failure.
 func (h *handOver) takeOver(ctx context.Context, chosenIDs []string) {
 	for i, it := range h.plan.items {
-		if it.GetKind() != "policy" && !slices.Contains(chosenIDs, it.GetId()) {
+		optional := it.GetKind() != "policy" && it.GetKind() != "ticket"
+		if optional && !slices.Contains(chosenIDs, it.GetId()) {
 			continue
 		}
 		if err := h.plan.ends[i](ctx); err != nil {

@@ -119,14 +119,19 @@ func (e *Editor) dropOwnDocuments(ctx context.Context, code string, dryRun bool)
 	return found, nil
 }
 
-// Signed lists the mail receivers of the customers that a technician has ever managed. These stay when
-// the technician leaves, and some addresses may be their own.
+// Signed lists the thresholds and mail receivers of the customers that a technician has ever managed.
+// These stay when the technician leaves, and some addresses may be their own.
 func (e *Editor) Signed(ctx context.Context, technician string) (items []host.Item, _ error) {
 	log := e.View.Now().Log
 	if !log.HasProviderRecords() {
 		return nil, nil
 	}
 	t, _ := log.TechnicianByName(technician)
+	items, err := e.managedThresholds(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+
 	files, err := e.List(ctx, document.CustomerReceivers)
 	for _, v := range files {
 		file, err := receivers.Parse(v.GetBody())

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	customerv1 "warren/api/warren/customer/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/command"
 	"warren/consensus/document"
@@ -15,7 +16,9 @@ import (
 	"warren/fleet"
 	"warren/fleet/receivers"
 	"warren/mesh/identity"
+	"warren/node/client"
 	"warren/node/fault"
+	"warren/node/host"
 )
 
 // EditThresholds passes the adjustments of alert rules through edit, and signs the result if it
@@ -78,6 +81,27 @@ func (e *Editor) adjusted(a *fleetv1.Adjustment) trust.Device {
 	}
 	d, _ := e.View.Now().Log.Device(id)
 	return d
+}
+
+// managedThresholds lists what managers have set for the customers that t has ever managed. An
+// adjustment does not record which of them it was.
+func (e *Editor) managedThresholds(ctx context.Context, t trust.Technician) (items []host.Item, _ error) {
+	versions, err := e.List(ctx, document.CustomerThresholds)
+	for _, v := range versions {
+		var all fleetv1.Adjustments
+		managed := len(e.View.Now().Log.MandatesEver(t.Key, v.GetName())) > 0
+		if !managed || proto.Unmarshal(v.GetBody(), &all) != nil {
+			continue
+		}
+
+		for _, a := range all.GetAdjustments() {
+			detail := client.Setting(a, "") + ", " + cmp.Or(e.adjusted(a).Name, a.GetOn())
+			shown := &customerv1.OffboardingItem{Kind: "threshold", Name: a.GetRule(), Id: a.GetOn(), Detail: detail, Note: "managed"}
+			items = append(items, host.Item{Shown: shown})
+		}
+	}
+
+	return items, err
 }
 
 // FollowRename moves the thresholds of the site that had a label to its new name.

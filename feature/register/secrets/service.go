@@ -208,6 +208,7 @@ func (r *request) newOpener(ctx context.Context, target secret) (o opener, err e
 	for _, key := range target.GetReaders() {
 		o.readerNames = append(o.readerNames, r.technician(key).Name)
 	}
+	o.activeReaders = r.describe(target, nil).GetReaders()
 	return o, err
 }
 

@@ -4,7 +4,6 @@ import (
 	"crypto/ed25519"
 	"encoding/base64"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -26,6 +25,14 @@ type opener struct {
 	key ed25519.PrivateKey
 	// readerNames are the names of the secret's readers, in their order.
 	readerNames []string
+	// activeReaders are the names of those who still have access. Hints name no others.
+	activeReaders []string
+}
+
+// lostError is for a secret that its remaining readers cannot open.
+func (o opener) lostError() error {
+	return fault.New(fault.Denied, "secret %q cannot be opened: too few of its readers are left", o.name).
+		Try("reset the password on its system, then warren secrets set %s --reader NAMES --needs N --secret-file FILE", o.name)
 }
 
 // version returns eight hex digits that change whenever the secret is sealed anew.
@@ -35,7 +42,10 @@ func (s sealed) version() string { return s.purpose()[len(s.purpose())-8:] }
 func (o opener) ownShare() (index int, raw []byte, err error) {
 	publicKey := o.key[ed25519.SeedSize:]
 	if index = o.readerIndex(publicKey); index < 0 {
-		return 0, nil, fault.New(fault.Denied, "secret %q is not sealed to you", o.name).Try("ask %s", fault.FirstNames(o.readerNames))
+		if len(o.activeReaders) < o.sharesNeeded() {
+			return 0, nil, o.lostError()
+		}
+		return 0, nil, fault.New(fault.Denied, "secret %q is not sealed to you", o.name).Try("ask %s", fault.FirstNames(o.activeReaders))
 	}
 	if raw, err = unseal(o.key, o.purpose(), o.GetShares()[index]); err != nil {
 		return 0, nil, o.damagedError()
@@ -74,8 +84,11 @@ func (o opener) receiveShare(text string, self int) (from int, share secretshari
 	to := parts[3]
 	version := parts[4]
 	wrong := func(why string, args ...any) error {
-		return fault.New(fault.Invalid, "the share of %s %s", holder, fmt.Sprintf(why, args...)).
-			Try("ask %s to run: warren secrets share %s --to %s", holder, o.name, o.readerNames[self])
+		refusal := fault.New(fault.Invalid, "the share of %s %s", holder, fmt.Sprintf(why, args...))
+		if !slices.Contains(o.activeReaders, holder) {
+			return refusal.Try("warren secrets, which lists the holders")
+		}
+		return refusal.Try("ask %s to run: warren secrets share %s --to %s", holder, o.name, o.readerNames[self])
 	}
 	box, _ := base64.RawURLEncoding.DecodeString(parts[5]) // a text that is not base64 fails to unseal below
 	raw, err := unseal(o.key, o.purpose()+" passed", box)
@@ -83,7 +96,7 @@ func (o opener) receiveShare(text string, self int) (from int, share secretshari
 	case secret != o.name:
 		return 0, share, wrong("is for the secret %.70q", secret)
 	case from < 0:
-		return 0, share, fault.New(fault.Invalid, "%s holds no share of %q", holder, o.name).Try("ask %s", fault.FirstNames(o.readerNames))
+		return 0, share, fault.New(fault.Invalid, "%s holds no share of %q", holder, o.name).Try("ask %s", fault.FirstNames(o.activeReaders))
 	case len(box) > 0 && to != o.readerNames[self]:
 		return 0, share, wrong("was made for %.70q", to)
 	case len(box) > 0 && version != o.version():
@@ -122,9 +135,11 @@ func (o opener) password(passed []string) (password string, helpers []string, _ 
 		helpers = append(helpers, o.readerNames[from])
 	}
 	if len(shares) < o.sharesNeeded() {
-		others := slices.Clone(o.readerNames)
-		for _, index := range slices.Backward(slices.Sorted(maps.Keys(shares))) {
-			others = slices.Delete(others, index, index+1)
+		others := slices.DeleteFunc(slices.Clone(o.activeReaders), func(name string) bool {
+			return name == o.readerNames[self] || slices.Contains(helpers, name)
+		})
+		if len(shares)+len(others) < o.sharesNeeded() {
+			return "", nil, o.lostError()
 		}
 		return "", nil, fault.New(fault.Denied, "secret %q needs the shares of %d people, and you have %d", o.name, o.sharesNeeded(), len(shares)).
 			Try("ask %d of %s to run: warren secrets share %s --to %s", o.sharesNeeded()-len(shares), fault.FirstNames(others), o.name, o.readerNames[self])

@@ -106,17 +106,26 @@ async function handOver(s, page, hq) {
 	for (const name of ["backup", "toy"]) {
 		await until("anna may run jobs", () => s.warrenIn(anna, "job", "create", "hq", "--every", "@yearly", "--name", name, ...user, "--yes", "--json", "--", "true"));
 	}
+	s.warrenIn(hq, "technicians", "grant", "anna", "--on", "customer:acme", "--verb", "view", "--yes");
+	const password = join(anna, "password");
+	writeFileSync(password, "hunter2");
+	s.warrenIn(hq, "secrets", "add", "router", "--reader", "anna", "--secret-file", password, "--customer", "acme");
+	const ticket = JSON.parse(s.warrenIn(hq, "tickets", "open", "Paper jam", "--device", "hq", "--json")).id;
+	s.warrenIn(hq, "tickets", "assign", ticket, "anna");
 	await s.go(page, "#/mesh");
-	await button(page, "Show all customers").click(); // anna does not work at Acme
+	await button(page, "Show all customers").click(); // anna's machine is not Acme's
 	await button(page.getByRole("row").filter({ hasText: "anna" }), "Revoke").click();
 	await dialog(page).getByRole("checkbox", { name: /backup/ }).check();
 	await field(page, "Reason").fill("left the firm");
+	await visible(page, "Without anna, nobody can open these secrets");
+	await dialog(page).getByText("Paper jam").waitFor();
 	await s.show(page, "technician-remove");
 	await button(dialog(page), "Revoke").click();
 	await visible(page, "Took over 1 item");
 	const jobs = jobsOf(s, hq);
 	assert(jobs.includes("backup owner active") && jobs.includes("toy anna stopped"), `the jobs are ${jobs}`);
 	assert(!s.warrenIn(hq, "policy", "show").includes("anna"), "the policy still names anna");
+	assert(JSON.parse(s.warrenIn(hq, "tickets", "show", ticket, "--json")).assignee === "", "her ticket is not freed");
 
 	await switchTo(page, "Acme");
 	await s.go(page, "#/jobs");

@@ -11,7 +11,7 @@ export function Noted({ title, items }: { title: string; items: OffboardingItem[
 			<strong>{title}</strong>
 			{items.map((it, i) => (
 				<div key={i}>
-					{w.kinds[it.kind]}: <Name className="whole">{it.name}</Name>. <bdi>{it.error || w.notes[it.note]}</bdi> {(it.note === "kept" || it.note === "managed") && <Name className="whole">{it.detail}</Name>}
+					{w.kinds[it.kind]}: <Name className="whole">{it.name}</Name>. <bdi>{it.error || w.notes[it.note]}</bdi> {["kept", "managed", "assigned"].includes(it.note) && <Name className="whole">{it.detail}</Name>}
 				</div>
 			))}
 		</Note>

@@ -14,6 +14,9 @@ import { Loading, Name, Note } from "../../ui/parts";
 import { say } from "../../ui/toast";
 import { useText } from "./text";
 
+/** The policy is edited and tickets are freed in any case. */
+const isOptional = (it: OffboardingItem): boolean => it.kind !== "policy" && it.kind !== "ticket";
+
 /** Revokes a technician unless they are, takes their name out of the policy, and takes over what is chosen of their work. */
 export function RemoveTechnician({ technician: { name, revoked }, close }: { technician: Technician; close: () => void }): ReactElement {
 	const t = useText();
@@ -25,8 +28,9 @@ export function RemoveTechnician({ technician: { name, revoked }, close }: { tec
 	const stay = useRef(false);
 	const { data, error } = usePolled(["hand-over", name, gone], (call) => offboarding.handOver({ technician: name, dryRun: true }, call), { every: 10_000, keep: true });
 	const known = useSecrets({ knownTo: name });
-	const secrets = known.data?.secrets.map((s) => s.name) ?? [];
-	const work = data?.items.filter((it) => it.kind !== "policy") ?? [];
+	const unreadable = known.data?.secrets.filter((s) => s.readers.filter((reader) => reader !== name).length < s.needs) ?? [];
+	const atRisk = unreadable.filter((s) => !gone && s.readers.length >= s.needs);
+	const work = data?.items.filter(isOptional) ?? [];
 	const remove = async (reason: string): Promise<void> => {
 		if (!gone) {
 			await api.node.revoke({ target: name, technician: true, reason });
@@ -35,7 +39,7 @@ export function RemoveTechnician({ technician: { name, revoked }, close }: { tec
 			void cache.invalidateQueries({ queryKey: ["technicians"] });
 		}
 		const { items } = await offboarding.handOver({ technician: name, take });
-		const taken = items.filter((it) => it.taken && it.kind !== "policy");
+		const taken = items.filter((it) => it.taken && isOptional(it));
 		if (taken.length > 0) {
 			say(w.taken(taken.length));
 		}
@@ -53,9 +57,11 @@ export function RemoveTechnician({ technician: { name, revoked }, close }: { tec
 	return (
 		<Confirm open close={() => !stay.current && close()} title={revoked ? w.takeOverTitle(name) : t.mesh.revokeTitle(name)} verb={gone ? w.takeOver : t.device.revoke} danger={!gone} reasoned={!gone} act={remove}>
 			{!gone && <p>{t.mesh.revokeWhat}</p>}
+			<Secrets title={w.atRisk(name)} secrets={atRisk} advice={w.handOver} />
+			<Secrets title={w.unreadable} secrets={unreadable.filter((s) => !atRisk.includes(s))} advice={w.reset} />
 			{data === undefined && error === undefined && <Loading rows={1} />}
 			{error !== undefined && <Note tone="warn">{w.unknown}</Note>}
-			{data && work.length < data.items.length && <p>{w.grants}</p>}
+			{data?.items.some((it) => it.kind === "policy") && <p>{w.grants}</p>}
 			{gone && data?.items.length === 0 && <p>{w.nothingLeft}</p>}
 			{work.length > 0 && <p>{w.stops(name)}</p>}
 			{work.map((it) => (
@@ -69,14 +75,20 @@ export function RemoveTechnician({ technician: { name, revoked }, close }: { tec
 					</div>
 				</label>
 			))}
-			{secrets.length > 0 && (
-				<Note tone="warn">
-					<strong>{w.couldRead(name)}</strong> <Name className="whole">{secrets.join(", ")}</Name>
-				</Note>
-			)}
+			<Secrets title={w.couldRead(name)} secrets={known.data?.secrets ?? []} />
 			{(known.error !== undefined || known.data?.freshness?.stale) && <Note tone="warn">{w.secretsUnknown}</Note>}
+			<Noted title={w.freed} items={data?.items.filter((it) => it.kind === "ticket") ?? []} />
 			<Noted title={w.lost} items={data?.left.filter((it) => it.note !== "managed") ?? []} />
 			<Noted title={w.managed} items={data?.left.filter((it) => it.note === "managed") ?? []} />
 		</Confirm>
+	);
+}
+
+function Secrets({ title, secrets, advice }: { title: string; secrets: { name: string }[]; advice?: string }): ReactElement | null {
+	return secrets.length === 0 ? null : (
+		<Note tone="warn">
+			<strong>{title}</strong> <Name className="whole">{secrets.map((s) => s.name).join(", ")}</Name>
+			{advice && <div>{advice}</div>}
+		</Note>
 	);
 }
