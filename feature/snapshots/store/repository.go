@@ -51,6 +51,8 @@ type repositoryState struct {
 	editing sync.Mutex
 	// sealedTo are the keys to which this process has last encrypted the password.
 	sealedTo []ed25519.PublicKey
+	// resealAt is the earliest time at which Run tries again to encrypt the password, after a failure.
+	resealAt time.Time
 
 	// The following are guarded by Stores.mu.
 
@@ -268,10 +270,8 @@ func (repo repository) knownPassword(ctx context.Context) (password []byte, from
 // savePassword writes the encrypted and the plain password file. It does nothing if the password came
 // from the encrypted file, and this process has already encrypted that to the current keys.
 func (repo repository) savePassword(ctx context.Context, password []byte, fromSealedFile bool) error {
-	m := repo.stores.member
-	keys := append(recovery.AdminKeys(m.Trust(), time.Now()), m.Host.Machine.Key.Public())
-	sameKeys := slices.EqualFunc(keys, repo.sealedTo, func(a, b ed25519.PublicKey) bool { return a.Equal(b) })
-	if fromSealedFile && sameKeys {
+	keys := repo.stores.recipients()
+	if fromSealedFile && repo.isSealedTo(keys) {
 		return nil
 	}
 	sealed, err := recovery.Encrypt(password, keys)

@@ -176,8 +176,8 @@ func (s *Stores) FillReport(r *snapshotv1.Report) {
 	}
 }
 
-// Run reads the ledgers, starts the verifications that are due and ends idle sessions, until ctx ends.
-// On a machine without a store it only waits for new documents.
+// Run reads the ledgers, keeps the passwords sealed to the admins, starts the verifications that are due
+// and ends idle sessions, until ctx ends. On a machine without a store it only waits for new documents.
 func (s *Stores) Run(ctx context.Context) error {
 	var verifier sync.WaitGroup
 	defer verifier.Wait()
@@ -192,6 +192,7 @@ func (s *Stores) Run(ctx context.Context) error {
 			}
 			continue
 		}
+		s.resealPasswords(ctx)
 		if repo, ok := s.mostOverdue(time.Now()); ok && len(s.verifications) == 0 {
 			verifier.Go(func() {
 				if _, err := repo.verify(ctx, false); err != nil {
