@@ -91,9 +91,9 @@ const (
 	NoAdmin           Code = "no-admin"
 	AdminOnController Code = "admin-on-controller" // name, controller
 	OneAdmin          Code = "one-admin"           // name
-	AdminRecovered Code = "admin-recovered" // name, day
+	AdminRecovered    Code = "admin-recovered"     // name, day
 	TechnicianKeyLost Code = "technician-key-lost" // name
-	ChangesUnvouched Code = "changes-unvouched" // name of their signer
+	ChangesUnvouched  Code = "changes-unvouched"   // name of their signer
 	SecretsUnreadable Code = "secrets-unreadable"  // the command that applies them
 	SecretsExposed    Code = "secrets-exposed"     // former controllers, the command that applies them
 	RegisterCopy      Code = "register-copy"       // the reason, in English
