@@ -58,7 +58,8 @@ Their standing jobs, checks, remediations, maintenance windows, report
 schedules, backup plans and stores stop, and no new poller takes their sources
 and SNMP profiles. The command lists them, and offers to sign them anew as
 yours. With --yes it does that only if --take-over is given too. You can also
-run it with --take-over after they have been removed.
+run it with --take-over after they have been removed. If a namesake has joined
+since, give the key from warren technicians --json in place of NAME.
 
 It also lists the secrets that they could read, until each password is changed.
 Use --dry-run first: it names the secrets that nobody can open without them.`,
@@ -102,7 +103,10 @@ func (r *technicianRemoval) run(ctx context.Context, c *client.Local, args []str
 		if len(work) == len(all.GetItems()) && (len(work) == 0 || !r.takeOver && !offered && !r.dry) && (len(r.known.Secrets) == 0 || !r.dry) {
 			return gone
 		}
-		who = &warrenv1.RevokeResponse{Kind: "technician", Name: cmp.Or(all.GetName(), args[0])}
+		who = &warrenv1.RevokeResponse{Kind: "technician", Name: cmp.Or(all.GetName(), args[0]), Id: all.GetCode()}
+		for _, it := range itemsOfKind(all, "policy") {
+			who.Changed = it.GetTargets()
+		}
 	}
 	if unknown != nil && r.takeOver {
 		return unknown
@@ -113,8 +117,11 @@ func (r *technicianRemoval) run(ctx context.Context, c *client.Local, args []str
 	if len(itemsOfKind(all, "ticket")) > 0 {
 		r.say("Their tickets are freed for others to take.")
 	}
-	if len(itemsOfKind(all, "policy")) > 0 {
+	if edits := itemsOfKind(all, "policy"); len(edits) > 0 && edits[0].GetNote() != "unsettled" {
 		r.say("The name %s is taken out of the policy, so that no namesake gets their access.", name)
+	}
+	if r.takeOver && len(work) > 0 {
+		r.say("With --take-over you sign %s anew, which keeps that work going.", count(uint64(len(work)), "item"))
 	}
 	if r.dry {
 		return r.finish(who, all)

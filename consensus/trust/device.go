@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/ed25519"
+	"encoding/hex"
 	"iter"
 	"net/netip"
 	"slices"
@@ -227,6 +228,19 @@ func (l *Log) TechnicianByName(name string) (Technician, bool) {
 		return Technician{}, false
 	}
 	return l.Technician([]byte(key))
+}
+
+// HasID tells that a word is the technician's key in hex, or at least its first eight digits.
+func (t Technician) HasID(word string) bool {
+	return len(word) >= 8 && strings.HasPrefix(hex.EncodeToString(t.Key), word)
+}
+
+// NameOrID is the word for a technician in a command: their name, or their ID once a namesake has joined.
+func (l *Log) NameOrID(t Technician) string {
+	if newest, _ := l.TechnicianByName(t.Name); newest.Key.Equal(t.Key) {
+		return t.Name
+	}
+	return hex.EncodeToString(t.Key[:8])
 }
 
 // TechnicianOfNode finds the last technician who works from a machine.

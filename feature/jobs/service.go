@@ -284,7 +284,7 @@ func (js *Jobs) verifyJob(stored *jobv1.StoredJob) (*jobv1.Job, job.Header, erro
 		Id: h.ID.String(), Version: h.GetVersion(), Digest: digest[:], Author: author.Name, Created: h.GetCreated(), Expires: h.GetExpires(),
 		User: h.GetUser(), Terms: h.GetTerms(), Direct: h.GetDirect(), Scope: js.scopeWords(h.GetScope()), Targets: cmp.Or(h.GetTargetCount(), p.GetTargets()),
 		Summary: cmp.Or(p.GetSummary(), hiddenWork), State: p.GetState(), Reason: p.GetReason(), Counts: p.GetCounts(), Ring: p.GetRing(), Rings: p.GetRings(), Next: p.GetNext(),
-		Customers: p.GetCustomers(),
+		Customers: p.GetCustomers(), AuthorKey: author.Key,
 	}
 	for _, key := range h.Signers {
 		if t, ok := log.Technician(key); ok && t.Admin && !bytes.Equal(key, h.GetAuthor()) {

@@ -80,6 +80,8 @@ type Item struct {
 	Shown *customerv1.OffboardingItem
 	// End is nil for a thing that stays, and the Note of Shown then says why.
 	End func(context.Context) error
+	// Signer is the key that has signed an item of Signed. It is nil for what belongs to a name, as a ticket does.
+	Signer []byte
 }
 
 // Archive adds a file to an export, which has no folders.

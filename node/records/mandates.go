@@ -103,9 +103,9 @@ func (e *Editor) AlignMandates(ctx context.Context, key ed25519.PrivateKey, p *p
 	})
 }
 
-// FinishRevocation withdraws the mandates of revoked technicians. It also vouches for their latest
+// SettleRevocation withdraws the mandates of revoked technicians. It also vouches for their latest
 // changes, which newcomers would otherwise ignore, with a change that leaves this machine as it is.
-func (e *Editor) FinishRevocation(ctx context.Context, key ed25519.PrivateKey) error {
+func (e *Editor) SettleRevocation(ctx context.Context, key ed25519.PrivateKey) error {
 	if err := e.AlignMandates(ctx, key, e.View.Now().Policy); err != nil {
 		return err
 	}
@@ -120,10 +120,10 @@ func (e *Editor) FinishRevocation(ctx context.Context, key ed25519.PrivateKey) e
 	return err
 }
 
-// FollowRevocation is FinishRevocation right after a revocation. That holds by itself, so a failure
+// FollowRevocation is SettleRevocation right after a revocation. That holds by itself, so a failure
 // is only logged, and warren technicians remove makes up for it.
 func (e *Editor) FollowRevocation(ctx context.Context, key ed25519.PrivateKey) {
-	if err := e.FinishRevocation(ctx, key); err != nil {
+	if err := e.SettleRevocation(ctx, key); err != nil {
 		e.Log.Warn("the mandates and changes of a revoked technician were not settled", "err", err)
 	}
 }

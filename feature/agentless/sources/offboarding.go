@@ -34,7 +34,7 @@ func (s *Sources) signedBy(ctx context.Context, technician string) (items []host
 			}
 
 			takeOver := func(ctx context.Context) error { return s.documents.SignAnew(ctx, v) }
-			items = append(items, host.Item{Shown: shown, End: takeOver})
+			items = append(items, host.Item{Shown: shown, End: takeOver, Signer: v.GetAuthorKey()})
 		}
 	}
 

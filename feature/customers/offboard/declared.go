@@ -49,11 +49,13 @@ func (h *handOver) planFeatureItems(ctx context.Context) error {
 			return err
 		}
 
-		// Tickets are assigned to a name, so they stay with whoever has it now.
-		if bearer, _ := h.newestTechnicianNamed(h.technician.Name); !bearer.Key.Equal(h.technician.Key) {
-			items = slices.DeleteFunc(items, func(it host.Item) bool { return it.Shown.GetKind() == "ticket" })
+		ofNamesake := func(it host.Item) bool {
+			if it.Signer == nil {
+				return !h.holdsName()
+			}
+			return !h.hasKey(it.Signer)
 		}
-		h.plan.addFeatureItems(items)
+		h.plan.addFeatureItems(slices.DeleteFunc(items, ofNamesake))
 	}
 	return nil
 }

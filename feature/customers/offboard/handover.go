@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -41,7 +40,7 @@ func (s service) HandOver(ctx context.Context, req *customerv1.HandOverRequest) 
 	if err != nil {
 		return nil, err
 	}
-	technician, found := a.newestTechnicianNamed(req.GetTechnician())
+	technician, found := a.findTechnician(req.GetTechnician())
 	switch {
 	case !found:
 		return nil, fault.New(fault.NotFound, "no technician %.70q in this mesh", req.GetTechnician()).Try("warren technicians")
@@ -59,23 +58,26 @@ func (s service) HandOver(ctx context.Context, req *customerv1.HandOverRequest) 
 	if !req.GetDryRun() {
 		h.takeOver(ctx, req.GetTake())
 	}
-	return &customerv1.Offboarding{Name: technician.Name, Items: h.plan.items, Left: h.plan.kept}, nil
+	return &customerv1.Offboarding{Code: hex.EncodeToString(technician.Key), Name: technician.Name, Items: h.plan.items, Left: h.plan.kept}, nil
 }
 
-// newestTechnicianNamed returns the last technician to get a name. There may be several, since a
-// revocation frees the name. An earlier one is named by their key in hex.
-func (a *admin) newestTechnicianNamed(name string) (newest trust.Technician, found bool) {
-	for _, t := range a.log().Technicians() {
-		if hex.EncodeToString(t.Key) == name {
-			return t, true
-		}
-		if strings.EqualFold(t.Name, name) && (!found || t.Sequence > newest.Sequence) {
-			newest = t
-			found = true
-		}
+// findTechnician returns the last technician to get a name. There may be several, since a
+// revocation frees the name. An earlier one is found by their ID.
+func (a *admin) findTechnician(nameOrID string) (trust.Technician, bool) {
+	if t, found := a.log().TechnicianByName(nameOrID); found {
+		return t, true
 	}
-	return newest, found
+	matches := slices.DeleteFunc(a.log().Technicians(), func(t trust.Technician) bool { return !t.HasID(nameOrID) })
+	if len(matches) != 1 {
+		return trust.Technician{}, false
+	}
+	return matches[0], true
 }
+
+func (h *handOver) hasKey(key []byte) bool { return bytes.Equal(key, h.technician.Key) }
+
+// holdsName tells that nobody has got the technician's name after them.
+func (h *handOver) holdsName() bool { return h.log().NameOrID(h.technician) == h.technician.Name }
 
 // takeOver edits the policy, frees the tickets, and takes over the items with the chosen IDs. It notes the
 // outcome in each of those items, and goes on after a failure.
@@ -99,16 +101,18 @@ func (h *handOver) planPolicy() {
 	now := h.view.Now()
 	it := &item{Kind: "policy", Name: h.technician.Name}
 	text, err := policy.RemoveTechnician(now.PolicyText, h.technician.Name)
-	bearer, _ := h.newestTechnicianNamed(h.technician.Name)
-	_, unvouched := now.Log.UnvouchedSigner()
-	finish := func(ctx context.Context) error { return h.records.FinishRevocation(ctx, h.key) }
+	if signer, unvouched := now.Log.UnvouchedSigner(); unvouched && h.hasKey(signer.Key) {
+		it.Targets = now.Log.LastChangedBy(signer.Key)
+	}
+	finish := func(ctx context.Context) error { return h.records.SettleRevocation(ctx, h.key) }
 
 	switch {
 	case err != nil:
 		h.plan.add(it, func(context.Context) error { return err })
-	case !bytes.Equal(text, now.PolicyText) && bearer.Key.Equal(h.technician.Key):
+	case !bytes.Equal(text, now.PolicyText) && h.holdsName():
 		h.plan.add(it, func(ctx context.Context) error { return errors.Join(h.replacePolicy(ctx, now, text), finish(ctx)) })
-	case h.technician.Revoked && (unvouched || len(now.Log.Mandates(h.technician.Key)) > 0): // no controller answered at the revocation
+	case h.technician.Revoked && (len(it.GetTargets()) > 0 || len(now.Log.Mandates(h.technician.Key)) > 0): // no controller answered at the revocation
+		it.Note = "unsettled"
 		h.plan.add(it, finish)
 	}
 }
@@ -135,11 +139,11 @@ func (h *handOver) planJobs(ctx context.Context) error {
 	}
 	for _, j := range jobs {
 		it := jobItem(j)
-		if j.GetApprovedBy() == h.technician.Name && !dispatch.Ended(j.GetState()) {
+		if j.GetApprovedBy() == h.technician.Name && h.holdsName() && !dispatch.Ended(j.GetState()) {
 			it.Note = "approval"
 			h.plan.keep(it)
 		}
-		if j.GetAuthor() != h.technician.Name {
+		if !h.hasKey(j.GetAuthorKey()) {
 			continue
 		}
 		details, err := h.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: j.GetId()})
@@ -204,7 +208,7 @@ func (h *handOver) planSchedules(ctx context.Context) error {
 			return err
 		}
 		for _, v := range versions {
-			if v.GetAuthor() != h.technician.Name {
+			if !h.hasKey(v.GetAuthorKey()) {
 				continue
 			}
 			it := &item{Kind: "report", Name: v.GetName()}
@@ -237,7 +241,7 @@ func (h *handOver) planInvites(ctx context.Context) error {
 		return err
 	}
 	for _, inv := range list.GetInvites() {
-		if inv.GetInviter() == h.technician.Name && inv.GetState() == "open" {
+		if inv.GetInviter() == h.technician.Name && h.holdsName() && inv.GetState() == "open" {
 			h.plan.keep(&item{Kind: "invite", Name: inv.GetId(), Detail: inv.GetCustomer(), Note: "link"})
 		}
 	}

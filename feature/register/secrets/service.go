@@ -167,7 +167,10 @@ func (s service) List(ctx context.Context, req *continuityv1.ListSecretsRequest)
 		// the register.
 		b, _ = call.Register.Open(ctx)
 	}
-	isAskedFor := func(key []byte) bool { return strings.EqualFold(call.technician(key).Name, req.GetKnownTo()) }
+	isAskedFor := func(key []byte) bool {
+		t := call.technician(key)
+		return strings.EqualFold(t.Name, req.GetKnownTo()) || t.HasID(req.GetKnownTo())
+	}
 	answer := &continuityv1.ListSecretsResponse{Freshness: call.freshness}
 	for _, item := range call.secrets {
 		if scope.Has(item.customer) && (req.GetKnownTo() == "" || slices.ContainsFunc(item.knowers(), isAskedFor)) {

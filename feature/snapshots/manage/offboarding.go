@@ -185,7 +185,7 @@ func (s Service) signedBy(ctx context.Context, technician string) (items []host.
 				continue
 			}
 			takeOver := func(ctx context.Context) error { return s.Host.Documents.SignAnew(ctx, version) }
-			items = append(items, host.Item{Shown: describeSigned(version), End: takeOver})
+			items = append(items, host.Item{Shown: describeSigned(version), End: takeOver, Signer: version.GetAuthorKey()})
 		}
 	}
 	return items, nil

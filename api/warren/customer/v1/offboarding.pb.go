@@ -88,7 +88,7 @@ func (x *OffboardRequest) GetShown() string {
 
 type Offboarding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The customer's code and name.
+	// The customer's code and name. Of HandOver: the technician's key in hex, and their name.
 	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// As in Profile.
@@ -215,7 +215,8 @@ type OffboardingItem struct {
 	// does), "shared" (it also covers others). Of HandOver: "secrets" (it cannot be signed
 	// anew without them), "wider" (an admin's signature makes it count for all that it
 	// matches), "approval" (it needs a second admin's approval), "link" (its secret is theirs),
-	// "managed" (they added it as a manager, and it stays).
+	// "managed" (they added it as a manager, and it stays), "unsettled" (the policy stays, but
+	// their mandates end, and the admin vouches for their changes to the targets).
 	Note string `protobuf:"bytes,5,opt,name=note,proto3" json:"note,omitempty"`
 	// Of HandOver: it has been taken over, or why that has failed. Of a policy that is left:
 	// why it is refused without the customer.
@@ -490,9 +491,10 @@ func (x *RevokeGroupRequest) GetShown() string {
 }
 
 type HandOverRequest struct {
-	state      protoimpl.MessageState `protogen:"open.v1"`
-	Technician string                 `protobuf:"bytes,1,opt,name=technician,proto3" json:"technician,omitempty"`
-	DryRun     bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A name, or the start of a key in hex.
+	Technician string `protobuf:"bytes,1,opt,name=technician,proto3" json:"technician,omitempty"`
+	DryRun     bool   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// The ids of the items to take over, which name the versions that were shown.
 	Take          []string `protobuf:"bytes,3,rep,name=take,proto3" json:"take,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -45,7 +45,9 @@ type DocumentVersion struct {
 	// The key that signed it has been revoked since.
 	AuthorRevoked bool `protobuf:"varint,10,opt,name=author_revoked,json=authorRevoked,proto3" json:"author_revoked,omitempty"`
 	// The code of the customer that it belongs to, or "*" where it is for every technician.
-	Customer      string `protobuf:"bytes,11,opt,name=customer,proto3" json:"customer,omitempty"`
+	Customer string `protobuf:"bytes,11,opt,name=customer,proto3" json:"customer,omitempty"`
+	// It tells authors of one name apart.
+	AuthorKey     []byte `protobuf:"bytes,12,opt,name=author_key,json=authorKey,proto3" json:"author_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -155,6 +157,13 @@ func (x *DocumentVersion) GetCustomer() string {
 		return x.Customer
 	}
 	return ""
+}
+
+func (x *DocumentVersion) GetAuthorKey() []byte {
+	if x != nil {
+		return x.AuthorKey
+	}
+	return nil
 }
 
 type ListDocumentsRequest struct {
@@ -1171,7 +1180,7 @@ var File_warren_fleet_v1_document_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_document_proto_rawDesc = "" +
 	"\n" +
-	"\x1ewarren/fleet/v1/document.proto\x12\x0fwarren.fleet.v1\"\xab\x02\n" +
+	"\x1ewarren/fleet/v1/document.proto\x12\x0fwarren.fleet.v1\"\xca\x02\n" +
 	"\x0fDocumentVersion\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
@@ -1185,7 +1194,9 @@ const file_warren_fleet_v1_document_proto_rawDesc = "" +
 	"exposed_to\x18\t \x03(\tR\texposedTo\x12%\n" +
 	"\x0eauthor_revoked\x18\n" +
 	" \x01(\bR\rauthorRevoked\x12\x1a\n" +
-	"\bcustomer\x18\v \x01(\tR\bcustomer\"*\n" +
+	"\bcustomer\x18\v \x01(\tR\bcustomer\x12\x1d\n" +
+	"\n" +
+	"author_key\x18\f \x01(\fR\tauthorKey\"*\n" +
 	"\x14ListDocumentsRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\"W\n" +
 	"\x15ListDocumentsResponse\x12>\n" +

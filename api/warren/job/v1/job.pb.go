@@ -680,7 +680,9 @@ type Job struct {
 	Digest []byte `protobuf:"bytes,19,opt,name=digest,proto3" json:"digest,omitempty"`
 	// The sorted codes of the customers that its scope names or whose devices it is for, as
 	// far as the reader may be shown them. No signature covers this.
-	Customers     []string `protobuf:"bytes,20,rep,name=customers,proto3" json:"customers,omitempty"`
+	Customers []string `protobuf:"bytes,20,rep,name=customers,proto3" json:"customers,omitempty"`
+	// It tells authors of one name apart.
+	AuthorKey     []byte `protobuf:"bytes,21,opt,name=author_key,json=authorKey,proto3" json:"author_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -851,6 +853,13 @@ func (x *Job) GetDigest() []byte {
 func (x *Job) GetCustomers() []string {
 	if x != nil {
 		return x.Customers
+	}
+	return nil
+}
+
+func (x *Job) GetAuthorKey() []byte {
+	if x != nil {
+		return x.AuthorKey
 	}
 	return nil
 }
@@ -1373,7 +1382,7 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\bRunEvent\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.warren.job.v1.JobR\x03job\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x120\n" +
-	"\x06update\x18\x03 \x01(\v2\x18.warren.job.v1.RunUpdateR\x06update\"\xec\x04\n" +
+	"\x06update\x18\x03 \x01(\v2\x18.warren.job.v1.RunUpdateR\x06update\"\x8b\x05\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x16\n" +
@@ -1396,7 +1405,9 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\x05rings\x18\x11 \x01(\rR\x05rings\x12\x12\n" +
 	"\x04next\x18\x12 \x01(\x03R\x04next\x12\x16\n" +
 	"\x06digest\x18\x13 \x01(\fR\x06digest\x12\x1c\n" +
-	"\tcustomers\x18\x14 \x03(\tR\tcustomers\x1a9\n" +
+	"\tcustomers\x18\x14 \x03(\tR\tcustomers\x12\x1d\n" +
+	"\n" +
+	"author_key\x18\x15 \x01(\fR\tauthorKey\x1a9\n" +
 	"\vCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"6\n" +

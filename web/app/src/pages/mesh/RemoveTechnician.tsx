@@ -18,7 +18,7 @@ import { useText } from "./text";
 const isOptional = (it: OffboardingItem): boolean => it.kind !== "policy" && it.kind !== "ticket";
 
 /** Revokes a technician unless they are, takes their name out of the policy, and takes over what is chosen of their work. */
-export function RemoveTechnician({ technician: { name, revoked }, close }: { technician: Technician; close: () => void }): ReactElement {
+export function RemoveTechnician({ technician: { name, key, revoked }, close }: { technician: Technician; close: () => void }): ReactElement {
 	const t = useText();
 	const w = useOffboardText();
 	const muted = useMutedWords();
@@ -26,7 +26,7 @@ export function RemoveTechnician({ technician: { name, revoked }, close }: { tec
 	const [take, setTake] = useState<string[]>([]);
 	const [failed, setFailed] = useState<OffboardingItem[]>([]);
 	const stay = useRef(false);
-	const { data, error } = usePolled(["hand-over", name, gone], (call) => offboarding.handOver({ technician: name, dryRun: true }, call), { every: 10_000, keep: true });
+	const { data, error } = usePolled(["hand-over", key, gone], (call) => offboarding.handOver({ technician: key, dryRun: true }, call), { every: 10_000, keep: true });
 	const known = useSecrets({ knownTo: name });
 	const unreadable = known.data?.secrets.filter((s) => s.readers.filter((reader) => reader !== name).length < s.needs) ?? [];
 	const atRisk = unreadable.filter((s) => !gone && s.readers.length >= s.needs);
@@ -38,7 +38,7 @@ export function RemoveTechnician({ technician: { name, revoked }, close }: { tec
 			say(t.mesh.revoked(name));
 			void cache.invalidateQueries({ queryKey: ["technicians"] });
 		}
-		const { items } = await offboarding.handOver({ technician: name, take });
+		const { items } = await offboarding.handOver({ technician: key, take });
 		const taken = items.filter((it) => it.taken && isOptional(it));
 		if (taken.length > 0) {
 			say(w.taken(taken.length));
@@ -61,7 +61,7 @@ export function RemoveTechnician({ technician: { name, revoked }, close }: { tec
 			<Secrets title={w.unreadable} secrets={unreadable.filter((s) => !atRisk.includes(s))} advice={w.reset} />
 			{data === undefined && error === undefined && <Loading rows={1} />}
 			{error !== undefined && <Note tone="warn">{w.unknown}</Note>}
-			{data?.items.some((it) => it.kind === "policy") && <p>{w.grants}</p>}
+			{data?.items.some((it) => it.kind === "policy" && it.note === "") && <p>{w.grants}</p>}
 			{gone && data?.items.length === 0 && <p>{w.nothingLeft}</p>}
 			{work.length > 0 && <p>{w.stops(name)}</p>}
 			{work.map((it) => (
