@@ -67,6 +67,7 @@ func (s *serving) Backup(ctx context.Context) ([]byte, error) {
 	if s.member.replica.Load() == nil {
 		return nil, errors.New("the controller has not opened its log yet")
 	}
+	s.member.awaitCatchUp(ctx) // or a restored controller would save its old state as the newest
 	part, _, err := s.member.backup(ctx)
 	return part, err
 }
