@@ -4,6 +4,8 @@ import (
 	"crypto/ed25519"
 	"encoding/base32"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -35,12 +37,14 @@ delete this file.
 // has typed from paper: in one line or several, with anything between its groups.
 func ReadRecoveryKey(text []byte) (ed25519.PrivateKey, error) {
 	plain := strings.ReplaceAll(string(policy.Text(text)), "\r", "")
-	for _, part := range append(strings.Split(plain, "\n"), strings.Split(plain, "\n\n")...) {
+	amidText := regexp.MustCompile(`(\w{4}-){12}\w{4}`).FindAllString(plain, -1)
+	for _, part := range slices.Concat(strings.Split(plain, "\n"), strings.Split(plain, "\n\n"), amidText) {
 		if seed := seedIn(part); len(seed) == ed25519.SeedSize {
 			return ed25519.NewKeyFromSeed(seed), nil
 		}
 	}
-	return nil, fault.New(fault.Invalid, "this file contains no recovery key").Try("the file recovery.txt that warren init wrote")
+	return nil, fault.New(fault.Invalid, "this file contains no recovery key, which has 13 groups of four letters and digits").
+		Try("the file recovery.txt that warren init wrote")
 }
 
 // seedIn reads a text of nothing but groups of four.

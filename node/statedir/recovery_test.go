@@ -26,16 +26,18 @@ func TestRecoveryKeyFromPaper(t *testing.T) {
 		notepad = append(notepad, byte(unit), byte(unit>>8))
 	}
 	for how, text := range map[string]string{
-		"as init wrote it":   "Recovery key of the warren mesh \"home\"\nmesh id 1234\n\n" + line + "\n\nWho holds this key can revoke anyone\n",
-		"alone":              line,
-		"without groups":     code,
-		"small letters":      strings.ToLower(line),
-		"with spaces":        strings.Join(groups, " "),
-		"with other dashes":  strings.Join(groups, "–"),
-		"in several lines":   "For the safe\n\n" + strings.Join(groups[:5], " ") + "\n" + strings.Join(groups[5:10], " ") + "\r\n" + strings.Join(groups[10:], " ") + "\n\nkeep this\n",
-		"digits for letters": strings.NewReplacer("O", "0", "I", "1", "B", "8").Replace(line),
-		"with a mark":        "\ufeff" + line + "\r\n",
-		"in UTF-16":          string(notepad),
+		"as init wrote it":      "Recovery key of the warren mesh \"home\"\nmesh id 1234\n\n" + line + "\n\nWho holds this key can revoke anyone\n",
+		"after a label":         "Recovery key: " + line,
+		"with carriage returns": "mesh id 1234\r\r" + line + "\r\rWho holds this key\r",
+		"alone":                 line,
+		"without groups":        code,
+		"small letters":         strings.ToLower(line),
+		"with spaces":           strings.Join(groups, " "),
+		"with other dashes":     strings.Join(groups, "–"),
+		"in several lines":      "For the safe\n\n" + strings.Join(groups[:5], " ") + "\n" + strings.Join(groups[5:10], " ") + "\r\n" + strings.Join(groups[10:], " ") + "\n\nkeep this\n",
+		"digits for letters":    strings.NewReplacer("O", "0", "I", "1", "B", "8").Replace(line),
+		"with a mark":           "\ufeff" + line + "\r\n",
+		"in UTF-16":             string(notepad),
 	} {
 		if got, err := statedir.ReadRecoveryKey([]byte(text)); err != nil || !got.Equal(want) {
 			t.Errorf("%s: %v\n%s", how, err, text)
