@@ -5,6 +5,8 @@ package node_test
 import (
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -44,7 +46,7 @@ func TestTheRecoveryKeyReplacesAStolenAdmin(t *testing.T) {
 	spare.says("changes to pc stay in force", "technicians", "recover", "anna", "--recovery-key", key, "--revoke", "anna", "--dry-run")
 	thief.must("invite")
 
-	spare.says("These stay admins: owner.", "technicians", "recover", "anna", "--recovery-key", key, "--revoke", "anna", "--yes")
+	spare.says("These stay admins: owner.", "technicians", "recover", "anna", "--recovery-key", key, "--revoke", "Anna", "--yes")
 	spare.succeeds("shell", "pc", "--", "true")
 	until(t, patience, "the thief is refused", func() bool { return thief.refuses("shell", "pc", "--", "true") })
 	awaitProblem(s.hq, "admin-recovered")
@@ -52,10 +54,68 @@ func TestTheRecoveryKeyReplacesAStolenAdmin(t *testing.T) {
 	spare.succeeds("audit", "verify")
 }
 
+func TestAThiefsWorkIsNotTakenOverWithANamesakes(t *testing.T) {
+	s := newRestoreStory(t)
+	appoint := []string{"technicians", "recover", "owner", "--recovery-key", s.takeRecoveryKey(), "--yes"}
+	signWork := func(name string) {
+		s.hq.succeeds("job", "create", "hq", "--name", name, "--every", leapDays, "--yes", "--", "true")
+		s.hq.succeeds("sources", "add", "tcp", name, "127.0.0.1:1", "--poller", "hq")
+	}
+	signWork("stolen")
+	s.hq.succeeds("secrets", "add", "router", "--secret-file", s.file("password", "hunter2"))
+
+	afterTheft := s.hq.run(append(appoint, "--revoke", "owner")...)
+	advice := regexp.MustCompile(`technicians remove \w+ --take-over`).FindString(afterTheft.err)
+	if advice == "" || !strings.Contains(afterTheft.err, "Nobody can open these secrets any more: router") {
+		t.Fatalf("the work and the secrets of the stolen key are not named: %v", afterTheft)
+	}
+	signWork("honest")
+
+	keyFile := filepath.Join(s.hq.dir, "technician.key")
+	if err := os.WriteFile(keyFile, []byte("damaged"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.hq.refused(5, "cannot be read", appoint...)
+	if err := os.Remove(keyFile); err != nil {
+		t.Fatal(err)
+	}
+
+	checkTakesOver := func(name string, args ...string) {
+		t.Helper()
+		r := s.hq.run(args...)
+		taken := regexp.MustCompile(`Took over .*`).FindAllString(r.err, -1)
+		if !slices.Equal(taken, []string{"Took over job " + name + ".", "Took over source " + name + "."}) {
+			t.Fatalf("want the job and the source %s, and nothing else: %v", name, r)
+		}
+	}
+	checkTakesOver("honest", appoint...)
+	s.hq.says("router", strings.Fields(advice+" --dry-run")...)
+	checkTakesOver("stolen", strings.Fields(advice+" --yes")...)
+}
+
+func TestABackupFromBeforeTheRecoveryKeyWasReplaced(t *testing.T) {
+	s := newRestoreStory(t)
+	oldKey, newKey := s.takeRecoveryKey(), filepath.Join(s.dir, "new.txt")
+	pc := s.join(s.hq, "pc")
+	s.backUp()
+	s.hq.must("technicians", "replace-recovery-key", newKey, "--recovery-key", oldKey, "--yes")
+	s.applyPolicy("after the replacement", pc)
+
+	s.restore("--recovery-key", oldKey)
+	s.hq.up()
+	s.hq.refused(3, "was replaced", "technicians", "recover", "anna", "--recovery-key", oldKey, "--revoke", "owner", "--dry-run")
+
+	s.hq.stop()
+	s.hq.must("controllers", "recover", "--recovery-key", newKey, "--yes")
+	s.hq.up()
+	s.applyPolicy("after the restore", pc)
+	awaitNoProblem(pc, "critical")
+}
+
 func TestADefaultMeshSurvivesItsOnlyController(t *testing.T) {
 	s := newRestoreStory(t)
 	key := s.takeRecoveryKey()
-	s.join(s.hq, "nas")
+	nas := s.join(s.hq, "nas")
 	store := filepath.Join(s.dir, "store")
 	s.hq.succeeds("snapshots", "stores", "add", "main", "--on", "nas", "--dir", store)
 	s.hq.succeeds("continuity", "drill")
@@ -68,8 +128,11 @@ func TestADefaultMeshSurvivesItsOnlyController(t *testing.T) {
 		t.Fatalf("%d copies: %v", len(copies), err)
 	}
 	s.hq.says("no admin's key survives", "restore", copies[len(copies)-1], "--recovery-key", key, "--yes")
+	nas.stop()
 	s.hq.up()
 	awaitProblem(s.hq, "technician-key-lost")
+	s.hq.says("no other member is online", "technicians", "recover", "owner", "--recovery-key", key, "--dry-run")
+	nas.up()
 	s.hq.refused(3, "technicians recover", "invite")
 
 	s.hq.says("Took over", "technicians", "recover", "owner", "--recovery-key", key, "--yes")
@@ -95,6 +158,7 @@ func TestTheRecoveryKeyIsReplacedOnceAllAreUpgraded(t *testing.T) {
 	s.applyPolicy("after the replacement", pc)
 
 	pc.refused(3, "was replaced", "technicians", "recover", "anna", "--recovery-key", oldKey, "--yes")
+	pc.says("was replaced", "snapshots", "key", filepath.Join(s.dir, "age.txt"), "--recovery-key", oldKey)
 	pc.must("technicians", "recover", "anna", "--recovery-key", newKey, "--yes")
 	s.join(pc, "newcomer")
 	pc.succeeds("audit", "verify")

@@ -310,6 +310,7 @@ func (a *app) sayLosses(r *recovery.Restoration) {
 	if !a.json {
 		if r.DiscardNewer {
 			a.say("Newer changes to machines, people, tags, sites and the policy will be lost, and newer machines have to join again. Revocations stay.")
+			a.say("If the recovery key was replaced since, the old one is valid again: replace it once more.")
 		} else {
 			a.say("Members will bring back newer machines, people, revocations, tags, sites and the policy. Keep them running: what none of them brings back before the next change is lost.")
 		}

@@ -238,6 +238,7 @@ where you keep the recovery key.`,
 			var text []byte
 			var err error
 			if recoveryFile != "" {
+				a.warnOfWrongRecoveryKey(recoveryFile)
 				text, err = recoveryIdentity(recoveryFile)
 			} else {
 				text, err = a.ownIdentity(secretFile)
@@ -258,6 +259,18 @@ where you keep the recovery key.`,
 	cmd.Flags().StringVar(&recoveryFile, "recovery-key", "", "file with the mesh's recovery key, to write that one")
 	cmd.Flags().StringVar(&secretFile, "secret-file", "", rescueSecretHelp)
 	return cmd
+}
+
+// warnOfWrongRecoveryKey refuses nothing, since such a key may be the one for an older backup or another mesh.
+func (a *app) warnOfWrongRecoveryKey(file string) {
+	dir, err := a.dir()
+	key, _ := recoveryKey(file)
+	if err != nil || key == nil {
+		return
+	}
+	if err := recovery.CheckKey(statedir.At(dir), key); err != nil {
+		a.say("warning: %s, so it may not open this mesh's backups", err)
+	}
 }
 
 // recoveryIdentity reads the mesh's recovery key from a file, and returns it as an identity for age.

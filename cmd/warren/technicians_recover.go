@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/ed25519"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,7 +18,7 @@ import (
 	"warren/node/statedir"
 )
 
-// recoverySeed is nil without a file, which the node then asks for.
+// recoverySeed returns nil without a file. The node refuses that with a hint.
 func recoverySeed(file string) ([]byte, error) {
 	key, err := recoveryKey(file)
 	if key == nil {
@@ -58,6 +60,9 @@ over the jobs, backup plans and other standing work that it had signed.`,
 }
 
 func (a *app) recoverAdmin(ctx context.Context, c *client.Local, req *warrenv1.RecoverRequest, dry bool) error {
+	// A restored controller answers this only once it has caught up with its members.
+	_, _ = c.Policy.Get(ctx, &warrenv1.GetPolicyRequest{})
+
 	req.DryRun = true
 	r, err := c.Keys.Recover(ctx, req)
 	if err != nil {
@@ -74,7 +79,7 @@ func (a *app) recoverAdmin(ctx context.Context, c *client.Local, req *warrenv1.R
 			return err
 		}
 		a.say("%s is an admin now. Take the recovery key off this machine again.", req.GetName())
-		a.finishRecovery(ctx, c, req.GetName(), r)
+		a.finishRecovery(ctx, c, r)
 	}
 	if !a.json {
 		return nil
@@ -93,30 +98,36 @@ func (a *app) previewRecovery(ctx context.Context, c *client.Local, name string,
 		a.say("This machine has lost the key of %s. That key will be revoked, and %s takes over its standing work.", lost.GetName(), name)
 	}
 	for _, who := range r.GetRevoked() {
-		a.say("The key of %s will be revoked.", who.GetName())
+		a.say("The key of %s will be revoked. The jobs, backup plans and stores that it has signed stop, and secrets that only it can open are lost. They are listed afterwards.", who.GetName())
 		a.sayWhatOutlasts(ctx, c, who)
 	}
 	if others := r.GetOtherAdmins(); len(others) > 0 {
 		a.say("These stay admins: %s. Name with --revoke anybody whom you do not trust.", strings.Join(others, ", "))
 	}
+
+	status, _ := c.Node.Status(ctx, &warrenv1.StatusRequest{})
+	if status.GetPeersTotal() > 0 && status.GetPeersOnline() == 0 {
+		a.say("warning: no other member is online. After a restore, wait until one is: this change gives up the machines, people and policy that are newer than the backup.")
+	}
 }
 
 // finishRecovery takes over the work of the lost key. What a stolen key has signed needs a look first.
-func (a *app) finishRecovery(ctx context.Context, c *client.Local, name string, r *warrenv1.RecoverResponse) {
-	unfinished := r.GetRevoked()
+func (a *app) finishRecovery(ctx context.Context, c *client.Local, r *warrenv1.RecoverResponse) {
+	former := slices.Concat(r.GetRevoked(), r.GetRevokedBefore())
 	if lost := r.GetLost(); lost != nil {
+		former = append(former, lost)
 		if err := a.takeOverAll(ctx, c, lost.GetId()); err != nil {
 			a.say("warning: not all work of %s was taken over: %s", lost.GetName(), printable(fault.Of(err).Message))
-			unfinished = append(unfinished, lost)
 		}
 	}
 
-	for _, who := range unfinished {
-		word := who.GetName()
-		if word == name { // the name means the new admin now
-			word = who.GetId()
+	for _, who := range former {
+		all, unknown := standing(ctx, c, who.GetId())
+		a.sayStanding("the old key of "+who.GetName(), all, unknown)
+		if unknown != nil || len(workIn(all)) > 0 { // the ID stays right if somebody else has the name now
+			a.say("Check them. To sign them anew as yours: %s technicians remove %.16s --take-over", a.self(), who.GetId())
 		}
-		a.say("Jobs, backup plans and stores that the old key of %s has signed have stopped. To review them and sign them anew: %s technicians remove %s --take-over", who.GetName(), a.self(), word)
+		a.saySecretsKnownTo(ctx, c, who.GetName())
 	}
 }
 
@@ -136,7 +147,6 @@ func (a *app) takeOverAll(ctx context.Context, c *client.Local, technician strin
 		}
 		a.say("Took over %s %s.", it.GetKind(), printable(it.GetName()))
 	}
-	a.sayStanding("the old key", &customerv1.Offboarding{Left: done.GetLeft()}, nil)
 	return nil
 }
 
@@ -172,11 +182,15 @@ func (a *app) replaceRecoveryKey(ctx context.Context, c *client.Local, oldSeed [
 	if _, err := os.Lstat(file); err == nil {
 		return fault.New(fault.Conflict, "%s already exists", file).Try("another file name")
 	}
+	if _, err := os.Stat(filepath.Dir(file)); err != nil {
+		return fault.New(fault.Invalid, "the folder of %s cannot be used: %w", file, err).Try("a file in a folder that exists")
+	}
 	r, err := c.Keys.ReplaceRecoveryKey(ctx, &warrenv1.ReplaceRecoveryKeyRequest{Recovery: oldSeed, DryRun: true})
 	if err != nil {
 		return err
 	}
-	a.say("Older backups still open with the old key. So does an admin's key file, until that admin sets their passphrase again.")
+	a.say("Older backups still open with the old key, and not with the new one.")
+	a.say("Each admin who has a passphrase has to set it again. Until then only the old key resets a forgotten one.")
 	a.say("Afterwards no machine can go back to an earlier version of warren.")
 	if dry {
 		a.say("Would write a new recovery key to %s.", file)
@@ -198,5 +212,6 @@ func (a *app) replaceRecoveryKey(ctx context.Context, c *client.Local, oldSeed [
 		return err
 	}
 	a.say("The new recovery key is in %s. Move it off this machine: whoever has it controls the mesh.", file)
+	a.say("Back up a controller now with %s backup, and keep the old key until then.", a.self())
 	return nil
 }

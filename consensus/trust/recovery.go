@@ -58,7 +58,7 @@ func (l *Log) CheckRecoveryKey(key ed25519.PrivateKey) error {
 	public, _ := key.Public().(ed25519.PublicKey)
 	switch generation := l.recoveryGeneration(public); {
 	case generation < 0:
-		return errors.New("the recovery key given is another mesh's")
+		return errors.New("the recovery key given is another mesh's, has a typing error, or is newer than these records")
 	case generation < len(l.replacedKeys):
 		replaced := l.entryAt(l.replacedKeys[generation].entry)
 		return fmt.Errorf("the recovery key given was replaced on %s", SignedAt(replaced).UTC().Format(time.DateOnly))
@@ -66,8 +66,8 @@ func (l *Log) CheckRecoveryKey(key ed25519.PrivateKey) error {
 	return nil
 }
 
-// RecoveredAt tells whether a recovery key has appointed a technician, and when. The time is never
-// before that of the entry before, so that the signer cannot hide the appointment in the past.
+// RecoveredAt tells whether a recovery key has appointed a technician, and when. Controllers refuse
+// an entry that is dated back, and one that gets through counts from the entry before it.
 func (l *Log) RecoveredAt(t Technician) (time.Time, bool) {
 	entry := l.entryAt(t.Sequence)
 	if !slices.ContainsFunc(entry.GetSignatures(), func(s *warrenv1.Signature) bool { return l.WasRecoveryKey(s.GetKey()) }) {

@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"encoding/hex"
 	"slices"
+	"strings"
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
@@ -65,43 +66,67 @@ func (k *keys) findLeaving(ctx context.Context, req *warrenv1.RecoverRequest) (l
 	}
 	log := k.caller.View.Now().Log
 	for _, name := range req.GetRevoke() {
-		if _, known := log.TechnicianByName(name); !known {
+		t, known := log.TechnicianByName(name)
+		if !known {
 			return nil, fault.New(fault.NotFound, "no technician %.70q in this mesh", name).Try("warren technicians")
 		}
-	}
-	if t, err := k.caller.Who(caller.As(ctx, 0)); err == nil && !slices.Contains(req.GetRevoke(), t.Name) {
-		return nil, fault.New(fault.Conflict, "technician %s works from this machine", t.Name).
-			Try("again on a member from which nobody works, or with --revoke %s", t.Name)
-	}
-
-	for _, t := range log.Technicians() {
-		switch {
-		case t.Revoked && !log.OnlyKeeps(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.Key):
-		case t.Node == k.caller.Self || slices.Contains(req.GetRevoke(), t.Name):
+		if !includes(leaving, t) {
 			leaving = append(leaving, t)
-		case t.Name == req.GetName():
-			return nil, fault.New(fault.Conflict, "there is a technician %s already", t.Name).Try("another name, or --revoke %s if that key is lost", t.Name)
 		}
 	}
+
+	if own, known := log.TechnicianOfNode(k.caller.Self); known && !includes(leaving, own) {
+		if err := k.checkNobodyWorksHere(ctx, own.Name); err != nil {
+			return nil, err
+		}
+		leaving = append(leaving, own)
+	}
+	if t, known := log.TechnicianByName(req.GetName()); known && !revokedInMesh(log, t) && !includes(leaving, t) {
+		return nil, fault.New(fault.Conflict, "there is a technician %s already", t.Name).Try("another name, or --revoke %s if that key is lost", t.Name)
+	}
 	return leaving, nil
+}
+
+// checkNobodyWorksHere passes if this machine's key is missing, revoked or ended. A file that cannot be read may still hold it.
+func (k *keys) checkNobodyWorksHere(ctx context.Context, name string) error {
+	_, err := k.caller.Who(caller.As(ctx, 0))
+	switch {
+	case err == nil:
+		return fault.New(fault.Conflict, "technician %s works from this machine", name).
+			Try("again on a member from which nobody works, or with --revoke %s", name)
+	case slices.Contains([]string{"no-technician", "revoked", "ended"}, fault.Of(err).Reason):
+		return nil
+	}
+	return fault.New(fault.Conflict, "the key of technician %s cannot be read: %s", name, fault.Of(err).Message).Try("--revoke %s, if that key is lost for good", name)
+}
+
+func includes(technicians []trust.Technician, t trust.Technician) bool {
+	return slices.ContainsFunc(technicians, func(other trust.Technician) bool { return other.Key.Equal(t.Key) })
+}
+
+// revokedInMesh is false for a revocation that only this machine keeps.
+func revokedInMesh(log *trust.Log, t trust.Technician) bool {
+	return t.Revoked && !log.OnlyKeeps(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.Key)
 }
 
 func (k *keys) describeRecovery(leaving []trust.Technician, named []string) *warrenv1.RecoverResponse {
 	log := k.caller.View.Now().Log
 	out := &warrenv1.RecoverResponse{}
 	for _, t := range log.Technicians() {
-		leaves := slices.ContainsFunc(leaving, func(other trust.Technician) bool { return other.Key.Equal(t.Key) })
-		if !leaves {
-			if t.Admin && !t.Revoked {
-				out.OtherAdmins = append(out.OtherAdmins, t.Name)
-			}
-			continue
+		if t.Admin && !t.Revoked && !includes(leaving, t) {
+			out.OtherAdmins = append(out.OtherAdmins, t.Name)
 		}
+	}
 
+	for _, t := range leaving {
 		who := &warrenv1.RevokeResponse{Kind: "technician", Name: t.Name, Id: hex.EncodeToString(t.Key), Changed: log.LastChangedBy(t.Key)}
-		if slices.Contains(named, t.Name) || t.Revoked || t.Ended(time.Now()) {
+		isNamed := slices.ContainsFunc(named, func(name string) bool { return strings.EqualFold(name, t.Name) })
+		switch {
+		case revokedInMesh(log, t):
+			out.RevokedBefore = append(out.RevokedBefore, who)
+		case isNamed || t.Revoked || t.Ended(time.Now()):
 			out.Revoked = append(out.Revoked, who)
-		} else {
+		default:
 			out.Lost = who
 		}
 	}
@@ -109,17 +134,20 @@ func (k *keys) describeRecovery(leaving []trust.Technician, named []string) *war
 }
 
 func (k *keys) revokeAll(ctx context.Context, technicians []trust.Technician, recoveryKey ed25519.PrivateKey) error {
-	if len(technicians) == 0 {
-		return nil
-	}
-	mesh := k.caller.View.Now().Log.Mesh()
+	log := k.caller.View.Now().Log
 	var all []*warrenv1.Statement
 	for _, t := range technicians {
-		s, err := trust.SignRevocation(mesh, warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.Key, "lost or stolen", time.Now(), recoveryKey)
+		if revokedInMesh(log, t) {
+			continue
+		}
+		s, err := trust.SignRevocation(log.Mesh(), warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.Key, "lost or stolen", time.Now(), recoveryKey)
 		if err != nil {
 			return err
 		}
 		all = append(all, s)
+	}
+	if len(all) == 0 {
+		return nil
 	}
 
 	_, err := k.records.Propose(ctx, &warrenv1.Revoked{Revocation: all[0], More: all[1:]})

@@ -35,11 +35,15 @@ func (m *Member) recoveredAdmins(now time.Time) (out []problem.Problem) {
 		if t.Node == m.Self {
 			severity = problem.Info
 		}
+		cure := "warren technicians replace-recovery-key"
+		if !t.Revoked {
+			cure = "warren technicians remove " + t.Name + ", then " + cure
+		}
 		day := at.UTC().Format(time.DateOnly)
 		out = append(out, problem.Problem{
 			Code: problem.AdminRecovered, Severity: severity, Target: t.Name, Since: at, Args: []string{t.Name, day},
 			Summary: fmt.Sprintf("%s was made an admin with the recovery key on %s", t.Name, day),
-			Hint:    "if that was not agreed: warren technicians remove " + t.Name + ", then warren technicians replace-recovery-key",
+			Hint:    "if that was not agreed: " + cure,
 		})
 	}
 	return out
@@ -54,9 +58,9 @@ func (m *Member) unvouchedChanges() []problem.Problem {
 		return nil
 	}
 	return []problem.Problem{{
-		Code: problem.ChangesUnvouched, Severity: problem.Warning, Args: []string{signer.Name},
+		Code: problem.ChangesUnvouched, Severity: problem.Warning, Args: []string{signer.Name, log.NameOrID(signer)},
 		Summary: "new machines ignore the latest changes of names, tags and sites, because " + signer.Name + " has signed them and is revoked",
-		Hint:    "warren technicians remove " + signer.Name + ", to vouch for them",
+		Hint:    "warren technicians remove " + log.NameOrID(signer) + ", to vouch for them",
 	}}
 }
 

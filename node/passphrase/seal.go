@@ -11,6 +11,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"warren/node/fault"
+	"warren/node/problem"
 	"warren/node/statedir"
 )
 
@@ -75,7 +76,9 @@ func Recover(k *statedir.SealedKey, recovery ed25519.PrivateKey) ([]byte, error)
 	if err != nil {
 		return nil, err
 	}
-	return decrypt(k.Recovery, k.Public, with, fault.New(fault.Denied, "that is not this mesh's recovery key").Try("the file recovery.txt that warren init wrote"))
+	wrong := fault.New(fault.Denied, "that is not this mesh's recovery key, or it is newer than the passphrase").
+		Try("the recovery key that was valid when the passphrase was set; or " + problem.AppointAdmin + " --revoke NAME")
+	return decrypt(k.Recovery, k.Public, with, wrong)
 }
 
 func decrypt(file []byte, public ed25519.PublicKey, with age.Identity, wrong error) ([]byte, error) {

@@ -76,7 +76,8 @@ func (k Keys) Read(file []byte) (*Restoration, error) {
 	b, s, err := archive.Open(file, with...)
 	switch {
 	case errors.Is(err, archive.ErrKey):
-		return nil, fault.New(fault.Denied, "the passphrase or identity does not open this backup").Because("key").Try("again with the right one")
+		return nil, fault.New(fault.Denied, "the passphrase or identity does not open this backup").Because("key").
+			Try("again with the right one; a recovery key has to be the one that this mesh had when the backup was made")
 	case errors.Is(err, archive.ErrAltered):
 		return nil, fault.New(fault.Denied, "the backup is incomplete or was altered, so it was not used").Because("altered").Try("another copy of it")
 	case errors.Is(err, archive.ErrFormat):
@@ -85,7 +86,8 @@ func (k Keys) Read(file []byte) (*Restoration, error) {
 		return nil, fault.New(fault.Invalid, "this backup cannot be used: %w", err)
 	}
 	if !knows(s.Log(), k.Identities) {
-		return nil, fault.New(fault.Denied, "this is a backup of another mesh than that key's, so it was not used").Because("altered").Try("another copy of it")
+		return nil, fault.New(fault.Denied, "this is a backup of another mesh than that key's, so it was not used").Because("altered").
+			Try("another copy of it; if the key's file was typed, check its line mesh id")
 	}
 	return Prepare(b, s)
 }

@@ -39,23 +39,41 @@ func (k *AdminKey) Key() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(k.se
 // OwnKey reads the key of the admin who works from a machine. No node has to run.
 func OwnKey(h statedir.Files) (AdminKey, error) {
 	none := fault.New(fault.Denied, "no admin works from this machine").Try("again on an admin's machine, or with --recovery-key FILE")
-	m, err := h.Member()
+	log, err := heldLog(h)
 	kept, errKey := h.Technician()
 	if err = cmp.Or(err, errKey); missing(err) {
 		return AdminKey{}, none
 	} else if err != nil {
 		return AdminKey{}, err
 	}
-	mesh, err := m.MeshID()
-	if err != nil {
-		return AdminKey{}, err
-	}
-	cache, err := view.Open(mesh, h.View())
-	if err != nil {
-		return AdminKey{}, err
-	}
-	if log := cache.Now().Log; log != nil && adminKey(log, kept).admin {
+	if log != nil && adminKey(log, kept).admin {
 		return adminKey(log, kept), nil
 	}
 	return AdminKey{}, none
+}
+
+// CheckKey says why a key is not the recovery key of the folder's mesh. Any key passes where there is no mesh.
+func CheckKey(h statedir.Files, key ed25519.PrivateKey) error {
+	log, _ := heldLog(h)
+	if log == nil {
+		return nil
+	}
+	return log.CheckRecoveryKey(key)
+}
+
+// heldLog reads a folder's trust log, which is nil until the machine is admitted.
+func heldLog(h statedir.Files) (*trust.Log, error) {
+	m, err := h.Member()
+	if err != nil {
+		return nil, err
+	}
+	mesh, err := m.MeshID()
+	if err != nil {
+		return nil, err
+	}
+	cache, err := view.Open(mesh, h.View())
+	if err != nil {
+		return nil, err
+	}
+	return cache.Now().Log, nil
 }

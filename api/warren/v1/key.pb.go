@@ -106,8 +106,10 @@ type RecoverResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Revoked []*RevokeResponse      `protobuf:"bytes,1,rep,name=revoked,proto3" json:"revoked,omitempty"`
 	// The technician whose key this machine has lost. That key is revoked too.
-	Lost          *RevokeResponse `protobuf:"bytes,2,opt,name=lost,proto3" json:"lost,omitempty"`
-	OtherAdmins   []string        `protobuf:"bytes,3,rep,name=other_admins,json=otherAdmins,proto3" json:"other_admins,omitempty"`
+	Lost        *RevokeResponse `protobuf:"bytes,2,opt,name=lost,proto3" json:"lost,omitempty"`
+	OtherAdmins []string        `protobuf:"bytes,3,rep,name=other_admins,json=otherAdmins,proto3" json:"other_admins,omitempty"`
+	// Those who would be revoked, but are already. Their work may be left.
+	RevokedBefore []*RevokeResponse `protobuf:"bytes,4,rep,name=revoked_before,json=revokedBefore,proto3" json:"revoked_before,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -159,6 +161,13 @@ func (x *RecoverResponse) GetLost() *RevokeResponse {
 func (x *RecoverResponse) GetOtherAdmins() []string {
 	if x != nil {
 		return x.OtherAdmins
+	}
+	return nil
+}
+
+func (x *RecoverResponse) GetRevokedBefore() []*RevokeResponse {
+	if x != nil {
+		return x.RevokedBefore
 	}
 	return nil
 }
@@ -481,11 +490,12 @@ const file_warren_v1_key_proto_rawDesc = "" +
 	"\brecovery\x18\x02 \x01(\fR\brecovery\x12\x16\n" +
 	"\x06revoke\x18\x03 \x03(\tR\x06revoke\x12\x10\n" +
 	"\x03uid\x18\x04 \x01(\x03R\x03uid\x12\x17\n" +
-	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"\x98\x01\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"\xda\x01\n" +
 	"\x0fRecoverResponse\x123\n" +
 	"\arevoked\x18\x01 \x03(\v2\x19.warren.v1.RevokeResponseR\arevoked\x12-\n" +
 	"\x04lost\x18\x02 \x01(\v2\x19.warren.v1.RevokeResponseR\x04lost\x12!\n" +
-	"\fother_admins\x18\x03 \x03(\tR\votherAdmins\"d\n" +
+	"\fother_admins\x18\x03 \x03(\tR\votherAdmins\x12@\n" +
+	"\x0erevoked_before\x18\x04 \x03(\v2\x19.warren.v1.RevokeResponseR\rrevokedBefore\"d\n" +
 	"\x19ReplaceRecoveryKeyRequest\x12\x1a\n" +
 	"\brecovery\x18\x01 \x01(\fR\brecovery\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12\x17\n" +
@@ -545,27 +555,28 @@ var file_warren_v1_key_proto_goTypes = []any{
 	(*RevokeResponse)(nil),             // 7: warren.v1.RevokeResponse
 }
 var file_warren_v1_key_proto_depIdxs = []int32{
-	7, // 0: warren.v1.RecoverResponse.revoked:type_name -> warren.v1.RevokeResponse
-	7, // 1: warren.v1.RecoverResponse.lost:type_name -> warren.v1.RevokeResponse
-	4, // 2: warren.v1.KeyService.Get:input_type -> warren.v1.KeyRequest
-	4, // 3: warren.v1.KeyService.Unlock:input_type -> warren.v1.KeyRequest
-	4, // 4: warren.v1.KeyService.Lock:input_type -> warren.v1.KeyRequest
-	4, // 5: warren.v1.KeyService.SetPassphrase:input_type -> warren.v1.KeyRequest
-	4, // 6: warren.v1.KeyService.List:input_type -> warren.v1.KeyRequest
-	0, // 7: warren.v1.KeyService.Recover:input_type -> warren.v1.RecoverRequest
-	2, // 8: warren.v1.KeyService.ReplaceRecoveryKey:input_type -> warren.v1.ReplaceRecoveryKeyRequest
-	5, // 9: warren.v1.KeyService.Get:output_type -> warren.v1.KeyState
-	5, // 10: warren.v1.KeyService.Unlock:output_type -> warren.v1.KeyState
-	5, // 11: warren.v1.KeyService.Lock:output_type -> warren.v1.KeyState
-	5, // 12: warren.v1.KeyService.SetPassphrase:output_type -> warren.v1.KeyState
-	6, // 13: warren.v1.KeyService.List:output_type -> warren.v1.ProtectedKeys
-	1, // 14: warren.v1.KeyService.Recover:output_type -> warren.v1.RecoverResponse
-	3, // 15: warren.v1.KeyService.ReplaceRecoveryKey:output_type -> warren.v1.ReplaceRecoveryKeyResponse
-	9, // [9:16] is the sub-list for method output_type
-	2, // [2:9] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	7,  // 0: warren.v1.RecoverResponse.revoked:type_name -> warren.v1.RevokeResponse
+	7,  // 1: warren.v1.RecoverResponse.lost:type_name -> warren.v1.RevokeResponse
+	7,  // 2: warren.v1.RecoverResponse.revoked_before:type_name -> warren.v1.RevokeResponse
+	4,  // 3: warren.v1.KeyService.Get:input_type -> warren.v1.KeyRequest
+	4,  // 4: warren.v1.KeyService.Unlock:input_type -> warren.v1.KeyRequest
+	4,  // 5: warren.v1.KeyService.Lock:input_type -> warren.v1.KeyRequest
+	4,  // 6: warren.v1.KeyService.SetPassphrase:input_type -> warren.v1.KeyRequest
+	4,  // 7: warren.v1.KeyService.List:input_type -> warren.v1.KeyRequest
+	0,  // 8: warren.v1.KeyService.Recover:input_type -> warren.v1.RecoverRequest
+	2,  // 9: warren.v1.KeyService.ReplaceRecoveryKey:input_type -> warren.v1.ReplaceRecoveryKeyRequest
+	5,  // 10: warren.v1.KeyService.Get:output_type -> warren.v1.KeyState
+	5,  // 11: warren.v1.KeyService.Unlock:output_type -> warren.v1.KeyState
+	5,  // 12: warren.v1.KeyService.Lock:output_type -> warren.v1.KeyState
+	5,  // 13: warren.v1.KeyService.SetPassphrase:output_type -> warren.v1.KeyState
+	6,  // 14: warren.v1.KeyService.List:output_type -> warren.v1.ProtectedKeys
+	1,  // 15: warren.v1.KeyService.Recover:output_type -> warren.v1.RecoverResponse
+	3,  // 16: warren.v1.KeyService.ReplaceRecoveryKey:output_type -> warren.v1.ReplaceRecoveryKeyResponse
+	10, // [10:17] is the sub-list for method output_type
+	3,  // [3:10] is the sub-list for method input_type
+	3,  // [3:3] is the sub-list for extension type_name
+	3,  // [3:3] is the sub-list for extension extendee
+	0,  // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_key_proto_init() }

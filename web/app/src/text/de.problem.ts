@@ -77,7 +77,7 @@ export const problems: Problems = {
 	"no-admin": ["Das Mesh hat keinen Admin", "Niemand kann es ändern. Ernennen Sie einen mit warren technicians recover und dem Wiederherstellungsschlüssel."],
 	"admin-recovered": (name, day) => [`${name} wurde am ${day} mit dem Wiederherstellungsschlüssel zum Admin ernannt`, "War das nicht abgesprochen, sperren Sie die Person, und führen Sie warren technicians replace-recovery-key aus."],
 	"technician-key-lost": (name) => [`Dieses Gerät hat den Schlüssel von ${name} verloren`, "Führen Sie warren technicians recover mit dem Wiederherstellungsschlüssel aus, oder lassen Sie einen anderen Admin die Person entfernen."],
-	"changes-unvouched": (name) => [`Neue Geräte ignorieren die letzten Änderungen der gesperrten Person ${name}`, `Um sie zu bestätigen, führen Sie warren technicians remove ${name} aus.`],
+	"changes-unvouched": (name, word) => [`Neue Geräte ignorieren die letzten Änderungen der gesperrten Person ${name}`, `Um sie zu bestätigen, führen Sie warren technicians remove ${word} aus.`],
 	"admin-on-controller": (name, controller) => ["Fügen Sie einen Admin auf einem anderen Gerät hinzu", `${name}, der einzige Admin, arbeitet auf Controller ${controller}. Geht dieses Gerät verloren, ist auch der Admin-Schlüssel weg.`],
 	"one-admin": (name) => [`Fügen Sie neben ${name} einen zweiten Admin hinzu`, "Geht der Schlüssel des einzigen Admins verloren, kann niemand mehr das Mesh ändern."],
 

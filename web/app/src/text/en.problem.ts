@@ -81,7 +81,7 @@ export const problems = {
 	"no-admin": ["The mesh has no admin", "Nobody can change it. Appoint one with warren technicians recover and the recovery key."],
 	"admin-recovered": (name, day) => [`${name} was made an admin with the recovery key on ${day}`, "If that was not agreed, revoke them and run warren technicians replace-recovery-key."],
 	"technician-key-lost": (name) => [`This machine has lost the key of ${name}`, "Run warren technicians recover with the recovery key, or have another admin remove them."],
-	"changes-unvouched": (name) => [`New machines ignore the latest changes by ${name}, who is revoked`, `To vouch for them, run warren technicians remove ${name}.`],
+	"changes-unvouched": (name, word) => [`New machines ignore the latest changes by ${name}, who is revoked`, `To vouch for them, run warren technicians remove ${word}.`],
 	"admin-on-controller": (name, controller) => ["Add an admin on another machine", `${name}, the only admin, works on controller ${controller}. If that machine is lost, so is the admin's key.`],
 	"one-admin": (name) => [`Add a second admin besides ${name}`, "If the only admin's key is lost, nobody can change the mesh."],
 
