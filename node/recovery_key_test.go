@@ -71,13 +71,17 @@ func TestAThiefsWorkIsNotTakenOverWithANamesakes(t *testing.T) {
 	}
 	signWork("honest")
 
-	keyFile := filepath.Join(s.hq.dir, "technician.key")
-	if err := os.WriteFile(keyFile, []byte("damaged"), 0o600); err != nil {
-		t.Fatal(err)
+	generations, _ := filepath.Glob(filepath.Join(s.hq.dir, "technician.key*"))
+	for _, file := range generations {
+		if err := os.WriteFile(file, []byte("damaged"), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 	s.hq.refused(5, "cannot be read", appoint...)
-	if err := os.Remove(keyFile); err != nil {
-		t.Fatal(err)
+	for _, file := range generations {
+		if err := os.Remove(file); err != nil {
+			t.Fatal(err)
+		}
 	}
 
 	checkTakesOver := func(name string, args ...string) {
@@ -131,6 +135,7 @@ func TestADefaultMeshSurvivesItsOnlyController(t *testing.T) {
 	nas.stop()
 	s.hq.up()
 	awaitProblem(s.hq, "technician-key-lost")
+	awaitNoProblem(s.hq, "admin-on-controller")
 	s.hq.says("no other member is online", "technicians", "recover", "owner", "--recovery-key", key, "--dry-run")
 	nas.up()
 	s.hq.refused(3, "technicians recover", "invite")
@@ -139,7 +144,10 @@ func TestADefaultMeshSurvivesItsOnlyController(t *testing.T) {
 	s.hq.succeeds("shell", "nas", "--", "true")
 	s.hq.succeeds("snapshots", "plans", "add", "files", "hq", "--store", "main", "--path", key, "--every", leapDays)
 	s.hq.succeeds("snapshots", "take", "hq")
-	awaitNoProblem(s.hq, "critical", "technician-key-lost")
+	awaitNoProblem(s.hq, "critical", "technician-key-lost", "part-failed")
+
+	s.hq.must("technicians", "recover", "ben", "--recovery-key", key, "--revoke", "owner", "--yes")
+	awaitProblem(s.hq, "part-failed") // the only store has stopped, so the controller has no backups
 }
 
 func TestTheRecoveryKeyIsReplacedOnceAllAreUpgraded(t *testing.T) {

@@ -99,6 +99,9 @@ func (m *Member) problems(ctx context.Context) []problem.Problem {
 	if m.Problems != nil {
 		out = append(out, m.Problems()...)
 	}
+	if slices.ContainsFunc(out, func(p problem.Problem) bool { return p.Code == problem.TechnicianKeyLost }) {
+		out = slices.DeleteFunc(out, func(p problem.Problem) bool { return p.Code == problem.AdminOnController })
+	}
 	return m.advised(out)
 }
 

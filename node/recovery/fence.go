@@ -45,7 +45,7 @@ func fence(log *trust.Log, list []trust.Device, reason string, technician []byte
 	}
 	key, err := signer(log, technician, recovery)
 	if err != nil {
-		return nil, fault.New(fault.Denied, "%s are controllers too, and %w", strings.Join(names(list), ", "), err).
+		return nil, fault.New(fault.Denied, "the mesh has other controllers (%s), and %w", strings.Join(names(list), ", "), err).
 			Try("--recovery-key FILE, or have an admin revoke them first").Because("no-key")
 	}
 	var out []*warrenv1.Statement

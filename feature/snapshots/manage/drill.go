@@ -48,7 +48,7 @@ func (s Service) Drill(ctx context.Context, req *snapshotv1.DrillRequest) (*snap
 	opened, err := recovery.Keys{Identities: ageIdentity}.Read(file)
 	switch {
 	case fault.KindOf(err) == fault.Denied && fault.Of(err).Reason == "key":
-		return nil, fault.New(fault.Denied, "your key does not open %s in store %q: it is damaged, or older than your being an admin", newest.GetFile(), newest.GetStore()).Try("again later, when a controller has made a new one")
+		return nil, fault.New(fault.Denied, "your key does not open %s in store %q: it is damaged, or older than your being an admin", newest.GetFile(), newest.GetStore()).Try("again later, when a controller has made a new one; warren snapshots stores shows whether the store has stopped")
 	case err != nil:
 		return nil, fault.New(fault.KindOf(err), "%s in store %q: %w", newest.GetFile(), newest.GetStore(), err)
 	case opened.Log().Mesh() != s.Host.Machine.Mesh:

@@ -104,7 +104,11 @@ func (c *Controller) RunCopies(ctx context.Context) error {
 		now := time.Now()
 		var failure error
 		var omissions []string
-		for _, store := range copyStores(set, log, now) {
+		stores := copyStores(set, log, now)
+		if len(stores) == 0 && len(set.Stores) > 0 {
+			failure = errors.New("every store has stopped, since its machine or the admin who signed it is gone")
+		}
+		for _, store := range stores {
 			schedule := schedules[store.Version.Hash]
 			if schedule == nil { // the first backup is due at once
 				schedule = &copySchedule{backoff: retry.Backoff{First: pollInterval, Max: 30 * time.Minute}, lastCopy: now.Add(-copyInterval)}
