@@ -93,7 +93,7 @@ func (b *builder) admins() {
 	}
 	b.report(problem.Problem{
 		Code: problem.OneAdmin, Severity: problem.Info, Args: []string{only.Name},
-		Summary: fmt.Sprintf("%s is the only admin; if that key is lost, nobody can change the mesh", only.Name),
+		Summary: fmt.Sprintf("%s is the only admin; if that key is lost, only the recovery key can appoint another", only.Name),
 		Hint:    another,
 	})
 }

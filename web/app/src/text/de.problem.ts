@@ -79,7 +79,7 @@ export const problems: Problems = {
 	"technician-key-lost": (name) => [`Dieses Gerät hat den Schlüssel von ${name} verloren`, "Führen Sie warren technicians recover mit dem Wiederherstellungsschlüssel aus, oder lassen Sie einen anderen Admin die Person entfernen."],
 	"changes-unvouched": (name, word) => [`Neue Geräte ignorieren die letzten Änderungen der gesperrten Person ${name}`, `Um sie zu bestätigen, führen Sie warren technicians remove ${word} aus.`],
 	"admin-on-controller": (name, controller) => ["Fügen Sie einen Admin auf einem anderen Gerät hinzu", `${name}, der einzige Admin, arbeitet auf Controller ${controller}. Geht dieses Gerät verloren, ist auch der Admin-Schlüssel weg.`],
-	"one-admin": (name) => [`Fügen Sie neben ${name} einen zweiten Admin hinzu`, "Geht der Schlüssel des einzigen Admins verloren, kann niemand mehr das Mesh ändern."],
+	"one-admin": (name) => [`Fügen Sie neben ${name} einen zweiten Admin hinzu`, "Geht der Schlüssel des einzigen Admins verloren, kann nur der Wiederherstellungsschlüssel einen neuen ernennen."],
 
 	"lan-no-carrier": (lans) => [`Das Gateway hat keine Verbindung zu ${lans}`, "Prüfen Sie Kabel und Switch."],
 	"lan-no-route": (lans) => [`Das Gateway hat keine Route zu ${lans}`, "Schließen Sie es an dieses Netz an. Liegt das Netz hinter seinem Standardrouter, geben Sie der Route eine Prüfadresse."],

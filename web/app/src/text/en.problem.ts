@@ -83,7 +83,7 @@ export const problems = {
 	"technician-key-lost": (name) => [`This machine has lost the key of ${name}`, "Run warren technicians recover with the recovery key, or have another admin remove them."],
 	"changes-unvouched": (name, word) => [`New machines ignore the latest changes by ${name}, who is revoked`, `To vouch for them, run warren technicians remove ${word}.`],
 	"admin-on-controller": (name, controller) => ["Add an admin on another machine", `${name}, the only admin, works on controller ${controller}. If that machine is lost, so is the admin's key.`],
-	"one-admin": (name) => [`Add a second admin besides ${name}`, "If the only admin's key is lost, nobody can change the mesh."],
+	"one-admin": (name) => [`Add a second admin besides ${name}`, "If the only admin's key is lost, only the recovery key can appoint another."],
 
 	"lan-no-carrier": (lans) => [`The gateway has no link to ${lans}`, "Check the cable and the switch."],
 	"lan-no-route": (lans) => [`The gateway has no route to ${lans}`, "Connect it to that network. If the network is behind its default router, add a probe address to the route."],
