@@ -22,9 +22,11 @@ func (m *member) announce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// A restored controller does not know the counter that its members hold, so it counts on from the time.
+	rescued := uint64(max(0, m.membership().Rescue.Time.UnixMilli()))
 	held, ok := m.view.Facts().Keys(m.key.ID())
-	if !ok || held.WireGuard != [32]byte(wg.PublicKey().Bytes()) || held.Disco != [32]byte(disco.PublicKey().Bytes()) {
-		keys, err := identity.SignKeys(m.key, m.mesh, wg, disco, max(tunnel.Counter, held.Counter+1), time.Now())
+	if !ok || held.Counter < rescued || held.WireGuard != [32]byte(wg.PublicKey().Bytes()) || held.Disco != [32]byte(disco.PublicKey().Bytes()) {
+		keys, err := identity.SignKeys(m.key, m.mesh, wg, disco, max(tunnel.Counter, held.Counter+1, rescued), time.Now())
 		if err != nil {
 			return err
 		}

@@ -265,3 +265,21 @@ func TestAnAdminChoosesBetweenTwoTails(t *testing.T) {
 	s.applyPolicy("after the choice", left, right)
 	awaitNoProblem(s.hq, "critical", "history-refused")
 }
+
+// Each restore makes new tunnel keys, and a rollback brings older ones back.
+func TestTunnelsComeBackAfterEachRestoreOfOneBackup(t *testing.T) {
+	s := newRestoreStory(t)
+	s.join(s.hq, "pc")
+	s.backUp()
+	rollBack := s.snapshotDisk()
+	for range 2 {
+		s.restore()
+		s.hq.up()
+		s.hq.succeeds("shell", "pc", "--", "true")
+	}
+
+	rollBack()
+	s.hq.up()
+	s.recoverController()
+	s.hq.succeeds("shell", "pc", "--", "true")
+}
