@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"warren/fleet/outbox"
+	"warren/fleet/update"
 	"warren/internal/disk"
 	"warren/internal/power"
 	"warren/internal/wake"
@@ -210,7 +211,10 @@ func (m *member) openController() error {
 	if log := m.view.Now().Log; log == nil || !log.IsController(m.key.ID()) {
 		return nil
 	}
-	m.cluster = &proposer.Cluster{Remote: m.remote(), Self: m.key.ID(), IsController: m.isController, Fenced: m.isFenced}
+	m.cluster = &proposer.Cluster{
+		Remote: m.remote(), Self: m.key.ID(), IsController: m.isController, Fenced: m.isFenced,
+		Started: time.Now(), OnProbation: update.OnProbation,
+	}
 	m.proposer = m.cluster
 	err := m.openReplica()
 	if disk.Unwritable(err) {
@@ -320,6 +324,6 @@ func (m *member) api() *api.Member {
 		Caller: h.Caller, Devices: h.Devices, Peers: h.Peers, Documents: h.Documents, Records: h.Records,
 		SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS), Audit: m.auditor.api(),
 		Controllers: m.controllerStates, Contact: m.follower.contact, Clocks: m.clocks, Backup: m.backup, Problems: m.problems,
-		AwaitCatchUp: m.awaitCatchUp, ExamineFeatures: m.cfg.Features.Examine, Log: m.log.With("part", "api"),
+		LogFormat: m.logFormat, AwaitCatchUp: m.awaitCatchUp, ExamineFeatures: m.cfg.Features.Examine, Log: m.log.With("part", "api"),
 	}
 }

@@ -146,6 +146,18 @@ func (r *replica) Enter(ctx context.Context, body any, done func(*trust.Log) boo
 
 func (r *replica) Needs() uint32 { return r.member.view.Now().Needs() }
 
+// logFormat is the format that a program needs to open this controller's log; 0 on other machines.
+func (m *member) logFormat() uint32 {
+	r := m.replica.Load()
+	switch {
+	case r == nil || !r.isController():
+		return 0
+	case !r.current(): // it has not read its log to the end
+		return command.Newest
+	}
+	return r.State().Snapshot().Format()
+}
+
 // AllRead implements enrol.Ledger.
 func (r *replica) AllRead(format uint32) bool {
 	if r.Needs() >= format { // whoever is older is locked out already

@@ -66,11 +66,11 @@ const (
 //	13: the same; an entry may be a mandate, a machine may be unconfirmed, an inviter may revoke
 //	   their invite, and a document may list published packages or a customer's alert settings
 //	14: the same; a member keeps its revocations through a restore, and offers its log to a
-//	   controller that lacks some of it
+//	   controller that lacks some of it; an entry can replace the recovery key
 const Newest = 14
 
-// NewestWritten is the newest format that changes what controllers write. A mesh goes no higher,
-// because that would only keep its controllers from going back to an older version.
+// NewestWritten is the newest format that controllers write without need. A mesh goes higher only for a
+// command that requires it, because that keeps its controllers from going back to an older version.
 const NewestWritten = ProvidersSince
 
 // RecoverySince is the first format whose members keep their revocations through a restore.

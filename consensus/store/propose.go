@@ -8,8 +8,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
 	"warren/consensus/state"
+	"warren/mesh/identity"
 )
 
 // pause is how long Propose waits where Raft turned it away without a change
@@ -44,8 +46,19 @@ func (s *Store) Bootstrap(ctx context.Context, founding command.Command) error {
 	case !errors.Is(err, raft.ErrCantBootstrap):
 		return fmt.Errorf("bootstrap: %w", err)
 	}
+
+	// A second founding would change nothing, but its format would stop an older version that reads the log.
+	if _, err := s.Current(ctx); err != nil || s.holdsMeshOf(founding) {
+		return err
+	}
 	_, err = s.Propose(ctx, founding)
 	return err
+}
+
+func (s *Store) holdsMeshOf(founding command.Command) bool {
+	body, _ := founding.Body.(*warrenv1.MeshFounded)
+	log := s.State().Log()
+	return log != nil && len(body.GetEntries()) > 0 && identity.HashOf(body.GetEntries()[0]) == log.Mesh()
 }
 
 // Propose orders one command and waits until it is applied here. It stamps the

@@ -108,14 +108,14 @@ func (h host) versionOf(ctx context.Context, program string) (string, error) {
 }
 
 // reads refuses a program that is too old for a format. It could not read the policy, and would
-// allow nothing, not even the next update.
+// allow nothing, not even the next update. On a controller it would not start.
 func (h host) reads(ctx context.Context, program string, format uint32) error {
 	if format == 0 {
 		return nil
 	}
 	out, _ := h.ask(ctx, program, "version", "--format") // versions before format 9 refuse the flag
 	if newest, _ := strconv.ParseUint(strings.TrimSpace(out), 10, 32); newest < uint64(format) {
-		return errors.New("that version cannot read this mesh's policy or records, so it would lock the machine out: use a newer one")
+		return errors.New("that version cannot read this mesh's policy or records, so it would lock the machine out or stop the controller: use a newer one")
 	}
 	return nil
 }

@@ -89,6 +89,17 @@ func (h host) folder() string { return h.manager().folder() }
 
 func (h host) armed() bool { return h.manager().armed() }
 
+// OnProbation tells that an update of this machine is under way, and may still be rolled back.
+func OnProbation() bool { return thisHost(nil).mayRollBack() }
+
+func (h host) mayRollBack() bool {
+	if !h.armed() {
+		return false
+	}
+	t, err := h.load()
+	return err != nil || t.Phase == staged || t.Phase == onProbation
+}
+
 // disarm removes all of a trial but its file and the download. The watcher goes last,
 // since it stands for a trial that is not over.
 func (h host) disarm(ctx context.Context, t trial) error {

@@ -59,6 +59,8 @@ type Member struct {
 	AwaitCatchUp func(ctx context.Context)
 	// ExamineFeatures runs the checks that features add to warren doctor.
 	ExamineFeatures func(ctx context.Context) []*warrenv1.Finding
+	// LogFormat is the format of this controller's log. It may be nil.
+	LogFormat func() uint32
 	// Problems are what the parts of the node find wrong just now.
 	Problems func() []problem.Problem
 	Log      *slog.Logger

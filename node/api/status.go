@@ -95,6 +95,9 @@ func (s nodeService) Status(ctx context.Context, _ *warrenv1.StatusRequest) (*wa
 		}
 	}
 	out.Revision, out.NeedsFormat = now.Revision, now.Needs()
+	if m.LogFormat != nil {
+		out.NeedsFormat = max(out.GetNeedsFormat(), m.LogFormat())
+	}
 	paths, heard := m.Peers.Look(ctx), m.Peers.Heard()
 	out.PeersTotal = uint32(len(paths)) //nolint:gosec // a count of peers
 	for _, p := range paths {

@@ -27,6 +27,10 @@ type Cluster struct {
 	IsController func() bool
 	// Fenced tells that a controller must stay out of the cluster although nobody has revoked it. It may be nil.
 	Fenced func(identity.NodeID) bool
+	// Started is when this node started.
+	Started time.Time
+	// OnProbation tells that the previous version of warren may yet be put back here. It may be nil.
+	OnProbation func() bool
 
 	lines   leaderConn
 	seating sync.Mutex // one change of the cluster at a time

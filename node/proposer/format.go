@@ -3,6 +3,7 @@ package proposer
 import (
 	"context"
 	"errors"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -11,19 +12,38 @@ import (
 	"warren/consensus/state"
 )
 
-// ProposeHere is Propose on the leader. It raises the format beyond command.NewestWritten only for
-// a command that needs that, since no controller can go back to an older version afterwards.
-func (c *Cluster) ProposeHere(ctx context.Context, body proto.Message) (uint64, error) {
-	inForce := c.Store.State().Snapshot().Format()
-	revision, err := c.Local.Propose(ctx, body)
-	if !errors.Is(err, state.ErrEarly) || inForce != command.NewestWritten {
-		return revision, err
-	}
+// raiseAfter is how long a leader runs before it raises the format without need. Until then an
+// upgrade by hand can be undone. Waiting for the need alone would require all controllers to be up then.
+const raiseAfter = 24 * time.Hour
 
-	if err := c.raiseFormat(ctx, command.Newest); err != nil {
-		return 0, err
+// ProposeHere is Propose on the leader. It raises the format if the command needs that.
+func (c *Cluster) ProposeHere(ctx context.Context, body proto.Message) (uint64, error) {
+	for {
+		inForce := c.Store.State().Snapshot().Format()
+		revision, refusal := c.Local.Propose(ctx, body)
+		if !errors.Is(refusal, state.ErrEarly) {
+			return revision, refusal
+		}
+
+		wanted := uint32(command.NewestWritten)
+		if inForce >= wanted {
+			wanted = command.Newest
+		}
+		if err := c.raiseFormat(ctx, wanted); err != nil {
+			return 0, err
+		}
+		if c.Store.State().Snapshot().Format() == inForce {
+			return 0, refusal
+		}
 	}
-	return c.Local.Propose(ctx, body)
+}
+
+// acceptedFormat is the newest format that this controller lets the leader bring into force.
+func (c *Cluster) acceptedFormat() uint32 {
+	if c.OnProbation != nil && c.OnProbation() {
+		return c.Store.State().Snapshot().Format()
+	}
+	return command.Newest
 }
 
 // raiseFormat brings the newest format up to wanted into force that every controller

@@ -2,10 +2,13 @@ package proposer_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
+	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
+	"warren/consensus/state"
 	"warren/consensus/state/statetest"
 	"warren/consensus/store"
 	"warren/consensus/store/storetest"
@@ -52,6 +55,7 @@ func TestLeaderRaisesTheFormat(t *testing.T) {
 		Remote:       proposer.Remote{Key: m.Node, Controllers: func() []proposer.Controller { return nil }},
 		IsController: func() bool { return true },
 	}
+	checkFormatIsHeldBack(t, m, cluster)
 	open(mute)
 	if err := s.AddReplica(waittest.Context(t), mute); err != nil {
 		t.Fatal(err)
@@ -67,5 +71,25 @@ func TestLeaderRaisesTheFormat(t *testing.T) {
 	}
 	if got := s.State().Snapshot().Format(); got != command.NewestWritten {
 		t.Errorf("the format is %d, want %d", got, command.NewestWritten)
+	}
+}
+
+// checkFormatIsHeldBack checks that a young leader raises nothing without need, and one on probation nothing at all.
+func checkFormatIsHeldBack(t *testing.T, m *statetest.Mesh, cluster *proposer.Cluster) {
+	ctx := waittest.Context(t)
+	inForce := func() uint32 { return cluster.Store.State().Snapshot().Format() }
+	before := inForce()
+
+	cluster.Started = time.Now()
+	if err := cluster.Reconcile(ctx); err != nil || inForce() != before {
+		t.Fatalf("a leader that has just started has format %d: %v", inForce(), err)
+	}
+
+	cluster.Started = time.Time{}
+	cluster.OnProbation = func() bool { return true }
+	defer func() { cluster.OnProbation = nil }()
+	_, refusal := cluster.Propose(ctx, &warrenv1.MembersChanged{Changes: m.Founding().GetEntries()})
+	if err := cluster.Reconcile(ctx); err != nil || !errors.Is(refusal, state.ErrEarly) || inForce() != before {
+		t.Fatalf("a leader on probation has format %d: %v, %v", inForce(), err, refusal)
 	}
 }

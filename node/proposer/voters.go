@@ -23,7 +23,7 @@ const standTime = 2 * time.Second
 // Standing is how far this controller has come.
 func (c *Cluster) Standing() *warrenv1.StandingResponse {
 	return &warrenv1.StandingResponse{
-		Applied: c.Store.Applied(), Revision: c.Store.State().Revision(), Format: command.Newest,
+		Applied: c.Store.Applied(), Revision: c.Store.State().Revision(), Format: c.acceptedFormat(),
 	}
 }
 
@@ -213,5 +213,8 @@ func (c *Cluster) Reconcile(ctx context.Context) error {
 		}
 		errs = append(errs, c.Store.AddReplica(ctx, id))
 	}
-	return errors.Join(append(errs, c.raiseFormat(ctx, command.NewestWritten))...)
+	if time.Since(c.Started) > raiseAfter {
+		errs = append(errs, c.raiseFormat(ctx, command.NewestWritten))
+	}
+	return errors.Join(errs...)
 }
