@@ -3,6 +3,7 @@
 package node_test
 
 import (
+	"errors"
 	"path/filepath"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 	"warren/internal/waittest"
 	"warren/node/client"
 	"warren/node/platform"
+	"warren/node/statedir"
 )
 
 // restartAs starts the node again with another program; empty is this version.
@@ -65,4 +67,28 @@ func TestAnUpgradedControllerCanGoBack(t *testing.T) {
 			}
 		})
 	}
+}
+
+// backdateUpgrade makes a stopped controller believe that it was upgraded two days ago.
+func (o *daemon) backdateUpgrade() {
+	files := statedir.At(platform.Dir(o.dir))
+	membership, err := files.Member()
+	membership.Upgraded = membership.Upgraded.AddDate(0, 0, -2)
+	if err := errors.Join(err, files.SaveMember(membership)); err != nil {
+		o.mesh.t.Fatal(err)
+	}
+}
+
+func TestTheFormatIsRaisedADayAfterAnUpgrade(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	m := newMesh(t)
+	m.at("hq").exe = meshOf(t, format9).exe
+	hq := m.found()
+	hq.restartAs("")
+	hq.stop()
+
+	hq.backdateUpgrade()
+	hq.up()
+	until(t, patience, "the format is raised", func() bool { return hq.neededFormat() == 13 })
 }

@@ -213,7 +213,7 @@ func (m *member) openController() error {
 	}
 	m.cluster = &proposer.Cluster{
 		Remote: m.remote(), Self: m.key.ID(), IsController: m.isController, Fenced: m.isFenced,
-		Started: time.Now(), OnProbation: update.OnProbation,
+		Upgraded: m.noteUpgrade(), OnProbation: update.OnProbation,
 	}
 	m.proposer = m.cluster
 	err := m.openReplica()

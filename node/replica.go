@@ -146,6 +146,20 @@ func (r *replica) Enter(ctx context.Context, body any, done func(*trust.Log) boo
 
 func (r *replica) Needs() uint32 { return r.member.view.Now().Needs() }
 
+// noteUpgrade returns when this controller first ran its present version, and stores that if it is now.
+func (m *member) noteUpgrade() time.Time {
+	membership := m.membership()
+	if membership.Version == m.cfg.Version && !membership.Upgraded.IsZero() && membership.Upgraded.Before(time.Now()) {
+		return membership.Upgraded
+	}
+
+	membership.Version = m.cfg.Version
+	membership.Upgraded = time.Now()
+	m.setMembership(membership)
+	_ = m.files.SaveMember(membership) // without it the format is only raised later
+	return membership.Upgraded
+}
+
 // logFormat is the format that a program needs to open this controller's log; 0 on other machines.
 func (m *member) logFormat() uint32 {
 	r := m.replica.Load()

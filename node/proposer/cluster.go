@@ -27,8 +27,8 @@ type Cluster struct {
 	IsController func() bool
 	// Fenced tells that a controller must stay out of the cluster although nobody has revoked it. It may be nil.
 	Fenced func(identity.NodeID) bool
-	// Started is when this node started.
-	Started time.Time
+	// Upgraded is when this node first ran this version of warren.
+	Upgraded time.Time
 	// OnProbation tells that the previous version of warren may yet be put back here. It may be nil.
 	OnProbation func() bool
 

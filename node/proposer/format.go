@@ -12,7 +12,7 @@ import (
 	"warren/consensus/state"
 )
 
-// raiseAfter is how long a leader runs before it raises the format without need. Until then an
+// raiseAfter is how long after its upgrade a leader raises the format without need. Until then an
 // upgrade by hand can be undone. Waiting for the need alone would require all controllers to be up then.
 const raiseAfter = 24 * time.Hour
 

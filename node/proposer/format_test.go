@@ -80,12 +80,12 @@ func checkFormatIsHeldBack(t *testing.T, m *statetest.Mesh, cluster *proposer.Cl
 	inForce := func() uint32 { return cluster.Store.State().Snapshot().Format() }
 	before := inForce()
 
-	cluster.Started = time.Now()
+	cluster.Upgraded = time.Now()
 	if err := cluster.Reconcile(ctx); err != nil || inForce() != before {
-		t.Fatalf("a leader that has just started has format %d: %v", inForce(), err)
+		t.Fatalf("a leader that was just upgraded has format %d: %v", inForce(), err)
 	}
 
-	cluster.Started = time.Time{}
+	cluster.Upgraded = time.Time{}
 	cluster.OnProbation = func() bool { return true }
 	defer func() { cluster.OnProbation = nil }()
 	_, refusal := cluster.Propose(ctx, &warrenv1.MembersChanged{Changes: m.Founding().GetEntries()})

@@ -213,7 +213,7 @@ func (c *Cluster) Reconcile(ctx context.Context) error {
 		}
 		errs = append(errs, c.Store.AddReplica(ctx, id))
 	}
-	if time.Since(c.Started) > raiseAfter {
+	if time.Since(c.Upgraded) > raiseAfter {
 		errs = append(errs, c.raiseFormat(ctx, command.NewestWritten))
 	}
 	return errors.Join(errs...)

@@ -76,6 +76,9 @@ type Member struct {
 	OwnerUID int `json:"owner_uid,omitempty"`
 	// Rescue is zero but on a controller that was restored or recovered.
 	Rescue Rescue `json:"rescue,omitzero"`
+	// Version is that of the program which a controller has run since Upgraded.
+	Version  string    `json:"version,omitempty"`
+	Upgraded time.Time `json:"upgraded,omitzero"`
 }
 
 // Rescue is what the last restore or recovery of a controller has left for its node to do.
