@@ -57,6 +57,14 @@ func TestAnUpgradedControllerCanGoBack(t *testing.T) {
 			s.hq.succeeds("run", "pc", "--", "true")
 			s.hq.succeeds("audit", "verify")
 
+			// A recovery leaves nothing but a snapshot, which the old version has to read too.
+			s.hq.restartAs("")
+			s.recoverController()
+			s.hq.leads()
+			s.hq.restartAs(old)
+			s.hq.leads()
+			s.applyPolicy("after the new version's snapshot", pc)
+
 			s.hq.restartAs("")
 			pc.restartAs("")
 			replace := []string{"technicians", "replace-recovery-key", filepath.Join(s.dir, "new.txt"), "--recovery-key", s.takeRecoveryKey(), "--yes"}

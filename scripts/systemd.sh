@@ -23,6 +23,7 @@
 #   disk     jobs that fill the disk of the state folder, and jobs that clean it up
 #   patches  apt through the node: an installation, an update with a reboot, its undo
 #   update   warren update: good packages, broken ones that are rolled back, a power failure
+#   rollback  a lone controller whose update fails goes back to a released version
 #
 # LAB="NAME ..." tells only those. Ends with "systemd: all is well", or at what is not.
 set -euo pipefail
@@ -195,7 +196,7 @@ pong() { tech ping box; }
 # state is what systemd says of the service.
 state() { box systemctl "${1:-is-active}" warren 2>/dev/null || true; }
 
-for story in service confined noexec return login package upgrade begin rpm line small inventory names actions jobs later disk patches update readme; do
+for story in service confined noexec return login package upgrade begin rpm line small inventory names actions jobs later disk patches update rollback readme; do
 	[ -z "${LAB:-}" ] || [[ " $LAB " == *" $story "* ]] || continue
 	echo "systemd: $story"
 	power_on

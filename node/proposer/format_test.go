@@ -88,6 +88,9 @@ func checkFormatIsHeldBack(t *testing.T, m *statetest.Mesh, cluster *proposer.Cl
 	cluster.Upgraded = time.Time{}
 	cluster.OnProbation = func() bool { return true }
 	defer func() { cluster.OnProbation = nil }()
+	if offered := cluster.Standing().GetFormat(); offered != before {
+		t.Errorf("a controller on probation offers format %d to another leader, want %d", offered, before)
+	}
 	_, refusal := cluster.Propose(ctx, &warrenv1.MembersChanged{Changes: m.Founding().GetEntries()})
 	if err := cluster.Reconcile(ctx); err != nil || !errors.Is(refusal, state.ErrEarly) || inForce() != before {
 		t.Fatalf("a leader on probation has format %d: %v, %v", inForce(), err, refusal)
