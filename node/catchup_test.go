@@ -216,25 +216,62 @@ func TestTagsAgreeAfterTheChangesHaveForked(t *testing.T) {
 	awaitNoProblem(pc, "changes-differ", "critical")
 }
 
-func TestARolledBackControllerCatchesUp(t *testing.T) {
-	s := newRestoreStory(t)
-	pc := s.join(s.hq, "pc")
+// rollBackBehind stops hq, and rolls it back behind a policy and an audit record that pc remembers.
+func (s restoreStory) rollBackBehind(pc *daemon) {
 	s.hq.succeeds("ping", "pc")
 	rollBack := s.snapshotDisk()
 	records := read[struct{ Size uint64 }](s.hq, "audit", "verify").Size
 	s.applyPolicy("after the snapshot", pc)
-	until(t, patience, "pc remembers an audit record that will be lost", func() bool { return vouched(t, pc) > records })
-
+	until(s.t, patience, "pc remembers an audit record that will be lost", func() bool { return vouched(s.t, pc) > records })
 	rollBack()
-	s.hq.up()
-	s.applyPolicy("after the rollback", pc)
-	awaitProblem(s.hq, "rolled-back")
-	awaitProblem(pc, "audit-contradicted")
+}
 
+func (s restoreStory) recoverFromRollback(pc *daemon) {
+	awaitProblem(s.hq, "rolled-back")
 	s.recoverController()
 	s.hq.succeeds("audit", "verify")
 	awaitNoProblem(pc, "critical")
 	awaitNoProblem(s.hq, "critical", "rolled-back")
+}
+
+func TestARolledBackControllerCatchesUp(t *testing.T) {
+	s := newRestoreStory(t)
+	pc := s.join(s.hq, "pc")
+	s.rollBackBehind(pc)
+
+	s.hq.up()
+	s.applyPolicy("after the rollback", pc)
+	s.recoverFromRollback(pc)
+}
+
+func TestARolledBackControllerWaitsForAMemberThatItHasNeverSeen(t *testing.T) {
+	s := newRestoreStory(t)
+	pc := s.at("pc")
+	pc.must("join", read[struct{ Link string }](s.hq, "invite", "--no-approval").Link, "--name", "pc", "--yes")
+	rollBack := s.snapshotDisk()
+	pc.up()
+	s.applyPolicy("after the snapshot", pc)
+	pc.stop()
+	rollBack()
+
+	s.hq.up()
+	s.hq.leads()
+	pc.begin()
+	s.applyPolicy("after the rollback", pc)
+}
+
+// A controller that hears of its lost checkpoint in time signs no second history, so pc is off at first.
+func TestAMemberNoticesTheSecondHistoryOfARolledBackController(t *testing.T) {
+	s := newRestoreStory(t)
+	pc := s.join(s.hq, "pc")
+	s.rollBackBehind(pc)
+	pc.stop()
+
+	s.hq.up()
+	s.hq.succeeds("audit", "verify")
+	pc.up()
+	awaitProblem(pc, "audit-contradicted")
+	s.recoverFromRollback(pc)
 }
 
 func TestAnAdminChoosesBetweenTwoTails(t *testing.T) {

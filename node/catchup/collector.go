@@ -253,22 +253,31 @@ func (c *Collector) hasWaited(began time.Time) bool {
 		return true
 	case c.rescue.Pending: // if the backup has no members, they may all have joined since
 		return waited >= waitAfterRescue || anyConnected && c.allConnected()
-	default:
-		return waited >= waitForFirst || anyConnected && waited >= waitForOthers || c.allConnected()
+	case anyConnected:
+		return waited >= waitForOthers || c.allConnected()
+	default: // a member that has never been up may have come up in the time that was lost
+		return waited >= waitForFirst || len(c.unheardMembers()) == 0
 	}
 }
 
 // allConnected tells that every member which has ever been up was heard. c.mu is held.
 func (c *Collector) allConnected() bool {
+	return !slices.ContainsFunc(c.unheardMembers(), func(id identity.NodeID) bool {
+		_, wasUp := c.cfg.View.Facts().Endpoints(id)
+		return wasUp
+	})
+}
+
+// unheardMembers lists the other nodes that have not connected since the start. c.mu is held.
+func (c *Collector) unheardMembers() (ids []identity.NodeID) {
 	log := c.cfg.View.Now().Log
 	for d := range log.DevicesByID() {
-		_, wasUp := c.cfg.View.Facts().Endpoints(d.ID)
 		isLost := d.Gone() || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, d.ID[:])
-		if wasUp && !isLost && d.ID != c.cfg.Self && c.members[d.ID] == nil {
-			return false
+		if !isLost && d.Client == nil && d.ID != c.cfg.Self && c.members[d.ID] == nil {
+			ids = append(ids, d.ID)
 		}
 	}
-	return true
+	return ids
 }
 
 // pickMembers chooses whom to ask next: those who hold something new, and a few witnesses.
