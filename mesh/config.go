@@ -41,7 +41,7 @@ type Config struct {
 	Mesh identity.MeshID
 	// Addresses are this machine's own: a /128, and a /32 where it has one.
 	Addresses []netip.Prefix
-	// Routes go into the tunnel: the mesh's /48 and its IPv4 range.
+	// Routes are the overlay: the mesh's /48, and its IPv4 range, of which only peers' addresses go into the tunnel.
 	Routes []netip.Prefix
 	// Peers are sorted by ID; no two share an ID or a WireGuard key.
 	Peers []Peer

@@ -9,6 +9,7 @@ import (
 	"warren/mesh/identity"
 	"warren/node/api"
 	"warren/node/client"
+	"warren/node/locate"
 	"warren/node/peertls"
 	"warren/node/proposer"
 )
@@ -21,11 +22,7 @@ func (m *member) knownControllers() []proposer.Controller {
 		ids = log.Controllers()
 	}
 	if len(ids) == 0 {
-		for _, c := range m.membership().Controllers {
-			if id, err := identity.ParseNodeID(c.Node); err == nil && !slices.Contains(ids, id) {
-				ids = append(ids, id)
-			}
-		}
+		ids = m.storedControllers()
 	}
 	var out []proposer.Controller
 	for _, id := range ids {
@@ -38,26 +35,17 @@ func (m *member) knownControllers() []proposer.Controller {
 
 // addressesOf are a controller's underlay addresses: UDP and TCP share ports.
 func (m *member) addressesOf(id identity.NodeID) []string {
-	var out []string
-	add := func(a string) {
-		if !slices.Contains(out, a) {
-			out = append(out, a)
-		}
-	}
-	if e, ok := m.view.Facts().Endpoints(id); ok {
-		for _, a := range e.Addresses {
-			add(a.String())
-		}
-		for _, p := range e.Public {
-			add(p)
-		}
-	}
+	return locate.AddressesOf(id, m.view, m.membership().Controllers)
+}
+
+// storedControllers are those that the invite has named, or that were located since.
+func (m *member) storedControllers() (ids []identity.NodeID) {
 	for _, c := range m.membership().Controllers {
-		if c.Node == id.String() {
-			add(c.Address)
+		if id, err := identity.ParseNodeID(c.Node); err == nil && !slices.Contains(ids, id) {
+			ids = append(ids, id)
 		}
 	}
-	return out
+	return ids
 }
 
 // controllerStates tells how the controllers are, as seen from here.

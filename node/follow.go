@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
@@ -18,6 +19,8 @@ import (
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
+	"warren/node/locate"
+	"warren/node/peertls"
 	"warren/node/plan"
 	"warren/node/proposer"
 	"warren/node/view"
@@ -29,8 +32,10 @@ import (
 type follower struct {
 	member *member
 	// news is raised when there are own facts to tell, changed when a controller begins or
-	// ceases to answer.
-	news, changed wake.Signal
+	// ceases to answer, and located when one was found at a new address.
+	news, changed, located wake.Signal
+	// busy says that the last controller asked had too many handshakes, so that probes would only harm it.
+	busy atomic.Bool
 
 	mu        sync.Mutex
 	reached   map[identity.NodeID]bool
@@ -38,6 +43,9 @@ type follower struct {
 	heard     time.Time                      // the last controller that does not answer any more
 	grace     time.Duration                  // what the last one without a leader had
 	unknownTo identity.NodeID                // a controller that has said that it has no record of this machine
+	// successor and strangers are what the last probe of the controllers' addresses has found.
+	successor identity.NodeID
+	strangers []locate.Stranger
 }
 
 func newFollower(m *member) *follower {
@@ -64,6 +72,7 @@ func (f *follower) set(id identity.NodeID, reached bool) {
 	if reached {
 		delete(f.why, id)
 		f.unknownTo = identity.NodeID{}
+		f.strangers = nil
 	}
 }
 
@@ -105,12 +114,13 @@ func (f *follower) run(ctx context.Context) error {
 	}
 	backoff := retry.Backoff{First: shortestWait, Max: longestWait}
 	for ctx.Err() == nil {
-		for _, controller := range f.inOrder() {
+		located := f.located.Watch()
+		for _, controller := range append(f.verifiedSuccessor(), f.inOrder()...) {
 			if f.try(ctx, controller) {
 				backoff.Reset()
 			}
 		}
-		backoff.Wait(ctx)
+		retry.PauseOrWake(ctx, retry.Jitter(backoff.Next()), located)
 	}
 	return nil
 }
@@ -140,6 +150,7 @@ func (f *follower) try(ctx context.Context, controller proposer.Controller) bool
 	if !f.follows(controller.Node) && turnedAway(err) {
 		f.offerAsStranger(ctx, controller)
 	}
+	f.busy.Store(peertls.Busy(err))
 	f.set(controller.Node, false)
 	if ctx.Err() == nil {
 		f.silent(controller.Node, err)

@@ -45,6 +45,7 @@ func (m *member) parts(listeners []net.Listener) ([]host.Part, error) {
 		{Name: "own statements", Run: m.announce},
 		{Name: "power", Run: m.power.Run},
 		{Name: "sleepers", Run: m.trackSleepers},
+		{Name: "search for controllers", Run: m.follower.search, Problems: m.follower.strangerProblems},
 		{Name: "clones", Run: m.watchClones, Problems: m.cloneProblems},
 		{Name: "renewal", Run: m.renew},
 		{Name: "audit", Run: m.auditor.run, Problems: m.auditor.problems},

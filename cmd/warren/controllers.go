@@ -1,13 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
+	"warren/node/fault"
 )
 
 type listedJSON struct {
@@ -121,6 +124,7 @@ it from there too.`,
 				return err
 			}
 			name := printable(r.GetController().GetName())
+			a.sayWhoMayBeStranded(ctx, c, name)
 			if !dry {
 				if err := a.confirm(fmt.Sprintf("Remove controller %s for good? That leaves %s.", name, count(uint64(r.GetVoters()), "voter"))); err != nil {
 					return err
@@ -151,4 +155,34 @@ it from there too.`,
 	cmd.Flags().StringVar(&reason, "reason", "removed", "reason, recorded in the log that all members hold")
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "show what would happen, change nothing")
 	return cmd
+}
+
+// sayWhoMayBeStranded names the machines and links that may know no other controller than the one that goes.
+func (a *app) sayWhoMayBeStranded(ctx context.Context, c *client.Local, controller string) {
+	ctx, cancel := context.WithTimeout(ctx, standingWait)
+	defer cancel()
+	machines, machinesErr := c.Node.Devices(ctx, &warrenv1.DevicesRequest{})
+	invites, invitesErr := c.Invites.List(ctx, &warrenv1.ListInvitesRequest{})
+	if err := cmp.Or(machinesErr, invitesErr); err != nil {
+		a.say("It is not known which machines and links depend on %s: %s", controller, printable(fault.Of(err).Message))
+	}
+
+	var away, links []string
+	for _, d := range machines.GetDevices() {
+		if !d.GetOnline() && !d.GetRevoked() && slices.Contains([]string{"device", "gateway", "technician"}, d.GetRole()) {
+			away = append(away, d.GetName())
+		}
+	}
+	for _, invite := range invites.GetInvites() {
+		if invite.GetState() == "open" {
+			links = append(links, invite.GetId())
+		}
+	}
+
+	if len(away) > 0 {
+		a.say("These machines are not online, and may know only %s: %s. Give its address to another controller, which they then verify and follow. Those with an older version of warren cannot, so start them first.", controller, printable(fault.FirstNames(away)))
+	}
+	if len(links) > 0 {
+		a.say("Links and installers that name no other controller stop working. Replace those of these open invites: %s.", fault.FirstNames(links))
+	}
 }

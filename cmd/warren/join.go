@@ -53,6 +53,9 @@ words and waits until an admin has compared and approved them.
 With --unattended it neither asks nor waits, and if no controller answers it
 keeps the link. The node then joins by itself as soon as it can.
 
+On a member, a new link of the same mesh only adds the addresses to which its
+controllers have moved.
+
 Next: start the node with warren up.`,
 		Example: "  warren join 'https://hq.example.org:41820/j#w1.…'\n  warren join --name web-1 --yes \"$LINK\"\n  warren join --name anna-laptop --person anna \"$LINK\"\n" +
 			"  warren join --unattended --proxy http://proxy.example.org:3128 \"$LINK\"",
@@ -87,8 +90,8 @@ func (a *app) join(ctx context.Context, h statedir.Files, text string, o joinOpt
 		return err
 	}
 	if err := enrol.Free(h, link); err != nil { // whether or not its node runs
-		if o.ifNeeded && fault.Of(err).Reason == enrol.Joined {
-			return cmp.Or(a.keepProxy(h, o.proxy, o.via), a.joinedBefore(h, o))
+		if fault.Of(err).Reason == enrol.Joined {
+			return a.joinAgain(ctx, h, text, o, err)
 		}
 		return err
 	}
@@ -135,6 +138,26 @@ func (a *app) join(ctx context.Context, h statedir.Files, text string, o joinOpt
 		return err
 	}
 	return a.wait(ctx, h, m, o)
+}
+
+// joinAgain takes new addresses from a link of the member's own mesh. Without any it ends with
+// refusal, unless the link was only to be used if needed.
+func (a *app) joinAgain(ctx context.Context, h statedir.Files, text string, o joinOptions, refusal error) error {
+	link, _ := enrol.ParseLink(text) // join has checked it
+	added, unproven, err := enrol.LearnAddresses(ctx, h, o.via, link)
+	switch {
+	case err != nil:
+		return err
+	case len(added) > 0:
+		a.say("A verified controller answers at %s. The node will look for it there too.", printable(strings.Join(added, ", ")))
+	case len(unproven) > 0:
+		a.say("No controller of this mesh answers at %s, so no address was added.", printable(strings.Join(unproven, ", ")))
+	}
+
+	if len(added) == 0 && !o.ifNeeded {
+		return refusal
+	}
+	return cmp.Or(a.keepProxy(h, o.proxy, o.via), a.joinedBefore(h, o))
 }
 
 // joinedBefore tells what a member joined as.

@@ -63,7 +63,7 @@ func (e *Engine) applySelf(was, now *view) error {
 	}
 	err := e.wg.Reconfig(
 		&wgcfg.Config{PrivateKey: e.key, Addresses: now.cfg.Addresses},
-		&router.Config{LocalAddrs: now.cfg.Addresses, Routes: now.cfg.Routes},
+		&router.Config{LocalAddrs: now.cfg.Addresses, Routes: slices.DeleteFunc(slices.Clone(now.cfg.Routes), isIPv4)},
 		&dns.Config{},
 	)
 	if err != nil && !errors.Is(err, wgengine.ErrNoChanges) {

@@ -11,8 +11,12 @@ import (
 	"warren/mesh"
 )
 
-// remote is what a router needs to know of the networks behind gateways.
+// remote is what a router needs to know of peers and of the networks behind gateways.
 type remote struct {
+	// peers are the parts of the mesh's IPv4 range that are in use here, and rangeBits is the length of that range.
+	peers     []netip.Prefix
+	rangeBits int
+
 	lans, exit []netip.Prefix
 	// shared are the lans that the underlay may lead into too: every LAN's own prefix, and
 	// a virtual one in which a peer, a relay or a controller has an address.
@@ -30,17 +34,48 @@ type networkRouter interface {
 
 func (e *Engine) routeNetworks(v *view) error {
 	r, ok := e.router.(networkRouter)
-	switch {
-	case !ok:
+	if !ok {
 		return nil
-	case len(v.cfg.Networks) == 0:
-		return r.setRemote(remote{})
 	}
-	var servers []netip.AddrPort
-	if e.opts.Controllers != nil {
-		servers = e.opts.Controllers()
+
+	var want remote
+	if len(v.cfg.Networks) > 0 {
+		var servers []netip.AddrPort
+		if e.opts.Controllers != nil {
+			servers = e.opts.Controllers()
+		}
+		want = remoteOf(v.cfg, e.opts.Port, servers)
 	}
-	return r.setRemote(remoteOf(v.cfg, e.opts.Port, servers))
+	if i := slices.IndexFunc(v.cfg.Routes, isIPv4); i >= 0 {
+		want.peers = peerRoutes(v.cfg, v.cfg.Routes[i])
+		want.rangeBits = v.cfg.Routes[i].Bits()
+	}
+	return r.setRemote(want)
+}
+
+func isIPv4(p netip.Prefix) bool { return p.Addr().Is4() }
+
+// maxPeerRoutes bounds the routes that are set again whenever a peer comes or goes.
+const maxPeerRoutes = 1024
+
+// peerRoutes leaves the unused addresses of the mesh's IPv4 range to the machine's own networks.
+func peerRoutes(cfg Config, meshRange netip.Prefix) (routes []netip.Prefix) {
+	for _, client := range cfg.Clients {
+		if meshRange.Contains(client) {
+			routes = append(routes, netip.PrefixFrom(client, client.BitLen()))
+		}
+	}
+	for _, peer := range cfg.Peers {
+		for _, allowed := range peer.AllowedIPs {
+			if meshRange.Contains(allowed.Addr()) {
+				routes = append(routes, allowed)
+			}
+		}
+		if len(routes) > maxPeerRoutes {
+			return []netip.Prefix{meshRange}
+		}
+	}
+	return routes
 }
 
 // Unrouted tells what of the Networks the system does not route into the tunnel: the

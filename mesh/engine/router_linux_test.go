@@ -184,3 +184,30 @@ func TestRouterExitNeedsNoDNSForRelays(t *testing.T) {
 		t.Errorf("%d nodes, the first %+v", len(n), n[0])
 	}
 }
+
+func TestTheMeshRangeHidesNoOtherNetwork(t *testing.T) {
+	if !netnstest.Enter(t) {
+		return
+	}
+	e, _ := routedLaptop(t)
+	netnstest.Sh(t, "ip route add 10.0.0.0/8 via 192.168.1.9; ip addr add 10.99.7.2/24 dev eth0")
+	cfg := Config{
+		Routes:  parsePrefixes("10.99.0.0/16"),
+		Peers:   []mesh.Peer{{AllowedIPs: parsePrefixes("10.99.1.1/32")}, {AllowedIPs: parsePrefixes("10.99.7.1/32")}},
+		Clients: []netip.Addr{netip.MustParseAddr("10.99.2.2")},
+	}
+	routeBy(t, e, cfg)
+	wantLeaveBy(t, "warren0", "10.99.1.1", "10.99.2.2")
+	wantLeaveBy(t, "eth0", "10.99.5.5", "10.99.7.1")
+
+	cfg.Peers = nil
+	routeBy(t, e, cfg)
+	wantLeaveBy(t, "eth0", "10.99.1.1")
+
+	for address := netip.MustParseAddr("10.99.16.0"); len(cfg.Peers) <= maxPeerRoutes; address = address.Next() {
+		cfg.Peers = append(cfg.Peers, mesh.Peer{AllowedIPs: []netip.Prefix{netip.PrefixFrom(address, 32)}})
+	}
+	routeBy(t, e, cfg)
+	wantLeaveBy(t, "warren0", "10.99.16.0", "10.99.20.0")
+	wantLeaveBy(t, "eth0", "10.99.7.1")
+}

@@ -74,7 +74,10 @@ func (r *linkRouter) routeRemote() (err error) {
 }
 
 func (r *linkRouter) remoteRoutes() ([]tableRoute, error) {
-	var routes []tableRoute
+	routes, err := r.routesToPeers()
+	if err != nil {
+		return nil, err
+	}
 	for _, p := range r.remote.exit {
 		routes = append(routes, tableRoute{p, exitTable})
 	}
@@ -82,7 +85,7 @@ func (r *linkRouter) remoteRoutes() ([]tableRoute, error) {
 	if len(r.remote.lans) == 0 {
 		return routes, nil
 	}
-	home, err := r.home()
+	home, err := r.home(defaultBits + 1)
 	if err != nil {
 		return nil, err
 	}
@@ -99,9 +102,26 @@ func (r *linkRouter) remoteRoutes() ([]tableRoute, error) {
 	return routes, nil
 }
 
-// home is what the machine reaches without the tunnel or a default route. Its own
+// routesToPeers leaves out the peers in a network of the machine that is no wider than the mesh's range.
+func (r *linkRouter) routesToPeers() (routes []tableRoute, _ error) {
+	if len(r.remote.peers) == 0 {
+		return nil, nil
+	}
+	home, err := r.home(r.remote.rangeBits)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range r.remote.peers {
+		if !home.ContainsPrefix(p) {
+			routes = append(routes, tableRoute{p, unix.RT_TABLE_MAIN})
+		}
+	}
+	return routes, nil
+}
+
+// home is what the machine reaches without the tunnel, by routes of at least minBits. Its own
 // addresses are among that, by the local table.
-func (r *linkRouter) home() (*netipx.IPSet, error) {
+func (r *linkRouter) home(minBits int) (*netipx.IPSet, error) {
 	all, err := r.nl.Route.List()
 	if err != nil {
 		return nil, fmt.Errorf("list routes: %w", err)
@@ -110,7 +130,7 @@ func (r *linkRouter) home() (*netipx.IPSet, error) {
 	for _, route := range all {
 		to, ok := netip.AddrFromSlice(route.Attributes.Dst)
 		leads := route.Type == unix.RTN_UNICAST || route.Type == unix.RTN_LOCAL
-		if ok && leads && route.DstLength > defaultBits && route.Attributes.OutIface != r.index {
+		if ok && leads && int(route.DstLength) >= minBits && route.Attributes.OutIface != r.index {
 			home.AddPrefix(netip.PrefixFrom(to, int(route.DstLength)))
 		}
 	}

@@ -16,6 +16,16 @@ import (
 // ErrPeer is what every refusal of a TLS peer by this package wraps.
 var ErrPeer = errors.New("peer not acceptable")
 
+// WrongNodeError says that a server has shown another node's key. It has not proved that it holds that key.
+type WrongNodeError struct{ Node, Expected NodeID }
+
+func (e *WrongNodeError) Error() string {
+	return fmt.Sprintf("node %s answered where %s was expected: %v", e.Node.Short(), e.Expected.Short(), ErrPeer)
+}
+
+// Unwrap gives ErrPeer.
+func (e *WrongNodeError) Unwrap() error { return ErrPeer }
+
 // Certificate wraps k's public key for TLS: self-signed, the same each time,
 // and with no names in it but those given, for clients that compare names. It
 // is valid at any time (RFC 5280, 4.1.2.5), because a machine with a wrong
@@ -74,7 +84,7 @@ func ClientConfig(k NodeKey, protos []string, want NodeID) (*tls.Config, error) 
 	}
 	cfg, err := config(k, protos, func(peer NodeID, _ ed25519.PublicKey, _ string) error {
 		if peer != want {
-			return fmt.Errorf("node %s answered where %s was expected: %w", peer.Short(), want.Short(), ErrPeer)
+			return &WrongNodeError{Node: peer, Expected: want}
 		}
 		return nil
 	})

@@ -125,7 +125,7 @@ func (m *Member) contact(clocks []Clock) *warrenv1.Finding {
 	others := slices.DeleteFunc(slices.Clone(clocks), func(c Clock) bool { return !c.Controller })
 	answering := slices.ContainsFunc(others, func(c Clock) bool { return c.Err == nil })
 	at := m.Contact()
-	const hint = "check that they are up, and that this machine's firewall lets it connect to them; until then nothing can be changed, but sessions keep working"
+	const hint = "check that they are up, and that this machine's firewall lets it connect to them; if they have moved, warren join with a new link; until then nothing can be changed, but sessions keep working"
 	switch {
 	case log.IsController(m.Self) && len(others) == 0:
 		return findingOf("contact", true, "", "this machine is the only controller")

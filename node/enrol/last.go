@@ -1,6 +1,7 @@
 package enrol
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -85,23 +86,23 @@ func Free(h statedir.Files, link invite.Link) error {
 
 // stored is the picture of the mesh that h keeps, and its own machine there.
 func stored(h statedir.Files) (now view.Now, self trust.Device, ok bool) {
-	m, err := h.Member()
-	if err != nil {
-		return now, self, false
-	}
-	mesh, err := m.MeshID()
-	if err != nil {
-		return now, self, false
-	}
-	key, err := h.NodeKey()
-	if err != nil {
-		return now, self, false
-	}
-	cache, err := view.Open(mesh, h.View())
-	if err != nil || cache.Now().Log == nil {
+	_, key, cache, ok := openStored(h)
+	if !ok {
 		return now, self, false
 	}
 	now = cache.Now()
 	self, ok = now.Log.Device(key.ID())
 	return now, self, ok
+}
+
+// openStored reads a member's folder. ok is false unless that has a trust log.
+func openStored(h statedir.Files) (m statedir.Member, key identity.NodeKey, cache *view.Cache, ok bool) {
+	m, memberErr := h.Member()
+	mesh, meshErr := m.MeshID()
+	key, keyErr := h.NodeKey()
+	if cmp.Or(memberErr, meshErr, keyErr) != nil {
+		return m, key, nil, false
+	}
+	cache, err := view.Open(mesh, h.View())
+	return m, key, cache, err == nil && cache.Now().Log != nil
 }

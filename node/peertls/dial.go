@@ -186,7 +186,10 @@ func DialVia(ctx context.Context, via *webproxy.Proxy, key identity.NodeKey, wan
 // weight is how much an error tells about why no way led anywhere.
 func weight(err error) int {
 	var proxy *webproxy.Error
+	var wrongNode *identity.WrongNodeError
 	switch {
+	case errors.As(err, &wrongNode):
+		return 3
 	case !errors.As(err, &proxy):
 		return 0
 	case !proxy.Refused:

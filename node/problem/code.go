@@ -108,6 +108,7 @@ const (
 	RolledBack        Code = "rolled-back"        // the member that held more
 	ControllersFenced Code = "controllers-fenced" // their names, the first one
 	RevocationsKept   Code = "revocations-kept"   // who was revoked, who remembers it, the first of the revoked
+	StrangerAtAddress Code = "stranger-at-address" // address, why
 	NotRecorded       Code = "not-recorded"       // controller
 )
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"warren/internal/disk"
@@ -69,7 +70,7 @@ type Member struct {
 	Founder bool `json:"founder,omitempty"`
 	// Pending is set while the claim waits for approval.
 	Pending *Pending `json:"pending,omitempty"`
-	// Controllers the invite named, for a first contact.
+	// Controllers the invite named, for a first contact, and those that were verified at other addresses since.
 	Controllers []Controller `json:"controllers"`
 	// OwnerUID is the local user who joined a machine of their own (BYOD); 0
 	// elsewhere.
@@ -131,6 +132,22 @@ func (f Files) Member() (Member, error) {
 
 // SaveMember stores the membership.
 func (f Files) SaveMember(m Member) error { return f.writeJSON(f.memberPath(), m) }
+
+// maxControllers bounds the stored addresses. The oldest make room.
+const maxControllers = 32
+
+// AddControllers stores where controllers were found. A running node reads that once no controller answers.
+func (f Files) AddControllers(found []Controller) error {
+	m, err := f.Member()
+	if err != nil || len(found) == 0 {
+		return err
+	}
+
+	older := slices.DeleteFunc(m.Controllers, func(c Controller) bool { return slices.Contains(found, c) })
+	all := slices.Concat(found, older)
+	m.Controllers = all[:min(len(all), maxControllers)]
+	return f.SaveMember(m)
+}
 
 // View is the storage of the machine's View.
 func (f Files) View() ViewFile { return ViewFile{f} }

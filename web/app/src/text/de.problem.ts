@@ -97,6 +97,7 @@ export const problems: Problems = {
 	"rolled-back": (name) => ["Dieser Controller wurde zurückgesetzt", `Er hat Mitglieder und Richtlinie von ${name} zurückgeholt. Stoppen Sie ihn, führen Sie warren controllers recover aus, und starten Sie ihn wieder.`],
 	"controllers-fenced": (names, first) => [`Die Geräte vertrauen noch verlorenen Controllern: ${names}`, `Führen Sie warren controllers remove ${first} aus.`],
 	"revocations-kept": (names, keepers, first) => [`Laut ${keepers} ging bei einer Wiederherstellung die Sperre von ${names} verloren`, `Ein Admin kann sie mit warren revoke ${first} erneuern.`],
+	"stranger-at-address": (address) => [`Unter der Controller-Adresse ${address} antwortet ein fremdes Gerät`, "Sind die Controller umgezogen, führen Sie warren join mit einem neuen Link dieses Meshs aus."],
 	"not-recorded": (name) => [`Controller ${name} läuft mit einer Sicherung weiter, die dieses Gerät nicht kennt`, "Führen Sie warren leave aus, und treten Sie mit einem neuen Link bei."],
 	"audit-resumed": (name, day) => [`Controller ${name} wurde am ${day} wiederhergestellt`, "Was nach seiner Sicherung protokolliert wurde, ist verloren."],
 };

@@ -101,6 +101,7 @@ export const problems = {
 	"rolled-back": (name) => ["This controller was rolled back", `It has taken members and the policy back from ${name}. Stop it, run warren controllers recover, and start it again.`],
 	"controllers-fenced": (names, first) => [`Members still trust lost controllers: ${names}`, `Run warren controllers remove ${first}.`],
 	"revocations-kept": (names, keepers, first) => [`According to ${keepers}, a restore has lost the revocation of ${names}`, `An admin can sign it again with warren revoke ${first}.`],
+	"stranger-at-address": (address) => [`A stranger answers at the controller's address ${address}`, "If the controllers have moved, run warren join with a new link of this mesh."],
 	"not-recorded": (name) => [`Controller ${name} has gone on from a backup without this machine`, "Run warren leave, then join with a new link."],
 	"audit-resumed": (name, day) => [`Controller ${name} was restored on ${day}`, "What was recorded after its backup is lost."],
 } satisfies Record<string, Sentence>;

@@ -1,0 +1,126 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/internal/retry"
+	"warren/mesh/identity"
+	"warren/node/fault"
+	"warren/node/locate"
+	"warren/node/problem"
+	"warren/node/proposer"
+	"warren/node/statedir"
+)
+
+const (
+	// rereadEvery is how often a member without a controller looks whether warren join has stored an address.
+	rereadEvery = 3 * time.Second
+	// probeEvery is how often it asks who answers at the addresses that it knows.
+	probeEvery = 30 * time.Second
+)
+
+// search looks for replaced or moved controllers while none answers, until ctx ends.
+func (f *follower) search(ctx context.Context) error {
+	var probed time.Time
+	for {
+		changed := f.changed.Watch()
+		if !f.isCutOff() {
+			retry.PauseOrWake(ctx, time.Hour, changed)
+		}
+		if !retry.Pause(ctx, retry.Jitter(rereadEvery)) {
+			return nil
+		}
+
+		if f.isCutOff() && (f.rereadAddresses() || time.Since(probed) > probeEvery && !f.busy.Load()) {
+			probed = time.Now()
+			f.probeAddresses(ctx)
+		}
+	}
+}
+
+func (f *follower) isCutOff() bool {
+	known := f.member.knownControllers()
+	return len(known) > 0 && !slices.ContainsFunc(known, func(c proposer.Controller) bool { return f.follows(c.Node) })
+}
+
+// rereadAddresses takes the stored addresses of controllers, and tells whether they have changed.
+func (f *follower) rereadAddresses() bool {
+	stored, err := f.member.files.Member()
+	membership := f.member.membership()
+	if err != nil || slices.Equal(stored.Controllers, membership.Controllers) {
+		return false
+	}
+
+	membership.Controllers = stored.Controllers
+	f.member.setMembership(membership)
+	f.located.Raise()
+	return true
+}
+
+// probeAddresses also probes those of former controllers, which a successor may have taken over.
+func (f *follower) probeAddresses(ctx context.Context) {
+	m := f.member
+	log := m.view.Now().Log
+	var addresses []string
+	for _, id := range append(log.Controllers(), m.storedControllers()...) {
+		addresses = append(addresses, m.addressesOf(id)...)
+	}
+	slices.Sort(addresses)
+	found, strangers := locate.Prober{Key: m.key, Proxy: m.proxy, Log: log}.Probe(ctx, slices.Compact(addresses))
+
+	var successor identity.NodeID
+	var moved []statedir.Controller
+	for _, c := range found {
+		id, _ := identity.ParseNodeID(c.Node)
+		if !log.IsController(id) {
+			successor = id
+		}
+		if !slices.Contains(m.addressesOf(id), c.Address) {
+			moved = append(moved, c)
+		}
+	}
+	if err := m.files.AddControllers(moved); err != nil {
+		m.log.Warn("new address of a controller was not stored", "part", "follow", "err", err)
+	}
+	f.rereadAddresses()
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.strangers = strangers
+	if f.successor != successor {
+		f.successor = successor
+		f.located.Raise()
+	}
+}
+
+// verifiedSuccessor lists the controller that this machine's log does not name yet, if one has proved itself.
+func (f *follower) verifiedSuccessor() []proposer.Controller {
+	f.mu.Lock()
+	id := f.successor
+	f.mu.Unlock()
+
+	log := f.member.view.Now().Log
+	if id.IsZero() || log.IsController(id) || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, id[:]) || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_NODE, id[:]) {
+		return nil
+	}
+	return []proposer.Controller{{Node: id, Addresses: f.member.addressesOf(id)}}
+}
+
+func (f *follower) strangerProblems() []problem.Problem {
+	f.mu.Lock()
+	strangers := f.strangers
+	f.mu.Unlock()
+	if len(strangers) == 0 || !f.isCutOff() {
+		return nil
+	}
+
+	address, why := strangers[0].Address, fault.Of(strangers[0].Why).Message
+	return []problem.Problem{{
+		Code: problem.StrangerAtAddress, Severity: problem.Warning, Target: problem.Here, Args: []string{address, why},
+		Summary: "a stranger answers at the controller's address " + address + ", and was refused: " + why,
+		Hint:    "if the controllers have moved, warren join with a new link of this mesh, which keeps this machine's identity",
+	}}
+}

@@ -1,0 +1,73 @@
+//go:build linux
+
+package node_test
+
+import (
+	"testing"
+
+	"warren/internal/porttest"
+)
+
+// replaceController makes a new machine the only controller, and anna an admin.
+func (s restoreStory) replaceController() (anna, successor *daemon) {
+	anna = s.join(s.hq, "anna", "--role", "technician", "--admin")
+	successor = s.grow(s.hq, "hq-2")[0]
+	anna.prints("hq-2", "controllers")
+	anna.says("may know only hq: pc", "controllers", "remove", "hq", "--yes")
+	s.hq.stop()
+	return anna, successor
+}
+
+func TestAnAbsentMachineFollowsTheSuccessorAndNoStranger(t *testing.T) {
+	s := newRestoreStory(t)
+	pc := s.join(s.hq, "pc")
+	pc.stop()
+	anna, successor := s.replaceController()
+	anna.stop() // or pc would hear of the successor from a peer
+	successor.stop()
+
+	stranger := s.at("stranger")
+	stranger.port = s.hq.port
+	stranger.must("init", "--name", "other")
+	stranger.up()
+	pc.port = porttest.Port(t)
+	pc.up()
+	awaitProblem(pc, "stranger-at-address")
+	if known := pc.controllers(); len(known) != 1 {
+		t.Errorf("the stranger has changed the controllers: %v", known)
+	}
+	stranger.stop()
+
+	successor.port = s.hq.port
+	successor.up()
+	pc.prints("hq-2", "controllers")
+	awaitNoProblem(pc, "critical", "stranger-at-address")
+	anna.up() // she knows the successor, but not at this address
+	anna.succeeds("device", "set", "pc", "--tag", "+found", "--yes")
+	anna.succeeds("shell", "pc", "--", "true")
+}
+
+func TestANewLinkGivesAMemberTheNewAddress(t *testing.T) {
+	s := newRestoreStory(t)
+	pc := s.join(s.hq, "pc")
+	newLink := func() string { return read[struct{ Link string }](s.hq, "invite").Link }
+	pc.refused(5, "already in mesh", "join", newLink(), "--yes")
+	pc.must("join", newLink(), "--unattended")
+
+	for _, o := range []*daemon{pc, s.hq} { // so that neither finds the other, as behind NAT
+		o.stop()
+		o.port = porttest.Port(t)
+	}
+	s.hq.up()
+	s.hq.leads()
+	link := newLink()
+	s.hq.stop()
+	pc.up()
+	pc.refused(5, "no address was added", "join", link, "--yes")
+
+	s.hq.up()
+	pc.says("A verified controller answers", "join", link, "--yes")
+	s.applyPolicy("from the new address", pc)
+	s.hq.succeeds("shell", "pc", "--", "true")
+	s.at("next").must("join", link, "--name", "next", "--yes", "--no-wait") // the link is still unused
+}
