@@ -34,7 +34,12 @@ func (f *follower) search(ctx context.Context) error {
 			return nil
 		}
 
-		if f.isCutOff() && (f.rereadAddresses() || time.Since(probed) > probeEvery && !f.busy.Load()) {
+		if !f.isCutOff() {
+			continue
+		}
+		added := f.rereadAddresses()
+		due := time.Since(probed) > probeEvery && !f.busy.Load()
+		if added || due {
 			probed = time.Now()
 			f.probeAddresses(ctx)
 		}

@@ -3,6 +3,7 @@
 package node_test
 
 import (
+	"fmt"
 	"testing"
 
 	"warren/internal/porttest"
@@ -70,4 +71,34 @@ func TestANewLinkGivesAMemberTheNewAddress(t *testing.T) {
 	s.applyPolicy("from the new address", pc)
 	s.hq.succeeds("shell", "pc", "--", "true")
 	s.at("next").must("join", link, "--name", "next", "--yes", "--no-wait") // the link is still unused
+}
+
+func TestMembersFindAControllerThatWasRestoredElsewhere(t *testing.T) {
+	s := newRestoreStory(t)
+	s.backUp()
+	pc := s.join(s.hq, "pc")
+	s.applyPolicy("after the backup", pc)
+	s.restore()
+	s.hq.port = porttest.Port(t)
+	address := fmt.Sprintf("127.0.0.1:%d", s.hq.port)
+	pc.refused(6, "no controller answers", "controllers", "find", address)
+
+	s.hq.up()
+	pc.succeeds("controllers", "find", address)
+	s.hq.prints("after the backup", "policy", "show")
+	s.hq.succeeds("shell", "pc", "--", "true")
+}
+
+func TestARemovedControllerIsAStranger(t *testing.T) {
+	s := newRestoreStory(t)
+	s.join(s.hq, "pc").stop()
+	rollBack := s.snapshotDisk()
+	anna, successor := s.replaceController()
+	anna.stop() // so that nobody tells the old copy of its removal
+	successor.stop()
+
+	s.hq.up()
+	rollBack()
+	s.hq.up()
+	anna.refused(3, "no controller of this mesh", "controllers", "find", fmt.Sprintf("127.0.0.1:%d", s.hq.port))
 }

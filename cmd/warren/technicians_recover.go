@@ -108,6 +108,7 @@ func (a *app) previewRecovery(ctx context.Context, c *client.Local, name string,
 	status, _ := c.Node.Status(ctx, &warrenv1.StatusRequest{})
 	if status.GetPeersTotal() > 0 && status.GetPeersOnline() == 0 {
 		a.say("warning: no other member is online. After a restore, wait until one is: this change gives up the machines, people and policy that are newer than the backup, and newer revocations have to be signed again.")
+		a.say("If this controller has a new address, run warren controllers find HOST:PORT on the members first.")
 	}
 }
 
