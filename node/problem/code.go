@@ -103,13 +103,13 @@ const (
 // Of a controller that was restored or rolled back.
 const (
 	CatchingUp        Code = "catching-up"
-	CatchUpBlocked    Code = "catch-up-blocked"   // why, what to do; both in English
-	HistoryRefused    Code = "history-refused"    // member, why in English
-	RolledBack        Code = "rolled-back"        // the member that held more
-	ControllersFenced Code = "controllers-fenced" // their names, the first one
-	RevocationsKept   Code = "revocations-kept"   // who was revoked, who remembers it, the first of the revoked
+	CatchUpBlocked    Code = "catch-up-blocked"    // why, what to do; both in English
+	HistoryRefused    Code = "history-refused"     // member, why in English
+	RolledBack        Code = "rolled-back"         // the member that held more
+	ControllersFenced Code = "controllers-fenced"  // their names, the first one
+	RevocationsKept   Code = "revocations-kept"    // who was revoked, who remembers it, the first of the revoked
 	StrangerAtAddress Code = "stranger-at-address" // address, why
-	NotRecorded       Code = "not-recorded"       // controller
+	NotRecorded       Code = "not-recorded"        // controller
 )
 
 // AfterRollback begins the hint of a problem that a rolled-back controller causes as well as a dishonest one.
