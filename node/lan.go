@@ -39,7 +39,7 @@ func (m *member) lonely() bool {
 	return true
 }
 
-// overlay reports whether an address is one of the overlay's.
+// overlay reports whether an address is this machine's own in the overlay.
 func (m *member) overlay(a netip.Addr) bool {
-	return slices.ContainsFunc(m.now().Mesh.Routes, func(p netip.Prefix) bool { return p.Contains(a) })
+	return slices.ContainsFunc(m.now().Mesh.Addresses, func(p netip.Prefix) bool { return p.Contains(a) })
 }

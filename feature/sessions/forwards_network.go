@@ -34,7 +34,8 @@ func (ss *Sessions) forwardsPart() host.Part {
 func (ss *Sessions) forwardNetwork() forward.Network {
 	return forward.Network{
 		InOverlay: func(a netip.Addr) bool {
-			return slices.ContainsFunc(ss.machine.Plan().Mesh.Routes, func(route netip.Prefix) bool { return route.Contains(a) })
+			inRange := slices.ContainsFunc(ss.machine.Plan().Mesh.Routes, func(route netip.Prefix) bool { return route.Contains(a) })
+			return inRange && ss.tunnel.Routed(a)
 		},
 		DialOverlay: ss.tunnel.Dial,
 		Routed:      ss.tunnel.Routed,

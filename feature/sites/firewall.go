@@ -59,7 +59,7 @@ func (st *Sites) findBlockedPorts(ctx context.Context) ([]portProbe, error) {
 	if err != nil {
 		return nil, err
 	}
-	probes := planProbes(st.machine.Plan().Mesh, listeners)
+	probes := planProbes(st.machine.Plan().Mesh, listeners, st.tunnel.Routed)
 	if len(probes) > maxPortProbes {
 		return nil, fmt.Errorf("the grants need %d probes, and the limit is %d", len(probes), maxPortProbes)
 	}
@@ -87,15 +87,16 @@ func (st *Sites) findBlockedPorts(ctx context.Context) ([]portProbe, error) {
 }
 
 // planProbes returns the probes for each grant and each overlay address of this host, from the
-// grant's first source. listeners are the host's sockets by protocol.
-func planProbes(cfg mesh.Config, listeners map[string][]netip.AddrPort) []portProbe {
+// grant's first source that is routed, since no other answer comes back into the tunnel.
+// listeners are the host's sockets by protocol.
+func planProbes(cfg mesh.Config, listeners map[string][]netip.AddrPort, routed func(netip.Addr) bool) []portProbe {
 	if cfg.Filter == nil {
 		return nil
 	}
 	probes := map[portProbe]bool{} // grants often overlap
 	for _, rule := range cfg.Filter.List {
 		for _, own := range cfg.Addresses {
-			source := slices.IndexFunc(rule.Srcs, func(p netip.Prefix) bool { return p != own && p.Addr().Is4() == own.Addr().Is4() })
+			source := slices.IndexFunc(rule.Srcs, func(p netip.Prefix) bool { return p != own && p.Addr().Is4() == own.Addr().Is4() && routed(p.Addr()) })
 			if source >= 0 && slices.Contains(rule.Dsts, own) {
 				for _, p := range probesForRule(rule, rule.Srcs[source].Addr(), own.Addr(), listeners) {
 					probes[p] = true

@@ -66,7 +66,7 @@ func peerRoutes(cfg Config, meshRange netip.Prefix) (routes []netip.Prefix) {
 		}
 	}
 	for _, peer := range cfg.Peers {
-		for _, allowed := range peer.AllowedIPs {
+		for _, allowed := range allowedIPs(peer) {
 			if meshRange.Contains(allowed.Addr()) {
 				routes = append(routes, allowed)
 			}

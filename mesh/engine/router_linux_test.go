@@ -193,11 +193,11 @@ func TestTheMeshRangeHidesNoOtherNetwork(t *testing.T) {
 	netnstest.Sh(t, "ip route add 10.0.0.0/8 via 192.168.1.9; ip addr add 10.99.7.2/24 dev eth0")
 	cfg := Config{
 		Routes:  parsePrefixes("10.99.0.0/16"),
-		Peers:   []mesh.Peer{{AllowedIPs: parsePrefixes("10.99.1.1/32")}, {AllowedIPs: parsePrefixes("10.99.7.1/32")}},
+		Peers:   []mesh.Peer{{Addresses: []netip.Addr{netip.MustParseAddr("10.99.1.1")}, AllowedIPs: parsePrefixes("10.99.1.2/32")}, {AllowedIPs: parsePrefixes("10.99.7.1/32")}},
 		Clients: []netip.Addr{netip.MustParseAddr("10.99.2.2")},
 	}
 	routeBy(t, e, cfg)
-	wantLeaveBy(t, "warren0", "10.99.1.1", "10.99.2.2")
+	wantLeaveBy(t, "warren0", "10.99.1.1", "10.99.1.2", "10.99.2.2")
 	wantLeaveBy(t, "eth0", "10.99.5.5", "10.99.7.1")
 
 	cfg.Peers = nil

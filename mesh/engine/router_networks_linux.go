@@ -48,7 +48,7 @@ func (r *linkRouter) unrouted() ([]netip.Prefix, error) {
 func (r *linkRouter) hasRemote() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.remote.lans)+len(r.remote.exit) > 0
+	return len(r.remote.peers)+len(r.remote.lans)+len(r.remote.exit) > 0
 }
 
 // routeRemote sets the routes and rules that r.remote needs where the machine is now.

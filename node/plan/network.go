@@ -120,8 +120,13 @@ func (b *builder) peer(m stated) mesh.Peer {
 	return p
 }
 
+// overlay leaves out the unused addresses of the IPv4 range, which a local network may have.
 func (b *builder) overlay(a netip.Addr) bool {
-	return slices.ContainsFunc(b.plan.Mesh.Routes, func(r netip.Prefix) bool { return r.Contains(a) })
+	if !slices.ContainsFunc(b.plan.Mesh.Routes, func(r netip.Prefix) bool { return r.Contains(a) }) {
+		return false
+	}
+	_, used := b.view.Log.DeviceByAddress(a)
+	return used || a.Is6()
 }
 
 // addresses are this machine's overlay addresses, IPv6 first.
