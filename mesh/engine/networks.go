@@ -119,12 +119,12 @@ func (e *Engine) FirstUse() <-chan struct{} { return e.firstUse }
 
 // Routed reports whether an address is for Dial, rather than for the system: in the
 // overlay, in a Network, or in a LAN that this machine forwards to. An address of the mesh's
-// IPv4 range is left to the system unless this machine, a peer or a client has it.
+// IPv4 range is left to the system unless it is this machine's or has a peer's route.
 func (e *Engine) Routed(a netip.Addr) bool {
 	a = a.Unmap()
 	v := e.view.Load()
 	f := e.guard.transit.forwarder.Load()
-	ofClient := v.clients[a] || v.routes.Contains(a)
+	ofPeer := slices.ContainsFunc(v.peerRoutes, func(r netip.Prefix) bool { return r.Contains(a) })
 	inOwnLAN := v.forwarded.Contains(a) && f != nil && f.InLAN(a)
-	return v.isOverlay(a) || ofClient || v.networkAt.Contains(a) || inOwnLAN
+	return v.isOverlay(a) || ofPeer || v.networkAt.Contains(a) || inOwnLAN
 }

@@ -47,35 +47,10 @@ func (e *Engine) routeNetworks(v *view) error {
 		want = remoteOf(v.cfg, e.opts.Port, servers)
 	}
 	if i := slices.IndexFunc(v.cfg.Routes, isIPv4); i >= 0 {
-		want.peers = peerRoutes(v.cfg, v.cfg.Routes[i])
+		want.peers = v.peerRoutes
 		want.rangeBits = v.cfg.Routes[i].Bits()
 	}
 	return r.setRemote(want)
-}
-
-func isIPv4(p netip.Prefix) bool { return p.Addr().Is4() }
-
-// maxPeerRoutes bounds the routes that are set again whenever a peer comes or goes.
-const maxPeerRoutes = 1024
-
-// peerRoutes leaves the unused addresses of the mesh's IPv4 range to the machine's own networks.
-func peerRoutes(cfg Config, meshRange netip.Prefix) (routes []netip.Prefix) {
-	for _, client := range cfg.Clients {
-		if meshRange.Contains(client) {
-			routes = append(routes, netip.PrefixFrom(client, client.BitLen()))
-		}
-	}
-	for _, peer := range cfg.Peers {
-		for _, allowed := range allowedIPs(peer) {
-			if meshRange.Contains(allowed.Addr()) {
-				routes = append(routes, allowed)
-			}
-		}
-		if len(routes) > maxPeerRoutes {
-			return []netip.Prefix{meshRange}
-		}
-	}
-	return routes
 }
 
 // Unrouted tells what of the Networks the system does not route into the tunnel: the

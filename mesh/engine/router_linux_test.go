@@ -191,23 +191,34 @@ func TestTheMeshRangeHidesNoOtherNetwork(t *testing.T) {
 	}
 	e, _ := routedLaptop(t)
 	netnstest.Sh(t, "ip route add 10.0.0.0/8 via 192.168.1.9; ip addr add 10.99.7.2/24 dev eth0")
-	cfg := Config{
-		Routes:  parsePrefixes("10.99.0.0/16"),
-		Peers:   []mesh.Peer{{Addresses: []netip.Addr{netip.MustParseAddr("10.99.1.1")}, AllowedIPs: parsePrefixes("10.99.1.2/32")}, {AllowedIPs: parsePrefixes("10.99.7.1/32")}},
-		Clients: []netip.Addr{netip.MustParseAddr("10.99.2.2")},
+	v := &view{cfg: Config{Routes: parsePrefixes("10.99.0.0/16"), Clients: []netip.Addr{netip.MustParseAddr("10.99.2.2")}}}
+	routeTo := func(peers ...mesh.Peer) {
+		v.cfg.Peers = peers
+		v.peerRoutes = peerRoutes(v.cfg, v.peerRoutes)
+		if err := e.routeNetworks(v); err != nil {
+			t.Fatal(err)
+		}
 	}
-	routeBy(t, e, cfg)
+
+	routeTo(
+		mesh.Peer{Addresses: []netip.Addr{netip.MustParseAddr("10.99.1.1")}, AllowedIPs: parsePrefixes("10.99.1.2/32")},
+		mesh.Peer{AllowedIPs: parsePrefixes("10.99.7.1/32")},
+		mesh.Peer{AllowedIPs: parsePrefixes("10.99.8.1/32"), Limited: true},
+	)
 	wantLeaveBy(t, "warren0", "10.99.1.1", "10.99.1.2", "10.99.2.2")
-	wantLeaveBy(t, "eth0", "10.99.5.5", "10.99.7.1")
+	wantLeaveBy(t, "eth0", "10.99.5.5", "10.99.7.1", "10.99.8.1")
 
-	cfg.Peers = nil
-	routeBy(t, e, cfg)
-	wantLeaveBy(t, "eth0", "10.99.1.1")
+	routeTo()
+	wantLeaveBy(t, "warren0", "10.99.1.1") // nothing for a former peer leaves unencrypted
 
-	for address := netip.MustParseAddr("10.99.16.0"); len(cfg.Peers) <= maxPeerRoutes; address = address.Next() {
-		cfg.Peers = append(cfg.Peers, mesh.Peer{AllowedIPs: []netip.Prefix{netip.PrefixFrom(address, 32)}})
+	var many []mesh.Peer
+	for address := netip.MustParseAddr("10.99.16.0"); len(many) <= maxPeerRoutes; address = address.Next() {
+		many = append(many, mesh.Peer{Addresses: []netip.Addr{address}})
 	}
-	routeBy(t, e, cfg)
+	routeTo(many...)
 	wantLeaveBy(t, "warren0", "10.99.16.0", "10.99.20.0")
 	wantLeaveBy(t, "eth0", "10.99.7.1")
+
+	routeTo(many[0])
+	wantLeaveBy(t, "eth0", "10.99.5.5")
 }

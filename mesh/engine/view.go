@@ -22,6 +22,8 @@ type view struct {
 	byKey  map[key.NodePublic]*peer
 	byAddr map[netip.Addr]*peer
 	routes *bart.Table[*peer]
+	// peerRoutes are the parts of the mesh's IPv4 range that lead into the tunnel.
+	peerRoutes []netip.Prefix
 	// limited has the addresses of Limited peers, and is mostly empty.
 	limited map[netip.Addr]bool
 
@@ -77,6 +79,7 @@ func newView(cfg Config, self key.NodePublic, was *view) *view {
 			v.routes.Insert(r, pr)
 		}
 	}
+	v.peerRoutes = peerRoutes(cfg, was.peerRoutes)
 	v.addNetworks(was)
 	for _, r := range cfg.Forwarded {
 		v.forwarded.Insert(r, struct{}{})
