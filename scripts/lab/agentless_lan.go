@@ -48,7 +48,9 @@ func (s *polledSite) routerHost() *host {
 // networkSwitch plugs a bridge into the LAN, and gives the branch as the hosts behind it see it.
 func (s *polledSite) networkSwitch(name string, number int) (*host, *branch) {
 	h := s.host(name, number)
-	s.t.in(name, "sh", "-ec", `ip link add br0 type bridge mcast_snooping 0; ip addr flush dev eth0; ip link set eth0 master br0
+	// Without an address of its own, the bridge could take a new port's, and would be discovered anew.
+	mac := fmt.Sprintf("02:00:00:00:01:%02x", number)
+	s.t.in(name, "sh", "-ec", `ip link add br0 address `+mac+` type bridge mcast_snooping 0; ip addr flush dev eth0; ip link set eth0 master br0
 		ip addr add `+h.address+`/24 dev br0; ip link set br0 up`)
 	behind := *s.router
 	behind.lan = &place{ns: name, bridge: "br0", prefix: s.lan.prefix, gateway: s.lan.gateway}

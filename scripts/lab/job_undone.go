@@ -40,6 +40,10 @@ func jobUndone() story {
 					t.fail("the job ended so: %s", shown)
 				}
 				c1.must("run", "d1", "--", "true")
+
+				// A job leaves d1 out until the leader's roster has it online again.
+				c1.must("job", "create", "d1", "--name", "after-"+name, "--when-online", "--", "true")
+				c1.jobIn("after-"+name, "done")
 			}
 
 			t.say("a firewall drops everything")
