@@ -20,20 +20,35 @@ import (
 const renewEvery = time.Hour
 
 // renew keeps this machine's own record from ending, and a gateway's clients'.
-// What a controller refuses is tried again at the next look.
+// It also looks whenever a controller begins to answer, since a laptop may be on for only minutes.
 func (m *member) renew(ctx context.Context) error {
 	every := cmp.Or(m.cfg.RenewEvery, renewEvery)
+	backoff := retry.Backoff{First: min(every, 5*time.Second), Max: every}
 	for {
-		if m.due(m.key.ID()) {
-			if err := m.renewRecord(ctx, m.key); err != nil && ctx.Err() == nil {
-				m.log.Warn("own record was not renewed", "err", err)
-			}
+		contact := m.follower.changed.Watch()
+		pause := every
+		if err := m.renewOwnRecord(ctx); err != nil && ctx.Err() == nil {
+			m.log.Warn("own record was not renewed", "err", err)
+			pause = backoff.Next()
 		}
 		m.renewClients(ctx)
-		if !retry.Pause(ctx, retry.Jitter(every)) {
+
+		if !retry.PauseOrWake(ctx, retry.Jitter(pause), contact) {
 			return nil
 		}
+		select {
+		case <-contact: // the controller may not lead yet
+			backoff.Reset()
+		default:
+		}
 	}
+}
+
+func (m *member) renewOwnRecord(ctx context.Context) error {
+	if !m.due(m.key.ID()) {
+		return nil
+	}
+	return m.renewRecord(ctx, m.key)
 }
 
 // renewClients stays well below the rate at which a controller takes a member's calls.
@@ -53,10 +68,10 @@ func (m *member) renewClients(ctx context.Context) {
 	}
 }
 
-// due tells that a record is old enough to be renewed.
+// due tells that a record is old enough to be renewed, and not too old.
 func (m *member) due(id identity.NodeID) bool {
 	d, ok := m.view.Now().Log.Device(id)
-	return ok && !d.Revoked && !d.Final && !d.NotAfter.IsZero() && !time.Now().Before(d.RenewAt())
+	return ok && !d.Revoked && !d.Final && !d.NotAfter.IsZero() && !time.Now().Before(d.RenewAt()) && !d.Expired(time.Now())
 }
 
 func (m *member) renewRecord(ctx context.Context, key identity.NodeKey) error {

@@ -154,6 +154,9 @@ func (a *app) joinAgain(ctx context.Context, h statedir.Files, text string, o jo
 		a.say("No controller of this mesh answers at %s, so no address was added.", printable(strings.Join(unproven, ", ")))
 	}
 
+	if enrol.HasExpired(h) {
+		a.say("warning: this machine's membership has expired, and no link renews it; %s", fault.Of(refusal).Hint)
+	}
 	if len(added) == 0 && !o.ifNeeded {
 		return refusal
 	}

@@ -72,6 +72,7 @@ approve. Otherwise turn it away with warren reject.`,
 				}
 				return a.printJSON(out)
 			}
+			defer a.sayExpired(ctx, c)
 			if len(r.GetPending()) == 0 {
 				a.say("No machine is waiting for approval.")
 				return nil
@@ -134,6 +135,9 @@ func newApprove(a *app) *cobra.Command {
 at that machine, for example by phone: both screens must show the same ones. ID
 is the name or ID of the machine, or the person's name, as in warren pending.
 
+An admin also renews an expired machine in this way, with its identity and all
+that belongs to it.
+
 With --for, the machine and its technician are let in for that long, counted
 from now. Then their sessions end by themselves. The end cannot be put off.
 
@@ -153,6 +157,9 @@ manager approves gets a name that ends in the customer's code.`,
 				return err
 			}
 			claim, err := findClaim(ctx, c.Invites.Pending, args[0])
+			if err != nil && fault.KindOf(err) == fault.NotFound && stay == 0 {
+				return a.renewExpired(ctx, c, args[0])
+			}
 			if err != nil {
 				return err
 			}
@@ -178,15 +185,7 @@ manager approves gets a name that ends in the customer's code.`,
 				return err
 			}
 			if a.json {
-				return a.printJSON(struct {
-					ID        string   `json:"id"`
-					Name      string   `json:"name"`
-					Addresses []string `json:"addresses"`
-					Person    string   `json:"person"`
-					// NeedsGrant tells of a technician whom the policy lets do nothing.
-					NeedsGrant bool   `json:"needs_grant"`
-					Until      string `json:"until"`
-				}{r.GetId(), r.GetName(), nonNil(r.GetAddresses()), r.GetPerson(), r.GetOffer() != nil, stamp(seconds(r.GetUntil()))})
+				return a.printApproved(r)
 			}
 			if r.GetConfirmed() {
 				a.say("%s is confirmed.", printable(r.GetName()))
@@ -206,6 +205,18 @@ manager approves gets a name that ends in the customer's code.`,
 	a.completeFlag(cmd, "for", oneOf("1h", "4h", "1d", "7d"))
 	bulk.addTo(a, cmd)
 	return cmd
+}
+
+func (a *app) printApproved(r *warrenv1.ApproveResponse) error {
+	return a.printJSON(struct {
+		ID        string   `json:"id"`
+		Name      string   `json:"name"`
+		Addresses []string `json:"addresses"`
+		Person    string   `json:"person"`
+		// NeedsGrant tells of a technician whom the policy lets do nothing.
+		NeedsGrant bool   `json:"needs_grant"`
+		Until      string `json:"until"`
+	}{r.GetId(), r.GetName(), nonNil(r.GetAddresses()), r.GetPerson(), r.GetOffer() != nil, stamp(seconds(r.GetUntil()))})
 }
 
 // checkStay refuses a --for that would let somebody in without an end: one below a second, or

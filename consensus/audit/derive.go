@@ -74,6 +74,8 @@ func ofEntry(s *warrenv1.Statement, e *warrenv1.Entry) (warrenv1.AuditAct, []byt
 		var c warrenv1.Claim
 		err := proto.Unmarshal(body.Admission.GetClaim().GetPayload(), &c)
 		return warrenv1.AuditAct_AUDIT_ACT_MACHINE_ADMITTED, node(c.GetNode()), err
+	case *warrenv1.Entry_LateRenewal:
+		return warrenv1.AuditAct_AUDIT_ACT_MACHINE_RENEWED, body.LateRenewal.GetNode(), nil
 	case *warrenv1.Entry_Renewal:
 		var here warrenv1.StillHere
 		err := proto.Unmarshal(body.Renewal.GetStatement().GetPayload(), &here)
@@ -142,6 +144,9 @@ func Entry(before, after *trust.Log, s *warrenv1.Statement) (*warrenv1.AuditReco
 				r.Actors = []*warrenv1.AuditParty{Technician(after, inv.Signer)} // who signs for its place grants nothing
 			}
 		}
+		if e.GetRenewal() != nil {
+			r.Actors = []*warrenv1.AuditParty{Machine(after, identity.NodeID(target))}
+		}
 		machine(r, before, after, identity.NodeID(target))
 	}
 	return r, nil
@@ -152,9 +157,6 @@ func machine(r *warrenv1.AuditRecord, before, after *trust.Log, id identity.Node
 	r.Target = Machine(after, id)
 	now, _ := after.Device(id)
 	r.After = deviceValues(now)
-	if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_MACHINE_RENEWED {
-		r.Actors = []*warrenv1.AuditParty{Machine(after, id)}
-	}
 	if before == nil {
 		return
 	}

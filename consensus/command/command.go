@@ -66,7 +66,8 @@ const (
 //	13: the same; an entry may be a mandate, a machine may be unconfirmed, an inviter may revoke
 //	   their invite, and a document may list published packages or a customer's alert settings
 //	14: the same; a member keeps its revocations through a restore, and offers its log to a
-//	   controller that lacks some of it; an entry can replace the recovery key
+//	   controller that lacks some of it; an entry can replace the recovery key, or renew an
+//	   expired machine
 const Newest = 14
 
 // NewestWritten is the newest format that controllers write without need. A mesh goes higher only for a

@@ -91,7 +91,7 @@ func unmistaken(next *trust.Log, entries []*warrenv1.Statement) error {
 			}
 		}
 		id, ok := deviceOf(e)
-		if !ok || e.GetRenewal() != nil {
+		if !ok || e.GetRenewal() != nil || e.GetLateRenewal() != nil {
 			continue
 		}
 		if err := next.Mistaken(id); err != nil {

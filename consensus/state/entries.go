@@ -64,7 +64,11 @@ func (ch *change) appendEntries(m *warrenv1.EntriesAppended) error {
 		if e.GetPolicy() != nil {
 			return fmt.Errorf("%w: a policy's entry needs its text beside it", ErrInvalid)
 		}
-		if off := ch.now.Sub(time.UnixMilli(e.GetTime())).Abs(); e.GetRenewal() != nil && off > MaxSkew {
+		off := ch.now.Sub(time.UnixMilli(e.GetTime())).Abs()
+		if e.GetLateRenewal() != nil && off > trust.ClockSkew {
+			return fmt.Errorf("%w: the clocks of the signer and the controller differ by %s", ErrInvalid, off.Round(time.Hour))
+		}
+		if e.GetRenewal() != nil && off > MaxSkew {
 			return fmt.Errorf("%w: the controller's clock is %s off", ErrInvalid, off.Round(time.Second))
 		}
 	}
@@ -258,6 +262,10 @@ func deviceOf(e *warrenv1.Entry) (identity.NodeID, bool) {
 			return identity.NodeID{}, false
 		}
 		return identity.NodeIDOf(c.GetNode()), true
+	case *warrenv1.Entry_LateRenewal:
+		var id identity.NodeID
+		copy(id[:], body.LateRenewal.GetNode())
+		return id, true
 	case *warrenv1.Entry_Renewal:
 		var here warrenv1.StillHere
 		if err := proto.Unmarshal(body.Renewal.GetStatement().GetPayload(), &here); err != nil {

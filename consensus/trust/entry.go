@@ -31,7 +31,7 @@ func Genesis(now time.Time, g *warrenv1.Genesis) *warrenv1.Entry {
 
 // Draft makes the entry that follows the head, with the revocations that
 // stand beside the chain folded in. Body is a *warrenv1.DeviceRecord,
-// TechnicianRecord, ControllerRecord, PolicyRecord, MandateRecord, RecoveryKeyRecord, Admission or Renewal; an
+// TechnicianRecord, ControllerRecord, PolicyRecord, MandateRecord, RecoveryKeyRecord, Admission, Renewal or LateRenewal; an
 // entry with any other has no body, and no log takes it.
 func (l *Log) Draft(now time.Time, body any) *warrenv1.Entry {
 	e := &warrenv1.Entry{Parent: bytes.Clone(l.head[:]), Sequence: l.Len(), Time: now.UnixMilli()}
@@ -56,6 +56,8 @@ func (l *Log) Draft(now time.Time, body any) *warrenv1.Entry {
 		e.Body = &warrenv1.Entry_Policy{Policy: b}
 	case *warrenv1.RecoveryKeyRecord:
 		e.Body = &warrenv1.Entry_RecoveryKey{RecoveryKey: b}
+	case *warrenv1.LateRenewal:
+		e.Body = &warrenv1.Entry_LateRenewal{LateRenewal: b}
 	}
 	seen := map[[32]byte]bool{} // two people may have signed the same words
 	for _, r := range l.pending.inOrder() {

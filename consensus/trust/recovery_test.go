@@ -55,3 +55,30 @@ func TestAReplacedRecoveryKeySignsNothingMore(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAdminsRenewLateAndOnlyWhatHasExpired(t *testing.T) {
+	expired := func(d *warrenv1.DeviceRecord) {
+		d.NotBefore = noon.AddDate(-2, 0, 0).Unix()
+		d.NotAfter = noon.AddDate(-1, 0, 0).Unix()
+	}
+	renewal := func(machine byte) *warrenv1.LateRenewal {
+		id := nodeID(machine)
+		return &warrenv1.LateRenewal{Node: id[:]}
+	}
+	l := add(t, running(t), device(box, "box", expired), ann)
+	l = add(t, l, device(cam, "cam", expired, func(d *warrenv1.DeviceRecord) { d.Final = true }), ann)
+	l = add(t, l, technician(ben, "ben", false), ann)
+
+	for _, signer := range []byte{hub, box, ben, recovery} {
+		next, err := try(t, l, renewal(box), signer)
+		refused(t, "somebody who is no admin", next, err, trust.ErrUnauthorised)
+	}
+	next, err := try(t, revokeNode(t, l, box, ann), renewal(box), ann)
+	refused(t, "a revoked machine", next, err, trust.ErrRevoked)
+
+	l = add(t, l, renewal(box), ann)
+	for _, machine := range []byte{box, cam, hub, stranger} {
+		next, err := try(t, l, renewal(machine), ann)
+		refused(t, "a record that has not expired", next, err, trust.ErrInvalid)
+	}
+}

@@ -22,6 +22,14 @@ const (
 // machine that was switched off over a holiday comes back by itself.
 const RenewalGrace = 7 * 24 * time.Hour
 
+// ExpiryNotice is how long before the end of a record people are warned.
+const ExpiryNotice = 14 * 24 * time.Hour
+
+// Expired tells that a record was not renewed in time, so that only admins can renew it.
+func (d Device) Expired(now time.Time) bool {
+	return !d.Gone() && !d.Final && !d.NotAfter.IsZero() && !now.Before(d.NotAfter.Add(RenewalGrace))
+}
+
 // Lifetime is how long a record of these roles and ownership lasts; 0 is
 // without end.
 func Lifetime(roles []string, ownership warrenv1.Ownership) time.Duration {
@@ -99,13 +107,36 @@ func (w *writer) renewal(m *warrenv1.Renewal) error {
 	case at.Before(d.RenewAt()):
 		return fmt.Errorf("%w: the record of %s can be renewed from %s on", ErrInvalid, d.Name, d.RenewAt().Format(time.RFC3339))
 	case at.After(d.NotAfter.Add(RenewalGrace)):
-		return fmt.Errorf("%w: the record of %s ended at %s; it has to join anew", ErrUnauthorised, d.Name, d.NotAfter.Format(time.RFC3339))
+		return fmt.Errorf("%w: the record of %s ended at %s; an admin has to renew it", ErrUnauthorised, d.Name, d.NotAfter.Format(time.RFC3339))
 	}
+	w.extendLife(d)
+	return nil
+}
+
+// lateRenewal needs no statement of the machine, which proves its key whenever it connects. So it
+// also works for a machine that is still off, or whose clock is wrong.
+func (w *writer) lateRenewal(m *warrenv1.LateRenewal) error {
+	d, known := w.devices.get(m.GetNode())
+	if _, err := w.authorise(w.deviceThreshold(d.Roles), false); err != nil {
+		return err
+	}
+	switch {
+	case !known || !d.Expired(w.decoded.time()):
+		return fmt.Errorf("%w: machine %.32x has no expired record that can be renewed", ErrInvalid, m.GetNode())
+	case w.Revoked(kindNode, d.ID[:]):
+		return fmt.Errorf("%w: machine %s", ErrRevoked, d.Name)
+	}
+
+	w.extendLife(d)
+	w.recoveryRecords = true
+	return nil
+}
+
+func (w *writer) extendLife(d Device) {
 	// Whole seconds, as records have.
-	d.NotAfter = unix(at.Add(Lifetime(d.Roles, d.Ownership)).Unix())
+	d.NotAfter = unix(w.decoded.time().Add(Lifetime(d.Roles, d.Ownership)).Unix())
 	d.Epoch++
 	w.devices = w.devices.with(d.ID[:], d)
-	return nil
 }
 
 // byController asks that one live controller alone has signed an entry that no

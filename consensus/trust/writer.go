@@ -60,6 +60,8 @@ func (w *writer) write() error {
 		return w.admission(body.Admission)
 	case *warrenv1.Entry_Renewal:
 		return w.renewal(body.Renewal)
+	case *warrenv1.Entry_LateRenewal:
+		return w.lateRenewal(body.LateRenewal)
 	case *warrenv1.Entry_RecoveryKey:
 		return w.replaceRecoveryKey(body.RecoveryKey)
 	case *warrenv1.Entry_Genesis:

@@ -23,6 +23,7 @@ import (
 	"warren/node/directory"
 	"warren/node/fault"
 	"warren/node/platform"
+	"warren/node/problem"
 )
 
 // How long a job that runs once is good for, unless its author says otherwise. The
@@ -275,7 +276,7 @@ func jobRefusal(rules *policy.Compiled, technician string, d trust.Device, as st
 	case d.Client != nil:
 		return fault.New(fault.Denied, "%q is a WireGuard client: it does not run warren, so it runs no jobs", d.Name).Try("warren devices")
 	case !rules.Has(d.ID):
-		return fault.New(fault.Denied, "the membership of %q has expired", d.Name).Try("a new invite, to let it join again")
+		return fault.New(fault.Denied, "the membership of %q has expired", d.Name).Try("%s", problem.RenewHint(d.Name))
 	default:
 		return fault.New(fault.Denied, "%s", decision.Reason).Try("%s", client.ExplainCommand(technician, d.Name, job.Verb, as))
 	}

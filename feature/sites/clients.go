@@ -58,8 +58,8 @@ func (s clientService) SetExpiry(ctx context.Context, req *gatewayv1.SetClientEx
 	case d.Client == nil:
 		return nil, fault.New(fault.Invalid, "%q is not a WireGuard client", d.Name).Try("warren gateway clients")
 	case presence.RecordLapsed(d):
-		return nil, fault.New(fault.Conflict, "the record of %q ended on %s and can no longer be renewed", d.Name, d.NotAfter.Format(time.DateOnly)).
-			Try("warren gateway clients remove %s, then add it again", d.Name)
+		return nil, fault.New(fault.Conflict, "the record of %q ended on %s and its gateway can no longer renew it", d.Name, d.NotAfter.Format(time.DateOnly)).
+			Try("warren approve %s first", d.Name)
 	}
 	d.Client = &trust.Client{Gateway: d.Client.Gateway, WireGuard: d.Client.WireGuard, Expires: expiryIn(req.GetExpiresInSeconds())}
 	_, err = st.records.Amend(ctx, key, func(view.Now) (records.Amendment, error) {

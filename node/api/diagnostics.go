@@ -85,6 +85,9 @@ func findingOf(check string, ok bool, hint, format string, args ...any) *warrenv
 // meet and which answer on TCP beside.
 func (m *Member) udp(ctx context.Context, clocks []Clock) *warrenv1.Finding {
 	log := m.log()
+	if self, _ := log.Device(m.Self); self.Expired(time.Now()) {
+		return findingOf("udp", false, problem.RenewHint(self.Name), "not tested, since an expired machine gets no tunnels")
+	}
 	var reached, relayed, silent []string
 	for _, p := range m.Peers.Look(ctx) {
 		if !log.IsController(p.ID) {
@@ -179,13 +182,15 @@ func (m *Member) record(now time.Time) *warrenv1.Finding {
 	case d.Revoked:
 		return findingOf("record", false, "warren leave, then join with a new link", "this machine was revoked")
 	case d.Ended(now):
-		return findingOf("record", false, "warren leave; to work again, ask an admin for a new invite", "ended at %s", moment(d.NotAfter))
+		return findingOf("record", false, endedHint, "ended at %s", moment(d.NotAfter))
 	case d.Final:
 		return findingOf("record", true, "", "ends at %s, and cannot be renewed", moment(d.NotAfter))
 	case d.NotAfter.IsZero():
 		return findingOf("record", true, "", "does not expire")
+	case d.Expired(now):
+		return findingOf("record", false, problem.RenewHint(d.Name), "expired on %s", day(d.NotAfter))
 	case !now.Before(d.NotAfter):
-		return findingOf("record", false, "connect it to a controller soon: after a week the mesh drops this machine", "expired on %s", day(d.NotAfter))
+		return findingOf("record", false, "connect it to a controller soon: after a week only an admin can renew it", "expired on %s", day(d.NotAfter))
 	case now.Before(d.NotBefore):
 		return findingOf("record", false, "set the clock: timedatectl set-ntp true", "only begins on %s, so this machine's clock is behind", day(d.NotBefore))
 	case now.After(d.RenewAt().Add(late)):

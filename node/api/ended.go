@@ -47,6 +47,9 @@ func (m *Member) checkNamesake(w waiting) error {
 
 func moment(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
+// endedHint is for a machine whose time is up by its own clock.
+const endedHint = "if this machine's clock is right, warren leave; to work again, ask an admin for a new invite"
+
 // ownEnd tells a machine that was let in for a time when that is up.
 func ownEnd(self trust.Device, now time.Time) []problem.Problem {
 	end := moment(self.NotAfter)
@@ -62,7 +65,7 @@ func ownEnd(self trust.Device, now time.Time) []problem.Problem {
 		return []problem.Problem{{
 			Code: problem.AccessEnded, Severity: problem.Critical, Target: problem.Here, Since: self.NotAfter, Args: []string{end},
 			Summary: "this machine was let in until " + end + ", which by its clock has passed",
-			Hint:    "warren leave; to work again, ask an admin for a new invite",
+			Hint:    endedHint,
 		}}
 	default:
 		return []problem.Problem{{

@@ -174,11 +174,15 @@ func (m *Member) find(ctx context.Context, word string) (waiting, error) {
 	}
 	switch len(found) {
 	case 0:
-		return waiting{}, fault.New(fault.NotFound, "no machine is waiting under the name or ID %q", word).Try("warren pending")
+		return waiting{}, notWaiting(word)
 	case 1:
 		return found[0], nil
 	}
 	return waiting{}, fault.New(fault.Conflict, "%d machines are waiting under %q", len(found), word).Try("warren pending, then use the full ID")
+}
+
+func notWaiting(word string) error {
+	return fault.New(fault.NotFound, "no machine is waiting under the name or ID %q", word).Try("warren pending")
 }
 
 // Reject implements InviteService.

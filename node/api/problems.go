@@ -69,7 +69,7 @@ func (m *Member) problems(ctx context.Context) []problem.Problem {
 		return ownEnd(self, time.Now())
 	}
 	if !self.Revoked { // a revoked machine hears from nobody
-		if out = m.cutOff(ctx); out == nil {
+		if out = m.cutOff(ctx); out == nil || self.Expired(time.Now()) {
 			out = append(controllersDown(m.listControllers(ctx), m.Contact), m.peersDown(ctx)...)
 		}
 		out = slices.Concat(out, m.voters(), m.technicianOut(), ownEnd(self, time.Now()), ownRestriction(self), m.leftBehind(time.Now()))
@@ -95,7 +95,7 @@ func (m *Member) problems(ctx context.Context) []problem.Problem {
 			Hint:    "any new change by an admin, if the one who signed the last was revoked since; " + problem.AfterRollback + "compare warren device on other machines",
 		})
 	}
-	out = slices.Concat(out, m.older(), m.keptRevocations(), m.recoveredAdmins(time.Now()), m.unvouchedChanges())
+	out = slices.Concat(out, m.older(), m.keptRevocations(), m.recoveredAdmins(time.Now()), m.unvouchedChanges(), m.expiringMembers(time.Now()))
 	if m.Problems != nil {
 		out = append(out, m.Problems()...)
 	}
@@ -114,7 +114,7 @@ func (m *Member) advised(list []problem.Problem) []problem.Problem {
 	for i, p := range list {
 		switch p.Code {
 		case problem.OneController, problem.OneVoter, problem.TwoVoters, problem.OneAdmin, problem.AdminOnController,
-			problem.SameKey, problem.AuditContradicted, problem.AuditRefuted, problem.AuditUnsettled, problem.RevocationsKept, problem.AdminRecovered:
+			problem.SameKey, problem.AuditContradicted, problem.AuditRefuted, problem.AuditUnsettled, problem.RevocationsKept, problem.AdminRecovered, problem.MembersExpired:
 			list[i].Hint = "on an admin's machine: " + p.Hint
 		default: // anybody can follow it
 		}

@@ -9,6 +9,7 @@ import (
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/problem"
 	"warren/node/statedir"
 	"warren/node/view"
 )
@@ -59,6 +60,12 @@ func NameOf(h statedir.Files) string {
 	return m.Name
 }
 
+// HasExpired tells that the membership of the machine of h has expired, as far as is known there.
+func HasExpired(h statedir.Files) bool {
+	_, self, _ := stored(h)
+	return self.Expired(time.Now())
+}
+
 // Joined is the reason that Free gives where the machine is in the link's own mesh.
 const Joined = "joined"
 
@@ -69,19 +76,22 @@ func Free(h statedir.Files, link invite.Link) error {
 	if err != nil || m.Pending != nil {
 		return nil //nolint:nilerr // joining says what is wrong with the folder
 	}
-	name := m.Name
+	name, hint := m.Name, "warren join there"
 	if _, self, ok := stored(h); ok {
 		if self.Gone() {
 			return fault.New(fault.Conflict, "this machine was revoked, and still has its old keys of mesh %q", m.MeshName).
 				Try("warren leave, then join again with the same link")
 		}
 		name = self.Name
+		if self.Expired(time.Now()) {
+			hint = problem.RenewHint(name)
+		}
 	}
 	out := fault.New(fault.Conflict, "this machine is already in mesh %q, as %s; the link is for another machine", m.MeshName, name)
 	if link.Mesh.String() != m.Mesh {
 		return out.Try("warren join there, or warren leave first to move this machine to the other mesh")
 	}
-	return out.Because(Joined).Try("warren join there")
+	return out.Because(Joined).Try("%s", hint)
 }
 
 // stored is the picture of the mesh that h keeps, and its own machine there.

@@ -12,7 +12,7 @@ import (
 )
 
 // notice is how long before a record ends its machine says so.
-const notice = 14 * 24 * time.Hour
+const notice = trust.ExpiryNotice
 
 func (b *builder) problems() {
 	b.endOfRecord()
@@ -46,7 +46,7 @@ func (b *builder) endOfRecord() {
 		b.report(problem.Problem{
 			Code: problem.RecordEnded, Severity: problem.Critical, Target: problem.Here, Since: last, Args: []string{day(end)},
 			Summary: fmt.Sprintf("this machine's membership expired on %s; it can only reach controllers", day(end)),
-			Hint:    "warren leave, then join with a new link",
+			Hint:    problem.RenewHint(b.self.Name),
 		})
 	case !now.Before(end.Add(-notice)):
 		b.report(problem.Problem{

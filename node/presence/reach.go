@@ -1,6 +1,7 @@
 package presence
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -15,6 +16,7 @@ import (
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/node/peertls"
+	"warren/node/problem"
 )
 
 // PingLimit is when a ping ends by itself, whoever does not answer.
@@ -45,9 +47,20 @@ func (t *Tracker) Reach(ctx context.Context, d trust.Device) (Path, error) {
 	}
 }
 
-// NotMet is the refusal of a machine that the policy keeps from this one.
+// NotMet is the refusal of a machine that the policy keeps from this one, or where either has expired.
 func (t *Tracker) NotMet(d trust.Device) error {
+	self, _ := t.cfg.View.Now().Log.Device(t.cfg.Self)
+	if err := cmp.Or(checkUnexpired(self), checkUnexpired(d)); err != nil {
+		return err
+	}
 	return fault.New(fault.Denied, "the policy does not let this machine connect to %q", d.Name).Try("%s", t.whyNot(d, policy.Ping)).Says(fault.NotMet, d.Name)
+}
+
+func checkUnexpired(d trust.Device) error {
+	if !d.Expired(time.Now()) {
+		return nil
+	}
+	return fault.New(fault.Denied, "the membership of %s expired on %s", d.Name, d.NotAfter.UTC().Format(time.DateOnly)).Try("%s", problem.RenewHint(d.Name))
 }
 
 // whyNot is the command that says why the policy keeps this machine from d.

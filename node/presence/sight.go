@@ -68,7 +68,7 @@ func (s Sight) Handshake(id identity.NodeID) int64 { return s.clients[id].GetLas
 
 // Online tells that d is up.
 func (s Sight) Online(d trust.Device) bool {
-	return (s.heard[d.ID].Online || s.clients[d.ID].GetConnected() || d.ID == s.tracker.cfg.Self) && !d.Revoked && !d.Ended(time.Now())
+	return (s.heard[d.ID].Online || s.clients[d.ID].GetConnected() || d.ID == s.tracker.cfg.Self) && !d.Revoked && !d.Ended(time.Now()) && !d.Expired(time.Now())
 }
 
 // Asleep tells that d has announced its sleep.
@@ -83,7 +83,7 @@ func (s Sight) State(d trust.Device) string {
 	switch {
 	case d.Revoked:
 		return StateRevoked
-	case d.Ended(time.Now()):
+	case d.Ended(time.Now()), d.Expired(time.Now()):
 		return StateExpired
 	case s.Online(d):
 		return StateOnline

@@ -44,6 +44,8 @@ const (
 	WaitsForApproval   Code = "waits-for-approval"
 	Revoked            Code = "revoked"
 	TechnicianRevoked  Code = "technician-revoked" // name
+	MembersExpiring Code = "members-expiring" // names, the first day
+	MembersExpired Code = "members-expired" // names, one of them
 	RecordTooEarly     Code = "record-too-early"   // day it begins
 	RecordEnds         Code = "record-ends"        // day it ends, day it leaves
 	RecordEnded        Code = "record-ended"       // day it ended
@@ -136,3 +138,8 @@ const (
 
 // AppointAdmin is the hint for a mesh in which no admin's key is left.
 const AppointAdmin = "warren technicians recover NAME --recovery-key FILE"
+
+// RenewHint is the hint for a machine whose membership has expired by the reader's clock.
+func RenewHint(machine string) string {
+	return "check this machine's clock first; if it is right, an admin renews the membership with warren approve " + machine
+}

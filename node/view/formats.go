@@ -108,14 +108,15 @@ func (c *Cache) WatchFormats() <-chan struct{} {
 }
 
 // Unready names the members, other than self, that have said an older format, and those that
-// have never said any. Stock WireGuard clients read nothing, and do not count.
+// have never said any. Stock WireGuard clients read nothing, and do not count. Nor do expired
+// machines, which nobody can upgrade from afar.
 func (c *Cache) Unready(format uint32, self identity.NodeID) (older, silent []string) {
 	log := c.Now().Log
 	c.formats.mu.Lock()
 	defer c.formats.mu.Unlock()
 	for d := range log.Devices() {
 		switch s, said := c.formats.said[d.ID]; {
-		case d.Revoked || d.Client != nil || d.ID == self || d.Ended(time.Now()):
+		case d.Revoked || d.Client != nil || d.ID == self || d.Ended(time.Now()) || d.Expired(time.Now()):
 		case !said:
 			silent = append(silent, d.Name)
 		case s.format < format:
@@ -199,6 +200,11 @@ func (c *Cache) ReadsSites(id identity.NodeID) bool { return c.reads(id, command
 
 // BeforePools tells that a member has said that it knows no small pools.
 func (c *Cache) BeforePools(id identity.NodeID) bool { return !c.reads(id, command.PoolsSince) }
+
+// BeforeLateRenewals tells that a member has said that it cannot read the renewal of an expired machine.
+func (c *Cache) BeforeLateRenewals(id identity.NodeID) bool {
+	return !c.reads(id, command.RecoverySince)
+}
 
 func (c *Cache) reads(id identity.NodeID, format uint32) bool {
 	c.formats.mu.Lock()

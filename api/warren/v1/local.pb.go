@@ -3053,6 +3053,120 @@ func (x *ApproveResponse) GetConfirmed() bool {
 	return false
 }
 
+type RenewExpiredRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Device        string                 `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
+	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewExpiredRequest) Reset() {
+	*x = RenewExpiredRequest{}
+	mi := &file_warren_v1_local_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewExpiredRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewExpiredRequest) ProtoMessage() {}
+
+func (x *RenewExpiredRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_local_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewExpiredRequest.ProtoReflect.Descriptor instead.
+func (*RenewExpiredRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *RenewExpiredRequest) GetDevice() string {
+	if x != nil {
+		return x.Device
+	}
+	return ""
+}
+
+func (x *RenewExpiredRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type RenewExpiredResponse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Machine *ApproveResponse       `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
+	// The end of the old record, in Unix seconds.
+	Expired int64 `protobuf:"varint,2,opt,name=expired,proto3" json:"expired,omitempty"`
+	// The machine last ran a version that cannot read the renewal.
+	Older         bool `protobuf:"varint,3,opt,name=older,proto3" json:"older,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewExpiredResponse) Reset() {
+	*x = RenewExpiredResponse{}
+	mi := &file_warren_v1_local_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewExpiredResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewExpiredResponse) ProtoMessage() {}
+
+func (x *RenewExpiredResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_local_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewExpiredResponse.ProtoReflect.Descriptor instead.
+func (*RenewExpiredResponse) Descriptor() ([]byte, []int) {
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *RenewExpiredResponse) GetMachine() *ApproveResponse {
+	if x != nil {
+		return x.Machine
+	}
+	return nil
+}
+
+func (x *RenewExpiredResponse) GetExpired() int64 {
+	if x != nil {
+		return x.Expired
+	}
+	return 0
+}
+
+func (x *RenewExpiredResponse) GetOlder() bool {
+	if x != nil {
+		return x.Older
+	}
+	return false
+}
+
 type RejectRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -3062,7 +3176,7 @@ type RejectRequest struct {
 
 func (x *RejectRequest) Reset() {
 	*x = RejectRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[40]
+	mi := &file_warren_v1_local_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3074,7 +3188,7 @@ func (x *RejectRequest) String() string {
 func (*RejectRequest) ProtoMessage() {}
 
 func (x *RejectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[40]
+	mi := &file_warren_v1_local_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3087,7 +3201,7 @@ func (x *RejectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectRequest.ProtoReflect.Descriptor instead.
 func (*RejectRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{40}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RejectRequest) GetId() string {
@@ -3107,7 +3221,7 @@ type RejectResponse struct {
 
 func (x *RejectResponse) Reset() {
 	*x = RejectResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[41]
+	mi := &file_warren_v1_local_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3119,7 +3233,7 @@ func (x *RejectResponse) String() string {
 func (*RejectResponse) ProtoMessage() {}
 
 func (x *RejectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[41]
+	mi := &file_warren_v1_local_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3132,7 +3246,7 @@ func (x *RejectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectResponse.ProtoReflect.Descriptor instead.
 func (*RejectResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{41}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RejectResponse) GetId() string {
@@ -3157,7 +3271,7 @@ type GetPolicyRequest struct {
 
 func (x *GetPolicyRequest) Reset() {
 	*x = GetPolicyRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[42]
+	mi := &file_warren_v1_local_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3169,7 +3283,7 @@ func (x *GetPolicyRequest) String() string {
 func (*GetPolicyRequest) ProtoMessage() {}
 
 func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[42]
+	mi := &file_warren_v1_local_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3182,7 +3296,7 @@ func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{42}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{44}
 }
 
 type GetPolicyResponse struct {
@@ -3200,7 +3314,7 @@ type GetPolicyResponse struct {
 
 func (x *GetPolicyResponse) Reset() {
 	*x = GetPolicyResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[43]
+	mi := &file_warren_v1_local_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3212,7 +3326,7 @@ func (x *GetPolicyResponse) String() string {
 func (*GetPolicyResponse) ProtoMessage() {}
 
 func (x *GetPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[43]
+	mi := &file_warren_v1_local_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3225,7 +3339,7 @@ func (x *GetPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPolicyResponse.ProtoReflect.Descriptor instead.
 func (*GetPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{43}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *GetPolicyResponse) GetPolicy() []byte {
@@ -3275,7 +3389,7 @@ type ApplyPolicyRequest struct {
 
 func (x *ApplyPolicyRequest) Reset() {
 	*x = ApplyPolicyRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[44]
+	mi := &file_warren_v1_local_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3287,7 +3401,7 @@ func (x *ApplyPolicyRequest) String() string {
 func (*ApplyPolicyRequest) ProtoMessage() {}
 
 func (x *ApplyPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[44]
+	mi := &file_warren_v1_local_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3300,7 +3414,7 @@ func (x *ApplyPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyPolicyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{44}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ApplyPolicyRequest) GetPolicy() []byte {
@@ -3335,7 +3449,7 @@ type ApplyPolicyResponse struct {
 
 func (x *ApplyPolicyResponse) Reset() {
 	*x = ApplyPolicyResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[45]
+	mi := &file_warren_v1_local_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3347,7 +3461,7 @@ func (x *ApplyPolicyResponse) String() string {
 func (*ApplyPolicyResponse) ProtoMessage() {}
 
 func (x *ApplyPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[45]
+	mi := &file_warren_v1_local_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3360,7 +3474,7 @@ func (x *ApplyPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyPolicyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{45}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ApplyPolicyResponse) GetRevision() uint64 {
@@ -3400,7 +3514,7 @@ type GrantRequest struct {
 
 func (x *GrantRequest) Reset() {
 	*x = GrantRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[46]
+	mi := &file_warren_v1_local_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3412,7 +3526,7 @@ func (x *GrantRequest) String() string {
 func (*GrantRequest) ProtoMessage() {}
 
 func (x *GrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[46]
+	mi := &file_warren_v1_local_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3425,7 +3539,7 @@ func (x *GrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRequest.ProtoReflect.Descriptor instead.
 func (*GrantRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{46}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *GrantRequest) GetTechnician() string {
@@ -3500,7 +3614,7 @@ type GrantResponse struct {
 
 func (x *GrantResponse) Reset() {
 	*x = GrantResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[47]
+	mi := &file_warren_v1_local_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3512,7 +3626,7 @@ func (x *GrantResponse) String() string {
 func (*GrantResponse) ProtoMessage() {}
 
 func (x *GrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[47]
+	mi := &file_warren_v1_local_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3525,7 +3639,7 @@ func (x *GrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantResponse.ProtoReflect.Descriptor instead.
 func (*GrantResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{47}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *GrantResponse) GetText() string {
@@ -3574,7 +3688,7 @@ type ShellInput struct {
 
 func (x *ShellInput) Reset() {
 	*x = ShellInput{}
-	mi := &file_warren_v1_local_proto_msgTypes[48]
+	mi := &file_warren_v1_local_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3586,7 +3700,7 @@ func (x *ShellInput) String() string {
 func (*ShellInput) ProtoMessage() {}
 
 func (x *ShellInput) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[48]
+	mi := &file_warren_v1_local_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3599,7 +3713,7 @@ func (x *ShellInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellInput.ProtoReflect.Descriptor instead.
 func (*ShellInput) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{48}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ShellInput) GetInput() isShellInput_Input {
@@ -3747,7 +3861,7 @@ type ShellOpen struct {
 
 func (x *ShellOpen) Reset() {
 	*x = ShellOpen{}
-	mi := &file_warren_v1_local_proto_msgTypes[49]
+	mi := &file_warren_v1_local_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3759,7 +3873,7 @@ func (x *ShellOpen) String() string {
 func (*ShellOpen) ProtoMessage() {}
 
 func (x *ShellOpen) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[49]
+	mi := &file_warren_v1_local_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3772,7 +3886,7 @@ func (x *ShellOpen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellOpen.ProtoReflect.Descriptor instead.
 func (*ShellOpen) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{49}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ShellOpen) GetDevice() string {
@@ -3876,7 +3990,7 @@ type WindowSize struct {
 
 func (x *WindowSize) Reset() {
 	*x = WindowSize{}
-	mi := &file_warren_v1_local_proto_msgTypes[50]
+	mi := &file_warren_v1_local_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3888,7 +4002,7 @@ func (x *WindowSize) String() string {
 func (*WindowSize) ProtoMessage() {}
 
 func (x *WindowSize) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[50]
+	mi := &file_warren_v1_local_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3901,7 +4015,7 @@ func (x *WindowSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowSize.ProtoReflect.Descriptor instead.
 func (*WindowSize) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{50}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WindowSize) GetColumns() uint32 {
@@ -3936,7 +4050,7 @@ type ShellOutput struct {
 
 func (x *ShellOutput) Reset() {
 	*x = ShellOutput{}
-	mi := &file_warren_v1_local_proto_msgTypes[51]
+	mi := &file_warren_v1_local_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3948,7 +4062,7 @@ func (x *ShellOutput) String() string {
 func (*ShellOutput) ProtoMessage() {}
 
 func (x *ShellOutput) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[51]
+	mi := &file_warren_v1_local_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3961,7 +4075,7 @@ func (x *ShellOutput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellOutput.ProtoReflect.Descriptor instead.
 func (*ShellOutput) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{51}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ShellOutput) GetOutput() isShellOutput_Output {
@@ -4097,7 +4211,7 @@ type ShellOpened struct {
 
 func (x *ShellOpened) Reset() {
 	*x = ShellOpened{}
-	mi := &file_warren_v1_local_proto_msgTypes[52]
+	mi := &file_warren_v1_local_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4109,7 +4223,7 @@ func (x *ShellOpened) String() string {
 func (*ShellOpened) ProtoMessage() {}
 
 func (x *ShellOpened) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[52]
+	mi := &file_warren_v1_local_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4122,7 +4236,7 @@ func (x *ShellOpened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellOpened.ProtoReflect.Descriptor instead.
 func (*ShellOpened) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{52}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ShellOpened) GetSession() string {
@@ -4171,7 +4285,7 @@ type ShellExit struct {
 
 func (x *ShellExit) Reset() {
 	*x = ShellExit{}
-	mi := &file_warren_v1_local_proto_msgTypes[53]
+	mi := &file_warren_v1_local_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4183,7 +4297,7 @@ func (x *ShellExit) String() string {
 func (*ShellExit) ProtoMessage() {}
 
 func (x *ShellExit) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[53]
+	mi := &file_warren_v1_local_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4196,7 +4310,7 @@ func (x *ShellExit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShellExit.ProtoReflect.Descriptor instead.
 func (*ShellExit) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{53}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ShellExit) GetCode() int32 {
@@ -4221,7 +4335,7 @@ type ListSessionsRequest struct {
 
 func (x *ListSessionsRequest) Reset() {
 	*x = ListSessionsRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[54]
+	mi := &file_warren_v1_local_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4233,7 +4347,7 @@ func (x *ListSessionsRequest) String() string {
 func (*ListSessionsRequest) ProtoMessage() {}
 
 func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[54]
+	mi := &file_warren_v1_local_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4246,7 +4360,7 @@ func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsRequest.ProtoReflect.Descriptor instead.
 func (*ListSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{54}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{56}
 }
 
 type ListSessionsResponse struct {
@@ -4259,7 +4373,7 @@ type ListSessionsResponse struct {
 
 func (x *ListSessionsResponse) Reset() {
 	*x = ListSessionsResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[55]
+	mi := &file_warren_v1_local_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4271,7 +4385,7 @@ func (x *ListSessionsResponse) String() string {
 func (*ListSessionsResponse) ProtoMessage() {}
 
 func (x *ListSessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[55]
+	mi := &file_warren_v1_local_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4284,7 +4398,7 @@ func (x *ListSessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsResponse.ProtoReflect.Descriptor instead.
 func (*ListSessionsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{55}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ListSessionsResponse) GetSessions() []*Session {
@@ -4323,7 +4437,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_warren_v1_local_proto_msgTypes[56]
+	mi := &file_warren_v1_local_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4335,7 +4449,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[56]
+	mi := &file_warren_v1_local_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4348,7 +4462,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{56}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Session) GetId() string {
@@ -4444,7 +4558,7 @@ type EndSessionRequest struct {
 
 func (x *EndSessionRequest) Reset() {
 	*x = EndSessionRequest{}
-	mi := &file_warren_v1_local_proto_msgTypes[57]
+	mi := &file_warren_v1_local_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4456,7 +4570,7 @@ func (x *EndSessionRequest) String() string {
 func (*EndSessionRequest) ProtoMessage() {}
 
 func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[57]
+	mi := &file_warren_v1_local_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4469,7 +4583,7 @@ func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSessionRequest.ProtoReflect.Descriptor instead.
 func (*EndSessionRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{57}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *EndSessionRequest) GetId() string {
@@ -4487,7 +4601,7 @@ type EndSessionResponse struct {
 
 func (x *EndSessionResponse) Reset() {
 	*x = EndSessionResponse{}
-	mi := &file_warren_v1_local_proto_msgTypes[58]
+	mi := &file_warren_v1_local_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4499,7 +4613,7 @@ func (x *EndSessionResponse) String() string {
 func (*EndSessionResponse) ProtoMessage() {}
 
 func (x *EndSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_local_proto_msgTypes[58]
+	mi := &file_warren_v1_local_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4512,7 +4626,7 @@ func (x *EndSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSessionResponse.ProtoReflect.Descriptor instead.
 func (*EndSessionResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_local_proto_rawDescGZIP(), []int{58}
+	return file_warren_v1_local_proto_rawDescGZIP(), []int{60}
 }
 
 var File_warren_v1_local_proto protoreflect.FileDescriptor
@@ -4774,7 +4888,14 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\x06person\x18\x04 \x01(\tR\x06person\x12-\n" +
 	"\x05offer\x18\x05 \x01(\v2\x17.warren.v1.GrantRequestR\x05offer\x12\x14\n" +
 	"\x05until\x18\x06 \x01(\x03R\x05until\x12\x1c\n" +
-	"\tconfirmed\x18\a \x01(\bR\tconfirmed\"\x1f\n" +
+	"\tconfirmed\x18\a \x01(\bR\tconfirmed\"F\n" +
+	"\x13RenewExpiredRequest\x12\x16\n" +
+	"\x06device\x18\x01 \x01(\tR\x06device\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"|\n" +
+	"\x14RenewExpiredResponse\x124\n" +
+	"\amachine\x18\x01 \x01(\v2\x1a.warren.v1.ApproveResponseR\amachine\x12\x18\n" +
+	"\aexpired\x18\x02 \x01(\x03R\aexpired\x12\x14\n" +
+	"\x05older\x18\x03 \x01(\bR\x05older\"\x1f\n" +
 	"\rRejectRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"4\n" +
 	"\x0eRejectResponse\x12\x0e\n" +
@@ -4892,7 +5013,7 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\aDevices\x12\x19.warren.v1.DevicesRequest\x1a\x1a.warren.v1.DevicesResponse\x12=\n" +
 	"\x06Device\x12\x18.warren.v1.DeviceRequest\x1a\x19.warren.v1.DeviceResponse\x12=\n" +
 	"\x06Revoke\x12\x18.warren.v1.RevokeRequest\x1a\x19.warren.v1.RevokeResponse\x12L\n" +
-	"\vTechnicians\x12\x1d.warren.v1.TechniciansRequest\x1a\x1e.warren.v1.TechniciansResponse2\xfd\x03\n" +
+	"\vTechnicians\x12\x1d.warren.v1.TechniciansRequest\x1a\x1e.warren.v1.TechniciansResponse2\xce\x04\n" +
 	"\rInviteService\x12I\n" +
 	"\x06Create\x12\x1e.warren.v1.CreateInviteRequest\x1a\x1f.warren.v1.CreateInviteResponse\x12E\n" +
 	"\x04List\x12\x1d.warren.v1.ListInvitesRequest\x1a\x1e.warren.v1.ListInvitesResponse\x12I\n" +
@@ -4900,7 +5021,8 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\aPending\x12\x19.warren.v1.PendingRequest\x1a\x1a.warren.v1.PendingResponse\x12@\n" +
 	"\aApprove\x12\x19.warren.v1.ApproveRequest\x1a\x1a.warren.v1.ApproveResponse\x12L\n" +
 	"\vApproveMany\x12\x1d.warren.v1.ApproveManyRequest\x1a\x1e.warren.v1.ApproveManyResponse\x12=\n" +
-	"\x06Reject\x12\x18.warren.v1.RejectRequest\x1a\x19.warren.v1.RejectResponse2\xa0\x02\n" +
+	"\x06Reject\x12\x18.warren.v1.RejectRequest\x1a\x19.warren.v1.RejectResponse\x12O\n" +
+	"\fRenewExpired\x12\x1e.warren.v1.RenewExpiredRequest\x1a\x1f.warren.v1.RenewExpiredResponse2\xa0\x02\n" +
 	"\rPolicyService\x12@\n" +
 	"\x03Get\x12\x1b.warren.v1.GetPolicyRequest\x1a\x1c.warren.v1.GetPolicyResponse\x12F\n" +
 	"\x05Apply\x12\x1d.warren.v1.ApplyPolicyRequest\x1a\x1e.warren.v1.ApplyPolicyResponse\x12:\n" +
@@ -4924,7 +5046,7 @@ func file_warren_v1_local_proto_rawDescGZIP() []byte {
 	return file_warren_v1_local_proto_rawDescData
 }
 
-var file_warren_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_warren_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_warren_v1_local_proto_goTypes = []any{
 	(*StatusRequest)(nil),        // 0: warren.v1.StatusRequest
 	(*StatusResponse)(nil),       // 1: warren.v1.StatusResponse
@@ -4966,32 +5088,34 @@ var file_warren_v1_local_proto_goTypes = []any{
 	(*ApproveManyResponse)(nil),  // 37: warren.v1.ApproveManyResponse
 	(*ApproveRequest)(nil),       // 38: warren.v1.ApproveRequest
 	(*ApproveResponse)(nil),      // 39: warren.v1.ApproveResponse
-	(*RejectRequest)(nil),        // 40: warren.v1.RejectRequest
-	(*RejectResponse)(nil),       // 41: warren.v1.RejectResponse
-	(*GetPolicyRequest)(nil),     // 42: warren.v1.GetPolicyRequest
-	(*GetPolicyResponse)(nil),    // 43: warren.v1.GetPolicyResponse
-	(*ApplyPolicyRequest)(nil),   // 44: warren.v1.ApplyPolicyRequest
-	(*ApplyPolicyResponse)(nil),  // 45: warren.v1.ApplyPolicyResponse
-	(*GrantRequest)(nil),         // 46: warren.v1.GrantRequest
-	(*GrantResponse)(nil),        // 47: warren.v1.GrantResponse
-	(*ShellInput)(nil),           // 48: warren.v1.ShellInput
-	(*ShellOpen)(nil),            // 49: warren.v1.ShellOpen
-	(*WindowSize)(nil),           // 50: warren.v1.WindowSize
-	(*ShellOutput)(nil),          // 51: warren.v1.ShellOutput
-	(*ShellOpened)(nil),          // 52: warren.v1.ShellOpened
-	(*ShellExit)(nil),            // 53: warren.v1.ShellExit
-	(*ListSessionsRequest)(nil),  // 54: warren.v1.ListSessionsRequest
-	(*ListSessionsResponse)(nil), // 55: warren.v1.ListSessionsResponse
-	(*Session)(nil),              // 56: warren.v1.Session
-	(*EndSessionRequest)(nil),    // 57: warren.v1.EndSessionRequest
-	(*EndSessionResponse)(nil),   // 58: warren.v1.EndSessionResponse
-	nil,                          // 59: warren.v1.PendingClaim.FactsEntry
-	nil,                          // 60: warren.v1.ApproveManyResponse.FailedEntry
-	nil,                          // 61: warren.v1.ShellOpen.EnvironmentEntry
-	(*Said)(nil),                 // 62: warren.v1.Said
-	(*ShellResume)(nil),          // 63: warren.v1.ShellResume
-	(*TerminalState)(nil),        // 64: warren.v1.TerminalState
-	(*ShellAttached)(nil),        // 65: warren.v1.ShellAttached
+	(*RenewExpiredRequest)(nil),  // 40: warren.v1.RenewExpiredRequest
+	(*RenewExpiredResponse)(nil), // 41: warren.v1.RenewExpiredResponse
+	(*RejectRequest)(nil),        // 42: warren.v1.RejectRequest
+	(*RejectResponse)(nil),       // 43: warren.v1.RejectResponse
+	(*GetPolicyRequest)(nil),     // 44: warren.v1.GetPolicyRequest
+	(*GetPolicyResponse)(nil),    // 45: warren.v1.GetPolicyResponse
+	(*ApplyPolicyRequest)(nil),   // 46: warren.v1.ApplyPolicyRequest
+	(*ApplyPolicyResponse)(nil),  // 47: warren.v1.ApplyPolicyResponse
+	(*GrantRequest)(nil),         // 48: warren.v1.GrantRequest
+	(*GrantResponse)(nil),        // 49: warren.v1.GrantResponse
+	(*ShellInput)(nil),           // 50: warren.v1.ShellInput
+	(*ShellOpen)(nil),            // 51: warren.v1.ShellOpen
+	(*WindowSize)(nil),           // 52: warren.v1.WindowSize
+	(*ShellOutput)(nil),          // 53: warren.v1.ShellOutput
+	(*ShellOpened)(nil),          // 54: warren.v1.ShellOpened
+	(*ShellExit)(nil),            // 55: warren.v1.ShellExit
+	(*ListSessionsRequest)(nil),  // 56: warren.v1.ListSessionsRequest
+	(*ListSessionsResponse)(nil), // 57: warren.v1.ListSessionsResponse
+	(*Session)(nil),              // 58: warren.v1.Session
+	(*EndSessionRequest)(nil),    // 59: warren.v1.EndSessionRequest
+	(*EndSessionResponse)(nil),   // 60: warren.v1.EndSessionResponse
+	nil,                          // 61: warren.v1.PendingClaim.FactsEntry
+	nil,                          // 62: warren.v1.ApproveManyResponse.FailedEntry
+	nil,                          // 63: warren.v1.ShellOpen.EnvironmentEntry
+	(*Said)(nil),                 // 64: warren.v1.Said
+	(*ShellResume)(nil),          // 65: warren.v1.ShellResume
+	(*TerminalState)(nil),        // 66: warren.v1.TerminalState
+	(*ShellAttached)(nil),        // 67: warren.v1.ShellAttached
 }
 var file_warren_v1_local_proto_depIdxs = []int32{
 	3,  // 0: warren.v1.StatusResponse.node:type_name -> warren.v1.Node
@@ -4999,7 +5123,7 @@ var file_warren_v1_local_proto_depIdxs = []int32{
 	2,  // 2: warren.v1.StatusResponse.problems:type_name -> warren.v1.Problem
 	9,  // 3: warren.v1.PeersResponse.peers:type_name -> warren.v1.Peer
 	10, // 4: warren.v1.Peer.path:type_name -> warren.v1.Path
-	62, // 5: warren.v1.Path.said:type_name -> warren.v1.Said
+	64, // 5: warren.v1.Path.said:type_name -> warren.v1.Said
 	10, // 6: warren.v1.PingResponse.path:type_name -> warren.v1.Path
 	17, // 7: warren.v1.DevicesResponse.devices:type_name -> warren.v1.Device
 	17, // 8: warren.v1.DeviceResponse.device:type_name -> warren.v1.Device
@@ -5010,74 +5134,77 @@ var file_warren_v1_local_proto_depIdxs = []int32{
 	23, // 13: warren.v1.SetMandateResponse.mandate:type_name -> warren.v1.Mandate
 	30, // 14: warren.v1.ListInvitesResponse.invites:type_name -> warren.v1.InviteInfo
 	35, // 15: warren.v1.PendingResponse.pending:type_name -> warren.v1.PendingClaim
-	59, // 16: warren.v1.PendingClaim.facts:type_name -> warren.v1.PendingClaim.FactsEntry
-	62, // 17: warren.v1.PendingClaim.said:type_name -> warren.v1.Said
+	61, // 16: warren.v1.PendingClaim.facts:type_name -> warren.v1.PendingClaim.FactsEntry
+	64, // 17: warren.v1.PendingClaim.said:type_name -> warren.v1.Said
 	38, // 18: warren.v1.ApproveManyRequest.claims:type_name -> warren.v1.ApproveRequest
 	39, // 19: warren.v1.ApproveManyResponse.approved:type_name -> warren.v1.ApproveResponse
-	60, // 20: warren.v1.ApproveManyResponse.failed:type_name -> warren.v1.ApproveManyResponse.FailedEntry
-	46, // 21: warren.v1.ApproveResponse.offer:type_name -> warren.v1.GrantRequest
-	49, // 22: warren.v1.ShellInput.open:type_name -> warren.v1.ShellOpen
-	50, // 23: warren.v1.ShellInput.window:type_name -> warren.v1.WindowSize
-	50, // 24: warren.v1.ShellOpen.window:type_name -> warren.v1.WindowSize
-	61, // 25: warren.v1.ShellOpen.environment:type_name -> warren.v1.ShellOpen.EnvironmentEntry
-	63, // 26: warren.v1.ShellOpen.resume:type_name -> warren.v1.ShellResume
-	52, // 27: warren.v1.ShellOutput.opened:type_name -> warren.v1.ShellOpened
-	53, // 28: warren.v1.ShellOutput.exit:type_name -> warren.v1.ShellExit
-	10, // 29: warren.v1.ShellOutput.path:type_name -> warren.v1.Path
-	64, // 30: warren.v1.ShellOutput.state:type_name -> warren.v1.TerminalState
-	10, // 31: warren.v1.ShellOpened.path:type_name -> warren.v1.Path
-	65, // 32: warren.v1.ShellOpened.attached:type_name -> warren.v1.ShellAttached
-	56, // 33: warren.v1.ListSessionsResponse.sessions:type_name -> warren.v1.Session
-	10, // 34: warren.v1.Session.path:type_name -> warren.v1.Path
-	0,  // 35: warren.v1.NodeService.Status:input_type -> warren.v1.StatusRequest
-	5,  // 36: warren.v1.NodeService.Down:input_type -> warren.v1.DownRequest
-	7,  // 37: warren.v1.NodeService.Peers:input_type -> warren.v1.PeersRequest
-	11, // 38: warren.v1.NodeService.Ping:input_type -> warren.v1.PingRequest
-	13, // 39: warren.v1.NodeService.Devices:input_type -> warren.v1.DevicesRequest
-	15, // 40: warren.v1.NodeService.Device:input_type -> warren.v1.DeviceRequest
-	18, // 41: warren.v1.NodeService.Revoke:input_type -> warren.v1.RevokeRequest
-	20, // 42: warren.v1.NodeService.Technicians:input_type -> warren.v1.TechniciansRequest
-	26, // 43: warren.v1.InviteService.Create:input_type -> warren.v1.CreateInviteRequest
-	28, // 44: warren.v1.InviteService.List:input_type -> warren.v1.ListInvitesRequest
-	31, // 45: warren.v1.InviteService.Revoke:input_type -> warren.v1.RevokeInviteRequest
-	33, // 46: warren.v1.InviteService.Pending:input_type -> warren.v1.PendingRequest
-	38, // 47: warren.v1.InviteService.Approve:input_type -> warren.v1.ApproveRequest
-	36, // 48: warren.v1.InviteService.ApproveMany:input_type -> warren.v1.ApproveManyRequest
-	40, // 49: warren.v1.InviteService.Reject:input_type -> warren.v1.RejectRequest
-	42, // 50: warren.v1.PolicyService.Get:input_type -> warren.v1.GetPolicyRequest
-	44, // 51: warren.v1.PolicyService.Apply:input_type -> warren.v1.ApplyPolicyRequest
-	46, // 52: warren.v1.PolicyService.Grant:input_type -> warren.v1.GrantRequest
-	24, // 53: warren.v1.PolicyService.SetMandate:input_type -> warren.v1.SetMandateRequest
-	48, // 54: warren.v1.SessionService.Shell:input_type -> warren.v1.ShellInput
-	54, // 55: warren.v1.SessionService.List:input_type -> warren.v1.ListSessionsRequest
-	57, // 56: warren.v1.SessionService.End:input_type -> warren.v1.EndSessionRequest
-	1,  // 57: warren.v1.NodeService.Status:output_type -> warren.v1.StatusResponse
-	6,  // 58: warren.v1.NodeService.Down:output_type -> warren.v1.DownResponse
-	8,  // 59: warren.v1.NodeService.Peers:output_type -> warren.v1.PeersResponse
-	12, // 60: warren.v1.NodeService.Ping:output_type -> warren.v1.PingResponse
-	14, // 61: warren.v1.NodeService.Devices:output_type -> warren.v1.DevicesResponse
-	16, // 62: warren.v1.NodeService.Device:output_type -> warren.v1.DeviceResponse
-	19, // 63: warren.v1.NodeService.Revoke:output_type -> warren.v1.RevokeResponse
-	21, // 64: warren.v1.NodeService.Technicians:output_type -> warren.v1.TechniciansResponse
-	27, // 65: warren.v1.InviteService.Create:output_type -> warren.v1.CreateInviteResponse
-	29, // 66: warren.v1.InviteService.List:output_type -> warren.v1.ListInvitesResponse
-	32, // 67: warren.v1.InviteService.Revoke:output_type -> warren.v1.RevokeInviteResponse
-	34, // 68: warren.v1.InviteService.Pending:output_type -> warren.v1.PendingResponse
-	39, // 69: warren.v1.InviteService.Approve:output_type -> warren.v1.ApproveResponse
-	37, // 70: warren.v1.InviteService.ApproveMany:output_type -> warren.v1.ApproveManyResponse
-	41, // 71: warren.v1.InviteService.Reject:output_type -> warren.v1.RejectResponse
-	43, // 72: warren.v1.PolicyService.Get:output_type -> warren.v1.GetPolicyResponse
-	45, // 73: warren.v1.PolicyService.Apply:output_type -> warren.v1.ApplyPolicyResponse
-	47, // 74: warren.v1.PolicyService.Grant:output_type -> warren.v1.GrantResponse
-	25, // 75: warren.v1.PolicyService.SetMandate:output_type -> warren.v1.SetMandateResponse
-	51, // 76: warren.v1.SessionService.Shell:output_type -> warren.v1.ShellOutput
-	55, // 77: warren.v1.SessionService.List:output_type -> warren.v1.ListSessionsResponse
-	58, // 78: warren.v1.SessionService.End:output_type -> warren.v1.EndSessionResponse
-	57, // [57:79] is the sub-list for method output_type
-	35, // [35:57] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	62, // 20: warren.v1.ApproveManyResponse.failed:type_name -> warren.v1.ApproveManyResponse.FailedEntry
+	48, // 21: warren.v1.ApproveResponse.offer:type_name -> warren.v1.GrantRequest
+	39, // 22: warren.v1.RenewExpiredResponse.machine:type_name -> warren.v1.ApproveResponse
+	51, // 23: warren.v1.ShellInput.open:type_name -> warren.v1.ShellOpen
+	52, // 24: warren.v1.ShellInput.window:type_name -> warren.v1.WindowSize
+	52, // 25: warren.v1.ShellOpen.window:type_name -> warren.v1.WindowSize
+	63, // 26: warren.v1.ShellOpen.environment:type_name -> warren.v1.ShellOpen.EnvironmentEntry
+	65, // 27: warren.v1.ShellOpen.resume:type_name -> warren.v1.ShellResume
+	54, // 28: warren.v1.ShellOutput.opened:type_name -> warren.v1.ShellOpened
+	55, // 29: warren.v1.ShellOutput.exit:type_name -> warren.v1.ShellExit
+	10, // 30: warren.v1.ShellOutput.path:type_name -> warren.v1.Path
+	66, // 31: warren.v1.ShellOutput.state:type_name -> warren.v1.TerminalState
+	10, // 32: warren.v1.ShellOpened.path:type_name -> warren.v1.Path
+	67, // 33: warren.v1.ShellOpened.attached:type_name -> warren.v1.ShellAttached
+	58, // 34: warren.v1.ListSessionsResponse.sessions:type_name -> warren.v1.Session
+	10, // 35: warren.v1.Session.path:type_name -> warren.v1.Path
+	0,  // 36: warren.v1.NodeService.Status:input_type -> warren.v1.StatusRequest
+	5,  // 37: warren.v1.NodeService.Down:input_type -> warren.v1.DownRequest
+	7,  // 38: warren.v1.NodeService.Peers:input_type -> warren.v1.PeersRequest
+	11, // 39: warren.v1.NodeService.Ping:input_type -> warren.v1.PingRequest
+	13, // 40: warren.v1.NodeService.Devices:input_type -> warren.v1.DevicesRequest
+	15, // 41: warren.v1.NodeService.Device:input_type -> warren.v1.DeviceRequest
+	18, // 42: warren.v1.NodeService.Revoke:input_type -> warren.v1.RevokeRequest
+	20, // 43: warren.v1.NodeService.Technicians:input_type -> warren.v1.TechniciansRequest
+	26, // 44: warren.v1.InviteService.Create:input_type -> warren.v1.CreateInviteRequest
+	28, // 45: warren.v1.InviteService.List:input_type -> warren.v1.ListInvitesRequest
+	31, // 46: warren.v1.InviteService.Revoke:input_type -> warren.v1.RevokeInviteRequest
+	33, // 47: warren.v1.InviteService.Pending:input_type -> warren.v1.PendingRequest
+	38, // 48: warren.v1.InviteService.Approve:input_type -> warren.v1.ApproveRequest
+	36, // 49: warren.v1.InviteService.ApproveMany:input_type -> warren.v1.ApproveManyRequest
+	42, // 50: warren.v1.InviteService.Reject:input_type -> warren.v1.RejectRequest
+	40, // 51: warren.v1.InviteService.RenewExpired:input_type -> warren.v1.RenewExpiredRequest
+	44, // 52: warren.v1.PolicyService.Get:input_type -> warren.v1.GetPolicyRequest
+	46, // 53: warren.v1.PolicyService.Apply:input_type -> warren.v1.ApplyPolicyRequest
+	48, // 54: warren.v1.PolicyService.Grant:input_type -> warren.v1.GrantRequest
+	24, // 55: warren.v1.PolicyService.SetMandate:input_type -> warren.v1.SetMandateRequest
+	50, // 56: warren.v1.SessionService.Shell:input_type -> warren.v1.ShellInput
+	56, // 57: warren.v1.SessionService.List:input_type -> warren.v1.ListSessionsRequest
+	59, // 58: warren.v1.SessionService.End:input_type -> warren.v1.EndSessionRequest
+	1,  // 59: warren.v1.NodeService.Status:output_type -> warren.v1.StatusResponse
+	6,  // 60: warren.v1.NodeService.Down:output_type -> warren.v1.DownResponse
+	8,  // 61: warren.v1.NodeService.Peers:output_type -> warren.v1.PeersResponse
+	12, // 62: warren.v1.NodeService.Ping:output_type -> warren.v1.PingResponse
+	14, // 63: warren.v1.NodeService.Devices:output_type -> warren.v1.DevicesResponse
+	16, // 64: warren.v1.NodeService.Device:output_type -> warren.v1.DeviceResponse
+	19, // 65: warren.v1.NodeService.Revoke:output_type -> warren.v1.RevokeResponse
+	21, // 66: warren.v1.NodeService.Technicians:output_type -> warren.v1.TechniciansResponse
+	27, // 67: warren.v1.InviteService.Create:output_type -> warren.v1.CreateInviteResponse
+	29, // 68: warren.v1.InviteService.List:output_type -> warren.v1.ListInvitesResponse
+	32, // 69: warren.v1.InviteService.Revoke:output_type -> warren.v1.RevokeInviteResponse
+	34, // 70: warren.v1.InviteService.Pending:output_type -> warren.v1.PendingResponse
+	39, // 71: warren.v1.InviteService.Approve:output_type -> warren.v1.ApproveResponse
+	37, // 72: warren.v1.InviteService.ApproveMany:output_type -> warren.v1.ApproveManyResponse
+	43, // 73: warren.v1.InviteService.Reject:output_type -> warren.v1.RejectResponse
+	41, // 74: warren.v1.InviteService.RenewExpired:output_type -> warren.v1.RenewExpiredResponse
+	45, // 75: warren.v1.PolicyService.Get:output_type -> warren.v1.GetPolicyResponse
+	47, // 76: warren.v1.PolicyService.Apply:output_type -> warren.v1.ApplyPolicyResponse
+	49, // 77: warren.v1.PolicyService.Grant:output_type -> warren.v1.GrantResponse
+	25, // 78: warren.v1.PolicyService.SetMandate:output_type -> warren.v1.SetMandateResponse
+	53, // 79: warren.v1.SessionService.Shell:output_type -> warren.v1.ShellOutput
+	57, // 80: warren.v1.SessionService.List:output_type -> warren.v1.ListSessionsResponse
+	60, // 81: warren.v1.SessionService.End:output_type -> warren.v1.EndSessionResponse
+	59, // [59:82] is the sub-list for method output_type
+	36, // [36:59] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_local_proto_init() }
@@ -5087,7 +5214,7 @@ func file_warren_v1_local_proto_init() {
 	}
 	file_warren_v1_said_proto_init()
 	file_warren_v1_terminal_proto_init()
-	file_warren_v1_local_proto_msgTypes[48].OneofWrappers = []any{
+	file_warren_v1_local_proto_msgTypes[50].OneofWrappers = []any{
 		(*ShellInput_Open)(nil),
 		(*ShellInput_Stdin)(nil),
 		(*ShellInput_StdinEnd)(nil),
@@ -5096,7 +5223,7 @@ func file_warren_v1_local_proto_init() {
 		(*ShellInput_Acked)(nil),
 		(*ShellInput_HangUp)(nil),
 	}
-	file_warren_v1_local_proto_msgTypes[51].OneofWrappers = []any{
+	file_warren_v1_local_proto_msgTypes[53].OneofWrappers = []any{
 		(*ShellOutput_Opened)(nil),
 		(*ShellOutput_Stdout)(nil),
 		(*ShellOutput_Stderr)(nil),
@@ -5111,7 +5238,7 @@ func file_warren_v1_local_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_local_proto_rawDesc), len(file_warren_v1_local_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   62,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

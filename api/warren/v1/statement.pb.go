@@ -325,6 +325,7 @@ type Entry struct {
 	//	*Entry_Renewal
 	//	*Entry_Mandate
 	//	*Entry_RecoveryKey
+	//	*Entry_LateRenewal
 	Body          isEntry_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -476,6 +477,15 @@ func (x *Entry) GetRecoveryKey() *RecoveryKeyRecord {
 	return nil
 }
 
+func (x *Entry) GetLateRenewal() *LateRenewal {
+	if x != nil {
+		if x, ok := x.Body.(*Entry_LateRenewal); ok {
+			return x.LateRenewal
+		}
+	}
+	return nil
+}
+
 type isEntry_Body interface {
 	isEntry_Body()
 }
@@ -518,6 +528,10 @@ type Entry_RecoveryKey struct {
 	RecoveryKey *RecoveryKeyRecord `protobuf:"bytes,18,opt,name=recovery_key,json=recoveryKey,proto3,oneof"`
 }
 
+type Entry_LateRenewal struct {
+	LateRenewal *LateRenewal `protobuf:"bytes,19,opt,name=late_renewal,json=lateRenewal,proto3,oneof"`
+}
+
 func (*Entry_Genesis) isEntry_Body() {}
 
 func (*Entry_Technician) isEntry_Body() {}
@@ -535,6 +549,8 @@ func (*Entry_Renewal) isEntry_Body() {}
 func (*Entry_Mandate) isEntry_Body() {}
 
 func (*Entry_RecoveryKey) isEntry_Body() {}
+
+func (*Entry_LateRenewal) isEntry_Body() {}
 
 // RecoveryKeyRecord replaces the recovery key. The old key signs it together with the admins.
 type RecoveryKeyRecord struct {
@@ -1330,6 +1346,52 @@ func (x *Renewal) GetStatement() *Statement {
 	return nil
 }
 
+// LateRenewal gives an expired record another lifetime. Admins sign it, as they would a new record.
+type LateRenewal struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A NodeID.
+	Node          []byte `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LateRenewal) Reset() {
+	*x = LateRenewal{}
+	mi := &file_warren_v1_statement_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LateRenewal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LateRenewal) ProtoMessage() {}
+
+func (x *LateRenewal) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_statement_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LateRenewal.ProtoReflect.Descriptor instead.
+func (*LateRenewal) Descriptor() ([]byte, []int) {
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *LateRenewal) GetNode() []byte {
+	if x != nil {
+		return x.Node
+	}
+	return nil
+}
+
 // StillHere says that a machine lives and has its key (type
 // "warren/still-here/v1"), signed by the node key.
 type StillHere struct {
@@ -1347,7 +1409,7 @@ type StillHere struct {
 
 func (x *StillHere) Reset() {
 	*x = StillHere{}
-	mi := &file_warren_v1_statement_proto_msgTypes[13]
+	mi := &file_warren_v1_statement_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1359,7 +1421,7 @@ func (x *StillHere) String() string {
 func (*StillHere) ProtoMessage() {}
 
 func (x *StillHere) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[13]
+	mi := &file_warren_v1_statement_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1372,7 +1434,7 @@ func (x *StillHere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StillHere.ProtoReflect.Descriptor instead.
 func (*StillHere) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{13}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StillHere) GetMesh() []byte {
@@ -1429,7 +1491,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_warren_v1_statement_proto_msgTypes[14]
+	mi := &file_warren_v1_statement_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1441,7 +1503,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[14]
+	mi := &file_warren_v1_statement_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1454,7 +1516,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{14}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Change) GetMesh() []byte {
@@ -1542,7 +1604,7 @@ type MemberChange struct {
 
 func (x *MemberChange) Reset() {
 	*x = MemberChange{}
-	mi := &file_warren_v1_statement_proto_msgTypes[15]
+	mi := &file_warren_v1_statement_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1554,7 +1616,7 @@ func (x *MemberChange) String() string {
 func (*MemberChange) ProtoMessage() {}
 
 func (x *MemberChange) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[15]
+	mi := &file_warren_v1_statement_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1567,7 +1629,7 @@ func (x *MemberChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberChange.ProtoReflect.Descriptor instead.
 func (*MemberChange) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{15}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MemberChange) GetNode() []byte {
@@ -1659,7 +1721,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_warren_v1_statement_proto_msgTypes[16]
+	mi := &file_warren_v1_statement_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +1733,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[16]
+	mi := &file_warren_v1_statement_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +1746,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{16}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Removal) GetTime() int64 {
@@ -1717,7 +1779,7 @@ type ClientRecord struct {
 
 func (x *ClientRecord) Reset() {
 	*x = ClientRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[17]
+	mi := &file_warren_v1_statement_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1729,7 +1791,7 @@ func (x *ClientRecord) String() string {
 func (*ClientRecord) ProtoMessage() {}
 
 func (x *ClientRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[17]
+	mi := &file_warren_v1_statement_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1742,7 +1804,7 @@ func (x *ClientRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientRecord.ProtoReflect.Descriptor instead.
 func (*ClientRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{17}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ClientRecord) GetGateway() []byte {
@@ -1787,7 +1849,7 @@ type SiteChange struct {
 
 func (x *SiteChange) Reset() {
 	*x = SiteChange{}
-	mi := &file_warren_v1_statement_proto_msgTypes[18]
+	mi := &file_warren_v1_statement_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1799,7 +1861,7 @@ func (x *SiteChange) String() string {
 func (*SiteChange) ProtoMessage() {}
 
 func (x *SiteChange) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[18]
+	mi := &file_warren_v1_statement_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1812,7 +1874,7 @@ func (x *SiteChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteChange.ProtoReflect.Descriptor instead.
 func (*SiteChange) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{18}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SiteChange) GetSite() string {
@@ -1888,7 +1950,7 @@ type RouteRecord struct {
 
 func (x *RouteRecord) Reset() {
 	*x = RouteRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[19]
+	mi := &file_warren_v1_statement_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1900,7 +1962,7 @@ func (x *RouteRecord) String() string {
 func (*RouteRecord) ProtoMessage() {}
 
 func (x *RouteRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[19]
+	mi := &file_warren_v1_statement_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1913,7 +1975,7 @@ func (x *RouteRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteRecord.ProtoReflect.Descriptor instead.
 func (*RouteRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{19}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RouteRecord) GetPrefix() string {
@@ -1970,7 +2032,7 @@ type HostRecord struct {
 
 func (x *HostRecord) Reset() {
 	*x = HostRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[20]
+	mi := &file_warren_v1_statement_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1982,7 +2044,7 @@ func (x *HostRecord) String() string {
 func (*HostRecord) ProtoMessage() {}
 
 func (x *HostRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[20]
+	mi := &file_warren_v1_statement_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1995,7 +2057,7 @@ func (x *HostRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostRecord.ProtoReflect.Descriptor instead.
 func (*HostRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{20}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *HostRecord) GetName() string {
@@ -2059,7 +2121,7 @@ type ExitRecord struct {
 
 func (x *ExitRecord) Reset() {
 	*x = ExitRecord{}
-	mi := &file_warren_v1_statement_proto_msgTypes[21]
+	mi := &file_warren_v1_statement_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2071,7 +2133,7 @@ func (x *ExitRecord) String() string {
 func (*ExitRecord) ProtoMessage() {}
 
 func (x *ExitRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[21]
+	mi := &file_warren_v1_statement_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2084,7 +2146,7 @@ func (x *ExitRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExitRecord.ProtoReflect.Descriptor instead.
 func (*ExitRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{21}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ExitRecord) GetName() string {
@@ -2111,7 +2173,7 @@ type TextList struct {
 
 func (x *TextList) Reset() {
 	*x = TextList{}
-	mi := &file_warren_v1_statement_proto_msgTypes[22]
+	mi := &file_warren_v1_statement_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2123,7 +2185,7 @@ func (x *TextList) String() string {
 func (*TextList) ProtoMessage() {}
 
 func (x *TextList) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[22]
+	mi := &file_warren_v1_statement_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2136,7 +2198,7 @@ func (x *TextList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TextList.ProtoReflect.Descriptor instead.
 func (*TextList) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{22}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TextList) GetValues() []string {
@@ -2164,7 +2226,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_warren_v1_statement_proto_msgTypes[23]
+	mi := &file_warren_v1_statement_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2176,7 +2238,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[23]
+	mi := &file_warren_v1_statement_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2189,7 +2251,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{23}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Revocation) GetMesh() []byte {
@@ -2251,7 +2313,7 @@ type Keys struct {
 
 func (x *Keys) Reset() {
 	*x = Keys{}
-	mi := &file_warren_v1_statement_proto_msgTypes[24]
+	mi := &file_warren_v1_statement_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2325,7 @@ func (x *Keys) String() string {
 func (*Keys) ProtoMessage() {}
 
 func (x *Keys) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[24]
+	mi := &file_warren_v1_statement_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2338,7 @@ func (x *Keys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keys.ProtoReflect.Descriptor instead.
 func (*Keys) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{24}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Keys) GetMesh() []byte {
@@ -2359,7 +2421,7 @@ type Endpoints struct {
 
 func (x *Endpoints) Reset() {
 	*x = Endpoints{}
-	mi := &file_warren_v1_statement_proto_msgTypes[25]
+	mi := &file_warren_v1_statement_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2371,7 +2433,7 @@ func (x *Endpoints) String() string {
 func (*Endpoints) ProtoMessage() {}
 
 func (x *Endpoints) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[25]
+	mi := &file_warren_v1_statement_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2384,7 +2446,7 @@ func (x *Endpoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoints.ProtoReflect.Descriptor instead.
 func (*Endpoints) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{25}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Endpoints) GetMesh() []byte {
@@ -2461,7 +2523,7 @@ type Rendezvous struct {
 
 func (x *Rendezvous) Reset() {
 	*x = Rendezvous{}
-	mi := &file_warren_v1_statement_proto_msgTypes[26]
+	mi := &file_warren_v1_statement_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2473,7 +2535,7 @@ func (x *Rendezvous) String() string {
 func (*Rendezvous) ProtoMessage() {}
 
 func (x *Rendezvous) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[26]
+	mi := &file_warren_v1_statement_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2486,7 +2548,7 @@ func (x *Rendezvous) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rendezvous.ProtoReflect.Descriptor instead.
 func (*Rendezvous) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{26}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Rendezvous) GetCertificate() []byte {
@@ -2555,7 +2617,7 @@ type Invite struct {
 
 func (x *Invite) Reset() {
 	*x = Invite{}
-	mi := &file_warren_v1_statement_proto_msgTypes[27]
+	mi := &file_warren_v1_statement_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2567,7 +2629,7 @@ func (x *Invite) String() string {
 func (*Invite) ProtoMessage() {}
 
 func (x *Invite) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[27]
+	mi := &file_warren_v1_statement_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2580,7 +2642,7 @@ func (x *Invite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invite.ProtoReflect.Descriptor instead.
 func (*Invite) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{27}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Invite) GetMesh() []byte {
@@ -2743,7 +2805,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_warren_v1_statement_proto_msgTypes[28]
+	mi := &file_warren_v1_statement_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2755,7 +2817,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[28]
+	mi := &file_warren_v1_statement_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2768,7 +2830,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{28}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Claim) GetMesh() []byte {
@@ -2856,7 +2918,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_warren_v1_statement_proto_msgTypes[29]
+	mi := &file_warren_v1_statement_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2868,7 +2930,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[29]
+	mi := &file_warren_v1_statement_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2881,7 +2943,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{29}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Rejection) GetMesh() []byte {
@@ -2944,7 +3006,7 @@ type Offer struct {
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_warren_v1_statement_proto_msgTypes[30]
+	mi := &file_warren_v1_statement_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2956,7 +3018,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[30]
+	mi := &file_warren_v1_statement_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2969,7 +3031,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{30}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Offer) GetMesh() []byte {
@@ -3080,7 +3142,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_warren_v1_statement_proto_msgTypes[31]
+	mi := &file_warren_v1_statement_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3092,7 +3154,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_statement_proto_msgTypes[31]
+	mi := &file_warren_v1_statement_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3105,7 +3167,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_warren_v1_statement_proto_rawDescGZIP(), []int{31}
+	return file_warren_v1_statement_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Answer) GetOffer() []byte {
@@ -3156,7 +3218,7 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"signatures\";\n" +
 	"\tSignature\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1c\n" +
-	"\tsignature\x18\x02 \x01(\fR\tsignature\"\xec\x04\n" +
+	"\tsignature\x18\x02 \x01(\fR\tsignature\"\xa9\x05\n" +
 	"\x05Entry\x12\x16\n" +
 	"\x06parent\x18\x01 \x01(\fR\x06parent\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x12\n" +
@@ -3175,7 +3237,8 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\tadmission\x18\x0f \x01(\v2\x14.warren.v1.AdmissionH\x00R\tadmission\x12.\n" +
 	"\arenewal\x18\x10 \x01(\v2\x12.warren.v1.RenewalH\x00R\arenewal\x124\n" +
 	"\amandate\x18\x11 \x01(\v2\x18.warren.v1.MandateRecordH\x00R\amandate\x12A\n" +
-	"\frecovery_key\x18\x12 \x01(\v2\x1c.warren.v1.RecoveryKeyRecordH\x00R\vrecoveryKeyB\x06\n" +
+	"\frecovery_key\x18\x12 \x01(\v2\x1c.warren.v1.RecoveryKeyRecordH\x00R\vrecoveryKey\x12;\n" +
+	"\flate_renewal\x18\x13 \x01(\v2\x16.warren.v1.LateRenewalH\x00R\vlateRenewalB\x06\n" +
 	"\x04body\"%\n" +
 	"\x11RecoveryKeyRecord\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\"\xe3\x01\n" +
@@ -3247,7 +3310,9 @@ const file_warren_v1_statement_proto_rawDesc = "" +
 	"\x06invite\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x06invite\x12*\n" +
 	"\x05claim\x18\x02 \x01(\v2\x14.warren.v1.StatementR\x05claim\"=\n" +
 	"\aRenewal\x122\n" +
-	"\tstatement\x18\x01 \x01(\v2\x14.warren.v1.StatementR\tstatement\"[\n" +
+	"\tstatement\x18\x01 \x01(\v2\x14.warren.v1.StatementR\tstatement\"!\n" +
+	"\vLateRenewal\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\fR\x04node\"[\n" +
 	"\tStillHere\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
@@ -3452,7 +3517,7 @@ func file_warren_v1_statement_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_v1_statement_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_warren_v1_statement_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_warren_v1_statement_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_warren_v1_statement_proto_goTypes = []any{
 	(Ownership)(0),            // 0: warren.v1.Ownership
 	(Support)(0),              // 1: warren.v1.Support
@@ -3470,26 +3535,27 @@ var file_warren_v1_statement_proto_goTypes = []any{
 	(*PolicyRecord)(nil),      // 13: warren.v1.PolicyRecord
 	(*Admission)(nil),         // 14: warren.v1.Admission
 	(*Renewal)(nil),           // 15: warren.v1.Renewal
-	(*StillHere)(nil),         // 16: warren.v1.StillHere
-	(*Change)(nil),            // 17: warren.v1.Change
-	(*MemberChange)(nil),      // 18: warren.v1.MemberChange
-	(*Removal)(nil),           // 19: warren.v1.Removal
-	(*ClientRecord)(nil),      // 20: warren.v1.ClientRecord
-	(*SiteChange)(nil),        // 21: warren.v1.SiteChange
-	(*RouteRecord)(nil),       // 22: warren.v1.RouteRecord
-	(*HostRecord)(nil),        // 23: warren.v1.HostRecord
-	(*ExitRecord)(nil),        // 24: warren.v1.ExitRecord
-	(*TextList)(nil),          // 25: warren.v1.TextList
-	(*Revocation)(nil),        // 26: warren.v1.Revocation
-	(*Keys)(nil),              // 27: warren.v1.Keys
-	(*Endpoints)(nil),         // 28: warren.v1.Endpoints
-	(*Rendezvous)(nil),        // 29: warren.v1.Rendezvous
-	(*Invite)(nil),            // 30: warren.v1.Invite
-	(*Claim)(nil),             // 31: warren.v1.Claim
-	(*Rejection)(nil),         // 32: warren.v1.Rejection
-	(*Offer)(nil),             // 33: warren.v1.Offer
-	(*Answer)(nil),            // 34: warren.v1.Answer
-	nil,                       // 35: warren.v1.Claim.FactsEntry
+	(*LateRenewal)(nil),       // 16: warren.v1.LateRenewal
+	(*StillHere)(nil),         // 17: warren.v1.StillHere
+	(*Change)(nil),            // 18: warren.v1.Change
+	(*MemberChange)(nil),      // 19: warren.v1.MemberChange
+	(*Removal)(nil),           // 20: warren.v1.Removal
+	(*ClientRecord)(nil),      // 21: warren.v1.ClientRecord
+	(*SiteChange)(nil),        // 22: warren.v1.SiteChange
+	(*RouteRecord)(nil),       // 23: warren.v1.RouteRecord
+	(*HostRecord)(nil),        // 24: warren.v1.HostRecord
+	(*ExitRecord)(nil),        // 25: warren.v1.ExitRecord
+	(*TextList)(nil),          // 26: warren.v1.TextList
+	(*Revocation)(nil),        // 27: warren.v1.Revocation
+	(*Keys)(nil),              // 28: warren.v1.Keys
+	(*Endpoints)(nil),         // 29: warren.v1.Endpoints
+	(*Rendezvous)(nil),        // 30: warren.v1.Rendezvous
+	(*Invite)(nil),            // 31: warren.v1.Invite
+	(*Claim)(nil),             // 32: warren.v1.Claim
+	(*Rejection)(nil),         // 33: warren.v1.Rejection
+	(*Offer)(nil),             // 34: warren.v1.Offer
+	(*Answer)(nil),            // 35: warren.v1.Answer
+	nil,                       // 36: warren.v1.Claim.FactsEntry
 }
 var file_warren_v1_statement_proto_depIdxs = []int32{
 	4,  // 0: warren.v1.Statement.signatures:type_name -> warren.v1.Signature
@@ -3502,33 +3568,34 @@ var file_warren_v1_statement_proto_depIdxs = []int32{
 	15, // 7: warren.v1.Entry.renewal:type_name -> warren.v1.Renewal
 	10, // 8: warren.v1.Entry.mandate:type_name -> warren.v1.MandateRecord
 	6,  // 9: warren.v1.Entry.recovery_key:type_name -> warren.v1.RecoveryKeyRecord
-	9,  // 10: warren.v1.Genesis.founder:type_name -> warren.v1.TechnicianRecord
-	8,  // 11: warren.v1.Genesis.thresholds:type_name -> warren.v1.Thresholds
-	0,  // 12: warren.v1.DeviceRecord.ownership:type_name -> warren.v1.Ownership
-	1,  // 13: warren.v1.DeviceRecord.support:type_name -> warren.v1.Support
-	3,  // 14: warren.v1.Admission.invite:type_name -> warren.v1.Statement
-	3,  // 15: warren.v1.Admission.claim:type_name -> warren.v1.Statement
-	3,  // 16: warren.v1.Renewal.statement:type_name -> warren.v1.Statement
-	18, // 17: warren.v1.Change.members:type_name -> warren.v1.MemberChange
-	21, // 18: warren.v1.Change.sites:type_name -> warren.v1.SiteChange
-	25, // 19: warren.v1.MemberChange.tags:type_name -> warren.v1.TextList
-	25, // 20: warren.v1.MemberChange.routes:type_name -> warren.v1.TextList
-	20, // 21: warren.v1.MemberChange.client:type_name -> warren.v1.ClientRecord
-	19, // 22: warren.v1.MemberChange.removal:type_name -> warren.v1.Removal
-	22, // 23: warren.v1.SiteChange.routes:type_name -> warren.v1.RouteRecord
-	23, // 24: warren.v1.SiteChange.hosts:type_name -> warren.v1.HostRecord
-	24, // 25: warren.v1.SiteChange.exit:type_name -> warren.v1.ExitRecord
-	2,  // 26: warren.v1.Revocation.kind:type_name -> warren.v1.RevocationKind
-	29, // 27: warren.v1.Endpoints.rendezvous:type_name -> warren.v1.Rendezvous
-	0,  // 28: warren.v1.Invite.ownership:type_name -> warren.v1.Ownership
-	1,  // 29: warren.v1.Invite.support:type_name -> warren.v1.Support
-	3,  // 30: warren.v1.Claim.keys:type_name -> warren.v1.Statement
-	35, // 31: warren.v1.Claim.facts:type_name -> warren.v1.Claim.FactsEntry
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	16, // 10: warren.v1.Entry.late_renewal:type_name -> warren.v1.LateRenewal
+	9,  // 11: warren.v1.Genesis.founder:type_name -> warren.v1.TechnicianRecord
+	8,  // 12: warren.v1.Genesis.thresholds:type_name -> warren.v1.Thresholds
+	0,  // 13: warren.v1.DeviceRecord.ownership:type_name -> warren.v1.Ownership
+	1,  // 14: warren.v1.DeviceRecord.support:type_name -> warren.v1.Support
+	3,  // 15: warren.v1.Admission.invite:type_name -> warren.v1.Statement
+	3,  // 16: warren.v1.Admission.claim:type_name -> warren.v1.Statement
+	3,  // 17: warren.v1.Renewal.statement:type_name -> warren.v1.Statement
+	19, // 18: warren.v1.Change.members:type_name -> warren.v1.MemberChange
+	22, // 19: warren.v1.Change.sites:type_name -> warren.v1.SiteChange
+	26, // 20: warren.v1.MemberChange.tags:type_name -> warren.v1.TextList
+	26, // 21: warren.v1.MemberChange.routes:type_name -> warren.v1.TextList
+	21, // 22: warren.v1.MemberChange.client:type_name -> warren.v1.ClientRecord
+	20, // 23: warren.v1.MemberChange.removal:type_name -> warren.v1.Removal
+	23, // 24: warren.v1.SiteChange.routes:type_name -> warren.v1.RouteRecord
+	24, // 25: warren.v1.SiteChange.hosts:type_name -> warren.v1.HostRecord
+	25, // 26: warren.v1.SiteChange.exit:type_name -> warren.v1.ExitRecord
+	2,  // 27: warren.v1.Revocation.kind:type_name -> warren.v1.RevocationKind
+	30, // 28: warren.v1.Endpoints.rendezvous:type_name -> warren.v1.Rendezvous
+	0,  // 29: warren.v1.Invite.ownership:type_name -> warren.v1.Ownership
+	1,  // 30: warren.v1.Invite.support:type_name -> warren.v1.Support
+	3,  // 31: warren.v1.Claim.keys:type_name -> warren.v1.Statement
+	36, // 32: warren.v1.Claim.facts:type_name -> warren.v1.Claim.FactsEntry
+	33, // [33:33] is the sub-list for method output_type
+	33, // [33:33] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_statement_proto_init() }
@@ -3546,16 +3613,17 @@ func file_warren_v1_statement_proto_init() {
 		(*Entry_Renewal)(nil),
 		(*Entry_Mandate)(nil),
 		(*Entry_RecoveryKey)(nil),
+		(*Entry_LateRenewal)(nil),
 	}
-	file_warren_v1_statement_proto_msgTypes[15].OneofWrappers = []any{}
-	file_warren_v1_statement_proto_msgTypes[18].OneofWrappers = []any{}
+	file_warren_v1_statement_proto_msgTypes[16].OneofWrappers = []any{}
+	file_warren_v1_statement_proto_msgTypes[19].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_statement_proto_rawDesc), len(file_warren_v1_statement_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

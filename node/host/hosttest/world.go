@@ -201,7 +201,7 @@ func (w *World) Device(name, word string, edit ...func(*warrenv1.DeviceRecord)) 
 	}
 	r := &warrenv1.DeviceRecord{
 		Key: k.Public(), Name: name, Roles: []string{"device"}, Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED,
-		Ipv4: ipv4.AsSlice(), NotBefore: time.Now().Unix(), NotAfter: time.Now().Add(time.Hour).Unix(),
+		Ipv4: ipv4.AsSlice(), NotBefore: time.Now().Unix(), NotAfter: time.Now().Add(trust.ManagedLifetime).Unix(),
 	}
 	for _, e := range edit {
 		e(r)

@@ -61,6 +61,8 @@ const (
 	InviteServiceApproveManyProcedure = "/warren.v1.InviteService/ApproveMany"
 	// InviteServiceRejectProcedure is the procedure name of the InviteService's Reject RPC.
 	InviteServiceRejectProcedure = "/warren.v1.InviteService/Reject"
+	// InviteServiceRenewExpiredProcedure is the procedure name of the InviteService's RenewExpired RPC.
+	InviteServiceRenewExpiredProcedure = "/warren.v1.InviteService/RenewExpired"
 	// PolicyServiceGetProcedure is the procedure name of the PolicyService's Get RPC.
 	PolicyServiceGetProcedure = "/warren.v1.PolicyService/Get"
 	// PolicyServiceApplyProcedure is the procedure name of the PolicyService's Apply RPC.
@@ -465,6 +467,13 @@ var (
 			Procedure:  InviteServiceRejectProcedure,
 		}
 	})
+	inviteServiceRenewExpiredSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_local_proto.Services().ByName("InviteService").Methods().ByName("RenewExpired"),
+			Procedure:  InviteServiceRenewExpiredProcedure,
+		}
+	})
 )
 
 // InviteServiceClient is a client for the warren.v1.InviteService service.
@@ -477,6 +486,8 @@ type InviteServiceClient interface {
 	// ApproveMany approves plain claims. One that fails does not hold up the others.
 	ApproveMany(context.Context, *v1.ApproveManyRequest) (*v1.ApproveManyResponse, error)
 	Reject(context.Context, *v1.RejectRequest) (*v1.RejectResponse, error)
+	// RenewExpired renews an expired machine, and a gateway's clients with it. Admins only.
+	RenewExpired(context.Context, *v1.RenewExpiredRequest) (*v1.RenewExpiredResponse, error)
 }
 
 // NewInviteServiceClient constructs a client for the warren.v1.InviteService service. Multiple
@@ -495,6 +506,8 @@ type InviteServiceHandler interface {
 	// ApproveMany approves plain claims. One that fails does not hold up the others.
 	ApproveMany(context.Context, *v1.ApproveManyRequest) (*v1.ApproveManyResponse, error)
 	Reject(context.Context, *v1.RejectRequest) (*v1.RejectResponse, error)
+	// RenewExpired renews an expired machine, and a gateway's clients with it. Admins only.
+	RenewExpired(context.Context, *v1.RenewExpiredRequest) (*v1.RenewExpiredResponse, error)
 }
 
 // RegisterInviteServiceHandler registers svc as the warren.v1.InviteService implementation on
@@ -509,6 +522,7 @@ func RegisterInviteServiceHandler(server *connect.Server, svc InviteServiceHandl
 		connect.Method{Spec: inviteServiceApproveSpec(), Handler: adapter.approve},
 		connect.Method{Spec: inviteServiceApproveManySpec(), Handler: adapter.approveMany},
 		connect.Method{Spec: inviteServiceRejectSpec(), Handler: adapter.reject},
+		connect.Method{Spec: inviteServiceRenewExpiredSpec(), Handler: adapter.renewExpired},
 	)
 }
 
@@ -541,6 +555,10 @@ func (UnimplementedInviteServiceHandler) ApproveMany(context.Context, *v1.Approv
 
 func (UnimplementedInviteServiceHandler) Reject(context.Context, *v1.RejectRequest) (*v1.RejectResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.InviteService.Reject is not implemented")
+}
+
+func (UnimplementedInviteServiceHandler) RenewExpired(context.Context, *v1.RenewExpiredRequest) (*v1.RenewExpiredResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.InviteService.RenewExpired is not implemented")
 }
 
 type inviteServiceClient struct {
@@ -598,6 +616,14 @@ func (c *inviteServiceClient) ApproveMany(ctx context.Context, req *v1.ApproveMa
 func (c *inviteServiceClient) Reject(ctx context.Context, req *v1.RejectRequest) (*v1.RejectResponse, error) {
 	var res v1.RejectResponse
 	if err := c.client.CallUnary(ctx, inviteServiceRejectSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *inviteServiceClient) RenewExpired(ctx context.Context, req *v1.RenewExpiredRequest) (*v1.RenewExpiredResponse, error) {
+	var res v1.RenewExpiredResponse
+	if err := c.client.CallUnary(ctx, inviteServiceRenewExpiredSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -683,6 +709,18 @@ func (h inviteServiceHandler) reject(ctx context.Context, _ connect.Spec, stream
 		return err
 	}
 	res, err := h.svc.Reject(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h inviteServiceHandler) renewExpired(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RenewExpiredRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.RenewExpired(ctx, &req)
 	if err != nil {
 		return err
 	}

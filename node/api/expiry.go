@@ -1,0 +1,113 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/command"
+	"warren/consensus/trust"
+	"warren/node/directory"
+	"warren/node/fault"
+	"warren/node/presence"
+	"warren/node/problem"
+	"warren/node/records"
+)
+
+// RenewExpired implements InviteService.
+func (s inviteService) RenewExpired(ctx context.Context, req *warrenv1.RenewExpiredRequest) (*warrenv1.RenewExpiredResponse, error) {
+	m := memberOf(ctx)
+	d, err := m.findExpired(req.GetDevice())
+	if err != nil {
+		return nil, err
+	}
+	_, key, err := m.Caller.Admin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := m.Records.GateFormat(ctx, command.RecoverySince, "an expired machine can be renewed"); err != nil {
+		return nil, err
+	}
+
+	out := &warrenv1.RenewExpiredResponse{
+		Machine: &warrenv1.ApproveResponse{Id: d.ID.String(), Name: d.Name, Addresses: directory.Addresses(m.log(), d)},
+		Expired: d.NotAfter.Unix(), Older: m.View.BeforeLateRenewals(d.ID),
+	}
+	if req.GetDryRun() {
+		return out, nil
+	}
+	// The gateway comes last, so that the command can be repeated if it is interrupted.
+	for _, one := range append(m.expiredClientsOf(d), d) {
+		if err := m.Records.Append(ctx, records.SigningEntry(&warrenv1.LateRenewal{Node: one.ID[:]}, key)); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// findExpired says why a machine cannot be renewed. To approve, each such machine is one that is not found.
+func (m *Member) findExpired(word string) (trust.Device, error) {
+	const rejoin = "a new invite, with which it joins under a new identity"
+	d, err := directory.Find(m.log(), word)
+	switch {
+	case err == nil && d.Gone():
+		return d, fault.New(fault.NotFound, "no machine is waiting under %q, and %s was revoked or removed, so it is never renewed", word, d.Name).Try(rejoin)
+	case err == nil && d.Final:
+		return d, fault.New(fault.NotFound, "no machine is waiting under %q, and %s was let in for a time, so it is never renewed", word, d.Name).Try(rejoin)
+	case err != nil || !d.Expired(time.Now()):
+		return d, notWaiting(word)
+	}
+	return d, nil
+}
+
+// expiredClientsOf lists the WireGuard clients that a gateway could not renew, and whose own time is not up.
+func (m *Member) expiredClientsOf(gateway trust.Device) []trust.Device {
+	now := time.Now()
+	return slices.DeleteFunc(presence.ClientsIn(m.log()), func(d trust.Device) bool {
+		ended := !d.Client.Expires.IsZero() && !now.Before(d.Client.Expires)
+		return d.Client.Gateway != gateway.ID || ended || !d.Expired(now)
+	})
+}
+
+// expiringMembers tells admins and controllers of the other machines that are not renewing their memberships.
+func (m *Member) expiringMembers(now time.Time) (out []problem.Problem) {
+	log := m.View.Now().Log
+	if own, _ := log.TechnicianOfNode(m.Self); (!own.Admin || own.Revoked) && !log.IsController(m.Self) {
+		return nil
+	}
+
+	var expired, expiring []string
+	var first time.Time
+	for d := range log.DevicesByID() {
+		switch {
+		case d.Client != nil || d.ID == m.Self:
+		case d.Expired(now):
+			expired = append(expired, d.Name)
+		case d.Expired(now.Add(trust.ExpiryNotice + trust.RenewalGrace)):
+			expiring = append(expiring, d.Name)
+			if first.IsZero() || d.NotAfter.Before(first) {
+				first = d.NotAfter
+			}
+		}
+	}
+
+	if len(expired) > 0 {
+		names := listOnce(expired)
+		out = append(out, problem.Problem{
+			Code: problem.MembersExpired, Severity: problem.Warning, Args: []string{names, slices.Min(expired)},
+			Summary: "by this machine's clock, the membership of " + names + " has expired",
+			Hint:    "if the clock is right, warren approve " + slices.Min(expired) + " to renew it, or warren revoke if the machine is gone",
+		})
+	}
+	if len(expiring) > 0 {
+		names := listOnce(expiring)
+		day := first.Add(trust.RenewalGrace).UTC().Format(time.DateOnly)
+		out = append(out, problem.Problem{
+			Code: problem.MembersExpiring, Severity: problem.Warning, Args: []string{names, day},
+			Summary: "the membership of " + names + " has not been renewed, and expires from " + day + " on",
+			Hint:    "let each reach a controller before then, with its clock right; afterwards it needs warren approve",
+		})
+	}
+	return out
+}

@@ -1,0 +1,82 @@
+//go:build linux
+
+package node_test
+
+import (
+	"strings"
+	"testing"
+)
+
+func (o *daemon) expiryOf(device string) string {
+	return read[struct{ Expires string }](o, "device", device).Expires
+}
+
+func TestAnExpiredMachineComesBack(t *testing.T) {
+	s := newRestoreStory(t)
+	old := meshOf(t, format13).exe
+	s.at("drawer").exe = old
+	s.join(s.hq, "drawer").stop()
+	laptop := s.join(s.hq, "laptop")
+	anna := s.join(s.hq, "anna", "--role", "technician", "--admin")
+	s.join(s.hq, "stolen").stop()
+	s.hq.must("revoke", "stolen", "--reason", "stolen", "--yes")
+	guest := s.at("guest")
+	guest.must("join", read[struct{ Link string }](s.hq, "invite").Link, "--name", "guest", "--yes", "--no-wait")
+	s.hq.must("approve", "guest", "--for", "1d", "--yes")
+	laptop.stop()
+	anna.stop()
+
+	s.travel(88, s.hq)
+	awaitProblem(s.hq, "members-expiring")
+	laptop.exe = s.travel(420, s.hq)
+	laptop.up()
+	awaitProblem(s.hq, "members-expired")
+	s.hq.refused(3, "approve laptop", "shell", "laptop", "--", "true")
+	s.hq.prints(`"expired"`, "device", "laptop", "--json")
+	s.hq.says("laptop", "pending")
+	if said := laptop.run("doctor").String(); !strings.Contains(said, "approve laptop") || strings.Contains(said, " leave") || strings.Contains(said, "outgoing UDP") {
+		t.Errorf("doctor gives the wrong advice: %s", said)
+	}
+
+	expired := s.hq.expiryOf("laptop")
+	s.hq.run("approve", "--all", "--yes")
+	s.hq.refused(4, "was revoked", "approve", "stolen", "--yes")
+	s.hq.refused(4, "let in for a time", "approve", "guest", "--yes")
+	s.at("older").exe = s.shiftedProgram(old, 420*oneDay)
+	older := s.join(s.hq, "older")
+	s.hq.refused(6, "upgrade older", "approve", "laptop", "--yes")
+	if s.hq.expiryOf("laptop") != expired {
+		t.Error("a refusal or approve --all has renewed the laptop")
+	}
+
+	older.restartAs(s.hq.exe)
+	s.hq.succeeds("approve", "laptop", "--yes")
+	s.hq.succeeds("shell", "laptop", "--", "true")
+	s.hq.says("upgrade its package", "approve", "drawer", "--yes")
+
+	anna.exe = s.hq.exe
+	anna.up()
+	anna.succeeds("approve", "anna", "--yes")
+	anna.succeeds("shell", "laptop", "--", "true")
+	anna.succeeds("audit", "verify")
+}
+
+// The gateway renews when its controller comes late, and a restore of the older backup keeps that.
+func TestARenewalIsRetriedAndSurvivesARestore(t *testing.T) {
+	s := newRestoreStory(t)
+	gateway := s.join(s.hq, "gateway", "--role", "gateway", "--site", "Lyon")
+	s.backUp()
+	first := s.hq.expiryOf("gateway")
+
+	s.hq.stop()
+	s.hq.exe = s.travel(25, gateway)
+	until(t, patience, "the renewal fails", func() bool { return strings.Contains(gateway.proc.text(), "was not renewed") })
+	s.hq.up()
+	until(t, patience, "the gateway is renewed", func() bool { return gateway.expiryOf("gateway") != first })
+
+	s.hq.stop()
+	s.hq.exe = s.travel(40, gateway)
+	s.restore()
+	s.hq.up()
+	s.hq.succeeds("shell", "gateway", "--", "true")
+}
