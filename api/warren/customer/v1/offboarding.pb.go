@@ -23,6 +23,181 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ReplaceRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name or ID of a member, or the whole ID of a machine that waits for approval.
+	Successor string `protobuf:"bytes,1,opt,name=successor,proto3" json:"successor,omitempty"`
+	// Of a machine that waits: as in warren.v1.PendingClaim.
+	ClaimShown string `protobuf:"bytes,2,opt,name=claim_shown,json=claimShown,proto3" json:"claim_shown,omitempty"`
+	// The name or ID of the machine that is replaced.
+	Old    string `protobuf:"bytes,3,opt,name=old,proto3" json:"old,omitempty"`
+	DryRun bool   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// As in OffboardRequest.
+	Shown         string `protobuf:"bytes,5,opt,name=shown,proto3" json:"shown,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceRequest) Reset() {
+	*x = ReplaceRequest{}
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceRequest) ProtoMessage() {}
+
+func (x *ReplaceRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceRequest.ProtoReflect.Descriptor instead.
+func (*ReplaceRequest) Descriptor() ([]byte, []int) {
+	return file_warren_customer_v1_offboarding_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ReplaceRequest) GetSuccessor() string {
+	if x != nil {
+		return x.Successor
+	}
+	return ""
+}
+
+func (x *ReplaceRequest) GetClaimShown() string {
+	if x != nil {
+		return x.ClaimShown
+	}
+	return ""
+}
+
+func (x *ReplaceRequest) GetOld() string {
+	if x != nil {
+		return x.Old
+	}
+	return ""
+}
+
+func (x *ReplaceRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *ReplaceRequest) GetShown() string {
+	if x != nil {
+		return x.Shown
+	}
+	return ""
+}
+
+type Replacement struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The NodeIDs of the two machines.
+	Successor string `protobuf:"bytes,1,opt,name=successor,proto3" json:"successor,omitempty"`
+	Old       string `protobuf:"bytes,2,opt,name=old,proto3" json:"old,omitempty"`
+	// The successor's name from now on, and its addresses once it is a member.
+	Name      string   `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Addresses []string `protobuf:"bytes,4,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	// What is done, in that order, and what is not handed over. Each note is a sentence in English.
+	Items         []*OffboardingItem `protobuf:"bytes,5,rep,name=items,proto3" json:"items,omitempty"`
+	Left          []*OffboardingItem `protobuf:"bytes,6,rep,name=left,proto3" json:"left,omitempty"`
+	Shown         string             `protobuf:"bytes,7,opt,name=shown,proto3" json:"shown,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Replacement) Reset() {
+	*x = Replacement{}
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Replacement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Replacement) ProtoMessage() {}
+
+func (x *Replacement) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Replacement.ProtoReflect.Descriptor instead.
+func (*Replacement) Descriptor() ([]byte, []int) {
+	return file_warren_customer_v1_offboarding_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Replacement) GetSuccessor() string {
+	if x != nil {
+		return x.Successor
+	}
+	return ""
+}
+
+func (x *Replacement) GetOld() string {
+	if x != nil {
+		return x.Old
+	}
+	return ""
+}
+
+func (x *Replacement) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Replacement) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *Replacement) GetItems() []*OffboardingItem {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+func (x *Replacement) GetLeft() []*OffboardingItem {
+	if x != nil {
+		return x.Left
+	}
+	return nil
+}
+
+func (x *Replacement) GetShown() string {
+	if x != nil {
+		return x.Shown
+	}
+	return ""
+}
+
 type OffboardRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A code or a name.
@@ -37,7 +212,7 @@ type OffboardRequest struct {
 
 func (x *OffboardRequest) Reset() {
 	*x = OffboardRequest{}
-	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[0]
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -49,7 +224,7 @@ func (x *OffboardRequest) String() string {
 func (*OffboardRequest) ProtoMessage() {}
 
 func (x *OffboardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[0]
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -62,7 +237,7 @@ func (x *OffboardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffboardRequest.ProtoReflect.Descriptor instead.
 func (*OffboardRequest) Descriptor() ([]byte, []int) {
-	return file_warren_customer_v1_offboarding_proto_rawDescGZIP(), []int{0}
+	return file_warren_customer_v1_offboarding_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *OffboardRequest) GetCustomer() string {
@@ -109,7 +284,7 @@ type Offboarding struct {
 
 func (x *Offboarding) Reset() {
 	*x = Offboarding{}
-	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[1]
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -121,7 +296,7 @@ func (x *Offboarding) String() string {
 func (*Offboarding) ProtoMessage() {}
 
 func (x *Offboarding) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[1]
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -134,7 +309,7 @@ func (x *Offboarding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offboarding.ProtoReflect.Descriptor instead.
 func (*Offboarding) Descriptor() ([]byte, []int) {
-	return file_warren_customer_v1_offboarding_proto_rawDescGZIP(), []int{1}
+	return file_warren_customer_v1_offboarding_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Offboarding) GetCode() string {
@@ -238,7 +413,7 @@ type OffboardingItem struct {
 
 func (x *OffboardingItem) Reset() {
 	*x = OffboardingItem{}
-	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[2]
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -250,7 +425,7 @@ func (x *OffboardingItem) String() string {
 func (*OffboardingItem) ProtoMessage() {}
 
 func (x *OffboardingItem) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[2]
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -263,7 +438,7 @@ func (x *OffboardingItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffboardingItem.ProtoReflect.Descriptor instead.
 func (*OffboardingItem) Descriptor() ([]byte, []int) {
-	return file_warren_customer_v1_offboarding_proto_rawDescGZIP(), []int{2}
+	return file_warren_customer_v1_offboarding_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *OffboardingItem) GetKind() string {
@@ -371,7 +546,7 @@ type CustomerExport struct {
 
 func (x *CustomerExport) Reset() {
 	*x = CustomerExport{}
-	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[3]
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -383,7 +558,7 @@ func (x *CustomerExport) String() string {
 func (*CustomerExport) ProtoMessage() {}
 
 func (x *CustomerExport) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[3]
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -396,7 +571,7 @@ func (x *CustomerExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CustomerExport.ProtoReflect.Descriptor instead.
 func (*CustomerExport) Descriptor() ([]byte, []int) {
-	return file_warren_customer_v1_offboarding_proto_rawDescGZIP(), []int{3}
+	return file_warren_customer_v1_offboarding_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CustomerExport) GetName() string {
@@ -434,7 +609,7 @@ type RevokeGroupRequest struct {
 
 func (x *RevokeGroupRequest) Reset() {
 	*x = RevokeGroupRequest{}
-	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[4]
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -446,7 +621,7 @@ func (x *RevokeGroupRequest) String() string {
 func (*RevokeGroupRequest) ProtoMessage() {}
 
 func (x *RevokeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[4]
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -459,7 +634,7 @@ func (x *RevokeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGroupRequest.ProtoReflect.Descriptor instead.
 func (*RevokeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_warren_customer_v1_offboarding_proto_rawDescGZIP(), []int{4}
+	return file_warren_customer_v1_offboarding_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RevokeGroupRequest) GetSelector() string {
@@ -503,7 +678,7 @@ type HandOverRequest struct {
 
 func (x *HandOverRequest) Reset() {
 	*x = HandOverRequest{}
-	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[5]
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -515,7 +690,7 @@ func (x *HandOverRequest) String() string {
 func (*HandOverRequest) ProtoMessage() {}
 
 func (x *HandOverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[5]
+	mi := &file_warren_customer_v1_offboarding_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -528,7 +703,7 @@ func (x *HandOverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandOverRequest.ProtoReflect.Descriptor instead.
 func (*HandOverRequest) Descriptor() ([]byte, []int) {
-	return file_warren_customer_v1_offboarding_proto_rawDescGZIP(), []int{5}
+	return file_warren_customer_v1_offboarding_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *HandOverRequest) GetTechnician() string {
@@ -556,7 +731,22 @@ var File_warren_customer_v1_offboarding_proto protoreflect.FileDescriptor
 
 const file_warren_customer_v1_offboarding_proto_rawDesc = "" +
 	"\n" +
-	"$warren/customer/v1/offboarding.proto\x12\x12warren.customer.v1\"W\n" +
+	"$warren/customer/v1/offboarding.proto\x12\x12warren.customer.v1\"\x90\x01\n" +
+	"\x0eReplaceRequest\x12\x1c\n" +
+	"\tsuccessor\x18\x01 \x01(\tR\tsuccessor\x12\x1f\n" +
+	"\vclaim_shown\x18\x02 \x01(\tR\n" +
+	"claimShown\x12\x10\n" +
+	"\x03old\x18\x03 \x01(\tR\x03old\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x14\n" +
+	"\x05shown\x18\x05 \x01(\tR\x05shown\"\xf9\x01\n" +
+	"\vReplacement\x12\x1c\n" +
+	"\tsuccessor\x18\x01 \x01(\tR\tsuccessor\x12\x10\n" +
+	"\x03old\x18\x02 \x01(\tR\x03old\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1c\n" +
+	"\taddresses\x18\x04 \x03(\tR\taddresses\x129\n" +
+	"\x05items\x18\x05 \x03(\v2#.warren.customer.v1.OffboardingItemR\x05items\x127\n" +
+	"\x04left\x18\x06 \x03(\v2#.warren.customer.v1.OffboardingItemR\x04left\x12\x14\n" +
+	"\x05shown\x18\a \x01(\tR\x05shown\"W\n" +
 	"\x0fOffboardRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\rR\x04from\x12\x14\n" +
@@ -603,13 +793,14 @@ const file_warren_customer_v1_offboarding_proto_rawDesc = "" +
 	"technician\x18\x01 \x01(\tR\n" +
 	"technician\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x12\n" +
-	"\x04take\x18\x03 \x03(\tR\x04take2\xaa\x03\n" +
+	"\x04take\x18\x03 \x03(\tR\x04take2\xfa\x03\n" +
 	"\x12OffboardingService\x12O\n" +
 	"\aPreview\x12#.warren.customer.v1.OffboardRequest\x1a\x1f.warren.customer.v1.Offboarding\x12Q\n" +
 	"\x06Export\x12#.warren.customer.v1.OffboardRequest\x1a\".warren.customer.v1.CustomerExport\x12K\n" +
 	"\x03End\x12#.warren.customer.v1.OffboardRequest\x1a\x1f.warren.customer.v1.Offboarding\x12Q\n" +
 	"\x06Revoke\x12&.warren.customer.v1.RevokeGroupRequest\x1a\x1f.warren.customer.v1.Offboarding\x12P\n" +
-	"\bHandOver\x12#.warren.customer.v1.HandOverRequest\x1a\x1f.warren.customer.v1.OffboardingB*Z(warren/api/warren/customer/v1;customerv1b\x06proto3"
+	"\bHandOver\x12#.warren.customer.v1.HandOverRequest\x1a\x1f.warren.customer.v1.Offboarding\x12N\n" +
+	"\aReplace\x12\".warren.customer.v1.ReplaceRequest\x1a\x1f.warren.customer.v1.ReplacementB*Z(warren/api/warren/customer/v1;customerv1b\x06proto3"
 
 var (
 	file_warren_customer_v1_offboarding_proto_rawDescOnce sync.Once
@@ -623,33 +814,39 @@ func file_warren_customer_v1_offboarding_proto_rawDescGZIP() []byte {
 	return file_warren_customer_v1_offboarding_proto_rawDescData
 }
 
-var file_warren_customer_v1_offboarding_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_warren_customer_v1_offboarding_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_warren_customer_v1_offboarding_proto_goTypes = []any{
-	(*OffboardRequest)(nil),    // 0: warren.customer.v1.OffboardRequest
-	(*Offboarding)(nil),        // 1: warren.customer.v1.Offboarding
-	(*OffboardingItem)(nil),    // 2: warren.customer.v1.OffboardingItem
-	(*CustomerExport)(nil),     // 3: warren.customer.v1.CustomerExport
-	(*RevokeGroupRequest)(nil), // 4: warren.customer.v1.RevokeGroupRequest
-	(*HandOverRequest)(nil),    // 5: warren.customer.v1.HandOverRequest
+	(*ReplaceRequest)(nil),     // 0: warren.customer.v1.ReplaceRequest
+	(*Replacement)(nil),        // 1: warren.customer.v1.Replacement
+	(*OffboardRequest)(nil),    // 2: warren.customer.v1.OffboardRequest
+	(*Offboarding)(nil),        // 3: warren.customer.v1.Offboarding
+	(*OffboardingItem)(nil),    // 4: warren.customer.v1.OffboardingItem
+	(*CustomerExport)(nil),     // 5: warren.customer.v1.CustomerExport
+	(*RevokeGroupRequest)(nil), // 6: warren.customer.v1.RevokeGroupRequest
+	(*HandOverRequest)(nil),    // 7: warren.customer.v1.HandOverRequest
 }
 var file_warren_customer_v1_offboarding_proto_depIdxs = []int32{
-	2, // 0: warren.customer.v1.Offboarding.items:type_name -> warren.customer.v1.OffboardingItem
-	2, // 1: warren.customer.v1.Offboarding.left:type_name -> warren.customer.v1.OffboardingItem
-	0, // 2: warren.customer.v1.OffboardingService.Preview:input_type -> warren.customer.v1.OffboardRequest
-	0, // 3: warren.customer.v1.OffboardingService.Export:input_type -> warren.customer.v1.OffboardRequest
-	0, // 4: warren.customer.v1.OffboardingService.End:input_type -> warren.customer.v1.OffboardRequest
-	4, // 5: warren.customer.v1.OffboardingService.Revoke:input_type -> warren.customer.v1.RevokeGroupRequest
-	5, // 6: warren.customer.v1.OffboardingService.HandOver:input_type -> warren.customer.v1.HandOverRequest
-	1, // 7: warren.customer.v1.OffboardingService.Preview:output_type -> warren.customer.v1.Offboarding
-	3, // 8: warren.customer.v1.OffboardingService.Export:output_type -> warren.customer.v1.CustomerExport
-	1, // 9: warren.customer.v1.OffboardingService.End:output_type -> warren.customer.v1.Offboarding
-	1, // 10: warren.customer.v1.OffboardingService.Revoke:output_type -> warren.customer.v1.Offboarding
-	1, // 11: warren.customer.v1.OffboardingService.HandOver:output_type -> warren.customer.v1.Offboarding
-	7, // [7:12] is the sub-list for method output_type
-	2, // [2:7] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	4,  // 0: warren.customer.v1.Replacement.items:type_name -> warren.customer.v1.OffboardingItem
+	4,  // 1: warren.customer.v1.Replacement.left:type_name -> warren.customer.v1.OffboardingItem
+	4,  // 2: warren.customer.v1.Offboarding.items:type_name -> warren.customer.v1.OffboardingItem
+	4,  // 3: warren.customer.v1.Offboarding.left:type_name -> warren.customer.v1.OffboardingItem
+	2,  // 4: warren.customer.v1.OffboardingService.Preview:input_type -> warren.customer.v1.OffboardRequest
+	2,  // 5: warren.customer.v1.OffboardingService.Export:input_type -> warren.customer.v1.OffboardRequest
+	2,  // 6: warren.customer.v1.OffboardingService.End:input_type -> warren.customer.v1.OffboardRequest
+	6,  // 7: warren.customer.v1.OffboardingService.Revoke:input_type -> warren.customer.v1.RevokeGroupRequest
+	7,  // 8: warren.customer.v1.OffboardingService.HandOver:input_type -> warren.customer.v1.HandOverRequest
+	0,  // 9: warren.customer.v1.OffboardingService.Replace:input_type -> warren.customer.v1.ReplaceRequest
+	3,  // 10: warren.customer.v1.OffboardingService.Preview:output_type -> warren.customer.v1.Offboarding
+	5,  // 11: warren.customer.v1.OffboardingService.Export:output_type -> warren.customer.v1.CustomerExport
+	3,  // 12: warren.customer.v1.OffboardingService.End:output_type -> warren.customer.v1.Offboarding
+	3,  // 13: warren.customer.v1.OffboardingService.Revoke:output_type -> warren.customer.v1.Offboarding
+	3,  // 14: warren.customer.v1.OffboardingService.HandOver:output_type -> warren.customer.v1.Offboarding
+	1,  // 15: warren.customer.v1.OffboardingService.Replace:output_type -> warren.customer.v1.Replacement
+	10, // [10:16] is the sub-list for method output_type
+	4,  // [4:10] is the sub-list for method input_type
+	4,  // [4:4] is the sub-list for extension type_name
+	4,  // [4:4] is the sub-list for extension extendee
+	0,  // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_warren_customer_v1_offboarding_proto_init() }
@@ -663,7 +860,7 @@ func file_warren_customer_v1_offboarding_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_customer_v1_offboarding_proto_rawDesc), len(file_warren_customer_v1_offboarding_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

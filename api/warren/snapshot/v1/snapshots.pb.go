@@ -37,7 +37,9 @@ type Store struct {
 	// The access key's ID, a colon and its secret, sealed to the member.
 	Credentials []byte `protobuf:"bytes,6,opt,name=credentials,proto3" json:"credentials,omitempty"`
 	// The most bytes in one machine's repository; 0 is as many as are left free.
-	Quota         int64 `protobuf:"varint,7,opt,name=quota,proto3" json:"quota,omitempty"`
+	Quota int64 `protobuf:"varint,7,opt,name=quota,proto3" json:"quota,omitempty"`
+	// Which machines have inherited the backups of those that they have replaced.
+	Inheritances  []*Inheritance `protobuf:"bytes,8,rep,name=inheritances,proto3" json:"inheritances,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -121,6 +123,66 @@ func (x *Store) GetQuota() int64 {
 	return 0
 }
 
+func (x *Store) GetInheritances() []*Inheritance {
+	if x != nil {
+		return x.Inheritances
+	}
+	return nil
+}
+
+type Inheritance struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// NodeIDs, 16 bytes each.
+	Old           []byte `protobuf:"bytes,1,opt,name=old,proto3" json:"old,omitempty"`
+	Heir          []byte `protobuf:"bytes,2,opt,name=heir,proto3" json:"heir,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Inheritance) Reset() {
+	*x = Inheritance{}
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Inheritance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Inheritance) ProtoMessage() {}
+
+func (x *Inheritance) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Inheritance.ProtoReflect.Descriptor instead.
+func (*Inheritance) Descriptor() ([]byte, []int) {
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Inheritance) GetOld() []byte {
+	if x != nil {
+		return x.Old
+	}
+	return nil
+}
+
+func (x *Inheritance) GetHeir() []byte {
+	if x != nil {
+		return x.Heir
+	}
+	return nil
+}
+
 // Plan is the body of a document.
 type Plan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -152,7 +214,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[1]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -164,7 +226,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[1]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -177,7 +239,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{1}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Plan) GetName() string {
@@ -296,7 +358,7 @@ type Dump struct {
 
 func (x *Dump) Reset() {
 	*x = Dump{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[2]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -308,7 +370,7 @@ func (x *Dump) String() string {
 func (*Dump) ProtoMessage() {}
 
 func (x *Dump) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[2]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -321,7 +383,7 @@ func (x *Dump) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dump.ProtoReflect.Descriptor instead.
 func (*Dump) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{2}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Dump) GetName() string {
@@ -352,7 +414,7 @@ type Keep struct {
 
 func (x *Keep) Reset() {
 	*x = Keep{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[3]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -364,7 +426,7 @@ func (x *Keep) String() string {
 func (*Keep) ProtoMessage() {}
 
 func (x *Keep) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[3]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -377,7 +439,7 @@ func (x *Keep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keep.ProtoReflect.Descriptor instead.
 func (*Keep) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{3}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Keep) GetHourly() uint32 {
@@ -429,7 +491,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[4]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -441,7 +503,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[4]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -454,7 +516,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{4}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListRequest) GetSelector() []string {
@@ -496,7 +558,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[5]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -508,7 +570,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[5]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -521,7 +583,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{5}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListResponse) GetRows() []*Row {
@@ -572,7 +634,7 @@ type StoreState struct {
 
 func (x *StoreState) Reset() {
 	*x = StoreState{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[6]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -584,7 +646,7 @@ func (x *StoreState) String() string {
 func (*StoreState) ProtoMessage() {}
 
 func (x *StoreState) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[6]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -597,7 +659,7 @@ func (x *StoreState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreState.ProtoReflect.Descriptor instead.
 func (*StoreState) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{6}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StoreState) GetState() string {
@@ -658,14 +720,16 @@ type Row struct {
 	// The last verification has found the repository damaged.
 	Damaged bool `protobuf:"varint,27,opt,name=damaged,proto3" json:"damaged,omitempty"`
 	// The store has not said what it holds, so a time of 0 is unknown and not never.
-	Unreported    bool `protobuf:"varint,28,opt,name=unreported,proto3" json:"unreported,omitempty"`
+	Unreported bool `protobuf:"varint,28,opt,name=unreported,proto3" json:"unreported,omitempty"`
+	// The NodeID of the member that has inherited these retired backups; for admins.
+	Heir          string `protobuf:"bytes,29,opt,name=heir,proto3" json:"heir,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[7]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -677,7 +741,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[7]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -690,7 +754,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{7}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Row) GetNode() string {
@@ -889,6 +953,13 @@ func (x *Row) GetUnreported() bool {
 	return false
 }
 
+func (x *Row) GetHeir() string {
+	if x != nil {
+		return x.Heir
+	}
+	return ""
+}
+
 // ControllerCopy is an encrypted backup of a controller.
 type ControllerCopy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -907,7 +978,7 @@ type ControllerCopy struct {
 
 func (x *ControllerCopy) Reset() {
 	*x = ControllerCopy{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[8]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -919,7 +990,7 @@ func (x *ControllerCopy) String() string {
 func (*ControllerCopy) ProtoMessage() {}
 
 func (x *ControllerCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[8]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -932,7 +1003,7 @@ func (x *ControllerCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerCopy.ProtoReflect.Descriptor instead.
 func (*ControllerCopy) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{8}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ControllerCopy) GetStore() string {
@@ -1009,7 +1080,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[9]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1021,7 +1092,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[9]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1034,7 +1105,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{9}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Progress) GetDevice() string {
@@ -1123,7 +1194,7 @@ type Wanted struct {
 
 func (x *Wanted) Reset() {
 	*x = Wanted{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[10]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1135,7 +1206,7 @@ func (x *Wanted) String() string {
 func (*Wanted) ProtoMessage() {}
 
 func (x *Wanted) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[10]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1148,7 +1219,7 @@ func (x *Wanted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wanted.ProtoReflect.Descriptor instead.
 func (*Wanted) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{10}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Wanted) GetDevice() string {
@@ -1195,7 +1266,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[11]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1207,7 +1278,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[11]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1220,7 +1291,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{11}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Folder) GetEntries() []*Entry {
@@ -1264,7 +1335,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[12]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1276,7 +1347,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[12]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1289,7 +1360,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{12}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Entry) GetName() string {
@@ -1332,7 +1403,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[13]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1344,7 +1415,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[13]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1357,7 +1428,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{13}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Backup) GetTime() int64 {
@@ -1403,7 +1474,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[14]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1415,7 +1486,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[14]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1428,7 +1499,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{14}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RestoreRequest) GetWanted() *Wanted {
@@ -1474,7 +1545,7 @@ type SettingsRequest struct {
 
 func (x *SettingsRequest) Reset() {
 	*x = SettingsRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[15]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1486,7 +1557,7 @@ func (x *SettingsRequest) String() string {
 func (*SettingsRequest) ProtoMessage() {}
 
 func (x *SettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[15]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1499,7 +1570,7 @@ func (x *SettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsRequest.ProtoReflect.Descriptor instead.
 func (*SettingsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{15}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{16}
 }
 
 type SettingsResponse struct {
@@ -1514,7 +1585,7 @@ type SettingsResponse struct {
 
 func (x *SettingsResponse) Reset() {
 	*x = SettingsResponse{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[16]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1526,7 +1597,7 @@ func (x *SettingsResponse) String() string {
 func (*SettingsResponse) ProtoMessage() {}
 
 func (x *SettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[16]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1539,7 +1610,7 @@ func (x *SettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsResponse.ProtoReflect.Descriptor instead.
 func (*SettingsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{16}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SettingsResponse) GetStores() []*Store {
@@ -1576,7 +1647,7 @@ type SaveStoreRequest struct {
 
 func (x *SaveStoreRequest) Reset() {
 	*x = SaveStoreRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[17]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1588,7 +1659,7 @@ func (x *SaveStoreRequest) String() string {
 func (*SaveStoreRequest) ProtoMessage() {}
 
 func (x *SaveStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[17]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1601,7 +1672,7 @@ func (x *SaveStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveStoreRequest.ProtoReflect.Descriptor instead.
 func (*SaveStoreRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{17}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SaveStoreRequest) GetStore() *Store {
@@ -1630,7 +1701,7 @@ type SavePlanRequest struct {
 
 func (x *SavePlanRequest) Reset() {
 	*x = SavePlanRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[18]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1642,7 +1713,7 @@ func (x *SavePlanRequest) String() string {
 func (*SavePlanRequest) ProtoMessage() {}
 
 func (x *SavePlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[18]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1655,7 +1726,7 @@ func (x *SavePlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavePlanRequest.ProtoReflect.Descriptor instead.
 func (*SavePlanRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{18}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SavePlanRequest) GetPlan() *Plan {
@@ -1684,7 +1755,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[19]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1696,7 +1767,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[19]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +1780,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{19}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RemoveRequest) GetStore() string {
@@ -1741,7 +1812,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[20]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1753,7 +1824,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[20]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1766,7 +1837,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{20}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{21}
 }
 
 type DrillRequest struct {
@@ -1779,7 +1850,7 @@ type DrillRequest struct {
 
 func (x *DrillRequest) Reset() {
 	*x = DrillRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[21]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1791,7 +1862,7 @@ func (x *DrillRequest) String() string {
 func (*DrillRequest) ProtoMessage() {}
 
 func (x *DrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[21]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1804,7 +1875,7 @@ func (x *DrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillRequest.ProtoReflect.Descriptor instead.
 func (*DrillRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{21}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DrillRequest) GetStore() string {
@@ -1835,7 +1906,7 @@ type DrillRecord struct {
 
 func (x *DrillRecord) Reset() {
 	*x = DrillRecord{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[22]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1918,7 @@ func (x *DrillRecord) String() string {
 func (*DrillRecord) ProtoMessage() {}
 
 func (x *DrillRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[22]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1931,7 @@ func (x *DrillRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillRecord.ProtoReflect.Descriptor instead.
 func (*DrillRecord) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{22}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DrillRecord) GetTime() int64 {
@@ -1930,7 +2001,7 @@ var File_warren_snapshot_v1_snapshots_proto protoreflect.FileDescriptor
 
 const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\n" +
-	"\"warren/snapshot/v1/snapshots.proto\x12\x12warren.snapshot.v1\x1a\x1cwarren/job/v1/manifest.proto\"\xa9\x01\n" +
+	"\"warren/snapshot/v1/snapshots.proto\x12\x12warren.snapshot.v1\x1a\x1cwarren/job/v1/manifest.proto\"\xee\x01\n" +
 	"\x05Store\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x10\n" +
@@ -1938,7 +2009,11 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\x06bucket\x18\x04 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06region\x18\x05 \x01(\tR\x06region\x12 \n" +
 	"\vcredentials\x18\x06 \x01(\fR\vcredentials\x12\x14\n" +
-	"\x05quota\x18\a \x01(\x03R\x05quota\"\xdf\x03\n" +
+	"\x05quota\x18\a \x01(\x03R\x05quota\x12C\n" +
+	"\finheritances\x18\b \x03(\v2\x1f.warren.snapshot.v1.InheritanceR\finheritances\"3\n" +
+	"\vInheritance\x12\x10\n" +
+	"\x03old\x18\x01 \x01(\fR\x03old\x12\x12\n" +
+	"\x04heir\x18\x02 \x01(\fR\x04heir\"\xdf\x03\n" +
 	"\x04Plan\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bselector\x18\x02 \x03(\tR\bselector\x12*\n" +
@@ -1982,7 +2057,7 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\n" +
 	"StoreState\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xac\x06\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xc0\x06\n" +
 	"\x03Row\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x1a\n" +
@@ -2020,7 +2095,8 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\adamaged\x18\x1b \x01(\bR\adamaged\x12\x1e\n" +
 	"\n" +
 	"unreported\x18\x1c \x01(\bR\n" +
-	"unreported\"\xc2\x01\n" +
+	"unreported\x12\x12\n" +
+	"\x04heir\x18\x1d \x01(\tR\x04heir\"\xc2\x01\n" +
 	"\x0eControllerCopy\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12\x12\n" +
@@ -2128,77 +2204,79 @@ func file_warren_snapshot_v1_snapshots_proto_rawDescGZIP() []byte {
 	return file_warren_snapshot_v1_snapshots_proto_rawDescData
 }
 
-var file_warren_snapshot_v1_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_warren_snapshot_v1_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_warren_snapshot_v1_snapshots_proto_goTypes = []any{
 	(*Store)(nil),            // 0: warren.snapshot.v1.Store
-	(*Plan)(nil),             // 1: warren.snapshot.v1.Plan
-	(*Dump)(nil),             // 2: warren.snapshot.v1.Dump
-	(*Keep)(nil),             // 3: warren.snapshot.v1.Keep
-	(*ListRequest)(nil),      // 4: warren.snapshot.v1.ListRequest
-	(*ListResponse)(nil),     // 5: warren.snapshot.v1.ListResponse
-	(*StoreState)(nil),       // 6: warren.snapshot.v1.StoreState
-	(*Row)(nil),              // 7: warren.snapshot.v1.Row
-	(*ControllerCopy)(nil),   // 8: warren.snapshot.v1.ControllerCopy
-	(*Progress)(nil),         // 9: warren.snapshot.v1.Progress
-	(*Wanted)(nil),           // 10: warren.snapshot.v1.Wanted
-	(*Folder)(nil),           // 11: warren.snapshot.v1.Folder
-	(*Entry)(nil),            // 12: warren.snapshot.v1.Entry
-	(*Backup)(nil),           // 13: warren.snapshot.v1.Backup
-	(*RestoreRequest)(nil),   // 14: warren.snapshot.v1.RestoreRequest
-	(*SettingsRequest)(nil),  // 15: warren.snapshot.v1.SettingsRequest
-	(*SettingsResponse)(nil), // 16: warren.snapshot.v1.SettingsResponse
-	(*SaveStoreRequest)(nil), // 17: warren.snapshot.v1.SaveStoreRequest
-	(*SavePlanRequest)(nil),  // 18: warren.snapshot.v1.SavePlanRequest
-	(*RemoveRequest)(nil),    // 19: warren.snapshot.v1.RemoveRequest
-	(*RemoveResponse)(nil),   // 20: warren.snapshot.v1.RemoveResponse
-	(*DrillRequest)(nil),     // 21: warren.snapshot.v1.DrillRequest
-	(*DrillRecord)(nil),      // 22: warren.snapshot.v1.DrillRecord
-	nil,                      // 23: warren.snapshot.v1.ListResponse.StoresEntry
-	nil,                      // 24: warren.snapshot.v1.SettingsResponse.DevicesEntry
-	(*v1.Scope)(nil),         // 25: warren.job.v1.Scope
+	(*Inheritance)(nil),      // 1: warren.snapshot.v1.Inheritance
+	(*Plan)(nil),             // 2: warren.snapshot.v1.Plan
+	(*Dump)(nil),             // 3: warren.snapshot.v1.Dump
+	(*Keep)(nil),             // 4: warren.snapshot.v1.Keep
+	(*ListRequest)(nil),      // 5: warren.snapshot.v1.ListRequest
+	(*ListResponse)(nil),     // 6: warren.snapshot.v1.ListResponse
+	(*StoreState)(nil),       // 7: warren.snapshot.v1.StoreState
+	(*Row)(nil),              // 8: warren.snapshot.v1.Row
+	(*ControllerCopy)(nil),   // 9: warren.snapshot.v1.ControllerCopy
+	(*Progress)(nil),         // 10: warren.snapshot.v1.Progress
+	(*Wanted)(nil),           // 11: warren.snapshot.v1.Wanted
+	(*Folder)(nil),           // 12: warren.snapshot.v1.Folder
+	(*Entry)(nil),            // 13: warren.snapshot.v1.Entry
+	(*Backup)(nil),           // 14: warren.snapshot.v1.Backup
+	(*RestoreRequest)(nil),   // 15: warren.snapshot.v1.RestoreRequest
+	(*SettingsRequest)(nil),  // 16: warren.snapshot.v1.SettingsRequest
+	(*SettingsResponse)(nil), // 17: warren.snapshot.v1.SettingsResponse
+	(*SaveStoreRequest)(nil), // 18: warren.snapshot.v1.SaveStoreRequest
+	(*SavePlanRequest)(nil),  // 19: warren.snapshot.v1.SavePlanRequest
+	(*RemoveRequest)(nil),    // 20: warren.snapshot.v1.RemoveRequest
+	(*RemoveResponse)(nil),   // 21: warren.snapshot.v1.RemoveResponse
+	(*DrillRequest)(nil),     // 22: warren.snapshot.v1.DrillRequest
+	(*DrillRecord)(nil),      // 23: warren.snapshot.v1.DrillRecord
+	nil,                      // 24: warren.snapshot.v1.ListResponse.StoresEntry
+	nil,                      // 25: warren.snapshot.v1.SettingsResponse.DevicesEntry
+	(*v1.Scope)(nil),         // 26: warren.job.v1.Scope
 }
 var file_warren_snapshot_v1_snapshots_proto_depIdxs = []int32{
-	25, // 0: warren.snapshot.v1.Plan.scope:type_name -> warren.job.v1.Scope
-	2,  // 1: warren.snapshot.v1.Plan.dumps:type_name -> warren.snapshot.v1.Dump
-	3,  // 2: warren.snapshot.v1.Plan.keep:type_name -> warren.snapshot.v1.Keep
-	7,  // 3: warren.snapshot.v1.ListResponse.rows:type_name -> warren.snapshot.v1.Row
-	8,  // 4: warren.snapshot.v1.ListResponse.controller_copies:type_name -> warren.snapshot.v1.ControllerCopy
-	22, // 5: warren.snapshot.v1.ListResponse.last_drill:type_name -> warren.snapshot.v1.DrillRecord
-	23, // 6: warren.snapshot.v1.ListResponse.stores:type_name -> warren.snapshot.v1.ListResponse.StoresEntry
-	12, // 7: warren.snapshot.v1.Folder.entries:type_name -> warren.snapshot.v1.Entry
-	13, // 8: warren.snapshot.v1.Folder.backups:type_name -> warren.snapshot.v1.Backup
-	10, // 9: warren.snapshot.v1.RestoreRequest.wanted:type_name -> warren.snapshot.v1.Wanted
-	0,  // 10: warren.snapshot.v1.SettingsResponse.stores:type_name -> warren.snapshot.v1.Store
-	1,  // 11: warren.snapshot.v1.SettingsResponse.plans:type_name -> warren.snapshot.v1.Plan
-	24, // 12: warren.snapshot.v1.SettingsResponse.devices:type_name -> warren.snapshot.v1.SettingsResponse.DevicesEntry
-	0,  // 13: warren.snapshot.v1.SaveStoreRequest.store:type_name -> warren.snapshot.v1.Store
-	1,  // 14: warren.snapshot.v1.SavePlanRequest.plan:type_name -> warren.snapshot.v1.Plan
-	6,  // 15: warren.snapshot.v1.ListResponse.StoresEntry.value:type_name -> warren.snapshot.v1.StoreState
-	4,  // 16: warren.snapshot.v1.SnapshotService.List:input_type -> warren.snapshot.v1.ListRequest
-	4,  // 17: warren.snapshot.v1.SnapshotService.Take:input_type -> warren.snapshot.v1.ListRequest
-	4,  // 18: warren.snapshot.v1.SnapshotService.Verify:input_type -> warren.snapshot.v1.ListRequest
-	10, // 19: warren.snapshot.v1.SnapshotService.Browse:input_type -> warren.snapshot.v1.Wanted
-	14, // 20: warren.snapshot.v1.SnapshotService.Restore:input_type -> warren.snapshot.v1.RestoreRequest
-	15, // 21: warren.snapshot.v1.SnapshotService.Settings:input_type -> warren.snapshot.v1.SettingsRequest
-	17, // 22: warren.snapshot.v1.SnapshotService.SaveStore:input_type -> warren.snapshot.v1.SaveStoreRequest
-	18, // 23: warren.snapshot.v1.SnapshotService.SavePlan:input_type -> warren.snapshot.v1.SavePlanRequest
-	19, // 24: warren.snapshot.v1.SnapshotService.Remove:input_type -> warren.snapshot.v1.RemoveRequest
-	21, // 25: warren.snapshot.v1.SnapshotService.Drill:input_type -> warren.snapshot.v1.DrillRequest
-	5,  // 26: warren.snapshot.v1.SnapshotService.List:output_type -> warren.snapshot.v1.ListResponse
-	9,  // 27: warren.snapshot.v1.SnapshotService.Take:output_type -> warren.snapshot.v1.Progress
-	9,  // 28: warren.snapshot.v1.SnapshotService.Verify:output_type -> warren.snapshot.v1.Progress
-	11, // 29: warren.snapshot.v1.SnapshotService.Browse:output_type -> warren.snapshot.v1.Folder
-	9,  // 30: warren.snapshot.v1.SnapshotService.Restore:output_type -> warren.snapshot.v1.Progress
-	16, // 31: warren.snapshot.v1.SnapshotService.Settings:output_type -> warren.snapshot.v1.SettingsResponse
-	0,  // 32: warren.snapshot.v1.SnapshotService.SaveStore:output_type -> warren.snapshot.v1.Store
-	9,  // 33: warren.snapshot.v1.SnapshotService.SavePlan:output_type -> warren.snapshot.v1.Progress
-	20, // 34: warren.snapshot.v1.SnapshotService.Remove:output_type -> warren.snapshot.v1.RemoveResponse
-	22, // 35: warren.snapshot.v1.SnapshotService.Drill:output_type -> warren.snapshot.v1.DrillRecord
-	26, // [26:36] is the sub-list for method output_type
-	16, // [16:26] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	1,  // 0: warren.snapshot.v1.Store.inheritances:type_name -> warren.snapshot.v1.Inheritance
+	26, // 1: warren.snapshot.v1.Plan.scope:type_name -> warren.job.v1.Scope
+	3,  // 2: warren.snapshot.v1.Plan.dumps:type_name -> warren.snapshot.v1.Dump
+	4,  // 3: warren.snapshot.v1.Plan.keep:type_name -> warren.snapshot.v1.Keep
+	8,  // 4: warren.snapshot.v1.ListResponse.rows:type_name -> warren.snapshot.v1.Row
+	9,  // 5: warren.snapshot.v1.ListResponse.controller_copies:type_name -> warren.snapshot.v1.ControllerCopy
+	23, // 6: warren.snapshot.v1.ListResponse.last_drill:type_name -> warren.snapshot.v1.DrillRecord
+	24, // 7: warren.snapshot.v1.ListResponse.stores:type_name -> warren.snapshot.v1.ListResponse.StoresEntry
+	13, // 8: warren.snapshot.v1.Folder.entries:type_name -> warren.snapshot.v1.Entry
+	14, // 9: warren.snapshot.v1.Folder.backups:type_name -> warren.snapshot.v1.Backup
+	11, // 10: warren.snapshot.v1.RestoreRequest.wanted:type_name -> warren.snapshot.v1.Wanted
+	0,  // 11: warren.snapshot.v1.SettingsResponse.stores:type_name -> warren.snapshot.v1.Store
+	2,  // 12: warren.snapshot.v1.SettingsResponse.plans:type_name -> warren.snapshot.v1.Plan
+	25, // 13: warren.snapshot.v1.SettingsResponse.devices:type_name -> warren.snapshot.v1.SettingsResponse.DevicesEntry
+	0,  // 14: warren.snapshot.v1.SaveStoreRequest.store:type_name -> warren.snapshot.v1.Store
+	2,  // 15: warren.snapshot.v1.SavePlanRequest.plan:type_name -> warren.snapshot.v1.Plan
+	7,  // 16: warren.snapshot.v1.ListResponse.StoresEntry.value:type_name -> warren.snapshot.v1.StoreState
+	5,  // 17: warren.snapshot.v1.SnapshotService.List:input_type -> warren.snapshot.v1.ListRequest
+	5,  // 18: warren.snapshot.v1.SnapshotService.Take:input_type -> warren.snapshot.v1.ListRequest
+	5,  // 19: warren.snapshot.v1.SnapshotService.Verify:input_type -> warren.snapshot.v1.ListRequest
+	11, // 20: warren.snapshot.v1.SnapshotService.Browse:input_type -> warren.snapshot.v1.Wanted
+	15, // 21: warren.snapshot.v1.SnapshotService.Restore:input_type -> warren.snapshot.v1.RestoreRequest
+	16, // 22: warren.snapshot.v1.SnapshotService.Settings:input_type -> warren.snapshot.v1.SettingsRequest
+	18, // 23: warren.snapshot.v1.SnapshotService.SaveStore:input_type -> warren.snapshot.v1.SaveStoreRequest
+	19, // 24: warren.snapshot.v1.SnapshotService.SavePlan:input_type -> warren.snapshot.v1.SavePlanRequest
+	20, // 25: warren.snapshot.v1.SnapshotService.Remove:input_type -> warren.snapshot.v1.RemoveRequest
+	22, // 26: warren.snapshot.v1.SnapshotService.Drill:input_type -> warren.snapshot.v1.DrillRequest
+	6,  // 27: warren.snapshot.v1.SnapshotService.List:output_type -> warren.snapshot.v1.ListResponse
+	10, // 28: warren.snapshot.v1.SnapshotService.Take:output_type -> warren.snapshot.v1.Progress
+	10, // 29: warren.snapshot.v1.SnapshotService.Verify:output_type -> warren.snapshot.v1.Progress
+	12, // 30: warren.snapshot.v1.SnapshotService.Browse:output_type -> warren.snapshot.v1.Folder
+	10, // 31: warren.snapshot.v1.SnapshotService.Restore:output_type -> warren.snapshot.v1.Progress
+	17, // 32: warren.snapshot.v1.SnapshotService.Settings:output_type -> warren.snapshot.v1.SettingsResponse
+	0,  // 33: warren.snapshot.v1.SnapshotService.SaveStore:output_type -> warren.snapshot.v1.Store
+	10, // 34: warren.snapshot.v1.SnapshotService.SavePlan:output_type -> warren.snapshot.v1.Progress
+	21, // 35: warren.snapshot.v1.SnapshotService.Remove:output_type -> warren.snapshot.v1.RemoveResponse
+	23, // 36: warren.snapshot.v1.SnapshotService.Drill:output_type -> warren.snapshot.v1.DrillRecord
+	27, // [27:37] is the sub-list for method output_type
+	17, // [17:27] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_warren_snapshot_v1_snapshots_proto_init() }
@@ -2212,7 +2290,7 @@ func file_warren_snapshot_v1_snapshots_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_snapshot_v1_snapshots_proto_rawDesc), len(file_warren_snapshot_v1_snapshots_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -36,6 +36,8 @@ const (
 	// OffboardingServiceHandOverProcedure is the procedure name of the OffboardingService's HandOver
 	// RPC.
 	OffboardingServiceHandOverProcedure = "/warren.customer.v1.OffboardingService/HandOver"
+	// OffboardingServiceReplaceProcedure is the procedure name of the OffboardingService's Replace RPC.
+	OffboardingServiceReplaceProcedure = "/warren.customer.v1.OffboardingService/Replace"
 )
 
 var (
@@ -74,6 +76,13 @@ var (
 			Procedure:  OffboardingServiceHandOverProcedure,
 		}
 	})
+	offboardingServiceReplaceSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_customer_v1_offboarding_proto.Services().ByName("OffboardingService").Methods().ByName("Replace"),
+			Procedure:  OffboardingServiceReplaceProcedure,
+		}
+	})
 )
 
 // OffboardingServiceClient is a client for the warren.customer.v1.OffboardingService service.
@@ -90,6 +99,9 @@ type OffboardingServiceClient interface {
 	// HandOver lists what stops without a technician. Once they are revoked, it takes their
 	// name out of the policy and signs the chosen items anew.
 	HandOver(context.Context, *v1.HandOverRequest) (*v1.Offboarding, error)
+	// Replace revokes a machine, and gives what it had to a newer one, which it approves if need be.
+	// A second call does what the first has left undone.
+	Replace(context.Context, *v1.ReplaceRequest) (*v1.Replacement, error)
 }
 
 // NewOffboardingServiceClient constructs a client for the warren.customer.v1.OffboardingService
@@ -113,6 +125,9 @@ type OffboardingServiceHandler interface {
 	// HandOver lists what stops without a technician. Once they are revoked, it takes their
 	// name out of the policy and signs the chosen items anew.
 	HandOver(context.Context, *v1.HandOverRequest) (*v1.Offboarding, error)
+	// Replace revokes a machine, and gives what it had to a newer one, which it approves if need be.
+	// A second call does what the first has left undone.
+	Replace(context.Context, *v1.ReplaceRequest) (*v1.Replacement, error)
 }
 
 // RegisterOffboardingServiceHandler registers svc as the warren.customer.v1.OffboardingService
@@ -125,6 +140,7 @@ func RegisterOffboardingServiceHandler(server *connect.Server, svc OffboardingSe
 		connect.Method{Spec: offboardingServiceEndSpec(), Handler: adapter.end},
 		connect.Method{Spec: offboardingServiceRevokeSpec(), Handler: adapter.revoke},
 		connect.Method{Spec: offboardingServiceHandOverSpec(), Handler: adapter.handOver},
+		connect.Method{Spec: offboardingServiceReplaceSpec(), Handler: adapter.replace},
 	)
 }
 
@@ -149,6 +165,10 @@ func (UnimplementedOffboardingServiceHandler) Revoke(context.Context, *v1.Revoke
 
 func (UnimplementedOffboardingServiceHandler) HandOver(context.Context, *v1.HandOverRequest) (*v1.Offboarding, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.customer.v1.OffboardingService.HandOver is not implemented")
+}
+
+func (UnimplementedOffboardingServiceHandler) Replace(context.Context, *v1.ReplaceRequest) (*v1.Replacement, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.customer.v1.OffboardingService.Replace is not implemented")
 }
 
 type offboardingServiceClient struct {
@@ -190,6 +210,14 @@ func (c *offboardingServiceClient) Revoke(ctx context.Context, req *v1.RevokeGro
 func (c *offboardingServiceClient) HandOver(ctx context.Context, req *v1.HandOverRequest) (*v1.Offboarding, error) {
 	var res v1.Offboarding
 	if err := c.client.CallUnary(ctx, offboardingServiceHandOverSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *offboardingServiceClient) Replace(ctx context.Context, req *v1.ReplaceRequest) (*v1.Replacement, error) {
+	var res v1.Replacement
+	if err := c.client.CallUnary(ctx, offboardingServiceReplaceSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -251,6 +279,18 @@ func (h offboardingServiceHandler) handOver(ctx context.Context, _ connect.Spec,
 		return err
 	}
 	res, err := h.svc.HandOver(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h offboardingServiceHandler) replace(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ReplaceRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Replace(ctx, &req)
 	if err != nil {
 		return err
 	}
