@@ -80,6 +80,8 @@ func (js *Jobs) Feature() host.Feature {
 		Actions:  actions,
 		Helper:   runHelper,
 		Download: js.openPublished,
+
+		Offboarding: host.Offboarding{Replaced: js.jobsOfReplaced},
 	}
 }
 

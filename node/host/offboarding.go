@@ -9,10 +9,12 @@ import (
 
 	customerv1 "warren/api/warren/customer/v1"
 	"warren/consensus/document"
+	"warren/consensus/trust"
+	"warren/mesh/identity"
 )
 
-// Offboarding is a feature's part when a customer or a technician leaves. Every field may be left
-// out.
+// Offboarding is a feature's part when a customer, a technician or a replaced machine leaves. Every
+// field may be left out.
 //
 // The functions run on an admin's machine, after Open, and that admin is the local caller of each
 // context. They change nothing, and are called again for every preview and step, since nothing
@@ -29,6 +31,10 @@ type Offboarding struct {
 	// Signed lists what stops without the signature of the technician with that name. The End of
 	// an item takes it over, and its Id names the version that was shown.
 	Signed func(ctx context.Context, technician string) ([]Item, error)
+	// Replaced lists what still names an old machine in place of its successor, which belongs to the
+	// same customer. The End of an item hands it over, and is called once the successor is a member.
+	// Each Note is a sentence that follows the item's name.
+	Replaced func(ctx context.Context, old trust.Device, successor identity.NodeID) ([]Item, error)
 }
 
 // Stage is a place in the order in which a customer's things end. All stages come after the

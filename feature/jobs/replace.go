@@ -1,0 +1,140 @@
+package jobs
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	customerv1 "warren/api/warren/customer/v1"
+	jobv1 "warren/api/warren/job/v1"
+	"warren/consensus/trust"
+	"warren/fleet/job"
+	"warren/fleet/job/dispatch"
+	"warren/mesh/identity"
+	"warren/node/fault"
+	"warren/node/host"
+)
+
+// jobsOfReplaced lists the jobs that have not ended, and that name a machine which is being replaced.
+func (js *Jobs) jobsOfReplaced(ctx context.Context, old trust.Device, successor identity.NodeID) (items []host.Item, _ error) {
+	stored, err := js.jobStore().List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true})
+	if err != nil {
+		return nil, js.jobsUnanswered(err)
+	}
+
+	for _, one := range stored.GetJobs() {
+		listed, _, err := js.verifyJob(one)
+		if err != nil {
+			return nil, err
+		}
+		if listed.GetDirect() || dispatch.Ended(listed.GetState()) {
+			continue
+		}
+		j, err := js.heldJob(ctx, &jobv1.GetJobRequest{Job: listed.GetId()})
+		if err != nil {
+			return nil, err
+		}
+		if j.namesMachine(old.ID) && !j.namesMachine(successor) {
+			items = append(items, js.itemToMove(j, old.ID, successor))
+		}
+	}
+	return items, nil
+}
+
+func (j *heldJob) namesMachine(id identity.NodeID) bool {
+	inScope := slices.ContainsFunc(j.GetScope().GetNodes(), func(node []byte) bool { return bytes.Equal(node, id[:]) })
+	return inScope || j.whole != nil && slices.Contains(j.whole.Targets, id)
+}
+
+// itemToMove leaves a job alone if a new signature would repeat it on other machines, or would give
+// a technician's work the rights of an admin.
+func (js *Jobs) itemToMove(j *heldJob, old, successor identity.NodeID) host.Item {
+	shown, terms := j.shown.GetJob(), j.GetTerms()
+	it := host.Item{Shown: &customerv1.OffboardingItem{
+		Kind: "job", Name: cmp.Or(terms.GetName(), j.ID.Short()), Id: fmt.Sprintf("%s.%d", j.ID, j.GetVersion()),
+	}}
+
+	author, _ := js.machine.Trust().Technician(j.GetAuthor())
+	switch {
+	case terms.GetSchedule().GetEvery() == "" && terms.GetCheck() == nil && terms.GetTrigger() == nil:
+		it.Shown.Note = "runs only once; create it again if the new machine needs it"
+	case !author.Admin || author.Revoked || j.whole == nil || shown.GetState() == jobv1.JobState_JOB_STATE_NEEDS_APPROVAL:
+		it.Shown.Note = "has to be created again by " + shown.GetAuthor()
+	case len(j.whole.Work.GetSecrets()) > 0:
+		it.Shown.Note = "has secrets, so it has to be created again"
+	default:
+		it.Shown.Note = fmt.Sprintf("is signed anew as yours: %s, as %s", shown.GetSummary(), j.GetUser())
+		if shown.GetApprovedBy() != "" {
+			it.Shown.Note += "; it then waits for warren job approve by another admin"
+		}
+		request := &jobv1.JobRequest{Job: shown.GetId(), Digest: shown.GetDigest()}
+		it.End = func(ctx context.Context) error { return js.moveJob(ctx, request, old, successor) }
+	}
+	return it
+}
+
+// moveJob signs the next version of the caller's own job. For another admin's it signs a new job, and
+// only then cancels theirs.
+func (js *Jobs) moveJob(ctx context.Context, request *jobv1.JobRequest, old, successor identity.NodeID) error {
+	j, err := js.toChange(ctx, request)
+	if err != nil {
+		return err
+	}
+	if j.whole == nil || j.shown.GetJob().GetState() == jobv1.JobState_JOB_STATE_RUNNING && j.GetTerms().GetCheck() == nil {
+		return fault.New(fault.Conflict, "job %s cannot be signed anew while it runs", j.ID.Short()).Try("again later")
+	}
+	d, err := js.draftMoved(ctx, j, old, successor)
+	if err != nil {
+		return err
+	}
+	if bytes.Equal(d.author.Key, j.GetAuthor()) {
+		_, err = js.storeJob(ctx, d)
+		return err
+	}
+
+	// The new job's ID follows from the old one's, so that a second attempt makes no second job.
+	nonce := sha256.Sum256(slices.Concat(request.GetDigest(), successor[:]))
+	d.Manifest.Nonce = nonce[:len(j.GetNonce())]
+	job.SetAuthor(d.Manifest, d.author.Key)
+	_, err = js.heldJob(ctx, &jobv1.GetJobRequest{Job: job.ID(d.Manifest.GetId()).String(), Limit: 1})
+	if fault.KindOf(err) == fault.NotFound {
+		_, err = js.storeJob(ctx, d)
+	}
+	if err == nil {
+		_, err = jobService{js}.Cancel(ctx, request)
+	}
+	return err
+}
+
+// draftMoved returns the job with the successor in place of the old machine. All other targets stay,
+// even revoked ones, which may be replaced next. Each machine checks the policy before it runs the job.
+func (js *Jobs) draftMoved(ctx context.Context, j *heldJob, old, successor identity.NodeID) (d *jobDraft, err error) {
+	d = &jobDraft{jobs: js}
+	if d.author, d.key, err = js.caller.Admin(ctx); err != nil {
+		return nil, err
+	}
+	if d.Manifest, err = nextManifest(j.Header, d.author, time.Now()); err != nil {
+		return nil, err
+	}
+	d.Work = j.whole.Work
+	d.Customers = maps.Clone(j.whole.Customers)
+	d.Customers[successor] = d.Customers[old]
+	d.Manifest.Scope = job.ReplaceInScope(j.GetScope(), old, successor)
+
+	for _, id := range j.whole.Targets {
+		if id == old {
+			id = successor
+		}
+		device, known := js.machine.Trust().Device(id)
+		if !known {
+			return nil, fault.New(fault.Conflict, "job %s has a target that is no known machine", j.ID.Short()).Try("warren job create")
+		}
+		d.Targets = append(d.Targets, device.Key)
+	}
+	return d, nil
+}
