@@ -21,7 +21,7 @@ type rows struct{ register *store.Register }
 // Feature declares the register's part of offboarding.
 func Feature(register *store.Register) host.Feature {
 	r := rows{register}
-	return host.Feature{Offboarding: host.Offboarding{Stage: host.AfterPolicy, Left: r.left, Export: r.export}}
+	return host.Feature{Offboarding: host.Offboarding{Stage: host.AfterPolicy, Left: r.left, Export: r.export, Replaced: r.rowOfReplaced}}
 }
 
 // open returns a Book that the controllers have just confirmed. It returns no Book and no error while
