@@ -49,6 +49,8 @@ type snapshotJSON struct {
 	Store             string  `json:"store"`
 	Location          string  `json:"location"`
 	Retired           bool    `json:"retired"`
+	ID                string  `json:"id"`
+	InheritedBy       string  `json:"inherited_by"`
 }
 
 func newSnapshotJSON(row *snapshotv1.Row) snapshotJSON {
@@ -71,6 +73,8 @@ func newSnapshotJSON(row *snapshotv1.Row) snapshotJSON {
 		Store:             row.GetStore(),
 		Location:          row.GetLocation(),
 		Retired:           row.GetRetired(),
+		ID:                row.GetNode(),
+		InheritedBy:       row.GetHeir(),
 	}
 }
 
@@ -119,7 +123,16 @@ To begin, add a store and a plan. warren backup is for a controller's own state.
 
 // printSnapshotTable prints the rows, and then remarks on those that need attention.
 func (a *app) printSnapshotTable(rows []*snapshotv1.Row) error {
-	err := a.table([]string{"DEVICE", "PLAN", "STATE", "LAST BACKUP", "VERIFIED", "SIZE", "RESTORE"}, mapped(rows, snapshotCells))
+	headings := []string{"DEVICE", "PLAN", "STATE", "LAST BACKUP", "VERIFIED", "SIZE", "RESTORE"}
+	lines := mapped(rows, snapshotCells)
+	if slices.ContainsFunc(rows, (*snapshotv1.Row).GetRetired) { // several machines may have had one name
+		headings = append(headings, "ID", "INHERITED BY")
+		for i, row := range rows {
+			lines[i] = append(lines[i], fmt.Sprintf("%.8s", row.GetNode()), fmt.Sprintf("%.8s", cmp.Or(row.GetHeir(), "-")))
+		}
+	}
+
+	err := a.table(headings, lines)
 	for _, row := range rows {
 		for _, remark := range snapshotRemarks(row) {
 			a.say("%s", printable(row.GetDevice()+", "+row.GetPlan()+": "+remark))

@@ -22,7 +22,7 @@ import (
 // the caller sign that technician's documents anew. It deletes no backup.
 func Offboarding(m *member.Member) host.Offboarding {
 	s := Service{m}
-	return host.Offboarding{Stage: host.BeforePolicy, Left: s.customerItems, Export: s.exportLocations, Signed: s.signedBy}
+	return host.Offboarding{Stage: host.BeforePolicy, Left: s.customerItems, Export: s.exportLocations, Signed: s.signedBy, Replaced: s.itemsOfReplaced}
 }
 
 // customerItems lists a customer's plans, the stores on their machines, and where their backups remain.

@@ -40,6 +40,7 @@ func (s Service) List(ctx context.Context, req *snapshotv1.ListRequest) (*snapsh
 	if err != nil {
 		return nil, err
 	}
+	s.markHeirs(ctx, list.GetRows())
 	if len(req.GetSelector()) > 0 {
 		if list.Rows, err = s.selectRows(ctx, list.GetRows(), req); err != nil {
 			return nil, err
@@ -53,7 +54,8 @@ func (s Service) List(ctx context.Context, req *snapshotv1.ListRequest) (*snapsh
 	return list, nil
 }
 
-// selectRows returns the rows of the machines that the request's selector selects.
+// selectRows returns the rows of the machines that the request's selector selects, and the rows that
+// those machines have inherited.
 func (s Service) selectRows(ctx context.Context, rows []*snapshotv1.Row, req *snapshotv1.ListRequest) ([]*snapshotv1.Row, error) {
 	selector := req.GetSelector()
 	machines, selectErr := s.Host.Devices.Select(ctx, selector)
@@ -69,7 +71,7 @@ func (s Service) selectRows(ctx context.Context, rows []*snapshotv1.Row, req *sn
 		found := false
 		for _, row := range rows {
 			id, _ := identity.ParseNodeID(row.GetNode()) // no member has the zero ID
-			if s.Host.Devices.NameOf(id) == selector[0] || row.GetNode() == selector[0] {
+			if s.Host.Devices.NameOf(id) == selector[0] || id.HasPrefix(selector[0]) {
 				selected[row.GetNode()] = true
 				found = true
 			}
@@ -78,7 +80,7 @@ func (s Service) selectRows(ctx context.Context, rows []*snapshotv1.Row, req *sn
 			return nil, selectErr
 		}
 	}
-	return slices.DeleteFunc(rows, func(row *snapshotv1.Row) bool { return !selected[row.GetNode()] }), nil
+	return slices.DeleteFunc(rows, func(row *snapshotv1.Row) bool { return !selected[row.GetNode()] && !selected[row.GetHeir()] }), nil
 }
 
 // allRows returns everything that the caller may see, from a controller. If no controller is

@@ -82,6 +82,7 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 	if err := checkName("store", draft.GetName(), taken, req.GetReplace()); err != nil {
 		return nil, err
 	}
+	draft.Inheritances = nil // an older store refuses a permit that has them
 	storeMachine, err := s.Host.Devices.Live(draft.GetNode())
 	if err != nil {
 		return nil, err
@@ -108,6 +109,7 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 	if err != nil {
 		return nil, explainOldVersion(err, storeMachine.Name)
 	}
+	draft.Inheritances = old.GetInheritances()
 	return draft, s.signDocument(ctx, document.BackupStore, draft.GetName(), draft)
 }
 

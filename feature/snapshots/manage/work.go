@@ -137,12 +137,12 @@ func (s Service) Verify(ctx context.Context, req *snapshotv1.ListRequest, stream
 	})
 }
 
-// findRow finds the row whose backups a request means. It also returns the draft of a permit, with the
-// request's time and paths.
-func (s Service) findRow(ctx context.Context, wanted *snapshotv1.Wanted) (*snapshotv1.Row, *snapshotv1.Permit, error) {
+// findRow finds the row whose backups a request means. It also returns all rows of that machine, and
+// the draft of a permit with the request's time and paths.
+func (s Service) findRow(ctx context.Context, wanted *snapshotv1.Wanted) (*snapshotv1.Row, []*snapshotv1.Row, *snapshotv1.Permit, error) {
 	permit := &snapshotv1.Permit{At: wanted.GetAt()}
 	if len(wanted.GetPaths()) > signed.MaxPaths {
-		return nil, nil, fault.New(fault.Invalid, "at most %d paths can be named", signed.MaxPaths).Try("their folder")
+		return nil, nil, nil, fault.New(fault.Invalid, "at most %d paths can be named", signed.MaxPaths).Try("their folder")
 	}
 	for _, path := range wanted.GetPaths() {
 		permit.Paths = append(permit.Paths, restic.SnapshotPath(path))
@@ -152,10 +152,10 @@ func (s Service) findRow(ctx context.Context, wanted *snapshotv1.Wanted) (*snaps
 	}
 	list, err := s.List(ctx, &snapshotv1.ListRequest{Selector: []string{wanted.GetDevice()}, Plan: wanted.GetPlan(), Retired: true})
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
-	row, err := chooseRow(list.GetRows(), wanted.GetDevice(), permit.GetPaths(), wanted.GetAt())
-	return row, permit, err
+	row, err := chooseRow(slices.Clone(list.GetRows()), wanted.GetDevice(), permit.GetPaths(), wanted.GetAt())
+	return row, list.GetRows(), permit, err
 }
 
 // chooseRow picks one of a machine's rows. In this order, it prefers a row that has a backup, covers
@@ -181,7 +181,7 @@ func chooseRow(rows []*snapshotv1.Row, device string, paths []string, at int64) 
 		otherContent := row.GetPlan() != newest.GetPlan() && !slices.Equal(row.GetPaths(), newest.GetPaths())
 		hasWantedPaths := len(paths) > 0 && covers(row, paths)
 		switch {
-		case row.GetNode() != newest.GetNode():
+		case ownerOf(row) != ownerOf(newest):
 			return nil, fault.New(fault.Invalid, "%.70q stands for several machines", device).Try("one of them, such as %s", row.GetNode())
 		case otherContent && !hasWantedPaths:
 			return nil, fault.New(fault.Invalid, "%s has several plans", row.GetDevice()).Try("--plan %s, or --plan %s", newest.GetPlan(), row.GetPlan())
@@ -204,16 +204,35 @@ func covers(row *snapshotv1.Row, paths []string) bool {
 	return true
 }
 
-// Browse implements SnapshotService.
+// Browse implements SnapshotService. Its list of backups includes those that the machine has inherited.
 func (s Service) Browse(ctx context.Context, req *snapshotv1.Wanted) (*snapshotv1.Folder, error) {
 	_, key, err := s.Host.Caller.Person(ctx)
 	if err != nil {
 		return nil, err
 	}
-	row, draft, err := s.findRow(ctx, req)
+	row, all, draft, err := s.findRow(ctx, req)
 	if err != nil {
 		return nil, err
 	}
+	folder, err := s.browseRow(ctx, key, row, draft)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, other := range all {
+		sameSeries := ownerOf(other) == ownerOf(row) && other.GetPlan() == row.GetPlan() && other.GetStore() == row.GetStore()
+		if sameSeries && other.GetNode() != row.GetNode() && other.GetLastBackup() != 0 {
+			root, _ := s.browseRow(ctx, key, other, &snapshotv1.Permit{}) // a damaged repository must not hide the chosen one
+			folder.Backups = append(folder.Backups, root.GetBackups()...)
+		}
+	}
+	if len(all) > 1 {
+		slices.SortStableFunc(folder.GetBackups(), func(a, b *snapshotv1.Backup) int { return cmp.Compare(b.GetTime(), a.GetTime()) })
+	}
+	return folder, nil
+}
+
+func (s Service) browseRow(ctx context.Context, key ed25519.PrivateKey, row *snapshotv1.Row, draft *snapshotv1.Permit) (*snapshotv1.Folder, error) {
 	draft.Work = snapshotv1.Work_WORK_BROWSE
 	permit, err := s.signPermit(key, row, draft)
 	if err != nil {
@@ -243,7 +262,7 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 	if err != nil {
 		return err
 	}
-	row, draft, err := s.findRow(ctx, req.GetWanted())
+	row, all, draft, err := s.findRow(ctx, req.GetWanted())
 	if err != nil {
 		return err
 	}
@@ -266,19 +285,25 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 	if err != nil {
 		return err
 	}
+	earlier := noteOnEarlier(all, row)
 	backup, err := store.Admit(ctx, permit)
+	if fault.KindOf(err) == fault.NotFound && earlier != "" {
+		return fault.Of(err).Try("%s", earlier)
+	}
 	if err != nil {
 		return err
+	}
+	warnings := []string{earlier}
+	if backup.GetPartial() {
+		warnings = append(warnings, "this backup is partial, so files may be missing from it")
 	}
 	send := func(progress *snapshotv1.Progress) {
 		progress.Device = row.GetDevice()
 		progress.Plan = row.GetPlan()
 		progress.Time = backup.GetTime()
-		if progress.GetState() != "" && backup.GetPartial() {
-			if progress.GetReason() != "" {
-				progress.Reason += "; "
-			}
-			progress.Reason += "this backup is partial, so files may be missing from it"
+		if progress.GetState() != "" {
+			reasons := append([]string{progress.GetReason()}, warnings...)
+			progress.Reason = strings.Join(slices.DeleteFunc(reasons, func(reason string) bool { return reason == "" }), "; ")
 		}
 		_ = stream.Send(progress) // if the caller is gone, ctx ends too
 	}

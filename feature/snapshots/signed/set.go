@@ -1,6 +1,7 @@
 package signed
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"iter"
 	"slices"
@@ -233,6 +234,20 @@ func ParseRepositoryName(name string) (node identity.NodeID, customer string, ok
 	validNode := err == nil && node.String() == id
 	validCustomer := !hasCustomer || identity.ValidName(customer)
 	return node, customer, validNode && validCustomer
+}
+
+// HeirOf returns the member that has inherited the repository of a machine that is gone. A member that
+// does not belong to the repository's customer inherits nothing, also if it has moved only later.
+func (st Store) HeirOf(repository string, log *trust.Log) (_ trust.Device, ok bool) {
+	oldID, customer, _ := ParseRepositoryName(repository)
+	for _, one := range st.GetInheritances() {
+		if bytes.Equal(one.GetOld(), oldID[:]) && len(one.GetHeir()) == len(oldID) {
+			old, _ := log.Device(oldID)
+			heir, known := log.Device(identity.NodeID(one.GetHeir()))
+			return heir, old.Gone() && known && !heir.Gone() && identity.CustomerCode(heir.Customer) == customer
+		}
+	}
+	return trust.Device{}, false
 }
 
 // Location returns the store's folder, or the URL of its bucket. A store has exactly one of the two.

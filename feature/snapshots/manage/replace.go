@@ -1,0 +1,155 @@
+package manage
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	customerv1 "warren/api/warren/customer/v1"
+	fleetv1 "warren/api/warren/fleet/v1"
+	snapshotv1 "warren/api/warren/snapshot/v1"
+	"warren/consensus/document"
+	"warren/consensus/trust"
+	"warren/feature/snapshots/member"
+	"warren/feature/snapshots/signed"
+	"warren/fleet/job"
+	"warren/mesh/identity"
+	"warren/node/host"
+)
+
+// itemsOfReplaced lists the stores that have backups of a machine which is being replaced, and the plans
+// that name it.
+func (s Service) itemsOfReplaced(ctx context.Context, old trust.Device, successor identity.NodeID) (items []host.Item, _ error) {
+	if stores, err := s.Host.Documents.ListIfSupported(ctx, document.BackupStore); err != nil || len(stores) == 0 {
+		return nil, err
+	}
+	if err := s.syncWithAny(ctx); err != nil {
+		return nil, err
+	}
+	list, err := s.allRows(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, store := range s.Documents().Stores {
+		if next := withHeir(store, list, old.ID, successor); next != nil {
+			items = append(items, s.itemToSign(store.Version, next, "keeps the old machine's backups for the new one"))
+		}
+		if store.Member == old.ID {
+			note := fmt.Sprintf("is on the old machine; move it with warren snapshots stores set %s --on NODE", store.GetName())
+			items = append(items, host.Item{Shown: &customerv1.OffboardingItem{Kind: document.BackupStore, Name: store.GetName(), Note: note}})
+		}
+	}
+	for _, plan := range s.Documents().Plans {
+		next := proto.CloneOf(plan.Plan)
+		next.Scope = job.ReplaceInScope(plan.GetScope(), old.ID, successor)
+		if !proto.Equal(next, plan.Plan) {
+			items = append(items, s.itemToSign(plan.Version, next, "is signed anew as yours: "+planDetail(next)))
+		}
+	}
+	return items, nil
+}
+
+// syncWithAny is SyncNow for a caller who must not go on with old documents.
+func (s Service) syncWithAny(ctx context.Context) (err error) {
+	for _, id := range s.Host.Controllers.Controllers() {
+		callCtx, cancel := context.WithTimeout(ctx, answerTimeout)
+		err = s.Sync(callCtx, id)
+		cancel()
+		if err == nil {
+			break
+		}
+	}
+	return err
+}
+
+// withHeir returns a store in which heir inherits the backups of old, and those that old has inherited.
+// It drops the inheritances whose backups are known to be gone. It returns nil if heir would gain nothing.
+func withHeir(store signed.Store, list *snapshotv1.ListResponse, old, heir identity.NodeID) *snapshotv1.Store {
+	hasReported := list.GetStores()[store.GetName()].GetState() == member.OK
+	hasRow := map[string]bool{}
+	for _, row := range list.GetRows() {
+		if row.GetStore() == store.GetName() {
+			hasRow[row.GetNode()] = true
+		}
+	}
+
+	next := proto.CloneOf(store.Store)
+	isOfOld := func(one *snapshotv1.Inheritance) bool { return bytes.Equal(one.GetOld(), old[:]) }
+	if !slices.ContainsFunc(next.GetInheritances(), isOfOld) {
+		next.Inheritances = append(next.Inheritances, &snapshotv1.Inheritance{Old: old[:]})
+	}
+	next.Inheritances = slices.DeleteFunc(next.GetInheritances(), func(one *snapshotv1.Inheritance) bool {
+		return hasReported && !hasRow[hex.EncodeToString(one.GetOld())]
+	})
+
+	gains := false
+	for _, one := range next.GetInheritances() {
+		passesOn := isOfOld(one) || bytes.Equal(one.GetHeir(), old[:])
+		if passesOn && !bytes.Equal(one.GetHeir(), heir[:]) {
+			one.Heir = heir[:]
+			gains = true
+		}
+	}
+	if !gains {
+		return nil
+	}
+	return next
+}
+
+// itemToSign lists a document that gets a new body. One that has stopped with its author stays stopped.
+func (s Service) itemToSign(v *document.Version, body proto.Message, note string) host.Item {
+	shown := &customerv1.OffboardingItem{Kind: v.Kind, Name: v.Name, Id: fmt.Sprintf("%s.%s.%d", v.Kind, v.Name, v.Revision), Note: note}
+	if signed.CheckAuthor(v, s.Trust(), time.Now()) != nil {
+		shown.Note = fmt.Sprintf("has stopped; repeat this after warren technicians remove %s --take-over", v.Author)
+		return host.Item{Shown: shown}
+	}
+
+	return host.Item{Shown: shown, End: func(ctx context.Context) error {
+		raw, err := proto.Marshal(body)
+		if err != nil {
+			return err
+		}
+		defer s.SyncNow(ctx)
+		return s.Host.Documents.SignAnew(ctx, &fleetv1.DocumentVersion{Kind: v.Kind, Name: v.Name, Revision: v.Revision, Body: raw})
+	}}
+}
+
+// markHeirs fills in each row's Heir from the signed stores, whatever a controller has put there. It leaves
+// Heir empty for all but admins, who alone read the backups of revoked machines.
+func (s Service) markHeirs(ctx context.Context, rows []*snapshotv1.Row) {
+	_, adminErr := s.Host.Caller.WhoAdmin(ctx)
+	for _, row := range rows {
+		row.Heir = ""
+		store, _ := s.Documents().Store(row.GetStore())
+		if heir, ok := store.HeirOf(row.GetRepository(), s.Trust()); ok && adminErr == nil {
+			row.Heir = heir.ID.String()
+		}
+	}
+}
+
+// ownerOf returns the NodeID of the machine under whose name a row's backups are found.
+func ownerOf(row *snapshotv1.Row) string { return cmp.Or(row.GetHeir(), row.GetNode()) }
+
+// noteOnEarlier says how to reach the newest inherited backups that are older than the chosen row's. A
+// reinstalled machine may have been backed up while it was still empty. It returns "" if there are none.
+func noteOnEarlier(rows []*snapshotv1.Row, chosen *snapshotv1.Row) string {
+	var newest *snapshotv1.Row
+	for _, row := range rows {
+		isEarlier := row.GetHeir() != "" && row.GetNode() != chosen.GetNode() && row.GetLastBackup() < chosen.GetLastBackup()
+		if isEarlier && row.GetLastBackup() > newest.GetLastBackup() {
+			newest = row
+		}
+	}
+	if newest == nil {
+		return ""
+	}
+	return fmt.Sprintf("for the backups of the machine that it has replaced, name %.8s instead, or give --at %s",
+		newest.GetNode(), time.UnixMilli(newest.GetLastBackup()).UTC().Format(time.RFC3339))
+}
