@@ -88,6 +88,7 @@ func All() host.Features {
 		Invites: warrenv1connect.NewInviteServiceClient(local),
 		Nodes:   warrenv1connect.NewNodeServiceClient(local),
 		Search:  fleetv1connect.NewSearchServiceClient(local),
+		Records: warrenv1connect.NewRecordServiceClient(local),
 	}
 	browsersFeature, rooms := browsers.Feature(assist.Needs{
 		Invites:  warrenv1connect.NewInviteServiceClient(local),

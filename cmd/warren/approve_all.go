@@ -28,15 +28,18 @@ func (b *bulkApproval) addTo(a *app, cmd *cobra.Command) {
 	f.BoolVar(&b.all, "all", false, "approve all waiting devices, without comparing their words")
 	f.StringVar(&b.customer, "customer", "", "with --all: only those of the customer with this code")
 	f.StringVar(&b.invite, "invite", "", "with --all: only those that came with this invite")
-	f.BoolVar(&b.dry, "dry-run", false, "with --all: list them, approve none")
+	f.BoolVar(&b.dry, "dry-run", false, "with --all or --replaces: show it, change nothing")
 	_ = cmd.RegisterFlagCompletionFunc("customer", a.completeCustomer) // the flag exists
 }
 
 func (b *bulkApproval) checkArgs(cmd *cobra.Command, args []string) error {
 	flags := cmd.Flags()
+	replaces, _ := flags.GetString("replaces") // the flag exists
 	switch {
-	case !b.all && (flags.Changed("customer") || flags.Changed("invite") || b.dry):
-		return fault.New(fault.Invalid, "--customer, --invite and --dry-run go with --all").Try("warren approve --all --dry-run")
+	case flags.Changed("replaces") && (replaces == "" || b.all || flags.Changed("for")):
+		return fault.New(fault.Invalid, "--replaces needs one machine, and takes neither --all nor --for").Try("warren approve NEW --replaces OLD")
+	case !b.all && (flags.Changed("customer") || flags.Changed("invite") || b.dry && replaces == ""):
+		return fault.New(fault.Invalid, "--customer, --invite and --dry-run go with --all, and --dry-run also with --replaces").Try("warren approve --all --dry-run")
 	case !b.all:
 		return exactArgs("ID")(cmd, args)
 	case len(args) > 0 || flags.Changed("for"):

@@ -127,6 +127,7 @@ func record(p *warrenv1.PendingClaim) string {
 func newApprove(a *app) *cobra.Command {
 	var stay span
 	var bulk bulkApproval
+	var replaces string
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
 		Use:   "approve {ID | --all}",
@@ -146,12 +147,20 @@ devices by invite, and asks whether you expect them. It leaves out technicians,
 gateways, controllers, private machines, and any machine that comes later.
 
 Approving an unconfirmed machine lifts its restrictions. A machine that a
-manager approves gets a name that ends in the customer's code.`,
-		Example: "  warren approve 1a2b3c4d\n  warren approve web-1 --yes\n  warren approve printer-firm --for 4h\n  warren approve --all --customer acme",
+manager approves gets a name that ends in the customer's code.
+
+With --replaces, an admin revokes an old machine of the same customer, and gives
+the new one its name, tags, backups, backup plans, recurring jobs and row in the
+register. The new one may be a member already. If this is interrupted, run it
+again.`,
+		Example: "  warren approve 1a2b3c4d\n  warren approve web-1 --yes\n  warren approve printer-firm --for 4h\n  warren approve pc-2 --replaces pc\n  warren approve --all --customer acme",
 		Args:    bulk.checkArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			if bulk.all {
 				return a.approveAll(ctx, c, bulk)
+			}
+			if replaces != "" {
+				return a.approveReplacing(ctx, c, args[0], replaces, bulk.dry)
 			}
 			if err := checkStay(ctx, c, cmd, stay); err != nil {
 				return err
@@ -203,6 +212,8 @@ manager approves gets a name that ends in the customer's code.`,
 	}
 	cmd.Flags().Var(&stay, "for", "let them in for this long only, such as 4h or 3d")
 	a.completeFlag(cmd, "for", oneOf("1h", "4h", "1d", "7d"))
+	cmd.Flags().StringVar(&replaces, "replaces", "", "the name or ID of the machine whose place it takes")
+	a.completeFlag(cmd, "replaces", devices)
 	bulk.addTo(a, cmd)
 	return cmd
 }

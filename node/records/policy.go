@@ -17,7 +17,7 @@ import (
 // ReplacePolicy signs a text that the caller has checked, in place of a revision, and gives the
 // revision that has it. The mandates follow the customers that the text declares.
 func (e *Editor) ReplacePolicy(ctx context.Context, key ed25519.PrivateKey, text []byte, revision uint64) (uint64, error) {
-	revision, err := e.orderPolicy(ctx, key, text, revision)
+	revision, err := e.orderChangedPolicy(ctx, key, text, revision)
 	if err != nil {
 		return 0, err
 	}
@@ -29,13 +29,28 @@ func (e *Editor) ReplacePolicy(ctx context.Context, key ed25519.PrivateKey, text
 	return revision, nil
 }
 
+// SignPolicyAgain gives the policy a new revision with the same text. Its entry folds the revocations into the log.
+func (e *Editor) SignPolicyAgain(ctx context.Context, key ed25519.PrivateKey) error {
+	now := e.View.Now()
+	_, revision := now.Log.Policy()
+	_, err := e.orderPolicy(ctx, key, now.PolicyText, revision)
+	return err
+}
+
+func (e *Editor) orderChangedPolicy(ctx context.Context, key ed25519.PrivateKey, text []byte, revision uint64) (uint64, error) {
+	if held, inForce := e.View.Now().Log.Policy(); held == sha256.Sum256(text) {
+		return inForce, nil
+	}
+	return e.orderPolicy(ctx, key, text, revision)
+}
+
 func (e *Editor) orderPolicy(ctx context.Context, key ed25519.PrivateKey, text []byte, revision uint64) (uint64, error) {
 	hash := sha256.Sum256(text)
 	const tries = 10
 	for range tries {
 		log := e.View.Now().Log
 		switch held, now := log.Policy(); {
-		case held == hash:
+		case held == hash && now != revision:
 			return now, nil
 		case now != revision:
 			return 0, fault.New(fault.Conflict, "somebody else has replaced the policy in the meantime; it is now at revision %d", now).Try("warren policy show")

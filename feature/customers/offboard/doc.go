@@ -1,4 +1,5 @@
-// Package offboard ends the work for a customer, for a group of machines, or of a technician.
+// Package offboard ends the work for a customer, for a group of machines, or of a technician. It also
+// hands what a machine had over to the machine that replaces it.
 //
 // It does what an admin could do command by command, with that admin's key: through the local
 // services in Needs, and through the kernel's documents and records.

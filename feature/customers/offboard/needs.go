@@ -21,6 +21,7 @@ type Needs struct {
 	Invites Invites
 	Nodes   Nodes
 	Search  Search
+	Records Records
 }
 
 // Jobs is the part of JobService that exports and cancels jobs, and signs them anew.
@@ -51,8 +52,10 @@ type Audit interface {
 	List(context.Context, *warrenv1.ListAuditRequest) (*warrenv1.ListAuditResponse, error)
 }
 
-// Invites is the part of InviteService that lists and revokes invites.
+// Invites is the part of InviteService that lists and revokes invites, and approves a machine.
 type Invites interface {
+	Pending(context.Context, *warrenv1.PendingRequest) (*warrenv1.PendingResponse, error)
+	Approve(context.Context, *warrenv1.ApproveRequest) (*warrenv1.ApproveResponse, error)
 	List(context.Context, *warrenv1.ListInvitesRequest) (*warrenv1.ListInvitesResponse, error)
 	Revoke(context.Context, *warrenv1.RevokeInviteRequest) (*warrenv1.RevokeInviteResponse, error)
 }
@@ -60,6 +63,11 @@ type Invites interface {
 // Nodes is the part of NodeService that revokes one member or technician.
 type Nodes interface {
 	Revoke(context.Context, *warrenv1.RevokeRequest) (*warrenv1.RevokeResponse, error)
+}
+
+// Records is the part of RecordService that gives a machine the name and tags of another.
+type Records interface {
+	Change(context.Context, *warrenv1.ChangeRecordsRequest) (*warrenv1.ChangeRecordsResponse, error)
 }
 
 // Search is the part of SearchService that reads devices, inventories and saved searches.

@@ -1,0 +1,258 @@
+package offboard
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	customerv1 "warren/api/warren/customer/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/trust"
+	"warren/mesh/identity"
+	"warren/node/directory"
+	"warren/node/fault"
+)
+
+// replacement gives a newer machine what an old one had.
+type replacement struct {
+	*admin
+	// While the successor waits, it has what its claim says. old has the name that was last signed for it.
+	old, successor trust.Device
+	// claim is nil if the successor needs no approval.
+	claim *warrenv1.PendingClaim
+	// plan has one function in ends for each item, at the same index.
+	plan plan
+}
+
+// Replace implements OffboardingService.
+func (s service) Replace(ctx context.Context, req *customerv1.ReplaceRequest) (*customerv1.Replacement, error) {
+	a, err := s.asAdmin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := &replacement{admin: a}
+	if err := r.findSuccessor(ctx, req); err != nil {
+		return nil, err
+	}
+	if err := r.findOld(req.GetOld()); err != nil {
+		return nil, err
+	}
+	if err := r.checkPair(); err != nil {
+		return nil, err
+	}
+
+	r.planMembership()
+	essential := len(r.plan.items)
+	if err := cmp.Or(r.planFeatureItems(ctx), r.plan.checkShown(req.GetShown())); err != nil {
+		return nil, err
+	}
+	if !req.GetDryRun() {
+		if err := r.carryOut(ctx, essential); err != nil {
+			return nil, err
+		}
+	}
+
+	out := &customerv1.Replacement{
+		Successor: r.successor.ID.String(), Old: r.old.ID.String(), Name: r.old.Name,
+		Items: r.plan.items, Left: r.plan.kept, Shown: r.plan.digest(),
+	}
+	if member, ok := r.log().Device(r.successor.ID); ok {
+		out.Addresses = directory.Addresses(r.log(), member)
+	}
+	return out, nil
+}
+
+// carryOut stops at a failure among the first essential items. It notes a later one in its item, and goes on.
+func (r *replacement) carryOut(ctx context.Context, essential int) error {
+	for i, it := range r.plan.items {
+		switch err := r.plan.ends[i](ctx); {
+		case err == nil:
+			it.Taken = true
+		case i < essential:
+			return err
+		default:
+			it.Error = fault.Of(err).Error()
+		}
+	}
+	return nil
+}
+
+// findSuccessor finds a machine that waits, or a member. A member is also found by the name that it
+// joined under, so that the same command can be repeated after it was renamed.
+func (r *replacement) findSuccessor(ctx context.Context, req *customerv1.ReplaceRequest) error {
+	word := req.GetSuccessor()
+	waiting, err := r.needs.Invites.Pending(ctx, &warrenv1.PendingRequest{})
+	if err != nil {
+		return err
+	}
+	for _, claim := range waiting.GetPending() {
+		if claim.GetId() == word {
+			r.claim = claim
+		}
+	}
+	if r.claim.GetShown() != req.GetClaimShown() {
+		return fault.New(fault.Conflict, "the request of %.70q has changed since it was shown", word).Try("warren pending")
+	}
+
+	if c := r.claim; c != nil && !c.GetUnconfirmed() {
+		id, err := identity.ParseNodeID(c.GetId())
+		r.successor = trust.Device{
+			ID: id, Name: cmp.Or(c.GetRenamed(), c.GetName()), Roles: []string{c.GetRole()}, Tags: c.GetTags(), Site: c.GetSite(), Customer: c.GetCustomer(),
+			Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED, Sequence: r.log().Len(),
+		}
+		if c.GetOwnership() == "byod" {
+			r.successor.Ownership = warrenv1.Ownership_OWNERSHIP_BYOD
+		}
+		return err
+	}
+
+	r.successor, err = directory.Find(r.log().Unfiltered(), word)
+	found := err == nil
+	if !found {
+		r.successor, found = r.log().FormerlyNamed(word)
+	}
+	if !found || r.successor.Gone() || r.successor.Unconfirmed && r.claim == nil {
+		return fault.New(fault.NotFound, "no machine is waiting or has joined under the name or ID %.70q", word).Try("warren pending")
+	}
+	return nil
+}
+
+// findOld finds a machine other than the successor. A name means the member that has it, or else the
+// machine that joined last among those that left with it.
+func (r *replacement) findOld(word string) (err error) {
+	log := r.log()
+	names := log.Names()
+	lastName := func(id identity.NodeID) string { return names[id][len(names[id])-1] }
+
+	r.old, err = directory.Find(log.Unfiltered(), word)
+	found := err == nil && r.old.ID != r.successor.ID
+	for id := range names {
+		if id == r.successor.ID || lastName(id) != word {
+			continue
+		}
+		if d, _ := log.Device(id); !found || r.old.Revoked && d.Sequence > r.old.Sequence {
+			r.old = d
+			found = true
+		}
+	}
+
+	switch {
+	case found:
+		r.old.Name = lastName(r.old.ID)
+		return nil
+	case err != nil:
+		return err
+	}
+	return fault.New(fault.Invalid, "%s cannot replace itself", r.successor.Name).Try("warren pending, which has the name and ID of the new machine")
+}
+
+// checkPair says why the successor cannot take the old machine's place.
+func (r *replacement) checkPair() error {
+	old, successor := r.old, r.successor
+	for _, d := range []trust.Device{old, successor} {
+		_, hasPerson := r.log().TechnicianOfNode(d.ID)
+		isPlain := d.Role() == trust.RoleDevice || d.Role() == trust.RoleGateway
+		isTemporary := d.Final && !d.Removed
+		if !isPlain || hasPerson || isTemporary || d.Client != nil || d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
+			return fault.New(fault.Invalid, "--replaces is for managed devices and gateways that were let in without an end, and %s is none", d.Name).
+				Try("warren revoke, and warren approve without --replaces")
+		}
+	}
+
+	holder, named := r.log().DeviceByName(old.Name)
+	switch {
+	case identity.CustomerCode(old.Customer) != identity.CustomerCode(successor.Customer):
+		return fault.New(fault.Denied, "a machine cannot replace one of another customer: the old one belongs to %s, and the new one to %s",
+			cmp.Or(old.Customer, "no customer"), cmp.Or(successor.Customer, "no customer")).Try("an invite with the customer of %s", old.Name)
+	case old.IsGateway() != successor.IsGateway(), old.IsGateway() && trust.SiteLabel(old.Site) != trust.SiteLabel(successor.Site):
+		return fault.New(fault.Invalid, "a gateway replaces only a gateway of its own site, and a device only a device").Try("an invite with the role and site of %s", old.Name)
+	case successor.Sequence < old.Sequence:
+		return fault.New(fault.Invalid, "%s has joined before %s, so it cannot replace it", successor.Name, old.Name).Try("warren approve NEW --replaces OLD")
+	case named && !holder.Revoked && holder.ID != old.ID && holder.ID != successor.ID:
+		return fault.New(fault.Conflict, "another member is called %s by now", old.Name).Try("--replaces %s, or rename that member first", holder.ID.Short())
+	}
+	return nil
+}
+
+// planMembership revokes before it approves, since the entry of the approval frees the old name.
+func (r *replacement) planMembership() {
+	if !r.old.Revoked {
+		r.plan.add(&item{Kind: "machine", Name: r.old.Name, Id: r.old.ID.String(), Note: "is revoked for good"}, func(ctx context.Context) error {
+			_, err := r.needs.Nodes.Revoke(ctx, &warrenv1.RevokeRequest{Target: r.old.ID.String(), Reason: "replaced by " + r.successor.ID.String()})
+			return err
+		})
+	}
+	for d := range r.log().Devices() {
+		if d.Client != nil && d.Client.Gateway == r.old.ID && !d.Revoked {
+			r.plan.keep(&item{Kind: "client", Name: d.Name, Id: d.ID.String(), Note: "ends with its gateway; add it again"})
+		}
+	}
+
+	if r.claim != nil {
+		r.plan.add(&item{Kind: "claim", Name: r.claim.GetName(), Id: r.claim.GetId(), Note: "is approved"}, func(ctx context.Context) error {
+			_, err := r.needs.Invites.Approve(ctx, &warrenv1.ApproveRequest{Id: r.claim.GetId(), Shown: r.claim.GetShown()})
+			return err
+		})
+	}
+
+	if edit, words := r.recordEdit(); len(words) > 0 {
+		summary := strings.Join(words, ", ")
+		r.plan.add(&item{Kind: "record", Name: r.old.Name, Id: summary, Note: "gets " + summary}, func(ctx context.Context) error {
+			if err := r.freeOldName(ctx); err != nil {
+				return err
+			}
+			_, err := r.needs.Records.Change(ctx, &warrenv1.ChangeRecordsRequest{Edit: edit})
+			return err
+		})
+	}
+}
+
+// recordEdit returns what the successor's record lacks of the old one's, and the same in words.
+func (r *replacement) recordEdit() (edit *warrenv1.RecordEdit, words []string) {
+	ifLacking := func(field, wanted, has string) *string {
+		if wanted == "" || wanted == has {
+			return nil
+		}
+		words = append(words, field+" "+wanted)
+		return &wanted
+	}
+
+	edit = &warrenv1.RecordEdit{Devices: []string{r.successor.ID.String()}}
+	edit.Name = ifLacking("name", r.old.Name, r.successor.Name)
+	edit.Site = ifLacking("site", r.old.Site, r.successor.Site)
+	edit.Owner = ifLacking("owner", r.old.Owner, r.successor.Owner)
+	for _, tag := range r.old.Tags {
+		if !slices.Contains(r.successor.Tags, tag) {
+			edit.AddTags = append(edit.AddTags, tag)
+			words = append(words, "tag "+tag)
+		}
+	}
+	return edit, words
+}
+
+// freeOldName folds the old machine's revocation into the log, if no entry has done so. That is so
+// where the successor was a member already.
+func (r *replacement) freeOldName(ctx context.Context) error {
+	log := r.view.Now().Log
+	freeNow := log.FreeName(r.old.Name, false)
+	freeAfterAnEntry := log.FreeName(r.old.Name, true)
+	if freeNow == freeAfterAnEntry {
+		return nil
+	}
+	return r.records.SignPolicyAgain(ctx, r.key)
+}
+
+func (r *replacement) planFeatureItems(ctx context.Context) error {
+	for _, f := range r.features {
+		if f.Offboarding.Replaced == nil {
+			continue
+		}
+		items, err := f.Offboarding.Replaced(ctx, r.old, r.successor.ID)
+		if err != nil {
+			return err
+		}
+		r.plan.addFeatureItems(items)
+	}
+	return nil
+}
