@@ -208,15 +208,21 @@ func (d *daemon) become() error {
 	if d.mesh, err = d.member.MeshID(); err != nil {
 		return fault.New(fault.Invalid, "%s: %w", d.cfg.Dir.Path("member"), err)
 	}
+	if !d.member.KeepsLink() { // such a machine gets its key when a controller answers
+		if err := d.readKey(); err != nil {
+			return err
+		}
+	}
+	close(d.founded)
+	return nil
+}
+
+func (d *daemon) readKey() (err error) {
 	d.key, err = d.files.NodeKey()
 	if errors.Is(err, fs.ErrNotExist) {
 		return fault.New(fault.Invalid, "the state folder %s is incomplete: node.key is missing", d.cfg.Dir).Try("restore it from a backup, or warren leave, then join with a new link")
 	}
-	if err != nil {
-		return err
-	}
-	close(d.founded)
-	return nil
+	return err
 }
 
 // local is what the local socket works with.
@@ -275,7 +281,7 @@ func (d *daemon) enrolled(ctx context.Context) error {
 	}
 	d.wrong.Resolve(problem.CannotJoin, problem.Here)
 	d.setMembership(member)
-	return nil
+	return d.readKey()
 }
 
 func (d *daemon) setMembership(m statedir.Member) {

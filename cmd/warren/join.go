@@ -307,11 +307,13 @@ func (a *app) apply(ctx context.Context, h statedir.Files, text string, o joinOp
 
 // wait holds on until the claim is decided, unless told not to.
 func (a *app) wait(ctx context.Context, h statedir.Files, m statedir.Member, o joinOptions) error {
+	out := joinJSON{Name: m.Name, Role: m.Role, Mesh: m.MeshName, MeshID: m.Mesh, State: "pending"}
 	key, err := h.NodeKey()
-	if err != nil {
+	if err == nil {
+		out.ID = key.ID().String()
+	} else if !m.KeepsLink() {
 		return err
 	}
-	out := joinJSON{ID: key.ID().String(), Name: m.Name, Role: m.Role, Mesh: m.MeshName, MeshID: m.Mesh, State: "pending"}
 	if m.Pending != nil && m.Pending.Approval {
 		out.Phrase = m.Pending.Phrase
 		a.say("Waiting for approval. The admin who approves must see the same words:")

@@ -105,7 +105,10 @@ func Greet(ctx context.Context, h statedir.Files, via *webproxy.Proxy, link invi
 	if err := Unclaimed(h); err != nil {
 		return nil, err
 	}
-	key, err := h.EnsureNodeKey()
+	key, err := h.NodeKey()
+	if errors.Is(err, fs.ErrNotExist) {
+		key, err = identity.NewNodeKey() // Claim saves it, so that copies of the folder share no key until then
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -213,6 +216,9 @@ func AsPerson(facts map[string]string, name string) error {
 // words to compare; the claim is on disk and Await finishes it.
 func (a *Application) Claim(ctx context.Context, name string, facts map[string]string, uid int, now time.Time) (statedir.Member, error) {
 	if err := checkName("name", name, "--name NAME"); err != nil {
+		return statedir.Member{}, err
+	}
+	if err := a.files.SaveNodeKey(a.key); err != nil {
 		return statedir.Member{}, err
 	}
 	const tries = 5 // others may take the free one meanwhile
