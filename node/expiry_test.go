@@ -80,3 +80,11 @@ func TestARenewalIsRetriedAndSurvivesARestore(t *testing.T) {
 	s.hq.up()
 	s.hq.succeeds("shell", "gateway", "--", "true")
 }
+
+func TestAClockThatIsAheadLocksNoOlderMemberOut(t *testing.T) {
+	s := newRestoreStory(t)
+	s.at("pc").exe = meshOf(t, format13).exe
+	s.join(s.hq, "pc")
+	s.travel(100, s.hq)
+	until(t, patience, "pc holds the format back", func() bool { return strings.Contains(s.hq.run("approve", "pc").err, "upgrade pc") })
+}

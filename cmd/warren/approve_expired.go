@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"time"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
@@ -15,7 +16,7 @@ func (a *app) renewExpired(ctx context.Context, c *client.Local, word string) er
 		return err
 	}
 	name := printable(r.GetMachine().GetName())
-	a.say("The membership of %s expired at %s. A renewal gives it all its earlier access back.", name, clock(seconds(r.GetExpired())))
+	a.say("The membership of %s expired at %s, and this machine's clock shows %s. A renewal gives it all its earlier access back.", name, clock(seconds(r.GetExpired())), clock(time.Now()))
 	if r.GetOlder() {
 		a.say("warning: %s last ran an older version of warren, which cannot read the renewal; upgrade its package on the machine itself", name)
 	}

@@ -89,7 +89,13 @@ func (s *ControllerService) Follow(ctx context.Context, req *warrenv1.FollowRequ
 	if s.Holds != nil {
 		s.Holds(peer.ID, &warrenv1.NewerRequest{Entries: req.GetEntries(), Head: req.GetHead(), Changes: req.GetChanges(), LastChange: req.GetLastChange()})
 	}
-	member := func() error { return mustBeMember(s.View.Now().Log, peer.ID) }
+	member := func() error {
+		log := s.View.Now().Log
+		if d, _ := log.Device(peer.ID); d.Expired(time.Now()) { // this clock may have jumped since; see view.Cache.Unready
+			s.View.Heard(peer.ID, req.GetFormat(), time.Now())
+		}
+		return mustBeMember(log, peer.ID)
+	}
 	if err := s.Followers.Serve(ctx, peer.ID, req, member, stream.Send); err != nil {
 		return s.lastWord(peer.ID, req, stream, err)
 	}

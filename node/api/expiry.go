@@ -46,7 +46,7 @@ func (s inviteService) RenewExpired(ctx context.Context, req *warrenv1.RenewExpi
 	return out, nil
 }
 
-// findExpired says why a machine cannot be renewed. To approve, each such machine is one that is not found.
+// findExpired says why a machine cannot be renewed. All errors are NotFound, so that approve keeps its exit code.
 func (m *Member) findExpired(word string) (trust.Device, error) {
 	const rejoin = "a new invite, with which it joins under a new identity"
 	d, err := directory.Find(m.log(), word)
@@ -102,11 +102,11 @@ func (m *Member) expiringMembers(now time.Time) (out []problem.Problem) {
 	}
 	if len(expiring) > 0 {
 		names := listOnce(expiring)
-		day := first.Add(trust.RenewalGrace).UTC().Format(time.DateOnly)
+		day := first.UTC().Format(time.DateOnly)
 		out = append(out, problem.Problem{
 			Code: problem.MembersExpiring, Severity: problem.Warning, Args: []string{names, day},
-			Summary: "the membership of " + names + " has not been renewed, and expires from " + day + " on",
-			Hint:    "let each reach a controller before then, with its clock right; afterwards it needs warren approve",
+			Summary: "the membership of " + names + " has not been renewed beyond " + day,
+			Hint:    "let each reach a controller with its clock right; a week after that day it needs warren approve",
 		})
 	}
 	return out

@@ -7,6 +7,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
+	"warren/consensus/trust"
 	"warren/mesh/identity"
 )
 
@@ -116,7 +117,8 @@ func (c *Cache) Unready(format uint32, self identity.NodeID) (older, silent []st
 	defer c.formats.mu.Unlock()
 	for d := range log.Devices() {
 		switch s, said := c.formats.said[d.ID]; {
-		case d.Revoked || d.Client != nil || d.ID == self || d.Ended(time.Now()) || d.Expired(time.Now()):
+		case d.Revoked || d.Client != nil || d.ID == self || d.Ended(time.Now()):
+		case d.Expired(time.Now()) && !c.disputesExpiry(d, s):
 		case !said:
 			silent = append(silent, d.Name)
 		case s.format < format:
@@ -124,6 +126,13 @@ func (c *Cache) Unready(format uint32, self identity.NodeID) (older, silent []st
 		}
 	}
 	return older, silent
+}
+
+// disputesExpiry tells that a machine was heard after its expiry, and has signed nothing that late
+// itself. It may then be this machine's clock that is ahead.
+func (c *Cache) disputesExpiry(d trust.Device, s saidFormat) bool {
+	stated, known := c.Facts().Endpoints(d.ID)
+	return d.Expired(time.UnixMilli(s.time)) && known && !d.Expired(stated.Time)
 }
 
 // Needs is the oldest format with which a member can read the log and the policy. It is 0

@@ -48,7 +48,7 @@ export const problems: Problems = {
 	"record-too-early": (day) => [`Die Uhr dieses Geräts geht falsch: Seine Mitgliedschaft beginnt erst am ${day}`, "Stellen Sie die Uhr."],
 	"record-ends": (day, last) => [`Die Mitgliedschaft dieses Geräts läuft am ${day} ab`, `Sie wird verlängert, sobald ein Controller antwortet. Sonst verlässt das Gerät das Mesh am ${last}.`],
 	"record-ended": (day) => [`Die Mitgliedschaft dieses Geräts ist am ${day} abgelaufen`, "Prüfen Sie seine Uhr. Geht sie richtig, verlängert ein Admin mit warren approve."],
-	"members-expiring": (names, day) => [`Die Mitgliedschaft von ${names} läuft ab dem ${day} ab`, "Lassen Sie jedes Gerät vorher mit richtig gestellter Uhr einen Controller erreichen."],
+	"members-expiring": (names, day) => [`Die Mitgliedschaft von ${names} ist nur bis zum ${day} verlängert`, "Lassen Sie jedes Gerät spätestens eine Woche danach mit richtig gestellter Uhr einen Controller erreichen."],
 	"members-expired": (names, first) => [`Die Mitgliedschaft von ${names} ist abgelaufen`, `Geht die Uhr hier richtig, verlängern Sie sie mit warren approve ${first}, oder sperren Sie das Gerät, wenn es weg ist.`],
 	"no-console": ["Ein anderes Programm belegt den Port der Konsole", "Starten Sie warren mit einem anderen Port neu: warren up --console localhost:PORT."],
 	"disk-full": (why) => [`Auf diesem Gerät lassen sich keine Änderungen speichern: ${why}`, "Es arbeitet weiter, vergisst aber alles Neue beim nächsten Neustart. Schaffen Sie Speicherplatz, oder machen Sie das Laufwerk beschreibbar."],

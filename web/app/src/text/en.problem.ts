@@ -52,7 +52,7 @@ export const problems = {
 	"record-too-early": (day) => [`The clock of this machine is wrong: its membership only starts on ${day}`, "Set the clock."],
 	"record-ends": (day, last) => [`This machine's membership expires on ${day}`, `It is renewed as soon as a controller answers. Otherwise the machine leaves the mesh on ${last}.`],
 	"record-ended": (day) => [`This machine's membership expired on ${day}`, "Check its clock. If that is right, an admin renews it with warren approve."],
-	"members-expiring": (names, day) => [`The membership of ${names} expires from ${day} on`, "Let each reach a controller before then, with its clock right."],
+	"members-expiring": (names, day) => [`The membership of ${names} has not been renewed beyond ${day}`, "Let each reach a controller within a week of that day, with its clock right."],
 	"members-expired": (names, first) => [`The membership of ${names} has expired`, `If this machine's clock is right, renew it with warren approve ${first}, or revoke it if it is gone.`],
 	"no-console": ["Another program is using the console's port", "Restart the node with another port: warren up --console localhost:PORT."],
 	"disk-full": (why) => [`Changes cannot be saved on this machine: ${why}`, "It keeps working, but forgets anything new when it restarts. Free some disk space, or make the disk writable."],
