@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	customerv1 "warren/api/warren/customer/v1"
+	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -37,6 +38,9 @@ func (a *app) approveReplacing(ctx context.Context, c *client.Local, successor, 
 
 	a.sayItems(fmt.Sprintf("%.8s takes the place of %s (%.8s):", preview.GetSuccessor(), printable(preview.GetName()), preview.GetOld()), preview.GetItems())
 	a.sayItems("These are not handed over:", preview.GetLeft())
+	if d, _ := c.Node.Device(ctx, &warrenv1.DeviceRequest{Device: preview.GetOld()}); d.GetDevice().GetOnline() {
+		a.say("warning: the old machine is online, and will be shut out. Check that you have named the right one.")
+	}
 	if dry || len(preview.GetItems()) == 0 {
 		return a.finishReplacement(preview, dry)
 	}
