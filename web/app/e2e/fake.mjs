@@ -10,7 +10,7 @@ function text(w, field, value) {
 	w.tag(field, LEN).string(value);
 }
 
-function device({ id, name, tags, site, customer, online, path }) {
+function device({ id, name, tags, site, customer, online, path, state = "" }) {
 	const w = new BinaryWriter();
 	text(w, 1, id);
 	text(w, 2, name);
@@ -28,6 +28,7 @@ function device({ id, name, tags, site, customer, online, path }) {
 	const p = new BinaryWriter();
 	text(p, 1, path);
 	w.tag(15, LEN).bytes(p.finish());
+	text(w, 16, state);
 	return w.finish();
 }
 
@@ -138,6 +139,13 @@ export async function fakeSites(page, count, hosts) {
 async function append(page, call, w) {
 	const more = w.finish();
 	await page.route(`**/${call}`, async (r) => r.fulfill({ contentType: "application/proto", body: Buffer.concat([await (await r.fetch()).body(), more]) }));
+}
+
+/** Adds a machine whose membership has expired. */
+export async function fakeExpired(page, name) {
+	const expired = device({ id: idOf(1), name, tags: [], site: "", customer: "", path: "none", state: "expired" });
+	await append(page, "warren.v1.NodeService/Devices", new BinaryWriter().tag(1, LEN).bytes(expired));
+	await page.route("**/warren.v1.ConsoleService/Watch", (r) => r.abort());
 }
 
 /** Gives every device so many more ports. */

@@ -67,6 +67,13 @@ test("a customer has the problems of their own machines and of the mesh", () => 
 	expect(of("globex", [{ name: "globex/Lyon", label: "globex-lyon" }])).toEqual(["devices-offline 2 g1, g2", "controller-down", "copied", "site-unreachable globex/Lyon"]);
 });
 
+test("a customer's overview names only their own expired machines", () => {
+	const members = [machine("a1", "acme", { state: "expired" }), machine("g1", "globex", { state: "expired" }), machine("guest", "initech", { state: "expired", final: true })];
+	const problems = [create(ProblemSchema, { code: "members-expired", args: ["a1, g1", "a1"] })];
+	expect(problemsOf(problems, "globex", members, []).map((p) => p.args)).toEqual([["g1", "g1"]]);
+	expect(problemsOf(problems, "initech", members, [])).toEqual([]);
+});
+
 test("a site belongs to the customer of its gateways, or else of all its members", () => {
 	const customerOf = customerOfSites([machine("gw", "acme", { site: "Paris" }), machine("g1", "globex", { site: "Paris" }), machine("g2", "globex", { site: "Lyon" }), machine("hq", "", { site: "Paris" })]);
 	const sites = [{ name: "Paris", gateways: [{ id: "gw" }] }, { name: "Paris" }, { name: "Lyon" }, { name: "acme/Depot" }];

@@ -17,6 +17,7 @@ test.each([
 	["offline offline", "offline"],
 	["offline unknown", "unknown"],
 	["offline no-access", "no-access"],
+	["offline expired", "expired"],
 	["of-a-later-version", "unknown"],
 ])("a site whose gateways are %s is %s", (states, health) => {
 	expect(healthOf(site({ gateways: states.split(" ").map((state) => ({ state })) }))).toBe(health);

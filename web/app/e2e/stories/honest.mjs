@@ -1,4 +1,5 @@
 // The console says what is so: what is wrong first, and a green tick only where nothing is.
+import { fakeExpired } from "../fake.mjs";
 import { joined } from "../screen.mjs";
 import { assert, desktop, finding, navigate, phone, until, visible } from "../story.mjs";
 
@@ -34,6 +35,17 @@ export const honest = {
 		}
 		await s.go(page, "#/overview");
 		await headline(page).getByText("kiosk-2 is offline").waitFor({ state: "detached", timeout: 90_000 });
+	},
+
+	async renewal(s) {
+		const name = "spare-laptop-from-the-drawer-in-the-second-floor-office";
+		const page = await s.enter();
+		await fakeExpired(page, name);
+		await page.reload();
+		await s.go(page, `#/devices/${name}/facts`);
+		await visible(page, `warren approve ${name}`);
+		await s.show(page, "device-expired");
+		assert((await page.getByText("No grant in the policy").count()) === 0, "the page blames the policy");
 	},
 
 	async outage(s) {

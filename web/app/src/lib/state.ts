@@ -2,7 +2,7 @@ import type { Device } from "../gen/local_pb";
 import type { Text } from "../text";
 import type { Tone } from "../ui/parts";
 
-type Seen = Pick<Device, "online" | "revoked" | "state"> & Partial<Pick<Device, "role" | "asleep" | "mayBeOff" | "removed">>;
+type Seen = Pick<Device, "online" | "revoked" | "state"> & Partial<Pick<Device, "role" | "asleep" | "mayBeOff" | "removed" | "final">>;
 export type State = keyof Text["state"];
 
 /** How a machine is, as seen from this node; one of an older version knows two states. */
@@ -25,6 +25,9 @@ export function stateOf(d: Seen): State {
 	}
 }
 
+/** The membership has expired although nobody has ended it, so an admin can renew it. */
+export const needsRenewal = (d: Seen): boolean => stateOf(d) === "expired" && !d.final && d.role !== "client";
+
 /** The state as people read it. A machine that sleeps is offline to everything else. */
 export const stateWord = (d: Seen, t: Text): string => (d.removed && !d.revoked ? t.state.removed : t.state[d.asleep && stateOf(d) === "offline" ? "asleep" : stateOf(d)]);
 
@@ -37,6 +40,8 @@ export function toneOf(d: Seen & Pick<Device, "role">): Tone {
 			return "bad";
 		case "offline":
 			return d.mayBeOff ? "off" : "bad";
+		case "expired":
+			return needsRenewal(d) ? "warn" : "off";
 		case "unknown":
 			return d.role === "agentless" ? "warn" : "off";
 		default:

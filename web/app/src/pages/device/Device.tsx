@@ -18,7 +18,7 @@ import { managesDevice } from "../../lib/manages";
 import { deviceOf } from "../../lib/named";
 import { go, href, hrefWith } from "../../lib/router";
 import { useLanguage } from "../../lib/settings";
-import { stateOf, stateWord, toneOf } from "../../lib/state";
+import { needsRenewal, stateOf, stateWord, toneOf } from "../../lib/state";
 import { bytes, dayOf, millis, whenMs } from "../../lib/time";
 import { allows } from "../../site/model";
 import { addTab, openTerminal } from "../../term/tabs";
@@ -39,6 +39,7 @@ import { Waiting } from "../../ui/Waiting";
 import { Desktop } from "../devices/page";
 import { Changes } from "./Changes";
 import { ClientTunnel } from "./ClientTunnel";
+import { Expired } from "./Expired";
 import { Health } from "./Health";
 import { History } from "./History";
 import { InRegister } from "./InRegister";
@@ -179,7 +180,8 @@ function Page({ device: d, wanted }: { device: DeviceRow; wanted: string | undef
 					)
 				}
 			/>
-			{works && remote && !d.revoked && (d.ownership === "byod" || (mineKnown && !shell && !screen && !may("files", "forward", "run"))) && <NoAccess device={d} />}
+			{needsRenewal(d) && <Expired device={d} />}
+			{works && remote && !d.revoked && state !== "expired" && (d.ownership === "byod" || (mineKnown && !shell && !screen && !may("files", "forward", "run"))) && <NoAccess device={d} />}
 			{d.unconfirmed && !d.revoked && !d.removed && <Unconfirmed />}
 			{client && <Note>{t.clients.what}</Note>}
 			{monitoring.length > 1 && <RunsOn member={d} />}
@@ -272,7 +274,7 @@ function Facts({ device: d }: { device: DeviceRow }): ReactElement {
 				<dt>{t.device.joined}</dt>
 				<dd>{whenMs(Number(d.joined) * 1000, language)}</dd>
 				<dt>{client || d.final ? t.invites.ends : t.device.expires}</dt>
-				<dd>{expires <= 0 ? t.common.never : client || d.final ? whenMs(expires, language) : t.device.renews(dayOf(expires, language))}</dd>
+				<dd>{expires <= 0 ? t.common.never : client || d.final ? whenMs(expires, language) : t.device[needsRenewal(d) ? "expiredOn" : "renews"](dayOf(expires, language))}</dd>
 			</dl>
 		</Card>
 	);

@@ -9,7 +9,7 @@ import { useAlertsOf, useCoverageOf, useListedOf, useDeviceSetSourcesOf, useSite
 import { useDevices, useWhoami } from "../../api/queries";
 import { line } from "../../api/watch";
 import type { StatusResponse } from "../../gen/local_pb";
-import { stateOf } from "../../lib/state";
+import { needsRenewal, stateOf } from "../../lib/state";
 import { useStore } from "../../lib/store";
 import { Icon } from "../../ui/Icon";
 import { More } from "../../ui/More";
@@ -55,7 +55,7 @@ export function Headline({ status, at, customer, level: Heading = "h1" }: { stat
 		if (customer !== "" && devices.length + setSources.length === 0) {
 			return { tone: "off", what: t.overview.noMachines };
 		}
-		if (customer !== "" && !caveat && devices.some((d) => ["unknown", "not-asked"].includes(stateOf(d)))) {
+		if (customer !== "" && !caveat && devices.some((d) => needsRenewal(d) || ["unknown", "not-asked"].includes(stateOf(d)))) {
 			return { tone: "off", what: t.overview.notKnown, next };
 		}
 		return caveat ? { tone: "off", ...caveat } : { tone: "ok", what: t.overview.healthy, next: `${t.alerts.none}. ${next}` };

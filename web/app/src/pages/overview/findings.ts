@@ -8,7 +8,7 @@ import type { Site } from "../../gen/site_pb";
 import { customerCode, distinctCustomers, shortSite } from "../../lib/customer";
 import { outageIn } from "../../lib/outage";
 import { href, hrefWith } from "../../lib/router";
-import { stateOf, toneOf } from "../../lib/state";
+import { needsRenewal, stateOf, toneOf } from "../../lib/state";
 import type { Text } from "../../text";
 import { alertWords, isDown } from "../../text/alert";
 import { problemWords } from "../../text/problem";
@@ -45,6 +45,11 @@ export function problemsOf(problems: Problem[], code: string, members: Device[],
 				const names = members.filter((d) => customerOf.get(d.name) === code && stateOf(d) === "offline" && toneOf(d) === "bad").map((d) => d.name);
 				const [target = ""] = names;
 				return names.length > 1 ? { ...p, args: [String(names.length), names.slice(0, 3).join(", ")] } : target === "" ? [] : { ...p, code: "device-offline", target, args: [target] };
+			}
+			case "members-expired": {
+				const names = members.filter((d) => customerOf.get(d.name) === code && needsRenewal(d)).map((d) => d.name);
+				const [first] = names;
+				return first === undefined ? [] : { ...p, args: [names.slice(0, 3).join(", ") + (names.length > 3 ? ", …" : ""), first] };
 			}
 			case "site-unreachable":
 			case "gateway-failed-over":

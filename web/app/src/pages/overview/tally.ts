@@ -2,7 +2,7 @@ import { isOfSource, type DeviceSetSource } from "../../agentless/model";
 import type { Alert } from "../../gen/alert_pb";
 import type { Device } from "../../gen/local_pb";
 import { customerCode } from "../../lib/customer";
-import { stateOf } from "../../lib/state";
+import { needsRenewal, stateOf } from "../../lib/state";
 
 /** The machines of one site or customer. */
 export interface Tally {
@@ -34,7 +34,7 @@ export function tally(devices: Device[], by: "site" | "customer", alerting: Read
 		g.machines++;
 		g.online += Number(state === "online");
 		g.offline += Number(state === "offline");
-		g.unknown += Number(state === "unknown");
+		g.unknown += Number(state === "unknown" || needsRenewal(d));
 		g.alerting += Number(alerting.has(d.id));
 		g.accessible += Number(state !== "no-access");
 		g.hidden += Number(hidden.has(d.id));
