@@ -22,6 +22,9 @@ import (
 // been up before, until it takes it for offline.
 const unheard = 40 * time.Second
 
+// expiredSilence is how long an expired machine may go without a report until it counts as offline.
+const expiredSilence = 5 * time.Minute
+
 // Presence is read again for each request, but in a large roster only after a pause of restForFew
 // for every fewMachines machines.
 const fewMachines, restForFew = 100, 20 * time.Millisecond
@@ -70,6 +73,14 @@ type row struct {
 	at int
 	// awaited is since when this controller has waited to hear of it, or zero.
 	awaited time.Time
+	// recordEnds is zero for a record without an end.
+	recordEnds time.Time
+}
+
+// reportsWhileExpired tells that a machine is running, but has lost the tunnels by which gossip would hear it.
+func (row *row) reportsWhileExpired(m *Mesh, now time.Time) bool {
+	expired := !row.recordEnds.IsZero() && now.Sub(row.recordEnds) >= trust.RenewalGrace
+	return expired && now.Sub(m.LastSeen(row.id.String())) < expiredSilence
 }
 
 // next gives the last roster again if nothing has changed. moved has the addresses that machines
@@ -137,7 +148,7 @@ func (r *rosters) list(m Mesh, now time.Time) []*fleetv1.Machine {
 		if d.Final && (r.until.IsZero() || d.NotAfter.Before(r.until)) {
 			r.until = d.NotAfter
 		}
-		next, machine := row{id: d.ID, at: len(machines)}, machineOf(d)
+		next, machine := row{id: d.ID, at: len(machines), recordEnds: d.NotAfter}, machineOf(d)
 		machine.Moves = r.moves.of(d.ID, m)
 		if i, known := slices.BinarySearchFunc(r.rows, next, byID); known {
 			was := r.last.GetMachines()[r.rows[i].at]
@@ -217,7 +228,7 @@ func (r *rosters) presence(row *row, was *fleetv1.Machine, heard *gossip.Member,
 	case row.id == r.self && heard.Since.IsZero():
 		row.awaited = cmp.Or(awaited, now)
 		return fleetv1.Presence_PRESENCE_ONLINE, row.awaited.UnixMilli()
-	case m.Overloaded && !wasOffline && !heard.Asleep():
+	case m.Overloaded && !wasOffline && !heard.Asleep(), row.reportsWhileExpired(m, now):
 		return fleetv1.Presence_PRESENCE_UNSPECIFIED, 0
 	case !heard.Since.IsZero():
 		return fleetv1.Presence_PRESENCE_OFFLINE, heard.Since.UnixMilli()

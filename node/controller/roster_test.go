@@ -99,6 +99,21 @@ func TestSilenceAfterAStartIsUnknownAtFirst(t *testing.T) {
 	})
 }
 
+func TestAnExpiredMachineIsNotDownWhileItReports(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 2)
+		w.hear(2, offline)
+		w.lastSeen = time.Now()
+		w.expect(0, unknown, offline)
+
+		d, _ := w.mesh.View.Log.Device(w.id(2))
+		w.expect(time.Until(d.NotAfter)+trust.RenewalGrace, unknown, offline)
+		w.lastSeen = time.Now()
+		w.expect(time.Second, unknown, unknown)
+		w.expect(expiredSilence, unknown, offline)
+	})
+}
+
 func TestAnOverloadedControllerCallsNobodyNewlyOffline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 7)
