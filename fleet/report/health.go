@@ -155,7 +155,7 @@ func verdict(hit *fleetv1.SearchHit, firing []*fleetv1.Alert, evaluated int64, n
 		return "critical"
 	case slices.ContainsFunc(firing, func(a *fleetv1.Alert) bool { return a.GetSeverity() != "info" }):
 		return "warning"
-	case agentless(hit) && !hit.GetRecord().GetOnline():
+	case agentless(hit) && !hit.GetRecord().GetOnline(), hit.GetRecord().GetState() == "expired":
 		return "unknown"
 	case now.Sub(time.UnixMilli(evaluated)) > staleAfter, evaluated-hit.GetSummary().GetReadings().GetTime() > staleAfter.Milliseconds():
 		return "unknown"

@@ -127,6 +127,11 @@ func TestHealthSaysWhatIsWaiting(t *testing.T) {
 	if got := verdict(f.add("unchecked"), nil, noon.Add(-time.Hour).UnixMilli(), noon); got != "unknown" {
 		t.Errorf("an hour after the rules were last evaluated, a machine is %s", got)
 	}
+	expired := f.add("expired")
+	expired.Record.State = "expired"
+	if got := verdict(expired, nil, noon.UnixMilli(), noon); got != "unknown" {
+		t.Errorf("an expired machine that still reports is %s", got)
+	}
 }
 
 func TestAvailabilityStartsWhenTheFirstMachineJoined(t *testing.T) {
