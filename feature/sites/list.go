@@ -96,6 +96,12 @@ func newSiteIndex(log trust.Shown, p *policy.Policy, self identity.NodeID) siteI
 			x.members[label]++
 		}
 	}
+	for d := range log.DevicesByID() {
+		if d.IsGateway() && d.Expired(time.Now()) {
+			label := trust.SiteLabel(d.Site)
+			x.names[label] = cmp.Or(x.names[label], d.Site)
+		}
+	}
 	return x
 }
 
@@ -177,6 +183,10 @@ func (st *Sites) askGateways(ctx context.Context, log trust.Shown, sites []*gate
 
 // askGateway fills in out, and gives what the gateway states of its networks.
 func (st *Sites) askGateway(ctx context.Context, seen presence.Sight, d trust.Device, out *gatewayv1.Gateway) map[string]gatewayv1.Reach {
+	if d.Expired(time.Now()) {
+		out.State = presence.StateExpired
+		return nil
+	}
 	if !seen.Meets(d.ID) {
 		out.State = presence.StateNoAccess
 		return nil
