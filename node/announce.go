@@ -59,6 +59,14 @@ func (m *member) announce(ctx context.Context) error {
 	}
 }
 
+// announceAgain has the endpoints signed anew, although they have not changed.
+func (m *member) announceAgain() {
+	select {
+	case m.repeat <- struct{}{}:
+	default: // it is under way
+	}
+}
+
 // where is what this machine states of its place, and whether that is news.
 func (m *member) where(addresses []netip.AddrPort) (identity.Endpoints, bool) {
 	held, ok := m.view.Facts().Endpoints(m.key.ID())

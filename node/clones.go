@@ -55,10 +55,7 @@ func (m *member) watchClones(ctx context.Context) error {
 		case <-changed:
 		case <-repeat:
 			repeat = nil
-			select {
-			case m.repeat <- struct{}{}:
-			default: // it is under way
-			}
+			m.announceAgain()
 		}
 	}
 }

@@ -15,7 +15,8 @@ func TestAnExpiredMachineComesBack(t *testing.T) {
 	s := newRestoreStory(t)
 	old := meshOf(t, format13).exe
 	s.at("drawer").exe = old
-	s.join(s.hq, "drawer").stop()
+	drawer := s.join(s.hq, "drawer")
+	drawer.stop()
 	laptop := s.join(s.hq, "laptop")
 	anna := s.join(s.hq, "anna", "--role", "technician", "--admin")
 	s.join(s.hq, "stolen").stop()
@@ -49,16 +50,59 @@ func TestAnExpiredMachineComesBack(t *testing.T) {
 		t.Error("a refusal or approve --all has renewed the laptop")
 	}
 
+	drawer.exe = older.exe // it is back, and must not hold the others up
+	drawer.up()
+	s.applyPolicy("the drawer is in contact", drawer)
 	older.restartAs(s.hq.exe)
 	s.hq.succeeds("approve", "laptop", "--yes")
 	s.hq.succeeds("shell", "laptop", "--", "true")
 	s.hq.says("upgrade its package", "approve", "drawer", "--yes")
+	drawer.restartAs(s.hq.exe)
+	s.hq.succeeds("shell", "drawer", "--", "true")
 
 	anna.exe = s.hq.exe
 	anna.up()
 	anna.succeeds("approve", "anna", "--yes")
 	anna.succeeds("shell", "laptop", "--", "true")
 	anna.succeeds("audit", "verify")
+}
+
+// The renewals also survive the restore of a backup in which both are expired.
+func TestAGatewayComesBackAfterTheSummerWithItsClients(t *testing.T) {
+	s := newRestoreStory(t)
+	gateway := s.join(s.hq, "gateway", "--role", "gateway", "--site", "School")
+	s.hq.succeeds("gateway", "clients", "add", "phone", "--endpoint", "127.0.0.1:51820")
+	gateway.stop()
+	gateway.exe = s.travel(100, s.hq)
+	gateway.up()
+	s.hq.prints("expired", "gateway", "sites")
+	s.hq.prints("expired", "gateway", "clients")
+	s.hq.leads()
+	s.backUp()
+
+	s.hq.succeeds("approve", "gateway", "--yes")
+	s.hq.prints(`"ready"`, "gateway", "sites", "--json")
+	s.restore()
+	s.hq.up()
+	s.hq.prints(`"ready"`, "gateway", "sites", "--json")
+	s.hq.prints(`"never"`, "gateway", "clients", "--json")
+}
+
+func TestAnExpiredMachineComesBackToItsControllersSuccessor(t *testing.T) {
+	s := newRestoreStory(t)
+	pc := s.join(s.hq, "pc")
+	pc.stop()
+	anna, successor := s.replaceController()
+	successor.stop()
+	successor.port = s.hq.port
+	successor.exe = s.travel(200, anna)
+	successor.up()
+	pc.exe = successor.exe
+	pc.up()
+
+	anna.succeeds("approve", "anna", "--yes")
+	anna.succeeds("approve", "pc", "--yes")
+	anna.succeeds("shell", "pc", "--", "true")
 }
 
 // The gateway renews when its controller comes late, and a restore of the older backup keeps that.
@@ -79,6 +123,20 @@ func TestARenewalIsRetriedAndSurvivesARestore(t *testing.T) {
 	s.restore()
 	s.hq.up()
 	s.hq.succeeds("shell", "gateway", "--", "true")
+}
+
+// No machine has new addresses here, so none has another reason to sign the time.
+func TestAnOlderMachineThatHasExpiredTooBlocksNoRenewal(t *testing.T) {
+	s := newRestoreStory(t)
+	s.at("older").exe = meshOf(t, format13).exe
+	older := s.join(s.hq, "older")
+	laptop := s.join(s.hq, "laptop")
+	older.stop()
+	s.travel(100, s.hq, laptop)
+	older.exe = s.shiftedProgram(older.exe, 100*oneDay)
+	older.up()
+	s.applyPolicy("the older machine is in contact", older)
+	s.hq.succeeds("approve", "laptop", "--yes")
 }
 
 func TestAClockThatIsAheadLocksNoOlderMemberOut(t *testing.T) {

@@ -32,6 +32,7 @@ func (m *member) renew(ctx context.Context) error {
 			pause = backoff.Next()
 		}
 		m.renewClients(ctx)
+		m.stateTimeIfExpired()
 
 		if !retry.PauseOrWake(ctx, retry.Jitter(pause), contact) {
 			return nil
@@ -49,6 +50,16 @@ func (m *member) renewOwnRecord(ctx context.Context) error {
 		return nil
 	}
 	return m.renewRecord(ctx, m.key)
+}
+
+// stateTimeIfExpired signs this machine's endpoints anew. Their time shows a controller that the expiry
+// does not come from its own clock; see view.Cache.Unready.
+func (m *member) stateTimeIfExpired() {
+	self, _ := m.view.Now().Log.Device(m.key.ID())
+	stated, _ := m.view.Facts().Endpoints(self.ID)
+	if self.Expired(time.Now()) && time.Since(stated.Time) > renewEvery {
+		m.announceAgain()
+	}
 }
 
 // renewClients stays well below the rate at which a controller takes a member's calls.

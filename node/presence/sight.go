@@ -17,7 +17,7 @@ const (
 	StateNotAsked = "not-asked" // nobody has asked since this node started
 	StateUnknown  = "unknown"   // this node reaches nobody, so silence says nothing
 	StateRevoked  = "revoked"   // it is no member any more
-	StateExpired  = "expired"   // it was let in for a time, which is up
+	StateExpired  = "expired"   // its time is up, or its record was not renewed
 )
 
 // Sight is what this node knows of the others at one moment, without asking.

@@ -44,8 +44,8 @@ const (
 	WaitsForApproval   Code = "waits-for-approval"
 	Revoked            Code = "revoked"
 	TechnicianRevoked  Code = "technician-revoked" // name
-	MembersExpiring Code = "members-expiring" // names, the first day
-	MembersExpired Code = "members-expired" // names, one of them
+	MembersExpiring    Code = "members-expiring"   // names, the first day
+	MembersExpired     Code = "members-expired"    // names, one of them
 	RecordTooEarly     Code = "record-too-early"   // day it begins
 	RecordEnds         Code = "record-ends"        // day it ends, day it leaves
 	RecordEnded        Code = "record-ended"       // day it ended

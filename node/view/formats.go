@@ -110,15 +110,18 @@ func (c *Cache) WatchFormats() <-chan struct{} {
 
 // Unready names the members, other than self, that have said an older format, and those that
 // have never said any. Stock WireGuard clients read nothing, and do not count. Nor do expired
-// machines, which nobody can upgrade from afar.
+// machines, which nobody can upgrade from afar. For one that is in contact, a second clock has to agree
+// that it has expired: that of the controller which has heard it, or that of any other member.
 func (c *Cache) Unready(format uint32, self identity.NodeID) (older, silent []string) {
 	log := c.Now().Log
+	witnessed := sync.OnceValue(func() time.Time { return c.latestTimeOfOthers(log, self) })
 	c.formats.mu.Lock()
 	defer c.formats.mu.Unlock()
 	for d := range log.Devices() {
 		switch s, said := c.formats.said[d.ID]; {
 		case d.Revoked || d.Client != nil || d.ID == self || d.Ended(time.Now()):
-		case d.Expired(time.Now()) && !c.disputesExpiry(d, s):
+		case d.Expired(time.Now()) && !d.Expired(time.UnixMilli(s.time)): // it has not been heard since
+		case d.Expired(time.Now()) && (!log.IsController(self) || d.Expired(witnessed())):
 		case !said:
 			silent = append(silent, d.Name)
 		case s.format < format:
@@ -128,11 +131,14 @@ func (c *Cache) Unready(format uint32, self identity.NodeID) (older, silent []st
 	return older, silent
 }
 
-// disputesExpiry tells that a machine was heard after its expiry, and has signed nothing that late
-// itself. It may then be this machine's clock that is ahead.
-func (c *Cache) disputesExpiry(d trust.Device, s saidFormat) bool {
-	stated, known := c.Facts().Endpoints(d.ID)
-	return d.Expired(time.UnixMilli(s.time)) && known && !d.Expired(stated.Time)
+// latestTimeOfOthers returns the latest time at which a member other than self has signed its endpoints.
+func (c *Cache) latestTimeOfOthers(log *trust.Log, self identity.NodeID) (latest time.Time) {
+	for d := range log.DevicesByID() {
+		if stated, _ := c.Facts().Endpoints(d.ID); d.ID != self && !d.Gone() && stated.Time.After(latest) {
+			latest = stated.Time
+		}
+	}
+	return latest
 }
 
 // Needs is the oldest format with which a member can read the log and the policy. It is 0
