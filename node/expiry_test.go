@@ -35,7 +35,8 @@ func TestAnExpiredMachineComesBack(t *testing.T) {
 	s.hq.refused(3, "approve laptop", "shell", "laptop", "--", "true")
 	s.hq.prints(`"expired"`, "device", "laptop", "--json")
 	s.hq.says("laptop", "pending")
-	if said := laptop.run("doctor").String(); !strings.Contains(said, "approve laptop") || strings.Contains(said, " leave") || strings.Contains(said, "outgoing UDP") {
+	s.hq.says("can connect to no other", "peers")
+	if said := laptop.run("doctor").String(); !strings.Contains(said, "warren approve laptop") || strings.Contains(said, " leave") || strings.Contains(said, "outgoing UDP") {
 		t.Errorf("doctor gives the wrong advice: %s", said)
 	}
 

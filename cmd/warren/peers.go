@@ -57,7 +57,7 @@ with the reason.`,
 				})
 			}
 			if len(rows) == 0 {
-				a.say("There are no other machines yet. Invite one with warren invite")
+				a.sayNoPeers(ctx, c)
 				return nil
 			}
 			return a.table([]string{"NAME", "ROLE", "ADDRESS", "STATE", "PATH", "RECEIVED / SENT"}, rows)
@@ -128,4 +128,12 @@ func shortest(list []string) string {
 		}
 	}
 	return out
+}
+
+func (a *app) sayNoPeers(ctx context.Context, c *client.Local) {
+	if all, err := c.Node.Devices(ctx, &warrenv1.DevicesRequest{}); err == nil && len(all.GetDevices()) <= 1 {
+		a.say("There are no other machines yet. Invite one with warren invite")
+		return
+	}
+	a.say("This machine can connect to no other. For their states: %s devices", a.self())
 }

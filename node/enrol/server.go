@@ -228,7 +228,7 @@ func (s *Server) taken(row state.InviteRow, claim invite.Claim) error {
 	log := s.view().Log()
 	if dev, ok := log.DeviceByName(claim.Name); ok && !dev.Revoked && dev.ID != claim.Node {
 		return fault.New(fault.Conflict, "the mesh already has a machine named %q", claim.Name).
-			Try("--name NAME; if this machine takes its place, an admin then gives it the name with warren approve NAME --replaces %s", claim.Name).
+			Try("--name NAME; if this machine takes its place, then run on an admin's machine: warren approve NAME --replaces %s", claim.Name).
 			Says(fault.NameTaken, claim.Name, log.FreeName(claim.Name, row.Invite.Approval))
 	}
 	t, known := log.TechnicianByName(claim.Name)

@@ -141,5 +141,5 @@ const AppointAdmin = "warren technicians recover NAME --recovery-key FILE"
 
 // RenewHint is the hint for a machine whose membership has expired by the reader's clock.
 func RenewHint(machine string) string {
-	return "check this machine's clock first; if it is right, an admin renews the membership with warren approve " + machine
+	return "check this machine's clock first; if it is right, renew the membership on an admin's machine: warren approve " + machine
 }
