@@ -29,13 +29,24 @@ type saidFormat struct {
 // Heard notes what a member says of the format it reads; 0 is what versions
 // say that knew of none.
 func (c *Cache) Heard(id identity.NodeID, format uint32, now time.Time) {
-	news, log := c.formats.hear(id, format, now.UnixMilli()), c.Now().Log
+	news, log := c.formats.hear(id, format, c.formats.dateOfWord(id, now)), c.Now().Log
 	if news {
 		c.storeLater()
 	}
 	if news && log != nil && log.IsController(id) {
 		c.stir() // what waited for this controller does so no longer
 	}
+}
+
+// dateOfWord returns now in Unix milliseconds. If a clock that was ahead has dated the member's last
+// word, it returns a time after that, or no upgrade would count until that date.
+func (f *formats) dateOfWord(id identity.NodeID, now time.Time) int64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if last := f.said[id].time; last > now.Add(time.Hour).UnixMilli() {
+		return last + 1
+	}
+	return now.UnixMilli()
 }
 
 // hear tells whether that is a word to tell.

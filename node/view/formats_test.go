@@ -58,6 +58,23 @@ func TestFormatsOfMembers(t *testing.T) {
 	}
 }
 
+func TestAnUpgradeCountsAfterAClockWasAhead(t *testing.T) {
+	t.Parallel()
+	m := founded(t, "one")
+	m.device("cam", "device")
+	c := openOn(t, m, &disk{})
+	merge(t, c, m.whole(0))
+	cam := node(t, "cam").ID()
+	c.Heard(cam, 0, time.Now().AddDate(5, 0, 0))
+	stale, _ := c.Formats(0)
+
+	c.Heard(cam, view.Format, time.Now())
+	merge(t, c, &warrenv1.View{FromSequence: m.Len(), Formats: stale})
+	if !c.Reads(cam) {
+		t.Error("the word from the future hides the upgrade")
+	}
+}
+
 // Format 4 reads all that members are sent: only a controller of it holds anything back.
 func TestOnlyControllersHoldDocumentsBack(t *testing.T) {
 	t.Parallel()
