@@ -50,9 +50,9 @@ func newWorld(t testing.TB, n int) *world {
 
 func (w *world) id(n int) identity.NodeID { return w.signer.Machine(n).ID() }
 
-func (w *world) join(n int) {
+func (w *world) join(n int, change ...func(*warrenv1.DeviceRecord)) {
 	log := w.mesh.View.Log
-	w.take(log.Append(w.signer.Append(log, w.signer.Record(log, w.signer.Invite(log, n), n)).GetEntries()...))
+	w.take(log.Append(w.signer.Append(log, w.signer.Record(log, w.signer.Invite(log, n), n, change...)).GetEntries()...))
 }
 
 func (w *world) take(log *trust.Log, err error) {
@@ -101,13 +101,14 @@ func TestSilenceAfterAStartIsUnknownAtFirst(t *testing.T) {
 
 func TestAnExpiredMachineIsNotDownWhileItReports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 2)
+		w := newWorld(t, 1)
+		end := statetest.Epoch.Add(trust.ManagedLifetime)
+		w.join(2, func(r *warrenv1.DeviceRecord) { r.NotAfter = end.Unix() })
 		w.hear(2, offline)
 		w.lastSeen = time.Now()
 		w.expect(0, unknown, offline)
 
-		d, _ := w.mesh.View.Log.Device(w.id(2))
-		w.expect(time.Until(d.NotAfter)+trust.RenewalGrace, unknown, offline)
+		w.expect(time.Until(end)+trust.RenewalGrace, unknown, offline)
 		w.lastSeen = time.Now()
 		w.expect(time.Second, unknown, unknown)
 		w.expect(expiredSilence, unknown, offline)
