@@ -168,9 +168,10 @@ func (s *Store) forward(ctx context.Context, v *view, led bool) error {
 	}
 	s.progress.takeLate(m)
 	defer func() {
-		maps.DeleteFunc(m.Owners, func(_ string, at mark) bool { return at.Others < s.horizon() })
-		maps.DeleteFunc(m.Lacking, func(_ string, i interval) bool { return i.To < s.horizon() })
-		maps.DeleteFunc(m.Cut, func(_ string, at int64) bool { return at < s.horizon() })
+		horizon := s.retention.horizon.Load()
+		maps.DeleteFunc(m.Owners, func(_ string, at mark) bool { return at.Others < horizon })
+		maps.DeleteFunc(m.Lacking, func(_ string, i interval) bool { return i.To < horizon })
+		maps.DeleteFunc(m.Cut, func(_ string, at int64) bool { return at < horizon })
 		s.progress.set(m)
 		if err := s.saveMarks(m); err != nil {
 			s.cfg.Log.Warn("progress was not saved", "err", err)

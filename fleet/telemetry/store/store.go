@@ -19,6 +19,7 @@ import (
 
 	"warren/fleet"
 	"warren/internal/retry"
+	"warren/internal/steady"
 )
 
 // Times and durations that meet the tsdb are in milliseconds.
@@ -47,17 +48,18 @@ type Config struct {
 
 // Store is the time series of one controller. It is safe for concurrent use.
 type Store struct {
-	cfg      Config
-	db       *tsdb.DB
-	outside  *http.Client
-	written  *writtenCount
-	view     atomic.Pointer[view]
-	failure  atomic.Pointer[error] // of a commit; nothing is written after it
-	hungAt   atomic.Int64          // when reading the remote storage last timed out
-	problems problems
-	changes  changes
-	progress progress
-	losses   losses
+	cfg       Config
+	db        *tsdb.DB
+	retention *retention
+	outside   *http.Client
+	written   *writtenCount
+	view      atomic.Pointer[view]
+	failure   atomic.Pointer[error] // of a commit; nothing is written after it
+	hungAt    atomic.Int64          // when reading the remote storage last timed out
+	problems  problems
+	changes   changes
+	progress  progress
+	losses    losses
 
 	probed    atomic.Pointer[error] // the result of the last probe of a primary storage
 	filled    atomic.Bool           // this controller has copied from the others since it started, or given up
@@ -95,14 +97,20 @@ func Open(cfg Config) (*Store, error) {
 	opts.HeadChunksWriteBufferSize = 256 << 10
 	opts.BlockReloadInterval = 10 * time.Second // which also moves full chunks to disk
 	opts.StripeSize = 1 << 11
-	written := &writtenCount{}
-	opts.SeriesLifecycleCallback = written
-	db, err := tsdb.Open(filepath.Join(cfg.Dir, "tsdb"), slog.New(warningsOnly{cfg.Log.Handler()}), nil, opts, nil)
+	kept := &retention{clock: steady.New(steady.Config{File: filepath.Join(cfg.Dir, "clock.json"), Now: cfg.Now})}
+	opts.BlocksToDelete = kept.blocksToDelete
+
+	var written *writtenCount
+	db, err := openWithoutFuture(func() (*tsdb.DB, error) {
+		written = &writtenCount{}
+		opts.SeriesLifecycleCallback = written
+		return tsdb.Open(filepath.Join(cfg.Dir, "tsdb"), slog.New(warningsOnly{cfg.Log.Handler()}), nil, opts, nil)
+	}, kept.future())
 	if err != nil {
 		return nil, fmt.Errorf("open the time series in %s: %w", cfg.Dir, err)
 	}
 	s := &Store{
-		cfg: cfg, db: db, written: written, outside: outsideClient(),
+		cfg: cfg, db: db, retention: kept, written: written, outside: outsideClient(),
 		peersChanged: make(chan struct{}, 1), settingsChanged: make(chan struct{}, 1), relays: make(chan []byte, 16),
 		sources: map[string]*source{}, histories: histories{of: map[string]*history{}, budgets: map[string]*budget{}},
 		silence: silence{last: map[string]int64{}},
@@ -142,6 +150,10 @@ func (s *Store) Run(ctx context.Context) error {
 		for retry.Pause(ctx, 5*time.Second) {
 			if err := s.failure.Load(); err != nil && s.hasRoom(deliveryReserve) {
 				return *err
+			}
+			s.retention.advance()
+			if hasFuture(s.db, s.retention.future()) && s.hasRoom(deliveryReserve) {
+				return errClockSetBack
 			}
 		}
 		return nil
@@ -190,7 +202,8 @@ func (s *Store) configure(r *fleet.Roster) (Settings, error) {
 	if err != nil {
 		return Settings{}, err
 	}
-	retention := &config.TSDBRetentionConfig{Time: settings.Retention, Size: settings.MaxSize}
+	s.retention.apply(s.db, time.Duration(settings.Retention))
+	retention := &config.TSDBRetentionConfig{Size: settings.MaxSize}
 	if settings.MaxSize == 0 {
 		retention.Percentage = diskPercent
 	}

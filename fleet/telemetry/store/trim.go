@@ -92,6 +92,9 @@ func (t *trimmer) trim(ctx context.Context, v *view) error {
 	if !v.settings.Remote.Primary || t.done == t.now()/window || t.distrust() != nil || *t.probed.Load() != nil {
 		return nil
 	}
+	if t.retention.isInDoubt() { // samples that seem expired would be deleted without a verification
+		return nil
+	}
 	// A deletion in the head would also hide the samples that arrive there later.
 	limit := min(m.sent(), t.db.Head().MinTime())
 	byCutoff, err := t.cutoffs(ctx, m.Start, limit)
