@@ -18,7 +18,8 @@ import (
 func (p *Policy) Check(dir Directory) error {
 	t := &tester{devices: len(dir.Devices), technicians: len(dir.Technicians)}
 	always := compileOn(p, newIndex(dir.imagine(p)))
-	now := always.at(dir.Clock)
+	// A clock that is behind fails no test, since a change of the policy may be its remedy.
+	now := always.without(func(g compiled) bool { return !dir.Clock.in(g.Period) })
 	for _, one := range p.Tests {
 		t.c = now
 		if !one.At.IsZero() {

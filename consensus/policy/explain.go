@@ -298,6 +298,8 @@ func (e *explainer) heldBack(g *compiled, s, d int) {
 		e.deny("%s has ended", name)
 	case !x.dir.Clock.in(g.Period):
 		e.deny("%s has not begun", name)
+	case !x.dir.Clock.admits(g.Period):
+		e.deny("%s %s", name, endUnknown)
 	case !g.Within.confines():
 		if e.test.Verb == "" {
 			e.deny(`%s does not say "across": true, nor does it name both customers`, name)

@@ -20,6 +20,7 @@ const Grace = 7 * 24 * time.Hour
 // not revoked and within their validity. Machines have Grace, and controllers
 // never end, since whoever cannot meet a controller cannot be renewed.
 // Technicians, clients and final records end to the second, and a client also with its gateway.
+// While the clock is Behind, none of these three is a member if it has an end.
 // until is when the answer changes by the passing of time alone; zero is never. Whoever keeps
 // the answers of a policy calls Policy.Members.
 func Members(log trust.Records, now time.Time) (dir Directory, until time.Time) {
@@ -33,23 +34,32 @@ func members(log trust.Records, now time.Time, keep func(trust.Device) bool) (di
 			until = t
 		}
 	}
-	dir.Clock = clockOf(log, now)
+	dir.Clock = ClockOf(log, now)
+	next(dir.Clock.caughtUp())
+	behind := dir.Clock.Behind()
+	expiryTime := expiryTimeOf(log, dir.Clock)
+	lasts := func(end time.Time) bool {
+		next(end)
+		return dir.Clock.lasts(end)
+	}
+
 	var kept []*Device // pointers sort several times faster than devices
 	var gateways []trust.Device
 	controllers, overlay := log.Controllers(), log.Mesh().Prefix()
 	for d := range log.DevicesByID() {
-		if d.Gone() || d.Client != nil && !within(now, time.Time{}, d.Client.Expires, 0, next) {
+		if d.Gone() || d.Client != nil && !lasts(d.Client.Expires) {
 			continue
 		}
 		controller := slices.Contains(controllers, d.ID)
-		if !controller && !within(now, d.NotBefore, d.NotAfter, Grace, next) {
+		begins := d.NotBefore
+		if behind { // Signed would not do, since a manager's approval does not raise it
+			begins = time.Time{}
+		}
+		if !controller && !within(expiryTime, begins, d.NotAfter, Grace, next) {
 			continue
 		}
-		if d.Final && !controller {
-			next(d.NotAfter)
-			if dir.Clock.Ended(d.NotAfter) {
-				continue
-			}
+		if d.Final && !controller && !lasts(d.NotAfter) {
+			continue
 		}
 		if !keep(d) {
 			continue
@@ -66,14 +76,53 @@ func members(log trust.Records, now time.Time, keep func(trust.Device) bool) (di
 	}
 	dir.attach(gateways, log.Sites())
 	for _, t := range log.Technicians() {
-		if !t.Revoked && within(now, t.NotBefore, t.NotAfter, 0, next) && !dir.Clock.Ended(t.NotAfter) {
+		if !t.Revoked {
+			next(t.NotBefore)
+			next(t.NotAfter)
+		}
+		if Admits(log, t, now) {
 			dir.Technicians = append(dir.Technicians, Technician{Name: t.Name, Key: t.Key, Admin: t.Admin, Node: t.Node, Manages: t.Managed()})
 		}
 	}
 	return dir, until
 }
 
-// InForce tells whether Members would list a technician.
+// expiryTimeOf returns the time by which memberships expire: the signed time, where the clock is behind it.
+// But machines renew themselves as time passes. A signed time that would end most of the memberships
+// that this clock sees comes from a signer whose clock was ahead, and must not take the mesh down.
+func expiryTimeOf(log trust.Records, clock Clock) time.Time {
+	if !clock.Behind() {
+		return clock.Now
+	}
+
+	var current, ended int
+	for d := range log.DevicesByID() {
+		renewable := !d.Gone() && !d.Final && !d.NotAfter.IsZero()
+		if !renewable || !within(clock.Now, d.NotBefore, d.NotAfter, Grace, func(time.Time) {}) {
+			continue
+		}
+		current++
+		if d.Expired(clock.Signed) {
+			ended++
+		}
+	}
+	if 2*ended > current {
+		return clock.Now
+	}
+	return clock.Signed
+}
+
+// Admits tells whether Members would list a technician. A record without an end begins by the signed
+// time too, so that its owner can enter a machine to set its clock.
+func Admits(log trust.Records, t trust.Technician, now time.Time) bool {
+	clock := ClockOf(log, now)
+	if t.NotAfter.IsZero() && InForce(t, clock.Signed) {
+		return true
+	}
+	return InForce(t, now) && clock.lasts(t.NotAfter)
+}
+
+// InForce tells whether a technician's record is valid at a time.
 func InForce(t trust.Technician, now time.Time) bool {
 	return !t.Revoked && within(now, t.NotBefore, t.NotAfter, 0, func(time.Time) {})
 }

@@ -60,12 +60,13 @@ type Clock struct {
 	// Now is by its own clock.
 	Now time.Time
 	// Signed is the time of the trust log's newest entry. What had ended by then stays ended
-	// when the machine's clock is set back. Nothing begins by it, so that a signer whose clock
+	// when the machine's clock is set back. No grant begins by it, so that a signer whose clock
 	// is ahead opens nothing early.
 	Signed time.Time
 }
 
-func clockOf(log trust.Records, now time.Time) Clock {
+// ClockOf returns what a machine with that log knows of the time.
+func ClockOf(log trust.Records, now time.Time) Clock {
 	return Clock{Now: now, Signed: log.Signed()}
 }
 
@@ -74,7 +75,28 @@ func (c Clock) Ended(end time.Time) bool {
 	return !end.IsZero() && (!c.Now.Before(end) || !c.Signed.Before(end))
 }
 
+// Tolerance is how far two clocks may differ before one of them counts as wrong.
+const Tolerance = 10 * time.Minute
+
+// Behind tells that the machine's clock is before its log. It cannot know then whether an end has
+// come, and allows nothing that has one.
+func (c Clock) Behind() bool { return c.Now.Before(c.caughtUp()) }
+
+// endUnknown says why a grant does not hold while the clock is Behind.
+const endUnknown = "has an end, and this machine's clock is before its trust log"
+
+// caughtUp is when the clock stops being behind.
+func (c Clock) caughtUp() time.Time { return c.Signed.Add(-Tolerance) }
+
+// lasts tells that an end is known not to have come.
+func (c Clock) lasts(end time.Time) bool { return end.IsZero() || !c.Behind() && !c.Ended(end) }
+
+// in tells whether a period has begun and not ended. Previews go by it, so that a wrong clock hides
+// no grant from its signer.
 func (c Clock) in(p Period) bool { return !c.Now.Before(p.From) && !c.Ended(p.Until) }
+
+// admits is in, for decisions about access.
+func (c Clock) admits(p Period) bool { return c.in(p) && c.lasts(p.Until) }
 
 // Members is the function Members for whoever keeps the answers of p: until is also when the
 // next grant begins or ends. p may be nil.
@@ -88,10 +110,12 @@ func (p *Policy) NextChange(log trust.Records, now time.Time) (next time.Time) {
 	if !p.HasNewerWords() {
 		return next
 	}
-	clock := clockOf(log, now)
+	clock := ClockOf(log, now)
 	for i := range p.Grants {
 		switch g := &p.Grants[i]; {
 		case clock.Ended(g.Until):
+		case clock.Behind() && !g.Until.IsZero():
+			next = sooner(next, clock.caughtUp())
 		case now.Before(g.From):
 			next = sooner(next, g.From)
 		default:
@@ -111,7 +135,7 @@ func sooner(a, b time.Time) time.Time {
 
 // at leaves the grants that hold by a clock.
 func (c *Compiled) at(clock Clock) *Compiled {
-	return c.without(func(g compiled) bool { return !clock.in(g.Period) })
+	return c.without(func(g compiled) bool { return !clock.admits(g.Period) })
 }
 
 // throughout leaves the grants that hold from start until end, where zero is for ever.

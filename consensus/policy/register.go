@@ -64,10 +64,10 @@ func (r RegisterRights) of(a Access) Owners {
 // RegisterRights are those of a technician of log at now. Admins have all, also where p is nil.
 // It costs one pass over the grants, and nothing for each device.
 func (p *Policy) RegisterRights(log *trust.Log, t trust.Technician, now time.Time) RegisterRights {
-	if t.Revoked || t.Ended(now) || !t.NotAfter.IsZero() && clockOf(log, now).Ended(t.NotAfter) {
+	if t.Revoked || !t.NotAfter.IsZero() && !ClockOf(log, now).lasts(t.NotAfter) {
 		return RegisterRights{}
 	}
-	return p.registerRights(personOf(log, t), func(of Period) bool { return !of.timed() || clockOf(log, now).in(of) })
+	return p.registerRights(personOf(log, t), func(of Period) bool { return !of.timed() || ClockOf(log, now).admits(of) })
 }
 
 func (p *Policy) registerRights(who person, holds func(Period) bool) (out RegisterRights) {

@@ -79,6 +79,8 @@ func (c *Compiled) registerGrant(q Question, who person) (_ int, near []string) 
 			why = "has ended"
 		case !clock.in(g.Period):
 			why = "has not begun"
+		case !clock.admits(g.Period):
+			why = endUnknown
 		default:
 			return i, nil
 		}

@@ -78,7 +78,7 @@ func (p *Policy) GrantsOnSource(log trust.Records, t trust.Technician, source So
 		switch {
 		case !slices.ContainsFunc(g.Dst, l.selectedBy) || !p.names(g.Src, who):
 		case g.Within.confines() && (!g.Within.has(l.code) || !p.inside(l.code, who)):
-		case g.timed() && !clockOf(log, now).in(g.Period):
+		case g.timed() && !ClockOf(log, now).admits(g.Period):
 		default:
 			out = append(out, i)
 		}

@@ -60,7 +60,7 @@ func (c *Compiled) VisibleTo(technician string) Visibility {
 		return Visibility{All: !c.policy.boundaries}
 	}
 	v := c.VisibleOn(c.x.dir.Technicians[t].Node)
-	rows := c.policy.registerRights(c.x.person(t), c.x.dir.Clock.in).Read
+	rows := c.policy.registerRights(c.x.person(t), c.x.dir.Clock.admits).Read
 	if v.All || rows.All { // admins read all rows
 		return Visibility{All: true}
 	}

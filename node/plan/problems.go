@@ -15,6 +15,7 @@ import (
 const notice = trust.ExpiryNotice
 
 func (b *builder) problems() {
+	b.clockBehind()
 	b.endOfRecord()
 	if _, revision := b.view.Log.Policy(); revision > 0 && b.view.Policy == nil {
 		b.report(problem.Problem{
@@ -24,6 +25,18 @@ func (b *builder) problems() {
 		})
 	}
 	b.admins()
+}
+
+func (b *builder) clockBehind() {
+	if !b.dir.Clock.Behind() {
+		return
+	}
+	signed := b.dir.Clock.Signed.UTC().Format("2006-01-02 15:04 UTC")
+	b.report(problem.Problem{
+		Code: problem.ClockBehind, Severity: problem.Critical, Target: problem.Here, Args: []string{signed},
+		Summary: fmt.Sprintf("this machine's clock is before the newest entry of its trust log, of %s, so it refuses all access that has an end", signed),
+		Hint:    problem.ClockBehindHint,
+	})
 }
 
 func (b *builder) endOfRecord() {

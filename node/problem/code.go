@@ -47,6 +47,7 @@ const (
 	MembersExpiring    Code = "members-expiring"   // names, the first day
 	MembersExpired     Code = "members-expired"    // names, one of them
 	RecordTooEarly     Code = "record-too-early"   // day it begins
+	ClockBehind        Code = "clock-behind"       // time of the newest entry
 	RecordEnds         Code = "record-ends"        // day it ends, day it leaves
 	RecordEnded        Code = "record-ended"       // day it ended
 	AccessEnds         Code = "access-ends"        // time
@@ -143,3 +144,6 @@ const AppointAdmin = "warren technicians recover NAME --recovery-key FILE"
 func RenewHint(machine string) string {
 	return "check this machine's clock first; if it is right, renew the membership on an admin's machine: warren approve " + machine
 }
+
+// ClockBehindHint is the hint for a machine whose clock is before its trust log.
+const ClockBehindHint = "set the machine's clock; if it is right, the signer's was ahead, and an admin mends that with any change of the policy"

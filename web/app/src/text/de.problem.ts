@@ -45,6 +45,7 @@ export const problems: Problems = {
 		`Der Zugang von ${who} endete am ${moment(time, "de-DE")}`,
 		[person && "Entfernen Sie den Techniker auf der Seite „Mesh“.", machine && `Sperren Sie das Gerät ${machine}.`, grant && "Entfernen Sie die Berechtigung auf der Seite „Zugriff“."].filter(Boolean).join(" "),
 	],
+	"clock-behind": (signed) => [`Die Uhr dieses Geräts steht vor der letzten Änderung am Mesh (${signed}), daher lehnt es jeden befristeten Zugriff ab`, "Stellen Sie die Uhr. Geht sie richtig, lassen Sie einen Admin die Richtlinie ändern; ein neuer Kommentar genügt."],
 	"record-too-early": (day) => [`Die Uhr dieses Geräts geht falsch: Seine Mitgliedschaft beginnt erst am ${day}`, "Stellen Sie die Uhr."],
 	"record-ends": (day, last) => [`Die Mitgliedschaft dieses Geräts läuft am ${day} ab`, `Sie wird verlängert, sobald ein Controller antwortet. Sonst verlässt das Gerät das Mesh am ${last}.`],
 	"record-ended": (day) => [`Die Mitgliedschaft dieses Geräts ist am ${day} abgelaufen`, "Prüfen Sie seine Uhr. Geht sie richtig, verlängert ein Admin mit warren approve."],

@@ -49,6 +49,7 @@ export const problems = {
 		`The access of ${who} ended on ${moment(time, "en-GB")}`,
 		[person && "Remove the technician on the Mesh page.", machine && `Revoke the machine ${machine}.`, grant && "Remove the grant on the Access page."].filter(Boolean).join(" "),
 	],
+	"clock-behind": (signed) => [`This machine's clock is before the mesh's last change at ${signed}, so it refuses all access that has an end`, "Set the clock. If it is right, have an admin change the policy; a new comment is enough."],
 	"record-too-early": (day) => [`The clock of this machine is wrong: its membership only starts on ${day}`, "Set the clock."],
 	"record-ends": (day, last) => [`This machine's membership expires on ${day}`, `It is renewed as soon as a controller answers. Otherwise the machine leaves the mesh on ${last}.`],
 	"record-ended": (day) => [`This machine's membership expired on ${day}`, "Check its clock. If that is right, an admin renews it with warren approve."],
