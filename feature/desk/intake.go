@@ -131,10 +131,9 @@ func (k *keeper) heldBack() (names []string) {
 	return names
 }
 
-// store gives an event its time, which is after all that its ticket has here, whatever the clocks
-// of the other controllers say.
+// store dates an event, and saves it.
 func (k *keeper) store(store *ticket.Store, r ticket.Record) error {
-	r.Received = max(time.Now().UnixMilli(), store.Summary(r.Body.GetTicket()).GetUpdated()+1)
+	store.Date(r, time.Now())
 	if err := store.Add(r); err != nil {
 		return fault.New(fault.Unavailable, "the controller cannot save the ticket: %w", err).Try("make room on its disk")
 	}

@@ -1,6 +1,7 @@
 package desk
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -126,7 +127,7 @@ func (k *keeper) notice(store *ticket.Store, id string, from int64) *deskv1.Tick
 	}
 	n.Ticket = k.queued(n.GetTicket(), k.host.Controller.Roster(), map[string]bool{}).message()
 	for i, r := range ordered {
-		if r.GetReceived() >= from && !ticket.Internal(r.Body.GetKind()) {
+		if cmp.Or(r.GetClock(), r.GetReceived()) >= from && !ticket.Internal(r.Body.GetKind()) {
 			n.Ticket.Timeline = append(n.Ticket.Timeline, r.Shown())
 			n.Closed = append(n.Closed, ticket.Fold(ordered[:i+1]).GetState() == ticket.StateClosed)
 		}

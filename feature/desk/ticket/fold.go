@@ -88,7 +88,8 @@ func Fold(ordered []Record) *deskv1.Ticket {
 		if ByTechnician(e.GetKind()) {
 			tended = e.GetKind() != Closed
 		}
-		t.Updated, t.Unsent = max(t.GetUpdated(), r.at()), t.GetUnsent() || r.GetReceived() == Unreceived
+		t.Updated = cmp.Or(r.GetClock(), max(t.GetUpdated(), r.at()))
+		t.Unsent = t.GetUnsent() || r.GetReceived() == Unreceived
 	}
 	t.Calls = uint32(len(calls))
 	switch {
@@ -124,5 +125,5 @@ func (r Record) at() int64 {
 	if r.GetReceived() == Unreceived {
 		return r.Body.GetTime()
 	}
-	return r.GetReceived()
+	return cmp.Or(r.GetClock(), r.GetReceived())
 }

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -51,6 +52,8 @@ type Summary struct {
 	// customer and earliest tell whether an erasure covers any of its records.
 	customer string
 	earliest int64
+	// lastReceived is the place of its last record in the order.
+	lastReceived int64
 }
 
 // OpenStore reads all files of a folder, which need not exist.
@@ -121,6 +124,14 @@ func (s *Store) Records(id string) ([]Record, error) {
 	defer s.files.Unlock()
 	records, _, err := s.read(id)
 	return records, err
+}
+
+// Date gives a new event its time. It follows all that its ticket has here, whatever clocks have dated those.
+func (s *Store) Date(r Record, now time.Time) {
+	r.Received = max(now.UnixMilli(), s.Summary(r.Body.GetTicket()).lastReceived+1)
+	if time.UnixMilli(r.GetReceived()).Sub(now) > time.Minute {
+		r.Clock = now.UnixMilli()
+	}
 }
 
 // Add returns when the records are on disk. Of an event that is there it keeps the earlier time. It
@@ -222,6 +233,7 @@ func (s *Store) summarise(id string, records []Record, damaged bool) {
 	t := Summary{Ticket: Fold(Ordered(records)), Damaged: damaged, customer: customerOf(records), earliest: math.MaxInt64}
 	for _, r := range records {
 		t.earliest = min(t.earliest, r.earliest())
+		t.lastReceived = max(t.lastReceived, r.GetReceived())
 		t.Digest += binary.BigEndian.Uint64(r.Hash[:]) ^ uint64(r.GetReceived())
 	}
 	s.mu.Lock()

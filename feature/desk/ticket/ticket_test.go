@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -201,4 +202,31 @@ func FuzzRecord(f *testing.F) {
 		}
 		WithTimeline(Ordered(lines))
 	})
+}
+
+func TestAnEventAfterAClockWasAheadKeepsItsPlaceAndItsTime(t *testing.T) {
+	store, err := OpenStore(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := time.Now()
+	times := []time.Time{now, now.AddDate(5, 0, 0), now.Add(time.Hour), now.Add(2 * time.Hour)}
+	records := history(t, &event{Kind: Requested}, &event{Kind: Answer, Heard: 1}, &event{Kind: Closed, Heard: 1}, &event{Kind: Reply})
+	for i, r := range records {
+		store.Date(r, times[i])
+		if err := store.Add(r); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	stored, err := store.Records(records[0].Body.GetTicket())
+	shown := WithTimeline(Ordered(stored))
+	if err != nil || shown.GetUpdated() != times[3].UnixMilli() || shown.GetSince() != times[3].UnixMilli() {
+		t.Fatal(shown, err)
+	}
+	for i, e := range shown.GetTimeline() {
+		if e.GetTime() != times[i].UnixMilli() {
+			t.Errorf("event %d is %v", i, e)
+		}
+	}
 }

@@ -546,8 +546,10 @@ func (x *TicketRequest) GetTicket() string {
 type TicketRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Event *v1.Statement          `protobuf:"bytes,1,opt,name=event,proto3" json:"event,omitempty"`
-	// When the first controller took it.
-	Received      int64 `protobuf:"varint,2,opt,name=received,proto3" json:"received,omitempty"`
+	// When the first controller took it, but after all earlier events of the ticket. It gives the order.
+	Received int64 `protobuf:"varint,2,opt,name=received,proto3" json:"received,omitempty"`
+	// What that controller's clock showed, where that is well before received.
+	Clock         int64 `protobuf:"varint,3,opt,name=clock,proto3" json:"clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -592,6 +594,13 @@ func (x *TicketRecord) GetEvent() *v1.Statement {
 func (x *TicketRecord) GetReceived() int64 {
 	if x != nil {
 		return x.Received
+	}
+	return 0
+}
+
+func (x *TicketRecord) GetClock() int64 {
+	if x != nil {
+		return x.Clock
 	}
 	return 0
 }
@@ -1119,10 +1128,11 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\aoverdue\x18\x03 \x01(\rR\aoverdue\x12\x1a\n" +
 	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"'\n" +
 	"\rTicketRequest\x12\x16\n" +
-	"\x06ticket\x18\x01 \x01(\tR\x06ticket\"V\n" +
+	"\x06ticket\x18\x01 \x01(\tR\x06ticket\"l\n" +
 	"\fTicketRecord\x12*\n" +
 	"\x05event\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x05event\x12\x1a\n" +
-	"\breceived\x18\x02 \x01(\x03R\breceived\"b\n" +
+	"\breceived\x18\x02 \x01(\x03R\breceived\x12\x14\n" +
+	"\x05clock\x18\x03 \x01(\x03R\x05clock\"b\n" +
 	"\rTicketRecords\x126\n" +
 	"\arecords\x18\x01 \x03(\v2\x1c.warren.desk.v1.TicketRecordR\arecords\x12\x19\n" +
 	"\bleft_out\x18\x02 \x03(\tR\aleftOut\"v\n" +
