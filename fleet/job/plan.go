@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -154,6 +155,10 @@ type Plan struct {
 	// GroupsOf gives the tags, site and customer in the signed source of such a device. It is
 	// needed with AuthoriseOn.
 	GroupsOf func(device string) Machine
+	// Signed is the time of the trust log's newest entry; zero is unknown.
+	Signed time.Time
+	// Explain adds to the refusal of an author what else may have caused it. It may be nil.
+	Explain func(error) error
 }
 
 // Accepted is a job that this machine may run.
@@ -176,6 +181,9 @@ func (p Plan) Accept(a *jobv1.Assignment) (j Accepted, err error) {
 		return j, err
 	}
 	if j.Author, err = p.Author(j.Header); err != nil {
+		if errors.Is(err, ErrStranger) && p.Explain != nil {
+			err = p.Explain(err)
+		}
 		return j, err
 	}
 	if j.Polled = j.assigned(a); j.Polled != nil {

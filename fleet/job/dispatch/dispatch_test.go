@@ -460,3 +460,21 @@ func killWhileDispatching(t *testing.T, jobs int, random *rand.Rand) (kills int)
 	})
 	return kills
 }
+
+func TestARemediationGoesOnAfterAClockWasAhead(t *testing.T) {
+	play(t, 1, func(m *mesh) {
+		m.tag(m.machines[0], "shop")
+		j := m.create(&jobv1.Terms{Trigger: &jobv1.Trigger{Alert: "Down", Limit: 9, PeriodSeconds: 60}}, tagged())
+		for _, yearsAhead := range []int{5, 0} {
+			since := time.Now().AddDate(yearsAhead, 0, 0).UnixMilli()
+			m.with(func() {
+				m.alerts = []*fleetv1.Alert{{Id: "a", Name: "Down", State: "firing", Node: m.machines[0].id.String(), Since: since}}
+			})
+			m.wait(10 * time.Minute)
+		}
+
+		m.elect(m.controllers[1])
+		m.wait(time.Minute)
+		m.wantStarts(j, 2)
+	})
+}

@@ -38,6 +38,8 @@ type leader struct {
 	moved  bool
 	// lookCost is how long the last pass after such a change took.
 	lookCost time.Duration
+	// refreshed is the wall clock at the last refresh.
+	refreshed time.Time
 
 	// open are the jobs that may need something done; dirty those to look at now.
 	open  map[job.ID]*memory
@@ -157,6 +159,10 @@ func (d *Dispatcher) Lead(ctx context.Context) {
 // refresh marks the jobs that are affected by what has changed, or whose time has come.
 func (l *leader) refresh(now time.Time) {
 	b, w := l.jobs(), l.world
+	if now.Before(l.refreshed) { // the clock was set back, so jobs may be due sooner or in force again
+		l.book = &book{}
+	}
+	l.refreshed = now.Round(0)
 	// The machines are dear to list, and may change many times a second.
 	if idle := len(l.open)+len(l.dirty) == 0; b != l.book || !idle && now.Sub(l.looked) >= min(max(lookEvery/2, worldRest*l.lookCost), maxWorldRest) {
 		w, l.looked = l.machines(), now

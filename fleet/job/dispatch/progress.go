@@ -140,7 +140,7 @@ func (p *progress) next() time.Time {
 
 func (p *progress) target(m *machine, wanted bool) target {
 	// A result that is much older than the job is of a forgotten one with its ID.
-	oldest := p.doc.Job.Time.Add(-7 * 24 * time.Hour).UnixMilli()
+	oldest := earlier(p.doc.Job.Time, p.now).Add(-7 * 24 * time.Hour).UnixMilli()
 	other := func(e *results.Entry) bool { return e.Version != p.GetVersion() || e.Time < oldest }
 	t := target{machine: m, runs: p.all[m.ID], wanted: wanted}
 	if slices.ContainsFunc(t.runs, other) {

@@ -77,8 +77,8 @@ func (s steering) remediate() {
 		}
 		a := byNode[t.hex][i]
 		run := uint64(max(a.GetSince(), 1)) //nolint:gosec // positive
-		if runs := s.all[t.ID]; len(runs) > 0 {
-			run = max(run, runs[0].Run+1)
+		for _, e := range s.all[t.ID] {
+			run = max(run, e.Run+1)
 		}
 		if !s.mayRun(t.ID) { // which start notes at once
 			set(&s.mem.remedied, a.GetId(), a.GetSince())
@@ -88,7 +88,12 @@ func (s steering) remediate() {
 }
 
 func (s steering) remedied(t target, a *fleetv1.Alert) bool {
+	future := s.now.Add(time.Hour).UnixMilli()
 	return s.mem.remedied[a.GetId()] == a.GetSince() || slices.ContainsFunc(t.runs, func(e *results.Entry) bool {
-		return e.Alert == a.GetId() && int64(e.Run) >= a.GetSince()-SameFiring.Milliseconds() //nolint:gosec // a time
+		at := int64(e.Run) //nolint:gosec // a time
+		if at > future {   // the numbers go on from a clock that was ahead
+			at = e.Time
+		}
+		return e.Alert == a.GetId() && at >= a.GetSince()-SameFiring.Milliseconds() && at <= future
 	})
 }

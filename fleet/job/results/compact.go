@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"os"
 	"slices"
-	"time"
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
@@ -16,7 +15,7 @@ import (
 // compact writes the file anew, with what is worth its room. Unless it is routine, it
 // does so only where a limit is passed.
 func (s *Store) compact(routine bool) error {
-	inForce, old := s.cfg.InForce(), time.Now().Add(-Retention).UnixMilli()
+	inForce, old := s.cfg.InForce(), s.cfg.Clock.Earliest().Add(-Retention).UnixMilli()
 	s.loaded.Do(s.load)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,7 +113,7 @@ func (s *Store) rewrite(kept []*Entry, stripped map[*Entry]bool) error {
 			e.at = p.at
 			e.size = p.size
 			e.bulk = p.bulk
-			e.of.byNode[e.Node] = insert(e.of.byNode[e.Node], e)
+			e.of.byNode[e.Node] = s.insert(e.of.byNode[e.Node], e)
 			s.order = append(s.order, e)
 			s.weight += e.weight()
 		}

@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"slices"
 	"strings"
-	"time"
 
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
@@ -71,7 +70,7 @@ func (s *Store) deliver(b *fleetv1.Batch, polled bool) (*fleetv1.Receipt, error)
 	if held := s.cursor(sourceOf(cursor)); held.GetStream() == b.GetStream() {
 		cursor.Sequence = held.GetSequence()
 	}
-	had, now := cursor.GetSequence(), time.Now().UnixMilli()
+	had, now := cursor.GetSequence(), s.cfg.Clock.Latest().UnixMilli()
 	var all []incoming
 	for _, e := range b.GetEntries() {
 		if e.GetSequence() <= cursor.GetSequence() {

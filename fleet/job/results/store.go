@@ -14,6 +14,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/job"
 	"warren/internal/rpc"
+	"warren/internal/steady"
 	"warren/mesh/identity"
 )
 
@@ -40,6 +41,8 @@ type Config struct {
 	// MaxBytes of 0 is the package's.
 	MaxBytes int64
 	Log      *slog.Logger
+	// Clock dates and expires results. It may be nil.
+	Clock *steady.Clock
 }
 
 // Job is whose results they are. Only a direct job has its author's key.
@@ -264,7 +267,7 @@ type Note struct {
 
 // Note stores those notes whose runs have not changed since they were seen.
 func (s *Store) Note(notes []Note) error {
-	now := time.Now().UnixMilli()
+	now := s.cfg.Clock.Latest().UnixMilli()
 	var all []incoming
 	for _, n := range notes {
 		r := n.Result
@@ -345,7 +348,7 @@ func (s *Store) news(in incoming) bool {
 	case s.jobs[in.job] == nil:
 		return true
 	}
-	kept, _ := trim(insert(s.jobs[in.job].byNode[e.Node], e))
+	kept, _ := trim(s.insert(s.jobs[in.job].byNode[e.Node], e))
 	return slices.Contains(kept, e)
 }
 
@@ -365,7 +368,7 @@ func (s *Store) index(in incoming) {
 	e.of = r
 	s.order = append(s.order, e)
 	s.weight += e.weight()
-	kept, dropped := trim(insert(list, e))
+	kept, dropped := trim(s.insert(list, e))
 	r.byNode[e.Node], r.sequence = kept, e.sequence
 	if dropped != nil {
 		s.drop(dropped)
@@ -381,15 +384,40 @@ func (s *Store) drop(e *Entry) {
 func (e *Entry) weight() int64 { return max(int64(e.size-e.bulk), 512) }
 
 // insert gives a new list with e in its place.
-func insert(list []*Entry, e *Entry) []*Entry {
-	i, found := slices.BinarySearchFunc(list, e, func(a, b *Entry) int {
-		return cmp.Or(cmp.Compare(b.Version, a.Version), cmp.Compare(b.Run, a.Run))
-	})
-	rest := list[i:]
-	if found {
-		rest = rest[1:]
+func (s *Store) insert(list []*Entry, e *Entry) []*Entry {
+	if i := slices.IndexFunc(list, func(held *Entry) bool { return held.Key == e.Key }); i >= 0 {
+		list = slices.Concat(list[:i], list[i+1:])
 	}
-	return slices.Concat(list[:i], []*Entry{e}, rest)
+
+	future := s.cfg.Clock.Latest().Add(5 * time.Minute).UnixMilli()
+	i := slices.IndexFunc(list, func(held *Entry) bool { return e.isNewerThan(held, future) })
+	if i < 0 {
+		i = len(list)
+	}
+	return slices.Concat(list[:i], []*Entry{e}, list[i:])
+}
+
+// isNewerThan orders the runs of one machine. Their numbers come from a clock, and those of a clock
+// that was ahead must not stay the newest. Times after future are from such a clock too.
+func (e *Entry) isNewerThan(other *Entry, future int64) bool {
+	switch {
+	case e.Version != other.Version:
+		return e.Version > other.Version
+	case e.Run == 0 || other.Run == 0:
+		return e.Run > other.Run
+	case (e.Time > future) != (other.Time > future):
+		return other.Time > future
+	case e.wasReportedAfter(other):
+		return true
+	case other.wasReportedAfter(e):
+		return false
+	}
+	return e.Run > other.Run
+}
+
+// wasReportedAfter needs both the machine's count and the controller's clock to say so.
+func (e *Entry) wasReportedAfter(other *Entry) bool {
+	return other.lane != 0 && e.lane > other.lane && e.Time >= other.Time
 }
 
 // trim drops the oldest run that can be spared from a list that has one too many. Run 0

@@ -64,7 +64,10 @@ func (r *Runner) examine(plan job.Plan, from identity.NodeID, req *jobv1.SubmitR
 		return o, r.notStarted(err)
 	}
 	if !o.numbered(zone) {
-		return o, outcome(denied, "upgrade the controllers", "the job has no run with the number %d", req.GetRun())
+		return o, outcome(denied, "upgrade the controllers, and check their clocks and the author's", "the job has no run with the number %d", req.GetRun())
+	}
+	if o.Schedule.Recurs() && isFarAhead(req.GetRun(), r.now()) {
+		return o, numberedTooEarly(r.now())
 	}
 	return o, nil
 }
@@ -105,6 +108,9 @@ func (r *Runner) admit(o offer, now time.Time) (*entry, *jobv1.Result) {
 	}
 	if o.Polled != nil {
 		e.Of = o.ID[:]
+	}
+	if o.Schedule.Recurs() && o.Staged() && bytes.Equal(e.GetHash(), o.hash) {
+		e.rewindTo(o.req.GetRun(), now)
 	}
 	if answer := r.ruleOut(e, o, now); answer != nil {
 		return nil, answer
@@ -152,7 +158,7 @@ func (r *Runner) ruleOut(e *entry, o offer, now time.Time) *jobv1.Result {
 		return outcome(skipped, "", "the machine has version %d of the job", e.GetVersion())
 	case !isNew && !bytes.Equal(e.GetHash(), o.hash):
 		return outcome(denied, "create a new job", "another job with this id and version was accepted before")
-	case o.Expired(now):
+	case r.hasExpired(o.Header, now):
 		return expired()
 	case isNew && o.GetExpires() != 0 && o.GetExpires() <= b.GetPrunedExpires() && o.GetCreated() <= b.GetPrunedCreated():
 		return expired()

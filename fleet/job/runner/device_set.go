@@ -206,9 +206,13 @@ func (d *desk) createOrders(plan job.Plan, o offer, refusal *jobv1.Result, runs 
 			previous = b.orders[devices[i].GetDevice()]
 		}
 		switch {
+		case o.Schedule.Recurs() && isFarAhead(run.GetRun(), now):
+			results[i] = numberedTooEarly(now)
+			continue
 		case previous == nil: // the device's first run
 		case previous.over() && run.GetRun() > previous.GetRun(): // its next run
 		case previous.over() && run.GetRun() == previous.GetRun() && previous.GetWithdrawn(): // a withdrawn run that is handed out again
+		case previous.over() && o.Schedule.Recurs() && isFarAhead(previous.GetRun(), now): // the clock was set back
 		case run.GetRun() == previous.GetRun():
 			orders[i] = previous
 			continue

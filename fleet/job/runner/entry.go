@@ -149,8 +149,8 @@ func (e *entry) stop(run *jobv1.LedgerRun, why *jobv1.Result, now time.Time) {
 }
 
 // trim lets go of what is no longer needed, and tells whether more will follow.
-func (e *entry) trim(now time.Time) (again bool) {
-	if !e.has(scheduled) && !e.has(running) && (!e.header.SelfTimed() || e.header.Expired(now)) {
+func (e *entry) trim(now time.Time, ended bool) (again bool) {
+	if !e.has(scheduled) && !e.has(running) && (!e.header.SelfTimed() || ended) {
 		e.hold(nil)
 	}
 	maps.DeleteFunc(e.live, func(k key, l *live) bool { return l.followers == 0 && e.find(k) == nil }) // withdrawn
@@ -178,7 +178,7 @@ func (e *entry) trim(now time.Time) (again bool) {
 		res.Changes = nil
 		res.Manifest = nil
 		res.Summary = ""
-		if kept++; kept > keptRuns {
+		if kept++; kept > keptRuns && !e.isFurthest(keyOf(run)) {
 			e.Runs = slices.Delete(e.Runs, i, i+1)
 		}
 	}

@@ -51,7 +51,7 @@ func expired() *jobv1.Result {
 func wasCancelled() *jobv1.Result { return outcome(cancelled, "", "the job was cancelled") }
 
 func missed() *jobv1.Result {
-	return outcome(offline, "--when-online, to catch up on missed runs", "the machine was off when the run was due")
+	return outcome(offline, "--when-online, to catch up on missed runs; if the machine was on, check its clock", "the machine was off when the run was due")
 }
 
 func (r *Runner) interrupted(by string) *jobv1.Result {

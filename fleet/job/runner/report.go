@@ -159,7 +159,7 @@ func (r *Runner) report() {
 		run := it.entry.find(keyOf(it.run))
 		if now := run.GetResult(); run != nil && now.GetState() == res.GetState() && now.GetAttempt() == res.GetAttempt() && now.GetReason() == res.GetReason() {
 			run.Reported = true
-			it.entry.trim(r.now())
+			it.entry.trim(r.now(), r.hasEnded(it.entry, r.now()))
 			_ = r.ledger.write(it.entry, false) // else it is reported again
 			poke(r.wake)
 		}

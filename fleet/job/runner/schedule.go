@@ -40,13 +40,14 @@ func (r *Runner) advance(ctx context.Context, workers *sync.WaitGroup) (wait tim
 		if recheck {
 			r.revoke(e, p.now)
 		}
-		if e.trim(p.now) {
+		dormant := r.isDormant(e, p.now)
+		if e.trim(p.now, r.hasEnded(e, p.now)) || dormant {
 			p.again(lookAgain)
 		}
 		switch {
-		case e.header.GetTerms().GetCheck() != nil:
+		case e.header.GetTerms().GetCheck() != nil && !dormant:
 			r.advanceCheck(ctx, workers, e, p)
-		case e.header.SelfTimed():
+		case e.header.SelfTimed() && !dormant:
 			r.advanceRecurring(e, p)
 		case e.check.latest != nil || e.GetChecked() != nil: // it has expired
 			e.Checked = nil
@@ -54,7 +55,8 @@ func (r *Runner) advance(ctx context.Context, workers *sync.WaitGroup) (wait tim
 			r.publishChecks()
 		}
 		for _, run := range e.GetRuns() {
-			if !over(run) && run.GetBoot() == "" {
+			postponed := dormant && run.GetResult().GetState() == scheduled
+			if !over(run) && run.GetBoot() == "" && !postponed {
 				r.advanceWaiting(e, run, p)
 			}
 			if k := keyOf(run); run.GetBoot() != "" && e.liveOf(k).stop == nil {
@@ -114,7 +116,7 @@ func (r *Runner) advanceWaiting(e *entry, run *jobv1.LedgerRun, p *pass) {
 	switch {
 	case e.header.Manifest == nil:
 		end = lostRecord()
-	case e.header.Expired(p.now):
+	case r.hasExpired(e.header, p.now):
 		end = expired()
 	case start.After(p.now) && (late <= lateness || waitsForWindow || schedule.GetWhenOnline()), e.has(running):
 		res.Due = start.UnixMilli()
@@ -139,12 +141,18 @@ func (r *Runner) advanceRecurring(e *entry, p *pass) {
 	if e.has(running) {
 		return
 	}
+	r.rewind(e, p.now)
 	s, local := e.header.Schedule, e.local(p.now)
 	number := s.Latest(max(e.GetNext(), 1)-1, job.Minute(local))
 	if number == 0 {
 		if due := e.standing(p.now).GetDue(); due != 0 {
 			p.again(time.UnixMilli(due).Sub(p.now))
 		}
+		return
+	}
+	if e.hasStarted(number) { // before the clock was set back
+		e.Next = number + 1
+		p.again(0)
 		return
 	}
 	intended := s.Start(number, job.When(number, local.Location()))
@@ -159,6 +167,7 @@ func (r *Runner) advanceRecurring(e *entry, p *pass) {
 		p.again(0)
 		return
 	}
+	e.Runs = slices.DeleteFunc(e.Runs, func(run *jobv1.LedgerRun) bool { return keyOf(run) == key{e.GetVersion(), number} }) // missed under a wrong clock
 	run := e.add(j, number, r.cfg.Key.ID())
 	switch {
 	case err != nil:

@@ -147,7 +147,7 @@ func FuzzRecords(f *testing.F) {
 			}
 			for _, e := range l.entries {
 				e.open()
-				e.trim(time.Unix(1e9, 0))
+				e.trim(time.Unix(1e9, 0), e.header.Expired(time.Unix(1e9, 0)))
 			}
 			l.prune(time.Unix(1e9, 0))
 			if j := parseJournal(bytes.NewReader(file)); j.size > int64(len(file)) || l.size > int64(len(file)) {
