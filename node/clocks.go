@@ -8,10 +8,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"warren/consensus/policy"
+	"warren/internal/steady"
 	"warren/mesh"
 	"warren/mesh/identity"
 	"warren/node/api"
 	"warren/node/client"
+	"warren/node/presence"
 )
 
 const (
@@ -62,4 +65,53 @@ func (m *member) clocks(ctx context.Context) []api.Clock {
 	}
 	_ = g.Wait()
 	return asked
+}
+
+// controllerOffset is how much later it is on the first controller that answers, or zero.
+func (m *member) controllerOffset(ctx context.Context) time.Duration {
+	if m.isController() {
+		return 0
+	}
+	for _, controller := range m.knownControllers() {
+		asking, cancel := context.WithTimeout(ctx, clockWait)
+		there, err := client.ControllerTime(asking, m.proxy, m.key, controller.Node, controller.Addresses)
+		cancel()
+		if err == nil {
+			return there.Offset
+		}
+	}
+	return 0
+}
+
+// restateTime signs this machine's endpoints anew when its clock may be wrong, or has been corrected.
+// Their time lets peers name that clock. It also shows a controller that an expiry does not come from
+// its own clock; see view.Cache.Unready.
+func (m *member) restateTime() {
+	stated, ok := m.view.Facts().Endpoints(m.key.ID())
+	if !ok || time.Since(stated.Time).Abs() < time.Hour {
+		return
+	}
+	if self, _ := m.view.Now().Log.Device(m.key.ID()); self.Expired(time.Now()) || presence.Misdated(self, stated.Time) {
+		m.announceAgain()
+	}
+}
+
+// documentTime is the time that a leader gives a document, and by which all controllers drop ended jobs
+// and silences. Members renew themselves every month, so a clock that has jumped further beyond the
+// trust log is not used until something is signed by it.
+func (m *member) documentTime() time.Time {
+	const longestSilence = 35 * 24 * time.Hour
+	known := m.retention.Earliest()
+	if signed := m.view.Now().Log.Signed(); signed.After(known) {
+		known = signed
+	}
+	if time.Since(known) > longestSilence {
+		return known
+	}
+	return time.Now()
+}
+
+func (m *member) newRetentionClock() *steady.Clock {
+	fitsLog := func(t time.Time) bool { return !policy.ClockOf(m.view.Now().Log, t).Behind() }
+	return steady.New(steady.Config{File: m.cfg.Dir.Fleet("clock.json"), Now: time.Now, Plausible: fitsLog})
 }

@@ -21,8 +21,7 @@ const (
 	// lookAgain bounds how long a plan that changes with time alone is
 	// trusted: a clock that is set forward wakes no timer.
 	lookAgain = 5 * time.Minute
-	// clockLook is how soon a machine notices that its clock was set, or that it has slept, in a
-	// mesh where access ends at a given time.
+	// clockLook is how soon a machine notices that its clock was set, or that it has slept.
 	clockLook = 2 * time.Second
 )
 
@@ -38,6 +37,7 @@ func (m *member) watch(ctx context.Context) error {
 		if err := m.converge(); err != nil {
 			return err
 		}
+		m.restateTime()
 		done, pause := time.Now(), factsPause
 		if m.now().Pool != nil { // where thousands start or join at once, plans get a share of the time
 			pause = min(max(pause, planShare*done.Sub(began)), longestPause)
@@ -71,10 +71,7 @@ func (m *member) watch(ctx context.Context) error {
 
 // nextLook is how long to wait before looking at the clocks.
 func (m *member) nextLook() time.Duration {
-	wait := lookAgain
-	if m.view.Now().Needs() > 0 { // access can end to the second
-		wait = clockLook
-	}
+	wait := clockLook
 	if p := m.now(); !p.Until.IsZero() {
 		wait = max(0, min(wait, time.Until(p.Until)))
 	}

@@ -47,7 +47,7 @@ func (m *member) openFeatures() {
 		Machine: host.Machine{
 			ID: self, Key: m.key, Mesh: m.mesh, MeshName: own.MeshName, OwnerUID: own.OwnerUID, Files: m.files,
 			Options: m.cfg.Up, Version: m.cfg.Version, Helper: m.cfg.Helper, SessionChanges: m.cfg.SessionChanges, Started: m.started,
-			Proxy: m.proxy, View: m.view, Plan: m.now, Restored: m.auditor.lastResumed, Log: m.log,
+			Proxy: m.proxy, View: m.view, Plan: m.now, Restored: m.auditor.lastResumed, Retention: m.retention, Log: m.log,
 		},
 		Caller: keys, Peers: peers, Documents: signed, Controllers: links,
 		Devices: &directory.Devices{View: m.view, Caller: keys, Peers: peers, Documents: signed, Controllers: links},

@@ -15,8 +15,8 @@ const (
 	// twice as long each time, up to restartLate.
 	restartSoon = time.Second
 	restartLate = 5 * time.Minute
-	// steady is how long it has to run until its failures are over.
-	steady = time.Minute
+	// stableAfter is how long it has to run until its failures are over.
+	stableAfter = time.Minute
 )
 
 // keepRunning runs an optional part until ctx ends or it has nothing to do, and
@@ -24,7 +24,7 @@ const (
 func keepRunning(ctx context.Context, p host.Part, wrong *problem.List, log *slog.Logger) {
 	for wait := restartSoon; ; wait = min(2*wait, restartLate) {
 		began := time.Now()
-		over := time.AfterFunc(steady, func() { wrong.Resolve(problem.PartFailed, p.Name) })
+		over := time.AfterFunc(stableAfter, func() { wrong.Resolve(problem.PartFailed, p.Name) })
 		err := p.Run(ctx)
 		over.Stop()
 		if ctx.Err() != nil {
@@ -34,7 +34,7 @@ func keepRunning(ctx context.Context, p host.Part, wrong *problem.List, log *slo
 			wrong.Resolve(problem.PartFailed, p.Name)
 			return
 		}
-		if time.Since(began) >= steady {
+		if time.Since(began) >= stableAfter {
 			wait = restartSoon
 		}
 		log.Warn("an optional part failed and starts again", "part", p.Name, "err", err, "wait", wait)

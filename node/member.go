@@ -20,6 +20,7 @@ import (
 	"warren/fleet/update"
 	"warren/internal/disk"
 	"warren/internal/power"
+	"warren/internal/steady"
 	"warren/internal/wake"
 	"warren/mesh/engine"
 	"warren/mesh/heartbeat"
@@ -57,6 +58,8 @@ type member struct {
 	// presence is what the controllers say in a large mesh; on one of them, its own word.
 	presence *heartbeat.Table
 	outbox   *outbox.Outbox
+	// retention is the clock by which old data is deleted.
+	retention *steady.Clock
 	// host is what features and handlers use of all this.
 	host host.Host
 	// controller is nil but on controllers.
@@ -92,6 +95,7 @@ type member struct {
 // need each other, and end together with ctx.
 func (d *daemon) runMember(ctx context.Context, listeners []net.Listener) error {
 	m := &member{daemon: d, run: clone.NewRun(), repeat: make(chan struct{}, 1)}
+	m.retention = m.newRetentionClock()
 	defer m.close()
 	if err := m.open(ctx); err != nil {
 		return err

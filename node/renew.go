@@ -3,11 +3,13 @@ package node
 import (
 	"cmp"
 	"context"
+	"sync"
 	"time"
 
 	"golang.org/x/time/rate"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/gateway/clients"
 	"warren/internal/retry"
@@ -27,12 +29,12 @@ func (m *member) renew(ctx context.Context) error {
 	for {
 		contact := m.follower.changed.Watch()
 		pause := every
-		if err := m.renewOwnRecord(ctx); err != nil && ctx.Err() == nil {
+		offset := sync.OnceValue(func() time.Duration { return m.controllerOffset(ctx) })
+		if err := m.renewOwnRecord(ctx, offset); err != nil && ctx.Err() == nil {
 			m.log.Warn("own record was not renewed", "err", err)
 			pause = backoff.Next()
 		}
-		m.renewClients(ctx)
-		m.stateTimeIfExpired()
+		m.renewClients(ctx, offset)
 
 		if !retry.PauseOrWake(ctx, retry.Jitter(pause), contact) {
 			return nil
@@ -45,32 +47,37 @@ func (m *member) renew(ctx context.Context) error {
 	}
 }
 
-func (m *member) renewOwnRecord(ctx context.Context) error {
-	if !m.due(m.key.ID()) {
+func (m *member) renewOwnRecord(ctx context.Context, offset func() time.Duration) error {
+	now := m.renewalTime(m.key.ID(), offset)
+	if !m.due(m.key.ID(), now) {
 		return nil
 	}
-	return m.renewRecord(ctx, m.key)
+	return m.renewRecord(ctx, m.key, now)
 }
 
-// stateTimeIfExpired signs this machine's endpoints anew. Their time shows a controller that the expiry
-// does not come from its own clock; see view.Cache.Unready.
-func (m *member) stateTimeIfExpired() {
-	self, _ := m.view.Now().Log.Device(m.key.ID())
-	stated, _ := m.view.Facts().Endpoints(self.ID)
-	if self.Expired(time.Now()) && time.Since(stated.Time) > renewEvery {
-		m.announceAgain()
+// renewalTime is the time by which a record is renewed. A controller's clock replaces this machine's
+// if they differ by up to a week, or if this one is far before the record's last renewal. Otherwise
+// both have to agree, so that a controller alone cannot lead the log's time into the future.
+func (m *member) renewalTime(id identity.NodeID, offset func() time.Duration) time.Time {
+	d, _ := m.view.Now().Log.Device(id)
+	lastRenewal := d.NotAfter.Add(-trust.Lifetime(d.Roles, d.Ownership))
+	clockIsLost := !d.Final && time.Until(lastRenewal) > 2*policy.Grace
+	if clockIsLost || m.due(id, time.Now()) && offset().Abs() <= policy.Grace {
+		return time.Now().Add(offset())
 	}
+	return time.Now()
 }
 
 // renewClients stays well below the rate at which a controller takes a member's calls.
-func (m *member) renewClients(ctx context.Context) {
+func (m *member) renewClients(ctx context.Context, offset func() time.Duration) {
 	const perSecond = 5
 	pace := rate.NewLimiter(perSecond, 1)
 	for _, c := range m.now().Gateway.Clients {
-		if !m.due(c.ID) || pace.Wait(ctx) != nil {
+		now := m.renewalTime(c.ID, offset)
+		if !m.due(c.ID, now) || pace.Wait(ctx) != nil {
 			continue
 		}
-		if err := m.renewRecord(ctx, clients.NodeKey(m.key, c.WireGuard)); err != nil && ctx.Err() == nil {
+		if err := m.renewRecord(ctx, clients.NodeKey(m.key, c.WireGuard), now); err != nil && ctx.Err() == nil {
 			m.log.Warn("a client's record was not renewed", "node", c.ID.Short(), "err", err)
 			if fault.KindOf(err) == fault.Unavailable {
 				return
@@ -80,14 +87,14 @@ func (m *member) renewClients(ctx context.Context) {
 }
 
 // due tells that a record is old enough to be renewed, and not too old.
-func (m *member) due(id identity.NodeID) bool {
+func (m *member) due(id identity.NodeID, now time.Time) bool {
 	d, ok := m.view.Now().Log.Device(id)
-	return ok && !d.Revoked && !d.Final && !d.NotAfter.IsZero() && !time.Now().Before(d.RenewAt()) && !d.Expired(time.Now())
+	return ok && !d.Revoked && !d.Final && !d.NotAfter.IsZero() && !now.Before(d.RenewAt()) && !d.Expired(now)
 }
 
-func (m *member) renewRecord(ctx context.Context, key identity.NodeKey) error {
+func (m *member) renewRecord(ctx context.Context, key identity.NodeKey, now time.Time) error {
 	d, _ := m.view.Now().Log.Device(key.ID())
-	here, err := d.SignStillHere(m.mesh, time.Now(), key)
+	here, err := d.SignStillHere(m.mesh, now, key)
 	if err != nil {
 		return err
 	}

@@ -108,7 +108,7 @@ func fewFiles(limit uint64, machines int) []problem.Problem {
 func (m *member) openReplica() error {
 	layer := newRaftLayer(m)
 	s, err := store.Open(store.Config{
-		Dir: m.cfg.Dir.Raft(), Self: m.key.ID(), Mesh: m.mesh, Transport: layer, Log: m.log,
+		Dir: m.cfg.Dir.Raft(), Self: m.key.ID(), Mesh: m.mesh, Transport: layer, Log: m.log, DocumentTime: m.documentTime,
 	})
 	switch {
 	case errors.Is(err, store.ErrInUse), errors.Is(err, store.ErrForeign):

@@ -169,9 +169,9 @@ func (i Invite) Spent(used int) bool { return !i.Lasting && used >= i.Uses }
 func (i Invite) At(now time.Time) error {
 	switch {
 	case now.Before(i.NotBefore):
-		return fmt.Errorf("%w: from %s on", ErrNotYet, i.NotBefore.Format(time.RFC3339))
+		return fmt.Errorf("%w: from %s on, but the clock shows %s", ErrNotYet, i.NotBefore.Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	case !i.Lasting && !now.Before(i.NotAfter):
-		return fmt.Errorf("%w: at %s", ErrExpired, i.NotAfter.Format(time.RFC3339))
+		return fmt.Errorf("%w: at %s, and the clock shows %s", ErrExpired, i.NotAfter.Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func (ch *change) makeInvite(m *warrenv1.InviteMade) error {
 		return err
 	}
 	if inv.NotBefore.After(ch.now.Add(skew)) {
-		return fmt.Errorf("%w: invite %s begins in the future", ErrInvalid, inviteKey(inv.ID))
+		return fmt.Errorf("%w: invite %s begins in the future, by the controller's clock", ErrInvalid, inviteKey(inv.ID))
 	}
 	if err := ch.allowance(inv); err != nil {
 		return err

@@ -77,7 +77,7 @@ func (s *Store) Propose(ctx context.Context, c command.Command) (uint64, error) 
 		if err := s.early(ctx, c); err != nil {
 			return 0, err
 		}
-		raw, err := c.At(s.cfg.Now()).Encode()
+		raw, err := c.At(s.timeOf(c)).Encode()
 		if err != nil {
 			return 0, err
 		}
@@ -216,4 +216,11 @@ func (s *Store) gone() error {
 		return err
 	}
 	return ErrStopped
+}
+
+func (s *Store) timeOf(c command.Command) time.Time {
+	if _, isDocument := c.Body.(*warrenv1.DocumentChanged); isDocument && s.cfg.DocumentTime != nil {
+		return s.cfg.DocumentTime()
+	}
+	return s.cfg.Now()
 }

@@ -52,6 +52,8 @@ type Config struct {
 	SnapshotEvery uint64
 	// Now stamps commands; nil is time.Now.
 	Now func() time.Time
+	// DocumentTime stamps documents instead, unless it is nil.
+	DocumentTime func() time.Time
 
 	segment int           // bytes a log file; 0 is segmentSize
 	due     time.Duration // 0 is snapshotsDue

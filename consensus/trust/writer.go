@@ -143,10 +143,12 @@ func (l *Log) inviter(key []byte, at time.Time, revoked func(warrenv1.Revocation
 
 func (t Technician) validAt(at time.Time) error {
 	if at.Before(t.NotBefore.Add(-clockSkew)) {
-		return fmt.Errorf("%w: technician %s is in force from %s on", ErrUnauthorised, t.Name, t.NotBefore.Format(time.RFC3339))
+		return fmt.Errorf("%w: technician %s is in force from %s on, but the signer's or the controller's clock shows %s",
+			ErrUnauthorised, t.Name, t.NotBefore.Format(time.RFC3339), at.UTC().Format(time.RFC3339))
 	}
 	if !t.NotAfter.IsZero() && !at.Before(t.NotAfter) {
-		return fmt.Errorf("%w: technician %s was in force until %s", ErrUnauthorised, t.Name, t.NotAfter.Format(time.RFC3339))
+		return fmt.Errorf("%w: technician %s was in force until %s, and the signer's or the controller's clock shows %s",
+			ErrUnauthorised, t.Name, t.NotAfter.Format(time.RFC3339), at.UTC().Format(time.RFC3339))
 	}
 	return nil
 }

@@ -41,6 +41,7 @@ func (js *Jobs) openDispatch(c host.Controller) {
 	own := sync.OnceValue(func() unfiltered { return unfiltered{js.Monitoring.HTTPClient()} })
 	js.results = results.New(results.Config{
 		File: js.machine.Files.Dir().Fleet("results"), Roster: c.Roster, Peers: &http.Client{Transport: js.controllers}, Log: js.machine.Log,
+		Clock:   js.machine.Retention,
 		InForce: func() func(job.ID, uint32) bool { return js.dispatcher.InForce() },
 	})
 	js.dispatcher = dispatch.New(dispatch.Config{
@@ -104,14 +105,15 @@ type jobMembers struct {
 	members *dispatch.Members
 	log     *trust.Log
 	policy  *policy.Policy
+	from    time.Time
 	until   time.Time
 }
 
 func (c *jobMembers) now() *dispatch.Members {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	v, now := c.view.Now(), time.Now()
-	if v.Log == c.log && v.Policy == c.policy && (c.until.IsZero() || now.Before(c.until)) {
+	v, now := c.view.Now(), time.Now().Round(0) // without the monotonic reading: clocks get set
+	if v.Log == c.log && v.Policy == c.policy && !now.Before(c.from) && (c.until.IsZero() || now.Before(c.until)) {
 		return c.members
 	}
 	inForce, until := v.Policy.Members(v.Log, now)
@@ -127,6 +129,7 @@ func (c *jobMembers) now() *dispatch.Members {
 	c.members = out
 	c.log = v.Log
 	c.policy = v.Policy
+	c.from = now
 	c.until = until
 	return out
 }

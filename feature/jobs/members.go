@@ -16,7 +16,7 @@ import (
 func membersOf(log *trust.Log, now time.Time) job.Members {
 	members := job.Members{Mesh: log.Mesh()}
 	for _, t := range log.Technicians() {
-		if policy.InForce(t, now) {
+		if policy.Admits(log, t, now) {
 			members.Technicians = append(members.Technicians, job.Technician{Key: t.Key, Name: t.Name, Node: t.Node, Admin: t.Admin})
 		}
 	}

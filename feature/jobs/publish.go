@@ -99,7 +99,7 @@ func (s releaseService) verifiedPublication(ctx context.Context) (*jobv1.Publica
 	// A stolen key and a controller could otherwise choose what new machines run, even after the
 	// key's revocation.
 	author, _ := s.jobs.machine.Trust().TechnicianByName(version.GetAuthor())
-	if version.GetAuthorRevoked() || !author.Admin || !policy.InForce(author, time.Now()) {
+	if version.GetAuthorRevoked() || !author.Admin || !policy.Admits(s.jobs.machine.Trust(), author, time.Now()) {
 		return nil, fault.New(fault.Conflict, "the packages were published by %s, who is no longer an admin", version.GetAuthor()).Try(publishHint)
 	}
 	if err := proto.Unmarshal(version.GetBody(), publication); err != nil {

@@ -4,12 +4,14 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
+	"fmt"
 	"net"
 	"time"
 
 	"warren/api/warren/job/v1/jobv1connect"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/auditqueue"
+	"warren/consensus/policy"
 	"warren/fleet"
 	"warren/fleet/job"
 	"warren/fleet/job/action"
@@ -18,6 +20,7 @@ import (
 	"warren/mesh/identity"
 	"warren/node/host"
 	"warren/node/peertls"
+	"warren/node/problem"
 	"warren/session"
 	"warren/session/account"
 	"warren/session/detach"
@@ -96,10 +99,29 @@ func (js *Jobs) jobPlan() job.Plan {
 				return &runner.Refusal{Reason: "a private machine runs no jobs", Hint: "leave it out of the selection"}
 			}
 			_, err := sessions.Authorise(technician, "", job.Verb, user)
-			return err
+			return js.withClock(err)
 		},
-		AuthoriseOn: js.mayAct, GroupsOf: js.groupsOf,
+		AuthoriseOn: js.mayAct, GroupsOf: js.groupsOf, Signed: log.Signed(), Explain: js.withClock,
 	}
+}
+
+// withClock names this machine's clock in a refusal that it may have caused. The reason has only the
+// day, since a recurring job reports each new reason.
+func (js *Jobs) withClock(refusal error) error {
+	if refusal == nil {
+		return nil
+	}
+	log := js.machine.Trust()
+	now := time.Now()
+	reason := fmt.Sprintf("%v; the machine's clock shows %s", refusal, now.UTC().Format(time.DateOnly))
+
+	switch self, _ := log.Device(js.machine.ID); {
+	case policy.ClockOf(log, now).Behind():
+		return &runner.Refusal{Reason: reason + " and is before its trust log, which stops all access that has an end", Hint: problem.ClockBehindHint}
+	case self.Expired(now):
+		return &runner.Refusal{Reason: reason + ", by which its membership has expired", Hint: "set its clock; if that is right, warren approve " + self.Name}
+	}
+	return refusal
 }
 
 func (js *Jobs) groupsOf(device string) job.Machine { return js.Agentless.GroupsOf(device) }

@@ -21,7 +21,7 @@ import (
 // openStorage makes what keeps the reports of all members on a controller.
 func (m *monitor) openStorage() {
 	dir, log := m.machine.Files.Dir(), m.machine.Log
-	m.catalog = catalog.New(catalog.Config{Dir: dir.Catalog(), Peers: &http.Client{Transport: m.controllers}, Log: log})
+	m.catalog = catalog.New(catalog.Config{Dir: dir.Catalog(), Peers: &http.Client{Transport: m.controllers}, Log: log, Clock: m.machine.Retention})
 	m.telemetry = program.NewSupervisor(m.image, dir.Fleet("telemetry"), m.controllers, m.backups.Alerts, log)
 }
 

@@ -54,7 +54,7 @@ func (k *keeper) openWithNotes() (*store.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s, storeFault(s.ReadAudit(k.host.Controller.State().Snapshot().Audit(), time.Now()))
+	return s, storeFault(s.ReadAudit(k.host.Controller.State().Snapshot().Audit(), k.host.Machine.Retention.Earliest()))
 }
 
 func storeFault(err error) error {
@@ -68,12 +68,13 @@ func storeFault(err error) error {
 }
 
 func (k *keeper) run(ctx context.Context) error {
+	k.host.Machine.Retention.Earliest() // so that it notices a jump before the first round
 	for retry.Pause(ctx, tidyEvery) {
 		s, err := k.open()
 		if err != nil {
 			return err
 		}
-		if err := s.Expire(time.Now()); err != nil {
+		if err := s.Expire(k.host.Machine.Retention.Earliest()); err != nil {
 			return storeFault(err)
 		}
 		if _, err := k.openWithNotes(); err != nil {
@@ -88,7 +89,7 @@ func (k *keeper) receive(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt,
 	if err != nil {
 		return nil, err
 	}
-	receipt, err := s.Receive(b, time.Now())
+	receipt, err := s.Receive(b, k.host.Machine.Retention.Latest())
 	return receipt, storeFault(err)
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -114,7 +115,12 @@ func (ss *Sessions) openSession(ctx context.Context, to destination, ask broker.
 	if to.host != nil {
 		err = hostFault(to, err)
 	}
-	return nil, nil, ss.withUsers(ctx, explained(err, t.Name, to.name(), ask), to, ask.Verb, ask.OSUser)
+	mayBeTheClock := slices.Contains([]fault.Code{fault.OfferRefused, fault.NoGrant, fault.NoGrantVerb, fault.NoGrantUser}, fault.Of(err).Said.Code)
+	err = ss.withUsers(ctx, explained(err, t.Name, to.name(), ask), to, ask.Verb, ask.OSUser)
+	if mayBeTheClock {
+		err = ss.peers.WithClock(ctx, to.device, err)
+	}
+	return nil, nil, err
 }
 
 // dialSession finds the way to d, and opens the session there.

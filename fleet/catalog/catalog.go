@@ -14,6 +14,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/search"
+	"warren/internal/steady"
 )
 
 const (
@@ -35,11 +36,14 @@ type Config struct {
 	// Peers reaches other controllers as http://NODEID.
 	Peers *http.Client
 	Log   *slog.Logger
+	// Clock decides when former members are forgotten. It may be nil.
+	Clock *steady.Clock
 }
 
 // Catalog is one controller's catalogue. It is safe for concurrent use.
 type Catalog struct {
 	dir   string
+	clock *steady.Clock
 	peers *http.Client
 	log   *slog.Logger
 	wake  chan struct{} // the controllers have changed
@@ -80,7 +84,7 @@ type machine struct {
 // read is reported by Err.
 func New(cfg Config) *Catalog {
 	c := &Catalog{
-		dir: cfg.Dir, peers: cfg.Peers, log: cfg.Log.With("part", "catalog"),
+		dir: cfg.Dir, clock: cfg.Clock, peers: cfg.Peers, log: cfg.Log.With("part", "catalog"),
 		wake: make(chan struct{}, 1), scans: make(chan struct{}, 2),
 		roster: fleet.NewRoster(nil), machines: map[string]*machine{}, sets: map[setKey]*deviceSet{}, epoch: rand.Uint64(),
 	}
@@ -141,7 +145,7 @@ func (c *Catalog) Run(ctx context.Context) error {
 		case <-save.C:
 			c.forget()
 			for _, set := range c.allSets() {
-				set.prune()
+				set.prune(c.clock.Earliest())
 			}
 			c.saveReadings()
 		}

@@ -340,12 +340,11 @@ func (c *Catalog) Refused(source, kind string) time.Time {
 
 // prune forgets the devices whose inventory never came, and the removed devices beyond keepGone or
 // maxRemovals.
-func (s *deviceSet) prune() {
+func (s *deviceSet) prune(now time.Time) {
 	s.fileMu.Lock()
 	defer s.fileMu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := time.Now()
 	var removed []*setDevice
 	drop := func(d *setDevice) {
 		delete(s.devices, d.summary.GetNode())
@@ -353,7 +352,7 @@ func (s *deviceSet) prune() {
 		s.file.liveBytes -= d.span.size
 	}
 	for _, d := range s.devices {
-		if d.awaitedAt != 0 && now.Sub(time.UnixMilli(d.awaitedAt)) > keepAwaited {
+		if d.awaitedAt != 0 && time.Since(time.UnixMilli(d.awaitedAt)) > keepAwaited {
 			d.awaitedAt = 0
 			s.awaited--
 		}

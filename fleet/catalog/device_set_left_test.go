@@ -31,7 +31,7 @@ func TestSensorThatHasLeftKeepsItsWishesAndEvents(t *testing.T) {
 		same(t, "its inventory while it is away", must(a.ReadInventory(sensorID("back"))).GetOrigin() == nil, true)
 		time.Sleep(29 * 24 * time.Hour)
 		a = a.open("a", a.dir).withBroker()
-		a.setOf(sensorID("back")).prune()
+		a.setOf(sensorID("back")).prune(time.Now())
 
 		recalled := map[string]string{}
 		for _, known := range must(a.Recall(brokerRow(), nil)).GetDevices() {

@@ -291,7 +291,7 @@ func TestDevicesOfASetAreForgottenInTheEnd(t *testing.T) {
 		held := func(after time.Duration, want int) {
 			t.Helper()
 			time.Sleep(after)
-			set.prune()
+			set.prune(time.Now())
 			same(t, "devices in memory", len(set.devices), want)
 		}
 		held(time.Minute, 3)

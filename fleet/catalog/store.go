@@ -138,6 +138,7 @@ func (c *Catalog) saveReadings() {
 // forget deletes the machines that left long ago.
 func (c *Catalog) forget() {
 	var gone []string
+	now := c.clock.Earliest()
 	c.mu.Lock()
 	for id, m := range c.machines {
 		last := max(m.summary.GetLastSeen(), m.summary.GetReported())
@@ -146,7 +147,7 @@ func (c *Catalog) forget() {
 				last = max(last, mark.GetTime())
 			}
 		}
-		if len(c.roster.GetMachines()) > 0 && c.roster.Machine(id) == nil && time.Since(time.UnixMilli(last)) > keepGone {
+		if len(c.roster.GetMachines()) > 0 && c.roster.Machine(id) == nil && now.Sub(time.UnixMilli(last)) > keepGone {
 			gone = append(gone, id)
 			delete(c.machines, id)
 		}

@@ -88,7 +88,8 @@ func (row *row) reportsWhileExpired(m *Mesh, now time.Time) bool {
 func (r *rosters) next(m Mesh, moved map[identity.NodeID]string, now time.Time) *fleetv1.Roster {
 	was := r.last
 	machines := was.GetMachines()
-	listed := m.View.Log != r.log || m.View.Policy != r.policy || !r.until.IsZero() && !now.Before(r.until)
+	clockWentBack := now.Round(0).Before(r.judged)
+	listed := clockWentBack || m.View.Log != r.log || m.View.Policy != r.policy || !r.until.IsZero() && !now.Before(r.until)
 	if listed {
 		machines = r.list(m, now)
 	}

@@ -45,6 +45,9 @@ const (
 // addressTaken is the reason on which a newcomer asks for another address and claims again.
 const addressTaken = "address-taken"
 
+// wrongClock is the reason of a refusal that ends once a clock is set.
+const wrongClock = "clock"
+
 // Ledger is the controller's replica as a Server needs it.
 type Ledger interface {
 	State() *state.State
@@ -146,6 +149,9 @@ func (s *Server) Claim(ctx context.Context, req *warrenv1.ClaimRequest) (*warren
 		return nil, s.refuse(peer, err)
 	}
 	if err := s.usable(row, peer.ID); err != nil {
+		return nil, err
+	}
+	if err := s.checkClock(row.Invite, claim); err != nil { // before the claim uses the invite up
 		return nil, err
 	}
 	// An older machine may have joined since the link was made, and could not read this admission.
@@ -364,10 +370,24 @@ func (s *Server) usable(row state.InviteRow, node identity.NodeID) error {
 		}
 		return nil // the same machine again
 	}
-	if inv.At(s.now()) != nil {
-		return explain(state.ErrExpired)
+	switch err := inv.At(s.now()); {
+	case errors.Is(err, invite.ErrNotYet):
+		return fault.New(fault.Denied, "the invite was made at %s, but the controller's clock shows %s", fault.ClockReading(inv.NotBefore), fault.ClockReading(s.now())).
+			Because(wrongClock).Try(fault.SetClock)
+	case err != nil:
+		return fault.Of(explain(state.ErrExpired)).Try("ask for a new link; the controller's clock shows %s", fault.ClockReading(s.now()))
 	}
 	return nil
+}
+
+// checkClock refuses a claim that the trust log would not admit because of its time. An approval
+// goes by the approver's clock instead.
+func (s *Server) checkClock(inv invite.Invite, claim invite.Claim) error {
+	if inv.Approval || inv.At(claim.Time) == nil || inv.At(s.now()) != nil {
+		return nil
+	}
+	return fault.New(fault.Denied, "the invite is not valid by this machine's clock, which shows %s; the controller's shows %s", fault.ClockReading(claim.Time), fault.ClockReading(s.now())).
+		Because(wrongClock).Try(fault.SetClock)
 }
 
 // TooOld refuses a machine that could not read the policy or the trust log.

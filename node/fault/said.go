@@ -17,6 +17,7 @@ const (
 	DeviceRevoked     Code = "device-revoked"   // name
 	DeviceOffline     Code = "device-offline"   // name, then code and words of why
 	DeviceSilent      Code = "device-silent"    // name
+	WrongClock        Code = "wrong-clock"      // name, its time, this machine's time
 	NotMet            Code = "not-met"          // name
 	NotMetAnyMore     Code = "not-met-any-more" // name
 	PrivateDevice     Code = "private-device"   // name

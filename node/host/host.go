@@ -12,6 +12,7 @@ import (
 	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/fleet"
+	"warren/internal/steady"
 	"warren/internal/webproxy"
 	"warren/mesh/identity"
 	"warren/node/caller"
@@ -81,7 +82,9 @@ type Machine struct {
 	// Restored is when an admin last had the controllers go on from an older state, in Unix
 	// milliseconds; 0 is never.
 	Restored func() int64
-	Log      *slog.Logger
+	// Retention is the clock by which old data is deleted.
+	Retention *steady.Clock
+	Log       *slog.Logger
 }
 
 // Trust is the whole trust log in force, for verifying and authorising.

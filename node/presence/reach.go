@@ -53,7 +53,8 @@ func (t *Tracker) NotMet(d trust.Device) error {
 	if err := cmp.Or(checkUnexpired(self), checkUnexpired(d)); err != nil {
 		return err
 	}
-	return fault.New(fault.Denied, "the policy does not let this machine connect to %q", d.Name).Try("%s", t.whyNot(d, policy.Ping)).Says(fault.NotMet, d.Name)
+	refusal := fault.New(fault.Denied, "the policy does not let this machine connect to %q", d.Name)
+	return t.withOwnClock(refusal.Try("%s", t.whyNot(d, policy.Ping)).Says(fault.NotMet, d.Name))
 }
 
 func checkUnexpired(d trust.Device) error {
@@ -115,8 +116,9 @@ func (t *Tracker) ReachOnline(ctx context.Context, d trust.Device) (Path, error)
 		if p.Said.Code == fault.Asleep {
 			hint = "warren wake " + d.Name
 		}
-		return p, fault.New(fault.Unavailable, "device %q is offline: %s", d.Name, p.Reason).Try("%s", hint).
+		offline := fault.New(fault.Unavailable, "device %q is offline: %s", d.Name, p.Reason).Try("%s", hint).
 			Says(fault.DeviceOffline, append([]string{d.Name, string(p.Said.Code)}, p.Said.Args...)...)
+		return p, t.withStatedClock(d, offline)
 	}
 	return p, nil
 }

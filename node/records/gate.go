@@ -35,12 +35,12 @@ func (e *Editor) GateFormat(ctx context.Context, format uint32, what string) err
 		select {
 		case <-said:
 		case <-ctx.Done():
-			return unready(what, older, silent)
+			return e.unready(what, older, silent)
 		}
 	}
 }
 
-func unready(what string, older, silent []string) error {
+func (e *Editor) unready(what string, older, silent []string) error {
 	var reasons []string
 	if len(older) > 0 {
 		reasons = append(reasons, fault.RunOlder(older))
@@ -49,6 +49,9 @@ func unready(what string, older, silent []string) error {
 		reasons = append(reasons, "no version is known of "+fault.FirstNames(silent))
 	}
 	first := append(older, silent...)[0]
+	if d, _ := e.View.Now().Log.DeviceByName(first); d.Expired(time.Now()) {
+		reasons = append(reasons, "only this machine's clock, which shows "+fault.ClockReading(time.Now())+", says that "+first+" has expired")
+	}
 	return fault.New(fault.Unavailable, "%s once every machine has this version of warren, but %s", what, strings.Join(reasons, ", and ")).
 		Because("early").Try("upgrade %s and let it reach a controller, or warren revoke %s", first, first)
 }

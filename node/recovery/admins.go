@@ -23,7 +23,7 @@ import (
 // AdminKeys are those that open what is encrypted to the admins: the key of each, and the recovery key.
 func AdminKeys(log *trust.Log, now time.Time) (out []ed25519.PublicKey) {
 	for _, t := range log.Technicians() {
-		if t.Admin && policy.InForce(t, now) {
+		if t.Admin && policy.Admits(log, t, now) {
 			out = append(out, t.Key)
 		}
 	}
@@ -37,7 +37,7 @@ func AdminKeys(log *trust.Log, now time.Time) (out []ed25519.PublicKey) {
 func AdminOutlivesControllers(log *trust.Log) bool {
 	return slices.ContainsFunc(log.Technicians(), func(t trust.Technician) bool {
 		machine, _ := log.Device(t.Node)
-		return t.Admin && policy.InForce(t, time.Now()) && !machine.Gone() && !log.IsController(t.Node)
+		return t.Admin && policy.Admits(log, t, time.Now()) && !machine.Gone() && !log.IsController(t.Node)
 	})
 }
 

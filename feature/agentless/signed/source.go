@@ -74,5 +74,5 @@ func MayAct(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1
 // hasVerb reports whether a technician in force is an admin, or has a verb on the source that
 // suffices.
 func hasVerb(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1.Source, now time.Time, suffices func(policy.Verb) bool) bool {
-	return policy.InForce(t, now) && (t.Admin || slices.ContainsFunc(p.OnSource(log, t, s, now), suffices))
+	return policy.Admits(log, t, now) && (t.Admin || slices.ContainsFunc(p.OnSource(log, t, s, now), suffices))
 }

@@ -157,7 +157,7 @@ func (s *Set) StoreFor(plan Plan, machine trust.Device, log *trust.Log, now time
 // CheckAuthor refuses a document whose author was removed or has expired. The document's date does
 // not help, since the author's key could sign a document later and date it back.
 func CheckAuthor(v *document.Version, log *trust.Log, now time.Time) *fault.Error {
-	if author, _ := log.Technician(v.Signer()); !policy.InForce(author, now) {
+	if author, _ := log.Technician(v.Signer()); !policy.Admits(log, author, now) {
 		return fault.New(fault.Denied, "%s was signed by %s, who is no longer an admin", strings.Replace(v.Title(), "-", " ", 1), v.Author)
 	}
 	return nil
@@ -193,7 +193,7 @@ func (s *Set) DocumentsFor(machine trust.Device, log *trust.Log) (versions []*do
 // IsAdminMachine reports whether a current admin works from the machine.
 func IsAdminMachine(id identity.NodeID, log *trust.Log) bool {
 	technician, ok := log.TechnicianOfNode(id)
-	return ok && technician.Admin && policy.InForce(technician, time.Now())
+	return ok && technician.Admin && policy.Admits(log, technician, time.Now())
 }
 
 // Partners returns the machines to which self needs a tunnel because of plans: the machines of the

@@ -226,6 +226,8 @@ func (f rowFacts) stateAndReason(now time.Time) (state, reason string) {
 		return member.Unverified, "the plan's paths or dumps have changed since the last backup"
 	case f.storeOffline:
 		return member.Unverified, fmt.Sprintf("nothing can be restored now, since the store's machine %s is offline", f.row.GetStoreDevice())
+	case time.UnixMilli(max(f.row.GetLastBackup(), verification.GetPassed())).Sub(now) > trust.ClockSkew:
+		return member.Unverified, fmt.Sprintf("the last backup or verification is dated in the future; check the clocks of %s and the controller", f.row.GetStoreDevice())
 	case !verified:
 		return member.Unverified, verification.GetError()
 	default:

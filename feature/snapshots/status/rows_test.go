@@ -23,6 +23,7 @@ func TestOnlyARecentCompleteAndVerifiedBackupIsOK(t *testing.T) {
 		"never verified":          {func(f *rowFacts) { f.holding.Verification = nil }, "unverified"},
 		"verified long ago":       {func(f *rowFacts) { f.holding.Verification.Passed = ago(49) }, "unverified"},
 		"the plan has a new path": {func(f *rowFacts) { f.plan.Paths = []string{"/new"} }, "unverified"},
+		"dated in the future":     {func(f *rowFacts) { f.row.LastBackup = ago(-48) }, "unverified"},
 		"damaged":                 {func(f *rowFacts) { f.holding.Verification.Damaged = true }, "failed"},
 		"the last try failed":     {func(f *rowFacts) { f.machine.Attempts["files"].Error = "no" }, "failed"},
 		"the disk is gone":        {func(f *rowFacts) { f.store.Problem = "not mounted" }, "failed"},

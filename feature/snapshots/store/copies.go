@@ -12,6 +12,7 @@ import (
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/consensus/archive"
+	"warren/consensus/policy"
 	"warren/feature/snapshots/backend"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/restic"
@@ -81,7 +82,7 @@ func (s *Stores) receiveCopy(ctx context.Context, st *store, controller string, 
 	if st.backend.Free() < r.ContentLength {
 		return st.errFull()
 	}
-	name := copiesFolder + "/" + time.Now().UTC().Format(copyTimeLayout) + "-" + controller + ".age"
+	name := copiesFolder + "/" + s.member.Host.Machine.Retention.Latest().UTC().Format(copyTimeLayout) + "-" + controller + ".age"
 	err := st.backend.Put(ctx, name, r.Body, r.ContentLength, r.Header.Get(member.SumHeader))
 	if err == nil {
 		err = s.pruneCopies(ctx, st)
@@ -102,12 +103,19 @@ func (s *Stores) pruneCopies(ctx context.Context, st *store) error {
 	files = slices.DeleteFunc(files, func(f backend.File) bool { return !isCopyName(f.Name) })
 	slices.SortFunc(files, func(a, b backend.File) int { return strings.Compare(a.Name, b.Name) })
 	var newest *snapshotv1.ControllerCopy
+	earliest := s.member.Host.Machine.Retention.Earliest()
+	latest := s.member.Host.Machine.Retention.Latest().Add(policy.Tolerance)
 	timesBySuffix := map[string][]time.Time{} // the suffix is "-CONTROLLER.age"
 	for _, file := range files {
 		made, _ := time.Parse(copyTimeLayout, file.Name[:len(copyTimeLayout)]) // isCopyName has checked its form
 		suffix := file.Name[len(copyTimeLayout):]
-		timesBySuffix[suffix] = append(timesBySuffix[suffix], made)
-		newest = &snapshotv1.ControllerCopy{File: file.Name, Time: made.UnixMilli(), Bytes: file.Size}
+		// A file from a clock that was ahead neither displaces nor hides the others.
+		if !made.After(earliest) {
+			timesBySuffix[suffix] = append(timesBySuffix[suffix], made)
+		}
+		if newest == nil || !made.After(latest) {
+			newest = &snapshotv1.ControllerCopy{File: file.Name, Time: made.UnixMilli(), Bytes: file.Size}
+		}
 	}
 	for suffix, times := range timesBySuffix {
 		for _, made := range expiredCopies(times) {

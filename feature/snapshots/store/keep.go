@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -15,11 +16,15 @@ const keepAllFor = 24 * time.Hour
 // and returns for each time whether its backup stays. The rule keeps the last backup in each of the
 // latest hours, days and so on that have a backup, by UTC. The newest backup and those younger than
 // keepAllFor always stay. No rule counts the backups themselves, since a machine in the wrong hands
-// could then push its history out by making many.
+// could then push its history out by making many. A backup that a wrong clock has dated after now
+// stays, and displaces no other.
 func retained(times []time.Time, keep *snapshotv1.Keep, now time.Time) []bool {
 	stays := make([]bool, len(times))
 	for i, t := range times {
 		stays[i] = now.Sub(t) < keepAllFor || i == len(times)-1
+	}
+	for len(times) > 0 && times[len(times)-1].After(now) {
+		times = times[:len(times)-1]
 	}
 	formatAs := func(layout string) func(time.Time) string {
 		return func(t time.Time) string { return t.Format(layout) }
@@ -62,12 +67,14 @@ func expiredRuns(runs []*snapshotv1.Run, keep *snapshotv1.Keep, now time.Time) (
 		}
 	}
 	for _, group := range [][]*snapshotv1.Run{complete, partial} {
+		// They arrive in another order where the clock was set back.
+		slices.SortStableFunc(group, func(a, b *snapshotv1.Run) int { return cmp.Compare(a.GetTime(), b.GetTime()) })
 		var times []time.Time
 		for _, run := range group {
 			times = append(times, time.UnixMilli(run.GetTime()))
 		}
 		for i, stays := range retained(times, keep, now) {
-			if !stays {
+			if !stays && group[i] != runs[len(runs)-1] {
 				expired = append(expired, group[i])
 			}
 		}

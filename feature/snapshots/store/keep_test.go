@@ -93,3 +93,14 @@ func TestAShrunkBackupStaysMarkedForThreeRuns(t *testing.T) {
 		}
 	}
 }
+
+func TestABackupFromTheFutureDisplacesNoOther(t *testing.T) {
+	ledger := &snapshotv1.Ledger{}
+	arrivals := []string{"2024-12-31 02", "2025-12-31 02", "2031-06-01 02", "2026-06-02 02"}
+	for _, arrival := range arrivals {
+		appendRun(ledger, &snapshotv1.Run{}, "files", at(arrival))
+	}
+	if diff := cmp.Diff(arrivals, left(ledger, &snapshotv1.Keep{Yearly: 3}, at("2026-06-09 00"))); diff != "" {
+		t.Error(diff)
+	}
+}

@@ -79,7 +79,7 @@ func (s *session) prepareBackup(ctx context.Context, machineName string) (err er
 	if err != nil {
 		return err
 	}
-	if runs := ledger.GetRuns(); len(runs) >= maxRunsADay && time.Since(time.UnixMilli(runs[len(runs)-maxRunsADay].GetTime())) < keepAllFor {
+	if runs := ledger.GetRuns(); len(runs) >= maxRunsADay && time.Since(time.UnixMilli(runs[len(runs)-maxRunsADay].GetTime())).Abs() < keepAllFor {
 		return fault.New(fault.Conflict, "%s has made %d backups within a day", machineName, maxRunsADay).Try("again tomorrow, and find out why")
 	}
 	if proto.Size(ledger) > maxLedgerBytes/8 { // the ledger is up to six times as long in JSON
@@ -112,7 +112,9 @@ func (s *Stores) Finish(ctx context.Context, req *snapshotv1.FinishRequest) (*sn
 	if !acceptable {
 		return nil, fault.New(fault.Invalid, "the backup names snapshots that it has not made, or is too long to record")
 	}
-	_, err = sess.editLedger(ctx, func(ledger *snapshotv1.Ledger) { appendRun(ledger, run, sess.plan, time.Now()) })
+	_, err = sess.editLedger(ctx, func(ledger *snapshotv1.Ledger) {
+		appendRun(ledger, run, sess.plan, sess.stores.member.Host.Machine.Retention.Latest())
+	})
 	s.member.SyncNow(ctx)
 	return &snapshotv1.Nothing{}, err
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -14,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
+	"warren/consensus/policy"
 	"warren/feature/snapshots/backend"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/signed"
@@ -324,6 +326,9 @@ func (s *Stores) mostOverdue(now time.Time) (repo repository, ok bool) {
 					continue
 				}
 				due := nextVerification(holding, plan.Plan)
+				if isMisdated(holding, now) {
+					due = time.Time{}
+				}
 				if due.Before(earliest) && state.retryAt.Before(now) && !s.inUseLocked(state) {
 					repo = repository{stores: s, store: st, repositoryState: state}
 					ok = true
@@ -347,6 +352,12 @@ func nextVerification(holding *snapshotv1.Holding, plan *snapshotv1.Plan) time.T
 		interval = min(interval, 24*time.Hour)
 	}
 	return time.UnixMilli(last.GetTried()).Add(interval)
+}
+
+// isMisdated tells that nextVerification counts from a time that a clock which was ahead has left.
+func isMisdated(holding *snapshotv1.Holding, now time.Time) bool {
+	from := cmp.Or(holding.GetVerification().GetTried(), holding.GetLast().GetTime())
+	return time.UnixMilli(from).Sub(now) > policy.Tolerance
 }
 
 // prepare creates a new store's folder, writes its marker file, and checks that it can be listed.

@@ -154,7 +154,7 @@ func (repo repository) checkAndPrune(ctx context.Context, r restic.Repository, l
 		// Backups expire only under a valid plan that still uses this store.
 		var expired []*snapshotv1.Run
 		if planExists && plan.GetStore() == repo.store.GetName() && signed.CheckAuthor(plan.Version, m.Trust(), began) == nil {
-			expired = expiredRuns(runs, plan.GetKeep(), began)
+			expired = expiredRuns(runs, plan.GetKeep(), m.Host.Machine.Retention.Earliest())
 		}
 		toRemove = append(toRemove, expired...)
 		last := runs[len(runs)-1]

@@ -141,6 +141,7 @@ export const said: Said = {
 	"port-closed": (m, a) => [`Auf ${m} lauscht nichts unter ${a}.`, "Prüfen Sie den Port und ob der Dienst läuft."],
 	"port-not-granted": (m, a) => [`Sie dürfen ${a} auf ${m} nicht weiterleiten.`, "Ein Admin kann das in der Richtlinie erlauben."],
 	"device-silent": (name) => [`${name} antwortet nicht.`],
+	"wrong-clock": (name, there, here) => [`Der Zugriff auf ${name} ist nicht möglich. Seine Uhr zeigte ${there}, die Uhr dieses Geräts zeigt ${here}.`, "Stellen Sie die Uhr, die falsch geht."],
 	"not-met": (name) => [`Laut Richtlinie darf sich dieses Gerät nicht mit ${name} verbinden.`, policy],
 	"not-met-any-more": (name) => [`Laut Richtlinie darf sich dieses Gerät nicht mehr mit ${name} verbinden.`, policy],
 	"private-device": (name) => [`${name} ist ein privates Gerät, daher gibt es dort keine Terminals.`, "Öffnen Sie stattdessen den Bildschirm. Die Person am Gerät wird zuerst gefragt."],

@@ -145,6 +145,7 @@ export const said = {
 	"port-closed": (m, a) => [`Nothing is listening at ${a} on ${m}.`, "Check the port, and that the service is running."],
 	"port-not-granted": (m, a) => [`You may not forward ${a} on ${m}.`, "An admin can grant it in the policy."],
 	"device-silent": (name) => [`${name} is not responding.`],
+	"wrong-clock": (name, there, here) => [`${name} cannot be entered. Its clock showed ${there}, and this machine's shows ${here}.`, "Set the clock that is wrong."],
 	"not-met": (name) => [`The policy does not let this machine connect to ${name}.`, policy],
 	"not-met-any-more": (name) => [`The policy no longer lets this machine connect to ${name}.`, policy],
 	"private-device": (name) => [`${name} is a private machine, so terminals are not available.`, "Open its desktop instead. Its owner is asked first."],
