@@ -7,6 +7,8 @@
 #   filesystems  ext4, XFS and btrfs after errors, and arrays that lose a disk
 #   reboot       reboots by an action and by a command raise no alert
 #   power-cut    it raises MachineDown, and loses no acknowledged write
+#   clock-behind a device with an empty battery is entered, and refusals name the clock
+#   clock-ahead  a controller's clock jumps five years, and loses no history or schedule
 #
 # LAB="NAME ..." picks stories. The logs of the last run stay in bin/vm/logs.
 set -euo pipefail
@@ -17,7 +19,7 @@ fail() {
 	exit 1
 }
 
-read -r -a stories <<<"${LAB:-firewalld filesystems reboot power-cut}"
+read -r -a stories <<<"${LAB:-firewalld filesystems reboot power-cut clock-behind clock-ahead}"
 for story in "${stories[@]}"; do
 	[ -f "scripts/vm/$story.sh" ] || fail "there is no story $story; try: ls scripts/vm"
 done
