@@ -22,6 +22,8 @@ type Config struct {
 	File string
 	// Now is the wall clock, whose monotonic readings give the running time.
 	Now func() time.Time
+	// NotBefore is a time that is known to have come. It counts where there is no file yet.
+	NotBefore time.Time
 	// Plausible tells that a clock which was set back to that time is believed at once. It may be nil.
 	Plausible func(time.Time) bool
 }
@@ -40,7 +42,8 @@ type Clock struct {
 type count struct {
 	// Time is the last believed time plus the running time since.
 	Time time.Time `json:"time"`
-	// Doubted is for how long the wall clock has disagreed.
+	// Jump is how far the wall clock was from Time when it began to disagree, and Doubted how long ago that is.
+	Jump    time.Duration `json:"jump"`
 	Doubted time.Duration `json:"doubted"`
 }
 
@@ -69,7 +72,7 @@ func (c *Clock) bounds() (earliest, latest time.Time) {
 	now := c.cfg.Now()
 	wall := now.Round(0)
 	if c.read.IsZero() {
-		c.count = load(c.cfg.File, wall)
+		c.count = c.load(wall)
 		c.read = now
 	}
 	c.count.advance(max(0, now.Sub(c.read)), wall)
@@ -90,20 +93,28 @@ func (c *Clock) bounds() (earliest, latest time.Time) {
 func (c *count) advance(elapsed time.Duration, wall time.Time) {
 	c.Time = c.Time.Add(elapsed)
 	c.Doubted += elapsed
-	jump := wall.Sub(c.Time).Abs()
-	if jump <= saveEvery || c.Doubted >= min(jump, MaxDoubt) {
+	gap := wall.Sub(c.Time)
+	c.Jump = min(max(c.Jump, min(gap, 0)), max(gap, 0)) // the part of it that has not been corrected
+
+	if c.Doubted >= min(c.Jump.Abs(), MaxDoubt) { // a further jump is doubted by itself
+		*c = count{Time: c.Time.Add(c.Jump), Jump: gap - c.Jump}
+	}
+	if wall.Sub(c.Time).Abs() <= saveEvery {
 		*c = count{Time: wall}
 	}
 }
 
 // load believes the wall clock where there is no readable file.
-func load(path string, wall time.Time) count {
+func (c *Clock) load(wall time.Time) count {
 	var saved count
-	text, err := os.ReadFile(path)
-	if err != nil || json.Unmarshal(text, &saved) != nil || saved.Time.IsZero() {
-		return count{Time: wall}
+	text, err := os.ReadFile(c.cfg.File)
+	switch {
+	case err == nil && json.Unmarshal(text, &saved) == nil && !saved.Time.IsZero():
+		return saved
+	case wall.Before(c.cfg.NotBefore):
+		return count{Time: c.cfg.NotBefore}
 	}
-	return saved
+	return count{Time: wall}
 }
 
 // save ignores errors: an outdated file only puts deletions off.

@@ -81,3 +81,12 @@ func TestADamagedFileIsReplaced(t *testing.T) {
 	m.restart(5 * day)
 	m.wantDoubt(t, 5*day, 0)
 }
+
+func TestASecondJumpIsDoubtedByItself(t *testing.T) {
+	m := newMachine(t)
+	m.restart(21 * day)
+	m.run(13 * day)
+	m.restart(2000 * day)
+	m.run(2 * day)
+	m.wantDoubt(t, 2000*day, 0)
+}

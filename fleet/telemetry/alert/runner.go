@@ -52,7 +52,8 @@ func (r *runner) run(ctx context.Context) {
 		if r.set.presence[r.group] != nil {
 			retry.Pause(ctx, min(max(presenceYield*time.Since(now), presencePause), longestPresencePause))
 		}
-		retry.PauseOrWake(ctx, time.Until(next), r.set.presence[r.group])
+		pause := min(time.Until(next), r.group.Interval) // the clock may have been set back meanwhile
+		retry.PauseOrWake(ctx, pause, r.set.presence[r.group])
 	}
 }
 

@@ -21,6 +21,8 @@ import (
 // clock that stays behind for weeks makes good blocks look the same.
 const futureDir = "future"
 
+const clockFile = "clock.json"
+
 var errClockSetBack = errors.New("the clock was set back, so the time series are opened again without their samples from the future")
 
 // retention decides which blocks are deleted. The tsdb would count their age from its newest block,
@@ -49,8 +51,13 @@ func (r *retention) advance() {
 // isInDoubt tells that the clock has jumped by more than a day, and is not believed yet.
 func (r *retention) isInDoubt() bool { return r.clock.Latest().Sub(r.clock.Earliest()) > 24*time.Hour }
 
-// future is the time after which samples are certainly misdated.
-func (r *retention) future() int64 { return r.clock.Latest().UnixMilli() + hour }
+// future is the time after which samples are certainly misdated. None is while the clock may be behind.
+func (r *retention) future(now time.Time) int64 {
+	if r.clock.Latest().Sub(now) > time.Minute {
+		return math.MaxInt64
+	}
+	return now.UnixMilli() + hour
+}
 
 func (r *retention) blocksToDelete(blocks []*tsdb.Block) map[ulid.ULID]struct{} {
 	db := r.db.Load()
@@ -80,13 +87,24 @@ func hasFuture(db *tsdb.DB, future int64) bool {
 	return db.Head().MaxTime() > max(future, blocksEnd) // an empty head begins where the blocks end
 }
 
-// openWithoutFuture opens the tsdb. With samples from the future it would write no block before their
-// time, and keep all new samples in memory.
-func openWithoutFuture(open func() (*tsdb.DB, error), future int64) (*tsdb.DB, error) {
+// openWithoutFuture opens the tsdb and the clock. With samples from the future the tsdb would write no
+// block before their time, and keep all new samples in memory.
+func (r *retention) openWithoutFuture(cfg Config, open func() (*tsdb.DB, error)) (*tsdb.DB, error) {
 	db, err := open()
-	if err != nil || !hasFuture(db, future) {
-		return db, err
+	if err != nil {
+		return nil, err
 	}
+	clock := steady.Config{File: filepath.Join(cfg.Dir, clockFile), Now: cfg.Now}
+	if first := firstSample(db); first != math.MaxInt64 {
+		clock.NotBefore = time.UnixMilli(first)
+	}
+	r.clock = steady.New(clock)
+
+	future := r.future(cfg.Now())
+	if !hasFuture(db, future) {
+		return db, nil
+	}
+	cfg.Log.Warn("samples from the future are set aside", "path", filepath.Join(cfg.Dir, futureDir))
 	if err := setFutureAside(db, future); err != nil {
 		return nil, err
 	}

@@ -2,6 +2,8 @@ package store
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 )
@@ -57,6 +59,7 @@ func TestAClockThatFallsBehindDeletesNoHistory(t *testing.T) {
 	c := newMesh(t).add()
 	c.work(1)
 	c.work(2)
+	c.mesh.must(os.Remove(filepath.Join(c.cfg.Dir, clockFile))) // as at the first start after an upgrade
 	c.jump(-fiveYears)
 	c.work(3)
 	c.jump(fiveYears)

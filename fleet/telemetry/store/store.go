@@ -19,7 +19,6 @@ import (
 
 	"warren/fleet"
 	"warren/internal/retry"
-	"warren/internal/steady"
 )
 
 // Times and durations that meet the tsdb are in milliseconds.
@@ -97,15 +96,15 @@ func Open(cfg Config) (*Store, error) {
 	opts.HeadChunksWriteBufferSize = 256 << 10
 	opts.BlockReloadInterval = 10 * time.Second // which also moves full chunks to disk
 	opts.StripeSize = 1 << 11
-	kept := &retention{clock: steady.New(steady.Config{File: filepath.Join(cfg.Dir, "clock.json"), Now: cfg.Now})}
+	kept := &retention{}
 	opts.BlocksToDelete = kept.blocksToDelete
 
 	var written *writtenCount
-	db, err := openWithoutFuture(func() (*tsdb.DB, error) {
+	db, err := kept.openWithoutFuture(cfg, func() (*tsdb.DB, error) {
 		written = &writtenCount{}
 		opts.SeriesLifecycleCallback = written
 		return tsdb.Open(filepath.Join(cfg.Dir, "tsdb"), slog.New(warningsOnly{cfg.Log.Handler()}), nil, opts, nil)
-	}, kept.future())
+	})
 	if err != nil {
 		return nil, fmt.Errorf("open the time series in %s: %w", cfg.Dir, err)
 	}
@@ -152,7 +151,7 @@ func (s *Store) Run(ctx context.Context) error {
 				return *err
 			}
 			s.retention.advance()
-			if hasFuture(s.db, s.retention.future()) && s.hasRoom(deliveryReserve) {
+			if hasFuture(s.db, s.retention.future(s.cfg.Now())) && s.hasRoom(deliveryReserve) {
 				return errClockSetBack
 			}
 		}
@@ -235,12 +234,15 @@ func (s *Store) horizon() int64 {
 }
 
 // oldest is the time from which the store has samples.
-func (s *Store) oldest() int64 {
-	t := min(s.now(), s.db.Head().MinTime(), s.db.Head().MinOOOTime())
-	for _, b := range s.db.BlockMetas() {
+func (s *Store) oldest() int64 { return max(min(s.now(), firstSample(s.db)), s.horizon()) }
+
+// firstSample is the time of the oldest sample, or math.MaxInt64.
+func firstSample(db *tsdb.DB) int64 {
+	t := min(db.Head().MinTime(), db.Head().MinOOOTime())
+	for _, b := range db.BlockMetas() {
 		t = min(t, b.MinTime)
 	}
-	return max(t, s.horizon())
+	return t
 }
 
 func wake(c chan<- struct{}) {
