@@ -88,6 +88,10 @@ func (d *Dispatcher) nextBook(sequence uint64, all iter.Seq[Document]) *book {
 			h = &held{doc: doc, since: doc.Job.Time}
 			h.unread = h.read(d.cfg.Zone)
 			h.ID = id
+			// A leader that doubts its clock dates documents back.
+			if created := time.UnixMilli(h.GetCreated()); created.Sub(h.since) > 24*time.Hour && time.Until(created) < time.Hour {
+				h.since = created
+			}
 			if h.unread != nil {
 				d.cfg.Log.Warn("a job cannot be handed out", "job", h.ID.Short(), "err", h.unread)
 			}

@@ -100,7 +100,7 @@ func (r *Runner) known(o offer) (*entry, *jobv1.LedgerRun) {
 // admit takes a new run into the ledger. It gives the entry, or else the answer.
 // r.mu is held.
 func (r *Runner) admit(o offer, now time.Time) (*entry, *jobv1.Result) {
-	r.ledger.prune(now)
+	r.ledger.prune(now, r.cfg.Plan().Signed)
 	id := o.ID.On(o.Polled)
 	e, listed := r.ledger.entries[id]
 	if !listed {

@@ -224,7 +224,7 @@ func (d *desk) admitBook(b *book, o offer, now time.Time) (*book, *jobv1.Result)
 	r, id := d.runner, entryID(o.ID)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.ledger.prune(now)
+	r.ledger.prune(now, r.cfg.Plan().Signed)
 	e := cmp.Or(r.ledger.entries[id], &entry{LedgerJob: &jobv1.LedgerJob{Id: id[:], Of: o.ID[:], Many: true}})
 	if answer := r.ruleOut(e, o, now); answer != nil {
 		return nil, answer

@@ -26,19 +26,20 @@ func (r *Runner) hasExpired(h job.Header, now time.Time) bool {
 	return h.Expired(now) || now.Add(lateness).UnixMilli() < h.GetCreated() && h.Expired(r.cfg.Plan().Signed)
 }
 
-// isDormant tells that a stored job has expired while the machine was off or its clock jumped, and
-// that no signed time confirms that yet. It starts nothing, but is kept in case the clock is set back.
+// isDormant tells that a stored job has expired by only one of the clock and the trust log. It then
+// starts nothing, but is kept in case that time was wrong. An expiry that the runner sees pass needs no log.
 func (r *Runner) isDormant(e *entry, now time.Time) bool {
-	if e.header.GetDirect() || !e.header.Expired(now.Add(-lateness)) || !e.header.SelfTimed() && !e.has(scheduled) {
+	waits := e.header.Manifest != nil && (e.header.SelfTimed() || e.has(scheduled))
+	if !waits || e.header.GetDirect() || e.header.GetExpires() == 0 {
 		return false
 	}
 	signed := r.cfg.Plan().Signed
-	return !signed.IsZero() && !e.header.Expired(signed)
+	return !signed.IsZero() && e.header.Expired(signed) != e.header.Expired(now.Add(-lateness))
 }
 
 // hasEnded tells that a job has expired for good.
 func (r *Runner) hasEnded(e *entry, now time.Time) bool {
-	return r.hasExpired(e.header, now) && !r.isDormant(e, now)
+	return e.header.Expired(now) && !r.isDormant(e, now)
 }
 
 // clockWentBack tells that the job was last accepted or run at a later time than now.

@@ -102,8 +102,17 @@ func TestOnlyASignedTimeEndsAJobForGood(t *testing.T) {
 	m.want(m.end(once, 1), done, "")
 
 	signed.Store(new(day(21, 0, 0)))
+	m.jumpTo(day(19, 3, 0))
 	m.at(day(-3000, 0, 0))
-	m.want(m.end(late, 1), skipped, "expired")
 	m.want(m.hand(unseen, 0), skipped, "expired")
+	m.at(day(21, 0, 0))
+	m.want(m.end(late, 1), skipped, "expired")
 	m.equal(m.file("count"), "ran\nran\n")
+}
+
+func TestJobsFromTheFutureLeaveNoWatermark(t *testing.T) {
+	m, _ := machineWithLog(t)
+	for _, n := range []int{2000, 2010, 2020, 2030, 2} {
+		m.jumpTo(day(n, 12, 0))
+	}
 }

@@ -156,13 +156,15 @@ func (l *ledger) flush() error {
 
 // prune removes jobs that are past, and raises the bounds that stand in for them.
 // A job that has had other versions stays: they may expire later.
-func (l *ledger) prune(now time.Time) {
-	hourAgo := now.Add(-time.Hour).UnixMilli()
+// So does one that has not expired by the signed time, if that is known: a bound from a clock that
+// was ahead would refuse all new jobs.
+func (l *ledger) prune(now, signed time.Time) {
+	expiredBefore := min(now.Add(-time.Hour).UnixMilli(), cmp.Or(signed, now).UnixMilli())
 	var past []*entry
 	for _, e := range l.entries {
 		switch {
 		case !e.past() || slices.ContainsFunc(e.GetAccepted(), func(at int64) bool { return withinHour(at, now) }):
-		case e.single() && e.GetExpires() < hourAgo:
+		case e.single() && e.GetExpires() < expiredBefore:
 			l.remove(e)
 		default:
 			past = append(past, e)

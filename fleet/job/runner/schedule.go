@@ -116,7 +116,7 @@ func (r *Runner) advanceWaiting(e *entry, run *jobv1.LedgerRun, p *pass) {
 	switch {
 	case e.header.Manifest == nil:
 		end = lostRecord()
-	case r.hasExpired(e.header, p.now):
+	case e.header.Expired(p.now):
 		end = expired()
 	case start.After(p.now) && (late <= lateness || waitsForWindow || schedule.GetWhenOnline()), e.has(running):
 		res.Due = start.UnixMilli()

@@ -149,7 +149,7 @@ func FuzzRecords(f *testing.F) {
 				e.open()
 				e.trim(time.Unix(1e9, 0), e.header.Expired(time.Unix(1e9, 0)))
 			}
-			l.prune(time.Unix(1e9, 0))
+			l.prune(time.Unix(1e9, 0), time.Time{})
 			if j := parseJournal(bytes.NewReader(file)); j.size > int64(len(file)) || l.size > int64(len(file)) {
 				t.Errorf("read %d and %d of %d bytes", j.size, l.size, len(file))
 			}
