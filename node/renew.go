@@ -55,17 +55,22 @@ func (m *member) renewOwnRecord(ctx context.Context, offset func() time.Duration
 	return m.renewRecord(ctx, m.key, now)
 }
 
-// renewalTime is the time by which a record is renewed. A controller's clock replaces this machine's
-// if they differ by up to a week, or if this one is far before the record's last renewal. Otherwise
-// both have to agree, so that a controller alone cannot lead the log's time into the future.
+// renewalTime is the time by which a record is renewed. Two clocks have to agree, so that a controller
+// alone cannot lead the log's time into the future. The controller's clock replaces this machine's only
+// where the log shows that this one is slow, or where the record would otherwise end.
 func (m *member) renewalTime(id identity.NodeID, offset func() time.Duration) time.Time {
-	d, _ := m.view.Now().Log.Device(id)
-	lastRenewal := d.NotAfter.Add(-trust.Lifetime(d.Roles, d.Ownership))
-	clockIsLost := !d.Final && time.Until(lastRenewal) > 2*policy.Grace
-	if clockIsLost || m.due(id, time.Now()) && offset().Abs() <= policy.Grace {
-		return time.Now().Add(offset())
+	log := m.view.Now().Log
+	d, _ := log.Device(id)
+	now := time.Now()
+	if clockIsLost := d.LifeBegan().Sub(now) > 2*policy.Grace; clockIsLost {
+		return now.Add(offset())
 	}
-	return time.Now()
+
+	mayGiveWay := policy.ClockOf(log, now).Behind() || d.NotAfter.Sub(now) < trust.ExpiryNotice
+	if mayGiveWay && m.due(id, now) && offset().Abs() <= policy.Grace {
+		return now.Add(offset())
+	}
+	return now
 }
 
 // renewClients stays well below the rate at which a controller takes a member's calls.

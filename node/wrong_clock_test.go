@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 const fiveYears = 5 * 365
@@ -92,8 +93,8 @@ func TestMachinesWhoseClocksAreBehindAreRenewed(t *testing.T) {
 	first := map[string]string{"slow": s.hq.expiryOf("slow"), "dead": s.hq.expiryOf("dead")}
 
 	s.travel(40, s.hq)
-	s.travel(37, slow)
 	s.travel(-fiveYears, dead)
+	s.travel(37, slow) // the other's renewal shows it that it is behind
 	for name, expiry := range first {
 		until(t, patience, name+" is renewed", func() bool { return s.hq.expiryOf(name) != expiry })
 	}
@@ -133,14 +134,12 @@ func TestAStoreWhoseClockWasAheadKeepsItsBackups(t *testing.T) {
 	s.hq.succeeds("snapshots", "stores", "add", "main", "--on", "hq", "--dir", filepath.Join(s.dir, "store"))
 	s.hq.succeeds("snapshots", "plans", "add", "files", "hq", "--store", "main", "--path", s.file("ledger", "today"), "--every", leapDays, "--keep", "daily=1")
 	s.hq.succeeds("snapshots", "take", "hq")
-	count := func() int { return len(read[[]any](s.hq, "snapshots", "files", "hq", "--times")) }
+	thisYear := time.Now().UTC().Format("2006-")
 
 	s.travel(fiveYears, s.hq)
 	s.hq.succeeds("snapshots", "take", "hq")
 	s.hq.succeeds("snapshots", "verify", "hq")
-	if n := count(); n < 2 {
-		t.Errorf("%d backups are left", n)
-	}
+	s.hq.prints(`"time": "`+thisYear, "snapshots", "files", "hq", "--times", "--json")
 
 	s.hq.restartAs(s.exe)
 	s.hq.prints("dated in the future", "snapshots", "--json")

@@ -27,7 +27,7 @@ func (fakeLog) Sites() []trust.Site            { return nil }
 
 func (fakeLog) DevicesByID() iter.Seq[trust.Device] {
 	return slices.Values([]trust.Device{
-		{ID: identity.NodeID{1}, Name: "pc", NotBefore: onDay(1), NotAfter: onDay(200)},
+		{ID: identity.NodeID{1}, Name: "pc", NotBefore: onDay(1), NotAfter: onDay(200), Epoch: 3},
 		{ID: identity.NodeID{2}, Name: "drawer", NotBefore: onDay(1), NotAfter: onDay(91)},
 		{ID: identity.NodeID{3}, Name: "visitor", NotBefore: onDay(1), NotAfter: onDay(150), Final: true},
 	})
@@ -58,6 +58,7 @@ func TestWhatAWrongClockAdmits(t *testing.T) {
 		"a minute slow":           {onDay(120).Add(-time.Minute), onDay(120), "pc visitor anna guest always timed"},
 		"an empty battery":        {onDay(-6000), onDay(120), "pc anna always"},
 		"set back before an end":  {onDay(50), onDay(120), "pc anna always"},
+		"a signer a month ahead":  {onDay(190), onDay(220), "pc anna always"},
 		"a signer that was ahead": {onDay(120), onDay(2000), "pc anna always"},
 	} {
 		members, until := rules.Members(fakeLog{signed: c.signed}, c.now)

@@ -87,29 +87,26 @@ func members(log trust.Records, now time.Time, keep func(trust.Device) bool) (di
 	return dir, until
 }
 
-// expiryTimeOf returns the time by which memberships expire: the signed time, where the clock is behind it.
-// But machines renew themselves as time passes. A signed time that would end most of the memberships
-// that this clock sees comes from a signer whose clock was ahead, and must not take the mesh down.
+// expiryTimeOf returns the time by which memberships expire. A clock that is behind gives way to the
+// newest renewal, and to any signed time if it is before all memberships. So one signer whose clock
+// is ahead does not take the mesh down.
 func expiryTimeOf(log trust.Records, clock Clock) time.Time {
 	if !clock.Behind() {
 		return clock.Now
 	}
 
-	var current, ended int
+	known := clock.Now
+	anyHasBegun := false
 	for d := range log.DevicesByID() {
-		renewable := !d.Gone() && !d.Final && !d.NotAfter.IsZero()
-		if !renewable || !within(clock.Now, d.NotBefore, d.NotAfter, Grace, func(time.Time) {}) {
-			continue
-		}
-		current++
-		if d.Expired(clock.Signed) {
-			ended++
+		anyHasBegun = anyHasBegun || !clock.Now.Before(d.NotBefore.Add(-Grace))
+		if d.Epoch > 0 && d.LifeBegan().After(known) {
+			known = d.LifeBegan()
 		}
 	}
-	if 2*ended > current {
-		return clock.Now
+	if !anyHasBegun {
+		return clock.Signed
 	}
-	return clock.Signed
+	return sooner(known, clock.Signed)
 }
 
 // Admits tells whether Members would list a technician. A record without an end begins by the signed

@@ -51,11 +51,23 @@ func (d Device) RenewAt() time.Time {
 	if d.NotAfter.IsZero() {
 		return time.Time{}
 	}
-	roles := d.Roles
-	if d.first != nil {
-		roles = d.first
+	return d.NotAfter.Add(-d.lifetime() * 2 / 3)
+}
+
+// LifeBegan is when a record was signed or last renewed. It is zero for one that is never renewed.
+func (d Device) LifeBegan() time.Time {
+	if d.NotAfter.IsZero() || d.Final {
+		return time.Time{}
 	}
-	return d.NotAfter.Add(-Lifetime(roles, d.Ownership) * 2 / 3)
+	return d.NotAfter.Add(-d.lifetime())
+}
+
+// lifetime goes by the roles of the chain, since changes beside it do not move a record's end.
+func (d Device) lifetime() time.Duration {
+	if d.first != nil {
+		return Lifetime(d.first, d.Ownership)
+	}
+	return Lifetime(d.Roles, d.Ownership)
 }
 
 // ClockSkew is how far a machine's clock may be from the controller's when it

@@ -88,6 +88,7 @@ func (js *Jobs) startDirect(ctx context.Context, d *jobDraft, events chan<- *job
 		unsure := heard[t.ID].Since.IsZero() && (js.machine.Plan().Pool != nil || time.Since(js.machine.Started) < settling || time.Since(t.NotBefore) < settling)
 		req.Targets = append(req.Targets, direct.Target{
 			Node: t.ID, Name: t.Name, Customer: identity.CustomerCode(t.Customer), Offline: !t.online && !unsure, Refusal: t.refusal, Polled: t.polled,
+			Explain: func(offline *fault.Error) *fault.Error { return js.peers.WithStatedClock(t.Device, offline) },
 		})
 	}
 	return js.direct.Start(ctx, req)

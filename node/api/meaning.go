@@ -206,6 +206,9 @@ func (n names) target(word string) (selector string, gone []string) {
 		if d.Client != nil {
 			gone = []string{fmt.Sprintf("client %s has expired, or has lost its gateway", d.Name)}
 		}
+		if members.Clock.Behind() {
+			gone = append(gone, "this machine's clock is before its trust log, which stops all access that has an end")
+		}
 	}
 	return d.Name, gone
 }

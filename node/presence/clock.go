@@ -28,17 +28,24 @@ func (t *Tracker) WithClock(ctx context.Context, d trust.Device, refusal error) 
 	if err != nil || there.Offset.Abs() <= policy.Tolerance {
 		return t.withOwnClock(fault.Of(refusal))
 	}
-	return withReading(fault.Of(refusal), d.Name, time.Now().Add(there.Offset))
+
+	f := fault.Of(refusal)
+	named := withReading(f, d.Name, time.Now().Add(there.Offset))
+	if f.Said.Code != fault.OfferRefused { // the policy is the likelier cause
+		named.Hint = f.Hint
+		named.Said = f.Said
+	}
+	return named
 }
 
-// withStatedClock is WithClock for a device that does not answer, as when all its peers have expired
+// WithStatedClock is WithClock for a device that does not answer, as when all its peers have expired
 // by its clock. It goes by the time at which the device has signed its endpoints.
-func (t *Tracker) withStatedClock(d trust.Device, offline *fault.Error) *fault.Error {
+func (t *Tracker) WithStatedClock(d trust.Device, offline *fault.Error) *fault.Error {
 	stated, ok := t.cfg.View.Facts().Endpoints(d.ID)
 	if !ok || !Misdated(d, stated.Time) {
 		return offline
 	}
-	return withReading(offline, d.Name, stated.Time)
+	return withReading(offline, d.Name, stated.Time).Try("if the machine is on, " + fault.SetClock)
 }
 
 // Misdated tells that a statement of d lies in the future, or before its membership.

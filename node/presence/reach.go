@@ -118,7 +118,7 @@ func (t *Tracker) ReachOnline(ctx context.Context, d trust.Device) (Path, error)
 		}
 		offline := fault.New(fault.Unavailable, "device %q is offline: %s", d.Name, p.Reason).Try("%s", hint).
 			Says(fault.DeviceOffline, append([]string{d.Name, string(p.Said.Code)}, p.Said.Args...)...)
-		return p, t.withStatedClock(d, offline)
+		return p, t.WithStatedClock(d, offline)
 	}
 	return p, nil
 }

@@ -146,4 +146,4 @@ func RenewHint(machine string) string {
 }
 
 // ClockBehindHint is the hint for a machine whose clock is before its trust log.
-const ClockBehindHint = "set the machine's clock; if it is right, the signer's was ahead, and an admin mends that with any change of the policy"
+const ClockBehindHint = "set the machine's clock; if it is right, set that of the admin or controller that signed last, and then apply any change of the policy"

@@ -22,7 +22,7 @@ func refusals() []refusal {
 		{state.ErrFounded, "founded", fault.Conflict, ""},
 		{state.ErrStale, "stale", fault.Conflict, "again"},
 		{state.ErrUsed, "used", fault.Denied, "a new invite"},
-		{state.ErrExpired, "expired", fault.Denied, "a new invite"},
+		{state.ErrExpired, "expired", fault.Denied, "a new invite, or warren doctor to compare the clocks"},
 		{state.ErrRevoked, "revoked", fault.Denied, ""},
 		{state.ErrUnknown, "unknown", fault.NotFound, ""},
 		{state.ErrDenied, "denied", fault.Denied, ""},

@@ -39,7 +39,7 @@ func OpenRequest(s *warrenv1.Statement, log *trust.Log, now time.Time) (*agentle
 	switch mesh := log.Mesh(); {
 	case known && now.Before(t.NotBefore):
 		return nil, t, fault.BeforeAuthor(t.Name, now)
-	case !known || !policy.InForce(t, now) || !bytes.Equal(r.GetMesh(), mesh[:]):
+	case !known || !policy.Admits(log, t, now) || !bytes.Equal(r.GetMesh(), mesh[:]):
 		return nil, t, fault.New(fault.Denied, "the request to poll is not signed by a technician of this mesh").Try("warren technicians")
 	case r.GetDraft() != nil && !t.Admin && !withinMandate(r, t, log):
 		return nil, t, fault.New(fault.Denied, "technician %q is not an admin", t.Name).Try("again on an admin's machine").Says(fault.NotAdmin)

@@ -120,7 +120,11 @@ func (t Target) Absent() *jobv1.Result {
 	if t.Polled != nil {
 		return &jobv1.Result{State: jobv1.State_STATE_OFFLINE, Reason: "its poller is offline", Hint: "warren sources"}
 	}
-	return &jobv1.Result{State: jobv1.State_STATE_OFFLINE, Reason: "it is offline", Hint: "warren ping " + t.Name}
+	offline := fault.New(fault.Unavailable, "it is offline").Try("warren ping %s", t.Name)
+	if t.Explain != nil {
+		offline = t.Explain(offline)
+	}
+	return outcome(jobv1.State_STATE_OFFLINE, offline)
 }
 
 // refused is the result of an error that trying again does not mend.

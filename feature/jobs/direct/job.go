@@ -74,6 +74,8 @@ type Target struct {
 	// Polled is set for a device without an agent. Node is then its job.TargetOf, and
 	// Offline is about its poller.
 	Polled *jobv1.Polled
+	// Explain adds why the machine may only seem offline. It may be nil.
+	Explain func(*fault.Error) *fault.Error
 }
 
 // runner is the machine that takes the target's run.

@@ -211,6 +211,10 @@ func isDue(plan signed.Plan, last *snapshotv1.Attempt, joined, now time.Time) bo
 	if doneMinute == 0 || doneMinute > nowMinute { // no attempt counts yet, or the machine's clock was ahead then
 		doneMinute = max(job.Minute(plan.Version.Time.In(zone)), job.Minute(joined.In(zone)))
 	}
+	const minutesInDay = 24 * 60
+	if doneMinute > nowMinute+minutesInDay { // one of the clocks is or was wrong
+		return true
+	}
 	return schedule.Latest(doneMinute, nowMinute) != 0
 }
 

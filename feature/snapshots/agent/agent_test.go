@@ -28,6 +28,7 @@ func TestAMissedBackupIsMadeUpForOnce(t *testing.T) {
 		{"the laptop has slept for a week", "2027-03-02 02:30", "", "2027-03-09 09:00", true},
 		{"it has caught up", "2027-03-09 09:00", "", "2027-03-09 23:00", false},
 		{"the clocks have skipped the minute", "2027-03-27 02:30", "", "2027-03-28 03:00", true},
+		{"the clock was ahead at the approval", "", "2027-04-09 09:00", "2027-03-09 09:00", true},
 		{"the clock was years ahead", "2036-01-01 02:30", "", "2027-03-09 09:00", true},
 	} {
 		if got := isDue(p, attemptAt(at(c.done)), at(c.joined), at(c.now)); got != c.want {

@@ -57,7 +57,7 @@ func OpenPermit(statement *warrenv1.Statement, work snapshotv1.Work, log *trust.
 	switch {
 	case known && now.Before(p.Author.NotBefore):
 		return p, fault.BeforeAuthor(p.Author.Name, now)
-	case !known || !policy.InForce(p.Author, now) || !bytes.Equal(p.GetMesh(), mesh[:]):
+	case !known || !policy.Admits(log, p.Author, now) || !bytes.Equal(p.GetMesh(), mesh[:]):
 		return p, fault.New(fault.Denied, "the request is not signed by a technician of this mesh").Try("warren technicians")
 	case p.GetWork() != work || len(p.GetId()) != permitIDLength:
 		return p, fault.New(fault.Denied, "the request was signed for something else")
