@@ -6,7 +6,7 @@
 ahead() { box warren --state /root/ahead "$@"; }
 has_run_in() { box grep -qx "$2" "/root/$1"; }
 has_block() { box sh -c 'ls /root/ahead/fleet/telemetry/series/tsdb/*/meta.json'; }
-count_samples() { ahead query "sum(count_over_time(warren_load5[1d] @ $before))" --json | jq -er '.. | .value[1]? // empty'; }
+count_samples() { ahead query "sum(count_over_time(warren_load5[1d] @ $before))" --json | jq -er '.. | objects | .value[1] // empty'; }
 ticket_years() { ahead tickets show "$ticket" --json | jq -r '[.timeline[].time[:4]] | join(" ")'; }
 
 year=$(date +%Y)
