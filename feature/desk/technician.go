@@ -66,11 +66,20 @@ func (d *desk) checked(stored *deskv1.StoredTicket, err error) (*deskv1.Ticket, 
 	t.NoMailServer = said.GetNoMailServer()
 	for _, e := range said.GetTimeline() {
 		if e.GetKind() == "session" || e.GetKind() == "job" {
-			t.Timeline = append(t.Timeline, e)
+			t.Timeline = insertByTime(t.GetTimeline(), e)
 		}
 	}
-	slices.SortStableFunc(t.GetTimeline()[1:], func(a, b *deskv1.TicketEvent) int { return cmp.Compare(a.GetTime(), b.GetTime()) })
 	return t, nil
+}
+
+// insertByTime puts an event behind the last one that is not later, and never before the opening. It
+// does not sort, since a wrong clock may have dated the ticket's own events out of their order.
+func insertByTime(timeline []*deskv1.TicketEvent, e *deskv1.TicketEvent) []*deskv1.TicketEvent {
+	at := len(timeline)
+	for at > 1 && timeline[at-1].GetTime() > e.GetTime() {
+		at--
+	}
+	return slices.Insert(timeline, at, e)
 }
 
 // Write implements DeskService.
