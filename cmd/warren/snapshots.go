@@ -117,7 +117,7 @@ To begin, add a store and a plan. warren backup is for a controller's own state.
 		}
 		return a.printSnapshotTable(list.GetRows())
 	})
-	cmd.AddCommand(newSnapshotsTake(a), newSnapshotsVerify(a), newSnapshotsFiles(a), newSnapshotsRestore(a), newSnapshotStores(a), newSnapshotPlans(a), newSnapshotsKey(a))
+	cmd.AddCommand(newSnapshotsTake(a), newSnapshotsVerify(a), newSnapshotsFiles(a), newSnapshotsRestore(a), newSnapshotStores(a), newSnapshotPlans(a), newSnapshotsKey(a), newSnapshotsDelete(a))
 	return cmd
 }
 

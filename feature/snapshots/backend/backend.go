@@ -26,6 +26,8 @@ type Backend interface {
 	Put(ctx context.Context, name string, content io.Reader, size int64, sum string) error
 	// Delete removes a file. It also succeeds if the file is missing.
 	Delete(ctx context.Context, name string) error
+	// DeleteFolder removes a folder with all that is in it. It also succeeds if the folder is missing.
+	DeleteFolder(ctx context.Context, folder string) error
 	// Files lists the files at any depth below a folder, each by its base name.
 	Files(ctx context.Context, folder string) ([]File, error)
 	// Folders lists the top-level folders.

@@ -16,6 +16,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // bucketFreeBytes is the free space that is assumed for a bucket, which reports none: 1 TiB.
@@ -179,7 +181,25 @@ func (b *Bucket) Delete(ctx context.Context, name string) error {
 // Files implements Backend.
 func (b *Bucket) Files(ctx context.Context, folder string) ([]File, error) {
 	files, _, err := b.list(ctx, url.Values{"prefix": {b.prefix + folder + "/"}})
+	for i := range files {
+		files[i].Name = path.Base(files[i].Name)
+	}
 	return files, err
+}
+
+// DeleteFolder implements Backend.
+func (b *Bucket) DeleteFolder(ctx context.Context, folder string) error {
+	files, _, err := b.list(ctx, url.Values{"prefix": {b.prefix + folder + "/"}})
+	if err != nil {
+		return err
+	}
+
+	deleting, ctx := errgroup.WithContext(ctx)
+	deleting.SetLimit(8)
+	for _, f := range files {
+		deleting.Go(func() error { return b.Delete(ctx, f.Name) })
+	}
+	return deleting.Wait()
 }
 
 // Folders implements Backend.
@@ -188,7 +208,8 @@ func (b *Bucket) Folders(ctx context.Context) ([]string, error) {
 	return folders, err
 }
 
-// list calls S3's ListObjectsV2 with query, page by page, and returns files and folders by their base names.
+// list calls S3's ListObjectsV2 with query, page by page, and returns files by their whole names and
+// folders by their base names.
 func (b *Bucket) list(ctx context.Context, query url.Values) (files []File, folders []string, _ error) {
 	query.Set("list-type", "2")
 	query.Set("max-keys", fmt.Sprint(b.entriesPerPage))
@@ -215,7 +236,7 @@ func (b *Bucket) list(ctx context.Context, query url.Values) (files []File, fold
 			return nil, nil, fmt.Errorf("list the bucket: %w", err)
 		}
 		for _, entry := range page.Contents {
-			files = append(files, File{Name: path.Base(entry.Key), Size: entry.Size, Modified: entry.LastModified})
+			files = append(files, File{Name: strings.TrimPrefix(entry.Key, b.prefix), Size: entry.Size, Modified: entry.LastModified})
 		}
 		for _, entry := range page.CommonPrefixes {
 			folders = append(folders, path.Base(entry.Prefix))

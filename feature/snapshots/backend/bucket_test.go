@@ -148,6 +148,20 @@ func testBackend(t *testing.T, s Backend) {
 		}
 		wantMissing("pack")
 	}
+
+	retired := []string{"retired/config", "retired/data/00/a", "retired/data/01/b"}
+	for _, name := range append(retired, "retired-acme/config") {
+		if err := Write(ctx, s, name, []byte("x")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(s.DeleteFolder(ctx, "retired"), s.DeleteFolder(ctx, "retired")); err != nil {
+		t.Errorf("delete a folder: %v", err)
+	}
+	for _, name := range retired {
+		wantMissing(name)
+	}
+	wantContent(t, s, "retired-acme/config", "x")
 }
 
 func wantContent(t *testing.T, s Backend, name, want string) {

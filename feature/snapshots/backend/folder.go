@@ -109,6 +109,11 @@ func (f Folder) Delete(_ context.Context, name string) error {
 	return nil
 }
 
+// DeleteFolder implements Backend.
+func (f Folder) DeleteFolder(_ context.Context, folder string) error {
+	return os.RemoveAll(f.path(folder))
+}
+
 // Files implements Backend.
 func (f Folder) Files(_ context.Context, folder string) (files []File, _ error) {
 	err := filepath.WalkDir(f.path(folder), func(_ string, entry fs.DirEntry, err error) error {

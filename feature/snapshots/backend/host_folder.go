@@ -56,6 +56,11 @@ func (h HostFolder) Delete(ctx context.Context, name string) error {
 	return h.WithHostFiles(func() error { return h.Folder.Delete(ctx, name) })
 }
 
+// DeleteFolder implements Backend.
+func (h HostFolder) DeleteFolder(ctx context.Context, folder string) error {
+	return h.WithHostFiles(func() error { return h.Folder.DeleteFolder(ctx, folder) })
+}
+
 // Files implements Backend.
 func (h HostFolder) Files(ctx context.Context, folder string) (files []File, err error) {
 	err = h.WithHostFiles(func() error {

@@ -101,6 +101,22 @@ func (p Permit) Authorise(current view.Now, device identity.NodeID, verb policy.
 	return fault.New(fault.Denied, "the policy does not let %s use %s on %s as %.64s", p.Author.Name, verb, d.Name, user).Try("ask an admin")
 }
 
+// AuthoriseDeletion returns the machine whose repository the permit names. It fails unless an admin has
+// signed the permit, and that machine has left the mesh.
+func (p Permit) AuthoriseDeletion(log *trust.Log) (trust.Device, error) {
+	id, _, valid := ParseRepositoryName(p.GetRepository())
+	owner, known := log.Device(id)
+	switch {
+	case !p.Author.Admin:
+		return owner, fault.New(fault.Denied, "only an admin can delete backups").Try("ask an admin")
+	case !valid || !known:
+		return owner, fault.New(fault.NotFound, "the store has no such backup").Try("warren snapshots --all")
+	case !owner.Gone():
+		return owner, fault.New(fault.Conflict, "the store knows %s as a member of the mesh", owner.Name).Try("again when it has learned of the revocation")
+	}
+	return owner, nil
+}
+
 // Audit records in the audit log, through note, that work under the permit has begun. The caller
 // passes the work's result to the returned function, which records the end.
 func (p Permit) Audit(note func(auditqueue.Event), verb policy.Verb, user, description string) (end func(error)) {

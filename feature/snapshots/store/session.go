@@ -37,6 +37,8 @@ const (
 	appending
 	// maintaining is for the store's own restic, which may also replace and delete.
 	maintaining
+	// deleting is held while the whole repository is deleted. Nobody gets its token.
+	deleting
 )
 
 // session is one machine's access to one repository. It serves restic's REST protocol.
@@ -99,7 +101,8 @@ func (s *Stores) admit(ctx context.Context, sess *session) error {
 }
 
 // tryAdmit registers a session if it may begin now. A backup has to wait for a verification of its
-// repository, and for a place among maxSessions. A restore interrupts the verification instead.
+// repository, and for a place among maxSessions. A restore interrupts the verification instead. A deletion
+// also waits for restores.
 func (s *Stores) tryAdmit(sess *session) (admitted bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,6 +117,9 @@ func (s *Stores) tryAdmit(sess *session) (admitted bool) {
 		if isRestore {
 			sess.interrupt(fault.New(fault.Conflict, "a restore has interrupted the verification").Try("again when it is done"))
 		}
+		return false
+	}
+	if sess.rights == deleting && s.inUseLocked(sess.repositoryState) {
 		return false
 	}
 	if !isRestore && len(s.sessions) >= maxSessions {

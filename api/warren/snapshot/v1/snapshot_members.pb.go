@@ -33,6 +33,7 @@ const (
 	Work_WORK_VERIFY      Work = 3
 	Work_WORK_BROWSE      Work = 4
 	Work_WORK_RESTORE     Work = 5
+	Work_WORK_DELETE      Work = 6
 )
 
 // Enum value maps for Work.
@@ -44,6 +45,7 @@ var (
 		3: "WORK_VERIFY",
 		4: "WORK_BROWSE",
 		5: "WORK_RESTORE",
+		6: "WORK_DELETE",
 	}
 	Work_value = map[string]int32{
 		"WORK_UNSPECIFIED": 0,
@@ -52,6 +54,7 @@ var (
 		"WORK_VERIFY":      3,
 		"WORK_BROWSE":      4,
 		"WORK_RESTORE":     5,
+		"WORK_DELETE":      6,
 	}
 )
 
@@ -1503,14 +1506,15 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\toverwrite\x18\r \x01(\bR\toverwrite\x12/\n" +
 	"\x05draft\x18\x0e \x01(\v2\x19.warren.snapshot.v1.StoreR\x05draft\x12\x0e\n" +
 	"\x02id\x18\x0f \x01(\fR\x02id\x12\x12\n" +
-	"\x04near\x18\x10 \x01(\tR\x04near*q\n" +
+	"\x04near\x18\x10 \x01(\tR\x04near*\x82\x01\n" +
 	"\x04Work\x12\x14\n" +
 	"\x10WORK_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fWORK_PREPARE\x10\x01\x12\r\n" +
 	"\tWORK_TAKE\x10\x02\x12\x0f\n" +
 	"\vWORK_VERIFY\x10\x03\x12\x0f\n" +
 	"\vWORK_BROWSE\x10\x04\x12\x10\n" +
-	"\fWORK_RESTORE\x10\x052\x9e\x01\n" +
+	"\fWORK_RESTORE\x10\x05\x12\x0f\n" +
+	"\vWORK_DELETE\x10\x062\x9e\x01\n" +
 	"\rStatusService\x12B\n" +
 	"\x04Sync\x12\x1a.warren.snapshot.v1.Report\x1a\x1e.warren.snapshot.v1.Assignment\x12I\n" +
 	"\x04List\x12\x1f.warren.snapshot.v1.ListRequest\x1a .warren.snapshot.v1.ListResponse2\x93\x02\n" +
@@ -1518,7 +1522,7 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\x05Nudge\x12\x1b.warren.snapshot.v1.Nothing\x1a\x1b.warren.snapshot.v1.Nothing\x12A\n" +
 	"\x06Status\x12\x1b.warren.snapshot.v1.Nothing\x1a\x1a.warren.snapshot.v1.Report\x12<\n" +
 	"\x04Take\x12\x14.warren.v1.Statement\x1a\x1c.warren.snapshot.v1.Progress0\x01\x12?\n" +
-	"\aRestore\x12\x14.warren.v1.Statement\x1a\x1c.warren.snapshot.v1.Progress0\x012\xcc\x03\n" +
+	"\aRestore\x12\x14.warren.v1.Statement\x1a\x1c.warren.snapshot.v1.Progress0\x012\x89\x04\n" +
 	"\fStoreService\x12E\n" +
 	"\x05Begin\x12 .warren.snapshot.v1.BeginRequest\x1a\x1a.warren.snapshot.v1.Access\x12H\n" +
 	"\x06Finish\x12!.warren.snapshot.v1.FinishRequest\x1a\x1b.warren.snapshot.v1.Nothing\x128\n" +
@@ -1526,7 +1530,8 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\aPrepare\x12\x14.warren.v1.Statement\x1a\x1b.warren.snapshot.v1.Nothing\x12<\n" +
 	"\x06Verify\x12\x14.warren.v1.Statement\x1a\x1c.warren.snapshot.v1.Progress\x12:\n" +
 	"\x06Browse\x12\x14.warren.v1.Statement\x1a\x1a.warren.snapshot.v1.Folder\x129\n" +
-	"\x05Admit\x12\x14.warren.v1.Statement\x1a\x1a.warren.snapshot.v1.BackupB*Z(warren/api/warren/snapshot/v1;snapshotv1b\x06proto3"
+	"\x05Admit\x12\x14.warren.v1.Statement\x1a\x1a.warren.snapshot.v1.Backup\x12;\n" +
+	"\x06Delete\x12\x14.warren.v1.Statement\x1a\x1b.warren.snapshot.v1.NothingB*Z(warren/api/warren/snapshot/v1;snapshotv1b\x06proto3"
 
 var (
 	file_warren_snapshot_v1_snapshot_members_proto_rawDescOnce sync.Once
@@ -1612,21 +1617,23 @@ var file_warren_snapshot_v1_snapshot_members_proto_depIdxs = []int32{
 	28, // 31: warren.snapshot.v1.StoreService.Verify:input_type -> warren.v1.Statement
 	28, // 32: warren.snapshot.v1.StoreService.Browse:input_type -> warren.v1.Statement
 	28, // 33: warren.snapshot.v1.StoreService.Admit:input_type -> warren.v1.Statement
-	4,  // 34: warren.snapshot.v1.StatusService.Sync:output_type -> warren.snapshot.v1.Assignment
-	29, // 35: warren.snapshot.v1.StatusService.List:output_type -> warren.snapshot.v1.ListResponse
-	1,  // 36: warren.snapshot.v1.AgentService.Nudge:output_type -> warren.snapshot.v1.Nothing
-	5,  // 37: warren.snapshot.v1.AgentService.Status:output_type -> warren.snapshot.v1.Report
-	30, // 38: warren.snapshot.v1.AgentService.Take:output_type -> warren.snapshot.v1.Progress
-	30, // 39: warren.snapshot.v1.AgentService.Restore:output_type -> warren.snapshot.v1.Progress
-	16, // 40: warren.snapshot.v1.StoreService.Begin:output_type -> warren.snapshot.v1.Access
-	1,  // 41: warren.snapshot.v1.StoreService.Finish:output_type -> warren.snapshot.v1.Nothing
-	16, // 42: warren.snapshot.v1.StoreService.Read:output_type -> warren.snapshot.v1.Access
-	1,  // 43: warren.snapshot.v1.StoreService.Prepare:output_type -> warren.snapshot.v1.Nothing
-	30, // 44: warren.snapshot.v1.StoreService.Verify:output_type -> warren.snapshot.v1.Progress
-	31, // 45: warren.snapshot.v1.StoreService.Browse:output_type -> warren.snapshot.v1.Folder
-	32, // 46: warren.snapshot.v1.StoreService.Admit:output_type -> warren.snapshot.v1.Backup
-	34, // [34:47] is the sub-list for method output_type
-	21, // [21:34] is the sub-list for method input_type
+	28, // 34: warren.snapshot.v1.StoreService.Delete:input_type -> warren.v1.Statement
+	4,  // 35: warren.snapshot.v1.StatusService.Sync:output_type -> warren.snapshot.v1.Assignment
+	29, // 36: warren.snapshot.v1.StatusService.List:output_type -> warren.snapshot.v1.ListResponse
+	1,  // 37: warren.snapshot.v1.AgentService.Nudge:output_type -> warren.snapshot.v1.Nothing
+	5,  // 38: warren.snapshot.v1.AgentService.Status:output_type -> warren.snapshot.v1.Report
+	30, // 39: warren.snapshot.v1.AgentService.Take:output_type -> warren.snapshot.v1.Progress
+	30, // 40: warren.snapshot.v1.AgentService.Restore:output_type -> warren.snapshot.v1.Progress
+	16, // 41: warren.snapshot.v1.StoreService.Begin:output_type -> warren.snapshot.v1.Access
+	1,  // 42: warren.snapshot.v1.StoreService.Finish:output_type -> warren.snapshot.v1.Nothing
+	16, // 43: warren.snapshot.v1.StoreService.Read:output_type -> warren.snapshot.v1.Access
+	1,  // 44: warren.snapshot.v1.StoreService.Prepare:output_type -> warren.snapshot.v1.Nothing
+	30, // 45: warren.snapshot.v1.StoreService.Verify:output_type -> warren.snapshot.v1.Progress
+	31, // 46: warren.snapshot.v1.StoreService.Browse:output_type -> warren.snapshot.v1.Folder
+	32, // 47: warren.snapshot.v1.StoreService.Admit:output_type -> warren.snapshot.v1.Backup
+	1,  // 48: warren.snapshot.v1.StoreService.Delete:output_type -> warren.snapshot.v1.Nothing
+	35, // [35:49] is the sub-list for method output_type
+	21, // [21:35] is the sub-list for method input_type
 	21, // [21:21] is the sub-list for extension type_name
 	21, // [21:21] is the sub-list for extension extendee
 	0,  // [0:21] is the sub-list for field type_name

@@ -1840,6 +1840,113 @@ func (*RemoveResponse) Descriptor() ([]byte, []int) {
 	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{21}
 }
 
+type DeleteRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The machine's name, or the beginning of its ID.
+	Device        string `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
+	DryRun        bool   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteRequest) Reset() {
+	*x = DeleteRequest{}
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteRequest) ProtoMessage() {}
+
+func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
+func (*DeleteRequest) Descriptor() ([]byte, []int) {
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *DeleteRequest) GetDevice() string {
+	if x != nil {
+		return x.Device
+	}
+	return ""
+}
+
+func (x *DeleteRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type DeleteResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One for each repository, with the time of its newest backup.
+	Repositories []*Row `protobuf:"bytes,1,rep,name=repositories,proto3" json:"repositories,omitempty"`
+	// The name of the member that has inherited any of them.
+	Heir          string `protobuf:"bytes,2,opt,name=heir,proto3" json:"heir,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteResponse) Reset() {
+	*x = DeleteResponse{}
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteResponse) ProtoMessage() {}
+
+func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteResponse.ProtoReflect.Descriptor instead.
+func (*DeleteResponse) Descriptor() ([]byte, []int) {
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *DeleteResponse) GetRepositories() []*Row {
+	if x != nil {
+		return x.Repositories
+	}
+	return nil
+}
+
+func (x *DeleteResponse) GetHeir() string {
+	if x != nil {
+		return x.Heir
+	}
+	return ""
+}
+
 type DrillRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty is the store with the newest backup.
@@ -1850,7 +1957,7 @@ type DrillRequest struct {
 
 func (x *DrillRequest) Reset() {
 	*x = DrillRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[22]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1862,7 +1969,7 @@ func (x *DrillRequest) String() string {
 func (*DrillRequest) ProtoMessage() {}
 
 func (x *DrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[22]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1875,7 +1982,7 @@ func (x *DrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillRequest.ProtoReflect.Descriptor instead.
 func (*DrillRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{22}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DrillRequest) GetStore() string {
@@ -1906,7 +2013,7 @@ type DrillRecord struct {
 
 func (x *DrillRecord) Reset() {
 	*x = DrillRecord{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[23]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +2025,7 @@ func (x *DrillRecord) String() string {
 func (*DrillRecord) ProtoMessage() {}
 
 func (x *DrillRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[23]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +2038,7 @@ func (x *DrillRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillRecord.ProtoReflect.Descriptor instead.
 func (*DrillRecord) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{23}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DrillRecord) GetTime() int64 {
@@ -2163,7 +2270,13 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x12\x12\n" +
 	"\x04plan\x18\x02 \x01(\tR\x04plan\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\x10\n" +
-	"\x0eRemoveResponse\"$\n" +
+	"\x0eRemoveResponse\"@\n" +
+	"\rDeleteRequest\x12\x16\n" +
+	"\x06device\x18\x01 \x01(\tR\x06device\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"a\n" +
+	"\x0eDeleteResponse\x12;\n" +
+	"\frepositories\x18\x01 \x03(\v2\x17.warren.snapshot.v1.RowR\frepositories\x12\x12\n" +
+	"\x04heir\x18\x02 \x01(\tR\x04heir\"$\n" +
 	"\fDrillRequest\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\tR\x05store\"\x9b\x02\n" +
 	"\vDrillRecord\x12\x12\n" +
@@ -2179,7 +2292,7 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\bmachines\x18\x06 \x01(\rR\bmachines\x12 \n" +
 	"\vtechnicians\x18\a \x01(\rR\vtechnicians\x12\"\n" +
 	"\fmilliseconds\x18\b \x01(\x03R\fmilliseconds\x12,\n" +
-	"\x12needs_recovery_key\x18\t \x01(\bR\x10needsRecoveryKey2\x94\x06\n" +
+	"\x12needs_recovery_key\x18\t \x01(\bR\x10needsRecoveryKey2\xe5\x06\n" +
 	"\x0fSnapshotService\x12I\n" +
 	"\x04List\x12\x1f.warren.snapshot.v1.ListRequest\x1a .warren.snapshot.v1.ListResponse\x12G\n" +
 	"\x04Take\x12\x1f.warren.snapshot.v1.ListRequest\x1a\x1c.warren.snapshot.v1.Progress0\x01\x12I\n" +
@@ -2190,7 +2303,8 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\tSaveStore\x12$.warren.snapshot.v1.SaveStoreRequest\x1a\x19.warren.snapshot.v1.Store\x12O\n" +
 	"\bSavePlan\x12#.warren.snapshot.v1.SavePlanRequest\x1a\x1c.warren.snapshot.v1.Progress0\x01\x12O\n" +
 	"\x06Remove\x12!.warren.snapshot.v1.RemoveRequest\x1a\".warren.snapshot.v1.RemoveResponse\x12J\n" +
-	"\x05Drill\x12 .warren.snapshot.v1.DrillRequest\x1a\x1f.warren.snapshot.v1.DrillRecordB*Z(warren/api/warren/snapshot/v1;snapshotv1b\x06proto3"
+	"\x05Drill\x12 .warren.snapshot.v1.DrillRequest\x1a\x1f.warren.snapshot.v1.DrillRecord\x12O\n" +
+	"\x06Delete\x12!.warren.snapshot.v1.DeleteRequest\x1a\".warren.snapshot.v1.DeleteResponseB*Z(warren/api/warren/snapshot/v1;snapshotv1b\x06proto3"
 
 var (
 	file_warren_snapshot_v1_snapshots_proto_rawDescOnce sync.Once
@@ -2204,7 +2318,7 @@ func file_warren_snapshot_v1_snapshots_proto_rawDescGZIP() []byte {
 	return file_warren_snapshot_v1_snapshots_proto_rawDescData
 }
 
-var file_warren_snapshot_v1_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_warren_snapshot_v1_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_warren_snapshot_v1_snapshots_proto_goTypes = []any{
 	(*Store)(nil),            // 0: warren.snapshot.v1.Store
 	(*Inheritance)(nil),      // 1: warren.snapshot.v1.Inheritance
@@ -2228,55 +2342,60 @@ var file_warren_snapshot_v1_snapshots_proto_goTypes = []any{
 	(*SavePlanRequest)(nil),  // 19: warren.snapshot.v1.SavePlanRequest
 	(*RemoveRequest)(nil),    // 20: warren.snapshot.v1.RemoveRequest
 	(*RemoveResponse)(nil),   // 21: warren.snapshot.v1.RemoveResponse
-	(*DrillRequest)(nil),     // 22: warren.snapshot.v1.DrillRequest
-	(*DrillRecord)(nil),      // 23: warren.snapshot.v1.DrillRecord
-	nil,                      // 24: warren.snapshot.v1.ListResponse.StoresEntry
-	nil,                      // 25: warren.snapshot.v1.SettingsResponse.DevicesEntry
-	(*v1.Scope)(nil),         // 26: warren.job.v1.Scope
+	(*DeleteRequest)(nil),    // 22: warren.snapshot.v1.DeleteRequest
+	(*DeleteResponse)(nil),   // 23: warren.snapshot.v1.DeleteResponse
+	(*DrillRequest)(nil),     // 24: warren.snapshot.v1.DrillRequest
+	(*DrillRecord)(nil),      // 25: warren.snapshot.v1.DrillRecord
+	nil,                      // 26: warren.snapshot.v1.ListResponse.StoresEntry
+	nil,                      // 27: warren.snapshot.v1.SettingsResponse.DevicesEntry
+	(*v1.Scope)(nil),         // 28: warren.job.v1.Scope
 }
 var file_warren_snapshot_v1_snapshots_proto_depIdxs = []int32{
 	1,  // 0: warren.snapshot.v1.Store.inheritances:type_name -> warren.snapshot.v1.Inheritance
-	26, // 1: warren.snapshot.v1.Plan.scope:type_name -> warren.job.v1.Scope
+	28, // 1: warren.snapshot.v1.Plan.scope:type_name -> warren.job.v1.Scope
 	3,  // 2: warren.snapshot.v1.Plan.dumps:type_name -> warren.snapshot.v1.Dump
 	4,  // 3: warren.snapshot.v1.Plan.keep:type_name -> warren.snapshot.v1.Keep
 	8,  // 4: warren.snapshot.v1.ListResponse.rows:type_name -> warren.snapshot.v1.Row
 	9,  // 5: warren.snapshot.v1.ListResponse.controller_copies:type_name -> warren.snapshot.v1.ControllerCopy
-	23, // 6: warren.snapshot.v1.ListResponse.last_drill:type_name -> warren.snapshot.v1.DrillRecord
-	24, // 7: warren.snapshot.v1.ListResponse.stores:type_name -> warren.snapshot.v1.ListResponse.StoresEntry
+	25, // 6: warren.snapshot.v1.ListResponse.last_drill:type_name -> warren.snapshot.v1.DrillRecord
+	26, // 7: warren.snapshot.v1.ListResponse.stores:type_name -> warren.snapshot.v1.ListResponse.StoresEntry
 	13, // 8: warren.snapshot.v1.Folder.entries:type_name -> warren.snapshot.v1.Entry
 	14, // 9: warren.snapshot.v1.Folder.backups:type_name -> warren.snapshot.v1.Backup
 	11, // 10: warren.snapshot.v1.RestoreRequest.wanted:type_name -> warren.snapshot.v1.Wanted
 	0,  // 11: warren.snapshot.v1.SettingsResponse.stores:type_name -> warren.snapshot.v1.Store
 	2,  // 12: warren.snapshot.v1.SettingsResponse.plans:type_name -> warren.snapshot.v1.Plan
-	25, // 13: warren.snapshot.v1.SettingsResponse.devices:type_name -> warren.snapshot.v1.SettingsResponse.DevicesEntry
+	27, // 13: warren.snapshot.v1.SettingsResponse.devices:type_name -> warren.snapshot.v1.SettingsResponse.DevicesEntry
 	0,  // 14: warren.snapshot.v1.SaveStoreRequest.store:type_name -> warren.snapshot.v1.Store
 	2,  // 15: warren.snapshot.v1.SavePlanRequest.plan:type_name -> warren.snapshot.v1.Plan
-	7,  // 16: warren.snapshot.v1.ListResponse.StoresEntry.value:type_name -> warren.snapshot.v1.StoreState
-	5,  // 17: warren.snapshot.v1.SnapshotService.List:input_type -> warren.snapshot.v1.ListRequest
-	5,  // 18: warren.snapshot.v1.SnapshotService.Take:input_type -> warren.snapshot.v1.ListRequest
-	5,  // 19: warren.snapshot.v1.SnapshotService.Verify:input_type -> warren.snapshot.v1.ListRequest
-	11, // 20: warren.snapshot.v1.SnapshotService.Browse:input_type -> warren.snapshot.v1.Wanted
-	15, // 21: warren.snapshot.v1.SnapshotService.Restore:input_type -> warren.snapshot.v1.RestoreRequest
-	16, // 22: warren.snapshot.v1.SnapshotService.Settings:input_type -> warren.snapshot.v1.SettingsRequest
-	18, // 23: warren.snapshot.v1.SnapshotService.SaveStore:input_type -> warren.snapshot.v1.SaveStoreRequest
-	19, // 24: warren.snapshot.v1.SnapshotService.SavePlan:input_type -> warren.snapshot.v1.SavePlanRequest
-	20, // 25: warren.snapshot.v1.SnapshotService.Remove:input_type -> warren.snapshot.v1.RemoveRequest
-	22, // 26: warren.snapshot.v1.SnapshotService.Drill:input_type -> warren.snapshot.v1.DrillRequest
-	6,  // 27: warren.snapshot.v1.SnapshotService.List:output_type -> warren.snapshot.v1.ListResponse
-	10, // 28: warren.snapshot.v1.SnapshotService.Take:output_type -> warren.snapshot.v1.Progress
-	10, // 29: warren.snapshot.v1.SnapshotService.Verify:output_type -> warren.snapshot.v1.Progress
-	12, // 30: warren.snapshot.v1.SnapshotService.Browse:output_type -> warren.snapshot.v1.Folder
-	10, // 31: warren.snapshot.v1.SnapshotService.Restore:output_type -> warren.snapshot.v1.Progress
-	17, // 32: warren.snapshot.v1.SnapshotService.Settings:output_type -> warren.snapshot.v1.SettingsResponse
-	0,  // 33: warren.snapshot.v1.SnapshotService.SaveStore:output_type -> warren.snapshot.v1.Store
-	10, // 34: warren.snapshot.v1.SnapshotService.SavePlan:output_type -> warren.snapshot.v1.Progress
-	21, // 35: warren.snapshot.v1.SnapshotService.Remove:output_type -> warren.snapshot.v1.RemoveResponse
-	23, // 36: warren.snapshot.v1.SnapshotService.Drill:output_type -> warren.snapshot.v1.DrillRecord
-	27, // [27:37] is the sub-list for method output_type
-	17, // [17:27] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	8,  // 16: warren.snapshot.v1.DeleteResponse.repositories:type_name -> warren.snapshot.v1.Row
+	7,  // 17: warren.snapshot.v1.ListResponse.StoresEntry.value:type_name -> warren.snapshot.v1.StoreState
+	5,  // 18: warren.snapshot.v1.SnapshotService.List:input_type -> warren.snapshot.v1.ListRequest
+	5,  // 19: warren.snapshot.v1.SnapshotService.Take:input_type -> warren.snapshot.v1.ListRequest
+	5,  // 20: warren.snapshot.v1.SnapshotService.Verify:input_type -> warren.snapshot.v1.ListRequest
+	11, // 21: warren.snapshot.v1.SnapshotService.Browse:input_type -> warren.snapshot.v1.Wanted
+	15, // 22: warren.snapshot.v1.SnapshotService.Restore:input_type -> warren.snapshot.v1.RestoreRequest
+	16, // 23: warren.snapshot.v1.SnapshotService.Settings:input_type -> warren.snapshot.v1.SettingsRequest
+	18, // 24: warren.snapshot.v1.SnapshotService.SaveStore:input_type -> warren.snapshot.v1.SaveStoreRequest
+	19, // 25: warren.snapshot.v1.SnapshotService.SavePlan:input_type -> warren.snapshot.v1.SavePlanRequest
+	20, // 26: warren.snapshot.v1.SnapshotService.Remove:input_type -> warren.snapshot.v1.RemoveRequest
+	24, // 27: warren.snapshot.v1.SnapshotService.Drill:input_type -> warren.snapshot.v1.DrillRequest
+	22, // 28: warren.snapshot.v1.SnapshotService.Delete:input_type -> warren.snapshot.v1.DeleteRequest
+	6,  // 29: warren.snapshot.v1.SnapshotService.List:output_type -> warren.snapshot.v1.ListResponse
+	10, // 30: warren.snapshot.v1.SnapshotService.Take:output_type -> warren.snapshot.v1.Progress
+	10, // 31: warren.snapshot.v1.SnapshotService.Verify:output_type -> warren.snapshot.v1.Progress
+	12, // 32: warren.snapshot.v1.SnapshotService.Browse:output_type -> warren.snapshot.v1.Folder
+	10, // 33: warren.snapshot.v1.SnapshotService.Restore:output_type -> warren.snapshot.v1.Progress
+	17, // 34: warren.snapshot.v1.SnapshotService.Settings:output_type -> warren.snapshot.v1.SettingsResponse
+	0,  // 35: warren.snapshot.v1.SnapshotService.SaveStore:output_type -> warren.snapshot.v1.Store
+	10, // 36: warren.snapshot.v1.SnapshotService.SavePlan:output_type -> warren.snapshot.v1.Progress
+	21, // 37: warren.snapshot.v1.SnapshotService.Remove:output_type -> warren.snapshot.v1.RemoveResponse
+	25, // 38: warren.snapshot.v1.SnapshotService.Drill:output_type -> warren.snapshot.v1.DrillRecord
+	23, // 39: warren.snapshot.v1.SnapshotService.Delete:output_type -> warren.snapshot.v1.DeleteResponse
+	29, // [29:40] is the sub-list for method output_type
+	18, // [18:29] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_warren_snapshot_v1_snapshots_proto_init() }
@@ -2290,7 +2409,7 @@ func file_warren_snapshot_v1_snapshots_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_snapshot_v1_snapshots_proto_rawDesc), len(file_warren_snapshot_v1_snapshots_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

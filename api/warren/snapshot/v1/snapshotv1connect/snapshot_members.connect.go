@@ -56,6 +56,8 @@ const (
 	StoreServiceBrowseProcedure = "/warren.snapshot.v1.StoreService/Browse"
 	// StoreServiceAdmitProcedure is the procedure name of the StoreService's Admit RPC.
 	StoreServiceAdmitProcedure = "/warren.snapshot.v1.StoreService/Admit"
+	// StoreServiceDeleteProcedure is the procedure name of the StoreService's Delete RPC.
+	StoreServiceDeleteProcedure = "/warren.snapshot.v1.StoreService/Delete"
 )
 
 var (
@@ -450,6 +452,13 @@ var (
 			Procedure:  StoreServiceAdmitProcedure,
 		}
 	})
+	storeServiceDeleteSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StoreService").Methods().ByName("Delete"),
+			Procedure:  StoreServiceDeleteProcedure,
+		}
+	})
 )
 
 // StoreServiceClient is a client for the warren.snapshot.v1.StoreService service.
@@ -465,6 +474,8 @@ type StoreServiceClient interface {
 	Browse(context.Context, *v11.Statement) (*v1.Folder, error)
 	// Admit finds the backup of a restore, and lets its target reach the store.
 	Admit(context.Context, *v11.Statement) (*v1.Backup, error)
+	// Delete removes the repository of a machine that has left, for an admin.
+	Delete(context.Context, *v11.Statement) (*v1.Nothing, error)
 }
 
 // NewStoreServiceClient constructs a client for the warren.snapshot.v1.StoreService service.
@@ -486,6 +497,8 @@ type StoreServiceHandler interface {
 	Browse(context.Context, *v11.Statement) (*v1.Folder, error)
 	// Admit finds the backup of a restore, and lets its target reach the store.
 	Admit(context.Context, *v11.Statement) (*v1.Backup, error)
+	// Delete removes the repository of a machine that has left, for an admin.
+	Delete(context.Context, *v11.Statement) (*v1.Nothing, error)
 }
 
 // RegisterStoreServiceHandler registers svc as the warren.snapshot.v1.StoreService implementation
@@ -500,6 +513,7 @@ func RegisterStoreServiceHandler(server *connect.Server, svc StoreServiceHandler
 		connect.Method{Spec: storeServiceVerifySpec(), Handler: adapter.verify},
 		connect.Method{Spec: storeServiceBrowseSpec(), Handler: adapter.browse},
 		connect.Method{Spec: storeServiceAdmitSpec(), Handler: adapter.admit},
+		connect.Method{Spec: storeServiceDeleteSpec(), Handler: adapter.delete},
 	)
 }
 
@@ -532,6 +546,10 @@ func (UnimplementedStoreServiceHandler) Browse(context.Context, *v11.Statement) 
 
 func (UnimplementedStoreServiceHandler) Admit(context.Context, *v11.Statement) (*v1.Backup, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StoreService.Admit is not implemented")
+}
+
+func (UnimplementedStoreServiceHandler) Delete(context.Context, *v11.Statement) (*v1.Nothing, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StoreService.Delete is not implemented")
 }
 
 type storeServiceClient struct {
@@ -589,6 +607,14 @@ func (c *storeServiceClient) Browse(ctx context.Context, req *v11.Statement) (*v
 func (c *storeServiceClient) Admit(ctx context.Context, req *v11.Statement) (*v1.Backup, error) {
 	var res v1.Backup
 	if err := c.client.CallUnary(ctx, storeServiceAdmitSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *storeServiceClient) Delete(ctx context.Context, req *v11.Statement) (*v1.Nothing, error) {
+	var res v1.Nothing
+	if err := c.client.CallUnary(ctx, storeServiceDeleteSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -674,6 +700,18 @@ func (h storeServiceHandler) admit(ctx context.Context, _ connect.Spec, stream c
 		return err
 	}
 	res, err := h.svc.Admit(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h storeServiceHandler) delete(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v11.Statement
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Delete(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -45,6 +45,8 @@ const (
 	SnapshotServiceRemoveProcedure = "/warren.snapshot.v1.SnapshotService/Remove"
 	// SnapshotServiceDrillProcedure is the procedure name of the SnapshotService's Drill RPC.
 	SnapshotServiceDrillProcedure = "/warren.snapshot.v1.SnapshotService/Drill"
+	// SnapshotServiceDeleteProcedure is the procedure name of the SnapshotService's Delete RPC.
+	SnapshotServiceDeleteProcedure = "/warren.snapshot.v1.SnapshotService/Delete"
 )
 
 var (
@@ -118,6 +120,13 @@ var (
 			Procedure:  SnapshotServiceDrillProcedure,
 		}
 	})
+	snapshotServiceDeleteSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshots_proto.Services().ByName("SnapshotService").Methods().ByName("Delete"),
+			Procedure:  SnapshotServiceDeleteProcedure,
+		}
+	})
 )
 
 // SnapshotServiceClient is a client for the warren.snapshot.v1.SnapshotService service.
@@ -138,6 +147,8 @@ type SnapshotServiceClient interface {
 	// Drill fetches the newest backup of the controllers from a store, opens it with the
 	// caller's key, and records that.
 	Drill(context.Context, *v1.DrillRequest) (*v1.DrillRecord, error)
+	// Delete removes all backups of a machine that has left the mesh.
+	Delete(context.Context, *v1.DeleteRequest) (*v1.DeleteResponse, error)
 }
 
 // NewSnapshotServiceClient constructs a client for the warren.snapshot.v1.SnapshotService service.
@@ -244,6 +255,8 @@ type SnapshotServiceHandler interface {
 	// Drill fetches the newest backup of the controllers from a store, opens it with the
 	// caller's key, and records that.
 	Drill(context.Context, *v1.DrillRequest) (*v1.DrillRecord, error)
+	// Delete removes all backups of a machine that has left the mesh.
+	Delete(context.Context, *v1.DeleteRequest) (*v1.DeleteResponse, error)
 }
 
 // RegisterSnapshotServiceHandler registers svc as the warren.snapshot.v1.SnapshotService
@@ -261,6 +274,7 @@ func RegisterSnapshotServiceHandler(server *connect.Server, svc SnapshotServiceH
 		connect.Method{Spec: snapshotServiceSavePlanSpec(), Handler: adapter.savePlan},
 		connect.Method{Spec: snapshotServiceRemoveSpec(), Handler: adapter.remove},
 		connect.Method{Spec: snapshotServiceDrillSpec(), Handler: adapter.drill},
+		connect.Method{Spec: snapshotServiceDeleteSpec(), Handler: adapter.delete},
 	)
 }
 
@@ -367,6 +381,10 @@ func (UnimplementedSnapshotServiceHandler) Drill(context.Context, *v1.DrillReque
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.SnapshotService.Drill is not implemented")
 }
 
+func (UnimplementedSnapshotServiceHandler) Delete(context.Context, *v1.DeleteRequest) (*v1.DeleteResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.SnapshotService.Delete is not implemented")
+}
+
 type snapshotServiceClient struct {
 	client *connect.Client
 }
@@ -446,6 +464,14 @@ func (c *snapshotServiceClient) Remove(ctx context.Context, req *v1.RemoveReques
 func (c *snapshotServiceClient) Drill(ctx context.Context, req *v1.DrillRequest) (*v1.DrillRecord, error) {
 	var res v1.DrillRecord
 	if err := c.client.CallUnary(ctx, snapshotServiceDrillSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *snapshotServiceClient) Delete(ctx context.Context, req *v1.DeleteRequest) (*v1.DeleteResponse, error) {
+	var res v1.DeleteResponse
+	if err := c.client.CallUnary(ctx, snapshotServiceDeleteSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -551,6 +577,18 @@ func (h snapshotServiceHandler) drill(ctx context.Context, _ connect.Spec, strea
 		return err
 	}
 	res, err := h.svc.Drill(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h snapshotServiceHandler) delete(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DeleteRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Delete(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,106 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"slices"
+
+	"connectrpc.com/connect/v2"
+
+	snapshotv1 "warren/api/warren/snapshot/v1"
+	"warren/consensus/trust"
+	"warren/mesh/identity"
+	"warren/node/fault"
+)
+
+// Delete implements SnapshotService.
+func (s Service) Delete(ctx context.Context, req *snapshotv1.DeleteRequest) (*snapshotv1.DeleteResponse, error) {
+	_, key, err := s.Host.Caller.Admin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	machine, err := findRetired(s.Trust(), req.GetDevice())
+	if err != nil {
+		return nil, err
+	}
+	list, err := s.List(ctx, &snapshotv1.ListRequest{Retired: true})
+	if err != nil {
+		return nil, err
+	}
+
+	out := &snapshotv1.DeleteResponse{Repositories: repositoriesOf(machine, list.GetRows())}
+	if len(out.GetRepositories()) == 0 {
+		return nil, fault.New(fault.NotFound, "no store has reported backups of %s", machine.Name).Try("warren snapshots --all, and warren snapshots stores")
+	}
+	var failure error
+	for _, row := range out.GetRepositories() {
+		if heir, err := identity.ParseNodeID(row.GetHeir()); err == nil {
+			out.Heir = s.Host.Devices.NameOf(heir)
+		}
+		if req.GetDryRun() {
+			continue
+		}
+		if err := s.deleteRepository(ctx, key, row); err != nil { // the other stores are still asked
+			hint := cmp.Or(fault.Of(err).Hint, "again; warren snapshots --all shows what is left")
+			failure = fault.New(fault.KindOf(err), "store %q has not deleted the backups: %w", row.GetStore(), err).Try("%s", hint)
+		}
+	}
+	return out, failure
+}
+
+// findRetired looks in this machine's own log, so that no controller can choose whose backups are deleted.
+func findRetired(log *trust.Log, word string) (trust.Device, error) {
+	var found []trust.Device
+	for d := range log.Devices() {
+		if d.Name == word || d.ID.HasPrefix(word) {
+			found = append(found, d)
+		}
+	}
+
+	switch {
+	case len(found) == 0:
+		return trust.Device{}, fault.New(fault.NotFound, "there has been no machine %.70q in this mesh", word).Try("warren snapshots --all")
+	case len(found) > 1:
+		return trust.Device{}, fault.New(fault.Invalid, "%.70q stands for several machines", word).Try("the ID that warren snapshots --all shows")
+	case !found[0].Gone():
+		return trust.Device{}, fault.New(fault.Conflict, "%s is still in the mesh, so its backups cannot be deleted", found[0].Name).
+			Try("warren revoke %s first, if it has been retired", found[0].Name)
+	}
+	return found[0], nil
+}
+
+// repositoriesOf returns one row for each repository of a machine, with the time of its newest backup.
+func repositoriesOf(machine trust.Device, rows []*snapshotv1.Row) (repositories []*snapshotv1.Row) {
+	for _, row := range rows {
+		if row.GetNode() != machine.ID.String() {
+			continue
+		}
+		at := slices.IndexFunc(repositories, func(other *snapshotv1.Row) bool {
+			return other.GetStore() == row.GetStore() && other.GetRepository() == row.GetRepository()
+		})
+		if at < 0 {
+			repositories = append(repositories, row)
+		} else if row.GetLastBackup() > repositories[at].GetLastBackup() {
+			repositories[at] = row
+		}
+	}
+	return repositories
+}
+
+func (s Service) deleteRepository(ctx context.Context, key ed25519.PrivateKey, row *snapshotv1.Row) error {
+	permit, err := s.signPermit(key, row, &snapshotv1.Permit{Work: snapshotv1.Work_WORK_DELETE})
+	if err != nil {
+		return err
+	}
+	store, err := s.storeClient(ctx, row.GetStoreNode())
+	if err != nil {
+		return err
+	}
+
+	_, err = store.Delete(ctx, permit)
+	if connect.CodeOf(err) == connect.CodeUnimplemented {
+		return fault.New(fault.Conflict, "%s runs a version of warren that cannot delete backups", row.GetStoreDevice()).Try("warren update %s", row.GetStoreDevice())
+	}
+	return err
+}

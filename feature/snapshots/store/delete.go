@@ -1,0 +1,68 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	snapshotv1 "warren/api/warren/snapshot/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/policy"
+	"warren/feature/snapshots/member"
+)
+
+// Delete implements StoreService.
+func (s *Stores) Delete(ctx context.Context, statement *warrenv1.Statement) (*snapshotv1.Nothing, error) {
+	permit, err := s.openPermit(statement, snapshotv1.Work_WORK_DELETE)
+	if err != nil {
+		return nil, err
+	}
+	owner, err := permit.AuthoriseDeletion(s.member.Trust())
+	if err != nil {
+		return nil, err
+	}
+	st, err := s.workingStore(ctx, permit.GetStore())
+	if err != nil {
+		return nil, err
+	}
+
+	repo := s.repository(st, permit.GetRepository())
+	sess := &session{repository: repo, rights: deleting, access: &snapshotv1.Access{}}
+	sess.preparing.Store(true) // so that it is not ended as idle
+	if err := s.admit(ctx, sess); err != nil {
+		return nil, err
+	}
+	defer s.endSession(sess)
+
+	description := fmt.Sprintf("delete the backups of %s (%s) from store %s", owner.Name, owner.ID.Short(), st.GetName())
+	auditEnd := permit.Audit(s.member.Host.Activity.Note, policy.Files, member.OSUser(), description)
+	err = repo.deleteFiles(context.WithoutCancel(ctx)) // half of a repository is of no use
+	auditEnd(err)
+	if err != nil {
+		return nil, st.errUnusable(err)
+	}
+	s.member.SyncNow(ctx)
+	return &snapshotv1.Nothing{}, nil
+}
+
+// deleteFiles removes the repository. Its ledger goes after its data, so that a repository whose
+// deletion was interrupted is still listed, and can be deleted again.
+func (repo repository) deleteFiles(ctx context.Context) error {
+	repo.editing.Lock()
+	defer repo.editing.Unlock()
+	for _, folder := range []string{"snapshots", "index", "data"} {
+		if err := repo.store.backend.DeleteFolder(ctx, repo.path(folder)); err != nil {
+			return err
+		}
+	}
+
+	// With its password left on this machine, the repository would count as vanished.
+	if err := os.RemoveAll(repo.plainPasswordPath()); err != nil {
+		return err
+	}
+	if err := repo.store.backend.DeleteFolder(ctx, repo.name); err != nil {
+		return err
+	}
+	repo.setHoldings(nil)
+	return nil
+}
