@@ -26,6 +26,9 @@
 // grows. Everything that comes from elsewhere is bounded. The package reads no
 // clock, does no I/O and starts nothing.
 //
-// What it does not do: keep the text of what is older than KeepRecords, decide
-// who may read the log, or carry anything.
+// A Log does not grow with its age. It holds the newest KeepRecords records,
+// retains older ones for a year unless they are routine, and Shorten replaces
+// old hashes by the roots of their subtrees.
+//
+// What it does not do: decide who may read the log, or carry anything.
 package audit

@@ -9,14 +9,15 @@ import (
 )
 
 const (
-	// KeepRecords is how many of the newest records a Log holds the bytes of.
-	// Of all others it holds the hashes. Long ones go earlier: a Log holds no
-	// more than KeepBytes of them, twice what as many sessions' records take.
+	// KeepRecords is how many of the newest records a Log holds the bytes of, whatever
+	// they say. Long ones go earlier: a Log holds no more than KeepBytes of them, twice
+	// what as many sessions' records take.
 	KeepRecords = 100_000
 	KeepBytes   = 128 << 20
-	// MaxSize bounds a log: its hashes fill 4 GiB then.
-	MaxSize = 64 << 20
+	// MaxSize bounds the sizes that others can claim. No log gets that long.
+	MaxSize = 1 << maxLevel
 
+	maxLevel = 48
 	hashSize = tlog.HashSize
 )
 
@@ -28,6 +29,8 @@ var (
 	ErrRange = errors.New("beyond the audit log")
 	// ErrProof says that a proof does not show what it should.
 	ErrProof = errors.New("proof does not hold")
+	// ErrDropped says that a log no longer has the hashes for that.
+	ErrDropped = errors.New("the audit log has dropped the hashes of that time")
 )
 
 // Log is the audit log of one moment. It is a value: Append gives a longer one
@@ -35,10 +38,17 @@ var (
 // from one only the one that grew last may grow on. Reading is for any
 // goroutine. The zero Log is empty.
 type Log struct {
-	stored  []Hash // as tlog numbers them
-	size    int64
+	// The records before base are covered by subtrees. peaks are the fewest subtrees that cover them.
+	base            int64
+	subtrees, peaks []subtree
+	stored          []Hash // as tlog numbers them, from the leaf at base on
+	size            int64
+
 	records [][]byte // the newest
 	held    int      // bytes of these
+
+	retained      []retainedRecord // older than records, by sequence
+	retainedBytes int
 }
 
 // Append adds a record's canonical bytes, which the log keeps.
@@ -57,7 +67,9 @@ func (l Log) Append(record []byte) Log {
 func sizeOf(record []byte) int { return protowire.SizeTag(2) + protowire.SizeBytes(len(record)) }
 
 // Weight is how many bytes the log takes in a snapshot, but for a few.
-func (l Log) Weight() int { return int(l.size)*hashSize + l.held }
+func (l Log) Weight() int {
+	return int(l.size-l.base)*hashSize + len(l.subtrees)*(hashSize+1) + l.held + l.retainedBytes
+}
 
 func (l Log) grow(leaf Hash) Log {
 	hashes, err := tlog.StoredHashesForRecordHash(l.size, leaf, l.reader())
@@ -73,10 +85,10 @@ func (l Log) reader() tlog.HashReader {
 	return tlog.HashReaderFunc(func(indexes []int64) ([]Hash, error) {
 		out := make([]Hash, len(indexes))
 		for i, at := range indexes {
-			if at < 0 || at >= int64(len(l.stored)) {
-				return nil, ErrRange
+			var err error
+			if out[i], err = l.storedHash(at); err != nil {
+				return nil, err
 			}
-			out[i] = l.stored[at]
 		}
 		return out, nil
 	})
@@ -85,14 +97,18 @@ func (l Log) reader() tlog.HashReader {
 // Size is the number of records.
 func (l Log) Size() uint64 { return uint64(l.size) } //nolint:gosec // counts up from 0
 
-// First is the sequence of the oldest record whose bytes are held.
+// First is the sequence from which on the bytes of every record are held.
 func (l Log) First() uint64 { return l.Size() - uint64(len(l.records)) }
 
 // Root is the tree hash of the whole log. The empty log's is tlog's own.
 func (l Log) Root() Hash { return l.rootAt(l.size) }
 
-// RootAt is the tree hash the log had at a size. ErrRange beyond its own.
+// RootAt is the tree hash the log had at a size. ErrRange beyond its own, and
+// ErrDropped before its hashes begin.
 func (l Log) RootAt(size uint64) (Hash, error) {
+	if size < l.Base() {
+		return Hash{}, ErrDropped
+	}
 	if size > l.Size() {
 		return Hash{}, fmt.Errorf("%w: size %d of %d", ErrRange, size, l.size)
 	}
@@ -107,7 +123,7 @@ func (l Log) rootAt(size int64) Hash {
 	return h
 }
 
-// Record gives the canonical bytes of a record; nil where they are not held.
+// Record gives the canonical bytes of a record from First on, and otherwise nil.
 func (l Log) Record(sequence uint64) []byte {
 	if sequence < l.First() || sequence >= l.Size() {
 		return nil
@@ -120,19 +136,26 @@ func (l Log) Leaf(sequence uint64) (Hash, error) {
 	if sequence >= l.Size() {
 		return Hash{}, fmt.Errorf("%w: record %d of %d", ErrRange, sequence, l.size)
 	}
-	return l.stored[tlog.StoredHashIndex(0, int64(sequence))], nil //nolint:gosec // below size
+	if sequence < l.Base() {
+		if s := l.subtrees[l.subtreeOf(sequence)]; s.level == 0 {
+			return s.hash, nil
+		}
+		return Hash{}, ErrDropped
+	}
+	return l.storedHash(tlog.StoredHashIndex(0, int64(sequence))) //nolint:gosec // below size
 }
 
 // Leaves gives the leaf hashes of the records from from up to to, 32 bytes
-// each.
+// each. It leaves out those before Base.
 func (l Log) Leaves(from, to uint64) []byte {
+	from = max(from, l.Base())
 	to = min(to, l.Size())
 	if from >= to {
 		return nil
 	}
 	out := make([]byte, 0, (to-from)*hashSize)
 	for n := from; n < to; n++ {
-		h := l.stored[tlog.StoredHashIndex(0, int64(n))] //nolint:gosec // below size
+		h, _ := l.Leaf(n) // it is between base and size
 		out = append(out, h[:]...)
 	}
 	return out
@@ -152,6 +175,9 @@ func (l Log) Inclusion(sequence, size uint64) ([][]byte, error) {
 func (l Log) Consistency(from, to uint64) ([][]byte, error) {
 	if from == 0 || from > to || to > l.Size() {
 		return nil, fmt.Errorf("%w: from size %d to %d of %d", ErrRange, from, to, l.size)
+	}
+	if from < l.Base() {
+		return nil, ErrDropped
 	}
 	p, err := tlog.ProveTree(int64(to), int64(from), l.reader()) //nolint:gosec // at most size
 	return bytesOf(p), err
@@ -212,44 +238,6 @@ func hashesOf(proof [][]byte) ([]Hash, error) {
 		out[i] = Hash(b)
 	}
 	return out, nil
-}
-
-// ErrRestore says that leaf hashes and records do not fit together.
-var ErrRestore = errors.New("audit log not acceptable")
-
-// Restore makes a log of the leaf hashes of all its records and the canonical
-// bytes of the newest, which it compares. Errors wrap ErrRestore.
-func Restore(leaves []byte, records [][]byte) (Log, error) {
-	n := len(leaves) / hashSize
-	switch {
-	case len(leaves)%hashSize != 0 || n > MaxSize:
-		return Log{}, fmt.Errorf("%w: %d bytes of hashes", ErrRestore, len(leaves))
-	case len(records) > KeepRecords || len(records) > n:
-		return Log{}, fmt.Errorf("%w: %d records of %d", ErrRestore, len(records), n)
-	}
-	l := Log{stored: make([]Hash, 0, 2*n)}
-	for _, raw := range records {
-		l.held += sizeOf(raw)
-	}
-	// The last one that was let go for its length did not fit.
-	if l.held > KeepBytes || len(records) < min(n, KeepRecords) && l.held <= KeepBytes-MaxRecord-8 {
-		return Log{}, fmt.Errorf("%w: %d records of %d, of %d bytes", ErrRestore, len(records), n, l.held)
-	}
-	for i := range n {
-		l = l.grow(Hash(leaves[i*hashSize : (i+1)*hashSize]))
-	}
-	for i, raw := range records {
-		sequence := uint64(n - len(records) + i) //nolint:gosec // at most n
-		r, err := Decode(raw)
-		if err != nil {
-			return Log{}, fmt.Errorf("%w: record %d: %w", ErrRestore, sequence, err)
-		}
-		if leaf, err := l.Leaf(sequence); err != nil || r.GetSequence() != sequence || tlog.RecordHash(raw) != leaf {
-			return Log{}, fmt.Errorf("%w: record %d is not the one the tree has", ErrRestore, sequence)
-		}
-	}
-	l.records = records
-	return l, nil
 }
 
 // LeafOf is the leaf hash of a record's canonical bytes.

@@ -14,9 +14,11 @@ import (
 
 // Copy is a log as a controller hands it out.
 type Copy struct {
-	// Leaves are the hashes of the records before First.
-	Leaves []byte
-	First  uint64
+	// Leaves and Levels cover the records before First, as in an AuditSnapshot.
+	Leaves, Levels []byte
+	First          uint64
+	// Retained are the canonical bytes of some records before First, the oldest first.
+	Retained [][]byte
 	// Records are canonical bytes, of First and all after it.
 	Records [][]byte
 	// Checkpoint is what the controller vouches for.
@@ -47,6 +49,8 @@ type Report struct {
 	// Devices with a chain of notes, and their notes.
 	Devices int
 	Notes   int
+	// Outdated counts the checkpoints whose hashes the log has dropped.
+	Outdated int
 	// Findings are the contradictions, by record.
 	Findings []Finding
 }
@@ -63,27 +67,49 @@ const maxFindings = 100
 
 // Verify compares a whole log with all that this machine holds.
 func Verify(c Copy, h Held) Report {
-	v := &verifier{held: h, claims: map[[32]byte]uint64{}, changed: map[changedKey]changedAt{}, chains: map[identity.NodeID]Chain{}}
+	v := &verifier{held: h, claims: map[[32]byte]claim{}, changed: map[changedKey]changedAt{}, chains: map[identity.NodeID]Chain{}}
 	if h.Log != nil {
 		v.called = h.Log.Names()
 	}
-	for i := 0; i+hashSize <= len(c.Leaves); i += hashSize {
-		v.tree = v.tree.grow(Hash(c.Leaves[i : i+hashSize]))
-	}
+	v.tree, _ = treeOf(c.Leaves, c.Levels) // after an error it is empty
 	if v.tree.Size() != c.First {
 		v.find(0, c.First, "the controller gave %d hashes for the %d records it has no more", v.tree.Size(), c.First)
 		return v.report
 	}
+	v.checkRetained(c.Retained)
 	for _, raw := range c.Records {
 		v.record(v.tree.Size(), raw)
 		v.tree = v.tree.grow(LeafOf(raw))
 	}
+	if base := v.tree.Base(); base > 0 && base+KeepHashes > v.tree.Size() {
+		v.find(0, base-1, "the controller has dropped the hashes of %d records too early", base)
+	}
 	v.checkpoints(c.Checkpoint)
-	v.entries(c)
+	v.entries()
 	slices.SortStableFunc(v.report.Findings, func(a, b Finding) int { return int(a.First) - int(b.First) }) //nolint:gosec // below MaxSize
 	v.report.Size, v.report.Root = v.tree.Size(), v.tree.Root()
 	v.report.Devices = len(v.chains)
 	return v.report
+}
+
+// checkRetained judges each retained record by itself. Gaps between them are no finding.
+func (v *verifier) checkRetained(records [][]byte) {
+	for _, raw := range records {
+		r, err := v.tree.decodeOwn(raw)
+		if err != nil {
+			v.find(r.GetSequence(), r.GetSequence(), "%v", err)
+			continue
+		}
+		v.record(r.GetSequence(), raw)
+		v.whole = false
+		clear(v.chains)
+	}
+}
+
+// claim is a record that rests on a signed statement.
+type claim struct {
+	at  uint64
+	raw []byte
 }
 
 // changedKey is one machine or site in one change.
@@ -108,7 +134,7 @@ type verifier struct {
 	tree   Log
 	report Report
 	// claims are the statements that records rest on.
-	claims map[[32]byte]uint64
+	claims map[[32]byte]claim
 	// changed are the records of changed machines: several rest on one change.
 	changed map[changedKey]changedAt
 	// called are the names each machine ever had.
@@ -154,9 +180,9 @@ func (v *verifier) record(at uint64, raw []byte) {
 	}
 	if hash := r.GetStatement(); len(hash) == sha256.Size {
 		if before, twice := v.claims[[32]byte(hash)]; twice {
-			v.find(at, at, "record %d repeats record %d", at, before)
+			v.find(at, at, "record %d repeats record %d", at, before.at)
 		}
-		v.claims[[32]byte(hash)] = at
+		v.claims[[32]byte(hash)] = claim{at, raw}
 	}
 }
 
@@ -244,6 +270,10 @@ func (v *verifier) checkpoints(given Checkpoint) {
 	size, fits := v.tree.Size(), uint64(0)
 	vouched := map[identity.NodeID]bool{}
 	for _, c := range list {
+		if c.Size < v.tree.Base() {
+			v.report.Outdated++
+			continue
+		}
 		if c.Size > size {
 			v.find(size, c.Size-1, "records %d to %d are missing: %s vouched for %d records at %s",
 				size, c.Size-1, v.held.Name(c.Node), c.Size, c.Time.UTC().Format("2006-01-02 15:04:05"))
@@ -271,7 +301,7 @@ func (v *verifier) checkpoints(given Checkpoint) {
 // entries looks for each entry of this machine's own trust log, and the
 // revocations folded into it. Only a log that begins with the founding has to
 // have them all; what is revoked beside the chain may not be ordered yet.
-func (v *verifier) entries(c Copy) {
+func (v *verifier) entries() {
 	log := v.held.Log
 	if log == nil {
 		return
@@ -285,16 +315,16 @@ func (v *verifier) entries(c Copy) {
 		for _, hash := range e.GetRevocations() {
 			folded[[32]byte(hash)] = true
 		}
-		v.expect(c, s, true)
+		v.expect(s, true)
 	}
 	for _, s := range log.Revocations() {
-		v.expect(c, s, folded[identity.HashOf(s)])
+		v.expect(s, folded[identity.HashOf(s)])
 	}
 	v.changes()
-	for _, at := range v.claims {
-		r, err := Decode(c.Records[at-c.First])
+	for _, c := range v.claims {
+		r, err := Decode(c.raw)
 		if err == nil && restsOnLog(r.GetAct()) && r.GetRevision() <= v.held.Revision {
-			v.find(at, at, "record %d rests on a statement that is not in the trust log", at)
+			v.find(c.at, c.at, "record %d rests on a statement that is not in the trust log", c.at)
 		}
 	}
 }
@@ -332,22 +362,22 @@ func (v *verifier) changes() {
 }
 
 // expect looks for the record of a signed statement.
-func (v *verifier) expect(c Copy, s *warrenv1.Statement, due bool) {
+func (v *verifier) expect(s *warrenv1.Statement, due bool) {
 	hash := identity.HashOf(s)
-	at, found := v.claims[hash]
+	c, found := v.claims[hash]
 	delete(v.claims, hash)
 	switch {
 	case found:
 		v.report.Entries++
-		v.matches(at, s, c)
+		v.matches(c.at, c.raw, s)
 	case due && v.whole:
 		v.find(v.tree.Size(), v.tree.Size(), "there is no record of %s", describe(s))
 	}
 }
 
 // matches compares a record with the signed entry or revocation it rests on.
-func (v *verifier) matches(at uint64, s *warrenv1.Statement, c Copy) {
-	r, err := Decode(c.Records[at-c.First])
+func (v *verifier) matches(at uint64, raw []byte, s *warrenv1.Statement) {
+	r, err := Decode(raw)
 	if err != nil {
 		return // found before
 	}

@@ -253,13 +253,37 @@ func (w *Witness) Settle(q Question, proof [][]byte, from identity.NodeID) error
 		}
 		return err
 	}
-	if at, found := slices.BinarySearchFunc(w.line, q.Told.Size, bySize); !found {
-		w.line = slices.Insert(w.line, at, q.Told)
+	w.accept(q.Told)
+	return nil
+}
+
+// Waive closes a question whose hashes a controller says it has dropped, and reports whether it did.
+// So that this is no easy way around a proof, the older checkpoint has to be a day old, and
+// KeepHashes before the longest log that any controller has vouched for.
+func (w *Witness) Waive(q Question, now time.Time) bool {
+	older := q.Held
+	if q.Told.Size < older.Size {
+		older = q.Told
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	farBehind := slices.ContainsFunc(w.all(), func(c Checkpoint) bool { return c.Size > older.Size+KeepHashes })
+	if !farBehind || now.Sub(older.Time).Abs() < 24*time.Hour {
+		return false
+	}
+	w.accept(q.Told)
+	return true
+}
+
+// accept puts a checkpoint into the line, w.mu held.
+func (w *Witness) accept(c Checkpoint) {
+	if at, found := slices.BinarySearchFunc(w.line, c.Size, bySize); !found {
+		w.line = slices.Insert(w.line, at, c)
 	}
 	w.thin()
 	w.prune()
 	w.stir()
-	return nil
 }
 
 // thin drops every second of the older half.
@@ -359,7 +383,8 @@ func (w *Witness) Vouch(l Log, key identity.NodeKey, now time.Time) (bool, error
 		return false, nil
 	}
 	if ok {
-		if root, err := l.RootAt(held.Size); err != nil || root != held.Root {
+		// The others may have shortened the log while this controller was away.
+		if root, err := l.RootAt(held.Size); root != held.Root && !errors.Is(err, ErrDropped) {
 			return false, fmt.Errorf("%w: this controller's own, of %d records", ErrContradiction, held.Size)
 		}
 		// Checkpoints have whole milliseconds, and only a later one replaces held.

@@ -55,6 +55,8 @@ type Event struct {
 	Reason     string
 	Cause      string
 	Time       time.Time
+	// Routine marks a run of a job that the audit log need not retain.
+	Routine bool
 }
 
 // Queue is a device's audit queue.
@@ -206,6 +208,7 @@ func (q *Queue) Add(e Event) {
 		q.unnoted++
 		return
 	}
+	e.Session = audit.MarkSession(e.Session, e.Verb, e.Routine)
 	n := &warrenv1.Note{
 		Kind: e.Kind, Session: e.Session[:], Technician: e.Technician, From: e.From[:], Verb: e.Verb, OsUser: e.OSUser,
 		Reason: e.Reason, Cause: e.Cause, Time: max(0, e.Time.UnixMilli()), Unnoted: q.unnoted,
@@ -227,6 +230,9 @@ func (q *Queue) Add(e Event) {
 // tooMany counts what is bounded.
 func (q *Queue) tooMany(e Event) bool {
 	if e.Kind != warrenv1.NoteKind_NOTE_KIND_REFUSED && e.Kind != warrenv1.NoteKind_NOTE_KIND_NOTED {
+		return false
+	}
+	if runs, _ := audit.ParseRepeats(e.Cause); e.Routine && runs > 0 { // all jobs note their counts at midnight
 		return false
 	}
 	if age := e.Time.Sub(q.since); age < 0 || age >= time.Minute {
@@ -346,4 +352,11 @@ func (q *Queue) Watch() <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.changed
+}
+
+// Len is how many notes wait for a controller.
+func (q *Queue) Len() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.waiting)
 }

@@ -43,6 +43,7 @@ const (
 	MembersChanged  Kind = 13
 	DocumentChanged Kind = 14
 	RowsChanged     Kind = 15
+	AuditShortened  Kind = 16
 )
 
 // Newest is the newest format of commands that this version knows. A format is a
@@ -65,9 +66,9 @@ const (
 //	12: the same; a grant may have "record"
 //	13: the same; an entry may be a mandate, a machine may be unconfirmed, an inviter may revoke
 //	   their invite, and a document may list published packages or a customer's alert settings
-//	14: the same; a member keeps its revocations through a restore, and offers its log to a
+//	14: and 16; a member keeps its revocations through a restore, and offers its log to a
 //	   controller that lacks some of it; an entry can replace the recovery key, or renew an
-//	   expired machine
+//	   expired machine; the audit log retains what people did
 const Newest = 14
 
 // NewestWritten is the newest format that controllers write without need. A mesh goes higher only for a
@@ -113,8 +114,10 @@ func (k Kind) Format() uint32 {
 		return 4
 	case k <= DocumentChanged:
 		return 5
-	default:
+	case k <= RowsChanged:
 		return RowsSince
+	default:
+		return RecoverySince
 	}
 }
 
@@ -162,6 +165,8 @@ func (k Kind) body() proto.Message {
 		return &warrenv1.DocumentChanged{}
 	case RowsChanged:
 		return &warrenv1.RowsChanged{}
+	case AuditShortened:
+		return &warrenv1.AuditShortened{}
 	default:
 		return nil
 	}
@@ -193,6 +198,8 @@ func kindOf(body proto.Message) Kind {
 		return DocumentChanged
 	case *warrenv1.RowsChanged:
 		return RowsChanged
+	case *warrenv1.AuditShortened:
+		return AuditShortened
 	default:
 		return 0
 	}

@@ -51,8 +51,9 @@ func samples() map[string]proto.Message {
 		"14-v1-document-changed": &warrenv1.DocumentChanged{Change: &warrenv1.DocumentChanged_Document{
 			Document: &warrenv1.SignedDocument{Header: statement("document"), Body: []byte("body"), Sealed: []byte("sealed")},
 		}},
-		"14-v1-document-key": &warrenv1.DocumentChanged{Change: &warrenv1.DocumentChanged_Key{Key: statement("document-key")}},
-		"15-v1-rows-changed": &warrenv1.RowsChanged{Batches: []*warrenv1.SignedRows{{Batch: statement("rows"), Bodies: []string{"body", ""}}}},
+		"14-v1-document-key":    &warrenv1.DocumentChanged{Change: &warrenv1.DocumentChanged_Key{Key: statement("document-key")}},
+		"16-v1-audit-shortened": &warrenv1.AuditShortened{},
+		"15-v1-rows-changed":    &warrenv1.RowsChanged{Batches: []*warrenv1.SignedRows{{Batch: statement("rows"), Bodies: []string{"body", ""}}}},
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tailscale/hujson"
 )
@@ -169,6 +170,31 @@ func addGrant(root *hujson.Object, grant string) error {
 	}
 	list.Elements = push(list.Elements, &list.AfterExtra, elementEdges, more, 2)
 	return nil
+}
+
+// RemoveEnded gives a policy's text without the grants that had ended by now and that the policy inForce
+// has too. It also returns them, as GrantTexts writes them.
+func RemoveEnded(text, inForce []byte, now time.Time) (shorter []byte, removed []string, err error) {
+	held := GrantTexts(inForce)
+	shorter, err = edit(text, func(root *hujson.Object) error {
+		dropElements(asList(valueOf(root, "grants")), func(grant hujson.ValueTrimmed) bool {
+			until, timed := ParseTime(wordOf(valueOf(asObject(grant), "until")))
+			if !timed || until.After(now) {
+				return false
+			}
+			written := hujson.Value{Value: grant}.Clone()
+			written.Minimize()
+			line := spaced(written.String())
+			if !slices.Contains(held, line) {
+				return false
+			}
+			removed = append(removed, line)
+			return true
+		})
+		return nil
+	})
+	slices.Reverse(removed)
+	return shorter, removed, err
 }
 
 // AddCustomers gives a policy's text with more codes in "customers", which it puts first where

@@ -8,6 +8,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
+	"warren/consensus/command"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 )
@@ -33,7 +34,11 @@ func (ch *change) seal() {
 		r.Sequence = ch.meta.audit.Size()
 		r.Time = ch.now.UnixMilli()
 		r.Revision = ch.meta.revision
-		ch.meta.audit = ch.meta.audit.Append(audit.Encode(r))
+		if ch.meta.commands() < command.RecoverySince {
+			ch.meta.audit = ch.meta.audit.Append(audit.Encode(r))
+		} else {
+			ch.meta.audit = ch.meta.audit.AppendRetaining(audit.Encode(r), ch.now)
+		}
 	}
 }
 
@@ -109,10 +114,7 @@ func (v View) marshalAudit(txn *memdb.Txn) *warrenv1.AuditSnapshot {
 	if log.Size() == 0 {
 		return nil
 	}
-	m := &warrenv1.AuditSnapshot{Leaves: log.Leaves(0, log.Size())}
-	for n := log.First(); n < log.Size(); n++ {
-		m.Records = append(m.Records, log.Record(n))
-	}
+	m := log.Snapshot()
 	for _, row := range all[chainRow](txn, tableChains, byID) {
 		c := ChainMessage(row.node, row.chain)
 		if !row.due.IsZero() {
@@ -133,7 +135,7 @@ func ChainMessage(device identity.NodeID, c audit.Chain) *warrenv1.NoteChain {
 // restoreAudit takes over the log of a snapshot. One of format 1 has none: the
 // log then begins with what comes next.
 func (ch *change) restoreAudit(m *warrenv1.AuditSnapshot) error {
-	log, err := audit.Restore(m.GetLeaves(), m.GetRecords())
+	log, err := audit.FromSnapshot(m)
 	if err != nil {
 		return err
 	}

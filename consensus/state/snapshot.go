@@ -77,7 +77,10 @@ func (v View) Marshal() ([]byte, error) {
 // Unmarshal replaces the state by what Marshal wrote, after it verified all of
 // it again: the chain, every signature, the policy's hash, the bounds. On an
 // error, ErrFormat or ErrSnapshot, the state stays as it was.
-func (s *State) Unmarshal(raw []byte) error {
+func (s *State) Unmarshal(raw []byte) error { return s.UnmarshalBeside(nil, raw) }
+
+// UnmarshalBeside is a faster Unmarshal for a machine that has verified the trust log known already.
+func (s *State) UnmarshalBeside(known *trust.Log, raw []byte) error {
 	if len(raw) > MaxSnapshot {
 		return fmt.Errorf("%w: %d bytes, over %d", ErrSnapshot, len(raw), MaxSnapshot)
 	}
@@ -100,7 +103,7 @@ func (s *State) Unmarshal(raw []byte) error {
 			return fmt.Errorf("empty %s: %w", table, err)
 		}
 	}
-	if err := ch.restore(&m); err != nil {
+	if err := ch.restore(&m, known); err != nil {
 		return fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
 	ch.meta.revision = m.GetRevision()
@@ -109,14 +112,14 @@ func (s *State) Unmarshal(raw []byte) error {
 	return nil
 }
 
-func (ch *change) restore(m *warrenv1.Snapshot) error {
+func (ch *change) restore(m *warrenv1.Snapshot, known *trust.Log) error {
 	if len(m.GetEntries()) == 0 {
 		if proto.Size(m) != proto.Size(&warrenv1.Snapshot{Format: m.GetFormat(), Revision: m.GetRevision()}) {
 			return errors.New("content without a genesis")
 		}
 		return nil
 	}
-	log, err := trust.Open(identity.HashOf(m.GetEntries()[0]), m.GetEntries(), m.GetRevocations())
+	log, err := trust.Reopen(known, identity.HashOf(m.GetEntries()[0]), m.GetEntries(), m.GetRevocations())
 	if err != nil {
 		return err
 	}

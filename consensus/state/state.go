@@ -142,6 +142,10 @@ func (ch *change) apply(c command.Command) error {
 		return ch.changeDocument(body)
 	case *warrenv1.RowsChanged:
 		return ch.changeRows(body)
+	case *warrenv1.AuditShortened:
+		ch.dirty = ch.meta.audit.CanShorten()
+		ch.meta.audit = ch.meta.audit.Shorten()
+		return nil
 	default:
 		return fmt.Errorf("%w: a body of %T", ErrInvalid, c.Body)
 	}

@@ -85,6 +85,9 @@ func (v View) Revision() uint64 { return v.meta.revision }
 // Filled is how much of MaxSnapshot the state takes, in percent.
 func (v View) Filled() int { return v.meta.total() * 100 / MaxSnapshot }
 
+// Size is how many bytes a snapshot takes, or a little more.
+func (v View) Size() int { return v.meta.total() }
+
 // Audit is the audit log.
 func (v View) Audit() audit.Log { return v.meta.audit }
 

@@ -33,7 +33,7 @@ func (m *meta) room(kind command.Kind, bound int) error {
 	switch kind {
 	case command.InviteClaimed, command.AuditNoted:
 		eighths = forMachines
-	case command.Revoked, command.FormatRaised:
+	case command.Revoked, command.FormatRaised, command.AuditShortened:
 		eighths = whole
 	default:
 	}

@@ -11,6 +11,7 @@ import (
 
 	"warren/consensus/command"
 	"warren/consensus/state"
+	"warren/consensus/trust"
 )
 
 // fsm feeds state from Raft's log. Raft calls Apply, StoreConfiguration,
@@ -26,6 +27,8 @@ type fsm struct {
 	halted chan struct{} // closed with cause set
 	once   sync.Once
 	cause  error
+	// verified is that of the Config.
+	verified func() *trust.Log
 	// refused is why the last Restore failed; raft swallows it.
 	refused error
 	// arranged is called when the cluster's members have changed.
@@ -85,7 +88,11 @@ func (m *fsm) restore(source io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("read snapshot: %w", err)
 	}
-	if err := m.state.Unmarshal(raw); err != nil {
+	var known *trust.Log
+	if m.verified != nil {
+		known = m.verified()
+	}
+	if err := m.state.UnmarshalBeside(known, raw); err != nil {
 		return err
 	}
 	return m.claim()

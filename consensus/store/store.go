@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"warren/consensus/state"
+	"warren/consensus/trust"
 	"warren/mesh/identity"
 )
 
@@ -54,6 +55,9 @@ type Config struct {
 	Now func() time.Time
 	// DocumentTime stamps documents instead, unless it is nil.
 	DocumentTime func() time.Time
+	// Verified returns the trust log that this machine holds, whose signatures a snapshot need not have
+	// checked again. It may be nil.
+	Verified func() *trust.Log
 
 	segment int           // bytes a log file; 0 is segmentSize
 	due     time.Duration // 0 is snapshotsDue
@@ -125,6 +129,7 @@ func Open(cfg Config) (*Store, error) {
 		down: make(chan struct{}), changed: make(chan struct{}),
 	}
 	s.machine.arranged = s.stir
+	s.machine.verified = cfg.Verified
 	if err := d.own(cfg.Self, cfg.Mesh); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", cfg.Dir, err), s.Close())
 	}

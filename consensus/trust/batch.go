@@ -27,9 +27,20 @@ type batch struct {
 	more bool
 }
 
-// run appends the entries of one call.
-func (l *Log) run(entries, revocations []*warrenv1.Statement, more bool) (*batch, error) {
-	b, err := l.batch(entries, revocations)
+// run appends the entries of one call. checkOf gives the check for the signatures of each, by its index.
+func (l *Log) run(entries, revocations []*warrenv1.Statement, more bool, checkOf func(int) identity.Check) (*batch, error) {
+	all := make([]decoded, len(entries))
+	for i, s := range entries {
+		var err error
+		if all[i], err = decodeWith(checkOf(i), s); err != nil {
+			return nil, fmt.Errorf("entry %d: %w", l.Len()+uint64(i), err)
+		}
+	}
+	if more { // each part comes with all revocations, and the last part verifies the rest
+		revocations = foldedBy(all, revocations)
+	}
+
+	b, err := l.batch(all, revocations)
 	if err != nil {
 		return nil, cmp.Or(l.Err(), err)
 	}
@@ -42,8 +53,25 @@ func (l *Log) run(entries, revocations []*warrenv1.Statement, more bool) (*batch
 	return b, l.Err()
 }
 
-func (l *Log) batch(entries, revocations []*warrenv1.Statement) (*batch, error) {
-	b := &batch{log: l, known: map[[32]byte][]revocation{}, settled: map[string]struct{}{}}
+// foldedBy returns those of the revocations that any of the entries folds.
+func foldedBy(entries []decoded, revocations []*warrenv1.Statement) (folded []*warrenv1.Statement) {
+	wanted := map[string]bool{}
+	for _, d := range entries {
+		for _, hash := range d.entry.GetRevocations() {
+			wanted[string(hash)] = true
+		}
+	}
+
+	for _, s := range revocations {
+		if hash := identity.HashOf(s); wanted[string(hash[:])] {
+			folded = append(folded, s)
+		}
+	}
+	return folded
+}
+
+func (l *Log) batch(entries []decoded, revocations []*warrenv1.Statement) (*batch, error) {
+	b := &batch{log: l, entries: entries, known: map[[32]byte][]revocation{}, settled: map[string]struct{}{}}
 	for r := range l.pending.targets.all(nil) {
 		b.known[r.hash] = append(b.known[r.hash], r)
 	}
@@ -63,12 +91,7 @@ func (l *Log) batch(entries, revocations []*warrenv1.Statement) (*batch, error) 
 		b.offered = append(b.offered, r)
 		b.known[r.hash] = append(b.known[r.hash], r)
 	}
-	for i, s := range entries {
-		d, err := decode(s)
-		if err != nil {
-			return nil, fmt.Errorf("entry %d: %w", l.Len()+uint64(i), err)
-		}
-		b.entries = append(b.entries, d)
+	for i, d := range entries {
 		for _, h := range d.entry.GetRevocations() {
 			if len(h) != sha256.Size {
 				return nil, fmt.Errorf("entry %d: %w: a revocation's hash of %d bytes", l.Len()+uint64(i), ErrInvalid, len(h))

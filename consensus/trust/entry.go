@@ -95,13 +95,17 @@ type decoded struct {
 	hash      [32]byte
 	entry     *warrenv1.Entry
 	signers   identity.Signers
+	// check has passed its signatures, and is also for those of a renewal inside.
+	check identity.Check
 }
 
 func (d decoded) time() time.Time { return time.UnixMilli(d.entry.GetTime()).UTC() }
 
-func decode(s *warrenv1.Statement) (decoded, error) {
+func decode(s *warrenv1.Statement) (decoded, error) { return decodeWith(ed25519.Verify, s) }
+
+func decodeWith(check identity.Check, s *warrenv1.Statement) (decoded, error) {
 	e := &warrenv1.Entry{}
-	signers, err := identity.Open(s, identity.TypeEntry, e)
+	signers, err := identity.OpenWith(check, s, identity.TypeEntry, e)
 	if err != nil {
 		return decoded{}, errors.Join(ErrInvalid, err)
 	}
@@ -111,7 +115,7 @@ func decode(s *warrenv1.Statement) (decoded, error) {
 	if len(e.GetRevocations()) > MaxFolds {
 		return decoded{}, fmt.Errorf("%w: %d revocations folded, want at most %d", ErrInvalid, len(e.GetRevocations()), MaxFolds)
 	}
-	return decoded{statement: s, hash: identity.HashOf(s), entry: e, signers: signers}, nil
+	return decoded{statement: s, hash: identity.HashOf(s), entry: e, signers: signers, check: check}, nil
 }
 
 func validMillis(t int64) bool { return t >= 0 && t <= lastMillis }

@@ -47,3 +47,13 @@ func (l *Log) addressTaken(a [4]byte) bool {
 	holder, ok := l.addresses.get(a[:])
 	return ok && !l.folded.has(kindNode, holder[:])
 }
+
+// IPv4Usage counts the addresses of the mesh's range that members have, and all that they can have.
+func (l *Log) IPv4Usage() (taken, usable int64) {
+	for d := range l.DevicesByID() {
+		if !d.Revoked && d.IPv4.IsValid() {
+			taken++
+		}
+	}
+	return taken, 1<<(32-l.ipv4.Bits()) - 2
+}

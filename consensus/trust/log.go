@@ -122,6 +122,26 @@ func Found(genesis *warrenv1.Statement) (*Log, error) {
 // revocations folded into them or standing beside them, in the order that
 // Revocations gave. Every one has to be acceptable.
 func Open(mesh identity.MeshID, entries, revocations []*warrenv1.Statement) (*Log, error) {
+	return Reopen(nil, mesh, entries, revocations)
+}
+
+// sharedEntries counts how many of entries, which follow the genesis, the log has with the same signatures.
+func (l *Log) sharedEntries(entries []*warrenv1.Statement) (count int) {
+	if l == nil {
+		return 0
+	}
+	for held := range l.Stream(1) {
+		if count == len(entries) || !proto.Equal(held, entries[count]) {
+			break
+		}
+		count++
+	}
+	return count
+}
+
+// Reopen gives the same result as Open, but does not check the signatures of the entries that known has
+// too. known may be nil.
+func Reopen(known *Log, mesh identity.MeshID, entries, revocations []*warrenv1.Statement) (*Log, error) {
 	if len(entries) == 0 {
 		return nil, fmt.Errorf("%w: no genesis", ErrInvalid)
 	}
@@ -132,7 +152,7 @@ func Open(mesh identity.MeshID, entries, revocations []*warrenv1.Statement) (*Lo
 	if err != nil {
 		return nil, err
 	}
-	l, refused, err := l.Extend(entries[1:], revocations)
+	l, refused, err := l.extend(entries[1:], revocations, known.sharedEntries(entries[1:]))
 	if err != nil {
 		return nil, err
 	}
@@ -157,8 +177,18 @@ func (l *Log) Append(entries ...*warrenv1.Statement) (*Log, error) {
 // entries may fold those revocations; afterwards the rest are taken as by
 // Revoke. Refused holds an error for each of the rest that could not be.
 func (l *Log) Extend(entries, revocations []*warrenv1.Statement) (next *Log, refused []error, err error) {
+	return l.extend(entries, revocations, 0)
+}
+
+// extend does not check the signatures of the first verified entries.
+func (l *Log) extend(entries, revocations []*warrenv1.Statement, verified int) (next *Log, refused []error, err error) {
 	shared := l.withoutKept()
-	b, err := shared.run(entries, revocations, false)
+	b, err := shared.run(entries, revocations, false, func(i int) identity.Check {
+		if i < verified {
+			return func(ed25519.PublicKey, []byte, []byte) bool { return true }
+		}
+		return ed25519.Verify
+	})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -185,8 +215,13 @@ func (l *Log) Extend(entries, revocations []*warrenv1.Statement) (next *Log, ref
 // Pack, ExtendPart, and Extend with the last part, which refuses what one call for all parts
 // would have refused.
 func (l *Log) ExtendPart(entries, revocations []*warrenv1.Statement) (*Log, error) {
+	return l.ExtendPartWith(ed25519.Verify, entries, revocations)
+}
+
+// ExtendPartWith is ExtendPart with another check of the entries' signatures.
+func (l *Log) ExtendPartWith(check identity.Check, entries, revocations []*warrenv1.Statement) (*Log, error) {
 	shared := l.withoutKept()
-	b, err := shared.run(entries, revocations, true)
+	b, err := shared.run(entries, revocations, true, func(int) identity.Check { return check })
 	if err != nil {
 		return nil, err
 	}

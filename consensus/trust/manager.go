@@ -160,6 +160,18 @@ func (l *Log) countChange(c change) error {
 	return nil
 }
 
+// MandatesUsed is how much a manager has used of the approvals of one mandate or of their changes,
+// whichever is most, in percent.
+func (l *Log) MandatesUsed(t Technician) (percent int) {
+	var newest uint64
+	for _, m := range t.Mandates {
+		newest = max(newest, m.Sequence)
+		percent = max(percent, m.approvals*100/MaxApprovals)
+	}
+	changes, _ := l.changes.byMandate.get(ordinal(newest))
+	return max(percent, changes*100/MaxChanges)
+}
+
 // contested tells that a change has given a machine a name like a manager's, under which another
 // machine has joined. A manager could bring that about by signing on an entry before the other's record.
 func (l *Log) contested(d Device) bool {

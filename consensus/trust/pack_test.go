@@ -11,6 +11,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
@@ -301,4 +304,23 @@ func FuzzPacked(f *testing.F) {
 			t.Errorf("opened as another log, or failed with %v", err)
 		}
 	})
+}
+
+func TestReopenChecksTheSignaturesThatDiffer(t *testing.T) {
+	known, err := trusttest.New("acme", 600, nil, time.Unix(1.8e9, 0)).Log()
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries := known.Entries(0)
+	if got, err := trust.Reopen(known, known.Mesh(), entries, nil); err != nil || tell(got) != tell(known) {
+		t.Errorf("the same entries: %v", err)
+	}
+
+	for _, at := range []int{1, 300, len(entries) - 1} {
+		forged := slices.Clone(entries)
+		forged[at] = proto.CloneOf(entries[at])
+		forged[at].GetSignatures()[0].Signature[0] ^= 1
+		got, err := trust.Reopen(known, known.Mesh(), forged, nil)
+		refused(t, "a changed signature", got, err, trust.ErrInvalid)
+	}
 }

@@ -92,7 +92,7 @@ func (w *writer) renewal(m *warrenv1.Renewal) error {
 		return fmt.Errorf("renewal: %w", err)
 	}
 	var here warrenv1.StillHere
-	signers, err := identity.Open(m.GetStatement(), identity.TypeStillHere, &here)
+	signers, err := identity.OpenWith(w.decoded.check, m.GetStatement(), identity.TypeStillHere, &here)
 	if err != nil {
 		return errors.Join(ErrInvalid, err)
 	}

@@ -123,7 +123,13 @@ func (s Signers) Has(pub []byte) bool {
 
 // Verify checks type, bounds and every signature. One bad signature, or two
 // by the same key, spoil the whole. Who had to sign is the caller's question.
-func Verify(s *warrenv1.Statement, t Type) (Signers, error) {
+func Verify(s *warrenv1.Statement, t Type) (Signers, error) { return verify(s, t, ed25519.Verify) }
+
+// Check takes the place of ed25519.Verify for a caller that has checked the signature before, or that
+// checks many together before it uses the result. It may keep its arguments.
+type Check func(key ed25519.PublicKey, message, signature []byte) bool
+
+func verify(s *warrenv1.Statement, t Type, check Check) (Signers, error) {
 	if s == nil {
 		return nil, fmt.Errorf("no %s: %w", t, ErrStatement)
 	}
@@ -140,7 +146,7 @@ func Verify(s *warrenv1.Statement, t Type) (Signers, error) {
 		if signers.Has(pub) {
 			return nil, fmt.Errorf("%s signed twice by one key: %w", t, ErrStatement)
 		}
-		if !ed25519.Verify(pub, signed, sig.GetSignature()) {
+		if !check(pub, signed, sig.GetSignature()) {
 			return nil, fmt.Errorf("%s has a bad signature: %w", t, ErrStatement)
 		}
 		signers = append(signers, pub)
@@ -167,7 +173,12 @@ func bounds(s *warrenv1.Statement) error {
 // Open verifies s and decodes its payload into message. Unknown fields are
 // refused: a field nobody here understands must not ride on a signature.
 func Open(s *warrenv1.Statement, t Type, message proto.Message) (Signers, error) {
-	signers, err := Verify(s, t)
+	return OpenWith(ed25519.Verify, s, t, message)
+}
+
+// OpenWith is Open with another check of the signatures.
+func OpenWith(check Check, s *warrenv1.Statement, t Type, message proto.Message) (Signers, error) {
+	signers, err := verify(s, t, check)
 	if err != nil {
 		return nil, err
 	}

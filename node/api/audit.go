@@ -42,9 +42,7 @@ type auditService struct{}
 func (a Audit) anyway(ctx context.Context, ask func(ctx context.Context, w Way) error) error {
 	var last error
 	for _, w := range a.Ways() {
-		ctx, cancel := context.WithTimeout(ctx, askFor)
 		err := ask(ctx, w)
-		cancel()
 		w.Close()
 		if kind := fault.KindOf(err); err == nil || kind != fault.Unavailable && kind != fault.Internal {
 			return err
@@ -52,6 +50,13 @@ func (a Audit) anyway(ctx context.Context, ask func(ctx context.Context, w Way) 
 		last = err
 	}
 	return client.Unanswered(last)
+}
+
+// askWithTimeout bounds one call, so that a long log may take as many pages as it needs.
+func askWithTimeout[Request, Response any](ctx context.Context, call func(context.Context, Request) (Response, error), req Request) (Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, askFor)
+	defer cancel()
+	return call(ctx, req)
 }
 
 // List implements AuditService.
@@ -68,39 +73,56 @@ func (s auditService) List(ctx context.Context, req *warrenv1.ListAuditRequest) 
 	if err != nil {
 		return nil, err
 	}
-	// A narrowed list is read from the newest record backwards, until the limit is reached.
-	out, limit := &warrenv1.ListAuditResponse{}, int(req.GetLimit())
+
+	// The list is read from the newest record backwards, until it is complete.
+	out := &warrenv1.ListAuditResponse{}
+	complete := false
+	add := func(r *warrenv1.AuditRecord) {
+		if !complete && (filter == nil || filter.keeps(r)) {
+			out.Records = append(out.Records, r)
+			complete = len(out.GetRecords()) == int(req.GetLimit())
+		}
+	}
+
 	ask := &warrenv1.RecordsRequest{Since: req.GetSince(), Count: req.GetLimit(), Newest: true}
 	if filter != nil {
 		ask.Count = auditPage
 	}
+	unread := uint64(audit.MaxSize) // all records before this sequence
 	for {
 		first, page, err := m.auditRecords(ctx, ask, out)
-		if err != nil || filter == nil {
-			out.Records = page
-			return out, err
+		if err != nil {
+			return nil, err
 		}
-		done := first == 0
+		unread = min(unread, first)
 		for _, r := range slices.Backward(page) {
-			if r.GetTime() < req.GetSince() || limit > 0 && len(out.GetRecords()) == limit {
-				done = true
-				break
-			}
-			if filter.keeps(r) {
-				out.Records = append(out.Records, r)
-			}
+			complete = complete || !ask.GetNewest() && r.GetTime() < req.GetSince() // the controller has chosen the first page
+			add(r)
 		}
-		if !done && !ask.GetNewest() && len(page) < int(ask.GetCount()) {
-			done, out.HashesOnly = true, first
-		}
-		if done {
+		passedFirst := !ask.GetNewest() && len(page) < int(ask.GetCount())
+		if complete || unread == 0 || passedFirst {
 			break
 		}
-		count := min(first, auditPage)
-		ask = &warrenv1.RecordsRequest{From: first - count, Count: uint32(count)}
+		count := min(unread, auditPage)
+		ask = &warrenv1.RecordsRequest{From: unread - count, Count: uint32(count)}
+	}
+
+	if !complete && unread > 0 {
+		err = m.Audit.anyway(ctx, func(ctx context.Context, w Way) error {
+			return readBackward(ctx, w, unread, func(r *warrenv1.AuditRecord, _ []byte) bool {
+				out.HashesOnly += unread - 1 - r.GetSequence()
+				unread = r.GetSequence()
+				complete = r.GetTime() < req.GetSince()
+				add(audit.Shown(r))
+				return !complete
+			})
+		})
+	}
+	if !complete {
+		out.HashesOnly += unread
 	}
 	slices.Reverse(out.GetRecords())
-	return out, nil
+	return out, err
 }
 
 // auditPage is how many records are held at once for a narrowed list.
@@ -130,25 +152,26 @@ func (m *Member) auditRecords(ctx context.Context, ask *warrenv1.RecordsRequest,
 }
 
 // fetch gets the part of a controller's log that ask names, page by page, up
-// to what the controller vouched for in the first answer.
+// to what the controller vouched for in the first answer with records.
 func fetch(ctx context.Context, w Way, ask *warrenv1.RecordsRequest, mesh identity.MeshID) (audit.Copy, error) {
 	var c audit.Copy
 	page := ask
 	for {
-		res, err := w.Records(ctx, page)
+		res, err := askWithTimeout(ctx, w.Records, page)
 		if err != nil {
 			return c, err
 		}
-		if page == ask {
+		if ask.GetLeaves() && !continues(c, res) {
+			return c, fault.New(fault.Unavailable, "the audit log has dropped old records while it was read").Try("again")
+		}
+		if len(c.Records) == 0 { // it may have been shortened since the first page of hashes
 			if c.Checkpoint, err = audit.OpenCheckpoint(res.GetCheckpoint(), mesh); err != nil || c.Checkpoint.Node != w.Node {
 				return c, fault.New(fault.Conflict, "node %s signed an invalid checkpoint: %v", w.Node.Short(), err)
 			}
 			c.First = res.GetFirst()
 		}
+		c.Levels = append(c.Levels, res.GetLevels()...)
 		c.Leaves = append(c.Leaves, res.GetLeaves()...)
-		if len(c.Records) == 0 {
-			c.First = res.GetFirst()
-		}
 		c.Records = append(c.Records, res.GetRecords()...)
 		next := c.First + uint64(len(c.Records))
 		if extra := int64(next) - int64(c.Checkpoint.Size); extra > 0 && extra <= int64(len(c.Records)) { //nolint:gosec // both below audit.MaxSize or refused here
@@ -161,8 +184,16 @@ func fetch(ctx context.Context, w Way, ask *warrenv1.RecordsRequest, mesh identi
 		if next >= c.Checkpoint.Size || len(res.GetRecords()) == 0 && len(res.GetLeaves()) == 0 {
 			return c, nil
 		}
-		page = &warrenv1.RecordsRequest{From: next, Leaves: ask.GetLeaves()}
+		page = &warrenv1.RecordsRequest{From: next, Leaves: ask.GetLeaves(), ReadsLevels: true}
 	}
+}
+
+// continues tells that a page fits behind what was read before: subtrees, then leaves, then records.
+func continues(c audit.Copy, page *warrenv1.RecordsResponse) bool {
+	onlySubtrees := len(c.Leaves) == len(c.Levels)*len(audit.Hash{})
+	return page.GetFirst() >= c.First &&
+		(len(page.GetLevels()) == 0 || onlySubtrees) &&
+		(len(page.GetLeaves()) == 0 || len(c.Records) == 0)
 }
 
 // Verify implements AuditService: it compares a controller's whole log with
@@ -176,13 +207,23 @@ func (s auditService) Verify(ctx context.Context, _ *warrenv1.VerifyAuditRequest
 	held := audit.Held{Mesh: now.Log.Mesh(), Log: now.Log, Revision: now.Revision, Name: m.Devices.NameOf}
 	var out *warrenv1.VerifyAuditResponse
 	err := m.Audit.anyway(ctx, func(ctx context.Context, w Way) error {
-		c, err := fetch(ctx, w, &warrenv1.RecordsRequest{Leaves: true}, held.Mesh)
+		c, err := fetch(ctx, w, &warrenv1.RecordsRequest{Leaves: true, ReadsLevels: true}, held.Mesh)
 		if err != nil {
 			return err
 		}
+		err = readBackward(ctx, w, c.First, func(_ *warrenv1.AuditRecord, raw []byte) bool {
+			c.Retained = append(c.Retained, raw)
+			return true
+		})
+		if err != nil {
+			return err
+		}
+		slices.Reverse(c.Retained)
 		_, _ = m.Audit.Witness.Hear(c.Checkpoint.Statement) // a contradiction is kept there
 		m.gather(ctx, w.Node)
-		m.Audit.Settle(ctx)
+		bounded, cancel := context.WithTimeout(ctx, askFor)
+		m.Audit.Settle(bounded)
+		cancel()
 		held.Checkpoints = m.Audit.Witness.All()
 		held.Checkpoints = slices.DeleteFunc(held.Checkpoints, func(k audit.Checkpoint) bool {
 			return k.Size > c.Checkpoint.Size && k.Time.After(c.Checkpoint.Time) // vouched for since
@@ -212,9 +253,9 @@ func (m *Member) gather(ctx context.Context, asked identity.NodeID) {
 
 func (m *Member) report(w Way, c audit.Copy, found audit.Report) *warrenv1.VerifyAuditResponse {
 	out := &warrenv1.VerifyAuditResponse{
-		Controller: m.Devices.NameOf(w.Node), Size: found.Size, Root: found.Root[:], HashesOnly: c.First,
+		Controller: m.Devices.NameOf(w.Node), Size: found.Size, Root: found.Root[:], HashesOnly: c.First - uint64(len(c.Retained)),
 		Checkpoints: uint32(found.Checkpoints), Devices: uint32(found.Devices), Notes: uint64(found.Notes), //nolint:gosec // counts
-		Entries: uint64(found.Entries), //nolint:gosec // a count
+		Entries: uint64(found.Entries), OutdatedCheckpoints: uint32(found.Outdated), //nolint:gosec // counts
 	}
 	for _, id := range found.Vouchers {
 		out.Vouchers = append(out.Vouchers, m.Devices.NameOf(id))

@@ -28,7 +28,7 @@ func (m *Member) auditExcerpt(ctx context.Context, req *warrenv1.ListAuditReques
 	err = m.Audit.anyway(ctx, func(ctx context.Context, w Way) error {
 		out = &warrenv1.ListAuditResponse{Controller: m.Devices.NameOf(w.Node)}
 		for ask := (&warrenv1.ExcerptRequest{Query: req}); ; {
-			page, err := w.Excerpt(ctx, ask)
+			page, err := askWithTimeout(ctx, w.Excerpt, ask)
 			out.Records = append(out.Records, page.GetRecords()...)
 			out.HashesOnly = page.GetHashesOnly()
 			if !page.GetMore() || len(page.GetRecords()) == 0 {
@@ -85,8 +85,8 @@ type excerptReader struct {
 func (e excerptReader) page(log audit.Log, filter *auditFilter, req *warrenv1.ExcerptRequest) (*warrenv1.ExcerptResponse, error) {
 	out, limit := &warrenv1.ExcerptResponse{}, int(req.GetQuery().GetLimit())
 	var matched, size int
-	for next := log.Size(); next > log.First(); next-- {
-		r, err := audit.Decode(log.Record(next - 1))
+	for _, raw := range log.Before(log.Size()) {
+		r, err := audit.Decode(raw)
 		if err != nil {
 			return nil, err
 		}
@@ -108,7 +108,7 @@ func (e excerptReader) page(log audit.Log, filter *auditFilter, req *warrenv1.Ex
 		e.redact(r)
 		out.Records = append(out.Records, r)
 	}
-	out.HashesOnly = log.First()
+	out.HashesOnly = log.Unreadable()
 	return out, nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/peertls"
+	"warren/node/problem"
 	"warren/node/proposer"
 	"warren/node/view"
 )
@@ -27,6 +28,9 @@ const (
 	// maxNotes bounds the notes of one call, in bytes.
 	maxNotes = 256 << 10
 )
+
+// HashesDropped is the reason for refusing a proof that the audit log can no longer give.
+const HashesDropped = "hashes-dropped"
 
 // Replica is a controller's copy of what all agree on.
 type Replica interface {
@@ -46,6 +50,8 @@ type WitnessService struct {
 	// Caller is who asks.
 	Caller func(ctx context.Context) (identity.NodeID, error)
 	Rates  *Rates
+	// Problems are those of this controller.
+	Problems func() []problem.Problem
 }
 
 // Caller is the peer of the node port that ctx belongs to.
@@ -184,23 +190,71 @@ func (s WitnessService) Consistency(ctx context.Context, req *warrenv1.Consisten
 		return nil, err
 	}
 	proof, err := s.Replica.State().Snapshot().Audit().Consistency(req.GetFrom(), req.GetTo())
+	if errors.Is(err, audit.ErrDropped) { // older members would take an empty proof for a lie
+		return nil, fault.New(fault.NotFound, "%w", err).Because(HashesDropped)
+	}
 	if err != nil {
 		return nil, fault.New(fault.NotFound, "%w", err)
 	}
 	return &warrenv1.ConsistencyResponse{Proof: proof}, nil
 }
 
-// Records implements WitnessService: for machines that an admin works from,
-// and controllers.
-func (s WitnessService) Records(ctx context.Context, req *warrenv1.RecordsRequest) (*warrenv1.RecordsResponse, error) {
+// reader is a caller that may read the whole log: a machine that an admin works from, or a controller.
+func (s WitnessService) reader(ctx context.Context) (identity.NodeID, error) {
 	id, err := s.caller(ctx)
+	if err != nil {
+		return id, err
+	}
+	log := s.View.Now().Log
+	if t, ok := log.TechnicianOfNode(id); (!ok || t.Revoked || !t.Admin) && !log.IsController(id) {
+		return id, fault.New(fault.Denied, "no admin works from node %s", id.Short()).Because("no-technician")
+	}
+	return id, nil
+}
+
+// Limits implements WitnessService.
+func (s WitnessService) Limits(ctx context.Context, _ *warrenv1.LimitsRequest) (*warrenv1.LimitsResponse, error) {
+	if _, err := s.reader(ctx); err != nil {
+		return nil, err
+	}
+	var status warrenv1.StatusResponse
+	tell(&status, slices.DeleteFunc(s.Problems(), func(p problem.Problem) bool { return !p.Code.IsLimit() }))
+	return &warrenv1.LimitsResponse{Problems: status.GetProblems()}, nil
+}
+
+// Readable implements WitnessService.
+func (s WitnessService) Readable(ctx context.Context, req *warrenv1.ReadableRequest) (*warrenv1.ReadableResponse, error) {
+	if _, err := s.reader(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.Replica.Current(ctx); err != nil {
+		return nil, err
+	}
+
+	log := s.Replica.State().Snapshot().Audit()
+	records := log.From(req.GetSequence())
+	if req.GetBackward() {
+		records = log.Before(req.GetSequence())
+	}
+	page := &warrenv1.ReadableResponse{}
+	size := 0
+	for _, raw := range records {
+		size += len(raw)
+		if size > maxRecords/2 { // an export passes each record on twice
+			break
+		}
+		page.Records = append(page.Records, raw)
+	}
+	return page, nil
+}
+
+// Records implements WitnessService.
+func (s WitnessService) Records(ctx context.Context, req *warrenv1.RecordsRequest) (*warrenv1.RecordsResponse, error) {
+	id, err := s.reader(ctx)
 	if err != nil {
 		return nil, err
 	}
 	log := s.View.Now().Log
-	if t, ok := log.TechnicianOfNode(id); (!ok || t.Revoked || !t.Admin) && !log.IsController(id) {
-		return nil, fault.New(fault.Denied, "no admin works from node %s", id.Short()).Because("no-technician")
-	}
 	// Only who verifies asks for leaves, and would take a name it was not sent for forged.
 	if log.Changed() > 0 && !s.View.Reads(id) || req.GetLeaves() && !s.View.ReadsSites(id) && renamedSinceSites(log) {
 		return nil, fault.New(fault.Conflict, "the audit log contains changes of machines, which the version of warren on this machine cannot read").
@@ -209,6 +263,10 @@ func (s WitnessService) Records(ctx context.Context, req *warrenv1.RecordsReques
 	v, c, err := s.vouch(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if req.GetLeaves() && !req.GetReadsLevels() && v.Audit().Base() > 0 {
+		return nil, fault.New(fault.Conflict, "the audit log has been shortened, so the version of warren on this machine cannot verify it").
+			Because("format").Try("again after upgrading this machine to the version of the controllers")
 	}
 	out := &warrenv1.RecordsResponse{Checkpoint: c.Statement}
 	pageOfRecords(out, v.Audit(), req)
@@ -238,9 +296,9 @@ func pageOfRecords(out *warrenv1.RecordsResponse, log audit.Log, req *warrenv1.R
 	}
 	if from < log.First() {
 		if req.GetLeaves() {
-			to := min(log.First(), from+maxLeaves)
-			out.Leaves, out.First = log.Leaves(from, to), to
-			if to < log.First() {
+			// If the log was shortened since the last page, First is 0, which the caller notices.
+			out.Leaves, out.Levels, out.First, _ = log.Hashes(from, log.First(), maxLeaves)
+			if out.GetFirst() < log.First() {
 				return
 			}
 		}

@@ -14,7 +14,8 @@ const (
 	OneController    Code = "one-controller"
 	OneVoter         Code = "one-voter"
 	TwoVoters        Code = "two-voters"
-	ControllersFull  Code = "controllers-full" // percent
+	NearLimit        Code = "near-limit"       // the limit's word, percent, whose
+	ControllersFull  Code = "controllers-full" // percent, the members to upgrade
 	FewOpenFiles     Code = "few-open-files"   // the limit, what is needed
 )
 
@@ -134,6 +135,7 @@ const (
 	AuditRefuted      Code = "audit-refuted"      // controller
 	AuditUnsettled    Code = "audit-unsettled"    // controller
 	AuditDropped      Code = "audit-dropped"      // how many notes
+	AuditGap          Code = "audit-gap"          // day
 	AuditResumed      Code = "audit-resumed"      // controller, day
 )
 

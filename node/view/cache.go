@@ -432,7 +432,7 @@ func grow(meshID identity.MeshID, log *trust.Log, v *warrenv1.View, more bool) (
 		from++
 	}
 	if more {
-		return log.ExtendPart(entries, v.GetRevocations())
+		return extendPart(log, entries, v.GetRevocations())
 	}
 	grown, _, err := log.Extend(entries, v.GetRevocations())
 	return grown, err

@@ -590,6 +590,44 @@ func (x *AuditNoted) GetNotes() []*Statement {
 	return nil
 }
 
+// AuditShortened (command kind 16, from format 14 on) replaces the hashes of old
+// records by the roots of their subtrees.
+type AuditShortened struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditShortened) Reset() {
+	*x = AuditShortened{}
+	mi := &file_warren_v1_audit_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditShortened) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditShortened) ProtoMessage() {}
+
+func (x *AuditShortened) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_audit_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditShortened.ProtoReflect.Descriptor instead.
+func (*AuditShortened) Descriptor() ([]byte, []int) {
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{4}
+}
+
 // Note is what a device says of one session (type "warren/note/v1"), signed
 // by its node key. A device's notes are a chain of their own: each names the
 // hash of the one before.
@@ -629,7 +667,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_warren_v1_audit_proto_msgTypes[4]
+	mi := &file_warren_v1_audit_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -641,7 +679,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[4]
+	mi := &file_warren_v1_audit_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -654,7 +692,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{4}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Note) GetMesh() []byte {
@@ -780,7 +818,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_warren_v1_audit_proto_msgTypes[5]
+	mi := &file_warren_v1_audit_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -792,7 +830,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[5]
+	mi := &file_warren_v1_audit_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -805,7 +843,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{5}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Checkpoint) GetMesh() []byte {
@@ -862,7 +900,7 @@ type Resumed struct {
 
 func (x *Resumed) Reset() {
 	*x = Resumed{}
-	mi := &file_warren_v1_audit_proto_msgTypes[6]
+	mi := &file_warren_v1_audit_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +912,7 @@ func (x *Resumed) String() string {
 func (*Resumed) ProtoMessage() {}
 
 func (x *Resumed) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[6]
+	mi := &file_warren_v1_audit_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +925,7 @@ func (x *Resumed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resumed.ProtoReflect.Descriptor instead.
 func (*Resumed) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{6}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Resumed) GetMesh() []byte {
@@ -921,19 +959,24 @@ func (x *Resumed) GetTime() int64 {
 // AuditSnapshot is the log in a snapshot of the state.
 type AuditSnapshot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The leaf hashes of all records, 32 bytes each, in order.
+	// Hashes that together cover all records, 32 bytes each, in order.
 	Leaves []byte `protobuf:"bytes,1,opt,name=leaves,proto3" json:"leaves,omitempty"`
 	// The newest records, canonical bytes.
 	Records [][]byte `protobuf:"bytes,2,rep,name=records,proto3" json:"records,omitempty"`
 	// Where each device's chain is.
-	Chains        []*NoteChain `protobuf:"bytes,3,rep,name=chains,proto3" json:"chains,omitempty"`
+	Chains []*NoteChain `protobuf:"bytes,3,rep,name=chains,proto3" json:"chains,omitempty"`
+	// A byte for each of the first leaves: that hash is the root of 2^level records.
+	// The others cover one record each. From format 14 on.
+	Levels []byte `protobuf:"bytes,4,opt,name=levels,proto3" json:"levels,omitempty"`
+	// The retained records, which are older than those above. From format 14 on.
+	Retained      [][]byte `protobuf:"bytes,5,rep,name=retained,proto3" json:"retained,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AuditSnapshot) Reset() {
 	*x = AuditSnapshot{}
-	mi := &file_warren_v1_audit_proto_msgTypes[7]
+	mi := &file_warren_v1_audit_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -945,7 +988,7 @@ func (x *AuditSnapshot) String() string {
 func (*AuditSnapshot) ProtoMessage() {}
 
 func (x *AuditSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[7]
+	mi := &file_warren_v1_audit_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -958,7 +1001,7 @@ func (x *AuditSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditSnapshot.ProtoReflect.Descriptor instead.
 func (*AuditSnapshot) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{7}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AuditSnapshot) GetLeaves() []byte {
@@ -982,6 +1025,20 @@ func (x *AuditSnapshot) GetChains() []*NoteChain {
 	return nil
 }
 
+func (x *AuditSnapshot) GetLevels() []byte {
+	if x != nil {
+		return x.Levels
+	}
+	return nil
+}
+
+func (x *AuditSnapshot) GetRetained() [][]byte {
+	if x != nil {
+		return x.Retained
+	}
+	return nil
+}
+
 type NoteChain struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// NodeID, 16 bytes.
@@ -1000,7 +1057,7 @@ type NoteChain struct {
 
 func (x *NoteChain) Reset() {
 	*x = NoteChain{}
-	mi := &file_warren_v1_audit_proto_msgTypes[8]
+	mi := &file_warren_v1_audit_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1069,7 @@ func (x *NoteChain) String() string {
 func (*NoteChain) ProtoMessage() {}
 
 func (x *NoteChain) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[8]
+	mi := &file_warren_v1_audit_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1082,7 @@ func (x *NoteChain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteChain.ProtoReflect.Descriptor instead.
 func (*NoteChain) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{8}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *NoteChain) GetDevice() []byte {
@@ -1070,6 +1127,185 @@ func (x *NoteChain) GetDue() int64 {
 	return 0
 }
 
+type ReadableRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The page has the records from this sequence on, the oldest first.
+	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// It has the records before that sequence instead, the newest first.
+	Backward      bool `protobuf:"varint,2,opt,name=backward,proto3" json:"backward,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadableRequest) Reset() {
+	*x = ReadableRequest{}
+	mi := &file_warren_v1_audit_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadableRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadableRequest) ProtoMessage() {}
+
+func (x *ReadableRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_audit_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadableRequest.ProtoReflect.Descriptor instead.
+func (*ReadableRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ReadableRequest) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *ReadableRequest) GetBackward() bool {
+	if x != nil {
+		return x.Backward
+	}
+	return false
+}
+
+type ReadableResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Canonical bytes. An empty page is the last.
+	Records       [][]byte `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadableResponse) Reset() {
+	*x = ReadableResponse{}
+	mi := &file_warren_v1_audit_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadableResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadableResponse) ProtoMessage() {}
+
+func (x *ReadableResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_audit_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadableResponse.ProtoReflect.Descriptor instead.
+func (*ReadableResponse) Descriptor() ([]byte, []int) {
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ReadableResponse) GetRecords() [][]byte {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+type LimitsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LimitsRequest) Reset() {
+	*x = LimitsRequest{}
+	mi := &file_warren_v1_audit_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LimitsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LimitsRequest) ProtoMessage() {}
+
+func (x *LimitsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_audit_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LimitsRequest.ProtoReflect.Descriptor instead.
+func (*LimitsRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{12}
+}
+
+type LimitsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Problems      []*Problem             `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LimitsResponse) Reset() {
+	*x = LimitsResponse{}
+	mi := &file_warren_v1_audit_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LimitsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LimitsResponse) ProtoMessage() {}
+
+func (x *LimitsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_audit_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LimitsResponse.ProtoReflect.Descriptor instead.
+func (*LimitsResponse) Descriptor() ([]byte, []int) {
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *LimitsResponse) GetProblems() []*Problem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
 type NoteRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Notes         []*Statement           `protobuf:"bytes,1,rep,name=notes,proto3" json:"notes,omitempty"`
@@ -1079,7 +1315,7 @@ type NoteRequest struct {
 
 func (x *NoteRequest) Reset() {
 	*x = NoteRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[9]
+	mi := &file_warren_v1_audit_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1091,7 +1327,7 @@ func (x *NoteRequest) String() string {
 func (*NoteRequest) ProtoMessage() {}
 
 func (x *NoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[9]
+	mi := &file_warren_v1_audit_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1104,7 +1340,7 @@ func (x *NoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteRequest.ProtoReflect.Descriptor instead.
 func (*NoteRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{9}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *NoteRequest) GetNotes() []*Statement {
@@ -1128,7 +1364,7 @@ type NoteResponse struct {
 
 func (x *NoteResponse) Reset() {
 	*x = NoteResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[10]
+	mi := &file_warren_v1_audit_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1140,7 +1376,7 @@ func (x *NoteResponse) String() string {
 func (*NoteResponse) ProtoMessage() {}
 
 func (x *NoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[10]
+	mi := &file_warren_v1_audit_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1153,7 +1389,7 @@ func (x *NoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteResponse.ProtoReflect.Descriptor instead.
 func (*NoteResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{10}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *NoteResponse) GetCheckpoint() *Statement {
@@ -1188,7 +1424,7 @@ type NotedRecord struct {
 
 func (x *NotedRecord) Reset() {
 	*x = NotedRecord{}
-	mi := &file_warren_v1_audit_proto_msgTypes[11]
+	mi := &file_warren_v1_audit_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1200,7 +1436,7 @@ func (x *NotedRecord) String() string {
 func (*NotedRecord) ProtoMessage() {}
 
 func (x *NotedRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[11]
+	mi := &file_warren_v1_audit_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1213,7 +1449,7 @@ func (x *NotedRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotedRecord.ProtoReflect.Descriptor instead.
 func (*NotedRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{11}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *NotedRecord) GetRecord() []byte {
@@ -1238,7 +1474,7 @@ type CheckpointRequest struct {
 
 func (x *CheckpointRequest) Reset() {
 	*x = CheckpointRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[12]
+	mi := &file_warren_v1_audit_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1250,7 +1486,7 @@ func (x *CheckpointRequest) String() string {
 func (*CheckpointRequest) ProtoMessage() {}
 
 func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[12]
+	mi := &file_warren_v1_audit_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1263,7 +1499,7 @@ func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{12}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{17}
 }
 
 type CheckpointResponse struct {
@@ -1275,7 +1511,7 @@ type CheckpointResponse struct {
 
 func (x *CheckpointResponse) Reset() {
 	*x = CheckpointResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[13]
+	mi := &file_warren_v1_audit_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1287,7 +1523,7 @@ func (x *CheckpointResponse) String() string {
 func (*CheckpointResponse) ProtoMessage() {}
 
 func (x *CheckpointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[13]
+	mi := &file_warren_v1_audit_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1300,7 +1536,7 @@ func (x *CheckpointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{13}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CheckpointResponse) GetCheckpoints() []*Statement {
@@ -1320,7 +1556,7 @@ type ConsistencyRequest struct {
 
 func (x *ConsistencyRequest) Reset() {
 	*x = ConsistencyRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[14]
+	mi := &file_warren_v1_audit_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1332,7 +1568,7 @@ func (x *ConsistencyRequest) String() string {
 func (*ConsistencyRequest) ProtoMessage() {}
 
 func (x *ConsistencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[14]
+	mi := &file_warren_v1_audit_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1345,7 +1581,7 @@ func (x *ConsistencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsistencyRequest.ProtoReflect.Descriptor instead.
 func (*ConsistencyRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{14}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ConsistencyRequest) GetFrom() uint64 {
@@ -1372,7 +1608,7 @@ type ConsistencyResponse struct {
 
 func (x *ConsistencyResponse) Reset() {
 	*x = ConsistencyResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[15]
+	mi := &file_warren_v1_audit_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1384,7 +1620,7 @@ func (x *ConsistencyResponse) String() string {
 func (*ConsistencyResponse) ProtoMessage() {}
 
 func (x *ConsistencyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[15]
+	mi := &file_warren_v1_audit_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1397,7 +1633,7 @@ func (x *ConsistencyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsistencyResponse.ProtoReflect.Descriptor instead.
 func (*ConsistencyResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{15}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ConsistencyResponse) GetProof() [][]byte {
@@ -1419,14 +1655,16 @@ type RecordsRequest struct {
 	// ignored.
 	Since int64 `protobuf:"varint,4,opt,name=since,proto3" json:"since,omitempty"`
 	// The newest of these where there are more than count.
-	Newest        bool `protobuf:"varint,5,opt,name=newest,proto3" json:"newest,omitempty"`
+	Newest bool `protobuf:"varint,5,opt,name=newest,proto3" json:"newest,omitempty"`
+	// The caller reads the levels in the answer.
+	ReadsLevels   bool `protobuf:"varint,6,opt,name=reads_levels,json=readsLevels,proto3" json:"reads_levels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RecordsRequest) Reset() {
 	*x = RecordsRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[16]
+	mi := &file_warren_v1_audit_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1438,7 +1676,7 @@ func (x *RecordsRequest) String() string {
 func (*RecordsRequest) ProtoMessage() {}
 
 func (x *RecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[16]
+	mi := &file_warren_v1_audit_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1451,7 +1689,7 @@ func (x *RecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordsRequest.ProtoReflect.Descriptor instead.
 func (*RecordsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{16}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RecordsRequest) GetFrom() uint64 {
@@ -1489,6 +1727,13 @@ func (x *RecordsRequest) GetNewest() bool {
 	return false
 }
 
+func (x *RecordsRequest) GetReadsLevels() bool {
+	if x != nil {
+		return x.ReadsLevels
+	}
+	return false
+}
+
 type RecordsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Of all records from the first wanted up to those below, 32 bytes each.
@@ -1497,14 +1742,16 @@ type RecordsResponse struct {
 	First   uint64   `protobuf:"varint,2,opt,name=first,proto3" json:"first,omitempty"`
 	Records [][]byte `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
 	// What this controller vouches for just now.
-	Checkpoint    *Statement `protobuf:"bytes,4,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	Checkpoint *Statement `protobuf:"bytes,4,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	// As in AuditSnapshot.
+	Levels        []byte `protobuf:"bytes,5,opt,name=levels,proto3" json:"levels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RecordsResponse) Reset() {
 	*x = RecordsResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[17]
+	mi := &file_warren_v1_audit_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1516,7 +1763,7 @@ func (x *RecordsResponse) String() string {
 func (*RecordsResponse) ProtoMessage() {}
 
 func (x *RecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[17]
+	mi := &file_warren_v1_audit_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1529,7 +1776,7 @@ func (x *RecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordsResponse.ProtoReflect.Descriptor instead.
 func (*RecordsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{17}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RecordsResponse) GetLeaves() []byte {
@@ -1560,6 +1807,156 @@ func (x *RecordsResponse) GetCheckpoint() *Statement {
 	return nil
 }
 
+func (x *RecordsResponse) GetLevels() []byte {
+	if x != nil {
+		return x.Levels
+	}
+	return nil
+}
+
+type ExportAuditRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The sequence of the first record wanted.
+	From          uint64 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportAuditRequest) Reset() {
+	*x = ExportAuditRequest{}
+	mi := &file_warren_v1_audit_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportAuditRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportAuditRequest) ProtoMessage() {}
+
+func (x *ExportAuditRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_audit_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportAuditRequest.ProtoReflect.Descriptor instead.
+func (*ExportAuditRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ExportAuditRequest) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+type ExportAuditResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The oldest first. An empty page is the last.
+	Records       []*ExportedRecord `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportAuditResponse) Reset() {
+	*x = ExportAuditResponse{}
+	mi := &file_warren_v1_audit_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportAuditResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportAuditResponse) ProtoMessage() {}
+
+func (x *ExportAuditResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_audit_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportAuditResponse.ProtoReflect.Descriptor instead.
+func (*ExportAuditResponse) Descriptor() ([]byte, []int) {
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *ExportAuditResponse) GetRecords() []*ExportedRecord {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+type ExportedRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Shown *AuditRecord           `protobuf:"bytes,1,opt,name=shown,proto3" json:"shown,omitempty"`
+	// The bytes that the log has hashed.
+	Canonical     []byte `protobuf:"bytes,2,opt,name=canonical,proto3" json:"canonical,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportedRecord) Reset() {
+	*x = ExportedRecord{}
+	mi := &file_warren_v1_audit_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportedRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportedRecord) ProtoMessage() {}
+
+func (x *ExportedRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_audit_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportedRecord.ProtoReflect.Descriptor instead.
+func (*ExportedRecord) Descriptor() ([]byte, []int) {
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *ExportedRecord) GetShown() *AuditRecord {
+	if x != nil {
+		return x.Shown
+	}
+	return nil
+}
+
+func (x *ExportedRecord) GetCanonical() []byte {
+	if x != nil {
+		return x.Canonical
+	}
+	return nil
+}
+
 type ListAuditRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unix milliseconds; 0 is all.
@@ -1579,7 +1976,7 @@ type ListAuditRequest struct {
 
 func (x *ListAuditRequest) Reset() {
 	*x = ListAuditRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[18]
+	mi := &file_warren_v1_audit_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1591,7 +1988,7 @@ func (x *ListAuditRequest) String() string {
 func (*ListAuditRequest) ProtoMessage() {}
 
 func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[18]
+	mi := &file_warren_v1_audit_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1604,7 +2001,7 @@ func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{18}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListAuditRequest) GetSince() int64 {
@@ -1647,7 +2044,7 @@ type ListAuditResponse struct {
 	Records []*AuditRecord         `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
 	// The controller that gave them.
 	Controller string `protobuf:"bytes,2,opt,name=controller,proto3" json:"controller,omitempty"`
-	// Of a narrowed list: how many older records may have matched, whose text is no longer kept.
+	// How many older records may have matched, whose text is no longer kept.
 	HashesOnly    uint64 `protobuf:"varint,3,opt,name=hashes_only,json=hashesOnly,proto3" json:"hashes_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1655,7 +2052,7 @@ type ListAuditResponse struct {
 
 func (x *ListAuditResponse) Reset() {
 	*x = ListAuditResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[19]
+	mi := &file_warren_v1_audit_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1667,7 +2064,7 @@ func (x *ListAuditResponse) String() string {
 func (*ListAuditResponse) ProtoMessage() {}
 
 func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[19]
+	mi := &file_warren_v1_audit_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1680,7 +2077,7 @@ func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{19}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListAuditResponse) GetRecords() []*AuditRecord {
@@ -1716,7 +2113,7 @@ type ExcerptRequest struct {
 
 func (x *ExcerptRequest) Reset() {
 	*x = ExcerptRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[20]
+	mi := &file_warren_v1_audit_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1728,7 +2125,7 @@ func (x *ExcerptRequest) String() string {
 func (*ExcerptRequest) ProtoMessage() {}
 
 func (x *ExcerptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[20]
+	mi := &file_warren_v1_audit_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1741,7 +2138,7 @@ func (x *ExcerptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExcerptRequest.ProtoReflect.Descriptor instead.
 func (*ExcerptRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{20}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ExcerptRequest) GetQuery() *ListAuditRequest {
@@ -1772,7 +2169,7 @@ type ExcerptResponse struct {
 
 func (x *ExcerptResponse) Reset() {
 	*x = ExcerptResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[21]
+	mi := &file_warren_v1_audit_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1784,7 +2181,7 @@ func (x *ExcerptResponse) String() string {
 func (*ExcerptResponse) ProtoMessage() {}
 
 func (x *ExcerptResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[21]
+	mi := &file_warren_v1_audit_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1797,7 +2194,7 @@ func (x *ExcerptResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExcerptResponse.ProtoReflect.Descriptor instead.
 func (*ExcerptResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{21}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ExcerptResponse) GetRecords() []*AuditRecord {
@@ -1829,7 +2226,7 @@ type VerifyAuditRequest struct {
 
 func (x *VerifyAuditRequest) Reset() {
 	*x = VerifyAuditRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[22]
+	mi := &file_warren_v1_audit_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1841,7 +2238,7 @@ func (x *VerifyAuditRequest) String() string {
 func (*VerifyAuditRequest) ProtoMessage() {}
 
 func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[22]
+	mi := &file_warren_v1_audit_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1854,7 +2251,7 @@ func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditRequest.ProtoReflect.Descriptor instead.
 func (*VerifyAuditRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{22}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{30}
 }
 
 type VerifyAuditResponse struct {
@@ -1874,15 +2271,17 @@ type VerifyAuditResponse struct {
 	Devices uint32 `protobuf:"varint,7,opt,name=devices,proto3" json:"devices,omitempty"`
 	Notes   uint64 `protobuf:"varint,8,opt,name=notes,proto3" json:"notes,omitempty"`
 	// Entries of this machine's own trust log that were found in it.
-	Entries       uint64          `protobuf:"varint,9,opt,name=entries,proto3" json:"entries,omitempty"`
-	Findings      []*AuditFinding `protobuf:"bytes,10,rep,name=findings,proto3" json:"findings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Entries  uint64          `protobuf:"varint,9,opt,name=entries,proto3" json:"entries,omitempty"`
+	Findings []*AuditFinding `protobuf:"bytes,10,rep,name=findings,proto3" json:"findings,omitempty"`
+	// Checkpoints that are too old to compare, since the log has dropped their hashes.
+	OutdatedCheckpoints uint32 `protobuf:"varint,11,opt,name=outdated_checkpoints,json=outdatedCheckpoints,proto3" json:"outdated_checkpoints,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *VerifyAuditResponse) Reset() {
 	*x = VerifyAuditResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[23]
+	mi := &file_warren_v1_audit_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1894,7 +2293,7 @@ func (x *VerifyAuditResponse) String() string {
 func (*VerifyAuditResponse) ProtoMessage() {}
 
 func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[23]
+	mi := &file_warren_v1_audit_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1907,7 +2306,7 @@ func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditResponse.ProtoReflect.Descriptor instead.
 func (*VerifyAuditResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{23}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *VerifyAuditResponse) GetController() string {
@@ -1980,6 +2379,13 @@ func (x *VerifyAuditResponse) GetFindings() []*AuditFinding {
 	return nil
 }
 
+func (x *VerifyAuditResponse) GetOutdatedCheckpoints() uint32 {
+	if x != nil {
+		return x.OutdatedCheckpoints
+	}
+	return 0
+}
+
 // AuditFinding is one contradiction.
 type AuditFinding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1993,7 +2399,7 @@ type AuditFinding struct {
 
 func (x *AuditFinding) Reset() {
 	*x = AuditFinding{}
-	mi := &file_warren_v1_audit_proto_msgTypes[24]
+	mi := &file_warren_v1_audit_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2005,7 +2411,7 @@ func (x *AuditFinding) String() string {
 func (*AuditFinding) ProtoMessage() {}
 
 func (x *AuditFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[24]
+	mi := &file_warren_v1_audit_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2018,7 +2424,7 @@ func (x *AuditFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditFinding.ProtoReflect.Descriptor instead.
 func (*AuditFinding) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{24}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AuditFinding) GetFirst() uint64 {
@@ -2058,7 +2464,7 @@ type Witnessed struct {
 
 func (x *Witnessed) Reset() {
 	*x = Witnessed{}
-	mi := &file_warren_v1_audit_proto_msgTypes[25]
+	mi := &file_warren_v1_audit_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2070,7 +2476,7 @@ func (x *Witnessed) String() string {
 func (*Witnessed) ProtoMessage() {}
 
 func (x *Witnessed) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[25]
+	mi := &file_warren_v1_audit_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2083,7 +2489,7 @@ func (x *Witnessed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Witnessed.ProtoReflect.Descriptor instead.
 func (*Witnessed) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{25}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Witnessed) GetLine() []*Statement {
@@ -2125,7 +2531,7 @@ type Contradicting struct {
 
 func (x *Contradicting) Reset() {
 	*x = Contradicting{}
-	mi := &file_warren_v1_audit_proto_msgTypes[26]
+	mi := &file_warren_v1_audit_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2137,7 +2543,7 @@ func (x *Contradicting) String() string {
 func (*Contradicting) ProtoMessage() {}
 
 func (x *Contradicting) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[26]
+	mi := &file_warren_v1_audit_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2150,7 +2556,7 @@ func (x *Contradicting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contradicting.ProtoReflect.Descriptor instead.
 func (*Contradicting) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{26}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Contradicting) GetHeld() *Statement {
@@ -2191,7 +2597,7 @@ type Notebook struct {
 
 func (x *Notebook) Reset() {
 	*x = Notebook{}
-	mi := &file_warren_v1_audit_proto_msgTypes[27]
+	mi := &file_warren_v1_audit_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2203,7 +2609,7 @@ func (x *Notebook) String() string {
 func (*Notebook) ProtoMessage() {}
 
 func (x *Notebook) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[27]
+	mi := &file_warren_v1_audit_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2216,7 +2622,7 @@ func (x *Notebook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notebook.ProtoReflect.Descriptor instead.
 func (*Notebook) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{27}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Notebook) GetChain() *NoteChain {
@@ -2251,7 +2657,7 @@ var File_warren_v1_audit_proto protoreflect.FileDescriptor
 
 const file_warren_v1_audit_proto_rawDesc = "" +
 	"\n" +
-	"\x15warren/v1/audit.proto\x12\twarren.v1\x1a\x19warren/v1/statement.proto\"\xc8\x03\n" +
+	"\x15warren/v1/audit.proto\x12\twarren.v1\x1a\x15warren/v1/local.proto\x1a\x19warren/v1/statement.proto\"\xc8\x03\n" +
 	"\vAuditRecord\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x1a\n" +
@@ -2278,7 +2684,8 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"8\n" +
 	"\n" +
 	"AuditNoted\x12*\n" +
-	"\x05notes\x18\x01 \x03(\v2\x14.warren.v1.StatementR\x05notes\"\x80\x03\n" +
+	"\x05notes\x18\x01 \x03(\v2\x14.warren.v1.StatementR\x05notes\"\x10\n" +
+	"\x0eAuditShortened\"\x80\x03\n" +
 	"\x04Note\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\fR\x06device\x12\x14\n" +
@@ -2309,18 +2716,28 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\fR\x04node\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\x12\x12\n" +
-	"\x04time\x18\x04 \x01(\x03R\x04time\"o\n" +
+	"\x04time\x18\x04 \x01(\x03R\x04time\"\xa3\x01\n" +
 	"\rAuditSnapshot\x12\x16\n" +
 	"\x06leaves\x18\x01 \x01(\fR\x06leaves\x12\x18\n" +
 	"\arecords\x18\x02 \x03(\fR\arecords\x12,\n" +
-	"\x06chains\x18\x03 \x03(\v2\x14.warren.v1.NoteChainR\x06chains\"\x93\x01\n" +
+	"\x06chains\x18\x03 \x03(\v2\x14.warren.v1.NoteChainR\x06chains\x12\x16\n" +
+	"\x06levels\x18\x04 \x01(\fR\x06levels\x12\x1a\n" +
+	"\bretained\x18\x05 \x03(\fR\bretained\"\x93\x01\n" +
 	"\tNoteChain\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\fR\x06device\x12\x14\n" +
 	"\x05chain\x18\x02 \x01(\x04R\x05chain\x12\x1a\n" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04head\x18\x04 \x01(\fR\x04head\x12\x16\n" +
 	"\x06record\x18\x05 \x01(\x04R\x06record\x12\x10\n" +
-	"\x03due\x18\x06 \x01(\x03R\x03due\"9\n" +
+	"\x03due\x18\x06 \x01(\x03R\x03due\"I\n" +
+	"\x0fReadableRequest\x12\x1a\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1a\n" +
+	"\bbackward\x18\x02 \x01(\bR\bbackward\",\n" +
+	"\x10ReadableResponse\x12\x18\n" +
+	"\arecords\x18\x01 \x03(\fR\arecords\"\x0f\n" +
+	"\rLimitsRequest\"@\n" +
+	"\x0eLimitsResponse\x12.\n" +
+	"\bproblems\x18\x01 \x03(\v2\x12.warren.v1.ProblemR\bproblems\"9\n" +
 	"\vNoteRequest\x12*\n" +
 	"\x05notes\x18\x01 \x03(\v2\x14.warren.v1.StatementR\x05notes\"\x9e\x01\n" +
 	"\fNoteResponse\x124\n" +
@@ -2339,20 +2756,29 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\"+\n" +
 	"\x13ConsistencyResponse\x12\x14\n" +
-	"\x05proof\x18\x01 \x03(\fR\x05proof\"\x80\x01\n" +
+	"\x05proof\x18\x01 \x03(\fR\x05proof\"\xa3\x01\n" +
 	"\x0eRecordsRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x16\n" +
 	"\x06leaves\x18\x03 \x01(\bR\x06leaves\x12\x14\n" +
 	"\x05since\x18\x04 \x01(\x03R\x05since\x12\x16\n" +
-	"\x06newest\x18\x05 \x01(\bR\x06newest\"\x8f\x01\n" +
+	"\x06newest\x18\x05 \x01(\bR\x06newest\x12!\n" +
+	"\freads_levels\x18\x06 \x01(\bR\vreadsLevels\"\xa7\x01\n" +
 	"\x0fRecordsResponse\x12\x16\n" +
 	"\x06leaves\x18\x01 \x01(\fR\x06leaves\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x18\n" +
 	"\arecords\x18\x03 \x03(\fR\arecords\x124\n" +
 	"\n" +
 	"checkpoint\x18\x04 \x01(\v2\x14.warren.v1.StatementR\n" +
-	"checkpoint\"\x8c\x01\n" +
+	"checkpoint\x12\x16\n" +
+	"\x06levels\x18\x05 \x01(\fR\x06levels\"(\n" +
+	"\x12ExportAuditRequest\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\x04R\x04from\"J\n" +
+	"\x13ExportAuditResponse\x123\n" +
+	"\arecords\x18\x01 \x03(\v2\x19.warren.v1.ExportedRecordR\arecords\"\\\n" +
+	"\x0eExportedRecord\x12,\n" +
+	"\x05shown\x18\x01 \x01(\v2\x16.warren.v1.AuditRecordR\x05shown\x12\x1c\n" +
+	"\tcanonical\x18\x02 \x01(\fR\tcanonical\"\x8c\x01\n" +
 	"\x10ListAuditRequest\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1a\n" +
@@ -2374,7 +2800,7 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1f\n" +
 	"\vhashes_only\x18\x03 \x01(\x04R\n" +
 	"hashesOnly\"\x14\n" +
-	"\x12VerifyAuditRequest\"\xbb\x02\n" +
+	"\x12VerifyAuditRequest\"\xee\x02\n" +
 	"\x13VerifyAuditResponse\x12\x1e\n" +
 	"\n" +
 	"controller\x18\x01 \x01(\tR\n" +
@@ -2389,7 +2815,8 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\x05notes\x18\b \x01(\x04R\x05notes\x12\x18\n" +
 	"\aentries\x18\t \x01(\x04R\aentries\x123\n" +
 	"\bfindings\x18\n" +
-	" \x03(\v2\x17.warren.v1.AuditFindingR\bfindings\"L\n" +
+	" \x03(\v2\x17.warren.v1.AuditFindingR\bfindings\x121\n" +
+	"\x14outdated_checkpoints\x18\v \x01(\rR\x13outdatedCheckpoints\"L\n" +
 	"\fAuditFinding\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x12\n" +
@@ -2451,17 +2878,20 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\x10NOTE_KIND_OPENED\x10\x01\x12\x13\n" +
 	"\x0fNOTE_KIND_ENDED\x10\x02\x12\x15\n" +
 	"\x11NOTE_KIND_REFUSED\x10\x03\x12\x13\n" +
-	"\x0fNOTE_KIND_NOTED\x10\x042\xe6\x02\n" +
+	"\x0fNOTE_KIND_NOTED\x10\x042\xea\x03\n" +
 	"\x0eWitnessService\x127\n" +
 	"\x04Note\x12\x16.warren.v1.NoteRequest\x1a\x17.warren.v1.NoteResponse\x12I\n" +
 	"\n" +
 	"Checkpoint\x12\x1c.warren.v1.CheckpointRequest\x1a\x1d.warren.v1.CheckpointResponse\x12L\n" +
 	"\vConsistency\x12\x1d.warren.v1.ConsistencyRequest\x1a\x1e.warren.v1.ConsistencyResponse\x12@\n" +
 	"\aRecords\x12\x19.warren.v1.RecordsRequest\x1a\x1a.warren.v1.RecordsResponse\x12@\n" +
-	"\aExcerpt\x12\x19.warren.v1.ExcerptRequest\x1a\x1a.warren.v1.ExcerptResponse2\x9a\x01\n" +
+	"\aExcerpt\x12\x19.warren.v1.ExcerptRequest\x1a\x1a.warren.v1.ExcerptResponse\x12C\n" +
+	"\bReadable\x12\x1a.warren.v1.ReadableRequest\x1a\x1b.warren.v1.ReadableResponse\x12=\n" +
+	"\x06Limits\x12\x18.warren.v1.LimitsRequest\x1a\x19.warren.v1.LimitsResponse2\xe3\x01\n" +
 	"\fAuditService\x12A\n" +
 	"\x04List\x12\x1b.warren.v1.ListAuditRequest\x1a\x1c.warren.v1.ListAuditResponse\x12G\n" +
-	"\x06Verify\x12\x1d.warren.v1.VerifyAuditRequest\x1a\x1e.warren.v1.VerifyAuditResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
+	"\x06Verify\x12\x1d.warren.v1.VerifyAuditRequest\x1a\x1e.warren.v1.VerifyAuditResponse\x12G\n" +
+	"\x06Export\x12\x1d.warren.v1.ExportAuditRequest\x1a\x1e.warren.v1.ExportAuditResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
 var (
 	file_warren_v1_audit_proto_rawDescOnce sync.Once
@@ -2476,7 +2906,7 @@ func file_warren_v1_audit_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_v1_audit_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_warren_v1_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_warren_v1_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_warren_v1_audit_proto_goTypes = []any{
 	(AuditAct)(0),               // 0: warren.v1.AuditAct
 	(AuditPartyKind)(0),         // 1: warren.v1.AuditPartyKind
@@ -2485,31 +2915,40 @@ var file_warren_v1_audit_proto_goTypes = []any{
 	(*AuditParty)(nil),          // 4: warren.v1.AuditParty
 	(*AuditValue)(nil),          // 5: warren.v1.AuditValue
 	(*AuditNoted)(nil),          // 6: warren.v1.AuditNoted
-	(*Note)(nil),                // 7: warren.v1.Note
-	(*Checkpoint)(nil),          // 8: warren.v1.Checkpoint
-	(*Resumed)(nil),             // 9: warren.v1.Resumed
-	(*AuditSnapshot)(nil),       // 10: warren.v1.AuditSnapshot
-	(*NoteChain)(nil),           // 11: warren.v1.NoteChain
-	(*NoteRequest)(nil),         // 12: warren.v1.NoteRequest
-	(*NoteResponse)(nil),        // 13: warren.v1.NoteResponse
-	(*NotedRecord)(nil),         // 14: warren.v1.NotedRecord
-	(*CheckpointRequest)(nil),   // 15: warren.v1.CheckpointRequest
-	(*CheckpointResponse)(nil),  // 16: warren.v1.CheckpointResponse
-	(*ConsistencyRequest)(nil),  // 17: warren.v1.ConsistencyRequest
-	(*ConsistencyResponse)(nil), // 18: warren.v1.ConsistencyResponse
-	(*RecordsRequest)(nil),      // 19: warren.v1.RecordsRequest
-	(*RecordsResponse)(nil),     // 20: warren.v1.RecordsResponse
-	(*ListAuditRequest)(nil),    // 21: warren.v1.ListAuditRequest
-	(*ListAuditResponse)(nil),   // 22: warren.v1.ListAuditResponse
-	(*ExcerptRequest)(nil),      // 23: warren.v1.ExcerptRequest
-	(*ExcerptResponse)(nil),     // 24: warren.v1.ExcerptResponse
-	(*VerifyAuditRequest)(nil),  // 25: warren.v1.VerifyAuditRequest
-	(*VerifyAuditResponse)(nil), // 26: warren.v1.VerifyAuditResponse
-	(*AuditFinding)(nil),        // 27: warren.v1.AuditFinding
-	(*Witnessed)(nil),           // 28: warren.v1.Witnessed
-	(*Contradicting)(nil),       // 29: warren.v1.Contradicting
-	(*Notebook)(nil),            // 30: warren.v1.Notebook
-	(*Statement)(nil),           // 31: warren.v1.Statement
+	(*AuditShortened)(nil),      // 7: warren.v1.AuditShortened
+	(*Note)(nil),                // 8: warren.v1.Note
+	(*Checkpoint)(nil),          // 9: warren.v1.Checkpoint
+	(*Resumed)(nil),             // 10: warren.v1.Resumed
+	(*AuditSnapshot)(nil),       // 11: warren.v1.AuditSnapshot
+	(*NoteChain)(nil),           // 12: warren.v1.NoteChain
+	(*ReadableRequest)(nil),     // 13: warren.v1.ReadableRequest
+	(*ReadableResponse)(nil),    // 14: warren.v1.ReadableResponse
+	(*LimitsRequest)(nil),       // 15: warren.v1.LimitsRequest
+	(*LimitsResponse)(nil),      // 16: warren.v1.LimitsResponse
+	(*NoteRequest)(nil),         // 17: warren.v1.NoteRequest
+	(*NoteResponse)(nil),        // 18: warren.v1.NoteResponse
+	(*NotedRecord)(nil),         // 19: warren.v1.NotedRecord
+	(*CheckpointRequest)(nil),   // 20: warren.v1.CheckpointRequest
+	(*CheckpointResponse)(nil),  // 21: warren.v1.CheckpointResponse
+	(*ConsistencyRequest)(nil),  // 22: warren.v1.ConsistencyRequest
+	(*ConsistencyResponse)(nil), // 23: warren.v1.ConsistencyResponse
+	(*RecordsRequest)(nil),      // 24: warren.v1.RecordsRequest
+	(*RecordsResponse)(nil),     // 25: warren.v1.RecordsResponse
+	(*ExportAuditRequest)(nil),  // 26: warren.v1.ExportAuditRequest
+	(*ExportAuditResponse)(nil), // 27: warren.v1.ExportAuditResponse
+	(*ExportedRecord)(nil),      // 28: warren.v1.ExportedRecord
+	(*ListAuditRequest)(nil),    // 29: warren.v1.ListAuditRequest
+	(*ListAuditResponse)(nil),   // 30: warren.v1.ListAuditResponse
+	(*ExcerptRequest)(nil),      // 31: warren.v1.ExcerptRequest
+	(*ExcerptResponse)(nil),     // 32: warren.v1.ExcerptResponse
+	(*VerifyAuditRequest)(nil),  // 33: warren.v1.VerifyAuditRequest
+	(*VerifyAuditResponse)(nil), // 34: warren.v1.VerifyAuditResponse
+	(*AuditFinding)(nil),        // 35: warren.v1.AuditFinding
+	(*Witnessed)(nil),           // 36: warren.v1.Witnessed
+	(*Contradicting)(nil),       // 37: warren.v1.Contradicting
+	(*Notebook)(nil),            // 38: warren.v1.Notebook
+	(*Statement)(nil),           // 39: warren.v1.Statement
+	(*Problem)(nil),             // 40: warren.v1.Problem
 }
 var file_warren_v1_audit_proto_depIdxs = []int32{
 	0,  // 0: warren.v1.AuditRecord.act:type_name -> warren.v1.AuditAct
@@ -2517,49 +2956,58 @@ var file_warren_v1_audit_proto_depIdxs = []int32{
 	4,  // 2: warren.v1.AuditRecord.target:type_name -> warren.v1.AuditParty
 	5,  // 3: warren.v1.AuditRecord.before:type_name -> warren.v1.AuditValue
 	5,  // 4: warren.v1.AuditRecord.after:type_name -> warren.v1.AuditValue
-	31, // 5: warren.v1.AuditRecord.note:type_name -> warren.v1.Statement
+	39, // 5: warren.v1.AuditRecord.note:type_name -> warren.v1.Statement
 	1,  // 6: warren.v1.AuditParty.kind:type_name -> warren.v1.AuditPartyKind
-	31, // 7: warren.v1.AuditNoted.notes:type_name -> warren.v1.Statement
+	39, // 7: warren.v1.AuditNoted.notes:type_name -> warren.v1.Statement
 	2,  // 8: warren.v1.Note.kind:type_name -> warren.v1.NoteKind
-	11, // 9: warren.v1.AuditSnapshot.chains:type_name -> warren.v1.NoteChain
-	31, // 10: warren.v1.NoteRequest.notes:type_name -> warren.v1.Statement
-	31, // 11: warren.v1.NoteResponse.checkpoint:type_name -> warren.v1.Statement
-	14, // 12: warren.v1.NoteResponse.noted:type_name -> warren.v1.NotedRecord
-	11, // 13: warren.v1.NoteResponse.chain:type_name -> warren.v1.NoteChain
-	31, // 14: warren.v1.CheckpointResponse.checkpoints:type_name -> warren.v1.Statement
-	31, // 15: warren.v1.RecordsResponse.checkpoint:type_name -> warren.v1.Statement
-	3,  // 16: warren.v1.ListAuditResponse.records:type_name -> warren.v1.AuditRecord
-	21, // 17: warren.v1.ExcerptRequest.query:type_name -> warren.v1.ListAuditRequest
-	3,  // 18: warren.v1.ExcerptResponse.records:type_name -> warren.v1.AuditRecord
-	27, // 19: warren.v1.VerifyAuditResponse.findings:type_name -> warren.v1.AuditFinding
-	31, // 20: warren.v1.Witnessed.line:type_name -> warren.v1.Statement
-	31, // 21: warren.v1.Witnessed.heard:type_name -> warren.v1.Statement
-	29, // 22: warren.v1.Witnessed.against:type_name -> warren.v1.Contradicting
-	31, // 23: warren.v1.Witnessed.resumed:type_name -> warren.v1.Statement
-	31, // 24: warren.v1.Contradicting.held:type_name -> warren.v1.Statement
-	31, // 25: warren.v1.Contradicting.told:type_name -> warren.v1.Statement
-	11, // 26: warren.v1.Notebook.chain:type_name -> warren.v1.NoteChain
-	31, // 27: warren.v1.Notebook.waiting:type_name -> warren.v1.Statement
-	7,  // 28: warren.v1.Notebook.open:type_name -> warren.v1.Note
-	12, // 29: warren.v1.WitnessService.Note:input_type -> warren.v1.NoteRequest
-	15, // 30: warren.v1.WitnessService.Checkpoint:input_type -> warren.v1.CheckpointRequest
-	17, // 31: warren.v1.WitnessService.Consistency:input_type -> warren.v1.ConsistencyRequest
-	19, // 32: warren.v1.WitnessService.Records:input_type -> warren.v1.RecordsRequest
-	23, // 33: warren.v1.WitnessService.Excerpt:input_type -> warren.v1.ExcerptRequest
-	21, // 34: warren.v1.AuditService.List:input_type -> warren.v1.ListAuditRequest
-	25, // 35: warren.v1.AuditService.Verify:input_type -> warren.v1.VerifyAuditRequest
-	13, // 36: warren.v1.WitnessService.Note:output_type -> warren.v1.NoteResponse
-	16, // 37: warren.v1.WitnessService.Checkpoint:output_type -> warren.v1.CheckpointResponse
-	18, // 38: warren.v1.WitnessService.Consistency:output_type -> warren.v1.ConsistencyResponse
-	20, // 39: warren.v1.WitnessService.Records:output_type -> warren.v1.RecordsResponse
-	24, // 40: warren.v1.WitnessService.Excerpt:output_type -> warren.v1.ExcerptResponse
-	22, // 41: warren.v1.AuditService.List:output_type -> warren.v1.ListAuditResponse
-	26, // 42: warren.v1.AuditService.Verify:output_type -> warren.v1.VerifyAuditResponse
-	36, // [36:43] is the sub-list for method output_type
-	29, // [29:36] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	12, // 9: warren.v1.AuditSnapshot.chains:type_name -> warren.v1.NoteChain
+	40, // 10: warren.v1.LimitsResponse.problems:type_name -> warren.v1.Problem
+	39, // 11: warren.v1.NoteRequest.notes:type_name -> warren.v1.Statement
+	39, // 12: warren.v1.NoteResponse.checkpoint:type_name -> warren.v1.Statement
+	19, // 13: warren.v1.NoteResponse.noted:type_name -> warren.v1.NotedRecord
+	12, // 14: warren.v1.NoteResponse.chain:type_name -> warren.v1.NoteChain
+	39, // 15: warren.v1.CheckpointResponse.checkpoints:type_name -> warren.v1.Statement
+	39, // 16: warren.v1.RecordsResponse.checkpoint:type_name -> warren.v1.Statement
+	28, // 17: warren.v1.ExportAuditResponse.records:type_name -> warren.v1.ExportedRecord
+	3,  // 18: warren.v1.ExportedRecord.shown:type_name -> warren.v1.AuditRecord
+	3,  // 19: warren.v1.ListAuditResponse.records:type_name -> warren.v1.AuditRecord
+	29, // 20: warren.v1.ExcerptRequest.query:type_name -> warren.v1.ListAuditRequest
+	3,  // 21: warren.v1.ExcerptResponse.records:type_name -> warren.v1.AuditRecord
+	35, // 22: warren.v1.VerifyAuditResponse.findings:type_name -> warren.v1.AuditFinding
+	39, // 23: warren.v1.Witnessed.line:type_name -> warren.v1.Statement
+	39, // 24: warren.v1.Witnessed.heard:type_name -> warren.v1.Statement
+	37, // 25: warren.v1.Witnessed.against:type_name -> warren.v1.Contradicting
+	39, // 26: warren.v1.Witnessed.resumed:type_name -> warren.v1.Statement
+	39, // 27: warren.v1.Contradicting.held:type_name -> warren.v1.Statement
+	39, // 28: warren.v1.Contradicting.told:type_name -> warren.v1.Statement
+	12, // 29: warren.v1.Notebook.chain:type_name -> warren.v1.NoteChain
+	39, // 30: warren.v1.Notebook.waiting:type_name -> warren.v1.Statement
+	8,  // 31: warren.v1.Notebook.open:type_name -> warren.v1.Note
+	17, // 32: warren.v1.WitnessService.Note:input_type -> warren.v1.NoteRequest
+	20, // 33: warren.v1.WitnessService.Checkpoint:input_type -> warren.v1.CheckpointRequest
+	22, // 34: warren.v1.WitnessService.Consistency:input_type -> warren.v1.ConsistencyRequest
+	24, // 35: warren.v1.WitnessService.Records:input_type -> warren.v1.RecordsRequest
+	31, // 36: warren.v1.WitnessService.Excerpt:input_type -> warren.v1.ExcerptRequest
+	13, // 37: warren.v1.WitnessService.Readable:input_type -> warren.v1.ReadableRequest
+	15, // 38: warren.v1.WitnessService.Limits:input_type -> warren.v1.LimitsRequest
+	29, // 39: warren.v1.AuditService.List:input_type -> warren.v1.ListAuditRequest
+	33, // 40: warren.v1.AuditService.Verify:input_type -> warren.v1.VerifyAuditRequest
+	26, // 41: warren.v1.AuditService.Export:input_type -> warren.v1.ExportAuditRequest
+	18, // 42: warren.v1.WitnessService.Note:output_type -> warren.v1.NoteResponse
+	21, // 43: warren.v1.WitnessService.Checkpoint:output_type -> warren.v1.CheckpointResponse
+	23, // 44: warren.v1.WitnessService.Consistency:output_type -> warren.v1.ConsistencyResponse
+	25, // 45: warren.v1.WitnessService.Records:output_type -> warren.v1.RecordsResponse
+	32, // 46: warren.v1.WitnessService.Excerpt:output_type -> warren.v1.ExcerptResponse
+	14, // 47: warren.v1.WitnessService.Readable:output_type -> warren.v1.ReadableResponse
+	16, // 48: warren.v1.WitnessService.Limits:output_type -> warren.v1.LimitsResponse
+	30, // 49: warren.v1.AuditService.List:output_type -> warren.v1.ListAuditResponse
+	34, // 50: warren.v1.AuditService.Verify:output_type -> warren.v1.VerifyAuditResponse
+	27, // 51: warren.v1.AuditService.Export:output_type -> warren.v1.ExportAuditResponse
+	42, // [42:52] is the sub-list for method output_type
+	32, // [32:42] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_audit_proto_init() }
@@ -2567,6 +3015,7 @@ func file_warren_v1_audit_proto_init() {
 	if File_warren_v1_audit_proto != nil {
 		return
 	}
+	file_warren_v1_local_proto_init()
 	file_warren_v1_statement_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2574,7 +3023,7 @@ func file_warren_v1_audit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_audit_proto_rawDesc), len(file_warren_v1_audit_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   28,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

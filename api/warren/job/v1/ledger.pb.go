@@ -262,7 +262,9 @@ type LedgerJob struct {
 	// The versions whose books have something left to do.
 	Books []uint32 `protobuf:"varint,17,rep,packed,name=books,proto3" json:"books,omitempty"`
 	// As the proof in EndedJob, for controllers that have lost it.
-	EndedBy       *v1.Statement `protobuf:"bytes,18,opt,name=ended_by,json=endedBy,proto3" json:"ended_by,omitempty"`
+	EndedBy *v1.Statement `protobuf:"bytes,18,opt,name=ended_by,json=endedBy,proto3" json:"ended_by,omitempty"`
+	// Of a recurring job that has run.
+	Repeats       *LedgerRepeats `protobuf:"bytes,19,opt,name=repeats,proto3" json:"repeats,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -423,6 +425,84 @@ func (x *LedgerJob) GetEndedBy() *v1.Statement {
 	return nil
 }
 
+func (x *LedgerJob) GetRepeats() *LedgerRepeats {
+	if x != nil {
+		return x.Repeats
+	}
+	return nil
+}
+
+// LedgerRepeats counts the runs that have ended like the last one in the audit log.
+type LedgerRepeats struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The latest run, without its output, and its note.
+	Last *Result     `protobuf:"bytes,1,opt,name=last,proto3" json:"last,omitempty"`
+	Note *LedgerNote `protobuf:"bytes,2,opt,name=note,proto3" json:"note,omitempty"`
+	// How many runs the audit log has not been told of, and when the first of them started.
+	Count         uint32 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	Since         int64  `protobuf:"varint,4,opt,name=since,proto3" json:"since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LedgerRepeats) Reset() {
+	*x = LedgerRepeats{}
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LedgerRepeats) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LedgerRepeats) ProtoMessage() {}
+
+func (x *LedgerRepeats) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LedgerRepeats.ProtoReflect.Descriptor instead.
+func (*LedgerRepeats) Descriptor() ([]byte, []int) {
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *LedgerRepeats) GetLast() *Result {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
+func (x *LedgerRepeats) GetNote() *LedgerNote {
+	if x != nil {
+		return x.Note
+	}
+	return nil
+}
+
+func (x *LedgerRepeats) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *LedgerRepeats) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
 // BookRecord replaces what earlier records of a book say of some devices.
 type BookRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -436,7 +516,7 @@ type BookRecord struct {
 
 func (x *BookRecord) Reset() {
 	*x = BookRecord{}
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[4]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -448,7 +528,7 @@ func (x *BookRecord) String() string {
 func (*BookRecord) ProtoMessage() {}
 
 func (x *BookRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[4]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -461,7 +541,7 @@ func (x *BookRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BookRecord.ProtoReflect.Descriptor instead.
 func (*BookRecord) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{4}
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BookRecord) GetAssignment() *Assignment {
@@ -517,7 +597,7 @@ type BookOrder struct {
 
 func (x *BookOrder) Reset() {
 	*x = BookOrder{}
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[5]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -529,7 +609,7 @@ func (x *BookOrder) String() string {
 func (*BookOrder) ProtoMessage() {}
 
 func (x *BookOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[5]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -542,7 +622,7 @@ func (x *BookOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BookOrder.ProtoReflect.Descriptor instead.
 func (*BookOrder) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{5}
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BookOrder) GetDevice() string {
@@ -703,7 +783,7 @@ type LedgerRun struct {
 
 func (x *LedgerRun) Reset() {
 	*x = LedgerRun{}
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[6]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -715,7 +795,7 @@ func (x *LedgerRun) String() string {
 func (*LedgerRun) ProtoMessage() {}
 
 func (x *LedgerRun) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[6]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -728,7 +808,7 @@ func (x *LedgerRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRun.ProtoReflect.Descriptor instead.
 func (*LedgerRun) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{6}
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LedgerRun) GetResult() *Result {
@@ -849,7 +929,7 @@ type LedgerProbation struct {
 
 func (x *LedgerProbation) Reset() {
 	*x = LedgerProbation{}
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[7]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -861,7 +941,7 @@ func (x *LedgerProbation) String() string {
 func (*LedgerProbation) ProtoMessage() {}
 
 func (x *LedgerProbation) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[7]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -874,7 +954,7 @@ func (x *LedgerProbation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerProbation.ProtoReflect.Descriptor instead.
 func (*LedgerProbation) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{7}
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LedgerProbation) GetEnd() *Result {
@@ -936,7 +1016,7 @@ type LedgerProcess struct {
 
 func (x *LedgerProcess) Reset() {
 	*x = LedgerProcess{}
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[8]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -948,7 +1028,7 @@ func (x *LedgerProcess) String() string {
 func (*LedgerProcess) ProtoMessage() {}
 
 func (x *LedgerProcess) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[8]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -961,7 +1041,7 @@ func (x *LedgerProcess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerProcess.ProtoReflect.Descriptor instead.
 func (*LedgerProcess) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{8}
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LedgerProcess) GetPid() int64 {
@@ -1010,7 +1090,7 @@ type LedgerFile struct {
 
 func (x *LedgerFile) Reset() {
 	*x = LedgerFile{}
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[9]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1022,7 +1102,7 @@ func (x *LedgerFile) String() string {
 func (*LedgerFile) ProtoMessage() {}
 
 func (x *LedgerFile) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[9]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1035,7 +1115,7 @@ func (x *LedgerFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerFile.ProtoReflect.Descriptor instead.
 func (*LedgerFile) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{9}
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LedgerFile) GetDevice() uint64 {
@@ -1063,7 +1143,7 @@ type LedgerOutput struct {
 
 func (x *LedgerOutput) Reset() {
 	*x = LedgerOutput{}
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[10]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1075,7 +1155,7 @@ func (x *LedgerOutput) String() string {
 func (*LedgerOutput) ProtoMessage() {}
 
 func (x *LedgerOutput) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[10]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1088,7 +1168,7 @@ func (x *LedgerOutput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerOutput.ProtoReflect.Descriptor instead.
 func (*LedgerOutput) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{10}
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LedgerOutput) GetHead() []byte {
@@ -1117,18 +1197,24 @@ type LedgerNote struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Author []byte                 `protobuf:"bytes,1,opt,name=author,proto3" json:"author,omitempty"`
 	// NodeID of whoever handed it over.
-	From          []byte `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
-	User          string `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
-	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
-	What          string `protobuf:"bytes,5,opt,name=what,proto3" json:"what,omitempty"`
-	Opened        bool   `protobuf:"varint,6,opt,name=opened,proto3" json:"opened,omitempty"`
+	From   []byte `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	User   string `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
+	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	What   string `protobuf:"bytes,5,opt,name=what,proto3" json:"what,omitempty"`
+	Opened bool   `protobuf:"varint,6,opt,name=opened,proto3" json:"opened,omitempty"`
+	// The job has a schedule that recurs.
+	Recurring bool `protobuf:"varint,7,opt,name=recurring,proto3" json:"recurring,omitempty"`
+	// The run follows an earlier one of a recurring job, or an alert has started it.
+	Routine bool `protobuf:"varint,8,opt,name=routine,proto3" json:"routine,omitempty"`
+	// The audit log is told of the run only if it ends differently from the one before.
+	Deferred      bool `protobuf:"varint,9,opt,name=deferred,proto3" json:"deferred,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LedgerNote) Reset() {
 	*x = LedgerNote{}
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[11]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1140,7 +1226,7 @@ func (x *LedgerNote) String() string {
 func (*LedgerNote) ProtoMessage() {}
 
 func (x *LedgerNote) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[11]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1153,7 +1239,7 @@ func (x *LedgerNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerNote.ProtoReflect.Descriptor instead.
 func (*LedgerNote) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{11}
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LedgerNote) GetAuthor() []byte {
@@ -1198,6 +1284,27 @@ func (x *LedgerNote) GetOpened() bool {
 	return false
 }
 
+func (x *LedgerNote) GetRecurring() bool {
+	if x != nil {
+		return x.Recurring
+	}
+	return false
+}
+
+func (x *LedgerNote) GetRoutine() bool {
+	if x != nil {
+		return x.Routine
+	}
+	return false
+}
+
+func (x *LedgerNote) GetDeferred() bool {
+	if x != nil {
+		return x.Deferred
+	}
+	return false
+}
+
 // JournalRecord passes between the node and the process of an action.
 type JournalRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1213,7 +1320,7 @@ type JournalRecord struct {
 
 func (x *JournalRecord) Reset() {
 	*x = JournalRecord{}
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[12]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1225,7 +1332,7 @@ func (x *JournalRecord) String() string {
 func (*JournalRecord) ProtoMessage() {}
 
 func (x *JournalRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_job_v1_ledger_proto_msgTypes[12]
+	mi := &file_warren_job_v1_ledger_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1238,7 +1345,7 @@ func (x *JournalRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalRecord.ProtoReflect.Descriptor instead.
 func (*JournalRecord) Descriptor() ([]byte, []int) {
-	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{12}
+	return file_warren_job_v1_ledger_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *JournalRecord) GetWhat() isJournalRecord_What {
@@ -1315,7 +1422,7 @@ const file_warren_job_v1_ledger_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x16\n" +
 	"\x06signer\x18\x03 \x01(\fR\x06signer\x12\x14\n" +
-	"\x05admin\x18\x04 \x01(\bR\x05admin\"\xa1\x04\n" +
+	"\x05admin\x18\x04 \x01(\bR\x05admin\"\xd9\x04\n" +
 	"\tLedgerJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x12\n" +
@@ -1337,7 +1444,13 @@ const file_warren_job_v1_ledger_proto_rawDesc = "" +
 	"\x02of\x18\x0f \x01(\fR\x02of\x12\x12\n" +
 	"\x04many\x18\x10 \x01(\bR\x04many\x12\x14\n" +
 	"\x05books\x18\x11 \x03(\rR\x05books\x12/\n" +
-	"\bended_by\x18\x12 \x01(\v2\x14.warren.v1.StatementR\aendedBy\"\x8d\x01\n" +
+	"\bended_by\x18\x12 \x01(\v2\x14.warren.v1.StatementR\aendedBy\x126\n" +
+	"\arepeats\x18\x13 \x01(\v2\x1c.warren.job.v1.LedgerRepeatsR\arepeats\"\x95\x01\n" +
+	"\rLedgerRepeats\x12)\n" +
+	"\x04last\x18\x01 \x01(\v2\x15.warren.job.v1.ResultR\x04last\x12-\n" +
+	"\x04note\x18\x02 \x01(\v2\x19.warren.job.v1.LedgerNoteR\x04note\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\rR\x05count\x12\x14\n" +
+	"\x05since\x18\x04 \x01(\x03R\x05since\"\x8d\x01\n" +
 	"\n" +
 	"BookRecord\x129\n" +
 	"\n" +
@@ -1403,7 +1516,7 @@ const file_warren_job_v1_ledger_proto_rawDesc = "" +
 	"\fLedgerOutput\x12\x12\n" +
 	"\x04head\x18\x01 \x01(\fR\x04head\x12\x12\n" +
 	"\x04tail\x18\x02 \x01(\fR\x04tail\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x04R\x04size\"\x90\x01\n" +
+	"\x04size\x18\x03 \x01(\x04R\x04size\"\xe4\x01\n" +
 	"\n" +
 	"LedgerNote\x12\x16\n" +
 	"\x06author\x18\x01 \x01(\fR\x06author\x12\x12\n" +
@@ -1411,7 +1524,10 @@ const file_warren_job_v1_ledger_proto_rawDesc = "" +
 	"\x04user\x18\x03 \x01(\tR\x04user\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04what\x18\x05 \x01(\tR\x04what\x12\x16\n" +
-	"\x06opened\x18\x06 \x01(\bR\x06opened\"\x9b\x01\n" +
+	"\x06opened\x18\x06 \x01(\bR\x06opened\x12\x1c\n" +
+	"\trecurring\x18\a \x01(\bR\trecurring\x12\x18\n" +
+	"\aroutine\x18\b \x01(\bR\aroutine\x12\x1a\n" +
+	"\bdeferred\x18\t \x01(\bR\bdeferred\"\x9b\x01\n" +
 	"\rJournalRecord\x12/\n" +
 	"\x06action\x18\x01 \x01(\v2\x15.warren.job.v1.ActionH\x00R\x06action\x12/\n" +
 	"\x06change\x18\x02 \x01(\v2\x15.warren.job.v1.ChangeH\x00R\x06change\x12 \n" +
@@ -1432,58 +1548,62 @@ func file_warren_job_v1_ledger_proto_rawDescGZIP() []byte {
 	return file_warren_job_v1_ledger_proto_rawDescData
 }
 
-var file_warren_job_v1_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_warren_job_v1_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_warren_job_v1_ledger_proto_goTypes = []any{
 	(*LedgerRecord)(nil),       // 0: warren.job.v1.LedgerRecord
 	(*LedgerBounds)(nil),       // 1: warren.job.v1.LedgerBounds
 	(*LedgerCancellation)(nil), // 2: warren.job.v1.LedgerCancellation
 	(*LedgerJob)(nil),          // 3: warren.job.v1.LedgerJob
-	(*BookRecord)(nil),         // 4: warren.job.v1.BookRecord
-	(*BookOrder)(nil),          // 5: warren.job.v1.BookOrder
-	(*LedgerRun)(nil),          // 6: warren.job.v1.LedgerRun
-	(*LedgerProbation)(nil),    // 7: warren.job.v1.LedgerProbation
-	(*LedgerProcess)(nil),      // 8: warren.job.v1.LedgerProcess
-	(*LedgerFile)(nil),         // 9: warren.job.v1.LedgerFile
-	(*LedgerOutput)(nil),       // 10: warren.job.v1.LedgerOutput
-	(*LedgerNote)(nil),         // 11: warren.job.v1.LedgerNote
-	(*JournalRecord)(nil),      // 12: warren.job.v1.JournalRecord
-	(*Assignment)(nil),         // 13: warren.job.v1.Assignment
-	(*Result)(nil),             // 14: warren.job.v1.Result
-	(*v1.Statement)(nil),       // 15: warren.v1.Statement
-	(State)(0),                 // 16: warren.job.v1.State
-	(*Action)(nil),             // 17: warren.job.v1.Action
-	(*Change)(nil),             // 18: warren.job.v1.Change
+	(*LedgerRepeats)(nil),      // 4: warren.job.v1.LedgerRepeats
+	(*BookRecord)(nil),         // 5: warren.job.v1.BookRecord
+	(*BookOrder)(nil),          // 6: warren.job.v1.BookOrder
+	(*LedgerRun)(nil),          // 7: warren.job.v1.LedgerRun
+	(*LedgerProbation)(nil),    // 8: warren.job.v1.LedgerProbation
+	(*LedgerProcess)(nil),      // 9: warren.job.v1.LedgerProcess
+	(*LedgerFile)(nil),         // 10: warren.job.v1.LedgerFile
+	(*LedgerOutput)(nil),       // 11: warren.job.v1.LedgerOutput
+	(*LedgerNote)(nil),         // 12: warren.job.v1.LedgerNote
+	(*JournalRecord)(nil),      // 13: warren.job.v1.JournalRecord
+	(*Assignment)(nil),         // 14: warren.job.v1.Assignment
+	(*Result)(nil),             // 15: warren.job.v1.Result
+	(*v1.Statement)(nil),       // 16: warren.v1.Statement
+	(State)(0),                 // 17: warren.job.v1.State
+	(*Action)(nil),             // 18: warren.job.v1.Action
+	(*Change)(nil),             // 19: warren.job.v1.Change
 }
 var file_warren_job_v1_ledger_proto_depIdxs = []int32{
 	3,  // 0: warren.job.v1.LedgerRecord.job:type_name -> warren.job.v1.LedgerJob
 	1,  // 1: warren.job.v1.LedgerRecord.bounds:type_name -> warren.job.v1.LedgerBounds
 	2,  // 2: warren.job.v1.LedgerBounds.cancellations:type_name -> warren.job.v1.LedgerCancellation
-	13, // 3: warren.job.v1.LedgerJob.assignment:type_name -> warren.job.v1.Assignment
-	6,  // 4: warren.job.v1.LedgerJob.runs:type_name -> warren.job.v1.LedgerRun
-	14, // 5: warren.job.v1.LedgerJob.checked:type_name -> warren.job.v1.Result
-	15, // 6: warren.job.v1.LedgerJob.ended_by:type_name -> warren.v1.Statement
-	13, // 7: warren.job.v1.BookRecord.assignment:type_name -> warren.job.v1.Assignment
-	5,  // 8: warren.job.v1.BookRecord.orders:type_name -> warren.job.v1.BookOrder
-	16, // 9: warren.job.v1.BookOrder.state:type_name -> warren.job.v1.State
-	14, // 10: warren.job.v1.BookOrder.stop:type_name -> warren.job.v1.Result
-	14, // 11: warren.job.v1.LedgerRun.result:type_name -> warren.job.v1.Result
-	13, // 12: warren.job.v1.LedgerRun.assignment:type_name -> warren.job.v1.Assignment
-	8,  // 13: warren.job.v1.LedgerRun.process:type_name -> warren.job.v1.LedgerProcess
-	14, // 14: warren.job.v1.LedgerRun.stop:type_name -> warren.job.v1.Result
-	10, // 15: warren.job.v1.LedgerRun.stdout:type_name -> warren.job.v1.LedgerOutput
-	10, // 16: warren.job.v1.LedgerRun.stderr:type_name -> warren.job.v1.LedgerOutput
-	11, // 17: warren.job.v1.LedgerRun.note:type_name -> warren.job.v1.LedgerNote
-	8,  // 18: warren.job.v1.LedgerRun.spent:type_name -> warren.job.v1.LedgerProcess
-	7,  // 19: warren.job.v1.LedgerRun.probation:type_name -> warren.job.v1.LedgerProbation
-	14, // 20: warren.job.v1.LedgerProbation.end:type_name -> warren.job.v1.Result
-	9,  // 21: warren.job.v1.LedgerProcess.files:type_name -> warren.job.v1.LedgerFile
-	17, // 22: warren.job.v1.JournalRecord.action:type_name -> warren.job.v1.Action
-	18, // 23: warren.job.v1.JournalRecord.change:type_name -> warren.job.v1.Change
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	14, // 3: warren.job.v1.LedgerJob.assignment:type_name -> warren.job.v1.Assignment
+	7,  // 4: warren.job.v1.LedgerJob.runs:type_name -> warren.job.v1.LedgerRun
+	15, // 5: warren.job.v1.LedgerJob.checked:type_name -> warren.job.v1.Result
+	16, // 6: warren.job.v1.LedgerJob.ended_by:type_name -> warren.v1.Statement
+	4,  // 7: warren.job.v1.LedgerJob.repeats:type_name -> warren.job.v1.LedgerRepeats
+	15, // 8: warren.job.v1.LedgerRepeats.last:type_name -> warren.job.v1.Result
+	12, // 9: warren.job.v1.LedgerRepeats.note:type_name -> warren.job.v1.LedgerNote
+	14, // 10: warren.job.v1.BookRecord.assignment:type_name -> warren.job.v1.Assignment
+	6,  // 11: warren.job.v1.BookRecord.orders:type_name -> warren.job.v1.BookOrder
+	17, // 12: warren.job.v1.BookOrder.state:type_name -> warren.job.v1.State
+	15, // 13: warren.job.v1.BookOrder.stop:type_name -> warren.job.v1.Result
+	15, // 14: warren.job.v1.LedgerRun.result:type_name -> warren.job.v1.Result
+	14, // 15: warren.job.v1.LedgerRun.assignment:type_name -> warren.job.v1.Assignment
+	9,  // 16: warren.job.v1.LedgerRun.process:type_name -> warren.job.v1.LedgerProcess
+	15, // 17: warren.job.v1.LedgerRun.stop:type_name -> warren.job.v1.Result
+	11, // 18: warren.job.v1.LedgerRun.stdout:type_name -> warren.job.v1.LedgerOutput
+	11, // 19: warren.job.v1.LedgerRun.stderr:type_name -> warren.job.v1.LedgerOutput
+	12, // 20: warren.job.v1.LedgerRun.note:type_name -> warren.job.v1.LedgerNote
+	9,  // 21: warren.job.v1.LedgerRun.spent:type_name -> warren.job.v1.LedgerProcess
+	8,  // 22: warren.job.v1.LedgerRun.probation:type_name -> warren.job.v1.LedgerProbation
+	15, // 23: warren.job.v1.LedgerProbation.end:type_name -> warren.job.v1.Result
+	10, // 24: warren.job.v1.LedgerProcess.files:type_name -> warren.job.v1.LedgerFile
+	18, // 25: warren.job.v1.JournalRecord.action:type_name -> warren.job.v1.Action
+	19, // 26: warren.job.v1.JournalRecord.change:type_name -> warren.job.v1.Change
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_warren_job_v1_ledger_proto_init() }
@@ -1493,7 +1613,7 @@ func file_warren_job_v1_ledger_proto_init() {
 	}
 	file_warren_job_v1_device_proto_init()
 	file_warren_job_v1_manifest_proto_init()
-	file_warren_job_v1_ledger_proto_msgTypes[12].OneofWrappers = []any{
+	file_warren_job_v1_ledger_proto_msgTypes[13].OneofWrappers = []any{
 		(*JournalRecord_Action)(nil),
 		(*JournalRecord_Change)(nil),
 		(*JournalRecord_Checkpoint)(nil),
@@ -1504,7 +1624,7 @@ func file_warren_job_v1_ledger_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_job_v1_ledger_proto_rawDesc), len(file_warren_job_v1_ledger_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -38,10 +38,16 @@ const (
 	WitnessServiceRecordsProcedure = "/warren.v1.WitnessService/Records"
 	// WitnessServiceExcerptProcedure is the procedure name of the WitnessService's Excerpt RPC.
 	WitnessServiceExcerptProcedure = "/warren.v1.WitnessService/Excerpt"
+	// WitnessServiceReadableProcedure is the procedure name of the WitnessService's Readable RPC.
+	WitnessServiceReadableProcedure = "/warren.v1.WitnessService/Readable"
+	// WitnessServiceLimitsProcedure is the procedure name of the WitnessService's Limits RPC.
+	WitnessServiceLimitsProcedure = "/warren.v1.WitnessService/Limits"
 	// AuditServiceListProcedure is the procedure name of the AuditService's List RPC.
 	AuditServiceListProcedure = "/warren.v1.AuditService/List"
 	// AuditServiceVerifyProcedure is the procedure name of the AuditService's Verify RPC.
 	AuditServiceVerifyProcedure = "/warren.v1.AuditService/Verify"
+	// AuditServiceExportProcedure is the procedure name of the AuditService's Export RPC.
+	AuditServiceExportProcedure = "/warren.v1.AuditService/Export"
 )
 
 var (
@@ -80,6 +86,20 @@ var (
 			Procedure:  WitnessServiceExcerptProcedure,
 		}
 	})
+	witnessServiceReadableSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_audit_proto.Services().ByName("WitnessService").Methods().ByName("Readable"),
+			Procedure:  WitnessServiceReadableProcedure,
+		}
+	})
+	witnessServiceLimitsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_audit_proto.Services().ByName("WitnessService").Methods().ByName("Limits"),
+			Procedure:  WitnessServiceLimitsProcedure,
+		}
+	})
 )
 
 // WitnessServiceClient is a client for the warren.v1.WitnessService service.
@@ -95,6 +115,11 @@ type WitnessServiceClient interface {
 	Records(context.Context, *v1.RecordsRequest) (*v1.RecordsResponse, error)
 	// Excerpt gives a manager's machine the records of their customers.
 	Excerpt(context.Context, *v1.ExcerptRequest) (*v1.ExcerptResponse, error)
+	// Readable gives a page of all records that can still be read, the retained ones
+	// included. It answers the same machines as Records.
+	Readable(context.Context, *v1.ReadableRequest) (*v1.ReadableResponse, error)
+	// Limits tells those machines which limits the controller is near.
+	Limits(context.Context, *v1.LimitsRequest) (*v1.LimitsResponse, error)
 }
 
 // NewWitnessServiceClient constructs a client for the warren.v1.WitnessService service. Multiple
@@ -116,6 +141,11 @@ type WitnessServiceHandler interface {
 	Records(context.Context, *v1.RecordsRequest) (*v1.RecordsResponse, error)
 	// Excerpt gives a manager's machine the records of their customers.
 	Excerpt(context.Context, *v1.ExcerptRequest) (*v1.ExcerptResponse, error)
+	// Readable gives a page of all records that can still be read, the retained ones
+	// included. It answers the same machines as Records.
+	Readable(context.Context, *v1.ReadableRequest) (*v1.ReadableResponse, error)
+	// Limits tells those machines which limits the controller is near.
+	Limits(context.Context, *v1.LimitsRequest) (*v1.LimitsResponse, error)
 }
 
 // RegisterWitnessServiceHandler registers svc as the warren.v1.WitnessService implementation on
@@ -128,6 +158,8 @@ func RegisterWitnessServiceHandler(server *connect.Server, svc WitnessServiceHan
 		connect.Method{Spec: witnessServiceConsistencySpec(), Handler: adapter.consistency},
 		connect.Method{Spec: witnessServiceRecordsSpec(), Handler: adapter.records},
 		connect.Method{Spec: witnessServiceExcerptSpec(), Handler: adapter.excerpt},
+		connect.Method{Spec: witnessServiceReadableSpec(), Handler: adapter.readable},
+		connect.Method{Spec: witnessServiceLimitsSpec(), Handler: adapter.limits},
 	)
 }
 
@@ -152,6 +184,14 @@ func (UnimplementedWitnessServiceHandler) Records(context.Context, *v1.RecordsRe
 
 func (UnimplementedWitnessServiceHandler) Excerpt(context.Context, *v1.ExcerptRequest) (*v1.ExcerptResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.WitnessService.Excerpt is not implemented")
+}
+
+func (UnimplementedWitnessServiceHandler) Readable(context.Context, *v1.ReadableRequest) (*v1.ReadableResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.WitnessService.Readable is not implemented")
+}
+
+func (UnimplementedWitnessServiceHandler) Limits(context.Context, *v1.LimitsRequest) (*v1.LimitsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.WitnessService.Limits is not implemented")
 }
 
 type witnessServiceClient struct {
@@ -193,6 +233,22 @@ func (c *witnessServiceClient) Records(ctx context.Context, req *v1.RecordsReque
 func (c *witnessServiceClient) Excerpt(ctx context.Context, req *v1.ExcerptRequest) (*v1.ExcerptResponse, error) {
 	var res v1.ExcerptResponse
 	if err := c.client.CallUnary(ctx, witnessServiceExcerptSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *witnessServiceClient) Readable(ctx context.Context, req *v1.ReadableRequest) (*v1.ReadableResponse, error) {
+	var res v1.ReadableResponse
+	if err := c.client.CallUnary(ctx, witnessServiceReadableSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *witnessServiceClient) Limits(ctx context.Context, req *v1.LimitsRequest) (*v1.LimitsResponse, error) {
+	var res v1.LimitsResponse
+	if err := c.client.CallUnary(ctx, witnessServiceLimitsSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -260,6 +316,30 @@ func (h witnessServiceHandler) excerpt(ctx context.Context, _ connect.Spec, stre
 	return stream.Send(res)
 }
 
+func (h witnessServiceHandler) readable(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ReadableRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Readable(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h witnessServiceHandler) limits(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.LimitsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Limits(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
 var (
 	auditServiceListSpec = sync.OnceValue(func() connect.Spec {
 		return connect.Spec{
@@ -275,12 +355,21 @@ var (
 			Procedure:  AuditServiceVerifyProcedure,
 		}
 	})
+	auditServiceExportSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_audit_proto.Services().ByName("AuditService").Methods().ByName("Export"),
+			Procedure:  AuditServiceExportProcedure,
+		}
+	})
 )
 
 // AuditServiceClient is a client for the warren.v1.AuditService service.
 type AuditServiceClient interface {
 	List(context.Context, *v1.ListAuditRequest) (*v1.ListAuditResponse, error)
 	Verify(context.Context, *v1.VerifyAuditRequest) (*v1.VerifyAuditResponse, error)
+	// Export gives admins a page of the log.
+	Export(context.Context, *v1.ExportAuditRequest) (*v1.ExportAuditResponse, error)
 }
 
 // NewAuditServiceClient constructs a client for the warren.v1.AuditService service. Multiple
@@ -293,6 +382,8 @@ func NewAuditServiceClient(client *connect.Client) AuditServiceClient {
 type AuditServiceHandler interface {
 	List(context.Context, *v1.ListAuditRequest) (*v1.ListAuditResponse, error)
 	Verify(context.Context, *v1.VerifyAuditRequest) (*v1.VerifyAuditResponse, error)
+	// Export gives admins a page of the log.
+	Export(context.Context, *v1.ExportAuditRequest) (*v1.ExportAuditResponse, error)
 }
 
 // RegisterAuditServiceHandler registers svc as the warren.v1.AuditService implementation on server.
@@ -301,6 +392,7 @@ func RegisterAuditServiceHandler(server *connect.Server, svc AuditServiceHandler
 	server.Register(
 		connect.Method{Spec: auditServiceListSpec(), Handler: adapter.list},
 		connect.Method{Spec: auditServiceVerifySpec(), Handler: adapter.verify},
+		connect.Method{Spec: auditServiceExportSpec(), Handler: adapter.export},
 	)
 }
 
@@ -313,6 +405,10 @@ func (UnimplementedAuditServiceHandler) List(context.Context, *v1.ListAuditReque
 
 func (UnimplementedAuditServiceHandler) Verify(context.Context, *v1.VerifyAuditRequest) (*v1.VerifyAuditResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.AuditService.Verify is not implemented")
+}
+
+func (UnimplementedAuditServiceHandler) Export(context.Context, *v1.ExportAuditRequest) (*v1.ExportAuditResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.AuditService.Export is not implemented")
 }
 
 type auditServiceClient struct {
@@ -330,6 +426,14 @@ func (c *auditServiceClient) List(ctx context.Context, req *v1.ListAuditRequest)
 func (c *auditServiceClient) Verify(ctx context.Context, req *v1.VerifyAuditRequest) (*v1.VerifyAuditResponse, error) {
 	var res v1.VerifyAuditResponse
 	if err := c.client.CallUnary(ctx, auditServiceVerifySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *auditServiceClient) Export(ctx context.Context, req *v1.ExportAuditRequest) (*v1.ExportAuditResponse, error) {
+	var res v1.ExportAuditResponse
+	if err := c.client.CallUnary(ctx, auditServiceExportSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -355,6 +459,18 @@ func (h auditServiceHandler) verify(ctx context.Context, _ connect.Spec, stream 
 		return err
 	}
 	res, err := h.svc.Verify(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h auditServiceHandler) export(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ExportAuditRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Export(ctx, &req)
 	if err != nil {
 		return err
 	}

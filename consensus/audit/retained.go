@@ -1,0 +1,187 @@
+package audit
+
+import (
+	"bytes"
+	"cmp"
+	"iter"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	warrenv1 "warren/api/warren/v1"
+)
+
+// Controllers have to retain alike, so another rule or bound in this file takes a new format of commands.
+const (
+	// RetainFor is how long a record that is not routine stays readable, at least.
+	RetainFor = 366 * 24 * time.Hour
+	// MaxRetained bounds the retained records, in bytes.
+	MaxRetained = 128 << 20
+	// expireEvery is the number of records after which old ones are looked for again.
+	expireEvery = 1024
+)
+
+// rank says which records go first.
+type rank uint8
+
+const (
+	// routine records are not retained: automatic renewals, and the runs of jobs that are marked as routine.
+	routine rank = iota
+	// selfStarted is a run that its machine has started. Most are repeats that an older version has not marked.
+	selfStarted
+	orderedRun
+	personal
+)
+
+func rankOf(r *warrenv1.AuditRecord) rank {
+	if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_MACHINE_RENEWED && !slices.ContainsFunc(r.GetActors(), isTechnician) {
+		return routine
+	}
+
+	var note warrenv1.Note
+	_ = proto.Unmarshal(r.GetNote().GetPayload(), &note) // the state has verified it, if there is one
+	switch {
+	case note.GetVerb() != runVerb:
+		return personal
+	case isRoutineSession(note.GetSession()):
+		return routine
+	case bytes.Equal(note.GetFrom(), r.GetTarget().GetId()):
+		return selfStarted
+	}
+	return orderedRun
+}
+
+func isTechnician(p *warrenv1.AuditParty) bool {
+	return p.GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_TECHNICIAN
+}
+
+// retainedRecord is one that stays readable after it has left the newest KeepRecords.
+type retainedRecord struct {
+	sequence uint64
+	time     int64 // Unix milliseconds
+	rank     rank
+	raw      []byte
+}
+
+// AppendRetaining is Append, but retains the records that the new one displaces unless they are
+// routine. now is the time of the new record.
+func (l Log) AppendRetaining(record []byte, now time.Time) Log {
+	next := l.Append(record)
+	for sequence := l.First(); sequence < next.First(); sequence++ {
+		var displaced warrenv1.AuditRecord
+		raw := l.Record(sequence)
+		_ = proto.Unmarshal(raw, &displaced) // Encode has written it
+		if rank := rankOf(&displaced); rank != routine {
+			next.retain(&displaced, bytes.Clone(raw), rank) // a copy has no spare capacity
+		}
+		if sequence%expireEvery == 0 {
+			// Two readings of the leader's clock, far apart, have to agree that a record is old.
+			next.expire(min(now.UnixMilli(), displaced.GetTime()))
+		}
+	}
+
+	if room := next.RoomToRetain(); next.retainedBytes > room {
+		next.evict(room / 16 * 15)
+	}
+	return next
+}
+
+// RoomToRetain is how many bytes the retained records may take. Hashes that older members keep the log
+// from dropping count against it, so that retaining does not fill the state of such a mesh.
+func (l Log) RoomToRetain() int {
+	overdue := int(max(0, l.size-l.base-2*KeepHashes)) * hashSize
+	return max(MaxRetained-overdue, MaxRetained/4)
+}
+
+func (l *Log) retain(r *warrenv1.AuditRecord, raw []byte, rank rank) {
+	l.retained = append(l.retained, retainedRecord{sequence: r.GetSequence(), time: r.GetTime(), rank: rank, raw: raw})
+	l.retainedBytes += sizeOf(raw)
+}
+
+// expire drops the oldest retained records, up to the first that is dated within RetainFor before now, in
+// Unix milliseconds. Records that a wrong clock has dated after now stay.
+func (l *Log) expire(now int64) {
+	reachedRecent := false
+	l.dropRetained(func(r retainedRecord) bool {
+		old := now-r.time > RetainFor.Milliseconds()
+		reachedRecent = reachedRecent || !old && r.time <= now
+		return old && !reachedRecent
+	})
+}
+
+// dropRetained asks goes about each record, the oldest first.
+func (l *Log) dropRetained(goes func(retainedRecord) bool) {
+	kept := make([]retainedRecord, 0, len(l.retained)) // earlier views share the old list
+	for _, r := range l.retained {
+		if goes(r) {
+			l.retainedBytes -= sizeOf(r.raw)
+		} else {
+			kept = append(kept, r)
+		}
+	}
+	l.retained = kept
+}
+
+// evict drops retained records down to so many bytes: the lowest rank first, and of that the oldest.
+func (l *Log) evict(room int) {
+	for _, lowest := range []rank{selfStarted, orderedRun, personal} {
+		l.dropRetained(func(r retainedRecord) bool { return r.rank == lowest && l.retainedBytes > room })
+	}
+}
+
+// RetainedOfPeople is how many bytes of RoomToRetain are taken, without the runs that machines have started.
+func (l Log) RetainedOfPeople() (size int) {
+	for _, r := range l.retained {
+		if r.rank > selfStarted {
+			size += sizeOf(r.raw)
+		}
+	}
+	return size
+}
+
+// HalfFull reports whether the newest records take half of their room, so that some will have to be retained.
+func (l Log) HalfFull() bool { return len(l.records) >= KeepRecords/2 || l.held >= KeepBytes/2 }
+
+// Unreadable counts the records whose bytes are gone.
+func (l Log) Unreadable() uint64 { return l.First() - uint64(len(l.retained)) }
+
+func (l Log) searchRetained(sequence uint64) (index int, found bool) {
+	return slices.BinarySearchFunc(l.retained, sequence, func(r retainedRecord, sequence uint64) int {
+		return cmp.Compare(r.sequence, sequence)
+	})
+}
+
+// From yields the sequence and the bytes of each readable record from a sequence on, the oldest first.
+func (l Log) From(sequence uint64) iter.Seq2[uint64, []byte] {
+	return func(yield func(uint64, []byte) bool) {
+		start, _ := l.searchRetained(sequence)
+		for _, r := range l.retained[start:] {
+			if !yield(r.sequence, r.raw) {
+				return
+			}
+		}
+		for n := max(sequence, l.First()); n < l.Size(); n++ {
+			if !yield(n, l.Record(n)) {
+				return
+			}
+		}
+	}
+}
+
+// Before is From for the records before a sequence, the newest first.
+func (l Log) Before(sequence uint64) iter.Seq2[uint64, []byte] {
+	return func(yield func(uint64, []byte) bool) {
+		for n := min(sequence, l.Size()); n > l.First(); n-- {
+			if !yield(n-1, l.Record(n-1)) {
+				return
+			}
+		}
+		end, _ := l.searchRetained(sequence)
+		for _, r := range slices.Backward(l.retained[:end]) {
+			if !yield(r.sequence, r.raw) {
+				return
+			}
+		}
+	}
+}

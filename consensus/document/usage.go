@@ -1,0 +1,54 @@
+package document
+
+import "time"
+
+// Usage is how much of one quota is used.
+type Usage struct {
+	// Kind is one of the kinds that share the quota.
+	Kind string
+	// Author is empty for the quota of all authors together.
+	Author string
+	// Percent is of the bytes or of the number of documents, whichever is higher.
+	Percent int
+}
+
+// Usage lists the quotas that any document counts against, in no order. Deleted documents do not count,
+// nor those that have expired by now, since they are forgotten within Linger.
+func (s Set) Usage(now time.Time) (all []Usage) {
+	type account struct {
+		shared quota
+		author string
+	}
+	type total struct {
+		kind             string
+		limit            quota
+		bytes, documents int
+	}
+	totals := map[account]total{}
+	add := func(h history, author string, limit quota) {
+		a := account{h[0].kind.quota, author}
+		totals[a] = total{h[0].Kind, limit, totals[a].bytes + h.size(), totals[a].documents + 1}
+	}
+
+	for _, h := range s.documents {
+		q := h[0].kind.quota
+		if q == (quota{}) || !h[0].InForce(now) {
+			continue
+		}
+		add(h, "", q)
+		if h[0].byManager {
+			add(h, h[0].Author, quota{bytes: maxPerManager, documents: maxDocumentsPerManager})
+		} else if q.perAuthor < q.bytes {
+			add(h, h[0].Author, quota{bytes: q.perAuthor})
+		}
+	}
+
+	for a, t := range totals {
+		percent := t.bytes / (t.limit.bytes / 100)
+		if t.limit.documents > 0 {
+			percent = max(percent, t.documents*100/t.limit.documents)
+		}
+		all = append(all, Usage{Kind: t.kind, Author: a.author, Percent: percent})
+	}
+	return all
+}

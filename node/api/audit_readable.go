@@ -1,0 +1,70 @@
+package api
+
+import (
+	"context"
+
+	"connectrpc.com/connect/v2"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/audit"
+	"warren/node/fault"
+)
+
+// readBackward shows visit the readable records before a sequence, the newest first, until it returns false.
+func readBackward(ctx context.Context, w Way, before uint64, visit func(r *warrenv1.AuditRecord, raw []byte) (more bool)) error {
+	for before > 0 {
+		page, err := askWithTimeout(ctx, w.Readable, &warrenv1.ReadableRequest{Sequence: before, Backward: true})
+		if connect.CodeOf(err) == connect.CodeUnimplemented { // an older controller retains nothing
+			return nil
+		}
+		if err != nil || len(page.GetRecords()) == 0 {
+			return err
+		}
+
+		for _, raw := range page.GetRecords() {
+			r, err := audit.Decode(raw)
+			if err != nil || r.GetSequence() >= before {
+				return errInvalidPage(w)
+			}
+			if !visit(r, raw) {
+				return nil
+			}
+			before = r.GetSequence()
+		}
+	}
+	return nil
+}
+
+func errInvalidPage(w Way) error {
+	return fault.New(fault.Conflict, "controller %s has sent records that are invalid or out of order", w.Node.Short()).
+		Try("warren audit verify, and warren controllers")
+}
+
+// Export implements AuditService.
+func (s auditService) Export(ctx context.Context, req *warrenv1.ExportAuditRequest) (*warrenv1.ExportAuditResponse, error) {
+	m := memberOf(ctx)
+	if _, err := m.Caller.WhoAdmin(ctx); err != nil {
+		return nil, err
+	}
+
+	out := &warrenv1.ExportAuditResponse{}
+	err := m.Audit.anyway(ctx, func(ctx context.Context, w Way) error {
+		next := req.GetFrom()
+		page, err := askWithTimeout(ctx, w.Readable, &warrenv1.ReadableRequest{Sequence: next})
+		if connect.CodeOf(err) == connect.CodeUnimplemented {
+			name := m.Devices.NameOf(w.Node)
+			return fault.New(fault.Conflict, "controller %s runs an older version of warren", name).Try("warren update %s, or warren audit --limit 0 --json", name)
+		}
+
+		for _, raw := range page.GetRecords() {
+			r, err := audit.Decode(raw)
+			if err != nil || r.GetSequence() < next {
+				return errInvalidPage(w)
+			}
+			next = r.GetSequence() + 1
+			out.Records = append(out.Records, &warrenv1.ExportedRecord{Shown: audit.Shown(r), Canonical: raw})
+		}
+		return err
+	})
+	return out, err
+}
