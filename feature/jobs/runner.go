@@ -10,6 +10,7 @@ import (
 
 	"warren/api/warren/job/v1/jobv1connect"
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/audit"
 	"warren/consensus/auditqueue"
 	"warren/consensus/policy"
 	"warren/fleet"
@@ -55,7 +56,10 @@ func (js *Jobs) serveSelf(ctx context.Context) error {
 // onRun enters a run into the audit log as a session, and keeps the machine awake for
 // it. Checks make no notes, or they would keep a machine awake for good.
 func (js *Jobs) onRun(n runner.Note) {
-	e := auditqueue.Event{Session: n.Session, Technician: n.Author, From: n.From, Verb: job.Verb, OSUser: n.User, Reason: n.Reason, Cause: n.What, Time: n.Time}
+	e := auditqueue.Event{Session: n.Session, Technician: n.Author, From: n.From, Verb: job.Verb, OSUser: n.User, Reason: n.Reason, Cause: n.What, Time: n.Time, Routine: n.Routine}
+	if r := n.Repeats; r != nil {
+		e.Cause = audit.RepeatsCause(r.GetCount(), time.UnixMilli(r.GetSince()), job.Word(r.GetLast().GetState()), n.What)
+	}
 	switch n.Kind {
 	case runner.Opened:
 		e.Kind = warrenv1.NoteKind_NOTE_KIND_OPENED
@@ -68,7 +72,9 @@ func (js *Jobs) onRun(n runner.Note) {
 	case runner.Noted:
 		e.Kind = warrenv1.NoteKind_NOTE_KIND_NOTED
 	}
-	js.activity.Note(e)
+	if !n.Unlogged {
+		js.activity.Note(e)
+	}
 }
 
 // announceScriptReboot runs when the node is told to stop. Unlike an action, a script gives no

@@ -177,23 +177,26 @@ var patchRun = regexp.MustCompile(`^job \w+ \(work \w+\): patch apply\b`)
 // neither reasons nor commands, which may speak of other customers.
 func auditedWork(log audit.Log, since time.Time) map[string][]report.Work {
 	out := map[string][]report.Work{}
-	for n := log.Size(); n > log.First(); n-- {
+	for _, raw := range log.Before(log.Size()) {
 		var r warrenv1.AuditRecord
-		if proto.Unmarshal(log.Record(n-1), &r) != nil || r.GetTime() < since.UnixMilli() {
+		if proto.Unmarshal(raw, &r) != nil || r.GetTime() < since.UnixMilli() {
 			break
-		}
-		if r.GetAct() != warrenv1.AuditAct_AUDIT_ACT_SESSION_OPENED {
-			continue
 		}
 		values := map[string]string{}
 		for _, v := range r.GetAfter() {
 			values[v.GetName()] = v.GetValue()
 		}
+		count, what := 1, values["cause"]
+		if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_SESSION_NOTED && values["verb"] == report.Job {
+			count, what = audit.ParseRepeats(what)
+		} else if r.GetAct() != warrenv1.AuditAct_AUDIT_ACT_SESSION_OPENED {
+			continue
+		}
 		w, node := report.Work{Time: r.GetTime() / 1000, Kind: values["verb"]}, hex.EncodeToString(r.GetTarget().GetId())
-		if w.Kind == report.Job && patchRun.MatchString(values["cause"]) {
+		if w.Kind == report.Job && patchRun.MatchString(what) {
 			w.Kind = report.PatchJob
 		}
-		out[node] = append(out[node], w)
+		out[node] = append(out[node], slices.Repeat([]report.Work{w}, count)...)
 	}
 	return out
 }

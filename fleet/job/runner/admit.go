@@ -272,6 +272,8 @@ func (e *entry) add(j job.Accepted, number uint64, from identity.NodeID) *jobv1.
 		Result: &jobv1.Result{Job: j.ID.String(), Version: j.GetVersion(), Run: number, State: scheduled, Polled: j.Polled},
 		Note:   noteOf(j, from),
 	}
+	run.Note.Recurring = j.Schedule.Recurs()
+	run.Note.Routine = j.GetTerms().GetTrigger() != nil
 	if j.GetDirect() {
 		run.Result.Manifest, run.Result.Summary = e.GetAssignment().GetManifest(), job.Summary(j.Work)
 	}

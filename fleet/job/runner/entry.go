@@ -101,7 +101,7 @@ func (e *entry) has(state jobv1.State) bool {
 
 // past tells whether nothing of the job is left to run, report or show.
 func (e *entry) past() bool {
-	return e.GetAssignment() == nil && len(e.GetBooks()) == 0 && len(e.live) == 0 && e.check.cancel == nil &&
+	return e.GetAssignment() == nil && len(e.GetBooks()) == 0 && len(e.live) == 0 && e.check.cancel == nil && e.GetRepeats().GetCount() == 0 &&
 		!slices.ContainsFunc(e.GetRuns(), func(run *jobv1.LedgerRun) bool { return !over(run) || !run.GetReported() })
 }
 

@@ -44,11 +44,21 @@ type Note struct {
 	// Reason is the author's; What is what ran, or how it ended.
 	User, Reason, What string
 	Time               time.Time
+	// Routine marks a run that a schedule has repeated, or that an alert has started.
+	Routine bool
+	// Unlogged notes only say that the machine is at work, and are not for the audit log.
+	Unlogged bool
+	// Repeats is set if the note stands for several runs.
+	Repeats *jobv1.LedgerRepeats
 }
 
 func (r *Runner) note(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what string) {
+	r.cfg.Note(newNote(kind, run, at, what))
+}
+
+func newNote(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what string) Note {
 	res, n := run.GetResult(), run.GetNote()
-	out := Note{Kind: kind, User: n.GetUser(), Reason: n.GetReason(), What: what, Time: at}
+	out := Note{Kind: kind, User: n.GetUser(), Reason: n.GetReason(), What: what, Time: at, Routine: n.GetRoutine(), Unlogged: n.GetDeferred()}
 	id, _ := hex.DecodeString(res.GetJob())
 	copy(out.Session[:], id)
 	if keyOf(run) != (key{version: 1}) {
@@ -63,7 +73,7 @@ func (r *Runner) note(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what st
 	if len(n.GetAuthor()) == ed25519.PublicKeySize {
 		out.Author = n.GetAuthor()
 	}
-	r.cfg.Note(out)
+	return out
 }
 
 // audit tells the audit log what it lacks of a run.
@@ -138,7 +148,7 @@ func (r *Runner) report() {
 	for _, e := range r.ledger.entries {
 		for _, run := range e.GetRuns() {
 			if !run.GetReported() {
-				r.audit(run)
+				r.auditOrCount(e, run)
 				items = append(items, item{e, proto.CloneOf(&jobv1.LedgerRun{Result: run.GetResult(), Stdout: run.GetStdout(), Stderr: run.GetStderr()})})
 				anyOver = anyOver || over(run)
 			}

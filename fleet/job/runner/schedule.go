@@ -40,6 +40,7 @@ func (r *Runner) advance(ctx context.Context, workers *sync.WaitGroup) (wait tim
 		if recheck {
 			r.revoke(e, p.now)
 		}
+		r.advanceRepeats(e, p)
 		dormant := r.isDormant(e, p.now)
 		if e.trim(p.now, r.hasEnded(e, p.now)) || dormant {
 			p.again(lookAgain)

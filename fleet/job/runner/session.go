@@ -48,6 +48,7 @@ func (b *book) audit(r *Runner, p *pass, quiet bool) {
 	note := func(kind NoteKind, what string) {
 		r.cfg.Note(Note{
 			Kind: kind, Session: s.id, Author: b.job.GetAuthor(), From: b.from, User: b.job.GetUser(), Reason: b.job.GetTerms().GetReason(), What: what, Time: p.now,
+			Routine: b.job.Schedule.Recurs() || b.job.GetTerms().GetTrigger() != nil,
 		})
 	}
 	if s.id == [16]byte{} {
