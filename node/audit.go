@@ -25,7 +25,6 @@ import (
 	"warren/node/client"
 	"warren/node/controller"
 	"warren/node/fault"
-	"warren/node/problem"
 )
 
 const (
@@ -56,6 +55,8 @@ type auditor struct {
 	mu    sync.Mutex
 	lies  map[identity.NodeID]string    // controllers that showed something else than they should
 	doubt map[identity.NodeID]time.Time // whose checkpoints cannot be compared, since when
+	// gapFrom is the time of the last checkpoint that was too old to compare, which was found at gapFound.
+	gapFrom, gapFound time.Time
 
 	storing sync.Mutex // guards what follows, and is held over the disk write
 	kept    string     // the line that is on disk
@@ -117,6 +118,7 @@ func (a *auditor) close() error {
 func (a *auditor) service(caller func(context.Context) (identity.NodeID, error)) api.WitnessService {
 	return api.WitnessService{
 		View: a.member.view, Replica: a.member.replica.Load(), Witness: a.witness, Key: a.member.key, Caller: caller, Rates: a.rates,
+		Problems: a.member.problems,
 	}
 }
 
@@ -431,7 +433,7 @@ func (a *auditor) ask(ctx context.Context, q audit.Question) bool {
 			ways[0], ways[i] = ways[i], ways[0]
 		}
 	}
-	settled := false
+	var settled, dropped bool
 	for _, w := range ways {
 		if !settled && ctx.Err() == nil {
 			one, cancel := context.WithTimeout(ctx, askFor/2)
@@ -445,78 +447,25 @@ func (a *auditor) ask(ctx context.Context, q audit.Question) bool {
 					a.member.gossip.Say(q.Told.Statement)
 				}
 				settled = err == nil || errors.Is(err, audit.ErrContradiction)
+			} else if fault.Of(err).Reason == api.HashesDropped {
+				dropped = true
 			}
 		}
 		w.Close()
 	}
-	return settled
+	return settled || dropped && a.waive(q)
 }
 
-// findOut is what to do about a controller that is at odds with its own log.
-const findOut = problem.AfterRollback + "warren audit verify, and revoke that controller"
-
-// contradicted says of each controller that it vouched for two histories, by the
-// first contradiction: each later change of its log brings more.
-func contradicted(list []audit.Contradiction, name func(identity.NodeID) string) (out []problem.Problem) {
-	said := map[identity.NodeID]bool{}
-	for _, k := range list {
-		if said[k.Told.Node] {
-			continue
-		}
-		said[k.Told.Node] = true
-		who := name(k.Told.Node)
-		out = append(out, problem.Problem{
-			Code: problem.AuditContradicted, Severity: problem.Critical, Target: who, Args: []string{who},
-			Summary: "audit: " + api.Contradicts(k, name), Hint: findOut,
-		})
+// waive does without a proof that no controller can give any more, and remembers the gap for the status.
+func (a *auditor) waive(q audit.Question) bool {
+	if !a.witness.Waive(q, time.Now()) {
+		return false
 	}
-	return out
-}
-
-// problems are what a person should know of the audit log.
-func (a *auditor) problems() []problem.Problem {
-	var out []problem.Problem
-	name := func(id identity.NodeID) string {
-		if d, ok := a.member.view.Now().Log.Device(id); ok {
-			return d.Name
-		}
-		return "node " + id.Short()
+	if line := a.witness.Line(); len(line) > 0 && line[len(line)-1].Size == q.Told.Size { // not the last word of a former controller
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.gapFrom = q.Held.Time
+		a.gapFound = time.Now()
 	}
-	out = append(out, contradicted(a.witness.Contradictions(), name)...)
-	for _, r := range a.witness.Resumed() {
-		if time.Since(r.Time) < resumedFor {
-			who, day := name(r.Node), r.Time.UTC().Format(time.DateOnly)
-			out = append(out, problem.Problem{
-				Code: problem.AuditResumed, Severity: problem.Info, Target: who, Since: r.Time, Args: []string{who, day},
-				Summary: "audit: " + who + " was restored on " + day + ": what was recorded after its backup is lost",
-				Hint:    "warren audit, to see what is there",
-			})
-		}
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for id, why := range a.lies {
-		who := name(id)
-		out = append(out, problem.Problem{
-			Code: problem.AuditRefuted, Severity: problem.Critical, Target: who, Args: []string{who},
-			Summary: "audit: " + who + ": " + why, Hint: findOut,
-		})
-	}
-	for id, since := range a.doubt {
-		if time.Since(since) > doubtAfter {
-			who := name(id)
-			out = append(out, problem.Problem{
-				Code: problem.AuditUnsettled, Severity: problem.Warning, Target: who, Since: since, Args: []string{who},
-				Summary: "audit: the checkpoints of " + who + " could not be checked since " + since.UTC().Format(time.RFC3339),
-				Hint:    "warren audit verify",
-			})
-		}
-	}
-	if n := a.queue.Dropped(); n > 0 {
-		out = append(out, problem.Problem{
-			Code: problem.AuditDropped, Severity: problem.Warning, Target: problem.Here, Args: []string{fmt.Sprint(n)},
-			Summary: fmt.Sprintf("audit: %d session records of this machine were dropped, because no controller accepted them", n),
-		})
-	}
-	return out
+	return true
 }

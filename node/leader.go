@@ -8,6 +8,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
 	"warren/internal/retry"
+	"warren/node/limits"
 	"warren/node/view"
 )
 
@@ -60,7 +61,27 @@ func (r *replica) reconcile(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.cluster.Reconcile(ctx)
+	return errors.Join(r.cluster.Reconcile(ctx), r.tidyAudit(ctx))
+}
+
+// tidyAudit has the audit log retain records before any is displaced, and drop old hashes once every
+// member can do without them. Both end the way back to an older version, and so wait a day after an
+// upgrade, unless the state is filling up.
+func (r *replica) tidyAudit(ctx context.Context) error {
+	now := r.State().Snapshot()
+	mayGoBack := now.Format() < command.RecoverySince && r.cluster.JustUpgraded() && now.Filled() < limits.FillsUp
+	if !now.Audit().HalfFull() || mayGoBack {
+		return nil
+	}
+	if now.Format() < command.RecoverySince {
+		return r.cluster.RaiseFormat(ctx, command.RecoverySince)
+	}
+
+	if !now.Audit().CanShorten() || r.catchUp.Holding() || !r.AllRead(command.RecoverySince) {
+		return nil
+	}
+	_, err := r.cluster.ProposeHere(ctx, &warrenv1.AuditShortened{})
+	return err
 }
 
 // enterRevocations orders those that travelled by gossip while nobody led.

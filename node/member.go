@@ -326,7 +326,7 @@ func (m *member) api() *api.Member {
 	return &api.Member{
 		Self: m.key.ID(), Files: m.files, View: m.view, Plan: m.now, Proposer: m.proposer, Engine: m.engine, Gossip: m.gossip,
 		Caller: h.Caller, Devices: h.Devices, Peers: h.Peers, Documents: h.Documents, Records: h.Records,
-		SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS), Audit: m.auditor.api(),
+		SharedReads: api.NewSharedReads(m.key.ID(), runtime.GOOS), Audit: m.auditor.api(), Retention: m.retention,
 		Controllers: m.controllerStates, Contact: m.follower.contact, Clocks: m.clocks, Backup: m.backup, Problems: m.problems,
 		LogFormat: m.logFormat, AwaitCatchUp: m.awaitCatchUp, ExamineFeatures: m.cfg.Features.Examine, Log: m.log.With("part", "api"),
 	}

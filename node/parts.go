@@ -49,6 +49,7 @@ func (m *member) parts(listeners []net.Listener) ([]host.Part, error) {
 		{Name: "clones", Run: m.watchClones, Problems: m.cloneProblems},
 		{Name: "renewal", Run: m.renew},
 		{Name: "audit", Run: m.auditor.run, Problems: m.auditor.problems},
+		m.limitsPart(),
 		{Name: "memory", Run: func(ctx context.Context) error { return keepSmall(ctx, m.percentAtWork) }},
 		{Name: "local discovery", Run: m.discover, Optional: true},
 		{Name: "public names", Run: func(ctx context.Context) error { return m.public.run(ctx, m.engine.Refresh) }, Optional: true},

@@ -64,10 +64,6 @@ func (r *replica) recheck() {
 	}
 }
 
-// fillsUp is from when on people are told, in percent: at 75 machines are
-// refused, at 87 people (consensus/state).
-const fillsUp = 60
-
 // problems are what a person should know of this controller's copy.
 func (r *replica) problems() []problem.Problem {
 	if r == nil {
@@ -78,12 +74,6 @@ func (r *replica) problems() []problem.Problem {
 		out = append(out, problem.Problem{
 			Code: problem.DiskStopsLog, Severity: problem.Critical, Target: problem.Here,
 			Summary: fmt.Sprintf("this controller cannot vote until its disk can be written to (%v)", err), Hint: "free some space",
-		})
-	}
-	if n := r.State().Snapshot().Filled(); n >= fillsUp {
-		out = append(out, problem.Problem{
-			Code: problem.ControllersFull, Severity: problem.Warning, Args: []string{fmt.Sprint(n)},
-			Summary: fmt.Sprintf("the controllers' storage for this mesh is %d %% full, mostly with the audit log; from 75 %% on they refuse session records and newcomers", n),
 		})
 	}
 	return append(out, fewFiles(platform.OpenFiles(), len(r.member.now().Mesh.Peers))...)
@@ -109,6 +99,7 @@ func (m *member) openReplica() error {
 	layer := newRaftLayer(m)
 	s, err := store.Open(store.Config{
 		Dir: m.cfg.Dir.Raft(), Self: m.key.ID(), Mesh: m.mesh, Transport: layer, Log: m.log, DocumentTime: m.documentTime,
+		Verified: func() *trust.Log { return m.view.Now().Log },
 	})
 	switch {
 	case errors.Is(err, store.ErrInUse), errors.Is(err, store.ErrForeign):

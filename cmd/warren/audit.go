@@ -63,7 +63,7 @@ records belong to the customer that it had at the time.`,
 				return err
 			}
 			if n := r.GetHashesOnly(); n > 0 {
-				defer a.say("note: of the first %s only the hashes are kept, so they were not searched.", count(n, "record"))
+				defer a.say("note: the log no longer keeps %s. Routine records go first, and the others after a year.", count(n, "older record"))
 			}
 			if a.json {
 				out := []recordJSON{}
@@ -83,7 +83,7 @@ records belong to the customer that it had at the time.`,
 	_ = cmd.RegisterFlagCompletionFunc("customer", a.completeCustomer) // the flag is there
 	a.completeFlag(cmd, "person", technicians)
 	a.completeFlag(cmd, "machine", devices)
-	cmd.AddCommand(newAuditVerify(a))
+	cmd.AddCommand(newAuditVerify(a), newAuditExport(a))
 	return cmd
 }
 
@@ -235,6 +235,7 @@ type verifiedJSON struct {
 	Devices     uint32        `json:"devices"`
 	Notes       uint64        `json:"notes"`
 	Findings    []findingJSON `json:"findings"`
+	Outdated    uint32        `json:"outdated_checkpoints"`
 }
 
 func newAuditVerify(a *app) *cobra.Command {
@@ -278,7 +279,7 @@ func verifiedOf(r *warrenv1.VerifyAuditResponse) verifiedJSON {
 	out := verifiedJSON{
 		OK: len(r.GetFindings()) == 0, Controller: r.GetController(), Size: r.GetSize(), Root: fmt.Sprintf("%x", r.GetRoot()),
 		HashesOnly: r.GetHashesOnly(), Checkpoints: r.GetCheckpoints(), Vouchers: nonNil(r.GetVouchers()), Entries: r.GetEntries(),
-		Devices: r.GetDevices(), Notes: r.GetNotes(), Findings: []findingJSON{},
+		Devices: r.GetDevices(), Notes: r.GetNotes(), Findings: []findingJSON{}, Outdated: r.GetOutdatedCheckpoints(),
 	}
 	for _, f := range r.GetFindings() {
 		out.Findings = append(out.Findings, findingJSON{f.GetFirst(), f.GetLast(), f.GetText()})
@@ -292,7 +293,10 @@ func wholeLog(r *warrenv1.VerifyAuditResponse) string {
 		r.GetController(), count(r.GetSize(), "record"), r.GetRoot()[:4], count(uint64(r.GetCheckpoints()), "checkpoint"),
 		strings.Join(r.GetVouchers(), ", "), count(r.GetEntries(), "statement"), count(r.GetNotes(), "session record"), count(uint64(r.GetDevices()), "device"))
 	if n := r.GetHashesOnly(); n > 0 {
-		text += fmt.Sprintf(" Of the first %s it has only the hashes.", count(n, "record"))
+		text += fmt.Sprintf(" Of %s it has only hashes.", count(n, "older record"))
+	}
+	if n := r.GetOutdatedCheckpoints(); n > 0 {
+		text += fmt.Sprintf(" It could not be compared with %s from before its hashes begin.", count(uint64(n), "checkpoint"))
 	}
 	return text
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
@@ -89,7 +90,14 @@ word: nobody can check it from another machine.`,
 func (a *app) offer(ctx context.Context, c *client.Local, offer *warrenv1.GrantRequest) error {
 	name := printable(offer.GetTechnician())
 	a.say("%s has no access yet: no grant in the policy applies to them.", name)
-	if !a.yes && a.interactive() && a.confirm("Let "+name+" open terminals and use screens on every machine, but not as root?") == nil {
+	asks := !a.yes && a.interactive()
+	if asks {
+		dry := proto.CloneOf(offer)
+		dry.DryRun = true
+		preview, _ := c.Policy.Grant(ctx, dry) // the grant itself reports an error
+		a.notes(&warrenv1.ApplyPolicyResponse{Notes: preview.GetNotes()})
+	}
+	if asks && a.confirm("Let "+name+" open terminals and use screens on every machine, but not as root?") == nil {
 		r, err := c.Policy.Grant(ctx, offer)
 		if err != nil {
 			return err

@@ -14,6 +14,7 @@ import (
 	"warren/feature/desk/ticket"
 	"warren/fleet"
 	"warren/fleet/outbox"
+	"warren/internal/retry"
 	"warren/internal/rpc"
 	"warren/node/controller"
 	"warren/node/fault"
@@ -67,8 +68,8 @@ func Feature(register Register, monitoring Monitoring) host.Feature {
 			}
 			notify := func(ctx context.Context) error { return d.keeper.notify(ctx, monitoring) }
 			return []host.Part{
-				{Name: "tickets", On: host.OnController, Run: d.keeper.copyFromOthers, Problems: d.keeper.problems, Optional: true},
-				{Name: "ticket notifications", On: host.OnController, Run: notify, Optional: true},
+				{Name: "tickets", On: host.OnController, Run: d.afterState(d.keeper.copyFromOthers), Problems: d.keeper.problems, Optional: true},
+				{Name: "ticket notifications", On: host.OnController, Run: d.afterState(notify), Optional: true},
 			}, nil
 		},
 		Local: func(l host.Local) []host.Route {
@@ -97,6 +98,22 @@ func Feature(register Register, monitoring Monitoring) host.Feature {
 		Offboarding: host.Offboarding{Stage: host.AfterPolicy, Left: d.left, Export: d.export, Signed: d.assignedTo},
 	}
 }
+
+// afterState delays a part until the controller has read its state, which reading all tickets would slow down.
+// The desk works without that state too, so the wait is bounded.
+func (d *desk) afterState(run func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		replicated := d.host.Controller.State()
+		changed := replicated.Watch()
+		if replicated.Log() == nil && d.host.Machine.Trust().Size() > slowLogBytes {
+			retry.PauseOrWake(ctx, 30*time.Second, changed)
+		}
+		return run(ctx)
+	}
+}
+
+// slowLogBytes is the size of a trust log that takes a controller seconds to read.
+const slowLogBytes = 8 << 20
 
 // controllers is a client of the first controller that answers.
 func (d *desk) controllers() deskv1connect.TicketStoreServiceClient {

@@ -22,8 +22,7 @@ import (
 func work(log audit.Log, id string, r reader) (out []*deskv1.TicketEvent) {
 	upper, lower := []byte(id), []byte(strings.ToLower(id))
 	machines := map[string][]string{} // by event
-	for i := log.First(); i < log.Size(); i++ {
-		raw := log.Record(i)
+	for _, raw := range log.From(0) {
 		if !bytes.Contains(raw, upper) && !bytes.Contains(raw, lower) {
 			continue
 		}

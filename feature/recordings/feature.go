@@ -38,7 +38,7 @@ func (r *Recordings) Feature() host.Feature {
 		},
 		Parts: func() ([]host.Part, error) {
 			return []host.Part{
-				{Name: "recordings", On: host.OnController, Run: r.keeper.run, Optional: true},
+				{Name: "recordings", On: host.OnController, Run: r.keeper.run, Problems: r.keeper.problems, Optional: true},
 				{Name: "keys of recordings", Run: r.keys.run, Apply: r.keys.apply},
 			}, nil
 		},

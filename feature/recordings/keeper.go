@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -13,6 +14,7 @@ import (
 	"warren/internal/retry"
 	"warren/node/fault"
 	"warren/node/host"
+	"warren/node/problem"
 )
 
 // tidyEvery is how often a controller reads the audit log and deletes what is too old, while nobody asks.
@@ -26,6 +28,9 @@ type keeper struct {
 	store *store.Store // nil until it is first needed
 	// documents is the Sequence of the documents when their erasures were last applied to the store.
 	documents uint64
+
+	// used and limit are the bytes of the store, as of the last round of run.
+	used, limit atomic.Int64
 }
 
 // open returns the store, without the recordings that are erased by now.
@@ -80,8 +85,19 @@ func (k *keeper) run(ctx context.Context) error {
 		if _, err := k.openWithNotes(); err != nil {
 			return err
 		}
+		used, limit := s.Usage()
+		k.used.Store(used)
+		k.limit.Store(limit)
 	}
 	return nil
+}
+
+func (k *keeper) problems() []problem.Problem {
+	room := problem.Limit{
+		Word: "recordings", Of: "the recordings", Whose: k.host.Machine.Name(), Then: "the oldest go before their time",
+		Hint: "free space on that controller, record fewer sessions, or keep some with warren sessions export",
+	}
+	return room.Check(k.used.Load(), k.limit.Load())
 }
 
 func (k *keeper) receive(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) {

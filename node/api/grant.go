@@ -52,6 +52,8 @@ func (s policyService) Grant(ctx context.Context, req *warrenv1.GrantRequest) (*
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "the policy in force takes no more: %w", err).Try("warren policy show")
 	}
+	text, ended := m.withoutEndedGrants(shown, text) // before Apply, which refuses too many grants
+	out.Notes = append(out.Notes, ended...)
 	applied, err := s.Apply(ctx, &warrenv1.ApplyPolicyRequest{Policy: text, IfRevision: revision, DryRun: req.GetDryRun()})
 	if err != nil {
 		return nil, err

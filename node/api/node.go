@@ -7,6 +7,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
+	"warren/internal/steady"
 	"warren/mesh/engine"
 	"warren/mesh/identity"
 	"warren/node/caller"
@@ -64,6 +65,8 @@ type Member struct {
 	// Problems are what the parts of the node find wrong just now.
 	Problems func() []problem.Problem
 	Log      *slog.Logger
+	// Retention is the clock by which ended grants are removed. Without it they stay.
+	Retention *steady.Clock
 }
 
 // Gossip is how this machine tells its peers.

@@ -86,6 +86,8 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 		out.Notes = append(out.Notes, w.String())
 	}
 	out.Notes = append(out.Notes, shown.newlyAssignable(p, text)...)
+	text, ended := m.withoutEndedGrants(shown, text)
+	out.Notes = append(out.Notes, ended...)
 	if want := req.GetIfRevision(); want != 0 && want != revision {
 		return nil, fault.New(fault.Conflict, "the policy is now at revision %d, not %d", revision, want).Try("warren policy show")
 	}

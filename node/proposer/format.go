@@ -16,6 +16,9 @@ import (
 // upgrade by hand can be undone. Waiting for the need alone would require all controllers to be up then.
 const raiseAfter = 24 * time.Hour
 
+// JustUpgraded tells that the format is not to be raised yet without need.
+func (c *Cluster) JustUpgraded() bool { return time.Since(c.Upgraded) <= raiseAfter }
+
 // ProposeHere is Propose on the leader. It raises the format if the command needs that.
 func (c *Cluster) ProposeHere(ctx context.Context, body proto.Message) (uint64, error) {
 	for {
@@ -29,7 +32,7 @@ func (c *Cluster) ProposeHere(ctx context.Context, body proto.Message) (uint64, 
 		if inForce >= wanted {
 			wanted = command.Newest
 		}
-		if err := c.raiseFormat(ctx, wanted); err != nil {
+		if err := c.RaiseFormat(ctx, wanted); err != nil {
 			return 0, err
 		}
 		if c.Store.State().Snapshot().Format() == inForce {
@@ -46,9 +49,9 @@ func (c *Cluster) acceptedFormat() uint32 {
 	return command.Newest
 }
 
-// raiseFormat brings the newest format up to wanted into force that every controller
+// RaiseFormat brings the newest format up to wanted into force that every controller
 // with a copy of the log knows. While one does not answer, nothing is raised.
-func (c *Cluster) raiseFormat(ctx context.Context, wanted uint32) error {
+func (c *Cluster) RaiseFormat(ctx context.Context, wanted uint32) error {
 	inForce := c.Store.State().Snapshot().Format()
 	if inForce >= wanted {
 		return nil

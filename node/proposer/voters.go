@@ -213,8 +213,8 @@ func (c *Cluster) Reconcile(ctx context.Context) error {
 		}
 		errs = append(errs, c.Store.AddReplica(ctx, id))
 	}
-	if time.Since(c.Upgraded) > raiseAfter {
-		errs = append(errs, c.raiseFormat(ctx, command.NewestWritten))
+	if !c.JustUpgraded() {
+		errs = append(errs, c.RaiseFormat(ctx, command.NewestWritten))
 	}
 	return errors.Join(errs...)
 }

@@ -16,6 +16,7 @@ import (
 	"warren/fleet/catalog"
 	"warren/internal/disk"
 	"warren/node/platform"
+	"warren/node/problem"
 )
 
 // encryptionOverhead is more than age adds to the largest backup, in bytes.
@@ -112,4 +113,21 @@ func restoreFiles(dir string, files map[string][]byte) error {
 		}
 	}
 	return nil
+}
+
+// NearBackupLimit warns before a backup of this controller has to leave tickets out.
+func NearBackupLimit(dir platform.Dir, stateBytes int) []problem.Problem {
+	size := int64(stateBytes)
+	entries, _ := os.ReadDir(dir.Tickets()) // the folder may not exist
+	for _, entry := range entries {
+		if info, err := entry.Info(); err == nil {
+			size += info.Size()
+		}
+	}
+
+	limit := problem.Limit{
+		Word: "backup", Of: "a controller's backup", Then: "it leaves tickets out",
+		Hint: "copy fleet/tickets from the controller's state folder along with each backup",
+	}
+	return limit.Check(size, archive.MaxSize)
 }

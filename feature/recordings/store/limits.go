@@ -100,15 +100,29 @@ func (s *Store) makeRoom() error {
 				node, largest = id, d
 			}
 		}
-		free, _ := disk.Space(s.cfg.Dir)
-		limit := min(cmp.Or(s.cfg.MaxBytes, defaultMaxBytes), max(free, leastBytes))
-		if total <= limit {
+		if total <= s.limit() {
 			return nil
 		}
 		if err := s.shrink(node, largest); err != nil {
 			return err
 		}
 	}
+}
+
+// limit is how many bytes the recordings may take now.
+func (s *Store) limit() int64 {
+	free, _ := disk.Space(s.cfg.Dir)
+	return min(cmp.Or(s.cfg.MaxBytes, defaultMaxBytes), max(free, leastBytes))
+}
+
+// Usage returns how many bytes the recordings take, and how many they may.
+func (s *Store) Usage() (used, limit int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range s.devices {
+		used += d.weight
+	}
+	return used, s.limit()
 }
 
 // shrink deletes the chunks of a device's oldest recording. It deletes the oldest entry instead

@@ -16,10 +16,8 @@ import (
 func (s *Store) ReadAudit(log audit.Log, now time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// The log is shorter than before while a controller reads it anew, and after a restore.
-	s.auditSize = max(log.First(), min(s.auditSize, log.Size()))
-	for ; s.auditSize < log.Size(); s.auditSize++ {
-		raw := log.Record(s.auditSize)
+	for sequence, raw := range log.From(s.auditSize) {
+		s.auditSize = sequence
 		if !bytes.Contains(raw, []byte(recording.MarkWord)) {
 			continue
 		}
@@ -31,6 +29,8 @@ func (s *Store) ReadAudit(log audit.Log, now time.Time) error {
 			return err
 		}
 	}
+	// The log is shorter than before while a controller reads it anew, and after a restore.
+	s.auditSize = log.Size()
 	return s.makeRoom()
 }
 

@@ -20,6 +20,7 @@ export const de: Words = {
 		applyTitle: "Diese Richtlinie signieren und anwenden?",
 		applyWhat: (allow, deny, devices) =>
 			`${allow === 1 ? "1 Recht kommt" : `${allow} Rechte kommen`} hinzu, ${deny === 1 ? "1 fällt" : `${deny} fallen`} weg. Im Mesh ${devices === 1 ? "ist 1 Rechner" : `sind ${devices} Rechner`}.`,
+		endedGrants: (n) => `Dabei ${n === 1 ? "entfällt auch eine abgelaufene Regel" : `entfallen auch ${n} abgelaufene Regeln`}`,
 		ownTitle: "Sie verlieren selbst Zugriff",
 		own: "Was wegfällt, steht unter „Nicht mehr erlaubt“. Als Admin können Sie die Richtlinie auch danach noch ändern.",
 		applied: (revision) => `Revision ${revision} gilt`,

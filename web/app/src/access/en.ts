@@ -20,6 +20,7 @@ export const en = {
 		applyTitle: "Sign and apply this policy?",
 		applyWhat: (allow: number, deny: number, devices: number) =>
 			`It adds ${allow} permission${s(allow)} and removes ${deny}, in a mesh of ${devices} machine${s(devices)}.`,
+		endedGrants: (n: number) => `This also removes ${n === 1 ? "a grant that has" : `${n} grants that have`} ended`,
 		ownTitle: "You lose access yourself",
 		own: "What you lose is listed under “No longer allowed”. As an admin you can still change the policy afterwards.",
 		applied: (revision: number) => `Revision ${revision} is in force`,

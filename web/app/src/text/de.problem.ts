@@ -3,6 +3,28 @@ import { moment } from "./moment";
 
 const goOn = "Verbindungen, Terminals und Desktops funktionieren weiter, aber ändern lässt sich nichts.";
 
+/** What each limit is on, and what makes room if that is not simply to remove some. */
+const limits: Record<string, [string, string?] | undefined> = {
+	audit: ["ältere Protokolleinträge", "Manche entfallen dann vor Ablauf eines Jahres. Führen Sie jeden Monat warren audit export aus."],
+	register: ["das Register", "Löschen Sie Zeilen endgültig, die Sie nicht mehr brauchen."],
+	policy: ["die Richtlinie", "Fassen Sie Regeln mit Gruppen und Tags zusammen. Abgelaufene Regeln entfallen bei der nächsten Änderung."],
+	addresses: ["IPv4-Adressen", "Sperren Sie ausgemusterte Geräte, damit neue beitreten können."],
+	sites: ["Standorte", "Entfernen Sie die Routen und Hosts geschlossener Standorte."],
+	mandates: ["Freigaben und Änderungen", "Ein Admin muss diese Person erneut für ihren Kunden benennen."],
+	jobs: ["gespeicherte Aufträge", "Brechen Sie Aufträge ab, die Sie nicht mehr brauchen. Ein Auftrag entfällt 30 Tage nach seinem Ende."],
+	scripts: ["Skripte"],
+	secrets: ["Geheimnisse"],
+	sources: ["Quellen"],
+	profiles: ["SNMP-Profile"],
+	plans: ["Sicherungspläne und Speicher"],
+	settings: ["Stummschaltungen, gespeicherte Suchen und Berichtspläne"],
+	receivers: ["Alarm-Einstellungen"],
+	customers: ["Kunden und Techniker", "Legen Sie für neue Kunden ein zweites Netz an."],
+	backup: ["die Sicherung eines Controllers", "Sie lässt dann Tickets aus. Kopieren Sie zu jeder Sicherung fleet/tickets aus dem Datenordner des Controllers."],
+	notes: ["nicht gesendete Einträge zu Sitzungen", "Die ältesten gehen dann verloren. Verbinden Sie das Gerät mit einem Controller."],
+	recordings: ["Aufzeichnungen", "Die ältesten entfallen dann vorzeitig. Schaffen Sie Platz auf diesem Controller, oder exportieren Sie, was Sie brauchen."],
+};
+
 export const problems: Problems = {
 	"no-controller": (n) => [n === "1" ? "Der einzige Controller antwortet nicht" : `Keiner der ${n} Controller antwortet`, `${goOn} Prüfen Sie, ob sie laufen und mit dem Netzwerk verbunden sind.`],
 	"no-controller-left": ["Dieses Mesh hat keinen Controller mehr", "Verbindungen, Terminals und Desktops funktionieren weiter, aber ändern lässt sich nie wieder etwas. Erstellen Sie ein neues Mesh, und laden Sie die Geräte dorthin ein."],
@@ -11,7 +33,8 @@ export const problems: Problems = {
 	"one-controller": ["Fügen Sie einen zweiten und dritten Controller hinzu", "Bei dreien darf einer ausfallen. Solange der einzige ausgefallen ist, lässt sich nichts ändern."],
 	"one-voter": ["Geben Sie einem weiteren Controller das Stimmrecht", "Nur einer ist stimmberechtigt. Solange er ausgefallen ist, lässt sich nichts ändern."],
 	"two-voters": ["Bei zwei stimmberechtigten Controllern darf keiner ausfallen", "Fügen Sie einen dritten hinzu."],
-	"controllers-full": (percent) => [`Der Speicher der Controller ist zu ${percent} % voll`, "Das meiste belegt das Protokoll. Ab 75 % werden neue Geräte und Einträge zu Sitzungen abgelehnt."],
+	"controllers-full": (percent, outdated) => [`Der Speicher der Controller ist zu ${percent} % voll`, `Ab 75 % werden neue Geräte und Einträge zu Sitzungen abgelehnt. ${outdated ? `Aktualisieren oder sperren Sie ${outdated}, damit das Protokoll kleiner werden kann.` : "Löschen Sie Zeilen des Registers und Skripte, die Sie nicht mehr brauchen."}`],
+	"near-limit": (word, percent, whose) => [`${whose ? `${whose}: ` : ""}Die Obergrenze für ${limits[word]?.[0] ?? word} ist zu ${percent} % erreicht`, limits[word]?.[1] ?? "An der Obergrenze werden neue abgelehnt. Entfernen Sie, was Sie nicht mehr brauchen."],
 	"few-open-files": (limit, needed) => [`Dieser Controller darf nur ${limit} Dateien und Verbindungen öffnen`, `Seine Geräte können ${needed} brauchen. Erhöhen Sie das harte Limit (LimitNOFILE in systemd) und starten Sie warren neu.`],
 
 	"device-offline": (name) => [`${name} ist offline`, "Prüfen Sie, ob das Gerät eingeschaltet und mit dem Netzwerk verbunden ist."],
@@ -93,6 +116,7 @@ export const problems: Problems = {
 	"audit-contradicted": (name) => [`Controller ${name} widerspricht dem Protokoll`, "Wurde der Controller zurückgesetzt, führen Sie dort warren controllers recover aus. Prüfen Sie sonst das Protokoll, und sperren Sie ihn."],
 	"audit-refuted": (name) => [`Controller ${name} konnte nicht beweisen, dass sein Protokoll unversehrt ist`, "Prüfen Sie das Protokoll, und sperren Sie diesen Controller."],
 	"audit-unsettled": (name) => [`Das Protokoll von Controller ${name} konnte noch nicht verglichen werden`, "Der Vergleich wird wiederholt, wenn die Controller online sind."],
+	"audit-gap": (day) => [`Dieses Gerät konnte die Protokolleinträge seit ${day} nicht prüfen`, "Nach langer Abwesenheit ist das normal. War es durchgehend online, lassen Sie einen Admin das Protokoll prüfen."],
 	"audit-dropped": (n) => [n === "1" ? "1 Eintrag zu Sitzungen auf diesem Gerät ist verloren" : `${n} Einträge zu Sitzungen auf diesem Gerät sind verloren`, "Kein Controller hat sie rechtzeitig angenommen."],
 	"catching-up": ["Dieser Controller fragt die Geräte nach verlorenen Änderungen", "Seine Listen können eine Minute lang veraltet sein."],
 	"catch-up-blocked": ["Dieser Controller lehnt Änderungen ab, weil er Verlorenes nicht zurückholen kann", "Ursache und Abhilfe zeigt dort warren status."],

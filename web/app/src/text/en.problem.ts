@@ -6,6 +6,28 @@ type Sentence = Told | ((...args: string[]) => Told);
 
 const goOn = "Connections, terminals and desktops still work, but nothing can be changed.";
 
+/** What each limit is on, and what makes room if that is not simply to remove some. */
+const limits: Record<string, [string, string?] | undefined> = {
+	audit: ["older audit records", "Some will go before they are a year old. Run warren audit export every month."],
+	register: ["the register", "Erase rows that you no longer need."],
+	policy: ["the policy", "Merge grants with groups and tags. Grants that have ended go with the next change."],
+	addresses: ["IPv4 addresses", "Revoke machines that are gone, so that new ones can join."],
+	sites: ["sites", "Remove the routes and hosts of sites that have closed."],
+	mandates: ["a manager's approvals and changes", "An admin has to name this manager again."],
+	jobs: ["stored jobs", "Cancel jobs that you no longer need. A job is forgotten 30 days after its end."],
+	scripts: ["scripts"],
+	secrets: ["secrets"],
+	sources: ["sources"],
+	profiles: ["SNMP profiles"],
+	plans: ["backup plans and stores"],
+	settings: ["silences, saved searches and report schedules"],
+	receivers: ["the settings of alerts"],
+	customers: ["customers and technicians", "Create a second mesh for new customers."],
+	backup: ["a controller's backup", "It will leave tickets out. Copy fleet/tickets from the controller's state folder along with each backup."],
+	notes: ["unsent session records", "The oldest will be dropped. Let that machine reach a controller."],
+	recordings: ["recordings", "The oldest will go before their time. Free space on that controller, or export those that you need."],
+};
+
 /** What is wrong with a node or its mesh, by its code: the list of node/problem. */
 export const problems = {
 	"no-controller": (n) => [n === "1" ? "The only controller is not responding" : `None of the ${n} controllers is responding`, `${goOn} Check that they are running and connected to the network.`],
@@ -15,7 +37,8 @@ export const problems = {
 	"one-controller": ["Add a second and a third controller", "With three, one can fail without consequences. While the only one is down, nothing can be changed."],
 	"one-voter": ["Make another controller a voter", "Only one is a voter now, and while it is down, nothing can be changed."],
 	"two-voters": ["With two voters, no controller may fail", "Add a third controller."],
-	"controllers-full": (percent) => [`The controllers' storage is ${percent} % full`, "Most of it is the audit log. At 75 %, new machines and session records are refused."],
+	"controllers-full": (percent, outdated) => [`The controllers' storage is ${percent} % full`, `At 75 %, new machines and session records are refused. ${outdated ? `Upgrade or revoke ${outdated}, so that the audit log can shrink.` : "Erase rows of the register and scripts that you no longer need."}`],
+	"near-limit": (word, percent, whose) => [`${whose ? `${whose}: ` : ""}${percent} % of the limit on ${limits[word]?.[0] ?? word} is used`, limits[word]?.[1] ?? "At the limit, new ones are refused. Remove those that you no longer need."],
 	"few-open-files": (limit, needed) => [`This controller may open only ${limit} files and connections`, `Its machines can need ${needed}. Raise the hard limit (LimitNOFILE in systemd), then restart warren.`],
 
 	"device-offline": (name) => [`${name} is offline`, "Check that it is switched on and connected to the network."],
@@ -97,6 +120,7 @@ export const problems = {
 	"audit-contradicted": (name) => [`Controller ${name} contradicts the audit log`, "If the controller was rolled back, run warren controllers recover on it. Otherwise verify the log, and revoke it."],
 	"audit-refuted": (name) => [`Controller ${name} could not prove that its audit log is intact`, "Verify the log, and revoke that controller."],
 	"audit-unsettled": (name) => [`The audit log of controller ${name} could not be compared yet`, "This is repeated when the controllers are online."],
+	"audit-gap": (day) => [`This machine could not check what the audit log has gained since ${day}`, "That is normal after a long absence. If it was online all the time, have an admin verify the log."],
 	"audit-dropped": (n) => [`${n} session record${s(Number(n))} of this machine ${n === "1" ? "is" : "are"} lost`, "No controller accepted them in time."],
 	"catching-up": ["This controller is asking its members for lost changes", "Its lists may be outdated for a minute."],
 	"catch-up-blocked": ["This controller refuses changes, because it cannot take back what it has lost", "Run warren status on it to see the cause and the remedy."],

@@ -10,6 +10,7 @@ import { Meaning } from "../access/Meaning";
 import { useMatrix } from "../access/queries";
 import { useText } from "../access/text";
 import { Dialog } from "./Dialog";
+import { EndedGrants } from "./EndedGrants";
 import { Await, Button, Fault, Note, TextField } from "./parts";
 import { Select } from "./Select";
 import { say } from "./toast";
@@ -22,6 +23,7 @@ interface Previewed {
 	policy: Uint8Array;
 	revision: bigint;
 	compared: CompareResponse;
+	notes: string[];
 }
 
 /** Sets who may work at a customer, or with "" on all machines. With only, it shows one technician. */
@@ -44,8 +46,8 @@ export function CustomerAccess({ customer, only, close }: { customer: string; on
 			registerUntil: c.register === 0 ? 0n : c.registerUntil,
 		}));
 		const { policy, revision } = await api.meaning.matrix({ changes });
-		await api.policy.apply({ policy, ifRevision: revision, dryRun: true }); // the policy's tests
-		setPreviewed({ policy, revision, compared: await api.meaning.compare({ policy }) });
+		const { notes } = await api.policy.apply({ policy, ifRevision: revision, dryRun: true }); // also runs the policy's tests
+		setPreviewed({ policy, revision, notes, compared: await api.meaning.compare({ policy }) });
 	};
 	const apply = async ({ policy, revision }: Previewed): Promise<void> => {
 		try {
@@ -87,6 +89,7 @@ export function CustomerAccess({ customer, only, close }: { customer: string; on
 						</Note>
 					)}
 					<Meaning compared={previewed.compared} />
+					<EndedGrants notes={previewed.notes} />
 				</>
 			) : (
 				<Await query={matrix}>

@@ -12,6 +12,7 @@ import { changedLines, lineOf, takesOwn } from "../../lib/policytext";
 import { href, useRoute } from "../../lib/router";
 import { useStore } from "../../lib/store";
 import { Confirm } from "../../ui/Dialog";
+import { EndedGrants } from "../../ui/EndedGrants";
 import { List } from "../../ui/List";
 import { Await, Badge, Button, Card, Fault, Name, Note, PageHead, Time } from "../../ui/parts";
 import { say } from "../../ui/toast";
@@ -227,6 +228,7 @@ function Page({ policy }: { policy: GetPolicyResponse }): ReactElement {
 						</Note>
 					)}
 					<Meaning compared={applying} />
+					{result && "notes" in result && <EndedGrants notes={result.notes} />}
 				</Confirm>
 			)}
 			{discarding && (

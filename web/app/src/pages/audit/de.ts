@@ -25,7 +25,7 @@ export const de: Words = {
 		allPeople: "Alle Personen",
 		machine: "Rechner",
 		allMachines: "Alle Rechner",
-		hashesOnly: (n) => `Von den ersten ${n} Einträgen sind nur die Hashes erhalten, sie wurden daher nicht durchsucht.`,
+		hashesOnly: (n) => `Ältere Einträge, die das Protokoll nicht mehr enthält: ${n}. Routine-Einträge entfallen zuerst, die übrigen nach einem Jahr.`,
 		allActs: "Alle Ereignisse",
 		missing: (n) => `${n === 1 ? "1 früherer Eintrag" : `${n} frühere Einträge`} dieses Geräts ${n === 1 ? "ist" : "sind"} nie angekommen.`,
 	},

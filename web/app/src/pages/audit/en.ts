@@ -25,7 +25,7 @@ export const en = {
 		allPeople: "All people",
 		machine: "Machine",
 		allMachines: "All machines",
-		hashesOnly: (n: number) => `Of the first ${n} records only the hashes are kept, so they were not searched.`,
+		hashesOnly: (n: number) => `Older records that the log no longer keeps: ${n}. Routine records go first, and the others after a year.`,
 		allActs: "All events",
 		missing: (n: number) => `${n} earlier record${s(n)} from this machine never arrived.`,
 	},

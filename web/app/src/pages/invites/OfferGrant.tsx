@@ -1,9 +1,11 @@
+import { useQuery } from "@tanstack/react-query";
 import { type ReactElement, useState } from "react";
 import { api } from "../../api/clients";
 import { cache, useDevices } from "../../api/queries";
 import type { GrantRequest } from "../../gen/local_pb";
 import { useAct } from "../../lib/act";
 import { Dialog } from "../../ui/Dialog";
+import { EndedGrants } from "../../ui/EndedGrants";
 import { Button, Fault } from "../../ui/parts";
 import { say } from "../../ui/toast";
 import { useText } from "./text";
@@ -21,6 +23,7 @@ export function OfferGrant({ offer, close }: { offer: GrantRequest; close: () =>
 	const [one, setOne] = useState("");
 	const [verbs, setVerbs] = useState<ReadonlySet<string>>(new Set(offer.verbs));
 	const { busy, error, run } = useAct();
+	const preview = useQuery({ queryKey: ["offer", offer.technician], queryFn: () => api.policy.grant({ ...offer, dryRun: true }) });
 	const dst = { all: "*", tag: `tag:${tag || tags[0] || ""}`, one: one || names[0] || "" }[where];
 	const give = async (): Promise<void> => {
 		await api.policy.grant({ technician: offer.technician, dst: [dst], verbs: offer.verbs.filter((v) => verbs.has(v)), users: offer.users });
@@ -86,6 +89,7 @@ export function OfferGrant({ offer, close }: { offer: GrantRequest; close: () =>
 					))}
 				</div>
 			</fieldset>
+			<EndedGrants notes={preview.data?.notes ?? []} />
 			{error !== null && <Fault error={error} />}
 		</Dialog>
 	);

@@ -30,7 +30,7 @@ export interface Finding {
 
 /** What only an admin can put right: others are told whom to ask. */
 const forAdmins = new Set([
-	"one-controller", "one-voter", "two-voters", "controllers-full", "few-open-files", "same-key", "log-differs", "history-differs",
+	"one-controller", "one-voter", "two-voters", "controllers-full", "near-limit", "few-open-files", "same-key", "log-differs", "history-differs",
 	"admin-on-controller", "one-admin", "audit-contradicted", "audit-refuted", "audit-unsettled",
 ]);
 

@@ -1,0 +1,94 @@
+package node
+
+import (
+	"fmt"
+	"time"
+
+	"warren/consensus/audit"
+	"warren/consensus/auditqueue"
+	"warren/mesh/identity"
+	"warren/node/api"
+	"warren/node/problem"
+)
+
+// findOut is what to do about a controller that is at odds with its own log.
+const findOut = problem.AfterRollback + "warren audit verify, and revoke that controller"
+
+// contradicted says of each controller that it vouched for two histories, by the
+// first contradiction: each later change of its log brings more.
+func contradicted(list []audit.Contradiction, name func(identity.NodeID) string) (out []problem.Problem) {
+	said := map[identity.NodeID]bool{}
+	for _, k := range list {
+		if said[k.Told.Node] {
+			continue
+		}
+		said[k.Told.Node] = true
+		who := name(k.Told.Node)
+		out = append(out, problem.Problem{
+			Code: problem.AuditContradicted, Severity: problem.Critical, Target: who, Args: []string{who},
+			Summary: "audit: " + api.Contradicts(k, name), Hint: findOut,
+		})
+	}
+	return out
+}
+
+// problems are what a person should know of the audit log.
+func (a *auditor) problems() []problem.Problem {
+	var out []problem.Problem
+	name := func(id identity.NodeID) string {
+		if d, ok := a.member.view.Now().Log.Device(id); ok {
+			return d.Name
+		}
+		return "node " + id.Short()
+	}
+	out = append(out, contradicted(a.witness.Contradictions(), name)...)
+	for _, r := range a.witness.Resumed() {
+		if time.Since(r.Time) < resumedFor {
+			who, day := name(r.Node), r.Time.UTC().Format(time.DateOnly)
+			out = append(out, problem.Problem{
+				Code: problem.AuditResumed, Severity: problem.Info, Target: who, Since: r.Time, Args: []string{who, day},
+				Summary: "audit: " + who + " was restored on " + day + ": what was recorded after its backup is lost",
+				Hint:    "warren audit, to see what is there",
+			})
+		}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for id, why := range a.lies {
+		who := name(id)
+		out = append(out, problem.Problem{
+			Code: problem.AuditRefuted, Severity: problem.Critical, Target: who, Args: []string{who},
+			Summary: "audit: " + who + ": " + why, Hint: findOut,
+		})
+	}
+	for id, since := range a.doubt {
+		if time.Since(since) > doubtAfter {
+			who := name(id)
+			out = append(out, problem.Problem{
+				Code: problem.AuditUnsettled, Severity: problem.Warning, Target: who, Since: since, Args: []string{who},
+				Summary: "audit: the checkpoints of " + who + " could not be checked since " + since.UTC().Format(time.RFC3339),
+				Hint:    "warren audit verify",
+			})
+		}
+	}
+	if time.Since(a.gapFound) < resumedFor {
+		day := a.gapFrom.UTC().Format(time.DateOnly)
+		out = append(out, problem.Problem{
+			Code: problem.AuditGap, Severity: problem.Info, Target: problem.Here, Args: []string{day},
+			Summary: "audit: the log has grown too much since " + day + " for this machine to check that part of it, which is normal after a long absence",
+			Hint:    "warren audit verify on an admin's machine, if this one was online all the time",
+		})
+	}
+	unsent := problem.Limit{
+		Word: "notes", Of: "the unsent session records", Whose: name(a.member.key.ID()), Then: "the oldest are dropped",
+		Hint: "let that machine reach a controller; warren doctor there says why it does not",
+	}
+	out = append(out, unsent.Check(int64(a.queue.Len()), auditqueue.MaxWaiting)...)
+	if n := a.queue.Dropped(); n > 0 {
+		out = append(out, problem.Problem{
+			Code: problem.AuditDropped, Severity: problem.Warning, Target: problem.Here, Args: []string{fmt.Sprint(n)},
+			Summary: fmt.Sprintf("audit: %d session records of this machine were dropped, because no controller accepted them", n),
+		})
+	}
+	return out
+}

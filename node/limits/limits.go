@@ -1,0 +1,112 @@
+package limits
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"warren/consensus/document"
+	"warren/consensus/policy"
+	"warren/consensus/rows"
+	"warren/consensus/state"
+	"warren/consensus/trust"
+	"warren/node/fault"
+	"warren/node/problem"
+)
+
+// FillsUp is from when on people are warned of the whole state, in percent. At 75 machines are refused,
+// and at 87 people.
+const FillsUp = 60
+
+const refused = "new ones are refused"
+
+// OfStorage warns of the size of the whole state, in percent. outdated are the members that keep the audit
+// log from dropping old hashes.
+func OfStorage(filled int, outdated []string) []problem.Problem {
+	if filled < FillsUp {
+		return nil
+	}
+	hint := "warren register erase and warren script remove, for what you no longer need; or found a second mesh for new customers"
+	var names string
+	if len(outdated) > 0 {
+		names = fault.FirstNames(outdated)
+		hint = "upgrade or revoke " + names + ", so that the audit log can drop its old hashes"
+	}
+	return []problem.Problem{{
+		Code: problem.ControllersFull, Severity: problem.Warning, Args: []string{fmt.Sprint(filled), names}, Hint: hint,
+		Summary: fmt.Sprintf("the controllers' storage for this mesh is %d %% full; from 75 %% on they refuse session records and newcomers", filled),
+	}}
+}
+
+// OfState warns of each part of the state that is near its own limit. grants is the number in its policy.
+func OfState(v state.View, grants int, now time.Time) []problem.Problem {
+	if v.Log() == nil {
+		return nil
+	}
+	retained := problem.Limit{
+		Word: "audit", Of: "older audit records", Then: "some go before they are a year old", Hint: "warren audit export, every month",
+	}
+	register := problem.Limit{
+		Word: "register", Of: "the register", Then: "changes are refused", Hint: "warren register erase, for rows that you no longer need",
+	}
+	rules := problem.Limit{
+		Word: "policy", Of: "the policy", Then: "new grants are refused", Hint: "merge grants with groups and tags; warren policy apply also removes those that have ended",
+	}
+	policyPercent := max(grants*100/policy.MaxGrants, len(v.Policy())*100/policy.MaxText)
+
+	found := slices.Concat(
+		retained.Check(int64(v.Audit().RetainedOfPeople()), int64(v.Audit().RoomToRetain())),
+		register.Check(int64(v.Rows().Size()), rows.MaxBytes),
+		rules.Check(int64(policyPercent), 100),
+		ofTrustLog(v.Log()),
+	)
+	for _, used := range slices.Concat(v.Documents().Usage(now), v.Jobs().Usage(now)) {
+		limit := documentLimit(used.Kind)
+		limit.Then = refused
+		limit.Whose = used.Author
+		found = append(found, limit.Check(int64(used.Percent), 100)...)
+	}
+	return found
+}
+
+func ofTrustLog(log *trust.Log) []problem.Problem {
+	addresses := problem.Limit{
+		Word: "addresses", Of: "IPv4 addresses", Then: "no machine can join", Hint: "warren revoke, for machines that are gone; the range of a mesh cannot be changed",
+	}
+	sites := problem.Limit{
+		Word: "sites", Of: "sites", Then: refused, Hint: "warren gateway routes remove and warren gateway hosts remove, for sites that have closed",
+	}
+	found := slices.Concat(addresses.Check(log.IPv4Usage()), sites.Check(int64(len(log.Sites())), trust.MaxSites))
+
+	for _, t := range log.Technicians() {
+		mandates := problem.Limit{
+			Word: "mandates", Of: "the approvals and changes", Whose: t.Name, Then: refused,
+			Hint: "warren technicians grant " + t.Name + " --on customer:CODE --manage, with the tags and sites that the mandate has now",
+		}
+		found = append(found, mandates.Check(int64(log.MandatesUsed(t)), 100)...)
+	}
+	return found
+}
+
+// documentLimit describes the quota that a kind of document counts against.
+func documentLimit(kind string) problem.Limit {
+	switch kind {
+	case document.Job:
+		return problem.Limit{Word: "jobs", Of: "the stored jobs", Hint: "warren job cancel; a job is forgotten 30 days after its end"}
+	case "script":
+		return problem.Limit{Word: "scripts", Of: "the scripts", Hint: "warren script remove, which frees all versions of a script within an hour"}
+	case document.Secret:
+		return problem.Limit{Word: "secrets", Of: "the secrets", Hint: "warren secrets remove"}
+	case document.Source:
+		return problem.Limit{Word: "sources", Of: "the sources", Hint: "warren sources remove"}
+	case document.Profile:
+		return problem.Limit{Word: "profiles", Of: "the SNMP profiles", Hint: "warren sources profiles remove"}
+	case document.BackupPlan, document.BackupStore:
+		return problem.Limit{Word: "plans", Of: "the backup plans and stores", Hint: "warren snapshots plans remove; one plan can cover many machines"}
+	case "silence", "search", "report":
+		return problem.Limit{Word: "settings", Of: "the silences, saved searches and report schedules", Hint: "warren alerts silences end, or warren searches remove"}
+	case document.ReceiverSecret, document.CustomerReceivers, document.CustomerThresholds:
+		return problem.Limit{Word: "receivers", Of: "the settings of alerts", Hint: "warren alerts notify remove"}
+	}
+	return problem.Limit{Word: "customers", Of: "the records of customers and technicians", Hint: "found a second mesh for new customers"}
+}
