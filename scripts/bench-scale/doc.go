@@ -11,6 +11,7 @@
 //	storms   faults and their deadlines, in that mesh at the size of -storms-at
 //	real     -real real devices, beside as many nodes of nebula
 //	year     a mesh of the size of -storms-at with a year of renewals in its log
+//	decade   a controller with the state of ten simulated years: its start, and a join
 //
 // Figures of parts that are not run stay on the page; docs/measured/scale.json holds them.
 // As root it runs in a network namespace of its own, where it also counts the traffic.

@@ -25,13 +25,13 @@ const baseline = 10
 
 // options are the flags.
 type options struct {
-	warren, dir, out, user  string
-	parts, storms           []string
-	sizes                   []int
-	controllers, devices    int
-	real, stormsAt          int
-	settle, window, powerOn time.Duration
-	keep, isolated, browse  bool
+	warren, dir, out, user    string
+	parts, storms             []string
+	sizes                     []int
+	controllers, devices      int
+	real, stormsAt, notedDays int
+	settle, window, powerOn   time.Duration
+	keep, isolated, browse    bool
 }
 
 func main() {
@@ -73,7 +73,7 @@ func run() error {
 	for _, part := range []struct {
 		names []string
 		run   func(context.Context, options, *results) error
-	}{{[]string{"sizes", "storms"}, grow}, {[]string{"real"}, realNodes}, {[]string{"year"}, yearOld}} {
+	}{{[]string{"sizes", "storms"}, grow}, {[]string{"real"}, realNodes}, {[]string{"year"}, yearOld}, {[]string{"decade"}, decadeOld}} {
 		if slices.ContainsFunc(part.names, o.has) && ctx.Err() == nil {
 			err = errors.Join(err, part.run(ctx, o, r))
 		}
@@ -91,7 +91,7 @@ func parse() (o options, err error) {
 	for _, s := range allStorms() {
 		names = append(names, s.name)
 	}
-	const allParts = "sizes,storms,real,year"
+	const allParts = "sizes,storms,real,year,decade"
 	parts := flag.String("parts", allParts, "what to measure")
 	storms := flag.String("storms", strings.Join(names, ","), "the storms to raise")
 	sizes := flag.String("sizes", "10,1000,3000,10000", "the numbers of devices to measure at")
@@ -101,6 +101,7 @@ func parse() (o options, err error) {
 	flag.IntVar(&o.devices, "devices", baseline, "how many real devices are among the light ones")
 	flag.IntVar(&o.real, "real", 100, "the number of devices of the part real")
 	flag.IntVar(&o.stormsAt, "storms-at", 3000, "the number of devices of the parts storms and year")
+	flag.IntVar(&o.notedDays, "noted-days", decadeDays, "for how many of its last days the part decade simulates jobs and sessions")
 	flag.DurationVar(&o.settle, "settle", 45*time.Second, "how long a mesh rests before it is measured")
 	flag.DurationVar(&o.window, "window", time.Minute, "how long it is measured")
 	flag.BoolVar(&o.keep, "keep", false, "keep each part's mesh up until Ctrl-C")

@@ -158,6 +158,10 @@ func (r *results) render() string {
 			page.Line("| **missed**: %s | | |", strings.ReplaceAll(got.Error, "|", "/"))
 		}
 	}
+	page.Line("\n## After ten years\n\n| | measured |\n|---|--:|")
+	for _, b := range decadeBars() {
+		page.Line("| %s | %s |", b.what, b.cell(r.parts["decade"].Figures))
+	}
 	page.Line("\n%s\n## Runs\n", method)
 	runs := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(r.parts)) {

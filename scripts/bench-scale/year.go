@@ -39,6 +39,17 @@ func (m *mesh) foundAYearAgo(hub *node, veterans int) error {
 	if err != nil {
 		return err
 	}
+	for i, key := range h.Machines {
+		if err := saveKey(lightmember.Files(m.lightDir(), fmt.Sprint("m-", i)), key); err != nil {
+			return err
+		}
+	}
+	m.veterans = veterans
+	return seed(hub, h, s)
+}
+
+// seed fills the folder of the first controller with a state and the keys of its history.
+func seed(hub *node, h trusttest.History, s *state.State) error {
 	snapshot, err := s.Marshal()
 	if err != nil {
 		return err
@@ -51,19 +62,11 @@ func (m *mesh) foundAYearAgo(hub *node, veterans int) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(
+	return errors.Join(
 		store.Seed(store.Config{Dir: files.Dir().Raft(), Self: h.Controller.ID(), Mesh: id}, snapshot),
 		cache.Adopt(s.Log(), h.Policy, s.Revision(), view.Standing{}),
 		files.SaveTechnician(statedir.Technician{Seed: h.Owner.Seed(), UID: os.Getuid()}),
 		files.SaveMember(statedir.Member{Mesh: id.String(), MeshName: h.Name, Name: hub.name, Role: "controller"}))
-	for i, key := range h.Machines {
-		if err != nil {
-			return err
-		}
-		err = saveKey(lightmember.Files(m.lightDir(), fmt.Sprint("m-", i)), key)
-	}
-	m.veterans = veterans
-	return err
 }
 
 func saveKey(files statedir.Files, key identity.NodeKey) error {
