@@ -69,6 +69,7 @@ func (m *member) openAuditor() *auditor {
 		log := m.view.Now().Log
 		return log != nil && log.IsController(id)
 	})
+	a.witness.Now = time.Now
 	data, err := m.files.Checkpoints()
 	if err == nil && len(data) > 0 {
 		err = a.witness.Unmarshal(data)

@@ -17,6 +17,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
 	"warren/consensus/store"
+	"warren/internal/waittest"
 	"warren/mesh/identity"
 	"warren/node/platform"
 	"warren/node/statedir"
@@ -104,6 +105,8 @@ func TestTheAuditLogIsShortenedOnceAllAreUpgraded(t *testing.T) {
 	if strings.Count(export.out, "\n") != v.Size-v.HashesOnly || !strings.Contains(export.out, "long ago") || !strings.Contains(export.err, fmt.Sprint("--from ", v.Size)) {
 		t.Errorf("the export has %d lines for %+v: %s", strings.Count(export.out, "\n"), v, export.err)
 	}
+	older.refused(5, "without --from", "audit", "export", "--from", "999999")
+	older.says("was restored", "audit", "export", "--from", fmt.Sprint(v.Size))
 	drawer.refused(3, "technician", "audit", "export")
 }
 
@@ -122,7 +125,7 @@ func TestAnOlderControllerRecordsCountedRuns(t *testing.T) {
 	}
 
 	s.hq.must("job", "cancel", created.ID, "--yes")
-	s.hq.prints(" more since ", "audit")
+	s.hq.prints(" UTC, ", "audit")
 	s.hq.succeeds("audit", "verify")
 }
 
@@ -179,4 +182,26 @@ func TestARetiredMachinesBackupsAreDeleted(t *testing.T) {
 	s.hq.prints("delete the backups of pc", "audit")
 	s.hq.refused(4, "no store has reported", "snapshots", "delete", "pc", "--yes")
 	s.hq.succeeds("snapshots", "verify", "hq")
+}
+
+func TestRevokingFreesAnAddressOfAFullRange(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	m := newMesh(t)
+	hq := m.at("hq")
+	hq.must("init", "--name", "small", "--node", "hq", "--range", "100.99.0.0/24")
+	hq.up()
+	link := read[struct{ Link string }](hq, "invite", "--no-approval", "--uses", "300").Link
+	newcomer := m.at("newcomer")
+	for i := range 253 {
+		newcomer.succeeds("join", link, "--name", fmt.Sprint("pc-", i), "--yes")
+		if err := os.RemoveAll(newcomer.dir); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	hq.prints("limit on IPv4 addresses", "status", "--json")
+	newcomer.refused(5, "revoke", "join", link, "--name", "last", "--yes")
+	hq.must("revoke", "pc-0", "--reason", "scrapped", "--yes")
+	newcomer.succeeds("join", link, "--name", "last", "--yes")
 }

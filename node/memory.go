@@ -61,7 +61,10 @@ func collectFrom(mode engine.Mode) int64 {
 func (m *member) percentAtWork() int {
 	const manyClients, withManyClients = 100, 10
 	const leastForController = 15
+	r := m.replica.Load()
 	switch p := m.now(); {
+	case r != nil && r.State().Log() == nil: // it still reads its snapshot, and collecting would delay its start
+		return workPercent
 	case len(p.Gateway.Clients) >= manyClients || m.cfg.Features.Relaying(): // each of their packets leaves some
 		return withManyClients
 	case p.Pool != nil && m.controller != nil: // connections that begin among garbage hold its pages for good

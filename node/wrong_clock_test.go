@@ -146,3 +146,24 @@ func TestAStoreWhoseClockWasAheadKeepsItsBackups(t *testing.T) {
 	s.hq.succeeds("snapshots", "take", "hq")
 	s.hq.prints(`"ok"`, "snapshots", "--json") // the store verifies again by itself
 }
+
+func TestARestoreAfterAControllersClockWasAhead(t *testing.T) {
+	s := newRestoreStory(t)
+	pc := s.join(s.hq, "pc")
+	s.backUp()
+	s.travel(10, s.hq)
+	s.hq.succeeds("invite")
+	s.hq.succeeds("invite")
+	records := read[struct{ Size uint64 }](s.hq, "audit", "verify").Size
+	until(t, patience, "pc remembers a checkpoint from the future", func() bool { return vouched(t, pc) >= records })
+	s.hq.restartAs(s.exe)
+
+	s.restore()
+	s.hq.up()
+	s.applyPolicy("after the restore", pc)
+	s.hq.succeeds("shell", "pc", "--", "true")
+	s.hq.prints("session ended", "audit")
+	s.hq.succeeds("audit", "verify")
+	awaitNoProblem(pc, "critical")
+	awaitNoProblem(s.hq, "critical")
+}

@@ -55,7 +55,7 @@ func (a *app) exportAudit(ctx context.Context, c *client.Local, from uint64) err
 
 		for _, r := range page.GetRecords() {
 			if err := lines.Encode(exportedRecordJSON{recordOf(r.GetShown()), r.GetCanonical()}); err != nil {
-				return err
+				return fault.New(fault.Internal, "write the export: %w", err).Try("again on a disk with free space")
 			}
 			next = r.GetShown().GetSequence() + 1
 			written++
@@ -66,9 +66,22 @@ func (a *app) exportAudit(ctx context.Context, c *client.Local, from uint64) err
 		}
 	}
 
+	if from > 0 {
+		a.warnOfRestore(ctx, c)
+	}
 	if gone := next - from - written; gone > 0 {
 		a.say("note: the export lacks %s that the log no longer keeps.", count(gone, "record"))
 	}
 	a.say("Exported %s. The next export continues with --from %d.", count(written, "record"), next)
 	return nil
+}
+
+// warnOfRestore says that a continued export may lack records, since a restored log uses numbers again.
+func (a *app) warnOfRestore(ctx context.Context, c *client.Local) {
+	status, _ := c.Node.Status(ctx, &warrenv1.StatusRequest{}) // the export itself has worked
+	for _, p := range status.GetProblems() {
+		if p.GetCode() == "audit-resumed" {
+			a.say("warning: %s was restored at %s. If your last export is older, begin a new one without --from.", printable(p.GetTarget()), clock(millis(p.GetSince())))
+		}
+	}
 }

@@ -64,6 +64,13 @@ func (w *Witness) Resume(s *warrenv1.Statement, may func(ed25519.PublicKey) bool
 		return false, nil
 	}
 	w.resumed[r.Node] = r
+	w.forgetLost()
+	w.stir()
+	return true, nil
+}
+
+// forgetLost drops the checkpoints that are lost, and their contradictions, w.mu held.
+func (w *Witness) forgetLost() {
 	w.line = slices.DeleteFunc(w.line, w.lost)
 	w.against = slices.DeleteFunc(w.against, func(k Contradiction) bool { return w.lost(k.Held) || w.lost(k.Told) })
 	for id, list := range w.heard {
@@ -71,14 +78,23 @@ func (w *Witness) Resume(s *warrenv1.Statement, may func(ed25519.PublicKey) bool
 			delete(w.heard, id)
 		}
 	}
-	w.stir()
-	return true, nil
+}
+
+// misdated tells that c is dated in the future while r is recent. A controller whose clock was once ahead
+// keeps dating its checkpoints so, and those from before a restore would otherwise count as later than it.
+func (w *Witness) misdated(c Checkpoint, r Resumption) bool {
+	if w.Now == nil {
+		return false
+	}
+	const tolerance, recent = time.Hour, 30 * 24 * time.Hour
+	latest := w.Now().Add(tolerance)
+	return c.Time.After(latest) && r.Time.Before(latest) && latest.Sub(r.Time) < recent
 }
 
 // lost tells whether c vouches for records that went with an older log, w.mu held.
 func (w *Witness) lost(c Checkpoint) bool {
 	for _, r := range w.resumed {
-		if c.Size > r.Size && !c.Time.After(r.Time) {
+		if c.Size > r.Size && !c.Time.After(r.Time) || w.misdated(c, r) {
 			return true
 		}
 	}

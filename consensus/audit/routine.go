@@ -11,9 +11,8 @@ import (
 // Older controllers refuse a note with a new field. So a device marks a routine run of a job in the
 // ID of its session, and counts repeats in the note's cause.
 const (
-	runVerb      = "run"
-	routineMark  = "auto"
-	repeatsWords = " more since "
+	runVerb     = "run"
+	routineMark = "auto"
 )
 
 // MarkSession returns the ID of a session. That of a run has the mark only if the run is routine,
@@ -33,13 +32,17 @@ func isRoutineSession(id []byte) bool { return bytes.HasSuffix(id, []byte(routin
 
 // RepeatsCause is the cause of a note that stands for several runs of a job.
 func RepeatsCause(runs uint32, since time.Time, outcome, what string) string {
-	return fmt.Sprintf("%d%s%s, each %s; %s", runs, repeatsWords, since.UTC().Format("2006-01-02 15:04 MST"), outcome, what)
+	first := since.UTC().Format("2006-01-02 15:04 MST")
+	if runs == 1 {
+		return fmt.Sprintf("1 run at %s, %s; %s", first, outcome, what)
+	}
+	return fmt.Sprintf("%d runs since %s, each %s; %s", runs, first, outcome, what)
 }
 
 // ParseRepeats reads what RepeatsCause has written. For any other cause, runs is 0.
 func ParseRepeats(cause string) (runs int, what string) {
 	const runsADay = 24 * 60
-	number, rest, found := strings.Cut(cause, repeatsWords)
+	number, rest, found := strings.Cut(cause, " run")
 	runs, err := strconv.Atoi(number)
 	if !found || err != nil || runs < 0 {
 		return 0, ""

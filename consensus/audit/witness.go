@@ -43,6 +43,9 @@ type Contradiction struct {
 // checkpoints of which each was shown to continue the one before, and the
 // newest of each controller. It is safe for concurrent use.
 type Witness struct {
+	// Now is this machine's clock, and is set before the first use. Without it no checkpoint counts as misdated.
+	Now func() time.Time
+
 	mesh       identity.MeshID
 	controller func(identity.NodeID) bool
 
@@ -378,7 +381,10 @@ func (w *Witness) stir() {
 func (w *Witness) Vouch(l Log, key identity.NodeKey, now time.Time) (bool, error) {
 	w.vouching.Lock()
 	defer w.vouching.Unlock()
-	held, ok := w.Of(key.ID())
+	w.mu.Lock()
+	w.forgetLost() // its own last checkpoint may have turned out to be misdated
+	held, ok := w.newest(key.ID())
+	w.mu.Unlock()
 	if l.Size() == 0 || ok && l.Size() < held.Size {
 		return false, nil
 	}

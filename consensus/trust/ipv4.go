@@ -48,10 +48,11 @@ func (l *Log) addressTaken(a [4]byte) bool {
 	return ok && !l.folded.has(kindNode, holder[:])
 }
 
-// IPv4Usage counts the addresses of the mesh's range that members have, and all that they can have.
+// IPv4Usage counts the addresses of the mesh's range that members have, and all that they can have. A
+// revoked machine keeps its address until an entry has folded the revocation.
 func (l *Log) IPv4Usage() (taken, usable int64) {
 	for d := range l.DevicesByID() {
-		if !d.Revoked && d.IPv4.IsValid() {
+		if d.IPv4.IsValid() && !l.folded.has(kindNode, d.ID[:]) {
 			taken++
 		}
 	}

@@ -134,6 +134,9 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 	if entered && t.technician != nil {
 		m.Records.FollowRevocation(ctx, key)
 	}
+	if entered && t.device != nil {
+		m.Records.FreeAddresses(ctx, key)
+	}
 	return out, nil
 }
 

@@ -232,6 +232,10 @@ func (s WitnessService) Readable(ctx context.Context, req *warrenv1.ReadableRequ
 	}
 
 	log := s.Replica.State().Snapshot().Audit()
+	if !req.GetBackward() && req.GetSequence() > log.Size() {
+		return nil, fault.New(fault.Conflict, "the audit log has only %d records; after a restore it uses numbers again", log.Size()).
+			Try("a new export without --from")
+	}
 	records := log.From(req.GetSequence())
 	if req.GetBackward() {
 		records = log.Before(req.GetSequence())

@@ -127,7 +127,8 @@ func (s *Server) Greet(ctx context.Context, req *warrenv1.GreetRequest) (*warren
 	}
 	ipv4, err := log.FreeIPv4(peer.ID)
 	if err != nil {
-		return nil, fault.New(fault.Conflict, "the mesh has no free IPv4 address left: %w", err)
+		return nil, fault.New(fault.Conflict, "the mesh has %w left", err).
+			Try("ask an admin to revoke machines that are gone; if that is done already, any change of the policy frees their addresses")
 	}
 	return &warrenv1.GreetResponse{Invite: row.Statement, Vouchers: vouchers, Nonce: nonce[:], Ipv4: ipv4.AsSlice()}, nil
 }

@@ -50,7 +50,8 @@ func OfState(v state.View, grants int, now time.Time) []problem.Problem {
 		Word: "register", Of: "the register", Then: "changes are refused", Hint: "warren register erase, for rows that you no longer need",
 	}
 	rules := problem.Limit{
-		Word: "policy", Of: "the policy", Then: "new grants are refused", Hint: "merge grants with groups and tags; warren policy apply also removes those that have ended",
+		Word: "policy", Of: fmt.Sprintf("the policy (%d grants and %d KiB)", policy.MaxGrants, policy.MaxText>>10), Then: "new grants are refused",
+		Hint: "shorten its comments, or merge grants with groups and tags; each change also removes the grants that have ended",
 	}
 	policyPercent := max(grants*100/policy.MaxGrants, len(v.Policy())*100/policy.MaxText)
 

@@ -69,3 +69,14 @@ func (e *Editor) orderPolicy(ctx context.Context, key ed25519.PrivateKey, text [
 	}
 	return 0, fault.New(fault.Unavailable, "too many changes at once").Try("again")
 }
+
+// FreeAddresses makes the IPv4 addresses of machines that were just revoked available, if the range is
+// getting full. Otherwise they wait for an admin's next entry, which also makes up for a failure here.
+func (e *Editor) FreeAddresses(ctx context.Context, key ed25519.PrivateKey) {
+	if taken, usable := e.View.Now().Log.IPv4Usage(); taken < usable*3/4 {
+		return
+	}
+	if err := e.SignPolicyAgain(ctx, key); err != nil {
+		e.Log.Warn("the addresses of revoked machines were not freed", "err", err)
+	}
+}

@@ -184,6 +184,7 @@ func (a *admin) revoke(ctx context.Context, targets revocations, reason string) 
 	if len(targets.technicians) > 0 {
 		a.records.FollowRevocation(ctx, a.key)
 	}
+	a.records.FreeAddresses(ctx, a.key)
 	return true, nil
 }
 

@@ -65,7 +65,7 @@ func findRetired(log *trust.Log, word string) (trust.Device, error) {
 		return trust.Device{}, fault.New(fault.Invalid, "%.70q stands for several machines", word).Try("the ID that warren snapshots --all shows")
 	case !found[0].Gone():
 		return trust.Device{}, fault.New(fault.Conflict, "%s is still in the mesh, so its backups cannot be deleted", found[0].Name).
-			Try("warren revoke %s first, if it has been retired", found[0].Name)
+			Try("warren snapshots --all, which has the IDs of revoked machines, also of one that %s has replaced", found[0].Name)
 	}
 	return found[0], nil
 }
