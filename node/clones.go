@@ -29,6 +29,7 @@ func (m *member) watchClones(ctx context.Context) error {
 	technician, works := m.view.Now().Log.TechnicianOfNode(own)
 	all := works && !technician.Revoked || m.cluster != nil
 	var seen uint64
+	excused := false
 	var repeat <-chan time.Time
 	for {
 		changed := facts.Watch()
@@ -43,8 +44,14 @@ func (m *member) watchClones(ctx context.Context) error {
 			if !ok || id != own && !all {
 				continue
 			}
-			m.clones.See(e, time.Now())
-			if id == own && e.Counter > start.Counter && clone.RunOf(e.Counter) != m.run && repeat == nil {
+			foreign := id == own && e.Counter > start.Counter && clone.RunOf(e.Counter) != m.run
+			// After a restore, a statement from when the clock was ahead comes back once. A copy would repeat it.
+			if foreign && !excused && e.Counter > m.run.Counter(0, time.Now().Add(time.Minute)) {
+				excused = true
+			} else {
+				m.clones.See(e, time.Now())
+			}
+			if foreign && repeat == nil {
 				repeat = time.After(retry.Jitter(wait))
 				wait = min(2*wait, repeatLate)
 			}
