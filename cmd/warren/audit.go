@@ -235,7 +235,7 @@ type verifiedJSON struct {
 	Devices     uint32        `json:"devices"`
 	Notes       uint64        `json:"notes"`
 	Findings    []findingJSON `json:"findings"`
-	Outdated    uint32        `json:"outdated_checkpoints"`
+	Outdated    uint32        `json:"outdated_checkpoints,omitempty"`
 }
 
 func newAuditVerify(a *app) *cobra.Command {
