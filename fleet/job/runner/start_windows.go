@@ -137,3 +137,6 @@ func invokeCommand(user User, argv, variables []string) (invocation, error) {
 
 // tidy has nothing to do: each run removes its own files.
 func (*Runner) tidy() {}
+
+// checkScript has nothing to add: start finds the interpreter.
+func (*Runner) checkScript(job.Accepted) error { return nil }

@@ -90,10 +90,13 @@ func (a *attempt) arm(ctx context.Context, p *jobv1.LedgerProbation) *jobv1.Resu
 	}
 	defer output.close()
 	trial, err := a.prepare(a.undoJob(), launch{output: output})
+	if err == nil {
+		trial.release(true)
+		err = a.checkScript(a.undoJob())
+	}
 	if err != nil {
 		return a.notStarted(fmt.Errorf("its undo script cannot run: %w", err))
 	}
-	trial.release(true)
 
 	p.FirewallWasClosed = a.firewallStaysClosed(ctx, a.cfg.FirewallOpen)
 	p.FirewallLetOut = p.GetFirewallWasClosed() && !a.firewallStaysClosed(ctx, a.cfg.FirewallLetsOut)

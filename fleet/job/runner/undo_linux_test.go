@@ -119,6 +119,19 @@ func TestNothingStartsWithoutAWayBack(t *testing.T) {
 	m := newGuarded(t)
 	batch := func(d *job.Draft) { d.Work.Undo.Script.Name = "undo.cmd" }
 	m.want(m.follow(m.sign("echo x > ran", undoneBy("exit"), batch)), failed, "not started: its undo script cannot run")
+	for script, reason := range map[string]string{
+		"#!/bin/nosuchshell\n":                   `"/bin/nosuchshell" is missing`,
+		"#!/usr/bin/env nosuchshell\n":           `"nosuchshell" is missing`,
+		"#!/usr/bin/env -S A=b nosuchshell -e\n": `"nosuchshell" is missing`,
+		"#!/usr/bin/env sh -e\n":                 `"sh -e" is missing`,
+		"#!/etc/passwd\n":                        "not executable",
+		"#!/usr/bin\n":                           "not executable",
+		"echo x > undone\nif true; then\n":       "yntax error",
+	} {
+		withText := func(d *job.Draft) { d.Work.Undo.Script.Text = []byte(script) }
+		m.want(m.follow(m.sign("echo x > ran", undoneBy("exit"), withText)), failed, reason)
+	}
+	m.want(m.follow(m.sign("true", undoneBy("#!/usr/bin/env -S bash -e\necho x > undone"))), done, "")
 	m.write("cut", "")
 	m.want(m.follow(m.sign("echo x > ran", undoneBy(mend))), failed, "even before the job")
 	m.equal(m.file("ran")+m.file("undone"), "")

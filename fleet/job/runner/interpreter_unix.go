@@ -1,0 +1,98 @@
+//go:build unix
+
+package runner
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"warren/fleet/internal/textfile"
+	"warren/fleet/job"
+)
+
+// scriptCheck takes a home folder and programs, and fails unless each program can be executed. If the
+// last is a shell, that shell parses the script on standard input, and runs none of it.
+const scriptCheck = `cd -P -- "$1" 2>/dev/null
+shift
+for program; do
+	path=$(command -v -- "$program")
+	[ -f "$path" ] && [ -x "$path" ] || { printf 'its interpreter "%s" is missing or not executable' "$program"; exit 1; }
+done
+case ${path##*/} in
+sh | dash | ash) exec "$path" -n ;;
+bash) exec "$path" -n -O extglob ;;
+esac
+`
+
+// checkScript fails if the job's user cannot start its script's interpreter, or if a shell script has a
+// syntax error.
+func (r *Runner) checkScript(j job.Accepted) error {
+	user, err := r.cfg.User(j.GetUser())
+	if err != nil {
+		return err
+	}
+	variables := environment(user.Environment, j.Work.GetParameters())
+	text := textfile.Plain(j.Work.GetScript().GetText())
+	words, err := interpreterOf(j.Work.GetScript(), text, variables)
+	if err != nil {
+		return err
+	}
+
+	script, err := memoryFile("script")
+	if err != nil {
+		return err
+	}
+	defer script.Close()
+	if _, err := script.WriteAt(text, 0); err != nil {
+		return err
+	}
+	output, err := memoryFile("output")
+	if err != nil {
+		return err
+	}
+	defer output.Close()
+
+	argv := append([]string{"sh", "-c", scriptCheck, "warren-job", cmp.Or(user.Home, ".")}, programsOf(words)...)
+	process, err := user.Start("/bin/sh", argv, variables, []*os.File{script, output, output})
+	if err != nil {
+		return err
+	}
+	timeout := time.AfterFunc(time.Minute, func() { _ = process.Kill() }) // it may have just ended
+	defer timeout.Stop()
+	state, err := process.Wait()
+	if err != nil || state.Success() {
+		return err
+	}
+
+	said, _ := io.ReadAll(io.NewSectionReader(output, 0, 300)) // it only explains
+	return errors.New(cmp.Or(strings.Join(strings.Fields(strings.ToValidUTF8(string(said), "?")), " "), state.String()))
+}
+
+// programsOf returns the program of a script's first line, and the one that env would start for it.
+func programsOf(words []string) []string {
+	if filepath.Base(words[0]) != "env" || len(words) < 2 {
+		return words[:1]
+	}
+	arguments, splits := strings.CutPrefix(words[1], "-S")
+	if !splits && !strings.HasPrefix(arguments, "-") {
+		return words // env takes the rest of the line for one name
+	}
+
+	fields := strings.Fields(arguments)
+	for i, field := range fields {
+		isOptionValue := i > 0 && slices.Contains([]string{"-u", "-C"}, fields[i-1])
+		switch {
+		case strings.HasPrefix(field, "PATH="), strings.ContainsAny(field, `"'\$`), strings.HasPrefix(field, "--"):
+			return words[:1] // only env itself knows what that leads to
+		case !isOptionValue && !strings.HasPrefix(field, "-") && !strings.Contains(field, "="):
+			return []string{words[0], field}
+		}
+	}
+	return words[:1]
+}
