@@ -1,10 +1,9 @@
 package backend
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -15,8 +14,10 @@ import (
 	"path"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/aws/smithy-go/aws-http-auth/credentials"
 	"golang.org/x/sync/errgroup"
 )
 
@@ -27,11 +28,13 @@ const bucketFreeBytes = 1 << 40
 type Bucket struct {
 	base url.URL // ends with the bucket's name
 	// prefix is the store's folder in the bucket, with a final slash, or empty.
-	prefix              string
-	region              string
-	accessKeyID, secret string
-	client              *http.Client
-	entriesPerPage      int
+	prefix         string
+	region         string
+	key            credentials.Credentials
+	client         *http.Client
+	entriesPerPage int
+	// refusesChecksums is set once the server has shown that it does not know the headers for checksums.
+	refusesChecksums atomic.Bool
 }
 
 // ParseBucket parses and checks a URL such as https://s3.example.com/bucket/folder.
@@ -50,15 +53,15 @@ func isBucketURL(u *url.URL) bool {
 	return isHTTP && u.Host != "" && !hasExtras && plainPath
 }
 
-// NewBucket returns a client of a bucket, without contacting it. credentials are an access key's ID,
+// NewBucket returns a client of a bucket, without contacting it. accessKey is an access key's ID,
 // a colon and the key's secret.
-func NewBucket(address, region, credentials string) (*Bucket, error) {
+func NewBucket(address, region, accessKey string) (*Bucket, error) {
 	u, err := ParseBucket(address)
 	if err != nil {
 		return nil, err
 	}
 	b := &Bucket{base: *u, region: cmp.Or(region, "us-east-1"), entriesPerPage: 1000}
-	b.accessKeyID, b.secret, _ = strings.Cut(credentials, ":")
+	b.key.AccessKeyID, b.key.SecretAccessKey, _ = strings.Cut(accessKey, ":")
 	name, folder, hasFolder := strings.Cut(u.Path[1:], "/")
 	b.base.Path = "/" + name
 	if hasFolder {
@@ -81,52 +84,6 @@ func (b *Bucket) newRequest(ctx context.Context, method, name string) *http.Requ
 		u.Path += "/" + b.prefix + name
 	}
 	return (&http.Request{Method: method, URL: &u, Header: http.Header{}}).WithContext(ctx)
-}
-
-// sign adds the headers of AWS Signature Version 4 to a request. bodySum is the body's Sum.
-func (b *Bucket) sign(r *http.Request, bodySum string) {
-	const signedHeaders = "host;x-amz-content-sha256;x-amz-date"
-	timestamp := time.Now().UTC().Format("20060102T150405Z")
-	scopeParts := []string{timestamp[:8], b.region, "s3", "aws4_request"}
-	scope := strings.Join(scopeParts, "/")
-	canonicalRequest := fmt.Sprintf("%s\n%s\n%s\nhost:%s\nx-amz-content-sha256:%s\nx-amz-date:%s\n\n%s\n%[5]s",
-		r.Method, r.URL.EscapedPath(), r.URL.RawQuery, r.URL.Host, bodySum, timestamp, signedHeaders)
-	stringToSign := "AWS4-HMAC-SHA256\n" + timestamp + "\n" + scope + "\n" + Sum([]byte(canonicalRequest))
-	signingKey := []byte("AWS4" + b.secret)
-	for _, part := range scopeParts {
-		signingKey = hmacSHA256(signingKey, part)
-	}
-	signature := hmacSHA256(signingKey, stringToSign)
-	r.Header.Set("X-Amz-Content-Sha256", bodySum)
-	r.Header.Set("X-Amz-Date", timestamp)
-	r.Header.Set("Authorization", fmt.Sprintf("AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%x", b.accessKeyID, scope, signedHeaders, signature))
-}
-
-func hmacSHA256(key []byte, text string) []byte {
-	mac := hmac.New(sha256.New, key)
-	mac.Write([]byte(text))
-	return mac.Sum(nil)
-}
-
-// send signs and sends a request, and turns a status of 300 or above into an error. bodySum is the
-// body's Sum. The caller closes the body of the response.
-func (b *Bucket) send(r *http.Request, bodySum string) (*http.Response, error) {
-	b.sign(r, bodySum)
-	res, err := b.client.Do(r)
-	if err != nil || res.StatusCode < http.StatusMultipleChoices {
-		return res, err
-	}
-	defer res.Body.Close()
-	var failure struct{ Code, Message string }
-	_ = xml.NewDecoder(io.LimitReader(res.Body, 64<<10)).Decode(&failure) // the answer to HEAD has no body
-	if res.StatusCode == http.StatusNotFound && failure.Code != "NoSuchBucket" {
-		return nil, fs.ErrNotExist
-	}
-	if failure.Code == "XAmzContentSHA256Mismatch" {
-		return nil, ErrHash
-	}
-	explanation := strings.Trim(failure.Code+": "+failure.Message, ": ")
-	return nil, fmt.Errorf("the bucket answered %.200s", cmp.Or(explanation, res.Status))
 }
 
 // Get implements Backend.
@@ -159,6 +116,9 @@ func (b *Bucket) Put(ctx context.Context, name string, content io.Reader, size i
 	r.ContentLength = size
 	if size > 0 {
 		r.Body = io.NopCloser(content)
+	}
+	if inMemory, ok := content.(*bytes.Reader); ok && size > 0 {
+		r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(io.NewSectionReader(inMemory, 0, size)), nil }
 	}
 	res, err := b.send(r, sum)
 	if err != nil {
