@@ -105,7 +105,11 @@ full: ## make ci and the slow checks, or those in STAGES; as root
 full-packages:
 	@scripts/setup.sh test base ci codec e2e wayland fleet sessions gateways agentless customers register msi wine dist release
 
-full-tools: full-packages pwsh .bin/gotestsum .bin/nfpm
+# The release that older versions of warren have signed.
+.bin/previous-restic:
+	micromamba create -y -q -p "$(CURDIR)/$@" --override-channels -c conda-forge restic=0.18.1
+
+full-tools: full-packages pwsh .bin/gotestsum .bin/nfpm .bin/previous-restic
 	@scripts/moto.sh
 	@scripts/minio.sh
 

@@ -37,6 +37,7 @@ type editedJSON struct {
 	Denied      []changeJSON       `json:"denied"`
 	Behind      []string           `json:"behind"`
 	StoppedJobs []stoppedJobJSON   `json:"stopped_jobs,omitempty"`
+	MovedStores []movedStoreJSON   `json:"moved_stores,omitempty"`
 }
 
 func newDeviceSet(a *app) *cobra.Command {
@@ -138,6 +139,7 @@ func (a *app) setDevices(ctx context.Context, c *client.Local, edit *warrenv1.Re
 	}
 	a.sayCustomersOf(ctx, c, mapped(effect.GetRecords(), (*warrenv1.RecordChange).GetId)...)
 	stopped := a.previewMove(ctx, c, effect)
+	movedStores := a.previewMovedStores(ctx, c, effect)
 	a.warnOfSpelling(ctx, c, effect, "site", edit.GetSite())
 	a.warnOfSpelling(ctx, c, effect, "customer", edit.GetCustomer())
 	a.sayLeftOut(ctx, c, edit.GetDevices())
@@ -160,6 +162,7 @@ func (a *app) setDevices(ctx context.Context, c *client.Local, edit *warrenv1.Re
 	if a.json {
 		out := editedOf(effect, revision, dry)
 		out.StoppedJobs = stopped
+		out.MovedStores = movedStores
 		return a.printJSON(out)
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -104,6 +105,9 @@ To begin, add a store and a plan. warren backup is for a controller's own state.
 		if list.GetWithoutController() {
 			a.say("warning: no controller answers, so this is what the machines in reach say")
 		}
+		if servers := list.GetUnplanned(); len(servers) > 0 && !a.json {
+			defer a.say("warning: no plan covers %s: %s", count(uint64(len(servers)), "server"), printable(strings.Join(mapped(servers, (*snapshotv1.Server).GetDevice), ", ")))
+		}
 		switch {
 		case a.json:
 			return a.printJSON(nonNil(mapped(list.GetRows(), newSnapshotJSON)))
@@ -172,9 +176,9 @@ func snapshotCells(row *snapshotv1.Row) []string {
 	return []string{row.GetDevice(), row.GetPlan(), state, toTheMinute(row.GetLastBackup()), toTheMinute(row.GetLastVerified()), backupSize, restoreTime}
 }
 
-// snapshotRemarks says what is wrong with a row's backups. A retired row has no remarks.
+// snapshotRemarks says what is wrong with a row's backups. Being retired is nothing wrong.
 func snapshotRemarks(row *snapshotv1.Row) (remarks []string) {
-	if row.GetRetired() {
+	if row.GetRetired() && !row.GetMisplaced() {
 		return nil
 	}
 	if row.GetReason() != "" {
@@ -203,8 +207,9 @@ func (a *app) completeFlagWith(cmd *cobra.Command, flag string, list func(contex
 
 // followBackupProgress opens a stream of progress, and reads it to its end. On a terminal it shows a
 // progress line that begins with activity, such as "Restoring". It returns the outcomes, which are the
-// last messages of each machine and plan. Without --json it also passes each to sayOutcome as it
-// arrives. If the technician's key is locked, it unlocks the key and opens the stream again.
+// last messages of each machine and plan, with the whole list of failures. Without --json it also passes
+// each to sayOutcome as it arrives.
+// If the technician's key is locked, it unlocks the key and opens the stream again.
 func (a *app) followBackupProgress(ctx context.Context, c *client.Local, activity string, open func() (*progressStream, error), sayOutcome func(*snapshotv1.Progress)) (outcomes []*snapshotv1.Progress, _ error) {
 	stream, err := open()
 	if err != nil {
@@ -214,10 +219,13 @@ func (a *app) followBackupProgress(ctx context.Context, c *client.Local, activit
 	meter := &copyMeter{out: a.err}
 	clearLine := func() { meter.replace("", false) }
 	running := map[string]*snapshotv1.Progress{} // by machine and plan
+	var failures []*snapshotv1.Failure
 	for stream.Receive() {
 		progress := stream.Msg()
+		failures = append(failures, progress.GetFailures()...)
 		key := progress.GetDevice() + " " + progress.GetPlan()
 		if progress.GetState() != "" { // only an outcome has a state
+			progress.Failures = failures
 			delete(running, key)
 			clearLine()
 			outcomes = append(outcomes, progress)
@@ -327,15 +335,19 @@ func (a *app) sayPlanOutcome(outcome *snapshotv1.Progress, pastTense string) {
 }
 
 func newSnapshotsTake(a *app) *cobra.Command {
-	return a.planWorkCommand(&cobra.Command{
+	var forgetMounts bool
+	cmd := a.planWorkCommand(&cobra.Command{
 		Use:   "take SELECTOR...",
 		Short: "Back up now, and wait for the result",
 		Long: `Run the plans of the selected machines now. It needs the right to run commands
 there. The exit code is 0 only if every backup is complete.`,
 		Example: "  warren snapshots take web-1\n  warren snapshots take tag:server --plan files",
 	}, "Backing up", "backed up", func(ctx context.Context, c *client.Local, req *snapshotv1.ListRequest) (*progressStream, error) {
+		req.ForgetMounts = forgetMounts
 		return rpc.Open(c.Snapshots.Take(ctx, req))
 	})
+	cmd.Flags().BoolVar(&forgetMounts, "forget-mounts", false, "no longer expect the disks that are not mounted now")
+	return cmd
 }
 
 func newSnapshotsVerify(a *app) *cobra.Command {

@@ -290,7 +290,10 @@ func (a *app) savePlanCommand(replace bool, cmd *cobra.Command) *cobra.Command {
 		}
 		// The outcome of SavePlan has the number of covered machines in Files.
 		sayOutcome := func(outcome *snapshotv1.Progress) { a.sayPlanSaved(plan, outcome.GetFiles()) }
-		_, err = a.followBackupProgress(ctx, c, "Uploading restic", open, sayOutcome)
+		outcomes, err := a.followBackupProgress(ctx, c, "Uploading restic", open, sayOutcome)
+		if len(outcomes) > 0 && outcomes[0].GetReason() != "" {
+			a.say("warning: %s", printable(outcomes[0].GetReason()))
+		}
 		if err != nil || !a.json {
 			return err
 		}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -68,6 +69,13 @@ type backupJSON struct {
 	Files   int64  `json:"files"`
 	Bytes   int64  `json:"bytes"`
 	Partial bool   `json:"partial"`
+	Plan    string `json:"plan"`
+	Store   string `json:"store"`
+}
+
+type restoreFailureJSON struct {
+	Path   string `json:"path"`
+	Reason string `json:"reason"`
 }
 
 type backupEntryJSON struct {
@@ -94,6 +102,9 @@ are at the top. It needs the right to read the machine's files.`,
 			return err
 		}
 		folder, err := c.Snapshots.Browse(ctx, wanted)
+		if folder.GetWarning() != "" && !a.json {
+			a.say("warning: %s", printable(folder.GetWarning()))
+		}
 		switch {
 		case err != nil:
 			return err
@@ -102,11 +113,12 @@ are at the top. It needs the right to read the machine's files.`,
 				"time": fine(millis(folder.GetTime())), "more": folder.GetMore(),
 				"entries": nonNil(mapped(folder.GetEntries(), newBackupEntryJSON)),
 				"backups": nonNil(mapped(folder.GetBackups(), newBackupJSON)),
+				"plan":    folder.GetPlan(), "store": folder.GetStore(), "warning": folder.GetWarning(),
 			})
 		case *times:
-			return a.table([]string{"TIME", "FILES", "SIZE", "STATE"}, mapped(folder.GetBackups(), backupCells))
+			return a.table([]string{"TIME", "FILES", "SIZE", "STATE", "PLAN", "STORE"}, mapped(folder.GetBackups(), backupCells))
 		}
-		a.say("The backup of %s, one of %d:", clock(millis(folder.GetTime())), len(folder.GetBackups()))
+		a.say("The backup of %s, one of %d%s:", clock(millis(folder.GetTime())), len(folder.GetBackups()), planAndStore(folder.GetPlan(), folder.GetStore()))
 		if folder.GetMore() > 0 {
 			a.say("%d more entries are not listed. They are restored with their folder.", folder.GetMore())
 		}
@@ -116,7 +128,10 @@ are at the top. It needs the right to read the machine's files.`,
 }
 
 func newBackupJSON(backup *snapshotv1.Backup) backupJSON {
-	return backupJSON{Time: fine(millis(backup.GetTime())), Files: backup.GetFiles(), Bytes: backup.GetBytes(), Partial: backup.GetPartial()}
+	return backupJSON{
+		Time: fine(millis(backup.GetTime())), Files: backup.GetFiles(), Bytes: backup.GetBytes(), Partial: backup.GetPartial(),
+		Plan: backup.GetPlan(), Store: backup.GetStore(),
+	}
 }
 
 func newBackupEntryJSON(entry *snapshotv1.Entry) backupEntryJSON {
@@ -129,7 +144,7 @@ func backupCells(backup *snapshotv1.Backup) []string {
 	if backup.GetPartial() {
 		state = "partial"
 	}
-	return []string{clock(millis(backup.GetTime())), fmt.Sprint(backup.GetFiles()), formatByteCount(backup.GetBytes()), state}
+	return []string{clock(millis(backup.GetTime())), fmt.Sprint(backup.GetFiles()), formatByteCount(backup.GetBytes()), state, backup.GetPlan(), backup.GetStore()}
 }
 
 // backupEntryCells returns an entry's line in the listing of a folder. A link or another special file
@@ -157,6 +172,9 @@ back where they were. Files that exist are left alone, unless you give
 --overwrite. All is fetched before anything is put in place, so DIR's disk needs
 room for it.
 
+What cannot be restored is listed, the rest is restored, and the exit code is not
+0. If anything cannot be fetched, --overwrite also needs --keep-going.
+
 It needs the right to read the files on the first machine, and to write them on
 the second. An admin needs neither the first machine nor a controller.`,
 		Example: `  warren snapshots restore web-1 /srv/shop --to web-1:/tmp/restored
@@ -167,6 +185,7 @@ the second. An admin needs neither the first machine nor a controller.`,
 	to := cmd.Flags().String("to", "", "the machine and the folder to restore to")
 	a.completeFlag(cmd, "to", devices)
 	cmd.Flags().BoolVar(&req.Overwrite, "overwrite", false, "replace files that exist")
+	cmd.Flags().BoolVar(&req.KeepGoing, "keep-going", false, "overwrite although some files cannot be fetched")
 	cmd.Flags().BoolVar(&req.DryRun, "dry-run", false, "find the backup and the paths, and write nothing")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
 		req.Target, req.Dir, _ = strings.Cut(validText(*to), ":")
@@ -187,31 +206,54 @@ the second. An admin needs neither the first machine nor a controller.`,
 		open := func() (*progressStream, error) { return rpc.Open(c.Snapshots.Restore(ctx, &req)) }
 		outcomes, err := a.followBackupProgress(ctx, c, "Restoring", open, func(outcome *snapshotv1.Progress) {
 			a.sayRestored(outcome, printable(*to), req.GetDryRun())
-			if len(args) > 1 && path.Clean(req.GetDir()) != "/" {
+			if len(args) > 1 && path.Clean(req.GetDir()) != "/" && !strings.HasSuffix(strings.TrimRight(req.GetDir(), `/\`), ":") {
 				a.say("Files keep their whole paths, as in %s.", printable(path.Join(req.GetDir(), restic.SnapshotPath(args[1]))))
 			}
 		})
-		if err != nil || !a.json || len(outcomes) == 0 {
+		if !a.json || len(outcomes) == 0 {
 			return err
 		}
 		outcome := outcomes[0]
-		return a.printJSON(map[string]any{
+		failures := mapped(outcome.GetFailures(), func(f *snapshotv1.Failure) restoreFailureJSON { return restoreFailureJSON{f.GetPath(), f.GetReason()} })
+		printErr := a.printJSON(map[string]any{
 			"device": outcome.GetDevice(), "plan": outcome.GetPlan(), "time": fine(millis(outcome.GetTime())), "target": req.GetTarget(), "dir": req.GetDir(),
 			"restored": outcome.GetFiles(), "bytes": outcome.GetBytes(), "skipped": outcome.GetSkipped(), "warning": outcome.GetReason(), "dry_run": req.GetDryRun(),
+			"store": outcome.GetStore(), "failures": nonNil(failures),
 		})
+		return cmp.Or(err, printErr)
 	})
 	return cmd
 }
 
+// planAndStore says which copy of a backup was taken. An older node does not tell.
+func planAndStore(plan, store string) string {
+	if store == "" {
+		return ""
+	}
+	return printable(fmt.Sprintf(" (plan %s, store %s)", plan, store))
+}
+
 func (a *app) sayRestored(outcome *snapshotv1.Progress, to string, dryRun bool) {
-	from := fmt.Sprintf("from %s's backup of %s to %s", printable(outcome.GetDevice()), clock(millis(outcome.GetTime())), to)
-	if dryRun {
+	for _, failure := range outcome.GetFailures() {
+		a.say("not restored: %s: %s", printable(failure.GetPath()), printable(failure.GetReason()))
+	}
+
+	from := fmt.Sprintf("from %s's backup of %s to %s%s", printable(outcome.GetDevice()), clock(millis(outcome.GetTime())), to, planAndStore(outcome.GetPlan(), outcome.GetStore()))
+	switch {
+	case dryRun:
 		a.say("Would restore %s.", from)
-	} else {
+	case outcome.GetFiles() == 0:
+		a.say("Nothing was restored %s.", from)
+	default:
 		a.say("Restored %s %s.", formatByteCount(outcome.GetBytes()), from)
 	}
+
 	if outcome.GetSkipped() > 0 {
-		a.say("Left %s alone that existed already; --overwrite replaces such files.", count(uint64(outcome.GetSkipped()), "file"))
+		advice := "; --overwrite replaces such files"
+		if len(outcome.GetFailures()) > 0 {
+			advice = "" // the error has it
+		}
+		a.say("Left %s alone that existed already%s.", count(uint64(outcome.GetSkipped()), "file"), advice)
 	}
 	if outcome.GetReason() != "" {
 		a.say("warning: %s", printable(outcome.GetReason()))

@@ -142,7 +142,10 @@ func (a *app) saveStoreCommand(replace bool, cmd *cobra.Command) *cobra.Command 
 	quota := flags.String("quota", "", "the most for one machine (default: as much as is left free)")
 	a.completeFlag(cmd, "on", devices)
 	cmd.Args = exactArgs("NAME")
-	if !replace {
+	var beginAnew bool
+	if replace {
+		flags.BoolVar(&beginAnew, "begin-anew", false, "set the store up again on an empty disk or bucket")
+	} else {
 		cmd.ValidArgsFunction = cobra.NoFileCompletions
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
@@ -180,7 +183,7 @@ func (a *app) saveStoreCommand(replace bool, cmd *cobra.Command) *cobra.Command 
 				return err
 			}
 		}
-		if store, err = c.Snapshots.SaveStore(ctx, &snapshotv1.SaveStoreRequest{Store: store, Replace: replace}); err != nil {
+		if store, err = c.Snapshots.SaveStore(ctx, &snapshotv1.SaveStoreRequest{Store: store, Replace: replace, BeginAnew: beginAnew}); err != nil {
 			return err
 		}
 		settings, _ := backupSettings(ctx, c) // only for the machine's name

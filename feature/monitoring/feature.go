@@ -42,6 +42,8 @@ type Backups interface {
 	// Alerts lists all of their alerts, and Conditions says how they stand on each machine.
 	Alerts(now time.Time) []report.BackupAlert
 	Conditions(now time.Time) map[string][]report.Backup
+	// Unplanned has the servers that no plan covers, by NodeID.
+	Unplanned(now time.Time) map[string]bool
 }
 
 // monitor is monitoring on one member.

@@ -152,6 +152,7 @@ func (m *monitor) sendNotes(ctx context.Context, back time.Duration, wanted func
 	catalog := fleetv1connect.NewCatalogServiceClient(rpc.Client(unfiltered{m.controller.Unguarded()}, controller.URL))
 	work := auditedWork(m.controller.State().Snapshot().Audit(), since)
 	backups := m.backups.Conditions(now)
+	unplanned := m.backups.Unplanned(now)
 	for nodes := range slices.Chunk(all, notesBatch) {
 		notes, err := report.TakeNotes(ctx, catalog, nodes, since, now)
 		if err != nil {
@@ -161,6 +162,7 @@ func (m *monitor) sendNotes(ctx context.Context, back time.Duration, wanted func
 			notes.Work[node] = append(notes.Work[node], work[node]...)
 			if c := notes.Conditions[node]; c != nil {
 				c.Backups = backups[node]
+				c.Unplanned = unplanned[node]
 			}
 		}
 		if err := program.Post(ctx, m.telemetry.Do, report.NotesPath, notes); err != nil {

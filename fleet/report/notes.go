@@ -48,6 +48,8 @@ type Condition struct {
 	Certificates map[string]int64 `json:"certificates,omitempty"`
 	// Backups has one for each plan that covers the machine.
 	Backups []Backup `json:"backups,omitempty"`
+	// Unplanned marks a server that no backup plan covers, in a mesh that has a store.
+	Unplanned bool `json:"unplanned,omitempty"`
 }
 
 // Work is one thing that was done on a machine.

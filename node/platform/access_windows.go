@@ -18,6 +18,8 @@ type access struct {
 	// others are the accounts and groups, beside the trusted, that its list lets
 	// read or change it.
 	others []string
+	// othersWrite tells that one of them may change it.
+	othersWrite bool
 	// protected tells that it inherits nothing from its folder.
 	protected bool
 }
@@ -59,6 +61,7 @@ func accessOf(sd *windows.SECURITY_DESCRIPTOR) (access, error) {
 	list, _, err := sd.DACL()
 	if err != nil || list == nil { // without a list everybody may do everything
 		a.others = []string{"Everyone"}
+		a.othersWrite = true
 		return a, nil
 	}
 	for i := range uint32(list.AceCount) {
@@ -74,6 +77,8 @@ func accessOf(sd *windows.SECURITY_DESCRIPTOR) (access, error) {
 		if trusted(sid) || sid.IsWellKnown(windows.WinCreatorOwnerSid) || sid.IsWellKnown(windows.WinCreatorOwnerRightsSid) {
 			continue
 		}
+		const reading = windows.FILE_GENERIC_READ | windows.FILE_GENERIC_EXECUTE | windows.GENERIC_READ | windows.GENERIC_EXECUTE
+		a.othersWrite = a.othersWrite || ace.Mask&^reading != 0
 		if name := accountName(sid); !slices.Contains(a.others, name) {
 			a.others = append(a.others, name)
 		}
@@ -114,6 +119,15 @@ func personal(dir string) bool {
 	a, err := inspect(dir)
 	return err == nil && !Dir(dir).System() && isOwn(a.owner) && CallerUID() != 0
 }
+
+// OthersMayChange tells that a file, or a link itself, is not known to be safe from other users.
+func OthersMayChange(path string) bool {
+	a, err := inspect(path)
+	return err != nil || !trusted(a.owner) || a.othersWrite
+}
+
+// Restrict closes a file or an empty folder to other users.
+func Restrict(path string, folder bool) error { return restrict(path, !elevated(), folder) }
 
 // restrict gives the file itself the owner and list of private.
 func restrict(path string, personal, folder bool) error {

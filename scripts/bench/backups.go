@@ -23,6 +23,7 @@ const (
 	rowFirstBackup  = "a first backup of 2 GB in 20,000 files"
 	rowSecondBackup = "a second backup, with 1 % of the files changed"
 	rowRestore      = "the restore of all files"
+	rowWithDump     = "a second backup of a plan with a dump of 20 MB"
 	rowStoreMemory  = "a store's peak memory while 200 machines back up to it"
 	rowNoPlanFiles  = "a machine without a plan: files of backups"
 	rowNoPlanMemory = "the same, resident memory"
@@ -36,7 +37,7 @@ const (
 
 func backupSteps() []step {
 	return []step{
-		{"speed", 25 * time.Minute, []string{rowFirstBackup, rowSecondBackup, rowRestore}, backupSpeed},
+		{"speed", 25 * time.Minute, []string{rowFirstBackup, rowSecondBackup, rowRestore, rowWithDump}, backupSpeed},
 		{"no plan", 8 * time.Minute, []string{rowNoPlanFiles, rowNoPlanMemory, rowNoPlanTime}, withoutPlan},
 		{"a store", 30 * time.Minute, []string{rowStoreMemory}, storeMemory},
 	}
@@ -53,6 +54,11 @@ func backupSpeed(ctx context.Context, r *run, out *report) error {
 		ours, theirs := milliseconds(f.list("warren_"+one[1])), milliseconds(f.list("restic_"+one[1]))
 		out.add(one[0], ours.String(), "restic: "+theirs.String(), "at most 1.15 of restic", atMost(ratio(ours.median(), theirs.median()), 1.15, "%.2f"))
 	}
+
+	both := milliseconds(f.list("warren_with_dump"))
+	dump := milliseconds(f.list("warren_dump"))
+	apart := milliseconds(f.list("warren_second")).median() + dump.median()
+	out.add(rowWithDump, both.String(), "the dump alone: "+dump.String(), "at most 1.2 of the files and the dump apart", atMost(ratio(both.median(), apart), 1.2, "%.2f"))
 	return err
 }
 

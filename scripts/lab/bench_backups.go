@@ -99,8 +99,25 @@ func (b *backupContest) round(name string, files int) {
 	b.turns("second", func() {}, warren("take", "d1"), plain("backup", b.source))
 	b.turns("restore", func() { b.checkCopy(b.source, target+b.source) },
 		warren("restore", "d1", "--to", "d1:"+target), plain("restore", "latest", "--target", target))
+	b.withDump(name, files)
 	b.forget(name)
 	b.check(os.RemoveAll(repository))
+}
+
+// withDump times a second backup of the plan with a dump added, and one of that dump alone.
+func (b *backupContest) withDump(name string, files int) {
+	rows := filepath.Join(b.dir, "rows")
+	b.randomFile(rows, 20_000_000)
+	for _, step := range []struct{ figure, path string }{{"warren_with_dump", b.source}, {"warren_dump", ""}} {
+		b.t1.must("snapshots", "plans", "set", name, "--path", step.path, "--dump", "db=cat "+rows)
+		b.t1.must("snapshots", "take", "d1")
+		for n := 0; n < files; n += 101 {
+			b.file(n)
+		}
+		b.tool("", "sync", "-f", b.dir)
+		took := b.timed(b.t1.command(b.ctx, "snapshots", "take", "d1"))
+		b.took[step.figure] = append(b.took[step.figure], float64(took.Milliseconds()))
+	}
 }
 
 // turns times warren's command and those of plain restic, in an order drawn anew, and calls

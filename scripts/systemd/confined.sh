@@ -62,6 +62,31 @@ box rm /home/lena/letter
 writes /home/lena/letter snapshots restore box /home/lena/letter --to box:/
 same "... in its place, for its owner" "$(box stat -c %U /home/lena/letter)" lena
 
+box sh -c 'mkdir -p /srv/books /mnt/books /srv/docs && mount --bind /mnt/books /srv/books && cd /srv &&
+	echo sums >books/one && ln books/one books/two && echo saved | tee hosts zone docs/f >/dev/null && chown -R lena docs &&
+	head -c 1M /dev/urandom >large && runuser -u lena -- ln -s /srv/docs /home/lena/docs'
+works "a plan with a disk below a path" snapshots plans add mounts box --store nas --every '0 2 29 2 *' --path /srv --path /home/lena/docs
+works "... and its backup" snapshots take box --plan mounts
+box sh -c 'cd /srv && rm books/* zone docs/f && mount --bind /etc/passwd hosts'
+writes /srv/docs/f snapshots restore box /home/lena/docs/f --plan mounts --to box:/ --overwrite --yes
+same "... through a user's link, which stays" "$(box readlink /home/lena/docs)" /srv/docs
+refused "a file that is mounted over is listed" 1 'not restored: /srv/hosts' box warren snapshots restore box /srv --to box:/ --overwrite --yes
+same "... and the rest is restored, with its hard links" "$(box stat -c %h /srv/zone /srv/books/two | xargs)" "1 2"
+box umount /srv/hosts /srv/books
+refused "a disk that is no longer mounted is missed" 1 'partial: /srv/books is no longer mounted' box warren snapshots take box --plan mounts
+refused "... by the next backup too" 1 'no longer mounted' box warren snapshots take box --plan mounts
+refused "... and its restore names the last complete backup" 4 'try: --at' box warren snapshots restore box /srv/books --to box:/
+works "... until it is forgotten" snapshots take box --plan mounts --forget-mounts
+
+pack=$(box sh -c 'ls -S /mnt/disk/store/*/data/*/* | head -1')
+box sh -c "mv $pack /mnt/pack && mount -o remount,bind,ro /tmp/disk"
+refused "damage on a read-only disk is reported" 1 'damaged' box warren snapshots verify box --plan files
+refused "... and listed" 0 'files  *failed' box warren snapshots
+box sh -c "mv /mnt/pack $pack && mount -o remount,bind,rw /tmp/disk"
+works "... until a verification passes" snapshots verify box --plan files
+works "that plan's removal" snapshots plans remove mounts --yes
+box rm /home/lena/docs
+
 box sh -c 'echo a passphrase of many words >/tmp/passphrase'
 writes /tmp/mesh.age backup /tmp/mesh.age --passphrase-file /tmp/passphrase
 writes /home/lena/bundle.tar.gz bundle /home/lena/bundle.tar.gz

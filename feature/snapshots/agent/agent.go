@@ -11,6 +11,7 @@ import (
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/signed"
+	"warren/feature/snapshots/staging"
 	"warren/fleet/job"
 	"warren/internal/retry"
 	"warren/node/fault"
@@ -29,6 +30,8 @@ type Agent struct {
 	member *member.Member
 	// turn is a semaphore that is held during a backup, so that one backup runs at a time.
 	turn chan struct{}
+	// journal records the staging folders of restores.
+	journal staging.Journal
 	// abandonedStages are the staging folders of restores that a crash has ended. Run removes them.
 	abandonedStages []string
 
@@ -46,7 +49,8 @@ func New(m *member.Member) *Agent {
 	m.Load(attemptsFile, &saved)
 	a := &Agent{member: m, turn: make(chan struct{}, 1), attempts: map[string]*snapshotv1.Attempt{}}
 	maps.Copy(a.attempts, saved.GetAttempts())
-	a.abandonedStages = a.recordedStages()
+	a.journal = staging.Journal(m.StatePath(stagesFolder))
+	a.abandonedStages = a.journal.Entries()
 	return a
 }
 
@@ -145,7 +149,9 @@ func (a *Agent) Run(ctx context.Context) error {
 // interrupted backups still owe.
 func (a *Agent) cleanUpAfterCrash(ctx context.Context) {
 	for _, stage := range a.abandonedStages {
-		a.removeStage(stage)
+		if err := a.journal.Remove(stage); err != nil {
+			a.member.Log.Warn("the folder of a restore was not removed", "err", err)
+		}
 	}
 	release, err := a.takeTurn(ctx, "", noProgress)
 	if err != nil {
@@ -179,7 +185,7 @@ func (a *Agent) runDuePlans(ctx context.Context, retries map[string]*planRetry) 
 		if !plan.Selects(self) || now.Before(nextTry.notBefore) || !isDue(plan, a.cloneAttempts()[name], self.NotBefore, now) {
 			continue
 		}
-		if _, err := a.runPlan(ctx, name, noProgress); err != nil {
+		if _, err := a.runPlan(ctx, name, false, noProgress); err != nil {
 			a.member.Log.Warn("a backup failed", "err", err)
 			nextTry.notBefore = wallClock().Add(retry.Jitter(nextTry.backoff.Next()))
 		} else {
@@ -220,7 +226,7 @@ func isDue(plan signed.Plan, last *snapshotv1.Attempt, joined, now time.Time) bo
 
 // runPlan waits for the turn, makes one backup by the named plan, records the attempt, and reports it
 // to the controllers. It stops the backup if the plan ceases to cover this machine.
-func (a *Agent) runPlan(ctx context.Context, name string, progress func(*snapshotv1.Progress)) (*snapshotv1.Run, error) {
+func (a *Agent) runPlan(ctx context.Context, name string, forgetMounts bool, progress func(*snapshotv1.Progress)) (*snapshotv1.Run, error) {
 	release, err := a.takeTurn(ctx, name, progress)
 	if err != nil {
 		return nil, err
@@ -229,6 +235,9 @@ func (a *Agent) runPlan(ctx context.Context, name string, progress func(*snapsho
 	plan, planExists := a.member.Documents().Plan(name)
 	if self := a.member.Self(); !planExists || !plan.Selects(self) {
 		return nil, fault.New(fault.Unavailable, "%s has not received plan %.70q", self.Name, name).Try("again when it has reached a controller")
+	}
+	if forgetMounts {
+		a.updateAttempt(name, func(attempt *snapshotv1.Attempt) { attempt.Mounts = nil })
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup

@@ -5,11 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +15,7 @@ import (
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/restic"
 	"warren/feature/snapshots/signed"
+	"warren/feature/snapshots/staging"
 	"warren/feature/snapshots/store"
 	"warren/node/fault"
 	"warren/node/host"
@@ -49,9 +48,10 @@ func (a *Agent) backup(ctx context.Context, plan signed.Plan, progress func(*sna
 	}
 	s := &saver{
 		plan:     plan.Plan,
-		label:    restic.Label{Host: m.Self().Name, Plan: plan.GetName()},
+		label:    restic.Label{Host: m.Self().Name, Plan: plan.GetName(), Parent: access.GetParent()},
 		machine:  &m.Host.Machine,
-		excludes: append([]string{stagePrefix + "*"}, plan.GetExcludes()...),
+		excludes: slices.Concat(plan.GetExcludes(), systemExcludes(), []string{staging.Prefix + "*"}),
+		mounts:   a.cloneAttempts()[plan.GetName()].GetMounts(),
 		progress: progress,
 		run:      &snapshotv1.Run{User: member.OSUser(), Content: signed.ContentHash(plan.Plan)},
 	}
@@ -59,7 +59,7 @@ func (a *Agent) backup(ctx context.Context, plan signed.Plan, progress func(*sna
 		repo.Program = program
 		return s.machine.WithHostFiles(func() error { return a.saveBetweenCommands(ctx, s, repo) })
 	})
-	s.run.Partial = strings.Join(s.omissions, "; ")
+	s.run.Partial = fmt.Sprintf("%.4000s", strings.Join(s.omissions, "; "))
 	finish := &snapshotv1.FinishRequest{Token: access.GetToken()}
 	timeout := releaseTimeout
 	if err == nil {
@@ -87,6 +87,7 @@ func (a *Agent) saveBetweenCommands(ctx context.Context, s *saver, repo restic.R
 	if err == nil {
 		s.protected = a.protectedFolders() // only now, since the command may have mounted a disk
 		err = s.saveAll(ctx, repo)
+		a.updateAttempt(name, func(attempt *snapshotv1.Attempt) { attempt.Mounts = s.mounts })
 	}
 	// The command after also runs for a backup that is cancelled, but cannot hold the node up for
 	// long: afterCtx ends finishTimeout later than ctx.
@@ -131,7 +132,7 @@ func (a *Agent) protectedFolders() (protected []string) {
 	}
 	for _, folder := range folders {
 		folder, _ = filepath.Abs(folder) // it fails only without a working directory
-		resolved, _ := filepath.EvalSymlinks(folder)
+		resolved, _ := realPath(folder)
 		protected = append(protected, cmp.Or(resolved, folder))
 	}
 	return protected
@@ -146,6 +147,8 @@ type saver struct {
 	protected []string
 	// excludes are patterns for restic. resolve adds to them.
 	excludes []string
+	// mounts are the mount points from which this backup or an earlier one has saved files.
+	mounts   [][]byte
 	progress func(*snapshotv1.Progress)
 
 	// run is the record that the store gets at the end.
@@ -156,8 +159,11 @@ type saver struct {
 
 // addOmission records err as a reason why the backup is partial. It ignores nil.
 func (s *saver) addOmission(err error) {
-	if err != nil {
-		s.omissions = append(s.omissions, fmt.Sprintf("%.400s", strings.ToValidUTF8(err.Error(), "?")))
+	if err == nil {
+		return
+	}
+	if text := fmt.Sprintf("%.400s", strings.ToValidUTF8(err.Error(), "?")); !slices.Contains(s.omissions, text) {
+		s.omissions = append(s.omissions, text)
 	}
 }
 
@@ -192,122 +198,4 @@ func (s *saver) saveAll(ctx context.Context, repo restic.Repository) error {
 		return fault.New(fault.Internal, "nothing was saved: %s", strings.Join(s.omissions, "; ")).Try("warren snapshots plans, and compare the plan with the machine")
 	}
 	return nil
-}
-
-// saveFiles makes one snapshot of the plan's paths, and picks the samples that the store will compare.
-func (s *saver) saveFiles(ctx context.Context, repo restic.Repository) error {
-	var resticPaths, usablePaths []string
-	for _, path := range s.plan.GetPaths() {
-		resolved, err := s.resolve(path)
-		s.addOmission(err)
-		if err == nil {
-			usablePaths = append(usablePaths, path)
-		}
-		resticPaths = append(resticPaths, resolved...)
-	}
-	if len(resticPaths) == 0 {
-		return nil
-	}
-	samples := pickSamples(resticPaths, s.excludes)
-	result, err := repo.Backup(ctx, s.label, resticPaths, s.excludes, s.reportProgress)
-	if err != nil {
-		return err
-	}
-	if result.Complaints != "" {
-		s.addOmission(errors.New(result.Complaints))
-	}
-	if result.Files == 0 || result.Snapshot == "" {
-		s.addOmission(errors.New("the paths hold no file that may be saved"))
-		return nil
-	}
-	s.addSnapshot(result, unchangedSamples(samples))
-	return s.addExcludedPaths(ctx, repo, result.Snapshot, usablePaths)
-}
-
-// addExcludedPaths adds an omission for each path that an exclude pattern has left out whole. restic
-// applies a pattern also to the folders above a path, and does not mention a path that it then skips.
-func (s *saver) addExcludedPaths(ctx context.Context, repo restic.Repository, snapshot string, paths []string) error {
-	if len(s.plan.GetExcludes()) == 0 || len(paths) < 2 { // a single path shows in the count of files
-		return nil
-	}
-	var snapshotPaths []string
-	for _, path := range paths {
-		snapshotPaths = append(snapshotPaths, restic.SnapshotPath(path))
-	}
-	saved := make([]bool, len(snapshotPaths))
-	err := repo.List(ctx, snapshot, snapshotPaths, func(path string, _ *snapshotv1.Entry) {
-		for i := range snapshotPaths {
-			if path == snapshotPaths[i] || snapshotPaths[i] == "/" { // restic lists no entry for the root
-				saved[i] = true
-			}
-		}
-	})
-	if err != nil {
-		return err
-	}
-	for i, path := range paths {
-		if !saved[i] {
-			s.addOmission(fmt.Errorf("%s was left out whole, because an exclude matches it or a folder above it", path))
-		}
-	}
-	return nil
-}
-
-// resolve returns the paths that restic has to be given for one path of the plan. It also adds an
-// exclude pattern for each protected folder below that path. It fails for a path that is missing, is
-// protected, or is an empty folder, which is most often a disk that is not mounted.
-func (s *saver) resolve(path string) ([]string, error) {
-	if !filepath.IsAbs(path) {
-		return nil, fmt.Errorf("%s is a path of another operating system", path)
-	}
-	path = filepath.Clean(path)
-	target, err := filepath.EvalSymlinks(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s does not exist", path)
-	} else if err != nil {
-		return nil, err
-	}
-	for _, protected := range s.protected {
-		if _, inside := relativeInside(protected, target); inside {
-			return nil, fmt.Errorf("%s is in %s, which is never backed up", path, protected)
-		}
-		// restic sees the protected folder below path, and not below the target of a link.
-		if relative, inside := relativeInside(target, protected); inside {
-			s.excludes = append(s.excludes, restic.LiteralPattern(filepath.Join(path, relative)))
-		}
-	}
-	linkInfo, err := os.Lstat(path)
-	if err != nil {
-		return nil, err
-	}
-	isLink := linkInfo.Mode()&fs.ModeSymlink != 0
-	if info, err := os.Stat(path); err != nil || !info.IsDir() {
-		if isLink {
-			return []string{path, target}, nil
-		}
-		return []string{path}, nil
-	}
-	if _, err := readEntries(path, 1); errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%s is empty", path)
-	}
-	if !isLink {
-		return []string{path}, nil
-	}
-	// Given a link to a folder, restic would save only the link. Given the folder's entries, it saves
-	// them in a folder with the link's name.
-	entries, err := readEntries(path, -1)
-	var children []string
-	for _, entry := range entries {
-		child := filepath.Join(path, entry.Name())
-		if !isExcluded(child, s.excludes) {
-			children = append(children, child)
-		}
-	}
-	return children, err
-}
-
-// relativeInside returns path relative to folder, and whether path is that folder or lies below it.
-func relativeInside(folder, path string) (relative string, inside bool) {
-	relative, err := filepath.Rel(folder, path)
-	return relative, err == nil && filepath.IsLocal(relative)
 }

@@ -6,6 +6,7 @@
 // was missed is made once, as soon as the machine and the store are both up. The plan's command after
 // a backup also runs if the backup has failed, and at the next start if the node was killed.
 //
-// A backup counts as complete only if every path exists and is not an empty folder, restic has
-// reported no error, and every dump has succeeded. Otherwise it is partial, and says what it lacks.
+// A backup counts as complete only if every path yields a file, the disks of earlier backups are
+// mounted, restic has reported no error, and every dump has succeeded. Otherwise it is partial, and says
+// what it lacks.
 package agent

@@ -8,13 +8,14 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
-	"strings"
 	"time"
 	"unicode/utf8"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/feature/snapshots/restic"
+	"warren/feature/snapshots/staging"
 )
 
 const (
@@ -38,10 +39,17 @@ type sample struct {
 // pickSamples chooses files below paths at random, and hashes their beginnings. Each sample is the
 // first file that a depth-first search in random order finds, so that a large tree is not read whole.
 func pickSamples(paths, excludes []string) []sample {
+	if runtime.GOOS == "windows" {
+		excludes = append(slices.Clip(excludes), "*.[oO][sS][tT]") // a shadow copy omits Outlook's caches
+	}
 	picker := samplePicker{excludes: excludes, budget: maxSearchedEntries}
 	for range samplesPerBackup {
 		for _, i := range rand.Perm(len(paths)) {
-			if added := picker.addOneFrom(paths[i]); added {
+			path := paths[i]
+			if staging.IsLink(path) {
+				path += string(filepath.Separator) // a link to a folder is saved as that folder
+			}
+			if added := picker.addOneFrom(path); added {
 				break
 			}
 		}
@@ -62,7 +70,7 @@ type samplePicker struct {
 func (p *samplePicker) addOneFrom(path string) (added bool) {
 	info, err := os.Lstat(path)
 	p.budget--
-	if err != nil || p.budget < 0 || len(path) > maxSamplePath || !utf8.ValidString(path) || isExcluded(path, p.excludes) {
+	if err != nil || p.budget < 0 || len(path) > maxSamplePath || !utf8.ValidString(path) || restic.Excluded(path, p.excludes) || isOnlineOnly(info) {
 		return false
 	}
 	alreadyPicked := slices.ContainsFunc(p.samples, func(s sample) bool { return s.file == path })
@@ -95,17 +103,6 @@ func readEntries(dir string, n int) ([]fs.DirEntry, error) {
 	}
 	defer f.Close()
 	return f.ReadDir(n)
-}
-
-// isExcluded reports whether a pattern matches a path or its base name. It knows only restic's simple
-// patterns. If a more complex pattern excludes a sample, the store skips that sample.
-func isExcluded(path string, patterns []string) bool {
-	return slices.ContainsFunc(patterns, func(pattern string) bool {
-		pattern = strings.TrimPrefix(filepath.Clean(pattern), "**"+string(filepath.Separator))
-		matchesPath, _ := filepath.Match(pattern, path) // restic refuses a malformed pattern
-		matchesName, _ := filepath.Match(pattern, filepath.Base(path))
-		return matchesPath || matchesName
-	})
 }
 
 // readSample hashes the first length bytes of a file. ok is false if the file cannot be read.

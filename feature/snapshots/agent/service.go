@@ -62,7 +62,7 @@ func (a *Agent) Take(ctx context.Context, req *warrenv1.Statement, stream snapsh
 	auditEnd := permit.Audit(a.member.Host.Activity.Note, policy.Run, member.OSUser(), "backup by plan "+permit.GetPlan())
 	defer func() { auditEnd(err) }()
 	a.member.SyncNow(ctx) // the plan may have changed a moment ago
-	run, err := a.runPlan(ctx, permit.GetPlan(), func(progress *snapshotv1.Progress) {
+	run, err := a.runPlan(ctx, permit.GetPlan(), permit.GetForgetMounts(), func(progress *snapshotv1.Progress) {
 		_ = stream.Send(progress) // if the caller is gone, ctx ends too
 	})
 	if err != nil {
@@ -85,20 +85,36 @@ func (a *Agent) Restore(ctx context.Context, req *warrenv1.Statement, stream sna
 	}
 	auditEnd := permit.Audit(m.Host.Activity.Note, policy.Files, member.OSUser(), "restore a backup to "+permit.GetDir())
 	defer func() { auditEnd(err) }()
+
+	r := &restore{permit: permit.Permit, journal: a.journal, log: m.Log, send: stream.Send}
+	if err := a.restoreFromStore(ctx, r, req, permit); err != nil {
+		return err
+	}
+	return r.sendOutcome()
+}
+
+// restoreFromStore runs a restore within a session of the store, and tells the store what was unreadable.
+func (a *Agent) restoreFromStore(ctx context.Context, r *restore, statement *warrenv1.Statement, permit signed.Permit) error {
+	m := a.member
 	store, _ := identity.ParseNodeID(permit.GetStoreNode()) // no member has the zero ID
 	releaseTunnel := m.KeepTunnel(store)
 	defer releaseTunnel()
-	access, err := m.StoreClient(store).Read(ctx, req)
+	access, err := m.StoreClient(store).Read(ctx, statement)
 	if err != nil {
 		return err
 	}
 	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+		timeout := releaseTimeout
+		if r.readError != "" {
+			timeout = finishTimeout
+		}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 		defer cancel()
-		_, _ = m.StoreClient(store).Finish(ctx, &snapshotv1.FinishRequest{Token: access.GetToken()}) // the store also ends an idle session by itself
+		_, _ = m.StoreClient(store).Finish(ctx, &snapshotv1.FinishRequest{Token: access.GetToken(), ReadError: r.readError}) // the store also ends an idle session by itself
 	}()
-	if !filepath.IsAbs(permit.GetDir()) {
-		return fault.New(fault.Invalid, "%.200q is not an absolute path on %s", permit.GetDir(), m.Self().Name).Try("a folder such as /srv/restored")
+
+	if !filepath.IsAbs(permit.GetDir()) && permit.GetDir() != "/" {
+		return fault.New(fault.Invalid, "%.200q is not an absolute path on %s", permit.GetDir(), m.Self().Name).Try(`a folder such as /srv/restored or C:\Restored`)
 	}
 	if err := permit.CheckStore(access.GetStore(), m.Trust(), time.Now()); err != nil {
 		return err
@@ -110,8 +126,9 @@ func (a *Agent) Restore(ctx context.Context, req *warrenv1.Statement, stream sna
 		if repo.Program, err = m.Restic(ctx, programs, store); err != nil {
 			return err
 		}
-		return m.Host.Machine.WithHostFiles(func() error {
-			return a.restore(ctx, repo, access.GetSnapshots(), permit.Permit, stream.Send)
-		})
+		repo.Cache = "" // the repository may be another machine's, so nothing of it stays here
+		r.repo = repo
+		r.snapshots = access.GetSnapshots()
+		return m.Host.Machine.WithHostFiles(func() error { return r.run(ctx) })
 	})
 }

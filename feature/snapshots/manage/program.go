@@ -54,11 +54,12 @@ func localRestics(ctx context.Context) map[string]string {
 	return found
 }
 
-// isPinnedRestic runs a program, and reports whether it is the pinned release of restic for this
+// isPinnedRestic runs a program, and reports whether it is a pinned release of restic for this
 // architecture. A distribution's restic is usually another release.
 func isPinnedRestic(ctx context.Context, file string) bool {
 	version, _ := exec.CommandContext(ctx, file, "version").Output() // a program that fails prints no version
-	return strings.HasPrefix(string(version), "restic "+restic.Version+" ") && strings.Contains(string(version), runtime.GOARCH)
+	isRelease := func(number string) bool { return strings.HasPrefix(string(version), "restic "+number+" ") }
+	return (isRelease(restic.Version) || isRelease(restic.PreviousVersion)) && strings.Contains(string(version), runtime.GOARCH)
 }
 
 // provideRestic uploads this machine's builds of restic to the controllers, and signs their hashes if

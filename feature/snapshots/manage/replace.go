@@ -137,19 +137,25 @@ func (s Service) markHeirs(ctx context.Context, rows []*snapshotv1.Row) {
 // ownerOf returns the NodeID of the machine under whose name a row's backups are found.
 func ownerOf(row *snapshotv1.Row) string { return cmp.Or(row.GetHeir(), row.GetNode()) }
 
-// noteOnEarlier says how to reach the newest inherited backups that are older than the chosen row's. A
-// reinstalled machine may have been backed up while it was still empty. It returns "" if there are none.
+// noteOnEarlier says how to reach the newest backups of an earlier machine, since a reinstalled one may
+// have been backed up while it was still empty. chosen may be nil. It returns "" if there are none.
 func noteOnEarlier(rows []*snapshotv1.Row, chosen *snapshotv1.Row) string {
 	var newest *snapshotv1.Row
 	for _, row := range rows {
-		isEarlier := row.GetHeir() != "" && row.GetNode() != chosen.GetNode() && row.GetLastBackup() < chosen.GetLastBackup()
-		if isEarlier && row.GetLastBackup() > newest.GetLastBackup() {
+		isInherited := row.GetHeir() != "" && row.GetNode() != chosen.GetNode() && row.GetLastBackup() < chosen.GetLastBackup()
+		if (isInherited || row.GetNamesake()) && row.GetLastBackup() > newest.GetLastBackup() {
 			newest = row
 		}
 	}
-	if newest == nil {
+
+	switch {
+	case newest == nil:
 		return ""
+	case newest.GetNamesake():
+		return fmt.Sprintf("name %.8s instead of %s to get the backups of an earlier machine with that name (the last is of %s)",
+			newest.GetNode(), newest.GetDevice(), formatTime(newest.GetLastBackup()))
 	}
-	return fmt.Sprintf("for the backups of the machine that it has replaced, name %.8s instead, or give --at %s",
-		newest.GetNode(), time.UnixMilli(newest.GetLastBackup()).UTC().Format(time.RFC3339))
+	return fmt.Sprintf("for the backups of the machine that it has replaced, name %.8s instead, or give --at %s", newest.GetNode(), formatTime(newest.GetLastBackup()))
 }
+
+func formatTime(millis int64) string { return time.UnixMilli(millis).UTC().Format(time.RFC3339) }

@@ -42,7 +42,7 @@ func (s Service) List(ctx context.Context, req *snapshotv1.ListRequest) (*snapsh
 	}
 	s.markHeirs(ctx, list.GetRows())
 	if len(req.GetSelector()) > 0 {
-		if list.Rows, err = s.selectRows(ctx, list.GetRows(), req); err != nil {
+		if err := s.selectRows(ctx, list, req); err != nil {
 			return nil, err
 		}
 	}
@@ -54,19 +54,23 @@ func (s Service) List(ctx context.Context, req *snapshotv1.ListRequest) (*snapsh
 	return list, nil
 }
 
-// selectRows returns the rows of the machines that the request's selector selects, and the rows that
-// those machines have inherited.
-func (s Service) selectRows(ctx context.Context, rows []*snapshotv1.Row, req *snapshotv1.ListRequest) ([]*snapshotv1.Row, error) {
+// selectRows narrows a list to the machines that the request's selector selects. It keeps the rows that
+// those machines have inherited, and for an admin those of earlier machines with their names.
+func (s Service) selectRows(ctx context.Context, list *snapshotv1.ListResponse, req *snapshotv1.ListRequest) error {
+	rows := list.GetRows()
 	selector := req.GetSelector()
 	machines, selectErr := s.Host.Devices.Select(ctx, selector)
 	selected := map[string]bool{}
+	type nameAtCustomer struct{ name, customer string }
+	names := map[nameAtCustomer]bool{}
 	for _, machine := range machines {
+		names[nameAtCustomer{machine.Name, identity.CustomerCode(machine.Customer)}] = true
 		selected[machine.ID.String()] = true
 	}
 	if selectErr != nil {
 		// No selector finds a revoked machine, but its retired rows can be asked for by its name or ID.
 		if !req.GetRetired() || len(selector) != 1 {
-			return nil, selectErr
+			return selectErr
 		}
 		found := false
 		for _, row := range rows {
@@ -77,10 +81,21 @@ func (s Service) selectRows(ctx context.Context, rows []*snapshotv1.Row, req *sn
 			}
 		}
 		if !found {
-			return nil, selectErr
+			return selectErr
 		}
 	}
-	return slices.DeleteFunc(rows, func(row *snapshotv1.Row) bool { return !selected[row.GetNode()] && !selected[row.GetHeir()] }), nil
+
+	_, adminErr := s.Host.Caller.WhoAdmin(ctx)
+	list.Rows = nil
+	for _, row := range rows {
+		isOwn := selected[row.GetNode()] || selected[row.GetHeir()]
+		row.Namesake = !isOwn && adminErr == nil && row.GetRetired() && names[nameAtCustomer{row.GetDevice(), row.GetCustomer()}]
+		if isOwn || row.GetNamesake() {
+			list.Rows = append(list.Rows, row)
+		}
+	}
+	list.Unplanned = slices.DeleteFunc(list.GetUnplanned(), func(server *snapshotv1.Server) bool { return !selected[server.GetNode()] })
+	return nil
 }
 
 // allRows returns everything that the caller may see, from a controller. If no controller is

@@ -2,6 +2,8 @@ package manage
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -94,11 +96,16 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 	if err := s.checkLocation(draft, old.Store, storeMachine); err != nil {
 		return nil, err
 	}
+	if taken && old.Member != storeMachine.ID {
+		if err := s.checkMove(ctx, old, storeMachine); err != nil {
+			return nil, err
+		}
+	}
 	_, key, err := s.Host.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
 	}
-	permit, err := s.signPermit(key, &snapshotv1.Row{StoreNode: draft.GetNode()}, &snapshotv1.Permit{Work: snapshotv1.Work_WORK_PREPARE, Draft: draft})
+	permit, err := s.signPermit(key, &snapshotv1.Row{StoreNode: draft.GetNode()}, &snapshotv1.Permit{Work: snapshotv1.Work_WORK_PREPARE, Draft: draft, Overwrite: req.GetBeginAnew()})
 	if err != nil {
 		return nil, err
 	}
@@ -111,6 +118,19 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 	}
 	draft.Inheritances = old.GetInheritances()
 	return draft, s.signDocument(ctx, document.BackupStore, draft.GetName(), draft)
+}
+
+// checkMove refuses to move a store to a machine that may not have its backups.
+func (s Service) checkMove(ctx context.Context, store signed.Store, to trust.Device) error {
+	list, err := s.allRows(ctx)
+	for _, row := range list.GetRows() {
+		mayHaveBackups := row.GetStore() == store.GetName() && (row.GetLastBackup() != 0 || row.GetUnreported())
+		if mayHaveBackups && !signed.MayHold(to, row.GetCustomer()) {
+			return fault.New(fault.Denied, "%s belongs to customer %s, and store %q has backups of %s, which is not theirs", to.Name, to.Customer, store.GetName(), row.GetDevice()).
+				Try("a machine of the same customer, or of none")
+		}
+	}
+	return err
 }
 
 // checkLocation checks and normalises a new store's folder or bucket, and seals a bucket's credentials
@@ -159,7 +179,7 @@ func overlaps(draft *snapshotv1.Store, other signed.Store) bool {
 }
 
 // SavePlan implements SnapshotService. It checks the plan, uploads restic, and signs the plan. The field
-// Files of its last progress is the number of machines that the plan selects.
+// Files of its last progress is the number of machines that the plan selects, and Reason is a warning.
 func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, stream snapshotv1connect.SnapshotServiceSavePlanServerStream) error {
 	err := s.prepareToSign(ctx)
 	if err != nil {
@@ -185,15 +205,25 @@ func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, 
 	}
 	outcome := &snapshotv1.Progress{Plan: plan.GetName(), State: member.OK}
 	storeMachine, _ := s.Trust().Device(store.Member)
+	customers := map[string]bool{}
 	for machine := range s.Trust().Devices() {
 		if !(signed.Plan{Plan: plan}).Selects(machine) {
 			continue
 		}
 		outcome.Files++
+		customers[identity.CustomerCode(machine.Customer)] = true
 		if !signed.MayHold(storeMachine, machine.Customer) {
 			return fault.New(fault.Denied, "store %q is on a machine of customer %s, and %s is not theirs", store.GetName(), storeMachine.Customer, machine.Name).
 				Try("a store on a machine of the same customer, or of none")
 		}
+	}
+	for _, customer := range plan.GetScope().GetCustomers() {
+		customers[identity.CustomerCode(customer)] = true
+	}
+	delete(customers, "")
+	if len(customers) > 1 {
+		outcome.Reason = fmt.Sprintf("the plan covers several customers (%s), whose machines, technicians and continuity plans all get its paths; give each a plan of their own if those must stay private",
+			strings.Join(slices.Sorted(maps.Keys(customers)), ", "))
 	}
 	if err := s.Host.Machine.WithHostFiles(func() error { return s.provideRestic(ctx, stream) }); err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
@@ -24,8 +25,6 @@ type Result struct {
 	Files, Bytes, TotalBytes int64
 	// Complaints describes the files that were left out, and is empty if none were.
 	Complaints string
-	// Warning describes the metadata that a restore has left out.
-	Warning string
 }
 
 // runWithProgress runs a backup or a restore. It calls progress for each status message of restic,
@@ -59,15 +58,25 @@ func (r Repository) runWithProgress(ctx context.Context, stdin io.Reader, progre
 	return result, err
 }
 
-// Label becomes a snapshot's host and tag, by which people who use plain restic tell snapshots apart.
-type Label struct{ Host, Plan string }
+// dumpTag follows the plan's name among the tags of a dump's snapshot.
+const dumpTag = "dump"
 
-// Backup saves files and folders. On Windows it reads them from a shadow copy.
+// Label describes a new snapshot.
+type Label struct {
+	// Host and Plan become its host and tag, by which people who use plain restic tell snapshots apart.
+	Host, Plan string
+	// Parent is the snapshot whose unchanged files Backup need not read. If it is empty, that is the
+	// last one with the same paths. The tag alone would also match the plan's dumps.
+	Parent string
+}
+
+// Backup saves files and folders. On Windows it reads them from a shadow copy, and leaves out those
+// that are only in a cloud.
 func (r Repository) Backup(ctx context.Context, label Label, paths, excludes []string, progress func(Result)) (Result, error) {
 	r.background = true
-	args := []string{"backup", "--host=" + label.Host, "--tag=" + label.Plan, "--group-by=host,tags", "--files-from-raw=-"}
+	args := []string{"backup", "--host=" + label.Host, "--tag=" + label.Plan, "--parent=" + label.Parent, "--group-by=host,tags,paths", "--files-from-raw=-"}
 	if runtime.GOOS == "windows" {
-		args = append(args, "--use-fs-snapshot")
+		args = append(args, "--use-fs-snapshot", "--exclude-cloud-files")
 	}
 	for _, pattern := range excludes {
 		args = append(args, "--exclude="+pattern)
@@ -79,37 +88,7 @@ func (r Repository) Backup(ctx context.Context, label Label, paths, excludes []s
 // for success, so a stream that breaks has to cancel ctx before it returns its error.
 func (r Repository) BackupStream(ctx context.Context, label Label, name string, stream io.Reader, progress func(Result)) (Result, error) {
 	r.background = true
-	return r.runWithProgress(ctx, stream, progress, "backup", "--host="+label.Host, "--tag="+label.Plan+",dump", "--stdin", "--stdin-filename="+name)
-}
-
-// Restore writes the given paths of a snapshot, or all of it if there are none, below the new folder
-// dir. The result's Files counts folders too. An extended attribute that the file system of dir
-// refuses is no error, and appears in the result's Warning.
-func (r Repository) Restore(ctx context.Context, snapshot string, paths []string, dir string, progress func(Result)) (Result, error) {
-	args := []string{"restore", "--no-lock", "--sparse", "--target=" + dir}
-	for _, p := range paths {
-		args = append(args, "--include="+LiteralPattern(p))
-	}
-	first, err := r.runWithProgress(ctx, nil, progress, append(args, "--", snapshot)...)
-	if !errors.Is(err, ErrFailed) || !strings.Contains(err.Error(), "xattr.") {
-		return first, err
-	}
-	// An extended attribute was refused. A second run without attributes checks the files, keeps the
-	// attributes that the first run has set, and shows any other error.
-	second, secondErr := r.runWithProgress(ctx, nil, func(Result) {}, append(args, "--exclude-xattr=*", "--", snapshot)...)
-	first.Complaints = second.Complaints
-	cause := strings.TrimPrefix(err.Error(), ErrFailed.Error()+": ")
-	cause = strings.ReplaceAll(cause, dir, "")
-	first.Warning = "some extended attributes could not be restored: " + cause
-	return first, secondErr
-}
-
-// LiteralPattern escapes a path into a restic pattern without wildcards.
-func LiteralPattern(path string) string {
-	if runtime.GOOS != "windows" {
-		path = strings.ReplaceAll(path, `\`, `\\`)
-	}
-	return strings.NewReplacer("*", "[*]", "?", "[?]", "[", "[[]").Replace(path)
+	return r.runWithProgress(ctx, stream, progress, "backup", "--host="+label.Host, "--tag="+label.Plan+","+dumpTag, "--stdin", "--stdin-filename="+name)
 }
 
 // SnapshotPath returns the name that an absolute path has inside a snapshot: /C/Users for C:\Users.
@@ -118,6 +97,11 @@ func SnapshotPath(p string) string {
 		p = strings.ToUpper(p[:1]) + "/" + strings.ReplaceAll(p[2:], `\`, "/")
 	}
 	return path.Clean("/" + p)
+}
+
+// Contains reports whether a path of a snapshot is a folder's own, or lies below it.
+func Contains(folder, path string) bool {
+	return strings.HasPrefix(path+"/", strings.TrimSuffix(folder, "/")+"/")
 }
 
 // Init creates the repository.
@@ -138,6 +122,34 @@ func (r Repository) Prune(ctx context.Context) error {
 	r.background = true
 	_, err := r.run(ctx, nil, nil, "prune")
 	return err
+}
+
+// Snapshot is restic's own description of a snapshot. All of it is the word of the machine that made it.
+type Snapshot struct {
+	ID   string `json:"-"`
+	Time time.Time
+	// Paths are in the order in which Backup has got them.
+	Paths, Tags []string
+	// Original is set for a snapshot that a person has rewritten or repaired.
+	Original string
+	Summary  struct {
+		Files int64 `json:"total_files_processed"`
+		Bytes int64 `json:"total_bytes_processed"`
+	}
+}
+
+// IsDump reports whether BackupStream has made the snapshot.
+func (s Snapshot) IsDump() bool { return len(s.Tags) == 2 && s.Tags[1] == dumpTag }
+
+// Describe reads a snapshot as it is stored. restic's list of snapshots would sort the paths.
+func (r Repository) Describe(ctx context.Context, id string) (Snapshot, error) {
+	snapshot := Snapshot{ID: id}
+	var output bytes.Buffer
+	_, err := r.run(ctx, nil, &output, "cat", "--no-lock", "--", "snapshot", id)
+	if err == nil {
+		err = json.Unmarshal(output.Bytes(), &snapshot)
+	}
+	return snapshot, err
 }
 
 // List calls visit for each of the given paths that the snapshot contains, and for the entries

@@ -2,6 +2,7 @@ package restic
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,6 +22,19 @@ func Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	return cmd
 }
 
+// Inherit passes files to a command under the numbers that they have here, so that paths below
+// /proc/self/fd mean the same in both processes.
+func Inherit(cmd *exec.Cmd, files ...*os.File) {
+	const firstExtra = 3
+	for _, file := range files {
+		index := int(file.Fd()) - firstExtra
+		for len(cmd.ExtraFiles) <= index {
+			cmd.ExtraFiles = append(cmd.ExtraFiles, nil)
+		}
+		cmd.ExtraFiles[index] = file
+	}
+}
+
 // startProgram starts restic from its file, or from a copy in memory if that file is mounted noexec.
 func startProgram(cmd *exec.Cmd) error {
 	if !executable.Noexec(cmd.Path) {
@@ -37,8 +51,8 @@ func startProgram(cmd *exec.Cmd) error {
 	}
 	defer inMemory.Close()
 
-	cmd.Path = "/proc/self/fd/3"
-	cmd.ExtraFiles = []*os.File{inMemory}
+	cmd.Path = fmt.Sprint("/proc/self/fd/", inMemory.Fd())
+	Inherit(cmd, inMemory)
 	return cmd.Start()
 }
 

@@ -4,6 +4,7 @@ package restic
 
 import (
 	"context"
+	"os"
 	"os/exec"
 	"time"
 )
@@ -14,6 +15,9 @@ func Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd.WaitDelay = 5 * time.Second
 	return cmd
 }
+
+// Inherit does nothing on this system, where no path goes through an open file.
+func Inherit(*exec.Cmd, ...*os.File) {}
 
 func startProgram(cmd *exec.Cmd) error { return cmd.Start() }
 

@@ -26,7 +26,9 @@ import (
 
 const (
 	// Version is the release that tools/restic pins.
-	Version = "0.18.1"
+	Version = "0.19.1"
+	// PreviousVersion is the release that older versions of warren have signed. It works too.
+	PreviousVersion = "0.18.1"
 	// RefusalHeader is the response header that carries a fault which ends restic's run. Left to
 	// itself, restic would retry for a quarter of an hour, and then report only the HTTP status.
 	RefusalHeader = "Warren-Refusal"
@@ -52,7 +54,11 @@ type Repository struct {
 	Cache string
 	// Handler serves the repository by restic's REST protocol.
 	Handler http.Handler
+	// Folder, if set, is an open folder that restic inherits. See Inherit.
+	Folder *os.File
 
+	// errorOutput, if set, gets a copy of restic's standard error.
+	errorOutput io.Writer
 	// background runs restic at a lower priority. restic takes all cores for as long as it can, which
 	// would slow the machine's own work and make the node miss its heartbeats.
 	background bool
@@ -104,6 +110,9 @@ func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, 
 	cmd.Stdin = stdin
 	cmd.Stdout = stdout
 	cmd.Stderr = &lineWriter{onLine: stderr.add}
+	if r.errorOutput != nil {
+		cmd.Stderr = io.MultiWriter(cmd.Stderr, r.errorOutput)
+	}
 	err = r.runProcess(cmd)
 	if err != nil {
 		_ = server.Shutdown(ctx) // waits for a handler that has refused, but has not cancelled ctx yet
@@ -114,7 +123,7 @@ func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, 
 		return "", context.Cause(ctx)
 	case err == nil:
 		return stderr.String(), nil
-	case !errors.As(err, &exit):
+	case !errors.As(err, &exit), !exit.Exited(): // a restic that was killed says nothing about the repository
 		return "", fmt.Errorf("run restic: %w", err)
 	case exit.ExitCode() == exitPartial && stderr.vanished > 0: // deleted files explain the exit code
 		return stderr.String(), nil
@@ -178,6 +187,9 @@ func (r Repository) command(ctx context.Context, server net.Addr, secret string,
 		options = []string{"--json", "--cleanup-cache", "--cache-dir", r.Cache}
 	}
 	cmd := Command(ctx, r.Program, append(options, args...)...)
+	if r.Folder != nil {
+		Inherit(cmd, r.Folder)
+	}
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "RESTIC_") })
 	cmd.Env = append(cmd.Env,
 		"RESTIC_REPOSITORY=rest:http://"+server.String()+"/", "RESTIC_PASSWORD="+r.Password,
@@ -196,14 +208,17 @@ type complaints struct {
 	lastNotice string
 }
 
+// errorLine is a JSON line of restic's standard error.
+type errorLine struct {
+	Type         string `json:"message_type"`
+	Message      string
+	Item, During string
+	Error        struct{ Message string }
+}
+
 // add takes one line of standard error, which is either a JSON message or plain text.
 func (c *complaints) add(line []byte) error {
-	var message struct {
-		Type         string `json:"message_type"`
-		Message      string
-		Item, During string
-		Error        struct{ Message string }
-	}
+	var message errorLine
 	if json.Unmarshal(line, &message) != nil {
 		message.Message = string(line)
 	}
@@ -219,7 +234,7 @@ func (c *complaints) add(line []byte) error {
 	case text == "":
 	case fileVanished && c.vanished < maxVanished:
 		c.vanished++
-	case message.Type == "error":
+	case message.Type == "error", strings.HasSuffix(message.Message, ", skipping"): // the latter is about a given path
 		c.first = cmp.Or(c.first, text)
 		c.count++
 	default:

@@ -74,7 +74,7 @@ func (row activeRow) alerts(now time.Time) (alerts []report.BackupAlert) {
 	overdue := state == member.Overdue
 	noBackup := row.GetLastBackup() == 0
 	late := now.UnixMilli() > row.GetDue()
-	verificationLate := now.UnixMilli() > row.verifyBy
+	verificationLate := now.UnixMilli() > row.verifyBy || row.GetUnreadable()
 	// A row without a backup has these states only if its store has not reported what it holds.
 	storeSilent := noBackup && (overdue || state == member.Unverified)
 	rules := []struct {

@@ -164,6 +164,7 @@ func (c *Controller) All(now time.Time) *snapshotv1.ListResponse {
 	reports := maps.Clone(c.reports)
 	c.mu.Unlock()
 	list := List(set, c.member.Trust(), reports, c.offlineStores(set), now)
+	list.Unplanned = c.unplannedServers(set, now)
 	if drills := c.host.Documents().History(document.Drill, ""); len(drills) > 0 {
 		last := &snapshotv1.DrillRecord{}
 		if !drills[0].Deleted && proto.Unmarshal(drills[0].Body, last) == nil {
@@ -193,8 +194,9 @@ func (c *Controller) List(ctx context.Context, _ *snapshotv1.ListRequest) (*snap
 	}
 	list.Stores = nil
 	list.Rows = slices.DeleteFunc(list.GetRows(), func(row *snapshotv1.Row) bool {
-		return !scope.Has(row.GetNode()) || !scope.HasCustomer(row.GetCustomer())
+		return !scope.Has(row.GetNode()) || !scope.HasCustomer(row.GetCustomer()) || row.GetMisplaced()
 	})
+	list.Unplanned = slices.DeleteFunc(list.GetUnplanned(), func(server *snapshotv1.Server) bool { return !scope.Has(server.GetNode()) })
 	list.ControllerCopies = slices.DeleteFunc(list.GetControllerCopies(), func(c *snapshotv1.ControllerCopy) bool { return !scope.Has(c.GetStoreNode()) })
 	if drill := list.GetLastDrill(); drill != nil && scope.Confined() {
 		list.LastDrill = &snapshotv1.DrillRecord{Time: drill.GetTime(), Made: drill.GetMade()}

@@ -63,8 +63,12 @@ func List(set *signed.Set, log *trust.Log, reports Reports, offline map[identity
 		}
 	}
 	for key, holding := range unclaimed {
-		if row := retiredRow(set, key.store, holding, log); row != nil {
+		row := retiredRow(set, key.store, holding, log)
+		if row != nil {
 			list.Rows = append(list.Rows, row)
+		}
+		if row.GetMisplaced() && list.GetStores()[key.store].GetState() == member.OK {
+			list.Stores[key.store] = &snapshotv1.StoreState{State: member.Failed, Reason: row.GetReason()}
 		}
 	}
 	slices.SortFunc(list.GetRows(), func(a, b *snapshotv1.Row) int {
@@ -98,13 +102,13 @@ func newestCopy(store signed.Store, report *snapshotv1.StoreReport, log *trust.L
 }
 
 // retiredRow returns the row for a holding that no plan continues. It returns nil if the holding has
-// no backup, its machine is unknown, or the store's machine may not have such backups.
+// no backup, its machine is unknown, or the store's machine is no longer managed.
 func retiredRow(set *signed.Set, storeName string, holding *snapshotv1.Holding, log *trust.Log) *snapshotv1.Row {
 	id, customer, _ := signed.ParseRepositoryName(holding.GetRepository())
 	machine, known := log.Device(id)
 	store, _ := set.Store(storeName)
 	storeMachine, _ := log.Device(store.Member)
-	if !known || holding.GetLast() == nil || !signed.Managed(storeMachine) || !signed.MayHold(storeMachine, customer) {
+	if !known || holding.GetLast() == nil || !signed.Managed(storeMachine) {
 		return nil
 	}
 	current, _ := set.Plan(holding.GetPlan()) // a plan that was removed has no paths to show
@@ -114,6 +118,11 @@ func retiredRow(set *signed.Set, storeName string, holding *snapshotv1.Holding, 
 	row.Retired = true
 	row.State = member.Overdue
 	row.Reason = "no plan continues these backups"
+	if !signed.MayHold(storeMachine, customer) {
+		row.Misplaced = true
+		row.Reason = fmt.Sprintf("%s belongs to customer %s, and has backups that are not theirs; try: move the machine back, or the backups to another store; warren snapshots --all lists them",
+			storeMachine.Name, storeMachine.Customer)
+	}
 	return row
 }
 
@@ -145,7 +154,7 @@ func newRow(machine trust.Device, plan *snapshotv1.Plan, store signed.Store, rep
 		Files: holding.GetLast().GetFiles(), Bytes: holding.GetLast().GetBytes(), ShrunkFrom: holding.GetShrunkFrom(),
 		StoredBytes:  holding.GetStoredBytes(),
 		LastVerified: holding.GetVerification().GetPassed(), RestoreSeconds: holding.GetVerification().GetRestoreSeconds(),
-		Damaged: holding.GetVerification().GetDamaged(),
+		Damaged: holding.GetVerification().GetDamaged(), Unreadable: member.IsUnreadable(holding.GetVerification()),
 	}
 	for _, dump := range plan.GetDumps() {
 		row.Paths = append(row.Paths, "/"+dump.GetName())
@@ -195,7 +204,7 @@ func (f rowFacts) stateAndReason(now time.Time) (state, reason string) {
 	late := now.UnixMilli() > f.row.GetDue()
 	// A verification may take long or wait for others, so a pass is valid for twice the plan's interval.
 	passValidMillis := max(2*1000*f.plan.GetVerifySeconds(), time.Hour.Milliseconds())
-	verified := now.UnixMilli()-verification.GetPassed() < passValidMillis
+	verified := now.UnixMilli()-verification.GetPassed() < passValidMillis && !member.HasFailed(verification)
 	// Without the store, only the machine's own report can show that it has never made a backup.
 	neverTried := f.machine != nil && attempt == nil
 	switch {
@@ -203,7 +212,7 @@ func (f rowFacts) stateAndReason(now time.Time) (state, reason string) {
 		return member.Failed, member.Reason(f.refusal)
 	case f.store.GetProblem() != "":
 		return member.Failed, f.store.GetProblem()
-	case verification.GetDamaged(), f.holding.GetVanished():
+	case verification.GetDamaged(), f.holding.GetVanished(), verification.GetFailures() > 1:
 		return member.Failed, verification.GetError()
 	case attempt.GetError() != "":
 		return member.Failed, attempt.GetError()

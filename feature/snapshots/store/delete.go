@@ -64,5 +64,6 @@ func (repo repository) deleteFiles(ctx context.Context) error {
 		return err
 	}
 	repo.setHoldings(nil)
+	repo.clearFailure()
 	return nil
 }

@@ -56,17 +56,20 @@ func retained(times []time.Time, keep *snapshotv1.Keep, now time.Time) []bool {
 }
 
 // expiredRuns returns the runs of one plan that its retention rule does not keep. It applies the rule
-// to complete and to partial runs separately, so that a partial run displaces no complete one.
+// to complete, partial and interrupted runs separately, so that no run displaces a better one.
 func expiredRuns(runs []*snapshotv1.Run, keep *snapshotv1.Keep, now time.Time) (expired []*snapshotv1.Run) {
-	var complete, partial []*snapshotv1.Run
+	var complete, partial, adopted []*snapshotv1.Run
 	for _, run := range runs {
-		if run.GetPartial() == "" {
+		switch run.GetPartial() {
+		case "":
 			complete = append(complete, run)
-		} else {
+		case interrupted:
+			adopted = append(adopted, run)
+		default:
 			partial = append(partial, run)
 		}
 	}
-	for _, group := range [][]*snapshotv1.Run{complete, partial} {
+	for _, group := range [][]*snapshotv1.Run{complete, partial, adopted} {
 		// They arrive in another order where the clock was set back.
 		slices.SortStableFunc(group, func(a, b *snapshotv1.Run) int { return cmp.Compare(a.GetTime(), b.GetTime()) })
 		var times []time.Time

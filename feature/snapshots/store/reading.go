@@ -2,15 +2,18 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"
+	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/restic"
 	"warren/feature/snapshots/signed"
 	"warren/mesh/identity"
@@ -23,19 +26,22 @@ const maxEntries = 5000
 
 // list calls visit for each of the given paths that a snapshot of the run contains, and for the
 // entries directly inside those paths.
-func (req authorisedRequest) list(ctx context.Context, paths []string, visit func(snapshotID, path string, entry *snapshotv1.Entry)) error {
+func (req authorisedRequest) list(ctx context.Context, paths []string, visit func(snapshotID, path string, entry *snapshotv1.Entry)) (err error) {
+	defer func() { req.repo.noteUnreadable(ctx, err) }()
 	password, err := req.repo.openPassword(ctx, false)
 	if err != nil {
 		return err
 	}
-	return req.repo.withRestic(ctx, password, req.repo.stores.shortRuns, func(r restic.Repository) error {
+	return req.repo.withRestic(ctx, password, req.repo.stores.shortRuns, func(r restic.Repository) (damage error) {
 		for _, snapshot := range req.run.GetSnapshots() {
 			err := r.List(ctx, snapshot.GetId(), paths, func(path string, entry *snapshotv1.Entry) { visit(snapshot.GetId(), path, entry) })
-			if err != nil {
+			if errors.Is(err, restic.ErrFailed) {
+				damage = fault.New(fault.Internal, "the backup cannot be read: %w", err).Try(member.DamageHint)
+			} else if err != nil {
 				return err
 			}
 		}
-		return nil
+		return damage
 	})
 }
 
@@ -120,9 +126,15 @@ func (s *Stores) Admit(ctx context.Context, statement *warrenv1.Statement) (*sna
 	if err != nil {
 		return nil, err
 	}
-	snapshotIDs, err := req.snapshotsWithPaths(ctx)
+	snapshotIDs, onlyFiles, err := req.snapshotsWithPaths(ctx)
+	backup := describeRun(req.run)
+	backup.Omissions = req.run.GetPartial()
+	if hint := req.hintAtCompleteRun(); hint != "" {
+		backup.Omissions += "; try: " + hint
+	}
+	backup.HasWantedFiles = onlyFiles
 	if err != nil || req.GetTarget() == "" {
-		return describeRun(req.run), err
+		return backup, err
 	}
 	targetID, _ := identity.ParseNodeID(req.GetTarget()) // no member has the zero ID
 	target, known := s.member.Trust().Device(targetID)
@@ -132,6 +144,7 @@ func (s *Stores) Admit(ctx context.Context, statement *warrenv1.Statement) (*sna
 	}
 	password, err := req.repo.openPassword(ctx, false)
 	if err != nil {
+		req.repo.noteUnreadable(ctx, err)
 		return nil, err
 	}
 	access := &snapshotv1.Access{Store: signed.Encode(req.repo.store.Version), Snapshots: snapshotIDs, Password: password}
@@ -149,34 +162,62 @@ func (s *Stores) Admit(ctx context.Context, statement *warrenv1.Statement) (*sna
 		onEnd()
 		return nil, err
 	}
-	return describeRun(req.run), nil
+	return backup, nil
 }
 
 // snapshotsWithPaths returns the IDs of the run's snapshots that contain the permit's paths, or of all
 // its snapshots if the permit names no path. It fails if a path is in none of them, since restic would
 // restore nothing for that path and report success.
-func (req authorisedRequest) snapshotsWithPaths(ctx context.Context) (ids []string, _ error) {
+func (req authorisedRequest) snapshotsWithPaths(ctx context.Context) (ids []string, onlyFiles bool, _ error) {
 	if len(req.GetPaths()) == 0 {
 		for _, snapshot := range req.run.GetSnapshots() {
 			ids = append(ids, snapshot.GetId())
 		}
-		return ids, nil
+		return ids, false, nil
 	}
 	var wanted []string
 	for _, path := range req.GetPaths() {
 		wanted = append(wanted, restic.SnapshotPath(path))
 	}
 	missing := slices.Clone(wanted)
-	err := req.list(ctx, wanted, func(id, entryPath string, _ *snapshotv1.Entry) {
+	isEmptyFolder := map[string]bool{}
+	onlyFiles = true
+	err := req.list(ctx, wanted, func(id, entryPath string, entry *snapshotv1.Entry) {
+		delete(isEmptyFolder, path.Dir(entryPath))
 		if slices.Contains(wanted, entryPath) {
+			isEmptyFolder[entryPath] = isFolder(entry)
+			onlyFiles = onlyFiles && !isFolder(entry)
 			ids = append(ids, id)
 			missing = slices.DeleteFunc(missing, func(path string) bool { return path == entryPath })
 		}
 	})
-	if err == nil && len(missing) > 0 {
-		err = errNotInBackup(missing[0])
+	if len(missing) == 0 && errors.Is(err, restic.ErrFailed) {
+		return slices.Compact(ids), onlyFiles, nil // the restore gets what is sound, and lists the rest
+	} else if err != nil {
+		return nil, false, err
 	}
-	return slices.Compact(ids), err
+
+	// An empty folder in a partial backup is most often a disk that was not mounted.
+	hint := req.hintAtCompleteRun()
+	for _, path := range wanted {
+		isMissing := slices.Contains(missing, path)
+		if hint != "" && (isMissing || isEmptyFolder[path]) {
+			return nil, false, fault.New(fault.NotFound, "the backup has no file at %.200q, and is partial: %.300s", path, req.run.GetPartial()).Try("%s", hint)
+		} else if isMissing {
+			return nil, false, errNotInBackup(path)
+		}
+	}
+	return slices.Compact(ids), onlyFiles, nil
+}
+
+// hintAtCompleteRun leads from a partial run to the last complete one before it, or is empty.
+func (req authorisedRequest) hintAtCompleteRun() string {
+	for _, run := range slices.Backward(req.runs[:slices.Index(req.runs, req.run)]) {
+		if req.run.GetPartial() != "" && run.GetPartial() == "" {
+			return "--at " + time.UnixMilli(run.GetTime()).UTC().Format(time.RFC3339Nano) + " for the last complete backup"
+		}
+	}
+	return ""
 }
 
 // Read implements StoreService. It gives the target of a restore the access that Admit has prepared.

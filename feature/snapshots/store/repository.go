@@ -53,11 +53,15 @@ type repositoryState struct {
 	sealedTo []ed25519.PublicKey
 	// resealAt is the earliest time at which Run tries again to encrypt the password, after a failure.
 	resealAt time.Time
+	// ledgerSeen is the ledger's stamp when it was last read or written.
+	ledgerSeen string
 
 	// The following are guarded by Stores.mu.
 
 	// holdings sum up the ledger, one for each plan.
 	holdings []*snapshotv1.Holding
+	// failure is a failed attempt to read that is newer than the ledger's verifications, or nil.
+	failure *snapshotv1.Verification
 	// interrupt cancels the running verification. It is nil while none runs.
 	interrupt context.CancelCauseFunc
 	// retryAt is the earliest time at which Run starts another verification.
@@ -105,6 +109,7 @@ func (repo repository) editLedger(ctx context.Context, change func(*snapshotv1.L
 	repo.editing.Lock()
 	defer repo.editing.Unlock()
 	ledger := &snapshotv1.Ledger{}
+	repo.ledgerSeen = repo.ledgerStamp(ctx)
 	raw, err := backend.Read(ctx, repo.store.backend, repo.path(ledgerFile), maxLedgerBytes)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && change == nil && repo.vanished(ctx):
@@ -128,6 +133,7 @@ func (repo repository) editLedger(ctx context.Context, change func(*snapshotv1.L
 	if change != nil {
 		change(ledger)
 		saveErr = repo.saveLedger(ctx, ledger)
+		repo.ledgerSeen = repo.ledgerStamp(ctx)
 	}
 	usedBytes, err := repo.usedBytes(ctx)
 	if err = errors.Join(saveErr, err); err != nil {
@@ -135,6 +141,24 @@ func (repo repository) editLedger(ctx context.Context, change func(*snapshotv1.L
 	}
 	repo.setHoldings(holdings(repo.name, ledger, usedBytes))
 	return ledger, nil
+}
+
+// ledgerStamp returns the size and time of the ledger's file in a folder. It asks no bucket.
+func (repo repository) ledgerStamp(ctx context.Context) string {
+	if repo.store.GetBucket() != "" {
+		return ""
+	}
+	return fmt.Sprint(repo.store.backend.Files(ctx, repo.path(ledgerFile)))
+}
+
+// ledgerChanged reports whether somebody has moved the repository away, has put it back, or has swapped
+// its disk, since its ledger was last read.
+func (repo repository) ledgerChanged(ctx context.Context) bool {
+	if !repo.editing.TryLock() {
+		return false // it is being read
+	}
+	defer repo.editing.Unlock()
+	return repo.ledgerSeen != "" && repo.ledgerStamp(ctx) != repo.ledgerSeen
 }
 
 func (repo repository) saveLedger(ctx context.Context, ledger *snapshotv1.Ledger) error {

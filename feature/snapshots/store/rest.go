@@ -25,8 +25,12 @@ const (
 	maxFileBytes = 256 << 20
 	// uploadTimeout bounds one upload. With packs of 16 MiB, a link needs at least 75 kbit/s.
 	uploadTimeout = 30 * time.Minute
-	// maxFailures is how often a disk or bucket may fail in one session before restic is told to give up.
+	// maxFailures is how often a disk or bucket may fail in a row before restic is told to give up.
 	maxFailures = 8
+	// busyPatience is how long restic may go on trying a bucket that asks it to slow down.
+	busyPatience = 3 * time.Minute
+	// maxReadAttempts is how often one file is tried before it counts as unreadable.
+	maxReadAttempts = 3
 )
 
 // object is the target of a request in restic's REST protocol. kind is a folder such as "data", and
@@ -84,6 +88,10 @@ func (s *session) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil {
 		s.fail(w, err)
+		// A target of an older version does not say what it could not read.
+		if s.rights == reading && (errors.Is(err, fs.ErrNotExist) || restic.Refusal(w.Header()) != nil) {
+			s.noteUnreadable(r.Context(), err)
+		}
 	}
 }
 
@@ -113,7 +121,11 @@ func (s *session) fail(w http.ResponseWriter, err error) {
 		restic.Refuse(w, s.store.errUnusable(err))
 	default:
 		failures := s.failures.Add(1)
-		if failures >= maxFailures {
+		if failures == 1 {
+			s.failingSince.Store(time.Now().UnixNano())
+		}
+		mayRecover := backend.IsBusy(err) && time.Since(time.Unix(0, s.failingSince.Load())) < busyPatience
+		if failures >= maxFailures && !mayRecover {
 			restic.Refuse(w, s.store.errUnusable(err))
 		} else {
 			w.WriteHeader(http.StatusInternalServerError)
@@ -150,41 +162,6 @@ func (s *session) head(ctx context.Context, w http.ResponseWriter, o object) err
 		return err
 	}
 	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
-	return nil
-}
-
-// parseRange reads the two forms of a Range header that restic sends, "bytes=FIRST-LAST" and
-// "bytes=FIRST-". A length of 0 means the rest of the file.
-func parseRange(header string) (offset, length int64, ok bool) {
-	if header == "" {
-		return 0, 0, true
-	}
-	from, to, ok := strings.Cut(strings.TrimPrefix(header, "bytes="), "-")
-	first, firstErr := strconv.ParseUint(from, 10, 40)
-	if to == "" {
-		return int64(first), 0, ok && firstErr == nil //nolint:gosec // 40 bits
-	}
-	last, lastErr := strconv.ParseUint(to, 10, 40)
-	return int64(first), int64(last-first) + 1, firstErr == nil && lastErr == nil && last >= first //nolint:gosec // 40 bits
-}
-
-func (s *session) get(w http.ResponseWriter, r *http.Request, o object) error {
-	offset, length, ok := parseRange(r.Header.Get("Range"))
-	if !ok {
-		w.WriteHeader(http.StatusRequestedRangeNotSatisfiable)
-		return nil
-	}
-	content, size, err := s.store.backend.Get(r.Context(), s.path(o.path()), offset, length)
-	if err != nil {
-		return err
-	}
-	defer content.Close()
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
-	if offset > 0 || length > 0 {
-		w.WriteHeader(http.StatusPartialContent)
-	}
-	_, _ = io.Copy(w, content) // restic notices an answer that is short
 	return nil
 }
 
@@ -231,6 +208,7 @@ func (s *session) put(w http.ResponseWriter, r *http.Request, o object) error {
 		s.storedBytes.Add(-max(size, blockSize))
 		return fmt.Errorf("write %s: %w", o.kind, err)
 	}
+	s.failures.Store(0)
 	if o.kind == "snapshots" {
 		s.createdSnapshots.Store(o.name, true)
 	}

@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"
+	"warren/feature/snapshots/backend"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/signed"
 	"warren/node/caller"
@@ -89,9 +91,23 @@ func (s *session) prepareBackup(ctx context.Context, machineName string) (err er
 	if err != nil {
 		return s.store.errUnusable(err)
 	}
+	s.access.Parent = s.findParent(ctx, runsByPlan(ledger)[s.plan])
 	s.storedBytes.Store(usedBytes)
 	s.lastRequest.Store(time.Now().UnixNano())
 	return nil
+}
+
+// findParent returns the snapshot with the files of the last run, which is its first. It returns "" if that
+// snapshot is missing or damaged, since restic would then make no backup.
+func (s *session) findParent(ctx context.Context, runs []*snapshotv1.Run) string {
+	if len(runs) == 0 || len(runs[len(runs)-1].GetSnapshots()) == 0 {
+		return ""
+	}
+	id := runs[len(runs)-1].GetSnapshots()[0].GetId()
+	if content, err := backend.Read(ctx, s.store.backend, s.path("snapshots/"+id), 1<<20); err != nil || backend.Sum(content) != id {
+		return ""
+	}
+	return id
 }
 
 // Finish implements StoreService. It ends a session, and adds the run of a backup to the ledger.
@@ -101,6 +117,9 @@ func (s *Stores) Finish(ctx context.Context, req *snapshotv1.FinishRequest) (*sn
 		return nil, err
 	}
 	defer s.endSession(sess)
+	if req.GetReadError() != "" && sess.rights == reading {
+		sess.noteUnreadable(ctx, errors.New(req.GetReadError()))
+	}
 	run := req.GetRun()
 	if run == nil || sess.rights != appending {
 		return &snapshotv1.Nothing{}, nil
@@ -159,7 +178,8 @@ func (s *Stores) Prepare(ctx context.Context, statement *warrenv1.Statement) (*s
 	if !permit.Author.Admin || !signed.Managed(s.member.Self()) {
 		return nil, fault.New(fault.Denied, "only an admin can add a store, and only on a managed machine")
 	}
-	return &snapshotv1.Nothing{}, s.prepare(ctx, permit.GetDraft())
+	s.member.SyncNow(ctx) // the store may have been added a moment ago
+	return &snapshotv1.Nothing{}, s.prepare(ctx, permit.GetDraft(), permit.GetOverwrite())
 }
 
 // openPermit verifies a permit, and checks that it was signed for a store on this machine.
@@ -198,11 +218,13 @@ func (s *Stores) authorise(ctx context.Context, statement *warrenv1.Statement, w
 	}
 	st, err := s.workingStore(ctx, req.GetStore())
 	if err != nil {
+		s.member.SyncNow(ctx)
 		return req, err
 	}
 	req.repo = s.repository(st, req.GetRepository())
 	ledger, err := req.repo.loadLedger(ctx)
 	if err != nil {
+		req.repo.noteUnreadable(ctx, err)
 		return req, err
 	}
 	req.runs = runsByPlan(ledger)[req.GetPlan()]
@@ -211,7 +233,9 @@ func (s *Stores) authorise(ctx context.Context, statement *warrenv1.Statement, w
 		return req, errNoBackup
 	}
 	for _, run := range req.runs {
-		if req.GetAt() == 0 || run.GetTime() <= req.GetAt() {
+		// An interrupted run is taken only by its own time, or if there is no other.
+		isPassedOver := run.GetPartial() == interrupted && req.run != nil && req.GetAt()-run.GetTime() >= time.Second.Milliseconds()
+		if req.GetAt() == 0 || (run.GetTime() <= req.GetAt() && !isPassedOver) {
 			req.run = run
 		}
 	}
@@ -238,7 +262,10 @@ func (s *Stores) Verify(ctx context.Context, statement *warrenv1.Statement) (*sn
 	if err != nil {
 		return nil, err
 	}
-	result := results[req.GetPlan()]
+	result, found := results[req.GetPlan()]
+	if !found {
+		return nil, fault.New(fault.NotFound, "the store no longer has these backups").Try("warren snapshots")
+	}
 	outcome := &snapshotv1.Progress{State: member.OK, Reason: result.GetError(), Files: req.run.GetFiles(), Bytes: req.run.GetBytes(), Time: req.run.GetTime()}
 	if result.GetDamaged() {
 		outcome.State = member.Failed

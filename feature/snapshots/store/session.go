@@ -59,8 +59,12 @@ type session struct {
 	storedBytes atomic.Int64
 	// lastRequest is the time of the last request, in Unix nanoseconds.
 	lastRequest atomic.Int64
-	// failures counts the errors of the disk or bucket, up to maxFailures.
+	// failures counts the errors of the disk or bucket since it last stored or yielded a file.
 	failures atomic.Int32
+	// failingSince is the time of the first of those errors, in Unix nanoseconds.
+	failingSince atomic.Int64
+	// failedReads has the errors of each file that could not be read. It is guarded by Stores.mu.
+	failedReads map[object][]error
 	// preparing is set while the machine waits for its token. It cannot send requests until then, so
 	// the session does not count as idle.
 	preparing atomic.Bool

@@ -45,6 +45,8 @@ type Stores struct {
 	shortRuns, verifications semaphore
 	// lastReported is the state of the stores when Run last reported it. Only Run uses it.
 	lastReported *snapshotv1.Report
+	// savingFailures is held while a file of failuresFolder is written.
+	savingFailures sync.Mutex
 
 	mu       sync.Mutex
 	byName   map[string]*store
@@ -116,8 +118,7 @@ func (s *Stores) workingStore(ctx context.Context, name string) (*store, error) 
 		return nil, err
 	}
 	if _, err = st.backend.Size(ctx, markerFile); errors.Is(err, fs.ErrNotExist) {
-		err = fault.New(fault.Unavailable, "store %q has lost its file %s in %s", name, markerFile, st.Location()).
-			Try("mount its disk, or begin anew there with warren snapshots stores set %s", name)
+		err = errLostMarker(st.Store)
 	} else if err != nil {
 		err = st.errUnusable(err)
 	}
@@ -127,6 +128,11 @@ func (s *Stores) workingStore(ctx context.Context, name string) (*store, error) 
 		st.problem = err
 	}
 	return st, err
+}
+
+func errLostMarker(st signed.Store) error {
+	return fault.New(fault.Unavailable, "store %q has lost its file %s in %s", st.GetName(), markerFile, st.Location()).
+		Try("mount its disk, or begin anew there with warren snapshots stores set %s --begin-anew", st.GetName())
 }
 
 // errUnusable wraps a failure of the store's disk or bucket in an error for people.
@@ -156,6 +162,9 @@ func (s *Stores) storeNamed(name string) (*store, error) {
 		st.repositories = old.repositories
 		st.newestCopy = old.newestCopy
 		st.scanned = old.scanned
+		st.problem = old.problem
+	} else {
+		s.loadFailures(st)
 	}
 	s.byName[name] = st
 	return st, nil
@@ -172,7 +181,7 @@ func (s *Stores) FillReport(r *snapshotv1.Report) {
 		}
 		report := &snapshotv1.StoreReport{Problem: member.Reason(st.problem), ControllerCopy: st.newestCopy}
 		for _, repositoryName := range slices.Sorted(maps.Keys(st.repositories)) {
-			report.Holdings = append(report.Holdings, st.repositories[repositoryName].holdings...)
+			report.Holdings = append(report.Holdings, st.repositories[repositoryName].currentHoldingsLocked()...)
 		}
 		r.Stores[name] = report
 	}
@@ -246,7 +255,7 @@ func (s *Stores) refreshStore(ctx context.Context, st *store) {
 		return
 	}
 	_, err := s.workingStore(ctx, st.GetName())
-	if err == nil && (needsScan || s.repositoryMoved(ctx, st)) {
+	if err == nil && (needsScan || s.anyLedgerChanged(ctx, st)) {
 		err = s.scan(ctx, st)
 	}
 	s.mu.Lock()
@@ -254,25 +263,11 @@ func (s *Stores) refreshStore(ctx context.Context, st *store) {
 	s.mu.Unlock()
 }
 
-// repositoryMoved reports whether somebody has moved a repository away, or has put one back, since
-// its ledger was last read.
-func (s *Stores) repositoryMoved(ctx context.Context, st *store) bool {
-	existedBefore := map[string]bool{}
+func (s *Stores) anyLedgerChanged(ctx context.Context, st *store) bool {
 	s.mu.Lock()
-	for name, state := range st.repositories {
-		if len(state.holdings) > 0 {
-			existedBefore[name] = !state.holdings[0].GetVanished()
-		}
-	}
+	names := slices.Collect(maps.Keys(st.repositories))
 	s.mu.Unlock()
-	for name, existed := range existedBefore {
-		_, err := st.backend.Size(ctx, name+"/"+ledgerFile)
-		exists := err == nil
-		if exists != existed {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(names, func(name string) bool { return s.repository(st, name).ledgerChanged(ctx) })
 }
 
 // scan reads all ledgers of a store, and prunes its backups of controllers. The ledgers are the only
@@ -320,7 +315,7 @@ func (s *Stores) mostOverdue(now time.Time) (repo repository, ok bool) {
 	defer s.mu.Unlock()
 	for _, st := range s.byName {
 		for _, state := range st.repositories {
-			for _, holding := range state.holdings {
+			for _, holding := range state.currentHoldingsLocked() {
 				plan, known := documents.Plan(holding.GetPlan())
 				if !known || plan.GetStore() != st.GetName() || st.problem != nil {
 					continue
@@ -341,7 +336,8 @@ func (s *Stores) mostOverdue(now time.Time) (repo repository, ok bool) {
 }
 
 // nextVerification returns when a plan's backups in one repository are to be verified: soon after a
-// backup if they never were, within a day after a failure, and otherwise at the plan's interval.
+// backup if they never were, within a day after a failure, and otherwise at the plan's interval. A failure
+// to read may pass, so it is tried again at once, then after an hour, and then less and less often.
 func nextVerification(holding *snapshotv1.Holding, plan *snapshotv1.Plan) time.Time {
 	last := holding.GetVerification()
 	interval := time.Duration(plan.GetVerifySeconds()) * time.Second
@@ -350,6 +346,9 @@ func nextVerification(holding *snapshotv1.Holding, plan *snapshotv1.Plan) time.T
 	}
 	if last.GetError() != "" {
 		interval = min(interval, 24*time.Hour)
+	}
+	if failures := last.GetFailures(); failures > 0 && !last.GetDamaged() {
+		interval = min(interval, time.Duration(1<<min(failures-1, 5)-1)*time.Hour)
 	}
 	return time.UnixMilli(last.GetTried()).Add(interval)
 }
@@ -360,12 +359,22 @@ func isMisdated(holding *snapshotv1.Holding, now time.Time) bool {
 	return time.UnixMilli(from).Sub(now) > policy.Tolerance
 }
 
-// prepare creates a new store's folder, writes its marker file, and checks that it can be listed.
-func (s *Stores) prepare(ctx context.Context, draft *snapshotv1.Store) error {
+// prepare creates a new store's folder, writes its marker file, and checks that it can be listed. A
+// store that has lost its marker gets another only with beginAnew, since its disk may not be mounted.
+func (s *Stores) prepare(ctx context.Context, draft *snapshotv1.Store, beginAnew bool) error {
 	files, err := s.newBackend(draft)
 	if err != nil {
 		return err
 	}
+
+	old, _ := s.member.Documents().Store(draft.GetName())
+	samePlace := old.GetNode() == draft.GetNode() && old.Location() == draft.GetDir()+draft.GetBucket()
+	if samePlace && !beginAnew {
+		if _, err := files.Size(ctx, markerFile); errors.Is(err, fs.ErrNotExist) {
+			return errLostMarker(old)
+		}
+	}
+
 	if folder, ok := files.(backend.HostFolder); ok {
 		err = folder.Create()
 	}

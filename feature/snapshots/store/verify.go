@@ -1,10 +1,12 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -22,61 +24,81 @@ var (
 	// errMissing is wrapped in the error for a repository or a snapshot that should exist.
 	errMissing = errors.New("it is missing")
 	// errNoSample fails a verification without meaning that anything is damaged.
-	errNoSample = errors.New("no sample could be compared: the files that the machine has picked were changing, or are excluded")
+	errNoSample = errors.New(member.NoSample + ": the files that the machine has picked were changing, or are excluded")
 )
 
 // verify checks all data of the repository, restores samples of the last backup of each plan, and then
-// removes the expired backups. It records the results in the ledger, and returns them by plan. If it
-// returns an error, it has recorded nothing. If the repository has a session, verify waits for its
-// end if wait is set, and fails otherwise.
+// removes the expired backups. It records the results, and returns them by plan. If the repository has a
+// session, verify waits for its end if wait is set, and fails otherwise.
 func (repo repository) verify(ctx context.Context, wait bool) (results map[string]*snapshotv1.Verification, err error) {
 	workCtx, unlock, err := repo.lockForVerification(ctx, wait)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
+	defer repo.stores.member.SyncNow(ctx)
+
+	var password string
 	ledger, err := repo.loadLedger(workCtx)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		password, err = repo.openPassword(workCtx, false)
 	}
-	password, err := repo.openPassword(workCtx, false)
 	if err == nil {
 		err = repo.withRestic(workCtx, password, nil, func(r restic.Repository) (err error) {
 			results, err = repo.checkAndPrune(workCtx, r, ledger)
 			return err
 		})
 	}
-	if workCtx.Err() != nil {
+
+	switch {
+	case workCtx.Err() != nil:
 		return nil, context.Cause(workCtx)
-	}
-	if results == nil { // the repository has failed as a whole, which counts for every plan
+	case err != nil && len(ledger.GetRuns()) == 0:
+		repo.keepUnrecorded(failedVerification(err))
+		return nil, err
+	case err != nil: // the repository has failed as a whole, which counts for every plan
 		results = map[string]*snapshotv1.Verification{}
 		for plan := range runsByPlan(ledger) {
 			results[plan] = failedVerification(err)
 		}
 	}
-	_, err = repo.editLedger(ctx, func(ledger *snapshotv1.Ledger) { recordVerifications(ledger, results) })
-	repo.stores.member.SyncNow(ctx)
-	return results, err
+	return repo.recordVerifications(context.WithoutCancel(ctx), results), nil
 }
 
-// recordVerifications dates the results, and puts them into the ledger. A result that has not passed
-// inherits the time of the last pass and any known damage, since only a pass clears damage.
-func recordVerifications(ledger *snapshotv1.Ledger, results map[string]*snapshotv1.Verification) {
+// recordVerifications dates the results, puts them into the ledger, and returns them as they are
+// recorded. If the ledger cannot be written, the worst result counts for every plan.
+func (repo repository) recordVerifications(ctx context.Context, results map[string]*snapshotv1.Verification) map[string]*snapshotv1.Verification {
+	previous := map[string]*snapshotv1.Verification{}
+	repo.stores.mu.Lock()
+	for _, holding := range repo.currentHoldingsLocked() {
+		previous[holding.GetPlan()] = holding.GetVerification()
+	}
+	repo.stores.mu.Unlock()
+
+	recorded := maps.Clone(results)
 	for plan, result := range results {
 		result.Tried = time.Now().UnixMilli()
-		if result.GetPassed() != 0 {
-			continue
-		}
-		previous := ledger.GetVerifications()[plan]
-		result.Passed = previous.GetPassed()
-		result.RestoreSeconds = previous.GetRestoreSeconds()
-		if previous.GetDamaged() && !result.GetDamaged() {
-			result.Error = previous.GetError()
-			result.Damaged = true
+		if result.GetPassed() == 0 {
+			recorded[plan] = afterFailure(previous[plan], result)
 		}
 	}
-	ledger.Verifications = results
+	_, err := repo.editLedger(ctx, func(ledger *snapshotv1.Ledger) { ledger.Verifications = recorded })
+	if err == nil {
+		repo.clearFailure()
+		return recorded
+	}
+
+	worst := failedVerification(err)
+	for _, result := range results {
+		if member.IsUnreadable(result) && !worst.GetDamaged() {
+			worst = result
+		}
+	}
+	repo.keepUnrecorded(worst)
+	for plan := range recorded {
+		recorded[plan] = worst
+	}
+	return recorded
 }
 
 // lockForVerification waits for the machine's one verification slot, and keeps new sessions out of the
@@ -121,11 +143,18 @@ func (repo repository) lockForVerification(ctx context.Context, wait bool) (_ co
 func failedVerification(err error) *snapshotv1.Verification {
 	damaged := errors.Is(err, restic.ErrFailed) || errors.Is(err, restic.ErrDiffers) || errors.Is(err, errMissing)
 	if damaged {
-		withShortHashes := regexp.MustCompile(`([0-9a-f]{8})[0-9a-f]{56}`).ReplaceAllString(err.Error(), "$1")
-		err = fault.New(fault.Conflict, "the backups are damaged: %.160s", withShortHashes).
-			Try("check the store's disk, then see \"A damaged repository\" in the manual's page Backups")
+		err = fault.New(fault.Conflict, "the backups are damaged: %.160s", shortenHashes(err)).Try(member.DamageHint)
 	}
-	return &snapshotv1.Verification{Error: member.Reason(err), Damaged: damaged}
+
+	result := &snapshotv1.Verification{Error: member.Reason(err), Damaged: damaged}
+	if member.IsUnreadable(result) {
+		result.Failures = 1
+	}
+	return result
+}
+
+func shortenHashes(err error) string {
+	return regexp.MustCompile(`([0-9a-f]{8})[0-9a-f]{56}`).ReplaceAllString(err.Error(), "$1")
 }
 
 // checkAndPrune does the work of verify, and returns the result for each plan. It returns an error if
@@ -178,9 +207,10 @@ func (repo repository) checkAndPrune(ctx context.Context, r restic.Repository, l
 	if !mayPrune {
 		return results, nil
 	}
-	if err := repo.removeRuns(ctx, r, toRemove); err != nil {
+	removeErr := repo.removeRuns(ctx, r, toRemove)
+	if err := cmp.Or(removeErr, repo.adoptSnapshots(ctx, r, ledger)); err != nil {
 		for _, result := range results {
-			result.Error = "old backups were not removed: " + member.Reason(err)
+			result.Error = cmp.Or(result.GetError(), member.NotPruned+": "+member.Reason(err))
 		}
 	}
 	return results, nil

@@ -30,6 +30,10 @@ func (m *month) backedUp(tones ...string) []*machine {
 	})
 }
 
+func (m *month) unplannedServers() []*machine {
+	return m.computers(func(c *report.Condition) bool { return c != nil && c.Unplanned })
+}
+
 // judgeBackups adds to the reasons of a verdict.
 func (m *month) judgeBackups(say func(holds bool, tone, sentence string)) {
 	lacking := m.backedUp(bad)
@@ -39,6 +43,8 @@ func (m *month) judgeBackups(say func(holds bool, tone, sentence string)) {
 	of := func(list []*machine) string { return m.Machines(len(list), true) }
 	say(len(lacking) > 0, bad, m.T("Backups of %s have failed or are overdue.", "Die Datensicherung von %s ist fehlgeschlagen oder überfällig.", of(lacking)))
 	say(len(doubtful) > 0, remarks, m.T("Backups of %s are not known to restore in full.", "Bei %s ist nicht belegt, dass sich die Daten vollständig wiederherstellen lassen.", of(doubtful)))
+	unplanned := len(m.unplannedServers())
+	say(unplanned > 0, remarks, m.T("Servers without a backup plan: %d.", "Server ohne Sicherungsplan: %d.", unplanned))
 	say(len(blind) > 0, unknown, m.T("The state of the backups of %s is unknown.", "Der Stand der Datensicherung von %s ist unbekannt.", of(blind)))
 	say(len(sound) > 0 && len(lacking)+len(doubtful)+len(blind) == 0, good,
 		m.T("Backups of %s are up to date, and have passed a test restore.", "Die Datensicherung von %s ist aktuell, und die Wiederherstellung wurde erprobt.", of(sound)))
@@ -50,16 +56,18 @@ func (m *month) backupIncidents() []incident {
 
 // hasBackups is false where backup plans are not used, which leaves their section out.
 func (m *month) hasBackups() bool {
-	return len(m.backedUp(good, remarks, unknown, bad))+len(m.backupIncidents()) > 0
+	return len(m.backedUp(good, remarks, unknown, bad))+len(m.backupIncidents())+len(m.unplannedServers()) > 0
 }
 
 func (m *month) backups(p *report.Page) {
 	p.Add("<h2>%s</h2>\n", m.T("Backups", "Datensicherung"))
 	alerts := m.backupIncidents()
-	without := m.computers(func(c *report.Condition) bool { return c != nil && len(c.Backups) == 0 })
+	servers := m.unplannedServers()
+	without := m.computers(func(c *report.Condition) bool { return c != nil && len(c.Backups) == 0 && !c.Unplanned })
 	blind := m.computers(func(c *report.Condition) bool { return c == nil })
 	paragraph(p, "",
 		m.T("A backup counts as verified once files from it were restored and found unchanged.", "Eine Sicherung gilt als geprüft, wenn Dateien daraus wiederhergestellt wurden und unverändert waren."),
+		when(len(servers) > 0, m.T("Servers without a backup plan (%d): %s.", "Server ohne Sicherungsplan (%d): %s.", len(servers), m.list(names(servers), maxRows))),
 		when(len(without) > 0, m.T("No backup plan covers: %s.", "Keinen Sicherungsplan gibt es für: %s.", m.list(names(without), maxRows))),
 		when(len(blind) > 0, m.T("Nothing is known of: %s.", "Keine Angaben gibt es zu: %s.", m.list(names(blind), maxRows))))
 	var rows [][]string

@@ -61,3 +61,12 @@ func TestTheSectionOnBackups(t *testing.T) {
 	f.backUp(report.Backup{})
 	lacks(t, f.november(), "ackup")
 }
+
+func TestServersWithoutAPlanAreCountedAndListed(t *testing.T) {
+	f := newMesh(t)
+	f.add("web", "acme")
+	f.add("till", "acme")
+	f.each = func(name string, _ time.Time, r *history.Row) { r.Condition.Unplanned = name == "web" }
+	f.fill(at(0, 0, 0), at(32, 0, 0))
+	contains(t, f.november(), `class="verdict `+remarks, "Servers without a backup plan: 1.", "Servers without a backup plan (1): web.")
+}

@@ -435,7 +435,9 @@ type Attempt struct {
 	// The wall-clock minute up to which the schedule is done.
 	Minute uint64 `protobuf:"varint,3,opt,name=minute,proto3" json:"minute,omitempty"`
 	// The command after the backup, while it has yet to run.
-	Owed          string `protobuf:"bytes,4,opt,name=owed,proto3" json:"owed,omitempty"`
+	Owed string `protobuf:"bytes,4,opt,name=owed,proto3" json:"owed,omitempty"`
+	// The mount points from which backups have saved files.
+	Mounts        [][]byte `protobuf:"bytes,5,rep,name=mounts,proto3" json:"mounts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -496,6 +498,13 @@ func (x *Attempt) GetOwed() string {
 		return x.Owed
 	}
 	return ""
+}
+
+func (x *Attempt) GetMounts() [][]byte {
+	if x != nil {
+		return x.Mounts
+	}
+	return nil
 }
 
 type StoreReport struct {
@@ -965,8 +974,10 @@ type Verification struct {
 	Error          string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	Damaged        bool   `protobuf:"varint,4,opt,name=damaged,proto3" json:"damaged,omitempty"`
 	RestoreSeconds int64  `protobuf:"varint,5,opt,name=restore_seconds,json=restoreSeconds,proto3" json:"restore_seconds,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// How many attempts to read have failed in a row.
+	Failures      uint32 `protobuf:"varint,6,opt,name=failures,proto3" json:"failures,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Verification) Reset() {
@@ -1034,6 +1045,58 @@ func (x *Verification) GetRestoreSeconds() int64 {
 	return 0
 }
 
+func (x *Verification) GetFailures() uint32 {
+	if x != nil {
+		return x.Failures
+	}
+	return 0
+}
+
+// ReadFailures is what a store keeps on its machine of the failures that its ledgers lack.
+type ReadFailures struct {
+	state         protoimpl.MessageState   `protogen:"open.v1"`
+	ByRepository  map[string]*Verification `protobuf:"bytes,1,rep,name=by_repository,json=byRepository,proto3" json:"by_repository,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadFailures) Reset() {
+	*x = ReadFailures{}
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadFailures) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadFailures) ProtoMessage() {}
+
+func (x *ReadFailures) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadFailures.ProtoReflect.Descriptor instead.
+func (*ReadFailures) Descriptor() ([]byte, []int) {
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ReadFailures) GetByRepository() map[string]*Verification {
+	if x != nil {
+		return x.ByRepository
+	}
+	return nil
+}
+
 type BeginRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Plan          string                 `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
@@ -1043,7 +1106,7 @@ type BeginRequest struct {
 
 func (x *BeginRequest) Reset() {
 	*x = BeginRequest{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[14]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1055,7 +1118,7 @@ func (x *BeginRequest) String() string {
 func (*BeginRequest) ProtoMessage() {}
 
 func (x *BeginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[14]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1068,7 +1131,7 @@ func (x *BeginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginRequest.ProtoReflect.Descriptor instead.
 func (*BeginRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{14}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BeginRequest) GetPlan() string {
@@ -1086,16 +1149,18 @@ type Access struct {
 	Password string `protobuf:"bytes,2,opt,name=password,proto3" json:"password,omitempty"`
 	// For a restore: the snapshots that have the wanted files, and the signed Programs and Store as
 	// encoded StoredDocuments.
-	Snapshots     []string `protobuf:"bytes,3,rep,name=snapshots,proto3" json:"snapshots,omitempty"`
-	Programs      []byte   `protobuf:"bytes,4,opt,name=programs,proto3" json:"programs,omitempty"`
-	Store         []byte   `protobuf:"bytes,5,opt,name=store,proto3" json:"store,omitempty"`
+	Snapshots []string `protobuf:"bytes,3,rep,name=snapshots,proto3" json:"snapshots,omitempty"`
+	Programs  []byte   `protobuf:"bytes,4,opt,name=programs,proto3" json:"programs,omitempty"`
+	Store     []byte   `protobuf:"bytes,5,opt,name=store,proto3" json:"store,omitempty"`
+	// For a backup: the snapshot with which restic compares the files, if there is one.
+	Parent        string `protobuf:"bytes,6,opt,name=parent,proto3" json:"parent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[15]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1107,7 +1172,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[15]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1120,7 +1185,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{15}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Access) GetToken() string {
@@ -1158,18 +1223,27 @@ func (x *Access) GetStore() []byte {
 	return nil
 }
 
+func (x *Access) GetParent() string {
+	if x != nil {
+		return x.Parent
+	}
+	return ""
+}
+
 type FinishRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Token string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	// Absent if nothing was saved.
-	Run           *Run `protobuf:"bytes,2,opt,name=run,proto3" json:"run,omitempty"`
+	Run *Run `protobuf:"bytes,2,opt,name=run,proto3" json:"run,omitempty"`
+	// Why a restore could not read some of the repository.
+	ReadError     string `protobuf:"bytes,3,opt,name=read_error,json=readError,proto3" json:"read_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FinishRequest) Reset() {
 	*x = FinishRequest{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[16]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1181,7 +1255,7 @@ func (x *FinishRequest) String() string {
 func (*FinishRequest) ProtoMessage() {}
 
 func (x *FinishRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[16]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1194,7 +1268,7 @@ func (x *FinishRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishRequest.ProtoReflect.Descriptor instead.
 func (*FinishRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{16}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FinishRequest) GetToken() string {
@@ -1211,6 +1285,13 @@ func (x *FinishRequest) GetRun() *Run {
 	return nil
 }
 
+func (x *FinishRequest) GetReadError() string {
+	if x != nil {
+		return x.ReadError
+	}
+	return ""
+}
+
 // Permit is what a technician signs for one piece of work.
 type Permit struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1224,24 +1305,28 @@ type Permit struct {
 	StoreNode  string `protobuf:"bytes,7,opt,name=store_node,json=storeNode,proto3" json:"store_node,omitempty"`
 	Repository string `protobuf:"bytes,8,opt,name=repository,proto3" json:"repository,omitempty"`
 	// As in Wanted and RestoreRequest. The target is a NodeID.
-	At        int64    `protobuf:"varint,9,opt,name=at,proto3" json:"at,omitempty"`
-	Paths     []string `protobuf:"bytes,10,rep,name=paths,proto3" json:"paths,omitempty"`
-	Target    string   `protobuf:"bytes,11,opt,name=target,proto3" json:"target,omitempty"`
-	Dir       string   `protobuf:"bytes,12,opt,name=dir,proto3" json:"dir,omitempty"`
-	Overwrite bool     `protobuf:"varint,13,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
+	At     int64    `protobuf:"varint,9,opt,name=at,proto3" json:"at,omitempty"`
+	Paths  []string `protobuf:"bytes,10,rep,name=paths,proto3" json:"paths,omitempty"`
+	Target string   `protobuf:"bytes,11,opt,name=target,proto3" json:"target,omitempty"`
+	Dir    string   `protobuf:"bytes,12,opt,name=dir,proto3" json:"dir,omitempty"`
+	// For WORK_PREPARE it means begin_anew.
+	Overwrite bool `protobuf:"varint,13,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
 	// For WORK_PREPARE.
 	Draft *Store `protobuf:"bytes,14,opt,name=draft,proto3" json:"draft,omitempty"`
 	// 16 random bytes, by which the audit log knows it.
 	Id []byte `protobuf:"bytes,15,opt,name=id,proto3" json:"id,omitempty"`
 	// One of the paths that are restored, on whose disk they are all put first.
-	Near          string `protobuf:"bytes,16,opt,name=near,proto3" json:"near,omitempty"`
+	Near string `protobuf:"bytes,16,opt,name=near,proto3" json:"near,omitempty"`
+	// As in RestoreRequest and ListRequest. An older member refuses a permit that has one of these.
+	KeepGoing     bool `protobuf:"varint,17,opt,name=keep_going,json=keepGoing,proto3" json:"keep_going,omitempty"`
+	ForgetMounts  bool `protobuf:"varint,18,opt,name=forget_mounts,json=forgetMounts,proto3" json:"forget_mounts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Permit) Reset() {
 	*x = Permit{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[17]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1253,7 +1338,7 @@ func (x *Permit) String() string {
 func (*Permit) ProtoMessage() {}
 
 func (x *Permit) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[17]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1266,7 +1351,7 @@ func (x *Permit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permit.ProtoReflect.Descriptor instead.
 func (*Permit) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{17}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Permit) GetMesh() []byte {
@@ -1381,6 +1466,20 @@ func (x *Permit) GetNear() string {
 	return ""
 }
 
+func (x *Permit) GetKeepGoing() bool {
+	if x != nil {
+		return x.KeepGoing
+	}
+	return false
+}
+
+func (x *Permit) GetForgetMounts() bool {
+	if x != nil {
+		return x.ForgetMounts
+	}
+	return false
+}
+
 var File_warren_snapshot_v1_snapshot_members_proto protoreflect.FileDescriptor
 
 const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
@@ -1423,12 +1522,13 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\aby_node\x18\x01 \x03(\v2'.warren.snapshot.v1.Reports.ByNodeEntryR\x06byNode\x1aU\n" +
 	"\vByNodeEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x120\n" +
-	"\x05value\x18\x02 \x01(\v2\x1a.warren.snapshot.v1.ReportR\x05value:\x028\x01\"_\n" +
+	"\x05value\x18\x02 \x01(\v2\x1a.warren.snapshot.v1.ReportR\x05value:\x028\x01\"w\n" +
 	"\aAttempt\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x16\n" +
 	"\x06minute\x18\x03 \x01(\x04R\x06minute\x12\x12\n" +
-	"\x04owed\x18\x04 \x01(\tR\x04owed\"\xad\x01\n" +
+	"\x04owed\x18\x04 \x01(\tR\x04owed\x12\x16\n" +
+	"\x06mounts\x18\x05 \x03(\fR\x06mounts\"\xad\x01\n" +
 	"\vStoreReport\x12\x18\n" +
 	"\aproblem\x18\x01 \x01(\tR\aproblem\x127\n" +
 	"\bholdings\x18\x02 \x03(\v2\x1b.warren.snapshot.v1.HoldingR\bholdings\x12K\n" +
@@ -1468,24 +1568,33 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\x06Sample\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\x03R\x06length\x12\x16\n" +
-	"\x06sha256\x18\x03 \x01(\fR\x06sha256\"\x95\x01\n" +
+	"\x06sha256\x18\x03 \x01(\fR\x06sha256\"\xb1\x01\n" +
 	"\fVerification\x12\x14\n" +
 	"\x05tried\x18\x01 \x01(\x03R\x05tried\x12\x16\n" +
 	"\x06passed\x18\x02 \x01(\x03R\x06passed\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x12\x18\n" +
 	"\adamaged\x18\x04 \x01(\bR\adamaged\x12'\n" +
-	"\x0frestore_seconds\x18\x05 \x01(\x03R\x0erestoreSeconds\"\"\n" +
+	"\x0frestore_seconds\x18\x05 \x01(\x03R\x0erestoreSeconds\x12\x1a\n" +
+	"\bfailures\x18\x06 \x01(\rR\bfailures\"\xca\x01\n" +
+	"\fReadFailures\x12W\n" +
+	"\rby_repository\x18\x01 \x03(\v22.warren.snapshot.v1.ReadFailures.ByRepositoryEntryR\fbyRepository\x1aa\n" +
+	"\x11ByRepositoryEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
+	"\x05value\x18\x02 \x01(\v2 .warren.snapshot.v1.VerificationR\x05value:\x028\x01\"\"\n" +
 	"\fBeginRequest\x12\x12\n" +
-	"\x04plan\x18\x01 \x01(\tR\x04plan\"\x8a\x01\n" +
+	"\x04plan\x18\x01 \x01(\tR\x04plan\"\xa2\x01\n" +
 	"\x06Access\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1a\n" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x12\x1c\n" +
 	"\tsnapshots\x18\x03 \x03(\tR\tsnapshots\x12\x1a\n" +
 	"\bprograms\x18\x04 \x01(\fR\bprograms\x12\x14\n" +
-	"\x05store\x18\x05 \x01(\fR\x05store\"P\n" +
+	"\x05store\x18\x05 \x01(\fR\x05store\x12\x16\n" +
+	"\x06parent\x18\x06 \x01(\tR\x06parent\"o\n" +
 	"\rFinishRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12)\n" +
-	"\x03run\x18\x02 \x01(\v2\x17.warren.snapshot.v1.RunR\x03run\"\xa4\x03\n" +
+	"\x03run\x18\x02 \x01(\v2\x17.warren.snapshot.v1.RunR\x03run\x12\x1d\n" +
+	"\n" +
+	"read_error\x18\x03 \x01(\tR\treadError\"\xe8\x03\n" +
 	"\x06Permit\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x18\n" +
 	"\aexpires\x18\x02 \x01(\x03R\aexpires\x12,\n" +
@@ -1506,7 +1615,10 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\toverwrite\x18\r \x01(\bR\toverwrite\x12/\n" +
 	"\x05draft\x18\x0e \x01(\v2\x19.warren.snapshot.v1.StoreR\x05draft\x12\x0e\n" +
 	"\x02id\x18\x0f \x01(\fR\x02id\x12\x12\n" +
-	"\x04near\x18\x10 \x01(\tR\x04near*\x82\x01\n" +
+	"\x04near\x18\x10 \x01(\tR\x04near\x12\x1d\n" +
+	"\n" +
+	"keep_going\x18\x11 \x01(\bR\tkeepGoing\x12#\n" +
+	"\rforget_mounts\x18\x12 \x01(\bR\fforgetMounts*\x82\x01\n" +
 	"\x04Work\x12\x14\n" +
 	"\x10WORK_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fWORK_PREPARE\x10\x01\x12\r\n" +
@@ -1546,7 +1658,7 @@ func file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_snapshot_v1_snapshot_members_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_snapshot_v1_snapshot_members_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_warren_snapshot_v1_snapshot_members_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_warren_snapshot_v1_snapshot_members_proto_goTypes = []any{
 	(Work)(0),              // 0: warren.snapshot.v1.Work
 	(*Nothing)(nil),        // 1: warren.snapshot.v1.Nothing
@@ -1563,80 +1675,84 @@ var file_warren_snapshot_v1_snapshot_members_proto_goTypes = []any{
 	(*Snapshot)(nil),       // 12: warren.snapshot.v1.Snapshot
 	(*Sample)(nil),         // 13: warren.snapshot.v1.Sample
 	(*Verification)(nil),   // 14: warren.snapshot.v1.Verification
-	(*BeginRequest)(nil),   // 15: warren.snapshot.v1.BeginRequest
-	(*Access)(nil),         // 16: warren.snapshot.v1.Access
-	(*FinishRequest)(nil),  // 17: warren.snapshot.v1.FinishRequest
-	(*Permit)(nil),         // 18: warren.snapshot.v1.Permit
-	nil,                    // 19: warren.snapshot.v1.Programs.BySystemEntry
-	nil,                    // 20: warren.snapshot.v1.Assignment.SeenEntry
-	nil,                    // 21: warren.snapshot.v1.Report.AttemptsEntry
-	nil,                    // 22: warren.snapshot.v1.Report.StoresEntry
-	nil,                    // 23: warren.snapshot.v1.Reports.ByNodeEntry
-	nil,                    // 24: warren.snapshot.v1.Ledger.VerificationsEntry
-	(*ControllerCopy)(nil), // 25: warren.snapshot.v1.ControllerCopy
-	(*Store)(nil),          // 26: warren.snapshot.v1.Store
-	(*ListRequest)(nil),    // 27: warren.snapshot.v1.ListRequest
-	(*v1.Statement)(nil),   // 28: warren.v1.Statement
-	(*ListResponse)(nil),   // 29: warren.snapshot.v1.ListResponse
-	(*Progress)(nil),       // 30: warren.snapshot.v1.Progress
-	(*Folder)(nil),         // 31: warren.snapshot.v1.Folder
-	(*Backup)(nil),         // 32: warren.snapshot.v1.Backup
+	(*ReadFailures)(nil),   // 15: warren.snapshot.v1.ReadFailures
+	(*BeginRequest)(nil),   // 16: warren.snapshot.v1.BeginRequest
+	(*Access)(nil),         // 17: warren.snapshot.v1.Access
+	(*FinishRequest)(nil),  // 18: warren.snapshot.v1.FinishRequest
+	(*Permit)(nil),         // 19: warren.snapshot.v1.Permit
+	nil,                    // 20: warren.snapshot.v1.Programs.BySystemEntry
+	nil,                    // 21: warren.snapshot.v1.Assignment.SeenEntry
+	nil,                    // 22: warren.snapshot.v1.Report.AttemptsEntry
+	nil,                    // 23: warren.snapshot.v1.Report.StoresEntry
+	nil,                    // 24: warren.snapshot.v1.Reports.ByNodeEntry
+	nil,                    // 25: warren.snapshot.v1.Ledger.VerificationsEntry
+	nil,                    // 26: warren.snapshot.v1.ReadFailures.ByRepositoryEntry
+	(*ControllerCopy)(nil), // 27: warren.snapshot.v1.ControllerCopy
+	(*Store)(nil),          // 28: warren.snapshot.v1.Store
+	(*ListRequest)(nil),    // 29: warren.snapshot.v1.ListRequest
+	(*v1.Statement)(nil),   // 30: warren.v1.Statement
+	(*ListResponse)(nil),   // 31: warren.snapshot.v1.ListResponse
+	(*Progress)(nil),       // 32: warren.snapshot.v1.Progress
+	(*Folder)(nil),         // 33: warren.snapshot.v1.Folder
+	(*Backup)(nil),         // 34: warren.snapshot.v1.Backup
 }
 var file_warren_snapshot_v1_snapshot_members_proto_depIdxs = []int32{
-	19, // 0: warren.snapshot.v1.Programs.by_system:type_name -> warren.snapshot.v1.Programs.BySystemEntry
-	20, // 1: warren.snapshot.v1.Assignment.seen:type_name -> warren.snapshot.v1.Assignment.SeenEntry
-	21, // 2: warren.snapshot.v1.Report.attempts:type_name -> warren.snapshot.v1.Report.AttemptsEntry
-	22, // 3: warren.snapshot.v1.Report.stores:type_name -> warren.snapshot.v1.Report.StoresEntry
-	23, // 4: warren.snapshot.v1.Reports.by_node:type_name -> warren.snapshot.v1.Reports.ByNodeEntry
+	20, // 0: warren.snapshot.v1.Programs.by_system:type_name -> warren.snapshot.v1.Programs.BySystemEntry
+	21, // 1: warren.snapshot.v1.Assignment.seen:type_name -> warren.snapshot.v1.Assignment.SeenEntry
+	22, // 2: warren.snapshot.v1.Report.attempts:type_name -> warren.snapshot.v1.Report.AttemptsEntry
+	23, // 3: warren.snapshot.v1.Report.stores:type_name -> warren.snapshot.v1.Report.StoresEntry
+	24, // 4: warren.snapshot.v1.Reports.by_node:type_name -> warren.snapshot.v1.Reports.ByNodeEntry
 	9,  // 5: warren.snapshot.v1.StoreReport.holdings:type_name -> warren.snapshot.v1.Holding
-	25, // 6: warren.snapshot.v1.StoreReport.controller_copy:type_name -> warren.snapshot.v1.ControllerCopy
+	27, // 6: warren.snapshot.v1.StoreReport.controller_copy:type_name -> warren.snapshot.v1.ControllerCopy
 	11, // 7: warren.snapshot.v1.Holding.last:type_name -> warren.snapshot.v1.Run
 	14, // 8: warren.snapshot.v1.Holding.verification:type_name -> warren.snapshot.v1.Verification
 	11, // 9: warren.snapshot.v1.Ledger.runs:type_name -> warren.snapshot.v1.Run
-	24, // 10: warren.snapshot.v1.Ledger.verifications:type_name -> warren.snapshot.v1.Ledger.VerificationsEntry
+	25, // 10: warren.snapshot.v1.Ledger.verifications:type_name -> warren.snapshot.v1.Ledger.VerificationsEntry
 	12, // 11: warren.snapshot.v1.Run.snapshots:type_name -> warren.snapshot.v1.Snapshot
 	13, // 12: warren.snapshot.v1.Snapshot.samples:type_name -> warren.snapshot.v1.Sample
-	11, // 13: warren.snapshot.v1.FinishRequest.run:type_name -> warren.snapshot.v1.Run
-	0,  // 14: warren.snapshot.v1.Permit.work:type_name -> warren.snapshot.v1.Work
-	26, // 15: warren.snapshot.v1.Permit.draft:type_name -> warren.snapshot.v1.Store
-	3,  // 16: warren.snapshot.v1.Programs.BySystemEntry.value:type_name -> warren.snapshot.v1.Program
-	7,  // 17: warren.snapshot.v1.Report.AttemptsEntry.value:type_name -> warren.snapshot.v1.Attempt
-	8,  // 18: warren.snapshot.v1.Report.StoresEntry.value:type_name -> warren.snapshot.v1.StoreReport
-	5,  // 19: warren.snapshot.v1.Reports.ByNodeEntry.value:type_name -> warren.snapshot.v1.Report
-	14, // 20: warren.snapshot.v1.Ledger.VerificationsEntry.value:type_name -> warren.snapshot.v1.Verification
-	5,  // 21: warren.snapshot.v1.StatusService.Sync:input_type -> warren.snapshot.v1.Report
-	27, // 22: warren.snapshot.v1.StatusService.List:input_type -> warren.snapshot.v1.ListRequest
-	1,  // 23: warren.snapshot.v1.AgentService.Nudge:input_type -> warren.snapshot.v1.Nothing
-	1,  // 24: warren.snapshot.v1.AgentService.Status:input_type -> warren.snapshot.v1.Nothing
-	28, // 25: warren.snapshot.v1.AgentService.Take:input_type -> warren.v1.Statement
-	28, // 26: warren.snapshot.v1.AgentService.Restore:input_type -> warren.v1.Statement
-	15, // 27: warren.snapshot.v1.StoreService.Begin:input_type -> warren.snapshot.v1.BeginRequest
-	17, // 28: warren.snapshot.v1.StoreService.Finish:input_type -> warren.snapshot.v1.FinishRequest
-	28, // 29: warren.snapshot.v1.StoreService.Read:input_type -> warren.v1.Statement
-	28, // 30: warren.snapshot.v1.StoreService.Prepare:input_type -> warren.v1.Statement
-	28, // 31: warren.snapshot.v1.StoreService.Verify:input_type -> warren.v1.Statement
-	28, // 32: warren.snapshot.v1.StoreService.Browse:input_type -> warren.v1.Statement
-	28, // 33: warren.snapshot.v1.StoreService.Admit:input_type -> warren.v1.Statement
-	28, // 34: warren.snapshot.v1.StoreService.Delete:input_type -> warren.v1.Statement
-	4,  // 35: warren.snapshot.v1.StatusService.Sync:output_type -> warren.snapshot.v1.Assignment
-	29, // 36: warren.snapshot.v1.StatusService.List:output_type -> warren.snapshot.v1.ListResponse
-	1,  // 37: warren.snapshot.v1.AgentService.Nudge:output_type -> warren.snapshot.v1.Nothing
-	5,  // 38: warren.snapshot.v1.AgentService.Status:output_type -> warren.snapshot.v1.Report
-	30, // 39: warren.snapshot.v1.AgentService.Take:output_type -> warren.snapshot.v1.Progress
-	30, // 40: warren.snapshot.v1.AgentService.Restore:output_type -> warren.snapshot.v1.Progress
-	16, // 41: warren.snapshot.v1.StoreService.Begin:output_type -> warren.snapshot.v1.Access
-	1,  // 42: warren.snapshot.v1.StoreService.Finish:output_type -> warren.snapshot.v1.Nothing
-	16, // 43: warren.snapshot.v1.StoreService.Read:output_type -> warren.snapshot.v1.Access
-	1,  // 44: warren.snapshot.v1.StoreService.Prepare:output_type -> warren.snapshot.v1.Nothing
-	30, // 45: warren.snapshot.v1.StoreService.Verify:output_type -> warren.snapshot.v1.Progress
-	31, // 46: warren.snapshot.v1.StoreService.Browse:output_type -> warren.snapshot.v1.Folder
-	32, // 47: warren.snapshot.v1.StoreService.Admit:output_type -> warren.snapshot.v1.Backup
-	1,  // 48: warren.snapshot.v1.StoreService.Delete:output_type -> warren.snapshot.v1.Nothing
-	35, // [35:49] is the sub-list for method output_type
-	21, // [21:35] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	26, // 13: warren.snapshot.v1.ReadFailures.by_repository:type_name -> warren.snapshot.v1.ReadFailures.ByRepositoryEntry
+	11, // 14: warren.snapshot.v1.FinishRequest.run:type_name -> warren.snapshot.v1.Run
+	0,  // 15: warren.snapshot.v1.Permit.work:type_name -> warren.snapshot.v1.Work
+	28, // 16: warren.snapshot.v1.Permit.draft:type_name -> warren.snapshot.v1.Store
+	3,  // 17: warren.snapshot.v1.Programs.BySystemEntry.value:type_name -> warren.snapshot.v1.Program
+	7,  // 18: warren.snapshot.v1.Report.AttemptsEntry.value:type_name -> warren.snapshot.v1.Attempt
+	8,  // 19: warren.snapshot.v1.Report.StoresEntry.value:type_name -> warren.snapshot.v1.StoreReport
+	5,  // 20: warren.snapshot.v1.Reports.ByNodeEntry.value:type_name -> warren.snapshot.v1.Report
+	14, // 21: warren.snapshot.v1.Ledger.VerificationsEntry.value:type_name -> warren.snapshot.v1.Verification
+	14, // 22: warren.snapshot.v1.ReadFailures.ByRepositoryEntry.value:type_name -> warren.snapshot.v1.Verification
+	5,  // 23: warren.snapshot.v1.StatusService.Sync:input_type -> warren.snapshot.v1.Report
+	29, // 24: warren.snapshot.v1.StatusService.List:input_type -> warren.snapshot.v1.ListRequest
+	1,  // 25: warren.snapshot.v1.AgentService.Nudge:input_type -> warren.snapshot.v1.Nothing
+	1,  // 26: warren.snapshot.v1.AgentService.Status:input_type -> warren.snapshot.v1.Nothing
+	30, // 27: warren.snapshot.v1.AgentService.Take:input_type -> warren.v1.Statement
+	30, // 28: warren.snapshot.v1.AgentService.Restore:input_type -> warren.v1.Statement
+	16, // 29: warren.snapshot.v1.StoreService.Begin:input_type -> warren.snapshot.v1.BeginRequest
+	18, // 30: warren.snapshot.v1.StoreService.Finish:input_type -> warren.snapshot.v1.FinishRequest
+	30, // 31: warren.snapshot.v1.StoreService.Read:input_type -> warren.v1.Statement
+	30, // 32: warren.snapshot.v1.StoreService.Prepare:input_type -> warren.v1.Statement
+	30, // 33: warren.snapshot.v1.StoreService.Verify:input_type -> warren.v1.Statement
+	30, // 34: warren.snapshot.v1.StoreService.Browse:input_type -> warren.v1.Statement
+	30, // 35: warren.snapshot.v1.StoreService.Admit:input_type -> warren.v1.Statement
+	30, // 36: warren.snapshot.v1.StoreService.Delete:input_type -> warren.v1.Statement
+	4,  // 37: warren.snapshot.v1.StatusService.Sync:output_type -> warren.snapshot.v1.Assignment
+	31, // 38: warren.snapshot.v1.StatusService.List:output_type -> warren.snapshot.v1.ListResponse
+	1,  // 39: warren.snapshot.v1.AgentService.Nudge:output_type -> warren.snapshot.v1.Nothing
+	5,  // 40: warren.snapshot.v1.AgentService.Status:output_type -> warren.snapshot.v1.Report
+	32, // 41: warren.snapshot.v1.AgentService.Take:output_type -> warren.snapshot.v1.Progress
+	32, // 42: warren.snapshot.v1.AgentService.Restore:output_type -> warren.snapshot.v1.Progress
+	17, // 43: warren.snapshot.v1.StoreService.Begin:output_type -> warren.snapshot.v1.Access
+	1,  // 44: warren.snapshot.v1.StoreService.Finish:output_type -> warren.snapshot.v1.Nothing
+	17, // 45: warren.snapshot.v1.StoreService.Read:output_type -> warren.snapshot.v1.Access
+	1,  // 46: warren.snapshot.v1.StoreService.Prepare:output_type -> warren.snapshot.v1.Nothing
+	32, // 47: warren.snapshot.v1.StoreService.Verify:output_type -> warren.snapshot.v1.Progress
+	33, // 48: warren.snapshot.v1.StoreService.Browse:output_type -> warren.snapshot.v1.Folder
+	34, // 49: warren.snapshot.v1.StoreService.Admit:output_type -> warren.snapshot.v1.Backup
+	1,  // 50: warren.snapshot.v1.StoreService.Delete:output_type -> warren.snapshot.v1.Nothing
+	37, // [37:51] is the sub-list for method output_type
+	23, // [23:37] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_warren_snapshot_v1_snapshot_members_proto_init() }
@@ -1651,7 +1767,7 @@ func file_warren_snapshot_v1_snapshot_members_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_snapshot_v1_snapshot_members_proto_rawDesc), len(file_warren_snapshot_v1_snapshot_members_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   24,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

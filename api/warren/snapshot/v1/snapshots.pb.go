@@ -484,7 +484,9 @@ type ListRequest struct {
 	// Only this plan.
 	Plan string `protobuf:"bytes,2,opt,name=plan,proto3" json:"plan,omitempty"`
 	// Also backups that no plan continues.
-	Retired       bool `protobuf:"varint,3,opt,name=retired,proto3" json:"retired,omitempty"`
+	Retired bool `protobuf:"varint,3,opt,name=retired,proto3" json:"retired,omitempty"`
+	// For Take: the disks of earlier backups that are not mounted now are gone for good.
+	ForgetMounts  bool `protobuf:"varint,4,opt,name=forget_mounts,json=forgetMounts,proto3" json:"forget_mounts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -540,6 +542,13 @@ func (x *ListRequest) GetRetired() bool {
 	return false
 }
 
+func (x *ListRequest) GetForgetMounts() bool {
+	if x != nil {
+		return x.ForgetMounts
+	}
+	return false
+}
+
 type ListResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By device and plan.
@@ -551,7 +560,9 @@ type ListResponse struct {
 	// No controller has answered, so the rows are what the machines in reach have said.
 	WithoutController bool `protobuf:"varint,4,opt,name=without_controller,json=withoutController,proto3" json:"without_controller,omitempty"`
 	// By the store's name; for admins.
-	Stores        map[string]*StoreState `protobuf:"bytes,5,rep,name=stores,proto3" json:"stores,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Stores map[string]*StoreState `protobuf:"bytes,5,rep,name=stores,proto3" json:"stores,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The servers that no plan covers, by name. Only a controller knows them.
+	Unplanned     []*Server `protobuf:"bytes,6,rep,name=unplanned,proto3" json:"unplanned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -621,6 +632,73 @@ func (x *ListResponse) GetStores() map[string]*StoreState {
 	return nil
 }
 
+func (x *ListResponse) GetUnplanned() []*Server {
+	if x != nil {
+		return x.Unplanned
+	}
+	return nil
+}
+
+type Server struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Device        string                 `protobuf:"bytes,2,opt,name=device,proto3" json:"device,omitempty"`
+	Customer      string                 `protobuf:"bytes,3,opt,name=customer,proto3" json:"customer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Server) Reset() {
+	*x = Server{}
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Server) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Server) ProtoMessage() {}
+
+func (x *Server) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Server.ProtoReflect.Descriptor instead.
+func (*Server) Descriptor() ([]byte, []int) {
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Server) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Server) GetDevice() string {
+	if x != nil {
+		return x.Device
+	}
+	return ""
+}
+
+func (x *Server) GetCustomer() string {
+	if x != nil {
+		return x.Customer
+	}
+	return ""
+}
+
 // StoreState says whether a store works.
 type StoreState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -634,7 +712,7 @@ type StoreState struct {
 
 func (x *StoreState) Reset() {
 	*x = StoreState{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[7]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +724,7 @@ func (x *StoreState) String() string {
 func (*StoreState) ProtoMessage() {}
 
 func (x *StoreState) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[7]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +737,7 @@ func (x *StoreState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreState.ProtoReflect.Descriptor instead.
 func (*StoreState) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{7}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StoreState) GetState() string {
@@ -722,14 +800,21 @@ type Row struct {
 	// The store has not said what it holds, so a time of 0 is unknown and not never.
 	Unreported bool `protobuf:"varint,28,opt,name=unreported,proto3" json:"unreported,omitempty"`
 	// The NodeID of the member that has inherited these retired backups; for admins.
-	Heir          string `protobuf:"bytes,29,opt,name=heir,proto3" json:"heir,omitempty"`
+	Heir string `protobuf:"bytes,29,opt,name=heir,proto3" json:"heir,omitempty"`
+	// The store's last attempt to read these backups has failed.
+	Unreadable bool `protobuf:"varint,30,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
+	// The store's member belongs to another customer than these retired backups; for admins.
+	Misplaced bool `protobuf:"varint,31,opt,name=misplaced,proto3" json:"misplaced,omitempty"`
+	// These retired backups were selected only because their machine had the name and the customer of
+	// a selected one; for admins.
+	Namesake      bool `protobuf:"varint,32,opt,name=namesake,proto3" json:"namesake,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[8]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -741,7 +826,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[8]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -754,7 +839,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{8}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Row) GetNode() string {
@@ -960,6 +1045,27 @@ func (x *Row) GetHeir() string {
 	return ""
 }
 
+func (x *Row) GetUnreadable() bool {
+	if x != nil {
+		return x.Unreadable
+	}
+	return false
+}
+
+func (x *Row) GetMisplaced() bool {
+	if x != nil {
+		return x.Misplaced
+	}
+	return false
+}
+
+func (x *Row) GetNamesake() bool {
+	if x != nil {
+		return x.Namesake
+	}
+	return false
+}
+
 // ControllerCopy is an encrypted backup of a controller.
 type ControllerCopy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -978,7 +1084,7 @@ type ControllerCopy struct {
 
 func (x *ControllerCopy) Reset() {
 	*x = ControllerCopy{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[9]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -990,7 +1096,7 @@ func (x *ControllerCopy) String() string {
 func (*ControllerCopy) ProtoMessage() {}
 
 func (x *ControllerCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[9]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1003,7 +1109,7 @@ func (x *ControllerCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerCopy.ProtoReflect.Descriptor instead.
 func (*ControllerCopy) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{9}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ControllerCopy) GetStore() string {
@@ -1073,14 +1179,18 @@ type Progress struct {
 	// The exit code that goes with the reason.
 	Code uint32 `protobuf:"varint,9,opt,name=code,proto3" json:"code,omitempty"`
 	// When the backup that is restored arrived.
-	Time          int64 `protobuf:"varint,10,opt,name=time,proto3" json:"time,omitempty"`
+	Time int64 `protobuf:"varint,10,opt,name=time,proto3" json:"time,omitempty"`
+	// The store that a restore reads from.
+	Store string `protobuf:"bytes,11,opt,name=store,proto3" json:"store,omitempty"`
+	// More of what a restore has left out. The whole list comes in pieces before the last progress.
+	Failures      []*Failure `protobuf:"bytes,12,rep,name=failures,proto3" json:"failures,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[10]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1202,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[10]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1215,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{10}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Progress) GetDevice() string {
@@ -1178,6 +1288,74 @@ func (x *Progress) GetTime() int64 {
 	return 0
 }
 
+func (x *Progress) GetStore() string {
+	if x != nil {
+		return x.Store
+	}
+	return ""
+}
+
+func (x *Progress) GetFailures() []*Failure {
+	if x != nil {
+		return x.Failures
+	}
+	return nil
+}
+
+// Failure is a file or folder that was not restored.
+type Failure struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its path in the backup.
+	Path          string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Failure) Reset() {
+	*x = Failure{}
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Failure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Failure) ProtoMessage() {}
+
+func (x *Failure) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Failure.ProtoReflect.Descriptor instead.
+func (*Failure) Descriptor() ([]byte, []int) {
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Failure) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Failure) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // Wanted names files in a backup.
 type Wanted struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1194,7 +1372,7 @@ type Wanted struct {
 
 func (x *Wanted) Reset() {
 	*x = Wanted{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[11]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1206,7 +1384,7 @@ func (x *Wanted) String() string {
 func (*Wanted) ProtoMessage() {}
 
 func (x *Wanted) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[11]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1219,7 +1397,7 @@ func (x *Wanted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wanted.ProtoReflect.Descriptor instead.
 func (*Wanted) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{11}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Wanted) GetDevice() string {
@@ -1258,15 +1436,20 @@ type Folder struct {
 	More int64 `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	// When this backup arrived.
 	Time int64 `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
-	// All backups of the plan, the newest first.
-	Backups       []*Backup `protobuf:"bytes,4,rep,name=backups,proto3" json:"backups,omitempty"`
+	// All backups of the plans that save the same, the newest first.
+	Backups []*Backup `protobuf:"bytes,4,rep,name=backups,proto3" json:"backups,omitempty"`
+	// The plan and the store of this backup.
+	Plan  string `protobuf:"bytes,5,opt,name=plan,proto3" json:"plan,omitempty"`
+	Store string `protobuf:"bytes,6,opt,name=store,proto3" json:"store,omitempty"`
+	// Which other backups were passed over or are not listed, in English.
+	Warning       string `protobuf:"bytes,7,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[12]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1278,7 +1461,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[12]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1291,7 +1474,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{12}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Folder) GetEntries() []*Entry {
@@ -1322,6 +1505,27 @@ func (x *Folder) GetBackups() []*Backup {
 	return nil
 }
 
+func (x *Folder) GetPlan() string {
+	if x != nil {
+		return x.Plan
+	}
+	return ""
+}
+
+func (x *Folder) GetStore() string {
+	if x != nil {
+		return x.Store
+	}
+	return ""
+}
+
+func (x *Folder) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
+}
+
 type Entry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1335,7 +1539,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[13]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1347,7 +1551,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[13]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1360,7 +1564,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{13}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Entry) GetName() string {
@@ -1392,18 +1596,23 @@ func (x *Entry) GetModified() int64 {
 }
 
 type Backup struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Time          int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
-	Files         int64                  `protobuf:"varint,2,opt,name=files,proto3" json:"files,omitempty"`
-	Bytes         int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Partial       bool                   `protobuf:"varint,4,opt,name=partial,proto3" json:"partial,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Time    int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
+	Files   int64                  `protobuf:"varint,2,opt,name=files,proto3" json:"files,omitempty"`
+	Bytes   int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Partial bool                   `protobuf:"varint,4,opt,name=partial,proto3" json:"partial,omitempty"`
+	Plan    string                 `protobuf:"bytes,5,opt,name=plan,proto3" json:"plan,omitempty"`
+	Store   string                 `protobuf:"bytes,6,opt,name=store,proto3" json:"store,omitempty"`
+	// For a restore: what a partial backup lacks, and whether every wanted path is a file that it has.
+	Omissions      string `protobuf:"bytes,7,opt,name=omissions,proto3" json:"omissions,omitempty"`
+	HasWantedFiles bool   `protobuf:"varint,8,opt,name=has_wanted_files,json=hasWantedFiles,proto3" json:"has_wanted_files,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[14]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1415,7 +1624,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[14]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1428,7 +1637,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{14}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Backup) GetTime() int64 {
@@ -1459,6 +1668,34 @@ func (x *Backup) GetPartial() bool {
 	return false
 }
 
+func (x *Backup) GetPlan() string {
+	if x != nil {
+		return x.Plan
+	}
+	return ""
+}
+
+func (x *Backup) GetStore() string {
+	if x != nil {
+		return x.Store
+	}
+	return ""
+}
+
+func (x *Backup) GetOmissions() string {
+	if x != nil {
+		return x.Omissions
+	}
+	return ""
+}
+
+func (x *Backup) GetHasWantedFiles() bool {
+	if x != nil {
+		return x.HasWantedFiles
+	}
+	return false
+}
+
 type RestoreRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Wanted *Wanted                `protobuf:"bytes,1,opt,name=wanted,proto3" json:"wanted,omitempty"`
@@ -1467,14 +1704,16 @@ type RestoreRequest struct {
 	Dir       string `protobuf:"bytes,3,opt,name=dir,proto3" json:"dir,omitempty"`
 	Overwrite bool   `protobuf:"varint,4,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
 	// Only find the backup.
-	DryRun        bool `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Overwrite although some files cannot be fetched.
+	KeepGoing     bool `protobuf:"varint,6,opt,name=keep_going,json=keepGoing,proto3" json:"keep_going,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[15]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1486,7 +1725,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[15]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1499,7 +1738,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{15}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RestoreRequest) GetWanted() *Wanted {
@@ -1537,6 +1776,13 @@ func (x *RestoreRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *RestoreRequest) GetKeepGoing() bool {
+	if x != nil {
+		return x.KeepGoing
+	}
+	return false
+}
+
 type SettingsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1545,7 +1791,7 @@ type SettingsRequest struct {
 
 func (x *SettingsRequest) Reset() {
 	*x = SettingsRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[16]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1557,7 +1803,7 @@ func (x *SettingsRequest) String() string {
 func (*SettingsRequest) ProtoMessage() {}
 
 func (x *SettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[16]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1570,7 +1816,7 @@ func (x *SettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsRequest.ProtoReflect.Descriptor instead.
 func (*SettingsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{16}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{18}
 }
 
 type SettingsResponse struct {
@@ -1585,7 +1831,7 @@ type SettingsResponse struct {
 
 func (x *SettingsResponse) Reset() {
 	*x = SettingsResponse{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[17]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1597,7 +1843,7 @@ func (x *SettingsResponse) String() string {
 func (*SettingsResponse) ProtoMessage() {}
 
 func (x *SettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[17]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1610,7 +1856,7 @@ func (x *SettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsResponse.ProtoReflect.Descriptor instead.
 func (*SettingsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{17}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SettingsResponse) GetStores() []*Store {
@@ -1640,14 +1886,16 @@ type SaveStoreRequest struct {
 	// those that it has.
 	Store *Store `protobuf:"bytes,1,opt,name=store,proto3" json:"store,omitempty"`
 	// It replaces a store of that name, which is otherwise a conflict.
-	Replace       bool `protobuf:"varint,2,opt,name=replace,proto3" json:"replace,omitempty"`
+	Replace bool `protobuf:"varint,2,opt,name=replace,proto3" json:"replace,omitempty"`
+	// The store is set up again in a place that has lost it.
+	BeginAnew     bool `protobuf:"varint,3,opt,name=begin_anew,json=beginAnew,proto3" json:"begin_anew,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SaveStoreRequest) Reset() {
 	*x = SaveStoreRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[18]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1659,7 +1907,7 @@ func (x *SaveStoreRequest) String() string {
 func (*SaveStoreRequest) ProtoMessage() {}
 
 func (x *SaveStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[18]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1672,7 +1920,7 @@ func (x *SaveStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveStoreRequest.ProtoReflect.Descriptor instead.
 func (*SaveStoreRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{18}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SaveStoreRequest) GetStore() *Store {
@@ -1689,6 +1937,13 @@ func (x *SaveStoreRequest) GetReplace() bool {
 	return false
 }
 
+func (x *SaveStoreRequest) GetBeginAnew() bool {
+	if x != nil {
+		return x.BeginAnew
+	}
+	return false
+}
+
 type SavePlanRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without a scope, that is made from the selector. What is zero gets its default.
@@ -1701,7 +1956,7 @@ type SavePlanRequest struct {
 
 func (x *SavePlanRequest) Reset() {
 	*x = SavePlanRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[19]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1713,7 +1968,7 @@ func (x *SavePlanRequest) String() string {
 func (*SavePlanRequest) ProtoMessage() {}
 
 func (x *SavePlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[19]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1726,7 +1981,7 @@ func (x *SavePlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavePlanRequest.ProtoReflect.Descriptor instead.
 func (*SavePlanRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{19}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SavePlanRequest) GetPlan() *Plan {
@@ -1755,7 +2010,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[20]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1767,7 +2022,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[20]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1780,7 +2035,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{20}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RemoveRequest) GetStore() string {
@@ -1812,7 +2067,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[21]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1824,7 +2079,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[21]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1837,7 +2092,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{21}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{23}
 }
 
 type DeleteRequest struct {
@@ -1851,7 +2106,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[22]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1863,7 +2118,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[22]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1876,7 +2131,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{22}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DeleteRequest) GetDevice() string {
@@ -1905,7 +2160,7 @@ type DeleteResponse struct {
 
 func (x *DeleteResponse) Reset() {
 	*x = DeleteResponse{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[23]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1917,7 +2172,7 @@ func (x *DeleteResponse) String() string {
 func (*DeleteResponse) ProtoMessage() {}
 
 func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[23]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1930,7 +2185,7 @@ func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResponse.ProtoReflect.Descriptor instead.
 func (*DeleteResponse) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{23}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DeleteResponse) GetRepositories() []*Row {
@@ -1957,7 +2212,7 @@ type DrillRequest struct {
 
 func (x *DrillRequest) Reset() {
 	*x = DrillRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[24]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1969,7 +2224,7 @@ func (x *DrillRequest) String() string {
 func (*DrillRequest) ProtoMessage() {}
 
 func (x *DrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[24]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1982,7 +2237,7 @@ func (x *DrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillRequest.ProtoReflect.Descriptor instead.
 func (*DrillRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{24}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DrillRequest) GetStore() string {
@@ -2013,7 +2268,7 @@ type DrillRecord struct {
 
 func (x *DrillRecord) Reset() {
 	*x = DrillRecord{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[25]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2025,7 +2280,7 @@ func (x *DrillRecord) String() string {
 func (*DrillRecord) ProtoMessage() {}
 
 func (x *DrillRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[25]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2038,7 +2293,7 @@ func (x *DrillRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillRecord.ProtoReflect.Descriptor instead.
 func (*DrillRecord) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{25}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DrillRecord) GetTime() int64 {
@@ -2146,25 +2401,31 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\x05daily\x18\x02 \x01(\rR\x05daily\x12\x16\n" +
 	"\x06weekly\x18\x03 \x01(\rR\x06weekly\x12\x18\n" +
 	"\amonthly\x18\x04 \x01(\rR\amonthly\x12\x16\n" +
-	"\x06yearly\x18\x05 \x01(\rR\x06yearly\"W\n" +
+	"\x06yearly\x18\x05 \x01(\rR\x06yearly\"|\n" +
 	"\vListRequest\x12\x1a\n" +
 	"\bselector\x18\x01 \x03(\tR\bselector\x12\x12\n" +
 	"\x04plan\x18\x02 \x01(\tR\x04plan\x12\x18\n" +
-	"\aretired\x18\x03 \x01(\bR\aretired\"\x9c\x03\n" +
+	"\aretired\x18\x03 \x01(\bR\aretired\x12#\n" +
+	"\rforget_mounts\x18\x04 \x01(\bR\fforgetMounts\"\xd6\x03\n" +
 	"\fListResponse\x12+\n" +
 	"\x04rows\x18\x01 \x03(\v2\x17.warren.snapshot.v1.RowR\x04rows\x12O\n" +
 	"\x11controller_copies\x18\x02 \x03(\v2\".warren.snapshot.v1.ControllerCopyR\x10controllerCopies\x12>\n" +
 	"\n" +
 	"last_drill\x18\x03 \x01(\v2\x1f.warren.snapshot.v1.DrillRecordR\tlastDrill\x12-\n" +
 	"\x12without_controller\x18\x04 \x01(\bR\x11withoutController\x12D\n" +
-	"\x06stores\x18\x05 \x03(\v2,.warren.snapshot.v1.ListResponse.StoresEntryR\x06stores\x1aY\n" +
+	"\x06stores\x18\x05 \x03(\v2,.warren.snapshot.v1.ListResponse.StoresEntryR\x06stores\x128\n" +
+	"\tunplanned\x18\x06 \x03(\v2\x1a.warren.snapshot.v1.ServerR\tunplanned\x1aY\n" +
 	"\vStoresEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
-	"\x05value\x18\x02 \x01(\v2\x1e.warren.snapshot.v1.StoreStateR\x05value:\x028\x01\":\n" +
+	"\x05value\x18\x02 \x01(\v2\x1e.warren.snapshot.v1.StoreStateR\x05value:\x028\x01\"P\n" +
+	"\x06Server\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
+	"\x06device\x18\x02 \x01(\tR\x06device\x12\x1a\n" +
+	"\bcustomer\x18\x03 \x01(\tR\bcustomer\":\n" +
 	"\n" +
 	"StoreState\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xc0\x06\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x9a\a\n" +
 	"\x03Row\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x1a\n" +
@@ -2203,7 +2464,12 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\n" +
 	"unreported\x18\x1c \x01(\bR\n" +
 	"unreported\x12\x12\n" +
-	"\x04heir\x18\x1d \x01(\tR\x04heir\"\xc2\x01\n" +
+	"\x04heir\x18\x1d \x01(\tR\x04heir\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x1e \x01(\bR\n" +
+	"unreadable\x12\x1c\n" +
+	"\tmisplaced\x18\x1f \x01(\bR\tmisplaced\x12\x1a\n" +
+	"\bnamesake\x18  \x01(\bR\bnamesake\"\xc2\x01\n" +
 	"\x0eControllerCopy\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12\x12\n" +
@@ -2212,7 +2478,7 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\n" +
 	"store_node\x18\x05 \x01(\tR\tstoreNode\x12!\n" +
 	"\fstore_device\x18\x06 \x01(\tR\vstoreDevice\x12\x1a\n" +
-	"\blocation\x18\a \x01(\tR\blocation\"\xf3\x01\n" +
+	"\blocation\x18\a \x01(\tR\blocation\"\xc2\x02\n" +
 	"\bProgress\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
 	"\x04plan\x18\x02 \x01(\tR\x04plan\x12\x14\n" +
@@ -2225,33 +2491,47 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\x06reason\x18\b \x01(\tR\x06reason\x12\x12\n" +
 	"\x04code\x18\t \x01(\rR\x04code\x12\x12\n" +
 	"\x04time\x18\n" +
-	" \x01(\x03R\x04time\"Z\n" +
+	" \x01(\x03R\x04time\x12\x14\n" +
+	"\x05store\x18\v \x01(\tR\x05store\x127\n" +
+	"\bfailures\x18\f \x03(\v2\x1b.warren.snapshot.v1.FailureR\bfailures\"5\n" +
+	"\aFailure\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"Z\n" +
 	"\x06Wanted\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
 	"\x04plan\x18\x02 \x01(\tR\x04plan\x12\x0e\n" +
 	"\x02at\x18\x03 \x01(\x03R\x02at\x12\x14\n" +
-	"\x05paths\x18\x04 \x03(\tR\x05paths\"\x9b\x01\n" +
+	"\x05paths\x18\x04 \x03(\tR\x05paths\"\xdf\x01\n" +
 	"\x06Folder\x123\n" +
 	"\aentries\x18\x01 \x03(\v2\x19.warren.snapshot.v1.EntryR\aentries\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\x03R\x04more\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x03R\x04time\x124\n" +
-	"\abackups\x18\x04 \x03(\v2\x1a.warren.snapshot.v1.BackupR\abackups\"a\n" +
+	"\abackups\x18\x04 \x03(\v2\x1a.warren.snapshot.v1.BackupR\abackups\x12\x12\n" +
+	"\x04plan\x18\x05 \x01(\tR\x04plan\x12\x14\n" +
+	"\x05store\x18\x06 \x01(\tR\x05store\x12\x18\n" +
+	"\awarning\x18\a \x01(\tR\awarning\"a\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\x12\x1a\n" +
-	"\bmodified\x18\x04 \x01(\x03R\bmodified\"b\n" +
+	"\bmodified\x18\x04 \x01(\x03R\bmodified\"\xd4\x01\n" +
 	"\x06Backup\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x03R\x05files\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\x12\x18\n" +
-	"\apartial\x18\x04 \x01(\bR\apartial\"\xa5\x01\n" +
+	"\apartial\x18\x04 \x01(\bR\apartial\x12\x12\n" +
+	"\x04plan\x18\x05 \x01(\tR\x04plan\x12\x14\n" +
+	"\x05store\x18\x06 \x01(\tR\x05store\x12\x1c\n" +
+	"\tomissions\x18\a \x01(\tR\tomissions\x12(\n" +
+	"\x10has_wanted_files\x18\b \x01(\bR\x0ehasWantedFiles\"\xc4\x01\n" +
 	"\x0eRestoreRequest\x122\n" +
 	"\x06wanted\x18\x01 \x01(\v2\x1a.warren.snapshot.v1.WantedR\x06wanted\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x10\n" +
 	"\x03dir\x18\x03 \x01(\tR\x03dir\x12\x1c\n" +
 	"\toverwrite\x18\x04 \x01(\bR\toverwrite\x12\x17\n" +
-	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"\x11\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x1d\n" +
+	"\n" +
+	"keep_going\x18\x06 \x01(\bR\tkeepGoing\"\x11\n" +
 	"\x0fSettingsRequest\"\xfe\x01\n" +
 	"\x10SettingsResponse\x121\n" +
 	"\x06stores\x18\x01 \x03(\v2\x19.warren.snapshot.v1.StoreR\x06stores\x12.\n" +
@@ -2259,10 +2539,12 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\adevices\x18\x03 \x03(\v21.warren.snapshot.v1.SettingsResponse.DevicesEntryR\adevices\x1a:\n" +
 	"\fDevicesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"]\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +
 	"\x10SaveStoreRequest\x12/\n" +
 	"\x05store\x18\x01 \x01(\v2\x19.warren.snapshot.v1.StoreR\x05store\x12\x18\n" +
-	"\areplace\x18\x02 \x01(\bR\areplace\"Y\n" +
+	"\areplace\x18\x02 \x01(\bR\areplace\x12\x1d\n" +
+	"\n" +
+	"begin_anew\x18\x03 \x01(\bR\tbeginAnew\"Y\n" +
 	"\x0fSavePlanRequest\x12,\n" +
 	"\x04plan\x18\x01 \x01(\v2\x18.warren.snapshot.v1.PlanR\x04plan\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\"R\n" +
@@ -2318,7 +2600,7 @@ func file_warren_snapshot_v1_snapshots_proto_rawDescGZIP() []byte {
 	return file_warren_snapshot_v1_snapshots_proto_rawDescData
 }
 
-var file_warren_snapshot_v1_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_warren_snapshot_v1_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_warren_snapshot_v1_snapshots_proto_goTypes = []any{
 	(*Store)(nil),            // 0: warren.snapshot.v1.Store
 	(*Inheritance)(nil),      // 1: warren.snapshot.v1.Inheritance
@@ -2327,75 +2609,79 @@ var file_warren_snapshot_v1_snapshots_proto_goTypes = []any{
 	(*Keep)(nil),             // 4: warren.snapshot.v1.Keep
 	(*ListRequest)(nil),      // 5: warren.snapshot.v1.ListRequest
 	(*ListResponse)(nil),     // 6: warren.snapshot.v1.ListResponse
-	(*StoreState)(nil),       // 7: warren.snapshot.v1.StoreState
-	(*Row)(nil),              // 8: warren.snapshot.v1.Row
-	(*ControllerCopy)(nil),   // 9: warren.snapshot.v1.ControllerCopy
-	(*Progress)(nil),         // 10: warren.snapshot.v1.Progress
-	(*Wanted)(nil),           // 11: warren.snapshot.v1.Wanted
-	(*Folder)(nil),           // 12: warren.snapshot.v1.Folder
-	(*Entry)(nil),            // 13: warren.snapshot.v1.Entry
-	(*Backup)(nil),           // 14: warren.snapshot.v1.Backup
-	(*RestoreRequest)(nil),   // 15: warren.snapshot.v1.RestoreRequest
-	(*SettingsRequest)(nil),  // 16: warren.snapshot.v1.SettingsRequest
-	(*SettingsResponse)(nil), // 17: warren.snapshot.v1.SettingsResponse
-	(*SaveStoreRequest)(nil), // 18: warren.snapshot.v1.SaveStoreRequest
-	(*SavePlanRequest)(nil),  // 19: warren.snapshot.v1.SavePlanRequest
-	(*RemoveRequest)(nil),    // 20: warren.snapshot.v1.RemoveRequest
-	(*RemoveResponse)(nil),   // 21: warren.snapshot.v1.RemoveResponse
-	(*DeleteRequest)(nil),    // 22: warren.snapshot.v1.DeleteRequest
-	(*DeleteResponse)(nil),   // 23: warren.snapshot.v1.DeleteResponse
-	(*DrillRequest)(nil),     // 24: warren.snapshot.v1.DrillRequest
-	(*DrillRecord)(nil),      // 25: warren.snapshot.v1.DrillRecord
-	nil,                      // 26: warren.snapshot.v1.ListResponse.StoresEntry
-	nil,                      // 27: warren.snapshot.v1.SettingsResponse.DevicesEntry
-	(*v1.Scope)(nil),         // 28: warren.job.v1.Scope
+	(*Server)(nil),           // 7: warren.snapshot.v1.Server
+	(*StoreState)(nil),       // 8: warren.snapshot.v1.StoreState
+	(*Row)(nil),              // 9: warren.snapshot.v1.Row
+	(*ControllerCopy)(nil),   // 10: warren.snapshot.v1.ControllerCopy
+	(*Progress)(nil),         // 11: warren.snapshot.v1.Progress
+	(*Failure)(nil),          // 12: warren.snapshot.v1.Failure
+	(*Wanted)(nil),           // 13: warren.snapshot.v1.Wanted
+	(*Folder)(nil),           // 14: warren.snapshot.v1.Folder
+	(*Entry)(nil),            // 15: warren.snapshot.v1.Entry
+	(*Backup)(nil),           // 16: warren.snapshot.v1.Backup
+	(*RestoreRequest)(nil),   // 17: warren.snapshot.v1.RestoreRequest
+	(*SettingsRequest)(nil),  // 18: warren.snapshot.v1.SettingsRequest
+	(*SettingsResponse)(nil), // 19: warren.snapshot.v1.SettingsResponse
+	(*SaveStoreRequest)(nil), // 20: warren.snapshot.v1.SaveStoreRequest
+	(*SavePlanRequest)(nil),  // 21: warren.snapshot.v1.SavePlanRequest
+	(*RemoveRequest)(nil),    // 22: warren.snapshot.v1.RemoveRequest
+	(*RemoveResponse)(nil),   // 23: warren.snapshot.v1.RemoveResponse
+	(*DeleteRequest)(nil),    // 24: warren.snapshot.v1.DeleteRequest
+	(*DeleteResponse)(nil),   // 25: warren.snapshot.v1.DeleteResponse
+	(*DrillRequest)(nil),     // 26: warren.snapshot.v1.DrillRequest
+	(*DrillRecord)(nil),      // 27: warren.snapshot.v1.DrillRecord
+	nil,                      // 28: warren.snapshot.v1.ListResponse.StoresEntry
+	nil,                      // 29: warren.snapshot.v1.SettingsResponse.DevicesEntry
+	(*v1.Scope)(nil),         // 30: warren.job.v1.Scope
 }
 var file_warren_snapshot_v1_snapshots_proto_depIdxs = []int32{
 	1,  // 0: warren.snapshot.v1.Store.inheritances:type_name -> warren.snapshot.v1.Inheritance
-	28, // 1: warren.snapshot.v1.Plan.scope:type_name -> warren.job.v1.Scope
+	30, // 1: warren.snapshot.v1.Plan.scope:type_name -> warren.job.v1.Scope
 	3,  // 2: warren.snapshot.v1.Plan.dumps:type_name -> warren.snapshot.v1.Dump
 	4,  // 3: warren.snapshot.v1.Plan.keep:type_name -> warren.snapshot.v1.Keep
-	8,  // 4: warren.snapshot.v1.ListResponse.rows:type_name -> warren.snapshot.v1.Row
-	9,  // 5: warren.snapshot.v1.ListResponse.controller_copies:type_name -> warren.snapshot.v1.ControllerCopy
-	25, // 6: warren.snapshot.v1.ListResponse.last_drill:type_name -> warren.snapshot.v1.DrillRecord
-	26, // 7: warren.snapshot.v1.ListResponse.stores:type_name -> warren.snapshot.v1.ListResponse.StoresEntry
-	13, // 8: warren.snapshot.v1.Folder.entries:type_name -> warren.snapshot.v1.Entry
-	14, // 9: warren.snapshot.v1.Folder.backups:type_name -> warren.snapshot.v1.Backup
-	11, // 10: warren.snapshot.v1.RestoreRequest.wanted:type_name -> warren.snapshot.v1.Wanted
-	0,  // 11: warren.snapshot.v1.SettingsResponse.stores:type_name -> warren.snapshot.v1.Store
-	2,  // 12: warren.snapshot.v1.SettingsResponse.plans:type_name -> warren.snapshot.v1.Plan
-	27, // 13: warren.snapshot.v1.SettingsResponse.devices:type_name -> warren.snapshot.v1.SettingsResponse.DevicesEntry
-	0,  // 14: warren.snapshot.v1.SaveStoreRequest.store:type_name -> warren.snapshot.v1.Store
-	2,  // 15: warren.snapshot.v1.SavePlanRequest.plan:type_name -> warren.snapshot.v1.Plan
-	8,  // 16: warren.snapshot.v1.DeleteResponse.repositories:type_name -> warren.snapshot.v1.Row
-	7,  // 17: warren.snapshot.v1.ListResponse.StoresEntry.value:type_name -> warren.snapshot.v1.StoreState
-	5,  // 18: warren.snapshot.v1.SnapshotService.List:input_type -> warren.snapshot.v1.ListRequest
-	5,  // 19: warren.snapshot.v1.SnapshotService.Take:input_type -> warren.snapshot.v1.ListRequest
-	5,  // 20: warren.snapshot.v1.SnapshotService.Verify:input_type -> warren.snapshot.v1.ListRequest
-	11, // 21: warren.snapshot.v1.SnapshotService.Browse:input_type -> warren.snapshot.v1.Wanted
-	15, // 22: warren.snapshot.v1.SnapshotService.Restore:input_type -> warren.snapshot.v1.RestoreRequest
-	16, // 23: warren.snapshot.v1.SnapshotService.Settings:input_type -> warren.snapshot.v1.SettingsRequest
-	18, // 24: warren.snapshot.v1.SnapshotService.SaveStore:input_type -> warren.snapshot.v1.SaveStoreRequest
-	19, // 25: warren.snapshot.v1.SnapshotService.SavePlan:input_type -> warren.snapshot.v1.SavePlanRequest
-	20, // 26: warren.snapshot.v1.SnapshotService.Remove:input_type -> warren.snapshot.v1.RemoveRequest
-	24, // 27: warren.snapshot.v1.SnapshotService.Drill:input_type -> warren.snapshot.v1.DrillRequest
-	22, // 28: warren.snapshot.v1.SnapshotService.Delete:input_type -> warren.snapshot.v1.DeleteRequest
-	6,  // 29: warren.snapshot.v1.SnapshotService.List:output_type -> warren.snapshot.v1.ListResponse
-	10, // 30: warren.snapshot.v1.SnapshotService.Take:output_type -> warren.snapshot.v1.Progress
-	10, // 31: warren.snapshot.v1.SnapshotService.Verify:output_type -> warren.snapshot.v1.Progress
-	12, // 32: warren.snapshot.v1.SnapshotService.Browse:output_type -> warren.snapshot.v1.Folder
-	10, // 33: warren.snapshot.v1.SnapshotService.Restore:output_type -> warren.snapshot.v1.Progress
-	17, // 34: warren.snapshot.v1.SnapshotService.Settings:output_type -> warren.snapshot.v1.SettingsResponse
-	0,  // 35: warren.snapshot.v1.SnapshotService.SaveStore:output_type -> warren.snapshot.v1.Store
-	10, // 36: warren.snapshot.v1.SnapshotService.SavePlan:output_type -> warren.snapshot.v1.Progress
-	21, // 37: warren.snapshot.v1.SnapshotService.Remove:output_type -> warren.snapshot.v1.RemoveResponse
-	25, // 38: warren.snapshot.v1.SnapshotService.Drill:output_type -> warren.snapshot.v1.DrillRecord
-	23, // 39: warren.snapshot.v1.SnapshotService.Delete:output_type -> warren.snapshot.v1.DeleteResponse
-	29, // [29:40] is the sub-list for method output_type
-	18, // [18:29] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	9,  // 4: warren.snapshot.v1.ListResponse.rows:type_name -> warren.snapshot.v1.Row
+	10, // 5: warren.snapshot.v1.ListResponse.controller_copies:type_name -> warren.snapshot.v1.ControllerCopy
+	27, // 6: warren.snapshot.v1.ListResponse.last_drill:type_name -> warren.snapshot.v1.DrillRecord
+	28, // 7: warren.snapshot.v1.ListResponse.stores:type_name -> warren.snapshot.v1.ListResponse.StoresEntry
+	7,  // 8: warren.snapshot.v1.ListResponse.unplanned:type_name -> warren.snapshot.v1.Server
+	12, // 9: warren.snapshot.v1.Progress.failures:type_name -> warren.snapshot.v1.Failure
+	15, // 10: warren.snapshot.v1.Folder.entries:type_name -> warren.snapshot.v1.Entry
+	16, // 11: warren.snapshot.v1.Folder.backups:type_name -> warren.snapshot.v1.Backup
+	13, // 12: warren.snapshot.v1.RestoreRequest.wanted:type_name -> warren.snapshot.v1.Wanted
+	0,  // 13: warren.snapshot.v1.SettingsResponse.stores:type_name -> warren.snapshot.v1.Store
+	2,  // 14: warren.snapshot.v1.SettingsResponse.plans:type_name -> warren.snapshot.v1.Plan
+	29, // 15: warren.snapshot.v1.SettingsResponse.devices:type_name -> warren.snapshot.v1.SettingsResponse.DevicesEntry
+	0,  // 16: warren.snapshot.v1.SaveStoreRequest.store:type_name -> warren.snapshot.v1.Store
+	2,  // 17: warren.snapshot.v1.SavePlanRequest.plan:type_name -> warren.snapshot.v1.Plan
+	9,  // 18: warren.snapshot.v1.DeleteResponse.repositories:type_name -> warren.snapshot.v1.Row
+	8,  // 19: warren.snapshot.v1.ListResponse.StoresEntry.value:type_name -> warren.snapshot.v1.StoreState
+	5,  // 20: warren.snapshot.v1.SnapshotService.List:input_type -> warren.snapshot.v1.ListRequest
+	5,  // 21: warren.snapshot.v1.SnapshotService.Take:input_type -> warren.snapshot.v1.ListRequest
+	5,  // 22: warren.snapshot.v1.SnapshotService.Verify:input_type -> warren.snapshot.v1.ListRequest
+	13, // 23: warren.snapshot.v1.SnapshotService.Browse:input_type -> warren.snapshot.v1.Wanted
+	17, // 24: warren.snapshot.v1.SnapshotService.Restore:input_type -> warren.snapshot.v1.RestoreRequest
+	18, // 25: warren.snapshot.v1.SnapshotService.Settings:input_type -> warren.snapshot.v1.SettingsRequest
+	20, // 26: warren.snapshot.v1.SnapshotService.SaveStore:input_type -> warren.snapshot.v1.SaveStoreRequest
+	21, // 27: warren.snapshot.v1.SnapshotService.SavePlan:input_type -> warren.snapshot.v1.SavePlanRequest
+	22, // 28: warren.snapshot.v1.SnapshotService.Remove:input_type -> warren.snapshot.v1.RemoveRequest
+	26, // 29: warren.snapshot.v1.SnapshotService.Drill:input_type -> warren.snapshot.v1.DrillRequest
+	24, // 30: warren.snapshot.v1.SnapshotService.Delete:input_type -> warren.snapshot.v1.DeleteRequest
+	6,  // 31: warren.snapshot.v1.SnapshotService.List:output_type -> warren.snapshot.v1.ListResponse
+	11, // 32: warren.snapshot.v1.SnapshotService.Take:output_type -> warren.snapshot.v1.Progress
+	11, // 33: warren.snapshot.v1.SnapshotService.Verify:output_type -> warren.snapshot.v1.Progress
+	14, // 34: warren.snapshot.v1.SnapshotService.Browse:output_type -> warren.snapshot.v1.Folder
+	11, // 35: warren.snapshot.v1.SnapshotService.Restore:output_type -> warren.snapshot.v1.Progress
+	19, // 36: warren.snapshot.v1.SnapshotService.Settings:output_type -> warren.snapshot.v1.SettingsResponse
+	0,  // 37: warren.snapshot.v1.SnapshotService.SaveStore:output_type -> warren.snapshot.v1.Store
+	11, // 38: warren.snapshot.v1.SnapshotService.SavePlan:output_type -> warren.snapshot.v1.Progress
+	23, // 39: warren.snapshot.v1.SnapshotService.Remove:output_type -> warren.snapshot.v1.RemoveResponse
+	27, // 40: warren.snapshot.v1.SnapshotService.Drill:output_type -> warren.snapshot.v1.DrillRecord
+	25, // 41: warren.snapshot.v1.SnapshotService.Delete:output_type -> warren.snapshot.v1.DeleteResponse
+	31, // [31:42] is the sub-list for method output_type
+	20, // [20:31] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_warren_snapshot_v1_snapshots_proto_init() }
@@ -2409,7 +2695,7 @@ func file_warren_snapshot_v1_snapshots_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_snapshot_v1_snapshots_proto_rawDesc), len(file_warren_snapshot_v1_snapshots_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

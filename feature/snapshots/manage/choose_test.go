@@ -1,11 +1,11 @@
 package manage
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
+	"warren/node/fault"
 )
 
 func TestARestoreFindsItsPlanOrAsks(t *testing.T) {
@@ -21,7 +21,7 @@ func TestARestoreFindsItsPlanOrAsks(t *testing.T) {
 	near.FirstBackup = 2
 	far.FirstBackup = 1
 	users.FirstBackup = 3
-	if got, _ := chooseRow([]*snapshotv1.Row{near, former}, "web", nil, 1); got != former {
+	if got, _ := chooseRows([]*snapshotv1.Row{near, former}, "web", nil, 1); got[0] != former {
 		t.Errorf("a time before the plan changed its store has found %v", got)
 	}
 	for _, c := range []struct {
@@ -36,9 +36,22 @@ func TestARestoreFindsItsPlanOrAsks(t *testing.T) {
 		{[]*snapshotv1.Row{far, row("new", 0, "/etc")}, "", "far"},
 		{nil, "", "web has no backup that you may see"},
 	} {
-		got, err := chooseRow(slices.Clone(c.rows), "web", strings.Fields(c.path), 0)
-		if err != nil && err.Error() != c.want || err == nil && got.GetPlan() != c.want {
-			t.Errorf("%q among %d rows: %s, %v; want %s", c.path, len(c.rows), got.GetPlan(), err, c.want)
+		got, err := chooseRows(c.rows, "web", strings.Fields(c.path), 0)
+		if err != nil && err.Error() != c.want || err == nil && got[0].GetPlan() != c.want {
+			t.Errorf("%q among %d rows: %v, %v; want %s", c.path, len(c.rows), got, err, c.want)
+		}
+	}
+}
+
+func TestAMuchOlderCopyIsNotTakenByItself(t *testing.T) {
+	const day = 24 * 3600 * 1000
+	for age, wantsError := range map[int64]bool{30 * day: false, 32 * day: true} {
+		l := &lookup{candidates: []*candidate{
+			{Row: &snapshotv1.Row{Plan: "far"}, backup: &snapshotv1.Backup{Time: day}},
+			{Row: &snapshotv1.Row{Plan: "near", LastBackup: day + age}, err: fault.New(fault.Unavailable, "nas is offline")},
+		}}
+		if _, err := l.firstThatWorks(func(*snapshotv1.Row) error { return nil }); (err != nil) != wantsError {
+			t.Errorf("a copy that is %d days older gives %v", age/day, err)
 		}
 	}
 }
