@@ -104,6 +104,7 @@ function manyRows() {
 		}
 		w.join();
 	}
+	w.tag(6, 2).fork().tag(1, 2).string("forgotten").tag(2, 2).string("the-file-server-that-everybody-has-forgotten-in-the-cellar").tag(3, 2).string("firm-1").join();
 	return Buffer.from(w.tag(4, 0).bool(true).finish());
 }
 
@@ -114,6 +115,8 @@ async function many(s) {
 	await fakeCustomers(page, 10, 30, []);
 	await s.go(page, "#/backups");
 	await visible(page, "2995 known to restore");
+	await visible(page, "1 server without a plan");
+	await card(page, "Servers without a plan").getByText("in-the-cellar").waitFor();
 	await visible(page, "No controller answers");
 	await tab(page).getByText("5").waitFor();
 	const states = await page.locator(".backup-rows .badge").allInnerTexts();
@@ -129,6 +132,7 @@ async function many(s) {
 	await page.getByRole("searchbox").fill("");
 	await switchTo(page, "Firm 9 Ltd");
 	await visible(page, "299 known to restore");
+	assert((await page.getByText("without a plan").count()) === 0, "another customer's server is counted");
 	await tab(page).getByText("1").waitFor();
 	assert((await row(page, "host-2998").count()) === 0, "another customer's machine is listed");
 }
@@ -194,6 +198,15 @@ export const backups = {
 		await restore("Restore selected (1)", "kiosk-1", elsewhere, true);
 		await ends(page, "has written 5 B");
 		reads(join(elsewhere, file), "first");
+
+		// What cannot be restored is listed.
+		const blocked = s.folder();
+		mkdirSync(join(blocked, file), { recursive: true });
+		await restore("Restore everything", "kiosk-1", blocked);
+		await dialog(page).getByText("Not restored (1)").waitFor();
+		await s.show(page, "backups-failures");
+		await ends(page, "Partial");
+		reads(join(blocked, data, "prices.txt"), "prices");
 		await inGerman(s, { backups: ".backup-rows table", [page.url().split("#/")[1]]: ".backup-entry" });
 
 		await page.getByRole("link", { name: "All backups" }).click();

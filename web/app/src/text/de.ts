@@ -78,6 +78,8 @@ export const de: Text = {
 		sameAccess: "Am Zugriff ändert sich nichts.",
 		access: "Dadurch ändert sich, wer Zugriff hat:",
 		jobsStop: "Diese Jobs enden auf den Geräten, die ihren Kunden verlassen:",
+		storesMove: "Diese Sicherungen gingen samt Passwörtern an einen anderen Kunden. Verlegen Sie zuerst ihren Speicher.",
+		storesUnknown: "Es ist nicht bekannt, ob auf diesen Geräten Sicherungen liegen.",
 		jobsUnknown: "Es ist nicht bekannt, welche Jobs enden, weil kein Controller geantwortet hat.",
 		behind: (names) => `Auf diesen Geräten läuft eine ältere Version von warren. Bis zum Update bleibt dort erlaubt, was Sie entziehen: ${names}.`,
 		selected: (n) => `${n} ausgewählt`,

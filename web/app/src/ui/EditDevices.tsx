@@ -12,6 +12,7 @@ import { type Text, useText } from "../text";
 import { CustomerField } from "./CustomerField";
 import { Dialog } from "./Dialog";
 import { Button, Fault, Loading, Name, Note, TextField } from "./parts";
+import { MovedStores } from "./MovedStores";
 import { StoppedJobs } from "./StoppedJobs";
 import { say } from "./toast";
 
@@ -173,6 +174,7 @@ function Effect({ effect: e, many }: { effect: RecordEffect; many: boolean }): R
 				</Note>
 			)}
 			<StoppedJobs records={e.records} />
+			<MovedStores records={e.records} />
 			{e.behind.length > 0 && <Note tone="warn">{t.edit.behind(e.behind.join(", "))}</Note>}
 		</div>
 	);

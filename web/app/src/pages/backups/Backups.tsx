@@ -1,9 +1,9 @@
 import { type ReactElement, useState } from "react";
 import { useWhoami } from "../../api/queries";
-import type { Row } from "../../gen/snapshots_pb";
+import type { Row, Server } from "../../gen/snapshots_pb";
 import { Check } from "../../jobs/fields";
 import { useNow } from "../../lib/clock";
-import { useCustomer } from "../../lib/customer";
+import { belongsTo, useCustomer } from "../../lib/customer";
 import { Haystack } from "../../lib/filter";
 import { useTitle } from "../../lib/page";
 import { Answer } from "../../ui/Answer";
@@ -15,6 +15,7 @@ import { Rows } from "./Rows";
 import { Settings } from "./Settings";
 import { standing, tally, tones, useBackups } from "./standing";
 import { useText } from "./text";
+import { Unplanned } from "./Unplanned";
 import "../../styles/backups.css";
 
 export default function Backups({ args: [node, plan] }: { args: string[] }): ReactElement {
@@ -38,7 +39,7 @@ export default function Backups({ args: [node, plan] }: { args: string[] }): Rea
 					<>
 						{answer.withoutController && <Note tone="warn">{w.withoutController}</Note>}
 						{node !== undefined && <Note tone="warn">{w.noSuch}</Note>}
-						<Machines rows={rows} admin={admin} />
+						<Machines unplanned={answer.unplanned.filter((server) => belongsTo(customer, server.customer))} rows={rows} admin={admin} />
 						{admin && <Settings list={answer} rows={rows} />}
 						{customer === "" && (admin || answer.controllerCopies.length > 0) && <Controllers list={answer} admin={admin} />}
 					</>
@@ -50,7 +51,7 @@ export default function Backups({ args: [node, plan] }: { args: string[] }): Rea
 
 const haystack = new Haystack((r: Row) => [r.device, r.plan, r.customer, r.site, r.store].join("\n"));
 
-function Machines({ rows, admin }: { rows: Row[]; admin: boolean }): ReactElement {
+function Machines({ rows, unplanned, admin }: { rows: Row[]; unplanned: Server[]; admin: boolean }): ReactElement {
 	const t = useText();
 	const w = t.backups;
 	const now = useNow(30_000);
@@ -63,17 +64,23 @@ function Machines({ rows, admin }: { rows: Row[]; admin: boolean }): ReactElemen
 	const shown = tones.flatMap((tone) => found.filter((r) => standing(r, now)[1] === tone));
 	return (
 		<>
-			{current.length > 0 && (
+			{current.length + unplanned.length > 0 && (
 				<div className="backup-tally">
 					{current.map((tone) => (
 						<span key={tone} className="bar">
 							<Dot tone={tone} /> <strong>{counts[tone]}</strong> {w.tally[tone]}
 						</span>
 					))}
+					{unplanned.length > 0 && (
+						<span className="bar">
+							<Dot tone="warn" /> <strong>{unplanned.length}</strong> {w.unplanned(unplanned.length)}
+						</span>
+					)}
 					<div aria-hidden="true">
 						{current.map((tone) => (
 							<span key={tone} className={tone} style={{ flexGrow: counts[tone] }} />
 						))}
+						{unplanned.length > 0 && <span className="warn" style={{ flexGrow: unplanned.length }} />}
 					</div>
 				</div>
 			)}
@@ -96,6 +103,7 @@ function Machines({ rows, admin }: { rows: Row[]; admin: boolean }): ReactElemen
 					</Empty>
 				)}
 			</Card>
+			{unplanned.length > 0 && <Unplanned servers={unplanned} />}
 		</>
 	);
 }

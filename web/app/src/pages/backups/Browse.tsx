@@ -94,6 +94,11 @@ export function Browse({ row }: { row: Row }): ReactElement {
 				</div>
 			)}
 			{backups.some((b) => b.time === at && b.partial) && <Note tone="warn">{w.partial}</Note>}
+			{query.data?.warning && (
+				<Note tone="warn">
+					<Name className="whole">{query.data.warning}</Name>
+				</Note>
+			)}
 			<div className="bar">
 				<nav className="bar grow backup-path" aria-label={w.folder}>
 					{ancestors(folder).map((path) => (
@@ -136,8 +141,9 @@ function Restore({ row, at, paths, start, close }: { row: Row; at: bigint; paths
 	const [target, setTarget] = useState(row.device);
 	const [dir, setDir] = useState("");
 	const [overwrite, setOverwrite] = useState(false);
+	const [keepGoing, setKeepGoing] = useState(false);
 	const submit = async (): Promise<void> => {
-		const request = { wanted: { device: row.node, plan: row.plan, at, paths }, target: target.trim(), dir: dir.trim(), overwrite };
+		const request = { wanted: { device: row.node, plan: row.plan, at, paths }, target: target.trim(), dir: dir.trim(), overwrite, keepGoing };
 		await follow(() => snapshots.restore({ ...request, dryRun: true }));
 		start({ title: w.restoring(request.target), done: w.restored, open: (call) => snapshots.restore(request, call) });
 	};
@@ -150,6 +156,7 @@ function Restore({ row, at, paths, start, close }: { row: Row; at: bigint; paths
 			<TextField label={w.targetFolder} note={w.targetNote} className="mono" placeholder="/srv/restored" value={dir} set={setDir} required autoFocus />
 			<Check label={w.overwrite} checked={overwrite} set={setOverwrite} />
 			{overwrite && <Note tone="warn">{w.overwriteWhat}</Note>}
+			{overwrite && <Check label={w.keepGoing} checked={keepGoing} set={setKeepGoing} />}
 		</FormDialog>
 	);
 }

@@ -62,7 +62,7 @@ export function Rows({ rows, now }: { rows: Row[]; now: number }): ReactElement 
 						<div className="dim small">
 							<Name className="whole">{[r.plan + (r.store && ` → ${r.store}`), r.customer && customerName(r.customer)].filter(Boolean).join(" · ")}</Name>
 						</div>
-						{!r.retired && (
+						{(!r.retired || r.misplaced) && (
 							<div className="small">
 								<Name className="whole">{[r.reason, r.shrunkFrom > 0n && w.shrunk(size(r.shrunkFrom)), tooSlow(r) && w.slow].filter(Boolean).join("\n")}</Name>
 							</div>

@@ -12,7 +12,7 @@ import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
 import { Confirm } from "../../ui/Dialog";
 import { FormDialog } from "../../ui/FormDialog";
-import { Badge, Button, Card, Name, TextField, type Tone } from "../../ui/parts";
+import { Badge, Button, Card, Name, Note, TextField, type Tone } from "../../ui/parts";
 import { SchedulePicker } from "../../ui/SchedulePicker";
 import { Select } from "../../ui/Select";
 import { MachineField } from "./MachineField";
@@ -40,6 +40,7 @@ export function Settings({ list, rows }: { list: ListResponse; rows: Row[] }): R
 	const customer = useCustomer();
 	const members = useDevices().data;
 	const answer = usePolled(["backups", "settings"], (call) => snapshots.settings({}, call), { every: 30_000 });
+	const [warning, setWarning] = useState("");
 	const [adding, setAdding] = useState<Kind>();
 	const [removing, setRemoving] = useState<{ kind: Kind; name: string }>();
 	const stores = answer.data?.stores.filter((s) => belongsTo(customer, members?.find((d) => d.id === s.node)?.customer || customer)) ?? [];
@@ -97,6 +98,7 @@ export function Settings({ list, rows }: { list: ListResponse; rows: Row[] }): R
 	);
 	return (
 		<>
+			{warning !== "" && <Note tone="warn">{warning}</Note>}
 			<Answer of={answer} rows={2}>
 				{() => (
 					<div className="cards top-aligned">
@@ -106,7 +108,7 @@ export function Settings({ list, rows }: { list: ListResponse; rows: Row[] }): R
 				)}
 			</Answer>
 			{adding === "store" && <AddStore close={() => setAdding(undefined)} />}
-			{adding === "plan" && <AddPlan stores={stores} close={() => setAdding(undefined)} />}
+			{adding === "plan" && <AddPlan stores={stores} warn={setWarning} close={() => setAdding(undefined)} />}
 			{removing && (
 				<Confirm open danger close={() => setRemoving(undefined)} title={w[removing.kind].remove(removing.name)} verb={w.remove} act={() => snapshots.remove({ [removing.kind]: removing.name }).then(() => refresh("backups"))}>
 					<p>{w[removing.kind].removeWhat}</p>
@@ -132,7 +134,7 @@ function AddStore({ close }: { close: () => void }): ReactElement {
 	);
 }
 
-function AddPlan({ stores, close }: { stores: Store[]; close: () => void }): ReactElement {
+function AddPlan({ stores, warn, close }: { stores: Store[]; warn: (warning: string) => void; close: () => void }): ReactElement {
 	const t = useText();
 	const w = t.backups;
 	const [name, setName] = useState("");
@@ -146,7 +148,11 @@ function AddPlan({ stores, close }: { stores: Store[]; close: () => void }): Rea
 	const submit = async (): Promise<void> => {
 		const targets = { maxAgeSeconds: BigInt(Number(hours) * 3600), maxRestoreSeconds: BigInt(Number(minutes) * 60) };
 		const plan = { name, store, every, selector: selectorOf(machines), paths: paths.split("\n").map((p) => p.trim()).filter(Boolean), ...targets };
-		await follow(() => snapshots.savePlan({ plan }), setProgress).finally(() => setProgress(undefined));
+		const heard = (p: Progress): void => {
+			setProgress(p);
+			warn(p.reason);
+		};
+		await follow(() => snapshots.savePlan({ plan }), heard).finally(() => setProgress(undefined));
 	};
 	return (
 		<FormDialog title={w.plan.add} verb={t.edit.sign} close={close} submit={submit}>

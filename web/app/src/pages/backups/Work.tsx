@@ -1,6 +1,6 @@
 import type { CallOptions } from "@connectrpc/connect";
 import { type ReactElement, useEffect, useState } from "react";
-import type { Progress } from "../../gen/snapshots_pb";
+import type { Failure, Progress } from "../../gen/snapshots_pb";
 import { useAct } from "../../lib/act";
 import { figure } from "../../lib/units";
 import { word } from "../../text/word";
@@ -21,10 +21,19 @@ export function Work({ task, close }: { task: Task; close: () => void }): ReactE
 	const t = useText();
 	const w = t.backups;
 	const [last, setLast] = useState<Progress>();
+	const [failures, setFailures] = useState<Failure[]>([]);
 	const { error, run } = useAct();
 	useEffect(() => {
 		const left = new AbortController();
-		void run(() => follow(() => task.open({ signal: left.signal }), setLast));
+		const all: Failure[] = [];
+		const heard = (progress: Progress): void => {
+			all.push(...progress.failures);
+			setLast(progress);
+			if (progress.state !== "") {
+				setFailures(all);
+			}
+		};
+		void run(() => follow(() => task.open({ signal: left.signal }), heard));
 		return () => left.abort();
 	}, [task, run]);
 	const running = !last?.state && error === null;
@@ -43,6 +52,14 @@ export function Work({ task, close }: { task: Task; close: () => void }): ReactE
 					</Note>
 				)}
 			</div>
+			{failures.length > 0 && (
+				<div>
+					<strong>{w.notRestored(failures.length)}</strong>
+					<div className="pasted small" tabIndex={0}>
+						<Name className="whole">{failures.map((f) => `${f.path}: ${f.reason}`).join("\n")}</Name>
+					</div>
+				</div>
+			)}
 			{error !== null && <Fault error={error} />}
 		</Dialog>
 	);
