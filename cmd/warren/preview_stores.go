@@ -7,7 +7,6 @@ import (
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	warrenv1 "warren/api/warren/v1"
-	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -55,7 +54,7 @@ func (a *app) previewMovedStores(ctx context.Context, c *client.Local, effect *w
 func foreignBackups(list *snapshotv1.ListResponse, store, customer string) (names []string) {
 	for _, row := range list.GetRows() {
 		mayHaveBackups := row.GetStore() == store && (row.GetLastBackup() != 0 || row.GetUnreported())
-		if mayHaveBackups && !identity.SameCustomer(row.GetCustomer(), customer) {
+		if mayHaveBackups && row.GetCustomer() != client.CustomerCode(customer) {
 			names = append(names, row.GetDevice()+" ("+cmp.Or(row.GetCustomer(), "no customer")+")")
 		}
 	}
