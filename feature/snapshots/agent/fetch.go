@@ -150,7 +150,7 @@ func (r *restore) protectDump(ctx context.Context, tree stagedTree) error {
 // fetchLinkTargets fetches the files that were saved because a path of the plan is a link to them. Each
 // follows its link among the snapshot's paths.
 func (r *restore) fetchLinkTargets(ctx context.Context, tree stagedTree) error {
-	if len(tree.Wanted) == 0 || !containsLink(tree.Dir) {
+	if len(tree.Wanted) == 0 || !tree.hasLink() {
 		return nil
 	}
 	snapshot, err := r.repo.Describe(ctx, tree.snapshot)
@@ -200,9 +200,17 @@ func pointsTo(tree stagedTree, link, target string) bool {
 	return filepath.Base(saved) == filepath.Base(target) || live == target
 }
 
-func containsLink(dir string) (found bool) {
-	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error { // it returns no error
-		if err == nil && entry.Type() == fs.ModeSymlink {
+func (t stagedTree) hasLink() bool {
+	return t.hasEntry(func(kind fs.FileMode) bool { return kind == fs.ModeSymlink })
+}
+
+func (t stagedTree) hasFile() bool {
+	return t.hasEntry(func(kind fs.FileMode) bool { return !kind.IsDir() })
+}
+
+func (t stagedTree) hasEntry(matches func(kind fs.FileMode) bool) (found bool) {
+	_ = filepath.WalkDir(t.Dir, func(_ string, entry fs.DirEntry, err error) error { // it returns no error
+		if err == nil && matches(entry.Type()) {
 			found = true
 			return fs.SkipAll
 		}

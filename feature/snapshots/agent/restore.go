@@ -60,6 +60,9 @@ func (r *restore) run(ctx context.Context) error {
 	}
 
 	r.incomplete = len(r.report.Failed) > 0
+	if r.incomplete && !slices.ContainsFunc(r.trees, stagedTree.hasFile) {
+		return nil // the folders alone would look like a restore
+	}
 	for _, tree := range r.trees {
 		tree.stage.Place(ctx, tree.Tree, r.permit.GetOverwrite() && !r.keepsExisting())
 	}
