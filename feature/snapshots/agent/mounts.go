@@ -55,14 +55,17 @@ func (s *saver) pathsOnDisk(point string, sources []source) (paths []string) {
 // isTransientMount recognises the mounts of logins, containers and snapshots, unless the plan's path lies
 // among them.
 func isTransientMount(point string, from source) bool {
-	folders := []string{"/run", "/dev", "/snap", "/var/lib/kubelet/pods", "/var/lib/docker/containers", "/var/lib/docker/zfs", "/var/lib/containers/storage/overlay*", ".zfs", ".mount_*"}
+	folders := []string{
+		"/run", "/dev", "/snap", ".zfs", ".mount_*",
+		"kubelet/pods", "docker/containers", "docker/zfs", "overlay2/*/merged", "rootfs/overlayfs", "containers/storage/overlay*",
+	}
 	return restic.Excluded(point, folders) && !restic.Excluded(filepath.Dir(from.target), folders)
 }
 
 // mountedDisks returns the mount points of the file systems that can hold data of their own. Only Linux
 // tells them. It asks for this thread, which alone has the host's view under the service.
 func mountedDisks() (points []string) {
-	withoutData := []string{"autofs", "overlay", "squashfs", "nsfs", "proc", "sysfs", "cgroup", "cgroup2", "fuse.fuse-overlayfs", "fuse.portal", "fuse.gvfsd-fuse", "fuse.lxcfs"}
+	withoutData := []string{"autofs", "squashfs", "nsfs", "proc", "sysfs", "cgroup", "cgroup2", "fuse.portal", "fuse.gvfsd-fuse", "fuse.lxcfs"}
 	unescaper := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`) // see fstab(5)
 
 	table, _ := os.ReadFile("/proc/thread-self/mounts") // without it, every known disk counts as missing
