@@ -128,7 +128,13 @@ func (t *teller) fullDisks(admin *machine, store, target string) {
 		t.say("%v", err)
 	}
 	t.randomFile(filepath.Join(files, "first"), 2*mb)
-	admin.must("snapshots", "stores", "add", "small", "--on", "nas", "--dir", store)
+	t.until(2*time.Minute, "the restored controller has stopped waiting for the lost server", func() bool {
+		_, err := admin.try("snapshots", "stores", "add", "small", "--on", "nas", "--dir", store)
+		if err != nil && !strings.Contains(err.Error(), "still asking its members") {
+			t.check(err)
+		}
+		return err == nil
+	})
 	admin.must("snapshots", "plans", "add", "photos", "spare", "--store", "small", "--path", files, "--every", onceIn4Years)
 	admin.backUp("spare")
 
