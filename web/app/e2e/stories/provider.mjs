@@ -3,6 +3,7 @@
 // customers and follow the switch. It has a mesh of its own.
 import { assert, editOrRevoke, finding, until, visible } from "../story.mjs";
 import { switchTo } from "./customers.mjs";
+import { fake } from "./jobs.mjs";
 import { button, dialog } from "./sensors.mjs";
 import { up } from "./week.mjs";
 
@@ -58,7 +59,20 @@ async function move(s, page, warren) {
 	await visible(page, "These jobs stop on the machines that leave their customer:");
 	await dialog(page).getByText("nightly, true (pc)").waitFor();
 	await s.show(page, "move-preview");
+	assert((await page.getByText("would pass to another customer").count()) === 0, "a machine without a store is said to hold backups");
 	await page.keyboard.press("Escape");
+	await closed(page);
+
+	// In this fake list the machine holds a store.
+	const { id } = JSON.parse(warren("devices", "--json")).find(({ name }) => name === "pc");
+	const rows = [{ store: "nas", storeNode: id, device: "till", customer: "north", lastBackup: 1n }];
+	await fake(page, "snapshots", "SnapshotService/List", "ListResponseSchema", { rows });
+	await editOrRevoke(page, "Edit");
+	await dialog(page).getByLabel("Customer").selectOption("south");
+	await dialog(page).getByText("nas: till (north)").waitFor();
+	await s.show(page, "move-store");
+	await page.keyboard.press("Escape");
+	await page.unrouteAll({ behavior: "ignoreErrors" });
 }
 
 async function longWindow(s, page, warren) {
