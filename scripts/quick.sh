@@ -25,9 +25,16 @@ for pattern in "${patterns[@]}"; do
 	[ -z "$own" ] || packages[.]+=" $pattern"
 done
 
+output=$(mktemp)
+trap 'rm -f "$output"' EXIT
 status=0
 for module in "${!packages[@]}"; do
 	read -ra list <<<"${packages[$module]}"
-	go test -C "$module" -vet=off "$@" "${list[@]}" || status=1
+	go test -C "$module" -vet=off "$@" "${list[@]}" | tee -a "$output" || status=1
 done
+
+if ((status == 0)) && [ -z "$(grep -a '^ok ' "$output" | grep -vF '[no tests to run]')" ]; then
+	echo "quick: PKG and RUN select no test; try: go test -list . ${patterns[*]}" >&2
+	status=1
+fi
 exit $status

@@ -17,6 +17,10 @@ timed='|^Test(EverythingGoesOn|Revocation|WhatLosesItsRights|ViewFollows|NewsFro
 for package in "${packages[@]}"; do
 	WARREN_SOAK=1 go -C "$package" test -v -count=1 -timeout 6h -run "^TestFault.*${1:-}$timed" || failed=1
 done >"$log" 2>&1
+if ! grep -q '^=== RUN' "$log"; then
+	echo "soak: no fault test matches ${1:-}; docs/dev/tests.md lists them" >&2
+	exit 1
+fi
 grep '^{"id":' "$log" | tee bin/soak.jsonl
 if ((failed)); then
 	grep -v '^{"id":\|^=== ' "$log" >&2 || true

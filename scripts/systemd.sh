@@ -25,7 +25,7 @@
 #   update   warren update: good packages, broken ones that are rolled back, a power failure
 #   rollback  a lone controller whose update fails goes back to a released version
 #
-# LAB="NAME ..." tells only those. Ends with "systemd: all is well", or at what is not.
+# LAB="NAME ..." runs only those, and EXCEPT="NAME ..." all others. Ends with "systemd: all is well", or at what is not.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [ "$(id -u)" = 0 ] || { echo "systemd: the container needs root; try: sudo make lab-systemd" >&2; exit 3; }
@@ -110,7 +110,7 @@ tech() { box /opt/tech --state /root/tech "$@"; }
 # untold ends a story that this machine cannot tell.
 missing=
 untold() {
-	[ -z "${LAB:-}" ] || fail "$story: $*"
+	[ -z "${LAB:-}${EXCEPT:-}" ] || fail "$story: $*"
 	missing+=" $story"
 	echo "systemd: $story is not told: $*"
 }
@@ -196,7 +196,13 @@ pong() { tech ping box; }
 # state is what systemd says of the service.
 state() { box systemctl "${1:-is-active}" warren 2>/dev/null || true; }
 
-for story in service confined noexec return login package upgrade begin rpm line small inventory names actions jobs later disk patches update rollback readme; do
+all="service confined noexec return login package upgrade begin rpm line small inventory names actions jobs later disk patches update rollback readme"
+for name in ${LAB:-} ${EXCEPT:-}; do
+	[[ " $all " == *" $name "* ]] || fail "there is no test $name; try one of: $all"
+done
+
+for story in $all; do
+	[[ " ${EXCEPT:-} " != *" $story "* ]] || continue
 	[ -z "${LAB:-}" ] || [[ " $LAB " == *" $story "* ]] || continue
 	echo "systemd: $story"
 	power_on

@@ -18,7 +18,7 @@ check: form lint ## make form and make lint
 
 # The gate repeats its random choices. The slow stages draw a seed for each run.
 FIXED_SEED := WARREN_SEED=$${WARREN_SEED:-1}
-NEW_SEED := WARREN_SEED=$${WARREN_SEED:-$$RANDOM$$RANDOM}
+NEW_SEED := WARREN_SEED=$${WARREN_SEED:-$${STAGE_SEED:-$$RANDOM$$RANDOM}}
 GOTEST := $(NO_UPDATES) "$(CURDIR)/scripts/gotest.sh"
 SHORT_TEST := $(FIXED_SEED) $(GOTEST)
 LONG_TEST := $(NEW_SEED) WARREN_TEST_ALL=1 $(GOTEST)
@@ -96,11 +96,17 @@ PROMISES := TestUpgradeFromFormat13|TestNobodySeesAnotherCustomer|TestEverything
 promises: test-packages build .bin/gotestsum
 	@$(BUILT) WARREN_TEST_ALL=1 $(SHORT_TEST) ./node -count 1 -run '^($(PROMISES))$$'
 
-STAGES ?= form lint test windows promises long race wine-short firefox cross packaging installed
-full: ## make ci and the slow checks, or those in STAGES; as root
+RACE_STAGES := race-go race-node race-telemetry race-poller
+ALL_STAGES := form lint test windows promises long $(RACE_STAGES) wine-short firefox cross packaging installed \
+	e2e lab services lab-vm wine debian13 reproduce
+STAGES ?= $(ALL_STAGES)
+# A stage that runs only some of its tests is not recorded as passed.
+RECORD := $(if $(LAB)$(STEPS)$(STORIES),,-r bin/stages.tsv)
+full: ## all stages that have not passed on this tree, or those in STAGES; FRESH=1 repeats them; as root
 	@[ "$$(id -u)" = 0 ] || { echo "full: it installs packages and makes namespaces, which needs root; try: sudo make full" >&2; exit 1; }
 	@scripts/disk.sh $(or $(DISK),20)
-	@scripts/stages.sh $(foreach stage,$(STAGES),'make $(stage)')
+	@scripts/stages.sh $(RECORD) $(if $(FRESH),-f) $(ALL_STAGES:%=-l 'make %') \
+		$(foreach stage,$(patsubst race,$(RACE_STAGES),$(STAGES)),'make $(stage)')
 
 full-packages:
 	@scripts/setup.sh test base ci codec e2e wayland fleet sessions gateways agentless customers register msi wine dist release
@@ -126,8 +132,8 @@ RACE_TEST := $(RACE_BUILD) $(LONG_TEST)
 # The stories of package node run a dozen nodes each. Under the race detector, beside
 # other tests, they miss Raft's heartbeats on two slow cores.
 STORIES ?= ^TestHistoryAndAlertsOutliveTheLeader$$
-.PHONY: race-go race-node race-telemetry race-poller
-race: race-go race-node race-telemetry race-poller ## the Go tests under the race detector; STORIES=. for all of package node
+.PHONY: $(RACE_STAGES)
+race: $(RACE_STAGES) ## the Go tests under the race detector; STORIES=. for all of package node
 
 race-go: full-tools build
 	@$(RACE_TEST) "$$(go list ./... | grep -vxE '$(PURE)|warren/node')" $(LONG_FLAGS) -race
@@ -164,9 +170,14 @@ cross-lint: .bin/golangci-lint
 packaging: workflows dist .bin/gotestsum
 	@WARREN_TEST_SMALL="$(CURDIR)/bin/dist/device/$(GOARCH_HERE)/warren" $(LONG_TEST) ./cmd/warren -count 1 -run '^TestScripts$$/^small$$'
 
-.PHONY: installed
+# These two stages are all of make lab-systemd.
+INSTALLED := readme confined noexec login
+.PHONY: installed services
 installed: ## the README's commands and real logins, in booted Debians with the deb and ufw; as root
-	@$(MAKE) lab-systemd LAB="readme confined noexec login"
+	@$(MAKE) lab-systemd LAB="$(INSTALLED)"
+
+services:
+	@$(MAKE) lab-systemd EXCEPT="$(INSTALLED)"
 
 .bin/actionlint: tools/actionlint/go.mod tools/actionlint/go.sum
 	cd tools/actionlint && GOBIN="$(CURDIR)/.bin" $(GO) install tool

@@ -60,3 +60,11 @@ func TestAnOrdinaryScriptMayFailOnce(t *testing.T) {
 	got.passed()
 	got.says("FLAKY sample.TestScripts/top\n")
 }
+
+func TestAPatternThatSelectsNoTestFailsTheRun(t *testing.T) {
+	for pattern, name := range map[string]string{"^(TestPasses|TestRenamed)$": "TestRenamed", "TestScripts/^renamed$": "renamed"} {
+		got := runSample(t, pattern)
+		got.failed()
+		got.says("FAIL: " + name + " in the pattern of -run selects no test")
+	}
+}

@@ -24,8 +24,8 @@ func TestEveryStageRunsAndTheSummaryNamesEveryFailure(t *testing.T) {
 	got.says("\nFAIL: check: format\n")
 	got.says("\n=== FAIL: node TestViewFollows\n")
 	got.says("\nFLAKY warren/node.TestWatch\n")
-	got.says("\npassed after ")
-	if n := strings.Count(got.output, "\nFAILED after "); n != 2 {
+	got.says("\npassed ")
+	if n := strings.Count(got.output, "\nFAILED "); n != 2 {
 		t.Errorf("%d stages failed, want 2: %q", n, got.output)
 	}
 	run(t, script(t, "stages.sh", "true", "true")).passed()
