@@ -172,7 +172,7 @@ func TestAPollerFollowsAControllerThatWasRestored(t *testing.T) {
 	hq.must("restore", "--passphrase-file", pass, backup, "--yes")
 	hq.up()
 	until(t, patience, "what was restored takes sources", func() bool {
-		return hq.run("sources", "add", "http", "shop", web.URL+"/again", "--every", "1s", "--poller", "till").code == 0
+		return hq.run("sources", "add", "http", "shop", web.URL+"/again", "--every", "1s", "--poller", "till").Code == 0
 	})
 	web.isPolled("/again", 1, patience, "although the poller had a later revision")
 }

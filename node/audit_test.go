@@ -117,9 +117,9 @@ func TestAuditTellsWhatWasDone(t *testing.T) {
 		return slices.Contains(kiosk.openOnDisk(), "")
 	})
 	kiosk.crash()
-	<-s.done
+	until(t, patience, "the shell ends", s.Exited)
 	kiosk.up()
-	until(t, patience, "anna reaches kiosk again", func() bool { return anna.run("ping", "kiosk").code == 0 })
+	until(t, patience, "anna reaches kiosk again", func() bool { return anna.run("ping", "kiosk").Code == 0 })
 	anna.must("shell", "kiosk", "--reason", "five", "--", "true")
 	want = append(want, "opened five", "ended five")
 
@@ -181,7 +181,7 @@ func TestControllersKeepOneAudit(t *testing.T) {
 	all := append([]*daemon{hq}, m.grow(hq, "hq-2", "hq-3")...)
 	anna := m.join(hq, "anna", "--role", "technician", "--admin")
 	kiosk := m.join(anna, "kiosk")
-	until(t, patience, "anna reaches kiosk", func() bool { return anna.run("ping", "kiosk").code == 0 })
+	until(t, patience, "anna reaches kiosk", func() bool { return anna.run("ping", "kiosk").Code == 0 })
 	anna.must("shell", "kiosk", "--reason", "one", "--", "true")
 	until(t, patience, "the notes are in the log", func() bool { return len(sessionsOn(anna.audited(), "kiosk")) == 2 })
 
@@ -206,7 +206,7 @@ func TestControllersKeepOneAudit(t *testing.T) {
 	anna.must("shell", "kiosk", "--reason", "two", "--", "true")
 	until(t, patience, "the notes are in the log without the leader", func() bool {
 		r := anna.run("audit", "--json", "--limit", "0")
-		return r.code == 0 && strings.Count(r.out, `"two"`) == 2
+		return r.Code == 0 && strings.Count(r.Stdout, `"two"`) == 2
 	})
 	m.at(lead).up()
 	agree(t, append(all, anna, kiosk)...)

@@ -133,11 +133,11 @@ func (h *randomHistory) changePolicy() string {
 	comment := h.newName("policy")
 	apply := []string{"policy", "apply", h.policyFile(comment), "--yes"}
 	r := h.hq.run(apply...)
-	if strings.Contains(r.err, "controllers recover --from") {
+	if strings.Contains(r.Stderr, "controllers recover --from") {
 		h.recoverController("--from", h.devices[0].name)
 		r = h.hq.run(apply...)
 	}
-	if r.code != 0 {
+	if r.Code != 0 {
 		h.t.Fatalf("policy apply: %v", r)
 	}
 	return comment
@@ -177,9 +177,9 @@ func (h *randomHistory) checkNobodyForgot() {
 func (h *randomHistory) checkRevokedAreRefused() {
 	for _, laptop := range h.people {
 		running := laptop.begin()
-		until(h.t, patience, laptop.name+" is ready or has ended", func() bool { return running.ready() || running.ended() })
+		until(h.t, patience, laptop.name+" is ready or has ended", func() bool { return running.Ready() || running.Exited() })
 		for pc, revoked := range h.knew {
-			if slices.Contains(revoked, laptop) && laptop.run("shell", pc.name, "--", "true").code == 0 {
+			if slices.Contains(revoked, laptop) && laptop.run("shell", pc.name, "--", "true").Code == 0 {
 				h.t.Errorf("%s has let %s in again", pc.name, laptop.name)
 			}
 		}
@@ -190,7 +190,7 @@ func (h *randomHistory) checkRevokedAreRefused() {
 // checkAllAgree also checks that a device whose membership was lost says so.
 func (h *randomHistory) checkAllAgree(policy string) {
 	for _, pc := range h.devices {
-		if h.hq.run("device", pc.name).code == 4 {
+		if h.hq.run("device", pc.name).Code == 4 {
 			awaitProblem(pc, "not-recorded")
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"warren/internal/waittest"
+	"warren/test/harness"
 )
 
 // restoreStory is a mesh whose only controller, hq, goes back in time.
@@ -52,10 +53,10 @@ func (s restoreStory) restore(flags ...string) string {
 		s.t.Fatal(err)
 	}
 	r := s.hq.run(append([]string{"restore", "--passphrase-file", filepath.Join(s.dir, "pass"), filepath.Join(s.dir, "mesh.age"), "--yes"}, flags...)...)
-	if r.code != 0 {
+	if r.Code != 0 {
 		s.t.Fatalf("restore: %v", r)
 	}
-	return r.err
+	return r.Stderr
 }
 
 // snapshotDisk copies hq's folder, and returns a function that stops hq and puts the copy back.
@@ -101,19 +102,19 @@ func awaitTags(o *daemon, tags ...string) {
 
 func awaitProblem(o *daemon, code string) {
 	o.mesh.t.Helper()
-	o.untilNoComplaint([]string{"--json", "status"}, func(r result) string {
-		if strings.Contains(r.out, `"`+code+`"`) {
+	o.untilNoComplaint([]string{"--json", "status"}, func(r harness.Result) string {
+		if strings.Contains(r.Stdout, `"`+code+`"`) {
 			return ""
 		}
-		return code + " is missing: " + r.out
+		return code + " is missing: " + r.Stdout
 	})
 }
 
 func awaitNoProblem(o *daemon, codesOrSeverities ...string) {
 	o.mesh.t.Helper()
-	o.untilNoComplaint([]string{"--json", "status"}, func(r result) string {
-		if slices.ContainsFunc(codesOrSeverities, func(word string) bool { return strings.Contains(r.out, `"`+word+`"`) }) {
-			return r.out
+	o.untilNoComplaint([]string{"--json", "status"}, func(r harness.Result) string {
+		if slices.ContainsFunc(codesOrSeverities, func(word string) bool { return strings.Contains(r.Stdout, `"`+word+`"`) }) {
+			return r.Stdout
 		}
 		return ""
 	})
@@ -194,7 +195,7 @@ func TestAMemberThatReturnsLateKeepsItsRevocations(t *testing.T) {
 	s.applyPolicy("after the restore", bob)
 	pc.up()
 	pc.prints("after the restore", "policy", "show")
-	if r := bob.run("shell", "pc", "--", "true"); r.code == 0 || !hasRevokedBob(pc) {
+	if r := bob.run("shell", "pc", "--", "true"); r.Code == 0 || !hasRevokedBob(pc) {
 		t.Errorf("pc has forgotten that bob was revoked: %v", r)
 	}
 	awaitProblem(s.hq, "revocations-kept")

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"warren/consensus/invite"
+	"warren/internal/waittest"
+	"warren/test/harness"
 )
 
 type seat struct {
@@ -72,7 +74,7 @@ func TestThreeControllers(t *testing.T) {
 		t.Errorf("hq-2 is %+v before controllers add", s)
 	}
 	hq.must("controllers", "add", "hq-2")
-	if r := hq.run("controllers", "add", "hq-2"); r.code != 0 || !strings.Contains(r.err, "There are two voters") {
+	if r := hq.run("controllers", "add", "hq-2"); r.Code != 0 || !strings.Contains(r.Stderr, "There are two voters") {
 		t.Errorf("adding it again: %v", r)
 	}
 	third := m.grow(hq, "hq-3")[0]
@@ -138,10 +140,9 @@ func (m *mesh) joinAt(by *daemon, controller, name string) *daemon {
 
 // talk is a shell that answers what it is told.
 type talk struct {
-	t    *testing.T
-	in   io.WriteCloser
-	out  *process
-	done chan struct{}
+	*harness.Process
+	t  *testing.T
+	in io.WriteCloser
 }
 
 func (o *daemon) talk(device string) *talk {
@@ -152,37 +153,26 @@ func (o *daemon) talk(device string) *talk {
 // talkThrough starts a verb that keeps running.
 func (o *daemon) talkThrough(args ...string) *talk {
 	o.mesh.t.Helper()
-	s := &talk{t: o.mesh.t, out: &process{}, done: make(chan struct{})}
 	cmd := o.command(o.mesh.t.Context(), args...)
-	cmd.Stdout, cmd.Stderr = s.out, s.out
-	var err error
-	if s.in, err = cmd.StdinPipe(); err != nil {
-		o.mesh.t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		o.mesh.t.Fatal(err)
-	}
-	go func() { // ends with the process
-		_ = cmd.Wait()
-		close(s.done)
-	}()
-	return s
+	in, err := cmd.StdinPipe()
+	o.mesh.check(err)
+	p, err := harness.Start(cmd)
+	o.mesh.check(err)
+	return &talk{Process: p, t: o.mesh.t, in: in}
 }
 
 func (s *talk) says(word string) {
 	s.t.Helper()
 	if _, err := io.WriteString(s.in, word+"\n"); err != nil {
-		s.t.Fatalf("the shell ended: %v\n%s", err, s.out.text())
+		s.t.Fatalf("the shell ended: %v\n%s", err, s.Output())
 	}
-	until(s.t, patience, "the shell answers "+word, func() bool { return strings.Contains(s.out.text(), word+"\n") })
+	until(s.t, patience, "the shell answers "+word, func() bool { return strings.Contains(s.Output(), word+"\n") })
 }
 
 func (s *talk) end() {
 	s.t.Helper()
 	_ = s.in.Close()
-	select {
-	case <-s.done:
-	case <-time.After(patience):
-		s.t.Error("the shell does not end")
+	if _, err := s.ExitCode(waittest.Context(s.t)); err != nil {
+		s.t.Error(err)
 	}
 }

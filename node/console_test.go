@@ -27,6 +27,7 @@ import (
 	"warren/internal/porttest"
 	"warren/internal/rpc"
 	"warren/internal/waittest"
+	"warren/test/harness"
 )
 
 // page is a browser's tab, let in to the console of a machine.
@@ -421,8 +422,8 @@ func TestFirstMinute(t *testing.T) {
 	hq.console()
 	proc := hq.begin()
 	said := regexp.MustCompile(`open (http://localhost:\d+/#t=\S+)`)
-	until(t, patience, "the node tells an address", func() bool { return said.MatchString(proc.text()) })
-	p := enter(t, said.FindStringSubmatch(proc.text())[1])
+	until(t, patience, "the node tells an address", func() bool { return said.MatchString(proc.Output()) })
+	p := enter(t, said.FindStringSubmatch(proc.Output())[1])
 	console := warrenv1connect.NewConsoleServiceClient(rpc.Client(p.client(), p.base))
 	who, err := console.Whoami(t.Context(), &warrenv1.WhoamiRequest{})
 	if err != nil || who.GetFounded() || who.GetSuggested() == "" {
@@ -457,8 +458,8 @@ func TestFirstMinute(t *testing.T) {
 	tab.until("opened")
 	tab.typed("echo he''llo; exit\n")
 	tab.shows("hello")
-	if proc.ended() {
-		t.Errorf("the process ended: %s", proc.text())
+	if proc.Exited() {
+		t.Errorf("the process ended: %s", proc.Output())
 	}
 	hq.stop()
 	hq.up()
@@ -469,7 +470,7 @@ func TestFirstMinute(t *testing.T) {
 // WebSocket through two nodes to the device's terminal and back.
 func TestKeyToEcho(t *testing.T) {
 	waittest.Long(t)
-	if race {
+	if harness.Race {
 		t.Skip("the detector makes it slow")
 	}
 	m := newMesh(t)
@@ -580,7 +581,7 @@ func TestOwnersPage(t *testing.T) {
 	if _, err := node.Down(t.Context(), &warrenv1.DownRequest{Leave: true}); err != nil {
 		t.Error(err)
 	}
-	until(t, patience, "the node has ended", mine.proc.ended)
+	until(t, patience, "the node has ended", mine.proc.Exited)
 	for _, name := range []string{"member", "node.key", "tunnel.key", "view", "console.key"} {
 		if _, err := os.Stat(filepath.Join(mine.dir, name)); err == nil {
 			t.Errorf("%s is still there", name)

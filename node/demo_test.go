@@ -17,6 +17,7 @@ import (
 	"warren/node/platform"
 	"warren/node/statedir"
 	"warren/node/view"
+	"warren/test/harness"
 )
 
 // The demo's own story: the leader dies during a shell, then all controllers
@@ -35,7 +36,7 @@ func TestTheDemoSurvivesItsMiddle(t *testing.T) {
 	if len(d.status().Nodes) != 6 {
 		t.Fatalf("the demo has %+v", d.status().Nodes)
 	}
-	until(t, patience, "the desk reaches kiosk-1", func() bool { return desk.run("ping", "kiosk-1").code == 0 })
+	until(t, patience, "the desk reaches kiosk-1", func() bool { return desk.run("ping", "kiosk-1").Code == 0 })
 
 	s := desk.talk("kiosk-1")
 	s.says("with three controllers")
@@ -51,54 +52,41 @@ func TestTheDemoSurvivesItsMiddle(t *testing.T) {
 	d.say("start kiosk-2")
 	until(t, patience, "a shell opens on a device that has restarted", func() bool {
 		r := desk.run("shell", "kiosk-2", "--", "echo", "hello")
-		return r.code == 0 && r.out == "hello\n"
+		return r.Code == 0 && r.Stdout == "hello\n"
 	})
 	desk.refused(6, "no controller answers", "invite")
 
 	d.say("start controllers")
 	s.says("with all of them again")
-	until(t, patience, "a change is taken", func() bool { return desk.run("invite").code == 0 })
+	until(t, patience, "a change is taken", func() bool { return desk.run("invite").Code == 0 })
 	d.agree(m)
 	s.end()
 }
 
 // started is a demo that runs.
 type started struct {
-	t    *testing.T
-	dir  string
-	done chan struct{}
+	t   *testing.T
+	dir string
 }
 
 func startDemo(t *testing.T, m *mesh, devices int) *started {
 	t.Helper()
-	d := &started{t: t, dir: filepath.Join(m.dir, "demo"), done: make(chan struct{})}
-	out := &process{}
+	d := &started{t: t, dir: filepath.Join(m.dir, "demo")}
 	o := m.at("demo")
 	cmd := o.command(context.Background(), "--json", "demo", "--dir", d.dir, "--devices", string(rune('0'+devices)))
-	cmd.Stdout, cmd.Stderr = out, out
 	began := time.Now()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() { // ends with the process
-		_ = cmd.Wait()
-		close(d.done)
-	}()
+	p, err := harness.Start(cmd)
+	m.check(err)
 	t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGINT)
-		<-d.done
-		if t.Failed() {
-			t.Logf("the demo said:\n%s", out.text())
+		_ = p.Signal(syscall.SIGINT)
+		if _, err := p.ExitCode(waittest.Context(t)); err != nil {
+			t.Error(err)
+		} else if t.Failed() {
+			t.Logf("the demo said:\n%s", p.Output())
 		}
 	})
-	until(t, patience, "the demo is up", func() bool {
-		select {
-		case <-d.done:
-			t.Fatalf("the demo ended:\n%s", out.text())
-		default:
-		}
-		return strings.Contains(out.text(), `"nodes"`)
-	})
+
+	m.check(p.WaitForOutput(waittest.Context(t), "its nodes", func(output string) bool { return strings.Contains(output, `"nodes"`) }))
 	t.Logf("the demo is up after %s", time.Since(began))
 	return d
 }

@@ -168,7 +168,7 @@ func TestEvilControllerIsFoundOut(t *testing.T) {
 	hq := m.found()
 	anna := m.join(hq, "anna", "--role", "technician", "--admin")
 	kiosk := m.join(hq, "kiosk")
-	until(t, patience, "anna reaches kiosk", func() bool { return anna.run("ping", "kiosk").code == 0 })
+	until(t, patience, "anna reaches kiosk", func() bool { return anna.run("ping", "kiosk").Code == 0 })
 	anna.must("shell", "kiosk", "--reason", "one", "--", "true")
 	until(t, patience, "the notes are in the log", func() bool { return len(sessionsOn(anna.audited(), "kiosk")) == 2 })
 	anna.must("audit", "verify") // from now on anna remembers
@@ -205,16 +205,16 @@ func TestEvilControllerIsFoundOut(t *testing.T) {
 
 	// Whoever verifies sees which record it is.
 	r := anna.run("audit", "verify")
-	if r.code != 5 || !strings.Contains(r.err, "warren: the audit log of hq contradicts what this machine holds") ||
-		!strings.Contains(r.out, fmt.Sprintf("record %d calls owner \"anna\"\n", at)) ||
-		!strings.Contains(r.out, "altered, dropped or moved: the log is not the one of") {
+	if r.Code != 5 || !strings.Contains(r.Stderr, "warren: the audit log of hq contradicts what this machine holds") ||
+		!strings.Contains(r.Stdout, fmt.Sprintf("record %d calls owner \"anna\"\n", at)) ||
+		!strings.Contains(r.Stdout, "altered, dropped or moved: the log is not the one of") {
 		t.Errorf("verify: %v", r)
 	}
 	var found struct {
 		OK       bool
 		Findings []struct{ First, Last uint64 }
 	}
-	if err := json.Unmarshal([]byte(anna.run("--json", "audit", "verify").out), &found); err != nil {
+	if err := json.Unmarshal([]byte(anna.run("--json", "audit", "verify").Stdout), &found); err != nil {
 		t.Fatal(err)
 	}
 	named := false

@@ -115,7 +115,7 @@ func TestARenewalIsRetriedAndSurvivesARestore(t *testing.T) {
 
 	s.hq.stop()
 	s.hq.exe = s.travel(25, gateway)
-	until(t, patience, "the renewal fails", func() bool { return strings.Contains(gateway.proc.text(), "was not renewed") })
+	until(t, patience, "the renewal fails", func() bool { return strings.Contains(gateway.proc.Output(), "was not renewed") })
 	s.hq.up()
 	until(t, patience, "the gateway is renewed", func() bool { return gateway.expiryOf("gateway") != first })
 
@@ -145,5 +145,5 @@ func TestAClockThatIsAheadLocksNoOlderMemberOut(t *testing.T) {
 	s.at("pc").exe = meshOf(t, format13).exe
 	s.join(s.hq, "pc")
 	s.travel(100, s.hq)
-	until(t, patience, "pc holds the format back", func() bool { return strings.Contains(s.hq.run("approve", "pc").err, "upgrade pc") })
+	until(t, patience, "pc holds the format back", func() bool { return strings.Contains(s.hq.run("approve", "pc").Stderr, "upgrade pc") })
 }

@@ -13,6 +13,7 @@ import (
 	"warren/consensus/invite"
 	"warren/internal/faulttest"
 	"warren/internal/waittest"
+	"warren/test/harness"
 )
 
 // TestFaultR03NoControllers kills every controller under live sessions. They go
@@ -112,7 +113,7 @@ func TestFaultS08InviteTwice(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		results := make([]result, machines)
+		results := make([]harness.Result, machines)
 		var all sync.WaitGroup
 		for i := range machines {
 			one := link // through one controller alone
@@ -124,9 +125,9 @@ func TestFaultS08InviteTwice(t *testing.T) {
 		var in []string
 		for i, r := range results {
 			switch {
-			case r.code == 0:
+			case r.Code == 0:
 				in = append(in, fmt.Sprintf("new-%d-%d", round, i))
-			case r.code != 3 || !strings.Contains(r.err, "used"):
+			case r.Code != 3 || !strings.Contains(r.Stderr, "used"):
 				t.Errorf("machine %d: %v\nwant 3, because the invite is used", i, r)
 			}
 		}

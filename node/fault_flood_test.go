@@ -27,6 +27,7 @@ import (
 	"warren/node/platform"
 	"warren/node/statedir"
 	"warren/node/view"
+	"warren/test/harness"
 )
 
 // TestFaultR21Flood sends malformed packets to every port of a controller, from
@@ -45,7 +46,7 @@ func TestFaultR21Flood(t *testing.T) {
 	talk := anna.talk("hq")
 	talk.says("before")
 	process := hq.proc
-	before := resident(t, process.cmd.Process.Pid)
+	before := resident(t, process.PID())
 
 	each := run.Pick(5000, 100_000)
 	evil.stop()
@@ -57,11 +58,11 @@ func TestFaultR21Flood(t *testing.T) {
 	for name, n := range flood.sent {
 		run.Figure(name, n)
 	}
-	peak := resident(t, process.cmd.Process.Pid)
+	peak := resident(t, process.PID())
 	run.Figure("resident_mib_before", before>>20)
 	run.Figure("resident_mib_after", peak>>20)
-	if process.ended() {
-		t.Fatalf("the node ended:\n%s", process.text())
+	if process.Exited() {
+		t.Fatalf("the node ended:\n%s", process.Output())
 	}
 	talk.says("after")
 	talk.end()
@@ -69,7 +70,7 @@ func TestFaultR21Flood(t *testing.T) {
 		t.Errorf("the members were %v and are %v", members, now)
 	}
 	most := 256 << 20
-	if race { // the detector keeps shadows of all that was touched, several times its size
+	if harness.Race { // the detector keeps shadows of all that was touched, several times its size
 		most *= 4
 	}
 	if peak > before+most {

@@ -24,12 +24,8 @@ func apart(t *testing.T) bool {
 		return true
 	}
 	needtest.Root(t)
-	exe, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.count=1", "-test.timeout=10m")
-	cmd.Env = append(os.Environ(), inside+"=1", builtBinary+"="+exe)
+	cmd.Env = append(os.Environ(), inside+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
@@ -111,7 +107,7 @@ func TestStartsOnADiskThatTakesNothing(t *testing.T) {
 	works := func(when string) {
 		t.Helper()
 		for _, o := range []*daemon{kiosk, hq} {
-			until(t, patience, "anna works on "+o.name+", "+when, func() bool { return anna.run("shell", o.name, "--", "true").code == 0 })
+			until(t, patience, "anna works on "+o.name+", "+when, func() bool { return anna.run("shell", o.name, "--", "true").Code == 0 })
 		}
 	}
 	works("at first")
@@ -134,7 +130,7 @@ func TestStartsOnADiskThatTakesNothing(t *testing.T) {
 	for _, o := range []*daemon{kiosk, hq} {
 		o.empty()
 	}
-	until(t, patience, "hq takes changes again", func() bool { return anna.run("invite").code == 0 })
+	until(t, patience, "hq takes changes again", func() bool { return anna.run("invite").Code == 0 })
 	for _, o := range []*daemon{kiosk, hq} {
 		if o.warns("no space left") {
 			t.Errorf("%s still warns", o.name)
@@ -158,13 +154,13 @@ func TestStartsOnADiskThatTakesNothing(t *testing.T) {
 	for _, o := range []*daemon{hq, kiosk} {
 		o.readOnly(false)
 	}
-	until(t, patience, "hq takes changes again", func() bool { return anna.run("invite").code == 0 })
+	until(t, patience, "hq takes changes again", func() bool { return anna.run("invite").Code == 0 })
 	for _, o := range []*daemon{kiosk, hq} {
 		if o.warns("read-only") || o.warns("could not be written") {
 			t.Errorf("%s still warns: %s", o.name, o.must("status"))
 		}
 	}
-	if open.ended() {
+	if open.Exited() {
 		t.Error("the shell on hq ended when its disk took changes again")
 	}
 	works("in the end")
@@ -191,9 +187,9 @@ func TestVotesOnceItsDiskTakesChanges(t *testing.T) {
 	until(t, patience, "another leads", func() bool { return others[0].leader() != "" })
 	anna.must("invite") // though she asks hq first
 	others[1].crash()
-	until(t, patience, "nobody leads", func() bool { return anna.run("invite").code == 6 })
+	until(t, patience, "nobody leads", func() bool { return anna.run("invite").Code == 6 })
 	frozen.readOnly(false)
-	until(t, patience, "two of three decide", func() bool { return anna.run("invite").code == 0 })
+	until(t, patience, "two of three decide", func() bool { return anna.run("invite").Code == 0 })
 	until(t, patience, "hq follows hq-2", func() bool { return frozen.controllers()["hq-2"].Reachable })
 	agree(t, frozen, others[0])
 	if frozen.warns("could not be written") {

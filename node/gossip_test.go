@@ -17,6 +17,7 @@ import (
 	"warren/internal/porttest"
 	"warren/internal/waittest"
 	overlay "warren/mesh"
+	"warren/test/harness"
 )
 
 // TestNewsFromAPeer: a machine that was away while the policy changed gets it
@@ -77,7 +78,7 @@ func (o *daemon) meets(name string) bool {
 func (o *daemon) refuses(verb ...string) bool {
 	o.mesh.t.Helper()
 	r := o.run(verb...)
-	return r.code == 3 && strings.Contains(r.err, "was revoked")
+	return r.Code == 3 && strings.Contains(r.Stderr, "was revoked")
 }
 
 // TestRevocationWithoutControllers: with every controller dead, what one
@@ -103,7 +104,7 @@ func TestRevocationWithoutControllers(t *testing.T) {
 	hq.crash()
 
 	began := time.Now()
-	said := make(chan result, 1)
+	said := make(chan harness.Result, 1)
 	go func() { said <- anna.run("revoke", "kiosk", "--reason", "stolen", "--yes", "--json") }()
 	s.endsWithin(10*time.Second, "revoked by gossip")
 	for _, o := range []*daemon{anna, ben} {
@@ -113,7 +114,7 @@ func TestRevocationWithoutControllers(t *testing.T) {
 		}
 	}
 	t.Logf("gone everywhere %s after the verb began", time.Since(began).Round(10*time.Millisecond))
-	if got := <-said; got.code != 0 || !strings.Contains(got.out, `"outcome": "spreading"`) {
+	if got := <-said; got.Code != 0 || !strings.Contains(got.Stdout, `"outcome": "spreading"`) {
 		t.Errorf("revoke: %v", got)
 	}
 	inTime(t, 8*time.Second, began, "the verb waited for controllers")
@@ -122,7 +123,7 @@ func TestRevocationWithoutControllers(t *testing.T) {
 			return strings.Contains(w, "this machine was revoked")
 		})
 	})
-	if stays.ended() {
+	if stays.Exited() {
 		t.Error("the session on web ended with the one on kiosk")
 	}
 	anna.must("shell", "web", "--", "true")
@@ -150,7 +151,7 @@ func TestRevocationWithoutControllers(t *testing.T) {
 		t.Fatal(err)
 	}
 	revision := anna.policyRevision()
-	until(t, patience, "the controllers have entered it", func() bool { return anna.run("policy", "apply", file).code == 0 })
+	until(t, patience, "the controllers have entered it", func() bool { return anna.run("policy", "apply", file).Code == 0 })
 	until(t, patience, "ben has the policy after it", func() bool { return ben.policyRevision() == revision+1 })
 }
 
@@ -195,12 +196,12 @@ func TestNewPlacesThroughAThird(t *testing.T) {
 		o.up()
 	}
 	anna.refused(6, "is offline", "shell", "kiosk", "--", "true")
-	if anna.run("ping", "kiosk").code == 0 {
+	if anna.run("ping", "kiosk").Code == 0 {
 		t.Fatal("they find each other without help: this story shows nothing")
 	}
 	ben.up()
 	began := time.Now()
-	until(t, 30*time.Second, "anna reaches kiosk", func() bool { return anna.run("ping", "kiosk").code == 0 })
+	until(t, 30*time.Second, "anna reaches kiosk", func() bool { return anna.run("ping", "kiosk").Code == 0 })
 	t.Logf("found %s after the third came up", time.Since(began).Round(10*time.Millisecond))
 	anna.must("shell", "kiosk", "--", "true")
 }

@@ -102,8 +102,8 @@ func TestTheAuditLogIsShortenedOnceAllAreUpgraded(t *testing.T) {
 	older.prints("long ago", "audit", "--machine", "drawer")
 	v := verify()
 	export := older.run("audit", "export")
-	if strings.Count(export.out, "\n") != v.Size-v.HashesOnly || !strings.Contains(export.out, "long ago") || !strings.Contains(export.err, fmt.Sprint("--from ", v.Size)) {
-		t.Errorf("the export has %d lines for %+v: %s", strings.Count(export.out, "\n"), v, export.err)
+	if strings.Count(export.Stdout, "\n") != v.Size-v.HashesOnly || !strings.Contains(export.Stdout, "long ago") || !strings.Contains(export.Stderr, fmt.Sprint("--from ", v.Size)) {
+		t.Errorf("the export has %d lines for %+v: %s", strings.Count(export.Stdout, "\n"), v, export.Stderr)
 	}
 	older.refused(5, "without --from", "audit", "export", "--from", "999999")
 	older.says("was restored", "audit", "export", "--from", fmt.Sprint(v.Size))
@@ -142,7 +142,7 @@ func TestEndedGrantsLeaveAFullPolicy(t *testing.T) {
 	s.hq.prints("2020", "policy", "show")
 	anna.must("technicians", "grant", "anna", "--on", "hq", "--yes")
 	awaitNoProblem(s.hq, "near-limit")
-	if shown := s.hq.run("policy", "show").out; strings.Contains(shown, "2020") || !strings.Contains(shown, "2999") || !strings.Contains(shown, "// kept") {
+	if shown := s.hq.run("policy", "show").Stdout; strings.Contains(shown, "2020") || !strings.Contains(shown, "2999") || !strings.Contains(shown, "// kept") {
 		t.Error(shown)
 	}
 

@@ -80,7 +80,7 @@ func awaitJobOutput(o *daemon, words string, args ...string) {
 	o.mesh.t.Helper()
 	until(o.mesh.t, patience, "job "+strings.Join(args, " ")+" says "+words, func() bool {
 		r := o.run(append([]string{"job"}, args...)...)
-		return strings.Contains(r.out+r.err, words)
+		return strings.Contains(r.Stdout+r.Stderr, words)
 	})
 }
 
@@ -113,10 +113,10 @@ func TestARolledBackMachineStopsACancelledCheck(t *testing.T) {
 				device.crash() // which gossip has no time to notice
 			}
 			rollBack()
-			_ = hq.proc.cmd.Process.Signal(syscall.SIGSTOP) // so that the check is seen before it is ended
+			_ = hq.proc.Signal(syscall.SIGSTOP) // so that the check is seen before it is ended
 			device.up()
 			until(t, patience, "the check has come back", func() bool { return check.readPID() != cancelled && check.readPID() > 0 })
-			_ = hq.proc.cmd.Process.Signal(syscall.SIGCONT)
+			_ = hq.proc.Signal(syscall.SIGCONT)
 			check.awaitEnd()
 			hq.must("job", "cancel", "watch")
 		})
@@ -168,7 +168,7 @@ func TestARestoredControllerWithdrawsLaterJobs(t *testing.T) {
 		t.Errorf("running: the kept check %t, the direct run %t, the cancelled check %t", kept.isRunning(), direct.isRunning(), regretted.isRunning())
 	}
 
-	until(t, patience, "hq takes changes", func() bool { return hq.run("invite").code == 0 })
+	until(t, patience, "hq takes changes", func() bool { return hq.run("invite").Code == 0 })
 	hq.must("job", "again", "regretted", "--yes")
 	until(t, patience, "the cancelled check runs as a new job", regretted.isRunning)
 }

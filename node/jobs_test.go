@@ -46,7 +46,7 @@ func TestARolloutOutlivesItsLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, patience, "the job is done", func() bool {
-		return strings.Contains(anna.run("job", "show", "roll", "--json").out, `"done": 3`)
+		return strings.Contains(anna.run("job", "show", "roll", "--json").Stdout, `"done": 3`)
 	})
 	for _, name := range []string{"till-1", "till-2", "till-3"} {
 		if n := strings.Count(started(), name); n != 1 {

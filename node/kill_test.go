@@ -18,6 +18,7 @@ import (
 
 	"warren/internal/faulttest"
 	"warren/internal/waittest"
+	"warren/test/harness"
 )
 
 // acknowledged is what the mesh has said it holds.
@@ -37,17 +38,17 @@ type deed func(a *acknowledged, by *daemon)
 
 // done runs a verb while something may be killed. Where it fails it must say
 // so in one sentence, and that it may work later.
-func (a *acknowledged) done(by *daemon, args ...string) (result, bool) {
+func (a *acknowledged) done(by *daemon, args ...string) (harness.Result, bool) {
 	a.mesh.t.Helper()
 	r := by.run(args...)
-	if r.code == 0 {
+	if r.Code == 0 {
 		return r, true
 	}
-	said := strings.Count(r.err, "warren: ") == 1
+	said := strings.Count(r.Stderr, "warren: ") == 1
 	for _, word := range []string{"EOF", "http2", "unavailable:", "Post \"", "canceled", "deadline", "connection reset", "broken pipe"} {
-		said = said && !strings.Contains(r.err, word)
+		said = said && !strings.Contains(r.Stderr, word)
 	}
-	if r.code != 6 || !said {
+	if r.Code != 6 || !said {
 		a.mesh.t.Errorf("%s: warren %s, with a machine killed: %v\nwant exit code 6 and a sentence for people", by.name, strings.Join(args, " "), r)
 	}
 	return r, false
@@ -55,7 +56,7 @@ func (a *acknowledged) done(by *daemon, args ...string) (result, bool) {
 
 func invites(a *acknowledged, by *daemon) {
 	if r, ok := a.done(by, "invite", "--json"); ok {
-		a.invites = append(a.invites, between(r.out, `"id": "`, `"`))
+		a.invites = append(a.invites, between(r.Stdout, `"id": "`, `"`))
 	}
 }
 
@@ -66,8 +67,8 @@ func claims(a *acknowledged, by *daemon) {
 	}
 	a.count++
 	o := a.mesh.at(fmt.Sprintf("new-%d", a.count))
-	if r, ok = a.done(o, "join", between(r.out, `"link": "`, `"`), "--name", o.name, "--yes", "--no-wait", "--json"); ok {
-		a.waiting = append(a.waiting, between(r.out, `"id": "`, `"`))
+	if r, ok = a.done(o, "join", between(r.Stdout, `"link": "`, `"`), "--name", o.name, "--yes", "--no-wait", "--json"); ok {
+		a.waiting = append(a.waiting, between(r.Stdout, `"id": "`, `"`))
 	}
 }
 
@@ -79,7 +80,7 @@ func admits(a *acknowledged, by *daemon) {
 	id := a.waiting[0]
 	if r, ok := a.done(by, "approve", id, "--yes", "--json"); ok {
 		a.waiting = a.waiting[1:]
-		a.devices = append(a.devices, between(r.out, `"name": "`, `"`))
+		a.devices = append(a.devices, between(r.Stdout, `"name": "`, `"`))
 		return
 	}
 	a.waiting = a.waiting[1:] // in, or not: nothing was promised
@@ -105,7 +106,7 @@ func replaces(a *acknowledged, by *daemon) {
 		a.mesh.t.Fatal(err)
 	}
 	if r, ok := a.done(by, "policy", "apply", file, "--json"); ok {
-		revision, _ := strconv.ParseUint(strings.TrimSuffix(strings.TrimSpace(between(r.out, `"revision":`, "\n")), ","), 10, 64)
+		revision, _ := strconv.ParseUint(strings.TrimSuffix(strings.TrimSpace(between(r.Stdout, `"revision":`, "\n")), ","), 10, 64)
 		a.policy = max(a.policy, revision)
 	}
 }
@@ -211,7 +212,7 @@ func TestNothingAcknowledgedIsLost(t *testing.T) {
 	}
 	a.check(anna)
 	a.check(kiosk)
-	until(t, patience, "anna reaches kiosk after all of it", func() bool { return anna.run("ping", "kiosk").code == 0 })
+	until(t, patience, "anna reaches kiosk after all of it", func() bool { return anna.run("ping", "kiosk").Code == 0 })
 	anna.must("shell", "kiosk", "--", "true")
 }
 
@@ -236,7 +237,7 @@ func TestFoundingAndJoiningMayBeKilled(t *testing.T) {
 	m := newMesh(t)
 	// A verb takes some 30 ms, a few times that under the race detector.
 	span := 60
-	if race {
+	if harness.Race {
 		span = 400
 	}
 	some := func() time.Duration { return time.Duration(1+draw.IntN(span)) * time.Millisecond }
@@ -244,8 +245,8 @@ func TestFoundingAndJoiningMayBeKilled(t *testing.T) {
 		o := m.at(fmt.Sprintf("founder-%d", i))
 		had := o.kill(some(), "init", "--name", "mesh", "--node", "hq")
 		switch r := o.run("init", "--name", "mesh", "--node", "hq"); {
-		case r.code == 0 && !had:
-		case r.code == 5 && strings.Contains(r.err, `already in mesh "mesh"`):
+		case r.Code == 0 && !had:
+		case r.Code == 5 && strings.Contains(r.Stderr, `already in mesh "mesh"`):
 		default:
 			t.Fatalf("init after init was killed (had ended: %v): %v", had, r)
 		}

@@ -30,7 +30,7 @@ func TestADeviceLivesWithALongLog(t *testing.T) {
 	hub.up()
 	until(t, patience, "hub leads", func() bool { return read[struct{ Leader string }](hub, "status").Leader == "hub" })
 	kiosk := m.join(hub, "kiosk")
-	knows := func(name string) bool { return kiosk.run("names", name).code == 0 }
+	knows := func(name string) bool { return kiosk.run("names", name).Code == 0 }
 	packed := func() string {
 		t.Helper()
 		files, _ := filepath.Glob(filepath.Join(kiosk.dir, "trust", "*.entries"))
@@ -57,7 +57,7 @@ func TestADeviceLivesWithALongLog(t *testing.T) {
 	}
 	hub.up()
 	kiosk.up()
-	if packed() == entries || knows("m-7") || !strings.Contains(kiosk.proc.text(), "view is missing") {
+	if packed() == entries || knows("m-7") || !strings.Contains(kiosk.proc.Output(), "view is missing") {
 		t.Error("the damaged log was not fetched anew")
 	}
 }

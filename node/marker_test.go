@@ -78,7 +78,7 @@ func newProvider(t *testing.T) *provider {
 	m, web := newMesh(t), newService(t)
 	hq := m.found()
 	p := &provider{mesh: m, hq: hq}
-	until(t, patience, "the first customer is added", func() bool { return hq.run("customers", "add", "acme", "--name", "Acme Ltd", "--yes").code == 0 })
+	until(t, patience, "the first customer is added", func() bool { return hq.run("customers", "add", "acme", "--name", "Acme Ltd", "--yes").Code == 0 })
 	hq.must("customers", "add", marker, "--name", "Zebra Crossing plc", "--contact", "Mrs Zebra", "--yes")
 	of := func(code string, flags ...string) []string { return append(flags, "--customer", code) }
 	p.callers = []*daemon{
@@ -313,7 +313,7 @@ func (p *provider) counts() string {
 			Peers int `json:"peers_total"`
 		}](p.callers[3], "status"),
 		read[[]struct{ Machines int }](anna, "customers"), read[[]job](anna, "job", "list"),
-		regexp.MustCompile(`\d+ machines?`).FindAllString(anna.run("alerts").err, -1),
+		regexp.MustCompile(`\d+ machines?`).FindAllString(anna.run("alerts").Stderr, -1),
 		read[[]struct{ Rows int }](anna, "register"), len(read[[]any](anna, "tickets", "--all")),
 	)
 }
@@ -333,7 +333,7 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 	for _, o := range p.callers {
 		for _, line := range slices.Concat(commands, backupCommands, p.registerCommands()) {
 			r := o.run(strings.Split(line, " ")...)
-			if finding := excerpt(p.needles, []byte(r.out+r.err)); finding != "" {
+			if finding := excerpt(p.needles, []byte(r.Stdout+r.Stderr)); finding != "" {
 				t.Errorf("%s: warren %s gives %s", o.name, line, finding)
 			}
 		}

@@ -31,7 +31,7 @@ func (o *daemon) sees(query string, want ...string) {
 			Result []struct{ Metric struct{ Device string } }
 		}
 		var got []string
-		err := json.Unmarshal([]byte(o.run("--json", "query", query).out), &data)
+		err := json.Unmarshal([]byte(o.run("--json", "query", query).Stdout), &data)
 		for _, series := range data.Result {
 			got = append(got, series.Metric.Device)
 		}
@@ -148,7 +148,7 @@ func (o *daemon) holdsOnce(want ...float64) {
 	var got []float64
 	until(o.mesh.t, patience, fmt.Sprint(o.name, " has the readings ", want), func() bool {
 		var data struct{ Result []struct{ Values [][2]any } }
-		err := json.Unmarshal([]byte(o.run("--json", "query", `warren_uptime_seconds{device="till"}[1h]`).out), &data)
+		err := json.Unmarshal([]byte(o.run("--json", "query", `warren_uptime_seconds{device="till"}[1h]`).Stdout), &data)
 		got = nil
 		for _, series := range data.Result {
 			for _, point := range series.Values {
@@ -167,7 +167,7 @@ func (o *daemon) holdsOnce(want ...float64) {
 func (o *daemon) prints(words string, args ...string) (out string) {
 	o.mesh.t.Helper()
 	until(o.mesh.t, patience, fmt.Sprintf("%s: %q prints %q", o.name, args, words), func() bool {
-		out = o.run(args...).out
+		out = o.run(args...).Stdout
 		return strings.Contains(out, words)
 	})
 	return out

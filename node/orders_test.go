@@ -34,7 +34,7 @@ func (o *daemon) killPoller() {
 
 // pollerPID is that of the poller program among the node's children, or 0.
 func (o *daemon) pollerPID() int {
-	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", o.proc.cmd.Process.Pid))
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", o.proc.PID()))
 	for _, list := range lists {
 		pids, _ := os.ReadFile(list) // the thread may have ended
 		for pid := range strings.FieldsSeq(string(pids)) {
@@ -86,7 +86,7 @@ func TestNoSensorIsUpdatedTwiceThoughItsPollerIsKilled(t *testing.T) {
 	}
 	jobHas := func(name, words string) {
 		t.Helper()
-		until(t, patience, name+" has "+words, func() bool { return strings.Contains(hq.run("job", "show", name, "--json").out, words) })
+		until(t, patience, name+" has "+words, func() bool { return strings.Contains(hq.run("job", "show", name, "--json").Stdout, words) })
 	}
 
 	hq.must("sensors", "update", "plant", "--to", "2.0", "--name", "all", "--parallel", fmt.Sprint(atOnce), "--yes")

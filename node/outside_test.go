@@ -225,7 +225,7 @@ func TestOnlyTheListedRoutesAnswerFromOutside(t *testing.T) {
 	page, _ := phone.socket("/assist/socket", map[string]string{"key": room.key(), "page": "1"}, room.words())
 	anna.prints("the link waits", "sessions")
 	hq.prints(room.ID, "sessions", "--all", "--json")
-	if strings.Contains(hq.run("sessions", "--all", "--json").out, room.words()) {
+	if strings.Contains(hq.run("sessions", "--all", "--json").Stdout, room.words()) {
 		t.Error("colleagues can read the link")
 	}
 	hq.must("sessions", "end", room.ID, "--yes")
@@ -289,7 +289,7 @@ func TestAnIngressCarriesFiftyGuests(t *testing.T) {
 	edge.up()
 	anna, browser := m.publishAnna(hq, "edge", port)
 	hq.crash()
-	pid := edge.proc.cmd.Process.Pid
+	pid := edge.proc.PID()
 	until(t, patience, "the ingress has given back the memory of its start", func() bool { return resident(t, pid) < 50e6 })
 
 	var streams sync.WaitGroup

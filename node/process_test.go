@@ -3,19 +3,13 @@
 package node_test
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -24,133 +18,95 @@ import (
 	"warren/internal/restictest"
 	"warren/internal/waittest"
 	"warren/session/sessiontest"
+	"warren/test/harness"
 )
 
 // patience bounds every wait: other tests share the machine.
 const patience = waittest.Patience
 
-// builtBinary names a program that is built already: by make, or by the test that
-// runs this one in a process of its own.
-const builtBinary = "WARREN_TEST_BINARY"
-
-// binary is the real program, built once and for all tests.
-var binary = sync.OnceValues(func() (string, error) {
-	if exe := os.Getenv(builtBinary); exe != "" {
-		return exe, nil
-	}
-	args := []string{"build", "-ldflags=-s -w", "-o", filepath.Join(workspace, "warren")}
-	if race {
-		args = append(args, "-race")
-	}
-	out, err := exec.Command("go", append(args, "warren/cmd/warren")...).CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("build: %w\n%s", err, out)
-	}
-	return filepath.Join(workspace, "warren"), nil
-})
-
-// workspace is a folder with a short name: sockets' paths are bounded.
+// workspace is a folder with a short name, since the paths of sockets are bounded.
 var workspace string
+
+// binaries are the builds of this tree.
+var binaries harness.Binaries
 
 func TestMain(m *testing.M) {
 	sessiontest.PlainLogin()
-	if !race {
-		waittest.Together(4) // a story mostly waits for its nodes
+	if !harness.Race {
+		waittest.Together(4) // a test mostly waits for its nodes
 	}
+
 	var err error
-	if workspace, err = os.MkdirTemp("", "warren-story"); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
+	if workspace, err = os.MkdirTemp("", "warren-test"); err != nil {
+		panic(err)
 	}
-	code := m.Run()
-	_ = os.RemoveAll(workspace)
-	os.Exit(code)
+	defer os.RemoveAll(workspace)
+	if binaries, err = harness.InstallBinaries(context.Background(), workspace); err != nil {
+		panic(err)
+	}
+	m.Run()
 }
 
-// mesh is one story's machines.
+// mesh holds the machines of one test.
 type mesh struct {
 	t   *testing.T
 	exe string
-	old bool // exe is of an earlier version
+	old bool // exe is the oldest release, which has no --person
 	dir string
 
 	mu       sync.Mutex
 	machines map[string]*daemon
+	// started has all nodes, also those that a restart has replaced.
+	started []*harness.Process
 }
 
-// daemon is a state folder and, while it is up, a process.
+// daemon is a state folder and the node that was last started on it.
 type daemon struct {
 	mesh *mesh
 	name string
 	dir  string
 	port int
-	exe  string   // the program, where it is another than the mesh's
-	env  []string // beyond the test's own
+	exe  string   // the binary, if it differs from the mesh's
+	env  []string // added to the test's environment
 
 	mu   sync.Mutex
-	proc *process
-}
-
-type process struct {
-	cmd  *exec.Cmd
-	done chan struct{} // closed when it has ended
-
-	mu   sync.Mutex
-	said bytes.Buffer
-}
-
-func (p *process) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.said.Write(b)
-}
-
-func (p *process) text() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.said.String()
+	proc *harness.Process
 }
 
 func newMesh(t *testing.T) *mesh {
 	t.Helper()
-	exe, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
 	dir, err := os.MkdirTemp(workspace, "m") //nolint:usetesting // short names, for sockets; workspace is removed as a whole
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &mesh{t: t, exe: exe, dir: dir, machines: map[string]*daemon{}}
+	m := &mesh{t: t, exe: binaries.Node, dir: dir, machines: map[string]*daemon{}}
 	t.Cleanup(m.end)
 	return m
 }
 
-// end kills what still runs, and says what the machines had to say where the
-// test failed or they had a defect.
+// end kills the nodes, fails the test if one has crashed, and prints the logs of a failed test.
 func (m *mesh) end() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
+	for _, p := range m.started {
+		p.Kill()
+		if err := p.CheckForCrash(); err != nil {
+			m.t.Error(err)
+		}
+	}
 	for name, one := range m.machines {
-		p := one.proc
-		if p == nil {
-			continue
+		if m.t.Failed() && one.proc != nil {
+			m.t.Logf("%s said:\n%s", name, one.proc.Output())
 		}
-		_ = p.cmd.Process.Kill()
-		<-p.done
-		if m.t.Failed() {
-			m.t.Logf("%s said:\n%s", name, p.text())
-		}
-		one.defects(p)
 	}
 }
 
-func (o *daemon) defects(p *process) {
-	for _, word := range []string{"DATA RACE", "panic:", "fatal error:"} {
-		if strings.Contains(p.text(), word) {
-			o.mesh.t.Errorf("%s has a defect:\n%s", o.name, p.text())
-			return
-		}
+// check ends the test if err is not nil.
+func (m *mesh) check(err error) {
+	m.t.Helper()
+	if err != nil {
+		m.t.Fatal(err)
 	}
 }
 
@@ -166,62 +122,32 @@ func (m *mesh) at(name string) *daemon {
 	return o
 }
 
-// result is how a verb ended.
-type result struct {
-	code     int
-	out, err string
-}
+// machine returns the machine with the binary and the environment that it has now.
+func (o *daemon) machine() harness.Machine {
+	chosen := binaries
+	if exe := cmp.Or(o.exe, o.mesh.exe); exe != binaries.Node {
+		chosen = harness.Binaries{Node: exe}
+	}
 
-func (r result) String() string {
-	return fmt.Sprintf("exit code %d\nstdout: %s\nstderr: %s", r.code, r.out, r.err)
+	addEnvironment := func(cmd *exec.Cmd) {
+		cmd.Env = append(cmd.Env, "WARREN_RESTIC="+restictest.Folder())
+		if testing.Short() { // a node that starts collects garbage all the time, to stay small
+			cmd.Env = append(cmd.Env, "GOGC=400")
+		}
+		cmd.Env = append(cmd.Env, o.env...)
+	}
+	return harness.Machine{Name: o.name, Dir: o.dir, Port: o.port, Binaries: chosen, Prepare: addEnvironment}
 }
 
 func (o *daemon) command(ctx context.Context, args ...string) *exec.Cmd {
-	exe := o.exe
-	if exe == "" {
-		exe = o.mesh.exe
-	}
-	cmd := exec.CommandContext(ctx, exe, append([]string{"--state", o.dir}, args...)...)
-	cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0 halt_on_error=1", "WARREN_STATE=", "WARREN_RESTIC="+restictest.Folder())
-	if testing.Short() { // a node that starts collects garbage all the time, to stay small
-		cmd.Env = append(cmd.Env, "GOGC=400")
-	}
-	cmd.Env = append(cmd.Env, o.env...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{}
-	endWithTest(cmd.SysProcAttr)
-	return cmd
+	return o.machine().Command(ctx, args...)
 }
 
-// run runs a verb to its end, whatever that is. Where an older controller's rate limit turns
-// it away, which hides the answer that the test is about, it runs again after a pause.
-func (o *daemon) run(args ...string) result {
+// run runs a command to its end, whatever its exit code is.
+func (o *daemon) run(args ...string) harness.Result {
 	o.mesh.t.Helper()
-	r := o.runOnce(args...)
-	for pause := time.Second; strings.Contains(r.out+r.err, "sends too many requests") && pause < 20*time.Second; pause *= 2 {
-		time.Sleep(pause)
-		r = o.runOnce(args...)
-	}
-	return r
-}
-
-func (o *daemon) runOnce(args ...string) result {
-	o.mesh.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	cmd := o.command(ctx, args...)
-	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	err := cmd.Run()
-	r := result{out: out.String(), err: errs.String()}
-	var exit *exec.ExitError
-	switch {
-	case ctx.Err() != nil:
-		o.mesh.t.Fatalf("%s: warren %s does not end\n%v", o.name, strings.Join(args, " "), r)
-	case errors.As(err, &exit):
-		r.code = exit.ExitCode()
-	case err != nil:
-		o.mesh.t.Fatal(err)
-	}
+	r, err := o.machine().Run(waittest.Context(o.mesh.t), args...)
+	o.mesh.check(err)
 	return r
 }
 
@@ -229,17 +155,17 @@ func (o *daemon) runOnce(args ...string) result {
 func (o *daemon) must(args ...string) string {
 	o.mesh.t.Helper()
 	r := o.run(args...)
-	if r.code != 0 {
+	if r.Code != 0 {
 		o.mesh.t.Fatalf("%s: warren %s: %v", o.name, strings.Join(args, " "), r)
 	}
-	return r.out
+	return r.Stdout
 }
 
 // refused runs a verb that has to end with code and these words.
 func (o *daemon) refused(code int, words string, args ...string) {
 	o.mesh.t.Helper()
 	r := o.run(args...)
-	if r.code != code || !strings.Contains(r.err, words) || strings.Count(r.err, "warren: ") != 1 {
+	if r.Code != code || !strings.Contains(r.Stderr, words) || strings.Count(r.Stderr, "warren: ") != 1 {
 		o.mesh.t.Errorf("%s: warren %s: %v\nwant %d and one sentence with %q", o.name, strings.Join(args, " "), r, code, words)
 	}
 }
@@ -248,9 +174,7 @@ func (o *daemon) refused(code int, words string, args ...string) {
 func read[T any](o *daemon, args ...string) T {
 	o.mesh.t.Helper()
 	var v T
-	if err := json.Unmarshal([]byte(o.must(append([]string{"--json"}, args...)...)), &v); err != nil {
-		o.mesh.t.Fatalf("%s: warren %s: %v", o.name, strings.Join(args, " "), err)
-	}
+	o.mesh.check(o.machine().Ask(waittest.Context(o.mesh.t), &v, args...))
 	return v
 }
 
@@ -282,37 +206,28 @@ func inTime(t *testing.T, limit time.Duration, began time.Time, what string) {
 }
 
 // begin starts the machine's node and does not wait for it.
-func (o *daemon) begin() *process {
+func (o *daemon) begin() *harness.Process {
 	o.mesh.t.Helper()
-	cmd := o.command(context.Background(), "up", "--loopback", "--listen", ":"+strconv.Itoa(o.port))
-	p := &process{cmd: cmd, done: make(chan struct{})}
-	cmd.Stderr = p
-	if err := cmd.Start(); err != nil {
+	p, err := o.machine().StartNode()
+	if err != nil {
 		o.mesh.t.Errorf("start %s: %v", o.name, err)
-		close(p.done)
-		return p
 	}
-	go func() { // ends with the process
-		_ = cmd.Wait()
-		close(p.done)
-	}()
+
+	o.mesh.mu.Lock()
+	o.mesh.started = append(o.mesh.started, p)
+	o.mesh.mu.Unlock()
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.proc = p
 	return p
 }
 
-func (p *process) ready() bool {
-	return strings.HasPrefix(p.text(), "ready\n") || strings.Contains(p.text(), "\nready\n")
-}
-
-func (p *process) ended() bool {
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
-	}
+// process returns the node that was last started.
+func (o *daemon) process() *harness.Process {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.proc
 }
 
 // up starts the node and waits until it is ready.
@@ -325,48 +240,23 @@ func (o *daemon) up() {
 // starts waits until the node that was begun is ready.
 func (o *daemon) starts() {
 	o.mesh.t.Helper()
-	o.mu.Lock()
-	p := o.proc
-	o.mu.Unlock()
-	until(o.mesh.t, patience, o.name+" is ready or has ended", func() bool { return p.ready() || p.ended() })
-	if !p.ready() {
-		o.mesh.t.Fatalf("%s does not start:\n%s", o.name, p.text())
-	}
+	o.mesh.check(o.process().WaitUntilReady(waittest.Context(o.mesh.t)))
 }
 
 // crash is a power cut, as far as a process can have one.
-func (o *daemon) crash() {
-	o.mu.Lock()
-	p := o.proc
-	o.mu.Unlock()
-	_ = p.cmd.Process.Kill()
-	<-p.done
-	o.defects(p)
-}
+func (o *daemon) crash() { o.process().Kill() }
 
 // stop ends the node in order.
 func (o *daemon) stop() {
 	o.mesh.t.Helper()
-	p := o.proc
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		o.mesh.t.Fatal(err)
-	}
-	select {
-	case <-p.done:
-	case <-time.After(patience):
-		o.mesh.t.Fatalf("%s does not stop:\n%s", o.name, p.text())
-	}
-	if code := p.cmd.ProcessState.ExitCode(); code != 0 {
-		o.mesh.t.Errorf("%s stopped with %d:\n%s", o.name, code, p.text())
-	}
-	o.defects(p)
+	o.mesh.check(o.process().Stop(waittest.Context(o.mesh.t)))
 }
 
 // found makes the mesh's first machine, hq, and waits until it leads.
 func (m *mesh) found() *daemon {
 	m.t.Helper()
 	hq := m.at("hq")
-	hq.must("init", "--name", "story", "--node", "hq")
+	m.check(hq.machine().CreateMesh(waittest.Context(m.t), "story"))
 	hq.up()
 	hq.leads()
 	return hq
@@ -383,13 +273,14 @@ func (o *daemon) leads() {
 func (m *mesh) join(by *daemon, name string, flags ...string) *daemon {
 	m.t.Helper()
 	o := m.at(name)
-	link := read[struct{ Link string }](by, append([]string{"invite"}, flags...)...).Link
-	args := []string{"join", link, "--name", name, "--yes", "--no-wait"}
-	if slices.Contains(flags, "technician") && !m.old {
-		args = append(args, "--person", name) // and not who runs the tests
+	ctx := waittest.Context(m.t)
+	if m.old {
+		link, err := by.machine().Invite(ctx, flags...)
+		m.check(err)
+		m.check(o.machine().JoinByLink(ctx, by.machine(), link))
+	} else {
+		m.check(o.machine().Join(ctx, by.machine(), flags...))
 	}
-	claim := read[struct{ ID string }](o, args...)
-	by.must("approve", claim.ID, "--yes")
 	o.up()
 	return o
 }

@@ -18,7 +18,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -26,6 +25,7 @@ import (
 	"warren/internal/needtest"
 	"warren/internal/porttest"
 	"warren/internal/waittest"
+	"warren/test/harness"
 )
 
 const (
@@ -93,7 +93,7 @@ func (o *daemon) doctorFinds(check string, ok bool, words string) {
 			Check, Detail string
 			OK            bool
 		}
-		_ = json.Unmarshal([]byte(o.run("doctor", "--json").out), &findings)
+		_ = json.Unmarshal([]byte(o.run("doctor", "--json").Stdout), &findings)
 		for _, f := range findings {
 			if f.Check == check {
 				last = f.Detail
@@ -187,8 +187,7 @@ func (m *mesh) startPebble(port, seconds int) *pebble {
 	start := func(program string, args ...string) *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), program, args...)
 		cmd.Env = append(os.Environ(), "PEBBLE_VA_NOSLEEP=1")
-		cmd.SysProcAttr = &syscall.SysProcAttr{}
-		endWithTest(cmd.SysProcAttr)
+		cmd.SysProcAttr = harness.KilledWithParent()
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}

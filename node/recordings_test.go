@@ -31,7 +31,7 @@ func recordPolicy(record string) string {
 func (o *daemon) appliesRecord(record string) {
 	o.mesh.t.Helper()
 	file := o.mesh.file("recording-policy", recordPolicy(record))
-	until(o.mesh.t, patience, "the policy has record", func() bool { return o.run("policy", "apply", file).code == 0 })
+	until(o.mesh.t, patience, "the policy has record", func() bool { return o.run("policy", "apply", file).Code == 0 })
 }
 
 // findsRecording waits until a search finds one recording in that state.
@@ -100,7 +100,7 @@ func TestRecordingsOutlastControllersAndAKilledNode(t *testing.T) {
 
 	whole, killed := anna.findsRecording("without a controller", "complete"), anna.findsRecording("later words", "unfinished")
 	file := filepath.Join(m.dir, "session.cast")
-	if r := anna.run("sessions", "export", killed.ID, "--out", file); r.code != 0 || !strings.Contains(r.err, "not complete") {
+	if r := anna.run("sessions", "export", killed.ID, "--out", file); r.Code != 0 || !strings.Contains(r.Stderr, "not complete") {
 		t.Errorf("the export of a killed node's recording gives %v", r)
 	}
 	// asciinema wants a terminal.
@@ -129,7 +129,7 @@ func TestRecordingsOutlastControllersAndAKilledNode(t *testing.T) {
 	if _, err := os.Stat(file + "2"); err == nil {
 		t.Error("an altered recording was written")
 	}
-	if r := anna.run("sessions", "recordings", "--search", "nowhere"); !strings.Contains(r.err, "Not searched in full (altered): "+whole.ID[:8]) {
+	if r := anna.run("sessions", "recordings", "--search", "nowhere"); !strings.Contains(r.Stderr, "Not searched in full (altered): "+whole.ID[:8]) {
 		t.Errorf("a search passes over an altered recording: %v", r)
 	}
 }
@@ -197,20 +197,20 @@ func TestAFullDiskStopsOnlyARequiredRecordingsSession(t *testing.T) {
 	hq.prints("first", "shell", "kiosk", "--", "echo", "first")
 
 	const full = "the policy requires a recording, but the device's disk is full; try: free some space there"
-	if r := hq.run("shell", "kiosk", "--", "sh", "-c", "sleep 3; head -c 200000 /dev/urandom; sleep 600"); r.code == 0 || !strings.Contains(r.err, full) {
-		t.Errorf("a session that fills the disk ends with %d: %s", r.code, r.err)
+	if r := hq.run("shell", "kiosk", "--", "sh", "-c", "sleep 3; head -c 200000 /dev/urandom; sleep 600"); r.Code == 0 || !strings.Contains(r.Stderr, full) {
+		t.Errorf("a session that fills the disk ends with %d: %s", r.Code, r.Stderr)
 	}
 	hq.findsRecording("urandom", "cut")
-	filler := fmt.Sprintf("/proc/%d/root%s/filler", kiosk.proc.cmd.Process.Pid, lane)
+	filler := fmt.Sprintf("/proc/%d/root%s/filler", kiosk.proc.PID(), lane)
 	if os.WriteFile(filler, make([]byte, 64<<10), 0o600) == nil {
 		t.Fatal("the disk is not full")
 	}
 	ran := filepath.Join(m.dir, "ran")
 	until(t, patience, "the last block of the lane is full too", func() bool {
 		_ = os.Remove(ran)
-		return strings.Contains(hq.run("shell", "kiosk", "--", "touch", ran).err, full)
+		return strings.Contains(hq.run("shell", "kiosk", "--", "touch", ran).Stderr, full)
 	})
-	if r := hq.run("shell", "kiosk", "--", "touch", ran+"2"); !strings.Contains(r.err, full) {
+	if r := hq.run("shell", "kiosk", "--", "touch", ran+"2"); !strings.Contains(r.Stderr, full) {
 		t.Errorf("a session on a full disk gives %v", r)
 	}
 	if _, err := os.Stat(ran + "2"); err == nil {
@@ -266,13 +266,13 @@ func TestAnOlderMemberHoldsBackRecord(t *testing.T) {
 	u := meshOf(t, format9)
 	u.hq = u.found()
 	laptop := u.join(u.hq, "laptop")
-	if got := u.hq.run("policy", "apply", u.file("policy", recordPolicy("true"))); got.code != 2 {
+	if got := u.hq.run("policy", "apply", u.file("policy", recordPolicy("true"))); got.Code != 2 {
 		t.Errorf("the older version reads the word: %v", got)
 	}
 	u.to(u.hq)
 	until(t, patience, "the laptop is named", func() bool {
 		r := u.hq.run("policy", "apply", u.file("policy", recordPolicy("true")))
-		return r.code == 6 && strings.Contains(r.err, `a grant can have "record" once every machine has this version of warren, but laptop runs an older one`)
+		return r.Code == 6 && strings.Contains(r.Stderr, `a grant can have "record" once every machine has this version of warren, but laptop runs an older one`)
 	})
 	u.to(laptop)
 	u.hq.appliesRecord("true")

@@ -23,7 +23,7 @@ func (s restoreStory) takeRecoveryKey() string {
 // says runs a command that has to work and to say these words on standard error.
 func (o *daemon) says(words string, args ...string) {
 	o.mesh.t.Helper()
-	if r := o.run(args...); r.code != 0 || !strings.Contains(r.err, words) {
+	if r := o.run(args...); r.Code != 0 || !strings.Contains(r.Stderr, words) {
 		o.mesh.t.Fatalf("%s: warren %s: %v\nwant %q", o.name, strings.Join(args, " "), r, words)
 	}
 }
@@ -65,8 +65,8 @@ func TestAThiefsWorkIsNotTakenOverWithANamesakes(t *testing.T) {
 	s.hq.succeeds("secrets", "add", "router", "--secret-file", s.file("password", "hunter2"))
 
 	afterTheft := s.hq.run(append(appoint, "--revoke", "owner")...)
-	advice := regexp.MustCompile(`technicians remove \w+ --take-over`).FindString(afterTheft.err)
-	if advice == "" || !strings.Contains(afterTheft.err, "Nobody can open these secrets any more: router") {
+	advice := regexp.MustCompile(`technicians remove \w+ --take-over`).FindString(afterTheft.Stderr)
+	if advice == "" || !strings.Contains(afterTheft.Stderr, "Nobody can open these secrets any more: router") {
 		t.Fatalf("the work and the secrets of the stolen key are not named: %v", afterTheft)
 	}
 	signWork("honest")
@@ -87,7 +87,7 @@ func TestAThiefsWorkIsNotTakenOverWithANamesakes(t *testing.T) {
 	checkTakesOver := func(name string, args ...string) {
 		t.Helper()
 		r := s.hq.run(args...)
-		taken := regexp.MustCompile(`Took over .*`).FindAllString(r.err, -1)
+		taken := regexp.MustCompile(`Took over .*`).FindAllString(r.Stderr, -1)
 		if !slices.Equal(taken, []string{"Took over job " + name + ".", "Took over source " + name + "."}) {
 			t.Fatalf("want the job and the source %s, and nothing else: %v", name, r)
 		}

@@ -54,7 +54,7 @@ func TestThePolicySaysWhoReadsAndWritesTheRegister(t *testing.T) {
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()
-	until(t, patience, "the first customer is added", func() bool { return hq.run("customers", "add", "acme", "--yes").code == 0 })
+	until(t, patience, "the first customer is added", func() bool { return hq.run("customers", "add", "acme", "--yes").Code == 0 })
 	hq.must("customers", "add", "bolt", "--yes")
 	bob := m.join(hq, "bob", "--role", "technician")
 	m.join(hq, "bolt-pc", "--customer", "bolt")

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"warren/internal/waittest"
+	"warren/test/harness"
 )
 
 func (o *daemon) rows(table string) int { return len(read[[]struct{}](o, "register", "list", table)) }
@@ -39,30 +40,30 @@ func TestTheRegisterOutlivesTheControllers(t *testing.T) {
 	}
 	name := anna.leader()
 	leader := controllers[slices.IndexFunc(controllers, func(o *daemon) bool { return o.name == name })]
-	ended := make(chan result, 1)
+	ended := make(chan harness.Result, 1)
 	go func() { ended <- anna.run("register", "import", "people", file, "--yes") }()
-	until(t, patience, "the import has begun", func() bool { return hq.run("register", "list", "people", "--limit", "1").out != "" })
+	until(t, patience, "the import has begun", func() bool { return hq.run("register", "list", "people", "--limit", "1").Stdout != "" })
 	leader.crash()
-	if r := <-ended; r.code != 0 {
-		until(t, patience, "the import is repeated", func() bool { return anna.run("register", "import", "people", file, "--yes").code == 0 })
+	if r := <-ended; r.Code != 0 {
+		until(t, patience, "the import is repeated", func() bool { return anna.run("register", "import", "people", file, "--yes").Code == 0 })
 	}
 	if got := anna.rows("people"); got != count {
 		t.Fatalf("%d people after an import of %d", got, count)
 	}
 	leader.up()
 	until(t, patience, "every controller has the rows", func() bool {
-		return hq.run("register", "show", "people", fmt.Sprint("Person ", count-1)).code == 0
+		return hq.run("register", "show", "people", fmt.Sprint("Person ", count-1)).Code == 0
 	})
 
 	for _, o := range append(controllers, anna) {
 		o.crash()
 	}
 	anna.up()
-	if r := anna.run("register", "show", "people", "p7@firm.example"); !strings.Contains(r.out, "Person 7") || !strings.Contains(r.err, " old): no controller answers") {
+	if r := anna.run("register", "show", "people", "p7@firm.example"); !strings.Contains(r.Stdout, "Person 7") || !strings.Contains(r.Stderr, " old): no controller answers") {
 		t.Errorf("with every controller down: %v", r)
 	}
 	hq.up()
-	if r := hq.run("register", "list", "people", "--limit", "1"); !strings.Contains(r.err, fmt.Sprint("of ", count)) || !strings.Contains(r.err, "no leader") {
+	if r := hq.run("register", "list", "people", "--limit", "1"); !strings.Contains(r.Stderr, fmt.Sprint("of ", count)) || !strings.Contains(r.Stderr, "no leader") {
 		t.Errorf("on a controller without a quorum: %v", r)
 	}
 	if _, err := os.Stat(filepath.Join(till.dir, "register")); err == nil {
@@ -79,6 +80,6 @@ func (u *upgrade) writesRow() {
 	early := slices.ContainsFunc(u.controllers, func(o *daemon) bool { return !u.runs(o) })
 	until(u.t, patience, "anna writes a row, or is told which controller to upgrade", func() bool {
 		r := u.anna.run("register", "set", "vendors", "name=Vendor "+rand.Text())
-		return r.code == 0 && !early || r.code == 6 && early && strings.Contains(r.err, "try: upgrade hq")
+		return r.Code == 0 && !early || r.Code == 6 && early && strings.Contains(r.Stderr, "try: upgrade hq")
 	})
 }

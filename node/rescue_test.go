@@ -38,20 +38,20 @@ func TestRecoveryOfTheLastController(t *testing.T) {
 
 	// Without an admin's key it wants the recovery key.
 	rest[0].refused(3, "no admin's key is here", "controllers", "recover", "--yes")
-	if r := rest[0].run("controllers", "recover", "--dry-run", "--recovery-key", filepath.Join(hq.dir, "recovery.txt")); r.code != 0 {
+	if r := rest[0].run("controllers", "recover", "--dry-run", "--recovery-key", filepath.Join(hq.dir, "recovery.txt")); r.Code != 0 {
 		t.Errorf("with the recovery key: %v", r)
 	}
 	r := hq.run("controllers", "recover", "--yes")
-	if r.code != 0 || !strings.Contains(r.err, "hq is recovered as the only controller") {
+	if r.Code != 0 || !strings.Contains(r.Stderr, "hq is recovered as the only controller") {
 		t.Fatalf("recover: %v", r)
 	}
 	hq.up()
-	until(t, patience, "hq takes changes", func() bool { return hq.run("invite").code == 0 })
+	until(t, patience, "hq takes changes", func() bool { return hq.run("invite").Code == 0 })
 	if c := hq.controllers(); len(c) != 1 || !c["hq"].Voter {
 		t.Errorf("the controllers are %+v", c)
 	}
 	web := m.join(hq, "web")
-	until(t, patience, "kiosk follows", func() bool { return kiosk.run("device", "web").code == 0 })
+	until(t, patience, "kiosk follows", func() bool { return kiosk.run("device", "web").Code == 0 })
 
 	// The others come back, a majority of what was: they hear that they order
 	// no more, and lead nobody.
@@ -104,19 +104,19 @@ func TestRestoreFromBackup(t *testing.T) {
 		if err := os.WriteFile(other, bent, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if r := hq.run("restore", "--passphrase-file", pass, other, "--yes"); r.code != 2 && r.code != 3 {
+		if r := hq.run("restore", "--passphrase-file", pass, other, "--yes"); r.Code != 2 && r.Code != 3 {
 			t.Errorf("byte %d of %d changed: %v", at, len(data), r)
 		}
 	}
 	r := hq.run("restore", "--passphrase-file", pass, file, "--yes")
-	if r.code != 0 || !strings.Contains(r.err, "hq-2 will no longer be a controller") {
+	if r.Code != 0 || !strings.Contains(r.Stderr, "hq-2 will no longer be a controller") {
 		t.Fatalf("restore: %v", r)
 	}
 	hq.up()
-	until(t, patience, "hq takes changes", func() bool { return hq.run("invite").code == 0 })
+	until(t, patience, "hq takes changes", func() bool { return hq.run("invite").Code == 0 })
 	late := m.join(hq, "late")
-	until(t, patience, "kiosk follows", func() bool { return kiosk.run("device", "late").code == 0 })
-	until(t, patience, "hq works on kiosk", func() bool { return hq.run("shell", "kiosk", "--", "true").code == 0 })
+	until(t, patience, "kiosk follows", func() bool { return kiosk.run("device", "late").Code == 0 })
+	until(t, patience, "hq works on kiosk", func() bool { return hq.run("shell", "kiosk", "--", "true").Code == 0 })
 	if c := late.controllers(); len(c) != 1 {
 		t.Errorf("the controllers are %+v", c)
 	}

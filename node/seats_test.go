@@ -44,7 +44,7 @@ func TestControllersAreRemovedAndReplaced(t *testing.T) {
 	s := anna.talk(lead)
 	s.says("one")
 	r := anna.run("controllers", "remove", lead, "--yes")
-	if r.code != 0 || !strings.Contains(r.err, "There are two voters: while either is down") {
+	if r.Code != 0 || !strings.Contains(r.Stderr, "There are two voters: while either is down") {
 		t.Fatalf("removing %s, who leads: %v", lead, r)
 	}
 	old := m.at(lead)
@@ -52,7 +52,7 @@ func TestControllersAreRemovedAndReplaced(t *testing.T) {
 	s.says("two")
 	s.end()
 	m.join(anna, "late")
-	until(t, patience, lead+" follows", func() bool { return old.run("device", "late").code == 0 })
+	until(t, patience, lead+" follows", func() bool { return old.run("device", "late").Code == 0 })
 
 	// What came back after its removal is told so, and serves nobody.
 	m.at("hq-3").up()

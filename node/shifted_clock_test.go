@@ -13,6 +13,8 @@ import (
 	"runtime"
 	"syscall"
 	"time"
+
+	"warren/test/harness"
 )
 
 const oneDay = 24 * time.Hour
@@ -21,7 +23,7 @@ const oneDay = 24 * time.Hour
 // machine's. It changes the constant by which time.Now converts Unix time. Programs that the node
 // starts keep the real time; make lab-vm has real wrong clocks.
 func (m *mesh) shiftedProgram(exe string, offset time.Duration) string {
-	if runtime.GOARCH != "amd64" || race {
+	if runtime.GOARCH != "amd64" || harness.Race {
 		m.t.Skip("the clock of a program can be shifted only on amd64, and without the race detector")
 	}
 	program, err := os.ReadFile(exe)

@@ -3,6 +3,7 @@
 package node_test
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -27,14 +28,14 @@ func (m *mesh) joinSleeper(by *daemon, name, chassis string) sleeper {
 	logind := powertest.NewLogind(m.t, bus, chassis, 252)
 	m.at(name).env = []string{"DBUS_SYSTEM_BUS_ADDRESS=" + bus}
 	s := sleeper{m.join(by, name), logind}
-	m.t.Cleanup(func() { _ = s.proc.cmd.Process.Signal(syscall.SIGCONT) })
+	m.t.Cleanup(func() { _ = s.proc.Signal(syscall.SIGCONT) })
 	logind.Await(delayLock)
 	return s
 }
 
 func (o *daemon) signal(signal syscall.Signal) {
 	o.mesh.t.Helper()
-	if err := o.proc.cmd.Process.Signal(signal); err != nil {
+	if err := o.proc.Signal(signal); err != nil {
 		o.mesh.t.Fatal(err)
 	}
 }
@@ -119,7 +120,7 @@ func TestSessionsAndJobsKeepAMachineAwake(t *testing.T) {
 
 	s := hq.open("desk")
 	desk.logind.Await("block sleep", delayLock)
-	if err := s.cmd.Process.Kill(); err != nil {
+	if err := s.Signal(os.Kill); err != nil {
 		t.Fatal(err)
 	}
 	desk.logind.Await(delayLock)

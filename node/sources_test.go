@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"warren/test/harness"
 )
 
 // service is a web server that counts the requests for each path.
@@ -72,7 +74,7 @@ type polledSource struct{ Name, State, Reason, Poller string }
 func (o *daemon) shows(name, state, reason string) (s polledSource) {
 	o.mesh.t.Helper()
 	until(o.mesh.t, patience, fmt.Sprintf("%s shows %s as %s %s", o.name, name, state, reason), func() bool {
-		err := json.Unmarshal([]byte(o.run("--json", "sources", "show", name).out), &s)
+		err := json.Unmarshal([]byte(o.run("--json", "sources", "show", name).Stdout), &s)
 		return err == nil && s.State == state && strings.Contains(s.Reason, reason)
 	})
 	return s
@@ -89,18 +91,18 @@ func (u *upgrade) addsSource() {
 	if u.polled == nil {
 		u.polled = newService(u.t)
 	}
-	adds := func(name string, flags ...string) result {
+	adds := func(name string, flags ...string) harness.Result {
 		return u.anna.run(append([]string{"sources", "add", "http", name, u.polled.URL + "/" + name, "--every", "1s", "--poller", web.name}, flags...)...)
 	}
 	switch {
 	case slices.ContainsFunc(u.controllers, func(o *daemon) bool { return !u.runs(o) }):
 		until(u.t, patience, "anna is told which controller to upgrade", func() bool {
 			r := adds("early")
-			return r.code == 6 && strings.Contains(r.err, "try: upgrade hq")
+			return r.Code == 6 && strings.Contains(r.Stderr, "try: upgrade hq")
 		})
 	case !u.runs(web):
-		until(u.t, patience, "the controllers take sources", func() bool { return adds("shared", "--poller", kiosk.name).code == 0 })
-		if r := adds("waiting"); r.code != 0 {
+		until(u.t, patience, "the controllers take sources", func() bool { return adds("shared", "--poller", kiosk.name).Code == 0 })
+		if r := adds("waiting"); r.Code != 0 {
 			u.t.Fatal(r)
 		}
 		if by := u.anna.shows("shared", "online", "").Poller; by != kiosk.name {

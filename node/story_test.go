@@ -4,10 +4,7 @@ package node_test
 
 import (
 	"bytes"
-	"context"
-	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,6 +12,7 @@ import (
 	"time"
 
 	"warren/internal/waittest"
+	"warren/test/harness"
 )
 
 // A story is told with real processes on loopback, through the same verbs that
@@ -100,10 +98,10 @@ func TestEverythingGoesOnWithoutControllers(t *testing.T) {
 		o.up()
 	}
 
-	until(t, 20*time.Second, "anna reaches kiosk", func() bool { return anna.run("ping", "kiosk").code == 0 })
+	until(t, 20*time.Second, "anna reaches kiosk", func() bool { return anna.run("ping", "kiosk").Code == 0 })
 	anna.must("shell", "kiosk", "--", "true")
 	anna.must("shell", "web", "--", "true")
-	until(t, 20*time.Second, "ben reaches kiosk", func() bool { return ben.run("ping", "kiosk").code == 0 })
+	until(t, 20*time.Second, "ben reaches kiosk", func() bool { return ben.run("ping", "kiosk").Code == 0 })
 	if s := read[struct{ Ready bool }](kiosk, "status"); !s.Ready {
 		t.Error("kiosk is not ready without a controller")
 	}
@@ -125,37 +123,26 @@ func TestEverythingGoesOnWithoutControllers(t *testing.T) {
 	hq.up()
 	hq.leads()
 	until(t, patience, "anna is in touch", func() bool {
-		return anna.run("invite").code == 0
+		return anna.run("invite").Code == 0
 	})
 }
 
 // session is a shell that sleeps, seen from the technician's side.
 type session struct {
-	t    *testing.T
-	cmd  *exec.Cmd
-	out  *process
-	done chan struct{}
-	err  error
-	pid  string
+	*harness.Process
+	t   *testing.T
+	pid string
 }
 
 // open starts a shell on device that would run for long.
 func (o *daemon) open(device string) *session {
 	o.mesh.t.Helper()
-	s := &session{t: o.mesh.t, done: make(chan struct{}), out: &process{}}
-	ctx, cancel := context.WithCancel(context.Background())
-	o.mesh.t.Cleanup(cancel)
-	s.cmd = o.command(ctx, "shell", device, "--", "sh", "-c", "echo pid $$; exec sleep 1000")
-	s.cmd.Stdout, s.cmd.Stderr = s.out, s.out
-	if err := s.cmd.Start(); err != nil {
-		o.mesh.t.Fatal(err)
-	}
-	go func() { // ends with the process
-		s.err = s.cmd.Wait()
-		close(s.done)
-	}()
+	p, err := harness.Start(o.command(o.mesh.t.Context(), "shell", device, "--", "sh", "-c", "echo pid $$; exec sleep 1000"))
+	o.mesh.check(err)
+
+	s := &session{Process: p, t: o.mesh.t}
 	until(o.mesh.t, patience, "the shell on "+device+" runs", func() bool {
-		_, after, found := strings.Cut(s.out.text(), "pid ")
+		_, after, found := strings.Cut(s.Output(), "pid ")
 		s.pid, _, _ = strings.Cut(after, "\n")
 		return found && strings.Contains(after, "\n")
 	})
@@ -166,12 +153,10 @@ func (o *daemon) open(device string) *session {
 func (s *session) endsWithin(limit time.Duration, why string) {
 	s.t.Helper()
 	began := time.Now()
-	waittest.Next(s.t, "the end of the session: "+why, s.done)
-	inTime(s.t, limit, began, why+": the session ended")
-	var exit *exec.ExitError
-	if !errors.As(s.err, &exit) || exit.ExitCode() != 255 {
-		s.t.Errorf("%s: the shell ended with %v, want exit code 255:\n%s", why, s.err, s.out.text())
+	if err := s.WaitForExit(waittest.Context(s.t), 255); err != nil {
+		s.t.Fatalf("%s: %v", why, err)
 	}
+	inTime(s.t, limit, began, why+": the session ended")
 	until(s.t, limit, why+": the command on the device is gone", func() bool {
 		_, err := os.Stat(filepath.Join("/proc", s.pid))
 		return os.IsNotExist(err)
@@ -202,11 +187,11 @@ func TestWhatLosesItsRightsLosesItsSessions(t *testing.T) {
 	s.endsWithin(5*time.Second, "device revoked")
 	until(t, 5*time.Second, "anna knows that kiosk is revoked", func() bool {
 		r := anna.run("ping", "kiosk")
-		return r.code == 3 && strings.Contains(r.err, `"kiosk" was revoked`)
+		return r.Code == 3 && strings.Contains(r.Stderr, `"kiosk" was revoked`)
 	})
 	anna.refused(3, "was revoked", "shell", "kiosk", "--", "true")
 	hq.refused(3, "was revoked", "ping", "kiosk")
-	if stays.ended() {
+	if stays.Exited() {
 		t.Error("the session on web ended with the one on kiosk")
 	}
 
@@ -214,14 +199,14 @@ func TestWhatLosesItsRightsLosesItsSessions(t *testing.T) {
 	anna.must("device", "set", "web", "--tag", "+open", "--yes")
 	hq.apply(tagPolicy)
 	anna.must("device", "set", "web", "--name", "www", "--yes")
-	until(t, patience, "anna works on www", func() bool { return anna.run("shell", "www", "--", "true").code == 0 })
-	if stays.ended() {
+	until(t, patience, "anna works on www", func() bool { return anna.run("shell", "www", "--", "true").Code == 0 })
+	if stays.Exited() {
 		t.Error("the session on web ended with its name")
 	}
 	anna.must("device", "set", "www", "--name", "web", "--tag", "-open", "--yes")
 	stays.endsWithin(5*time.Second, "tag taken away")
 	hq.apply(openPolicy)
-	until(t, patience, "the wide policy is there", func() bool { return anna.run("shell", "web", "--", "true").code == 0 })
+	until(t, patience, "the wide policy is there", func() bool { return anna.run("shell", "web", "--", "true").Code == 0 })
 	stays = anna.open("web")
 
 	// A narrower policy.
@@ -230,7 +215,7 @@ func TestWhatLosesItsRightsLosesItsSessions(t *testing.T) {
 	anna.refused(3, "policy does not grant", "shell", "web", "--", "true")
 	hq.apply(openPolicy)
 	until(t, 5*time.Second, "the wide policy is back", func() bool {
-		return anna.run("shell", "web", "--", "true").code == 0
+		return anna.run("shell", "web", "--", "true").Code == 0
 	})
 
 	// A revoked technician.
@@ -239,18 +224,9 @@ func TestWhatLosesItsRightsLosesItsSessions(t *testing.T) {
 	s.endsWithin(5*time.Second, "technician removed")
 	until(t, 5*time.Second, "anna knows", func() bool {
 		r := anna.run("shell", "web", "--", "true")
-		return r.code == 3 && bytes.Contains([]byte(r.err), []byte(`technician "anna" was revoked`))
+		return r.Code == 3 && bytes.Contains([]byte(r.Stderr), []byte(`technician "anna" was revoked`))
 	})
 	laptop.refused(3, "no technician works from this machine", "shell", "web", "--", "true")
-}
-
-func (s *session) ended() bool {
-	select {
-	case <-s.done:
-		return true
-	default:
-		return false
-	}
 }
 
 func TestViewFollows(t *testing.T) {
@@ -275,7 +251,7 @@ func TestViewFollows(t *testing.T) {
 	m.join(hq, "late")
 	kiosk.up()
 	until(t, 10*time.Second, "kiosk has caught up", func() bool {
-		return kiosk.policyRevision() == 2 && kiosk.run("device", "late").code == 0
+		return kiosk.policyRevision() == 2 && kiosk.run("device", "late").Code == 0
 	})
 	var revisions [2]uint64
 	until(t, 5*time.Second, "both name one revision", func() bool {

@@ -49,7 +49,7 @@ func TestTwoControllersTakeTicketsApartAndMerge(t *testing.T) {
 	second := m.grow(hq, "hq-2")[0]
 	anna, kiosk := m.join(hq, "anna", "--role", "technician", "--admin"), m.join(hq, "kiosk")
 	until(t, patience, "the webhook is added", func() bool {
-		return hq.run("alerts", "notify", "add", "webhook", "system", "--tickets", "--secret-file", m.file("url", system.URL+"/hook")).code == 0
+		return hq.run("alerts", "notify", "add", "webhook", "system", "--tickets", "--secret-file", m.file("url", system.URL+"/hook")).Code == 0
 	})
 	agree(t, hq, second, anna, kiosk)
 	shared := read[ticket](kiosk, "tickets", "ask", "The printer jams").ID

@@ -81,7 +81,7 @@ func (u *upgrade) fill(webhook string) {
 	if err := os.WriteFile(script, []byte("#!/bin/sh\necho hello from $WARREN_DEVICE\n"), 0o600); err != nil {
 		u.t.Fatal(err)
 	}
-	until(u.t, patience, "the controllers take scripts", func() bool { return u.anna.run("script", "add", script).code == 0 })
+	until(u.t, patience, "the controllers take scripts", func() bool { return u.anna.run("script", "add", script).Code == 0 })
 	u.anna.signs("receivers:\n  - name: desk\n    webhook: "+webhook+"\nroutes:\n  - to: [desk]\n", "alerts", "notify")
 	// The rule looks back, because web is really offline while it is upgraded itself.
 	u.anna.signs(`{groups: [{name: shop, rules: [{alert: WebRuns, expr: 'max_over_time(warren_up{device="web"}[1h]) == 1'}]}]}`, "alerts", "rules")
@@ -109,9 +109,9 @@ func (u *upgrade) lists() map[string]any {
 		until(u.t, patience, "anna reads "+list, func() bool {
 			var answer any
 			r := u.anna.run(append([]string{"--json"}, strings.Fields(list)...)...)
-			err := json.Unmarshal([]byte(r.out), &answer)
+			err := json.Unmarshal([]byte(r.Stdout), &answer)
 			all[list] = answer
-			return r.code == 0 && err == nil
+			return r.Code == 0 && err == nil
 		})
 	}
 	return all
@@ -157,7 +157,7 @@ func (u *upgrade) worksOnEveryDevice() {
 			u.t.Errorf("the copy from %s: %q, %v", d.name, got, err)
 		}
 		until(u.t, patience, "the script runs on "+d.name, func() bool {
-			return u.anna.run("run", d.name, "--library", "greet", "--yes").out == "hello from "+d.name+"\n"
+			return u.anna.run("run", d.name, "--library", "greet", "--yes").Stdout == "hello from "+d.name+"\n"
 		})
 		if u.runs(u.anna) && !u.runs(d) { // it would run the job without a way back
 			u.anna.refused(3, "cannot read the work", "run", d.name, "--undo", u.file("undo.sh", "true"), "--", "true")

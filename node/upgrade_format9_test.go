@@ -16,6 +16,7 @@ import (
 	"warren/internal/mqtttest"
 	"warren/internal/simulated"
 	"warren/internal/waittest"
+	"warren/test/harness"
 )
 
 // format9 is the release with sources, sensors, customers and the register.
@@ -312,12 +313,12 @@ func (u *format9Upgrade) rewordsPolicy() map[string]any {
 // succeeds repeats a verb until it works. After a restart, controllers need a moment to elect a leader.
 func (o *daemon) succeeds(args ...string) {
 	o.mesh.t.Helper()
-	o.untilNoComplaint(args, func(result) string { return "" })
+	o.untilNoComplaint(args, func(harness.Result) string { return "" })
 }
 
 // untilNoComplaint repeats a verb until it works and complaint returns "" for its result. If
 // that never happens, the test's log has the last reason.
-func (o *daemon) untilNoComplaint(args []string, complaint func(result) string) {
+func (o *daemon) untilNoComplaint(args []string, complaint func(harness.Result) string) {
 	t := o.mesh.t
 	t.Helper()
 	var reason string
@@ -328,7 +329,7 @@ func (o *daemon) untilNoComplaint(args []string, complaint func(result) string) 
 	}()
 	until(t, patience, fmt.Sprintf("%s: warren %s", o.name, strings.Join(args, " ")), func() bool {
 		r := o.run(args...)
-		if r.code != 0 {
+		if r.Code != 0 {
 			reason = r.String()
 		} else {
 			reason = complaint(r)
@@ -340,9 +341,9 @@ func (o *daemon) untilNoComplaint(args []string, complaint func(result) string) 
 // untilAnswer is untilNoComplaint for the JSON that a verb prints, with its changing values masked.
 func (o *daemon) untilAnswer(verb string, complaint func(answer any, compact string) string) {
 	o.mesh.t.Helper()
-	o.untilNoComplaint(append([]string{"--json"}, strings.Fields(verb)...), func(r result) string {
+	o.untilNoComplaint(append([]string{"--json"}, strings.Fields(verb)...), func(r harness.Result) string {
 		var answer any
-		if err := json.Unmarshal([]byte(r.out), &answer); err != nil {
+		if err := json.Unmarshal([]byte(r.Stdout), &answer); err != nil {
 			return err.Error()
 		}
 		answer = masked(answer)

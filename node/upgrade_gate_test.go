@@ -40,7 +40,7 @@ func TestOlderMemberHoldsBackNewWords(t *testing.T) {
 	heldBack := func(words string) {
 		t.Helper()
 		until(t, patience, "anna is told that "+words, func() bool {
-			return strings.Contains(u.anna.run("customers", "add", "acme", "--dry-run").err, "but "+words+";")
+			return strings.Contains(u.anna.run("customers", "add", "acme", "--dry-run").Stderr, "but "+words+";")
 		})
 		u.anna.refused(6, words, "customers", "add", "acme", "--yes")
 		u.anna.refused(6, words, "policy", "apply", file, "--yes")
@@ -56,11 +56,11 @@ func TestOlderMemberHoldsBackNewWords(t *testing.T) {
 
 	// Its word outlasts the laptop's going off again, and a restart of the controller.
 	u.to(laptop)
-	until(t, patience, "the laptop has said its version", func() bool { return u.anna.run("customers", "add", "acme", "--dry-run").code == 0 })
+	until(t, patience, "the laptop has said its version", func() bool { return u.anna.run("customers", "add", "acme", "--dry-run").Code == 0 })
 	laptop.stop()
 	u.hq.stop()
 	u.hq.up()
-	until(t, patience, "the customer is added", func() bool { return u.hq.run("customers", "add", "acme", "--yes").code == 0 })
+	until(t, patience, "the customer is added", func() bool { return u.hq.run("customers", "add", "acme", "--yes").Code == 0 })
 	laptop.up()
 	u.shell("laptop")
 

@@ -25,15 +25,15 @@ func (u *upgrade) publishesPackages() {
 	until(u.t, patience, "anna publishes, or is told which controller to upgrade", func() bool {
 		r := u.anna.run("update", "--publish", "--", deb)
 		if early {
-			return r.code == 6 && strings.Contains(r.err, "try: upgrade hq")
+			return r.Code == 6 && strings.Contains(r.Stderr, "try: upgrade hq")
 		}
-		return r.code == 0
+		return r.Code == 0
 	})
 	want := "sha256sum"
 	if early {
 		want = "update --publish"
 	}
-	if r := u.anna.run("invite"); r.code != 0 || !strings.Contains(r.err, want) {
+	if r := u.anna.run("invite"); r.Code != 0 || !strings.Contains(r.Stderr, want) {
 		u.t.Errorf("the invite lacks %q: %v", want, r)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"warren/internal/releasetest"
 	"warren/internal/restictest"
 	"warren/internal/waittest"
+	"warren/test/harness"
 )
 
 // oldest is the commit whose members, state folders, backups and links every
@@ -90,13 +91,13 @@ func (u *upgrade) opensShells() {
 // may take a moment to be reached.
 func (u *upgrade) shell(device string) {
 	u.t.Helper()
-	var r result
+	var r harness.Result
 	until(u.t, patience, "anna works on "+device, func() bool {
 		r = u.anna.run("shell", device, "--", "echo", "hello from", device)
-		return r.code == 0
+		return r.Code == 0
 	})
-	if r.out != "hello from "+device+"\n" {
-		u.t.Errorf("the shell on %s printed %q", device, r.out)
+	if r.Stdout != "hello from "+device+"\n" {
+		u.t.Errorf("the shell on %s printed %q", device, r.Stdout)
 	}
 }
 
@@ -167,7 +168,7 @@ func (u *upgrade) changesPolicy() {
 	u.anna.apply(narrowPolicy)
 	until(u.t, patience, u.devices[0].name+" goes by the narrow policy", func() bool {
 		r := u.anna.run("shell", u.devices[0].name, "--", "true")
-		return r.code == 3 && strings.Contains(r.err, "policy does not grant")
+		return r.Code == 3 && strings.Contains(r.Stderr, "policy does not grant")
 	})
 	u.anna.apply(openPolicy)
 	for _, o := range u.members {
@@ -191,7 +192,7 @@ func (u *upgrade) changesRecords() {
 	u.changes++
 	tag := fmt.Sprintf("step-%d", u.changes)
 	until(u.t, patience, "the controllers take changes of records", func() bool {
-		return u.anna.run("device", "set", web.name, "--tag", "+"+tag, "--yes").code == 0
+		return u.anna.run("device", "set", web.name, "--tag", "+"+tag, "--yes").Code == 0
 	})
 	for _, o := range u.members {
 		bears := func() bool { return slices.Contains(read[struct{ Tags []string }](o, "device", web.name).Tags, tag) }
@@ -218,11 +219,11 @@ func (u *upgrade) signsDocument() {
 	if slices.ContainsFunc(u.controllers, func(o *daemon) bool { return !u.runs(o) }) {
 		until(u.t, patience, "anna is told which controller to upgrade", func() bool {
 			r := u.anna.run(window...)
-			return r.code == 6 && strings.Contains(r.err, "try: upgrade hq")
+			return r.Code == 6 && strings.Contains(r.Stderr, "try: upgrade hq")
 		})
 		return
 	}
-	until(u.t, patience, "the controllers take documents", func() bool { return u.anna.run(window...).code == 0 })
+	until(u.t, patience, "the controllers take documents", func() bool { return u.anna.run(window...).Code == 0 })
 	if list := u.anna.must("alerts", "silences"); !strings.Contains(list, "upgrade") {
 		u.t.Errorf("the window is not listed: %s", list)
 	}
@@ -348,10 +349,10 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	again := m.at("again")
 	again.exe = u.now
-	if r := again.run("restore", "--passphrase-file", pass, backup, "--yes"); r.code != 0 || !strings.Contains(r.err, "hq-2 will no longer be a controller") {
+	if r := again.run("restore", "--passphrase-file", pass, backup, "--yes"); r.Code != 0 || !strings.Contains(r.Stderr, "hq-2 will no longer be a controller") {
 		t.Fatalf("restore: %v", r)
 	}
 	again.up()
-	until(t, patience, "what was restored takes changes", func() bool { return again.run("invite").code == 0 })
+	until(t, patience, "what was restored takes changes", func() bool { return again.run("invite").Code == 0 })
 	again.must("device", "kiosk")
 }

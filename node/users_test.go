@@ -34,7 +34,7 @@ func TestTheFirstClickNamesTheUsers(t *testing.T) {
 	if !strings.Contains(told, "choose-user") || !strings.Contains(told, "you can choose "+others[0]+`"`) {
 		t.Errorf("the page is told %s", told)
 	}
-	if log := kiosk.proc.text(); strings.Contains(log, "offer refused") {
+	if log := kiosk.proc.Output(); strings.Contains(log, "offer refused") {
 		t.Errorf("the device was asked for a user that it refuses:\n%s", log)
 	}
 }

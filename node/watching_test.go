@@ -14,13 +14,13 @@ import (
 
 func (s *talk) shows(text string) {
 	s.t.Helper()
-	until(s.t, patience, "the verb prints "+text, func() bool { return strings.Contains(s.out.text(), text) })
+	until(s.t, patience, "the verb prints "+text, func() bool { return strings.Contains(s.Output(), text) })
 }
 
 func (s *talk) types(line string) {
 	s.t.Helper()
 	if _, err := io.WriteString(s.in, line+"\n"); err != nil {
-		s.t.Fatalf("the terminal ended: %v\n%s", err, s.out.text())
+		s.t.Fatalf("the terminal ended: %v\n%s", err, s.Output())
 	}
 	s.shows(line)
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"warren/test/harness"
 )
 
 const fiveYears = 5 * 365
@@ -15,11 +17,11 @@ const fiveYears = 5 * 365
 func (o *daemon) blamesClock(args ...string) {
 	t := o.mesh.t
 	t.Helper()
-	var last result
+	var last harness.Result
 	defer func() { t.Log(args, last) }()
 	until(t, patience, "the refusal names the clock", func() bool {
 		last = o.run(args...)
-		return last.code != 0 && strings.Contains(last.out+last.err, "clock")
+		return last.Code != 0 && strings.Contains(last.Stdout+last.Stderr, "clock")
 	})
 }
 

@@ -7,12 +7,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"warren/internal/netnstest"
 	"warren/internal/proxytest"
 	"warren/internal/waittest"
+	"warren/test/harness"
 )
 
 // An office whose only way out is squid, which allows port 443:
@@ -42,7 +42,7 @@ func TestBehindProxy(t *testing.T) {
 		}
 		cmd := exec.CommandContext(t.Context(), line[0], line[1:]...)
 		cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "HTTPS_PROXY=" + proxy}
-		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+		cmd.SysProcAttr = harness.KilledWithParent()
 		return cmd
 	}
 	until := func(want, machine, proxy string, args ...string) (out []byte) {
@@ -62,15 +62,21 @@ func TestBehindProxy(t *testing.T) {
 		t.Helper()
 		cmd := command(machine, proxy, append([]string{"up", "--tun", "userspace", "--names", "off"}, args...)...)
 		cmd.Stderr = t.Output()
-		if err := cmd.Start(); err != nil {
+		node, err := harness.Start(cmd)
+		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = cmd.Wait() }) // the context has killed it
+		t.Cleanup(func() {
+			node.Kill()
+			if err := node.CheckForCrash(); err != nil {
+				t.Error(err)
+			}
+		})
 	}
 
 	until("home", "hq", "", "init", "--name", "home", "--node", "hq")
 	up("hq", "", "--public", "198.51.100.1:443", "--listen-tls", "443")
-	var invite inviteJSON
+	var invite struct{ Link string }
 	if err := json.Unmarshal(until("https://198.51.100.1:443/", "hq", "", "invite", "--lasting", "--json"), &invite); err != nil {
 		t.Fatal(err)
 	}

@@ -1,11 +1,5 @@
 package main
 
-import (
-	"syscall"
-
-	"golang.org/x/sys/unix"
-)
-
-func endWithTest(*syscall.SysProcAttr) {}
+import "golang.org/x/sys/unix"
 
 const getTermios = unix.TIOCGETA

@@ -42,7 +42,7 @@ func TestAScriptFailsWhenANodeHasReportedARace(t *testing.T) {
 		"no report":     {soundNode, 0},
 	} {
 		script := filepath.Join(t.TempDir(), "script.txtar")
-		if err := os.WriteFile(script, fmt.Appendf(nil, fakeNodeScript, smallVariable, c.steps), 0o600); err != nil {
+		if err := os.WriteFile(script, fmt.Appendf(nil, fakeNodeScript, binaryVariable, c.steps), 0o600); err != nil {
 			t.Fatal(err)
 		}
 

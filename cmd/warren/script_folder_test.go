@@ -10,7 +10,6 @@ import (
 	"os/user"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
@@ -34,13 +33,11 @@ func batter(ts *testscript.TestScript, neg bool, args []string) {
 		ended(ts, false, args[2:])
 		return
 	}
-	n := s.start(ts, nil)
-	n.wait(ts, "become ready", isReady)
+	up(ts, false, nil)
 	if got := s.must(ts, "status", "--json"); !strings.Contains(got, fmt.Sprintf("\"name\": %q", args[3])) {
 		ts.Fatalf("the node is not %q any more:\n%s", args[3], got)
 	}
-	ts.Check(n.cmd.Process.Signal(syscall.SIGTERM))
-	n.end(ts, 0)
+	halt(ts, false, nil)
 }
 
 // replace makes folder to a copy of from, modes and owners included.

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strconv"
@@ -21,6 +20,8 @@ import (
 	"github.com/creack/pty"
 	"github.com/rogpeppe/go-internal/testscript"
 	"golang.org/x/sys/unix"
+
+	"warren/test/harness"
 )
 
 // pipe runs a verb between two files; IN may be "-" for none. It must end
@@ -90,25 +91,16 @@ func onTerminal(ts *testscript.TestScript, args []string, ready func(terminal *o
 	terminal, err := pty.StartWithAttrs(cmd, &pty.Winsize{Rows: 33, Cols: 101}, sessionOf(cmd.SysProcAttr))
 	ts.Check(err)
 	defer terminal.Close()
-	shown := &daemon{done: make(chan struct{})}
-	go func() { // ends when the process has gone: reads fail then
-		defer close(shown.done)
-		_, _ = io.Copy(shown, terminal)
-	}()
-	shown.wait(ts, "taken the terminal over", func(text string) bool { return ready(terminal, text) })
+
+	shown := harness.WatchTerminal(cmd, terminal)
+	ts.Check(shown.WaitForOutput(ctx, "its prompt", func(text string) bool { return ready(terminal, text) }))
 	_, err = io.WriteString(terminal, typed)
 	ts.Check(err)
-	err = cmd.Wait()
-	<-shown.done
-	s.last = shown.text()
+
+	code, err := shown.ExitCode(ctx)
+	ts.Check(err)
+	s.last = shown.Output()
 	fmt.Fprint(ts.Stdout(), s.last)
-	code := 0
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
-		code = exit.ExitCode()
-	} else {
-		ts.Check(err)
-	}
 	if ctx.Err() != nil || strconv.Itoa(code) != args[1] {
 		ts.Fatalf("exit code %d, want %s (%v)\n%s", code, args[1], ctx.Err(), s.last)
 	}
@@ -159,12 +151,12 @@ func cuts(ts *testscript.TestScript, neg bool, args []string) {
 		name, word, other := strings.Cut(step, ":")
 		switch {
 		case step == "WAIT":
-			time.Sleep(2 * oneSignal)
+			time.Sleep(400 * time.Millisecond) // warren takes two signals within 200 ms for one
 		case step == "PIPE":
 			read = false
 			ts.Check(out.Close())
 		case other:
-			node := s.nodes[ts.MkAbs(filepath.Join(ts.Getenv("WORK"), name))].cmd.Process
+			node := s.nodes[ts.MkAbs(filepath.Join(ts.Getenv("WORK"), name))]
 			ts.Check(node.Signal(unix.SignalNum("SIG" + word)))
 			defer func() { _ = node.Signal(syscall.SIGCONT) }()
 		default:

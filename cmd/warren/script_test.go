@@ -3,12 +3,12 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/user"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -16,11 +16,11 @@ import (
 	"warren/internal/needtest"
 	"warren/internal/porttest"
 	"warren/internal/restictest"
-	"warren/internal/small"
 	"warren/internal/waittest"
+	"warren/test/harness"
 )
 
-// The scripts run this very program, as processes, on loopback:
+// The scripts run the warren binary on loopback:
 //
 //	on NAME                 the verbs that follow speak for state folder $WORK/NAME
 //	ok VERB ...             must end with 0
@@ -61,24 +61,39 @@ import (
 // root, $USERID the number; $CONSOLE is a free port; $MUCH is what a long output has, in
 // bytes.
 func TestMain(m *testing.M) {
-	small.Programs = os.Getenv(leftOutVariable)
-	if len(os.Args) == 2 && os.Args[1] == "perform-action" { // a job starts it by a descriptor, not by its name
-		main()
-	}
-	if !race {
+	if !harness.Race {
 		waittest.Together(8) // a script mostly waits for its nodes
 	}
-	testscript.Main(m, map[string]func(){"warren": main})
+
+	var err error
+	if workspace, err = os.MkdirTemp("", "warren-test"); err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(workspace)
+	if binaries, err = harness.InstallBinaries(context.Background(), workspace); err != nil {
+		panic(err)
+	}
+
+	// Shells and terminal windows find the binary by its name.
+	if err := os.Setenv("PATH", filepath.Dir(binaries.Node)+":"+os.Getenv("PATH")); err != nil {
+		panic(err)
+	}
+	m.Run()
 }
+
+// workspace is the folder of the binaries, which every user can read.
+var workspace string
+
+// binaries are the builds of this tree.
+var binaries harness.Binaries
 
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	testscript.Run(t, testscript.Params{
-		Dir:                 filepath.Join("testdata", "script"),
-		RequireExplicitExec: true,
-		RequireUniqueNames:  true,
-		Setup:               setup,
-		Condition:           condition,
+		Dir:                filepath.Join("testdata", "script"),
+		RequireUniqueNames: true,
+		Setup:              setup,
+		Condition:          condition,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"on": on, "as": as, "input": input, "needs": needs, "build": chooseBuild,
 			"ok": ok, "fails": fails, "exits": exits, "until": until, "retries": retries,
@@ -99,12 +114,13 @@ type storyKey struct{}
 // story is what one script has going on.
 type story struct {
 	t     testing.TB
-	nodes map[string]*daemon // by state folder
-	stdin string             // file for the next verb
-	uid   int                // of the verbs that follow; -1 is this process's own
-	last  string             // what the last verb printed, or said where it printed nothing
+	nodes map[string]*harness.Process // by state folder
+	ports map[string]int              // by state folder; a node keeps its port over restarts
+	stdin string                      // file for the next verb
+	uid   int                         // of the verbs that follow; -1 is this process's own
+	last  string                      // what the last verb printed, or said where it printed nothing
 	// started are all nodes, also those that a restart has replaced in nodes.
-	started []*daemon
+	started []*harness.Process
 	sourced
 }
 
@@ -113,10 +129,10 @@ func setup(env *testscript.Env) error {
 	if !ok {
 		return fmt.Errorf("%T is not a test", env.T())
 	}
-	s := &story{t: t, nodes: map[string]*daemon{}, uid: -1}
+	s := &story{t: t, nodes: map[string]*harness.Process{}, ports: map[string]int{}, uid: -1}
 	env.Values[storyKey{}] = s
 	env.Setenv("WARREN_STATE", filepath.Join(env.WorkDir, "hq"))
-	env.Setenv("GORACE", "atexit_sleep_ms=0 halt_on_error=1")
+	env.Setenv("GORACE", harness.RaceOptions)
 	env.Setenv("APT_CONFIG", os.Getenv("APT_CONFIG")) // see the Makefile
 	if testing.Short() {                              // a node that starts collects garbage all the time, to stay small
 		env.Setenv("GOGC", "400")
@@ -134,13 +150,12 @@ func setup(env *testscript.Env) error {
 		env.Setenv("USERID", u.Uid)
 	}
 	env.Setenv("MUCH", "20000000")
-	env.Setenv("PROGRAM", programDir(env.Getenv("PATH")))
 	env.Setenv("CONSOLE", strconv.Itoa(porttest.Port(t)))
-	if race { // the detector makes every byte dear
+	if harness.Race { // the detector makes every byte dear
 		env.Setenv("MUCH", "3000000")
 	}
-	// Verbs that run as another user must get at the program and the folders.
-	for _, dir := range []string{env.WorkDir, filepath.Dir(env.WorkDir), programDir(env.Getenv("PATH"))} {
+	// Verbs that run as another user must get at the folders.
+	for _, dir := range []string{env.WorkDir, filepath.Dir(env.WorkDir)} {
 		if err := os.Chmod(dir, 0o755); err != nil {
 			return err
 		}
@@ -149,17 +164,11 @@ func setup(env *testscript.Env) error {
 		s.endAll()
 		if t.Failed() {
 			for dir, n := range s.nodes {
-				t.Logf("%s said:\n%s", filepath.Base(dir), n.text())
+				t.Logf("%s said:\n%s", filepath.Base(dir), n.Output())
 			}
 		}
 	})
 	return nil
-}
-
-// programDir is the private folder that testscript put the program's folder in.
-func programDir(path string) string {
-	first, _, _ := strings.Cut(path, string(filepath.ListSeparator))
-	return filepath.Dir(first)
 }
 
 func condition(word string) (bool, error) {

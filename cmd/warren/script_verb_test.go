@@ -3,56 +3,29 @@
 package main
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"warren/test/harness"
 )
 
-// result is how one verb ended.
-type result struct {
-	code        int
-	out, errors string
-}
-
-// command prepares this program with args, as the story's user.
+// command returns a warren command for the current state folder.
 func (s *story) command(ctx context.Context, ts *testscript.TestScript, args []string) *exec.Cmd {
-	path, err := exec.LookPath(cmp.Or(ts.Getenv(smallVariable), filepath.Join(ts.Getenv("PROGRAM"), "bin", "warren")))
-	ts.Check(err)
-	cmd := exec.CommandContext(ctx, path, args...)
-	cmd.Dir = ts.Getenv("WORK")
-	for _, name := range []string{"PATH", "HOME", "LANG", "TMPDIR", "TERM", "WARREN_STATE", "WARREN_RESTIC", "XDG_STATE_HOME", "SUDO_UID", "DISPLAY", "GORACE", "GOGC", "APT_CONFIG", "GOCOVERDIR", "JOURNAL_STREAM", "VISUAL", "TOKEN", "PASSWORD", leftOutVariable} {
-		if v := ts.Getenv(name); v != "" {
-			cmd.Env = append(cmd.Env, name+"="+v)
-		}
-	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{}
-	endWithTest(cmd.SysProcAttr)
-	if s.uid >= 0 {
-		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(s.uid), Gid: uint32(s.uid)}
-	}
-	return cmd
+	return s.machine(ts, ts.Getenv("WARREN_STATE")).Command(ctx, args...)
 }
 
-// run runs one verb to its end.
-func (s *story) run(ts *testscript.TestScript, args []string) result {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	cmd := s.command(ctx, ts, args)
-	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
+// run runs one command to its end.
+func (s *story) run(ts *testscript.TestScript, args []string) harness.Result {
+	cmd := s.command(stepContext(ts), ts, args)
 	if s.stdin != "" {
 		f, err := os.Open(s.stdin)
 		ts.Check(err)
@@ -60,31 +33,23 @@ func (s *story) run(ts *testscript.TestScript, args []string) result {
 		cmd.Stdin = f
 		s.stdin = ""
 	}
-	err := cmd.Run()
-	r := result{out: out.String(), errors: errs.String()}
-	var exit *exec.ExitError
-	switch {
-	case ctx.Err() != nil:
-		ts.Fatalf("warren %s did not end in %s\nstdout: %s\nstderr: %s", strings.Join(args, " "), patience, r.out, r.errors)
-	case errors.As(err, &exit):
-		r.code = exit.ExitCode()
-	default:
-		ts.Check(err)
+	r, err := harness.Run(cmd)
+	ts.Check(err)
+
+	s.last = r.Stdout
+	if r.Stdout == "" {
+		s.last = r.Stderr
 	}
-	s.last = r.out
-	if r.out == "" {
-		s.last = r.errors
-	}
-	if problem := soup(r.errors); problem != "" {
-		ts.Fatalf("warren %s\nstderr: %s\n%s", strings.Join(args, " "), r.errors, problem)
+	if problem := soup(r.Stderr); problem != "" {
+		ts.Fatalf("warren %s\nstderr: %s\n%s", strings.Join(args, " "), r.Stderr, problem)
 	}
 	return r
 }
 
-// show hands a result to the commands stdout, stderr and cmp.
-func (r result) show(ts *testscript.TestScript) {
-	fmt.Fprint(ts.Stdout(), r.out)
-	fmt.Fprint(ts.Stderr(), r.errors)
+// showResult hands a result to the commands stdout, stderr and cmp.
+func showResult(ts *testscript.TestScript, r harness.Result) {
+	fmt.Fprint(ts.Stdout(), r.Stdout)
+	fmt.Fprint(ts.Stderr(), r.Stderr)
 }
 
 // soup finds in messages what no person should be shown.
@@ -120,29 +85,29 @@ func sentence(text string) (string, error) {
 func ok(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, true, "ok VERB ...")
 	r := of(ts).run(ts, args)
-	r.show(ts)
-	if r.code != 0 {
-		ts.Fatalf("exit code %d, want 0\n%s", r.code, r.errors)
+	showResult(ts, r)
+	if r.Code != 0 {
+		ts.Fatalf("exit code %d, want 0\n%s", r.Code, r.Stderr)
 	}
-	if strings.Contains(r.errors, "warren: ") {
-		ts.Fatalf("it worked, and complains: %s", r.errors)
+	if strings.Contains(r.Stderr, "warren: ") {
+		ts.Fatalf("it worked, and complains: %s", r.Stderr)
 	}
 }
 
 func fails(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, len(args) > 2, "fails CODE REGEXP VERB ...")
 	r := of(ts).run(ts, args[2:])
-	r.show(ts)
+	showResult(ts, r)
 	expect(ts, r, args[0], args[1])
 }
 
-func expect(ts *testscript.TestScript, r result, code, pattern string) {
-	if !slices.Contains(strings.Split(code, "|"), strconv.Itoa(r.code)) {
-		ts.Fatalf("exit code %d, want %s\nstdout: %s\nstderr: %s", r.code, code, r.out, r.errors)
+func expect(ts *testscript.TestScript, r harness.Result, code, pattern string) {
+	if !slices.Contains(strings.Split(code, "|"), strconv.Itoa(r.Code)) {
+		ts.Fatalf("exit code %d, want %s\nstdout: %s\nstderr: %s", r.Code, code, r.Stdout, r.Stderr)
 	}
-	line, err := sentence(r.errors)
+	line, err := sentence(r.Stderr)
 	if err != nil {
-		ts.Fatalf("%v\nstderr: %s", err, r.errors)
+		ts.Fatalf("%v\nstderr: %s", err, r.Stderr)
 	}
 	if !compile(ts, pattern).MatchString(line) {
 		ts.Fatalf("%q does not match %q", line, pattern)
@@ -155,9 +120,9 @@ func expect(ts *testscript.TestScript, r result, code, pattern string) {
 func exits(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, len(args) > 1, "exits CODE VERB ...")
 	r := of(ts).run(ts, args[1:])
-	r.show(ts)
-	if strconv.Itoa(r.code) != args[0] {
-		ts.Fatalf("exit code %d, want %s\nstdout: %s\nstderr: %s", r.code, args[0], r.out, r.errors)
+	showResult(ts, r)
+	if strconv.Itoa(r.Code) != args[0] {
+		ts.Fatalf("exit code %d, want %s\nstdout: %s\nstderr: %s", r.Code, args[0], r.Stdout, r.Stderr)
 	}
 }
 
@@ -178,13 +143,13 @@ func repeat(ts *testscript.TestScript, code int, pattern *regexp.Regexp, verb []
 	began := time.Now()
 	for {
 		r := of(ts).run(ts, verb)
-		if r.code == code && pattern.MatchString(r.out) {
-			r.show(ts)
+		if r.Code == code && pattern.MatchString(r.Stdout) {
+			showResult(ts, r)
 			return
 		}
 		if time.Since(began) > patience {
-			r.show(ts)
-			ts.Fatalf("exit code %d, and no match for %q in\n%s\n%s", r.code, strings.TrimPrefix(pattern.String(), "(?m)"), r.out, r.errors)
+			showResult(ts, r)
+			ts.Fatalf("exit code %d, and no match for %q in\n%s\n%s", r.Code, strings.TrimPrefix(pattern.String(), "(?m)"), r.Stdout, r.Stderr)
 		}
 		// Each attempt is a process, so a long wait asks less often.
 		time.Sleep(min(100*time.Millisecond+time.Since(began)/20, time.Second))

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -19,6 +18,8 @@ import (
 
 	"warren/internal/needtest"
 	"warren/internal/porttest"
+	"warren/internal/waittest"
+	"warren/test/harness"
 )
 
 // TestStart does what docs/start.md says, as it is written there: each command
@@ -61,10 +62,8 @@ type reader struct {
 
 // screen is a terminal with a command on it.
 type screen struct {
-	line  string
-	cmd   *exec.Cmd
 	file  *os.File
-	shown *daemon
+	shown *harness.Process
 }
 
 // shortDir is a folder with a short name: sockets' paths are bounded.
@@ -94,7 +93,9 @@ func (r *reader) does(machine, line string) {
 	r.t.Helper()
 	switch {
 	case strings.HasSuffix(line, "warren up"):
-		r.open(machine, line).until(r.t, "ready", isReady)
+		if err := r.open(machine, line).shown.WaitUntilReady(waittest.Context(r.t)); err != nil {
+			r.t.Fatal(err)
+		}
 	case strings.Contains(line, "warren join"):
 		if r.link == "" || !strings.Contains(line, "'LINK'") {
 			r.t.Fatalf("%s: without a link: %q", line, r.link)
@@ -128,7 +129,7 @@ func (r *reader) does(machine, line string) {
 			if err := o.wait(r.t); err == nil {
 				return
 			} else if time.Now().After(deadline) {
-				r.t.Fatalf("%s: %v\n%s", line, err, o.text())
+				r.t.Fatal(err)
 			}
 		}
 	default:
@@ -154,33 +155,27 @@ func (r *reader) open(machine, line string) *screen {
 	cmd.Dir = r.dir
 	cmd.Env = append(os.Environ(), "PATH="+filepath.Join(r.dir, "bin")+":"+os.Getenv("PATH"),
 		"WARREN_STATE="+state, "HOME="+r.dir, "TERM=xterm", "LANG=C.UTF-8", "SUDO_UID=")
-	file, err := pty.StartWithAttrs(cmd, &pty.Winsize{Rows: 40, Cols: 500}, sessionOf(&syscall.SysProcAttr{}))
+	file, err := pty.StartWithAttrs(cmd, &pty.Winsize{Rows: 40, Cols: 500}, sessionOf(harness.KilledWithParent()))
 	if err != nil {
 		r.t.Fatalf("%s: %v", line, err)
 	}
-	o := &screen{line: line, cmd: cmd, file: file, shown: &daemon{done: make(chan struct{})}}
-	go func() { // ends when the process has gone: reads fail then
-		_, _ = io.Copy(o.shown, file)
-		_ = cmd.Wait()
-		close(o.shown.done)
-	}()
+	o := &screen{file: file, shown: harness.WatchTerminal(cmd, file)}
 	r.t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		<-o.shown.done
+		o.shown.Kill()
 		file.Close()
+		if err := o.shown.CheckForCrash(); err != nil {
+			r.t.Error(err)
+		}
 	})
 	return o
 }
 
-func (o *screen) text() string { return strings.ReplaceAll(o.shown.text(), "\r\n", "\n") }
+func (o *screen) text() string { return strings.ReplaceAll(o.shown.Output(), "\r\n", "\n") }
 
 func (o *screen) until(t *testing.T, what string, holds func(shown string) bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !holds(o.text()); {
-		if o.shown.ended() || time.Now().After(deadline) {
-			t.Fatalf("%s: not there: %s\n%s", o.line, what, o.text())
-		}
-		time.Sleep(10 * time.Millisecond)
+	if err := o.shown.WaitForOutput(waittest.Context(t), what, func(string) bool { return holds(o.text()) }); err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -200,20 +195,12 @@ func (o *screen) answer(t *testing.T) {
 // wait waits for the end of the command.
 func (o *screen) wait(t *testing.T) error {
 	t.Helper()
-	select {
-	case <-o.shown.done:
-	case <-time.After(patience):
-		t.Fatalf("%s: does not end\n%s", o.line, o.text())
-	}
-	if s := o.cmd.ProcessState; !s.Success() {
-		return fmt.Errorf("%s", s)
-	}
-	return nil
+	return o.shown.WaitForExit(waittest.Context(t), 0)
 }
 
 func (o *screen) ends(t *testing.T) {
 	t.Helper()
 	if err := o.wait(t); err != nil {
-		t.Fatalf("%s: %v\n%s", o.line, err, o.text())
+		t.Fatal(err)
 	}
 }

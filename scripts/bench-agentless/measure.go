@@ -76,6 +76,7 @@ func (b *bench) measure(ctx context.Context) error {
 		{"sweeping the LAN", b.timeSweep},
 		{"letting one device die", b.timeAlert},
 		{"letting half of the targets die", b.measureLateness},
+		{"stopping the mesh", func(context.Context) error { return b.mesh.Stop() }},
 	})
 	b.finished = err == nil
 	return err
@@ -95,7 +96,7 @@ func (b *bench) startMesh(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		b.nodes[name] = node.Process.Pid
+		b.nodes[name] = node.PID()
 	}
 	return nil
 }

@@ -41,7 +41,9 @@ func (s *sensorBench) enlargeFleet(ctx context.Context) error {
 		}
 		s.sensors.With(simulated.Name(i), func(one *simulated.Sensor) { one.Firmware = firmware })
 	}
-	s.plain.Stop()
+	if err := s.plain.Stop(); err != nil {
+		return err
+	}
 	s.report(ctx, time.Minute)
 	for i := 1; i < largeFleet; i++ {
 		if err := s.addSource(ctx, fmt.Sprint("plant-", i)); err != nil {

@@ -83,6 +83,7 @@ func (s *sensorBench) measure(ctx context.Context) error {
 			s.searchedAtRest, err = s.timeSearches(ctx)
 			return err
 		}},
+		{"stopping the mesh", func(context.Context) error { return s.mesh.Stop() }},
 	})
 }
 
@@ -136,7 +137,7 @@ func (s *sensorBench) startMesh(ctx context.Context, prefix string) (*benchmesh.
 		if err != nil {
 			return nil, err
 		}
-		s.pids[prefix+name] = node.Process.Pid
+		s.pids[prefix+name] = node.PID()
 	}
 	return mesh, err
 }

@@ -15,6 +15,7 @@ import (
 
 	"warren/internal/retry"
 	"warren/scripts/benchmesh"
+	"warren/test/harness"
 )
 
 const (
@@ -36,7 +37,10 @@ func (n *nodes) timeLiveView(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer benchmesh.End(top)
+	defer func() {
+		cancel()
+		_ = top.Wait() // it was killed
+	}()
 	frames := json.NewDecoder(out)
 	listed := func(pid int) error {
 		for {
@@ -62,7 +66,7 @@ func (n *nodes) timeLiveView(ctx context.Context) error {
 
 // timeAlerts breaches a rule just after the first device's reading, and then kills
 // that device.
-func (n *nodes) timeAlerts(ctx context.Context, first *exec.Cmd) error {
+func (n *nodes) timeAlerts(ctx context.Context, first *harness.Process) error {
 	hook := &webhook{}
 	server := httptest.NewServer(hook)
 	defer server.Close()
@@ -99,7 +103,7 @@ func (n *nodes) timeAlerts(ctx context.Context, first *exec.Cmd) error {
 	if n.breach, err = hook.await(ctx, "ManyFiles"); err != nil {
 		return err
 	}
-	if err := first.Process.Kill(); err != nil {
+	if err := first.Signal(os.Kill); err != nil {
 		return err
 	}
 	n.dead, err = hook.await(ctx, "MachineDown")

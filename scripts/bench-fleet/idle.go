@@ -10,6 +10,7 @@ import (
 
 	"warren/internal/retry"
 	"warren/scripts/benchmesh"
+	"warren/test/harness"
 )
 
 // cost is what an idle device takes: MB resident, percent of a core, and kB a minute
@@ -30,7 +31,7 @@ func mean(costs []cost) (m cost) {
 }
 
 // watch looks at devices every few seconds, for a period.
-func watch(ctx context.Context, devices []*exec.Cmd, period time.Duration) ([]cost, error) {
+func watch(ctx context.Context, devices []*harness.Process, period time.Duration) ([]cost, error) {
 	const looks = 60
 	costs := make([]cost, len(devices))
 	used := make([]time.Duration, len(devices))
@@ -43,11 +44,11 @@ func watch(ctx context.Context, devices []*exec.Cmd, period time.Duration) ([]co
 			return nil, err
 		}
 		for i, d := range devices {
-			usedNow, err := benchmesh.ProcessorTime(d.Process.Pid)
+			usedNow, err := benchmesh.ProcessorTime(d.PID())
 			if err != nil {
 				return nil, err
 			}
-			resident, _, err := benchmesh.Resident(d.Process.Pid)
+			resident, _, err := benchmesh.Resident(d.PID())
 			if err != nil {
 				return nil, err
 			}
@@ -55,7 +56,7 @@ func watch(ctx context.Context, devices []*exec.Cmd, period time.Duration) ([]co
 				costs[i].memory += resident / looks
 				costs[i].processor += 100 * (usedNow - used[i]).Seconds() / period.Seconds()
 				for c, bytes := range sentNow {
-					if c.pid == d.Process.Pid {
+					if c.pid == d.PID() {
 						costs[i].sent += (bytes - sent[c]) / 1000 / period.Minutes() / controllers
 					}
 				}

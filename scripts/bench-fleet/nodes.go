@@ -2,14 +2,15 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"time"
 
 	"warren/internal/releasetest"
 	"warren/internal/retry"
 	"warren/scripts/benchmesh"
+	"warren/test/harness"
 )
 
 const (
@@ -30,7 +31,7 @@ type nodes struct {
 	breach, dead, live time.Duration
 }
 
-func measureNodes(ctx context.Context, o options, p *page) error {
+func measureNodes(ctx context.Context, o options, p *page) (failure error) {
 	n := &nodes{options: o}
 	before, err := releasetest.Build(ctx, ".", unmonitored)
 	if err != nil {
@@ -44,13 +45,8 @@ func measureNodes(ctx context.Context, o options, p *page) error {
 	if n.mesh, err = benchmesh.Start(ctx, n.warren, dir, 1); err != nil {
 		return err
 	}
-	defer n.mesh.Stop()
-	var devices []*exec.Cmd
-	defer func() {
-		for _, d := range devices {
-			benchmesh.End(d)
-		}
-	}()
+	defer func() { failure = errors.Join(failure, n.mesh.Stop()) }()
+	var devices []*harness.Process
 	for i := range 2 * pairs {
 		d, _, err := n.mesh.Join(ctx, []string{n.warren, before}[i/pairs], deviceName(i))
 		if err != nil {

@@ -32,7 +32,7 @@ func decadeBars() []bar {
 }
 
 // decadeOld measures a controller whose mesh is ten years old.
-func decadeOld(ctx context.Context, o options, r *results) error {
+func decadeOld(ctx context.Context, o options, r *results) (failure error) {
 	o.dir = filepath.Join(o.dir, "decade")
 	ports, err := demo.FreePorts(2)
 	if err := errors.Join(err, os.MkdirAll(o.dir, 0o700)); err != nil {
@@ -42,7 +42,7 @@ func decadeOld(ctx context.Context, o options, r *results) error {
 	hub := m.node("hub", ports[0])
 	m.controllers = []*node{hub}
 	m.devices = []*node{m.node("newcomer", ports[1])}
-	defer m.close(ctx)
+	defer func() { failure = errors.Join(failure, m.close(ctx)) }()
 
 	f, err := seedDecade(ctx, hub, o.notedDays)
 	if err != nil {

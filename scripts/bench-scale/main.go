@@ -143,9 +143,9 @@ func say(format string, args ...any) {
 }
 
 // grow takes one mesh from size to size, and raises the storms on the way.
-func grow(ctx context.Context, o options, r *results) error {
+func grow(ctx context.Context, o options, r *results) (failure error) {
 	m, err := newMesh(ctx, o, "sizes", o.devices, 0)
-	defer m.close(ctx)
+	defer func() { failure = errors.Join(failure, m.close(ctx)) }()
 	if err != nil {
 		return err
 	}
@@ -183,9 +183,9 @@ func grow(ctx context.Context, o options, r *results) error {
 }
 
 // realNodes measures a mesh without light members, and nebula in the same minutes.
-func realNodes(ctx context.Context, o options, r *results) error {
+func realNodes(ctx context.Context, o options, r *results) (failure error) {
 	m, err := newMesh(ctx, o, "real", o.real, 0)
-	defer m.close(ctx)
+	defer func() { failure = errors.Join(failure, m.close(ctx)) }()
 	if err != nil {
 		return err
 	}
@@ -198,9 +198,9 @@ func realNodes(ctx context.Context, o options, r *results) error {
 }
 
 // yearOld measures a mesh whose light members joined a year ago.
-func yearOld(ctx context.Context, o options, r *results) error {
+func yearOld(ctx context.Context, o options, r *results) (failure error) {
 	m, err := newMesh(ctx, o, "year", o.devices, o.stormsAt-o.devices)
-	defer m.close(ctx)
+	defer func() { failure = errors.Join(failure, m.close(ctx)) }()
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"warren/internal/retry"
 	"warren/scripts/benchmesh"
+	"warren/test/harness"
 )
 
 // repeats is how often something is timed, and looks how often memory is read in a window.
@@ -75,7 +76,7 @@ func (m *mesh) measure(ctx context.Context, r *results, column string) error {
 	err := errors.Join(
 		f.noteMedian("shell", min(repeats, len(m.devices)), func(i int) (time.Duration, error) { return m.shell(ctx, m.devices[i]) }),
 		f.noteMedian("list", repeats, func(int) (time.Duration, error) {
-			return timed(func() error { return benchmesh.Do(m.laptop.command(ctx, "devices"), nil) })
+			return timed(func() error { return harness.RunJSON(m.laptop.command(ctx, "devices"), nil) })
 		}))
 	if m.browse {
 		err = errors.Join(err, f.noteMedian("console", 1, func(int) (time.Duration, error) { return m.console(ctx) }))
@@ -172,7 +173,7 @@ func (f figures) noteMedian(name string, n int, do func(i int) (time.Duration, e
 // shell times a command on a device, from the start of the laptop's process to its end.
 func (m *mesh) shell(ctx context.Context, device *node) (time.Duration, error) {
 	return timed(func() error {
-		return benchmesh.Do(m.laptop.command(ctx, "shell", device.name, "--user", m.user, "-n", "--", "true"), nil)
+		return harness.RunJSON(m.laptop.command(ctx, "shell", device.name, "--user", m.user, "-n", "--", "true"), nil)
 	})
 }
 
@@ -184,6 +185,6 @@ func (m *mesh) console(ctx context.Context) (time.Duration, error) {
 	}
 	var milliseconds float64
 	rows := m.size() + len(m.controllers) + 1
-	err := benchmesh.Do(exec.CommandContext(ctx, "node", "scripts/bench-scale/list.mjs", page.URL, strconv.Itoa(rows)), &milliseconds) //nolint:gosec // ours
+	err := harness.RunJSON(exec.CommandContext(ctx, "node", "scripts/bench-scale/list.mjs", page.URL, strconv.Itoa(rows)), &milliseconds) //nolint:gosec // ours
 	return time.Duration(milliseconds * float64(time.Millisecond)), err
 }

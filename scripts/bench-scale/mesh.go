@@ -21,6 +21,7 @@ import (
 	"warren/demo"
 	"warren/internal/retry"
 	"warren/scripts/benchmesh"
+	"warren/test/harness"
 )
 
 // patience bounds each step of building a mesh.
@@ -40,12 +41,15 @@ type mesh struct {
 
 // node is a process with a folder, and a log beside that.
 type node struct {
-	name, id, dir, program string
-	args                   []string
-	port                   int
+	name, id, dir, binary string
+	// flags are added to warren up.
+	flags []string
+	port  int
 	// group is the one whose traffic is counted, or 0.
-	group uint32
-	cmd   *exec.Cmd
+	group   uint32
+	process *harness.Process
+	// crashes are those of the processes that have been killed.
+	crashes error
 }
 
 // newMesh starts the real nodes. So many light members have been in its log for a year. The caller
@@ -68,7 +72,7 @@ func newMesh(ctx context.Context, o options, name string, devices, veterans int)
 	if veterans > 0 {
 		err = m.foundAYearAgo(hub, veterans)
 	} else {
-		err = hub.ask(ctx, nil, "init", "--name", "scale", "--node", hub.name)
+		err = hub.machine().CreateMesh(ctx, "scale")
 	}
 	if err != nil {
 		return m, err
@@ -91,7 +95,7 @@ func newMesh(ctx context.Context, o options, name string, devices, veterans int)
 		}
 	}
 	m.laptop = add("laptop")
-	m.laptop.args = append(m.laptop.args, "--console", fmt.Sprint("localhost:", ports[0]))
+	m.laptop.flags = []string{"--console", fmt.Sprint("localhost:", ports[0])}
 	ports = ports[1:]
 	if err := m.approve(ctx, m.laptop, "--role", "technician", "--admin"); err != nil {
 		return m, err
@@ -110,30 +114,16 @@ func newMesh(ctx context.Context, o options, name string, devices, veterans int)
 }
 
 func (m *mesh) node(name string, port int) *node {
-	dir := filepath.Join(m.dir, name)
-	return &node{name: name, dir: dir, program: m.warren, port: port, args: []string{"--state", dir, "up", "--loopback", "--listen", fmt.Sprint(":", port)}}
+	return &node{name: name, dir: filepath.Join(m.dir, name), binary: m.warren, port: port}
 }
 
 func (m *mesh) invite(ctx context.Context, flags ...string) (string, error) {
-	var made struct{ Link string }
-	err := m.controllers[0].ask(ctx, &made, append([]string{"invite"}, flags...)...)
-	return made.Link, err
+	return m.controllers[0].machine().Invite(ctx, flags...)
 }
 
 // approve lets in a node that needs approval, and starts it.
 func (m *mesh) approve(ctx context.Context, n *node, flags ...string) error {
-	link, err := m.invite(ctx, flags...)
-	if err != nil {
-		return err
-	}
-	join := []string{"join", link, "--name", n.name, "--no-wait"}
-	if slices.Contains(flags, "technician") {
-		join = append(join, "--person", n.name)
-	}
-	if err := n.ask(ctx, nil, join...); err != nil {
-		return err
-	}
-	if err := m.controllers[0].ask(ctx, nil, "approve", n.name); err != nil {
+	if err := n.machine().Join(ctx, m.controllers[0].machine(), flags...); err != nil {
 		return err
 	}
 	return n.start(ctx)
@@ -194,8 +184,8 @@ func until(ctx context.Context, limit time.Duration, do func() error) error {
 	})
 }
 
-// close ends all processes, after Ctrl-C if the mesh is to be kept.
-func (m *mesh) close(ctx context.Context) {
+// close ends all processes, after Ctrl-C if the mesh is to be kept. It fails if a node has crashed.
+func (m *mesh) close(ctx context.Context) (crashes error) {
 	all := slices.Concat(m.controllers, m.devices, m.nebula)
 	if m.laptop != nil {
 		all = append(all, m.laptop)
@@ -215,59 +205,71 @@ func (m *mesh) close(ctx context.Context) {
 		wait.Go(c.end)
 	}
 	wait.Wait()
+
+	for _, n := range all {
+		crashes = errors.Join(crashes, n.crashes)
+	}
+	return crashes
 }
 
-// ask runs a verb on the node's folder and decodes what it prints.
+func (n *node) machine() harness.Machine {
+	return harness.Machine{Name: n.name, Dir: n.dir, Port: n.port, Binaries: harness.Binaries{Node: n.binary}}
+}
+
+// ask runs a command on the node's folder and decodes what it prints.
 func (n *node) ask(ctx context.Context, into any, args ...string) error {
-	return benchmesh.Do(n.command(ctx, append([]string{"--json", "--yes"}, args...)...), into)
+	return n.machine().Ask(ctx, into, append([]string{"--yes"}, args...)...)
 }
 
 func (n *node) command(ctx context.Context, args ...string) *exec.Cmd {
-	return exec.CommandContext(ctx, n.program, append([]string{"--state", n.dir}, args...)...) //nolint:gosec // the program under test
+	return n.machine().Command(ctx, args...)
 }
 
-// launch starts the process.
-func (n *node) launch() error {
-	log, err := os.OpenFile(n.dir+".log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	cmd := exec.Command(n.program, n.args...) //nolint:gosec,noctx // the program under test; kill ends it
-	cmd.Stdout = log
-	cmd.Stderr = log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
+// prepareProcess gives a node a log file, a process group, and the group whose traffic is counted.
+func (n *node) prepareProcess(cmd *exec.Cmd) {
+	cmd.Stderr = logFile(n.dir + ".log")
+	cmd.SysProcAttr = harness.KilledWithParent()
+	cmd.SysProcAttr.Setpgid = true
 	if n.group != 0 {
 		cmd.SysProcAttr.Credential = &syscall.Credential{Gid: n.group, NoSetGroups: true}
 	}
+
 	// What tunes this program's own runtime is not to tune what it measures.
-	cmd.Env = append(os.Environ(), "GOGC=", "GOMEMLIMIT=")
-	if err := cmd.Start(); err != nil {
-		return err
+	cmd.Env = append(cmd.Environ(), "GOGC=", "GOMEMLIMIT=")
+}
+
+// logFile is the path of a file to which each write is appended.
+type logFile string
+
+func (path logFile) Write(data []byte) (int, error) {
+	file, err := os.OpenFile(string(path), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return 0, err
 	}
-	n.cmd = cmd
-	return nil
+	defer file.Close()
+	return file.Write(data)
 }
 
 // start returns when the node is ready.
 func (n *node) start(ctx context.Context) error {
-	if err := n.launch(); err != nil {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+
+	machine := n.machine()
+	machine.Prepare = n.prepareProcess
+	process, err := machine.StartNode(n.flags...)
+	if err != nil {
 		return err
 	}
-	return until(ctx, patience, func() error {
-		var status struct {
-			Ready bool
-			Node  struct{ ID string }
-		}
-		if err := n.ask(ctx, &status, "status"); err != nil {
-			return err
-		}
-		n.id = status.Node.ID
-		if !status.Ready {
-			return fmt.Errorf("%s is not ready", n.name)
-		}
-		return nil
-	})
+	n.process = process
+	if err := process.WaitUntilReady(ctx); err != nil {
+		return err
+	}
+
+	var status struct{ Node struct{ ID string } }
+	err = until(ctx, patience, func() error { return n.ask(ctx, &status, "status") })
+	n.id = status.Node.ID
+	return err
 }
 
 func start(ctx context.Context, nodes ...*node) error {
@@ -280,23 +282,24 @@ func start(ctx context.Context, nodes ...*node) error {
 }
 
 func (n *node) pid() int {
-	if n.cmd == nil {
+	if n.process == nil {
 		return 0
 	}
-	return n.cmd.Process.Pid
+	return n.process.PID()
 }
 
 // signal reaches the node and the programs that it runs.
 func (n *node) signal(s syscall.Signal) {
-	if n.cmd != nil {
+	if n.process != nil {
 		_ = syscall.Kill(-n.pid(), s) // it may have ended
 	}
 }
 
 func (n *node) kill() {
 	n.signal(syscall.SIGKILL)
-	if n.cmd != nil {
-		_ = n.cmd.Wait()
-		n.cmd = nil
+	if n.process != nil {
+		n.process.Kill()
+		n.crashes = errors.Join(n.crashes, n.process.CheckForCrash())
+		n.process = nil
 	}
 }

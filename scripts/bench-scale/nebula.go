@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"warren/scripts/benchmesh"
+	"warren/test/harness"
 )
 
 const nebulaConfig = `pki: {ca: %[1]s/ca.crt, cert: %[1]s/%[2]s.crt, key: %[1]s/%[2]s.key}
@@ -28,15 +29,15 @@ func (m *mesh) startNebula(ctx context.Context, nodes int) error {
 	cert := func(args ...string) error {
 		cmd := exec.CommandContext(ctx, "nebula-cert", args...)
 		cmd.Dir = m.dir
-		return benchmesh.Do(cmd, nil)
+		return harness.RunJSON(cmd, nil)
 	}
 	if err := cert("ca", "-name", "scale"); err != nil {
 		return err
 	}
 	for i := range nodes + 1 {
 		name, host := fmt.Sprint("nebula", i), i+1
-		n := &node{name: name, dir: filepath.Join(m.dir, name), program: "nebula", group: nebulaGroup}
-		n.args = []string{"-config", n.dir + ".yml"}
+		n := &node{name: name, dir: filepath.Join(m.dir, name), group: nebulaGroup}
+		config := n.dir + ".yml"
 		lighthouse := `{hosts: ["10.99.0.1"]}`
 		if i == 0 {
 			lighthouse, n.group = "{am_lighthouse: true}", 0
@@ -44,15 +45,21 @@ func (m *mesh) startNebula(ctx context.Context, nodes int) error {
 		if err := cert("sign", "-name", name, "-ip", fmt.Sprintf("10.99.%d.%d/16", host>>8, host&0xff)); err != nil {
 			return err
 		}
-		if err := os.WriteFile(n.args[1], fmt.Appendf(nil, nebulaConfig, m.dir, name, lighthouse, 4242+i), 0o600); err != nil {
+		if err := os.WriteFile(config, fmt.Appendf(nil, nebulaConfig, m.dir, name, lighthouse, 4242+i), 0o600); err != nil {
 			return err
 		}
 		m.nebula = append(m.nebula, n)
-		if err := n.launch(); err != nil {
+
+		cmd := exec.CommandContext(ctx, "nebula", "-config", config)
+		n.prepareProcess(cmd)
+		process, err := harness.Start(cmd)
+		if err != nil {
 			return err
 		}
-		err := benchmesh.Within(ctx, patience/10, func() error {
-			if log, _ := os.ReadFile(n.dir + ".log"); i > 0 && !strings.Contains(string(log), "Handshake message received") {
+		n.process = process
+
+		err = benchmesh.Within(ctx, patience/10, func() error {
+			if log := process.Output(); i > 0 && !strings.Contains(log, "Handshake message received") {
 				return fmt.Errorf("%s has no tunnel to its lighthouse: %s", name, log)
 			}
 			return nil

@@ -4,14 +4,13 @@ package main
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"warren/internal/faulttest"
-	"warren/scripts/benchmesh"
+	"warren/test/harness"
 )
 
 func TestMain(m *testing.M) {
@@ -33,11 +32,12 @@ func small(t *testing.T) (options, *results) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	o, err := options{warren: filepath.Join(dir, "warren"), dir: dir, out: filepath.Join(dir, "scale.md"), window: time.Second, devices: 2}.complete()
+	binaries, err := harness.InstallBinaries(t.Context(), dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := benchmesh.Do(exec.Command("go", "build", "-o", o.warren, "warren/cmd/warren"), nil); err != nil {
+	o, err := options{warren: binaries.Node, dir: dir, out: filepath.Join(dir, "scale.md"), window: time.Second, devices: 2}.complete()
+	if err != nil {
 		t.Fatal(err)
 	}
 	r, err := loadResults(t.Context(), o)

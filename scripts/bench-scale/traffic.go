@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"warren/scripts/benchmesh"
+	"warren/test/harness"
 )
 
 const (
@@ -55,7 +55,7 @@ const counting = `table inet countGROUP {
 
 // prepareNamespace brings loopback up, and starts counting.
 func prepareNamespace(ctx context.Context) error {
-	if err := benchmesh.Do(exec.CommandContext(ctx, "ip", "link", "set", "lo", "up"), nil); err != nil {
+	if err := harness.RunJSON(exec.CommandContext(ctx, "ip", "link", "set", "lo", "up"), nil); err != nil {
 		return err
 	}
 	for _, group := range []int{deviceGroup, nebulaGroup} {
@@ -69,7 +69,7 @@ func prepareNamespace(ctx context.Context) error {
 func nft(ctx context.Context, rules string) error {
 	cmd := exec.CommandContext(ctx, "nft", "-f", "-")
 	cmd.Stdin = strings.NewReader(rules + "\n")
-	return benchmesh.Do(cmd, nil)
+	return harness.RunJSON(cmd, nil)
 }
 
 // traffic is how many bytes a group has sent and received, with IP headers.
@@ -77,7 +77,7 @@ func traffic(ctx context.Context, group uint32) (bytes float64, err error) {
 	var listed struct {
 		Nftables []struct{ Counter struct{ Bytes float64 } }
 	}
-	err = benchmesh.Do(exec.CommandContext(ctx, "nft", "--json", "list", "counter", "inet", fmt.Sprint("count", group), "total"), &listed) //nolint:gosec // a number
+	err = harness.RunJSON(exec.CommandContext(ctx, "nft", "--json", "list", "counter", "inet", fmt.Sprint("count", group), "total"), &listed) //nolint:gosec // a number
 	for _, item := range listed.Nftables {
 		bytes += item.Counter.Bytes
 	}

@@ -80,7 +80,7 @@ func (r *run) addPlan(ctx context.Context, m *benchmesh.Mesh, store, selector st
 
 // withoutPlan watches idle devices in two meshes at the same time: in one another machine is
 // backed up, and the other has no backups.
-func withoutPlan(ctx context.Context, r *run, out *report) error {
+func withoutPlan(ctx context.Context, r *run, out *report) (failure error) {
 	// One device's memory differs from the next one's by megabytes, so medians are compared.
 	const (
 		devices = 11
@@ -97,7 +97,7 @@ func withoutPlan(ctx context.Context, r *run, out *report) error {
 		if meshes[i], err = benchmesh.Start(ctx, r.warren, dir, devices); err != nil {
 			return err
 		}
-		defer meshes[i].Stop()
+		defer func() { failure = errors.Join(failure, meshes[i].Stop()) }()
 		if pids[i], err = meshes[i].Nodes(ctx, "device"); err != nil {
 			return err
 		}

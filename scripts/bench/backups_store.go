@@ -10,15 +10,15 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"sync"
 	"time"
 
 	"warren/internal/retry"
 	"warren/scripts/benchmesh"
+	"warren/test/harness"
 )
 
 // storeMemory has real nodes back up to one store, by a schedule that comes for all at once.
-func storeMemory(ctx context.Context, r *run, out *report) error {
+func storeMemory(ctx context.Context, r *run, out *report) (failure error) {
 	machines := 200
 	if r.quick {
 		machines = 4
@@ -27,21 +27,12 @@ func storeMemory(ctx context.Context, r *run, out *report) error {
 	if err != nil {
 		return err
 	}
-	defer m.Stop()
-	var nodes []*exec.Cmd
-	defer func() {
-		var ending sync.WaitGroup
-		for _, node := range nodes {
-			ending.Go(func() { benchmesh.End(node) })
-		}
-		ending.Wait()
-	}()
+	defer func() { failure = errors.Join(failure, m.Stop()) }()
 	store, _, err := m.Join(ctx, r.warren, "store")
 	if err != nil {
 		return err
 	}
-	nodes = append(nodes, store)
-	if err := preferServers(ctx, m, store.Process.Pid); err != nil {
+	if err := preferServers(ctx, m, store.PID()); err != nil {
 		return err
 	}
 	var names, states []string
@@ -50,9 +41,7 @@ func storeMemory(ctx context.Context, r *run, out *report) error {
 		names = append(names, name)
 		states = append(states, m.Dir+"-"+name)
 	}
-	joined, err := m.JoinMany(ctx, names, "--tag", "saved")
-	nodes = append(nodes, joined...)
-	if err != nil {
+	if err := m.JoinMany(ctx, names, "--tag", "saved"); err != nil {
 		return err
 	}
 	if err := r.shareRestic(states); err != nil {
@@ -71,7 +60,7 @@ func storeMemory(ctx context.Context, r *run, out *report) error {
 		return err
 	}
 	retry.Pause(ctx, time.Until(start))
-	before, _, err := benchmesh.Resident(store.Process.Pid)
+	before, _, err := benchmesh.Resident(store.PID())
 	if err != nil {
 		return err
 	}
@@ -79,7 +68,7 @@ func storeMemory(ctx context.Context, r *run, out *report) error {
 	if err != nil {
 		return err
 	}
-	_, peak, err := benchmesh.Resident(store.Process.Pid)
+	_, peak, err := benchmesh.Resident(store.PID())
 	if err != nil {
 		return err
 	}
@@ -163,7 +152,7 @@ func (r *run) makeRepositories(ctx context.Context, m *benchmesh.Mesh, folder, s
 	create := exec.CommandContext(ctx, r.restic(), "init", "--no-cache", "-r", empty)
 	create.Env = append(create.Environ(), "RESTIC_PASSWORD="+password)
 	var devices []struct{ ID string }
-	err := errors.Join(benchmesh.Do(create, nil), m.Ask(ctx, &devices, "devices", "tag:saved"), os.MkdirAll(passwords, 0o700))
+	err := errors.Join(harness.RunJSON(create, nil), m.Ask(ctx, &devices, "devices", "tag:saved"), os.MkdirAll(passwords, 0o700))
 	for _, d := range devices {
 		err = errors.Join(err, os.CopyFS(filepath.Join(folder, d.ID), os.DirFS(empty)), os.WriteFile(filepath.Join(passwords, d.ID), []byte(password), 0o600))
 	}

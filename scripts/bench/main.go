@@ -178,13 +178,13 @@ func (r *run) stop() error {
 	for _, end := range r.tidy {
 		end()
 	}
+	var errs []error
 	if r.mesh != nil {
-		r.mesh.Stop()
+		errs = append(errs, r.mesh.Stop())
 	}
 	if r.sshd != nil {
 		r.sshd.stop()
 	}
-	var errs []error
 	for _, dir := range []string{r.short, r.dir} {
 		if dir != "" {
 			errs = append(errs, os.RemoveAll(dir))

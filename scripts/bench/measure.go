@@ -12,6 +12,7 @@ import (
 
 	"warren/scripts/benchmesh"
 	"warren/scripts/peer"
+	"warren/test/harness"
 )
 
 // device is the demo's machine that is measured; the other one stays idle.
@@ -54,7 +55,7 @@ func commands(ctx context.Context, r *run, out *report) error {
 			{&ssh, r.sshd.command(ctx, "true")},
 		} {
 			began := time.Now()
-			if err := benchmesh.Do(one.cmd, nil); err != nil {
+			if err := harness.RunJSON(one.cmd, nil); err != nil {
 				return err
 			}
 			one.into.add(time.Since(began))
@@ -75,7 +76,9 @@ func joining(ctx context.Context, r *run, out *report) error {
 		if err != nil {
 			return err
 		}
-		benchmesh.End(node)
+		if err := node.Stop(ctx); err != nil {
+			return err
+		}
 		took.add(one)
 	}
 	out.add(rowJoin, took.String(), "", "at most 3 s", atMost(took.median().Seconds(), 3, "%.2f s"))
@@ -146,7 +149,7 @@ func (r *run) rest(ctx context.Context, pids ...int) ([]float64, error) {
 const manyDevices = 96
 
 // idleAmongMany looks at the devices of a large mesh on which nobody works.
-func idleAmongMany(ctx context.Context, r *run, out *report) error {
+func idleAmongMany(ctx context.Context, r *run, out *report) (failure error) {
 	if r.small == 0 {
 		return errors.New("no idle device of the demo was measured to compare with")
 	}
@@ -154,7 +157,7 @@ func idleAmongMany(ctx context.Context, r *run, out *report) error {
 	if err != nil {
 		return err
 	}
-	defer m.Stop()
+	defer func() { failure = errors.Join(failure, m.Stop()) }()
 	devices, err := m.Nodes(ctx, "device")
 	if err != nil {
 		return err

@@ -37,7 +37,7 @@ func assets(n int) []byte {
 	return b.Bytes()
 }
 
-func withRows(ctx context.Context, r *run, out *report, n int) error {
+func withRows(ctx context.Context, r *run, out *report, n int) (failure error) {
 	dir, err := os.MkdirTemp(r.short, "")
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func withRows(ctx context.Context, r *run, out *report, n int) error {
 	if err != nil {
 		return err
 	}
-	defer mesh.Stop()
+	defer func() { failure = errors.Join(failure, mesh.Stop()) }()
 	memory, start, err := controllerCost(ctx, r, mesh)
 	if err != nil {
 		return err

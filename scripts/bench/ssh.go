@@ -11,6 +11,7 @@ import (
 
 	"warren/scripts/benchmesh"
 	"warren/scripts/peer"
+	"warren/test/harness"
 )
 
 // sshd is an OpenSSH server of our own on loopback, and how to reach it.
@@ -38,7 +39,7 @@ func startSSH(ctx context.Context, dir string) (*sshd, error) {
 	if err := s.server.Start(); err != nil {
 		return nil, err
 	}
-	err = benchmesh.Within(ctx, 10*time.Second, func() error { return benchmesh.Do(s.command(ctx, "true"), nil) })
+	err = benchmesh.Within(ctx, 10*time.Second, func() error { return harness.RunJSON(s.command(ctx, "true"), nil) })
 	if err != nil {
 		s.stop()
 		return nil, fmt.Errorf("sshd does not let us in: %w\n%s", err, said.String())

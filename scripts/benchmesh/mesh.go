@@ -1,9 +1,7 @@
 package benchmesh
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -11,7 +9,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
+
+	"warren/test/harness"
 )
 
 const (
@@ -21,12 +22,12 @@ const (
 	startEach = 5 * time.Second
 )
 
-// Mesh is a running demo.
+// Mesh is a running demo, and the machines that have joined it.
 type Mesh struct {
-	Dir           string
-	warren, state string
-	demo          *exec.Cmd
-	ended         chan struct{} // closed when the demo has
+	Dir        string
+	technician harness.Machine
+	// processes has the demo first, and then the nodes that have joined.
+	processes []*harness.Process
 }
 
 // Start runs a demo with so many devices, and returns when all are up and the
@@ -36,148 +37,147 @@ func Start(ctx context.Context, warren, dir string, devices int) (*Mesh, error) 
 	if err != nil {
 		return nil, err
 	}
-	m := &Mesh{warren: exe, Dir: filepath.Join(dir, fmt.Sprintf("demo-%d", devices))}
-	m.demo = exec.Command(exe, "demo", "--dir", m.Dir, "--devices", fmt.Sprint(devices)) //nolint:gosec,noctx // the program under test; Stop ends it
-	m.demo.Stderr = &bytes.Buffer{}
-	if err := m.demo.Start(); err != nil {
+	m := &Mesh{
+		Dir:        filepath.Join(dir, fmt.Sprintf("demo-%d", devices)),
+		technician: harness.Machine{Name: "the demo", Binaries: harness.Binaries{Node: exe}},
+	}
+
+	demo, err := harness.Start(m.Command(context.WithoutCancel(ctx), "--json", "demo", "--dir", m.Dir, "--devices", fmt.Sprint(devices)))
+	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	m.ended = make(chan struct{})
-	go func() {
-		defer cancel() // nobody waits for a demo that has ended
-		defer close(m.ended)
-		_ = m.demo.Wait()
-	}()
-	last := fmt.Sprintf("kiosk-%d", devices)
-	err = Within(ctx, time.Minute+time.Duration(devices)*startEach, func() error {
-		// Starting is work enough: nobody asks before the last one's turn.
-		if _, err := os.Stat(filepath.Join(m.Dir, last+".log")); err != nil {
-			return err
-		}
-		var env map[string]string
-		if err := m.Ask(ctx, &env, "demo", "--dir", m.Dir, "env"); err != nil {
-			return err
-		}
-		m.state = env["WARREN_STATE"]
-		return errors.Join(m.Ask(ctx, nil, "ping", "kiosk-1"), m.Ask(ctx, nil, "ping", last))
-	})
-	if err != nil {
-		m.Stop()
-		return nil, fmt.Errorf("the demo did not come up: %w\n%s", err, m.demo.Stderr)
+	m.processes = append(m.processes, demo)
+
+	if err := m.waitForDemo(ctx, demo, devices); err != nil {
+		return nil, errors.Join(fmt.Errorf("the demo did not come up: %w", err), m.Stop())
 	}
 	return m, nil
 }
 
-// Stop ends the demo.
-func (m *Mesh) Stop() {
-	_ = m.demo.Process.Signal(os.Interrupt)
-	kill := time.AfterFunc(StopTime, func() { _ = m.demo.Process.Kill() })
-	defer kill.Stop()
-	<-m.ended
+func (m *Mesh) waitForDemo(ctx context.Context, demo *harness.Process, devices int) error {
+	limit := time.Minute + time.Duration(devices)*startEach
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if err := demo.WaitForOutput(ctx, "its nodes", func(output string) bool { return strings.Contains(output, `"nodes"`) }); err != nil {
+		return err
+	}
+
+	var env map[string]string
+	if err := m.Ask(ctx, &env, "demo", "--dir", m.Dir, "env"); err != nil {
+		return err
+	}
+	m.technician.Dir = env["WARREN_STATE"]
+
+	return Within(ctx, limit, func() error {
+		return errors.Join(m.Ask(ctx, nil, "ping", "kiosk-1"), m.Ask(ctx, nil, "ping", fmt.Sprint("kiosk-", devices)))
+	})
+}
+
+// Stop ends all nodes, and fails if one of them has crashed.
+func (m *Mesh) Stop() error {
+	ctx, cancel := context.WithTimeout(context.Background(), StopTime)
+	defer cancel()
+	var stopping sync.WaitGroup
+	for _, p := range m.processes {
+		stopping.Go(func() {
+			_ = p.Stop(ctx) // the benchmark may have ended it
+			p.Kill()
+		})
+	}
+	stopping.Wait()
+
+	var crashes []error
+	for _, p := range m.processes {
+		crashes = append(crashes, p.CheckForCrash())
+	}
+	logs, _ := filepath.Glob(filepath.Join(m.Dir, "*.log")) // the pattern is valid
+	for _, path := range logs {
+		log, err := os.ReadFile(path)
+		crashes = append(crashes, err, harness.CheckLog(path, string(log)))
+	}
+	return errors.Join(crashes...)
 }
 
 // State is the state directory of the demo's technician.
-func (m *Mesh) State() string { return m.state }
+func (m *Mesh) State() string { return m.technician.Dir }
 
-// Command is warren as the demo's technician.
+// Command returns a warren command of the demo's technician.
 func (m *Mesh) Command(ctx context.Context, args ...string) *exec.Cmd {
-	return at(ctx, m.warren, m.state, args...)
+	return m.technician.Command(ctx, args...)
 }
 
-func at(ctx context.Context, exe, state string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, exe, args...)
-	cmd.Env = append(os.Environ(), "WARREN_STATE="+state)
-	return cmd
-}
-
-// Ask runs a verb with --json and decodes what it prints.
+// Ask runs a command with --json and decodes what it prints.
 func (m *Mesh) Ask(ctx context.Context, into any, args ...string) error {
-	return Do(m.Command(ctx, append([]string{"--json"}, args...)...), into)
+	return m.technician.Ask(ctx, into, args...)
 }
 
-// Do runs a command to its end and decodes what it prints.
-func Do(cmd *exec.Cmd, into any) error {
-	var errs bytes.Buffer
-	cmd.Stderr = &errs
-	out, err := cmd.Output()
-	if err != nil {
-		return fmt.Errorf("%s: %w: %s", strings.Join(cmd.Args, " "), err, errs.String())
-	}
-	if into == nil {
-		return nil
-	}
-	return json.Unmarshal(out, into)
-}
-
-// Join takes in a machine that runs the program exe, approved as soon as it asks, and
-// tells how long it took from the link to the first pong. The caller ends its node.
-func (m *Mesh) Join(ctx context.Context, exe, name string, inviteFlags ...string) (node *exec.Cmd, took time.Duration, err error) {
-	var invite struct{ Link string }
-	if err := m.Ask(ctx, &invite, append([]string{"invite"}, inviteFlags...)...); err != nil {
-		return nil, 0, err
-	}
-	port, err := FreePorts(4)
+// Join adds a machine that runs the binary exe, and approves it as soon as it asks. It returns
+// the time from the link to the first pong.
+func (m *Mesh) Join(ctx context.Context, exe, name string, inviteFlags ...string) (*harness.Process, time.Duration, error) {
+	link, err := m.technician.Invite(ctx, inviteFlags...)
 	if err != nil {
 		return nil, 0, err
 	}
-	state := m.Dir + "-" + name
+	machine := m.newMachine(exe, name)
 
+	// The command waits for the approval, as it does for a person.
 	began := time.Now()
-	join := at(ctx, exe, state, "join", invite.Link, "--name", name, "--yes")
-	var said bytes.Buffer
-	join.Stderr = &said
-	if err := join.Start(); err != nil {
+	join, err := harness.Start(machine.Command(ctx, "join", link, "--name", name, "--yes"))
+	if err != nil {
 		return nil, 0, err
 	}
-	err = Within(ctx, 20*time.Second, func() error { return m.Ask(ctx, nil, "approve", name, "--yes") })
-	if err := errors.Join(err, join.Wait()); err != nil {
-		return nil, 0, fmt.Errorf("%w\n%s", err, said.String())
+	defer join.Kill()
+	if err := Within(ctx, 20*time.Second, func() error { return m.Ask(ctx, nil, "approve", name, "--yes") }); err != nil {
+		return nil, 0, fmt.Errorf("%w\n%s", err, join.Output())
 	}
-	node = at(ctx, exe, state, "up", "--loopback", "--listen", fmt.Sprintf("127.0.0.1:%d", port))
-	if err := node.Start(); err != nil {
+	if err := join.WaitForExit(ctx, 0); err != nil {
 		return nil, 0, err
 	}
-	if err := Within(ctx, 20*time.Second, func() error { return m.Ask(ctx, nil, "ping", name) }); err != nil {
-		End(node)
-		return nil, 0, err
-	}
-	return node, time.Since(began), nil
+
+	node, err := m.startNode(ctx, machine)
+	return node, time.Since(began), err
 }
 
-// JoinMany takes in machines by one link that needs no approval, and starts their nodes. A machine's
-// state directory is Dir, a dash and its name. The caller ends the nodes, also after an error.
-func (m *Mesh) JoinMany(ctx context.Context, names []string, inviteFlags ...string) (nodes []*exec.Cmd, _ error) {
-	var invite struct{ Link string }
-	if err := m.Ask(ctx, &invite, append([]string{"invite", "--uses", fmt.Sprint(len(names)), "--no-approval"}, inviteFlags...)...); err != nil {
+// JoinMany adds machines by one link that needs no approval, and starts their nodes. A machine's
+// state directory is Dir, a dash and its name.
+func (m *Mesh) JoinMany(ctx context.Context, names []string, inviteFlags ...string) error {
+	link, err := m.technician.Invite(ctx, append([]string{"--uses", fmt.Sprint(len(names)), "--no-approval"}, inviteFlags...)...)
+	if err != nil {
+		return err
+	}
+
+	for _, name := range names {
+		machine := m.newMachine(m.technician.Binaries.Node, name)
+		if err := machine.Ask(ctx, nil, "join", link, "--name", name, "--yes"); err != nil {
+			return err
+		}
+		if _, err := m.startNode(ctx, machine); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *Mesh) newMachine(exe, name string) harness.Machine {
+	return harness.Machine{Name: name, Dir: m.Dir + "-" + name, Binaries: harness.Binaries{Node: exe}}
+}
+
+// startNode returns when the technician reaches the machine.
+func (m *Mesh) startNode(ctx context.Context, machine harness.Machine) (node *harness.Process, err error) {
+	if machine.Port, err = FreePorts(4); err != nil {
 		return nil, err
 	}
-	for _, name := range names {
-		state := m.Dir + "-" + name
-		if err := Do(at(ctx, m.warren, state, "join", invite.Link, "--name", name, "--yes"), nil); err != nil {
-			return nodes, err
-		}
-		port, err := FreePorts(4)
-		if err != nil {
-			return nodes, err
-		}
-		node := at(ctx, m.warren, state, "up", "--loopback", "--listen", fmt.Sprintf("127.0.0.1:%d", port))
-		if err := node.Start(); err != nil {
-			return nodes, err
-		}
-		nodes = append(nodes, node)
-		if err := Within(ctx, time.Minute, func() error { return m.Ask(ctx, nil, "ping", name) }); err != nil {
-			return nodes, err
-		}
+	if node, err = machine.StartNode(); err != nil {
+		return nil, err
 	}
-	return nodes, nil
-}
+	m.processes = append(m.processes, node)
 
-// End interrupts a program and waits for it.
-func End(cmd *exec.Cmd) {
-	_ = cmd.Process.Signal(os.Interrupt) // it may have ended
-	_ = cmd.Wait()
+	starting, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	if err := node.WaitUntilReady(starting); err != nil {
+		return nil, err
+	}
+	return node, Within(ctx, time.Minute, func() error { return m.Ask(ctx, nil, "ping", machine.Name) })
 }
 
 // Nodes are the processes of the demo's nodes with a role, by name.

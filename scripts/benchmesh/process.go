@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"warren/test/harness"
 )
 
 // tick is the unit of processor times in /proc.
@@ -126,5 +128,5 @@ func Prefer(ctx context.Context, pid int) error {
 	for _, thread := range threads {
 		args = append(args, thread.Name())
 	}
-	return Do(exec.CommandContext(ctx, "renice", args...), nil)
+	return harness.RunJSON(exec.CommandContext(ctx, "renice", args...), nil)
 }

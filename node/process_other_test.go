@@ -1,7 +1,0 @@
-//go:build unix && !linux
-
-package node_test
-
-import "syscall"
-
-func endWithTest(*syscall.SysProcAttr) {}

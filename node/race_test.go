@@ -1,5 +1,0 @@
-//go:build unix && race
-
-package node_test
-
-const race = true
