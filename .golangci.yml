@@ -420,10 +420,10 @@ linters:
         path-except: ^(consensus/(state|command|policy|trust|audit)|node/plan|mesh/filter)/
       - linters: [forbidigo]
         text: only cmd prints
-        path: ^(cmd|scripts)/
+        path: ^(cmd|scripts|test|bench)/
       - linters: [forbidigo]
         text: only main ends the process
-        path: ^(cmd/warren|fleet/telemetry|fleet/poller|scripts/[a-z-]+)/main\.go$
+        path: ^(cmd/warren|fleet/telemetry|fleet/poller|(scripts|test|bench)/[a-z]+)/main\.go$
       # Tests wait, print, keep tables, and may die.
       - path: (_test\.go$|/[a-z]+test/|/testdata/)
         linters: [containedctx, forbidigo, gochecknoglobals, noctx]

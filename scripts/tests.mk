@@ -49,7 +49,7 @@ test-packages:
 	@scripts/setup.sh codec test
 
 # Not ./..., which would walk the folders that npm is writing.
-DEPENDENCIES := go list -deps -test ./cmd/warren ./node
+DEPENDENCIES := go list -deps -test ./cmd/warren ./test/cli ./test/system
 test-modules:
 	@$(DEPENDENCIES) >/dev/null
 
@@ -59,10 +59,10 @@ test-libraries:
 
 # The slowest start first.
 test-go:
-	@$(SHORT_TEST) "./consensus/store $$(go list ./... | grep -vxE 'warren/(node|cmd/warren)')" -short
+	@$(SHORT_TEST) "./consensus/store $$(go list ./... | grep -vxE 'warren/test/(cli|system)')" -short
 
 test-node:
-	@$(BUILT) $(SHORT_TEST) './cmd/warren ./node' -short -count 1
+	@$(BUILT) $(SHORT_TEST) './test/cli ./test/system' -short -count 1
 
 test-telemetry test-poller: test-%:
 	@cd fleet/$* && $(SHORT_TEST) ./... -short
@@ -71,7 +71,7 @@ test-pages:
 	cd web/app && npm run --silent test
 
 test-install:
-	scripts/install-test.sh
+	test/install.sh
 
 test-browser:
 	@if [ -x "$${WARREN_CHROMIUM:-/usr/bin/chromium}" ]; then cd web/app && npm run --silent e2e -- first; \
@@ -94,7 +94,7 @@ windows:
 # The long tests that the gate runs. The upgrade is that from the newest released format.
 PROMISES := TestUpgradeFromFormat13|TestNobodySeesAnotherCustomer|TestEverythingGoesOnWithoutControllers|TestEvilControllerIsFoundOut|TestRestoreFromBackup
 promises: test-packages build .bin/gotestsum
-	@$(BUILT) WARREN_TEST_ALL=1 $(SHORT_TEST) ./node -count 1 -run '^($(PROMISES))$$'
+	@$(BUILT) WARREN_TEST_ALL=1 $(SHORT_TEST) ./test/system -count 1 -run '^($(PROMISES))$$'
 
 RACE_STAGES := race-go race-node race-telemetry race-poller
 ALL_STAGES := form lint test windows promises long $(RACE_STAGES) wine-short firefox cross packaging installed \
@@ -126,26 +126,26 @@ PURE := warren/(consensus/(command|document|invite|policy|rows|state|trust)|mesh
 # The long forms run under the race detector. These are the packages that it leaves
 # out, or in which some tests skip under it.
 long: full-tools build
-	@$(BUILT) $(LONG_TEST) "./node ./node/enrol ./mesh/gossip $$(go list ./... | grep -xE '$(PURE)')" $(LONG_FLAGS) -count 1
+	@$(BUILT) $(LONG_TEST) "./test/system ./node/enrol ./mesh/gossip $$(go list ./... | grep -xE '$(PURE)')" $(LONG_FLAGS) -count 1
 
 RACE_TEST := $(RACE_BUILD) $(LONG_TEST)
-# The stories of package node run a dozen nodes each. Under the race detector, beside
+# The system tests run a dozen nodes each. Under the race detector, beside
 # other tests, they miss Raft's heartbeats on two slow cores.
 STORIES ?= ^TestHistoryAndAlertsOutliveTheLeader$$
 .PHONY: $(RACE_STAGES)
-race: $(RACE_STAGES) ## the Go tests under the race detector; STORIES=. for all of package node
+race: $(RACE_STAGES) ## the Go tests under the race detector; STORIES=. for all system tests
 
 race-go: full-tools build
-	@$(RACE_TEST) "$$(go list ./... | grep -vxE '$(PURE)|warren/node')" $(LONG_FLAGS) -race
+	@$(RACE_TEST) "$$(go list ./... | grep -vxE '$(PURE)|warren/test/system')" $(LONG_FLAGS) -race
 
 race-node: full-tools build
-	@$(RACE_TEST) ./node $(LONG_FLAGS) -race -parallel 1 -run '$(STORIES)'
+	@$(RACE_TEST) ./test/system $(LONG_FLAGS) -race -parallel 1 -run '$(STORIES)'
 
 race-telemetry race-poller: race-%: full-tools build
 	@cd fleet/$* && $(RACE_TEST) ./... $(LONG_FLAGS) -race
 
 wine-short: full-packages build
-	$(NO_UPDATES) go run ./scripts/wine -short
+	$(NO_UPDATES) go run ./test/wine -short
 
 .PHONY: debian13
 debian13: ## the tests of Wayland desktops on Debian 13's packages, as root
@@ -167,8 +167,8 @@ cross-lint: .bin/golangci-lint
 
 # make dist fails where a download for devices is too large.
 .PHONY: packaging workflows
-packaging: workflows dist .bin/gotestsum
-	@WARREN_TEST_SMALL="$(CURDIR)/bin/dist/device/$(GOARCH_HERE)/warren" $(LONG_TEST) ./cmd/warren -count 1 -run '^TestScripts$$/^small$$'
+packaging: workflows build dist .bin/gotestsum
+	@WARREN_TEST_SMALL="$(CURDIR)/bin/dist/device/$(GOARCH_HERE)/warren" $(BUILT) $(LONG_TEST) ./test/cli -count 1 -run '^TestScripts$$/^small$$'
 
 # These two stages are all of make lab-systemd.
 INSTALLED := readme confined noexec login

@@ -17,7 +17,7 @@ import (
 // is killed. The bars stand in the report; a figure that cannot be had fails.
 func TestBenchThreeControllers(t *testing.T) {
 	if os.Getenv("WARREN_BENCH") == "" {
-		t.Skip("is run by scripts/bench")
+		t.Skip("is run by bench/general")
 	}
 	run := faulttest.Begin(t, "three-controllers")
 	c := newProcesses(t, 3)

@@ -33,7 +33,7 @@ func TestTheStageInstalledHasEveryCommandOfTheReadme(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	story, err := os.ReadFile("../systemd/readme.sh")
+	story, err := os.ReadFile("../../test/systemd/readme.sh")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,12 +45,12 @@ func TestTheStageInstalledHasEveryCommandOfTheReadme(t *testing.T) {
 		command := match[1] + match[2]
 		covered = append(covered, command)
 		if !slices.Contains(commands, command) {
-			t.Errorf("the README no longer has %q; change scripts/systemd/readme.sh too", command)
+			t.Errorf("the README no longer has %q; change test/systemd/readme.sh too", command)
 		}
 	}
 	for _, command := range commands {
 		if !slices.Contains(covered, command) {
-			t.Errorf("the README has %q; run it in scripts/systemd/readme.sh, or give a reason there with not_run", command)
+			t.Errorf("the README has %q; run it in test/systemd/readme.sh, or give a reason there with not_run", command)
 		}
 	}
 }

@@ -28,7 +28,7 @@ import (
 )
 
 // rig is a mesh whose site Paris has the route 192.168.1.0/24. Its sources, its catalogue and
-// its LAN are fakes, so nothing is dialled; scripts/lab has the story with real ones.
+// its LAN are fakes, so nothing is dialled; test/lab has the story with real ones.
 type rig struct {
 	*Discovery
 	fleetv1connect.UnimplementedCatalogServiceHandler

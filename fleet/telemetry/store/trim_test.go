@@ -216,7 +216,7 @@ func BenchmarkDiskOfAMonth(b *testing.B) {
 			p.round++
 			m.pass(time.Minute + time.Duration(random.IntN(9)-4)*time.Millisecond)
 			var reading []fleet.Sample
-			for _, metric := range series.All()[:40] { // as scripts/bench-fleet simulates them
+			for _, metric := range series.All()[:40] { // as bench/fleet simulates them
 				s := fleet.Sample{Name: metric.Name}
 				switch {
 				case metric.Name == series.Time, metric.Name == series.Uptime:

@@ -61,8 +61,8 @@ import { notepad } from "./stories/windows.mjs";
 import { work } from "./stories/work.mjs";
 import { oneBrowser, Story } from "./story.mjs";
 
-// Meshes that others bring: scripts/lab one where machines cannot meet directly,
-// scripts/wine one with Windows.
+// Meshes that others bring: test/lab one where machines cannot meet directly,
+// test/wine one with Windows.
 const elsewhere = { via, notepad, ...quickSupportInLab };
 const stories = { ...look, ...work, ...desktop, ...wayland, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...lines, ...provider, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...quickSupport, ...onCall };
 

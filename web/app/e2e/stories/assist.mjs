@@ -260,7 +260,7 @@ async function phones(s) {
 
 export const quickSupport = { assist, assistOutages, phones };
 
-/** scripts/lab has made the technician t1, her ingress c1, and the namespace "guest". */
+/** test/lab has made the technician t1, her ingress c1, and the namespace "guest". */
 function meetInLab(s) {
 	s.warren("console", "publish", "--via", "c1", "--cert", selfSigned(s, "t1.help.example"));
 	return meet(s, s.mesh.state, { namespace: "guest" });

@@ -1,4 +1,4 @@
-// The screen of a Windows machine. scripts/wine has the machine, and Notepad open on it.
+// The screen of a Windows machine. test/wine has the machine, and Notepad open on it.
 import { readFileSync } from "node:fs";
 import { keys, opened, place } from "../screen.mjs";
 import { until } from "../story.mjs";

@@ -1,0 +1,99 @@
+//go:build linux
+
+package system
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"warren/internal/waittest"
+)
+
+func (s *talk) shows(text string) {
+	s.t.Helper()
+	until(s.t, patience, "the verb prints "+text, func() bool { return strings.Contains(s.Output(), text) })
+}
+
+func (s *talk) types(line string) {
+	s.t.Helper()
+	if _, err := io.WriteString(s.in, line+"\n"); err != nil {
+		s.t.Fatalf("the terminal ended: %v\n%s", err, s.Output())
+	}
+	s.shows(line)
+}
+
+// opensTerminal starts the only terminal of its technician, and gives its ID.
+func (o *daemon) opensTerminal(device string) (*talk, string) {
+	o.mesh.t.Helper()
+	s := o.talkThrough("shell", device, "-t", "--", "cat")
+	s.types("first words")
+	return s, read[[]struct{ ID string }](o, "shell", device, "--list")[0].ID
+}
+
+func TestWatchingAndHandingOverAmongOlderMembers(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	u := meshOf(t, format9)
+	u.hq = u.found()
+	older, till := u.join(u.hq, "older", "--role", "technician", "--admin"), u.join(u.hq, "till")
+	u.to(u.hq)
+	older.prints("reached", "shell", "till", "--", "echo", "reached")
+	terminal, id := older.opensTerminal("till")
+	u.hq.prints(id[:8], "sessions", "--all")
+	u.hq.refused(5, "with a current warren", "sessions", "watch", id)
+
+	// The holder outlives the device's upgrade.
+	u.to(till)
+	terminal.types("second words")
+	u.hq.prints(`"terminal"`, "sessions", "--all", "--json")
+	u.hq.refused(5, "still held by an older version", "sessions", "watch", id)
+	u.hq.refused(5, "held by an older version", "sessions", "hand-over", id, "--to", "owner")
+	terminal.types("third words")
+	u.hq.must("sessions", "end", id)
+	until(t, patience, "the older holder ends", func() bool {
+		_, err := os.Stat(filepath.Join(till.dir, "holder.sock"))
+		return err != nil
+	})
+
+	// An older technician cannot be watched, but is told who takes the terminal, and can accept one.
+	terminal, id = older.opensTerminal("till")
+	u.hq.refused(5, "cannot tell them that somebody watches", "sessions", "watch", id)
+	u.hq.must("sessions", "hand-over", id, "--to", "owner")
+	terminal.shows("the terminal now belongs to owner")
+	u.hq.must("sessions", "hand-over", id, "--to", "older")
+	terminal = older.talkThrough("shell", "till", "--resume", id)
+	terminal.shows("first words")
+	terminal.types("back again")
+}
+
+func TestRecordingsNameTheColleagueWhoseWorkTheyShow(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	m := newMesh(t)
+	hq := m.found()
+	anna, till := m.join(hq, "anna", "--role", "technician", "--admin"), m.join(hq, "till")
+	policy := m.file("policy", `{"grants": [
+		{"src": ["role:admin"], "dst": ["*"], "verbs": ["*"], "users": ["*", "root"]},
+		{"src": ["owner"], "dst": ["till"], "verbs": ["shell"], "users": ["*", "root"], "record": "required"}]}`)
+	hq.succeeds("policy", "apply", policy)
+	agree(t, hq, anna, till)
+	anna.must("ping", "till")
+	terminal, id := anna.opensTerminal("till")
+	watcher := hq.talkThrough("sessions", "watch", id)
+	watcher.shows("first words")
+	watcher.shows("recorded")
+	terminal.shows("owner is watching this terminal")
+	terminal.types("later words")
+	hq.must("sessions", "hand-over", id, "--to", "owner")
+	terminal = hq.talkThrough("shell", "till", "--resume", id)
+	terminal.types("last words")
+	hq.must("sessions", "end", id)
+	watcher.shows("The terminal was ended")
+
+	// Both recordings show anna's words, and say that they are hers.
+	hq.prints("owner, watching anna", "sessions", "recordings", "--search", "first words")
+	hq.prints("owner, after anna", "sessions", "recordings", "--search", "first words")
+}
