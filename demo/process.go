@@ -53,7 +53,7 @@ func (p *process) node() Node {
 // verb runs one verb against the node's folder and reads its JSON.
 func (p *process) verb(ctx context.Context, into any, args ...string) error {
 	args = append([]string{"--state", p.dir, "--json"}, args...)
-	cmd := exec.CommandContext(ctx, p.demo.cfg.Exe, args...) //nolint:gosec // our own binary
+	cmd := exec.CommandContext(ctx, p.demo.cfg.Exe, args...)
 	cmd.Env = environ()
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
@@ -103,7 +103,7 @@ func (p *process) start(ctx context.Context) error {
 	if p.console != 0 {
 		args = append(args, "--console", fmt.Sprintf("localhost:%d", p.console))
 	}
-	cmd := exec.Command(p.demo.cfg.Exe, args...) //nolint:gosec,noctx // ended by stop, gently
+	cmd := exec.Command(p.demo.cfg.Exe, args...) //nolint:noctx // ended by stop, gently
 	cmd.Env = append(environ(), p.env...)
 	cmd.SysProcAttr = childAttr()
 	stderr, err := cmd.StderrPipe()

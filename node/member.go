@@ -270,7 +270,7 @@ func (m *member) openEngine(ctx context.Context) error {
 	}
 	m.public = newPublic(m.cfg.Up, m.log)
 	m.engine, err = engine.Await(ctx, engine.Options{
-		Port: uint16(m.listen.Port), Mode: mode, Loopback: m.cfg.Up.Loopback, //nolint:gosec // checked by Check
+		Port: uint16(m.listen.Port), Mode: mode, Loopback: m.cfg.Up.Loopback, // checked by Check
 		WireGuard: [32]byte(tunnel.WireGuard), Disco: [32]byte(tunnel.Disco),
 		ExtraEndpoints: m.public.endpoints, Controllers: m.controllerAddresses, Proxy: m.proxy, Log: m.log,
 	}, func(err error) {

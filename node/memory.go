@@ -82,7 +82,7 @@ func percentAtRest(inUse, searched uint64) int {
 
 // percentSearched is the share of the bytes in use that the collector searches for pointers.
 func percentSearched(inUse, searched uint64) int {
-	return int(100 * searched / max(inUse, searched, 1)) //nolint:gosec // at most 100
+	return int(100 * searched / max(inUse, searched, 1))
 }
 
 // calm notices when a node rests that has worked. Both are bytes allocated: when

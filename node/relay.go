@@ -61,7 +61,7 @@ func (m *member) openRelay() (anyone, browsers *tls.Certificate, err error) {
 		Certificate: sha256.Sum256(cert.Certificate[0]), STUN: cfg.STUN(), PacketRelay: cfg.Relay(),
 	}
 	if p := m.cfg.Up.ListenTLS; p != 0 {
-		m.services.TLS = append(m.services.TLS, uint16(p)) //nolint:gosec // checked by Check
+		m.services.TLS = append(m.services.TLS, uint16(p)) // checked by Check
 	}
 	if m.cfg.Up.Loopback {
 		m.services.TLS = []uint16{cfg.Port}

@@ -83,7 +83,7 @@ func (r *replica) problems() []problem.Problem {
 // connection to the controller, and in the worst case one to its relay.
 func fewFiles(limit uint64, machines int) []problem.Problem {
 	const each, ownUse = 2, 512
-	needed := uint64(each*machines + ownUse) //nolint:gosec // a count
+	needed := uint64(each*machines + ownUse)
 	if limit == 0 || limit >= needed {
 		return nil
 	}

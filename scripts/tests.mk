@@ -81,9 +81,11 @@ test-browser:
 # their time. GOFLAGS reaches the programs that tests build, too.
 RACE_BUILD := CGO_ENABLED=1 GOFLAGS="$(filter-out $(FLAGS),$(GOFLAGS)) $(TAGS) $(NO_DWARF) -gcflags=crypto/internal/fips140/edwards25519/...=-race=false"
 
-quick: telemetry poller bin/restic ## the short tests of PKG=./FOLDER/..., or those that match RUN; also LONG=1, RACE=1
-	@$(NO_UPDATES) $(FIXED_SEED) $(if $(RACE),$(RACE_BUILD)) scripts/quick.sh '$(PKG)' \
-		-run '$(value RUN)' $(if $(LONG),-timeout 45m,-short) $(if $(RACE),-race)
+# The tests in test and bench run the binary.
+QUICK_RUNS_BINARY := $(filter ./... ./test/% test/% ./bench/% bench/%,$(PKG))
+quick: telemetry poller bin/restic $(if $(QUICK_RUNS_BINARY),build) ## the short tests of PKG=./FOLDER/..., or those that match RUN; also LONG=1, RACE=1
+	@$(NO_UPDATES) $(FIXED_SEED) $(if $(RACE),$(RACE_BUILD),$(BUILT)) scripts/quick.sh '$(PKG)' \
+		-run '$(value RUN)' $(if $(LONG),-timeout 45m,-short) $(if $(RACE),-race) $(if $(QUICK_RUNS_BINARY),-count 1)
 
 ci: form test lint windows promises ## the gate: make check, make test, types for Windows and macOS, and the tests of the promises
 

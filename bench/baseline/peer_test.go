@@ -23,14 +23,14 @@ func TestSSH(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := exec.CommandContext(t.Context(), s.Server[0], s.Server[1:]...) //nolint:gosec // as prepared
+	server := exec.CommandContext(t.Context(), s.Server[0], s.Server[1:]...)
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = server.Wait() }()
 	defer func() { _ = server.Process.Kill() }()
 	for deadline := time.Now().Add(waittest.Patience); ; time.Sleep(20 * time.Millisecond) {
-		out, err := exec.CommandContext(t.Context(), s.Client[0], append(s.Client[1:], "echo", "$HOME")...).CombinedOutput() //nolint:gosec // likewise
+		out, err := exec.CommandContext(t.Context(), s.Client[0], append(s.Client[1:], "echo", "$HOME")...).CombinedOutput()
 		if err == nil {
 			if !strings.HasSuffix(strings.TrimSpace(string(out)), "/home") {
 				t.Errorf("home is %q, not the empty one", out)

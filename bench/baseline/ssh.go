@@ -44,7 +44,7 @@ func NewSSH(ctx context.Context, dir string, listen netip.AddrPort, user string)
 	}
 	file := func(name string) string { return filepath.Join(dir, name) }
 	for _, key := range []string{"host", "client"} {
-		make := exec.CommandContext(ctx, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", file(key)) //nolint:gosec // a folder of ours
+		make := exec.CommandContext(ctx, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", file(key))
 		if out, err := make.CombinedOutput(); err != nil {
 			return SSH{}, fmt.Errorf("ssh-keygen: %w: %s", err, out)
 		}

@@ -34,7 +34,7 @@ type answer struct {
 
 func openBrowser(ctx context.Context, in []string) (*browser, error) {
 	argv := append(append([]string{}, in...), "node", "bench/desktop/page.mjs")
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // ours
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Stderr = os.Stderr
 	stdin, err := cmd.StdinPipe()
 	if err != nil {

@@ -40,7 +40,7 @@ type children struct {
 // start runs a program until the end, inside the namespace that in enters.
 func (c *children) start(in, env []string, argv ...string) (*exec.Cmd, error) {
 	argv = append(append([]string{}, in...), argv...)
-	cmd := exec.CommandContext(c.ctx, argv[0], argv[1:]...) //nolint:gosec // ours
+	cmd := exec.CommandContext(c.ctx, argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), env...)
 	cmd.Cancel = func() error {
 		// Who stands still would be killed, and leave its shared memory to the machine.
@@ -131,7 +131,7 @@ type mesh struct {
 // ask runs a verb on the technician's node.
 func (m *mesh) ask(ctx context.Context, in []string, into any, args ...string) error {
 	argv := append(append(append([]string{}, in...), m.warren, "--state", m.desk, "--json"), args...)
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // the program under test
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	var errs bytes.Buffer
 	cmd.Stderr = &errs
 	out, err := cmd.Output()
@@ -167,7 +167,7 @@ func (c *children) mesh(at place, warren, display string, base int) (*mesh, erro
 		return nil, err
 	}
 	join := append(append([]string{}, at.device...), warren, "--state", state, "join", invite.Link, "--name", "screen", "--yes", "--no-wait")
-	if out, err := exec.CommandContext(c.ctx, join[0], join[1:]...).CombinedOutput(); err != nil { //nolint:gosec // the program under test
+	if out, err := exec.CommandContext(c.ctx, join[0], join[1:]...).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("join: %w: %s", err, out)
 	}
 	if err := m.ask(c.ctx, at.viewer, nil, "approve", "screen", "--yes"); err != nil {
@@ -219,7 +219,7 @@ func (m *mesh) devicePage(ctx context.Context, at place) (string, error) {
 // sent asks the kernel what a port has sent to connections that live.
 func sent(ctx context.Context, in []string, port int) (int64, error) {
 	argv := append(append([]string{}, in...), "ss", "-tinH", "state", "established", fmt.Sprintf("( sport = :%d )", port))
-	out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).Output() //nolint:gosec // ours
+	out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).Output()
 	if err != nil {
 		return 0, err
 	}

@@ -95,7 +95,7 @@ func (p *painter) show() {
 func (p *painter) prepare(number uint16) {
 	var dark, light []xproto.Rectangle
 	for i := range blocks {
-		r := xproto.Rectangle{X: int16(i * blockWidth), Width: blockWidth, Height: tall} //nolint:gosec // within a screen
+		r := xproto.Rectangle{X: int16(i * blockWidth), Width: blockWidth, Height: tall}
 		if isLight(number, i) {
 			light = append(light, r)
 		} else {

@@ -128,8 +128,8 @@ func (l *login) start(socket string, argv ...string) (string, error) {
 
 func (l *login) write(name, content string) (string, error) {
 	path := filepath.Join(l.folder, name)
-	err := os.MkdirAll(filepath.Dir(path), 0o755)                             //nolint:gosec // the user reads it
-	return path, errors.Join(err, os.WriteFile(path, []byte(content), 0o644)) //nolint:gosec // likewise
+	err := os.MkdirAll(filepath.Dir(path), 0o755)
+	return path, errors.Join(err, os.WriteFile(path, []byte(content), 0o644))
 }
 
 func (l *login) sway() (socket string, err error) {

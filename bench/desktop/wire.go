@@ -81,7 +81,7 @@ func openWire(ctx context.Context, l link) (place, func(), error) {
 }
 
 func ipDo(ctx context.Context, words string) error {
-	out, err := exec.CommandContext(ctx, "ip", strings.Fields(words)...).CombinedOutput() //nolint:gosec // ours
+	out, err := exec.CommandContext(ctx, "ip", strings.Fields(words)...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("ip %s: %w: %s", words, err, out)
 	}
@@ -125,7 +125,7 @@ func tunnelIn(ns string) (*os.File, error) {
 	if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, req); err != nil {
 		return nil, fmt.Errorf("make the tunnel: %w", err)
 	}
-	return os.NewFile(uintptr(fd), "wire"), nil //nolint:gosec // a descriptor
+	return os.NewFile(uintptr(fd), "wire"), nil
 }
 
 type late struct {

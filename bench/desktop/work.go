@@ -118,7 +118,7 @@ func dragWork(p *painter) (*work, error) {
 	for y := 10; y < high-10; y += 14 {
 		for x := 10; x < wide-10; x += 7 {
 			for range 4 {
-				marks = append(marks, xproto.Rectangle{X: int16(x + rand.IntN(5)), Y: int16(y + rand.IntN(9)), Width: 1, Height: uint16(1 + rand.IntN(3))}) //nolint:gosec // small
+				marks = append(marks, xproto.Rectangle{X: int16(x + rand.IntN(5)), Y: int16(y + rand.IntN(9)), Width: 1, Height: uint16(1 + rand.IntN(3))})
 			}
 		}
 	}
@@ -146,7 +146,7 @@ func dragWork(p *painter) (*work, error) {
 			if y += dy; y < 40 || y > 1080-high {
 				dy = -dy
 			}
-			xproto.ConfigureWindow(p.x, window, xproto.ConfigWindowX|xproto.ConfigWindowY, []uint32{uint32(max(x, 0)), uint32(max(y, 40))}) //nolint:gosec // on the screen
+			xproto.ConfigureWindow(p.x, window, xproto.ConfigWindowX|xproto.ConfigWindowY, []uint32{uint32(max(x, 0)), uint32(max(y, 40))})
 		},
 		end: func() {
 			xproto.DestroyWindow(p.x, window)
@@ -167,7 +167,7 @@ func pictureWork(p *painter, wide, high int) (*work, error) {
 	}
 	window := xproto.Window(id)
 	screen := xproto.Setup(p.x).DefaultScreen(p.x)
-	err = xproto.CreateWindowChecked(p.x, screen.RootDepth, window, p.root, 0, 0, uint16(wide), uint16(high), 0, //nolint:gosec // on the screen
+	err = xproto.CreateWindowChecked(p.x, screen.RootDepth, window, p.root, 0, 0, uint16(wide), uint16(high), 0,
 		xproto.WindowClassInputOutput, screen.RootVisual, xproto.CwOverrideRedirect, []uint32{1}).Check()
 	if err != nil {
 		return nil, err
@@ -189,7 +189,7 @@ func pictureWork(p *painter, wide, high int) (*work, error) {
 				at = 2*pictures - 2 - at
 			}
 			xproto.GrabServer(p.x)
-			xproto.CopyArea(p.x, xproto.Drawable(film[at]), xproto.Drawable(window), p.draw, 0, 0, 0, 0, uint16(wide), uint16(high)) //nolint:gosec // on the screen
+			xproto.CopyArea(p.x, xproto.Drawable(film[at]), xproto.Drawable(window), p.draw, 0, 0, 0, 0, uint16(wide), uint16(high))
 		},
 		shown: func() { xproto.UngrabServer(p.x) },
 		end: func() {
@@ -216,7 +216,7 @@ func developed(p *painter, like xproto.Drawable, wide, high int) (film []xproto.
 			return nil, err
 		}
 		film = append(film, xproto.Pixmap(id))
-		xproto.CreatePixmap(p.x, depth, film[step], like, uint16(wide), uint16(high)) //nolint:gosec // on the screen
+		xproto.CreatePixmap(p.x, depth, film[step], like, uint16(wide), uint16(high))
 		for y := 0; y < high; y += rows {
 			n := min(rows, high-y)
 			part := make([]byte, 0, n*len(row))
@@ -229,7 +229,7 @@ func developed(p *painter, like xproto.Drawable, wide, high int) (film []xproto.
 				}
 				part = append(part, row...)
 			}
-			err := xproto.PutImageChecked(p.x, xproto.ImageFormatZPixmap, xproto.Drawable(film[step]), p.draw, uint16(wide), uint16(n), 0, int16(y), 0, depth, part).Check() //nolint:gosec // on the screen
+			err := xproto.PutImageChecked(p.x, xproto.ImageFormatZPixmap, xproto.Drawable(film[step]), p.draw, uint16(wide), uint16(n), 0, int16(y), 0, depth, part).Check()
 			if err != nil {
 				return nil, err
 			}

@@ -26,7 +26,7 @@ func (r *run) buildTools(ctx context.Context) error {
 	}
 	dir := filepath.Join(r.dir, "tools")
 	for name, pkg := range programs {
-		build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", filepath.Join(dir, name), pkg) //nolint:gosec // ours
+		build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", filepath.Join(dir, name), pkg)
 		build.Env = append(build.Environ(), "CGO_ENABLED=0")
 		if out, err := build.CombinedOutput(); err != nil {
 			return fmt.Errorf("build %s: %w: %s", pkg, err, out)
@@ -62,7 +62,7 @@ func (r *run) story(ctx context.Context, id string, more ...string) (figures, er
 		return nil, err
 	}
 	args := append([]string{"-warren", r.warren, "-tools", r.tools, "-run", "^" + id + "$"}, more...)
-	cmd := exec.CommandContext(ctx, filepath.Join(r.tools, "lab"), args...) //nolint:gosec // built above
+	cmd := exec.CommandContext(ctx, filepath.Join(r.tools, "lab"), args...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = benchmesh.StopTime
 	var out, errs bytes.Buffer

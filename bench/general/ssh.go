@@ -29,11 +29,11 @@ func startSSH(ctx context.Context, dir string) (*sshd, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := baseline.NewSSH(ctx, dir, netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), uint16(port)), me.Username) //nolint:gosec // a port
+	p, err := baseline.NewSSH(ctx, dir, netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), uint16(port)), me.Username)
 	if err != nil {
 		return nil, err
 	}
-	s := &sshd{client: p.Client, server: exec.Command(p.Server[0], p.Server[1:]...)} //nolint:gosec,noctx // as prepared; stop ends it
+	s := &sshd{client: p.Client, server: exec.Command(p.Server[0], p.Server[1:]...)} //nolint:noctx // as prepared; stop ends it
 	var said bytes.Buffer
 	s.server.Stderr = &said
 	if err := s.server.Start(); err != nil {
@@ -48,7 +48,7 @@ func startSSH(ctx context.Context, dir string) (*sshd, error) {
 }
 
 func (s *sshd) command(ctx context.Context, args ...string) *exec.Cmd {
-	return exec.CommandContext(ctx, s.client[0], append(s.client[1:len(s.client):len(s.client)], args...)...) //nolint:gosec // as prepared
+	return exec.CommandContext(ctx, s.client[0], append(s.client[1:len(s.client):len(s.client)], args...)...)
 }
 
 func (s *sshd) stop() {

@@ -144,7 +144,7 @@ func slowestOf(text []byte) (kind string, slowest time.Duration) {
 }
 
 func goTest(ctx context.Context, r *run, pkg string, args ...string) ([]byte, error) {
-	cmd := exec.CommandContext(ctx, "go", append([]string{"test", pkg, "-count=1"}, args...)...) //nolint:gosec // ours
+	cmd := exec.CommandContext(ctx, "go", append([]string{"test", pkg, "-count=1"}, args...)...)
 	cmd.Env = append(cmd.Environ(), "WARREN_BENCH=1", "TMPDIR="+r.dir)
 	cmd.WaitDelay = benchmesh.StopTime
 	out, err := cmd.CombinedOutput()

@@ -185,6 +185,6 @@ func (m *mesh) console(ctx context.Context) (time.Duration, error) {
 	}
 	var milliseconds float64
 	rows := m.size() + len(m.controllers) + 1
-	err := harness.RunJSON(exec.CommandContext(ctx, "node", "bench/scale/list.mjs", page.URL, strconv.Itoa(rows)), &milliseconds) //nolint:gosec // ours
+	err := harness.RunJSON(exec.CommandContext(ctx, "node", "bench/scale/list.mjs", page.URL, strconv.Itoa(rows)), &milliseconds)
 	return time.Duration(milliseconds * float64(time.Millisecond)), err
 }

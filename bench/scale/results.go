@@ -88,7 +88,7 @@ func (r *results) note(name string, f figures, failure error) error {
 	say("%s:%s %s", name, line, noted.Error)
 	r.parts[name] = noted
 	kept, err := json.MarshalIndent(r.parts, "", "\t")
-	return errors.Join(err, os.WriteFile(r.file(), append(kept, '\n'), 0o644), benchmesh.WritePage(r.page, r.render())) //nolint:gosec // documentation
+	return errors.Join(err, os.WriteFile(r.file(), append(kept, '\n'), 0o644), benchmesh.WritePage(r.page, r.render()))
 }
 
 // idleBars are the rows of the idle table with the bars for a number of devices.

@@ -22,7 +22,7 @@ const (
 
 // isolate runs this program again in a new network namespace.
 func isolate(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, "/proc/self/exe", os.Args[1:]...) //nolint:gosec // this program
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", os.Args[1:]...)
 	cmd.Env = append(os.Environ(), isolatedVariable+"=1", "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGTERM}
@@ -77,7 +77,7 @@ func traffic(ctx context.Context, group uint32) (bytes float64, err error) {
 	var listed struct {
 		Nftables []struct{ Counter struct{ Bytes float64 } }
 	}
-	err = harness.RunJSON(exec.CommandContext(ctx, "nft", "--json", "list", "counter", "inet", fmt.Sprint("count", group), "total"), &listed) //nolint:gosec // a number
+	err = harness.RunJSON(exec.CommandContext(ctx, "nft", "--json", "list", "counter", "inet", fmt.Sprint("count", group), "total"), &listed)
 	for _, item := range listed.Nftables {
 		bytes += item.Counter.Bytes
 	}

@@ -213,7 +213,7 @@ func (m *member) state(home identity.NodeID) error {
 	const discardPort = 9
 	m.endpoints, err = identity.Endpoints{
 		Addresses: []netip.AddrPort{netip.AddrPortFrom(m.source(), discardPort)},
-		Home:      home, Counter: uint64(now.UnixMilli()), Time: now, //nolint:gosec // after 1970
+		Home:      home, Counter: uint64(now.UnixMilli()), Time: now,
 	}.Sign(m.key, mesh)
 	return err
 }

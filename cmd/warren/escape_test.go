@@ -58,7 +58,7 @@ func FuzzEscape(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, keys []byte, cut uint) {
 		wantSent, wantEnd := slowly(string(keys))
-		at := int(cut % uint(len(keys)+1)) //nolint:gosec // small
+		at := int(cut % uint(len(keys)+1))
 		for _, pieces := range [][]string{{string(keys)}, {string(keys[:at]), string(keys[at:])}, bytewise(keys)} {
 			if sent, end := typed(pieces...); sent != wantSent || end != wantEnd {
 				t.Errorf("%q gives %q, %v; want %q, %v", pieces, sent, end, wantSent, wantEnd)

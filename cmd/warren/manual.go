@@ -27,10 +27,10 @@ func newManual(a *app) *cobra.Command {
 			}
 			for name, text := range files {
 				path := filepath.Join(args[0], name)
-				if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { //nolint:gosec // for all to read
+				if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 					return fmt.Errorf("write manual: %w", err)
 				}
-				if err := os.WriteFile(path, text, 0o644); err != nil { //nolint:gosec // likewise
+				if err := os.WriteFile(path, text, 0o644); err != nil {
 					return fmt.Errorf("write manual: %w", err)
 				}
 			}

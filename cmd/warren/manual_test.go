@@ -27,7 +27,7 @@ func TestVerbsPage(t *testing.T) {
 	const page = "../../docs/verbs.md"
 	want := manual.Markdown(newRoot(standard()))
 	if *update {
-		if err := os.WriteFile(page, want, 0o644); err != nil { //nolint:gosec // for all to read
+		if err := os.WriteFile(page, want, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}

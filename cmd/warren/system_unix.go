@@ -21,7 +21,7 @@ func openFile(ctx context.Context, file string) error {
 	if runtime.GOOS == "darwin" {
 		opener = "open"
 	}
-	if err := exec.CommandContext(ctx, opener, file).Run(); err != nil { //nolint:gosec // the system's opener, our file
+	if err := exec.CommandContext(ctx, opener, file).Run(); err != nil {
 		return fmt.Errorf("%s did not open a browser: %w", opener, err)
 	}
 	return nil

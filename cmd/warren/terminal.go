@@ -392,5 +392,5 @@ func (a *app) window() *warrenv1.WindowSize {
 	if err != nil || w <= 0 || h <= 0 {
 		return nil
 	}
-	return &warrenv1.WindowSize{Columns: uint32(w), Rows: uint32(h)} //nolint:gosec // a terminal's size
+	return &warrenv1.WindowSize{Columns: uint32(w), Rows: uint32(h)}
 }

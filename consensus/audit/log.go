@@ -95,7 +95,7 @@ func (l Log) reader() tlog.HashReader {
 }
 
 // Size is the number of records.
-func (l Log) Size() uint64 { return uint64(l.size) } //nolint:gosec // counts up from 0
+func (l Log) Size() uint64 { return uint64(l.size) }
 
 // First is the sequence from which on the bytes of every record are held.
 func (l Log) First() uint64 { return l.Size() - uint64(len(l.records)) }
@@ -112,7 +112,7 @@ func (l Log) RootAt(size uint64) (Hash, error) {
 	if size > l.Size() {
 		return Hash{}, fmt.Errorf("%w: size %d of %d", ErrRange, size, l.size)
 	}
-	return l.rootAt(int64(size)), nil //nolint:gosec // at most size
+	return l.rootAt(int64(size)), nil
 }
 
 func (l Log) rootAt(size int64) Hash {
@@ -142,7 +142,7 @@ func (l Log) Leaf(sequence uint64) (Hash, error) {
 		}
 		return Hash{}, ErrDropped
 	}
-	return l.storedHash(tlog.StoredHashIndex(0, int64(sequence))) //nolint:gosec // below size
+	return l.storedHash(tlog.StoredHashIndex(0, int64(sequence)))
 }
 
 // Leaves gives the leaf hashes of the records from from up to to, 32 bytes
@@ -167,7 +167,7 @@ func (l Log) Inclusion(sequence, size uint64) ([][]byte, error) {
 	if size > l.Size() || sequence >= size {
 		return nil, fmt.Errorf("%w: record %d under size %d of %d", ErrRange, sequence, size, l.size)
 	}
-	p, err := tlog.ProveRecord(int64(size), int64(sequence), l.reader()) //nolint:gosec // at most size
+	p, err := tlog.ProveRecord(int64(size), int64(sequence), l.reader())
 	return bytesOf(p), err
 }
 
@@ -179,7 +179,7 @@ func (l Log) Consistency(from, to uint64) ([][]byte, error) {
 	if from < l.Base() {
 		return nil, ErrDropped
 	}
-	p, err := tlog.ProveTree(int64(to), int64(from), l.reader()) //nolint:gosec // at most size
+	p, err := tlog.ProveTree(int64(to), int64(from), l.reader())
 	return bytesOf(p), err
 }
 
@@ -192,7 +192,7 @@ func CheckInclusion(record []byte, sequence uint64, proof [][]byte, size uint64,
 	if size > MaxSize || sequence >= size {
 		return fmt.Errorf("%w: record %d under size %d", ErrProof, sequence, size)
 	}
-	err = tlog.CheckRecord(hashes, int64(size), root, int64(sequence), tlog.RecordHash(record)) //nolint:gosec // at most MaxSize
+	err = tlog.CheckRecord(hashes, int64(size), root, int64(sequence), tlog.RecordHash(record)) // at most MaxSize
 	if err != nil {
 		return errors.Join(ErrProof, err)
 	}
@@ -209,7 +209,7 @@ func CheckConsistency(from uint64, first Hash, to uint64, second Hash, proof [][
 	if to > MaxSize || from == 0 || from > to {
 		return fmt.Errorf("%w: from size %d to %d", ErrProof, from, to)
 	}
-	if err := tlog.CheckTree(hashes, int64(to), second, int64(from), first); err != nil { //nolint:gosec // at most MaxSize
+	if err := tlog.CheckTree(hashes, int64(to), second, int64(from), first); err != nil { // at most MaxSize
 		return errors.Join(ErrProof, err)
 	}
 	return nil

@@ -17,7 +17,7 @@ func numbered(n int) [][]byte {
 	var out [][]byte
 	for i := range n {
 		out = append(out, audit.Encode(&warrenv1.AuditRecord{
-			Sequence: uint64(i), Time: 1, Act: warrenv1.AuditAct_AUDIT_ACT_INVITE_MADE, Reason: fmt.Sprint(i), //nolint:gosec // few
+			Sequence: uint64(i), Time: 1, Act: warrenv1.AuditAct_AUDIT_ACT_INVITE_MADE, Reason: fmt.Sprint(i),
 		}))
 	}
 	return out
@@ -99,7 +99,7 @@ func TestLogIsAValue(t *testing.T) {
 		l = l.Append(r)
 	}
 	for n, v := range views {
-		if v.Size() != uint64(n) || v.Root() != logOf(records[:n]).Root() { //nolint:gosec // few
+		if v.Size() != uint64(n) || v.Root() != logOf(records[:n]).Root() {
 			t.Fatalf("the log of %d records changed", n)
 		}
 	}

@@ -31,9 +31,9 @@ var ErrRecord = errors.New("audit record not acceptable")
 func Encode(r *warrenv1.AuditRecord) []byte {
 	var b []byte
 	b = number(b, 1, r.GetSequence())
-	b = number(b, 2, uint64(r.GetTime())) //nolint:gosec // protobuf's own form of int64
+	b = number(b, 2, uint64(r.GetTime()))
 	b = number(b, 3, r.GetRevision())
-	b = number(b, 4, uint64(r.GetAct())) //nolint:gosec // an enum above zero
+	b = number(b, 4, uint64(r.GetAct()))
 	for _, p := range r.GetActors() {
 		b = message(b, 5, party(p))
 	}
@@ -56,7 +56,7 @@ func Encode(r *warrenv1.AuditRecord) []byte {
 }
 
 func party(p *warrenv1.AuditParty) []byte {
-	b := number(nil, 1, uint64(p.GetKind())) //nolint:gosec // an enum above zero
+	b := number(nil, 1, uint64(p.GetKind()))
 	b = text(b, 2, string(p.GetId()))
 	return text(b, 3, p.GetName())
 }

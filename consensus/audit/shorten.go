@@ -48,7 +48,7 @@ func peaksOf(subtrees []subtree) (peaks []subtree) {
 }
 
 // Base is the sequence from which on every record has its own hash.
-func (l Log) Base() uint64 { return uint64(l.base) } //nolint:gosec // counts up from 0
+func (l Log) Base() uint64 { return uint64(l.base) }
 
 // CanShorten reports whether Shorten would drop hashes.
 func (l Log) CanShorten() bool { return l.size-l.base >= KeepHashes+shortenStep }
@@ -98,7 +98,7 @@ func (l Log) storedHash(index int64) (Hash, error) {
 	}
 
 	for _, s := range l.peaks {
-		if tlog.StoredHashIndex(int(s.level), int64(s.first>>s.level)) == index { //nolint:gosec // below MaxSize
+		if tlog.StoredHashIndex(int(s.level), int64(s.first>>s.level)) == index { // below MaxSize
 			return s.hash, nil
 		}
 	}
@@ -127,7 +127,7 @@ func (l Log) Hashes(from, to uint64, limit int) (hashes, levels []byte, next uin
 		next = s.end()
 	}
 
-	to = min(to, next+uint64(limit-len(levels))) //nolint:gosec // levels has at most limit
+	to = min(to, next+uint64(limit-len(levels)))
 	return append(hashes, l.Leaves(next, to)...), levels, to, nil
 }
 

@@ -86,7 +86,7 @@ func Verify(c Copy, h Held) Report {
 	}
 	v.checkpoints(c.Checkpoint)
 	v.entries()
-	slices.SortStableFunc(v.report.Findings, func(a, b Finding) int { return int(a.First) - int(b.First) }) //nolint:gosec // below MaxSize
+	slices.SortStableFunc(v.report.Findings, func(a, b Finding) int { return int(a.First) - int(b.First) }) // below MaxSize
 	v.report.Size, v.report.Root = v.tree.Size(), v.tree.Root()
 	v.report.Devices = len(v.chains)
 	return v.report

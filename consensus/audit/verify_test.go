@@ -49,7 +49,7 @@ func TestVerifyNamesTheRecord(t *testing.T) {
 	without := func(at int) [][]byte {
 		out := append([][]byte{}, whole[:at]...)
 		for i, raw := range whole[at+1:] {
-			out = append(out, edited(t, raw, func(r *warrenv1.AuditRecord) { r.Sequence = uint64(at + i) })) //nolint:gosec // few
+			out = append(out, edited(t, raw, func(r *warrenv1.AuditRecord) { r.Sequence = uint64(at + i) }))
 		}
 		return out
 	}

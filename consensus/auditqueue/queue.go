@@ -151,7 +151,7 @@ func (q *Queue) read(data []byte) error {
 // it. Nothing of it is on disk yet.
 func (q *Queue) begin(above uint64) {
 	old := q.waiting
-	q.chain = audit.Chain{Number: max(above+1, uint64(max(0, q.cfg.Now().UnixMilli())))} //nolint:gosec // not below 0
+	q.chain = audit.Chain{Number: max(above+1, uint64(max(0, q.cfg.Now().UnixMilli())))}
 	q.waiting, q.saved = nil, 0
 	for _, s := range old {
 		var n warrenv1.Note
@@ -302,7 +302,7 @@ func (q *Queue) Save() error {
 
 // first is the number of the oldest note that waits, q.mu held.
 func (q *Queue) first() uint64 {
-	return q.chain.Sequence + 1 - uint64(len(q.waiting)) //nolint:gosec // at most MaxWaiting
+	return q.chain.Sequence + 1 - uint64(len(q.waiting)) // at most MaxWaiting
 }
 
 // Waiting gives the oldest notes that wait and are on disk, at most

@@ -27,7 +27,7 @@ func SupportWord(level warrenv1.Support) string {
 // ParseSupport is the reverse of SupportWord.
 func ParseSupport(word string) (level warrenv1.Support, ok bool) {
 	at := slices.Index(supportWords(), word)
-	return warrenv1.Support(max(at, 0)), at >= 0 //nolint:gosec // one of four
+	return warrenv1.Support(max(at, 0)), at >= 0
 }
 
 // ParseService reads "NAME:PORT": a name in the mesh and a TCP port.

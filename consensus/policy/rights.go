@@ -109,7 +109,7 @@ func portRights(verb Verb, grants []compiled, rules func(compiled) []Ports) []ri
 				last = starts[i+1] - 1
 			}
 			if first <= last {
-				list = append(list, right{verb: verb, ip: Ports{proto, uint16(first), uint16(last)}}) //nolint:gosec // at most 65535
+				list = append(list, right{verb: verb, ip: Ports{proto, uint16(first), uint16(last)}})
 			}
 		}
 	}

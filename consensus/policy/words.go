@@ -107,7 +107,7 @@ func (r *reader) clipboard(v *hujson.Value) Clipboard {
 		r.fail(r.place(v), "unknown clipboard %s; it is both, in, out or none", quote(word))
 		return 0
 	}
-	return Clipboard(at) //nolint:gosec // an index of four
+	return Clipboard(at)
 }
 
 // user reads an OS user's name. Systems differ in what they allow (Windows has

@@ -65,7 +65,7 @@ func TestGoldenRecords(t *testing.T) {
 	var text strings.Builder
 	log := w.state.Snapshot().Audit()
 	for n, r := range w.recorded() {
-		fmt.Fprintf(&text, "%d %s\n%x\n", n, audit.Word(r.GetAct()), log.Record(uint64(n))) //nolint:gosec // few
+		fmt.Fprintf(&text, "%d %s\n%x\n", n, audit.Word(r.GetAct()), log.Record(uint64(n)))
 	}
 	fmt.Fprintf(&text, "root %s\n", hex.EncodeToString(rootOf(w.state)))
 	path := filepath.Join("testdata", "golden", "audit-records.hex")
@@ -184,8 +184,8 @@ func TestReplicasAgreeOnTheRoot(t *testing.T) {
 		{&warrenv1.AuditNoted{Notes: []*warrenv1.Statement{a.NoteChain(1, 2000).Note(log)}}, 1},
 	} {
 		c := a.Command(step.body, 2*time.Minute)
-		a.state.Apply(uint64(100+i), c) //nolint:gosec // few
-		b.Apply(uint64(100+i), c)       //nolint:gosec // few
+		a.state.Apply(uint64(100+i), c)
+		b.Apply(uint64(100+i), c)
 		size += step.gains
 		if got := a.state.Snapshot().Audit().Size(); got != size {
 			t.Errorf("step %d, %T: %d records, want %d", i, step.body, got, size)
@@ -212,7 +212,7 @@ func TestNotes(t *testing.T) {
 		t.Errorf("%d records after repetition, want %d", count(), size)
 	}
 	node := w.Machine(1).ID()
-	if c := w.state.Snapshot().Chain(node); c.Sequence != 2 || c.Number != 1000 || c.Record != uint64(size-1) { //nolint:gosec // few
+	if c := w.state.Snapshot().Chain(node); c.Sequence != 2 || c.Number != 1000 || c.Record != uint64(size-1) {
 		t.Errorf("chain is %+v", c)
 	}
 

@@ -112,7 +112,7 @@ func TestFaultR24AuditUnderCrash(t *testing.T) {
 	for at, raw := range a.records {
 		rebuilt = rebuilt.Append(raw)
 		r, err := audit.Decode(raw)
-		if err != nil || r.GetSequence() != uint64(at) { //nolint:gosec // counts up from 0
+		if err != nil || r.GetSequence() != uint64(at) {
 			t.Fatalf("record %d says it is %d: %v", at, r.GetSequence(), err)
 		}
 		if r.GetNote() == nil {

@@ -201,7 +201,7 @@ func TestFaultR04Flapping(t *testing.T) {
 		for i, a := range c.stores {
 			for j, b := range c.stores[:i] {
 				links.Go(func() {
-					r := run.Rand(uint64(10 + 3*i + j)) //nolint:gosec // small
+					r := run.Rand(uint64(10 + 3*i + j))
 					for time.Now().Before(end) {
 						ways := 1 + r.IntN(3)
 						time.Sleep(flap(r))

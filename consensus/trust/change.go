@@ -177,7 +177,7 @@ func (l *Log) amend(c change) (*Log, error) {
 	case l.ContainsChange(c.hash, m.GetSequence()):
 		return l, ErrKnown
 	case m.GetSequence() != l.Changed() || !bytes.Equal(m.GetParent(), parent):
-		return l, fmt.Errorf("%w: the newest change is %d (%x)", ErrParent, int64(l.Changed())-1, l.changes.head[:4]) //nolint:gosec // few
+		return l, fmt.Errorf("%w: the newest change is %d (%x)", ErrParent, int64(l.Changed())-1, l.changes.head[:4])
 	case m.GetHeadSequence() >= l.Len():
 		return l, fmt.Errorf("%w: it was signed on entry %d", ErrMissing, m.GetHeadSequence())
 	case len(m.GetHead()) != len(l.head) || !l.Contains([32]byte(m.GetHead()), m.GetHeadSequence()):

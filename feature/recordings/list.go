@@ -53,7 +53,7 @@ func (s service) List(ctx context.Context, req *recordingv1.ListRecordingsReques
 		}
 	}
 	out.Next = p.next()
-	out.Left = uint32(p.total - len(p.recordings)) //nolint:gosec // the total came as such a number
+	out.Left = uint32(p.total - len(p.recordings))
 	out.Silent = p.silent
 	return out, ctx.Err()
 }
@@ -124,7 +124,7 @@ func (s service) selected(ctx context.Context, selector []string) (*recordingv1.
 		}
 	}
 	if len(selector) > 0 && len(ask.GetNodes())+len(ask.GetCustomers())+len(ask.GetHosts()) == 0 {
-		return nil, nil //nolint:nilnil // an empty request would select all
+		return nil, nil // an empty request would select all
 	}
 	return ask, nil
 }

@@ -199,7 +199,7 @@ func (r *reader) fetch(ctx context.Context, from copyOn, first int, take func([]
 			return fmt.Errorf("%w: chunk %d is not there", recording.ErrAltered, i)
 		}
 		body := answer.GetChunks()[c.offset-start+recording.DescriptorSize : c.end()-start]
-		events, err := r.cipher.Open(uint64(i), c.Descriptor, body) //nolint:gosec // an index
+		events, err := r.cipher.Open(uint64(i), c.Descriptor, body)
 		if err != nil {
 			return err
 		}

@@ -71,7 +71,7 @@ func (s service) Get(ctx context.Context, req *recordingv1.GetRecordingRequest) 
 	}
 	out := v.describe(s.host.Machine.Trust())
 	if v.unplayable() != nil {
-		return out, nil //nolint:nilerr // out says why
+		return out, nil
 	}
 	r, err := openReader(ctx, v)
 	if err != nil {
@@ -128,7 +128,7 @@ func (s service) Read(ctx context.Context, req *recordingv1.ReadRecordingRequest
 		return nil, err
 	}
 	if next < len(r.chunks) {
-		out.Next = uint32(next) //nolint:gosec // at most maxChunks
+		out.Next = uint32(next) // at most maxChunks
 	}
 	return out, nil
 }

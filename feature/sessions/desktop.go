@@ -57,7 +57,7 @@ func (ss *Sessions) Desktop(ctx context.Context, open host.DesktopOpen, viewer h
 				return errViewerGone
 			}
 			if err := own.Stream().Send(ctx, message); err != nil {
-				return nil //nolint:nilerr // the other direction says how the session ended
+				return nil // the other direction says how the session ended
 			}
 		}
 	}

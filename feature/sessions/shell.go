@@ -143,7 +143,7 @@ func (b *bridge) end() {
 // ends the input side and with it the session.
 func (b *bridge) printed(ch shell.Channel, out *warrenv1.ShellOutput, n int) {
 	b.mu.Lock()
-	b.handed += uint64(n) //nolint:gosec // a length
+	b.handed += uint64(n)
 	b.queue = append(b.queue, printed{ch, b.handed, n})
 	b.mu.Unlock()
 	_ = b.send(out)
@@ -184,7 +184,7 @@ func (b *bridge) run(ctx context.Context, end context.CancelCauseFunc) error {
 	exit, err := b.client.Run(ctx)
 	if err == nil {
 		return b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Exit{Exit: &warrenv1.ShellExit{
-			Code: int32(exit.Code), Signal: exit.Signal, //nolint:gosec // an exit code
+			Code: int32(exit.Code), Signal: exit.Signal,
 		}}})
 	}
 	switch {

@@ -89,7 +89,7 @@ func (d Draft) Sign(key ed25519.PrivateKey) (*Job, error) {
 		return nil, err
 	}
 	if len(signed.GetTargets()) > 0 {
-		m.TargetsRoot, m.TargetCount = newTree(signed.GetTargets()).root(), uint32(len(signed.GetTargets())) //nolint:gosec // Open bounds it
+		m.TargetsRoot, m.TargetCount = newTree(signed.GetTargets()).root(), uint32(len(signed.GetTargets())) // Open bounds it
 	}
 	if signed.Manifest, err = identity.Sign(identity.TypeJob, m, key); err != nil {
 		return nil, invalid("%w", err)
@@ -237,7 +237,7 @@ func (j *Job) Assign(node identity.NodeID) (*jobv1.Assignment, bool) {
 	a := &jobv1.Assignment{Manifest: j.Signed.GetManifest(), Work: j.Signed.GetWork()}
 	i, listed := j.index[node]
 	if listed {
-		a.Index = uint32(i) //nolint:gosec // an index
+		a.Index = uint32(i)
 		a.Sealed = j.leaves[i].GetSealed()
 		a.Proof = j.tree.prove(i)
 		a.Customer = j.Customers[node]

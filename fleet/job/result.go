@@ -49,7 +49,7 @@ func Pressing(req *jobv1.GetJobRequest, a, b jobv1.State) int {
 
 // Limited cuts results to the limit of a request, and says how many it has left out.
 func Limited[T any](req *jobv1.GetJobRequest, results []T) (kept []T, more uint32) {
-	if all := uint32(len(results)); req.GetLimit() > 0 && all > req.GetLimit() { //nolint:gosec // a length
+	if all := uint32(len(results)); req.GetLimit() > 0 && all > req.GetLimit() {
 		return results[:req.GetLimit()], all - req.GetLimit()
 	}
 	return results, 0

@@ -63,7 +63,7 @@ func (s Schedule) Zone(own *time.Location) (*time.Location, error) {
 // Minute is what the wall clock shows at t, in t's zone.
 func Minute(t time.Time) uint64 {
 	_, offset := t.Zone()
-	return uint64(max(0, t.Unix()+int64(offset)) / 60) //nolint:gosec // not negative
+	return uint64(max(0, t.Unix()+int64(offset)) / 60)
 }
 
 // When is the first time at which the wall clock of a zone shows a minute, or has
@@ -94,7 +94,7 @@ func reaches(minute uint64, t time.Time) time.Time {
 }
 
 func wallClock(minute uint64) time.Time {
-	return time.Unix(int64(min(minute, 2*lastMinute))*60, 0).UTC() //nolint:gosec // bounded
+	return time.Unix(int64(min(minute, 2*lastMinute))*60, 0).UTC()
 }
 
 // Recurs tells whether the job has numbered runs.

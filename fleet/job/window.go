@@ -30,7 +30,7 @@ func parseWindow(text string) (*window, error) {
 	if err != nil {
 		return nil, wrong
 	}
-	ofDay := func(t time.Time) uint64 { return uint64(t.Hour()*60 + t.Minute()) } //nolint:gosec // not negative
+	ofDay := func(t time.Time) uint64 { return uint64(t.Hour()*60 + t.Minute()) }
 	w := &window{opens: ofDay(opens), length: (ofDay(closes)+minutesADay-ofDay(opens)-1)%minutesADay + 1}
 	days := fields[:len(fields)-1]
 	if len(days) == 0 {

@@ -57,7 +57,7 @@ func (from sources) newestApp(name, only, file string) (path, architecture strin
 
 func optionalProgram(path string) (string, error) {
 	if _, err := os.Stat(path); err != nil {
-		return "", nil //nolint:nilerr // it is not installed
+		return "", nil
 	}
 	return trustedProgram(path)
 }

@@ -55,7 +55,7 @@ func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool,
 			if byUpdate {
 				u := inv.GetUpdates()
 				waiting[i] = u.GetPackages()
-				out.Machines[i].Unlisted = u.GetPending() - min(u.GetPending(), uint32(len(waiting[i]))) //nolint:gosec // a length
+				out.Machines[i].Unlisted = u.GetPending() - min(u.GetPending(), uint32(len(waiting[i])))
 			}
 			return nil
 		})

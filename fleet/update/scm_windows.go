@@ -182,7 +182,7 @@ func flushServices() error {
 }
 
 func (realSCM) imageOf(pid int) (string, error) {
-	process, err := windows.OpenProcess(windows.PROCESS_QUERY_LIMITED_INFORMATION, false, uint32(pid)) //nolint:gosec // it was a uint32
+	process, err := windows.OpenProcess(windows.PROCESS_QUERY_LIMITED_INFORMATION, false, uint32(pid))
 	if err != nil {
 		return "", err
 	}
@@ -193,7 +193,7 @@ func (realSCM) imageOf(pid int) (string, error) {
 }
 
 func (realSCM) makePrivate(dir string) error {
-	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil { //nolint:gosec // Program Files gives it its access list
+	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil { // Program Files gives it its access list
 		return err
 	}
 	access, err := winsys.AdminsAnd("")

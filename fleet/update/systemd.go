@@ -118,8 +118,8 @@ KillMode=mixed
 	if err != nil {
 		return err
 	}
-	_, _ = os.MkdirAll(filepath.Dir(want), 0o755), os.Remove(want)                                                                                //nolint:gosec // as systemctl makes it; Symlink tells
-	err = errors.Join(os.Chmod(unit, 0o644), os.Symlink(watcherUnit, want), disk.SyncPath(filepath.Dir(want)), disk.SyncPath(filepath.Dir(unit))) //nolint:gosec // units are for all to read
+	_, _ = os.MkdirAll(filepath.Dir(want), 0o755), os.Remove(want)
+	err = errors.Join(os.Chmod(unit, 0o644), os.Symlink(watcherUnit, want), disk.SyncPath(filepath.Dir(want)), disk.SyncPath(filepath.Dir(unit))) // units are for all to read
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func Space(dir string) (free, size int64) {
 	if unix.Statfs(dir, &s) != nil || s.Blocks == 0 {
 		return math.MaxInt64, 0
 	}
-	return int64(s.Bavail) * int64(s.Bsize), int64(s.Blocks) * int64(s.Bsize) //nolint:gosec,unconvert // a disk's size; 32 bits on some processors
+	return int64(s.Bavail) * int64(s.Bsize), int64(s.Blocks) * int64(s.Bsize) // a disk's size; 32 bits on some processors
 }
 
 // Full tells whether err is of a full disk or an exhausted quota.

@@ -44,7 +44,7 @@ func Begin(t testing.TB, id string) *Run {
 
 // Rand is random numbers that follow from the seed. A stream for each
 // goroutine keeps the order of goroutines out of it.
-func (r *Run) Rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(r.seed, stream)) } //nolint:gosec // wants to be replayed
+func (r *Run) Rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(r.seed, stream)) }
 
 // Long reports whether this is the long form.
 func (r *Run) Long() bool { return os.Getenv(Soak) != "" }

@@ -20,7 +20,7 @@ func liveBytes() int64 {
 	runtime.GC() // pools keep their buffers through one collection
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc) //nolint:gosec // far below the limit
+	return int64(stats.HeapAlloc)
 }
 
 // A device follows a controller for months after it has fetched the log in parts of 1 MiB.

@@ -256,12 +256,12 @@ func packetSize(to netip.Addr, payload int) int {
 func udpPacket(from, to netip.AddrPort, payload []byte, size int) []byte {
 	src, dst := tcpip.AddrFromSlice(from.Addr().AsSlice()), tcpip.AddrFromSlice(to.Addr().AsSlice())
 	b := make([]byte, size)
-	length := uint16(header.UDPMinimumSize + len(payload)) //nolint:gosec // at most the MTU
+	length := uint16(header.UDPMinimumSize + len(payload))
 	segment := b[size-int(length):]
 	if to.Addr().Is4() {
 		ip := header.IPv4(b)
 		ip.Encode(&header.IPv4Fields{
-			TotalLength: uint16(size), TTL: 64, //nolint:gosec // at most the MTU
+			TotalLength: uint16(size), TTL: 64,
 			Protocol: uint8(header.UDPProtocolNumber), SrcAddr: src, DstAddr: dst,
 		})
 		ip.SetChecksum(^ip.CalculateChecksum())

@@ -99,9 +99,9 @@ func claim(fd uintptr, from netip.Addr) (netip.AddrPort, error) {
 	}
 	switch got := got.(type) {
 	case *unix.SockaddrInet4:
-		return netip.AddrPortFrom(from, uint16(got.Port)), nil //nolint:gosec // a port
+		return netip.AddrPortFrom(from, uint16(got.Port)), nil
 	case *unix.SockaddrInet6:
-		return netip.AddrPortFrom(from, uint16(got.Port)), nil //nolint:gosec // a port
+		return netip.AddrPortFrom(from, uint16(got.Port)), nil
 	}
 	return netip.AddrPort{}, fmt.Errorf("name of a socket at %s: %w", from, ErrUnsupported)
 }

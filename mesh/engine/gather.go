@@ -45,7 +45,7 @@ func gather(batch [][]byte, offset int) run {
 		data := s.size - s.tcp
 		switch {
 		case s.tcp == 0, s.size > head.size, r.head.size+data > maxGathered,
-			s.seq != head.seq+uint32(r.head.size-head.tcp), !sameHeaders(first, p, head, s): //nolint:gosec // below maxGathered
+			s.seq != head.seq+uint32(r.head.size-head.tcp), !sameHeaders(first, p, head, s): // below maxGathered
 			return r
 		}
 		ends = s.size < head.size || pushes(p, s)
@@ -136,9 +136,9 @@ func (r run) view() *buffer.View {
 		header.TCP(whole[r.head.ip:]).SetFlags(uint8(header.TCPFlagAck | header.TCPFlagPsh))
 	}
 	if r.head.ip == header.IPv4MinimumSize {
-		binary.BigEndian.PutUint16(whole[2:], uint16(len(whole))) //nolint:gosec // bounded
+		binary.BigEndian.PutUint16(whole[2:], uint16(len(whole)))
 	} else {
-		binary.BigEndian.PutUint16(whole[4:], uint16(len(whole)-r.head.ip)) //nolint:gosec // bounded
+		binary.BigEndian.PutUint16(whole[4:], uint16(len(whole)-r.head.ip))
 	}
 	return v
 }

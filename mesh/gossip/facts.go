@@ -284,7 +284,7 @@ func (p *Pool) summary() summary {
 	h := p.state.Load()
 	s := summary{
 		facts: map[subject]uint64{}, recent: make(map[subject]bool, len(h.recent)),
-		revoked: uint32(len(h.Revocations)), revocations: h.digest, //nolint:gosec // far fewer
+		revoked: uint32(len(h.Revocations)), revocations: h.digest,
 	}
 	for _, f := range p.facts.of(p.cfg.Facts()) {
 		s.facts[f.subject] = max(s.facts[f.subject], f.counter)

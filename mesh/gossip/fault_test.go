@@ -188,9 +188,9 @@ func TestFaultAStrandedMemberWhoseClockJumps(t *testing.T) {
 
 			ahead := time.Now().Add(time.Hour + time.Duration(chance.Int64N(int64(365*24*time.Hour))))
 			m.pool.peers.mu.Lock()
-			m.pool.peers.me.counter = uint64(ahead.UnixMilli()) //nolint:gosec // what renew does at that time
+			m.pool.peers.me.counter = uint64(ahead.UnixMilli())
 			m.pool.peers.mu.Unlock()
-			heard("with its clock ahead and back", uint64(ahead.UnixMilli())) //nolint:gosec // after 1970
+			heard("with its clock ahead and back", uint64(ahead.UnixMilli()))
 
 			last, _ := Glance(m.pool.Metadata())
 			m.crash()
@@ -215,7 +215,7 @@ func TestFaultAPoolWhoseUplinkFlaps(t *testing.T) {
 				began, lasts := time.Now(), time.Duration(fault.Pick(10, 60))*time.Minute
 				var site sync.WaitGroup
 				for _, m := range f.machines {
-					chance := fault.Rand(uint64(1 + m.n)) //nolint:gosec // not negative
+					chance := fault.Rand(uint64(1 + m.n))
 					site.Go(func() {
 						for half := range int(2*lasts/period) + 1 {
 							noticed := time.Duration(chance.Int64N(int64(min(period/2, 15*time.Second))))

@@ -126,7 +126,7 @@ func (p *Pool) ahead(tried map[identity.NodeID]attempt, now time.Time) (best ide
 	ties := 0
 	for _, m := range p.peers.all() {
 		more := m.Head.Entries > h.Head.Entries || m.Policy > h.Policy || m.Changes > h.Changes ||
-			m.Revoked >= uint32(len(h.Revocations)) && m.Revoked > 0 && m.Revocations != h.digest //nolint:gosec // far fewer
+			m.Revoked >= uint32(len(h.Revocations)) && m.Revoked > 0 && m.Revocations != h.digest
 		if !m.Online || !more {
 			continue
 		}

@@ -130,9 +130,9 @@ func (g *guard) join(parts [][]byte) []byte {
 	if len(parts) == 1 {
 		return append(out, parts[0]...)
 	}
-	out = append(out, kindCompound, byte(len(parts))) //nolint:gosec // as many as came, in one byte too
+	out = append(out, kindCompound, byte(len(parts)))
 	for _, p := range parts {
-		out = binary.BigEndian.AppendUint16(out, uint16(len(p))) //nolint:gosec // shorter than maxPacket and a few fields
+		out = binary.BigEndian.AppendUint16(out, uint16(len(p)))
 	}
 	return append(out, bytes.Join(parts, nil)...)
 }

@@ -157,8 +157,8 @@ func (p *Pool) told() Told {
 	}
 	return Told{
 		Roles: h.Roles, Head: h.Head, Policy: h.Policy, Changes: h.Changes, SinceSites: h.SinceSites, Power: power,
-		Revoked: uint32(len(h.Revocations)), Revocations: h.digest, //nolint:gosec // far fewer
-		Facts: p.summary().digest(), Peers: uint16(min(len(h.Peers), math.MaxUint16)), //nolint:gosec // bounded here
+		Revoked: uint32(len(h.Revocations)), Revocations: h.digest,
+		Facts: p.summary().digest(), Peers: uint16(min(len(h.Peers), math.MaxUint16)),
 	}
 }
 

@@ -46,7 +46,7 @@ var (
 func appendStatements(b []byte, encoded ...[]byte) []byte {
 	b = append(b, listFormat)
 	for _, e := range encoded {
-		b = binary.BigEndian.AppendUint16(b, uint16(len(e))) //nolint:gosec // at most MaxStatement
+		b = binary.BigEndian.AppendUint16(b, uint16(len(e))) // at most MaxStatement
 		b = append(b, e...)
 	}
 	return b
@@ -180,14 +180,14 @@ type summary struct {
 
 func (s summary) encode() []byte {
 	b := []byte{summaryFormat}
-	b = binary.BigEndian.AppendUint16(b, uint16(len(s.facts))) //nolint:gosec // at most maxFacts
+	b = binary.BigEndian.AppendUint16(b, uint16(len(s.facts))) // at most maxFacts
 	for _, k := range s.order() {
 		b = append(b, k[:]...)
 		b = binary.BigEndian.AppendUint64(b, s.facts[k])
 	}
 	b = binary.BigEndian.AppendUint32(b, s.revoked)
 	b = append(b, s.revocations[:]...)
-	b = binary.BigEndian.AppendUint16(b, uint16(len(s.recent))) //nolint:gosec // at most maxRecent
+	b = binary.BigEndian.AppendUint16(b, uint16(len(s.recent))) // at most maxRecent
 	for k := range s.recent {
 		b = append(b, k[:]...)
 	}

@@ -154,7 +154,7 @@ func (g *guard) pushPull(source identity.NodeID, r *bufio.Reader) ([]byte, error
 	}
 	var p packer
 	p.begin(kindPushPull, 3)
-	p.number("Nodes", uint64(listed)) //nolint:gosec // at most MaxMembers
+	p.number("Nodes", uint64(listed)) // at most MaxMembers
 	p.number("UserStateLen", uint64(len(source)+len(summary)))
 	p.flag("Join", head.join)
 	return bytes.Join([][]byte{p, kept, source[:], summary}, nil), nil

@@ -119,7 +119,7 @@ func (m *message) set(key string, v value) bool {
 	case "State":
 		var n uint32
 		ok := v.to32(&n) && n <= math.MaxUint8
-		m.state = uint8(n) //nolint:gosec // compared in the line above
+		m.state = uint8(n)
 		return ok
 	case "Nack":
 		return v.toFlag(&m.nack)
@@ -138,12 +138,12 @@ func (m *message) set(key string, v value) bool {
 }
 
 func (v value) to32(to *uint32) bool {
-	*to = uint32(v.number) //nolint:gosec // compared in the line below
+	*to = uint32(v.number)
 	return v.kind == '0' || v.kind == 'n' && v.number <= math.MaxUint32
 }
 
 func (v value) to16(to *uint16) bool {
-	*to = uint16(v.number) //nolint:gosec // compared in the line below
+	*to = uint16(v.number)
 	return v.kind == '0' || v.kind == 'n' && v.number <= math.MaxUint16
 }
 
@@ -258,7 +258,7 @@ func (p *packer) begin(kind byte, fields int) {
 	p.fields(fields)
 }
 
-func (p *packer) fields(n int) { *p = append(*p, 0x80|byte(n)) } //nolint:gosec // a dozen at most
+func (p *packer) fields(n int) { *p = append(*p, 0x80|byte(n)) }
 
 func (p *packer) number(key string, n uint64) {
 	p.raw([]byte(key))

@@ -22,7 +22,7 @@ func beforeJump(t *testing.T, noted time.Time, jump time.Duration) time.Time {
 		_         uint64
 		monotonic time.Duration
 	}
-	(*layout)(unsafe.Pointer(&moved)).monotonic += jump //nolint:gosec // checked below
+	(*layout)(unsafe.Pointer(&moved)).monotonic += jump
 	if !moved.Equal(noted) || noted.Round(0).Sub(moved.Round(0)) != jump {
 		t.Fatal("time.Time has another layout")
 	}
@@ -100,7 +100,7 @@ func TestFaultADevicesClockJumps(t *testing.T) {
 			key, neighbour := newKey(t), identity.NodeID{9}
 			id := key.ID()
 			signed := func(clock time.Duration, power gossip.Power) []byte {
-				return gossip.Sign(key, meshID, uint64(time.Now().Add(clock).UnixMilli()), power) //nolint:gosec // after 1970
+				return gossip.Sign(key, meshID, uint64(time.Now().Add(clock).UnixMilli()), power)
 			}
 			r.Attend(id, signed(0, 0))()
 			leave := r.Attend(id, signed(jump, 0)) // it has started anew

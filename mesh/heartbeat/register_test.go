@@ -202,7 +202,7 @@ func TestFaultHeartbeatsOnABadNetwork(t *testing.T) {
 		var all sync.WaitGroup
 		end := time.Now().Add(time.Hour)
 		for i := range machines {
-			chance, id := rand.New(rand.NewPCG(seed, uint64(i))), identity.NodeID{byte(i), byte(i >> 8)} //nolint:gosec // a simulation
+			chance, id := rand.New(rand.NewPCG(seed, uint64(i))), identity.NodeID{byte(i), byte(i >> 8)}
 			trips := func(n int, timeout time.Duration) (took time.Duration) {
 				for range 2 * n {
 					for wait := timeout; chance.Float64() < 0.05; wait *= 2 {
@@ -225,7 +225,7 @@ func TestFaultHeartbeatsOnABadNetwork(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if _, changes := r.table.Since(0, nil); changes != uint64(machines) { //nolint:gosec // a count
+		if _, changes := r.table.Since(0, nil); changes != uint64(machines) {
 			t.Errorf("%d changes of %d machines that came once and stayed", changes, machines)
 		}
 		fault.Figure("machines", machines)

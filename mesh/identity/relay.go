@@ -39,7 +39,7 @@ func wide(ports []uint16, most int) []uint32 {
 
 func openRelayService(m *warrenv1.Rendezvous) (*RelayService, error) {
 	if m == nil {
-		return nil, nil //nolint:nilnil // nothing stated is no mistake
+		return nil, nil // nothing stated is no mistake
 	}
 	r := new(RelayService)
 	if len(m.GetCertificate()) != len(r.Certificate) {

@@ -219,5 +219,5 @@ func (b *Beacon) hear(from netip.Addr, datagram []byte) {
 func spread(d time.Duration) time.Duration { return d*3/4 + draw(d/2) }
 
 func draw(limit time.Duration) time.Duration {
-	return time.Duration(rand.Int64N(int64(limit) + 1)) //nolint:gosec // no secret
+	return time.Duration(rand.Int64N(int64(limit) + 1))
 }

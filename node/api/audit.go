@@ -141,8 +141,8 @@ func (m *Member) auditRecords(ctx context.Context, ask *warrenv1.RecordsRequest,
 		for i, raw := range c.Records {
 			record, err := audit.Decode(raw)
 			if err != nil {
-				return fault.New(fault.Conflict, "%s sent a record %d that is not valid: %w", out.GetController(), c.First+uint64(i), err). //nolint:gosec // few
-																				Try("warren audit verify")
+				return fault.New(fault.Conflict, "%s sent a record %d that is not valid: %w", out.GetController(), c.First+uint64(i), err).
+					Try("warren audit verify")
 			}
 			records = append(records, audit.Shown(record))
 		}
@@ -174,7 +174,7 @@ func fetch(ctx context.Context, w Way, ask *warrenv1.RecordsRequest, mesh identi
 		c.Leaves = append(c.Leaves, res.GetLeaves()...)
 		c.Records = append(c.Records, res.GetRecords()...)
 		next := c.First + uint64(len(c.Records))
-		if extra := int64(next) - int64(c.Checkpoint.Size); extra > 0 && extra <= int64(len(c.Records)) { //nolint:gosec // both below audit.MaxSize or refused here
+		if extra := int64(next) - int64(c.Checkpoint.Size); extra > 0 && extra <= int64(len(c.Records)) { // both below audit.MaxSize or refused here
 			c.Records = c.Records[:int64(len(c.Records))-extra] // ordered meanwhile
 		}
 		if end := ask.GetFrom() + uint64(ask.GetCount()); ask.GetCount() > 0 && !ask.GetNewest() && next >= end {
@@ -254,8 +254,8 @@ func (m *Member) gather(ctx context.Context, asked identity.NodeID) {
 func (m *Member) report(w Way, c audit.Copy, found audit.Report) *warrenv1.VerifyAuditResponse {
 	out := &warrenv1.VerifyAuditResponse{
 		Controller: m.Devices.NameOf(w.Node), Size: found.Size, Root: found.Root[:], HashesOnly: c.First - uint64(len(c.Retained)),
-		Checkpoints: uint32(found.Checkpoints), Devices: uint32(found.Devices), Notes: uint64(found.Notes), //nolint:gosec // counts
-		Entries: uint64(found.Entries), OutdatedCheckpoints: uint32(found.Outdated), //nolint:gosec // counts
+		Checkpoints: uint32(found.Checkpoints), Devices: uint32(found.Devices), Notes: uint64(found.Notes),
+		Entries: uint64(found.Entries), OutdatedCheckpoints: uint32(found.Outdated),
 	}
 	for _, id := range found.Vouchers {
 		out.Vouchers = append(out.Vouchers, m.Devices.NameOf(id))

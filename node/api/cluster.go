@@ -103,7 +103,7 @@ func (s ClusterService) Seat(ctx context.Context, req *warrenv1.SeatRequest) (*w
 		seat = s.Cluster.AddVoterHere
 	}
 	voters, err := seat(ctx, identity.NodeID(hash16(req.GetNode())))
-	return &warrenv1.SeatResponse{Voters: uint32(voters)}, err //nolint:gosec // a handful
+	return &warrenv1.SeatResponse{Voters: uint32(voters)}, err
 }
 
 // Unseat implements CouncilService: it removes a controller.
@@ -121,7 +121,7 @@ func (s ClusterService) Unseat(ctx context.Context, req *warrenv1.UnseatRequest)
 		unseat = s.Cluster.RemoveControllerHere
 	}
 	voters, err := unseat(ctx, node, req.GetRevocation())
-	return &warrenv1.UnseatResponse{Voters: uint32(voters)}, err //nolint:gosec // a handful
+	return &warrenv1.UnseatResponse{Voters: uint32(voters)}, err
 }
 
 // revokes tells whether a statement revokes a machine, or its right to order.

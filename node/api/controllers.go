@@ -91,7 +91,7 @@ func (s controllersService) Add(ctx context.Context, req *warrenv1.AddController
 	m.await(ctx, func() bool { return slices.Contains(m.View.Now().Voters, d.ID) })
 	c := m.listed(ctx, d.ID)
 	c.Voter, c.Reachable = true, true
-	return &warrenv1.AddControllerResponse{Controller: c, Voters: uint32(voters)}, nil //nolint:gosec // a handful
+	return &warrenv1.AddControllerResponse{Controller: c, Voters: uint32(voters)}, nil
 }
 
 // await waits a little for this machine's view to show what was ordered.
@@ -136,14 +136,14 @@ func (s controllersService) Remove(ctx context.Context, req *warrenv1.RemoveCont
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
 	if req.GetDryRun() {
-		return &warrenv1.RemoveControllerResponse{Controller: c, Voters: uint32(len(rest))}, nil //nolint:gosec // a handful
+		return &warrenv1.RemoveControllerResponse{Controller: c, Voters: uint32(len(rest))}, nil
 	}
 	voters, err := m.Proposer.RemoveController(ctx, d.ID, stmt)
 	if err != nil {
 		return nil, err
 	}
 	m.await(ctx, func() bool { return !m.log().IsController(d.ID) })
-	return &warrenv1.RemoveControllerResponse{Controller: c, Voters: uint32(voters)}, nil //nolint:gosec // a handful
+	return &warrenv1.RemoveControllerResponse{Controller: c, Voters: uint32(voters)}, nil
 }
 
 // partSize is how much of a backup travels in one message.

@@ -274,7 +274,7 @@ func (s inviteService) List(ctx context.Context, _ *warrenv1.ListInvitesRequest)
 func (m *Member) inviteInfo(inv invite.Invite, used uint32, withdrawn bool) *warrenv1.InviteInfo {
 	out := &warrenv1.InviteInfo{
 		Id: hex.EncodeToString(inv.ID[:]), Role: inv.Role, Inviter: inv.Inviter, Tags: inv.Tags, Site: inv.Site,
-		Customer: inv.Customer, Ownership: "managed", Uses: uint32(inv.Uses), Used: used, //nolint:gosec // at most 1,000
+		Customer: inv.Customer, Ownership: "managed", Uses: uint32(inv.Uses), Used: used,
 		Expires: directory.UnixOrZero(inv.NotAfter), State: "open", Approval: inv.Approval, Admin: inv.Admin,
 		Lasting: inv.Lasting, Support: invite.SupportWord(inv.Support), Services: inv.Services,
 	}

@@ -33,7 +33,7 @@ func (s meaningService) Matrix(ctx context.Context, req *warrenv1.MatrixRequest)
 		cell.Register, cell.RegisterUntil = uint32(c.Register), max(0, c.RegisterUntil.UnixMilli())
 		for _, i := range c.Others {
 			if _, ok := told[i]; !ok {
-				told[i] = uint32(len(told)) //nolint:gosec // at most policy.MaxGrants
+				told[i] = uint32(len(told)) // at most policy.MaxGrants
 				g := &shown.rules.Grants[i]
 				line := grantLine(g, g.Text())
 				if !g.From.After(time.Now()) {
@@ -57,7 +57,7 @@ func (s meaningService) Matrix(ctx context.Context, req *warrenv1.MatrixRequest)
 }
 
 func grantLine(g *policy.Grant, text string) *warrenv1.GrantLine {
-	out := &warrenv1.GrantLine{Line: uint32(g.Line), Text: text, Everywhere: g.Everywhere(), Register: g.Register.String()} //nolint:gosec // a text has few lines
+	out := &warrenv1.GrantLine{Line: uint32(g.Line), Text: text, Everywhere: g.Everywhere(), Register: g.Register.String()}
 	for _, v := range g.Verbs {
 		out.Verbs = append(out.Verbs, string(v))
 	}
@@ -71,8 +71,8 @@ func (m *Member) withCells(ctx context.Context, shown shownPolicy, changes []*wa
 	}
 	var cells []policy.Cell
 	for _, c := range changes {
-		cell := policy.Cell{Technician: c.GetTechnician(), Level: policy.Level(min(c.GetLevel(), uint32(policy.Full)+1))} //nolint:gosec // at most 4
-		cell.Register = policy.Access(min(c.GetRegister(), uint32(policy.WriteRows)+1))                                   //nolint:gosec // at most 3
+		cell := policy.Cell{Technician: c.GetTechnician(), Level: policy.Level(min(c.GetLevel(), uint32(policy.Full)+1))}
+		cell.Register = policy.Access(min(c.GetRegister(), uint32(policy.WriteRows)+1))
 		period, err := periodOf(0, c.GetRegisterUntil())
 		cell.RegisterUntil = period.Until
 		if err == nil {

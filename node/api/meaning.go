@@ -233,7 +233,7 @@ func (s meaningService) Compare(ctx context.Context, req *warrenv1.CompareReques
 	return &warrenv1.CompareResponse{
 		Allowed: records.ChangesOf(diff.Allowed), Denied: records.ChangesOf(diff.Denied),
 		Revision: shown.revision, SameText: bytes.Equal(shown.text, text),
-		Devices: uint32(len(shown.members.Devices)), //nolint:gosec // thousands
+		Devices: uint32(len(shown.members.Devices)),
 	}, nil
 }
 

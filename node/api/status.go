@@ -99,7 +99,7 @@ func (s nodeService) Status(ctx context.Context, _ *warrenv1.StatusRequest) (*wa
 		out.NeedsFormat = max(out.GetNeedsFormat(), m.LogFormat())
 	}
 	paths, heard := m.Peers.Look(ctx), m.Peers.Heard()
-	out.PeersTotal = uint32(len(paths)) //nolint:gosec // a count of peers
+	out.PeersTotal = uint32(len(paths))
 	for _, p := range paths {
 		if online, _ := presence.Online(p, heard[p.ID]); online {
 			out.PeersOnline++

@@ -289,11 +289,11 @@ func renamedSinceSites(log *trust.Log) bool {
 func pageOfRecords(out *warrenv1.RecordsResponse, log audit.Log, req *warrenv1.RecordsRequest) {
 	from := req.GetFrom()
 	if since := req.GetSince(); since > 0 {
-		held := int(log.Size() - log.First()) //nolint:gosec // at most audit.KeepRecords
+		held := int(log.Size() - log.First()) // at most audit.KeepRecords
 		from = log.First() + uint64(sort.Search(held, func(i int) bool {
-			r, err := audit.Decode(log.Record(log.First() + uint64(i))) //nolint:gosec // below held
+			r, err := audit.Decode(log.Record(log.First() + uint64(i)))
 			return err != nil || r.GetTime() >= since
-		})) //nolint:gosec // at most held
+		}))
 	}
 	if n := uint64(req.GetCount()); req.GetNewest() && n > 0 && log.Size() > n {
 		from = max(from, log.Size()-n)

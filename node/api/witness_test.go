@@ -59,7 +59,7 @@ func (c *leader) chain(key identity.NodeKey, number uint64, count int) []*warren
 	var previous []byte
 	for i := range count {
 		s, err := audit.SignNote(&warrenv1.Note{
-			Mesh: mesh[:], Chain: number, Sequence: uint64(i) + 1, Previous: previous, Kind: warrenv1.NoteKind_NOTE_KIND_OPENED, //nolint:gosec // few
+			Mesh: mesh[:], Chain: number, Sequence: uint64(i) + 1, Previous: previous, Kind: warrenv1.NoteKind_NOTE_KIND_OPENED,
 			Session: make([]byte, 16), Technician: make([]byte, 32), From: from[:], Verb: "shell", OsUser: "root", Time: int64(i),
 		}, key)
 		if err != nil {
@@ -204,7 +204,7 @@ func TestRecordsComeInPages(t *testing.T) {
 	var log audit.Log
 	for n := range uint64(9000) {
 		log = log.Append(audit.Encode(&warrenv1.AuditRecord{
-			Sequence: n, Time: int64(1000 + n/2), Act: warrenv1.AuditAct_AUDIT_ACT_INVITE_MADE, Reason: string(bytes.Repeat([]byte("x"), 500)), //nolint:gosec // few
+			Sequence: n, Time: int64(1000 + n/2), Act: warrenv1.AuditAct_AUDIT_ACT_INVITE_MADE, Reason: string(bytes.Repeat([]byte("x"), 500)),
 		}))
 	}
 	key := newWorld(t).Node("hub")

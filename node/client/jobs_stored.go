@@ -16,7 +16,7 @@ func JobEnded(s jobv1.JobState) bool { return dispatch.Ended(s) }
 // OfFiring tells whether a run of a remediation belongs to the firing of its alert that
 // began at since, in Unix milliseconds.
 func OfFiring(r *jobv1.Result, since int64) bool {
-	return int64(r.GetRun()) >= since-dispatch.SameFiring.Milliseconds() //nolint:gosec // a time
+	return int64(r.GetRun()) >= since-dispatch.SameFiring.Milliseconds()
 }
 
 // NoApprovalNeeded refuses to approve a job that does not wait for that.

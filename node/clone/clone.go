@@ -22,11 +22,11 @@ const (
 type Run uint32
 
 // NewRun draws one.
-func NewRun() Run { return Run(1 + rand.Uint32N(1<<runBits-1)) } //nolint:gosec // it keeps nobody out
+func NewRun() Run { return Run(1 + rand.Uint32N(1<<runBits-1)) }
 
 // Counter is that of the next endpoint statement, above the one held.
 func (r Run) Counter(held uint64, now time.Time) uint64 {
-	at := max(uint64(now.UnixMilli()), held>>runBits+1) //nolint:gosec // after 1970
+	at := max(uint64(now.UnixMilli()), held>>runBits+1)
 	return at<<runBits | uint64(r)
 }
 
@@ -35,7 +35,7 @@ func RunOf(counter uint64) Run {
 	if counter < 1<<50 { // milliseconds alone
 		return 0
 	}
-	return Run(counter & (1<<runBits - 1)) //nolint:gosec // 20 bits
+	return Run(counter & (1<<runBits - 1))
 }
 
 // Pair is a machine whose keys two machines run with.

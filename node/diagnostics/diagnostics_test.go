@@ -87,7 +87,7 @@ func unpack(t *testing.T, packed []byte) string {
 		if !strings.HasPrefix(head.Name, "warren-x/") || head.Mode != 0o600 {
 			t.Errorf("entry %s, mode %o", head.Name, head.Mode)
 		}
-		if _, err := io.Copy(&out, in); err != nil { //nolint:gosec // our own
+		if _, err := io.Copy(&out, in); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -27,8 +27,8 @@ func (l layer) put(out *layer, i, j int, b ...byte) {
 	at := l.span(i, j)
 	for _, c := range b {
 		out.text = append(out.text, c)
-		out.from = append(out.from, int32(at.from)) //nolint:gosec // a text in memory
-		out.to = append(out.to, int32(at.to))       //nolint:gosec // a text in memory
+		out.from = append(out.from, int32(at.from))
+		out.to = append(out.to, int32(at.to))
 	}
 }
 
@@ -108,7 +108,7 @@ func number(s []byte, at, digits, base int, isRune bool) (b []byte, used int) {
 	case err != nil, !isRune && n > 255:
 		return nil, 0
 	case isRune:
-		return utf8.AppendRune(nil, rune(n)), at + digits //nolint:gosec // AppendRune takes any
+		return utf8.AppendRune(nil, rune(n)), at + digits
 	}
 	return []byte{byte(n)}, at + digits
 }

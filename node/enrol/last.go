@@ -74,7 +74,7 @@ const Joined = "joined"
 func Free(h statedir.Files, link invite.Link) error {
 	m, err := h.Member()
 	if err != nil || m.Pending != nil {
-		return nil //nolint:nilerr // joining says what is wrong with the folder
+		return nil // joining says what is wrong with the folder
 	}
 	name, hint := m.Name, "warren join there"
 	if _, self, ok := stored(h); ok {

@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"connectrpc.com/connect/v2"
-	"github.com/hashicorp/raft" //nolint:depguard // its errors, as they are
-	"github.com/pion/dtls/v3"   //nolint:depguard // its errors, as they are
-	"github.com/pion/ice/v4"    //nolint:depguard // its errors, as they are
-	"github.com/pion/webrtc/v4" //nolint:depguard // its errors, as they are
+	"github.com/hashicorp/raft"
+	"github.com/pion/dtls/v3"
+	"github.com/pion/ice/v4"
+	"github.com/pion/webrtc/v4"
 
 	"warren/internal/porttest"
 	"warren/node/fault"

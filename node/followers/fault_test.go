@@ -34,7 +34,7 @@ type listener struct {
 }
 
 func machineID(i int) (id identity.NodeID) {
-	binary.BigEndian.PutUint32(id[:], uint32(i+1)) //nolint:gosec // a few thousand
+	binary.BigEndian.PutUint32(id[:], uint32(i+1))
 	return id
 }
 
@@ -88,7 +88,7 @@ func flap(t *testing.T, fault *faulttest.Run, period time.Duration) {
 	began := time.Now().Add(time.Minute)
 	for i := range devices {
 		devices[i].table = heartbeat.NewTable(w.Log().Mesh())
-		chance := fault.Rand(uint64(i)) //nolint:gosec // not negative
+		chance := fault.Rand(uint64(i))
 		late := func(at time.Time) time.Time { return at.Add(time.Duration(chance.Int64N(int64(period / 4)))) }
 		running.Go(func() {
 			for n := 0; n < flaps && i < atSite; n++ {

@@ -110,7 +110,7 @@ func forAnyone(protocols []string, anyone, browsers *tls.Certificate) func(*tls.
 	return func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		for _, p := range hello.SupportedProtos {
 			if slices.Contains(protocols, p) {
-				return nil, nil //nolint:nilnil // means the configuration for members
+				return nil, nil // means the configuration for members
 			}
 		}
 		if browsers != nil && !slices.Contains(hello.SupportedVersions, tls.VersionTLS13) {

@@ -47,7 +47,7 @@ func uidOf(sid *windows.SID) int {
 	}
 	text := sid.String()
 	sum := sha256.Sum256([]byte(text))
-	uid := int(binary.BigEndian.Uint64(sum[:])>>1 | 1<<62) //nolint:gosec // positive, and never 0
+	uid := int(binary.BigEndian.Uint64(sum[:])>>1 | 1<<62)
 	accounts.Store(uid, text)
 	return uid
 }

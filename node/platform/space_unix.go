@@ -16,7 +16,7 @@ func Space(d Dir) (free, files uint64, err error) {
 	if st.Files == 0 { // made as they are needed
 		files = ^uint64(0)
 	}
-	return st.Bavail * uint64(st.Bsize), files, nil //nolint:gosec // block sizes are positive
+	return st.Bavail * uint64(st.Bsize), files, nil
 }
 
 // readOnly tells whether the file system of d is mounted so.

@@ -97,7 +97,7 @@ func (m *Machines) keepsPollers(ctx context.Context, e *warrenv1.RecordEdit) err
 		return nil
 	}
 	if _, err := m.Caller.WhoAdmin(ctx); err != nil {
-		return nil //nolint:nilerr // only admins read sources, and nobody else can sign the edit
+		return nil // only admins read sources, and nobody else can sign the edit
 	}
 	versions, err := m.Editor.Documents.List(ctx, document.Source)
 	if err != nil {

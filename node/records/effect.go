@@ -35,7 +35,7 @@ func (m *Machines) effectOf(now view.Now, after *trust.Log, visible policy.Visib
 	then, _ := policy.Members(view.ShownTo(after, visible), at)
 	diff := policy.CompareMembers(now.Policy, before, then)
 	out.Allowed, out.Denied = ChangesOf(diff.Allowed), ChangesOf(diff.Denied)
-	out.Devices = uint32(len(before.Devices)) //nolint:gosec // thousands
+	out.Devices = uint32(len(before.Devices))
 	out.Access = append(AccessOf(diff.Allowed, false), AccessOf(diff.Denied, true)...)
 	for _, name := range m.Editor.View.Behind() {
 		if slices.ContainsFunc(diff.Denied, func(c policy.Change) bool { return slices.Contains(c.On, name) }) {
@@ -113,7 +113,7 @@ func AccessOf(changes []policy.Change, lost bool) []*warrenv1.AccessChange {
 		}
 	}
 	for key, a := range at {
-		a.Machines = uint32(len(on[key])) //nolint:gosec // thousands
+		a.Machines = uint32(len(on[key]))
 		a.Text = strings.TrimSpace(accessText(a) + " " + key.period.String())
 	}
 	return out

@@ -16,7 +16,7 @@ import (
 func resumed(h statedir.Files, log *trust.Log, size uint64, technician []byte, recovery ed25519.PrivateKey) error {
 	key, err := signer(log, technician, recovery)
 	if err != nil {
-		return nil //nolint:nilerr // see above
+		return nil
 	}
 	node, err := h.NodeKey()
 	if err != nil {

@@ -75,10 +75,10 @@ func build(arch string) error {
 		return fmt.Errorf("pack the helper: %w", err)
 	}
 	small := w.EncodeAll(text, nil)
-	if err := os.WriteFile(list, parts(arch), 0o644); err != nil { //nolint:gosec // for all to read
+	if err := os.WriteFile(list, parts(arch), 0o644); err != nil {
 		return fmt.Errorf("list the helper's libraries: %w", err)
 	}
-	if err := os.WriteFile(packed, small, 0o644); err != nil { //nolint:gosec // likewise
+	if err := os.WriteFile(packed, small, 0o644); err != nil {
 		return fmt.Errorf("pack the helper: %w", err)
 	}
 	fmt.Printf("codec: the helper for %s has %d bytes, packed %d\n", arch, len(text), len(small))

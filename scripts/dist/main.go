@@ -122,7 +122,7 @@ func emptyFolder(dir string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return fmt.Errorf("clear: %w", err)
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // for all to read
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("make folder: %w", err)
 	}
 	return nil
@@ -183,10 +183,10 @@ func sumOf(path string) ([]byte, error) {
 }
 
 func write(path string, text []byte) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { //nolint:gosec // for all to read
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return fmt.Errorf("make folder: %w", err)
 	}
-	if err := os.WriteFile(path, text, 0o644); err != nil { //nolint:gosec // likewise
+	if err := os.WriteFile(path, text, 0o644); err != nil {
 		return fmt.Errorf("write: %w", err)
 	}
 	return nil

@@ -44,7 +44,7 @@ func (s systemd) log() string { return filepath.Join(s.dir, "asked") }
 
 func (s systemd) program(name, text string) {
 	s.t.Helper()
-	if err := os.WriteFile(filepath.Join(s.dir, name), []byte("#!/bin/sh\n"+text+"\n"), 0o700); err != nil { //nolint:gosec // it has to run
+	if err := os.WriteFile(filepath.Join(s.dir, name), []byte("#!/bin/sh\n"+text+"\n"), 0o700); err != nil {
 		s.t.Fatal(err)
 	}
 }

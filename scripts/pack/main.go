@@ -33,7 +33,7 @@ func pack(from, to string) error {
 		return err
 	}
 	fmt.Printf("pack: %s has %d bytes\n", to, len(packed))
-	return os.WriteFile(to, packed, 0o644) //nolint:gosec // for all to read
+	return os.WriteFile(to, packed, 0o644)
 }
 
 func program(path string) ([]byte, error) {

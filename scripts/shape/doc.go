@@ -13,6 +13,9 @@
 //     not use, as in "if n = 0; done {";
 //   - a statement assigns three or more values, other than the results of one call
 //     or a swap;
+//   - an import breaks a rule of layers.go;
+//   - a nolint comment names a linter that is not enabled;
+//   - a pattern of scripts/guarantees.txt selects no test;
 //   - a pure package starts a goroutine;
 //   - a fuzz target has no corpus beside it;
 //   - a document names a file, a test or an exported Go name that is not there,

@@ -25,14 +25,6 @@ func subsystems() []string {
 	return []string{"consensus", "fleet", "gateway", "mesh", "node", "session", "web"}
 }
 
-// pure are the packages that start no goroutine, sub-packages included.
-func pure() []string {
-	return []string{
-		"consensus/command", "consensus/invite", "consensus/policy", "consensus/state", "consensus/trust",
-		"mesh/filter", "mesh/identity", "node/plan",
-	}
-}
-
 func skipped(dir string) bool {
 	base := path.Base(dir)
 	return dir == "tools" || dir == "bin" || dir == "dist" || base == "testdata" || base == "node_modules" ||
@@ -49,7 +41,11 @@ func meaningless(name string) bool {
 }
 
 // report holds what was found, one line each, sorted.
-type report struct{ findings, warnings []string }
+type report struct {
+	findings, warnings []string
+	// linters are the enabled ones, which a nolint comment may name.
+	linters []string
+}
 
 func (r *report) find(where, format string, args ...any) {
 	r.findings = append(r.findings, where+": "+fmt.Sprintf(format, args...))
@@ -64,10 +60,15 @@ type pkg struct {
 }
 
 func inspect(root string) (*report, error) {
-	r := &report{}
+	linters, err := enabledLinters(root)
+	if err != nil {
+		return nil, err
+	}
+
+	r := &report{linters: linters}
 	pkgs := map[string]*pkg{}
 	known := &names{}
-	err := filepath.WalkDir(root, func(full string, d fs.DirEntry, err error) error {
+	err = filepath.WalkDir(root, func(full string, d fs.DirEntry, err error) error {
 		if err != nil {
 			// Other programs may be at work in the tree.
 			if errors.Is(err, fs.ErrNotExist) && full != root {
@@ -110,6 +111,10 @@ func inspect(root string) (*report, error) {
 		r.docs(dir, p)
 	}
 	known.check(root, r)
+	if err := r.checkGuarantees(root, known.tests); err != nil {
+		return nil, err
+	}
+
 	slices.Sort(r.findings)
 	slices.Sort(r.warnings)
 	return r, nil
@@ -136,6 +141,9 @@ func (r *report) file(root, rel string, pkgs map[string]*pkg, known *names) erro
 		r.warnings = append(r.warnings, fmt.Sprintf("%s: %d lines, comfort ends at %d", rel, lines, comfort))
 	}
 	r.statements(rel, fset, tree)
+	r.checkImports(rel, tree)
+	r.checkNolint(rel, fset, tree)
+
 	dir := path.Dir(rel)
 	if strings.HasSuffix(rel, "_test.go") {
 		r.corpora(root, dir, tree)
@@ -150,7 +158,7 @@ func (r *report) file(root, rel string, pkgs map[string]*pkg, known *names) erro
 	if path.Base(rel) == "doc.go" {
 		p.hasDoc, p.doc = true, tree.Doc.Text()
 	}
-	if slices.ContainsFunc(pure(), func(d string) bool { return dir == d || strings.HasPrefix(dir, d+"/") }) {
+	if isListed(purePackages, dir) {
 		ast.Inspect(tree, func(n ast.Node) bool {
 			if g, ok := n.(*ast.GoStmt); ok {
 				r.find(fmt.Sprintf("%s:%d", rel, fset.Position(g.Pos()).Line), "a pure package starts no goroutine")

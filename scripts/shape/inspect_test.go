@@ -29,6 +29,10 @@ func TestInspect(t *testing.T) {
 		"mesh/long.go":                              "package mesh\n" + strings.Repeat("\n", limit-1),
 		"mesh/identity/testdata/fuzz/FuzzNode/seed": "go test fuzz v1\n",
 	}
+	sound[".golangci.yml"] = "linters:\n  enable:\n    - noctx\n"
+	sound[guaranteesFile] = "# A comment.\n\n^warren/mesh\\.TestKept\nTestScripts/(revoke)\n"
+	sound["mesh/kept_test.go"] = "package mesh\n\nfunc TestKept() {} //nolint:noctx // why\n"
+	sound["test/cli/testdata/revoke.txtar"] = ""
 	sound["docs/a.md"] = "[mesh](../mesh/doc.go), [more](https://example.org/a.md) has `mesh/peers.go`, `identity/`, `peers`, `/etc/x.go y`, `identity.FuzzNode` (FuzzN…), `bin/warren`.\n"
 	for _, dir := range subsystems() {
 		sound[dir+"/DESIGN.md"] = "# " + dir + "\n"
@@ -56,6 +60,9 @@ func TestInspect(t *testing.T) {
 		"no such name":     {"docs/b.md", "`identity.Gone`, `elsewhere.Gone`\n", "docs/b.md: there is no identity.Gone"},
 		"no such test":     {"docs/b.md", "shown by TestGone\n", "docs/b.md: there is no TestGone"},
 		"no such document": {"mesh/a.go", "package mesh\n\n// See docs/a.md and GONE.md.\n", "mesh/a.go: there is no GONE.md"},
+		"import upwards":   {"mesh/a.go", "package mesh\n\nimport \"warren/cmd/warren\"\n", "mesh/a.go: it may not import warren/cmd/warren: everything has to work without the command line"},
+		"disabled linter":  {"mesh/a.go", "package mesh //nolint:noctx,gosec // why\n", "mesh/a.go:1: the linter gosec is not enabled; remove its name"},
+		"stale guarantee":  {guaranteesFile, "Test(Kept|Gone)$\n", guaranteesFile + ": TestGone$ selects no test"},
 		"no corpus":        {"mesh/a_test.go", "package mesh\n\nfunc FuzzA(f any) {}\n", "mesh: FuzzA has no corpus in mesh/testdata/fuzz/FuzzA"},
 	}
 	for name, tt := range tests {
@@ -94,6 +101,8 @@ func TestInspect(t *testing.T) {
 func TestInspectNeedsGo(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
+	put(t, root, ".golangci.yml", "")
+	put(t, root, guaranteesFile, "")
 	put(t, root, "mesh/broken.go", "packing\n")
 	if _, err := inspect(root); err == nil {
 		t.Error("a file that is no Go was accepted")

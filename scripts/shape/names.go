@@ -14,6 +14,7 @@ import (
 type names struct {
 	paths    []string
 	declared map[string]bool // "broker.Hub", "TestCompare"
+	tests    []string        // "warren/consensus/policy.TestCompare"
 	texts    []text
 }
 
@@ -29,6 +30,9 @@ func (n *names) add(rel string, tree *ast.File) {
 	for _, decl := range tree.Decls {
 		if f, ok := decl.(*ast.FuncDecl); ok {
 			n.declared[f.Name.Name], n.declared[pkg+"."+f.Name.Name] = true, true // methods too
+			if strings.HasPrefix(f.Name.Name, "Test") {
+				n.tests = append(n.tests, "warren/"+path.Dir(rel)+"."+f.Name.Name)
+			}
 		}
 	}
 	for name := range tree.Scope.Objects {

@@ -60,7 +60,7 @@ func (w *wire) open() *gate {
 func (g *gate) WriteTo(b []byte, to net.Addr) (int, error) {
 	g.longest.Store(max(g.longest.Load(), int64(len(b))))
 	g.wire.mu.Lock()
-	other := g.wire.gates[to.(*net.UDPAddr).AddrPort()] //nolint:forcetypeassert // a Hub sends to nothing else
+	other := g.wire.gates[to.(*net.UDPAddr).AddrPort()]
 	lost := g.wire.random.Int64N(1000) < g.lose.Load()
 	g.wire.mu.Unlock()
 	if other == nil || g.shut.Load() || lost {

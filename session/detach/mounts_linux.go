@@ -40,7 +40,7 @@ func Writable(dir string) (bool, error) {
 		return false, err
 	}
 	// The same numbers as MS_NOSUID and so on, which a remount has to repeat.
-	kept := uintptr(own.Flags & (unix.ST_NOSUID | unix.ST_NODEV | unix.ST_NOEXEC)) //nolint:gosec // flags
+	kept := uintptr(own.Flags & (unix.ST_NOSUID | unix.ST_NODEV | unix.ST_NOEXEC))
 	if err := unix.Mount("", dir, "", unix.MS_REMOUNT|unix.MS_BIND|kept, ""); err != nil {
 		return false, fmt.Errorf("make %s writable as the system's is: %w", dir, err)
 	}

@@ -41,7 +41,7 @@ func TestFiles(t *testing.T) {
 		return
 	}
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "seen"), []byte("#!/bin/sh\necho seen $1\n"), 0o700); err != nil { //nolint:gosec // a program
+	if err := os.WriteFile(filepath.Join(dir, "seen"), []byte("#!/bin/sh\necho seen $1\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	again(t, `mount -t tmpfs none "$0"`, dir, "WARREN_TEST_HIDDEN")

@@ -130,7 +130,7 @@ func (p Programs) among(numbers []string) (out []uint32) {
 				continue
 			}
 		}
-		out = append(out, uint32(pid)) //nolint:gosec // a process's number
+		out = append(out, uint32(pid))
 	}
 	return out
 }
@@ -185,7 +185,7 @@ func startScope(name, says string, pids []uint32, more ...property) error {
 		return fmt.Errorf("ask systemd: %w", err)
 	}
 	_ = raw.SetDeadline(time.Now().Add(patience))
-	c, err := dbus.DialUnix(raw.(*net.UnixConn)) //nolint:forcetypeassert // the dialed network's
+	c, err := dbus.DialUnix(raw.(*net.UnixConn))
 	if err != nil {
 		return errors.Join(fmt.Errorf("ask systemd: %w", err), raw.Close())
 	}

@@ -48,7 +48,7 @@ func TestAmong(t *testing.T) {
 		numbers = append(numbers, strconv.Itoa(pid))
 	}
 	got := Programs{Leader: leader, Mark: mark}.among(append(numbers, "x"))
-	if want := []uint32{uint32(leader), uint32(daemon)}; !slices.Equal(got, want) { //nolint:gosec // processes' numbers
+	if want := []uint32{uint32(leader), uint32(daemon)}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v of %v", got, want, numbers)
 	}
 }

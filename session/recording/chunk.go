@@ -41,14 +41,14 @@ type Descriptor struct {
 }
 
 func (d Descriptor) append(b []byte) []byte {
-	b = binary.BigEndian.AppendUint64(b, uint64(d.From)) //nolint:gosec // not negative
-	b = binary.BigEndian.AppendUint64(b, uint64(d.To))   //nolint:gosec // not negative
+	b = binary.BigEndian.AppendUint64(b, uint64(d.From))
+	b = binary.BigEndian.AppendUint64(b, uint64(d.To))
 	var flags byte
 	if d.Seek {
 		flags = seekFlag
 	}
 	b = append(b, flags)
-	b = binary.BigEndian.AppendUint32(b, uint32(d.Size)) //nolint:gosec // at most MaxBody
+	b = binary.BigEndian.AppendUint32(b, uint32(d.Size)) // at most MaxBody
 	return append(b, d.Digest[:]...)
 }
 
@@ -65,7 +65,7 @@ func ParseDescriptor(b []byte) (Descriptor, error) {
 		return Descriptor{}, fmt.Errorf("%w: a chunk has impossible times, flags or size", ErrAltered)
 	}
 	return Descriptor{
-		From: int64(from), To: int64(to), //nolint:gosec // checked above
+		From: int64(from), To: int64(to),
 		Seek: flags == seekFlag, Size: int(size), Digest: [sha256.Size]byte(b[authenticatedSize+4:]),
 	}, nil
 }
@@ -84,7 +84,7 @@ type Event struct {
 }
 
 func (e Event) append(b []byte) []byte {
-	b = binary.AppendUvarint(b, uint64(e.Millis)) //nolint:gosec // not negative
+	b = binary.AppendUvarint(b, uint64(e.Millis))
 	b = append(b, byte(e.Kind))
 	b = binary.AppendUvarint(b, uint64(len(e.Data)))
 	return append(b, e.Data...)
@@ -100,7 +100,7 @@ func parseEvents(b []byte) (events []Event, _ error) {
 		kind := session.EventKind(b[n])
 		b = b[n+1:]
 		size, n := binary.Uvarint(b)
-		if n <= 0 || size > uint64(len(b)-n) { //nolint:gosec // n is within b
+		if n <= 0 || size > uint64(len(b)-n) {
 			return nil, fmt.Errorf("%w: an event is longer than its chunk", ErrAltered)
 		}
 		b = b[n:]

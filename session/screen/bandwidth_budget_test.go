@@ -153,7 +153,7 @@ func TestAtMostOfUnevenVideo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		filmAtMost(t, 2000, "video", func(ctx context.Context, o codec.Options) (screen.Coder, error) {
 			c, err := s.start(ctx, o)
-			return &moody{c.(*coder), o.Kbit}, err //nolint:forcetypeassert // ours
+			return &moody{c.(*coder), o.Kbit}, err
 		})
 	})
 }
@@ -180,7 +180,7 @@ func TestAtMostOfSlowVideo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		filmAtMost(t, 2000, "video", func(ctx context.Context, o codec.Options) (screen.Coder, error) {
 			c, err := s.start(ctx, o)
-			return busy{c.(*coder)}, err //nolint:forcetypeassert // ours
+			return busy{c.(*coder)}, err
 		})
 	})
 }

@@ -30,7 +30,7 @@ func (v *viewer) cursor(ctx context.Context, now time.Time) error {
 	}
 	c = fitted(c)
 	out := &warrenv1.ScreenCursor{
-		Id: c.ID, Width: uint32(c.Size.X), Height: uint32(c.Size.Y), HotX: uint32(c.Hot.X), HotY: uint32(c.Hot.Y), //nolint:gosec // bounded by fitted
+		Id: c.ID, Width: uint32(c.Size.X), Height: uint32(c.Size.Y), HotX: uint32(c.Hot.X), HotY: uint32(c.Hot.Y), // bounded by fitted
 		Hidden: len(c.RGBA) == 0,
 	}
 	if !v.cursors[c.ID] && !out.GetHidden() {

@@ -30,7 +30,7 @@ func (v *viewer) frame(ctx context.Context, now time.Time) error {
 			break
 		}
 	}
-	frame, left, err := v.encoder.Finish(uint32(now.Sub(v.begun).Milliseconds()), !v.dirt.some && v.motion.region.Empty()) //nolint:gosec // wraps after 49 days
+	frame, left, err := v.encoder.Finish(uint32(now.Sub(v.begun).Milliseconds()), !v.dirt.some && v.motion.region.Empty()) // wraps after 49 days
 	for _, r := range left {
 		v.dirt.add(r)
 	}

@@ -120,7 +120,7 @@ func (v *viewer) number() uint32 {
 
 func (v *viewer) ready() *warrenv1.ScreenReady {
 	out := &warrenv1.ScreenReady{
-		Display: v.display.Name(), Width: uint32(v.region.Dx()), Height: uint32(v.region.Dy()), //nolint:gosec // sides of a picture
+		Display: v.display.Name(), Width: uint32(v.region.Dx()), Height: uint32(v.region.Dy()),
 		Monitor: v.monitor, Owner: v.display.Owner(), Recorded: v.request.Recorder != nil,
 	}
 	for _, l := range slices.Concat(v.layout.Limits, v.limits) {
@@ -129,8 +129,8 @@ func (v *viewer) ready() *warrenv1.ScreenReady {
 	}
 	for i, m := range v.layout.Monitors[:min(len(v.layout.Monitors), MaxMonitors)] {
 		out.Monitors = append(out.Monitors, &warrenv1.ScreenMonitor{
-			Id: uint32(i + 1), Name: m.Name, Primary: m.Primary, //nolint:gosec // a few
-			X: int32(m.Bounds.Min.X), Y: int32(m.Bounds.Min.Y), Width: uint32(m.Bounds.Dx()), Height: uint32(m.Bounds.Dy()), //nolint:gosec // on a display
+			Id: uint32(i + 1), Name: m.Name, Primary: m.Primary,
+			X: int32(m.Bounds.Min.X), Y: int32(m.Bounds.Min.Y), Width: uint32(m.Bounds.Dx()), Height: uint32(m.Bounds.Dy()),
 		})
 	}
 	out.Displays = displays(v.layout.Displays)

@@ -206,7 +206,7 @@ func (v *viewer) filmed(ctx context.Context, now time.Time, r filmed) error {
 	if r.packet.Key && v.recorder.due(now) {
 		v.seekPoint(now)
 	}
-	frame, err := v.encoder.Video(uint32(r.at.Milliseconds()), byte(m.choice.Codec), m.region, r.packet.Key, r.packet.Bytes) //nolint:gosec // wraps after 49 days
+	frame, err := v.encoder.Video(uint32(r.at.Milliseconds()), byte(m.choice.Codec), m.region, r.packet.Key, r.packet.Bytes) // wraps after 49 days
 	if err != nil {
 		return err
 	}

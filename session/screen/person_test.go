@@ -432,7 +432,7 @@ func TestNobodyIsAskedForNoPlace(t *testing.T) {
 	refused := func(technician string) {
 		t.Helper()
 		r := by(technician, true)
-		if err := kinds[0].(session.Admitter).Admit(r); !errors.Is(err, session.ErrBusy) { //nolint:forcetypeassert // it is one
+		if err := kinds[0].(session.Admitter).Admit(r); !errors.Is(err, session.ErrBusy) {
 			t.Errorf("%s is admitted: %v", technician, err)
 		}
 		if err := look(t, kinds[1], r).ended(t); !errors.Is(err, session.ErrBusy) {

@@ -61,7 +61,7 @@ func (r *recorder) begin(kind session.EventKind, size image.Point) {
 		return
 	}
 	r.to.SeekPoint()
-	ready := &warrenv1.ScreenReady{Width: uint32(size.X), Height: uint32(size.Y)} //nolint:gosec // sides of a picture
+	ready := &warrenv1.ScreenReady{Width: uint32(size.X), Height: uint32(size.Y)}
 	r.event(kind, &warrenv1.ScreenEvent{Event: &warrenv1.ScreenEvent_Ready{Ready: ready}})
 	r.pointer = image.Pt(-1, -1)
 	r.work = 0
@@ -72,7 +72,7 @@ func (r *recorder) place(at image.Point) {
 		return
 	}
 	r.pointer = at
-	place := &warrenv1.ScreenPlace{X: int32(at.X), Y: int32(at.Y)} //nolint:gosec // near a display
+	place := &warrenv1.ScreenPlace{X: int32(at.X), Y: int32(at.Y)}
 	r.event(session.EventScreen, &warrenv1.ScreenEvent{Event: &warrenv1.ScreenEvent_Pointer{Pointer: place}})
 }
 

@@ -34,7 +34,7 @@ func TestStormOfShapes(t *testing.T) {
 		shape := slices.Repeat([]byte{1, 2, 3, 255}, 50*50)
 		last := uint32(0)
 		during(time.Second, func(n int) {
-			last = uint32(n + 1) //nolint:gosec // some thousand
+			last = uint32(n + 1)
 			rgba := slices.Clone(shape)
 			binary.LittleEndian.PutUint32(rgba, last|0xff000000)
 			backend.Point(image.Pt(1, 1), screen.Cursor{ID: last, Size: image.Pt(50, 50), RGBA: rgba})
@@ -70,7 +70,7 @@ func TestStormOfMonitors(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		during(2*time.Second, func(n int) { wish(uint32(n % 2)) }) //nolint:gosec // 0 or 1
+		during(2*time.Second, func(n int) { wish(uint32(n % 2)) })
 		wish(0)
 		time.Sleep(50 * time.Millisecond)
 		wish(1)
@@ -104,7 +104,7 @@ func TestStormOfSizes(t *testing.T) {
 		l.sees(t, backend, image.Rect(0, 0, 300, 200))
 		during(2*time.Second, func(n int) { backend.Resize(image.Pt(200+n%50, 100)) })
 		backend.Resize(image.Pt(123, 45))
-		backend.Paint(image.Rect(0, 0, 123, 45), func(x, y int) uint32 { return uint32(x * y) }) //nolint:gosec // small
+		backend.Paint(image.Rect(0, 0, 123, 45), func(x, y int) uint32 { return uint32(x * y) })
 		l.sees(t, backend, image.Rect(0, 0, 123, 45))
 		l.mu.Lock()
 		n := 0

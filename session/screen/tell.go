@@ -68,7 +68,7 @@ func (v *viewer) place(ctx context.Context) error {
 		return nil
 	}
 	v.pointer = at
-	return v.event(ctx, &warrenv1.ScreenEvent{Event: &warrenv1.ScreenEvent_Pointer{Pointer: &warrenv1.ScreenPlace{X: int32(at.X), Y: int32(at.Y)}}}) //nolint:gosec // near a display
+	return v.event(ctx, &warrenv1.ScreenEvent{Event: &warrenv1.ScreenEvent_Pointer{Pointer: &warrenv1.ScreenPlace{X: int32(at.X), Y: int32(at.Y)}}})
 }
 
 // quality tells how the picture travels, and once that it rests.
@@ -87,7 +87,7 @@ func (v *viewer) quality(ctx context.Context, now time.Time) error {
 	v.mu.Unlock()
 	q := &warrenv1.ScreenQuality{
 		KbitS:   uint32(float64(m.bytes) * 8 / 1000 / now.Sub(m.since).Seconds()),
-		FramesS: uint32(float64(m.frames)/now.Sub(m.since).Seconds() + 0.5), RttMs: uint32(rtt.Milliseconds()), //nolint:gosec // small
+		FramesS: uint32(float64(m.frames)/now.Sub(m.since).Seconds() + 0.5), RttMs: uint32(rtt.Milliseconds()),
 	}
 	v.how(q)
 	return v.event(ctx, &warrenv1.ScreenEvent{Event: &warrenv1.ScreenEvent_Quality{Quality: q}})

@@ -27,7 +27,7 @@ func pending(f *os.File) (there bool) {
 		return false
 	}
 	_ = raw.Control(func(fd uintptr) {
-		ready := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}} //nolint:gosec // a descriptor
+		ready := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
 		_, err := unix.Poll(ready, 0)
 		there = err == nil && ready[0].Revents&unix.POLLIN != 0
 	})

@@ -176,7 +176,7 @@ func openTerminal() (master, slave *os.File, err error) {
 	fd, err := unix.FcntlInt(blocking.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 	if err == nil {
 		if err = unix.SetNonblock(fd, true); err == nil {
-			return os.NewFile(uintptr(fd), blocking.Name()), slave, nil //nolint:gosec // a descriptor is not negative
+			return os.NewFile(uintptr(fd), blocking.Name()), slave, nil
 		}
 		_ = unix.Close(fd)
 	}

@@ -33,7 +33,7 @@ func unread(terminal *os.File) (waits bool) {
 			return
 		}
 		defer func() { _ = unix.Close(int(slave)) }()
-		ready := []unix.PollFd{{Fd: int32(slave), Events: unix.POLLIN}} //nolint:gosec // a descriptor
+		ready := []unix.PollFd{{Fd: int32(slave), Events: unix.POLLIN}}
 		n, err := unix.Poll(ready, 0)
 		waits = err == nil && n > 0
 	})

@@ -79,7 +79,7 @@ func shortDir(t *testing.T) string {
 
 func (r *reader) write(path, text string, mode os.FileMode) {
 	r.t.Helper()
-	err := os.MkdirAll(filepath.Dir(path), 0o711) //nolint:gosec // as a state folder is
+	err := os.MkdirAll(filepath.Dir(path), 0o711)
 	if err == nil {
 		err = os.WriteFile(path, []byte(text), mode)
 	}

@@ -71,7 +71,7 @@ func (t *teller) engines(prefix, flag, memory string) *engine {
 	var first *engine
 	for i, name := range names {
 		other := 1 - i
-		cmd := exec.CommandContext(t.ctx, "ip", "netns", "exec", prefix+name, filepath.Join(t.tools, "engine"), //nolint:gosec // built for this
+		cmd := exec.CommandContext(t.ctx, "ip", "netns", "exec", prefix+name, filepath.Join(t.tools, "engine"),
 			"-name", name, "-port", "41820", flag, "-peers", names[other]+"@"+address[other]+":41820")
 		cmd.Env = append(os.Environ(), "GOMEMLIMIT="+memory)
 		cmd.Stderr = os.Stderr

@@ -32,7 +32,7 @@ func (m *machine) browses(story string) time.Duration {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(m.t.ctx, 2*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "ip", "netns", "exec", m.name, "node", "e2e/run.mjs", story) //nolint:gosec // a word of a story
+	cmd := exec.CommandContext(ctx, "ip", "netns", "exec", m.name, "node", "e2e/run.mjs", story)
 	cmd.Dir = "web/app"
 	cmd.Env = append(os.Environ(), "WARREN_BIN="+m.t.warren, "WARREN_E2E_STATE="+m.state())
 	out, err := cmd.CombinedOutput()

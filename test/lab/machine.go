@@ -84,7 +84,7 @@ func (m *machine) dropRoot() {
 // command is a verb of this machine.
 func (m *machine) command(ctx context.Context, args ...string) *exec.Cmd {
 	args = slices.Concat([]string{"netns", "exec", m.name}, m.warren, []string{"--state", m.state()}, args)
-	cmd := exec.CommandContext(ctx, "ip", args...) //nolint:gosec // the program under test
+	cmd := exec.CommandContext(ctx, "ip", args...)
 	cmd.Env = append(os.Environ(), "WARREN_STATE=", "USER=root", "HOME=/root")
 	return cmd
 }

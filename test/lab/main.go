@@ -90,7 +90,7 @@ func lab(ctx context.Context, o options) error {
 		return fmt.Errorf("%w; try: make build", err)
 	}
 	if o.seed == 0 {
-		o.seed = rand.Int64N(1_000_000) + 1 //nolint:gosec // no secret
+		o.seed = rand.Int64N(1_000_000) + 1
 	}
 	var failed []string
 	for _, s := range chosen {
@@ -147,7 +147,7 @@ func tell(ctx context.Context, s story, o options) error {
 	// The story ends by itself; this is for one that hangs.
 	ctx, cancel := context.WithTimeout(ctx, s.limit+20*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "/proc/self/exe", "-inside", s.id, "-warren", o.warren, "-seed", fmt.Sprint(o.seed), "-keep", o.keep, "-tools", o.tools, "-reps", fmt.Sprint(o.reps), fmt.Sprint("-quick=", o.quick)) //nolint:gosec // this program
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", "-inside", s.id, "-warren", o.warren, "-seed", fmt.Sprint(o.seed), "-keep", o.keep, "-tools", o.tools, "-reps", fmt.Sprint(o.reps), fmt.Sprint("-quick=", o.quick))
 	cmd.SysProcAttr = apart()
 	cmd.Stderr = os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }

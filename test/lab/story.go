@@ -69,7 +69,7 @@ func inside(ctx context.Context, o options) error {
 	defer cancel()
 	t := &teller{
 		ctx: ctx, warren: o.warren, tools: o.tools, reps: o.reps, quick: o.quick, dir: "/run/lab", began: time.Now(), figures: map[string]any{},
-		rand: rand.New(rand.NewPCG(uint64(o.seed), 0)), //nolint:gosec // drawn to be repeated
+		rand: rand.New(rand.NewPCG(uint64(o.seed), 0)),
 	}
 	fmt.Fprintf(os.Stderr, "\n== %s: %s (seed %d)\n", s.id, s.about, o.seed)
 	err := t.run(s)

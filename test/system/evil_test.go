@@ -61,7 +61,7 @@ func (e *evil) Note(_ context.Context, req *warrenv1.NoteRequest) (*warrenv1.Not
 	}
 	out := &warrenv1.NoteResponse{Checkpoint: e.vouch()}
 	for i := range req.GetNotes() {
-		at := e.log.Size() - uint64(len(req.GetNotes())-i) //nolint:gosec // few
+		at := e.log.Size() - uint64(len(req.GetNotes())-i)
 		proof, err := e.log.Inclusion(at, e.log.Size())
 		if err != nil {
 			return nil, err

@@ -225,7 +225,7 @@ func (f *flooding) outside(o *daemon, member statedir.Files) {
 	}
 	// Who has no key gets as far as the relay, and not to Raft.
 	anyone := func(protocol string) (*tls.Conn, error) {
-		conf := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{protocol}} //nolint:gosec // the attacker does not care
+		conf := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{protocol}}
 		return tls.DialWithDialer(&net.Dialer{Timeout: patience}, "tcp", at, conf)
 	}
 	f.streams("tls relay", f.greetings, func() (net.Conn, error) { return anyone("http/1.1") })

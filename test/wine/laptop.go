@@ -74,7 +74,7 @@ func (l *laptop) unpack() error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(os.MkdirAll(file("Skripte"), 0o700), os.WriteFile(file("warren.exe"), program, 0o700)) //nolint:gosec // a program
+	err = errors.Join(os.MkdirAll(file("Skripte"), 0o700), os.WriteFile(file("warren.exe"), program, 0o700))
 	for name, content := range papers() {
 		err = errors.Join(err, os.WriteFile(file(name), []byte(strings.ReplaceAll(content, "\n", "\r\n")), 0o600))
 	}

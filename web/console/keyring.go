@@ -147,7 +147,7 @@ func (k *keyring) check(bearer string, owner int) (pass, error) {
 	}
 	p := pass{
 		uid:     readUID(body[1:]),
-		expires: time.Unix(int64(binary.BigEndian.Uint64(body[1+2*platform.UIDSize:])), 0), //nolint:gosec // as it was written
+		expires: time.Unix(int64(binary.BigEndian.Uint64(body[1+2*platform.UIDSize:])), 0),
 	}
 	if at := readUID(body[1+platform.UIDSize:]); at != noOwner && at != owner {
 		return pass{}, errBearer
@@ -159,12 +159,12 @@ func (k *keyring) check(bearer string, owner int) (pass, error) {
 }
 
 func appendUID(b []byte, uid int) []byte {
-	wide := binary.BigEndian.AppendUint64(nil, uint64(uid)) //nolint:gosec // readUID restores the sign
+	wide := binary.BigEndian.AppendUint64(nil, uint64(uid)) // readUID restores the sign
 	return append(b, wide[8-platform.UIDSize:]...)
 }
 
 func readUID(b []byte) int {
-	uid := int(int8(b[0])) //nolint:gosec // the sign
+	uid := int(int8(b[0]))
 	for _, next := range b[1:platform.UIDSize] {
 		uid = uid<<8 | int(next)
 	}

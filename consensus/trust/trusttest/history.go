@@ -94,7 +94,7 @@ func (h History) Entries() ([]*warrenv1.Statement, error) {
 	for epoch := range h.Renewals {
 		c.now = c.now.Add(renewEvery)
 		for _, node := range ending {
-			s, err := trust.Device{Epoch: uint64(epoch)}.SignStillHere(mesh, c.now, node) //nolint:gosec // counts up from 0
+			s, err := trust.Device{Epoch: uint64(epoch)}.SignStillHere(mesh, c.now, node)
 			if err != nil {
 				return nil, err
 			}

@@ -80,7 +80,7 @@ func (r *reporter) flush(waiting []queuedPolls) {
 	for _, a := range waiting {
 		for _, p := range a.polls {
 			device := p.GetDevice()
-			age := p.GetAgeMs() + uint32(time.Since(a.at).Milliseconds()) //nolint:gosec // seconds at most
+			age := p.GetAgeMs() + uint32(time.Since(a.at).Milliseconds())
 			if p.GetState() != agentlessv1.PollState_POLL_STATE_UNSPECIFIED || len(p.GetSeries()) > 0 {
 				samples = append(samples, &agentlessv1.Poll{
 					Device: device, AgeMs: age, State: p.GetState(), Reason: p.GetReason(), Address: p.GetAddress(), Series: p.GetSeries(),

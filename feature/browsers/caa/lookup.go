@@ -114,7 +114,7 @@ func exchange(ctx context.Context, network, server string, request []byte) ([]by
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
 	if network == "tcp" {
-		length := uint16(len(request)) //nolint:gosec // it holds one name
+		length := uint16(len(request))
 		request = append(binary.BigEndian.AppendUint16(nil, length), request...)
 	}
 	if _, err := conn.Write(request); err != nil {

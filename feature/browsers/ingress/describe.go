@@ -103,7 +103,7 @@ func (r *Router) description(ctx context.Context) (*browserv1.DescribeResponse, 
 		return nil, err
 	}
 	options := r.Host.Machine.Options
-	port := uint32(options.ListenTLS) //nolint:gosec // the options were checked
+	port := uint32(options.ListenTLS)
 	return &browserv1.DescribeResponse{Domain: options.Ingress, Port: port, Addresses: addresses}, nil
 }
 

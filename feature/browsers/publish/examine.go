@@ -149,7 +149,7 @@ func (s *site) leafAt(ctx context.Context, address string) []byte {
 		return nil
 	}
 	defer conn.Close()
-	client := tls.Client(conn, &tls.Config{ServerName: s.Name, InsecureSkipVerify: true}) //nolint:gosec,forbidigo // nothing is sent, and the caller pins the certificate
+	client := tls.Client(conn, &tls.Config{ServerName: s.Name, InsecureSkipVerify: true}) //nolint:forbidigo // nothing is sent, and the caller pins the certificate
 	if client.HandshakeContext(ctx) != nil {
 		return nil
 	}

@@ -82,7 +82,7 @@ func readPEM(path string) ([]byte, error) {
 	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > maxFileSize) {
 		return nil, fault.New(fault.Invalid, "%s is not an ordinary file of at most 1 MiB", path).Try("the path of a PEM file")
 	}
-	data, err := os.ReadFile(path) //nolint:gosec // only the node's own user or root may name it
+	data, err := os.ReadFile(path) // only the node's own user or root may name it
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err).Try("a file that the node can read")
 	}

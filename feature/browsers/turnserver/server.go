@@ -119,7 +119,7 @@ func (s *Server) Hold(owner identity.NodeID, request *browserv1.HoldRoomRequest)
 	if request.GetRelease() {
 		s.remove(r)
 	}
-	return &browserv1.HoldRoomResponse{UdpPort: uint32(s.udpPort)}, nil //nolint:gosec // a port fits
+	return &browserv1.HoldRoomResponse{UdpPort: uint32(s.udpPort)}, nil
 }
 
 // HasRooms reports whether any room is held.

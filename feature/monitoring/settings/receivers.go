@@ -42,7 +42,7 @@ func (e *Editor) Receivers(ctx context.Context) (*fleetv1.DocumentVersion, error
 		return nil, err
 	}
 	if file, err := receivers.Parse(v.GetBody()); err != nil || !slices.ContainsFunc(file.Names(), func(name string) bool { return name != "" }) {
-		return v, nil //nolint:nilerr // it was sealed whole
+		return v, nil
 	}
 	secrets, err := e.List(ctx, fleet.ReceiverSecretDocument)
 	for _, s := range secrets {

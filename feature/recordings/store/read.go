@@ -42,7 +42,7 @@ func (s *Store) Find(req *recordingv1.FindRequest) (*recordingv1.FindResponse, e
 		}
 	}
 	slices.SortFunc(names, func(a, b name) int { return cmp.Compare(b.id, a.id) })
-	out := &recordingv1.FindResponse{Total: uint32(len(names))} //nolint:gosec // the limit bounds their number
+	out := &recordingv1.FindResponse{Total: uint32(len(names))}
 	for _, n := range names[:min(len(names), PageSize)] {
 		stored, err := s.lookUp(n.node, n.id)
 		if err != nil {

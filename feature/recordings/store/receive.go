@@ -44,7 +44,7 @@ func (s *Store) Receive(b *fleetv1.Batch, now time.Time) (*fleetv1.Receipt, erro
 			continue
 		}
 		receipt.Sequence = e.GetSequence()
-		made := now.UnixMilli() - int64(min(e.GetAgeMs(), uint64(keepEntries.Milliseconds()))) //nolint:gosec // bounded
+		made := now.UnixMilli() - int64(min(e.GetAgeMs(), uint64(keepEntries.Milliseconds())))
 		if err := s.take(node, e.GetBody(), made, grown); err != nil {
 			return nil, err
 		}
@@ -81,7 +81,7 @@ func (s *Store) cursor(node string, stream uint64) uint64 {
 func (s *Store) take(node string, body []byte, made int64, grown map[string]*growth) error {
 	piece := &recordingv1.Piece{}
 	if proto.Unmarshal(body, piece) != nil {
-		return nil //nolint:nilerr // sending it again would not help
+		return nil // sending it again would not help
 	}
 	header, _ := recording.OpenHeader(piece.GetHeader(), s.cfg.Mesh, node) // nil for a chunk
 	id := piece.GetId()

@@ -129,7 +129,7 @@ func (s *Store) read(node, id string) (*recordingv1.Stored, error) {
 func (s *Store) lookUp(node, id string) (*recordingv1.Stored, error) {
 	stored, err := s.read(node, id)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errDamaged) {
-		return nil, nil //nolint:nilnil // its callers go on without one
+		return nil, nil // its callers go on without one
 	}
 	return stored, err
 }

@@ -46,7 +46,7 @@ func runGuarded(cmd *exec.Cmd) error {
 		return err
 	}
 	// The guard reads from a pipe that only this process has open, and that closes when it dies.
-	guard := exec.Command("/bin/sh", "-c", `read -r _; kill -s KILL -- "-$0"`, strconv.Itoa(cmd.Process.Pid)) //nolint:gosec,noctx // a number; it is killed below
+	guard := exec.Command("/bin/sh", "-c", `read -r _; kill -s KILL -- "-$0"`, strconv.Itoa(cmd.Process.Pid)) //nolint:noctx // a number; it is killed below
 	_, err := guard.StdinPipe()
 	if err == nil {
 		err = guard.Start()

@@ -64,7 +64,7 @@ func (s Service) forEachRow(ctx context.Context, req *snapshotv1.ListRequest, st
 				err = work(key, row, send)
 			}
 			if err != nil {
-				send(&snapshotv1.Progress{State: member.Failed, Reason: member.Reason(err), Code: uint32(fault.ExitCode(err))}) //nolint:gosec // from 1 to 6
+				send(&snapshotv1.Progress{State: member.Failed, Reason: member.Reason(err), Code: uint32(fault.ExitCode(err))})
 			}
 			return nil
 		})

@@ -91,7 +91,7 @@ func (m *Member) fetch(ctx context.Context, program *snapshotv1.Program, stores 
 		err = update.Download(ctx, m.newMirrors(stores), program.GetSha256(), program.GetSize(), path+".part")
 	}
 	if err == nil {
-		chmodErr := os.Chmod(path+".part", 0o700) //nolint:gosec // it is a program
+		chmodErr := os.Chmod(path+".part", 0o700)
 		moveErr := disk.Move(path+".part", path)
 		err = errors.Join(chmodErr, moveErr)
 	}
@@ -170,7 +170,7 @@ func (m *Member) fetchNeeded(ctx context.Context) error {
 	self := m.Self()
 	bySystem, err := m.Programs(documents.Programs)
 	if err != nil {
-		return nil //nolint:nilerr // a new document has to come first
+		return nil // a new document has to come first
 	}
 	var stores []identity.NodeID
 	for _, plan := range documents.Plans {

@@ -137,7 +137,7 @@ func longestGap(schedule job.Schedule, fromMinute uint64) (gap time.Duration) {
 	for i := 0; i < maxRuns && run != 0 && run < fromMinute+horizonMinutes; i++ {
 		next := schedule.Next(run)
 		if next != 0 {
-			gap = max(gap, time.Duration(next-run)*time.Minute) //nolint:gosec // a few years
+			gap = max(gap, time.Duration(next-run)*time.Minute)
 		}
 		run = next
 	}

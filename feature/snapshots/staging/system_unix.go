@@ -30,7 +30,7 @@ func userMay(ctx context.Context, uid uint32, f *folder, option string) bool {
 		return true // the owner can change the mode
 	}
 
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", `test "$0" "$1"`, option, f.at(".")) //nolint:gosec // a fixed script
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", `test "$0" "$1"`, option, f.at("."))
 	cmd.Env = []string{}
 	cmd.Dir = "/"
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: credentialOf(uid)}

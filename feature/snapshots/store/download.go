@@ -19,10 +19,10 @@ func parseRange(header string) (offset, length int64, ok bool) {
 	from, to, ok := strings.Cut(strings.TrimPrefix(header, "bytes="), "-")
 	first, firstErr := strconv.ParseUint(from, 10, 40)
 	if to == "" {
-		return int64(first), 0, ok && firstErr == nil //nolint:gosec // 40 bits
+		return int64(first), 0, ok && firstErr == nil
 	}
 	last, lastErr := strconv.ParseUint(to, 10, 40)
-	return int64(first), int64(last-first) + 1, firstErr == nil && lastErr == nil && last >= first //nolint:gosec // 40 bits
+	return int64(first), int64(last-first) + 1, firstErr == nil && lastErr == nil && last >= first
 }
 
 func (s *session) get(w http.ResponseWriter, r *http.Request, o object) error {

@@ -53,7 +53,7 @@ func (r *reading) confine(v *seen, concerned []*machine) {
 			}
 		}
 		p.Counts = map[string]uint32{}
-		p.Targets = uint32(len(targets)) //nolint:gosec // a length
+		p.Targets = uint32(len(targets))
 		p.Ring = 0
 		p.Rings = 0
 		for _, one := range v.rows {

@@ -243,7 +243,7 @@ func (p *progress) machines() []*machine {
 
 // status gives what the manifest does not say of a job, and its rows.
 func (p *progress) status() (*jobv1.Job, []row) {
-	out := &jobv1.Job{Summary: p.summary, Counts: map[string]uint32{}, Targets: uint32(len(p.targets))} //nolint:gosec // a length
+	out := &jobv1.Job{Summary: p.summary, Counts: map[string]uint32{}, Targets: uint32(len(p.targets))}
 	var rows []row
 	turns := make([]rollout.Machine, len(p.targets))
 	counts := map[jobv1.State]int{}
@@ -263,10 +263,10 @@ func (p *progress) status() (*jobv1.Job, []row) {
 		}
 	}
 	for state, n := range counts {
-		out.Counts[job.Word(state)] = uint32(n) //nolint:gosec // a length
+		out.Counts[job.Word(state)] = uint32(n)
 	}
 	d := rollout.Decide(p.GetTerms().GetRollout(), turns, p.now)
-	out.Ring, out.Rings = uint32(d.Ring), uint32(d.Rings) //nolint:gosec // small
+	out.Ring, out.Rings = uint32(d.Ring), uint32(d.Rings)
 	if p.stopped && d.Stopped == "" {
 		d.Stopped = stoppedEarlier
 	}

@@ -76,7 +76,7 @@ func (s steering) remediate() {
 			continue
 		}
 		a := byNode[t.hex][i]
-		run := uint64(max(a.GetSince(), 1)) //nolint:gosec // positive
+		run := uint64(max(a.GetSince(), 1))
 		for _, e := range s.all[t.ID] {
 			run = max(run, e.Run+1)
 		}
@@ -90,8 +90,8 @@ func (s steering) remediate() {
 func (s steering) remedied(t target, a *fleetv1.Alert) bool {
 	future := s.now.Add(time.Hour).UnixMilli()
 	return s.mem.remedied[a.GetId()] == a.GetSince() || slices.ContainsFunc(t.runs, func(e *results.Entry) bool {
-		at := int64(e.Run) //nolint:gosec // a time
-		if at > future {   // the numbers go on from a clock that was ahead
+		at := int64(e.Run)
+		if at > future { // the numbers go on from a clock that was ahead
 			at = e.Time
 		}
 		return e.Alert == a.GetId() && at >= a.GetSince()-SameFiring.Milliseconds() && at <= future

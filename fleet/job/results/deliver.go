@@ -77,7 +77,7 @@ func (s *Store) deliver(b *fleetv1.Batch, polled bool) (*fleetv1.Receipt, error)
 			continue
 		}
 		cursor.Sequence = e.GetSequence()
-		age := int64(min(e.GetAgeMs(), uint64(Retention.Milliseconds()))) //nolint:gosec // bounded
+		age := int64(min(e.GetAgeMs(), uint64(Retention.Milliseconds())))
 		for _, r := range reported(e.GetBody(), polled) {
 			target := node
 			if p := r.GetPolled(); p != nil {

@@ -24,7 +24,7 @@ var errDamaged = errors.New("a record is damaged")
 
 func appendFrame(b []byte, r *jobv1.ResultRecord) []byte {
 	body, _ := proto.Marshal(r)                             // its text was decoded, or has passed admit
-	b = binary.BigEndian.AppendUint32(b, uint32(len(body))) //nolint:gosec // bounded by admit
+	b = binary.BigEndian.AppendUint32(b, uint32(len(body))) // bounded by admit
 	b = binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(body))
 	return append(b, body...)
 }
@@ -62,8 +62,8 @@ func (e *Entry) place(frames []byte, offset int64, stored *jobv1.StoredResult) [
 func (e *Entry) locate(at int64, size int, r *jobv1.Result) {
 	bulk := proto.Size(&jobv1.Result{Stdout: r.GetStdout(), Stderr: r.GetStderr(), Changes: r.GetChanges()})
 	e.at = at
-	e.size = int32(size) //nolint:gosec // bounded by admit
-	e.bulk = int32(bulk) //nolint:gosec // bounded by admit
+	e.size = int32(size) // bounded by admit
+	e.bulk = int32(bulk) // bounded by admit
 }
 
 // load reads the file up to its first damage. Cursors come after what they cover, so

@@ -313,7 +313,7 @@ func (s *Store) write(all []incoming, cursor *jobv1.ResultCursor) (*os.File, err
 	var frames []byte
 	for _, in := range all {
 		// By the clock, so that a store that was lost or restored repeats no number.
-		s.sequence = max(s.sequence+1, uint64(time.Now().UnixMicro())) //nolint:gosec // after 1970
+		s.sequence = max(s.sequence+1, uint64(time.Now().UnixMicro()))
 		in.stored.Sequence, in.entry.sequence = s.sequence, s.sequence
 		frames = in.entry.place(frames, s.end, in.stored)
 	}

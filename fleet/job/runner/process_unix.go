@@ -109,7 +109,7 @@ func identify(f *os.File) (*jobv1.LedgerFile, error) {
 		return nil, err
 	}
 	s := info.Sys().(*syscall.Stat_t)
-	return &jobv1.LedgerFile{Device: uint64(s.Dev), Inode: s.Ino}, nil //nolint:unconvert // 32 bits on MIPS
+	return &jobv1.LedgerFile{Device: uint64(s.Dev), Inode: s.Ino}, nil // 32 bits on MIPS
 }
 
 // proceed lets the program start.

@@ -290,7 +290,7 @@ func (runner *setRunner) readWithStatus(key string, online bool) (_ *agentlessv1
 		p.Reason = d.safeText(status.Reason)
 	}
 	if !status.Heard.IsZero() {
-		p.QuietMs = proto.Uint64(uint64(max(time.Since(status.Heard).Milliseconds(), 0))) //nolint:gosec // not negative
+		p.QuietMs = proto.Uint64(uint64(max(time.Since(status.Heard).Milliseconds(), 0)))
 	}
 	if p.GetState() != agentlessv1.PollState_POLL_STATE_UNKNOWN {
 		addSeries(p, r)

@@ -124,7 +124,7 @@ func shortened(a *fleetv1.Alert, limit int, node string) *fleetv1.Alert {
 		out.ProtoReflect().Set(f, v) // which copies no machine, as a clone would
 		return true
 	})
-	out.Machines, out.MoreMachines = slices.Clone(all[:limit]), uint32(len(all)-limit) //nolint:gosec // a length
+	out.Machines, out.MoreMachines = slices.Clone(all[:limit]), uint32(len(all)-limit)
 	if node != "" {
 		if i := slices.IndexFunc(all, func(m *fleetv1.AlertMachine) bool { return m.GetNode() == node }); i >= limit {
 			out.Machines[limit-1] = all[i]

@@ -109,7 +109,7 @@ func unpolledSentence(n uint32) string {
 // setUnpolled replaces an alert's count of such devices, also in its summary.
 func setUnpolled(a *fleetv1.Alert, n int) {
 	a.Summary = strings.TrimSuffix(a.GetSummary(), unpolledSentence(a.GetUnpolled()))
-	a.Unpolled = uint32(n) //nolint:gosec // a length
+	a.Unpolled = uint32(n)
 	a.Summary += unpolledSentence(a.GetUnpolled())
 	if a.GetAnnotations()["summary"] != "" {
 		a.Annotations = maps.Clone(a.GetAnnotations())

@@ -29,7 +29,7 @@ func Deb(version, arch, program string) []byte {
 func RPM(version, arch, program string) []byte {
 	out := append([]byte("\xed\xab\xee\xdb"), make([]byte, 92)...)
 	header := func(tags []int, values ...string) {
-		number := func(n int) { out = binary.BigEndian.AppendUint32(out, uint32(n)) } //nolint:gosec // small
+		number := func(n int) { out = binary.BigEndian.AppendUint32(out, uint32(n)) }
 		data := strings.Join(values, "\x00") + "\x00"
 		out = append(out, "\x8e\xad\xe8\x01\x00\x00\x00\x00"...)
 		number(len(tags))

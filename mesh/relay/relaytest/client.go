@@ -27,7 +27,7 @@ type Client struct {
 func Greet(raw net.Conn, certificate [32]byte, wireguard []byte, patience time.Duration) (*Client, error) {
 	_ = raw.SetDeadline(time.Now().Add(patience))
 	conn := tls.Client(raw, &tls.Config{
-		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection pins the certificate
+		InsecureSkipVerify: true, // VerifyConnection pins the certificate
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if sha256.Sum256(s.PeerCertificates[0].Raw) != certificate {
 				return errors.New("the relay shows another certificate than it has stated")

@@ -162,10 +162,10 @@ func writeIfChanged(path string, content []byte, mode fs.FileMode) (written bool
 		return false, nil
 	}
 	folder := filepath.Dir(path)
-	if err := os.MkdirAll(folder, 0o755); err != nil { //nolint:gosec // every user's sessions run the program
+	if err := os.MkdirAll(folder, 0o755); err != nil { // every user's sessions run the program
 		return false, err
 	}
-	if err := os.Chmod(folder, 0o755); err != nil { //nolint:gosec // whatever the umask is
+	if err := os.Chmod(folder, 0o755); err != nil { // whatever the umask is
 		return false, err
 	}
 	return true, disk.Publish(path, content, mode, disk.Rename)

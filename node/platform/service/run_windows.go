@@ -34,7 +34,7 @@ func Run(ctx context.Context, dir platform.Dir, node Node) error {
 				ended <- err
 				select {}
 			}
-			return uint32(fault.ExitCode(err)) //nolint:gosec // 1 to 6
+			return uint32(fault.ExitCode(err))
 		}))
 	}()
 	err := <-ended

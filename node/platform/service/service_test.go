@@ -41,10 +41,10 @@ func TestWhatOthersCanChangeIsNotInstalled(t *testing.T) {
 	}
 	dir := t.TempDir()
 	program := filepath.Join(dir, "in", "warren")
-	if err := os.Mkdir(filepath.Dir(program), 0o755); err != nil { //nolint:gosec // as programs lie
+	if err := os.Mkdir(filepath.Dir(program), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(program, nil, 0o755); err != nil { //nolint:gosec // likewise
+	if err := os.WriteFile(program, nil, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	if err := safe(program); err != nil {
@@ -57,11 +57,11 @@ func TestWhatOthersCanChangeIsNotInstalled(t *testing.T) {
 		}
 	}
 	for _, path := range []string{program, filepath.Dir(program), dir} {
-		if err := os.Chmod(path, 0o777); err != nil { //nolint:gosec // that is the point
+		if err := os.Chmod(path, 0o777); err != nil {
 			t.Fatal(err)
 		}
 		refused(path + " that all can write")
-		if err := os.Chmod(path, 0o755); err != nil { //nolint:gosec // likewise
+		if err := os.Chmod(path, 0o755); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.Chown(path, 12345, 0); err != nil {

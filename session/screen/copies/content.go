@@ -79,7 +79,7 @@ func Latin1(text []byte) (out []byte) {
 		if r > 0xff {
 			r = '?'
 		}
-		out = append(out, byte(r)) //nolint:gosec // bounded above
+		out = append(out, byte(r))
 	}
 	return out
 }

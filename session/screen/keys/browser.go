@@ -28,7 +28,7 @@ func place(code string) (Keycode, bool) {
 	} {
 		for i, c := range run.codes {
 			if c == code {
-				return run.first + Keycode(i), true //nolint:gosec // the runs end below 256
+				return run.first + Keycode(i), true
 			}
 		}
 	}
@@ -155,7 +155,7 @@ func functionKey(key string) Keysym {
 	if n < 1 || n > 35 {
 		return none
 	}
-	return 0xffbd + Keysym(n) //nolint:gosec // 1 to 35
+	return 0xffbd + Keysym(n)
 }
 
 // character gives the one character that a key types, or 0.
@@ -171,7 +171,7 @@ func character(key string) rune {
 func onKeypad(r rune) Keysym {
 	switch {
 	case r >= '0' && r <= '9':
-		return 0xffb0 + Keysym(r-'0') //nolint:gosec // 0 to 9
+		return 0xffb0 + Keysym(r-'0')
 	case r == '.':
 		return 0xffae
 	case r == ',':

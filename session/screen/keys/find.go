@@ -46,7 +46,7 @@ func (b *Translator) find(wanted []Keysym, code string) (way, bool) {
 				w.locks |= Lock
 				w.cost += 10
 			}
-			w.keycode = Keycode(c) //nolint:gosec // an index of 256
+			w.keycode = Keycode(c)
 			// A keypad's digit comes from the keypad, however Num Lock is.
 			w.cost += 100 * rankOf(wanted, s, rank)
 			if !placed || w.keycode != here {
@@ -66,7 +66,7 @@ func pad(s Keysym) bool { return s >= keypadFirst && s <= keypadLast }
 // cased tells the letters of which programs make capitals while Caps Lock is
 // on, where the keyboard itself does not say which level that leads to.
 func cased(s Keysym) bool {
-	r := rune(s &^ unicodeFirst) //nolint:gosec // at most 29 bits
+	r := rune(s &^ unicodeFirst)
 	return (s <= 0xff || s >= unicodeFirst && r <= unicode.MaxRune) && unicode.ToUpper(r) != r
 }
 

@@ -102,7 +102,7 @@ func (b *Translator) SetLayout(l Layout) {
 	}
 	b.spare = slices.DeleteFunc(b.spare, func(c Keycode) bool { return !b.borrowed(c) && !l.Keys[c].spare() })
 	for c := 255; c >= 8 && len(b.spare) < maxSpare; c-- {
-		if k := Keycode(c); l.Keys[c].spare() && !slices.Contains(b.spare, k) { //nolint:gosec // 8 to 255
+		if k := Keycode(c); l.Keys[c].spare() && !slices.Contains(b.spare, k) {
 			b.spare = append(b.spare, k)
 		}
 	}
@@ -329,7 +329,7 @@ func (b *Translator) modifier(code string, wanted []Keysym) Keycode {
 	for _, s := range wanted {
 		for c := range b.layout.Keys {
 			if k := &b.layout.Keys[c]; k.Mods != 0 && k.symbol(State{Group: b.state.Group}) == s {
-				return Keycode(c) //nolint:gosec // an index of 256
+				return Keycode(c)
 			}
 		}
 	}

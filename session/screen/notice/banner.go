@@ -30,7 +30,7 @@ func NewBanner(w screen.Watching) (*Banner, error) {
 	if w.Control {
 		b.does = " controls this computer"
 	}
-	b.does += " since " + w.Since.Local().Format("15:04") //nolint:gosmopolitan // the person's own clock
+	b.does += " since " + w.Since.Local().Format("15:04")
 	if w.Recorded {
 		b.does += ", and it is recorded"
 	}

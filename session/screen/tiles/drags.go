@@ -94,7 +94,7 @@ func (e *Encoder) anchors(r image.Rectangle, pixels []byte) bool {
 			continue
 		}
 		d.anchors = append(d.anchors, anchor{hash: h, at: at})
-		*slot = uint8(len(d.anchors)) //nolint:gosec // at most the grid's 144
+		*slot = uint8(len(d.anchors))
 	}
 	return len(d.anchors) >= leastHits
 }

@@ -50,9 +50,9 @@ func (f Frame) append(b []byte) []byte {
 	b = le.AppendUint32(b, f.Number)
 	b = le.AppendUint32(b, f.Time)
 	b = append(b, f.Codec, f.Flags)
-	b = le.AppendUint16(b, uint16(len(f.Copies))) //nolint:gosec // bounded by the encoder
-	b = le.AppendUint16(b, uint16(len(f.Tiles)))  //nolint:gosec // bounded by the encoder
-	b = le.AppendUint32(b, uint32(f.Raw))         //nolint:gosec // bounded by the encoder
+	b = le.AppendUint16(b, uint16(len(f.Copies))) // bounded by the encoder
+	b = le.AppendUint16(b, uint16(len(f.Tiles)))  // bounded by the encoder
+	b = le.AppendUint32(b, uint32(f.Raw))         // bounded by the encoder
 	for _, m := range f.Copies {
 		b = appendBox(b, m.From)
 		b = appendPoint(b, m.To.X, m.To.Y)
@@ -68,6 +68,6 @@ func appendBox(b []byte, r image.Rectangle) []byte {
 }
 
 func appendPoint(b []byte, x, y int) []byte {
-	b = binary.LittleEndian.AppendUint16(b, uint16(x))    //nolint:gosec // inside a picture
-	return binary.LittleEndian.AppendUint16(b, uint16(y)) //nolint:gosec // inside a picture
+	b = binary.LittleEndian.AppendUint16(b, uint16(x))
+	return binary.LittleEndian.AppendUint16(b, uint16(y))
 }

@@ -128,7 +128,7 @@ func (x *rowIndex) vote() int {
 		if _, twice := x.at[h]; twice {
 			x.at[h] = -1
 		} else {
-			x.at[h] = int32(i) //nolint:gosec // a row of a picture
+			x.at[h] = int32(i)
 		}
 	}
 	for _, h := range x.now {

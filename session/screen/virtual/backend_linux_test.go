@@ -148,12 +148,12 @@ func programsOf(t *testing.T, scripts map[string]string) {
 	t.Helper()
 	dir := t.TempDir()
 	for _, d := range []string{dir, filepath.Dir(dir)} {
-		if err := os.Chmod(d, 0o755); err != nil { //nolint:gosec // the display's user runs what is there
+		if err := os.Chmod(d, 0o755); err != nil { // the display's user runs what is there
 			t.Fatal(err)
 		}
 	}
 	for name, script := range scripts {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script), 0o755); err != nil { //nolint:gosec // it has to run
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script), 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -164,7 +164,7 @@ func programsOf(t *testing.T, scripts map[string]string) {
 func TestDisplayThatEndsIsNotHandedOut(t *testing.T) {
 	needtest.Programs(t, "Xvfb")
 	dir := t.TempDir()
-	if err := os.Chmod(dir, 0o777); err != nil { //nolint:gosec // the display's user writes there
+	if err := os.Chmod(dir, 0o777); err != nil { // the display's user writes there
 		t.Fatal(err)
 	}
 	trapped := filepath.Join(dir, "trapped")
@@ -234,11 +234,11 @@ func TestNotInstalled(t *testing.T) {
 		}
 	}
 	fails("xvfb")
-	if err := os.WriteFile(filepath.Join(dir, "Xvfb"), []byte("#!/bin/sh\nexit 1\n"), 0o700); err != nil { //nolint:gosec // it has to run
+	if err := os.WriteFile(filepath.Join(dir, "Xvfb"), []byte("#!/bin/sh\nexit 1\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	fails("openbox")
-	if err := os.WriteFile(filepath.Join(dir, "openbox"), []byte("#!/bin/sh\n"), 0o700); err != nil { //nolint:gosec // it has to run
+	if err := os.WriteFile(filepath.Join(dir, "openbox"), []byte("#!/bin/sh\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := newBackend().Open(t.Context(), screen.Want{Virtual: true}); err == nil || !strings.Contains(err.Error(), "did not start") {

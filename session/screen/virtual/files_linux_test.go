@@ -72,7 +72,7 @@ func TestProgramsCanSave(t *testing.T) {
 		"environment": "PATH=\"/usr/bin:/bin:/snap/bin\"\nhttp_proxy=http://proxy:3128\n",
 		"locale":      "LANG=de_DE.UTF-8\nLC_TIME=C\n",
 	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755); err != nil { //nolint:gosec // the display's user runs one
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755); err != nil { // the display's user runs one
 			t.Fatal(err)
 		}
 	}

@@ -102,7 +102,7 @@ func whom(name string, uid int) (as, error) {
 			// A desktop of the node's own user can read the node's keys.
 			return as{}, &screen.Unavailable{Said: words.VirtualAsNode.Say(me.Username)}
 		}
-		return as{User: me, uid: uint32(uid), gid: uint32(os.Getgid())}, nil //nolint:gosec // ids of this process
+		return as{User: me, uid: uint32(uid), gid: uint32(os.Getgid())}, nil
 	}
 	if name == "" {
 		return as{}, &screen.Unavailable{Said: words.VirtualAsWhom.Say()}
@@ -323,7 +323,7 @@ func writeKey(path string, who as) error {
 	const wild = 0xffff
 	b := binary.BigEndian.AppendUint16(nil, wild)
 	for _, field := range [][]byte{nil, nil, []byte("MIT-MAGIC-COOKIE-1"), key[:]} {
-		b = binary.BigEndian.AppendUint16(b, uint16(len(field))) //nolint:gosec // a few bytes
+		b = binary.BigEndian.AppendUint16(b, uint16(len(field)))
 		b = append(b, field...)
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)

@@ -106,7 +106,7 @@ func (o object) each(method int, f func(object) error) error {
 	for i := uintptr(0); ; i++ {
 		var one object
 		if o.call(method, i, uintptr(unsafe.Pointer(&one))) != nil {
-			return nil //nolint:nilerr // the end of the list
+			return nil
 		}
 		err := f(one)
 		one.release()

@@ -75,7 +75,7 @@ func (l *link) put(on xproto.Drawable, gc xproto.Gcontext, at, size image.Point,
 	most := max((int(xproto.Setup(l.Conn).MaximumRequestLength)*4-32)/row, 1)
 	for y := 0; y < size.Y; y += most {
 		n := min(most, size.Y-y)
-		xproto.PutImage(l.Conn, xproto.ImageFormatZPixmap, on, gc, uint16(size.X), uint16(n), //nolint:gosec // a picture's size
-			int16(at.X), int16(at.Y+y), 0, l.screen.RootDepth, pixels[y*row:(y+n)*row]) //nolint:gosec // on the display
+		xproto.PutImage(l.Conn, xproto.ImageFormatZPixmap, on, gc, uint16(size.X), uint16(n),
+			int16(at.X), int16(at.Y+y), 0, l.screen.RootDepth, pixels[y*row:(y+n)*row])
 	}
 }

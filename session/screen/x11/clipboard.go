@@ -53,7 +53,7 @@ func openClipboard(s *seat) (*clipboard, error) {
 	for _, name := range []string{
 		"CLIPBOARD", "TARGETS", "TIMESTAMP", "INCR", "UTF8_STRING", "TEXT", "text/plain", copies.Text, copies.PNG, "_WARREN_CLIPBOARD",
 	} {
-		r, err := xproto.InternAtom(s.Conn, false, uint16(len(name)), name).Reply() //nolint:gosec // short names
+		r, err := xproto.InternAtom(s.Conn, false, uint16(len(name)), name).Reply()
 		if err != nil {
 			return nil, err
 		}

@@ -60,7 +60,7 @@ func (c *clipboard) offer(e xproto.SelectionRequestEvent) {
 func (c *clipboard) put(to xproto.Window, property, target xproto.Atom, own copies.Content) bool {
 	set := func(kind xproto.Atom, format byte, data []byte) {
 		n := len(data) / int(format/8)
-		xproto.ChangeProperty(c.s.Conn, xproto.PropModeReplace, to, property, kind, format, uint32(n), data) //nolint:gosec // bounded by maxCopy
+		xproto.ChangeProperty(c.s.Conn, xproto.PropModeReplace, to, property, kind, format, uint32(n), data) // bounded by maxCopy
 	}
 	offers := c.offers(own)
 	switch {
@@ -94,7 +94,7 @@ func (c *clipboard) put(to xproto.Window, property, target xproto.Atom, own copi
 	// The program asks for the next piece by deleting the last.
 	xproto.ChangeWindowAttributes(c.s.Conn, to, xproto.CwEventMask, []uint32{xproto.EventMaskPropertyChange})
 	c.handing = append(c.handing, &handing{to, property, kind, data, time.Now().Add(handingTime)})
-	set(c.atoms["INCR"], 32, binary.LittleEndian.AppendUint32(nil, uint32(len(data)))) //nolint:gosec // bounded by maxCopy
+	set(c.atoms["INCR"], 32, binary.LittleEndian.AppendUint32(nil, uint32(len(data)))) // bounded by maxCopy
 	return true
 }
 
@@ -115,7 +115,7 @@ func (c *clipboard) handOn(to xproto.Window, property xproto.Atom) {
 	}
 	h := c.handing[i]
 	n := min(len(h.rest), incrFrom)
-	xproto.ChangeProperty(c.s.Conn, xproto.PropModeReplace, to, property, h.target, 8, uint32(n), h.rest[:n]) //nolint:gosec // bounded by incrFrom
+	xproto.ChangeProperty(c.s.Conn, xproto.PropModeReplace, to, property, h.target, 8, uint32(n), h.rest[:n]) // bounded by incrFrom
 	h.rest, h.until = h.rest[n:], time.Now().Add(handingTime)
 	if n == 0 {
 		c.handing = slices.Delete(c.handing, i, i+1)

@@ -55,7 +55,7 @@ func (s *server) copies(t *testing.T, rights session.Rights) *copier {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = own.Close() })
-	c.typist = typist{t, own.(*seat)} //nolint:forcetypeassert // ours
+	c.typist = typist{t, own.(*seat)}
 	return c
 }
 

@@ -362,9 +362,9 @@ func straight(argb []uint32) []byte {
 			if a != 0 {
 				c = min(c*255/a, 255)
 			}
-			out = append(out, byte(c)) //nolint:gosec // below 256
+			out = append(out, byte(c))
 		}
-		out = append(out, byte(a)) //nolint:gosec // below 256
+		out = append(out, byte(a))
 	}
 	return out
 }

@@ -51,7 +51,7 @@ func (d *Display) share(size int) (*segment, error) {
 		if s.id, err = shm.NewSegId(d.Conn); err != nil {
 			return err
 		}
-		return shm.AttachChecked(d.Conn, s.id, uint32(id), false).Check() //nolint:gosec // the kernel's number
+		return shm.AttachChecked(d.Conn, s.id, uint32(id), false).Check()
 	})
 	if err != nil {
 		s.free()
@@ -74,10 +74,10 @@ func (d *Display) Grab(r image.Rectangle) (pixels []byte, err error) {
 		return nil, fmt.Errorf("grab %v: %w", r, session.ErrInvalid)
 	}
 	size := 4 * r.Dx() * r.Dy()
-	x := int16(r.Min.X) //nolint:gosec // inside the display
-	y := int16(r.Min.Y) //nolint:gosec // inside the display
-	w := uint16(r.Dx()) //nolint:gosec // inside the display
-	h := uint16(r.Dy()) //nolint:gosec // inside the display
+	x := int16(r.Min.X)
+	y := int16(r.Min.Y)
+	w := uint16(r.Dx())
+	h := uint16(r.Dy())
 	err = d.ask(func() error {
 		if d.memory != nil {
 			_, err := shm.GetImage(d.Conn, d.root, x, y, w, h, ^uint32(0), xproto.ImageFormatZPixmap, d.memory.id, 0).Reply()

@@ -91,7 +91,7 @@ func (g *guard) check(b []byte) error {
 		case g.head[0] == 1 && length > maxReply:
 			return fmt.Errorf("a reply of %d bytes: %w", length, errServer)
 		case g.head[0] == 1:
-			g.body = int(length) //nolint:gosec // bounded above
+			g.body = int(length)
 		}
 	}
 	return nil

@@ -103,7 +103,7 @@ func (h *holding) give(c keys.Keycode, plain, shifted keys.Keysym) {
 func (h *holding) down(base, size int) (out []byte) {
 	for n := range 8 * size {
 		if h.page[base+n/8]&(1<<(n%8)) != 0 {
-			out = append(out, byte(n)) //nolint:gosec // 32 bytes at most
+			out = append(out, byte(n))
 		}
 	}
 	return out
@@ -116,7 +116,7 @@ func (h *holding) given() map[keys.Keycode][2]keys.Keysym {
 		at := h.page[holdingGiven+8*c:]
 		both := [2]keys.Keysym{keys.Keysym(binary.LittleEndian.Uint32(at)), keys.Keysym(binary.LittleEndian.Uint32(at[4:]))}
 		if both != [2]keys.Keysym{} {
-			out[keys.Keycode(c)] = both //nolint:gosec // below 256
+			out[keys.Keycode(c)] = both
 		}
 	}
 	return out

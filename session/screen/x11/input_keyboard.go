@@ -60,7 +60,7 @@ func (k keyboard) open() error {
 func (k keyboard) request(minor byte, size int) []byte {
 	b := make([]byte, size)
 	b[0], b[1] = k.opcode(extKeyboard), minor
-	binary.LittleEndian.PutUint16(b[2:], uint16(size/4)) //nolint:gosec // a few bytes
+	binary.LittleEndian.PutUint16(b[2:], uint16(size/4))
 	if minor != xkbUseExtension {
 		binary.LittleEndian.PutUint16(b[4:], xkbCoreKeyboard)
 	}
@@ -155,7 +155,7 @@ func (k keyboard) down() ([]keys.Keycode, error) {
 	var out []keys.Keycode
 	for c := range 8 * len(r.Keys) {
 		if r.Keys[c/8]&(1<<(c%8)) != 0 {
-			out = append(out, keys.Keycode(c)) //nolint:gosec // 32 bytes
+			out = append(out, keys.Keycode(c))
 		}
 	}
 	return out, nil

@@ -89,7 +89,7 @@ func (s *seat) answer(e event) {
 
 func (s *seat) pingAtoms() (protocols, ping xproto.Atom, err error) {
 	for name, to := range map[string]*xproto.Atom{"WM_PROTOCOLS": &protocols, "_NET_WM_PING": &ping} {
-		r, err := xproto.InternAtom(s.Conn, false, uint16(len(name)), name).Reply() //nolint:gosec // a short name
+		r, err := xproto.InternAtom(s.Conn, false, uint16(len(name)), name).Reply()
 		if err != nil {
 			return 0, 0, err
 		}

@@ -299,7 +299,7 @@ func (s *seat) point(p *warrenv1.ScreenPointer) {
 	at := s.region.Min.Add(image.Pt(int(p.GetX()), int(p.GetY())))
 	last := s.region.Max.Sub(image.Pt(1, 1))
 	at.X, at.Y = min(max(at.X, s.region.Min.X), last.X), min(max(at.Y, s.region.Min.Y), last.Y)
-	xtest.FakeInput(s.Conn, xproto.MotionNotify, 0, 0, s.screen.Root, int16(at.X), int16(at.Y), 0) //nolint:gosec // on the display
+	xtest.FakeInput(s.Conn, xproto.MotionNotify, 0, 0, s.screen.Root, int16(at.X), int16(at.Y), 0)
 	s.lapsed &= p.GetButtons()
 	held := p.GetButtons() & (1<<buttons - 1) &^ s.lapsed
 	if held&^s.buttons != 0 {

@@ -59,7 +59,7 @@ func (s *server) sitAt(t *testing.T, backend *Backend, rights session.Rights, em
 	}
 	t.Cleanup(func() { _ = own.Close() })
 	own.Look(image.Rect(0, 0, int(s.link.screen.WidthInPixels), int(s.link.screen.HeightInPixels)))
-	return typist{t, own.(*seat)} //nolint:forcetypeassert // ours
+	return typist{t, own.(*seat)}
 }
 
 func (y typist) give(in *warrenv1.ScreenInput) {

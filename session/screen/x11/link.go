@@ -232,7 +232,7 @@ func (l *link) Close() error {
 // extension opens an extension by its name.
 func (l *link) extension(name string) error {
 	return l.ask(func() error {
-		r, err := xproto.QueryExtension(l.Conn, uint16(len(name)), name).Reply() //nolint:gosec // a short name
+		r, err := xproto.QueryExtension(l.Conn, uint16(len(name)), name).Reply()
 		if err != nil {
 			return err
 		}
@@ -293,8 +293,8 @@ func hello(cookie []byte) []byte {
 	if cookie != nil {
 		name = cookieName
 	}
-	b = binary.LittleEndian.AppendUint16(b, uint16(len(name)))   //nolint:gosec // a constant
-	b = binary.LittleEndian.AppendUint16(b, uint16(len(cookie))) //nolint:gosec // bounded by parseAuthority
+	b = binary.LittleEndian.AppendUint16(b, uint16(len(name)))
+	b = binary.LittleEndian.AppendUint16(b, uint16(len(cookie))) // bounded by parseAuthority
 	b = append(b, 0, 0)
 	for _, s := range [][]byte{[]byte(name), cookie} {
 		b = append(b, s...)

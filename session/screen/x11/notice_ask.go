@@ -62,7 +62,7 @@ func (d *dialog) focus() (back func() error, err error) {
 		}
 		d.codes = map[xproto.Keycode]xproto.Keysym{}
 		for i := 0; int(m.KeysymsPerKeycode)*i < len(m.Keysyms) && m.KeysymsPerKeycode > 0; i++ {
-			d.codes[first+xproto.Keycode(i)] = m.Keysyms[int(m.KeysymsPerKeycode)*i] //nolint:gosec // 248 at most
+			d.codes[first+xproto.Keycode(i)] = m.Keysyms[int(m.KeysymsPerKeycode)*i]
 		}
 		return nil
 	})

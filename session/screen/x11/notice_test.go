@@ -216,7 +216,7 @@ func TestNotice(t *testing.T) {
 		}
 		t.Cleanup(func() { d.Close() })
 		out := make(chan error, 1)
-		go func() { out <- d.(*Display).Tell(ctx, anna(control)) }() //nolint:forcetypeassert // ours
+		go func() { out <- d.(*Display).Tell(ctx, anna(control)) }()
 		return out, cancel
 	}
 	first, _ := tell(true)

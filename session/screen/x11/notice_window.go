@@ -66,7 +66,7 @@ func (d *Display) openWindow(ctx context.Context, size image.Point, where func(m
 		const events = xproto.EventMaskExposure | xproto.EventMaskButtonPress | xproto.EventMaskButtonRelease |
 			xproto.EventMaskButton1Motion | xproto.EventMaskKeyPress | xproto.EventMaskVisibilityChange | xproto.EventMaskStructureNotify
 		err = xproto.CreateWindowChecked(w.Conn, 0, w.id, w.screen.Root,
-			int16(w.bounds.Min.X), int16(w.bounds.Min.Y), uint16(size.X), uint16(size.Y), 0, //nolint:gosec // on the display
+			int16(w.bounds.Min.X), int16(w.bounds.Min.Y), uint16(size.X), uint16(size.Y), 0,
 			xproto.WindowClassInputOutput, 0, xproto.CwBackPixel|xproto.CwOverrideRedirect|xproto.CwEventMask,
 			[]uint32{w.screen.WhitePixel, 1, events}).Check()
 		if err != nil {
@@ -116,7 +116,7 @@ func (w *window) primary() (image.Rectangle, error) {
 	}
 	m, err := w.getMonitors()
 	if err != nil || len(m) == 0 { // of a version that has none
-		return all, nil //nolint:nilerr // the whole display will do
+		return all, nil // the whole display will do
 	}
 	best := m[0]
 	for _, one := range m {
@@ -212,7 +212,7 @@ func (w *window) move(to image.Point) {
 func (w *window) place() {
 	xproto.MapWindow(w.Conn, w.id)
 	xproto.ConfigureWindow(w.Conn, w.id, xproto.ConfigWindowX|xproto.ConfigWindowY|xproto.ConfigWindowWidth|xproto.ConfigWindowHeight, []uint32{
-		uint32(int32(w.bounds.Min.X)), uint32(int32(w.bounds.Min.Y)), uint32(w.bounds.Dx()), uint32(w.bounds.Dy()), //nolint:gosec // on the display
+		uint32(int32(w.bounds.Min.X)), uint32(int32(w.bounds.Min.Y)), uint32(w.bounds.Dx()), uint32(w.bounds.Dy()),
 	})
 	w.raise()
 }

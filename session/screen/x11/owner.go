@@ -24,7 +24,7 @@ func listens(raw net.Conn) (uid uint32, err error) {
 		return 0, err
 	}
 	var who *unix.Ucred
-	if failed := c.Control(func(fd uintptr) { who, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) }); failed != nil { //nolint:gosec // a descriptor
+	if failed := c.Control(func(fd uintptr) { who, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) }); failed != nil {
 		return 0, failed
 	}
 	if err != nil {

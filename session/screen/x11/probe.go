@@ -186,7 +186,7 @@ func (p probe) authorities(at map[int]string) map[int][]string {
 			files[n] = fair(append(files[n], keyFile{path, says}), func(f keyFile) uint32 { return f.says }, maxFiles)
 		}
 	}
-	self := uint32(os.Geteuid()) //nolint:gosec // a user's number
+	self := uint32(os.Geteuid())
 	for n := range at {
 		add(n, p.env("XAUTHORITY"), self)
 		if home := p.env("HOME"); home != "" {

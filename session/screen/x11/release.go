@@ -106,7 +106,7 @@ func (h *heldInput) run(ctx context.Context, p place, key *cookie, theirs, pipe 
 		return err
 	}
 	defer raw.Close()
-	socket, err := raw.(*net.UnixConn).File() //nolint:forcetypeassert // dial's network
+	socket, err := raw.(*net.UnixConn).File()
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (h *heldInput) run(ctx context.Context, p place, key *cookie, theirs, pipe 
 	defer context.AfterFunc(ctx, func() { _ = cmd.Process.Kill() })()
 	greeting := []byte{0}
 	if key != nil {
-		greeting = append([]byte{byte(len(key.data))}, key.data...) //nolint:gosec // cookieSize
+		greeting = append([]byte{byte(len(key.data))}, key.data...)
 	}
 	if _, err := pipe.Write(greeting); err != nil {
 		_ = cmd.Process.Kill()

@@ -59,7 +59,7 @@ func hold(display, folder string) error {
 	if err != nil {
 		return err
 	}
-	s := own.(*seat) //nolint:forcetypeassert // ours
+	s := own.(*seat)
 	own.Look(image.Rect(0, 0, 640, 480))
 	for _, in := range []*warrenv1.ScreenInput{
 		{Input: &warrenv1.ScreenInput_Text{Text: "☃"}},
@@ -112,7 +112,7 @@ func (s *server) node(t *testing.T, user *syscall.Credential) (process *os.Proce
 	if err != nil || !ok || bad != nil {
 		t.Fatalf("the node says %q, %v", line, err)
 	}
-	return cmd.Process, folder, xproto.Keycode(code) //nolint:gosec // a keycode
+	return cmd.Process, folder, xproto.Keycode(code)
 }
 
 // helpers are the children of a process that wait for its end.

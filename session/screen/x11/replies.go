@@ -77,7 +77,7 @@ func readMonitors(reply []byte) (out []monitor, err error) {
 		side := func(at int) uint16 { return binary.LittleEndian.Uint16(rest[at:]) }
 		out = append(out, monitor{
 			name: xproto.Atom(binary.LittleEndian.Uint32(rest)), primary: rest[4] == 1,
-			bounds: rectangle(int16(side(8)), int16(side(10)), side(12), side(14)), //nolint:gosec // as the protocol has it
+			bounds: rectangle(int16(side(8)), int16(side(10)), side(12), side(14)),
 		})
 		rest = rest[monitorSize+4*outputs:]
 	}

@@ -49,8 +49,8 @@ func (d *Display) Resize(size image.Point) error {
 		if err != nil {
 			return err
 		}
-		w := uint16(min(max(size.X, int(r.MinWidth), 64), int(r.MaxWidth)))   //nolint:gosec // a side of the server's
-		h := uint16(min(max(size.Y, int(r.MinHeight), 64), int(r.MaxHeight))) //nolint:gosec // a side of the server's
+		w := uint16(min(max(size.X, int(r.MinWidth), 64), int(r.MaxWidth)))
+		h := uint16(min(max(size.Y, int(r.MinHeight), 64), int(r.MaxHeight)))
 		mode, err := d.mode(res, output, info, w, h)
 		if err != nil {
 			return err
@@ -105,7 +105,7 @@ func (d *Display) mode(res *randr.GetScreenResourcesCurrentReply, output randr.O
 	m := randr.ModeInfo{
 		Width: w, Height: h, DotClock: 60 * (uint32(w) + 3) * (uint32(h) + 3),
 		HsyncStart: w + 1, HsyncEnd: w + 2, Htotal: w + 3, VsyncStart: h + 1, VsyncEnd: h + 2, Vtotal: h + 3,
-		NameLen: uint16(len(name)), //nolint:gosec // a short name
+		NameLen: uint16(len(name)),
 	}
 	made, err := randr.CreateMode(d.Conn, d.screen.Root, m, name).Reply()
 	if err != nil {

@@ -121,7 +121,7 @@ func (s *server) openAt(t testing.TB, backend *Backend) *Display {
 		d.Close()
 		cancel()
 	})
-	return d.(*Display) //nolint:forcetypeassert // ours
+	return d.(*Display)
 }
 
 // fill paints a rectangle, and returns when the server has done it.

@@ -43,7 +43,7 @@ type regularity struct {
 // renew records that a value has just been reported live, and sets when it expires or is reset.
 func (s *Sensor) renew(v *value, m Meaning, now unixSeconds) {
 	if v.reportedAt != 0 && now > v.reportedAt {
-		v.gap = uint16(min(now.since(v.reportedAt), maxGap) / time.Second) //nolint:gosec // within maxGap
+		v.gap = uint16(min(now.since(v.reportedAt), maxGap) / time.Second) // within maxGap
 	}
 	if v.missed > 0 {
 		v.streak = 0

@@ -142,7 +142,7 @@ type unixSeconds uint32
 
 func toSeconds(t time.Time) unixSeconds { return unixSeconds(t.Unix()) }
 
-func (s unixSeconds) add(d time.Duration) unixSeconds { return s + unixSeconds(d/time.Second) } //nolint:gosec // a few years at most
+func (s unixSeconds) add(d time.Duration) unixSeconds { return s + unixSeconds(d/time.Second) }
 
 func (s unixSeconds) since(earlier unixSeconds) time.Duration {
 	return (time.Duration(s) - time.Duration(earlier)) * time.Second
