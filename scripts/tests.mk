@@ -2,6 +2,7 @@
 
 .PHONY: disk form lint check test quick ci windows promises full full-packages full-tools long race wine-short firefox cross pwsh powershell soak
 .PHONY: test-downloads test-embedded test-packages test-modules test-libraries test-node test-go test-telemetry test-poller test-pages test-install test-browser
+.PHONY: test-scripts test-rest test-restic test-vsphere
 
 # DISK overrides the gigabytes that a run asks for.
 disk:
@@ -31,41 +32,63 @@ MISSING = WARREN_TEST_MISSING="$$(mktemp)"; export WARREN_TEST_MISSING; trap 'rm
 
 # Downloads run beside the compiler. Go commands that need the same packages run one
 # after the other, because each would compile them.
-test: ## build, and run the short tests and one browser story; needs no root
+test: ## build, and run the unit tests, the main CLI scripts and one browser test; needs no root
 	@scripts/setup.sh
 	@$(MAKE) disk
 	@$(MAKE) -j 4 test-downloads
 	@$(MAKE) -j 3 test-embedded
-	@$(MAKE) -o codec build
+	@$(MAKE) -o codec binary
 	@$(MISSING); \
-	$(MAKE) test-go test-node test-telemetry test-poller test-pages test-install test-browser; \
+	$(MAKE) test-go test-telemetry test-poller test-scripts test-pages test-browser; \
 	missing=$$(sort -fu "$$WARREN_TEST_MISSING" | paste -sd , - | sed 's/,/, /g'); \
 	echo "test: passed$${missing:+; skipped the tests that need $$missing (make full runs them)}"
 
 test-downloads: test-packages test-modules $(NODE_MODULES) telemetry
-test-embedded: test-libraries pages codec poller bin/restic .bin/gotestsum
+test-embedded: test-libraries pages codec poller .bin/gotestsum
 
 test-packages:
 	@scripts/setup.sh codec test
 
 # Not ./..., which would walk the folders that npm is writing.
-DEPENDENCIES := go list -deps -test ./cmd/warren ./test/cli ./test/system
+DEPENDENCIES := go list -deps -test ./cmd/warren ./test/cli
 test-modules:
+	@echo "build: downloading the Go modules that are missing"
 	@$(DEPENDENCIES) >/dev/null
 
 # They do not depend on the files that the binary embeds, which are made meanwhile.
 test-libraries:
+	@echo "build: compiling the libraries that warren uses"
 	@$(GO) build $$($(DEPENDENCIES) | grep -v '^warren')
+
+# In their short form, only these packages run the binary.
+WHOLE_PRODUCT := warren/test/(cli|system)
 
 # The slowest start first.
 test-go:
-	@$(SHORT_TEST) "./consensus/store $$(go list ./... | grep -vxE 'warren/test/(cli|system)')" -short
-
-test-node:
-	@$(BUILT) $(SHORT_TEST) './test/cli ./test/system' -short -count 1
+	@echo "test: compiling and running the unit tests"
+	@$(SHORT_TEST) "./consensus/store ./session/... $$(go list ./... | grep -vxE '$(WHOLE_PRODUCT)')" -short
 
 test-telemetry test-poller: test-%:
-	@cd fleet/$* && $(SHORT_TEST) ./... -short
+	@cd fleet/$* && $(SHORT_TEST) ./... -short $(TAGS),omit_vsphere_simulator
+
+MAIN_SCRIPTS := ^TestScripts$$/^(help|init|up|status|invite|join|approve|devices|policy|revoke|shell|cp|forward|run|query)$$
+test-scripts:
+	@echo "test: running the main CLI scripts"
+	@$(BUILT) $(SHORT_TEST) ./test/cli -short -count 1 -run '$(MAIN_SCRIPTS)'
+
+# The short tests that make test leaves out. restic and vSphere's simulator take minutes to compile.
+test-rest: test-packages build .bin/gotestsum
+	@$(MAKE) test-restic test-vsphere test-node test-install
+
+test-restic:
+	@$(SHORT_TEST) "$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
+		awk '/ .*internal\/restictest/ { print $$1 }' | grep -vxE '$(WHOLE_PRODUCT)')" -short
+
+test-vsphere:
+	@cd fleet/poller && $(SHORT_TEST) ./vsphere -short
+
+test-node:
+	@$(BUILT) $(SHORT_TEST) './test/cli ./test/system' -short -count 1 -skip '$(MAIN_SCRIPTS)'
 
 test-pages:
 	cd web/app && npm run --silent test
@@ -87,7 +110,7 @@ quick: telemetry poller bin/restic $(if $(QUICK_RUNS_BINARY),build) ## the short
 	@$(NO_UPDATES) $(FIXED_SEED) $(if $(RACE),$(RACE_BUILD),$(BUILT)) scripts/quick.sh '$(PKG)' \
 		-run '$(value RUN)' $(if $(LONG),-timeout 45m,-short) $(if $(RACE),-race) $(if $(QUICK_RUNS_BINARY),-count 1)
 
-ci: form test lint windows promises ## the gate: make check, make test, types for Windows and macOS, and the tests of the promises
+ci: form test test-rest lint windows promises ## what CI runs: make check, all short tests, types for Windows and macOS, and the guarantee tests
 
 windows:
 	go run ./scripts/typecheck windows ./...
@@ -98,8 +121,8 @@ PROMISES := TestUpgradeFromFormat13|TestNobodySeesAnotherCustomer|TestEverything
 promises: test-packages build .bin/gotestsum
 	@$(BUILT) WARREN_TEST_ALL=1 $(SHORT_TEST) ./test/system -count 1 -run '^($(PROMISES))$$'
 
-RACE_STAGES := race-go race-node race-telemetry race-poller
-ALL_STAGES := form lint test windows promises long $(RACE_STAGES) wine-short firefox cross packaging installed \
+RACE_STAGES := race-go race-telemetry race-poller race-cli race-node
+ALL_STAGES := form lint test test-rest windows promises long $(RACE_STAGES) wine-short firefox cross packaging installed \
 	e2e lab services lab-vm wine debian13 reproduce
 STAGES ?= $(ALL_STAGES)
 # A stage that runs only some of its tests is not recorded as passed.
@@ -128,7 +151,7 @@ PURE := warren/(consensus/(command|document|invite|policy|rows|state|trust)|mesh
 # The long forms run under the race detector. These are the packages that it leaves
 # out, or in which some tests skip under it.
 long: full-tools build
-	@$(BUILT) $(LONG_TEST) "./test/system ./node/enrol ./mesh/gossip $$(go list ./... | grep -xE '$(PURE)')" $(LONG_FLAGS) -count 1
+	@$(BUILT) $(LONG_TEST) "./test/system ./test/lab ./node/enrol ./mesh/gossip $$(go list ./... | grep -xE '$(PURE)')" $(LONG_FLAGS) -count 1
 
 RACE_TEST := $(RACE_BUILD) $(LONG_TEST)
 # The system tests run a dozen nodes each. Under the race detector, beside
@@ -138,10 +161,19 @@ STORIES ?= ^TestHistoryAndAlertsOutliveTheLeader$$
 race: $(RACE_STAGES) ## the Go tests under the race detector; STORIES=. for all system tests
 
 race-go: full-tools build
-	@$(RACE_TEST) "$$(go list ./... | grep -vxE '$(PURE)|warren/test/system')" $(LONG_FLAGS) -race
+	@$(BUILT) $(RACE_TEST) "$$(go list ./... | grep -vxE '$(PURE)|$(WHOLE_PRODUCT)|warren/test/lab')" $(LONG_FLAGS) -race
 
-race-node: full-tools build
-	@$(RACE_TEST) ./test/system $(LONG_FLAGS) -race -parallel 1 -run '$(STORIES)'
+# Nodes and the commands that stream run with the race detector, and other commands without.
+RACE_BINARIES := WARREN_TEST_BINARY="$(CURDIR)/bin/race/warren" WARREN_TEST_COMMAND_BINARY="$(CURDIR)/bin/warren"
+.PHONY: race-binary
+race-binary: build
+	$(RACE_BUILD) $(GOBUILD) -race -o bin/race/warren ./cmd/warren
+
+race-cli: full-tools race-binary
+	@$(RACE_BINARIES) $(RACE_TEST) ./test/cli $(LONG_FLAGS) -race -count 1
+
+race-node: full-tools race-binary
+	@$(RACE_BINARIES) $(RACE_TEST) ./test/system $(LONG_FLAGS) -race -count 1 -parallel 1 -run '$(STORIES)'
 
 race-telemetry race-poller: race-%: full-tools build
 	@cd fleet/$* && $(RACE_TEST) ./... $(LONG_FLAGS) -race

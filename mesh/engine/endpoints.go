@@ -10,6 +10,8 @@ import (
 	"tailscale.com/tailcfg"
 	"tailscale.com/types/views"
 	"tailscale.com/wgengine"
+
+	"warren/mesh/cgnat"
 )
 
 // endpoints are this machine's own underlay addresses.
@@ -113,7 +115,7 @@ func (s *endpoints) find() []netip.AddrPort {
 	if e.opts.ExtraEndpoints != nil {
 		out = slices.Clone(e.opts.ExtraEndpoints())
 	}
-	for _, a := range append(addrs, sharedAddresses(e.device)...) {
+	for _, a := range append(addrs, cgnat.OwnAddresses(e.device)...) {
 		out = append(out, netip.AddrPortFrom(a, port))
 	}
 	v := e.view.Load()

@@ -4,6 +4,8 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+
+	"warren/mesh/cgnat"
 )
 
 // aroundPacket is what a tunnel adds to an overlay packet, with IPv6 outside:
@@ -34,7 +36,7 @@ func addressesBelow(mtu int) map[netip.Addr]bool {
 		if ifc.MTU >= mtu {
 			continue
 		}
-		for _, a := range addressesOf(ifc) {
+		for _, a := range cgnat.InterfaceAddresses(ifc) {
 			found[a] = true
 		}
 	}

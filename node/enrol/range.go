@@ -4,7 +4,7 @@ import (
 	"net"
 	"net/netip"
 
-	"warren/mesh/engine"
+	"warren/mesh/cgnat"
 	"warren/node/fault"
 	"warren/node/platform"
 )
@@ -36,7 +36,7 @@ func CheckRange(p netip.Prefix) error {
 	if err != nil {
 		return err
 	}
-	if engine.TailscaleDrops(p) {
+	if cgnat.TailscaleDrops(p) {
 		return fault.New(fault.Conflict, "range %s overlaps 100.64.0.0/10, and Tailscale on this machine drops packets from there that are not its own", p).
 			Try("--range 10.77.0.0/16")
 	}

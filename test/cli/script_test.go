@@ -94,7 +94,7 @@ func setup(env *testscript.Env) error {
 	env.Setenv("WARREN_STATE", filepath.Join(env.WorkDir, "hq"))
 	env.Setenv("GORACE", harness.RaceOptions)
 	env.Setenv("APT_CONFIG", os.Getenv("APT_CONFIG")) // see the Makefile
-	if testing.Short() {                              // a node that starts collects garbage all the time, to stay small
+	if testing.Short() || harness.Race {              // a node that starts collects garbage all the time, to stay small
 		env.Setenv("GOGC", "400")
 	}
 	env.Setenv("HOME", env.WorkDir)

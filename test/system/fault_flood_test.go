@@ -38,6 +38,7 @@ func TestFaultR21Flood(t *testing.T) {
 	waittest.Long(t)
 	run := faulttest.Begin(t, "R-21")
 	m := newMesh(t)
+	m.at("hq").env = []string{"GOGC="} // its memory is measured
 	hq := m.found()
 	anna := m.join(hq, "anna", "--role", "technician", "--admin")
 	evil := m.join(hq, "evil")

@@ -281,6 +281,7 @@ func TestAnIngressCarriesFiftyGuests(t *testing.T) {
 	const guests = 50
 	const packets, packetSize = 1000, 1250
 	m := newMesh(t)
+	m.at("edge").env = []string{"GOGC="} // its memory is measured
 	hq := m.found()
 	edge := m.join(hq, "edge", "--role", "gateway")
 	port := porttest.Port(t)

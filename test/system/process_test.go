@@ -131,7 +131,7 @@ func (o *daemon) machine() harness.Machine {
 
 	addEnvironment := func(cmd *exec.Cmd) {
 		cmd.Env = append(cmd.Env, "WARREN_RESTIC="+restictest.Folder())
-		if testing.Short() { // a node that starts collects garbage all the time, to stay small
+		if testing.Short() || harness.Race { // a node that starts collects garbage all the time, to stay small
 			cmd.Env = append(cmd.Env, "GOGC=400")
 		}
 		cmd.Env = append(cmd.Env, o.env...)

@@ -1,3 +1,5 @@
+//go:build !omit_vsphere_simulator
+
 package vsphere
 
 import (

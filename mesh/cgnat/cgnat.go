@@ -1,4 +1,4 @@
-package engine
+package cgnat
 
 import (
 	"net"
@@ -8,18 +8,17 @@ import (
 	"tailscale.com/net/tsaddr"
 )
 
-// sharedAddresses are this machine's addresses in 100.64.0.0/10, the space that
-// providers share out behind their own NAT (RFC 6598). The library takes each
-// of them for one of Tailscale's.
-func sharedAddresses(device string) []netip.Addr {
+// OwnAddresses returns this machine's addresses in the range, except those on the named device and on
+// Tailscale's. The tunnel library takes each of them for one of Tailscale's.
+func OwnAddresses(device string) []netip.Addr {
 	ifcs, err := net.Interfaces()
 	if err != nil {
 		return nil
 	}
 	var out []netip.Addr
 	for _, ifc := range ifcs {
-		addrs := addressesOf(ifc)
-		if ifc.Flags&net.FlagUp == 0 || ifc.Flags&net.FlagLoopback != 0 || ifc.Name == device || ofTailscale(ifc.Name, addrs) {
+		addrs := InterfaceAddresses(ifc)
+		if ifc.Flags&net.FlagUp == 0 || ifc.Flags&net.FlagLoopback != 0 || ifc.Name == device || isTailscaleInterface(ifc.Name, addrs) {
 			continue
 		}
 		for _, a := range addrs {
@@ -38,16 +37,16 @@ func TailscaleDrops(network netip.Prefix) bool {
 	if !tsaddr.CGNATRange().Overlaps(network) {
 		return false
 	}
-	ifcs, _ := net.Interfaces() // who cannot list them has no use for the answer
+	ifcs, _ := net.Interfaces() // without the list, no conflict is known
 	for _, ifc := range ifcs {
-		if ofTailscale(ifc.Name, addressesOf(ifc)) {
+		if isTailscaleInterface(ifc.Name, InterfaceAddresses(ifc)) {
 			return true
 		}
 	}
 	return false
 }
 
-func ofTailscale(name string, addrs []netip.Addr) bool {
+func isTailscaleInterface(name string, addrs []netip.Addr) bool {
 	for _, a := range addrs {
 		if tsaddr.TailscaleULARange().Contains(a) {
 			return true
@@ -56,8 +55,9 @@ func ofTailscale(name string, addrs []netip.Addr) bool {
 	return strings.HasPrefix(strings.ToLower(name), "tailscale")
 }
 
-func addressesOf(ifc net.Interface) []netip.Addr {
-	list, _ := ifc.Addrs() // of one that has just gone: none
+// InterfaceAddresses returns all addresses of an interface, whether or not they are in the range.
+func InterfaceAddresses(ifc net.Interface) []netip.Addr {
+	list, _ := ifc.Addrs() // an interface that has just gone has none
 	var out []netip.Addr
 	for _, a := range list {
 		if p, err := netip.ParsePrefix(a.String()); err == nil {
