@@ -227,6 +227,10 @@ func checkRoles(log *trust.Log, changes []*warrenv1.MemberChange) error {
 
 // CheckEdit refuses an edit that is wrong whatever the mesh is like.
 func CheckEdit(e *warrenv1.RecordEdit) error {
+	if e == nil {
+		return fault.New(fault.Invalid, "the request has no edit").Try("warren device set --help")
+	}
+
 	set := e.Name != nil || e.Site != nil || e.Customer != nil || e.Owner != nil || e.Gateway != nil || len(e.GetAddTags())+len(e.GetRemoveTags()) > 0
 	switch n := len(e.GetDevices()); {
 	case n == 0 || n > maxEdited:
