@@ -2,7 +2,7 @@
 
 .PHONY: disk form lint check test quick ci windows promises full full-packages full-tools long race wine-short firefox cross pwsh powershell soak
 .PHONY: test-downloads test-embedded test-packages test-modules test-libraries test-node test-go test-telemetry test-poller test-pages test-install test-browser
-.PHONY: test-scripts test-rest test-restic test-vsphere
+.PHONY: test-scripts test-small-suites test-rest test-restic test-vsphere
 
 # DISK overrides the gigabytes that a run asks for.
 disk:
@@ -39,12 +39,16 @@ test: ## build, and run the unit tests, the main CLI scripts and one browser tes
 	@$(MAKE) -j 3 test-embedded
 	@$(MAKE) -o codec binary
 	@$(MISSING); \
-	$(MAKE) test-go test-telemetry test-poller test-scripts test-pages test-browser; \
+	$(MAKE) test-go test-scripts test-small-suites; \
 	missing=$$(sort -fu "$$WARREN_TEST_MISSING" | paste -sd , - | sed 's/,/, /g'); \
 	echo "test: passed$${missing:+; skipped the tests that need $$missing (make full runs them)}"
 
 test-downloads: test-packages test-modules $(NODE_MODULES) telemetry
 test-embedded: test-libraries pages codec poller .bin/gotestsum
+
+# None of these keeps two cores busy.
+test-small-suites:
+	@$(MAKE) -j 2 --output-sync test-browser test-telemetry test-poller test-pages
 
 test-packages:
 	@scripts/setup.sh codec test
@@ -76,9 +80,9 @@ test-scripts:
 	@echo "test: running the main CLI scripts"
 	@$(BUILT) $(SHORT_TEST) ./test/cli -short -count 1 -run '$(MAIN_SCRIPTS)'
 
-# The short tests that make test leaves out. restic and vSphere's simulator take minutes to compile.
+# make test leaves out test-node and test-rest. restic and vSphere's simulator take minutes to compile.
 test-rest: test-packages build .bin/gotestsum
-	@$(MAKE) test-restic test-vsphere test-node test-install
+	@$(MAKE) test-restic test-vsphere test-install
 
 test-restic:
 	@$(SHORT_TEST) "$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
@@ -87,7 +91,7 @@ test-restic:
 test-vsphere:
 	@cd fleet/poller && $(SHORT_TEST) ./vsphere -short
 
-test-node:
+test-node: test-packages build .bin/gotestsum
 	@$(BUILT) $(SHORT_TEST) './test/cli ./test/system' -short -count 1 -skip '$(MAIN_SCRIPTS)'
 
 test-pages:
@@ -110,7 +114,14 @@ quick: telemetry poller bin/restic $(if $(QUICK_RUNS_BINARY),build) ## the short
 	@$(NO_UPDATES) $(FIXED_SEED) $(if $(RACE),$(RACE_BUILD),$(BUILT)) scripts/quick.sh '$(PKG)' \
 		-run '$(value RUN)' $(if $(LONG),-timeout 45m,-short) $(if $(RACE),-race) $(if $(QUICK_RUNS_BINARY),-count 1)
 
-ci: form test test-rest lint windows promises ## what CI runs: make check, all short tests, types for Windows and macOS, and the guarantee tests
+ci: form test test-node ci-side-by-side ## what CI runs: make check, all short tests, types for Windows and macOS, and the guarantee tests
+
+# The guarantee tests leave a core idle, which the other checks get.
+.PHONY: ci-side-by-side ci-other-checks
+ci-side-by-side: build
+	@$(MAKE) -j 2 -o build promises ci-other-checks
+ci-other-checks:
+	@MAKEFLAGS= nice $(MAKE) -o build test-rest windows lint
 
 windows:
 	go run ./scripts/typecheck windows ./...
@@ -122,7 +133,7 @@ promises: test-packages build .bin/gotestsum
 	@$(BUILT) WARREN_TEST_ALL=1 $(SHORT_TEST) ./test/system -count 1 -run '^($(PROMISES))$$'
 
 RACE_STAGES := race-go race-telemetry race-poller race-cli race-node
-ALL_STAGES := form lint test test-rest windows promises long $(RACE_STAGES) wine-short firefox cross packaging installed \
+ALL_STAGES := form lint test test-node test-rest windows promises long $(RACE_STAGES) wine-short firefox cross packaging installed \
 	e2e lab services lab-vm wine debian13 reproduce
 STAGES ?= $(ALL_STAGES)
 # A stage that runs only some of its tests is not recorded as passed.

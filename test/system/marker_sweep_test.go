@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"net/http"
 	"net/url"
@@ -135,6 +136,17 @@ func (w words) requests(of protoreflect.MessageDescriptor, depth int) (all []pro
 	return all
 }
 
+// lazyRequests makes the filled requests only if the caller goes on after the empty one. Most
+// routes are closed to most callers.
+func (w words) lazyRequests(of protoreflect.MessageDescriptor) iter.Seq[proto.Message] {
+	return func(yield func(proto.Message) bool) {
+		if !yield(words{}.requests(of, 0)[0]) {
+			return
+		}
+		slices.Values(w.requests(of, 0)[1:])(yield)
+	}
+}
+
 // sweep calls every route that one caller reaches by one way.
 type sweep struct {
 	t       *testing.T
@@ -157,7 +169,7 @@ func (s *sweep) run() {
 			if method.IsStreamingClient() || method.IsStreamingServer() {
 				kind = "application/connect+proto"
 			}
-			for _, req := range s.words.requests(method.Input(), 0) {
+			for req := range s.words.lazyRequests(method.Input()) {
 				body, err := proto.Marshal(req)
 				if err != nil {
 					return err
@@ -165,7 +177,7 @@ func (s *sweep) run() {
 				if kind != "application/proto" {
 					body = append([]byte{0, 0, 0, byte(len(body) >> 8), byte(len(body))}, body...) // flags and length
 				}
-				if !s.call(http.MethodPost, path, kind, body, fmt.Sprint(req)) {
+				if !s.call(http.MethodPost, path, kind, body, req) {
 					break
 				}
 			}
@@ -173,7 +185,7 @@ func (s *sweep) run() {
 		})
 	}
 	for _, path := range plainPaths() {
-		calls.Go(func() error { s.call(http.MethodGet, path, "", nil, ""); return nil })
+		calls.Go(func() error { s.call(http.MethodGet, path, "", nil, nil); return nil })
 	}
 	if err := calls.Wait(); err != nil {
 		s.t.Error(err)
@@ -184,7 +196,7 @@ func (s *sweep) run() {
 var closed = regexp.MustCompile(`^404 page not found|"unimplemented"|may not ask this of a controller`)
 
 // call tells whether another request could get another answer.
-func (s *sweep) call(method, path, kind string, body []byte, request string) (open bool) {
+func (s *sweep) call(method, path, kind string, body []byte, request proto.Message) (open bool) {
 	status, answer := s.exchange(method, path, kind, body)
 	var refusal struct{ Details []struct{ Value string } }
 	if json.NewDecoder(bytes.NewReader(answer)).Decode(&refusal) == nil {
@@ -200,7 +212,7 @@ func (s *sweep) call(method, path, kind string, body []byte, request string) (op
 		s.answered[route] = true
 	}
 	if finding := excerpt(s.needles, answer); finding != "" && s.found[route] == "" {
-		s.found[route] = fmt.Sprintf("%s {%s} gives %s", route, request, finding)
+		s.found[route] = fmt.Sprintf("%s {%v} gives %s", route, request, finding)
 	}
 	return !closed.Match(answer)
 }
@@ -232,10 +244,12 @@ func (s *sweep) exchange(method, path, kind string, body []byte) (status int, an
 	return res.StatusCode, fmt.Append(answer, "\n", res.Header, res.Trailer)
 }
 
+// joinPhrase matches the six random words that a joining machine logs, which may include the marker.
+var joinPhrase = regexp.MustCompile(`phrase=\\?"[a-z]+( [a-z]+){5}`)
+
 // excerpt quotes the first match with what is around it; empty for none.
 func excerpt(needles *regexp.Regexp, text []byte) string {
-	// The six random words that a joining machine logs may include the marker.
-	text = regexp.MustCompile(`phrase=\\?"[a-z]+( [a-z]+){5}`).ReplaceAll(text, nil)
+	text = joinPhrase.ReplaceAll(text, nil)
 	at := needles.FindIndex(text)
 	if at == nil {
 		return ""

@@ -267,6 +267,9 @@ func (o *daemon) runInProcess(use func(host.Host)) {
 func (p *provider) sweepOthers(name string, h host.Host) {
 	const peerPort, metricsPort = 418, 420
 	p.sweep(h.Controllers.To(h.Machine.Trust().Controllers()[0])).findsNothing(name+" on the controller", 1)
+
+	var sweeps sync.WaitGroup
+	defer sweeps.Wait()
 	for _, peer := range h.Machine.Plan().Mesh.Peers {
 		d, _ := h.Machine.Trust().Device(peer.ID)
 		ctx, cancel := context.WithTimeout(p.t.Context(), patience)
@@ -283,8 +286,10 @@ func (p *provider) sweepOthers(name string, h host.Host) {
 			way := peertls.Transport(func(ctx context.Context) (net.Conn, error) {
 				return h.Tunnel.Dial(ctx, "tcp", netip.AddrPortFrom(h.Machine.Mesh.Address(d.ID), port))
 			})
-			p.sweep(way).findsNothing(fmt.Sprintf("%s on port %d of %s", name, port, d.Name), routes)
-			way.CloseIdleConnections()
+			sweeps.Go(func() {
+				defer way.CloseIdleConnections()
+				p.sweep(way).findsNothing(fmt.Sprintf("%s on port %d of %s", name, port, d.Name), routes)
+			})
 		}
 	}
 }
@@ -318,6 +323,33 @@ func (p *provider) counts() string {
 	)
 }
 
+// checkCommands fails if a command on the machine shows the marker, or gives away that it exists.
+func (p *provider) checkCommands(o *daemon) {
+	for _, line := range slices.Concat(commands, backupCommands, p.registerCommands()) {
+		r := o.run(strings.Split(line, " ")...)
+		if finding := excerpt(p.needles, []byte(r.Stdout+r.Stderr)); finding != "" {
+			p.t.Errorf("%s: warren %s gives %s", o.name, line, finding)
+		}
+	}
+	// What is hidden answers as what does not exist.
+	for _, line := range []string{
+		"device WORD-srv", "ping WORD-nas", "names WORD-gw", "customers show WORD", "script show WORD-fix", "job show WORD-job", "sources show WORD-shop", "devices WORD-servers",
+		"register show components WORD-srv", "register show vendors WORDwholesale --impact", "register history vendors WORDformer", "register list people --customer WORD",
+		"audit --customer WORD", "audit --person WORD-it", "audit --machine WORD-srv", "revoke WORD-srv --reason x --dry-run", "approve WORD-new --yes",
+		"device set acme-srv --customer WORD --dry-run", "device set acme-srv --name WORD-srv --dry-run", "alerts notify test WORD-desk",
+		"sources add tcp x 127.0.0.1:1 --poller WORD-gw --dry-run", "alerts thresholds set BackupFailed off --on customer:WORD --dry-run",
+		"report access --customer WORD", "snapshots WORD-srv --all", "snapshots files WORD-srv", "snapshots take acme-srv --plan WORD-plan",
+	} {
+		answer := func(word string) string {
+			r := o.run(strings.Fields(strings.ReplaceAll(line, "WORD", word))...)
+			return regexp.MustCompile(word+`|\(?\bid [a-z0-9]{8}\)?`).ReplaceAllString(r.String(), "")
+		}
+		if hidden, missing := answer(marker), answer("okapi"); hidden != missing {
+			p.t.Errorf("%s: warren %s differs:\n%s\n%s", o.name, line, hidden, missing)
+		}
+	}
+}
+
 func TestNobodySeesAnotherCustomer(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
@@ -331,30 +363,9 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 	}
 	all.Wait()
 	for _, o := range p.callers {
-		for _, line := range slices.Concat(commands, backupCommands, p.registerCommands()) {
-			r := o.run(strings.Split(line, " ")...)
-			if finding := excerpt(p.needles, []byte(r.Stdout+r.Stderr)); finding != "" {
-				t.Errorf("%s: warren %s gives %s", o.name, line, finding)
-			}
-		}
-		// What is hidden answers as what does not exist.
-		for _, line := range []string{
-			"device WORD-srv", "ping WORD-nas", "names WORD-gw", "customers show WORD", "script show WORD-fix", "job show WORD-job", "sources show WORD-shop", "devices WORD-servers",
-			"register show components WORD-srv", "register show vendors WORDwholesale --impact", "register history vendors WORDformer", "register list people --customer WORD",
-			"audit --customer WORD", "audit --person WORD-it", "audit --machine WORD-srv", "revoke WORD-srv --reason x --dry-run", "approve WORD-new --yes",
-			"device set acme-srv --customer WORD --dry-run", "device set acme-srv --name WORD-srv --dry-run", "alerts notify test WORD-desk",
-			"sources add tcp x 127.0.0.1:1 --poller WORD-gw --dry-run", "alerts thresholds set BackupFailed off --on customer:WORD --dry-run",
-			"report access --customer WORD", "snapshots WORD-srv --all", "snapshots files WORD-srv", "snapshots take acme-srv --plan WORD-plan",
-		} {
-			answer := func(word string) string {
-				r := o.run(strings.Fields(strings.ReplaceAll(line, "WORD", word))...)
-				return regexp.MustCompile(word+`|\(?\bid [a-z0-9]{8}\)?`).ReplaceAllString(r.String(), "")
-			}
-			if hidden, missing := answer(marker), answer("okapi"); hidden != missing {
-				t.Errorf("%s: warren %s differs:\n%s\n%s", o.name, line, hidden, missing)
-			}
-		}
+		all.Go(func() { p.checkCommands(o) })
 	}
+	all.Wait()
 	for _, o := range p.callers[:5] {
 		o.inside(func(h host.Host) { p.sweepOthers(o.name, h) })
 	}
