@@ -153,7 +153,7 @@ func (u *upgrade) worksOnEveryDevice() {
 		there, back := d.name+":"+filepath.Join(u.t.TempDir(), "there"), filepath.Join(u.t.TempDir(), "back")
 		u.anna.must("cp", "doc.go", there)
 		u.anna.must("cp", there, back)
-		if got, err := os.ReadFile(back); !strings.Contains(string(got), "package node") {
+		if got, err := os.ReadFile(back); !strings.Contains(string(got), "package system") {
 			u.t.Errorf("the copy from %s: %q, %v", d.name, got, err)
 		}
 		until(u.t, patience, "the script runs on "+d.name, func() bool {

@@ -118,7 +118,7 @@ func (u *upgrade) opensTerminalAndCopies() {
 			continue
 		}
 		u.anna.must("cp", "doc.go", d.name+":"+copied)
-		if got, err := os.ReadFile(copied); !strings.Contains(string(got), "package node") {
+		if got, err := os.ReadFile(copied); !strings.Contains(string(got), "package system") {
 			u.t.Errorf("the copy on %s: %q, %v", d.name, got, err)
 		}
 	}
