@@ -82,7 +82,7 @@ print_table() {
 		if [ "$last_tree" = "$tree" ]; then
 			printf "$row" "$last_verdict" "$last_elapsed s" "$last_cpu s" "$command"
 		else
-			remark=${last_verdict:+ ($last_verdict on another tree, at $last_commit)}
+			remark=${last_verdict:+ ($last_verdict on another tree, at $last_commit, after $last_elapsed s)}
 			printf "$row" 'not run' '' '' "$command$remark"
 		fi
 	done < <(printf '%s\n' "$@" | awk '!seen[$0]++')
