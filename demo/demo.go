@@ -219,7 +219,8 @@ func (d *Demo) build(ctx context.Context) error {
 	add := func(name, role string) *process {
 		p := &process{demo: d, name: name, role: role, dir: filepath.Join(d.cfg.Dir, name), port: ports[len(d.nodes)]}
 		if name == names[0] || name == TechnicianNode {
-			p.console, consoles = consoles[0], consoles[1:]
+			p.console = consoles[0]
+			consoles = consoles[1:]
 		}
 		d.mu.Lock()
 		d.nodes = append(d.nodes, p)

@@ -45,7 +45,8 @@ type process struct {
 func (p *process) node() Node {
 	n := Node{Name: p.name, Role: p.role, State: p.dir, Port: p.port}
 	if p.cmd != nil {
-		n.Running, n.PID = true, p.cmd.Process.Pid
+		n.Running = true
+		n.PID = p.cmd.Process.Pid
 	}
 	return n
 }
@@ -56,7 +57,8 @@ func (p *process) verb(ctx context.Context, into any, args ...string) error {
 	cmd := exec.CommandContext(ctx, p.demo.cfg.Exe, args...)
 	cmd.Env = environ()
 	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	if err := cmd.Run(); err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -115,9 +117,11 @@ func (p *process) start(ctx context.Context) error {
 		_ = logFile.Close()
 		return fault.New(fault.Internal, "start %s: %w", p.name, err)
 	}
-	done, ready := make(chan struct{}), make(chan bool, 1)
+	done := make(chan struct{})
+	ready := make(chan bool, 1)
 	p.demo.mu.Lock()
-	p.cmd, p.done = cmd, done
+	p.cmd = cmd
+	p.done = done
 	p.demo.mu.Unlock()
 	p.demo.group.Go(func() error {
 		defer close(done)
@@ -184,7 +188,8 @@ func (p *process) end(cmd *exec.Cmd, done <-chan struct{}) {
 // stop ends a running node.
 func (p *process) stop() error {
 	p.demo.mu.Lock()
-	cmd, done := p.cmd, p.done
+	cmd := p.cmd
+	done := p.done
 	p.demo.mu.Unlock()
 	if cmd == nil {
 		return fault.New(fault.Conflict, "%s is already stopped", p.name).Try("warren demo start %s", p.name)

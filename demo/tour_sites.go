@@ -22,9 +22,11 @@ type polledDevice struct {
 // equipSite gives the site of a gateway that has not started yet its LAN and its simulated
 // devices, and the gateway a backlog of their polls.
 func (t *tour) equipSite(ctx context.Context, gateway tourMachine) error {
-	lan, addDevices := "127.0.10.0/24", t.addSwitchAndPrinter
+	lan := "127.0.10.0/24"
+	addDevices := t.addSwitchAndPrinter
 	if gateway.customer == bakery {
-		lan, addDevices = "127.0.20.0/24", t.addNamedSensors
+		lan = "127.0.20.0/24"
+		addDevices = t.addNamedSensors
 	}
 	if err := t.founder.command("gateway", "routes", "add", lan, "--gateway", gateway.name)(ctx); err != nil {
 		return err

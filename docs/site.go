@@ -153,7 +153,8 @@ func render() map[string][]byte {
 	aside := regexp.MustCompile(` \((\[[^]]+\]\((screens|measured)/[^)]+\)(, )?)+\)`)
 	screenshot := regexp.MustCompile(`(?m)^!\[[^]]*\]\(screens/[^)]+\)$`)
 	var all []page
-	names, links := pages(), map[string]link{}
+	names := pages()
+	links := map[string]link{}
 	for _, name := range names {
 		source, err := files.ReadFile(name + ".md")
 		if err != nil {

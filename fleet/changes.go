@@ -23,7 +23,8 @@ func (r *Roster) SameRecords(before *Roster) bool { return before != nil && r.in
 // two are different pointers. One of both is nil for a machine that is new or removed.
 func (r *Roster) Changes(before *Roster) iter.Seq2[*fleetv1.Machine, *fleetv1.Machine] {
 	return func(yield func(was, is *fleetv1.Machine) bool) {
-		old, added := before.GetMachines(), 0
+		old := before.GetMachines()
+		added := 0
 		for i, is := range r.GetMachines() {
 			if i < len(old) && old[i] == is {
 				continue
@@ -71,7 +72,8 @@ func (r *Roster) Diff(before *Roster) *fleetv1.RosterChanges {
 
 // Patch is r with the changes that Diff found. It keeps the machines sorted by name.
 func (r *Roster) Patch(c *fleetv1.RosterChanges) *Roster {
-	next, reordered := withoutLists(c.GetRoster()), false
+	next := withoutLists(c.GetRoster())
+	reordered := false
 	next.Machines = slices.Clone(r.GetMachines())
 	next.Readers = c.GetRoster().GetReaders()
 	next.Documents = c.GetRoster().GetDocuments()
@@ -109,13 +111,16 @@ func withoutLists(r *fleetv1.Roster) *fleetv1.Roster {
 // Diff returns the changes with which Patch turns the source rows of before into those of a.
 func (a *Agentless) Diff(before *Agentless) *fleetv1.AgentlessDevices {
 	out := &fleetv1.AgentlessDevices{Readers: a.Wire().GetReaders()}
-	was, is := before.Wire().GetDevices(), a.Wire().GetDevices()
+	was := before.Wire().GetDevices()
+	is := a.Wire().GetDevices()
 	for len(was) > 0 && len(is) > 0 && was[0] == is[0] {
-		was, is = was[1:], is[1:]
+		was = was[1:]
+		is = is[1:]
 		out.SameFirst++
 	}
 	for len(was) > 0 && len(is) > 0 && was[len(was)-1] == is[len(is)-1] {
-		was, is = was[:len(was)-1], is[:len(is)-1]
+		was = was[:len(was)-1]
+		is = is[:len(is)-1]
 		out.SameLast++
 	}
 	out.Devices = is

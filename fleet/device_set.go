@@ -231,7 +231,8 @@ func (a *Agentless) Changes(before *Agentless) iter.Seq2[*fleetv1.Machine, *flee
 // be nil. It returns false as soon as yield does.
 func (s *deviceSet) yieldChanges(next *deviceSet, yield func(oldRow, newRow *fleetv1.Machine) bool) bool {
 	for n := range shardCount {
-		oldRows, newRows := s.shard(n), next.shard(n)
+		oldRows := s.shard(n)
+		newRows := next.shard(n)
 		if len(oldRows) > 0 && len(newRows) > 0 && &oldRows[0] == &newRows[0] {
 			continue // both sets share this shard
 		}

@@ -76,8 +76,10 @@ func scopesOf(readers []*fleetv1.Reader) map[string]Scope {
 	scopes := make(map[string]Scope, len(readers))
 	for _, reader := range readers {
 		s := Scope{Name: reader.GetName(), Admin: reader.GetAdmin(), All: reader.GetAll(), machines: make(map[string]bool, len(reader.GetMachines()))}
-		s.everyCustomer, s.customers = !reader.GetConfined(), reader.GetCustomers()
-		s.everyRegister, s.registers = reader.GetAllRegisters(), reader.GetRegisters()
+		s.everyCustomer = !reader.GetConfined()
+		s.customers = reader.GetCustomers()
+		s.everyRegister = reader.GetAllRegisters()
+		s.registers = reader.GetRegisters()
 		s.Manages = reader.GetManages()
 		for _, id := range reader.GetMachines() {
 			s.machines[id] = true

@@ -39,7 +39,8 @@ type Client struct {
 
 // Translate gives the address that has a's place in another prefix of a's family.
 func Translate(a netip.Addr, to netip.Prefix) netip.Addr {
-	out, base := a.AsSlice(), to.Addr().AsSlice()
+	out := a.AsSlice()
+	base := to.Addr().AsSlice()
 	for i := range out {
 		host := byte(0xff) >> min(8, max(0, to.Bits()-8*i))
 		out[i] = base[i]&^host | out[i]&host

@@ -240,7 +240,8 @@ func (d *Directory) All() []*warrenv1.Statement {
 func (d *Directory) Since(version uint64) ([]*warrenv1.Statement, uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	first, n := d.order.Back(), 0
+	first := d.order.Back()
+	n := 0
 	for e := first; e != nil; e = e.Prev() {
 		if f, _ := e.Value.(*fact); f.version <= version {
 			break

@@ -110,7 +110,8 @@ func (m *member) introduce(ctx context.Context) error {
 			if len(news) > 0 && retry.Pause(ctx, introduceAfter) {
 				m.tellControllers(ctx, longestWait, req) // otherwise they hear with their next beat
 			}
-			started, told = true, pool.Unaware
+			started = true
+			told = pool.Unaware
 		}
 		select {
 		case <-ctx.Done():
@@ -141,11 +142,13 @@ func (m *member) tellControllers(ctx context.Context, within time.Duration, req 
 func (g *gossiper) watchContact(ctx context.Context) error {
 	m := g.node
 	for {
-		changed, replanned := m.follower.changed.Watch(), m.replanned.Watch()
+		changed := m.follower.changed.Watch()
+		replanned := m.replanned.Watch()
 		var later <-chan time.Time
 		alone := m.now().Pool != nil && !m.isController() && !m.links.Reachable()
 		if wait := max(strandedAfter-time.Since(m.follower.contact()), strandedAtStart-time.Since(m.started)); alone && wait > 0 && !g.stranded.Load() {
-			alone, later = false, time.After(wait)
+			alone = false
+			later = time.After(wait)
 		}
 		if g.stranded.Swap(alone) != alone {
 			if alone {
@@ -204,7 +207,8 @@ func (g *gossiper) handOnSigns(ctx context.Context) error {
 // Picture returns the presence of every peer, sorted by ID. In a large mesh it comes from the
 // controllers. Gossip supplies it for older members, and for the pool while no controller answers.
 func (g *gossiper) Picture() []gossip.Member {
-	heard, p := g.pool.Picture(), g.node.now()
+	heard := g.pool.Picture()
+	p := g.node.now()
 	if c := g.node.controller; c != nil {
 		doubtSince(heard, c.heartbeats.Load().Since())
 	}

@@ -391,7 +391,8 @@ func (a *auditor) remember(now bool) {
 	if !now && kept == a.kept && time.Since(a.stored) < rememberEvery {
 		return
 	}
-	a.kept, a.stored = kept, time.Now()
+	a.kept = kept
+	a.stored = time.Now()
 	data, err := a.witness.Marshal()
 	if err == nil {
 		err = a.member.files.SaveCheckpoints(data)

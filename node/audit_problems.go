@@ -44,7 +44,8 @@ func (a *auditor) problems() []problem.Problem {
 	out = append(out, contradicted(a.witness.Contradictions(), name)...)
 	for _, r := range a.witness.Resumed() {
 		if time.Since(r.Time) < resumedFor {
-			who, day := name(r.Node), r.Time.UTC().Format(time.DateOnly)
+			who := name(r.Node)
+			day := r.Time.UTC().Format(time.DateOnly)
 			out = append(out, problem.Problem{
 				Code: problem.AuditResumed, Severity: problem.Info, Target: who, Since: r.Time, Args: []string{who, day},
 				Summary: "audit: " + who + " was restored on " + day + ": what was recorded after its backup is lost",

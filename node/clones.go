@@ -79,7 +79,8 @@ func (m *member) cloneProblems() (out []problem.Problem) {
 		if p.Node == m.key.ID() {
 			target = problem.Here
 		}
-		one, other := placeOf(p.Here), placeOf(p.There)
+		one := placeOf(p.Here)
+		other := placeOf(p.There)
 		out = append(out, problem.Problem{
 			Code: problem.Copied, Severity: problem.Critical, Target: target, Since: p.Since,
 			Summary: fmt.Sprintf("two machines run as %s, at %s and at %s: one is a copy of the other, and sessions reach either of them", d.Name, one, other),

@@ -33,12 +33,14 @@ func (m *member) watch(ctx context.Context) error {
 		agreed := m.view.Watch()
 		facts := m.view.Facts().Watch()
 		formats := m.view.WatchFormats()
-		began, planned := time.Now(), m.view.Now()
+		began := time.Now()
+		planned := m.view.Now()
 		if err := m.converge(); err != nil {
 			return err
 		}
 		m.restateTime()
-		done, pause := time.Now(), factsPause
+		done := time.Now()
+		pause := factsPause
 		if m.now().Pool != nil { // where thousands start or join at once, plans get a share of the time
 			pause = min(max(pause, planShare*done.Sub(began)), longestPause)
 			retry.Pause(ctx, pause/planShare)

@@ -91,9 +91,11 @@ func (m *member) featureParts() (out []host.Part, _ error) {
 
 // peerPort answers peers inside the overlay.
 func (m *member) peerPort() host.Part {
-	mux, limited := http.NewServeMux(), http.NewServeMux()
+	mux := http.NewServeMux()
+	limited := http.NewServeMux()
 	service := api.NewNewsService(m.view, m.gossip.absent)
-	service.Facts, service.Visited = m.gossip.peersFacts, m.gossip.visited
+	service.Facts = m.gossip.peersFacts
+	service.Visited = m.gossip.visited
 	path, news := rpc.Service(warrenv1connect.RegisterNewsServiceHandler).Handler(service, host.PeerOptions(maxVisit)...)
 	mux.Handle(path, news)
 	mux.Handle(rpc.Service(introductionv1connect.RegisterIntroductionServiceHandler).Handler(m.introducer(), host.PeerOptions(1<<10)...))

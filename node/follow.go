@@ -128,7 +128,8 @@ func (f *follower) run(ctx context.Context) error {
 // inOrder lists the controllers. In a large mesh each member has an order of its own, so
 // that they share the followers, and those of one that fails.
 func (f *follower) inOrder() []proposer.Controller {
-	all, self := f.member.knownControllers(), f.member.key.ID()
+	all := f.member.knownControllers()
+	self := f.member.key.ID()
 	if f.member.now().Pool != nil {
 		rank := func(c proposer.Controller) []byte {
 			sum := sha256.Sum256(slices.Concat(self[:], c.Node[:]))
@@ -196,7 +197,8 @@ func (m *member) withEach(ctx context.Context, work func(context.Context, identi
 	defer running.Wait()
 	ends := map[identity.NodeID]context.CancelFunc{}
 	for {
-		changed, listed := m.replanned.Watch(), list()
+		changed := m.replanned.Watch()
+		listed := list()
 		for _, id := range listed {
 			if ends[id] == nil {
 				one, end := context.WithCancel(ctx)
@@ -274,7 +276,8 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller, s
 	}
 	if now.Log != nil && !startOver {
 		last := now.Log.LastChange()
-		req.Changes, req.LastChange = now.Log.Changed(), last[:]
+		req.Changes = now.Log.Changed()
+		req.LastChange = last[:]
 		head := now.Log.Head()
 		hash := now.PolicyHash()
 		req.Entries = now.Log.Len()
@@ -354,7 +357,8 @@ var errWantsMore = errors.New("other machines concern this one now")
 // ends when the pool is no longer that for which the stream was asked.
 func (f *follower) announce(ctx context.Context, c warrenv1connect.ControllerServiceClient, news <-chan struct{}, asked *plan.Pool) error {
 	for began := time.Now(); ; {
-		replanned, pool := f.member.replanned.Watch(), f.member.now().Pool
+		replanned := f.member.replanned.Watch()
+		pool := f.member.now().Pool
 		if !asked.Covers(pool) {
 			return errWantsMore
 		}

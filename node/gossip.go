@@ -245,7 +245,8 @@ func (g *gossiper) askNewer(ctx context.Context, peer identity.NodeID, req *warr
 func (g *gossiper) behind(ctx context.Context, peer identity.NodeID) error {
 	req := g.node.view.Now().Request()
 	entries, head := g.node.view.Verified() // a long log comes with one part for each call
-	req.Entries, req.Head = entries, head[:]
+	req.Entries = entries
+	req.Head = head[:]
 	v, err := g.askNewer(ctx, peer, req)
 	if err != nil {
 		return err

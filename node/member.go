@@ -243,7 +243,8 @@ func (m *member) isController() bool {
 // badView says what to do about a view that cannot be used. A machine that
 // knows controllers from its invite gets it anew from them.
 func (m *member) badView(err error) error {
-	kind, hint := fault.Invalid, "move it away; this machine fetches it anew"
+	kind := fault.Invalid
+	hint := "move it away; this machine fetches it anew"
 	if errors.Is(err, platform.ErrCorrupt) {
 		kind = fault.Internal
 	} else {

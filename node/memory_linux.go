@@ -45,9 +45,11 @@ func findProgramPages() (p programPages) {
 		var begin, end uintptr
 		var rights string
 		if n, _ := fmt.Sscanf(line, "%x-%x %s", &begin, &end, &rights); n == 3 {
-			from, to = 0, 0
+			from = 0
+			to = 0
 			if strings.HasSuffix(line, " "+self) && !strings.Contains(rights, "w") {
-				from, to = begin, end
+				from = begin
+				to = end
 			}
 			continue
 		}

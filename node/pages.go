@@ -42,7 +42,8 @@ func (d *daemon) openConsole(ctx context.Context) (*api.Local, error) {
 		return nil, err
 	}
 	if d.cfg.Begin != nil {
-		local.Found, local.Suggested = d.found, d.cfg.Name
+		local.Found = d.found
+		local.Suggested = d.cfg.Name
 	}
 	d.console, err = d.cfg.Console(d.cfg.Up.Console, key, local, d.log.With("part", "console"))
 	if err != nil {

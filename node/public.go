@@ -109,7 +109,8 @@ func (p *public) run(ctx context.Context, changed func()) error {
 // look asks for all names; what it knew of one that gets no answer is kept by
 // its caller.
 func (p *public) look(ctx context.Context) (found []netip.AddrPort, ok bool) {
-	found, ok = p.addresses(), true
+	found = p.addresses()
+	ok = true
 	for _, given := range p.given {
 		host, _, err := net.SplitHostPort(given)
 		if err != nil {

@@ -45,7 +45,8 @@ func (m *member) trackSleepers(ctx context.Context) error {
 	var askedAbout []identity.NodeID
 	var due time.Time
 	for {
-		changed, told := pool.Watch(), m.presence.Watch()
+		changed := pool.Watch()
+		told := m.presence.Watch()
 		saved = m.saveSleepers(saved)
 		var absent, controllers []identity.NodeID
 		log := m.view.Now().Log

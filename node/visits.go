@@ -45,7 +45,8 @@ const (
 func (g *gossiper) visitPools(ctx context.Context) error {
 	m := g.node
 	for revoked := g.revoked.Watch(); ; {
-		replanned, then := m.replanned.Watch(), m.view.Now()
+		replanned := m.replanned.Watch()
+		then := m.view.Now()
 		var again <-chan time.Time
 		if g.stranded.Load() {
 			revoked = g.revoked.Watch()
@@ -91,7 +92,8 @@ func (g *gossiper) visitAll(ctx context.Context, outdated <-chan struct{}) (trie
 	pace := time.NewTicker(visitPace)
 	defer pace.Stop()
 	var visits sync.WaitGroup
-	answered, tries := make([]bool, len(p.Others)), make([]int, len(p.Others))
+	answered := make([]bool, len(p.Others))
+	tries := make([]int, len(p.Others))
 	for i, pool := range p.Others {
 		visits.Go(func() { answered[i], tries[i] = g.visitPool(ctx, pool, pace.C) })
 	}
@@ -170,7 +172,8 @@ func (g *gossiper) visit(ctx context.Context, member identity.NodeID, pool []ide
 		return err
 	}
 	answered.Store(true)
-	m, held := g.node, answer.GetHeld()
+	m := g.node
+	held := answer.GetHeld()
 	now := m.view.Now()
 	if g.stranded.Load() {
 		m.presence.Replace(slices.DeleteFunc(answer.GetPresence(), func(p *warrenv1.MemberPresence) bool {
@@ -207,7 +210,8 @@ func (g *gossiper) visited(news *warrenv1.View) (*warrenv1.VisitResponse, error)
 			return nil, err
 		}
 	}
-	self, digest := m.key.ID(), g.pool.RevocationsDigest()
+	self := m.key.ID()
+	digest := g.pool.RevocationsDigest()
 	out := &warrenv1.VisitResponse{Held: m.view.Now().Request(), RevocationsDigest: digest[:]}
 	out.Presence = append(out.Presence, heartbeat.State{Online: true, Since: m.started}.Wire(self))
 	pool := m.now().Pool

@@ -74,7 +74,8 @@ func (s *Conns) Len() int {
 func (s *Conns) Reset() {
 	s.mu.Lock()
 	open := s.open
-	s.open, s.ended = nil, true
+	s.open = nil
+	s.ended = true
 	s.mu.Unlock()
 	for side := range open {
 		Reset(side)

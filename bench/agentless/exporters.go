@@ -68,7 +68,8 @@ func (b *bench) startExporter(ctx context.Context, running *sync.WaitGroup, name
 		return nil, err
 	}
 	running.Go(func() { _ = cmd.Wait() }) // ctx ends it
-	e, client := &exporter{name: name, pid: cmd.Process.Pid}, &http.Client{Transport: &http.Transport{}, Timeout: b.every}
+	e := &exporter{name: name, pid: cmd.Process.Pid}
+	client := &http.Client{Transport: &http.Transport{}, Timeout: b.every}
 	scrape := func(path string) error {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
 		if err != nil {

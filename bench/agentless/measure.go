@@ -86,7 +86,8 @@ func (b *bench) startMesh(ctx context.Context) (err error) {
 	if b.mesh, err = benchmesh.Start(ctx, b.warren, b.dir, 1); err != nil {
 		return err
 	}
-	b.admin, b.nodes = client.NewLocal(platform.Dir(b.mesh.State())), map[string]int{}
+	b.admin = client.NewLocal(platform.Dir(b.mesh.State()))
+	b.nodes = map[string]int{}
 	members := map[string]string{snmpPoller: b.warren, probePoller: b.warren, fullPoller: b.warren}
 	for i := range idleMembers {
 		members[fmt.Sprint("idle-", i)], members[fmt.Sprint("before-", i)] = b.warren, b.before

@@ -73,7 +73,8 @@ func (b *bench) page(ctx context.Context) string {
 		"warren's figures are its poller program, which is in brackets, and what its node takes more than an idle one.\n", b.window.Seconds())
 	p.Line("| | polls | processor time of one | memory |\n|---|--:|--:|--:|")
 	ours := func(what, member string) {
-		c, program := b.polling(member), b.costs[member+"/program"]
+		c := b.polling(member)
+		program := b.costs[member+"/program"]
 		program.polls = c.polls
 		p.Line("| warren, %s | %d | %.2f ms (%.2f) | %.0f MB (%.0f) |", what, c.polls, c.each(), program.each(), c.memory, program.memory)
 	}

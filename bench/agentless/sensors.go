@@ -187,7 +187,8 @@ func medians(ctx context.Context, commands [][]string, meshes ...*benchmesh.Mesh
 	for round := range rounds {
 		for c, args := range commands {
 			for i := range meshes {
-				m, began := (i+round)%len(meshes), time.Now()
+				m := (i + round) % len(meshes)
+				began := time.Now()
 				if err := meshes[m].Ask(ctx, nil, args...); err != nil {
 					return nil, err
 				}

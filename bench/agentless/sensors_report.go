@@ -30,7 +30,8 @@ func (s *sensorBench) page() string {
 	controller := slices.MaxFunc([]string{"hq-1", "hq-2", "hq-3"}, func(a, b string) int {
 		return int(together(s.costs, a).processor - together(s.costs, b).processor)
 	})
-	load, poller := fmt.Sprintf("%d sensors at %.0f messages a second", s.count, float64(s.count)/sensorsEvery.Seconds()), together(s.costs, fullPoller)
+	load := fmt.Sprintf("%d sensors at %.0f messages a second", s.count, float64(s.count)/sensorsEvery.Seconds())
+	poller := together(s.costs, fullPoller)
 	p.AtMost(load+": the poller's processor", "%.1f %% of a core", percent(poller), 20)
 	p.AtMost("the poller's memory", "%.0f MB", poller.memory, 120)
 	p.AtMost("the processor of the busiest controller", "%.1f %% of a core", percent(together(s.costs, controller)), 25)
@@ -52,10 +53,12 @@ func (s *sensorBench) page() string {
 
 	p.Line("\n## Beside a bare subscriber\n\n| | processor | memory | without the source |\n|---|--:|--:|--:|")
 	for _, row := range [][2]string{{"the poller: node and program", fullPoller}, {"the busiest controller: node and programs", controller}} {
-		with, without := together(s.costs, row[1]), together(s.costs, plainPrefix+row[1])
+		with := together(s.costs, row[1])
+		without := together(s.costs, plainPrefix+row[1])
 		p.Line("| %s | %.1f %% | %.0f MB | %.1f %%, %.0f MB |", row[0], percent(with), with.memory, percent(without), without.memory)
 	}
-	program, bare := s.costs[fullPoller+"/poller"], s.costs[subscriber]
+	program := s.costs[fullPoller+"/poller"]
+	bare := s.costs[subscriber]
 	p.Line("| the poller program alone | %.1f %% | %.0f MB | |", percent(program), program.memory)
 	p.Line("| %s, which only prints the messages | %.1f %% | %.0f MB | |", subscriber, percent(bare), bare.memory)
 	p.Line("\nAll sensors were online %.0f s after the source was added, of which up to %.0f s are the wait for each one's next message.", s.found.Seconds(), sensorsEvery.Seconds())

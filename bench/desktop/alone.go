@@ -101,7 +101,8 @@ func (f *filmed) round(ctx context.Context, m *mesh, at place, length time.Durat
 	settled := time.Now().Add(4 * time.Second)
 	var began, last time.Time
 	var cpu time.Duration
-	pictures, bytes := 0, 0
+	pictures := 0
+	bytes := 0
 	for {
 		kind, data, err := ws.Read(ctx)
 		if err != nil {
@@ -119,7 +120,8 @@ func (f *filmed) round(ctx context.Context, m *mesh, at place, length time.Durat
 			continue
 		}
 		frame := data[1:]
-		number, codec := binary.LittleEndian.Uint32(frame), min(int(frame[8]), 2)
+		number := binary.LittleEndian.Uint32(frame)
+		codec := min(int(frame[8]), 2)
 		ack, err := proto.Marshal(&warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Ack{Ack: &warrenv1.ScreenAck{Number: number}}})
 		if err != nil {
 			return err

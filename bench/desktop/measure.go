@@ -131,7 +131,8 @@ func (r *run) glass(c *contender, early bool, length time.Duration, keys int) er
 		}
 	}
 	r.numbers.forget()
-	stop, done := make(chan struct{}), make(chan struct{})
+	stop := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		r.numbers.ticks(stop)

@@ -88,7 +88,8 @@ const (
 // and at all phases of the browser's frames alike.
 func (p *numbers) ticks(stop <-chan struct{}) {
 	began := time.Now()
-	at, parts := time.Duration(0), []int{}
+	at := time.Duration(0)
+	parts := []int{}
 	for {
 		p.next()
 		if len(parts) == 0 {

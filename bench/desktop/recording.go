@@ -51,7 +51,8 @@ func recorded(ctx context.Context, kids *children, warren, dir string, rounds in
 }
 
 func (r *report) recording(page *benchmesh.Page) {
-	plain, recording := r.recorded[ours], r.recorded[oursRecorded]
+	plain := r.recorded[ours]
+	recording := r.recorded[oursRecorded]
 	if plain == nil || recording == nil {
 		return
 	}

@@ -55,7 +55,8 @@ A number is painted at random intervals of 40 to 73 ms, at all phases of the bro
 *Shown* reads at each of the browser's frames, 60 a second: what is there at once is seen after 8 ms in the median and 16 ms at p95, whoever sent it. *In the canvas* reads as soon as something was painted, in turns of their own: that is what a contender does itself, and what a quicker monitor shows.
 `, time.Now().UTC().Format(time.DateOnly), benchmesh.ProcessorModel(), runtime.NumCPU(), benchmesh.Kernel())
 	glasses(page, r.near)
-	us, them := r.near[ours], r.near[rival]
+	us := r.near[ours]
+	them := r.near[rival]
 	if us != nil && them != nil {
 		page.WriteString("\n| warren beside TigerVNC + noVNC | bar | shown | | in the canvas | |\n|---|---|---|---|---|---|\n")
 		for _, row := range []struct {
@@ -72,7 +73,8 @@ A number is painted at random intervals of 40 to 73 ms, at all phases of the bro
 			fmt.Fprintf(page, "| %s | at most %.1f |", row.what, row.bar)
 			floor := row.at * frame
 			for _, v := range [][2]*view{{&us.shown, &them.shown}, {&us.early, &them.early}} {
-				mine, other := row.of(v[0]).at(row.at), row.of(v[1]).at(row.at)
+				mine := row.of(v[0]).at(row.at)
+				other := row.of(v[1]).at(row.at)
 				switch {
 				case mine == 0 || other == 0:
 					page.WriteString(" not measured | |")
@@ -130,7 +132,8 @@ func glasses(page *benchmesh.Page, got map[string]*figures) {
 	page.Line("\n| | shown: glass to glass, median | p95 | seen | key there and back, median | p95 | in the canvas: glass, median | p95 | key, median | p95 |")
 	page.Line("|---|---|---|---|---|---|---|---|---|---|")
 	for _, name := range names(got) {
-		s, e := got[name].shown, got[name].early
+		s := got[name].shown
+		e := got[name].early
 		page.Line("| %s | %s | %s | %d of %d | %s | %s | %s | %s | %s | %s |", name, ms(s.glass.at(0.5)), ms(s.glass.at(0.95)), len(s.glass), s.painted, ms(s.rtt.at(0.5)), ms(s.rtt.at(0.95)),
 			ms(e.glass.at(0.5)), ms(e.glass.at(0.95)), ms(e.rtt.at(0.5)), ms(e.rtt.at(0.95)))
 	}
@@ -162,7 +165,8 @@ func (r *report) onWayland(page *benchmesh.Page) {
 }
 
 func (r *report) films(page *benchmesh.Page) {
-	us, them := r.near[ours], r.near[rival]
+	us := r.near[ours]
+	them := r.near[rival]
 	if us == nil || them == nil {
 		return
 	}
@@ -185,7 +189,8 @@ func works(page *benchmesh.Page, got map[string]*figures) {
 	}
 	order := []string{"typing", "scrolling text", "window drag"}
 	slices.SortFunc(kinds, func(a, c string) int {
-		ia, ic := slices.Index(order, a), slices.Index(order, c)
+		ia := slices.Index(order, a)
+		ic := slices.Index(order, c)
 		if ia < 0 || ic < 0 {
 			return ic - ia
 		}

@@ -30,7 +30,8 @@ type work struct {
 // play does the steps in their time, and each after every one, until stop, which
 // gives how many there were.
 func (w *work) play(each func()) (stop func() int) {
-	ending, steps := make(chan struct{}), make(chan int)
+	ending := make(chan struct{})
+	steps := make(chan int)
 	go func() {
 		next := time.Now()
 		for n := 1; ; n++ {
@@ -107,7 +108,8 @@ func dragWork(p *painter) (*work, error) {
 	if err != nil {
 		return nil, err
 	}
-	window, pixmap := xproto.Window(id), xproto.Pixmap(back)
+	window := xproto.Window(id)
+	pixmap := xproto.Pixmap(back)
 	screen := xproto.Setup(p.x).DefaultScreen(p.x)
 	if err := xproto.CreatePixmapChecked(p.x, screen.RootDepth, pixmap, xproto.Drawable(p.root), wide, high).Check(); err != nil {
 		return nil, err

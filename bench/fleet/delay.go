@@ -52,7 +52,8 @@ func (n *nodes) timeLiveView(ctx context.Context) error {
 	}
 	err = listed(os.Getpid())
 	for i := 0; i < repeats && err == nil; i++ {
-		began, marker := time.Now(), exec.CommandContext(ctx, "sleep", "300")
+		began := time.Now()
+		marker := exec.CommandContext(ctx, "sleep", "300")
 		if err := marker.Start(); err != nil {
 			return err
 		}

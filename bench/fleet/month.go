@@ -101,7 +101,8 @@ func (m *month) chart(ctx context.Context, expr string) (map[string]float64, err
 	// The steps fall between the readings, since warren dates a reading by its arrival and age.
 	end := m.last.Unix() + 30
 	path := fmt.Sprintf("/api/v1/query_range?query=%s&start=%d&end=%d&step=2h", url.QueryEscape(expr), end-int64(60*len(m.readings)), end)
-	times, answers := map[string][]float64{}, map[string]string{}
+	times := map[string][]float64{}
+	answers := map[string]string{}
 	for range monthRounds {
 		for _, s := range m.stores {
 			answer, took, err := s.timeOnce(ctx, path)

@@ -55,7 +55,8 @@ func (r *result) serve(ctx context.Context, s, remote *subject) error {
 	if err := r.sendMinute(ctx, s); err != nil {
 		return err
 	}
-	end, cpu := time.Now().Unix(), s.cpu()
+	end := time.Now().Unix()
+	cpu := s.cpu()
 	chart := url.QueryEscape("avg by (customer) (max_over_time(" + series.CPUUsed + "[2m]))")
 	took, err := s.timeQuery(ctx, fmt.Sprintf("/api/v1/query_range?query=%s&start=%d&end=%d&step=1m", chart, end-int64(60*r.backlog), end))
 	if err != nil {

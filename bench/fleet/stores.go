@@ -110,7 +110,8 @@ func (r *result) sendBacklog(ctx context.Context, s *subject) error {
 		return err
 	}
 	const minutesPerRequest = 30
-	metrics, start := benchmesh.HealthyMetrics(), time.Now()
+	metrics := benchmesh.HealthyMetrics()
+	start := time.Now()
 	for left := r.backlog; left > 0; left -= minutesPerRequest {
 		n := min(left, minutesPerRequest)
 		if err := r.eachDevice(ctx, func(i int) error { return s.send(ctx, i, metrics, start.Add(time.Duration(n-left)*time.Minute), n) }); err != nil {

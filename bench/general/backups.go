@@ -51,7 +51,8 @@ func backupSpeed(ctx context.Context, r *run, out *report) error {
 	version, err := baseline.SSHVersion(ctx)
 	r.peers = append(r.peers, f.text("restic"), version)
 	for _, one := range [][2]string{{rowFirstBackup, "first"}, {rowSecondBackup, "second"}, {rowRestore, "restore"}} {
-		ours, theirs := milliseconds(f.list("warren_"+one[1])), milliseconds(f.list("restic_"+one[1]))
+		ours := milliseconds(f.list("warren_" + one[1]))
+		theirs := milliseconds(f.list("restic_" + one[1]))
 		out.add(one[0], ours.String(), "restic: "+theirs.String(), "at most 1.15 of restic", atMost(ratio(ours.median(), theirs.median()), 1.15, "%.2f"))
 	}
 
@@ -125,7 +126,8 @@ func withoutPlan(ctx context.Context, r *run, out *report) (failure error) {
 	if err := watching.Wait(); err != nil {
 		return err
 	}
-	files, planned := countFiles(filepath.Join(meshes[0].Dir, idler, backupsState)), countFiles(filepath.Join(meshes[0].Dir, device, backupsState))
+	files := countFiles(filepath.Join(meshes[0].Dir, idler, backupsState))
+	planned := countFiles(filepath.Join(meshes[0].Dir, device, backupsState))
 	if planned == 0 {
 		return fmt.Errorf("the machine with a plan has no files in %s either", backupsState)
 	}

@@ -148,7 +148,8 @@ func (r *run) shareRestic(states []string) error {
 // makeRepositories gives every member a copy of one empty repository, which saves minutes of restic init.
 func (r *run) makeRepositories(ctx context.Context, m *benchmesh.Mesh, folder, storeState string) error {
 	const password = "bench"
-	empty, passwords := folder+"-empty", filepath.Join(storeState, backupsState, "passwords", "bench")
+	empty := folder + "-empty"
+	passwords := filepath.Join(storeState, backupsState, "passwords", "bench")
 	create := exec.CommandContext(ctx, r.restic(), "init", "--no-cache", "-r", empty)
 	create.Env = append(create.Environ(), "RESTIC_PASSWORD="+password)
 	var devices []struct{ ID string }

@@ -81,7 +81,8 @@ func onSimulatedDevices(ctx context.Context, r *run, out *report) error {
 		stop()
 		_ = running.Wait()
 	}()
-	table, devices := direct.NewTable(), map[identity.NodeID]*simulatedDevice{}
+	table := direct.NewTable()
+	devices := map[identity.NodeID]*simulatedDevice{}
 	running.Go(func() error { return table.Run(ctx) })
 	req := direct.Request{Key: key, Connect: func(ctx context.Context, id identity.NodeID) (jobv1connect.RunnerServiceClient, func(), error) {
 		return devices[id].connect(ctx)
@@ -126,7 +127,8 @@ func runSimulated(ctx context.Context, table *direct.Table, req direct.Request, 
 	if err != nil {
 		return err
 	}
-	req.Manifest, req.Work = req.Signed.Manifest, req.Signed.Work
+	req.Manifest = req.Signed.Manifest
+	req.Work = req.Signed.Work
 	j, err := table.Start(ctx, req)
 	if err != nil {
 		return err

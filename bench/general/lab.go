@@ -32,9 +32,11 @@ func (r *run) buildTools(ctx context.Context) error {
 			return fmt.Errorf("build %s: %w: %s", pkg, err, out)
 		}
 	}
-	buildPeer, into := baseline.BuildWireGuard, filepath.Join(dir, "wireguard-go")
+	buildPeer := baseline.BuildWireGuard
+	into := filepath.Join(dir, "wireguard-go")
 	if r.gateways {
-		buildPeer, into = baseline.BuildTailscale, dir
+		buildPeer = baseline.BuildTailscale
+		into = dir
 	}
 	version, err := buildPeer(ctx, into)
 	if err != nil {
@@ -66,7 +68,8 @@ func (r *run) story(ctx context.Context, id string, more ...string) (figures, er
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = benchmesh.StopTime
 	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	cmd.Env = append(cmd.Environ(), "TMPDIR="+r.files)
 	failed := cmd.Run()
 	var got struct {

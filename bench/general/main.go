@@ -87,13 +87,15 @@ func bench(ctx context.Context, o options) (err error) {
 	if err != nil {
 		return fmt.Errorf("-only: %w", err)
 	}
-	chosen, watched := general(), 4*time.Minute
+	chosen := general()
+	watched := 4 * time.Minute
 	switch {
 	case o.sessions && o.gateways, o.jobs && o.register, (o.jobs || o.register) && (o.sessions || o.gateways),
 		o.backups && (o.sessions || o.gateways || o.jobs || o.register):
 		return errors.New("choose one of -sessions, -gateways, -jobs, -register and -backups")
 	case o.backups:
-		chosen, watched = backups(), 40*time.Second
+		chosen = backups()
+		watched = 40 * time.Second
 	case o.register:
 		chosen = register()
 	case o.jobs:
@@ -107,7 +109,8 @@ func bench(ctx context.Context, o options) (err error) {
 		return fmt.Errorf("no step matches %q; there are: %q", o.only, chosen.steps)
 	}
 	if o.quick {
-		o.reps, watched = 1, 3*time.Second
+		o.reps = 1
+		watched = 3 * time.Second
 	}
 	o.idle = cmp.Or(o.idle, watched)
 	o.out, o.reps = cmp.Or(o.out, chosen.file), cmp.Or(o.reps, chosen.reps)

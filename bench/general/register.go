@@ -42,7 +42,8 @@ func withRows(ctx context.Context, r *run, out *report, n int) (failure error) {
 	if err != nil {
 		return err
 	}
-	file, database := filepath.Join(r.dir, fmt.Sprint(n, ".csv")), filepath.Join(r.dir, fmt.Sprint(n, ".db"))
+	file := filepath.Join(r.dir, fmt.Sprint(n, ".csv"))
+	database := filepath.Join(r.dir, fmt.Sprint(n, ".db"))
 	if err := os.WriteFile(file, assets(n), 0o600); err != nil {
 		return err
 	}

@@ -92,7 +92,8 @@ func labStep(name string, rows ...rowMaker) step {
 // faster compares the medians of two rates.
 func faster(ours, theirs, peerName, unit string, bar float64) cells {
 	return func(f figures) (row, bool) {
-		a, b := rates(f.list(ours)), rates(f.list(theirs))
+		a := rates(f.list(ours))
+		b := rates(f.list(theirs))
 		got := ratio(a.median(), b.median())
 		r := row{warren: a.in(unit), peer: peerName + ": " + b.in(unit), verdict: fmt.Sprintf("reported: %.2f", got)}
 		if bar != noBar {
@@ -105,7 +106,8 @@ func faster(ours, theirs, peerName, unit string, bar float64) cells {
 // sooner compares two echoes at the quantile p.
 func sooner(ours, theirs, peerName string, p, bar float64) cells {
 	return func(f figures) (row, bool) {
-		a, b := milliseconds(f.list(ours)), milliseconds(f.list(theirs))
+		a := milliseconds(f.list(ours))
+		b := milliseconds(f.list(theirs))
 		got := ratio(a.at(p), b.at(p))
 		r := row{warren: fmt.Sprintf("%s (%d keys)", short(a.at(p)), len(a)), peer: peerName + ": " + short(b.at(p)), verdict: fmt.Sprintf("reported: %.2f", got)}
 		if bar != noBar {
@@ -117,7 +119,8 @@ func sooner(ours, theirs, peerName string, p, bar float64) cells {
 
 func recordingCost(f figures) (row, bool) {
 	const bar = 1.1
-	a, b := milliseconds(f.list("recorded_processor")), milliseconds(f.list("plain_processor"))
+	a := milliseconds(f.list("recorded_processor"))
+	b := milliseconds(f.list("plain_processor"))
 	return row{
 		warren: short(a.at(0.5)), peer: "unrecorded: " + short(b.at(0.5)),
 		bar: fmt.Sprintf("at most %.1f of unrecorded", bar), verdict: atMost(ratio(a.at(0.5), b.at(0.5)), bar, "%.2f"),

@@ -17,12 +17,14 @@ import (
 // tunnel compares the overlay with wireguard-go.
 func tunnel(ctx context.Context, r *run, out *report) error {
 	f, err := r.measures(ctx, "bench-tunnel")
-	ours, theirs := rates(f.list("warren_mbit")), rates(f.list("wireguard_mbit"))
+	ours := rates(f.list("warren_mbit"))
+	theirs := rates(f.list("wireguard_mbit"))
 	if len(ours) > 0 && len(theirs) > 0 {
 		out.add(rowTCP, ours.String(), "wireguard-go: "+theirs.String(), "at least 1.05 of wireguard-go",
 			atLeast(ratio(ours.median(), theirs.median()), 1.05, "%.2f")+", MTU "+f.text("mtu"))
 	}
-	near, far := milliseconds(f.list("warren_rtt")), milliseconds(f.list("wireguard_rtt"))
+	near := milliseconds(f.list("warren_rtt"))
+	far := milliseconds(f.list("wireguard_rtt"))
 	if len(near) > 0 && len(far) > 0 {
 		out.add(rowPing, near.String(), "wireguard-go: "+far.String(), "", fmt.Sprintf("reported: %.2f", ratio(near.median(), far.median())))
 	}
@@ -32,7 +34,8 @@ func tunnel(ctx context.Context, r *run, out *report) error {
 // modes compares the two ways packets meet IP.
 func modes(ctx context.Context, r *run, out *report) error {
 	f, err := r.measures(ctx, "bench-modes")
-	user, kernel := rates(f.list("userspace_mbit")), rates(f.list("kernel_mbit"))
+	user := rates(f.list("userspace_mbit"))
+	kernel := rates(f.list("kernel_mbit"))
 	if len(user) > 0 && len(kernel) > 0 {
 		out.add(rowUserspace, user.String(), "kernel mode: "+kernel.String(), "at least 0.8 of kernel mode",
 			atLeast(ratio(user.median(), kernel.median()), 0.8, "%.2f"))
@@ -52,7 +55,8 @@ func invites(ctx context.Context, r *run, out *report) error {
 // orphans compares shells without controllers with shells with them.
 func orphans(ctx context.Context, r *run, out *report) error {
 	f, err := r.measures(ctx, "bench-orphans")
-	without, with := milliseconds(f.list("without_controllers")), milliseconds(f.list("with_controllers"))
+	without := milliseconds(f.list("without_controllers"))
+	with := milliseconds(f.list("with_controllers"))
 	if len(without) > 0 && len(with) > 0 {
 		out.add(rowOrphans, without.String(), "with controllers: "+with.String(), "at most 1.2 of with them",
 			atMost(ratio(without.median(), with.median()), 1.2, "%.2f"))

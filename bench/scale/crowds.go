@@ -62,7 +62,8 @@ func (m *mesh) crowdFor(more int) (*crowd, error) {
 	}
 	cmd := exec.Command("/proc/self/exe") //nolint:noctx // end does
 	cmd.Env = append(os.Environ(), crowdVariable+"="+m.lightDir(), "GOGC=100", "GOMEMLIMIT=", "GOMAXPROCS=1")
-	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
+	cmd.Stderr = os.Stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
 	if err := errors.Join(inErr, outErr); err != nil {
@@ -192,7 +193,8 @@ func (m *mesh) addLight(ctx context.Context, size int) error {
 		}
 	}
 	for m.size() < size {
-		began, n := time.Now(), min(linkUses, size-m.size())
+		began := time.Now()
+		n := min(linkUses, size-m.size())
 		if err := m.join(ctx, n, false); err != nil {
 			return err
 		}

@@ -144,7 +144,8 @@ func (d *decade) note(key identity.NodeKey, routine bool, notes ...*warrenv1.Not
 	var session [16]byte
 	_, _ = rand.Read(session[:]) // never fails
 	session = audit.MarkSession(session, notes[0].GetVerb(), routine)
-	mesh, from := d.state.Log().Mesh(), d.Controller.ID()
+	mesh := d.state.Log().Mesh()
+	from := d.Controller.ID()
 	technician, _ := d.Owner.Public().(ed25519.PublicKey)
 
 	for _, n := range notes {

@@ -107,7 +107,8 @@ func parse() (o options, err error) {
 	flag.BoolVar(&o.keep, "keep", false, "keep each part's mesh up until Ctrl-C")
 	flag.BoolVar(&o.browse, "browser", true, "time the console's list in Chromium")
 	flag.Parse()
-	o.parts, o.storms = strings.Split(*parts, ","), strings.Split(*storms, ",")
+	o.parts = strings.Split(*parts, ",")
+	o.storms = strings.Split(*storms, ",")
 	known := slices.Concat(strings.Split(allParts, ","), names)
 	for _, name := range slices.Concat(o.parts, o.storms) {
 		if !slices.Contains(known, name) {
@@ -133,7 +134,8 @@ func (o options) complete() (options, error) {
 	if err != nil {
 		return o, err
 	}
-	o.user, o.powerOn = self.Username, time.Minute
+	o.user = self.Username
+	o.powerOn = time.Minute
 	o.warren, err = filepath.Abs(o.warren)
 	return o, err
 }

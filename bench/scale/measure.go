@@ -42,7 +42,8 @@ func subjectOf(name string, most bool, nodes ...*node) subject {
 }
 
 func (m *mesh) subjects() []subject {
-	telemetry, rig := subject{name: "telemetry", most: true}, subject{name: "crowd"}
+	telemetry := subject{name: "telemetry", most: true}
+	rig := subject{name: "crowd"}
 	for _, n := range m.controllers {
 		if pid := benchmesh.EmbeddedProgram(n.pid(), "telemetry"); pid != 0 {
 			telemetry.pids = append(telemetry.pids, pid)
@@ -89,7 +90,8 @@ func idle(ctx context.Context, subjects []subject, window time.Duration, f figur
 	memory := map[int]float64{}
 	used := map[int]time.Duration{}
 	sent := map[uint32]float64{}
-	busy, began := 0.0, time.Now()
+	busy := 0.0
+	began := time.Now()
 	// count adds the counters' values at the end to their negatives at the beginning.
 	count := func(sign int) error {
 		busy += float64(sign) * benchmesh.BusyTime().Seconds()

@@ -35,12 +35,14 @@ func (m *mesh) startNebula(ctx context.Context, nodes int) error {
 		return err
 	}
 	for i := range nodes + 1 {
-		name, host := fmt.Sprint("nebula", i), i+1
+		name := fmt.Sprint("nebula", i)
+		host := i + 1
 		n := &node{name: name, dir: filepath.Join(m.dir, name), group: nebulaGroup}
 		config := n.dir + ".yml"
 		lighthouse := `{hosts: ["10.99.0.1"]}`
 		if i == 0 {
-			lighthouse, n.group = "{am_lighthouse: true}", 0
+			lighthouse = "{am_lighthouse: true}"
+			n.group = 0
 		}
 		if err := cert("sign", "-name", name, "-ip", fmt.Sprintf("10.99.%d.%d/16", host>>8, host&0xff)); err != nil {
 			return err

@@ -77,7 +77,8 @@ func loadResults(ctx context.Context, o options) (*results, error) {
 
 // note writes the page again with one part's figures, so that a later failure loses none.
 func (r *results) note(name string, f figures, failure error) error {
-	noted, line := result{Figures: f, Run: r.version}, ""
+	noted := result{Figures: f, Run: r.version}
+	line := ""
 	for _, key := range slices.Sorted(maps.Keys(f)) {
 		f[key], _ = strconv.ParseFloat(fmt.Sprintf("%.4g", f[key]), 64)
 		line += fmt.Sprintf(" %s=%g", key, f[key])
@@ -122,7 +123,8 @@ func idleBars(devices float64) []bar {
 
 // compared are a column's figures with those that are relative to the mesh of ten.
 func (r *results) compared(column string) figures {
-	f, ten := maps.Clone(r.parts[column].Figures), r.parts[strconv.Itoa(baseline)].Figures
+	f := maps.Clone(r.parts[column].Figures)
+	ten := r.parts[strconv.Itoa(baseline)].Figures
 	if ten["device.memory"] > 0 {
 		f["device.above"] = f["device.memory"] - ten["device.memory"]
 	}

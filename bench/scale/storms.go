@@ -116,7 +116,8 @@ func (m *mesh) changePolicy(ctx context.Context, f figures) error {
 	if err != nil {
 		return err
 	}
-	mark, file := "// Changed at "+time.Now().String()+"\n", filepath.Join(m.dir, "policy.hujson")
+	mark := "// Changed at " + time.Now().String() + "\n"
+	file := filepath.Join(m.dir, "policy.hujson")
 	text = append([]byte(mark), text...)
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		return err
@@ -196,7 +197,8 @@ func down(ctx context.Context, at *node, since time.Time) (names []string, err e
 }
 
 func (m *mesh) deadMachine(ctx context.Context, f figures) error {
-	dead, began := m.devices[len(m.devices)-1], time.Now()
+	dead := m.devices[len(m.devices)-1]
+	began := time.Now()
 	dead.signal(syscall.SIGSTOP)
 	defer dead.signal(syscall.SIGCONT)
 	return f.time("seconds", func() error {
@@ -212,11 +214,13 @@ func (m *mesh) deadMachine(ctx context.Context, f figures) error {
 // stall stops the controller whose alerts its own technician reads, and asks there and at the laptop
 // for as long as a false alert would take.
 func (m *mesh) stall(ctx context.Context, f figures) error {
-	hub, began := m.controllers[0], time.Now()
+	hub := m.controllers[0]
+	began := time.Now()
 	hub.signal(syscall.SIGSTOP)
 	retry.Pause(ctx, time.Minute)
 	hub.signal(syscall.SIGCONT)
-	alerted, answered := map[string]bool{}, map[*node]bool{}
+	alerted := map[string]bool{}
+	answered := map[*node]bool{}
 	for end := time.Now().Add(45 * time.Second); time.Now().Before(end) && retry.Pause(ctx, 2*time.Second); {
 		for _, at := range []*node{hub, m.laptop} {
 			names, err := down(ctx, at, began)

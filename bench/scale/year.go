@@ -54,7 +54,8 @@ func seed(hub *node, h trusttest.History, s *state.State) error {
 	if err != nil {
 		return err
 	}
-	files, id := statedir.At(platform.Dir(hub.dir)), s.Log().Mesh()
+	files := statedir.At(platform.Dir(hub.dir))
+	id := s.Log().Mesh()
 	if err := saveKey(files, h.Controller); err != nil {
 		return err
 	}

@@ -95,7 +95,8 @@ func (c *Crowd) CatchUp(link string, _ *struct{}) error {
 	if err != nil {
 		return err
 	}
-	members, at := c.all(), parsed.Controllers[0]
+	members := c.all()
+	at := parsed.Controllers[0]
 	server := client.NewController(nil, members[0].key, at.Node, []string{at.Address})
 	defer server.Close()
 	ctx, cancel := context.WithCancel(context.Background())

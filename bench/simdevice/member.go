@@ -198,7 +198,8 @@ func (m *member) keep(ctx context.Context, controllers []identity.NodeID, try fu
 
 // state signs the statements of the member's keys and of its endpoints, with home as its relay.
 func (m *member) state(home identity.NodeID) error {
-	mesh, now := m.shared.trust().Mesh(), time.Now()
+	mesh := m.shared.trust().Mesh()
+	now := time.Now()
 	wireguard, disco, err := m.tunnel.Keys()
 	if err != nil {
 		return err
@@ -234,7 +235,8 @@ func (m *member) attend(ctx context.Context, id identity.NodeID) error {
 
 func (m *member) follow(ctx context.Context, id identity.NodeID) error {
 	log := m.shared.trust()
-	mesh, wanted := log.Mesh(), slices.Clone(m.pool)
+	mesh := log.Mesh()
+	wanted := slices.Clone(m.pool)
 	for _, t := range log.Technicians() {
 		wanted = append(wanted, t.Node[:])
 	}

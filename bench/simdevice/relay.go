@@ -67,7 +67,8 @@ func (m *member) move(ctx context.Context, home identity.NodeID) error {
 	if err := m.state(home); err != nil {
 		return err
 	}
-	to, req := home, &warrenv1.AnnounceRequest{}
+	to := home
+	req := &warrenv1.AnnounceRequest{}
 	m.set(func() {
 		req.Facts = []*warrenv1.Statement{m.keys, m.endpoints}
 		if !m.following.IsZero() {

@@ -62,7 +62,8 @@ func (s *shared) holds(node identity.NodeID, fact *warrenv1.Statement) bool {
 }
 
 func (s *shared) grow(id identity.MeshID, v *warrenv1.View) (err error) {
-	from, entries := v.GetFromSequence(), v.GetEntries()
+	from := v.GetFromSequence()
+	entries := v.GetEntries()
 	if log := s.trust(); log != nil && from+uint64(len(entries)) <= log.Len() {
 		return nil
 	}

@@ -29,7 +29,8 @@ func (a *app) follow(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *
 	if err != nil {
 		return err
 	}
-	id, outlasts := short(j.GetId()), spec.GetWork().GetAction().GetName() == "sensor.update"
+	id := short(j.GetId())
+	outlasts := spec.GetWork().GetAction().GetName() == "sensor.update"
 	refused := a.warnOfRefusals(p)
 	if outlasts {
 		a.say("Job %s. It goes on after Ctrl-C; to end it: %s job cancel %[1]s", id, a.self())
@@ -107,7 +108,8 @@ func (a *app) showProgress(ctx context.Context, c *client.Local, j *jobv1.Job, e
 			fmt.Fprint(a.err, "\r\x1b[K"+ruler().Truncate(line, max(columns(a.err), 40)-1, ""))
 		case line != said && time.Since(saidAt) >= followEvery && !a.json:
 			a.say("%s.", line)
-			said, saidAt = line, time.Now()
+			said = line
+			saidAt = time.Now()
 		}
 	}
 	return nil, nil

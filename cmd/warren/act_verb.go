@@ -27,9 +27,11 @@ func (v *actionVerb) verb(a *app, cmd *cobra.Command) *cobra.Command {
 	cmd.ValidArgsFunction = a.completeSelector
 	cmd.DisableFlagsInUseLine = true
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		selector, action := args, &jobv1.Action{Name: v.action, Options: map[string]string{}}
+		selector := args
+		action := &jobv1.Action{Name: v.action, Options: map[string]string{}}
 		if dash := cmd.ArgsLenAtDash(); dash >= 0 {
-			selector, action.Args = args[:dash], args[dash:]
+			selector = args[:dash]
+			action.Args = args[dash:]
 		}
 		switch path, last := cmd.CommandPath(), len(selector)-1; {
 		case last < 0:

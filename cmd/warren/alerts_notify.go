@@ -105,7 +105,8 @@ func (a *app) printReceivers(r *fleetv1.ReceiverList) error {
 	out := []receiverJSON{}
 	var rows [][]string
 	for _, one := range r.GetReceivers() {
-		at, result := millis(one.GetLastAttempt()), "delivered"
+		at := millis(one.GetLastAttempt())
+		result := "delivered"
 		if at.IsZero() {
 			result = "nothing sent yet"
 		}

@@ -154,7 +154,8 @@ func ruleFilePaths(dir, pattern string) []string {
 }
 
 func (a *app) printRuleTests(file string, r *fleetv1.TestRulesResponse) error {
-	failures, checks := r.GetFailures(), count(uint64(r.GetChecks()), "check")
+	failures := r.GetFailures()
+	checks := count(uint64(r.GetChecks()), "check")
 	switch {
 	case a.json:
 		err := a.printJSON(struct {

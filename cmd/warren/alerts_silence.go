@@ -139,7 +139,8 @@ until it is ended.`,
 
 // windowTimes reads the flags that say when a window is open.
 func windowTimes(at, every, zone string) (_ *fleetv1.MaintenanceRequest, err error) {
-	req, now := &fleetv1.MaintenanceRequest{Zone: zone}, time.Now()
+	req := &fleetv1.MaintenanceRequest{Zone: zone}
+	now := time.Now()
 	if zone != "" {
 		in, err := time.LoadLocation(zone)
 		if err != nil || zone == "Local" {
@@ -280,7 +281,8 @@ func silenceOf(e *fleetv1.SilenceEntry) silenceJSON {
 // silenced says what an entry covers: "DiskFull on web-1".
 func silenced(e *fleetv1.SilenceEntry) string {
 	const most = 3
-	targets, alert := e.GetTargets(), cmp.Or(e.GetAlertName(), e.GetAlert())
+	targets := e.GetTargets()
+	alert := cmp.Or(e.GetAlertName(), e.GetAlert())
 	where := strings.Join(targets[:min(most, len(targets))], ", ")
 	if len(targets) > most {
 		where += fmt.Sprintf(" and %d more", len(targets)-most)

@@ -173,7 +173,8 @@ func (a *app) printReadiness(r *registerv1.ReadinessResponse) error {
 }
 
 func operationCells(o *registerv1.OperationReadiness) []string {
-	name, score := briefName(o.GetOperation()), fmt.Sprintf("%d %%", o.GetPercent())
+	name := briefName(o.GetOperation())
+	score := fmt.Sprintf("%d %%", o.GetPercent())
 	if o.GetOperation().GetCritical() {
 		name += " (critical)"
 	}
@@ -270,7 +271,8 @@ code is 0 whenever the machine has tried, whatever the outcome.`,
 		Args:              exactArgs("COMPONENT"),
 		ValidArgsFunction: a.completeComponent,
 	}
-	customer, from := a.registerCustomerFlag(cmd), cmd.Flags().String("from", "", "the machine that connects")
+	customer := a.registerCustomerFlag(cmd)
+	from := cmd.Flags().String("from", "", "the machine that connects")
 	a.completeFlag(cmd, "from", devices)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		if *from == "" {

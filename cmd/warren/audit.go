@@ -97,7 +97,8 @@ func recordOf(r *warrenv1.AuditRecord) recordJSON {
 		out.Actors = append(out.Actors, partyOf(p))
 	}
 	if n := noteOf(r); n != nil {
-		out.Noted, out.Unnoted = fine(millis(n.GetTime())), n.GetUnnoted()
+		out.Noted = fine(millis(n.GetTime()))
+		out.Unnoted = n.GetUnnoted()
 	}
 	return out
 }

@@ -90,10 +90,12 @@ func (m *copyMeter) line(now time.Time) string {
 	for _, s := range m.each {
 		bytes += s.Bytes
 		files += s.Files
-		totalBytes, totalFiles = max(totalBytes, s.TotalBytes*int64(m.targets)), max(totalFiles, s.TotalFiles*int64(m.targets))
+		totalBytes = max(totalBytes, s.TotalBytes*int64(m.targets))
+		totalFiles = max(totalFiles, s.TotalFiles*int64(m.targets))
 	}
 	totalBytes = max(totalBytes, bytes)
-	first, left := m.samples[0], "--:--"
+	first := m.samples[0]
+	left := "--:--"
 	rate := float64(m.moved-first.moved) / max(now.Sub(first.at), meterInterval).Seconds()
 	if rate > 0 {
 		s := int64(float64(totalBytes-bytes)/rate + 0.5)

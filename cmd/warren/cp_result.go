@@ -117,7 +117,8 @@ func (a *app) failedCopy(r transfer.Result) error {
 
 // failedCopies has the exit code of the targets' error if all of them share it.
 func (a *app) failedCopies(results []transfer.Result) error {
-	failed, kind := 0, fault.KindOf(results[0].Err())
+	failed := 0
+	kind := fault.KindOf(results[0].Err())
 	for _, r := range results {
 		err := a.failedCopy(r)
 		if fault.KindOf(err) != kind {

@@ -27,7 +27,8 @@ func customerOf(c *customerv1.Customer) customerJSON {
 }
 
 func (c customerJSON) row() []string {
-	online, alerts := fmt.Sprint(c.Online), "unknown"
+	online := fmt.Sprint(c.Online)
+	alerts := "unknown"
 	if c.Unknown > 0 {
 		online += fmt.Sprintf(" (%d unknown)", c.Unknown)
 	}
@@ -107,7 +108,8 @@ func (a *app) showCustomer(ctx context.Context, c *client.Local, args []string) 
 		return err
 	}
 	a.sayEach(r.GetNotes())
-	one, profile := customerOf(r.GetCustomer()), agreementOf(r.GetCustomer().GetProfile())
+	one := customerOf(r.GetCustomer())
+	profile := agreementOf(r.GetCustomer().GetProfile())
 	if a.json {
 		return a.printJSON(struct {
 			customerJSON
@@ -116,7 +118,8 @@ func (a *app) showCustomer(ctx context.Context, c *client.Local, args []string) 
 			Technicians []string `json:"technicians"`
 		}{one, profile, nonNil(r.GetSites()), nonNil(r.GetTechnicians())})
 	}
-	row, sites := one.row(), mapped(r.GetSites(), func(s string) string { return strings.TrimPrefix(s, one.Code+"/") })
+	row := one.row()
+	sites := mapped(r.GetSites(), func(s string) string { return strings.TrimPrefix(s, one.Code+"/") })
 	return writeLines(a.out, layOut([][]string{
 		{"code", one.Code},
 		{"name", one.Name},

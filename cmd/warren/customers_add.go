@@ -67,7 +67,8 @@ Every machine has to run this version of warren by then.`,
 					return err
 				}
 			}
-			req.DryRun, req.Shown = false, r.GetShown()
+			req.DryRun = false
+			req.Shown = r.GetShown()
 			if _, err := c.Customers.Add(ctx, req); err != nil {
 				return err
 			}

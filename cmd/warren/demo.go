@@ -106,7 +106,8 @@ func reachDemo(ctx context.Context, dir, command string) (demo.Status, error) {
 func demoVerb(a *app, dir *string, verb, short, example string) *cobra.Command {
 	use, args := verb+" NAME", exactArgs("NAME")
 	if verb == "status" {
-		use, args = verb, noArgs
+		use = verb
+		args = noArgs
 	}
 	return &cobra.Command{
 		Use: use, Short: short, Example: "  " + example, Args: args,
@@ -189,9 +190,11 @@ func (a *app) tryThis(s demo.Status) {
 	a.say("  # see what it is, and what it is doing")
 	a.say("  %s device %s; %s top %s", exe, one, exe, one)
 	if one != demo.TechnicianNode {
-		who, selector := "all kiosks at once", "tag:kiosk"
+		who := "all kiosks at once"
+		selector := "tag:kiosk"
 		if kiosks > 10 { // a job for so many needs a second admin
-			who, selector = "a kiosk", one
+			who = "a kiosk"
+			selector = one
 		}
 		a.say("  # run a command on %s, and see the scripts that come with warren", who)
 		a.say("  %s run %s -- uptime; %s script list", exe, selector, exe)

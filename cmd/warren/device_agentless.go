@@ -40,7 +40,8 @@ func (d description) agentless() bool { return d.GetHit().GetRecord().GetAgentle
 
 // polledRecord is how a device without an agent is, and who says so.
 func (d description) polledRecord() [][2]string {
-	r, polled := d.GetHit().GetRecord(), agentlessOf(d.GetHit())
+	r := d.GetHit().GetRecord()
+	polled := agentlessOf(d.GetHit())
 	return [][2]string{
 		{"name", r.GetName()},
 		{"id", r.GetId()},
@@ -114,7 +115,8 @@ func supplyLevel(s *fleetv1.Supply) string {
 // readPower adds what a UPS or a server reports only as series. The rest is worth showing also
 // while those cannot be had.
 func (d *description) readPower(ctx context.Context, c *client.Local) {
-	r, class := d.GetHit().GetRecord(), d.GetInventory().GetClass()
+	r := d.GetHit().GetRecord()
+	class := d.GetInventory().GetClass()
 	if class != "ups" && class != "pdu" && class != "server" {
 		return
 	}

@@ -44,7 +44,8 @@ func (a *app) listsClass(cmd *cobra.Command, l classList) {
 		case a.json || countBy != "" && r.GetTotal() > 0:
 			return a.printDeviceCounts(countBy, r.GetCounts())
 		case r.GetTotal() > 0:
-			members, rows := linkedMembers(ctx, c, r.GetHits()), [][]string{}
+			members := linkedMembers(ctx, c, r.GetHits())
+			rows := [][]string{}
 			for _, hit := range r.GetHits() {
 				rows = append(rows, l.row(hit, members))
 			}

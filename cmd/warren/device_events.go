@@ -36,7 +36,8 @@ func eventWords(e *fleetv1.Event) string {
 // searchEvents lists the events that hold text, of the devices that match query. Unless
 // customer is empty, it lists only what they reported as devices of the customer with that code.
 func (a *app) searchEvents(ctx context.Context, c *client.Local, query, customer, text string) error {
-	req, events := &fleetv1.EventsRequest{Text: text, Limit: allEvents, PresentCustomer: customer != ""}, &fleetv1.EventsResponse{}
+	req := &fleetv1.EventsRequest{Text: text, Limit: allEvents, PresentCustomer: customer != ""}
+	events := &fleetv1.EventsResponse{}
 	narrowed := query != "" || customer != ""
 	if narrowed {
 		found, err := searchOfCustomer(ctx, c, &fleetv1.SearchRequest{Query: query, RecordsOnly: true}, customer)
@@ -57,7 +58,8 @@ func (a *app) searchEvents(ctx context.Context, c *client.Local, query, customer
 	if events.GetMore() {
 		defer a.say("Only the newest %d events are listed; narrow the search for older ones.", allEvents)
 	}
-	out, rows := []deviceEventJSON{}, [][]string{}
+	out := []deviceEventJSON{}
+	rows := [][]string{}
 	for _, e := range events.GetEvents() {
 		out = append(out, eventOf(e, e.GetDevice()))
 		rows = append(rows, []string{clock(millis(e.GetTime())), e.GetDevice(), eventWords(e.GetEvent())})
@@ -92,7 +94,8 @@ func eventsOf(ctx context.Context, c *client.Local, req *fleetv1.EventsRequest) 
 	}
 	slices.SortStableFunc(out.Events, func(a, b *fleetv1.DeviceEvent) int { return cmp.Compare(b.GetTime(), a.GetTime()) })
 	if limit := int(req.GetLimit()); len(out.Events) > limit {
-		out.Events, out.More = out.Events[:limit], true
+		out.Events = out.Events[:limit]
+		out.More = true
 	}
 	return out, nil
 }

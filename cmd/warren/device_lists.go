@@ -88,7 +88,8 @@ func (a *app) printDeviceLists(d description, lists []deviceList) error {
 	if r.GetOwnership() == "byod" {
 		return fault.New(fault.Denied, "%s is a private machine, and those report no %s", r.GetName(), lists[0].help).Try("warren device %s", r.GetName())
 	}
-	gap, unread := "", d.GetInventory().GetUnread()
+	gap := ""
+	unread := d.GetInventory().GetUnread()
 	for _, l := range lists {
 		rows := l.rows(d)
 		// A flag is the name of its section, or the start of it.

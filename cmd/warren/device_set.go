@@ -133,7 +133,8 @@ func (a *app) setDevices(ctx context.Context, c *client.Local, edit *warrenv1.Re
 	if err != nil {
 		return err
 	}
-	effect, revision := p.GetEffect(), uint64(0)
+	effect := p.GetEffect()
+	revision := uint64(0)
 	if !a.json {
 		a.printEffect(a.err, effect)
 	}
@@ -154,7 +155,8 @@ func (a *app) setDevices(ctx context.Context, c *client.Local, edit *warrenv1.Re
 		if err != nil {
 			return err
 		}
-		effect, revision = r.GetEffect(), r.GetRevision()
+		effect = r.GetEffect()
+		revision = r.GetRevision()
 		if !a.json {
 			a.say("Changed.")
 		}

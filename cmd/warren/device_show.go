@@ -216,7 +216,8 @@ func (a *app) printBlocks(blocks ...[][2]string) error {
 // identity is what the machine is. Here and below, rows without a value are not shown.
 func (d description) identity() [][2]string {
 	inv := d.GetInventory()
-	os, hw := inv.GetOs(), inv.GetHardware()
+	os := inv.GetOs()
+	hw := inv.GetHardware()
 	return [][2]string{
 		{"system", commas(os.GetPrettyName(), prefixed("version ", os.GetVersion()), prefixed("kernel ", os.GetKernel()), os.GetArch())},
 		{"hostname", inv.GetHostname()},
@@ -230,7 +231,8 @@ func (d description) identity() [][2]string {
 
 // condition is how the machine is doing.
 func (d description) condition() [][2]string {
-	inv, summary := d.GetInventory(), d.GetHit().GetSummary()
+	inv := d.GetInventory()
+	summary := d.GetHit().GetSummary()
 	hw := inv.GetHardware()
 	now := cmp.Or(summary.GetReadings(), &fleetv1.LatestReadings{})
 	scanner := inv.GetAntivirus()

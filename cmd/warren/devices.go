@@ -187,7 +187,8 @@ func customersOfHit(hit *fleetv1.SearchHit) []string {
 func (a *app) printDeviceHealth(hits []*fleetv1.SearchHit, view customerView) error {
 	var rows [][]string
 	for _, hit := range hits {
-		inv, now := hit.GetSummary().GetInventory(), cmp.Or(hit.GetSummary().GetReadings(), &fleetv1.LatestReadings{})
+		inv := hit.GetSummary().GetInventory()
+		now := cmp.Or(hit.GetSummary().GetReadings(), &fleetv1.LatestReadings{})
 		system := cmp.Or(strings.TrimSpace(inv.GetOs().GetName()+" "+inv.GetOs().GetVersion()), inv.GetClass())
 		if hit.GetInventoryState() != fleetv1.InventoryState_INVENTORY_STATE_REPORTED {
 			system = "(" + inventoryState(hit, " ") + ")"
@@ -203,7 +204,8 @@ func (a *app) printDeviceHealth(hits []*fleetv1.SearchHit, view customerView) er
 }
 
 func (a *app) printDeviceCounts(field string, counts []*fleetv1.SearchCount) error {
-	out, rows := map[string]uint32{}, [][]string{}
+	out := map[string]uint32{}
+	rows := [][]string{}
 	for _, c := range counts {
 		out[c.GetValue()] += c.GetCount()
 		rows = append(rows, []string{dash(c.GetValue()), fmt.Sprint(c.GetCount())})

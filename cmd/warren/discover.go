@@ -163,7 +163,8 @@ func (a *app) scheduleSweeps(ctx context.Context, c *client.Local, req *agentles
 	if err != nil {
 		return err
 	}
-	out, rows := []sweepJSON{}, [][]string{}
+	out := []sweepJSON{}
+	rows := [][]string{}
 	for _, s := range res.GetSweeps() {
 		one := sweepJSON{s.GetSite(), s.GetSubnet(), "off", s.GetProblem()}
 		note := one.Problem
@@ -254,7 +255,8 @@ func (a *app) printAdoptions(req *agentlessv1.AdoptRequest, results []*agentless
 		out = append(out, adoptionJSON{r.GetAddress(), r.GetName(), r.GetKind(), r.GetTarget(), r.GetProblem() == "", r.GetProblem(), req.GetDryRun()})
 		result := done
 		if r.GetProblem() != "" {
-			result, skipped = "skipped: "+r.GetProblem(), true
+			result = "skipped: " + r.GetProblem()
+			skipped = true
 		}
 		rows = append(rows, []string{r.GetAddress(), dash(r.GetName()), dash(r.GetKind()), result})
 	}

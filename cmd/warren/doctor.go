@@ -71,7 +71,8 @@ func examine(ctx context.Context, d platform.Dir) []diagnostics.Finding {
 	case err == nil && r.GetListen() != "":
 		node.Detail = "runs, on UDP and TCP " + strings.TrimPrefix(r.GetListen(), ":")
 	case fault.KindOf(err) == fault.Denied && running != nil:
-		node.Detail, node.Hint = "runs, but does not show its findings to this user", "warren doctor as "+platform.Admin+", or as the user who joined"
+		node.Detail = "runs, but does not show its findings to this user"
+		node.Hint = "warren doctor as " + platform.Admin + ", or as the user who joined"
 	case err != nil:
 		f := fault.Of(err)
 		node = diagnostics.Finding{Check: "node", Detail: f.Message, Hint: f.Hint}

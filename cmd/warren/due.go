@@ -48,7 +48,8 @@ type termJSON struct {
 func dueOf(it *registerv1.DueItem) dueJSON {
 	out := dueJSON{it.GetKind(), nil, nil, nonNil(it.GetMissing()), it.GetTable(), it.GetRow(), it.GetCustomer(), it.GetName(), it.GetParty(), termOf(it)}
 	if it.GetDate() != "" {
-		out.Date, out.Days = new(it.GetDate()), new(it.GetDays())
+		out.Date = new(it.GetDate())
+		out.Days = new(it.GetDays())
 	}
 	return out
 }
@@ -89,14 +90,16 @@ A deadline that cannot be worked out is listed as unknown, with what it lacks.`,
 	a.completeFlag(cmd, "within", oneOf("7d", "30d", "90d", "365d"))
 	a.completeFlag(cmd, "on", oneOf())
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
-		ask, show := c.Due.List, a.printDue
+		ask := c.Due.List
+		show := a.printDue
 		switch calendar := f.Changed("calendar"); {
 		case within < 0:
 			return fault.New(fault.Invalid, "--within must not be negative").Try("--within 30d")
 		case *contracts && (calendar || f.Changed("within")):
 			return fault.New(fault.Invalid, "--contracts lists all contracts, so it takes neither --calendar nor --within")
 		case *contracts:
-			ask, show = c.Due.Contracts, a.printContracts
+			ask = c.Due.Contracts
+			show = a.printContracts
 		case calendar && *file == "":
 			return fault.New(fault.Invalid, "--calendar needs a file").Try("--calendar due.ics")
 		case calendar:
@@ -162,7 +165,8 @@ func daysWords(days int32) string {
 }
 
 func dueWords(it *registerv1.DueItem) string {
-	t, ends := it.GetTerm(), "ends"
+	t := it.GetTerm()
+	ends := "ends"
 	if it.GetDays() < 0 {
 		ends = "ended"
 	}

@@ -82,7 +82,8 @@ func (a *app) forward(ctx context.Context, c *client.Local, o forwardOptions, de
 		if err != nil {
 			return err
 		}
-		f.Device, f.Reason = strings.ToValidUTF8(device, "?"), strings.ToValidUTF8(o.reason, "?")
+		f.Device = strings.ToValidUTF8(device, "?")
+		f.Reason = strings.ToValidUTF8(o.reason, "?")
 		list = append(list, f)
 	}
 	if !o.keep {

@@ -40,7 +40,8 @@ func clientOf(c *gatewayv1.Client) clientJSON {
 
 func newGatewayClients(a *app) *cobra.Command {
 	cmd := newClientsList(a)
-	cmd.Use, cmd.Short = "clients", "Connect phones and routers with a stock WireGuard client"
+	cmd.Use = "clients"
+	cmd.Short = "Connect phones and routers with a stock WireGuard client"
 	cmd.Long = `A client is a phone, tablet or router that runs plain WireGuard and connects to one
 gateway. It is a device like any other: the policy says what it may reach, and warren
 device set changes its name, tags and owner. Without a command, this lists the clients.`
@@ -69,7 +70,8 @@ func newClientsList(a *app) *cobra.Command {
 }
 
 func (a *app) printClients(clients []*gatewayv1.Client) error {
-	out, rows := []clientJSON{}, [][]string{}
+	out := []clientJSON{}
+	rows := [][]string{}
 	for _, c := range clients {
 		out = append(out, clientOf(c))
 		rows = append(rows, []string{

@@ -126,7 +126,8 @@ func (a *app) printHosts(sites []*gatewayv1.Site) error {
 		inSiteJSON
 		hostJSON
 	}
-	out, rows := []listed{}, [][]string{}
+	out := []listed{}
+	rows := [][]string{}
 	for _, s := range sites {
 		for _, h := range s.GetHosts() {
 			out = append(out, listed{inSite(s), hostOf(h)})

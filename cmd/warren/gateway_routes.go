@@ -51,7 +51,8 @@ func (a *app) printRoutes(sites []*gatewayv1.Site) error {
 		inSiteJSON
 		routeJSON
 	}
-	out, rows := []listed{}, [][]string{}
+	out := []listed{}
+	rows := [][]string{}
 	for _, s := range sites {
 		for _, r := range s.GetRoutes() {
 			out = append(out, listed{inSite(s), routeOf(r)})
@@ -153,7 +154,8 @@ route can get the same virtual prefix.`,
 		}),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			args = commaSeparated(args)
-			req.Edit, req.MorePrefixes = &gatewayv1.EditSiteRequest_RemoveRoute{RemoveRoute: args[0]}, args[1:]
+			req.Edit = &gatewayv1.EditSiteRequest_RemoveRoute{RemoveRoute: args[0]}
+			req.MorePrefixes = args[1:]
 			return a.askAndEdit(ctx, c, req, fmt.Sprintf("Remove %s?", some(args, 0)), "Removed from")
 		}),
 	}

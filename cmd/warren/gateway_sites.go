@@ -172,7 +172,8 @@ get the new label, and the old ones stop working. Only admins can rename sites.`
 		Args:              exactArgs("OLD", "NEW"),
 		ValidArgsFunction: a.completeFromSites(siteLabel),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
-			req.Site, req.Edit = args[0], &gatewayv1.EditSiteRequest_Rename{Rename: args[1]}
+			req.Site = args[0]
+			req.Edit = &gatewayv1.EditSiteRequest_Rename{Rename: args[1]}
 			return a.askAndEdit(ctx, c, req, fmt.Sprintf("Rename site %q to %q, and change the DNS names of its hosts?", args[0], args[1]), "Renamed it to")
 		}),
 	}

@@ -234,9 +234,11 @@ func newInvites(a *app) *cobra.Command {
 					Uses: i.GetUses(), Used: i.GetUsed(), Expires: stamp(seconds(i.GetExpires())), Approval: i.GetApproval(),
 					Lasting: i.GetLasting(), Support: i.GetSupport(), Services: i.GetServices(),
 				})
-				used, end := fmt.Sprintf("%d of %d", i.GetUsed(), i.GetUses()), clock(seconds(i.GetExpires()))
+				used := fmt.Sprintf("%d of %d", i.GetUsed(), i.GetUses())
+				end := clock(seconds(i.GetExpires()))
 				if i.GetLasting() {
-					used, end = fmt.Sprint(i.GetUsed()), "never"
+					used = fmt.Sprint(i.GetUsed())
+					end = "never"
 				}
 				row := []string{
 					i.GetId(), i.GetState(), withSupport(i.GetRole(), i.GetSupport()), i.GetInviter(), used, end, dash(strings.Join(i.GetTags(), ", ")),

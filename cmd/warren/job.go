@@ -136,9 +136,11 @@ func stopsSomething(action string) bool {
 
 // work is workOf, with --action as a third kind of work.
 func (k *jobKindFlags) work(a *app, cmd *cobra.Command, args []string, w *workFlags, f *actFlags) ([]string, *jobv1.Work, error) {
-	action, selector := &jobv1.Action{Name: k.action, Options: map[string]string{}}, args
+	action := &jobv1.Action{Name: k.action, Options: map[string]string{}}
+	selector := args
 	if dash := cmd.ArgsLenAtDash(); dash >= 0 {
-		selector, action.Args = args[:dash], args[dash:]
+		selector = args[:dash]
+		action.Args = args[dash:]
 	}
 	switch {
 	case k.action == "" && len(k.options) > 0:
@@ -231,7 +233,8 @@ are asked for them.`,
 			if err != nil {
 				return err
 			}
-			id, next := short(j.GetId()), "Follow it with: "+a.self()+" job show"
+			id := short(j.GetId())
+			next := "Follow it with: " + a.self() + " job show"
 			if j.GetState() == jobv1.JobState_JOB_STATE_NEEDS_APPROVAL {
 				next = "It starts once another admin has run: warren job approve"
 			}
@@ -251,7 +254,8 @@ are asked for them.`,
 // it is about to get the rights of whoever signs it.
 func (a *app) confirmAgain(ctx context.Context, c *client.Local, r *jobv1.GetJobResponse, failed bool) error {
 	who, err := c.Console.Whoami(ctx, &warrenv1.WhoamiRequest{})
-	j, machines := r.GetJob(), r.GetJob().GetTargets()
+	j := r.GetJob()
+	machines := r.GetJob().GetTargets()
 	if failed {
 		machines -= min(machines, j.GetCounts()[client.RunWord(jobv1.State_STATE_DONE)])
 	}

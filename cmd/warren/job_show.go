@@ -22,7 +22,8 @@ import (
 )
 
 func newJobList(a *app) *cobra.Command {
-	req, active := &jobv1.ListJobsRequest{}, false
+	req := &jobv1.ListJobsRequest{}
+	active := false
 	var customer *customerFilter
 	cmd := &cobra.Command{
 		Use:   "list [--active] [--customer CODE] [--device DEVICE] [--alert ID]",
@@ -258,7 +259,8 @@ func termWords(t *jobv1.Terms) (when, rollout, attempts []string) {
 	trigger := t.GetTrigger()
 	add(&when, trigger != nil, "each time the alert %s fires, at most %s in %s", trigger.GetAlert(), count(uint64(trigger.GetLimit()), "time"), after(trigger.GetPeriodSeconds()))
 	add(&when, t.GetCheck() != nil, "every %s, as a check", after(t.GetCheck().GetEverySeconds()))
-	at, once := strings.Replace(s.GetAt(), "T", " ", 1), len(when) == 0 && s.GetEvery()+s.GetWindow() == ""
+	at := strings.Replace(s.GetAt(), "T", " ", 1)
+	once := len(when) == 0 && s.GetEvery()+s.GetWindow() == ""
 	add(&when, at != "" && once, "at %s", at)
 	add(&when, at != "" && !once, "from %s on", at)
 	add(&when, s.GetEvery() != "", "on the schedule %s", s.GetEvery())
@@ -305,7 +307,8 @@ func quotedPairs(m map[string]string) string {
 
 // printSigned prints all that a signature of the job covers, and cuts nothing short.
 func printSigned(w io.Writer, r *jobv1.GetJobResponse) error {
-	j, work := r.GetJob(), r.GetWork()
+	j := r.GetJob()
+	work := r.GetWork()
 	if work == nil {
 		return fault.New(fault.Denied, "you may not read job %s, and only admins approve jobs", short(j.GetId())).Try("warren technicians")
 	}
@@ -328,7 +331,8 @@ func printScript(w io.Writer, heading string, script *jobv1.Script) error {
 	if script == nil {
 		return nil
 	}
-	text, number := []byte(heading), 0
+	text := []byte(heading)
+	number := 0
 	for line := range bytes.Lines(script.GetText()) {
 		number++
 		text = appendLine(text, fmt.Sprintf("%4d  ", number), line)

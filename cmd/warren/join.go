@@ -219,7 +219,8 @@ func (a *app) apply(ctx context.Context, h statedir.Files, text string, o joinOp
 	}
 	defer app.Close()
 	if name == "" { // many machines come with one host name
-		name, app.AnyName = hostName(), true
+		name = hostName()
+		app.AnyName = true
 	}
 	inv := app.Invite
 	if err := platform.MayBe(inv.Role); err != nil {

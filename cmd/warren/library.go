@@ -126,7 +126,8 @@ func scriptTable(scripts []*jobv1.LibraryScript, author string, columns int) []s
 		gap   = 2
 	)
 	rows := append([][]string{{"NAME", "VERSION", author, "SAVED", "SYSTEM", "DESCRIPTION"}}, mapped(scripts, func(s *jobv1.LibraryScript) []string {
-		about, system := dash(s.GetDescription()), dash(s.GetSystem())
+		about := dash(s.GetDescription())
+		system := dash(s.GetSystem())
 		switch {
 		case s.GetStarter():
 			return []string{s.GetName(), "-", "(starter)", "-", system, about}

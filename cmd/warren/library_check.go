@@ -193,7 +193,8 @@ func runOnce(ctx context.Context, c *client.Local, spec *jobv1.Spec) (id string,
 	stderr := client.Excerpt{Limit: keptOfTest}
 	r = &jobv1.Result{}
 	for stream.Receive() {
-		e, u := stream.Msg(), stream.Msg().GetUpdate()
+		e := stream.Msg()
+		u := stream.Msg().GetUpdate()
 		id, r = cmp.Or(e.GetJob().GetId(), id), cmp.Or(u.GetResult(), r)
 		r.Device = cmp.Or(e.GetDevice(), r.GetDevice())
 		stdout.Add(u.GetStdoutOffset(), u.GetStdout())

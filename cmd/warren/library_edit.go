@@ -109,7 +109,8 @@ that fails, as when somebody else has saved a version meanwhile, your file is ke
 			if req.Customer, err = customer(); err != nil {
 				return err
 			}
-			req.Text, req.DryRun = []byte("#!/bin/sh\n# "+client.ScriptLabel(s)), true
+			req.Text = []byte("#!/bin/sh\n# " + client.ScriptLabel(s))
+			req.DryRun = true
 			if _, err := c.Scripts.Put(ctx, req); err != nil {
 				return err
 			}

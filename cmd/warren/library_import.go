@@ -123,7 +123,8 @@ func importFile(ctx context.Context, c *client.Local, f scriptsource.File, req *
 	r, err := c.Scripts.Put(ctx, req)
 	switch kind := fault.KindOf(err); {
 	case err == nil:
-		line.Outcome, line.Version = r.GetOutcome(), r.GetScript().GetVersion()
+		line.Outcome = r.GetOutcome()
+		line.Version = r.GetScript().GetVersion()
 	case kind == fault.Invalid, kind == fault.Conflict, kind == fault.Denied && fault.Of(err).Reason == client.OthersScript:
 		line.Reason = strings.TrimPrefix(fault.Format(err), "warren: ")
 	default:

@@ -75,7 +75,8 @@ warren register shows their dates and history.`,
 		Example: "  warren loans\n  warren loans request zofia@example.com\n  warren loans what-if --people 40",
 		Args:    noArgs,
 	}
-	customer, all := a.registerCustomerFlag(cmd), cmd.Flags().Bool("all", false, "also those that are wiped, declined or lost")
+	customer := a.registerCustomerFlag(cmd)
+	all := cmd.Flags().Bool("all", false, "also those that are wiped, declined or lost")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
 		r, err := c.Loans.List(ctx, &registerv1.LoansRequest{Customer: validText(*customer), All: *all})
 		if err != nil {
@@ -91,7 +92,8 @@ warren register shows their dates and history.`,
 			return nil
 		}
 		return a.customerTable([]string{"LOAN", "PERSON", "COMPONENT", "STATE", "SINCE", "DUE", "REMARKS"}, mapped(r.GetLoans(), func(l *registerv1.Loan) []string {
-			row, fields := l.GetRow(), l.GetRow().GetFields()
+			row := l.GetRow()
+			fields := l.GetRow().GetFields()
 			state := cmp.Or(fields["state"], "requested")
 			return []string{
 				row.GetName(), linkedName(row, "person"), linkedName(row, "component"), state, fields[state], fields["due"],
@@ -161,7 +163,8 @@ func (a *app) unequippedTable(all []*registerv1.Unequipped) error {
 		return nil
 	}
 	return a.customerTable([]string{"PERSON", "ROLE", "DEPARTMENT", "LOCATION", "LAPTOP"}, mapped(all, func(u *registerv1.Unequipped) []string {
-		p, has := u.GetPerson(), map[string]string{"no": "none", "reserved": "reserved", "unknown": "a machine of unknown kind"}[u.GetHasLaptop()]
+		p := u.GetPerson()
+		has := map[string]string{"no": "none", "reserved": "reserved", "unknown": "a machine of unknown kind"}[u.GetHasLaptop()]
 		if u.GetRequested() {
 			has += ", requested"
 		}
@@ -301,7 +304,8 @@ func (a *app) loanStep(use, short, long, example string, keys ...string) (*cobra
 
 func (a *app) printLoanStep(req *registerv1.LoanStepRequest, r *registerv1.LoanStepResponse) error {
 	l := r.GetLoan()
-	row, state := l.GetRow(), l.GetRow().GetFields()["state"]
+	row := l.GetRow()
+	state := l.GetRow().GetFields()["state"]
 	what := printable(cmp.Or(linkedName(row, "component"), "hardware") + " for " + cmp.Or(linkedName(row, "person"), "somebody unknown"))
 	if !a.json {
 		a.say("%s is %s: %s.", printable(oneLine(row.GetName())), state, what)

@@ -76,7 +76,8 @@ systems are not entered. Files are deleted, not overwritten.`,
 		if err := a.confirm(question); err != nil {
 			return err
 		}
-		req.Device, req.DryRun = r.GetDevice(), false
+		req.Device = r.GetDevice()
+		req.DryRun = false
 		if r, err = c.Loans.Lost(ctx, req); err != nil {
 			return err
 		}

@@ -87,7 +87,8 @@ Anybody else asks an admin to remove them, runs warren leave, and joins again.`,
 			}
 			oldFlag := "--old-secret-file"
 			if remove && oldFile == "" {
-				oldFile, oldFlag = file, "--secret-file"
+				oldFile = file
+				oldFlag = "--secret-file"
 			}
 			switch key, err := recoveryKey(recoveryFile); {
 			case err != nil:
@@ -122,7 +123,8 @@ Anybody else asks an admin to remove them, runs warren leave, and joins again.`,
 }
 
 func (a *app) printKey(k *warrenv1.KeyState) error {
-	name, until := printable(k.GetTechnician()), seconds(k.GetUntil())
+	name := printable(k.GetTechnician())
+	until := seconds(k.GetUntil())
 	switch {
 	case a.json:
 		return a.printJSON(struct {

@@ -177,9 +177,11 @@ again.`,
 				if stay != 0 {
 					fmt.Fprintf(a.out, "  ends    %s after this approval, for good\n", stay.String())
 				}
-				question, reason := "Does the machine's screen show the same six words?", "the words differ"
+				question := "Does the machine's screen show the same six words?"
+				reason := "the words differ"
 				if claim.GetUnconfirmed() {
-					question, reason = "Do you expect this machine?", "you do not know it"
+					question = "Do you expect this machine?"
+					reason = "you do not know it"
 				}
 				err := a.confirmAsManager(ctx, c, question)
 				if f := fault.Of(err); f != nil && f.Reason == declined {

@@ -91,7 +91,8 @@ func checksIn(p *fleetv1.DevicePosture, state fleetv1.PostureState) (ids []strin
 }
 
 func postureRow(p *fleetv1.DevicePosture) []string {
-	score, unknown := "-", fmt.Sprint(len(checksIn(p, fleetv1.PostureState_POSTURE_STATE_UNKNOWN)))
+	score := "-"
+	unknown := fmt.Sprint(len(checksIn(p, fleetv1.PostureState_POSTURE_STATE_UNKNOWN)))
 	if p.Score != nil {
 		score = fmt.Sprint(p.GetScore())
 	}

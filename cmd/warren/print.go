@@ -57,7 +57,8 @@ func layOut(rows [][]string, columns int) (lines []string) {
 	const gap = "  "
 	widths := fit(rows, columns, len(gap))
 	for _, r := range rows {
-		cells, height := make([][]string, len(r)), 0
+		cells := make([][]string, len(r))
+		height := 0
 		for i, c := range r {
 			cells[i] = wrap(printable(c), widths[i])
 			height = max(height, len(cells[i]))

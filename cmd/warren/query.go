@@ -42,7 +42,8 @@ func newQuery(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			endpoint, form := "query", url.Values{"query": {args[0]}}
+			endpoint := "query"
+			form := url.Values{"query": {args[0]}}
 			if start, step := times.GetStart(), times.GetStepMs(); step > 0 {
 				endpoint = "query_range"
 				for name, ms := range map[string]int64{"start": start, "step": step, "end": start + step*int64(times.GetPoints()-1)} {
@@ -201,7 +202,8 @@ func axisOf(found []querySeries) trendAxis {
 	x, step := trendAxis{from: math.Inf(1), to: math.Inf(-1)}, math.Inf(1)
 	for _, s := range found {
 		for i, p := range s.Values {
-			x.from, x.to = min(x.from, p.at), max(x.to, p.at)
+			x.from = min(x.from, p.at)
+			x.to = max(x.to, p.at)
 			if i > 0 {
 				step = min(step, p.at-s.Values[i-1].at)
 			}
@@ -217,7 +219,8 @@ func (x trendAxis) cells(points []queryPoint) []string {
 	bars := []rune("▁▂▃▄▅▆▇█")
 	last := points[len(points)-1].value()
 	points = slices.DeleteFunc(points, func(p queryPoint) bool { return math.IsNaN(p.value()) || math.IsInf(p.value(), 0) })
-	low, high := last, last
+	low := last
+	high := last
 	if len(points) > 0 {
 		low, high = math.Inf(1), math.Inf(-1)
 	}

@@ -245,7 +245,8 @@ func newRegisterSearch(a *app) *cobra.Command {
 			Customer string `json:"customer"`
 			Name     string `json:"name"`
 		}
-		hits, listed := []hitJSON{}, map[string]bool{}
+		hits := []hitJSON{}
+		listed := map[string]bool{}
 		for _, r := range rows {
 			hits = append(hits, hitJSON{r.GetTable(), r.GetId(), r.GetCustomer(), r.GetName()})
 			listed[r.GetFacts().GetDevice()] = true

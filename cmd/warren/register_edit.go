@@ -96,7 +96,8 @@ func newRegisterRemove(a *app, erase bool) *cobra.Command {
 		ValidArgsFunction: a.completeRow,
 	}
 	if erase {
-		cmd.Use, cmd.Short = "erase TABLE ROW", "Erase a row and its history, for good"
+		cmd.Use = "erase TABLE ROW"
+		cmd.Short = "Erase a row and its history, for good"
 		cmd.Example = "  warren register erase people zofia@example.com --dry-run"
 		cmd.Long = `Erase a row and its history. For a person, their name, e-mail address and phone
 number are also taken out of other rows, and their loans lose their texts.
@@ -104,7 +105,8 @@ number are also taken out of other rows, and their loans lose their texts.
 Backups keep it, and so does a technician's machine until it is next online. A
 device that names the person as its owner does so for good, in the trust log.`
 	}
-	customer, dry := a.registerCustomerFlag(cmd), cmd.Flags().Bool("dry-run", false, "only say what would go")
+	customer := a.registerCustomerFlag(cmd)
+	dry := cmd.Flags().Bool("dry-run", false, "only say what would go")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		var r *registerv1.RemoveRowResponse
 		name := rowName(args, *customer)
@@ -215,18 +217,21 @@ changed since stays, and is named.`,
 		Args:              upTo(2),
 		ValidArgsFunction: a.completeRow,
 	}
-	customer, dry := a.registerCustomerFlag(cmd), cmd.Flags().Bool("dry-run", false, "only say what would be undone")
+	customer := a.registerCustomerFlag(cmd)
+	dry := cmd.Flags().Bool("dry-run", false, "only say what would be undone")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 		req := &registerv1.UndoRowsRequest{Name: rowName(args, *customer), DryRun: true}
 		if _, isID := book.ParseID(req.GetName().GetTable()); isID && len(args) == 1 {
-			req.Name.Table, req.Name.Row = "", args[0]
+			req.Name.Table = ""
+			req.Name.Row = args[0]
 		}
 		r, err := c.Register.Undo(ctx, req)
 		if err != nil {
 			return err
 		}
 		a.sayEach(r.GetKept())
-		undone, did := rowChangeOf(r.GetUndone()), "Would undo"
+		undone := rowChangeOf(r.GetUndone())
+		did := "Would undo"
 		what := printable(fmt.Sprintf("the %s by %s of %s (%s)", undone.Cause, undone.Author, stamp(undone.Time), undone.what()))
 		if !*dry {
 			if err := a.confirm("Undo " + what + "?"); err != nil {

@@ -174,7 +174,8 @@ func (a *app) sendImport(ctx context.Context, c *client.Local, req *registerv1.I
 	defer stream.Close()
 	for stream.Receive() {
 		m := stream.Msg()
-		v, change = cmp.Or(v, m.GetPreview()), m.GetChange()
+		v = cmp.Or(v, m.GetPreview())
+		change = m.GetChange()
 		if columns(a.err) > 0 && m.GetTotal() > 1000 && m.GetDone() > 0 {
 			fmt.Fprintf(a.err, "\r%d of %d rows are written%s", m.GetDone(), m.GetTotal(), onlyIf(change != "", "\n"))
 		}

@@ -183,7 +183,8 @@ func (a *app) showRow(ctx context.Context, c *client.Local, name *registerv1.Row
 // rowLines are a row's fields, with each fact beside the value that it differs from.
 func rowLines(r *registerv1.Row) [][]string {
 	table, _ := book.TableOf(r.GetTable())
-	f, lines := r.GetFacts(), [][]string{{"id", r.GetId()}}
+	f := r.GetFacts()
+	lines := [][]string{{"id", r.GetId()}}
 	if r.GetCustomer() != "" {
 		lines = append(lines, []string{"customer", r.GetCustomer()})
 	}

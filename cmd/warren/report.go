@@ -57,7 +57,8 @@ Without one, the report covers every machine that you have access to.`,
 			if req.Format, err = reportFormat(req.GetFormat(), file); err != nil {
 				return err
 			}
-			req.Report, req.Selector = args[0], args[1:]
+			req.Report = args[0]
+			req.Selector = args[1:]
 			r, err := c.Reports.Render(ctx, req)
 			if err != nil {
 				return err

@@ -21,13 +21,15 @@ type documentRequest struct {
 // output that those share. ask gives the rendered report, and a function that makes the JSON.
 func (a *app) documentCommand(cmd *cobra.Command, ask func(context.Context, *client.Local, documentRequest) (*fleetv1.RenderedReport, func(reportJSON) any, error)) *cobra.Command {
 	var req documentRequest
-	customer, f := a.registerCustomerFlag(cmd), cmd.Flags()
+	customer := a.registerCustomerFlag(cmd)
+	f := cmd.Flags()
 	f.StringVar(&req.format, "format", "", "text, html or csv (default: text; with --out, csv if it ends in .csv, else html)")
 	f.StringVar(&req.language, "language", "", "en or de (default: en)")
 	file := f.String("out", "", "file to write, replacing it (default: standard output)")
 	a.completeFlag(cmd, "format", oneOf("text", "html", "csv"))
 	a.completeFlag(cmd, "language", oneOf("en", "de"))
-	cmd.Args, cmd.ValidArgsFunction = upTo(math.MaxInt), cobra.NoFileCompletions
+	cmd.Args = upTo(math.MaxInt)
+	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
 		for _, arg := range args { // as the other reports name a customer
 			code, ok := strings.CutPrefix(arg, "customer:")

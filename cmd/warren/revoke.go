@@ -142,7 +142,8 @@ func (a *app) revoke(cmd *cobra.Command, req *warrenv1.RevokeRequest, dry bool) 
 		}
 		a.sayClientsGo(cmd.Context(), c, r)
 	}
-	name, said := technicianOf(cmd.Context(), c, r), make(chan struct{})
+	name := technicianOf(cmd.Context(), c, r)
+	said := make(chan struct{})
 	target := r // r is replaced while the goroutine may still run
 	var leaving leavingJSON
 	go func() {

@@ -54,7 +54,8 @@ func (a *app) revokeShown(ctx context.Context, c *client.Local, selector, reason
 		if err := a.confirm("Revoke " + what + " for good?"); err != nil {
 			return nil, err
 		}
-		req.DryRun, req.Shown = false, r.GetShown()
+		req.DryRun = false
+		req.Shown = r.GetShown()
 		if r, err = c.Offboarding.Revoke(ctx, req); err != nil {
 			return nil, err
 		}

@@ -188,7 +188,8 @@ func (s sameAnswer) detail() string {
 		}
 		return whyNotDone(s.Result)
 	}
-	text, other := bytes.TrimSpace(s.GetStdout()), bytes.TrimSpace(s.GetStderr())
+	text := bytes.TrimSpace(s.GetStdout())
+	other := bytes.TrimSpace(s.GetStderr())
 	if len(text) == 0 || s.GetState() != jobv1.State_STATE_DONE && len(other) > 0 {
 		text = other
 	}
@@ -239,7 +240,8 @@ func crowdAnswers(results []*jobv1.Result) (out []sameAnswer) {
 // printResults writes a table with a row for each group of equal answers, those that
 // are done first. It names every machine that has failed, except in a crowd.
 func printResults(w io.Writer, results []*jobv1.Result) error {
-	answers, crowded := sameAnswers(results), isCrowd(results)
+	answers := sameAnswers(results)
+	crowded := isCrowd(results)
 	slices.SortStableFunc(answers, byState)
 	if crowded {
 		answers = crowdAnswers(results)

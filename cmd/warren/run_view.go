@@ -103,7 +103,8 @@ func (v *runView) take(e *jobv1.RunEvent) {
 	if e.GetUpdate() == nil {
 		return
 	}
-	name, u := e.GetDevice(), e.GetUpdate()
+	name := e.GetDevice()
+	u := e.GetUpdate()
 	m := v.byName[name]
 	if m == nil { // renamed or denied since the preview
 		m = v.adopt(name, u.GetResult())
@@ -181,14 +182,16 @@ func (s *runStream) lines(prefix string, piece []byte) (out []byte) {
 			s.line = append(s.line[:0], rest...)
 			return out
 		}
-		out, rest = appendLine(out, prefix, rest[:end]), rest[end:]
+		out = appendLine(out, prefix, rest[:end])
+		rest = rest[end:]
 	}
 }
 
 // end gives the line that has not ended, if there is one.
 func (s *runStream) end(prefix string) (out []byte) {
 	if len(s.line) > 0 {
-		out, s.line = appendLine(nil, prefix, s.line), nil
+		out = appendLine(nil, prefix, s.line)
+		s.line = nil
 	}
 	return out
 }

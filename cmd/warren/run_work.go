@@ -41,7 +41,8 @@ func (w *workFlags) add(a *app, cmd *cobra.Command) {
 func (a *app) workOf(cmd *cobra.Command, args []string, w *workFlags, f *actFlags) (selector []string, work *jobv1.Work, err error) {
 	selector, argv := args, []string(nil)
 	if dash := cmd.ArgsLenAtDash(); dash >= 0 {
-		selector, argv = args[:dash], args[dash:]
+		selector = args[:dash]
+		argv = args[dash:]
 	}
 	work, verb := &jobv1.Work{}, cmd.CommandPath()
 	switch {
@@ -59,7 +60,8 @@ func (a *app) workOf(cmd *cobra.Command, args []string, w *workFlags, f *actFlag
 		if err != nil {
 			return nil, nil, err
 		}
-		script.Args, work.What = argv, &jobv1.Work_Script{Script: script}
+		script.Args = argv
+		work.What = &jobv1.Work_Script{Script: script}
 	case len(argv) == 0 && len(selector) > 1:
 		return nil, nil, fault.New(fault.Invalid, "there is no command: it follows --").Try("%s %s -- %s", verb, quoted(selector[0]), strings.Join(mapped(selector[1:], quoted), " "))
 	case len(argv) == 0 || argv[0] == "":
@@ -100,7 +102,8 @@ func checkSecretNames(names []string) error {
 
 // readScript reads a file, or standard input for "-".
 func (a *app) readScript(path string) (*jobv1.Script, error) {
-	script, in := &jobv1.Script{}, a.in
+	script := &jobv1.Script{}
+	in := a.in
 	if path != "-" {
 		f, err := os.Open(path)
 		if errors.Is(err, fs.ErrNotExist) && !strings.ContainsAny(path, `./\`) {
@@ -110,7 +113,8 @@ func (a *app) readScript(path string) (*jobv1.Script, error) {
 			return nil, unread(path, err)
 		}
 		defer f.Close()
-		script.Name, in = printable(filepath.Base(path)), f
+		script.Name = printable(filepath.Base(path))
+		in = f
 	}
 	var err error
 	switch script.Text, err = io.ReadAll(io.LimitReader(in, client.MaxWork+1)); {

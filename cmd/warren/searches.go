@@ -35,7 +35,8 @@ that moment, in "warren devices" and wherever a command takes a SELECTOR.`,
 			if err != nil {
 				return err
 			}
-			out, rows := []savedSearchJSON{}, [][]string{{"NAME", "AUTHOR", "QUERY"}}
+			out := []savedSearchJSON{}
+			rows := [][]string{{"NAME", "AUTHOR", "QUERY"}}
 			for _, s := range r.GetSearches() {
 				out = append(out, savedSearchOf(s))
 				rows = append(rows, []string{s.GetName(), s.GetAuthor(), s.GetQuery()})

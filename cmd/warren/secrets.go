@@ -49,7 +49,8 @@ while somebody who has lost their access could read it.`,
 		Example: "  warren secrets\n  warren secrets --known-to anna\n  warren secrets open acme-router",
 		Args:    noArgs,
 	}
-	customer, knownTo := a.registerCustomerFlag(cmd), cmd.Flags().String("known-to", "", "only those whose password this technician could read")
+	customer := a.registerCustomerFlag(cmd)
+	knownTo := cmd.Flags().String("known-to", "", "only those whose password this technician could read")
 	a.completeFlag(cmd, "known-to", technicians)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, _ []string) error {
 		r, err := c.Secrets.List(ctx, &continuityv1.ListSecretsRequest{Customer: validText(*customer), KnownTo: validText(*knownTo)})

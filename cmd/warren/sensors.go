@@ -63,7 +63,8 @@ func batteryLevel(r *fleetv1.LatestReadings) string {
 
 // sensor has the rows of a sensor's description.
 func (d description) sensor() [][2]string {
-	inv, now := d.GetInventory(), d.GetHit().GetSummary().GetReadings()
+	inv := d.GetInventory()
+	now := d.GetHit().GetSummary().GetReadings()
 	s := inv.GetSensor()
 	if s == nil {
 		return nil

@@ -34,7 +34,8 @@ func (v *deviceVerb) verb(a *app, cmd *cobra.Command) *cobra.Command {
 	cmd.DisableFlagsInUseLine = true
 	cmd.Long += "\n\n" + deviceJobHelp
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		selector, action := args, &jobv1.Action{Name: v.action, Options: map[string]string{}}
+		selector := args
+		action := &jobv1.Action{Name: v.action, Options: map[string]string{}}
 		if v.pairs {
 			selector, action.Args = splitPairs(args, cmd.ArgsLenAtDash())
 		}

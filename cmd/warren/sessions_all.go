@@ -93,7 +93,8 @@ Only admins can end the sessions of others.`,
 			if err != nil {
 				return err
 			}
-			req.Id, req.Device = s.GetId(), servedBy
+			req.Id = s.GetId()
+			req.Device = servedBy
 			if _, err := c.Oversight.End(ctx, req); err != nil {
 				return err
 			}

@@ -163,7 +163,8 @@ func (a *app) printHandedOver(h handedOverJSON) error {
 	if a.json {
 		return a.printJSON(h)
 	}
-	id, from := printable(short(h.ID)), printable(h.From)
+	id := printable(short(h.ID))
+	from := printable(h.From)
 	switch h.State {
 	case "offered":
 		a.say("Offered terminal %s to %s. It belongs to %s until %s runs: %s", id, h.To, from, h.To, printable(resumeCommand("warren", h.Device, h.ID)))

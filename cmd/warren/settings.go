@@ -260,7 +260,8 @@ func (s settingsFile) newHistory() *cobra.Command {
 			out := []versionJSON{}
 			var rows [][]string
 			for _, v := range r.GetDocuments() {
-				at, action := millis(v.GetTime()), "apply"
+				at := millis(v.GetTime())
+				action := "apply"
 				if v.GetDeleted() {
 					action = "reset"
 				}

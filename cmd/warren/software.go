@@ -72,7 +72,8 @@ func (a *app) softwareVerb(action string, cmd *cobra.Command) *cobra.Command {
 		return nil
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		dash, options := cmd.ArgsLenAtDash(), map[string]string{}
+		dash := cmd.ArgsLenAtDash()
+		options := map[string]string{}
 		for _, property := range properties {
 			name, value, ok := strings.Cut(property, "=")
 			if !ok {

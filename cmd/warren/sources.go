@@ -105,7 +105,8 @@ policy names.`,
 			if err != nil {
 				return err
 			}
-			out, rows := []sourceJSON{}, [][]string{}
+			out := []sourceJSON{}
+			rows := [][]string{}
 			for _, status := range r.GetSources() {
 				s := sourceOf(status)
 				out = append(out, s)
@@ -160,7 +161,8 @@ func newSourcesShow(a *app) *cobra.Command {
 			if a.json {
 				return a.printJSON(s)
 			}
-			pollers, polled := strings.Join(s.Pollers, ", "), "never"
+			pollers := strings.Join(s.Pollers, ", ")
+			polled := "never"
 			if len(status.GetSource().GetPollers()) == 0 {
 				pollers = cmp.Or(pollers, "none") + " (the site's gateways)"
 			}

@@ -62,7 +62,8 @@ const optionType = "option"
 
 // apply writes the flags that were given into a request.
 func (s *sourceFlags) apply(a *app, req *agentlessv1.SaveRequest) (err error) {
-	f, source := s.cmd.Flags(), req.GetSource()
+	f := s.cmd.Flags()
+	source := req.GetSource()
 	if f.Changed("poller") {
 		source.Pollers = s.pollers
 	}

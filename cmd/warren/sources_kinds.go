@@ -72,7 +72,8 @@ func newSourcesKinds(a *app) *cobra.Command {
 			if len(args) == 1 {
 				return a.showKind(args[0])
 			}
-			out, rows := []kindJSON{}, [][]string{}
+			out := []kindJSON{}
+			rows := [][]string{}
 			for _, k := range client.SourceKinds() {
 				out = append(out, kindOf(k))
 				rows = append(rows, []string{k.GetName(), k.GetExample(), k.GetHelp()})

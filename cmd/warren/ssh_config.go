@@ -96,7 +96,8 @@ func (s *sshSetup) locate() error {
 		return err
 	}
 	s.files, err = sshconfig.Locate(string(dir))
-	s.config.State, s.config.HostKey = string(dir), s.files.HostKey
+	s.config.State = string(dir)
+	s.config.HostKey = s.files.HostKey
 	return err
 }
 

@@ -50,7 +50,8 @@ word: nobody can check it from another machine.`,
 					Name: t.GetName(), Key: t.GetKey(), Admin: t.GetAdmin(), Node: t.GetNode(), Revoked: t.GetRevoked(),
 					Until: stamp(until), Passphrase: passphrase(t), Manages: nonNil(mapped(t.GetMandates(), mandateOf)),
 				})
-				role, state := "technician", "active"
+				role := "technician"
+				state := "active"
 				if t.GetAdmin() {
 					role = "admin"
 				} else if len(t.GetMandates()) > 0 {
@@ -158,7 +159,8 @@ sessions are closed.`,
 			if req.GetRegister() != "" && !strings.Contains(r.GetText(), `"register": `) {
 				return fault.New(fault.Unavailable, "the running node is too old to grant the register").Try("again after restarting it")
 			}
-			held, notes := r.GetHeld(), append(r.GetNotes(), grantNotes(ctx, c, req, r.GetText())...)
+			held := r.GetHeld()
+			notes := append(r.GetNotes(), grantNotes(ctx, c, req, r.GetText())...)
 			a.notes(&warrenv1.ApplyPolicyResponse{Notes: notes})
 			if !dry && !held {
 				a.say("%s", r.GetText())

@@ -77,10 +77,13 @@ func (a *app) setMandate(ctx context.Context, c *client.Local, flags *mandateFla
 	if err != nil {
 		return err
 	}
-	name, code := printable(req.GetTechnician()), r.GetMandate().GetCustomer()
-	question, done := "Make "+name+" the manager of "+code+"?", name+" manages "+code+"."
+	name := printable(req.GetTechnician())
+	code := r.GetMandate().GetCustomer()
+	question := "Make " + name + " the manager of " + code + "?"
+	done := name + " manages " + code + "."
 	if req.GetWithdraw() {
-		question, done = "End the mandate of "+name+" for "+code+"?", name+" no longer manages "+code+"."
+		question = "End the mandate of " + name + " for " + code + "?"
+		done = name + " no longer manages " + code + "."
 		a.say("The machines, sources, thresholds and receivers that %s has added stay, and so do their grants.", name)
 	} else {
 		a.say("As the manager of %s, %s approves, changes and removes its devices, and may assign %s.", code, name, assignableWords(r.GetMandate()))

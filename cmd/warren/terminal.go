@@ -316,7 +316,8 @@ func (t *localTerminal) stdin() {
 	}
 	for !t.noInput {
 		n, err := in.Read(buf)
-		data, end := buf[:n], false
+		data := buf[:n]
+		end := false
 		if t.raw {
 			data, end = esc.filter(data)
 		}

@@ -117,7 +117,8 @@ func (t *localTerminal) awaitQuit() {
 	if !t.raw {
 		return
 	}
-	in, buf := keys(t.app.in), make([]byte, 1024)
+	in := keys(t.app.in)
+	buf := make([]byte, 1024)
 	for {
 		n, err := in.Read(buf)
 		// This terminal's answers to the program's queries may contain a q.

@@ -131,7 +131,8 @@ func (a *app) ticketChange(kind, use, short, example string) *cobra.Command {
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			e := &deskv1.TicketEvent{Kind: kind, Ticket: argument(args, 0), Text: argument(args, 1)}
 			if kind == "assigned" {
-				e.Assignee, e.Text = e.GetText(), ""
+				e.Assignee = e.GetText()
+				e.Text = ""
 			}
 			t, err := c.Desk.Write(ctx, e)
 			if t.GetNoMailServer() && (kind == "answer" || kind == "closed") {
@@ -292,7 +293,8 @@ func (a *app) printTicket(from *deskv1.Ticket) error {
 		case "assigned":
 			what += " to " + cmp.Or(e.Assignee, "nobody")
 		case "session":
-			what, e.Text = e.Text+" session on "+e.Device, ""
+			what = e.Text + " session on " + e.Device
+			e.Text = ""
 			what += onlyIf(e.Recorded, ", recorded as "+short(e.ID))
 		case "job":
 			what += " " + e.ID + " on " + e.Device

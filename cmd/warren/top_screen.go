@@ -25,7 +25,8 @@ func (a *app) topScreen(ctx context.Context, next func() (*fleetv1.LiveFrame, er
 	if err != nil {
 		return err
 	}
-	ends, resizes := make(chan os.Signal, 1), make(chan os.Signal, 1)
+	ends := make(chan os.Signal, 1)
+	resizes := make(chan os.Signal, 1)
 	notifyEnds(ends)
 	defer signal.Stop(ends)
 	a.notifyResize(ctx, resizes)
@@ -77,7 +78,8 @@ func (a *app) topScreen(ctx context.Context, next func() (*fleetv1.LiveFrame, er
 // pumped turns a blocking call into channels. Its goroutine ends with the process
 // at the latest: a read from the terminal cannot be called back.
 func pumped[T any](ctx context.Context, next func() (T, error)) (<-chan T, <-chan error) {
-	values, failed := make(chan T), make(chan error, 1)
+	values := make(chan T)
+	failed := make(chan error, 1)
 	go func() {
 		for {
 			v, err := next()

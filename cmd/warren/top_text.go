@@ -102,7 +102,8 @@ func topBusiest[T any](list []T, n int, busy func(T) float64) []T {
 // topCores gives each core a bar, or one character where bars have no room.
 func topCores(cores []float64, width, room int) (lines []string) {
 	const indent, barWidth = 8, 18
-	perLine, cell := max((width-indent)/barWidth, 1), func(used float64) string { return topBar(used, barWidth-9) + "  " }
+	perLine := max((width-indent)/barWidth, 1)
+	cell := func(used float64) string { return topBar(used, barWidth-9) + "  " }
 	if room > 0 && len(cores) > room*perLine {
 		perLine, cell = max(width-indent, 1), func(used float64) string { return string('▁' + rune(topLevel(used, 7))) }
 	}

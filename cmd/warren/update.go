@@ -29,7 +29,8 @@ func newUpdate(a *app) *cobra.Command {
 		if len(release.Skipped) > 0 && !a.json {
 			a.say("Left out what updates do not use: %s.", printable(strings.Join(release.Skipped, ", ")))
 		}
-		action.Args, action.Options = release.Action.GetArgs(), release.Action.GetOptions()
+		action.Args = release.Action.GetArgs()
+		action.Options = release.Action.GetOptions()
 		return nil
 	}
 	v.flags.provide = func(ctx context.Context, c *client.Local) error { return a.upload(ctx, c, release) }
@@ -81,9 +82,11 @@ func (a *app) upload(ctx context.Context, c *client.Local, release client.Releas
 	if err != nil {
 		return err
 	}
-	failure, copies := client.Unanswered(nil), 0
+	failure := client.Unanswered(nil)
+	copies := 0
 	for _, controller := range list.GetControllers() {
-		name, meter := printable(controller.GetName()), &copyMeter{out: a.err}
+		name := printable(controller.GetName())
+		meter := &copyMeter{out: a.err}
 		err := release.Upload(ctx, c, controller.GetId(), func(stored int64) {
 			if isTerminal(a.err) {
 				meter.replace(fmt.Sprintf("Uploading to %s: %d%%", name, 100*stored/release.Size), true)

@@ -47,9 +47,11 @@ func (a *app) addPublish(cmd *cobra.Command) {
 }
 
 func checkPublishUsage(cmd *cobra.Command, args []string, publish bool) error {
-	mode, hint := "unpublish", "warren update --unpublish"
+	mode := "unpublish"
+	hint := "warren update --unpublish"
 	if publish {
-		mode, hint = "publish", "warren update --publish -- FILE..."
+		mode = "publish"
+		hint = "warren update --publish -- FILE..."
 	}
 	var surplus string
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {

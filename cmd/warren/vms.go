@@ -33,7 +33,8 @@ its security groups open to everybody. MEMBER is the member that runs on it.`,
 }
 
 func vmRow(hit *fleetv1.SearchHit, members map[string]string) []string {
-	r, vm := hit.GetRecord(), hit.GetSummary().GetInventory().GetVm()
+	r := hit.GetRecord()
+	vm := hit.GetSummary().GetInventory().GetVm()
 	addresses := hit.GetSummary().GetIps()
 	if len(addresses) == 0 {
 		addresses = r.GetAddresses()

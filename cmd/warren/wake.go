@@ -113,7 +113,8 @@ func (a *app) awaitWoken(ctx context.Context, c *client.Local, results []*jobv1.
 		}
 	}
 	for _, r := range asleep {
-		r.State, r.Reason = jobv1.WakeState_WAKE_STATE_FAILED, fmt.Sprintf("it has not come online within %s", timeout)
+		r.State = jobv1.WakeState_WAKE_STATE_FAILED
+		r.Reason = fmt.Sprintf("it has not come online within %s", timeout)
 		r.Hint = "a longer --timeout, or enable Wake-on-LAN in its firmware"
 	}
 	return nil
@@ -121,7 +122,8 @@ func (a *app) awaitWoken(ctx context.Context, c *client.Local, results []*jobv1.
 
 // printWoken fails unless every machine is online or was sent a packet.
 func (a *app) printWoken(results []*jobv1.WakeResult) (err error) {
-	all, rows := []wakeResultJSON{}, [][]string{}
+	all := []wakeResultJSON{}
+	rows := [][]string{}
 	for _, r := range results {
 		state := enumWord(r.GetState().String(), "WAKE_STATE_")
 		all = append(all, wakeResultJSON{r.GetDevice(), state, r.GetVia(), nonNil(r.GetMacs()), r.GetJob(), r.GetReason(), r.GetHint(), r.GetDone()})
@@ -153,7 +155,8 @@ func (a *app) printWoken(results []*jobv1.WakeResult) (err error) {
 
 // joinRows makes one row of those that differ only in the name that they begin with.
 func joinRows(rows [][]string) (out [][]string) {
-	names, rest := map[string][]string{}, func(row []string) string { return fmt.Sprintf("%q", row[1:]) }
+	names := map[string][]string{}
+	rest := func(row []string) string { return fmt.Sprintf("%q", row[1:]) }
 	for _, row := range rows {
 		if names[rest(row)] = append(names[rest(row)], row[0]); len(names[rest(row)]) == 1 {
 			out = append(out, row)

@@ -236,7 +236,8 @@ func Noted(log *trust.Log, n Note, missing uint64, anew bool) *warrenv1.AuditRec
 	} else {
 		r.Actors = []*warrenv1.AuditParty{Machine(log, identity.NodeID(n.Body.GetFrom()))}
 	}
-	r.Target, r.Reason = Machine(log, n.Device), n.Body.GetReason()
+	r.Target = Machine(log, n.Device)
+	r.Reason = n.Body.GetReason()
 	r.After = values("session", hex.EncodeToString(n.Body.GetSession()), "verb", n.Body.GetVerb(), "os_user", n.Body.GetOsUser(),
 		"cause", n.Body.GetCause())
 	return r

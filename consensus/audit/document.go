@@ -39,7 +39,8 @@ func Document(log *trust.Log, h *warrenv1.DocumentHeader, s *warrenv1.Statement)
 func Shown(r *warrenv1.AuditRecord) *warrenv1.AuditRecord {
 	if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED && len(r.GetStatement()) == 0 &&
 		r.GetTarget().GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_DOCUMENT {
-		r.Act, r.Statement = warrenv1.AuditAct_AUDIT_ACT_DOCUMENT_CHANGED, r.GetTarget().GetId()
+		r.Act = warrenv1.AuditAct_AUDIT_ACT_DOCUMENT_CHANGED
+		r.Statement = r.GetTarget().GetId()
 	}
 	restoreChange(r)
 	return r

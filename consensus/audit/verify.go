@@ -209,11 +209,13 @@ func (v *verifier) names(at uint64, r *warrenv1.AuditRecord) {
 		return
 	}
 	for _, p := range append(slices.Clone(r.GetActors()), r.GetTarget()) {
-		name, known := "", false
+		name := ""
+		known := false
 		switch {
 		case p.GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_TECHNICIAN:
 			t, ok := v.held.Log.Technician(p.GetId())
-			name, known = t.Name, ok
+			name = t.Name
+			known = ok
 		case p.GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_MACHINE && len(p.GetId()) == len(identity.NodeID{}) &&
 			p.GetName() != "" && !isClaim(r.GetAct()):
 			id := identity.NodeID(p.GetId())
@@ -267,7 +269,8 @@ func (v *verifier) note(at uint64, r *warrenv1.AuditRecord) {
 func (v *verifier) checkpoints(given Checkpoint) {
 	list := append(slices.Clone(v.held.Checkpoints), given)
 	slices.SortStableFunc(list, func(a, b Checkpoint) int { return bySize(a, b.Size) })
-	size, fits := v.tree.Size(), uint64(0)
+	size := v.tree.Size()
+	fits := uint64(0)
 	vouched := map[identity.NodeID]bool{}
 	for _, c := range list {
 		if c.Size < v.tree.Base() {

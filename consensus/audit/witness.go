@@ -158,9 +158,11 @@ func (w *Witness) prune() {
 // compare holds c against what needs no proof.
 func (w *Witness) compare(c Checkpoint) error {
 	if held, ok := w.newest(c.Node); ok {
-		earlier, later := held, c
+		earlier := held
+		later := c
 		if c.Time.Before(held.Time) {
-			earlier, later = c, held
+			earlier = c
+			later = held
 		}
 		if later.Size < earlier.Size {
 			return w.accuse(held, c, fmt.Sprintf("its log had %d records and later %d", earlier.Size, later.Size))
@@ -241,7 +243,8 @@ func bySize(c Checkpoint, size uint64) int {
 // does not hold is ErrProof; from the very node that signed Told it is a
 // contradiction: it cannot show what it signed.
 func (w *Witness) Settle(q Question, proof [][]byte, from identity.NodeID) error {
-	older, newer := q.Held, q.Told
+	older := q.Held
+	newer := q.Told
 	if older.Size > newer.Size {
 		older, newer = newer, older
 	}

@@ -152,7 +152,8 @@ func (q *Queue) read(data []byte) error {
 func (q *Queue) begin(above uint64) {
 	old := q.waiting
 	q.chain = audit.Chain{Number: max(above+1, uint64(max(0, q.cfg.Now().UnixMilli())))}
-	q.waiting, q.saved = nil, 0
+	q.waiting = nil
+	q.saved = 0
 	for _, s := range old {
 		var n warrenv1.Note
 		if err := proto.Unmarshal(s.GetPayload(), &n); err == nil {
@@ -236,7 +237,8 @@ func (q *Queue) tooMany(e Event) bool {
 		return false
 	}
 	if age := e.Time.Sub(q.since); age < 0 || age >= time.Minute {
-		q.since, q.counts = e.Time, map[warrenv1.NoteKind]int{}
+		q.since = e.Time
+		q.counts = map[warrenv1.NoteKind]int{}
 	}
 	q.counts[e.Kind]++
 	return q.counts[e.Kind] > bounded

@@ -126,9 +126,11 @@ func (s Set) admit(v *Version, before history, log *trust.Log) error {
 			return err
 		}
 	}
-	revision, floor := uint64(0), s.floor
+	revision := uint64(0)
+	floor := s.floor
 	if len(before) > 0 {
-		revision, floor = before[0].Revision, max(floor, before[0].Seen+1)
+		revision = before[0].Revision
+		floor = max(floor, before[0].Seen+1)
 	}
 	owner := s.owner(v, before)
 	switch {
@@ -163,7 +165,8 @@ func (s Set) owner(v *Version, before history) string {
 
 // cancellation is the one that was written after a job's newest version, or nil.
 func (s Set) cancellation(name string) *Version {
-	job, c := s.History(Job, name), s.History(JobCancellation, name)
+	job := s.History(Job, name)
+	c := s.History(JobCancellation, name)
 	if len(job) == 0 || len(c) == 0 || c[0].Seen <= job[0].Seen || c[0].Time.Before(job[0].Time) {
 		return nil
 	}

@@ -95,7 +95,8 @@ type Version struct {
 // Open verifies what stays true of a version: its author may have been revoked
 // since, or have lost their mandate. The sealed part may be left out.
 func Open(m *warrenv1.StoredDocument, log *trust.Log) (*Version, error) {
-	doc, h := m.GetDocument(), &warrenv1.DocumentHeader{}
+	doc := m.GetDocument()
+	h := &warrenv1.DocumentHeader{}
 	signers, err := identity.Open(doc.GetHeader(), identity.TypeDocument, h)
 	if err != nil {
 		return nil, err
@@ -190,7 +191,8 @@ func (v *Version) Whole() *warrenv1.StoredDocument { return v.stored }
 func (v *Version) superseded() *Version {
 	old := *v
 	old.stored = v.Public()
-	old.stored.Keys, old.passed = nil, nil
+	old.stored.Keys = nil
+	old.passed = nil
 	old.size = proto.Size(old.stored)
 	return &old
 }

@@ -57,7 +57,8 @@ func (n *neighbours) find(p *Policy, own trust.Device) {
 	}
 	n.customer = n.place(own).code
 	for i := range p.Grants {
-		g, into := &p.Grants[i], &n.anywhere
+		g := &p.Grants[i]
+		into := &n.anywhere
 		if g.IP == nil {
 			continue
 		}

@@ -134,12 +134,14 @@ func (c *Compiled) confine(g compiled, staff func(code string) set) []compiled {
 	}
 	if g.verbs != 0 {
 		verbs := g
-		verbs.senders, verbs.receivers = none, none
+		verbs.senders = none
+		verbs.receivers = none
 		parts = append(parts, verbs)
 	}
 	packets(g.senders, x.zones[""])
 	packets(x.zones[""], g.receivers.without(x.zones[""]))
-	from, named := customersIn(g.Src), x.setOf()
+	from := customersIn(g.Src)
+	named := x.setOf()
 	for code := range customersIn(g.Dst) {
 		named.join(x.zones[code])
 	}
@@ -256,7 +258,8 @@ func (p *Policy) Crossings(dir Directory) []Crossing {
 	var out []Crossing
 	c := Compile(p, dir)
 	for i := range c.whole {
-		g, codes := &c.whole[i], map[string]bool{}
+		g := &c.whole[i]
+		codes := map[string]bool{}
 		for from, to := range c.x.unasked(g) {
 			codes[from], codes[to] = true, true
 		}

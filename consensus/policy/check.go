@@ -220,7 +220,8 @@ func (t *tester) beside(test Test, source int, targets set) set {
 		}
 		return targets.both(x.zones[x.zone[source]])
 	}
-	inside, who := x.setOf(), x.person(source)
+	inside := x.setOf()
+	who := x.person(source)
 	for _, code := range x.codes {
 		if test.Within.has(code) && t.c.policy.inside(code, who) {
 			inside.join(x.customers[code])

@@ -54,7 +54,8 @@ func Compare(before, after *Policy, dir Directory) Comparison {
 	if after == nil {
 		after = &Policy{}
 	}
-	now, imagined := newProduct(before, after, dir), possible(before, after)
+	now := newProduct(before, after, dir)
+	imagined := possible(before, after)
 	imagined.Clock = dir.Clock
 	if len(dir.Resources) > 0 {
 		imagined = imagined.withRoutes(now.x, slices.Concat(before.Grants, after.Grants))
@@ -63,7 +64,8 @@ func Compare(before, after *Policy, dir Directory) Comparison {
 	later.later = true
 	var out Comparison
 	for _, kind := range []func(*product) *table{(*product).sessions, (*product).packets} {
-		here, there := kind(now), kind(later)
+		here := kind(now)
+		there := kind(later)
 		there.forget(here)
 		for _, t := range []*table{here, there} {
 			out.Allowed = append(out.Allowed, t.changes(t.added)...)
@@ -127,7 +129,8 @@ func productOf(x *index, before, after *Compiled) *product {
 	p.grants = slices.Concat(p.before.grants, p.after.grants)
 	p.edited = newSet(len(p.grants))
 	split := len(p.before.grants)
-	keys, sides := make([]string, len(p.grants)), map[string]int{}
+	keys := make([]string, len(p.grants))
+	sides := map[string]int{}
 	for i := range p.grants {
 		keys[i] = p.grants[i].key()
 		if i < split {

@@ -142,7 +142,8 @@ func (c *Compiled) verb(t, d int, verb Verb, user string) Decision {
 	if !n.takes(verb) {
 		return denied("%s", n.refusal(where, verb))
 	}
-	otherUser, asked := -1, -1
+	otherUser := -1
+	asked := -1
 	for at := range c.grants {
 		g := &c.grants[at]
 		if g.verbs&bit == 0 || !g.people.has(t) || !g.targets.has(d) {
@@ -237,7 +238,8 @@ func (c *Compiled) IP(src, dst identity.NodeID, proto Protocol, port uint16) Dec
 }
 
 func (c *Compiled) ip(s, d int, proto Protocol, port uint16) Decision {
-	from, to := c.x.name(s), c.x.name(d)
+	from := c.x.name(s)
+	to := c.x.name(d)
 	what := Ports{Protocol: proto, First: port, Last: port}
 	switch {
 	case s == d:

@@ -43,7 +43,8 @@ func validCode(code string) bool {
 }
 
 func (r *reader) customers(v *hujson.Value) {
-	r.out.boundaries, r.out.byCode = true, map[string]int{}
+	r.out.boundaries = true
+	r.out.byCode = map[string]int{}
 	r.members(v, `"customers"`, func(at Place, code string, value *hujson.Value) {
 		if !validCode(code) {
 			r.fail(at, "%s is not a customer's code: %s", quote(code), nameRule)

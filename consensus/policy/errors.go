@@ -82,9 +82,11 @@ func newPlaces(text string) *places {
 func (p *places) at(offset int) Place {
 	offset = min(max(offset, 0), len(p.text))
 	line, _ := slices.BinarySearch(p.lines, offset+1) // how many begin at offset or before
-	from, column := p.lines[line-1], 1
+	from := p.lines[line-1]
+	column := 1
 	if line == p.answer.Line && offset >= p.last {
-		from, column = p.last, p.answer.Column
+		from = p.last
+		column = p.answer.Column
 	}
 	p.last, p.answer = offset, Place{line, column + utf8.RuneCountInString(p.text[from:offset])}
 	return p.answer

@@ -16,7 +16,8 @@ func (p *Policy) Shown(v Visibility, dir Directory, sources ...Source) *Policy {
 	if p == nil {
 		return nil
 	}
-	x, ofSource := newIndex(dir), selectingAny(sources)
+	x := newIndex(dir)
+	ofSource := selectingAny(sources)
 	shows := func(code string) bool { return v.Customer(code) || x.customers[code] != nil }
 	hidden := func(s Selector) bool {
 		switch s.Kind {

@@ -145,11 +145,13 @@ func (p *Policy) Explain(q Question, dir Directory) Answer {
 	}
 	sources := t.sources(test)
 	targets := t.targets(test, q.Dst)
-	from, to := t.c.x.located(q.Src), t.c.x.located(q.Dst)
+	from := t.c.x.located(q.Src)
+	to := t.c.x.located(q.Dst)
 	device := sources.empty() && q.Src.Kind == Name && t.c.x.named(q.Src.Name) != nil
 	switch {
 	case test.Verb == Ping && (device || q.Src.machinesOnly() || q.Src.Kind == OfCustomer && sources.empty()): // a machine's ping is a packet
-		q.Verb, q.User = "", ""
+		q.Verb = ""
+		q.User = ""
 		q.IP, _ = parsePorts("icmp")
 		return p.Explain(q, dir)
 	case test.Verb != "" && device:
@@ -253,7 +255,8 @@ func (e *explainer) pair(s, d int) {
 
 // near tells which grants lack one thing only to allow a pair.
 func (e *explainer) near(s, d int) {
-	c, what := e.t.c, string(e.test.Verb)
+	c := e.t.c
+	what := string(e.test.Verb)
 	if e.test.Verb == "" {
 		what = e.test.IP.String()
 	}

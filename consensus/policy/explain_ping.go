@@ -10,7 +10,8 @@ func (e *explainer) pingAnyway(s, d int) string {
 	c, x := e.t.c, e.t.c.x
 	switch {
 	case e.test.Verb == Ping && x.nodes[s] >= 0 && x.nature(d).takes(Ping):
-		who, node := x.dir.Technicians[s].Name, x.nodes[s]
+		who := x.dir.Technicians[s].Name
+		node := x.nodes[s]
 		if node == d {
 			return fmt.Sprintf("%s works from %s, and a machine can ping itself", who, x.name(d))
 		}

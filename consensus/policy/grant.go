@@ -12,7 +12,8 @@ import (
 // Gives reports whether some grant lets a technician do more than see that
 // machines are there, now or later.
 func (p *Policy) Gives(log trust.Records, t trust.Technician, now time.Time) bool {
-	who, clock := personOf(log, t), ClockOf(log, now)
+	who := personOf(log, t)
+	clock := ClockOf(log, now)
 	return slices.ContainsFunc(p.Grants, func(g Grant) bool {
 		inside := func(code string) bool { return g.Within.has(code) && p.inside(code, who) }
 		return slices.ContainsFunc(g.Verbs, func(v Verb) bool { return v != Ping }) && p.names(g.Src, who) && !clock.Ended(g.Until) &&

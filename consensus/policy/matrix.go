@@ -203,7 +203,8 @@ func (c *Compiled) touched(g *compiled, codes []string, sources []labelled) (out
 
 // cell takes the level from the strongest of grants that a form can edit.
 func (p *Policy) cell(c Cell, grants []int) Cell {
-	own, register := -1, -1
+	own := -1
+	register := -1
 	for _, i := range grants {
 		g := &p.Grants[i]
 		if l := g.level(); l > c.Level && slices.ContainsFunc(g.Dst, c.selector().is) {

@@ -45,7 +45,8 @@ func members(log trust.Records, now time.Time, keep func(trust.Device) bool) (di
 
 	var kept []*Device // pointers sort several times faster than devices
 	var gateways []trust.Device
-	controllers, overlay := log.Controllers(), log.Mesh().Prefix()
+	controllers := log.Controllers()
+	overlay := log.Mesh().Prefix()
 	for d := range log.DevicesByID() {
 		if d.Gone() || d.Client != nil && !lasts(d.Client.Expires) {
 			continue
@@ -127,7 +128,8 @@ func InForce(t trust.Technician, now time.Time) bool {
 // attach adds what the gateways in force lead to, and drops the clients of others.
 func (d *Directory) attach(gateways []trust.Device, sites []trust.Site) {
 	slices.SortStableFunc(gateways, func(a, b trust.Device) int { return cmp.Compare(a.Sequence, b.Sequence) })
-	bySite, inForce := map[string][]identity.NodeID{}, map[identity.NodeID]bool{}
+	bySite := map[string][]identity.NodeID{}
+	inForce := map[identity.NodeID]bool{}
 	for _, g := range gateways {
 		label := trust.SiteLabel(g.Site)
 		bySite[label] = append(bySite[label], g.ID)

@@ -202,7 +202,8 @@ func (r *reader) members(v *hujson.Value, what string, each func(at Place, key s
 	for i := range obj.Members {
 		m := &obj.Members[i]
 		name, _ := m.Name.Value.(hujson.Literal)
-		key, at := name.String(), r.place(&m.Name)
+		key := name.String()
+		at := r.place(&m.Name)
 		if seen[key] {
 			r.fail(at, "key %s stands here a second time", quote(key))
 			continue

@@ -87,7 +87,8 @@ func (c *Compiled) partners(here set) set {
 // destinations are those to which any of from may send, or on which its technician
 // has a verb.
 func (c *Compiled) destinations(from set) set {
-	out, exitUsers := c.x.setOf(), from.both(c.x.exitUsers)
+	out := c.x.setOf()
+	exitUsers := from.both(c.x.exitUsers)
 	for i := range c.grants {
 		g := &c.grants[i]
 		if g.senders.meets(exitUsers) {

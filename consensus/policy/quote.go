@@ -34,7 +34,8 @@ func GrantTexts(text []byte) (out []string) {
 // spaced puts a blank behind each colon and comma outside of strings.
 func spaced(json string) string {
 	var b strings.Builder
-	quoted, escaped := false, false
+	quoted := false
+	escaped := false
 	for _, c := range json {
 		b.WriteRune(c)
 		switch {

@@ -16,7 +16,8 @@ func (c Change) OfRegister() bool {
 // addRegister adds how the rights on the register differ: for the members, and then for
 // imagined ones.
 func (c *Comparison) addRegister(products ...*product) {
-	gained, lost := map[gain]bool{}, map[gain]bool{}
+	gained := map[gain]bool{}
+	lost := map[gain]bool{}
 	for _, p := range products {
 		c.Allowed = append(c.Allowed, p.registerGains(p.before, p.after, gained)...)
 		c.Denied = append(c.Denied, p.registerGains(p.after, p.before, lost)...)
@@ -42,13 +43,15 @@ func (p *product) registerGains(from, to *Compiled, told map[gain]bool) (out []C
 	if times == nil {
 		return nil
 	}
-	periods, at := p.x.dir.Clock.cut(times), map[string]int{}
+	periods := p.x.dir.Clock.cut(times)
+	at := map[string]int{}
 	for t := range p.x.dir.Technicians {
 		who := p.technician(t)
 		var own []Change
 		for _, during := range periods {
 			holds := p.start(during).in
-			old, now := from.policy.registerRights(from.x.person(t), holds), to.policy.registerRights(to.x.person(t), holds)
+			old := from.policy.registerRights(from.x.person(t), holds)
+			now := to.policy.registerRights(to.x.person(t), holds)
 			for access := ReadRows; access <= WriteRows; access++ {
 				list := slices.DeleteFunc(now.of(access).beyond(old.of(access)), func(on string) bool { return !(gain{who, on, access, during}).isNews(told) })
 				own = appendChange(own, Change{On: list, Verbs: []string{access.Right()}, Later: p.later, Period: during})

@@ -61,7 +61,8 @@ func (p *Policy) explainRegister(q Question, dir Directory) Answer {
 // registerGrant gives the first grant that allows a person what q asks. Otherwise it gives -1,
 // and says why the grants of the register that name the person do not.
 func (c *Compiled) registerGrant(q Question, who person) (_ int, near []string) {
-	p, clock := c.policy, c.x.dir.Clock
+	p := c.policy
+	clock := c.x.dir.Clock
 	for i := range p.Grants {
 		g := &p.Grants[i]
 		if g.Register == NoRows || !p.names(g.Src, who) {

@@ -54,7 +54,8 @@ func resources(sites []trust.Site, gateways map[string][]identity.NodeID) []Reso
 	var out []Resource
 	for _, s := range sites {
 		add := func(r Resource) {
-			r.Site, r.Gateways = s.Label, gateways[s.Label]
+			r.Site = s.Label
+			r.Gateways = gateways[s.Label]
 			out = append(out, r)
 		}
 		for i, r := range s.Routes {
@@ -108,7 +109,8 @@ func (r *Resource) has(a netip.Addr) bool {
 	case r.Kind == Route:
 		return true
 	}
-	x, y := a.AsSlice(), r.Address.AsSlice()
+	x := a.AsSlice()
+	y := r.Address.AsSlice()
 	for bit := r.Route.Prefix.Bits(); bit < a.BitLen(); bit++ {
 		if (x[bit/8]^y[bit/8])&(0x80>>(bit%8)) != 0 {
 			return false
@@ -158,7 +160,8 @@ func alignResources(before, after []Resource) (was, is, all []Resource) {
 		at[keyOf(r)] = i
 		is = append(is, absent)
 	}
-	gone, come := sitesOnlyIn(before, after), sitesOnlyIn(after, before)
+	gone := sitesOnlyIn(before, after)
+	come := sitesOnlyIn(after, before)
 	for _, r := range after {
 		k := keyOf(r)
 		if len(gone) == 1 && len(come) == 1 && k.site == come[0] { // renamed

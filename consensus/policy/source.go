@@ -72,7 +72,8 @@ func (p *Policy) GrantsOnSource(log trust.Records, t trust.Technician, source So
 	if p == nil {
 		return nil
 	}
-	l, who := labelsOf(source), personOf(log, t)
+	l := labelsOf(source)
+	who := personOf(log, t)
 	for i := range p.Grants {
 		g := &p.Grants[i]
 		switch {

@@ -15,9 +15,11 @@ func CompareSources(before, after *Policy, log trust.Records, sources []Source, 
 		if t.Admin || !InForce(t, now) {
 			continue
 		}
-		gained, lost := map[string][]string{}, map[string][]string{}
+		gained := map[string][]string{}
+		lost := map[string][]string{}
 		for _, source := range sources {
-			was, is := sourceRights(before.OnSource(log, t, source, now)), sourceRights(after.OnSource(log, t, source, now))
+			was := sourceRights(before.OnSource(log, t, source, now))
+			is := sourceRights(after.OnSource(log, t, source, now))
 			name := source.GetName() + " (source)"
 			for _, right := range is[min(len(was), len(is)):] {
 				gained[right] = append(gained[right], name)

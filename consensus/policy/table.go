@@ -49,7 +49,8 @@ func (p *product) packets() *table {
 		if p.later || r.empty() {
 			return
 		}
-		a, b := s.members[0], o.members[len(o.members)-1]
+		a := s.members[0]
+		b := o.members[len(o.members)-1]
 		if a == b {
 			a = s.members[len(s.members)-1]
 		}
@@ -105,7 +106,8 @@ func (t *table) fill(above func(s, o class, r set, other *Compiled, during Perio
 			}
 			both := s.in.both(o.in)
 			for _, period := range t.p.periods(both) {
-				old, now := newSet(len(t.rights.list)), newSet(len(t.rights.list))
+				old := newSet(len(t.rights.list))
+				now := newSet(len(t.rights.list))
 				clock := t.p.start(period)
 				for g := range both.all() {
 					switch {
@@ -116,7 +118,8 @@ func (t *table) fill(above func(s, o class, r set, other *Compiled, during Perio
 						now.join(t.gives(g, o))
 					}
 				}
-				added, removed := now.without(old), old.without(now)
+				added := now.without(old)
+				removed := old.without(now)
 				above(s, o, added, t.p.before, period)
 				above(s, o, removed, t.p.after, period)
 				t.added = appendCell(t.added, cell{i, j, added, period})
@@ -155,7 +158,8 @@ func (t *table) gives(grant int, o class) set {
 // selectors, for each of one customer's members that of any customer's, and for any other class
 // itself.
 func (t *table) namesakes(classes []class, name func(int) string) []int {
-	out, machines := make([]int, len(classes)), map[string]int{}
+	out := make([]int, len(classes))
+	machines := map[string]int{}
 	for n, c := range classes {
 		for _, i := range c.members {
 			if t.p.x.resource(i) == nil {
@@ -224,7 +228,8 @@ func (t *table) unseen(cells []cell, seen map[string]set) []cell {
 	for _, c := range cells {
 		at[when{pair{c.subject, c.object}, c.period}] = c.rights
 	}
-	subjects, objects := t.namesakes(t.subjects, t.who), t.namesakes(t.objects, t.on)
+	subjects := t.namesakes(t.subjects, t.who)
+	objects := t.namesakes(t.objects, t.on)
 	var out []cell
 	for _, c := range cells {
 		key := t.exactly(c)
@@ -232,7 +237,8 @@ func (t *table) unseen(cells []cell, seen map[string]set) []cell {
 			key = t.anywhere(c)
 		}
 		rest := c.rights.without(seen[key])
-		s, o := subjects[c.subject], objects[c.object]
+		s := subjects[c.subject]
+		o := objects[c.object]
 		for _, wider := range []pair{{0, 0}, {0, c.object}, {c.subject, 0}, {s, o}, {s, c.object}, {c.subject, o}} { // the first class has "*"
 			if wider != (pair{c.subject, c.object}) {
 				rest = rest.without(at[when{wider, c.period}])
@@ -248,7 +254,8 @@ func (t *table) unseen(cells []cell, seen map[string]set) []cell {
 // self reports whether a cell is about one machine alone: its packets to itself
 // pass no filter.
 func (t *table) self(c cell) bool {
-	s, o := t.subjects[c.subject].members, t.objects[c.object].members
+	s := t.subjects[c.subject].members
+	o := t.objects[c.object].members
 	return t.packets() && !t.p.later && len(s) == 1 && len(o) == 1 && s[0] == o[0]
 }
 

@@ -55,17 +55,21 @@ func readSelector(word string, side side) (s Selector, fits bool) {
 	case word == "*":
 		s.Kind = Everyone
 	case !colon && identity.ValidName(word):
-		s.Kind, s.Name = Name, word
+		s.Kind = Name
+		s.Name = word
 	case colon && prefix == "tag" && identity.ValidName(rest):
-		s.Kind, s.Name = WithTag, rest
+		s.Kind = WithTag
+		s.Name = rest
 	case colon && prefix == "customer" && isLabel(rest):
 		s.Kind, s.Name = OfCustomer, identity.CustomerCode(rest)
 	case colon && prefix == "site" && isLabel(rest):
 		s.Kind, s.Name = AtSite, identity.Label(rest)
 	case colon && prefix == "group" && identity.ValidName(rest) && side.groups:
-		s.Kind, s.Name = InGroup, rest
+		s.Kind = InGroup
+		s.Name = rest
 	case colon && prefix == "role" && slices.Contains(side.roles, rest):
-		s.Kind, s.Name = InRole, rest
+		s.Kind = InRole
+		s.Name = rest
 	default:
 		return s, false
 	}
@@ -163,7 +167,8 @@ func parsePorts(word string) (p Ports, why string) {
 		return Ports{}, "write *, icmp, tcp:PORT, udp:PORT, tcp:FIRST-LAST or tcp:*"
 	}
 	if ports == "*" {
-		p.First, p.Last = 0, 65535
+		p.First = 0
+		p.Last = 65535
 		return p, ""
 	}
 	first, last, isRange := strings.Cut(ports, "-")

@@ -115,7 +115,8 @@ type Batch struct {
 
 // Claimed is the header of m and the key that is said to have signed it. Nothing is verified.
 func Claimed(m *warrenv1.SignedRows) (*warrenv1.RowBatch, ed25519.PublicKey) {
-	h, signatures := &warrenv1.RowBatch{}, m.GetBatch().GetSignatures()
+	h := &warrenv1.RowBatch{}
+	signatures := m.GetBatch().GetSignatures()
 	if len(signatures) != 1 || identity.Decode(m.GetBatch(), identity.TypeRows, h) != nil {
 		return nil, nil
 	}
@@ -125,7 +126,8 @@ func Claimed(m *warrenv1.SignedRows) (*warrenv1.RowBatch, ed25519.PublicKey) {
 // open verifies what stays true of a batch: its author may have been revoked since, and
 // bodies may have been dropped.
 func open(stored *warrenv1.StoredRows, log *trust.Log) (*Batch, []*warrenv1.RowEntry, error) {
-	m, h := stored.GetRows(), &warrenv1.RowBatch{}
+	m := stored.GetRows()
+	h := &warrenv1.RowBatch{}
 	signers, err := identity.Open(m.GetBatch(), identity.TypeRows, h)
 	if err != nil {
 		return nil, nil, err

@@ -222,14 +222,16 @@ func (e *setEdit) done() Set {
 func (e *setEdit) add(b *Batch, entries []*warrenv1.RowEntry, bodies []string) {
 	taken := 0
 	for i, entry := range entries {
-		old, body := e.rows.get(entry.GetId()), bodies[i]
+		old := e.rows.get(entry.GetId())
+		body := bodies[i]
 		if body == "" && len(entry.GetHash()) > 0 || len(old) > 0 && old[0].Revision >= entry.GetRevision() {
 			continue
 		}
 		keep := min(len(old), History-1)
 		// Among the revisions that are missing may be one that erased.
 		if keep > 0 && (entry.GetErases() || old[0].Revision+1 != entry.GetRevision()) {
-			keep, e.erased = 0, b.Sequence
+			keep = 0
+			e.erased = b.Sequence
 		}
 		for _, v := range old[keep:] {
 			e.drop(v)

@@ -130,7 +130,8 @@ func (ch *change) decide(claim *claimRow, state int, rejection *warrenv1.Stateme
 		ch.meta.pending--
 	}
 	next := *claim
-	next.State, next.rejection = state, rejection
+	next.State = state
+	next.rejection = rejection
 	ch.put(tableClaims, &next)
 }
 

@@ -17,7 +17,8 @@ func (v View) Jobs() document.Set { return v.meta.jobs }
 // changeDocument takes a document's next version, or a key for a new controller.
 // The same again is a success that changes nothing.
 func (ch *change) changeDocument(m *warrenv1.DocumentChanged) (err error) {
-	kind, set := document.ClaimedKind(m.GetDocument()), &ch.meta.documents
+	kind := document.ClaimedKind(m.GetDocument())
+	set := &ch.meta.documents
 	if kind.Since > ch.meta.commands() {
 		return fmt.Errorf("%w: the document is of format %d, in force is %d", ErrEarly, kind.Since, ch.meta.commands())
 	}

@@ -41,7 +41,8 @@ func (ch *change) found(m *warrenv1.MeshFounded) error {
 	if err := fits(m.GetPolicy(), log); err != nil {
 		return err
 	}
-	ch.meta.policy, ch.meta.format = m.GetPolicy(), m.GetFormat()
+	ch.meta.policy = m.GetPolicy()
+	ch.meta.format = m.GetFormat()
 	if err := ch.recordEntries(log, 0); err != nil {
 		return err
 	}

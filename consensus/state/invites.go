@@ -168,7 +168,8 @@ func (ch *change) claimInvite(m *warrenv1.InviteClaimed) error {
 		return fmt.Errorf("%w: machine %s sent a newer claim before", ErrStale, claim.Node.Short())
 	}
 	next := newClaim(claim, s)
-	next.from, next.time = m.GetFrom(), ch.now
+	next.from = m.GetFrom()
+	next.time = ch.now
 	ch.put(tableClaims, next)
 	return nil
 }

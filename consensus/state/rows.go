@@ -18,6 +18,7 @@ func (ch *change) changeRows(m *warrenv1.RowsChanged) error {
 		h, _ := rows.Claimed(batch)
 		ch.record(audit.Rows(ch.meta.log, h, batch.GetBatch()))
 	}
-	ch.meta.register, ch.dirty = set, len(added) > 0
+	ch.meta.register = set
+	ch.dirty = len(added) > 0
 	return err
 }

@@ -129,7 +129,8 @@ func (ch *change) restore(m *warrenv1.Snapshot, known *trust.Log) error {
 	if err := fits(m.GetPolicy(), log); err != nil {
 		return err
 	}
-	ch.meta.policy, ch.meta.format = m.GetPolicy(), m.GetCommands()
+	ch.meta.policy = m.GetPolicy()
+	ch.meta.format = m.GetCommands()
 	ch.grow(log)
 	if len(m.GetInviteTimes()) != len(m.GetInvites()) {
 		return fmt.Errorf("%w: %d times of %d invites", ErrInvalid, len(m.GetInviteTimes()), len(m.GetInvites()))

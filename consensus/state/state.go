@@ -157,7 +157,8 @@ func (m *meta) commands() uint32 { return max(m.format, 1) }
 // raise lets a newer format in. It never falls; the same again changes nothing.
 func (ch *change) raise(m *warrenv1.FormatRaised) error {
 	if m.GetFormat() > ch.meta.commands() {
-		ch.meta.format, ch.dirty = m.GetFormat(), true
+		ch.meta.format = m.GetFormat()
+		ch.dirty = true
 	}
 	return nil
 }

@@ -29,7 +29,8 @@ type Progress func(ctx context.Context, node identity.NodeID) (uint64, error)
 // gives NotLeaderError elsewhere, else ErrNoLeader or ErrStopped. A node that
 // is in the cluster already stays as it is.
 func (s *Store) AddReplica(ctx context.Context, node identity.NodeID) error {
-	id, address := raft.ServerID(node.String()), raft.ServerAddress(node.String())
+	id := raft.ServerID(node.String())
+	address := raft.ServerAddress(node.String())
 	return s.arrange(ctx, func() (bool, error) { return s.has(node), nil },
 		func() raft.Future { return s.raft.AddNonvoter(id, address, 0, rpcTimeout) })
 }
@@ -91,7 +92,8 @@ func (s *Store) told(ctx context.Context, applied Progress) {
 // caughtUp returns when node was quick to reach what is committed here.
 func (s *Store) caughtUp(ctx context.Context, node identity.NodeID, applied Progress) error {
 	for {
-		began, target := time.Now(), s.raft.CommitIndex()
+		began := time.Now()
+		target := s.raft.CommitIndex()
 		for {
 			if err := s.lead(ctx); err != nil {
 				return err

@@ -25,7 +25,8 @@ func (s *Store) patience() {
 		_, led := s.Leader()
 		switch now := time.Now(); {
 		case led:
-			timeout, next = heartbeat, time.Time{}
+			timeout = heartbeat
+			next = time.Time{}
 			s.elections(timeout)
 		case next.IsZero():
 			next = now.Add(grace * timeout)

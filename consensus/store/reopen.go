@@ -83,7 +83,8 @@ func (d *disk) reopen() error {
 	old := d.wal
 	d.wal = next
 	d.reading.Unlock()
-	d.failing, d.cut = false, nil
+	d.failing = false
+	d.cut = nil
 	if err := old.Close(); err != nil {
 		d.hclog.Warn("close the log that was open before", "err", err)
 	}

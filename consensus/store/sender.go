@@ -36,7 +36,8 @@ func (s *sender) AppendEntries(id raft.ServerID, target raft.ServerAddress, args
 		return raft.ErrLogNotFound
 	}
 	limit := s.limit(id)
-	n, size := 1, len(args.Entries[0].Data)
+	n := 1
+	size := len(args.Entries[0].Data)
 	for n < len(args.Entries) && size+len(args.Entries[n].Data) <= limit {
 		size += len(args.Entries[n].Data)
 		n++

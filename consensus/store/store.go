@@ -240,7 +240,8 @@ func (s *Store) conf(log hclog.Logger) *raft.Config {
 	conf.HeartbeatTimeout = heartbeat
 	conf.ElectionTimeout = heartbeat
 	conf.LeaderLeaseTimeout = lease
-	conf.SnapshotThreshold, conf.TrailingLogs = s.cfg.SnapshotEvery, trailing*s.cfg.SnapshotEvery
+	conf.SnapshotThreshold = s.cfg.SnapshotEvery
+	conf.TrailingLogs = trailing * s.cfg.SnapshotEvery
 	conf.SnapshotInterval = s.cfg.due
 	conf.Logger = log
 	conf.NoLegacyTelemetry = true

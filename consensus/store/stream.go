@@ -155,7 +155,8 @@ type tracked struct {
 
 // SetDeadline implements net.Conn.
 func (t *tracked) SetDeadline(until time.Time) error {
-	t.until, t.sent = until, 0
+	t.until = until
+	t.sent = 0
 	return t.Conn.SetDeadline(until)
 }
 

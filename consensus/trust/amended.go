@@ -75,10 +75,12 @@ func (e edit) apply(d Device) Device {
 		d.Routes = nil
 	}
 	if name := e.GetConfirmedBy(); name != "" {
-		d.Unconfirmed, d.Approver = false, name
+		d.Unconfirmed = false
+		d.Approver = name
 	}
 	if removal := e.GetRemoval(); removal != nil {
-		d.Removed, d.Final = true, true
+		d.Removed = true
+		d.Final = true
 		d.NotAfter = unix(removal.GetTime())
 	}
 	d.Client = e.client

@@ -134,7 +134,8 @@ func (l *Log) Amend(held *Log, statements ...*warrenv1.Statement) (*Log, error) 
 }
 
 func (l *Log) amendAll(held *Log, statements []*warrenv1.Statement) (*Log, error) {
-	next, vouched := l, l
+	next := l
+	vouched := l
 	for _, s := range statements {
 		waits := vouched != next
 		c, err := decodeChange(s, l.mesh)
@@ -201,7 +202,8 @@ func (l *Log) amend(c change) (*Log, error) {
 	if l.changes.beforeSites == l.Changed() && len(m.GetSites()) == 0 && !client {
 		next.changes.beforeSites++
 	}
-	next.changes.head, next.changes.on = c.hash, m.GetHeadSequence()
+	next.changes.head = c.hash
+	next.changes.on = m.GetHeadSequence()
 	next.changes.list = next.changes.list.with(ordinal(m.GetSequence()), link{c.statement, c.hash})
 	next.changes.size += sizeOf(c.statement)
 	return &next, nil
@@ -230,7 +232,8 @@ func (p past) apply(m *warrenv1.Change) (need uint32, err error) {
 	}
 	clear(seen)
 	for _, one := range m.GetSites() {
-		from, to := SiteLabel(one.GetSite()), SiteLabel(cmp.Or(one.GetRename(), one.GetSite()))
+		from := SiteLabel(one.GetSite())
+		to := SiteLabel(cmp.Or(one.GetRename(), one.GetSite()))
 		if seen[from] || seen[to] {
 			return 0, fmt.Errorf("%w: one site twice", ErrInvalid)
 		}

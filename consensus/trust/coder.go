@@ -151,10 +151,12 @@ func (c *coder) device(d *Device) {
 // take reads n bytes.
 func (c *coder) take(n int) (s string) {
 	if n < 0 || n > len(c.in) {
-		c.bad, c.in = true, ""
+		c.bad = true
+		c.in = ""
 		return ""
 	}
-	s, c.in = c.in[:n], c.in[n:]
+	s = c.in[:n]
+	c.in = c.in[n:]
 	return s
 }
 
@@ -235,7 +237,8 @@ func (c *coder) time(values ...*time.Time) {
 }
 
 func (c *coder) address(v *netip.Addr) {
-	b, four := v.As16(), v.Is4()
+	b := v.As16()
+	four := v.Is4()
 	c.flag(&four)
 	if four {
 		c.fixed(b[12:])
@@ -251,7 +254,8 @@ func (c *coder) address(v *netip.Addr) {
 }
 
 func (c *coder) prefix(v *netip.Prefix) {
-	a, bits := v.Addr(), v.Bits()
+	a := v.Addr()
+	bits := v.Bits()
 	c.address(&a)
 	number(c, &bits)
 	if c.reading {

@@ -146,7 +146,8 @@ func (l *Log) DeviceByName(name string) (Device, bool) {
 	name = strings.ToLower(name)
 	id, ok := l.names.get([]byte(name))
 	if given, changed := l.changes.names.get([]byte(name)); changed && (!ok || !l.Revoked(kindNode, given[:])) {
-		id, ok = given, true
+		id = given
+		ok = true
 	}
 	if !ok {
 		return Device{}, false

@@ -110,7 +110,8 @@ func (t *tree[V]) pack(w *tableWriter, from []byte) int {
 
 func (t *tree[V]) unpack(packed *table, count int, resident bool) {
 	if !resident && count > 0 {
-		t.packed, t.count = packed, count
+		t.packed = packed
+		t.count = count
 		return
 	}
 	for key, raw := range packed.from(nil) {
@@ -153,7 +154,8 @@ func (l *Log) Pack(f Files, earlier *Log) (packed *Log, sealed []byte, err error
 	if packed, err = indexed(f, index.out, false); err != nil {
 		return nil, nil, err
 	}
-	packed.pending, packed.unproven = l.pending, l.unproven
+	packed.pending = l.pending
+	packed.unproven = l.unproven
 	packed.kept = l.kept
 	var c coder
 	(&seal{packFormat, tables.offset, int64(len(index.out)), sha256.Sum256(index.out)}).code(&c)

@@ -77,7 +77,8 @@ func (w *siteWriter) renameSite(m *warrenv1.SiteChange) error {
 	for r := range w.sites.removed.all([]byte(from + "\x00")) {
 		w.sites.removed = w.sites.removed.without(removedKey(from, r.Prefix)).with(removedKey(to, r.Prefix), r)
 	}
-	w.site.Name, w.site.Label = m.GetRename(), to
+	w.site.Name = m.GetRename()
+	w.site.Label = to
 	return checkSiteName(w.site.Name)
 }
 

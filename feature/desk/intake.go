@@ -54,7 +54,8 @@ func (k *keeper) receive(b *fleetv1.Batch) (*fleetv1.Receipt, error) {
 		k.senders[b.GetNode()] = from
 	}
 	if from.stream != b.GetStream() {
-		from.stream, from.sequence = b.GetStream(), 0
+		from.stream = b.GetStream()
+		from.sequence = 0
 	}
 	for _, entry := range b.GetEntries() {
 		if entry.GetSequence() <= from.sequence {
@@ -147,7 +148,8 @@ func (k *keeper) Add(ctx context.Context, signed *warrenv1.Statement) (*deskv1.S
 	if err != nil {
 		return nil, err
 	}
-	log, who := k.host.Machine.Trust(), k.readerOf(ctx)
+	log := k.host.Machine.Trust()
+	who := k.readerOf(ctx)
 	r, err := ticket.Verify(&deskv1.TicketRecord{Event: signed}, log)
 	if err != nil {
 		return nil, err

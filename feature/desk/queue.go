@@ -87,7 +87,8 @@ type queued struct {
 }
 
 func (k *keeper) queued(t *deskv1.Ticket, roster *fleet.Roster, crises map[string]bool) queued {
-	q, customer := queued{Ticket: t}, t.GetOpening().GetCustomer()
+	q := queued{Ticket: t}
+	customer := t.GetOpening().GetCustomer()
 	if _, known := crises[customer]; !known {
 		crises[customer] = roster.InCrisis(customer)
 	}
@@ -126,7 +127,8 @@ func (k *keeper) queue(r reader, req *deskv1.ListTicketsRequest, now time.Time) 
 		return nil, err
 	}
 	var all []queued
-	out, crises := &deskv1.TicketList{}, map[string]bool{}
+	out := &deskv1.TicketList{}
+	crises := map[string]bool{}
 	store.Each(func(_ string, t ticket.Summary) {
 		switch {
 		case t.GetState() == ticket.StateClosed && !req.GetAll():

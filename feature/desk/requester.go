@@ -165,7 +165,8 @@ func (s requestService) Send(ctx context.Context, req *deskv1.TicketEvent) (*des
 func (r *requester) write(e *deskv1.TicketEvent) error {
 	r.writing.Lock()
 	defer r.writing.Unlock()
-	now, own := time.Now(), r.read(r.ids()...)
+	now := time.Now()
+	own := r.read(r.ids()...)
 	if err := withinLimits(e, own, now); err != nil {
 		return err
 	}

@@ -136,7 +136,8 @@ func (d *desk) draftChange(ctx context.Context, e, req *deskv1.TicketEvent) erro
 
 // draftOpening takes the customer from the machine, and both from the alert.
 func (d *desk) draftOpening(ctx context.Context, e, req *deskv1.TicketEvent) (err error) {
-	e.Title, e.Mail = req.GetTitle(), req.GetMail()
+	e.Title = req.GetTitle()
+	e.Mail = req.GetMail()
 	if req.GetCustomer() != "" {
 		if e.Customer, err = d.host.Records.Customer(ctx, req.GetCustomer()); err != nil {
 			return err

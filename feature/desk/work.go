@@ -20,7 +20,8 @@ import (
 // that the reader may read. Each is one event, on however many machines and however often a job
 // has run. The reason itself is left out, since it may name another customer.
 func work(log audit.Log, id string, r reader) (out []*deskv1.TicketEvent) {
-	upper, lower := []byte(id), []byte(strings.ToLower(id))
+	upper := []byte(id)
+	lower := []byte(strings.ToLower(id))
 	machines := map[string][]string{} // by event
 	for _, raw := range log.From(0) {
 		if !bytes.Contains(raw, upper) && !bytes.Contains(raw, lower) {

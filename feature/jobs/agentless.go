@@ -134,7 +134,8 @@ func (d *jobDraft) polledTarget(device job.Agentless, log *trust.Log, seen prese
 	for _, id := range device.Pollers {
 		poller, _ := log.Device(id)
 		// Only a controller knows whether a poller is online that this machine does not meet.
-		holds, rank := poller.Name == r.GetAgentless().GetPoller(), 0
+		holds := poller.Name == r.GetAgentless().GetPoller()
+		rank := 0
 		if seen.Online(poller) || holds && !seen.Meets(id) {
 			rank += 2
 		}
@@ -147,7 +148,8 @@ func (d *jobDraft) polledTarget(device job.Agentless, log *trust.Log, seen prese
 			t.online = rank >= 2 || !seen.Meets(id)
 		}
 	}
-	t.ID, t.Name = job.TargetOf(t.polled), r.GetName()
+	t.ID = job.TargetOf(t.polled)
+	t.Name = r.GetName()
 	t.Customer = r.GetCustomer()
 	source := r.GetAgentless().GetSource()
 	switch {

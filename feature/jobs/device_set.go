@@ -136,7 +136,8 @@ func needsStop(a *jobv1.Action, inv *fleetv1.Inventory) bool {
 		n, err := strconv.ParseUint(a.GetOptions()[option], 10, 64)
 		return err == nil && n < current
 	}
-	vm, hw := inv.GetVm(), inv.GetHardware()
+	vm := inv.GetVm()
+	hw := inv.GetHardware()
 	shrinks := isLowered("cpus", uint64(hw.GetCores())) || isLowered("memory", hw.GetMemoryBytes()>>20)
 	canShrinkNow := vm.GetState() == "stopped" || strings.HasSuffix(hw.GetModel(), "container")
 	return a.GetName() == job.VMResize && (vm.GetResizeStops() || shrinks && !canShrinkNow)

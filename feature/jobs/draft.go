@@ -69,7 +69,8 @@ func (js *Jobs) draftFor(ctx context.Context, spec *jobv1.Spec, direct bool, sel
 	if d.Manifest, err = newManifest(ctx, js.machine.Trust().Mesh(), spec, direct); err != nil {
 		return nil, err
 	}
-	d.Work, d.Secrets = cmp.Or(spec.GetWork(), &jobv1.Work{}), spec.GetSecrets()
+	d.Work = cmp.Or(spec.GetWork(), &jobv1.Work{})
+	d.Secrets = spec.GetSecrets()
 	if !direct {
 		d.Manifest.Terms = deviceSetTerms(spec.GetTerms(), d.Work)
 	}
@@ -242,7 +243,8 @@ func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 		return 0
 	}
 	slices.SortStableFunc(d.matches, func(a, b jobTarget) int { return late(a) - late(b) })
-	digest, scope := sha256.New(), d.Manifest.GetScope()
+	digest := sha256.New()
+	scope := d.Manifest.GetScope()
 	fmt.Fprintf(digest, "%q %t %q %q %q %q %q", as, scope.GetAll(), scope.GetNodes(), scope.GetTags(), scope.GetSites(), scope.GetCustomers(), scope.GetFilter())
 	fmt.Fprint(digest, scope.GetDevices())
 	var signed []string

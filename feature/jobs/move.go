@@ -55,7 +55,8 @@ type move struct {
 
 // stops tells whether the move ends a job on the machine. code is that of its Target.
 func (m move) stops(ctx context.Context, j *heldJob, code string) bool {
-	work, scope := j.shown.GetWork(), j.GetScope()
+	work := j.shown.GetWork()
+	scope := j.GetScope()
 	runsOn := func(machine job.Machine) bool {
 		return job.Belongs(machine.Customer, code) && job.RunsFor(work, machine.Customer) &&
 			(scope == nil || machine.In(scope) && m.mayMatch(ctx, scope.GetFilter(), machine))

@@ -54,7 +54,8 @@ func (j *heldJob) namesMachine(id identity.NodeID) bool {
 // itemToMove leaves a job alone if a new signature would repeat it on other machines, or would give
 // a technician's work the rights of an admin.
 func (js *Jobs) itemToMove(j *heldJob, old, successor identity.NodeID) host.Item {
-	shown, terms := j.shown.GetJob(), j.GetTerms()
+	shown := j.shown.GetJob()
+	terms := j.GetTerms()
 	it := host.Item{Shown: &customerv1.OffboardingItem{
 		Kind: "job", Name: cmp.Or(terms.GetName(), j.ID.Short()), Id: fmt.Sprintf("%s.%d", j.ID, j.GetVersion()),
 	}}

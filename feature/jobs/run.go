@@ -81,7 +81,8 @@ func (js *Jobs) startDirect(ctx context.Context, d *jobDraft, events chan<- *job
 		if req.Signed, err = d.sign(); err != nil {
 			return nil, err
 		}
-		req.Manifest, req.Work = req.Signed.Manifest, req.Signed.Work
+		req.Manifest = req.Signed.Manifest
+		req.Work = req.Signed.Work
 	}
 	heard := js.peers.Heard()
 	for _, t := range d.matches {
@@ -141,7 +142,8 @@ func (js *Jobs) runAgain(ctx context.Context, before *direct.Job, req *jobv1.Aga
 	if d.author, d.key, err = js.caller.Person(ctx); err != nil {
 		return nil, err
 	}
-	d.Work, d.Secrets = before.Work, req.GetSecrets()
+	d.Work = before.Work
+	d.Secrets = req.GetSecrets()
 	if d.Manifest, err = nextManifest(job.Header{Manifest: before.Manifest}, d.author, time.Now()); err != nil {
 		return nil, err
 	}

@@ -250,15 +250,18 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 	if req.GetDryRun() {
 		return out, nil
 	}
-	w.IfRevision, w.Known = new(old.GetRevision()), &stored
+	w.IfRevision = new(old.GetRevision())
+	w.Known = &stored
 	written, err := w.Write(ctx)
-	next.Version, next.Time = written.GetRevision(), written.GetTime()
+	next.Version = written.GetRevision()
+	next.Time = written.GetTime()
 	return out, err
 }
 
 // mayReplaceScript judges a request by the version in force, which may be nil.
 func mayReplaceScript(old *fleetv1.DocumentVersion, by trust.Technician, req *jobv1.PutScriptRequest) error {
-	name, owner := old.GetName(), old.GetAuthor()
+	name := old.GetName()
+	owner := old.GetAuthor()
 	switch expected := req.GetIfVersion(); {
 	case old == nil && expected != 0:
 		return fault.New(fault.Conflict, "the script has been removed meanwhile").Try("add it anew")

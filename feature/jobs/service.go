@@ -67,7 +67,8 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 	if req.Device, err = js.nodeOf(ctx, req.GetDevice()); err != nil {
 		return nil, err
 	}
-	out, own := &jobv1.ListJobsResponse{}, map[string]bool{}
+	out := &jobv1.ListJobsResponse{}
+	own := map[string]bool{}
 	visible := js.caller.Visible(ctx)
 	for _, j := range js.direct.List() {
 		results := resultsOn(j, req.GetDevice(), false)
@@ -91,7 +92,8 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 	}
 	asking, stop := context.WithTimeout(ctx, wait)
 	defer stop()
-	req.ExtendedSchedules, req.ManyDevices = true, true
+	req.ExtendedSchedules = true
+	req.ManyDevices = true
 	stored, err := js.jobStore().List(asking, req)
 	if err != nil && asking.Err() != nil {
 		err = fault.New(fault.Unavailable, "no controller answered within %s", wait).Try("warren status")
@@ -214,7 +216,8 @@ func (js *Jobs) heldJob(ctx context.Context, req *jobv1.GetJobRequest) (*heldJob
 	if len(stored.GetJobs()) != 1 {
 		return nil, unverifiedJob(errors.New("the answer has no job"))
 	}
-	one, out := stored.GetJobs()[0], &heldJob{shown: &jobv1.GetJobResponse{Results: stored.GetResults(), Warning: stored.GetWarning(), More: stored.GetMore()}}
+	one := stored.GetJobs()[0]
+	out := &heldJob{shown: &jobv1.GetJobResponse{Results: stored.GetResults(), Warning: stored.GetWarning(), More: stored.GetMore()}}
 	if out.shown.Job, out.Header, err = js.verifyJob(one); err != nil {
 		return nil, err
 	}

@@ -198,7 +198,8 @@ func (js *Jobs) cancelOnMachines(ctx context.Context, results []*jobv1.Result, c
 	for _, r := range results {
 		node, err := identity.ParseNodeID(r.GetNode())
 		if r.GetPolled() != nil {
-			node, err = job.PollerOf(r.GetPolled()), nil
+			node = job.PollerOf(r.GetPolled())
+			err = nil
 		}
 		if err != nil || job.Over(r.GetState()) || told[node] {
 			continue
@@ -238,7 +239,8 @@ func (s jobService) Approve(ctx context.Context, req *jobv1.JobRequest) (*jobv1.
 	if err := js.attach(ctx, document.Draft{Kind: document.JobApproval, Name: j.ID.String()}, signatures[len(signatures)-1]); err != nil {
 		return nil, err
 	}
-	shown.State, shown.ApprovedBy = jobv1.JobState_JOB_STATE_WAITING, admin.Name
+	shown.State = jobv1.JobState_JOB_STATE_WAITING
+	shown.ApprovedBy = admin.Name
 	return js.afterChange(ctx, shown), nil
 }
 
@@ -267,7 +269,8 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 	if err := j.repeatable(d.author, req); err != nil {
 		return nil, err
 	}
-	d.Work, d.Secrets = j.whole.Work, req.GetSecrets()
+	d.Work = j.whole.Work
+	d.Secrets = req.GetSecrets()
 	d.Customers = j.whole.Customers
 	if d.Manifest, err = nextManifest(j.Header, d.author, time.Now()); err != nil {
 		return nil, err
@@ -304,7 +307,8 @@ func (d *jobDraft) admitAgain(ctx context.Context, id job.ID, devices []trust.De
 		if err != nil {
 			return err
 		}
-		sources, left := deviceSetSourcesAmong(all), map[string]bool{}
+		sources := deviceSetSourcesAmong(all)
+		left := map[string]bool{}
 		for _, p := range leaves {
 			left[p.GetDevice()] = true
 		}
@@ -325,7 +329,8 @@ func (d *jobDraft) admitAgain(ctx context.Context, id job.ID, devices []trust.De
 
 // repeatable says why a technician cannot have the job run again.
 func (j *heldJob) repeatable(by trust.Technician, req *jobv1.AgainRequest) error {
-	id, shown := j.ID.Short(), j.shown.GetJob()
+	id := j.ID.Short()
+	shown := j.shown.GetJob()
 	switch {
 	case j.GetDirect():
 		return fault.New(fault.Conflict, "controllers keep only the results of job %s, not what it ran", id).Try("warren run")
@@ -361,7 +366,8 @@ func nextManifest(h job.Header, author trust.Technician, now time.Time) (*jobv1.
 	m.Version = m.GetVersion() + 1
 	m.Created = now.UnixMilli()
 	if !bytes.Equal(author.Key, h.GetAuthor()) {
-		m.Nonce, m.Version = nil, 1
+		m.Nonce = nil
+		m.Version = 1
 	}
 	if at, err := time.Parse(job.AtLayout, m.GetTerms().GetSchedule().GetAt()); err == nil && job.Minute(at) <= job.Minute(now.In(zone)) {
 		m.Terms.Schedule.At = ""

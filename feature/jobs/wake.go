@@ -82,7 +82,8 @@ func (s wakeService) Wake(ctx context.Context, req *jobv1.WakeRequest) (*jobv1.W
 // sleepers are the machines of a selector, each with its plan or why there is none,
 // and polled its devices without an agent.
 func (js *Jobs) sleepers(ctx context.Context, req *jobv1.WakeRequest) (out []*sleeper, polled []job.Agentless, err error) {
-	f, selector := js.devices.Finder(ctx), req.GetSelector()
+	f := js.devices.Finder(ctx)
+	selector := req.GetSelector()
 	who, err := js.caller.Who(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -177,7 +178,8 @@ func (s *sleeper) through(n neighbour.Neighbour, state jobv1.WakeState) {
 
 // sendWake has the next neighbour of some sleepers, which is the same for all, wake them.
 func (js *Jobs) sendWake(ctx context.Context, batch []*sleeper, reason string) error {
-	via, work := batch[0].neighbours[0], &jobv1.Action{Name: action.WakeName}
+	via := batch[0].neighbours[0]
+	work := &jobv1.Action{Name: action.WakeName}
 	var names []string
 	for _, one := range batch {
 		names = append(names, one.GetDevice())

@@ -20,7 +20,8 @@ import (
 
 // openStorage makes what keeps the reports of all members on a controller.
 func (m *monitor) openStorage() {
-	dir, log := m.machine.Files.Dir(), m.machine.Log
+	dir := m.machine.Files.Dir()
+	log := m.machine.Log
 	m.catalog = catalog.New(catalog.Config{Dir: dir.Catalog(), Peers: &http.Client{Transport: m.controllers}, Log: log, Clock: m.machine.Retention})
 	m.telemetry = program.NewSupervisor(m.image, dir.Fleet("telemetry"), m.controllers, m.backups.Alerts, log)
 }
@@ -68,7 +69,8 @@ func telemetryPaths() []string {
 }
 
 func (m *monitor) controllerRoutes() []controller.Route {
-	telemetry, catalog := controller.Proxy(m.telemetry.Do), m.catalog.Handler()
+	telemetry := controller.Proxy(m.telemetry.Do)
+	catalog := m.catalog.Handler()
 	routes := []controller.Route{
 		{Path: "/peer/", Access: controller.Controllers, Handler: telemetry},
 		{Path: "/peer/catalog/", Access: controller.Controllers, Handler: catalog},

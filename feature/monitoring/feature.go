@@ -142,7 +142,8 @@ func (m *monitor) open(h host.Host) {
 
 // openReadings makes what reads this machine.
 func (m *monitor) openReadings(box fleet.Outbox) {
-	self, options := m.machine, m.machine.Options
+	self := m.machine
+	options := m.machine.Options
 	m.inventory = inventory.New(inventory.Config{
 		Dir: self.Files.Dir().Fleet("inventory"), Outbox: box, Version: self.Version, Log: self.Log,
 		Private: self.Private(), OwnerUID: self.OwnerUID, Sharing: func() fleetv1.Sharing { return sharingOf(self.Files) },

@@ -21,7 +21,8 @@ func (s postureService) Posture(ctx context.Context, req *fleetv1.PostureRequest
 	if err != nil {
 		return nil, err
 	}
-	out, now := &fleetv1.PostureResponse{}, time.Now()
+	out := &fleetv1.PostureResponse{}
+	now := time.Now()
 	for _, d := range devices {
 		hit := f.Hit(d)
 		p := &fleetv1.DevicePosture{

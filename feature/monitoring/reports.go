@@ -122,6 +122,7 @@ func scheduleOf(doc *fleetv1.DocumentVersion) *fleetv1.ReportSchedule {
 			out.Next = schedule.Next(time.Now()).UnixMilli()
 		}
 	}
-	out.Name, out.Author = doc.GetName(), doc.GetAuthor()
+	out.Name = doc.GetName()
+	out.Author = doc.GetAuthor()
 	return out
 }

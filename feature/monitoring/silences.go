@@ -279,7 +279,8 @@ func (m *monitor) listSilences(ctx context.Context, shown func(keptSilence, *fle
 	}
 	// A machine that cannot read the policy does not know who may read what.
 	if v := m.machine.View.Now(); len(all) > 0 && v.PolicyErr == nil {
-		roster, stored := controller.Scopes(v, now).With(polled.Agentless), all
+		roster := controller.Scopes(v, now).With(polled.Agentless)
+		stored := all
 		all = nil
 		for _, one := range stored {
 			if one, ok := shown(one, roster); ok {
@@ -288,7 +289,8 @@ func (m *monitor) listSilences(ctx context.Context, shown func(keptSilence, *fle
 		}
 	}
 	alerts, err := m.alerts(ctx, "") // the list is of use without them, too
-	known, byID := err == nil, map[string]*fleetv1.Alert{}
+	known := err == nil
+	byID := map[string]*fleetv1.Alert{}
 	for _, a := range slices.Backward(alerts) {
 		byID[a.GetId()] = a
 	}

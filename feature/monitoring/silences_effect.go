@@ -20,7 +20,8 @@ import (
 // for all its devices where the word takes it whole.
 func covered(ctx context.Context, f *directory.Finder, word string, all []search.Device) ([]search.Device, error) {
 	var whole []search.Device
-	sources, in := f.Sources(ctx), search.Group(word)
+	sources := f.Sources(ctx)
+	in := search.Group(word)
 	for _, s := range sources {
 		if in != nil && in(s) || strings.EqualFold(word, s.GetName()) || word == s.GetId() {
 			whole = append(whole, search.Device{Record: s})
@@ -47,7 +48,8 @@ func (m *monitor) agentless(ctx context.Context, silences ...keptSilence) *fleet
 		ids = append(ids, one.GetMachines()...)
 	}
 	listed, _ := f.Records(ctx, ids) // they only give names
-	v, table := m.machine.View.Now(), &fleetv1.AgentlessDevices{}
+	v := m.machine.View.Now()
+	table := &fleetv1.AgentlessDevices{}
 	for _, r := range listed {
 		table.Devices = append(table.Devices, &fleetv1.Machine{Id: r.GetId(), Name: r.GetName()})
 	}

@@ -98,7 +98,8 @@ func longWindowProblem(e *fleetv1.SilenceEntry, targets int) problem.Problem {
 	if more := targets - len(named); more > 0 && len(named) > 0 {
 		what += fmt.Sprintf(" (+%d)", more)
 	}
-	day, when := "", "for long periods, again and again"
+	day := ""
+	when := "for long periods, again and again"
 	if e.GetEvery() == "" {
 		day = time.UnixMilli(e.GetEnd()).Format(time.DateOnly)
 		when = "until " + day

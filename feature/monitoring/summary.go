@@ -121,7 +121,8 @@ func (m *monitor) afterNotes(next http.Handler) http.Handler {
 			return
 		}
 		if req := new(fleetv1.RenderSummaryRequest); proto.Unmarshal(body, req) == nil && endsLately(req.GetRequest()) {
-			scope, nodes := m.controller.Roster().Scope(r.Header), slices.Sorted(slices.Values(req.GetNodes()))
+			scope := m.controller.Roster().Scope(r.Header)
+			nodes := slices.Sorted(slices.Values(req.GetNodes()))
 			// Without fresh notes the summary goes by the last ones, or says what is unknown.
 			_ = m.sendNotes(r.Context(), notesEvery, func(d *fleetv1.Machine) bool {
 				_, named := slices.BinarySearch(nodes, d.GetId())
@@ -188,7 +189,8 @@ func auditedWork(log audit.Log, since time.Time) map[string][]report.Work {
 		for _, v := range r.GetAfter() {
 			values[v.GetName()] = v.GetValue()
 		}
-		count, what := 1, values["cause"]
+		count := 1
+		what := values["cause"]
 		if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_SESSION_NOTED && values["verb"] == report.Job {
 			count, what = audit.ParseRepeats(what)
 		} else if r.GetAct() != warrenv1.AuditAct_AUDIT_ACT_SESSION_OPENED {

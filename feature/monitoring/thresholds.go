@@ -91,7 +91,8 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 	}
 	out := &fleetv1.SetThresholdResponse{Before: rule}
 	err = m.settings.EditThresholds(ctx, customer, req.GetDryRun(), func(all []*fleetv1.Adjustment) (kept []*fleetv1.Adjustment) {
-		rule.Adjustments, out.After = slices.Clone(others), nil
+		rule.Adjustments = slices.Clone(others)
+		out.After = nil
 		for _, a := range all {
 			if named(a) {
 				a.Target = targets[a.GetOn()]

@@ -92,7 +92,8 @@ func (v *verified) takeHeader(signed *warrenv1.Statement, mesh identity.MeshID) 
 	if err != nil || header.GetId() != v.id {
 		return false
 	}
-	v.header, v.signedHeader = header, signed
+	v.header = header
+	v.signedHeader = signed
 	return true
 }
 
@@ -109,7 +110,8 @@ func (v *verified) takeNote(signed *warrenv1.Statement, mesh identity.MeshID) {
 	case !mark.Confirms():
 		v.opened = note.Body
 	case !v.ended && (ends || mark.Chunks >= v.confirmed.Chunks):
-		v.confirmed, v.ended = mark, ends
+		v.confirmed = mark
+		v.ended = ends
 	}
 }
 

@@ -151,7 +151,8 @@ func (ss *Sessions) localRoutes(l host.Local) []host.Route {
 }
 
 func (ss *Sessions) peerRoutes() []host.Route {
-	options, users := host.PeerOptions(host.MaxPeerMessage), newPeerUsers(func() session.Plan { return ss.machine.Plan().Session })
+	options := host.PeerOptions(host.MaxPeerMessage)
+	users := newPeerUsers(func() session.Plan { return ss.machine.Plan().Session })
 	return []host.Route{
 		host.Service(rpc.Service(warrenv1connect.RegisterPeerServiceHandler).Handler(peerService{ss.broker}, options...)),
 		{Path: "POST " + client.AttachPath, Handler: rawconn.Handler(peerService{ss.broker}.attach)},

@@ -137,7 +137,8 @@ func (ss *Sessions) dialSession(ctx context.Context, d trust.Device, ask broker.
 	ask.Mesh = ss.machine.Trust().Mesh()
 	ask.Device = d.ID
 	ask.DeviceKey = d.Key
-	ask.Hub, ask.Signal = ss.hub, signal
+	ask.Hub = ss.hub
+	ask.Signal = signal
 	conn, err := broker.Dial(ctx, ask)
 	if errors.Is(err, broker.ErrNoTCP) {
 		return nil, nil, fault.New(fault.Conflict, "device %q runs an older version of warren, which carries sessions over WebRTC only", d.Name).

@@ -96,7 +96,8 @@ func gather(ctx context.Context, machines []trust.Device, ask func(context.Conte
 				if one.GetDevice() == "" || !d.IsGateway() {
 					one.Device = d.Name
 				}
-				one.Direction, out.ServedBy[one.GetId()] = "in", d.Name
+				one.Direction = "in"
+				out.ServedBy[one.GetId()] = d.Name
 				out.Sessions = append(out.Sessions, one)
 			}
 			return nil

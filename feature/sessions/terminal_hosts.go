@@ -31,7 +31,8 @@ func newTerminalHosts(files statedir.Files) *terminalHosts {
 func (h *terminalHosts) add(id identity.NodeID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	before, now := h.seen[id.String()], time.Now()
+	before := h.seen[id.String()]
+	now := time.Now()
 	h.seen[id.String()] = now
 	if len(h.seen) > maxTerminalHosts {
 		delete(h.seen, slices.MinFunc(slices.Collect(maps.Keys(h.seen)), func(a, b string) int { return h.seen[a].Compare(h.seen[b]) }))

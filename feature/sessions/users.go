@@ -55,7 +55,8 @@ func (s peerUsers) List(ctx context.Context, req *warrenv1.ListUsersRequest) (*w
 }
 
 func (s peerUsers) listFor(ctx context.Context, node identity.NodeID, req *warrenv1.ListUsersRequest) (*warrenv1.ListUsersResponse, error) {
-	plan, out := s.Plan(), &warrenv1.ListUsersResponse{}
+	plan := s.Plan()
+	out := &warrenv1.ListUsersResponse{}
 	i := slices.IndexFunc(plan.Technicians, func(t session.Technician) bool { return t.Node == node })
 	// Grants for other verbs allow any user, so they would reveal all accounts.
 	if i < 0 || !policy.Verb(req.GetVerb()).TakesUser() {
@@ -69,7 +70,8 @@ func (s peerUsers) listFor(ctx context.Context, node identity.NodeID, req *warre
 		}
 	}
 	var found []account.Account
-	local, directoryHangs := s.Names(), false
+	local := s.Names()
+	directoryHangs := false
 	for _, name := range candidates(req.GetPreferred(), slices.Concat(local, named)) {
 		if directoryHangs && name != session.Root && !slices.Contains(local, name) {
 			continue // the caller would not wait a second time

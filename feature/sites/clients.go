@@ -31,7 +31,8 @@ func (s clientService) List(ctx context.Context, req *gatewayv1.ListClientsReque
 			listed = append(listed, d)
 		}
 	}
-	out, reports := &gatewayv1.ListClientsResponse{}, presence.ClientReports{}
+	out := &gatewayv1.ListClientsResponse{}
+	reports := presence.ClientReports{}
 	if !req.GetRecordsOnly() {
 		reports = s.sites.AskAbout(ctx, listed)
 	}

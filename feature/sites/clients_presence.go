@@ -86,6 +86,7 @@ func (st *Sites) PingClient(ctx context.Context, d trust.Device) (presence.Path,
 		<-attempt.Done()
 		cancel()
 	}
-	silent.Reason, silent.Said.Code = "no answer through its gateway "+gateway.Name, fault.ClientSilent
+	silent.Reason = "no answer through its gateway " + gateway.Name
+	silent.Said.Code = fault.ClientSilent
 	return silent, nil
 }

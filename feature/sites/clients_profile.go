@@ -104,7 +104,8 @@ func clientRoutes(sites []trust.Site, pools []netip.Prefix, own, endpoint string
 // missingGrant is a line for the policy where the client could not do what it is for.
 func (c newClient) missingGrant(now view.Now) string {
 	members, _ := policy.Members(now.Log, time.Now())
-	compiled, dst := policy.Compile(now.Policy, members), c.gateway.Name
+	compiled := policy.Compile(now.Policy, members)
+	dst := c.gateway.Name
 	switch site, _ := now.Log.Site(c.gateway.Site); {
 	case c.req.GetExit() && site.Exit != nil && !compiled.MayExit(c.id(), site.Exit.Name):
 		dst = site.Exit.Name

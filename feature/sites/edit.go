@@ -38,7 +38,8 @@ func (s siteService) Edit(ctx context.Context, req *gatewayv1.EditSiteRequest) (
 		if err != nil {
 			return a, err
 		}
-		label, renamed = e.site.Label, e.renamed
+		label = e.site.Label
+		renamed = e.renamed
 		after, err := a.Preview(now.Log)
 		if err != nil {
 			return a, err
@@ -103,7 +104,8 @@ func (e *siteEdit) draft() (records.Amendment, error) {
 
 // siteEffect says what an edit does.
 func (st *Sites) siteEffect(now view.Now, after *trust.Log, e *siteEdit) *gatewayv1.EditSiteResponse {
-	label, renamed := e.site.Label, e.renamed
+	label := e.site.Label
+	renamed := e.renamed
 	if renamed != "" {
 		label = trust.SiteLabel(renamed)
 	}

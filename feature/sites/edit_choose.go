@@ -23,7 +23,8 @@ func siteCalled(log *trust.Log, word string) (s trust.Site, found bool) {
 	}
 	s = trust.Site{Name: word, Label: trust.SiteLabel(word)}
 	if members := records.MembersAt(log, s.Label); len(members) > 0 {
-		s.Name, found = members[0].Site, true
+		s.Name = members[0].Site
+		found = true
 	}
 	return s, found
 }

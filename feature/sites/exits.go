@@ -19,7 +19,8 @@ import (
 type routingService struct{ sites *Sites }
 
 func (s routingService) ListExits(context.Context, *gatewayv1.ListExitsRequest) (*gatewayv1.ListExitsResponse, error) {
-	x, out := s.sites.exits(), &gatewayv1.ListExitsResponse{}
+	x := s.sites.exits()
+	out := &gatewayv1.ListExitsResponse{}
 	for _, site := range x.log.Sites() {
 		if site.Exit != nil {
 			out.Exits = append(out.Exits, x.describe(site))

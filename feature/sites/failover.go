@@ -60,10 +60,12 @@ func failoverProblems(log *trust.Log, all []failover.Status) (out []problem.Prob
 		switch {
 		case s.Unreachable:
 			network := networkName(site, s.Network)
-			p.Code, p.Args = problem.SiteUnreachable, []string{site.Name, network}
+			p.Code = problem.SiteUnreachable
+			p.Args = []string{site.Name, network}
 			p.Summary = fmt.Sprintf("no gateway of site %s answers and reaches %s", site.Name, network)
 		case s.Gateway != s.First:
-			p.Code, p.Args = problem.GatewayFailedOver, []string{site.Name, serving.Name, first.Name}
+			p.Code = problem.GatewayFailedOver
+			p.Args = []string{site.Name, serving.Name, first.Name}
 			p.Summary = fmt.Sprintf("traffic to site %s goes through gateway %s until %s is steady again", site.Name, serving.Name, first.Name)
 		default:
 			continue

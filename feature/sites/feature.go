@@ -104,7 +104,8 @@ func (st *Sites) localRoutes(l host.Local) []host.Route {
 }
 
 func (st *Sites) peerRoutes() []host.Route {
-	options, state := host.PeerOptions(host.MaxPeerMessage), stateService{Key: st.machine.Key, View: st.machine.View, State: st.ownState}
+	options := host.PeerOptions(host.MaxPeerMessage)
+	state := stateService{Key: st.machine.Key, View: st.machine.View, State: st.ownState}
 	return []host.Route{
 		host.Service(rpc.Service(gatewayv1connect.RegisterPeerHostServiceHandler).Handler(st.hostProber(), options...)),
 		host.Service(rpc.Service(gatewayv1connect.RegisterPeerClientServiceHandler).Handler(st.clientGateway(), options...)),

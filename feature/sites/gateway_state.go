@@ -33,7 +33,8 @@ func (s stateService) Get(ctx context.Context, req *gatewayv1.GetStateRequest) (
 	if err != nil {
 		return nil, err
 	}
-	log, state := s.View.Now().Log, &gatewayv1.State{}
+	log := s.View.Now().Log
+	state := &gatewayv1.State{}
 	if self, _ := log.Device(s.Key.ID()); self.IsGateway() {
 		state = s.State(req.GetDetails())
 	}

@@ -68,7 +68,8 @@ func (s hostService) Wake(ctx context.Context, req *gatewayv1.WakeRequest) (*gat
 	}
 	ctx, cancel := context.WithTimeout(ctx, hostWait)
 	defer cancel()
-	macs, errs := make([]net.HardwareAddr, len(h.Gateways)), make([]error, len(h.Gateways))
+	macs := make([]net.HardwareAddr, len(h.Gateways))
+	errs := make([]error, len(h.Gateways))
 	hosts.Poll(ctx, len(h.Gateways), func(ctx context.Context, i int) (answered, enough bool) {
 		macs[i], errs[i] = st.wakeThrough(ctx, h.Gateways[i], h, req.GetReason())
 		return errs[i] == nil, false

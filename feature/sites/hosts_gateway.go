@@ -51,7 +51,8 @@ type hostProbe struct {
 func (st *Sites) probeHost(ctx context.Context, h *directory.Host, routine bool) (hostProbe, error) {
 	ctx, cancel := context.WithTimeout(ctx, hostWait)
 	defer cancel()
-	probes, errs := make([]hostProbe, len(h.Gateways)), make([]error, len(h.Gateways))
+	probes := make([]hostProbe, len(h.Gateways))
+	errs := make([]error, len(h.Gateways))
 	hosts.Poll(ctx, len(probes), func(ctx context.Context, i int) (answered, enough bool) {
 		probes[i], errs[i] = st.probeThrough(ctx, h.Gateways[i], h, routine)
 		return errs[i] == nil, i == 0 && probes[i].answers
@@ -79,7 +80,8 @@ func (st *Sites) probeThrough(ctx context.Context, gateway trust.Device, h *dire
 		if p, err = st.peers.ReachOnline(ctx, gateway); err != nil {
 			return out, err
 		}
-		out.path, out.rtt = p.Wire(), p.Pong.RTT
+		out.path = p.Wire()
+		out.rtt = p.Pong.RTT
 		c, done := client.NewPeerHosts(func(ctx context.Context) (net.Conn, error) { return st.peers.Dial(ctx, gateway) })
 		defer done()
 		reply, err = c.Probe(ctx, ask)

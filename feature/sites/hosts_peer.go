@@ -31,7 +31,8 @@ func (p hostProber) Probe(ctx context.Context, req *gatewayv1.ProbeHostRequest) 
 }
 
 func (p hostProber) probe(ctx context.Context, from identity.NodeID, req *gatewayv1.ProbeHostRequest) (*gatewayv1.ProbeHostResponse, error) {
-	now, name := p.Plan().Session, req.GetHost()
+	now := p.Plan().Session
+	name := req.GetHost()
 	h, known := now.Host(name)
 	granted := func(t session.Technician) bool {
 		return t.Node == from && slices.ContainsFunc(now.Grants, func(g session.Grant) bool { return g.Host == name && t.Key.Equal(g.Technician) })

@@ -160,7 +160,8 @@ func (x siteIndex) host(s trust.Site, h trust.Host) *gatewayv1.Host {
 
 // askGateways fills in how the gateways of sites fare, and which serves each route.
 func (st *Sites) askGateways(ctx context.Context, log trust.Shown, sites []*gatewayv1.Site) {
-	seen, began := st.peers.Sight(), time.Now()
+	seen := st.peers.Sight()
+	began := time.Now()
 	stated := make([][]map[string]gatewayv1.Reach, len(sites))
 	var g errgroup.Group
 	g.SetLimit(presence.LookAtOnce)
@@ -223,7 +224,8 @@ func assignRoutes(site *gatewayv1.Site, stated []map[string]gatewayv1.Reach) {
 		best := gatewayv1.Reach_REACH_LOST
 		for i, g := range site.Gateways {
 			if stated[i][r.Virtual] > best {
-				best, r.ServedBy = stated[i][r.Virtual], g.Name
+				best = stated[i][r.Virtual]
+				r.ServedBy = g.Name
 			}
 		}
 		for i, g := range site.Gateways {

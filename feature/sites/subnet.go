@@ -100,7 +100,8 @@ func forwardingProblems(s subnet.Status) []problem.Problem {
 		}
 		who := strings.Join(firewalls, ", ")
 		p.Hint = strings.Join(commands, " && ")
-		p.Code, p.Args = problem.ForwardingBlocked, []string{who, p.Hint}
+		p.Code = problem.ForwardingBlocked
+		p.Args = []string{who, p.Hint}
 		p.Summary = "the firewall's FORWARD chain (" + who + ") drops the packets that this gateway forwards"
 	default:
 		return nil

@@ -30,7 +30,8 @@ const (
 var errMalformed = errors.New("it is malformed")
 
 func decodeInventory(lane fleet.Lane, body []byte) (*fleetv1.Inventory, error) {
-	inv, list := &fleetv1.Inventory{}, &fleetv1.PackageList{}
+	inv := &fleetv1.Inventory{}
+	list := &fleetv1.PackageList{}
 	var into proto.Message = inv
 	if lane == fleet.Packages {
 		into = list
@@ -81,7 +82,8 @@ func sanitise(m protoreflect.Message) {
 // sanitiseMap takes a map whose keys are text. Ranges are no ratios, and only have to be finite.
 func sanitiseMap(m protoreflect.Map) {
 	for _, text := range (sortedMap{m}).keys() { // of two keys that become one, all controllers keep the same
-		key, clean := protoreflect.ValueOfString(text).MapKey(), protoreflect.ValueOfString(Text(text)).MapKey()
+		key := protoreflect.ValueOfString(text).MapKey()
+		clean := protoreflect.ValueOfString(Text(text)).MapKey()
 		v := m.Get(key)
 		m.Clear(key)
 		var usual *fleetv1.UsualRange

@@ -114,7 +114,8 @@ func (c *Catalog) Apply(r *fleet.Roster) {
 	before := c.roster
 	c.roster = r
 	if max(now-c.swept, c.swept-now) > sweepEvery.Milliseconds() {
-		before, c.swept = fleet.NewRoster(nil), now
+		before = fleet.NewRoster(nil)
+		c.swept = now
 	}
 	for _, listed := range r.Changes(before) {
 		if listed == nil {
@@ -129,7 +130,8 @@ func (c *Catalog) Apply(r *fleet.Roster) {
 
 // Run copies from the other controllers and saves readings until ctx ends.
 func (c *Catalog) Run(ctx context.Context) error {
-	fill, save := time.NewTicker(fillEvery), time.NewTicker(saveEvery)
+	fill := time.NewTicker(fillEvery)
+	save := time.NewTicker(saveEvery)
 	defer fill.Stop()
 	defer save.Stop()
 	defer c.saveReadings()
@@ -183,7 +185,8 @@ func (c *Catalog) ensure(id string) *machine {
 // revise gives m a copy of its summary, to be changed before c.mu is released.
 func (c *Catalog) revise(m *machine) *fleetv1.DeviceSummary {
 	c.version++
-	m.summary, m.version = proto.CloneOf(m.summary), c.version
+	m.summary = proto.CloneOf(m.summary)
+	m.version = c.version
 	return m.summary
 }
 

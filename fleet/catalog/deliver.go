@@ -22,7 +22,8 @@ func (c *Catalog) Deliver(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt
 	if m == nil || listed.GetPolled() != nil {
 		return nil, rpc.Refuse(connect.CodeUnavailable, "again in a moment", "this controller does not know the machine yet")
 	}
-	now, lane := time.Now().UnixMilli(), fleet.Lane(b.GetLane())
+	now := time.Now().UnixMilli()
+	lane := fleet.Lane(b.GetLane())
 	switch {
 	case lane != fleet.Samples && !slices.Contains(storedLanes(), lane):
 		return nil, rpc.Refuse(connect.CodeUnimplemented, "upgrade this controller", "there is no lane %.40q", lane)

@@ -93,7 +93,8 @@ func (s *deviceSet) mergeWithStored(incoming []*fleetv1.CatalogDevice, limit int
 	reader := s.file.reader()
 	defer reader.close()
 	s.mu.Lock()
-	present, total := s.present, len(s.devices)
+	present := s.present
+	total := len(s.devices)
 	s.mu.Unlock()
 	indexInChanged := map[string]int{}
 	for _, record := range incoming {

@@ -51,7 +51,8 @@ func (c *Catalog) addEvents(m *machine, id string, mark *fleetv1.CatalogMark, mo
 	for _, e := range events {
 		h := fnv.New64a()
 		h.Write(binary.BigEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, e.GetSequence()), e.GetStream()))
-		mark.Digest, mark.Time = mark.GetDigest()+h.Sum64(), max(mark.GetTime(), e.GetTime())
+		mark.Digest = mark.GetDigest() + h.Sum64()
+		mark.Time = max(mark.GetTime(), e.GetTime())
 	}
 	if proto.Equal(mark, held.GetMark()) {
 		return nil
@@ -119,7 +120,8 @@ func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleet
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "fewer words", "the text to look for may have at most %d bytes", maxText)
 	}
 	words := strings.Fields(strings.ToLower(req.GetText()))
-	limit, since := int(cmp.Or(req.GetLimit(), defaultEvents)), req.GetSince()
+	limit := int(cmp.Or(req.GetLimit(), defaultEvents))
+	since := req.GetSince()
 	out := &fleetv1.EventsResponse{}
 	trim := func() {
 		slices.SortStableFunc(out.Events, func(a, b *fleetv1.DeviceEvent) int { return cmp.Compare(b.GetTime(), a.GetTime()) })
@@ -129,7 +131,8 @@ func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleet
 			since = out.Events[limit-1].GetTime()
 		}
 	}
-	scope, roster := s.scope(ctx), s.currentRoster()
+	scope := s.scope(ctx)
+	roster := s.currentRoster()
 	for _, d := range s.withEvents(req.GetNodes(), scope, since) {
 		listed := roster.Machine(d.id)
 		if listed == nil || d.newest < since {

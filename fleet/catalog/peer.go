@@ -122,9 +122,11 @@ func (p *peer) ahead(theirs, ours *fleetv1.CatalogMark) bool {
 }
 
 func (p *peer) copyMachine(ctx context.Context, m *machine, listed *fleetv1.Machine, entry *fleetv1.CatalogIndexEntry) error {
-	readings, lanes := entry.GetReadings(), storedLanes()
+	readings := entry.GetReadings()
+	lanes := storedLanes()
 	if listed.GetPrivate() {
-		readings, lanes = nil, []fleet.Lane{fleet.Inventory}
+		readings = nil
+		lanes = []fleet.Lane{fleet.Inventory}
 	}
 	if readings != nil {
 		readings.Time = p.local(readings.GetTime())

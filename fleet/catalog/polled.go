@@ -146,7 +146,8 @@ func (c *Catalog) storePolls(poller *machine, b *fleetv1.Batch, polls []Poll) (s
 	if len(entries) == 0 || entries[len(entries)-1].GetSequence() <= sequence {
 		return sequence, nil
 	}
-	byDevice, bySet := map[string][]Poll{}, map[*deviceSet][]Poll{}
+	byDevice := map[string][]Poll{}
+	bySet := map[*deviceSet][]Poll{}
 	for _, p := range polls {
 		switch set := c.setOf(p.GetDevice()); {
 		case p.Sequence <= sequence:
@@ -250,14 +251,16 @@ func bounded(inv *fleetv1.Inventory, size int) *fleetv1.Inventory {
 		}
 		lists := map[string][]shortened{}
 		collectLists(inv.ProtoReflect(), lists)
-		longest, length := "", 0
+		longest := ""
+		length := 0
 		for _, name := range slices.Sorted(maps.Keys(lists)) {
 			n := 0
 			for _, list := range lists[name] {
 				n += list.Len()
 			}
 			if n > length {
-				longest, length = name, n
+				longest = name
+				length = n
 			}
 		}
 		if length == 0 {
@@ -321,7 +324,8 @@ func collectLists(m protoreflect.Message, into map[string][]shortened) {
 // changes are the events between two inventories of a device without an agent, worded as a
 // member's are. What one of them lacks may only not have been read.
 func changes(before, after *fleetv1.Inventory) (out []*fleetv1.Event) {
-	was, is := before.GetHardware(), after.GetHardware()
+	was := before.GetHardware()
+	is := after.GetHardware()
 	for _, c := range [][3]string{
 		{"model", was.GetModel(), is.GetModel()}, {"serial number", was.GetSerial(), is.GetSerial()}, {"firmware", was.GetFirmware(), is.GetFirmware()},
 	} {

@@ -74,7 +74,8 @@ func (c *Catalog) readForIndex(id string, lane fleet.Lane) (*fleetv1.CatalogLane
 		return c.read(id, lane)
 	}
 	const markField = 1
-	raw, held := &emptypb.Empty{}, &fleetv1.CatalogLane{}
+	raw := &emptypb.Empty{}
+	held := &fleetv1.CatalogLane{}
 	err := c.readFile(c.path(id, lane), raw)
 	for fields := raw.ProtoReflect().GetUnknown(); len(fields) > 0; {
 		number, _, size := protowire.ConsumeField(fields)

@@ -121,7 +121,8 @@ func latestReadings(entries []*fleetv1.Entry, now int64) *fleetv1.LatestReadings
 
 func readingsOf(samples []fleet.Sample, at int64) *fleetv1.LatestReadings {
 	out := &fleetv1.LatestReadings{Time: at}
-	sizes, used := map[string]int64{}, map[string]float64{}
+	sizes := map[string]int64{}
+	used := map[string]float64{}
 	var disks []*fleetv1.DiskReading
 	for _, s := range samples {
 		switch s.Name {
@@ -144,7 +145,8 @@ func readingsOf(samples []fleet.Sample, at int64) *fleetv1.LatestReadings {
 		}
 	}
 	for _, d := range disks {
-		d.Size, d.Used = sizes[d.GetMount()], used[d.GetMount()]
+		d.Size = sizes[d.GetMount()]
+		d.Used = used[d.GetMount()]
 		addDisk(out, d)
 	}
 	return out
@@ -172,7 +174,8 @@ func (c *Catalog) observe(m *machine, seen int64, readings *fleetv1.LatestReadin
 	newer := func(t, held int64) bool {
 		return t != 0 && (t > held+margin.Milliseconds() || held > now) // the latter after the clock was set back
 	}
-	sighted, read := newer(seen, m.summary.GetLastSeen()), newer(readings.GetTime(), m.summary.GetReadings().GetTime())
+	sighted := newer(seen, m.summary.GetLastSeen())
+	read := newer(readings.GetTime(), m.summary.GetReadings().GetTime())
 	if !sighted && !read {
 		return
 	}

@@ -29,7 +29,8 @@ func (m machine) accounts(context.Context, request) (reading, error) {
 		return reading{}, err
 	}
 	granted := append(parseSudoers(sudoers), "%sudo", "%wheel", "%admin")
-	accounts, admins := factsOf("account"), factsOf("admin")
+	accounts := factsOf("account")
+	admins := factsOf("admin")
 	for _, g := range groups {
 		if slices.Contains(granted, "%"+g[0]) || slices.Contains(granted, "%#"+g[2]) {
 			granted = append(granted, "%#"+g[2])

@@ -42,9 +42,11 @@ func windowsAccounts(_ context.Context, req request) (reading, error) {
 // kept, and one that had none at first stays a SID in events: else a laptop would gain
 // admins whenever it comes back to the office.
 func judgeAccounts(users []localUser, adminSIDs []string, nameOf func(sid string) string, req request) reading {
-	accounts, admins := factsOf("account"), factsOf("admin")
+	accounts := factsOf("account")
+	admins := factsOf("admin")
 	r := found(&fleetv1.Inventory{}, accounts, admins)
-	r.Kept, r.Seen = map[string]string{}, map[string]time.Time{}
+	r.Kept = map[string]string{}
+	r.Seen = map[string]time.Time{}
 	for _, u := range users {
 		admin := slices.Contains(adminSIDs, u.sid)
 		if u.disabled {
@@ -60,9 +62,11 @@ func judgeAccounts(users []localUser, adminSIDs []string, nameOf func(sid string
 		if slices.ContainsFunc(users, func(u localUser) bool { return u.sid == sid }) {
 			continue
 		}
-		name, asked := req.last.Kept["name "+sid], req.last.Seen[sid]
+		name := req.last.Kept["name "+sid]
+		asked := req.last.Seen[sid]
 		if req.now.Sub(asked).Abs() >= time.Hour {
-			name, asked = cmp.Or(nameOf(sid), name), req.now
+			name = cmp.Or(nameOf(sid), name)
+			asked = req.now
 		}
 		subject := cmp.Or(req.last.Kept["subject "+sid], name, sid)
 		r.Kept["name "+sid] = name

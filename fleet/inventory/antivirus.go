@@ -43,7 +43,8 @@ func (m machine) antivirus(ctx context.Context, req request) (reading, error) {
 	r.Seen = map[string]time.Time{clamSignatures: cmp.Or(req.last.Seen[clamSignatures], req.now)}
 	version, built, forbidden := m.signatures()
 	if built > 0 {
-		av.SignaturesVersion, av.SignaturesTime = version, built*1000
+		av.SignaturesVersion = version
+		av.SignaturesTime = built * 1000
 		r.Seen[clamSignatures] = time.Unix(built, 0)
 	}
 	if built > 0 || !forbidden {

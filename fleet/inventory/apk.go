@@ -97,7 +97,8 @@ func (a apk) pinned(ctx context.Context, updates []*fleetv1.PendingUpdate) (map[
 		if i < 0 || operator == "" {
 			continue
 		}
-		order, available := "", updates[i].Available
+		order := ""
+		available := updates[i].Available
 		if err := a.run(ctx, lines(func(line []byte) { order = string(line) }), "apk", "version", "--test", available, version); err != nil {
 			return nil, err
 		}

@@ -163,7 +163,8 @@ func (a apt) markSuperseded(ctx context.Context, all []*fleetv1.PendingUpdate) e
 	return a.run(ctx, lines(func(line []byte) {
 		switch f := strings.Fields(string(line)); {
 		case len(f) == 1 && line[0] != ' ':
-			current, offered = others[strings.TrimSuffix(f[0], ":")], false
+			current = others[strings.TrimSuffix(f[0], ":")]
+			offered = false
 		case current == nil || len(f) < 2:
 		case f[0] == "Candidate:":
 			current.Available = cmp.Or(current.Available, f[1])

@@ -124,7 +124,8 @@ func parseCertificate(data []byte) (subject string, notAfter time.Time, err erro
 // firstToExpire chooses among the machine's own certificate, which is the first that
 // has issued no other, and its issuers. Of an issuer that was renewed, the latest counts.
 func firstToExpire(all []certificate) certificate {
-	latest, issuers := map[string]certificate{}, map[string]bool{}
+	latest := map[string]certificate{}
+	issuers := map[string]bool{}
 	for _, c := range all {
 		if c.expiry().After(latest[c.subject()].expiry()) {
 			latest[c.subject()] = c

@@ -152,7 +152,8 @@ func (c *Collector) awaitSources() {
 		}
 		select {
 		case <-s.result:
-			s.result, s.began = nil, time.Time{}
+			s.result = nil
+			s.began = time.Time{}
 		case <-limit:
 			return
 		}
@@ -216,13 +217,15 @@ func (c *Collector) take(s *source, r result, now time.Time) {
 	if len(events) > 0 {
 		c.events = append(c.events, events...)
 		c.events = c.events[max(0, len(c.events)-maxEvents):]
-		c.urgent, c.unsaved = c.changed, true
+		c.urgent = c.changed
+		c.unsaved = true
 	}
 	if r.err != nil && r.Seen == nil && r.Kept == nil {
 		last := c.state.Readings[s.section]
 		r.Seen, r.Kept = last.Seen, last.Kept // or ages would start afresh
 	}
-	r.facts, r.packages = nil, nil
+	r.facts = nil
+	r.packages = nil
 	c.state.Readings[s.section] = r.reading
 }
 
@@ -237,7 +240,8 @@ func (c *Collector) takePackages(list *fleetv1.PackageList) (events []*fleetv1.E
 		}
 	}
 	c.store.setMessage(packagesFile, list)
-	c.packages, c.packagesQueued = list, true
+	c.packages = list
+	c.packagesQueued = true
 	return events
 }
 
@@ -271,7 +275,8 @@ func (c *Collector) report(now time.Time) error {
 			return err
 		}
 	}
-	c.events, c.packages = nil, nil
+	c.events = nil
+	c.packages = nil
 	if c.unsaved {
 		data, err := json.Marshal(c.state)
 		if err != nil {

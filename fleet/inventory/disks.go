@@ -79,7 +79,8 @@ func steady(f *fleetv1.Filesystem, req request) *fleetv1.Filesystem {
 	near := func(a, b uint64) bool { return max(a, b)-min(a, b) < f.SizeBytes/50 }
 	for _, last := range req.last.Part.GetFilesystems() {
 		if last.GetMount() == f.Mount && near(last.GetSizeBytes(), f.SizeBytes) && near(last.GetFreeBytes(), f.FreeBytes) {
-			f.SizeBytes, f.FreeBytes = last.GetSizeBytes(), last.GetFreeBytes()
+			f.SizeBytes = last.GetSizeBytes()
+			f.FreeBytes = last.GetFreeBytes()
 		}
 	}
 	return f
@@ -93,7 +94,8 @@ func (m machine) mounts() (mounts []mount, err error) {
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 	err = m.parseFile("/proc/self/mountinfo", lines(func(line []byte) {
 		before, after, _ := strings.Cut(string(line), " - ")
-		where, what := strings.Split(before, " "), strings.Split(after, " ")
+		where := strings.Split(before, " ")
+		what := strings.Split(after, " ")
 		if len(where) < 5 || len(what) < 2 {
 			return
 		}

@@ -64,13 +64,15 @@ type logonLog struct {
 }
 
 func (l *logonLog) read(ctx context.Context, req request) (reading, error) {
-	since, newest := req.now.Add(-time.Hour), l.newest
+	since := req.now.Add(-time.Hour)
+	newest := l.newest
 	var good, failed []time.Time
 	first := true
 	query := fmt.Sprintf("*[System[(EventID=%d or EventID=%d)]]", winfacts.LoggedOn, winfacts.LogonFailed)
 	err := backwardsInLog(ctx, "Security", query, maxRecords, func(e winfacts.Event, _ uintptr) bool {
 		if first {
-			newest, first = e, false
+			newest = e
+			first = false
 		}
 		switch at := e.Created.Time; {
 		case at.Before(since) || e.Record == l.newest.Record && at.Equal(l.newest.Created.Time):
@@ -120,7 +122,8 @@ func auditedLogons() (successes, failures bool) {
 	if ok, _, _ := auditQuerySystemPolicy.Call(uintptr(unsafe.Pointer(&logon)), 1, uintptr(unsafe.Pointer(&policy))); uint8(ok) == 0 || policy == nil {
 		return true, true
 	}
-	successes, failures = policy.audited&1 != 0, policy.audited&2 != 0
+	successes = policy.audited&1 != 0
+	failures = policy.audited&2 != 0
 	_, _, _ = auditFree.Call(uintptr(unsafe.Pointer(policy)))
 	return successes, failures
 }
@@ -145,7 +148,8 @@ func backwardsInLog(ctx context.Context, log, query string, limit int, each func
 	}
 	defer closeEvent(results)
 	var unreadable error
-	buffer, readable := make([]uint16, 4<<10), false
+	buffer := make([]uint16, 4<<10)
+	readable := false
 	for more := true; more && limit > 0 && ctx.Err() == nil; {
 		var handles [16]uintptr
 		var n uint32
@@ -160,7 +164,8 @@ func backwardsInLog(ctx context.Context, log, query string, limit int, each func
 			if limit--; more && limit >= 0 {
 				var e winfacts.Event
 				if e, unreadable = render(handle, &buffer); unreadable == nil {
-					more, readable = each(e, handle), true
+					more = each(e, handle)
+					readable = true
 				}
 			}
 			closeEvent(handle)
@@ -202,7 +207,8 @@ func message(source string, event uintptr) string {
 	}
 	defer closeEvent(texts)
 	for size := uint32(1024); ; {
-		buffer, needed := make([]uint16, size), uint32(0)
+		buffer := make([]uint16, size)
+		needed := uint32(0)
 		// A message with a placeholder that cannot be filled in is an error, and still given.
 		_, _, _ = evtFormatMessage.Call(texts, event, 0, 0, 0, ofEvent, uintptr(size), uintptr(unsafe.Pointer(&buffer[0])), uintptr(unsafe.Pointer(&needed)))
 		if needed <= size || needed > longest {

@@ -26,7 +26,8 @@ func (m machine) firewall(ctx context.Context, req request) (reading, error) {
 	if err != nil && causeOf(err) != unsupported {
 		return reading{}, err
 	}
-	f, former := rules.judge("nftables"), []string{rules.formerDigest()}
+	f := rules.judge("nftables")
+	former := []string{rules.formerDigest()}
 	if !f.Enabled {
 		rules = ruleset{}
 		switch iptablesErr := m.run(ctx, rules.parseIptables, "iptables-save"); {
@@ -199,7 +200,8 @@ func (s ruleset) parseNft(r io.Reader) error {
 		}
 		if o := item.Rule; o != nil {
 			table := o.Family + " " + o.Table
-			text, rule := fmt.Sprint(o.Expr), tally{rules: 1}
+			text := fmt.Sprint(o.Expr)
+			rule := tally{rules: 1}
 			rule.findVerdicts(table, o.Expr)
 			// nft does not show the name of an ipset. If no other rule blocks, iptables-save is asked.
 			banList := strings.Contains(text, "name:set type:match") && !strings.Contains(text, "accept:") && len(rule.jumps) == 0
@@ -241,7 +243,8 @@ func (s ruleset) parseIptables(r io.Reader) error {
 		case f[0] == "-A":
 			rule := tally{rules: 1}
 			if i := max(slices.Index(f, "-j"), slices.Index(f, "-g")) + 1; i > 0 && i < len(f) {
-				rule.blocks, rule.jumps = f[i] == "DROP" || f[i] == "REJECT", []string{"filter " + f[i]}
+				rule.blocks = f[i] == "DROP" || f[i] == "REJECT"
+				rule.jumps = []string{"filter " + f[i]}
 			}
 			s.chain("filter "+f[1]).add(string(line), rule, foreignRule(string(line)))
 		}

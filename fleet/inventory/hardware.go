@@ -119,7 +119,8 @@ func (s smbiosStructure) text(offset int) string {
 // parseSMBIOS finds the occupied slots among the structures of type 17, "Memory Device".
 func parseSMBIOS(table []byte) (modules []*fleetv1.MemoryModule) {
 	for _, s := range smbiosStructures(table) {
-		fields, text := s.fields, s.text
+		fields := s.fields
+		text := s.text
 		size := uint64(binary.LittleEndian.Uint16(fields[0x0c:]))
 		switch {
 		case fields[0] != 17 || size == 0:

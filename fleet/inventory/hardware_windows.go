@@ -53,11 +53,13 @@ func describeFirmware(table []byte) *fleetv1.Hardware {
 		enclosure      = 3
 		virtualMachine = 1 << 4
 	)
-	h, boardName := &fleetv1.Hardware{}, ""
+	h := &fleetv1.Hardware{}
+	boardName := ""
 	for _, s := range smbiosStructures(table) {
 		switch s.fields[0] {
 		case bios:
-			h.Firmware, h.Virtual = words(s.text(4), s.text(5)), s.fields[0x13]&virtualMachine != 0
+			h.Firmware = words(s.text(4), s.text(5))
+			h.Virtual = s.fields[0x13]&virtualMachine != 0
 		case system:
 			h.Vendor = s.text(4)
 			h.Model = s.text(5)

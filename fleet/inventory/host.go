@@ -35,7 +35,8 @@ func (h Host) Posture(ctx context.Context) *fleetv1.DeviceSummary {
 		if slices.Contains([]string{"firewall", "antivirus", "password_rules", "screen_lock_rules"}, s.section) {
 			r, err := s.read(ctx, request{now: time.Now()})
 			_ = r.tidy() // only tells of a list that was cut
-			s.unread, c.state.Readings[s.section] = unreadSection(s.section, err), r
+			s.unread = unreadSection(s.section, err)
+			c.state.Readings[s.section] = r
 			c.sources = append(c.sources, s)
 		}
 	}

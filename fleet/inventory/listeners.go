@@ -58,7 +58,8 @@ func (s *sockets) read(ctx context.Context, _ request) (reading, error) {
 	if err != nil {
 		return reading{}, err
 	}
-	low, high := uint16(32768), uint16(60999)
+	low := uint16(32768)
+	high := uint16(60999)
 	_, _ = fmt.Sscan(s.text("/proc/sys/net/ipv4/ip_local_port_range"), &low, &high) // else the kernel's default
 	dynamic := func(k socket) bool { return k.address.Port() >= max(low, 32768) && k.address.Port() <= high }
 	// Clients' UDP sockets look like listeners.

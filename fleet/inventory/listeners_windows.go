@@ -86,7 +86,8 @@ func judgeListeners(all []ownedSocket, programs map[uint32]string, node uint32) 
 
 func (t socketTable) read() (all []ownedSocket, err error) {
 	const tcpListeners, udpOwners = 3, 1
-	get, class := pick(t.protocol == "tcp", getExtendedTCPTable, getExtendedUDPTable), pick[uintptr](t.protocol == "tcp", tcpListeners, udpOwners)
+	get := pick(t.protocol == "tcp", getExtendedTCPTable, getExtendedUDPTable)
+	class := pick[uintptr](t.protocol == "tcp", tcpListeners, udpOwners)
 	table := make([]byte, 8<<10)
 	for tries := 0; ; tries++ {
 		size := uint32(len(table))

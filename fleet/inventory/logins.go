@@ -168,7 +168,8 @@ func (m machine) backwards(name string, each func(utmp) bool) error {
 		return err
 	}
 	size := pick[int64](wideUtmp, 400, 384)
-	record, records := make(utmp, size), info.Size()/size
+	record := make(utmp, size)
+	records := info.Size() / size
 	for i := records - 1; i >= max(0, records-maxRecords); i-- {
 		if _, err := f.ReadAt(record, i*size); err != nil || !each(record) {
 			return err

@@ -162,7 +162,8 @@ func (m machine) run(ctx context.Context, parse func(io.Reader) error, name stri
 	}
 	cmd.Env = append(cmd.Environ(), m.env...)
 	var stderr head
-	cmd.Stderr, cmd.WaitDelay = &stderr, 10*time.Second
+	cmd.Stderr = &stderr
+	cmd.WaitDelay = 10 * time.Second
 	stdout, err := cmd.StdoutPipe()
 	if err == nil {
 		err = startGently(cmd)

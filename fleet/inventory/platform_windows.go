@@ -66,7 +66,8 @@ func (w *windowsMachine) system(version string) reader {
 }
 
 func (*windowsMachine) operatingSystem() *fleetv1.OperatingSystem {
-	current, kernel := machineKey(`SOFTWARE\Microsoft\Windows NT\CurrentVersion`), windows.RtlGetVersion()
+	current := machineKey(`SOFTWARE\Microsoft\Windows NT\CurrentVersion`)
+	kernel := windows.RtlGetVersion()
 	revision, _ := current.number("UBR")
 	return winfacts.Version{
 		Major: kernel.MajorVersion, Minor: kernel.MinorVersion, Build: kernel.BuildNumber, Revision: revision,

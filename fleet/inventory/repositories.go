@@ -25,7 +25,8 @@ func updatesAsOf(sources []packageSource) *fleetv1.Updates {
 	u := &fleetv1.Updates{}
 	for _, s := range sources {
 		if s.fetched > 0 && (u.ListsTime == 0 || s.fetched < u.ListsTime) {
-			u.ListsTime, u.StalestSource = s.fetched, s.name
+			u.ListsTime = s.fetched
+			u.StalestSource = s.name
 		}
 	}
 	return u

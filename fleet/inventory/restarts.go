@@ -65,7 +65,8 @@ func (r *reading) noteRestarts(name, properties string, waiting bool, req reques
 		now.looping = last.looping && now.waiting
 		r.Seen[name] = req.now
 	case now.count > last.count, now.waiting:
-		now.base, r.Seen[name] = last.base, req.now
+		now.base = last.base
+		r.Seen[name] = req.now
 		now.looping = last.looping || now.count-now.base >= loopRestarts || now.waiting && last.waiting && (now.count > 1 || counter == "")
 	case req.now.Sub(latest) < steadyAfter:
 		now.base = last.base

@@ -66,7 +66,8 @@ func (m machine) gnomeLock(ctx context.Context) (_ *fleetv1.ScreenLockRules, err
 		rules.Enforced = rules.Enforced && ask("writable", schema, key) == "false"
 		return ask("get", schema, key)
 	}
-	idle, delay := number(get("session", "idle-delay")), number(get("screensaver", "lock-delay"))
+	idle := number(get("session", "idle-delay"))
+	delay := number(get("screensaver", "lock-delay"))
 	locks := get("screensaver", "lock-enabled")
 	if err == nil && locks != "true" && locks != "false" {
 		err = errors.New("gsettings does not say whether the screen locks")
@@ -80,8 +81,10 @@ func (m machine) gnomeLock(ctx context.Context) (_ *fleetv1.ScreenLockRules, err
 // kdeLock reads KConfig's format, in which "[$i]" makes a key, a group or, at its
 // top, the whole file immutable.
 func kdeLock(text string) *fleetv1.ScreenLockRules {
-	values, locked := map[string]string{"Autolock": "true", "Timeout": "5"}, map[string]bool{}
-	inside, all := false, strings.HasPrefix(text, "[$i]")
+	values := map[string]string{"Autolock": "true", "Timeout": "5"}
+	locked := map[string]bool{}
+	inside := false
+	all := strings.HasPrefix(text, "[$i]")
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		name, immutable := strings.CutSuffix(strings.TrimSpace(name), "[$i]")

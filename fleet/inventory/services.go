@@ -48,7 +48,8 @@ func (m machine) services(ctx context.Context, req request) (reading, error) {
 		}
 	}
 	r := servicesReading(all)
-	r.Kept, r.Seen = notes.Kept, notes.Seen
+	r.Kept = notes.Kept
+	r.Seen = notes.Seen
 	r.noteRemoved(slices.DeleteFunc(unlisted, func(name string) bool { return setting(properties[name], "LoadState", "=") == "loaded" }), req)
 	return r, nil
 }

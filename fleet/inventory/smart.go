@@ -127,14 +127,16 @@ func healthReading(disks []*fleetv1.Disk, req request, ask func(disk string) (he
 			r.Seen[diskID(d)] = pick(health != "", req.now, told)
 		}
 		if smartErr != nil {
-			detail, err = smartErr.Error(), smartErr
+			detail = smartErr.Error()
+			err = smartErr
 		} else if known && health == "" && detail != asleep {
 			err = cmp.Or(err, fmt.Errorf("disk %s no longer reports its health: %s", d.Name, detail))
 		}
 		// A sleeping disk keeps its verdict, and a failing one does not heal by
 		// falling silent.
 		if health != "" || d.Health == "" || d.Health == "ok" && detail != asleep {
-			d.Health, d.HealthDetail = health, detail
+			d.Health = health
+			d.HealthDetail = detail
 		}
 		if d.Health != "" {
 			r.Gauges = append(r.Gauges, boolean(series.DiskFailing, d.Name, d.Health == "failing"))

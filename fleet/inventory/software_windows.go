@@ -31,7 +31,8 @@ func windowsPackages(_ context.Context, req request) (reading, error) {
 		return reading{}, fmt.Errorf("list the installed programs: %w", err)
 	}
 	own := map[string]string{} // "SID name version"
-	loaded, read := loadedUsers(), map[string]bool{}
+	loaded := loadedUsers()
+	read := map[string]bool{}
 	for _, sid := range slices.Sorted(maps.Keys(loaded)) {
 		list, err := programs(loaded[sid].below("Software"), maxOwnPrograms)
 		if read[sid] = err == nil && loaded[sid].exists(); !read[sid] { // logged out meanwhile
@@ -66,7 +67,8 @@ func windowsPackages(_ context.Context, req request) (reading, error) {
 		return twice
 	}))
 	r := found(&fleetv1.Inventory{PackageCount: uint32(len(list.Packages))})
-	r.packages, r.Kept = list, own
+	r.packages = list
+	r.Kept = own
 	return r, nil
 }
 
@@ -166,7 +168,8 @@ func serviceStates() (map[string]winfacts.Service, error) {
 		return nil, fmt.Errorf("open the service manager: %w", err)
 	}
 	defer func() { _ = windows.CloseServiceHandle(manager) }()
-	states, buffer := map[string]winfacts.Service{}, make([]uint64, largestAnswer/8)
+	states := map[string]winfacts.Service{}
+	buffer := make([]uint64, largestAnswer/8)
 	for resume := uint32(0); ; {
 		var needed, n uint32
 		err := windows.EnumServicesStatusEx(manager, windows.SC_ENUM_PROCESS_INFO, windows.SERVICE_WIN32, windows.SERVICE_STATE_ALL,
@@ -175,7 +178,8 @@ func serviceStates() (map[string]winfacts.Service, error) {
 			return nil, fmt.Errorf("list services: %w", err)
 		}
 		for _, entry := range unsafe.Slice((*windows.ENUM_SERVICE_STATUS_PROCESS)(unsafe.Pointer(&buffer[0])), n) {
-			name, status := windows.UTF16PtrToString(entry.ServiceName), entry.ServiceStatusProcess
+			name := windows.UTF16PtrToString(entry.ServiceName)
+			status := entry.ServiceStatusProcess
 			if status.ServiceType&userServiceInstance != 0 {
 				continue
 			}

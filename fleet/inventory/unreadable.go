@@ -42,7 +42,8 @@ func (c *Collector) listsAge(now time.Time) []gauge {
 		c.state.ListsFetched = time.UnixMilli(updates.GetListsTime())
 	case !c.state.ListsFetched.IsZero():
 	case c.settled() && c.state.Readings["packages"].Part.GetPackageCount() > 0:
-		c.state.ListsFetched, c.unsaved = now, true
+		c.state.ListsFetched = now
+		c.unsaved = true
 	default:
 		return nil
 	}

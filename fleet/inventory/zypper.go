@@ -119,7 +119,8 @@ func (z zypper) securityFixes(ctx context.Context, repositories []string) (map[s
 	if err != nil || len(names) == 0 {
 		return nil, err
 	}
-	out, severity := map[string]string{}, ""
+	out := map[string]string{}
+	severity := ""
 	return out, z.query(ctx, lines(func(line []byte) {
 		switch f := strings.Fields(string(line)); {
 		case len(f) == 3 && f[0] == "Severity":

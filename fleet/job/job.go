@@ -72,7 +72,8 @@ type Draft struct {
 
 // Sign completes the draft and signs it.
 func (d Draft) Sign(key ed25519.PrivateKey) (*Job, error) {
-	m, work := proto.CloneOf(d.Manifest), proto.CloneOf(d.Work)
+	m := proto.CloneOf(d.Manifest)
+	work := proto.CloneOf(d.Work)
 	work.Secrets = slices.Sorted(maps.Keys(d.Secrets))
 	SetAuthor(m, key.Public().(ed25519.PublicKey))
 	err := d.Passwords.seal(work.GetAction(), sealPurpose(m))
@@ -95,7 +96,8 @@ func (d Draft) Sign(key ed25519.PrivateKey) (*Job, error) {
 		return nil, invalid("%w", err)
 	}
 	if n := len(d.Polled); n >= packFrom {
-		signed.Packed, signed.Targets = pack(signed.GetTargets()[:n]), signed.GetTargets()[n:]
+		signed.Packed = pack(signed.GetTargets()[:n])
+		signed.Targets = signed.GetTargets()[n:]
 	}
 	return Open(signed)
 }

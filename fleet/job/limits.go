@@ -94,7 +94,8 @@ func checkManifest(m *jobv1.Manifest) error {
 }
 
 func checkTerms(t *jobv1.Terms) error {
-	trigger, check := t.GetTrigger(), t.GetCheck()
+	trigger := t.GetTrigger()
+	check := t.GetCheck()
 	switch {
 	case !identity.ValidText(t.GetName(), maxName):
 		return invalid("a job's name is one line of at most %d bytes", maxName)

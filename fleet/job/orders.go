@@ -28,7 +28,8 @@ func Bundle(all []*jobv1.SubmitRequest) *jobv1.SubmitManyRequest {
 	out := &jobv1.SubmitManyRequest{}
 	for _, req := range all {
 		a := req.GetAssignment()
-		out.Manifest, out.Work = a.GetManifest(), a.GetWork()
+		out.Manifest = a.GetManifest()
+		out.Work = a.GetWork()
 		out.Runs = append(out.Runs, &jobv1.PolledRun{Index: a.GetIndex(), Sealed: a.GetSealed(), Proof: a.GetProof(), Run: req.GetRun(), Alert: req.GetAlert()})
 	}
 	return out

@@ -47,7 +47,8 @@ func unpack(packed []byte, targets int) ([]*jobv1.Target, error) {
 	// One by one, since megabytes of empty leaves would take a hundred times their size.
 	for len(encoded) > 0 && err == nil && len(leaves) < targets {
 		_, _, size := protowire.ConsumeField(encoded)
-		one, p := &jobv1.SignedJob{}, &jobv1.Polled{}
+		one := &jobv1.SignedJob{}
+		p := &jobv1.Polled{}
 		if size < 0 || proto.Unmarshal(encoded[:size], one) != nil || len(one.GetTargets()) != 1 || proto.Unmarshal(one.GetTargets()[0].GetSealed(), p) != nil {
 			break
 		}

@@ -108,7 +108,8 @@ func (ms Members) NeedsSecond(m *jobv1.Manifest) bool {
 	if m.GetScope().GetAgentless() {
 		return !fewDevices(m.GetScope())
 	}
-	fleet, targets := 0, int(m.GetTargetCount())
+	fleet := 0
+	targets := int(m.GetTargetCount())
 	author, known := ms.Technician(m.GetAuthor())
 	for machine := range ms.Machines {
 		if !known || author.Admin || machine.Approver != author.Name {

@@ -105,7 +105,8 @@ func Summary(w *jobv1.Work) string {
 // quotes, as in a shell, so that its backslashes are not doubled.
 func quote(word string) string {
 	quoted := strconv.Quote(word)
-	backslashes, escapes := strings.Count(word, `\`), len(quoted)-len(word)-2
+	backslashes := strings.Count(word, `\`)
+	escapes := len(quoted) - len(word) - 2
 	switch {
 	case backslashes > 0 && escapes == backslashes && !strings.Contains(word, "'"):
 		return "'" + word + "'"

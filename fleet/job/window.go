@@ -41,7 +41,8 @@ func parseWindow(text string) (*window, error) {
 		if !isRange {
 			to = from
 		}
-		first, last := weekday(from), weekday(to)
+		first := weekday(from)
+		last := weekday(to)
 		if first < 0 || last < 0 {
 			return nil, wrong
 		}

@@ -102,7 +102,8 @@ func (f *filesystems) read(ctx context.Context, volumes []volume) (r reading) {
 func (f *filesystems) ask(ctx context.Context, volumes []volume) []answer {
 	ctx, cancel := context.WithTimeout(ctx, mountTimeout)
 	defer cancel()
-	answers, done := make([]answer, len(volumes)), make(chan func(), len(volumes))
+	answers := make([]answer, len(volumes))
+	done := make(chan func(), len(volumes))
 	asked := 0
 	for i, v := range volumes {
 		answers[i] = answer{err: os.ErrDeadlineExceeded, broken: v.broken}

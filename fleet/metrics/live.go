@@ -20,7 +20,8 @@ const (
 // second, until ctx ends or show returns an error. While show blocks, nothing is
 // measured. For processes see fleetv1.LiveRequest.
 func Live(ctx context.Context, processes uint32, show func(*fleetv1.LiveFrame) error) error {
-	before, table := readCounters(ctx), processTable{count: countDescriptors}
+	before := readCounters(ctx)
+	table := processTable{count: countDescriptors}
 	table.update(time.Now(), readProcesses(ctx))
 	next := time.NewTimer(time.Second / 2)
 	defer next.Stop()
@@ -32,7 +33,8 @@ func Live(ctx context.Context, processes uint32, show func(*fleetv1.LiveFrame) e
 			next.Reset(time.Second)
 		}
 		now := readCounters(ctx)
-		f, rows := frame(ctx, now.since(before)), table.update(time.Now(), readProcesses(ctx))
+		f := frame(ctx, now.since(before))
+		rows := table.update(time.Now(), readProcesses(ctx))
 		before = now
 		for _, r := range rows {
 			f.ProcessCount++
@@ -50,7 +52,8 @@ func frame(ctx context.Context, a activity) *fleetv1.LiveFrame {
 	f := &fleetv1.LiveFrame{Time: time.Now().UnixMilli(), Cpu: a.used, Cores: a.cores, Disks: a.disks, Interfaces: a.interfaces}
 	f.Load = loadAverages(ctx)
 	if total, available, ok := memory(ctx); ok {
-		f.MemoryTotal, f.MemoryUsed = total, total-available
+		f.MemoryTotal = total
+		f.MemoryUsed = total - available
 	}
 	f.SwapTotal, f.SwapUsed, _ = swap(ctx)
 	if seconds, err := host.UptimeWithContext(ctx); err == nil {

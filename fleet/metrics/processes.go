@@ -48,7 +48,8 @@ type history struct {
 // previous call.
 func (t *processTable) update(now time.Time, processes []process) []*fleetv1.LiveProcess {
 	slices.SortFunc(processes, func(a, b process) int { return t.known[a.id].counted.Compare(t.known[b.id].counted) })
-	known, rows := make(map[processID]history, len(processes)), make([]*fleetv1.LiveProcess, len(processes))
+	known := make(map[processID]history, len(processes))
+	rows := make([]*fleetv1.LiveProcess, len(processes))
 	budget, seconds := descriptorBudget, max(now.Sub(t.at), time.Millisecond).Seconds()
 	for i, p := range processes {
 		h := t.known[p.id]
@@ -57,7 +58,8 @@ func (t *processTable) update(now time.Time, processes []process) []*fleetv1.Liv
 			h.sockets = nil
 			h.files = nil
 			if sockets, files, ok := t.count(p.id.pid); ok {
-				h.sockets, h.files = &sockets, &files
+				h.sockets = &sockets
+				h.files = &files
 				budget -= int(sockets + files)
 			}
 		}
@@ -69,7 +71,8 @@ func (t *processTable) update(now time.Time, processes []process) []*fleetv1.Liv
 		h.cpuSeconds = p.cpuSeconds
 		known[p.id] = h
 	}
-	t.at, t.known = now, known
+	t.at = now
+	t.known = known
 	return rows
 }
 

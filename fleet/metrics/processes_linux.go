@@ -13,7 +13,8 @@ import (
 
 // readProcesses reads one file of each process.
 func readProcesses(context.Context) []process {
-	all, users := pids(), map[uint32]string{}
+	all := pids()
+	users := map[uint32]string{}
 	out := make([]process, 0, len(all))
 	for _, pid := range all {
 		var dir unix.Stat_t
@@ -101,7 +102,8 @@ func countDescriptors(pid uint32) (sockets, files uint32, ok bool) {
 		return 0, 0, false
 	}
 	var link [len(prefix)]byte
-	fd, step := int(dir.Fd()), 1+len(names)/descriptorBudget
+	fd := int(dir.Fd())
+	step := 1 + len(names)/descriptorBudget
 	for i := 0; i < len(names); i += step {
 		n, err := unix.Readlinkat(fd, names[i], link[:])
 		weight := uint32(min(step, len(names)-i))

@@ -10,7 +10,8 @@ import (
 
 func readProcesses(context.Context) []process {
 	all, _ := winsys.Processes()
-	out, users := make([]process, len(all)), map[string]string{}
+	out := make([]process, len(all))
+	users := map[string]string{}
 	for i, p := range all {
 		out[i] = process{
 			id: processID{p.PID, p.Started}, name: p.Name, user: userOf(p.PID, users), state: "sleeping",

@@ -91,7 +91,8 @@ func Of(sleeper Machine, interfaces []*fleetv1.NetworkInterface, members []Machi
 	var found []Neighbour
 	var denied, offline, elsewhere string
 	for _, m := range members {
-		n, inSubnet := Neighbour{Machine: m}, false
+		n := Neighbour{Machine: m}
+		inSubnet := false
 		for _, c := range cards {
 			if m.ID == sleeper.ID || len(n.Cards) == MaxCards || !m.inSubnet(c) || slices.ContainsFunc(n.Cards, func(had Card) bool { return had.MAC == c.MAC }) {
 				continue

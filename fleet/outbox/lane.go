@@ -56,7 +56,8 @@ type lane struct {
 
 // load reads the folder, and removes the files that are of no use.
 func (l *lane) load() {
-	l.stream, l.changed = rand.Uint64()|1, make(chan struct{})
+	l.stream = rand.Uint64() | 1
+	l.changed = make(chan struct{})
 	files, err := os.ReadDir(l.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		l.log.Warn("queued entries could not be read", "error", err)

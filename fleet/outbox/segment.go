@@ -43,7 +43,8 @@ type record struct {
 }
 
 func (r record) appendTo(b []byte) []byte {
-	le, start := binary.LittleEndian, len(b)
+	le := binary.LittleEndian
+	start := len(b)
 	b = le.AppendUint32(le.AppendUint32(b, 0), uint32(len(r.body)))
 	for _, n := range [...]uint64{r.stream, r.sequence, r.at.boot, uint64(r.at.uptime), uint64(r.at.wall)} {
 		b = le.AppendUint64(b, n)

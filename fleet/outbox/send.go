@@ -47,7 +47,8 @@ func (o *Outbox) Send(ctx context.Context, to fleetv1connect.DeliveryServiceClie
 
 func (l *lane) send(ctx context.Context, to fleetv1connect.DeliveryServiceClient) {
 	backoff := retry.Backoff{First: minBackoff, Max: maxBackoff}
-	quiet, unknown := cmp.Or(l.quiet, recheck), recheck
+	quiet := cmp.Or(l.quiet, recheck)
+	unknown := recheck
 	for ctx.Err() == nil {
 		filled, changed := l.poll()
 		if !filled {

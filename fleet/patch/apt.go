@@ -103,7 +103,8 @@ func (a apt) upgrade(ctx context.Context, only, held []spec) error {
 		return aptGet(append(options, args...)...)
 	}
 	// Without Mark-Auto, a library that is upgraded by name counts as wanted for its own sake.
-	all, some := pinned("--with-new-pkgs", "upgrade"), pinned("-o", "APT::Get::Mark-Auto=true", "--only-upgrade", "install")
+	all := pinned("--with-new-pkgs", "upgrade")
+	some := pinned("-o", "APT::Get::Mark-Auto=true", "--only-upgrade", "install")
 	if len(a.request.packages) > 0 {
 		return a.commit(ctx, some, words(only, "="), func(installs, removes []spec) error { return a.removable(removes) })
 	}

@@ -74,7 +74,8 @@ func (r *run) interruptible(ctx context.Context, out io.Writer, argv []string) e
 	if err != nil {
 		return err
 	}
-	cmd.Stdout, cmd.Stderr = out, out
+	cmd.Stdout = out
+	cmd.Stderr = out
 	err = cmd.Run()
 	if ctx.Err() != nil {
 		return errStopped

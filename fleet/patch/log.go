@@ -73,7 +73,8 @@ func Log(ctx context.Context, jobs Jobs, machines []*fleetv1.DeviceRecord, req *
 		}
 	}
 	slices.SortFunc(b.runs, func(x, y *jobv1.PatchRun) int {
-		a, b := x.GetResult(), y.GetResult()
+		a := x.GetResult()
+		b := y.GetResult()
 		return cmp.Or(cmp.Compare(b.GetEnded(), a.GetEnded()), cmp.Compare(a.GetDevice(), b.GetDevice()))
 	})
 	out := &jobv1.PatchLog{Runs: b.runs, Warning: strings.Join(b.warnings, "; ")}
@@ -125,7 +126,8 @@ func (b *logbook) add(answer *jobv1.GetJobResponse, history bool) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.warn(answer.GetWarning())
-	j, within := answer.GetJob(), len(answer.GetResults())
+	j := answer.GetJob()
+	within := len(answer.GetResults())
 	summary := j.GetSummary()
 	if a := answer.GetWork().GetAction(); len(a.GetOptions()) > 0 { // all of them, which the job's summary may cut short
 		bare := job.Summary(&jobv1.Work{What: &jobv1.Work_Action{Action: &jobv1.Action{Name: a.GetName(), Args: a.GetArgs()}}})
@@ -138,7 +140,8 @@ func (b *logbook) add(answer *jobv1.GetJobResponse, history bool) error {
 		case r.GetEnded() < b.since.UnixMilli():
 			within--
 		default:
-			r.Summary, r.Manifest = summary, nil
+			r.Summary = summary
+			r.Manifest = nil
 			b.changes += max(1, len(r.GetChanges()))
 			b.runs = append(b.runs, &jobv1.PatchRun{
 				Result: r, Author: j.GetAuthor(), ApprovedBy: j.GetApprovedBy(), Name: j.GetTerms().GetName(), Reason: j.GetTerms().GetReason(),
@@ -167,7 +170,8 @@ func (b *logbook) csv() []byte {
 	records := [][]string{strings.Fields("time_utc device site customer job name work author approved_by reason state detail kind subject before after security")}
 	for _, run := range b.runs {
 		r := run.GetResult()
-		machine, changes := b.machines[r.GetNode()], r.GetChanges()
+		machine := b.machines[r.GetNode()]
+		changes := r.GetChanges()
 		if len(changes) == 0 {
 			changes = []*jobv1.Change{nil}
 		}

@@ -194,9 +194,11 @@ const wingetQuery = " --exact --source winget --accept-source-agreements --disab
 
 func (s *setup) wingetInstall(ctx context.Context, path string, env []string, p spec) error {
 	const silently = " --silent --accept-package-agreements"
-	which, keep := " --id "+p.name+wingetQuery, " --no-upgrade"
+	which := " --id " + p.name + wingetQuery
+	keep := " --no-upgrade"
 	if p.version != "" {
-		which, keep = which+" --version "+p.version, ""
+		which = which + " --version " + p.version
+		keep = ""
 	}
 	code, err := s.transact(ctx, path, "install"+which+keep+" --scope machine"+silently, env...)
 	if err == nil && code == wingetNoInstaller && declaresNoScope(ctx, path, env, which) {

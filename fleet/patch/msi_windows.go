@@ -169,7 +169,8 @@ func (s *setup) msiexec(ctx context.Context, order, properties string) error {
 	if err != nil {
 		return err
 	}
-	path, log := winsys.SystemFile(msiexec), filepath.Join(dir, rand.Text()+".log")
+	path := winsys.SystemFile(msiexec)
+	log := filepath.Join(dir, rand.Text()+".log")
 	code, err := s.transact(ctx, path, order+` /qn /norestart /liwe "`+log+`" REBOOT=ReallySuppress`+properties)
 	if err = s.judge(path, code, err); err != nil {
 		data, _ := os.ReadFile(log) // it may have failed before it wrote one

@@ -181,7 +181,8 @@ func parseOptions(a *jobv1.Action, known ...string) (request, error) {
 			if value != "true" && value != "false" {
 				return r, fmt.Errorf("%s is true or false, not %.40q", key, value)
 			}
-			r.security, r.removeOldKernels = a.GetOptions()["security"] == "true", a.GetOptions()["remove-old-kernels"] == "true"
+			r.security = a.GetOptions()["security"] == "true"
+			r.removeOldKernels = a.GetOptions()["remove-old-kernels"] == "true"
 		case "reboot":
 			if r.reboot = value == "auto"; !r.reboot && value != "never" {
 				return r, fmt.Errorf("reboot is auto or never, not %.40q", value)

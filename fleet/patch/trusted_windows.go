@@ -104,7 +104,8 @@ func trustedFile(path string, program bool) (string, error) {
 	// The way that was named counts too: whoever can bend it chooses the file.
 	for _, at := range []string{filepath.Clean(path), final} {
 		for depth := 0; ; depth, at = depth+1, filepath.Dir(at) {
-			rights, isRoot := windows.ACCESS_MASK(mayReplace), at == filepath.Dir(at)
+			rights := windows.ACCESS_MASK(mayReplace)
+			isRoot := at == filepath.Dir(at)
 			if depth == 0 || depth == 1 && program {
 				rights |= mayWrite
 			}

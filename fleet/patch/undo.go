@@ -71,7 +71,8 @@ func (r *run) reversal(e *entry, now map[string]string) (earlier, added []spec, 
 		case now[c.Name] != c.After:
 			return nil, nil, fmt.Errorf("%s has changed again since job %.8s: undo the later job first, or use warren software install", c.Name, e.Job)
 		}
-		before, after := versionsOf(c.Before), versionsOf(c.After)
+		before := versionsOf(c.Before)
+		after := versionsOf(c.After)
 		for _, version := range before {
 			if !slices.Contains(after, version) {
 				earlier = append(earlier, spec{c.Name, version})

@@ -179,14 +179,17 @@ func (w *windowsUpdate) choose(missing []wua.Update) (chosen []wua.Update, err e
 
 // transact stops only between two updates. One that fails holds up no other.
 func (w *windowsUpdate) transact(ctx context.Context, updates []wua.Update, remove bool) (err error) {
-	verb, do := "Installing", func(u wua.Update) error { return w.install(ctx, u) }
+	verb := "Installing"
+	do := func(u wua.Update) error { return w.install(ctx, u) }
 	if remove {
-		verb, do = "Removing", w.agent.Uninstall
+		verb = "Removing"
+		do = w.agent.Uninstall
 	}
 	for _, u := range updates {
 		c := change{Name: u.Name(), After: u.Title, Update: u.ID}
 		if remove {
-			c.Before, c.After = c.After, ""
+			c.Before = c.After
+			c.After = ""
 		}
 		w.planned = append(w.planned, c)
 		if u.Security() && !remove {

@@ -55,7 +55,8 @@ func (r rule) onWindows() rule {
 	case Firewall:
 		r.byHand = "check its rules, then switch it on in Windows Security"
 	case DiskEncryption:
-		r.section, r.byHand = "disk_encryption", "switch BitLocker on, or resume it"
+		r.section = "disk_encryption"
+		r.byHand = "switch BitLocker on, or resume it"
 	case VirusScanner:
 		r.byHand = "switch real-time protection on in Windows Security"
 	case VirusFindings:
@@ -115,7 +116,8 @@ func CanFix(id string) error {
 
 // Summarise puts into s what Judge needs of the lists of a whole inventory.
 func Summarise(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory) {
-	s.Unread, s.VirusFindings = nil, nil
+	s.Unread = nil
+	s.VirusFindings = nil
 	all := rulesOf(inv)
 	for _, u := range inv.GetUnread() {
 		judged := slices.ContainsFunc(all[:], func(r rule) bool { return r.section == u.GetSection() })
@@ -165,9 +167,11 @@ func Judge(s *fleetv1.DeviceSummary, now time.Time) []*fleetv1.PostureCheck {
 		case v.byHand != "" || r.byHand != "":
 			check.Hint = v.byHand + r.byHand
 		case r.id == FirewallDrift:
-			check.Fixable, check.Hint = true, "restore the rules, or accept them with warren posture accept"
+			check.Fixable = true
+			check.Hint = "restore the rules, or accept them with warren posture accept"
 		default:
-			check.Fixable, check.Hint = true, "warren posture fix can mend it"
+			check.Fixable = true
+			check.Hint = "warren posture fix can mend it"
 		}
 		out = append(out, check)
 	}

@@ -271,7 +271,8 @@ func (f *File) redirect(from, to string) {
 // and with it a mapping that has no other.
 func set(mapping *yaml.Node, key, text string) {
 	key, inner, nested := strings.Cut(key, ".")
-	next, i := scalar(text), find(mapping, key)
+	next := scalar(text)
+	i := find(mapping, key)
 	switch lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' }); {
 	case nested:
 		if next = get(mapping, key); next == nil || next.Kind != yaml.MappingNode {

@@ -135,7 +135,8 @@ func (f *File) Reveal(secrets map[string][]byte) (mistakes []Mistake) {
 	wholes := map[string][]slot{}
 	// Whoever seals a token may know its webhook only by its placeholder. A file that was sealed
 	// whole has the URL itself.
-	slots, written := f.slots(), [][]string{}
+	slots := f.slots()
+	written := [][]string{}
 	for _, s := range slots {
 		written = append(written, s.destination())
 	}
@@ -165,7 +166,8 @@ func (f *File) Reveal(secrets map[string][]byte) (mistakes []Mistake) {
 			mistakes = append(mistakes, Mistake{s.node.Line, "the hidden " + s.key + " was given for another server, address or user; to send it there, put the real value back"})
 		default:
 			revealed := *s.node // an alias elsewhere keeps the placeholder
-			revealed.Value, revealed.Tag = secret.Value, "!!str"
+			revealed.Value = secret.Value
+			revealed.Tag = "!!str"
 			*s.holder = &revealed
 		}
 	}

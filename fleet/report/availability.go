@@ -114,8 +114,10 @@ func (src Source) uptimes(ctx context.Context, machines []*fleetv1.SearchHit, s 
 	step := min(max(period/10_000, time.Second), time.Minute).Truncate(time.Second)
 	out := map[string]uptime{}
 	var warnings []string
-	size, member := min(100, pointsPerQuery/int(period/step)), func(hit *fleetv1.SearchHit) bool { return !agentless(hit) }
-	batches, polled := slices.Collect(slices.Chunk(slices.DeleteFunc(slices.Clone(machines), agentless), size)), slices.DeleteFunc(slices.Clone(machines), member)
+	size := min(100, pointsPerQuery/int(period/step))
+	member := func(hit *fleetv1.SearchHit) bool { return !agentless(hit) }
+	batches := slices.Collect(slices.Chunk(slices.DeleteFunc(slices.Clone(machines), agentless), size))
+	polled := slices.DeleteFunc(slices.Clone(machines), member)
 	polledStep := step
 	if len(polled) > manyPolled {
 		polledStep = max(step, (period / time.Duration(max(1, polledPoints/len(polled)))).Truncate(time.Second))
@@ -149,7 +151,8 @@ func (src Source) uptimes(ctx context.Context, machines []*fleetv1.SearchHit, s 
 		for i, result := range answer.GetResults() {
 			warnings = append(warnings, result.GetWarnings()...)
 			for _, series := range result.GetSeries() {
-				node, values := series.GetLabels()["node"], series.GetValues()
+				node := series.GetLabels()["node"]
+				values := series.GetValues()
 				if len(values) == 0 || math.IsNaN(values[0]) {
 					continue
 				}

@@ -33,7 +33,8 @@ func (src Source) changes(ctx context.Context, s subject) (*table, error) {
 			{"after", "", false},
 		},
 	}
-	changed, incomplete := 0, 0
+	changed := 0
+	incomplete := 0
 	// Machines are asked for together, and in halves where one answer cannot hold it all.
 	for batches := slices.Collect(slices.Chunk(s.machines, 500)); len(batches) > 0; {
 		batch := batches[0]

@@ -54,7 +54,8 @@ func (src Source) health(ctx context.Context, s subject) (*table, error) {
 			{"last_seen_utc", s.T("Last seen", "Zuletzt gesehen"), false},
 		},
 	}
-	tally, unpatched := map[string]int{}, 0
+	tally := map[string]int{}
+	unpatched := 0
 	for _, hit := range s.machines {
 		summary := cmp.Or(hit.GetSummary(), &fleetv1.DeviceSummary{})
 		readings := cmp.Or(summary.GetReadings(), &fleetv1.LatestReadings{})

@@ -40,9 +40,11 @@ func (Source) inventory(_ context.Context, s subject) (*table, error) {
 	}
 	reported := 0
 	for _, hit := range s.machines {
-		record, summary := hit.GetRecord(), hit.GetSummary()
+		record := hit.GetRecord()
+		summary := hit.GetSummary()
 		inventory := cmp.Or(summary.GetInventory(), &fleetv1.Inventory{})
-		os, hardware := inventory.GetOs(), inventory.GetHardware()
+		os := inventory.GetOs()
+		hardware := inventory.GetHardware()
 		state := strings.ToLower(strings.NewReplacer("INVENTORY_STATE_", "", "_", " ").Replace(hit.GetInventoryState().String()))
 		system := text(cmp.Or(os.GetPrettyName(), os.GetName()))
 		if class := inventory.GetClass(); class != "" && system.value == "" {

@@ -140,7 +140,8 @@ func conditionOf(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, now time.Time
 	})
 	c.Certificates = map[string]int64{}
 	for _, cert := range soonest {
-		name, end := cmp.Or(cert.GetSubject(), cert.GetPath()), cert.GetNotAfter()
+		name := cmp.Or(cert.GetSubject(), cert.GetPath())
+		end := cert.GetNotAfter()
 		if end != 0 && end < now.Add(Horizon).UnixMilli() && len(c.Certificates) < maxListed && c.Certificates[name] == 0 {
 			c.Certificates[name] = end / 1000
 		}

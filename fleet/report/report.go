@@ -174,7 +174,8 @@ func (src Source) machines(ctx context.Context, selector []string) (hits []*flee
 		return nil, 0, rpc.Refuse(connect.CodePermissionDenied, "ask an admin for a grant", "you have no access to any of the selected machines")
 	}
 	slices.SortFunc(hits, func(x, y *fleetv1.SearchHit) int {
-		a, b := x.GetRecord(), y.GetRecord()
+		a := x.GetRecord()
+		b := y.GetRecord()
 		return cmp.Or(cmp.Compare(a.GetCustomer(), b.GetCustomer()), cmp.Compare(a.GetSite(), b.GetSite()), cmp.Compare(a.GetName(), b.GetName()))
 	})
 	return hits, withheld, nil

@@ -80,7 +80,8 @@ func (s *Scheduler) Run(ctx context.Context) error {
 
 // check advances the latest issue of each schedule.
 func (s *Scheduler) check(ctx context.Context, before map[string]progress) map[string]progress {
-	roster, after := s.cfg.Roster(), map[string]progress{}
+	roster := s.cfg.Roster()
+	after := map[string]progress{}
 	var problems []string
 	for _, doc := range roster.OfKind(fleet.ReportDocument) {
 		now := time.Now()
@@ -123,7 +124,8 @@ func latestIssue(doc *fleetv1.Document, now time.Time) (issue, error) {
 	if err != nil {
 		return i, err
 	}
-	i.Name, i.Author = doc.GetName(), doc.GetAuthor()
+	i.Name = doc.GetName()
+	i.Author = doc.GetAuthor()
 	i.since, i.until = schedule.due(now, -1), schedule.due(now, 0)
 	i.id = fmt.Sprintf("%s/%d", i.GetName(), i.until.Unix())
 	return i, nil

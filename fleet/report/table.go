@@ -142,7 +142,8 @@ func CSV(records [][]string, numeric ...int) []byte {
 // csvLine also quotes a cell that follows a quoted one and starts with a sign, which
 // encoding/csv cannot. Gnumeric would take that sign for the file's separator.
 func csvLine(cells []string) string {
-	out, quoted := slices.Clone(cells), false
+	out := slices.Clone(cells)
+	quoted := false
 	for i, c := range cells {
 		first, _ := utf8.DecodeRuneInString(c)
 		sign := c != "" && !unicode.IsLetter(first) && !unicode.IsDigit(first)

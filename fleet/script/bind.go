@@ -35,7 +35,8 @@ func Bind(s *jobv1.LibraryScript, values map[string]string, secrets, args []stri
 		}
 	}
 	for _, p := range s.GetParameters() {
-		name, sealed := p.GetName(), slices.Contains(secrets, p.GetName())
+		name := p.GetName()
+		sealed := slices.Contains(secrets, p.GetName())
 		value, given := values[name]
 		switch {
 		case p.GetSecret() && given:
@@ -82,7 +83,8 @@ func unknownParameter(s *jobv1.LibraryScript, name string) error {
 
 // BindTest gives the work of one of a script's tests, and the values of its secrets.
 func BindTest(s *jobv1.LibraryScript, t *jobv1.ScriptTest) (*jobv1.Work, map[string]string, error) {
-	values, secrets := map[string]string{}, map[string]string{}
+	values := map[string]string{}
+	secrets := map[string]string{}
 	for name, value := range t.GetParameters() {
 		if parameter(s, name).GetSecret() {
 			secrets[name] = value

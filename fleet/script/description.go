@@ -40,7 +40,8 @@ func firstComment(lines []string) string {
 func synopsis(lines []string) (text string, ofFunction bool) {
 	keyword := regexp.MustCompile(`(?i)^\.(synopsis|description|parameter|example|inputs|outputs|notes|link|component|role|functionality)\b:?`)
 	var words []string
-	inBlock, begun := false, false
+	inBlock := false
+	begun := false
 	for _, line := range lines {
 		line = strings.TrimSpace(line)
 		isComment := inBlock || strings.HasPrefix(line, "#") || strings.HasPrefix(line, "<#")
@@ -53,7 +54,8 @@ func synopsis(lines []string) (text string, ofFunction bool) {
 		}
 		line, opens := strings.CutPrefix(line, "<#")
 		line, _, closes := strings.Cut(line, "#>")
-		line, inBlock = strings.TrimLeft(line, "# \t"), (inBlock || opens) && !closes
+		line = strings.TrimLeft(line, "# \t")
+		inBlock = (inBlock || opens) && !closes
 		word := keyword.FindString(line)
 		if begun && (word != "" || line == "" && len(words) > 0) {
 			break

@@ -37,7 +37,8 @@ func Parse(extension, text string) (*jobv1.LibraryScript, error) {
 	case !strings.HasPrefix(text, "#!") && !slices.Contains([]string{"", ".sh", ".ps1", ".cmd", ".bat"}, extension):
 		return nil, fmt.Errorf("a %s file has to name its interpreter in its first line, such as #!/usr/bin/env python3", extension)
 	}
-	s, lines := &jobv1.LibraryScript{Extension: extension, Text: text, System: systemOf(extension, text)}, strings.Split(text, "\n")
+	s := &jobv1.LibraryScript{Extension: extension, Text: text, System: systemOf(extension, text)}
+	lines := strings.Split(text, "\n")
 	root, err := header(lines)
 	if err != nil {
 		return nil, err

@@ -40,7 +40,8 @@ func Starter(name string) *jobv1.LibraryScript {
 	if err != nil { // a test reads each
 		return nil
 	}
-	s.Name, s.Starter = name, true
+	s.Name = name
+	s.Starter = true
 	return s
 }
 

@@ -45,7 +45,8 @@ func common(s *fleetv1.DeviceSummary) *fleetv1.DeviceSummary {
 		r.Joined = 0
 	}
 	if polled := s.GetRecord().GetAgentless(); polled != nil {
-		polled.Reason, polled.Member = "", ""
+		polled.Reason = ""
+		polled.Member = ""
 	}
 	inv := s.GetInventory()
 	if inv != nil {

@@ -262,7 +262,8 @@ func (e *expression) judge(devices []Device, out []Verdict) (err error) {
 		for v := range e.variables {
 			e.variables[v].value = nil
 		}
-		e.device, e.variables[0].value = &devices[i], first[i]
+		e.device = &devices[i]
+		e.variables[0].value = first[i]
 		if out[i], err = e.evaluate(input); err != nil {
 			return err
 		}
@@ -274,7 +275,8 @@ func (e *expression) judgeCohort(d *Device) Verdict {
 	for v := range e.variables {
 		e.variables[v].value = nil
 	}
-	e.device, e.differs = d, false
+	e.device = d
+	e.differs = false
 	switch v, err := e.evaluate(e); {
 	case err != nil, v == Undecided && (e.differs || hasClass(d, e.about)): // a mistake is then found at a device, which has a name
 		return Undecided

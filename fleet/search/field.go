@@ -170,11 +170,15 @@ func summaryFields() []field {
 		disk      = fleetv1.DiskReading
 	)
 	sum := section[summary](func(d *Device) *summary { return d.Summary })
-	inv, now := within(sum, (*summary).GetInventory), section[readings]((*Device).readings)
-	os, hw := within(inv, (*inventory).GetOs), within(inv, (*inventory).GetHardware)
-	updates, firewall := within(inv, (*inventory).GetUpdates), within(inv, (*inventory).GetFirewall)
+	inv := within(sum, (*summary).GetInventory)
+	now := section[readings]((*Device).readings)
+	os := within(inv, (*inventory).GetOs)
+	hw := within(inv, (*inventory).GetHardware)
+	updates := within(inv, (*inventory).GetUpdates)
+	firewall := within(inv, (*inventory).GetFirewall)
 	scanner := within(inv, (*inventory).GetAntivirus)
-	root, fullest := within(now, (*readings).GetDisk), within(now, (*readings).GetFullestDisk)
+	root := within(now, (*readings).GetDisk)
+	fullest := within(now, (*readings).GetFullestDisk)
 	managed := within(sum, func(s *summary) *summary {
 		if !hasLists(s.GetInventory()) {
 			return nil

@@ -38,10 +38,12 @@ func (x *Index) Find(ctx context.Context, req *fleetv1.FindRequest, readable fun
 		return nil, err
 	}
 	x.mu.RLock()
-	cohorts, made := x.list, x.made
+	cohorts := x.list
+	made := x.made
 	x.mu.RUnlock()
 	if len(f.terms) == 0 { // only names select
-		cohorts, made = nil, math.MaxUint64
+		cohorts = nil
+		made = math.MaxUint64
 	}
 	verdicts, err := f.judgeCohorts(ctx, cohorts, readable)
 	if err != nil {
@@ -49,7 +51,8 @@ func (x *Index) Find(ctx context.Context, req *fleetv1.FindRequest, readable fun
 	}
 
 	// Devices may have moved meanwhile, so they are all taken under one lock.
-	out, unselected := &fleetv1.FindResponse{}, map[*cohort][]*entry{}
+	out := &fleetv1.FindResponse{}
+	unselected := map[*cohort][]*entry{}
 	x.mu.RLock()
 	for _, word := range req.GetNames() {
 		if p, known := x.locate(word); !known || !readable(p.source) {
@@ -93,7 +96,8 @@ func (x *Index) Find(ctx context.Context, req *fleetv1.FindRequest, readable fun
 	if open, err = f.judgeEach(ctx, open); err != nil {
 		return nil, err
 	}
-	out.Total, out.Undecided = out.GetTotal()+uint32(len(open)), f.undecided
+	out.Total = out.GetTotal() + uint32(len(open))
+	out.Undecided = f.undecided
 	if f.counter != nil {
 		for i := range open {
 			f.counter.Add(&open[i])
@@ -113,7 +117,8 @@ func newFinding(req *fleetv1.FindRequest) (_ *finding, err error) {
 	terms := req.GetTerms()
 	query := req.GetQuery()
 	if len(req.GetNames())+len(req.GetGroups())+len(terms) == 0 {
-		terms, query = []string{query}, ""
+		terms = []string{query}
+		query = ""
 	}
 	f.first.after, f.first.keep = req.GetAfter(), int(req.GetOffset())+int(min(cmp.Or(req.GetLimit(), maxFound), maxFound))
 	if f.query, err = Compile(query); err != nil {
@@ -180,7 +185,8 @@ func (f *finding) takeCohort(c *cohort) {
 	for _, f.sample.own = range c.entries {
 		f.counter.Add(&f.sample)
 	}
-	f.sample.own, whole.read = whole, false
+	f.sample.own = whole
+	whole.read = false
 }
 
 // judgeEach keeps the devices that match.
@@ -254,7 +260,8 @@ func (f *firstEntries) trim() {
 // fill puts the page that req asks for into out.
 func (f *firstEntries) fill(out *fleetv1.FindResponse, req *fleetv1.FindRequest) {
 	f.trim()
-	skipped, size := min(int(req.GetOffset()), len(f.entries)), 0
+	skipped := min(int(req.GetOffset()), len(f.entries))
+	size := 0
 	for _, e := range f.entries[skipped:] {
 		s := e.summary
 		if req.GetRecordsOnly() {

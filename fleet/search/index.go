@@ -58,7 +58,8 @@ func (p place) entry() *entry { return p.entries[p.at] }
 
 // Put adds or replaces a device. Its summary has a record, and must not change afterwards.
 func (x *Index) Put(s *fleetv1.DeviceSummary) {
-	e, source := new(entryOf(s.GetRecord(), s)), fleet.SourceOf(s.GetRecord().GetId())
+	e := new(entryOf(s.GetRecord(), s))
+	source := fleet.SourceOf(s.GetRecord().GetId())
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.cohorts == nil {

@@ -20,7 +20,8 @@ func NewEncoder(depth Depth) Encoder {
 
 // Encode gives the object.
 func (e Encoder) Encode(d *Device) (string, error) {
-	root, fields := map[string]any{}, e.members
+	root := map[string]any{}
+	fields := e.members
 	if d.Agentless() {
 		fields = e.agentless
 	}

@@ -61,15 +61,19 @@ func (m *Mirror) fetch(ctx context.Context, from fleetv1connect.CatalogServiceCl
 		case err != nil:
 			return nil, err
 		case next.cursor == nil || page.GetCursor().GetEpoch() != next.cursor.GetEpoch():
-			next.ByNode, shared = map[string]*fleetv1.DeviceSummary{}, false
+			next.ByNode = map[string]*fleetv1.DeviceSummary{}
+			shared = false
 		case shared && len(page.GetSummaries()) > 0:
-			next.ByNode, shared = maps.Clone(next.ByNode), false
+			next.ByNode = maps.Clone(next.ByNode)
+			shared = false
 		}
 		for _, s := range page.GetSummaries() {
 			next.ByNode[s.GetNode()] = s
 		}
-		next.cursor, next.All = page.GetCursor(), page.GetAll()
-		next.Sources, next.DeviceSetRevision = page.GetSources(), page.GetManyRevision()
+		next.cursor = page.GetCursor()
+		next.All = page.GetAll()
+		next.Sources = page.GetSources()
+		next.DeviceSetRevision = page.GetManyRevision()
 		if !page.GetMore() {
 			return next, nil
 		}

@@ -53,7 +53,8 @@ func (q *Query) Match(ctx context.Context, devices ...Device) ([]Verdict, error)
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	for i := range shares {
-		from, to := i*len(devices)/shares, (i+1)*len(devices)/shares
+		from := i * len(devices) / shares
+		to := (i + 1) * len(devices) / shares
 		g.Go(func() error {
 			own, err := Compile(q.text)
 			if err != nil {
@@ -152,7 +153,8 @@ func textQuery(text string, matches func(*Device) bool) *Query {
 		judgeCohort: func(d *Device) Verdict {
 			v := verdict(matches(d))
 			if d.own.read {
-				v, d.own.read = Undecided, false
+				v = Undecided
+				d.own.read = false
 			}
 			return v
 		},
@@ -208,8 +210,10 @@ func ownMentions(d *Device, word string) bool {
 
 // cohortMentions tells whether it occurs in the rest of what describes a machine.
 func cohortMentions(d *Device, word string) bool {
-	r, inv := d.Record, d.Summary.GetInventory()
-	os, hw := inv.GetOs(), inv.GetHardware()
+	r := d.Record
+	inv := d.Summary.GetInventory()
+	os := inv.GetOs()
+	hw := inv.GetHardware()
 	if occurs(word, r.GetSite(), r.GetCustomer(), r.GetOwner()) || occurs(word, r.GetTags()...) ||
 		word == r.GetRole() || word == r.GetState() || word == r.GetOwnership() ||
 		occurs(word, os.GetName(), os.GetVersion(), os.GetPrettyName(), hw.GetVendor(), hw.GetModel()) || occurs(word, d.Summary.GetUsers()...) {

@@ -80,7 +80,8 @@ func (l *Limiter) cut(samples []fleet.Sample, limit int, now time.Time) []fleet.
 	for _, s := range samples {
 		byMetric[s.Name] = append(byMetric[s.Name], s)
 	}
-	dropped, omitted := map[key]bool{}, map[string]int{}
+	dropped := map[key]bool{}
+	omitted := map[string]int{}
 	for name, all := range byMetric {
 		m, _ := Lookup(name)
 		if len(all) <= limit || m.Label == "" || RankedBy(name) != name {

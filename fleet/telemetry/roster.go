@@ -48,7 +48,8 @@ func (s *rosterService) ApplyMany(_ context.Context, m *fleetv1.AgentlessChanges
 
 // share makes a device use its source's memory for what both have alike.
 func share(device, source *fleetv1.Machine) {
-	ours, theirs := device.GetPolled().GetRecord(), source.GetPolled().GetRecord()
+	ours := device.GetPolled().GetRecord()
+	theirs := source.GetPolled().GetRecord()
 	if ours == nil || theirs == nil {
 		return
 	}

@@ -60,7 +60,8 @@ func serve(ctx context.Context, listener net.Listener, dir string, peers *http.C
 		alerts.ApplyRegister(d)
 	}
 
-	mux, small := http.NewServeMux(), rpc.CompressFrom(16<<10)
+	mux := http.NewServeMux()
+	small := rpc.CompressFrom(16 << 10)
 	mux.Handle(rpc.Service(fleetv1connect.RegisterRosterServiceHandler).Handler(&rosterService{parts: parts, register: applyRegister}, small))
 	mux.Handle(rpc.Service(fleetv1connect.RegisterDeliveryServiceHandler).Handler(alerts.Listen(series), small))
 	mux.Handle(rpc.Service(fleetv1connect.RegisterAlertServiceHandler).Handler(alerts, small))

@@ -79,7 +79,8 @@ func run(ctx context.Context, name string, args ...string) (string, error) {
 	// WARREN_UPDATE tells the package's scripts that the node already runs their version.
 	cmd.Env = append(os.Environ(), "LC_ALL=C", "DEBIAN_FRONTEND=noninteractive", "WARREN_UPDATE=1")
 	var stderr bytes.Buffer
-	cmd.Stderr, cmd.WaitDelay = &stderr, 10*time.Second
+	cmd.Stderr = &stderr
+	cmd.WaitDelay = 10 * time.Second
 	out, err := cmd.Output()
 	if err == nil || errors.Is(err, exec.ErrWaitDelay) { // it has left a helper running
 		return string(out), nil
@@ -152,7 +153,8 @@ func (h host) survey(ctx context.Context, pid int) (in installation, err error) 
 		}
 	} else if exists(h.path("/var/lib/rpm")) || exists(h.path("/usr/lib/sysimage/rpm")) { // or rpm would create a database
 		if out, err := h.ask(ctx, "rpm", "--query", "--queryformat=%{VERSION}", "warren"); err == nil {
-			in.format, in.recorded = rpm, out
+			in.format = rpm
+			in.recorded = out
 		}
 	}
 	return in, nil
@@ -176,7 +178,8 @@ func (h host) fit(in installation, r request) (*Package, *Refusal) {
 	p, found := r.choose(h.arch, format, false)
 	smallPackage, hasSmall := r.choose(h.arch, format, true)
 	if hasSmall && h.staysSmall(in) {
-		p, found = smallPackage, true
+		p = smallPackage
+		found = true
 	}
 	switch {
 	case Same(in.version, r.version) && (in.format == "" || in.recorded == r.version):

@@ -174,7 +174,8 @@ func walkTar(compressed io.Reader, visit visitor) error {
 
 // unpackDeb follows deb(5) and ar(5).
 func unpackDeb(r *bufio.Reader, visit visitor) (Package, error) {
-	p, fields := Package{Format: deb}, map[string]string{}
+	p := Package{Format: deb}
+	fields := map[string]string{}
 	control := func(name string, _ int64, content io.Reader) error {
 		if name != "/control" {
 			return nil
@@ -205,7 +206,8 @@ func unpackDeb(r *bufio.Reader, visit visitor) (Package, error) {
 		case fields["Package"] != "warren":
 			return p, ErrNoPackage
 		default:
-			p.Version, p.Arch = withoutRevision(fields["Version"]), fields["Architecture"]
+			p.Version = withoutRevision(fields["Version"])
+			p.Arch = fields["Architecture"]
 			p.Small = strings.HasSuffix(fields["Version"], "-"+SmallRevision)
 			return p, walkTar(member, visit)
 		}
@@ -303,7 +305,8 @@ func walkCPIO(r io.Reader, visit visitor) error {
 		if _, err := io.ReadFull(r, padded); err != nil {
 			return err
 		}
-		name, content := string(padded[:length-1]), &io.LimitedReader{R: r, N: size}
+		name := string(padded[:length-1])
+		content := &io.LimitedReader{R: r, N: size}
 		if name == "TRAILER!!!" {
 			_, err := io.Copy(io.Discard, r)
 			return err

@@ -35,7 +35,8 @@ type request struct {
 func Request(packages []Package, downgrade bool) (*jobv1.Action, error) {
 	a := &jobv1.Action{Name: Name, Args: []string{packages[0].Version}, Options: map[string]string{}}
 	for _, p := range packages {
-		key, value := p.Arch+"."+p.Format, fmt.Sprint(p.Sum, ":", p.Size)
+		key := p.Arch + "." + p.Format
+		value := fmt.Sprint(p.Sum, ":", p.Size)
 		if p.Format == zipped {
 			key = windowsPrefix + p.Arch + "." + tarball
 		}
@@ -67,7 +68,8 @@ func parse(a *jobv1.Action) (r request, err error) {
 			r.downgrade = true
 			continue
 		}
-		p, size := Package{Version: r.version}, ""
+		p := Package{Version: r.version}
+		size := ""
 		p.Arch, p.Format, _ = strings.Cut(key, ".")
 		p.Sum, size, _ = strings.Cut(value, ":")
 		p.Size, err = strconv.ParseInt(size, 10, 64)
@@ -75,7 +77,8 @@ func parse(a *jobv1.Action) (r request, err error) {
 			return r, fmt.Errorf("the option %.40q of %s is not a package; warren update creates such a job", key, Name)
 		}
 		if arch, forWindows := strings.CutPrefix(p.Arch, windowsPrefix); forWindows {
-			p.Arch, p.Format = arch, zipped
+			p.Arch = arch
+			p.Format = zipped
 		}
 		p.Arch, p.Small = strings.CutPrefix(p.Arch, smallPrefix)
 		r.packages = append(r.packages, p)

@@ -116,7 +116,8 @@ func (h windowsManager) startNode(ctx context.Context) (monitor, error) {
 func (h windowsManager) followLog(t trial) func(context.Context) string {
 	const most = 16 << 10 // bytes of each file
 	log, crashes := h.connect(t.State).Logs()
-	logged, crashed := sizeOf(log), sizeOf(crashes)
+	logged := sizeOf(log)
+	crashed := sizeOf(crashes)
 	lines := func(name string, from int64, end bool) []string {
 		size := sizeOf(name)
 		if from > size { // it was begun anew
@@ -134,7 +135,8 @@ func (h windowsManager) followLog(t trial) func(context.Context) string {
 		return slices.Collect(strings.Lines(string(text)))
 	}
 	return func(context.Context) string {
-		last, first := lines(log, logged, true), lines(crashes, crashed, false)
+		last := lines(log, logged, true)
+		first := lines(crashes, crashed, false)
 		return strings.Join(slices.Concat(last[max(0, len(last)-logLines):], first[:min(len(first), logLines)]), "")
 	}
 }

@@ -187,7 +187,8 @@ func (realSCM) imageOf(pid int) (string, error) {
 		return "", err
 	}
 	defer windows.CloseHandle(process) //nolint:errcheck // closes a handle
-	name, size := make([]uint16, windows.MAX_LONG_PATH), uint32(windows.MAX_LONG_PATH)
+	name := make([]uint16, windows.MAX_LONG_PATH)
+	size := uint32(windows.MAX_LONG_PATH)
 	err = windows.QueryFullProcessImageName(process, 0, &name[0], &size)
 	return windows.UTF16ToString(name), err
 }

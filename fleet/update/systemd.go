@@ -101,7 +101,8 @@ func (systemd) replace(from, to string) error { return disk.Move(from, to) }
 
 func (h systemd) arm(ctx context.Context, t trial) error {
 	program := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "%", "%%").Replace(watcher(t.Program))
-	unit, want := h.path(watcherUnit), h.path(watcherWant)
+	unit := h.path(watcherUnit)
+	want := h.path(watcherWant)
 	err := disk.Save(unit, []byte(`# Written by warren for one update, and removed when that is over.
 [Unit]
 Description=Update of warren, rolled back if the new version fails
@@ -135,7 +136,8 @@ func (h systemd) startWatcher(ctx context.Context) error {
 func (h systemd) stopWatcher(ctx context.Context) error { return h.systemctl(ctx, "stop", watcherName) }
 
 func (h systemd) disarm(ctx context.Context, t trial) error {
-	wasArmed, names := h.armed(), []string{h.path(watcherWant), h.path(watcherUnit)}
+	wasArmed := h.armed()
+	names := []string{h.path(watcherWant), h.path(watcherUnit)}
 	if t.Program != "" {
 		names = append(names, watcher(t.Program))
 	}

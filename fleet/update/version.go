@@ -40,12 +40,14 @@ func PackageForm(described string) string {
 	if m == nil {
 		return ""
 	}
-	version, beforeDirty := m[1], "+"
+	version := m[1]
+	beforeDirty := "+"
 	if m[2] != "" {
 		version += "~" + m[2]
 	}
 	if m[3] != "" {
-		version, beforeDirty = version+"+"+m[3]+".g"+m[4], "."
+		version = version + "+" + m[3] + ".g" + m[4]
+		beforeDirty = "."
 	}
 	if m[5] != "" {
 		version += beforeDirty + "dirty"

@@ -135,7 +135,8 @@ func (h host) restart(ctx context.Context, between func() error) (monitor, error
 // prove waits until the node has become as healthy as before, and the same process
 // still answers steady later.
 func (h host) prove(ctx context.Context, t trial, state monitor, steady time.Duration) error {
-	node, pid := h.connect(t.State), 0
+	node := h.connect(t.State)
+	pid := 0
 	return probation.Await(ctx, probation.Limit, steady, func(ctx context.Context) (r probation.Reading, _ error) {
 		s, err := state(ctx)
 		switch {
@@ -144,7 +145,8 @@ func (h host) prove(ctx context.Context, t trial, state monitor, steady time.Dur
 		case s.restarts >= probation.MaxRestarts:
 			return r, fmt.Errorf("crashed %d times", s.restarts)
 		case err == nil && s.pid != pid:
-			pid, r.Restarted = s.pid, true
+			pid = s.pid
+			r.Restarted = true
 		}
 		now, err := health(ctx, node)
 		r.Lack = "did not start and answer"

@@ -148,7 +148,8 @@ func (f *forwarder) resolve(ctx context.Context, message, refusal []byte, stream
 		if stream || len(reply) <= maxAnswer {
 			return reply
 		}
-		own.RCode, own.Truncated = dnsmessage.RCodeSuccess, true
+		own.RCode = dnsmessage.RCodeSuccess
+		own.Truncated = true
 		break
 	}
 	reply, _ := own.Pack()
@@ -165,9 +166,11 @@ func exchange(ctx context.Context, network string, resolver netip.AddrPort, mess
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
-	read, write := readDatagram, writeDatagram
+	read := readDatagram
+	write := writeDatagram
 	if network == "tcp" {
-		read, write = readFrame, writeFrame
+		read = readFrame
+		write = writeFrame
 	}
 	var id [2]byte
 	_, _ = rand.Read(id[:]) // never fails

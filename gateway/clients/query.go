@@ -53,7 +53,8 @@ func parseQuery(packet []byte, self []netip.Prefix) (query, bool) {
 // reply is the IP packet that takes a message of at most maxAnswer bytes to the client.
 func (q query) reply(message []byte) []byte {
 	const hops = 64
-	src, dst := tcpip.AddrFromSlice(q.to.AsSlice()), tcpip.AddrFromSlice(q.from.Addr().AsSlice())
+	src := tcpip.AddrFromSlice(q.to.AsSlice())
+	dst := tcpip.AddrFromSlice(q.from.Addr().AsSlice())
 	udp := header.UDP(slices.Concat(make([]byte, header.UDPMinimumSize), message))
 	length := uint16(len(udp))
 	udp.Encode(&header.UDPFields{SrcPort: dnsPort, DstPort: q.from.Port(), Length: length})

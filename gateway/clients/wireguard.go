@@ -32,7 +32,8 @@ type wireGuard struct {
 func newWireGuard(ctx context.Context, cfg Config, socket *net.UDPConn, roster func() *roster) *wireGuard {
 	w := &wireGuard{roster: roster}
 	ctx, w.cancel = context.WithCancel(ctx)
-	inbound, outbound := newWindow(), newWindow()
+	inbound := newWindow()
+	outbound := newWindow()
 	w.link = newLink(roster, inbound, outbound, func(c *client, packet []byte) {
 		if !w.dns.take(ctx, c, packet) {
 			cfg.Forward(packet)

@@ -74,7 +74,8 @@ func (c *choice) update(all []candidate, now time.Time) identity.NodeID {
 	}
 	for _, g := range all[:at] {
 		if g.reaches() && g.online && g.reach >= current.reach && now.Sub(g.since) >= max(c.hold, minHold) {
-			c.gateway, c.changed = g.id, now
+			c.gateway = g.id
+			c.changed = now
 			break
 		}
 	}

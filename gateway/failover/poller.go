@@ -62,7 +62,8 @@ func (p *poller) note(networks map[string]gatewayv1.Reach, now time.Time) {
 	defer p.mu.Unlock()
 	before := p.networks
 	if !now.Before(p.due) {
-		before, p.returned = nil, now
+		before = nil
+		p.returned = now
 	}
 	p.heard, p.due = now, now.Add(p.every-askEvery+silence)
 	p.networks = make(map[string]stated, len(networks))

@@ -91,7 +91,8 @@ func (l *lan) probe(ctx context.Context, system System, hosts []netip.Addr) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	if a, ok := race(ctx, ask, system.Answers); ok {
-		l.answered, l.misses = a, 0
+		l.answered = a
+		l.misses = 0
 	} else {
 		l.misses++
 	}
@@ -127,7 +128,8 @@ func race[T any](ctx context.Context, candidates []T, try func(context.Context, 
 // lookUp says what keeps packets from a LAN; it is empty where nothing does. The
 // longest route that holds the LAN decides, or else those to parts of it.
 func lookUp(table []Route, lan netip.Prefix) Cause {
-	best, cause := 0, NoRoute
+	best := 0
+	cause := NoRoute
 	for _, r := range table {
 		rank := r.To.Bits()
 		if rank <= 1 || !r.To.Overlaps(lan) { // VPNs split the default route in two
@@ -137,7 +139,8 @@ func lookUp(table []Route, lan netip.Prefix) Cause {
 			rank = 1
 		}
 		if rank > best {
-			best, cause = rank, NoCarrier
+			best = rank
+			cause = NoCarrier
 		}
 		if rank == best && r.Carrier {
 			cause = ""

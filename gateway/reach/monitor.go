@@ -77,7 +77,8 @@ func (m *Monitor) Apply(routes []gateway.Route) {
 		if l == nil || l.route.Prefix != r.Prefix {
 			l = &lan{result: Result{Prefix: r.Prefix, Virtual: r.Virtual, Reach: gatewayv1.Reach_REACH_GOOD}}
 			if r.Prefix.Addr().IsLoopback() != m.cfg.Loopback {
-				l.result.Reach, l.result.Cause = gatewayv1.Reach_REACH_UNSPECIFIED, Loopback
+				l.result.Reach = gatewayv1.Reach_REACH_UNSPECIFIED
+				l.result.Cause = Loopback
 			}
 		}
 		l.route = r
@@ -111,7 +112,8 @@ func (m *Monitor) Wanted() {
 func (m *Monitor) Run(ctx context.Context) error {
 	for {
 		m.mu.Lock()
-		lans, wanted := m.lans, time.Since(m.wanted) < wantedFor
+		lans := m.lans
+		wanted := time.Since(m.wanted) < wantedFor
 		m.mu.Unlock()
 		var again <-chan time.Time
 		if len(lans) > 0 && !m.cfg.Loopback {
@@ -147,7 +149,8 @@ func (m *Monitor) check(ctx context.Context, lans []*lan, wanted bool) {
 			reach, cause := l.check(ctx, r, route, link)
 			m.mu.Lock()
 			defer m.mu.Unlock()
-			l.result.Reach, l.result.Cause = reach, cause
+			l.result.Reach = reach
+			l.result.Cause = cause
 			return nil
 		})
 	}

@@ -133,7 +133,8 @@ func (p packet) through(t *table, name string) (verdict string) {
 // matches gives the firewall the benefit of the doubt: a drop has to hit all
 // packets, and any other rule may be as narrow as its admin likes.
 func (p packet) matches(r rule) bool {
-	near, far := r.in, r.out
+	near := r.in
+	far := r.out
 	if p.answer {
 		near, far = far, near
 	}

@@ -15,7 +15,8 @@ func parseNft(text string) []*table {
 		switch w := words(line); {
 		case len(w) == 0:
 		case w[0] == "table" && len(w) > 2:
-			t, name = &table{family: w[1], name: w[2], chains: map[string]*chain{}}, ""
+			t = &table{family: w[1], name: w[2], chains: map[string]*chain{}}
+			name = ""
 			if strings.Join(w[:3], " ") != ourTable {
 				tables = append(tables, t)
 			}
@@ -59,7 +60,8 @@ func parseRule(w []string) rule {
 	var r rule
 	next := func() (word string) {
 		if len(w) > 0 {
-			word, w = w[0], w[1:]
+			word = w[0]
+			w = w[1:]
 		}
 		return word
 	}
@@ -95,7 +97,8 @@ func parseRule(w []string) rule {
 		case "state", "--state", "--ctstate":
 			states := strings.ToLower(next())
 			if states == "vmap" && strings.Contains(next(), "established : accept") {
-				states, r.verdict = "established", "accept"
+				states = "established"
+				r.verdict = "accept"
 			}
 			if !strings.Contains(states, "new") {
 				r.established = strings.Contains(states, "established")

@@ -30,7 +30,8 @@ func run(ctx context.Context, input, name string, args ...string) (string, error
 	defer cancel()
 	var complaint strings.Builder
 	cmd := exec.CommandContext(ctx, cmp.Or(program(name), name), args...)
-	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &complaint
+	cmd.Stdin = strings.NewReader(input)
+	cmd.Stderr = &complaint
 	out, err := cmd.Output()
 	if err != nil {
 		first, _, _ := strings.Cut(complaint.String(), "\n")

@@ -107,7 +107,8 @@ func ruleset(tunnel string, s *service, host topology, on owned) string {
 	if on.IPv6 {
 		common["switched6"] = "ipv6"
 	}
-	sets4, sets6 := sets(ipv4, s, host), sets(ipv6, s, host)
+	sets4 := sets(ipv4, s, host)
+	sets6 := sets(ipv6, s, host)
 	var b strings.Builder
 	fmt.Fprintf(&b, "add %[1]s\nflush %[1]s\n%[1]s {", ourTable)
 	for line := range strings.Lines(skeleton) {

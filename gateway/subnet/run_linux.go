@@ -118,7 +118,8 @@ func (k *kernel) converge(ctx context.Context, s *service) ([]Block, error) {
 		if _, err := run(ctx, rules, "nft", "-f", "-"); err != nil {
 			return nil, errors.Join(fmt.Errorf("load the rules: %w", err), k.switches.turnOff())
 		}
-		k.rules, k.generation = rules, now+1
+		k.rules = rules
+		k.generation = now + 1
 		k.others = nftTables(ctx)
 	}
 	if err := k.switches.turnOn(); err != nil {
@@ -140,7 +141,8 @@ func (k *kernel) undo(ctx context.Context) error {
 		return nil
 	}
 	_ = routeVirtual(k.cfg.Device, k.virtual, nil) // at the latest they go with the device
-	k.rules, k.virtual = "", nil
+	k.rules = ""
+	k.virtual = nil
 	if err := k.switches.turnOff(); err != nil {
 		return err // the table still keeps the machine from being a router
 	}

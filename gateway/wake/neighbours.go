@@ -100,7 +100,8 @@ func (n *Neighbours) look() table {
 // store saves what has changed. After a failure the next call tries again.
 func (n *Neighbours) store() {
 	n.mu.Lock()
-	known, unsaved := n.known, n.unsaved
+	known := n.known
+	unsaved := n.unsaved
 	n.mu.Unlock()
 	if !unsaved {
 		return

@@ -21,7 +21,8 @@ const (
 // Bucket starts a server that ends with the test, and returns the URL of its empty bucket.
 func Bucket(t testing.TB) string {
 	t.Helper()
-	minio, dir := program(), t.TempDir()
+	minio := program()
+	dir := t.TempDir()
 	needtest.Programs(t, minio)
 	address := porttest.Address(t)
 	if err := os.MkdirAll(filepath.Join(dir, "data", "backups"), 0o700); err != nil {

@@ -29,7 +29,8 @@ func ReplaceProgram(from, to string) error {
 
 // RemoveAside removes the files that ReplaceProgram moved aside and that no longer run.
 func RemoveAside(program string) {
-	dir, name := filepath.Dir(program), filepath.Base(program)
+	dir := filepath.Dir(program)
+	name := filepath.Base(program)
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), name+".") && strings.HasSuffix(e.Name(), asideSuffix) {

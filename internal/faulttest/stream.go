@@ -23,7 +23,8 @@ func carry(from, to net.Conn, delay func() time.Duration) {
 	for buf := make([]byte, 1200); ; {
 		n, err := from.Read(buf)
 		data := bytes.Clone(buf[:n])
-		turn, done := earlier, make(chan struct{})
+		turn := earlier
+		done := make(chan struct{})
 		earlier = done
 		time.AfterFunc(delay(), func() {
 			defer close(done)

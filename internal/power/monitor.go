@@ -100,7 +100,8 @@ func signal(c chan<- struct{}) {
 
 // Run works until ctx ends.
 func (m *Monitor) Run(ctx context.Context) error {
-	reports, told := make(chan Status), make(chan struct{}, 1)
+	reports := make(chan Status)
+	told := make(chan struct{}, 1)
 	var g errgroup.Group
 	g.Go(func() error {
 		m.stayAwake(ctx)

@@ -224,7 +224,8 @@ func (s *Server) answer(r *http.Request) (status int, data any) {
 // resources lets a minute pass for each guest that runs. It uses a quarter of its processors and
 // half of its memory, and each second reads 1000 bytes, writes 2000, receives 3000 and sends 4000.
 func (s *Server) resources() []object {
-	all, nodes := []object{}, map[string]bool{"pve1": true}
+	all := []object{}
+	nodes := map[string]bool{"pve1": true}
 	for _, id := range slices.Sorted(maps.Keys(s.guests)) {
 		g := s.guests[id]
 		nodes[g.Node] = true
@@ -283,7 +284,8 @@ func (s *Server) configure(g *Guest, r *http.Request) (int, any) {
 		return http.StatusBadRequest, failure
 	}
 	for name := range r.PostForm {
-		value, plugs := r.PostForm.Get(name), g.Config["hotplug"]
+		value := r.PostForm.Get(name)
+		plugs := g.Config["hotplug"]
 		switch {
 		case name == "delete":
 			delete(g.Config, value)

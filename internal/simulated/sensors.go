@@ -57,7 +57,8 @@ func Name(i int) string { return fmt.Sprintf("s%05d", i+1) }
 // New makes count sensors that obey commands. They have reported nothing yet.
 func New(broker Broker, count int) (*Sensors, error) {
 	s := &Sensors{broker: broker, byName: map[string]*Sensor{}}
-	areas, models := []string{"cellar", "office", "roof", "warehouse", "workshop"}, []string{"Simulated thermometer", "Simulated climate sensor"}
+	areas := []string{"cellar", "office", "roof", "warehouse", "workshop"}
+	models := []string{"Simulated thermometer", "Simulated climate sensor"}
 	for i := range count {
 		one := &Sensor{
 			Name: Name(i), Model: models[i%len(models)], Firmware: Firmware, Area: areas[i%len(areas)], Battery: 100 - i*7%60,

@@ -77,7 +77,8 @@ func start(ctx context.Context, cmd *exec.Cmd, address string) (_ *Server, err e
 		URL: "http://" + address, Cmd: cmd, output: &bytes.Buffer{}, ended: make(chan struct{}),
 		client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16, DisableCompression: true}},
 	}
-	cmd.Stdout, cmd.Stderr = s.output, s.output
+	cmd.Stdout = s.output
+	cmd.Stderr = s.output
 	if s.input, err = cmd.StdinPipe(); err != nil {
 		return nil, err
 	}

@@ -30,7 +30,8 @@ func (e *Error) Unwrap() error { return e.Err }
 
 // Dial asks the proxy for a connection to HOST:PORT. The proxy resolves the name. Errors are *Error.
 func (p *Proxy) Dial(ctx context.Context, address string) (net.Conn, error) {
-	u, dial := p.url(), new(net.Dialer).DialContext
+	u := p.url()
+	dial := new(net.Dialer).DialContext
 	if u.Scheme == "https" {
 		dial = new(tls.Dialer).DialContext
 	}
@@ -91,9 +92,11 @@ func (p *Proxy) refusal(status int, address string) *Error {
 	e := &Error{Refused: true}
 	switch login := status == http.StatusProxyAuthRequired || status == http.StatusUnauthorized; { // tinyproxy's for a wrong password
 	case login && p.url().User == nil:
-		e.Message, e.Hint = fmt.Sprintf("the proxy %s wants a user and a password", p), fmt.Sprintf("--proxy http://USER@%s --secret-file FILE", p)
+		e.Message = fmt.Sprintf("the proxy %s wants a user and a password", p)
+		e.Hint = fmt.Sprintf("--proxy http://USER@%s --secret-file FILE", p)
 	case login:
-		e.Message, e.Hint = fmt.Sprintf("the proxy %s does not accept the user and password", p), "check them; warren needs Basic authentication, and knows neither NTLM nor Kerberos"
+		e.Message = fmt.Sprintf("the proxy %s does not accept the user and password", p)
+		e.Hint = "check them; warren needs Basic authentication, and knows neither NTLM nor Kerberos"
 	case status == http.StatusForbidden && port != "443":
 		e.Message = fmt.Sprintf("the proxy %s refuses connections to %s; many allow only port 443", p, address)
 		e.Hint = fmt.Sprintf("allow port %s there (SSL_ports in squid), or run the controller with --listen-tls 443 --public %s and make a new link", port, net.JoinHostPort(host, "443"))
@@ -102,7 +105,8 @@ func (p *Proxy) refusal(status int, address string) *Error {
 		e.Hint = unreached
 		e.Refused = false
 	default:
-		e.Message, e.Hint = fmt.Sprintf("the proxy %s refuses connections to %s", p, address), "have that address allowed there"
+		e.Message = fmt.Sprintf("the proxy %s refuses connections to %s", p, address)
+		e.Hint = "have that address allowed there"
 	}
 	e.Message += fmt.Sprintf(" (status %d)", status)
 	return e

@@ -53,7 +53,8 @@ func FromEnvironment() *Proxy {
 	env := httpproxy.FromEnvironment()
 	p, _ := Parse(env.HTTPSProxy) // anything else is for other programs
 	if p != nil {
-		p.Optional, p.Except = true, env.NoProxy
+		p.Optional = true
+		p.Except = env.NoProxy
 	}
 	return p
 }
@@ -79,7 +80,8 @@ func (p *Proxy) SetPassword(password string) error {
 
 // Address is the proxy's HOST:PORT.
 func (p *Proxy) Address() string {
-	u, usual := p.url(), "80"
+	u := p.url()
+	usual := "80"
 	if u.Scheme == "https" {
 		usual = "443"
 	}

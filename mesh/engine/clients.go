@@ -93,7 +93,8 @@ func (s *guard) fromStack(pkt *gstack.PacketBuffer) error {
 // split does what gVisor leaves to a network card: it cuts TCP into segments, and
 // gives them their checksums.
 func split(pkt *gstack.PacketBuffer) ([][]byte, error) {
-	whole, gso := slices.Concat(pkt.AsSlices()...), pkt.GSOOptions
+	whole := slices.Concat(pkt.AsSlices()...)
+	gso := pkt.GSOOptions
 	if gso.Type == gstack.GSONone {
 		return [][]byte{whole}, nil
 	}
@@ -104,13 +105,16 @@ func split(pkt *gstack.PacketBuffer) ([][]byte, error) {
 	if gso.Type == gstack.GSOTCPv6 {
 		how.GSOType = tun.GSOTCPv6
 	}
-	count, size := 1, len(whole)
+	count := 1
+	size := len(whole)
 	if data := len(whole) - int(how.HdrLen); gso.MSS > 0 && data > int(gso.MSS) {
-		count, size = data/int(gso.MSS)+1, int(how.HdrLen)+int(gso.MSS)
+		count = data/int(gso.MSS) + 1
+		size = int(how.HdrLen) + int(gso.MSS)
 	} else {
 		how.GSOType = tun.GSONone
 	}
-	out, sizes := slices.Collect(slices.Chunk(make([]byte, count*size), size)), make([]int, count)
+	out := slices.Collect(slices.Chunk(make([]byte, count*size), size))
+	sizes := make([]int, count)
 	n, err := tun.GSOSplit(whole, how, out, sizes, 0)
 	for i := range n {
 		out[i] = out[i][:sizes[i]]

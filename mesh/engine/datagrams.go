@@ -124,7 +124,8 @@ func (c *datagramConn) ReadFromUDPAddrPort(b []byte) (int, netip.AddrPort, error
 			return 0, netip.AddrPort{}, c.fail("read", net.ErrClosed)
 		case <-wake:
 		case g := <-c.queue:
-			n, from := copy(b, g.data[:g.n]), g.from
+			n := copy(b, g.data[:g.n])
+			from := g.from
 			c.free.Put(g)
 			return n, from, nil
 		}
@@ -231,7 +232,8 @@ func (d *deadline) set(t time.Time) {
 		d.timer = nil
 	}
 	close(d.wake)
-	d.at, d.wake = t, make(chan struct{})
+	d.at = t
+	d.wake = make(chan struct{})
 	if !t.IsZero() && time.Now().Before(t) {
 		wake := d.wake
 		d.timer = time.AfterFunc(time.Until(t), func() {
@@ -254,7 +256,8 @@ func packetSize(to netip.Addr, payload int) int {
 
 // udpPacket makes an IP packet with a UDP datagram.
 func udpPacket(from, to netip.AddrPort, payload []byte, size int) []byte {
-	src, dst := tcpip.AddrFromSlice(from.Addr().AsSlice()), tcpip.AddrFromSlice(to.Addr().AsSlice())
+	src := tcpip.AddrFromSlice(from.Addr().AsSlice())
+	dst := tcpip.AddrFromSlice(to.Addr().AsSlice())
 	b := make([]byte, size)
 	length := uint16(header.UDPMinimumSize + len(payload))
 	segment := b[size-int(length):]

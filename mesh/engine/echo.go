@@ -49,7 +49,8 @@ func (e *Engine) Echo(ctx context.Context, to netip.Addr) (time.Duration, error)
 		return 0, fmt.Errorf("ping %s: %w", to, err)
 	}
 	number, payload := packet.ICMPEchoPayload(nil)
-	id, answered := echoID{to, number}, make(chan struct{})
+	id := echoID{to, number}
+	answered := make(chan struct{})
 	e.guard.echoes.waiting.Store(id, answered)
 	defer e.guard.echoes.waiting.Delete(id)
 	began := time.Now()

@@ -181,8 +181,10 @@ func open(opts Options, watch watcher) (*Engine, error) {
 	// is told in other ways.
 	e.health.GotStreamedMapResponse()
 
-	e.guard.port, e.guard.kernel = e.sock.LocalPort, e.opts.Mode == ModeKernel
-	e.guard.datagrams.mtu, e.guard.datagrams.inject = opts.MTU, e.guard.send
+	e.guard.port = e.sock.LocalPort
+	e.guard.kernel = e.opts.Mode == ModeKernel
+	e.guard.datagrams.mtu = opts.MTU
+	e.guard.datagrams.inject = e.guard.send
 	e.guard.datagrams.isSelf = func(a netip.Addr) bool { return e.view.Load().isSelf(a) }
 	if e.opts.Mode == ModeKernel {
 		e.stack = e.bypass

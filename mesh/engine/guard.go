@@ -137,7 +137,8 @@ func (s *guard) refuse(v *view, p *packet.Parsed) {
 	if len(segment) < header.TCPMinimumSize || p.TCPFlags&packet.TCPRst != 0 {
 		return
 	}
-	seq, ack := binary.BigEndian.Uint32(segment[4:]), binary.BigEndian.Uint32(segment[8:])
+	seq := binary.BigEndian.Uint32(segment[4:])
+	ack := binary.BigEndian.Uint32(segment[8:])
 	_ = s.route(v, reset(p.Src, p.Dst, seq)) // fails only while closing
 	_ = s.route(v, reset(p.Dst, p.Src, ack)) // likewise
 }
@@ -149,7 +150,8 @@ func reset(from, to netip.AddrPort, seq uint32) []byte {
 
 // emptySegment makes an IP packet with a TCP segment that has no data.
 func emptySegment(from, to netip.AddrPort, seq uint32, flags header.TCPFlags) []byte {
-	src, dst := tcpip.AddrFromSlice(from.Addr().AsSlice()), tcpip.AddrFromSlice(to.Addr().AsSlice())
+	src := tcpip.AddrFromSlice(from.Addr().AsSlice())
+	dst := tcpip.AddrFromSlice(to.Addr().AsSlice())
 	ipLen := header.IPv6MinimumSize
 	if to.Addr().Is4() {
 		ipLen = header.IPv4MinimumSize

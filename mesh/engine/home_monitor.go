@@ -169,7 +169,8 @@ type homeMonitor struct {
 // monitorHome runs until ctx ends.
 func (e *Engine) monitorHome(ctx context.Context) {
 	m := &homeMonitor{e: e, asked: map[int]time.Time{}}
-	tick, next := time.NewTimer(homeTick), time.Now().Add(homeTick)
+	tick := time.NewTimer(homeTick)
+	next := time.Now().Add(homeTick)
 	defer tick.Stop()
 	for {
 		select {
@@ -217,7 +218,8 @@ func (m *homeMonitor) tick(now time.Time) {
 	}
 	v := m.e.view.Load()
 	if at := v.regions.number[m.e.Home()]; at != m.home {
-		m.home, m.last = at, time.Time{}
+		m.home = at
+		m.last = time.Time{}
 		delete(m.asked, at)
 	}
 	m.judge(now)
@@ -249,7 +251,8 @@ func (m *homeMonitor) judge(now time.Time) {
 		}
 	}
 	if m.silent && !was {
-		m.next, m.rest = nil, time.Time{}
+		m.next = nil
+		m.rest = time.Time{}
 	}
 }
 

@@ -29,7 +29,8 @@ func (*intake) IsFakeTun() bool { return true }
 // each run of segments, as a network card would that gathers them.
 func (i *intake) Write(packets [][]byte, offset int) (int, error) {
 	for rest := packets; len(rest) > 0; {
-		to, r := i.stackFor(rest[0][offset:]), gather(rest, offset)
+		to := i.stackFor(rest[0][offset:])
+		r := gather(rest, offset)
 		rest = rest[r.count:]
 		r.deliver(to)
 	}

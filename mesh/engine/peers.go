@@ -34,7 +34,8 @@ func (e *Engine) Peers() []PeerStatus {
 	for id, p := range v.byID {
 		ps := PeerStatus{ID: id, Seen: e.tunnels.lastSeen(p.key)}
 		if s, ok := st.Peer[p.key]; ok {
-			ps.RxBytes, ps.TxBytes = uint64(s.RxBytes), uint64(s.TxBytes)
+			ps.RxBytes = uint64(s.RxBytes)
+			ps.TxBytes = uint64(s.TxBytes)
 			ps.LastHandshake = s.LastHandshake
 			if ps.Seen.Before(ps.LastHandshake) {
 				ps.Seen = ps.LastHandshake

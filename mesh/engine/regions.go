@@ -132,7 +132,8 @@ func region(number int, r mesh.Relay, stun int) *tailcfg.DERPRegion {
 		}
 		if a, err := netip.ParseAddr(host); err == nil {
 			// Of either family "none" keeps the library from asking DNS.
-			n.IPv4, n.IPv6 = "none", "none"
+			n.IPv4 = "none"
+			n.IPv6 = "none"
 			if a = a.Unmap(); a.Is4() {
 				n.IPv4 = a.String()
 			} else {

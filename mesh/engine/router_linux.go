@@ -108,7 +108,8 @@ func (r *linkRouter) Set(cfg *router.Config) error {
 		dropOthers("route", r.routes, routes, r.delRoute),
 		dropOthers("address", r.addrs, cfg.LocalAddrs, r.delAddr),
 	)
-	r.addrs, r.routes = slices.Clone(cfg.LocalAddrs), routes
+	r.addrs = slices.Clone(cfg.LocalAddrs)
+	r.routes = routes
 	_, missing := r.add()
 	return errors.Join(err, missing)
 }

@@ -69,7 +69,8 @@ func (r *linkRouter) routeRemote() (err error) {
 	}
 	_, noRoute := addAll("route", routes, r.addRoute)
 	err = errors.Join(noRule, noRoute, dropOthers("route", r.routed, routes, r.delRoute), dropOthers("rule", r.rules, rules, r.delRule))
-	r.routed, r.rules = routes, rules
+	r.routed = routes
+	r.rules = rules
 	return err
 }
 

@@ -51,7 +51,8 @@ func rulesFor(routes []tableRoute, own []netip.Prefix, want remote) []rule {
 			continue
 		}
 		add := func(priority uint32, u rule) {
-			u.family, u.priority = family, priority
+			u.family = family
+			u.priority = priority
 			out = append(out, u)
 		}
 		add(ruleEnd, rule{})
@@ -90,13 +91,16 @@ func (u rule) message() *rtnetlink.RuleMessage {
 	m := &rtnetlink.RuleMessage{Family: u.family, Action: unix.FR_ACT_TO_TBL, Attributes: a}
 	switch u.priority {
 	case ruleUnderlay, ruleAnswers:
-		m.Action, a.Goto = unix.FR_ACT_GOTO, new(uint32(ruleEnd))
+		m.Action = unix.FR_ACT_GOTO
+		a.Goto = new(uint32(ruleEnd))
 	case ruleOverlay:
-		m.Action, a.Goto = unix.FR_ACT_GOTO, new(uint32(ruleShared))
+		m.Action = unix.FR_ACT_GOTO
+		a.Goto = new(uint32(ruleShared))
 	case ruleShared:
 		a.Table, a.IIFName = new(uint32(sharedTable)), nil // also for a gateway's LAN
 	case ruleHome:
-		a.Table, a.SuppressPrefixLen = new(uint32(unix.RT_TABLE_MAIN)), new(uint32(defaultBits))
+		a.Table = new(uint32(unix.RT_TABLE_MAIN))
+		a.SuppressPrefixLen = new(uint32(defaultBits))
 	case ruleExit:
 		a.Table = new(uint32(exitTable))
 	case ruleEnd:

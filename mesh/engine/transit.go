@@ -80,14 +80,16 @@ func (t *transit) start(out func(*gstack.PacketBuffer) error, mtu int) error {
 
 // begin runs work beside the packet path, unless too much is under way.
 func (t *transit) begin(f flow, protocol filter.Protocol, work func(context.Context, *mesh.Forwarder)) bool {
-	by, source := t.forwarder.Load(), f.from.Addr()
+	by := t.forwarder.Load()
+	source := f.from.Addr()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if by == nil || t.closed || len(t.open) >= maxTransits || t.from[source] >= maxTransitsEach {
 		return false
 	}
 	if t.open == nil {
-		t.open, t.from = map[*transitFlow]struct{}{}, map[netip.Addr]int{}
+		t.open = map[*transitFlow]struct{}{}
+		t.from = map[netip.Addr]int{}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	one := &transitFlow{f, protocol, cancel}
@@ -167,7 +169,8 @@ func (t *transit) datagrams(r *udp.ForwarderRequest) bool {
 	if failed != nil {
 		return false
 	}
-	f, near := flowOf(r.ID()), gonet.NewUDPConn(&events, ep)
+	f := flowOf(r.ID())
+	near := gonet.NewUDPConn(&events, ep)
 	began := t.begin(f, filter.UDP, func(ctx context.Context, by *mesh.Forwarder) {
 		defer near.Close()
 		if far, err := by.Dial(ctx, "udp", f.to); err == nil {

@@ -83,7 +83,8 @@ func (c *userConn) abort() {
 
 // findTCPEndpoint returns the connection between two ports, or else the listener of the local one, or nil.
 func findTCPEndpoint(ip *gstack.Stack, local, remote netip.AddrPort) tcpip.Endpoint {
-	near, far := fullAddress(local), fullAddress(remote)
+	near := fullAddress(local)
+	far := fullAddress(remote)
 	id := gstack.TransportEndpointID{LocalAddress: near.Addr, LocalPort: near.Port, RemoteAddress: far.Addr, RemotePort: far.Port}
 	found, _ := ip.FindTransportEndpoint(protocolOf(local.Addr()), header.TCPProtocolNumber, id, nic).(tcpip.Endpoint)
 	return found

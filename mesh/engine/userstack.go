@@ -72,7 +72,8 @@ func newUserStack(out func(*gstack.PacketBuffer) error, mtu int, loops bool) (*u
 	receive := tcpip.TCPReceiveBufferSizeRangeOption{Min: tcp.MinBufferSize, Default: largestWindow, Max: largestWindow}
 	send := tcpip.TCPSendBufferSizeRangeOption{Min: tcp.MinBufferSize, Default: largestWindow, Max: largestWindow}
 	// After an outage of up to two minutes a connection goes on within two seconds.
-	backOff, retries := tcpip.TCPMaxRTOOption(2*time.Second), tcpip.TCPMaxRetriesOption(64)
+	backOff := tcpip.TCPMaxRTOOption(2 * time.Second)
+	retries := tcpip.TCPMaxRetriesOption(64)
 	if err := errors.Join(
 		problem(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &backOff)),
 		problem(s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &retries)),
@@ -134,7 +135,8 @@ func (s *userStack) listen(_ context.Context, at netip.AddrPort) (net.Listener, 
 }
 
 func (s *userStack) dial(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error) {
-	remote, proto := fullAddress(to), protocolOf(to.Addr())
+	remote := fullAddress(to)
+	proto := protocolOf(to.Addr())
 	switch network {
 	case "tcp", "tcp4", "tcp6":
 		c, err := gonet.DialContextTCP(ctx, s.ip, remote, proto)

@@ -30,7 +30,8 @@ func (p *Pool) announce(ctx context.Context, list *memberlist.Memberlist) error 
 	slow := time.NewTicker(slowEvery)
 	defer slow.Stop()
 	for {
-		all, alive := false, false
+		all := false
+		alive := false
 		var beat <-chan time.Time
 		if p.state.Load().Stranded {
 			beat = time.After(time.Until(last.Add(StrandedEvery)))
@@ -60,7 +61,8 @@ func (p *Pool) announce(ctx context.Context, list *memberlist.Memberlist) error 
 		spoken, again := p.peers.spoken()
 		now := p.told()
 		if !all {
-			spoken.Facts, spoken.Peers = now.Facts, now.Peers
+			spoken.Facts = now.Facts
+			spoken.Peers = now.Peers
 		}
 		if !again && !alive && spoken == now {
 			continue

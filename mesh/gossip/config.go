@@ -178,13 +178,15 @@ func (p *Pool) library(t *transport) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	// The library makes a member slow to judge when others do not confirm what
 	// it sees. Where most machines meet a few only, that is the rule.
-	c.SuspicionMaxTimeoutMult, c.AwarenessMaxMultiplier = 3, 3
+	c.SuspicionMaxTimeoutMult = 3
+	c.AwarenessMaxMultiplier = 3
 	if p.cfg.Batch {
 		c.GossipNodes *= int(c.ProbeInterval / c.GossipInterval)
 		c.GossipInterval = c.ProbeInterval
 	}
 	c.Name = p.peers.self.String()
-	c.BindPort, c.AdvertisePort = mesh.GossipPort, mesh.GossipPort
+	c.BindPort = mesh.GossipPort
+	c.AdvertisePort = mesh.GossipPort
 	c.AdvertiseAddr = p.cfg.Mesh.Address(p.peers.self).String()
 	c.Transport = t
 	c.Label = p.guard.label

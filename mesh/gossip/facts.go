@@ -75,7 +75,8 @@ func (p *Pool) take(from identity.NodeID, b []byte) {
 			p.stats.old.Add(1)
 			continue
 		}
-		lane, revokes := p.plain, s.GetType() == string(identity.TypeRevocation)
+		lane := p.plain
+		revokes := s.GetType() == string(identity.TypeRevocation)
 		if !p.peers.mayState(from, revokes) {
 			p.stats.limited.Add(1)
 			continue
@@ -267,7 +268,8 @@ func (p *Pool) send(list *memberlist.Memberlist, to identity.NodeID, statements 
 		if err := list.SendToAddress(at, appendStatements(nil, parts...)); err != nil {
 			p.stats.unsent.Add(1)
 		}
-		parts, size = parts[:0], 0
+		parts = parts[:0]
+		size = 0
 	}
 	for _, data := range statements {
 		if size+len(data)+perStatement > tellRoom {
@@ -332,7 +334,8 @@ func batches(list []*warrenv1.Statement) [][]byte {
 		if len(parts) > 0 {
 			out = append(out, appendStatements(nil, parts...))
 		}
-		parts, size = nil, 0
+		parts = nil
+		size = 0
 	}
 	for _, s := range list {
 		data, err := proto.Marshal(s)

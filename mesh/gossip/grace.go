@@ -16,10 +16,12 @@ func (t *peerTable) setPatient(patient bool) {
 // turn notes that a peer has come or gone. The caller holds t.mu.
 func (t *peerTable) turn(p *peer, now time.Time) {
 	since := p.Since
-	p.Online, p.Since = !p.Online, now
+	p.Online = !p.Online
+	p.Since = now
 	switch {
 	case p.Online && now.Before(p.graceEnds):
-		p.Since, p.graceEnds = p.upSince, time.Time{}
+		p.Since = p.upSince
+		p.graceEnds = time.Time{}
 	case !p.Online && t.patient:
 		p.upSince, p.graceEnds = since, now.Add(grace)
 		time.AfterFunc(grace, func() {

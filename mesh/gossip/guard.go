@@ -104,7 +104,8 @@ func split(b []byte) ([][]byte, error) {
 	if len(b) < 2 {
 		return nil, fmt.Errorf("compound without a length: %w", errMalformed)
 	}
-	n, at := int(b[1]), b[2:]
+	n := int(b[1])
+	at := b[2:]
 	if len(at) < 2*n {
 		return nil, fmt.Errorf("compound of %d parts in %d bytes: %w", n, len(b), errMalformed)
 	}

@@ -59,7 +59,8 @@ func (q *leafQueue) next() (to identity.NodeID, statements [][]byte, ok bool) {
 	if len(q.order) == 0 {
 		return to, nil, false
 	}
-	to, q.order = q.order[0], q.order[1:]
+	to = q.order[0]
+	q.order = q.order[1:]
 	for _, data := range q.wait[to] {
 		statements = append(statements, data)
 	}

@@ -35,7 +35,8 @@ const (
 func (p *Pool) meet(ctx context.Context, list *memberlist.Memberlist) error {
 	// alone is the wait of who meets nobody, settling that of who has just
 	// come: where many start at once, some miss each other's first word.
-	alone, settling := meetShortest/4, meetShortest
+	alone := meetShortest / 4
+	settling := meetShortest
 	var asked time.Time
 	for {
 		online, all := p.peers.count()
@@ -47,7 +48,8 @@ func (p *Pool) meet(ctx context.Context, list *memberlist.Memberlist) error {
 		case online == 0:
 			p.join(ctx, list, p.peers.pick(-1, false), joinWith)
 			if online, _ = p.peers.count(); online == 0 {
-				wait, alone = alone, min(2*alone, aloneLongest)
+				wait = alone
+				alone = min(2*alone, aloneLongest)
 			} else {
 				alone = meetShortest / 4
 			}

@@ -118,7 +118,8 @@ func openMeta(mesh identity.MeshID, b []byte) (meta, error) {
 	if err != nil {
 		return meta{}, err
 	}
-	body, signature := b[:len(b)-ed25519.SignatureSize], b[len(b)-ed25519.SignatureSize:]
+	body := b[:len(b)-ed25519.SignatureSize]
+	signature := b[len(b)-ed25519.SignatureSize:]
 	if !ed25519.Verify(key, signedMeta(mesh, body), signature) {
 		return meta{}, fmt.Errorf("bad signature: %w", errMeta)
 	}

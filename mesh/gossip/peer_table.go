@@ -163,7 +163,8 @@ func (t *peerTable) apply(ids []identity.NodeID, quiet ...identity.NodeID) (adde
 	if added || len(next) != len(t.peers) {
 		t.wake()
 	}
-	t.peers, t.byAddr = next, byAddr
+	t.peers = next
+	t.byAddr = byAddr
 	t.mu.Unlock()
 	for _, e := range out {
 		t.expel(e.id, e.incarnation)
@@ -417,7 +418,8 @@ func (t *peerTable) buried(source, id identity.NodeID, incarnation uint32) bool 
 	if p.buriedAs == incarnation && !p.buriedBy.IsZero() && p.buriedBy != source {
 		return true
 	}
-	p.buriedBy, p.buriedAs = source, incarnation
+	p.buriedBy = source
+	p.buriedAs = incarnation
 	return false
 }
 
@@ -462,7 +464,8 @@ func (t *peerTable) renew(key identity.NodeKey, told Told, now time.Time) []byte
 	defer t.mu.Unlock()
 	t.me.told = told
 	t.me.counter = max(t.me.counter+1, uint64(max(now.UnixMilli(), 0)))
-	t.me.spoken, t.me.again = t.me.counter, false
+	t.me.spoken = t.me.counter
+	t.me.again = false
 	t.me.incarnation++
 	t.me.ceiling = min(t.me.incarnation, math.MaxUint32-2*headroom) + headroom
 	t.me.raw = seal(key, t.mesh, meta{Told: told, counter: t.me.counter, ceiling: t.me.ceiling})

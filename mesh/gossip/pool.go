@@ -89,7 +89,8 @@ func newPool(cfg Config) *Pool {
 	self := cfg.Key.ID()
 	p.peers = newPeerTable(self, cfg.Mesh, cfg.Member)
 	p.peers.urgent = func() { signal(p.renew) }
-	p.peers.notice, p.peers.stranded = p.notice, cfg.Stranded
+	p.peers.notice = p.notice
+	p.peers.stranded = cfg.Stranded
 	p.peers.remind = p.remind
 	p.peers.expel = func(id identity.NodeID, incarnation uint32) { p.expel(expelled{id, incarnation, false}) }
 	p.peers.heard = func(id identity.NodeID) {
@@ -128,7 +129,8 @@ func (p *Pool) Apply(s State) {
 	was := p.state.Load()
 	h := &held{State: s, digest: was.digest, recent: was.recent}
 	if !slices.Equal(was.Revocations, s.Revocations) {
-		h.digest, h.recent = DigestRevocations(s.Revocations), map[subject]*warrenv1.Statement{}
+		h.digest = DigestRevocations(s.Revocations)
+		h.recent = map[subject]*warrenv1.Statement{}
 		for _, r := range s.Revocations[max(0, len(s.Revocations)-maxRecent):] {
 			if key, _, err := glance(r); err == nil {
 				h.recent[key] = r
@@ -151,7 +153,8 @@ func (p *Pool) Apply(s State) {
 
 // told is what this machine has to say of itself now.
 func (p *Pool) told() Told {
-	h, power := p.state.Load(), Power(p.power.Load())
+	h := p.state.Load()
+	power := Power(p.power.Load())
 	if h.Stranded {
 		power |= Stranded
 	}

@@ -45,7 +45,8 @@ func (m Member) AnnouncedAbsence() bool { return m.Asleep() || m.Rebooting() }
 func (p *peer) shown() Member {
 	m := p.Member
 	if time.Now().Before(p.graceEnds) {
-		m.Online, m.Since = true, p.upSince
+		m.Online = true
+		m.Since = p.upSince
 	}
 	if m.Power&Suspending != 0 && !m.Since.IsZero() {
 		m.Online = false

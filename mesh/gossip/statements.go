@@ -110,7 +110,8 @@ func glance(s *warrenv1.Statement) (subject, uint64, error) {
 	case identity.TypeKeys:
 		m = &warrenv1.Keys{}
 	case identity.TypeEndpoints:
-		m, kind = &warrenv1.Endpoints{}, 1
+		m = &warrenv1.Endpoints{}
+		kind = 1
 	default:
 		h := identity.HashOf(s)
 		return subject(h[:8]), 0, nil
@@ -162,7 +163,8 @@ func (g *glances) of(list []*warrenv1.Statement) []glanced {
 		}
 		read = append(read, f)
 	}
-	g.list, g.read = list, read
+	g.list = list
+	g.read = read
 	return read
 }
 
@@ -222,7 +224,8 @@ func decodeSummary(b []byte) (summary, error) {
 	if len(b) < 3 || len(b) > maxSummary || b[0] != summaryFormat {
 		return bad()
 	}
-	n, at := int(binary.BigEndian.Uint16(b[1:])), b[3:]
+	n := int(binary.BigEndian.Uint16(b[1:]))
+	at := b[3:]
 	if n > maxFacts || len(at) < 16*n+22 {
 		return bad()
 	}
@@ -232,7 +235,8 @@ func decodeSummary(b []byte) (summary, error) {
 	}
 	s.revoked = binary.BigEndian.Uint32(at)
 	copy(s.revocations[:], at[4:])
-	n, at = int(binary.BigEndian.Uint16(at[20:])), at[22:]
+	n = int(binary.BigEndian.Uint16(at[20:]))
+	at = at[22:]
 	if n > maxRecent || len(at) != 8*n {
 		return bad()
 	}

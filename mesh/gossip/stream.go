@@ -124,7 +124,8 @@ func (g *guard) pushPull(source identity.NodeID, r *bufio.Reader) ([]byte, error
 		return nil, fmt.Errorf("%d members and %d bytes: %w", head.nodes, head.userState, errMalformed)
 	}
 	var kept packer
-	listed, itself := 0, false
+	listed := 0
+	itself := false
 	for range head.nodes {
 		m, err := readMessage(r)
 		if err != nil {

@@ -101,9 +101,11 @@ func (r *Register) await(id identity.NodeID, m *machine, left time.Time, patienc
 
 // heard notes a machine that has just spoken. One that suspends is offline at once.
 func (r *Register) heard(id identity.NodeID, sleep *gossip.Absentee) {
-	s, online := r.table.Get(id), sleep == nil || sleep.Power&gossip.Suspending == 0
+	s := r.table.Get(id)
+	online := sleep == nil || sleep.Power&gossip.Suspending == 0
 	if s.Online != online || s.Since.IsZero() {
-		s.Online, s.Since = online, time.Now()
+		s.Online = online
+		s.Since = time.Now()
 	}
 	s.Sleep = sleep
 	r.table.set(id, s)

@@ -7,7 +7,8 @@ func Nearest(word string, names []string) (nearest string) {
 	least := min(3, 1+len(want)/4) + 1
 	for _, name := range names {
 		if d := edits(want, Label(name)); d < least {
-			nearest, least = name, d
+			nearest = name
+			least = d
 		}
 	}
 	return nearest

@@ -110,8 +110,10 @@ func (b *Beacon) speak(ctx context.Context) error {
 	var told []*warrenv1.Statement // what was called out last
 	answers := rate.NewLimiter(rate.Every(answerEvery), answerBurst)
 	answering := false
-	wait, asked := askFirst, time.Time{}
-	answer, again := time.NewTimer(time.Hour), time.NewTimer(0)
+	wait := askFirst
+	asked := time.Time{}
+	answer := time.NewTimer(time.Hour)
+	again := time.NewTimer(0)
 	defer answer.Stop()
 	defer again.Stop()
 	for {
@@ -143,7 +145,8 @@ func (b *Beacon) speak(ctx context.Context) error {
 				again.Reset(lookEvery)
 			case since >= wait*3/4:
 				b.call(told, true)
-				wait, asked = min(2*wait, askLast), time.Now()
+				wait = min(2*wait, askLast)
+				asked = time.Now()
 				again.Reset(min(spread(wait), lookEvery))
 			default:
 				again.Reset(min(spread(wait-since), lookEvery))
@@ -193,7 +196,8 @@ func (b *Beacon) hear(from netip.Addr, datagram []byte) {
 	if err != nil || bytes.Equal(c.GetCaller(), b.caller) {
 		return
 	}
-	news, member := false, false
+	news := false
+	member := false
 	for _, s := range c.GetStatements() {
 		fresh, err := b.cfg.Take(s)
 		if err != nil {

@@ -64,7 +64,8 @@ func (s sealer) open(datagram []byte) (*warrenv1.Call, error) {
 	if n := len(datagram); n > MaxDatagram || n < overhead {
 		return nil, fmt.Errorf("%d bytes: %w", n, errCall)
 	}
-	nonce, sealed := datagram[:chacha20poly1305.NonceSizeX], datagram[chacha20poly1305.NonceSizeX:]
+	nonce := datagram[:chacha20poly1305.NonceSizeX]
+	sealed := datagram[chacha20poly1305.NonceSizeX:]
 	text, err := s.aead.Open(nil, nonce, sealed, nil)
 	if err != nil {
 		return nil, fmt.Errorf("does not open: %w", errCall)

@@ -147,7 +147,8 @@ func (d *derpServer) admit(c *client, greeting []byte) error {
 		oldest.key = key.NodePublic{}
 		hangUp(oldest.conn)
 	}
-	c.key, c.since = claimed, time.Now()
+	c.key = claimed
+	c.since = time.Now()
 	if p, ok := c.conn.(interface{ Proven() }); ok {
 		p.Proven()
 	}
@@ -242,6 +243,7 @@ func (g *gate) open() error {
 	if err := g.admit(greeting); err != nil {
 		return err
 	}
-	g.opened, g.ahead = true, frame
+	g.opened = true
+	g.ahead = frame
 	return nil
 }

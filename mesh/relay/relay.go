@@ -125,7 +125,8 @@ func (r *relay) allocate(from [32]byte, a, b key.DiscoPublic) (endpoint.ServerEn
 // mayHold forgets the pairs that the library has let go, and tells whether
 // there is a place for one more, or this one is there already.
 func (r *relay) mayHold(from [32]byte, pair key.SortedPairOfDiscoPublic) bool {
-	live, theirs := r.live(), 0
+	live := r.live()
+	theirs := 0
 	for p, h := range r.pairs {
 		switch {
 		case !live[h.vni]:

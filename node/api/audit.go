@@ -137,7 +137,8 @@ func (m *Member) auditRecords(ctx context.Context, ask *warrenv1.RecordsRequest,
 		if err != nil {
 			return err
 		}
-		first, records = c.First, nil
+		first = c.First
+		records = nil
 		for i, raw := range c.Records {
 			record, err := audit.Decode(raw)
 			if err != nil {
@@ -264,7 +265,8 @@ func (m *Member) report(w Way, c audit.Copy, found audit.Report) *warrenv1.Verif
 		out.Findings = append(out.Findings, &warrenv1.AuditFinding{First: f.First, Last: f.Last, Text: f.Text})
 	}
 	for _, k := range m.Audit.Witness.Contradictions() {
-		first, last := min(k.Held.Size, k.Told.Size), max(k.Held.Size, k.Told.Size)
+		first := min(k.Held.Size, k.Told.Size)
+		last := max(k.Held.Size, k.Told.Size)
 		out.Findings = append(out.Findings, &warrenv1.AuditFinding{
 			First: first - 1, Last: last - 1, Text: Contradicts(k, m.Devices.NameOf),
 		})

@@ -50,7 +50,8 @@ func (s WitnessService) Excerpt(ctx context.Context, req *warrenv1.ExcerptReques
 	if err := s.Replica.Current(ctx); err != nil {
 		return nil, err
 	}
-	log, query := s.View.Now().Log, req.GetQuery()
+	log := s.View.Now().Log
+	query := req.GetQuery()
 	t, _ := log.TechnicianOfNode(id)
 	codes := t.Managed()
 	if len(codes) == 0 {
@@ -83,7 +84,8 @@ type excerptReader struct {
 
 // page fills one answer. Each begins at the newest record, since the filter has to see them all.
 func (e excerptReader) page(log audit.Log, filter *auditFilter, req *warrenv1.ExcerptRequest) (*warrenv1.ExcerptResponse, error) {
-	out, limit := &warrenv1.ExcerptResponse{}, int(req.GetQuery().GetLimit())
+	out := &warrenv1.ExcerptResponse{}
+	limit := int(req.GetQuery().GetLimit())
 	var matched, size int
 	for _, raw := range log.Before(log.Size()) {
 		r, err := audit.Decode(raw)
@@ -131,7 +133,8 @@ func (e excerptReader) redact(r *warrenv1.AuditRecord) {
 		}
 	}
 	if !keepsText && !e.visible.All {
-		r.Note, r.Reason = nil, ""
+		r.Note = nil
+		r.Reason = ""
 		r.After = slices.DeleteFunc(r.After, func(v *warrenv1.AuditValue) bool { return v.GetName() == "cause" })
 	}
 	if target := r.GetTarget(); target.GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_TECHNICIAN && e.hides(target) {

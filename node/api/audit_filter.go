@@ -75,7 +75,8 @@ func newAuditFilter(log trust.Shown, req *warrenv1.ListAuditRequest) (*auditFilt
 
 // narrowTo keeps only the records of the customers with these codes. whole hides no customer.
 func (f *auditFilter) narrowTo(codes []string, whole trust.Shown, ledger *warrenv1.LedgerResponse) {
-	f.customers, f.log = codes, whole
+	f.customers = codes
+	f.log = whole
 	for _, s := range ledger.GetInvites() {
 		if inv, err := invite.Read(s, f.log.Mesh()); err == nil {
 			f.labels[string(inv.ID[:])] = inv.Customer
@@ -144,7 +145,8 @@ func (f *auditFilter) ofCustomer(r *warrenv1.AuditRecord) bool {
 			label = d.Customer
 		}
 		if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_MACHINE_CHANGED && before != after {
-			label, f.labels[string(id)] = before, before
+			label = before
+			f.labels[string(id)] = before
 		}
 		labels = append(labels, label)
 	case warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_SITE:

@@ -67,7 +67,8 @@ func (s consoleService) Whoami(ctx context.Context, _ *warrenv1.WhoamiRequest) (
 			}
 		}
 		if t, err := m.Caller.Who(ctx); err == nil {
-			out.Technician, out.Admin = t.Name, t.Admin
+			out.Technician = t.Name
+			out.Admin = t.Admin
 			out.Mandates = mandatesOf(t)
 		}
 	}

@@ -165,7 +165,8 @@ func (s *ControllerService) lastWord(id identity.NodeID, req *warrenv1.FollowReq
 	mesh := log.Mesh()
 	v := &warrenv1.View{Mesh: mesh[:], Revocations: log.Revocations()}
 	if reason == "removed" {
-		v.FromSequence, v.FromChange = req.GetEntries(), req.GetChanges()
+		v.FromSequence = req.GetEntries()
+		v.FromChange = req.GetChanges()
 		v.Entries, v.Changes = log.UpToRemoval(id, req.GetEntries(), req.GetChanges())
 	}
 	_ = stream.Send(v) // it may have gone

@@ -90,7 +90,8 @@ func (s controllersService) Add(ctx context.Context, req *warrenv1.AddController
 	}
 	m.await(ctx, func() bool { return slices.Contains(m.View.Now().Voters, d.ID) })
 	c := m.listed(ctx, d.ID)
-	c.Voter, c.Reachable = true, true
+	c.Voter = true
+	c.Reachable = true
 	return &warrenv1.AddControllerResponse{Controller: c, Voters: uint32(voters)}, nil
 }
 

@@ -69,9 +69,11 @@ func (s documentService) Put(ctx context.Context, req *fleetv1.PutDocumentReques
 		}
 	}
 	if w.Kind.Sealed {
-		w.Draft.Body, w.Draft.Secret = []byte(checked.Shown), text
+		w.Draft.Body = []byte(checked.Shown)
+		w.Draft.Secret = text
 	}
-	w.IfRevision, w.DryRun = req.IfRevision, req.GetDryRun()
+	w.IfRevision = req.IfRevision
+	w.DryRun = req.GetDryRun()
 	v, err := w.Write(ctx)
 	return &fleetv1.PutDocumentResponse{Revision: v.GetRevision(), Warnings: checked.Warnings}, err
 }

@@ -35,7 +35,8 @@ func (m *Member) stayOf(ctx context.Context, w waiting, seconds int64) (time.Dur
 // checkNamesake refuses a machine that would get, by its name, what the policy has given to
 // somebody who was let in for a time. A person never gets such a name: see FreeTechnicianName.
 func (m *Member) checkNamesake(w waiting) error {
-	now, name := m.View.Now(), w.claim.Name
+	now := m.View.Now()
+	name := w.claim.Name
 	d, _ := now.Log.DeviceByName(name)
 	t, _ := now.Log.TechnicianByName(name)
 	if (d.Final && d.Revoked || !t.NotAfter.IsZero()) && now.Policy.Names(name) {

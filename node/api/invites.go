@@ -105,8 +105,10 @@ func (m *Member) draftInvite(ctx context.Context, req *warrenv1.CreateInviteRequ
 	if err != nil {
 		return nil, err
 	}
-	log, now := m.View.Now().Log, time.Now()
-	mesh, head := log.Mesh(), log.Head()
+	log := m.View.Now().Log
+	now := time.Now()
+	mesh := log.Mesh()
+	head := log.Head()
 	inv := &warrenv1.Invite{
 		Mesh: mesh[:], Role: req.GetRole(), Tags: req.GetTags(), Site: req.GetSite(), Customer: req.GetCustomer(), Admin: req.GetAdmin(),
 		Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED, Support: level, Approval: !req.GetNoApproval(),

@@ -36,7 +36,8 @@ func (m *Member) keptRevocations() []problem.Problem {
 		return nil
 	}
 
-	who, where := listOnce(revoked), listOnce(keepers)
+	who := listOnce(revoked)
+	where := listOnce(keepers)
 	return []problem.Problem{{
 		Code: problem.RevocationsKept, Severity: problem.Warning, Args: []string{who, where, revoked[0]},
 		Summary: fmt.Sprintf("according to %s, a restore has lost the revocation of %s; it holds only on the machines that remember it", where, who),

@@ -16,7 +16,8 @@ func visibleLedger(ledger *warrenv1.LedgerResponse, mesh identity.MeshID, visibl
 	if visible.All {
 		return ledger
 	}
-	out, shown := &warrenv1.LedgerResponse{Revision: ledger.GetRevision()}, map[string]bool{}
+	out := &warrenv1.LedgerResponse{Revision: ledger.GetRevision()}
+	shown := map[string]bool{}
 	for _, stmt := range ledger.GetInvites() {
 		if inv, err := invite.Read(stmt, mesh); err == nil && visible.Customer(inv.Customer) {
 			out.Invites = append(out.Invites, stmt)

@@ -99,7 +99,8 @@ func machinesOf(ctx context.Context) *records.Machines {
 // All else is for root, the user the node runs as, the technician who joined from here, and
 // who joined a machine of their own. From then on the handler also answers the features' own calls.
 func (l *Local) Services() http.Handler {
-	mux, open := http.NewServeMux(), http.NewServeMux()
+	mux := http.NewServeMux()
+	open := http.NewServeMux()
 	open.Handle("/", l.known(mux))
 	for _, r := range l.routes() {
 		switch {

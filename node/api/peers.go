@@ -23,7 +23,8 @@ import (
 func (s nodeService) Peers(ctx context.Context, _ *warrenv1.PeersRequest) (*warrenv1.PeersResponse, error) {
 	m := memberOf(ctx)
 	counts := map[identity.NodeID]engine.PeerStatus{}
-	paths, heard := m.Peers.Look(ctx), m.Peers.Heard()
+	paths := m.Peers.Look(ctx)
+	heard := m.Peers.Heard()
 	for _, p := range m.Engine.Peers() {
 		counts[p.ID] = p
 	}
@@ -35,7 +36,8 @@ func (s nodeService) Peers(ctx context.Context, _ *warrenv1.PeersRequest) (*warr
 			continue
 		}
 		peer := m.peerNow(log, d, p, heard[p.ID])
-		peer.RxBytes, peer.TxBytes = counts[p.ID].RxBytes, counts[p.ID].TxBytes
+		peer.RxBytes = counts[p.ID].RxBytes
+		peer.TxBytes = counts[p.ID].TxBytes
 		out.Peers = append(out.Peers, peer)
 	}
 	slices.SortStableFunc(out.Peers, func(a, b *warrenv1.Peer) int { return strings.Compare(a.GetName(), b.GetName()) })
@@ -46,7 +48,8 @@ func (s nodeService) Peers(ctx context.Context, _ *warrenv1.PeersRequest) (*warr
 func (m *Member) peerNow(log trust.Shown, d trust.Device, p presence.Path, heard gossip.Member) *warrenv1.Peer {
 	online, since := presence.Online(p, heard)
 	if !p.Asked() && !online && since != 0 {
-		p.Reason, p.Said = "it is offline", fault.Said{Code: fault.PeerOffline}
+		p.Reason = "it is offline"
+		p.Said = fault.Said{Code: fault.PeerOffline}
 	}
 	return &warrenv1.Peer{
 		Id: d.ID.String(), Name: d.Name, Role: d.Role(), Addresses: directory.Addresses(log, d), Online: online, Since: since, Path: p.Wire(),

@@ -35,7 +35,8 @@ func (s policyService) Get(ctx context.Context, _ *warrenv1.GetPolicyRequest) (*
 	shown := m.currentPolicy(ctx)
 	out := &warrenv1.GetPolicyResponse{Policy: shown.text, Revision: shown.revision, Excerpt: shown.confined}
 	if all := history(m.View.Now().Log, shown.log); len(all) > 0 {
-		out.Author, out.Time = strings.Join(all[0].GetAuthors(), ", "), all[0].GetTime()
+		out.Author = strings.Join(all[0].GetAuthors(), ", ")
+		out.Time = all[0].GetTime()
 	}
 	return out, nil
 }

@@ -26,7 +26,8 @@ type shownPolicy struct {
 }
 
 func (m *Member) shownPolicy(ctx context.Context) shownPolicy {
-	now, visible := m.View.Now(), m.Caller.Visible(ctx)
+	now := m.View.Now()
+	visible := m.Caller.Visible(ctx)
 	s := shownPolicy{log: view.ShownTo(now.Log, visible), rules: now.Policy, err: now.PolicyErr, text: now.PolicyText, confined: !visible.All}
 	s.sources = sync.OnceValue(func() []policy.Source { return m.sources(ctx, visible) })
 	_, s.revision = now.Log.Policy()

@@ -125,7 +125,8 @@ func (m *Member) advised(list []problem.Problem) []problem.Problem {
 // cutOff says that no other machine answers, where that tells more of this one
 // than of the others: then nobody knows how they are.
 func (m *Member) cutOff(ctx context.Context) []problem.Problem {
-	paths, heard := m.Peers.Look(ctx), m.Peers.Heard()
+	paths := m.Peers.Look(ctx)
+	heard := m.Peers.Heard()
 	asked := 0
 	for _, p := range paths {
 		if online, _ := presence.Online(p, heard[p.ID]); online {
@@ -149,7 +150,8 @@ func (m *Member) cutOff(ctx context.Context) []problem.Problem {
 // can still decide.
 func controllersDown(all []*warrenv1.ListedController, contact func() time.Time) []problem.Problem {
 	var down []problem.Problem
-	leads, voters := false, 0
+	leads := false
+	voters := 0
 	for _, c := range all {
 		if c.GetVoter() {
 			voters++
@@ -170,7 +172,8 @@ func controllersDown(all []*warrenv1.ListedController, contact func() time.Time)
 		enough = fmt.Sprintf("%d of the %d voters are up", voters/2+1, voters)
 	}
 	if len(all) == 1 {
-		silent, enough = "the only controller, "+all[0].GetName()+", does not answer; while it is down", "it is back"
+		silent = "the only controller, " + all[0].GetName() + ", does not answer; while it is down"
+		enough = "it is back"
 	}
 	switch {
 	case len(all) == 0 || leads:
@@ -205,7 +208,8 @@ func (m *Member) mayBeOff(d trust.Device, heard gossip.Member) bool {
 // peersDown says which machines this one should reach and does not. Those that may be
 // off are none of them.
 func (m *Member) peersDown(ctx context.Context) []problem.Problem {
-	log, heard := m.log(), m.Peers.Heard()
+	log := m.log()
+	heard := m.Peers.Heard()
 	var out []problem.Problem
 	var names []string
 	unknown := 0
@@ -234,8 +238,10 @@ func (m *Member) peersDown(ctx context.Context) []problem.Problem {
 			Summary: d.Name + " is offline", Hint: "check that it is on and connected, then run warren doctor there",
 		}
 		if p.Said.Code == fault.NotUp {
-			found.Code, found.Severity = problem.DeviceNeverUp, problem.Info
-			found.Summary, found.Hint = d.Name+" has not been online yet", "warren up, on that machine"
+			found.Code = problem.DeviceNeverUp
+			found.Severity = problem.Info
+			found.Summary = d.Name + " has not been online yet"
+			found.Hint = "warren up, on that machine"
 		} else {
 			names = append(names, d.Name)
 		}
@@ -256,7 +262,8 @@ func (m *Member) peersDown(ctx context.Context) []problem.Problem {
 		return out
 	}
 	out = slices.DeleteFunc(out, func(p problem.Problem) bool { return p.Code == problem.DeviceOffline })
-	count, some := fmt.Sprint(len(names)), strings.Join(names[:3], ", ")
+	count := fmt.Sprint(len(names))
+	some := strings.Join(names[:3], ", ")
 	return append(out, problem.Problem{
 		Code: problem.DevicesOffline, Severity: problem.Warning, Args: []string{count, some},
 		Summary: count + " machines are offline, including " + some, Hint: "warren devices '!device.online'",

@@ -36,7 +36,8 @@ func (s meaningService) Mine(ctx context.Context, _ *warrenv1.MineRequest) (*war
 // Rights implements MeaningService: what the broker of this machine goes by.
 func (s meaningService) Rights(ctx context.Context, _ *warrenv1.RightsRequest) (*warrenv1.RightsResponse, error) {
 	m := memberOf(ctx)
-	log, now := m.log(), m.Plan().Session
+	log := m.log()
+	now := m.Plan().Session
 	out := &warrenv1.RightsResponse{}
 	for _, g := range now.Grants {
 		who, ok := now.Technician(g.Technician)

@@ -58,7 +58,8 @@ func (s *SharedReads) look(ctx context.Context, m *Member) *warrenv1.LedgerRespo
 	if err != nil {
 		ledger = nil
 	}
-	s.at, s.ledger = time.Now(), ledger
+	s.at = time.Now()
+	s.ledger = ledger
 	s.learn(ledger, m.log())
 	return ledger
 }

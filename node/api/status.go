@@ -98,7 +98,8 @@ func (s nodeService) Status(ctx context.Context, _ *warrenv1.StatusRequest) (*wa
 	if m.LogFormat != nil {
 		out.NeedsFormat = max(out.GetNeedsFormat(), m.LogFormat())
 	}
-	paths, heard := m.Peers.Look(ctx), m.Peers.Heard()
+	paths := m.Peers.Look(ctx)
+	heard := m.Peers.Heard()
 	out.PeersTotal = uint32(len(paths))
 	for _, p := range paths {
 		if online, _ := presence.Online(p, heard[p.ID]); online {

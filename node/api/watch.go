@@ -83,7 +83,8 @@ func (s consoleService) Watch(ctx context.Context, _ *warrenv1.WatchRequest, str
 	w := &watcher{member: m, opener: s.local.Features.Opener(), changed: map[string]bool{}, rows: map[identity.NodeID]bool{}, paths: map[identity.NodeID]bool{}}
 	uid := caller.UID(ctx)
 	g, ctx := errgroup.WithContext(ctx)
-	looked, ledgers := make(chan []presence.Path), make(chan *warrenv1.LedgerResponse)
+	looked := make(chan []presence.Path)
+	ledgers := make(chan *warrenv1.LedgerResponse)
 	// Who is asked may not answer for long; the rest goes on meanwhile.
 	g.Go(func() error {
 		pause := func(paths []presence.Path) time.Duration { return lookEvery + time.Duration(len(paths))*lookEach }
@@ -207,7 +208,8 @@ func (w *watcher) work(ctx context.Context, send func(*warrenv1.WatchResponse) e
 func (w *watcher) begin() {
 	w.now = w.member.View.Now()
 	w.shown = w.member.log()
-	w.devices, w.peers = map[identity.NodeID]*warrenv1.Device{}, map[identity.NodeID]*warrenv1.Peer{}
+	w.devices = map[identity.NodeID]*warrenv1.Device{}
+	w.peers = map[identity.NodeID]*warrenv1.Peer{}
 	seen := w.member.Peers.Sight()
 	for d := range w.shown.Devices() {
 		w.devices[d.ID] = w.member.deviceNow(w.shown, d, seen)
@@ -281,7 +283,8 @@ func (w *watcher) compare() {
 // refresh finds the devices that came or went, or are reached in another way.
 // How long the way takes is never the same, and no news.
 func (w *watcher) refresh() {
-	w.picture, w.refreshed = w.member.Peers.Picture(), time.Now()
+	w.picture = w.member.Peers.Picture()
+	w.refreshed = time.Now()
 	seen := w.member.Peers.Sight()
 	for d := range w.shown.Devices() {
 		before := w.devices[d.ID]

@@ -30,7 +30,8 @@ func (c *Collector) settle(ctx context.Context) {
 	merged, disagreement := mergeTails(tails)
 	switch {
 	case disagreement != nil && slices.ContainsFunc(tails, isWanted):
-		longer, other := c.nameOf(disagreement.longer), c.nameOf(disagreement.other)
+		longer := c.nameOf(disagreement.longer)
+		other := c.nameOf(disagreement.other)
 		c.giveUp(disagreement.longer, fault.New(fault.Conflict, "%s and %s disagree about the changes that this controller has lost: %w", longer, other, disagreement).
 			Try("on the controller: warren down, warren controllers recover --from MEMBER with the member that you trust, and warren up"))
 	case disagreement != nil: // each member keeps its own revocations, and reports them

@@ -66,7 +66,8 @@ func NewRunner(dial PeerDial) (jobv1connect.RunnerServiceClient, func()) {
 	const maxUpdate = 1 << 20
 	t := peertls.Transport(dial)
 	t.HTTP2.MaxReceiveBufferPerStream = 256 << 10
-	t.HTTP2.SendPingTimeout, t.HTTP2.PingTimeout = 5*time.Second, 5*time.Second
+	t.HTTP2.SendPingTimeout = 5 * time.Second
+	t.HTTP2.PingTimeout = 5 * time.Second
 	opts := append(Uncompressed(), rpc.ReadLimit(maxUpdate))
 	return jobv1connect.NewRunnerServiceClient(rpc.Client(&http.Client{Transport: t}, "http://peer", opts...)), t.CloseIdleConnections
 }
@@ -83,9 +84,11 @@ type Excerpt struct {
 // Add takes a piece that starts at an offset, which may leap ahead.
 func (e *Excerpt) Add(offset uint64, piece []byte) {
 	if offset > e.size {
-		e.size, e.tail = offset, nil
+		e.size = offset
+		e.tail = nil
 	}
-	half, rest := e.Limit/2, piece
+	half := e.Limit / 2
+	rest := piece
 	if e.size == uint64(len(e.head)) {
 		n := min(half-len(e.head), len(piece))
 		e.head = append(e.head, piece[:n]...)

@@ -43,14 +43,17 @@ func (l *Local) Prometheus(ctx context.Context, endpoint string, form url.Values
 	if err := json.NewDecoder(res.Body).Decode(&answer); err != nil {
 		return nil, nil, fault.New(fault.Unavailable, "the controller's answer (%s) could not be read: %v", res.Status, err).Try("warren status")
 	}
-	kind, usualHint := fault.Unavailable, "fewer machines or a shorter range"
+	kind := fault.Unavailable
+	usualHint := "fewer machines or a shorter range"
 	switch res.StatusCode {
 	case http.StatusOK:
 		return answer.Data, answer.Warnings, nil
 	case http.StatusBadRequest, http.StatusUnprocessableEntity:
-		kind, usualHint = fault.Invalid, "warren query --help"
+		kind = fault.Invalid
+		usualHint = "warren query --help"
 	case http.StatusForbidden:
-		kind, usualHint = fault.Denied, "again on a technician's machine"
+		kind = fault.Denied
+		usualHint = "again on a technician's machine"
 	}
 	message, hint, _ := strings.Cut(answer.Error, "; try: ")
 	return nil, nil, fault.New(kind, "%s", message).Try("%s", cmp.Or(hint, usualHint))

@@ -31,7 +31,8 @@ func (f RoundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 func Proxy(send func(*http.Request) (*http.Response, error)) http.Handler {
 	return &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
-			r.Out.URL.Scheme, r.Out.URL.Host = "http", r.In.Host
+			r.Out.URL.Scheme = "http"
+			r.Out.URL.Host = r.In.Host
 			// A page's bearer is for this machine alone.
 			r.Out.Header.Del("Authorization")
 			r.Out.Header.Del("Cookie")
@@ -80,12 +81,15 @@ func Refuse(w http.ResponseWriter, r *http.Request, err error) {
 		rpc.WriteError(w, r, fault.Wire(f))
 		return
 	}
-	status, kind := http.StatusServiceUnavailable, "unavailable"
+	status := http.StatusServiceUnavailable
+	kind := "unavailable"
 	switch f.Kind {
 	case fault.Denied:
-		status, kind = http.StatusForbidden, "forbidden"
+		status = http.StatusForbidden
+		kind = "forbidden"
 	case fault.Invalid:
-		status, kind = http.StatusBadRequest, "bad_data"
+		status = http.StatusBadRequest
+		kind = "bad_data"
 	default:
 	}
 	text := f.Message

@@ -130,7 +130,8 @@ func (r *rosters) list(m Mesh, now time.Time) []*fleetv1.Machine {
 		node, _ := identity.ParseNodeID(reader.GetNode())
 		if t, ok := log.TechnicianOfNode(node); ok {
 			read := v.Policy.RegisterRights(log, t, now).Read
-			reader.AllRegisters, reader.Registers = read.All, read.Codes
+			reader.AllRegisters = read.All
+			reader.Registers = read.Codes
 		}
 	}
 	if !slices.EqualFunc(all, r.readers, func(a, b *fleetv1.Reader) bool { return proto.Equal(a, b) }) {
@@ -141,7 +142,8 @@ func (r *rosters) list(m Mesh, now time.Time) []*fleetv1.Machine {
 	}
 	slices.Sort(r.controllers)
 
-	machines, rows := make([]*fleetv1.Machine, 0, len(r.rows)+1), make([]row, 0, len(r.rows)+1)
+	machines := make([]*fleetv1.Machine, 0, len(r.rows)+1)
+	rows := make([]row, 0, len(r.rows)+1)
 	for d := range log.Devices() {
 		if d.Revoked || d.Ended(now) || d.Client != nil { // a stock WireGuard client reports nothing
 			continue
@@ -179,9 +181,11 @@ func (r *rosters) judge(machines []*fleetv1.Machine, m Mesh, moved map[identity.
 	if m.Heard != nil {
 		news = m.Heard()
 	}
-	copied, nothing := false, &gossip.Member{}
+	copied := false
+	nothing := &gossip.Member{}
 	for i := range r.rows {
-		row, heard := &r.rows[i], nothing
+		row := &r.rows[i]
+		heard := nothing
 		for ; len(news) > 0 && bytes.Compare(news[0].ID[:], row.id[:]) <= 0; news = news[1:] {
 			if news[0].ID == row.id {
 				heard = &news[0]
@@ -205,7 +209,8 @@ func (r *rosters) judge(machines []*fleetv1.Machine, m Mesh, moved map[identity.
 			continue
 		}
 		if !copied {
-			machines, copied = slices.Clone(machines), true
+			machines = slices.Clone(machines)
+			copied = true
 		}
 		is := proto.CloneOf(was)
 		is.Presence = presence
@@ -221,7 +226,8 @@ func (r *rosters) judge(machines []*fleetv1.Machine, m Mesh, moved map[identity.
 }
 
 func (r *rosters) presence(row *row, was *fleetv1.Machine, heard *gossip.Member, m *Mesh, now time.Time) (_ fleetv1.Presence, since int64) {
-	wasOffline, awaited := was.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE, row.awaited
+	wasOffline := was.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE
+	awaited := row.awaited
 	row.awaited = time.Time{}
 	switch {
 	case heard.Online:
@@ -277,9 +283,11 @@ func readers(p *policy.Policy, members policy.Directory) []*fleetv1.Reader {
 			reader.Machines = slices.Compact(reader.GetMachines())
 		}
 		visible := compiled.VisibleTo(t.Name)
-		reader.Confined, reader.Customers = !visible.All, visible.Customers
+		reader.Confined = !visible.All
+		reader.Customers = visible.Customers
 		if len(reader.GetMachines()) == len(members.Devices) {
-			reader.All, reader.Machines = true, nil
+			reader.All = true
+			reader.Machines = nil
 		}
 		out = append(out, reader)
 	}

@@ -119,7 +119,8 @@ func files(dir platform.Dir) Finding {
 	if !platform.Owns(string(dir)) {
 		return good("files", "not checked: only their owner can read them")
 	}
-	whole, recovered := 0, []string(nil)
+	whole := 0
+	recovered := []string(nil)
 	for _, path := range statedir.At(dir).Files() {
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			if _, err := os.Stat(path + platform.PreviousSuffix); err != nil {

@@ -52,7 +52,8 @@ func unquoted(l layer) (out layer, quoted bool) {
 	for i := 0; i < n; {
 		b, used := unquote(l.text[i:])
 		if used == 0 {
-			b, used = l.text[i:i+1], 1
+			b = l.text[i : i+1]
+			used = 1
 		} else {
 			quoted = true
 		}
@@ -133,9 +134,11 @@ func entity(s []byte) (b []byte, used int) {
 			return []byte("'"), end + 1
 		}
 		if name[0] == '#' {
-			digits, base := name[1:], 10
+			digits := name[1:]
+			base := 10
 			if digits != "" && (digits[0] == 'x' || digits[0] == 'X') {
-				digits, base = digits[1:], 16
+				digits = digits[1:]
+				base = 16
 			}
 			if n, err := strconv.ParseUint(digits, base, 21); err == nil {
 				return utf8.AppendRune(nil, rune(n)), end + 1

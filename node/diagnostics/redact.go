@@ -119,7 +119,8 @@ func (h spans) cut(s string) string {
 	var out strings.Builder
 	done := 0
 	for i := 0; i < len(h); {
-		from, to := h[i].from, h[i].to
+		from := h[i].from
+		to := h[i].to
 		for i++; i < len(h) && h[i].from <= to; i++ {
 			to = max(to, h[i].to)
 		}

@@ -149,7 +149,8 @@ func base32Only(l layer) layer {
 }
 
 func base32Of(secret []byte) [][]byte {
-	std, extended := base32.StdEncoding.WithPadding(base32.NoPadding), base32.HexEncoding.WithPadding(base32.NoPadding)
+	std := base32.StdEncoding.WithPadding(base32.NoPadding)
+	extended := base32.HexEncoding.WithPadding(base32.NoPadding)
 	var out [][]byte
 	for _, s := range append(within(secret, 5, 5, std.EncodeToString), within(secret, 5, 5, extended.EncodeToString)...) {
 		out = append(out, fold(s))

@@ -20,8 +20,10 @@ func Describe(log trust.Shown, d trust.Device, seen presence.Sight) *warrenv1.De
 	if d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
 		out.Ownership, out.Support = "byod", invite.SupportWord(d.Support)
 	}
-	out.Expires, out.Final = UnixOrZero(d.NotAfter), d.Final
-	out.Unconfirmed, out.Removed = d.Unconfirmed, d.Removed
+	out.Expires = UnixOrZero(d.NotAfter)
+	out.Final = d.Final
+	out.Unconfirmed = d.Unconfirmed
+	out.Removed = d.Removed
 	if d.Client != nil {
 		out.Role, out.Expires = client.RoleClient, UnixOrZero(d.Client.Expires)
 	}

@@ -123,7 +123,8 @@ func withCode(log trust.Shown, name string) (found trust.Device, ok bool) {
 			if ok {
 				return found, false
 			}
-			found, ok = d, true
+			found = d
+			ok = true
 		}
 	}
 	return found, ok

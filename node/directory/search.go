@@ -127,7 +127,8 @@ func (f *Finder) All(ctx context.Context) []search.Device {
 
 // Known is All without asking anybody who is online.
 func (f *Finder) Known() []search.Device {
-	log, seen := f.devices.log(), f.devices.Peers.Sight()
+	log := f.devices.log()
+	seen := f.devices.Peers.Sight()
 	var out []search.Device
 	for d := range log.Devices() {
 		out = append(out, search.Device{Record: searchRecord(log, d, seen)})
@@ -241,13 +242,16 @@ func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest, agentle
 		return nil, err
 	}
 	if req.GetOnlyMany() {
-		devices, f.Undecided = nil, 0
+		devices = nil
+		f.Undecided = 0
 	}
 	if devices, err = f.Filter(ctx, req.GetQuery(), devices); err != nil {
 		return nil, err
 	}
-	out.Total, out.Undecided = uint32(len(devices)), f.Undecided
-	skip, found := int(req.GetOffset()), &fleetv1.FindResponse{}
+	out.Total = uint32(len(devices))
+	out.Undecided = f.Undecided
+	skip := int(req.GetOffset())
+	found := &fleetv1.FindResponse{}
 	if setQuery != nil && !req.GetWithoutMany() {
 		setQuery.Query = cmp.Or(f.Saved[req.GetQuery()], req.GetQuery())
 		setQuery.CountBy = req.GetCountBy()
@@ -261,7 +265,8 @@ func (f *Finder) search(ctx context.Context, req *fleetv1.SearchRequest, agentle
 		if found, err = f.findOrNote(ctx, setQuery, out); err != nil {
 			return nil, err
 		}
-		out.Total, out.Undecided = out.GetTotal()+found.GetTotal(), out.GetUndecided()+found.GetUndecided()
+		out.Total = out.GetTotal() + found.GetTotal()
+		out.Undecided = out.GetUndecided() + found.GetUndecided()
 	}
 	if counter != nil {
 		out.Counts, err = f.counts(ctx, counter, devices)
@@ -324,7 +329,8 @@ func (f *Finder) hit(d search.Device, readable bool) *fleetv1.SearchHit {
 	case f.summaries == nil && f.blind != nil && fault.KindOf(f.blind) != fault.Denied:
 		out.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NO_CONTROLLER
 	case d.Record.GetRevoked(), d.Summary == nil && !readable:
-		out.InventoryState, out.Summary = fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS, nil
+		out.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS
+		out.Summary = nil
 	case inv.GetSharing() == fleetv1.Sharing_SHARING_OFF:
 		out.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NOT_SHARED
 	case inv != nil:

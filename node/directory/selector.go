@@ -78,7 +78,8 @@ func (f *Finder) judgeWord(ctx context.Context, word string, devices []search.De
 	id := named.ID.String()
 	polled, isPolled := f.named(word, devices)
 	if isPolled {
-		id, noDevice = polled.GetId(), nil
+		id = polled.GetId()
+		noDevice = nil
 	}
 	if fault.KindOf(noDevice) == fault.NotFound {
 		if hint := likelyMeant(word, devices); hint != "" {

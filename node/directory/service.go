@@ -37,7 +37,8 @@ func (s Service) Describe(ctx context.Context, req *fleetv1.DescribeRequest) (*f
 	if err != nil {
 		return nil, err
 	}
-	d, out := search.Device{Record: record}, &fleetv1.DescribeResponse{}
+	d := search.Device{Record: record}
+	out := &fleetv1.DescribeResponse{}
 	if record.GetAgentless() != nil {
 		_, out.IsSource = f.setSourceOf(record.GetId(), f.Sources(ctx))
 	}
@@ -92,7 +93,8 @@ func (s Service) SavedSearches(ctx context.Context, _ *fleetv1.SavedSearchesRequ
 func (s Service) SaveSearch(ctx context.Context, req *fleetv1.SaveSearchRequest) (*fleetv1.SavedSearch, error) {
 	x := s.Devices(ctx)
 	f := x.Finder(ctx)
-	name, query := req.GetName(), strings.TrimSpace(req.GetQuery())
+	name := req.GetName()
+	query := strings.TrimSpace(req.GetQuery())
 	switch _, noDevice := f.devices.Live(name); {
 	case !isSearchName(name):
 		return nil, fault.New(fault.Invalid, "a search cannot be called %.70q", name).Try("1 to %d of a-z, 0-9 and -, such as low-disk", identity.MaxName)

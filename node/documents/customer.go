@@ -16,7 +16,8 @@ import (
 // document.EveryCustomer, or empty for none. Where it is nil, a document stays whose it is, and a
 // new one belongs to its author's customer if they see only one.
 func (c *Client) CustomerFor(ctx context.Context, asked *string, old *fleetv1.DocumentVersion) (string, error) {
-	visible, rules := c.Caller.Visible(ctx), c.View.Now().Policy
+	visible := c.Caller.Visible(ctx)
+	rules := c.View.Now().Policy
 	switch {
 	case asked == nil && old == nil && len(visible.Customers) == 1:
 		return visible.Customers[0], nil

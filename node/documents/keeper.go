@@ -158,7 +158,8 @@ func (k *Keeper) follow(ctx context.Context, step func(context.Context) error) {
 		}
 		var retry <-chan time.Time
 		if failing = err != nil; failing {
-			changed, retry = nil, time.After(retryAfter)
+			changed = nil
+			retry = time.After(retryAfter)
 		}
 		select {
 		case <-ctx.Done():

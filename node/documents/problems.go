@@ -23,7 +23,8 @@ func ExposedTo(v *document.Version, log *trust.Log) []string {
 
 // Problems tells of secrets that this controller cannot read, or that a former one can.
 func (k *Keeper) Problems() []problem.Problem {
-	h, log := k.now(), k.cfg.Trust()
+	h := k.now()
+	log := k.cfg.Trust()
 	if log == nil {
 		return nil
 	}
@@ -34,9 +35,11 @@ func (k *Keeper) Problems() []problem.Problem {
 		}
 	}
 	for _, v := range h.sealed {
-		what, apply := "alert receivers", "warren alerts notify apply FILE"
+		what := "alert receivers"
+		apply := "warren alerts notify apply FILE"
 		if v.Kind == fleet.StorageDocument {
-			what, apply = "storage settings", "warren storage apply FILE"
+			what = "storage settings"
+			apply = "warren storage apply FILE"
 		}
 		if h.opened[v.Hash] == nil {
 			add(problem.Problem{

@@ -31,7 +31,8 @@ func (s Service) Read(ctx context.Context, req *fleetv1.ReadDocumentsRequest) (*
 	if err := mayRead(scope, req.GetKind()); err != nil && !own {
 		return nil, err
 	}
-	set, now := s.Keeper.now().Set, time.Now()
+	set := s.Keeper.now().Set
+	now := time.Now()
 	if kind, _ := document.KindOf(req.GetKind()); kind.Job {
 		set = s.Keeper.cfg.State().Snapshot().Jobs()
 		job := set.History(document.Job, req.GetName())

@@ -110,7 +110,8 @@ func (w *Writer) Write(ctx context.Context) (*fleetv1.DocumentVersion, error) {
 }
 
 func (w *Writer) attempt(ctx context.Context) (*fleetv1.DocumentVersion, error) {
-	d, c := w.Draft, w.client
+	d := w.Draft
+	c := w.client
 	stored, err := w.history(ctx)
 	if err != nil {
 		return nil, err
@@ -230,9 +231,11 @@ const NeedsJobs = "jobs and scripts can be stored once every controller has this
 
 // HeldBack says that a controller is too old for a kind, which came with the format since.
 func (c *Client) HeldBack(kind string, since uint32) error {
-	needs, meanwhile := fmt.Sprintf("documents of kind %q can be stored once every controller has this version of warren", kind), ""
+	needs := fmt.Sprintf("documents of kind %q can be stored once every controller has this version of warren", kind)
+	meanwhile := ""
 	if since == command.JobsSince {
-		needs, meanwhile = NeedsJobs, "; warren run works without"
+		needs = NeedsJobs
+		meanwhile = "; warren run works without"
 	}
 	if older := c.View.ControllersBefore(since); len(older) > 0 {
 		return fault.New(fault.Unavailable, "%s, but %s", needs, fault.RunOlder(older)).Because("early").Try("upgrade %s%s", older[0], meanwhile)

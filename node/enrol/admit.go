@@ -32,10 +32,12 @@ func AdmitFor(log *trust.Log, inv invite.Invite, claim invite.Claim, approver ed
 			}
 			record.Ipv4 = ipv4.AsSlice()
 			if end != 0 {
-				record.NotAfter, record.Final = end, true
+				record.NotAfter = end
+				record.Final = true
 			}
 		case *warrenv1.TechnicianRecord: // one person may work from several machines
-			record.Name, record.NotAfter = log.FreeTechnicianName(claim.Person()), end
+			record.Name = log.FreeTechnicianName(claim.Person())
+			record.NotAfter = end
 		}
 		draft := log.Draft(now, body)
 		if signer, _ := approver.Public().(ed25519.PublicKey); len(log.Mandates(signer)) > 0 {

@@ -76,7 +76,8 @@ func Free(h statedir.Files, link invite.Link) error {
 	if err != nil || m.Pending != nil {
 		return nil // joining says what is wrong with the folder
 	}
-	name, hint := m.Name, "warren join there"
+	name := m.Name
+	hint := "warren join there"
 	if _, self, ok := stored(h); ok {
 		if self.Gone() {
 			return fault.New(fault.Conflict, "this machine was revoked, and still has its old keys of mesh %q", m.MeshName).

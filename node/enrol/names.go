@@ -50,7 +50,8 @@ func madeFrom(name, asked string) bool {
 // invite needs approval, a name that one of them has passes: the approver gives another.
 func (s *Server) checkName(row state.InviteRow, claim invite.Claim) error {
 	view := s.view()
-	log, inv := view.Log(), row.Invite
+	log := view.Log()
+	inv := row.Invite
 	if _, in := log.Device(claim.Node); !in && foreign(log, inv, claim.Name) && hasBoundaries(view) {
 		own := withCode(inv, claim.Name)
 		switch {

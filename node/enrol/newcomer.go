@@ -121,7 +121,8 @@ func Greet(ctx context.Context, h statedir.Files, via *webproxy.Proxy, link invi
 
 // greetAny stays connected to the first controller that answers.
 func (a *Application) greetAny(ctx context.Context) error {
-	began, patience := time.Now(), time.Duration(0)
+	began := time.Now()
+	patience := time.Duration(0)
 	for backoff := (retry.Backoff{First: 300 * time.Millisecond, Max: 5 * time.Second}); ; {
 		err := fault.New(fault.Denied, "the link names no controller").Because("altered").Try("ask for a new link")
 		for node, addresses := range byNode(a.link.Controllers) {

@@ -480,10 +480,12 @@ func (s *Server) issue(node identity.NodeID) ([32]byte, error) {
 	defer s.mu.Unlock()
 	now := s.now()
 	if len(s.nonces) >= maxNonces { // the oldest goes, whose machine has most likely joined
-		oldest, at := node, now
+		oldest := node
+		at := now
 		for id, n := range s.nonces {
 			if !n.at.After(at) {
-				oldest, at = id, n.at
+				oldest = id
+				at = n.at
 			}
 		}
 		delete(s.nonces, oldest)

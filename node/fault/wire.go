@@ -105,7 +105,8 @@ func broke(c *connect.Error) bool {
 // readWire fills in what c, which stands somewhere in e's chain, tells.
 func (e *Error) readWire(c *connect.Error) {
 	if broke(c) {
-		e.Kind, e.Reason = Unavailable, "broken"
+		e.Kind = Unavailable
+		e.Reason = "broken"
 		e.Message = strings.Replace(e.Message, c.Error(), "the connection broke off", 1)
 		return
 	}

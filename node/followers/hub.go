@@ -188,7 +188,8 @@ func changed(before, now view.Now) (about []identity.NodeID, everybody bool) {
 	if !slices.Equal(now.Voters, before.Voters) || !bytes.Equal(now.PolicyText, before.PolicyText) {
 		return nil, true
 	}
-	was, log := before.Log, now.Log
+	was := before.Log
+	log := now.Log
 	if log == was {
 		return nil, false
 	}
@@ -248,7 +249,8 @@ func beyond(log, sent *trust.Log) []*warrenv1.Statement {
 	}
 	had := sent.Revocations()
 	for len(all) > 0 && len(had) > 0 && all[0] == had[0] {
-		all, had = all[1:], had[1:]
+		all = all[1:]
+		had = had[1:]
 	}
 	known := map[string]bool{}
 	for _, s := range had {

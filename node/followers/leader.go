@@ -21,7 +21,8 @@ type settledLeader struct {
 // again. Devices that know of none hear of a new one at once, or they would leave.
 func (l *settledLeader) note(leader identity.NodeID) (changed bool, again <-chan time.Time) {
 	if leader != l.latest {
-		l.latest, l.since = leader, time.Now()
+		l.latest = leader
+		l.since = time.Now()
 	}
 	if leader == l.told {
 		return false, nil

@@ -153,7 +153,8 @@ func (s *stream) watch() func(context.Context) (beat bool) {
 
 // next returns what the member lacks, and whether there is anything to send.
 func (s *stream) next(beat bool) (v *warrenv1.View, news bool) {
-	cfg, first := s.hub.cfg, s.sent == nil
+	cfg := s.hub.cfg
+	first := s.sent == nil
 	now := cfg.View.Now()
 	v = cfg.View.Newer(s.held)
 	if s.wanted != nil {
@@ -176,7 +177,8 @@ func (s *stream) next(beat bool) (v *warrenv1.View, news bool) {
 	s.beside(v, now.Log)
 	if s.pooled && (beat || first || s.wanted == nil) {
 		if held := cfg.Checkpoints(); !slices.Equal(held, s.checkpoints) {
-			v.Checkpoints, s.checkpoints = held, held
+			v.Checkpoints = held
+			s.checkpoints = held
 		}
 	}
 	if first {
@@ -206,7 +208,8 @@ func (s *stream) beside(v *warrenv1.View, log *trust.Log) {
 		common := s.hub.common
 		s.hub.mu.Unlock()
 		if len(common) != s.common { // a new relay's facts may be older than the last message
-			s.common, s.seen = len(common), position{}
+			s.common = len(common)
+			s.seen = position{}
 		}
 		only = mesh.Sorted(slices.Concat(only, common))
 		v.Facts, s.seen.facts = cfg.View.Facts().OfSince(only, s.seen.facts)

@@ -14,7 +14,8 @@ const (
 // preferred is the language of have that an Accept-Language header (RFC 9110,
 // 12.5.4) likes best, or the first.
 func preferred(header string, have []string) string {
-	best, liked := have[0], 0.0
+	best := have[0]
+	liked := 0.0
 	header = header[:min(len(header), maxHeader)]
 	for _, part := range strings.SplitN(header, ",", maxRanges+1)[:min(maxRanges, strings.Count(header, ",")+1)] {
 		tag, parameter, _ := strings.Cut(part, ";")
@@ -25,7 +26,8 @@ func preferred(header string, have []string) string {
 		}
 		for _, language := range have {
 			if tag == language {
-				best, liked = language, q
+				best = language
+				liked = q
 			}
 		}
 	}

@@ -142,7 +142,8 @@ func DialVia(ctx context.Context, via *webproxy.Proxy, key identity.NodeKey, wan
 		err  error
 	}
 	results := make(chan result, len(ways))
-	next, open := 0, 0
+	next := 0
+	open := 0
 	start := func() {
 		w := ways[next]
 		next++

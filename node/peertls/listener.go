@@ -211,7 +211,8 @@ func (l *Listener) greet(ctx context.Context, raw net.Conn, from netip.Addr) {
 		_ = t.Close()
 		return
 	}
-	c.from, c.sources = from, &l.sources
+	c.from = from
+	c.sources = &l.sources
 	c.member = c.protocol != Anyone && c.protocol != Enrol
 	if !l.sources.enters(from, c.member, c.id) {
 		_ = raw.Close()

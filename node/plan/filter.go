@@ -16,7 +16,8 @@ import (
 // from peers only, each from its own addresses, and so the rules stay as they
 // are while peers come and go.
 func (b *builder) filter() {
-	overlay, here := b.plan.Mesh.Routes, b.plan.Mesh.Addresses
+	overlay := b.plan.Mesh.Routes
+	here := b.plan.Mesh.Addresses
 	rules := &filter.Rules{List: []filter.Rule{
 		{Srcs: overlay, Dsts: here, Protocol: filter.TCP, Ports: filter.Port(mesh.PeerPort)},
 		{Srcs: overlay, Dsts: here, Protocol: filter.UDP, Ports: filter.Port(mesh.SessionPort)},

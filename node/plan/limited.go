@@ -31,7 +31,8 @@ func (b *builder) limited() {
 		k, ok := b.view.Keys(d.ID)
 		if m := (stated{d, k.WireGuard, k.Disco}); ok && !b.claims(owner, m) {
 			p := b.peer(m)
-			p.Limited, p.InPool = true, inPool
+			p.Limited = true
+			p.InPool = inPool
 			b.plan.Limited = append(b.plan.Limited, p)
 		}
 	}

@@ -68,8 +68,10 @@ func (b *builder) pool() {
 	if b.census.machines <= OnePool || slices.ContainsFunc(b.view.Log.Controllers(), older) {
 		return
 	}
-	p, works := &Pool{}, map[identity.NodeID]bool{}
-	b.plan.Pool, b.plan.Mesh.Large = p, true
+	p := &Pool{}
+	works := map[identity.NodeID]bool{}
+	b.plan.Pool = p
+	b.plan.Mesh.Large = true
 	for _, t := range b.dir.Technicians {
 		works[t.Node] = true
 	}

@@ -18,7 +18,8 @@ func (b *builder) serve() {
 	if !b.inForce || !b.self.IsGateway() {
 		return
 	}
-	c, g := &b.plan.Mesh, &b.plan.Gateway
+	c := &b.plan.Mesh
+	g := &b.plan.Gateway
 	g.Overlay = c.Routes
 	for _, site := range b.view.Log.Sites() {
 		for _, r := range site.Routes {

@@ -235,7 +235,8 @@ func publicAddress(s string, listen int) (string, error) {
 		if noAddress != nil && (strings.Contains(s, ":") || !strings.Contains(strings.TrimSuffix(s, "."), ".")) {
 			return "", err
 		}
-		host, port = bare, listen
+		host = bare
+		port = listen
 	}
 	addr, err := netip.ParseAddr(host)
 	switch {

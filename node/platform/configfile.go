@@ -89,7 +89,8 @@ func (c *Config) fill(doc *yaml.Node) error {
 	options := c.options()
 	lines := map[string]int{}
 	for i := 0; i+1 < len(top.Content); i += 2 {
-		key, value := top.Content[i], top.Content[i+1]
+		key := top.Content[i]
+		value := top.Content[i+1]
 		at := slices.IndexFunc(options, func(o option) bool {
 			return key.Kind == yaml.ScalarNode && key.ShortTag() == "!!str" && o.name == key.Value
 		})

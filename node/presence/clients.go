@@ -49,7 +49,8 @@ func (t *Tracker) lookAtClients(ctx context.Context) {
 		return !gateway.Online && !gateway.Since.IsZero()
 	}))
 	p.reports.Store(&reports)
-	p.at, p.log = time.Now(), log
+	p.at = time.Now()
+	p.log = log
 }
 
 // LookAtAll is Look, and refreshes what is known of clients.

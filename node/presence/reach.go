@@ -41,7 +41,8 @@ func (t *Tracker) Reach(ctx context.Context, d trust.Device) (Path, error) {
 			continue
 		}
 		if t.Heard()[d.ID].Asleep() {
-			p.Reason, p.Said = "it is asleep", fault.Said{Code: fault.Asleep}
+			p.Reason = "it is asleep"
+			p.Said = fault.Said{Code: fault.Asleep}
 		}
 		return p, nil
 	}

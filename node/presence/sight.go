@@ -38,7 +38,8 @@ type Sight struct {
 func (t *Tracker) Sight() Sight {
 	now := t.cfg.Plan()
 	s := Sight{tracker: t, heard: t.Heard(), clients: t.clients.last(), meets: make(map[identity.NodeID]bool, len(now.Mesh.Peers)+len(now.Silent))}
-	s.alone, s.pooled = len(now.Mesh.Peers) > 1, now.Pool != nil
+	s.alone = len(now.Mesh.Peers) > 1
+	s.pooled = now.Pool != nil
 	for _, p := range now.Mesh.Peers {
 		s.meets[p.ID] = true
 		last, _ := t.Last(p.ID)

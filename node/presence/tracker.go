@@ -88,7 +88,8 @@ func (t *Tracker) Look(ctx context.Context) []Path {
 	}
 	t.mu.Unlock()
 	now := t.cfg.Plan()
-	peers, silent := now.Mesh.Peers, now.Silent
+	peers := now.Mesh.Peers
+	silent := now.Silent
 	if log := t.cfg.View.Shown(t.cfg.Self); log.Hides() { // a relay meets the machines of all customers
 		hidden := func(id identity.NodeID) bool {
 			_, shown := log.Device(id)
@@ -119,7 +120,8 @@ func (t *Tracker) Look(ctx context.Context) []Path {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.at, t.list = time.Now(), list
+	t.at = time.Now()
+	t.list = list
 	return list
 }
 
@@ -209,12 +211,15 @@ func (t *Tracker) Ask(ctx context.Context, peer mesh.Peer) Path {
 	pong, err := t.cfg.Engine.Ping(ctx, peer.ID)
 	switch {
 	case err == nil:
-		out.Online, out.Pong = true, pong
+		out.Online = true
+		out.Pong = pong
 		out.Pong.Via = t.relayName(pong.Via)
 	case len(peer.Endpoints) == 0:
-		out.Reason, out.Said.Code = "it has not published an address yet", fault.NoAddress
+		out.Reason = "it has not published an address yet"
+		out.Said.Code = fault.NoAddress
 	case errors.Is(err, mesh.ErrUnknownPeer):
-		out.Reason, out.Said.Code = "the tunnel to it is not set up yet", fault.NoTunnel
+		out.Reason = "the tunnel to it is not set up yet"
+		out.Said.Code = fault.NoTunnel
 	default:
 		var words string
 		relays := slices.Clone(t.cfg.Plan().Mesh.Relays)

@@ -39,7 +39,8 @@ func (c *chunked) Read(p []byte) (int, error) {
 		var rest [chunkHeader]byte
 		n, err := c.Conn.Read(rest[len(c.header):])
 		if c.header = append(c.header, rest[len(c.header):][:n]...); len(c.header) == chunkHeader {
-			c.left, c.header = binary.BigEndian.Uint32(c.header), c.header[:0]
+			c.left = binary.BigEndian.Uint32(c.header)
+			c.header = c.header[:0]
 			c.ended = c.left == 0
 		} else if err != nil {
 			return 0, err

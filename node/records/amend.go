@@ -90,7 +90,8 @@ func (e *Editor) Amend(ctx context.Context, key ed25519.PrivateKey, draft func(v
 		if head := now.Log.LastChange(); head == last && unheard < now.Log.Changed() {
 			unheard++
 		} else {
-			last, unheard = head, 0
+			last = head
+			unheard = 0
 		}
 		a, err := draft(now)
 		if err != nil || a.empty() {
@@ -128,7 +129,8 @@ func (e *Editor) Amend(ctx context.Context, key ed25519.PrivateKey, draft func(v
 func (a Amendment) Sign(log *trust.Log, key ed25519.PrivateKey) (*trust.Log, error) {
 	log, err := log.Append(a.Entries...)
 	for err == nil && !a.empty() {
-		members, sites := min(len(a.Members), trust.MaxMembers), min(len(a.Sites), trust.MaxMembers)
+		members := min(len(a.Members), trust.MaxMembers)
+		sites := min(len(a.Sites), trust.MaxMembers)
 		c := log.DraftChange(time.Now(), a.Members[:members]...)
 		c.Sites = a.Sites[:sites]
 		a.Members = a.Members[members:]
@@ -144,7 +146,8 @@ func (a Amendment) Sign(log *trust.Log, key ed25519.PrivateKey) (*trust.Log, err
 // Early says what keeps the records of machines, or of sites and clients, from being
 // changed.
 func (e *Editor) Early(sites bool) error {
-	what, older := "machines can be changed", e.View.Older(true)
+	what := "machines can be changed"
+	older := e.View.Older(true)
 	if sites {
 		what, older = "routes, hosts and WireGuard clients can be added", e.View.WithoutSites(true)
 	}

@@ -72,7 +72,8 @@ func (sites Sites) editFor(d trust.Device, e *warrenv1.RecordEdit) (*warrenv1.Re
 		return e, nil
 	}
 	was := identity.CustomerCode(d.Customer)
-	word, code := strings.TrimSpace(e.GetSite()), *cmp.Or(e.Customer, &was)
+	word := strings.TrimSpace(e.GetSite())
+	code := *cmp.Or(e.Customer, &was)
 	if e.Site == nil {
 		if word = identity.ShortSite(d.Site, was); code == was || word == d.Site && sites[trust.SiteLabel(d.Site)].Customer == "" {
 			return e, nil

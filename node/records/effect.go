@@ -90,9 +90,11 @@ func AccessOf(changes []policy.Change, lost bool) []*warrenv1.AccessChange {
 	on := map[access]map[string]bool{}
 	at := map[access]*warrenv1.AccessChange{}
 	for _, c := range changes {
-		rights, ip := c.Verbs, false
+		rights := c.Verbs
+		ip := false
 		if len(c.IP) > 0 {
-			rights, ip = nil, true
+			rights = nil
+			ip = true
 			for _, p := range c.IP {
 				rights = append(rights, p.String())
 			}
@@ -121,11 +123,13 @@ func AccessOf(changes []policy.Change, lost bool) []*warrenv1.AccessChange {
 
 // accessText says it in a sentence.
 func accessText(a *warrenv1.AccessChange) string {
-	does, machines := "use "+a.GetRight()+" on", "machines"
+	does := "use " + a.GetRight() + " on"
+	machines := "machines"
 	access, ofRegister := strings.CutPrefix(a.GetRight(), "register:")
 	switch {
 	case ofRegister:
-		does, machines = access+" the register of", "customers"
+		does = access + " the register of"
+		machines = "customers"
 	case a.GetIp():
 		does = "send " + a.GetRight() + " to"
 	case a.GetRight() == string(policy.Shell):

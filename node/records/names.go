@@ -71,7 +71,8 @@ func (e *Editor) SourceLookup(ctx context.Context, lookups int) func(name string
 // CheckNames refuses a change that gives something the name of a source, since a grant on that
 // name would cover both. Where no controller tells, the change itself will say why.
 func (e *Editor) CheckNames(ctx context.Context, before, after *trust.Log) error {
-	old, next := Names(before), Names(after)
+	old := Names(before)
+	next := Names(after)
 	maps.DeleteFunc(next, func(name, _ string) bool { return old[name] != "" })
 	isSource := e.SourceLookup(ctx, len(next))
 	for _, name := range slices.Sorted(maps.Keys(next)) {

@@ -19,7 +19,8 @@ import (
 // Customers are the codes of the customers that the local caller may see, sorted: those that the
 // policy declares, and those whose label a member bears.
 func (e *Editor) Customers(ctx context.Context) []string {
-	now, visible := e.View.Now(), e.Documents.Caller.Visible(ctx)
+	now := e.View.Now()
+	visible := e.Documents.Caller.Visible(ctx)
 	codes := now.Policy.Codes()
 	for d := range now.Log.Devices() {
 		if !d.Revoked && d.Customer != "" {
@@ -79,7 +80,8 @@ func (e *Editor) Place(ctx context.Context, site, customer string) (_, _ string,
 			return "", "", err
 		}
 	}
-	sites, visible := SitesOf(now.Log), e.Documents.Caller.Visible(ctx)
+	sites := SitesOf(now.Log)
+	visible := e.Documents.Caller.Visible(ctx)
 	maps.DeleteFunc(sites, func(_ string, s Site) bool { return !visible.Customer(s.Customer) })
 	placed, err := sites.place(strings.TrimSpace(site), strings.TrimSpace(customer))
 	return placed.Name, placed.Customer, err

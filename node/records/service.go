@@ -298,10 +298,12 @@ func changeOf(d trust.Device, e *warrenv1.RecordEdit) *warrenv1.MemberChange {
 		}
 	}
 	if !slices.Equal(tags, d.Tags) {
-		m.Tags, differs = &warrenv1.TextList{Values: tags}, true
+		m.Tags = &warrenv1.TextList{Values: tags}
+		differs = true
 	}
 	if e.Gateway != nil && e.GetGateway() != d.IsGateway() {
-		m.Gateway, differs = e.Gateway, true
+		m.Gateway = e.Gateway
+		differs = true
 	}
 	if !differs {
 		return nil

@@ -107,7 +107,8 @@ func Identity(key ed25519.PrivateKey) ([]byte, error) {
 // WriteForAdmins encrypts a backup to AdminKeys. It leaves out the technician's key, which is not
 // the other admins' to have.
 func WriteForAdmins(b *warrenv1.Backup, log *trust.Log) ([]byte, error) {
-	b.TechnicianKey, b.LockedTechnicianKey = nil, nil
+	b.TechnicianKey = nil
+	b.LockedTechnicianKey = nil
 	to, err := recipients(AdminKeys(log, time.Now()))
 	if err != nil {
 		return nil, err

@@ -38,7 +38,8 @@ func Complete(h statedir.Files, part []byte) (*warrenv1.Backup, error) {
 			return nil, err
 		}
 	case err == nil:
-		b.TechnicianKey, b.TechnicianUid = technician.Seed, int64(technician.UID)
+		b.TechnicianKey = technician.Seed
+		b.TechnicianUid = int64(technician.UID)
 	case !missing(err):
 		return nil, err
 	}

@@ -300,7 +300,8 @@ func (c *Cache) Adopt(log *trust.Log, policyText []byte, revision uint64, at Sta
 		return err
 	}
 	if log != nil {
-		next.Log, next.Revision = log, max(revision, next.Revision)
+		next.Log = log
+		next.Revision = max(revision, next.Revision)
 		adopt(&next, policyText)
 	}
 	changed := next.Log != before.Log || string(next.PolicyText) != string(before.PolicyText)
@@ -315,9 +316,11 @@ func joined(log, held *trust.Log) (*trust.Log, error) {
 	if held == nil || log == held {
 		return log, nil
 	}
-	older, newer := held, log
+	older := held
+	newer := log
 	if log.Len() < held.Len() {
-		older, newer = log, held
+		older = log
+		newer = held
 	}
 	if !newer.Contains(older.Head(), older.Len()-1) {
 		return nil, fmt.Errorf("own replica: %w", ErrFork)
@@ -345,7 +348,8 @@ func Beyond(log, other *trust.Log) []*warrenv1.Statement {
 	if other.Len() < log.Len() {
 		common = other
 	}
-	ours, theirs := log.RevocationsSince(common), other.RevocationsSince(common)
+	ours := log.RevocationsSince(common)
+	theirs := other.RevocationsSince(common)
 	if !log.Contains(common.Head(), common.Len()-1) || !other.Contains(common.Head(), common.Len()-1) {
 		ours, theirs = log.Revocations(), other.Revocations()
 	}
@@ -406,7 +410,8 @@ func (c *Cache) wake() {
 // revocation that cannot be taken yet, because its signer is not known here,
 // comes again with the next View. more tells that further entries follow.
 func grow(meshID identity.MeshID, log *trust.Log, v *warrenv1.View, more bool) (_ *trust.Log, err error) {
-	entries, from := v.GetEntries(), v.GetFromSequence()
+	entries := v.GetEntries()
+	from := v.GetFromSequence()
 	if log == nil {
 		if len(entries) == 0 {
 			return nil, nil
@@ -449,7 +454,8 @@ func adopt(n *Now, text []byte) {
 	case sha256.Sum256(text) != want:
 		// The old one was replaced: it must not stay in force because somebody
 		// keeps the new one back.
-		n.Policy, n.PolicyText = nil, nil
+		n.Policy = nil
+		n.PolicyText = nil
 		n.PolicyErr = fmt.Errorf("the text of policy revision %d has not come yet", revision)
 		return
 	}

@@ -58,7 +58,8 @@ func (h Held) lacks(log *trust.Log) (from uint64, changes []*warrenv1.Statement)
 // error is ErrGap where something between is missing, and else why the rest is
 // not taken. held is the log before v came.
 func amend(log, held *trust.Log, v *warrenv1.View) (*trust.Log, error) {
-	changes, from := v.GetChanges(), v.GetFromChange()
+	changes := v.GetChanges()
+	from := v.GetFromChange()
 	if from > log.Changed() {
 		return log, fmt.Errorf("changes from %d on, and this machine holds %d: %w", from, log.Changed(), ErrGap)
 	}

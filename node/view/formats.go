@@ -29,7 +29,8 @@ type saidFormat struct {
 // Heard notes what a member says of the format it reads; 0 is what versions
 // say that knew of none.
 func (c *Cache) Heard(id identity.NodeID, format uint32, now time.Time) {
-	news, log := c.formats.hear(id, format, c.formats.dateOfWord(id, now)), c.Now().Log
+	news := c.formats.hear(id, format, c.formats.dateOfWord(id, now))
+	log := c.Now().Log
 	if news {
 		c.storeLater()
 	}
@@ -59,7 +60,8 @@ func (f *formats) hear(id identity.NodeID, format uint32, at int64) bool {
 	}
 	next := saidFormat{format, at, was.at}
 	if known && was.time >= at { // whoever says this has not heard the rest
-		next.format, next.time = was.format, was.time
+		next.format = was.format
+		next.time = was.time
 	}
 	news := !known || was.format != format
 	if news {

@@ -22,7 +22,8 @@ func (c *Cache) Newer(h Held) *warrenv1.View { return c.newer(h, h.Format >= com
 // Answer is what a peer is given that asks with req, but for facts. A peer that is further, or
 // holds another history, gets only the revocations.
 func (c *Cache) Answer(req *warrenv1.NewerRequest) *warrenv1.View {
-	held, log := req.GetEntries(), c.Now().Log
+	held := req.GetEntries()
+	log := c.Now().Log
 	v := c.Newer(Held{
 		Entries: min(held, log.Len()), Policy: Hash(req.GetPolicy()),
 		Format: req.GetFormat(), Changes: req.GetChanges(), LastChange: Hash(req.GetLastChange()),

@@ -97,7 +97,8 @@ func (c *Cache) unpack(folder Folder, tail []byte) (_ *packed, view []byte, err 
 		err = fmt.Errorf("%w: it is of another mesh", trust.ErrDamaged)
 	}
 	if err == nil && c.listsAll(p.log) {
-		files.Resident, p.resident = true, true
+		files.Resident = true
+		p.resident = true
 		p.log, err = trust.Unpack(files, p.seal)
 	}
 	if err != nil {

@@ -92,7 +92,8 @@ func (c *Cache) grownInParts(before Now, v *warrenv1.View) (next Now, late, err 
 		if before.Log != nil { // revocations wait for nothing
 			before.Log, _, err = before.Log.Extend(nil, v.GetRevocations())
 		}
-		c.partial, p.inForce = p, before.Log
+		c.partial = p
+		p.inForce = before.Log
 		return before, nil, err
 	}
 	if before.Log != nil {

@@ -18,7 +18,8 @@ import (
 func (c *Cache) Resume(v *warrenv1.View, until time.Time) error {
 	c.merging.Lock()
 	defer c.merging.Unlock()
-	held, p := c.Now().Log, &partial{resumed: &until}
+	held := c.Now().Log
+	p := &partial{resumed: &until}
 	if held == nil || v.GetFromSequence() > held.Len() {
 		return fmt.Errorf("resumed history: %w", ErrFork)
 	}
@@ -40,7 +41,8 @@ func (c *Cache) Resume(v *warrenv1.View, until time.Time) error {
 }
 
 func (c *Cache) resume(v *warrenv1.View) error {
-	before, p := c.Now(), c.partial
+	before := c.Now()
+	p := c.partial
 	c.partial = nil
 	next, _, err := c.advance(p, Now{PolicyText: before.PolicyText, Policy: before.Policy, PolicyErr: before.PolicyErr}, v)
 	if err == nil && v.GetMore() && p.log != nil {

@@ -38,7 +38,8 @@ func (c *Cache) load() error {
 		} else if err != nil {
 			return fmt.Errorf("read view: %w", err)
 		}
-		c.now.Log, c.onDisk = c.packed.log, c.packed
+		c.now.Log = c.packed.log
+		c.onDisk = c.packed
 	}
 	if len(data) == 0 {
 		return nil

@@ -55,7 +55,8 @@ func (c *Cache) Visible(node identity.NodeID, technician string) policy.Visibili
 		if technician != "" {
 			answer = compiled.VisibleTo(technician)
 		}
-		v.from, v.answers[viewer{node, technician}] = at, answer
+		v.from = at
+		v.answers[viewer{node, technician}] = answer
 	}
 	return answer
 }

@@ -45,7 +45,8 @@ func main() {
 }
 
 func build(arch string) error {
-	packed, list := filepath.Join(built, arch, "helper.zst"), filepath.Join(built, arch+".json")
+	packed := filepath.Join(built, arch, "helper.zst")
+	list := filepath.Join(built, arch+".json")
 	for _, old := range []string{packed, list} {
 		if err := os.Remove(old); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("remove the last one: %w", err)

@@ -126,7 +126,8 @@ func (r release) runNFPM(format string, c recipe, entries []entry) error {
 			continue
 		}
 		one := content{Src: e.from, Dst: "/" + e.at, Type: e.kind}
-		one.Info.Mode, one.Info.MTime = e.mode, r.when
+		one.Info.Mode = e.mode
+		one.Info.MTime = r.when
 		c.Contents = append(c.Contents, one)
 	}
 	text, err := yaml.Marshal(c)
@@ -144,7 +145,8 @@ func (r release) runNFPM(format string, c recipe, entries []entry) error {
 	cmd := exec.Command(r.nfpm, "package", "-f", path, "-p", format, "-t", target) //nolint:noctx // ends by itself
 	cmd.Env = append(os.Environ(), "SOURCE_DATE_EPOCH="+strconv.FormatInt(r.epoch, 10))
 	var said bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &said, &said
+	cmd.Stdout = &said
+	cmd.Stderr = &said
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("nfpm: %w\n%s", err, said.Bytes())
 	}

@@ -26,9 +26,11 @@ func pageAligned(program []byte) ([]byte, error) {
 	if _, err := binary.Decode(program[headers+binary.Size(f.FileHeader)+int(f.SizeOfOptionalHeader):], binary.LittleEndian, sections); err != nil {
 		return nil, fmt.Errorf("read the program's sections: %w", err)
 	}
-	page, symbols := optional.SectionAlignment, f.PointerToSymbolTable
+	page := optional.SectionAlignment
+	symbols := f.PointerToSymbolTable
 	out := padded(slices.Clone(program[:optional.SizeOfHeaders]), page)
-	optional.FileAlignment, optional.SizeOfHeaders = page, uint32(len(out))
+	optional.FileAlignment = page
+	optional.SizeOfHeaders = uint32(len(out))
 	for i := range sections {
 		s := &sections[i]
 		if s.SizeOfRawData == 0 {
@@ -38,7 +40,8 @@ func pageAligned(program []byte) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the program's section %s: %w", f.Sections[i].Name, err)
 		}
-		at, size := uint32(len(out)), aligned(s.SizeOfRawData, page)
+		at := uint32(len(out))
+		size := aligned(s.SizeOfRawData, page)
 		if symbols >= s.PointerToRawData && symbols < s.PointerToRawData+s.SizeOfRawData {
 			f.PointerToSymbolTable = at + symbols - s.PointerToRawData
 		}
@@ -48,7 +51,8 @@ func pageAligned(program []byte) ([]byte, error) {
 		case s.Characteristics&pe.IMAGE_SCN_CNT_INITIALIZED_DATA != 0:
 			optional.SizeOfInitializedData += size - s.SizeOfRawData
 		}
-		s.PointerToRawData, s.SizeOfRawData = at, size
+		s.PointerToRawData = at
+		s.SizeOfRawData = size
 		out = padded(append(out, content...), page)
 	}
 	copy(out[headers:], encoded(f.FileHeader, optional, sections))

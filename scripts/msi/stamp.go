@@ -89,7 +89,8 @@ func resources(address uint32, list []resource) []byte {
 
 // versionInfo is a VS_VERSIONINFO.
 func versionInfo(v Version, described string) []byte {
-	high, low := uint32(v[0]<<16|v[1]), uint32(v[2]<<16)
+	high := uint32(v[0]<<16 | v[1])
+	low := uint32(v[2] << 16)
 	const (
 		signature   = 0xfeef04bd
 		layout      = 0x10000

@@ -50,7 +50,8 @@ func program(path string) ([]byte, error) {
 
 func folder(path string) ([]byte, error) {
 	var packed bytes.Buffer
-	files, archive := os.DirFS(path), zip.NewWriter(&packed)
+	files := os.DirFS(path)
+	archive := zip.NewWriter(&packed)
 	err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err

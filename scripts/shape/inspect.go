@@ -154,7 +154,8 @@ func (r *report) file(root, rel string, pkgs map[string]*pkg, known *names) erro
 		p = &pkg{}
 		pkgs[dir] = p
 	}
-	p.name, p.written = tree.Name.Name, true
+	p.name = tree.Name.Name
+	p.written = true
 	if path.Base(rel) == "doc.go" {
 		p.hasDoc, p.doc = true, tree.Doc.Text()
 	}

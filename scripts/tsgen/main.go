@@ -46,7 +46,8 @@ func generate(folder string) error {
 		return fmt.Errorf("encode the request: %w", err)
 	}
 	cmd := exec.CommandContext(context.Background(), plugin)
-	cmd.Stdin, cmd.Stderr = bytes.NewReader(in), os.Stderr
+	cmd.Stdin = bytes.NewReader(in)
+	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
 		return fmt.Errorf("run %s: %w", plugin, err)

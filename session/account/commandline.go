@@ -63,7 +63,8 @@ func argument(word string) string {
 	if word != "" && !strings.ContainsAny(word, " \t\r\n\v\"'*?[{") {
 		return word
 	}
-	quoted, backslashes := []byte{'"'}, 0
+	quoted := []byte{'"'}
+	backslashes := 0
 	for _, c := range []byte(word) {
 		if c == '"' {
 			quoted = append(quoted, strings.Repeat(`\`, backslashes+1)...)

@@ -37,7 +37,8 @@ func (c *certificates) current(now time.Time) (certificate, error) {
 	if err != nil {
 		return certificate{}, err
 	}
-	c.last, c.made = fresh, now
+	c.last = fresh
+	c.made = now
 	return fresh, nil
 }
 

@@ -178,9 +178,11 @@ func (l *link) connect(ctx context.Context, r role, p peer) error {
 			return fmt.Errorf("start link: %w", err)
 		}
 	}
-	iceRole, dtlsRole := webrtc.ICERoleControlling, webrtc.DTLSRoleClient
+	iceRole := webrtc.ICERoleControlling
+	dtlsRole := webrtc.DTLSRoleClient
 	if r == roleDevice {
-		iceRole, dtlsRole = webrtc.ICERoleControlled, webrtc.DTLSRoleServer
+		iceRole = webrtc.ICERoleControlled
+		dtlsRole = webrtc.DTLSRoleServer
 	}
 	remote := webrtc.ICEParameters{UsernameFragment: p.ufrag, Password: p.password}
 	if err := l.ice.StartContext(ctx, nil, remote, &iceRole); err != nil {

@@ -131,7 +131,8 @@ func (b *Broker) start(ctx context.Context, from identity.NodeID, o offer, kind 
 	}
 	transport := session.WebRTC
 	if tcp, ok := c.(*tcpCarrier); ok {
-		transport, request.Accept = session.TCP, tcp.accept
+		transport = session.TCP
+		request.Accept = tcp.accept
 	}
 	s := &live{
 		offer: o, kind: kind, request: request, carrier: c, from: from,

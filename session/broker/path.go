@@ -78,7 +78,8 @@ func (p *path) whenReset(f func()) {
 // reset calls onReset if the session's own peer says that it does not know its tag.
 func (p *path) reset(unknown tag, from netip.AddrPort) {
 	p.mu.Lock()
-	ours, f := unknown == p.remote && from == p.peer, p.onReset
+	ours := unknown == p.remote && from == p.peer
+	f := p.onReset
 	p.mu.Unlock()
 	if ours && f != nil {
 		f()
@@ -104,7 +105,8 @@ func (p *path) deliver(data []byte, from netip.AddrPort) {
 func (p *path) ReadFromAddrPort(b []byte) (int, netip.AddrPort, error) {
 	for {
 		p.mu.Lock()
-		deadline, moved := p.deadline, p.moved
+		deadline := p.deadline
+		moved := p.moved
 		p.mu.Unlock()
 		var timeout <-chan time.Time
 		if !deadline.IsZero() {

@@ -196,7 +196,8 @@ func (s *stream) part(ctx context.Context, words []byte) {
 func (s *stream) flush(ctx context.Context) {
 	poll := time.NewTicker(time.Millisecond)
 	defer poll.Stop()
-	left, since := s.link.channel.BufferedAmount(), time.Now()
+	left := s.link.channel.BufferedAmount()
+	since := time.Now()
 	for (left > 0 || s.link.unaccepted.Load()) && time.Since(since) < farewell {
 		select {
 		case <-poll.C:
@@ -210,7 +211,8 @@ func (s *stream) flush(ctx context.Context) {
 			return
 		}
 		if now := s.link.channel.BufferedAmount(); now < left {
-			left, since = now, time.Now()
+			left = now
+			since = time.Now()
 		}
 	}
 }

@@ -55,7 +55,8 @@ func socketPair() (net.Conn, *os.File, error) {
 		_ = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_SNDBUF, socketBuffer) // only speed depends on it
 	}
 	syscall.ForkLock.RUnlock()
-	ours, theirs := os.NewFile(uintptr(fds[0]), "helper"), os.NewFile(uintptr(fds[1]), "node")
+	ours := os.NewFile(uintptr(fds[0]), "helper")
+	theirs := os.NewFile(uintptr(fds[1]), "node")
 	defer ours.Close()
 	conn, err := net.FileConn(ours)
 	if err != nil {

@@ -163,7 +163,8 @@ func (t *flowTable) surplus() (stalest *source) {
 }
 
 func (t *flowTable) add(socket *pktinfo.Socket, from pktinfo.Path) *source {
-	s, ended := &source{queue: make(chan []byte, queueLength)}, make(chan struct{})
+	s := &source{queue: make(chan []byte, queueLength)}
+	ended := make(chan struct{})
 	receive := func() ([]byte, error) {
 		select {
 		case datagram := <-s.queue:

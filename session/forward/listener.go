@@ -76,7 +76,8 @@ func (l *Listener) bindHost(udp bool, host string) error {
 }
 
 func (l *Listener) bind(udp bool, ip netip.Addr) error {
-	network, at := Protocol(udp), netip.AddrPortFrom(ip, l.port)
+	network := Protocol(udp)
+	at := netip.AddrPortFrom(ip, l.port)
 	if ip.Is4() {
 		network += "4" // or 0.0.0.0 would include IPv6
 	}

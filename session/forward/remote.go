@@ -90,7 +90,8 @@ type announced struct {
 
 // await announces a new label and waits for the side connection that carries it.
 func (a *announced) await(ctx context.Context, announce func(label string) error) (session.Conn, error) {
-	label, arrived := rand.Text(), make(chan session.Conn, 1)
+	label := rand.Text()
+	arrived := make(chan session.Conn, 1)
 	a.mu.Lock()
 	a.byLabel[label] = arrived
 	a.mu.Unlock()

@@ -106,7 +106,8 @@ func (s *Stream) await(ctx context.Context) error {
 		case frameHeartbeat:
 			s.take()
 			if len(s.unread) == 0 && len(s.buffer) > smallBuffer {
-				s.buffer, s.unread = nil, nil
+				s.buffer = nil
+				s.unread = nil
 			}
 		case frameNote:
 			note := s.take()

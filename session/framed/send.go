@@ -87,7 +87,8 @@ func (s *Stream) heartbeat() {
 	if err := s.put(context.Background(), []byte{frameHeartbeat, 0, 0}); err != nil && !s.ending.Load() {
 		s.markLost() // what has arrived stays readable
 	}
-	s.frames, s.queue.spare = nil, nil
+	s.frames = nil
+	s.queue.spare = nil
 }
 
 // queue holds what is written to a connection until flush. So many TLS records

@@ -79,7 +79,8 @@ func (c *Conn) Send(message []byte) {
 		c.backlog = c.backlog[:0]
 		return
 	}
-	c.backlog, c.flushed = c.backlog[n:], make(chan struct{})
+	c.backlog = c.backlog[n:]
+	c.flushed = make(chan struct{})
 	go c.flush() // Close waits for it
 }
 

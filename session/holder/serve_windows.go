@@ -18,7 +18,8 @@ func RunHelper(args []string, handle Handler) (code int, ours bool) {
 	if len(args) != 3 || args[1] != helperWord {
 		return 0, false
 	}
-	path, l := args[2], &pipeListener{}
+	path := args[2]
+	l := &pipeListener{}
 	p, err := pipeAt(path)
 	if err == nil {
 		l.name = p.name

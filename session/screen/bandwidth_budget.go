@@ -43,7 +43,8 @@ func (b *bandwidthBudget) allow(kbit uint32, now time.Time) {
 		most = max(most, leastMost)
 	}
 	if b.most == 0 {
-		b.left, b.at = 0, now
+		b.left = 0
+		b.at = now
 	}
 	b.most = most
 }
@@ -54,7 +55,8 @@ func (b *bandwidthBudget) has(now time.Time) (bytes float64, bound bool) {
 		return 0, false
 	}
 	full := max(b.most*saving.Seconds(), leastWindow)
-	b.left, b.at = min(b.left+b.most*now.Sub(b.at).Seconds(), full), now
+	b.left = min(b.left+b.most*now.Sub(b.at).Seconds(), full)
+	b.at = now
 	return b.left / (1 + 1.0/headersOf), true
 }
 

@@ -19,7 +19,8 @@ type damageMap struct {
 }
 
 func newDamageMap(size image.Point) *damageMap {
-	columns, rows := (size.X+cell-1)/cell, (size.Y+cell-1)/cell
+	columns := (size.X + cell - 1) / cell
+	rows := (size.Y + cell - 1) / cell
 	return &damageMap{size: size, columns: columns, cells: make([]image.Rectangle, columns*rows)}
 }
 
@@ -88,7 +89,8 @@ func (d *damageMap) clear(row, below, first, end int) (all image.Rectangle) {
 // drop forgets the damage in squares that lie in r.
 func (d *damageMap) drop(r image.Rectangle) {
 	for row := r.Min.Y / cell; row*cell < r.Max.Y; row++ {
-		first, end := r.Min.X/cell, (r.Max.X+cell-1)/cell
+		first := r.Min.X / cell
+		end := (r.Max.X + cell - 1) / cell
 		clear(d.cells[row*d.columns+first : row*d.columns+end])
 	}
 	d.some = slices.ContainsFunc(d.cells, func(c image.Rectangle) bool { return !c.Empty() })

@@ -83,7 +83,8 @@ func (m *motion) close() {
 				m.coder = r.coder
 			}
 		}
-		m.busy, m.ready = nil, nil
+		m.busy = nil
+		m.ready = nil
 	}
 	if m.coder != nil {
 		_ = m.coder.Close() // nothing can be done about it
@@ -128,13 +129,15 @@ func (v *viewer) film(ctx context.Context, now time.Time) error {
 	}
 	if r := m.ready; r != nil && !v.fits(now).After(now) {
 		m.busy()
-		m.busy, m.ready = nil, nil
+		m.busy = nil
+		m.ready = nil
 		if err := v.filmed(ctx, now, *r); err != nil {
 			return err
 		}
 	}
 	v.mu.Lock()
-	link, wish := video.Link{Rate: v.pacer.best(), Most: v.pacer.budget.most}, v.wished
+	link := video.Link{Rate: v.pacer.best(), Most: v.pacer.budget.most}
+	wish := v.wished
 	heard := v.pacer.heard(now)
 	v.mu.Unlock()
 	if !v.dirt.some || !heard { // a viewer that does not look is not behind
@@ -182,7 +185,8 @@ func (v *viewer) filmed(ctx context.Context, now time.Time, r filmed) error {
 	m := v.motion
 	switch {
 	case r.coder != nil:
-		m.coder, m.region = r.coder, m.choice.Region
+		m.coder = r.coder
+		m.region = m.choice.Region
 		v.encoder.Forget(m.region)
 		v.dirt.drop(m.region)
 		m.dirt = newDamageMap(m.region.Size())
@@ -230,7 +234,8 @@ func (v *viewer) shoot(ctx context.Context, now time.Time) error {
 		}
 	}
 	m.coder.SetBitrate(m.choice.Kbit)
-	at, coder := now.Sub(v.begun), m.coder
+	at := now.Sub(v.begun)
+	coder := m.coder
 	key := v.recorder.due(now)
 	v.do(ctx, func(ctx context.Context) filmed {
 		packet, err := coder.Encode(ctx, at, key)
@@ -242,7 +247,8 @@ func (v *viewer) shoot(ctx context.Context, now time.Time) error {
 // how tells in what way the picture travels, and why.
 func (v *viewer) how(q *warrenv1.ScreenQuality) {
 	m := v.motion
-	q.Mode, q.Codec = "lossless", "zstd"
+	q.Mode = "lossless"
+	q.Codec = "zstd"
 	why := []words.Sentence{m.choice.Why}
 	switch {
 	case !m.region.Empty():

@@ -162,9 +162,11 @@ func (p *pacer) acked(number uint32, now time.Time) error {
 		return fmt.Errorf("acknowledges frame %d, which was not sent: %w", number, errMessage)
 	}
 	var f flying
-	bytes, capped := 0, false
+	bytes := 0
+	capped := false
 	for len(p.flight) > 0 && p.flight[0].number <= number {
-		f, p.flight = p.flight[0], p.flight[1:]
+		f = p.flight[0]
+		p.flight = p.flight[1:]
 		bytes += f.bytes
 		if f.film {
 			p.filmed.frames--

@@ -38,7 +38,8 @@ func fit(e *warrenv1.ScreenEvent) bool {
 	switch i := e.GetEvent().(type) {
 	case *warrenv1.ScreenEvent_Ready:
 		r := i.Ready
-		w, h := uint64(r.GetWidth()), uint64(r.GetHeight())
+		w := uint64(r.GetWidth())
+		h := uint64(r.GetHeight())
 		return w > 0 && h > 0 && w <= tiles.MaxSide && h <= tiles.MaxSide && w*h <= tiles.MaxPixels &&
 			brief(r.GetDisplay(), r.GetOwner()) && list(r.GetLimits()) && spoken(r.GetSaid()...) && named(r.GetDisplays()) && len(r.GetMonitors()) <= MaxMonitors &&
 			!slices.ContainsFunc(r.GetMonitors(), func(m *warrenv1.ScreenMonitor) bool { return !brief(m.GetName()) })

@@ -268,8 +268,10 @@ func (v *viewer) step(ctx context.Context, now time.Time) (time.Duration, error)
 // attend does what is not pixels.
 func (v *viewer) attend(ctx context.Context, now time.Time) error {
 	v.mu.Lock()
-	wish, notes := v.wish, v.notes
-	v.wish, v.notes = nil, nil
+	wish := v.wish
+	notes := v.notes
+	v.wish = nil
+	v.notes = nil
 	v.mu.Unlock()
 	for _, n := range notes {
 		if err := v.event(ctx, NoteOf(n)); err != nil {

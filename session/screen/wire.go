@@ -123,9 +123,11 @@ func Payload(r *warrenv1.ScreenRequest) ([]byte, error) {
 // good until it returns.
 func parts(frame, buffer []byte, send func([]byte) error) error {
 	for {
-		n, kind := len(frame), byte(kindLast)
+		n := len(frame)
+		kind := byte(kindLast)
 		if n > maxBody {
-			n, kind = maxBody, kindPart
+			n = maxBody
+			kind = kindPart
 		}
 		buffer = append(append(buffer[:0], kind), frame[:n]...)
 		if err := send(buffer); err != nil {
@@ -181,7 +183,8 @@ func (j *Joiner) Add(message []byte) (whole []byte, err error) {
 	if message[0] == kindPart {
 		return nil, nil
 	}
-	whole, j.frame = j.frame, j.frame[:0]
+	whole = j.frame
+	j.frame = j.frame[:0]
 	if cap(whole) > keptFrame {
 		j.frame = nil // a large one was the first of all; those after it are small
 	}

@@ -44,7 +44,8 @@ func plainLogin() error {
 	if err != nil {
 		return err
 	}
-	files, all := []string(nil), variables()
+	files := []string(nil)
+	all := variables()
 	for _, name := range profiles() {
 		all = append(all, filepath.Join(me.HomeDir, name))
 	}

@@ -53,9 +53,11 @@ func NewPairWith(t testing.TB, change func(*broker.Config), kinds ...session.Kin
 func NewGateway(t testing.TB, host session.Host, kinds ...session.Kind) *Pair {
 	t.Helper()
 	p := NewPairWith(t, func(c *broker.Config) { c.HostKinds = kinds })
-	p.TCP, p.Host = true, host.Name
+	p.TCP = true
+	p.Host = host.Name
 	plan := p.Plan()
-	plan.Hosts, plan.Grants[0].Host = []session.Host{host}, host.Name
+	plan.Hosts = []session.Host{host}
+	plan.Grants[0].Host = host.Name
 	p.Broker.Apply(plan)
 	return p
 }

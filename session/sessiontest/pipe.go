@@ -17,7 +17,8 @@ const pipeRoom = 256 << 10
 // real one. Cut ends both as a lost connection does; what was sent and not
 // received is gone.
 func Pipe() (technician, device session.Stream, cut func()) {
-	there, back := newLane(), newLane()
+	there := newLane()
+	back := newLane()
 	return &end{in: back, out: there}, &end{in: there, out: back}, func() {
 		// Both at once: an end that sees the loss closes, which must not reach the other.
 		there.mu.Lock()
@@ -57,7 +58,8 @@ func (l *lane) finishLocked(err error) {
 	}
 	l.err = err
 	if err == session.ErrLost { //nolint:errorlint // the sentinel itself
-		l.messages, l.bytes = nil, 0
+		l.messages = nil
+		l.bytes = 0
 	}
 	l.notify()
 }
@@ -70,7 +72,8 @@ func (e *end) Send(ctx context.Context, message []byte) error {
 	}
 	for {
 		e.out.mu.Lock()
-		err, changed := e.out.err, e.out.changed
+		err := e.out.err
+		changed := e.out.changed
 		if err == nil && (e.out.bytes == 0 || e.out.bytes+len(message) <= pipeRoom) {
 			e.out.messages = append(e.out.messages, append([]byte(nil), message...))
 			e.out.bytes += len(message)
@@ -93,7 +96,8 @@ func (e *end) Send(ctx context.Context, message []byte) error {
 func (e *end) Receive(ctx context.Context) ([]byte, error) {
 	for {
 		e.in.mu.Lock()
-		err, changed := e.in.err, e.in.changed
+		err := e.in.err
+		changed := e.in.changed
 		if len(e.in.messages) > 0 {
 			m := e.in.messages[0]
 			e.in.messages = e.in.messages[1:]

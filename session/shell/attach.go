@@ -37,7 +37,8 @@ func (c *Client) Attach(ctx context.Context) (*warrenv1.ShellAttached, error) {
 	if _, err := session.ParseID(at.GetTerminal()); err != nil || at.GetInput()-at.GetInputTaken() > Window {
 		return nil, fmt.Errorf("the terminal's ID or position: %w", errFrame)
 	}
-	c.stdin.sent, c.stdin.acked = at.GetInput(), at.GetInputTaken()
+	c.stdin.sent = at.GetInput()
+	c.stdin.acked = at.GetInputTaken()
 	c.received[Stdout] = &receiver{received: at.GetOutput(), consumed: at.GetOutput(), told: at.GetOutput()}
 	if at.GetAnnounces() && c.out.State != nil {
 		_ = c.send(ctx, frame{kind: frameListen}.encode()) // Run finds out why not

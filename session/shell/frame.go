@@ -141,7 +141,8 @@ func (f *frame) read(body []byte) (ok bool) {
 			f.data = body[8:]
 		}
 	case frameAttached, frameState, frameDismissed:
-		f.data, ok = body, true
+		f.data = body
+		ok = true
 	case frameStdoutEnd, frameHangUp, frameGone, frameTaken, frameWide, frameListen:
 		ok = len(body) == 0
 	case frameStdinEnd:

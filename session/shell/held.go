@@ -88,7 +88,8 @@ func (t *held) Send(_ context.Context, message []byte) error {
 func (t *held) attach(c *holder.Conn, asked request, o *holderv1.Open) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	takeover, wanted := asked.resume.GetGeneration() == 0, asked.resume.GetOutput()
+	takeover := asked.resume.GetGeneration() == 0
+	wanted := asked.resume.GetOutput()
 	owns := sameTechnician(t.owner, o.GetOwner())
 	accepts := takeover && sameTechnician(t.offeredTo, o.GetOwner())
 	switch {
@@ -114,7 +115,8 @@ func (t *held) attach(c *holder.Conn, asked request, o *holderv1.Open) bool {
 		t.conn.Interrupt() // the same technician, whose loss was not noticed here yet
 	}
 	t.stopTimer()
-	t.dropping, t.overdue = false, false
+	t.dropping = false
+	t.overdue = false
 	t.conn = c
 	t.listening = false
 	t.info.Session = o.GetSession()
@@ -130,7 +132,8 @@ func (t *held) attach(c *holder.Conn, asked request, o *holderv1.Open) bool {
 	c.Send(attachedFrame(at))
 	t.replay(at.GetOutput())
 	if asked.sized || asked.resume == nil {
-		t.columns, t.rows = asked.columns, asked.rows
+		t.columns = asked.columns
+		t.rows = asked.rows
 	}
 	t.redraw()
 	t.announce()
@@ -216,7 +219,8 @@ func (t *held) take(ctx context.Context, c *holder.Conn, message []byte) bool {
 		return false
 	}
 	if f.kind == frameResize && f.columns > 0 && f.rows > 0 {
-		t.columns, t.rows = f.columns, f.rows
+		t.columns = f.columns
+		t.rows = f.rows
 		if len(t.watchers) > 0 {
 			t.announce()
 		}

@@ -37,7 +37,8 @@ func (p *process) endInput(gone, reopened <-chan struct{}) bool {
 			if _, err := p.terminal.Write([]byte{mode.end}); err != nil {
 				return false
 			}
-			before, wait = mode, endSoon
+			before = mode
+			wait = endSoon
 		}
 		select {
 		case <-gone:

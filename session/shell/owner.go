@@ -27,11 +27,13 @@ func (t *held) handOver(h *holderv1.HandOver) (*holderv1.Terminal, error) {
 	case !bytes.Equal(t.owner.GetKey(), h.GetFrom()):
 		return nil, errors.New("the terminal has just changed its owner")
 	case sameTechnician(t.owner, h.GetTo()):
-		t.offeredTo, t.offeredBy = nil, ""
+		t.offeredTo = nil
+		t.offeredBy = ""
 	case h.GetAtOnce():
 		t.changeOwner(h.GetTo())
 	default:
-		t.offeredTo, t.offeredBy = h.GetTo(), h.GetBy()
+		t.offeredTo = h.GetTo()
+		t.offeredBy = h.GetBy()
 	}
 	t.announce()
 	return t.describeLocked(), nil
@@ -43,7 +45,8 @@ func (t *held) changeOwner(to *holderv1.Owner) {
 	t.generation++ // even the former owner's counts are stale, should the terminal come back to them
 	t.formerOwner = t.owner.GetName()
 	t.owner = to
-	t.offeredTo, t.offeredBy = nil, ""
+	t.offeredTo = nil
+	t.offeredBy = ""
 	t.watched = nil
 	t.markDetached()
 }

@@ -237,7 +237,8 @@ func (p *process) terminate(exited <-chan struct{}) {
 // outlive watches a process group that was hung up until it has ended, and sends
 // it SIGTERM and SIGKILL when it is time. kill tells whether the group is there.
 func outlive(kill func(syscall.Signal) bool) {
-	began, term := time.Now(), false
+	began := time.Now()
+	term := false
 	look := time.NewTicker(grace / 50)
 	defer look.Stop()
 	for kill(0) { // watched without a gap, so its number is nobody else's

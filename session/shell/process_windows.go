@@ -41,7 +41,8 @@ func start(_ context.Context, asked request, as runAs, r session.Request) (*proc
 	if err != nil {
 		return nil, err
 	}
-	name, p := command.Argv[0], &process{}
+	name := command.Argv[0]
+	p := &process{}
 	if p.job, err = account.NewJob(); err != nil {
 		return nil, fmt.Errorf("prepare %s: %w", r.Verb, err)
 	}

@@ -60,7 +60,8 @@ func (ts *Terminals) serve(ctx context.Context, s session.Stream, r session.Requ
 // attachmentNote is what the audit log says of a session that has attached to an existing terminal.
 // before is nil if the holder is an older one.
 func attachmentNote(r session.Request, asked request, before *holderv1.Terminal) string {
-	id, owner := asked.resume.GetTerminal(), before.GetOwner()
+	id := asked.resume.GetTerminal()
+	owner := before.GetOwner()
 	switch {
 	case asked.watch:
 		return fmt.Sprintf("watches terminal %.8s of %s", id, owner.GetName())

@@ -107,7 +107,8 @@ func decodeRequest(b []byte) (request, error) {
 		r.term = defaultTerm
 	}
 	if r.sized = r.columns > 0 && r.rows > 0; !r.sized {
-		r.columns, r.rows = defaultColumns, defaultRows
+		r.columns = defaultColumns
+		r.rows = defaultRows
 	}
 	return r, nil
 }

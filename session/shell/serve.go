@@ -81,7 +81,8 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 
 // report tells of a command that could not be started as a shell would.
 func report(ctx context.Context, s session.Stream, terminal bool, failed *startError) error {
-	message, f := "warren: "+failed.Error(), frame{kind: frameExit, code: int32(failed.code)}
+	message := "warren: " + failed.Error()
+	f := frame{kind: frameExit, code: int32(failed.code)}
 	c := Stderr
 	if terminal {
 		c = Stdout
@@ -195,7 +196,8 @@ func (v *serving) run(ctx context.Context) error {
 func (v *serving) say(ctx context.Context, text string) error {
 	c := Stderr
 	if v.process.terminal != nil {
-		c, text = Stdout, strings.ReplaceAll(text, "\n", "\r\n")
+		c = Stdout
+		text = strings.ReplaceAll(text, "\n", "\r\n")
 	}
 	offset, n, err := v.sent[c].reserve(ctx, nil, len(text))
 	if err != nil {
@@ -206,7 +208,8 @@ func (v *serving) say(ctx context.Context, text string) error {
 
 // pump sends what the process prints to one channel.
 func (v *serving) pump(ctx context.Context, c Channel, file *os.File) error {
-	buffer, message := make([]byte, readSize), make([]byte, 0, session.MaxMessage)
+	buffer := make([]byte, readSize)
+	message := make([]byte, 0, session.MaxMessage)
 	var after *aftermath // nil while the process runs
 	for {
 		select {

@@ -62,7 +62,8 @@ func (l *Lines) Add(piece []byte) {
 func (l *Lines) End() {
 	l.handOn()
 	l.line = l.line[:0]
-	l.row, l.cursor = 0, 0
+	l.row = 0
+	l.cursor = 0
 }
 
 // handOn leaves out the spaces with which an editor has erased what was behind the cursor.
@@ -97,7 +98,8 @@ func (l *Lines) put(c byte) {
 	if len(l.line) >= maxLine {
 		l.handOn()
 		l.line = append(l.line[:0], l.line[len(l.line)-LineOverlap:]...)
-		l.row, l.cursor = 0, len(l.line)
+		l.row = 0
+		l.cursor = len(l.line)
 	}
 	switch {
 	case l.cursor == len(l.line):

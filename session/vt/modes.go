@@ -117,7 +117,8 @@ func (m *Modes) apply(sequence []byte) {
 }
 
 func (m *Modes) control(sequence string) {
-	parameters, final := sequence[2:len(sequence)-1], sequence[len(sequence)-1]
+	parameters := sequence[2 : len(sequence)-1]
+	final := sequence[len(sequence)-1]
 	switch {
 	case (final == 'h' || final == 'l') && sequence[2] == '?':
 		for number := range strings.SplitSeq(parameters[1:], ";") {
@@ -137,7 +138,8 @@ func (m *Modes) control(sequence string) {
 
 // private follows DECSET and DECRST.
 func (m *Modes) private(number string, on bool) {
-	set, reset := "\x1b[?"+number+"h", "\x1b[?"+number+"l"
+	set := "\x1b[?" + number + "h"
+	reset := "\x1b[?" + number + "l"
 	switch number {
 	case "1":
 		m.set(cursorKeys, on, set, reset)

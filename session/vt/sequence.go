@@ -15,9 +15,11 @@ const (
 // sequenceLength is the length of the escape or control sequence that b starts
 // with: 0 if it is incomplete, 1 if it is malformed.
 func sequenceLength(b []byte) int {
-	first, final := 1, byte('0')
+	first := 1
+	final := byte('0')
 	if len(b) > 1 && b[1] == '[' {
-		first, final = 2, '@'
+		first = 2
+		final = '@'
 	}
 	for i := first; i < len(b); i++ {
 		switch c := b[i]; {

@@ -39,7 +39,8 @@ func agentlessDiscovery() story {
 			t.bar("discovered", time.Since(began), 10*time.Second)
 			for i, h := range hosts {
 				if h.Member != "" {
-					h.Kind, h.Name = "member", h.Member
+					h.Kind = "member"
+					h.Name = h.Member
 				}
 				if got := strings.Join([]string{strings.TrimPrefix(h.Address, s.lan.prefix), h.Kind, h.Name}, " "); len(hosts) != len(expected) || !strings.HasPrefix(got, expected[i]) {
 					t.fail("discovered %+v, expected %q", hosts, expected)
@@ -140,7 +141,8 @@ func agentlessSwitch() story {
 		tell: func(t *teller) {
 			s := t.polledSite()
 			floor, behind := s.networkSwitch("floor", 10)
-			web, till := behind.host("web", 11).nginx().lldpd(), behind.host("till", 12).lldpd()
+			web := behind.host("web", 11).nginx().lldpd()
+			till := behind.host("till", 12).lldpd()
 			router := s.routerHost().snmpd().lldpd()
 			floor.snmpd().lldpd()
 			for _, h := range []*host{router, floor} {
@@ -194,7 +196,8 @@ func agentlessFailover() story {
 		id: "agentless-failover", about: "without a controller, the polling gateway dies, and then the two are cut off from each other", limit: 6 * time.Minute,
 		tell: func(t *teller) {
 			s := t.polledSite()
-			seldom, often := s.host("seldom", 10), s.host("often", 11)
+			seldom := s.host("seldom", 10)
+			often := s.host("often", 11)
 			for _, h := range []*host{seldom, often} {
 				h.filter(fmt.Sprintf("ip saddr %s icmp type echo-request counter\nip saddr %s icmp type echo-request counter", s.gateways[0].address, s.gateways[1].address))
 			}
@@ -202,7 +205,8 @@ func agentlessFailover() story {
 			s.add("ping", "often", often.address, "--every", "2s")
 			s.awaitOnline("seldom", "often")
 			s.awaitPolls("one gateway polls", func() bool { return len(s.pollers(often)) == 1 })
-			holder, other := s.gateways[0], s.gateways[1]
+			holder := s.gateways[0]
+			other := s.gateways[1]
 			if want[polledSource](s.c1, "sources", "show", "seldom").Poller == other.name {
 				holder, other = other, holder
 			}

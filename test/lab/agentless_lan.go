@@ -118,7 +118,8 @@ func (h *host) nodeExporter() *host {
 // rsyslog passes what is logged to the socket "log" of the host's folder on to some machines,
 // to the first by UDP and to the others by TCP.
 func (h *host) rsyslog(to ...*machine) *host {
-	config, protocol := `module(load="imuxsock" SysSock.Use="off") input(type="imuxsock" Socket="`+h.state()+`/log")`, "udp"
+	config := `module(load="imuxsock" SysSock.Use="off") input(type="imuxsock" Socket="` + h.state() + `/log")`
+	protocol := "udp"
 	for _, m := range to {
 		config += fmt.Sprintf("\nlocal0.* action(type=\"omfwd\" target=%q protocol=%q)", m.address, protocol)
 		protocol = "tcp"

@@ -20,8 +20,10 @@ func badDay() story {
 		tell: func(t *teller) {
 			at := func(name ...string) string { return filepath.Join(t.dir, filepath.Join(name...)) }
 			// A node sees only the mounts that were there when it started.
-			smallStore, smallTarget := t.smallDisk("small-store"), t.smallDisk("small-target")
-			c1, office := t.found("c1"), t.router("office", PortRestricted).lan
+			smallStore := t.smallDisk("small-store")
+			smallTarget := t.smallDisk("small-target")
+			c1 := t.found("c1")
+			office := t.router("office", PortRestricted).lan
 			admin := t.technician(c1, "admin", office)
 			server := t.enrol(c1, "server", office)
 			spare := t.enrol(c1, "spare", office)
@@ -65,7 +67,8 @@ func badDay() story {
 				return err == nil
 			}))
 
-			hashes, rows := t.hashes(files), db.orders()
+			hashes := t.hashes(files)
+			rows := db.orders()
 			if !strings.HasPrefix(rows, "5100|") || strings.Count(hashes, "\n") != 51 {
 				t.fail("the server holds the rows %s and the files\n%s", rows, hashes)
 			}

@@ -79,7 +79,8 @@ func (b *backupContest) forget(name string) {
 }
 
 func (b *backupContest) round(name string, files int) {
-	repository, target := filepath.Join(b.dir, "plain"), filepath.Join(b.dir, "target")
+	repository := filepath.Join(b.dir, "plain")
+	target := filepath.Join(b.dir, "target")
 	warren := func(args ...string) *exec.Cmd {
 		return b.t1.command(b.ctx, slices.Concat([]string{"snapshots"}, args, []string{"--plan", name})...)
 	}
@@ -123,7 +124,8 @@ func (b *backupContest) withDump(name string, files int) {
 // turns times warren's command and those of plain restic, in an order drawn anew, and calls
 // verify after each side.
 func (b *backupContest) turns(what string, verify func(), warren *exec.Cmd, plain ...*exec.Cmd) {
-	names, commands := []string{"warren_" + what, "restic_" + what}, [][]*exec.Cmd{{warren}, plain}
+	names := []string{"warren_" + what, "restic_" + what}
+	commands := [][]*exec.Cmd{{warren}, plain}
 	for _, side := range b.rand.Perm(len(names)) {
 		b.tool("", "sync", "-f", b.dir) // nobody pays for the writes of the turn before
 		var took time.Duration

@@ -48,7 +48,8 @@ func benchSubnet() story {
 // tailnet sets up tailscaled as a client and as a subnet router, at the overlay's MTU.
 func (c *company) tailnet() (client *machine, server *host) {
 	t, b := c.t, c.branch("tailscale")
-	control, router := t.machine("ts-control", t.internet()), t.machine("ts-router", t.internet())
+	control := t.machine("ts-control", t.internet())
+	router := t.machine("ts-router", t.internet())
 	client = t.machine("ts-client", c.cafe.lan)
 	t.cable(router.name, "lan0", b.lan, 2)
 	t.in(router.name, "sysctl", "-qw", "net.ipv4.ip_forward=1")
@@ -110,7 +111,8 @@ func benchNames() story {
 			message := dnsmessage.Message{Questions: []dnsmessage.Question{{Name: name, Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET}}}
 			query, err := message.Pack()
 			t.check(err)
-			answer, right := make([]byte, 512), dnsmessage.AResource{A: netip.MustParseAddr(paris.web4).As4()}
+			answer := make([]byte, 512)
+			right := dnsmessage.AResource{A: netip.MustParseAddr(paris.web4).As4()}
 			ask := func(port int) func() float64 {
 				conn := c.laptop.dialUDP("", server.Addr().String(), port)
 				t.check(conn.SetDeadline(time.Now().Add(time.Minute)))

@@ -54,7 +54,8 @@ type screen interface {
 func (t *teller) typist(in io.Writer, out screen) func() float64 {
 	press := func() float64 {
 		t.pause(5 * time.Millisecond)
-		key, echo := []byte{'a' + byte(t.rand.IntN(26))}, make([]byte, 16)
+		key := []byte{'a' + byte(t.rand.IntN(26))}
+		echo := make([]byte, 16)
 		t.check(out.SetReadDeadline(time.Now().Add(readyTime)))
 		began := time.Now()
 		_, err := in.Write(key)

@@ -42,7 +42,8 @@ func (c *contest) pipes(file string, text []byte) contenders {
 
 // textFile writes lines of 79 random characters.
 func (t *teller) textFile(size int) (name string, text []byte) {
-	name, text = filepath.Join(t.dir, "text"), make([]byte, size)
+	name = filepath.Join(t.dir, "text")
+	text = make([]byte, size)
 	for i := range text {
 		text[i] = ' ' + byte(t.rand.IntN(95))
 		if i%80 == 79 {

@@ -32,7 +32,8 @@ func benchRecording() story {
 				return strings.Contains(string(said), "is recorded")
 			})
 
-			keys, outputs := contenders{}, contenders{}
+			keys := contenders{}
+			outputs := contenders{}
 			processor := map[string][]float64{}
 			file, text := t.textFile(t.scaled(30*mb, 2*mb))
 			shown := bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n"))

@@ -25,7 +25,8 @@ func benchTunnel() story {
 				{"wireguard", wgA, wgAddrB},
 			}
 			t.iperfServers(d1.name, wgB)
-			rate, rtt := map[string][]float64{}, map[string][]float64{}
+			rate := map[string][]float64{}
+			rtt := map[string][]float64{}
 			for round := range t.reps {
 				for _, one := range both {
 					got := t.iperf(one.from, one.to, 4)

@@ -65,9 +65,11 @@ func around(values []float64) string {
 	if len(values) == 0 {
 		return "none"
 	}
-	low, high := values[0], values[0]
+	low := values[0]
+	high := values[0]
 	for _, v := range values {
-		low, high = min(low, v), max(high, v)
+		low = min(low, v)
+		high = max(high, v)
 	}
 	return fmt.Sprintf("%.3g to %.3g", low, high)
 }

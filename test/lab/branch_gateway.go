@@ -38,14 +38,17 @@ func branchGateway(mode string) story {
 		id: "branch-" + mode, about: "TCP, UDP and ping through a " + mode + " gateway, in both families, within the grant", limit: 3 * time.Minute,
 		tell: func(t *teller) {
 			c := t.company()
-			paris, laptop := c.branch("paris"), c.laptop
+			paris := c.branch("paris")
+			laptop := c.laptop
 			gw := paris.gateway("gw")
 			if mode == "userspace" {
 				gw.dropRoot()
 			}
 			gw.up()
-			web, other := paris.host("web", 10).services(), paris.host("other", 11).nginx()
-			v4, v6 := paris.route(branchLAN, "--tag", "office"), paris.route(branchLAN6, "--tag", "office")
+			web := paris.host("web", 10).services()
+			other := paris.host("other", 11).nginx()
+			v4 := paris.route(branchLAN, "--tag", "office")
+			v6 := paris.route(branchLAN6, "--tag", "office")
 			virtual := v4.at(web.address)
 			addresses := []string{virtual, v6.at(web.address6), web.address, web.address6}
 			c.settle()
@@ -147,7 +150,8 @@ func branchFirewall() story {
 			gw := paris.gateway("gw")
 			gw.up()
 			web := paris.host("web", 10).nginx()
-			v4, v6 := httpURL(paris.route(branchLAN).at(web.address), 80), httpURL(paris.route(branchLAN6).at(web.address6), 80)
+			v4 := httpURL(paris.route(branchLAN).at(web.address), 80)
+			v6 := httpURL(paris.route(branchLAN6).at(web.address6), 80)
 			c.grant(packets("laptop", "paris-lan", "tcp:80"))
 			for _, firewall := range []struct{ url, setup string }{
 				{v4, "iptables -N DOCKER-USER; iptables -A DOCKER-USER -j RETURN; iptables -A FORWARD -j DOCKER-USER; iptables -P FORWARD DROP"},

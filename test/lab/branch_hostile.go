@@ -13,11 +13,13 @@ func branchBadRoutes() story {
 		id: "branch-bad-routes", about: "default, overlapping and unsigned routes are not installed", limit: 2 * time.Minute,
 		tell: func(t *teller) {
 			c := t.company()
-			paris, laptop := c.branch("paris"), c.laptop
+			paris := c.branch("paris")
+			laptop := c.laptop
 			uplink := &branch{router: t.router("uplink", PortRestricted)}
 			gw, _ := paris.dualHomedGateway("gw", uplink.lan)
 			gw.up()
-			web, unsigned := paris.host("web", 10).nginx(), uplink.host("unsigned", 10).nginx()
+			web := paris.host("web", 10).nginx()
+			unsigned := uplink.host("unsigned", 10).nginx()
 			signed := paris.route(branchLAN)
 			c.grant(packets("*", "paris-lan", "*"), packets("*", "*", "*"))
 			laptop.fetches(httpURL(web.address, 80), web.name)
@@ -82,7 +84,8 @@ func branchSpoofing() story {
 		id: "branch-spoofing", about: "a LAN host that forges overlay addresses delivers no packet", limit: 3 * time.Minute,
 		tell: func(t *teller) {
 			c := t.company()
-			paris, lyon := c.office("paris"), c.office("lyon")
+			paris := c.office("paris")
+			lyon := c.office("lyon")
 			gw := paris.gw
 			honest := paris.web
 			rogue := paris.host("rogue", 66)

@@ -20,7 +20,8 @@ func branchNames() story {
 		tell: func(t *teller) {
 			const renamed, ownLine = "web.paris-nord.lab.internal", "192.168.101.9 nas\n"
 			c := t.company()
-			paris, laptop := c.office("paris"), c.laptop
+			paris := c.office("paris")
+			laptop := c.laptop
 			name := paris.adopt("web", paris.web)
 			c.grant(packets("laptop", "paris-lan", "*"))
 			laptop.fetches(httpURL(name, 80), "paris-web")

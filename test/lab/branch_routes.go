@@ -41,8 +41,10 @@ func branchOverlap() story {
 		id: "branch-overlap", about: "two equal LANs by name and virtual address; the own prefix only while it is unique", limit: 3 * time.Minute,
 		tell: func(t *teller) {
 			c := t.company()
-			paris, laptop := c.office("paris"), c.laptop
-			own4, own6 := paris.web.address, paris.web.address6
+			paris := c.office("paris")
+			laptop := c.laptop
+			own4 := paris.web.address
+			own6 := paris.web.address6
 			c.grant(packets("laptop", "paris-lan", "*"))
 			laptop.fetches(httpURL(own4, 80), "paris-web")
 			laptop.fetches(httpURL(own6, 80), "paris-web")
@@ -73,7 +75,8 @@ func branchSiteToSite() story {
 		id: "branch-site-to-site", about: "hosts with equal addresses in two LANs reach each other, in the direction granted", limit: 3 * time.Minute,
 		tell: func(t *teller) {
 			c := t.company()
-			paris, lyon := c.office("paris"), c.office("lyon")
+			paris := c.office("paris")
+			lyon := c.office("lyon")
 			paris.staticRoutes(paris.name, lyon.v4.Virtual.String(), lyon.v6.Virtual.String())
 			lyon.staticRoutes(lyon.name, paris.v4.Virtual.String(), paris.v6.Virtual.String())
 			c.grant(packets("*", "*", "*"), packets("*", "lyon-lan", "*"))
@@ -102,8 +105,10 @@ func branchAtHome() story {
 		id: "branch-at-home", about: "a laptop reaches the LAN it is in directly, and may refuse routes", limit: 3 * time.Minute,
 		tell: func(t *teller) {
 			c := t.company()
-			paris, laptop := c.office("paris"), c.laptop
-			own4, own6 := paris.web.address, paris.web.address6
+			paris := c.office("paris")
+			laptop := c.laptop
+			own4 := paris.web.address
+			own6 := paris.web.address6
 			c.grant(packets("laptop", "paris-lan", "*"))
 			laptop.fetches(httpURL(own4, 80)+"/from", paris.gw.address)
 

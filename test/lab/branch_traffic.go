@@ -57,7 +57,8 @@ func (m *machine) dialUDP(from, to string, port int) *net.UDPConn {
 
 // echoed reports whether a datagram of that size comes back from an [echoServer].
 func echoed(conn net.Conn, size int) bool {
-	sent, got := make([]byte, size), make([]byte, size+1)
+	sent := make([]byte, size)
+	got := make([]byte, size+1)
 	_, _ = rand.Read(sent)
 	_ = conn.SetDeadline(time.Now().Add(time.Second))
 	_, err := conn.Write(sent)

@@ -48,12 +48,14 @@ func phoneThroughUserspace() story {
 
 func (t *teller) phoneStory(prepare func(gateway *machine)) {
 	c := t.company()
-	paris, lyon := c.branch("paris"), c.branch("lyon")
+	paris := c.branch("paris")
+	lyon := c.branch("lyon")
 	gateway, _ := paris.dualHomedGateway("gw1", t.internet())
 	prepare(gateway)
 	gateway.up()
 	lyon.gateway("gw2").up()
-	near, far := paris.host("paris-web", 10).nginx(), lyon.host("lyon-web", 10).nginx()
+	near := paris.host("paris-web", 10).nginx()
+	far := lyon.host("lyon-web", 10).nginx()
 	(&host{machine: c.c1}).nginx()
 	nearAt := paris.route(branchLAN).at(near.address)
 
@@ -129,7 +131,8 @@ func routerAsClient() story {
 			t.nft(paris.name, "table ip clients { chain pre { type nat hook prerouting priority -101; udp dport 51820 dnat to "+gateway.address+"; }; }")
 
 			shop := t.router("shop", PortRestricted)
-			till, tablet := t.machine("till", shop.lan), t.machine("tablet", c.cafe.lan)
+			till := t.machine("till", shop.lan)
+			tablet := t.machine("tablet", c.cafe.lan)
 			t.wgQuick(shop.name, added.Config)
 			t.wgQuick(tablet.name, c.addClient("tablet", "--exit").Config)
 			c.grant(packets("shop", "paris-lan", "tcp:80"), packets("tablet", "paris-exit", "*"), packets("tablet", "shop", "icmp"))

@@ -56,7 +56,8 @@ func benchClients() story {
 // the gateway's highest resident memory in MB, and the replies in a second.
 func (m *machine) carriesEchoes(phones []*clientstest.Phone, member netip.Addr, every time.Duration) (peak, rate float64) {
 	length := time.Duration(m.t.scaled(8, 2)) * time.Second
-	end, payload := time.Now().Add(length), bytes.Repeat([]byte("warren"), 200)
+	end := time.Now().Add(length)
+	payload := bytes.Repeat([]byte("warren"), 200)
 	var total atomic.Int64
 	var g errgroup.Group
 	for i, p := range phones {

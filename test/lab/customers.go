@@ -18,7 +18,8 @@ type customerOffice struct {
 }
 
 func (c *company) customerOffice(code string) *customerOffice {
-	b, o := c.branch(code), &customerOffice{}
+	b := c.branch(code)
+	o := &customerOffice{}
 	o.gw = c.t.enrol(c.c1, code+"-gw", b.lan, "--role", "gateway", "--customer", code, "--site", code+"/Main Office")
 	o.gw.up()
 	o.web = c.t.enrol(c.c1, code+"-web", c.t.internet(), "--customer", code, "--tag", "web")
@@ -45,9 +46,11 @@ func customers() story {
 		id: "customers", about: "packets pass between two customers only by a grant that says so", limit: 6 * time.Minute,
 		tell: func(t *teller) {
 			c := t.company()
-			acme, bolt := c.customerOffice("acme"), c.customerOffice("bolt")
+			acme := c.customerOffice("acme")
+			bolt := c.customerOffice("bolt")
 			t.ip("-n", acme.dc1.name, "route", "replace", bolt.lan.Virtual.String(), "via", acme.gw.address)
-			boltWeb, boltDC := httpURL(bolt.webAddress, 80), httpURL(bolt.dc1Address, 80)
+			boltWeb := httpURL(bolt.webAddress, 80)
+			boltDC := httpURL(bolt.dc1Address, 80)
 
 			const everybody = `{"src": ["*", "dc1"], "dst": ["tag:web", "dc1"], "ip": ["tcp:80"]`
 			c.grant(everybody + "}")

@@ -14,7 +14,8 @@ func directBehindNAT() story {
 		id: "direct-behind-nat", about: "two machines behind port-restricted NATs meet directly", limit: 2 * time.Minute,
 		tell: func(t *teller) {
 			c1 := t.found("c1")
-			homeA, homeB := t.router("natA", PortRestricted), t.router("natB", PortRestricted)
+			homeA := t.router("natA", PortRestricted)
+			homeB := t.router("natB", PortRestricted)
 			t1 := t.technician(c1, "t1", homeA.lan)
 			d1 := t.enrol(c1, "d1", homeB.lan)
 			t1.up()

@@ -28,7 +28,8 @@ func exitThroughGateway() story {
 				})
 				return seen
 			}
-			cafe, paris := publicAddress(laptop), publicAddress(gw)
+			cafe := publicAddress(laptop)
+			paris := publicAddress(gw)
 			t.until(verbTime, "the site's uplink is shown as "+paris, func() bool { return c.c1.site("paris").Gateways[0].PublicAddress == paris })
 			rules := t.in(laptop.name, "ip", "rule")
 
@@ -94,8 +95,10 @@ func exitPastLAN(mode string) story {
 		tell: func(t *teller) {
 			const public, far = "2001:db8:1::", "2001:db8:9::1"
 			c := t.company()
-			paris, laptop := c.branch("paris"), c.laptop
-			gw, nas := paris.gateway("gw"), paris.host("nas", 10).nginx()
+			paris := c.branch("paris")
+			laptop := c.laptop
+			gw := paris.gateway("gw")
+			nas := paris.host("nas", 10).nginx()
 			t.ip("-n", paris.name, "addr", "add", public+"1/64", "dev", "lan", "nodad")
 			t.ip("-n", gw.name, "addr", "add", public+"2/64", "dev", "eth0", "nodad")
 			t.ip("-n", nas.name, "addr", "add", public+"10/64", "dev", "eth0", "nodad")

@@ -23,7 +23,8 @@ func copyProgress() story {
 		id: "copy-progress", about: "a copy on a terminal shows its rate and the time left", limit: 2 * time.Minute,
 		tell: func(t *teller) {
 			t1, _ := t.pair(t.link(dsl()).far)
-			source, target := filepath.Join(t.dir, "source"), filepath.Join(t.dir, "target")
+			source := filepath.Join(t.dir, "source")
+			target := filepath.Join(t.dir, "target")
 			t.randomFile(filepath.Join(source, "file"), 15*mb)
 			cmd := t1.command(t.ctx, "cp", "-r", source, "d1:"+target)
 			screen, err := pty.Start(cmd)

@@ -110,7 +110,8 @@ func lastingForward() story {
 		id: "forward-lasting", about: "a lasting forward is back after both nodes restart without a controller", limit: 2 * time.Minute,
 		tell: func(t *teller) {
 			c1 := t.found("c1")
-			t1, d1 := t.technician(c1, "t1", t.internet()), t.enrol(c1, "d1", t.internet())
+			t1 := t.technician(c1, "t1", t.internet())
+			d1 := t.enrol(c1, "d1", t.internet())
 			t1.up()
 			d1.up()
 			t1.reaches("d1", readyTime, "directly", path.direct)

@@ -44,7 +44,8 @@ func homeGoes(kind string, goes, comes func(*machine)) func(*teller) {
 	return func(t *teller) {
 		controllers := t.threeControllers()
 		c1 := controllers[0]
-		natA, natB := t.router("natA", Symmetric), t.router("natB", Symmetric)
+		natA := t.router("natA", Symmetric)
+		natB := t.router("natB", Symmetric)
 		if kind == "member-tls" {
 			natA.blockUDP()
 			natB.blockUDP()

@@ -87,9 +87,11 @@ func lanHostIPv6() story {
 		id: "lan-hosts-ipv6", about: "the same for a host that has IPv6 only; UDP forwards to hosts of both families", limit: 3 * time.Minute,
 		tell: func(t *teller) {
 			c := t.company()
-			paris, laptop := c.branch("paris"), c.laptop
+			paris := c.branch("paris")
+			laptop := c.laptop
 			paris.gateway("gw").up()
-			sensor, nas := paris.host("sensor", 30), paris.host("nas", 20).nginx()
+			sensor := paris.host("sensor", 30)
+			nas := paris.host("nas", 20).nginx()
 			t.ip("-n", nas.name, "addr", "del", nas.address+"/24", "dev", "eth0")
 			nas = nas.ipv6()
 			nas.sshdForPeople()
@@ -164,7 +166,8 @@ func (m *machine) wakes(h *host) {
 	t.ip("-n", h.name, "addr", "add", h.address+"0/24", "dev", "eth0")
 	var out bytes.Buffer
 	wake := m.command(t.ctx, "gateway", "wake", h.name, "--wait")
-	wake.Stdout, wake.Stderr = &out, os.Stderr
+	wake.Stdout = &out
+	wake.Stderr = os.Stderr
 	t.check(wake.Start())
 	card()
 	m.failsWith(6, "ping", h.name)

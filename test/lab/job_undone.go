@@ -15,7 +15,8 @@ func jobUndone() story {
 		id: "job-undone", about: "a job cuts its own network and is undone, also across a crash; the roll-out stops", limit: 6 * time.Minute,
 		tell: func(t *teller) {
 			c1 := t.found("c1")
-			d1, d2 := t.enrol(c1, "d1", t.internet()), t.enrol(c1, "d2", t.internet())
+			d1 := t.enrol(c1, "d1", t.internet())
+			d2 := t.enrol(c1, "d2", t.internet())
 			d1.up()
 			d2.up()
 			for _, name := range []string{"d1", "d2"} {

@@ -54,7 +54,8 @@ func (t *teller) link(how impairment) *link {
 	l := &link{far: t.internet()}
 	l.far.bridge = "far"
 	t.ip("link", "add", l.far.bridge, "up", "type", "bridge", "mcast_snooping", "0")
-	near, far := t.tap(wan), t.tap(l.far.bridge)
+	near := t.tap(wan)
+	far := t.tap(l.far.bridge)
 	t.carry(far, near, how, func(n int) { l.sent.Add(int64(n)) })
 	t.carry(near, far, how, func(int) {})
 	t.say("a link of %d Mbit/s with %s delay and %g %% loss each way", how.mbit, how.delay, how.loss*100)

@@ -95,7 +95,8 @@ func (m *machine) try(args ...string) (string, error) {
 	defer cancel()
 	var out, errs bytes.Buffer
 	cmd := m.command(ctx, args...)
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	if err := cmd.Run(); err != nil {
 		return out.String(), fmt.Errorf("%s: warren %s: %w: %s", m.name, strings.Join(args, " "), err, strings.TrimSpace(errs.String()))
 	}
@@ -166,7 +167,8 @@ func (m *machine) begin(flags ...string) {
 	}()
 	m.t.mu.Lock()
 	defer m.t.mu.Unlock()
-	m.cmd, m.done = cmd, done
+	m.cmd = cmd
+	m.done = done
 }
 
 // up starts the node and waits until it is ready.

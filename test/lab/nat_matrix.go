@@ -25,7 +25,8 @@ func natMatrix() story {
 				r.blockUDP()
 				return r.lan
 			}
-			technicians, devices := map[string]*machine{}, map[string]*machine{}
+			technicians := map[string]*machine{}
+			devices := map[string]*machine{}
 			for _, kind := range kinds {
 				technicians[kind] = t.technician(c1, "t-"+kind, at(kind, "-t"))
 				devices[kind] = t.enrol(c1, "d-"+kind, at(kind, "-d"))

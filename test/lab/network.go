@@ -243,7 +243,8 @@ func (t *teller) attempt(input, name string, args ...string) (string, error) {
 	cmd := exec.CommandContext(t.ctx, name, args...)
 	cmd.Stdin = strings.NewReader(input)
 	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	if err := cmd.Run(); err != nil {
 		return "", fmt.Errorf("%s %s: %w: %s", name, strings.Join(args, " "), err, strings.TrimSpace(errs.String()))
 	}

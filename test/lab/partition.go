@@ -64,7 +64,8 @@ func partition() story {
 // leader asks the controllers which of them leads.
 func (t *teller) leader(all []*machine) (leader *machine, others []*machine) {
 	t.until(20*time.Second, "all agree who leads", func() bool {
-		leader, others = nil, nil
+		leader = nil
+		others = nil
 		name := all[0].status().Leader
 		for _, c := range all {
 			if c.status().Leader != name {

@@ -11,7 +11,8 @@ func publicController() story {
 		id: "public-controller", about: "two machines behind NAT, a controller on the internet", limit: time.Minute, short: true,
 		tell: func(t *teller) {
 			c1 := t.found("c1")
-			homeA, homeB := t.router("natA", PortRestricted), t.router("natB", Symmetric)
+			homeA := t.router("natA", PortRestricted)
+			homeB := t.router("natB", Symmetric)
 			t1 := t.technician(c1, "t1", homeA.lan)
 			d1 := t.enrol(c1, "d1", homeB.lan)
 

@@ -26,7 +26,8 @@ func sessionsMove() story {
 			t1, d1 := t.pair(link.far)
 			routers := []*router{t.router("office", PortRestricted), t.router("home", PortRestricted), t.router("cafe", Symmetric)}
 			terminal := t1.work(d1)
-			forwarded, ssh := t1.openForwarded(counterPort), t1.openSSH("d1")
+			forwarded := t1.openForwarded(counterPort)
+			ssh := t1.openSSH("d1")
 			copying := t1.upload("d1", 20*mb).past(link, mb)
 			var took []float64
 			for range t.scaled(50, 6) {
@@ -62,7 +63,8 @@ func sessionsOutage() story {
 		tell: func(t *teller) {
 			link := t.link(dsl())
 			t1, d1 := t.pair(link.far)
-			terminal, ssh := t1.work(d1), t1.openSSH("d1")
+			terminal := t1.work(d1)
+			ssh := t1.openSSH("d1")
 			t1.outlasts("outage", link, terminal, d1.silence, func() {
 				ssh.send(20)
 				t.pause(25 * time.Second)
@@ -125,7 +127,8 @@ func sessionsLossy() story {
 		tell: func(t *teller) {
 			t1, d1 := t.pair(t.link(impairment{delay: 150 * time.Millisecond, loss: 0.05, mbit: 1}).far)
 			terminal := t1.work(d1)
-			forwarded, ssh := t1.openForwarded(counterPort), t1.openSSH("d1")
+			forwarded := t1.openForwarded(counterPort)
+			ssh := t1.openSSH("d1")
 			copying := t1.upload("d1", 2*mb)
 			var worst time.Duration
 			for !copying.ended() {

@@ -97,7 +97,8 @@ func (t *teller) start(cmd *exec.Cmd) (io.WriteCloser, *os.File) {
 	out, write, err := os.Pipe()
 	t.check(err)
 	defer write.Close()
-	cmd.Stdout, cmd.Stderr = write, os.Stderr
+	cmd.Stdout = write
+	cmd.Stderr = os.Stderr
 	t.check(cmd.Start())
 	return in, out
 }

@@ -62,7 +62,8 @@ func (t *teller) serve(ns string, port int, script string) {
 		}
 		defer socket.Close()
 		cmd := t.program(ns, "sh", "-c", script)
-		cmd.Stdin, cmd.Stdout = socket, socket
+		cmd.Stdin = socket
+		cmd.Stdout = socket
 		return cmd.Start()
 	}
 	go func() {

@@ -14,8 +14,10 @@ func wakeByNeighbour() story {
 		id: "wake", about: "a member is woken by another in its LAN, and by none in a LAN with the same addresses", limit: 5 * time.Minute,
 		tell: func(t *teller) {
 			c := t.company()
-			paris, lyon := c.branch("paris"), c.branch("lyon")
-			nas, elsewhere := t.enrol(c.c1, "nas", paris.lan), t.enrol(c.c1, "elsewhere", lyon.lan)
+			paris := c.branch("paris")
+			lyon := c.branch("lyon")
+			nas := t.enrol(c.c1, "nas", paris.lan)
+			elsewhere := t.enrol(c.c1, "elsewhere", lyon.lan)
 			desk := t.enrol(c.c1, "desk", paris.lan)
 			online := func(name string) bool { return want[struct{ Online bool }](c.laptop, "device", name).Online }
 			for _, m := range []*machine{desk, nas, elsewhere} {

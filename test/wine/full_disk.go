@@ -70,7 +70,8 @@ func (o *office) swapVolume(ctx context.Context, change func() error) error {
 	if err != nil {
 		return err
 	}
-	state, kept := drive(stateFolder), o.path("carried")
+	state := drive(stateFolder)
+	kept := o.path("carried")
 	for _, do := range []*exec.Cmd{
 		exec.CommandContext(ctx, "cp", "-aT", state, kept),
 		exec.CommandContext(ctx, "find", state, "-mindepth", "1", "-delete"),

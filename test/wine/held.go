@@ -23,7 +23,8 @@ func (o *office) held(ctx context.Context) error {
 	defer screen.Close()
 	const shell = "cmd <CONIN$ >CONOUT$" // as in typeInto
 	cmd := o.verb(ctx, "shell", "desk", "--user", o.user, "-t", "--", "cmd", "/c", shell)
-	cmd.Stdout, cmd.Stderr = screen, screen
+	cmd.Stdout = screen
+	cmd.Stderr = screen
 	keys, err := cmd.StdinPipe()
 	if err != nil {
 		return err

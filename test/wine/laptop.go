@@ -103,7 +103,8 @@ func (l *laptop) start(cmd *exec.Cmd) (*running, error) {
 		return nil, err
 	}
 	defer log.Close()
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	return &running{cmd, log.Name(), sync.OnceValue(cmd.Wait)}, cmd.Start()
 }
 

@@ -128,13 +128,15 @@ func (o *office) output(cmd *exec.Cmd) (string, error) {
 		defer func() { _, _ = f.Close(), os.Remove(f.Name()) }()
 		files[i] = f
 	}
-	cmd.Stdout, cmd.Stderr = files[0], files[1]
+	cmd.Stdout = files[0]
+	cmd.Stderr = files[1]
 	if err := cmd.Start(); err != nil {
 		return "", err
 	}
 	defer time.AfterFunc(patience, func() { _ = cmd.Process.Kill() }).Stop()
 	err := cmd.Wait()
-	out, said := text(files[0].Name()), text(files[1].Name())
+	out := text(files[0].Name())
+	said := text(files[1].Name())
 	if err != nil {
 		return out, fmt.Errorf("%s: %w: %s %s", cmd, err, out, said)
 	}

@@ -182,7 +182,8 @@ func (s *Server) Run(ctx context.Context) error {
 // Enter implements api.Console.
 func (s *Server) Enter(uid int) (url string, expires time.Time, err error) {
 	s.mu.Lock()
-	serves, why := s.listeners != nil, s.why
+	serves := s.listeners != nil
+	why := s.why
 	s.mu.Unlock()
 	switch {
 	case why != nil:

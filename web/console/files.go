@@ -155,7 +155,8 @@ func outlast(ctx context.Context, by time.Duration) (context.Context, context.Ca
 // start answers a request beside the others.
 func (p *panel) start(ctx context.Context, r fileRequest, working *sync.WaitGroup) {
 	p.mu.Lock()
-	cancel, busy := p.running[r.ID], len(p.running) >= maxRequests
+	cancel := p.running[r.ID]
+	busy := len(p.running) >= maxRequests
 	p.mu.Unlock()
 	switch {
 	case r.Op == "renew":

@@ -32,7 +32,8 @@ type offered struct {
 
 // offer gives the page an address for d and returns when it has been sent.
 func (p *panel) offer(ctx context.Context, id uint64, d remotefs.Download) (skipped int, err error) {
-	address, done := downloadPath+rand.Text(), make(chan struct{})
+	address := downloadPath + rand.Text()
+	done := make(chan struct{})
 	report := func(progress map[string]any) { p.say(map[string]any{"id": id, "progress": progress}) }
 	p.server.downloads.Store(address, &offered{owner: p.owner, serve: func(w http.ResponseWriter) error {
 		defer close(done)

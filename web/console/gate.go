@@ -138,7 +138,8 @@ func (s *Server) own(r *http.Request, origin string) bool {
 // send neither header.
 func (s *Server) sameOrigin(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		origins, site := r.Header.Values("Origin"), r.Header.Get("Sec-Fetch-Site")
+		origins := r.Header.Values("Origin")
+		site := r.Header.Get("Sec-Fetch-Site")
 		if len(origins) > 1 || len(origins) == 1 && !s.own(r, origins[0]) || site != "" && site != "same-origin" && site != "none" {
 			http.Error(w, "this comes from another page", http.StatusForbidden)
 			return

@@ -98,7 +98,8 @@ func (o *outside) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // route finds what a request names, and the method it takes. Pages ignore a query, which mail
 // programs and messengers add to links.
 func (o *outside) route(r *http.Request) (serve http.HandlerFunc, method string) {
-	s, path := o.console, r.URL.Path
+	s := o.console
+	path := r.URL.Path
 	switch {
 	case path == "/":
 		return o.guestPage, http.MethodGet

@@ -61,7 +61,8 @@ func split(cmd *cobra.Command, before []*cobra.Command) (own []flag, shared []st
 	all := flags(cmd.NonInheritedFlags())
 	for _, other := range before {
 		theirs := flags(other.NonInheritedFlags())
-		own, shared = nil, nil
+		own = nil
+		shared = nil
 		for _, f := range all {
 			if slices.Contains(theirs, f) {
 				shared = append(shared, "--"+f.name)

@@ -165,7 +165,8 @@ func (m *Mesh) Record(log *trust.Log, inv *warrenv1.InviteMade, machine int, cha
 	r.Tags = of.GetTags()
 	r.Site = of.GetSite()
 	r.Customer = of.GetCustomer()
-	r.Ownership, r.Invite = of.GetOwnership(), of.GetId()
+	r.Ownership = of.GetOwnership()
+	r.Invite = of.GetId()
 	for _, f := range change {
 		f(r)
 	}

@@ -159,7 +159,8 @@ func (e *end) send() {
 		for !e.closed && (len(e.queue) == 0 || e.net.isMuted(e.way)) {
 			e.more.Wait()
 		}
-		b, closed := e.queue, e.closed
+		b := e.queue
+		closed := e.closed
 		e.queue = nil
 		e.mu.Unlock()
 		if closed {
@@ -235,7 +236,8 @@ func (l *Layer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, er
 	}
 	a, b := net.Pipe()
 	l.net.mu.Lock()
-	near, far := l.net.end(a, l.self, to), l.net.end(b, to, l.self)
+	near := l.net.end(a, l.self, to)
+	far := l.net.end(b, to, l.self)
 	l.net.mu.Unlock()
 	select {
 	case peer.accept <- far:

@@ -115,7 +115,8 @@ func (c *chain) add(key ed25519.PrivateKey, e *warrenv1.Entry) {
 	if c.err != nil {
 		return
 	}
-	e.Time, e.Sequence = c.now.UnixMilli(), uint64(len(c.entries))
+	e.Time = c.now.UnixMilli()
+	e.Sequence = uint64(len(c.entries))
 	if n := len(c.entries); n > 0 {
 		parent := identity.HashOf(c.entries[n-1])
 		e.Parent = parent[:]

@@ -18,7 +18,8 @@ import (
 // customer and checks that its pollers may serve that customer. A new source without a customer
 // gets the customer of its site or of its pollers. before is nil for a new source.
 func (s *Sources) assignCustomerAndPollers(ctx context.Context, draft, before *agentlessv1.Source, pollers []string) (err error) {
-	now, log := s.view.Now(), s.view.Shown(s.caller.Self)
+	now := s.view.Now()
+	log := s.view.Shown(s.caller.Self)
 	if !now.Policy.HasBoundaries() {
 		return assignPollers(draft, pollers, before == nil, log)
 	}

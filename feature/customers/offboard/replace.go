@@ -149,7 +149,8 @@ func (r *replacement) findOld(word string) (err error) {
 
 // checkPair says why the successor cannot take the old machine's place.
 func (r *replacement) checkPair() error {
-	old, successor := r.old, r.successor
+	old := r.old
+	successor := r.successor
 	for _, d := range []trust.Device{old, successor} {
 		_, hasPerson := r.log().TechnicianOfNode(d.ID)
 		isPlain := d.Role() == trust.RoleDevice || d.Role() == trust.RoleGateway

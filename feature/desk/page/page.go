@@ -139,7 +139,8 @@ func (v *view) ticket(t *deskv1.Ticket) {
 	}
 	v.Add(`<section id="%s"><h2><bdi>%s</bdi></h2><p class="about">%s · %s</p>`, t.GetId(), t.GetOpening().GetTitle(), t.GetId(), state)
 	for _, e := range t.GetTimeline() {
-		class, who := "technician", e.GetAuthor()
+		class := "technician"
+		who := e.GetAuthor()
 		switch e.GetKind() {
 		case ticket.Requested, ticket.Reply:
 			class, who = "own", v.T("You", "Sie")

@@ -64,7 +64,8 @@ func Fold(ordered []Record) *deskv1.Ticket {
 		return nil
 	}
 	t := &deskv1.Ticket{Id: ordered[0].Body.GetTicket(), Opening: ordered[0].Shown()}
-	t.Opening.Text, t.Opening.Id = "", ""
+	t.Opening.Text = ""
+	t.Opening.Id = ""
 	var calls []int64
 	var answered, closed uint32
 	var tended bool
@@ -98,7 +99,8 @@ func Fold(ordered []Record) *deskv1.Ticket {
 	case answered >= t.GetCalls():
 		t.State = StateAnswered
 	default:
-		t.State, t.Since = StateOpen, calls[max(answered, closed)]
+		t.State = StateOpen
+		t.Since = calls[max(answered, closed)]
 	}
 	return t
 }

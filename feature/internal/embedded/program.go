@@ -98,7 +98,8 @@ func (p Program) execute(ctx context.Context, on *net.UnixListener) error {
 	}
 	defer socket.Close()
 	cmd.Args = append(cmd.Args, "--dir", p.Dir, "--peers", peersSocket)
-	cmd.Dir, cmd.ExtraFiles = p.Dir, []*os.File{socket, image}
+	cmd.Dir = p.Dir
+	cmd.ExtraFiles = []*os.File{socket, image}
 	input, err := cmd.StdinPipe()
 	if err != nil {
 		return err

@@ -84,7 +84,8 @@ func (d *delivery) result(ctx context.Context) *jobv1.Result {
 		case !client.Interrupted(err):
 			return d.refused(err)
 		case lost.IsZero() || d.heard.After(lost):
-			lost, pause = time.Now(), firstPause
+			lost = time.Now()
+			pause = firstPause
 			if !d.heard.IsZero() {
 				r := proto.CloneOf(d.machine.result)
 				r.Reason = "the connection was lost; reconnecting"
@@ -181,7 +182,8 @@ func (d *delivery) attempt(ctx context.Context) (*jobv1.Result, error) {
 
 // follow calls answered when the machine has said its first word.
 func (d *delivery) follow(ctx context.Context, runner jobv1connect.RunnerServiceClient, answered func()) (*jobv1.Result, error) {
-	j, m := d.job, d.machine
+	j := d.job
+	m := d.machine
 	req := &jobv1.SubmitRequest{Follow: true, StdoutOffset: m.stdout.Size(), StderrOffset: m.stderr.Size()}
 	req.Assignment, _ = j.req.Signed.Assign(m.Node)
 	var err error

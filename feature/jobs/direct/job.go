@@ -180,7 +180,8 @@ func closed(c <-chan struct{}) bool {
 func (j *Job) Summary() *jobv1.Job {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	m, d := j.Manifest, j.decision
+	m := j.Manifest
+	d := j.decision
 	out := &jobv1.Job{
 		Id: j.ID.String(), Version: m.GetVersion(), Author: j.author, Created: m.GetCreated(), Expires: m.GetExpires(), User: m.GetUser(),
 		Summary: job.Summary(j.Work), Terms: m.GetTerms(), Direct: true, Reason: d.Stopped, Customers: slices.Clone(j.customers),
@@ -230,7 +231,8 @@ func (j *Job) Results(output bool) (out []*jobv1.Result) {
 // set records a machine's state, and tells the reader and the roll-out.
 func (j *Job) set(ctx context.Context, m *machine, r *jobv1.Result) {
 	j.mu.Lock()
-	m.result, m.ended = j.own(m, r), time.Now()
+	m.result = j.own(m, r)
+	m.ended = time.Now()
 	j.mu.Unlock()
 	j.emit(ctx, &jobv1.RunEvent{Device: m.Name, Update: &jobv1.RunUpdate{Result: r}})
 	if job.Over(r.GetState()) {

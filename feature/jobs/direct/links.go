@@ -102,5 +102,6 @@ func (ls *Links) end() {
 		l.expiry.Stop()
 		l.Close()
 	}
-	ls.idle, ls.ended = nil, true
+	ls.idle = nil
+	ls.ended = true
 }

@@ -88,7 +88,8 @@ func (j *Job) roll(ctx context.Context, machines []*machine, workers *sync.WaitG
 		if news {
 			j.emit(ctx, &jobv1.RunEvent{Job: j.Summary()})
 		}
-		open, running := 0, 0
+		open := 0
+		running := 0
 		for i, s := range states {
 			switch waits := s.State == jobv1.State_STATE_QUEUED && s.Online; {
 			case waits && closed(j.cancelled):

@@ -88,7 +88,8 @@ func (t *Table) add(j *Job) error {
 func (t *Table) forgetOld() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	kept, size := 0, 0
+	kept := 0
+	size := 0
 	for i := len(t.jobs) - 1; i >= 0; i-- {
 		if j := t.jobs[i]; j.Over() {
 			kept++

@@ -127,7 +127,8 @@ func tooMany(limit int, what string) error {
 
 func scripts(entries []entry) (files []File, _ error) {
 	slices.SortFunc(entries, func(a, b entry) int { return strings.Compare(a.path, b.path) })
-	paths, size := map[string][]string{}, 0
+	paths := map[string][]string{}
+	size := 0
 	for _, e := range entries {
 		f := e.file()
 		files = append(files, f)

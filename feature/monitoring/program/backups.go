@@ -36,7 +36,8 @@ func (b *backupsTold) tell(ctx context.Context, now time.Time) (problems []strin
 			return []string{"the telemetry program does not take the state of backups, so their alerts are out of date"}
 		}
 	}
-	b.alerts, b.at = alerts, now
+	b.alerts = alerts
+	b.at = now
 	return nil
 }
 

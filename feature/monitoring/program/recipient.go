@@ -41,10 +41,12 @@ func (to *recipient) tell(ctx context.Context, r *fleet.Roster, digest *fleetv1.
 		}
 	}
 	if err := to.tellChanges(ctx, r.Agentless); err != nil {
-		to.told, to.inDoubt = nil, true
+		to.told = nil
+		to.inDoubt = true
 		return nil, err
 	}
-	to.told, to.inDoubt = r.Agentless, false
+	to.told = r.Agentless
+	to.inDoubt = false
 	var res *fleetv1.ApplyRosterResponse
 	if to.roster == nil {
 		res, err = to.Apply(ctx, r.Roster)

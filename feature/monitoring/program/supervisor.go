@@ -106,7 +106,8 @@ func (s *Supervisor) set(state programState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.changed)
-	s.state, s.changed = state, make(chan struct{})
+	s.state = state
+	s.changed = make(chan struct{})
 }
 
 // Run runs the program and keeps its roster current, until ctx ends or it fails.
@@ -122,7 +123,8 @@ func (s *Supervisor) Run(ctx context.Context) error {
 	err := s.program.Run(ctx, func(ctx context.Context, way http.RoundTripper) error {
 		backups := &backupsTold{way: way, list: s.backups}
 		for to := recipientAt(way); ; {
-			roster, wait := s.roster.Load(), askEvery
+			roster := s.roster.Load()
+			wait := askEvery
 			if problems, err := to.tell(ctx, roster, s.register.Load()); err == nil {
 				s.set(programState{way: way, told: roster, problems: append(problems, backups.tell(ctx, time.Now())...)})
 			} else { // it may be reading a long log

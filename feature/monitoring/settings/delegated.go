@@ -42,7 +42,8 @@ func (e *Editor) fileEditedBy(ctx context.Context, req *fleetv1.EditReceiversReq
 	for _, edit := range req.GetEdits() {
 		fields := edit.GetFields()
 		if code, name, ok := receivers.CutCustomerName(edit.GetId()); ok {
-			label, edit.Id = code, name
+			label = code
+			edit.Id = name
 		}
 		if len(who.Mandates) == 0 {
 			continue
@@ -73,7 +74,8 @@ func (e *Editor) putFile(ctx context.Context, customer string, text []byte, ifRe
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err).Try("again after saving it as UTF-8")
 	}
-	w.IfRevision, w.DryRun = ifRevision, dryRun
+	w.IfRevision = ifRevision
+	w.DryRun = dryRun
 	v, err := w.Write(ctx)
 	return &fleetv1.ReceiversFile{Revision: v.GetRevision(), Text: string(text), Items: file.Items(), Warnings: checked.Warnings}, err
 }

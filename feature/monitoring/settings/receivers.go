@@ -124,7 +124,8 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 	if err != nil {
 		return nil, err
 	}
-	w.IfRevision, w.DryRun = ifRevision, dryRun
+	w.IfRevision = ifRevision
+	w.DryRun = dryRun
 	old, revision, err := e.receiversInForce(ctx, "")
 	if err != nil {
 		return nil, err
@@ -153,7 +154,8 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 	}
 	out := &fleetv1.ReceiversFile{Text: checked.Shown, Warnings: checked.Warnings}
 	put := func(secret []byte) (*fleetv1.ReceiversFile, error) {
-		w.Draft.Body, w.Draft.Secret = []byte(out.GetText()), secret
+		w.Draft.Body = []byte(out.GetText())
+		w.Draft.Secret = secret
 		v, err := w.Write(ctx)
 		out.Revision = v.GetRevision()
 		return out, err

@@ -97,7 +97,8 @@ func (s *Store) makeRoom() error {
 		for id, d := range s.devices {
 			total += d.weight
 			if d.weight > largest.weight {
-				node, largest = id, d
+				node = id
+				largest = d
 			}
 		}
 		if total <= s.limit() {

@@ -124,7 +124,8 @@ func (g *growth) begin(node string, piece *recordingv1.Piece, header *recordingv
 
 // add takes a piece if it is the recording's next chunk.
 func (g *growth) add(piece *recordingv1.Piece) bool {
-	stored, chunk := g.stored, piece.GetChunk()
+	stored := g.stored
+	chunk := piece.GetChunk()
 	if len(stored.GetHead()) != sha256.Size || stored.GetDropped() != "" || piece.GetIndex() != stored.GetChunks() {
 		return false
 	}

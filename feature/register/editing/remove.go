@@ -60,11 +60,13 @@ func (s service) Remove(ctx context.Context, req *registerv1.RemoveRowRequest) (
 func (q request) erasePersonEdits(person *book.Row) (edits []book.Edit) {
 	pattern := q.identityPattern(person)
 	for id, history := range q.Histories() {
-		customer, table := history[0].Customer, history[0].Table
+		customer := history[0].Customer
+		table := history[0].Table
 		if id == person.ID || !book.MayLink(customer, person) || !q.Rights.Write.Has(customer) {
 			continue
 		}
-		mentioned, wasBorrower := false, false
+		mentioned := false
+		wasBorrower := false
 		for _, v := range history {
 			fields := book.Fields(v.Text())
 			if table == book.Loans && slices.Contains(fields.IDs("person"), person.ID) {

@@ -143,7 +143,8 @@ func factsOfRecord(d *fleetv1.DeviceRecord) *registerv1.Facts {
 
 // addSummary completes f with a summary, which may be nil.
 func addSummary(f *registerv1.Facts, s *fleetv1.DeviceSummary) {
-	hardware, system := s.GetInventory().GetHardware(), s.GetInventory().GetOs()
+	hardware := s.GetInventory().GetHardware()
+	system := s.GetInventory().GetOs()
 	f.Serial = withoutPlaceholder(hardware.GetSerial())
 	f.Manufacturer = withoutPlaceholder(hardware.GetVendor())
 	f.Model = withoutPlaceholder(hardware.GetModel())

@@ -268,7 +268,8 @@ func (p *planner) settleColumns(extraKeys map[string]string, below []sheet.Line)
 		}
 	}
 	// "Name" beside "Vorname" is the last name.
-	name, firstName := p.columnFor["name"], p.columnFor[asFirstName]
+	name := p.columnFor["name"]
+	firstName := p.columnFor[asFirstName]
 	lacksLastName := p.table.Name == book.People && firstName != nil && p.columnFor[asLastName] == nil
 	if lacksLastName && name != nil && name.rank == 0 && !strings.Contains(name.example, firstName.example) {
 		name.target = asLastName

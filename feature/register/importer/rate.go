@@ -53,7 +53,8 @@ func rateOf(text string) (r rate) {
 	var billedMonths int
 	var hasWeakCostWord bool
 	for i, word := range words {
-		before, after := wordAt(words, i-1), wordAt(words, i+1)
+		before := wordAt(words, i-1)
+		after := wordAt(words, i+1)
 		afterPer := value.OneOf(before, perWords)
 		months := monthsOf(word, before)
 		switch {

@@ -83,7 +83,8 @@ func (p *planner) findHeader(lines []sheet.Line) (index, score int) {
 		// A line of values may happen to have words such as "Computer" and "Office", so a later line
 		// wins only if it is clearly better, or is wider and either better or below a single cell.
 		lineScore := p.headerScore(l)
-		width, bestWidth := countFilled(l), countFilled(lines[index])
+		width := countFilled(l)
+		bestWidth := countFilled(lines[index])
 		clearlyBetter := score == 0 || lineScore > score+2
 		betterAndWider := width > bestWidth && (lineScore > score || lineScore == score && bestWidth == 1)
 		if lineScore > 1 && (clearlyBetter || betterAndWider) {
@@ -167,7 +168,8 @@ func (p *planner) dataLines(lines []sheet.Line, h header) (rows []sheet.Line) {
 		}
 	}
 	for i := h.last + 1; i < len(lines); i++ {
-		l, previous := lines[i], lines[i-1]
+		l := lines[i]
+		previous := lines[i-1]
 		index, text := firstCell(l)
 		afterGap := l.Number > previous.Number+1+countLineBreaks(previous)
 		endsNarrow := i == len(lines)-1 && countFilled(l)+2 <= countFilled(previous)

@@ -170,7 +170,8 @@ func refuseOtherFormats(data []byte, text string) error {
 // double, so that title lines do not decide. Stray quotation marks lower the score. Among equal
 // scores, the separator that is rarer in text wins.
 func guessSeparator(text string) byte {
-	best, bestScore := byte(','), 0
+	best := byte(',')
+	bestScore := 0
 	for _, separator := range []byte{'\t', ';', ',', '|'} {
 		s := scanner{rest: text[:min(len(text), 128<<10)], separator: separator}
 		scoreByWidth := map[int]int{}
@@ -199,7 +200,8 @@ func guessSeparator(text string) byte {
 		}
 		score = 2*(score+bestWidthScore) - min(s.strayQuotes, score)
 		if score > bestScore {
-			best, bestScore = separator, score
+			best = separator
+			bestScore = score
 		}
 	}
 	return best
@@ -224,7 +226,8 @@ func (s *scanner) nextField() (text string, more bool) {
 		for n < len(s.rest) && !s.endsField(s.rest[n]) {
 			n++
 		}
-		text, s.rest = s.rest[:n], s.rest[n:]
+		text = s.rest[:n]
+		s.rest = s.rest[n:]
 		s.strayQuotes += strings.Count(text, `"`)
 	}
 	switch {

@@ -61,7 +61,8 @@ func parseFormat(code string) *format {
 				text = ""
 			}
 		case c == '\\' && rest != "":
-			text, rest = rest[:1], rest[1:]
+			text = rest[:1]
+			rest = rest[1:]
 		case (c == '_' || c == '*') && rest != "": // padding
 			rest = strings.TrimPrefix(rest, string([]rune(rest)[0]))
 		case c == '0':

@@ -57,7 +57,8 @@ func walkXML(r io.Reader, visit func(*tag) error) error {
 		} else if !empty {
 			depth++
 		}
-		nameStart, nameEnd := 0, 0
+		nameStart := 0
+		nameEnd := 0
 		for ; nameEnd < len(inner) && inner[nameEnd] > ' ' && inner[nameEnd] != '/'; nameEnd++ {
 			if inner[nameEnd] == ':' {
 				nameStart = nameEnd + 1
@@ -151,7 +152,8 @@ func (t *tag) rawAttribute(name string) []byte {
 		if equals < 0 {
 			return nil
 		}
-		key, after := bytes.TrimSpace(rest[:equals]), bytes.TrimSpace(rest[equals+1:])
+		key := bytes.TrimSpace(rest[:equals])
+		after := bytes.TrimSpace(rest[equals+1:])
 		if len(after) == 0 {
 			return nil
 		}

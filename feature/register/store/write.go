@@ -102,7 +102,8 @@ func (r *Register) Write(ctx context.Context, change Change) (Written, error) {
 
 // editsForOneCommand returns how many of the first edits fit into one command.
 func editsForOneCommand(edits []book.Edit) int {
-	n, size := 0, 0
+	n := 0
+	size := 0
 	for n < len(edits) && n < rows.MaxRows && size < commandBytes {
 		size += len(edits[n].Fields)
 		n++

@@ -112,7 +112,8 @@ func parseDate(text string, order Order) (Date, error) {
 	case month != 0 || len(numbers) != 3:
 		return 0, errNotDate()
 	}
-	first, second := parseDigits(numbers[0]), parseDigits(numbers[1])
+	first := parseDigits(numbers[0])
+	second := parseDigits(numbers[1])
 	hasSlashes := strings.Count(text, "/") == 2
 	// With hyphens the year needs four digits, since 26-04-03 may begin with its year.
 	hasHyphens := strings.Count(text, "-") == 2 && len(numbers[2]) == 4

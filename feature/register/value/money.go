@@ -214,8 +214,10 @@ type amount struct {
 func splitAmount(text string) (a amount, ok bool) {
 	text = strings.TrimSpace(text)
 	isDigit := func(r rune) bool { return r >= '0' && r <= '9' }
-	first, last := strings.IndexFunc(text, isDigit), strings.LastIndexFunc(text, isDigit)
-	before, after := text, ""
+	first := strings.IndexFunc(text, isDigit)
+	last := strings.LastIndexFunc(text, isDigit)
+	before := text
+	after := ""
 	if first >= 0 {
 		before = text[:first]
 		a.number = text[first : last+1]
@@ -275,7 +277,8 @@ func (a amount) ambiguous() bool {
 // unknown. decimals is the number of decimal places that the currency has.
 func (a amount) split(decimal byte, decimals int) (whole, fraction string, err error) {
 	if decimal == 0 && a.ambiguous() {
-		whole, fraction = a.number[:len(a.number)-4], a.number[len(a.number)-3:]
+		whole = a.number[:len(a.number)-4]
+		fraction = a.number[len(a.number)-3:]
 		switch {
 		case decimals == 0:
 			return whole + fraction, "", nil

@@ -72,9 +72,11 @@ func numberWord(word string) int {
 }
 
 func (p Period) String() string {
-	n, unit := p.Days, "day"
+	n := p.Days
+	unit := "day"
 	if p.Months != 0 {
-		n, unit = p.Months, "month"
+		n = p.Months
+		unit = "month"
 	}
 	if n != 1 {
 		unit += "s"

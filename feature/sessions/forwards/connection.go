@@ -71,7 +71,8 @@ func (e *entry) dial(ctx context.Context, to forward.Address) (session.Conn, err
 	deadline := time.After(reconnectWait)
 	for {
 		e.mu.Lock()
-		t, connected := e.tunnel, e.connected
+		t := e.tunnel
+		connected := e.connected
 		e.mu.Unlock()
 		if t != nil {
 			return t.Dial(ctx, to)

@@ -67,7 +67,8 @@ func (t *Table) Hold(ctx context.Context, uid int, list []*warrenv1.Forward, rep
 		}
 		entries = append(entries, e)
 	}
-	reported, warning := map[string]string{}, ""
+	reported := map[string]string{}
+	warning := ""
 	for {
 		event := &warrenv1.ForwardEvent{Warning: warning}
 		for _, f := range snapshots(entries) {

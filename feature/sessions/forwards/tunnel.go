@@ -39,7 +39,8 @@ func open(ctx context.Context, o client.Opener, name string, ask client.SessionR
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
-	ask.Verb, ask.Payload = forward.Verb, payload
+	ask.Verb = forward.Verb
+	ask.Payload = payload
 	s, err := o.OpenSession(ctx, ask)
 	if err != nil {
 		return nil, err
@@ -98,7 +99,8 @@ func explain(machine, action string, a forward.Address, err error) error {
 	if !errors.As(err, &failure) {
 		return sessionFault(machine, err)
 	}
-	kind, hint := fault.Unavailable, "check the address, and that the service is running"
+	kind := fault.Unavailable
+	hint := "check the address, and that the service is running"
 	var code fault.Code
 	switch failure {
 	case forward.Refused:
@@ -107,17 +109,23 @@ func explain(machine, action string, a forward.Address, err error) error {
 		}
 	case forward.NotGranted:
 		code = fault.PortNotGranted
-		kind, hint = fault.Denied, "warren policy show"
+		kind = fault.Denied
+		hint = "warren policy show"
 	case forward.HostOnly:
-		kind, hint = fault.Denied, "a local forward to localhost, which means the host"
+		kind = fault.Denied
+		hint = "a local forward to localhost, which means the host"
 	case forward.Reserved:
-		kind, hint = fault.Denied, "another port"
+		kind = fault.Denied
+		hint = "another port"
 	case forward.Privileged:
-		kind, hint = fault.Denied, "a port from 1024 up"
+		kind = fault.Denied
+		hint = "a port from 1024 up"
 	case forward.InUse:
-		kind, hint = fault.Conflict, "another port, or 0 for any free one"
+		kind = fault.Conflict
+		hint = "another port, or 0 for any free one"
 	case forward.NotLocal:
-		kind, hint = fault.Invalid, "localhost, * or one of its addresses"
+		kind = fault.Invalid
+		hint = "localhost, * or one of its addresses"
 	case forward.TooMany:
 		hint = "close some, or start a second forward"
 	default:

@@ -65,7 +65,8 @@ func (t *Terminal) Run(ctx context.Context) (shell.Exit, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = t.typed.Close() })
-	in, out := bufio.NewReader(t.typed), writerFunc(func(p []byte) (int, error) { return len(p), t.print(ctx, p) })
+	in := bufio.NewReader(t.typed)
+	out := writerFunc(func(p []byte) (int, error) { return len(p), t.print(ctx, p) })
 	var exit *ssh.ExitError
 	switch err := t.connect(ctx, in, out); {
 	case ctx.Err() != nil:
@@ -126,7 +127,8 @@ func (t *Terminal) shell(c *ssh.Client, in io.Reader, out io.Writer) error {
 	remote.Stdout = out
 	remote.Stderr = out
 	t.mu.Lock()
-	columns, rows := t.columns, t.rows
+	columns := t.columns
+	rows := t.rows
 	t.remote = remote
 	t.mu.Unlock()
 	if err := remote.RequestPty(cmp.Or(t.cfg.Open.GetTerm(), "xterm"), rows, columns, nil); err != nil {
@@ -173,7 +175,8 @@ func (t *Terminal) CloseStdin(context.Context) error { return t.typing.Close() }
 // Resize sets the terminal's size, now or after the login.
 func (t *Terminal) Resize(_ context.Context, columns, rows int) error {
 	t.mu.Lock()
-	t.columns, t.rows = columns, rows
+	t.columns = columns
+	t.rows = rows
 	t.mu.Unlock()
 	return t.tell(func(s *ssh.Session) error { return s.WindowChange(rows, columns) })
 }

@@ -28,7 +28,8 @@ func ParentPort() uint16 {
 // after the destination, and end at the command.
 func portIn(args []string) string {
 	const withValue = "BDEFIJLOPQRSWbceilmopw"
-	hasDestination, hasOptions := false, true
+	hasDestination := false
+	hasOptions := true
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
 		if !hasOptions || !strings.HasPrefix(arg, "-") {

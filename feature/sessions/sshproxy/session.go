@@ -64,7 +64,8 @@ func (c *sessionChannel) prepare(kind string, payload []byte) (ok, start bool) {
 	case "window-change":
 		var size windowSize
 		if ok = ssh.Unmarshal(payload, &size) == nil; ok {
-			c.request.Columns, c.request.Rows = size.Columns, size.Rows
+			c.request.Columns = size.Columns
+			c.request.Rows = size.Rows
 		}
 		return ok, false
 	case "env":
@@ -209,7 +210,8 @@ func (c *sessionChannel) finish(exit shell.Exit, err error) {
 		c.say(err)
 		exit = shell.Exit{Code: exitFailure}
 	}
-	kind, payload := "exit-status", ssh.Marshal(struct{ Status uint32 }{uint32(exit.Code)})
+	kind := "exit-status"
+	payload := ssh.Marshal(struct{ Status uint32 }{uint32(exit.Code)})
 	if exit.Signal != "" {
 		kind, payload = "exit-signal", ssh.Marshal(struct {
 			Signal            string

@@ -28,7 +28,8 @@ func (c *sessionChannel) runShell(ctx context.Context) (shell.Exit, error) {
 	if c.agentErr != nil {
 		c.say(fmt.Errorf("the agent is not forwarded: %w", c.agentErr))
 	}
-	stdout, stderr := newBacklog(), newBacklog()
+	stdout := newBacklog()
+	stderr := newBacklog()
 	process := shell.NewClient(s, shell.Output{Stdout: stdout.add, Stderr: stderr.add})
 	// Below, Run reports whatever makes a call of process fail.
 	var writers sync.WaitGroup
@@ -62,7 +63,8 @@ func (c *sessionChannel) openShell(ctx context.Context) (client.Session, error) 
 	if len(r.GetCommand()) > 0 {
 		r.Argv = []string{"/bin/sh", "-c", `exec "$SHELL" -c "$0"`, string(r.GetCommand())}
 	}
-	r.Command, r.Modes = nil, nil
+	r.Command = nil
+	r.Modes = nil
 	delete(r.GetEnvironment(), "GIT_PROTOCOL")
 	if payload, err = shell.Payload(r); err != nil {
 		return nil, fault.New(fault.Invalid, "%s runs an older version of warren, which cannot run this command", c.Device).Try("upgrade it")

@@ -53,7 +53,8 @@ func (in *input) end() {
 // pass sends the end of kept. Why a link fails is for its reader to find out.
 func (in *input) pass(p []byte) {
 	if in.send == nil || in.send(p) != nil || in.ended && in.sendEnd() != nil {
-		in.send, in.sendEnd = nil, nil
+		in.send = nil
+		in.sendEnd = nil
 		if len(p) > 0 {
 			in.unsent.Store(true)
 		}

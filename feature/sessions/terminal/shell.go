@@ -158,7 +158,8 @@ func (s *Shell) continueAt(at *warrenv1.ShellAttached) (dropped uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	dropped = at.GetOutput() - min(s.open.GetResume().GetOutput(), at.GetOutput())
-	s.open.Argv, s.open.Environment = nil, nil
+	s.open.Argv = nil
+	s.open.Environment = nil
 	s.open.Resume = &warrenv1.ShellResume{Terminal: at.GetTerminal(), Generation: at.GetGeneration(), Output: at.GetOutput()}
 	return dropped
 }

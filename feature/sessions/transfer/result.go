@@ -72,7 +72,8 @@ func (l *leg) withRepeatHint(f *fault.Error, outcome filecopy.Result) *fault.Err
 }
 
 func (l *leg) explain(f filecopy.Failure) *fault.Error {
-	at, where := l.from, f.Path
+	at := l.from
+	where := f.Path
 	if f.AtTarget {
 		at = l.to
 	}
@@ -82,15 +83,18 @@ func (l *leg) explain(f filecopy.Failure) *fault.Error {
 	if at.device != "" {
 		where = at.device + ":" + where
 	}
-	kind, hint := fault.Internal, "the same command again"
+	kind := fault.Internal
+	hint := "the same command again"
 	switch f.Cause {
 	case filecopy.Missing:
-		kind, hint = fault.NotFound, "check the path"
+		kind = fault.NotFound
+		hint = "check the path"
 		if f.AtTarget {
 			hint = "create the folder first"
 		}
 	case filecopy.Denied:
-		kind, hint = fault.Denied, "check its permissions and those of its folder"
+		kind = fault.Denied
+		hint = "check its permissions and those of its folder"
 		if at.device != "" {
 			hint = "another path, or --user with another user than " + at.user
 		}
@@ -98,13 +102,17 @@ func (l *leg) explain(f filecopy.Failure) *fault.Error {
 			hint += "; if that user has no home folder yet, a first terminal may create it"
 		}
 	case filecopy.Invalid:
-		kind, hint = fault.Invalid, "warren cp --help"
+		kind = fault.Invalid
+		hint = "warren cp --help"
 	case filecopy.NotRecursive:
-		kind, hint = fault.Invalid, "-r to copy folders"
+		kind = fault.Invalid
+		hint = "-r to copy folders"
 	case filecopy.InTheWay:
-		kind, hint = fault.Conflict, "move it away, or choose another target"
+		kind = fault.Conflict
+		hint = "move it away, or choose another target"
 	case filecopy.Changed:
-		kind, hint = fault.Conflict, "again when nothing is writing to it"
+		kind = fault.Conflict
+		hint = "again when nothing is writing to it"
 	case filecopy.Full:
 		hint = "free some space there, then run the same command again"
 	case filecopy.Other, filecopy.Warning:

@@ -72,7 +72,8 @@ func (t Transfer) Run(ctx context.Context, opener client.Opener, o Observer) []R
 		group.Go(func() error {
 			r := &results[i]
 			r.Device = device
-			legs, taken := t.legs(device), filecopy.Names{}
+			legs := t.legs(device)
+			taken := filecopy.Names{}
 			for _, l := range legs {
 				if len(legs) > 1 {
 					l.copy.Earlier = taken

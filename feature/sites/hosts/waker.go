@@ -17,7 +17,8 @@ func (Waker) Verb() string { return session.Wake }
 
 // Serve implements session.Kind.
 func (w Waker) Serve(ctx context.Context, s session.Stream, r session.Request) error {
-	mac, outcome := r.Host.MAC, "its MAC address is not known"
+	mac := r.Host.MAC
+	outcome := "its MAC address is not known"
 	if mac == [6]byte{} {
 		mac = w.Neighbours.MAC(r.Host.Address)
 	}

@@ -83,7 +83,8 @@ func resolve(log trust.Shown, q dns.Question, m *dns.Message) dns.RCode {
 			m.Answers = append(m.Answers, resource(q.Name, body))
 		}
 	}
-	name, zone := names.Canonical(q.Name.String()), dns.MustNewName(names.Domain(log)+".")
+	name := names.Canonical(q.Name.String())
+	zone := dns.MustNewName(names.Domain(log) + ".")
 	soa := &dns.SOAResource{NS: zone, MBox: zone, Serial: 1, Refresh: ttl, Retry: ttl, Expire: ttl, MinTTL: ttl}
 	var r names.Record
 	var exists bool

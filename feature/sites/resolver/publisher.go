@@ -148,7 +148,8 @@ func (p *Publisher) Run(ctx context.Context) error {
 		if p.publish(ctx) {
 			wait = time.Second
 		} else if wait < recheck {
-			again, wait = time.After(wait), 2*wait
+			again = time.After(wait)
+			wait = 2 * wait
 		}
 		retry.Pause(ctx, pause)
 		select {

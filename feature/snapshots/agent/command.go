@@ -62,7 +62,8 @@ func runCommand(ctx context.Context, description, line string) error {
 		_ = output.Close()
 		_ = os.Remove(output.Name()) // Windows refuses while a service has the file open
 	}()
-	cmd.Stdout, cmd.Stderr = output, output
+	cmd.Stdout = output
+	cmd.Stderr = output
 	err = runGuarded(cmd)
 	if info, statErr := output.Stat(); statErr == nil {
 		start := max(0, info.Size()-keptOutputBytes)

@@ -254,7 +254,8 @@ func (repo repository) openPassword(ctx context.Context, mayCreate bool) (string
 	}
 	password, fromSealedFile, err := repo.knownPassword(ctx)
 	if isNew && errors.Is(err, fs.ErrNotExist) {
-		password, err = []byte(rand.Text()), nil
+		password = []byte(rand.Text())
+		err = nil
 	}
 	if err != nil {
 		return "", fault.New(fault.Conflict, "the password of repository %s in store %q does not open on %s", repo.name, repo.store.GetName(), repo.stores.member.Self().Name).

@@ -8,7 +8,8 @@ import (
 
 // Compare orders [EPOCH:]UPSTREAM[-REVISION]. It takes any text.
 func Compare(a, b string) int {
-	x, y := split(a), split(b)
+	x := split(a)
+	y := split(b)
 	return slices.CompareFunc(x[:], y[:], CompareText)
 }
 
@@ -29,12 +30,14 @@ func split(v string) (parts [3]string) {
 // CompareText compares runs of digits as numbers, and what is between them by rank.
 func CompareText(a, b string) int {
 	for a != "" || b != "" {
-		x, y := rank(a), rank(b)
+		x := rank(a)
+		y := rank(b)
 		if x != y {
 			return cmp.Compare(x, y)
 		}
 		if x != 0 {
-			a, b = a[1:], b[1:]
+			a = a[1:]
+			b = b[1:]
 			continue
 		}
 		var m, n string

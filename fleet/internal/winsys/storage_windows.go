@@ -58,7 +58,8 @@ func Volumes() (all []Volume, err error) {
 }
 
 func shortestMount(volume *uint16) (mount string) {
-	paths, needed := make([]uint16, windows.MAX_PATH), uint32(0)
+	paths := make([]uint16, windows.MAX_PATH)
+	needed := uint32(0)
 	err := windows.GetVolumePathNamesForVolumeName(volume, &paths[0], uint32(len(paths)), &needed)
 	if errors.Is(err, windows.ERROR_MORE_DATA) {
 		paths = make([]uint16, needed+1)
@@ -100,7 +101,8 @@ func Disks() iter.Seq[Disk] {
 // Ask sends a control code, and gives an answer of at most size bytes. An answer of
 // less than least bytes is an error.
 func (d Disk) Ask(code uint32, question []byte, least, size int) ([]byte, error) {
-	buffer, n := make([]byte, max(size, len(question))), uint32(0)
+	buffer := make([]byte, max(size, len(question)))
+	n := uint32(0)
 	var in *byte
 	if copy(buffer, question) > 0 {
 		in = &buffer[0]

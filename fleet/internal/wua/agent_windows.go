@@ -90,7 +90,8 @@ func (c *calls) update(o *ole.IDispatch) Update {
 		Optional: c.flag(o, "BrowseOnly") || c.number(o, "DeploymentAction") == optionalInstallation,
 		Staged:   c.flag(o, "RebootRequired"), Licensed: !c.flag(o, "EulaAccepted"), Removable: c.flag(o, "IsUninstallable"),
 	}
-	articles, categories := c.object(o, "KBArticleIDs"), c.object(o, "Categories")
+	articles := c.object(o, "KBArticleIDs")
+	categories := c.object(o, "Categories")
 	for i := range c.number(articles, "Count") {
 		u.Articles = append(u.Articles, c.text(articles, "Item", i))
 	}
@@ -158,7 +159,8 @@ func (a *Agent) operate(ctx context.Context, u Update, create, verb string) erro
 		if update == nil {
 			return nil
 		}
-		list, worker := c.hold(com.Create("Microsoft.Update.UpdateColl")), c.object(c.session(), create)
+		list := c.hold(com.Create("Microsoft.Update.UpdateColl"))
+		worker := c.object(c.session(), create)
 		c.call(list, "Add", update)
 		c.put(worker, "Updates", list)
 		if verb != "Download" {
@@ -168,7 +170,8 @@ func (a *Agent) operate(ctx context.Context, u Update, create, verb string) erro
 			c.call(update, "AcceptEula")
 		}
 		result := c.object(worker, verb)
-		code, all := c.number(result, "ResultCode"), uint32(c.number(result, "HResult"))
+		code := c.number(result, "ResultCode")
+		all := uint32(c.number(result, "HResult"))
 		if c.err != nil {
 			return nil
 		}

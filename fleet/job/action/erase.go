@@ -110,7 +110,8 @@ func (e *eraser) empty(ctx context.Context, dir *os.Root, path string) {
 		if e.leave(path, ctx.Err()) {
 			return
 		}
-		before, entry := e.left, filepath.Join(path, name)
+		before := e.left
+		entry := filepath.Join(path, name)
 		if seen, err := dir.Lstat(name); err == nil && seen.IsDir() {
 			if inner, err := openFolder(dir, name); !e.leave(entry, err) && err == nil {
 				e.empty(ctx, inner, entry)

@@ -127,7 +127,8 @@ func (p ports) String() string {
 // portsToKeep are those that listen now and, listening or not, those of sshd, DHCP
 // and the node.
 func (m machine) portsToKeep() (tcp, udp ports, err error) {
-	tcp, udp = ports{22: true, meshPort: true}, ports{68: true, 546: true, clientsPort: true}
+	tcp = ports{22: true, meshPort: true}
+	udp = ports{68: true, 546: true, clientsPort: true}
 	sockets, err := m.Sockets()
 	for _, s := range sockets {
 		switch {

@@ -245,9 +245,11 @@ func (m machine) countDown(ctx context.Context, c job.Call, what string, n Notic
 func calledOff(what string) error { return fmt.Errorf("called off: the machine will not %s", what) }
 
 func inWords(d time.Duration) string {
-	n, unit := int(d.Seconds()), "second"
+	n := int(d.Seconds())
+	unit := "second"
 	if d >= 2*time.Minute || d == time.Minute {
-		n, unit = int(d.Minutes()), "minute"
+		n = int(d.Minutes())
+		unit = "minute"
 	}
 	if n != 1 {
 		unit += "s"

@@ -81,7 +81,8 @@ func announce(text string) {
 	var answer uint32
 	sessions, _ := winsys.Sessions() // without them nobody is told
 	send := windows.NewLazySystemDLL("wtsapi32.dll").NewProc("WTSSendMessageW")
-	title, body := windows.StringToUTF16("warren"), windows.StringToUTF16(text)
+	title := windows.StringToUTF16("warren")
+	body := windows.StringToUTF16(text)
 	for _, s := range sessions {
 		if s.Active {
 			_, _, _ = send.Call(0, uintptr(s.ID), uintptr(unsafe.Pointer(&title[0])), uintptr(2*len(title)-2), uintptr(unsafe.Pointer(&body[0])), uintptr(2*len(body)-2),

@@ -63,7 +63,8 @@ func splitFolder(path string) (root string, names []string, _ error) {
 	case !identity.ValidText(path, maxFolder):
 		return "", nil, fmt.Errorf("a path is one line of at most %d bytes", maxFolder)
 	case windows:
-		root, path = path[:2]+`\`, strings.ReplaceAll(path[2:], `\`, "/")
+		root = path[:2] + `\`
+		path = strings.ReplaceAll(path[2:], `\`, "/")
 	case strings.HasPrefix(path, "/"):
 		root = "/"
 	default:

@@ -22,7 +22,8 @@ const firstPerson, lastPerson = 1000, 60000
 // those of a directory by nologin(5), and ends all logins. root loses only its password, since
 // services run as root.
 func (m machine) lockAccounts(ctx context.Context, locked func(name string)) (said string, _ error) {
-	users, shadow := m.table("/etc/passwd"), m.table("/etc/shadow")
+	users := m.table("/etc/passwd")
+	shadow := m.table("/etc/shadow")
 	if len(users) == 0 || len(shadow) == 0 {
 		return "", errors.New("the accounts cannot be read; try again as root")
 	}

@@ -37,7 +37,8 @@ func (m machine) lockAccounts(ctx context.Context, locked func(name string)) (sa
 		if u.flags&disabled != 0 {
 			return nil
 		}
-		name, flags := windows.UTF16PtrToString(u.name), u.flags|disabled
+		name := windows.UTF16PtrToString(u.name)
+		flags := u.flags | disabled
 		status, _, _ := windows.NewLazySystemDLL("netapi32.dll").NewProc("NetUserSetInfo").
 			Call(0, uintptr(unsafe.Pointer(u.name)), flagsLevel, uintptr(unsafe.Pointer(&flags)), 0)
 		var err error

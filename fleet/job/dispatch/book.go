@@ -150,7 +150,8 @@ func (h *held) read(own *time.Location) error {
 			h.since = h.doc.Approval.Time
 		}
 	}
-	s, c := &warrenv1.Statement{}, &jobv1.Cancellation{}
+	s := &warrenv1.Statement{}
+	c := &jobv1.Cancellation{}
 	if len(h.doc.Cancellation.Body) > 0 && proto.Unmarshal(h.doc.Cancellation.Body, s) == nil {
 		if _, err := identity.Open(s, identity.TypeJobCancellation, c); err == nil && bytes.Equal(c.GetId(), h.GetId()) {
 			h.cancellation = s

@@ -131,7 +131,8 @@ func (l *leader) enqueue(c *call, mem *memory) {
 
 // next are the calls at the head of the line that travel as one request.
 func (ln *line) next() []*call {
-	first, n := ln.queue[0], 1
+	first := ln.queue[0]
+	n := 1
 	alike := func(c *call) bool {
 		return c.line != c.Node && c.verb == first.verb && c.Job == first.Job && c.of == first.of && c.again == first.again
 	}
@@ -230,7 +231,8 @@ func (l *leader) finish(node identity.NodeID, calls int) {
 func (l *leader) answered(batch []*call, now time.Time) {
 	l.active--
 	first := batch[0]
-	ln, mem := l.lines[first.line], l.open[first.Job]
+	ln := l.lines[first.line]
+	mem := l.open[first.Job]
 	if mem == nil || mem.of != first.of {
 		mem = &memory{}
 	}
@@ -248,7 +250,8 @@ func (l *leader) answered(batch []*call, now time.Time) {
 		}
 	}
 	if !lost {
-		ln.failing, ln.retry = time.Time{}, time.Time{}
+		ln.failing = time.Time{}
+		ln.retry = time.Time{}
 		l.finish(first.line, len(batch))
 		return
 	}
@@ -285,14 +288,17 @@ func (l *leader) take(c *call, refused *RefusedError, mem *memory, now time.Time
 }
 
 func (l *leader) submitted(c *call, refused *RefusedError, mem *memory) {
-	r, finding := c.result, jobv1.Finding_FINDING_UNSPECIFIED
+	r := c.result
+	finding := jobv1.Finding_FINDING_UNSPECIFIED
 	switch {
 	case c.again && (c.err != nil || r.GetState() == jobv1.State_STATE_RUNNING && c.seen.State == r.GetState() && c.seen.Attempt == r.GetAttempt()):
 		return // it stays overdue
 	case refused != nil:
-		r, finding = &jobv1.Result{State: jobv1.State_STATE_DENIED, Reason: refused.Reason, Hint: refused.Hint}, jobv1.Finding_FINDING_REFUSED
+		r = &jobv1.Result{State: jobv1.State_STATE_DENIED, Reason: refused.Reason, Hint: refused.Hint}
+		finding = jobv1.Finding_FINDING_REFUSED
 	case c.err != nil:
-		r, finding = &jobv1.Result{State: jobv1.State_STATE_FAILED, Reason: ErrOlder.Error(), Hint: "upgrade warren on that machine"}, jobv1.Finding_FINDING_OLDER
+		r = &jobv1.Result{State: jobv1.State_STATE_FAILED, Reason: ErrOlder.Error(), Hint: "upgrade warren on that machine"}
+		finding = jobv1.Finding_FINDING_OLDER
 	case c.of.Schedule.Extended() && strings.Contains(r.GetReason(), "is not a schedule"): // in the words of those versions
 		r.Reason = OlderSchedule
 	}

@@ -68,7 +68,8 @@ func (r *reading) confine(v *seen, concerned []*machine) {
 		return
 	}
 	terms := v.GetTerms()
-	v.shared, v.Signed = true, nil
+	v.shared = true
+	v.Signed = nil
 	p.Id = v.ID.String()
 	p.Version = v.GetVersion()
 	p.Author = r.world.members.Known[[32]byte(v.GetAuthor())]

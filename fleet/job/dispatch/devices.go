@@ -30,7 +30,8 @@ func (d *Dispatcher) matchDevices(ctx context.Context, m *match, h *held, w *wor
 		return
 	}
 	readable := w.roster.ScopeOf(w.members.Known[[32]byte(h.GetAuthor())])
-	m.nodes, m.devices = map[identity.NodeID]bool{}, make([]matched, 0, len(found))
+	m.nodes = map[identity.NodeID]bool{}
+	m.devices = make([]matched, 0, len(found))
 	for _, p := range found {
 		if readable.Has(p.GetDevice()) {
 			m.devices = append(m.devices, matched{job.TargetOf(p), p})

@@ -204,7 +204,8 @@ func newWorld(members *Members, roster *fleet.Roster) *world {
 		if m == nil { // the roster is a moment behind
 			m = &machine{presence: &presence{hex: record.ID.String(), name: record.ID.Short()}}
 		}
-		m.Machine, m.runsJobs = record, true
+		m.Machine = record
+		m.runsJobs = true
 		w.machines[record.ID] = m
 		w.order = append(w.order, m)
 	}

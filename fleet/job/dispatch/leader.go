@@ -104,7 +104,8 @@ func (d *Dispatcher) Lead(ctx context.Context) {
 	var wait sync.WaitGroup
 	defer wait.Wait()
 	l := &leader{Dispatcher: d, since: time.Now(), book: &book{}, open: map[job.ID]*memory{}, dirty: map[job.ID]bool{}, calls: newCalls()}
-	alerts, wanted := make(chan []*fleetv1.Alert), make(chan struct{}, 1)
+	alerts := make(chan []*fleetv1.Alert)
+	wanted := make(chan struct{}, 1)
 	wait.Go(func() { d.pollAlerts(ctx, wanted, alerts) })
 	wait.Go(func() { d.surveyMachines(ctx) })
 	tick := time.NewTicker(lookEvery)
@@ -158,14 +159,16 @@ func (d *Dispatcher) Lead(ctx context.Context) {
 
 // refresh marks the jobs that are affected by what has changed, or whose time has come.
 func (l *leader) refresh(now time.Time) {
-	b, w := l.jobs(), l.world
+	b := l.jobs()
+	w := l.world
 	if now.Before(l.refreshed) { // the clock was set back, so jobs may be due sooner or in force again
 		l.book = &book{}
 	}
 	l.refreshed = now.Round(0)
 	// The machines are dear to list, and may change many times a second.
 	if idle := len(l.open)+len(l.dirty) == 0; b != l.book || !idle && now.Sub(l.looked) >= min(max(lookEvery/2, worldRest*l.lookCost), maxWorldRest) {
-		w, l.looked = l.machines(), now
+		w = l.machines()
+		l.looked = now
 	}
 	if b != l.book {
 		for id, h := range b.byID {
@@ -191,7 +194,8 @@ func (l *leader) refresh(now time.Time) {
 			}
 		}
 	}
-	l.book, l.world = b, w
+	l.book = b
+	l.world = w
 }
 
 // pass looks at the dirty jobs, oldest first, and gives the end of the rest after it.
@@ -206,7 +210,8 @@ func (l *leader) pass(ctx context.Context, now time.Time) time.Time {
 		return time.Time{}
 	}
 	for _, id := range slices.SortedFunc(maps.Keys(l.dirty), func(a, b job.ID) int { return stored(a).Compare(stored(b)) }) {
-		h, m := l.book.byID[id], l.open[id]
+		h := l.book.byID[id]
+		m := l.open[id]
 		if m == nil || m.of != h {
 			m = &memory{of: h}
 		}

@@ -79,7 +79,8 @@ func (d *Dispatcher) progress(ctx context.Context, h *held, w *world, now time.T
 		}
 	}
 	p.holdBack()
-	running, idleSince := false, p.due
+	running := false
+	idleSince := p.due
 	for _, t := range p.targets {
 		if e := t.entry; e != nil {
 			p.stopped = p.stopped || e.Finding == jobv1.Finding_FINDING_STOPPED
@@ -201,18 +202,21 @@ func (p *progress) row(t target) (row, bool) {
 	case p.hasLeft(t.machine) && (e == nil || e.State == jobv1.State_STATE_SCHEDULED || e.Finding == jobv1.Finding_FINDING_WITHDRAWN):
 		r.reason = job.ErrLeftCustomer.Error()
 	case t.awaitsCrisis():
-		r.state, r.reason = jobv1.State_STATE_QUEUED, job.HeldBack
+		r.state = jobv1.State_STATE_QUEUED
+		r.reason = job.HeldBack
 	case e != nil && e.Finding == jobv1.Finding_FINDING_WITHDRAWN && t.wanted && p.inForce():
 		r.state = jobv1.State_STATE_QUEUED
 	case e != nil && (job.Over(e.State) || t.runsJobs && (e.State == jobv1.State_STATE_RUNNING || !p.Expired(p.now))):
-		r.entry, r.state = e, e.State
+		r.entry = e
+		r.state = e.State
 		if p.cancelled && !job.Over(e.State) {
 			r.reason = "it has not confirmed the cancellation yet"
 		}
 	case !t.runsJobs:
 		r.reason = "it is no longer a member that runs jobs"
 	case p.cancelled:
-		r.state, r.reason = jobv1.State_STATE_CANCELLED, "the job was cancelled before its turn"
+		r.state = jobv1.State_STATE_CANCELLED
+		r.reason = "the job was cancelled before its turn"
 	case p.lostEnd:
 		r.reason = "the job was stopped before its turn"
 	case p.Expired(p.now):
@@ -266,13 +270,15 @@ func (p *progress) status() (*jobv1.Job, []row) {
 		out.Counts[job.Word(state)] = uint32(n)
 	}
 	d := rollout.Decide(p.GetTerms().GetRollout(), turns, p.now)
-	out.Ring, out.Rings = uint32(d.Ring), uint32(d.Rings)
+	out.Ring = uint32(d.Ring)
+	out.Rings = uint32(d.Rings)
 	if p.stopped && d.Stopped == "" {
 		d.Stopped = stoppedEarlier
 	}
 	out.State, out.Reason = p.state(counts, offline, d)
 	if out.GetState() == jobv1.JobState_JOB_STATE_RUNNING && asleep > 0 && asleep == counts[jobv1.State_STATE_RUNNING] && len(d.Start) == 0 && d.Stopped == "" {
-		out.State, out.Reason = jobv1.JobState_JOB_STATE_WAITING, fmt.Sprintf("%d of its devices cannot take the command now, as when they sleep", asleep)
+		out.State = jobv1.JobState_JOB_STATE_WAITING
+		out.Reason = fmt.Sprintf("%d of its devices cannot take the command now, as when they sleep", asleep)
 	}
 	p.explainCrisis(out, counts[jobv1.State_STATE_RUNNING] > 0)
 	next := p.next()
@@ -295,7 +301,8 @@ func Ended(s jobv1.JobState) bool { return s >= jobv1.JobState_JOB_STATE_DONE }
 const Orphaned = "its author is no longer a technician"
 
 func (p *progress) state(counts map[jobv1.State]int, offline int, d rollout.Decision) (jobv1.JobState, string) {
-	lasting, running := job.Lasting(p.Manifest), counts[jobv1.State_STATE_RUNNING]
+	lasting := job.Lasting(p.Manifest)
+	running := counts[jobv1.State_STATE_RUNNING]
 	open := running + counts[jobv1.State_STATE_SCHEDULED] + counts[jobv1.State_STATE_QUEUED]
 	endedOn := p.countEndedOn()
 	switch {

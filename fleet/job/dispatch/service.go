@@ -84,7 +84,8 @@ func (r *reading) aim(l listed) {
 	for _, poller := range r.cfg.Results.Pollers(of) {
 		for _, e := range r.cfg.Results.On(of, target(poller)) {
 			if newest == nil || cmp.Or(cmp.Compare(e.Version, newest.Version), cmp.Compare(e.Time, newest.Time)) > 0 {
-				r.device, newest = e.Node, e
+				r.device = e.Node
+				newest = e
 			}
 		}
 	}
@@ -222,7 +223,8 @@ func (r *reading) lookDirect(j results.Job) *seen {
 		if e := runs[0]; e.Version == newest.Version {
 			one := row{machine: r.world.target(node, e.Polled), entry: e, state: e.State}
 			if !job.Over(e.State) && r.now.Sub(time.UnixMilli(e.Time)) > v.Timeout()+goneAfter {
-				one.state, one.reason = jobv1.State_STATE_FAILED, "it did not report the end of the run within its timeout"
+				one.state = jobv1.State_STATE_FAILED
+				one.reason = "it did not report the end of the run within its timeout"
 			}
 			v.rows = append(v.rows, one)
 			running = running || !job.Over(one.state)
@@ -275,15 +277,18 @@ func (r *reading) add(v *seen, one row, output bool) {
 	result.Reason = cmp.Or(one.reason, result.GetReason())
 	result.Manifest = nil
 	result.Summary = ""
-	result.Node, result.Polled = one.hex, one.polled
+	result.Node = one.hex
+	result.Polled = one.polled
 	result.Customer = v.customers[one.ID]
 	size := len(result.GetStdout()) + len(result.GetStderr())
 	switch {
 	case !output:
-		result.Stdout, result.Stderr = nil, nil
+		result.Stdout = nil
+		result.Stderr = nil
 	case size == 0:
 	case !r.mayRead(v, one.ID, result.GetVersion()):
-		result.Stdout, result.Stderr = nil, nil
+		result.Stdout = nil
+		result.Stderr = nil
 		r.warn("output is shown only to the job's author, to admins, and to those who may run jobs there as its user")
 	}
 	if r.room -= proto.Size(&jobv1.Result{Stdout: result.GetStdout(), Stderr: result.GetStderr(), Changes: result.GetChanges()}); r.room < 0 {
@@ -397,7 +402,8 @@ func (s Service) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.Stor
 		}
 		v.Signed.Manifest = h.statement
 		if req.GetLimit() > 0 {
-			v.Signed.Targets, v.Signed.Packed = nil, nil
+			v.Signed.Targets = nil
+			v.Signed.Packed = nil
 		}
 	}
 	r.out.Jobs = []*jobv1.StoredJob{v.StoredJob}
@@ -441,7 +447,8 @@ func (r *reading) find(ctx context.Context, word string) (listed, *seen, error) 
 			switch v := r.look(ctx, l); {
 			case v == nil, i == 0 && v.shared:
 			case best == nil, i == 0 && Ended(best.GetProgress().GetState()) && !Ended(v.GetProgress().GetState()):
-				found, best = l, v
+				found = l
+				best = v
 			case i > 0 || !Ended(v.GetProgress().GetState()):
 				return l, nil, rpc.Refuse(connect.CodeInvalidArgument, "the job's id; warren job list shows them",
 					"%.70q stands for more than one job, such as %s and %s", word, best.ID.Short(), v.ID.Short())

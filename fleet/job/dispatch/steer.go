@@ -181,7 +181,8 @@ func (s steering) watch(t target, e *results.Entry) {
 		s.l.enqueue(&call{verb: submit, Key: e.Key, of: s.held, seen: e, polled: t.polled, again: true}, s.mem)
 		return true
 	}
-	reported, running := time.UnixMilli(e.Time), e.State == jobv1.State_STATE_RUNNING
+	reported := time.UnixMilli(e.Time)
+	running := e.State == jobv1.State_STATE_RUNNING
 	switch {
 	case running:
 	case !handedOut:
@@ -330,7 +331,8 @@ func (s steering) start(t target, c *call) {
 
 // turnOf adds to a target's turn what only the leader knows.
 func (s steering) turnOf(t target) rollout.Machine {
-	turn, key := t.turn(), s.key(t, s.run)
+	turn := t.turn()
+	key := s.key(t, s.run)
 	if s.retries(t) {
 		turn.State = jobv1.State_STATE_QUEUED
 	}
@@ -366,7 +368,8 @@ func (s steering) retries(t target) bool {
 	if e == nil || !t.wanted || t.heldUntil != 0 || e.State <= jobv1.State_STATE_FAILED && e.Finding != jobv1.Finding_FINDING_OLDER {
 		return false
 	}
-	refused, denied := time.UnixMilli(e.Time), e.State == jobv1.State_STATE_DENIED
+	refused := time.UnixMilli(e.Time)
+	denied := e.State == jobv1.State_STATE_DENIED
 	at := refused.Add(min(firstRetry<<(2*min(max(s.mem.tries[t.ID]-1, 0), 8)), lastRetry))
 	switch {
 	case denied && !s.mayRun(t.ID):

@@ -15,7 +15,8 @@ import (
 // compact writes the file anew, with what is worth its room. Unless it is routine, it
 // does so only where a limit is passed.
 func (s *Store) compact(routine bool) error {
-	inForce, old := s.cfg.InForce(), s.cfg.Clock.Earliest().Add(-Retention).UnixMilli()
+	inForce := s.cfg.InForce()
+	old := s.cfg.Clock.Earliest().Add(-Retention).UnixMilli()
 	s.loaded.Do(s.load)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -34,7 +35,8 @@ func (s *Store) compact(routine bool) error {
 	kept = slices.DeleteFunc(kept, func(e *Entry) bool { return evicted[e] })
 	s.err = s.rewrite(kept, excess(kept, func(e *Entry) int64 { return int64(e.bulk) }, s.cfg.MaxBytes*3/8))
 	// What is needed may be more than the limits, and a disk may stay full.
-	s.endLimit, s.weightLimit = max(s.cfg.MaxBytes, s.end*5/4), max(s.cfg.MaxBytes/2, s.weight*5/4)
+	s.endLimit = max(s.cfg.MaxBytes, s.end*5/4)
+	s.weightLimit = max(s.cfg.MaxBytes/2, s.weight*5/4)
 	return s.err
 }
 
@@ -45,7 +47,8 @@ func excess(entries []*Entry, size func(*Entry) int64, budget int64) map[*Entry]
 		*Entry
 		used int64 // by it and the machine's newer ones
 	}
-	all, used := make([]ranked, len(entries)), map[identity.NodeID]int64{}
+	all := make([]ranked, len(entries))
+	used := map[identity.NodeID]int64{}
 	for i, e := range entries {
 		all[i].Entry = e
 	}

@@ -55,7 +55,8 @@ func reported(body []byte, polled bool) []*jobv1.Result {
 		}
 	}
 	for _, r := range all.GetResults() {
-		r.Manifest, r.Summary = all.GetManifest(), all.GetSummary()
+		r.Manifest = all.GetManifest()
+		r.Summary = all.GetSummary()
 	}
 	// A machine's own results are ordered by the other lane.
 	return slices.DeleteFunc(all.GetResults(), func(r *jobv1.Result) bool { return polled && r.GetPolled() == nil })
@@ -70,7 +71,8 @@ func (s *Store) deliver(b *fleetv1.Batch, polled bool) (*fleetv1.Receipt, error)
 	if held := s.cursor(sourceOf(cursor)); held.GetStream() == b.GetStream() {
 		cursor.Sequence = held.GetSequence()
 	}
-	had, now := cursor.GetSequence(), s.cfg.Clock.Latest().UnixMilli()
+	had := cursor.GetSequence()
+	now := s.cfg.Clock.Latest().UnixMilli()
 	var all []incoming
 	for _, e := range b.GetEntries() {
 		if e.GetSequence() <= cursor.GetSequence() {
@@ -119,12 +121,14 @@ func admit(stored *jobv1.StoredResult, node identity.NodeID) (incoming, bool) {
 	if p := r.GetPolled(); r == nil || proto.Size(r.GetManifest()) > maxManifest || p != nil && (!job.ValidPolled(p) || job.TargetOf(p) != node) {
 		return incoming{}, false
 	}
-	r.Node, r.Device = node.String(), ""
+	r.Node = node.String()
+	r.Device = ""
 	r.Reason = cut(r.GetReason(), maxText)
 	r.Hint = cut(r.GetHint(), maxText)
 	r.Summary = cut(r.GetSummary(), maxText)
 	r.Alert = cut(r.GetAlert(), maxAlert)
-	r.StdoutSize, r.StderrSize = max(r.GetStdoutSize(), uint64(len(r.GetStdout()))), max(r.GetStderrSize(), uint64(len(r.GetStderr())))
+	r.StdoutSize = max(r.GetStdoutSize(), uint64(len(r.GetStdout())))
+	r.StderrSize = max(r.GetStderrSize(), uint64(len(r.GetStderr())))
 	r.Stdout, r.Stderr = clip(r.GetStdout()), clip(r.GetStderr())
 	room := maxChanges
 	r.Changes = slices.DeleteFunc(r.GetChanges(), func(c *jobv1.Change) bool {

@@ -39,7 +39,8 @@ func readFrame(from io.Reader) (*jobv1.ResultRecord, int, error) {
 	if size == 0 || size > maxEntry {
 		return nil, 0, errDamaged
 	}
-	body, r := make([]byte, size), &jobv1.ResultRecord{}
+	body := make([]byte, size)
+	r := &jobv1.ResultRecord{}
 	if _, err := io.ReadFull(from, body); err != nil || crc32.ChecksumIEEE(body) != binary.BigEndian.Uint32(header[4:]) || proto.Unmarshal(body, r) != nil {
 		return nil, 0, errDamaged
 	}

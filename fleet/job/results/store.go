@@ -277,10 +277,12 @@ func (s *Store) Note(notes []Note) error {
 		r.Manifest = nil
 		stored := &jobv1.StoredResult{Result: r, Step: 1, Time: now, Finding: n.Finding}
 		if n.Seen != nil {
-			stored.Lane, stored.Step = n.Seen.lane, n.Seen.step+1
+			stored.Lane = n.Seen.lane
+			stored.Step = n.Seen.step + 1
 		}
 		if in, ok := admit(stored, n.Node); ok {
-			in.noted, in.seen = true, n.Seen
+			in.noted = true
+			in.seen = n.Seen
 			all = append(all, in)
 		}
 	}
@@ -314,7 +316,8 @@ func (s *Store) write(all []incoming, cursor *jobv1.ResultCursor) (*os.File, err
 	for _, in := range all {
 		// By the clock, so that a store that was lost or restored repeats no number.
 		s.sequence = max(s.sequence+1, uint64(time.Now().UnixMicro()))
-		in.stored.Sequence, in.entry.sequence = s.sequence, s.sequence
+		in.stored.Sequence = s.sequence
+		in.entry.sequence = s.sequence
 		frames = in.entry.place(frames, s.end, in.stored)
 	}
 	if cursor != nil {
@@ -353,7 +356,8 @@ func (s *Store) news(in incoming) bool {
 }
 
 func (s *Store) index(in incoming) {
-	e, r := in.entry, s.jobs[in.job]
+	e := in.entry
+	r := s.jobs[in.job]
 	if r == nil {
 		r = &runs{Job: in.job, created: in.created, pollers: map[identity.NodeID]bool{}, byNode: map[identity.NodeID][]*Entry{}}
 		s.jobs[in.job] = r

@@ -55,7 +55,8 @@ type Decision struct {
 // Decide takes the machines in the order of the roll-out. r may be nil. Ask again
 // when a machine's state or presence changes, and at Wake.
 func Decide(r *jobv1.Rollout, machines []Machine, now time.Time) Decision {
-	t, ends := tallyOf(machines), ringEnds(r, len(machines))
+	t := tallyOf(machines)
+	ends := ringEnds(r, len(machines))
 	ring, full := slices.BinarySearch(ends, t.started)
 	d := Decision{Ring: ring + 1, Rings: len(ends)}
 	// Others stand in for canaries that sleep, until enough are done.
@@ -63,7 +64,8 @@ func Decide(r *jobv1.Rollout, machines []Machine, now time.Time) Decision {
 	trying := t.done < canary && t.started <= canary+max(sleepers, t.done)
 	standIns := trying && canary < len(machines)
 	if standIns {
-		d.Ring, full = 1, t.started-t.excused >= canary
+		d.Ring = 1
+		full = t.started-t.excused >= canary
 	}
 	if t.queued+t.skipped > 0 {
 		d.Stopped = t.stopped(r, len(machines), trying)
@@ -90,7 +92,8 @@ func Decide(r *jobv1.Rollout, machines []Machine, now time.Time) Decision {
 	if r.GetParallel() > 0 {
 		room = min(room, int(r.GetParallel())-t.running)
 	}
-	lowest, needed := Controller, map[identity.NodeID]bool{}
+	lowest := Controller
+	needed := map[identity.NodeID]bool{}
 	for _, m := range machines {
 		if m.ready() {
 			lowest = min(lowest, m.Tier)

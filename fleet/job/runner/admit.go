@@ -146,7 +146,8 @@ func (r *Runner) admit(o offer, now time.Time) (*entry, *jobv1.Result) {
 
 // ruleOut is why the ledger does not take an offer; nil if it does.
 func (r *Runner) ruleOut(e *entry, o offer, now time.Time) *jobv1.Result {
-	b, isNew := r.ledger.bounds, o.GetVersion() > e.GetVersion()
+	b := r.ledger.bounds
+	isNew := o.GetVersion() > e.GetVersion()
 	cancels := func(c *jobv1.LedgerCancellation) bool {
 		return bytes.Equal(c.GetId(), o.GetId()) && o.GetVersion() <= c.GetVersion() && (c.GetAdmin() || bytes.Equal(c.GetSigner(), o.GetAuthor()))
 	}
@@ -177,14 +178,16 @@ func (r *Runner) ruleOut(e *entry, o offer, now time.Time) *jobv1.Result {
 		if other.GetMany() != e.GetMany() {
 			continue
 		}
-		id, n := other.job(), 0
+		id := other.job()
+		n := 0
 		for _, at := range other.GetAccepted() {
 			if withinHour(at, now) {
 				n++
 			}
 		}
 		if n > recent[id] {
-			accepted, recent[id] = accepted+n-recent[id], n
+			accepted = accepted + n - recent[id]
+			recent[id] = n
 		}
 		if id != o.ID && (other.GetAssignment() != nil || len(other.GetBooks()) > 0) {
 			held[id] = true
@@ -230,7 +233,8 @@ func (e *entry) take(o offer, now time.Time) {
 		}
 		e.Accepted = append(slices.DeleteFunc(e.Accepted, func(at int64) bool { return !withinHour(at, now) }), now.UnixMilli())
 	}
-	e.Assignment, e.header = o.req.GetAssignment(), o.Header
+	e.Assignment = o.req.GetAssignment()
+	e.header = o.Header
 	if o.Schedule.Recurs() && o.SelfTimed() {
 		e.Next = max(e.GetNext(), job.Minute(e.local(now))+1)
 	}

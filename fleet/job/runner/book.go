@@ -123,7 +123,8 @@ func (b *book) save() error {
 	if err == nil {
 		err = write(data)
 	}
-	b.stale, b.unsaved = err != nil, map[*order]bool{}
+	b.stale = err != nil
+	b.unsaved = map[*order]bool{}
 	return err
 }
 
@@ -231,7 +232,8 @@ func (d *desk) admitBook(b *book, o offer, now time.Time) (*book, *jobv1.Result)
 	}
 	if b == nil {
 		b = newBook(r.cfg.Dir, o.ID, o.GetVersion())
-		b.from, b.active = o.from, now
+		b.from = o.from
+		b.active = now
 	}
 	if len(o.Signers) > len(b.job.Signers) { // it is new, or has been approved
 		b.job = o.Accepted

@@ -36,7 +36,8 @@ func (c *check) reset() {
 	if c.cancel != nil {
 		c.cancel()
 	}
-	c.next, c.latest = time.Time{}, nil
+	c.next = time.Time{}
+	c.latest = nil
 }
 
 // Samples are the latest results of all checks. It does not block.
@@ -61,7 +62,8 @@ func (r *Runner) Complaints() map[string]string {
 func (r *Runner) publishChecks() {
 	worst := map[string]*jobv1.Result{}
 	for _, e := range r.ledger.entries {
-		res, name := e.check.latest, e.header.GetTerms().GetName()
+		res := e.check.latest
+		name := e.header.GetTerms().GetName()
 		if res == nil {
 			res = e.GetChecked() // so that an alert outlasts a restart
 		}
@@ -96,10 +98,12 @@ func (r *Runner) advanceCheck(ctx context.Context, workers *sync.WaitGroup, e *e
 	}
 	every := time.Duration(e.header.GetTerms().GetCheck().GetEverySeconds()) * time.Second
 	ctx, cancel := context.WithCancel(ctx)
-	e.check.next, e.check.cancel = p.now.Add(every), cancel
+	e.check.next = p.now.Add(every)
+	e.check.cancel = cancel
 	// A scope for every run would fill the system's journal, so one that has ended by
 	// itself goes without the next time.
-	assignment, confined := e.GetAssignment(), e.check.latest == nil || e.check.latest.GetHint() != ""
+	assignment := e.GetAssignment()
+	confined := e.check.latest == nil || e.check.latest.GetHint() != ""
 	workers.Go(func() {
 		defer cancel()
 		j, res := r.runCheck(ctx, assignment, every, confined)
@@ -111,7 +115,8 @@ func (r *Runner) advanceCheck(ctx context.Context, workers *sync.WaitGroup, e *e
 
 // runCheck runs a check once. The result always has an exit code.
 func (r *Runner) runCheck(ctx context.Context, a *jobv1.Assignment, every time.Duration, confined bool) (j job.Accepted, res *jobv1.Result) {
-	started, code := r.now(), int32(statusNotRun)
+	started := r.now()
+	code := int32(statusNotRun)
 	defer func() {
 		if res.Exit == nil {
 			res.Exit = &code
@@ -174,7 +179,8 @@ func (r *Runner) checked(ctx context.Context, e *entry, j job.Accepted, res *job
 		return nil
 	}
 	last := e.GetChecked()
-	res.Job, res.Version = job.ID(e.GetId()).String(), e.GetVersion()
+	res.Job = job.ID(e.GetId()).String()
+	res.Version = e.GetVersion()
 	e.check.latest = res
 	r.publishChecks()
 	isOld := time.UnixMilli(res.GetEnded()).Sub(time.UnixMilli(last.GetEnded())).Abs() >= lineEvery

@@ -103,7 +103,8 @@ func checkValue(line string) (float64, bool) {
 		tail := token[4]
 		if strings.Count(digits, "/") == 1 { // 3/10
 			digits, _, _ = strings.Cut(digits, "/")
-			exponent, tail = "", ""
+			exponent = ""
+			tail = ""
 		}
 		if digits == "" || tail != "" || strings.ContainsAny(digits, "-:/") { // a word, a date or a time
 			continue
@@ -132,9 +133,11 @@ func plainDigits(s string) (_ string, ok bool) {
 			return r
 		}, s), marks
 	}
-	whole, fraction := s, ""
+	whole := s
+	fraction := ""
 	if i := strings.LastIndexAny(s, ".,"); i >= 0 && strings.Count(s, s[i:i+1]) == 1 {
-		whole, fraction = s[:i], s[i+1:]
+		whole = s[:i]
+		fraction = s[i+1:]
 	}
 	digits, marks := digitsOf(whole)
 	switch {

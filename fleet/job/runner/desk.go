@@ -84,7 +84,8 @@ func (d *desk) load() error {
 	if d.books != nil {
 		return nil
 	}
-	r, versions := d.runner, map[job.ID][]uint32{}
+	r := d.runner
+	versions := map[job.ID][]uint32{}
 	r.mu.Lock()
 	err := r.load()
 	if err == nil {
@@ -141,11 +142,13 @@ func (d *desk) advance(p *pass) (reports []report) {
 	p.again(lookAgain)
 	var ready []*order
 	plan := d.runner.cfg.Plan()
-	all, freed := d.all.Swap(false), d.freed
+	all := d.all.Swap(false)
+	freed := d.freed
 	d.freed = false
 	for _, b := range d.books {
 		if wait := b.lookAt.Sub(p.now); all || freed && b.blocked || wait <= 0 || wait > lookAgain {
-			v, own := d.verdict(plan, b, p.now), &pass{now: p.now, wait: lookAgain}
+			v := d.verdict(plan, b, p.now)
+			own := &pass{now: p.now, wait: lookAgain}
 			b.blocked = false
 			for o := range b.open {
 				if d.look(o, v, own) {
@@ -203,7 +206,8 @@ type verdict struct {
 }
 
 func (d *desk) verdict(plan job.Plan, b *book, now time.Time) verdict {
-	r, j := d.runner, b.job
+	r := d.runner
+	j := b.job
 	seconds, _ := strconv.Atoi(j.Work.GetAction().GetOptions()["delay"]) // the action's Check has seen it
 	v := verdict{gate: plan.Gate(j.Header), delay: time.Duration(seconds) * time.Second, timeout: j.Timeout()}
 	if j.GetTerms().GetSchedule() != nil {
@@ -410,7 +414,8 @@ func (d *desk) report(reports []report) {
 		d.mu.Lock()
 		for _, o := range r.orders {
 			if b := o.book; !b.unreported[o] && b.orders[o.GetDevice()] == o {
-				o.Reported, b.unsaved[o] = true, true
+				o.Reported = true
+				b.unsaved[o] = true
 			}
 		}
 		d.mu.Unlock()

@@ -91,7 +91,8 @@ func (d *desk) submit(ctx context.Context, plan job.Plan, from identity.NodeID, 
 	var lastSent *jobv1.Result
 	for {
 		d.mu.Lock()
-		res, changed := orders[0].result(r.cfg.Key.ID()), d.changed
+		res := orders[0].result(r.cfg.Key.ID())
+		changed := d.changed
 		d.mu.Unlock()
 		var updates []*jobv1.RunUpdate
 		if offset := req.GetStdoutOffset(); withOutput && offset < res.GetStdoutSize() {
@@ -149,7 +150,8 @@ func (d *desk) takeRuns(plan job.Plan, o offer, refusal *jobv1.Result, runs []*j
 	if callerRefusal == nil {
 		d.createOrders(plan, o, refusal, runs, devices, results, orders)
 	}
-	deniedCount, firstDenied := 0, 0
+	deniedCount := 0
+	firstDenied := 0
 	for i, run := range runs {
 		if orders[i] != nil {
 			results[i] = orders[i].result(self)

@@ -82,7 +82,8 @@ func (e *entry) hold(a *jobv1.Assignment) {
 			run.Assignment = e.assignmentOf(run)
 		}
 	}
-	e.Assignment, e.header = a, job.Header{}
+	e.Assignment = a
+	e.header = job.Header{}
 }
 
 // open reads the header of the assignment.
@@ -125,7 +126,8 @@ func (e *entry) finish(run *jobv1.LedgerRun, end *jobv1.Result, now time.Time) {
 	res.Exit = end.Exit
 	res.Reason = end.GetReason()
 	res.Hint = end.GetHint()
-	res.Ended, res.Due = now.UnixMilli(), 0
+	res.Ended = now.UnixMilli()
+	res.Due = 0
 	run.Assignment = nil
 	run.Process = nil
 	run.Stop = nil
@@ -159,7 +161,8 @@ func (e *entry) trim(now time.Time, ended bool) (again bool) {
 		if !over(run) || !run.GetReported() {
 			continue
 		}
-		res, l := run.GetResult(), e.live[keyOf(run)]
+		res := run.GetResult()
+		l := e.live[keyOf(run)]
 		recent := res.GetManifest() != nil && now.Sub(time.UnixMilli(res.GetEnded())).Abs() < linger
 		if l != nil && l.delivered && l.followers == 0 { // the excerpt will do
 			l.output.close()

@@ -67,7 +67,8 @@ func (l *ledger) apply(record *jobv1.LedgerRecord) {
 
 // distrust rules out whatever a lost record may have used up or cancelled.
 func (l *ledger) distrust(now time.Time) {
-	l.bounds.Forgotten, l.stale = max(l.bounds.GetForgotten(), now.UnixMilli()), true
+	l.bounds.Forgotten = max(l.bounds.GetForgotten(), now.UnixMilli())
+	l.stale = true
 	for _, e := range l.entries {
 		for _, run := range e.GetRuns() {
 			if run.GetProcess() == nil && run.GetProbation() == nil && !over(run) {
@@ -188,7 +189,8 @@ func (l *ledger) prune(now, signed time.Time) {
 func (l *ledger) remove(e *entry) {
 	b := l.bounds
 	if e.single() {
-		b.PrunedCreated, b.PrunedExpires = max(b.GetPrunedCreated(), e.GetCreated()), max(b.GetPrunedExpires(), e.GetExpires())
+		b.PrunedCreated = max(b.GetPrunedCreated(), e.GetCreated())
+		b.PrunedExpires = max(b.GetPrunedExpires(), e.GetExpires())
 	} else {
 		b.Forgotten = max(b.GetForgotten(), e.GetCreated())
 	}

@@ -106,7 +106,8 @@ func find(b []byte, from int, secret []byte, last bool) place {
 // space of its own.
 func match(b, secret []byte) int {
 	const blank = " \t\r\n"
-	wraps, n := len(secret) >= shortestWrapped, 0
+	wraps := len(secret) >= shortestWrapped
+	n := 0
 	for len(secret) > 0 {
 		rest := bytes.TrimLeft(secret, blank)
 		own := secret[:len(secret)-len(rest)]

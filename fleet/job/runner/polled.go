@@ -12,7 +12,8 @@ import (
 
 // act is work for a run on a device without an agent. It starts no process here.
 func (a *attempt) act(ctx context.Context) *jobv1.Result {
-	device, options := a.job.Polled, a.job.Work.GetAction().GetOptions()
+	device := a.job.Polled
+	options := a.job.Work.GetAction().GetOptions()
 	switch {
 	case a.run.GetSent() || a.run.GetBoot() != a.boot:
 		return outcome(failed, "warren device "+device.GetName()+", and then again if it is still needed",
@@ -52,7 +53,8 @@ func (a *attempt) act(ctx context.Context) *jobv1.Result {
 		if refusal, ok := errors.AsType[*Refusal](err); ok {
 			return refused(refusal)
 		}
-		a.orderly, end.Exit = true, new(int32(1))
+		a.orderly = true
+		end.Exit = new(int32(1))
 		return end
 	case options["message"] != "":
 		said += " The message was shown to nobody, since the device has no agent."

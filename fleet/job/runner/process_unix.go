@@ -99,7 +99,8 @@ func startProcess(user User, argv, environment []string, program, journal, spool
 		return nil, err
 	}
 	s, _ := readStat(p.leader.Pid) // without its start time, a later node cannot recognise the wrapper
-	p.record.Pid, p.record.Since = int64(p.leader.Pid), s.since
+	p.record.Pid = int64(p.leader.Pid)
+	p.record.Since = s.since
 	return p, nil
 }
 

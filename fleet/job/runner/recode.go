@@ -22,7 +22,8 @@ const maxRecoded = 4 << 10
 // filter gives what can be passed on after b.
 func (r *recoder) filter(b []byte) []byte {
 	if r.binary = r.binary || bytes.IndexByte(b, 0) >= 0; r.binary {
-		b, r.held = slices.Concat(r.held, b), nil
+		b = slices.Concat(r.held, b)
+		r.held = nil
 		return b
 	}
 	b = slices.Concat(r.held, b)

@@ -78,7 +78,8 @@ func readRecords[T any, P interface {
 		if ok {
 			lost = lost || damaged
 			apply(record)
-			rest, f.size = after, int64(len(data)-len(after))
+			rest = after
+			f.size = int64(len(data) - len(after))
 			continue
 		}
 		damaged = true

@@ -14,7 +14,8 @@ const countWithin = 20 * time.Hour
 
 // auditOrCount is audit, but only counts a run of a recurring job that ends like the one before.
 func (r *Runner) auditOrCount(e *entry, run *jobv1.LedgerRun) {
-	res, note := run.GetResult(), run.GetNote()
+	res := run.GetResult()
+	note := run.GetNote()
 	if !note.GetRecurring() {
 		r.audit(run)
 		return

@@ -57,7 +57,8 @@ func (r *Runner) note(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what st
 }
 
 func newNote(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what string) Note {
-	res, n := run.GetResult(), run.GetNote()
+	res := run.GetResult()
+	n := run.GetNote()
 	out := Note{Kind: kind, User: n.GetUser(), Reason: n.GetReason(), What: what, Time: at, Routine: n.GetRoutine(), Unlogged: n.GetDeferred()}
 	id, _ := hex.DecodeString(res.GetJob())
 	copy(out.Session[:], id)
@@ -78,7 +79,8 @@ func newNote(kind NoteKind, run *jobv1.LedgerRun, at time.Time, what string) Not
 
 // audit tells the audit log what it lacks of a run.
 func (r *Runner) audit(run *jobv1.LedgerRun) {
-	res, n := run.GetResult(), run.GetNote()
+	res := run.GetResult()
+	n := run.GetNote()
 	if n == nil {
 		return
 	}

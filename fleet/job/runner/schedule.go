@@ -111,7 +111,8 @@ func (r *Runner) advanceWaiting(e *entry, run *jobv1.LedgerRun, p *pass) {
 		}
 		return
 	}
-	schedule, start := e.header.GetTerms().GetSchedule(), e.start(run, p.now)
+	schedule := e.header.GetTerms().GetSchedule()
+	start := e.start(run, p.now)
 	waitsForWindow := schedule.GetWindow() != "" && !e.header.Schedule.Recurs()
 	var end *jobv1.Result
 	switch {

@@ -185,12 +185,14 @@ func (r *Runner) follow(ctx context.Context, e *entry, k key, req *jobv1.SubmitR
 func (r *Runner) look(e *entry, k key, withOutput bool) (res *jobv1.Result, output *spool, changed <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	run, l := e.find(k), e.live[k]
+	run := e.find(k)
+	l := e.live[k]
 	if run == nil {
 		return nil, nil, nil
 	}
 	res = proto.CloneOf(run.GetResult())
-	res.Manifest, res.Summary = nil, ""
+	res.Manifest = nil
+	res.Summary = ""
 	if !withOutput {
 		return res, nil, r.changed
 	}

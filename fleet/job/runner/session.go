@@ -58,7 +58,8 @@ func (b *book) audit(r *Runner, p *pass, quiet bool) {
 		copy(s.id[:4], b.job.ID[:]) // the prefix that people know
 		rand.Read(s.id[4:])         // never fails, see crypto/rand
 		first := b.job
-		first.Polled, s.names = &jobv1.Polled{Device: s.names[0].GetDevice(), Name: s.names[0].GetName()}, s.names[1:]
+		first.Polled = &jobv1.Polled{Device: s.names[0].GetDevice(), Name: s.names[0].GetName()}
+		s.names = s.names[1:]
 		note(Opened, noteOf(first, b.from).GetWhat())
 		s.noted = p.now
 	}
@@ -90,7 +91,8 @@ func (b *book) audit(r *Runner, p *pass, quiet bool) {
 
 // takeNames is a note's text, with as many names as fit. The last counts the rest by source.
 func (s *session) takeNames(id string, last bool) string {
-	text, n := "job "+id+" also on", 0
+	text := "job " + id + " also on"
+	n := 0
 	for ; n < len(s.names) && (n == 0 || len(text)+len(s.names[n].GetName())+1 <= noteText); n++ {
 		text += " " + s.names[n].GetName()
 	}

@@ -54,7 +54,8 @@ func (d *desk) keepStreaming(ctx context.Context) {
 // drive returns when the stream breaks.
 func (d *desk) drive(ctx context.Context, program job.Program) error {
 	d.mu.Lock()
-	d.out, d.failure = &agentlessv1.Orders{}, ""
+	d.out = &agentlessv1.Orders{}
+	d.failure = ""
 	d.mu.Unlock()
 	d.recheck()
 	ctx, cancel := context.WithCancel(ctx)
@@ -128,7 +129,8 @@ func (d *desk) release(o *order) {
 	if o.id != 0 {
 		delete(d.given, o.id)
 		delete(d.busy, o.activity())
-		o.id, d.freed = 0, true
+		o.id = 0
+		d.freed = true
 	}
 }
 
@@ -136,8 +138,10 @@ func (d *desk) release(o *order) {
 func (d *desk) note(steps []*agentlessv1.Step) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	plan, now := d.runner.cfg.Plan(), d.runner.now()
-	verdicts, sending := map[*book]verdict{}, map[*book][]*order{}
+	plan := d.runner.cfg.Plan()
+	now := d.runner.now()
+	verdicts := map[*book]verdict{}
+	sending := map[*book][]*order{}
 	for _, step := range steps {
 		o := d.given[step.GetId()]
 		if o == nil {
@@ -155,7 +159,8 @@ func (d *desk) note(steps []*agentlessv1.Step) {
 			d.ended(o, step, now)
 			continue
 		case !step.GetSent():
-			o.Sent, b.lookAt = false, time.Time{}
+			o.Sent = false
+			b.lookAt = time.Time{}
 			continue
 		}
 		if why := verdicts[b].of(o, now); why != nil && o.GetStop() == nil {
@@ -169,7 +174,8 @@ func (d *desk) note(steps []*agentlessv1.Step) {
 		o.Firmware = cmp.Or(o.GetFirmware(), step.GetFirmware())
 		sending[b] = append(sending[b], o)
 		if o.GetAsleep() {
-			o.Asleep, o.Said = false, ""
+			o.Asleep = false
+			o.Said = ""
 			o.changed()
 		}
 	}
@@ -198,7 +204,8 @@ func (d *desk) ended(o *order, step *agentlessv1.Step, now time.Time) {
 		if o.book.job.Work.GetAction().GetOptions()["message"] != "" {
 			said += " The message was shown to nobody, since the device has no agent."
 		}
-		end, o.Withdrawn = &jobv1.Result{State: done}, false
+		end = &jobv1.Result{State: done}
+		o.Withdrawn = false
 	case o.GetStop() != nil:
 		end = o.GetStop()
 	case step.GetEnd() == agentlessv1.OrderEnd_ORDER_END_REFUSED:

@@ -74,7 +74,8 @@ func (a *attempt) work(ctx context.Context) *jobv1.Result {
 	if a.job.Polled != nil {
 		return a.act(ctx)
 	}
-	sameBoot, recorded := a.run.GetBoot() == a.boot, a.run.GetProcess()
+	sameBoot := a.run.GetBoot() == a.boot
+	recorded := a.run.GetProcess()
 	if sameBoot && recorded == nil { // no program starts before its process is on record
 		return a.launch(ctx)
 	}
@@ -220,7 +221,8 @@ func (a *attempt) conclude(end *jobv1.Result) {
 	defer a.mu.Unlock()
 	e, now := a.entry, a.now()
 	run := e.find(a.key)
-	res, terms := run.GetResult(), a.job.GetTerms()
+	res := run.GetResult()
+	terms := a.job.GetTerms()
 	e.live[a.key].stop = nil
 	defer a.commit(e)
 	if a.output != nil {
@@ -230,14 +232,16 @@ func (a *attempt) conclude(end *jobv1.Result) {
 		return
 	}
 	run.Spent = run.GetProcess()
-	res.StdoutSize, res.StderrSize = run.GetStdout().GetSize(), run.GetStderr().GetSize()
+	res.StdoutSize = run.GetStdout().GetSize()
+	res.StderrSize = run.GetStderr().GetSize()
 	res.Changes = append(res.Changes, changes[:min(len(changes), maxChanges-len(res.GetChanges()))]...)
 	if end.GetState() != done && run.GetStop() != nil && run.GetProbation().GetFailure() == "" {
 		end = run.GetStop()
 	}
 	again := now.Add(time.Duration(terms.GetRetrySeconds()) * time.Second)
 	if end.GetState() == failed && a.orderly && res.GetAttempt() <= terms.GetRetries() && !a.job.Expired(again) {
-		res.Due, res.Reason = again.UnixMilli(), end.GetReason()+"; it will be retried"
+		res.Due = again.UnixMilli()
+		res.Reason = end.GetReason() + "; it will be retried"
 		run.Boot = ""
 		run.Process = nil
 		run.Probation = nil

@@ -126,7 +126,8 @@ func (p *process) count() (n int) {
 // environment or control group, and the descendants of all these. A node that a job
 // has started is none, nor is whatever shares its session.
 func members(leader int, mark string) map[int]stat {
-	found, children := map[int]stat{}, map[int][]int{}
+	found := map[int]stat{}
+	children := map[int][]int{}
 	all := map[int]stat{}
 	self, _ := readStat(os.Getpid())
 	var queue []int

@@ -146,7 +146,8 @@ func (a *attempt) reading(ctx context.Context) (probation.Reading, error) {
 // watchedWork is work that is ended if the machine stays out of reach, since a program may
 // hang on the network that it has cut. failure is then set.
 func (a *attempt) watchedWork(ctx context.Context) (end *jobv1.Result, failure string) {
-	outer, stop := a.stop, make(chan *jobv1.Result, 2)
+	outer := a.stop
+	stop := make(chan *jobv1.Result, 2)
 	a.stop = stop
 	watching, done := context.WithCancel(ctx)
 	var watchers sync.WaitGroup
@@ -192,7 +193,8 @@ func (a *attempt) enter(p *jobv1.LedgerProbation) {
 		run.Spent = run.GetProcess()
 		run.Process = nil
 		run.Boot = a.boot
-		run.Result.Reason, run.Reported = onProbation, false
+		run.Result.Reason = onProbation
+		run.Reported = false
 		a.announce()
 	})
 	a.process.release(true)
@@ -207,7 +209,8 @@ func (a *attempt) undoJob() job.Accepted {
 
 // undo runs the undo script, which no cancellation ends, and says how the run has failed.
 func (a *attempt) undo(ctx context.Context, failure string) *jobv1.Result {
-	work, journal := a.job, a.journal
+	work := a.job
+	journal := a.journal
 	a.job = a.undoJob()
 	a.journal = ""
 	a.stop = nil

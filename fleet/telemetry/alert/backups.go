@@ -74,7 +74,8 @@ func (s *state) watchBackups(m *mesh, set *ruleSet, listed map[string]report.Bac
 		maps.DeleteFunc(in.Labels, func(_, value string) bool { return value == "" })
 		waits := a.Rule == report.BackupUnverified && now.Sub(in.PendingFrom) < unverifiedFor
 		if !in.firing() && !waits && !m.maintenanceEnd(machine, now).After(now) {
-			in.Fired, s.changed = now, true
+			in.Fired = now
+			s.changed = true
 		}
 	}
 }
@@ -83,17 +84,22 @@ func backupWords(a report.BackupAlert, device string) map[string]string {
 	var what, action string
 	switch a.Rule {
 	case report.BackupFailed:
-		what, action = "has failed", "Remove the cause, and then run: warren snapshots take %s"
+		what = "has failed"
+		action = "Remove the cause, and then run: warren snapshots take %s"
 	case report.BackupOverdue:
-		what, action = "is overdue", "Check that the machine and its store are switched on, and then run: warren snapshots take %s"
+		what = "is overdue"
+		action = "Check that the machine and its store are switched on, and then run: warren snapshots take %s"
 	case report.BackupNever:
-		what, action = "has never been made", "Check that the machine is switched on and up to date, and then run: warren snapshots take %s"
+		what = "has never been made"
+		action = "Check that the machine is switched on and up to date, and then run: warren snapshots take %s"
 	case report.BackupPartial:
 		what, action = "is incomplete", "Make what is missing readable or take it out of the plan, and then run: warren snapshots take %s"
 	case report.BackupShrunk:
-		what, action = "is suddenly less than half its size", "Find out whether data was lost: warren snapshots files %s --times"
+		what = "is suddenly less than half its size"
+		action = "Find out whether data was lost: warren snapshots files %s --times"
 	default:
-		what, action = "has not been verified for too long", "Check its store, and then run: warren snapshots verify %s"
+		what = "has not been verified for too long"
+		action = "Check its store, and then run: warren snapshots verify %s"
 	}
 	words := map[string]string{"summary": fmt.Sprintf("The backup %s of %s %s", a.Plan, device, what), "action": fmt.Sprintf(action, device)}
 	if line := strings.FieldsFunc(a.Reason, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }); len(line) > 0 {

@@ -29,7 +29,8 @@ func (m *mesh) blameOwnClock(matches []rule.Match) []rule.Match {
 	}
 	median := slices.SortedFunc(slices.Values(matches), func(a, b rule.Match) int { return cmp.Compare(a.Value, b.Value) })[len(matches)/2]
 	rest := slices.DeleteFunc(slices.Clone(matches), func(match rule.Match) bool { return math.Abs(match.Value-median.Value) <= sameOffset })
-	agreeing, reporting := len(matches)-len(rest), 0
+	agreeing := len(matches) - len(rest)
+	reporting := 0
 	for _, machine := range m.GetMachines() {
 		if online(machine) && !machine.GetPrivate() {
 			reporting++

@@ -22,7 +22,8 @@ const (
 // groupCrowds starts and extends the crowds of a rule. An alert that people have been told of
 // stays its own.
 func (s *state) groupCrowds(m *mesh, key string, now time.Time) {
-	loose, recent := map[string][]*instance{}, map[string]int{}
+	loose := map[string][]*instance{}
+	recent := map[string]int{}
 	for _, in := range s.Active[key] {
 		if !in.firing() || !m.Agentless.InDeviceSet(in.Node) {
 			continue
@@ -47,7 +48,8 @@ func (s *state) groupCrowds(m *mesh, key string, now time.Time) {
 		for n := 0; open == nil; n++ {
 			if id := alertID(key, sourceCause, source, strconv.Itoa(n)); s.Outages[id] == nil {
 				open = s.beginOutage(id, place{Source: source}, slices.MinFunc(set, bySince), set, now)
-				open.Rule, open.Cause = key, sourceCause
+				open.Rule = key
+				open.Cause = sourceCause
 			}
 		}
 		s.gather(m, open, set)
@@ -59,7 +61,8 @@ func pendingCrowd(m *mesh, set []*instance, now time.Time) *fleetv1.Alert {
 	first := slices.MinFunc(set, bySince)
 	source := fleet.SourceOf(first.Node)
 	o := newOutage(alertID(first.Rule, sourceCause, source, pending), place{Source: source}, first, set)
-	o.Since, o.Cause = first.Since, sourceCause
+	o.Since = first.Since
+	o.Cause = sourceCause
 	for _, in := range set {
 		o.down = append(o.down, in.Node)
 		o.Members[in.Node] = &fleetv1.AlertMachine{Since: in.Since.UnixMilli()}
@@ -77,7 +80,8 @@ func crowdWords(a *fleetv1.Alert, n int, list string) (summary, action string) {
 		"SensorUnusual":    {"sensors of %s report values far outside their history", action},
 		rule.DeviceDown:    {"devices of %s are down", "Check the hosts or the zone that they run in."},
 	}[a.GetName()]; ok && a.GetDefaultRule() {
-		what, action = fmt.Sprintf(known[0], a.GetThing()), known[1]
+		what = fmt.Sprintf(known[0], a.GetThing())
+		action = known[1]
 	} else {
 		what = fmt.Sprintf(what, a.GetThing(), a.GetName())
 	}

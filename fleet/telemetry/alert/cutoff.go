@@ -31,9 +31,11 @@ func (s *state) watchContact(m *mesh, now time.Time) {
 			"Check the network connection and the firewall of the controller.", now)
 	case connected:
 		s.end(m, s.CutOff, now)
-		s.CutOff, s.reconnected = nil, now
+		s.CutOff = nil
+		s.reconnected = now
 	case !s.CutOff.firing() && now.Sub(later(s.CutOff.Since, m.maintenanceEnd(self, now))) >= cutOffFor:
-		s.CutOff.Fired, s.changed = now, true
+		s.CutOff.Fired = now
+		s.changed = true
 	}
 }
 

@@ -176,7 +176,8 @@ func (e *Engine) Apply(roster *fleet.Roster) {
 	}
 	e.adopt(document, slices.Concat(roster.OfKind(fleet.ThresholdsDocument), roster.OfKind(fleet.CustomerThresholdsDocument)))
 	if !e.silencesChanged && e.mesh.silencesDiffer(before) {
-		e.silencesChanged, e.silencesShown = true, make(chan struct{})
+		e.silencesChanged = true
+		e.silencesShown = make(chan struct{})
 	}
 	e.state.watchContact(e.mesh, now)
 	e.state.watchLoad(e.mesh, now)
@@ -212,7 +213,8 @@ func (e *Engine) adopt(document *fleetv1.Document, adjustments []*fleetv1.Docume
 			file = e.defaults
 			document = nil
 			if e.rules != nil {
-				file, document = e.rules.written, e.rules.document
+				file = e.rules.written
+				document = e.rules.document
 			}
 		}
 	}

@@ -127,7 +127,8 @@ func (s *state) update(m *mesh, ev evaluation) (again bool) {
 		active = map[string]*instance{}
 		s.Active[ev.rule.Key] = active
 	}
-	matched, holding := make(map[string]bool, len(ev.matches)), map[string]int{}
+	matched := make(map[string]bool, len(ev.matches))
+	holding := map[string]int{}
 	var lostPollers map[string]string
 	if ev.rule.ReadsUnpolled() && len(ev.matches) > 0 {
 		lostPollers = s.lostPollers(m)
@@ -188,7 +189,8 @@ func (s *state) update(m *mesh, ev evaluation) (again bool) {
 		}
 		if m.hostStopped(in) {
 			s.changed = s.changed || in.Stopped.IsZero()
-			in.Since, in.Stopped = ev.now, ev.now
+			in.Since = ev.now
+			in.Stopped = ev.now
 		}
 		if (polled(machine) || down) && !in.firing() {
 			// The wait starts again when the excuse ends, so that the next poll can come first.
@@ -199,14 +201,16 @@ func (s *state) update(m *mesh, ev evaluation) (again bool) {
 			in.excused = excused
 		}
 		if !in.firing() && !in.excused && s.ready(m, in, ev) {
-			in.Fired, s.changed = ev.now, true
+			in.Fired = ev.now
+			s.changed = true
 		}
 	}
 	for id, in := range active {
 		if matched[id] {
 			continue
 		}
-		machine, cleared := m.Machine(in.Node), in.Cleared
+		machine := m.Machine(in.Node)
+		cleared := in.Cleared
 		in.lapsed = true
 		if ev.set.switchedOff(m, in) {
 			s.switchOff(m, in, ev.now)
@@ -285,7 +289,8 @@ func (in *instance) over(machine *fleetv1.Machine, ev evaluation, v verdict) boo
 	if ev.findings != nil && ev.findings.overtaken[in.Node] {
 		return false // the rule and the findings may have seen different readings
 	}
-	in.Unread, in.removed = v == unread, v == removed
+	in.Unread = v == unread
+	in.removed = v == removed
 	if in.Stale = in.Unread || !ev.fresh(machine); in.Stale {
 		in.Cleared = time.Time{}
 		// A wait of days goes on over a night; one of minutes does not.

@@ -48,7 +48,8 @@ func (m *mesh) next(roster *fleet.Roster, now time.Time) *mesh {
 			out.lastLoss = now
 		}
 	}
-	out.devices, out.lastPolled = m.devices.next(roster.Agentless), m.lastPolled
+	out.devices = m.devices.next(roster.Agentless)
+	out.lastPolled = m.lastPolled
 	differs := func(was, is *fleetv1.Machine) bool {
 		return is.GetPresence() != was.GetPresence() || is.GetPolled().GetUnpolled() != was.GetPolled().GetUnpolled() || stopped(is) != stopped(was)
 	}

@@ -100,7 +100,8 @@ func (s *state) endOutages(m *mesh, now time.Time) (ended bool) {
 			continue
 		}
 		for _, in := range members[id] {
-			in.Outage, in.Straggler = "", true
+			in.Outage = ""
+			in.Straggler = true
 		}
 		a := o.alert(m, slices.Collect(maps.Keys(o.Members)), now)
 		if o.SwitchedOff {
@@ -156,7 +157,8 @@ func (s *state) groupRule(m *mesh, key string, now time.Time) {
 		machine := m.Machine(in.Node)
 		for _, p := range placesOf(machine) {
 			if o := open[p]; o != nil && in.Outage == "" && o.Since.Sub(in.Since) <= together {
-				in.Outage, s.changed = o.ID, true
+				in.Outage = o.ID
+				s.changed = true
 				o.Members[in.Node] = member(machine, in.Since.UnixMilli())
 				extend(o, in.Node)
 			}
@@ -184,7 +186,8 @@ func (s *state) startOutage(p place, candidates []*instance, now time.Time) *out
 	candidates = slices.DeleteFunc(slices.Clone(candidates), func(in *instance) bool { return in.Outage != "" })
 	slices.SortFunc(candidates, func(a, b *instance) int { return a.Since.Compare(b.Since) })
 	for i := 1; i < len(candidates); i++ {
-		first, second := candidates[i-1], candidates[i]
+		first := candidates[i-1]
+		second := candidates[i]
 		if second.Since.Sub(first.Since) > together || !first.firing() && !second.firing() {
 			continue
 		}
@@ -240,7 +243,8 @@ func (o *outage) alert(m *mesh, nodes []string, now time.Time) *fleetv1.Alert {
 func describeOutage(a *fleetv1.Alert) {
 	var names []string
 	a.Device = ""
-	sites, customers := map[string]bool{}, map[string]bool{}
+	sites := map[string]bool{}
+	customers := map[string]bool{}
 	for _, m := range a.GetMachines() {
 		if m.GetHead() {
 			a.Device = m.GetDevice()
@@ -284,7 +288,8 @@ func describeOutage(a *fleetv1.Alert) {
 		}
 		a.Action = "See why: warren sources"
 	case a.Device != "" && len(names) == 0:
-		a.Summary, a.Action = "Switch "+a.Device+where+" is down", "Check the power and the uplink of the switch."
+		a.Summary = "Switch " + a.Device + where + " is down"
+		a.Action = "Check the power and the uplink of the switch."
 	case a.Device != "" && a.Cause == siteCause:
 		a.Summary = fmt.Sprintf("Site %s is unreachable: switch %s and %d more are down: %s", a.Site, a.Device, len(names), list)
 		a.Action = "Check that switch, and power and the internet connection there."

@@ -73,7 +73,8 @@ func (s *state) impaired(m *mesh, in *instance, holds bool, wait time.Duration, 
 	case holds:
 		in.Matched = now
 		if !in.firing() && now.Sub(later(in.Since, m.maintenanceEnd(m.Machine(m.GetSelf()), now))) >= wait {
-			in.Fired, s.changed = now, true
+			in.Fired = now
+			s.changed = true
 		}
 	case now.Sub(in.Matched) >= refillFor:
 		s.end(m, in, now)

@@ -148,7 +148,8 @@ func (e *Engine) prometheusRule(g *rule.Group, r *rule.Rule, scope fleet.Scope, 
 	if r.Alert == "" {
 		return out
 	}
-	alerts, state := prometheusAlerts(slices.Collect(maps.Values(e.state.Active[r.Key])), scope, e.mesh.ReadsAll(scope)), "inactive"
+	alerts := prometheusAlerts(slices.Collect(maps.Values(e.state.Active[r.Key])), scope, e.mesh.ReadsAll(scope))
+	state := "inactive"
 	for _, a := range alerts {
 		if state != firing {
 			state = a.State

@@ -33,7 +33,8 @@ func (e *Engine) ApplyRegister(d *fleetv1.RegisterDigest) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	next := *e.mesh
-	next.register, e.mesh = d, &next
+	next.register = d
+	e.mesh = &next
 	e.wake.send()
 }
 
@@ -42,11 +43,13 @@ func (s *state) watchRegister(m *mesh, set *ruleSet, now time.Time) {
 	if m.register == nil || s.digest == m.register && s.digestRules == set {
 		return
 	}
-	s.digest, s.digestRules = m.register, set
+	s.digest = m.register
+	s.digestRules = set
 	if s.Active[registerKey] == nil {
 		s.Active[registerKey] = map[string]*instance{}
 	}
-	active, listed := s.Active[registerKey], map[string]bool{}
+	active := s.Active[registerKey]
+	listed := map[string]bool{}
 	countedFrom := map[[2]string]string{} // by customer and kind
 	for _, d := range m.register.GetDeadlines() {
 		in := deadlineInstance(d)
@@ -57,7 +60,8 @@ func (s *state) watchRegister(m *mesh, set *ruleSet, now time.Time) {
 			continue
 		}
 		if old := active[in.ID]; old != nil {
-			in.period, in.Published = old.period, old.Published
+			in.period = old.period
+			in.Published = old.Published
 			s.changed = s.changed || old.Stale || !maps.Equal(old.Annotations, in.Annotations)
 		} else {
 			in.period = s.begin(in.ID, now)
@@ -142,7 +146,8 @@ func reads(scope fleet.Scope, machine *fleetv1.Machine) bool {
 // depend on it, so it stays the same alert when a component becomes critical.
 func (m *mesh) weigh(a *fleetv1.Alert) {
 	impacts := m.register.GetImpacts()
-	a.CriticalComponent, a.Operations = impacts[a.GetNode()].GetCritical(), impacts[a.GetNode()].GetOperations()
+	a.CriticalComponent = impacts[a.GetNode()].GetCritical()
+	a.Operations = impacts[a.GetNode()].GetOperations()
 	for i, machine := range a.GetMachines() {
 		if impact := impacts[machine.GetNode()]; impact != nil {
 			a.Machines[i] = proto.CloneOf(machine) // the outage keeps its own

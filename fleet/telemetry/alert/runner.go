@@ -60,7 +60,8 @@ func (r *runner) run(ctx context.Context) {
 // evaluate goes through the group once, and tells when it is next due.
 func (r *runner) evaluate(ctx context.Context, now time.Time, presenceOnly bool) time.Time {
 	e := r.engine
-	failures, timings := map[*rule.Rule]error{}, map[*rule.Rule]timing{}
+	failures := map[*rule.Rule]error{}
+	timings := map[*rule.Rule]timing{}
 	for _, each := range r.group.Rules {
 		if !presenceOnly || each.ReadsPresence() {
 			began := time.Now()
@@ -125,7 +126,8 @@ func (r *runner) evaluateRule(ctx context.Context, each *rule.Rule, now time.Tim
 // judge evaluates an alerting rule and updates its instances. It passes on the result of that.
 func (r *runner) judge(ctx context.Context, each *rule.Rule, now time.Time) (again bool, err error) {
 	e := r.engine
-	nodes, devices := map[string]bool{}, map[string]bool{}
+	nodes := map[string]bool{}
+	devices := map[string]bool{}
 	e.mu.Lock()
 	for _, in := range e.state.Active[each.Key] {
 		switch {

@@ -44,7 +44,8 @@ func (e *Engine) List(ctx context.Context, req *fleetv1.ListAlertsRequest) (*fle
 		return nil, ctx.Err()
 	}
 	scope, mesh := e.caller(ctx)
-	current, readsAll := e.published.Load(), mesh.ReadsAll(scope)
+	current := e.published.Load()
+	readsAll := mesh.ReadsAll(scope)
 	out := &fleetv1.ListAlertsResponse{Problems: confinedProblems(e.problems(readsAll), scope)}
 	if !current.evaluatedAt.IsZero() {
 		out.EvaluatedAt = current.evaluatedAt.UnixMilli()
@@ -124,7 +125,8 @@ func shortened(a *fleetv1.Alert, limit int, node string) *fleetv1.Alert {
 		out.ProtoReflect().Set(f, v) // which copies no machine, as a clone would
 		return true
 	})
-	out.Machines, out.MoreMachines = slices.Clone(all[:limit]), uint32(len(all)-limit)
+	out.Machines = slices.Clone(all[:limit])
+	out.MoreMachines = uint32(len(all) - limit)
 	if node != "" {
 		if i := slices.IndexFunc(all, func(m *fleetv1.AlertMachine) bool { return m.GetNode() == node }); i >= limit {
 			out.Machines[limit-1] = all[i]

@@ -34,7 +34,8 @@ type silence struct {
 // for a while as ended, since they still hold alerts back.
 func (m *mesh) readSilences(windowsBefore []silence, now time.Time) {
 	m.silences = map[string][]silence{}
-	present, recurred := map[string]bool{}, map[string]silence{}
+	present := map[string]bool{}
+	recurred := map[string]silence{}
 	for _, w := range windowsBefore {
 		if w.recurrence != nil {
 			recurred[w.document.GetName()] = w
@@ -46,7 +47,8 @@ func (m *mesh) readSilences(windowsBefore []silence, now time.Time) {
 			continue // it silences nothing
 		}
 		// The author's clock may be ahead of this one.
-		s.start, s.end = cmp.Or(s.GetStart(), min(d.GetTime(), now.UnixMilli())), s.GetEnd()
+		s.start = cmp.Or(s.GetStart(), min(d.GetTime(), now.UnixMilli()))
+		s.end = s.GetEnd()
 		if s.GetKind() != fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE {
 			m.silences[s.GetAlert()] = append(m.silences[s.GetAlert()], s)
 			continue
@@ -156,7 +158,8 @@ func (s silence) acknowledges(p period, now time.Time) bool {
 func (m *mesh) markSilenced(a *fleetv1.Alert, p period, now time.Time, machines ...*fleetv1.Machine) {
 	for _, s := range m.silences[a.GetId()] {
 		if s.acknowledges(p, now) && !slices.ContainsFunc(machines, func(each *fleetv1.Machine) bool { return !reads(s.scope, each) }) {
-			a.AcknowledgedBy, a.Reason = s.document.GetAuthor(), s.GetReason()
+			a.AcknowledgedBy = s.document.GetAuthor()
+			a.Reason = s.GetReason()
 		}
 	}
 	var shortest silence

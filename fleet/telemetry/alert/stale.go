@@ -40,7 +40,8 @@ func (e *Engine) adoptStale(peer staleAlerts, now time.Time) {
 	defer e.mu.Unlock()
 	s := &e.state
 	for _, in := range peer.Alerts {
-		machine, own := e.mesh.Machine(in.Node), s.Active[in.Rule][in.ID]
+		machine := e.mesh.Machine(in.Node)
+		own := s.Active[in.Rule][in.ID]
 		if _, inForce := e.rules.isDefault[in.Rule]; !inForce || machine == nil || online(machine) && !in.Unread || machine.GetPrivate() || own != nil && own.firing() {
 			continue
 		}

@@ -43,7 +43,8 @@ func readAdjustments(documents []*fleetv1.Document) (out map[string]adjustments,
 			if delegated && (a.GetOn() == "" || math.IsNaN(a.GetValue()) || math.Abs(a.GetValue()) > rule.MaxLimit) {
 				continue
 			}
-			a.Delegated, a.Customer = delegated, d.GetName()
+			a.Delegated = delegated
+			a.Customer = d.GetName()
 			if out[a.GetRule()] == nil {
 				out[a.GetRule()] = adjustments{}
 			}
@@ -101,7 +102,8 @@ func (l *limit) describe(a *fleetv1.Alert) {
 	if l == nil {
 		return
 	}
-	a.Threshold, a.ThresholdUnit = &fleetv1.Adjustment{On: l.Level, Value: new(l.Value)}, l.Unit
+	a.Threshold = &fleetv1.Adjustment{On: l.Level, Value: new(l.Value)}
+	a.ThresholdUnit = l.Unit
 	where := "all machines"
 	if l.Level != "" {
 		where = "this " + l.Level
@@ -142,11 +144,13 @@ func (ev evaluation) wait(in *instance) time.Duration {
 // matches evaluates an alerting rule with its adjustments. However many those are, it makes one
 // query, with the widest threshold, and holds each result against that of its machine.
 func (r *runner) matches(ctx context.Context, each *rule.Rule, now time.Time) ([]rule.Match, error) {
-	all, t := r.set.adjusted[each.Adjusted()], r.set.thresholds[each]
+	all := r.set.adjusted[each.Adjusted()]
+	t := r.set.thresholds[each]
 	if len(all) == 0 {
 		return r.evaluator.Matches(ctx, each, now)
 	}
-	expr, widest := each.Expr, 0.0
+	expr := each.Expr
+	widest := 0.0
 	if t != nil && t.Wait != 0 {
 		t = nil
 	} else if t != nil {

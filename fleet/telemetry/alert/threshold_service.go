@@ -32,7 +32,8 @@ type thresholdService struct {
 // List implements ThresholdService.
 func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsRequest) (*fleetv1.ListThresholdsResponse, error) {
 	scope, m := s.engine.caller(ctx)
-	set, machine := s.engine.inForce(), m.Machine(req.GetNode())
+	set := s.engine.inForce()
+	machine := m.Machine(req.GetNode())
 	switch {
 	case scope.Name == "" && !scope.All:
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "again on a technician's machine", "only technicians may list the thresholds")

@@ -56,7 +56,8 @@ func (s *state) groupByCause(m *mesh, now time.Time) {
 	for _, down := range families {
 		// The order is the same on every controller.
 		all := slices.SortedFunc(maps.Values(down), bySince)
-		seen, sites := map[string]bool{}, map[place]bool{}
+		seen := map[string]bool{}
+		sites := map[place]bool{}
 		for _, in := range all {
 			if isSwitch(m.Machine(in.Node)) && !seen[in.Node] {
 				s.groupSwitch(m, m.connected(in, down, seen), now)
@@ -229,7 +230,8 @@ func (s *state) gather(m *mesh, o *outage, set []*instance) {
 				delete(s.Resolved, old.ID) // the end of an earlier occurrence would pass for this one's
 			}
 		}
-		in.Outage, s.changed = o.ID, true
+		in.Outage = o.ID
+		s.changed = true
 		o.Members[in.Node] = member(m.Machine(in.Node), in.Since.UnixMilli())
 	}
 }

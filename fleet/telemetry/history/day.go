@@ -165,7 +165,8 @@ func Extend(spans []Span, s Span) []Span {
 // Overlay is a new list that covers what either covers, in the higher state.
 func Overlay(a, b []Span) (out []Span) {
 	for at := int64(math.MinInt64); ; {
-		piece, covered := Span{From: at, To: math.MaxInt64}, false
+		piece := Span{From: at, To: math.MaxInt64}
+		covered := false
 		for _, list := range [...]*[]Span{&a, &b} {
 			for len(*list) > 0 && (*list)[0].To <= at {
 				*list = (*list)[1:]
@@ -219,7 +220,8 @@ func (i *Incident) absorb(next Incident) bool {
 		i.Until = max(i.Until, next.Until)
 	}
 	if next.Acknowledged != 0 && (i.Acknowledged == 0 || next.Acknowledged < i.Acknowledged) {
-		i.Acknowledged, i.AcknowledgedBy = next.Acknowledged, next.AcknowledgedBy
+		i.Acknowledged = next.Acknowledged
+		i.AcknowledgedBy = next.AcknowledgedBy
 	}
 	i.Severity, i.Group = min(i.Severity, next.Severity), max(i.Group, next.Group) // "critical" sorts before "warning"
 	return true

@@ -63,7 +63,8 @@ func decode(file []byte, wanted func(Key) bool) (*Day, error) {
 	if err != nil {
 		return nil, err
 	}
-	lines, d := bufio.NewScanner(io.LimitReader(text, maxText)), &Day{}
+	lines := bufio.NewScanner(io.LimitReader(text, maxText))
+	d := &Day{}
 	lines.Buffer(nil, maxLine)
 	for first := true; err == nil && lines.Scan(); first = false {
 		if first {

@@ -226,7 +226,8 @@ func (h *History) Note(notes report.Notes) error {
 		if err != nil {
 			return err
 		}
-		keys, news := map[string][]Key{}, &Day{}
+		keys := map[string][]Key{}
+		news := &Day{}
 		for k := range held.Rows {
 			keys[k.Node] = append(keys[k.Node], k)
 		}

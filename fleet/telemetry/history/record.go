@@ -140,7 +140,8 @@ func (h *History) recorder(span Span) func(*fleetv1.Machine) bool {
 }
 
 func (h *History) recordIncidents(alerts []*fleetv1.Alert, now int64) {
-	before, resolved := h.open, map[string]*fleetv1.Alert{}
+	before := h.open
+	resolved := map[string]*fleetv1.Alert{}
 	h.open = make(map[subject]openIncident, len(before))
 	for _, a := range alerts {
 		switch {

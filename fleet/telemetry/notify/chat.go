@@ -63,7 +63,8 @@ func (p *parser) chat(n *yaml.Node) (kind string, to sender) {
 	case !slices.Contains(known, scheme):
 		p.fail(n.Line, "unknown service; the URL must start with one of %s", strings.Join(known, ", "))
 	default:
-		c.scheme, p.secrets[n] = scheme, u.Scheme+"://"+hidden
+		c.scheme = scheme
+		p.secrets[n] = u.Scheme + "://" + hidden
 		err := c.guarded(func() (err error) {
 			to, err = c.sender(u)
 			return err

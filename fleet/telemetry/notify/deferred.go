@@ -30,7 +30,8 @@ func (n *Notifier) lagging(r *receiver) []string { return n.journal.openBelow(r.
 // start and one end of each alert at most: a third entry replaces both.
 func (n *Notifier) deferFor(name string, entries []*entry, now time.Time) {
 	for _, e := range entries {
-		subject, opposite := e.Subject+"/"+firing, e.Subject+"/"+resolved
+		subject := e.Subject + "/" + firing
+		opposite := e.Subject + "/" + resolved
 		if !e.Alert.firing() {
 			subject, opposite = opposite, subject
 		}
@@ -52,7 +53,8 @@ func (n *Notifier) deferred(name string, now time.Time) []pendingMessage {
 	var out []pendingMessage
 	waiting := map[string]bool{}
 	for _, all := range backlog {
-		m, ids := pendingMessage{id: all[0].Message}, map[string]bool{}
+		m := pendingMessage{id: all[0].Message}
+		ids := map[string]bool{}
 		for _, e := range all {
 			switch a := n.alerts[e.Alert.ID]; {
 			case a.GetSilencedUntil() != 0 && a.GetState() == resolved:
@@ -94,7 +96,8 @@ func (n *Notifier) deliverDeferred(ctx context.Context, r *receiver, recipient s
 		return
 	}
 	next := backlog[q.failures%len(backlog)]
-	m, revision := n.compose(r, next), n.revision
+	m := n.compose(r, next)
+	revision := n.revision
 	n.mu.Unlock()
 
 	m.skips = func(other string) bool { return other != recipient }

@@ -15,11 +15,13 @@ import (
 // because a webhook would leave from the controllers' network. They use the mesh's mail server, and
 // every route is limited to the customer.
 func (p *parser) customerSettings(root *yaml.Node) *settings {
-	code, mesh := p.known.customer, p.known.mesh
+	code := p.known.customer
+	mesh := p.known.mesh
 	f := p.fields(root, "receivers", "routes", "timezone")
 	s := &settings{}
 	if mesh != nil {
-		s.server, s.zone = mesh.server, mesh.zone
+		s.server = mesh.server
+		s.zone = mesh.zone
 	}
 	for _, n := range p.list(f["receivers"]) {
 		if s.server == nil {
@@ -30,7 +32,8 @@ func (p *parser) customerSettings(root *yaml.Node) *settings {
 	}
 	p.receiversAndRoutes(f, s)
 	for _, r := range s.receivers {
-		r.name, r.customer = receivers.CustomerName(code, r.name), code
+		r.name = receivers.CustomerName(code, r.name)
+		r.customer = code
 		for i, to := range r.routes {
 			if slices.ContainsFunc(to.customers, func(label string) bool { return !identity.SameCustomer(label, code) }) {
 				p.fail(0, "a route in the file of %s cannot be for another customer", code)

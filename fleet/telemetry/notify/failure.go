@@ -29,7 +29,8 @@ func (f *failure) Error() string { return f.reason }
 func failureOf(err error) failure {
 	out := failure{reason: err.Error()}
 	if f, ok := errors.AsType[*failure](err); ok {
-		out.wait, out.permanent = f.wait, f.permanent
+		out.wait = f.wait
+		out.permanent = f.permanent
 	} else {
 		out.wait = outbound.PauseIn(err)
 	}

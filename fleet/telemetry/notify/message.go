@@ -100,7 +100,8 @@ func newNotice(a *fleetv1.Alert) *notice {
 		names = append(names, m.GetDevice())
 		n.Nodes = append(n.Nodes, m.GetNode())
 	}
-	device, exported := a.GetDevice(), ""
+	device := a.GetDevice()
+	exported := ""
 	own := a.GetLabels()["device"]
 	if len(n.Nodes) == 0 {
 		device = cmp.Or(own, device)
@@ -134,7 +135,8 @@ func operationNames(a *fleetv1.Alert, l language) string {
 
 // bounded is the standard pairs that have a value, and as many of a rule's own as fit.
 func bounded(own, standard map[string]string) map[string]string {
-	out, room := map[string]string{}, maxPairs
+	out := map[string]string{}
+	room := maxPairs
 	for _, k := range slices.Sorted(maps.Keys(own)) {
 		if v := clip(own[k], maxPairs/2); len(k)+len(v) <= room {
 			out[k], room = v, room-len(k)-len(v)

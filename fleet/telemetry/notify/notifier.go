@@ -129,14 +129,16 @@ func (n *Notifier) Apply(r *fleet.Roster) {
 	}
 	n.settings, n.unusedFiles = s.withCustomers(files)
 	n.journal.expire(n.settings, time.Now())
-	n.queues, n.nextBeat = map[string]*queue{}, time.Time{}
+	n.queues = map[string]*queue{}
+	n.nextBeat = time.Time{}
 	n.poke()
 }
 
 // Notify takes all current alerts after an evaluation, also when there are none. It
 // waits for no receiver. The alerts must not change afterwards.
 func (n *Notifier) Notify(alerts []*fleetv1.Alert) {
-	byID, returned := make(map[string]*fleetv1.Alert, len(alerts)), map[string]int64{}
+	byID := make(map[string]*fleetv1.Alert, len(alerts))
+	returned := map[string]int64{}
 	for _, a := range alerts {
 		byID[a.GetId()] = a
 		for _, m := range a.GetMachines() {
@@ -198,7 +200,8 @@ func (n *Notifier) maintain(ctx context.Context) {
 func (n *Notifier) dispatch(ctx context.Context, wg *sync.WaitGroup) time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	now, pause := time.Now(), time.Minute
+	now := time.Now()
+	pause := time.Minute
 	if !n.status(now).Ready {
 		return pause
 	}
@@ -262,7 +265,8 @@ func (n *Notifier) state(name, kind string) *fleetv1.ReceiverState {
 		s.LastSuccess = e.Outcome.LastSuccess
 		// An attempt under an earlier file says nothing of this one.
 		if e.Outcome.Revision == n.revision {
-			s.LastAttempt, s.Error = e.Time.UnixMilli(), e.Outcome.Error
+			s.LastAttempt = e.Time.UnixMilli()
+			s.Error = e.Outcome.Error
 		}
 	}
 	return s

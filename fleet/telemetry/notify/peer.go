@@ -153,7 +153,8 @@ func (n *Notifier) reconcile(ctx context.Context, p *peer) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err == nil {
-		p.status, p.failingSince = status, time.Time{}
+		p.status = status
+		p.failingSince = time.Time{}
 	} else if p.failingSince.IsZero() && ctx.Err() == nil {
 		p.failingSince = time.Now()
 	}
@@ -169,7 +170,8 @@ func (n *Notifier) catchUp(ctx context.Context, p *peer) (*status, error) {
 		}
 		n.take(answer)
 		restarted := p.pulled.Process != "" && answer.From != p.pulled.Process
-		p.pulled, p.pushed = answer.Cursor, version
+		p.pulled = answer.Cursor
+		p.pushed = version
 		if restarted {
 			p.pushed = 0
 		} else if len(entries) < exchangeEntries && len(answer.Entries) < exchangeEntries {

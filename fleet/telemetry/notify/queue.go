@@ -58,7 +58,8 @@ func (n *Notifier) queue(name string) *queue {
 // attempted plans the next attempt.
 func (q *queue) attempted(succeeded bool) {
 	if succeeded {
-		q.failures, q.retry = 0, time.Time{}
+		q.failures = 0
+		q.retry = time.Time{}
 		return
 	}
 	q.failures++
@@ -125,7 +126,8 @@ func (n *Notifier) news(r *receiver, q *queue, now time.Time) (started, ended []
 			if part := narrow(a, r.routes); part != nil {
 				alert = r.language.notice(part)
 			}
-			alert.Start, alert.Reason = e.Alert.Start, a.GetResolvedReason()
+			alert.Start = e.Alert.Start
+			alert.Reason = a.GetResolvedReason()
 			ended = append(ended, n.next(*e, alert.ended(time.UnixMilli(a.GetResolvedAt())), now))
 		case a == nil && !slices.ContainsFunc(e.Alert.Nodes, func(id string) bool { return !n.online(id) }):
 			// It became part of a grouped alert, or ended while this controller was away.

@@ -82,7 +82,8 @@ func (p *parser) receiver(n *yaml.Node, server *smtpServer) *receiver {
 	case "teams":
 		r.sender = teams{p.endpoint(value)}
 	case "mail":
-		r.sender, r.timeout = p.mailer(value, server), mailTimeout
+		r.sender = p.mailer(value, server)
+		r.timeout = mailTimeout
 	default:
 		r.kind, r.sender = p.chat(value)
 		r.timeout = chatTimeout

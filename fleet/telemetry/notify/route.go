@@ -123,7 +123,8 @@ func (r route) open(now time.Time) bool {
 		return true
 	}
 	now = now.In(r.zone)
-	day, minute := now.Weekday(), now.Hour()*60+now.Minute()
+	day := now.Weekday()
+	minute := now.Hour()*60 + now.Minute()
 	overnight := r.until <= r.from
 	switch {
 	case overnight && minute < r.until:
@@ -198,9 +199,11 @@ func narrow(a *fleetv1.Alert, routes []route) *fleetv1.Alert {
 	if !slices.ContainsFunc(machines, (*fleetv1.AlertMachine).GetHead) {
 		a.Device = ""
 	}
-	one, many := " is down", "%d machines are down"
+	one := " is down"
+	many := "%d machines are down"
 	if a.GetCause() == "unpolled" {
-		one, many = " has no working poller", "%d devices have no working poller"
+		one = " has no working poller"
+		many = "%d devices have no working poller"
 	}
 	a.Summary = fmt.Sprintf(many, len(machines))
 	if len(machines) == 1 {

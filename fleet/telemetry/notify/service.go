@@ -70,11 +70,13 @@ func (s service) find(name string, eligible func(*receiver) bool) ([]*receiver, 
 
 func (s service) Check(ctx context.Context, req *fleetv1.CheckReceiversRequest) (*fleetv1.CheckReceiversResponse, error) {
 	s.mu.Lock()
-	roster, mesh := s.roster, s.settings
+	roster := s.roster
+	mesh := s.settings
 	s.mu.Unlock()
 	scope := s.scope(ctx)
 	known := vocabularyOf(roster, scope)
-	known.customer, known.mesh = req.GetCustomer(), mesh
+	known.customer = req.GetCustomer()
+	known.mesh = mesh
 	if req.GetPlaceholders() && scope.Admin {
 		known.allowPlaceholders(roster)
 	}
@@ -157,7 +159,8 @@ func (s service) Mail(ctx context.Context, req *fleetv1.MailReportRequest) (*fle
 	if scope := s.scope(ctx); scope.Name != "" || !scope.All {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren report schedule --help", "only controllers send reports by mail")
 	}
-	name, subject := req.GetReceiver(), "report/"+req.GetId()
+	name := req.GetReceiver()
+	subject := "report/" + req.GetId()
 	if s.journal.get(name, subject).Sequence > 0 {
 		return &fleetv1.MailReportResponse{Sent: true}, nil
 	}

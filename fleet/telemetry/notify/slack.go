@@ -36,7 +36,8 @@ func (s *slackChannel) send(ctx context.Context, m *message) error {
 	if cfg.Token.IsAPIToken() {
 		var answer slack.APIResponse
 		_ = json.Unmarshal(text, &answer) // then it is not accepted
-		said, accepted = answer.Error, answer.Ok
+		said = answer.Error
+		accepted = answer.Ok
 	}
 	if err == nil && !accepted {
 		err = errors.New("the message was not accepted")

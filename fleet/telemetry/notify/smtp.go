@@ -53,7 +53,8 @@ func (p *parser) smtp(n *yaml.Node) *smtpServer {
 		username: p.text(f["username"]), password: p.secret(f["password"]), oauth: p.oauth(f["oauth2"]),
 		tls: p.text(f["tls"]), dial: (&net.Dialer{Timeout: sendTimeout}).DialContext,
 	}
-	server, from := p.require(n, f, "server"), p.require(n, f, "from")
+	server := p.require(n, f, "server")
+	from := p.require(n, f, "from")
 	s.host, s.port, _ = net.SplitHostPort(p.text(server))
 	_, err := strconv.ParseUint(s.port, 10, 16)
 	if err != nil || s.host == "" || strings.ContainsAny(s.host, "/@ ") {

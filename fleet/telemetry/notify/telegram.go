@@ -31,7 +31,8 @@ func (t *telegramChats) send(ctx context.Context, m *message) error {
 		id, topic, _ := strings.Cut(chat, ":")
 		body := telegram.SendMessagePayload{ID: id, Text: chatText(m), DisablePreview: !cfg.Preview, DisableNotification: !cfg.Notification}
 		if cfg.Title != "" {
-			body.Text, body.ParseMode = "<b>"+html.EscapeString(cfg.Title)+"</b>\n"+html.EscapeString(body.Text), "HTML"
+			body.Text = "<b>" + html.EscapeString(cfg.Title) + "</b>\n" + html.EscapeString(body.Text)
+			body.ParseMode = "HTML"
 		}
 		if n, err := strconv.Atoi(topic); err == nil {
 			body.MessageThreadID = &n

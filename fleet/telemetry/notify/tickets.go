@@ -45,10 +45,12 @@ func (d desk) send(ctx context.Context, m *message) error {
 		}
 		// An alert of several machines does not list them, since the ticket's readers may not read them all.
 		if len(a.Nodes) == 1 {
-			e.Machine, e.Device = a.Nodes[0], a.Labels["device"]
+			e.Machine = a.Nodes[0]
+			e.Device = a.Labels["device"]
 		}
 		if m.status() == resolved {
-			e.Kind, e.Text = "resolved", a.Reason
+			e.Kind = "resolved"
+			e.Text = a.Reason
 		}
 		if _, err := d.Alert(ctx, e); err != nil {
 			return fmt.Errorf("the help desk did not take it: %w", err)
@@ -121,7 +123,8 @@ func (s ticketService) Notify(ctx context.Context, n *deskv1.TicketNotice) (*des
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren tickets --help", "only a controller's help desk sends tickets")
 	}
 	s.mu.Lock()
-	settings, revision := s.settings, s.revision
+	settings := s.settings
+	revision := s.revision
 	s.mu.Unlock()
 	switch {
 	case settings == nil:

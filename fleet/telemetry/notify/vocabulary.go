@@ -62,7 +62,8 @@ func vocabularyOf(roster *fleet.Roster, reader fleet.Scope) vocabulary {
 		}
 	}
 	if roster.ReadsAll(reader) {
-		sites, customers := map[string]bool{}, map[string]bool{}
+		sites := map[string]bool{}
+		customers := map[string]bool{}
 		for m := range roster.Devices() {
 			sites[m.GetSite()], sites[identity.ShortSite(m.GetSite(), m.GetCustomer())] = true, true
 			customers[m.GetCustomer()], customers[identity.CustomerCode(m.GetCustomer())] = true, true

@@ -73,11 +73,14 @@ func (s *service) endpoint(answer func(context.Context, *request) error) http.Ha
 		if err == nil {
 			return
 		}
-		status, kind := http.StatusUnprocessableEntity, "execution"
+		status := http.StatusUnprocessableEntity
+		kind := "execution"
 		if errors.As(err, new(invalidError)) {
-			status, kind = http.StatusBadRequest, "bad_data"
+			status = http.StatusBadRequest
+			kind = "bad_data"
 		} else if timedOut(err) {
-			status, kind = http.StatusServiceUnavailable, "timeout"
+			status = http.StatusServiceUnavailable
+			kind = "timeout"
 		}
 		respond(w, status, envelope{Status: "error", ErrorType: kind, Error: err.Error()})
 	}

@@ -37,7 +37,8 @@ func federate(ctx context.Context, r *request) error {
 		return err
 	}
 	r.w.Header().Set("Content-Type", series.TextContentType)
-	w, escape := bufio.NewWriter(r.w), strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+	w := bufio.NewWriter(r.w)
+	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 	for _, name := range slices.Sorted(maps.Keys(families)) {
 		if m, ok := series.LookupBuiltIn(name); ok {
 			fmt.Fprintf(w, "# HELP %s %s\n# TYPE %[1]s gauge\n", name, m.Help)

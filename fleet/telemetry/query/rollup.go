@@ -110,9 +110,12 @@ func (set *rollupSet) At() storage.Series {
 // apply calls the function at each step, with the samples of s that the engine would pass it.
 func (set *rollupSet) apply(s storage.Series) chunkenc.Iterator {
 	set.samples = s.Iterator(set.samples)
-	it, function := set.samples, promql.FunctionCalls[set.function]
-	window, results := set.window[:0], set.results[:0]
-	in, helper := make(promql.Matrix, 1), &promql.EvalNodeHelper{}
+	it := set.samples
+	function := promql.FunctionCalls[set.function]
+	window := set.window[:0]
+	results := set.results[:0]
+	in := make(promql.Matrix, 1)
+	helper := &promql.EvalNodeHelper{}
 	args := parser.Expressions{&parser.MatrixSelector{VectorSelector: &parser.VectorSelector{}, Range: time.Duration(set.span) * time.Millisecond}}
 	kind := it.Next()
 	for end := set.steps.start; end <= set.steps.end; end += set.steps.step {
@@ -145,7 +148,8 @@ func (set *rollupSet) apply(s storage.Series) chunkenc.Iterator {
 		}
 		helper.Out = out[:0]
 	}
-	set.window, set.results = window, results
+	set.window = window
+	set.results = results
 	if it.Err() != nil {
 		return it
 	}

@@ -31,7 +31,8 @@ func seriesLimiter(n int) *rate.Limiter {
 // budgetOf returns the budget of a device's source, or nil if that has no device set. Its size is
 // signed, so that no poller can enlarge it.
 func (d *polledDelivery) budgetOf(device string) *budget {
-	row, all := d.view.Agentless.Source(device), d.store.histories.budgets
+	row := d.view.Agentless.Source(device)
+	all := d.store.histories.budgets
 	if row == nil {
 		return nil
 	}
@@ -44,7 +45,8 @@ func (d *polledDelivery) budgetOf(device string) *budget {
 
 // affords charges a report to the sources of its devices, and what they cannot pay to the poller.
 func (d *polledDelivery) affords(r *agentlessv1.Report) bool {
-	now, rest := time.UnixMilli(d.now), entryCost
+	now := time.UnixMilli(d.now)
+	rest := entryCost
 	for _, p := range r.GetPolls() {
 		cost := entryCost + len(p.GetSeries())
 		if b := d.budgetOf(p.GetDevice()); b == nil || !b.samples.AllowN(now, cost) {
@@ -56,7 +58,8 @@ func (d *polledDelivery) affords(r *agentlessv1.Report) bool {
 
 // mayBeginSeries charges a new series in the same way.
 func (d *polledDelivery) mayBeginSeries(device string) bool {
-	now, b := time.UnixMilli(d.now), d.budgetOf(device)
+	now := time.UnixMilli(d.now)
+	b := d.budgetOf(device)
 	switch {
 	case b != nil && b.newSeries.AllowN(now, 1), d.newSeries.AllowN(now, 1):
 		return true

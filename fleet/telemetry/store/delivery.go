@@ -270,7 +270,8 @@ func (d *delivery) use(key seriesKey) *seriesUse {
 		use = &seriesUse{}
 		d.series[key] = use
 	}
-	use.arrived, use.reading = d.now, d.readings
+	use.arrived = d.now
+	use.reading = d.readings
 	return use
 }
 

@@ -50,14 +50,16 @@ func (s *Store) runFill(ctx context.Context) {
 	failures := 0
 	for wait, first := fillEvery, true; retry.PauseOrWake(ctx, wait, s.peersChanged); first = false {
 		// Between controllers that stay in touch, the last minute is still on its way.
-		v, until := s.view.Load(), s.now()
+		v := s.view.Load()
+		until := s.now()
 		if !first && failures == 0 && v.samePeers(last) {
 			until -= minute
 		}
 		err := f.fill(ctx, v, until)
 		last = v
 		if err == nil {
-			wait, failures = fillEvery, 0
+			wait = fillEvery
+			failures = 0
 		} else {
 			s.cfg.Log.Debug("history was not filled", "err", err)
 			wait = min(time.Second<<min(failures, 10), fillEvery)
@@ -216,7 +218,8 @@ func (f *filler) keep(ctx context.Context, runs []run) error {
 
 // uncovered drops the samples of r for which this controller has its own.
 func (f *filler) uncovered(ctx context.Context, r run, from, to int64) (run, error) {
-	sel, reach := selection{owner: r.labels.Get(nodeLabel), with: r.labels}, derivedReach
+	sel := selection{owner: r.labels.Get(nodeLabel), with: r.labels}
+	reach := derivedReach
 	if sel.owner == writtenOwner {
 		reach = 0
 	}

@@ -126,7 +126,8 @@ func (s *Store) runForward(ctx context.Context) {
 		s.problems.set("Samples do not reach the remote storage", err, "Check it, and warren storage show.")
 		s.tend(ctx, t, v)
 		status, _ := errors.AsType[statusError](err)
-		led, wait = v.GetLeader() == v.GetSelf(), max(forwardEvery, status.wait)
+		led = v.GetLeader() == v.GetSelf()
+		wait = max(forwardEvery, status.wait)
 		if status.code == http.StatusTooManyRequests {
 			wait = max(rateLimitPause, status.wait)
 		}
@@ -163,7 +164,8 @@ func (s *Store) forward(ctx context.Context, v *view, led bool) error {
 		m.Target = target
 		// A primary storage that has moved goes on where it was: what waits for it is nowhere else for long.
 		if !remote.Primary || m.Trimmed.empty() {
-			m.Start, m.Owners = s.now()-5*minute, map[string]mark{}
+			m.Start = s.now() - 5*minute
+			m.Owners = map[string]mark{}
 		}
 	}
 	s.progress.takeLate(m)
@@ -302,7 +304,8 @@ func (f *forwarder) advance(ctx context.Context, u *unsent, until int64) error {
 	if err != nil {
 		return err
 	}
-	u.at, f.batched[u.owner] = next, next
+	u.at = next
+	f.batched[u.owner] = next
 	return f.out.flushIfFull()
 }
 

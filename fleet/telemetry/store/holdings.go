@@ -214,6 +214,7 @@ func (b *batcher) flush() error {
 	if len(runs) == 0 {
 		return nil
 	}
-	b.runs, b.samples = nil, 0
+	b.runs = nil
+	b.samples = 0
 	return b.send(runs)
 }

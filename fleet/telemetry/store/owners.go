@@ -71,7 +71,8 @@ func (q *querier) candidates(matchers []*labels.Matcher) []string {
 // matchDeviceSets finds the matching devices in device sets: single devices, and whole sources with
 // size devices in all. The devices of a set differ only in ID and name.
 func (q *querier) matchDeviceSets(matchers []*labels.Matcher) (named, whole []string, size int) {
-	shared, own := on(matchers, classLabel, "site", "customer", "tags"), on(matchers, nodeLabel, deviceLabel)
+	shared := on(matchers, classLabel, "site", "customer", "tags")
+	own := on(matchers, nodeLabel, deviceLabel)
 	b := labels.NewScratchBuilder(6)
 	for _, row := range q.view.devices.sources {
 		source := fleet.SourceOf(row.GetId())

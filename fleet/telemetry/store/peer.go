@@ -104,7 +104,8 @@ type changes struct {
 
 // start counts as a change of all that outboxes may have brought just before it.
 func (c *changes) start(now int64) {
-	c.latest, c.versions = now<<16, map[int64]int64{}
+	c.latest = now << 16
+	c.versions = map[int64]int64{}
 	c.touch(now-4*day, now)
 }
 

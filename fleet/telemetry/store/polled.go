@@ -99,7 +99,8 @@ func (s *Store) history(ctx context.Context, id string, now int64) (*history, er
 	for _, from := range []int64{now - hour, s.horizon()} {
 		err := s.scan(ctx, from, now+second, metricOf(id, series.AgentlessUp), func(r run) error {
 			newest := r.samples[len(r.samples)-1]
-			h.last, h.online = newest.Timestamp, newest.Value == 1
+			h.last = newest.Timestamp
+			h.online = newest.Value == 1
 			return nil
 		})
 		if err != nil {
@@ -291,7 +292,8 @@ func (d *polledDelivery) addSeries(tx *transaction, h *history, all []*agentless
 			continue
 		}
 		l, err := polledLabels(&d.builder, s, h.id, name)
-		hash, v := l.Hash(), s.GetValue()
+		hash := l.Hash()
+		v := s.GetValue()
 		if math.IsNaN(v) {
 			v = math.NaN() // and no staleness marker
 		}

@@ -33,9 +33,11 @@ func polledLabels(b *labels.ScratchBuilder, s *agentlessv1.Series, id, device st
 	b.Reset()
 	b.Add(nameLabel, name)
 	b.Add(nodeLabel, id)
-	size, builtIn := len(name), strings.HasPrefix(name, "warren_")
+	size := len(name)
+	builtIn := strings.HasPrefix(name, "warren_")
 	for i := 0; i < len(pairs); i += 2 {
-		label, text := pairs[i], pairs[i+1]
+		label := pairs[i]
+		text := pairs[i+1]
 		size += len(label) + len(text)
 		switch {
 		case text == "", label == deviceLabel && text == device:

@@ -55,7 +55,8 @@ func (s *Store) Evaluate(ctx context.Context, scope fleet.Scope, text string, st
 		return nil, nil
 	}
 	from, to := promql.FindMinMaxTime(stmt)
-	now, m := s.now(), s.progress.overview()
+	now := s.now()
+	m := s.progress.overview()
 	switch {
 	case from >= now-present:
 		return nil, nil
@@ -74,7 +75,8 @@ func (s *Store) Evaluate(ctx context.Context, scope fleet.Scope, text string, st
 	step := stmt.Interval.Milliseconds()
 	// VictoriaMetrics looks back as far as max_lookback at most, and an instant query as far as step.
 	lookback := model.Duration(stmt.LookbackDelta).String()
-	path, form := "query", url.Values{"query": {expr.String()}, "time": {model.Time(end).String()}, "step": {lookback}, "max_lookback": {lookback}}
+	path := "query"
+	form := url.Values{"query": {expr.String()}, "time": {model.Time(end).String()}, "step": {lookback}, "max_lookback": {lookback}}
 	if step != 0 {
 		path = "query_range"
 		form.Set("start", model.Time(start).String())
@@ -126,11 +128,13 @@ func (q *querier) check(expr parser.Expr, data results, start, end, step int64) 
 		l.Range(func(l labels.Label) { found = found || fromRoster(l.Name) && hidden()[l] })
 		return found
 	}
-	owned, nameless := keeps(expr, nodeLabel), dropsName(expr)
+	owned := keeps(expr, nodeLabel)
+	nameless := dropsName(expr)
 	dropped := slices.DeleteFunc([]string{deviceLabel, classLabel, "site", "customer", "tags"}, func(l string) bool { return keeps(expr, l) })
 	for _, r := range data.Result {
 		got := labels.FromMap(r.Metric)
-		id, l := got.Get(nodeLabel), labels.NewBuilder(got)
+		id := got.Get(nodeLabel)
+		l := labels.NewBuilder(got)
 		switch own, known := q.view.owner(&b, id); {
 		case id == "" && owned && !q.readsAll, id != "" && !q.scope.Has(id):
 			return nil, errForeign

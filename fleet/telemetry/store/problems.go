@@ -44,7 +44,8 @@ type complaint struct {
 // complaints names the first few machines that ran into a limit lately.
 func (s *Store) complaints() []string {
 	const named = 3
-	v, since := s.view.Load(), s.now()-10*minute
+	v := s.view.Load()
+	since := s.now() - 10*minute
 	s.sourcesMu.Lock()
 	defer s.sourcesMu.Unlock()
 	var out []string

@@ -94,7 +94,8 @@ func (q *querier) divide(matchers []*labels.Matcher) selector {
 // show gives a stored series as the reader sees it, or nil if the reader may not
 // see it or did not ask for it. Every series that is read passes through here.
 func (q *querier) show(b *labels.ScratchBuilder, sel selector, s storage.Series) storage.Series {
-	owner, name := s.Labels().Get(nodeLabel), s.Labels().Get(nameLabel)
+	owner := s.Labels().Get(nodeLabel)
+	name := s.Labels().Get(nameLabel)
 	own, known := q.view.owner(b, owner)
 	if !q.scope.Has(owner) || isMachine(owner) && !known || owner == recordedOwner && !q.readsAll || q.view.hides(owner, name) {
 		return nil
@@ -174,7 +175,8 @@ func (q *querier) Select(ctx context.Context, sorted bool, hints *storage.Select
 	local := []storage.SelectHints{*hints}
 	if read(trimmed) && samples {
 		// What is left here of that period would count twice, since controllers date samples differently.
-		local, sorted = []storage.SelectHints{{Start: hints.Start, End: trimmed.From - 1}, {Start: trimmed.To + 1, End: hints.End}}, true
+		local = []storage.SelectHints{{Start: hints.Start, End: trimmed.From - 1}, {Start: trimmed.To + 1, End: hints.End}}
+		sorted = true
 	}
 	read(older)
 	for _, part := range local {
@@ -278,7 +280,8 @@ func (l *seriesList) Next() bool {
 	if len(l.rest) == 0 {
 		return false
 	}
-	l.at, l.rest = l.rest[0], l.rest[1:]
+	l.at = l.rest[0]
+	l.rest = l.rest[1:]
 	return true
 }
 

@@ -92,7 +92,8 @@ func byAge(runs []run, now int64) [][]run {
 	spans := map[int][]run{}
 	for _, r := range runs {
 		for rest := r.samples; len(rest) > 0; {
-			n, at := 1, span(rest[0].Timestamp)
+			n := 1
+			at := span(rest[0].Timestamp)
 			for n < len(rest) && span(rest[n].Timestamp) == at {
 				n++
 			}
@@ -133,10 +134,12 @@ func (l *losses) add(now int64, runs []run, err error) {
 		sum = &loss{first: math.MaxInt64, devices: map[string]bool{}}
 		l.byCause[tooOld(err)] = sum
 	}
-	sum.err, sum.at = err, now
+	sum.err = err
+	sum.at = now
 	for _, r := range runs {
 		sum.samples += len(r.samples)
-		sum.first, sum.last = min(sum.first, r.samples[0].Timestamp), max(sum.last, r.samples[len(r.samples)-1].Timestamp)
+		sum.first = min(sum.first, r.samples[0].Timestamp)
+		sum.last = max(sum.last, r.samples[len(r.samples)-1].Timestamp)
 		switch owner := r.labels.Get(nodeLabel); {
 		case isDevice(owner): // which not everybody may know of
 			sum.devices["devices without an agent"] = true

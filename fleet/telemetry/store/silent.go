@@ -25,7 +25,8 @@ func silent(m *fleetv1.Machine) bool {
 // writeSilent samples the sensors that have fallen silent, and once in each minute all that are.
 // A rule on that series reads nothing of the others.
 func (s *Store) writeSilent(v *view) {
-	now, due := s.now(), map[string]bool{}
+	now := s.now()
+	due := map[string]bool{}
 	if now/minute != s.silence.minute {
 		for id := range s.silence.last {
 			due[id] = true
@@ -56,7 +57,8 @@ func (s *Store) writeSilent(v *view) {
 		}
 		return
 	}
-	s.silence.of, s.silence.minute = v.Agentless, now/minute
+	s.silence.of = v.Agentless
+	s.silence.minute = now / minute
 	for id, isSilent := range due {
 		s.silence.last[id] = after(s.silence.last[id], now, now)
 		if !isSilent {

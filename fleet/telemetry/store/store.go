@@ -116,7 +116,8 @@ func Open(cfg Config) (*Store, error) {
 	}
 	s.view.Store(newView(&view{}, fleet.NewRoster(nil), defaultSettings()))
 	s.changes.start(s.now())
-	s.progress.now, s.progress.late = loadState[marks](s, forwardFile), map[string]interval{}
+	s.progress.now = loadState[marks](s, forwardFile)
+	s.progress.late = map[string]interval{}
 	s.probed.Store(&errUnprobed)
 	return s, nil
 }

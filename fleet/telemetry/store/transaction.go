@@ -57,7 +57,8 @@ func (tx *transaction) Append(ref storage.SeriesRef, l labels.Labels, t int64, v
 	if tx.refused != nil {
 		return 0, tx.refused
 	}
-	tx.from, tx.to = min(tx.from, t), max(tx.to, t)
+	tx.from = min(tx.from, t)
+	tx.to = max(tx.to, t)
 	ref, err := tx.Appender.Append(ref, l, t, v)
 	if err != nil && !errors.Is(err, storage.ErrDuplicateSampleForTimestamp) {
 		return 0, err

@@ -61,7 +61,8 @@ func (t *trimmer) readRules(v *view) {
 	if t.rules != nil && bytes.Equal(applied, t.applied) {
 		return
 	}
-	t.rules, t.applied = nil, applied
+	t.rules = nil
+	t.applied = applied
 	for _, text := range [][]byte{[]byte(rule.Defaults), applied} {
 		if file, err := rule.Parse(text); err == nil { // the alert engine reports the others
 			t.rules = append(t.rules, file)

@@ -57,7 +57,8 @@ type view struct {
 func newView(old *view, r *fleet.Roster, settings Settings) *view {
 	v := &view{Roster: r, settings: settings, devices: old.devices.next(r.Agentless), ids: old.ids, labels: old.labels}
 	if !r.SameRecords(old.Roster) {
-		v.ids, v.labels = nil, make(map[string]labels.Labels, len(r.GetMachines()))
+		v.ids = nil
+		v.labels = make(map[string]labels.Labels, len(r.GetMachines()))
 		b := labels.NewScratchBuilder(6)
 		for _, m := range r.GetMachines() {
 			if !m.GetPrivate() {

@@ -84,7 +84,8 @@ func (s *Store) write(ctx context.Context, request io.Reader) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %w", ErrRejected, err)
 	}
 	var rejected error
-	from, to := s.horizon(), s.now()+maxAhead
+	from := s.horizon()
+	to := s.now() + maxAhead
 	err = s.update(ctx, deliveryReserve, func(tx *transaction) error {
 		for _, r := range runs {
 			r, err := admit(r, from, to)
@@ -188,7 +189,8 @@ func decodeRuns(body []byte, limit int) ([]run, error) {
 	if err := cmp.Or(err, request.Unmarshal(plain)); err != nil {
 		return nil, fmt.Errorf("the request is no Snappy-compressed WriteRequest: %w", err)
 	}
-	b, runs := labels.NewScratchBuilder(8), make([]run, len(request.Timeseries))
+	b := labels.NewScratchBuilder(8)
+	runs := make([]run, len(request.Timeseries))
 	for i, ts := range request.Timeseries {
 		runs[i] = run{ts.ToLabels(&b, nil), ts.Samples}
 	}

@@ -39,7 +39,8 @@ func (m *month) dayChart(p *report.Page) {
 		p.Add(`<path class="grid" d="M%s %sh%s"/><text x="%s" y="%s" text-anchor="end">%s</text>`, f(plotLeft), f(y(v)), f(plotWidth), f(plotLeft-5), f(y(v)+3), m.percent(v))
 	}
 	days := m.from.AddDate(0, 1, -1).Day()
-	step, used := plotWidth/float64(days), map[string]bool{}
+	step := plotWidth / float64(days)
+	used := map[string]bool{}
 	for i := range days {
 		x := plotLeft + step*float64(i)
 		p.Add("\n"+`<text x="%s" y="%s" text-anchor="middle">%s</text>`, f(x+step/2), f(y(floor)+13), fmt.Sprint(i+1))

@@ -61,7 +61,8 @@ func logoType(logo []byte) (string, error) {
 // checkSVG wants what browsers show: well-formed XML whose root is svg in its namespace. Inside an
 // img element they run none of its scripts and load nothing that it refers to.
 func checkSVG(logo []byte) error {
-	d, rooted := xml.NewDecoder(bytes.NewReader(logo)), false
+	d := xml.NewDecoder(bytes.NewReader(logo))
+	rooted := false
 	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // editors declare Latin-1 for ASCII
 	for {
 		token, err := d.Token()

@@ -131,7 +131,8 @@ func within(spans, more []history.Span, from, to int64) []history.Span {
 
 // take adds one day of a machine.
 func (m *month) take(d *machine, r *history.Row) {
-	from, to := m.from.Unix(), m.to.Unix()
+	from := m.from.Unix()
+	to := m.to.Unix()
 	if r.Name != "" && (d.Name == "" || r.Named > d.Named) {
 		d.Name = r.Name
 		d.Site = r.Site
@@ -156,7 +157,8 @@ func (m *month) take(d *machine, r *history.Row) {
 
 // settle says how things stood with a machine at the end, and fills in its unknown time.
 func (m *month) settle(d *machine) {
-	from, to := m.from.Unix(), m.to.Unix()
+	from := m.from.Unix()
+	to := m.to.Unix()
 	d.Incidents = slices.DeleteFunc(history.MergeIncidents(d.Incidents), func(in history.Incident) bool {
 		switchedOff := d.Kind == history.Workplace && (in.Rule == "MachineDown" || in.Rule == "DeviceDown")
 		return in.Fired > to || in.Fired == to && m.to.Before(m.now) || in.Until < from || switchedOff
@@ -169,14 +171,16 @@ func (m *month) settle(d *machine) {
 			in.Removed = false
 		}
 		if in.Acknowledged > to && m.to.Before(m.now) {
-			in.Acknowledged, in.AcknowledgedBy = 0, ""
+			in.Acknowledged = 0
+			in.AcknowledgedBy = ""
 		}
 	}
 	if len(d.Spans) == 0 {
 		return
 	}
 	// It is taken to have been there in each gap of the record that touches its own time.
-	first, last := d.Spans[0].From, d.Spans[len(d.Spans)-1].To
+	first := d.Spans[0].From
+	last := d.Spans[len(d.Spans)-1].To
 	d.Spans = history.Overlay(d.Spans, slices.DeleteFunc(m.gaps(), func(gap history.Span) bool { return gap.To < first || gap.From > last }))
 	d.add(d.Spans, from, to)
 	d.present = d.Spans[len(d.Spans)-1].To == to
@@ -189,7 +193,8 @@ func (m *month) settle(d *machine) {
 func (m *month) gaps() (out []history.Span) {
 	at := m.from.Unix()
 	for _, s := range m.watched {
-		out, at = history.Extend(out, history.Span{From: at, To: s.From}), s.To
+		out = history.Extend(out, history.Span{From: at, To: s.From})
+		at = s.To
 	}
 	return history.Extend(out, history.Span{From: at, To: m.to.Unix()})
 }
@@ -231,7 +236,8 @@ func (m *month) sumUp() {
 
 func (m *month) readTrend(ctx context.Context, h *history.History, sel *selection) error {
 	for back := trendMonths - 2; back >= 0; back-- {
-		end, last := m.from.AddDate(0, -back, 0), map[history.Key]*report.Condition{}
+		end := m.from.AddDate(0, -back, 0)
+		last := map[history.Key]*report.Condition{}
 		err := h.Read(ctx, end.Add(-day), end, sel.wants, func(d *history.Day) {
 			for k, r := range d.Rows {
 				if r.Condition != nil && r.Condition.Time <= end.Unix() {

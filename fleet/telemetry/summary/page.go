@@ -82,7 +82,8 @@ func (m *month) table(p *report.Page, heading []string, rows [][]string, numbers
 	for i, row := range slices.Concat([][]string{heading}, rows[:min(len(rows), most)]) {
 		p.Add("<tr>")
 		for j, text := range row {
-			tag, class := "td", ""
+			tag := "td"
+			class := ""
 			if i == 0 {
 				tag = "th"
 			}
@@ -143,7 +144,8 @@ func (m *month) figures(p *report.Page) {
 
 func (m *month) availability(p *report.Page) {
 	p.Add("<h2>%s</h2>\n", m.T("Availability", "Verfügbarkeit"))
-	counted, desks := m.ofKind(history.AlwaysOn), m.ofKind(history.Workplace)
+	counted := m.ofKind(history.AlwaysOn)
+	desks := m.ofKind(history.Workplace)
 	down := slices.DeleteFunc(slices.Clone(counted), func(d *machine) bool {
 		return d.uptime[history.Down] == 0 && (m.patchy() || m.tone(d.uptime) != unknown)
 	})
@@ -177,7 +179,8 @@ func (m *month) availability(p *report.Page) {
 		}
 		return strings.Join(all, "; ")
 	}
-	windows, gaps := m.maintenance(), m.gaps()
+	windows := m.maintenance()
+	gaps := m.gaps()
 	paragraph(p, "aside",
 		when(len(windows) > 0, m.T("Planned maintenance does not count as downtime: %s.", "Geplante Wartung zählt nicht als Ausfall: %s.", periods(windows))),
 		when(len(gaps) > 0, m.T("Time without a record is unknown, and counts as neither up nor down: %s.", "Zeit ohne Aufzeichnung ist unbekannt und zählt weder als Betrieb noch als Ausfall: %s.", periods(gaps))))
@@ -243,7 +246,8 @@ func (m *month) waiting() (all, security int) {
 func (m *month) updates(p *report.Page) {
 	p.Add("<h2>%s</h2>\n", m.T("Updates and patches", "Updates und Patches"))
 	all, security := m.waiting()
-	blind, known := m.computers(updatesUnknown), m.computers(func(c *report.Condition) bool { return !updatesUnknown(c) })
+	blind := m.computers(updatesUnknown)
+	known := m.computers(func(c *report.Condition) bool { return !updatesUnknown(c) })
 	paragraph(p, "",
 		m.T("Updates installed: %d.", "Installierte Updates: %d.", m.work[report.Updated]), m.atLeast(),
 		when(all > 0, m.T("Waiting at the end of the period: %d, of which %d for security.", "Am Ende des Zeitraums noch ausstehend: %d, davon %d für die Sicherheit.", all, security)),

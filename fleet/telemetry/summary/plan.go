@@ -70,7 +70,8 @@ func (m *month) plans() (out []plan) {
 // untilFull projects the growth of the fullest disk over the period. It is at most report.Horizon.
 func (d *machine) untilFull() time.Duration {
 	first := d.conditions[slices.IndexFunc(d.conditions, func(c *report.Condition) bool { return c.Mount == d.last.Mount })]
-	watched, grown := time.Duration(d.last.Time-first.Time)*time.Second, d.last.Used-first.Used
+	watched := time.Duration(d.last.Time-first.Time) * time.Second
+	grown := d.last.Used - first.Used
 	if watched < minGrowth || grown <= 0 {
 		return report.Horizon
 	}

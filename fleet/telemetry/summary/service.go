@@ -107,7 +107,8 @@ func newMonth(roster *fleet.Roster, code string, ask *fleetv1.RenderSummaryReque
 	case req.GetFormat() != "csv" || req.GetUntil() != "":
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "--format csv without --until, or one month", "only the list of incidents can cover all months")
 	}
-	m.from, m.to = time.Date(m.now.Year(), m.now.Month()-keptMonths, 1, 0, 0, 0, 0, zone), m.now
+	m.from = time.Date(m.now.Year(), m.now.Month()-keptMonths, 1, 0, 0, 0, 0, zone)
+	m.to = m.now
 	return m, nil
 }
 

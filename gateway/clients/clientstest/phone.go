@@ -46,7 +46,8 @@ func Import(config string) (*Phone, error) {
 		return b
 	}
 	first, _, _ := strings.Cut(value("Address"), "/")
-	p, errs := &Phone{Endpoint: value("Endpoint")}, [3]error{}
+	p := &Phone{Endpoint: value("Endpoint")}
+	errs := [3]error{}
 	p.Address, errs[0] = netip.ParseAddr(first)
 	p.key, errs[1] = ecdh.X25519().NewPrivateKey(decoded("PrivateKey"))
 	p.gateway, errs[2] = ecdh.X25519().NewPublicKey(decoded("PublicKey"))

@@ -128,7 +128,8 @@ func (l *Logind) answer(call *dbus.Message) {
 		}()
 		reply.Body = []any{dbus.UnixFD(theirs.Fd())}
 	default:
-		reply.Type, reply.Body = dbus.TypeError, []any{"not understood"}
+		reply.Type = dbus.TypeError
+		reply.Body = []any{"not understood"}
 		reply.Headers[dbus.FieldErrorName] = dbus.MakeVariant("org.freedesktop.DBus.Error.InvalidArgs")
 	}
 	reply.Headers[dbus.FieldSignature] = dbus.MakeVariant(dbus.SignatureOf(reply.Body...))

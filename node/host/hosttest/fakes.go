@@ -111,7 +111,8 @@ func (w *World) WithLeader() *FakeLeader {
 		if len(m.GetChanges()) <= l.Lacks {
 			return 0, state.ErrStale
 		}
-		m.Changes, l.Lacks = m.GetChanges()[l.Lacks:], 0
+		m.Changes = m.GetChanges()[l.Lacks:]
+		l.Lacks = 0
 		w.Merge(&warrenv1.View{FromSequence: w.Log().Len(), FromChange: w.Log().Changed(), Changes: m.GetChanges()})
 		return 0, nil
 	}

@@ -103,7 +103,8 @@ func Open(t testing.TB, home statedir.Files, m statedir.Member) *World {
 
 // Restart gives Host services that remember nothing.
 func (w *World) Restart() {
-	h, log := &w.Host, w.Host.Machine.Log
+	h := &w.Host
+	log := w.Host.Machine.Log
 	h.Caller = caller.Keys{Self: w.Self, Files: w.Home, View: w.View, Unlocked: new(passphrase.Unlocked)}
 	h.Controllers = &controller.Links{Controllers: w.controllers, Connect: w.connect, Reachable: func() bool { return w.Controller != nil }}
 	h.Tunnel = fakeEngine{w}

@@ -149,7 +149,8 @@ func configure(s *mgr.Service, command string) (changed bool, err error) {
 		return false, err
 	}
 	// The last action is repeated for ever. The count starts anew after an hour of peace.
-	soon, later := mgr.RecoveryAction{Type: mgr.ServiceRestart, Delay: 2 * time.Second}, mgr.RecoveryAction{Type: mgr.ServiceRestart, Delay: 10 * time.Second}
+	soon := mgr.RecoveryAction{Type: mgr.ServiceRestart, Delay: 2 * time.Second}
+	later := mgr.RecoveryAction{Type: mgr.ServiceRestart, Delay: 10 * time.Second}
 	return before != command, s.SetRecoveryActions([]mgr.RecoveryAction{soon, soon, later}, 3600)
 }
 

@@ -83,7 +83,8 @@ func openLog(dir platform.Dir) (*logFile, error) {
 	}
 	_ = os.Mkdir(dir.Logs(), 0o700) // a node runs without a log too
 	// A service has no standard error, where Go would report a panic.
-	crashes, how := CrashFile(dir), os.O_APPEND
+	crashes := CrashFile(dir)
+	how := os.O_APPEND
 	if info, err := os.Stat(crashes); err == nil && info.Size() > logLimit {
 		how = os.O_TRUNC
 	}

@@ -63,7 +63,8 @@ func serve(ctx context.Context, dir platform.Dir, node Node, requests <-chan svc
 	log := slog.New(slog.NewTextHandler(file, nil)).With("part", "service")
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	done, sessions := make(chan error, 1), make(chan struct{}, 1)
+	done := make(chan error, 1)
+	sessions := make(chan struct{}, 1)
 	go func() { done <- node(ctx, file, sessions) }() // waited for below, for stopTime at most
 	var late <-chan time.Time
 	for {

@@ -47,7 +47,8 @@ func Unit(program string, dir platform.Dir) string { return text(mark, program, 
 func PackageUnit() string { return text(packageMark, PackageProgram, systemFolder) }
 
 func text(mark, program string, dir platform.Dir) string {
-	folder, mounts := "StateDirectory=warren\nStateDirectoryMode=0711", ""
+	folder := "StateDirectory=warren\nStateDirectoryMode=0711"
+	mounts := ""
 	if dir != systemFolder {
 		folder, mounts = "ReadWritePaths="+quoted(string(dir)), "\nRequiresMountsFor="+quoted(string(dir))
 	}

@@ -90,7 +90,8 @@ func (c *Copy) orders() (sending, receiving order) {
 	sending = order{Job: c.Job}
 	rand.Read(sending.key[:]) // never fails
 	receiving = order{Job: c.Job, receive: true, placement: c.placement, key: sending.key, taken: c.Earlier}
-	sending.Target, receiving.Sources = "", nil
+	sending.Target = ""
+	receiving.Sources = nil
 	for _, s := range c.Sources {
 		receiving.Sources = append(receiving.Sources, topName(s))
 	}
@@ -145,7 +146,8 @@ func relay(to io.Writer, from io.Reader) error {
 func Serve(ctx context.Context, conn io.ReadWriteCloser) (summary string, err error) {
 	defer conn.Close()
 	winfs.DisguisePlaceholders()
-	in, out := newFrameReader(conn), &frameWriter{to: conn}
+	in := newFrameReader(conn)
+	out := &frameWriter{to: conn}
 	o, err := readOrder(in)
 	var status Status
 	switch {

@@ -174,7 +174,8 @@ func (r *frameReader) next() (frameType, error) {
 	if err != nil {
 		return 0, err
 	}
-	t, size := frameType(header[0]), binary.BigEndian.Uint32(header[1:])
+	t := frameType(header[0])
+	size := binary.BigEndian.Uint32(header[1:])
 	if size > maxFrame {
 		return 0, violation("a frame of %d bytes", size)
 	}

@@ -29,9 +29,11 @@ type Job struct {
 
 // Validate refuses a job that exceeds the protocol's limits.
 func (j Job) Validate() error {
-	longest, total := len(j.Target), 0
+	longest := len(j.Target)
+	total := 0
 	for _, s := range j.Sources {
-		longest, total = max(longest, len(s)), total+len(s)+headerSize
+		longest = max(longest, len(s))
+		total = total + len(s) + headerSize
 	}
 	if longest > maxPath {
 		return fmt.Errorf("a path has %d bytes; the limit is %d", longest, maxPath)

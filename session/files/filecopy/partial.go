@@ -56,7 +56,8 @@ func createPartial(dir folder, final string) (p *partial, err error) {
 		err = fs.ErrExist
 	}
 	if errors.Is(err, fs.ErrExist) {
-		p.name, p.random = hiddenName(final, rand.Text()), true
+		p.name = hiddenName(final, rand.Text())
+		p.random = true
 		p.file, err = dir.OpenFile(p.name, createNew, 0o600)
 	}
 	if err != nil {

@@ -128,7 +128,8 @@ func (r *receiver) handle(ctx context.Context, t frameType) error {
 }
 
 func (r *receiver) handleEntry(ctx context.Context, t frameType) error {
-	name, attrs := r.in.text(), r.in.attributes()
+	name := r.in.text()
+	attrs := r.in.attributes()
 	if r.in.err != nil {
 		return r.in.err
 	}

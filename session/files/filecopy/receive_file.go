@@ -45,7 +45,8 @@ func (r *receiver) offer(ctx context.Context, parent *incomingFolder, name strin
 		r.fail(pathOf(f.parent.dir, name), err)
 		return
 	}
-	f.answer, f.failed = answer{}, false
+	f.answer = answer{}
+	f.failed = false
 	if old != nil && old.Mode().IsRegular() {
 		f.old = old
 	}
@@ -130,7 +131,8 @@ func (r *receiver) abandon(f *incomingFile) {
 	}
 	r.status.Bytes -= f.length
 	r.status.Reused -= f.reused
-	f.partial, f.failed = nil, true
+	f.partial = nil
+	f.failed = true
 }
 
 func (r *receiver) advance(f *incomingFile, length int64) {

@@ -23,9 +23,11 @@ type Result struct {
 }
 
 func (r *Result) add(f Failure) {
-	list, count := &r.Failures, &r.Failed
+	list := &r.Failures
+	count := &r.Failed
 	if f.Cause == Warning {
-		list, count = &r.Warnings, &r.Warned
+		list = &r.Warnings
+		count = &r.Warned
 	}
 	*count++
 	if len(*list) < maxListed {

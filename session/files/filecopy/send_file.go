@@ -38,7 +38,8 @@ func (s *sender) sendFile(ctx context.Context, e entry, a answer) error {
 	to := info.Size()
 	usable := a.holding == holdsWhole && from == to || a.holding == holdsPart && from <= to
 	if !usable || !file.hash(ctx, &d, from) || d.sum(from) != a.sum {
-		d, from = s.empty, 0
+		d = s.empty
+		from = 0
 	} else if a.holding == holdsWhole {
 		s.out.begin(frameKeep).attributes(attributesOf(info)).end()
 		return nil

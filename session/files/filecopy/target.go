@@ -37,7 +37,8 @@ func (o order) place() placement {
 }
 
 func (o order) openTarget() (target, error) {
-	dir, name := o.Target+"/", ""
+	dir := o.Target + "/"
+	name := ""
 	if o.placement != insideTarget {
 		dir, name = path.Split(strings.TrimRight(o.Target, "/"))
 		if !validName(name) || o.IntoFolder {

@@ -105,7 +105,8 @@ func (s *server) onFile(r request) error {
 
 // read fills the reply straight from the file.
 func (s *server) read(r request, f *file) error {
-	out, length := s.out.begin(replyData, r.id).uint32(0), int(min(r.length, maxData))
+	out := s.out.begin(replyData, r.id).uint32(0)
+	length := int(min(r.length, maxData))
 	start := len(out.buf)
 	out.buf = slices.Grow(out.buf, length)
 	n, err := f.readAt(out.buf[start:start+length], r.offset)

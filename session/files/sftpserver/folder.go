@@ -77,12 +77,14 @@ func (s *server) longName(e entry, now time.Time) string {
 			mode[at] = special.letters[1]
 		}
 	}
-	user, group := "?", "?"
+	user := "?"
+	group := "?"
 	if e.has(hasOwner) {
 		user, group = cmp.Or(s.users.of(e.uid), fmt.Sprint(e.uid)), cmp.Or(s.groups.of(e.gid), fmt.Sprint(e.gid))
 	}
 	const halfYear = 365 * 12 * time.Hour
-	modified, layout := time.Unix(int64(e.modified), 0), "Jan _2  2006"
+	modified := time.Unix(int64(e.modified), 0)
+	layout := "Jan _2  2006"
 	if age := now.Sub(modified); age >= 0 && age < halfYear {
 		layout = "Jan _2 15:04"
 	}

@@ -57,7 +57,8 @@ func (n names) list(ids []uint32) string {
 }
 
 func (s *server) namesByID(r request) error {
-	users, groups := s.users.list(r.uids), s.groups.list(r.gids)
+	users := s.users.list(r.uids)
+	groups := s.groups.list(r.gids)
 	if len(users)+len(groups) > maxData {
 		return errTooManyIDs
 	}

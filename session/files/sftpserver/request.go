@@ -146,7 +146,8 @@ type decoder struct {
 
 func (d *decoder) fixed(n int) []byte {
 	if n > len(d.rest) {
-		d.rest, d.err = nil, errMalformed
+		d.rest = nil
+		d.err = errMalformed
 		return make([]byte, n)
 	}
 	b := d.rest[:n]
@@ -160,7 +161,8 @@ func (d *decoder) uint64() uint64 { return binary.BigEndian.Uint64(d.fixed(8)) }
 func (d *decoder) bytes() []byte {
 	n := d.uint32()
 	if uint64(n) > uint64(len(d.rest)) {
-		d.rest, d.err = nil, errMalformed
+		d.rest = nil
+		d.err = errMalformed
 		return nil
 	}
 	return d.fixed(int(n))

@@ -47,7 +47,8 @@ func Serve(conn io.ReadWriteCloser, home string) (Totals, error) {
 	winfs.DisguisePlaceholders()
 	s := &server{home: home, files: map[string]*file{}, folders: map[string]*folder{}, users: userNames(), groups: groupNames()}
 	defer s.closeAll()
-	packets, buffers := make(chan *[]byte, readAhead), &sync.Pool{New: func() any { return new([]byte) }}
+	packets := make(chan *[]byte, readAhead)
+	buffers := &sync.Pool{New: func() any { return new([]byte) }}
 	var readErr error
 	go func() { // waited for below
 		defer close(packets)

@@ -64,7 +64,8 @@ type Rate struct {
 // Take counts one, and tells whether it is allowed.
 func (r *Rate) Take(now time.Time) bool {
 	if now.Sub(r.since) >= time.Minute {
-		r.since, r.n = now, 0
+		r.since = now
+		r.n = 0
 	}
 	r.n++
 	return r.n <= PerMinute
@@ -109,7 +110,8 @@ func (r *Receiver) Add(p *warrenv1.ScreenClipboard, limit uint32) (Content, erro
 		return Content{}, screen.Unable(words.CopyTooLarge.Say(strconv.Itoa(int(limit >> 20))))
 	}
 	if p.GetOffset() == 0 {
-		r.coming, r.total = Content{Mime: p.GetMime()}, int(p.GetTotal())
+		r.coming = Content{Mime: p.GetMime()}
+		r.total = int(p.GetTotal())
 	}
 	switch {
 	case p.GetMime() != r.coming.Mime || int(p.GetOffset()) != len(r.coming.Data) || int(p.GetTotal()) != r.total:
@@ -122,7 +124,8 @@ func (r *Receiver) Add(p *warrenv1.ScreenClipboard, limit uint32) (Content, erro
 		return Content{}, nil
 	}
 	whole := r.coming
-	r.coming, r.total = Content{}, 0
+	r.coming = Content{}
+	r.total = 0
 	if err := whole.Check(); err != nil {
 		return Content{}, fmt.Errorf("%w: %w", err, session.ErrInvalid)
 	}

@@ -42,7 +42,8 @@ func Decode(reply []byte) (Layout, error) {
 	for i := range types {
 		types[i] = r.keyType()
 	}
-	first, count := int(head[17]), int(head[20])
+	first := int(head[17])
+	count := int(head[20])
 	if first+count > len(l.Keys) {
 		return l, fmt.Errorf("keys %d to %d: %w", first, first+count-1, ErrMap)
 	}
@@ -53,7 +54,8 @@ func Decode(reply []byte) (Layout, error) {
 	}
 	// Of what a key does, only the modifiers count that it turns on while it is
 	// down: AltGr is in no modifier map.
-	first, count = int(head[21]), int(head[24])
+	first = int(head[21])
+	count = int(head[24])
 	if first+count > len(l.Keys) {
 		return Layout{}, fmt.Errorf("actions of keys %d to %d: %w", first, first+count-1, ErrMap)
 	}
@@ -86,7 +88,8 @@ type reader struct {
 
 func (r *reader) take(n int) []byte {
 	if len(r.b) < n {
-		r.short, r.b = true, nil
+		r.short = true
+		r.b = nil
 		return make([]byte, n)
 	}
 	out := r.b[:n]
@@ -97,7 +100,8 @@ func (r *reader) take(n int) []byte {
 func (r *reader) keyType() Type {
 	h := r.take(8)
 	t := Type{Mask: Mods(h[0])}
-	entries, preserve := int(h[5]), h[6] != 0
+	entries := int(h[5])
+	preserve := h[6] != 0
 	for range entries {
 		e := r.take(8)
 		if e[0] != 0 && int(e[2]) < maxLevels { // what no key turns on is not active
@@ -115,7 +119,8 @@ func (r *reader) key(k *Key, types []Type) error {
 	kinds := h[:4]
 	info := h[4]
 	width := int(h[5])
-	groups, symbols := int(info&0xf), int(r.le.Uint16(h[6:]))
+	groups := int(info & 0xf)
+	symbols := int(r.le.Uint16(h[6:]))
 	if groups > maxGroups || symbols != groups*width {
 		if r.short {
 			return nil

@@ -35,7 +35,8 @@ func (b *Translator) find(wanted []Keysym, code string) (way, bool) {
 			if rank < 0 || s == none {
 				continue
 			}
-			w, ok := way{cost: l}, true
+			w := way{cost: l}
+			ok := true
 			if character := wanted[0] < 0xfe00 || wanted[0] >= unicodeFirst && wanted[0] < 0x10000000; character || pad(wanted[0]) {
 				w, ok = b.reach(g.Type, l)
 			}
@@ -53,7 +54,8 @@ func (b *Translator) find(wanted []Keysym, code string) (way, bool) {
 				w.cost++
 			}
 			if !found || w.cost < best.cost {
-				best, found = w, true
+				best = w
+				found = true
 			}
 		}
 	}
@@ -108,7 +110,8 @@ func (b *Translator) reach(t *Type, l int) (way, bool) {
 			}
 		}
 		if !found || w.cost < best.cost {
-			best, found = w, true
+			best = w
+			found = true
 		}
 	}
 	try(b.state.Mods & t.Mask)

@@ -106,7 +106,8 @@ func (b *Translator) SetLayout(l Layout) {
 			b.spare = append(b.spare, k)
 		}
 	}
-	b.locks, b.shifts = 0, map[Mods]Keycode{}
+	b.locks = 0
+	b.shifts = map[Mods]Keycode{}
 	for i := range 8 {
 		bit := Mods(1) << i
 		if l.locking(bit) {
@@ -128,12 +129,14 @@ func (b *Translator) borrowed(c Keycode) bool {
 }
 
 func (b *Translator) begin(s State) {
-	b.out, b.state = nil, s
+	b.out = nil
+	b.state = s
 }
 
 // Release lets go of everything.
 func (b *Translator) Release() []Stroke {
-	b.out, b.rest = nil, nil
+	b.out = nil
+	b.rest = nil
 	b.letGo(func(held) bool { return true })
 	return b.out
 }

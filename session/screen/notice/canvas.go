@@ -109,7 +109,8 @@ func (c *Canvas) wrap(s Style, words string, width, most int) (lines []string, e
 	}
 	rest := strings.Fields(words)
 	for len(rest) > 0 && len(lines) < most && err == nil {
-		l, n := "", 0
+		l := ""
+		n := 0
 		for n < len(rest) && fits(strings.TrimSpace(l+" "+rest[n])) {
 			l = strings.TrimSpace(l + " " + rest[n])
 			n++

@@ -52,7 +52,8 @@ func PNG(dib []byte) ([]byte, error) {
 	}
 	picture := image.NewRGBA(image.Rect(0, 0, w, h))
 	for y := range h {
-		from, to := dib[at+y*stride:], picture.Pix[(h-1-y)*picture.Stride:]
+		from := dib[at+y*stride:]
+		to := picture.Pix[(h-1-y)*picture.Stride:]
 		if topDown {
 			to = picture.Pix[y*picture.Stride:]
 		}
@@ -76,7 +77,8 @@ func DIB(encoded []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, h := size.Width, size.Height
+	w := size.Width
+	h := size.Height
 	if w*h > MaxCopied {
 		return nil, ErrTooLarge
 	}

@@ -30,7 +30,8 @@ func (p Picture) Update(from Picture, area image.Rectangle) (changed []image.Rec
 	for top := area.Min.Y; top < area.Max.Y; top += band {
 		var r image.Rectangle
 		for y := top; y < min(top+band, area.Max.Y); y++ {
-			old, now := p.Row(area, y), from.Row(area, y)
+			old := p.Row(area, y)
+			now := from.Row(area, y)
 			if first, end := differing(old, now); first < end {
 				copy(old[first:end], now[first:end])
 				r = r.Union(image.Rect(area.Min.X+first/4, y, area.Min.X+end/4, y+1))
@@ -95,7 +96,8 @@ func (p Picture) Lay(frame Picture, part image.Rectangle, turn Rotation, origin 
 	if part = part.Intersect(image.Rectangle{Max: frame.Size}); part.Empty() {
 		return image.Rectangle{}
 	}
-	size, one := turn.Turned(frame.Size), image.Pt(1, 1)
+	size := turn.Turned(frame.Size)
+	one := image.Pt(1, 1)
 	right := turn.pixel(image.Pt(1, 0), size).Sub(turn.pixel(image.Point{}, size))
 	step := right.Y*p.Stride + 4*right.X
 	for y := part.Min.Y; y < part.Max.Y; y++ {

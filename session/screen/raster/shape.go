@@ -10,7 +10,8 @@ func Shape(onBlack, onWhite Picture) []byte {
 	out := image.NewNRGBA(all)
 	var inverting []image.Point
 	for y := range all.Dy() {
-		black, white := onBlack.Row(all, y), onWhite.Row(all, y)
+		black := onBlack.Row(all, y)
+		white := onWhite.Row(all, y)
 		for x := range all.Dx() {
 			b, pixel := black[4*x:], out.Pix[out.PixOffset(x, y):]
 			switch alpha := 255 - (int(white[4*x+1]) - int(b[1])); {

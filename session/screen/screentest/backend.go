@@ -106,7 +106,8 @@ func (b *Backend) Equal(picture *image.NRGBA, region image.Rectangle) bool {
 func (b *Backend) Point(at image.Point, c screen.Cursor) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.pointer, b.cursor = at, c
+	b.pointer = at
+	b.cursor = c
 	for o := range b.open {
 		o.moved = true
 		o.wake()
@@ -196,7 +197,8 @@ func (o *display) Woken() <-chan struct{} { return o.woken }
 func (o *display) Layout() (screen.Layout, error) {
 	o.backend.mu.Lock()
 	defer o.backend.mu.Unlock()
-	o.changed, o.damage = false, nil
+	o.changed = false
+	o.damage = nil
 	return screen.Layout{Size: o.backend.size, Monitors: o.backend.monitors, Displays: o.backend.displays}, nil
 }
 

@@ -82,7 +82,8 @@ func (e *Encoder) anchors(r image.Rectangle, pixels []byte) bool {
 		at := image.Pt(r.Min.X+(r.Dx()-anchorSide)*(i%anchorGrid)/(anchorGrid-1), r.Min.Y+(r.Dy()-1)*(i/anchorGrid)/(anchorGrid-1))
 		own := 4 * ((at.Y-r.Min.Y)*r.Dx() + at.X - r.Min.X)
 		run := pixels[own : own+4*anchorSide]
-		first, plain := binary.LittleEndian.Uint32(run), true
+		first := binary.LittleEndian.Uint32(run)
+		plain := true
 		var h uint64
 		for x := range anchorSide {
 			p := binary.LittleEndian.Uint32(run[4*x:])
@@ -128,7 +129,8 @@ func (e *Encoder) search(in image.Rectangle) (by image.Point, ok bool) {
 			v := a.at.Sub(image.Pt(in.Min.X+x-anchorSide+1, y))
 			d.votes[v]++
 			if d.votes[v] > best && v != (image.Point{}) {
-				best, by = d.votes[v], v
+				best = d.votes[v]
+				by = v
 			}
 		}
 	}

@@ -72,13 +72,16 @@ func checkSize(size image.Point) error {
 
 // Begin begins a frame that may take about budget bytes.
 func (e *Encoder) Begin(budget int) {
-	e.budget, e.height = budget, side
+	e.budget = budget
+	e.height = side
 	if budget < thinLink {
 		e.height = flat
 	}
 	e.limit = int(min(max(float64(budget)/e.ratio, leastRaw), mostRaw))
-	e.frame.Copies, e.frame.Tiles = e.frame.Copies[:0], e.frame.Tiles[:0]
-	e.raw, e.ends = e.raw[:0], e.ends[:0]
+	e.frame.Copies = e.frame.Copies[:0]
+	e.frame.Tiles = e.frame.Tiles[:0]
+	e.raw = e.raw[:0]
+	e.ends = e.ends[:0]
 }
 
 // Number is the last frame's.
@@ -153,7 +156,8 @@ func (e *Encoder) changedRows(band image.Rectangle, pixels []byte) (top, bottom 
 // not count: servers leave there what they like.
 func (e *Encoder) trim(t, r image.Rectangle, pixels []byte) image.Rectangle {
 	out := image.Rectangle{}
-	left, right := t.Max.X, t.Min.X
+	left := t.Max.X
+	right := t.Min.X
 	for y := t.Min.Y; y < t.Max.Y; y++ {
 		at := y*e.stride + 4*t.Min.X
 		own := 4 * ((y-r.Min.Y)*r.Dx() + t.Min.X - r.Min.X)
@@ -172,7 +176,8 @@ func (e *Encoder) trim(t, r image.Rectangle, pixels []byte) image.Rectangle {
 		for last > max(first, right-t.Min.X-1) && same(a, b, last) {
 			last--
 		}
-		left, right = min(left, t.Min.X+first), max(right, t.Min.X+last+1)
+		left = min(left, t.Min.X+first)
+		right = max(right, t.Min.X+last+1)
 		if out.Max.Y == 0 {
 			out.Min.Y = y
 		}
@@ -267,7 +272,8 @@ func (e *Encoder) pack() (left []image.Rectangle) {
 			n--
 		}
 		left = append(left, f.Tiles[n:]...)
-		f.Tiles, e.ends = f.Tiles[:n], e.ends[:n]
+		f.Tiles = f.Tiles[:n]
+		e.ends = e.ends[:n]
 		e.raw = e.raw[:e.ends[n-1]]
 	}
 }

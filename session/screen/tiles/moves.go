@@ -64,7 +64,8 @@ func (e *Encoder) findMoves(r image.Rectangle, pixels []byte) {
 // have. A guess is tried first; 0 is none.
 func (e *Encoder) scrolled(s, r image.Rectangle, pixels []byte, guess int) (m Move, ok bool) {
 	x := &e.rows
-	x.now, x.seen = x.now[:0], x.seen[:0]
+	x.now = x.now[:0]
+	x.seen = x.seen[:0]
 	changed := 0
 	for y := s.Min.Y; y < s.Max.Y; y++ {
 		own := 4 * ((y-r.Min.Y)*r.Dx() + s.Min.X - r.Min.X)
@@ -88,7 +89,8 @@ func (e *Encoder) scrolled(s, r image.Rectangle, pixels []byte, guess int) (m Mo
 			return m, false
 		}
 	}
-	first, last := -1, 0
+	first := -1
+	last := 0
 	for i, h := range x.now {
 		if from := i - best; from >= 0 && from < len(x.seen) && h == x.seen[from] && h != x.seen[i] {
 			if first < 0 {
@@ -134,7 +136,8 @@ func (x *rowIndex) vote() int {
 	for _, h := range x.now {
 		_, x.count[h] = x.count[h]
 	}
-	voters, best := 0, 0
+	voters := 0
+	best := 0
 	for i, h := range x.now {
 		if h == x.seen[i] || x.count[h] {
 			continue

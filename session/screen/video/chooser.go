@@ -87,7 +87,8 @@ type Chooser struct {
 
 // New makes a Chooser for a picture of a size.
 func New(size image.Point) *Chooser {
-	columns, rows := (size.X+cell-1)/cell, (size.Y+cell-1)/cell
+	columns := (size.X + cell - 1) / cell
+	rows := (size.Y + cell - 1) / cell
 	return &Chooser{
 		size: size, columns: columns, painted: make([]uint16, columns*rows), moving: make([]bool, columns*rows),
 		since: -stays, now: Choice{Why: words.Exact.Say()},
@@ -233,7 +234,8 @@ func (c *Chooser) stay(now time.Duration, link Link) {
 // turned begins to count anew: what tiles took until now was for another region.
 func (c *Chooser) turned(now time.Duration) {
 	c.since = now
-	c.bytes, c.behind = [slots]int{}, [slots]bool{}
+	c.bytes = [slots]int{}
+	c.behind = [slots]bool{}
 }
 
 // leave forgets what moved: what goes on has to show it again.

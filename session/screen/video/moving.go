@@ -49,7 +49,8 @@ func (c *Chooser) core() (out image.Rectangle) {
 				continue
 			}
 			if area(t)*2 >= area(out) || area(with)*2 <= (area(out)+area(t))*3 {
-				out, again = with, true
+				out = with
+				again = true
 			}
 		}
 	}
@@ -61,8 +62,10 @@ func (c *Chooser) core() (out image.Rectangle) {
 func (c *Chooser) thing(i int) (out image.Rectangle) {
 	c.moving[i] = false
 	for todo := append(c.todo[:0], i); len(todo) > 0; {
-		i, todo = todo[len(todo)-1], todo[:len(todo)-1]
-		x, y := i%c.columns, i/c.columns
+		i = todo[len(todo)-1]
+		todo = todo[:len(todo)-1]
+		x := i % c.columns
+		y := i / c.columns
 		out = out.Union(c.square(x, y))
 		for ny := max(y-1, 0); ny <= y+1 && ny*c.columns < len(c.moving); ny++ {
 			for nx := max(x-1, 0); nx <= min(x+1, c.columns-1); nx++ {

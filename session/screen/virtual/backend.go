@@ -174,7 +174,8 @@ func (b *Backend) lease(ctx context.Context, size image.Point) (name string, fre
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if fresh {
-		b.running, b.leases = s, 0
+		b.running = s
+		b.leases = 0
 	}
 	return s.name, fresh, b.take(s), nil
 }

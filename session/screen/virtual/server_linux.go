@@ -120,7 +120,8 @@ func whom(name string, uid int) (as, error) {
 		}
 		ids[i] = uint32(n)
 	}
-	out.uid, out.gid = ids[0], ids[1]
+	out.uid = ids[0]
+	out.gid = ids[1]
 	if out.uid == 0 {
 		return as{}, &screen.Unavailable{Said: words.VirtualRoot.Say()}
 	}

@@ -89,7 +89,8 @@ func (s *seat) sendAction(action uint32, body []byte) error {
 func (d *display) cutText(ctx context.Context) {
 	d.c.skip(3)
 	length := int64(int32(d.c.u32()))
-	size, s := max(length, -length), d.seat.Load()
+	size := max(length, -length)
+	s := d.seat.Load()
 	if size > maxCopy {
 		for ; size > 0 && d.c.err == nil; size -= maxCopy {
 			d.c.skip(int(min(size, maxCopy)))

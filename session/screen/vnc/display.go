@@ -106,7 +106,8 @@ func (*display) Pointer() (image.Point, error) { return image.Pt(-1, -1), nil }
 func (d *display) Layout() (screen.Layout, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.resized, d.damage = false, nil
+	d.resized = false
+	d.damage = nil
 	return screen.Layout{Size: d.picture.Rect.Max, Displays: []screen.Named{{Name: d.name}}}, d.err
 }
 

@@ -119,7 +119,8 @@ func (d *display) update(ctx context.Context) {
 	}
 	d.mu.Lock()
 	wanted := d.firstSize
-	d.updated, d.firstSize = true, image.Point{}
+	d.updated = true
+	d.firstSize = image.Point{}
 	d.mu.Unlock()
 	if wanted != (image.Point{}) {
 		_ = d.Resize(wanted) // the viewer scales the picture instead
@@ -216,7 +217,8 @@ func (d *display) readCursor(hot, size image.Point) {
 		return
 	}
 	stride := (size.X + 7) / 8
-	pixels, mask := d.c.bytes(4*size.X*size.Y), d.c.bytes(stride*size.Y)
+	pixels := d.c.bytes(4 * size.X * size.Y)
+	mask := d.c.bytes(stride * size.Y)
 	for i := range size.X * size.Y {
 		p := pixels[4*i:]
 		x := i % size.X

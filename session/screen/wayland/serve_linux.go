@@ -273,7 +273,8 @@ func (c *capture) scroll(ctx context.Context, notches []byte) error {
 		left = 6
 	)
 	for _, button := range notches {
-		axis, step := compositor.Vertical, 1
+		axis := compositor.Vertical
+		step := 1
 		if button >= left {
 			axis = compositor.Horizontal
 		}

@@ -293,7 +293,8 @@ func (c *capturer) capture(now time.Time) []image.Rectangle {
 		if err != nil {
 			c.failed(now, err)
 		} else {
-			c.duplication, c.blind = d, true
+			c.duplication = d
+			c.blind = true
 		}
 	}
 	if c.duplication == nil || c.blind {
@@ -314,7 +315,8 @@ func (c *capturer) capture(now time.Time) []image.Rectangle {
 func (c *capturer) blit(now time.Time) []image.Rectangle {
 	area := c.scanner.Next(now)
 	if c.blind {
-		area, c.blind = c.scanner.Screen, false
+		area = c.scanner.Screen
+		c.blind = false
 	}
 	if area.Empty() {
 		return nil

@@ -61,7 +61,8 @@ func (d *display) wake() {
 // watch ends the display with ctx, the helper or the session.
 func (d *display) watch(ctx context.Context) {
 	defer d.wake()
-	own, others := time.NewTicker(sessionEvery), time.NewTicker(othersEvery)
+	own := time.NewTicker(sessionEvery)
+	others := time.NewTicker(othersEvery)
 	defer own.Stop()
 	defer others.Stop()
 	for {
@@ -87,7 +88,8 @@ func (d *display) list() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if now := named(all); !slices.Equal(now, d.all) {
-		d.all, d.others = now, true
+		d.all = now
+		d.others = true
 		d.wake()
 	}
 }
@@ -112,7 +114,8 @@ func (d *display) hear(r report) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if r.Picture != nil {
-		d.changed, d.damage = false, nil
+		d.changed = false
+		d.damage = nil
 	}
 	d.changed = d.changed || r.Changed
 	if d.damage = append(d.damage, r.Damage...); len(d.damage) > mostDamage {

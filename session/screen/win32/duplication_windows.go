@@ -280,7 +280,8 @@ func (o *output) changed(size uint32) (parts []image.Rectangle, err error) {
 		to windows.Rect
 	}
 	const moveSize, rectSize = uint32(unsafe.Sizeof(move{})), uint32(unsafe.Sizeof(windows.Rect{}))
-	moves, dirty := make([]move, size/moveSize+1), make([]windows.Rect, size/rectSize+1)
+	moves := make([]move, size/moveSize+1)
+	dirty := make([]windows.Rect, size/rectSize+1)
 	var used uint32
 	if err := o.duplication.call(duplicationGetFrameMoveRects, uintptr(size), uintptr(unsafe.Pointer(&moves[0])), uintptr(unsafe.Pointer(&used))); err != nil {
 		return nil, err

@@ -149,7 +149,8 @@ func (b *banner) take(w *window, message, wParam, lParam uintptr) {
 		if b.pressed && w.unitOf(lParam).In(b.Stop) {
 			w.finish(screen.ErrStopped)
 		}
-		b.pressed, b.dragged = false, false
+		b.pressed = false
+		b.dragged = false
 		call(releaseCapture)
 	}
 }

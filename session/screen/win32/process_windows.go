@@ -101,7 +101,8 @@ func spawn(program []string, session uint32, in, out uintptr) (windows.Handle, e
 	startup := windows.StartupInfo{Desktop: wide(`WinSta0\Default`), Flags: forceOffFeedback}
 	startup.Cb = uint32(unsafe.Sizeof(startup))
 	var made windows.ProcessInformation
-	path, command := wide(program[0]), wide(windows.ComposeCommandLine(line))
+	path := wide(program[0])
+	command := wide(windows.ComposeCommandLine(line))
 	if token == 0 {
 		err = windows.CreateProcess(path, command, nil, nil, false, windows.DETACHED_PROCESS, nil, wide(folder), &startup, &made)
 	} else {
@@ -180,7 +181,8 @@ func (p *process) await(ctx context.Context, r request) (report, error) {
 	answer := make(chan report, 1)
 	p.mu.Lock()
 	p.last++
-	r.ID, p.waiting[p.last] = p.last, answer
+	r.ID = p.last
+	p.waiting[p.last] = answer
 	p.mu.Unlock()
 	for requests := p.requests; ; requests = nil {
 		select {

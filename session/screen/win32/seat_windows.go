@@ -53,7 +53,8 @@ type seat struct {
 func (d *display) Seat(ctx context.Context, o screen.SeatOptions) (screen.Seat, error) {
 	s := &seat{d: d, options: o, copied: make(chan copies.Content, 1), quit: make(chan struct{})}
 	d.mu.Lock()
-	d.seat, d.seated = s, true
+	d.seat = s
+	d.seated = true
 	d.mu.Unlock()
 	s.work.Go(s.send)
 	var err error

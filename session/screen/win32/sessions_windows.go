@@ -84,7 +84,8 @@ func sessions(only uint32) (out []winSession, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("list the sessions of Windows: %w", err)
 	}
-	own, console := ownSession(), windows.WTSGetActiveConsoleSessionId()
+	own := ownSession()
+	console := windows.WTSGetActiveConsoleSessionId()
 	reachesAll := own == 0 || isSystem()
 	if len(listed) == 0 { // the console is known without a list
 		listed = []wts.Session{{ID: console, State: windows.WTSConnected}}

@@ -78,7 +78,8 @@ type window struct {
 // finish closes the window for good.
 func (w *window) finish(outcome error) {
 	if !w.done {
-		w.done, w.outcome = true, outcome
+		w.done = true
+		w.outcome = outcome
 	}
 }
 
@@ -195,7 +196,8 @@ func (w *window) fit() {
 		if !m.primary {
 			continue
 		}
-		dpi, same := uint32(96), uint32(0)
+		dpi := uint32(96)
+		same := uint32(0)
 		call(getDpiForMonitor, m.handle, 0, uintptr(unsafe.Pointer(&dpi)), uintptr(unsafe.Pointer(&same)))
 		if dpi = max(dpi, 96); m.work != w.work || int(dpi) != w.dpi {
 			w.work = m.work

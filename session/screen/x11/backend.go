@@ -63,7 +63,8 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 		d, err := openPlace(ctx, p)
 		hangs[p.owner] = p.owner != 0 && errors.Is(err, os.ErrDeadlineExceeded)
 		if err == nil {
-			d.rows, d.seats = &b.rows, &b.seats
+			d.rows = &b.rows
+			d.seats = &b.seats
 			d.compositors = b.compositors
 			d.all = b.compositors.listening(ctx, found.places)
 			go d.watchOthers() // ends with the connection

@@ -214,8 +214,10 @@ func (c *clipboard) send() {
 		case <-c.wake:
 		}
 		c.mu.Lock()
-		next, note := c.out, c.note
-		c.out, c.note = nil, nil
+		next := c.out
+		note := c.note
+		c.out = nil
+		c.note = nil
 		c.mu.Unlock()
 		if note != nil && c.s.options.Emit(screen.NoteOf(*note)) != nil {
 			return

@@ -156,7 +156,8 @@ func (d *Display) subscribe() error {
 	if err != nil {
 		return err
 	}
-	d.damage, d.region = id, region
+	d.damage = id
+	d.region = region
 	if err := xfixes.CreateRegionChecked(d.Conn, region, nil).Check(); err != nil {
 		return err
 	}
@@ -235,7 +236,8 @@ func (d *Display) Layout() (screen.Layout, error) {
 		if size.X > tiles.MaxSide || size.Y > tiles.MaxSide || size.X*size.Y > tiles.MaxPixels {
 			return &screen.Unavailable{Said: words.TooLarge.Say(strconv.Itoa(size.X), strconv.Itoa(size.Y))}
 		}
-		d.size, d.shown = size, monitors
+		d.size = size
+		d.shown = monitors
 		return nil
 	})
 	d.mu.Lock()

@@ -43,7 +43,8 @@ func openHolding(folder, display string) *holding {
 	if err != nil {
 		return h
 	}
-	h.file, h.path = file, path
+	h.file = file
+	h.path = path
 	h.read(file)
 	return h
 }

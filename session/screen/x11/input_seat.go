@@ -298,7 +298,8 @@ const buttons = 5
 func (s *seat) point(p *warrenv1.ScreenPointer) {
 	at := s.region.Min.Add(image.Pt(int(p.GetX()), int(p.GetY())))
 	last := s.region.Max.Sub(image.Pt(1, 1))
-	at.X, at.Y = min(max(at.X, s.region.Min.X), last.X), min(max(at.Y, s.region.Min.Y), last.Y)
+	at.X = min(max(at.X, s.region.Min.X), last.X)
+	at.Y = min(max(at.Y, s.region.Min.Y), last.Y)
 	xtest.FakeInput(s.Conn, xproto.MotionNotify, 0, 0, s.screen.Root, int16(at.X), int16(at.Y), 0)
 	s.lapsed &= p.GetButtons()
 	held := p.GetButtons() & (1<<buttons - 1) &^ s.lapsed
@@ -306,7 +307,8 @@ func (s *seat) point(p *warrenv1.ScreenPointer) {
 		s.rouse()
 	}
 	for bit := range buttons {
-		was, is := s.buttons>>bit&1, held>>bit&1
+		was := s.buttons >> bit & 1
+		is := held >> bit & 1
 		if was == is {
 			continue
 		}

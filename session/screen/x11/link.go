@@ -146,7 +146,8 @@ func connectWith(ctx context.Context, p place, key *cookie, handle func(*link, e
 	if err != nil {
 		return nil, fmt.Errorf("display %s: %w", p.name, err)
 	}
-	l.place, l.key = p, key
+	l.place = p
+	l.key = key
 	l.unwatch = context.AfterFunc(ctx, func() { time.AfterFunc(closing, func() { raw.Close() }) })
 	return l, nil
 }
@@ -187,7 +188,8 @@ func greet(raw net.Conn, shown []byte, handle func(*link, event)) (l *link, err 
 		if len(setup.Roots) == 0 {
 			return errServer
 		}
-		l.screen, l.order = setup.Roots[0], setup.ImageByteOrder
+		l.screen = setup.Roots[0]
+		l.order = setup.ImageByteOrder
 		for _, f := range setup.PixmapFormats {
 			l.pixel[f.Depth] = f.BitsPerPixel
 		}

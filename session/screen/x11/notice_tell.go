@@ -87,7 +87,8 @@ func (n *banner) stopped(e event) bool {
 		if n.pressed && n.at(e.EventX, e.EventY).In(n.stop) {
 			return true
 		}
-		n.pressed, n.dragged = false, false
+		n.pressed = false
+		n.dragged = false
 	}
 	return false
 }

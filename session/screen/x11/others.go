@@ -86,7 +86,8 @@ func (d *Display) watchOthers() {
 		d.mu.Lock()
 		changed := !slices.Equal(all, d.all)
 		if changed {
-			d.all, d.others = all, true
+			d.all = all
+			d.others = true
 		}
 		d.mu.Unlock()
 		if changed {

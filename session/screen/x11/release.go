@@ -52,7 +52,8 @@ func (s *seats) take(display string) (e *heldInput, first bool, back func()) {
 		s.taken = map[string]*heldInput{}
 	}
 	if e = s.taken[display]; e == nil {
-		e, first = &heldInput{program: s.config.Helper, holding: openHolding(s.config.Folder, display)}, true
+		e = &heldInput{program: s.config.Helper, holding: openHolding(s.config.Folder, display)}
+		first = true
 		s.taken[display] = e
 	}
 	e.count++

@@ -72,7 +72,8 @@ func (d *Display) only(res *randr.GetScreenResourcesCurrentReply) (output randr.
 		if info != nil {
 			return 0, nil, screen.Unable(words.SeveralMonitors.Say())
 		}
-		output, info = o, i
+		output = o
+		info = i
 	}
 	switch {
 	case info == nil:

@@ -148,7 +148,8 @@ func (f *FS) Commit(temp Path, size int64) error {
 // inherit gives the new file as much of the old one's owner and permissions as
 // the user and the file system allow. Another group does not get the old one's rights.
 func (u *upload) inherit() {
-	owner, mode := attributes(u.old), u.old.Mode().Perm()
+	owner := attributes(u.old)
+	mode := u.old.Mode().Perm()
 	if u.file.Chown(int(owner.UID), int(owner.GID)) != nil && u.file.Chown(-1, int(owner.GID)) != nil {
 		mode = mode&^0o070 | mode&0o007<<3
 	}

@@ -72,7 +72,8 @@ const (
 // services, file shares and the window manager. An administrator's is logged twice,
 // with and without elevation, and counts once.
 func (e Event) IsLogin() bool {
-	sid, linked := e.value("TargetUserSid"), e.value("TargetLinkedLogonId")
+	sid := e.value("TargetUserSid")
+	linked := e.value("TargetLinkedLogonId")
 	person := strings.HasPrefix(sid, "S-1-5-21-") || strings.HasPrefix(sid, "S-1-12-1-") // the latter are Entra ID's
 	twin := linked != "" && linked != "0x0" && e.value("ElevatedToken") == "%%1842"
 	return e.ID == LoggedOn && person && !twin && slices.Contains([]string{"2", "10", "11", "12"}, e.value("LogonType"))

@@ -38,7 +38,8 @@ func OtherProduct(all []Instance) (best Product, ok bool) {
 			continue
 		}
 		if !ok || p.On && (!best.On || p.Current && !best.Current) {
-			best, ok = p, true
+			best = p
+			ok = true
 		}
 	}
 	return best, ok

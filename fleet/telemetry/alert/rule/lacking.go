@@ -18,7 +18,8 @@ func (f *File) Lacking(defaults *File) []*Rule {
 	if f.WithDefaults {
 		return nil
 	}
-	newer, named := word.FindAllString(laterDefaults.FindString(defaults.Text), -1), word.FindAllString(f.Text, -1)
+	newer := word.FindAllString(laterDefaults.FindString(defaults.Text), -1)
+	named := word.FindAllString(f.Text, -1)
 	return slices.DeleteFunc(slices.Clone(defaults.Rules), func(d *Rule) bool {
 		return !slices.Contains(newer, d.Alert) || slices.Contains(named, d.Alert) ||
 			slices.ContainsFunc(f.Rules, func(r *Rule) bool {

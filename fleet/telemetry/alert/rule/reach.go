@@ -20,7 +20,8 @@ func (f *File) Reach(metric string) (reach time.Duration) {
 			if !ok || slices.ContainsFunc(selector.LabelMatchers, excludes) {
 				return nil
 			}
-			back, open := r.offset+selector.OriginalOffset, selector.Timestamp != nil || selector.OriginalOffsetExpr != nil
+			back := r.offset + selector.OriginalOffset
+			open := selector.Timestamp != nil || selector.OriginalOffsetExpr != nil
 			for _, outer := range path {
 				switch outer := outer.(type) {
 				case *parser.MatrixSelector:

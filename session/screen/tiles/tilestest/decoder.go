@@ -133,6 +133,7 @@ func Parse(b []byte, size image.Point) (f tiles.Frame, err error) {
 
 func box(b []byte) image.Rectangle {
 	le := binary.LittleEndian
-	x, y := int(le.Uint16(b)), int(le.Uint16(b[2:]))
+	x := int(le.Uint16(b))
+	y := int(le.Uint16(b[2:]))
 	return image.Rect(x, y, x+int(le.Uint16(b[4:])), y+int(le.Uint16(b[6:])))
 }

@@ -156,7 +156,8 @@ func (k *Keyboard) Release() (out []Stroke) {
 	for _, h := range k.held {
 		out = append(out, Stroke{Key: h.key})
 	}
-	k.held, k.resting = nil, 0
+	k.held = nil
+	k.resting = 0
 	if k.modifiers&(keys.FlagAlt|keys.FlagMeta) != 0 { // alone they would open a menu
 		out = append(out, strike(Unassigned)...)
 	}

@@ -127,7 +127,8 @@ func (s *seriesSet) Next() bool {
 	if len(s.rest) == 0 {
 		return false
 	}
-	s.current, s.rest = s.rest[0], s.rest[1:]
+	s.current = s.rest[0]
+	s.rest = s.rest[1:]
 	return true
 }
 
