@@ -9,10 +9,10 @@ import (
 	"sync"
 )
 
-// fromMemory returns a handler that reads and compresses the file at its first request. All later
-// requests share those bytes, so a slow stranger holds no buffer.
-func (p page) fromMemory() http.HandlerFunc {
-	plain := sync.OnceValues(func() ([]byte, error) { return fs.ReadFile(p.from, p.name) })
+// cachingHandler returns a handler that reads and compresses the file at its first request. All
+// later requests share those bytes, so a slow, unauthenticated client holds no buffer of its own.
+func (p page) cachingHandler() http.HandlerFunc {
+	plain := sync.OnceValues(func() ([]byte, error) { return fs.ReadFile(p.fsys, p.name) })
 	compressed := sync.OnceValue(func() []byte {
 		content, _ := plain()
 		var out bytes.Buffer
@@ -21,16 +21,18 @@ func (p page) fromMemory() http.HandlerFunc {
 		_ = w.Close()
 		return out.Bytes()
 	})
+
 	return func(w http.ResponseWriter, r *http.Request) {
 		content, err := plain()
 		if err != nil {
 			http.Error(w, "this page cannot be read", http.StatusInternalServerError)
 			return
 		}
+
 		if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 			w.Header().Set("Content-Encoding", "gzip")
 			content = compressed()
 		}
-		reply(w, r, bytes.NewReader(content), p.kind, int64(len(content)))
+		writeContent(w, r, bytes.NewReader(content), p.contentType, int64(len(content)))
 	}
 }

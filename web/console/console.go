@@ -25,57 +25,58 @@ import (
 )
 
 const (
-	// Rates of requests, a second and at once: of those with a bearer, and of
-	// each local user's without, pages and scripts aside.
-	knownRate, knownBurst   = 100, 300
-	othersRate, othersBurst = 10, 40
+	// Rate limits, in requests per second and as a burst. All requests with a valid bearer token
+	// share the first pair. The second pair applies to each local user's requests without a token.
+	// Requests for pages and scripts are not limited.
+	authenticatedRate, authenticatedBurst = 100, 300
+	anonymousRate, anonymousBurst         = 10, 40
 )
 
-// Config of a Server.
+// Config configures a Server.
 type Config struct {
-	// Address is "HOST:PORT" as up takes it; of the host only that it is this
-	// machine matters. Empty is platform.DefaultConsole.
+	// Address is "HOST:PORT", as given to `warren up --console`. Only the port is used, because the
+	// host is always this machine. The default is platform.DefaultConsole.
 	Address string
-	// Key checks bearers, 32 bytes.
+	// Key is the 32-byte key that signs and verifies bearer tokens.
 	Key []byte
 	// Local is the local API.
 	Local *api.Local
-	// Pages are the built pages; one without index.html says that there are
-	// none.
+	// Pages holds the built web pages. If it has no index.html, the binary was built without them.
 	Pages fs.FS
-	// Manual answers what is below /docs/.
+	// Manual serves the paths below /docs/.
 	Manual http.Handler
 	Log    *slog.Logger
 	// Now is the clock; nil is time.Now.
 	Now func() time.Time
 }
 
-// Server is the console of one node. It serves nothing until Listen.
+// Server is the HTTP server of one node's web console. It serves nothing until Listen is called.
 type Server struct {
-	cfg       Config
-	port      int
-	keys      *keyring
-	signIns   host.SignIns // nil in the local console
-	hosts     []string     // what browsers may call this machine
-	pages     map[string]page
-	importMap string          // what the policy says of it
-	calls     func() []string // procedures of a member; listing them parses every schema, so that waits for a page
-	api       http.Handler
-	begins    map[string]bool // procedures of a machine in no mesh
-	begin     http.Handler
-	known     *rate.Limiter
-	others    *paces
-	sessions  func() (host.Opener, error)
-	downloads sync.Map // *offered, by path
+	cfg                Config
+	port               int
+	keys               *keyring
+	signIns            host.SignIns    // checks passkey sign-ins; nil in the local console
+	hosts              []string        // the accepted values of the Host header
+	pages              map[string]page // by URL path
+	importMapHash      string          // the import map's entry in the Content-Security-Policy
+	procedures         func() []string // the procedures of api; listed lazily, as that parses every schema
+	api                http.Handler
+	setupProcedures    map[string]bool // the procedures of setupAPI
+	setupAPI           http.Handler    // replaces api while this machine is in no mesh
+	authenticatedLimit *rate.Limiter
+	anonymousLimits    *userRateLimits
+	sessions           func() (host.Opener, error)
+	downloads          sync.Map // *pendingDownload, by URL path
 
-	terminals atomic.Int32   // how many are open
-	desktops  atomic.Int32   // likewise
-	panels    atomic.Int32   // likewise
-	open      sync.WaitGroup // their handlers, which the HTTP servers do not wait for
+	// The numbers of open WebSockets, by kind.
+	terminals atomic.Int32
+	desktops  atomic.Int32
+	panels    atomic.Int32
+	handlers  sync.WaitGroup // WebSocket handlers, which http.Server does not wait for
 
 	mu        sync.Mutex
 	listeners []net.Listener
-	why       error         // Listen failed
+	listenErr error         // why the last Listen failed
 	listening chan struct{} // closed when there are listeners
 }
 
@@ -84,129 +85,141 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Address == "" {
 		cfg.Address = platform.DefaultConsole
 	}
-	_, text, err := net.SplitHostPort(cfg.Address)
+	_, port, err := net.SplitHostPort(cfg.Address)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "--console: %w", err)
 	}
-	n, err := strconv.ParseUint(text, 10, 16)
+	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "--console: %w", err)
 	}
+
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+
 	s := &Server{
 		cfg: cfg, port: int(n), keys: newKeyring(cfg.Key, cfg.Now), listening: make(chan struct{}),
-		hosts: []string{"localhost:" + text, "127.0.0.1:" + text, "[::1]:" + text},
-		known: rate.NewLimiter(knownRate, knownBurst), others: &paces{limit: othersRate, of: map[int]*rate.Limiter{}},
-		calls: sync.OnceValue(cfg.Local.Procedures), begins: map[string]bool{}, api: cfg.Local.Services(), sessions: cfg.Local.Sessions,
+		hosts:              []string{"localhost:" + port, "127.0.0.1:" + port, "[::1]:" + port},
+		authenticatedLimit: rate.NewLimiter(authenticatedRate, authenticatedBurst), anonymousLimits: &userRateLimits{limit: anonymousRate, byUser: map[int]*rate.Limiter{}},
+		procedures: sync.OnceValue(cfg.Local.Procedures), setupProcedures: map[string]bool{}, api: cfg.Local.Services(), sessions: cfg.Local.Sessions,
 	}
+
 	if s.pages, err = listPages(cfg.Pages); err != nil {
 		return nil, err
 	}
-	if s.importMap, err = mapPolicy(cfg.Pages); err != nil {
+	if s.importMapHash, err = importMapHashSource(cfg.Pages); err != nil {
 		return nil, err
 	}
-	begins, begin := cfg.Local.Beginning()
-	s.begin = begin
-	for _, p := range begins {
-		s.begins[p] = true
+
+	setupProcedures, setupAPI := cfg.Local.Beginning()
+	s.setupAPI = setupAPI
+	for _, p := range setupProcedures {
+		s.setupProcedures[p] = true
 	}
 	return s, nil
 }
 
-// Listen takes the port on both addresses, or on none. A taken port is a
-// conflict. Once it listens, it does nothing.
+// Listen binds the port on both loopback addresses, or on neither. It returns a fault.Conflict if
+// the port is in use. After it has succeeded, further calls do nothing.
 func (s *Server) Listen(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.listeners != nil {
 		return nil
 	}
-	listeners, err := listen(ctx, s.port)
-	s.why = err
+
+	listeners, err := listenLoopback(ctx, s.port)
+	s.listenErr = err
 	if err != nil {
 		return err
 	}
+
 	s.listeners = listeners
 	close(s.listening)
 	return nil
 }
 
-func listen(ctx context.Context, at int) ([]net.Listener, error) {
+func listenLoopback(ctx context.Context, port int) ([]net.Listener, error) {
 	var lc net.ListenConfig
-	var out []net.Listener
+	var listeners []net.Listener
 	for _, host := range []string{"127.0.0.1", "::1"} {
-		l, err := lc.Listen(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(at)))
+		l, err := lc.Listen(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 		if err == nil {
-			out = append(out, l)
+			listeners = append(listeners, l)
 			continue
 		}
 		if host == "::1" && !platform.AddrInUse(err) && !errors.Is(err, fs.ErrPermission) {
-			continue // no IPv6 here
+			continue // this machine has no IPv6
 		}
-		for _, l := range out {
+
+		for _, l := range listeners {
 			_ = l.Close()
 		}
 		if platform.AddrInUse(err) {
-			return nil, fault.New(fault.Conflict, "the console's port %d is in use by another program", at).
+			return nil, fault.New(fault.Conflict, "the console's port %d is in use by another program", port).
 				Try("--console localhost:PORT with another PORT").Because("port")
 		}
 		return nil, fault.New(fault.Invalid, "--console: %w", err)
 	}
-	return out, nil
+	return listeners, nil
 }
 
-// Run serves from when Listen has succeeded until ctx ends.
+// Run waits until Listen has succeeded, and then serves until ctx ends.
 func (s *Server) Run(ctx context.Context) error {
 	select {
 	case <-s.listening:
 	case <-ctx.Done():
 		return nil
 	}
+
 	g, ctx := errgroup.WithContext(ctx)
-	places := &places{knows: s.cfg.Local.Knows, of: map[int]int{}}
+	limiter := &connLimiter{isKnownUser: s.cfg.Local.Knows, strangersByUser: map[int]int{}}
 	for _, l := range s.listeners {
 		server := &http.Server{
 			Handler: s, ConnContext: withOwner, BaseContext: func(net.Listener) context.Context { return ctx },
-			ReadHeaderTimeout: headerTime, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10,
+			ReadHeaderTimeout: headerTimeout, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10,
 			ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
 		}
-		g.Go(func() error { return peertls.Serve(ctx, server, &bounded{l, places}) })
+		g.Go(func() error { return peertls.Serve(ctx, server, &limitedListener{l, limiter}) })
 	}
+
 	err := g.Wait()
-	s.open.Wait()
+	s.handlers.Wait()
 	return err
 }
 
-// Enter implements api.Console.
+// Enter returns a URL with a one-time token that signs the local user uid in. It implements
+// api.Console.
 func (s *Server) Enter(uid int) (url string, expires time.Time, err error) {
 	s.mu.Lock()
-	serves := s.listeners != nil
-	why := s.why
+	isListening := s.listeners != nil
+	listenErr := s.listenErr
 	s.mu.Unlock()
+
 	switch {
-	case why != nil:
-		return "", expires, why
-	case !serves:
+	case listenErr != nil:
+		return "", expires, listenErr
+	case !isListening:
 		return "", expires, fault.New(fault.Unavailable, "this node serves no console: no technician joined from here").Try("warren up --console localhost:%d", s.port)
 	}
-	token, expires, err := s.keys.ticket(uid)
+
+	token, expires, err := s.keys.issueTicket(uid)
 	if err != nil {
 		return "", expires, err
 	}
 	return fmt.Sprintf("http://localhost:%d/#t=%s", s.port, token), expires, nil
 }
 
-// Problems implements api.Console.
+// Problems reports a failure of Listen. It implements api.Console.
 func (s *Server) Problems() []problem.Problem {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.why == nil {
+	if s.listenErr == nil {
 		return nil
 	}
 	return []problem.Problem{{
 		Code: problem.NoConsole, Severity: problem.Warning, Target: problem.Here,
-		Summary: s.why.Error() + ", so this node serves no console", Hint: "warren up --console localhost:PORT with another PORT",
+		Summary: s.listenErr.Error() + ", so this node serves no console", Hint: "warren up --console localhost:PORT with another PORT",
 	}}
 }

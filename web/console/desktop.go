@@ -20,49 +20,51 @@ import (
 const (
 	// desktopProtocol is the WebSocket's subprotocol.
 	desktopProtocol = "warren.desktop.v1"
-	// maxDesktops bounds how many are open at a time.
+	// maxDesktops limits how many desktop sessions are open at a time.
 	maxDesktops = 16
 )
 
-// The first bytes of what a page does, of which nothing more is looked at here,
-// and of a device's events.
+// The first byte of a binary message gives its kind.
 const (
-	kindInput = 0x11
-	kindEvent = 0x01
+	kindInput = 0x11 // input from the page, which is forwarded without further inspection
+	kindEvent = 0x01 // an event from the device
 )
 
-// desktop answers a page's WebSocket: it opens a session with a device's
-// screen, and carries it until one side ends it.
-func (s *Server) desktop(w http.ResponseWriter, r *http.Request) {
-	s.socket(w, r, desktopProtocol, s.carryDesktop)
+// serveDesktop serves the WebSocket of a remote desktop. It opens a session with a device's screen
+// and relays messages between the page and the device until one side ends the session.
+func (s *Server) serveDesktop(w http.ResponseWriter, r *http.Request) {
+	s.serveWebSocket(w, r, desktopProtocol, s.relayDesktop)
 }
 
-func (s *Server) carryDesktop(ctx context.Context, conn *websocket.Conn) error {
-	text, err := begin(ctx, conn)
+func (s *Server) relayDesktop(ctx context.Context, conn *websocket.Conn) error {
+	text, err := readFirstMessage(ctx, conn)
 	if err != nil {
 		return err
 	}
-	m, err := readDesktop(text)
+	m, err := readDesktopRequest(text)
 	if err != nil {
 		return fault.New(fault.Invalid, "the request does not say what to open")
 	}
-	lease, err := s.admit(ctx, m.Bearer, &s.desktops, maxDesktops)
+
+	lease, err := s.admitSession(ctx, m.Bearer, &s.desktops, maxDesktops)
 	if err != nil {
 		return err
 	}
-	defer lease.end()
+	defer lease.release()
+
 	sessions, err := s.sessions()
 	if err != nil {
 		return err
 	}
+
 	conn.SetReadLimit(session.MaxMessage)
-	return lease.during(ctx, func(bounded context.Context) error {
-		return sessions.Desktop(bounded, m.open(), newViewer(ctx, conn, lease))
+	return lease.runUntilExpiry(ctx, func(leaseCtx context.Context) error {
+		return sessions.Desktop(leaseCtx, m.toDesktopOpen(), newViewer(ctx, conn, lease))
 	})
 }
 
-// firstOfDesktop is what a page begins with.
-type firstOfDesktop struct {
+// desktopRequest is the page's first message, which authenticates it and says what to open.
+type desktopRequest struct {
 	Bearer string `json:"bearer"`
 	Open   struct {
 		Device    string `json:"device"`
@@ -77,21 +79,24 @@ type firstOfDesktop struct {
 	} `json:"open"`
 }
 
-func readDesktop(text []byte) (firstOfDesktop, error) {
-	var m firstOfDesktop
-	if err := readShort(text, &m); err != nil {
+func readDesktopRequest(text []byte) (desktopRequest, error) {
+	var m desktopRequest
+	if err := readShortJSON(text, &m); err != nil {
 		return m, err
 	}
-	if tooLong(m.Bearer, m.Open.Device, m.Open.Display) || m.Bearer == "" || m.Open.Device == "" {
-		return m, errMessage
+
+	if anyTooLong(m.Bearer, m.Open.Device, m.Open.Display) || m.Bearer == "" || m.Open.Device == "" {
+		return m, errInvalidMessage
 	}
-	if m.Open.Verb != "view" && m.Open.Verb != "control" || len(m.Open.Reason) > session.MaxReason {
-		return m, errMessage
+
+	isKnownVerb := m.Open.Verb == "view" || m.Open.Verb == "control"
+	if !isKnownVerb || len(m.Open.Reason) > session.MaxReason {
+		return m, errInvalidMessage
 	}
 	return m, nil
 }
 
-func (m firstOfDesktop) open() host.DesktopOpen {
+func (m desktopRequest) toDesktopOpen() host.DesktopOpen {
 	return host.DesktopOpen{
 		Device: m.Open.Device, Verb: m.Open.Verb, Reason: m.Open.Reason,
 		Screen: &warrenv1.ScreenRequest{
@@ -105,19 +110,18 @@ func (m firstOfDesktop) open() host.DesktopOpen {
 // maxPixels bounds the width and height that are passed on.
 const maxPixels = 16_384
 
-// viewer is a page that looks at a desktop, as host.Viewer.
+// viewer adapts the WebSocket of a page that shows a desktop to host.Viewer.
 type viewer struct {
 	ctx    context.Context //nolint:containedctx // Viewer has none: the connection's, for as long as the handler runs
 	conn   *websocket.Conn
-	joiner screen.Joiner
+	joiner screen.Joiner // reassembles messages that the device sends in parts
 	events *rate.Limiter
 	frames *rate.Limiter
 	*lease
 }
 
-// How much of a device's a page is told of in a second, and at once: several
-// times what ours send. Who sends more waits, and the page has time for its
-// person.
+// Rate limits on a device's messages to a page, per second and as a burst. They are several times
+// what warren itself sends. A device that sends more has to wait, so the page stays responsive.
 const (
 	eventRate, eventBurst = 100, 200
 	frameRate, frameBurst = 1000, 1000
@@ -127,11 +131,11 @@ func newViewer(ctx context.Context, conn *websocket.Conn, l *lease) *viewer {
 	return &viewer{ctx: ctx, conn: conn, lease: l, events: rate.NewLimiter(eventRate, eventBurst), frames: rate.NewLimiter(frameRate, frameBurst)}
 }
 
-// pass waits until the page may have a message of the device. What a copy goes
-// on with is bounded by its length.
-func (v *viewer) pass(whole []byte) error {
+// waitForRateLimit blocks until a message from the device may be sent to the page. The later parts
+// of a clipboard transfer are exempt, because the length of the transfer already bounds them.
+func (v *viewer) waitForRateLimit(message []byte) error {
 	switch {
-	case whole[0] != kindEvent:
+	case message[0] != kindEvent:
 		return v.frames.Wait(v.ctx)
 	case v.joiner.Later():
 		return nil
@@ -146,31 +150,34 @@ func (v *viewer) Receive() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if kind == websocket.MessageText {
-			bearer, err := readBearer(data)
+			bearer, err := readTokenRenewal(data)
 			if err != nil {
 				return nil, fmt.Errorf("the page: %w", err)
 			}
 			v.renew(bearer)
 			continue
 		}
+
 		if len(data) < 2 || data[0] != kindInput {
-			return nil, fmt.Errorf("the page: %w", errMessage)
+			return nil, fmt.Errorf("the page: %w", errInvalidMessage)
 		}
 		return data, nil
 	}
 }
 
-// readBearer reads what prolongs a desktop.
-func readBearer(text []byte) (string, error) {
+// readTokenRenewal parses a message with a new bearer token, which extends the session.
+func readTokenRenewal(text []byte) (string, error) {
 	var m struct {
 		Bearer string `json:"bearer"`
 	}
-	if err := readShort(text, &m); err != nil {
+	if err := readShortJSON(text, &m); err != nil {
 		return "", err
 	}
-	if m.Bearer == "" || tooLong(m.Bearer) {
-		return "", errMessage
+
+	if m.Bearer == "" || anyTooLong(m.Bearer) {
+		return "", errInvalidMessage
 	}
 	return m.Bearer, nil
 }
@@ -181,7 +188,7 @@ func (v *viewer) Opened(id string, path *warrenv1.Path) error {
 	if err != nil {
 		return fmt.Errorf("encode path: %w", err)
 	}
-	return v.say(map[string]any{"opened": map[string]any{"session": id, "path": json.RawMessage(text)}})
+	return v.sendJSON(map[string]any{"opened": map[string]any{"session": id, "path": json.RawMessage(text)}})
 }
 
 // Moved implements host.Viewer.
@@ -190,11 +197,11 @@ func (v *viewer) Moved(path *warrenv1.Path) error {
 	if err != nil {
 		return fmt.Errorf("encode path: %w", err)
 	}
-	return v.say(map[string]any{"path": json.RawMessage(text)})
+	return v.sendJSON(map[string]any{"path": json.RawMessage(text)})
 }
 
-func (v *viewer) say(word any) error {
-	text, err := json.Marshal(word)
+func (v *viewer) sendJSON(message any) error {
+	text, err := json.Marshal(message)
 	if err != nil {
 		return err
 	}
@@ -210,7 +217,8 @@ func (v *viewer) Send(message []byte) error {
 	if whole == nil {
 		return nil
 	}
-	if err := v.pass(whole); err != nil {
+
+	if err := v.waitForRateLimit(whole); err != nil {
 		return err
 	}
 	return v.conn.Write(v.ctx, websocket.MessageBinary, whole)

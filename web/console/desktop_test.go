@@ -23,11 +23,11 @@ import (
 func TestWhatADesktopBeginsWith(t *testing.T) {
 	t.Parallel()
 	good := `{"bearer":"b","open":{"device":"kiosk","verb":"control","display":":0","monitor":2,"maxWidth":800,"maxHeight":4294967295,"resize":true,"virtual":true,"reason":"the printer"}}`
-	m, err := readDesktop([]byte(good))
+	m, err := readDesktopRequest([]byte(good))
 	if err != nil {
 		t.Fatal(err)
 	}
-	open := m.open()
+	open := m.toDesktopOpen()
 	if s := open.Screen; open.Device != "kiosk" || open.Verb != "control" || open.Reason != "the printer" || s.GetDisplay() != ":0" || s.GetMonitor() != 2 || s.GetMaxWidth() != 800 || s.GetMaxHeight() != maxPixels || !s.GetResize() || !s.GetVirtual() {
 		t.Errorf("asks for %+v", open)
 	}
@@ -35,10 +35,10 @@ func TestWhatADesktopBeginsWith(t *testing.T) {
 		"nothing": "", "null": "null", "a list": "[]", "no bearer": strings.Replace(good, `"bearer":"b",`, "", 1), "no device": strings.Replace(good, "kiosk", "", 1),
 		"another verb": strings.Replace(good, "control", "shell", 1), "no verb": strings.Replace(good, `"verb":"control",`, "", 1), "an unknown field": strings.Replace(good, "resize", "resizes", 1),
 		"a long reason":  strings.Replace(good, "the printer", strings.Repeat("x", session.MaxReason+1), 1),
-		"a long display": strings.Replace(good, ":0", strings.Repeat("x", maxWord+1), 1), "twice": good + good, "a negative monitor": strings.Replace(good, `"monitor":2`, `"monitor":-1`, 1),
-		"a long message": good + strings.Repeat(" ", maxFirst), "a terminal": `{"bearer":"b","open":{"device":"kiosk","columns":80}}`,
+		"a long display": strings.Replace(good, ":0", strings.Repeat("x", maxField+1), 1), "twice": good + good, "a negative monitor": strings.Replace(good, `"monitor":2`, `"monitor":-1`, 1),
+		"a long message": good + strings.Repeat(" ", maxFirstMessage), "a terminal": `{"bearer":"b","open":{"device":"kiosk","columns":80}}`,
 	} {
-		if m, err := readDesktop([]byte(text)); !errors.Is(err, errMessage) {
+		if m, err := readDesktopRequest([]byte(text)); !errors.Is(err, errInvalidMessage) {
 			t.Errorf("%s: %+v, %v", what, m, err)
 		}
 	}
@@ -47,15 +47,15 @@ func TestWhatADesktopBeginsWith(t *testing.T) {
 func FuzzFirstOfDesktop(f *testing.F) {
 	f.Add([]byte(`{"bearer":"b","open":{"device":"kiosk","verb":"view"}}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		m, err := readDesktop(b)
+		m, err := readDesktopRequest(b)
 		if err != nil {
-			if !errors.Is(err, errMessage) {
+			if !errors.Is(err, errInvalidMessage) {
 				t.Fatalf("error %v does not wrap errMessage", err)
 			}
 			return
 		}
-		o := m.open()
-		if m.Bearer == "" || o.Device == "" || o.Verb != "view" && o.Verb != "control" || o.Screen.GetMaxWidth() > maxPixels || len(o.Screen.GetDisplay()) > maxWord {
+		o := m.toDesktopOpen()
+		if m.Bearer == "" || o.Device == "" || o.Verb != "view" && o.Verb != "control" || o.Screen.GetMaxWidth() > maxPixels || len(o.Screen.GetDisplay()) > maxField {
 			t.Fatalf("accepted %+v", m)
 		}
 	})
@@ -94,7 +94,7 @@ func TestPagesThatBeginWrong(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, token, _ := strings.Cut(url, "#t=")
-	bearer, _, err := w.console.keys.exchange(token, noOwner)
+	bearer, _, err := w.console.keys.redeemTicket(token, noOwner)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,7 +127,7 @@ func TestPagesThatBeginWrong(t *testing.T) {
 		}
 		cancel()
 	}
-	if ws := dialAs(t, base, desktopPath, protocol); ws.Subprotocol() != "" {
+	if ws := dialAs(t, base, desktopPath, terminalProtocol); ws.Subprotocol() != "" {
 		t.Errorf("a terminal's protocol was taken")
 	}
 }
@@ -165,11 +165,11 @@ func TestWhatAPageMaySend(t *testing.T) {
 	}
 	got := make(chan received)
 	world := newWorld(t, true)
-	first, err := world.console.keys.check(world.enter(technician, 1), 1)
+	first, err := world.console.keys.verifyBearer(world.enter(technician, 1), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	wide := world.console.lease(first, 1, func() {})
+	wide := world.console.newLease(first, 1, func() {})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		conn, err := websocket.Accept(w, r, nil)
 		if err != nil {
@@ -236,7 +236,7 @@ func TestWhatAPageMaySend(t *testing.T) {
 		data []byte
 	}{
 		"no bearer": {websocket.MessageText, []byte("{}")}, "more than a bearer": {websocket.MessageText, []byte(`{"bearer":"b","open":{}}`)},
-		"a long bearer": {websocket.MessageText, []byte(`{"bearer":"` + strings.Repeat("b", maxWord+1) + `"}`)}, "nothing": {websocket.MessageBinary, nil}, "a kind alone": {websocket.MessageBinary, []byte{kindInput}},
+		"a long bearer": {websocket.MessageText, []byte(`{"bearer":"` + strings.Repeat("b", maxField+1) + `"}`)}, "nothing": {websocket.MessageBinary, nil}, "a kind alone": {websocket.MessageBinary, []byte{kindInput}},
 		"a frame": {websocket.MessageBinary, []byte("\x03x")}, "too much": {websocket.MessageBinary, append(longest, 0)},
 	} {
 		ws := dial()
@@ -304,7 +304,7 @@ func TestADeviceThatTellsTooMuch(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if err := v.pass(whole); err != nil {
+				if err := v.waitForRateLimit(whole); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -339,11 +339,11 @@ func TestADeviceThatTellsTooMuch(t *testing.T) {
 func FuzzBearerOfDesktop(f *testing.F) {
 	f.Add([]byte(`{"bearer":"b"}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		bearer, err := readBearer(b)
-		if (err == nil) == (bearer == "") || len(bearer) > maxWord {
+		bearer, err := readTokenRenewal(b)
+		if (err == nil) == (bearer == "") || len(bearer) > maxField {
 			t.Fatalf("%q gives %q, %v", b, bearer, err)
 		}
-		if err != nil && !errors.Is(err, errMessage) {
+		if err != nil && !errors.Is(err, errInvalidMessage) {
 			t.Fatalf("error %v does not wrap errMessage", err)
 		}
 	})

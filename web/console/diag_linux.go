@@ -10,48 +10,52 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Sizes and places within the messages of sock_diag(7), from
+// Sizes of the messages of sock_diag(7) and offsets within them, from
 // include/uapi/linux/inet_diag.h.
 const (
-	diagHeader  = 16
-	diagRequest = diagHeader + 56
-	diagState   = diagHeader + 1
-	diagUID     = diagHeader + 64
-	diagReply   = diagHeader + 72
-	diagTime    = time.Second
+	diagHeaderSize  = 16
+	diagRequestSize = diagHeaderSize + 56
+	diagStateOffset = diagHeaderSize + 1
+	diagUIDOffset   = diagHeaderSize + 64
+	diagReplySize   = diagHeaderSize + 72
+	diagTimeout     = time.Second
 )
 
-// diagOwner asks the kernel for the one socket that is bound to local and
-// connected to remote. It takes the same time however many there are, where
-// the tables in /proc grow with what other users open and close.
+// diagOwner asks the kernel for the UID that owns the socket that is bound to local and connected
+// to remote. The query takes the same time however many sockets exist, whereas the tables in /proc
+// grow with the connections that other users open and close.
 func diagOwner(local, remote netip.AddrPort) (owner int, ok bool) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
 		return 0, false
 	}
 	defer unix.Close(fd)
-	limit := unix.NsecToTimeval(int64(diagTime))
-	if err := unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &limit); err != nil {
+
+	timeout := unix.NsecToTimeval(int64(diagTimeout))
+	if err := unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &timeout); err != nil {
 		return 0, false
 	}
-	if err := unix.Sendto(fd, diagQuestion(local, remote), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
+	if err := unix.Sendto(fd, encodeDiagRequest(local, remote), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 		return 0, false
 	}
-	answer := make([]byte, 4096)
-	n, _, err := unix.Recvfrom(fd, answer, 0)
+
+	response := make([]byte, 4096)
+	n, _, err := unix.Recvfrom(fd, response, 0)
 	if err != nil {
 		return 0, false
 	}
-	return readDiag(answer[:n])
+	return parseDiagReply(response[:n])
 }
 
-func diagQuestion(local, remote netip.AddrPort) []byte {
-	q := make([]byte, diagRequest)
-	binary.NativeEndian.PutUint32(q, diagRequest)
+func encodeDiagRequest(local, remote netip.AddrPort) []byte {
+	q := make([]byte, diagRequestSize)
+	binary.NativeEndian.PutUint32(q, diagRequestSize)
 	binary.NativeEndian.PutUint16(q[4:], unix.SOCK_DIAG_BY_FAMILY)
 	binary.NativeEndian.PutUint16(q[6:], unix.NLM_F_REQUEST)
-	body := q[diagHeader:]
-	body[0], body[1] = unix.AF_INET6, unix.IPPROTO_TCP
+
+	body := q[diagHeaderSize:]
+	body[0] = unix.AF_INET6
+	body[1] = unix.IPPROTO_TCP
 	if local.Addr().Is4() {
 		body[0] = unix.AF_INET
 	}
@@ -64,16 +68,16 @@ func diagQuestion(local, remote netip.AddrPort) []byte {
 	return q
 }
 
-// readDiag reads the answer: an established socket's owner, or nothing.
-func readDiag(a []byte) (owner int, ok bool) {
-	if len(a) < diagReply || binary.NativeEndian.Uint16(a[4:]) != unix.SOCK_DIAG_BY_FAMILY || a[diagState] != unix.BPF_TCP_ESTABLISHED {
+// parseDiagReply returns the owner in the kernel's reply, if the socket is established.
+func parseDiagReply(response []byte) (owner int, ok bool) {
+	if len(response) < diagReplySize || binary.NativeEndian.Uint16(response[4:]) != unix.SOCK_DIAG_BY_FAMILY || response[diagStateOffset] != unix.BPF_TCP_ESTABLISHED {
 		return 0, false
 	}
-	return int(binary.NativeEndian.Uint32(a[diagUID:])), true
+	return int(binary.NativeEndian.Uint32(response[diagUIDOffset:])), true
 }
 
-// diagWorks tells whether the kernel answers such questions, by one about a
-// connection of this process. The kernel is one, and so is the answer.
+// diagWorks reports whether the kernel supports sock_diag, by querying a test connection of this
+// process. The result cannot change, so it is computed once.
 //
 //nolint:gochecknoglobals // a constant that has to be asked for
 var diagWorks = sync.OnceValue(func() bool {
@@ -82,11 +86,13 @@ var diagWorks = sync.OnceValue(func() bool {
 		return false
 	}
 	defer l.Close()
+
 	c, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		return false
 	}
 	defer c.Close()
+
 	local, err := netip.ParseAddrPort(c.LocalAddr().String())
 	if err != nil {
 		return false
@@ -95,6 +101,7 @@ var diagWorks = sync.OnceValue(func() bool {
 	if err != nil {
 		return false
 	}
+
 	_, ok := diagOwner(local, remote)
 	return ok
 })

@@ -1,42 +1,41 @@
-// Package console serves the pages of this machine's node to the browser of
-// the person who sits at it.
+// Package console serves a node's web console to a browser on the same machine.
 //
-//	warren console --socket--> one-time token --> http://localhost:PORT/#t=TOKEN
-//	page --POST /console/enter--> bearer (12 hours, kept by the tab)
-//	page --bearer--> Connect services of the local API, as that local user
-//	page --bearer in the first message--> /console/terminal, a WebSocket
-//	page --likewise--> /console/desktop, another: pictures there, input back
-//	page --likewise--> /console/files, another: requests of the file panel
-//	browser --one-time address from there--> /console/download/SECRET, an attachment
+//	warren console --local socket--> one-time token --> http://localhost:PORT/#t=TOKEN
+//	page --POST /console/enter--> bearer token (valid for 12 hours, kept by the tab)
+//	page --bearer token--> Connect services of the local API, as that local user
+//	page --WebSocket--> /console/terminal: a shell
+//	page --WebSocket--> /console/desktop: frames to the page, input to the device
+//	page --WebSocket--> /console/files: requests of the file panel
+//	browser --one-time URL from the file panel--> /console/download/SECRET, an attachment
 //
-// It listens on 127.0.0.1 and ::1, on both or on none: a browser that is told
-// localhost may take either, and the other could be somebody else's. Every
-// request passes the same gates, in this order: the Host, one of three; the
-// path, exactly one of those declared; the Origin; the rate; the bearer. Pages
-// and scripts need no bearer and know nothing; no cookie is used, and no GET
-// changes anything.
+// The server listens on both 127.0.0.1 and ::1, or on neither: a browser may resolve localhost to
+// either address, and another program could hold the other one. Every request passes the same
+// checks, in this order: the Host header, which has three accepted values; the path, which must
+// match a declared route exactly; the Origin header; the rate limit; and the bearer token. A
+// WebSocket carries the token in its first message. Pages and scripts need no token and contain no
+// data. No cookie is used, and no GET request changes anything.
 //
-// A bearer says which local user asked for it, and for whose browser: where
-// the system tells who is at the other end of a connection, another user's
-// program cannot use it. What it may do is what the local socket lets that
-// user do at the time of the request; nothing is decided twice. It outlives a
-// restart of the node, since it is checked against a key in the state folder.
-// What it opened ends with it, unless the page shows another before.
+// A bearer token names the local user who requested it and the user who runs the browser. If the OS
+// reveals who owns the other end of a connection, another user's program cannot use the token. The
+// token allows exactly what the local socket allows that user at the time of the request; the
+// console has no permission rules of its own. It survives a restart of the node, because it is
+// verified with a key in the state directory. Sessions end when their token expires, unless the
+// page presents a new token first.
 //
-// A terminal's WebSocket is one session. The page counts what it has sent and
-// received, and resumes a held terminal over a new one. It sends input only
-// after the node has answered its challenge as it did the first time.
+// A terminal's WebSocket is one session. The page counts the bytes that it has sent and received,
+// and resumes a held terminal over a new WebSocket. It sends input only after the node has answered
+// its challenge in the same way as the first time.
 //
-// Local users whom the node does not know have a few connections and a rate of
-// their own until they show a bearer, so that they take nothing from others.
+// Local users whom the node does not know get a few connections and a rate limit of their own until
+// they present a bearer token, so that they cannot starve other users.
 //
-// Outside is a second, small console for the public name. It has the guest's page,
-// the pages for a phone, terminals and a list of procedures, and takes only the
-// bearers of passkeys.
+// Server.Outside returns a second, small console for the node's public name. It serves the guest's
+// page, the pages for a phone, terminals and a fixed list of procedures, and accepts only bearer
+// tokens that come from a passkey sign-in.
 //
-// Promises: what a page sends is bounded in size, rate and time; a terminal's
-// output stops where the page does not acknowledge it, and a desktop's where
-// the page does not read; a page that reads nothing is disconnected a second after
-// its right has ended; frames are joined from their parts up to a bound and not
-// looked into. Run owns every goroutine and ends with its context.
+// Guarantees: a page's messages are bounded in size, rate and time. A terminal's output pauses
+// while the page does not acknowledge it, and a desktop's output while the page does not read. A
+// page that reads nothing is disconnected a second after its access has ended. Frames are
+// reassembled from their parts up to a size limit, and are not inspected. Run owns every goroutine
+// and returns when its context ends.
 package console

@@ -19,49 +19,55 @@ import (
 const (
 	// filesProtocol is the WebSocket's subprotocol.
 	filesProtocol = "warren.files.v1"
-	// maxPanels bounds how many are open at a time, maxRequests what one has under way.
+	// maxPanels limits the open file panels, and maxRequests the concurrent requests of one panel.
 	maxPanels   = 16
 	maxRequests = 64
-	// greetTime is how long a device has to start SFTP.
-	greetTime = 30 * time.Second
-	// cleanupTime is how long a session may outlive its page, to remove unfinished uploads.
-	cleanupTime = 5 * time.Second
+	// sftpStartTimeout is how long a device has to start SFTP.
+	sftpStartTimeout = 30 * time.Second
+	// cleanupTimeout is how long a session may outlive its page, to remove unfinished uploads.
+	cleanupTimeout = 5 * time.Second
 )
 
-// filePanel answers a page's WebSocket with one files session, which lasts as long as it does.
-func (s *Server) filePanel(w http.ResponseWriter, r *http.Request) {
-	s.socket(w, r, filesProtocol, s.carryFiles)
+// serveFilePanel serves the WebSocket of the console's file browser. It opens one SFTP session with
+// a device, which lasts as long as the WebSocket.
+func (s *Server) serveFilePanel(w http.ResponseWriter, r *http.Request) {
+	s.serveWebSocket(w, r, filesProtocol, s.relayFiles)
 }
 
-func (s *Server) carryFiles(ctx context.Context, conn *websocket.Conn) error {
-	text, err := begin(ctx, conn)
+func (s *Server) relayFiles(ctx context.Context, conn *websocket.Conn) error {
+	text, err := readFirstMessage(ctx, conn)
 	if err != nil {
 		return err
 	}
+
 	var m struct {
 		Bearer string
 		Open   struct{ Device, User string }
 	}
-	if readShort(text, &m) != nil || m.Open.Device == "" || tooLong(m.Bearer, m.Open.Device, m.Open.User) {
+	if readShortJSON(text, &m) != nil || m.Open.Device == "" || anyTooLong(m.Bearer, m.Open.Device, m.Open.User) {
 		return fault.New(fault.Invalid, "the request does not say what to open")
 	}
-	lease, err := s.admit(ctx, m.Bearer, &s.panels, maxPanels)
+
+	lease, err := s.admitSession(ctx, m.Bearer, &s.panels, maxPanels)
 	if err != nil {
 		return err
 	}
-	defer lease.end()
-	user, err := lease.user(ctx, m.Open.User, m.Open.Device, files.Verb)
+	defer lease.release()
+
+	user, err := lease.remoteUser(ctx, m.Open.User, m.Open.Device, files.Verb)
 	if err != nil {
 		return err
 	}
+
 	conn.SetReadLimit(maxFileRequest)
 	p := &panel{lease: lease, conn: conn, running: map[uint64]context.CancelFunc{}}
-	return lease.during(ctx, func(bounded context.Context) error {
-		bounded, stop := context.WithCancelCause(bounded)
+	return lease.runUntilExpiry(ctx, func(leaseCtx context.Context) error {
+		leaseCtx, stop := context.WithCancelCause(leaseCtx)
 		defer stop(nil)
+
 		requests := make(chan fileRequest)
-		s.open.Go(func() { stop(p.read(ctx, bounded.Done(), requests)) }) // ends when conn is closed
-		return p.run(bounded, requests, client.SessionRequest{
+		s.handlers.Go(func() { stop(p.readRequests(ctx, leaseCtx.Done(), requests)) }) // ends when conn is closed
+		return p.run(leaseCtx, requests, client.SessionRequest{
 			Device: m.Open.Device, Verb: files.Verb, User: user, Payload: files.SFTPRequest(), Detail: "file panel",
 		})
 	})
@@ -70,16 +76,16 @@ func (s *Server) carryFiles(ctx context.Context, conn *websocket.Conn) error {
 // panel is one page's connection to a device's files.
 type panel struct {
 	*lease
-	conn *websocket.Conn
-	fs   *remotefs.FS
-	say  func(message any)
+	conn     *websocket.Conn
+	fs       *remotefs.FS
+	sendJSON func(message any) // sends a message to the page
 
 	mu      sync.Mutex
-	running map[uint64]context.CancelFunc // by request
+	running map[uint64]context.CancelFunc // by request ID
 }
 
-// read passes on requests until the page has gone, or sends something else.
-func (p *panel) read(ctx context.Context, done <-chan struct{}, requests chan<- fileRequest) error {
+// readRequests forwards the page's requests until it disconnects or sends an invalid message.
+func (p *panel) readRequests(ctx context.Context, done <-chan struct{}, requests chan<- fileRequest) error {
 	for {
 		_, data, err := p.conn.Read(ctx)
 		if err != nil {
@@ -89,6 +95,7 @@ func (p *panel) read(ctx context.Context, done <-chan struct{}, requests chan<- 
 		if err != nil {
 			return fault.New(fault.Invalid, "%w", err)
 		}
+
 		select {
 		case requests <- r:
 		case <-done:
@@ -97,67 +104,74 @@ func (p *panel) read(ctx context.Context, done <-chan struct{}, requests chan<- 
 	}
 }
 
-// run opens the session and answers requests until it or ctx ends.
-func (p *panel) run(ctx context.Context, requests <-chan fileRequest, ask client.SessionRequest) error {
+// run opens the session and serves requests until the session or ctx ends.
+func (p *panel) run(ctx context.Context, requests <-chan fileRequest, sessionRequest client.SessionRequest) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	lasting, hangUp := outlast(ctx, cleanupTime)
+	sessionCtx, hangUp := withGracePeriod(ctx, cleanupTimeout)
 	defer hangUp()
-	writing, stopWriting := outlast(ctx, time.Second)
+	writeCtx, stopWriting := withGracePeriod(ctx, time.Second)
 	defer stopWriting()
-	p.say = func(message any) {
+
+	p.sendJSON = func(message any) {
 		if text, err := json.Marshal(message); err != nil {
 			stop(err)
 		} else if ctx.Err() == nil {
-			_ = p.conn.Write(writing, websocket.MessageText, text) // read notices a page that has gone
+			_ = p.conn.Write(writeCtx, websocket.MessageText, text) // readRequests notices a disconnect
 		}
 	}
+
 	sessions, err := p.server.sessions()
 	if err != nil {
 		return err
 	}
-	stream, err := sessions.OpenSession(lasting, ask)
+	stream, err := sessions.OpenSession(sessionCtx, sessionRequest)
 	if err != nil {
 		return err
 	}
-	silent := time.AfterFunc(greetTime, hangUp)
-	p.fs, err = remotefs.New(session.Bytes(lasting, stream))
-	silent.Stop()
+
+	startTimer := time.AfterFunc(sftpStartTimeout, hangUp)
+	p.fs, err = remotefs.New(session.Bytes(sessionCtx, stream))
+	startTimer.Stop()
 	if err != nil {
 		return err
 	}
+
 	var watching, working sync.WaitGroup
 	watching.Go(func() { stop(p.fs.Wait()) })
-	p.say(map[string]any{"opened": map[string]any{"user": ask.User, "home": p.fs.Home()}})
+	p.sendJSON(map[string]any{"opened": map[string]any{"user": sessionRequest.User, "home": p.fs.Home()}})
 	for ctx.Err() == nil {
 		select {
 		case r := <-requests:
-			p.start(ctx, r, &working)
+			p.startRequest(ctx, r, &working)
 		case <-ctx.Done():
 		}
 	}
+
 	working.Wait()
 	_ = p.fs.Close()
 	watching.Wait()
-	if cause := context.Cause(ctx); cause != context.Canceled { //nolint:errorlint // a fault that wraps it is news to the page
+	if cause := context.Cause(ctx); cause != context.Canceled { //nolint:errorlint // a fault that wraps it must reach the page
 		return cause
 	}
 	return nil
 }
 
-// outlast returns a context that ends a while after ctx.
-func outlast(ctx context.Context, by time.Duration) (context.Context, context.CancelFunc) {
+// withGracePeriod returns a context that ends the given duration after ctx does.
+func withGracePeriod(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	context.AfterFunc(ctx, func() { time.AfterFunc(by, cancel) })
+	context.AfterFunc(ctx, func() { time.AfterFunc(grace, cancel) })
 	return longer, cancel
 }
 
-// start answers a request beside the others.
-func (p *panel) start(ctx context.Context, r fileRequest, working *sync.WaitGroup) {
+// startRequest handles "renew" and "cancel" at once, and runs any other request in a goroutine. It
+// refuses a request if too many are running or if the ID is in use.
+func (p *panel) startRequest(ctx context.Context, r fileRequest, working *sync.WaitGroup) {
 	p.mu.Lock()
 	cancel := p.running[r.ID]
 	busy := len(p.running) >= maxRequests
 	p.mu.Unlock()
+
 	switch {
 	case r.Op == "renew":
 		p.renew(r.Bearer)
@@ -166,16 +180,18 @@ func (p *panel) start(ctx context.Context, r fileRequest, working *sync.WaitGrou
 			cancel()
 		}
 	case busy || cancel != nil:
-		p.reply(ctx, r, nil, tooMany())
+		p.sendResponse(ctx, r, nil, tooManyRequestsError())
 	default:
 		ctx, cancel := context.WithCancel(ctx)
 		p.mu.Lock()
 		p.running[r.ID] = cancel
 		p.mu.Unlock()
+
 		working.Go(func() {
 			defer cancel()
-			result, err := p.do(ctx, r)
-			p.reply(ctx, r, result, err)
+			result, err := p.executeRequest(ctx, r)
+			p.sendResponse(ctx, r, result, err)
+
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			delete(p.running, r.ID)
@@ -183,10 +199,10 @@ func (p *panel) start(ctx context.Context, r fileRequest, working *sync.WaitGrou
 	}
 }
 
-func (p *panel) reply(ctx context.Context, r fileRequest, result any, err error) {
+func (p *panel) sendResponse(ctx context.Context, r fileRequest, result any, err error) {
 	if err != nil {
-		p.say(map[string]any{"id": r.ID, "error": toldError(p.server.cfg.Local.Errors.Tell(ctx, filesPath, true, err))})
+		p.sendJSON(map[string]any{"id": r.ID, "error": errorFields(p.server.cfg.Local.Errors.Tell(ctx, filesPath, true, err))})
 		return
 	}
-	p.say(map[string]any{"id": r.ID, "result": result})
+	p.sendJSON(map[string]any{"id": r.ID, "result": result})
 }

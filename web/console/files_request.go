@@ -11,9 +11,9 @@ import (
 // maxFileRequest bounds a message of the file panel, in bytes.
 const maxFileRequest = remotefs.MaxEdit + maxMessage
 
-// fileRequest is a message of the file panel after the first: a line of JSON, then
-// the bytes to write, if any. The answer has its ID and "result" or "error"; a
-// download has "progress" before. "cancel" and "renew" get no answer.
+// fileRequest is any message of the file panel after the first: a line of JSON, followed by the
+// bytes to write, if any. The response has the same ID and either "result" or "error"; a download
+// sends "progress" messages before that. The operations "cancel" and "renew" get no response.
 type fileRequest struct {
 	ID      uint64
 	Op      string
@@ -35,13 +35,15 @@ func readFileRequest(data []byte) (fileRequest, error) {
 	if err := readJSON(line, &r); err != nil {
 		return r, err
 	}
-	if r.Offset < 0 || tooLong(r.Op, r.Version, r.Bearer) {
-		return r, errMessage
+
+	if r.Offset < 0 || anyTooLong(r.Op, r.Version, r.Bearer) {
+		return r, errInvalidMessage
 	}
 	return r, nil
 }
 
-func (p *panel) do(ctx context.Context, r fileRequest) (any, error) {
+// executeRequest performs r on the device's file system and returns the result for the page.
+func (p *panel) executeRequest(ctx context.Context, r fileRequest) (any, error) {
 	switch r.Op {
 	case "list":
 		return p.fs.List(ctx, r.Path)
@@ -68,10 +70,11 @@ func (p *panel) do(ctx context.Context, r fileRequest) (any, error) {
 	case "download":
 		var skipped int
 		err := p.fs.Download(ctx, r.Paths, func(d remotefs.Download) (err error) {
-			skipped, err = p.offer(ctx, r.ID, d)
+			skipped, err = p.offerDownload(ctx, r.ID, d)
 			return err
 		})
 		return skipped, err
 	}
+
 	return nil, fault.New(fault.Invalid, "unknown request %q", r.Op).Try("reload the page")
 }

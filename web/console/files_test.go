@@ -78,7 +78,7 @@ func dialPanel(t *testing.T) *panelPage {
 	p.console.sessions = func() (host.Opener, error) { return p.fakeDevice, nil }
 	p.bearer = p.enter(technician, platform.OwnUID())
 	p.base = p.served()
-	t.Cleanup(p.console.open.Wait)
+	t.Cleanup(p.console.handlers.Wait)
 	p.ws = dialAs(t, p.base, filesPath, filesProtocol)
 	return p
 }

@@ -17,34 +17,34 @@ import (
 )
 
 const (
-	// ticketLife is how long a one-time token waits for its use, maxTickets how
-	// many may wait.
-	ticketLife = 5 * time.Minute
-	maxTickets = 16
-	// bearerLife is how long a browser stays in.
-	bearerLife = 12 * time.Hour
+	// ticketLifetime is how long a one-time token is valid, and maxTickets how many unused ones are
+	// kept.
+	ticketLifetime = 5 * time.Minute
+	maxTickets     = 16
+	// bearerLifetime is how long a browser stays signed in.
+	bearerLifetime = 12 * time.Hour
 )
 
-// A bearer is this, in base64url without padding:
+// A bearer token has these fields (with sizes in bytes), encoded in base64url without padding:
 //
 //	version 1 | uid, 4 | owner, 4 | expires, Unix seconds, 8 | random, 8 | HMAC-SHA256 of all before, 32
 //
-// Numbers are big-endian; on Windows uid and owner take 8 bytes. Owner is the local
-// user whose program exchanged the token for it, noOwner where the system does not
-// tell.
+// Numbers are big-endian; on Windows uid and owner take 8 bytes. uid is the local user who is signed
+// in. owner is the local user whose program redeemed the one-time token, or noOwner.
 const (
-	bearerVersion = 1
-	bearerBody    = 1 + 2*platform.UIDSize + 8 + 8
-	bearerSize    = bearerBody + sha256.Size
-	bearerLabel   = "warren console bearer v1\x00"
+	bearerVersion  = 1
+	bearerBodySize = 1 + 2*platform.UIDSize + 8 + 8
+	bearerSize     = bearerBodySize + sha256.Size
+	bearerLabel    = "warren console bearer v1\x00"
 )
 
-// noOwner is the owner of a connection that the system does not tell of.
+// noOwner stands for the owner of a connection if the OS does not reveal the owner.
 const noOwner = -1
 
-var errBearer = errors.New("the bearer is no valid one")
+var errInvalidBearer = errors.New("the bearer is no valid one")
 
-// keyring makes and checks what lets a browser in.
+// keyring issues and verifies the tokens that sign a browser in: one-time tokens, and the bearer
+// tokens that they are exchanged for.
 type keyring struct {
 	key []byte
 	now func() time.Time
@@ -53,7 +53,7 @@ type keyring struct {
 	tickets []ticket // the oldest first
 }
 
-// ticket is a one-time token; of the token itself only its hash is kept.
+// ticket records an unused one-time token. Only the token's hash is kept.
 type ticket struct {
 	hash    [sha256.Size]byte
 	uid     int
@@ -62,14 +62,15 @@ type ticket struct {
 
 func newKeyring(key []byte, now func() time.Time) *keyring { return &keyring{key: key, now: now} }
 
-// ticket makes a one-time token for uid.
-func (k *keyring) ticket(uid int) (token string, expires time.Time, err error) {
+// issueTicket returns a new one-time token for uid.
+func (k *keyring) issueTicket(uid int) (token string, expires time.Time, err error) {
 	raw := make([]byte, 32)
 	if _, err := rand.Read(raw); err != nil {
 		return "", expires, fmt.Errorf("make token: %w", err)
 	}
 	token = base64.RawURLEncoding.EncodeToString(raw)
-	expires = k.now().Add(ticketLife)
+	expires = k.now().Add(ticketLifetime)
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.tickets = append(k.tickets, ticket{sha256.Sum256([]byte(token)), uid, expires})
@@ -77,10 +78,11 @@ func (k *keyring) ticket(uid int) (token string, expires time.Time, err error) {
 	return token, expires, nil
 }
 
-// exchange takes a one-time token and gives a bearer for its user and the
-// owner of the connection.
-func (k *keyring) exchange(token string, owner int) (bearer string, expires time.Time, err error) {
-	hash := sha256.Sum256([]byte(token)) // so that comparing tells nothing of it
+// redeemTicket consumes a one-time token and returns a bearer token for the same user. The bearer
+// token is bound to owner, the local user at the other end of the connection.
+func (k *keyring) redeemTicket(token string, owner int) (bearer string, expires time.Time, err error) {
+	hash := sha256.Sum256([]byte(token)) // comparing hashes leaks nothing about the token
+
 	k.mu.Lock()
 	var found *ticket
 	for i, t := range k.tickets {
@@ -91,71 +93,74 @@ func (k *keyring) exchange(token string, owner int) (bearer string, expires time
 		}
 	}
 	k.mu.Unlock()
+
 	if found == nil || !k.now().Before(found.expires) {
 		return "", expires, fault.New(fault.Denied, "this address was already used, or has expired").Try("warren console, for a new one").Because("token")
 	}
+
 	random := make([]byte, 8)
 	if _, err := rand.Read(random); err != nil {
 		return "", expires, fmt.Errorf("make bearer: %w", err)
 	}
-	expires = k.now().Add(bearerLife)
-	return k.bearer(pass{uid: found.uid, expires: expires}, owner, random), expires, nil
+	expires = k.now().Add(bearerLifetime)
+	return k.encodeBearer(tokenClaims{uid: found.uid, expires: expires}, owner, random), expires, nil
 }
 
-func (k *keyring) bearer(p pass, owner int, random []byte) string {
+func (k *keyring) encodeBearer(claims tokenClaims, owner int, random []byte) string {
 	body := make([]byte, 0, bearerSize)
 	body = append(body, bearerVersion)
-	body = appendUID(appendUID(body, p.uid), owner)
-	body = binary.BigEndian.AppendUint64(body, uint64(p.expires.Unix()))
+	body = appendUID(appendUID(body, claims.uid), owner)
+	body = binary.BigEndian.AppendUint64(body, uint64(claims.expires.Unix()))
 	body = append(body, random...)
-	return base64.RawURLEncoding.EncodeToString(append(body, k.seal(bearerLabel, body)...))
+	return base64.RawURLEncoding.EncodeToString(append(body, k.computeMAC(bearerLabel, body)...))
 }
 
-// proofLabel keeps a proof from ever being the seal of a bearer.
+// proofLabel ensures that a proof can never be the MAC of a bearer token.
 const proofLabel = "warren console proof v1\x00"
 
-// prove answers the challenge of a page that has shown its bearer. The answer is
-// the same after a restart, and a program that takes the port in between cannot
-// give it.
-func (k *keyring) prove(challenge string) string {
-	return base64.RawURLEncoding.EncodeToString(k.seal(proofLabel, []byte(challenge)))
+// answerChallenge returns the proof by which an authenticated page recognises this node. The proof
+// is the same after a restart, and another program that takes over the port cannot compute it.
+func (k *keyring) answerChallenge(challenge string) string {
+	return base64.RawURLEncoding.EncodeToString(k.computeMAC(proofLabel, []byte(challenge)))
 }
 
-func (k *keyring) seal(label string, body []byte) []byte {
+func (k *keyring) computeMAC(label string, body []byte) []byte {
 	mac := hmac.New(sha256.New, k.key)
 	mac.Write([]byte(label))
 	mac.Write(body)
 	return mac.Sum(nil)
 }
 
-// pass is a bearer that holds.
-type pass struct {
+// tokenClaims is the content of a verified bearer token.
+type tokenClaims struct {
 	uid     int
 	expires time.Time
 	passkey caller.Passkey
 }
 
-// check reads a bearer that came over a connection of owner.
-func (k *keyring) check(bearer string, owner int) (pass, error) {
+// verifyBearer verifies a bearer token that arrived over a connection from the local user owner.
+func (k *keyring) verifyBearer(bearer string, owner int) (tokenClaims, error) {
 	raw, err := base64.RawURLEncoding.Strict().DecodeString(bearer)
 	if err != nil || len(raw) != bearerSize {
-		return pass{}, errBearer
+		return tokenClaims{}, errInvalidBearer
 	}
-	body := raw[:bearerBody]
-	if !hmac.Equal(raw[bearerBody:], k.seal(bearerLabel, body)) || body[0] != bearerVersion {
-		return pass{}, errBearer
+
+	body := raw[:bearerBodySize]
+	if !hmac.Equal(raw[bearerBodySize:], k.computeMAC(bearerLabel, body)) || body[0] != bearerVersion {
+		return tokenClaims{}, errInvalidBearer
 	}
-	p := pass{
+
+	claims := tokenClaims{
 		uid:     readUID(body[1:]),
 		expires: time.Unix(int64(binary.BigEndian.Uint64(body[1+2*platform.UIDSize:])), 0),
 	}
-	if at := readUID(body[1+platform.UIDSize:]); at != noOwner && at != owner {
-		return pass{}, errBearer
+	if boundOwner := readUID(body[1+platform.UIDSize:]); boundOwner != noOwner && boundOwner != owner {
+		return tokenClaims{}, errInvalidBearer
 	}
-	if !k.now().Before(p.expires) {
-		return pass{}, errBearer
+	if !k.now().Before(claims.expires) {
+		return tokenClaims{}, errInvalidBearer
 	}
-	return p, nil
+	return claims, nil
 }
 
 func appendUID(b []byte, uid int) []byte {

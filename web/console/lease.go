@@ -10,75 +10,80 @@ import (
 	"warren/node/fault"
 )
 
-// leaseLook is how often a lease is compared with the clock: timers stand still
-// while a machine sleeps.
-const leaseLook = 30 * time.Second
+// leaseCheckInterval is how often a lease is compared with the clock. A single timer would not do,
+// because timers stand still while a machine sleeps.
+const leaseCheckInterval = 30 * time.Second
 
-var errOver = errors.New("the time in the console is over")
+var errLeaseExpired = errors.New("the time in the console is over")
 
-// lease is how long what a bearer opened may go on. Another bearer of the same
-// local user, from a new one-time token, prolongs it.
+// lease limits a session or API call to the lifetime of the bearer token that opened it. The page
+// can extend the lease with a newer bearer token of the same local user.
 type lease struct {
 	server  *Server
-	uid     int
-	owner   int
+	uid     int // the local user who is signed in
+	owner   int // the local user who runs the browser
 	passkey caller.Passkey
 	expires atomic.Int64 // Unix seconds
-	end     func()       // for who was admitted
+	release func()       // frees the session's slot; nil for an API call
 }
 
-func (s *Server) lease(p pass, owner int, end func()) *lease {
-	l := &lease{server: s, uid: p.uid, owner: owner, passkey: p.passkey, end: end}
-	l.expires.Store(p.expires.Unix())
+func (s *Server) newLease(claims tokenClaims, owner int, release func()) *lease {
+	l := &lease{server: s, uid: claims.uid, owner: owner, passkey: claims.passkey, release: release}
+	l.expires.Store(claims.expires.Unix())
 	return l
 }
 
-// during calls what the lease is for, as its local user, and errOver ends it
-// with the lease.
-func (l *lease) during(ctx context.Context, what func(context.Context) error) error {
-	bounded, cancel := context.WithCancelCause(caller.WithPasskey(caller.As(ctx, l.uid), l.passkey))
-	watched := make(chan struct{})
-	go func() { // ends with bounded, which is waited for
-		defer close(watched)
-		for bounded.Err() == nil {
+// runUntilExpiry calls work as the lease's local user. If the lease expires or its passkey is
+// removed, it cancels work's context and returns errLeaseExpired.
+func (l *lease) runUntilExpiry(ctx context.Context, work func(context.Context) error) error {
+	leaseCtx, cancel := context.WithCancelCause(caller.WithPasskey(caller.As(ctx, l.uid), l.passkey))
+	watcherDone := make(chan struct{})
+	go func() { // ends with leaseCtx; the deferred function waits for it
+		defer close(watcherDone)
+		for leaseCtx.Err() == nil {
 			left := time.Unix(l.expires.Load(), 0).Sub(l.server.cfg.Now())
 			if left <= 0 {
-				cancel(errOver)
+				cancel(errLeaseExpired)
 				return
 			}
+
 			select {
-			case <-bounded.Done():
+			case <-leaseCtx.Done():
 			case <-l.passkey.Removed:
-				cancel(errOver)
-			case <-time.After(min(left, leaseLook)):
+				cancel(errLeaseExpired)
+			case <-time.After(min(left, leaseCheckInterval)):
 			}
 		}
 	}()
 	defer func() {
 		cancel(nil)
-		<-watched
+		<-watcherDone
 	}()
-	err := what(bounded)
-	if errors.Is(context.Cause(bounded), errOver) {
-		return errOver
+
+	err := work(leaseCtx)
+	if errors.Is(context.Cause(leaseCtx), errLeaseExpired) {
+		return errLeaseExpired
 	}
 	return err
 }
 
-// renew prolongs the lease to the end of another bearer. One that does not
-// hold, or is another user's, changes nothing.
+// renew extends the lease to the expiry of another bearer token. It ignores a token that is invalid
+// or belongs to another user.
 func (l *lease) renew(bearer string) {
-	p, err := l.server.checkBearer(bearer, l.owner)
-	if err == nil && p.uid == l.uid && p.passkey == l.passkey && p.expires.Unix() > l.expires.Load() {
-		l.expires.Store(p.expires.Unix())
+	claims, err := l.server.checkBearer(bearer, l.owner)
+	isSameUser := err == nil && claims.uid == l.uid && claims.passkey == l.passkey
+	if isSameUser && claims.expires.Unix() > l.expires.Load() {
+		l.expires.Store(claims.expires.Unix())
 	}
 }
 
-// user is the user to ask a device for: the chosen one, or the local user's own name.
-func (l *lease) user(ctx context.Context, chosen, device, verb string) (string, error) {
+// remoteUser returns the OS user to request on a device: chosen, or by default the local user's own
+// name.
+func (l *lease) remoteUser(ctx context.Context, chosen, device, verb string) (string, error) {
 	if chosen != "" {
 		return chosen, nil
 	}
+
 	sessions, err := l.server.sessions()
 	if err != nil {
 		return "", err
@@ -86,7 +91,7 @@ func (l *lease) user(ctx context.Context, chosen, device, verb string) (string, 
 	return sessions.DefaultUser(caller.As(ctx, l.uid), device, verb)
 }
 
-// over is what a page is told whose time has ended under it.
-func over() error {
+// signInExpiredError returns the error for a page whose sign-in expired during a session.
+func signInExpiredError() error {
 	return fault.New(fault.Denied, "your sign-in to the console has expired, and this session with it").Try("warren console, then open it again").Because("bearer").Says(fault.ConsoleOver)
 }

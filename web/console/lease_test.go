@@ -16,8 +16,8 @@ func TestAPageWorksUnderItsLocalUsersName(t *testing.T) {
 	t.Setenv("SUDO_UID", "")
 	w := newWorld(t, true)
 	for uid, want := range map[int]string{platform.CallerUID(): platform.LoginName(me), 0: "root"} {
-		l := w.console.lease(pass{uid: uid}, uid, nil)
-		if got, err := l.user(t.Context(), "", "elsewhere", "shell"); got != want || err != nil {
+		l := w.console.newLease(tokenClaims{uid: uid}, uid, nil)
+		if got, err := l.remoteUser(t.Context(), "", "elsewhere", "shell"); got != want || err != nil {
 			t.Errorf("user %d works as %q, %v; want %q", uid, got, err, want)
 		}
 	}

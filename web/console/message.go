@@ -15,19 +15,20 @@ import (
 	"warren/node/fault"
 )
 
-// Bounds of a page's messages, in bytes; maxMessage is a terminal's later ones.
+// Size limits, in bytes, for the messages that a page sends over a WebSocket.
 const (
-	maxFirst   = 8 << 10
-	maxMessage = 64 << 10
-	maxWord    = 512
+	maxFirstMessage = 8 << 10
+	maxMessage      = 64 << 10 // a terminal's messages after the first
+	maxField        = 512      // a string inside a message
 )
 
-var errMessage = errors.New("not a message of a page")
+var errInvalidMessage = errors.New("not a message of a page")
 
-// first is what a page begins with.
-type first struct {
+// terminalRequest is the first message on a terminal's WebSocket. It authenticates the page and says
+// what to open.
+type terminalRequest struct {
 	Bearer string `json:"bearer"`
-	// Challenge asks for a proof, see keyring.prove.
+	// Challenge asks the node to prove its identity; see keyring.answerChallenge.
 	Challenge string `json:"challenge"`
 	Open      struct {
 		Device  string                `json:"device"`
@@ -41,33 +42,34 @@ type first struct {
 	} `json:"open"`
 }
 
-// readFirst reads a page's first message.
-func readFirst(text []byte) (first, error) {
-	var m first
-	if err := readShort(text, &m); err != nil {
+// readTerminalRequest parses and validates a terminal's first message.
+func readTerminalRequest(text []byte) (terminalRequest, error) {
+	var m terminalRequest
+	if err := readShortJSON(text, &m); err != nil {
 		return m, err
 	}
-	if tooLong(m.Bearer, m.Open.Device, m.Open.User, m.Open.Term, m.Open.Resume.GetTerminal(), m.Challenge) {
-		return m, errMessage
+
+	if anyTooLong(m.Bearer, m.Open.Device, m.Open.User, m.Open.Term, m.Open.Resume.GetTerminal(), m.Challenge) {
+		return m, errInvalidMessage
 	}
 	if m.Bearer == "" || m.Open.Device == "" {
-		return m, errMessage
+		return m, errInvalidMessage
 	}
 	return m, nil
 }
 
-func (m first) open() *warrenv1.ShellOpen {
+func (m terminalRequest) toShellOpen() *warrenv1.ShellOpen {
 	return &warrenv1.ShellOpen{
 		Device: m.Open.Device, User: m.Open.User, Terminal: true, Term: m.Open.Term, Hold: m.Open.Hold, Resume: m.Open.Resume,
 		Watch: m.Open.Watch, Announce: true,
 		Window: &warrenv1.WindowSize{Columns: m.Open.Columns, Rows: m.Open.Rows},
-		// A page reads UTF-8 and has no locale; the device's own comes before this.
+		// A page reads UTF-8 and has no locale. The device's own locale takes precedence over this one.
 		Environment: map[string]string{"LANG": "C.UTF-8"},
 	}
 }
 
-// readControl reads a later text message: one of window, acked, hangUp and a
-// bearer that prolongs the terminal's time.
+// readControl parses a terminal's later text message. The message must have exactly one of: a window
+// size, an acknowledgement, a hang-up, or a bearer token that extends the session.
 func readControl(text []byte) (in *warrenv1.ShellInput, bearer string, err error) {
 	var m struct {
 		Window *struct {
@@ -81,55 +83,59 @@ func readControl(text []byte) (in *warrenv1.ShellInput, bearer string, err error
 	if err := readJSON(text, &m); err != nil {
 		return nil, "", err
 	}
+
+	noWindowOrAck := m.Window == nil && m.Acked == nil
 	switch {
-	case m.HangUp && m.Bearer == "" && m.Window == nil && m.Acked == nil:
+	case m.HangUp && m.Bearer == "" && noWindowOrAck:
 		return &warrenv1.ShellInput{Input: &warrenv1.ShellInput_HangUp{HangUp: true}}, "", nil
 	case m.HangUp:
-		return nil, "", errMessage
-	case m.Bearer != "" && m.Window == nil && m.Acked == nil && len(m.Bearer) <= maxWord:
+		return nil, "", errInvalidMessage
+	case m.Bearer != "" && noWindowOrAck && len(m.Bearer) <= maxField:
 		return nil, m.Bearer, nil
 	case m.Bearer != "":
-		return nil, "", errMessage
+		return nil, "", errInvalidMessage
 	case m.Window != nil && m.Acked == nil:
 		return &warrenv1.ShellInput{Input: &warrenv1.ShellInput_Window{
-			Window: &warrenv1.WindowSize{Columns: min(m.Window.Columns, maxSide), Rows: min(m.Window.Rows, maxSide)},
+			Window: &warrenv1.WindowSize{Columns: min(m.Window.Columns, maxWindowSize), Rows: min(m.Window.Rows, maxWindowSize)},
 		}}, "", nil
 	case m.Acked != nil && m.Window == nil:
 		return &warrenv1.ShellInput{Input: &warrenv1.ShellInput_Acked{Acked: *m.Acked}}, "", nil
 	}
-	return nil, "", errMessage
+	return nil, "", errInvalidMessage
 }
 
-// maxSide bounds the columns and rows that are passed on.
-const maxSide = 10_000
+// maxWindowSize bounds the columns and rows that are passed on.
+const maxWindowSize = 10_000
 
-// readShort reads a first message.
-func readShort(text []byte, into any) error {
-	if len(text) > maxFirst {
-		return errMessage
+// readShortJSON is readJSON with the size limit of a first message.
+func readShortJSON(text []byte, into any) error {
+	if len(text) > maxFirstMessage {
+		return errInvalidMessage
 	}
 	return readJSON(text, into)
 }
 
-func tooLong(words ...string) bool {
-	return slices.ContainsFunc(words, func(w string) bool { return len(w) > maxWord })
+func anyTooLong(fields ...string) bool {
+	return slices.ContainsFunc(fields, func(w string) bool { return len(w) > maxField })
 }
 
-// readJSON reads one object whose fields are all known.
+// readJSON decodes exactly one object, and rejects unknown fields.
 func readJSON(text []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
-		return fmt.Errorf("%w: %w", errMessage, err)
+		return fmt.Errorf("%w: %w", errInvalidMessage, err)
 	}
+
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errMessage
+		return errInvalidMessage
 	}
 	return nil
 }
 
-// write gives an output as a message: bytes of the terminal, or text.
-func write(out *warrenv1.ShellOutput) (data []byte, binary bool, err error) {
+// encodeOutput encodes a shell's output as a WebSocket message: binary for the terminal's bytes, and
+// JSON text for everything else.
+func encodeOutput(out *warrenv1.ShellOutput) (data []byte, binary bool, err error) {
 	var m any
 	switch o := out.GetOutput().(type) {
 	case *warrenv1.ShellOutput_Stdout:
@@ -141,6 +147,7 @@ func write(out *warrenv1.ShellOutput) (data []byte, binary bool, err error) {
 		if err != nil {
 			return nil, false, fmt.Errorf("encode path: %w", err)
 		}
+
 		opened := map[string]any{"session": o.Opened.GetSession(), "osUser": o.Opened.GetOsUser(), "path": json.RawMessage(path)}
 		if o.Opened.GetRecorded() {
 			opened["recorded"] = true
@@ -169,23 +176,26 @@ func write(out *warrenv1.ShellOutput) (data []byte, binary bool, err error) {
 		}
 		m = map[string]any{"path": json.RawMessage(path)}
 	default:
-		return nil, false, fmt.Errorf("output of %T: %w", o, errMessage)
+		return nil, false, fmt.Errorf("output of %T: %w", o, errInvalidMessage)
 	}
+
 	data, err = json.Marshal(m)
 	return data, false, err
 }
 
-// writeError gives an error as a message.
-func writeError(err error) []byte {
-	data, _ := json.Marshal(map[string]any{"error": toldError(err)})
+// encodeError encodes err as a WebSocket message.
+func encodeError(err error) []byte {
+	data, _ := json.Marshal(map[string]any{"error": errorFields(err)})
 	return data
 }
 
-func toldError(err error) map[string]any {
+// errorFields returns the JSON form of err. "said" has the code and arguments by which the page
+// translates the message.
+func errorFields(err error) map[string]any {
 	f := fault.Of(err)
-	told := map[string]any{"kind": f.Kind.String(), "message": f.Error(), "hint": f.Hint, "id": f.ID}
+	fields := map[string]any{"kind": f.Kind.String(), "message": f.Error(), "hint": f.Hint, "id": f.ID}
 	if said := f.Said.Wire(); said != nil {
-		told["said"] = said
+		fields["said"] = said
 	}
-	return told
+	return fields
 }

@@ -21,7 +21,8 @@ import (
 	"warren/node/host"
 )
 
-// outsideProcedures are all that a passkey lets a browser call.
+// outsideProcedures returns the only procedures that a browser may call under the node's public
+// name, after signing in with a passkey.
 func outsideProcedures() []string {
 	return []string{
 		// Reading.
@@ -48,7 +49,7 @@ func outsideProcedures() []string {
 		warrenv1connect.UserServiceListProcedure,
 		warrenv1connect.TerminalServiceListProcedure,
 		warrenv1connect.TerminalServiceEndProcedure,
-		// The key.
+		// Unlocking the technician's key.
 		warrenv1connect.KeyServiceUnlockProcedure,
 		// Quick support.
 		browserv1connect.AssistServiceCreateProcedure,
@@ -59,54 +60,56 @@ func outsideProcedures() []string {
 
 const (
 	onCallPath = "/console"
-	// guestFolder has the files of the guest's page.
+	// guestFolder has the files of the page for a guest who gets quick support.
 	guestFolder = "/assist/"
 	// pingInterval keeps the ingress and phones' NATs from closing a quiet terminal.
 	pingInterval = 25 * time.Second
 )
 
-// outside answers under the public name.
-type outside struct {
-	// console has bearers, rates and a count of terminals of its own, so that nobody outside can
-	// use up those of the local console.
+// outsideHandler serves the reduced console that is reachable under the node's public name.
+type outsideHandler struct {
+	// console has its own bearer tokens, rate limits and count of terminals, so that nobody outside
+	// can use up the local console's limits.
 	console *Server
 	files   map[string]http.HandlerFunc // by path
 }
 
 // Outside implements host.Console.
 func (s *Server) Outside(signIns host.SignIns) http.Handler {
-	o := &outside{files: map[string]http.HandlerFunc{}, console: &Server{
+	o := &outsideHandler{files: map[string]http.HandlerFunc{}, console: &Server{
 		cfg: s.cfg, signIns: signIns, api: s.api, sessions: s.sessions,
 		// A phone must not get the proofs by which local terminals recognise this node.
-		keys:  newKeyring(s.keys.seal("warren console outside v1\x00", nil), s.cfg.Now),
-		known: rate.NewLimiter(knownRate, knownBurst),
-		// Wrong bearers are not throttled, so that a phone that is signed out always gets status 401.
-		others: &paces{limit: rate.Inf, of: map[int]*rate.Limiter{}},
+		keys:               newKeyring(s.keys.computeMAC("warren console outside v1\x00", nil), s.cfg.Now),
+		authenticatedLimit: rate.NewLimiter(authenticatedRate, authenticatedBurst),
+		// Invalid tokens are not throttled, so that a signed-out phone always gets status 401.
+		anonymousLimits: &userRateLimits{limit: rate.Inf, byUser: map[int]*rate.Limiter{}},
 	}}
+
 	for path, p := range s.pages {
-		o.files[path] = p.fromMemory()
+		o.files[path] = p.cachingHandler()
 	}
 	return o
 }
 
-func (o *outside) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	o.console.secure(w.Header(), r)
-	serve, method := o.route(r)
-	dispatch(w, r, serve, method)
+func (o *outsideHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	o.console.setSecurityHeaders(w.Header(), r)
+	serve, method := o.findRoute(r)
+	serveRoute(w, r, serve, method)
 }
 
-// route finds what a request names, and the method it takes. Pages ignore a query, which mail
-// programs and messengers add to links.
-func (o *outside) route(r *http.Request) (serve http.HandlerFunc, method string) {
+// findRoute returns the handler for a request's path, or nil, and the method that it accepts. Pages
+// ignore a query, because mail programs and messengers add one to links.
+func (o *outsideHandler) findRoute(r *http.Request) (serve http.HandlerFunc, method string) {
 	s := o.console
 	path := r.URL.Path
+
 	switch {
 	case path == "/":
 		return o.guestPage, http.MethodGet
 	case path == "/icon.svg" || strings.HasPrefix(path, guestFolder+"assets/"):
 		return o.files[path], http.MethodGet
 	case slices.Contains(outsideProcedures(), r.RequestURI):
-		return s.sameOrigin(s.call(s.api)), http.MethodPost
+		return s.requireSameOrigin(s.requireBearer(s.api)), http.MethodPost
 	case !s.signIns.Offered():
 		return nil, ""
 	case path == onCallPath:
@@ -116,38 +119,40 @@ func (o *outside) route(r *http.Request) (serve http.HandlerFunc, method string)
 	case strings.HasPrefix(path, "/assets/"):
 		return o.files[path], http.MethodGet
 	case r.RequestURI == terminalPath:
-		return s.terminal, http.MethodGet
+		return s.serveTerminal, http.MethodGet
 	}
 	return nil, ""
 }
 
-// guestPage may use the camera and the screen. Since it shows what a stranger sends, it can neither
-// turn text into markup, nor call a procedure, nor ask for a passkey.
-func (o *outside) guestPage(w http.ResponseWriter, r *http.Request) {
+// guestPage serves the quick-support page, which may use the camera and capture the screen. Because
+// the page shows content from an untrusted peer, its policy forbids it to turn text into markup, to
+// call a procedure or to ask for a passkey.
+func (o *outsideHandler) guestPage(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Permissions-Policy", "camera=(self), display-capture=(self), geolocation=(), microphone=(), publickey-credentials-get=()")
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src wss://"+r.Host+guestFolder+
 		"; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'")
-	dispatch(w, r, o.files[guestFolder+"index.html"], http.MethodGet)
+	serveRoute(w, r, o.files[guestFolder+"index.html"], http.MethodGet)
 }
 
-// checkBearer reads a bearer that came over a connection of owner. The local console and the one
-// outside accept only their own.
-func (s *Server) checkBearer(bearer string, owner int) (pass, error) {
+// checkBearer verifies a bearer token that arrived over a connection from the local user owner. The
+// local console and the outside console each accept only their own tokens.
+func (s *Server) checkBearer(bearer string, owner int) (tokenClaims, error) {
 	if s.signIns == nil {
-		return s.keys.check(bearer, owner)
+		return s.keys.verifyBearer(bearer, owner)
 	}
-	in, ok := s.signIns.Check(bearer)
+
+	signIn, ok := s.signIns.Check(bearer)
 	if !ok {
-		return pass{}, errBearer
+		return tokenClaims{}, errInvalidBearer
 	}
-	return pass{uid: in.UID, expires: in.Expires, passkey: in.Passkey}, nil
+	return tokenClaims{uid: signIn.UID, expires: signIn.Expires, passkey: signIn.Passkey}, nil
 }
 
-// keepAlive pings a page until ctx ends, and drops the connection of one that does not answer.
+// keepAlive pings a page until ctx ends, and closes the connection if the page does not respond.
 func keepAlive(ctx context.Context, conn *websocket.Conn) {
 	for retry.Pause(ctx, pingInterval) {
-		waiting, cancel := context.WithTimeout(ctx, time.Minute)
-		if conn.Ping(waiting) != nil {
+		pingCtx, cancel := context.WithTimeout(ctx, time.Minute)
+		if conn.Ping(pingCtx) != nil {
 			_ = conn.CloseNow()
 		}
 		cancel()

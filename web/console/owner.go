@@ -6,21 +6,23 @@ import (
 	"net/netip"
 )
 
+// Context keys for the owner of a request's connection and for its *connSlot.
 type (
 	ownerKey struct{}
-	placeKey struct{}
+	slotKey  struct{}
 )
 
-// withOwner notes whose program is at the other end of a connection, and the
-// place that it has.
+// withOwner records in ctx the connection's owner, which is the local user whose program is at the
+// other end, and the slot that the connection holds in the connection limiter.
 func withOwner(ctx context.Context, c net.Conn) context.Context {
-	if p, ok := c.(*placed); ok {
-		ctx = context.WithValue(ctx, placeKey{}, p.at)
-		return context.WithValue(ctx, ownerKey{}, p.at.owner)
+	if limited, ok := c.(*limitedConn); ok {
+		ctx = context.WithValue(ctx, slotKey{}, limited.slot)
+		return context.WithValue(ctx, ownerKey{}, limited.slot.owner)
 	}
 	return context.WithValue(ctx, ownerKey{}, connOwner(c))
 }
 
+// connOwner asks the OS for the UID at the other end of c. It returns noOwner if that is unknown.
 func connOwner(c net.Conn) int {
 	from, err := netip.ParseAddrPort(c.RemoteAddr().String())
 	to, err2 := netip.ParseAddrPort(c.LocalAddr().String())
@@ -37,16 +39,16 @@ func ownerOf(ctx context.Context) int {
 	return noOwner
 }
 
-// isStranger tells whether a connection is of a local user whom the node does not
-// know, and has shown no bearer.
+// isStranger reports whether the request's connection comes from a local user whom the node does
+// not know, and has not presented a bearer token.
 func isStranger(ctx context.Context) bool {
-	at, ok := ctx.Value(placeKey{}).(*place)
-	return ok && at.isStranger()
+	slot, ok := ctx.Value(slotKey{}).(*connSlot)
+	return ok && slot.isStranger()
 }
 
-// vouched notes that a connection has shown a bearer that holds.
-func vouched(ctx context.Context) {
-	if at, ok := ctx.Value(placeKey{}).(*place); ok {
-		at.vouch()
+// markAuthenticated records that the request's connection has presented a valid bearer token.
+func markAuthenticated(ctx context.Context) {
+	if slot, ok := ctx.Value(slotKey{}).(*connSlot); ok {
+		slot.markKnown()
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"strings"
 )
 
-// socketOwner is the user who has the socket of this machine from which a
-// connection comes, noOwner where the system does not say (proc_net(5),
-// /proc/net/tcp and tcp6).
+// socketOwner returns the UID that owns the client socket of a loopback connection, or noOwner if
+// the kernel does not reveal it. It uses sock_diag(7) if available, and otherwise /proc/net/tcp and
+// tcp6; see proc_net(5).
 func socketOwner(from, to netip.AddrPort) int {
 	if diagWorks() {
 		if owner, ok := diagOwner(from, to); ok {
@@ -21,6 +21,7 @@ func socketOwner(from, to netip.AddrPort) int {
 		}
 		return noOwner
 	}
+
 	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
 		f, err := os.Open(table)
 		if err != nil {
@@ -35,11 +36,10 @@ func socketOwner(from, to netip.AddrPort) int {
 	return noOwner
 }
 
-// established is the state of a connection that both ends hold.
+// established is TCP_ESTABLISHED as /proc/net/tcp prints it.
 const established = "01"
 
-// findOwner looks for the socket that is bound to local and connected to
-// remote.
+// findOwner returns the owner of the socket in table that is bound to local and connected to remote.
 func findOwner(table io.Reader, local, remote netip.AddrPort) (owner int, ok bool) {
 	for s := bufio.NewScanner(table); s.Scan(); {
 		// sl local_address rem_address st tx:rx tr:when retrnsmt uid ...
@@ -47,14 +47,16 @@ func findOwner(table io.Reader, local, remote netip.AddrPort) (owner int, ok boo
 		if len(field) < 8 {
 			continue
 		}
-		at, ok := tableAddress(field[1])
-		if !ok || at != local {
+
+		address, ok := parseTableAddress(field[1])
+		if !ok || address != local {
 			continue
 		}
-		if at, ok = tableAddress(field[2]); !ok || at != remote {
+		if address, ok = parseTableAddress(field[2]); !ok || address != remote {
 			continue
 		}
-		// What nobody holds any more is listed as root's.
+
+		// A socket that no process holds any more is listed as root's.
 		if field[3] != established {
 			return 0, false
 		}
@@ -67,15 +69,17 @@ func findOwner(table io.Reader, local, remote netip.AddrPort) (owner int, ok boo
 	return 0, false
 }
 
-// tableAddress reads "0100007F:1E64": words of the machine's own order in
-// hexadecimal, and the port. An IPv4 address inside an IPv6 one is the former.
-func tableAddress(text string) (netip.AddrPort, bool) {
+// parseTableAddress parses an address such as "0100007F:1E64": hexadecimal 32-bit words in native
+// byte order, and then the port. It converts an IPv4-mapped IPv6 address to IPv4.
+func parseTableAddress(text string) (netip.AddrPort, bool) {
 	host, port, ok := strings.Cut(text, ":")
 	raw, err := hex.DecodeString(host)
 	n, err2 := strconv.ParseUint(port, 16, 16)
-	if !ok || err != nil || err2 != nil || len(raw)%4 != 0 {
+	isParsed := ok && err == nil && err2 == nil
+	if !isParsed || len(raw)%4 != 0 {
 		return netip.AddrPort{}, false
 	}
+
 	for i := 0; i < len(raw); i += 4 {
 		binary.NativeEndian.PutUint32(raw[i:], binary.BigEndian.Uint32(raw[i:]))
 	}

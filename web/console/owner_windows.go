@@ -11,21 +11,22 @@ import (
 	"warren/node/platform"
 )
 
-// otherOwner is the owner of a connection whose process this one may not look at:
-// some other user, and so a stranger.
+// otherOwner stands for the owner of a connection whose process this process may not inspect. That
+// owner is some other user, and is treated as unknown to the node.
 const otherOwner = -2
 
-// socketOwner is the user whose process has the socket of this machine from which a
-// connection comes, noOwner where the system does not say.
+// socketOwner returns the user whose process owns the client socket of a loopback connection, or
+// noOwner if Windows does not reveal it.
 func socketOwner(from, to netip.AddrPort) int {
 	for _, family := range []tcpFamily{
 		{id: windows.AF_INET, row: 24, address: 4, local: 4, remote: 12, port: 4, state: 0, pid: 20},
 		{id: windows.AF_INET6, row: 56, address: 16, local: 0, remote: 24, port: 20, state: 48, pid: 52},
 	} {
-		pid, ok := family.find(family.table(), from, to)
+		pid, ok := family.findProcess(family.readTable(), from, to)
 		if !ok || pid == 0 {
 			continue
 		}
+
 		if uid, err := platform.ProcessUID(pid); err == nil {
 			return uid
 		}
@@ -34,22 +35,25 @@ func socketOwner(from, to netip.AddrPort) int {
 	return noOwner
 }
 
-// tcpFamily is the layout of MIB_TCPROW_OWNER_PID or MIB_TCP6ROW_OWNER_PID, in bytes:
-// the sizes of a row and an address, and offsets. That of a port counts from its address.
+// tcpFamily is the layout of MIB_TCPROW_OWNER_PID or MIB_TCP6ROW_OWNER_PID, in bytes.
 type tcpFamily struct {
-	id                                            uintptr
-	row, address, local, remote, port, state, pid int
+	id            uintptr
+	row, address  int // sizes
+	local, remote int // offsets of the addresses in a row
+	port          int // offset of a port from its address
+	state, pid    int // offsets in a row
 }
 
-// table gives the rows of all connections (GetExtendedTcpTable).
-func (f tcpFamily) table() []byte {
+// readTable returns the rows of all connections from GetExtendedTcpTable, or nil on failure.
+func (f tcpFamily) readTable() []byte {
 	get := windows.NewLazySystemDLL("iphlpapi.dll").NewProc("GetExtendedTcpTable")
 	if get.Find() != nil {
 		return nil
 	}
+
 	const connections = 4 // TCP_TABLE_OWNER_PID_CONNECTIONS
 	size := uint32(16 << 10)
-	for range 4 { // it may grow between two calls
+	for range 4 { // the table may grow between two calls
 		size += size / 4
 		table := make([]byte, size)
 		code, _, _ := get.Call(uintptr(unsafe.Pointer(&table[0])), uintptr(unsafe.Pointer(&size)), 0, f.id, connections, 0)
@@ -63,15 +67,17 @@ func (f tcpFamily) table() []byte {
 	return nil
 }
 
-// find looks for the process whose socket is bound to local and connected to remote.
-func (f tcpFamily) find(rows []byte, local, remote netip.AddrPort) (pid uint32, ok bool) {
+// findProcess returns the process whose socket is bound to local and connected to remote.
+func (f tcpFamily) findProcess(rows []byte, local, remote netip.AddrPort) (pid uint32, ok bool) {
 	const established = 5 // MIB_TCP_STATE_ESTAB
-	end := func(b []byte) netip.AddrPort {
+	parseEndpoint := func(b []byte) netip.AddrPort {
 		a, _ := netip.AddrFromSlice(b[:f.address])
 		return netip.AddrPortFrom(a.Unmap(), binary.BigEndian.Uint16(b[f.port:]))
 	}
+
 	for row := range slices.Chunk(rows, f.row) {
-		if len(row) == f.row && end(row[f.local:]) == local && end(row[f.remote:]) == remote && binary.LittleEndian.Uint32(row[f.state:]) == established {
+		isMatch := len(row) == f.row && parseEndpoint(row[f.local:]) == local && parseEndpoint(row[f.remote:]) == remote
+		if isMatch && binary.LittleEndian.Uint32(row[f.state:]) == established {
 			return binary.LittleEndian.Uint32(row[f.pid:]), true
 		}
 	}

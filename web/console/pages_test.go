@@ -58,7 +58,7 @@ func TestPagesAreReadWhenAskedFor(t *testing.T) {
 	if w.Code != http.StatusInternalServerError {
 		t.Errorf("a page that cannot be read is %d", w.Code)
 	}
-	if _, err := mapPolicy(fstest.MapFS{}); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if _, err := importMapHashSource(fstest.MapFS{}); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("no pages at all: %v", err)
 	}
 }

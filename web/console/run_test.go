@@ -60,7 +60,7 @@ func endsWhole(t *testing.T) time.Duration {
 	}
 	text, _ := io.ReadAll(res.Body)
 	res.Body.Close()
-	if string(text) != unbuilt {
+	if string(text) != noPagesText {
 		t.Errorf("without pages: %q", text)
 	}
 	// A connection that says nothing, one that stops within its header, one
@@ -70,7 +70,7 @@ func endsWhole(t *testing.T) time.Duration {
 		t.Fatal(err)
 	}
 	_, token, _ := strings.Cut(url, "#t=")
-	bearer, _, err := s.keys.exchange(token, noOwner)
+	bearer, _, err := s.keys.redeemTicket(token, noOwner)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func endsWhole(t *testing.T) time.Duration {
 		}
 	}
 	ws, _, err := websocket.Dial(t.Context(), base+terminalPath, &websocket.DialOptions{ //nolint:bodyclose // it has none by then
-		HTTPClient: client, Subprotocols: []string{protocol}, HTTPHeader: http.Header{"Origin": {base}},
+		HTTPClient: client, Subprotocols: []string{terminalProtocol}, HTTPHeader: http.Header{"Origin": {base}},
 	})
 	if err != nil {
 		t.Fatal(err)

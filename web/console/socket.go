@@ -13,60 +13,70 @@ import (
 	"warren/node/fault"
 )
 
-// firstTime is how long a page has for its first message.
-const firstTime = 10 * time.Second
+// firstMessageTimeout is how long a page has to send its first message.
+const firstMessageTimeout = 10 * time.Second
 
-// socket takes a page's WebSocket through the gates that hold for each, hands
-// it to carry, and tells the page how it ended.
-func (s *Server) socket(w http.ResponseWriter, r *http.Request, protocol string, carry func(context.Context, *websocket.Conn) error) {
-	if origins := r.Header.Values("Origin"); len(origins) != 1 || !s.own(r, origins[0]) {
+// serveWebSocket does what terminals, desktops and file panels have in common. It checks the Origin
+// and subprotocol of a page's WebSocket, calls relay, and reports relay's error to the page.
+func (s *Server) serveWebSocket(w http.ResponseWriter, r *http.Request, protocol string, relay func(context.Context, *websocket.Conn) error) {
+	if origins := r.Header.Values("Origin"); len(origins) != 1 || !s.isOwnOrigin(r, origins[0]) {
 		http.Error(w, "this comes from another page", http.StatusForbidden)
 		return
 	}
-	s.open.Add(1)
-	defer s.open.Done()
-	// What Origins are this console's was decided above.
+
+	s.handlers.Add(1)
+	defer s.handlers.Done()
+
+	// The Origin was checked above, so Accept may allow any.
 	conn, err := websocket.Accept(w, r, &websocket.AcceptOptions{Subprotocols: []string{protocol}, OriginPatterns: []string{"*"}})
 	if err != nil {
-		return // Accept has answered
+		return // Accept has written the response
 	}
 	defer func() { _ = conn.CloseNow() }()
+
 	if conn.Subprotocol() != protocol {
 		_ = conn.Close(websocket.StatusPolicyViolation, "want the subprotocol "+protocol)
 		return
 	}
+
 	ctx := r.Context()
 	if s.signIns != nil {
 		go keepAlive(ctx, conn) // ends with the request
 	}
-	err = carry(ctx, conn)
+	err = relay(ctx, conn)
 	if err == nil {
 		_ = conn.Close(websocket.StatusNormalClosure, "")
 		return
 	}
-	code := websocket.StatusNormalClosure // the page has been told why
-	if errors.Is(err, errBearer) {
-		code, err = websocket.StatusPolicyViolation, unknown()
+
+	code := websocket.StatusNormalClosure // the error itself goes in a message
+	if errors.Is(err, errInvalidBearer) {
+		code = websocket.StatusPolicyViolation
+		err = notSignedInError()
 	}
-	if errors.Is(err, errOver) {
-		code, err = websocket.StatusPolicyViolation, over()
+	if errors.Is(err, errLeaseExpired) {
+		code = websocket.StatusPolicyViolation
+		err = signInExpiredError()
 	}
-	told, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+
+	writeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	if conn.Write(told, websocket.MessageText, writeError(s.cfg.Local.Errors.Tell(ctx, r.URL.Path, code == websocket.StatusNormalClosure, err))) == nil && ctx.Err() == nil {
+	message := encodeError(s.cfg.Local.Errors.Tell(ctx, r.URL.Path, code == websocket.StatusNormalClosure, err))
+	if conn.Write(writeCtx, websocket.MessageText, message) == nil && ctx.Err() == nil {
 		_ = conn.Close(code, "")
 	}
 }
 
-// begin reads a page's first message, which is text and comes soon.
+// readFirstMessage reads a page's first message, which must be text and arrive in time.
 //
-// Later reads get the connection's own context: a read that is given up ends
-// the connection, by which the page is yet to be told how it ended.
-func begin(ctx context.Context, conn *websocket.Conn) ([]byte, error) {
-	conn.SetReadLimit(maxFirst)
-	early, cancel := context.WithTimeout(ctx, firstTime)
+// Later reads must use the connection's own context. Cancelling a read closes the connection, which
+// is still needed to tell the page why its session ended.
+func readFirstMessage(ctx context.Context, conn *websocket.Conn) ([]byte, error) {
+	conn.SetReadLimit(maxFirstMessage)
+	readCtx, cancel := context.WithTimeout(ctx, firstMessageTimeout)
 	defer cancel()
-	kind, text, err := conn.Read(early)
+
+	kind, text, err := conn.Read(readCtx)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "nothing was asked for: %w", err)
 	}
@@ -76,32 +86,35 @@ func begin(ctx context.Context, conn *websocket.Conn) ([]byte, error) {
 	return text, nil
 }
 
-// admit lets in who bears the bearer of a first message, while fewer than most
-// are open. Who has no bearer takes no place. The caller ends the lease.
-func (s *Server) admit(ctx context.Context, bearer string, open *atomic.Int32, most int32) (*lease, error) {
-	p, err := s.person(ctx, bearer)
+// admitSession authenticates token and counts one more session in open, unless that would exceed
+// limit. An invalid token is never counted. The caller must release the returned lease.
+func (s *Server) admitSession(ctx context.Context, token string, open *atomic.Int32, limit int32) (*lease, error) {
+	claims, err := s.authenticate(ctx, token)
 	if err != nil {
 		return nil, err
 	}
-	if open.Add(1) > most {
+
+	if open.Add(1) > limit {
 		open.Add(-1)
-		return nil, fault.New(fault.Unavailable, "%d are open on this machine, which is the maximum", most).Try("close one").Says(fault.TooManyOpen, strconv.Itoa(int(most)))
+		return nil, fault.New(fault.Unavailable, "%d are open on this machine, which is the maximum", limit).Try("close one").Says(fault.TooManyOpen, strconv.Itoa(int(limit)))
 	}
-	return s.lease(p, ownerOf(ctx), func() { open.Add(-1) }), nil
+	return s.newLease(claims, ownerOf(ctx), func() { open.Add(-1) }), nil
 }
 
-// person is who bears the bearer of a first message.
-func (s *Server) person(ctx context.Context, bearer string) (pass, error) {
-	p, err := s.checkBearer(bearer, ownerOf(ctx))
+// authenticate verifies the bearer token of a first message, checks that its user may use the local
+// API, and applies the rate limit.
+func (s *Server) authenticate(ctx context.Context, token string) (tokenClaims, error) {
+	claims, err := s.checkBearer(token, ownerOf(ctx))
 	if err != nil {
-		return p, err
+		return claims, err
 	}
-	if err := s.cfg.Local.Admit(p.uid); err != nil {
-		return p, err
+	if err := s.cfg.Local.Admit(claims.uid); err != nil {
+		return claims, err
 	}
-	if !s.known.Allow() {
-		return p, tooMany()
+	if !s.authenticatedLimit.Allow() {
+		return claims, tooManyRequestsError()
 	}
-	vouched(ctx)
-	return p, nil
+
+	markAuthenticated(ctx)
+	return claims, nil
 }

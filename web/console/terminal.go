@@ -15,95 +15,102 @@ import (
 )
 
 const (
-	// protocol is the WebSocket's subprotocol.
-	protocol = "warren.terminal.v1"
-	// maxTerminals bounds how many are open at a time.
+	// terminalProtocol is the WebSocket's subprotocol.
+	terminalProtocol = "warren.terminal.v1"
+	// maxTerminals limits how many terminals are open at a time.
 	maxTerminals = 64
-	// inputAhead bounds what a page may send beyond what the device has taken.
-	inputAhead = 1 << 20
+	// maxUnackedInput limits the bytes that a page may send beyond what the device has acknowledged.
+	maxUnackedInput = 1 << 20
 )
 
-// terminal answers a page's WebSocket: it opens a session for who bears the
-// bearer of its first message, and carries it until one side ends it.
-func (s *Server) terminal(w http.ResponseWriter, r *http.Request) {
-	s.socket(w, r, protocol, s.carry)
+// serveTerminal serves the WebSocket of a terminal in the browser.
+func (s *Server) serveTerminal(w http.ResponseWriter, r *http.Request) {
+	s.serveWebSocket(w, r, terminalProtocol, s.relayTerminal)
 }
 
-// carry reads the first message and carries the session.
-func (s *Server) carry(ctx context.Context, conn *websocket.Conn) error {
-	text, err := begin(ctx, conn)
+// relayTerminal authenticates the page's first message, opens the shell session that it requests,
+// and relays messages until one side ends the session.
+func (s *Server) relayTerminal(ctx context.Context, conn *websocket.Conn) error {
+	text, err := readFirstMessage(ctx, conn)
 	if err != nil {
 		return err
 	}
-	m, err := readFirst(text)
+	m, err := readTerminalRequest(text)
 	if err != nil {
 		return fault.New(fault.Invalid, "the request does not say what to open")
 	}
-	lease, err := s.admit(ctx, m.Bearer, &s.terminals, maxTerminals)
+
+	lease, err := s.admitSession(ctx, m.Bearer, &s.terminals, maxTerminals)
 	if err != nil {
 		return err
 	}
-	defer lease.end()
+	defer lease.release()
+
 	if m.Challenge != "" {
-		if err := conn.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"proof":%q}`, s.keys.prove(m.Challenge))); err != nil {
+		if err := conn.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"proof":%q}`, s.keys.answerChallenge(m.Challenge))); err != nil {
 			return err
 		}
 	}
-	open := m.open()
-	if !s.cfg.Local.IsHost(open.GetDevice()) { // there the terminal asks
-		if open.User, err = lease.user(ctx, open.GetUser(), open.GetDevice(), shell.Verb); err != nil {
+
+	open := m.toShellOpen()
+	if !s.cfg.Local.IsHost(open.GetDevice()) { // for a host behind a gateway, the terminal prompts for the user
+		if open.User, err = lease.remoteUser(ctx, open.GetUser(), open.GetDevice(), shell.Verb); err != nil {
 			return err
 		}
 	}
+
 	sessions, err := s.sessions()
 	if err != nil {
 		return err
 	}
 	conn.SetReadLimit(maxMessage)
-	return lease.during(ctx, func(bounded context.Context) error {
-		return sessions.Shell(bounded, &program{ctx: ctx, conn: conn, open: open, lease: lease})
+	return lease.runUntilExpiry(ctx, func(leaseCtx context.Context) error {
+		return sessions.Shell(leaseCtx, &webTerminal{ctx: ctx, conn: conn, open: open, lease: lease})
 	})
 }
 
-// program is a page's terminal as a session's program.
-type program struct {
+// webTerminal adapts a page's WebSocket to host.Program, the client end of a shell session.
+type webTerminal struct {
 	ctx  context.Context //nolint:containedctx // Program has none: the connection's, for as long as the handler runs
 	conn *websocket.Conn
-	open *warrenv1.ShellOpen // until it was received
+	open *warrenv1.ShellOpen // nil once Receive has returned it
 	*lease
 
-	given atomic.Uint64 // bytes of output sent
-	typed uint64        // bytes of input received
-	taken atomic.Uint64 // bytes of input the device has taken
+	outputSent    atomic.Uint64 // bytes of output sent
+	inputReceived uint64        // bytes of input received
+	inputAcked    atomic.Uint64 // bytes of input that the device has acknowledged
 }
 
 // Receive implements host.Program.
-func (s *program) Receive() (*warrenv1.ShellInput, error) {
-	if open := s.open; open != nil {
-		s.open = nil
+func (t *webTerminal) Receive() (*warrenv1.ShellInput, error) {
+	if open := t.open; open != nil {
+		t.open = nil
 		return &warrenv1.ShellInput{Input: &warrenv1.ShellInput_Open{Open: open}}, nil
 	}
+
 	for {
-		kind, data, err := s.conn.Read(s.ctx)
+		kind, data, err := t.conn.Read(t.ctx)
 		if err != nil {
 			return nil, err
 		}
+
 		if kind == websocket.MessageText {
 			in, bearer, err := readControl(data)
 			if bearer != "" {
-				s.renew(bearer)
+				t.renew(bearer)
 				continue
 			}
-			if err == nil && in.GetAcked() > s.given.Load() {
-				err = fmt.Errorf("acknowledges what was not sent: %w", errMessage)
+			if err == nil && in.GetAcked() > t.outputSent.Load() {
+				err = fmt.Errorf("acknowledges what was not sent: %w", errInvalidMessage)
 			}
 			return in, err
 		}
+
 		if len(data) == 0 {
 			continue
 		}
-		s.typed += uint64(len(data))
-		if s.typed-s.taken.Load() > inputAhead {
+		t.inputReceived += uint64(len(data))
+		if t.inputReceived-t.inputAcked.Load() > maxUnackedInput {
 			return nil, errors.New("the page does not wait for its input to be taken")
 		}
 		return &warrenv1.ShellInput{Input: &warrenv1.ShellInput_Stdin{Stdin: data}}, nil
@@ -111,18 +118,19 @@ func (s *program) Receive() (*warrenv1.ShellInput, error) {
 }
 
 // Send implements host.Program.
-func (s *program) Send(out *warrenv1.ShellOutput) error {
-	data, binary, err := write(out)
+func (t *webTerminal) Send(out *warrenv1.ShellOutput) error {
+	data, binary, err := encodeOutput(out)
 	if err != nil {
 		return err
 	}
+
 	kind := websocket.MessageText
 	if binary {
 		kind = websocket.MessageBinary
-		s.given.Add(uint64(len(data)))
+		t.outputSent.Add(uint64(len(data)))
 	}
 	if a, ok := out.GetOutput().(*warrenv1.ShellOutput_Acked); ok {
-		s.taken.Store(a.Acked)
+		t.inputAcked.Store(a.Acked)
 	}
-	return s.conn.Write(s.ctx, kind, data)
+	return t.conn.Write(t.ctx, kind, data)
 }

@@ -24,7 +24,7 @@ import (
 func (w *world) caught() *[]string {
 	var got []string
 	catch := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = append(got, r.URL.Path) })
-	w.console.api, w.console.begin = catch, catch
+	w.console.api, w.console.setupAPI = catch, catch
 	return &got
 }
 
@@ -54,10 +54,10 @@ func TestEveryRouteByEveryCaller(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, true)
 	got := w.caught()
-	w.console.others.limit = rate.Inf
-	w.console.known.SetLimit(rate.Inf)
+	w.console.anonymousLimits.limit = rate.Inf
+	w.console.authenticatedLimit.SetLimit(rate.Inf)
 	old := w.enter(technician, 1)
-	w.pass(bearerLife)
+	w.pass(bearerLifetime)
 	good := w.enter(technician, 1)
 	callers := map[string]struct {
 		bearer string
@@ -249,7 +249,7 @@ func TestWhatBrowsersAreMadeToSend(t *testing.T) {
 				t.Errorf("%s from origin %q: %d", target, origin, code)
 			}
 		}
-		for path, protocol := range map[string]string{terminalPath: protocol, desktopPath: desktopProtocol} {
+		for path, protocol := range map[string]string{terminalPath: terminalProtocol, desktopPath: desktopProtocol} {
 			upgrade := []string{"Origin", origin, "Connection", "Upgrade", "Upgrade", "websocket", "Sec-WebSocket-Version", "13", "Sec-WebSocket-Key", "AAAAAAAAAAAAAAAAAAAAAA==", "Sec-WebSocket-Protocol", protocol}
 			if code, _ := ask(http.MethodGet, path, "", upgrade...); code != http.StatusForbidden {
 				t.Errorf("a WebSocket to %s from origin %q: %d", path, origin, code)
@@ -276,7 +276,7 @@ func TestOtherUsersOfTheMachine(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, true)
 	url, expires, err := w.console.Enter(technician)
-	if err != nil || expires.Sub(w.now) != ticketLife {
+	if err != nil || expires.Sub(w.now) != ticketLifetime {
 		t.Fatalf("%v, %v", expires, err)
 	}
 	if res := w.askForToken(technician); res.Code != http.StatusOK || !has(res.Body, "http://localhost:7780/#t=") {
@@ -298,7 +298,7 @@ func TestOtherUsersOfTheMachine(t *testing.T) {
 		t.Errorf("a token twice: %d, %s", res.Code, res.Body)
 	}
 	url, _, _ = w.console.Enter(technician)
-	w.pass(ticketLife)
+	w.pass(ticketLifetime)
 	if res := w.exchange(url[strings.Index(url, "#t=")+3:], 1); res.Code != http.StatusUnauthorized {
 		t.Errorf("an old token: %d", res.Code)
 	}
@@ -355,7 +355,7 @@ func TestBearersEnd(t *testing.T) {
 			t.Errorf("%s: %d, want %d; %s", what, res.Code, code, res.Body)
 		}
 	}
-	w.pass(bearerLife - 2*time.Second)
+	w.pass(bearerLifetime - 2*time.Second)
 	want("shortly before its end", http.StatusOK)
 	w.restart()
 	want("after a restart", http.StatusOK)
@@ -399,18 +399,18 @@ func TestTooMuch(t *testing.T) {
 	if res := w.do(large); res.Code != http.StatusTooManyRequests || len(*got) != 0 || !has(res.Body, "over 4194304 bytes") {
 		t.Errorf("a large request: %d, %.200s", res.Code, res.Body)
 	}
-	if res := w.exchange(strings.Repeat("x", maxEnter), 1); res.Code != http.StatusTooManyRequests {
+	if res := w.exchange(strings.Repeat("x", maxEnterBody), 1); res.Code != http.StatusTooManyRequests {
 		t.Errorf("a large token: %d", res.Code)
 	}
 	// Somebody guesses; who is in does not notice.
 	refused := 0
-	for range 4 * othersBurst {
+	for range 4 * anonymousBurst {
 		if res := w.exchange("guess", 2); res.Code == http.StatusTooManyRequests && res.Header().Get("Retry-After") != "" {
 			refused++
 		}
 	}
-	if refused < othersBurst {
-		t.Errorf("%d of %d guesses were refused", refused, 4*othersBurst)
+	if refused < anonymousBurst {
+		t.Errorf("%d of %d guesses were refused", refused, 4*anonymousBurst)
 	}
 	if res := w.call(warrenv1connect.NodeServiceStatusProcedure, bearer, 1); res.Code != http.StatusOK {
 		t.Errorf("meanwhile, with a bearer: %d", res.Code)

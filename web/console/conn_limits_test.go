@@ -31,9 +31,9 @@ func TestAnotherUserCannotFillTheConsole(t *testing.T) {
 	}
 	w.console.hosts = []string{l.Addr().String()}
 	var known atomic.Bool
-	places := &places{knows: func(int) bool { return known.Load() }, of: map[int]int{}}
+	places := &connLimiter{isKnownUser: func(int) bool { return known.Load() }, strangersByUser: map[int]int{}}
 	server := &http.Server{Handler: w.console, ConnContext: withOwner, ReadHeaderTimeout: time.Minute}
-	go server.Serve(&bounded{l, places}) //nolint:errcheck // it ends with Close
+	go server.Serve(&limitedListener{l, places}) //nolint:errcheck // it ends with Close
 	defer server.Close()
 
 	dial := func() net.Conn {
@@ -93,13 +93,13 @@ func TestAnotherUserCannotFillTheConsole(t *testing.T) {
 
 func TestPlacesAreGivenBack(t *testing.T) {
 	t.Parallel()
-	p := &places{knows: func(uid int) bool { return uid < 1000 }, of: map[int]int{}}
-	var taken []*place
+	p := &connLimiter{isKnownUser: func(uid int) bool { return uid < 1000 }, strangersByUser: map[int]int{}}
+	var taken []*connSlot
 	take := func(owner, times, want int) {
 		t.Helper()
 		got := 0
 		for range times {
-			if at := p.take(owner); at != nil {
+			if at := p.acquireSlot(owner); at != nil {
 				taken = append(taken, at)
 				got++
 			}
@@ -116,19 +116,19 @@ func TestPlacesAreGivenBack(t *testing.T) {
 		take(uid, maxPerStranger+3, want)
 	}
 	take(0, maxKnown-1, maxKnown-1)
-	taken[0].vouch()
-	taken[0].vouch()
-	taken[1].vouch() // there is no room among the known
+	taken[0].markKnown()
+	taken[0].markKnown()
+	taken[1].markKnown() // there is no room among the known
 	if taken[0].isStranger() || !taken[1].isStranger() {
 		t.Error("who showed a bearer is taken for another")
 	}
 	take(noOwner, 1, 0)
 	for _, at := range taken {
-		at.leave()
-		at.leave()
-		at.vouch()
+		at.release()
+		at.release()
+		at.markKnown()
 	}
-	if p.known != 0 || p.strangers != 0 || len(p.of) != 0 {
-		t.Errorf("left over: %d, %d, %v", p.known, p.strangers, p.of)
+	if p.known != 0 || p.strangers != 0 || len(p.strangersByUser) != 0 {
+		t.Errorf("left over: %d, %d, %v", p.known, p.strangers, p.strangersByUser)
 	}
 }
