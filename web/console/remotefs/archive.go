@@ -14,141 +14,151 @@ import (
 )
 
 const (
-	// skippedName is the file in an archive that lists what it leaves out.
+	// skippedName is the file in an archive that lists the entries that were left out.
 	skippedName = "warren-skipped.txt"
 	// entryOverhead is about what ZIP's headers add to an entry, in bytes.
 	entryOverhead = 160
 )
 
+// downloadArchive lists the trees at roots, and calls use with a Download that streams them as the
+// ZIP archive name.zip.
 func (f *FS) downloadArchive(ctx context.Context, name string, roots []Path, use func(Download) error) error {
-	all, err := f.tree(ctx, roots)
+	all, err := f.listTree(ctx, roots)
 	if err != nil {
 		return err
 	}
 	if len(all) == 1 && all[0].err != nil {
 		return all[0].err
 	}
+
 	d := Download{Name: safeName(name) + ".zip", Archive: true, Send: func(ctx context.Context, w io.Writer) (int, error) {
-		a := archive{from: f, zip: zip.NewWriter(w), buf: make([]byte, window), taken: map[string]bool{skippedName: true}}
-		err := a.write(ctx, all)
+		a := archive{from: f, zip: zip.NewWriter(w), buf: make([]byte, windowSize), usedNames: map[string]bool{skippedName: true}}
+		err := a.writeEntries(ctx, all)
 		return len(a.skipped), err
 	}}
-	for _, m := range all {
+
+	for _, entry := range all {
 		d.Size += entryOverhead
-		if m.mode.IsRegular() {
-			d.Size += m.size
+		if entry.mode.IsRegular() {
+			d.Size += entry.size
 		}
 	}
 	return use(d)
 }
 
-// archive writes a tree as ZIP. Nothing is compressed: it has crossed the network already.
+// archive writes a device's tree as ZIP. It compresses nothing, because the data has crossed the
+// network already.
 type archive struct {
-	from    *FS
-	zip     *zip.Writer
-	buf     []byte
-	taken   map[string]bool // names in lower case, as some systems compare them
-	skipped []string
+	from      *FS
+	zip       *zip.Writer
+	buf       []byte
+	usedNames map[string]bool // in lower case, because some file systems ignore case
+	skipped   []string        // the lines of the file skippedName
 }
 
-func (a *archive) write(ctx context.Context, all []member) error {
-	folders := map[int]string{}
-	for i, m := range all {
+func (a *archive) writeEntries(ctx context.Context, all []treeEntry) error {
+	folders := map[int]string{} // each folder's name in the archive, by its index in all
+	for i, entry := range all {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		name := folders[m.parent] + safeName(m.path.base())
-		for a.taken[strings.ToLower(name)] {
+
+		name := folders[entry.parent] + safeName(entry.path.base())
+		for a.usedNames[strings.ToLower(name)] {
 			name = fmt.Sprintf("%s~%d", name, i)
 		}
-		a.taken[strings.ToLower(name)] = true
+		a.usedNames[strings.ToLower(name)] = true
+
 		var err error
-		switch m.mode.Type() {
+		switch entry.mode.Type() {
 		case fs.ModeDir:
 			folders[i] = name + "/"
-			if _, err = a.begin(folders[i], m); err == nil && m.err != nil {
-				err = a.skip(name, m.err)
+			if _, err = a.createEntry(folders[i], entry); err == nil && entry.err != nil {
+				err = a.skipOrFail(name, entry.err)
 			}
 		case fs.ModeSymlink:
-			err = a.addLink(name, m)
-		case 0:
-			err = a.addFile(ctx, name, m)
+			err = a.addLink(name, entry)
+		case 0: // a regular file
+			err = a.addFile(ctx, name, entry)
 		default:
-			a.note(name, "not a regular file")
+			a.recordSkipped(name, "not a regular file")
 		}
 		if err != nil {
 			return err
 		}
 	}
+
 	if len(a.skipped) > 0 {
-		if err := a.addText(skippedName, member{mode: 0o644, modified: time.Now()}, strings.Join(a.skipped, "")); err != nil {
+		if err := a.addText(skippedName, treeEntry{mode: 0o644, modified: time.Now()}, strings.Join(a.skipped, "")); err != nil {
 			return err
 		}
 	}
 	return a.zip.Close()
 }
 
-// begin starts an entry. Setuid bits, and the right of others to write, are dropped.
-func (a *archive) begin(name string, m member) (io.Writer, error) {
-	header := &zip.FileHeader{Name: name, Modified: m.modified}
-	header.SetMode(m.mode & (fs.ModeType | 0o755))
+// createEntry starts an entry. It drops setuid bits, and write permission for group and others.
+func (a *archive) createEntry(name string, entry treeEntry) (io.Writer, error) {
+	header := &zip.FileHeader{Name: name, Modified: entry.modified}
+	header.SetMode(entry.mode & (fs.ModeType | 0o755))
 	return a.zip.CreateHeader(header)
 }
 
-func (a *archive) addText(name string, m member, text string) error {
-	w, err := a.begin(name, m)
+func (a *archive) addText(name string, entry treeEntry, text string) error {
+	w, err := a.createEntry(name, entry)
 	if err == nil {
 		_, err = io.WriteString(w, text)
 	}
 	return err
 }
 
-func (a *archive) addFile(ctx context.Context, name string, m member) error {
-	src, err := a.from.openSource(m.path, m.size, a.buf)
+func (a *archive) addFile(ctx context.Context, name string, entry treeEntry) error {
+	src, err := a.from.openSource(entry.path, entry.size, a.buf)
 	if err != nil {
-		return a.skip(name, err)
+		return a.skipOrFail(name, err)
 	}
 	defer src.file.Close()
-	w, err := a.begin(name, m)
+
+	w, err := a.createEntry(name, entry)
 	if err != nil {
 		return err
 	}
-	return src.send(ctx, w)
+	return src.copyTo(ctx, w)
 }
 
-// addLink keeps only links that point downwards. Whether ".." stays inside depends
-// on other links, and on which names the unpacking system takes for the same.
-func (a *archive) addLink(name string, m member) error {
-	to, err := a.from.client.ReadLink(string(m.path))
+// addLink adds a symbolic link only if it points downwards. Whether a target with ".." stays inside
+// the archive depends on other links, and on which names the unpacking system treats as equal.
+func (a *archive) addLink(name string, entry treeEntry) error {
+	to, err := a.from.client.ReadLink(string(entry.path))
 	if err != nil {
-		return a.skip(name, explain(m.path, err))
+		return a.skipOrFail(name, toFault(entry.path, err))
 	}
+
 	for part := range strings.SplitSeq(strings.TrimSuffix(to, "/"), "/") {
 		if part != "." && part != safeName(part) {
-			a.note(name, fmt.Sprintf("a link to %.200q", to))
+			a.recordSkipped(name, fmt.Sprintf("a link to %.200q", to))
 			return nil
 		}
 	}
-	return a.addText(name, m, to)
+	return a.addText(name, entry, to)
 }
 
-// skip notes a fault of one entry, and returns any other.
-func (a *archive) skip(name string, err error) error {
-	if !skippable(err) {
+// skipOrFail records the entry as skipped if err concerns only that entry. Otherwise it returns err.
+func (a *archive) skipOrFail(name string, err error) error {
+	if !isSkippable(err) {
 		return err
 	}
-	a.note(name, err.Error())
+	a.recordSkipped(name, err.Error())
 	return nil
 }
 
-func (a *archive) note(name, why string) {
-	a.skipped = append(a.skipped, name+": "+why+"\n")
+func (a *archive) recordSkipped(name, reason string) {
+	a.skipped = append(a.skipped, name+": "+reason+"\n")
 }
 
-// reserved matches the names of Windows' devices.
-var reserved = regexp.MustCompile(`(?i)^(con|conin\$|conout\$|prn|aux|nul|(com|lpt)[0-9¹²³]) *(\.|$)`)
+// reservedName matches the names of Windows' devices.
+var reservedName = regexp.MustCompile(`(?i)^(con|conin\$|conout\$|prn|aux|nul|(com|lpt)[0-9¹²³]) *(\.|$)`)
 
-// safeName makes name an ordinary entry of a folder on Linux, macOS and Windows.
+// safeName turns name into a valid, ordinary file name on Linux, macOS and Windows.
 func safeName(name string) string {
 	name = strings.Map(func(r rune) rune {
 		if r == utf8.RuneError || unicode.In(r, unicode.Cc, unicode.Bidi_Control) || strings.ContainsRune(`/\:*?"<>|`, r) {
@@ -156,10 +166,11 @@ func safeName(name string) string {
 		}
 		return r
 	}, name)
-	if name == "" || strings.TrimRight(name, ". ") != name { // Windows drops these
+
+	if name == "" || strings.TrimRight(name, ". ") != name { // Windows drops trailing dots and spaces
 		name += "_"
 	}
-	if reserved.MatchString(name) {
+	if reservedName.MatchString(name) {
 		name = "_" + name
 	}
 	return name

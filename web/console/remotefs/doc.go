@@ -9,5 +9,6 @@
 // whatever it sends, and no name or link in an archive leads out of the folder
 // that it is unpacked in. Errors are faults with a code that pages translate.
 //
-// It does not resume or verify; feature/sessions/transfer does both for warren cp.
+// The package does not resume or verify transfers; feature/sessions/transfer does both for
+// `warren cp`.
 package remotefs

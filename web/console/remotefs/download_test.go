@@ -48,7 +48,7 @@ func unzip(t *testing.T, content []byte) map[string]string {
 
 func TestDownloadOfAnySize(t *testing.T) {
 	f, home := device(t, nil)
-	for _, size := range []int{0, 1, packet, packet + 1, window, 2*window + 7} {
+	for _, size := range []int{0, 1, packetSize, packetSize + 1, windowSize, 2*windowSize + 7} {
 		want := make([]byte, size)
 		rand.Read(want)
 		d, got, err := fetch(t, f, put(t, home+"/a", string(want)))
@@ -67,13 +67,13 @@ func TestCutDownloadIsIncomplete(t *testing.T) {
 			reads := 0
 			f, home := device(t, func(kind byte, _ []byte) []byte {
 				if kind == packetRead {
-					if reads++; reads > window/packet {
+					if reads++; reads > windowSize/packetSize {
 						return answer
 					}
 				}
 				return nil
 			})
-			put(t, home+"/dir/a", strings.Repeat("a", window+1))
+			put(t, home+"/dir/a", strings.Repeat("a", windowSize+1))
 			d, got, err := fetch(t, f, home+what)
 			wantCode(t, err, code)
 			if _, err := zip.NewReader(bytes.NewReader(got), int64(len(got))); err == nil || int64(len(got)) >= d.Size {

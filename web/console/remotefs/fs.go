@@ -16,21 +16,21 @@ import (
 )
 
 const (
-	// maxEntries and maxListed, in bytes, bound a folder that is shown and a tree
-	// that is archived or deleted.
-	maxEntries = 200_000
-	maxListed  = 64 << 20
-	// parallel is how many small requests share a round trip.
-	parallel = 32
+	// maxEntries and maxListedBytes limit the listing of a folder that is shown, and of a tree that
+	// is archived or deleted.
+	maxEntries     = 200_000
+	maxListedBytes = 64 << 20
+	// parallelRequests is how many small requests share a round trip.
+	parallelRequests = 32
 )
 
-// FS is one SFTP connection. It is safe for concurrent use. A call that waits
-// for the device returns when the connection ends.
+// FS is a device's file system, reached over one SFTP connection. It is safe for concurrent use. A
+// call that waits for the device returns when the connection ends.
 type FS struct {
 	client *sftp.Client
-	wire   *wire
+	conn   *sftpConn
 	home   Path
-	listMu sync.Mutex // wire counts one listing at a time
+	listMu sync.Mutex // conn can measure only one listing at a time
 
 	mu      sync.Mutex
 	uploads map[Path]*upload // by temporary name
@@ -38,35 +38,36 @@ type FS struct {
 
 // New starts SFTP on conn, which it owns from then on.
 func New(conn io.ReadWriteCloser) (*FS, error) {
-	w := &wire{WriteCloser: conn, in: bufio.NewReaderSize(conn, 64<<10)}
+	w := &sftpConn{WriteCloser: conn, in: bufio.NewReaderSize(conn, 64<<10)}
 	client, err := sftp.NewClientPipe(w, w, sftp.UseConcurrentWrites(true))
 	if err != nil {
-		return nil, explain("SFTP", err)
+		return nil, toFault("SFTP", err)
 	}
+
 	home, err := client.Getwd()
 	if err != nil || !path.IsAbs(home) || len(home) > maxPath {
 		home = "/"
 	}
-	return &FS{client: client, wire: w, home: Path(home), uploads: map[Path]*upload{}}, nil
+	return &FS{client: client, conn: w, home: Path(home), uploads: map[Path]*upload{}}, nil
 }
 
-// Home is the OS user's home folder.
+// Home returns the OS user's home folder.
 func (f *FS) Home() Path { return f.home }
 
-// Wait returns why the connection has ended, once it has.
+// Wait blocks until the connection has ended, and returns the reason.
 func (f *FS) Wait() error {
 	var known *fault.Error
 	if errors.As(f.client.Wait(), &known) {
 		return known
 	}
-	return lost()
+	return connectionLostError()
 }
 
 // Close removes unfinished uploads and ends the connection. Other calls must have returned.
 func (f *FS) Close() error {
 	var discarding sync.WaitGroup
 	for _, u := range f.uploads {
-		discarding.Go(func() { f.discard(u) })
+		discarding.Go(func() { f.discardUpload(u) })
 	}
 	discarding.Wait()
 	return f.client.Close()
@@ -88,7 +89,8 @@ func entryOf(info fs.FileInfo) Entry {
 	case info.IsDir():
 		e.Kind = "folder"
 	case info.Mode().IsRegular():
-		e.Kind, e.Size = "file", max(0, info.Size())
+		e.Kind = "file"
+		e.Size = max(0, info.Size())
 	}
 	return e
 }
@@ -97,23 +99,25 @@ func entryOf(info fs.FileInfo) Entry {
 func (f *FS) List(ctx context.Context, dir Path) ([]Entry, error) {
 	infos, err := f.readDir(ctx, dir)
 	if err != nil {
-		return nil, explain(dir, err)
+		return nil, toFault(dir, err)
 	}
+
 	entries := make([]Entry, len(infos))
 	var links errgroup.Group
-	links.SetLimit(parallel)
+	links.SetLimit(parallelRequests)
 	for i, info := range infos {
 		entries[i] = entryOf(info)
 		if !isLink(info) || ctx.Err() != nil {
 			continue
 		}
+
 		links.Go(func() error {
 			p := string(dir.child(info.Name()))
-			if target, err := checked(f.client.Stat(p)); err == nil {
+			if target, err := requireAttributes(f.client.Stat(p)); err == nil {
 				entries[i] = entryOf(target)
 			}
 			if to, err := f.client.ReadLink(p); err == nil {
-				entries[i].Link = Path([]byte(to)[:min(len(to), 255)]) // only shown
+				entries[i].Link = Path([]byte(to)[:min(len(to), 255)]) // for display only, so it may be cut
 			}
 			return nil
 		})
@@ -121,18 +125,21 @@ func (f *FS) List(ctx context.Context, dir Path) ([]Entry, error) {
 	return entries, errors.Join(links.Wait(), ctx.Err())
 }
 
-// readDir lists dir within the bounds. Each name is a valid one and comes once.
+// readDir lists dir within the size limits. It drops invalid and duplicate names.
 func (f *FS) readDir(ctx context.Context, dir Path) ([]fs.FileInfo, error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+
 	f.listMu.Lock()
 	defer f.listMu.Unlock()
-	f.wire.listing.Store(&listing{stop: func() { stop(tooManyEntries(dir)) }})
-	defer f.wire.listing.Store(nil)
+	f.conn.listing.Store(&listing{stop: func() { stop(tooManyEntriesError(dir)) }})
+	defer f.conn.listing.Store(nil)
+
 	infos, err := f.client.ReadDirContext(ctx, string(dir))
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
+
 	seen := make(map[string]bool, len(infos))
 	valid := infos[:0]
 	for _, info := range infos {
@@ -144,34 +151,34 @@ func (f *FS) readDir(ctx context.Context, dir Path) ([]fs.FileInfo, error) {
 	return valid, err
 }
 
-// checked catches a server that answers "OK" where attributes are due, which the
-// client passes on as no result and no error.
-func checked(info fs.FileInfo, err error) (fs.FileInfo, error) {
-	if err == nil && (info == nil || attributes(info) == nil) {
-		return nil, errAnswer
+// requireAttributes checks the result of a stat call. If a server responds with "OK" instead of
+// attributes, the SFTP client returns neither a result nor an error.
+func requireAttributes(info fs.FileInfo, err error) (fs.FileInfo, error) {
+	if err == nil && (info == nil || attributesOf(info) == nil) {
+		return nil, errInvalidResponse
 	}
 	return info, err
 }
 
-func attributes(info fs.FileInfo) *sftp.FileStat {
+func attributesOf(info fs.FileInfo) *sftp.FileStat {
 	stat, _ := info.Sys().(*sftp.FileStat)
 	return stat
 }
 
 func isLink(info fs.FileInfo) bool { return info.Mode()&fs.ModeSymlink != 0 }
 
-func (f *FS) lstat(p Path) (fs.FileInfo, error) { return checked(f.client.Lstat(string(p))) }
+func (f *FS) lstat(p Path) (fs.FileInfo, error) { return requireAttributes(f.client.Lstat(string(p))) }
 
 func (f *FS) open(p Path, flags int) (*sftp.File, error) {
 	file, err := f.client.OpenFile(string(p), flags)
-	if err == nil && file == nil { // as in checked
-		return nil, errAnswer
+	if err == nil && file == nil { // see requireAttributes
+		return nil, errInvalidResponse
 	}
 	return file, err
 }
 
-// vacant fails if something has the name p.
-func (f *FS) vacant(p Path) error {
+// checkAbsent returns fs.ErrExist if p exists.
+func (f *FS) checkAbsent(p Path) error {
 	_, err := f.lstat(p)
 	switch {
 	case err == nil:
@@ -182,25 +189,26 @@ func (f *FS) vacant(p Path) error {
 	return err
 }
 
-// Mkdir makes a folder. With merge, one that exists will do, but not a link to one.
+// Mkdir creates a folder. If merge is set, it accepts an existing folder, but not a link to one.
 func (f *FS) Mkdir(p Path, merge bool) error {
 	err := f.client.Mkdir(string(p))
 	if err == nil {
 		return nil
 	}
+
 	if info, statErr := f.lstat(p); statErr == nil {
 		if merge && info.IsDir() {
 			return nil
 		}
 		err = fs.ErrExist
 	}
-	return explain(p, err)
+	return toFault(p, err)
 }
 
-// Rename gives from a name that nothing has yet.
+// Rename renames from to to. It fails if to exists.
 func (f *FS) Rename(from, to Path) error {
-	if err := f.vacant(to); err != nil {
-		return explain(to, err)
+	if err := f.checkAbsent(to); err != nil {
+		return toFault(to, err)
 	}
-	return explain(from, f.client.Rename(string(from), string(to)))
+	return toFault(from, f.client.Rename(string(from), string(to)))
 }

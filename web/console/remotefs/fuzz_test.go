@@ -31,7 +31,7 @@ func FuzzWire(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x09h\x00\x00\x00\x01\xff\xff\xff\xff\x00\x00\x00\x00e"))
 	f.Add([]byte("\xff\xff\xff\xffh"))
 	f.Fuzz(func(t *testing.T, sent []byte) {
-		w := &wire{in: bufio.NewReader(bytes.NewReader(sent))}
+		w := &sftpConn{in: bufio.NewReader(bytes.NewReader(sent))}
 		w.listing.Store(&listing{stop: func() {}})
 		if got, _ := io.ReadAll(w); !bytes.HasPrefix(sent, got) || len(sent)-len(got) >= 13 {
 			t.Errorf("read %q of %q", got, sent)

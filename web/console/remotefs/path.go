@@ -21,7 +21,8 @@ func (p Path) MarshalText() ([]byte, error) {
 	out := make([]byte, 0, len(p))
 	for rest := string(p); rest != ""; {
 		r, n := utf8.DecodeRuneInString(rest)
-		if r == '%' || r == utf8.RuneError && n == 1 {
+		isInvalidUTF8 := r == utf8.RuneError && n == 1
+		if r == '%' || isInvalidUTF8 {
 			out = fmt.Appendf(out, "%%%02X", rest[0])
 		} else {
 			out = append(out, rest[:n]...)
@@ -40,6 +41,7 @@ func (p *Path) UnmarshalText(text []byte) error {
 	if strings.Contains(raw, "\x00") {
 		return errors.New("a path contains NUL")
 	}
+
 	*p = Path(raw)
 	return nil
 }
@@ -53,7 +55,8 @@ func (p Path) sibling(name string) Path {
 	return Path(dir + name)
 }
 
-// isName reports whether name is one entry of a folder.
+// isName reports whether name is valid as a single entry of a folder.
 func isName(name string) bool {
-	return name != "" && name != "." && name != ".." && !strings.ContainsAny(name, "/\x00")
+	isDots := name == "." || name == ".."
+	return name != "" && !isDots && !strings.ContainsAny(name, "/\x00")
 }

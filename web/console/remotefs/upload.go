@@ -13,14 +13,15 @@ import (
 )
 
 const (
-	// Names of unfinished files. One that will replace another is private until it
-	// has that one's owner and mode.
+	// The suffixes of unfinished uploads. A file that will replace another gets privateSuffix, and
+	// has mode 0600 until it takes over the old file's owner and mode.
 	partSuffix    = ".warren-upload"
 	privateSuffix = ".warren-replace"
 	// maxUploads bounds the unfinished uploads of a connection.
 	maxUploads = 32
 )
 
+// upload is a file that is being written under a hidden, temporary name beside its target.
 type upload struct {
 	file         *sftp.File
 	temp, target Path
@@ -36,42 +37,45 @@ func (f *FS) Create(target Path, replace bool) (Path, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		return "", explain(target, err)
+		return "", toFault(target, err)
 	case !old.Mode().IsRegular() && !isLink(old):
-		return "", notRegular(target)
+		return "", notRegularError(target)
 	case !replace:
-		return "", explain(target, fs.ErrExist)
+		return "", toFault(target, fs.ErrExist)
 	case isLink(old):
-		if linked, err := checked(f.client.Stat(string(target))); err == nil && !linked.Mode().IsRegular() {
-			return "", notRegular(target)
+		if linked, err := requireAttributes(f.client.Stat(string(target))); err == nil && !linked.Mode().IsRegular() {
+			return "", notRegularError(target)
 		}
 		old = nil
 	}
-	u, err := f.create(target, replace, old)
+
+	u, err := f.createTemp(target, replace, old)
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", explain(target.sibling(""), err)
+		return "", toFault(target.sibling(""), err)
 	}
 	if err != nil {
-		return "", explain(target, err)
+		return "", toFault(target, err)
 	}
-	if f.protected(u) {
-		f.discard(u)
-		return "", explain(target, fs.ErrPermission)
+	if f.isTargetProtected(u) {
+		f.discardUpload(u)
+		return "", toFault(target, fs.ErrPermission)
 	}
+
 	f.mu.Lock()
-	room := len(f.uploads) < maxUploads
-	if room {
+	belowLimit := len(f.uploads) < maxUploads
+	if belowLimit {
 		f.uploads[u.temp] = u
 	}
 	f.mu.Unlock()
-	if !room {
-		f.discard(u)
+
+	if !belowLimit {
+		f.discardUpload(u)
 		return "", fault.New(fault.Unavailable, "too many uploads at once").Try("again in a moment").Says(fault.TooManyRequests)
 	}
 	return u.temp, nil
 }
 
-func (f *FS) create(target Path, replace bool, old fs.FileInfo) (*upload, error) {
+func (f *FS) createTemp(target Path, replace bool, old fs.FileInfo) (*upload, error) {
 	suffix := partSuffix
 	if old != nil {
 		suffix = privateSuffix
@@ -81,15 +85,16 @@ func (f *FS) create(target Path, replace bool, old fs.FileInfo) (*upload, error)
 	return &upload{file: file, temp: temp, target: target, replace: replace, old: old}, err
 }
 
-// protected reports whether u would replace another user's file that this user
+// isTargetProtected reports whether u would replace another user's file that this user
 // may not write. A rename checks only the folder's permissions.
-func (f *FS) protected(u *upload) bool {
+func (f *FS) isTargetProtected(u *upload) bool {
 	if u.old == nil {
 		return false
 	}
-	if own, err := checked(u.file.Stat()); err == nil && attributes(own).UID == attributes(u.old).UID {
+	if own, err := requireAttributes(u.file.Stat()); err == nil && attributesOf(own).UID == attributesOf(u.old).UID {
 		return false
 	}
+
 	probe, err := f.open(u.target, os.O_WRONLY)
 	if err == nil {
 		_ = probe.Close()
@@ -97,15 +102,16 @@ func (f *FS) protected(u *upload) bool {
 	return errors.Is(err, fs.ErrPermission)
 }
 
-// find returns an upload, for the last time if last is set.
-func (f *FS) find(temp Path, last bool) (*upload, error) {
+// findUpload returns the upload with the given temporary name, and forgets it if remove is set.
+func (f *FS) findUpload(temp Path, remove bool) (*upload, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	u := f.uploads[temp]
 	if u == nil {
 		return nil, fault.New(fault.NotFound, "this upload has ended").Try("upload the file again")
 	}
-	if last {
+
+	if remove {
 		delete(f.uploads, temp)
 	}
 	return u, nil
@@ -113,69 +119,74 @@ func (f *FS) find(temp Path, last bool) (*upload, error) {
 
 // Write adds a part to an upload. Parts may come in any order.
 func (f *FS) Write(temp Path, offset int64, part []byte) error {
-	u, err := f.find(temp, false)
+	u, err := f.findUpload(temp, false)
 	if err != nil {
 		return err
 	}
+
 	if _, err := u.file.WriteAt(part, offset); err != nil {
-		return explain(u.target, err)
+		return toFault(u.target, err)
 	}
 	u.written.Add(int64(len(part)))
 	return nil
 }
 
-// Commit gives an upload of size bytes its name. If it fails, the upload is gone.
-// A replaced file's permissions stay, and its owner where the OS user may set it.
+// Commit checks that size bytes have arrived, and renames the upload to its target. On failure the
+// upload is discarded. A replaced file keeps its permissions, and its owner if the OS user may set
+// that.
 func (f *FS) Commit(temp Path, size int64) error {
-	u, err := f.find(temp, true)
+	u, err := f.findUpload(temp, true)
 	if err != nil {
 		return err
 	}
+
 	if got := u.written.Load(); got != size {
 		err = fault.New(fault.Invalid, "%d of %d bytes of %q arrived", got, size, u.target.base()).Try("upload it again")
 	} else if u.old != nil {
-		u.inherit()
+		u.inheritPermissions()
 	}
+
 	if err == nil {
-		err = f.publish(u)
+		err = f.renameToTarget(u)
 	}
 	if err != nil {
-		f.discard(u)
+		f.discardUpload(u)
 	}
-	return explain(u.target, err)
+	return toFault(u.target, err)
 }
 
-// inherit gives the new file as much of the old one's owner and permissions as
-// the user and the file system allow. Another group does not get the old one's rights.
-func (u *upload) inherit() {
-	owner := attributes(u.old)
+// inheritPermissions copies the old file's owner and permissions to the new file, as far as the user
+// and the file system allow. If the group cannot be kept, the new group gets the rights of others.
+func (u *upload) inheritPermissions() {
+	owner := attributesOf(u.old)
 	mode := u.old.Mode().Perm()
 	if u.file.Chown(int(owner.UID), int(owner.GID)) != nil && u.file.Chown(-1, int(owner.GID)) != nil {
 		mode = mode&^0o070 | mode&0o007<<3
 	}
-	_ = u.file.Chmod(mode) // it stays private otherwise
+	_ = u.file.Chmod(mode) // on failure the file stays private
 }
 
-func (f *FS) publish(u *upload) error {
+func (f *FS) renameToTarget(u *upload) error {
 	if err := u.file.Close(); err != nil {
 		return err
 	}
 	if !u.replace {
-		if err := f.vacant(u.target); err != nil {
+		if err := f.checkAbsent(u.target); err != nil {
 			return err
 		}
 	}
+
 	return f.client.PosixRename(string(u.temp), string(u.target))
 }
 
 // Abort removes an unfinished upload.
 func (f *FS) Abort(temp Path) {
-	if u, err := f.find(temp, true); err == nil {
-		f.discard(u)
+	if u, err := f.findUpload(temp, true); err == nil {
+		f.discardUpload(u)
 	}
 }
 
-func (f *FS) discard(u *upload) {
+func (f *FS) discardUpload(u *upload) {
 	_ = u.file.Close()
 	_ = f.client.Remove(string(u.temp)) // without a connection, the hidden file stays
 }
