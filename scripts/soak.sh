@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The long forms of the fault tests: all, or those whose names match $1
 # (R01, say). One line of JSON each, and all of them in bin/soak.jsonl. Without
-# $1 also the stories of real processes that have to be done within seconds:
+# $1 also the tests of real processes that have to be done within seconds:
 # make full plays them too, and leaves the clock to this machine.
 set -euo pipefail
 cd "$(dirname "$0")/.."

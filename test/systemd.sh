@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # make lab-systemd: warren as a service of systemd, in a Debian that is booted
 # in a container. It needs root, and about a minute once for the Debian, which
-# stays in bin/lab. Each story of test/systemd has a Debian of its own:
+# stays in bin/lab. Each scenario of test/systemd has a Debian of its own:
 #
 #   readme   each command of the README, on six Debians with the deb and ufw
 #   service  warren install, confinement, terminals through it, kill -9
@@ -45,7 +45,7 @@ work=$(mktemp -d)
 container=
 # shellcheck source=/dev/null
 . test/systemd/machines.sh
-# power_off ends the container, and what the story did to the Debian is gone.
+# power_off ends the container, and what the scenario did to the Debian is gone.
 power_off() {
 	remove_machines
 	if [ -n "$container" ]; then
@@ -107,12 +107,12 @@ box() { nsenter -t "$first" -m -u -i -n -p -- env -i PATH=/usr/local/sbin:/usr/l
 # tech is warren as the technician's node, whose program is not the service's.
 tech() { box /opt/tech --state /root/tech "$@"; }
 
-# untold ends a story that this machine cannot tell.
+# skip_scenario ends a scenario that this machine cannot run.
 missing=
-untold() {
-	[ -z "${LAB:-}${EXCEPT:-}" ] || fail "$story: $*"
-	missing+=" $story"
-	echo "systemd: $story is not told: $*"
+skip_scenario() {
+	[ -z "${LAB:-}${EXCEPT:-}" ] || fail "$scenario: $*"
+	missing+=" $scenario"
+	echo "systemd: $scenario is not run: $*"
 }
 fail() { echo "systemd: $*" >&2; exit 1; }
 # until_true repeats a command for up to a minute.
@@ -201,13 +201,13 @@ for name in ${LAB:-} ${EXCEPT:-}; do
 	[[ " $all " == *" $name "* ]] || fail "there is no test $name; try one of: $all"
 done
 
-for story in $all; do
-	[[ " ${EXCEPT:-} " != *" $story "* ]] || continue
-	[ -z "${LAB:-}" ] || [[ " $LAB " == *" $story "* ]] || continue
-	echo "systemd: $story"
+for scenario in $all; do
+	[[ " ${EXCEPT:-} " != *" $scenario "* ]] || continue
+	[ -z "${LAB:-}" ] || [[ " $LAB " == *" $scenario "* ]] || continue
+	echo "systemd: $scenario"
 	power_on
 	# shellcheck source=/dev/null
-	. "test/systemd/$story.sh"
+	. "test/systemd/$scenario.sh"
 	power_off
 done
 echo "systemd: all is well${missing:+, but for what was not told:$missing}"

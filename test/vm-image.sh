@@ -54,7 +54,7 @@ fi
 echo box >"$root/etc/hostname"
 truncate -s 0 "$root/etc/resolv.conf" "$root/etc/apt/sources.list"
 tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id"
-# Each story starts the services that it needs.
+# Each scenario starts the services that it needs.
 rm -f "$root"/etc/systemd/system/{multi-user,timers}.target.wants/*
 ln -s ../lab-commands.service "$root/etc/systemd/system/multi-user.target.wants/"
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # make lab-vm: warren as a service on Debian's own kernel, under QEMU. It needs root and an
 # amd64 host, but no KVM. The guest is the device "box". Its controller "tech" runs outside,
-# in a network namespace without an uplink. The stories of test/vm share one guest:
+# in a network namespace without an uplink. The scenarios of test/vm share one guest:
 #
 #   firewalld    sessions and jobs behind its default rules, and doctor's advice for a port
 #   filesystems  ext4, XFS and btrfs after errors, and arrays that lose a disk
@@ -10,7 +10,7 @@
 #   clock-behind a device with an empty battery is entered, and refusals name the clock
 #   clock-ahead  a controller's clock jumps five years, and loses no history or schedule
 #
-# LAB="NAME ..." picks stories. The logs of the last run stay in bin/vm/logs.
+# LAB="NAME ..." picks scenarios. The logs of the last run stay in bin/vm/logs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -19,9 +19,9 @@ fail() {
 	exit 1
 }
 
-read -r -a stories <<<"${LAB:-firewalld filesystems reboot power-cut clock-behind clock-ahead}"
-for story in "${stories[@]}"; do
-	[ -f "test/vm/$story.sh" ] || fail "there is no story $story; try: ls test/vm"
+read -r -a scenarios <<<"${LAB:-firewalld filesystems reboot power-cut clock-behind clock-ahead}"
+for scenario in "${scenarios[@]}"; do
+	[ -f "test/vm/$scenario.sh" ] || fail "there is no scenario $scenario; try: ls test/vm"
 done
 
 # Every process, mount and interface of a run ends with these namespaces.
@@ -101,7 +101,7 @@ critical_alerts() {
 			| .labels.mount // .labels.array // .device) | sort | join(", ")'
 }
 
-# power_on boots the guest. QEMU ends when the guest reboots, so that a story decides
+# power_on boots the guest. QEMU ends when the guest reboots, so that a scenario decides
 # how long it stays away. The second disk is the program to install.
 power_on() {
 	qemu-system-x86_64 -nodefaults -no-reboot -display none -accel tcg -m 1536 \
@@ -152,9 +152,9 @@ power_on
 start_controller
 install_warren
 
-for story in "${stories[@]}"; do
-	echo "vm: $story"
+for scenario in "${scenarios[@]}"; do
+	echo "vm: $scenario"
 	# shellcheck source=/dev/null
-	. "test/vm/$story.sh"
+	. "test/vm/$scenario.sh"
 done
 echo "vm: all is well"

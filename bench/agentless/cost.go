@@ -10,10 +10,10 @@ import (
 	"warren/internal/retry"
 )
 
-// cost has the processor time, the means of resident and of anonymous megabytes, and the polls
+// cost has the CPU time, the means of resident and of anonymous megabytes, and the polls
 // that succeeded.
 type cost struct {
-	processor time.Duration
+	cpu       time.Duration
 	memory    float64
 	anonymous float64
 	polls     int
@@ -36,9 +36,9 @@ func watch(ctx context.Context, pids map[string]int, window time.Duration) (map[
 			c.memory += memory.Resident / (looks + 1)
 			switch look {
 			case 0:
-				c.processor = -used
+				c.cpu = -used
 			case looks:
-				c.processor += used
+				c.cpu += used
 			}
 			costs[name] = c
 		}

@@ -30,7 +30,7 @@ const (
 	// gateway is the demo's device, which sweeps the LAN and polls the canary.
 	gateway     = "kiosk-1"
 	canaryEvery = 10 * time.Second
-	patience    = 3 * time.Minute
+	timeout     = 3 * time.Minute
 )
 
 // bench is one run.
@@ -211,7 +211,7 @@ func (b *bench) timeAlert(ctx context.Context) error {
 	case at := <-told:
 		b.alert = at.Sub(killed)
 		return nil
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		return errors.New("the webhook was not told of DeviceDown")
 	case <-ctx.Done():
 		return ctx.Err()
@@ -257,7 +257,7 @@ func (b *bench) measureLateness(ctx context.Context) error {
 
 // slowly tries until do works, seldom enough not to be a load.
 func slowly(ctx context.Context, do func() error) error {
-	return benchmesh.Within(ctx, patience, func() error {
+	return benchmesh.Within(ctx, timeout, func() error {
 		err := do()
 		if err != nil {
 			retry.Pause(ctx, time.Second/2)

@@ -12,7 +12,7 @@ import (
 func (b *bench) idle(prefix string) (mean cost) {
 	for i := range idleMembers {
 		c := b.costs[fmt.Sprint(prefix, i)]
-		mean.processor += c.processor / idleMembers
+		mean.cpu += c.cpu / idleMembers
 		mean.anonymous += c.anonymous / idleMembers
 	}
 	return mean
@@ -24,15 +24,15 @@ func (b *bench) polling(member string) cost {
 	program := b.costs[member+"/program"]
 	idle := b.idle("idle-")
 	return cost{
-		processor: program.processor + max(node.processor-idle.processor, 0),
-		memory:    program.memory + max(node.anonymous-idle.anonymous, 0), polls: node.polls,
+		cpu:    program.cpu + max(node.cpu-idle.cpu, 0),
+		memory: program.memory + max(node.anonymous-idle.anonymous, 0), polls: node.polls,
 	}
 }
 
-// each is the processor time of one poll, in milliseconds.
-func (c cost) each() float64 { return c.processor.Seconds() * 1000 / float64(c.polls) }
+// each is the CPU time of one poll, in milliseconds.
+func (c cost) each() float64 { return c.cpu.Seconds() * 1000 / float64(c.polls) }
 
-func (b *bench) percent(c cost) float64 { return 100 * c.processor.Seconds() / b.window.Seconds() }
+func (b *bench) percent(c cost) float64 { return 100 * c.cpu.Seconds() / b.window.Seconds() }
 
 // newPage begins a page, up to the head of its table of targets.
 func newPage(title string) *benchmesh.Page {
@@ -46,11 +46,11 @@ func (b *bench) page(ctx context.Context) string {
 	full := b.polling(fullPoller)
 	snmp := b.costs[b.snmpExporter.name]
 	blackbox := b.costs[b.blackbox.name]
-	p.AtMost("processor time of an SNMP poll, as a share of snmp_exporter's", "%.2f", b.polling(snmpPoller).each()/snmp.each(), 0.7)
-	p.AtMost("processor time of a probe, as a share of blackbox_exporter's", "%.2f", b.polling(probePoller).each()/blackbox.each(), 0.7)
+	p.AtMost("CPU time of an SNMP poll, as a share of snmp_exporter's", "%.2f", b.polling(snmpPoller).each()/snmp.each(), 0.7)
+	p.AtMost("CPU time of a probe, as a share of blackbox_exporter's", "%.2f", b.polling(probePoller).each()/blackbox.each(), 0.7)
 	p.AtMost("memory for both, against the two exporters together", "%.0f MB", full.memory, snmp.memory+blackbox.memory)
 	load := fmt.Sprintf("%d interfaces and %d probes every %.0f s", b.switches*ports, b.probes, b.every.Seconds())
-	p.AtMost(load+": processor", "%.1f %% of a core", b.percent(full), 5)
+	p.AtMost(load+": CPU", "%.1f %% of a core", b.percent(full), 5)
 	p.AtMost(load+": memory", "%.0f MB", full.memory, 80)
 	if b.finished {
 		p.AtMost("with half of the targets dead, the latest poll of the others is late by", "%.2f s", b.late.Seconds(), 1)
@@ -66,12 +66,12 @@ func (b *bench) page(ctx context.Context) string {
 		}
 	}
 	p.AtMost("a member that polls nothing: poller programs", "%.0f", programs, 0)
-	p.AtMost(fmt.Sprintf("its processor (%.2f against %.2f at commit %.7s)", b.percent(now), b.percent(before), withoutPollers), "%+.2f %% of a core", b.percent(now)-b.percent(before), 0.05)
+	p.AtMost(fmt.Sprintf("its CPU (%.2f against %.2f at commit %.7s)", b.percent(now), b.percent(before), withoutPollers), "%+.2f %% of a core", b.percent(now)-b.percent(before), 0.05)
 	p.AtMost(fmt.Sprintf("its anonymous memory (%.1f against %.1f)", now.anonymous, before.anonymous), "%+.1f MB", now.anonymous-before.anonymous, 2)
 
 	p.Line("\n## Beside the exporters\n\nAll poll the same targets during the same %.0f seconds. Memory is the mean resident size. "+
 		"warren's figures are its poller program, which is in brackets, and what its node takes more than an idle one.\n", b.window.Seconds())
-	p.Line("| | polls | processor time of one | memory |\n|---|--:|--:|--:|")
+	p.Line("| | polls | CPU time of one | memory |\n|---|--:|--:|--:|")
 	ours := func(what, member string) {
 		c := b.polling(member)
 		program := b.costs[member+"/program"]

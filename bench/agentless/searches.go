@@ -102,7 +102,7 @@ func (s *sensorBench) stopPoller(ctx context.Context) error {
 		}
 		var used time.Duration
 		for _, c := range costs {
-			used += c.processor
+			used += c.cpu
 		}
 		if load := used.Seconds() / restWindow.Seconds(); load > restingLoad {
 			return fmt.Errorf("the controllers still use %.0f %% of a core", 100*load)

@@ -248,7 +248,7 @@ func (s *sensorBench) timeJob(ctx context.Context, heard func(*simulated.Sensor)
 	}); err != nil {
 		return 0, err
 	}
-	for counts()[0] > 0 && time.Since(began) < patience && retry.Pause(ctx, time.Second/4) {
+	for counts()[0] > 0 && time.Since(began) < timeout && retry.Pause(ctx, time.Second/4) {
 	}
 	took := time.Since(began)
 	if err := s.mesh.Ask(ctx, nil, "job", "show", job.ID, "--wait"); err != nil {

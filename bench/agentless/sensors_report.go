@@ -9,10 +9,10 @@ import (
 
 // together is the cost of a node and its programs. The node's memory is its anonymous one.
 func together(costs map[string]cost, node string) cost {
-	sum := cost{processor: costs[node].processor, memory: costs[node].anonymous}
+	sum := cost{cpu: costs[node].cpu, memory: costs[node].anonymous}
 	for name, c := range costs {
 		if strings.HasPrefix(name, node+"/") {
-			sum.processor += c.processor
+			sum.cpu += c.cpu
 			sum.memory += c.memory
 		}
 	}
@@ -26,15 +26,15 @@ func (s *sensorBench) page() string {
 		return ""
 	}
 	p := newPage("Benchmarks of sensors")
-	percent := func(c cost) float64 { return 100 * c.processor.Seconds() / s.window.Seconds() }
+	percent := func(c cost) float64 { return 100 * c.cpu.Seconds() / s.window.Seconds() }
 	controller := slices.MaxFunc([]string{"hq-1", "hq-2", "hq-3"}, func(a, b string) int {
-		return int(together(s.costs, a).processor - together(s.costs, b).processor)
+		return int(together(s.costs, a).cpu - together(s.costs, b).cpu)
 	})
 	load := fmt.Sprintf("%d sensors at %.0f messages a second", s.count, float64(s.count)/sensorsEvery.Seconds())
 	poller := together(s.costs, fullPoller)
-	p.AtMost(load+": the poller's processor", "%.1f %% of a core", percent(poller), 20)
+	p.AtMost(load+": the poller's CPU", "%.1f %% of a core", percent(poller), 20)
 	p.AtMost("the poller's memory", "%.0f MB", poller.memory, 120)
-	p.AtMost("the processor of the busiest controller", "%.1f %% of a core", percent(together(s.costs, controller)), 25)
+	p.AtMost("the CPU of the busiest controller", "%.1f %% of a core", percent(together(s.costs, controller)), 25)
 	if s.set > 0 {
 		p.AtMost("from `sensors set` until the last sensor has the setting", "%.0f s", s.set.Seconds(), 60)
 	}
@@ -48,10 +48,10 @@ func (s *sensorBench) page() string {
 		slowest = max(slowest, 100*(s.pagesWith[i].Seconds()/s.pagesWithout[i].Seconds()-1))
 	}
 	p.AtMost("the other command that the sensors slow most", "%+.0f %%", slowest, 10)
-	p.AtMost("another member's processor", "%+.2f %% of a core", percent(s.costs[bystander])-percent(s.costs[plainPrefix+bystander]), 0.05)
+	p.AtMost("another member's CPU", "%+.2f %% of a core", percent(s.costs[bystander])-percent(s.costs[plainPrefix+bystander]), 0.05)
 	p.AtMost("its anonymous memory", "%+.1f MB", s.costs[bystander].anonymous-s.costs[plainPrefix+bystander].anonymous, 2)
 
-	p.Line("\n## Beside a bare subscriber\n\n| | processor | memory | without the source |\n|---|--:|--:|--:|")
+	p.Line("\n## Beside a bare subscriber\n\n| | CPU | memory | without the source |\n|---|--:|--:|--:|")
 	for _, row := range [][2]string{{"the poller: node and program", fullPoller}, {"the busiest controller: node and programs", controller}} {
 		with := together(s.costs, row[1])
 		without := together(s.costs, plainPrefix+row[1])
@@ -79,7 +79,7 @@ func (s *sensorBench) page() string {
 
 - The broker is Debian's mosquitto. The sensors are simulated on one connection, and each sends flat JSON with four numbers and three texts.
 - A second mesh of the same shape has no source. Both are measured at the same time, and their commands take turns. So the comparison leaves out that the technician here shares two cores with the poller and the controllers.
-- Neither Debian nor conda-forge has a package of Telegraf, so the peer is a bare subscriber.
+- Neither Debian nor conda-forge has a package of Telegraf, so the baseline is a bare subscriber.
 - Costs are means over %.0f s. Memory is the resident size of the programs, and the anonymous memory of the node, whose other pages are those of the shared binary.
 - The time of a command is the median of 41 runs, each from the start of its process to the end. The console's pages ask the same services.
 - For the searches, %d sources read the same sensors, which then report once a minute. All three controllers store them, on the same two cores. For the times at rest, the poller is stopped.`, s.window.Seconds(), largeFleet)

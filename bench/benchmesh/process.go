@@ -13,16 +13,16 @@ import (
 	"warren/test/harness"
 )
 
-// tick is the unit of processor times in /proc.
+// tick is the unit of CPU times in /proc.
 const tick = 10 * time.Millisecond
 
-// ProcessorTime returns the processor time of a process and of the children that it has waited for.
+// ProcessorTime returns the CPU time of a process and of the children that it has waited for.
 func ProcessorTime(pid int) (time.Duration, error) {
 	own, ofEndedChildren, err := processorTimes(pid)
 	return own + ofEndedChildren, err
 }
 
-// TreeProcessorTime returns the processor time of a process and of its descendants that are still
+// TreeProcessorTime returns the CPU time of a process and of its descendants that are still
 // running. A process that has ended counts for nothing.
 func TreeProcessorTime(pid int) time.Duration {
 	total, _, _ := processorTimes(pid) // the process may have ended
@@ -77,7 +77,7 @@ func EmbeddedProgram(nodePID int, name string) int {
 }
 
 // Resident returns a process's resident memory in MB, now and at its peak. It includes the pages of
-// the program's file.
+// the binary.
 func Resident(pid int) (now, peak float64, err error) {
 	memory, err := ReadMemory(pid)
 	return memory.Resident, memory.Peak, err
@@ -117,7 +117,7 @@ func parseMemory(status string) (memory Memory, ok bool) {
 	return memory, true
 }
 
-// Prefer gives a process the processor before all others, as if it had a machine of its own. It
+// Prefer gives a process the CPU before all others, as if it had a machine of its own. It
 // needs root.
 func Prefer(ctx context.Context, pid int) error {
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))

@@ -15,7 +15,7 @@ func TestProcessorTimesAreReadAfterANameWithSpaces(t *testing.T) {
 		t.Errorf("the times are %s and %s, %v", own, ofEndedChildren, err)
 	}
 	if _, _, err := parseProcessorTimes(""); err == nil {
-		t.Error("an empty file has processor times")
+		t.Error("an empty file has CPU times")
 	}
 }
 
@@ -50,7 +50,7 @@ func TestAnEmbeddedProgramIsFoundAndMeasuredWhileItRuns(t *testing.T) {
 	if _, err := ProcessorTime(pid); err != nil {
 		t.Error(err)
 	}
-	waittest.Until(t, "this test has used the processor", func() bool {
+	waittest.Until(t, "this test has used the CPU", func() bool {
 		for began := time.Now(); time.Since(began) < tick; {
 			_ = Kernel()
 		}

@@ -26,9 +26,9 @@ const (
 	othersCore = 1
 )
 
-// filmed is what a device does of a film by itself.
-type filmed struct {
-	rates           // the codec helper's processor time with them
+// videoResult is what a device does of a video by itself.
+type videoResult struct {
+	rates           // the codec helper's CPU time with them
 	gap     sample  // from one picture to the next, in ms
 	painted float64 // a second
 	frames  [3]int  // by codec
@@ -38,7 +38,7 @@ type filmed struct {
 
 // alone measures full motion where the device has one core and nobody else has
 // it; who looks acknowledges at once and paints nothing.
-func alone(ctx context.Context, kids *children, warren string, rounds int, length time.Duration) (*filmed, error) {
+func alone(ctx context.Context, kids *children, warren string, rounds int, length time.Duration) (*videoResult, error) {
 	if err := keepTo(othersCore); err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func alone(ctx context.Context, kids *children, warren string, rounds int, lengt
 		return nil, err
 	}
 	defer w.end()
-	out := &filmed{}
+	out := &videoResult{}
 	stop := w.play(func() {})
 	began := time.Now()
 	for range rounds {
@@ -91,8 +91,8 @@ func keepTo(core int) error {
 	return nil
 }
 
-// round looks for a while, after the film has become video.
-func (f *filmed) round(ctx context.Context, m *mesh, at place, length time.Duration) error {
+// round looks for a while, after the video has become video.
+func (f *videoResult) round(ctx context.Context, m *mesh, at place, length time.Duration) error {
 	ws, err := m.watch(ctx, at)
 	if err != nil {
 		return err
@@ -162,10 +162,10 @@ func (m *mesh) watch(ctx context.Context, at place) (*websocket.Conn, error) {
 	return viewer.Open(ctx, page.URL, viewer.Begin{Device: m.id, Verb: "view", Display: m.display})
 }
 
-// slack is how much of the bar a clock may take away.
+// slack is how much of the target a clock may take away.
 const slack = 0.98
 
-func (f *filmed) text() string {
+func (f *videoResult) text() string {
 	if f.rounds == 0 {
 		return fmt.Sprintf("Not measured: %s.\n", f.why)
 	}
@@ -179,6 +179,6 @@ func (f *filmed) text() string {
 	if f.shown < slack*f.painted {
 		met = "**missed**"
 	}
-	return fmt.Sprintf("%.1f pictures a second of %.1f that were painted (bar: 30, %s); from one to the next %s in the median, %s at p95; %.0f kbit/s; the device and its codec helper took %.0f %% of their core. Frames: %s. The technician is told: %s.\n",
+	return fmt.Sprintf("%.1f frames per second of %.1f that were painted (target: 30, %s); from one to the next %s in the median, %s at p95; %.0f kbit/s; the device and its codec helper took %.0f %% of their core. Frames: %s. The technician is told: %s.\n",
 		f.shown, f.painted, met, ms(f.gap.at(0.5)), ms(f.gap.at(0.95)), f.kbit, f.cpu*100, strings.Join(kinds, ", "), f.said)
 }

@@ -19,10 +19,10 @@ import (
 func main() {
 	warren := flag.String("warren", "bin/warren", "the program under test")
 	out := flag.String("out", "docs/measured/desktop.md", "where the results go")
-	rounds := flag.Int("rounds", 3, "how often each contender has its turn")
+	rounds := flag.Int("rounds", 3, "how often each tool has its turn")
 	quick := flag.Bool("quick", false, "short turns, to try the bench itself")
-	only := flag.String("only", "", "one contender alone: warren")
-	part := flag.String("part", "", "one part alone: glass, work, film, wayland, record, thin or device")
+	only := flag.String("only", "", "one tool alone: warren")
+	part := flag.String("part", "", "one part alone: glass, work, video, wayland, record, thin or device")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	err := bench(ctx, *warren, *out, *rounds, *quick, *only, *part)
@@ -77,7 +77,7 @@ func bench(ctx context.Context, program, out string, rounds int, quick bool, onl
 			length = 6 * time.Second
 		}
 		if report.alone, err = alone(ctx, kids, warren, max(1, rounds/2), length); err != nil {
-			report.alone = &filmed{why: err.Error()}
+			report.alone = &videoResult{why: err.Error()}
 		}
 		fmt.Print("device alone: ", report.alone.text())
 	}
@@ -86,9 +86,9 @@ func bench(ctx context.Context, program, out string, rounds int, quick bool, onl
 
 // near measures with all on this machine.
 func near(ctx context.Context, kids *children, warren, dir string, rounds int, quick bool, only, part string) (map[string]*figures, error) {
-	return atPlace(ctx, kids, place{address: "127.0.0.1", loopback: true}, warren, ":87", 46200, func(r *run, m *mesh, all []*contender, display string) error {
+	return atPlace(ctx, kids, place{address: "127.0.0.1", loopback: true}, warren, ":87", 46200, func(r *run, m *mesh, all []*tool, display string) error {
 		if only != "" {
-			all = slices.DeleteFunc(all, func(c *contender) bool { return c.name != only })
+			all = slices.DeleteFunc(all, func(c *tool) bool { return c.name != only })
 		}
 		span := 6 * time.Second
 		if quick {
@@ -113,8 +113,8 @@ func near(ctx context.Context, kids *children, warren, dir string, rounds int, q
 	})
 }
 
-// glassRound gives each contender a turn at the browser's frames, and one in the canvas.
-func (r *run) glassRound(round int, all []*contender, quick bool) {
+// glassRound gives each tool a turn at the browser's frames, and one in the canvas.
+func (r *run) glassRound(round int, all []*tool, quick bool) {
 	length := 8 * time.Second
 	keys := 75
 	if quick {
@@ -142,20 +142,20 @@ func atThinLink(ctx context.Context, kids *children, warren, dir string, quick b
 	if quick {
 		span = 4 * time.Second
 	}
-	return atPlace(ctx, kids, far, warren, ":88", 46500, func(r *run, _ *mesh, all []*contender, display string) error {
+	return atPlace(ctx, kids, far, warren, ":88", 46500, func(r *run, _ *mesh, all []*tool, display string) error {
 		return r.works(all, display, dir, span, 1, textWork)
 	})
 }
 
 // fail notes why a turn came to nothing.
-func (r *run) fail(c *contender, err error) {
+func (r *run) fail(c *tool, err error) {
 	fmt.Println("        ", err)
 	f := r.of(c)
 	f.failed = append(f.failed, err.Error())
 }
 
 // first measures from the click on a warm node to the first picture.
-func (r *run) first(m *mesh, c *contender) {
+func (r *run) first(m *mesh, c *tool) {
 	url, err := m.devicePage(r.ctx, r.at)
 	if err == nil {
 		_, err = r.browser.do("open", map[string]any{"url": url})
@@ -183,8 +183,8 @@ const (
 	films
 )
 
-// works measures kinds of work, each contender in turn.
-func (r *run) works(all []*contender, display, dir string, length time.Duration, rounds int, which workKinds) error {
+// works measures kinds of work, each tool in turn.
+func (r *run) works(all []*tool, display, dir string, length time.Duration, rounds int, which workKinds) error {
 	kinds := []func() (*work, error){
 		func() (*work, error) {
 			return terminalWork(r.ctx, display, dir, "typing", 80*time.Millisecond, randomKey)
@@ -221,8 +221,8 @@ func (r *run) works(all []*contender, display, dir string, length time.Duration,
 	return nil
 }
 
-// atPlace sets up display, contenders and browser, and measures.
-func atPlace(ctx context.Context, kids *children, at place, warren, display string, base int, do func(*run, *mesh, []*contender, string) error) (map[string]*figures, error) {
+// atPlace sets up display, tools and browser, and measures.
+func atPlace(ctx context.Context, kids *children, at place, warren, display string, base int, do func(*run, *mesh, []*tool, string) error) (map[string]*figures, error) {
 	p, err := kids.stage(ctx, display)
 	if err != nil {
 		return nil, err
@@ -233,7 +233,7 @@ func atPlace(ctx context.Context, kids *children, at place, warren, display stri
 	if err != nil {
 		return nil, err
 	}
-	all := []*contender{m.contender(at)}
+	all := []*tool{m.tool(at)}
 	for i, kind := range []string{"TigerVNC", "x11vnc"} {
 		c, err := kids.vnc(at, display, kind, base+120+i, base+130+i)
 		if err != nil {

@@ -19,7 +19,7 @@ type sample []float64
 
 func (s sample) at(p float64) float64 { return benchmesh.Quantile(s, p) }
 
-// figures are what is known of one contender.
+// figures are what is known of one tool.
 type figures struct {
 	shown, early view
 	first        sample
@@ -49,7 +49,7 @@ type rates struct {
 	rounds      int
 }
 
-// turn adds a round: so many bytes and pictures, and processor time, in took.
+// turn adds a round: so many bytes and pictures, and CPU time, in took.
 func (r *rates) turn(bytes, pictures int, cpu, took time.Duration) {
 	mean := func(old, now float64) float64 { return (old*float64(r.rounds) + now) / float64(r.rounds+1) }
 	r.kbit = mean(r.kbit, float64(bytes)*8/1000/took.Seconds())
@@ -65,11 +65,11 @@ type run struct {
 	numbers *numbers
 	painter *painter // nil on Wayland
 	browser *browser
-	all     []*contender
+	all     []*tool
 	got     map[string]*figures
 }
 
-func (r *run) of(c *contender) *figures {
+func (r *run) of(c *tool) *figures {
 	f, ok := r.got[c.name]
 	if !ok {
 		f = &figures{work: map[string]*worked{}}
@@ -78,9 +78,9 @@ func (r *run) of(c *contender) *figures {
 	return f
 }
 
-// look opens a contender's page and waits for its picture. The others' servers
+// look opens a tool's page and waits for its picture. The others' servers
 // have to be still: each is told of all that is painted.
-func (r *run) look(c *contender) error {
+func (r *run) look(c *tool) error {
 	for _, other := range r.all {
 		s := syscall.SIGSTOP
 		if other == c {
@@ -118,7 +118,7 @@ func (r *run) delays(list []seen) (out sample) {
 }
 
 // glass measures from glass to glass, then keys there and back.
-func (r *run) glass(c *contender, early bool, length time.Duration, keys int) error {
+func (r *run) glass(c *tool, early bool, length time.Duration, keys int) error {
 	if err := r.look(c); err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func (r *run) glass(c *contender, early bool, length time.Duration, keys int) er
 
 // working measures while something happens on the screen. A number is painted
 // with each step, so what is seen of the numbers is what is seen of the work.
-func (r *run) working(c *contender, w *work, length time.Duration) error {
+func (r *run) working(c *tool, w *work, length time.Duration) error {
 	if err := r.look(c); err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ const recordingPolicy = `{"grants": [{"src": ["role:admin"], "dst": ["*"], "verb
 // recorded measures a mesh whose device records beside one whose device does not.
 func recorded(ctx context.Context, kids *children, warren, dir string, rounds int, quick bool) (map[string]*figures, error) {
 	at := place{address: "127.0.0.1", loopback: true}
-	return atPlace(ctx, kids, at, warren, ":89", 47800, func(r *run, _ *mesh, all []*contender, display string) error {
+	return atPlace(ctx, kids, at, warren, ":89", 47800, func(r *run, _ *mesh, all []*tool, display string) error {
 		m, err := kids.mesh(at, warren, display, 48000)
 		if err != nil {
 			return err
@@ -33,13 +33,13 @@ func recorded(ctx context.Context, kids *children, warren, dir string, rounds in
 		if err := m.ask(ctx, at.viewer, nil, "policy", "apply", policy, "--yes"); err != nil {
 			return err
 		}
-		recording := m.contender(at)
+		recording := m.tool(at)
 		recording.name = oursRecorded
 		span := 12 * time.Second // long enough for some seek points
 		if quick {
 			span = 3 * time.Second
 		}
-		if err := r.works([]*contender{all[0], recording}, display, dir, span, rounds, anyWork); err != nil {
+		if err := r.works([]*tool{all[0], recording}, display, dir, span, rounds, anyWork); err != nil {
 			return err
 		}
 		var made []struct{ Bytes int64 }
@@ -61,7 +61,7 @@ func (r *report) recording(page *benchmesh.Page) {
 	for _, name := range slices.Sorted(maps.Keys(recording.work)) {
 		if with, without := recording.work[name], plain.work[name]; without != nil {
 			compare(page, "Delay of recorded "+name, with.behind.at(0.5), without.behind.at(0.5), 1.1)
-			compare(page, "Its processor time", with.cpu, without.cpu, 1.1)
+			compare(page, "Its CPU time", with.cpu, without.cpu, 1.1)
 		}
 	}
 }

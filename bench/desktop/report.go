@@ -12,7 +12,7 @@ import (
 	"warren/bench/benchmesh"
 )
 
-// names are the contenders in the order of the tables.
+// names are the tools in the order of the tables.
 func names(got map[string]*figures) []string {
 	var out []string
 	for name := range got {
@@ -39,7 +39,7 @@ func rttOf(v *view) sample   { return v.rtt }
 type report struct {
 	near, thin, wayland, recorded map[string]*figures
 	thinWhy                       string // why there are no rows of a thin link
-	alone                         *filmed
+	alone                         *videoResult
 }
 
 func (r *report) text() string {
@@ -52,25 +52,25 @@ Written by `+"`make bench-desktop`"+`, %s: %s, %d cores that carry the watched m
 
 A number is painted at random intervals of 40 to 73 ms, at all phases of the browser's frames alike, and read back from the page's canvas. There and back: a key is pressed in the page, at all phases too, and held for 80 ms; the program on the display paints, the page has it. The servers of those whose turn it is not stand still.
 
-*Shown* reads at each of the browser's frames, 60 a second: what is there at once is seen after 8 ms in the median and 16 ms at p95, whoever sent it. *In the canvas* reads as soon as something was painted, in turns of their own: that is what a contender does itself, and what a quicker monitor shows.
+*Shown* reads at each of the browser's frames, 60 a second: what is there at once is seen after 8 ms in the median and 16 ms at p95, whoever sent it. *In the canvas* reads as soon as something was painted, in turns of their own: that is what a tool does itself, and what a quicker monitor shows.
 `, time.Now().UTC().Format(time.DateOnly), benchmesh.ProcessorModel(), runtime.NumCPU(), benchmesh.Kernel())
 	glasses(page, r.near)
 	us := r.near[ours]
 	them := r.near[rival]
 	if us != nil && them != nil {
-		page.WriteString("\n| warren beside TigerVNC + noVNC | bar | shown | | in the canvas | |\n|---|---|---|---|---|---|\n")
+		page.WriteString("\n| warren beside TigerVNC + noVNC | target | shown | | in the canvas | |\n|---|---|---|---|---|---|\n")
 		for _, row := range []struct {
-			what string
-			of   func(*view) sample
-			at   float64
-			bar  float64
+			what   string
+			of     func(*view) sample
+			at     float64
+			target float64
 		}{
 			{"glass to glass, median", glassOf, 0.5, 0.6},
 			{"glass to glass, p95", glassOf, 0.95, 0.5},
 			{"key there and back, median", rttOf, 0.5, 0.6},
 			{"key there and back, p95", rttOf, 0.95, 0.5},
 		} {
-			fmt.Fprintf(page, "| %s | at most %.1f |", row.what, row.bar)
+			fmt.Fprintf(page, "| %s | at most %.1f |", row.what, row.target)
 			floor := row.at * frame
 			for _, v := range [][2]*view{{&us.shown, &them.shown}, {&us.early, &them.early}} {
 				mine := row.of(v[0]).at(row.at)
@@ -78,30 +78,30 @@ A number is painted at random intervals of 40 to 73 ms, at all phases of the bro
 				switch {
 				case mine == 0 || other == 0:
 					page.WriteString(" not measured | |")
-				case v[0] == &us.shown && mine > row.bar*other && floor > row.bar*other:
-					fmt.Fprintf(page, " %.2f | **missed**: the bar is at %s, and the browser's frames take %s |", mine/other, ms(row.bar*other), ms(floor))
+				case v[0] == &us.shown && mine > row.target*other && floor > row.target*other:
+					fmt.Fprintf(page, " %.2f | **missed**: the target is at %s, and the browser's frames take %s |", mine/other, ms(row.target*other), ms(floor))
 				default:
-					fmt.Fprintf(page, " %.2f | %s |", mine/other, verdict(mine/other, row.bar))
+					fmt.Fprintf(page, " %.2f | %s |", mine/other, verdict(mine/other, row.target))
 				}
 			}
 			page.WriteString("\n")
 		}
 	}
 	if us != nil && len(us.first) > 0 {
-		page.Line("\nFirst picture after the click on a device's page, warm nodes: %s, the slowest of %d %s (bar: 300 ms, %s).", ms(us.first.at(0.5)), len(us.first), ms(us.first.at(1)), verdict(us.first.at(0.5), 300))
+		page.Line("\nFirst picture after the click on a device's page, warm nodes: %s, the slowest of %d %s (target: 300 ms, %s).", ms(us.first.at(0.5)), len(us.first), ms(us.first.at(1)), verdict(us.first.at(0.5), 300))
 	}
 	r.onWayland(page)
-	page.WriteString("\n## At work\n\nA number is painted with each step of the work, so *behind* is how late the page is, and *shown* how many of the steps it shows. Kilobits are what the page receives; processor is what the watched machine's server takes, its codec helper with it.\n")
+	page.WriteString("\n## At work\n\nA number is painted with each step of the work, so *behind* is how late the page is, and *shown* how many of the steps it shows. Kilobits are what the page receives; CPU is what the watched machine's server takes, its codec helper with it.\n")
 	works(page, r.near)
 	if us != nil {
 		if w := us.work["scrolling text"]; w != nil {
-			page.Line("\nScrolling, lossless: %.1f Mbit/s (bar: 5, %s).", w.kbit/1000, verdict(w.kbit/1000, 5))
+			page.Line("\nScrolling, lossless: %.1f Mbit/s (target: 5, %s).", w.kbit/1000, verdict(w.kbit/1000, 5))
 		}
 	}
 	r.films(page)
 	r.recording(page)
 	if r.alone != nil {
-		page.WriteString("\n## Full motion, the device by itself\n\n1920x1080 of film, 30 pictures a second. The watched machine's node and its codec helper have one core; X server, painter, the technician's node and who looks have the other. Who looks acknowledges each frame at once and paints nothing.\n\n")
+		page.WriteString("\n## Full motion, the device by itself\n\n1920x1080 of video, 30 frames per second. The watched machine's node and its codec helper have one core; X server, painter, the technician's node and the viewer have the other. The viewer acknowledges each frame at once and paints nothing.\n\n")
 		page.WriteString(r.alone.text())
 	}
 	page.WriteString("\n## A thin link: 30 ms there and back, 1 % loss, 5 Mbit/s\n\n")
@@ -139,13 +139,13 @@ func glasses(page *benchmesh.Page, got map[string]*figures) {
 	}
 }
 
-// compare writes one line with a ratio and its bar.
-func compare(page *benchmesh.Page, what string, mine, other, bar float64) {
+// compare writes one line with a ratio and its target.
+func compare(page *benchmesh.Page, what string, mine, other, target float64) {
 	if mine == 0 || other == 0 {
 		page.Line("\n%s: not measured.", what)
 		return
 	}
-	page.Line("\n%s: %.2f (bar: %.1f, %s).", what, mine/other, bar, verdict(mine/other, bar))
+	page.Line("\n%s: %.2f (target: %.1f, %s).", what, mine/other, target, verdict(mine/other, target))
 }
 
 func (r *report) onWayland(page *benchmesh.Page) {
@@ -196,7 +196,7 @@ func works(page *benchmesh.Page, got map[string]*figures) {
 		}
 		return ia - ic
 	})
-	page.WriteString("\n| work | | behind, median | p95 | shown a second | kbit/s | processor | sent as |\n|---|---|---|---|---|---|---|---|\n")
+	page.WriteString("\n| work | | behind, median | p95 | shown a second | kbit/s | CPU | sent as |\n|---|---|---|---|---|---|---|---|\n")
 	for _, kind := range kinds {
 		for _, name := range names(got) {
 			w := got[name].work[kind]
@@ -216,9 +216,9 @@ func ms(v float64) string {
 	return fmt.Sprintf("%.1f ms", v)
 }
 
-func verdict(got, bar float64) string {
-	if got <= bar {
+func verdict(got, target float64) string {
+	if got <= target {
 		return "met"
 	}
-	return fmt.Sprintf("**missed**, %.1f times the bar", got/bar)
+	return fmt.Sprintf("**missed**, %.1f times the target", got/target)
 }

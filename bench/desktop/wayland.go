@@ -76,14 +76,14 @@ func onCompositor(ctx context.Context, logs, warren, name string, base, rounds i
 	if err != nil {
 		return nil, err
 	}
-	all := []*contender{m.contender(at)}
+	all := []*tool{m.tool(at)}
 	all[0].name = name
 	if name == oursOnSway {
-		peer, err := user.wayvnc(at, socket, base+120, base+130)
+		baseline, err := user.wayvnc(at, socket, base+120, base+130)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, peer)
+		all = append(all, baseline)
 	}
 	b, err := openBrowser(ctx, nil)
 	if err != nil {
@@ -140,8 +140,8 @@ func (l *login) sway() (socket string, err error) {
 	return l.start("wayland-1", "sway", "-c", config)
 }
 
-func (l *login) wayvnc(at place, socket string, port, web int) (*contender, error) {
-	// Its default would hold it to 30 pictures a second.
+func (l *login) wayvnc(at place, socket string, port, web int) (*tool, error) {
+	// Its default would hold it to 30 frames per second.
 	server, err := l.kids.start(l.prefix, nil, "env", "WAYLAND_DISPLAY="+socket, "wayvnc", "--max-fps=120", at.address, strconv.Itoa(port))
 	if err != nil {
 		return nil, err

@@ -157,7 +157,7 @@ func dragWork(p *painter) (*work, error) {
 	}, nil
 }
 
-// pictures is how many of a film lie ready in the server; they are shown forth
+// pictures is how many of a video lie ready in the server; they are shown forth
 // and back. What paints takes the same cores as what is measured.
 const pictures = 24
 
@@ -175,12 +175,12 @@ func pictureWork(p *painter, wide, high int) (*work, error) {
 		return nil, err
 	}
 	xproto.MapWindow(p.x, window)
-	film, err := developed(p, xproto.Drawable(window), wide, high)
+	frames, err := renderFrames(p, xproto.Drawable(window), wide, high)
 	if err != nil {
 		return nil, err
 	}
 	var step int
-	// The film lies below the number, and both come at once for who looks on.
+	// The video lies below the number, and both come at once for who looks on.
 	// At exactly 30 a second, all pictures would meet the same phase of the browser's frames.
 	return &work{
 		name: fmt.Sprintf("moving picture %dx%d", wide, high), every: 33 * time.Millisecond,
@@ -191,20 +191,20 @@ func pictureWork(p *painter, wide, high int) (*work, error) {
 				at = 2*pictures - 2 - at
 			}
 			xproto.GrabServer(p.x)
-			xproto.CopyArea(p.x, xproto.Drawable(film[at]), xproto.Drawable(window), p.draw, 0, 0, 0, 0, uint16(wide), uint16(high))
+			xproto.CopyArea(p.x, xproto.Drawable(frames[at]), xproto.Drawable(window), p.draw, 0, 0, 0, 0, uint16(wide), uint16(high))
 		},
 		shown: func() { xproto.UngrabServer(p.x) },
 		end: func() {
 			xproto.DestroyWindow(p.x, window)
-			for _, f := range film {
+			for _, f := range frames {
 				xproto.FreePixmap(p.x, f)
 			}
 		},
 	}, nil
 }
 
-// developed are a film's pictures in the server.
-func developed(p *painter, like xproto.Drawable, wide, high int) (film []xproto.Pixmap, err error) {
+// renderFrames are a video's pictures in the server.
+func renderFrames(p *painter, like xproto.Drawable, wide, high int) (frames []xproto.Pixmap, err error) {
 	grain := make([]byte, 1<<16)
 	for i := range grain {
 		grain[i] = byte(rand.IntN(5))
@@ -217,8 +217,8 @@ func developed(p *painter, like xproto.Drawable, wide, high int) (film []xproto.
 		if err != nil {
 			return nil, err
 		}
-		film = append(film, xproto.Pixmap(id))
-		xproto.CreatePixmap(p.x, depth, film[step], like, uint16(wide), uint16(high))
+		frames = append(frames, xproto.Pixmap(id))
+		xproto.CreatePixmap(p.x, depth, frames[step], like, uint16(wide), uint16(high))
 		for y := 0; y < high; y += rows {
 			n := min(rows, high-y)
 			part := make([]byte, 0, n*len(row))
@@ -231,11 +231,11 @@ func developed(p *painter, like xproto.Drawable, wide, high int) (film []xproto.
 				}
 				part = append(part, row...)
 			}
-			err := xproto.PutImageChecked(p.x, xproto.ImageFormatZPixmap, xproto.Drawable(film[step]), p.draw, uint16(wide), uint16(n), 0, int16(y), 0, depth, part).Check()
+			err := xproto.PutImageChecked(p.x, xproto.ImageFormatZPixmap, xproto.Drawable(frames[step]), p.draw, uint16(wide), uint16(n), 0, int16(y), 0, depth, part).Check()
 			if err != nil {
 				return nil, err
 			}
 		}
 	}
-	return film, nil
+	return frames, nil
 }

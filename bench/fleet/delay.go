@@ -19,15 +19,15 @@ import (
 )
 
 const (
-	// patience bounds each wait, well above its target.
-	patience = 5 * time.Minute
+	// timeout bounds each wait, well above its target.
+	timeout = 5 * time.Minute
 	// breachFiles are opened to breach a rule.
 	breachFiles = 3000
 )
 
 // timeLiveView starts a process just after a reading, and waits until one lists it.
 func (n *nodes) timeLiveView(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	top := n.mesh.Command(ctx, "--json", "top", deviceName(0), "--limit", "1000")
 	out, err := top.StdoutPipe()
@@ -112,7 +112,7 @@ func (n *nodes) timeAlerts(ctx context.Context, first *harness.Process) error {
 }
 
 func (n *nodes) awaitResult(ctx context.Context, query string) error {
-	return benchmesh.Within(ctx, patience, func() error {
+	return benchmesh.Within(ctx, timeout, func() error {
 		retry.Pause(ctx, time.Second/2)
 		var answer struct{ Result []any }
 		if err := n.mesh.Ask(ctx, &answer, "query", query); err != nil || len(answer.Result) > 0 {
@@ -143,7 +143,7 @@ func (h *webhook) await(ctx context.Context, alert string) (time.Duration, error
 		return 0, fmt.Errorf("%s fired before its cause", alert)
 	}
 	began := time.Now()
-	err := benchmesh.Within(ctx, patience, func() error {
+	err := benchmesh.Within(ctx, timeout, func() error {
 		if _, ok := h.told.Load(alert); !ok {
 			return fmt.Errorf("the webhook was not told of %s", alert)
 		}

@@ -15,7 +15,7 @@ import (
 
 // cost is what an idle device takes: MB resident, percent of a core, and kB a minute
 // to each controller.
-type cost struct{ memory, processor, sent float64 }
+type cost struct{ memory, cpu, sent float64 }
 
 const (
 	controllers = 3  // of the demo
@@ -25,7 +25,7 @@ const (
 func mean(costs []cost) (m cost) {
 	n := float64(len(costs))
 	for _, c := range costs {
-		m = cost{m.memory + c.memory/n, m.processor + c.processor/n, m.sent + c.sent/n}
+		m = cost{m.memory + c.memory/n, m.cpu + c.cpu/n, m.sent + c.sent/n}
 	}
 	return m
 }
@@ -54,7 +54,7 @@ func watch(ctx context.Context, devices []*harness.Process, period time.Duration
 			}
 			if look > 0 {
 				costs[i].memory += resident / looks
-				costs[i].processor += 100 * (usedNow - used[i]).Seconds() / period.Seconds()
+				costs[i].cpu += 100 * (usedNow - used[i]).Seconds() / period.Seconds()
 				for c, bytes := range sentNow {
 					if c.pid == d.PID() {
 						costs[i].sent += (bytes - sent[c]) / 1000 / period.Minutes() / controllers

@@ -82,7 +82,7 @@ func (m *month) fill(ctx context.Context, s *subject) error {
 
 // settle waits until a store has written the readings out as blocks, and merged those.
 func (m *month) settle(ctx context.Context, s *subject) error {
-	err := benchmesh.Within(ctx, 2*patience, func() error {
+	err := benchmesh.Within(ctx, 2*timeout, func() error {
 		before := s.cpu()
 		retry.Pause(ctx, quietFor)
 		if s.cpu()-before > 30*time.Millisecond {

@@ -62,7 +62,7 @@ func (r *result) serve(ctx context.Context, s, remote *subject) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("%d machines, %s: %.1f %% of a core, at most %.0f MB; a chart of all takes %.0f ms, and %.0f ms of the program's processor time\n",
+	fmt.Printf("%d machines, %s: %.1f %% of a core, at most %.0f MB; a chart of all takes %.0f ms, and %.0f ms of the program's CPU time\n",
 		r.devices, mode, 100*r.cores, s.peakMB(), took, (s.cpu()-cpu).Seconds()*1000/repeats)
 	if remote == nil {
 		return nil

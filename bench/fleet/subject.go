@@ -132,7 +132,7 @@ func (s *subject) sendReadings(ctx context.Context, device int, metrics []series
 	return err
 }
 
-// cpu is the processor time that the store has used. If it has died, the next request
+// cpu is the CPU time that the store has used. If it has died, the next request
 // says so.
 func (s *subject) cpu() time.Duration {
 	used, _ := benchmesh.ProcessorTime(s.Cmd.Process.Pid)

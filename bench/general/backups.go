@@ -27,7 +27,7 @@ const (
 	rowStoreMemory  = "a store's peak memory while 200 machines back up to it"
 	rowNoPlanFiles  = "a machine without a plan: files of backups"
 	rowNoPlanMemory = "the same, resident memory"
-	rowNoPlanTime   = "the same, processor"
+	rowNoPlanTime   = "the same, CPU"
 
 	// onceIn4Years is the schedule of a plan whose backups the benchmark takes itself.
 	onceIn4Years = "0 2 29 2 *"
@@ -49,7 +49,7 @@ func backupSpeed(ctx context.Context, r *run, out *report) error {
 		return err
 	}
 	version, err := baseline.SSHVersion(ctx)
-	r.peers = append(r.peers, f.text("restic"), version)
+	r.baselines = append(r.baselines, f.text("restic"), version)
 	for _, one := range [][2]string{{rowFirstBackup, "first"}, {rowSecondBackup, "second"}, {rowRestore, "restore"}} {
 		ours := milliseconds(f.list("warren_" + one[1]))
 		theirs := milliseconds(f.list("restic_" + one[1]))
@@ -142,7 +142,7 @@ func withoutPlan(ctx context.Context, r *run, out *report) (failure error) {
 	return nil
 }
 
-// medianCost watches idle nodes. It gives their median memory in MB, and processor time in
+// medianCost watches idle nodes. It gives their median memory in MB, and CPU time in
 // percent of a core.
 func (r *run) medianCost(ctx context.Context, pids map[string]int) (memory, core float64, _ error) {
 	sizes := make([]float64, len(pids))
@@ -151,7 +151,7 @@ func (r *run) medianCost(ctx context.Context, pids map[string]int) (memory, core
 	for i, pid := range slices.Collect(maps.Values(pids)) {
 		watching.Go(func() error {
 			before, early := benchmesh.ProcessorTime(pid)
-			readings, err := r.rest(ctx, pid)
+			readings, err := r.sampleMemory(ctx, pid)
 			after, late := benchmesh.ProcessorTime(pid)
 			sizes[i] = benchmesh.Median(readings)
 			shares[i] = ratio(after-before, r.idle) * 100

@@ -6,7 +6,7 @@
 // restic, for the page of backups in docs/measured.
 //
 //	make bench            or: go run ./bench/general [-only PATTERN] [-runs N] [-reps N] [-idle D] [-out FILE]
-//	make bench BENCH='-only "demo|idle"'     the memory and processor time of an idle device alone
+//	make bench BENCH='-only "demo|idle"'     the memory and CPU time of an idle device alone
 //	make bench-sessions BENCH='-only forward -quick'     one step, small
 //
 //	steps -> rows -> a table above the text of method*.md
@@ -20,6 +20,6 @@
 // or is over its time leaves rows that say "not measured" and why; the others
 // go on. Everything runs in one folder, on a disk, which is gone in the end.
 //
-// It measures one machine talking to itself: latencies and processor time are
+// It measures one machine talking to itself: latencies and CPU time are
 // comparable between the two, throughput over a real network is not shown.
 package main

@@ -23,9 +23,9 @@ func firewallStep() step {
 	} {
 		rows = append(rows,
 			rowMaker{"no host firewall: " + work.what, faster("open"+work.figure, "released"+work.figure, "format 13", work.unit, 0.9)},
-			rowMaker{"host firewalls: " + work.what, faster("firewalled"+work.figure, "open"+work.figure, "no firewall", work.unit, noBar)})
+			rowMaker{"host firewalls: " + work.what, faster("firewalled"+work.figure, "open"+work.figure, "no firewall", work.unit, noTarget)})
 	}
-	rows = append(rows, rowMaker{"no host firewall: a device's memory after one command", faster("open_mb", "released_mb", "format 13", "MB", noBar)})
+	rows = append(rows, rowMaker{"no host firewall: a device's memory after one command", faster("open_mb", "released_mb", "format 13", "MB", noTarget)})
 
 	s := labStep("firewall", rows...)
 	s.limit = 30 * time.Minute // the release may have to be built

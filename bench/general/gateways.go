@@ -21,9 +21,9 @@ func gatewaySteps() []step {
 
 // subnetRows are those of one direction, whose figures end in suffix.
 func subnetRows(direction, suffix string) []rowMaker {
-	compare := func(mode, theirs, peerName string, bar float64) rowMaker {
-		what := fmt.Sprintf("TCP %s a LAN host, %s gateway, against %s", direction, mode, peerName)
-		return rowMaker{what, faster(mode+suffix, theirs+suffix, peerName, "Mbit/s", bar)}
+	compare := func(mode, theirs, baselineName string, target float64) rowMaker {
+		what := fmt.Sprintf("TCP %s a LAN host, %s gateway, against %s", direction, mode, baselineName)
+		return rowMaker{what, faster(mode+suffix, theirs+suffix, baselineName, "Mbit/s", target)}
 	}
 	return []rowMaker{
 		compare("kernel", "overlay", "the overlay", 0.9),
@@ -32,13 +32,13 @@ func subnetRows(direction, suffix string) []rowMaker {
 	}
 }
 
-// under holds the quantile p of a duration against a bar.
-func under(name string, p float64, bar time.Duration) cells {
+// under holds the quantile p of a duration against a target.
+func under(name string, p float64, target time.Duration) cells {
 	return func(f figures) (row, bool) {
 		s := milliseconds(f.list(name))
 		return row{
 			warren: fmt.Sprintf("%s (median %s, %d runs)", short(s.at(p)), short(s.median()), len(s)),
-			bar:    "under " + short(bar), verdict: atMost(ratio(s.at(p), bar), 1, "%.2f"),
+			target: "under " + short(target), verdict: atMost(ratio(s.at(p), target), 1, "%.2f"),
 		}, len(s) > 0
 	}
 }
@@ -47,7 +47,7 @@ func under(name string, p float64, bar time.Duration) cells {
 func answerTime(f figures) (row, bool) {
 	ours, ok := under("answer", 0.99, time.Millisecond)(f)
 	theirs, _ := under("dnsmasq", 0.99, time.Millisecond)(f)
-	ours.peer = "dnsmasq: " + theirs.warren
+	ours.baseline = "dnsmasq: " + theirs.warren
 	return ours, ok
 }
 
@@ -55,6 +55,6 @@ func clientMemory(memory, rate string) cells {
 	return func(f figures) (row, bool) {
 		pings, _ := f.number(rate)
 		resident, ok := f.number(memory)
-		return row{warren: fmt.Sprintf("%.0f MB at %.0f pings a second", resident, pings), bar: "under 100 MB", verdict: atMost(resident, 100, "%.0f MB")}, ok
+		return row{warren: fmt.Sprintf("%.0f MB at %.0f pings a second", resident, pings), target: "under 100 MB", verdict: atMost(resident, 100, "%.0f MB")}, ok
 	}
 }

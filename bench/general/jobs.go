@@ -37,8 +37,8 @@ func jobSteps() []step {
 	}
 }
 
-// contender runs the command on all machines, and gives what they printed.
-type contender struct {
+// tool runs the command on all machines, and gives what they printed.
+type tool struct {
 	name string
 	took sample
 	run  func() ([]byte, error)
@@ -65,13 +65,13 @@ func onRealNodes(ctx context.Context, r *run, out *report) (err error) {
 	if err != nil {
 		return err
 	}
-	warren := &contender{name: "warren", run: func() ([]byte, error) {
+	warren := &tool{name: "warren", run: func() ([]byte, error) {
 		return r.mesh.Command(ctx, append(append([]string{"run", "--yes"}, hosts...), "--", "echo", runWord)...).Output()
 	}}
-	ssh := &contender{name: "ssh", run: func() ([]byte, error) { return parallelSSH(ctx, config, hosts) }}
-	ansible := &contender{name: "ansible", run: func() ([]byte, error) { return r.ansible(ctx, config, hosts).Output() }}
+	ssh := &tool{name: "ssh", run: func() ([]byte, error) { return parallelSSH(ctx, config, hosts) }}
+	ansible := &tool{name: "ansible", run: func() ([]byte, error) { return r.ansible(ctx, config, hosts).Output() }}
 	for round := range min(r.reps, maxRounds) + 1 { // the first warms up
-		for _, c := range []*contender{warren, ssh, ansible} {
+		for _, c := range []*tool{warren, ssh, ansible} {
 			began := time.Now()
 			printed, err := c.run()
 			if failed := (*exec.ExitError)(nil); errors.As(err, &failed) {
@@ -88,7 +88,7 @@ func onRealNodes(ctx context.Context, r *run, out *report) (err error) {
 	version, _ := baseline.SSHVersion(ctx)
 	text, _ := exec.CommandContext(ctx, "ansible", "--version").Output()
 	first, _, _ := strings.Cut(string(text), "\n")
-	r.peers = append(r.peers, version, strings.NewReplacer("[", "", "]", "").Replace(first))
+	r.baselines = append(r.baselines, version, strings.NewReplacer("[", "", "]", "").Replace(first))
 	ours := warren.took
 	out.add(rowRun, ours.String(), "", "under 2 s", atMost(ours.median().Seconds(), 2, "%.2f s"))
 	out.add(rowRunSSH, ours.String(), "ssh: "+ssh.took.String(), "at most 1.0 of ssh", atMost(ratio(ours.median(), ssh.took.median()), 1, "%.2f"))

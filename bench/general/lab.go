@@ -43,23 +43,23 @@ func (r *run) buildTools(ctx context.Context) error {
 		return err
 	}
 	r.tools = dir
-	r.peers = append(r.peers, version)
+	r.baselines = append(r.baselines, version)
 	if r.sessions {
-		r.peers = append(r.peers, sessionPeers(ctx)...)
+		r.baselines = append(r.baselines, sessionBaselines(ctx)...)
 	}
 	if out, err := exec.CommandContext(ctx, "iperf3", "--version").Output(); err == nil && !r.backups {
 		first, _, _ := strings.Cut(string(out), " (")
-		r.peers = append(r.peers, "measured by "+first)
+		r.baselines = append(r.baselines, "measured by "+first)
 	}
 	return nil
 }
 
-// figures are what a story noted.
+// figures are what a scenario noted.
 type figures map[string]json.RawMessage
 
-// story runs one of the lab's, with its words on standard error. What it noted
+// scenario runs one of the lab's, with its words on standard error. What it noted
 // before it failed counts.
-func (r *run) story(ctx context.Context, id string, more ...string) (figures, error) {
+func (r *run) scenario(ctx context.Context, id string, more ...string) (figures, error) {
 	if err := r.buildTools(ctx); err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func (r *run) story(ctx context.Context, id string, more ...string) (figures, er
 }
 
 func (r *run) measures(ctx context.Context, id string) (figures, error) {
-	return r.story(ctx, id, "-bench", "-reps", fmt.Sprint(r.reps), fmt.Sprint("-quick=", r.quick))
+	return r.scenario(ctx, id, "-bench", "-reps", fmt.Sprint(r.reps), fmt.Sprint("-quick=", r.quick))
 }
 
 // list is a figure that was measured several times; none where it is missing.

@@ -72,14 +72,13 @@ func (s step) String() string { return s.name }
 type run struct {
 	options
 
-	dir   string // on a disk, gone in the end
-	short string // with a path that sockets fit in, likewise
-	tools string // in dir
-	mesh  *benchmesh.Mesh
-	small float64 // an idle device of it, in MB
-	sshd  *sshd
-	peers []string // with their versions
-	tidy  []func() // what else has to end
+	dir       string // on a disk, gone in the end
+	short     string // with a path that sockets fit in, likewise
+	tools     string // in dir
+	mesh      *benchmesh.Mesh
+	sshd      *sshd
+	baselines []string // with their versions
+	tidy      []func() // what else has to end
 }
 
 func bench(ctx context.Context, o options) (err error) {
@@ -144,7 +143,7 @@ func bench(ctx context.Context, o options) (err error) {
 		out.missing(s.rows, err)
 	}
 	fmt.Printf("%6.0fs  done\n\n", time.Since(began).Seconds())
-	text := out.text(chosen, r.peers)
+	text := out.text(chosen, r.baselines)
 	fmt.Print(text)
 	if o.quick {
 		fmt.Println("\nThis was a quick run: sizes and counts were far smaller than the rows say.")

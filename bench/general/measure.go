@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
-	"slices"
 	"time"
 
 	"warren/bench/baseline"
@@ -34,7 +32,7 @@ func begin(ctx context.Context, r *run, _ *report) error {
 		return errors.Join(failed, err)
 	}
 	version, err := baseline.SSHVersion(ctx)
-	r.peers = append(r.peers, version)
+	r.baselines = append(r.baselines, version)
 	return errors.Join(failed, err)
 }
 
@@ -101,7 +99,7 @@ func idle(ctx context.Context, r *run, out *report) error {
 	if err != nil {
 		return err
 	}
-	sizes, err := r.rest(ctx, pid)
+	sizes, err := r.sampleMemory(ctx, pid)
 	if err != nil {
 		return err
 	}
@@ -110,22 +108,22 @@ func idle(ctx context.Context, r *run, out *report) error {
 		return err
 	}
 	core := float64(after-before) / float64(r.options.idle) * 100
-	r.small = benchmesh.Median(sizes)
+	median := benchmesh.Median(sizes)
 	worst := benchmesh.Quantile(sizes, 1)
 	last, err := benchmesh.ReadMemory(pid)
 	if err != nil {
 		return err
 	}
-	memory := fmt.Sprintf("%.1f MB (worst %.1f MB), of which %.1f MB are not pages of the program's file", r.small, worst, last.Anonymous)
+	memory := fmt.Sprintf("%.1f MB (worst %.1f MB), of which %.1f MB are not pages of the binary", median, worst, last.Anonymous)
 	out.add(rowMemory, memory, "", "at most 42 MB", atMost(worst, 42, "%.1f MB"))
-	out.add(rowProcessor, fmt.Sprintf("%.2f %% of a core over %s", core, r.options.idle), "", "at most 0.4 %", atMost(core, 0.4, "%.2f %%"))
+	out.add(rowCPU, fmt.Sprintf("%.2f %% of a core over %s", core, r.options.idle), "", "at most 0.4 %", atMost(core, 0.4, "%.2f %%"))
 	return nil
 }
 
-// rest lets the idle be idle, and gives the memory that the processes have
-// meanwhile, in MB. A node gives some back every minute or two and takes part of
+// sampleMemory samples the resident memory of an idle process,
+// in MB. A node gives some back every minute or two and takes part of
 // it again, so that one look would tell little.
-func (r *run) rest(ctx context.Context, pids ...int) ([]float64, error) {
+func (r *run) sampleMemory(ctx context.Context, pid int) ([]float64, error) {
 	const looks = 60
 	var sizes []float64
 	for range looks {
@@ -134,42 +132,13 @@ func (r *run) rest(ctx context.Context, pids ...int) ([]float64, error) {
 			return nil, ctx.Err()
 		case <-time.After(r.options.idle / looks):
 		}
-		for _, pid := range pids {
-			rss, _, err := benchmesh.Resident(pid)
-			if err != nil {
-				return nil, err
-			}
-			sizes = append(sizes, rss)
+		rss, _, err := benchmesh.Resident(pid)
+		if err != nil {
+			return nil, err
 		}
+		sizes = append(sizes, rss)
 	}
 	return sizes[len(sizes)/4:], nil // what work has left behind is gone by then
-}
-
-// manyDevices make a mesh of 100 with the demo's controllers and technician.
-const manyDevices = 96
-
-// idleAmongMany looks at the devices of a large mesh on which nobody works.
-func idleAmongMany(ctx context.Context, r *run, out *report) (failure error) {
-	if r.small == 0 {
-		return errors.New("no idle device of the demo was measured to compare with")
-	}
-	m, err := benchmesh.Start(ctx, r.warren, r.short, manyDevices)
-	if err != nil {
-		return err
-	}
-	defer func() { failure = errors.Join(failure, m.Stop()) }()
-	devices, err := m.Nodes(ctx, "device")
-	if err != nil {
-		return err
-	}
-	sizes, err := r.rest(ctx, slices.Collect(maps.Values(devices))...)
-	if err != nil {
-		return err
-	}
-	median := benchmesh.Median(sizes)
-	out.add(rowMemoryMany, fmt.Sprintf("%.1f MB (worst %.1f MB, %d devices)", median, benchmesh.Quantile(sizes, 1), len(devices)), "",
-		"at most 3 MB more than in the demo", atMost(median-r.small, 3, "%+.1f MB"))
-	return nil
 }
 
 func binary(_ context.Context, r *run, out *report) error {

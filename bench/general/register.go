@@ -59,7 +59,7 @@ func withRows(ctx context.Context, r *run, out *report, n int) (failure error) {
 	for _, c := range []struct {
 		what, warren, sqlite, prints string
 		runs                         int
-		bar                          time.Duration
+		target                       time.Duration
 	}{
 		{"an import", "import components " + file + " --yes --json", ".import --csv " + file + " t", fmt.Sprint(n), 1, 30 * time.Second},
 		{"a search", "search sx0004321", "select * from t where tag||name||serial||manufacturer||model||location||note like '%sx0004321%'", "Notebook", r.runs, 200 * time.Millisecond},
@@ -81,12 +81,12 @@ func withRows(ctx context.Context, r *run, out *report, n int) (failure error) {
 			}
 			theirs.add(time.Since(began))
 		}
-		out.add(registerRow(n, c.what), ours.String(), "SQLite: "+theirs.String(), "under "+short(c.bar), atMost(ours.median().Seconds(), c.bar.Seconds(), "%.3f s"))
+		out.add(registerRow(n, c.what), ours.String(), "SQLite: "+theirs.String(), "under "+short(c.target), atMost(ours.median().Seconds(), c.target.Seconds(), "%.3f s"))
 	}
-	if len(r.peers) == 0 {
+	if len(r.baselines) == 0 {
 		version, _ := exec.CommandContext(ctx, "sqlite3", "--version").Output()
 		number, _, _ := strings.Cut(string(version), " ")
-		r.peers = append(r.peers, "SQLite "+number)
+		r.baselines = append(r.baselines, "SQLite "+number)
 	}
 	moreMemory, laterStart, err := controllerCost(ctx, r, mesh)
 	if err != nil {

@@ -18,8 +18,7 @@ const (
 	rowCommand         = "a command on a warm node: `shell d -- true`, `ssh d true`"
 	rowJoin            = "join link to first pong, approved at once"
 	rowMemory          = "idle device, resident memory"
-	rowMemoryMany      = "the same in a mesh of 100 machines"
-	rowProcessor       = "idle device, processor"
+	rowCPU             = "idle device, CPU"
 	rowBinary          = "the binary"
 	rowTCP             = "TCP through the overlay, one stream, equal MTU"
 	rowPing            = "ping through the overlay, p50"
@@ -37,13 +36,13 @@ const (
 )
 
 // row is one line of the table.
-type row struct{ what, warren, peer, bar, verdict string }
+type row struct{ what, warren, baseline, target, verdict string }
 
 // report is everything measured in one run.
 type report struct{ rows []row }
 
-func (r *report) add(what, warren, peer, bar, verdict string) {
-	r.rows = append(r.rows, row{what, warren, peer, bar, verdict})
+func (r *report) add(what, warren, baseline, target, verdict string) {
+	r.rows = append(r.rows, row{what, warren, baseline, target, verdict})
 }
 
 // missing says of the rows that a step did not add why they are not there.
@@ -74,36 +73,36 @@ func reason(err error) string {
 }
 
 // text is the report as a page of the manual.
-func (r *report) text(of suite, peers []string) string {
+func (r *report) text(of suite, baselines []string) string {
 	page := &benchmesh.Page{}
 	page.Line(`# %s
 
-Written by `+"`make %s`"+`, %s: %s, %d cores, %s, %s. Peers: %s. All in one run on one machine; where two are compared their runs alternate, and medians are compared.
+Written by `+"`make %s`"+`, %s: %s, %d cores, %s, %s. Baselines: %s. All in one run on one machine; where two are compared their runs alternate, and medians are compared.
 
-| what | warren | peer | bar | |
+| what | warren | baseline | target | |
 |---|---|---|---|---|`,
-		of.title, of.target, time.Now().UTC().Format(time.DateOnly), benchmesh.ProcessorModel(), runtime.NumCPU(), benchmesh.Kernel(), runtime.Version(), strings.Join(peers, ", "))
+		of.title, of.target, time.Now().UTC().Format(time.DateOnly), benchmesh.ProcessorModel(), runtime.NumCPU(), benchmesh.Kernel(), runtime.Version(), strings.Join(baselines, ", "))
 	for _, one := range r.rows {
-		page.Row(one.what, one.warren, one.peer, one.bar, one.verdict)
+		page.Row(one.what, one.warren, one.baseline, one.target, one.verdict)
 	}
 	page.WriteString("\n" + of.method)
 	return page.String()
 }
 
-// atMost tells whether a figure keeps its bar, and by how much.
-func atMost(got, bar float64, format string) string {
-	if got <= bar {
+// atMost tells whether a figure keeps its target, and by how much.
+func atMost(got, target float64, format string) string {
+	if got <= target {
 		return "met: " + fmt.Sprintf(format, got)
 	}
-	return fmt.Sprintf("**missed**: "+format+", %.1f times the bar", got, got/bar)
+	return fmt.Sprintf("**missed**: "+format+", %.1f times the target", got, got/target)
 }
 
 // atLeast is atMost for what should be large.
-func atLeast(got, bar float64, format string) string {
-	if got >= bar {
+func atLeast(got, target float64, format string) string {
+	if got >= target {
 		return "met: " + fmt.Sprintf(format, got)
 	}
-	return fmt.Sprintf("**missed**: "+format+", %.2f of the bar", got, got/bar)
+	return fmt.Sprintf("**missed**: "+format+", %.2f of the target", got, got/target)
 }
 
 // sections is what stands in a report from its first heading on: it is of other

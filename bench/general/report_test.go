@@ -48,10 +48,10 @@ func TestVerdicts(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ got, want string }{
 		{atMost(0.5, 0.5, "%.2f"), "met: 0.50"},
-		{atMost(0.51, 0.5, "%.2f"), "**missed**: 0.51, 1.0 times the bar"},
-		{atMost(1, 0.5, "%.2f"), "**missed**: 1.00, 2.0 times the bar"},
+		{atMost(0.51, 0.5, "%.2f"), "**missed**: 0.51, 1.0 times the target"},
+		{atMost(1, 0.5, "%.2f"), "**missed**: 1.00, 2.0 times the target"},
 		{atLeast(1, 1, "%.2f"), "met: 1.00"},
-		{atLeast(0.6, 0.8, "%.2f"), "**missed**: 0.60, 0.75 of the bar"},
+		{atLeast(0.6, 0.8, "%.2f"), "**missed**: 0.60, 0.75 of the target"},
 	} {
 		if tt.got != tt.want {
 			t.Errorf("%q, want %q", tt.got, tt.want)
@@ -75,7 +75,7 @@ func TestMissing(t *testing.T) {
 		t.Errorf("%q, want %q", r.rows, want)
 	}
 	text := r.text(general(), []string{"ssh 9", "wg 1"})
-	for _, line := range []string{"| a | 1 ms |  |  | met |", "| b |  |  |  | not measured: no / in |", "Peers: ssh 9, wg 1."} {
+	for _, line := range []string{"| a | 1 ms |  |  | met |", "| b |  |  |  | not measured: no / in |", "Baselines: ssh 9, wg 1."} {
 		if !strings.Contains(text, line) {
 			t.Errorf("no %q in\n%s", line, text)
 		}

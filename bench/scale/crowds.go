@@ -30,11 +30,11 @@ const (
 	// 3,000 members take so long that the members miss their pings.
 	crowdSize = 1000
 	linkUses  = invite.MaxUses
-	// calmly is how many light members join at the same time outside of a storm.
+	// calmly is how many simulated devices join at the same time outside of a storm.
 	calmly = 48
 )
 
-// crowd is a process of light members.
+// crowd is a process of simulated devices.
 type crowd struct {
 	cmd     *exec.Cmd
 	client  *rpc.Client
@@ -52,7 +52,7 @@ func serveCrowd(dir string) {
 	server.ServeCodec(jsonrpc.NewServerCodec(pipes{os.Stdin, os.Stdout}))
 }
 
-func (m *mesh) lightDir() string { return filepath.Join(m.dir, "light") }
+func (m *mesh) simulatedDir() string { return filepath.Join(m.dir, "light") }
 
 // crowdFor is a process with room for so many more members.
 func (m *mesh) crowdFor(more int) (*crowd, error) {
@@ -61,7 +61,7 @@ func (m *mesh) crowdFor(more int) (*crowd, error) {
 		return m.crowds[n-1], nil
 	}
 	cmd := exec.Command("/proc/self/exe") //nolint:noctx // end does
-	cmd.Env = append(os.Environ(), crowdVariable+"="+m.lightDir(), "GOGC=100", "GOMEMLIMIT=", "GOMAXPROCS=1")
+	cmd.Env = append(os.Environ(), crowdVariable+"="+m.simulatedDir(), "GOGC=100", "GOMEMLIMIT=", "GOMAXPROCS=1")
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	in, inErr := cmd.StdinPipe()
@@ -100,7 +100,7 @@ func (m *mesh) tell(ctx context.Context, method string, args any) error {
 	return g.Wait()
 }
 
-// awaitTally waits until check finds nothing wrong with the light members.
+// awaitTally waits until check finds nothing wrong with the simulated devices.
 func (m *mesh) awaitTally(ctx context.Context, limit time.Duration, check func(simdevice.Tally) error) error {
 	return until(ctx, limit, func() error {
 		var sum simdevice.Tally
@@ -126,26 +126,26 @@ func sum(counts map[string]int) (n int) {
 	return n
 }
 
-// connected checks that every light member has all of its connections.
+// connected checks that every simulated device has all of its connections.
 func (m *mesh) connected(t simdevice.Tally) error {
 	return errors.Join(
-		expect("light members follow a controller", sum(t.Following), m.light),
-		expect("heartbeats arrive", sum(t.Attending), m.light*len(m.controllers)),
-		expect("light members wait at a relay", sum(t.Waiting), m.light))
+		expect("simulated devices follow a controller", sum(t.Following), m.simulated),
+		expect("heartbeats arrive", sum(t.Attending), m.simulated*len(m.controllers)),
+		expect("simulated devices wait at a relay", sum(t.Waiting), m.simulated))
 }
 
-// nextNames are those of so many more light members.
+// nextNames are those of so many more simulated devices.
 func (m *mesh) nextNames(n int) (names []string) {
 	for range n {
-		names = append(names, fmt.Sprint("m-", m.light))
-		m.light++
+		names = append(names, fmt.Sprint("m-", m.simulated))
+		m.simulated++
 	}
 	return names
 }
 
-// join lets so many light members in by one link.
+// join lets so many simulated devices in by one link.
 func (m *mesh) join(ctx context.Context, n int, storm bool) error {
-	link, err := m.invite(ctx, "--no-approval", "--site", fmt.Sprint("simulated-", m.light), "--uses", strconv.Itoa(n))
+	link, err := m.invite(ctx, "--no-approval", "--site", fmt.Sprint("simulated-", m.simulated), "--uses", strconv.Itoa(n))
 	if err != nil {
 		return err
 	}
@@ -160,30 +160,30 @@ func (m *mesh) join(ctx context.Context, n int, storm bool) error {
 	return c.call(ctx, "Join", j, nil)
 }
 
-// growTo adds light members until the mesh has so many devices, and waits until all are online
+// growTo adds simulated devices until the mesh has so many devices, and waits until all are online
 // and have reported.
 func (m *mesh) growTo(ctx context.Context, size int) error {
 	if m.size() < size {
-		if err := m.addLight(ctx, size); err != nil {
+		if err := m.addSimulated(ctx, size); err != nil {
 			return err
 		}
 	}
-	err := m.awaitTally(ctx, patience, func(t simdevice.Tally) error {
-		return errors.Join(m.connected(t), expect("light members have delivered a reading", t.Delivered, m.light))
+	err := m.awaitTally(ctx, timeout, func(t simdevice.Tally) error {
+		return errors.Join(m.connected(t), expect("simulated devices have delivered a reading", t.Delivered, m.simulated))
 	})
 	if err != nil {
 		return err
 	}
-	return m.awaitOnline(ctx, patience)
+	return m.awaitOnline(ctx, timeout)
 }
 
-// addLight switches the light members off meanwhile. Sending thousands of them thousands of
+// addSimulated switches the simulated devices off meanwhile. Sending thousands of them thousands of
 // entries, which a real fleet gets over months, would take most of the run.
-func (m *mesh) addLight(ctx context.Context, size int) error {
+func (m *mesh) addSimulated(ctx context.Context, size int) error {
 	if err := m.tell(ctx, "Stop", struct{}{}); err != nil {
 		return err
 	}
-	for names := range slices.Chunk(m.nextNames(max(m.veterans-m.light, 0)), crowdSize) {
+	for names := range slices.Chunk(m.nextNames(max(m.veterans-m.simulated, 0)), crowdSize) {
 		c, err := m.crowdFor(len(names))
 		if err != nil {
 			return err
@@ -198,7 +198,7 @@ func (m *mesh) addLight(ctx context.Context, size int) error {
 		if err := m.join(ctx, n, false); err != nil {
 			return err
 		}
-		say("%d light members joined in %.0f s; the mesh has %d devices", n, time.Since(began).Seconds(), m.size())
+		say("%d simulated devices joined in %.0f s; the mesh has %d devices", n, time.Since(began).Seconds(), m.size())
 	}
 	link, err := m.invite(ctx)
 	if err != nil {
@@ -208,5 +208,5 @@ func (m *mesh) addLight(ctx context.Context, size int) error {
 		return err
 	}
 	const perSecond = 100
-	return m.tell(ctx, "Start", time.Duration(m.light)*time.Second/perSecond)
+	return m.tell(ctx, "Start", time.Duration(m.simulated)*time.Second/perSecond)
 }

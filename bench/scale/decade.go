@@ -16,8 +16,8 @@ import (
 	"warren/node/platform"
 )
 
-func decadeBars() []bar {
-	return []bar{
+func decadeTargets() []target {
+	return []target{
 		{"days with simulated jobs and sessions", "days", "%.0f", 0},
 		{"records ever written to the audit log", "records", "%.2f million", 0},
 		{"age of the oldest readable record", "readable", "%.0f days", 0},
@@ -51,7 +51,7 @@ func decadeOld(ctx context.Context, o options, r *results) (failure error) {
 	debug.FreeOSMemory()
 
 	err = m.timeDecade(ctx, f)
-	for _, b := range decadeBars() {
+	for _, b := range decadeTargets() {
 		if b.missed(f) {
 			err = errors.Join(err, fmt.Errorf("%s: %s", b.what, b.cell(f)))
 		}
@@ -88,7 +88,7 @@ func (m *mesh) timeDecade(ctx context.Context, f figures) error {
 		if err := hub.start(ctx); err != nil {
 			return err
 		}
-		return until(ctx, patience, func() error { return hub.ask(ctx, nil, "invite") })
+		return until(ctx, timeout, func() error { return hub.ask(ctx, nil, "invite") })
 	}
 
 	for _, step := range []struct {

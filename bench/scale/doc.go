@@ -2,7 +2,7 @@
 
 // Command scale measures meshes of 10 to 10,000 machines, and writes
 // docs/measured/scale.md. Controllers, the technician's laptop and some devices are real
-// processes. The other devices are light members (bench/simdevice), in further
+// processes. The other devices are simulated devices (bench/simdevice), in further
 // processes of this program.
 //
 // The parts are:

@@ -98,7 +98,7 @@ func parse() (o options, err error) {
 	flag.StringVar(&o.warren, "warren", "bin/warren", "the program to measure")
 	flag.StringVar(&o.out, "out", "docs/measured/scale.md", "the page to write; its figures are kept beside it")
 	flag.IntVar(&o.controllers, "controllers", 3, "how many controllers a mesh has")
-	flag.IntVar(&o.devices, "devices", baseline, "how many real devices are among the light ones")
+	flag.IntVar(&o.devices, "devices", baseline, "how many real devices are among the simulated ones")
 	flag.IntVar(&o.real, "real", 100, "the number of devices of the part real")
 	flag.IntVar(&o.stormsAt, "storms-at", 3000, "the number of devices of the parts storms and year")
 	flag.IntVar(&o.notedDays, "noted-days", decadeDays, "for how many of its last days the part decade simulates jobs and sessions")
@@ -184,7 +184,7 @@ func grow(ctx context.Context, o options, r *results) (failure error) {
 	return failed
 }
 
-// realNodes measures a mesh without light members, and nebula in the same minutes.
+// realNodes measures a mesh without simulated devices, and nebula in the same minutes.
 func realNodes(ctx context.Context, o options, r *results) (failure error) {
 	m, err := newMesh(ctx, o, "real", o.real, 0)
 	defer func() { failure = errors.Join(failure, m.close(ctx)) }()
@@ -199,7 +199,7 @@ func realNodes(ctx context.Context, o options, r *results) (failure error) {
 	return m.measure(ctx, r, "real")
 }
 
-// yearOld measures a mesh whose light members joined a year ago.
+// yearOld measures a mesh whose simulated devices joined a year ago.
 func yearOld(ctx context.Context, o options, r *results) (failure error) {
 	m, err := newMesh(ctx, o, "year", o.devices, o.stormsAt-o.devices)
 	defer func() { failure = errors.Join(failure, m.close(ctx)) }()

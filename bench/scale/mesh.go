@@ -24,10 +24,10 @@ import (
 	"warren/test/harness"
 )
 
-// patience bounds each step of building a mesh.
-const patience = 5 * time.Minute
+// timeout bounds each step of building a mesh.
+const timeout = 5 * time.Minute
 
-// mesh is real nodes and light members.
+// mesh is real nodes and simulated devices.
 type mesh struct {
 	options
 	controllers, devices []*node
@@ -35,8 +35,8 @@ type mesh struct {
 	// nebula has the lighthouse first.
 	nebula []*node
 	crowds []*crowd
-	// light is the number of light members. The first veterans of them were in the log from the start.
-	light, veterans int
+	// simulated is the number of simulated devices. The first veterans of them were in the log from the start.
+	simulated, veterans int
 }
 
 // node is a process with a folder, and a log beside that.
@@ -52,7 +52,7 @@ type node struct {
 	crashes error
 }
 
-// newMesh starts the real nodes. So many light members have been in its log for a year. The caller
+// newMesh starts the real nodes. So many simulated devices have been in its log for a year. The caller
 // closes the mesh, also after an error.
 func newMesh(ctx context.Context, o options, name string, devices, veterans int) (*mesh, error) {
 	o.dir = filepath.Join(o.dir, name)
@@ -81,7 +81,7 @@ func newMesh(ctx context.Context, o options, name string, devices, veterans int)
 		return m, err
 	}
 	// A controller with a long log answers some time before it leads.
-	if err := until(ctx, patience, func() error { return hub.ask(ctx, nil, "invite") }); err != nil {
+	if err := until(ctx, timeout, func() error { return hub.ask(ctx, nil, "invite") }); err != nil {
 		return m, err
 	}
 	for i := 2; i <= o.controllers; i++ {
@@ -90,7 +90,7 @@ func newMesh(ctx context.Context, o options, name string, devices, veterans int)
 		if err := m.approve(ctx, n, "--role", "controller"); err != nil {
 			return m, err
 		}
-		if err := until(ctx, patience, func() error { return hub.ask(ctx, nil, "controllers", "add", n.name) }); err != nil {
+		if err := until(ctx, timeout, func() error { return hub.ask(ctx, nil, "controllers", "add", n.name) }); err != nil {
 			return m, err
 		}
 	}
@@ -110,7 +110,7 @@ func newMesh(ctx context.Context, o options, name string, devices, veterans int)
 	if err := m.admitDevices(ctx); err != nil {
 		return m, err
 	}
-	return m, m.awaitOnline(ctx, patience)
+	return m, m.awaitOnline(ctx, timeout)
 }
 
 func (m *mesh) node(name string, port int) *node {
@@ -129,7 +129,7 @@ func (m *mesh) approve(ctx context.Context, n *node, flags ...string) error {
 	return n.start(ctx)
 }
 
-// admitDevices puts the real devices into a site of their own, so that their pool has no light members.
+// admitDevices puts the real devices into a site of their own, so that their pool has no simulated devices.
 func (m *mesh) admitDevices(ctx context.Context) error {
 	link, err := m.invite(ctx, "--no-approval", "--site", "real", "--uses", strconv.Itoa(len(m.devices)))
 	if err != nil {
@@ -143,8 +143,8 @@ func (m *mesh) admitDevices(ctx context.Context) error {
 	return start(ctx, m.devices...)
 }
 
-// size is the number of devices, real and light.
-func (m *mesh) size() int { return len(m.devices) + m.light }
+// size is the number of devices, real and simulated.
+func (m *mesh) size() int { return len(m.devices) + m.simulated }
 
 // awaitOnline waits until the laptop has every other machine as online.
 func (m *mesh) awaitOnline(ctx context.Context, limit time.Duration) error {
@@ -252,7 +252,7 @@ func (path logFile) Write(data []byte) (int, error) {
 
 // start returns when the node is ready.
 func (n *node) start(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
 	machine := n.machine()
@@ -267,7 +267,7 @@ func (n *node) start(ctx context.Context) error {
 	}
 
 	var status struct{ Node struct{ ID string } }
-	err = until(ctx, patience, func() error { return n.ask(ctx, &status, "status") })
+	err = until(ctx, timeout, func() error { return n.ask(ctx, &status, "status") })
 	n.id = status.Node.ID
 	return err
 }

@@ -60,7 +60,7 @@ func (m *mesh) startNebula(ctx context.Context, nodes int) error {
 		}
 		n.process = process
 
-		err = benchmesh.Within(ctx, patience/10, func() error {
+		err = benchmesh.Within(ctx, timeout/10, func() error {
 			if log := process.Output(); i > 0 && !strings.Contains(log, "Handshake message received") {
 				return fmt.Errorf("%s has no tunnel to its lighthouse: %s", name, log)
 			}

@@ -37,18 +37,18 @@ type result struct {
 	Run string `json:"run"`
 }
 
-// bar is a row of a table. A limit of 0 is none, and none allows nothing above 0.
-type bar struct {
+// target is a row of a table. A limit of 0 is none, and none allows nothing above 0.
+type target struct {
 	what, figure, format string
 	limit                float64
 }
 
 const none = -1
 
-func (b bar) missed(f figures) bool { return b.limit != 0 && f[b.figure] > max(b.limit, 0) }
+func (b target) missed(f figures) bool { return b.limit != 0 && f[b.figure] > max(b.limit, 0) }
 
-// cell is the figure, its bar, and whether that was missed.
-func (b bar) cell(f figures) string {
+// cell is the figure, its target, and whether that was missed.
+func (b target) cell(f figures) string {
 	value, measured := f[b.figure]
 	switch {
 	case !measured:
@@ -58,7 +58,7 @@ func (b bar) cell(f figures) string {
 	case b.missed(f):
 		return fmt.Sprintf(b.format+" (**missed**: "+b.format+")", value, max(b.limit, 0))
 	}
-	return fmt.Sprintf(b.format+" (bar: "+b.format+")", value, max(b.limit, 0))
+	return fmt.Sprintf(b.format+" (target: "+b.format+")", value, max(b.limit, 0))
 }
 
 func (r *results) file() string { return strings.TrimSuffix(r.page, ".md") + ".json" }
@@ -92,19 +92,19 @@ func (r *results) note(name string, f figures, failure error) error {
 	return errors.Join(err, os.WriteFile(r.file(), append(kept, '\n'), 0o644), benchmesh.WritePage(r.page, r.render()))
 }
 
-// idleBars are the rows of the idle table with the bars for a number of devices.
-func idleBars(devices float64) []bar {
+// idleTargets are the rows of the idle table with the targets for a number of devices.
+func idleTargets(devices float64) []target {
 	if devices > 9000 { // the limit on open files may keep a mesh just below 10,000
 		devices = 10_000
 	}
 	at := func(limits map[float64]float64) float64 { return limits[devices] }
 	same := func(limit float64) float64 { return at(map[float64]float64{1000: limit, 3000: limit, 10_000: limit}) }
 	upTo3000 := func(limit float64) float64 { return at(map[float64]float64{1000: limit, 3000: limit}) }
-	return []bar{
+	return []target{
 		{"real devices", "real", "%.0f", 0},
 		{"controllers", "controllers", "%.0f", 0},
 		{"a device: memory", "device.memory", "%.1f MB", 0},
-		{"a device: memory above a mesh of ten", "device.above", "%+.1f MB", at(map[float64]float64{1000: 3, 3000: 3, 10_000: 5})},
+		{"a device: memory above a mesh of ten", "device.above", "%+.1f MB", at(map[float64]float64{100: 3, 1000: 3, 3000: 3, 10_000: 5})},
 		{"a device: share of a core", "device.cpu", "%.2f %%", upTo3000(0.3)},
 		{"a device: traffic", "device.traffic", "%.2f kB/s", same(0.5)},
 		{"a controller: memory", "controller.memory", "%.0f MB", at(map[float64]float64{100: 80, 1000: 300, 3000: 600, 10_000: 1500})},
@@ -117,7 +117,7 @@ func idleBars(devices float64) []bar {
 		{"the console's list", "console", "%.2f s", upTo3000(1)},
 		{"a shell", "shell", "%.3f s", 0},
 		{"a shell, as a multiple of a mesh of ten", "shell.ratio", "%.2f", upTo3000(1.2)},
-		{"the whole machine, with the light members: share of a core", "machine.cpu", "%.0f %%", 0},
+		{"the whole machine, with the simulated devices: share of a core", "machine.cpu", "%.0f %%", 0},
 	}
 }
 
@@ -153,15 +153,15 @@ func (r *results) render() string {
 	page.Line("\n## Storms and deadlines\n\n| | devices | measured |\n|---|--:|--:|")
 	for _, s := range allStorms() {
 		got := r.parts[s.name]
-		for _, b := range s.bars {
-			page.Line("| %s | %s | %s |", b.what, bar{figure: "devices", format: "%.0f"}.cell(got.Figures), b.cell(got.Figures))
+		for _, b := range s.targets {
+			page.Line("| %s | %s | %s |", b.what, target{figure: "devices", format: "%.0f"}.cell(got.Figures), b.cell(got.Figures))
 		}
 		if got.Error != "" {
 			page.Line("| **missed**: %s | | |", strings.ReplaceAll(got.Error, "|", "/"))
 		}
 	}
 	page.Line("\n## After ten years\n\n| | measured |\n|---|--:|")
-	for _, b := range decadeBars() {
+	for _, b := range decadeTargets() {
 		page.Line("| %s | %s |", b.what, b.cell(r.parts["decade"].Figures))
 	}
 	page.Line("\n%s\n## Runs\n", method)
@@ -183,11 +183,11 @@ func (r *results) renderIdle(page *benchmesh.Page) {
 		head += fmt.Sprintf(" %.0f%s |", r.parts[column].Figures["devices"], map[string]string{"year": ", after a year"}[column])
 	}
 	page.Line("\n## Idle\n\n%s\n|---|%s", head, strings.Repeat("--:|", len(columns)))
-	for i, b := range idleBars(0) {
+	for i, b := range idleTargets(0) {
 		row := "| " + b.what + " |"
 		for _, column := range columns {
 			f := r.compared(column)
-			row += " " + idleBars(f["devices"])[i].cell(f) + " |"
+			row += " " + idleTargets(f["devices"])[i].cell(f) + " |"
 		}
 		page.Line("%s", row)
 	}

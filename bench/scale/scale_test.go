@@ -47,7 +47,7 @@ func small(t *testing.T) (options, *results) {
 	return o, r
 }
 
-// The storms fail unless every light member and the laptop get what they should. Their times are
+// The storms fail unless every simulated device and the laptop get what they should. Their times are
 // for make soak to judge.
 func TestSixtyLightMembersJoinAndAreMeasured(t *testing.T) {
 	o, r := small(t)
@@ -88,7 +88,7 @@ func TestFaultStormsOfThreeThousand(t *testing.T) {
 	for _, s := range allStorms() {
 		got := r.parts[s.name].Figures
 		run.Figure(s.name, got)
-		for _, b := range s.bars {
+		for _, b := range s.targets {
 			if b.missed(got) {
 				t.Errorf("%s: %s", b.what, b.cell(got))
 			}
@@ -115,7 +115,7 @@ func TestThePageKeepsEarlierFiguresAndShowsMisses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"| +0.0 MB | +4.0 MB (**missed**: +3.0 MB) |", "| not measured | 90 MB (bar: 100 MB) |", "| 3000 | 1 (**missed**: 0) |"} {
+	for _, want := range []string{"| +0.0 MB | +4.0 MB (**missed**: +3.0 MB) |", "| not measured | 90 MB (target: 100 MB) |", "| 3000 | 1 (**missed**: 0) |"} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the page lacks %q:\n%s", want, page)
 		}

@@ -24,38 +24,38 @@ import (
 
 // storm is a fault or a burst of work. Its run notes figures, and leaves the mesh as it found it.
 type storm struct {
-	name string
-	run  func(*mesh, context.Context, figures) error
-	bars []bar
+	name    string
+	run     func(*mesh, context.Context, figures) error
+	targets []target
 }
 
 // allStorms are in the order in which they disturb each other least.
 func allStorms() []storm {
 	return []storm{
-		{"join", (*mesh).joinStorm, []bar{
+		{"join", (*mesh).joinStorm, []target{
 			{"machines that join by one link at the same moment, from one address", "joined", "%.0f", 0},
 			{"until all of them are online", "seconds", "%.0f s", 300},
 		}},
-		{"policy", (*mesh).changePolicy, []bar{{"a new policy reaches every device", "seconds", "%.1f s", 10}}},
-		{"revocation", (*mesh).revoke, []bar{
+		{"policy", (*mesh).changePolicy, []target{{"a new policy reaches every device", "seconds", "%.1f s", 10}}},
+		{"revocation", (*mesh).revoke, []target{
 			{"a laptop's revocation and its technician's reach every device", "seconds", "%.1f s", 5},
 			{"until `warren revoke` has ended", "command", "%.1f s", 0},
 		}},
-		{"dead", (*mesh).deadMachine, []bar{{"a machine falls silent without closing its connections, until the alert fires", "seconds", "%.0f s", 45}}},
-		{"controller", (*mesh).controllerDies, []bar{
+		{"dead", (*mesh).deadMachine, []target{{"a machine falls silent without closing its connections, until the alert fires", "seconds", "%.0f s", 45}}},
+		{"controller", (*mesh).controllerDies, []target{
 			{"a controller is killed: devices that followed it", "followers", "%.0f", 0},
 			{"until all follow another", "seconds", "%.1f s", 0},
 			{"the largest share of them that one controller got", "share", "%.0f %%", 65},
 			{"devices that waited at its relay", "waiting", "%.0f", 0},
 			{"until all wait at another relay", "relay", "%.0f s", 0},
 		}},
-		{"stall", (*mesh).stall, []bar{{"machines alerted as down because a controller is stopped for a minute", "alerted", "%.0f", none}}},
-		{"firewall", (*mesh).firewall, []bar{{"devices called offline while they reach only one of the controllers", "offline", "%.0f", none}}},
-		{"power", (*mesh).powerReturns, []bar{
-			{"all light members start within a minute behind ten addresses, until all are online", "seconds", "%.0f s", 180},
+		{"stall", (*mesh).stall, []target{{"machines alerted as down because a controller is stopped for a minute", "alerted", "%.0f", none}}},
+		{"firewall", (*mesh).firewall, []target{{"devices called offline while they reach only one of the controllers", "offline", "%.0f", none}}},
+		{"power", (*mesh).powerReturns, []target{
+			{"all simulated devices start within a minute behind ten addresses, until all are online", "seconds", "%.0f s", 180},
 			{"the most memory that a controller has had", "peak", "%.0f MB", 0},
 		}},
-		{"alone", (*mesh).noController, []bar{{"a shell opens with every controller down", "seconds", "%.2f s", 0}}},
+		{"alone", (*mesh).noController, []target{{"a shell opens with every controller down", "seconds", "%.2f s", 0}}},
 	}
 }
 
@@ -69,7 +69,7 @@ func (m *mesh) raise(ctx context.Context, r *results, name string) error {
 		return ctx.Err()
 	}
 	if err == nil {
-		err = errors.Join(m.awaitTally(ctx, patience, m.connected), m.awaitOnline(ctx, patience))
+		err = errors.Join(m.awaitTally(ctx, timeout, m.connected), m.awaitOnline(ctx, timeout))
 	}
 	if err := errors.Join(err, r.note(name, f, err)); err != nil {
 		return fmt.Errorf("storm %s: %w", name, err)
@@ -92,7 +92,7 @@ func (f figures) time(name string, steps ...func() error) error {
 func (m *mesh) joinStorm(ctx context.Context, f figures) error {
 	n := m.stormsAt - m.size()
 	f["joined"], f["devices"] = float64(n), float64(m.stormsAt)
-	return f.time("seconds", func() error { return m.join(ctx, n, true) }, func() error { return m.awaitOnline(ctx, patience) })
+	return f.time("seconds", func() error { return m.join(ctx, n, true) }, func() error { return m.awaitOnline(ctx, timeout) })
 }
 
 // onDevices waits until what a verb prints passes a check on every real device that runs.
@@ -126,7 +126,7 @@ func (m *mesh) changePolicy(ctx context.Context, f figures) error {
 		func() error { return m.laptop.ask(ctx, nil, "policy", "apply", file) },
 		func() error {
 			return m.awaitTally(ctx, time.Minute, func(t simdevice.Tally) error {
-				return expect("light members have the policy", t.Policy[fmt.Sprintf("%x", sha256.Sum256(text))], m.light)
+				return expect("simulated devices have the policy", t.Policy[fmt.Sprintf("%x", sha256.Sum256(text))], m.simulated)
 			})
 		},
 		func() error {
@@ -171,7 +171,7 @@ func (m *mesh) revoke(ctx context.Context, f figures) error {
 	err = f.time("seconds",
 		func() error {
 			return m.awaitTally(ctx, time.Minute, func(t simdevice.Tally) error {
-				return expect("light members have both revocations", min(t.Revoked[stolen.id], t.Revoked[all[owner].Key]), m.light)
+				return expect("simulated devices have both revocations", min(t.Revoked[stolen.id], t.Revoked[all[owner].Key]), m.simulated)
 			})
 		},
 		func() error { return m.onDevices(ctx, revoked(true), show...) })
@@ -202,7 +202,7 @@ func (m *mesh) deadMachine(ctx context.Context, f figures) error {
 	dead.signal(syscall.SIGSTOP)
 	defer dead.signal(syscall.SIGCONT)
 	return f.time("seconds", func() error {
-		return until(ctx, patience/2, func() error {
+		return until(ctx, timeout/2, func() error {
 			if names, err := down(ctx, m.laptop, began); !slices.Contains(names, dead.name) {
 				return errors.Join(fmt.Errorf("%s is not alerted as down", dead.name), err)
 			}
@@ -266,7 +266,7 @@ func (m *mesh) controllerDies(ctx context.Context, f figures) error {
 		return errors.New("this needs three controllers")
 	}
 	var before simdevice.Tally
-	if err := m.awaitTally(ctx, patience, func(t simdevice.Tally) error {
+	if err := m.awaitTally(ctx, timeout, func(t simdevice.Tally) error {
 		before = t
 		return m.connected(t)
 	}); err != nil {
@@ -277,17 +277,17 @@ func (m *mesh) controllerDies(ctx context.Context, f figures) error {
 	dead.kill()
 	err := f.time("relay", func() error {
 		return f.time("seconds", func() error {
-			return m.awaitTally(ctx, patience, func(t simdevice.Tally) error {
+			return m.awaitTally(ctx, timeout, func(t simdevice.Tally) error {
 				f["share"] = 0
 				for id, n := range t.Following {
 					f["share"] = max(f["share"], 100*float64(n-before.Following[id])/f["followers"])
 				}
-				return expect("light members follow another controller", sum(t.Following)-t.Following[dead.id], m.light)
+				return expect("simulated devices follow another controller", sum(t.Following)-t.Following[dead.id], m.simulated)
 			})
 		})
 	}, func() error {
-		return m.awaitTally(ctx, patience, func(t simdevice.Tally) error {
-			return expect("light members wait at another relay", sum(t.Waiting)-t.Waiting[dead.id], m.light)
+		return m.awaitTally(ctx, timeout, func(t simdevice.Tally) error {
+			return expect("simulated devices wait at another relay", sum(t.Waiting)-t.Waiting[dead.id], m.simulated)
 		})
 	})
 	return errors.Join(err, dead.start(ctx))
@@ -297,14 +297,14 @@ func (m *mesh) powerReturns(ctx context.Context, f figures) error {
 	if err := m.tell(ctx, "Stop", struct{}{}); err != nil {
 		return err
 	}
-	all := m.light
-	m.light = 0
-	err := m.awaitOnline(ctx, patience)
-	m.light = all
+	all := m.simulated
+	m.simulated = 0
+	err := m.awaitOnline(ctx, timeout)
+	m.simulated = all
 	err = errors.Join(err, f.time("seconds",
 		func() error { return m.tell(ctx, "Start", m.powerOn) },
-		func() error { return m.awaitTally(ctx, patience, m.connected) },
-		func() error { return m.awaitOnline(ctx, patience) }))
+		func() error { return m.awaitTally(ctx, timeout, m.connected) },
+		func() error { return m.awaitOnline(ctx, timeout) }))
 	for _, n := range m.controllers {
 		_, peak, ended := benchmesh.Resident(n.pid())
 		f["peak"], err = max(f["peak"], peak), errors.Join(err, ended)

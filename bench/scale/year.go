@@ -26,7 +26,7 @@ import (
 )
 
 // foundAYearAgo fills the folder of the first controller as a restore from a backup would, with a log
-// in which so many light members have renewed their records twelve times.
+// in which so many simulated devices have renewed their records twelve times.
 func (m *mesh) foundAYearAgo(hub *node, veterans int) error {
 	h := trusttest.New("scale", veterans, policy.Default(enrol.Owner), time.Now().Add(-time.Hour))
 	h.Renewals = 12
@@ -40,7 +40,7 @@ func (m *mesh) foundAYearAgo(hub *node, veterans int) error {
 		return err
 	}
 	for i, key := range h.Machines {
-		if err := saveKey(simdevice.Files(m.lightDir(), fmt.Sprint("m-", i)), key); err != nil {
+		if err := saveKey(simdevice.Files(m.simulatedDir(), fmt.Sprint("m-", i)), key); err != nil {
 			return err
 		}
 	}

@@ -28,7 +28,7 @@ import (
 // poolSize is how many members ask for each other's facts and presence.
 const poolSize = 24
 
-// Crowd is the light members of one process. Its methods have the form that net/rpc
+// Crowd is the simulated devices of one process. Its methods have the form that net/rpc
 // serves. Tally may be called at any time, the others one after the other.
 type Crowd struct {
 	dir    string

@@ -1,6 +1,6 @@
 // Package simdevice simulates thousands of devices in one process, for real controllers.
 //
-// A light member has its own keys, joins by a real link, and signs its key and endpoint
+// A simulated device has its own keys, joins by a real link, and signs its key and endpoint
 // statements. It keeps these connections, each from one of ten loopback addresses:
 //
 //	to every controller   Attend, and a real outbox with a reading each minute and an inventory

@@ -25,7 +25,7 @@ type shared struct {
 	handshakes chan struct{}
 }
 
-// handshakesAtOnce keeps each handshake as quick as that of a machine with a processor of its own.
+// handshakesAtOnce keeps each handshake as quick as that of a machine with a CPU of its own.
 const handshakesAtOnce = 64
 
 // turn waits until a member may begin a handshake, or fetch the log.

@@ -33,7 +33,7 @@ func TestTheStageInstalledHasEveryCommandOfTheReadme(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	story, err := os.ReadFile("../../test/systemd/readme.sh")
+	script, err := os.ReadFile("../../test/systemd/readme.sh")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func TestTheStageInstalledHasEveryCommandOfTheReadme(t *testing.T) {
 	commands := readmeCommands(string(page))
 	var covered []string
 	runOrExcused := regexp.MustCompile(`(?m)^(?:readme\w* \S+ '([^']+)'|not_run '([^']+)' '[^']+')`)
-	for _, match := range runOrExcused.FindAllStringSubmatch(string(story), -1) {
+	for _, match := range runOrExcused.FindAllStringSubmatch(string(script), -1) {
 		command := match[1] + match[2]
 		covered = append(covered, command)
 		if !slices.Contains(commands, command) {

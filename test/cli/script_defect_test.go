@@ -53,7 +53,7 @@ func TestAScriptFailsWhenANodeHasReportedARace(t *testing.T) {
 				Cmds:  map[string]func(*testscript.TestScript, bool, []string){"up": up, "crash": crash},
 				Setup: func(env *testscript.Env) error {
 					err := setup(env)
-					env.Values[storyKey{}].(*story).t = recorder
+					env.Values[scriptKey{}].(*scriptState).t = recorder
 					return err
 				},
 			})

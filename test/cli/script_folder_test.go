@@ -14,15 +14,15 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// batter damages a file of the state folder as crashes, full disks and people
+// corrupt damages a file of the state folder as crashes, full disks and people
 // do, both generations of it, and starts the node:
 //
-//	batter gone|empty|cut|garble FILE 0 NAME        it comes up and is NAME
-//	batter gone|empty|cut|garble FILE CODE REGEXP   it says why not
+//	corrupt gone|empty|cut|garble FILE 0 NAME        it comes up and is NAME
+//	corrupt gone|empty|cut|garble FILE CODE REGEXP   it says why not
 //
 // Afterwards the folder is as it was before.
-func batter(ts *testscript.TestScript, neg bool, args []string) {
-	usage(ts, neg, len(args) == 4, "batter HOW FILE CODE NAME|REGEXP")
+func corrupt(ts *testscript.TestScript, neg bool, args []string) {
+	usage(ts, neg, len(args) == 4, "corrupt HOW FILE CODE NAME|REGEXP")
 	s, state := of(ts), ts.Getenv("WARREN_STATE")
 	safe := state + ".safe"
 	replace(ts, state, safe)
@@ -67,7 +67,7 @@ func damage(ts *testscript.TestScript, how, path string) {
 			data = bytes.Clone(data)
 			data[len(data)/3] ^= 0x40
 		default:
-			ts.Fatalf("batter: unknown word %q", how)
+			ts.Fatalf("corrupt: unknown word %q", how)
 		}
 		ts.Check(os.WriteFile(p, data, 0o600))
 	}

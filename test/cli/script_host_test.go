@@ -33,7 +33,7 @@ func lanHost(ts *testscript.TestScript, neg bool, args []string) {
 	pages.HandleFunc("/broken", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
 	pages.HandleFunc("/woken", func(w http.ResponseWriter, _ *http.Request) {
 		packet := make([]byte, 1500)
-		card.SetDeadline(time.Now().Add(patience))
+		card.SetDeadline(time.Now().Add(timeout))
 		n, _, _ := card.ReadFrom(packet)
 		fmt.Fprintf(w, "%x\n", packet[:n])
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// look checks the JSON that the last verb printed:
+// look checks the JSON that the last command printed:
 //
 //	json PATH = VALUE       a text, or JSON for anything else
 //	json PATH ~ REGEXP      likewise

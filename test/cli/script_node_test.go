@@ -20,7 +20,7 @@ import (
 
 // machine returns the machine with this state folder. Its commands run with the script's
 // environment and user.
-func (s *story) machine(ts *testscript.TestScript, state string) harness.Machine {
+func (s *scriptState) machine(ts *testscript.TestScript, state string) harness.Machine {
 	chosen := binaries
 	if other := ts.Getenv(binaryVariable); other != "" {
 		chosen = harness.Binaries{Node: other}
@@ -53,7 +53,7 @@ func commandEnvironment(ts *testscript.TestScript, state string) (env []string) 
 }
 
 // start starts the node of the current state folder.
-func (s *story) start(ts *testscript.TestScript, flags []string) *harness.Process {
+func (s *scriptState) start(ts *testscript.TestScript, flags []string) *harness.Process {
 	state := ts.Getenv("WARREN_STATE")
 	if before := s.nodes[state]; before != nil && !before.Exited() {
 		ts.Fatalf("the node of %s is up", state)
@@ -70,14 +70,14 @@ func (s *story) start(ts *testscript.TestScript, flags []string) *harness.Proces
 }
 
 // port returns the port of a state folder's node, and reserves one the first time.
-func (s *story) port(state string) int {
+func (s *scriptState) port(state string) int {
 	if s.ports[state] == 0 {
 		s.ports[state] = porttest.Port(s.t)
 	}
 	return s.ports[state]
 }
 
-func (s *story) node(ts *testscript.TestScript) *harness.Process {
+func (s *scriptState) node(ts *testscript.TestScript) *harness.Process {
 	n := s.nodes[ts.Getenv("WARREN_STATE")]
 	if n == nil {
 		ts.Fatalf("no node was started on %s", ts.Getenv("WARREN_STATE"))
@@ -126,14 +126,14 @@ func ended(ts *testscript.TestScript, neg bool, args []string) {
 	code, err := n.ExitCode(stepContext(ts))
 	ts.Check(err)
 	expect(ts, harness.Result{Code: code, Stderr: n.Output()}, args[0], args[1])
-	if problem := soup(n.Output()); problem != "" {
+	if problem := rawErrorIn(n.Output()); problem != "" {
 		ts.Fatalf("%s\n%s", n.Output(), problem)
 	}
 }
 
 // endAll leaves no process behind, however the script ended. It fails the script if any node
 // that the script started has a defect.
-func (s *story) endAll() {
+func (s *scriptState) endAll() {
 	for _, n := range s.started {
 		n.Kill()
 		if err := n.CheckForCrash(); err != nil {
@@ -161,8 +161,8 @@ func enrolled(ts *testscript.TestScript, neg bool, args []string) {
 	up(ts, false, nil)
 }
 
-// must runs a verb that has to work for the story to go on.
-func (s *story) must(ts *testscript.TestScript, args ...string) string {
+// must runs a command that has to work for the scenario to go on.
+func (s *scriptState) must(ts *testscript.TestScript, args ...string) string {
 	r := s.run(ts, args)
 	if r.Code != 0 {
 		ts.Fatalf("warren %s: exit code %d\n%s", strings.Join(args, " "), r.Code, r.Stderr)
@@ -170,9 +170,9 @@ func (s *story) must(ts *testscript.TestScript, args ...string) string {
 	return r.Stdout
 }
 
-// squat listens where the node of this folder is going to.
-func squat(ts *testscript.TestScript, neg bool, args []string) {
-	usage(ts, neg, len(args) == 1 && (args[0] == "tcp" || args[0] == "udp"), "squat tcp|udp")
+// occupy listens where the node of this folder is going to.
+func occupy(ts *testscript.TestScript, neg bool, args []string) {
+	usage(ts, neg, len(args) == 1 && (args[0] == "tcp" || args[0] == "udp"), "occupy tcp|udp")
 	s, state := of(ts), ts.Getenv("WARREN_STATE")
 	port := s.port(state)
 	at := fmt.Sprintf("127.0.0.1:%d", port)

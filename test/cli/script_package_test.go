@@ -22,7 +22,7 @@ func fetchPackage(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, false, len(args) == 1, "fetch FILE")
 	c := client.NewLocal(platform.Dir(ts.Getenv("WARREN_STATE")))
 	defer c.Close()
-	ctx, stop := context.WithTimeout(context.Background(), patience)
+	ctx, stop := context.WithTimeout(context.Background(), timeout)
 	defer stop()
 	want, got := ts.ReadFile(args[0]), ""
 	req := &jobv1.ReadPackageRequest{Sha256: fmt.Sprintf("%x", sha256.Sum256([]byte(want)))}

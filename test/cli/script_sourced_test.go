@@ -54,7 +54,7 @@ func changeSensor(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, len(args) == 2 || len(args) == 3, "sensor NAME HOW [N]")
 	s, names := of(ts), compile(ts, args[0])
 	n, _ := strconv.Atoi(args[len(args)-1])
-	for i, end := 0, time.Now().Add(patience); i < s.count; {
+	for i, end := 0, time.Now().Add(timeout); i < s.count; {
 		heard := n
 		s.sensors.With(simulated.Name(i), func(one *simulated.Sensor) {
 			switch how := args[1]; {

@@ -24,11 +24,11 @@ import (
 	"warren/test/harness"
 )
 
-// pipe runs a verb between two files; IN may be "-" for none. It must end
+// pipe runs a command between two files; IN may be "-" for none. It must end
 // with 0.
 func pipe(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, len(args) > 2, "pipe IN OUT VERB ...")
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	cmd := of(ts).command(ctx, ts, args[2:])
 	if args[0] != "-" {
@@ -61,8 +61,8 @@ func same(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Fatalf("%s has %d bytes and %s has %d; they differ from byte %d on", args[0], len(a), args[1], len(b), at)
 }
 
-// types runs a verb on a terminal of 33 rows and 101 columns at which somebody
-// types FILE as soon as the verb has taken the terminal over, or does not show
+// types runs a command on a terminal of 33 rows and 101 columns at which somebody
+// types FILE as soon as the command has taken the terminal over, or does not show
 // what is typed. What it shows is on stdout afterwards.
 func types(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, len(args) > 2, "types FILE CODE VERB ...")
@@ -72,7 +72,7 @@ func types(ts *testscript.TestScript, neg bool, args []string) {
 	})
 }
 
-// answers is types for a verb that asks: FILE is typed when the question is
+// answers is types for a command that asks: FILE is typed when the question is
 // there.
 func answers(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, len(args) > 2, "answers FILE CODE VERB ...")
@@ -84,7 +84,7 @@ func answers(ts *testscript.TestScript, neg bool, args []string) {
 func onTerminal(ts *testscript.TestScript, args []string, ready func(terminal *os.File, shown string) bool) {
 	typed := ts.ReadFile(args[0])
 	s := of(ts)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	ts.Setenv("TERM", "xterm")
 	cmd := s.command(ctx, ts, args[2:])
@@ -111,10 +111,10 @@ func onTerminal(ts *testscript.TestScript, args []string, ready func(terminal *o
 	}
 }
 
-// cuts runs a verb whose input is a terminal and whose output a pipe. After its
+// cuts runs a command whose input is a terminal and whose output a pipe. After its
 // first line it takes STEPs: PIPE closes the pipe, INT and others are signals to
-// the verb, WAIT tells two of them apart, NAME:STOP is one to the node of NAME.
-// The verb must end with CODE (-1: killed) and leave the terminal as it was.
+// the command, WAIT tells two of them apart, NAME:STOP is one to the node of NAME.
+// The command must end with CODE (-1: killed) and leave the terminal as it was.
 func cuts(ts *testscript.TestScript, neg bool, args []string) {
 	usage(ts, neg, len(args) > 2, "cuts STEP[,STEP] CODE VERB ...")
 	if args[0] == "HUP" && signal.Ignored(syscall.SIGHUP) {
@@ -122,7 +122,7 @@ func cuts(ts *testscript.TestScript, neg bool, args []string) {
 		return
 	}
 	s := of(ts)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	master, slave, err := pty.Open()
 	ts.Check(err)
@@ -164,13 +164,13 @@ func cuts(ts *testscript.TestScript, neg bool, args []string) {
 		}
 	}
 	if read {
-		go func() { _, _ = io.Copy(io.Discard, lines) }() // ends with the verb
+		go func() { _, _ = io.Copy(io.Discard, lines) }() // ends with the command
 	}
 	_ = cmd.Wait()
 	if code := cmd.ProcessState.ExitCode(); ctx.Err() != nil || strconv.Itoa(code) != args[1] {
 		ts.Fatalf("exit code %d, want %s (%v)\n%s", code, args[1], ctx.Err(), errs.String())
 	}
-	for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(timeout); ; time.Sleep(10 * time.Millisecond) {
 		after, err := unix.IoctlGetTermios(int(slave.Fd()), getTermios)
 		ts.Check(err)
 		if *after == *before {

@@ -59,26 +59,26 @@ func TestScripts(t *testing.T) {
 			"ok": ok, "fails": fails, "exits": exits, "until": until, "retries": retries,
 			"up": up, "starting": starting, "says": says, "halt": halt, "crash": crash, "ended": ended,
 			"found": found, "enrol": enrolled, "lanhost": lanHost, "oldernode": fakeOlderNode,
-			"json": look, "take": take, "bend": bend, "fetch": fetchPackage, "squat": squat, "batter": batter,
+			"json": look, "take": take, "bend": bend, "fetch": fetchPackage, "occupy": occupy, "corrupt": corrupt,
 			"broker": startBroker, "sensor": changeSensor, "proxmox": proxmoxStandIn, "bucket": startBucket,
 			"pipe": pipe, "same": same, "secretless": secretless, "types": types, "answers": answers, "cuts": cuts, "window": window,
 		},
 	})
 }
 
-// patience bounds everything a script waits for: other tests share the machine.
-const patience = waittest.Patience
+// timeout bounds everything a script waits for: other tests share the machine.
+const timeout = waittest.Patience
 
-type storyKey struct{}
+type scriptKey struct{}
 
-// story is what one script has going on.
-type story struct {
+// scriptState is what one script has going on.
+type scriptState struct {
 	t     testing.TB
 	nodes map[string]*harness.Process // by state folder
 	ports map[string]int              // by state folder; a node keeps its port over restarts
-	stdin string                      // file for the next verb
-	uid   int                         // of the verbs that follow; -1 is this process's own
-	last  string                      // what the last verb printed, or said where it printed nothing
+	stdin string                      // file for the next command
+	uid   int                         // of the commands that follow; -1 is this process's own
+	last  string                      // what the last command printed, or said where it printed nothing
 	// started are all nodes, also those that a restart has replaced in nodes.
 	started []*harness.Process
 	sourced
@@ -89,8 +89,8 @@ func setup(env *testscript.Env) error {
 	if !ok {
 		return fmt.Errorf("%T is not a test", env.T())
 	}
-	s := &story{t: t, nodes: map[string]*harness.Process{}, ports: map[string]int{}, uid: -1}
-	env.Values[storyKey{}] = s
+	s := &scriptState{t: t, nodes: map[string]*harness.Process{}, ports: map[string]int{}, uid: -1}
+	env.Values[scriptKey{}] = s
 	env.Setenv("WARREN_STATE", filepath.Join(env.WorkDir, "hq"))
 	env.Setenv("GORACE", harness.RaceOptions)
 	env.Setenv("APT_CONFIG", os.Getenv("APT_CONFIG")) // see the Makefile
@@ -114,7 +114,7 @@ func setup(env *testscript.Env) error {
 	if harness.Race { // the detector makes every byte dear
 		env.Setenv("MUCH", "3000000")
 	}
-	// Verbs that run as another user must get at the folders.
+	// Commands that run as another user must get at the folders.
 	for _, dir := range []string{env.WorkDir, filepath.Dir(env.WorkDir)} {
 		if err := os.Chmod(dir, 0o755); err != nil {
 			return err
@@ -157,10 +157,10 @@ func needs(ts *testscript.TestScript, neg bool, args []string) {
 	needtest.Programs(of(ts).t, args...)
 }
 
-func of(ts *testscript.TestScript) *story {
-	s, ok := ts.Value(storyKey{}).(*story)
+func of(ts *testscript.TestScript) *scriptState {
+	s, ok := ts.Value(scriptKey{}).(*scriptState)
 	if !ok {
-		ts.Fatalf("this script has no story")
+		ts.Fatalf("this script has no scenario")
 	}
 	return s
 }

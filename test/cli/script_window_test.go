@@ -37,7 +37,7 @@ func window(ts *testscript.TestScript, neg bool, args []string) {
 				ts.Logf("%s", out)
 				return string(out)
 			}
-			if err != nil || time.Since(began) > patience {
+			if err != nil || time.Since(began) > timeout {
 				ts.Fatalf("the window shows (%v):\n%s", err, out)
 			}
 		}

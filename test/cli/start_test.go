@@ -124,7 +124,7 @@ func (r *reader) does(machine, line string) {
 		o.ends(r.t)
 	case strings.Contains(line, "warren ping"):
 		// Somebody who came seconds ago may not be known yet.
-		for deadline := time.Now().Add(patience); ; {
+		for deadline := time.Now().Add(timeout); ; {
 			o := r.open(machine, line)
 			if err := o.wait(r.t); err == nil {
 				return

@@ -14,10 +14,10 @@ import (
 	"time"
 )
 
-func agentlessDiscovery() story {
-	return story{
+func agentlessDiscovery() scenario {
+	return scenario{
 		id: "agentless-discovery", about: "a LAN is discovered and adopted, a newcomer is noticed, and a server is reset by IPMI", limit: 5 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			s := t.polledSite()
 			floor, behind := s.networkSwitch("floor", 10)
 			floor.snmpd()
@@ -89,10 +89,10 @@ func agentlessDiscovery() story {
 	}
 }
 
-func agentlessMessages() story {
-	return story{
+func agentlessMessages() scenario {
+	return scenario{
 		id: "agentless-messages", about: "a trap and a syslog line reach both gateways, are found once, and alert", limit: 4 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			s := t.polledSite()
 			ups := s.host("ups", 10).snmpd()
 			s.add("snmp", "ups", ups.address, "--alert-on", "fan . failed")
@@ -135,10 +135,10 @@ func (s *polledSite) links() (out []string) {
 	return out
 }
 
-func agentlessSwitch() story {
-	return story{
+func agentlessSwitch() scenario {
+	return scenario{
 		id: "agentless-switch", about: "LLDP draws the map, and a dead switch with all behind it is one alert", limit: 6 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			s := t.polledSite()
 			floor, behind := s.networkSwitch("floor", 10)
 			web := behind.host("web", 11).nginx().lldpd()
@@ -191,10 +191,10 @@ func (s *polledSite) pollers(h *host) []*machine {
 	return slices.DeleteFunc(slices.Clone(s.gateways), func(m *machine) bool { return h.pings(m) == before[m] })
 }
 
-func agentlessFailover() story {
-	return story{
+func agentlessFailover() scenario {
+	return scenario{
 		id: "agentless-failover", about: "without a controller, the polling gateway dies, and then the two are cut off from each other", limit: 6 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			s := t.polledSite()
 			seldom := s.host("seldom", 10)
 			often := s.host("often", 11)

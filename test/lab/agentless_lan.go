@@ -24,7 +24,7 @@ type polledSite struct {
 	community string
 }
 
-func (t *teller) polledSite() *polledSite {
+func (t *runner) polledSite() *polledSite {
 	t.network.lans = 100
 	c := &company{t: t, c1: t.found("c1")}
 	s := &polledSite{branch: c.branch("paris"), c1: c.c1, community: filepath.Join(t.dir, "community")}

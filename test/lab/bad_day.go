@@ -14,10 +14,10 @@ import (
 
 // badDay loses a server and the only controller. The office is behind a router, and the
 // store is at a second site that has a public address.
-func badDay() story {
-	return story{
+func badDay() scenario {
+	return scenario{
 		id: "bad-day", about: "a server and all controllers are destroyed, and files, database and mesh come back; full disks", limit: 10 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			at := func(name ...string) string { return filepath.Join(t.dir, filepath.Join(name...)) }
 			// A node sees only the mounts that were there when it started.
 			smallStore := t.smallDisk("small-store")
@@ -121,7 +121,7 @@ func badDay() story {
 }
 
 // fullDisks restores to a disk that is too small, and backs up to a store that has filled up.
-func (t *teller) fullDisks(admin *machine, store, target string) {
+func (t *runner) fullDisks(admin *machine, store, target string) {
 	files := filepath.Join(t.dir, "photos")
 	refused := func(words string, args ...string) {
 		_, err := admin.try(append([]string{"snapshots"}, args...)...)
@@ -164,8 +164,8 @@ func (t *teller) fullDisks(admin *machine, store, target string) {
 	t.sameHashes(t.hashes(files), target+files)
 }
 
-// smallDisk mounts 16 MiB in the story's own mount namespace.
-func (t *teller) smallDisk(name string) string {
+// smallDisk mounts 16 MiB in the scenario's own mount namespace.
+func (t *runner) smallDisk(name string) string {
 	dir := filepath.Join(t.dir, name)
 	t.check(os.Mkdir(dir, 0o700))
 	t.check(syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=16m"))
@@ -173,7 +173,7 @@ func (t *teller) smallDisk(name string) string {
 }
 
 // fill writes the file ballast, which leaves so many bytes of a disk free.
-func (t *teller) fill(dir string, left int) {
+func (t *runner) fill(dir string, left int) {
 	var disk syscall.Statfs_t
 	t.check(syscall.Statfs(dir, &disk))
 	t.randomFile(filepath.Join(dir, "ballast"), int(disk.Bavail)*int(disk.Bsize)-left)
@@ -197,21 +197,21 @@ func (m *machine) backUp(device string) {
 	m.t.say("the backup of %s is verified", device)
 }
 
-// patiently is must for a verb that may take as long as the story.
+// patiently is must for a verb that may take as long as the scenario.
 func (m *machine) patiently(args ...string) { m.t.timed(m.command(m.t.ctx, args...)) }
 
 // hashes lists the SHA-256 of every file below a folder.
-func (t *teller) hashes(dir string) string {
+func (t *runner) hashes(dir string) string {
 	return t.tool("", "env", "-C", dir, "sh", "-c", "find . -type f -exec sha256sum {} + | sort")
 }
 
-func (t *teller) sameHashes(want, dir string) {
+func (t *runner) sameHashes(want, dir string) {
 	if got := t.hashes(dir); got != want {
 		t.fail("%s holds\n%s\nand should hold\n%s", dir, got, want)
 	}
 }
 
-func (t *teller) glob(pattern string) []string {
+func (t *runner) glob(pattern string) []string {
 	found, err := filepath.Glob(pattern)
 	t.check(err)
 	return found

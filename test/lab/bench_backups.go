@@ -14,13 +14,13 @@ import (
 	"warren/bench/baseline"
 )
 
-// onceIn4Years is the schedule of a plan whose backups the story takes itself.
+// onceIn4Years is the schedule of a plan whose backups the scenario takes itself.
 const onceIn4Years = "0 2 29 2 *"
 
-func benchBackups() story {
-	return story{
+func benchBackups() scenario {
+	return scenario{
 		id: "bench-backups", about: "backups and a restore of 2 GB beside plain restic over sftp", limit: 20 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.contest(t.internet())
 			dir, err := os.MkdirTemp("", "warren-lab-")
 			t.check(err)
@@ -51,7 +51,7 @@ func benchBackups() story {
 }
 
 // restic is the pinned one, which make build puts beside the program.
-func (t *teller) restic() string { return filepath.Join(filepath.Dir(t.warren), "restic") }
+func (t *runner) restic() string { return filepath.Join(filepath.Dir(t.warren), "restic") }
 
 // backupContest backs up one folder from d1 to nas, and from wgA to wgB.
 type backupContest struct {
@@ -87,7 +87,7 @@ func (b *backupContest) round(name string, files int) {
 	plain := func(args ...string) *exec.Cmd {
 		cmd := b.program(wgA, append([]string{
 			b.restic(), "--quiet", "-r", "sftp:" + baseline.SSHDefault + ":" + repository, "-o", "sftp.args=-F " + b.sshConfig,
-			"--cache-dir", filepath.Join(b.teller.dir, "cache"), // beside the state folders, which hold warren's
+			"--cache-dir", filepath.Join(b.runner.dir, "cache"), // beside the state folders, which hold warren's
 		}, args...)...)
 		cmd.Env = append(cmd.Environ(), "RESTIC_PASSWORD=bench")
 		return cmd

@@ -17,14 +17,14 @@ import (
 
 // contest is warren from t1 to d1 beside OpenSSH through wireguard-go from wgA to wgB.
 type contest struct {
-	*teller
+	*runner
 
 	t1, d1    *machine
 	sshConfig string
 }
 
 // contest sets both up, with their clients at the place given.
-func (t *teller) contest(from *place) *contest {
+func (t *runner) contest(from *place) *contest {
 	t1, d1 := t.pair(from)
 	t.wireguard(d1.overlayMTU(), from)
 	dir := filepath.Join(t.dir, "ssh")
@@ -33,7 +33,7 @@ func (t *teller) contest(from *place) *contest {
 	t.check(err)
 	t.spawn(wgB, ssh.Server...)
 	t.awaitListener(wgB, 22)
-	c := &contest{teller: t, t1: t1, d1: d1, sshConfig: ssh.Config}
+	c := &contest{runner: t, t1: t1, d1: d1, sshConfig: ssh.Config}
 	// Neither is measured on its first session.
 	t.timed(c.ssh(baseline.SSHTuned, "true"))
 	t1.must("shell", "d1", "--", "true")
@@ -44,13 +44,13 @@ func (c *contest) ssh(args ...string) *exec.Cmd {
 	return c.program(wgA, append([]string{"ssh", "-F", c.sshConfig}, args...)...)
 }
 
-// contenders are ways to do the same job, by the name of their figure. Each
+// tools are ways to do the same job, by the name of their figure. Each
 // call measures once.
-type contenders map[string]func() float64
+type tools map[string]func() float64
 
-// alternate gives each contender a turn in every round, in an order drawn anew.
+// alternate gives each tool a turn in every round, in an order drawn anew.
 // If one fails none is noted: a wrong result has no speed.
-func (t *teller) alternate(rounds int, all contenders) {
+func (t *runner) alternate(rounds int, all tools) {
 	names := slices.Sorted(maps.Keys(all))
 	values := map[string][]float64{}
 	for range rounds {
@@ -64,7 +64,7 @@ func (t *teller) alternate(rounds int, all contenders) {
 }
 
 // timed runs a command that has to work.
-func (t *teller) timed(cmd *exec.Cmd) time.Duration {
+func (t *runner) timed(cmd *exec.Cmd) time.Duration {
 	began := time.Now()
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.fail("%w: %s (%s)", err, bytes.TrimSpace(out), cmd)

@@ -11,10 +11,10 @@ import (
 // benchControllers measures what a person waits for when three controllers
 // have to agree, with their logs on a disk. How many writes go through is
 // measured below the node, where nobody is held to 60 invites an hour.
-func benchControllers() story {
-	return story{
+func benchControllers() scenario {
+	return scenario{
 		id: "bench-controllers", about: "a person's change is agreed on by three controllers", limit: 2 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			t.onDisk()
 			all := t.threeControllers()
 			t.agree(all)
@@ -36,9 +36,9 @@ func benchControllers() story {
 	}
 }
 
-// onDisk puts the state folders where fsync has something to do: the story's
+// onDisk puts the state folders where fsync has something to do: the scenario's
 // own /run is in memory.
-func (t *teller) onDisk() {
+func (t *runner) onDisk() {
 	const tmpfs = 0x01021994
 	dir, err := os.MkdirTemp(t.tools, "state-") // goes with the tools
 	if err != nil {

@@ -12,14 +12,14 @@ import (
 	"warren/bench/baseline"
 )
 
-func benchLargeFile() story {
-	return story{
+func benchLargeFile() scenario {
+	return scenario{
 		id: "bench-large-file", about: "1 GB by warren cp beside scp and rsync", limit: 7 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.contest(t.internet()).copies()
 			defer c.remove()
 			c.add("data", t.scaled(1000*mb, 20*mb))
-			t.alternate((t.reps+1)/2, contenders{
+			t.alternate((t.reps+1)/2, tools{
 				"warren": c.cp(), "scp": c.scp(baseline.SSHDefault), "tuned": c.scp(baseline.SSHTuned),
 				"rsync": c.script(`rsync -a -e "ssh -F $config" data $host:"$target"`, baseline.SSHDefault),
 			})
@@ -27,17 +27,17 @@ func benchLargeFile() story {
 	}
 }
 
-func benchSmallFiles() story {
-	return story{
+func benchSmallFiles() scenario {
+	return scenario{
 		id: "bench-small-files", about: "10,000 small files by warren cp beside tar through ssh", limit: 3 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.contest(t.internet()).copies()
 			defer c.remove()
 			for n := range t.scaled(10_000, 300) {
 				c.add(fmt.Sprintf("data/%d/%d", n/100, n), 1+t.rand.IntN(8<<10))
 			}
 			const tar = `tar -cf - data | ssh -F $config $host "tar -C '$target' -xf -"`
-			t.alternate(t.reps, contenders{"warren": c.cp("-r"), "tar": c.script(tar, baseline.SSHDefault), "tuned": c.script(tar, baseline.SSHTuned)})
+			t.alternate(t.reps, tools{"warren": c.cp("-r"), "tar": c.script(tar, baseline.SSHDefault), "tuned": c.script(tar, baseline.SSHTuned)})
 		},
 	}
 }

@@ -10,21 +10,21 @@ import (
 
 // benchFirewall measures what passing host firewalls costs. Three meshes take turns: one of the
 // release that could not pass them, one without firewalls, and one behind firewalls.
-func benchFirewall() story {
-	return story{
+func benchFirewall() scenario {
+	return scenario{
 		id: "bench-firewall", about: "rates with and without host firewalls, beside the release of format 13", limit: 15 * time.Minute, bench: true,
-		tell: func(t *teller) {
-			uploads := (&contest{teller: t}).copies()
+		run: func(t *runner) {
+			uploads := (&contest{runner: t}).copies()
 			defer uploads.remove()
 			uploads.add("data", t.scaled(150*mb, 5*mb))
 			file, text := t.textFile(t.scaled(15*mb, 2*mb))
 			shown := bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n"))
 			piped := bytes.Repeat(text, 4)
 
-			forwards := contenders{}
-			copies := contenders{}
-			terminals := contenders{}
-			pipes := contenders{}
+			forwards := tools{}
+			copies := tools{}
+			terminals := tools{}
+			pipes := tools{}
 			for _, name := range []string{"released", "open", "firewalled"} {
 				from, to := t.pairForFirewalls(name)
 				t.figure(name+"_mb", []float64{anonymous(to.cmd.Process.Pid)})
@@ -40,15 +40,15 @@ func benchFirewall() story {
 			}
 
 			// The differences are small beside the noise, so the turns are short and many.
-			for _, turns := range []contenders{forwards, copies, terminals, pipes} {
+			for _, turns := range []tools{forwards, copies, terminals, pipes} {
 				t.alternate(t.scaled(2*t.reps+1, 1), turns)
 			}
 		},
 	}
 }
 
-// pairForFirewalls makes the mesh of one of benchFirewall's contenders.
-func (t *teller) pairForFirewalls(name string) (technician, device *machine) {
+// pairForFirewalls makes the mesh of one of benchFirewall's tools.
+func (t *runner) pairForFirewalls(name string) (technician, device *machine) {
 	if name == "released" {
 		current := t.warren
 		t.warren = filepath.Join(t.tools, "released")

@@ -10,10 +10,10 @@ import (
 )
 
 // benchForward measures one TCP stream, in Mbit/s.
-func benchForward() story {
-	return story{
+func benchForward() scenario {
+	return scenario{
 		id: "bench-forward", about: "iperf3 through a forward beside the overlay itself and ssh -L", limit: 3 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.contest(t.internet())
 			c.checkForward()
 			t.iperfServers(c.d1.name, wgB)
@@ -23,7 +23,7 @@ func benchForward() story {
 			stream := func(from, to string) func() float64 {
 				return func() float64 { return t.iperf(from, to, t.scaled(2, 1)) }
 			}
-			t.alternate(t.reps, contenders{
+			t.alternate(t.reps, tools{
 				"warren": stream(c.t1.name, loopback), "overlay": stream(c.t1.name, c.d1.overlayIPv4()), "ssh": stream(wgA, loopback),
 			})
 		},

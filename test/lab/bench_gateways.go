@@ -13,12 +13,12 @@ import (
 
 // benchSubnet measures one TCP stream, in Mbit/s. Every client is behind the same
 // NAT, and every gateway has a public address and a LAN of its own.
-func benchSubnet() story {
-	return story{
+func benchSubnet() scenario {
+	return scenario{
 		id: "bench-subnet", about: "iperf3 through gateways beside the overlay itself and tailscaled", limit: 7 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.company()
-			all := contenders{}
+			all := tools{}
 			add := func(name string, from, to *machine, address string) {
 				t.iperfServers(to.name)
 				t.until(verbTime, name+" carries a ping", func() bool { return from.pingable(address) })
@@ -74,12 +74,12 @@ func (c *company) tailnet() (client *machine, server *host) {
 }
 
 // benchFailover measures in milliseconds.
-func benchFailover() story {
-	return story{
+func benchFailover() scenario {
+	return scenario{
 		id: "bench-failover", about: "from a gateway's fault to a new connection through the other", limit: 5 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			s := t.redundantSite()
-			t.alternate(min(t.reps, 3), contenders{
+			t.alternate(min(t.reps, 3), tools{
 				"killed":    func() float64 { return milliseconds(s.reset().killed()) },
 				"unplugged": func() float64 { return milliseconds(s.reset().unplugged()) },
 			})
@@ -89,10 +89,10 @@ func benchFailover() story {
 
 // benchNames asks the node's DNS responder in the place of systemd-resolved, and
 // measures in milliseconds.
-func benchNames() story {
-	return story{
+func benchNames() scenario {
+	return scenario{
 		id: "bench-names", about: "the answer to a DNS query for a LAN host", limit: 2 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.company()
 			paris := c.office("paris")
 			name := dnsmessage.MustNewName(paris.adopt("web", paris.web) + ".")
@@ -131,7 +131,7 @@ func benchNames() story {
 					return milliseconds(took)
 				}
 			}
-			t.alternate(t.scaled(3000, 100), contenders{"answer": ask(int(server.Port())), "dnsmasq": ask(53)})
+			t.alternate(t.scaled(3000, 100), tools{"answer": ask(int(server.Port())), "dnsmasq": ask(53)})
 		},
 	}
 }

@@ -13,10 +13,10 @@ import (
 // benchKeys measures how long a key takes from the keyboard to the screen, in
 // a terminal by warren and in one by OpenSSH through wireguard-go. A bare TCP
 // echo through each tunnel is the floor.
-func benchKeys() story {
-	return story{
+func benchKeys() scenario {
+	return scenario{
 		id: "bench-keys", about: "keystrokes by warren shell beside ssh through wireguard-go", limit: 2 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.contest(t.internet())
 			all := c.typists()
 			all["tcp"] = t.typist(t.start(c.t1.terminal("d1", "cat", "--transport", "tcp")))
@@ -28,14 +28,14 @@ func benchKeys() story {
 	}
 }
 
-func (c *contest) typists() contenders {
-	return contenders{
+func (c *contest) typists() tools {
+	return tools{
 		"warren": c.typist(c.start(c.t1.terminal("d1", "cat"))),
 		"ssh":    c.typist(c.start(c.ssh("-tt", baseline.SSHDefault, "cat"))),
 	}
 }
 
-func (t *teller) bareEcho(from, to, address string) func() float64 {
+func (t *runner) bareEcho(from, to, address string) func() float64 {
 	const echoPort = 7
 	t.serve(to, echoPort, "cat")
 	conn, err := t.dial(from, address, echoPort)
@@ -51,7 +51,7 @@ type screen interface {
 
 // typist gives a function that presses a key and tells after how many
 // milliseconds it was on the screen.
-func (t *teller) typist(in io.Writer, out screen) func() float64 {
+func (t *runner) typist(in io.Writer, out screen) func() float64 {
 	press := func() float64 {
 		t.pause(5 * time.Millisecond)
 		key := []byte{'a' + byte(t.rand.IntN(26))}

@@ -10,14 +10,14 @@ import (
 )
 
 // lossyContest has both clients behind the same link, with a round trip of 100 ms.
-func (t *teller) lossyContest() *contest {
+func (t *runner) lossyContest() *contest {
 	return t.contest(t.link(impairment{delay: 50 * time.Millisecond, loss: 0.01, mbit: 100}).far)
 }
 
-func benchLossyKeys() story {
-	return story{
+func benchLossyKeys() scenario {
+	return scenario{
 		id: "bench-lossy-keys", about: "keystrokes with 100 ms delay and 1 % loss", limit: 3 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.lossyContest()
 			sent := t.scaled(600, 200)
 			answers := t.pings(c.t1.name, c.d1.address, sent)
@@ -28,10 +28,10 @@ func benchLossyKeys() story {
 	}
 }
 
-func benchLossyBulk() story {
-	return story{
+func benchLossyBulk() scenario {
+	return scenario{
 		id: "bench-lossy-bulk", about: "a copy and a command's output with 100 ms delay and 1 % loss", limit: 3 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.lossyContest().copies()
 			defer c.remove()
 			// What TCP makes of this link depends so much on the kernel's
@@ -43,7 +43,7 @@ func benchLossyBulk() story {
 			c.add("data", size)
 			rounds := (t.reps + 1) / 2
 			t.alternate(rounds, c.pipes(t.textFile(size)))
-			t.alternate(rounds, contenders{"warren": c.cp(), "scp": c.scp(baseline.SSHDefault)})
+			t.alternate(rounds, tools{"warren": c.cp(), "scp": c.scp(baseline.SSHDefault)})
 		},
 	}
 }

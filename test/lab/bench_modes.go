@@ -15,10 +15,10 @@ import (
 // benchModes measures the stack in this process against the kernel's. No verb
 // carries a plain TCP stream in userspace mode, so the engine's own test
 // program does in both, with the limits a node gives the collector.
-func benchModes() story {
-	return story{
+func benchModes() scenario {
+	return scenario{
 		id: "bench-modes", about: "TCP by the engine in userspace mode beside kernel mode", limit: 3 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			modes := []struct {
 				name, flag, memory string
 				from               *engine
@@ -52,14 +52,14 @@ func benchModes() story {
 
 // engine is a running mesh/engine/testdata/lab.
 type engine struct {
-	t   *teller
+	t   *runner
 	in  io.Writer
 	out *bufio.Scanner
 }
 
 // engines starts two that know each other, in namespaces of their own, and
 // gives the first.
-func (t *teller) engines(prefix, flag, memory string) *engine {
+func (t *runner) engines(prefix, flag, memory string) *engine {
 	place := t.internet()
 	var address [2]string
 	names := [2]string{"a", "b"}
@@ -80,7 +80,7 @@ func (t *teller) engines(prefix, flag, memory string) *engine {
 		if err1 != nil || err2 != nil {
 			t.fail("pipes of %s: %w %w", name, err1, err2)
 		}
-		if err := cmd.Start(); err != nil { // ends with the story
+		if err := cmd.Start(); err != nil { // ends with the scenario
 			t.fail("start %s: %w", name, err)
 		}
 		e := &engine{t: t, in: in, out: bufio.NewScanner(out)}

@@ -8,10 +8,10 @@ import (
 
 // benchOrphans measures a new shell with all controllers dead beside one with
 // them up, in turns.
-func benchOrphans() story {
-	return story{
+func benchOrphans() scenario {
+	return scenario{
 		id: "bench-orphans", about: "a new shell with and without controllers", limit: 3 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			all := t.threeControllers()
 			t.agree(all)
 			t1 := t.technician(all[0], "t1", t.internet())

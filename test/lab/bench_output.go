@@ -15,14 +15,14 @@ import (
 )
 
 // benchOutput measures text through a terminal and through a pipe, in MB/s.
-func benchOutput() story {
-	return story{
+func benchOutput() scenario {
+	return scenario{
 		id: "bench-output", about: "a command's output by warren shell beside ssh", limit: 3 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.contest(t.internet())
 			file, text := t.textFile(t.scaled(30*mb, 2*mb))
 			shown := bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n"))
-			t.alternate(t.reps, contenders{
+			t.alternate(t.reps, tools{
 				"warren_terminal": func() float64 { return t.outputRate(c.t1.terminal("d1", "cat "+file), shown) },
 				"tcp_terminal":    func() float64 { return t.outputRate(c.t1.terminal("d1", "cat "+file, "--transport", "tcp"), shown) },
 				"ssh_terminal":    func() float64 { return t.outputRate(c.ssh("-tt", baseline.SSHDefault, "cat", file), shown) },
@@ -33,15 +33,15 @@ func benchOutput() story {
 }
 
 // pipes print a file without a terminal.
-func (c *contest) pipes(file string, text []byte) contenders {
-	return contenders{
+func (c *contest) pipes(file string, text []byte) tools {
+	return tools{
 		"warren_pipe": func() float64 { return c.outputRate(c.t1.command(c.ctx, "shell", "d1", "--", "cat", file), text) },
 		"ssh_pipe":    func() float64 { return c.outputRate(c.ssh(baseline.SSHDefault, "cat", file), text) },
 	}
 }
 
 // textFile writes lines of 79 random characters.
-func (t *teller) textFile(size int) (name string, text []byte) {
+func (t *runner) textFile(size int) (name string, text []byte) {
 	name = filepath.Join(t.dir, "text")
 	text = make([]byte, size)
 	for i := range text {
@@ -56,7 +56,7 @@ func (t *teller) textFile(size int) (name string, text []byte) {
 
 // outputRate times a command's output from its first byte to its last, so that
 // logging in does not count.
-func (t *teller) outputRate(cmd *exec.Cmd, want []byte) float64 {
+func (t *runner) outputRate(cmd *exec.Cmd, want []byte) float64 {
 	_, out := t.start(cmd)
 	defer out.Close()
 	t.receive(out, want[:1])
@@ -72,7 +72,7 @@ func (t *teller) outputRate(cmd *exec.Cmd, want []byte) float64 {
 }
 
 // receive reads exactly these bytes.
-func (t *teller) receive(from io.Reader, want []byte) {
+func (t *runner) receive(from io.Reader, want []byte) {
 	for buf := make([]byte, 64<<10); len(want) > 0; {
 		n, err := from.Read(buf[:min(len(buf), len(want))])
 		if err != nil {

@@ -11,10 +11,10 @@ import (
 )
 
 // benchRecording measures terminals on d2, which records them, beside those on d1, which does not.
-func benchRecording() story {
-	return story{
+func benchRecording() scenario {
+	return scenario{
 		id: "bench-recording", about: "a terminal that is recorded beside one that is not", limit: 5 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			t1 := t.technician(c1, "t1", t.internet())
 			devices := map[string]*machine{"plain": t.enrol(c1, "d1", t.internet()), "recorded": t.enrol(c1, "d2", t.internet())}
@@ -32,8 +32,8 @@ func benchRecording() story {
 				return strings.Contains(string(said), "is recorded")
 			})
 
-			keys := contenders{}
-			outputs := contenders{}
+			keys := tools{}
+			outputs := tools{}
 			processor := map[string][]float64{}
 			file, text := t.textFile(t.scaled(30*mb, 2*mb))
 			shown := bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n"))
@@ -56,8 +56,8 @@ func benchRecording() story {
 	}
 }
 
-// awaitQuiet returns once a node has used next to no processor time for two seconds.
-func (t *teller) awaitQuiet(m *machine) {
+// awaitQuiet returns once a node has used next to no CPU time for two seconds.
+func (t *runner) awaitQuiet(m *machine) {
 	for busy := true; busy; {
 		before := benchmesh.TreeProcessorTime(m.cmd.Process.Pid)
 		t.pause(2 * time.Second)

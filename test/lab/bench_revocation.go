@@ -16,10 +16,10 @@ import (
 // benchRevocation measures how long a revoked machine remains a peer of
 // anybody: ordered by controllers, and told from peer to peer when all of them
 // are dead.
-func benchRevocation() story {
-	return story{
+func benchRevocation() scenario {
+	return scenario{
 		id: "bench-revocation", about: "a revocation reaches all peers, with and without controllers", limit: 3 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			controllers := t.threeControllers()
 			t.agree(controllers)
 			t1 := t.technician(controllers[0], "t1", t.internet())
@@ -60,7 +60,7 @@ func benchRevocation() story {
 
 // revoke tells how long it takes, from the technician's word, until none of
 // these machines has the other one as a peer any more.
-func (t *teller) revoke(by, whom *machine, at []*machine) float64 {
+func (t *runner) revoke(by, whom *machine, at []*machine) float64 {
 	began := time.Now()
 	var asked sync.WaitGroup
 	took := make([]time.Duration, len(at))

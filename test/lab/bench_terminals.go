@@ -4,10 +4,10 @@ package main
 
 import "time"
 
-func benchTerminals() story {
-	return story{
+func benchTerminals() scenario {
+	return scenario{
 		id: "bench-terminals", about: "a device's memory with 200 open terminals", limit: 3 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			const lines = 4000 // of 80 bytes: more than the device keeps of a terminal
 			t1, d1 := t.pair(t.internet())
 			before := d1.memory()
@@ -28,10 +28,10 @@ func benchTerminals() story {
 	}
 }
 
-func benchLeaks() story {
-	return story{
+func benchLeaks() scenario {
+	return scenario{
 		id: "bench-leaks", about: "what 1,000 terminals leave behind", limit: 4 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			t1, d1 := t.pair(t.internet())
 			// The nodes keep their connection and their audit logs open from here on.
 			t1.must("shell", "d1", "--", "true")

@@ -12,10 +12,10 @@ import (
 
 // benchTunnel measures what the overlay makes of the kernel's network: bulk
 // data and round trips, beside wireguard-go at equal MTU.
-func benchTunnel() story {
-	return story{
+func benchTunnel() scenario {
+	return scenario{
 		id: "bench-tunnel", about: "TCP and ping through the overlay beside wireguard-go", limit: 3 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			t1, d1 := t.pair(t.internet())
 			mtu := d1.overlayMTU()
 			t.wireguard(mtu, t.internet())
@@ -49,10 +49,10 @@ func benchTunnel() story {
 
 // pair is the smallest mesh that measures something: a technician at the place
 // given, a device on the internet, and packets of every kind allowed.
-func (t *teller) pair(from *place) (t1, d1 *machine) { return t.namedPair("", from) }
+func (t *runner) pair(from *place) (t1, d1 *machine) { return t.namedPair("", from) }
 
-// namedPair is pair for a story with several meshes. The machines' names begin with prefix.
-func (t *teller) namedPair(prefix string, from *place) (t1, d1 *machine) {
+// namedPair is pair for a scenario with several meshes. The machines' names begin with prefix.
+func (t *runner) namedPair(prefix string, from *place) (t1, d1 *machine) {
 	c1 := t.found(prefix + "c1")
 	t1 = t.technician(c1, prefix+"t1", from)
 	d1 = t.enrol(c1, prefix+"d1", t.internet())
@@ -65,7 +65,7 @@ func (t *teller) namedPair(prefix string, from *place) (t1, d1 *machine) {
 }
 
 // open lets every machine send every packet to every other.
-func (t *teller) open(c *machine) {
+func (t *runner) open(c *machine) {
 	c.applyPolicy(`{"grants": [
 		{"src": ["role:admin"], "dst": ["*"], "verbs": ["*"], "users": ["*", "root"]},
 		{"src": ["*"], "dst": ["*"], "ip": ["*"]},
@@ -82,7 +82,7 @@ func (m *machine) overlayIPv4() string { return m.overlay()[0] }
 
 const iperfPort = 5201
 
-func (t *teller) iperfServers(namespaces ...string) {
+func (t *runner) iperfServers(namespaces ...string) {
 	for _, ns := range namespaces {
 		t.spawn(ns, "iperf3", "-s")
 		t.awaitListener(ns, iperfPort)
@@ -91,7 +91,7 @@ func (t *teller) iperfServers(namespaces ...string) {
 
 // iperf carries one TCP stream for some seconds after a first one, and tells
 // what arrived, in Mbit/s.
-func (t *teller) iperf(from, to string, seconds int, flags ...string) float64 {
+func (t *runner) iperf(from, to string, seconds int, flags ...string) float64 {
 	t.pause(200 * time.Millisecond) // the server listens anew after each test
 	var report struct {
 		Error string
@@ -109,7 +109,7 @@ func (t *teller) iperf(from, to string, seconds int, flags ...string) float64 {
 }
 
 // pings are round trips in milliseconds.
-func (t *teller) pings(from, to string, count int) []float64 {
+func (t *runner) pings(from, to string, count int) []float64 {
 	var out []float64
 	for lines := bufio.NewScanner(strings.NewReader(t.in(from, "ping", "-n", "-i", "0.01", "-c", fmt.Sprint(count), to))); lines.Scan(); {
 		if _, after, ok := strings.Cut(lines.Text(), " time="); ok {

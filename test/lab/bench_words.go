@@ -16,7 +16,7 @@ import (
 func (m *machine) socket() *client.Local { return client.NewLocal(platform.Dir(m.state())) }
 
 // agree waits until all of them are reached and hold the same.
-func (t *teller) agree(controllers []*machine) {
+func (t *runner) agree(controllers []*machine) {
 	type status struct {
 		Leader      string
 		Revision    uint64
@@ -56,7 +56,7 @@ func write(ctx context.Context, c *client.Local) error {
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
 // sample notes what was measured several times.
-func (t *teller) sample(name string, values []float64) {
+func (t *runner) sample(name string, values []float64) {
 	t.figures[name] = values
 	t.say("%s: %d values, %s", name, len(values), around(values))
 }

@@ -22,13 +22,13 @@ const (
 //	        │       ┌───┴───┐       ┌───┴───┐
 //	     laptop  gateway  hosts  gateway  hosts     both 192.168.1.0/24 and fd00:1::/64
 type company struct {
-	t *teller
+	t *runner
 	// Both hold an admin's key and run in kernel mode.
 	c1, laptop *machine
 	cafe       *router
 }
 
-func (t *teller) company() *company {
+func (t *runner) company() *company {
 	t.network.lans = 100 // other LANs differ from the branches'
 	c := &company{t: t, c1: t.found("c1"), cafe: t.router("cafe", PortRestricted)}
 	c.laptop = t.technician(c.c1, "laptop", c.cafe.lan)

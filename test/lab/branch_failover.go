@@ -21,7 +21,7 @@ type redundantSite struct {
 // The gateways' addresses in the LAN, which the host sees as its clients'.
 const firstGateway, secondGateway = "192.168.1.2", "192.168.1.3"
 
-func (t *teller) redundantSite() *redundantSite {
+func (t *runner) redundantSite() *redundantSite {
 	s := &redundantSite{company: t.company()}
 	paris := s.branch("paris")
 	s.first, s.cable = paris.dualHomedGateway("gw1", t.router("fibre", PortRestricted).lan)
@@ -104,10 +104,10 @@ func (s *redundantSite) isolated() time.Duration {
 	return took
 }
 
-func branchFailover() story {
-	return story{
+func branchFailover() scenario {
+	return scenario{
 		id: "branch-failover", about: "one of two gateways is killed or loses its LAN under load, also without a controller", limit: 8 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			const limit = 5 * time.Second
 			s := t.redundantSite()
 			s.awaitFirst()

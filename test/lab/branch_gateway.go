@@ -8,10 +8,10 @@ import (
 )
 
 // branchShort needs no package beyond those of make full.
-func branchShort() story {
-	return story{
+func branchShort() scenario {
+	return scenario{
 		id: "branch", about: "two equal LANs at once, behind a kernel and a userspace gateway", limit: 3 * time.Minute, short: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			const page = `sed -n '/^\r$/q'; printf 'HTTP/1.0 200 OK\r\n\r\n'; echo `
 			c := t.company()
 			sites := map[string][]string{}
@@ -33,10 +33,10 @@ func branchShort() story {
 	}
 }
 
-func branchGateway(mode string) story {
-	return story{
+func branchGateway(mode string) scenario {
+	return scenario{
 		id: "branch-" + mode, about: "TCP, UDP and ping through a " + mode + " gateway, in both families, within the grant", limit: 3 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.company()
 			paris := c.branch("paris")
 			laptop := c.laptop
@@ -99,10 +99,10 @@ func (m *machine) forwarding() string {
 	return m.t.in(m.name, "sh", "-c", "nft list ruleset; grep 1 /proc/sys/net/*/conf/*/forwarding || true")
 }
 
-func branchKilled() story {
-	return story{
+func branchKilled() scenario {
+	return scenario{
 		id: "branch-killed", about: "what a killed gateway leaves is removed by a start in userspace mode, and by leave", limit: 3 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.company()
 			paris := c.office("paris")
 			gw := paris.gw
@@ -140,10 +140,10 @@ func (m *machine) hint(code string) string {
 	return ""
 }
 
-func branchFirewall() story {
-	return story{
+func branchFirewall() scenario {
+	return scenario{
 		id: "branch-firewall", about: "a FORWARD policy of drop is named, and the advice mends it", limit: 6 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			const blocked = "forwarding-blocked"
 			c := t.company()
 			paris := c.branch("paris")

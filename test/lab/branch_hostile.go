@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-func branchBadRoutes() story {
-	return story{
+func branchBadRoutes() scenario {
+	return scenario{
 		id: "branch-bad-routes", about: "default, overlapping and unsigned routes are not installed", limit: 2 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.company()
 			paris := c.branch("paris")
 			laptop := c.laptop
@@ -79,10 +79,10 @@ func (m *machine) delivers(to string, server *echoServer) {
 
 // branchSpoofing grants every forged source everything, so that only the check
 // of the source stands in the way.
-func branchSpoofing() story {
-	return story{
+func branchSpoofing() scenario {
+	return scenario{
 		id: "branch-spoofing", about: "a LAN host that forges overlay addresses delivers no packet", limit: 3 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.company()
 			paris := c.office("paris")
 			lyon := c.office("lyon")

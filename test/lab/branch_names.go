@@ -14,10 +14,10 @@ func (m *machine) resolves(name, address string) bool {
 	return strings.Contains(string(out), address+" ")
 }
 
-func branchNames() story {
-	return story{
+func branchNames() scenario {
+	return scenario{
 		id: "branch-names", about: "names in /etc/hosts: a site renamed under an open connection, and SIGKILL", limit: 3 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			const renamed, ownLine = "web.paris-nord.lab.internal", "192.168.101.9 nas\n"
 			c := t.company()
 			paris := c.office("paris")

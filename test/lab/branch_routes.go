@@ -36,10 +36,10 @@ func (o *office) staticRoutes(ns, ipv4, ipv6 string) {
 
 func (o *office) gateway6() string { return o.lan.prefix6 + o.gw.address[len(o.lan.prefix):] }
 
-func branchOverlap() story {
-	return story{
+func branchOverlap() scenario {
+	return scenario{
 		id: "branch-overlap", about: "two equal LANs by name and virtual address; the own prefix only while it is unique", limit: 3 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.company()
 			paris := c.office("paris")
 			laptop := c.laptop
@@ -70,10 +70,10 @@ func branchOverlap() story {
 	}
 }
 
-func branchSiteToSite() story {
-	return story{
+func branchSiteToSite() scenario {
+	return scenario{
 		id: "branch-site-to-site", about: "hosts with equal addresses in two LANs reach each other, in the direction granted", limit: 3 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.company()
 			paris := c.office("paris")
 			lyon := c.office("lyon")
@@ -100,10 +100,10 @@ func branchSiteToSite() story {
 	}
 }
 
-func branchAtHome() story {
-	return story{
+func branchAtHome() scenario {
+	return scenario{
 		id: "branch-at-home", about: "a laptop reaches the LAN it is in directly, and may refuse routes", limit: 3 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.company()
 			paris := c.office("paris")
 			laptop := c.laptop

@@ -24,7 +24,7 @@ func (m *machine) echoServer() *echoServer {
 	conn, err := inNamespace(m.name, func() (*net.UDPConn, error) { return net.ListenUDP("udp", &net.UDPAddr{Port: echoPort}) })
 	m.t.check(err)
 	s := &echoServer{seen: map[string]int{}}
-	go func() { // ends with the story's process
+	go func() { // ends with the scenario's process
 		buffer := make([]byte, 1<<16)
 		for {
 			n, from, err := conn.ReadFromUDPAddrPort(buffer)

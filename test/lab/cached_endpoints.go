@@ -6,10 +6,10 @@ import "time"
 
 // cachedEndpoints is a power cut in the branch office while the controllers
 // are away: the device has nobody to ask but knows where its peers were.
-func cachedEndpoints() story {
-	return story{
+func cachedEndpoints() scenario {
+	return scenario{
 		id: "cached-endpoints", about: "no controller is left; a restarted device finds its peer where it was", limit: time.Minute, short: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			home := t.router("natA", PortRestricted)
 			d1 := t.enrol(c1, "d1", home.lan)

@@ -23,30 +23,30 @@ func (c *company) addClient(name string, flags ...string) addedClient {
 }
 
 // wgQuick brings a configuration up in a namespace, as an interface of the same name.
-func (t *teller) wgQuick(ns, config string) {
+func (t *runner) wgQuick(ns, config string) {
 	path := filepath.Join(t.dir, ns+".conf")
 	t.check(os.WriteFile(path, []byte(config), 0o600))
 	t.check(os.WriteFile(filepath.Join(filepath.Dir(hostsFile(ns)), "resolv.conf"), nil, 0o644))
-	t.check(os.WriteFile("/etc/resolv.conf", nil, 0o644)) // its mount point, in the story's own /etc
+	t.check(os.WriteFile("/etc/resolv.conf", nil, 0o644)) // its mount point, in the scenario's own /etc
 	// The function stands in for resolvconf, and writes the namespace's own file.
 	t.in(ns, "bash", "-c", `resolvconf() { [ "$1" != -a ] || cat >/etc/resolv.conf; }; export -f resolvconf; wg-quick up "$0"`, path)
 }
 
-func phoneThroughKernel() story {
-	return story{
+func phoneThroughKernel() scenario {
+	return scenario{
 		id: "phone", about: "a phone with wg-quick reaches a member and two branches, until it expires or is revoked", limit: 4 * time.Minute,
-		tell: func(t *teller) { t.phoneStory(func(*machine) {}) },
+		run: func(t *runner) { t.phoneScenario(func(*machine) {}) },
 	}
 }
 
-func phoneThroughUserspace() story {
-	return story{
+func phoneThroughUserspace() scenario {
+	return scenario{
 		id: "phone-userspace", about: "the same through a gateway without root", limit: 4 * time.Minute,
-		tell: func(t *teller) { t.phoneStory((*machine).dropRoot) },
+		run: func(t *runner) { t.phoneScenario((*machine).dropRoot) },
 	}
 }
 
-func (t *teller) phoneStory(prepare func(gateway *machine)) {
+func (t *runner) phoneScenario(prepare func(gateway *machine)) {
 	c := t.company()
 	paris := c.branch("paris")
 	lyon := c.branch("lyon")
@@ -112,10 +112,10 @@ func (t *teller) phoneStory(prepare func(gateway *machine)) {
 	closed(80, "after its revocation")
 }
 
-func routerAsClient() story {
-	return story{
+func routerAsClient() scenario {
+	return scenario{
 		id: "client-router", about: "a router masquerades its LAN into the tunnel, and a tablet uses the exit, of a gateway behind NAT", limit: 3 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.company()
 			paris := c.branch("paris")
 			gateway := paris.gateway("gw1")

@@ -18,10 +18,10 @@ import (
 )
 
 // benchClients uses fake phones, which speak real WireGuard from a socket each.
-func benchClients() story {
-	return story{
+func benchClients() scenario {
+	return scenario{
 		id: "bench-clients", about: "the memory of a gateway whose 500 phones all send at once", limit: 10 * time.Minute, bench: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			gateway := t.enrol(c1, "gw1", t.internet(), "--role", "gateway", "--site", "paris")
 			gateway.up()

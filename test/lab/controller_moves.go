@@ -28,10 +28,10 @@ cache deny all
 `
 
 // controllerReplaced gives a removed controller's address to its successor while two devices are off.
-func controllerReplaced() story {
-	return story{
+func controllerReplaced() scenario {
+	return scenario{
 		id: "controller-replaced", about: "devices behind NAT and a proxy follow a successor that they have never met", limit: 5 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			devices := t.shieldedDevices(c1)
 			for _, device := range devices {
@@ -65,10 +65,10 @@ func controllerReplaced() story {
 }
 
 // controllerMoved changes the only controller's address under two running devices.
-func controllerMoved() story {
-	return story{
+func controllerMoved() scenario {
+	return scenario{
 		id: "controller-moved", about: "a new link gives running devices behind NAT and a proxy the controller's new address", limit: 5 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			devices := t.shieldedDevices(c1)
 
@@ -91,7 +91,7 @@ func controllerMoved() story {
 }
 
 // shieldedDevices starts two devices that nobody can call: one behind NAT, and one whose only way out is Squid.
-func (t *teller) shieldedDevices(controller *machine) []*machine {
+func (t *runner) shieldedDevices(controller *machine) []*machine {
 	laptop := t.enrol(controller, "laptop", t.router("home", Symmetric).lan)
 
 	office := t.router("office", Symmetric)

@@ -32,7 +32,7 @@ func (c *company) customerOffice(code string) *customerOffice {
 	return o
 }
 
-// cutOffFrom waits until m has no way to a web server, and ends the story if it answers pings.
+// cutOffFrom waits until m has no way to a web server, and ends the scenario if it answers pings.
 func (m *machine) cutOffFrom(address, why string) {
 	m.t.until(verbTime, m.name+" loses "+address+" "+why, func() bool { return m.fetch(httpURL(address, 80)) == "" })
 	m.cannotFetch(httpURL(address, 80), why)
@@ -41,10 +41,10 @@ func (m *machine) cutOffFrom(address, why string) {
 	}
 }
 
-func customers() story {
-	return story{
+func customers() scenario {
+	return scenario{
 		id: "customers", about: "packets pass between two customers only by a grant that says so", limit: 6 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.company()
 			acme := c.customerOffice("acme")
 			bolt := c.customerOffice("bolt")

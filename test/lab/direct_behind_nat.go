@@ -9,10 +9,10 @@ import (
 
 // directBehindNAT is the ordinary case: two homes whose routers let in what
 // was asked for. Nobody stays in between.
-func directBehindNAT() story {
-	return story{
+func directBehindNAT() scenario {
+	return scenario{
 		id: "direct-behind-nat", about: "two machines behind port-restricted NATs meet directly", limit: 2 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			homeA := t.router("natA", PortRestricted)
 			homeB := t.router("natB", PortRestricted)

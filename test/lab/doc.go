@@ -1,6 +1,6 @@
 //go:build linux
 
-// Command lab tells stories of real nodes in a small internet of network
+// Command lab runs scenarios of real nodes in a small internet of network
 // namespaces: kernel TUN, kernel NAT, real processes with state folders of
 // their own, driven by the verbs people use.
 //
@@ -12,14 +12,14 @@
 //	                                ┌───┴───┐       ┌───┴───┐   drop by default
 //	                               t1      d1      d2      d3   192.168.1.0/24, .2.0/24 ...
 //
-// A story may put a part of the internet behind a link with delay, loss and a
+// A scenario may put a part of the internet behind a link with delay, loss and a
 // rate limit. The lab carries those packets itself, so the kernel needs no netem.
 //
-// Each story is a file of its own, reads from top to bottom, and ends with one
+// Each scenario is a file of its own, reads from top to bottom, and ends with one
 // line of JSON on standard output: {"id","seed","pass","figures","error"}.
-// What happens meanwhile is told on standard error.
+// What happens meanwhile is logged to standard error.
 //
-// A story runs in a process that is the first of its own PID namespace and has
+// A scenario runs in a process that is the first of its own PID namespace and has
 // its own network and its own /run, where its state folders lie. So nothing of
 // it can outlive it, however it ends, and no packet of it can leave: there is
 // no interface that leads out. The machine's own network is not touched, nor is

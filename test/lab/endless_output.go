@@ -10,10 +10,10 @@ import (
 
 // endlessOutput floods a terminal that nobody reads, then one whose link is
 // slower than the program.
-func endlessOutput() story {
-	return story{
+func endlessOutput() scenario {
+	return scenario{
 		id: "endless-output", about: "endless output fills no memory, and Ctrl-C ends it", limit: 2 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			t1, d1 := t.pair(t.link(dsl()).far)
 			cmd := t1.terminal("d1", `trap 'exit 42' INT; yes "$(seq -s ' ' 30)"`)
 			in, out := t.start(cmd)

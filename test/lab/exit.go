@@ -11,10 +11,10 @@ import (
 )
 
 // exitThroughGateway asks a web server on the internet whose address it sees.
-func exitThroughGateway() story {
-	return story{
+func exitThroughGateway() scenario {
+	return scenario{
 		id: "exit", about: "a laptop reaches the internet through a branch, and never around it", limit: 4 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.company()
 			laptop, gw := c.laptop, c.branch("paris").gateway("gw")
 			gw.up()
@@ -89,10 +89,10 @@ func exitThroughGateway() story {
 
 // exitPastLAN has a branch whose hosts have public IPv6 addresses, which its router's
 // firewall protects. The router also stands for a server on the IPv6 internet.
-func exitPastLAN(mode string) story {
-	return story{
+func exitPastLAN(mode string) scenario {
+	return scenario{
 		id: "exit-" + mode, about: "an exit in " + mode + " mode leads to the internet in both families, and not into its LAN", limit: 3 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			const public, far = "2001:db8:1::", "2001:db8:9::1"
 			c := t.company()
 			paris := c.branch("paris")
@@ -133,7 +133,7 @@ func exitPastLAN(mode string) story {
 }
 
 // echoing connects to an echo server and checks it; again checks the same connection.
-func (t *teller) echoing(ns, address string, port int) (again func()) {
+func (t *runner) echoing(ns, address string, port int) (again func()) {
 	conn, err := t.dial(ns, address, port)
 	t.check(err)
 	again = func() {

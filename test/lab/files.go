@@ -18,10 +18,10 @@ import (
 
 const mb = 1_000_000
 
-func copyProgress() story {
-	return story{
+func copyProgress() scenario {
+	return scenario{
 		id: "copy-progress", about: "a copy on a terminal shows its rate and the time left", limit: 2 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			t1, _ := t.pair(t.link(dsl()).far)
 			source := filepath.Join(t.dir, "source")
 			target := filepath.Join(t.dir, "target")
@@ -43,7 +43,7 @@ func copyProgress() story {
 }
 
 // randomFile writes bytes that cannot be compressed, and the directories above them.
-func (t *teller) randomFile(name string, size int) {
+func (t *runner) randomFile(name string, size int) {
 	var seed [32]byte
 	copy(seed[:], fmt.Sprint(t.rand.Uint64()))
 	t.check(os.MkdirAll(filepath.Dir(name), 0o755))
@@ -54,7 +54,7 @@ func (t *teller) randomFile(name string, size int) {
 }
 
 // checkCopy compares two directories byte by byte, and removes the second.
-func (t *teller) checkCopy(source, target string) {
+func (t *runner) checkCopy(source, target string) {
 	if out, err := exec.CommandContext(t.ctx, "diff", "-rq", source, target).CombinedOutput(); err != nil {
 		t.fail("the copy is not the original: %w: %.500s", err, out)
 	}
@@ -63,7 +63,7 @@ func (t *teller) checkCopy(source, target string) {
 
 // upload is a warren cp that runs in the background.
 type upload struct {
-	t              *teller
+	t              *runner
 	source, target string // directories
 	result         chan error
 }

@@ -10,10 +10,10 @@ import (
 )
 
 // forwardToLAN reaches a host that runs no warren and that only the device sees.
-func forwardToLAN() story {
-	return story{
+func forwardToLAN() scenario {
+	return scenario{
 		id: "forward-lan", about: "a forward to a host in the device's LAN, within the ports of the grant", limit: 2 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			const granted, other = 631, 9100
 			c1 := t.found("c1")
 			office := t.router("office", PortRestricted)
@@ -43,10 +43,10 @@ func forwardToLAN() story {
 	}
 }
 
-func forwardUDP() story {
-	return story{
+func forwardUDP() scenario {
+	return scenario{
 		id: "forward-udp", about: "UDP forwards in both directions, within the ports of the grant", limit: 2 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			const served, forwarded = 5300, 5301
 			c1 := t.found("c1")
 			office := t.router("office", PortRestricted)
@@ -71,8 +71,8 @@ func forwardUDP() story {
 }
 
 // echoUDP answers each datagram with the namespace's name and that datagram, until
-// the story's process ends.
-func (t *teller) echoUDP(ns string, port int) {
+// the scenario's process ends.
+func (t *runner) echoUDP(ns string, port int) {
 	socket, err := inNamespace(ns, func() (*net.UDPConn, error) { return net.ListenUDP("udp", &net.UDPAddr{Port: port}) })
 	t.check(err)
 	go func() {
@@ -87,7 +87,7 @@ func (t *teller) echoUDP(ns string, port int) {
 }
 
 // answersUDP checks that datagrams to a local port come back whole from an echoUDP.
-func (t *teller) answersUDP(ns string, port int, by string) {
+func (t *runner) answersUDP(ns string, port int, by string) {
 	conn, err := inNamespace(ns, func() (*net.UDPConn, error) {
 		return net.DialUDP("udp", nil, &net.UDPAddr{IP: net.ParseIP(loopback), Port: port})
 	})
@@ -105,10 +105,10 @@ func (t *teller) answersUDP(ns string, port int, by string) {
 	}
 }
 
-func lastingForward() story {
-	return story{
+func lastingForward() scenario {
+	return scenario{
 		id: "forward-lasting", about: "a lasting forward is back after both nodes restart without a controller", limit: 2 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			t1 := t.technician(c1, "t1", t.internet())
 			d1 := t.enrol(c1, "d1", t.internet())

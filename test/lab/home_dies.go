@@ -6,42 +6,42 @@ import "time"
 
 // homeDies takes away the members through which two machines speak, one after
 // the other.
-func homeDies() story {
-	return story{
+func homeDies() scenario {
+	return scenario{
 		id: "home-dies", about: "the relay in use dies; another takes over under a live shell", limit: 4 * time.Minute,
-		tell: homeGoes("member-udp", (*machine).crash, func(m *machine) { m.up() }),
+		run: homeGoes("member-udp", (*machine).crash, func(m *machine) { m.up() }),
 	}
 }
 
 // homeDiesTLS is the same where only what looks like the web passes.
-func homeDiesTLS() story {
-	return story{
+func homeDiesTLS() scenario {
+	return scenario{
 		id: "home-dies-tls", about: "the relay in use dies where UDP is blocked; another takes over under a live shell", limit: 4 * time.Minute,
-		tell: homeGoes("member-tls", (*machine).crash, func(m *machine) { m.up() }),
+		run: homeGoes("member-tls", (*machine).crash, func(m *machine) { m.up() }),
 	}
 }
 
 // homeFallsSilent is a member whose power or cable is gone: nothing says so.
-func homeFallsSilent() story {
-	return story{
+func homeFallsSilent() scenario {
+	return scenario{
 		id: "home-silent", about: "the relay in use falls silent; another takes over under a live shell", limit: 4 * time.Minute,
-		tell: homeGoes("member-udp", (*machine).silence, func(m *machine) { m.cutOff() }),
+		run: homeGoes("member-udp", (*machine).silence, func(m *machine) { m.cutOff() }),
 	}
 }
 
 // homeFallsSilentTLS is the same where UDP is blocked.
-func homeFallsSilentTLS() story {
-	return story{
+func homeFallsSilentTLS() scenario {
+	return scenario{
 		id: "home-silent-tls", about: "the relay in use falls silent where UDP is blocked; another takes over under a live shell", limit: 4 * time.Minute,
-		tell: homeGoes("member-tls", (*machine).silence, func(m *machine) { m.cutOff() }),
+		run: homeGoes("member-tls", (*machine).silence, func(m *machine) { m.cutOff() }),
 	}
 }
 
 // homeGoes tells of a shell through members, by a kind of path. Each member
 // goes and comes back in turn: which of them carry it, and for which
 // direction, is the machines' choice.
-func homeGoes(kind string, goes, comes func(*machine)) func(*teller) {
-	return func(t *teller) {
+func homeGoes(kind string, goes, comes func(*machine)) func(*runner) {
+	return func(t *runner) {
 		controllers := t.threeControllers()
 		c1 := controllers[0]
 		natA := t.router("natA", Symmetric)

@@ -18,10 +18,10 @@ const outgoingOnly = `add table inet host; add chain inet host input { type filt
 	iifname lo accept; ct state established,related accept; }`
 
 // hostFirewall has a firewall on every machine.
-func hostFirewall() story {
-	return story{
+func hostFirewall() scenario {
+	return scenario{
 		id: "host-firewall", about: "work goes on behind host firewalls, and doctor names the ports that they block", limit: 5 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			t.in(c1.name, "nft", outgoingOnly+"; add rule inet host input meta l4proto { tcp, udp } th dport 41820 accept")
 			t1 := t.technician(c1, "t1", t.internet())
@@ -67,10 +67,10 @@ func hostFirewall() story {
 }
 
 // hostFirewallInLargeMesh has no relay that could wake an idle device.
-func hostFirewallInLargeMesh() story {
-	return story{
+func hostFirewallInLargeMesh() scenario {
+	return scenario{
 		id: "host-firewall-large", about: "an idle device behind a host firewall is reached in a large mesh without a relay", limit: 8 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.machine("c1", t.internet())
 			c1.must("init", "--name", "lab", "--node", c1.name)
 			t.in(c1.name, "nft", outgoingOnly+"; add rule inet host input meta l4proto { tcp, udp } th dport 41820 accept")
@@ -107,7 +107,7 @@ func (m *machine) worksOn(device string) {
 }
 
 // followFirewallAdvice grants ports that the device's firewall blocks, and runs what doctor prints.
-func (t *teller) followFirewallAdvice(admin, client, device *machine) {
+func (t *runner) followFirewallAdvice(admin, client, device *machine) {
 	type finding struct {
 		Check, Detail, Hint string
 		OK                  bool

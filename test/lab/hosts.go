@@ -14,10 +14,10 @@ import (
 )
 
 // lanHosts works on a host to which no route leads. The second gateway has no root.
-func lanHosts() story {
-	return story{
+func lanHosts() scenario {
+	return scenario{
 		id: "lan-hosts", about: "SSH, web pages, VNC and Wake-on-LAN of an adopted host, through either gateway", limit: 5 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.company()
 			paris := c.branch("paris")
 			gw1, cable := paris.dualHomedGateway("gw1", t.internet())
@@ -82,10 +82,10 @@ func lanHosts() story {
 }
 
 // lanHostIPv6 has a host without an IPv4 address, and one with, for UDP.
-func lanHostIPv6() story {
-	return story{
+func lanHostIPv6() scenario {
+	return scenario{
 		id: "lan-hosts-ipv6", about: "the same for a host that has IPv6 only; UDP forwards to hosts of both families", limit: 3 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.company()
 			paris := c.branch("paris")
 			laptop := c.laptop
@@ -136,7 +136,7 @@ func lanHostIPv6() story {
 const hostUser, hostPassword = "visitor", "sesame"
 
 // sshdForPeople lets root in by the key that ssh has from now on, and hostUser by
-// password. That account exists only in the story's own /etc.
+// password. That account exists only in the scenario's own /etc.
 func (h *host) sshdForPeople() {
 	t := h.t
 	t.tool("", "useradd", "--no-log-init", "--no-create-home", "--home-dir", "/", hostUser)

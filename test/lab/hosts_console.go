@@ -19,7 +19,7 @@ import (
 
 // pageSocket is a WebSocket to a machine's console, as a page opens it.
 type pageSocket struct {
-	t    *teller
+	t    *runner
 	conn *websocket.Conn
 }
 

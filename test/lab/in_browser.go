@@ -12,10 +12,10 @@ import (
 
 // inBrowser is throughMember as the technician's pages show it: Chromium runs
 // in the namespace of their machine.
-func inBrowser() story {
-	return story{
+func inBrowser() scenario {
+	return scenario{
 		id: "in-browser", about: "the console's pages show a path through a member", limit: 3 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			t1 := t.technician(c1, "t1", t.router("natA", Symmetric).lan)
 			d1 := t.enrol(c1, "d1", t.router("natB", Symmetric).lan)
@@ -27,12 +27,12 @@ func inBrowser() story {
 	}
 }
 
-// browses tells a story of web/app/e2e on this machine, and how long it took.
-func (m *machine) browses(story string) time.Duration {
+// browses runs a scenario of web/app/e2e on this machine, and how long it took.
+func (m *machine) browses(name string) time.Duration {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(m.t.ctx, 2*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "ip", "netns", "exec", m.name, "node", "e2e/run.mjs", story)
+	cmd := exec.CommandContext(ctx, "ip", "netns", "exec", m.name, "node", "e2e/run.mjs", name)
 	cmd.Dir = "web/app"
 	cmd.Env = append(os.Environ(), "WARREN_BIN="+m.t.warren, "WARREN_E2E_STATE="+m.state())
 	out, err := cmd.CombinedOutput()

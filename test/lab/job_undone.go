@@ -10,10 +10,10 @@ import (
 )
 
 // jobUndone has jobs cut the network of their machine's namespace.
-func jobUndone() story {
-	return story{
+func jobUndone() scenario {
+	return scenario{
 		id: "job-undone", about: "a job cuts its own network and is undone, also across a crash; the roll-out stops", limit: 6 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			d1 := t.enrol(c1, "d1", t.internet())
 			d2 := t.enrol(c1, "d2", t.internet())

@@ -40,7 +40,7 @@ func programs(t *testing.T) (lab, warren string) {
 	return filepath.Join(dir, "lab"), filepath.Join(dir, "warren")
 }
 
-// TestShortStories tells the stories that take a few seconds.
+// TestShortStories runs the scenarios that take a few seconds.
 func TestShortStories(t *testing.T) {
 	lab, warren := programs(t)
 	cmd := exec.CommandContext(t.Context(), lab, "-short", "-warren", warren)
@@ -57,22 +57,22 @@ func TestShortStories(t *testing.T) {
 			t.Fatalf("%q: %v", lines.Text(), err)
 		}
 		if r.ID == "" || r.Seed == 0 || !r.Pass {
-			t.Errorf("a story ended so: %s", lines.Text())
+			t.Errorf("a scenario ended so: %s", lines.Text())
 		}
 		t.Logf("%s", lines.Text())
 	}
 	short := 0
-	for _, s := range stories() {
+	for _, s := range allScenarios() {
 		if s.short {
 			short++
 		}
 	}
 	if told != short {
-		t.Errorf("%d stories were told, want %d", told, short)
+		t.Errorf("%d scenarios ran, want %d", told, short)
 	}
 }
 
-// TestNothingOutlivesAStory kills the lab in the middle of a story.
+// TestNothingOutlivesAStory kills the lab in the middle of a scenario.
 func TestNothingOutlivesAStory(t *testing.T) {
 	lab, warren := programs(t)
 	before := namespaces(t)
@@ -89,7 +89,7 @@ func TestNothingOutlivesAStory(t *testing.T) {
 		t.Log(lines.Text())
 	}
 	if len(running(t, warren)) == 0 {
-		t.Error("nothing runs in the middle of the story")
+		t.Error("nothing runs in the middle of the scenario")
 	}
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)

@@ -88,7 +88,7 @@ func (m *machine) fetches(url, text string) {
 	m.t.say("%s reads %q at %s, after %d ms", m.name, text, url, took.Milliseconds())
 }
 
-// cannotFetch ends the story if a page comes.
+// cannotFetch ends the scenario if a page comes.
 func (m *machine) cannotFetch(url, why string) {
 	if got := m.fetch(url); got != "" {
 		m.t.fail("%s reads %q at %s %s", m.name, got, url, why)

@@ -12,10 +12,10 @@ import (
 
 // lanMulticast is a branch office after a power cut: the internet is down, no
 // controller is there, and the router has given everybody another address.
-func lanMulticast() story {
-	return story{
+func lanMulticast() scenario {
+	return scenario{
 		id: "lan-multicast", about: "no controller, and new addresses: two machines in one LAN find each other", limit: time.Minute, short: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			office := t.router("office", PortRestricted)
 			t1 := t.technician(c1, "t1", office.lan)

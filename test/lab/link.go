@@ -49,8 +49,8 @@ type link struct {
 	sent atomic.Int64 // bytes delivered from the far side
 }
 
-// link sets up the story's only one.
-func (t *teller) link(how impairment) *link {
+// link sets up the scenario's only one.
+func (t *runner) link(how impairment) *link {
 	l := &link{far: t.internet()}
 	l.far.bridge = "far"
 	t.ip("link", "add", l.far.bridge, "up", "type", "bridge", "mcast_snooping", "0")
@@ -64,7 +64,7 @@ func (t *teller) link(how impairment) *link {
 
 // tap is a port of a bridge. It has no offloads, so the kernel splits batches
 // before they are read, and a loss is that of one packet.
-func (t *teller) tap(bridge string) *os.File {
+func (t *runner) tap(bridge string) *os.File {
 	name := "tap-" + bridge
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	t.check(err)
@@ -77,8 +77,8 @@ func (t *teller) tap(bridge string) *os.File {
 	return os.NewFile(uintptr(fd), name)
 }
 
-// carry passes frames on in one direction until the story's process ends.
-func (t *teller) carry(from io.Reader, to io.Writer, how impairment, delivered func(bytes int)) {
+// carry passes frames on in one direction until the scenario's process ends.
+func (t *runner) carry(from io.Reader, to io.Writer, how impairment, delivered func(bytes int)) {
 	type frame struct {
 		bytes []byte
 		due   time.Time

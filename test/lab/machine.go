@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// Waits of the harness; what a story asserts has bars of its own.
+// Waits of the harness; what a scenario asserts has bars of its own.
 const (
 	verbTime  = 30 * time.Second
 	readyTime = 20 * time.Second
@@ -28,7 +28,7 @@ const upMark = "-- up"
 
 // machine is a namespace, a state folder and, while it is up, a process.
 type machine struct {
-	t       *teller
+	t       *runner
 	name    string
 	address string // where it is plugged in now
 	flags   []string
@@ -40,7 +40,7 @@ type machine struct {
 }
 
 // machine plugs a new one in.
-func (t *teller) machine(name string, p *place) *machine {
+func (t *runner) machine(name string, p *place) *machine {
 	m := &machine{t: t, name: name, warren: []string{t.warren}}
 	t.namespace(name)
 	m.plug(p)

@@ -31,19 +31,19 @@ type options struct {
 	bench  bool
 	tools  string
 	reps   int
-	inside string // this process is the story of that name
+	inside string // this process is the scenario of that name
 }
 
 func main() {
 	var o options
 	flag.StringVar(&o.warren, "warren", "bin/warren", "the binary to run")
-	flag.StringVar(&o.run, "run", "", "only stories whose name matches this `pattern`")
-	flag.Int64Var(&o.seed, "seed", 0, "what a story draws comes from here; 0 draws a seed")
-	flag.BoolVar(&o.short, "short", false, "only the stories that make full tells too")
-	flag.BoolVar(&o.quick, "quick", false, "small sizes and few repetitions, to try a story out")
-	flag.BoolVar(&o.list, "list", false, "name the stories and end")
+	flag.StringVar(&o.run, "run", "", "only scenarios whose name matches this `pattern`")
+	flag.Int64Var(&o.seed, "seed", 0, "what a scenario draws comes from here; 0 draws a seed")
+	flag.BoolVar(&o.short, "short", false, "only the scenarios that the stage long runs too")
+	flag.BoolVar(&o.quick, "quick", false, "small sizes and few repetitions, to try a scenario out")
+	flag.BoolVar(&o.list, "list", false, "name the scenarios and end")
 	flag.StringVar(&o.keep, "keep", "", "copy the nodes' logs to this `folder`")
-	flag.BoolVar(&o.bench, "bench", false, "the stories that measure, for bench/general")
+	flag.BoolVar(&o.bench, "bench", false, "the scenarios that measure, for bench/general")
 	flag.StringVar(&o.tools, "tools", "", "with -bench: the `folder` of the programs that warren is measured beside")
 	flag.IntVar(&o.reps, "reps", 5, "with -bench: how often each thing is measured")
 	flag.StringVar(&o.inside, "inside", "", "used by the lab itself")
@@ -65,8 +65,8 @@ func lab(ctx context.Context, o options) error {
 	if err != nil {
 		return fmt.Errorf("-run: %w", err)
 	}
-	var chosen []story
-	for _, s := range stories() {
+	var chosen []scenario
+	for _, s := range allScenarios() {
 		if pattern.MatchString(s.id) && (s.short || !o.short) && s.bench == o.bench {
 			chosen = append(chosen, s)
 		}
@@ -78,7 +78,7 @@ func lab(ctx context.Context, o options) error {
 		return nil
 	}
 	if len(chosen) == 0 {
-		return fmt.Errorf("no story matches %q; -list names them", o.run)
+		return fmt.Errorf("no scenario matches %q; -list names them", o.run)
 	}
 	if err := able(); err != nil {
 		return err
@@ -94,7 +94,7 @@ func lab(ctx context.Context, o options) error {
 	}
 	var failed []string
 	for _, s := range chosen {
-		if err := tell(ctx, s, o); err != nil {
+		if err := runScenario(ctx, s, o); err != nil {
 			if ctx.Err() != nil {
 				return errors.New("interrupted")
 			}
@@ -102,10 +102,10 @@ func lab(ctx context.Context, o options) error {
 		}
 	}
 	if len(failed) > 0 {
-		return fmt.Errorf("%d of %d stories failed: %s; again with: go run ./test/lab -seed %d -run '^(%s)$'",
+		return fmt.Errorf("%d of %d scenarios failed: %s; again with: go run ./test/lab -seed %d -run '^(%s)$'",
 			len(failed), len(chosen), strings.Join(failed, ", "), o.seed, strings.Join(failed, "|"))
 	}
-	fmt.Fprintf(os.Stderr, "lab: %d stories, all as they should be\n", len(chosen))
+	fmt.Fprintf(os.Stderr, "lab: %d scenarios, all as they should be\n", len(chosen))
 	return nil
 }
 
@@ -139,12 +139,12 @@ func apart() *syscall.SysProcAttr {
 	}
 }
 
-// tell runs one story in a process of its own.
-func tell(ctx context.Context, s story, o options) error {
+// runScenario runs one scenario in a process of its own.
+func runScenario(ctx context.Context, s scenario, o options) error {
 	// The death signal comes when the thread ends that started the process.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	// The story ends by itself; this is for one that hangs.
+	// The scenario ends by itself; this is for one that hangs.
 	ctx, cancel := context.WithTimeout(ctx, s.limit+20*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", "-inside", s.id, "-warren", o.warren, "-seed", fmt.Sprint(o.seed), "-keep", o.keep, "-tools", o.tools, "-reps", fmt.Sprint(o.reps), fmt.Sprint("-quick=", o.quick))
@@ -154,7 +154,7 @@ func tell(ctx context.Context, s story, o options) error {
 	cmd.WaitDelay = 10 * time.Second
 	out, err := cmd.Output()
 	if !json.Valid(out) {
-		err = errors.Join(err, errors.New("the story ended without a word"))
+		err = errors.Join(err, errors.New("the scenario ended without a word"))
 		out, _ = json.Marshal(result{ID: s.id, Seed: o.seed, Figures: map[string]any{}, Error: err.Error()})
 		out = append(out, '\n')
 	}

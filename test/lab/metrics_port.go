@@ -9,10 +9,10 @@ import (
 )
 
 // metricsPort has a program on a plain device read the fleet, as Grafana would.
-func metricsPort() story {
-	return story{
+func metricsPort() scenario {
+	return scenario{
 		id: "metrics-port", about: "the Prometheus API inside the overlay, closed until an ip grant opens it", limit: 2 * time.Minute, short: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			const query = "/api/v1/query?query=warren_load1"
 			c1 := t.found("c1")
 			d1 := t.enrol(c1, "d1", t.internet())

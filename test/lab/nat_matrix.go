@@ -6,10 +6,10 @@ import "time"
 
 // natMatrix has a technician and a device behind each kind of router, and lets
 // each technician reach each device.
-func natMatrix() story {
-	return story{
+func natMatrix() scenario {
+	return scenario{
 		id: "nat-matrix", about: "every kind of NAT to every other: direct where it can be, else through a member", limit: 3 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			kinds := []string{"public", "restricted", "symmetric", "blocked"}
 			at := func(kind, side string) *place {

@@ -23,7 +23,7 @@ const (
 	Symmetric NAT = "masquerade random,fully-random"
 )
 
-// network is the internet of one story: a bridge in the story's own network
+// network is the internet of one scenario: a bridge in the scenario's own network
 // namespace. Every machine and every router is a namespace of its own.
 type network struct {
 	last  int // last host number given on the bridge
@@ -35,7 +35,7 @@ type network struct {
 // there.
 const wan = "inet"
 
-func (n *network) open(t *teller) {
+func (n *network) open(t *runner) {
 	n.last = 10
 	t.ip("link", "set", "lo", "up")
 	t.ip("link", "add", wan, "type", "bridge", "mcast_snooping", "0")
@@ -45,7 +45,7 @@ func (n *network) open(t *teller) {
 // place is where a machine can be plugged in: the internet, or the LAN behind
 // a router.
 type place struct {
-	ns      string // namespace of the bridge; empty is the story's own
+	ns      string // namespace of the bridge; empty is the scenario's own
 	bridge  string
 	prefix  string // "192.168.1."
 	prefix6 string // "fd00:1::"; empty without IPv6
@@ -56,26 +56,26 @@ type place struct {
 func (p *place) public() bool { return p.gateway == "" }
 
 // internet is the place for machines with public addresses.
-func (t *teller) internet() *place {
+func (t *runner) internet() *place {
 	return &place{bridge: wan, prefix: "203.0.113."}
 }
 
 // router is a namespace between the internet and a LAN.
 type router struct {
-	t    *teller
+	t    *runner
 	name string
 	nat  NAT
 	lan  *place
 }
 
 // router sets one up, with a LAN of its own behind it.
-func (t *teller) router(name string, nat NAT) *router {
+func (t *runner) router(name string, nat NAT) *router {
 	t.network.lans++
 	return t.routerOf(name, nat, fmt.Sprintf("192.168.%d.", t.network.lans))
 }
 
 // routerOf sets one up whose LAN's addresses begin with prefix.
-func (t *teller) routerOf(name string, nat NAT, prefix string) *router {
+func (t *runner) routerOf(name string, nat NAT, prefix string) *router {
 	r := &router{t: t, name: name, nat: nat, lan: &place{ns: name, bridge: "lan", prefix: prefix, gateway: prefix + "1", last: 1}}
 	t.namespace(name)
 	t.network.last++
@@ -134,7 +134,7 @@ const initialHosts = "127.0.0.1 localhost\n"
 func hostsFile(ns string) string { return filepath.Join("/etc/netns", ns, "hosts") }
 
 // namespace makes one that is a machine with loopback alone.
-func (t *teller) namespace(name string) {
+func (t *runner) namespace(name string) {
 	t.ip("netns", "add", name)
 	t.check(os.MkdirAll(filepath.Dir(hostsFile(name)), 0o755))
 	t.check(os.WriteFile(hostsFile(name), []byte(initialHosts), 0o644))
@@ -145,7 +145,7 @@ func (t *teller) namespace(name string) {
 
 // plug wires a namespace to a place, as the host of that number there, and
 // tells its address.
-func (t *teller) plug(ns, device string, p *place, number int) string {
+func (t *runner) plug(ns, device string, p *place, number int) string {
 	t.cable(ns, device, p, number)
 	if p.public() {
 		t.ip("-n", ns, "route", "add", "default", "dev", device)
@@ -159,7 +159,7 @@ func (t *teller) plug(ns, device string, p *place, number int) string {
 }
 
 // cable is plug without a default route. It returns the bridge's port.
-func (t *teller) cable(ns, device string, p *place, number int) string {
+func (t *runner) cable(ns, device string, p *place, number int) string {
 	t.network.wires++
 	end := fmt.Sprintf("v%d", t.network.wires)
 	add := []string{"link", "add", end, "type", "veth", "peer", "name", device, "netns", ns}
@@ -217,21 +217,21 @@ func (m *machine) filter(rules string) {
 		}`, rules))
 }
 
-// ip runs the command of that name in the story's own namespace.
-func (t *teller) ip(args ...string) string { return t.tool("", "ip", args...) }
+// ip runs the command of that name in the scenario's own namespace.
+func (t *runner) ip(args ...string) string { return t.tool("", "ip", args...) }
 
 // in runs a command in a namespace.
-func (t *teller) in(ns string, args ...string) string {
+func (t *runner) in(ns string, args ...string) string {
 	return t.ip(append([]string{"netns", "exec", ns}, args...)...)
 }
 
 // nft replaces rules of a namespace.
-func (t *teller) nft(ns, rules string) {
+func (t *runner) nft(ns, rules string) {
 	t.tool(rules, "ip", "netns", "exec", ns, "nft", "-f", "-")
 }
 
 // tool runs a command that has to work.
-func (t *teller) tool(input, name string, args ...string) string {
+func (t *runner) tool(input, name string, args ...string) string {
 	out, err := t.attempt(input, name, args...)
 	if err != nil {
 		t.fail("%w", err)
@@ -239,7 +239,7 @@ func (t *teller) tool(input, name string, args ...string) string {
 	return out
 }
 
-func (t *teller) attempt(input, name string, args ...string) (string, error) {
+func (t *runner) attempt(input, name string, args ...string) (string, error) {
 	cmd := exec.CommandContext(t.ctx, name, args...)
 	cmd.Stdin = strings.NewReader(input)
 	var out, errs bytes.Buffer
@@ -251,13 +251,13 @@ func (t *teller) attempt(input, name string, args ...string) (string, error) {
 	return out.String(), nil
 }
 
-// program is a command in a namespace; it ends with the story.
-func (t *teller) program(ns string, args ...string) *exec.Cmd {
+// program is a command in a namespace; it ends with the scenario.
+func (t *runner) program(ns string, args ...string) *exec.Cmd {
 	return exec.CommandContext(t.ctx, "ip", append([]string{"netns", "exec", ns}, args...)...)
 }
 
 // spawn starts a program in a namespace.
-func (t *teller) spawn(ns string, args ...string) {
+func (t *runner) spawn(ns string, args ...string) {
 	if err := t.program(ns, args...).Start(); err != nil {
 		t.fail("start %s: %w", args[0], err)
 	}

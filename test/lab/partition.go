@@ -8,10 +8,10 @@ import (
 )
 
 // partition cuts the leader off from the other controllers, and heals it.
-func partition() story {
-	return story{
+func partition() scenario {
+	return scenario{
 		id: "partition", about: "the leader is cut off from the majority, which goes on; healed, all heads agree", limit: 3 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			all := t.threeControllers()
 			t1 := t.technician(all[0], "t1", t.internet())
 			t1.up()
@@ -62,7 +62,7 @@ func partition() story {
 }
 
 // leader asks the controllers which of them leads.
-func (t *teller) leader(all []*machine) (leader *machine, others []*machine) {
+func (t *runner) leader(all []*machine) (leader *machine, others []*machine) {
 	t.until(20*time.Second, "all agree who leads", func() bool {
 		leader = nil
 		others = nil

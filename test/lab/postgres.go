@@ -17,7 +17,7 @@ type database struct {
 }
 
 // postgres makes an empty database and starts it.
-func (t *teller) postgres(m *machine) *database {
+func (t *runner) postgres(m *machine) *database {
 	found := t.glob("/usr/lib/postgresql/*/bin/initdb")
 	if len(found) == 0 {
 		t.fail("PostgreSQL is missing; try: scripts/setup.sh lab")

@@ -6,10 +6,10 @@ import "time"
 
 // publicController is the plainest mesh: one machine that all can reach, the
 // others behind routers that keep strangers out.
-func publicController() story {
-	return story{
+func publicController() scenario {
+	return scenario{
 		id: "public-controller", about: "two machines behind NAT, a controller on the internet", limit: time.Minute, short: true,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			homeA := t.router("natA", PortRestricted)
 			homeB := t.router("natB", Symmetric)

@@ -7,10 +7,10 @@ import "time"
 const only443 = `iifname "lan" meta l4proto udp drop; iifname "lan" tcp dport != 443 drop`
 
 // quickSupport has a Chromium behind each of two routers.
-func quickSupport() story {
-	return story{
+func quickSupport() scenario {
+	return scenario{
 		id: "quick-support", about: "a guest shares a screen through NATs: directly, on a slow link, and with only TCP 443", limit: 8 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			c1.stop()
 			c1.up("--public", c1.address+":41820", "--listen-tls", "443", "--ingress", "help.example")

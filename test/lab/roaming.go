@@ -6,10 +6,10 @@ import "time"
 
 // roaming is a laptop that goes from one network to another while somebody
 // works on it.
-func roaming() story {
-	return story{
+func roaming() scenario {
+	return scenario{
 		id: "roaming", about: "a device changes its network under a live shell", limit: 2 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			office := t.router("office", PortRestricted)
 			home := t.router("home", PortRestricted)

@@ -18,10 +18,10 @@ func dsl() impairment { return impairment{delay: 10 * time.Millisecond, mbit: 20
 
 // sessionsMove gives one end or the other a new address again and again, with
 // input on its way each time.
-func sessionsMove() story {
-	return story{
+func sessionsMove() scenario {
+	return scenario{
 		id: "sessions-move", about: "a terminal, ssh, a forward and a copy while the network moves 50 times", limit: 15 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			link := t.link(dsl())
 			t1, d1 := t.pair(link.far)
 			routers := []*router{t.router("office", PortRestricted), t.router("home", PortRestricted), t.router("cafe", Symmetric)}
@@ -57,10 +57,10 @@ func sessionsMove() story {
 }
 
 // sessionsOutage lasts longer than the 15 s after which a session is lost.
-func sessionsOutage() story {
-	return story{
+func sessionsOutage() scenario {
+	return scenario{
 		id: "sessions-outage", about: "a terminal, ssh, a forward and a copy go on after 25 s without a network", limit: 3 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			link := t.link(dsl())
 			t1, d1 := t.pair(link.far)
 			terminal := t1.work(d1)
@@ -77,10 +77,10 @@ func sessionsOutage() story {
 	}
 }
 
-func sessionsKilled() story {
-	return story{
+func sessionsKilled() scenario {
+	return scenario{
 		id: "sessions-killed", about: "a terminal, a forward and a copy go on after SIGKILL to either node, and to both", limit: 5 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			link := t.link(dsl())
 			t1, d1 := t.pair(link.far)
 			terminal := t1.work(d1)
@@ -121,10 +121,10 @@ func (m *machine) outlasts(name string, link *link, terminal *shell, interrupt, 
 	}
 }
 
-func sessionsLossy() story {
-	return story{
+func sessionsLossy() scenario {
+	return scenario{
 		id: "sessions-lossy", about: "a terminal, ssh and a forward answer beside a copy at 1 Mbit/s, 300 ms and 5 % loss", limit: 4 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			t1, d1 := t.pair(t.link(impairment{delay: 150 * time.Millisecond, loss: 0.05, mbit: 1}).far)
 			terminal := t1.work(d1)
 			forwarded := t1.openForwarded(counterPort)

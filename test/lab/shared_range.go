@@ -9,10 +9,10 @@ import (
 )
 
 // sharedRange puts a customer's networks into the mesh's own IPv4 range.
-func sharedRange() story {
-	return story{
+func sharedRange() scenario {
+	return scenario{
 		id: "shared-range", about: "a customer's network in the mesh's IPv4 range stays reachable", limit: 3 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			const port = 631
 			c1 := t.found("c1")
 			office := t.router("office", PortRestricted)

@@ -16,7 +16,7 @@ import (
 // shell is a session that stays open: a command on a machine that says again
 // what it is told, with a number, so that nothing can be lost or doubled.
 type shell struct {
-	t           *teller
+	t           *runner
 	what        string // carries it
 	in          io.Writer
 	end         func() error
@@ -91,7 +91,7 @@ func (m *machine) openConnection(address string, port int) *shell {
 }
 
 // start starts a command and gives its input and output.
-func (t *teller) start(cmd *exec.Cmd) (io.WriteCloser, *os.File) {
+func (t *runner) start(cmd *exec.Cmd) (io.WriteCloser, *os.File) {
 	in, err := cmd.StdinPipe()
 	t.check(err)
 	out, write, err := os.Pipe()
@@ -103,7 +103,7 @@ func (t *teller) start(cmd *exec.Cmd) (io.WriteCloser, *os.File) {
 	return in, out
 }
 
-func (t *teller) shell(what string, in io.Writer, out io.ReadCloser, end func() error) *shell {
+func (t *runner) shell(what string, in io.Writer, out io.ReadCloser, end func() error) *shell {
 	s := &shell{t: t, what: what, in: in, end: end, lines: make(chan string, 1024)}
 	go func() { // ends with the output
 		defer close(s.lines)
@@ -149,7 +149,7 @@ func (s *shell) next(limit time.Duration) (line string, open bool) {
 	case <-time.After(limit):
 		s.t.fail("the %s does not answer within %s", s.what, limit)
 	case <-s.t.ctx.Done():
-		s.t.fail("the story is over its time, waiting for the %s", s.what)
+		s.t.fail("the scenario is over its time, waiting for the %s", s.what)
 	}
 	return line, open
 }

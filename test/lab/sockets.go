@@ -36,7 +36,7 @@ func inNamespace[T any](ns string, open func() (T, error)) (socket T, err error)
 const loopback = "127.0.0.1"
 
 // dial connects from a namespace to an IP address.
-func (t *teller) dial(ns, address string, port int) (*net.TCPConn, error) {
+func (t *runner) dial(ns, address string, port int) (*net.TCPConn, error) {
 	return inNamespace(ns, func() (*net.TCPConn, error) {
 		dialer := net.Dialer{Timeout: verbTime}
 		return dialer.DialTCP(t.ctx, "tcp", netip.AddrPort{}, netip.AddrPortFrom(netip.MustParseAddr(address), uint16(port)))
@@ -44,8 +44,8 @@ func (t *teller) dial(ns, address string, port int) (*net.TCPConn, error) {
 }
 
 // serve runs a script for each connection to a port of a namespace, as inetd
-// does, until the story's process ends.
-func (t *teller) serve(ns string, port int, script string) {
+// does, until the scenario's process ends.
+func (t *runner) serve(ns string, port int, script string) {
 	listener, err := inNamespace(ns, func() (*net.TCPListener, error) {
 		return net.ListenTCP("tcp", &net.TCPAddr{Port: port})
 	})
@@ -75,11 +75,11 @@ func (t *teller) serve(ns string, port int, script string) {
 	}()
 }
 
-func (t *teller) listens(ns string, port int) bool {
+func (t *runner) listens(ns string, port int) bool {
 	return t.in(ns, "ss", "-Hltn", "sport", "=", fmt.Sprint(":", port)) != ""
 }
 
-func (t *teller) awaitListener(ns string, port int) {
+func (t *runner) awaitListener(ns string, port int) {
 	t.until(readyTime, fmt.Sprintf("%s listens on port %d", ns, port), func() bool { return t.listens(ns, port) })
 }
 

@@ -38,7 +38,7 @@ func (p path) String() string {
 
 // found makes the mesh's first controller, which everybody can reach, and its
 // technician.
-func (t *teller) found(name string) *machine {
+func (t *runner) found(name string) *machine {
 	m := t.machine(name, t.internet())
 	m.must("init", "--name", "lab", "--node", name)
 	m.up("--public", m.address+":41820")
@@ -50,7 +50,7 @@ func (t *teller) found(name string) *machine {
 }
 
 // enrol lets a machine in without starting it.
-func (t *teller) enrol(by *machine, name string, p *place, flags ...string) *machine {
+func (t *runner) enrol(by *machine, name string, p *place, flags ...string) *machine {
 	m := t.machine(name, p)
 	link := want[struct{ Link string }](by, append([]string{"invite"}, flags...)...).Link
 	join := []string{"join", link, "--name", name, "--yes", "--no-wait"}
@@ -64,7 +64,7 @@ func (t *teller) enrol(by *machine, name string, p *place, flags ...string) *mac
 }
 
 // technician lets in one that may do everything everywhere.
-func (t *teller) technician(by *machine, name string, p *place) *machine {
+func (t *runner) technician(by *machine, name string, p *place) *machine {
 	return t.enrol(by, name, p, "--role", "technician", "--admin")
 }
 
@@ -99,7 +99,7 @@ func (m *machine) reaches(to string, limit time.Duration, what string, right fun
 }
 
 // sees checks that peers says of another machine what ping does.
-func (t *teller) sees(m *machine, other string, right func(path) bool) {
+func (t *runner) sees(m *machine, other string, right func(path) bool) {
 	var last path
 	t.until(10*time.Second, m.name+"'s list of peers tells the path to "+other, func() bool {
 		peers := want[[]struct {
@@ -127,7 +127,7 @@ type status struct {
 func (m *machine) status() status { return want[status](m, "status") }
 
 // threeControllers founds a mesh of three controllers that vote, all on the internet.
-func (t *teller) threeControllers() []*machine {
+func (t *runner) threeControllers() []*machine {
 	c1 := t.found("c1")
 	all := []*machine{c1}
 	for _, name := range []string{"c2", "c3"} {

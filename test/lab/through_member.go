@@ -6,10 +6,10 @@ import "time"
 
 // throughMember is two hotels whose routers map each connection anew: nothing
 // straight can be had, so a member that both reach passes ciphertext.
-func throughMember() story {
-	return story{
+func throughMember() scenario {
+	return scenario{
 		id: "through-member", about: "two machines behind symmetric NATs meet through a member", limit: time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			t1 := t.technician(c1, "t1", t.router("natA", Symmetric).lan)
 			d1 := t.enrol(c1, "d1", t.router("natB", Symmetric).lan)
@@ -31,10 +31,10 @@ func throughMember() story {
 }
 
 // udpBlocked is a company whose firewall lets out what looks like the web.
-func udpBlocked() story {
-	return story{
+func udpBlocked() scenario {
+	return scenario{
 		id: "udp-blocked", about: "a machine that may send no UDP is reached through a member by TLS", limit: time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			t1 := t.technician(c1, "t1", t.router("natA", PortRestricted).lan)
 			company := t.router("company", Symmetric)

@@ -55,7 +55,7 @@ func anonymous(pid int) float64 {
 // usage counts what sessions could leave behind.
 type usage struct{ processes, descriptors, ptys int }
 
-func (t *teller) usage(machines ...*machine) usage {
+func (t *runner) usage(machines ...*machine) usage {
 	count := func(pattern string) int {
 		names, err := filepath.Glob(pattern)
 		t.check(err)

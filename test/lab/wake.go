@@ -9,10 +9,10 @@ import (
 )
 
 // wakeByNeighbour has two LANs with the same addresses, and one sleeper.
-func wakeByNeighbour() story {
-	return story{
+func wakeByNeighbour() scenario {
+	return scenario{
 		id: "wake", about: "a member is woken by another in its LAN, and by none in a LAN with the same addresses", limit: 5 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c := t.company()
 			paris := c.branch("paris")
 			lyon := c.branch("lyon")

@@ -20,7 +20,7 @@ const (
 // wireguard sets up a tunnel beside the overlay, with the MTU given. It has
 // namespaces of its own: one mesh's tunnel is not to run through the other.
 // The first end is at the place given.
-func (t *teller) wireguard(mtu string, from *place) {
+func (t *runner) wireguard(mtu string, from *place) {
 	places := []*place{from, t.internet()}
 	type end struct{ ns, addr, under, private, public string }
 	ends := []*end{{ns: wgA, addr: wgAddrA}, {ns: wgB, addr: wgAddrB}}

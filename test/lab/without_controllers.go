@@ -7,10 +7,10 @@ import "time"
 // withoutControllers leaves a mesh with no controller, behind routers through
 // which nothing straight can be had. A gateway with a public address is a
 // member like another, and enough.
-func withoutControllers() story {
-	return story{
+func withoutControllers() scenario {
+	return scenario{
 		id: "without-controllers", about: "no controller is left; a restarted device comes back through its home relay", limit: 2 * time.Minute,
-		tell: func(t *teller) {
+		run: func(t *runner) {
 			c1 := t.found("c1")
 			g1 := t.enrol(c1, "g1", t.internet(), "--role", "gateway")
 			g1.up("--public", g1.address+":41820")

@@ -54,7 +54,7 @@ func TestTwoPollersShareASourceWithoutAGrantOrAController(t *testing.T) {
 		first, second = second, first
 	}
 	hq.prints("shop", "devices")
-	web.isPolled("/shop", 7, patience, "for longer than a take-over would take")
+	web.isPolled("/shop", 7, timeout, "for longer than a take-over would take")
 	if first.polledBytes() == 0 || second.polledBytes() > 0 {
 		t.Errorf("%s has %d bytes of polls, and %s has %d", first.name, first.polledBytes(), second.name, second.polledBytes())
 	}
@@ -78,9 +78,9 @@ func TestTwoPollersShareASourceWithoutAGrantOrAController(t *testing.T) {
 
 	// The second stops only for a heartbeat of the first, so the two have found each other.
 	first.up()
-	until(t, patience, "the source is handed back", func() bool {
+	until(t, timeout, "the source is handed back", func() bool {
 		before := second.polledBytes()
-		web.isPolled("/shop", 4, patience, "while the first poller is back")
+		web.isPolled("/shop", 4, timeout, "while the first poller is back")
 		return second.polledBytes() == before
 	})
 	hq.up()
@@ -90,7 +90,7 @@ func TestTwoPollersShareASourceWithoutAGrantOrAController(t *testing.T) {
 	hq.sees(query, "shop")
 
 	hq.must("sources", "remove", "shop", "--yes")
-	until(t, patience, "the programs end with their last source", func() bool { return !first.runsPoller() && !second.runsPoller() })
+	until(t, timeout, "the programs end with their last source", func() bool { return !first.runsPoller() && !second.runsPoller() })
 }
 
 func TestGatewaysPassSecretsOnAndTheirLossIsOneAlert(t *testing.T) {
@@ -116,7 +116,7 @@ func TestGatewaysPassSecretsOnAndTheirLossIsOneAlert(t *testing.T) {
 	hq.shows("vault", "online", "")
 	kept := filepath.Join(added.dir, "fleet", "sources", "source", "vault")
 	before := len(contents(t, filepath.Join(old.dir, "fleet", "sources", "source", "vault")))
-	until(t, patience, "gw-2 has saved the secret", func() bool { return len(contents(t, kept)) > before })
+	until(t, timeout, "gw-2 has saved the secret", func() bool { return len(contents(t, kept)) > before })
 	if strings.Contains(contents(t, kept), serviceToken) {
 		t.Error("the secret is on the disk in the clear")
 	}
@@ -129,17 +129,17 @@ func TestGatewaysPassSecretsOnAndTheirLossIsOneAlert(t *testing.T) {
 
 	web.fail(true)
 	hq.shows("shop", "offline", "503")
-	until(t, patience, "the dead service alerts", func() bool {
+	until(t, timeout, "the dead service alerts", func() bool {
 		return slices.ContainsFunc(hq.firing("shop"), func(a firingAlert) bool { return a.Name == "DeviceDown" })
 	})
 	web.fail(false)
-	until(t, patience, "the alerts end", func() bool { return len(hq.firing("shop", "vault")) == 0 })
+	until(t, timeout, "the alerts end", func() bool { return len(hq.firing("shop", "vault")) == 0 })
 
 	added.crash()
 	hq.shows("shop", "unknown", "offline")
 	hq.shows("vault", "unknown", "offline")
 	hq.refused(6, "offline", "sources", "test", "shop")
-	until(t, patience, "the alert of the gateway counts its devices", func() bool {
+	until(t, timeout, "the alert of the gateway counts its devices", func() bool {
 		return slices.ContainsFunc(hq.firing(added.name), func(a firingAlert) bool {
 			return strings.Contains(a.Summary, "2 devices are left without a poller")
 		})
@@ -171,10 +171,10 @@ func TestAPollerFollowsAControllerThatWasRestored(t *testing.T) {
 	}
 	hq.must("restore", "--passphrase-file", pass, backup, "--yes")
 	hq.up()
-	until(t, patience, "what was restored takes sources", func() bool {
+	until(t, timeout, "what was restored takes sources", func() bool {
 		return hq.run("sources", "add", "http", "shop", web.URL+"/again", "--every", "1s", "--poller", "till").Code == 0
 	})
-	web.isPolled("/again", 1, patience, "although the poller had a later revision")
+	web.isPolled("/again", 1, timeout, "although the poller had a later revision")
 }
 
 func contents(t *testing.T, path string) string {

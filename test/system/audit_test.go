@@ -83,7 +83,7 @@ func TestAuditTellsWhatWasDone(t *testing.T) {
 	anna.must("shell", "kiosk", "--reason", "one", "--", "true")
 	anna.refused(3, "", "shell", "kiosk", "--user", "nobody-of-that-name", "--reason", "two", "--", "true")
 	want := []string{"opened one", "ended one", "refused two"}
-	until(t, patience, "three notes are in the log", func() bool {
+	until(t, timeout, "three notes are in the log", func() bool {
 		return sameSessions(sessionsOn(anna.audited(), "kiosk"), want)
 	})
 	var told []string
@@ -91,7 +91,7 @@ func TestAuditTellsWhatWasDone(t *testing.T) {
 		told = append(told, r.String())
 	}
 	for _, line := range []string{
-		"owner: mesh founded on story", "owner: controller named on hq", "owner: invite made on technician",
+		"owner: mesh founded on scenario", "owner: controller named on hq", "owner: invite made on technician",
 		"anna: machine claimed on technician", "owner: machine admitted on anna", "owner: technician admitted on anna",
 		"anna: invite made on device", "anna: machine admitted on kiosk", "anna: session opened on kiosk",
 	} {
@@ -113,20 +113,20 @@ func TestAuditTellsWhatWasDone(t *testing.T) {
 	anna.refused(6, "no controller answers", "audit")
 	s := anna.open("kiosk")
 	want = append(want, "opened ", "ended ")
-	until(t, patience, "the open session is on kiosk's disk", func() bool {
+	until(t, timeout, "the open session is on kiosk's disk", func() bool {
 		return slices.Contains(kiosk.openOnDisk(), "")
 	})
 	kiosk.crash()
-	until(t, patience, "the shell ends", s.Exited)
+	until(t, timeout, "the shell ends", s.Exited)
 	kiosk.up()
-	until(t, patience, "anna reaches kiosk again", func() bool { return anna.run("ping", "kiosk").Code == 0 })
+	until(t, timeout, "anna reaches kiosk again", func() bool { return anna.run("ping", "kiosk").Code == 0 })
 	anna.must("shell", "kiosk", "--reason", "five", "--", "true")
 	want = append(want, "opened five", "ended five")
 
 	// They come when a controller is back: all, in order, once.
 	hq.up()
 	hq.leads()
-	until(t, patience, "the notes are in the log", func() bool {
+	until(t, timeout, "the notes are in the log", func() bool {
 		return len(sessionsOn(anna.audited(), "kiosk")) >= len(want)
 	})
 	for range 3 { // and through crashes of those that handed them over
@@ -139,7 +139,7 @@ func TestAuditTellsWhatWasDone(t *testing.T) {
 	anna.must("ping", "kiosk")
 	anna.must("shell", "kiosk", "--reason", "six", "--", "true")
 	want = append(want, "opened six", "ended six")
-	until(t, patience, "the last note is in the log", func() bool {
+	until(t, timeout, "the last note is in the log", func() bool {
 		got := sessionsOn(anna.audited(), "kiosk")
 		return len(got) > 0 && got[len(got)-1] == "ended six"
 	})
@@ -181,9 +181,9 @@ func TestControllersKeepOneAudit(t *testing.T) {
 	all := append([]*daemon{hq}, m.grow(hq, "hq-2", "hq-3")...)
 	anna := m.join(hq, "anna", "--role", "technician", "--admin")
 	kiosk := m.join(anna, "kiosk")
-	until(t, patience, "anna reaches kiosk", func() bool { return anna.run("ping", "kiosk").Code == 0 })
+	until(t, timeout, "anna reaches kiosk", func() bool { return anna.run("ping", "kiosk").Code == 0 })
 	anna.must("shell", "kiosk", "--reason", "one", "--", "true")
-	until(t, patience, "the notes are in the log", func() bool { return len(sessionsOn(anna.audited(), "kiosk")) == 2 })
+	until(t, timeout, "the notes are in the log", func() bool { return len(sessionsOn(anna.audited(), "kiosk")) == 2 })
 
 	// anna's own key asks each controller by itself.
 	key, err := statedir.At(platform.Dir(anna.dir)).NodeKey()
@@ -196,7 +196,7 @@ func TestControllersKeepOneAudit(t *testing.T) {
 			t.Errorf("%s has %d records, hq %d, or others", o.name, len(got), len(first))
 		}
 	}
-	until(t, 2*patience, "anna's log is vouched for by all three", func() bool {
+	until(t, 2*timeout, "anna's log is vouched for by all three", func() bool {
 		out := anna.must("audit", "verify")
 		return strings.Contains(out, "hq-2") && strings.Contains(out, "hq-3")
 	})
@@ -204,13 +204,13 @@ func TestControllersKeepOneAudit(t *testing.T) {
 	lead := hq.leader()
 	m.at(lead).crash()
 	anna.must("shell", "kiosk", "--reason", "two", "--", "true")
-	until(t, patience, "the notes are in the log without the leader", func() bool {
+	until(t, timeout, "the notes are in the log without the leader", func() bool {
 		r := anna.run("audit", "--json", "--limit", "0")
 		return r.Code == 0 && strings.Count(r.Stdout, `"two"`) == 2
 	})
 	m.at(lead).up()
 	agree(t, append(all, anna, kiosk)...)
-	until(t, patience, "the one that was away has the same log", func() bool {
+	until(t, timeout, "the one that was away has the same log", func() bool {
 		a, b := all[0].records(key), all[1].records(key)
 		return slices.EqualFunc(a, b, bytes.Equal) && slices.EqualFunc(b, all[2].records(key), bytes.Equal)
 	})

@@ -14,7 +14,7 @@ import (
 
 // randomHistory is a mesh to which events happen in a random order.
 type randomHistory struct {
-	restoreStory
+	restoreScenario
 	random *rand.Rand
 	step   int
 
@@ -29,7 +29,7 @@ type randomHistory struct {
 }
 
 func TestRandomHistoriesKeepRevocationsAndAgree(t *testing.T) {
-	h := &randomHistory{restoreStory: newRestoreStory(t), absent: map[*daemon]bool{}, knew: map[*daemon][]*daemon{}}
+	h := &randomHistory{restoreScenario: newRestoreScenario(t), absent: map[*daemon]bool{}, knew: map[*daemon][]*daemon{}}
 	h.random = faulttest.Rand(t)
 	events := []struct {
 		name   string
@@ -177,7 +177,7 @@ func (h *randomHistory) checkNobodyForgot() {
 func (h *randomHistory) checkRevokedAreRefused() {
 	for _, laptop := range h.people {
 		running := laptop.begin()
-		until(h.t, patience, laptop.name+" is ready or has ended", func() bool { return running.Ready() || running.Exited() })
+		until(h.t, timeout, laptop.name+" is ready or has ended", func() bool { return running.Ready() || running.Exited() })
 		for pc, revoked := range h.knew {
 			if slices.Contains(revoked, laptop) && laptop.run("shell", pc.name, "--", "true").Code == 0 {
 				h.t.Errorf("%s has let %s in again", pc.name, laptop.name)

@@ -14,25 +14,25 @@ import (
 	"warren/test/harness"
 )
 
-// restoreStory is a mesh whose only controller, hq, goes back in time.
-type restoreStory struct {
+// restoreScenario is a mesh whose only controller, hq, goes back in time.
+type restoreScenario struct {
 	*mesh
 	hq *daemon
 }
 
-func newRestoreStory(t *testing.T) restoreStory {
+func newRestoreScenario(t *testing.T) restoreScenario {
 	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
-	return restoreStory{m, m.found()}
+	return restoreScenario{m, m.found()}
 }
 
 // policyFile lets every technician do everything, so that only a revocation keeps anybody out.
-func (s restoreStory) policyFile(comment string) string {
+func (s restoreScenario) policyFile(comment string) string {
 	return s.file("policy", "// "+comment+"\n"+`{"grants": [{"src": ["*"], "dst": ["*"], "verbs": ["*"], "users": ["*", "root"]}]}`)
 }
 
-func (s restoreStory) applyPolicy(comment string, readers ...*daemon) {
+func (s restoreScenario) applyPolicy(comment string, readers ...*daemon) {
 	s.t.Helper()
 	s.hq.must("policy", "apply", s.policyFile(comment), "--yes")
 	for _, o := range readers {
@@ -40,13 +40,13 @@ func (s restoreStory) applyPolicy(comment string, readers ...*daemon) {
 	}
 }
 
-func (s restoreStory) backUp() {
+func (s restoreScenario) backUp() {
 	_ = os.Remove(filepath.Join(s.dir, "mesh.age")) // there may be none yet
 	s.hq.must("backup", "--passphrase-file", s.file("pass", "correct horse"), filepath.Join(s.dir, "mesh.age"))
 }
 
 // restore replaces hq by its backup without starting it, and returns what the command has said.
-func (s restoreStory) restore(flags ...string) string {
+func (s restoreScenario) restore(flags ...string) string {
 	s.t.Helper()
 	s.hq.crash()
 	if err := os.RemoveAll(s.hq.dir); err != nil {
@@ -60,7 +60,7 @@ func (s restoreStory) restore(flags ...string) string {
 }
 
 // snapshotDisk copies hq's folder, and returns a function that stops hq and puts the copy back.
-func (s restoreStory) snapshotDisk() (rollBack func()) {
+func (s restoreScenario) snapshotDisk() (rollBack func()) {
 	s.hq.stop()
 	putBack := copyForRollback(s.hq)
 	s.hq.up()
@@ -70,14 +70,14 @@ func (s restoreStory) snapshotDisk() (rollBack func()) {
 	}
 }
 
-func (s restoreStory) recoverController(flags ...string) {
+func (s restoreScenario) recoverController(flags ...string) {
 	s.hq.stop()
 	s.hq.must(append([]string{"controllers", "recover", "--yes"}, flags...)...)
 	s.hq.up()
 }
 
 // revokeBobAfterABackup has an admin whom the backup does not know revoke bob, whose laptop is off and never hears of it.
-func (s restoreStory) revokeBobAfterABackup(pc *daemon) (anna, bob *daemon) {
+func (s restoreScenario) revokeBobAfterABackup(pc *daemon) (anna, bob *daemon) {
 	bob = s.join(s.hq, "bob", "--role", "technician")
 	s.applyPolicy("before the backup", pc)
 	bob.succeeds("shell", "pc", "--", "true")
@@ -95,7 +95,7 @@ func hasRevokedBob(o *daemon) bool { return revokedByName(o)["bob"] }
 
 func awaitTags(o *daemon, tags ...string) {
 	o.mesh.t.Helper()
-	until(o.mesh.t, patience, fmt.Sprintf("%s has the tags %q", o.name, tags), func() bool {
+	until(o.mesh.t, timeout, fmt.Sprintf("%s has the tags %q", o.name, tags), func() bool {
 		return slices.Equal(read[struct{ Tags []string }](o, "device", o.name).Tags, tags)
 	})
 }
@@ -122,7 +122,7 @@ func awaitNoProblem(o *daemon, codesOrSeverities ...string) {
 
 // The only member that is up runs the release of format 13, which offers nothing by itself.
 func TestARestoredControllerCatchesUp(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	s.at("pc").exe = meshOf(t, format13).exe
 	pc := s.join(s.hq, "pc")
 	anna, _ := s.revokeBobAfterABackup(pc)
@@ -145,7 +145,7 @@ func TestARestoredControllerCatchesUp(t *testing.T) {
 }
 
 func TestMachinesThatTheBackupLacksStayMembers(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	s.backUp()
 	second := s.grow(s.hq, "hq-2")[0]
 	pc := s.join(s.hq, "pc")
@@ -162,7 +162,7 @@ func TestMachinesThatTheBackupLacksStayMembers(t *testing.T) {
 }
 
 func TestGoingBackOnPurposeKeepsRevocations(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	pc := s.join(s.hq, "pc", "--tag", "desk")
 	anna, _ := s.revokeBobAfterABackup(pc)
 
@@ -183,7 +183,7 @@ func TestGoingBackOnPurposeKeepsRevocations(t *testing.T) {
 }
 
 func TestAMemberThatReturnsLateKeepsItsRevocations(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	pc := s.join(s.hq, "pc")
 	anna, bob := s.revokeBobAfterABackup(pc)
 	anna.stop()
@@ -202,7 +202,7 @@ func TestAMemberThatReturnsLateKeepsItsRevocations(t *testing.T) {
 }
 
 func TestTagsAgreeAfterTheChangesHaveForked(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	pc := s.join(s.hq, "pc", "--tag", "desk")
 	s.backUp()
 	s.hq.must("device", "set", "pc", "--tag", "+lost", "--yes")
@@ -218,16 +218,16 @@ func TestTagsAgreeAfterTheChangesHaveForked(t *testing.T) {
 }
 
 // rollBackBehind stops hq, and rolls it back behind a policy and an audit record that pc remembers.
-func (s restoreStory) rollBackBehind(pc *daemon) {
+func (s restoreScenario) rollBackBehind(pc *daemon) {
 	s.hq.succeeds("ping", "pc")
 	rollBack := s.snapshotDisk()
 	records := read[struct{ Size uint64 }](s.hq, "audit", "verify").Size
 	s.applyPolicy("after the snapshot", pc)
-	until(s.t, patience, "pc remembers an audit record that will be lost", func() bool { return vouched(s.t, pc) > records })
+	until(s.t, timeout, "pc remembers an audit record that will be lost", func() bool { return vouched(s.t, pc) > records })
 	rollBack()
 }
 
-func (s restoreStory) recoverFromRollback(pc *daemon) {
+func (s restoreScenario) recoverFromRollback(pc *daemon) {
 	awaitProblem(s.hq, "rolled-back")
 	s.recoverController()
 	s.hq.succeeds("audit", "verify")
@@ -236,7 +236,7 @@ func (s restoreStory) recoverFromRollback(pc *daemon) {
 }
 
 func TestARolledBackControllerCatchesUp(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	pc := s.join(s.hq, "pc")
 	s.rollBackBehind(pc)
 
@@ -246,7 +246,7 @@ func TestARolledBackControllerCatchesUp(t *testing.T) {
 }
 
 func TestARolledBackControllerWaitsForAMemberThatItHasNeverSeen(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	pc := s.at("pc")
 	pc.must("join", read[struct{ Link string }](s.hq, "invite", "--no-approval").Link, "--name", "pc", "--yes")
 	rollBack := s.snapshotDisk()
@@ -263,7 +263,7 @@ func TestARolledBackControllerWaitsForAMemberThatItHasNeverSeen(t *testing.T) {
 
 // A controller that hears of its lost checkpoint in time signs no second history, so pc is off at first.
 func TestAMemberNoticesTheSecondHistoryOfARolledBackController(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	pc := s.join(s.hq, "pc")
 	s.rollBackBehind(pc)
 	pc.stop()
@@ -276,7 +276,7 @@ func TestAMemberNoticesTheSecondHistoryOfARolledBackController(t *testing.T) {
 }
 
 func TestAnAdminChoosesBetweenTwoTails(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	left, right := s.join(s.hq, "left"), s.join(s.hq, "right")
 	s.hq.succeeds("ping", "right")
 	s.backUp()
@@ -306,7 +306,7 @@ func TestAnAdminChoosesBetweenTwoTails(t *testing.T) {
 
 // Each restore makes new tunnel keys, and a rollback brings older ones back.
 func TestTunnelsComeBackAfterEachRestoreOfOneBackup(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	s.join(s.hq, "pc")
 	s.backUp()
 	rollBack := s.snapshotDisk()

@@ -54,7 +54,7 @@ func (m *mesh) grow(by *daemon, names ...string) []*daemon {
 // agree waits until all machines name one revision.
 func agree(t *testing.T, machines ...*daemon) {
 	t.Helper()
-	until(t, patience, "all name one revision", func() bool {
+	until(t, timeout, "all name one revision", func() bool {
 		var revisions []uint64
 		for _, o := range machines {
 			revisions = append(revisions, read[struct{ Revision uint64 }](o, "status").Revision)
@@ -69,7 +69,7 @@ func TestThreeControllers(t *testing.T) {
 	hq := m.found()
 	second := m.join(hq, "hq-2", "--role", "controller")
 	// It holds a replica and has no vote until it is given one.
-	until(t, patience, "hq-2 is known", func() bool { return hq.controllers()["hq-2"].Reachable })
+	until(t, timeout, "hq-2 is known", func() bool { return hq.controllers()["hq-2"].Reachable })
 	if s := hq.controllers()["hq-2"]; s.Voter || s.Leader {
 		t.Errorf("hq-2 is %+v before controllers add", s)
 	}
@@ -82,7 +82,7 @@ func TestThreeControllers(t *testing.T) {
 	kiosk := m.join(anna, "kiosk", "--tag", "kiosk")
 	all := []*daemon{hq, second, third, anna, kiosk}
 	for _, o := range all {
-		until(t, patience, o.name+" sees three voters and their leader", func() bool {
+		until(t, timeout, o.name+" sees three voters and their leader", func() bool {
 			c := o.controllers()
 			return c["hq"].Voter && c["hq-2"].Voter && c["hq-3"].Voter && o.leader() != ""
 		})
@@ -107,7 +107,7 @@ func TestThreeControllers(t *testing.T) {
 	s.says("two")
 	rest := slices.DeleteFunc(slices.Clone(all), func(o *daemon) bool { return o.name == lead })
 	began := time.Now()
-	until(t, patience, "another leads", func() bool { l := rest[0].leader(); return l != "" && l != lead })
+	until(t, timeout, "another leads", func() bool { l := rest[0].leader(); return l != "" && l != lead })
 	t.Logf("another leads after %s", time.Since(began))
 	late := m.join(anna, "late")
 	s.says("three")
@@ -166,7 +166,7 @@ func (s *talk) says(word string) {
 	if _, err := io.WriteString(s.in, word+"\n"); err != nil {
 		s.t.Fatalf("the shell ended: %v\n%s", err, s.Output())
 	}
-	until(s.t, patience, "the shell answers "+word, func() bool { return strings.Contains(s.Output(), word+"\n") })
+	until(s.t, timeout, "the shell answers "+word, func() bool { return strings.Contains(s.Output(), word+"\n") })
 }
 
 func (s *talk) end() {

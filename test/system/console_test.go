@@ -98,7 +98,7 @@ type tab struct {
 
 func (p *page) dial() *websocket.Conn {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(p.t.Context(), timeout)
 	defer cancel()
 	ws, _, err := websocket.Dial(ctx, p.base+"/console/terminal", &websocket.DialOptions{ //nolint:bodyclose // it has none by then
 		Subprotocols: []string{"warren.terminal.v1"}, HTTPHeader: http.Header{"Origin": {p.base}},
@@ -162,7 +162,7 @@ func (t *tab) read(limit time.Duration) bool {
 // until reads to the first text message that has the word, and gives it.
 func (t *tab) until(word string) string {
 	t.t.Helper()
-	for t.read(patience) {
+	for t.read(timeout) {
 		if m, ok := t.word[word]; ok {
 			return string(m)
 		}
@@ -176,7 +176,7 @@ func (t *tab) shows(pattern string) {
 	t.t.Helper()
 	want := regexp.MustCompile(pattern)
 	for !want.Match(t.seen.Bytes()) {
-		if !t.read(patience) {
+		if !t.read(timeout) {
 			t.t.Fatalf("the terminal shows %q, want %s", t.seen.String(), pattern)
 		}
 	}
@@ -210,7 +210,7 @@ func TestTerminalInThePage(t *testing.T) {
 	before := tab.all
 	tab.typed("head -c 3000000 /dev/zero | tr '\\0' x; echo; echo do''ne\n")
 	for tab.all-before < 200<<10 {
-		if !tab.read(patience) {
+		if !tab.read(timeout) {
 			t.Fatalf("output stops after %d bytes", tab.all-before)
 		}
 	}
@@ -357,7 +357,7 @@ func TestWatch(t *testing.T) {
 	var times []time.Time
 	hears := func(what string, holds func(*warrenv1.WatchResponse) bool) {
 		t.Helper()
-		deadline := time.After(patience)
+		deadline := time.After(timeout)
 		for {
 			select {
 			case msg, ok := <-messages:
@@ -422,7 +422,7 @@ func TestFirstMinute(t *testing.T) {
 	hq.console()
 	proc := hq.begin()
 	said := regexp.MustCompile(`open (http://localhost:\d+/#t=\S+)`)
-	until(t, patience, "the node tells an address", func() bool { return said.MatchString(proc.Output()) })
+	until(t, timeout, "the node tells an address", func() bool { return said.MatchString(proc.Output()) })
 	p := enter(t, said.FindStringSubmatch(proc.Output())[1])
 	console := warrenv1connect.NewConsoleServiceClient(rpc.Client(p.client(), p.base))
 	who, err := console.Whoami(t.Context(), &warrenv1.WhoamiRequest{})
@@ -442,7 +442,7 @@ func TestFirstMinute(t *testing.T) {
 		t.Errorf("founded twice: %v", err)
 	}
 	node := warrenv1connect.NewNodeServiceClient(rpc.Client(p.client(), p.base))
-	until(t, patience, "the node is ready", func() bool {
+	until(t, timeout, "the node is ready", func() bool {
 		s, err := node.Status(t.Context(), &warrenv1.StatusRequest{})
 		return err == nil && s.GetReady() && s.GetLeader() == "hq"
 	})
@@ -490,7 +490,7 @@ func TestKeyToEcho(t *testing.T) {
 		began := time.Now()
 		tab.typed(string(rune('a' + i%26)))
 		for tab.all == before {
-			if !tab.read(patience) {
+			if !tab.read(timeout) {
 				t.Fatal("no echo")
 			}
 		}
@@ -530,7 +530,7 @@ func TestWhoWorksHere(t *testing.T) {
 	defer func() { _ = work.Process.Kill() }()
 	sessions := warrenv1connect.NewSessionServiceClient(rpc.Client(p.client(), p.base))
 	var in *warrenv1.Session
-	until(t, patience, "the page shows who is there", func() bool {
+	until(t, timeout, "the page shows who is there", func() bool {
 		list, err := sessions.List(t.Context(), &warrenv1.ListSessionsRequest{})
 		if err != nil || len(list.GetSessions()) != 1 {
 			return false
@@ -581,11 +581,11 @@ func TestOwnersPage(t *testing.T) {
 	if _, err := node.Down(t.Context(), &warrenv1.DownRequest{Leave: true}); err != nil {
 		t.Error(err)
 	}
-	until(t, patience, "the node has ended", mine.proc.Exited)
+	until(t, timeout, "the node has ended", mine.proc.Exited)
 	for _, name := range []string{"member", "node.key", "tunnel.key", "view", "console.key"} {
 		if _, err := os.Stat(filepath.Join(mine.dir, name)); err == nil {
 			t.Errorf("%s is still there", name)
 		}
 	}
-	until(t, patience, "the mesh knows", func() bool { return read[struct{ Revoked bool }](hq, "device", "mine").Revoked })
+	until(t, timeout, "the mesh knows", func() bool { return read[struct{ Revoked bool }](hq, "device", "mine").Revoked })
 }

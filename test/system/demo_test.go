@@ -20,7 +20,7 @@ import (
 	"warren/test/harness"
 )
 
-// The demo's own story: the leader dies during a shell, then all controllers
+// The demo's own scenario: the leader dies during a shell, then all controllers
 // stop; a device restarts and a shell opens without them; back again, all agree.
 func TestTheDemoSurvivesItsMiddle(t *testing.T) {
 	waittest.Long(t)
@@ -29,28 +29,28 @@ func TestTheDemoSurvivesItsMiddle(t *testing.T) {
 	d := startDemo(t, m, 2)
 	desk := m.at("desk")
 	desk.dir = filepath.Join(d.dir, "desk")
-	until(t, patience, "three vote and one leads", func() bool {
+	until(t, timeout, "three vote and one leads", func() bool {
 		c := desk.controllers()
 		return c["hq-1"].Voter && c["hq-2"].Voter && c["hq-3"].Voter && desk.leader() != ""
 	})
 	if len(d.status().Nodes) != 6 {
 		t.Fatalf("the demo has %+v", d.status().Nodes)
 	}
-	until(t, patience, "the desk reaches kiosk-1", func() bool { return desk.run("ping", "kiosk-1").Code == 0 })
+	until(t, timeout, "the desk reaches kiosk-1", func() bool { return desk.run("ping", "kiosk-1").Code == 0 })
 
 	s := desk.talk("kiosk-1")
 	s.says("with three controllers")
 	lead := desk.leader()
 	d.kill(lead)
 	s.says("without the leader")
-	until(t, patience, "another leads", func() bool { l := desk.leader(); return l != "" && l != lead })
+	until(t, timeout, "another leads", func() bool { l := desk.leader(); return l != "" && l != lead })
 	desk.must("invite")
 
 	d.say("stop controllers")
 	s.says("without any")
 	d.say("stop kiosk-2")
 	d.say("start kiosk-2")
-	until(t, patience, "a shell opens on a device that has restarted", func() bool {
+	until(t, timeout, "a shell opens on a device that has restarted", func() bool {
 		r := desk.run("shell", "kiosk-2", "--", "echo", "hello")
 		return r.Code == 0 && r.Stdout == "hello\n"
 	})
@@ -58,7 +58,7 @@ func TestTheDemoSurvivesItsMiddle(t *testing.T) {
 
 	d.say("start controllers")
 	s.says("with all of them again")
-	until(t, patience, "a change is taken", func() bool { return desk.run("invite").Code == 0 })
+	until(t, timeout, "a change is taken", func() bool { return desk.run("invite").Code == 0 })
 	d.agree(m)
 	s.end()
 }
@@ -110,7 +110,7 @@ func (d *started) kill(name string) {
 			if err := syscall.Kill(n.PID, syscall.SIGKILL); err != nil {
 				d.t.Fatal(err)
 			}
-			until(d.t, patience, name+" is gone", func() bool {
+			until(d.t, timeout, name+" is gone", func() bool {
 				for _, n := range d.status().Nodes {
 					if n.Name == name && n.Running {
 						return false
@@ -141,7 +141,7 @@ func (d *started) agree(m *mesh) {
 			d.t.Logf("heads:\n%s", text)
 		}
 	}()
-	until(d.t, patience, "all hold one head", func() bool {
+	until(d.t, timeout, "all hold one head", func() bool {
 		seen = map[string]string{}
 		one := map[string]bool{}
 		for _, n := range d.status().Nodes {

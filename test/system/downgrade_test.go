@@ -41,7 +41,7 @@ func TestAnUpgradedControllerCanGoBack(t *testing.T) {
 			old := meshOf(t, release).exe
 			m := newMesh(t)
 			m.at("hq").exe = old
-			s := restoreStory{m, m.found()}
+			s := restoreScenario{m, m.found()}
 			s.hq.restartAs("")
 			pc := s.join(s.hq, "pc")
 			s.applyPolicy("by the new version", pc)
@@ -98,5 +98,5 @@ func TestTheFormatIsRaisedADayAfterAnUpgrade(t *testing.T) {
 
 	hq.backdateUpgrade()
 	hq.up()
-	until(t, patience, "the format is raised", func() bool { return hq.neededFormat() == 13 })
+	until(t, timeout, "the format is raised", func() bool { return hq.neededFormat() == 13 })
 }

@@ -135,7 +135,7 @@ func (o *daemon) takeOver(edit func(records [][]byte) [][]byte) {
 // records are those of the running controller, fetched with somebody's key.
 func (o *daemon) records(key identity.NodeKey) [][]byte {
 	o.mesh.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	own, err := statedir.At(platform.Dir(o.dir)).NodeKey()
 	if err != nil {
@@ -144,7 +144,7 @@ func (o *daemon) records(key identity.NodeKey) [][]byte {
 	w := client.NewWitness(nil, key, own.ID(), []string{fmt.Sprintf("127.0.0.1:%d", o.port)})
 	defer w.Close()
 	var r *warrenv1.RecordsResponse
-	until(o.mesh.t, patience, o.name+" shows its log", func() bool { // one that just started reads it anew
+	until(o.mesh.t, timeout, o.name+" shows its log", func() bool { // one that just started reads it anew
 		r, err = w.Records(ctx, &warrenv1.RecordsRequest{})
 		return err == nil
 	})
@@ -168,9 +168,9 @@ func TestEvilControllerIsFoundOut(t *testing.T) {
 	hq := m.found()
 	anna := m.join(hq, "anna", "--role", "technician", "--admin")
 	kiosk := m.join(hq, "kiosk")
-	until(t, patience, "anna reaches kiosk", func() bool { return anna.run("ping", "kiosk").Code == 0 })
+	until(t, timeout, "anna reaches kiosk", func() bool { return anna.run("ping", "kiosk").Code == 0 })
 	anna.must("shell", "kiosk", "--reason", "one", "--", "true")
-	until(t, patience, "the notes are in the log", func() bool { return len(sessionsOn(anna.audited(), "kiosk")) == 2 })
+	until(t, timeout, "the notes are in the log", func() bool { return len(sessionsOn(anna.audited(), "kiosk")) == 2 })
 	anna.must("audit", "verify") // from now on anna remembers
 
 	var at uint64
@@ -195,8 +195,8 @@ func TestEvilControllerIsFoundOut(t *testing.T) {
 	// the controller cannot show that its log continues from there. The others
 	// hear of it by gossip.
 	anna.must("shell", "kiosk", "--reason", "two", "--", "true")
-	until(t, patience, "kiosk's status says it", func() bool { return warned(kiosk) })
-	until(t, 2*patience, "anna's status says it", func() bool { return warned(anna) })
+	until(t, timeout, "kiosk's status says it", func() bool { return warned(kiosk) })
+	until(t, 2*timeout, "anna's status says it", func() bool { return warned(anna) })
 	kiosk.crash()
 	kiosk.up()
 	if !warned(kiosk) {

@@ -12,7 +12,7 @@ func (o *daemon) expiryOf(device string) string {
 }
 
 func TestAnExpiredMachineComesBack(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	old := meshOf(t, format13).exe
 	s.at("drawer").exe = old
 	drawer := s.join(s.hq, "drawer")
@@ -70,7 +70,7 @@ func TestAnExpiredMachineComesBack(t *testing.T) {
 
 // The renewals also survive the restore of a backup in which both are expired.
 func TestAGatewayComesBackAfterTheSummerWithItsClients(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	gateway := s.join(s.hq, "gateway", "--role", "gateway", "--site", "School")
 	s.hq.succeeds("gateway", "clients", "add", "phone", "--endpoint", "127.0.0.1:51820")
 	gateway.stop()
@@ -90,7 +90,7 @@ func TestAGatewayComesBackAfterTheSummerWithItsClients(t *testing.T) {
 }
 
 func TestAnExpiredMachineComesBackToItsControllersSuccessor(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	pc := s.join(s.hq, "pc")
 	pc.stop()
 	anna, successor := s.replaceController()
@@ -108,16 +108,16 @@ func TestAnExpiredMachineComesBackToItsControllersSuccessor(t *testing.T) {
 
 // The gateway renews when its controller comes late, and a restore of the older backup keeps that.
 func TestARenewalIsRetriedAndSurvivesARestore(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	gateway := s.join(s.hq, "gateway", "--role", "gateway", "--site", "Lyon")
 	s.backUp()
 	first := s.hq.expiryOf("gateway")
 
 	s.hq.stop()
 	s.hq.exe = s.travel(25, gateway)
-	until(t, patience, "the renewal fails", func() bool { return strings.Contains(gateway.proc.Output(), "was not renewed") })
+	until(t, timeout, "the renewal fails", func() bool { return strings.Contains(gateway.proc.Output(), "was not renewed") })
 	s.hq.up()
-	until(t, patience, "the gateway is renewed", func() bool { return gateway.expiryOf("gateway") != first })
+	until(t, timeout, "the gateway is renewed", func() bool { return gateway.expiryOf("gateway") != first })
 
 	s.hq.stop()
 	s.hq.exe = s.travel(40, gateway)
@@ -128,7 +128,7 @@ func TestARenewalIsRetriedAndSurvivesARestore(t *testing.T) {
 
 // No machine has new addresses here, so none has another reason to sign the time.
 func TestAnOlderMachineThatHasExpiredTooBlocksNoRenewal(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	s.at("older").exe = meshOf(t, format13).exe
 	older := s.join(s.hq, "older")
 	laptop := s.join(s.hq, "laptop")
@@ -141,9 +141,9 @@ func TestAnOlderMachineThatHasExpiredTooBlocksNoRenewal(t *testing.T) {
 }
 
 func TestAClockThatIsAheadLocksNoOlderMemberOut(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	s.at("pc").exe = meshOf(t, format13).exe
 	s.join(s.hq, "pc")
 	s.travel(100, s.hq)
-	until(t, patience, "pc holds the format back", func() bool { return strings.Contains(s.hq.run("approve", "pc").Stderr, "upgrade pc") })
+	until(t, timeout, "pc holds the format back", func() bool { return strings.Contains(s.hq.run("approve", "pc").Stderr, "upgrade pc") })
 }

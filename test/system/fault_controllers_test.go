@@ -56,7 +56,7 @@ func TestFaultR03NoControllers(t *testing.T) {
 	for _, c := range controllers {
 		c.starts()
 	}
-	until(t, patience, "one leads", func() bool { return hq.leader() != "" })
+	until(t, timeout, "one leads", func() bool { return hq.leader() != "" })
 	anna.must("invite")
 	agree(t, append(controllers, anna, kiosk)...)
 	back := time.Since(began)
@@ -102,7 +102,7 @@ func TestFaultS08InviteTwice(t *testing.T) {
 	m := newMesh(t)
 	hq := m.found()
 	m.grow(hq, "hq-2", "hq-3")
-	until(t, patience, "a link names all three", func() bool {
+	until(t, timeout, "a link names all three", func() bool {
 		link, err := invite.ParseLink(read[struct{ Link string }](hq, "invite").Link)
 		return err == nil && len(link.Controllers) == 3
 	})

@@ -173,7 +173,7 @@ func (f *flooding) streams(what string, n int, dial func() (net.Conn, error)) {
 	f.t.Helper()
 	for sent := 0; sent < n; {
 		c, err := dial()
-		for deadline := time.Now().Add(patience); err != nil; c, err = dial() {
+		for deadline := time.Now().Add(timeout); err != nil; c, err = dial() {
 			if time.Now().After(deadline) {
 				f.t.Fatalf("%s, after %d: %v", what, sent, err)
 			}
@@ -203,7 +203,7 @@ func (f *flooding) outside(o *daemon, member statedir.Files) {
 		f.packets(what, f.each, c)
 	}
 	at := net.JoinHostPort("127.0.0.1", strconv.Itoa(o.port))
-	f.streams("tcp", f.each, func() (net.Conn, error) { return net.DialTimeout("tcp", at, patience) })
+	f.streams("tcp", f.each, func() (net.Conn, error) { return net.DialTimeout("tcp", at, timeout) })
 
 	key, err := member.NodeKey()
 	if err != nil {
@@ -219,7 +219,7 @@ func (f *flooding) outside(o *daemon, member statedir.Files) {
 	}
 	for protocol, by := range map[string]identity.NodeKey{peertls.Enrol: stranger, peertls.Node: key} {
 		f.streams("tls "+protocol, f.greetings, func() (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(f.t.Context(), patience)
+			ctx, cancel := context.WithTimeout(f.t.Context(), timeout)
 			defer cancel()
 			return peertls.Dial(ctx, by, peer.ID(), protocol, at)
 		})
@@ -227,7 +227,7 @@ func (f *flooding) outside(o *daemon, member statedir.Files) {
 	// Who has no key gets as far as the relay, and not to Raft.
 	anyone := func(protocol string) (*tls.Conn, error) {
 		conf := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{protocol}}
-		return tls.DialWithDialer(&net.Dialer{Timeout: patience}, "tcp", at, conf)
+		return tls.DialWithDialer(&net.Dialer{Timeout: timeout}, "tcp", at, conf)
 	}
 	f.streams("tls relay", f.greetings, func() (net.Conn, error) { return anyone("http/1.1") })
 	for range f.greetings {
@@ -236,7 +236,7 @@ func (f *flooding) outside(o *daemon, member statedir.Files) {
 		if err != nil {
 			continue
 		}
-		_ = c.SetDeadline(time.Now().Add(patience))
+		_ = c.SetDeadline(time.Now().Add(timeout))
 		if _, err := c.Read(make([]byte, 1)); err == nil {
 			f.t.Error("somebody without a key was answered at the Raft port")
 		}
@@ -247,7 +247,7 @@ func (f *flooding) outside(o *daemon, member statedir.Files) {
 // socket is what any local user can do.
 func (f *flooding) socket(path string) {
 	f.t.Helper()
-	f.streams("local socket", f.each, func() (net.Conn, error) { return net.DialTimeout("unix", path, patience) })
+	f.streams("local socket", f.each, func() (net.Conn, error) { return net.DialTimeout("unix", path, timeout) })
 }
 
 // inside is what a member can do that speaks WireGuard and then nonsense: it
@@ -265,7 +265,7 @@ func (f *flooding) inside(o, evil *daemon) {
 	}
 	for what, p := range map[string]uint16{"overlay tcp peer": ports.PeerPort, "overlay tcp gossip": ports.GossipPort} {
 		f.streams(what, f.greetings, func() (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(f.t.Context(), patience)
+			ctx, cancel := context.WithTimeout(f.t.Context(), timeout)
 			defer cancel()
 			return e.Dial(ctx, "tcp", netip.AddrPortFrom(target, p))
 		})

@@ -107,7 +107,7 @@ func TestStartsOnADiskThatTakesNothing(t *testing.T) {
 	works := func(when string) {
 		t.Helper()
 		for _, o := range []*daemon{kiosk, hq} {
-			until(t, patience, "anna works on "+o.name+", "+when, func() bool { return anna.run("shell", o.name, "--", "true").Code == 0 })
+			until(t, timeout, "anna works on "+o.name+", "+when, func() bool { return anna.run("shell", o.name, "--", "true").Code == 0 })
 		}
 	}
 	works("at first")
@@ -130,7 +130,7 @@ func TestStartsOnADiskThatTakesNothing(t *testing.T) {
 	for _, o := range []*daemon{kiosk, hq} {
 		o.empty()
 	}
-	until(t, patience, "hq takes changes again", func() bool { return anna.run("invite").Code == 0 })
+	until(t, timeout, "hq takes changes again", func() bool { return anna.run("invite").Code == 0 })
 	for _, o := range []*daemon{kiosk, hq} {
 		if o.warns("no space left") {
 			t.Errorf("%s still warns", o.name)
@@ -154,7 +154,7 @@ func TestStartsOnADiskThatTakesNothing(t *testing.T) {
 	for _, o := range []*daemon{hq, kiosk} {
 		o.readOnly(false)
 	}
-	until(t, patience, "hq takes changes again", func() bool { return anna.run("invite").Code == 0 })
+	until(t, timeout, "hq takes changes again", func() bool { return anna.run("invite").Code == 0 })
 	for _, o := range []*daemon{kiosk, hq} {
 		if o.warns("read-only") || o.warns("could not be written") {
 			t.Errorf("%s still warns: %s", o.name, o.must("status"))
@@ -184,13 +184,13 @@ func TestVotesOnceItsDiskTakesChanges(t *testing.T) {
 	frozen.stop()
 	frozen.readOnly(true)
 	frozen.up()
-	until(t, patience, "another leads", func() bool { return others[0].leader() != "" })
+	until(t, timeout, "another leads", func() bool { return others[0].leader() != "" })
 	anna.must("invite") // though she asks hq first
 	others[1].crash()
-	until(t, patience, "nobody leads", func() bool { return anna.run("invite").Code == 6 })
+	until(t, timeout, "nobody leads", func() bool { return anna.run("invite").Code == 6 })
 	frozen.readOnly(false)
-	until(t, patience, "two of three decide", func() bool { return anna.run("invite").Code == 0 })
-	until(t, patience, "hq follows hq-2", func() bool { return frozen.controllers()["hq-2"].Reachable })
+	until(t, timeout, "two of three decide", func() bool { return anna.run("invite").Code == 0 })
+	until(t, timeout, "hq follows hq-2", func() bool { return frozen.controllers()["hq-2"].Reachable })
 	agree(t, frozen, others[0])
 	if frozen.warns("could not be written") {
 		t.Errorf("it still warns: %s", frozen.must("status"))

@@ -32,7 +32,7 @@ func TestNewsFromAPeer(t *testing.T) {
 
 	kiosk.stop()
 	hq.apply(openPolicy)
-	until(t, patience, "anna has the policy", func() bool { return anna.policyRevision() == 2 })
+	until(t, timeout, "anna has the policy", func() bool { return anna.policyRevision() == 2 })
 	hq.crash()
 	kiosk.up()
 	until(t, 20*time.Second, "kiosk has the policy from anna", func() bool { return kiosk.policyRevision() == 2 })
@@ -49,10 +49,10 @@ func TestNewsFromAPeer(t *testing.T) {
 
 // refusesAt tells whether nobody listens there.
 func refusesAt(network, at string) bool {
-	c, err := net.DialTimeout(network, at, patience)
+	c, err := net.DialTimeout(network, at, timeout)
 	if err == nil {
 		defer c.Close()
-		_ = c.SetDeadline(time.Now().Add(patience))
+		_ = c.SetDeadline(time.Now().Add(timeout))
 		_, _ = c.Write([]byte{1})
 		_, err = c.Read(make([]byte, 1))
 	}
@@ -98,7 +98,7 @@ func TestRevocationWithoutControllers(t *testing.T) {
 	web := m.join(hq, "web")
 	hq.apply(gossipPolicy)
 	for _, o := range []*daemon{anna, ben, kiosk, web} {
-		until(t, patience, o.name+" has the policy", func() bool { return o.policyRevision() == 2 })
+		until(t, timeout, o.name+" has the policy", func() bool { return o.policyRevision() == 2 })
 	}
 	s, stays := ben.open("kiosk"), anna.open("web")
 	hq.crash()
@@ -144,15 +144,15 @@ func TestRevocationWithoutControllers(t *testing.T) {
 	}
 	hq.up()
 	hq.leads()
-	until(t, patience, "hq has heard", func() bool { return hq.refuses("ping", "kiosk") })
+	until(t, timeout, "hq has heard", func() bool { return hq.refuses("ping", "kiosk") })
 	// An entry that folds it is refused as long as the controllers lack it.
 	file := filepath.Join(m.dir, "after.hujson")
 	if err := os.WriteFile(file, []byte(narrowPolicy), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	revision := anna.policyRevision()
-	until(t, patience, "the controllers have entered it", func() bool { return anna.run("policy", "apply", file).Code == 0 })
-	until(t, patience, "ben has the policy after it", func() bool { return ben.policyRevision() == revision+1 })
+	until(t, timeout, "the controllers have entered it", func() bool { return anna.run("policy", "apply", file).Code == 0 })
+	until(t, timeout, "ben has the policy after it", func() bool { return ben.policyRevision() == revision+1 })
 }
 
 // TestRevocationWithControllers: everybody has it within 5 s.
@@ -197,7 +197,7 @@ func TestNewPlacesThroughAThird(t *testing.T) {
 	}
 	anna.refused(6, "is offline", "shell", "kiosk", "--", "true")
 	if anna.run("ping", "kiosk").Code == 0 {
-		t.Fatal("they find each other without help: this story shows nothing")
+		t.Fatal("they find each other without help: this scenario shows nothing")
 	}
 	ben.up()
 	began := time.Now()

@@ -24,7 +24,7 @@ import (
 )
 
 // addRoutineRecords stops hq, appends made-up renewals to its audit log, and starts it again.
-func (s restoreStory) addRoutineRecords(count int) {
+func (s restoreScenario) addRoutineRecords(count int) {
 	s.hq.stop()
 	check := func(errs ...error) {
 		if err := errors.Join(errs...); err != nil {
@@ -65,13 +65,13 @@ type verifiedLog struct {
 }
 
 func TestTheAuditLogIsShortenedOnceAllAreUpgraded(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	s.at("older").exe = meshOf(t, format13).exe
 	older := s.join(s.hq, "older", "--role", "technician", "--admin")
 	drawer := s.join(s.hq, "drawer")
 	s.hq.succeeds("shell", "drawer", "--reason", "long ago", "--", "true")
 	s.hq.prints("session ended", "audit")
-	until(t, patience, "the drawer remembers a checkpoint", func() bool { return vouched(t, drawer) > 0 })
+	until(t, timeout, "the drawer remembers a checkpoint", func() bool { return vouched(t, drawer) > 0 })
 	drawer.stop()
 	verify := func() verifiedLog { return read[verifiedLog](s.hq, "audit", "verify") }
 
@@ -90,7 +90,7 @@ func TestTheAuditLogIsShortenedOnceAllAreUpgraded(t *testing.T) {
 	}
 
 	older.restartAs(s.hq.exe)
-	until(t, patience, "old hashes are dropped", func() bool { return verify().Outdated > 0 })
+	until(t, timeout, "old hashes are dropped", func() bool { return verify().Outdated > 0 })
 	drawer.up()
 	awaitProblem(drawer, "audit-gap")
 	awaitNoProblem(drawer, "critical", "audit-unsettled")
@@ -111,14 +111,14 @@ func TestTheAuditLogIsShortenedOnceAllAreUpgraded(t *testing.T) {
 }
 
 func TestAnOlderControllerRecordsCountedRuns(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	s.hq.restartAs(meshOf(t, format13).exe)
 	pc := s.join(s.hq, "pc")
 	s.applyPolicy("jobs are allowed", pc)
 	marks := filepath.Join(s.dir, "marks")
 	created := read[struct{ ID string }](s.hq, "job", "create", "pc", "--every", "* * * * *", "--yes", "--", "sh", "-c", "printf x >>"+marks)
 	for runs := range 3 {
-		until(t, patience, "the job runs again", func() bool {
+		until(t, timeout, "the job runs again", func() bool {
 			text, _ := os.ReadFile(marks)
 			return len(text) > runs
 		})
@@ -130,7 +130,7 @@ func TestAnOlderControllerRecordsCountedRuns(t *testing.T) {
 }
 
 func TestEndedGrantsLeaveAFullPolicy(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	const grant = `{"src": ["owner"], "dst": ["*"], "verbs": ["ping"], "until": "%d-01-01"},` + "\n"
 	text := "// kept\n" + `{"grants": [` + "\n" + fmt.Sprintf(grant, 2999) + strings.Repeat(fmt.Sprintf(grant, 2020), 999) + "]}"
 	s.hq.must("policy", "apply", s.file("full", text), "--yes")
@@ -153,7 +153,7 @@ func TestEndedGrantsLeaveAFullPolicy(t *testing.T) {
 }
 
 func TestARetiredMachinesBackupsAreDeleted(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	s.at("nas").exe = meshOf(t, format13).exe
 	nas := s.join(s.hq, "nas")
 	bob := s.join(s.hq, "bob", "--role", "technician")

@@ -29,7 +29,7 @@ func (w endlessWork) appendTo(verb ...string) []string {
 func startEndlessCheck(by *daemon, device, name string) endlessWork {
 	w := endlessWork{by.mesh.t, by.mesh.t.TempDir()}
 	by.must(w.appendTo("job", "create", device, "--name", name, "--check", "1h")...)
-	until(w.t, patience, "the check runs", w.isRunning)
+	until(w.t, timeout, "the check runs", w.isRunning)
 	return w
 }
 
@@ -40,7 +40,7 @@ func startEndlessRun(by *daemon, device string) endlessWork {
 		w.t.Fatal(err)
 	}
 	w.t.Cleanup(func() { _ = cmd.Wait() })
-	until(w.t, patience, "the direct run has begun", w.isRunning)
+	until(w.t, timeout, "the direct run has begun", w.isRunning)
 	return w
 }
 
@@ -57,7 +57,7 @@ func (w endlessWork) isRunning() bool {
 
 func (w endlessWork) awaitEnd() {
 	w.t.Helper()
-	until(w.t, patience, "the work has ended", func() bool { return !w.isRunning() })
+	until(w.t, timeout, "the work has ended", func() bool { return !w.isRunning() })
 }
 
 // copyForRollback copies a stopped machine's folder, and returns what puts the copy back.
@@ -78,7 +78,7 @@ func copyForRollback(o *daemon) (rollBack func()) {
 
 func awaitJobOutput(o *daemon, words string, args ...string) {
 	o.mesh.t.Helper()
-	until(o.mesh.t, patience, "job "+strings.Join(args, " ")+" says "+words, func() bool {
+	until(o.mesh.t, timeout, "job "+strings.Join(args, " ")+" says "+words, func() bool {
 		r := o.run(append([]string{"job"}, args...)...)
 		return strings.Contains(r.Stdout+r.Stderr, words)
 	})
@@ -101,7 +101,7 @@ func TestARolledBackMachineStopsACancelledCheck(t *testing.T) {
 			device.stop()
 			rollBack := copyForRollback(device)
 			device.up()
-			until(t, patience, "the check runs again", check.isRunning)
+			until(t, timeout, "the check runs again", check.isRunning)
 			hq.must("job", "cancel", "watch")
 			check.awaitEnd()
 			awaitJobOutput(hq, `"cancelled": 1`, "show", "watch", "--json")
@@ -115,7 +115,7 @@ func TestARolledBackMachineStopsACancelledCheck(t *testing.T) {
 			rollBack()
 			_ = hq.proc.Signal(syscall.SIGSTOP) // so that the check is seen before it is ended
 			device.up()
-			until(t, patience, "the check has come back", func() bool { return check.readPID() != cancelled && check.readPID() > 0 })
+			until(t, timeout, "the check has come back", func() bool { return check.readPID() != cancelled && check.readPID() > 0 })
 			_ = hq.proc.Signal(syscall.SIGCONT)
 			check.awaitEnd()
 			hq.must("job", "cancel", "watch")
@@ -168,7 +168,7 @@ func TestARestoredControllerWithdrawsLaterJobs(t *testing.T) {
 		t.Errorf("running: the kept check %t, the direct run %t, the cancelled check %t", kept.isRunning(), direct.isRunning(), regretted.isRunning())
 	}
 
-	until(t, patience, "hq takes changes", func() bool { return hq.run("invite").Code == 0 })
+	until(t, timeout, "hq takes changes", func() bool { return hq.run("invite").Code == 0 })
 	hq.must("job", "again", "regretted", "--yes")
-	until(t, patience, "the cancelled check runs as a new job", regretted.isRunning)
+	until(t, timeout, "the cancelled check runs as a new job", regretted.isRunning)
 }

@@ -33,11 +33,11 @@ func TestARolloutOutlivesItsLeader(t *testing.T) {
 	}
 	anna.must("job", "create", "tag:till", "--name", "roll", "--canary", "1", "--parallel", "1", "--when-online", "--param", "DIR="+dir, "--",
 		"sh", "-c", `echo $WARREN_DEVICE >>"$DIR/started"; until [ -e "$DIR/go" ] || [ ! -d "$DIR" ]; do sleep 0.1; done`)
-	until(t, patience, "the canary runs", func() bool { return started() != "" })
+	until(t, timeout, "the canary runs", func() bool { return started() != "" })
 	var old string
-	until(t, patience, "the leader is known", func() bool { old = anna.leader(); return old != "" })
+	until(t, timeout, "the leader is known", func() bool { old = anna.leader(); return old != "" })
 	controllers[old].crash()
-	until(t, patience, "another leads", func() bool { next := anna.leader(); return next != "" && next != old })
+	until(t, timeout, "another leads", func() bool { next := anna.leader(); return next != "" && next != old })
 	canary := started()
 	if strings.Contains(canary, " ") {
 		t.Errorf("%s have started before the canary has ended", canary)
@@ -45,7 +45,7 @@ func TestARolloutOutlivesItsLeader(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "go"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	until(t, patience, "the job is done", func() bool {
+	until(t, timeout, "the job is done", func() bool {
 		return strings.Contains(anna.run("job", "show", "roll", "--json").Stdout, `"done": 3`)
 	})
 	for _, name := range []string{"till-1", "till-2", "till-3"} {

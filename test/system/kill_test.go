@@ -33,8 +33,8 @@ type acknowledged struct {
 	policy  uint64
 }
 
-// deed is one change; it records what was acknowledged.
-type deed func(a *acknowledged, by *daemon)
+// mutation is one change; it records what was acknowledged.
+type mutation func(a *acknowledged, by *daemon)
 
 // done runs a verb while something may be killed. Where it fails it must say
 // so in one sentence, and that it may work later.
@@ -145,7 +145,7 @@ func (a *acknowledged) check(o *daemon) {
 		}
 		return missing == ""
 	}
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(timeout)
 	for !holds() {
 		if time.Now().After(deadline) {
 			t.Fatalf("%s has lost what was acknowledged: %s", o.name, missing)
@@ -180,7 +180,7 @@ func TestNothingAcknowledgedIsLost(t *testing.T) {
 	anna := m.join(hq, "anna", "--role", "technician", "--admin")
 	kiosk := m.join(hq, "kiosk")
 	a := &acknowledged{mesh: m, draw: draw, policy: 1}
-	deeds := []deed{invites, claims, admits, revokes, replaces}
+	mutations := []mutation{invites, claims, admits, revokes, replaces}
 	rounds := 12
 	if testing.Short() {
 		rounds = 3
@@ -202,8 +202,8 @@ func TestNothingAcknowledgedIsLost(t *testing.T) {
 			}
 			victim.begin()
 		}()
-		deeds[draw.IntN(len(deeds))](a, by)
-		deeds[draw.IntN(len(deeds))](a, by)
+		mutations[draw.IntN(len(mutations))](a, by)
+		mutations[draw.IntN(len(mutations))](a, by)
 		<-killed
 		victim.starts()
 		hq.leads()
@@ -212,7 +212,7 @@ func TestNothingAcknowledgedIsLost(t *testing.T) {
 	}
 	a.check(anna)
 	a.check(kiosk)
-	until(t, patience, "anna reaches kiosk after all of it", func() bool { return anna.run("ping", "kiosk").Code == 0 })
+	until(t, timeout, "anna reaches kiosk after all of it", func() bool { return anna.run("ping", "kiosk").Code == 0 })
 	anna.must("shell", "kiosk", "--", "true")
 }
 

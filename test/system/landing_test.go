@@ -24,7 +24,7 @@ func TestLandingPage(t *testing.T) {
 	address := fmt.Sprintf("127.0.0.1:%d", hq.port)
 	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS13}}
 	defer transport.CloseIdleConnections()
-	client := &http.Client{Transport: transport, Timeout: patience}
+	client := &http.Client{Transport: transport, Timeout: timeout}
 	ask := func(path string) (int, string) {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+address+path, nil)
 		if err != nil {

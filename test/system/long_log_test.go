@@ -28,7 +28,7 @@ func TestADeviceLivesWithALongLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	hub.up()
-	until(t, patience, "hub leads", func() bool { return read[struct{ Leader string }](hub, "status").Leader == "hub" })
+	until(t, timeout, "hub leads", func() bool { return read[struct{ Leader string }](hub, "status").Leader == "hub" })
 	kiosk := m.join(hub, "kiosk")
 	knows := func(name string) bool { return kiosk.run("names", name).Code == 0 }
 	packed := func() string {

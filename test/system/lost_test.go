@@ -16,11 +16,11 @@ import (
 
 // lostRow is a row of the manual's page "When something is lost", and a mesh to try it in.
 type lostRow struct {
-	restoreStory
+	restoreScenario
 	text string
 }
 
-// follow runs the row's commands on a machine, with the story's files and address in place of the page's.
+// follow runs the row's commands on a machine, with the scenario's files and address in place of the page's.
 func (r lostRow) follow(o *daemon, more ...string) {
 	r.t.Helper()
 	actual := map[string]string{"hq.example.com": fmt.Sprint("127.0.0.1:", r.hq.port)}
@@ -39,7 +39,7 @@ func (r lostRow) follow(o *daemon, more ...string) {
 
 func TestThePageWhenSomethingIsLost(t *testing.T) {
 	t.Parallel()
-	stories := map[string]func(lostRow){
+	scenarios := map[string]func(lostRow){
 		"A technician's laptop is stolen":            lostRow.stolenLaptop,
 		"A machine is stolen or scrapped":            lostRow.scrappedMachine,
 		"A machine was reinstalled":                  lostRow.reinstalledMachine,
@@ -57,16 +57,16 @@ func TestThePageWhenSomethingIsLost(t *testing.T) {
 	}
 	page, err := os.ReadFile("../../docs/lost.md")
 	rows := regexp.MustCompile(`(?m)^\| ([A-Z][^|]*) \|(.*warren .*)`).FindAllStringSubmatch(string(page), -1)
-	if err != nil || len(rows) != len(stories) {
-		t.Fatalf("the page has %d rows for %d stories: %v", len(rows), len(stories), err)
+	if err != nil || len(rows) != len(scenarios) {
+		t.Fatalf("the page has %d rows for %d scenarios: %v", len(rows), len(scenarios), err)
 	}
 
 	for i, row := range rows {
-		story := stories[row[1]]
-		if story == nil {
-			t.Fatalf("no story tries %q", row[1])
+		scenario := scenarios[row[1]]
+		if scenario == nil {
+			t.Fatalf("no scenario tries %q", row[1])
 		}
-		t.Run(fmt.Sprint(i+1), func(t *testing.T) { story(lostRow{newRestoreStory(t), row[2]}) })
+		t.Run(fmt.Sprint(i+1), func(t *testing.T) { scenario(lostRow{newRestoreScenario(t), row[2]}) })
 	}
 }
 

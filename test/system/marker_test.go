@@ -78,7 +78,7 @@ func newProvider(t *testing.T) *provider {
 	m, web := newMesh(t), newService(t)
 	hq := m.found()
 	p := &provider{mesh: m, hq: hq}
-	until(t, patience, "the first customer is added", func() bool { return hq.run("customers", "add", "acme", "--name", "Acme Ltd", "--yes").Code == 0 })
+	until(t, timeout, "the first customer is added", func() bool { return hq.run("customers", "add", "acme", "--name", "Acme Ltd", "--yes").Code == 0 })
 	hq.must("customers", "add", marker, "--name", "Zebra Crossing plc", "--contact", "Mrs Zebra", "--yes")
 	of := func(code string, flags ...string) []string { return append(flags, "--customer", code) }
 	p.callers = []*daemon{
@@ -191,7 +191,7 @@ func newProvider(t *testing.T) *provider {
 	p.words.byName["prefix"] = append(p.words.byName["prefix"], "0", recording.ID)
 	p.fillRegister()
 	p.fillBackups()
-	until(t, patience, "zebra's rule has let go of the machine that has moved", func() bool {
+	until(t, timeout, "zebra's rule has let go of the machine that has moved", func() bool {
 		type alert struct{ Name, State string }
 		return !slices.Contains(read[[]alert](hq, "alerts", "--device", "moved"), alert{"ZebraIsUp", "firing"})
 	})
@@ -272,7 +272,7 @@ func (p *provider) sweepOthers(name string, h host.Host) {
 	defer sweeps.Wait()
 	for _, peer := range h.Machine.Plan().Mesh.Peers {
 		d, _ := h.Machine.Trust().Device(peer.ID)
-		ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+		ctx, cancel := context.WithTimeout(p.t.Context(), timeout)
 		path, err := h.Peers.Reach(ctx, d)
 		cancel()
 		if !path.Online {

@@ -26,7 +26,7 @@ import (
 // sees waits until a query finds series of these machines and no others.
 func (o *daemon) sees(query string, want ...string) {
 	o.mesh.t.Helper()
-	until(o.mesh.t, patience, o.name+" reads "+query+" of "+strings.Join(want, ", "), func() bool {
+	until(o.mesh.t, timeout, o.name+" reads "+query+" of "+strings.Join(want, ", "), func() bool {
 		var data struct {
 			Result []struct{ Metric struct{ Device string } }
 		}
@@ -55,7 +55,7 @@ func TestTechniciansReadOnlyTheirMachines(t *testing.T) {
 		{"src": ["anna"], "dst": ["till"], "verbs": ["view"]},
 		{"src": ["anna"], "dst": ["hq"], "verbs": ["ping"]}]}`)
 	anna.sees("warren_load1", "till")
-	until(t, patience, "anna finds the till by its inventory, and no other", func() bool {
+	until(t, timeout, "anna finds the till by its inventory, and no other", func() bool {
 		found := read[[]struct{ Name string }](anna, "devices", `device.os.name != ""`)
 		return len(found) == 1 && found[0].Name == "till"
 	})
@@ -116,7 +116,7 @@ func TestHistoryAndAlertsOutliveTheLeader(t *testing.T) {
 	hq.crash()
 	others[0].sees(history, "till")
 	till.up()
-	until(t, patience, "the webhook hears that it is back", func() bool { return strings.HasSuffix(hook.states(), "firing, resolved") })
+	until(t, timeout, "the webhook hears that it is back", func() bool { return strings.HasSuffix(hook.states(), "firing, resolved") })
 }
 
 // nextReading waits until the machine's own /metrics has a reading after the one
@@ -127,7 +127,7 @@ func (o *daemon) nextReading(after float64) (uptime float64) {
 		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(o.dir, "warren.sock"))
 	}}}
 	defer local.CloseIdleConnections()
-	until(o.mesh.t, patience, o.name+" takes a reading", func() bool {
+	until(o.mesh.t, timeout, o.name+" takes a reading", func() bool {
 		res, err := local.Get("http://warren.sock/metrics")
 		if err != nil {
 			return false
@@ -146,7 +146,7 @@ func (o *daemon) nextReading(after float64) (uptime float64) {
 func (o *daemon) holdsOnce(want ...float64) {
 	o.mesh.t.Helper()
 	var got []float64
-	until(o.mesh.t, patience, fmt.Sprint(o.name, " has the readings ", want), func() bool {
+	until(o.mesh.t, timeout, fmt.Sprint(o.name, " has the readings ", want), func() bool {
 		var data struct{ Result []struct{ Values [][2]any } }
 		err := json.Unmarshal([]byte(o.run("--json", "query", `warren_uptime_seconds{device="till"}[1h]`).Stdout), &data)
 		got = nil
@@ -166,7 +166,7 @@ func (o *daemon) holdsOnce(want ...float64) {
 // prints waits until a verb's output has some words, and gives all of it.
 func (o *daemon) prints(words string, args ...string) (out string) {
 	o.mesh.t.Helper()
-	until(o.mesh.t, patience, fmt.Sprintf("%s: %q prints %q", o.name, args, words), func() bool {
+	until(o.mesh.t, timeout, fmt.Sprintf("%s: %q prints %q", o.name, args, words), func() bool {
 		out = o.run(args...).Stdout
 		return strings.Contains(out, words)
 	})

@@ -22,7 +22,7 @@ import (
 func (o *daemon) killPoller() {
 	o.mesh.t.Helper()
 	killed := 0
-	until(o.mesh.t, patience, "another poller program runs", func() bool {
+	until(o.mesh.t, timeout, "another poller program runs", func() bool {
 		pid := o.pollerPID()
 		if killed == 0 && pid != 0 {
 			killed = pid
@@ -80,17 +80,17 @@ func TestNoSensorIsUpdatedTwiceThoughItsPollerIsKilled(t *testing.T) {
 	hq := m.found()
 	first, second := m.join(hq, "left"), m.join(hq, "right")
 	hq.must(append([]string{"sources", "add", "mqtt", "plant", broker.URL(), "--every", "5s", "--poller", "left", "--poller", "right"}, simulated.Flags()...)...)
-	until(t, patience, "all sensors are listed", func() bool { return strings.Count(hq.must("sensors"), ".plant") == count })
+	until(t, timeout, "all sensors are listed", func() bool { return strings.Count(hq.must("sensors"), ".plant") == count })
 	if hq.shows("plant", "online", "").Poller == second.name {
 		first, second = second, first
 	}
 	jobHas := func(name, words string) {
 		t.Helper()
-		until(t, patience, name+" has "+words, func() bool { return strings.Contains(hq.run("job", "show", name, "--json").Stdout, words) })
+		until(t, timeout, name+" has "+words, func() bool { return strings.Contains(hq.run("job", "show", name, "--json").Stdout, words) })
 	}
 
 	hq.must("sensors", "update", "plant", "--to", "2.0", "--name", "all", "--parallel", fmt.Sprint(atOnce), "--yes")
-	until(t, patience, "the first sensors have the command", func() bool { return len(commanded()) == atOnce })
+	until(t, timeout, "the first sensors have the command", func() bool { return len(commanded()) == atOnce })
 	again, tenth := commanded()[0], commanded()[atOnce-1]
 	hq.must("sensors", "update", again+".plant", "--to", "3.0", "--name", "one", "--yes")
 	jobHas("one", "busy with job")
@@ -98,7 +98,7 @@ func TestNoSensorIsUpdatedTwiceThoughItsPollerIsKilled(t *testing.T) {
 	first.killPoller()
 	hq.must("sensors", "set", again+".plant", "area=yard", "--yes") // so the new program has the orders
 	first.crash()
-	until(t, patience, "the other poller takes over", func() bool { return hq.shows("plant", "online", "").Poller == second.name })
+	until(t, timeout, "the other poller takes over", func() bool { return hq.shows("plant", "online", "").Poller == second.name })
 	first.up()
 	hq.must("sensors", "set", again+".plant", "area=shed", "--yes")
 	if got := commanded(); len(got) != atOnce {
@@ -118,7 +118,7 @@ func TestNoSensorIsUpdatedTwiceThoughItsPollerIsKilled(t *testing.T) {
 			t.Errorf("%s has had commands and has the version: %s", s.Name, got)
 		}
 	})
-	until(t, patience, "the audit log names the sensors", func() bool {
+	until(t, timeout, "the audit log names the sensors", func() bool {
 		log := hq.must("--json", "audit")
 		return strings.Contains(log, "sensor update 2.0") && strings.Contains(log, tenth+".plant")
 	})

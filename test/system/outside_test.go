@@ -291,7 +291,7 @@ func TestAnIngressCarriesFiftyGuests(t *testing.T) {
 	anna, browser := m.publishAnna(hq, "edge", port)
 	hq.crash()
 	pid := edge.proc.PID()
-	until(t, patience, "the ingress has given back the memory of its start", func() bool { return resident(t, pid) < 50e6 })
+	until(t, timeout, "the ingress has given back the memory of its start", func() bool { return resident(t, pid) < 50e6 })
 
 	var streams sync.WaitGroup
 	var arrived atomic.Int64
@@ -303,7 +303,7 @@ func TestAnIngressCarriesFiftyGuests(t *testing.T) {
 		_, _ = technician.WriteTo([]byte("this creates the permission"), guest.LocalAddr())
 		streams.Go(func() {
 			<-allPresent
-			_ = technician.SetReadDeadline(time.Now().Add(patience))
+			_ = technician.SetReadDeadline(time.Now().Add(timeout))
 			pace := time.Tick(10 * time.Millisecond)
 			packet := make([]byte, packetSize)
 			for range packets {

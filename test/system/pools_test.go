@@ -62,7 +62,7 @@ func TestALargeMesh(t *testing.T) {
 		paris = append(paris, m.join(hq, name, "--site", "Paris", "--tag", "kiosk"))
 	}
 	desk := m.joinSleeper(hq, "desk", "desktop")
-	until(t, patience, "anna counts all who are up", func() bool { return anna.peersOnline() == 7 })
+	until(t, timeout, "anna counts all who are up", func() bool { return anna.peersOnline() == 7 })
 	for _, o := range paris {
 		if sent := anna.sent(o.name); sent > 0 {
 			t.Errorf("nobody has needed %s, and anna has sent it %d bytes", o.name, sent)
@@ -81,7 +81,7 @@ func TestALargeMesh(t *testing.T) {
 	until(t, 45*time.Second, "the dead machine is alerted", func() bool { return slices.Equal(anna.down(), []string{"till-4"}) })
 	t.Logf("alerted after %s", time.Since(began))
 	anna.finds("till-4", "offline", false)
-	until(t, patience, "anna counts neither the dead nor the sleeping", func() bool { return anna.peersOnline() == 5 })
+	until(t, timeout, "anna counts neither the dead nor the sleeping", func() bool { return anna.peersOnline() == 5 })
 	desk.signal(syscall.SIGCONT)
 	desk.logind.PrepareForSleep(false)
 	anna.finds("desk", "online", false)
@@ -100,7 +100,7 @@ func TestALargeMesh(t *testing.T) {
 	paris[3].up()
 	anna.finds("till-4", "online", false)
 	anna.finds("till-1", "online", false)
-	until(t, patience, "anna counts those who are up without a controller", func() bool { return anna.peersOnline() == 4 })
+	until(t, timeout, "anna counts those who are up without a controller", func() bool { return anna.peersOnline() == 4 })
 
 	// A laptop that hears nobody at all cannot tell whose fault that is.
 	running := []*daemon{paris[0], paris[1], paris[3], desk.daemon}
@@ -160,5 +160,5 @@ func TestAStalledControllerAlertsNobody(t *testing.T) {
 	}
 	devices[1].up()
 	hq.finds("db", "online", false)
-	until(t, patience, "it is well again", func() bool { return !strings.Contains(hq.must("status"), "too busy") })
+	until(t, timeout, "it is well again", func() bool { return !strings.Contains(hq.must("status"), "too busy") })
 }

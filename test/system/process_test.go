@@ -21,8 +21,8 @@ import (
 	"warren/test/harness"
 )
 
-// patience bounds every wait: other tests share the machine.
-const patience = waittest.Patience
+// timeout bounds every wait: other tests share the machine.
+const timeout = waittest.Patience
 
 // workspace is a folder with a short name, since the paths of sockets are bounded.
 var workspace string
@@ -264,7 +264,7 @@ func (m *mesh) found() *daemon {
 
 func (o *daemon) leads() {
 	o.mesh.t.Helper()
-	until(o.mesh.t, patience, o.name+" leads", func() bool {
+	until(o.mesh.t, timeout, o.name+" leads", func() bool {
 		return read[struct{ Leader string }](o, "status").Leader == "hq"
 	})
 }

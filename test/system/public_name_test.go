@@ -88,7 +88,7 @@ func (o *daemon) doctorFinds(check string, ok bool, words string) {
 	t.Helper()
 	var last string
 	defer func() { t.Log(check, last) }()
-	until(t, patience, "doctor says "+words, func() bool {
+	until(t, timeout, "doctor says "+words, func() bool {
 		var findings []struct {
 			Check, Detail string
 			OK            bool
@@ -136,10 +136,10 @@ func TestAPublicNameFromFiles(t *testing.T) {
 	pair = certtest.New(t, annasName, twoMonths)
 	m.file("chain.pem", pair.Certificate)
 	m.file("key.pem", pair.Key)
-	until(t, patience, "the new files are served", func() bool { return reachesWarren(t, port, pair.Certificate, annasName) })
+	until(t, timeout, "the new files are served", func() bool { return reachesWarren(t, port, pair.Certificate, annasName) })
 
 	hq.must("revoke", "anna", "--reason", "she has left", "--yes")
-	until(t, patience, "the revoked name is gone", func() bool { return !reachesWarren(t, port, pair.Certificate, annasName) })
+	until(t, timeout, "the revoked name is gone", func() bool { return !reachesWarren(t, port, pair.Certificate, annasName) })
 }
 
 func TestAGatewayIsAnIngressWhileTheControllerIsDown(t *testing.T) {
@@ -167,7 +167,7 @@ func TestAGatewayIsAnIngressWhileTheControllerIsDown(t *testing.T) {
 	edge.crash()
 	anna.doctorFinds("ingress", false, "edge")
 	edge.up()
-	until(t, patience, "the name answers", func() bool { return reachesWarren(t, port, pair.Certificate, name) })
+	until(t, timeout, "the name answers", func() bool { return reachesWarren(t, port, pair.Certificate, name) })
 }
 
 // pebble is Debian's ACME server with its DNS server, which knows no name at first.
@@ -203,7 +203,7 @@ func (m *mesh) startPebble(port, seconds int) *pebble {
 		"certificate": %q, "privateKey": %q, "tlsPort": %d, "certificateValidityPeriod": %d}}`,
 		acme, management, m.file("pebble.pem", pair.Certificate), m.file("pebble.key", pair.Key), port, seconds)
 	p.server = start("pebble", "-config", m.file("pebble.json", config), "-dnsserver", p.resolver)
-	until(t, patience, "pebble answers", func() bool {
+	until(t, timeout, "pebble answers", func() bool {
 		root := fetchAt(t, management, pair.Certificate, "https://localhost/roots/0", "")
 		p.roots = pair.Certificate + root
 		return strings.Contains(root, "CERTIFICATE")
@@ -254,7 +254,7 @@ func TestAPublicNameByACME(t *testing.T) {
 	_ = ca.server.Process.Kill()
 	anna.crash()
 	anna.up()
-	until(t, patience, "the name answers again", func() bool { return reachesWarren(t, port, ca.roots, annasName) })
+	until(t, timeout, "the name answers again", func() bool { return reachesWarren(t, port, ca.roots, annasName) })
 	anna.refused(6, "no ACME directory can be read", publish...)
 	anna.doctorFinds("certificate", true, "valid until")
 
@@ -293,7 +293,7 @@ func TestACertificateIsRenewedOrAlerts(t *testing.T) {
 	if first.Certificate != "valid" {
 		t.Fatalf("%+v", first)
 	}
-	until(t, patience, "a new certificate is served", func() bool {
+	until(t, timeout, "a new certificate is served", func() bool {
 		return read[publication](anna, "console", "publish").Expires > first.Expires && reachesWarren(t, port, ca.roots, annasName)
 	})
 
@@ -305,8 +305,8 @@ func TestACertificateIsRenewedOrAlerts(t *testing.T) {
 			return a.State == "firing" && strings.Contains(a.Summary, "public-name.pem on anna")
 		})
 	}
-	until(t, patience, "the alert fires", alerting)
+	until(t, timeout, "the alert fires", alerting)
 
 	anna.must("console", "publish", "--off")
-	until(t, patience, "the alert ends", func() bool { return !alerting() })
+	until(t, timeout, "the alert ends", func() bool { return !alerting() })
 }

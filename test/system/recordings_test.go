@@ -31,7 +31,7 @@ func recordPolicy(record string) string {
 func (o *daemon) appliesRecord(record string) {
 	o.mesh.t.Helper()
 	file := o.mesh.file("recording-policy", recordPolicy(record))
-	until(o.mesh.t, patience, "the policy has record", func() bool { return o.run("policy", "apply", file).Code == 0 })
+	until(o.mesh.t, timeout, "the policy has record", func() bool { return o.run("policy", "apply", file).Code == 0 })
 }
 
 // findsRecording waits until a search finds one recording in that state.
@@ -88,7 +88,7 @@ func TestRecordingsOutlastControllersAndAKilledNode(t *testing.T) {
 	for _, words := range []string{"later words", "last words"} {
 		// A chunk takes up to a second, so the first growth may be that of the words before.
 		before := kiosk.laneBytes()
-		until(t, patience, "a chunk is on disk", func() bool {
+		until(t, timeout, "a chunk is on disk", func() bool {
 			talk.says(words)
 			return kiosk.laneBytes() > before
 		})
@@ -206,7 +206,7 @@ func TestAFullDiskStopsOnlyARequiredRecordingsSession(t *testing.T) {
 		t.Fatal("the disk is not full")
 	}
 	ran := filepath.Join(m.dir, "ran")
-	until(t, patience, "the last block of the lane is full too", func() bool {
+	until(t, timeout, "the last block of the lane is full too", func() bool {
 		_ = os.Remove(ran)
 		return strings.Contains(hq.run("shell", "kiosk", "--", "touch", ran).Stderr, full)
 	})
@@ -270,7 +270,7 @@ func TestAnOlderMemberHoldsBackRecord(t *testing.T) {
 		t.Errorf("the older version reads the word: %v", got)
 	}
 	u.to(u.hq)
-	until(t, patience, "the laptop is named", func() bool {
+	until(t, timeout, "the laptop is named", func() bool {
 		r := u.hq.run("policy", "apply", u.file("policy", recordPolicy("true")))
 		return r.Code == 6 && strings.Contains(r.Stderr, `a grant can have "record" once every machine has this version of warren, but laptop runs an older one`)
 	})

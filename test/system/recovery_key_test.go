@@ -12,7 +12,7 @@ import (
 )
 
 // takeRecoveryKey moves the key off hq, as its founder is told to.
-func (s restoreStory) takeRecoveryKey() string {
+func (s restoreScenario) takeRecoveryKey() string {
 	path := filepath.Join(s.dir, "recovery.txt")
 	if err := os.Rename(filepath.Join(s.hq.dir, "recovery.txt"), path); err != nil {
 		s.t.Fatal(err)
@@ -29,7 +29,7 @@ func (o *daemon) says(words string, args ...string) {
 }
 
 func TestTheRecoveryKeyReplacesAStolenAdmin(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	key := s.takeRecoveryKey()
 	s.at("pc").exe = meshOf(t, format13).exe
 	pc := s.join(s.hq, "pc")
@@ -48,14 +48,14 @@ func TestTheRecoveryKeyReplacesAStolenAdmin(t *testing.T) {
 
 	spare.says("These stay admins: owner.", "technicians", "recover", "anna", "--recovery-key", key, "--revoke", "Anna", "--yes")
 	spare.succeeds("shell", "pc", "--", "true")
-	until(t, patience, "the thief is refused", func() bool { return thief.refuses("shell", "pc", "--", "true") })
+	until(t, timeout, "the thief is refused", func() bool { return thief.refuses("shell", "pc", "--", "true") })
 	awaitProblem(s.hq, "admin-recovered")
 	awaitNoProblem(s.join(spare, "newcomer"), "changes-differ")
 	spare.succeeds("audit", "verify")
 }
 
 func TestAThiefsWorkIsNotTakenOverWithANamesakes(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	appoint := []string{"technicians", "recover", "owner", "--recovery-key", s.takeRecoveryKey(), "--yes"}
 	signWork := func(name string) {
 		s.hq.succeeds("job", "create", "hq", "--name", name, "--every", leapDays, "--yes", "--", "true")
@@ -98,7 +98,7 @@ func TestAThiefsWorkIsNotTakenOverWithANamesakes(t *testing.T) {
 }
 
 func TestABackupFromBeforeTheRecoveryKeyWasReplaced(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	oldKey, newKey := s.takeRecoveryKey(), filepath.Join(s.dir, "new.txt")
 	pc := s.join(s.hq, "pc")
 	s.backUp()
@@ -117,7 +117,7 @@ func TestABackupFromBeforeTheRecoveryKeyWasReplaced(t *testing.T) {
 }
 
 func TestADefaultMeshSurvivesItsOnlyController(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	key := s.takeRecoveryKey()
 	nas := s.join(s.hq, "nas")
 	store := filepath.Join(s.dir, "store")
@@ -151,7 +151,7 @@ func TestADefaultMeshSurvivesItsOnlyController(t *testing.T) {
 }
 
 func TestTheRecoveryKeyIsReplacedOnceAllAreUpgraded(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	oldKey, newKey := s.takeRecoveryKey(), filepath.Join(s.dir, "new.txt")
 	s.at("pc").exe = meshOf(t, format13).exe
 	pc := s.join(s.hq, "pc")
@@ -183,7 +183,7 @@ func TestNewcomersGetTheChangesOfARemovedAdmin(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newRestoreStory(t)
+			s := newRestoreScenario(t)
 			anna := s.join(s.hq, "anna", "--role", "technician", "--admin")
 			s.hq.must("device", "set", "anna", "--tag", "+by-owner", "--yes")
 			awaitTags(anna, "by-owner")

@@ -42,7 +42,7 @@ func proposeVendor(t *testing.T, h host.Host, customer, name string) error {
 	if err != nil {
 		t.Fatal(err)
 	}
-	until(t, patience, "a controller answers", func() bool {
+	until(t, timeout, "a controller answers", func() bool {
 		_, err = h.Records.Proposer.Propose(t.Context(), &warrenv1.RowsChanged{Batches: []*warrenv1.SignedRows{batch}})
 		return err == nil || fault.KindOf(err) != fault.Unavailable
 	})
@@ -54,7 +54,7 @@ func TestThePolicySaysWhoReadsAndWritesTheRegister(t *testing.T) {
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()
-	until(t, patience, "the first customer is added", func() bool { return hq.run("customers", "add", "acme", "--yes").Code == 0 })
+	until(t, timeout, "the first customer is added", func() bool { return hq.run("customers", "add", "acme", "--yes").Code == 0 })
 	hq.must("customers", "add", "bolt", "--yes")
 	bob := m.join(hq, "bob", "--role", "technician")
 	m.join(hq, "bolt-pc", "--customer", "bolt")
@@ -94,7 +94,7 @@ func TestThePolicySaysWhoReadsAndWritesTheRegister(t *testing.T) {
 
 	// Nobody has to open the register for the copy to follow the policy.
 	grants(writesAcme)
-	until(t, patience, "bolt has left bob's disk", func() bool { return !bob.keeps("bolt") && bob.keeps("Vendor of acme") })
+	until(t, timeout, "bolt has left bob's disk", func() bool { return !bob.keeps("bolt") && bob.keeps("Vendor of acme") })
 	bob.refused(4, "Vendor of bolt", "register", "show", "vendors", "Vendor of bolt")
 
 	// The audit log tells each customer's changes apart, and has none of their text.
@@ -109,7 +109,7 @@ func TestThePolicySaysWhoReadsAndWritesTheRegister(t *testing.T) {
 	if data, err := os.ReadFile(filepath.Join(folder, "register-vendors.csv")); !strings.Contains(string(data), "Vendor of acme") || strings.Contains(string(data), "bolt") {
 		t.Errorf("the export has %s: %v", data, err)
 	}
-	until(t, patience, "acme has left every disk", func() bool { return !bob.keeps("Vendor") && !hq.keeps("Vendor of acme") })
+	until(t, timeout, "acme has left every disk", func() bool { return !bob.keeps("Vendor") && !hq.keeps("Vendor of acme") })
 	if all := hq.must("register", "list", "vendors") + hq.must("register", "history", "vendors"); strings.Contains(all, "Vendor of acme") || !strings.Contains(all, "Vendor of bolt") {
 		t.Errorf("after the offboarding of acme: %s", all)
 	}

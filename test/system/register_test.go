@@ -42,16 +42,16 @@ func TestTheRegisterOutlivesTheControllers(t *testing.T) {
 	leader := controllers[slices.IndexFunc(controllers, func(o *daemon) bool { return o.name == name })]
 	ended := make(chan harness.Result, 1)
 	go func() { ended <- anna.run("register", "import", "people", file, "--yes") }()
-	until(t, patience, "the import has begun", func() bool { return hq.run("register", "list", "people", "--limit", "1").Stdout != "" })
+	until(t, timeout, "the import has begun", func() bool { return hq.run("register", "list", "people", "--limit", "1").Stdout != "" })
 	leader.crash()
 	if r := <-ended; r.Code != 0 {
-		until(t, patience, "the import is repeated", func() bool { return anna.run("register", "import", "people", file, "--yes").Code == 0 })
+		until(t, timeout, "the import is repeated", func() bool { return anna.run("register", "import", "people", file, "--yes").Code == 0 })
 	}
 	if got := anna.rows("people"); got != count {
 		t.Fatalf("%d people after an import of %d", got, count)
 	}
 	leader.up()
-	until(t, patience, "every controller has the rows", func() bool {
+	until(t, timeout, "every controller has the rows", func() bool {
 		return hq.run("register", "show", "people", fmt.Sprint("Person ", count-1)).Code == 0
 	})
 
@@ -78,7 +78,7 @@ func (u *upgrade) writesRow() {
 		return
 	}
 	early := slices.ContainsFunc(u.controllers, func(o *daemon) bool { return !u.runs(o) })
-	until(u.t, patience, "anna writes a row, or is told which controller to upgrade", func() bool {
+	until(u.t, timeout, "anna writes a row, or is told which controller to upgrade", func() bool {
 		r := u.anna.run("register", "set", "vendors", "name=Vendor "+rand.Text())
 		return r.Code == 0 && !early || r.Code == 6 && early && strings.Contains(r.Stderr, "try: upgrade hq")
 	})

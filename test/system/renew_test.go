@@ -117,9 +117,9 @@ func TestRecordIsRenewed(t *testing.T) {
 	}
 	var said, other spoken
 	run(kiosk, ports[1], &said)
-	until(t, patience, "it asked, in vain", func() bool { return said.has("own record was not renewed") })
+	until(t, timeout, "it asked, in vain", func() bool { return said.has("own record was not renewed") })
 	run(hq, ports[0], &other)
-	until(t, patience, "its record is renewed", func() bool {
+	until(t, timeout, "its record is renewed", func() bool {
 		v, err := view.Open(mesh, kiosk.View())
 		if err != nil || v.Now().Log == nil {
 			return false
@@ -141,7 +141,7 @@ func TestRecordIsRenewed(t *testing.T) {
 		phone, command := dueClient(t, current(), gateway, ed25519.NewKeyFromSeed(kept.Seed))
 		_, err := remote.Propose(ctx, command)
 		must(err)
-		until(t, patience, "the client's record is renewed", func() bool {
+		until(t, timeout, "the client's record is renewed", func() bool {
 			d, _ := current().Device(phone.ID())
 			return d.Client != nil && d.NotAfter.After(now.Add(80*24*time.Hour))
 		})

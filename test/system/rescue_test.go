@@ -46,12 +46,12 @@ func TestRecoveryOfTheLastController(t *testing.T) {
 		t.Fatalf("recover: %v", r)
 	}
 	hq.up()
-	until(t, patience, "hq takes changes", func() bool { return hq.run("invite").Code == 0 })
+	until(t, timeout, "hq takes changes", func() bool { return hq.run("invite").Code == 0 })
 	if c := hq.controllers(); len(c) != 1 || !c["hq"].Voter {
 		t.Errorf("the controllers are %+v", c)
 	}
 	web := m.join(hq, "web")
-	until(t, patience, "kiosk follows", func() bool { return kiosk.run("device", "web").Code == 0 })
+	until(t, timeout, "kiosk follows", func() bool { return kiosk.run("device", "web").Code == 0 })
 
 	// The others come back, a majority of what was: they hear that they order
 	// no more, and lead nobody.
@@ -59,7 +59,7 @@ func TestRecoveryOfTheLastController(t *testing.T) {
 		o.up()
 	}
 	for _, o := range rest {
-		until(t, patience, o.name+" is no controller", func() bool {
+		until(t, timeout, o.name+" is no controller", func() bool {
 			c := o.controllers()
 			return len(c) == 1 && c["hq"].Voter
 		})
@@ -85,7 +85,7 @@ func TestRestoreFromBackup(t *testing.T) {
 	hq.must("backup", "--passphrase-file", pass, file)
 	kept := read[struct{ Size uint64 }](hq, "audit", "verify").Size
 	m.join(hq, "lost")
-	until(t, patience, "kiosk remembers what is going to be lost", func() bool { return vouched(t, kiosk) > kept+1 })
+	until(t, timeout, "kiosk remembers what is going to be lost", func() bool { return vouched(t, kiosk) > kept+1 })
 	for _, o := range []*daemon{hq, second} {
 		o.crash()
 		if err := os.RemoveAll(o.dir); err != nil {
@@ -113,15 +113,15 @@ func TestRestoreFromBackup(t *testing.T) {
 		t.Fatalf("restore: %v", r)
 	}
 	hq.up()
-	until(t, patience, "hq takes changes", func() bool { return hq.run("invite").Code == 0 })
+	until(t, timeout, "hq takes changes", func() bool { return hq.run("invite").Code == 0 })
 	late := m.join(hq, "late")
-	until(t, patience, "kiosk follows", func() bool { return kiosk.run("device", "late").Code == 0 })
-	until(t, patience, "hq works on kiosk", func() bool { return hq.run("shell", "kiosk", "--", "true").Code == 0 })
+	until(t, timeout, "kiosk follows", func() bool { return kiosk.run("device", "late").Code == 0 })
+	until(t, timeout, "hq works on kiosk", func() bool { return hq.run("shell", "kiosk", "--", "true").Code == 0 })
 	if c := late.controllers(); len(c) != 1 {
 		t.Errorf("the controllers are %+v", c)
 	}
 	for _, o := range []*daemon{hq, kiosk, late} {
-		until(t, patience, o.name+" knows that hq was restored, and holds nothing against it", func() bool {
+		until(t, timeout, o.name+" knows that hq was restored, and holds nothing against it", func() bool {
 			found := problems(o)
 			return found["audit-resumed"] == "info" && !slices.Contains(slices.Collect(maps.Values(found)), "critical")
 		})

@@ -50,7 +50,7 @@ func TestAManagerApproves500MachinesAtOnce(t *testing.T) {
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()
-	until(t, patience, "the customer is added", func() bool { return hq.run("customers", "add", "acme", "--yes").Code == 0 })
+	until(t, timeout, "the customer is added", func() bool { return hq.run("customers", "add", "acme", "--yes").Code == 0 })
 	jo := m.join(hq, "jo", "--role", "technician")
 	hq.must("technicians", "grant", "jo", "--on", "customer:acme", "--manage", "--yes")
 	agree(t, hq, jo, m.join(hq, "poller", "--customer", "acme"))
@@ -100,7 +100,7 @@ func TestALeakedLinkIsUsed1000Times(t *testing.T) {
 
 	hq.must("invites", "revoke", leaked.ID, "--machines", "--keep-confirmed", "--yes")
 	m.join(hq, "next")
-	until(t, patience, "web knows only the four others", func() bool {
+	until(t, timeout, "web knows only the four others", func() bool {
 		type device struct{ Revoked bool }
 		return len(slices.DeleteFunc(read[[]device](web, "devices"), func(d device) bool { return d.Revoked })) == 4
 	})
@@ -128,6 +128,6 @@ func TestAManagerIsRefusedBesideFormat9(t *testing.T) {
 	old.stop()
 	old.exe = u.now
 	old.up()
-	until(t, patience, "jo is made a manager", func() bool { return hq.run(manage...).Code == 0 })
+	until(t, timeout, "jo is made a manager", func() bool { return hq.run(manage...).Code == 0 })
 	late.refused(5, "too old", "join", read[madeInvite](hq, "invite").Link, "--yes", "--no-wait")
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // replaceController makes a new machine the only controller, and anna an admin.
-func (s restoreStory) replaceController() (anna, successor *daemon) {
+func (s restoreScenario) replaceController() (anna, successor *daemon) {
 	anna = s.join(s.hq, "anna", "--role", "technician", "--admin")
 	successor = s.grow(s.hq, "hq-2")[0]
 	anna.prints("hq-2", "controllers")
@@ -20,7 +20,7 @@ func (s restoreStory) replaceController() (anna, successor *daemon) {
 }
 
 func TestAnAbsentMachineFollowsTheSuccessorAndNoStranger(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	pc := s.join(s.hq, "pc")
 	pc.stop()
 	anna, successor := s.replaceController()
@@ -49,7 +49,7 @@ func TestAnAbsentMachineFollowsTheSuccessorAndNoStranger(t *testing.T) {
 }
 
 func TestANewLinkGivesAMemberTheNewAddress(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	pc := s.join(s.hq, "pc")
 	newLink := func() string { return read[struct{ Link string }](s.hq, "invite").Link }
 	pc.refused(5, "already in mesh", "join", newLink(), "--yes")
@@ -74,7 +74,7 @@ func TestANewLinkGivesAMemberTheNewAddress(t *testing.T) {
 }
 
 func TestMembersFindAControllerThatWasRestoredElsewhere(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	s.backUp()
 	pc := s.join(s.hq, "pc")
 	s.applyPolicy("after the backup", pc)
@@ -90,7 +90,7 @@ func TestMembersFindAControllerThatWasRestoredElsewhere(t *testing.T) {
 }
 
 func TestARemovedControllerIsAStranger(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	s.join(s.hq, "pc").stop()
 	rollBack := s.snapshotDisk()
 	anna, successor := s.replaceController()
@@ -104,7 +104,7 @@ func TestARemovedControllerIsAStranger(t *testing.T) {
 }
 
 func TestAControllerOfAForkedLogIsAStranger(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	pc := s.join(s.hq, "pc")
 	s.backUp()
 	s.join(s.hq, "later").stop()
@@ -120,7 +120,7 @@ func TestAControllerOfAForkedLogIsAStranger(t *testing.T) {
 }
 
 func TestOlderMembersFollowTheSuccessorIfOnlineOrOnceUpgraded(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	current := s.hq.exe
 	for _, name := range []string{"pc", "server"} {
 		s.at(name).exe = meshOf(t, format13).exe

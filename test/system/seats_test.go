@@ -40,7 +40,7 @@ func TestControllersAreRemovedAndReplaced(t *testing.T) {
 
 	// The one who leads goes too, and stays a machine of the mesh.
 	var lead string
-	until(t, patience, "one leads", func() bool { lead = anna.leader(); return lead != "" })
+	until(t, timeout, "one leads", func() bool { lead = anna.leader(); return lead != "" })
 	s := anna.talk(lead)
 	s.says("one")
 	r := anna.run("controllers", "remove", lead, "--yes")
@@ -48,18 +48,18 @@ func TestControllersAreRemovedAndReplaced(t *testing.T) {
 		t.Fatalf("removing %s, who leads: %v", lead, r)
 	}
 	old := m.at(lead)
-	until(t, patience, lead+" orders no more", func() bool { _, there := old.controllers()[lead]; return !there })
+	until(t, timeout, lead+" orders no more", func() bool { _, there := old.controllers()[lead]; return !there })
 	s.says("two")
 	s.end()
 	m.join(anna, "late")
-	until(t, patience, lead+" follows", func() bool { return old.run("device", "late").Code == 0 })
+	until(t, timeout, lead+" follows", func() bool { return old.run("device", "late").Code == 0 })
 
 	// What came back after its removal is told so, and serves nobody.
 	m.at("hq-3").up()
-	until(t, patience, "hq-3 knows", func() bool { _, there := m.at("hq-3").controllers()["hq-3"]; return !there })
+	until(t, timeout, "hq-3 knows", func() bool { _, there := m.at("hq-3").controllers()["hq-3"]; return !there })
 
 	// Two to one, without the one who led.
-	until(t, patience, "one of the two leads", func() bool { lead = anna.leader(); return lead != "" })
+	until(t, timeout, "one of the two leads", func() bool { lead = anna.leader(); return lead != "" })
 	anna.must("controllers", "remove", lead, "--yes")
 	if c := anna.controllers(); len(c) != 1 {
 		t.Errorf("the controllers are %+v", c)
@@ -91,7 +91,7 @@ func TestRaftPortIsForControllers(t *testing.T) {
 	refusedRaft(t, "a machine that is no controller", m.at("kiosk"), hq)
 
 	hq.must("controllers", "remove", "hq-2", "--yes")
-	if err := ended(held, patience); err == nil {
+	if err := ended(held, timeout); err == nil {
 		t.Error("the live connection of a removed controller goes on")
 	}
 	refusedRaft(t, "a removed controller", m.at("hq-2"), hq)
@@ -113,7 +113,7 @@ func raftConn(t *testing.T, from, to *daemon) net.Conn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	c, err := peertls.Dial(ctx, key, peer.ID(), peertls.Raft, net.JoinHostPort("127.0.0.1", strconv.Itoa(to.port)))
 	if err != nil {
@@ -138,7 +138,7 @@ func ended(c net.Conn, limit time.Duration) error {
 
 func refusedRaft(t *testing.T, who string, from, to *daemon) {
 	t.Helper()
-	if err := ended(raftConn(t, from, to), patience); err == nil {
+	if err := ended(raftConn(t, from, to), timeout); err == nil {
 		t.Errorf("%s has a connection to the Raft port of %s", who, to.name)
 	}
 }

@@ -73,7 +73,7 @@ type polledSource struct{ Name, State, Reason, Poller string }
 // shows waits until a source is in a state, for a reason with these words.
 func (o *daemon) shows(name, state, reason string) (s polledSource) {
 	o.mesh.t.Helper()
-	until(o.mesh.t, patience, fmt.Sprintf("%s shows %s as %s %s", o.name, name, state, reason), func() bool {
+	until(o.mesh.t, timeout, fmt.Sprintf("%s shows %s as %s %s", o.name, name, state, reason), func() bool {
 		err := json.Unmarshal([]byte(o.run("--json", "sources", "show", name).Stdout), &s)
 		return err == nil && s.State == state && strings.Contains(s.Reason, reason)
 	})
@@ -96,12 +96,12 @@ func (u *upgrade) addsSource() {
 	}
 	switch {
 	case slices.ContainsFunc(u.controllers, func(o *daemon) bool { return !u.runs(o) }):
-		until(u.t, patience, "anna is told which controller to upgrade", func() bool {
+		until(u.t, timeout, "anna is told which controller to upgrade", func() bool {
 			r := adds("early")
 			return r.Code == 6 && strings.Contains(r.Stderr, "try: upgrade hq")
 		})
 	case !u.runs(web):
-		until(u.t, patience, "the controllers take sources", func() bool { return adds("shared", "--poller", kiosk.name).Code == 0 })
+		until(u.t, timeout, "the controllers take sources", func() bool { return adds("shared", "--poller", kiosk.name).Code == 0 })
 		if r := adds("waiting"); r.Code != 0 {
 			u.t.Fatal(r)
 		}

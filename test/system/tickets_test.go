@@ -42,13 +42,13 @@ func TestTwoControllersTakeTicketsApartAndMerge(t *testing.T) {
 	defer system.Close()
 	isPosted := func(id, want string) {
 		t.Helper()
-		until(t, patience, fmt.Sprintf("the ticket system has %s as %s", id, want), func() bool { got, _ := posted.Load(id); return got == want })
+		until(t, timeout, fmt.Sprintf("the ticket system has %s as %s", id, want), func() bool { got, _ := posted.Load(id); return got == want })
 	}
 	m := newMesh(t)
 	hq := m.found()
 	second := m.grow(hq, "hq-2")[0]
 	anna, kiosk := m.join(hq, "anna", "--role", "technician", "--admin"), m.join(hq, "kiosk")
-	until(t, patience, "the webhook is added", func() bool {
+	until(t, timeout, "the webhook is added", func() bool {
 		return hq.run("alerts", "notify", "add", "webhook", "system", "--tickets", "--secret-file", m.file("url", system.URL+"/hook")).Code == 0
 	})
 	agree(t, hq, second, anna, kiosk)
@@ -81,7 +81,7 @@ func TestTwoControllersTakeTicketsApartAndMerge(t *testing.T) {
 	kiosk.prints("We have it.", "tickets", "mine", waiting.ID)
 
 	hq.up()
-	until(t, patience, "both have the same four tickets", func() bool {
+	until(t, timeout, "both have the same four tickets", func() bool {
 		here, there := read[[]ticket](hq, "tickets", "--all"), read[[]ticket](second, "tickets", "--all")
 		return len(here) == 4 && reflect.DeepEqual(here, there) &&
 			reflect.DeepEqual(read[ticket](hq, "tickets", "show", shared), read[ticket](second, "tickets", "show", shared))

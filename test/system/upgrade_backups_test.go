@@ -23,14 +23,14 @@ func (u *upgrade) addsBackups() {
 	store := []string{"snapshots", "stores", "add", "main", "--on", kiosk.name, "--dir", filepath.Join(u.dir, "store")}
 	switch {
 	case slices.ContainsFunc(u.controllers, func(o *daemon) bool { return !u.runs(o) }):
-		until(u.t, patience, "anna is told which controller to upgrade", func() bool {
+		until(u.t, timeout, "anna is told which controller to upgrade", func() bool {
 			r := u.anna.run(store...)
 			return r.Code == 6 && strings.Contains(r.Stderr, "try: upgrade hq")
 		})
 	case !u.runs(web):
-		until(u.t, patience, "the controllers take stores", func() bool { return u.anna.run(store...).Code == 0 })
+		until(u.t, timeout, "the controllers take stores", func() bool { return u.anna.run(store...).Code == 0 })
 		u.anna.must("snapshots", "plans", "add", "files", web.name, "--store", "main", "--path", filepath.Join(u.dir, "pass"), "--every", leapDays)
-		until(u.t, patience, "the older member is shown with a reason", func() bool {
+		until(u.t, timeout, "the older member is shown with a reason", func() bool {
 			rows := read[[]struct{ Device, State, Reason string }](u.anna, "snapshots")
 			return len(rows) == 1 && rows[0].Device == web.name && rows[0].State == "never" && strings.Contains(rows[0].Reason, "older version")
 		})
@@ -40,6 +40,6 @@ func (u *upgrade) addsBackups() {
 		web.must("status")
 		u.opensShells()
 	default:
-		until(u.t, patience, "the upgraded member is backed up", func() bool { return u.anna.run("snapshots", "take", web.name).Code == 0 })
+		until(u.t, timeout, "the upgraded member is backed up", func() bool { return u.anna.run("snapshots", "take", web.name).Code == 0 })
 	}
 }

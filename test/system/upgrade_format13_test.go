@@ -69,7 +69,7 @@ func (u *format13Upgrade) addFileBackup() {
 	type row struct {
 		LastBackup string `json:"last_backup"`
 	}
-	until(u.t, patience, "the backup is listed", func() bool {
+	until(u.t, timeout, "the backup is listed", func() bool {
 		for _, r := range read[[]row](u.anna, "snapshots") {
 			u.firstBackup = r.LastBackup
 		}

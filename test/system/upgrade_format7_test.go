@@ -38,7 +38,7 @@ func TestUpgradeFromFormat7(t *testing.T) {
 	server := httptest.NewServer(hook)
 	defer server.Close()
 	u.fill(server.URL)
-	until(t, patience, "the webhook hears of the alert", func() bool { return hook.states() == "firing" })
+	until(t, timeout, "the webhook hears of the alert", func() bool { return hook.states() == "firing" })
 	u.anna.sees(`warren_load1{device="web"}`, "web")
 	past := fmt.Sprintf(`warren_load1{device="web"} @ %d`, time.Now().Unix()+1)
 	before := u.lists()
@@ -70,7 +70,7 @@ func TestUpgradeFromFormat7(t *testing.T) {
 		t.Errorf("the webhook has heard %q of an alert that never ended", got)
 	}
 	u.anna.signs(`{groups: [{name: shop, rules: [{alert: WebRuns, expr: 'warren_up{device="web"} == 2'}]}]}`, "alerts", "rules")
-	until(t, patience, "the old receiver hears of its end", func() bool { return hook.states() == "firing, resolved" })
+	until(t, timeout, "the old receiver hears of its end", func() bool { return hook.states() == "firing, resolved" })
 	u.anna.must("audit", "verify")
 }
 
@@ -81,7 +81,7 @@ func (u *upgrade) fill(webhook string) {
 	if err := os.WriteFile(script, []byte("#!/bin/sh\necho hello from $WARREN_DEVICE\n"), 0o600); err != nil {
 		u.t.Fatal(err)
 	}
-	until(u.t, patience, "the controllers take scripts", func() bool { return u.anna.run("script", "add", script).Code == 0 })
+	until(u.t, timeout, "the controllers take scripts", func() bool { return u.anna.run("script", "add", script).Code == 0 })
 	u.anna.signs("receivers:\n  - name: desk\n    webhook: "+webhook+"\nroutes:\n  - to: [desk]\n", "alerts", "notify")
 	// The rule looks back, because web is really offline while it is upgraded itself.
 	u.anna.signs(`{groups: [{name: shop, rules: [{alert: WebRuns, expr: 'max_over_time(warren_up{device="web"}[1h]) == 1'}]}]}`, "alerts", "rules")
@@ -106,7 +106,7 @@ func (u *upgrade) lists() map[string]any {
 		"alerts rules show", "alerts notify show", "alerts silences", "script show greet",
 		"job logs once", "job show leap", "gateway routes", "gateway clients", "policy show",
 	} {
-		until(u.t, patience, "anna reads "+list, func() bool {
+		until(u.t, timeout, "anna reads "+list, func() bool {
 			var answer any
 			r := u.anna.run(append([]string{"--json"}, strings.Fields(list)...)...)
 			err := json.Unmarshal([]byte(r.Stdout), &answer)
@@ -156,7 +156,7 @@ func (u *upgrade) worksOnEveryDevice() {
 		if got, err := os.ReadFile(back); !strings.Contains(string(got), "package system") {
 			u.t.Errorf("the copy from %s: %q, %v", d.name, got, err)
 		}
-		until(u.t, patience, "the script runs on "+d.name, func() bool {
+		until(u.t, timeout, "the script runs on "+d.name, func() bool {
 			return u.anna.run("run", d.name, "--library", "greet", "--yes").Stdout == "hello from "+d.name+"\n"
 		})
 		if u.runs(u.anna) && !u.runs(d) { // it would run the job without a way back

@@ -117,7 +117,7 @@ func (u *format9Upgrade) upgradeInTurn(backedUp map[string][]string, keepsWorkin
 	u.hq.stop()
 	u.hq2.stop()
 	u.to(u.acmePoller)
-	u.acmeService.isPolled("/private", 1, patience, "with the secret that the release sealed")
+	u.acmeService.isPolled("/private", 1, timeout, "with the secret that the release sealed")
 	u.hq.up()
 	u.hq2.up()
 
@@ -168,7 +168,7 @@ func (u *format9Upgrade) addPrivateSource(admin *daemon, name string, poller *da
 	web := newService(u.t)
 	token := u.file("token", serviceToken+"\n")
 	admin.succeeds("sources", "add", "http", name, web.URL+"/private", "--every", "1s", "--poller", poller.name, "--secret-file", token)
-	web.isPolled("/private", 1, patience, "as the source "+name)
+	web.isPolled("/private", 1, timeout, "as the source "+name)
 	return web
 }
 
@@ -250,8 +250,8 @@ func historyLists(end time.Time) map[string][]string {
 func (u *format9Upgrade) keepsWorking() {
 	u.t.Helper()
 	u.step++
-	u.acmeService.isPolled("/private", 1, patience, "by acme-gw")
-	u.boltService.isPolled("/private", 1, patience, "by bolt-srv")
+	u.acmeService.isPolled("/private", 1, timeout, "by acme-gw")
+	u.boltService.isPolled("/private", 1, timeout, "by bolt-srv")
 	for _, source := range []string{"acme-vault", "bolt-vault", "plant"} {
 		u.anna.shows(source, "online", "")
 	}
@@ -306,7 +306,7 @@ func (u *format9Upgrade) rewordsPolicy() map[string]any {
 	const comment = "Ben still works for Acme alone"
 	earlier := u.acmePoller.policyRevision()
 	u.hq.apply(strings.Replace(u.policy, "Ben works for Acme alone", comment, 1))
-	until(u.t, patience, "the old poller has the policy", func() bool { return u.acmePoller.policyRevision() > earlier })
+	until(u.t, timeout, "the old poller has the policy", func() bool { return u.acmePoller.policyRevision() > earlier })
 	return u.anna.answers(map[string][]string{"policy show": {comment}})
 }
 
@@ -327,7 +327,7 @@ func (o *daemon) untilNoComplaint(args []string, complaint func(harness.Result) 
 			t.Log(reason)
 		}
 	}()
-	until(t, patience, fmt.Sprintf("%s: warren %s", o.name, strings.Join(args, " ")), func() bool {
+	until(t, timeout, fmt.Sprintf("%s: warren %s", o.name, strings.Join(args, " ")), func() bool {
 		r := o.run(args...)
 		if r.Code != 0 {
 			reason = r.String()

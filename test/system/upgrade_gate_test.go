@@ -39,7 +39,7 @@ func TestOlderMemberHoldsBackNewWords(t *testing.T) {
 	}
 	heldBack := func(words string) {
 		t.Helper()
-		until(t, patience, "anna is told that "+words, func() bool {
+		until(t, timeout, "anna is told that "+words, func() bool {
 			return strings.Contains(u.anna.run("customers", "add", "acme", "--dry-run").Stderr, "but "+words+";")
 		})
 		u.anna.refused(6, words, "customers", "add", "acme", "--yes")
@@ -56,11 +56,11 @@ func TestOlderMemberHoldsBackNewWords(t *testing.T) {
 
 	// Its word outlasts the laptop's going off again, and a restart of the controller.
 	u.to(laptop)
-	until(t, patience, "the laptop has said its version", func() bool { return u.anna.run("customers", "add", "acme", "--dry-run").Code == 0 })
+	until(t, timeout, "the laptop has said its version", func() bool { return u.anna.run("customers", "add", "acme", "--dry-run").Code == 0 })
 	laptop.stop()
 	u.hq.stop()
 	u.hq.up()
-	until(t, patience, "the customer is added", func() bool { return u.hq.run("customers", "add", "acme", "--yes").Code == 0 })
+	until(t, timeout, "the customer is added", func() bool { return u.hq.run("customers", "add", "acme", "--yes").Code == 0 })
 	laptop.up()
 	u.shell("laptop")
 
@@ -70,7 +70,7 @@ func TestOlderMemberHoldsBackNewWords(t *testing.T) {
 	laptop.stop()
 	laptop.exe = old
 	laptop.up()
-	until(t, patience, "anna hears that the laptop went back", func() bool {
+	until(t, timeout, "anna hears that the laptop went back", func() bool {
 		return strings.Contains(u.anna.must("status"), "allows nothing: laptop runs an older one")
 	})
 }

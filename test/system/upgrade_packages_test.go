@@ -22,7 +22,7 @@ func (u *upgrade) publishesPackages() {
 		u.t.Fatal(err)
 	}
 	early := slices.ContainsFunc(u.controllers, func(o *daemon) bool { return !u.runs(o) })
-	until(u.t, patience, "anna publishes, or is told which controller to upgrade", func() bool {
+	until(u.t, timeout, "anna publishes, or is told which controller to upgrade", func() bool {
 		r := u.anna.run("update", "--publish", "--", deb)
 		if early {
 			return r.Code == 6 && strings.Contains(r.Stderr, "try: upgrade hq")

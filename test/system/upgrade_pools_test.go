@@ -25,7 +25,7 @@ func TestUpgradeIntoPools(t *testing.T) {
 	allKnow := func(d *daemon, state string) {
 		t.Helper()
 		for _, o := range []*daemon{u.anna, ben, u.hq} {
-			until(t, patience, o.name+" finds "+d.name+" "+state, func() bool { return read[struct{ State string }](o, "device", d.name).State == state })
+			until(t, timeout, o.name+" finds "+d.name+" "+state, func() bool { return read[struct{ State string }](o, "device", d.name).State == state })
 		}
 	}
 	for _, o := range []*daemon{one, u.hq, u.anna, two} {
@@ -54,6 +54,6 @@ func TestUpgradeIntoPools(t *testing.T) {
 	u.hq.crash()
 	ben.must("revoke", "anna", "--reason", "test", "--yes")
 	for _, d := range u.devices {
-		until(t, patience, d.name+" hears of the revocation from the older laptop", func() bool { return !d.meets("anna") })
+		until(t, timeout, d.name+" hears of the revocation from the older laptop", func() bool { return !d.meets("anna") })
 	}
 }

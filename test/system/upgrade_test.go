@@ -53,11 +53,11 @@ func meshOf(t *testing.T, commit string) *upgrade {
 	return u
 }
 
-// deeds are what works at every step, whichever builds the machines run: a verb
+// upgradeChecks are what works at every step, whichever builds the machines run: a verb
 // that has to do so gets a line here. Those that older members do not know ask
 // u.runs.
-func deeds() []deedOnTheWay {
-	return []deedOnTheWay{
+func upgradeChecks() []upgradeCheck {
+	return []upgradeCheck{
 		{"shells", (*upgrade).opensShells},
 		{"a terminal and a copy", (*upgrade).opensTerminalAndCopies},
 		{"a command on many machines", (*upgrade).runsCommand},
@@ -72,7 +72,7 @@ func deeds() []deedOnTheWay {
 	}
 }
 
-type deedOnTheWay struct {
+type upgradeCheck struct {
 	what string
 	do   func(*upgrade)
 }
@@ -92,7 +92,7 @@ func (u *upgrade) opensShells() {
 func (u *upgrade) shell(device string) {
 	u.t.Helper()
 	var r harness.Result
-	until(u.t, patience, "anna works on "+device, func() bool {
+	until(u.t, timeout, "anna works on "+device, func() bool {
 		r = u.anna.run("shell", device, "--", "echo", "hello from", device)
 		return r.Code == 0
 	})
@@ -153,9 +153,9 @@ func (u *upgrade) letsInAndRevokes() {
 	u.shell(guest.name)
 	s := u.anna.open(guest.name)
 	u.anna.must("revoke", guest.name, "--reason", "test", "--yes")
-	s.endsWithin(patience, guest.name+" revoked")
+	s.endsWithin(timeout, guest.name+" revoked")
 	for _, o := range u.members {
-		until(u.t, patience, o.name+" knows that "+guest.name+" is revoked", func() bool {
+		until(u.t, timeout, o.name+" knows that "+guest.name+" is revoked", func() bool {
 			return read[struct{ Revoked bool }](o, "device", guest.name).Revoked
 		})
 	}
@@ -166,13 +166,13 @@ func (u *upgrade) changesPolicy() {
 	u.t.Helper()
 	revision := u.anna.policyRevision() + 2
 	u.anna.apply(narrowPolicy)
-	until(u.t, patience, u.devices[0].name+" goes by the narrow policy", func() bool {
+	until(u.t, timeout, u.devices[0].name+" goes by the narrow policy", func() bool {
 		r := u.anna.run("shell", u.devices[0].name, "--", "true")
 		return r.Code == 3 && strings.Contains(r.Stderr, "policy does not grant")
 	})
 	u.anna.apply(openPolicy)
 	for _, o := range u.members {
-		until(u.t, patience, o.name+" has the policy", func() bool { return o.policyRevision() == revision })
+		until(u.t, timeout, o.name+" has the policy", func() bool { return o.policyRevision() == revision })
 	}
 	u.opensShells()
 }
@@ -191,13 +191,13 @@ func (u *upgrade) changesRecords() {
 	}
 	u.changes++
 	tag := fmt.Sprintf("step-%d", u.changes)
-	until(u.t, patience, "the controllers take changes of records", func() bool {
+	until(u.t, timeout, "the controllers take changes of records", func() bool {
 		return u.anna.run("device", "set", web.name, "--tag", "+"+tag, "--yes").Code == 0
 	})
 	for _, o := range u.members {
 		bears := func() bool { return slices.Contains(read[struct{ Tags []string }](o, "device", web.name).Tags, tag) }
 		if u.runs(o) {
-			until(u.t, patience, o.name+" knows the tag", bears)
+			until(u.t, timeout, o.name+" knows the tag", bears)
 		} else if bears() {
 			u.t.Errorf("%s was sent what it cannot read", o.name)
 		}
@@ -217,13 +217,13 @@ func (u *upgrade) signsDocument() {
 	}
 	window := []string{"alerts", "maintenance", u.devices[1].name, "--reason", "upgrade"}
 	if slices.ContainsFunc(u.controllers, func(o *daemon) bool { return !u.runs(o) }) {
-		until(u.t, patience, "anna is told which controller to upgrade", func() bool {
+		until(u.t, timeout, "anna is told which controller to upgrade", func() bool {
 			r := u.anna.run(window...)
 			return r.Code == 6 && strings.Contains(r.Stderr, "try: upgrade hq")
 		})
 		return
 	}
-	until(u.t, patience, "the controllers take documents", func() bool { return u.anna.run(window...).Code == 0 })
+	until(u.t, timeout, "the controllers take documents", func() bool { return u.anna.run(window...).Code == 0 })
 	if list := u.anna.must("alerts", "silences"); !strings.Contains(list, "upgrade") {
 		u.t.Errorf("the window is not listed: %s", list)
 	}
@@ -246,7 +246,7 @@ func (u *upgrade) addsRoute() {
 	behind := read[struct{ Behind []string }](u.anna, "gateway", "routes", "add", lan).Behind
 	for _, o := range u.members {
 		if u.runs(o) {
-			until(u.t, patience, o.name+" knows the route", func() bool {
+			until(u.t, timeout, o.name+" knows the route", func() bool {
 				return slices.Contains(read[struct{ Routes []string }](o, "device", "kiosk").Routes, lan)
 			})
 		} else if !slices.Contains(behind, o.name) {
@@ -257,10 +257,10 @@ func (u *upgrade) addsRoute() {
 	u.opensShells()
 }
 
-// works does every deed once.
+// works runs every upgrade check once.
 func (u *upgrade) works(when string) {
 	u.t.Helper()
-	for _, d := range deeds() {
+	for _, d := range upgradeChecks() {
 		began := time.Now()
 		d.do(u)
 		u.t.Logf("%s: %s, in %s", when, d.what, time.Since(began).Round(time.Millisecond))
@@ -353,6 +353,6 @@ func TestRollingUpgrade(t *testing.T) {
 		t.Fatalf("restore: %v", r)
 	}
 	again.up()
-	until(t, patience, "what was restored takes changes", func() bool { return again.run("invite").Code == 0 })
+	until(t, timeout, "what was restored takes changes", func() bool { return again.run("invite").Code == 0 })
 	again.must("device", "kiosk")
 }

@@ -14,7 +14,7 @@ import (
 
 func (s *talk) shows(text string) {
 	s.t.Helper()
-	until(s.t, patience, "the verb prints "+text, func() bool { return strings.Contains(s.Output(), text) })
+	until(s.t, timeout, "the verb prints "+text, func() bool { return strings.Contains(s.Output(), text) })
 }
 
 func (s *talk) types(line string) {
@@ -53,7 +53,7 @@ func TestWatchingAndHandingOverAmongOlderMembers(t *testing.T) {
 	u.hq.refused(5, "held by an older version", "sessions", "hand-over", id, "--to", "owner")
 	terminal.types("third words")
 	u.hq.must("sessions", "end", id)
-	until(t, patience, "the older holder ends", func() bool {
+	until(t, timeout, "the older holder ends", func() bool {
 		_, err := os.Stat(filepath.Join(till.dir, "holder.sock"))
 		return err != nil
 	})

@@ -19,14 +19,14 @@ func (o *daemon) blamesClock(args ...string) {
 	t.Helper()
 	var last harness.Result
 	defer func() { t.Log(args, last) }()
-	until(t, patience, "the refusal names the clock", func() bool {
+	until(t, timeout, "the refusal names the clock", func() bool {
 		last = o.run(args...)
 		return last.Code != 0 && strings.Contains(last.Stdout+last.Stderr, "clock")
 	})
 }
 
 func TestADeviceWithAWrongClock(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	pc := s.join(s.hq, "pc")
 	anna := s.join(s.hq, "anna", "--role", "technician", "--admin")
 	bob := s.join(s.hq, "bob", "--role", "technician")
@@ -53,7 +53,7 @@ func TestADeviceWithAWrongClock(t *testing.T) {
 }
 
 func TestTheClockOfAnOlderDeviceIsNamed(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	s.at("pc").exe = meshOf(t, format13).exe
 	pc := s.join(s.hq, "pc")
 	pc.restartAs(s.shiftedProgram(pc.exe, -fiveYears*oneDay))
@@ -61,7 +61,7 @@ func TestTheClockOfAnOlderDeviceIsNamed(t *testing.T) {
 }
 
 func TestAControllerWithAnEmptyBattery(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	s.join(s.hq, "pc")
 	anna := s.join(s.hq, "anna", "--role", "technician", "--admin")
 	s.travel(-240, s.hq)
@@ -78,7 +78,7 @@ func TestAControllerWithAnEmptyBattery(t *testing.T) {
 
 // WireGuard ignores a handshake that is dated before the peer's last one.
 func TestATechnicianWhoseClockWasAheadConnectsAgain(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	s.join(s.hq, "pc")
 	anna := s.join(s.hq, "anna", "--role", "technician", "--admin")
 	for _, daysAhead := range []int{3, 2, 1, 0} {
@@ -89,7 +89,7 @@ func TestATechnicianWhoseClockWasAheadConnectsAgain(t *testing.T) {
 }
 
 func TestMachinesWhoseClocksAreBehindAreRenewed(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	slow := s.join(s.hq, "slow")
 	dead := s.join(s.hq, "dead")
 	first := map[string]string{"slow": s.hq.expiryOf("slow"), "dead": s.hq.expiryOf("dead")}
@@ -98,12 +98,12 @@ func TestMachinesWhoseClocksAreBehindAreRenewed(t *testing.T) {
 	s.travel(-fiveYears, dead)
 	s.travel(37, slow) // the other's renewal shows it that it is behind
 	for name, expiry := range first {
-		until(t, patience, name+" is renewed", func() bool { return s.hq.expiryOf(name) != expiry })
+		until(t, timeout, name+" is renewed", func() bool { return s.hq.expiryOf(name) != expiry })
 	}
 }
 
 func TestAJoinWithAWrongClockKeepsTheInvite(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	link := read[struct{ Link string }](s.hq, "invite", "--no-approval").Link
 	wrong := s.at("wrong")
 	wrong.exe = s.shiftedProgram(s.exe, -fiveYears*oneDay)
@@ -112,7 +112,7 @@ func TestAJoinWithAWrongClockKeepsTheInvite(t *testing.T) {
 }
 
 func TestWorkOnAControllerWhoseClockIsAheadLosesNothing(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	s.join(s.hq, "pc")
 	s.hq.succeeds("shell", "pc", "--", "true")
 	before := read[struct{ ID string }](s.hq, "job", "create", "pc", "--yes", "--", "true")
@@ -132,7 +132,7 @@ func TestWorkOnAControllerWhoseClockIsAheadLosesNothing(t *testing.T) {
 }
 
 func TestAStoreWhoseClockWasAheadKeepsItsBackups(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	s.hq.succeeds("snapshots", "stores", "add", "main", "--on", "hq", "--dir", filepath.Join(s.dir, "store"))
 	s.hq.succeeds("snapshots", "plans", "add", "files", "hq", "--store", "main", "--path", s.file("ledger", "today"), "--every", leapDays, "--keep", "daily=1")
 	s.hq.succeeds("snapshots", "take", "hq")
@@ -150,14 +150,14 @@ func TestAStoreWhoseClockWasAheadKeepsItsBackups(t *testing.T) {
 }
 
 func TestARestoreAfterAControllersClockWasAhead(t *testing.T) {
-	s := newRestoreStory(t)
+	s := newRestoreScenario(t)
 	pc := s.join(s.hq, "pc")
 	s.backUp()
 	s.travel(10, s.hq)
 	s.hq.succeeds("invite")
 	s.hq.succeeds("invite")
 	records := read[struct{ Size uint64 }](s.hq, "audit", "verify").Size
-	until(t, patience, "pc remembers a checkpoint from the future", func() bool { return vouched(t, pc) >= records })
+	until(t, timeout, "pc remembers a checkpoint from the future", func() bool { return vouched(t, pc) >= records })
 	s.hq.restartAs(s.exe)
 
 	s.restore()

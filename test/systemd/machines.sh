@@ -1,4 +1,4 @@
-# Further Debians for a story. The story's first container is their switch. Read by test/systemd.sh.
+# Further Debians for a scenario. The scenario's first container is their switch. Read by test/systemd.sh.
 # shellcheck shell=bash
 
 # The systemd-nspawn and the first process of each, by name.

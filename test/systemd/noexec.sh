@@ -2,7 +2,7 @@
 # the container's pid namespace. Read by test/systemd.sh.
 # shellcheck shell=bash
 
-[ -e /proc/sys/vm/memfd_noexec ] || { untold "it needs Linux 6.3"; return; }
+[ -e /proc/sys/vm/memfd_noexec ] || { skip_scenario "it needs Linux 6.3"; return; }
 install -m 755 bin/warren bin/restic "$work/root/usr/local/bin/"
 CGO_ENABLED=0 go build -o "$work/root/opt/look" ./test/look
 echo "127.0.0.1 localhost" >>"$work/root/etc/hosts"

@@ -27,11 +27,11 @@ close_terminal() { on "$1" tmux kill-session -t readme; }
 not_run() { echo "not run: $1: $2"; }
 hq() { on hq warren "$@"; }
 
-not_run 'make demo' 'it needs the source tree, and the browser story of the tour runs it'
+not_run 'make demo' 'it needs the source tree, and the browser scenario of the tour runs it'
 not_run 'make test' 'it is a stage of its own'
 not_run 'make build && sudo make install' 'test/install.sh runs it'
-not_run 'make dist' 'it has made the packages of this story'
-not_run 'warren demo' 'it runs on loopback without a service, as the browser stories do'
+not_run 'make dist' 'it has made the packages of this scenario'
+not_run 'warren demo' 'it runs on loopback without a service, as the browser scenarios do'
 not_run 'warren demo --devices 100' 'it uses no service or firewall, and make bench-scale runs as many nodes'
 
 number=10

@@ -1,4 +1,4 @@
-# An apt repository in the container whose folder is $work. Read by the stories that patch.
+# An apt repository in the container whose folder is $work. Read by the scenarios that patch.
 # shellcheck shell=bash
 
 # offer SUITE PACKAGE VERSION [POSTINST] publishes a package whose program prints its version.

@@ -4,7 +4,7 @@
 
 oldest=1daef60
 if ! git cat-file -e "$oldest^{commit}" 2>/dev/null; then
-	untold "this clone does not reach back to commit $oldest, whose packages are upgraded; try: git fetch --unshallow"
+	skip_scenario "this clone does not reach back to commit $oldest, whose packages are upgraded; try: git fetch --unshallow"
 	return
 fi
 # Made once, without pages and codecs: they have no part in this.

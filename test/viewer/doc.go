@@ -1,5 +1,5 @@
 // Package viewer opens desktops as the console's page does, for benchmarks and
-// stories that need no browser.
+// scenarios that need no browser.
 //
 //	warren desktop --no-open --> address --Open--> a bearer, then the page's WebSocket
 //

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command wine tests the Windows build under Wine: the packages of
-// scripts/wine-packages.txt, and then the story of a machine from its installation
+// scripts/wine-packages.txt, and then the scenario of a machine from its installation
 // to its removal.
 //
 //	make wine      or: go run ./test/wine [-short] [-run PATTERN] [-list] [-figures]

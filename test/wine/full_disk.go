@@ -16,7 +16,7 @@ import (
 const volumeSize = 32 << 20
 
 // fullDisk moves desk's state folder to a small volume, fills that, and makes room again.
-// Only the story's mount namespace has the volume.
+// Only the scenario's mount namespace has the volume.
 func (o *office) fullDisk(ctx context.Context) error {
 	state := drive(stateFolder)
 	err := o.swapVolume(ctx, func() error {

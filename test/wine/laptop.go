@@ -37,7 +37,7 @@ type laptop struct {
 	ran   []string          // the command lines so far
 }
 
-// laptop joins a technician from Windows, who then uses every verb. At the end she and
+// laptop joins a technician from Windows, who then uses every command. At the end she and
 // the machines that she has invited have left the mesh.
 func (o *office) laptop(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
@@ -81,7 +81,7 @@ func (l *laptop) unpack() error {
 	return err
 }
 
-// command is a verb as the technician types it.
+// command is a command as the technician types it.
 func (l *laptop) command(ctx context.Context, args ...string) *exec.Cmd {
 	l.ran = append(l.ran, strings.Join(args, " "))
 	cmd := exec.CommandContext(ctx, "wine", append([]string{`C:\` + laptopFolder + `\warren.exe`}, args...)...)
@@ -90,7 +90,7 @@ func (l *laptop) command(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// running is a verb that has been started.
+// running is a command that has been started.
 type running struct {
 	*exec.Cmd
 	log  string // has its output and its errors
@@ -121,9 +121,9 @@ func (r *running) says(ctx context.Context, pattern string) (found []string, err
 	return found, err
 }
 
-// ends waits for the verb to end with the exit code 0.
+// ends waits for the command to end with the exit code 0.
 func (r *running) ends(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = r.Process.Kill() })()
 	if err := r.wait(); err != nil {
@@ -155,7 +155,7 @@ func (l *laptop) join(ctx context.Context) (_ *running, err error) {
 	return node, err
 }
 
-// linux is a verb on another Linux machine than hq.
+// linux is a command on another Linux machine than hq.
 func (l *laptop) linux(ctx context.Context, name string, args ...string) *exec.Cmd {
 	return exec.CommandContext(ctx, l.program, append([]string{"--state", l.path(name)}, args...)...)
 }
@@ -191,7 +191,7 @@ func (l *laptop) others(ctx context.Context) error {
 
 // terminal types into a shell on box. Started at a terminal, Wine gives a program a console.
 func (l *laptop) terminal(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	log, err := os.Create(l.path("laptop.screen"))
 	if err != nil {
@@ -277,7 +277,7 @@ func (l *laptop) forwards(ctx context.Context) error {
 		return err
 	}
 	const page = "served beside box"
-	server := &http.Server{ReadHeaderTimeout: patience, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, page) })}
+	server := &http.Server{ReadHeaderTimeout: timeout, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, page) })}
 	go func() { _ = server.Serve(listener) }() // ends with Close
 	defer server.Close()
 
@@ -358,7 +358,7 @@ func fetch(ctx context.Context, r request, want string) (string, error) {
 	if r.proxy != "" {
 		transport.Proxy = func(*http.Request) (*url.URL, error) { return url.Parse(r.proxy) }
 	}
-	answer, err := (&http.Client{Transport: transport, Timeout: patience}).Do(req)
+	answer, err := (&http.Client{Transport: transport, Timeout: timeout}).Do(req)
 	if err != nil {
 		return "", err
 	}

@@ -40,7 +40,7 @@ func (l *laptop) buttons(ctx context.Context, at, bearer string) error {
 // converse opens a page's WebSocket, and waits for each of want in turn. Before each
 // but the first it types a command.
 func converse(ctx context.Context, at, button string, first any, want []string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	socket, _, err := websocket.Dial(ctx, at+"/console/"+button, &websocket.DialOptions{ //nolint:bodyclose // it has none by then
 		Subprotocols: []string{"warren." + button + ".v1"}, HTTPHeader: http.Header{"Origin": {at}},

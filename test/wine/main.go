@@ -21,7 +21,7 @@ import (
 
 const (
 	script = "scripts/wine.sh"
-	// The versions that the story installs.
+	// The versions that the scenario installs.
 	older, newer = "v0.1.0", "v0.1.0-1-g1234567"
 )
 
@@ -73,7 +73,7 @@ func (o options) wants(name string, long bool) bool {
 	return !o.figures && (!long || !o.short)
 }
 
-// outside tests the packages, builds, and starts the story.
+// outside tests the packages, builds, and starts the scenario.
 func outside(ctx context.Context, o options) error {
 	if err := lacking(ctx); err != nil {
 		return err
@@ -118,7 +118,7 @@ func outside(ctx context.Context, o options) error {
 	return publish(ctx, dir)
 }
 
-// lacking says what this machine needs to run the story.
+// lacking says what this machine needs to run the scenario.
 func lacking(ctx context.Context) error {
 	for _, tool := range append([]string{"wine", "Xvfb", "ip"}, msi.Tools()...) {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -168,7 +168,7 @@ func show(ctx context.Context, program string, args ...string) error {
 	return nil
 }
 
-// inside tells the story, up to the first step that fails.
+// inside tells the scenario, up to the first step that fails.
 func inside(ctx context.Context, o options) error {
 	there, err := newOffice(ctx, o.inside)
 	if err != nil {

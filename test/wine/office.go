@@ -21,8 +21,8 @@ import (
 	"warren/internal/waittest"
 )
 
-// patience bounds each command and each wait. Wine is slow on a busy machine.
-const patience = 2 * waittest.Patience
+// timeout bounds each command and each wait. Wine is slow on a busy machine.
+const timeout = 2 * waittest.Patience
 
 // Where the installer puts things, below C:\.
 const (
@@ -133,7 +133,7 @@ func (o *office) output(cmd *exec.Cmd) (string, error) {
 	if err := cmd.Start(); err != nil {
 		return "", err
 	}
-	defer time.AfterFunc(patience, func() { _ = cmd.Process.Kill() }).Stop()
+	defer time.AfterFunc(timeout, func() { _ = cmd.Process.Kill() }).Stop()
 	err := cmd.Wait()
 	out := text(files[0].Name())
 	said := text(files[1].Name())
@@ -211,7 +211,7 @@ func (o *office) terminal(ctx context.Context) error {
 
 // typeInto opens a terminal on desk, types a command at its prompt, and waits for the answer.
 func (o *office) typeInto(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	// Wine's PowerShell is a stub, and its pseudo consoles give a program no standard handles.
 	cmd := o.verb(ctx, "shell", "desk", "--user", o.user, "-t", "--", "cmd", "/c", "cmd <CONIN$ >CONOUT$")
@@ -248,7 +248,7 @@ func (o *office) typeInto(ctx context.Context) error {
 // service is the Linux process of desk's service; 0 if there is none.
 func service() int { return process("warren.exe\x00up\x00--service") }
 
-// process is the one with these words in its command line. Only the story's own are to be seen.
+// process is the one with these words in its command line. Only the scenario's own are to be seen.
 func process(words string) int {
 	all, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, path := range all {
@@ -262,7 +262,7 @@ func process(words string) int {
 
 // until repeats a check until it passes.
 func until(ctx context.Context, what string, check func() error) error {
-	for end := time.Now().Add(patience); ; retry.Pause(ctx, 100*time.Millisecond) {
+	for end := time.Now().Add(timeout); ; retry.Pause(ctx, 100*time.Millisecond) {
 		err := check()
 		if err == nil {
 			return nil

@@ -216,7 +216,7 @@ func (o *office) doctor(ctx context.Context) error {
 	return nil
 }
 
-// desktop opens a file in Notepad, and leaves the rest to a story of web/app/e2e.
+// desktop opens a file in Notepad, and leaves the rest to a scenario of web/app/e2e.
 func (o *office) desktop(ctx context.Context) error {
 	// In Wine a process's input desktop is the one that it inherits, so the helper of a
 	// service sees the user's only if the service is on it: SERVICE_INTERACTIVE_PROCESS.

@@ -2,9 +2,9 @@
 
 package main
 
-// stories are all there are, in the order they are told.
-func stories() []story {
-	return []story{
+// allScenarios returns the scenarios in the order in which they run.
+func allScenarios() []scenario {
+	return []scenario{
 		publicController(),
 		directBehindNAT(),
 		throughMember(),

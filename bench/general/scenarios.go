@@ -77,9 +77,9 @@ func revocation(ctx context.Context, r *run, out *report) error {
 	return err
 }
 
-// directPath is the lab's own story of two homes.
+// directPath is the lab's own scenario of two homes.
 func directPath(ctx context.Context, r *run, out *report) error {
-	f, err := r.story(ctx, "direct-behind-nat")
+	f, err := r.scenario(ctx, "direct-behind-nat")
 	median, ok := f.number("start_to_direct_path_median_ms")
 	if worst, too := f.number("start_to_direct_path_worst_ms"); ok && too {
 		s := milliseconds([]float64{median, worst})

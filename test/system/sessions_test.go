@@ -15,7 +15,7 @@ import (
 	"warren/test/harness"
 )
 
-// A story is told with real processes on loopback, through the same verbs that
+// A scenario is told with real processes on loopback, through the same verbs that
 // people type.
 
 const (
@@ -76,7 +76,7 @@ func TestEverythingGoesOnWithoutControllers(t *testing.T) {
 	web := m.join(hq, "web")
 	hq.apply(openPolicy)
 	for _, o := range []*daemon{anna, ben, kiosk, web} {
-		until(t, patience, o.name+" has the policy", func() bool { return o.policyRevision() == 2 })
+		until(t, timeout, o.name+" has the policy", func() bool { return o.policyRevision() == 2 })
 	}
 	anna.must("ping", "kiosk")
 	ben.must("ping", "kiosk")
@@ -87,7 +87,7 @@ func TestEverythingGoesOnWithoutControllers(t *testing.T) {
 	tagged := func(o *daemon) func() bool {
 		return func() bool { return slices.Contains(read[struct{ Tags []string }](o, "device", "web").Tags, "late") }
 	}
-	until(t, patience, "anna knows of web's tag", tagged(anna))
+	until(t, timeout, "anna knows of web's tag", tagged(anna))
 
 	hq.crash()
 	for _, o := range []*daemon{kiosk, anna, ben} {
@@ -105,7 +105,7 @@ func TestEverythingGoesOnWithoutControllers(t *testing.T) {
 	if s := read[struct{ Ready bool }](kiosk, "status"); !s.Ready {
 		t.Error("kiosk is not ready without a controller")
 	}
-	until(t, patience, "web knows of its tag", tagged(web))
+	until(t, timeout, "web knows of its tag", tagged(web))
 
 	// What was denied stays denied.
 	ben.refused(3, "policy does not grant", "shell", "kiosk", "--", "true")
@@ -122,7 +122,7 @@ func TestEverythingGoesOnWithoutControllers(t *testing.T) {
 	// And the mesh is whole again when it returns.
 	hq.up()
 	hq.leads()
-	until(t, patience, "anna is in touch", func() bool {
+	until(t, timeout, "anna is in touch", func() bool {
 		return anna.run("invite").Code == 0
 	})
 }
@@ -141,7 +141,7 @@ func (o *daemon) open(device string) *session {
 	o.mesh.check(err)
 
 	s := &session{Process: p, t: o.mesh.t}
-	until(o.mesh.t, patience, "the shell on "+device+" runs", func() bool {
+	until(o.mesh.t, timeout, "the shell on "+device+" runs", func() bool {
 		_, after, found := strings.Cut(s.Output(), "pid ")
 		s.pid, _, _ = strings.Cut(after, "\n")
 		return found && strings.Contains(after, "\n")
@@ -199,14 +199,14 @@ func TestWhatLosesItsRightsLosesItsSessions(t *testing.T) {
 	anna.must("device", "set", "web", "--tag", "+open", "--yes")
 	hq.apply(tagPolicy)
 	anna.must("device", "set", "web", "--name", "www", "--yes")
-	until(t, patience, "anna works on www", func() bool { return anna.run("shell", "www", "--", "true").Code == 0 })
+	until(t, timeout, "anna works on www", func() bool { return anna.run("shell", "www", "--", "true").Code == 0 })
 	if stays.Exited() {
 		t.Error("the session on web ended with its name")
 	}
 	anna.must("device", "set", "www", "--name", "web", "--tag", "-open", "--yes")
 	stays.endsWithin(5*time.Second, "tag taken away")
 	hq.apply(openPolicy)
-	until(t, patience, "the wide policy is there", func() bool { return anna.run("shell", "web", "--", "true").Code == 0 })
+	until(t, timeout, "the wide policy is there", func() bool { return anna.run("shell", "web", "--", "true").Code == 0 })
 	stays = anna.open("web")
 
 	// A narrower policy.

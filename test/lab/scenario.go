@@ -18,17 +18,17 @@ import (
 	"time"
 )
 
-// story is one tale, told by a function in a file of its own.
-type story struct {
+// scenario is one test of the lab, written as a function in a file of its own.
+type scenario struct {
 	id    string
 	about string
 	limit time.Duration
 	short bool // part of make full
-	bench bool // measures for make bench, and is told there alone
-	tell  func(*teller)
+	bench bool // measures for make bench, and runs only there
+	run   func(*runner)
 }
 
-// result is the line a story ends with.
+// result is the line a scenario ends with.
 type result struct {
 	ID      string         `json:"id"`
 	Seed    int64          `json:"seed"`
@@ -37,13 +37,13 @@ type result struct {
 	Error   string         `json:"error,omitempty"`
 }
 
-// teller is what a story is told with. A step that does not go as it should
-// ends the story.
-type teller struct {
-	ctx     context.Context //nolint:containedctx // the story's own life, so that its steps read as steps
+// runner holds the state of a running scenario. A step that does not go as it should
+// ends the scenario.
+type runner struct {
+	ctx     context.Context //nolint:containedctx // the scenario's own life, so that its steps read as steps
 	warren  string
-	tools   string // folder of the programs that only bench stories run
-	reps    int    // how often a bench story repeats
+	tools   string // folder of the programs that only bench scenarios run
+	reps    int    // how often a bench scenario repeats
 	quick   bool
 	dir     string
 	rand    *rand.Rand
@@ -55,19 +55,19 @@ type teller struct {
 	machines []*machine
 }
 
-// failure is how a step ends a story.
+// failure is how a step ends a scenario.
 type failure struct{ error }
 
-// inside is the life of the process that is one story.
+// inside is the life of the process that is one scenario.
 func inside(ctx context.Context, o options) error {
-	i := slices.IndexFunc(stories(), func(s story) bool { return s.id == o.inside })
+	i := slices.IndexFunc(allScenarios(), func(s scenario) bool { return s.id == o.inside })
 	if i < 0 {
-		return fmt.Errorf("no story %q", o.inside)
+		return fmt.Errorf("no scenario %q", o.inside)
 	}
-	s := stories()[i]
+	s := allScenarios()[i]
 	ctx, cancel := context.WithTimeout(ctx, s.limit)
 	defer cancel()
-	t := &teller{
+	t := &runner{
 		ctx: ctx, warren: o.warren, tools: o.tools, reps: o.reps, quick: o.quick, dir: "/run/lab", began: time.Now(), figures: map[string]any{},
 		rand: rand.New(rand.NewPCG(uint64(o.seed), 0)),
 	}
@@ -90,7 +90,7 @@ func inside(ctx context.Context, o options) error {
 	return err
 }
 
-func (t *teller) run(s story) (err error) {
+func (t *runner) run(s scenario) (err error) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
@@ -104,7 +104,7 @@ func (t *teller) run(s story) (err error) {
 		return fmt.Errorf("set up: %w", err)
 	}
 	t.network.open(t)
-	s.tell(t)
+	s.run(t)
 	return nil
 }
 
@@ -129,7 +129,7 @@ func furnish(dir string) error {
 }
 
 // end stops what still runs.
-func (t *teller) end() {
+func (t *runner) end() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, m := range t.machines {
@@ -138,7 +138,7 @@ func (t *teller) end() {
 }
 
 // keep copies the machines' own words out of the lab.
-func (t *teller) keep(dir string) error {
+func (t *runner) keep(dir string) error {
 	for _, m := range t.machines {
 		text, err := os.ReadFile(m.log())
 		if errors.Is(err, fs.ErrNotExist) {
@@ -155,7 +155,7 @@ func (t *teller) keep(dir string) error {
 }
 
 // logs shows how the machines' own words ended.
-func (t *teller) logs() {
+func (t *runner) logs() {
 	const last = 25
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -171,24 +171,24 @@ func (t *teller) logs() {
 }
 
 // say tells the reader what happens.
-func (t *teller) say(format string, args ...any) {
+func (t *runner) say(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, "%7.2fs  %s\n", time.Since(t.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// fail ends the story.
-func (t *teller) fail(format string, args ...any) {
+// fail ends the scenario.
+func (t *runner) fail(format string, args ...any) {
 	panic(failure{fmt.Errorf(format, args...)})
 }
 
-// check ends the story on an error.
-func (t *teller) check(err error) {
+// check ends the scenario on an error.
+func (t *runner) check(err error) {
 	if err != nil {
 		t.fail("%w", err)
 	}
 }
 
 // scaled chooses a size or a count: the second one under -quick.
-func (t *teller) scaled(full, quick int) int {
+func (t *runner) scaled(full, quick int) int {
 	if t.quick {
 		return quick
 	}
@@ -196,7 +196,7 @@ func (t *teller) scaled(full, quick int) int {
 }
 
 // figure notes what was measured.
-func (t *teller) figure(name string, value any) {
+func (t *runner) figure(name string, value any) {
 	if d, ok := value.(time.Duration); ok {
 		name += "_ms"
 		value = d.Milliseconds()
@@ -205,8 +205,8 @@ func (t *teller) figure(name string, value any) {
 	t.say("%s: %v", name, value)
 }
 
-// bar notes a duration and ends the story if it is over the limit.
-func (t *teller) bar(name string, took, limit time.Duration) {
+// bar notes a duration and ends the scenario if it is over the limit.
+func (t *runner) bar(name string, took, limit time.Duration) {
 	t.figure(name, took)
 	if took > limit {
 		t.fail("%s took %s, the bar is %s", name, took.Round(time.Millisecond), limit)
@@ -214,12 +214,12 @@ func (t *teller) bar(name string, took, limit time.Duration) {
 }
 
 // until waits for something to hold, and tells how long that took.
-func (t *teller) until(limit time.Duration, what string, holds func() bool) time.Duration {
+func (t *runner) until(limit time.Duration, what string, holds func() bool) time.Duration {
 	began := time.Now()
 	for !holds() {
 		switch {
 		case t.ctx.Err() != nil:
-			t.fail("the story is over its time, waiting until %s", what)
+			t.fail("the scenario is over its time, waiting until %s", what)
 		case time.Since(began) > limit:
 			t.fail("not within %s: %s", limit, what)
 		}
@@ -229,7 +229,7 @@ func (t *teller) until(limit time.Duration, what string, holds func() bool) time
 }
 
 // pause lets time pass.
-func (t *teller) pause(d time.Duration) {
+func (t *runner) pause(d time.Duration) {
 	select {
 	case <-time.After(d):
 	case <-t.ctx.Done():

@@ -68,13 +68,13 @@ func (l *laptop) try(ctx context.Context, u use) error {
 	return nil
 }
 
-// verbsPage is written from the program's help, and has a heading for each verb.
+// verbsPage is written from the program's help, and has a heading for each command.
 const verbsPage = "docs/verbs.md"
 
-// page is the manual of Windows, which lists the verbs that do not work there.
+// page is the manual of Windows, which lists the commands that do not work there.
 const page = "docs/windows.md"
 
-// missed names the verbs that the laptop has not run, and the refusals that its manual lacks.
+// missed names the commands that the laptop has not run, and the refusals that its manual lacks.
 func (l *laptop) missed() (failed error) {
 	var verbs []string
 	for _, heading := range regexp.MustCompile(`(?m)^### (.+)$`).FindAllStringSubmatch(text(verbsPage), -1) {
@@ -93,7 +93,7 @@ func (l *laptop) missed() (failed error) {
 	}
 	for _, verb := range verbs {
 		if !slices.ContainsFunc(l.ran, func(line string) bool { return verbOf(line) == verb }) {
-			failed = errors.Join(failed, fmt.Errorf("the laptop never ran warren %s; try: add it to test/wine/laptop_verbs.go", verb))
+			failed = errors.Join(failed, fmt.Errorf("the laptop never ran warren %s; try: add it to test/wine/laptop_commands.go", verb))
 		}
 	}
 	_, table, _ := strings.Cut(text(page), "| does not work on Windows |")
@@ -171,7 +171,7 @@ func members() []use {
 	}
 }
 
-// gateways makes box the gateway to the story's own LAN, on which nothing else answers.
+// gateways makes box the gateway to the scenario's own LAN, on which nothing else answers.
 func gateways() []use {
 	return []use{
 		{line: "device set box --gateway --site paris --yes"},
@@ -224,7 +224,7 @@ func monitoring() []use {
 		{line: "alerts notify show", want: "post"},
 		{line: "alerts notify history", want: "anna"},
 		{line: "alerts notify status", want: "post", soon: true},
-		// No mail server listens in the story's network.
+		// No mail server listens in the scenario's network.
 		{line: "alerts notify test post", want: "connection refused", code: 6},
 		{line: "report schedule monday health --to post"},
 		{line: "report schedules", want: "monday"},
@@ -274,7 +274,7 @@ func jobs() []use {
 		{line: "posture"},
 		{line: "service", want: "service restart"},
 		{line: "software", want: "software install"},
-		// Each of these would change the machine that the story runs on.
+		// Each of these would change the machine that the scenario runs on.
 		{line: "patches apply spare --dry-run", want: "spare"},
 		{line: "patches undo spare --dry-run", want: "spare"},
 		{line: "posture accept spare --dry-run", want: "spare"},

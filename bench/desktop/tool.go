@@ -19,8 +19,8 @@ import (
 	"warren/internal/retry"
 )
 
-// contender is one way to look at the display.
-type contender struct {
+// tool is one way to look at the display.
+type tool struct {
 	name string
 	// open gives the address of the page that looks.
 	open func(ctx context.Context) (string, error)
@@ -88,7 +88,7 @@ type place struct {
 }
 
 // vnc starts a server for the display and websockify with noVNC before it.
-func (c *children) vnc(at place, display, kind string, port, web int) (*contender, error) {
+func (c *children) vnc(at place, display, kind string, port, web int) (*tool, error) {
 	argv := []string{"X0tigervnc", "-display", display, "-rfbport", strconv.Itoa(port), "-SecurityTypes", "None", "-AcceptSetDesktopSize=0"}
 	if at.loopback {
 		argv = append(argv, "-localhost=1")
@@ -109,13 +109,13 @@ func (c *children) vnc(at place, display, kind string, port, web int) (*contende
 }
 
 // noVNC starts websockify with noVNC before a server.
-func (c *children) noVNC(at place, kind string, server *exec.Cmd, port, web int) (*contender, error) {
+func (c *children) noVNC(at place, kind string, server *exec.Cmd, port, web int) (*tool, error) {
 	// Beside the viewer, as warren's node is.
 	if _, err := c.start(at.viewer, nil, "websockify", "--web", "/usr/share/novnc", fmt.Sprintf("127.0.0.1:%d", web), fmt.Sprintf("%s:%d", at.address, port)); err != nil {
 		return nil, err
 	}
 	pid := server.Process.Pid
-	return &contender{
+	return &tool{
 		name: kind + " + noVNC", port: web, device: pid,
 		open: func(context.Context) (string, error) {
 			return fmt.Sprintf("http://127.0.0.1:%d/vnc_lite.html?host=127.0.0.1&port=%d&scale=true", web, web), nil
@@ -195,8 +195,8 @@ func (c *children) mesh(at place, warren, display string, base int) (*mesh, erro
 	return m, nil
 }
 
-func (m *mesh) contender(at place) *contender {
-	return &contender{
+func (m *mesh) tool(at place) *tool {
+	return &tool{
 		name: ours, port: m.port, device: m.device,
 		open: func(ctx context.Context) (string, error) {
 			var page struct{ URL string }

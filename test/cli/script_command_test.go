@@ -19,12 +19,12 @@ import (
 )
 
 // command returns a warren command for the current state folder.
-func (s *story) command(ctx context.Context, ts *testscript.TestScript, args []string) *exec.Cmd {
+func (s *scriptState) command(ctx context.Context, ts *testscript.TestScript, args []string) *exec.Cmd {
 	return s.machine(ts, ts.Getenv("WARREN_STATE")).Command(ctx, args...)
 }
 
 // run runs one command to its end.
-func (s *story) run(ts *testscript.TestScript, args []string) harness.Result {
+func (s *scriptState) run(ts *testscript.TestScript, args []string) harness.Result {
 	cmd := s.command(stepContext(ts), ts, args)
 	if s.stdin != "" {
 		f, err := os.Open(s.stdin)
@@ -40,7 +40,7 @@ func (s *story) run(ts *testscript.TestScript, args []string) harness.Result {
 	if r.Stdout == "" {
 		s.last = r.Stderr
 	}
-	if problem := soup(r.Stderr); problem != "" {
+	if problem := rawErrorIn(r.Stderr); problem != "" {
 		ts.Fatalf("warren %s\nstderr: %s\n%s", strings.Join(args, " "), r.Stderr, problem)
 	}
 	return r
@@ -52,8 +52,8 @@ func showResult(ts *testscript.TestScript, r harness.Result) {
 	fmt.Fprint(ts.Stderr(), r.Stderr)
 }
 
-// soup finds in messages what no person should be shown.
-func soup(text string) string {
+// rawErrorIn finds in messages what no person should be shown.
+func rawErrorIn(text string) string {
 	for _, word := range []string{
 		"rpc error", `Post "http`, `Get "http`, "http2:", "invalid_argument", "permission_denied", "failed_precondition",
 		"not_found:", "unavailable:", "internal:", "unknown:", "deadline_exceeded", "canceled:", "context canceled",
@@ -67,7 +67,7 @@ func soup(text string) string {
 	return ""
 }
 
-// sentence is the one line by which a verb says why it failed.
+// sentence is the one line by which a command says why it failed.
 func sentence(text string) (string, error) {
 	var found []string
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
@@ -138,16 +138,16 @@ func retries(ts *testscript.TestScript, neg bool, args []string) {
 	repeat(ts, code, compile(ts, args[1]), args[2:])
 }
 
-// repeat runs a verb until it ends with code and prints a match.
-func repeat(ts *testscript.TestScript, code int, pattern *regexp.Regexp, verb []string) {
+// repeat runs a command until it ends with code and prints a match.
+func repeat(ts *testscript.TestScript, code int, pattern *regexp.Regexp, command []string) {
 	began := time.Now()
 	for {
-		r := of(ts).run(ts, verb)
+		r := of(ts).run(ts, command)
 		if r.Code == code && pattern.MatchString(r.Stdout) {
 			showResult(ts, r)
 			return
 		}
-		if time.Since(began) > patience {
+		if time.Since(began) > timeout {
 			showResult(ts, r)
 			ts.Fatalf("exit code %d, and no match for %q in\n%s\n%s", r.Code, strings.TrimPrefix(pattern.String(), "(?m)"), r.Stdout, r.Stderr)
 		}
