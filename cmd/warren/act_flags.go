@@ -17,9 +17,9 @@ import (
 	"warren/node/fault"
 )
 
-// actFlags are those of every verb that acts on machines.
+// actFlags are those of every command that acts on machines.
 type actFlags struct {
-	// A verb sets these itself. stored makes a job for the controllers whatever the
+	// A command sets these itself. stored makes a job for the controllers whatever the
 	// flags say; destructive asks however few the machines are.
 	stored, destructive bool
 	trigger             *jobv1.Trigger
@@ -75,7 +75,7 @@ func (f *actFlags) add(cmd *cobra.Command) {
 	s.StringVar(&f.expires, "expires", "", "create a job that starts nowhere after this `time`: 2h, 2030-01-31 (default 7d, never if it recurs or is continuous)")
 }
 
-// addAgentless is for the verbs whose work devices without an agent can do.
+// addAgentless is for the commands whose work devices without an agent can do.
 func addAgentless(cmd *cobra.Command, set *bool) {
 	cmd.Flags().BoolVar(set, "agentless", false, "let tags, sites, customers and searches take servers and virtual machines without an agent too")
 }

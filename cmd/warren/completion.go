@@ -128,7 +128,7 @@ func askBriefly[T any](ctx context.Context, a *app, ask func(context.Context, *c
 	return ask(ctx, c)
 }
 
-// completing completes the only argument of a verb with what the node lists.
+// completing completes the only argument of a command with what the node lists.
 func (a *app) completing(list func(context.Context, *client.Local) []string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, given []string, _ string) ([]string, cobra.ShellCompDirective) {
 		if len(given) > 0 {

@@ -96,11 +96,11 @@ func hasSnaps() bool {
 
 // browse opens url through a file that only this user reads: an address in the
 // arguments of a program is there for all to see.
-func (a *app) browse(ctx context.Context, url, what, verb string) error {
+func (a *app) browse(ctx context.Context, url, what, command string) error {
 	home, _ := os.UserHomeDir()
 	folder, err := os.MkdirTemp(redirectFolder(hasSnaps(), os.Getuid(), home), "warren-console-")
 	if err != nil {
-		return fault.New(fault.Internal, "create the file that leads to the page: %w", err).Try("warren %s --no-open", verb)
+		return fault.New(fault.Internal, "create the file that leads to the page: %w", err).Try("warren %s --no-open", command)
 	}
 	defer func() { _ = os.RemoveAll(folder) }()
 	file := filepath.Join(folder, "console.html")
@@ -109,13 +109,13 @@ func (a *app) browse(ctx context.Context, url, what, verb string) error {
 	page := fmt.Sprintf("<!doctype html><meta charset=\"utf-8\"><meta name=\"referrer\" content=\"no-referrer\">"+
 		"<meta http-equiv=\"refresh\" content=\"0;url=%s\"><title>warren</title>\n", html.EscapeString(url))
 	if err := os.WriteFile(file, []byte(page), 0o600); err != nil {
-		return fault.New(fault.Internal, "write the file that leads to the page: %w", err).Try("warren %s --no-open", verb)
+		return fault.New(fault.Internal, "write the file that leads to the page: %w", err).Try("warren %s --no-open", command)
 	}
 	switch err := openFile(ctx, file); {
 	case errors.Is(err, exec.ErrNotFound):
 		return nil // the address is there
 	case err != nil:
-		return fault.New(fault.Unavailable, "%w", err).Try("warren %s --no-open", verb)
+		return fault.New(fault.Unavailable, "%w", err).Try("warren %s --no-open", command)
 	}
 	a.say("Opening the %s in your browser. If nothing happens, open the address above.", what)
 	select {

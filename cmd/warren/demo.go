@@ -63,9 +63,9 @@ Next: in another terminal, run the third example.`,
 	cmd.Flags().BoolVar(&customers, "customers", false, "divide the devices between two customers, and add a technician who sees only one")
 	cmd.Flags().BoolVar(&tour, "tour", false, "show a service provider's morning, with customers, devices and history")
 	cmd.AddCommand(
-		demoVerb(a, &dir, "status", "Show the demo's machines", "warren demo status"),
-		demoVerb(a, &dir, "stop", "Stop one machine of the demo, or all controllers", "warren demo stop controllers"),
-		demoVerb(a, &dir, "start", "Start a stopped machine of the demo", "warren demo start controllers"),
+		demoCommand(a, &dir, "status", "Show the demo's machines", "warren demo status"),
+		demoCommand(a, &dir, "stop", "Stop one machine of the demo, or all controllers", "warren demo stop controllers"),
+		demoCommand(a, &dir, "start", "Start a stopped machine of the demo", "warren demo start controllers"),
 		&cobra.Command{
 			Use:     "env",
 			Short:   "Print the setting that makes you the demo's technician",
@@ -103,7 +103,7 @@ func reachDemo(ctx context.Context, dir, command string) (demo.Status, error) {
 	return demo.Ask(ctx, dir, command)
 }
 
-func demoVerb(a *app, dir *string, verb, short, example string) *cobra.Command {
+func demoCommand(a *app, dir *string, verb, short, example string) *cobra.Command {
 	use, args := verb+" NAME", exactArgs("NAME")
 	if verb == "status" {
 		use = verb

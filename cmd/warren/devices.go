@@ -276,7 +276,7 @@ func (a *app) sayUndecided(r *fleetv1.SearchResponse) {
 }
 
 // sayLeftOut counts the machines that a selector could not judge. It only adds to
-// what a verb says, so an error is not worth a word.
+// what a command says, so an error is not worth a word.
 func (a *app) sayLeftOut(ctx context.Context, c *client.Local, selector []string) {
 	r, _ := c.Search.Search(ctx, &fleetv1.SearchRequest{Selector: selector, RecordsOnly: true, MembersOnly: true, Limit: 1})
 	a.sayUndecided(r)

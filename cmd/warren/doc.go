@@ -1,8 +1,9 @@
 // Package main is the warren command: words in, words out.
 //
-// One verb is one file. What verbs share is in root.go, print.go, text.go, lists.go and times.go.
-// A verb reads its flags, asks the node of this machine
-// through node/client (or works on the state folder where no node is needed),
-// prints data to stdout and everything else to stderr, and leaves the exit
-// code to fault. It knows no subsystem and decides nothing.
+// Each command has a file of its name, and a large one has further files that begin with that
+// name. Code that commands share is in root.go, print.go, text.go, lists.go and times.go.
+//
+// A command reads its flags and calls this machine's node through node/client, or works on the
+// state folder if it needs no node. It prints data to stdout and everything else to stderr, and
+// leaves the exit code to package fault. It imports no subsystem.
 package main

@@ -12,7 +12,7 @@ import (
 	"warren/node/client"
 )
 
-// siteEditJSON is what every verb prints that changes a site.
+// siteEditJSON is what every command prints that changes a site.
 type siteEditJSON struct {
 	Site           string   `json:"site"`
 	Label          string   `json:"label"`
@@ -105,7 +105,7 @@ func (a *app) sayEdited(r *gatewayv1.EditSiteResponse) {
 	}
 }
 
-// sayOutcome ends a verb that changes a site.
+// sayOutcome ends a command that changes a site.
 func (a *app) sayOutcome(req *gatewayv1.EditSiteRequest, r *gatewayv1.EditSiteResponse, done string) {
 	site := printable(r.GetSite().GetName())
 	switch {

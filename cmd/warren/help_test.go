@@ -26,8 +26,8 @@ func TestTheFirstHelpFitsAScreen(t *testing.T) {
 	if lines := strings.Count(text, "\n"); lines > 60 {
 		t.Errorf("%d lines", lines)
 	}
-	if verbs := len(regexp.MustCompile(`(?m)^  [a-z-]+ +[A-Z]`).FindAllString(text, -1)); verbs < 25 || verbs > 30 {
-		t.Errorf("%d verbs", verbs)
+	if commands := len(regexp.MustCompile(`(?m)^  [a-z-]+ +[A-Z]`).FindAllString(text, -1)); commands < 25 || commands > 30 {
+		t.Errorf("%d verbs", commands)
 	}
 }
 
@@ -35,13 +35,13 @@ func TestEveryVerbIsInTheHelpOfAllAndOfItsGroup(t *testing.T) {
 	t.Parallel()
 	all := helpText(t, "help", "all")
 	groups := map[string]string{}
-	for _, g := range allVerbs(&app{}) {
+	for _, g := range allCommands(&app{}) {
 		groups[g.title] = helpText(t, "help", g.topic)
 	}
-	for _, verb := range newRoot(standard()).Commands() {
-		line := "\n  " + verb.Name() + " "
-		if !verb.Hidden && (!strings.Contains(all, line) || !strings.Contains(groups[verb.GroupID], line)) {
-			t.Errorf("%s is missing from help all, or from its group %q", verb.Name(), verb.GroupID)
+	for _, command := range newRoot(standard()).Commands() {
+		line := "\n  " + command.Name() + " "
+		if !command.Hidden && (!strings.Contains(all, line) || !strings.Contains(groups[command.GroupID], line)) {
+			t.Errorf("%s is missing from help all, or from its group %q", command.Name(), command.GroupID)
 		}
 	}
 }
@@ -57,7 +57,7 @@ func TestTheGroupsAreThoseOfTheConsole(t *testing.T) {
 		want = append(want, title[1])
 	}
 	want = append(want, "This machine")
-	got := mapped(allVerbs(&app{}), func(g verbGroup) string { return g.title })
+	got := mapped(allCommands(&app{}), func(g commandGroup) string { return g.title })
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}

@@ -36,7 +36,7 @@ JOB is the beginning of a job's id, or its name.`,
 	return cmd
 }
 
-// jobKindFlags are those of job create. Other verbs have at most the ones of a remediation.
+// jobKindFlags are those of job create. Other commands have at most the ones of a remediation.
 type jobKindFlags struct {
 	action, alert, limit string
 	options              []string
@@ -126,7 +126,7 @@ func (k *jobKindFlags) apply(cmd *cobra.Command, f *actFlags) error {
 	return nil
 }
 
-// stopsSomething tells the actions whose own verbs ask first, however few the machines.
+// stopsSomething tells the actions whose own commands ask first, however few the machines.
 func stopsSomething(action string) bool {
 	return slices.Contains([]string{
 		"power.reboot", "power.shutdown", "process.kill", "service.stop", "service.restart", "service.disable",

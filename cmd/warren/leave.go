@@ -103,7 +103,7 @@ and leaves the original in the mesh. Without it, both are removed.`,
 }
 
 // cleanUp removes from the system what a node that was killed has left. A failure stops
-// no verb.
+// no command.
 func (a *app) cleanUp(ctx context.Context, d platform.Dir) {
 	if err := sites.RemoveNames(d); err != nil {
 		a.say("Remove warren's block from /etc/hosts by hand: %v.", err)

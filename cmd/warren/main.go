@@ -28,7 +28,7 @@ func main() {
 	if restoreTerminal(os.Args) {
 		return
 	}
-	cobra.MousetrapHelpText = "" // else no verb runs from a shortcut, the Run box or at login
+	cobra.MousetrapHelpText = "" // else no command runs from a shortcut, the Run box or at login
 	restore := useEscapes()
 	code := run(os.Args[1:], standard())
 	if len(os.Args) == 1 {
@@ -42,9 +42,9 @@ func main() {
 func run(args []string, s streams) int {
 	root := newRoot(s)
 	root.SetArgs(args)
-	verb, err := root.ExecuteContextC(context.Background())
-	if help, _ := verb.Flags().GetBool("help"); help && err == nil {
-		err = strayVerb(verb, nil)
+	command, err := root.ExecuteContextC(context.Background())
+	if help, _ := command.Flags().GetBool("help"); help && err == nil {
+		err = strayCommand(command, nil)
 	}
 	var exit exitCode
 	switch {
@@ -53,8 +53,8 @@ func run(args []string, s streams) int {
 	case errors.As(err, &exit):
 		return int(exit)
 	}
-	err = located(verb, advised(verb, err))
-	if asked, _ := verb.Flags().GetBool("json"); asked {
+	err = located(command, advised(command, err))
+	if asked, _ := command.Flags().GetBool("json"); asked {
 		printError(s.err, fault.Of(err))
 	}
 	fmt.Fprintln(s.err, fault.Format(err))
@@ -76,22 +76,22 @@ func printError(w io.Writer, f *fault.Error) {
 }
 
 // advised gives an error that does not say what to do the next best: how the
-// verb is written, or what looks for the cause.
-func advised(verb *cobra.Command, err error) error {
+// command is written, or what looks for the cause.
+func advised(command *cobra.Command, err error) error {
 	f := fault.Of(err)
 	switch {
 	case f.Hint != "":
 		return err
 	case f.Kind == fault.Invalid:
-		return f.Try("%s --help", verb.CommandPath())
+		return f.Try("%s --help", command.CommandPath())
 	}
 	return f.Try("warren doctor")
 }
 
 // located gives err with a hint for the state folder that the person named.
-func located(verb *cobra.Command, err error) error {
+func located(command *cobra.Command, err error) error {
 	f := fault.Of(err)
-	return f.Try("%s", forFolder(verb.Root(), f.Hint))
+	return f.Try("%s", forFolder(command.Root(), f.Hint))
 }
 
 // forFolder puts the state folder that the person named into the commands of a
@@ -109,7 +109,7 @@ func forFolder(root *cobra.Command, hint string) string {
 	return hint
 }
 
-// untilSignal is for verbs that have something to tidy up when a person or the
+// untilSignal is for commands that have something to tidy up when a person or the
 // system ends them.
 func untilSignal(ctx context.Context) (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)

@@ -15,8 +15,8 @@ import (
 func newManual(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:     "manual DIR",
-		Short:   "Write what packages carry beside the program into DIR",
-		Long:    "Write what packages carry beside the program into DIR: man pages, completion\nscripts, and the page of the manual with all verbs.",
+		Short:   "Write what packages carry beside the binary into DIR",
+		Long:    "Write what packages carry beside the binary into DIR: man pages, completion\nscripts, and the page of the manual with all commands.",
 		Example: "  warren manual share",
 		Hidden:  true,
 		Args:    exactArgs("DIR"),

@@ -40,8 +40,8 @@ func TestVerbsPage(t *testing.T) {
 	}
 }
 
-// TestVerbsPageHasEveryFlag: where the page links to the flags of another verb, it
-// still names them, and that verb explains them in the same words.
+// TestVerbsPageHasEveryFlag: where the page links to the flags of another command, it
+// still names them, and that command explains them in the same words.
 func TestVerbsPageHasEveryFlag(t *testing.T) {
 	t.Parallel()
 	root := newRoot(standard())
@@ -72,7 +72,7 @@ func TestVerbsPageHasEveryFlag(t *testing.T) {
 }
 
 // TestCommandLinePage: docs/cli.md, written by hand, has each exit code, and says
-// of each verb what it prints with --json.
+// of each command what it prints with --json.
 func TestCommandLinePage(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../docs/cli.md")
@@ -119,7 +119,7 @@ func TestCommandLinePage(t *testing.T) {
 }
 
 // TestManualNamesRealVerbs: each command line that the manual shows, in backquotes
-// or at the start of a line, has a verb and flags that exist.
+// or at the start of a line, has a command and flags that exist.
 func TestManualNamesRealVerbs(t *testing.T) {
 	t.Parallel()
 	pages, err := filepath.Glob("../../docs/*.md")
@@ -139,7 +139,7 @@ func TestManualNamesRealVerbs(t *testing.T) {
 			own, _, _ = strings.Cut(own, " | ")
 			own, _, _ = strings.Cut(own, " && warren ")
 			words := strings.Fields(own)
-			if words[0] == "hold-terminals" || words[0] == "host-terminal" { // helper processes, not verbs
+			if words[0] == "hold-terminals" || words[0] == "host-terminal" { // helper processes, not commands
 				continue
 			}
 			cmd, _, err := root.Find(words)
@@ -171,8 +171,8 @@ func sectionsOf(page string) map[string]string {
 	return sections
 }
 
-// section finds where a page speaks of a verb: under its own name, or that of
-// the nearest verb above it.
+// section finds where a page speaks of a command: under its own name, or that of
+// the nearest command above it.
 func section(cmd *cobra.Command, sections map[string]string) (name, body string) {
 	words := strings.Fields(cmd.CommandPath())[1:]
 	for n := len(words); n > 0; n-- {
@@ -188,11 +188,11 @@ func section(cmd *cobra.Command, sections map[string]string) (name, body string)
 func TestManPages(t *testing.T) {
 	t.Parallel()
 	root := newRoot(standard())
-	verbs := manual.All(root)
-	if len(verbs) < 40 {
-		t.Errorf("%d man pages", len(verbs))
+	commands := manual.All(root)
+	if len(commands) < 40 {
+		t.Errorf("%d man pages", len(commands))
 	}
-	for _, cmd := range verbs {
+	for _, cmd := range commands {
 		page := manual.Man(cmd, "1.2.3")
 		for line := range strings.SplitSeq(string(page), "\n") {
 			if strings.HasPrefix(line, ".") && !regexp.MustCompile(`^\.(TH|SH|B|BR|I|TP|PP|nf|fi)\b`).MatchString(line) {
@@ -206,7 +206,7 @@ func TestManPages(t *testing.T) {
 		}
 	}
 	needtest.Programs(t, "groff")
-	for _, cmd := range verbs {
+	for _, cmd := range commands {
 		c := exec.CommandContext(t.Context(), "groff", "-K", "utf8", "-man", "-Tutf8", "-ww", "-z")
 		c.Stdin = bytes.NewReader(manual.Man(cmd, "1.2.3"))
 		if out, err := c.CombinedOutput(); err != nil || len(out) > 0 {
@@ -215,7 +215,7 @@ func TestManPages(t *testing.T) {
 	}
 }
 
-// TestManualFiles: the same verbs give the same bytes.
+// TestManualFiles: the same commands give the same bytes.
 func TestManualFiles(t *testing.T) {
 	t.Parallel()
 	one, err := manualFiles(newRoot(standard()))

@@ -126,8 +126,8 @@ func (a *app) printChecks(p *fleetv1.DevicePosture) error {
 }
 
 func newPostureFix(a *app) *cobra.Command {
-	v := &actionVerb{action: "posture.fix", operand: "CHECK", optional: true, flags: actFlags{destructive: true}}
-	return v.verb(a, &cobra.Command{
+	v := &actionCommand{action: "posture.fix", operand: "CHECK", optional: true, flags: actFlags{destructive: true}}
+	return v.attach(a, &cobra.Command{
 		Use:   "fix SELECTOR... [-- CHECK...]",
 		Short: "Mend failed checks",
 		Long: `Mend the checks that you name, or else all of these that have failed. It asks
@@ -148,11 +148,11 @@ SELECTOR, output and exit codes are those of warren run.`,
 }
 
 func newPostureAccept(a *app) *cobra.Command {
-	v := &actionVerb{action: "posture.fix", flags: actFlags{destructive: true}, prepare: func(action *jobv1.Action) error {
+	v := &actionCommand{action: "posture.fix", flags: actFlags{destructive: true}, prepare: func(action *jobv1.Action) error {
 		action.Args = []string{"firewall-drift"}
 		return nil
 	}}
-	return v.verb(a, &cobra.Command{
+	return v.attach(a, &cobra.Command{
 		Use:   "accept SELECTOR...",
 		Short: "Accept the firewall's rules as they are now",
 		Long: `Make the firewall's present rules those that drift is measured from. It asks
@@ -164,8 +164,8 @@ SELECTOR, output and exit codes are those of warren run.`,
 }
 
 func newPostureScan(a *app) *cobra.Command {
-	v := &actionVerb{action: "virus.scan", operand: "PATH", optional: true, flags: actFlags{timeout: span(12 * time.Hour)}}
-	cmd := v.verb(a, &cobra.Command{
+	v := &actionCommand{action: "virus.scan", operand: "PATH", optional: true, flags: actFlags{timeout: span(12 * time.Hour)}}
+	cmd := v.attach(a, &cobra.Command{
 		Use:   "scan SELECTOR... [-- PATH...]",
 		Short: "Scan for viruses with ClamAV",
 		Long: `Scan files with the machines' own ClamAV, at low priority. Nothing is removed.

@@ -23,7 +23,7 @@ proxmox sources), through their provider.
 SELECTOR, output and exit codes are those of warren run.`
 
 func newReboot(a *app) *cobra.Command {
-	return powerVerb(a, "power.reboot", &cobra.Command{
+	return powerCommand(a, "power.reboot", &cobra.Command{
 		Use:   "reboot SELECTOR... [--delay D] [--message TEXT] [--force]",
 		Short: "Reboot machines, and wait until they are back",
 		Long: `Reboot the machines of a selector. It asks first. A machine is done only once it
@@ -40,7 +40,7 @@ A server without an agent gets a hard reset, which also restarts one that hangs.
 }
 
 func newShutdown(a *app) *cobra.Command {
-	return powerVerb(a, "power.shutdown", &cobra.Command{
+	return powerCommand(a, "power.shutdown", &cobra.Command{
 		Use:   "shutdown SELECTOR... [--delay D] [--message TEXT] [--force]",
 		Short: "Power machines off",
 		Long: `Power off the machines of a selector. It asks first. Each reports that it is done,
@@ -53,11 +53,11 @@ pressed, so that it shuts down in order; with --force its power is cut.
 	})
 }
 
-func powerVerb(a *app, name string, cmd *cobra.Command) *cobra.Command {
+func powerCommand(a *app, name string, cmd *cobra.Command) *cobra.Command {
 	var delay span
 	var message string
 	var force bool
-	v := &actionVerb{action: name, flags: actFlags{destructive: true}}
+	v := &actionCommand{action: name, flags: actFlags{destructive: true}}
 	v.prepare = func(action *jobv1.Action) error {
 		if message != "" {
 			action.Options["message"] = message
@@ -82,5 +82,5 @@ func powerVerb(a *app, name string, cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&message, "message", "", "add this line to the warning")
 	cmd.Flags().BoolVar(&force, "force", false, "go ahead although a program inhibits shutting down")
 	addAgentless(cmd, &v.flags.agentless)
-	return v.verb(a, cmd)
+	return v.attach(a, cmd)
 }

@@ -18,14 +18,14 @@ func newProcess(a *app) *cobra.Command {
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	var signal string
-	v := &actionVerb{action: "process.kill", operand: "PROCESS", flags: actFlags{destructive: true}, prepare: func(action *jobv1.Action) error {
+	v := &actionCommand{action: "process.kill", operand: "PROCESS", flags: actFlags{destructive: true}, prepare: func(action *jobv1.Action) error {
 		action.Options["signal"] = signal
 		if signal == "" {
 			return fault.New(fault.Invalid, "--signal is empty").Try("--signal TERM")
 		}
 		return nil
 	}}
-	kill := v.verb(a, &cobra.Command{
+	kill := v.attach(a, &cobra.Command{
 		Use:   "kill SELECTOR... [--signal SIGNAL] -- PROCESS...",
 		Short: "End processes, or send them another signal",
 		Long: `Send a signal to processes on the machines of a selector. It asks first. After

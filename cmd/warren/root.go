@@ -26,7 +26,7 @@ type streams struct {
 
 func standard() streams { return streams{in: os.Stdin, out: os.Stdout, err: os.Stderr} }
 
-// app is what every verb shares: the global flags and the streams.
+// app is what every command shares: the global flags and the streams.
 type app struct {
 	streams
 	root  *cobra.Command
@@ -58,7 +58,7 @@ them, and opens their terminals and desktops. It needs no central server.`,
 	f.BoolVar(&a.json, "json", false, "print JSON")
 	f.BoolVarP(&a.yes, "yes", "y", false, "answer yes to every question")
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		if unknown := strayVerb(cmd, err); unknown != nil {
+		if unknown := strayCommand(cmd, err); unknown != nil {
 			return unknown
 		}
 		var value *pflag.InvalidValueError
@@ -71,13 +71,13 @@ them, and opens their terminals and desktops. It needs no central server.`,
 			if cmd.Flags().Lookup("script") != nil && cmd.Flags().NArg() > 1 { // as in "run web ls -l"
 				return fault.New(fault.Invalid, "%w", err).Try("-- before the command and its flags, or %s --help", help)
 			}
-			if verb := otherFlags()[unknown.GetSpecifiedName()]; verb != "" {
-				help = root.Name() + " " + verb
+			if command := otherFlags()[unknown.GetSpecifiedName()]; command != "" {
+				help = root.Name() + " " + command
 			}
 		}
 		return fault.New(fault.Invalid, "%w", err).Try("%s --help", help)
 	})
-	groups := allVerbs(a)
+	groups := allCommands(a)
 	groups.addTo(root)
 	root.SetUsageFunc(func(cmd *cobra.Command) error {
 		if cmd == root {
@@ -88,68 +88,68 @@ them, and opens their terminals and desktops. It needs no central server.`,
 	})
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
-		if strayVerb(cmd, nil) == nil { // else run says what is wrong
+		if strayCommand(cmd, nil) == nil { // else run says what is wrong
 			help(cmd, args)
 		}
 	})
 	return root
 }
 
-// allVerbs is the command list.
-func allVerbs(a *app) verbGroups {
-	verbs := func(all ...func(*app) *cobra.Command) []*cobra.Command {
-		return mapped(all, func(newVerb func(*app) *cobra.Command) *cobra.Command { return newVerb(a) })
+// allCommands is the command list.
+func allCommands(a *app) commandGroups {
+	commands := func(all ...func(*app) *cobra.Command) []*cobra.Command {
+		return mapped(all, func(newCommand func(*app) *cobra.Command) *cobra.Command { return newCommand(a) })
 	}
-	return verbGroups{{
+	return commandGroups{{
 		topic: "overview", title: "Overview",
-		daily: verbs(newConsole, newStatus),
-		other: verbs(newDemo),
+		daily: commands(newConsole, newStatus),
+		other: commands(newDemo),
 	}, {
 		topic: "customers", title: "Customers",
-		daily: verbs(newCustomers),
+		daily: commands(newCustomers),
 	}, {
 		topic: "devices", title: "Devices",
-		daily: verbs(newDevices, newDevice, newDiscover, newSources),
-		other: verbs(newSearches, newSensors, newVMs, newGateway, newPeers, newPing, newNames),
+		daily: commands(newDevices, newDevice, newDiscover, newSources),
+		other: commands(newSearches, newSensors, newVMs, newGateway, newPeers, newPing, newNames),
 	}, {
 		topic: "register", title: "Register",
-		daily: verbs(newRegister, newDue, newSnapshots),
-		other: verbs(newAssess, newLoans, newContinuity, newSecrets, newCrisis),
+		daily: commands(newRegister, newDue, newSnapshots),
+		other: commands(newAssess, newLoans, newContinuity, newSecrets, newCrisis),
 	}, {
 		topic: "monitoring", title: "Monitoring",
-		daily: verbs(newAlerts, newTickets, newTop, newReport),
-		other: verbs(newQuery, newPosture, newStorage),
+		daily: commands(newAlerts, newTickets, newTop, newReport),
+		other: commands(newQuery, newPosture, newStorage),
 	}, {
 		topic: "remote-access", title: "Remote access",
-		daily: verbs(newShell, newDesktop, newCp, newForward),
-		other: verbs(newAssist, newSocks, newForwards, newProxy, newSSHConfig, newSessions),
+		daily: commands(newShell, newDesktop, newCp, newForward),
+		other: commands(newAssist, newSocks, newForwards, newProxy, newSSHConfig, newSessions),
 	}, {
 		topic: "automation", title: "Automation",
-		daily: verbs(newRun, newJob, newPatches),
-		other: verbs(newScript, newService, newProcess, newReboot, newShutdown, newWake, newSoftware, newUpdate),
+		daily: commands(newRun, newJob, newPatches),
+		other: commands(newScript, newService, newProcess, newReboot, newShutdown, newWake, newSoftware, newUpdate),
 	}, {
 		topic: "administration", title: "Administration",
-		daily: verbs(newInvite, newApprove, newPolicy),
-		other: verbs(newInvites, newPending, newReject, newTechnicians, newRevoke, newAudit, newControllers, newBackup, newRestore),
+		daily: commands(newInvite, newApprove, newPolicy),
+		other: commands(newInvites, newPending, newReject, newTechnicians, newRevoke, newAudit, newControllers, newBackup, newRestore),
 	}, {
 		topic: "machine", title: "This machine",
-		daily: verbs(newInit, newJoin, newUp, newDoctor),
-		other: verbs(newDown, newLeave, newSharing, newInstall, newUninstall, newBundle, newUnlock, newLock, newVersion, newCompletion, newManual),
+		daily: commands(newInit, newJoin, newUp, newDoctor),
+		other: commands(newDown, newLeave, newSharing, newInstall, newUninstall, newBundle, newUnlock, newLock, newVersion, newCompletion, newManual),
 	}}
 }
 
-var errUnknownVerb = errors.New("unknown command")
+var errUnknownCommand = errors.New("unknown command")
 
-func unknownVerb(cmd *cobra.Command, word string) error {
-	err := fault.New(fault.Invalid, "%w %q", errUnknownVerb, word)
-	if verb := otherWords()[word]; verb != "" && !cmd.HasParent() {
-		return err.Try("%s %s", cmd.CommandPath(), verb)
+func unknownCommand(cmd *cobra.Command, word string) error {
+	err := fault.New(fault.Invalid, "%w %q", errUnknownCommand, word)
+	if command := otherWords()[word]; command != "" && !cmd.HasParent() {
+		return err.Try("%s %s", cmd.CommandPath(), command)
 	}
-	return err.Try("%s %s", cmd.CommandPath(), cmp.Or(nearVerb(cmd, word), "--help"))
+	return err.Try("%s %s", cmd.CommandPath(), cmp.Or(nearestCommand(cmd, word), "--help"))
 }
 
-// nearVerb is the nearest subcommand that word may stand for, if any.
-func nearVerb(cmd *cobra.Command, word string) string {
+// nearestCommand is the nearest subcommand that word may stand for, if any.
+func nearestCommand(cmd *cobra.Command, word string) string {
 	// A short word is two letters away from almost any other.
 	for distance := range min(2, max(0, len(word)-3)) + 1 {
 		cmd.SuggestionsMinimumDistance = distance
@@ -160,14 +160,14 @@ func nearVerb(cmd *cobra.Command, word string) string {
 	return ""
 }
 
-// strayVerb is the error for an unknown command among the words that were read before
+// strayCommand is the error for an unknown command among the words that were read before
 // a flag stopped the parser, or nil. The flag may be right for the command that was meant.
-func strayVerb(cmd *cobra.Command, flagErr error) error {
+func strayCommand(cmd *cobra.Command, flagErr error) error {
 	args := cmd.Flags().Args()
 	if len(args) == 0 || !cmd.HasSubCommands() {
 		return nil
 	}
-	if err := cmd.ValidateArgs(args); errors.Is(err, errUnknownVerb) {
+	if err := cmd.ValidateArgs(args); errors.Is(err, errUnknownCommand) {
 		return err
 	}
 	// The word may be an argument of cmd, but then a subcommand's flag is out of place.
@@ -179,16 +179,16 @@ func strayVerb(cmd *cobra.Command, flagErr error) error {
 	for _, sub := range cmd.Commands() {
 		switch {
 		case sub.Flag(unknown.GetSpecifiedName()) == nil:
-		case sub.Name() == nearVerb(cmd, args[0]):
-			return unknownVerb(cmd, args[0])
+		case sub.Name() == nearestCommand(cmd, args[0]):
+			return unknownCommand(cmd, args[0])
 		case either == nil:
-			either = fault.New(fault.Invalid, "%w %q, or %w", errUnknownVerb, args[0], flagErr).Try("%s --help", sub.CommandPath())
+			either = fault.New(fault.Invalid, "%w %q, or %w", errUnknownCommand, args[0], flagErr).Try("%s --help", sub.CommandPath())
 		}
 	}
 	return either
 }
 
-// otherWords are what people from elsewhere type for our verbs.
+// otherWords are what people from elsewhere type for our commands.
 func otherWords() map[string]string {
 	return map[string]string{
 		"ssh": "shell", "exec": "shell", "connect": "shell", "terminal": "shell", "vnc": "desktop", "rdp": "desktop", "screen": "desktop",
@@ -200,7 +200,7 @@ func otherWords() map[string]string {
 	}
 }
 
-// otherFlags maps flags of Tailscale to the verbs that do their job.
+// otherFlags maps flags of Tailscale to the commands that do their job.
 func otherFlags() map[string]string {
 	return map[string]string{"advertise-routes": "gateway routes add", "advertise-exit-node": "gateway exit enable", "exit-node": "gateway exit use"}
 }
@@ -214,10 +214,10 @@ func upTo(most int, names ...string) cobra.PositionalArgs {
 		switch {
 		case len(args) < len(names):
 			return fault.New(fault.Invalid, "%s is missing", names[len(args)]).Try("%s --help", cmd.CommandPath())
-		case len(args) > most && cmd.HasSubCommands() && (most == 0 || nearVerb(cmd, args[0]) != ""):
-			return unknownVerb(cmd, args[0])
+		case len(args) > most && cmd.HasSubCommands() && (most == 0 || nearestCommand(cmd, args[0]) != ""):
+			return unknownCommand(cmd, args[0])
 		case len(args) > most && cmd.HasSubCommands():
-			return fault.New(fault.Invalid, "%w %q, or unexpected argument %q", errUnknownVerb, args[0], args[most]).Try("%s --help", cmd.CommandPath())
+			return fault.New(fault.Invalid, "%w %q, or unexpected argument %q", errUnknownCommand, args[0], args[most]).Try("%s --help", cmd.CommandPath())
 		case len(args) > most:
 			return fault.New(fault.Invalid, "unexpected argument %q", args[most]).Try("%s --help", cmd.CommandPath())
 		}
@@ -252,7 +252,7 @@ func (a *app) local() (*client.Local, error) {
 	return a.askingForKey(client.NewLocal(d)), nil
 }
 
-// asking is a verb that asks the running node.
+// asking is a command that asks the running node.
 func (a *app) asking(ask func(ctx context.Context, c *client.Local, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		c, err := a.local()

@@ -19,7 +19,7 @@ import (
 	"warren/node/fault"
 )
 
-// workFlags are those of the verbs that take a command or a script.
+// workFlags are those of the commands that take a command or a script.
 type workFlags struct {
 	script, library string
 	params, secrets []string

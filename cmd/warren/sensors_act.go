@@ -16,18 +16,18 @@ CEL expression. It takes only the devices that can do the work. You need the
 grant run on their source. The exit code is 1 if the job has failed or was
 refused anywhere, and 0 also where it goes on for devices that it waits for.`
 
-// deviceVerb is a verb that has the pollers of sensors or virtual machines do one action.
-type deviceVerb struct {
+// deviceCommand is a command that has the pollers of sensors or virtual machines do one action.
+type deviceCommand struct {
 	action, class string
 	// pairs tells that KEY=VALUE follows the selector, and standing that the job can last.
 	pairs, standing bool
-	// prepare, if set, completes the action from the verb's own flags.
+	// prepare, if set, completes the action from the command's own flags.
 	prepare func(*jobv1.Action) error
 	flags   actFlags
 }
 
-// verb makes cmd run the action.
-func (v *deviceVerb) verb(a *app, cmd *cobra.Command) *cobra.Command {
+// attach makes cmd run the action.
+func (v *deviceCommand) attach(a *app, cmd *cobra.Command) *cobra.Command {
 	k := jobKindFlags{action: v.action}
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.ValidArgsFunction = a.completeClass(v.class)
@@ -83,14 +83,14 @@ func splitPairs(args []string, dash int) (selector, pairs []string) {
 }
 
 func newSensorsSet(a *app) *cobra.Command {
-	v := &deviceVerb{action: "sensor.set", class: "sensor", pairs: true, standing: true}
+	v := &deviceCommand{action: "sensor.set", class: "sensor", pairs: true, standing: true}
 	v.prepare = func(action *jobv1.Action) error {
 		if len(action.GetArgs()) == 0 {
 			return fault.New(fault.Invalid, "KEY=VALUE is missing").Try("warren sensors set SELECTOR interval=60")
 		}
 		return nil
 	}
-	return v.verb(a, &cobra.Command{
+	return v.attach(a, &cobra.Command{
 		Use:   "set SELECTOR... KEY=VALUE...",
 		Short: "Send settings to sensors",
 		Long: `Send settings to sensors, and remember them as what was asked for. A sensor is
@@ -107,7 +107,7 @@ not sent to them.`,
 
 func newSensorsUpdate(a *app) *cobra.Command {
 	var version, url string
-	v := &deviceVerb{action: "sensor.update", class: "sensor", standing: true}
+	v := &deviceCommand{action: "sensor.update", class: "sensor", standing: true}
 	cmd := &cobra.Command{
 		Use:   "update SELECTOR... --to VERSION [--url URL]",
 		Short: "Update the firmware of sensors",
@@ -133,13 +133,13 @@ it. With --continuous each sensor that matches later is updated too, once.`,
 	}
 	cmd.Flags().StringVar(&version, "to", "", "the `VERSION` that the sensors have to report")
 	cmd.Flags().StringVar(&url, "url", "", "where the sensors fetch the firmware, if their dialect takes a `URL`")
-	v.verb(a, cmd).Flags().Lookup("timeout").Usage = "how long a sensor has to report the version (default 26h)"
+	v.attach(a, cmd).Flags().Lookup("timeout").Usage = "how long a sensor has to report the version (default 26h)"
 	return cmd
 }
 
 func newSensorsForget(a *app) *cobra.Command {
-	v := &deviceVerb{action: "sensor.forget", class: "sensor"}
-	return v.verb(a, &cobra.Command{
+	v := &deviceCommand{action: "sensor.forget", class: "sensor"}
+	return v.attach(a, &cobra.Command{
 		Use:   "forget SELECTOR...",
 		Short: "Take sensors off the lists",
 		Long: `Take sensors off all lists, with their alerts and the settings that were asked

@@ -25,8 +25,8 @@ warren device DEVICE --services lists the names.`,
 		{"enable", "Have services start at boot", "This does not start them now.", false},
 		{"disable", "Keep services from starting at boot", "This does not stop them now. It asks first.", true},
 	} {
-		v := &actionVerb{action: "service." + s.verb, operand: "NAME", flags: actFlags{destructive: s.destructive}}
-		cmd.AddCommand(v.verb(a, &cobra.Command{
+		v := &actionCommand{action: "service." + s.verb, operand: "NAME", flags: actFlags{destructive: s.destructive}}
+		cmd.AddCommand(v.attach(a, &cobra.Command{
 			Use:   s.verb + " SELECTOR... -- NAME...",
 			Short: s.short,
 			Long: s.short + " on the machines of a selector.\n" + s.more + `

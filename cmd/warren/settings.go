@@ -21,7 +21,7 @@ import (
 const maxSettings = 256 << 10
 
 // settingsFile is a file that an admin signs for the controllers. Alert rules, receivers
-// and storage settings have the same verbs.
+// and storage settings have the same commands.
 type settingsFile struct {
 	*app
 	kind string
@@ -35,7 +35,7 @@ type settingsFile struct {
 	note func(context.Context, *client.Local)
 }
 
-// addTo gives cmd the shared verbs and more.
+// addTo gives cmd the shared commands and more.
 func (s settingsFile) addTo(cmd *cobra.Command, more ...*cobra.Command) *cobra.Command {
 	cmd.Args = noArgs
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }

@@ -21,7 +21,7 @@ winget. A machine on which all is as asked is left alone.`,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(
-		a.softwareVerb("software.install", &cobra.Command{
+		a.softwareCommand("software.install", &cobra.Command{
 			Use:   "install SELECTOR... -- PACKAGE...",
 			Short: "Install packages where they are missing",
 			Long: `Install packages where they are missing. PACKAGE is a name, or NAME=VERSION for
@@ -39,7 +39,7 @@ matching machine shall have, including machines that join later.`,
   warren software install tag:desk --property SERVER=print-1 -- 'C:\Windows\Temp\app.msi'
   warren software install tag:desk -- winget:Mozilla.Firefox`,
 		}),
-		a.softwareVerb("software.remove", &cobra.Command{
+		a.softwareCommand("software.remove", &cobra.Command{
 			Use:   "remove SELECTOR... -- PACKAGE...",
 			Short: "Remove packages where they are installed",
 			Long: `Remove packages where they are installed, and keep their configuration. A machine
@@ -54,7 +54,7 @@ package of Chocolatey. A program without a silent uninstaller is refused.`,
 	return cmd
 }
 
-func (a *app) softwareVerb(action string, cmd *cobra.Command) *cobra.Command {
+func (a *app) softwareCommand(action string, cmd *cobra.Command) *cobra.Command {
 	flags := actFlags{destructive: action == "software.remove"}
 	flags.add(cmd)
 	var properties []string

@@ -124,7 +124,7 @@ func (t *localTerminal) writer(w io.Writer) func([]byte) {
 	}
 }
 
-// finished is the verb's result where the shell has ended by itself. It tells a
+// finished is the command's result where the shell has ended by itself. It tells a
 // session that never was from one that was lost.
 func (t *localTerminal) finished(err error) error {
 	if t.open.GetWatch() && t.opened.Load() {
@@ -157,7 +157,7 @@ func (t *localTerminal) finished(err error) error {
 	return lost
 }
 
-// left is the verb's result where this end has left; result is the shell's, if any.
+// left is the command's result where this end has left; result is the shell's, if any.
 func (t *localTerminal) left(why, result error) error {
 	if errors.Is(why, errNoReader) {
 		return exitCode(141) // as a command that SIGPIPE ended

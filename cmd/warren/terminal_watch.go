@@ -129,7 +129,7 @@ func (t *localTerminal) awaitQuit() {
 	}
 }
 
-// watchedToEnd is the verb's result where the device has ended the watching.
+// watchedToEnd is the command's result where the device has ended the watching.
 func (t *localTerminal) watchedToEnd(err error) error {
 	t.tidy()
 	var code exitCode

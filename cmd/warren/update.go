@@ -17,7 +17,7 @@ import (
 func newUpdate(a *app) *cobra.Command {
 	var downgrade bool
 	var release client.Release
-	v := &actionVerb{action: client.UpdateAction, operand: "FILE", flags: actFlags{stored: true, destructive: true, infrastructureLast: true}}
+	v := &actionCommand{action: client.UpdateAction, operand: "FILE", flags: actFlags{stored: true, destructive: true, infrastructureLast: true}}
 	v.prepare = func(action *jobv1.Action) (err error) {
 		files, err := localFiles(action.GetArgs())
 		if err != nil {
@@ -34,7 +34,7 @@ func newUpdate(a *app) *cobra.Command {
 		return nil
 	}
 	v.flags.provide = func(ctx context.Context, c *client.Local) error { return a.upload(ctx, c, release) }
-	cmd := v.verb(a, &cobra.Command{
+	cmd := v.attach(a, &cobra.Command{
 		Use:   "update SELECTOR... -- FILE...",
 		Short: "Roll out a new version of warren",
 		Long: `Upload packages of warren to the controllers, and create a job that installs

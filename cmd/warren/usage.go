@@ -11,10 +11,10 @@ import (
 // helpColumns is the width of all help.
 const helpColumns = 80
 
-// moreHelp ends a list of verbs. Its argument is the command that they belong to.
+// moreHelp ends a list of commands. Its argument is the command that they belong to.
 const moreHelp = "\nUse \"%s [command] --help\" for more information about a command.\n"
 
-// usageText tells how a verb is written. Cobra's own usage text can be changed only by a
+// usageText tells how a command is written. Cobra's own usage text can be changed only by a
 // template, which makes the linker keep every method of every type.
 func usageText(cmd *cobra.Command) string {
 	var b strings.Builder
@@ -31,14 +31,14 @@ func usageText(cmd *cobra.Command) string {
 	}
 	if cmd.HasAvailableSubCommands() {
 		for _, g := range cmd.Groups() {
-			writeVerbs(&b, g.Title, verbsOf(cmd, g.ID))
+			writeCommands(&b, g.Title, commandsOf(cmd, g.ID))
 		}
 		if !cmd.AllChildCommandsHaveGroup() {
 			title := "Available Commands:"
 			if len(cmd.Groups()) > 0 {
 				title = "Additional Commands:"
 			}
-			writeVerbs(&b, title, verbsOf(cmd, ""))
+			writeCommands(&b, title, commandsOf(cmd, ""))
 		}
 	}
 	flags(&b, "Flags:", cmd.LocalFlags())
@@ -49,22 +49,22 @@ func usageText(cmd *cobra.Command) string {
 	return b.String()
 }
 
-// verbsOf lists the verbs of parent that are in a group and not hidden, by name.
-func verbsOf(parent *cobra.Command, group string) (verbs []*cobra.Command) {
+// commandsOf lists the commands of parent that are in a group and not hidden, by name.
+func commandsOf(parent *cobra.Command, group string) (commands []*cobra.Command) {
 	for _, c := range parent.Commands() {
 		if c.GroupID == group && (c.IsAvailableCommand() || c.Name() == "help") {
-			verbs = append(verbs, c)
+			commands = append(commands, c)
 		}
 	}
-	return verbs
+	return commands
 }
 
-func writeVerbs(b *strings.Builder, title string, verbs []*cobra.Command) {
-	if len(verbs) == 0 {
+func writeCommands(b *strings.Builder, title string, commands []*cobra.Command) {
+	if len(commands) == 0 {
 		return
 	}
 	b.WriteString("\n" + title + "\n")
-	for _, c := range verbs {
+	for _, c := range commands {
 		fmt.Fprintf(b, "  %-*s %s\n", c.NamePadding(), c.Name(), c.Short)
 	}
 }

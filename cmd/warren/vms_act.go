@@ -16,7 +16,7 @@ func newVMsResize(a *app) *cobra.Command {
 	var size, memory string
 	var cpus uint16
 	var stop, force bool
-	v := &deviceVerb{action: "vm.resize", class: "vm"}
+	v := &deviceCommand{action: "vm.resize", class: "vm"}
 	cmd := &cobra.Command{
 		Use:   "resize SELECTOR... --to TYPE | [--cpus N] [--memory SIZE]",
 		Short: "Change the size of virtual machines",
@@ -62,7 +62,7 @@ that is not persistent is erased, or Proxmox's high availability cuts the power.
 	cmd.Flags().StringVar(&memory, "memory", "", "the `SIZE` of the memory, such as 8G or 1536M")
 	cmd.Flags().BoolVar(&stop, "stop", false, "allow a stop also where the inventory does not foresee one")
 	cmd.Flags().BoolVar(&force, "force", false, "allow a stop also where it can destroy the machine or its data")
-	return v.verb(a, cmd)
+	return v.attach(a, cmd)
 }
 
 // mebibytes reads "8G", "1.5GiB" and "512MB". All units are binary, as those of hypervisors are.
@@ -78,7 +78,7 @@ func mebibytes(text string) (_ int, ok bool) {
 
 func newVMsTag(a *app) *cobra.Command {
 	var remove []string
-	v := &deviceVerb{action: "vm.tag", class: "vm", pairs: true, standing: true}
+	v := &deviceCommand{action: "vm.tag", class: "vm", pairs: true, standing: true}
 	v.prepare = func(action *jobv1.Action) error {
 		if len(remove) > 0 {
 			action.Options["remove"] = strings.Join(remove, "\n")
@@ -97,5 +97,5 @@ grant nothing.`,
   warren vms tag 'device.vm.state == "stopped"' --remove schedule`,
 	}
 	cmd.Flags().StringArrayVar(&remove, "remove", nil, "remove the tag with this `KEY`")
-	return v.verb(a, cmd)
+	return v.attach(a, cmd)
 }

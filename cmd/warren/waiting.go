@@ -10,7 +10,7 @@ import (
 	"warren/node/fault"
 )
 
-// waitingFor is how long a verb that is about something else asks who waits.
+// waitingFor is how long a command that is about something else asks who waits.
 const waitingFor = 2 * time.Second
 
 // claimant is a machine that waits for approval.

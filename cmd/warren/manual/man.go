@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// ManName is the name of a verb's man page, without the section.
+// ManName is the name of a command's man page, without the section.
 func ManName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
 
-// Man is the page of one verb, in the man macros (man(7)), section 1.
+// Man is the page of one command, in the man macros (man(7)), section 1.
 func Man(cmd *cobra.Command, version string) []byte {
 	var b bytes.Buffer
 	w := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -55,7 +55,7 @@ func Man(cmd *cobra.Command, version string) []byte {
 	return b.Bytes()
 }
 
-// common is what the page of warren itself says of all verbs.
+// common is what the page of warren itself says of all commands.
 const common = `.SH EXIT STATUS
 .TP
 .B 0

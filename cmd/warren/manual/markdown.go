@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Markdown is one page with every verb below root.
+// Markdown is one page with every command below root.
 func Markdown(root *cobra.Command) []byte {
 	var b bytes.Buffer
 	w := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -18,8 +18,8 @@ func Markdown(root *cobra.Command) []byte {
 	w("\n`%s`\n", synopsis(root))
 	markdownFlags(&b, flags(root.PersistentFlags()))
 	group := ""
-	verbs := All(root)[1:]
-	for i, c := range verbs {
+	commands := All(root)[1:]
+	for i, c := range commands {
 		if g := c.GroupID; g != "" && g != group {
 			group = g
 			w("\n## %s", group)
@@ -32,7 +32,7 @@ func Markdown(root *cobra.Command) []byte {
 			}
 			w("\n%s", p)
 		}
-		own, shared, earlier := split(c, verbs[:i])
+		own, shared, earlier := split(c, commands[:i])
 		if len(own) > 0 {
 			w("")
 			markdownFlags(&b, own)
@@ -54,9 +54,9 @@ func heading(cmd *cobra.Command) string {
 // worthALink is the number of equal flags from which a link replaces their rows.
 const worthALink = 10
 
-// split finds the first of the verbs before cmd that has many of its flags with
-// the same text, as all verbs that start a job do. It returns the flags that
-// still need a row, the names of the others, and that verb, or nil.
+// split finds the first of the commands before cmd that has many of its flags with
+// the same text, as all commands that start a job do. It returns the flags that
+// still need a row, the names of the others, and that command, or nil.
 func split(cmd *cobra.Command, before []*cobra.Command) (own []flag, shared []string, earlier *cobra.Command) {
 	all := flags(cmd.NonInheritedFlags())
 	for _, other := range before {

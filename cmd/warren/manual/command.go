@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// All are root and the verbs below it, each before its own, in the order of
+// All are root and the commands below it, each before its own, in the order of
 // the help.
 func All(root *cobra.Command) []*cobra.Command {
 	out := []*cobra.Command{root}
@@ -17,7 +17,7 @@ func All(root *cobra.Command) []*cobra.Command {
 	return out
 }
 
-// below are the verbs of cmd: by group, where there are groups.
+// below are the commands of cmd: by group, where there are groups.
 func below(cmd *cobra.Command) []*cobra.Command {
 	var out []*cobra.Command
 	add := func(group string) {
@@ -37,7 +37,7 @@ func below(cmd *cobra.Command) []*cobra.Command {
 // flag is one option as it is written and what it does.
 type flag struct{ name, written, usage string }
 
-// flags are those of cmd alone, or those that all verbs share.
+// flags are those of cmd alone, or those that all commands share.
 func flags(set *pflag.FlagSet) []flag {
 	var out []flag
 	set.VisitAll(func(f *pflag.Flag) {
@@ -60,7 +60,7 @@ func flags(set *pflag.FlagSet) []flag {
 	return out
 }
 
-// synopsis is the line that shows how a verb is written.
+// synopsis is the line that shows how a command is written.
 func synopsis(cmd *cobra.Command) string {
 	line := cmd.CommandPath() + strings.TrimPrefix(cmd.Use, cmd.Name())
 	if cmd.HasAvailableSubCommands() && !cmd.HasParent() {
@@ -72,7 +72,7 @@ func synopsis(cmd *cobra.Command) string {
 	return line
 }
 
-// long is what a verb says of itself at length.
+// long is what a command says of itself at length.
 func long(cmd *cobra.Command) string {
 	if cmd.Long != "" {
 		return strings.TrimSpace(cmd.Long)
@@ -94,7 +94,7 @@ func shown(paragraph string) bool {
 	return false
 }
 
-// example is a verb's example without its indent.
+// example is a command's example without its indent.
 func example(cmd *cobra.Command) string {
 	lines := strings.Split(strings.Trim(cmd.Example, "\n"), "\n")
 	for i, l := range lines {

@@ -9,20 +9,20 @@ import (
 	"warren/node/fault"
 )
 
-// actionVerb is a verb that has machines do one built-in action.
-type actionVerb struct {
+// actionCommand is a command that has machines do one built-in action.
+type actionCommand struct {
 	action string
 	// operand names what follows "--"; empty where nothing may. It has to be there
 	// unless it is optional.
 	operand  string
 	optional bool
-	// prepare, if set, completes the action from the verb's own flags.
+	// prepare, if set, completes the action from the command's own flags.
 	prepare func(*jobv1.Action) error
 	flags   actFlags
 }
 
-// verb makes cmd run the action.
-func (v *actionVerb) verb(a *app, cmd *cobra.Command) *cobra.Command {
+// attach makes cmd run the action.
+func (v *actionCommand) attach(a *app, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.ValidArgsFunction = a.completeSelector
 	cmd.DisableFlagsInUseLine = true
