@@ -19,7 +19,7 @@ export const de: Words = {
 		apply: "Signieren und anwenden",
 		applyTitle: "Diese Richtlinie signieren und anwenden?",
 		applyWhat: (allow, deny, devices) =>
-			`${allow === 1 ? "1 Recht kommt" : `${allow} Rechte kommen`} hinzu, ${deny === 1 ? "1 fällt" : `${deny} fallen`} weg. Im Mesh ${devices === 1 ? "ist 1 Rechner" : `sind ${devices} Rechner`}.`,
+			`${allow === 1 ? "1 Recht kommt" : `${allow} Rechte kommen`} hinzu, ${deny === 1 ? "1 fällt" : `${deny} fallen`} weg. Im Mesh ${devices === 1 ? "ist 1 Gerät" : `sind ${devices} Geräte`}.`,
 		endedGrants: (n) => `Dabei ${n === 1 ? "entfällt auch eine abgelaufene Regel" : `entfallen auch ${n} abgelaufene Regeln`}`,
 		ownTitle: "Sie verlieren selbst Zugriff",
 		own: "Was wegfällt, steht unter „Nicht mehr erlaubt“. Als Admin können Sie die Richtlinie auch danach noch ändern.",
@@ -58,7 +58,7 @@ export const de: Words = {
 		excerpt: "Dies ist ein Auszug: die Regeln, die für Sie gelten. Admins sehen die ganze Richtlinie.",
 		readOnly: "Nur Admins können den Zugriff ändern.",
 		where: "Wo",
-		everywhere: "Alle Rechner",
+		everywhere: "Alle Geräte",
 		levels: ["Kein Zugriff", "Ansehen", "Betreuen", "Alles"],
 		meanings: [
 			"",

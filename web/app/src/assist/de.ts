@@ -37,7 +37,7 @@ export const de: Words = {
 	linkWaits: "Der Link wartet auf den Gast.",
 	guestAway: "Die Seite des Gastes ist nicht verbunden. Sie kann innerhalb von fünf Minuten zurückkehren.",
 	waitingFor: (technician) => `Die Seite von ${technician} ist nicht verbunden. Bitte warten Sie.`,
-	noNode: "Der Rechner des Technikers ist nicht erreichbar. Er, das Relay oder Ihr Netz ist ausgefallen. Diese Seite versucht es eine Minute lang weiter.",
+	noNode: "Das Gerät des Technikers ist nicht erreichbar. Es selbst, das Relay oder Ihr Netz ist ausgefallen. Diese Seite versucht es eine Minute lang weiter.",
 	call: {
 		connecting: "Die Verbindung wird aufgebaut…",
 		direct: "Direkt und verschlüsselt verbunden.",
@@ -57,13 +57,13 @@ export const de: Words = {
 		expired: "Dieser Link ist abgelaufen. Der Techniker kann einen neuen erstellen.",
 		away: "Die Sitzung ist beendet, weil eine Seite fünf Minuten lang fort war.",
 		"too-long": "Die Sitzung wurde nach acht Stunden beendet.",
-		withdrawn: "Die Sitzung ist beendet, weil der Rechner des Technikers sie nicht mehr anbietet. Weiter geht es mit einem neuen Link.",
+		withdrawn: "Die Sitzung ist beendet, weil das Gerät des Technikers sie nicht mehr anbietet. Weiter geht es mit einem neuen Link.",
 		unknown: "Kein Link hat diese Wörter. Prüfen Sie die Schreibweise, oder bitten Sie um neue.",
 		taken: "Dieser Link wurde schon benutzt. Waren das nicht Sie, sagen Sie es dem Techniker. Bitten Sie um einen neuen Link.",
 		throttled: "Aus Ihrem Netz kamen zu viele falsche Wörter. Versuchen Sie es in einer Minute noch einmal.",
 		replaced: "Die Sitzung läuft in einem anderen Tab weiter.",
-		malformed: "Der Rechner des Technikers hat die Angaben dieser Seite nicht angenommen. Laden Sie die Seite neu, und lassen Sie Ihren Namen weg.",
-		lost: "Der Rechner des Technikers war eine Minute lang nicht erreichbar. Laden Sie die Seite neu, um es noch einmal zu versuchen.",
+		malformed: "Das Gerät des Technikers hat die Angaben dieser Seite nicht angenommen. Laden Sie die Seite neu, und lassen Sie Ihren Namen weg.",
+		lost: "Das Gerät des Technikers war eine Minute lang nicht erreichbar. Laden Sie die Seite neu, um es noch einmal zu versuchen.",
 		unsupported: "WebRTC ist in diesem Browser abgeschaltet. Öffnen Sie den Link in einem anderen.",
 	},
 	chat: "Chat und Dateien",
@@ -91,7 +91,7 @@ export const de: Words = {
 	invite: {
 		title: "Eine Einladung für diesen Computer",
 		what: (mesh) =>
-			`Mit dem Programm warren kann dieser Computer ${mesh} als privater Rechner beitreten. Sie entscheiden dann, wer ihn sehen oder steuern darf. Wenn Sie das möchten, installieren Sie warren und führen Sie innerhalb einer Stunde dies aus:`,
+			`Mit dem Programm warren kann dieser Computer ${mesh} als privates Gerät beitreten. Sie entscheiden dann, wer ihn sehen oder steuern darf. Wenn Sie das möchten, installieren Sie warren und führen Sie innerhalb einer Stunde dies aus:`,
 		open: "Einladung öffnen",
 	},
 	device: {
@@ -101,6 +101,6 @@ export const de: Words = {
 		kinds: { phone: "Handy", tablet: "Tablet", laptop: "Laptop", desktop: "Desktop-Computer" },
 		send: "Diese Angaben senden",
 		sent: "Die Angaben wurden gesendet. Wenn Sie nichts weiter brauchen, drücken Sie Beenden.",
-		reported: "Der Gast hat die Angaben zu seinem Gerät gesendet. Speichern Sie sie unter Soforthilfe in der Konsole auf Ihrem Rechner oder mit warren assist save.",
+		reported: "Der Gast hat die Angaben zu seinem Gerät gesendet. Speichern Sie sie unter Soforthilfe in der Konsole auf Ihrem Gerät oder mit warren assist save.",
 	},
 };

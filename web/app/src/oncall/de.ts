@@ -6,7 +6,7 @@ export const de: Words = {
 			title: "Bereitschaft",
 			what: "Melden Sie sich mit dem gekoppelten Passkey an. Dieser Tab bleibt dann eine Stunde lang angemeldet.",
 			verb: "Mit Passkey anmelden",
-			refused: "Dieser Passkey wurde nicht angenommen. Versuchen Sie es noch einmal. Wurde er entfernt, führen Sie warren console pair auf Ihrem Rechner aus.",
+			refused: "Dieser Passkey wurde nicht angenommen. Versuchen Sie es noch einmal. Wurde er entfernt, führen Sie warren console pair auf Ihrem Gerät aus.",
 		},
 		pair: {
 			title: "Dieses Handy koppeln",
@@ -18,9 +18,9 @@ export const de: Words = {
 			"Der Browser hat keinen Passkey geliefert. Versuchen Sie es noch einmal, und bestätigen Sie mit Ihrer Bildschirmsperre. Passkeys brauchen eine Bildschirmsperre und ein vertrauenswürdiges Zertifikat und funktionieren in anderen Apps nicht immer.",
 		signedOut: "Sie sind abgemeldet, weil die Stunde vorbei ist oder der Passkey entfernt wurde.",
 		signOut: "Abmelden",
-		lost: "Ihr Rechner ist nicht erreichbar, diese Seite kann also veraltet sein. Der Rechner, der Ingress oder Ihr Netz ist ausgefallen.",
-		onlyLocal: "Diese Seite öffnet sich nur in der Konsole auf Ihrem Rechner",
+		lost: "Ihr Gerät ist nicht erreichbar, diese Seite kann also veraltet sein. Das Gerät, der Ingress oder Ihr Netz ist ausgefallen.",
+		onlyLocal: "Diese Seite öffnet sich nur in der Konsole auf Ihrem Gerät",
 		allAlerts: "Alle aktiven Alarme",
-		unknownAlert: "Dieser Alarm steht nicht in der Liste. Er ist vielleicht lange vorbei oder betrifft einen Rechner, den Sie nicht sehen dürfen.",
+		unknownAlert: "Dieser Alarm steht nicht in der Liste. Er ist vielleicht lange vorbei oder betrifft ein Gerät, das Sie nicht sehen dürfen.",
 	},
 };

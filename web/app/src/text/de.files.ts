@@ -49,7 +49,7 @@ export const files: Text["files"] = {
 		upload: (n) => `Fertig, ${n} übersprungen`,
 		download: (n) => `Fertig, ${n} übersprungen: siehe warren-skipped.txt im Archiv`,
 	},
-	unreadable: "Eine Datei auf diesem Rechner wurde geändert oder ist nicht lesbar. Prüfen Sie sie und laden Sie sie erneut hoch.",
+	unreadable: "Eine Datei auf diesem Gerät wurde geändert oder ist nicht lesbar. Prüfen Sie sie und laden Sie sie erneut hoch.",
 	cancel: (name) => `Übertragung von ${name} abbrechen`,
 	dismiss: (name) => `${name} aus der Liste entfernen`,
 	clearFinished: "Beendete entfernen",

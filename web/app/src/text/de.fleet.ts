@@ -56,7 +56,7 @@ export const alerts: Text["alerts"] = {
 	noAccess: "Sie haben keinen Zugriff auf Alarme",
 	hidden: (n) => `Nicht enthalten: ${n} ${n === 1 ? "Gerät, dessen" : "Geräte, deren"} Alarme Sie nicht sehen dürfen. Ein Admin kann Ihnen Zugriff geben.`,
 	noneOfYours: "Keine Alarme auf den Geräten, auf die Sie Zugriff haben",
-	outage: (n, names) => `${n} Rechner sind offline: ${names}`,
+	outage: (n, names) => `${n} Geräte sind offline: ${names}`,
 	outageHint: "Sie stehen am selben Ort. Prüfen Sie dort Strom und Internetverbindung.",
 	behindSwitch: (name, n, names) => `Der Switch ${name} ist offline, und dahinter ${n} Gerät${e(n)}: ${names}`,
 	behindSwitchHint: (name) => `Prüfen Sie zuerst Stromversorgung und Uplink von ${name}.`,

@@ -62,13 +62,13 @@ export const de: Text = {
 	edit: {
 		open: "Bearbeiten",
 		title: (name) => `${name} bearbeiten`,
-		titleMany: (n) => `${n} Rechner bearbeiten`,
+		titleMany: (n) => `${n} ${n === 1 ? "Gerät" : "Geräte"} bearbeiten`,
 		review: "Prüfen",
 		sign: "Signieren und speichern",
-		done: (n) => `${n} Rechner geändert`,
+		done: (n) => `${n} ${n === 1 ? "Gerät" : "Geräte"} geändert`,
 		undo: "Rückgängig machen",
 		undoLast: "Letzte Änderung zurücknehmen",
-		undone: (n) => (n === 1 ? "Änderung zurückgenommen" : `Änderung an ${n} Rechnern zurückgenommen`),
+		undone: (n) => (n === 1 ? "Änderung zurückgenommen" : `Änderung an ${n} Geräten zurückgenommen`),
 		back: "Zurück",
 		mixed: "Verschiedene Werte",
 		addTags: "Tags hinzufügen",
@@ -91,14 +91,14 @@ export const de: Text = {
 		gains: (who, right, n, lost) => {
 			const when = lost ? "nicht mehr" : "jetzt";
 			if (right === "ping") {
-				return `${who} darf ${when} ${n} ${lost ? "" : `weitere${n === 1 ? "n" : ""} `}Rechner anpingen`;
+				return `${who} darf ${when} ${n} ${lost ? "" : `weitere${n === 1 ? "s" : ""} `}Gerät${n === 1 ? "" : "e"} anpingen`;
 			}
-			return `${who} darf ${when} auf ${n} ${lost ? "" : `weitere${n === 1 ? "m" : "n"} `}Rechner${n === 1 ? "" : "n"} ${bounded(rights, right) ?? `${right} erreichen`}`;
+			return `${who} darf ${when} auf ${n} ${lost ? "" : `weitere${n === 1 ? "m" : "n"} `}Gerät${n === 1 ? "" : "en"} ${bounded(rights, right) ?? `${right} erreichen`}`;
 		},
 	},
 	offer: {
-		where: "Rechner",
-		all: "Alle Rechner",
+		where: "Gerät",
+		all: "Alle Geräte",
 	},
 	why,
 	nav: {

@@ -49,7 +49,7 @@ export const terminal: Text["terminal"] = {
 	handOverTitle: (device) => `Terminal auf ${device} übergeben`,
 	handOverWhat: "Es bleibt Ihres, bis die andere Person es übernimmt. Dann werden Sie getrennt, und die Programme darin laufen weiter.",
 	colleague: "An",
-	colleagueNote: (user) => `Die Person braucht eine Berechtigung für diesen Rechner als ${user}.`,
+	colleagueNote: (user) => `Die Person braucht eine Berechtigung für dieses Gerät als ${user}.`,
 	noColleagues: "Es gibt noch keinen anderen Techniker. Ein Admin kann einen einladen.",
 	detached: "getrennt",
 	detach: "Weiterlaufen lassen",

@@ -33,7 +33,7 @@ const de: typeof en = {
 		programs: "Programme",
 		installed: "Installiert auf",
 		andMore: (n) => `und ${n} weitere`,
-		unknown: "Rechner mit unbekannten Programmen",
+		unknown: "Geräte mit unbekannten Programmen",
 		mayTake: (n) => `${n}; jedes kann einen Platz belegen`,
 		shared: (n) => `${n} Lizenzen gelten für diese Programme; die älteste wird zuerst belegt.`,
 	},

@@ -88,7 +88,7 @@ export const de: Words = {
 			InodesLow: "Wenige Inodes frei",
 			InventoryUnreadable: "Inventar nicht lesbar",
 			LoadHigh: "Hohe Last",
-			MachineDown: "Rechner offline",
+			MachineDown: "Gerät offline",
 			MemoryLow: "Wenig Arbeitsspeicher frei",
 			MessageMatched: "Meldung passt zu einem Muster",
 			MountReadOnly: "Dateisystem schreibgeschützt",

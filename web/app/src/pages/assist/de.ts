@@ -3,7 +3,7 @@ import type { Words } from "./en";
 export const de: Words = {
 	assist: {
 		sub: "Sehen Sie den Bildschirm oder die Kamera von jemandem, der nur einen Browser hat.",
-		notPublished: "Dieser Rechner braucht zuerst einen öffentlichen Namen mit gültigem Zertifikat",
+		notPublished: "Dieses Gerät braucht zuerst einen öffentlichen Namen mit gültigem Zertifikat",
 		howToPublish: "Das Handbuch beschreibt die Einrichtung.",
 		reason: "Grund (optional)",
 		reasonNote: "Er steht im Audit-Log, und der Gast sieht ihn nicht. Mit der ID eines Tickets erscheint die Sitzung in diesem Ticket.",
@@ -14,10 +14,10 @@ export const de: Words = {
 		expires: "Läuft ab",
 		device: "Vom Browser gemeldet",
 		open: "Ihre Seite öffnen",
-		invite: "Als privaten Rechner einladen",
-		inviteWhat: "Die Seite des Gastes zeigt eine Einladung, die einmal und eine Stunde lang gilt. Ist der Rechner beigetreten und freigegeben, können Sie um die Steuerung seines Bildschirms bitten.",
+		invite: "Als privates Gerät einladen",
+		inviteWhat: "Die Seite des Gastes zeigt eine Einladung, die einmal und eine Stunde lang gilt. Ist das Gerät beigetreten und freigegeben, können Sie um die Steuerung seines Bildschirms bitten.",
 		inviteVerb: "Einladung zeigen",
-		invited: "Dem Gast wurde eine Einladung gezeigt. Sein Rechner erscheint unter Einladungen, sobald er beitritt.",
+		invited: "Dem Gast wurde eine Einladung gezeigt. Sein Gerät erscheint unter Einladungen, sobald er beitritt.",
 		save: "Im Register speichern",
 		saveWhat: "Ein Browser verrät nichts über Updates, Verschlüsselung oder Apps. Das Gerät gilt daher nie als gesund oder konform.",
 		saveVerb: "Speichern",

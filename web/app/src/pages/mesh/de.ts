@@ -20,7 +20,7 @@ export const de: Words = {
 		techniciansLeftOut: (n) => `Nicht angezeigt: ${n} Techniker ohne Zugriff auf diesen Kunden.`,
 		showAll: "Alle anzeigen",
 		key: "Schlüssel",
-		node: "Rechner",
+		node: "Gerät",
 		revokeTitle: (name) => `${name} sperren?`,
 		revokeWhat: "Diese Person verliert sofort jeden Zugriff. Ihre Geräte bleiben im Mesh.",
 		revoked: (name) => `${name} ist gesperrt`,

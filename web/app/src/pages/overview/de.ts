@@ -10,14 +10,14 @@ export const de: Words = {
 			total === 1
 				? "Das ist bisher das einzige Gerät, das Sie erreichen können."
 				: online === total
-				? `Alle ${total} Rechner, die Sie erreichen können, sind online, und die Controller sind auf demselben Stand.`
-				: `${online} von ${total} Rechnern, die Sie erreichen können, sind online, und die Controller sind auf demselben Stand. Laptops dürfen ausgeschaltet sein.`,
-		theirMachines: (online, total) => `Rechner dieses Kunden online: ${online} von ${total}.`,
+				? `Alle ${total} Geräte, die Sie erreichen können, sind online, und die Controller sind auf demselben Stand.`
+				: `${online} von ${total} Geräten, die Sie erreichen können, sind online, und die Controller sind auf demselben Stand. Laptops dürfen ausgeschaltet sein.`,
+		theirMachines: (online, total) => `Geräte dieses Kunden online: ${online} von ${total}.`,
 		noMachines: "Dieser Kunde hat noch keine Geräte",
 		asItWas: "Der warren-Dienst auf diesem Gerät antwortet nicht. Was Sie sehen, kann veraltet sein.",
 		checked: "Geprüft",
 		alsoWrong: "Weitere Probleme",
-		devicesUp: "Rechner online",
+		devicesUp: "Geräte online",
 		ofTotal: (n) => `von ${n}`,
 		controllersUp: "Controller online",
 		leads: (name) => `Leader: ${name}`,
@@ -27,7 +27,7 @@ export const de: Words = {
 		next: "Nächste Schritte",
 		direct: "Direkte Verbindungen",
 		viaMember: (n) => `${n} über Relay`,
-		approveThem: (n) => `${n} Rechner genehmigen`,
+		approveThem: (n) => `${n} ${n === 1 ? "Gerät" : "Geräte"} genehmigen`,
 		approveHint: "Vergleichen Sie die sechs Wörter, bevor ein Gerät beitritt.",
 		inviteFirst: "Laden Sie Ihr erstes Gerät ein",
 		inviteHint: "Link erstellen, auf dem Gerät öffnen, sechs Wörter vergleichen.",

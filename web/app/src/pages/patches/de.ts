@@ -1,13 +1,13 @@
 import { are } from "../../text/de.jobs";
 import type { Words } from "./en";
 
-const machines = (n: number): string => `${n} Rechner`;
-const onMachines = (n: number): string => `${n} ${n === 1 ? "Rechner" : "Rechnern"}`;
+const machines = (n: number): string => `${n} ${n === 1 ? "Gerät" : "Geräte"}`;
+const onMachines = (n: number): string => `${n} ${n === 1 ? "Gerät" : "Geräten"}`;
 
 export const de: Words = {
 	patches: {
 		sub: "Welche Updates wo ausstehen und was installiert wurde.",
-		tabs: { machines: "Nach Rechner", updates: "Nach Update", history: "Verlauf" },
+		tabs: { machines: "Nach Gerät", updates: "Nach Update", history: "Verlauf" },
 		filter: "Filtern…",
 		security: "Sicherheit",
 		urgency: "Dringlichkeit",
