@@ -5,18 +5,18 @@ import (
 	"io"
 )
 
-// bulk is a Stream that moves many messages at a time.
-type bulk interface {
+// bulkStream is implemented by a Stream that can read or write many messages in one call.
+type bulkStream interface {
 	ReadBytes(ctx context.Context, p []byte) (int, error)
 	WriteBytes(ctx context.Context, p []byte) (int, error)
 }
 
-// Bytes is s without the boundaries of its messages, until ctx ends. One
-// goroutine may read while another writes; do not call Receive after Read.
+// Bytes returns s as a byte stream without message boundaries, which works until ctx ends. One
+// goroutine may read while another writes. Do not call Receive after Read.
 func Bytes(ctx context.Context, s Stream) io.ReadWriteCloser {
-	b, ok := s.(bulk)
+	b, ok := s.(bulkStream)
 	if !ok {
-		b = &oneByOne{stream: s}
+		b = &bulkAdapter{stream: s}
 	}
 	return byteStream{s, ctx, b}
 }
@@ -24,31 +24,33 @@ func Bytes(ctx context.Context, s Stream) io.ReadWriteCloser {
 type byteStream struct {
 	io.Closer
 	ctx  context.Context //nolint:containedctx // Read and Write take none
-	bulk bulk
+	bulk bulkStream
 }
 
 func (b byteStream) Read(p []byte) (int, error)  { return b.bulk.ReadBytes(b.ctx, p) }
 func (b byteStream) Write(p []byte) (int, error) { return b.bulk.WriteBytes(b.ctx, p) }
 
-type oneByOne struct {
+// bulkAdapter implements bulkStream on any Stream, one message at a time.
+type bulkAdapter struct {
 	stream Stream
-	rest   []byte
+	unread []byte // the rest of the last message received
 }
 
-func (o *oneByOne) ReadBytes(ctx context.Context, p []byte) (n int, err error) {
-	if len(o.rest) == 0 {
-		if o.rest, err = o.stream.Receive(ctx); err != nil {
+func (a *bulkAdapter) ReadBytes(ctx context.Context, p []byte) (n int, err error) {
+	if len(a.unread) == 0 {
+		if a.unread, err = a.stream.Receive(ctx); err != nil {
 			return 0, err
 		}
 	}
-	n = copy(p, o.rest)
-	o.rest = o.rest[n:]
+
+	n = copy(p, a.unread)
+	a.unread = a.unread[n:]
 	return n, nil
 }
 
-func (o *oneByOne) WriteBytes(ctx context.Context, p []byte) (int, error) {
+func (a *bulkAdapter) WriteBytes(ctx context.Context, p []byte) (int, error) {
 	for n := 0; n < len(p); n += MaxMessage {
-		if err := o.stream.Send(ctx, p[n:min(n+MaxMessage, len(p))]); err != nil {
+		if err := a.stream.Send(ctx, p[n:min(n+MaxMessage, len(p))]); err != nil {
 			return n, err
 		}
 	}

@@ -6,24 +6,24 @@ import (
 	"strings"
 )
 
-// What callers branch on.
+// The errors that callers branch on.
 var (
-	// ErrRefused is all that a peer learns when its offer does not stand up:
-	// the exact reason is in the device's own log.
+	// ErrRefused is all that a peer learns when its offer fails verification. The exact reason is
+	// in the device's own log.
 	ErrRefused = errors.New("the device refused the offer")
-	// ErrDenied is what every *Refusal is.
+	// ErrDenied matches every *Refusal in errors.Is.
 	ErrDenied = errors.New("not granted")
-	// ErrBusy means that the device has as many sessions, or as many failed
-	// offers from this node, as it takes; later may do.
+	// ErrBusy means that the device has reached its limit of sessions, or of failed offers from
+	// this node. A later attempt may succeed.
 	ErrBusy = errors.New("the device takes no further offers just now")
-	// ErrLost means that the other side vanished without a word.
+	// ErrLost means that the other side vanished without ending the session.
 	ErrLost = errors.New("the connection was lost")
-	// ErrNoAnswer means that the device's answer did not stand up.
+	// ErrNoAnswer means that the device's answer failed verification.
 	ErrNoAnswer = errors.New("the device's answer is not acceptable")
-	// ErrUnreachable means that offer and answer were exchanged, but no
-	// connection came about in time.
+	// ErrUnreachable means that offer and answer were exchanged, but no connection was established
+	// in time.
 	ErrUnreachable = errors.New("no connection to the device came about")
-	// ErrInvalid means that a request makes no sense to its kind.
+	// ErrInvalid means that a request is not valid for its kind of session.
 	ErrInvalid = errors.New("invalid request")
 )
 
@@ -64,7 +64,7 @@ const (
 	CauseDirectory
 )
 
-// Refusal is a device's no to a technician it knows, and says what is missing.
+// Refusal is the error with which a device denies a known technician. It says what is missing.
 type Refusal struct {
 	Cause Cause
 	Verb  string
@@ -83,6 +83,7 @@ func (r *Refusal) Error() string {
 	if r.Host != "" {
 		place = fmt.Sprintf("the host %q", r.Host)
 	}
+
 	switch r.Cause {
 	case CauseTechnician:
 		return "policy grants this technician nothing on " + place
@@ -122,11 +123,11 @@ func (r *Refusal) Error() string {
 	}
 }
 
-// UserFlag is the flag that asks for the user that the device offers.
+// UserFlag returns the command-line flag that selects the user that the device offers.
 func (r *Refusal) UserFlag() string { return UserFlag(r.Offered) }
 
-// UserFlag is the flag that asks for a user, as it is typed. sh, PowerShell and cmd
-// all read double quotes.
+// UserFlag returns the command-line flag that selects a user, as it is typed into a shell. It uses
+// double quotes, which sh, PowerShell and cmd all understand.
 func UserFlag(user string) string {
 	switch {
 	case user == "" || strings.ContainsAny(user, "$`\"%!"): // each shell would need other quotes
@@ -160,17 +161,17 @@ const (
 	ReasonRecordNow   = "the policy now requires a recording; open the session again"
 )
 
-// EndError is the end of a session that the other side called for a reason.
+// EndError says that the other side ended the session, and gave a reason.
 type EndError struct {
 	// Reason is at most MaxReason bytes.
 	Reason string
-	// Unavailable tells that it is no refusal: what was asked for is not there, or
-	// not any more.
+	// Unavailable means that the end is not a refusal: the requested thing does not exist, or no
+	// longer does.
 	Unavailable bool
 }
 
-// MaxReason bounds the reason of a session, and that of its end, in bytes.
+// MaxReason limits the reason given for opening or for ending a session, in bytes.
 const MaxReason = 256
 
-// Error gives the reason.
+// Error returns a message with the reason.
 func (e *EndError) Error() string { return "the session was ended: " + e.Reason }

@@ -5,27 +5,28 @@ import (
 	"slices"
 )
 
-// Wake is the verb that sends a host a Wake-on-LAN packet. Policies have no such
-// word: any grant on the host allows it.
+// Wake is the verb that sends a host a Wake-on-LAN packet. Policies do not name this verb: any
+// grant on the host allows it.
 const Wake = "wake"
 
-// Host is an adopted machine in a gateway's LAN.
+// Host is a machine in a gateway's LAN that the gateway has adopted, so that technicians can reach
+// it by name.
 type Host struct {
-	// Name is unique in the site, whose label Site is.
+	// Name is unique within the site. Site is the site's label.
 	Name, Site string
-	// Address is the one in the LAN.
+	// Address is the host's address in the LAN.
 	Address netip.Addr
 	// SSH, Web and VNC are TCP ports.
 	SSH, Web, VNC uint16
-	// MAC is zero where none was signed.
+	// MAC is zero if no MAC address was signed.
 	MAC [6]byte
 }
 
-// String gives "printer.paris".
+// String returns the name and the site, as in "printer.paris".
 func (h Host) String() string { return h.Name + "." + h.Site }
 
-// Endpoint is where the sessions of a verb go: the address, and the port if the
-// verb has a fixed one.
+// Endpoint returns the destination of a verb's sessions: the address, with the port if the verb
+// has a fixed one.
 func (h Host) Endpoint(verb string) string {
 	switch verb {
 	case "shell":

@@ -11,7 +11,8 @@ import (
 	"warren/mesh/identity/osuser"
 )
 
-// Any in a grant's verbs means every verb; in its users every user but those below.
+// Any is the wildcard of grants. Among verbs it matches every verb. Among users it matches every
+// user except Root, LocalService and NetworkService.
 const Any = "*"
 
 // These users must be named in a grant: see package osuser.
@@ -21,25 +22,31 @@ const (
 	NetworkService = osuser.NetworkService
 )
 
-// sameUser ignores case on Windows, where both spellings are one account. The users
-// above have one spelling.
-func sameUser(granted, asked string) bool {
-	return granted == asked ||
-		runtime.GOOS == "windows" && osuser.CoveredByAny(granted) && osuser.CoveredByAny(asked) && SameWindowsName(granted, asked)
+// sameUser reports whether two names mean the same OS user. It ignores case on Windows, except for
+// the users that a grant must name, which have only one spelling.
+func sameUser(granted, requested string) bool {
+	if granted == requested {
+		return true
+	}
+	if runtime.GOOS != "windows" {
+		return false
+	}
+	return osuser.CoveredByAny(granted) && osuser.CoveredByAny(requested) && SameWindowsName(granted, requested)
 }
 
-// SameWindowsName ignores case. Simple folding alone would also take the Kelvin sign
-// for a K and a long s for an s, which Windows tells apart.
+// SameWindowsName reports whether a and b are equal apart from case. It also compares the lengths,
+// because simple folding would match the Kelvin sign with K and a long s with s, which Windows
+// tells apart.
 func SameWindowsName(a, b string) bool { return len(a) == len(b) && strings.EqualFold(a, b) }
 
-// Plan is what this device accepts, from the signed policy it holds itself.
-// The zero Plan accepts nothing.
+// Plan says which sessions this device accepts. It comes from the device's own copy of the signed
+// policy. The zero Plan accepts nothing.
 type Plan struct {
 	Mesh        identity.MeshID
 	Self        identity.NodeID
 	Technicians []Technician
 	Grants      []Grant
-	// Hosts are those of this device's site, if it is a gateway.
+	// Hosts lists the adopted hosts of this device's site, if the device is a gateway.
 	Hosts []Host
 }
 
@@ -52,32 +59,43 @@ type Technician struct {
 	Node identity.NodeID
 }
 
-// Grant lets a technician do verbs as users on this device.
+// Grant lets a technician use the listed verbs as the listed OS users on this device.
 type Grant struct {
 	Technician ed25519.PublicKey
 	Verbs      []string
 	Users      []string
-	// Host makes it a grant on an adopted host behind this device, and on nothing else.
+	// Host, if set, makes the grant apply only to that adopted host behind this device.
 	Host string
 	Rights
 }
 
-// Rights are how a verb may be done.
+// coversUser reports whether the grant lists osUser, by name or by the wildcard.
+func (g Grant) coversUser(osUser string) bool {
+	if slices.ContainsFunc(g.Users, func(u string) bool { return sameUser(u, osUser) }) {
+		return true
+	}
+	return osuser.CoveredByAny(osUser) && slices.Contains(g.Users, Any)
+}
+
+// Rights are the terms on which a verb may be used.
 type Rights struct {
-	// Consent: the person at the device is asked first, each time.
+	// Consent means that the person at the device is asked first, each time.
 	Consent bool
-	// ClipboardIn is from the technician to the device, ClipboardOut back.
+	// ClipboardIn allows copying from the technician to the device, and ClipboardOut the reverse.
 	ClipboardIn, ClipboardOut bool
-	// Ports are those that a forward may connect to or listen on.
+	// Ports are the ports that a forward may connect to or listen on.
 	Ports Ports
-	// Record is no right but a duty: the strictest grant that matches counts.
+	// Record is an obligation rather than a right, so the strictest matching grant counts.
 	Record Record
 }
 
 // Within reports whether r allows nothing that o does not. It ignores Record.
 func (r Rights) Within(o Rights) bool {
-	return (r.Consent || !o.Consent) && (!r.ClipboardIn || o.ClipboardIn) && (!r.ClipboardOut || o.ClipboardOut) &&
-		r.Ports.Within(o.Ports)
+	consentOK := r.Consent || !o.Consent
+	clipboardInOK := !r.ClipboardIn || o.ClipboardIn
+	clipboardOutOK := !r.ClipboardOut || o.ClipboardOut
+	clipboardOK := clipboardInOK && clipboardOutOK
+	return consentOK && clipboardOK && r.Ports.Within(o.Ports)
 }
 
 // Technician finds the technician of a key.
@@ -90,10 +108,9 @@ func (p Plan) Technician(key []byte) (Technician, bool) {
 	return Technician{}, false
 }
 
-// Authorise tells whether the technician with key may do verb as osUser on an
-// adopted host, or on this device if host is empty, and how: grants add up, so
-// nobody is asked where one of them asks nobody. A no is a *Refusal. It reads
-// nothing but the Plan.
+// Authorise returns the rights with which the technician with key may use verb as osUser on an
+// adopted host, or on this device if host is empty. Grants add up, so consent is needed only if
+// every matching grant needs it. A denial is a *Refusal. Authorise reads nothing but the Plan.
 func (p Plan) Authorise(key []byte, host, verb, osUser string) (Rights, error) {
 	if _, known := p.Technician(key); !known {
 		return Rights{}, &Refusal{Cause: CauseTechnician, Host: host, Verb: verb, User: osUser}
@@ -101,9 +118,10 @@ func (p Plan) Authorise(key []byte, host, verb, osUser string) (Rights, error) {
 	if _, known := p.Host(host); host != "" && !known {
 		return Rights{}, &Refusal{Cause: CauseNoHost, Host: host, Verb: verb, User: osUser}
 	}
+
 	cause := CauseTechnician
 	granted := false
-	sum := Rights{Consent: true}
+	combined := Rights{Consent: true}
 	for _, g := range p.Grants {
 		if g.Host != host || !bytes.Equal(g.Technician, key) {
 			continue
@@ -111,22 +129,25 @@ func (p Plan) Authorise(key []byte, host, verb, osUser string) (Rights, error) {
 		if host != "" && verb == Wake && len(g.Verbs) > 0 {
 			return Rights{}, nil
 		}
+
 		cause = max(cause, CauseVerb)
 		if !slices.Contains(g.Verbs, verb) && !slices.Contains(g.Verbs, Any) {
 			continue
 		}
+
 		cause = max(cause, CauseUser)
-		if slices.ContainsFunc(g.Users, func(u string) bool { return sameUser(u, osUser) }) || osuser.CoveredByAny(osUser) && slices.Contains(g.Users, Any) {
+		if g.coversUser(osUser) {
 			granted = true
-			sum.Consent = sum.Consent && g.Consent
-			sum.ClipboardIn = sum.ClipboardIn || g.ClipboardIn
-			sum.ClipboardOut = sum.ClipboardOut || g.ClipboardOut
-			sum.Record = max(sum.Record, g.Record)
-			sum.Ports = append(sum.Ports, g.Ports...)
+			combined.Consent = combined.Consent && g.Consent
+			combined.ClipboardIn = combined.ClipboardIn || g.ClipboardIn
+			combined.ClipboardOut = combined.ClipboardOut || g.ClipboardOut
+			combined.Record = max(combined.Record, g.Record)
+			combined.Ports = append(combined.Ports, g.Ports...)
 		}
 	}
+
 	if granted {
-		return sum, nil
+		return combined, nil
 	}
 	return Rights{}, &Refusal{Cause: cause, Host: host, Verb: verb, User: osUser}
 }

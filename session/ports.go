@@ -23,13 +23,13 @@ func (p Ports) Contains(udp bool, port uint16) bool {
 func (p Ports) Within(o Ports) bool {
 	sorted := slices.SortedFunc(slices.Values(o), func(a, b PortRange) int { return cmp.Compare(a.First, b.First) })
 	for _, want := range p {
-		missing := int(want.First)
+		firstMissing := int(want.First)
 		for _, r := range sorted {
-			if r.UDP == want.UDP && int(r.First) <= missing {
-				missing = max(missing, int(r.Last)+1)
+			if r.UDP == want.UDP && int(r.First) <= firstMissing {
+				firstMissing = max(firstMissing, int(r.Last)+1)
 			}
 		}
-		if missing <= int(want.Last) {
+		if firstMissing <= int(want.Last) {
 			return false
 		}
 	}

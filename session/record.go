@@ -19,19 +19,19 @@ const (
 	DesktopRecording  = "desktop"
 )
 
-// Subject is what a recording shows.
+// Subject describes what a recording shows.
 type Subject struct {
 	// Kind is empty for a session that shows the technician nothing.
 	Kind string
-	// Resumes is the ID of the held terminal that the session attaches to, if any.
+	// Resumes is the ID of the still running terminal that the session attaches to, if any.
 	Resumes string
-	// Watches is that terminal's owner, where the technician only watches it.
+	// Watches names that terminal's owner, if the technician only watches the terminal.
 	Watches string
-	// TakenFrom is its former owner, whose output the session may begin with.
+	// TakenFrom names the terminal's former owner, whose output the session may begin with.
 	TakenFrom string
 }
 
-// Recordable is a Kind that tells Request.Recorder what the technician is sent.
+// Recordable is a Kind that passes the output it sends the technician to Request.Recorder.
 type Recordable interface {
 	Subject(r Request) Subject
 }
@@ -48,16 +48,16 @@ const (
 	EventCommand EventKind = 3
 	// EventScreen is a message from a display to its viewer: see package screen.
 	EventScreen EventKind = 4
-	// EventSnapshot is such a message that the viewer was not sent. Those at a seek point paint
-	// the whole picture, and a player that has come from before skips them.
+	// EventSnapshot is a screen message that was recorded but not sent to the viewer. The snapshots
+	// at a seek point paint the whole picture. A player that started earlier skips them.
 	EventSnapshot EventKind = 5
 )
 
 // MaxEvent bounds the data of one event, in bytes.
 const MaxEvent = 64 << 10
 
-// Recorder keeps what a technician is sent. Any goroutine may call it. It reports no errors: the
-// broker ends a session that may not go on without its recording.
+// Recorder stores the output that is sent to a technician. Any goroutine may call it. It reports no
+// errors, because the broker itself ends a session that must not continue without its recording.
 type Recorder interface {
 	// Add copies an event of at most MaxEvent bytes. It blocks only while the disk is far behind.
 	Add(kind EventKind, data []byte)

@@ -33,14 +33,15 @@ func ParseID(s string) (ID, error) {
 	if err != nil || len(b) != len(id) {
 		return id, fmt.Errorf("session id %.40q: want %d hexadecimal characters", s, 2*len(id))
 	}
+
 	copy(id[:], b)
 	return id, nil
 }
 
-// String gives 32 lower-case hexadecimal characters.
+// String returns 32 lower-case hexadecimal characters.
 func (id ID) String() string { return hex.EncodeToString(id[:]) }
 
-// Transport is what carries a session inside the overlay.
+// Transport is the protocol that carries a session inside the overlay.
 type Transport string
 
 // The transports.
@@ -49,9 +50,9 @@ const (
 	TCP    Transport = "tcp"
 )
 
-// Request is what a technician asked for and the device granted; every field
-// comes from the signed offer, but for Technician, which is the name that the
-// device's own Plan gives the offer's key.
+// Request describes a session that a technician requested and the device granted. The requested
+// values come from the signed offer. Technician is the name that the device's own Plan has for the
+// offer's key.
 type Request struct {
 	ID             ID
 	Verb           string
@@ -60,53 +61,52 @@ type Request struct {
 	TechnicianKey  ed25519.PublicKey
 	TechnicianNode identity.NodeID
 	Reason         string
-	// Host is the adopted host that the session is for; nil is the device itself.
-	// Only the kinds that the broker has for hosts get one, and they always do.
+	// Host is the adopted host that the session is for, or nil for the device itself. It is always
+	// set for the broker's host kinds, and never for other kinds.
 	Host *Host
-	// Rights are what the device's own Plan says of how.
+	// Rights are the terms on which the device's own Plan grants the session.
 	Rights Rights
-	// Note tells the device's audit log what happens in the session, in a short
-	// sentence for people; it does not block. Nil is nobody.
+	// Note adds a short, readable sentence about the session to the device's audit log. It does not
+	// block. It may be nil.
 	Note func(what string)
-	// Summary sets what the audit log says with the end of the session. Call it
-	// before Serve returns. Nil is nobody.
+	// Summary sets the text that the audit log records when the session ends. Call it before Serve
+	// returns. It may be nil.
 	Summary func(what string)
-	// Detail sets Info.Detail. Nil is nobody.
+	// Detail sets Info.Detail. It may be nil.
 	Detail func(string)
-	// Recorder is nil where the session is not recorded, and in Admit.
+	// Recorder is nil if the session is not recorded, and during Admit.
 	Recorder Recorder
-	// Payload is what the verb's kind reads: for a shell a ShellRequest.
+	// Payload holds the parameters for the verb's kind, such as a ShellRequest for a shell.
 	Payload []byte
-	// Accept waits for a side connection: a TCP connection of its own that the
-	// technician's side has opened, with a label, and that is reset when the session
-	// ends. It is nil over WebRTC, and in Admit.
+	// Accept waits for a side connection: an extra, labelled TCP connection that the technician's
+	// side has opened, and that is reset when the session ends. Accept is nil over WebRTC, and
+	// during Admit.
 	Accept func(ctx context.Context) (c Conn, label []byte, err error)
 }
 
 // Stream is one ordered, reliable stream of messages. One goroutine may send
 // while another receives; Close may be called from any, and more than once.
 type Stream interface {
-	// Send queues one message of 1 to MaxMessage bytes and blocks while too
-	// much is queued already. The slice is the caller's again on return. After
-	// the end it gives ErrLost, or the error that Receive gives.
+	// Send queues one message of 1 to MaxMessage bytes, and blocks while too much is queued
+	// already. The caller may reuse the slice afterwards. Once the stream has ended, Send returns
+	// ErrLost or the same error as Receive.
 	Send(ctx context.Context, message []byte) error
-	// Receive blocks for the next message; the slice is the caller's. At the
-	// orderly end it gives io.EOF, or an *EndError where the other side gave a
-	// reason, and ErrLost where the other side vanished.
+	// Receive waits for the next message. The caller owns the slice. After an orderly end Receive
+	// returns io.EOF, or an *EndError if the other side gave a reason. It returns ErrLost if the
+	// other side vanished.
 	Receive(ctx context.Context) ([]byte, error)
-	// Close ends the stream in order: what was sent before is delivered first,
-	// for as long as the other side takes it within a short time.
+	// Close ends the stream gracefully. Messages that were sent before are delivered first, unless
+	// the other side stops reading for more than a short time.
 	Close() error
 }
 
 // Kind serves the sessions of one verb. It must be safe for concurrent use.
 type Kind interface {
-	// Verb is the word grants and offers use: "shell".
+	// Verb returns the name that grants and offers use for this kind, such as "shell".
 	Verb() string
-	// Serve does the session's work and returns when it is over, at the
-	// latest a second after ctx has ended (context.Cause says why). The broker
-	// closes the stream. An error is for the log of the device alone, but for an
-	// *EndError: its reason is told to the technician.
+	// Serve does the session's work and returns when it is over, at the latest a second after ctx
+	// has ended (context.Cause says why). The broker closes the stream. An error goes only to the
+	// device's log, except that the reason of an *EndError is sent to the technician.
 	Serve(ctx context.Context, s Stream, r Request) error
 }
 
@@ -127,14 +127,13 @@ type Info struct {
 	// Host is as in Request.
 	Host      *Host
 	Transport Transport
-	// Detail is what its kind says of it for lists, such as the display that it shows.
+	// Detail is the kind's own description for session lists, such as the display that it shows.
 	Detail string
 	// Since is when the device accepted the offer.
 	Since time.Time
-	// Connected tells that the channel is open; until then the session waits
-	// for the technician's side.
+	// Connected means that the channel is open. Until then the session waits for the technician's
+	// side.
 	Connected bool
-	// Ending tells that the device has ended it, and that what it ran takes a
-	// moment to go.
+	// Ending means that the device has ended the session, but its work has not stopped yet.
 	Ending bool
 }
