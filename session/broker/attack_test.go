@@ -171,7 +171,7 @@ func TestFingerprintText(t *testing.T) {
 		t.Fatal(err)
 	}
 	prints, err := cert.webrtc.GetFingerprints()
-	if err != nil || len(prints) != 1 || prints[0].Algorithm != "sha-256" || prints[0].Value != colons(cert.fingerprint) {
-		t.Errorf("pion says %v, %v; we say %s", prints, err, colons(cert.fingerprint))
+	if err != nil || len(prints) != 1 || prints[0].Algorithm != "sha-256" || prints[0].Value != formatFingerprint(cert.fingerprint) {
+		t.Errorf("pion says %v, %v; we say %s", prints, err, formatFingerprint(cert.fingerprint))
 	}
 }

@@ -27,41 +27,42 @@ type Config struct {
 	Mesh identity.MeshID
 	// Hub is the socket the sessions use. It must be running.
 	Hub *Hub
-	// Kinds are the verbs this device offers, one each.
+	// Kinds serve the verbs that this device offers, one kind for each verb.
 	Kinds []session.Kind
-	// HostKinds are the verbs that it offers on adopted hosts, as their gateway.
+	// HostKinds serve the verbs that the device offers on adopted hosts, as their gateway.
 	HostKinds []session.Kind
-	// Serves tells whether a host may have that address; nil allows any.
+	// Serves reports whether an adopted host may have the address; nil allows any.
 	Serves func(netip.Addr) bool
 	// MaxSessions bounds live sessions; 0 is DefaultMaxSessions.
 	MaxSessions int
-	// Audit is told of every offer and session, in order for one session, with
-	// the exact reason of a refusal. It must not block; nil is nobody.
+	// Audit receives the events of every offer and session, with the exact reason of a refusal. The
+	// events of one session arrive in order. Audit must not block, and may be nil.
 	Audit func(Event)
-	// Record begins the recording of a session. Its errors are told to the technician. With nil,
-	// no session can be recorded.
+	// Record starts the recording of a session. Its errors are shown to the technician. If Record
+	// is nil, no session can be recorded.
 	Record func(session.Request, session.Subject) (Recording, error)
-	// Log is for the device's own log; nil is silence.
+	// Log is the device's own log; nil discards messages.
 	Log *slog.Logger
 	// Now is the clock, with a monotonic reading; nil is time.Now.
 	Now func() time.Time
 }
 
-// Broker is a device's side of all its sessions.
+// Broker is the device's side of all sessions. It verifies technicians' offers, and runs the
+// sessions that it accepts.
 type Broker struct {
 	cfg              Config
 	self             identity.NodeID
 	kinds, hostKinds map[string]session.Kind
 
-	nonces   nonces
-	failures failures
-	accepted chan *live    // from Open to Run
-	stopped  chan struct{} // closed when Run accepts no more
+	nonces   nonceStore
+	failures failureLimiter
+	accepted chan *liveSession // from Open to Run
+	stopped  chan struct{}     // closed when Run accepts no more
 
-	mu      sync.Mutex
-	plan    session.Plan
-	live    map[session.ID]*live
-	started bool
+	mu       sync.Mutex
+	plan     session.Plan
+	sessions map[session.ID]*liveSession
+	started  bool
 }
 
 // New checks cfg and starts nothing. Until Apply, the Broker accepts nothing.
@@ -69,6 +70,7 @@ func New(cfg Config) (*Broker, error) {
 	if cfg.Key.IsZero() || cfg.Mesh.IsZero() || cfg.Hub == nil {
 		return nil, errors.New("session broker: key, mesh and hub are needed")
 	}
+
 	if cfg.MaxSessions == 0 {
 		cfg.MaxSessions = DefaultMaxSessions
 	}
@@ -82,25 +84,26 @@ func New(cfg Config) (*Broker, error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+
 	b := &Broker{
 		cfg: cfg, self: cfg.Key.ID(),
-		accepted: make(chan *live), stopped: make(chan struct{}),
-		live: map[session.ID]*live{},
+		accepted: make(chan *liveSession), stopped: make(chan struct{}),
+		sessions: map[session.ID]*liveSession{},
 	}
 	var err error
-	if b.kinds, err = byVerb(cfg.Kinds); err != nil {
+	if b.kinds, err = indexByVerb(cfg.Kinds); err != nil {
 		return nil, err
 	}
-	if b.hostKinds, err = byVerb(cfg.HostKinds); err != nil {
+	if b.hostKinds, err = indexByVerb(cfg.HostKinds); err != nil {
 		return nil, err
 	}
 	return b, nil
 }
 
-func byVerb(list []session.Kind) (map[string]session.Kind, error) {
+func indexByVerb(list []session.Kind) (map[string]session.Kind, error) {
 	kinds := map[string]session.Kind{}
 	for _, k := range list {
-		if _, twice := kinds[k.Verb()]; twice || !word(k.Verb(), maxVerb) {
+		if _, duplicate := kinds[k.Verb()]; duplicate || !isValidLabel(k.Verb(), maxVerb) {
 			return nil, fmt.Errorf("session broker: verb %q is given twice or no verb", k.Verb())
 		}
 		kinds[k.Verb()] = k
@@ -112,18 +115,19 @@ func byVerb(list []session.Kind) (map[string]session.Kind, error) {
 // all of them have ended. It can be called once.
 func (b *Broker) Run(ctx context.Context) error {
 	b.mu.Lock()
-	again := b.started
+	alreadyStarted := b.started
 	b.started = true
 	b.mu.Unlock()
-	if again {
+	if alreadyStarted {
 		return errors.New("session broker: Run was called twice")
 	}
+
 	var sessions errgroup.Group
 	for {
 		select {
 		case l := <-b.accepted:
 			sessions.Go(func() error {
-				b.serve(ctx, l)
+				b.serveSession(ctx, l)
 				return nil
 			})
 			continue
@@ -131,33 +135,35 @@ func (b *Broker) Run(ctx context.Context) error {
 		}
 		break
 	}
+
 	close(b.stopped)
 	return sessions.Wait()
 }
 
-// Apply sets what the device accepts from now on, and ends the live sessions
-// that p no longer grants, or not with all they have. A plan for another node or mesh accepts nothing.
+// Apply sets the plan that says which sessions the device accepts. It ends the live sessions that p
+// no longer grants, or grants with fewer rights. A plan for another node or mesh accepts nothing.
 func (b *Broker) Apply(p session.Plan) {
 	if p.Mesh != b.cfg.Mesh || p.Self != b.self {
 		b.cfg.Log.Error("plan of another node was given, nothing is accepted", "node", p.Self.Short())
 		p = session.Plan{Mesh: b.cfg.Mesh, Self: b.self}
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.plan = p
-	for _, l := range b.live {
-		switch now, err := b.authorise(l.offer); {
-		case err != nil || !l.request.Rights.Within(now) || b.hostMoved(l.request):
+	for _, l := range b.sessions {
+		switch granted, err := b.authoriseOffer(l.offer); {
+		case err != nil || !l.request.Rights.Within(granted) || b.hostMoved(l.request):
 			l.end(session.ReasonRevoked)
-		case mustRecord(l.request.Rights, now):
+		case mustRecord(l.request.Rights, granted):
 			l.end(session.ReasonRecordNow)
 		}
 	}
 }
 
-// authorise asks the plan, b.mu held. A technician counts only on the node
-// that their record names.
-func (b *Broker) authorise(o offer) (session.Rights, error) {
+// authoriseOffer returns the rights that the plan grants an offer. A technician is accepted only
+// from the node that their record names. The caller holds b.mu.
+func (b *Broker) authoriseOffer(o offer) (session.Rights, error) {
 	t, known := b.plan.Technician(o.technician)
 	if !known || t.Node != o.node {
 		return session.Rights{}, fmt.Errorf("no such technician at this node: %w", errOffer)
@@ -165,31 +171,33 @@ func (b *Broker) authorise(o offer) (session.Rights, error) {
 	return b.plan.Authorise(o.technician, o.host, o.verb, o.user)
 }
 
-// host is the host that o asks for, or nil; b.mu held.
-func (b *Broker) host(o offer) *session.Host {
+// requestedHost returns the adopted host that o asks for, or nil. The caller holds b.mu.
+func (b *Broker) requestedHost(o offer) *session.Host {
 	if h, ok := b.plan.Host(o.host); ok {
 		return &h
 	}
 	return nil
 }
 
-// hostMoved reports whether r goes to where its host no longer is, b.mu held.
+// hostMoved reports whether the plan now has another endpoint for the host of r. The caller holds
+// b.mu.
 func (b *Broker) hostMoved(r session.Request) bool {
 	if r.Host == nil {
 		return false
 	}
-	now, _ := b.plan.Host(r.Host.Name)
-	return now.Endpoint(r.Verb) != r.Host.Endpoint(r.Verb)
+	current, _ := b.plan.Host(r.Host.Name)
+	return current.Endpoint(r.Verb) != r.Host.Endpoint(r.Verb)
 }
 
-// Sessions lists what is live, the oldest first.
+// Sessions lists the live sessions, oldest first.
 func (b *Broker) Sessions() []session.Info {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	all := make([]session.Info, 0, len(b.live))
-	for _, l := range b.live {
+
+	all := make([]session.Info, 0, len(b.sessions))
+	for _, l := range b.sessions {
 		info := l.info
-		info.Host = b.host(l.offer) // its site may have been renamed
+		info.Host = b.requestedHost(l.offer) // its site may have been renamed
 		select {
 		case <-l.quit:
 			info.Ending = true
@@ -197,33 +205,36 @@ func (b *Broker) Sessions() []session.Info {
 		}
 		all = append(all, info)
 	}
+
 	slices.SortFunc(all, func(a, b session.Info) int { return a.Since.Compare(b.Since) })
 	return all
 }
 
-// End ends a live session; the technician is told the reason. It reports
-// whether there was one.
+// End ends a live session, and sends the technician the reason. It reports whether the session
+// existed.
 func (b *Broker) End(id session.ID, reason string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	l, found := b.live[id]
+	l, found := b.sessions[id]
 	if found {
 		l.end(reason)
 	}
 	return found
 }
 
-// Hello gives node from a nonce for one offer of the technician whose key the
-// request names. from is who the overlay has verified the caller to be.
+// Hello issues a nonce for one offer by the technician whose key the request names. from is the
+// calling node, as verified by the overlay.
 func (b *Broker) Hello(_ context.Context, from identity.NodeID, r *warrenv1.HelloRequest) (*warrenv1.HelloResponse, error) {
 	var technician [32]byte
-	if !fill(technician[:], r.GetTechnician()) {
+	if !copyExact(technician[:], r.GetTechnician()) {
 		return nil, session.ErrRefused
 	}
+
 	now := b.cfg.Now()
-	if b.failures.blocked(from, now) {
+	if b.failures.isBlocked(from, now) {
 		return nil, session.ErrBusy
 	}
+
 	value := b.nonces.issue(from, technician, now)
 	return &warrenv1.HelloResponse{Nonce: value[:], Tcp: true}, nil
 }

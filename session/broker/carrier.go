@@ -8,62 +8,65 @@ import (
 	"warren/session"
 )
 
-// carrier is the device's half of what a session travels by: WebRTC or TCP.
+// carrier is the device's half of a session's transport, which is WebRTC or TCP.
 type carrier interface {
 	// connect waits for the technician's side.
 	connect(ctx context.Context) (channel, error)
-	// close frees what it holds. It is called once.
+	// close frees the carrier's resources. It is called once.
 	close()
 }
 
 // channel is a session's stream as the broker sees it.
 type channel interface {
 	session.Stream
-	// End tells the other side words that endOf reads, and waits until they have
-	// got through or ctx ends.
-	End(ctx context.Context, words []byte)
+	// End sends the other side a final message, which parseEndMessage reads. It waits until the
+	// message has been delivered or ctx ends.
+	End(ctx context.Context, message []byte)
 	// Lost is closed when the other side has vanished.
 	Lost() <-chan struct{}
-	// Drop closes it without an end: to the other side it is lost.
+	// Drop closes the channel without a final message, so the other side sees it as lost.
 	Drop()
 }
 
-// endWith ends s for a reason, or for none.
+// endWith ends s, and sends the other side the reason, which may be empty.
 func endWith(ctx context.Context, s channel, reason string) {
-	s.End(ctx, []byte(endMark+cut(reason, session.MaxReason)))
+	s.End(ctx, []byte(endMark+truncateString(reason, session.MaxReason)))
 }
 
 // endWithin is endWith with a time limit.
-func endWithin(most time.Duration, s channel, reason string) {
-	ctx, cancel := context.WithTimeout(context.Background(), most)
+func endWithin(timeout time.Duration, s channel, reason string) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	endWith(ctx, s, reason)
 }
 
-// carrierFor prepares what the technician's side has chosen, and gives the
-// device's part of the transport.
+// carrierFor prepares the transport that the technician's side has chosen in t. It also returns the
+// device's own transport parameters, for the answer.
 func (b *Broker) carrierFor(o offer, t *warrenv1.Transport, cert certificate) (carrier, *warrenv1.Transport, error) {
 	hub := b.cfg.Hub
 	if t.GetTcp() {
 		return newTCPCarrier(cert, o.fingerprint, hub.cfg.Silence), &warrenv1.Transport{Tcp: true}, nil
 	}
+
 	remote, err := decodeTransport(t, hub.cfg.AllowCandidate)
 	if err != nil {
 		return nil, nil, err
 	}
-	l, own, err := hub.link(cert)
+
+	l, own, err := hub.prepareLink(cert)
 	if err != nil {
 		return nil, nil, err
 	}
 	return webrtcCarrier{l, peer{remote, o.fingerprint}}, own.encode(), nil
 }
 
-// link prepares a link on a new path of the hub.
-func (h *Hub) link(cert certificate) (*link, credentials, error) {
-	p, err := h.open()
+// prepareLink prepares a WebRTC connection on a new path of the hub.
+func (h *Hub) prepareLink(cert certificate) (*link, credentials, error) {
+	p, err := h.openPath()
 	if err != nil {
 		return nil, credentials{}, err
 	}
+
 	own := newCredentials(p)
 	l, err := newLink(p, own, cert)
 	if err != nil {

@@ -15,30 +15,31 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// certificateAge is how long one DTLS certificate serves new sessions.
-const certificateAge = 24 * time.Hour
+// maxCertificateAge is how long one DTLS certificate serves new sessions.
+const maxCertificateAge = 24 * time.Hour
 
-// certificates holds the process's DTLS certificate. Making one costs well
-// under a millisecond, so it is made when it is asked for and the last one is
-// a day old. Its names say nothing: what counts is that its hash is signed.
-type certificates struct {
-	mu   sync.Mutex
-	last certificate
-	made time.Time
+// certificateCache holds the process's DTLS certificate. Making one takes well under a millisecond,
+// so it is replaced on demand once it is a day old. The names in the certificate mean nothing:
+// peers trust it because its hash is signed.
+type certificateCache struct {
+	mu        sync.Mutex
+	last      certificate
+	createdAt time.Time
 }
 
-func (c *certificates) current(now time.Time) (certificate, error) {
+func (c *certificateCache) get(now time.Time) (certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if age := now.Sub(c.made); !c.made.IsZero() && age >= 0 && age < certificateAge {
+	if age := now.Sub(c.createdAt); !c.createdAt.IsZero() && age >= 0 && age < maxCertificateAge {
 		return c.last, nil
 	}
+
 	fresh, err := newCertificate()
 	if err != nil {
 		return certificate{}, err
 	}
 	c.last = fresh
-	c.made = now
+	c.createdAt = now
 	return fresh, nil
 }
 
@@ -47,8 +48,9 @@ func newCertificate() (certificate, error) {
 	if err != nil {
 		return certificate{}, fmt.Errorf("make session certificate: %w", err)
 	}
-	// The dates are wide and fixed: nobody reads them but pion, which refuses
-	// to use a certificate that the local clock, however wrong, calls expired.
+
+	// The dates are wide and fixed. Only pion reads them, and it refuses to use a certificate that
+	// has expired by the local clock, however wrong that clock is.
 	// Package x509 picks a random serial number. Firefox refuses a second certificate with
 	// the same issuer and number.
 	template := &x509.Certificate{
@@ -60,6 +62,7 @@ func newCertificate() (certificate, error) {
 	if err != nil {
 		return certificate{}, fmt.Errorf("make session certificate: %w", err)
 	}
+
 	parsed, err := x509.ParseCertificate(der)
 	if err != nil {
 		return certificate{}, fmt.Errorf("make session certificate: %w", err)

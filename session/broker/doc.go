@@ -1,13 +1,13 @@
-// Package broker lets technicians into a device: offer, answer, authorise,
-// list, end.
+// Package broker lets technicians into a device. It exchanges offers and answers, and authorises,
+// lists and ends sessions.
 //
 // A technician's node asks the device for a nonce, signs an offer that names
 // mesh, session, both nodes, verb, OS user, nonce and the hash of its DTLS
 // certificate, and gets an answer signed by the device's node key with the
 // hash of the other certificate. Both then connect by ICE over the overlay;
 // DTLS succeeds only between the holders of the two signed certificates.
-// Whatever carries hello, offer and answer, and whoever alters the ICE part,
-// can prevent a session, and can neither read nor redirect one.
+// An attacker who relays the hello, offer and answer, or alters their ICE part, can prevent a
+// session, but can neither read nor redirect it.
 //
 //	Dial (technician)                      Broker (device)
 //	   Hello ------------------------------> nonce, once, 60 s
@@ -17,15 +17,15 @@
 //	   ICE, then DTLS, then one SCTP channel; each certificate compared again
 //	   Conn.Stream  <======================> Kind.Serve
 //
-// Hub is the one UDP socket below all of it, for both roles of a node. With a
-// DialConfig.Attach, and a device that can, one TCP connection takes the place of
-// ICE and SCTP, and TLS that of DTLS.
+// Hub is the single UDP socket that a node uses for all sessions, as technician and as device. If
+// DialConfig.Attach is set and the device supports it, one TCP connection replaces ICE and SCTP,
+// and TLS replaces DTLS.
 //
-// Promises: a nonce counts once; Apply ends what is no longer granted within a
-// second; Run returns when every session has ended; a slow reader makes Send
-// block instead of filling memory; a peer that vanishes is noticed after 15
-// seconds, and one that has restarted within three.
+// A nonce can be used only once. Apply ends sessions that are no longer granted within a second.
+// Run returns when every session has ended. A slow reader makes Send block instead of filling
+// memory. A peer that vanishes is noticed after 15 seconds, and a peer that has restarted within
+// three.
 //
-// It does not find devices, carry Hello and Open, decide policy, or know what
-// a verb does: node and the kinds do that.
+// The package does not find devices, carry Hello and Open, decide policy, or know what a verb does.
+// Package node and the session kinds do that.
 package broker

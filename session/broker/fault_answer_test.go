@@ -43,14 +43,14 @@ func TestFaultS05Answers(t *testing.T) {
 	refused := func(what string, s *warrenv1.Statement, o offer) {
 		t.Helper()
 		tried++
-		if _, err := openAnswer(s, o, device.Public()); !errors.Is(err, session.ErrNoAnswer) {
+		if _, err := verifyAnswer(s, o, device.Public()); !errors.Is(err, session.ErrNoAnswer) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
 
 	for range run.Pick(1, 20) {
 		o, s := pair(1)
-		if _, err := openAnswer(s, o, device.Public()); err != nil {
+		if _, err := verifyAnswer(s, o, device.Public()); err != nil {
 			t.Fatal(err)
 		}
 		for name, part := range map[string][]byte{

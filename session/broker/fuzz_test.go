@@ -55,10 +55,10 @@ func FuzzOffer(f *testing.F) {
 			}
 			return
 		}
-		if !word(got.verb, maxVerb) || got.user != "" && !name(got.user, maxUser) || len(got.reason) > session.MaxReason || len(got.request) > maxRequest {
+		if !isValidLabel(got.verb, maxVerb) || got.user != "" && !isValidUserName(got.user, maxUser) || len(got.reason) > session.MaxReason || len(got.request) > maxRequest {
 			t.Fatalf("accepted %+v", got)
 		}
-		if err := got.verify(); err == nil && string(s.GetPayload()) != string(o.statement.GetPayload()) {
+		if err := got.verifySignature(); err == nil && string(s.GetPayload()) != string(o.statement.GetPayload()) {
 			t.Fatal("a payload that nobody signed was verified")
 		}
 	})
@@ -77,7 +77,7 @@ func FuzzAnswer(f *testing.F) {
 		if proto.Unmarshal(b, &s) != nil {
 			return
 		}
-		fingerprint, err := openAnswer(&s, o, device.Public())
+		fingerprint, err := verifyAnswer(&s, o, device.Public())
 		if err == nil && fingerprint != [32]byte{1} {
 			t.Fatalf("accepted the fingerprint %x", fingerprint)
 		}
@@ -124,7 +124,7 @@ func FuzzEnd(f *testing.F) {
 	f.Add([]byte("\x1b[2J"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var end *session.EndError
-		if errors.As(endOf(b), &end) {
+		if errors.As(parseEndMessage(b), &end) {
 			for _, r := range end.Reason {
 				if r < ' ' || r == 0x7f {
 					t.Fatalf("a control character came through in %q", end.Reason)

@@ -20,17 +20,17 @@ import (
 )
 
 const (
-	// linger is how long Run lets the last sessions say goodbye.
-	linger = time.Second
-	// defaultSilence: see HubConfig.
+	// shutdownGrace is how long Run gives the last sessions to close gracefully.
+	shutdownGrace = time.Second
+	// defaultSilence is the default of HubConfig.Silence.
 	defaultSilence = 15 * time.Second
-	// A failing socket is asked again, as some systems report one packet that
-	// another machine did not want as a failure of the socket.
-	readPause    = 10 * time.Millisecond
-	readFailures = 500
+	// A failed read is retried, because some systems report a packet that another machine rejected
+	// as a failure of the socket.
+	readRetryDelay  = 10 * time.Millisecond
+	maxReadFailures = 500
 )
 
-// ErrHubClosed is what a path gives after its Hub has ended.
+// ErrHubClosed is returned when a session is opened on a Hub that has stopped.
 var ErrHubClosed = errors.New("session socket is closed")
 
 // HubConfig says which socket all sessions of a node share.
@@ -42,14 +42,14 @@ type HubConfig struct {
 	// AllowCandidate says which addresses sessions may talk to: the overlay's
 	// only. Packets from others are dropped. It must not block.
 	AllowCandidate func(netip.Addr) bool
-	// Silence is how long a peer may say nothing before it counts as gone; 0 is
-	// 15 seconds, more than a change of network takes.
+	// Silence is how long a peer may send nothing before it counts as lost. 0 means 15 seconds,
+	// which is longer than a change of network takes.
 	Silence time.Duration
-	// AckPause is how long SCTP's writer is held after a short packet while long
-	// messages arrive. It then acknowledges all that has come meanwhile at once, instead
-	// of every second packet. It holds a lock of pion's, which stops virtual time.
+	// AckPause is how long SCTP's writer is paused after a short packet while long messages arrive.
+	// SCTP then acknowledges everything that arrived meanwhile at once, instead of every second
+	// packet. The pause holds one of pion's locks, which stops virtual time in tests.
 	AckPause time.Duration
-	// Log gets what goes wrong on the wire; nil is silence.
+	// Log receives network errors; nil discards them.
 	Log *slog.Logger
 	// Now is the clock; nil is time.Now.
 	Now func() time.Time
@@ -58,23 +58,23 @@ type HubConfig struct {
 // Hub owns the one UDP socket that all sessions of a node use, in both roles.
 //
 // Each packet begins with a 4-byte tag that the receiver chose for the session
-// and gave away in its Transport. Telling sessions apart by the other side's
+// and announced in its Transport. Telling sessions apart by the other side's
 // address, as WebRTC's usual mux does, fails here: two sessions between the
 // same two nodes have the same two addresses. Four bytes are what is left of
 // an overlay packet of 1280 bytes after IPv6, UDP, DTLS and SCTP.
 type Hub struct {
 	cfg     HubConfig
 	address netip.AddrPort
-	certs   certificates
+	certs   certificateCache
 	packets sync.Pool // of *[]byte, tag and packet
-	// dialling has room for half the nonces that a device keeps. Beyond those, offers
-	// would fail, and the device lock this node out.
-	dialling chan struct{}
+	// dialSlots limits concurrent dials to half the nonces that a device keeps. If the nonces ran
+	// out, offers would fail, and the device would lock this node out.
+	dialSlots chan struct{}
 
 	mu     sync.Mutex
-	paths  map[tag]*path
+	paths  map[tag]*path // each session's share of the socket
 	closed bool
-	idle   chan struct{} // closed when the last path has gone after the end
+	idle   chan struct{} // closed when the hub is closed and has no path left
 }
 
 // tag names a session on the wire. Its two highest bits are set, which STUN,
@@ -85,8 +85,8 @@ type tag uint32
 const (
 	tagSize = 4
 	tagMark = tag(0xC0000000)
-	// resetTag begins the answer to a packet whose tag names no session here, and that
-	// tag follows. As TCP's RST does, it tells of a node that has restarted.
+	// resetTag begins the reply to a packet whose tag names no session here, and is followed by the
+	// unknown tag. Like TCP's RST, the reply reveals that a node has restarted.
 	resetTag = tag(0)
 )
 
@@ -98,6 +98,7 @@ func NewHub(cfg HubConfig) (*Hub, error) {
 	if cfg.Socket == nil || cfg.AllowCandidate == nil {
 		return nil, errors.New("session hub: a socket and a rule for candidates are needed")
 	}
+
 	local, ok := cfg.Socket.LocalAddr().(*net.UDPAddr)
 	if !ok {
 		return nil, fmt.Errorf("session hub: socket is bound to a %T, want a UDP address", cfg.Socket.LocalAddr())
@@ -107,6 +108,7 @@ func NewHub(cfg HubConfig) (*Hub, error) {
 	if !address.Addr().IsValid() || address.Addr().IsUnspecified() || address.Port() == 0 {
 		return nil, fmt.Errorf("session hub: socket is bound to %s, want a definite address", local)
 	}
+
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
@@ -116,45 +118,48 @@ func NewHub(cfg HubConfig) (*Hub, error) {
 	if cfg.Silence == 0 {
 		cfg.Silence = defaultSilence
 	}
+
 	return &Hub{
 		cfg: cfg, address: address, paths: map[tag]*path{}, idle: make(chan struct{}),
-		packets: sync.Pool{New: newPacket}, dialling: make(chan struct{}, maxNonces/2),
+		packets: sync.Pool{New: newPacket}, dialSlots: make(chan struct{}, maxNonces/2),
 	}, nil
 }
 
-// Address is where other nodes reach the sessions of this one.
+// Address returns the address at which other nodes reach this node's sessions.
 func (h *Hub) Address() netip.AddrPort { return h.address }
 
-// Run hands packets out until ctx ends or the socket fails. After ctx has
-// ended it serves the sessions that are saying goodbye for up to a second.
+// Run delivers packets to their sessions until ctx ends or the socket fails. After ctx has ended it
+// continues for up to a second, for the sessions that are closing.
 func (h *Hub) Run(ctx context.Context) error {
-	if _, err := h.certificate(); err != nil { // the first session need not wait for it
+	if _, err := h.currentCertificate(); err != nil { // the first session need not wait for it
 		return err
 	}
+
 	failed := make(chan error, 1)
-	go func() { failed <- h.read(ctx) }() // ends when the socket closes, waited for below
+	go func() { failed <- h.readPackets(ctx) }() // ends when the socket closes, waited for below
 	var err error
 	select {
 	case err = <-failed:
 	case <-ctx.Done():
-		h.refuse()
+		h.refuseNewPaths()
 		select {
 		case <-h.idle:
-		case <-time.After(linger):
+		case <-time.After(shutdownGrace):
 		}
 		h.cfg.Socket.Close()
 		h.cfg.Log.Debug("session socket closed", "error", <-failed)
 	}
-	h.refuse()
+
+	h.refuseNewPaths()
 	h.cfg.Socket.Close()
-	for _, p := range h.list() {
+	for _, p := range h.listPaths() {
 		p.Close()
 	}
 	return err
 }
 
-// refuse makes sure that no new path opens.
-func (h *Hub) refuse() {
+// refuseNewPaths marks the hub as closed, so that no new path opens.
+func (h *Hub) refuseNewPaths() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.closed {
@@ -165,7 +170,7 @@ func (h *Hub) refuse() {
 	}
 }
 
-func (h *Hub) list() []*path {
+func (h *Hub) listPaths() []*path {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var all []*path
@@ -175,62 +180,66 @@ func (h *Hub) list() []*path {
 	return all
 }
 
-// read gives every packet to the path its tag names.
-func (h *Hub) read(ctx context.Context) error {
+// readPackets passes every packet to the path that its tag names.
+func (h *Hub) readPackets(ctx context.Context) error {
 	buffer := make([]byte, 64<<10)
-	receive := h.receiver()
+	receive := h.receiveFunc()
 	failures := 0
 	for {
 		n, from, err := receive(buffer)
 		if err != nil {
 			failures++
-			if failures > readFailures || errors.Is(err, net.ErrClosed) || errors.Is(err, io.EOF) {
+			if failures > maxReadFailures || errors.Is(err, net.ErrClosed) || errors.Is(err, io.EOF) {
 				return fmt.Errorf("read session socket: %w", err)
 			}
-			retry.Pause(ctx, readPause)
+			retry.Pause(ctx, readRetryDelay)
 			continue
 		}
+
 		failures = 0
 		if n <= tagSize || n > tagSize+maxPacket || !h.cfg.AllowCandidate(from.Addr()) {
 			continue
 		}
-		h.route(getTag(buffer), buffer[tagSize:n], from)
+		h.routePacket(getTag(buffer), buffer[tagSize:n], from)
 	}
 }
 
-func (h *Hub) route(t tag, data []byte, from netip.AddrPort) {
+// routePacket delivers a packet to its path, handles a reset, or replies to an unknown tag with one.
+func (h *Hub) routePacket(t tag, data []byte, from netip.AddrPort) {
 	h.mu.Lock()
 	p := h.paths[t]
 	h.mu.Unlock()
+
 	switch {
 	case p != nil:
-		p.deliver(data, from)
-	case len(data) < tagSize: // no reset is longer than what it answers
+		p.deliverPacket(data, from)
+	case len(data) < tagSize: // a reset is never longer than the packet that it answers
 	case t == resetTag:
-		for _, p := range h.list() {
-			p.reset(getTag(data), from)
+		for _, p := range h.listPaths() {
+			p.handleReset(getTag(data), from)
 		}
 	case t&tagMark == tagMark:
 		var reset [2 * tagSize]byte
 		putTag(reset[tagSize:], t)
-		_ = h.send(reset[:], from) // without it the other side waits for its Silence
+		_ = h.sendPacket(reset[:], from) // if this fails, the other side waits for its Silence timeout
 	}
 }
 
-// udpSocket is a *net.UDPConn, or what holds one.
+// udpSocket is implemented by a *net.UDPConn and by its wrappers.
 type udpSocket interface {
 	ReadFromUDPAddrPort(b []byte) (int, netip.AddrPort, error)
 	WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error)
 }
 
-// receiver reads without an allocation where the socket can.
-func (h *Hub) receiver() func([]byte) (int, netip.AddrPort, error) {
+// receiveFunc returns a function that reads one packet, without allocating if the socket allows.
+func (h *Hub) receiveFunc() func([]byte) (int, netip.AddrPort, error) {
 	if udp, ok := h.cfg.Socket.(udpSocket); ok {
 		return func(b []byte) (int, netip.AddrPort, error) {
 			n, from, err := udp.ReadFromUDPAddrPort(b)
 			return n, netip.AddrPortFrom(from.Addr().Unmap(), from.Port()), err
 		}
 	}
+
 	return func(b []byte) (int, netip.AddrPort, error) {
 		n, from, err := h.cfg.Socket.ReadFrom(b)
 		if err != nil {
@@ -245,8 +254,8 @@ func (h *Hub) receiver() func([]byte) (int, netip.AddrPort, error) {
 	}
 }
 
-// send writes a tagged packet.
-func (h *Hub) send(packet []byte, to netip.AddrPort) error {
+// sendPacket writes a tagged packet.
+func (h *Hub) sendPacket(packet []byte, to netip.AddrPort) error {
 	if udp, ok := h.cfg.Socket.(udpSocket); ok {
 		_, err := udp.WriteToUDPAddrPort(packet, to)
 		return err
@@ -255,13 +264,14 @@ func (h *Hub) send(packet []byte, to netip.AddrPort) error {
 	return err
 }
 
-// open makes a path with a tag no other session here has.
-func (h *Hub) open() (*path, error) {
+// openPath creates a path with a tag that no other session on this hub has.
+func (h *Hub) openPath() (*path, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
 		return nil, ErrHubClosed
 	}
+
 	for {
 		var b [tagSize]byte
 		rand.Read(b[:])
@@ -269,27 +279,29 @@ func (h *Hub) open() (*path, error) {
 		if _, taken := h.paths[t]; taken {
 			continue
 		}
+
 		p := newPath(h, t)
 		h.paths[t] = p
 		return p, nil
 	}
 }
 
-// forget removes a path that closed.
-func (h *Hub) forget(t tag) {
+// removePath removes a path that closed.
+func (h *Hub) removePath(t tag) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if _, known := h.paths[t]; !known {
 		return
 	}
+
 	delete(h.paths, t)
 	if h.closed && len(h.paths) == 0 {
 		close(h.idle)
 	}
 }
 
-// certificate is what both sides of this node's sessions show.
-func (h *Hub) certificate() (certificate, error) { return h.certs.current(h.cfg.Now()) }
+// currentCertificate returns the certificate that this node presents, as technician and as device.
+func (h *Hub) currentCertificate() (certificate, error) { return h.certs.get(h.cfg.Now()) }
 
 // certificate is a DTLS certificate and the SHA-256 of its DER form.
 type certificate struct {

@@ -51,7 +51,7 @@ func TestHubDropsStrangers(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	run := func() { done <- h.Run(ctx) }
-	p, err := h.open()
+	p, err := h.openPath()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func TestHubDropsStrangers(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Errorf("Run gave %v", err)
 	}
-	if _, err := h.open(); !errors.Is(err, ErrHubClosed) {
+	if _, err := h.openPath(); !errors.Is(err, ErrHubClosed) {
 		t.Errorf("a Hub that has ended opened a path: %v", err)
 	}
 }
@@ -108,29 +108,29 @@ func TestHubDropsStrangers(t *testing.T) {
 // the address that the session talks to.
 func TestOnlyThePeerResets(t *testing.T) {
 	h, other := newTestHub(t), newTestHub(t)
-	p, err := h.open()
+	p, err := h.openPath()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	far, err := other.open()
+	far, err := other.openPath()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer far.Close()
 	resets := 0
 	p.whenReset(func() { resets++ })
-	p.aim(far.tag)
+	p.setRemoteTag(far.tag)
 	if _, err := p.WriteToAddrPort([]byte("hello"), other.Address()); err != nil {
 		t.Fatal(err)
 	}
 	named := func(t tag) []byte { return binary.BigEndian.AppendUint32(nil, uint32(t)) }
-	h.route(resetTag, named(far.tag), h.Address())
-	h.route(resetTag, named(far.tag^1), other.Address())
+	h.routePacket(resetTag, named(far.tag), h.Address())
+	h.routePacket(resetTag, named(far.tag^1), other.Address())
 	if resets != 0 {
 		t.Error("a stranger, or the reset of another session, ended this one")
 	}
-	h.route(resetTag, named(far.tag), other.Address())
+	h.routePacket(resetTag, named(far.tag), other.Address())
 	if resets != 1 {
 		t.Errorf("the peer's reset counted %d times", resets)
 	}
@@ -149,12 +149,12 @@ func TestOnlyAcknowledgementsOfBulkPause(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := newPath(h, tagMark)
-		p.aim(tagMark)
+		p.setRemoteTag(tagMark)
 		for _, c := range []struct {
 			came, sent int
 			pause      time.Duration
 		}{{60, 60, 0}, {1200, 1200, 0}, {1200, 60, time.Millisecond}, {60, 60, 0}} {
-			p.deliver(make([]byte, c.came), h.Address())
+			p.deliverPacket(make([]byte, c.came), h.Address())
 			start := time.Now()
 			if _, err := p.WriteToAddrPort(make([]byte, c.sent), h.Address()); err != nil || time.Since(start) != c.pause {
 				t.Errorf("%+v: paused for %s, %v", c, time.Since(start), err)
@@ -167,13 +167,13 @@ func TestOnlyAcknowledgementsOfBulkPause(t *testing.T) {
 // packets.
 func TestPathOverflow(t *testing.T) {
 	h := newTestHub(t)
-	p, err := h.open()
+	p, err := h.openPath()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.Close()
 	for range 3 * maxQueued {
-		p.deliver([]byte("x"), netip.AddrPort{})
+		p.deliverPacket([]byte("x"), netip.AddrPort{})
 	}
 	if n := len(p.incoming); n != maxQueued {
 		t.Errorf("%d packets wait, want %d", n, maxQueued)
@@ -198,11 +198,11 @@ func TestPathSendsNowhereElse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := h.open()
+	p, err := h.openPath()
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.aim(tagMark | 5)
+	p.setRemoteTag(tagMark | 5)
 	if _, err := p.WriteTo([]byte("hello"), listener.LocalAddr()); err != nil {
 		t.Errorf("an address outside gave %v, want the packet to be lost", err)
 	}
@@ -231,18 +231,18 @@ func TestSocketFails(t *testing.T) {
 }
 
 func TestCertificateAge(t *testing.T) {
-	var c certificates
+	var c certificateCache
 	now := time.Now()
-	first, err := c.current(now)
+	first, err := c.get(now)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for after, same := range map[time.Duration]bool{0: true, 23 * time.Hour: true} {
-		if again, err := c.current(now.Add(after)); err != nil || (again.fingerprint == first.fingerprint) != same {
+		if again, err := c.get(now.Add(after)); err != nil || (again.fingerprint == first.fingerprint) != same {
 			t.Errorf("after %s: %v", after, err)
 		}
 	}
-	if next, err := c.current(now.Add(certificateAge)); err != nil || next.fingerprint == first.fingerprint {
+	if next, err := c.get(now.Add(maxCertificateAge)); err != nil || next.fingerprint == first.fingerprint {
 		t.Errorf("a day later it is the same, %v", err)
 	}
 	if serial := first.tls.Leaf.SerialNumber; serial.Cmp(c.last.tls.Leaf.SerialNumber) == 0 {

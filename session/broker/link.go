@@ -26,17 +26,17 @@ import (
 const (
 	// connectTimeout bounds ICE, DTLS and SCTP together.
 	connectTimeout = 15 * time.Second
-	// iceKeepalive is how often an idle side makes itself heard.
+	// iceKeepalive is how often an idle side sends a keepalive.
 	iceKeepalive = 2 * time.Second
 	// iceRequests times 200 ms is how long ICE tries one pair.
 	iceRequests = 50
-	// flight is DTLS's first retransmission; the path is short and was just
-	// proved by ICE, so pion's second is long.
-	flight = 250 * time.Millisecond
-	// resend bounds the back-off of SCTP and TCP: after an outage the session goes on within
-	// this time.
-	resend = 2 * time.Second
-	// receiveBuffer is SCTP's window: above every kind's own.
+	// dtlsRetransmitDelay is the time until DTLS first retransmits. pion's default of a second is
+	// too long for a short path that ICE has just verified.
+	dtlsRetransmitDelay = 250 * time.Millisecond
+	// maxRetransmitDelay limits the back-off of SCTP and TCP. After an outage the session resumes
+	// within this time.
+	maxRetransmitDelay = 2 * time.Second
+	// receiveBuffer is SCTP's receive window. It is larger than any session kind's own window.
 	receiveBuffer = 1 << 20
 
 	channelLabel = "warren"
@@ -44,9 +44,8 @@ const (
 
 var errCertificate = errors.New("the certificate shown is not the one that was signed")
 
-// role says which half of a link a node plays. The device is the first to know
-// that ICE has settled, so it is the DTLS client and opens the channel: no
-// flight is spent waiting.
+// role says which end of a link a node is. The device learns first that ICE has connected, so it is
+// the DTLS client and opens the channel, and no time is spent waiting for the other side.
 type role int
 
 const (
@@ -67,23 +66,21 @@ type link struct {
 
 	channel *webrtc.DataChannel
 	raw     datachannel.ReadWriteCloserDeadliner
-	// unaccepted is set on the device until it has read that the other side has the
-	// channel.
-	unaccepted atomic.Bool
+	// awaitingAccept is set on the device until the other side has confirmed the channel.
+	awaitingAccept atomic.Bool
 
-	opened chan *webrtc.DataChannel // the technician's side gets it here
-	lost   chan struct{}            // closed when ICE gives up, or after a reset
-	gone   chan struct{}            // closed when the SCTP association or its channel has ended
-	once   sync.Once
-	leave  sync.Once
-	stop   sync.Once
+	opened    chan *webrtc.DataChannel // delivers the data channel on the technician's side
+	lost      chan struct{}            // closed when ICE gives up, or after a reset
+	gone      chan struct{}            // closed when the SCTP association or its channel has ended
+	lostOnce  sync.Once
+	goneOnce  sync.Once
+	closeOnce sync.Once
 
-	mu   sync.Mutex
-	wake func() // called once when the peer is lost
+	mu     sync.Mutex
+	onLost func() // called once when the peer is lost
 }
 
-// peer is what a side knows of the other: the unsigned transport and the
-// signed fingerprint.
+// peer describes the other side: its unsigned ICE credentials and its signed fingerprint.
 type peer struct {
 	credentials
 	fingerprint [sha256.Size]byte
@@ -91,7 +88,7 @@ type peer struct {
 
 // newLink prepares a link on path; establish connects it.
 func newLink(p *path, own credentials, cert certificate) (*link, error) {
-	settings := webrtc.SettingEngine{LoggerFactory: quiet{p.hub.cfg.Log}}
+	settings := webrtc.SettingEngine{LoggerFactory: pionLogFactory{p.hub.cfg.Log}}
 	settings.SetICEUDPMux(pathMux{p})
 	settings.SetNet(&stdnet.Net{}) // knows no interface: listing them takes time and is of no use
 	settings.SetICECredentials(own.ufrag, own.password)
@@ -106,14 +103,16 @@ func newLink(p *path, own credentials, cert certificate) (*link, error) {
 	settings.SetHostAcceptanceMinWait(0)
 	settings.SetPrflxAcceptanceMinWait(0)
 	silence := p.hub.cfg.Silence
-	settings.SetICETimeouts(silence/3, silence-silence/3, min(iceKeepalive, silence/5)) // failed comes after both
+	settings.SetICETimeouts(silence/3, silence-silence/3, min(iceKeepalive, silence/5)) // ICE fails after the sum of the first two
 	settings.SetICEMaxBindingRequests(iceRequests)
-	settings.SetDTLSRetransmissionInterval(flight)
+
+	settings.SetDTLSRetransmissionInterval(dtlsRetransmitDelay)
 	settings.SetDTLSInsecureSkipHelloVerify(true) // ICE has just verified the address
 	settings.SetDTLSExtendedMasterSecret(dtls.RequireExtendedMasterSecret)
 	settings.SetDTLSCipherSuites(dtls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256)
+
 	settings.SetSCTPMaxReceiveBufferSize(receiveBuffer)
-	settings.SetSCTPRTOMax(resend)
+	settings.SetSCTPRTOMax(maxRetransmitDelay)
 	settings.SetSCTPMaxMessageSize(session.MaxMessage)
 	settings.DetachDataChannels()
 
@@ -126,25 +125,29 @@ func newLink(p *path, own credentials, cert certificate) (*link, error) {
 	if err != nil {
 		return nil, fmt.Errorf("prepare link: %w", err)
 	}
+
 	l := &link{path: p, api: api, gatherer: gatherer, opened: make(chan *webrtc.DataChannel, 1), lost: make(chan struct{}), gone: make(chan struct{})}
 	// A reset also follows an orderly end, whose last messages may still be unread.
-	p.whenReset(func() { time.AfterFunc(haste, l.giveUp) })
+	p.whenReset(func() { time.AfterFunc(quickCloseTimeout, l.markLost) })
+
 	l.ice = webrtc.NewICETransport(gatherer, settings.LoggerFactory)
 	l.ice.OnConnectionStateChange(func(s webrtc.ICETransportState) {
 		if s == webrtc.ICETransportStateFailed {
-			l.giveUp()
+			l.markLost()
 		}
 	})
+
 	if l.dtls, err = api.NewDTLSTransport(l.ice, []webrtc.Certificate{cert.webrtc}); err != nil {
 		return nil, fmt.Errorf("prepare link: %w", err)
 	}
+
 	l.sctp = api.NewSCTPTransport(l.dtls)
 	l.sctp.OnClose(func(error) { l.markGone() })
 	l.sctp.OnDataChannel(func(c *webrtc.DataChannel) {
 		c.OnOpen(func() {
 			select {
 			case l.opened <- c:
-			default: // a second channel is none of ours: it is never read
+			default: // a second channel is unexpected, and is never read
 			}
 		})
 	})
@@ -164,11 +167,13 @@ func (l *link) establish(ctx context.Context, r role, p peer) (err error) {
 	return l.connect(ctx, r, p)
 }
 
+// connect starts ICE, DTLS and SCTP in turn, and opens the data channel.
 func (l *link) connect(ctx context.Context, r role, p peer) error {
-	l.path.aim(p.tag)
+	l.path.setRemoteTag(p.tag)
 	if err := l.gatherer.Gather(); err != nil {
 		return fmt.Errorf("start link: %w", err)
 	}
+
 	for _, a := range p.candidates {
 		candidate := &webrtc.ICECandidate{
 			Foundation: "warren", Priority: 2130706431, Component: 1, Typ: webrtc.ICECandidateTypeHost,
@@ -178,6 +183,7 @@ func (l *link) connect(ctx context.Context, r role, p peer) error {
 			return fmt.Errorf("start link: %w", err)
 		}
 	}
+
 	iceRole := webrtc.ICERoleControlling
 	dtlsRole := webrtc.DTLSRoleClient
 	if r == roleDevice {
@@ -186,65 +192,68 @@ func (l *link) connect(ctx context.Context, r role, p peer) error {
 	}
 	remote := webrtc.ICEParameters{UsernameFragment: p.ufrag, Password: p.password}
 	if err := l.ice.StartContext(ctx, nil, remote, &iceRole); err != nil {
-		return unreachable("ice", err)
+		return unreachableError("ice", err)
 	}
+
 	if err := l.dtls.StartContext(ctx, webrtc.DTLSParameters{
 		Role:         dtlsRole, // the other side's
-		Fingerprints: []webrtc.DTLSFingerprint{{Algorithm: "sha-256", Value: colons(p.fingerprint)}},
+		Fingerprints: []webrtc.DTLSFingerprint{{Algorithm: "sha-256", Value: formatFingerprint(p.fingerprint)}},
 	}); err != nil {
-		return unreachable("dtls", err)
+		return unreachableError("dtls", err)
 	}
-	shown := sha256.Sum256(l.dtls.GetRemoteCertificate())
-	if subtle.ConstantTimeCompare(shown[:], p.fingerprint[:]) != 1 {
-		return unreachable("dtls", errCertificate)
+	presented := sha256.Sum256(l.dtls.GetRemoteCertificate())
+	if subtle.ConstantTimeCompare(presented[:], p.fingerprint[:]) != 1 {
+		return unreachableError("dtls", errCertificate)
 	}
+
 	if err := l.sctp.StartContext(ctx, webrtc.SCTPCapabilities{MaxMessageSize: session.MaxMessage}); err != nil {
-		return unreachable("sctp", err)
+		return unreachableError("sctp", err)
 	}
-	return l.open(ctx, r)
+	return l.openChannel(ctx, r)
 }
 
-// open gives the link its one channel. The device opens it and may write at
-// once: the announcement travels ahead of the first message.
-func (l *link) open(ctx context.Context, r role) error {
+// openChannel sets up the link's only data channel. The device opens it and may write at once,
+// because the channel's announcement travels ahead of the first message.
+func (l *link) openChannel(ctx context.Context, r role) error {
 	if r == roleDevice {
 		channel, err := l.api.NewDataChannel(l.sctp, &webrtc.DataChannelParameters{Label: channelLabel, Ordered: true})
 		if err != nil {
-			return unreachable("channel", err)
+			return unreachableError("channel", err)
 		}
 		l.channel = channel
 	} else {
 		select {
 		case l.channel = <-l.opened:
 		case <-l.lost:
-			return unreachable("channel", session.ErrLost)
+			return unreachableError("channel", session.ErrLost)
 		case <-ctx.Done():
-			return unreachable("channel", ctx.Err())
+			return unreachableError("channel", ctx.Err())
 		}
 		if l.channel.Label() != channelLabel || !l.channel.Ordered() {
-			return unreachable("channel", fmt.Errorf("unexpected channel %.40q", l.channel.Label()))
+			return unreachableError("channel", fmt.Errorf("unexpected channel %.40q", l.channel.Label()))
 		}
 	}
+
 	raw, err := l.channel.DetachWithDeadline()
 	if err != nil {
-		return unreachable("channel", err)
+		return unreachableError("channel", err)
 	}
 	l.raw = raw
 	if own, ok := raw.(*datachannel.DataChannel); ok && r == roleDevice {
-		l.unaccepted.Store(true)
-		own.OnOpen(func() { l.unaccepted.Store(false) })
+		l.awaitingAccept.Store(true)
+		own.OnOpen(func() { l.awaitingAccept.Store(false) })
 	}
 	return nil
 }
 
-// giveUp notes that the peer is lost.
-func (l *link) giveUp() {
-	l.once.Do(func() {
+// markLost notes that the peer is lost.
+func (l *link) markLost() {
+	l.lostOnce.Do(func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		close(l.lost)
-		if l.wake != nil {
-			l.wake()
+		if l.onLost != nil {
+			l.onLost()
 		}
 	})
 }
@@ -252,15 +261,15 @@ func (l *link) giveUp() {
 // markGone notes that the channel carries nothing any more. close then sends no
 // ABORT, and a peer that is still there learns of the end from DTLS.
 func (l *link) markGone() {
-	l.leave.Do(func() { close(l.gone) })
+	l.goneOnce.Do(func() { close(l.gone) })
 }
 
-// whenLost has f called when the peer is lost, at once if it is already. f
-// must not block.
+// whenLost registers f to be called when the peer is lost, or calls it at once if the peer is lost
+// already. f must not block.
 func (l *link) whenLost(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.wake = f
+	l.onLost = f
 	select {
 	case <-l.lost:
 		f()
@@ -270,9 +279,9 @@ func (l *link) whenLost(f func()) {
 
 // close ends everything below the channel and waits for pion's goroutines.
 func (l *link) close() {
-	l.stop.Do(func() {
+	l.closeOnce.Do(func() {
 		select {
-		case <-l.gone: // pion would wait 400 ms for an ABORT that cannot leave any more
+		case <-l.gone: // pion would wait 400 ms for an ABORT that can no longer be sent
 		default:
 			_ = l.sctp.Stop()
 		}
@@ -283,12 +292,12 @@ func (l *link) close() {
 	})
 }
 
-func unreachable(phase string, err error) error {
+func unreachableError(phase string, err error) error {
 	return fmt.Errorf("%w (%s: %w)", session.ErrUnreachable, phase, err)
 }
 
-// colons writes a fingerprint as RFC 8122 does: "0a:1b:...".
-func colons(sum [sha256.Size]byte) string {
+// formatFingerprint formats a fingerprint as in RFC 8122: "0a:1b:...".
+func formatFingerprint(sum [sha256.Size]byte) string {
 	var b strings.Builder
 	for i, v := range sum {
 		if i > 0 {

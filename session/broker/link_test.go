@@ -52,12 +52,12 @@ type half struct {
 }
 
 func newHalf(t testing.TB, h *Hub) half {
-	p, err := h.open()
+	p, err := h.openPath()
 	if err != nil {
 		t.Fatal(err)
 	}
 	own := newCredentials(p)
-	cert, err := h.certificate()
+	cert, err := h.currentCertificate()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestLink(t *testing.T) {
 			if m, err := tech.Receive(t.Context()); err != nil || string(m) != "hello" {
 				t.Fatalf("got %q, %v", m, err)
 			}
-			go endWithin(haste, dev, "enough")
+			go endWithin(quickCloseTimeout, dev, "enough")
 			if _, err := tech.Receive(t.Context()); err == nil || err.Error() != "the session was ended: enough" {
 				t.Errorf("the end is %v", err)
 			}
@@ -118,7 +118,7 @@ func TestDeviceIsDoneBeforeItsChannelIsAccepted(t *testing.T) {
 	resume := make(chan struct{})
 	a.link.sctp.OnDataChannelOpened(func(*webrtc.DataChannel) { <-resume })
 	connected(t, a, b)
-	if err := b.link.open(ctx, roleDevice); err != nil {
+	if err := b.link.openChannel(ctx, roleDevice); err != nil {
 		t.Fatal(err)
 	}
 	dev := newStream(b.link)
@@ -129,10 +129,10 @@ func TestDeviceIsDoneBeforeItsChannelIsAccepted(t *testing.T) {
 	select {
 	case <-dev.closed:
 		t.Error("the device has hung up")
-	case <-time.After(farewell / 5):
+	case <-time.After(flushStallTimeout / 5):
 	}
 	close(resume)
-	if err := a.link.open(ctx, roleTechnician); err != nil {
+	if err := a.link.openChannel(ctx, roleTechnician); err != nil {
 		t.Fatal(err)
 	}
 	if m, err := newStream(a.link).Receive(ctx); err != nil || string(m) != "done" {

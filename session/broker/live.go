@@ -12,12 +12,12 @@ import (
 	"warren/session"
 )
 
-// live is one session from the answer to its end.
+// liveSession is the device's state of one session, from the answer to its end.
 //
 //	accepted --> connecting --> connected --> ended
 //	                |               |
 //	                +--- end, Apply, Run's ctx, peer gone
-type live struct {
+type liveSession struct {
 	offer   offer
 	kind    session.Kind
 	request session.Request
@@ -25,50 +25,55 @@ type live struct {
 	from    identity.NodeID
 
 	info    session.Info // Connected and Detail are guarded by Broker.mu
-	summary string       // by the kind
-	// recorder is nil without a recording, and mark is what the audit log says of that.
-	recorder session.Recorder
-	mark     string
+	summary string       // set by the kind, for the audit event that ends the session
+	// recorder is nil if the session is not recorded. recordingNote is the audit log's text about
+	// the recording.
+	recorder      session.Recorder
+	recordingNote string
 
-	once   sync.Once
-	reason string        // written before quit closes
-	quit   chan struct{} // closed when the device ends the session
+	endOnce sync.Once
+	reason  string        // written before quit closes
+	quit    chan struct{} // closed when the device ends the session
 }
 
-// end calls for the session's end; the first reason counts.
-func (l *live) end(reason string) {
-	l.once.Do(func() {
+// end asks the session to end. Only the first reason is kept.
+func (l *liveSession) end(reason string) {
+	l.endOnce.Do(func() {
 		l.reason = reason
 		close(l.quit)
 	})
 }
 
-// serve runs a session from connecting to its end.
-func (b *Broker) serve(ctx context.Context, l *live) {
-	defer b.leave(l)
+// serveSession runs a session from connecting to its end.
+func (b *Broker) serveSession(ctx context.Context, l *liveSession) {
+	defer b.removeSession(l)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	watched := make(chan struct{})
+
+	watcherDone := make(chan struct{})
 	go func() { // ends with ctx, waited for below
-		defer close(watched)
+		defer close(watcherDone)
 		select {
 		case <-l.quit:
 			cancel(&session.EndError{Reason: l.reason})
 		case <-ctx.Done():
 		}
 	}()
-	err := b.work(ctx, l)
+
+	err := b.connectAndServe(ctx, l)
 	l.carrier.close()
 	cancel(nil)
-	<-watched
-	b.audit(Event{Kind: SessionEnded, From: l.from, Recording: l.mark, What: l.summary, Err: err}.about(l.offer).on(l.request.Host))
+	<-watcherDone
+
+	b.auditEvent(Event{Kind: SessionEnded, From: l.from, Recording: l.recordingNote, What: l.summary, Err: err}.withOffer(l.offer).withHost(l.request.Host))
 }
 
-// work connects, serves and closes. It gives nil for an end in order.
-func (b *Broker) work(ctx context.Context, l *live) error {
-	connecting, done := context.WithTimeout(ctx, connectTimeout)
-	s, err := l.carrier.connect(connecting)
-	done()
+// connectAndServe waits for the connection, runs the session's kind on it, and closes it. It
+// returns nil after an orderly end.
+func (b *Broker) connectAndServe(ctx context.Context, l *liveSession) error {
+	connectCtx, cancelConnect := context.WithTimeout(ctx, connectTimeout)
+	s, err := l.carrier.connect(connectCtx)
+	cancelConnect()
 	if err != nil {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -76,18 +81,21 @@ func (b *Broker) work(ctx context.Context, l *live) error {
 		return err
 	}
 	if cause := context.Cause(ctx); cause != nil {
-		endWithin(haste, s, reasonOf(cause))
+		endWithin(quickCloseTimeout, s, reasonOf(cause))
 		return cause
 	}
-	stopRecording, err := b.record(ctx, l)
+
+	stopRecording, err := b.startRecording(ctx, l)
 	if err != nil {
-		endWithin(haste, s, reasonOf(err))
+		endWithin(quickCloseTimeout, s, reasonOf(err))
 		return err
 	}
 	defer stopRecording()
+
 	b.mu.Lock()
 	l.info.Connected = true
 	b.mu.Unlock()
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watch sync.WaitGroup
 	defer watch.Wait()
@@ -99,19 +107,20 @@ func (b *Broker) work(ctx context.Context, l *live) error {
 		case <-ctx.Done():
 		}
 	})
-	b.audit(Event{Kind: SessionOpened, From: l.from, Recording: l.mark}.about(l.offer).on(l.request.Host))
+	b.auditEvent(Event{Kind: SessionOpened, From: l.from, Recording: l.recordingNote}.withOffer(l.offer).withHost(l.request.Host))
 
-	// A session that the device ends is cut at once, while its kind cleans up.
-	cut := make(chan struct{})
+	// If the device ends the session, the stream is closed at once, while the kind cleans up.
+	streamClosed := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
-		defer close(cut)
-		endWithin(haste, s, reasonOf(context.Cause(ctx)))
+		defer close(streamClosed)
+		endWithin(quickCloseTimeout, s, reasonOf(context.Cause(ctx)))
 	})
-	err = b.served(ctx, l, s)
+	err = b.runKind(ctx, l, s)
 	if ctx.Err() != nil || !stop() {
-		<-cut
+		<-streamClosed
 		return context.Cause(ctx)
 	}
+
 	var end *session.EndError
 	var refusal *session.Refusal
 	reason := ""
@@ -119,9 +128,9 @@ func (b *Broker) work(ctx context.Context, l *live) error {
 	case errors.Is(err, io.EOF):
 		err = nil
 	case errors.As(err, &end):
-		reason = words(end)
+		reason = encodeEndReason(end)
 	case errors.As(err, &refusal):
-		reason = words(&session.EndError{Reason: refusal.Error(), Unavailable: refusal.Cause == session.CauseDirectory})
+		reason = encodeEndReason(&session.EndError{Reason: refusal.Error(), Unavailable: refusal.Cause == session.CauseDirectory})
 	case err != nil && !errors.Is(err, session.ErrLost):
 		reason = session.ReasonFailed
 	}
@@ -129,18 +138,19 @@ func (b *Broker) work(ctx context.Context, l *live) error {
 	return err
 }
 
-// served calls the kind; a kind that panics ends its own session only.
-func (b *Broker) served(ctx context.Context, l *live, s session.Stream) (err error) {
+// runKind calls the kind's Serve. A kind that panics ends only its own session.
+func (b *Broker) runKind(ctx context.Context, l *liveSession, s session.Stream) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%q panicked: %v", l.request.Verb, p)
 		}
 	}()
+
 	r := l.request
 	r.Recorder = l.recorder
 	r.Summary = func(what string) { l.summary = what }
 	r.Note = func(what string) {
-		b.audit(Event{Kind: SessionNoted, From: l.from, What: what}.about(l.offer).on(l.request.Host))
+		b.auditEvent(Event{Kind: SessionNoted, From: l.from, What: what}.withOffer(l.offer).withHost(l.request.Host))
 	}
 	r.Detail = func(detail string) {
 		b.mu.Lock()
@@ -150,20 +160,20 @@ func (b *Broker) served(ctx context.Context, l *live, s session.Stream) (err err
 	return l.kind.Serve(ctx, s, r)
 }
 
-// reasonOf is what the technician is told of the end that cause brought.
+// reasonOf returns the reason that the technician is sent when cause ends the session.
 func reasonOf(cause error) string {
 	var end *session.EndError
 	switch {
 	case errors.As(cause, &end):
-		return words(end)
+		return encodeEndReason(end)
 	case errors.Is(cause, session.ErrLost):
-		return absentMark + session.ReasonLost
+		return unavailableMark + session.ReasonLost
 	default:
-		return absentMark + session.ReasonStopped
+		return unavailableMark + session.ReasonStopped
 	}
 }
 
-// EventKind is what an Event tells of.
+// EventKind is the type of an Event.
 type EventKind string
 
 // The closed list of events.
@@ -174,42 +184,43 @@ const (
 	SessionNoted  EventKind = "session noted"
 )
 
-// Event is for the audit log.
+// Event is an entry for the audit log.
 type Event struct {
 	Kind EventKind
 	Time time.Time
-	// From is the node the offer came from, as the overlay verified it. What
-	// follows is from the offer, and proved unless the offer was refused.
+	// From is the node that sent the offer, as verified by the overlay. The next fields come from
+	// the offer, and are verified unless the offer was refused.
 	From       identity.NodeID
 	Session    session.ID
 	Technician []byte
 	Verb       string
 	OSUser     string
 	Reason     string
-	// What happened, of SessionNoted and SessionEnded. In every event of a session
-	// on an adopted host it begins with that host.
+	// What describes what happened, in SessionNoted and SessionEnded. In every event of a session
+	// on an adopted host, it begins with that host.
 	What string
 	// Recording names the session's recording and its hash, or says why there is none.
 	Recording string
-	// Err is the exact reason of a refusal or of an end out of order.
+	// Err is the exact reason of a refusal or of an abnormal end.
 	Err error
 }
 
-func (e Event) about(o offer) Event {
+func (e Event) withOffer(o offer) Event {
 	e.Session = o.session
 	e.Technician = o.technician
 	e.Verb = o.verb
 	e.OSUser = o.user
-	e.Reason = printable([]byte(o.reason))
+	e.Reason = sanitiseText([]byte(o.reason))
 	return e
 }
 
-// on names the host in the event's text: controllers refuse a note with a field
-// that they do not know.
-func (e Event) on(h *session.Host) Event {
+// withHost adds the host to the event's text. The host has no field of its own, because controllers
+// refuse an audit note with a field that they do not know.
+func (e Event) withHost(h *session.Host) Event {
 	if h == nil {
 		return e
 	}
+
 	if e.What != "" {
 		e.What = ": " + e.What
 	}
@@ -217,7 +228,7 @@ func (e Event) on(h *session.Host) Event {
 	return e
 }
 
-func (b *Broker) audit(e Event) {
+func (b *Broker) auditEvent(e Event) {
 	e.Time = b.cfg.Now()
 	log := b.cfg.Log.With("event", string(e.Kind), "from", e.From.Short(), "session", e.Session.String(), "verb", e.Verb, "user", e.OSUser)
 	if e.What != "" {
@@ -229,6 +240,7 @@ func (b *Broker) audit(e Event) {
 	if e.Err != nil {
 		log = log.With("error", e.Err)
 	}
+
 	log.Info("session event")
 	b.cfg.Audit(e)
 }

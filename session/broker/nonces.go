@@ -9,9 +9,8 @@ import (
 	"warren/mesh/identity"
 )
 
-// A nonce counts once and for a minute of the device's monotonic clock, so
-// that a technician whose clock is wrong, or a device that needs its clock
-// repaired, is not locked out.
+// A nonce protects an offer against replay. It is valid once, and for a minute by the device's
+// monotonic clock, so a wrong clock on the technician's node or on the device locks nobody out.
 const (
 	nonceLife = time.Minute
 	maxNonces = 64
@@ -19,9 +18,9 @@ const (
 
 var errNonce = errors.New("nonce is unknown, used or too old")
 
-// nonces are the outstanding ones. Where there are too many, the node that
-// holds most loses its oldest: no node can starve another.
-type nonces struct {
+// nonceStore holds the nonces that are issued and not yet used. When it is full, the node with the
+// most nonces loses its oldest, so no node can starve another.
+type nonceStore struct {
 	mu     sync.Mutex
 	issued []nonce // oldest first
 }
@@ -30,115 +29,123 @@ type nonce struct {
 	value      [nonceSize]byte
 	from       identity.NodeID
 	technician [32]byte
-	at         time.Time
+	issuedAt   time.Time
 }
 
-// issue makes a nonce for the technician's key, asked for by node from.
-func (n *nonces) issue(from identity.NodeID, technician [32]byte, now time.Time) [nonceSize]byte {
-	fresh := nonce{from: from, technician: technician, at: now}
+// issue creates a nonce that is bound to the technician's key and to the requesting node.
+func (n *nonceStore) issue(from identity.NodeID, technician [32]byte, now time.Time) [nonceSize]byte {
+	fresh := nonce{from: from, technician: technician, issuedAt: now}
 	rand.Read(fresh.value[:])
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.expire(now)
+	n.dropExpired(now)
 	if len(n.issued) >= maxNonces {
-		n.drop(n.greediest(from))
+		n.removeAt(n.indexToEvict(from))
 	}
 	n.issued = append(n.issued, fresh)
 	return fresh.value
 }
 
-// take uses a nonce up.
-func (n *nonces) take(value [nonceSize]byte, from identity.NodeID, technician [32]byte, now time.Time) error {
+// consume removes a nonce. It returns errNonce unless the nonce is valid for the node and the key.
+func (n *nonceStore) consume(value [nonceSize]byte, from identity.NodeID, technician [32]byte, now time.Time) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.expire(now)
-	for i, have := range n.issued {
-		if have.value == value && have.from == from && have.technician == technician {
-			n.drop(i)
+
+	n.dropExpired(now)
+	for i, entry := range n.issued {
+		if entry.value == value && entry.from == from && entry.technician == technician {
+			n.removeAt(i)
 			return nil
 		}
 	}
 	return errNonce
 }
 
-func (n *nonces) expire(now time.Time) {
+func (n *nonceStore) dropExpired(now time.Time) {
 	live := n.issued[:0]
-	for _, have := range n.issued {
-		if now.Sub(have.at) < nonceLife { // below 0 where another call read the clock before us
-			live = append(live, have)
+	for _, entry := range n.issued {
+		if now.Sub(entry.issuedAt) < nonceLife { // negative if another call read the clock later, but took the lock first
+			live = append(live, entry)
 		}
 	}
 	n.issued = live
 }
 
-// greediest finds the oldest nonce of the node that would hold most.
-func (n *nonces) greediest(asking identity.NodeID) int {
-	held := map[identity.NodeID]int{asking: 1}
-	for _, have := range n.issued {
-		held[have.from]++
+// indexToEvict returns the index of the oldest nonce of the node that has the most, counting the
+// nonce that requester is about to get.
+func (n *nonceStore) indexToEvict(requester identity.NodeID) int {
+	counts := map[identity.NodeID]int{requester: 1}
+	for _, entry := range n.issued {
+		counts[entry.from]++
 	}
+
 	best := 0
-	for i, have := range n.issued {
-		if held[have.from] > held[n.issued[best].from] {
+	for i, entry := range n.issued {
+		if counts[entry.from] > counts[n.issued[best].from] {
 			best = i
 		}
 	}
 	return best
 }
 
-func (n *nonces) drop(i int) { n.issued = append(n.issued[:i], n.issued[i+1:]...) }
+func (n *nonceStore) removeAt(i int) { n.issued = append(n.issued[:i], n.issued[i+1:]...) }
 
-// Offers that do not stand up are counted by the node they come from, which
-// the overlay has verified: an offer must name that node, so this is a count
-// per technician and device, and nobody can lock out another.
+// Offers that fail verification are counted by their sending node, which the overlay has verified.
+// An offer must name that node, so the count is per technician and device, and nobody can lock out
+// somebody else.
 const (
-	maxFailures   = 10
-	failureWindow = time.Minute
-	maxFailing    = 1024
+	maxFailures     = 10
+	failureWindow   = time.Minute
+	maxFailingNodes = 1024
 )
 
-type failures struct {
+// failureLimiter blocks nodes that have sent too many bad offers.
+type failureLimiter struct {
 	mu     sync.Mutex
 	byNode map[identity.NodeID][]time.Time // oldest first, at most maxFailures
 }
 
-// blocked tells that from has used up its failures.
-func (f *failures) blocked(from identity.NodeID, now time.Time) bool {
+// isBlocked reports whether the node has failed maxFailures times within failureWindow.
+func (f *failureLimiter) isBlocked(from identity.NodeID, now time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return len(recent(f.byNode[from], now)) >= maxFailures
+	return len(recentFailures(f.byNode[from], now)) >= maxFailures
 }
 
-// add counts one more.
-func (f *failures) add(from identity.NodeID, now time.Time) {
+// add records a failed offer.
+func (f *failureLimiter) add(from identity.NodeID, now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.byNode == nil {
 		f.byNode = map[identity.NodeID][]time.Time{}
 	}
-	if _, known := f.byNode[from]; !known && len(f.byNode) >= maxFailing {
-		f.shrink(now)
+	if _, known := f.byNode[from]; !known && len(f.byNode) >= maxFailingNodes {
+		f.evictNodes(now)
 	}
-	times := append(recent(f.byNode[from], now), now)
+
+	times := append(recentFailures(f.byNode[from], now), now)
 	f.byNode[from] = times[max(0, len(times)-maxFailures):]
 }
 
-// shrink makes room: what is over goes, else any one.
-func (f *failures) shrink(now time.Time) {
+// evictNodes makes room for one more node. It removes the nodes whose failures have expired and, if
+// that is not enough, an arbitrary node.
+func (f *failureLimiter) evictNodes(now time.Time) {
 	for id, times := range f.byNode {
-		if len(recent(times, now)) == 0 {
+		if len(recentFailures(times, now)) == 0 {
 			delete(f.byNode, id)
 		}
 	}
+
 	for id := range f.byNode {
-		if len(f.byNode) < maxFailing {
+		if len(f.byNode) < maxFailingNodes {
 			break
 		}
 		delete(f.byNode, id)
 	}
 }
 
-func recent(times []time.Time, now time.Time) []time.Time {
+func recentFailures(times []time.Time, now time.Time) []time.Time {
 	for len(times) > 0 {
 		if now.Sub(times[0]) < failureWindow {
 			break

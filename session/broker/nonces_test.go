@@ -17,7 +17,7 @@ func node(n int) identity.NodeID {
 // TestNoncesAreFair: a node that asks without end costs itself only.
 func TestNoncesAreFair(t *testing.T) {
 	now := time.Now()
-	var n nonces
+	var n nonceStore
 	var technician [32]byte
 	modest := n.issue(node(1), technician, now)
 	for range 10 * maxNonces {
@@ -28,7 +28,7 @@ func TestNoncesAreFair(t *testing.T) {
 	}
 	late := n.issue(node(3), technician, now)
 	for from, value := range map[int][nonceSize]byte{1: modest, 3: late} {
-		if err := n.take(value, node(from), technician, now); err != nil {
+		if err := n.consume(value, node(from), technician, now); err != nil {
 			t.Errorf("node %d: %v", from, err)
 		}
 	}
@@ -50,12 +50,12 @@ func TestNonceOnceAndForAMinute(t *testing.T) {
 		"another node":         {2, technician, 0, false},
 		"another technician's": {1, [32]byte{2}, 0, false},
 	} {
-		var n nonces
+		var n nonceStore
 		value := n.issue(node(1), technician, now)
-		if err := n.take(value, node(test.from), test.technician, now.Add(test.after)); (err == nil) != test.ok {
+		if err := n.consume(value, node(test.from), test.technician, now.Add(test.after)); (err == nil) != test.ok {
 			t.Errorf("%s: %v", name, err)
 		}
-		if err := n.take(value, node(test.from), test.technician, now.Add(test.after)); err == nil {
+		if err := n.consume(value, node(test.from), test.technician, now.Add(test.after)); err == nil {
 			t.Errorf("%s: taken twice", name)
 		}
 	}
@@ -65,11 +65,11 @@ func TestNonceOnceAndForAMinute(t *testing.T) {
 // comes after it.
 func TestNoncesOfConcurrentCalls(t *testing.T) {
 	now := time.Now()
-	var n nonces
+	var n nonceStore
 	var technician [32]byte
 	value := n.issue(node(1), technician, now)
 	n.issue(node(2), technician, now.Add(-time.Millisecond))
-	if err := n.take(value, node(1), technician, now); err != nil {
+	if err := n.consume(value, node(1), technician, now); err != nil {
 		t.Errorf("a nonce was lost: %v", err)
 	}
 }
@@ -77,23 +77,23 @@ func TestNoncesOfConcurrentCalls(t *testing.T) {
 // TestFailuresAreBounded fails from more nodes than are counted.
 func TestFailuresAreBounded(t *testing.T) {
 	now := time.Now()
-	var f failures
-	for i := range 2 * maxFailing {
+	var f failureLimiter
+	for i := range 2 * maxFailingNodes {
 		f.add(node(i), now)
 	}
-	if len(f.byNode) > maxFailing {
+	if len(f.byNode) > maxFailingNodes {
 		t.Errorf("%d nodes are counted", len(f.byNode))
 	}
 	for range maxFailures {
 		f.add(node(7), now)
 	}
-	if !f.blocked(node(7), now) || f.blocked(node(8), now) || f.blocked(node(7), now.Add(failureWindow)) {
+	if !f.isBlocked(node(7), now) || f.isBlocked(node(8), now) || f.isBlocked(node(7), now.Add(failureWindow)) {
 		t.Error("the wrong node is blocked, or for too long")
 	}
-	for i := range 3 * maxFailing { // the old ones make room
+	for i := range 3 * maxFailingNodes { // the old ones make room
 		f.add(node(i), now.Add(2*failureWindow))
 	}
-	if len(f.byNode) > maxFailing {
+	if len(f.byNode) > maxFailingNodes {
 		t.Errorf("%d nodes are counted", len(f.byNode))
 	}
 }

@@ -25,11 +25,11 @@ const (
 	maxRequest = 48 << 10
 )
 
-// errOffer is what every refusal of an offer by its form or signature wraps.
+// errOffer is wrapped by every error that rejects an offer for its form or signature.
 var errOffer = errors.New("offer not acceptable")
 
-// offer is a decoded Offer whose fields have the right sizes. Until verify has
-// passed, nothing in it is proved.
+// offer is a technician's signed request for a session, decoded and with its field sizes checked.
+// Nothing in it can be trusted until verifySignature has succeeded.
 type offer struct {
 	mesh        identity.MeshID
 	session     session.ID
@@ -48,8 +48,8 @@ type offer struct {
 	statement *warrenv1.Statement
 }
 
-// decodeOffer reads the payload and checks sizes. Signatures come later, so
-// that junk costs no elliptic curve.
+// decodeOffer decodes the payload and checks the sizes of its fields. The signature is verified
+// later, so that junk costs no elliptic-curve operation.
 func decodeOffer(s *warrenv1.Statement) (offer, error) {
 	if s.GetType() != string(identity.TypeOffer) {
 		return offer{}, fmt.Errorf("statement of type %.40q: %w", s.GetType(), errOffer)
@@ -57,6 +57,7 @@ func decodeOffer(s *warrenv1.Statement) (offer, error) {
 	if n := len(s.GetPayload()); n > identity.MaxPayload {
 		return offer{}, fmt.Errorf("payload of %d bytes: %w", n, errOffer)
 	}
+
 	var m warrenv1.Offer
 	if err := (proto.UnmarshalOptions{RecursionLimit: 4}).Unmarshal(s.GetPayload(), &m); err != nil {
 		return offer{}, fmt.Errorf("decode: %w", errors.Join(errOffer, err))
@@ -64,22 +65,23 @@ func decodeOffer(s *warrenv1.Statement) (offer, error) {
 	if len(m.ProtoReflect().GetUnknown()) > 0 {
 		return offer{}, fmt.Errorf("unknown fields: %w", errOffer)
 	}
+
 	o := offer{
 		technician: m.GetTechnician(), verb: m.GetVerb(), user: m.GetOsUser(), reason: m.GetReason(),
 		request: m.GetRequest(), time: time.UnixMilli(m.GetTime()), host: m.GetHost(), statement: s,
 	}
-	exact := fill(o.mesh[:], m.GetMesh()) && fill(o.session[:], m.GetSession()) &&
+	sizesOK := copyExact(o.mesh[:], m.GetMesh()) && copyExact(o.session[:], m.GetSession()) &&
 		len(m.GetTechnician()) == ed25519.PublicKeySize &&
-		fill(o.node[:], m.GetTechnicianNode()) && fill(o.device[:], m.GetDevice()) &&
-		fill(o.nonce[:], m.GetNonce()) && fill(o.fingerprint[:], m.GetFingerprint())
+		copyExact(o.node[:], m.GetTechnicianNode()) && copyExact(o.device[:], m.GetDevice()) &&
+		copyExact(o.nonce[:], m.GetNonce()) && copyExact(o.fingerprint[:], m.GetFingerprint())
 	switch {
-	case !exact:
+	case !sizesOK:
 		return offer{}, fmt.Errorf("a field of the wrong size: %w", errOffer)
-	case !word(o.verb, maxVerb):
+	case !isValidLabel(o.verb, maxVerb):
 		return offer{}, fmt.Errorf("verb %.40q: %w", o.verb, errOffer)
-	case o.host != "" && !word(o.host, maxHost):
+	case o.host != "" && !isValidLabel(o.host, maxHost):
 		return offer{}, fmt.Errorf("host %.80q: %w", o.host, errOffer)
-	case o.user != "" && !name(o.user, maxUser): // none where the verb acts as nobody: policy tells
+	case o.user != "" && !isValidUserName(o.user, maxUser): // some verbs have no user; the policy decides
 		return offer{}, fmt.Errorf("user %.80q: %w", o.user, errOffer)
 	case len(o.reason) > session.MaxReason || !utf8.ValidString(o.reason):
 		return offer{}, fmt.Errorf("reason of %d bytes: %w", len(o.reason), errOffer)
@@ -89,8 +91,8 @@ func decodeOffer(s *warrenv1.Statement) (offer, error) {
 	return o, nil
 }
 
-// verify checks that exactly the technician signed.
-func (o offer) verify() error {
+// verifySignature checks that the named technician, and nobody else, signed the offer.
+func (o offer) verifySignature() error {
 	signers, err := identity.Verify(o.statement, identity.TypeOffer)
 	if err != nil {
 		return errors.Join(errOffer, err)
@@ -110,7 +112,7 @@ func (o offer) sign(key ed25519.PrivateKey) (*warrenv1.Statement, error) {
 	}, key)
 }
 
-// signAnswer accepts an offer with the device's certificate.
+// signAnswer returns the signed answer to o, with the fingerprint of the device's certificate.
 func signAnswer(o offer, fingerprint [sha256.Size]byte, key identity.NodeKey, now time.Time) (*warrenv1.Statement, error) {
 	hash := sha256.Sum256(o.statement.GetPayload())
 	return identity.Sign(identity.TypeAnswer, &warrenv1.Answer{
@@ -118,15 +120,16 @@ func signAnswer(o offer, fingerprint [sha256.Size]byte, key identity.NodeKey, no
 	}, key.Signer())
 }
 
-// openAnswer verifies the device's answer to o, which was sent as a statement,
-// and gives the fingerprint of the device's certificate.
-func openAnswer(s *warrenv1.Statement, o offer, device ed25519.PublicKey) ([sha256.Size]byte, error) {
+// verifyAnswer verifies that s is the device's answer to o, and returns the fingerprint of the
+// device's certificate.
+func verifyAnswer(s *warrenv1.Statement, o offer, device ed25519.PublicKey) ([sha256.Size]byte, error) {
 	var fingerprint [sha256.Size]byte
 	var m warrenv1.Answer
 	signers, err := identity.Open(s, identity.TypeAnswer, &m)
 	if err != nil {
 		return fingerprint, errors.Join(session.ErrNoAnswer, err)
 	}
+
 	hash := sha256.Sum256(o.statement.GetPayload())
 	switch {
 	case len(signers) != 1 || !signers.Has(device):
@@ -135,7 +138,7 @@ func openAnswer(s *warrenv1.Statement, o offer, device ed25519.PublicKey) ([sha2
 		err = errors.New("answers another offer")
 	case m.GetVerb() != o.verb || m.GetOsUser() != o.user:
 		err = errors.New("grants something else than was asked")
-	case !fill(fingerprint[:], m.GetFingerprint()):
+	case !copyExact(fingerprint[:], m.GetFingerprint()):
 		err = errors.New("fingerprint of the wrong size")
 	}
 	if err != nil {
@@ -144,33 +147,49 @@ func openAnswer(s *warrenv1.Statement, o offer, device ed25519.PublicKey) ([sha2
 	return fingerprint, nil
 }
 
-// fill copies from into to where the sizes agree.
-func fill(to, from []byte) bool { return len(from) == len(to) && copy(to, from) == len(to) }
+// copyExact copies src to dst if their lengths are equal, and reports whether they are.
+func copyExact(dst, src []byte) bool { return len(src) == len(dst) && copy(dst, src) == len(dst) }
 
-// word is a verb's form: lower-case letters, digits and inner hyphens.
-func word(s string, most int) bool {
-	if s == "" || len(s) > most || s[0] == '-' || s[len(s)-1] == '-' {
+// isValidLabel reports whether s can be a verb or a host name: at most limit lower-case letters,
+// digits and inner hyphens.
+func isValidLabel(s string, limit int) bool {
+	if s == "" || len(s) > limit {
 		return false
 	}
+	if s[0] == '-' || s[len(s)-1] == '-' {
+		return false
+	}
+
 	for _, c := range []byte(s) {
-		if (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' {
+		isLetter := c >= 'a' && c <= 'z'
+		isDigit := c >= '0' && c <= '9'
+		if !isLetter && !isDigit && c != '-' {
 			return false
 		}
 	}
 	return true
 }
 
-// name is an OS user's form: printable, and nothing that a passwd file, a
-// path or a command line would read as more than a name. Those of Windows and of
-// domains have blanks inside.
-func name(s string, most int) bool {
-	if s == "" || len(s) > most || s[0] == '-' || !utf8.ValidString(s) {
+// isValidUserName reports whether s can name an OS user. It must be printable, and have nothing
+// with a special meaning in a passwd file, a path or a command line. Inner spaces are allowed,
+// because Windows and domain accounts have them.
+func isValidUserName(s string, limit int) bool {
+	if s == "" || len(s) > limit {
 		return false
 	}
+	if s[0] == '-' || !utf8.ValidString(s) {
+		return false
+	}
+
 	for _, r := range s {
-		if r < ' ' || r == 0x7f || r >= 0x80 && r < 0xa0 || r == ':' || r == '/' || r == ',' {
+		isControl := r < ' ' || (r >= 0x7f && r < 0xa0)
+		isSeparator := r == ':' || r == '/' || r == ','
+		if isControl || isSeparator {
 			return false
 		}
 	}
-	return s != "." && s != ".." && s[0] != ' ' && s[len(s)-1] != ' '
+
+	isDotName := s == "." || s == ".."
+	hasOuterSpace := s[0] == ' ' || s[len(s)-1] == ' '
+	return !isDotName && !hasOuterSpace
 }

@@ -10,35 +10,36 @@ import (
 	"warren/session"
 )
 
-// Open takes the offer that node from hands in and gives the signed answer.
-// The checks run in this order: sizes; mesh, device, node and nonce;
-// technician; signature; policy; the kind. Until the signature is
-// proved the peer learns no more than session.ErrRefused; a technician who is
-// known is told by a *session.Refusal what is missing.
+// Open verifies a session offer from a node, and returns the signed answer. The checks run in this
+// order: sizes; mesh, device, node and nonce; technician; signature; policy; the session's kind.
+// Until the signature is verified, the peer learns no more than session.ErrRefused. A known
+// technician gets a *session.Refusal that says what is missing.
 func (b *Broker) Open(ctx context.Context, from identity.NodeID, r *warrenv1.OpenRequest) (*warrenv1.OpenResponse, error) {
 	now := b.cfg.Now()
-	if b.failures.blocked(from, now) {
+	if b.failures.isBlocked(from, now) {
 		return nil, session.ErrBusy
 	}
-	o, err := b.proved(from, r.GetOffer())
+
+	o, err := b.verifyOffer(from, r.GetOffer())
 	if err != nil {
 		b.failures.add(from, now)
-		b.audit(Event{Kind: OfferRefused, From: from, Err: err}.about(o))
+		b.auditEvent(Event{Kind: OfferRefused, From: from, Err: err}.withOffer(o))
 		return nil, session.ErrRefused
 	}
-	answer, err := b.accept(ctx, from, o, r.GetTransport())
+
+	answer, err := b.acceptOffer(ctx, from, o, r.GetTransport())
 	if err != nil {
 		b.mu.Lock()
-		host := b.host(o)
+		host := b.requestedHost(o)
 		b.mu.Unlock()
-		b.audit(Event{Kind: OfferRefused, From: from, Err: err}.about(o).on(host))
-		return nil, visible(err)
+		b.auditEvent(Event{Kind: OfferRefused, From: from, Err: err}.withOffer(o).withHost(host))
+		return nil, redactError(err)
 	}
 	return answer, nil
 }
 
-// visible is what a known technician may see of err.
-func visible(err error) error {
+// redactError returns the part of err that a known technician may see.
+func redactError(err error) error {
 	var refusal *session.Refusal
 	switch {
 	case errors.As(err, &refusal):
@@ -52,13 +53,14 @@ func visible(err error) error {
 	}
 }
 
-// proved gives an offer that the technician it names has signed, for this
-// device, just now.
-func (b *Broker) proved(from identity.NodeID, s *warrenv1.Statement) (offer, error) {
+// verifyOffer decodes an offer, and checks that it is fresh, is meant for this device and is signed
+// by the technician that it names.
+func (b *Broker) verifyOffer(from identity.NodeID, s *warrenv1.Statement) (offer, error) {
 	o, err := decodeOffer(s)
 	if err != nil {
 		return o, err
 	}
+
 	switch {
 	case o.mesh != b.cfg.Mesh:
 		return o, fmt.Errorf("for another mesh: %w", errOffer)
@@ -67,9 +69,10 @@ func (b *Broker) proved(from identity.NodeID, s *warrenv1.Statement) (offer, err
 	case o.node != from:
 		return o, fmt.Errorf("names node %s but came from %s: %w", o.node.Short(), from.Short(), errOffer)
 	}
-	if err := b.nonces.take(o.nonce, from, [32]byte(o.technician), b.cfg.Now()); err != nil {
+	if err := b.nonces.consume(o.nonce, from, [32]byte(o.technician), b.cfg.Now()); err != nil {
 		return o, err
 	}
+
 	b.mu.Lock()
 	t, known := b.plan.Technician(o.technician)
 	b.mu.Unlock()
@@ -79,19 +82,21 @@ func (b *Broker) proved(from identity.NodeID, s *warrenv1.Statement) (offer, err
 	case t.Node != o.node:
 		return o, fmt.Errorf("technician %s works from node %s: %w", t.Name, t.Node.Short(), errOffer)
 	}
-	return o, o.verify()
+	return o, o.verifySignature()
 }
 
-// accept asks policy and kind, prepares the link and hands the session to Run.
-func (b *Broker) accept(ctx context.Context, from identity.NodeID, o offer, t *warrenv1.Transport) (*warrenv1.OpenResponse, error) {
+// acceptOffer checks a verified offer against the policy and the session's kind, and starts the
+// session.
+func (b *Broker) acceptOffer(ctx context.Context, from identity.NodeID, o offer, t *warrenv1.Transport) (*warrenv1.OpenResponse, error) {
 	b.mu.Lock()
-	rights, err := b.authorise(o)
+	rights, err := b.authoriseOffer(o)
 	technician, _ := b.plan.Technician(o.technician)
-	host := b.host(o)
+	host := b.requestedHost(o)
 	b.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
+
 	kind, found := b.kinds[o.verb]
 	if host != nil {
 		if b.cfg.Serves != nil && !b.cfg.Serves(host.Address) {
@@ -102,22 +107,23 @@ func (b *Broker) accept(ctx context.Context, from identity.NodeID, o offer, t *w
 	if !found {
 		return nil, &session.Refusal{Cause: session.CauseNoVerb, Host: o.host, Verb: o.verb, User: o.user}
 	}
+
 	request := session.Request{
 		ID: o.session, Verb: o.verb, OSUser: o.user, Technician: technician.Name, TechnicianKey: o.technician, TechnicianNode: o.node,
-		Reason: printable([]byte(o.reason)), Payload: o.request, Rights: rights, Host: host,
+		Reason: sanitiseText([]byte(o.reason)), Payload: o.request, Rights: rights, Host: host,
 	}
 	if admitter, ok := kind.(session.Admitter); ok {
 		if err := admitter.Admit(request); err != nil {
 			return nil, err
 		}
 	}
-	return b.start(ctx, from, o, kind, request, t)
+	return b.startSession(ctx, from, o, kind, request, t)
 }
 
-// start makes the device's half of the link, signs the answer and enters the
-// session among the live ones.
-func (b *Broker) start(ctx context.Context, from identity.NodeID, o offer, kind session.Kind, request session.Request, t *warrenv1.Transport) (*warrenv1.OpenResponse, error) {
-	cert, err := b.cfg.Hub.certificate()
+// startSession signs the answer, prepares the device's half of the transport, and registers the
+// session.
+func (b *Broker) startSession(ctx context.Context, from identity.NodeID, o offer, kind session.Kind, request session.Request, t *warrenv1.Transport) (*warrenv1.OpenResponse, error) {
+	cert, err := b.cfg.Hub.currentCertificate()
 	if err != nil {
 		return nil, err
 	}
@@ -125,6 +131,7 @@ func (b *Broker) start(ctx context.Context, from identity.NodeID, o offer, kind 
 	if err != nil {
 		return nil, err
 	}
+
 	c, own, err := b.carrierFor(o, t, cert)
 	if err != nil {
 		return nil, err
@@ -132,43 +139,45 @@ func (b *Broker) start(ctx context.Context, from identity.NodeID, o offer, kind 
 	transport := session.WebRTC
 	if tcp, ok := c.(*tcpCarrier); ok {
 		transport = session.TCP
-		request.Accept = tcp.accept
+		request.Accept = tcp.acceptSideConn
 	}
-	s := &live{
+
+	s := &liveSession{
 		offer: o, kind: kind, request: request, carrier: c, from: from,
 		quit: make(chan struct{}), info: session.Info{
 			ID: o.session, Verb: o.verb, OSUser: o.user, Technician: request.Technician,
 			TechnicianNode: o.node, Reason: request.Reason, Transport: transport, Since: b.cfg.Now(),
 		},
 	}
-	subject, _ := b.subjectOf(s) // serving deals with a session that cannot be recorded
-	if err := b.enter(ctx, s); err != nil {
+	subject, _ := b.subjectOf(s) // startRecording handles a session that cannot be recorded
+	if err := b.addSession(ctx, s); err != nil {
 		c.close()
 		return nil, err
 	}
 	return &warrenv1.OpenResponse{Answer: answer, Transport: own, Recorded: subject.Kind != ""}, nil
 }
 
-// enter makes s live and gives it to Run. The plan is asked again under the
-// lock that Apply takes, so no session slips in between two plans.
-func (b *Broker) enter(ctx context.Context, s *live) error {
+// addSession registers s and hands it to Run. It checks the plan again under the lock that Apply
+// takes, so no session slips in between two plans.
+func (b *Broker) addSession(ctx context.Context, s *liveSession) error {
 	b.mu.Lock()
-	rights, err := b.authorise(s.offer)
-	switch _, taken := b.live[s.info.ID]; {
+	rights, err := b.authoriseOffer(s.offer)
+	switch _, taken := b.sessions[s.info.ID]; {
 	case err != nil:
 	case !s.request.Rights.Within(rights) || b.hostMoved(s.request) || rights.Record > s.request.Rights.Record:
-		err = session.ErrBusy // the policy has just changed; the next offer meets it
+		err = session.ErrBusy // the policy has just changed; the next offer gets the new rights
 	case taken:
 		err = fmt.Errorf("session %s is live already: %w", s.info.ID, errOffer)
-	case len(b.live) >= b.cfg.MaxSessions:
+	case len(b.sessions) >= b.cfg.MaxSessions:
 		err = session.ErrBusy
 	default:
-		b.live[s.info.ID] = s
+		b.sessions[s.info.ID] = s
 	}
 	b.mu.Unlock()
 	if err != nil {
 		return err
 	}
+
 	select {
 	case b.accepted <- s:
 		return nil
@@ -177,13 +186,13 @@ func (b *Broker) enter(ctx context.Context, s *live) error {
 	case <-ctx.Done():
 		err = context.Cause(ctx)
 	}
-	b.leave(s)
+	b.removeSession(s)
 	return err
 }
 
-// leave takes s out of the live ones.
-func (b *Broker) leave(s *live) {
+// removeSession removes s from the live sessions.
+func (b *Broker) removeSession(s *liveSession) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.live, s.info.ID)
+	delete(b.sessions, s.info.ID)
 }

@@ -15,31 +15,31 @@ const (
 	// maxPacket is the largest packet taken from or given to WebRTC: 1191 bytes
 	// of SCTP, 37 of DTLS, and some room.
 	maxPacket = 1500
-	// maxQueued bounds what waits on a path, in packets. Beyond it packets are
-	// dropped, as a socket's buffer would, and SCTP sends them again.
+	// maxQueued limits a path's receive queue, in packets. Further packets are dropped, as in a
+	// socket's buffer, and SCTP sends them again.
 	maxQueued = 512
 	// fullPacket is the size from which a packet is part of a long message.
 	fullPacket = 1000
 )
 
-// path is one session's part of the Hub's socket: a net.PacketConn for the
-// ICE agent, and the ice.UDPMux that hands it over.
+// path is one session's share of the Hub's UDP socket, as a net.PacketConn for the ICE agent. Every
+// packet on the socket begins with a tag, which identifies the receiving path.
 type path struct {
 	hub *Hub
 	tag tag
 
-	incoming chan packet
-	done     chan struct{}
-	once     sync.Once
-	// bulk is set when a full packet has come since the last short one left.
-	bulk atomic.Bool
+	incoming  chan packet
+	done      chan struct{}
+	closeOnce sync.Once
+	// receivingBulk is set if a full packet has arrived since the last short packet was sent.
+	receivingBulk atomic.Bool
 
-	mu       sync.Mutex
-	deadline time.Time
-	moved    chan struct{}  // closed when deadline changes
-	remote   tag            // the other side's tag; 0 while unknown
-	peer     netip.AddrPort // where the last packet went
-	onReset  func()
+	mu              sync.Mutex
+	deadline        time.Time
+	deadlineChanged chan struct{}  // closed when deadline changes
+	remote          tag            // the other side's tag; 0 while unknown
+	peer            netip.AddrPort // where the last packet went
+	onReset         func()
 }
 
 type packet struct {
@@ -47,7 +47,7 @@ type packet struct {
 	from netip.AddrPort
 }
 
-// newPacket makes what the Hub's pool hands out.
+// newPacket allocates a packet buffer for the Hub's pool.
 func newPacket() any {
 	b := make([]byte, 0, tagSize+maxPacket)
 	return &b
@@ -56,41 +56,43 @@ func newPacket() any {
 func newPath(h *Hub, t tag) *path {
 	return &path{
 		hub: h, tag: t, incoming: make(chan packet, maxQueued),
-		done: make(chan struct{}), moved: make(chan struct{}),
+		done: make(chan struct{}), deadlineChanged: make(chan struct{}),
 	}
 }
 
-// aim sets the tag that the other side listens to.
-func (p *path) aim(remote tag) {
+// setRemoteTag sets the tag of the other side's path, with which outgoing packets begin.
+func (p *path) setRemoteTag(remote tag) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.remote = remote
 }
 
-// whenReset has f called once if the other side no longer knows the session. f must
-// not block.
+// whenReset registers f to be called once if the other side no longer knows the session. f must not
+// block.
 func (p *path) whenReset(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.onReset = sync.OnceFunc(f)
 }
 
-// reset calls onReset if the session's own peer says that it does not know its tag.
-func (p *path) reset(unknown tag, from netip.AddrPort) {
+// handleReset calls onReset if the reset comes from this session's peer and names the peer's tag.
+func (p *path) handleReset(unknown tag, from netip.AddrPort) {
 	p.mu.Lock()
 	ours := unknown == p.remote && from == p.peer
 	f := p.onReset
 	p.mu.Unlock()
+
 	if ours && f != nil {
 		f()
 	}
 }
 
-// deliver queues a copy of data, or drops it.
-func (p *path) deliver(data []byte, from netip.AddrPort) {
+// deliverPacket queues a copy of data, or drops it if the queue is full.
+func (p *path) deliverPacket(data []byte, from netip.AddrPort) {
 	if len(data) >= fullPacket {
-		p.bulk.Store(true)
+		p.receivingBulk.Store(true)
 	}
+
 	b, _ := p.hub.packets.Get().(*[]byte)
 	*b = append((*b)[:0], data...)
 	select {
@@ -106,8 +108,9 @@ func (p *path) ReadFromAddrPort(b []byte) (int, netip.AddrPort, error) {
 	for {
 		p.mu.Lock()
 		deadline := p.deadline
-		moved := p.moved
+		deadlineChanged := p.deadlineChanged
 		p.mu.Unlock()
+
 		var timeout <-chan time.Time
 		if !deadline.IsZero() {
 			left := time.Until(deadline)
@@ -118,6 +121,7 @@ func (p *path) ReadFromAddrPort(b []byte) (int, netip.AddrPort, error) {
 			defer timer.Stop()
 			timeout = timer.C
 		}
+
 		select {
 		case in := <-p.incoming:
 			n := copy(b, *in.data)
@@ -127,7 +131,7 @@ func (p *path) ReadFromAddrPort(b []byte) (int, netip.AddrPort, error) {
 			return 0, netip.AddrPort{}, io.EOF
 		case <-timeout:
 			return 0, netip.AddrPort{}, os.ErrDeadlineExceeded
-		case <-moved:
+		case <-deadlineChanged:
 		}
 	}
 }
@@ -138,21 +142,24 @@ func (p *path) WriteToAddrPort(b []byte, to netip.AddrPort) (int, error) {
 	remote := p.remote
 	p.peer = netip.AddrPortFrom(to.Addr().Unmap(), to.Port())
 	p.mu.Unlock()
+
 	select {
 	case <-p.done:
 		return 0, net.ErrClosed
 	default:
 	}
 	if remote == 0 || len(b) > maxPacket || !p.hub.cfg.AllowCandidate(to.Addr().Unmap()) {
-		return len(b), nil // as lost on the wire
+		return len(b), nil // drop the packet, as the network might
 	}
+
 	out, _ := p.hub.packets.Get().(*[]byte)
 	defer p.hub.packets.Put(out)
 	*out = append(binary.BigEndian.AppendUint32((*out)[:0], uint32(remote)), b...)
-	if err := p.hub.send(*out, to); err != nil {
+	if err := p.hub.sendPacket(*out, to); err != nil {
 		return 0, err
 	}
-	if p.hub.cfg.AckPause > 0 && len(b) < fullPacket && p.bulk.Swap(false) {
+
+	if p.hub.cfg.AckPause > 0 && len(b) < fullPacket && p.receivingBulk.Swap(false) {
 		select {
 		case <-time.After(p.hub.cfg.AckPause):
 		case <-p.done:
@@ -179,25 +186,25 @@ func (p *path) WriteTo(b []byte, to net.Addr) (int, error) {
 	return p.WriteToAddrPort(b, udp.AddrPort())
 }
 
-// Close gives the tag back.
+// Close removes the path from the hub, which frees its tag.
 func (p *path) Close() error {
-	p.once.Do(func() {
+	p.closeOnce.Do(func() {
 		close(p.done)
-		p.hub.forget(p.tag)
+		p.hub.removePath(p.tag)
 	})
 	return nil
 }
 
-// LocalAddr is the Hub's address.
+// LocalAddr returns the Hub's address.
 func (p *path) LocalAddr() net.Addr { return net.UDPAddrFromAddrPort(p.hub.address) }
 
-// SetReadDeadline wakes a blocked read where t has passed.
+// SetReadDeadline sets the deadline, also for a read that is already blocked.
 func (p *path) SetReadDeadline(t time.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.deadline = t
-	close(p.moved)
-	p.moved = make(chan struct{})
+	close(p.deadlineChanged)
+	p.deadlineChanged = make(chan struct{})
 	return nil
 }
 
@@ -207,16 +214,16 @@ func (p *path) SetWriteDeadline(time.Time) error { return nil }
 // SetDeadline is SetReadDeadline.
 func (p *path) SetDeadline(t time.Time) error { return p.SetReadDeadline(t) }
 
-// pathMux hands a path to the one ICE agent it was made for.
+// pathMux is an ice.UDPMux that hands a path to the single ICE agent that it was made for.
 type pathMux struct{ path *path }
 
-// GetConn gives the path, whatever name the agent asks for.
+// GetConn returns the path, whichever ufrag the agent asks for.
 func (m pathMux) GetConn(string, net.Addr) (net.PacketConn, error) { return m.path, nil }
 
 // RemoveConnByUfrag does nothing: the link closes the path.
 func (m pathMux) RemoveConnByUfrag(string) {}
 
-// GetListenAddresses is the one candidate there is.
+// GetListenAddresses returns the only candidate, which is the Hub's address.
 func (m pathMux) GetListenAddresses() []net.Addr { return []net.Addr{m.path.LocalAddr()} }
 
 // Close does nothing: the link closes the path.

@@ -11,20 +11,23 @@ import (
 // Recording is the recording of one session.
 type Recording interface {
 	session.Recorder
-	// Run stores what is added until ctx ends, and then the rest. Now and then it gives note a
-	// text for the audit log. After an error nothing more is stored.
+	// Run stores the added events until ctx ends, and then flushes the rest. From time to time it
+	// calls note with a text for the audit log. After an error nothing more is stored.
 	Run(ctx context.Context, note func(string)) error
-	// Mark is the audit log's text for what is stored. It is called before and after Run.
+	// Mark returns the audit log's description of the recording so far. It is called before and
+	// after Run.
 	Mark() string
 }
 
 var errNotRecordable = errors.New("a terminal on an adopted host passes its gateway encrypted")
 
-// subjectOf says what is to be recorded of a session. The kind is empty where that is nothing.
-func (b *Broker) subjectOf(l *live) (session.Subject, error) {
+// subjectOf returns what to record of a session. The result's Kind is empty if there is nothing to
+// record.
+func (b *Broker) subjectOf(l *liveSession) (session.Subject, error) {
 	if l.request.Rights.Record == session.RecordNothing {
 		return session.Subject{}, nil
 	}
+
 	kind, ok := l.kind.(session.Recordable)
 	switch {
 	case !ok:
@@ -35,34 +38,37 @@ func (b *Broker) subjectOf(l *live) (session.Subject, error) {
 	return kind.Subject(l.request), nil
 }
 
-// record starts the recording that the policy asks for, and sets l.mark for the note that opens the
-// session. stop stores the rest, and sets l.mark for the note that ends it. An error refuses the
-// session.
-func (b *Broker) record(ctx context.Context, l *live) (stop func(), _ error) {
+// startRecording starts the recording that the policy asks for, and sets l.recordingNote for the
+// audit event that opens the session. stop flushes the recording, and updates l.recordingNote for
+// the event that ends the session. An error means that the session is refused.
+func (b *Broker) startRecording(ctx context.Context, l *liveSession) (stop func(), _ error) {
 	required := l.request.Rights.Record == session.RecordRequired
 	subject, err := b.subjectOf(l)
 	var recording Recording
 	if subject.Kind != "" {
 		recording, err = b.cfg.Record(l.request, subject)
 	}
+
 	switch {
 	case err != nil && required:
 		return nil, &session.EndError{Reason: session.ReasonNotRecorded + err.Error()}
 	case err != nil:
-		l.mark = "not recorded: " + err.Error()
+		l.recordingNote = "not recorded: " + err.Error()
 		return func() {}, nil
 	case subject.Kind == "":
 		return func() {}, nil
 	}
-	l.recorder = recording
-	l.mark = recording.Mark()
 
-	// What a kind sends while its session ends is recorded too.
+	l.recorder = recording
+	l.recordingNote = recording.Mark()
+
+	// The recording outlives ctx, to include what the kind sends while the session ends.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stored := make(chan struct{})
 	note := func(mark, what string) {
-		b.audit(Event{Kind: SessionNoted, From: l.from, Recording: mark, What: what}.about(l.offer).on(l.request.Host))
+		b.auditEvent(Event{Kind: SessionNoted, From: l.from, Recording: mark, What: what}.withOffer(l.offer).withHost(l.request.Host))
 	}
+
 	go func() { // stop waits for it
 		defer close(stored)
 		err := recording.Run(ctx, func(mark string) { note(mark, "") })
@@ -74,14 +80,16 @@ func (b *Broker) record(ctx context.Context, l *live) (stop func(), _ error) {
 			l.end(session.ReasonNotRecorded + err.Error())
 		}
 	}()
+
 	return func() {
 		cancel()
 		<-stored
-		l.mark = recording.Mark()
+		l.recordingNote = recording.Mark()
 	}, nil
 }
 
-// mustRecord tells that a session with the rights had cannot go on under the rights now.
-func mustRecord(had, now session.Rights) bool {
-	return now.Record == session.RecordRequired && had.Record != session.RecordRequired
+// mustRecord reports whether the current rights require a recording and the original rights did
+// not, in which case the session cannot continue.
+func mustRecord(original, current session.Rights) bool {
+	return current.Record == session.RecordRequired && original.Record != session.RecordRequired
 }

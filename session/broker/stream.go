@@ -15,38 +15,38 @@ import (
 )
 
 const (
-	// highWater and lowWater bound what is queued below Send, in bytes. SCTP
-	// itself queues without a bound, and more than this gains nothing.
+	// highWater and lowWater limit the send queue, in bytes. SCTP itself queues without a limit,
+	// and a longer queue gains nothing.
 	highWater = 256 << 10
 	lowWater  = highWater / 4
-	// farewell is how long Close waits for the other side to take some more of
-	// what was sent, patience for all of it, and haste where the session was
-	// ended for a reason or by the technician.
-	farewell = 5 * time.Second
-	patience = time.Minute
-	haste    = 500 * time.Millisecond
+	// flushStallTimeout is how long Close waits for the other side to acknowledge any more data.
+	flushStallTimeout = 5 * time.Second
+	// closeTimeout is how long Close waits in total.
+	closeTimeout = time.Minute
+	// quickCloseTimeout applies instead if the session was ended for a reason or by the technician.
+	quickCloseTimeout = 500 * time.Millisecond
 	// endMark begins the text message that ends a stream; a reason may follow.
 	// Everything else travels in binary messages.
 	endMark = "end"
-	// absentMark stands before the reason of an end that is no refusal. Versions
-	// before it print a blank.
-	absentMark = "\x01"
+	// unavailableMark precedes the reason of an end that is not a refusal. Older versions print it
+	// as a space.
+	unavailableMark = "\x01"
 )
 
-// stream is a session.Stream on a link's data channel.
+// stream is a session.Stream on the data channel of a WebRTC connection.
 type stream struct {
 	link *link
 
-	sending   sync.Mutex // held while a message is handed to SCTP
-	drained   chan struct{}
-	receiving sync.Mutex
+	sendMu    sync.Mutex    // held while a message is handed to SCTP
+	drained   chan struct{} // signals that the send queue has room
+	receiveMu sync.Mutex
 	buffer    []byte
 
-	mu     sync.Mutex
-	err    error         // why the stream is over, nil while it is not
-	over   chan struct{} // closed with err
-	closed chan struct{} // closed when Close has finished
-	once   sync.Once
+	mu      sync.Mutex
+	err     error         // why the stream is over, nil while it is not
+	over    chan struct{} // closed when err is set
+	closed  chan struct{} // closed when Close has finished
+	endOnce sync.Once
 }
 
 func newStream(l *link) *stream {
@@ -61,26 +61,28 @@ func newStream(l *link) *stream {
 		default:
 		}
 	})
-	l.whenLost(s.wake)
+	l.whenLost(s.interruptRead)
 	return s
 }
 
-// wake makes a blocked Receive look around.
-func (s *stream) wake() { _ = s.link.raw.SetReadDeadline(time.Unix(1, 0)) }
+// interruptRead wakes a blocked Receive, so that it checks its context and the link.
+func (s *stream) interruptRead() { _ = s.link.raw.SetReadDeadline(time.Unix(1, 0)) }
 
 // Send implements session.Stream.
 func (s *stream) Send(ctx context.Context, message []byte) error {
 	if n := len(message); n == 0 || n > session.MaxMessage {
 		return fmt.Errorf("message of %d bytes, want 1 to %d: %w", n, session.MaxMessage, session.ErrInvalid)
 	}
+
 	for {
-		if err := s.ended(); err != nil {
+		if err := s.endError(); err != nil {
 			return err
 		}
-		sent, err := s.offer(message)
+		sent, err := s.trySend(message)
 		if sent || err != nil {
 			return err
 		}
+
 		select {
 		case <-s.drained:
 		case <-s.over:
@@ -94,19 +96,21 @@ func (s *stream) Send(ctx context.Context, message []byte) error {
 	}
 }
 
-// offer hands the message to SCTP where there is room.
-func (s *stream) offer(message []byte) (sent bool, err error) {
-	s.sending.Lock()
-	defer s.sending.Unlock()
+// trySend hands the message to SCTP if the send queue has room.
+func (s *stream) trySend(message []byte) (sent bool, err error) {
+	s.sendMu.Lock()
+	defer s.sendMu.Unlock()
+
 	queued := s.link.channel.BufferedAmount()
 	if queued > 0 && queued+uint64(len(message)) > highWater {
 		return false, nil
 	}
 	if _, err := s.link.raw.WriteDataChannel(message, false); err != nil {
-		// Not the stream's end: what has arrived already is still to be read.
+		// This does not end the stream: messages that have already arrived can still be read.
 		return false, session.ErrLost
 	}
-	if queued+uint64(len(message)) < highWater { // another sender may be waiting for the same word
+
+	if queued+uint64(len(message)) < highWater { // another sender may be waiting for the same signal
 		select {
 		case s.drained <- struct{}{}:
 		default:
@@ -117,32 +121,33 @@ func (s *stream) offer(message []byte) (sent bool, err error) {
 
 // Receive implements session.Stream.
 func (s *stream) Receive(ctx context.Context) ([]byte, error) {
-	s.receiving.Lock()
-	defer s.receiving.Unlock()
+	s.receiveMu.Lock()
+	defer s.receiveMu.Unlock()
 	for {
-		if err := s.ended(); err != nil {
+		if err := s.endError(); err != nil {
 			return nil, err
 		}
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		stop := context.AfterFunc(ctx, s.wake)
+
+		stop := context.AfterFunc(ctx, s.interruptRead)
 		n, text, err := s.link.raw.ReadDataChannel(s.buffer)
 		stop()
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			// Ctx, or a late word of one before, or a lost peer.
+			// The read was interrupted by ctx, by an earlier call's context, or by losing the peer.
 			_ = s.link.raw.SetReadDeadline(time.Time{})
 			select {
-			case <-s.link.lost: // all that had come was read before
-				s.end(session.ErrLost)
+			case <-s.link.lost: // every message that arrived has already been read
+				s.markEnded(session.ErrLost)
 			default:
 			}
 		case err != nil:
 			s.link.markGone() // pion's own report may come after the caller has closed the stream
-			s.end(session.ErrLost)
+			s.markEnded(session.ErrLost)
 		case text:
-			s.end(endOf(s.buffer[:n]))
+			s.markEnded(parseEndMessage(s.buffer[:n]))
 		case n > 0:
 			return append([]byte(nil), s.buffer[:n]...), nil
 		}
@@ -151,7 +156,7 @@ func (s *stream) Receive(ctx context.Context) ([]byte, error) {
 
 // Close implements session.Stream.
 func (s *stream) Close() error {
-	endWithin(patience, s, "")
+	endWithin(closeTimeout, s, "")
 	return nil
 }
 
@@ -160,45 +165,44 @@ func (s *stream) Lost() <-chan struct{} { return s.link.lost }
 
 // Drop implements channel.
 func (s *stream) Drop() {
-	s.end(session.ErrLost)
+	s.markEnded(session.ErrLost)
 	s.link.close()
 }
 
 // End implements channel.
-func (s *stream) End(ctx context.Context, words []byte) {
-	s.once.Do(func() {
+func (s *stream) End(ctx context.Context, message []byte) {
+	s.endOnce.Do(func() {
 		defer close(s.closed)
-		if s.ended() == nil {
-			s.part(ctx, words)
+		if s.endError() == nil {
+			s.sendEndMessage(ctx, message)
 		}
-		s.end(io.EOF)
+		s.markEnded(io.EOF)
 		s.link.close()
 	})
 	<-s.closed
 }
 
-// part sends the end mark behind all that was sent and waits until the
-// other side has it.
-func (s *stream) part(ctx context.Context, words []byte) {
-	s.sending.Lock()
-	_, err := s.link.raw.WriteDataChannel(words, true)
-	s.sending.Unlock()
+// sendEndMessage sends the final message after all others, and waits until the other side has it.
+func (s *stream) sendEndMessage(ctx context.Context, message []byte) {
+	s.sendMu.Lock()
+	_, err := s.link.raw.WriteDataChannel(message, true)
+	s.sendMu.Unlock()
 	if err != nil {
 		return
 	}
 	s.flush(ctx)
 }
 
-// flush waits until the other side has acknowledged all that was sent, for as
-// long as it goes on doing so and ctx lasts. It also waits until the
-// channel is accepted: SCTP acknowledges data before that, and pion accepts no
-// channel of an association that has ended.
+// flush waits until the other side has acknowledged all sent data, stops making progress, or ctx
+// ends. It also waits until the channel is accepted, because SCTP acknowledges data before that,
+// and pion accepts no channel of an association that has ended.
 func (s *stream) flush(ctx context.Context) {
 	poll := time.NewTicker(time.Millisecond)
 	defer poll.Stop()
-	left := s.link.channel.BufferedAmount()
-	since := time.Now()
-	for (left > 0 || s.link.unaccepted.Load()) && time.Since(since) < farewell {
+
+	unacked := s.link.channel.BufferedAmount()
+	lastProgress := time.Now()
+	for (unacked > 0 || s.link.awaitingAccept.Load()) && time.Since(lastProgress) < flushStallTimeout {
 		select {
 		case <-poll.C:
 		case <-s.over:
@@ -210,15 +214,16 @@ func (s *stream) flush(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if now := s.link.channel.BufferedAmount(); now < left {
-			left = now
-			since = time.Now()
+
+		if buffered := s.link.channel.BufferedAmount(); buffered < unacked {
+			unacked = buffered
+			lastProgress = time.Now()
 		}
 	}
 }
 
-// end records why the stream is over; the first reason stays.
-func (s *stream) end(err error) {
+// markEnded records why the stream is over. Only the first reason is kept.
+func (s *stream) markEnded(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err == nil {
@@ -227,32 +232,32 @@ func (s *stream) end(err error) {
 	}
 }
 
-func (s *stream) ended() error {
+func (s *stream) endError() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.err
 }
 
-// endOf reads a text message. Any text ends the stream.
-func endOf(text []byte) error {
+// parseEndMessage returns the error that a text message stands for. Any text ends the stream.
+func parseEndMessage(text []byte) error {
 	if len(text) > len(endMark) && len(text) <= len(endMark)+session.MaxReason && string(text[:len(endMark)]) == endMark {
-		reason, absent := bytes.CutPrefix(text[len(endMark):], []byte(absentMark))
-		return &session.EndError{Reason: printable(reason), Unavailable: absent}
+		reason, unavailable := bytes.CutPrefix(text[len(endMark):], []byte(unavailableMark))
+		return &session.EndError{Reason: sanitiseText(reason), Unavailable: unavailable}
 	}
 	return io.EOF
 }
 
-// words are what endOf reads as e again.
-func words(e *session.EndError) string {
+// encodeEndReason returns the reason in the form that parseEndMessage decodes to e.
+func encodeEndReason(e *session.EndError) string {
 	if e.Unavailable {
-		return absentMark + e.Reason
+		return unavailableMark + e.Reason
 	}
 	return e.Reason
 }
 
-// printable keeps a stranger's characters that drive a terminal, or turn a text
-// around, off people's screens.
-func printable(b []byte) string {
+// sanitiseText replaces unprintable characters with spaces, so that untrusted text can neither
+// control a terminal nor reverse the direction of writing.
+func sanitiseText(b []byte) string {
 	out := make([]rune, 0, len(b))
 	for _, r := range string(b) {
 		if !unicode.IsPrint(r) {
@@ -263,4 +268,4 @@ func printable(b []byte) string {
 	return string(out)
 }
 
-func cut(s string, n int) string { return s[:min(len(s), n)] }
+func truncateString(s string, n int) string { return s[:min(len(s), n)] }

@@ -16,44 +16,48 @@ import (
 	"warren/session/framed"
 )
 
-// Attacher opens a TCP connection to the device, which gives it to Broker.Attach.
+// Attacher opens a TCP connection to the device, which passes it to Broker.Attach. A session over
+// TCP has one connection for its stream, and may have further side connections.
 type Attacher func(ctx context.Context, r *warrenv1.AttachRequest) (session.Conn, error)
 
-// secure makes the stream of a session on conn, by TLS between the holders of the
-// two signed certificates, and derives the token of its side connections. The
-// device is the first to have conn, so it is the client.
-func secure(ctx context.Context, conn net.Conn, r role, own certificate, signed [sha256.Size]byte, silence func() time.Duration) (*framed.Stream, []byte, error) {
+// startTLS runs a TLS handshake on conn between the holders of the two signed certificates. It
+// returns the session's stream, and the token that authenticates its side connections. The device
+// has conn first, so it is the TLS client.
+func startTLS(ctx context.Context, conn net.Conn, r role, cert certificate, peerFingerprint [sha256.Size]byte, silence func() time.Duration) (*framed.Stream, []byte, error) {
 	boundBackOff(conn)
 	cfg := &tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{own.tls},
+		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{cert.tls},
 		ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
 		InsecureSkipVerify: true, //nolint:forbidigo // VerifyConnection pins the certificate
 		VerifyConnection: func(s tls.ConnectionState) error {
-			if len(s.PeerCertificates) != 1 || sha256.Sum256(s.PeerCertificates[0].Raw) != signed {
+			if len(s.PeerCertificates) != 1 || sha256.Sum256(s.PeerCertificates[0].Raw) != peerFingerprint {
 				return errCertificate
 			}
 			return nil
 		},
 	}
+
 	side := tls.Server
 	if r == roleDevice {
 		side = tls.Client
 	}
-	s, state, err := framed.NewTLS(ctx, conn, func(c net.Conn) *tls.Conn { return side(c, cfg) }, framed.Config{Silence: silence, Ended: endOf})
+	s, state, err := framed.NewTLS(ctx, conn, func(c net.Conn) *tls.Conn { return side(c, cfg) }, framed.Config{Silence: silence, Ended: parseEndMessage})
 	if err != nil {
-		return nil, nil, unreachable("tls", err)
+		return nil, nil, unreachableError("tls", err)
 	}
+
 	token, err := state.ExportKeyingMaterial("EXPORTER-warren-side-connection", nil, sha256.Size)
 	if err != nil {
 		s.Drop()
-		return nil, nil, unreachable("tls", err)
+		return nil, nil, unreachableError("tls", err)
 	}
 	return s, token, nil
 }
 
-// bearable is the silence after which a session is lost: four times the usual if it
-// is patient or has side connections, which nobody could resume.
-func bearable(usual time.Duration, patient bool, sides *session.Conns) func() time.Duration {
+// silenceTimeout returns a function for the silence after which a session is lost. That is four
+// times the usual timeout if the client asked for it with patient, or while the session has side
+// connections, which cannot be resumed.
+func silenceTimeout(usual time.Duration, patient bool, sides *session.Conns) func() time.Duration {
 	return func() time.Duration {
 		if patient || sides.Len() > 0 {
 			return 4 * usual
@@ -64,41 +68,43 @@ func bearable(usual time.Duration, patient bool, sides *session.Conns) func() ti
 
 // tcpCarrier is the device's half of a session over TCP.
 type tcpCarrier struct {
-	own     certificate
-	signed  [sha256.Size]byte
-	silence time.Duration
+	cert            certificate
+	peerFingerprint [sha256.Size]byte
+	silence         time.Duration
 
-	claimed atomic.Bool // the stream's connection has come
-	first   chan attached
-	further chan attached
-	sides   session.Conns
+	claimed     atomic.Bool // set once the stream's connection has arrived
+	streamQueue chan attachedConn
+	sideQueue   chan attachedConn
+	sideConns   session.Conns
 
 	token  []byte        // written before ready closes
-	ready  chan struct{} // closed when the stream stands
+	ready  chan struct{} // closed when the stream is established
 	closed chan struct{}
 }
 
-type attached struct {
+// attachedConn is a connection that Attach has accepted, with the options of its request.
+type attachedConn struct {
 	conn    session.Conn
 	label   []byte
 	patient bool
 }
 
-func newTCPCarrier(own certificate, signed [sha256.Size]byte, silence time.Duration) *tcpCarrier {
+func newTCPCarrier(cert certificate, peerFingerprint [sha256.Size]byte, silence time.Duration) *tcpCarrier {
 	return &tcpCarrier{
-		own: own, signed: signed, silence: silence,
-		first: make(chan attached), further: make(chan attached), ready: make(chan struct{}), closed: make(chan struct{}),
+		cert: cert, peerFingerprint: peerFingerprint, silence: silence,
+		streamQueue: make(chan attachedConn), sideQueue: make(chan attachedConn), ready: make(chan struct{}), closed: make(chan struct{}),
 	}
 }
 
 func (c *tcpCarrier) connect(ctx context.Context) (channel, error) {
 	select {
-	case a := <-c.first:
-		// A session that is ended just now still has to be told why.
+	case a := <-c.streamQueue:
+		// The handshake briefly outlives ctx, so that a session ended just now still gets its reason.
 		handshake, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
-		defer context.AfterFunc(ctx, func() { time.AfterFunc(haste, cancel) })()
-		s, token, err := secure(handshake, a.conn, roleDevice, c.own, c.signed, bearable(c.silence, a.patient, &c.sides))
+		defer context.AfterFunc(ctx, func() { time.AfterFunc(quickCloseTimeout, cancel) })()
+
+		s, token, err := startTLS(handshake, a.conn, roleDevice, c.cert, c.peerFingerprint, silenceTimeout(c.silence, a.patient, &c.sideConns))
 		if err != nil {
 			return nil, err
 		}
@@ -106,21 +112,21 @@ func (c *tcpCarrier) connect(ctx context.Context) (channel, error) {
 		close(c.ready)
 		return s, nil
 	case <-ctx.Done():
-		return nil, unreachable("tcp", ctx.Err())
+		return nil, unreachableError("tcp", ctx.Err())
 	}
 }
 
 func (c *tcpCarrier) close() {
 	close(c.closed)
-	c.sides.Reset()
+	c.sideConns.Reset()
 }
 
-// accept is session.Request.Accept.
-func (c *tcpCarrier) accept(ctx context.Context) (session.Conn, []byte, error) {
+// acceptSideConn implements session.Request.Accept.
+func (c *tcpCarrier) acceptSideConn(ctx context.Context) (session.Conn, []byte, error) {
 	select {
-	case a := <-c.further:
+	case a := <-c.sideQueue:
 		boundBackOff(a.conn)
-		return c.sides.Add(a.conn), a.label, nil
+		return c.sideConns.Add(a.conn), a.label, nil
 	case <-c.closed:
 		return nil, nil, session.ErrLost
 	case <-ctx.Done():
@@ -128,18 +134,20 @@ func (c *tcpCarrier) accept(ctx context.Context) (session.Conn, []byte, error) {
 	}
 }
 
-// admit tells where a connection goes, or nil where it is none of this session's.
-func (c *tcpCarrier) admit(ctx context.Context, r *warrenv1.AttachRequest) chan<- attached {
+// queueFor returns the queue for the connection that r requests, or nil if the connection does not
+// belong to this session.
+func (c *tcpCarrier) queueFor(ctx context.Context, r *warrenv1.AttachRequest) chan<- attachedConn {
 	if len(r.GetToken()) == 0 {
 		if c.claimed.Swap(true) {
 			return nil
 		}
-		return c.first
+		return c.streamQueue
 	}
+
 	select {
 	case <-c.ready:
 		if subtle.ConstantTimeCompare(r.GetToken(), c.token) == 1 && len(r.GetLabel()) <= session.MaxLabel {
-			return c.further
+			return c.sideQueue
 		}
 	case <-c.closed:
 	case <-ctx.Done():
@@ -147,41 +155,43 @@ func (c *tcpCarrier) admit(ctx context.Context, r *warrenv1.AttachRequest) chan<
 	return nil
 }
 
-// Attach gives a live session of node from a TCP connection: the first for its
-// stream, further ones as side connections. It calls take for the connection only
-// where r stands up; otherwise the session is lost for all the caller knows.
+// Attach adds a TCP connection to a live session of the calling node. The first connection carries
+// the stream, and further ones are side connections. Attach calls take for the connection only if r
+// is valid. Otherwise the caller learns no more than session.ErrLost.
 func (b *Broker) Attach(ctx context.Context, from identity.NodeID, r *warrenv1.AttachRequest, take func() (session.Conn, error)) error {
 	var id session.ID
-	fill(id[:], r.GetSession())
+	copyExact(id[:], r.GetSession())
 	b.mu.Lock()
-	l := b.live[id]
+	l := b.sessions[id]
 	b.mu.Unlock()
 	if l == nil || l.from != from {
 		return session.ErrLost
 	}
+
 	c, ok := l.carrier.(*tcpCarrier)
 	if !ok {
 		return session.ErrLost
 	}
-	queue := c.admit(ctx, r)
+	queue := c.queueFor(ctx, r)
 	if queue == nil {
 		return session.ErrLost
 	}
+
 	conn, err := take()
 	if err != nil {
 		return err
 	}
 	select {
-	case queue <- attached{conn, r.GetLabel(), r.GetPatient()}:
+	case queue <- attachedConn{conn, r.GetLabel(), r.GetPatient()}:
 	case <-c.closed:
 		session.Reset(conn)
-	case <-time.After(connectTimeout): // a kind that accepts none
+	case <-time.After(connectTimeout): // the kind accepts no side connections
 		session.Reset(conn)
 	}
 	return nil
 }
 
-// Loopback is the Attacher of node from where that runs in this process.
+// Loopback returns an Attacher for a node that runs in this process.
 func (b *Broker) Loopback(from identity.NodeID) Attacher {
 	return func(ctx context.Context, r *warrenv1.AttachRequest) (session.Conn, error) {
 		near, far, err := session.ConnPair(ctx)

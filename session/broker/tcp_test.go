@@ -28,11 +28,11 @@ func TestTCPTakesTheSignedCertificateOnly(t *testing.T) {
 			done := make(chan struct{})
 			go func() {
 				defer close(done)
-				if s, _, err := secure(t.Context(), far, 1-r, *shown, own.fingerprint, nil); err == nil {
+				if s, _, err := startTLS(t.Context(), far, 1-r, *shown, own.fingerprint, nil); err == nil {
 					s.Close()
 				}
 			}()
-			s, _, err := secure(t.Context(), near, r, own, signed.fingerprint, nil)
+			s, _, err := startTLS(t.Context(), near, r, own, signed.fingerprint, nil)
 			if !errors.Is(err, want) {
 				t.Errorf("role %d: got %v, want %v", r, err, want)
 			}

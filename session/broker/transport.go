@@ -10,7 +10,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
-// Bounds of a Transport from elsewhere.
+// Limits on a Transport message from the other side.
 const (
 	maxCandidates = 8
 	maxCandidate  = 64
@@ -20,33 +20,34 @@ const (
 	passwordSize = 32
 )
 
-// errTransport is what every refusal of a Transport wraps.
+// errTransport is wrapped by every error that rejects a Transport.
 var errTransport = errors.New("transport not acceptable")
 
-// credentials are one side's ICE names and addresses: the unsigned part of
-// offer and answer. Whoever alters it can break a connection and no more: the
-// certificates are signed.
+// credentials are one side's ICE credentials and addresses, which are the unsigned part of an offer
+// or answer. An attacker who alters them can only break the connection, because the certificates
+// are signed.
 type credentials struct {
-	tag        tag
+	tag        tag // identifies the session on the shared socket; ufrag begins with it
 	ufrag      string
 	password   string
 	candidates []netip.AddrPort
 }
 
-// newCredentials makes the credentials of a session on path.
+// newCredentials returns random credentials for the session that uses p.
 func newCredentials(p *path) credentials {
 	var ufrag [tagSize + 8]byte
 	var password [passwordSize / 2]byte
 	rand.Read(ufrag[:])
 	rand.Read(password[:])
 	putTag(ufrag[:], p.tag)
+
 	return credentials{
 		tag: p.tag, ufrag: hex.EncodeToString(ufrag[:]), password: hex.EncodeToString(password[:]),
 		candidates: []netip.AddrPort{p.hub.address},
 	}
 }
 
-// encode gives the form that travels.
+// encode returns the credentials in their wire form.
 func (c credentials) encode() *warrenv1.Transport {
 	t := &warrenv1.Transport{Ufrag: c.ufrag, Password: c.password}
 	for _, a := range c.candidates {
@@ -55,8 +56,8 @@ func (c credentials) encode() *warrenv1.Transport {
 	return t
 }
 
-// decodeTransport reads the other side's credentials and keeps the candidates
-// that allow lets through; without one left it refuses.
+// decodeTransport reads the other side's credentials, and keeps the candidates that allow accepts.
+// It fails if no candidate is left.
 func decodeTransport(t *warrenv1.Transport, allow func(netip.Addr) bool) (credentials, error) {
 	ufrag, err := hex.DecodeString(t.GetUfrag())
 	if err != nil || len(t.GetUfrag()) != ufragSize {
@@ -65,22 +66,26 @@ func decodeTransport(t *warrenv1.Transport, allow func(netip.Addr) bool) (creden
 	if _, err := hex.DecodeString(t.GetPassword()); err != nil || len(t.GetPassword()) != passwordSize {
 		return credentials{}, fmt.Errorf("password of the wrong form: %w", errTransport)
 	}
+
 	c := credentials{tag: getTag(ufrag), ufrag: t.GetUfrag(), password: t.GetPassword()}
 	if c.tag&tagMark != tagMark {
 		return credentials{}, fmt.Errorf("name %q has no tag: %w", t.GetUfrag(), errTransport)
 	}
+
 	if n := len(t.GetCandidates()); n == 0 || n > maxCandidates {
 		return credentials{}, fmt.Errorf("%d candidates, want 1 to %d: %w", n, maxCandidates, errTransport)
 	}
 	for _, text := range t.GetCandidates() {
 		a, err := netip.ParseAddrPort(text)
-		if err != nil || len(text) > maxCandidate || a.Port() == 0 || a.Addr().Zone() != "" {
+		hasPortAndNoZone := err == nil && a.Port() != 0 && a.Addr().Zone() == ""
+		if !hasPortAndNoZone || len(text) > maxCandidate {
 			return credentials{}, fmt.Errorf("candidate %.64q: %w", text, errTransport)
 		}
 		if addr := a.Addr().Unmap(); allow(addr) {
 			c.candidates = append(c.candidates, netip.AddrPortFrom(addr, a.Port()))
 		}
 	}
+
 	if len(c.candidates) == 0 {
 		return credentials{}, fmt.Errorf("no candidate inside the overlay: %w", errTransport)
 	}

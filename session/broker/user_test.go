@@ -6,7 +6,7 @@ func TestUserNames(t *testing.T) {
 	for user, want := range map[string]bool{
 		"Anna Müller": true, `NT AUTHORITY\LocalService`: true, " anna": false, "anna ": false, "root\t": false, "a\nb": false,
 	} {
-		if name(user, maxUser) != want {
+		if isValidUserName(user, maxUser) != want {
 			t.Errorf("%q: %v", user, !want)
 		}
 	}
