@@ -62,16 +62,11 @@ func pages() []string {
 	return out
 }
 
-// moved gives the address of what used to be a page of its own at path.
+// moved returns the address of what used to be a page of its own at path.
 func moved(path string) (string, bool) {
-	section, ok := map[string]string{
-		Root + "benchmarks-sessions": "terminals-copies-and-forwards",
-		Root + "benchmarks-desktop":  "remote-desktop",
-		Root + "benchmarks-fleet":    "monitoring",
-		Root + "benchmarks-gateways": "gateways",
-		Root + "benchmarks-jobs":     "jobs",
-	}[path]
-	return Root + "benchmarks#" + section, ok
+	topic, ok := strings.CutPrefix(path, Root+"benchmarks-")
+	topics := []string{"sessions", "desktop", "fleet", "gateways", "jobs"}
+	return Root + "benchmarks#beside-other-programs", ok && slices.Contains(topics, topic)
 }
 
 const policy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"

@@ -6,7 +6,7 @@ import { assert, navigate, rows, terminal, until, visible } from "../story.mjs";
 
 const canvas = ".replay-stage canvas";
 
-/** How long the desktop scrolls. The seek times in docs/benchmarks.md are from 16 minutes. */
+/** How long the desktop scrolls. The seek times in docs/measured/other.md are from 16 minutes. */
 const seconds = Number(process.env.WARREN_E2E_RECORD_SECONDS ?? 15);
 
 /** A machine whose sessions are recorded until the story ends. */
