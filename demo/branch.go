@@ -84,7 +84,7 @@ func (d *Demo) branch(ctx context.Context, admin *process) error {
 	return d.addSensors(ctx, admin)
 }
 
-// Polls tells whether the demo has sources, which only Linux polls.
+// Polls reports whether the demo has sources, which only Linux polls.
 const Polls = runtime.GOOS == "linux"
 
 // addSources has the gateway poll the printer's page, and the certificate of the same page by HTTPS.

@@ -74,7 +74,7 @@ func (m *mib) next(oid asn1.ObjectIdentifier, skip int) object {
 	return object{oid, berElement(tagEndOfMIBView)}
 }
 
-// snmpRequest is a Get, GetNext or GetBulk. The fields are those of the PDU.
+// snmpRequest is a Get, GetNext or GetBulk. The fields mirror the PDU.
 type snmpRequest struct {
 	ID, NonRepeaters, MaxRepetitions int
 	Variables                        []struct {

@@ -30,7 +30,7 @@ func DeviceID(source, key string) string {
 	return (source + hex.EncodeToString(sum[:]))[:deviceIDLength]
 }
 
-// SourceOf gives the ID of a device's source, or "" if id is not that of a device without an agent.
+// SourceOf returns the ID of a device's source, or "" if id is not that of a device without an agent.
 func SourceOf(id string) string {
 	if len(id) != deviceIDLength || strings.Trim(id, "0123456789abcdef") != "" {
 		return ""
@@ -123,7 +123,7 @@ func (r *Roster) withSources(s Scope) Scope {
 	return s
 }
 
-// HasSource tells whether the devices of the source with an ID are in the scope. Admins read
+// HasSource reports whether the devices of the source with an ID are in the scope. Admins read
 // every source, and so does a caller who is not filtered. Anybody else needs a grant, even
 // if they read every machine.
 func (s Scope) HasSource(id string) bool { return s.Admin || s.All && s.Name == "" || s.sources[id] }

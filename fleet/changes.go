@@ -8,14 +8,14 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// SameRecord tells whether two rows agree in all that is signed about a machine.
+// SameRecord reports whether two rows agree in all that is signed about a machine.
 func SameRecord(a, b *fleetv1.Machine) bool {
 	return a == b || a.GetId() == b.GetId() && a.GetName() == b.GetName() && a.GetRole() == b.GetRole() && a.GetSite() == b.GetSite() &&
 		a.GetCustomer() == b.GetCustomer() && a.GetPrivate() == b.GetPrivate() && slices.Equal(a.GetTags(), b.GetTags()) &&
 		len(a.GetMoves()) == len(b.GetMoves())
 }
 
-// SameRecords tells whether r descends from an earlier roster, which may be nil, with no change to
+// SameRecords reports whether r descends from an earlier roster, which may be nil, with no change to
 // its machines but in presence and addresses.
 func (r *Roster) SameRecords(before *Roster) bool { return before != nil && r.index == before.index }
 

@@ -6,7 +6,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// IsWorkplace tells whether people switch a machine off in normal use. It then raises no
+// IsWorkplace reports whether people switch a machine off in normal use. It then raises no
 // MachineDown, is no problem in a status, and does not count for availability. The signed role and
 // tags overrule the chassis that the machine reports. A desktop's chassis is not enough, since a
 // till has one too.

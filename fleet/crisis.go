@@ -9,7 +9,7 @@ import (
 // a code, or "*" for everybody.
 const CrisisDocument = "crisis"
 
-// InCrisis tells whether a crisis is in force for the customer with that label or code, which is
+// InCrisis reports whether a crisis is in force for the customer with that label or code, which is
 // empty for what belongs to no customer. A crisis for everybody covers them all.
 func (r *Roster) InCrisis(customer string) bool {
 	for _, d := range r.GetDocuments() {

@@ -265,8 +265,8 @@ func (s *deviceSet) yieldChanges(next *deviceSet, yield func(oldRow, newRow *fle
 	return true
 }
 
-// InDeviceSet reports whether an ID is that of a device in a device set, rather than of the source
-// itself. The device need not be in the table.
+// InDeviceSet reports whether an ID names a device in a device set, and not the source itself. The
+// device need not be in the table.
 func (a *Agentless) InDeviceSet(id string) bool {
 	source := a.Source(id)
 	return source != nil && source.GetId() != id

@@ -17,12 +17,12 @@ type Grouping interface {
 	GetCustomers() []string
 }
 
-// GroupsOf gives the groups that m names.
+// GroupsOf returns the groups that m names.
 func GroupsOf(m Grouping) Groups {
 	return Groups{Tags: m.GetTags(), Sites: m.GetSites(), Customers: m.GetCustomers()}
 }
 
-// Match tells whether a machine with these tags, site and customer is in any of the
+// Match reports whether a machine with these tags, site and customer is in any of the
 // groups. An empty name matches machines that have none. A site may be named without its
 // customer's code, and a customer by its code or by any label that has that code.
 func (g Groups) Match(tags []string, site, customer string) bool {

@@ -9,7 +9,7 @@ import (
 
 // Reach is what a job or a silence applies to.
 type Reach struct {
-	// IDs are those of machines and of devices without an agent.
+	// IDs identify machines and devices without an agent.
 	IDs    []string
 	Groups Groups
 	// All is every device.
@@ -21,7 +21,7 @@ type Reach struct {
 	Signed int64
 }
 
-// Hidden tells whether something names or covers a customer that a reader may not be shown. Its
+// Hidden reports whether something names or covers a customer that a reader may not be shown. Its
 // name, reason and targets may then tell of that customer. Of a device that is gone nobody knows
 // whose it was, so it counts as hidden.
 func (r *Roster) Hidden(reader Scope, reach Reach) bool {

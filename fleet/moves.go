@@ -39,7 +39,7 @@ func (s Scope) HidesPast(m *fleetv1.Machine, at int64) bool {
 	return move != nil && s.hidesFormer(move)
 }
 
-// HidesPastSince tells whether HidesPast holds for any time from the given one on.
+// HidesPastSince reports whether HidesPast holds for any time from the given one on.
 func (s Scope) HidesPastSince(m *fleetv1.Machine, from int64) bool {
 	return slices.ContainsFunc(m.GetMoves(), func(move *fleetv1.CustomerMove) bool {
 		return from < move.GetTime() && s.hidesFormer(move)

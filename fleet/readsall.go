@@ -6,7 +6,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// ReadsAll tells whether a scope has every machine and every device without an agent. That is
+// ReadsAll reports whether a scope has every machine and every device without an agent. That is
 // needed for whatever a rule may have computed from any of them.
 func (r *Roster) ReadsAll(s Scope) bool {
 	return s.Admin || s.All && (s.Name == "" ||

@@ -10,13 +10,13 @@ import (
 // UnknownDate is the kind of a fleetv1.Deadline that cannot be worked out.
 const UnknownDate = "unknown"
 
-// HasRegister tells whether the rows of the customer with that label may be read. Only
+// HasRegister reports whether the rows of the customer with that label may be read. Only
 // technicians may.
 func (s Scope) HasRegister(label string) bool {
 	return s.everyRegister || slices.Contains(s.registers, identity.CustomerCode(label))
 }
 
-// Operations gives those that an alert's device or machines affect, each once. shown tells
+// Operations returns those that an alert's device or machines affect, each once. shown tells
 // whose may be named.
 func Operations(a *fleetv1.Alert, shown func(customer string) bool) (out []*fleetv1.AffectedOperation) {
 	const most = 10

@@ -162,7 +162,7 @@ type Scope struct {
 // Confined tells that some customers have to be hidden. It is false until the mesh has customers.
 func (s Scope) Confined() bool { return !s.everyCustomer }
 
-// HasCustomer tells whether the customer with that label may be shown. Every technician is
+// HasCustomer reports whether the customer with that label may be shown. Every technician is
 // shown what has none.
 func (s Scope) HasCustomer(label string) bool {
 	if s.everyCustomer || label == "" {
@@ -172,7 +172,7 @@ func (s Scope) HasCustomer(label string) bool {
 	return found
 }
 
-// Has tells whether the machine or the device without an agent that has an ID is among them.
+// Has reports whether the machine or the device without an agent that has an ID is among them.
 func (s Scope) Has(id string) bool {
 	if source := SourceOf(id); source != "" {
 		return s.HasSource(source)

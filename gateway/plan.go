@@ -16,7 +16,7 @@ type Plan struct {
 	Virtual []netip.Prefix
 	// Exit are the destinations that it serves as an exit; none where it is no exit.
 	Exit []netip.Prefix
-	// Clients are those in force whose tunnels end here.
+	// Clients lists the valid clients whose tunnels end here.
 	Clients []Client
 }
 
@@ -37,7 +37,7 @@ type Client struct {
 	Addresses []netip.Addr
 }
 
-// Translate gives the address that has a's place in another prefix of a's family.
+// Translate returns the address that has a's place in another prefix of a's family.
 func Translate(a netip.Addr, to netip.Prefix) netip.Addr {
 	out := a.AsSlice()
 	base := to.Addr().AsSlice()

@@ -19,7 +19,7 @@ type cost struct {
 	polls     int
 }
 
-// watch gives what processes cost during a window, by their names.
+// watch returns what processes cost during a window, by their names.
 func watch(ctx context.Context, pids map[string]int, window time.Duration) (map[string]cost, error) {
 	const looks = 20
 	costs := map[string]cost{}

@@ -20,7 +20,7 @@ const (
 // host is the address of the nth target.
 func host(n int) string { return fmt.Sprint("10.77.0.", 100+n%hosts) }
 
-// dies tells whether the nth target is of the half that is killed.
+// dies reports whether the nth target is of the half that is killed.
 func dies(n int) bool { return n%2 == 1 }
 
 // lanScript makes the namespace "lan", with snmpd, nginx and dnsmasq on all its addresses.

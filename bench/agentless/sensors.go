@@ -151,7 +151,7 @@ func (s *sensorBench) report(ctx context.Context, every time.Duration) {
 	go s.sensors.Run(ctx, every) // until the namespace ends at the latest
 }
 
-// processes gives the IDs of the subscriber, the nodes and their embedded programs, by name.
+// processes returns the IDs of the subscriber, the nodes and their embedded programs, by name.
 func (s *sensorBench) processes() map[string]int {
 	pids := map[string]int{}
 	for name, pid := range s.pids {
@@ -227,7 +227,7 @@ func (s *sensorBench) timeFirstSource(ctx context.Context) (time.Duration, error
 	return time.Since(began), err
 }
 
-// timeJob gives the time from the start of a command until each sensor has heard of it. It fails
+// timeJob returns the time from the start of a command until each sensor has heard of it. It fails
 // unless the job succeeds, and each hears exactly once.
 func (s *sensorBench) timeJob(ctx context.Context, heard func(*simulated.Sensor) int, args ...string) (time.Duration, error) {
 	counts := func() map[int]int {

@@ -87,7 +87,7 @@ type sample struct {
 	up bool
 }
 
-// polls gives the samples since a time, by the name of the source.
+// polls returns the samples since a time, by the name of the source.
 func (b *bench) polls(ctx context.Context, since time.Time) (map[string][]sample, error) {
 	var answer struct {
 		Result []struct {

@@ -14,7 +14,7 @@ import (
 // SeriesPerDevice is how many series a simulated device reports.
 const SeriesPerDevice = 40
 
-// HealthyMetrics are those of a machine with nothing wrong, the CPU's first.
+// HealthyMetrics returns the metrics of a machine with nothing wrong, the CPU's first.
 func HealthyMetrics() []series.Metric {
 	return slices.DeleteFunc(series.All(), func(m series.Metric) bool {
 		return slices.Contains([]string{series.ServiceFailed, series.AdminNew, series.ListenerNew}, m.Name)

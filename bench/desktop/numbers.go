@@ -116,7 +116,7 @@ func (p *numbers) when(number uint16) (time.Time, bool) {
 	return t, ok
 }
 
-// forget begins the notes anew; numbers go on.
+// forget begins the notes again; numbers go on.
 func (p *numbers) forget() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -75,7 +75,7 @@ type connection struct {
 
 var connectionLine = regexp.MustCompile(`(\S+) +(\S+) +users:.*pid=(\d+),.* bytes_sent:(\d+) .* segs_out:(\d+)`)
 
-// connections gives the bytes that each TCP connection has sent, with headers.
+// connections returns the bytes that each TCP connection has sent, with headers.
 func connections(ctx context.Context) (map[connection]float64, error) {
 	out, err := exec.CommandContext(ctx, "ss", "--tcp", "--info", "--numeric", "--processes", "--oneline").Output()
 	if err != nil {

@@ -177,7 +177,7 @@ func (s *subject) timeQuery(ctx context.Context, path string) (float64, error) {
 	return benchmesh.Median(times), nil
 }
 
-// timeOnce gives the answer to a query, which must find something, and its time in milliseconds.
+// timeOnce returns the answer to a query, which must find something, and its time in milliseconds.
 func (s *subject) timeOnce(ctx context.Context, path string) (answer string, took float64, err error) {
 	start := time.Now()
 	answer, err = s.Get(ctx, path)

@@ -19,7 +19,7 @@ func gatewaySteps() []step {
 	}
 }
 
-// subnetRows are those of one direction, whose figures end in suffix.
+// subnetRows returns the rows of one direction, whose figures end in suffix.
 func subnetRows(direction, suffix string) []rowMaker {
 	compare := func(mode, theirs, baselineName string, target float64) rowMaker {
 		what := fmt.Sprintf("TCP %s a LAN host, %s gateway, against %s", direction, mode, baselineName)

@@ -97,7 +97,7 @@ func withRows(ctx context.Context, r *run, out *report, n int) (failure error) {
 	return nil
 }
 
-// controllerCost gives the resident memory of the largest controller after a rest, in MB, and
+// controllerCost returns the resident memory of the largest controller after a rest, in MB, and
 // how long the founder takes from its start until it lists the register.
 func controllerCost(ctx context.Context, r *run, mesh *benchmesh.Mesh) (memory float64, _ time.Duration, _ error) {
 	select {

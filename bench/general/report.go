@@ -32,7 +32,7 @@ const (
 	rowRevoked         = "revocation at all peers, by controllers, worst"
 	rowRevokedGossip   = "revocation at all peers, all controllers dead, worst"
 	rowDirect          = "start to a direct path between two port-restricted NATs"
-	rowPlan            = "`plan.For` at 5,000 devices, the slowest kind of machine"
+	rowPlan            = "`plan.For` at 5,000 devices without customers, the slowest kind of machine"
 )
 
 // row is one line of the table.
@@ -89,7 +89,7 @@ Written by `+"`make %s`"+`, %s: %s, %d cores, %s, %s. Baselines: %s. All in one 
 	return page.String()
 }
 
-// atMost tells whether a figure keeps its target, and by how much.
+// atMost reports whether a figure keeps its target, and by how much.
 func atMost(got, target float64, format string) string {
 	if got <= target {
 		return "met: " + fmt.Sprintf(format, got)

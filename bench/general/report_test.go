@@ -134,7 +134,7 @@ func TestFigures(t *testing.T) {
 	}
 }
 
-// TestSectionsOfOthersStay: make bench writes its own part of the report anew.
+// TestSectionsOfOthersStay: make bench writes its own part of the report again.
 func TestSectionsOfOthersStay(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "benchmarks.md")

@@ -21,7 +21,7 @@ func milliseconds(values []float64) sample {
 
 func (s *sample) add(d time.Duration) { *s = append(*s, d) }
 
-// at gives the value below which the share p of the sample lies.
+// at returns the value below which the share p of the sample lies.
 func (s sample) at(p float64) time.Duration { return benchmesh.Quantile(s, p) }
 
 func (s sample) median() time.Duration { return s.at(0.5) }

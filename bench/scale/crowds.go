@@ -134,7 +134,7 @@ func (m *mesh) connected(t simdevice.Tally) error {
 		expect("simulated devices wait at a relay", sum(t.Waiting), m.simulated))
 }
 
-// nextNames are those of so many more simulated devices.
+// nextNames returns the names of n more simulated devices.
 func (m *mesh) nextNames(n int) (names []string) {
 	for range n {
 		names = append(names, fmt.Sprint("m-", m.simulated))

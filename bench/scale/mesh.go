@@ -48,7 +48,7 @@ type node struct {
 	// group is the one whose traffic is counted, or 0.
 	group   uint32
 	process *harness.Process
-	// crashes are those of the processes that have been killed.
+	// crashes holds the crash reports of the processes that have been killed.
 	crashes error
 }
 

@@ -17,7 +17,7 @@ import (
 	"warren/node/fault"
 )
 
-// actFlags are those of every command that acts on machines.
+// actFlags holds the flags of every command that acts on machines.
 type actFlags struct {
 	// A command sets these itself. stored makes a job for the controllers whatever the
 	// flags say; destructive asks however few the machines are.
@@ -80,7 +80,7 @@ func addAgentless(cmd *cobra.Command, set *bool) {
 	cmd.Flags().BoolVar(set, "agentless", false, "let tags, sites, customers and searches take servers and virtual machines without an agent too")
 }
 
-// later tells whether the controllers are to keep the job.
+// later reports whether the controllers are to keep the job.
 func (f *actFlags) later() bool {
 	return f.stored || f.whenOnline || f.continuous || f.trigger != nil || f.check != nil ||
 		cmp.Or(f.name, f.at, f.every, f.window, f.zone, f.expires) != ""

@@ -121,7 +121,7 @@ func customersOfAlert(one *fleetv1.Alert) []string {
 	return customerCodes(append(labels, one.GetCustomer())...)
 }
 
-// alertedDevice gives the ID of a member, or else of a device without an agent or a source.
+// alertedDevice returns the ID of a member, or else of a device without an agent or a source.
 func alertedDevice(ctx context.Context, c *client.Local, name string) (string, error) {
 	d, err := c.Node.Device(ctx, &warrenv1.DeviceRequest{Device: name})
 	if fault.KindOf(err) == fault.NotFound {

@@ -24,7 +24,7 @@ type remediationJSON struct {
 	started int64
 }
 
-// remediationsOf gives what each alert has started since it began, by its id. Where no
+// remediationsOf returns what each alert has started since it began, by its id. Where no
 // controller knows of jobs, that is nothing.
 func remediationsOf(ctx context.Context, c *client.Local, alerts []*fleetv1.Alert) map[string][]remediationJSON {
 	if len(alerts) == 0 {

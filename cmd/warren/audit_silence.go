@@ -12,7 +12,7 @@ import (
 	"warren/node/client"
 )
 
-// silenceKind is that of the documents of silences, acknowledgements and windows.
+// silenceKind is the document kind of silences, acknowledgements and maintenance windows.
 const silenceKind = "silence"
 
 // silenceVersion is what the audit log holds of such a document.

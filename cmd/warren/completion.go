@@ -54,7 +54,7 @@ func tags(n *warrenv1.NamesResponse) []string { return n.GetTags() }
 
 func oneOf(list ...string) words { return func(*warrenv1.NamesResponse) []string { return list } }
 
-// both gives the words of several.
+// both returns the words of several.
 func both(all ...words) words {
 	return func(n *warrenv1.NamesResponse) []string {
 		var out []string
@@ -138,7 +138,7 @@ func (a *app) completing(list func(context.Context, *client.Local) []string) cob
 	}
 }
 
-// names are those that the node knows, or nil.
+// names asks the node for the names to complete. It returns nil if that fails.
 func (a *app) names(ctx context.Context) *warrenv1.NamesResponse {
 	return askBriefly(ctx, a, func(ctx context.Context, c *client.Local) *warrenv1.NamesResponse {
 		n, _ := c.Care.Names(ctx, &warrenv1.NamesRequest{})

@@ -65,7 +65,7 @@ func (a *app) enter(ctx context.Context, c *client.Local, page string, noOpen bo
 	return a.browse(ctx, url, "console", "console")
 }
 
-// hasDisplay tells whether a browser could show itself.
+// hasDisplay reports whether a browser could show itself.
 func hasDisplay() bool {
 	return runtime.GOOS != "linux" || os.Getenv("DISPLAY") != "" || os.Getenv("WAYLAND_DISPLAY") != ""
 }
@@ -84,7 +84,7 @@ func redirectFolder(snaps bool, uid int, home string) string {
 	return home
 }
 
-// hasSnaps tells whether programs of this machine may be snaps.
+// hasSnaps reports whether programs of this machine may be snaps.
 func hasSnaps() bool {
 	for _, folder := range []string{"/snap/bin", "/var/lib/snapd/snap/bin"} {
 		if _, err := os.Stat(folder); err == nil {

@@ -14,7 +14,7 @@ import (
 
 const (
 	meterInterval = 200 * time.Millisecond
-	meterSamples  = 25 // the rate is that of the last five seconds
+	meterSamples  = 25 // the rate is averaged over the last five seconds
 )
 
 // copyMeter is the transfer.Observer that draws one line of progress.

@@ -29,7 +29,7 @@ func (a *app) addCustomerFilter(cmd *cobra.Command, items string) *customerFilte
 
 // customerView is how a list treats customers.
 type customerView struct {
-	// code is that of the customer to which the list is limited; empty for all.
+	// code identifies the customer to which the list is limited; empty for all.
 	code string
 	// column lets tables name customers. Until the first customer is added, machines only bear
 	// labels, and tables stay as earlier releases printed them unless --customer is given.
@@ -51,7 +51,7 @@ func (f *customerFilter) resolve(ctx context.Context, c *client.Local) (customer
 	return customerView{code: r.GetCustomer().GetCode(), column: true}, err
 }
 
-// belongsTo tells whether a record's label stands for the customer with a code. Every label
+// belongsTo reports whether a record's label stands for the customer with a code. Every label
 // belongs to the empty code.
 func belongsTo(code, label string) bool {
 	return code == "" || client.CustomerCode(label) == client.CustomerCode(code)

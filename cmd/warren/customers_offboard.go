@@ -196,7 +196,7 @@ func saveExport(export *customerv1.CustomerExport, out string) (string, error) {
 	return folder, nil
 }
 
-// byKind gives a row for each kind of item: the kind, how many, and their names.
+// byKind returns a row for each kind of item: the kind, how many, and their names.
 func byKind(items []*endedItem) (rows [][]string) {
 	var kinds []string
 	names := map[string][]string{}

@@ -83,7 +83,7 @@ func narrowed(table [][]string, spare []string, width int) (_ [][]string, withou
 
 func classQuery(class string) string { return fmt.Sprintf("device.class == %q", class) }
 
-// linkedMembers gives the members' names by NodeID, if any of hits is linked with one.
+// linkedMembers returns the members' names by NodeID, if any of hits is linked with one.
 func linkedMembers(ctx context.Context, c *client.Local, hits []*fleetv1.SearchHit) map[string]string {
 	if !slices.ContainsFunc(hits, func(hit *fleetv1.SearchHit) bool { return hit.GetRecord().GetAgentless().GetMember() != "" }) {
 		return nil
@@ -113,7 +113,7 @@ func (a *app) completeClass(class string) cobra.CompletionFunc {
 	}
 }
 
-// namesMatching gives the first names that begin with typed, of the devices that match an expression.
+// namesMatching returns the first names that begin with typed, of the devices that match an expression.
 // Where there are more it adds typed, or a shell would complete what only the first have in common.
 func namesMatching(ctx context.Context, c *client.Local, query, typed string) (out []string) {
 	if typed != "" {

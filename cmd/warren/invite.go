@@ -21,7 +21,7 @@ type inviteJSON struct {
 	ID      string `json:"id"`
 	Link    string `json:"link"`
 	Expires string `json:"expires"`
-	// Grants are those that were added to the policy for its services.
+	// Grants lists the grants that were added to the policy for the invite's services.
 	Grants []string `json:"grants,omitempty"`
 	// Install is there for managed devices and gateways.
 	Install *installLinesJSON `json:"install,omitzero"`

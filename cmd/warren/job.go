@@ -36,7 +36,7 @@ JOB is the beginning of a job's id, or its name.`,
 	return cmd
 }
 
-// jobKindFlags are those of job create. Other commands have at most the ones of a remediation.
+// jobKindFlags holds the flags of job create. Other commands have at most its remediation flags.
 type jobKindFlags struct {
 	action, alert, limit string
 	options              []string

@@ -69,7 +69,7 @@ The exit code is 1 if a test fails.`,
 	return cmd
 }
 
-// scriptToTest gives a script that has tests, and whether to ask before they run.
+// scriptToTest returns a script that has tests, and whether to ask before they run.
 func (a *app) scriptToTest(ctx context.Context, c *client.Local, word string) (s *jobv1.LibraryScript, foreign bool, err error) {
 	isFile := strings.ContainsAny(word, `./\`)
 	if isFile {

@@ -108,7 +108,7 @@ func paced[T any](ctx context.Context, waiting func(), call func() (T, error)) (
 	}
 }
 
-// importFile gives an error only where the next file would fare no better.
+// importFile returns an error only where the next file would fare no better.
 func importFile(ctx context.Context, c *client.Local, f scriptsource.File, req *jobv1.PutScriptRequest) (importedJSON, error) {
 	line := importedJSON{File: f.Path, Name: f.Name, Outcome: importFailed, Reason: f.Skipped}
 	if f.Skipped != "" {

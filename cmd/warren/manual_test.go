@@ -157,7 +157,7 @@ func TestManualNamesRealVerbs(t *testing.T) {
 	}
 }
 
-// sectionsOf gives the text under each heading of the third level, by each of the
+// sectionsOf returns the text under each heading of the third level, by each of the
 // names in that heading.
 func sectionsOf(page string) map[string]string {
 	sections := map[string]string{}

@@ -16,7 +16,7 @@ import (
 	"warren/node/fault"
 )
 
-// patchFlags are those that patches apply and patches undo share.
+// patchFlags holds the flags that patches apply and patches undo share.
 type patchFlags struct {
 	actFlags
 	reboot string

@@ -39,7 +39,7 @@ func (a *app) sayCustomersOf(ctx context.Context, c *client.Local, selector ...s
 	a.sayCustomers(names)
 }
 
-// targetsByCustomer gives the targets of a job's preview as sayCustomers takes them.
+// targetsByCustomer returns the targets of a job's preview as sayCustomers takes them.
 func targetsByCustomer(p *jobv1.PreviewResponse) map[string][]string {
 	names := map[string][]string{}
 	for _, r := range p.GetTargets() {

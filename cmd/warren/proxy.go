@@ -86,7 +86,7 @@ func (a *app) proxyPort(ctx context.Context, c *client.Local, device, target str
 	return nil
 }
 
-// isSSHPortOfHost tells whether word names an adopted host whose sshd listens on port.
+// isSSHPortOfHost reports whether word names an adopted host whose sshd listens on port.
 // It ignores errors, which the connection reports when it fails for the same reason.
 func isSSHPortOfHost(ctx context.Context, c *client.Local, word string, port uint16) bool {
 	host, _ := c.FindHost(ctx, word)

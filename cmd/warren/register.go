@@ -91,7 +91,7 @@ func (a *app) completeRow(cmd *cobra.Command, args []string, typed string) ([]st
 	return nil, cobra.ShellCompDirectiveNoFileComp
 }
 
-// rowNames gives the names in a table that may complete what was typed.
+// rowNames returns the names in a table that may complete what was typed.
 func (a *app) rowNames(ctx context.Context, table, typed string) []string {
 	return askBriefly(ctx, a, func(ctx context.Context, c *client.Local) []string {
 		r, _ := c.Register.List(ctx, &registerv1.ListRowsRequest{Table: validText(table), Search: validText(typed), Limit: 200})
@@ -211,7 +211,7 @@ func (a *app) rowTable(table book.Table, all []*registerv1.Row, keys []string) e
 	return a.table(rows[0], rows[1:])
 }
 
-// cutsWords tells whether a table has to cut a word of ordinary length to fit.
+// cutsWords reports whether a table has to cut a word of ordinary length to fit.
 func cutsWords(rows [][]string, room int) bool {
 	const ordinary = 20
 	for i, width := range fit(rows, room, 2) {
@@ -276,7 +276,7 @@ func newRegisterSearch(a *app) *cobra.Command {
 	return cmd
 }
 
-// fieldKeys are those that a row has: the table's in their order, then the extra ones.
+// fieldKeys returns the keys of a row's fields: the table's keys in order, then the extra ones.
 func fieldKeys(table book.Table, r *registerv1.Row) (keys []string) {
 	for _, f := range table.Fields {
 		if r.GetFields()[f.Key] != "" {

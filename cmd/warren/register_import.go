@@ -157,7 +157,7 @@ func isAllHeld(note *registerv1.ImportRemark) bool { return note.GetCode() == "a
 // importPart is what one message takes of a file.
 const importPart = 3 << 20
 
-// sendImport gives the preview, and the ID of the change if there is one. Questions are its error.
+// sendImport returns the preview, and the ID of the change if there is one. Questions are its error.
 func (a *app) sendImport(ctx context.Context, c *client.Local, req *registerv1.ImportRequest, data []byte) (v *registerv1.ImportPreview, change string, err error) {
 	service := c.Import
 	for req.File = (&registerv1.ImportPart{}); len(data) > importPart; data = data[importPart:] {

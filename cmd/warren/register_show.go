@@ -92,7 +92,7 @@ func rowOf(r *registerv1.Row) rowJSON {
 	return out
 }
 
-// linked gives the rows that a field links to, without those that are gone or hidden.
+// linked returns the rows that a field links to, without those that are gone or hidden.
 func linked(r *registerv1.Row, key string) (ids, names []string) {
 	for id := range strings.FieldsSeq(r.GetFields()[key]) {
 		if name := r.GetNames()[id]; name != "" {

@@ -102,7 +102,7 @@ Without one, the report covers every machine that you have access to.`,
 	return cmd
 }
 
-// recentMonths are those that controllers keep, the newest first.
+// recentMonths returns the months whose history controllers keep, the newest first.
 func recentMonths(now time.Time) (months []string) {
 	for back := range time.Month(14) {
 		months = append(months, time.Date(now.Year(), now.Month()-back, 1, 0, 0, 0, 0, time.UTC).Format("2006-01"))

@@ -264,7 +264,7 @@ func (a *app) asking(ask func(ctx context.Context, c *client.Local, args []strin
 	}
 }
 
-// interactive tells whether a person can be asked.
+// interactive reports whether a person can be asked.
 func (a *app) interactive() bool {
 	return a.in != nil && term.IsTerminal(int(a.in.Fd()))
 }

@@ -137,7 +137,8 @@ func (v *runView) verdict() error {
 	return nil
 }
 
-// aloneVerdict is that of a device named alone, on which the job is not done.
+// aloneVerdict returns the command's error if it named one device, and the job did not succeed
+// there.
 func (v *runView) aloneVerdict(r *jobv1.Result) error {
 	why := runFault(r)
 	switch code := r.GetExit(); {

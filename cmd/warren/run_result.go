@@ -206,7 +206,7 @@ func byState(a, b sameAnswer) int { return cmp.Compare(a.GetState(), b.GetState(
 // crowd is how many targets are named one by one where some have no agent.
 const crowd = 100
 
-// isCrowd tells whether results are too many to name each.
+// isCrowd reports whether results are too many to name each.
 func isCrowd(results []*jobv1.Result) bool {
 	return len(results) > crowd && slices.ContainsFunc(results, func(r *jobv1.Result) bool { return r.GetPolled() != nil })
 }

@@ -168,7 +168,7 @@ func (v *runView) endLines(m *runMachine) {
 	}
 }
 
-// lines gives those that piece completes, each behind the prefix.
+// lines returns those that piece completes, each behind the prefix.
 func (s *runStream) lines(prefix string, piece []byte) (out []byte) {
 	rest := append(s.line, piece...)
 	for {
@@ -187,7 +187,7 @@ func (s *runStream) lines(prefix string, piece []byte) (out []byte) {
 	}
 }
 
-// end gives the line that has not ended, if there is one.
+// end returns the line that has not ended, if there is one.
 func (s *runStream) end(prefix string) (out []byte) {
 	if len(s.line) > 0 {
 		out = appendLine(nil, prefix, s.line)

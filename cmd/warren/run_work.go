@@ -19,7 +19,7 @@ import (
 	"warren/node/fault"
 )
 
-// workFlags are those of the commands that take a command or a script.
+// workFlags holds the flags that say which program or script a job runs.
 type workFlags struct {
 	script, library string
 	params, secrets []string

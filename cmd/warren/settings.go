@@ -317,7 +317,7 @@ func (s settingsFile) newReset() *cobra.Command {
 	return cmd
 }
 
-// readSettings gives the text of a file, or of standard input for "-", in UTF-8.
+// readSettings returns the text of a file, or of standard input for "-", in UTF-8.
 func (a *app) readSettings(file string) ([]byte, error) {
 	var r io.Reader = a.in
 	if file != "-" {

@@ -19,7 +19,7 @@ import (
 	"warren/node/fault"
 )
 
-// sourceFlags are those that add and set share.
+// sourceFlags holds the flags that sources add and sources set share.
 type sourceFlags struct {
 	cmd                        *cobra.Command
 	pollers, tags              []string

@@ -30,7 +30,7 @@ func assignableWords(m *warrenv1.Mandate) string {
 	return printable(tags + " and " + sites)
 }
 
-// mandateFlags are those of technicians grant --manage.
+// mandateFlags holds the flags of technicians grant --manage.
 type mandateFlags struct {
 	cmd         *cobra.Command
 	manage      bool

@@ -142,7 +142,7 @@ func naming(ids []string) *deskv1.TicketDigests {
 	return out
 }
 
-// verified gives the records that are valid, and why the last of the others is not.
+// verified returns the records that are valid, and why the last of the others is not.
 func verified(all []*deskv1.TicketRecord, log *trust.Log) (valid []ticket.Record, invalid error) {
 	for _, m := range all {
 		if r, err := ticket.Verify(m, log); err != nil {

@@ -18,7 +18,7 @@ type eraser struct {
 	err error
 }
 
-// open gives the store, without the tickets that are erased by now.
+// open returns the store, without the tickets that are erased by now.
 func (k *keeper) open() (*ticket.Store, error) {
 	store, err := k.tickets.open()
 	if err != nil {

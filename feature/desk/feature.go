@@ -26,7 +26,7 @@ const lane fleet.Lane = "tickets"
 
 // Register tells a controller what the register says of devices.
 type Register interface {
-	// Critical tells whether the device with an ID is a critical component, or one that such a
+	// Critical reports whether the device with an ID is a critical component, or one that such a
 	// component needs. known is false until the register has been read.
 	Critical(device string) (critical, known bool)
 }

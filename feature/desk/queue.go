@@ -61,7 +61,7 @@ func (k *keeper) readerOf(ctx context.Context) reader {
 	return reader{roster.Scope(rpc.RequestHeader(ctx)), roster}
 }
 
-// sees tells whether the reader may read and write the ticket with that opening. A ticket about a
+// sees reports whether the reader may read and write the ticket with that opening. A ticket about a
 // machine needs the right to read that machine. Once the machine has left, the customer decides.
 func (r reader) sees(opening *deskv1.TicketEvent) bool {
 	customer := opening.GetCustomer()
@@ -164,7 +164,7 @@ func (k *keeper) queue(r reader, req *deskv1.ListTicketsRequest, now time.Time) 
 	return out, nil
 }
 
-// find gives the one ticket whose id begins with a word. A hidden ticket is one that does not exist.
+// find returns the one ticket whose id begins with a word. A hidden ticket is one that does not exist.
 func find(store *ticket.Store, word string, sees func(opening *deskv1.TicketEvent) bool) (string, error) {
 	if strings.TrimSpace(word) == "" {
 		return "", fault.New(fault.Invalid, "the ticket's id is empty").Try("warren tickets")

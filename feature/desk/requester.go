@@ -64,7 +64,7 @@ func (r *requester) sees(opening *deskv1.TicketEvent) bool {
 	return ticket.SameRequester(opening, r.self) && opening.GetCustomer() == r.self.GetCustomer()
 }
 
-// ids are those of the user's tickets, the last changed first.
+// ids returns the IDs of the user's tickets, the last changed first.
 func (r *requester) ids() (ids []string) {
 	updated := map[string]int64{}
 	r.store.Each(func(id string, t ticket.Summary) {

@@ -21,9 +21,10 @@ import (
 
 // Agentless is the feature that knows the devices without an agent.
 type Agentless interface {
-	// Targets are those that the caller of ctx may read, by name, with the rights of author.
+	// Targets returns the devices without an agent that the caller in ctx may read, ordered by name,
+	// with the rights that author has on them.
 	Targets(ctx context.Context, f *directory.Finder, now view.Now, author trust.Technician) ([]job.Agentless, error)
-	// MayAct tells whether this machine may act on a device for a technician. It does no I/O.
+	// MayAct reports whether this machine may act on a device for a technician. It does no I/O.
 	MayAct(author ed25519.PublicKey, device string) error
 	// Act carries out an action once, and says what was done. A refusal is fault.Denied.
 	Act(ctx context.Context, author ed25519.PublicKey, device, action string) (string, error)

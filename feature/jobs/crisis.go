@@ -15,7 +15,7 @@ import (
 	"warren/node/host"
 )
 
-// Stored gives a job that the controllers know, by its name or the beginning of its ID. The
+// Stored returns a job that the controllers know, by its name or the beginning of its ID. The
 // caller checks who asks.
 func (js *Jobs) Stored(ctx context.Context, word string) (*jobv1.Job, error) {
 	j, err := js.heldJob(ctx, &jobv1.GetJobRequest{Job: word, Limit: 1})
@@ -25,7 +25,7 @@ func (js *Jobs) Stored(ctx context.Context, word string) (*jobv1.Job, error) {
 	return j.shown.GetJob(), nil
 }
 
-// meetsCrisis tells whether the draft is a roll-out to machines in a crisis. Only controllers
+// meetsCrisis reports whether the draft is a roll-out to machines in a crisis. Only controllers
 // hold jobs back, so it has to be left to them. Other work is what people need in a crisis, and
 // without a controller nothing is refused.
 func (d *jobDraft) meetsCrisis(ctx context.Context) bool {

@@ -129,7 +129,7 @@ func (js *Jobs) nameSources(ctx context.Context, words []string) {
 	}
 }
 
-// needsStop tells whether an action is a resize that has to stop a virtual machine. Only a
+// needsStop reports whether an action is a resize that has to stop a virtual machine. Only a
 // container shrinks while it runs.
 func needsStop(a *jobv1.Action, inv *fleetv1.Inventory) bool {
 	isLowered := func(option string, current uint64) bool {

@@ -96,7 +96,7 @@ func (u unfiltered) Do(r *http.Request) (*http.Response, error) {
 	return u.Client.Do(r)
 }
 
-// jobMembers makes dispatch.Members anew when the log or the policy has changed, or a
+// jobMembers makes dispatch.Members again when the log or the policy has changed, or a
 // membership or a grant has begun or ended.
 type jobMembers struct {
 	view *view.Cache

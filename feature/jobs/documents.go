@@ -7,7 +7,7 @@ import (
 	"warren/fleet/job/dispatch"
 )
 
-// jobsIn gives the jobs in a set, and the set's sequence number.
+// jobsIn returns the jobs in a set, and the set's sequence number.
 func jobsIn(set document.Set) (uint64, iter.Seq[dispatch.Document]) {
 	part := func(history ...*document.Version) dispatch.Part {
 		if len(history) == 0 {

@@ -20,7 +20,7 @@ import (
 // readsPlace finds the fields by which an expression selects a customer or a site.
 var readsPlace = regexp.MustCompile(`\bdevice\s*\.\s*(customer|site)\b`)
 
-// namedCustomers gives the codes of the customers of those devices whose customer or site a
+// namedCustomers returns the codes of the customers of those devices whose customer or site a
 // selector names. saved has the queries of the saved searches.
 func namedCustomers(words []string, saved map[string]string, devices []trust.Device) map[identity.NodeID]string {
 	var groups fleet.Groups
@@ -53,7 +53,8 @@ type move struct {
 	before, after job.Machine
 }
 
-// stops tells whether the move ends a job on the machine. code is that of its Target.
+// stops reports whether the move ends a job on the machine. code is the customer code of the job's
+// Target.
 func (m move) stops(ctx context.Context, j *heldJob, code string) bool {
 	work := j.shown.GetWork()
 	scope := j.GetScope()
@@ -64,7 +65,7 @@ func (m move) stops(ctx context.Context, j *heldJob, code string) bool {
 	return runsOn(m.before) && !runsOn(m.after)
 }
 
-// mayMatch tells whether a machine can match a filter, as far as its record decides that.
+// mayMatch reports whether a machine can match a filter, as far as its record decides that.
 func (m move) mayMatch(ctx context.Context, filter string, machine job.Machine) bool {
 	if !readsPlace.MatchString(filter) {
 		return true

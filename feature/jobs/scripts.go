@@ -82,7 +82,7 @@ func (s scriptService) stored(ctx context.Context, name *string) (documents.Stor
 	return stored, err
 }
 
-// history gives the kept versions of a script, newest first: at least one.
+// history returns the kept versions of a script, newest first: at least one.
 func (s scriptService) history(ctx context.Context, name string) ([]*jobv1.LibraryScript, error) {
 	if starter := script.Starter(name); starter != nil {
 		return []*jobv1.LibraryScript{starter}, nil

@@ -112,8 +112,8 @@ func (js *Jobs) addMember(s *jobv1.Scope, word string) (string, error) {
 	return fmt.Sprintf("device.id == %q", d.ID), err
 }
 
-// deviceScope is the scope of a standing job for sensors or virtual machines. selected are
-// those that the words stand for now.
+// deviceScope returns the scope of a standing job for sensors or virtual machines. selected has the
+// devices that the words match now.
 func (js *Jobs) deviceScope(ctx context.Context, f *directory.Finder, words []string, selected []job.Agentless, w *jobv1.Work) (*jobv1.Scope, error) {
 	all, err := js.polledTargets(ctx, f)
 	if err != nil {

@@ -138,13 +138,13 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 	return out, nil
 }
 
-// anyOf tells whether one of a direct job's results is of the customer with a code. Every result
+// anyOf reports whether one of a direct job's results is of the customer with a code. Every result
 // is of the empty code.
 func anyOf(code string, results []*jobv1.Result) bool {
 	return slices.ContainsFunc(results, func(r *jobv1.Result) bool { return job.Belongs(r.GetCustomer(), code) })
 }
 
-// hasCustomers tells whether any member that this machine is shown has a customer.
+// hasCustomers reports whether any member that this machine is shown has a customer.
 func (js *Jobs) hasCustomers() bool {
 	for d := range js.machine.Shown().Devices() {
 		if d.Customer != "" {

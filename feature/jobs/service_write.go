@@ -106,7 +106,7 @@ func (js *Jobs) storeJob(ctx context.Context, d *jobDraft) (*jobv1.Job, error) {
 	return js.afterChange(ctx, expected), err
 }
 
-// afterChange gives a job as a controller has it now, or else as it is expected.
+// afterChange returns a job as a controller has it now, or else as it is expected.
 func (js *Jobs) afterChange(ctx context.Context, expected *jobv1.Job) *jobv1.Job {
 	ctx, stop := context.WithTimeout(ctx, directory.OptionalWait)
 	defer stop()
@@ -118,7 +118,7 @@ func (js *Jobs) afterChange(ctx context.Context, expected *jobv1.Job) *jobv1.Job
 	return j.shown.GetJob()
 }
 
-// toChange gives the job that a request names, unless it has changed since it was shown.
+// toChange returns the job that a request names, unless it has changed since it was shown.
 func (js *Jobs) toChange(ctx context.Context, req *jobv1.JobRequest) (*heldJob, error) {
 	j, err := js.heldJob(ctx, &jobv1.GetJobRequest{Job: req.GetJob()})
 	switch {
@@ -299,7 +299,7 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 }
 
 // admitAgain takes the machines that are left of an earlier job, and its devices without
-// an agent. Their pollers are chosen anew.
+// an agent. Their pollers are chosen again.
 func (d *jobDraft) admitAgain(ctx context.Context, id job.ID, devices []trust.Device, leaves []*jobv1.Polled) error {
 	var polled []job.Agentless
 	if len(leaves) > 0 {

@@ -75,7 +75,7 @@ func (s service) Unlock(ctx context.Context, req *warrenv1.KeyRequest) (*warrenv
 	return k.state(ctx)
 }
 
-// open gives the seed for what the request proves. That the key is unlocked proves nothing:
+// open returns the seed for what the request proves. That the key is unlocked proves nothing:
 // whoever finds the screen unattended must not take the passphrase off.
 func (k *keys) open(ctx context.Context, kept statedir.Technician, req *warrenv1.KeyRequest) ([]byte, error) {
 	if kept.Sealed == nil {

@@ -100,7 +100,7 @@ func (s Storage) ApplyRegister(d *fleetv1.RegisterDigest) {
 	s.m.telemetry.ApplyRegister(d)
 }
 
-// Critical tells whether the last digest has a device as critical. known is false before the first.
+// Critical reports whether the last digest has a device as critical. known is false before the first.
 func (s Storage) Critical(device string) (critical, known bool) {
 	d := s.m.register.Load()
 	return d.GetImpacts()[device].GetCritical(), d != nil

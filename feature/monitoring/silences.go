@@ -77,7 +77,7 @@ func (m *monitor) findAlert(ctx context.Context, prefix string) (*fleetv1.Alert,
 	return client.OneAlert(found, prefix)
 }
 
-// silencer gives the calling technician, if the terms of a silence are acceptable.
+// silencer returns the calling technician, if the terms of a silence are acceptable.
 func (s silenceService) silencer(ctx context.Context, durationMs int64, reason string) (trust.Technician, error) {
 	switch {
 	case durationMs < 0 || durationMs > maxSilence.Milliseconds():

@@ -72,7 +72,7 @@ func (m *monitor) agentless(ctx context.Context, silences ...keptSilence) *fleet
 	return fleet.NewRoster(nil).With(fleet.NewAgentless(table))
 }
 
-// inEffect cuts a silence down to what it covers, and tells whether anything is left.
+// inEffect cuts a silence down to what it covers, and reports whether anything is left.
 // Controllers let it count only for machines that its author may read now.
 func (k keptSilence) inEffect(roster *fleet.Roster) (keptSilence, bool) {
 	scope := roster.ScopeOf(k.document.GetAuthor())

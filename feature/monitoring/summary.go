@@ -134,7 +134,7 @@ func (m *monitor) afterNotes(next http.Handler) http.Handler {
 	})
 }
 
-// endsLately tells whether a summary may reach, in some time zone, beyond the last hourly notes.
+// endsLately reports whether a summary may reach, in some time zone, beyond the last hourly notes.
 func endsLately(req *fleetv1.RenderReportRequest) bool {
 	_, to, err := report.Month(req.GetMonth(), req.GetUntil(), time.Now())
 	return err != nil || time.Since(to) < 2*24*time.Hour

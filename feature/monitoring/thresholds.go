@@ -123,7 +123,7 @@ func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequ
 	return out, err
 }
 
-// thresholdsOf gives the code of the customer into whose own document a manager's adjustments go. It is
+// thresholdsOf returns the code of the customer into whose own document a manager's adjustments go. It is
 // empty for an admin. It refuses targets that are not all of one customer that they manage.
 func (m *monitor) thresholdsOf(ctx context.Context, who trust.Technician, rule *fleetv1.RuleThreshold, targets map[string]string) (code string, _ error) {
 	if who.Admin {
@@ -189,7 +189,7 @@ func settingOf(rule *fleetv1.RuleThreshold, text string) (*fleetv1.Adjustment, e
 	return &fleetv1.Adjustment{Value: &value}, nil
 }
 
-// targets gives what a selector names, as adjustments have it, with how people write each.
+// targets returns what a selector names, as adjustments have it, with how people write each.
 func (m *monitor) targets(ctx context.Context, rule *fleetv1.RuleThreshold, selector []string) (map[string]string, error) {
 	if len(selector) == 0 {
 		return map[string]string{"": ""}, nil

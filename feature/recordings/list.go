@@ -129,7 +129,7 @@ func (s service) selected(ctx context.Context, selector []string) (*recordingv1.
 	return ask, nil
 }
 
-// hasRecordings tells whether recordings were made for a customer, who may have no machines any more.
+// hasRecordings reports whether recordings were made for a customer, who may have no machines any more.
 func (s service) hasRecordings(ctx context.Context, customer string) bool {
 	p, _ := s.find(ctx, &recordingv1.FindRequest{Customers: []string{customer}})
 	return p.total > 0

@@ -30,7 +30,7 @@ import (
 
 // Gateways is what sessions on adopted hosts need of sites.
 type Gateways interface {
-	// ServesHost tells whether this machine connects to an adopted host at that address.
+	// ServesHost reports whether this machine connects to an adopted host at that address.
 	ServesHost(netip.Addr) bool
 	// GatewayFor chooses the gateway through which a session goes to a host.
 	GatewayFor(ctx context.Context, h *directory.Host) (trust.Device, error)

@@ -30,7 +30,7 @@ func (s forwardService) prepare(ctx context.Context, list ...*warrenv1.Forward) 
 	return s.sessions.forwards, nil
 }
 
-// nameAndID are those of the device or adopted host that word names.
+// nameAndID returns the name and ID of the device or adopted host that word names.
 func (ss *Sessions) nameAndID(word string) (name, id string, err error) {
 	if h, _ := ss.devices.Host(word); h != nil {
 		return h.String(), h.ID(), nil

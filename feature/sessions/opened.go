@@ -58,7 +58,7 @@ func (o *opened) remove() {
 	delete(o.list.live, o.conn.ID())
 }
 
-// travels notes how the session travels by now, and tells whether that is
+// travels notes how the session travels by now, and reports whether that is
 // another way than before.
 func (o *opened) travels(path *warrenv1.Path) bool {
 	o.list.mu.Lock()

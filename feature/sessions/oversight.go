@@ -161,7 +161,7 @@ func (ss *Sessions) sessionsIfUp(ctx context.Context, d trust.Device) (_ []*warr
 	return sessions, ""
 }
 
-// sessionsOn gives the sessions that d serves, or why they are not known.
+// sessionsOn returns the sessions that d serves, or why they are not known.
 func (ss *Sessions) sessionsOn(ctx context.Context, d trust.Device) (_ []*warrenv1.Session, why string) {
 	c, done := ss.oversightOf(d)
 	defer done()

@@ -29,7 +29,8 @@ type peerOversight struct {
 	local bool
 }
 
-// technician is who works from the calling machine, if this one admits them at all.
+// technician returns the technician who works from the calling machine, or an error if this machine
+// does not admit them.
 func (s peerOversight) technician(ctx context.Context) (trust.Technician, error) {
 	from := s.ss.machine.ID
 	if !s.local {

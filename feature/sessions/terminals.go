@@ -120,7 +120,7 @@ func (ss *Sessions) terminalsAnywhere(ctx context.Context) *warrenv1.ListTermina
 	return out
 }
 
-// terminalsOn gives the terminals on d that this node's technician can resume.
+// terminalsOn returns the terminals on d that this node's technician can resume.
 func (ss *Sessions) terminalsOn(ctx context.Context, d trust.Device) ([]*warrenv1.HeldTerminal, error) {
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()

@@ -75,7 +75,7 @@ func (s clientService) Add(ctx context.Context, req *gatewayv1.AddClientRequest)
 }
 
 func checkNewClient(log *trust.Log, req *gatewayv1.AddClientRequest) error {
-	// The rules for names and tags are those of device set.
+	// Names and tags follow the same rules as in warren device set.
 	if err := records.CheckEdit(&warrenv1.RecordEdit{Devices: []string{req.GetName()}, Name: &req.Name, AddTags: req.GetTags()}); err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (st *Sites) prepareClient(ctx context.Context, c newClient) (out *gatewayv1
 	return out, nil
 }
 
-// awaitClient tells whether the gateway has begun to serve the client.
+// awaitClient reports whether the gateway has begun to serve the client.
 func (st *Sites) awaitClient(ctx context.Context, c newClient) bool {
 	id := c.id()
 	return untilGateway(ctx, func(ctx context.Context) bool {

@@ -35,7 +35,7 @@ func parseRoute(text string) (netip.Prefix, error) {
 	return p, nil
 }
 
-// prefixes are those of the request, each once.
+// prefixes returns the request's prefixes without duplicates.
 func (e *siteEdit) prefixes(first string) ([]netip.Prefix, error) {
 	if len(e.req.GetMorePrefixes()) >= trust.MaxSiteRoutes {
 		return nil, fault.New(fault.Invalid, "a site has at most %d routes", trust.MaxSiteRoutes).Try("fewer, wider prefixes")

@@ -107,8 +107,8 @@ func planProbes(cfg mesh.Config, listeners map[string][]netip.AddrPort, routed f
 	return slices.Collect(maps.Keys(probes))
 }
 
-// probesForRule probes a single port always, and of a range the ports on which a program listens.
-// A grant of all ports is probed for TCP alone, since many UDP sockets are those of clients.
+// probesForRule probes a single port always, and of a range the ports on which a program listens. A
+// grant of all ports is probed for TCP alone, since many UDP sockets belong to clients.
 func probesForRule(rule filter.Rule, from, own netip.Addr, listeners map[string][]netip.AddrPort) []portProbe {
 	named := rule.Ports.First > 1 || rule.Ports.Last < filter.AllPorts().Last
 	protocol := rule.Protocol

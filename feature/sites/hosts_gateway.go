@@ -46,7 +46,7 @@ type hostProbe struct {
 	rtt     time.Duration // from this machine
 }
 
-// probeHost gives the first gateway that reaches h, or else the first that answers.
+// probeHost returns the first gateway that reaches h, or else the first that answers.
 // With a refusal it gives the gateway that has refused.
 func (st *Sites) probeHost(ctx context.Context, h *directory.Host, routine bool) (hostProbe, error) {
 	ctx, cancel := context.WithTimeout(ctx, hostWait)

@@ -16,7 +16,7 @@ import (
 	"warren/session/screen/vnc"
 )
 
-// ServesHost tells whether this machine connects to an adopted host at a.
+// ServesHost reports whether this machine connects to an adopted host at a.
 func (st *Sites) ServesHost(a netip.Addr) bool { return hosts.Serves(st.machine.Options.Loopback, a) }
 
 func (st *Sites) hostProber() hostProber {

@@ -59,7 +59,7 @@ func UndoForwarding(ctx context.Context, dir platform.Dir) error {
 	return subnet.Undo(ctx, subnet.Config{Journal: dir.Path(forwardingJournal)})
 }
 
-// forwarding tells whether this gateway can pass packets on, and why not.
+// forwarding reports whether this gateway can pass packets on, and why not.
 func (st *Sites) forwarding() (works bool, troubles []problem.Problem) {
 	p := st.machine.Plan().Gateway
 	if len(p.Routes)+len(p.Exit) == 0 {

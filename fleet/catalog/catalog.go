@@ -171,7 +171,7 @@ func (c *Catalog) Err() error {
 	return c.diskErr
 }
 
-// ensure gives the machine with a NodeID, new if need be. The caller holds c.mu.
+// ensure returns the machine with a NodeID, new if need be. The caller holds c.mu.
 func (c *Catalog) ensure(id string) *machine {
 	m := c.machines[id]
 	if m == nil {

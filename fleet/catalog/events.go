@@ -60,7 +60,7 @@ func (c *Catalog) addEvents(m *machine, id string, mark *fleetv1.CatalogMark, mo
 	return c.store(m, id, fleet.Events, &fleetv1.CatalogLane{Mark: mark, Events: events})
 }
 
-// mergeEvents gives the events of both lists, each once, the newest first.
+// mergeEvents returns the events of both lists, each once, the newest first.
 func mergeEvents(held, more []*fleetv1.CatalogEvent) []*fleetv1.CatalogEvent {
 	order := func(a, b *fleetv1.CatalogEvent) int {
 		return cmp.Or(cmp.Compare(b.GetStream(), a.GetStream()), cmp.Compare(b.GetSequence(), a.GetSequence()))
@@ -102,7 +102,7 @@ func newestOfEachClass(all []*fleetv1.CatalogEvent) (out []*fleetv1.CatalogEvent
 	return out
 }
 
-// mentions tells whether an event holds each of some words in lower case.
+// mentions reports whether an event holds each of some words in lower case.
 func mentions(e *fleetv1.Event, words []string) bool {
 	if len(words) == 0 {
 		return true
@@ -158,7 +158,7 @@ func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleet
 	return out, nil
 }
 
-// withEvents gives those of some devices in the scope that may have events since a time. No IDs
+// withEvents returns those of some devices in the scope that may have events since a time. No IDs
 // stand for all.
 func (c *Catalog) withEvents(ids []string, scope fleet.Scope, since int64) (out []eventsAt) {
 	ids = slices.Clone(ids)

@@ -106,7 +106,7 @@ func (p programs) matching(installed string) []uint32 {
 	return found
 }
 
-// isSuffix tells whether the rest of a plain name is nothing, or begins as a version, an edition
+// isSuffix reports whether the rest of a plain name is nothing, or begins as a version, an edition
 // in brackets or an architecture does.
 func isSuffix(rest string) bool {
 	if rest == "" || strings.HasPrefix(rest, " (") || rest[0] == ':' && !strings.Contains(rest, " ") {
@@ -117,7 +117,7 @@ func isSuffix(rest string) bool {
 	return spaced && rest != "" && '0' <= rest[0] && rest[0] <= '9'
 }
 
-// fits tells whether name consists of at least two parts, with any text between them.
+// fits reports whether name consists of at least two parts, with any text between them.
 func fits(name string, parts []string) bool {
 	name, ok := strings.CutPrefix(name, parts[0])
 	for i := 1; ok && i < len(parts)-1; i++ {

@@ -113,7 +113,7 @@ func (p *peer) local(t int64) int64 {
 	return min(t+p.behind, time.Now().UnixMilli())
 }
 
-// ahead tells whether the peer's lane has come further than the one here.
+// ahead reports whether the peer's lane has come further than the one here.
 func (p *peer) ahead(theirs, ours *fleetv1.CatalogMark) bool {
 	if theirs.GetStream() == ours.GetStream() {
 		return theirs.GetSequence() > ours.GetSequence()

@@ -33,7 +33,7 @@ const (
 // Poll is a poll of a device without an agent, from one of its pollers.
 type Poll struct {
 	*agentlessv1.Poll
-	// Sequence is that of its entry.
+	// Sequence is the sequence number of the poll's entry in its batch.
 	Sequence uint64
 	Time     time.Time
 }
@@ -71,7 +71,7 @@ func (c *Catalog) Observe(p Poll) {
 	}
 }
 
-// samplesOf gives the series of a poll that make its latest readings.
+// samplesOf returns the series of a poll that make its latest readings.
 func samplesOf(p Poll) (samples []fleet.Sample) {
 	for _, s := range p.GetSeries() {
 		switch s.GetName() {
@@ -95,7 +95,8 @@ func (c *Catalog) Inventories() uint64 {
 	return c.inventories
 }
 
-// Summary is that of a member or a device without an agent, or nil. It must not be changed.
+// Summary returns the summary of a member or a device without an agent, or nil. It must not be
+// changed.
 func (c *Catalog) Summary(id string) *fleetv1.DeviceSummary {
 	if set := c.setOf(id); set != nil {
 		return set.summary(id, false)
@@ -114,7 +115,7 @@ func (c *Catalog) ReadInventory(id string) (*fleetv1.Inventory, error) {
 	return held.GetInventory(), err
 }
 
-// DeliverPolled stores the inventories and events of a poller's batch. polls are those of its
+// DeliverPolled stores the inventories and events of a poller's batch. polls has the batch's
 // entries that the caller has accepted, in order.
 func (c *Catalog) DeliverPolled(b *fleetv1.Batch, polls []Poll) (*fleetv1.Receipt, error) {
 	poller, _ := c.member(b.GetNode())
@@ -219,7 +220,7 @@ func (c *Catalog) storeDevice(id string, b *fleetv1.Batch, polls []Poll) error {
 	return c.store(m, id, fleet.Inventory, next)
 }
 
-// replaces tells whether the inventory of a poll is newer than the one held. A poller
+// replaces reports whether the inventory of a poll is newer than the one held. A poller
 // that has never reached a device knows only the class of its kind.
 func replaces(p Poll, inv *fleetv1.Inventory, stream uint64, held *fleetv1.CatalogLane) bool {
 	bare := func(i *fleetv1.Inventory) bool { return proto.Equal(i, &fleetv1.Inventory{Class: i.GetClass()}) }
@@ -338,7 +339,7 @@ func changes(before, after *fleetv1.Inventory) (out []*fleetv1.Event) {
 
 // withoutRepeats takes events with the newest first. Of equal ones that several pollers have
 // reported at about the same time it keeps those of the lowest stream, so that all controllers
-// keep the same. An entry of a server's log is read anew by each poller, and counts once.
+// keep the same. An entry of a server's log is read again by each poller, and counts once.
 func withoutRepeats(events []*fleetv1.CatalogEvent) []*fleetv1.CatalogEvent {
 	equal := map[[6]string][]*fleetv1.CatalogEvent{}
 	for _, dated := range events {

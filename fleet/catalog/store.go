@@ -25,7 +25,7 @@ import (
 
 const readingsFile = "readings"
 
-// storedLanes are those that have a file.
+// storedLanes returns the lanes that have a file.
 func storedLanes() []fleet.Lane { return []fleet.Lane{fleet.Inventory, fleet.Packages, fleet.Events} }
 
 // load reads what it can, before anybody else has c.
@@ -58,7 +58,7 @@ func (c *Catalog) path(id string, lane fleet.Lane) string {
 	return filepath.Join(c.dir, id, string(lane))
 }
 
-// read gives a lane's file, empty where there is none.
+// read returns a lane's file, empty where there is none.
 func (c *Catalog) read(id string, lane fleet.Lane) (*fleetv1.CatalogLane, error) {
 	if set := c.setOf(id); set != nil {
 		return set.read(id, lane)

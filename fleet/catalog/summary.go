@@ -106,7 +106,7 @@ func appendBrief(list []string, s string) []string {
 	return append(list, s)
 }
 
-// latestReadings are those of the last entry; nil where there is none or it is bad.
+// latestReadings returns the readings of the last entry, or nil if it is missing or invalid.
 func latestReadings(entries []*fleetv1.Entry, now int64) *fleetv1.LatestReadings {
 	if len(entries) == 0 {
 		return nil

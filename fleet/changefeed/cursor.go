@@ -9,7 +9,7 @@ import (
 // Cursor says how much of one source's changes a copier has. nil is the beginning.
 type Cursor = fleetv1.CatalogCursor
 
-// Resume gives a new cursor at which a source in an epoch goes on: that of the copier, or the
+// Resume returns a new cursor at which a source in an epoch goes on: that of the copier, or the
 // beginning if that is of another epoch.
 func Resume(after *Cursor, epoch uint64) *Cursor {
 	if after.GetEpoch() != epoch {
@@ -20,7 +20,7 @@ func Resume(after *Cursor, epoch uint64) *Cursor {
 
 // Page is a source's answer.
 type Page interface {
-	// GetCursor is where the page ends, and GetMore tells whether another follows.
+	// GetCursor is where the page ends, and GetMore reports whether another follows.
 	GetCursor() *Cursor
 	GetMore() bool
 }

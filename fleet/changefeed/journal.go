@@ -31,7 +31,7 @@ func (j *Journal[K]) Add(key K, version uint64) {
 // Forget drops a key. Copiers are not told.
 func (j *Journal[K]) Forget(key K) { delete(j.latest, key) }
 
-// Version is that of the last change, or 0.
+// Version returns the version of the last change, or 0.
 func (j *Journal[K]) Version() uint64 {
 	if len(j.changes) == 0 {
 		return 0
@@ -39,7 +39,7 @@ func (j *Journal[K]) Version() uint64 {
 	return j.changes[len(j.changes)-1].Version
 }
 
-// Since gives the latest change of each key that has changed after a version, the oldest first and
+// Since returns the latest change of each key that has changed after a version, the oldest first and
 // up to a limit.
 func (j *Journal[K]) Since(version uint64, limit int) (changes []Change[K]) {
 	start := sort.Search(len(j.changes), func(i int) bool { return j.changes[i].Version > version })

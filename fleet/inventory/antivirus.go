@@ -20,7 +20,7 @@ import (
 const (
 	clamSignatures = "/var/lib/clamav"
 	clamLogs       = "/var/log/clamav/*.log"
-	// clamScanLog is written anew by each of warren's own scans.
+	// clamScanLog is written again by each of warren's own scans.
 	clamScanLog = "/var/log/clamav/warren.log"
 	// clamTail is how much of the end of a log is read.
 	clamTail    = 8 << 20

@@ -86,7 +86,7 @@ func (a apk) stalest(pattern string) int64 {
 	return times[pick(len(remote) > 0, max(0, len(times)-len(remote)), 0)]
 }
 
-// pinned gives the packages that an upgrade leaves alone, which "apk version" lists
+// pinned returns the packages that an upgrade leaves alone, which "apk version" lists
 // all the same: those whose new version the world rules out (apk-world(5)), and those
 // that an exact dependency ties to one of them.
 func (a apk) pinned(ctx context.Context, updates []*fleetv1.PendingUpdate) (map[string]bool, error) {

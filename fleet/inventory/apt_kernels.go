@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// KernelVersion is "6.1.0-18" for a package of apt that belongs to that one kernel,
-// such as linux-image-6.1.0-18-amd64, and empty for any other. The names are those of
-// apt's setting VersionedKernelPackages.
+// KernelVersion is "6.1.0-18" for a package of apt that belongs to that one kernel, such as
+// linux-image-6.1.0-18-amd64, and empty for any other. The names come from apt's setting
+// VersionedKernelPackages.
 func KernelVersion(name string) string {
 	if !strings.HasPrefix(name, "linux-") && !strings.Contains(name, "-kernel-") && !strings.Contains(name, "-modules-") {
 		return ""
@@ -17,7 +17,7 @@ func KernelVersion(name string) string {
 	return strings.TrimPrefix(regexp.MustCompile(`-\d+\.\d+\.\d+(-\d+)?`).FindString(name), "-")
 }
 
-// Unneeded gives the packages that apt marks as removable, without those of the running
+// Unneeded returns the packages that apt marks as removable, without those of the running
 // kernel. Other package managers give none.
 func (s Software) Unneeded(ctx context.Context) ([]string, error) {
 	if a, ok := s.manager.(apt); ok {

@@ -24,8 +24,8 @@ type aptSource struct {
 	signed    bool
 }
 
-// sources are those that are configured, since apt leaves the lists of others behind
-// for as long as any source fails.
+// sources returns only the configured sources, since apt keeps the lists of removed sources for as
+// long as any source fails.
 func (a apt) sources(ctx context.Context) (all []aptSource, err error) {
 	err = a.run(ctx, lines(func(line []byte) {
 		f := strings.Split(string(line), "\t")
@@ -83,7 +83,7 @@ func (s *aptSource) readRelease(path string) {
 	}
 }
 
-// datable gives the sources by which the age of the lists can be told.
+// datable returns the sources by which the age of the lists can be told.
 func datable(all []aptSource) (out []packageSource) {
 	var newest aptSource
 	for _, s := range all {

@@ -51,9 +51,9 @@ func certificates(patterns []string, own string) reader {
 	}
 }
 
-// watchedFiles are those that a pattern matches, and those that it matched before
-// unless they have been deleted while others are left. Without any it is the pattern
-// itself, since opening that tells why.
+// watchedFiles returns the files that a pattern matches. It adds the files that matched before,
+// unless they were deleted while others are left. If there are none it returns the pattern itself,
+// because the error from opening it gives the reason.
 func watchedFiles(pattern string, before map[string]string) []string {
 	paths, _ := filepath.Glob(pattern) // it passes over folders that cannot be read
 	othersLeft := len(paths) > 0

@@ -199,7 +199,7 @@ func realCollector(b *testing.B) *Collector {
 	return New(Config{Dir: b.TempDir(), Outbox: &fakeOutbox{lanes: map[fleet.Lane][][]byte{}}})
 }
 
-// measure reports processor time, that of programs included.
+// measure reports CPU time, that of programs included.
 func measure(b *testing.B, do func()) {
 	used := func() (ns int64) {
 		for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {

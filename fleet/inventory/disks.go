@@ -124,7 +124,7 @@ func (m machine) rootEncrypted(mounts []mount) *bool {
 	return new(m.encrypted(dir))
 }
 
-// encrypted tells whether a block device is dm-crypt's, or lies only on such.
+// encrypted reports whether a block device is dm-crypt's, or lies only on such.
 func (m machine) encrypted(dir string) bool {
 	if uuid := m.text(dir + "/dm/uuid"); strings.HasPrefix(uuid, "CRYPT-LUKS") || strings.HasPrefix(uuid, "CRYPT-PLAIN") {
 		return true

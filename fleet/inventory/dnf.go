@@ -23,7 +23,7 @@ const dnfLocks = "/etc/dnf/plugins/versionlock.list"
 
 func (dnf) name() string { return "dnf" }
 
-// caches are those of dnf 4 and dnf 5, and one that is configured. dnf5daemon has
+// caches returns the cache folders of dnf 4 and dnf 5, and one that is configured. dnf5daemon has
 // another, which dnf neither reads nor refreshes.
 func (d dnf) caches() []string {
 	all := []string{"/var/cache/dnf", "/var/cache/libdnf5"}
@@ -144,9 +144,9 @@ func (d dnf) sources(ctx context.Context, scratch, cache string) ([]packageSourc
 	return all, err
 }
 
-// doubtUnadvised finds out whether the advisories are only those of an addition to the
-// system, as EPEL's are on CentOS Stream. The system's repositories are those that have
-// its core packages or, where none has, those that updates wait in.
+// doubtUnadvised finds out whether only an added repository has advisories, as EPEL does on CentOS
+// Stream. A repository belongs to the system if it has the core packages or, when none has them, if
+// updates wait in it.
 func (d dnf) doubtUnadvised(ctx context.Context, scratch string, u *fleetv1.Updates, sources []packageSource, available map[string]dnfUpgrade) error {
 	if !slices.ContainsFunc(sources, func(s packageSource) bool { return !s.security }) {
 		return nil

@@ -97,7 +97,7 @@ func (c *chain) add(text string, rule tally, foreign bool) {
 	}
 }
 
-// foreignChain tells whether a chain, or its table, is kept by a VPN, a ban list, a
+// foreignChain reports whether a chain, or its table, is kept by a VPN, a ban list, a
 // container runtime or a hypervisor. Those change by themselves, and close no port.
 // People write DOCKER-USER.
 func foreignChain(name string) bool {

@@ -27,7 +27,7 @@ nft 'table ip6 crowdsec6 { chain crowdsec6-chain { type filter hook input priori
 nft 'table inet t { set f2b-sshd { type ipv4_addr; }; chain in { type filter hook input priority 0; ip saddr @f2b-sshd reject; }; }'
 `
 
-// withRules gives a function that reads the firewall of a new network namespace, in
+// withRules returns a function that reads the firewall of a new network namespace, in
 // which some commands have run. ipt stands for that iptables.
 func withRules(t *testing.T, iptables string) (*fakeMachine, func(commands string) *fleetv1.Firewall) {
 	needtest.Programs(t, "nft", "ipset", iptables)

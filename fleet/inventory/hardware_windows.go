@@ -161,7 +161,7 @@ func windowsDiskHealth(_ context.Context, req request) (reading, error) {
 	return healthReading(disks, req, func(disk string) (string, string, error) { return verdicts[disk][0], verdicts[disk][1], nil })
 }
 
-// askHealth gives the disk's own verdict: from its health log if it is NVMe, else by SMART.
+// askHealth returns the disk's own verdict: from its health log if it is NVMe, else by SMART.
 func askHealth(d winsys.Disk) (health, detail string) {
 	awake := int32(1)
 	if ok, _, _ := getDevicePowerState.Call(uintptr(d.Handle), uintptr(unsafe.Pointer(&awake))); ok != 0 && awake == 0 {

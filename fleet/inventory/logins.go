@@ -156,7 +156,7 @@ func (u utmp) time() time.Time {
 	return time.Unix(int64(binary.NativeEndian.Uint32(u[340:])), 0)
 }
 
-// backwards gives a file's records from the last one on, while each wants more.
+// backwards returns a file's records from the last one on, while each wants more.
 func (m machine) backwards(name string, each func(utmp) bool) error {
 	f, err := os.Open(m.path(name))
 	if err != nil {

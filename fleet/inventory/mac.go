@@ -106,7 +106,7 @@ func (m mac) hardware(ctx context.Context, _ request) (reading, error) {
 	return hardwareReading(h), nil
 }
 
-// drives gives the disks, and each disk's health by its name.
+// drives returns the disks, and each disk's health by its name.
 func (m mac) drives(ctx context.Context) ([]*fleetv1.Disk, map[string]string, error) {
 	disks, err := ask(ctx, m, macfacts.ParseDisks, "system_profiler", "-json", "SPNVMeDataType", "SPSerialATADataType")
 	if err == nil && len(disks) == 0 {
@@ -178,7 +178,7 @@ func (m mac) applications(ctx context.Context, _ request) (reading, error) {
 	return packagesReading(all), nil
 }
 
-// updates are those of macOS's last search. Reading them starts no search.
+// updates reads the results of macOS's last search. Reading them starts no search.
 func (m mac) updates(ctx context.Context, req request) (reading, error) {
 	search, err := ask(ctx, m, macfacts.ParseLastSearch, "defaults", "read", macUpdateRecords)
 	if err != nil {

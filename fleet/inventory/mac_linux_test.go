@@ -69,7 +69,7 @@ func (f fakeMac) prints(line, printed string) {
 	f.write("/output/"+name+"/"+args+".txt", printed)
 }
 
-// judged gives the state and the reason or hint of a posture check.
+// judged returns the state and the reason or hint of a posture check.
 func (f fakeMac) judged(id string) string {
 	s := &fleetv1.DeviceSummary{Inventory: f.inventory()}
 	posture.Summarise(s, s.GetInventory())

@@ -57,7 +57,7 @@ func (m machine) names(dir string) ([]string, error) {
 	return names, err
 }
 
-// glob gives the full paths of the files that match.
+// glob returns the full paths of the files that match.
 func (m machine) glob(pattern string) []string {
 	paths, _ := filepath.Glob(m.path(pattern))
 	return paths

@@ -76,7 +76,7 @@ func (s Software) Pending(ctx context.Context) ([]*fleetv1.PendingUpdate, error)
 	return u.GetPackages(), err
 }
 
-// RebootRequired tells whether something installed waits for a reboot.
+// RebootRequired reports whether something installed waits for a reboot.
 func (s Software) RebootRequired() bool { return s.machine.platform().needsReboot() }
 
 // Urgency ranks the words of fleetv1.PendingUpdate, from 0 for none to 4.

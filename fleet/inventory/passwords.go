@@ -14,7 +14,8 @@ import (
 // PasswordQualityFile is pwquality.conf(5). It wins over the files in its ".d" folder.
 const PasswordQualityFile = "/etc/security/pwquality.conf"
 
-// passwordStack is that of Debian and SUSE, or of Red Hat and Arch.
+// passwordStack returns the path of PAM's password configuration, in the layout of Debian and SUSE,
+// or of Red Hat and Arch.
 func (m machine) passwordStack() string {
 	for _, name := range []string{"/etc/pam.d/common-password", "/etc/pam.d/system-auth"} {
 		if m.has(name) {

@@ -9,7 +9,7 @@ import (
 // platform is how a system answers. A machine answers as Linux does, from its files and
 // programs. All but ownSources are safe for concurrent use.
 type platform interface {
-	// ownSources are those of all sections but the watched files.
+	// ownSources returns the sources of all sections but the watched files.
 	ownSources(Config) []*source
 	operatingSystem() *fleetv1.OperatingSystem
 	needsReboot() bool

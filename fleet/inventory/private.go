@@ -21,7 +21,7 @@ const maxSent = 1000
 func (c *Collector) Private() bool { return c.cfg.Private }
 
 // Preview reads all that a private machine ever reports, and sends nothing. Owners
-// have agreed to these fields: another one needs their consent anew.
+// have agreed to these fields: another one needs their consent again.
 func (c *Collector) Preview(ctx context.Context) *fleetv1.Inventory {
 	system := c.platform.operatingSystem()
 	return &fleetv1.Inventory{
@@ -88,7 +88,7 @@ func (c *Collector) runPrivate(ctx context.Context) {
 	}
 }
 
-// screenLock tells whether each of GNOME and KDE that is installed locks the
+// screenLock reports whether each of GNOME and KDE that is installed locks the
 // user's idle screen. It asks their own tools, as that user.
 func (m machine) screenLock(ctx context.Context, uid int) (locks *bool) {
 	m, ok := m.as(uid)

@@ -52,7 +52,7 @@ type restarts struct {
 	waiting, looping bool
 }
 
-// noteRestarts tells whether a service is in a restart loop, and keeps in r what the
+// noteRestarts reports whether a service is in a restart loop, and keeps in r what the
 // next reading needs for that.
 func (r *reading) noteRestarts(name, properties string, waiting bool, req request) bool {
 	counter := setting(properties, "NRestarts", "=") // since systemd 235

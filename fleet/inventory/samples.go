@@ -10,7 +10,7 @@ import (
 	"warren/fleet/series"
 )
 
-// Samples gives the inventory's series as of the last reading. It reads nothing
+// Samples returns the inventory's series as of the last reading. It reads nothing
 // and is safe for concurrent use. A private machine has none.
 func (c *Collector) Samples() []fleet.Sample { return c.samples(time.Now()) }
 

@@ -74,7 +74,7 @@ const (
 
 const day = 24 * time.Hour
 
-// sources are those of the machine's platform, none of them read yet.
+// sources returns the inventory sources of the machine's platform, none of them read yet.
 func (m machine) sources(cfg Config) []*source {
 	expiry := &source{section: "certificates", read: cfg.readOnHost(certificates(cfg.Certificates, cfg.OwnCertificate)), every: pick(len(cfg.Certificates) > 0, interval, day)}
 	// The other files are not watched: looking at one on a dead mount would hold up all sources.

@@ -41,7 +41,7 @@ const (
 	familiarFor = 30 * 24 * time.Hour
 )
 
-// decodeState gives an empty state for damaged data.
+// decodeState returns an empty state for damaged data.
 func decodeState(data []byte) state {
 	var s state
 	if json.Unmarshal(data, &s) != nil {

@@ -22,7 +22,7 @@ const (
 	sentFile     = "sent"     // a SharingStatus with only its log
 )
 
-// get gives nil for what cannot be read: the collector then starts afresh.
+// get returns nil for what cannot be read: the collector then starts afresh.
 func (s store) get(name string) []byte {
 	if data, ok := s.unwritten[name]; ok {
 		return data

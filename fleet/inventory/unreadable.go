@@ -11,7 +11,7 @@ import (
 // uninstalledAfter is when a program that is missing counts as removed on purpose.
 const uninstalledAfter = 7 * day
 
-// unreadable tells whether a section should be readable and is not: it fails or hangs,
+// unreadable reports whether a section should be readable and is not: it fails or hangs,
 // or it has stopped giving a series. One that the machine never had is no fault.
 func (c *Collector) unreadable(s *source, now time.Time) bool {
 	r, cause := c.state.Readings[s.section], pick(s.absent, unsupported, s.unread.GetCause())

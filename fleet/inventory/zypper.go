@@ -103,7 +103,7 @@ func (z zypper) list(ctx context.Context, command string, options []string) ([]z
 	return append(stream.Now, stream.Later...), err
 }
 
-// securityFixes gives the urgency of each package that a needed security patch names:
+// securityFixes returns the urgency of each package that a needed security patch names:
 //
 //	Severity    : important
 //	Conflicts   : [2]

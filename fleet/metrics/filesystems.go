@@ -98,7 +98,7 @@ func (f *filesystems) read(ctx context.Context, volumes []volume) (r reading) {
 	return r
 }
 
-// ask gives an answer for each volume, which is an error for one that hangs.
+// ask returns an answer for each volume, which is an error for one that hangs.
 func (f *filesystems) ask(ctx context.Context, volumes []volume) []answer {
 	ctx, cancel := context.WithTimeout(ctx, mountTimeout)
 	defer cancel()

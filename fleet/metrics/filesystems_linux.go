@@ -66,8 +66,8 @@ func (m mount) isImage() bool {
 
 func (m mount) onDisk() bool { return strings.HasPrefix(m.source, "/dev/") && m.source != "/dev/fuse" }
 
-// canFill ignores whether the mount is read-only: to the node's service all are.
-// The superblock's options are those that the rest of the machine sees.
+// canFill ignores whether the mount is read-only: to the node's service all are. The superblock's
+// options show what the rest of the machine sees.
 func (m mount) canFill() bool {
 	readOnly := hasOption(m.superOptions, "ro")
 	switch m.kind {

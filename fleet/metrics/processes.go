@@ -44,7 +44,7 @@ type history struct {
 	sockets, files *uint32
 }
 
-// update gives a row for each process, with its use of the processor since the
+// update returns a row for each process, with its use of the processor since the
 // previous call.
 func (t *processTable) update(now time.Time, processes []process) []*fleetv1.LiveProcess {
 	slices.SortFunc(processes, func(a, b process) int { return t.known[a.id].counted.Compare(t.known[b.id].counted) })

@@ -13,7 +13,7 @@ import (
 )
 
 // absentAttribute is an extended attribute that no file has. Reading or removing it changes
-// nothing, and the error tells whether the file system still works.
+// nothing, and the error reports whether the file system still works.
 const absentAttribute = "user.warren.absent"
 
 // broken reports whether /proc and /sys below root show that errors have stopped the file system.

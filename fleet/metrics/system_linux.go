@@ -55,8 +55,8 @@ func (r *reading) addSystem(ctx context.Context) {
 	}
 }
 
-// temperature is that of the hottest thermal zone or processor, or 0. Other
-// sensors are left alone: asking a disk or a graphics card can wake it.
+// temperature returns the temperature of the hottest thermal zone or processor, or 0. Other sensors
+// are left alone: asking a disk or a graphics card can wake it.
 func temperature(class string) float64 {
 	const implausible = 125 // sensors that are not connected say 127 or more
 	files, _ := filepath.Glob(class + "/thermal/thermal_zone*/temp")
@@ -79,7 +79,7 @@ func pids() []string {
 	return slices.DeleteFunc(list("/proc"), func(name string) bool { return name[0] < '0' || name[0] > '9' })
 }
 
-// list gives the names in a folder, and none where it cannot be read.
+// list returns the names in a folder, and none where it cannot be read.
 func list(dir string) []string {
 	f, err := os.Open(dir)
 	if err != nil {

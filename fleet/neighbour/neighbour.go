@@ -14,7 +14,7 @@ import (
 // Machine is a member, as far as its place is known.
 type Machine struct {
 	ID, Name, Site string
-	// Addresses are those of its interfaces, Endpoints those that it has published.
+	// Addresses are the machine's interface addresses, and Endpoints its published addresses.
 	Addresses, Endpoints []netip.Addr
 	// Allowed tells that the technician may run jobs there as root.
 	Online, Allowed bool

@@ -18,7 +18,7 @@
 // Sequence numbers rise within a stream, with gaps. They follow the time of day,
 // so a state folder that was restored from a copy does not repeat any. Where the
 // clock is behind as well, the controller's receipt shows it, and the entries put
-// since the start are numbered anew. Those are lost if the node restarts, or reaches a
+// since the start are numbered again. Those are lost if the node restarts, or reaches a
 // new controller, before it reaches one that knew it.
 //
 // Entries are sent with their age, not their date. Ages are measured by the time

@@ -193,7 +193,7 @@ func (l *lane) trim() {
 	}
 }
 
-// poll gives a failed disk another try, and tells whether there are entries. The
+// poll gives a failed disk another try, and reports whether there are entries. The
 // channel is closed at the next put.
 func (l *lane) poll() (filled bool, changed <-chan struct{}) {
 	l.mu.Lock()

@@ -39,7 +39,7 @@ func (l *lane) noteDelivered(receipt uint64) {
 	}
 }
 
-// hasRoom tells whether an entry of that size fits without displacing one that is not delivered.
+// hasRoom reports whether an entry of that size fits without displacing one that is not delivered.
 func (l *lane) hasRoom(size int) bool {
 	entries := 1
 	size += headerSize

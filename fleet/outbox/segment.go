@@ -54,7 +54,7 @@ func (r record) appendTo(b []byte) []byte {
 	return b
 }
 
-// parse gives the records before the first damaged one, and their size. Their
+// parse returns the records before the first damaged one, and their size. Their
 // bodies point into b.
 func parse(b []byte) (records []record, size int) {
 	le := binary.LittleEndian
@@ -75,7 +75,7 @@ func parse(b []byte) (records []record, size int) {
 	return records, size
 }
 
-// parseHeader gives a record without its body, and the length of that. It checks nothing.
+// parseHeader returns a record without its body, and the length of that. It checks nothing.
 func parseHeader(b []byte) (r record, length int64) {
 	le := binary.LittleEndian
 	return record{

@@ -12,7 +12,7 @@ import (
 //
 //	NUMBER-RECORDS-OFFSET-CHECKSUM.seg
 //
-// NUMBER orders the files, and OFFSET is that of the last record. CHECKSUM is the CRC-32 of the
+// NUMBER orders the files, and OFFSET locates the last record. CHECKSUM is the CRC-32 of the
 // two headers, since their own checksums need the bodies. A file that does not fit its name is
 // read whole, as is one without a summary.
 const summaryFormat = "%016x-%x-%x-%08x" + segmentSuffix
@@ -37,7 +37,7 @@ func (s *segment) summarise() {
 	}
 }
 
-// skim gives the segment of a file with a summary, and its first and last record without their
+// skim returns the segment of a file with a summary, and its first and last record without their
 // bodies. It gives nil where the file has to be read whole.
 func skim(path string) (*segment, []record) {
 	var number uint64

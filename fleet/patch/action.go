@@ -23,7 +23,7 @@ const (
 	Remove  = "software.remove"
 )
 
-// Actions are those that change or search this machine's packages.
+// Actions returns the actions that change or search this machine's packages.
 func Actions() []job.Action {
 	h := thisHost()
 	h.lockWait = 10 * time.Minute
@@ -239,7 +239,7 @@ func (r *run) removable(packages []spec) error {
 	return nil
 }
 
-// missing are those of the packages that are not installed, and present the others.
+// missing divides packages into the uninstalled and the installed ones.
 func (r *run) missing(ctx context.Context, packages []spec) (missing, present []spec, err error) {
 	installed, err := r.software.Installed(context.WithoutCancel(ctx))
 	for _, p := range packages {

@@ -115,7 +115,7 @@ func (r *run) upgrade(ctx context.Context, pending []*fleetv1.PendingUpdate) err
 	return nil
 }
 
-// choose gives the updates that were asked for, and the held packages in the
+// choose returns the updates that were asked for, and the held packages in the
 // versions that they keep.
 func (r *run) choose(pending []*fleetv1.PendingUpdate) (chosen, held []spec) {
 	wanted := r.request.packages

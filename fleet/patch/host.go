@@ -31,7 +31,7 @@ type host struct {
 
 func (h host) path(name string) string { return filepath.Join(h.root, name) }
 
-// prepare gives a program that has no terminal and no input to ask on, and that
+// prepare returns a program that has no terminal and no input to ask on, and that
 // signals to the job's process group do not reach.
 func (r *run) prepare(ctx context.Context, argv []string) (*exec.Cmd, error) {
 	cmd := r.command(ctx, argv[0], argv[1:]...)
@@ -45,7 +45,7 @@ func (r *run) prepare(ctx context.Context, argv []string) (*exec.Cmd, error) {
 	return cmd, nil
 }
 
-// ask gives what a program prints that changes nothing.
+// ask returns what a program prints that changes nothing.
 func (r *run) ask(ctx context.Context, argv ...string) (string, error) {
 	var out bytes.Buffer
 	err := r.interruptible(ctx, &out, argv)

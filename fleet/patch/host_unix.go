@@ -17,5 +17,5 @@ func thisHost() host {
 
 func newAgent() updateAgent { return nil }
 
-// openTurn gives what jobs lock.
+// openTurn returns what jobs lock.
 func openTurn(dir string) (*os.File, error) { return os.Open(dir) }

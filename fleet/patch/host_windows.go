@@ -33,7 +33,7 @@ func newAgent() updateAgent { return &wua.Agent{} }
 
 func isolate(*exec.Cmd) {}
 
-// openTurn gives a file, since a folder cannot be locked here.
+// openTurn returns a file, since a folder cannot be locked here.
 func openTurn(dir string) (*os.File, error) {
 	return os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 }

@@ -66,12 +66,12 @@ func quotedPath(s string) string {
 	return strings.ReplaceAll(fmt.Sprintf("%.80q", s), `\\`, `\`)
 }
 
-// oneLine tells whether s is text of at most so many bytes, without control characters.
+// oneLine reports whether s is text of at most so many bytes, without control characters.
 func oneLine(s string, longest int) bool {
 	return len(s) <= longest && utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl)
 }
 
-// isProperty tells whether an option is a public property of Windows Installer.
+// isProperty reports whether an option is a public property of Windows Installer.
 func isProperty(key string) bool {
 	return spelled(key, "_") && key == strings.ToUpper(key) && key[0] > '9'
 }

@@ -56,7 +56,7 @@ func (c change) String() string {
 
 var errDamaged = errors.New("the journal of changes is damaged")
 
-// journal gives the entries, oldest first.
+// journal returns the entries, oldest first.
 func (h host) journal() (entries []entry, err error) {
 	data, err := os.ReadFile(filepath.Join(h.path(journalDir), journalFile))
 	switch {
@@ -68,7 +68,7 @@ func (h host) journal() (entries []entry, err error) {
 	return entries, err
 }
 
-// amend replaces the entries. A damaged journal begins anew.
+// amend replaces the entries. A damaged journal starts over.
 func (h host) amend(edit func([]entry) []entry) error {
 	entries, err := h.journal()
 	if err != nil && !errors.Is(err, errDamaged) {

@@ -16,7 +16,7 @@ func (from sources) choco() (string, error) {
 	return optionalProgram(filepath.Join(from.chocolatey, "choco.exe"))
 }
 
-// winget gives the newest App Installer's program, empty where the machine has none, and
+// winget returns the newest App Installer's program, empty where the machine has none, and
 // the variables that it needs. The command winget is an alias that each user gets at
 // login, so SYSTEM lacks it. Started as a file, it finds its C++ runtime only by PATH.
 func (from sources) winget() (path string, env []string, err error) {
@@ -179,7 +179,7 @@ func (s *setup) removePackage(ctx context.Context, name string) (its bool, _ err
 	return true, err
 }
 
-// chocoChange gives the package's version afterwards.
+// chocoChange returns the package's version afterwards.
 func (s *setup) chocoChange(ctx context.Context, path, args, name, before string) (string, error) {
 	code, err := s.transact(ctx, path, args+" --yes --no-progress")
 	after, unread := chocoVersion(context.WithoutCancel(ctx), path, name)
@@ -232,8 +232,8 @@ func declaresNoScope(ctx context.Context, path string, env []string, which strin
 	return hashes[0] > hashes[1]
 }
 
-// wingetLists tells whether id is that of an installed program. winget is not asked
-// to remove one: where there is no silent way, it starts one that waits for a person.
+// wingetLists reports whether id names an installed program. winget is not asked to remove one:
+// where there is no silent way, it starts one that waits for a person.
 func (s *setup) wingetLists(ctx context.Context, id string) bool {
 	path, env, _ := s.winget()
 	if path == "" || !isPackageID(id) || !strings.Contains(id, ".") {

@@ -97,7 +97,7 @@ func (s *setup) recall(i installer) product {
 	return product{}
 }
 
-// obtain gives the path of a file that no user can change, in a folder to which none can
+// obtain returns the path of a file that no user can change, in a folder to which none can
 // add. Windows Installer takes cabinets from beside it, and goes back to that path for a
 // repair, which any user may ask for, also after the file is gone.
 func (s *setup) obtain(ctx context.Context, i installer) (string, error) {
@@ -130,7 +130,7 @@ func (s *setup) obtain(ctx context.Context, i installer) (string, error) {
 	return filepath.Join(dir, name), i.copyTo(ctx, s.web, filepath.Join(dir, name))
 }
 
-// systemTemp gives the temporary folder that newer versions of Windows keep for SYSTEM,
+// systemTemp returns the temporary folder that newer versions of Windows keep for SYSTEM,
 // and makes it on older ones. Unlike Temp beside it, it is closed to users, and unlike
 // SYSTEM's profile it is outside System32, which 32-bit programs would not find.
 func systemTemp() (string, error) {

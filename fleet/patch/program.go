@@ -89,7 +89,7 @@ func isProductCode(s string) bool {
 	return len(s) == 38 && s[0] == '{' && s[37] == '}' && strings.Trim(s[1:37], "0123456789abcdefABCDEF-") == ""
 }
 
-// uninstaller gives a program's path, or its name in System32, and the rest of a command
+// uninstaller returns a program's path, or its name in System32, and the rest of a command
 // line that asks no question.
 func (p program) uninstaller() (path, args string, _ error) {
 	switch code := p.productCode(); {

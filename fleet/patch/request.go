@@ -51,7 +51,7 @@ func (p spec) with(separator string) string {
 	return p.name + separator + p.version
 }
 
-// in tells whether the package is installed.
+// in reports whether the package is installed.
 func (p spec) in(installed map[string]string) bool {
 	have := versionsOf(installed[p.name])
 	return len(have) > 0 && p.version == "" || slices.Contains(have, p.version)
@@ -226,14 +226,14 @@ func parsePackages(args []string) (out []spec, err error) {
 	return out, nil
 }
 
-// spelled tells whether s is a word of ASCII letters, digits and others.
+// spelled reports whether s is a word of ASCII letters, digits and others.
 func spelled(s, others string) bool {
 	return s != "" && len(s) <= maxWord && !strings.ContainsFunc(s, func(r rune) bool {
 		return (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && !strings.ContainsRune(others, r)
 	})
 }
 
-// holds tells whether a package is held back, for whichever architecture.
+// holds reports whether a package is held back, for whichever architecture.
 func (r request) holds(name string) bool {
 	bare, _, _ := strings.Cut(name, ":")
 	return slices.ContainsFunc(r.hold, func(pattern string) bool {

@@ -132,7 +132,7 @@ func TestAnMSIIsDownloadedOnce(t *testing.T) {
 	d.want(Remove, codeB, "Fetched 2.0.0>", noError)
 }
 
-// A user could make a deleted folder in Temp anew, and ask for a repair from there.
+// A user could make a deleted folder in Temp again, and ask for a repair from there.
 func TestInstallersStayOutOfTheCommonTemp(t *testing.T) {
 	d, closed := newDesk(t), strings.ToLower(os.Getenv("SystemRoot")+`\SystemTemp`)
 	path := d.msi("a.msi", product{codeB, "2.0.0", "Copied"})

@@ -90,7 +90,7 @@ func trustedPath(readings []string) error {
 	return nil
 }
 
-// trustedFile gives the path without links, if only administrators can change the file or
+// trustedFile returns the path without links, if only administrators can change the file or
 // put another in its place. A program also loads what is beside it, so nobody else may
 // add to its folder.
 func trustedFile(path string, program bool) (string, error) {

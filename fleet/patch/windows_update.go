@@ -138,7 +138,7 @@ func orStopped(ctx context.Context, err error) error {
 	return err
 }
 
-// choose gives the updates that were asked for. The error is about those left out.
+// choose returns the updates that were asked for. The error is about those left out.
 func (w *windowsUpdate) choose(missing []wua.Update) (chosen []wua.Update, err error) {
 	is := func(u wua.Update, pattern string) bool {
 		matches, _ := path.Match(strings.ToUpper(pattern), strings.ToUpper(u.Name()))

@@ -11,7 +11,7 @@ import (
 const (
 	MinPasswordLength = 12
 	MaxIdle           = 15 * time.Minute
-	// maxSignatureAge is that of the default alert.
+	// maxSignatureAge matches the threshold of the default alert.
 	maxSignatureAge = 3 * day
 	// maxSilence is how long the inventory of a machine that is off passes checks.
 	maxSilence = 7 * day

@@ -5,7 +5,7 @@
 //
 // A secret is sealed together with its destination: everything in the file that decides where
 // it is sent. Reveal refuses a placeholder under any other destination, so whoever edits the
-// file cannot have a secret sent elsewhere. A placeholder is <hidden:NAME>, where NAME is that of
+// file cannot have a secret sent elsewhere. A placeholder is <hidden:NAME>, where NAME identifies
 // the secret's document. <hidden:file-R.N> is the Nth secret of revision R of a file that was
 // sealed whole, and a bare <hidden> is whatever the file in force has in that place.
 //

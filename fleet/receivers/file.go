@@ -72,7 +72,7 @@ func resolve(n *yaml.Node) *yaml.Node {
 	return n
 }
 
-// find gives the index of a key's value in a mapping, or -1.
+// find returns the index of a key's value in a mapping, or -1.
 func find(mapping *yaml.Node, key string) int {
 	for i := 0; mapping != nil && mapping.Kind == yaml.MappingNode && i+1 < len(mapping.Content); i += 2 {
 		if mapping.Content[i].Value == key {
@@ -130,12 +130,12 @@ func (f *File) Items() []*fleetv1.ReceiversItem {
 	return out
 }
 
-// HasKey tells whether a receiver has a key. Older controllers refuse those that they do not know.
+// HasKey reports whether a receiver has a key. Older controllers refuse those that they do not know.
 func (f *File) HasKey(key string) bool {
 	return slices.ContainsFunc(list(get(f.root, Receivers)), func(n *yaml.Node) bool { return find(n, key) >= 0 })
 }
 
-// maxDepth is that of smtp.oauth2.client_id. It also ends a loop of aliases.
+// maxDepth is the nesting depth of smtp.oauth2.client_id. It also ends a loop of aliases.
 const maxDepth = 3
 
 func flatten(out map[string]string, prefix string, mapping *yaml.Node) map[string]string {

@@ -61,7 +61,7 @@ func (r *Window) Check() error {
 	return errors.New("the window would never close, since it lasts until it opens again")
 }
 
-// Around gives the last period that has begun, and the next.
+// Around returns the last period that has begun, and the next.
 func (r *Window) Around(now time.Time) (last, next Period) {
 	// A day more covers any change of the clocks.
 	first := job.Minute(r.from.Add(-r.duration - 24*time.Hour).In(r.zone))

@@ -131,7 +131,7 @@ func latestIssue(doc *fleetv1.Document, now time.Time) (issue, error) {
 	return i, nil
 }
 
-// send mails an issue where it is due from this controller, and tells whether
+// send mails an issue where it is due from this controller, and reports whether
 // every receiver has it now.
 func (s *Scheduler) send(ctx context.Context, roster *fleet.Roster, i issue) (sent bool, failure error) {
 	ctx, cancel := context.WithTimeout(ctx, issueTimeout)

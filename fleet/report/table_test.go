@@ -53,7 +53,7 @@ func TestCSVOpensInRealSpreadsheet(t *testing.T) {
 	}
 }
 
-// openInGnumeric gives the type and value of each cell in the only row, by heading.
+// openInGnumeric returns the type and value of each cell in the only row, by heading.
 func openInGnumeric(t *testing.T, sheet string) map[string]string {
 	t.Helper()
 	dir := t.TempDir()

@@ -81,7 +81,7 @@ func unknownParameter(s *jobv1.LibraryScript, name string) error {
 	return fmt.Errorf("the script has no parameter %.70q: it takes %s", name, cmp.Or(strings.Join(names, ", "), "none"))
 }
 
-// BindTest gives the work of one of a script's tests, and the values of its secrets.
+// BindTest returns the work of one of a script's tests, and the values of its secrets.
 func BindTest(s *jobv1.LibraryScript, t *jobv1.ScriptTest) (*jobv1.Work, map[string]string, error) {
 	values := map[string]string{}
 	secrets := map[string]string{}

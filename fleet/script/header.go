@@ -83,7 +83,7 @@ func fence(line string) (label string, ok bool) {
 	return strings.ToLower(strings.TrimSpace(strings.Trim(label, "-"))), isComment && ok
 }
 
-// header gives the YAML between the fences, with the line numbers of the file. It is
+// header returns the YAML between the fences, with the line numbers of the file. It is
 // nil where there are none.
 func header(lines []string) (*yaml.Node, error) {
 	start := slices.IndexFunc(lines, func(line string) bool {

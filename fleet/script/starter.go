@@ -60,10 +60,10 @@ func starterOf(w *jobv1.Work) *jobv1.LibraryScript {
 	return nil
 }
 
-// IsStarter tells whether work is a starter script.
+// IsStarter reports whether work is a starter script.
 func IsStarter(w *jobv1.Work) bool { return starterOf(w) != nil }
 
-// ChangesMachine tells whether work is a starter script, and not its dry run.
+// ChangesMachine reports whether work is a starter script, and not its dry run.
 func ChangesMachine(w *jobv1.Work) bool {
 	dry := w.GetParameters()["DRY_RUN"] == "yes" && !slices.Contains(w.GetSecrets(), "DRY_RUN")
 	return !dry && IsStarter(w)

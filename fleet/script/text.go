@@ -65,13 +65,13 @@ func checkText(text string) error {
 	return nil
 }
 
-// conceals tells whether a character moves a terminal's cursor or reorders text.
+// conceals reports whether a character moves a terminal's cursor or reorders text.
 func conceals(r rune) bool {
 	return r < ' ' && r != '\t' && r != '\f' || r >= 0x7f && r <= 0x9f || r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069
 }
 
-// Extension is that of a file's name, in lower case with its dot. It is empty where
-// the name ends in anything else than a few letters and digits.
+// Extension returns a file name's extension in lower case, with its dot. It returns "" unless the
+// extension is a few letters and digits.
 func Extension(file string) string {
 	ext := strings.ToLower(path.Ext(file))
 	if len(ext) < 2 || len(ext) > maxExtension || len(ext) == len(file) || ext[1] <= '9' || strings.ContainsFunc(ext[1:], notAlphanumeric) {

@@ -12,7 +12,7 @@ import (
 // memberClass is the class of whatever is in the trust log.
 const memberClass = "computer"
 
-// Agentless tells whether d is a device without an agent.
+// Agentless reports whether d is a device without an agent.
 func (d *Device) Agentless() bool { return d.Record.GetAgentless() != nil }
 
 // classOf is empty until a device without an agent has been reported.

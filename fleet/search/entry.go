@@ -68,7 +68,7 @@ func common(s *fleetv1.DeviceSummary) *fleetv1.DeviceSummary {
 	return s
 }
 
-// ofCohort tells whether d stands for a whole cohort, and then notes that something individual
+// ofCohort reports whether d stands for a whole cohort, and then notes that something individual
 // was asked of it.
 func (d *Device) ofCohort() bool {
 	if d.own == nil || d.own.summary != nil {

@@ -45,7 +45,7 @@ type expression struct {
 type variable struct {
 	name string
 	get  func(*Device) ref.Val
-	// value is the present machine's, once read: a loop must not build a list anew.
+	// value is the present machine's, once read: a loop must not build a list again.
 	value ref.Val
 }
 
@@ -129,7 +129,7 @@ func (e *expression) rewrite(x ast.NavigableExpr) {
 }
 
 // size is the value of x if it is a number times a unit, else nil. CEL would multiply
-// anew for each machine, and refuse 1.5 * GB.
+// again for each machine, and refuse 1.5 * GB.
 func (e *expression) size(x ast.Expr) ref.Val {
 	args := operands(x, operators.Multiply)
 	if args == nil {
@@ -170,7 +170,7 @@ func pathOf(x ast.Expr) (string, bool) {
 	return "device", x.AsIdent() == "device"
 }
 
-// operands are those of x if it applies operator, else nil.
+// operands returns the arguments of x if it applies operator, else nil.
 func operands(x ast.Expr, operator string) []ast.Expr {
 	if x.Kind() != ast.CallKind || x.AsCall().FunctionName() != operator {
 		return nil
@@ -178,7 +178,7 @@ func operands(x ast.Expr, operator string) []ast.Expr {
 	return x.AsCall().Args()
 }
 
-// usedAsText tells whether x is one side of == or !=, what "in" looks for, or what a method such
+// usedAsText reports whether x is one side of == or !=, what "in" looks for, or what a method such
 // as startsWith is called on.
 func usedAsText(x ast.NavigableExpr) bool {
 	parent, ok := x.Parent()
@@ -192,7 +192,7 @@ func usedAsText(x ast.NavigableExpr) bool {
 	return operands(parent, operators.Equals) != nil || operands(parent, operators.NotEquals) != nil || in != nil && in[0].ID() == x.ID()
 }
 
-// shadowed tells whether x lies in a loop whose own variable is called device.
+// shadowed reports whether x lies in a loop whose own variable is called device.
 func shadowed(x ast.NavigableExpr) bool {
 	parent, ok := x.Parent()
 	if !ok {

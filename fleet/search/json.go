@@ -18,7 +18,7 @@ func NewEncoder(depth Depth) Encoder {
 	return Encoder{slices.DeleteFunc(slices.Concat(summaryFields(), listFields()), others), slices.DeleteFunc(fields(), others)}
 }
 
-// Encode gives the object.
+// Encode returns the object.
 func (e Encoder) Encode(d *Device) (string, error) {
 	root := map[string]any{}
 	fields := e.members

@@ -51,7 +51,7 @@ func hasLists(inv *fleetv1.Inventory) bool {
 	return inv != nil && inv.GetSharing() == fleetv1.Sharing_SHARING_UNSPECIFIED
 }
 
-// Known tells whether a section of a whole inventory, which has so many entries,
+// Known reports whether a section of a whole inventory, which has so many entries,
 // says anything: an empty one may be empty because it could not be read, or because no
 // agent runs there to read it.
 func Known(inv *fleetv1.Inventory, section string, entries int) bool {

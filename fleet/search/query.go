@@ -43,8 +43,8 @@ const (
 	minShare = 5000
 )
 
-// Match gives a verdict for each machine. An error is that of ctx, or a mistake in
-// the expression.
+// Match returns a verdict for each machine. It fails if ctx ends, or if the expression has a
+// mistake.
 func (q *Query) Match(ctx context.Context, devices ...Device) ([]Verdict, error) {
 	out := make([]Verdict, len(devices))
 	shares := min(runtime.GOMAXPROCS(0), len(devices)/minShare)
@@ -193,7 +193,7 @@ func textMatcher(text string) func(*Device) bool {
 	}
 }
 
-// ownMentions tells whether a word in lower case occurs in what sets a machine apart.
+// ownMentions reports whether a word in lower case occurs in what sets a machine apart.
 func ownMentions(d *Device, word string) bool {
 	e := d.own
 	if d.ofCohort() {
@@ -208,7 +208,7 @@ func ownMentions(d *Device, word string) bool {
 		len(e.addresses)+len(e.ips)+len(e.macs) > 0 && strings.ContainsAny(word, ".:") && (occurs(word, e.addresses...) || occurs(word, e.ips...) || occurs(word, e.macs...))
 }
 
-// cohortMentions tells whether it occurs in the rest of what describes a machine.
+// cohortMentions reports whether it occurs in the rest of what describes a machine.
 func cohortMentions(d *Device, word string) bool {
 	r := d.Record
 	inv := d.Summary.GetInventory()

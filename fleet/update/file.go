@@ -40,7 +40,7 @@ func appendTo(name string, data []byte) error {
 	return cmp.Or(err, f.Close())
 }
 
-// recordLocked tells whether another process has a lock of fcntl(2) on a file.
+// recordLocked reports whether another process has a lock of fcntl(2) on a file.
 func recordLocked(name string) bool {
 	f, err := os.Open(name)
 	if err != nil {

@@ -165,7 +165,7 @@ type Refusal struct{ Reason, Hint string }
 
 func (r *Refusal) Error() string { return r.Reason + "; try: " + r.Hint }
 
-// fit gives the package for an installation, or none if that is up to date.
+// fit returns the package for an installation, or none if that is up to date.
 func (h host) fit(in installation, r request) (*Package, *Refusal) {
 	current := PackageForm(in.version)
 	if Same(in.version, in.recorded) {
@@ -237,7 +237,7 @@ func (h host) admit(ctx context.Context, a *jobv1.Action, pid int) *Refusal {
 	return nil
 }
 
-// busy tells whether another program uses the package manager.
+// busy reports whether another program uses the package manager.
 func (h host) busy(format string) bool {
 	locks := map[string][]string{deb: {"/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock"}, rpm: {"/var/lib/rpm/.rpm.lock"}}
 	return slices.ContainsFunc(locks[format], func(name string) bool { return h.locked(h.path(name)) })

@@ -18,8 +18,8 @@ import (
 // msi is the format of the installer for Windows. New machines take it, and updates do not.
 const msi = "msi"
 
-// programTarget is that of the programs which a small package fetches on a gateway or poller. They
-// are published with it, since the controllers may have another version or architecture.
+// programTarget marks the programs that a small package fetches on a gateway or poller. They are
+// published with it, since the controllers may have another version or architecture.
 const programTarget = "program"
 
 // InspectInstaller is Inspect that also takes an MSI, and the programs of small packages. A program

@@ -253,7 +253,7 @@ func unpackRPM(r io.Reader, visit visitor) (Package, error) {
 	return p, walkCPIO(z, visit)
 }
 
-// rpmHeader gives the tags that are strings, and the length of the header's data.
+// rpmHeader returns the tags that are strings, and the length of the header's data.
 func rpmHeader(r io.Reader, skip int64) (tags map[uint32]string, size int64, err error) {
 	const entry, typeString = 16, 6
 	number := binary.BigEndian.Uint32

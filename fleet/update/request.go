@@ -11,7 +11,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 )
 
-// Name is that of the action. Its argument is the version, and each option a package:
+// Name is the action's name. Its argument is the version, and each option a package:
 // "amd64.deb" is "SHA256:SIZE". "downgrade" is "true" where an older version is meant.
 //
 // The zip for Windows is "windowsamd64.tar". Older members fail a job that has a format
@@ -89,7 +89,7 @@ func parse(a *jobv1.Action) (r request, err error) {
 	return r, nil
 }
 
-// choose gives a package of that format, or any for Linux if it is empty.
+// choose returns a package of that format, or any for Linux if it is empty.
 func (r request) choose(arch, format string, small bool) (Package, bool) {
 	i := slices.IndexFunc(r.packages, func(p Package) bool {
 		return p.Arch == arch && p.Small == small && (p.Format == format || format == "" && p.Format != zipped)

@@ -120,7 +120,7 @@ func (h windowsManager) followLog(t trial) func(context.Context) string {
 	crashed := sizeOf(crashes)
 	lines := func(name string, from int64, end bool) []string {
 		size := sizeOf(name)
-		if from > size { // it was begun anew
+		if from > size { // it was begun again
 			from = 0
 		}
 		if end {

@@ -38,7 +38,7 @@ func IsProgram(name string) bool {
 	return strings.HasPrefix(filepath.Base(name), SmallName) && filepath.Ext(name) == ".zst"
 }
 
-// InspectProgram gives the Sum and Size of such a program. Nothing signs them, since the machines
+// InspectProgram returns the Sum and Size of such a program. Nothing signs them, since the machines
 // that fetch it know its hash.
 func InspectProgram(name string) (p Package, err error) {
 	f, err := os.Open(name)

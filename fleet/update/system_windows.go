@@ -23,7 +23,7 @@ func place() (root string, services scm) {
 	return root, realSCM{}
 }
 
-// privileged tells whether this process may install services.
+// privileged reports whether this process may install services.
 func privileged() bool {
 	h, err := windows.OpenSCManager(nil, nil, windows.SC_MANAGER_CREATE_SERVICE)
 	return err == nil && windows.CloseServiceHandle(h) == nil

@@ -67,7 +67,7 @@ func Upload(ctx context.Context, to jobv1connect.PackageServiceClient, controlle
 	}
 }
 
-// passing tells whether the same call may work a little later.
+// passing reports whether the same call may work a little later.
 func passing(err error) bool {
 	switch connect.CodeOf(err) { //nolint:exhaustive // all others are verdicts
 	case connect.CodeUnavailable, connect.CodeDeadlineExceeded, connect.CodeCanceled, connect.CodeUnknown:

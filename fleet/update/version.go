@@ -33,7 +33,7 @@ func withoutRevision(version string) string {
 	return upstream
 }
 
-// PackageForm gives the version of a program's packages. It is empty for a build
+// PackageForm returns the version of a program's packages. It is empty for a build
 // without a tag.
 func PackageForm(described string) string {
 	m := regexp.MustCompile(`^v?(\d+(?:\.\d+)+)(?:-((?:alpha|beta|rc)[.\d]*))?(?:-(\d+)-g([0-9a-f]+))?(-dirty)?$`).FindStringSubmatch(described)
@@ -55,7 +55,7 @@ func PackageForm(described string) string {
 	return version
 }
 
-// Same tells whether a program that says described is that of a package's version.
+// Same reports whether a binary's own version, described, matches a package's version.
 func Same(described, version string) bool {
 	if form := PackageForm(described); form != "" {
 		return form == version

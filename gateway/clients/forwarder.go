@@ -118,7 +118,7 @@ func (f *forwarder) serve(ctx context.Context, c *client, q query) {
 	}
 }
 
-// own gives the mesh's reply, or nil, and tells whether the resolvers are to be asked instead.
+// own returns the mesh's reply, or nil, and reports whether the resolvers are to be asked instead.
 func (f *forwarder) own(client identity.NodeID, message []byte) (reply []byte, passOn bool) {
 	reply = f.answer(client, message)
 	h, err := new(dnsmessage.Parser).Start(reply)
@@ -128,7 +128,7 @@ func (f *forwarder) own(client identity.NodeID, message []byte) (reply []byte, p
 	return reply, h.RCode == dnsmessage.RCodeRefused && f.resolvers != nil
 }
 
-// resolve gives the reply of the first resolver that has one. Where none has, or it does
+// resolve returns the reply of the first resolver that has one. Where none has, or it does
 // not fit a datagram, the mesh's refusal is turned into a reply that says so. For a
 // stream, UDP is tried too, since not every resolver takes TCP.
 func (f *forwarder) resolve(ctx context.Context, message, refusal []byte, stream bool) []byte {

@@ -85,7 +85,8 @@ func (*link) MTU() (int, error)          { return mtu, nil }
 func (*link) Name() (string, error)      { return "clients", nil }
 func (*link) BatchSize() int             { return 1 }
 
-// addresses are those of an IP packet; invalid where it is none.
+// addresses returns the source and destination of an IP packet, or invalid addresses for other
+// data.
 func addresses(packet []byte) (from, to netip.Addr) {
 	switch version := header.IPVersion(packet); {
 	case version == header.IPv4Version && len(packet) >= header.IPv4MinimumSize:

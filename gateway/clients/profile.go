@@ -14,7 +14,7 @@ import (
 const (
 	// DefaultPort is the UDP port at which a gateway expects its clients.
 	DefaultPort = 51820
-	// mtu is that of the overlay.
+	// mtu equals the overlay's MTU.
 	mtu = 1280
 	// keepalive holds a NAT's mapping open, and tells the gateway who is connected.
 	keepalive = 25 * time.Second

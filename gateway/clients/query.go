@@ -20,7 +20,7 @@ type query struct {
 	message []byte
 }
 
-// toSelf gives what follows the header of a whole IP packet to one of self, or nil.
+// toSelf returns what follows the header of a whole IP packet to one of self, or nil.
 func toSelf(packet []byte, self []netip.Prefix, protocol tcpip.TransportProtocolNumber) []byte {
 	if _, to := addresses(packet); !slices.Contains(self, netip.PrefixFrom(to, to.BitLen())) {
 		return nil

@@ -42,7 +42,7 @@ type Server struct {
 	reserve chan chan<- reservation
 }
 
-// roster is who is served. It is replaced, never changed.
+// roster holds the clients that the server accepts. It is replaced, never changed.
 type roster struct {
 	self      []netip.Prefix
 	byKey     map[[32]byte]*client

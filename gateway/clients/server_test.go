@@ -77,7 +77,7 @@ func start(t *testing.T, cfg Config) *rig {
 	return r
 }
 
-// add gives the profile of a new client that dials the gateway at host.
+// add returns the profile of a new client that dials the gateway at host.
 func (r *rig) add(host string) Profile {
 	key, err := ecdh.X25519().GenerateKey(rand.Reader)
 	must(r.t, err)

@@ -25,7 +25,7 @@ type Dialer struct {
 // InLAN reports whether an address is in one of the routes, by either of its prefixes.
 func (d Dialer) InLAN(a netip.Addr) bool { return inLAN(d.Plan(), a).IsValid() }
 
-// inLAN gives the LAN's own address for one that was dialled, or the zero Addr.
+// inLAN returns the LAN's own address for one that was dialled, or the zero Addr.
 func inLAN(p gateway.Plan, dialled netip.Addr) netip.Addr {
 	for _, r := range p.Routes {
 		if r.Virtual.Contains(dialled) || r.Prefix.Contains(dialled) {

@@ -30,7 +30,7 @@ type candidate struct {
 
 func (c candidate) reaches() bool { return c.reach >= gatewayv1.Reach_REACH_QUIET }
 
-// mayReplace tells whether c, which ranks higher, has really been doing better.
+// mayReplace reports whether c, which ranks higher, has really been doing better.
 func (c candidate) mayReplace(current candidate, now time.Time) bool {
 	switch current.reach {
 	case silent:

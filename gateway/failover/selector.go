@@ -124,7 +124,7 @@ func (s *Selector) decide(ctx context.Context, now time.Time) {
 	s.status = status
 }
 
-// inUse gives the gateways of the networks to watch. An idle network keeps its
+// inUse returns the gateways of the networks to watch. An idle network keeps its
 // choice, so that its connections survive.
 func (s *Selector) inUse(now time.Time) map[string][]identity.NodeID {
 	for _, id := range s.cfg.Router.Used() {

@@ -45,7 +45,8 @@ func Ask(ctx context.Context, c gatewayv1connect.StateServiceClient, gateway ide
 	return state, nil
 }
 
-// Networks are those of a state, by ID. No gateway can claim more than good.
+// Networks returns how well a gateway reaches each network, by ID. A value above good counts as
+// good.
 func Networks(state *gatewayv1.State) map[string]gatewayv1.Reach {
 	out := map[string]gatewayv1.Reach{}
 	for _, n := range state.GetNetworks() {

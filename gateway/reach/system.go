@@ -13,7 +13,7 @@ import (
 
 // System is the machine's network. Its methods are called concurrently.
 type System interface {
-	// Routes are those that do not lead into the tunnel.
+	// Routes returns the routes that do not lead into the tunnel.
 	Routes() ([]Route, error)
 	// Neighbours are the addresses that ARP or NDP has resolved, as far as known.
 	Neighbours() []netip.Addr

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 )
 
-// Routes gives the networks that interfaces are in. A LAN behind a router needs a probe.
+// Routes returns the networks that interfaces are in. A LAN behind a router needs a probe.
 func (o OS) Routes() ([]Route, error) {
 	interfaces, err := net.Interfaces()
 	if err != nil {

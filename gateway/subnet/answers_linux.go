@@ -23,7 +23,7 @@ var errNftEnded = errors.New("nft: it has ended")
 // A socket that listens on all addresses leaves the source to routing, which takes an
 // answer for the start of a flow and gives it the overlay address. A table therefore
 // notes who has asked which address, and puts that one back; the kernel then routes the
-// packet anew. The table is owned by a child nft (Linux 5.12, nftables 0.9.9). So no
+// packet again. The table is owned by a child nft (Linux 5.12, nftables 0.9.9). So no
 // firewall flushes it, and it ends with that child's input even if the node is killed.
 //
 // A child that ends without a complaint, as one that is killed does, is started again.

@@ -149,7 +149,7 @@ func (b *branch) send(ns, from, to, text string) {
 	b.must(err)
 }
 
-// arrives tells whether a datagram gets to a namespace before one that follows it on
+// arrives reports whether a datagram gets to a namespace before one that follows it on
 // loopback. Both pass through the queue of one processor.
 func (b *branch) arrives(ns, from, to, at string) (arrived bool) {
 	b.Helper()

@@ -158,7 +158,7 @@ func (r rule) general(answer bool) bool {
 	return len(far) == 0 && !r.conditional
 }
 
-// anyInterface tells whether a rule's patterns let one of the names through.
+// anyInterface reports whether a rule's patterns let one of the names through.
 func anyInterface(patterns []string, names ...string) bool {
 	for _, pattern := range patterns {
 		stem := strings.TrimRight(pattern, "*+")

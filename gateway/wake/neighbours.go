@@ -51,7 +51,7 @@ func (n *Neighbours) Apply(hosts []netip.Addr) {
 	}
 }
 
-// MAC gives the address that a host was last seen with, or zeros.
+// MAC returns the address that a host was last seen with, or zeros.
 func (n *Neighbours) MAC(host netip.Addr) [6]byte { return n.look()[host] }
 
 // Run watches the neighbour table until ctx ends.

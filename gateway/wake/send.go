@@ -9,7 +9,7 @@ import (
 	"go4.org/netipx"
 )
 
-// port is that of the discard service, as is customary. Network cards ignore it.
+// port belongs to the discard service, as is customary. Network cards ignore it.
 const port = 9
 
 // ErrNotOnLink means that no interface of this machine is in the host's subnet.

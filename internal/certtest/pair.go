@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Lifetime is that of every certificate.
+// Lifetime is how long every certificate is valid.
 const Lifetime = 90 * 24 * time.Hour
 
 // Pair is a certificate and its key in PEM form.

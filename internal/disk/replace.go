@@ -112,6 +112,6 @@ func Move(from, to string) error {
 	return SyncPath(filepath.Dir(to))
 }
 
-// Unwritable tells whether a write failed on a full or read-only disk. The node
+// Unwritable reports whether a write failed on a full or read-only disk. The node
 // reports that once, for all that it keeps, and for as long as it lasts.
 func Unwritable(err error) bool { return Full(err) || ReadOnly(err) }

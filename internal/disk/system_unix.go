@@ -61,8 +61,8 @@ func Space(dir string) (free, size int64) {
 	return int64(s.Bavail) * int64(s.Bsize), int64(s.Blocks) * int64(s.Bsize) // a disk's size; 32 bits on some processors
 }
 
-// Full tells whether err is of a full disk or an exhausted quota.
+// Full reports whether err is of a full disk or an exhausted quota.
 func Full(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
-// ReadOnly tells whether err is of a read-only file system.
+// ReadOnly reports whether err is of a read-only file system.
 func ReadOnly(err error) bool { return errors.Is(err, unix.EROFS) }

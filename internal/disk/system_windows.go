@@ -64,12 +64,12 @@ func Space(dir string) (free, size int64) {
 	return int64(min(available, math.MaxInt64)), int64(min(total, math.MaxInt64))
 }
 
-// Full tells whether err is of a full disk or an exhausted quota.
+// Full reports whether err is of a full disk or an exhausted quota.
 func Full(err error) bool {
 	return isAny(err, windows.ERROR_DISK_FULL, windows.ERROR_HANDLE_DISK_FULL, windows.ERROR_DISK_QUOTA_EXCEEDED)
 }
 
-// ReadOnly tells whether err is of a read-only volume.
+// ReadOnly reports whether err is of a read-only volume.
 func ReadOnly(err error) bool { return errors.Is(err, windows.ERROR_WRITE_PROTECT) }
 
 func isAny(err error, causes ...error) bool {

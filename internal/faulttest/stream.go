@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Stream gives the two ends of a connection in memory, on which each write arrives in order
+// Stream returns the two ends of a connection in memory, on which each write arrives in order
 // after what delay returns. delay is called from two goroutines. They end once an end is
 // closed and all that was written has arrived, so a test in virtual time has to wait that long.
 func Stream(delay func() time.Duration) (a, b net.Conn) {

@@ -59,7 +59,7 @@ func Address(t testing.TB) string {
 
 func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 
-// reserve gives nil where the block that begins at first is reserved or in use.
+// reserve returns nil where the block that begins at first is reserved or in use.
 func reserve(first int) *Block {
 	guard, err := net.Listen("tcp", loopback(first+usable))
 	if err != nil {

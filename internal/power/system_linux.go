@@ -35,7 +35,7 @@ type logind struct {
 
 func newSystem(cfg Config) system { return logind{cfg.Bus, cfg.Log} }
 
-// connect gives a connection that ends with ctx.
+// connect returns a connection that ends with ctx.
 func (l logind) connect(ctx context.Context) (*dbus.Conn, error) {
 	if l.address == "" {
 		return nil, errors.ErrUnsupported

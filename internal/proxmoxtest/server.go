@@ -118,14 +118,14 @@ func (s *Server) SetOffline(node string, offline bool) {
 	s.offline[node] = offline
 }
 
-// Commands are those that it has been sent: "100 shutdown", "100 config cores=4".
+// Commands returns the commands received so far: "100 shutdown", "100 config cores=4".
 func (s *Server) Commands() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.commands)
 }
 
-// Intercept has each request offered to a handler first, which tells whether it has answered.
+// Intercept has each request offered to a handler first, which reports whether it has answered.
 func (s *Server) Intercept(handler func(http.ResponseWriter, *http.Request) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -29,7 +29,7 @@ type Backoff struct {
 	last time.Duration
 }
 
-// Next gives the next pause, without jitter.
+// Next returns the next pause, without jitter.
 func (b *Backoff) Next() time.Duration {
 	b.last = min(max(2*b.last, b.First), b.Max)
 	return b.last

@@ -30,7 +30,7 @@ func Hint(err error) string {
 	return string(h)
 }
 
-// IsRemote tells whether the service that was called sent err, as opposed to the way there failing.
+// IsRemote reports whether the service that was called sent err, as opposed to the way there failing.
 func IsRemote(err error) bool {
 	c, ok := errors.AsType[*connect.Error](err)
 	return ok && c.IsRemote()

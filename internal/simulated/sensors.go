@@ -16,7 +16,7 @@ import (
 // Firmware is the version that sensors start with, and Older that of every fourth.
 const Firmware, Older = "1.4.2", "1.3.0"
 
-// Flags are those of a source that reads and updates these sensors.
+// Flags returns the command-line flags of a source that reads and updates these sensors.
 func Flags() []string {
 	return []string{"--topic", "sensors/+/state", "--update-topic", "sensors/+/update", "--update-payload", "{version}"}
 }
@@ -51,7 +51,7 @@ type Sensors struct {
 	byName map[string]*Sensor
 }
 
-// Name is that of the sensor with an index: "s00001" for 0.
+// Name returns the name of the sensor with an index: "s00001" for 0.
 func Name(i int) string { return fmt.Sprintf("s%05d", i+1) }
 
 // New makes count sensors that obey commands. They have reported nothing yet.

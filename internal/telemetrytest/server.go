@@ -130,7 +130,7 @@ func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
 // Do is RoundTrip.
 func (s *Server) Do(r *http.Request) (*http.Response, error) { return s.RoundTrip(r) }
 
-// Get gives the answer at a path. An error has the status and the body.
+// Get returns the answer at a path. An error has the status and the body.
 func (s *Server) Get(ctx context.Context, path string) (string, error) {
 	return s.call(ctx, http.MethodGet, path, nil)
 }

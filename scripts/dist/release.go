@@ -73,7 +73,8 @@ func (r release) make() error {
 	return nil
 }
 
-// name is that of what has no name by its own rules, as deb and rpm have.
+// name returns the base name of an archive or installer. deb and rpm have naming rules of their
+// own.
 func (r release) name() string { return r.product() + "_" + r.version + "_" + r.system + "_" + r.arch }
 
 func (r release) product() string {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// inRepository gives the full path of a file. It also looks at the file, so that Go's
+// inRepository returns the full path of a file. It also looks at the file, so that Go's
 // cache of results notices when it changes.
 func inRepository(t *testing.T, name string) string {
 	t.Helper()

@@ -26,7 +26,7 @@ type Package struct {
 	When time.Time
 	// Program is warren.exe as the linker wrote it.
 	Program []byte
-	// Licence is warren's own, Notices are those of its parts.
+	// Licence is warren's licence, and Notices has the licences of its dependencies.
 	Licence, Notices []byte
 	// Sign are options of osslsigncode sign that name a certificate and its key.
 	// Without them nothing is signed.
@@ -151,8 +151,8 @@ func (w workshop) link(ctx context.Context, files map[string][]byte, version Ver
 	if err != nil {
 		return nil, err
 	}
-	// wixl draws a package code and reads the clock. The numbers are those of the
-	// summary information stream's properties.
+	// wixl draws a package code and reads the clock. The numbers identify the summary information
+	// stream's properties.
 	when := w.when.UTC().Format("2006/01/02 15:04:05")
 	summary := "PropertyId\tValue\r\ni2\tl255\r\n_SummaryInformation\tPropertyId\r\n" +
 		"9\t{" + guid(sum[16:]) + "}\r\n12\t" + when + "\r\n13\t" + when + "\r\n"

@@ -45,7 +45,7 @@ func (n *names) add(rel string, tree *ast.File) {
 	n.texts = append(n.texts, text{rel, comments.String()})
 }
 
-// knows tells whether something is declared by this name, or, where the name ends
+// knows reports whether something is declared by this name, or, where the name ends
 // in a star or an ellipsis, by one that begins so.
 func (n *names) knows(name string) bool {
 	begin := strings.TrimRight(name, "*…")
@@ -60,7 +60,7 @@ func (n *names) knows(name string) bool {
 	return false
 }
 
-// there tells whether the tree has a file or folder by this name, by the end of
+// there reports whether the tree has a file or folder by this name, by the end of
 // its path, or without its ending: engine/view for mesh/engine/view.go.
 func (n *names) there(root, from, name string) bool {
 	for _, base := range []string{root, filepath.Join(root, path.Dir(from))} {

@@ -68,7 +68,7 @@ func switchConditions(s *ast.SwitchStmt) []ast.Node {
 	return conditions
 }
 
-// prepares tells whether init, the statement before the semicolon of an if or a
+// prepares reports whether init, the statement before the semicolon of an if or a
 // switch, is absent or assigns only what the conditions need.
 func prepares(init ast.Stmt, conditions ...ast.Node) bool {
 	used := func(target ast.Expr) bool { return mentions(conditions, target) }
@@ -89,7 +89,7 @@ func prepares(init ast.Stmt, conditions ...ast.Node) bool {
 	return false
 }
 
-// mentions tells whether target is written somewhere in nodes. A field of the same
+// mentions reports whether target is written somewhere in nodes. A field of the same
 // name as a variable does not count.
 func mentions(nodes []ast.Node, target ast.Expr) bool {
 	want := types.ExprString(target)
@@ -114,7 +114,7 @@ func mentions(nodes []ast.Node, target ast.Expr) bool {
 	return found
 }
 
-// isSwap tells whether an assignment only exchanges the values of its targets.
+// isSwap reports whether an assignment only exchanges the values of its targets.
 func isSwap(a *ast.AssignStmt) bool {
 	return a.Tok == token.ASSIGN && slices.Equal(sortedTexts(a.Lhs), sortedTexts(a.Rhs))
 }

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// check gives the errors of the module in dir when it is built for system, sorted.
+// check returns the errors of the module in dir when it is built for system, sorted.
 func check(dir, system string, patterns []string) ([]string, error) {
 	root, err := filepath.Abs(dir)
 	if err != nil {

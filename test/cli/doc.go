@@ -3,11 +3,11 @@
 // The scripts run the warren binary on loopback:
 //
 //	on NAME                 the commands that follow speak for state folder $WORK/NAME
-//	ok VERB ...             must end with 0
-//	fails CODE REGEXP VERB  must end with CODE and one sentence that matches
-//	exits CODE VERB ...     must end with CODE, as a remote command did
-//	until REGEXP VERB ...   is repeated until it ends with 0 and prints a match
-//	retries CODE REGEXP VERB  likewise, until it ends with CODE
+//	ok CMD ...              must end with 0
+//	fails CODE REGEXP CMD   must end with CODE and one sentence that matches
+//	exits CODE CMD ...      must end with CODE, as a remote command did
+//	until REGEXP CMD ...    is repeated until it ends with 0 and prints a match
+//	retries CODE REGEXP CMD   likewise, until it ends with CODE
 //	needs root|PROGRAM ...  skips the rest where one is missing; see needtest
 //	input FILE              standard input of the next command
 //	as USER                 the uid of what follows; needs root
@@ -30,14 +30,14 @@
 //	bend NAME HOW LINK      puts a changed link in $NAME
 //	occupy tcp|udp          takes the port of the next up
 //	corrupt HOW FILE ...    damages a state file and starts the node; see corrupt
-//	pipe IN OUT VERB ...    runs a command between two files, which same compares
+//	pipe IN OUT CMD ...     runs a command between two files, which same compares
 //	secretless FILE         has no private key of this folder, nor the link
-//	types FILE CODE VERB    runs a command on a terminal at which somebody types FILE
-//	answers FILE CODE VERB  likewise, for a command that asks
-//	cuts STEPS CODE VERB    ends a command at a terminal in the midst; see cuts
+//	types FILE CODE CMD     runs a command on a terminal at which somebody types FILE
+//	answers FILE CODE CMD   likewise, for a command that asks
+//	cuts STEPS CODE CMD     ends a command at a terminal in the midst; see cuts
 //	window NAME HOW ...     works with a terminal window; see window
 //
-// $ME is who runs the tests, $USER a user who may log in and is not
+// $ME names the user who runs the tests, $USER a user who may log in and is not
 // root, $USERID the number; $CONSOLE is a free port; $MUCH is what a long output has, in
 // bytes.
 package cli

@@ -115,7 +115,7 @@ func agentlessMessages() scenario {
 	}
 }
 
-// links are those of the site's map, each as the names of its two ends.
+// links returns the links of the site's map, each as the names of its two ends.
 func (s *polledSite) links() (out []string) {
 	var m struct {
 		Nodes []struct{ ID, Name string }
@@ -184,7 +184,7 @@ func (h *host) pings(from *machine) int {
 	return n
 }
 
-// pollers gives the gateways that ping a host, which has a source with an interval of 2 s.
+// pollers returns the gateways that ping a host, which has a source with an interval of 2 s.
 func (s *polledSite) pollers(h *host) []*machine {
 	before := map[*machine]int{s.gateways[0]: h.pings(s.gateways[0]), s.gateways[1]: h.pings(s.gateways[1])}
 	s.t.pause(5 * time.Second)

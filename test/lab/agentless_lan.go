@@ -48,7 +48,7 @@ func (s *polledSite) routerHost() *host {
 // networkSwitch plugs a bridge into the LAN, and gives the branch as the hosts behind it see it.
 func (s *polledSite) networkSwitch(name string, number int) (*host, *branch) {
 	h := s.host(name, number)
-	// Without an address of its own, the bridge could take a new port's, and would be discovered anew.
+	// Without an address of its own, the bridge could take a new port's, and would be discovered again.
 	mac := fmt.Sprintf("02:00:00:00:01:%02x", number)
 	s.t.in(name, "sh", "-ec", `ip link add br0 address `+mac+` type bridge mcast_snooping 0; ip addr flush dev eth0; ip link set eth0 master br0
 		ip addr add `+h.address+`/24 dev br0; ip link set br0 up`)
@@ -176,7 +176,7 @@ func (s *polledSite) awaitOnline(names ...string) {
 
 type event struct{ Device, Kind, Summary string }
 
-// events are those whose text has a word.
+// events returns the events whose text has a word.
 func (s *polledSite) events(word string) []event {
 	return want[[]event](s.c1, "devices", "--grep", word)
 }

@@ -61,7 +61,7 @@ type backupContest struct {
 	took        map[string][]float64 // in milliseconds
 }
 
-// file writes the nth file anew. Every 200 files have sizes from 0.5 to 199.5 kB, and 20 MB together.
+// file writes the nth file again. Every 200 files have sizes from 0.5 to 199.5 kB, and 20 MB together.
 func (b *backupContest) file(n int) {
 	b.randomFile(filepath.Join(b.source, fmt.Sprint(n/100), fmt.Sprint(n)), 500+n*37%200*1000)
 }
@@ -121,7 +121,7 @@ func (b *backupContest) withDump(name string, files int) {
 	}
 }
 
-// turns times warren's command and those of plain restic, in an order drawn anew, and calls
+// turns times warren's command and those of plain restic, in an order drawn again, and calls
 // verify after each side.
 func (b *backupContest) turns(what string, verify func(), warren *exec.Cmd, plain ...*exec.Cmd) {
 	names := []string{"warren_" + what, "restic_" + what}

@@ -48,7 +48,7 @@ func (c *contest) ssh(args ...string) *exec.Cmd {
 // call measures once.
 type tools map[string]func() float64
 
-// alternate gives each tool a turn in every round, in an order drawn anew.
+// alternate gives each tool a turn in every round, in an order drawn again.
 // If one fails none is noted: a wrong result has no speed.
 func (t *runner) alternate(rounds int, all tools) {
 	names := slices.Sorted(maps.Keys(all))

@@ -49,7 +49,7 @@ type screen interface {
 	SetReadDeadline(time.Time) error
 }
 
-// typist gives a function that presses a key and tells after how many
+// typist returns a function that presses a key and tells after how many
 // milliseconds it was on the screen.
 func (t *runner) typist(in io.Writer, out screen) func() float64 {
 	press := func() float64 {

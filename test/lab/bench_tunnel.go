@@ -92,7 +92,7 @@ func (t *runner) iperfServers(namespaces ...string) {
 // iperf carries one TCP stream for some seconds after a first one, and tells
 // what arrived, in Mbit/s.
 func (t *runner) iperf(from, to string, seconds int, flags ...string) float64 {
-	t.pause(200 * time.Millisecond) // the server listens anew after each test
+	t.pause(200 * time.Millisecond) // the server listens again after each test
 	var report struct {
 		Error string
 		End   struct {

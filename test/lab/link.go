@@ -62,8 +62,8 @@ func (t *runner) link(how impairment) *link {
 	return l
 }
 
-// tap is a port of a bridge. It has no offloads, so the kernel splits batches
-// before they are read, and a loss is that of one packet.
+// tap is a port of a bridge. It has no offloads, so the kernel splits batches before they are read,
+// and a loss affects only one packet.
 func (t *runner) tap(bridge string) *os.File {
 	name := "tap-" + bridge
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)

@@ -51,7 +51,7 @@ func (d *database) addOrders(count int) {
 	d.sql(fmt.Sprintf(`insert into orders (note, photo) select E'Grüße\t' || random(), sha256(random()::text::bytea) from generate_series(1, %d)`, count))
 }
 
-// orders gives the number of rows and a hash of them all.
+// orders returns the number of rows and a hash of them all.
 func (d *database) orders() string {
 	return d.sql("select count(*), md5(string_agg(orders::text, ',' order by id)) from orders")
 }

@@ -4,7 +4,7 @@ package main
 
 import "time"
 
-// throughMember is two hotels whose routers map each connection anew: nothing
+// throughMember is two hotels whose routers map each connection again: nothing
 // straight can be had, so a member that both reach passes ciphertext.
 func throughMember() scenario {
 	return scenario{

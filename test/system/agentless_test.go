@@ -14,7 +14,7 @@ import (
 	"warren/internal/waittest"
 )
 
-// runsPoller tells whether the node has a poller program among its children.
+// runsPoller reports whether the node has a poller program among its children.
 func (o *daemon) runsPoller() bool { return o.pollerPID() != 0 }
 
 // polledBytes is the size of the polls in the node's outbox, in bytes.

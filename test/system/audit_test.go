@@ -230,7 +230,7 @@ func TestControllersKeepOneAudit(t *testing.T) {
 	}
 }
 
-// sameSessions tells whether got has what want has, each session's own events
+// sameSessions reports whether got has what want has, each session's own events
 // in their order, and all beginnings in theirs. A device may note the end of a
 // session after the beginning of the next: the one who left does not wait.
 func sameSessions(got, want []string) bool {

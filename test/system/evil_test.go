@@ -144,7 +144,7 @@ func (o *daemon) records(key identity.NodeKey) [][]byte {
 	w := client.NewWitness(nil, key, own.ID(), []string{fmt.Sprintf("127.0.0.1:%d", o.port)})
 	defer w.Close()
 	var r *warrenv1.RecordsResponse
-	until(o.mesh.t, timeout, o.name+" shows its log", func() bool { // one that just started reads it anew
+	until(o.mesh.t, timeout, o.name+" shows its log", func() bool { // one that just started reads it again
 		r, err = w.Records(ctx, &warrenv1.RecordsRequest{})
 		return err == nil
 	})

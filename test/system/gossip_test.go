@@ -47,7 +47,7 @@ func TestNewsFromAPeer(t *testing.T) {
 	}
 }
 
-// refusesAt tells whether nobody listens there.
+// refusesAt reports whether nobody listens there.
 func refusesAt(network, at string) bool {
 	c, err := net.DialTimeout(network, at, timeout)
 	if err == nil {

@@ -216,7 +216,7 @@ func TestNothingAcknowledgedIsLost(t *testing.T) {
 	anna.must("shell", "kiosk", "--", "true")
 }
 
-// kill runs a verb and kills it after a while; it tells whether the verb had
+// kill runs a verb and kills it after a while; it reports whether the verb had
 // ended by itself before, with 0.
 func (o *daemon) kill(after time.Duration, args ...string) bool {
 	o.mesh.t.Helper()

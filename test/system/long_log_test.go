@@ -17,7 +17,7 @@ import (
 )
 
 // A device joins a mesh whose log takes two parts, keeps it on disk, starts from there without
-// a controller, and fetches it anew when the files are damaged.
+// a controller, and fetches it again when the files are damaged.
 func TestADeviceLivesWithALongLog(t *testing.T) {
 	t.Parallel()
 	m := newMesh(t)

@@ -195,7 +195,7 @@ func (s *sweep) run() {
 // closed is how a route answers that is not here, or that this machine may not call at all.
 var closed = regexp.MustCompile(`^404 page not found|"unimplemented"|may not ask this of a controller`)
 
-// call tells whether another request could get another answer.
+// call reports whether another request could get another answer.
 func (s *sweep) call(method, path, kind string, body []byte, request proto.Message) (open bool) {
 	status, answer := s.exchange(method, path, kind, body)
 	var refusal struct{ Details []struct{ Value string } }

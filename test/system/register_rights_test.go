@@ -18,7 +18,7 @@ import (
 	"warren/node/host"
 )
 
-// keeps tells whether a text is in what the machine has of the register on its disk.
+// keeps reports whether a text is in what the machine has of the register on its disk.
 func (o *daemon) keeps(text string) (found bool) {
 	_ = filepath.WalkDir(filepath.Join(o.dir, "register"), func(path string, _ fs.DirEntry, _ error) error {
 		data, _ := os.ReadFile(path) // a folder, or a file that has just gone, has no text

@@ -77,7 +77,7 @@ type upgradeCheck struct {
 	do   func(*upgrade)
 }
 
-// runs tells whether a machine runs this build already.
+// runs reports whether a machine runs this build already.
 func (u *upgrade) runs(o *daemon) bool { return o.exe == u.now }
 
 func (u *upgrade) opensShells() {

@@ -12,7 +12,7 @@ import (
 	"syscall"
 )
 
-// volumeSize is that of the volume which fullDisk gives the state folder.
+// volumeSize is the size of the volume that fullDisk gives the state folder.
 const volumeSize = 32 << 20
 
 // fullDisk moves desk's state folder to a small volume, fills that, and makes room again.

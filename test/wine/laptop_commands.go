@@ -15,7 +15,7 @@ import (
 
 // use is a command on the laptop, and what has to come of it.
 type use struct {
-	line  string // words, in double quotes where they have blanks; $NAME is what an earlier use found
+	line  string // words, in double quotes where they have spaces; $NAME is what an earlier use found
 	input string
 	want  string // a pattern in its output and errors; a group (?P<NAME>...) finds $NAME
 	code  int

@@ -65,7 +65,7 @@ func main() {
 	}
 }
 
-// wants tells whether a step is asked for.
+// wants reports whether a step is asked for.
 func (o options) wants(name string, long bool) bool {
 	if o.pattern != nil {
 		return o.pattern.MatchString(name)

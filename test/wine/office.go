@@ -149,7 +149,7 @@ func text(path string) string {
 	return string(bytes.TrimSpace(content))
 }
 
-// exitCode is that of a command's error, and -1 if it did not end by itself.
+// exitCode returns the exit code in a command's error, or -1 if the command did not end by itself.
 func exitCode(err error) int {
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return exit.ExitCode()

@@ -140,7 +140,7 @@ func (o *office) runs(ctx context.Context, version string) error {
 	return updated.present(ctx)
 }
 
-// rollOut gives the job of an update for both machines, with a package for each.
+// rollOut returns the job of an update for both machines, with a package for each.
 func (o *office) rollOut(ctx context.Context, described string) (string, error) {
 	program, err := os.ReadFile(o.path(described + ".exe"))
 	if err != nil {

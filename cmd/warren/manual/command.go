@@ -37,7 +37,7 @@ func below(cmd *cobra.Command) []*cobra.Command {
 // flag is one option as it is written and what it does.
 type flag struct{ name, written, usage string }
 
-// flags are those of cmd alone, or those that all commands share.
+// flags returns the visible flags of a set, without --help.
 func flags(set *pflag.FlagSet) []flag {
 	var out []flag
 	set.VisitAll(func(f *pflag.Flag) {

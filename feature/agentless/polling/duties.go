@@ -106,7 +106,7 @@ func (l *loop) run(ctx context.Context) {
 func (l *loop) step(ctx context.Context) time.Time {
 	restored := l.store.applyRestore(l.machine.Restored())
 	if restored {
-		l.followers.runOnly(ctx, nil) // they start again below, and list the documents anew
+		l.followers.runOnly(ctx, nil) // they start again below, and list the documents again
 	}
 	broken := cmp.Or(l.Image.Missing(), l.runner.broken())
 	before := l.duties.Load()

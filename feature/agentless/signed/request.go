@@ -49,7 +49,7 @@ func OpenRequest(s *warrenv1.Statement, log *trust.Log, now time.Time) (*agentle
 	return r, t, nil
 }
 
-// withinMandate tells whether a manager could store the draft of a request, with its poller.
+// withinMandate reports whether a manager could store the draft of a request, with its poller.
 func withinMandate(r *agentlessv1.Request, t trust.Technician, log *trust.Log) bool {
 	mandate, ok := t.Mandate(r.GetDraft().GetCustomer())
 	isAsked := func(d trust.Device) bool { return d.ID.String() == r.GetPoller() }

@@ -61,12 +61,12 @@ func (s Source) Device() string {
 	return s.device
 }
 
-// MayRead tells whether a technician may see a source and its devices.
+// MayRead reports whether a technician may see a source and its devices.
 func MayRead(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1.Source, now time.Time) bool {
 	return t.Manages(s.GetCustomer()) || hasVerb(p, log, t, s, now, func(v policy.Verb) bool { return v != policy.Ping })
 }
 
-// MayAct tells whether a technician may run jobs on the devices of a source.
+// MayAct reports whether a technician may run jobs on the devices of a source.
 func MayAct(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1.Source, now time.Time) bool {
 	return hasVerb(p, log, t, s, now, func(v policy.Verb) bool { return v == policy.Run })
 }

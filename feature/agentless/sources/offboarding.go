@@ -12,7 +12,7 @@ import (
 	"warren/node/host"
 )
 
-// signedBy lists the profiles and sources that a technician has saved last. Each is signed anew without
+// signedBy lists the profiles and sources that a technician has saved last. Each is signed again without
 // a change, so its secret stays sealed, and a manager's source stays confined to its customer's pollers.
 func (s *Sources) signedBy(ctx context.Context, technician string) (items []host.Item, _ error) {
 	for _, kind := range []string{document.Profile, document.Source} {

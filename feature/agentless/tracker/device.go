@@ -256,7 +256,7 @@ type rowInput struct {
 	poller, reason, address, class string
 }
 
-// updateRow builds the row anew only if its input has changed, and keeps an equal row's pointer.
+// updateRow builds the row again only if its input has changed, and keeps an equal row's pointer.
 func (d *device) updateRow(v verdict, roster *fleet.Roster, links *topology, now time.Time) {
 	input := rowInput{d.source.Source, v.state, v.unpolled, roster.Machine(v.poller).GetName(), v.reason, d.newest.address, links.class(d.id)}
 	if was := d.row.GetPolled(); input == d.rowInput && slices.Equal(was.GetPollers(), d.pollers) && slices.Equal(was.GetLinks(), links.linked(d.id)) {

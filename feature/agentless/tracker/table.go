@@ -18,7 +18,7 @@ import (
 const rebuildEvery, rebuildBurst = time.Second, 5
 
 // basis is the input that decides which sources there are, who polls them and who reads them.
-// Comparing two of them tells whether any of that may have changed.
+// Comparing two of them reports whether any of that may have changed.
 type basis struct {
 	// sequence counts the changes of documents.
 	sequence uint64

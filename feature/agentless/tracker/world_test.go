@@ -73,7 +73,7 @@ func newWorld(t testing.TB) *world {
 	return w
 }
 
-// start starts the controller anew.
+// start starts the controller again.
 func (w *world) start() {
 	w.tracker, w.catalog = &Tracker{}, catalog.New(catalog.Config{Dir: w.dir, Log: w.Host.Machine.Log})
 	w.feature = w.tracker.Feature(w)
@@ -201,7 +201,7 @@ func (w *world) entry(age time.Duration, polls ...*agentlessv1.Poll) *fleetv1.En
 	return &fleetv1.Entry{Sequence: w.sequence, AgeMs: uint64(age.Milliseconds()), Body: must(source.Encode(&agentlessv1.Report{Polls: polls}))}
 }
 
-// deliver gives the receipt, or -1 where the batch is refused.
+// deliver returns the receipt, or -1 where the batch is refused.
 func (w *world) deliver(poller string, lane fleet.Lane, entries ...*fleetv1.Entry) int {
 	batch := &fleetv1.Batch{Node: w.id(poller), Lane: string(lane), Stream: uint64(poller[len(poller)-1]), Entries: entries}
 	for _, l := range w.feature.Lanes {

@@ -50,7 +50,7 @@ type Config struct {
 	HoldRoom func(context.Context, trust.Device, *browserv1.HoldRoomRequest) (*browserv1.HoldRoomResponse, error)
 }
 
-// Rooms are those of this machine's technician.
+// Rooms holds the quick support rooms of this machine's technician.
 type Rooms struct {
 	cfg     Config
 	created chan *room

@@ -45,7 +45,7 @@ func (a Account) Check(records []Record) error {
 		case issue.issuer == "", slices.Equal(issue.methods, []string{"dns-01"}):
 		case issue.account == "":
 			return fmt.Errorf("the CAA record %.200q admits any account, so the ingress could get a certificate", record.Value)
-		case a.URL == "": // the account is that of the program which writes the certificate's files
+		case a.URL == "": // the account belongs to the program that writes the certificate's files
 		case issue.account != a.URL || !slices.Contains(a.Issuers, issue.issuer):
 			return fmt.Errorf("the CAA record %.200q names another account or authority than this machine's", record.Value)
 		case issue.methods == nil || slices.Contains(issue.methods, "tls-alpn-01"):

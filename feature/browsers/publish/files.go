@@ -16,7 +16,7 @@ import (
 
 const (
 	maxFileSize = 1 << 20
-	// expiryWarning is that of the default alert CertificateExpiring.
+	// expiryWarning matches the threshold of the default alert CertificateExpiring.
 	expiryWarning = 14 * 24 * time.Hour
 )
 

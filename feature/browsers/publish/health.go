@@ -20,7 +20,7 @@ const (
 type health struct {
 	state   string
 	expires time.Time // zero without a certificate
-	// cause and hint are those of the last attempt to get a certificate, if that has failed.
+	// cause and hint explain the last attempt to get a certificate, if that has failed.
 	cause, hint string
 }
 

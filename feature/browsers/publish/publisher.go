@@ -39,7 +39,7 @@ type Publisher struct {
 type settings struct {
 	Name    string          `json:"name,omitempty"`
 	Ingress identity.NodeID `json:"ingress,omitzero"`
-	// Port and Addresses are those that the ingress had when it was chosen.
+	// Port and Addresses say where the ingress listened when it was chosen.
 	Port      int      `json:"port,omitempty"`
 	Addresses []string `json:"addresses,omitempty"`
 	Resolver  string   `json:"resolver,omitempty"`

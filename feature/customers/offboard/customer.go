@@ -160,28 +160,28 @@ func (c *customer) ownDocuments(ctx context.Context, kind string) ([]*fleetv1.Do
 	return slices.DeleteFunc(all, func(v *fleetv1.DocumentVersion) bool { return v.GetCustomer() != c.code }), nil
 }
 
-// hasLabel tells whether a customer's label, as records have it, stands for this customer.
+// hasLabel reports whether a customer's label, as records have it, stands for this customer.
 func (c *customer) hasLabel(label string) bool { return identity.CustomerCode(label) == c.code }
 
-// ownsSite tells whether a site is the customer's: by the code at the start of its name, or as loadSites
+// ownsSite reports whether a site is the customer's: by the code at the start of its name, or as loadSites
 // has decided.
 func (c *customer) ownsSite(name string) bool {
 	hasCode := identity.ShortSite(name, c.code) != name
 	return hasCode || c.ownsSiteLabel[trust.SiteLabel(name)]
 }
 
-// selectsOwnSite tells whether "site:" with that name selects a site of the customer, and no other site.
+// selectsOwnSite reports whether "site:" with that name selects a site of the customer, and no other site.
 func (c *customer) selectsOwnSite(name string) bool {
 	return c.ownsSite(name) && !c.othersSiteLabels[trust.SiteLabel(name)]
 }
 
-// hasDevice tells whether an ID belongs to one of the customer's members or sources, or to a device in
+// hasDevice reports whether an ID belongs to one of the customer's members or sources, or to a device in
 // the device set of such a source.
 func (c *customer) hasDevice(id string) bool {
 	return c.deviceIDs[id] || c.deviceIDs[fleet.SourceOf(id)]
 }
 
-// selectsOnlyOwn tells whether a word of a selector selects nothing but the customer's devices.
+// selectsOnlyOwn reports whether a word of a selector selects nothing but the customer's devices.
 func (c *customer) selectsOnlyOwn(word string) bool {
 	switch kind, name, _ := strings.Cut(word, ":"); kind {
 	case "customer":

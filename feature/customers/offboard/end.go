@@ -103,7 +103,7 @@ func (s service) End(ctx context.Context, req *customerv1.OffboardRequest) (*cus
 }
 
 // begin marks the customer as being offboarded, unless that has been done. If something has turned up
-// of a former customer, their offboarding begins anew.
+// of a former customer, their offboarding starts over.
 func (c *customer) begin(ctx context.Context) error {
 	if c.isBeingOffboarded() {
 		return nil

@@ -130,7 +130,7 @@ func (h *handOver) planApproved() {
 	}
 }
 
-// planJobs lists the technician's standing jobs. A job with secrets cannot be signed anew and is listed as
+// planJobs lists the technician's standing jobs. A job with secrets cannot be signed again and is listed as
 // kept, and so is a job that the technician has approved.
 func (h *handOver) planJobs(ctx context.Context) error {
 	jobs, err := h.standingJobs(ctx)
@@ -169,7 +169,7 @@ func (h *handOver) planJobs(ctx context.Context) error {
 	return nil
 }
 
-// takeOverJob signs a job anew, and only then cancels the old job, so that an interruption loses nothing.
+// takeOverJob signs a job again, and only then cancels the old job, so that an interruption loses nothing.
 // A job that runs only once is not repeated on the machines where it is done.
 func (h *handOver) takeOverJob(ctx context.Context, j *jobv1.Job, it *item) error {
 	h.awaitStop(ctx, j)
@@ -185,7 +185,7 @@ func (h *handOver) takeOverJob(ctx context.Context, j *jobv1.Job, it *item) erro
 }
 
 // awaitStop waits up to stopTimeout for a job to stop. It reports no failure, because signing the job
-// anew then says what is wrong.
+// again then says what is wrong.
 func (h *handOver) awaitStop(ctx context.Context, j *jobv1.Job) {
 	deadline := time.Now().Add(stopTimeout)
 	for time.Now().Before(deadline) {

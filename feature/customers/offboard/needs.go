@@ -24,7 +24,7 @@ type Needs struct {
 	Records Records
 }
 
-// Jobs is the part of JobService that exports and cancels jobs, and signs them anew.
+// Jobs is the part of JobService that exports and cancels jobs, and signs them again.
 type Jobs interface {
 	List(context.Context, *jobv1.ListJobsRequest) (*jobv1.ListJobsResponse, error)
 	Get(context.Context, *jobv1.GetJobRequest) (*jobv1.GetJobResponse, error)

@@ -52,7 +52,7 @@ func (c *customer) policyWithoutCustomer(now view.Now) ([]byte, error) {
 	return text, nil
 }
 
-// leavesWithCustomer tells whether a technician works from one of the customer's machines, and either is
+// leavesWithCustomer reports whether a technician works from one of the customer's machines, and either is
 // revoked or will be revoked with that machine.
 func (c *customer) leavesWithCustomer(t trust.Technician) bool {
 	if !c.deviceIDs[t.Node.String()] {

@@ -64,7 +64,7 @@ func (c *customer) planInvites(ctx context.Context, p *plan) error {
 	return nil
 }
 
-// mayAdmit tells whether an invite can still admit a machine. It cannot once all of its uses have become
+// mayAdmit reports whether an invite can still admit a machine. It cannot once all of its uses have become
 // members, or once it has expired even by a clock that is a day behind.
 func mayAdmit(inv invite.Invite, log *trust.Log) bool {
 	usedUp := inv.Uses > 0 && len(log.InviteUses(inv.ID[:])) >= inv.Uses

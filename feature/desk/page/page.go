@@ -159,7 +159,7 @@ func (v *view) ticket(t *deskv1.Ticket) {
 	v.Add("<button>%s</button></form></section>\n", v.T("Reply", "Antworten"))
 }
 
-// textField is that of the form for the ticket with an id, or for a new one.
+// textField writes the text area of a ticket's form. An empty id stands for a new ticket.
 func (v *view) textField(label, id string) {
 	v.Add(`<label>%s<textarea name="text" rows="3" maxlength="%s">`, label, strconv.Itoa(ticket.MaxText))
 	if v.typed.GetTicket() == id {

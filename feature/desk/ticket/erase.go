@@ -36,7 +36,7 @@ func (e Erasures) cover(customer string, time int64) bool {
 	return found && time <= until
 }
 
-// filter gives a function that tells which of the records of one ticket are erased. An alert's
+// filter returns a function that tells which of the records of one ticket are erased. An alert's
 // ticket has the same id after an erasure, so the newer records stay if one of them opens it again.
 func (e Erasures) filter(records []Record) (erased func(Record) bool) {
 	customer := customerOf(records)

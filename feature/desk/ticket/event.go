@@ -48,21 +48,21 @@ const (
 	idLength = len(Prefix) + 10
 )
 
-// Opens tells whether a kind can be the first event of a ticket.
+// Opens reports whether a kind can be the first event of a ticket.
 func Opens(kind string) bool { return kind == Requested || kind == Alerted || kind == Opened }
 
-// ByMachine tells whether the requester's machine signs a kind.
+// ByMachine reports whether the requester's machine signs a kind.
 func ByMachine(kind string) bool { return kind == Requested || kind == Reply }
 
-// ByTechnician tells whether a technician signs a kind.
+// ByTechnician reports whether a technician signs a kind.
 func ByTechnician(kind string) bool {
 	return slices.Contains([]string{Opened, Note, Answer, Assigned, Closed, Reopened}, kind)
 }
 
-// Internal tells whether only technicians see a kind.
+// Internal reports whether only technicians see a kind.
 func Internal(kind string) bool { return kind == Note || kind == Assigned }
 
-// ValidID tells whether a text has the form of an id, which makes it safe as a file name.
+// ValidID reports whether a text has the form of an id, which makes it safe as a file name.
 func ValidID(id string) bool {
 	rest, found := strings.CutPrefix(id, Prefix)
 	return found && len(id) == idLength && strings.Trim(rest, alphabet) == ""

@@ -36,7 +36,7 @@ func ResponseTime(critical, crisis bool) time.Duration {
 	return 24 * time.Hour
 }
 
-// Ordered gives the events of one ticket that count: the opening, and then the others by time. It
+// Ordered returns the events of one ticket that count: the opening, and then the others by time. It
 // is empty while the opening is missing. Only the requester's replies count.
 func Ordered(records []Record) []Record {
 	all := slices.SortedFunc(slices.Values(records), func(a, b Record) int {
@@ -51,14 +51,14 @@ func Ordered(records []Record) []Record {
 	return slices.DeleteFunc(all, func(r Record) bool { return r.Body.GetKind() == Reply && !SameRequester(opening.Body, r.Body) })
 }
 
-// SameRequester tells whether e is by the local user who has opened a ticket. The name counts too,
+// SameRequester reports whether e is by the local user who has opened a ticket. The name counts too,
 // since systems give the number of a deleted account to the next.
 func SameRequester(opening, e *deskv1.TicketEvent) bool {
 	return opening.GetKind() == Requested && opening.GetMachine() == e.GetMachine() &&
 		opening.GetAccount() == e.GetAccount() && opening.GetAuthor() == e.GetAuthor()
 }
 
-// Fold gives the ticket that Ordered events make, without deadline and timeline. It is nil for none.
+// Fold returns the ticket that Ordered events make, without deadline and timeline. It is nil for none.
 func Fold(ordered []Record) *deskv1.Ticket {
 	if len(ordered) == 0 {
 		return nil

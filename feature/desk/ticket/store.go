@@ -87,7 +87,7 @@ func (s *Store) Each(visit func(id string, t Summary)) {
 	}
 }
 
-// Changes gives the digests of up to limit tickets that have changed after a cursor.
+// Changes returns the digests of up to limit tickets that have changed after a cursor.
 func (s *Store) Changes(after *changefeed.Cursor, limit int) *deskv1.TicketIndex {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -115,7 +115,7 @@ func (s *Store) Losses() uint64 {
 	return s.losses
 }
 
-// Records gives a ticket's records that can be read, in no order.
+// Records returns a ticket's records that can be read, in no order.
 func (s *Store) Records(id string) ([]Record, error) {
 	if !ValidID(id) {
 		return nil, nil
@@ -185,7 +185,7 @@ func (s *Store) add(id string, records []Record) error {
 	return nil
 }
 
-// merge gives the union, and those of records that have changed it.
+// merge returns the union, and those of records that have changed it.
 func merge(held, records []Record) (all, news []Record) {
 	places := make(map[[32]byte]int, len(held))
 	for i, r := range held {

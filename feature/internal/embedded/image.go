@@ -36,7 +36,7 @@ type Image struct {
 	built fs.FS
 	// sum is the SHA-256 of the file, and empty if the build knows no such program.
 	sum func() string
-	// size is that of the file to fetch, in bytes. It is 0 in the full build.
+	// size is the length of the file to fetch, in bytes. It is 0 in the full build.
 	size int64
 
 	// These are set when the node opens its features.
@@ -95,7 +95,7 @@ func (i *Image) Known() bool {
 	return true
 }
 
-// open gives the bytes to run. A fetched file is checked each time, and what is checked is what runs.
+// open returns the bytes to run. A fetched file is checked each time, and what is checked is what runs.
 func (i *Image) open() (io.ReadCloser, error) {
 	if !i.leftOut() {
 		f, err := i.file()

@@ -164,7 +164,7 @@ func (j *Job) Leave() { j.leave() }
 // Done is closed when the job is over.
 func (j *Job) Done() <-chan struct{} { return j.over }
 
-// Over tells whether Done is closed.
+// Over reports whether Done is closed.
 func (j *Job) Over() bool { return closed(j.over) }
 
 func closed(c <-chan struct{}) bool {

@@ -62,7 +62,7 @@ type Links struct {
 	ended bool
 }
 
-// Take gives the idle connection to a machine; nil if there is none that seems alive.
+// Take returns the idle connection to a machine; nil if there is none that seems alive.
 func (ls *Links) Take(node identity.NodeID) *Link {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()

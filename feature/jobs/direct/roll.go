@@ -127,7 +127,7 @@ func (j *Job) roll(ctx context.Context, machines []*machine, workers *sync.WaitG
 	}
 }
 
-// decide also tells whether a ring or a pause begins.
+// decide also reports whether a ring or a pause begins.
 func (j *Job) decide(machines []*machine) (states []rollout.Machine, d rollout.Decision, news bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

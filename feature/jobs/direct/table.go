@@ -101,7 +101,7 @@ func (t *Table) forgetOld() {
 	}
 }
 
-// List gives the jobs, newest first.
+// List returns the jobs, newest first.
 func (t *Table) List() []*Job {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -110,7 +110,7 @@ func (t *Table) List() []*Job {
 	return out
 }
 
-// Find gives the jobs that have word as their name or as the beginning of their id,
+// Find returns the jobs that have word as their name or as the beginning of their id,
 // newest first.
 func (t *Table) Find(word string) []*Job {
 	return slices.DeleteFunc(t.List(), func(j *Job) bool {

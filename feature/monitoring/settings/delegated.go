@@ -20,7 +20,7 @@ import (
 	"warren/node/host"
 )
 
-// fileOf gives the code of the customer whose own receivers file the caller means by a label, which
+// fileOf returns the code of the customer whose own receivers file the caller means by a label, which
 // may be empty. The empty code is the mesh's file, which only admins get.
 func (e *Editor) fileOf(ctx context.Context, label string) (string, error) {
 	who, err := e.Caller.WhoManager(ctx)

@@ -53,7 +53,7 @@ func (e *Editor) Receivers(ctx context.Context) (*fleetv1.DocumentVersion, error
 	return v, err
 }
 
-// receiversInForce gives the mesh's file as it is shown, or a customer's own, and its revision. Both
+// receiversInForce returns the mesh's file as it is shown, or a customer's own, and its revision. Both
 // are empty where there is none.
 func (e *Editor) receiversInForce(ctx context.Context, customer string) (*receivers.File, uint64, error) {
 	kind := fleet.ReceiversDocument

@@ -29,7 +29,7 @@ func (s *Store) ReadAudit(log audit.Log, now time.Time) error {
 			return err
 		}
 	}
-	// The log is shorter than before while a controller reads it anew, and after a restore.
+	// The log is shorter than before while a controller reads it again, and after a restore.
 	s.auditSize = log.Size()
 	return s.makeRoom()
 }

@@ -68,7 +68,7 @@ func (m *model) add(r *book.Row) {
 	}
 }
 
-// isInherited tells whether the other machines of a model inherit an answer. Being critical raises a
+// isInherited reports whether the other machines of a model inherit an answer. Being critical raises a
 // machine's alerts, so it has to be said of each machine.
 func isInherited(question, answer string) bool { return question != critical || answer != yes }
 

@@ -67,7 +67,7 @@ func rowsNeededBy(g graph, operations []*book.Row) (needed []*book.Row, firstNee
 	return needed, firstNeededBy
 }
 
-// countsForScore tells whether a row that an operation needs is part of that operation's score. key
+// countsForScore reports whether a row that an operation needs is part of that operation's score. key
 // is the field that links to the row. Another operation counts through the rows that it needs, and
 // counts itself only if it is retired or lost, or if its needs are not recorded.
 func countsForScore(key string, r *book.Row) bool {

@@ -146,7 +146,7 @@ func readinessQuestions(r *book.Row) []string {
 	return slices.DeleteFunc(questionsOf(r), func(key string) bool { return key != manageable && key != reachable })
 }
 
-// isReady tells whether a row has questions on which its readiness depends, and yes answers all of them.
+// isReady reports whether a row has questions on which its readiness depends, and yes answers all of them.
 func isReady(g graph, r *book.Row) bool {
 	questions := readinessQuestions(r)
 	for _, key := range questions {

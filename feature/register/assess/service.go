@@ -81,7 +81,7 @@ func findAssessable(g graph, name string) (*book.Row, error) {
 	return nil, componentErr
 }
 
-// isNeeded tells whether another row needs r in a way that counts for a score.
+// isNeeded reports whether another row needs r in a way that counts for a score.
 func isNeeded(g graph, r *book.Row) bool {
 	for key := range g.NeededBy(r) {
 		if countsForScore(key, r) {

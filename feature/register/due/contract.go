@@ -15,7 +15,7 @@ type Contract struct {
 	Ends value.Date
 	// Renews says that the contract goes on after Ends unless somebody gives notice.
 	Renews bool
-	// RenewalUnknown says that no field tells whether the contract renews. Renews is then false.
+	// RenewalUnknown says that no field reports whether the contract renews. Renews is then false.
 	RenewalUnknown bool
 	// Notice is the next day by which notice can be given, and NoticeEnds the contract's last
 	// day if that is done.

@@ -104,7 +104,7 @@ func keyWords(key string) []string {
 }
 
 // SaysRenews reads an answer to whether a contract renews by itself. GLPI's "Express" means
-// that both sides have to agree anew.
+// that both sides have to agree again.
 func SaysRenews(text string) (renews, known bool) {
 	if answer, _ := (book.Field{Type: book.Bool}).Parse(text); answer != "" {
 		return answer == "yes", true

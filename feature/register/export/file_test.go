@@ -10,7 +10,7 @@ import (
 	"warren/feature/register/store/storetest"
 )
 
-// exported gives the cells of each line by their headings.
+// exported returns the cells of each line by their headings.
 func exported(t *testing.T, b *book.Book, table, format string) (headings []string, lines []map[string]string) {
 	t.Helper()
 	rows, _ := b.Select(book.Query{Table: table})

@@ -166,7 +166,7 @@ func (w *world) undo() {
 	}
 }
 
-// shown gives the fields of a row that keys names, with | between them as there.
+// shown returns the fields of a row that keys names, with | between them as there.
 func (w *world) shown(r *book.Row, keys string) string {
 	var cells []string
 	for key := range strings.SplitSeq(keys, "|") {

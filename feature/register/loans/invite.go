@@ -41,7 +41,7 @@ func (q request) joinedDevice(loan *book.Row) string {
 	return q.register.Joined(loan.Get("invite"), loan.Customer).Device
 }
 
-// hasUnusedInvite tells whether a loan has an invite that has let no machine in, and has not expired.
+// hasUnusedInvite reports whether a loan has an invite that has let no machine in, and has not expired.
 func (q request) hasUnusedInvite(loan *book.Row) bool {
 	return loan.Get("invite") != "" && q.joinedDevice(loan) == "" && loan.Date("invite_ends") >= q.today
 }

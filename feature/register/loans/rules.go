@@ -70,7 +70,7 @@ func newStaff(b *book.Book) staff {
 	return s
 }
 
-// isLaptop tells whether a component is a laptop that belongs to the firm.
+// isLaptop reports whether a component is a laptop that belongs to the firm.
 func isLaptop(component *book.Row) answer {
 	switch kind := component.Kind(); {
 	case component.Facts.GetPrivate():
@@ -83,7 +83,7 @@ func isLaptop(component *book.Row) answer {
 	return no
 }
 
-// providesLaptop tells whether a component gives its holder a laptop to take home.
+// providesLaptop reports whether a component gives its holder a laptop to take home.
 func providesLaptop(component *book.Row) answer {
 	if impact.Gone(component) {
 		return no
@@ -95,7 +95,7 @@ func providesLaptop(component *book.Row) answer {
 	return laptop
 }
 
-// holdsLaptop tells whether a person holds a laptop.
+// holdsLaptop reports whether a person holds a laptop.
 func (s staff) holdsLaptop(person *book.Row) answer {
 	if holds, ok := s.laptopByHolder[person.ID]; ok {
 		return holds
@@ -153,7 +153,7 @@ func (s staff) unmatchedRules(b *book.Book, scope book.Scope) []*book.Row {
 	return slices.DeleteFunc(rules, func(rule *book.Row) bool { return matched[rule] })
 }
 
-// eligible tells whether a person gets a laptop by the rules. That is unknown if no rule matches, or
+// eligible reports whether a person gets a laptop by the rules. That is unknown if no rule matches, or
 // if the rules of the highest precedence disagree.
 func (s staff) eligible(person *book.Row) answer {
 	groups := s.matchingRules(person)
@@ -170,7 +170,7 @@ func (s staff) eligible(person *book.Row) answer {
 	return verdict
 }
 
-// ruleVerdict tells whether one rule gives a person a laptop.
+// ruleVerdict reports whether one rule gives a person a laptop.
 func ruleVerdict(rule, person *book.Row) answer {
 	minDays, hasMinimum := rule.Number("min_remote_days")
 	days, daysKnown := person.Number("remote_days")

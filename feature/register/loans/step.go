@@ -30,12 +30,12 @@ const (
 // stateOf returns a loan's state. A loan that was typed or imported without a state is a request.
 func stateOf(loan *book.Row) string { return cmp.Or(loan.Get("state"), requested) }
 
-// isOpen tells whether a loan can still take a step.
+// isOpen reports whether a loan can still take a step.
 func isOpen(loan *book.Row) bool {
 	return !slices.Contains([]string{declined, wiped, lost}, stateOf(loan))
 }
 
-// isOut tells whether a loan's machine is on its way to the borrower, or with them.
+// isOut reports whether a loan's machine is on its way to the borrower, or with them.
 func isOut(loan *book.Row) bool { return stateOf(loan) == shipped || stateOf(loan) == received }
 
 // ComponentState returns the state that a loan in the given state gives its component. It is empty
@@ -185,7 +185,7 @@ func (q request) lentComponent(loan *book.Row) *book.Row {
 	return component
 }
 
-// heldByAnother tells whether a component has a holder who is not the loan's person.
+// heldByAnother reports whether a component has a holder who is not the loan's person.
 func heldByAnother(component, loan *book.Row) bool {
 	holder := component.Get("holder")
 	return holder != "" && holder != loan.Get("person")

@@ -149,7 +149,7 @@ func unlistedPerson(customer string, req *registerv1.WhatIfRequest) *book.Row {
 	return &book.Row{Customer: customer, Fields: book.Fields("").With(map[string]string{"role": req.GetRole(), "department": req.GetDepartment()})}
 }
 
-// matches tells whether a person has the department, role and location that a request names.
+// matches reports whether a person has the department, role and location that a request names.
 func matches(person *book.Row, req *registerv1.WhatIfRequest) bool {
 	fieldMatches := func(key, want string) bool {
 		return want == "" || book.Fold(person.Get(key)) == book.Fold(book.Clean(want))

@@ -36,7 +36,7 @@ func purchasePrice(r *book.Row) value.Money {
 	return value.Money{}
 }
 
-// boughtOnce tells whether a contract is paid for only once. That is assumed of a licence that does
+// boughtOnce reports whether a contract is paid for only once. That is assumed of a licence that does
 // not say how it is billed.
 func boughtOnce(contract *book.Row) bool {
 	billed := contract.Get("billed")
@@ -46,7 +46,7 @@ func boughtOnce(contract *book.Row) bool {
 	return billed == "once"
 }
 
-// holdsContract tells whether the firm has a contract today. The firm keeps a licence that it has
+// holdsContract reports whether the firm has a contract today. The firm keeps a licence that it has
 // bought, also after its end, because often only the maintenance has ended.
 func (v *survey) holdsContract(contract *book.Row) bool {
 	terms := due.ContractOf(contract.Fields, v.today)
@@ -72,7 +72,7 @@ func (v *survey) yearlyCost(contract *book.Row) value.Money {
 	return scale(purchasePrice(contract), 12, max(12, months))
 }
 
-// isRecurring tells whether a row has to be paid for again.
+// isRecurring reports whether a row has to be paid for again.
 func (v *survey) isRecurring(r *book.Row) bool {
 	return r.Table == book.Contracts && (!boughtOnce(r) || due.ContractOf(r.Fields, v.today).Renews)
 }

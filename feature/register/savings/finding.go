@@ -150,7 +150,7 @@ func (v *survey) newestDecision(g *group, f *finding, rows []*book.Row) (newest 
 	return newest
 }
 
-// maySaveMore tells whether some finding of a group may save more than it says.
+// maySaveMore reports whether some finding of a group may save more than it says.
 func maySaveMore(g *registerv1.SavingsGroup) bool {
 	return slices.ContainsFunc(g.GetFindings(), (*registerv1.Saving).GetSavingIncomplete)
 }

@@ -16,7 +16,7 @@ const (
 	maxScoredYears    = 5
 	// minScore makes a server a finding.
 	minScore = 30
-	// busyP95 is the 95th percentile of processor use from which a server stays physical.
+	// busyP95 is the 95th percentile of CPU use from which a server stays physical.
 	busyP95 = 0.5
 )
 

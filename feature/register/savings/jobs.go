@@ -84,7 +84,7 @@ func (v *survey) findRepeatedCommands(ctx context.Context) *group {
 }
 
 // findHabits groups jobs by their work and user, and returns the habits, the most frequent first. jobs
-// has the newest job first. coversPeriod tells whether some job is older than periodDays.
+// has the newest job first. coversPeriod reports whether some job is older than periodDays.
 func (v *survey) findHabits(jobs []*jobv1.StoredJob) (habits []*habit, coversPeriod bool) {
 	type workKey struct{ user, workHash string }
 	byWork := map[workKey]*habit{}

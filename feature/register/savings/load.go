@@ -36,7 +36,7 @@ const (
 type load struct {
 	// days is the number of days with readings.
 	days int
-	// cpuP95 and cpuPeak are the 95th percentile and the maximum of the hourly means of processor use.
+	// cpuP95 and cpuPeak are the 95th percentile and the maximum of the hourly means of CPU use.
 	cpuP95, cpuPeak float64
 	// memoryPeak is the most memory in use, or NaN if that is unknown.
 	memoryPeak float64
@@ -163,7 +163,7 @@ func (v *survey) findUnderused() (idle, oversized *group) {
 	return idle, oversized
 }
 
-// needsFullSize tells whether half of the machine would be too little. Unknown memory use does not count.
+// needsFullSize reports whether half of the machine would be too little. Unknown memory use does not count.
 func (l *load) needsFullSize() bool {
 	return l.cpuP95 >= oversizedP95 || l.cpuPeak >= oversizedPeak || l.memoryPeak >= oversizedPeak
 }

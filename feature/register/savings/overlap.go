@@ -22,7 +22,7 @@ type product struct {
 // category is one customer's category of products, with its name folded.
 type category struct{ customer, name string }
 
-// isProduct tells whether a row is a licence, a subscription, or a program or service in use.
+// isProduct reports whether a row is a licence, a subscription, or a program or service in use.
 func isProduct(r *book.Row) bool {
 	if r.Table == book.Contracts {
 		return impact.IsLicence(r) || isSubscription(r)
@@ -30,9 +30,9 @@ func isProduct(r *book.Row) bool {
 	return r.Table == book.Components && inUse(r) && slices.Contains([]string{"software", "network application", "service", "cdn", "identity provider"}, r.Kind())
 }
 
-// isSubscription tells whether a contract that is no licence pays for a program or an online
+// isSubscription reports whether a contract that is no licence pays for a program or an online
 // service. Contracts of other kinds, such as lines, leases and insurances, are often needed side by
-// side, and so are those for one site each.
+// side, and so are contracts for one site each.
 func isSubscription(r *book.Row) bool {
 	for key := range r.Fields.All() {
 		if hasAnyWord(key, "site location branch address standort filiale adresse") {
@@ -43,7 +43,7 @@ func isSubscription(r *book.Row) bool {
 	return hasAnyWord(r.Get("category"), programs) && !hasAnyWord(r.Name()+" "+r.Get("category"), "lease leasing rental miete maintenance wartung support")
 }
 
-// hasAnyWord tells whether text contains a word of list, which has spaces between its lower-case words.
+// hasAnyWord reports whether text contains a word of list, which has spaces between its lower-case words.
 func hasAnyWord(text, list string) bool {
 	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) })
 	return slices.ContainsFunc(words, func(word string) bool { return value.OneOf(word, list) })

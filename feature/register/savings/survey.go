@@ -70,20 +70,20 @@ func (m *machine) kind() string {
 	return m.rows[0].Kind()
 }
 
-// isMember tells whether the machine runs warren.
+// isMember reports whether the machine runs warren.
 func (m *machine) isMember() bool {
 	return m.record != nil && m.record.GetAgentless() == nil && m.record.GetRole() != "client"
 }
 
-// isPrivate tells whether the machine is a person's own.
+// isPrivate reports whether the machine is a person's own.
 func (m *machine) isPrivate() bool { return m.record.GetOwnership() == "byod" }
 
-// isComputer tells whether a row, which may be nil, is a laptop, a desktop or a server.
+// isComputer reports whether a row, which may be nil, is a laptop, a desktop or a server.
 func isComputer(r *book.Row) bool {
 	return r != nil && (r.Kind() == "laptop" || r.Kind() == "desktop" || r.Kind() == "server")
 }
 
-// inUse tells whether a component counts as being in use.
+// inUse reports whether a component counts as being in use.
 func inUse(r *book.Row) bool {
 	switch r.Get("state") {
 	case "", "in use", "in repair":

@@ -114,7 +114,7 @@ func (r *request) setComponent(ctx context.Context, next *sealed, req *continuit
 	return nil
 }
 
-// reseal seals next anew, if the request changes the password, the readers or the number of shares
+// reseal seals next again, if the request changes the password, the readers or the number of shares
 // that are needed. To keep the password, the caller has to be able to open the old secret alone.
 func (r *request) reseal(ctx context.Context, next sealed, old secret, req *continuityv1.SaveSecretRequest) error {
 	password := req.GetPassword()

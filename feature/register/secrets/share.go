@@ -35,7 +35,7 @@ func (o opener) lostError() error {
 		Try("reset the password on its system, then warren secrets set %s --reader NAMES --needs N --secret-file FILE", o.name)
 }
 
-// version returns eight hex digits that change whenever the secret is sealed anew.
+// version returns eight hex digits that change whenever the secret is sealed again.
 func (s sealed) version() string { return s.purpose()[len(s.purpose())-8:] }
 
 // ownShare returns the reader's index among the readers, and the reader's unsealed share.

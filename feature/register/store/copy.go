@@ -151,7 +151,7 @@ func (c *localCopy) fromReplica(ctx context.Context, have snapshot) (snapshot, e
 }
 
 // fromControllers fetches the batches that have lacks. If the rights have changed, or the
-// controllers were restored, it fetches all rows anew, and returns have unless all of them arrive.
+// controllers were restored, it fetches all rows again, and returns have unless all of them arrive.
 func (c *localCopy) fromControllers(ctx context.Context, have snapshot) (snapshot, error) {
 	if !c.host.Controllers.Reachable() && !have.confirmed.IsZero() {
 		return have, errors.New("no controller answers")

@@ -21,7 +21,7 @@ import (
 )
 
 // copyFile is the copy on disk: a series of FetchResponses, called pages, each after its length.
-// New pages are appended. The file is written anew after an erasure, and when it is twice as large
+// New pages are appended. The file is written again after an erasure, and when it is twice as large
 // as its rows. Its modification time is when the controllers last confirmed it.
 type copyFile struct {
 	path string
@@ -92,7 +92,7 @@ func (f *copyFile) load(log *trust.Log) (snap snapshot) {
 	return snap
 }
 
-// save brings the file up to the snapshot, by appending to the file or by writing it anew.
+// save brings the file up to the snapshot, by appending to the file or by writing it again.
 func (f *copyFile) save(snap snapshot) (err error) {
 	canAppend := f.intact && f.scope == snap.scope && f.restored == snap.restored && f.sequence <= snap.sequence
 	neverFetched := snap.confirmed.IsZero() && snap.sequence == 0

@@ -100,7 +100,7 @@ func TestConnectionLimit(t *testing.T) {
 	}
 }
 
-// udpEcho gives its port, and the source of each datagram.
+// udpEcho returns its port, and the source of each datagram.
 func udpEcho(t *testing.T) (int, chan string) {
 	socket, err := net.ListenPacket("udp", "127.0.0.1:0")
 	must(t, err)

@@ -149,7 +149,7 @@ func (t *Table) OpenPage(ctx context.Context, uid int, f *warrenv1.Forward) (_ *
 	return e.snapshot(), nil
 }
 
-// find gives the forward of that lifetime that does what f asks for, or nil. Any
+// find returns the forward of that lifetime that does what f asks for, or nil. Any
 // listener will do for a page.
 func (t *Table) find(f *warrenv1.Forward, lifetime string) *entry {
 	entries := t.all()

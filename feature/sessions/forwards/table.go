@@ -94,7 +94,7 @@ func (t *Table) all() []*entry {
 	return slices.Clone(t.entries)
 }
 
-// List gives all forwards, the oldest first.
+// List returns all forwards, the oldest first.
 func (t *Table) List() []*warrenv1.Forward { return snapshots(t.all()) }
 
 // End ends and forgets the forward whose ID, or whose session's, begins with prefix.

@@ -25,7 +25,7 @@ const (
 	NotTried Outcome = "not-tried"
 )
 
-// Result is that of one check. Detail says what was seen, or why it has not passed.
+// Result is the outcome of one check. Detail says what was seen, or why it has not passed.
 type Result struct {
 	Check   string  `json:"check"`
 	Outcome Outcome `json:"result"`

@@ -52,7 +52,7 @@ func installFake(t *testing.T, folder string, devices ...string) (Files, Config)
 	return f, c
 }
 
-// runSSH gives what OpenSSH prints; no connection can succeed.
+// runSSH returns what OpenSSH prints; no connection can succeed.
 func runSSH(t *testing.T, f Files, args ...string) string {
 	t.Helper()
 	needtest.Programs(t, "ssh")

@@ -58,7 +58,7 @@ func (f Files) hosts(table, system string) *Hosts {
 	return h
 }
 
-// Find gives the file that has a host of that lower-case name, or "".
+// Find returns the file that has a host of that lower-case name, or "".
 func (h *Hosts) Find(name string) string {
 	for _, b := range h.blocks {
 		if b.selects(name) {

@@ -148,7 +148,7 @@ func includedMesh(line string) string {
 	return ""
 }
 
-// splitLines gives the byte order mark, if any, and the lines with their endings.
+// splitLines returns the byte order mark, if any, and the lines with their endings.
 func splitLines(text string) (mark string, lines []string) {
 	rest := strings.TrimPrefix(text, byteOrderMark)
 	return text[:len(text)-len(rest)], slices.Collect(strings.Lines(rest))

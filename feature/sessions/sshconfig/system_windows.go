@@ -27,7 +27,7 @@ const Static = "ssh on Windows cannot ask warren for names"
 
 func rootInOthersHome(string) bool { return false }
 
-// configFolder is that of ssh, since Windows' and Git's ssh agree on no form of an
+// configFolder returns ssh's own folder, since Windows' and Git's ssh agree on no form of an
 // absolute path in Include.
 func configFolder(home string) (string, error) { return filepath.Join(home, ".ssh"), nil }
 

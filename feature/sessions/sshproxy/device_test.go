@@ -81,7 +81,7 @@ func (d *fakeDevice) waitIdle(t *testing.T) {
 	waittest.Until(t, "the end of all sessions", func() bool { return d.open.Load() == 0 })
 }
 
-// login gives a client of a proxy to d, and what Serve returns.
+// login returns a client of a proxy to d, and what Serve returns.
 func (d *fakeDevice) login(t *testing.T) (*ssh.Client, <-chan error) {
 	t.Helper()
 	key, err := ssh.NewSignerFromKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
@@ -106,7 +106,7 @@ func (d *fakeDevice) login(t *testing.T) (*ssh.Client, <-chan error) {
 	return ssh.NewClient(conn, channels, requests), served
 }
 
-// serveOnce gives a loopback address whose first connection goes to handle.
+// serveOnce returns a loopback address whose first connection goes to handle.
 func serveOnce(t *testing.T, handle func(*net.TCPConn)) string {
 	t.Helper()
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})

@@ -34,7 +34,7 @@ func (d *fakeFileDevice) OpenSession(ctx context.Context, _ client.SessionReques
 	return &fakeSession{Stream: technician}, nil
 }
 
-// sftpScript gives a shell script whose clients reach the proxy as the host "device"
+// sftpScript returns a shell script whose clients reach the proxy as the host "device"
 // of the file conf, or on $PORT. The device's home folder is ./home. The command line
 // probe fails where the named client is not installed.
 func sftpScript(t *testing.T, name, probe, script string) *exec.Cmd {

@@ -59,7 +59,7 @@ func New(cfg Config) *Shell {
 	return s
 }
 
-// Run gives the program's exit code. The end of ctx detaches from a held terminal,
+// Run returns the program's exit code. The end of ctx detaches from a held terminal,
 // and ends anything else.
 func (s *Shell) Run(ctx context.Context) (int, error) {
 	defer s.input.close()
@@ -190,7 +190,7 @@ func (s *Shell) ID() string {
 	return s.open.GetResume().GetTerminal()
 }
 
-// Modes are those that the output so far has left a terminal in.
+// Modes returns the terminal modes that the output so far has set.
 func (s *Shell) Modes() *vt.Modes {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -24,7 +24,7 @@ type Transfer struct {
 	Target Location
 	// User applies where a Location names none.
 	User, Reason string
-	// Recursive, Follow and Count are those of filecopy.Job.
+	// Recursive, Follow and Count mean the same as in filecopy.Job.
 	Recursive, Follow, Count bool
 	// Parallel bounds how many targets are served at once.
 	Parallel int

@@ -165,7 +165,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 	return nil
 }
 
-// publish makes one attempt, and tells whether the first choice worked.
+// publish makes one attempt, and reports whether the first choice worked.
 func (p *Publisher) publish(ctx context.Context) bool {
 	log := p.shown()
 	self, _ := log.Device(p.cfg.Hosts.Node)
@@ -219,7 +219,7 @@ func (p *Publisher) splitDNS(ctx context.Context, log trust.Shown, self netip.Ad
 	return p.resolved.set(ctx, l)
 }
 
-// usesStub tells whether the first server in resolv.conf is systemd-resolved. That it
+// usesStub reports whether the first server in resolv.conf is systemd-resolved. That it
 // runs says nothing, and nsswitch.conf does not bind programs with a resolver of their own.
 func usesStub(resolvConf string) bool {
 	text, _ := os.ReadFile(resolvConf)

@@ -21,7 +21,7 @@ import (
 // destination is a folder that receives a part of a backup. Only Windows has more than one.
 type destination struct {
 	dir string
-	// top and wanted are those of a staging.Tree.
+	// top and wanted mean the same as in a staging.Tree.
 	top    string
 	wanted []string
 	// near is the path below dir on whose disk the files are staged.

@@ -36,7 +36,7 @@ type Backend interface {
 	Free() int64
 }
 
-// File is an entry of a listing. Its JSON form is that of restic's REST protocol.
+// File is an entry of a listing. Its JSON form follows restic's REST protocol.
 type File struct {
 	Name     string    `json:"name"`
 	Size     int64     `json:"size"`

@@ -43,7 +43,7 @@ func (h HostFolder) Put(ctx context.Context, name string, content io.Reader, siz
 	return h.WithHostFiles(func() error { return h.Folder.Put(ctx, name, content, size, sum) })
 }
 
-// RemoveStaleUploads is that of Folder.
+// RemoveStaleUploads calls Folder.RemoveStaleUploads with access to the host's files.
 func (h HostFolder) RemoveStaleUploads() {
 	_ = h.WithHostFiles(func() error { // the next call tries again
 		h.Folder.RemoveStaleUploads()

@@ -19,7 +19,7 @@ import (
 )
 
 // Offboarding removes the plans and stores of a customer who leaves. When a technician leaves, it has
-// the caller sign that technician's documents anew. It deletes no backup.
+// the caller sign that technician's documents again. It deletes no backup.
 func Offboarding(m *member.Member) host.Offboarding {
 	s := Service{m}
 	return host.Offboarding{Stage: host.BeforePolicy, Left: s.customerItems, Export: s.exportLocations, Signed: s.signedBy, Replaced: s.itemsOfReplaced}
@@ -172,7 +172,7 @@ func (s Service) exportLocations(ctx context.Context, customer host.Customer, ar
 	return host.WriteJSON(archive, "backups.json", kept)
 }
 
-// signedBy lists the backup documents that a technician has signed. Each is signed anew without a
+// signedBy lists the backup documents that a technician has signed. Each is signed again without a
 // change, so no store has to be in reach.
 func (s Service) signedBy(ctx context.Context, technician string) (items []host.Item, _ error) {
 	for _, kind := range []string{document.BackupProgram, document.BackupStore, document.BackupPlan} {
@@ -212,7 +212,7 @@ func describeSigned(v *fleetv1.DocumentVersion) *customerv1.OffboardingItem {
 	return shown
 }
 
-// planDetail lists a plan's paths and commands, so that whoever signs it anew sees what it runs.
+// planDetail lists a plan's paths and commands, so that whoever signs it again sees what it runs.
 func planDetail(p *snapshotv1.Plan) string {
 	parts := append([]string{p.GetBefore()}, p.GetPaths()...)
 	for _, d := range p.GetDumps() {

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// Restored is the outcome of a restore that has run to its end. Its paths are those of the snapshot,
-// as ReportedPath returns them.
+// Restored is the outcome of a restore that has run to its end. Its paths are paths within the
+// snapshot, as ReportedPath returns them.
 type Restored struct {
 	Result
 	// Failed has the reason for each file or folder that is missing or incomplete.

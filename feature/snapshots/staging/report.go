@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Report says what a restore has done. Its paths are those of the backup.
+// Report says what a restore has done. Its paths are paths within the backup.
 type Report struct {
 	// Files counts the files, links and new folders that were put in place, and Bytes their content.
 	Files, Bytes int64

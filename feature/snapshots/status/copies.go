@@ -97,7 +97,7 @@ func (c *Controller) stateRevision(log *trust.Log, documentsSequence uint64) str
 
 // RunCopies backs this controller up to the stores until ctx ends.
 func (c *Controller) RunCopies(ctx context.Context) error {
-	schedules := map[[32]byte]*copySchedule{} // by the hash of the store's document, so that a moved store begins anew
+	schedules := map[[32]byte]*copySchedule{} // by the hash of the store's document, so that a moved store starts over
 	for retry.Pause(ctx, pollInterval) {
 		set, sequence := c.documents()
 		log := c.member.Trust()

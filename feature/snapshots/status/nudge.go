@@ -40,7 +40,7 @@ func (c *Controller) Run(ctx context.Context) error {
 		_ = nudging.Wait()
 		c.saveReports()
 	}()
-	// wanted is computed anew only when the documents or the trust log are no longer those it came from.
+	// wanted is computed again only when the documents or the trust log are no longer those it came from.
 	var (
 		wanted        map[identity.NodeID][]byte
 		wantedFromSet *signed.Set

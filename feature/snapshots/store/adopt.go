@@ -20,7 +20,7 @@ const (
 )
 
 // adoptSnapshots lists the snapshots of interrupted backups as partial runs, so that they can be
-// restored, and expire. It leaves alone the history of a repository whose ledger was begun anew,
+// restored, and expire. It leaves alone the history of a repository whose ledger was begun again,
 // and what a person has made.
 func (repo repository) adoptSnapshots(ctx context.Context, r restic.Repository, ledger *snapshotv1.Ledger) error {
 	files, err := repo.store.backend.Files(ctx, repo.path("snapshots"))

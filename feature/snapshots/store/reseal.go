@@ -10,7 +10,7 @@ import (
 	"warren/node/recovery"
 )
 
-// resealRetryDelay is how long a password that could not be sealed anew waits for the next attempt.
+// resealRetryDelay is how long a password that could not be sealed again waits for the next attempt.
 const resealRetryDelay = 10 * time.Minute
 
 // recipients returns the keys that are to open the password files: those of the admins, the recovery

@@ -68,7 +68,7 @@ func (s *Stores) Begin(ctx context.Context, req *snapshotv1.BeginRequest) (*snap
 // prepareBackup fills in the repository's password and size, and creates the repository if it is
 // missing. It refuses a machine that has made too many backups.
 func (s *session) prepareBackup(ctx context.Context, machineName string) (err error) {
-	// A repository that has vanished is begun anew, and the new ledger records when that happened.
+	// A repository that has vanished is begun again, and the new ledger records when that happened.
 	var recordLoss func(*snapshotv1.Ledger)
 	if s.vanished(ctx) {
 		recordLoss = func(ledger *snapshotv1.Ledger) { ledger.Replaced = time.Now().UnixMilli() }

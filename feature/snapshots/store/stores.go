@@ -141,7 +141,7 @@ func (st *store) errUnusable(err error) error {
 }
 
 // storeNamed returns a store of this machine, without checking that it works. It sets the store up
-// anew if its document has changed.
+// again if its document has changed.
 func (s *Stores) storeNamed(name string) (*store, error) {
 	document, ok := s.member.Documents().Store(name)
 	if !ok || document.Member != s.member.Host.Machine.ID {

@@ -29,7 +29,7 @@ func Plain(text []byte) []byte {
 	return text
 }
 
-// quotesCR tells whether the first CR of a line stands within quotes.
+// quotesCR reports whether the first CR of a line stands within quotes.
 func quotesCR(line []byte) bool {
 	before, _, _ := bytes.Cut(line, []byte("\r"))
 	return bytes.Count(before, []byte("'"))%2 == 1 || bytes.Count(before, []byte(`"`))%2 == 1

@@ -12,7 +12,7 @@ import (
 // Process is what the kernel tells of one without its being opened.
 type Process struct {
 	PID uint32
-	// Name is that of its program: "svchost.exe".
+	// Name is the file name of the process's program, such as "svchost.exe".
 	Name string
 	// Started tells it from a later one with the same PID.
 	Started uint64

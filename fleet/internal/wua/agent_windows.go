@@ -41,8 +41,8 @@ const succeeded, succeededWithErrors = 2, 3
 // optionalInstallation is the DeploymentAction of previews, whose BrowseOnly is false.
 const optionalInstallation = 4
 
-// Missing lists the updates that apply and are not installed, without drivers and those
-// that somebody has hidden. Unless online, they are those of the machine's last search.
+// Missing lists the updates that apply and are not installed, without drivers and hidden updates.
+// Unless online is set, it uses the results of the machine's last search.
 func (a *Agent) Missing(ctx context.Context, online bool) ([]Update, error) {
 	all, err := a.search(ctx, "IsInstalled=0 and IsHidden=0 and Type='Software'", online)
 	if err == nil && online {
@@ -114,7 +114,7 @@ func (a *Agent) keep(id string, update *ole.IDispatch) {
 	a.found[id] = update
 }
 
-// kept gives what keep was given, for the length of the calls.
+// kept returns what keep was given, for the length of the calls.
 func (a *Agent) kept(c *calls, id string) *ole.IDispatch {
 	a.mu.Lock()
 	defer a.mu.Unlock()

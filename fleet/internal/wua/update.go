@@ -39,9 +39,9 @@ func (u Update) in(category string) bool {
 // Feature tells that it is a feature update: another release of Windows.
 func (u Update) Feature() bool { return u.in(Upgrades) }
 
-// Name is "KB5034441", or the ID where there is no article. An optional feature update
-// goes by its ID too: its article is that of the new release's monthly update, and
-// whoever names that for a fleet does not mean to upgrade the older machines.
+// Name returns the article, such as "KB5034441", or the ID if there is none. An optional feature
+// update goes by its ID too. It shares its article with the new release's monthly update, and an
+// admin who names that article for a fleet does not mean to upgrade the older machines.
 func (u Update) Name() string {
 	if len(u.Articles) == 0 || u.Optional && u.Feature() {
 		return strings.ToLower(u.ID)
@@ -59,7 +59,7 @@ func (u Update) urgency() string {
 // Waits is false for what is not installed unasked, such as another release of Windows.
 func (u Update) Waits() bool { return !u.Optional && !u.Staged && !u.Feature() }
 
-// Pending are those that wait, as an inventory has them. The title stands for the version.
+// Pending returns the waiting updates in the inventory's form, with the title as the version.
 func Pending(all []Update) (out []*fleetv1.PendingUpdate) {
 	for _, u := range all {
 		if u.Waits() {

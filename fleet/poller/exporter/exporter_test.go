@@ -39,7 +39,7 @@ func serve(t *testing.T, text string) *httptest.Server {
 	return server
 }
 
-// scraped gives the series of a reading that are not warren's own, by all their labels.
+// scraped returns the series of a reading that are not warren's own, by all their labels.
 func scraped(r *kind.Reading) map[string]string {
 	out := map[string]string{}
 	for _, s := range r.Series {

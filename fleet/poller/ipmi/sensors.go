@@ -34,7 +34,7 @@ type repository struct {
 // lastRecord asks for the last record. As the ID of the next record, it means that there is none.
 const lastRecord = 0xffff
 
-// read reads the records that are still missing. It starts anew if the repository has changed.
+// read reads the records that are still missing. It starts over if the repository has changed.
 func (repo *repository) read(ctx context.Context, c *client.Client) error {
 	info, err := c.GetSDRRepoInfo(ctx)
 	if err != nil {

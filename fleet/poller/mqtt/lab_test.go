@@ -89,7 +89,7 @@ func (l *lab) values(key string) map[string]float64 {
 
 func (l *lab) outcome() string { return kindtest.Outcome(kindtest.Poll(l.t, l)) }
 
-// overhear gives the messages on a filter, each as its topic and payload.
+// overhear returns the messages on a filter, each as its topic and payload.
 func (l *lab) overhear(filter string) <-chan string {
 	l.t.Helper()
 	heard := make(chan string, 100)

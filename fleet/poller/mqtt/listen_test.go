@@ -69,7 +69,7 @@ func TestPasswordAndAccessRules(t *testing.T) {
 	contains(t, l.do("set", sensorA, "n=1"), "error: the broker refuses the message: let the user publish")
 }
 
-// selfSigned gives a certificate for 127.0.0.1 and its key, in PEM.
+// selfSigned returns a certificate for 127.0.0.1 and its key, in PEM.
 func selfSigned(t *testing.T) (certificate, key string) {
 	t.Helper()
 	public, private, _ := ed25519.GenerateKey(nil)

@@ -58,8 +58,8 @@ func (b *broker) fetchRetained(ctx context.Context, c *client.Client, filters ..
 	return b.burstSoFar(), err
 }
 
-// recoverRetained reads again what the broker may have dropped. topics are those of the retained
-// messages that subscribing to filters has brought.
+// recoverRetained reads again what the broker may have dropped. topics has the topics of the
+// retained messages that subscribing to filters has brought.
 func (b *broker) recoverRetained(ctx context.Context, c *client.Client, filters, topics []string) error {
 	var dropped []string
 	rest := slices.Clone(filters)

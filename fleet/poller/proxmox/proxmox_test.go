@@ -79,7 +79,7 @@ func TestGuestsWithTheirDetailsAndSeries(t *testing.T) {
 	if got := fmt.Sprint(a.Machine("qemu/100").Values); got != values || len(a.Devices.Keys()) != 3 {
 		t.Errorf("%s of %q", got, a.Devices.Keys())
 	}
-	s.Put(proxmoxtest.Guest{ID: 100, Name: "web", Node: "pve2"}) // which begins to count anew
+	s.Put(proxmoxtest.Guest{ID: 100, Name: "web", Node: "pve2"}) // which begins to count again
 	a.Online()
 	if m := a.Machine("qemu/100"); len(m.Values) != 3 || m.GetVm().GetHost() != "pve2" {
 		t.Errorf("after a restart on another node: %v on %s", m.Values, m.GetVm().GetHost())

@@ -119,7 +119,7 @@ func (v *visit) readThermal(ctx context.Context, chassis gjson.Result, readSenso
 	s.addRedundancy(subsystem.Get("FanRedundancy"), server.Fan)
 }
 
-// readPower reads a chassis' power supplies. The server's draw is that of the first chassis that
+// readPower reads a chassis' power supplies. The server's draw comes from the first chassis that
 // gives one, since another chassis may lie within it.
 func (v *visit) readPower(ctx context.Context, chassis gjson.Result, readSensors func() ([]gjson.Result, error), s *section) {
 	if power, ok := v.readLegacy(ctx, chassis, "Power", s); ok {

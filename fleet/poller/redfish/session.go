@@ -100,7 +100,7 @@ func (v *visit) begin(ctx context.Context, path string) (resource gjson.Result, 
 		}
 	}
 	if refused() {
-		v.auth = authUnknown // the controller may have been set up anew
+		v.auth = authUnknown // the controller may have been set up again
 		return resource, v.logins.Failed(server.ErrRefused)
 	}
 	if err == nil {

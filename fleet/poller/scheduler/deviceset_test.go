@@ -91,7 +91,7 @@ func runPlant(t *testing.T, recall Recall, story func(*bench, *fakeBroker)) {
 	})
 }
 
-// drain gives the polls since the last call, by the device's ID.
+// drain returns the polls since the last call, by the device's ID.
 func (b *bench) drain() map[string][]arrival {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -139,7 +139,7 @@ func TestSNMPv3RecoversAfterAReboot(t *testing.T) {
 	t.Parallel()
 	address := kindtest.FreeAddress(t)
 	p := kindtest.Open(t, Kind(), kindtest.Device{Target: address, Secret: "password-one", Options: options("username", "one")})
-	for _, engine := range []string{"before", "before", "after"} { // its clock begins anew, and then its ID changes too
+	for _, engine := range []string{"before", "before", "after"} { // its clock starts over, and then its ID changes too
 		stop := snmptest.Snmpd(t, address, append([]string{"engineID " + engine}, agentConfig...)...)
 		mustPoll(t, p)
 		stop()

@@ -307,7 +307,7 @@ func TestWhatVanishesIsNotGoodNews(t *testing.T) {
 	expect(t, b.poll(t), map[string]float64{"on_battery": 1})
 	b.Load(upFor(10), ports(1), "e.318.1.1.1.4.1.1.0|2|1")
 	expectUnread(t, b, time.Minute, "apc", "was bad, and is now unknown")
-	b.Load(upFor(1), ports(1)) // after a reboot the profiles are chosen anew
+	b.Load(upFor(1), ports(1)) // after a reboot the profiles are chosen again
 	expectUnread(t, b, time.Minute, "apc", "no longer gives")
 	b.Load(upFor(2), "e.318.1.1.1.4.1.1.0|2|2")
 	if r := expectUnread(t, b, time.Minute, "interfaces", "no longer gives"); r.Inventory.GetEquipment().GetPorts()[0].GetState() != "unknown" {

@@ -15,7 +15,7 @@ import (
 	"warren/fleet/poller/kind/kindtest"
 )
 
-// alarms gives the series that make a default rule fire, sorted and without "warren_".
+// alarms returns the series that make a default rule fire, sorted and without "warren_".
 func alarms(r *kind.Reading) []string {
 	var out []string
 	values := kindtest.Values(r)

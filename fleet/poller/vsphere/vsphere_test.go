@@ -106,7 +106,7 @@ func (l *lab) replace(answers map[string]answer) {
 	l.instead = answers
 }
 
-// count gives how often each method was called since the last count.
+// count returns how often each method was called since the last count.
 func (l *lab) count(methods ...string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -37,7 +37,7 @@ func confinedProblems(problems []string, reader fleet.Scope) []string {
 	return slices.Compact(problems)
 }
 
-// withoutHiddenReasons gives a function that takes from an alert the reason of a silence which
+// withoutHiddenReasons returns a function that takes from an alert the reason of a silence which
 // the reader may not see, or which has ended and can no longer be judged.
 func (m *mesh) withoutHiddenReasons(reader fleet.Scope) func(*fleetv1.Alert) *fleetv1.Alert {
 	shown := map[string]bool{"": true}

@@ -70,7 +70,7 @@ func pendingCrowd(m *mesh, set []*instance, now time.Time) *fleetv1.Alert {
 	return o.alert(m, o.down, now)
 }
 
-// crowdWords gives the summary and the action of a crowd of n devices, some of which list names.
+// crowdWords returns the summary and the action of a crowd of n devices, some of which list names.
 func crowdWords(a *fleetv1.Alert, n int, list string) (summary, action string) {
 	what, action := "devices of %s have the alert %s", "Look for a cause that they share."
 	if known, ok := map[string][2]string{

@@ -39,12 +39,12 @@ func (s *state) watchContact(m *mesh, now time.Time) {
 	}
 }
 
-// unsure tells whether machines may look down only because of this controller's network.
+// unsure reports whether machines may look down only because of this controller's network.
 func (s *state) unsure(now time.Time) bool {
 	return s.CutOff != nil || now.Sub(s.reconnected) < reconnectGrace
 }
 
-// lostEverybody tells whether a controller that sees nobody is the likelier cause.
+// lostEverybody reports whether a controller that sees nobody is the likelier cause.
 // It is not if it has lost one machine, or the devices of one other place.
 func lostEverybody(m *mesh, self *fleetv1.Machine, now time.Time) bool {
 	var last int64

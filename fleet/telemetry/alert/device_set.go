@@ -87,5 +87,5 @@ func (s *state) reportedByLinkedAlert(m *mesh, in *instance) bool {
 // firesNow is firing for an instance that may be nil.
 func (in *instance) firesNow() bool { return in != nil && in.firing() }
 
-// resting tells whether a pending instance is of a member that is, or just was, stopped on purpose.
+// resting reports whether a pending instance is of a member that is, or just was, stopped on purpose.
 func (in *instance) resting() bool { return !in.firing() && !in.Stopped.IsZero() }

@@ -47,7 +47,7 @@ func (d *devices) next(a *fleet.Agentless) *devices {
 	return out
 }
 
-// pollersOf gives the NodeIDs of a device's pollers, sorted and separated by spaces.
+// pollersOf returns the NodeIDs of a device's pollers, sorted and separated by spaces.
 func pollersOf(device *fleetv1.Machine) string {
 	return strings.Join(slices.Sorted(slices.Values(device.GetPolled().GetPollers())), " ")
 }

@@ -46,9 +46,9 @@ type Config struct {
 	Query promql.QueryEngine
 	// Storage has the series of all machines, and takes recorded ones.
 	Storage rule.Storage
-	// TakesSamples tells whether readings still reach Storage. Nil is always.
+	// TakesSamples reports whether readings still reach Storage. Nil is always.
 	TakesSamples func() bool
-	// PrimaryFails tells whether a primary remote storage is at fault. Nil is never.
+	// PrimaryFails reports whether a primary remote storage is at fault. Nil is never.
 	PrimaryFails func() bool
 	// Notify is given all alerts after each evaluation, from one goroutine. It
 	// must neither block nor change them. It may be nil.

@@ -94,7 +94,7 @@ func alertID(parts ...string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// ofMachine tells whether a label comes from the roster.
+// ofMachine reports whether a label comes from the roster.
 func ofMachine(label string) bool {
 	return label == "node" || label == "device" || label == "site" || label == "customer" || label == "tags"
 }
@@ -116,7 +116,7 @@ func identify(r *rule.Rule, machine *fleetv1.Machine, inDeviceSet bool, of label
 	return alertID(parts...), strings.Join(things, ", ")
 }
 
-// update moves a rule's instances on by one evaluation. It tells whether some can be judged only
+// update moves a rule's instances on by one evaluation. It reports whether some can be judged only
 // by another, which looks up their polls.
 func (s *state) update(m *mesh, ev evaluation) (again bool) {
 	if m.GetOverloaded() && aboutAbsence(ev.rule) {
@@ -232,7 +232,7 @@ func finite(v float64) float64 {
 	return max(-math.MaxFloat64, min(v, math.MaxFloat64))
 }
 
-// fresh tells whether the evaluation says anything about a machine as it is now.
+// fresh reports whether the evaluation says anything about a machine as it is now.
 func (ev evaluation) fresh(machine *fleetv1.Machine) bool {
 	switch {
 	case machine == nil:
@@ -250,12 +250,12 @@ func (ev evaluation) fresh(machine *fleetv1.Machine) bool {
 	return online(machine)
 }
 
-// readsSamples tells whether the rule goes by what a machine reports, or by a device's polls.
+// readsSamples reports whether the rule goes by what a machine reports, or by a device's polls.
 func (ev evaluation) readsSamples(machine *fleetv1.Machine) bool {
 	return ev.rule.ReadsSamples() || polled(machine) && !ev.rule.ReadsPresence() && !ev.rule.ReadsSilent()
 }
 
-// ready tells whether a pending instance that still matches is to fire.
+// ready reports whether a pending instance that still matches is to fire.
 func (s *state) ready(m *mesh, in *instance, ev evaluation) bool {
 	machine := in.machine(m)
 	hold := ev.wait(in)
@@ -284,7 +284,7 @@ func (s *state) ready(m *mesh, in *instance, ev evaluation) bool {
 	return ok && !ev.now.Add(timerSlack).Before(in.due)
 }
 
-// over tells whether an instance that no longer matches has ended.
+// over reports whether an instance that no longer matches has ended.
 func (in *instance) over(machine *fleetv1.Machine, ev evaluation, v verdict) bool {
 	if ev.findings != nil && ev.findings.overtaken[in.Node] {
 		return false // the rule and the findings may have seen different readings

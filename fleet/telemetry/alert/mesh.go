@@ -101,7 +101,7 @@ func (m *mesh) machineOf(series labels.Labels) (machine *fleetv1.Machine, revoke
 func online(m *fleetv1.Machine) bool  { return m.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE }
 func offline(m *fleetv1.Machine) bool { return m.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE }
 
-// leftOut tells whether a rule on presence leaves out a machine that is down. MachineDown leaves
+// leftOut reports whether a rule on presence leaves out a machine that is down. MachineDown leaves
 // out all that may be off. Somebody's own rule can be meant for a desk or laptop, such as one that
 // has been away for a month, so it leaves out only those of technicians and those that sleep.
 func leftOut(m *fleetv1.Machine, ruleKey string) bool {

@@ -6,14 +6,14 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// Alerts gives all alerts as they were last published; they must not be changed. Until the
+// Alerts returns all alerts as they were last published; they must not be changed. Until the
 // rules have been evaluated, known is false.
 func (e *Engine) Alerts() (alerts []*fleetv1.Alert, known bool) {
 	current := e.published.Load()
 	return current.alerts, !current.evaluatedAt.IsZero()
 }
 
-// Maintenance gives a test for whether a window is in force for a machine at a time.
+// Maintenance returns a test for whether a window is in force for a machine at a time.
 func (e *Engine) Maintenance(now time.Time) func(*fleetv1.Machine) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -76,7 +76,7 @@ func (s *state) groupOutages(m *mesh, now time.Time) {
 	}
 }
 
-// endOutages notes who is down in each outage, and tells whether one has ended.
+// endOutages notes who is down in each outage, and reports whether one has ended.
 func (s *state) endOutages(m *mesh, now time.Time) (ended bool) {
 	members := map[string][]*instance{}
 	for in := range s.instances {
@@ -114,7 +114,7 @@ func (s *state) endOutages(m *mesh, now time.Time) (ended bool) {
 	return ended
 }
 
-// groupable tells whether an instance says that its machine is down, and nobody has silenced it.
+// groupable reports whether an instance says that its machine is down, and nobody has silenced it.
 // Brokers, accounts and their devices say nothing about a site.
 func (s *state) groupable(m *mesh, in *instance, now time.Time) bool {
 	if !in.Down || in.excused || in.resting() || m.Agentless.Source(in.Node) != nil {

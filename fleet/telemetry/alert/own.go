@@ -83,5 +83,5 @@ func (s *state) impaired(m *mesh, in *instance, holds bool, wait time.Duration, 
 	return in
 }
 
-// aboutAbsence tells whether a rule goes by who is not heard, which an overloaded controller cannot know.
+// aboutAbsence reports whether a rule goes by who is not heard, which an overloaded controller cannot know.
 func aboutAbsence(r *rule.Rule) bool { return r.ReadsPresence() || r.ReadsSilent() }

@@ -47,7 +47,7 @@ type occurrence struct {
 	pendingFrom *time.Time
 }
 
-// occurrences gives those that have not ended, by id.
+// occurrences returns those that have not ended, by id.
 func (s *state) occurrences(yield func(string, occurrence) bool) {
 	for in := range s.instances {
 		if !yield(in.ID, occurrence{&in.period, &in.PendingFrom}) {

@@ -36,7 +36,7 @@ func (m *mesh) polledDue(in *instance, machine *fleetv1.Machine, ev evaluation) 
 	return due, true
 }
 
-// excuses tells whether another alert stands for a pending instance: that of its pollers, of its
+// excuses reports whether another alert stands for a pending instance: that of its pollers, of its
 // source, of what it is linked with, or of the device at the other end of its uplink. The reboot of
 // a poller, or of the member on a virtual machine, excuses it too.
 func (s *state) excuses(m *mesh, in *instance, lostPollers map[string]string, now time.Time) bool {
@@ -108,7 +108,7 @@ func onlyWhileWrong(metric string) bool {
 	return slices.Contains([]string{series.PrinterFault, series.DeviceProblem, series.Messages, series.Omitted, series.SectionUnreadable, series.Silent}, metric)
 }
 
-// goodPolls gives the time of the newest poll for the devices that have answered it. Since it
+// goodPolls returns the time of the newest poll for the devices that have answered it. Since it
 // is called last, another time than before means that the rule may have seen another poll.
 func (r *runner) goodPolls(ctx context.Context, ids map[string]bool, now time.Time) (map[string]time.Time, error) {
 	if len(ids) == 0 {

@@ -88,7 +88,7 @@ func reading(name string, value float64, labels ...string) *agentlessv1.Series {
 	return &agentlessv1.Series{Name: name, Labels: labels, Value: value}
 }
 
-// poll is called each second, and tells whether the devices have changed.
+// poll is called each second, and reports whether the devices have changed.
 func (c *controller) poll() bool {
 	p := &c.poller
 	report := &agentlessv1.Report{}

@@ -21,7 +21,7 @@ import (
 const (
 	// registerKey stands where other instances have their rule's key, which begins with its name.
 	registerKey = "\x00register"
-	// rowRole is that of the Machine that stands for a row where silences are looked up.
+	// rowRole is the role of the Machine that stands for a register row when silences are looked up.
 	rowRole = "row"
 	// grouped is the reason with which the alert of a row ends when another counts it.
 	grouped = "grouped"
@@ -134,7 +134,7 @@ func deadlineWords(d *fleetv1.Deadline) (summary, action string) {
 	return fmt.Sprintf(words[0], d.GetName(), d.GetDate()), words[2]
 }
 
-// reads tells whether a scope has a machine, or the row that it stands for.
+// reads reports whether a scope has a machine, or the row that it stands for.
 func reads(scope fleet.Scope, machine *fleetv1.Machine) bool {
 	if machine.GetRole() == rowRole {
 		return scope.HasRegister(machine.GetCustomer())

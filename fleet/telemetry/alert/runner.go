@@ -194,7 +194,7 @@ func evidence(r *rule.Rule) string {
 	return subjectOf(name).read
 }
 
-// newest gives the time of a metric's current sample for those nodes that have one.
+// newest returns the time of a metric's current sample for those nodes that have one.
 func (r *runner) newest(ctx context.Context, metric string, nodes map[string]bool, now time.Time) (map[string]time.Time, error) {
 	return r.times(ctx, "max by (node) (timestamp("+ofNodes(metric, nodes)+"))", nodes, now)
 }

@@ -20,7 +20,7 @@ import (
 	"warren/fleet/telemetry/alert/rule"
 )
 
-// measure also reports processor time, with that of the collector, since the machine may be busy.
+// measure also reports CPU time, with that of the collector, since the machine may be busy.
 func measure(b *testing.B, name string, do func()) {
 	used := func() time.Duration {
 		var u syscall.Rusage

@@ -25,14 +25,14 @@ const (
 	maxRuleFiles = 100
 )
 
-// caller gives what the caller may read, and the mesh that says so.
+// caller returns what the caller may read, and the mesh that says so.
 func (e *Engine) caller(ctx context.Context) (fleet.Scope, *mesh) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.mesh.Scope(rpc.RequestHeader(ctx)), e.mesh
 }
 
-// List gives the alerts of the machines that the caller may read. A silence or an
+// List returns the alerts of the machines that the caller may read. A silence or an
 // acknowledgement that has just been made is in them.
 func (e *Engine) List(ctx context.Context, req *fleetv1.ListAlertsRequest) (*fleetv1.ListAlertsResponse, error) {
 	e.mu.Lock()
@@ -139,7 +139,7 @@ func concerns(a *fleetv1.Alert, node string) bool {
 	return a.GetNode() == node || slices.ContainsFunc(a.GetMachines(), func(m *fleetv1.AlertMachine) bool { return m.GetNode() == node })
 }
 
-// GetRules gives the rule file in force, or the default one.
+// GetRules returns the rule file in force, or the default one.
 func (e *Engine) GetRules(ctx context.Context, req *fleetv1.GetRulesRequest) (*fleetv1.GetRulesResponse, error) {
 	if req.GetDefaults() {
 		return &fleetv1.GetRulesResponse{Text: e.defaults.Text}, nil

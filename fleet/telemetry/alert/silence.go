@@ -109,7 +109,7 @@ func (s silence) active(now time.Time) bool {
 	return s.start <= now.UnixMilli() && now.UnixMilli() < s.end
 }
 
-// covers tells whether a maintenance window is for a machine.
+// covers reports whether a maintenance window is for a machine.
 func (s silence) covers(m *fleetv1.Machine) bool {
 	return m.GetRole() != rowRole && s.scope.Has(m.GetId()) && (len(s.machines)+len(s.GetTags())+len(s.GetSites())+len(s.GetCustomers()) == 0 ||
 		s.machines[m.GetId()] || s.machines[fleet.SourceOf(m.GetId())] || fleet.GroupsOf(s).Match(m.GetTags(), m.GetSite(), m.GetCustomer()))
@@ -143,7 +143,7 @@ func (m *mesh) longestSilence(id string, machine *fleetv1.Machine, now time.Time
 	return best
 }
 
-// acknowledges tells whether s is an acknowledgement of this firing, not of an
+// acknowledges reports whether s is an acknowledgement of this firing, not of an
 // earlier one with the same id.
 func (s silence) acknowledges(p period, now time.Time) bool {
 	signed := time.UnixMilli(s.document.GetTime())

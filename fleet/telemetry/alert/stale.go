@@ -8,8 +8,8 @@ import (
 
 const stalePath = "/peer/alerts/stale"
 
-// staleAlerts are those that fire without a fresh reading. No rule matches them any
-// more, so a controller that was not there can only get them from another.
+// staleAlerts holds the alerts that fire without a fresh reading. No rule matches them any more, so
+// a controller that was not there can only get them from another.
 type staleAlerts struct {
 	// Now and Started are as in onsets.
 	Now     time.Time  `json:"now"`

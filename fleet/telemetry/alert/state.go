@@ -128,7 +128,7 @@ func (s *state) prune(m *mesh, rules *ruleSet, now time.Time) {
 	maps.DeleteFunc(s.Resolved, func(_ string, a *fleetv1.Alert) bool { return a.GetResolvedAt() < now.Add(-keep).UnixMilli() })
 }
 
-// alerts gives what is to be published, by id.
+// alerts returns what is to be published, by id.
 func (s *state) alerts(m *mesh, now time.Time) map[string]*fleetv1.Alert {
 	all := maps.Clone(s.Resolved)
 	add := func(in *instance) {
@@ -189,7 +189,7 @@ func emptyState() state {
 	return state{Active: map[string]map[string]*instance{}, Outages: map[string]*outage{}, Resolved: map[string]*fleetv1.Alert{}}
 }
 
-// loadState gives an empty state along with any error.
+// loadState returns an empty state along with any error.
 func loadState(path string) (state, error) {
 	s := emptyState()
 	content, err := os.ReadFile(path)

@@ -18,14 +18,14 @@ import (
 	"warren/mesh/identity"
 )
 
-// adjustments are those of one rule, by what they are on.
+// adjustments holds the adjusted thresholds of one rule, keyed by what each applies to.
 type adjustments map[adjustmentKey]*fleetv1.Adjustment
 
 // adjustmentKey is what an adjustment is on. customer is the code of the customer in whose own document it
 // stands, and to whose machines it is limited. It is empty for an admin's adjustment.
 type adjustmentKey struct{ customer, on string }
 
-// readAdjustments gives those of the mesh's document and of the customers', by the names of their
+// readAdjustments returns those of the mesh's document and of the customers', by the names of their
 // rules. The error is about the mesh's document, since a manager must not spoil anything for others.
 func readAdjustments(documents []*fleetv1.Document) (out map[string]adjustments, unreadable error) {
 	out = map[string]adjustments{}
@@ -114,7 +114,7 @@ func (l *limit) describe(a *fleetv1.Alert) {
 	a.Summary += fmt.Sprintf(" (threshold %s, set for %s)", fleet.Quantity(l.Value, l.Unit), where)
 }
 
-// switchedOff tells whether an instance's rule is switched off for its machine.
+// switchedOff reports whether an instance's rule is switched off for its machine.
 func (set *ruleSet) switchedOff(m *mesh, in *instance) bool {
 	if _, value := fleet.SensorLimit(in.Rule); value != "" { // it holds only where it has a threshold
 		a := set.adjusted[in.Rule].holding(in.machine(m))
@@ -204,7 +204,7 @@ func (r *runner) matches(ctx context.Context, each *rule.Rule, now time.Time) ([
 	return r.evaluator.MatchesOf(ctx, each, kept, now)
 }
 
-// firing gives the mesh, and the threshold of each instance of a rule that is firing. t may be nil.
+// firing returns the mesh, and the threshold of each instance of a rule that is firing. t may be nil.
 func (r *runner) firing(each *rule.Rule, t *rule.Threshold) (*mesh, map[string]float64) {
 	r.engine.mu.Lock()
 	defer r.engine.mu.Unlock()

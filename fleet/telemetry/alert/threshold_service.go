@@ -98,7 +98,7 @@ func sensorLimitOf(name string) *fleetv1.RuleThreshold {
 	return &fleetv1.RuleThreshold{Rule: name, Name: "value", Min: -rule.MaxLimit, Max: rule.MaxLimit, SensorLimit: true}
 }
 
-// showing gives a function that makes of an adjustment what a reader is shown, which may be nil.
+// showing returns a function that makes of an adjustment what a reader is shown, which may be nil.
 func (m *mesh) showing(scope fleet.Scope) func(*fleetv1.Adjustment) *fleetv1.Adjustment {
 	sites := map[string]string{} // the customer of each at which the reader may see something
 	for d := range m.Devices() {

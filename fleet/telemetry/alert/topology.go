@@ -73,7 +73,7 @@ func (s *state) groupByCause(m *mesh, now time.Time) {
 	}
 }
 
-// connected gives those that went down along with first and are linked to it through each other.
+// connected returns those that went down along with first and are linked to it through each other.
 func (m *mesh) connected(first *instance, down map[string]*instance, seen map[string]bool) []*instance {
 	set := []*instance{first}
 	seen[first.Node] = true
@@ -126,7 +126,7 @@ func (s *state) groupSwitch(m *mesh, set []*instance, now time.Time) {
 		o = s.beginOutage(alertID(family(head.Rule), switchCause, head.Node), place{}, head, set, now)
 		o.Cause = switchCause
 	}
-	// An outage whose switch is back gets no other: it ends, and what is still down alerts anew.
+	// An outage whose switch is back gets no other: it ends, and what is still down alerts again.
 	if o.Head == "" || slices.ContainsFunc(set, func(in *instance) bool { return in.Node == o.Head }) {
 		o.Head = head.Node
 	}
@@ -159,12 +159,12 @@ func (s *state) groupSite(m *mesh, p place, down []*instance, now time.Time) {
 	s.gather(m, o, set)
 }
 
-// holds tells whether a machine is at a site. One without a customer is at everybody's.
+// holds reports whether a machine is at a site. One without a customer is at everybody's.
 func (p place) holds(m *fleetv1.Machine) bool {
 	return m.GetSite() == p.Site && (m.GetCustomer() == p.Customer || m.GetCustomer() == "" || p.Customer == "")
 }
 
-// siteState tells whether something at a site is online, and whether nothing there can be.
+// siteState reports whether something at a site is online, and whether nothing there can be.
 func (m *mesh) siteState(p place) (lit, dark bool) {
 	dark = true
 	for _, list := range [][]*fleetv1.Machine{m.devices.bySite[p.Site], m.GetMachines()} {
@@ -236,7 +236,7 @@ func (s *state) gather(m *mesh, o *outage, set []*instance) {
 	}
 }
 
-// recovers tells whether an outage is over, although some of its machines may still be down.
+// recovers reports whether an outage is over, although some of its machines may still be down.
 func (o *outage) recovers(m *mesh, now time.Time) bool {
 	switch o.Cause {
 	case switchCause:

@@ -7,7 +7,7 @@ import (
 	"warren/fleet/series"
 )
 
-// seenWithoutSources gives the summaries of the alerts that a reader of every member and no source sees.
+// seenWithoutSources returns the summaries of the alerts that a reader of every member and no source sees.
 func (c *controller) seenWithoutSources() (out []string) {
 	c.roster.Readers = append(c.roster.Readers, &fleetv1.Reader{Node: idOf("max"), Name: "max", All: true})
 	c.pass(second)

@@ -30,7 +30,8 @@ type Row struct {
 	Named int64 `json:"named"`
 	// Spans are in order and do not overlap.
 	Spans []Span `json:"spans,omitempty"`
-	// Incidents are those that were open at some time of the day. Cut tells that there were more.
+	// Incidents lists the incidents that were open at some time of the day. Cut is set if there were
+	// more.
 	Incidents []Incident `json:"incidents,omitempty"`
 	Cut       bool       `json:"cut,omitempty"`
 	// Condition is the day's last.

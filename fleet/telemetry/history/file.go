@@ -42,7 +42,7 @@ func (d date) valid() bool {
 	return err == nil
 }
 
-// encode gives a gzipped text: a line of JSON with Watched, and for each row a line with its node,
+// encode returns a gzipped text: a line of JSON with Watched, and for each row a line with its node,
 // its customer and its JSON, separated by tabs. A reader thus skips rows without decoding them.
 func (d *Day) encode() ([]byte, error) {
 	var out bytes.Buffer
@@ -82,7 +82,7 @@ func decode(file []byte, wanted func(Key) bool) (*Day, error) {
 
 func (h *History) path(d date) string { return filepath.Join(h.cfg.Dir, string(d)+".gz") }
 
-// load gives an empty day where the file is missing or damaged.
+// load returns an empty day where the file is missing or damaged.
 func (h *History) load(d date, wanted func(Key) bool) (*Day, error) {
 	file, err := os.ReadFile(h.path(d))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -115,7 +115,7 @@ func extended(spans []Span, s Span) []Span {
 	return Extend(spans, s)
 }
 
-// recorder gives a function that records a machine's state during a span within one day.
+// recorder returns a function that records a machine's state during a span within one day.
 func (h *History) recorder(span Span) func(*fleetv1.Machine) bool {
 	day := h.day(dateOf(span.From))
 	cutOff := h.cfg.Engine.CutOff()
@@ -185,7 +185,7 @@ func (h *History) firing(a *fleetv1.Alert, s subject, since int64, before map[su
 	if known && in.key == keyOf(m) && !again {
 		delete(before, s)
 	} else {
-		if known { // it begins anew, also for the customer that its machine has moved to
+		if known { // it starts over, also for the customer that its machine has moved to
 			h.ended[s] = now
 		}
 		in = openIncident{key: keyOf(m), Incident: Incident{Rule: s.rule, Thing: s.thing, Fired: max(since, a.GetFiredAt()/1000, h.ended[s]+1)}}

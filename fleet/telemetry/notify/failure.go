@@ -86,7 +86,7 @@ func (p partial) outOf(recipients int) error {
 	return all
 }
 
-// delivered tells whether anybody got the message.
+// delivered reports whether anybody got the message.
 func delivered(err error) bool { return err == nil || errors.As(err, new(partial)) }
 
 // scrub turns the error of a delivery into one that anybody may read.

@@ -10,7 +10,7 @@ import (
 	"warren/fleet"
 )
 
-// language is that of a receiver's messages. The zero value is English.
+// language is the language of a receiver's messages. The zero value is English.
 type language string
 
 const german language = "de"

@@ -57,7 +57,7 @@ type entry struct {
 
 // outcome is how the last attempt to reach a receiver went.
 type outcome struct {
-	// Revision is that of the receivers file.
+	// Revision is the revision of the receivers file.
 	Revision    uint64 `json:"revision"`
 	Error       string `json:"error,omitempty"`
 	LastSuccess int64  `json:"last_success,omitempty"`

@@ -51,7 +51,8 @@ type Notifier struct {
 	settings   *settings // nil until a receivers file has been applied
 	revision   uint64
 	unreadable string // why that revision is not in use
-	// customerFiles are those that settings includes, and unusedFiles says why any is left out.
+	// customerFiles has the customers' files that settings includes, and unusedFiles says why any is
+	// left out.
 	customerFiles []*fleetv1.Document
 	unusedFiles   []string
 	alerts        map[string]*fleetv1.Alert

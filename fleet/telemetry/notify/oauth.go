@@ -26,7 +26,7 @@ type oauthClient struct {
 // exchangeOnlineScope asks for the permissions that the application has in Microsoft 365.
 const exchangeOnlineScope = "https://outlook.office365.com/.default"
 
-// oauth is nil for a key that was left out. The keys are those of Prometheus' oauth2 section.
+// oauth is nil for a key that was left out. The keys are the same as in Prometheus' oauth2 section.
 func (p *parser) oauth(n *yaml.Node) *oauthClient {
 	if n == nil {
 		return nil

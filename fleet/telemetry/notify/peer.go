@@ -36,7 +36,7 @@ type status struct {
 	Busy []string `json:"busy"`
 }
 
-// cursor is a version of a journal. Versions count anew in each process.
+// cursor is a version of a journal. Versions count again in each process.
 type cursor struct {
 	Process string `json:"process"`
 	Version uint64 `json:"version"`
@@ -78,7 +78,7 @@ func (n *Notifier) status(now time.Time) status {
 	return s
 }
 
-// counts tells whether a peer may still be sending. It needs the mutex.
+// counts reports whether a peer may still be sending. It needs the mutex.
 func (n *Notifier) counts(p *peer, now time.Time) bool {
 	patience := peerPatience
 	if p.id == n.roster.GetLeader() {
@@ -87,7 +87,7 @@ func (n *Notifier) counts(p *peer, now time.Time) bool {
 	return p.failingSince.IsZero() || now.Sub(p.failingSince) < patience
 }
 
-// elected tells whether this controller is the one that sends. It needs the mutex.
+// elected reports whether this controller is the one that sends. It needs the mutex.
 func (n *Notifier) elected(now time.Time) bool {
 	own := n.status(now)
 	for _, p := range n.peers {
@@ -107,7 +107,7 @@ func (n *Notifier) elected(now time.Time) bool {
 	return own.Ready
 }
 
-// contested tells whether another controller is still sending from a queue. Each
+// contested reports whether another controller is still sending from a queue. Each
 // marks the queue busy before it asks the others, so of two at least one sees the
 // other. It needs the mutex.
 func (n *Notifier) contested(queue string, now time.Time) bool {

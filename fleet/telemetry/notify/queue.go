@@ -71,7 +71,7 @@ func (q *queue) ripe(now time.Time) bool {
 	return !q.gathering.IsZero() && now.Sub(q.gathering) >= groupWait
 }
 
-// responsible tells whether this controller sends an alert of that name about those machines.
+// responsible reports whether this controller sends an alert of that name about those machines.
 func (n *Notifier) responsible(elected bool, name string, nodes ...string) bool {
 	// These alerts are known only to the controller that they are about.
 	if slices.Contains(rule.Own(), name) && len(nodes) == 1 && slices.Contains(n.roster.GetControllers(), nodes[0]) {
@@ -80,7 +80,7 @@ func (n *Notifier) responsible(elected bool, name string, nodes ...string) bool 
 	return elected
 }
 
-// overrules tells whether a change that this controller saw at a time is newer
+// overrules reports whether a change that this controller saw at a time is newer
 // than an entry, rather than a sign that it lags behind the entry's author.
 func (n *Notifier) overrules(e *entry, a *fleetv1.Alert, changed int64, now time.Time) bool {
 	own := e.Author == n.roster.GetSelf() && e.Time.After(n.started)
@@ -91,7 +91,7 @@ func (n *Notifier) overrules(e *entry, a *fleetv1.Alert, changed int64, now time
 	return current && now.Sub(e.Time) > lagLimit && now.Sub(n.started) > lagLimit
 }
 
-// online tells whether a machine is online, or no longer a member.
+// online reports whether a machine is online, or no longer a member.
 func (n *Notifier) online(node string) bool {
 	m := n.roster.Machine(node)
 	return m == nil || m.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE
@@ -190,7 +190,7 @@ func (n *Notifier) backlog(name string, now time.Time) [][]*entry {
 	return slices.SortedFunc(maps.Values(messages), func(a, b []*entry) int { return cmp.Compare(a[0].version, b[0].version) })
 }
 
-// due tells whether a receiver has something waiting, and whether it is time to act.
+// due reports whether a receiver has something waiting, and whether it is time to act.
 func (n *Notifier) due(r *receiver, q *queue, now time.Time) (waiting, due bool) {
 	backlog := len(n.backlog(r.name, now))
 	var started, ended []entry
@@ -297,7 +297,7 @@ func (n *Notifier) deliver(ctx context.Context, r *receiver, q *queue) {
 	n.share(ctx)
 }
 
-// paused tells whether the last attempt from a queue, by any controller, was answered
+// paused reports whether the last attempt from a queue, by any controller, was answered
 // with a request to wait that still holds.
 func (n *Notifier) paused(name string, now time.Time) bool {
 	e := n.journal.get(name, outcomeSubject)

@@ -15,7 +15,7 @@ type receiver struct {
 	// customer is the code of the customer in whose own file it stands, or empty.
 	customer string
 	routes   []route
-	// zone is that of the times in its messages; nil is UTC.
+	// zone is the time zone of the receiver's messages; nil is UTC.
 	zone     *time.Location
 	timeout  time.Duration // of one attempt
 	language language

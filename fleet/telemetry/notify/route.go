@@ -143,7 +143,7 @@ func (r route) covers(site, customer string) bool {
 		(allows(r.sites, site) || allows(r.sites, identity.ShortSite(site, customer)))
 }
 
-// names tells whether the route is for an alert's rule. An alert that groups members and devices
+// names reports whether the route is for an alert's rule. An alert that groups members and devices
 // without an agent stands for the rules of both.
 func (r route) names(a *fleetv1.Alert) bool {
 	if a.GetName() != rule.MachineDown && a.GetName() != rule.DeviceDown || len(a.GetMachines()) == 0 {
@@ -164,7 +164,7 @@ func (r route) matches(a *fleetv1.Alert, now time.Time) bool {
 	return r.open(now) && r.selects(a)
 }
 
-// selects tells whether the route is for an alert or a part of it, at whatever time.
+// selects reports whether the route is for an alert or a part of it, at whatever time.
 func (r route) selects(a *fleetv1.Alert) bool {
 	ofRegister := a.GetName() == rule.Due || a.GetName() == rule.DueUnknown
 	if r.delegated && ofRegister || !r.names(a) || !allows(r.severities, a.GetSeverity()) {

@@ -201,8 +201,8 @@ func (s service) Mail(ctx context.Context, req *fleetv1.MailReportRequest) (*fle
 	return &fleetv1.MailReportResponse{Sent: true}, nil
 }
 
-// recordReport notes who got a report, and tells whether nobody is left. The node
-// asks again until then, and makes the report anew, so the journal need not hold it.
+// recordReport notes who got a report, and reports whether nobody is left. The node
+// asks again until then, and makes the report again, so the journal need not hold it.
 func (s service) recordReport(report entry, to []string, revision uint64, err error) (sent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

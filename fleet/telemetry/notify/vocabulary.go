@@ -31,7 +31,7 @@ type vocabulary struct {
 	mesh     *settings
 }
 
-// secretsOf gives the unsealed secrets of a roster by their names.
+// secretsOf returns the unsealed secrets of a roster by their names.
 func secretsOf(roster *fleet.Roster) map[string][]byte {
 	out := map[string][]byte{}
 	for _, d := range roster.OfKind(fleet.ReceiverSecretDocument) {

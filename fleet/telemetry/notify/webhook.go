@@ -87,7 +87,7 @@ func (e *endpoint) post(ctx context.Context, id string, body any) error {
 	return e.request(ctx, http.MethodPost, http.Header{"Idempotency-Key": {id}}, body, nil)
 }
 
-// call gives the answer, also along with an error.
+// call returns the answer, also along with an error.
 func (e *endpoint) call(ctx context.Context, method string, body any) ([]byte, error) {
 	var answer bytes.Buffer
 	err := e.request(ctx, method, nil, body, &answer)

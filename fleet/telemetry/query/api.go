@@ -24,7 +24,7 @@ import (
 	"warren/fleet/telemetry/store"
 )
 
-// prometheusVersion is that of the library in go.mod. Grafana picks features by it.
+// prometheusVersion is the version of the library in go.mod. Grafana picks features by it.
 const prometheusVersion = "3.14.0"
 
 // maxAnswerPoints bounds the JSON of one answer to about 150 MB.

@@ -7,5 +7,5 @@
 // length, time, samples and how many run at once.
 //
 // In a range query with long steps, functions over a range are applied while the
-// samples are read (rollup.go). The answers are those of the engine alone.
+// samples are read (rollup.go). The answers equal the plain engine's.
 package query

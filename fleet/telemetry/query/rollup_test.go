@@ -19,7 +19,7 @@ import (
 	"warren/internal/faulttest"
 )
 
-// unevenDay gives a store with a day of readings up to now, with gaps, staleness markers, and samples
+// unevenDay returns a store with a day of readings up to now, with gaps, staleness markers, and samples
 // on and beside the full minutes. sue reads two of its three machines, of which one was another customer's.
 func unevenDay(t *testing.T, now time.Time) (st *store.Store, sue fleet.Scope) {
 	st, err := store.Open(store.Config{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }})

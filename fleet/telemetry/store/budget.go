@@ -18,7 +18,7 @@ const (
 	deviceBurst  = 10_000 // a backlog of five hours
 )
 
-// budget is that of one device set, whoever polls it.
+// budget limits the series of one device set, whichever machine polls it.
 type budget struct {
 	devices            int
 	samples, newSeries *rate.Limiter
@@ -71,7 +71,7 @@ func (d *polledDelivery) mayBeginSeries(device string) bool {
 	return false
 }
 
-// isSource tells whether an ID stands for a source with a device set, or may yet turn out to.
+// isSource reports whether an ID stands for a source with a device set, or may yet turn out to.
 func (v *view) isSource(id string) bool {
 	if m := v.Machine(id); m != nil {
 		return m.GetPolled().GetIsSource()

@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/prometheus/tsdb/chunks"
 )
 
-// longPeriod is the shortest period that is read chunk by chunk. The tsdb copies or encodes anew the
+// longPeriod is the shortest period that is read chunk by chunk. The tsdb copies or encodes again the
 // chunks at both ends, which pays only with many chunks between them.
 const longPeriod = 12 * hour
 

@@ -45,7 +45,7 @@ func (q *querier) patterns(matchers []*labels.Matcher) (in, out []string) {
 	return in, out
 }
 
-// ours tells whether a selector names only warren's own metrics. Their series always have an owner,
+// ours reports whether a selector names only warren's own metrics. Their series always have an owner,
 // and no labels of their own that the roster gives too.
 func ours(matchers []*labels.Matcher) bool {
 	return slices.ContainsFunc(on(matchers, nameLabel), func(m *labels.Matcher) bool {
@@ -54,7 +54,7 @@ func ours(matchers []*labels.Matcher) bool {
 	})
 }
 
-// confine gives the matchers with which the remote storage selects what the reader asks for and may see.
+// confine returns the matchers with which the remote storage selects what the reader asks for and may see.
 // The storage has the labels that a machine had when a sample was sent, so matchers on the roster's
 // labels are replaced by IDs. formerLabels is true if the answer could reveal such old labels.
 func (q *querier) confine(matchers []*labels.Matcher, formerLabels bool) []*labels.Matcher {
@@ -155,7 +155,7 @@ func (q *querier) rewrite(expr parser.Expr) bool {
 	return true
 }
 
-// keeps tells whether all results of an expression have a label if the series that it selects do.
+// keeps reports whether all results of an expression have a label if the series that it selects do.
 func keeps(expr parser.Expr, label string) bool {
 	switch e := expr.(type) {
 	case *parser.VectorSelector, *parser.MatrixSelector:
@@ -187,7 +187,7 @@ func keeps(expr parser.Expr, label string) bool {
 	return false
 }
 
-// dropsName tells whether PromQL's results have no metric name. MetricsQL keeps it more often.
+// dropsName reports whether PromQL's results have no metric name. MetricsQL keeps it more often.
 func dropsName(expr parser.Expr) bool {
 	switch e := expr.(type) {
 	case *parser.ParenExpr:

@@ -18,11 +18,11 @@ import (
 	report "warren/fleet/source"
 )
 
-// isDevice tells whether an owner is a device without an agent.
+// isDevice reports whether an owner is a device without an agent.
 func isDevice(owner string) bool { return fleet.SourceOf(owner) != "" }
 
-// isPolled tells whether a metric of such a device is taken to come from its polls. Its other
-// metrics are those of controllers, and those that are named as recording rules are.
+// isPolled reports whether a metric of a device without an agent comes from its polls. The other
+// metrics are written by controllers, or are named like recording rules.
 func isPolled(name string) bool {
 	return name != "ALERTS" && name != series.Unpolled && name != series.Silent && !strings.Contains(name, ":")
 }
@@ -32,7 +32,7 @@ func staleMarker() float64 { return math.Float64frombits(value.StaleNaN) }
 // devices is what the store looks up in a fleet.Agentless. It is immutable.
 type devices struct {
 	of *fleetv1.AgentlessDevices
-	// ids and labels are those of the row of each source. They leave out the device sets.
+	// ids and labels come from the row of each source. They leave out the device sets.
 	ids      []string
 	labels   map[string]labels.Labels
 	unpolled []string
@@ -74,7 +74,7 @@ func (v *view) deviceIDs() []string {
 	return out
 }
 
-// hides tells whether a metric is not shown for an owner. A source has warren_source_up alone, but
+// hides reports whether a metric is not shown for an owner. A source has warren_source_up alone, but
 // warren_agentless_up is stored for it too, as the record of when it was polled.
 func (v *view) hides(owner, name string) bool {
 	return followsState(name) && v.Machine(owner).GetPolled().GetIsSource() != (name == series.SourceUp)

@@ -49,7 +49,7 @@ func (s spans) has(n uint64) bool {
 	return i < len(s) && s[i][0] <= n
 }
 
-// entries gives the sequence numbers of a machine's readings in a period, by stream.
+// entries returns the sequence numbers of a machine's readings in a period, by stream.
 func (s *Store) entries(ctx context.Context, id string, from, to int64) (map[string]spans, error) {
 	out := map[string]spans{}
 	return out, s.scan(ctx, from, to, ledgerOf(id), func(r run) error {

@@ -15,7 +15,7 @@ import (
 // milliseconds. Samples of that time can still be about the earlier customer.
 const moveLag = 10_000
 
-// hidesPastSince tells whether one of the reader's machines has belonged to a hidden customer at
+// hidesPastSince reports whether one of the reader's machines has belonged to a hidden customer at
 // or after a time.
 func (q *querier) hidesPastSince(from int64) bool {
 	if q.scope.Name == "" || !q.scope.Confined() {

@@ -100,7 +100,7 @@ func (q *querier) matchDeviceSets(matchers []*labels.Matcher) (named, whole []st
 	return named, whole, size
 }
 
-// namesOthers tells whether a matcher lists names of which none is that of a source's device.
+// namesOthers reports whether a matcher lists device names, none of which belongs to the source.
 func namesOthers(m *labels.Matcher, source *fleetv1.Machine) bool {
 	names := valuesOf(m)
 	return m.Name == deviceLabel && len(names) > 0 &&

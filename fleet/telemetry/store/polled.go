@@ -255,7 +255,7 @@ func (d *polledDelivery) addPoll(ctx context.Context, tx *transaction, p *agentl
 	return err
 }
 
-// followsState tells whether the store writes a metric by the state of a poll.
+// followsState reports whether the store writes a metric by the state of a poll.
 func followsState(name string) bool { return name == series.AgentlessUp || name == series.SourceUp }
 
 func (s *Store) hasPoll(ctx context.Context, id string, from, to int64) (found bool, err error) {

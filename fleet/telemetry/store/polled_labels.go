@@ -14,7 +14,7 @@ import (
 	report "warren/fleet/source"
 )
 
-// polledLabels gives the labels under which a series from a poller is stored for the device
+// polledLabels returns the labels under which a series from a poller is stored for the device
 // with an ID and a name. Its errors quote nothing, since anybody on a controller may read them.
 func polledLabels(b *labels.ScratchBuilder, s *agentlessv1.Series, id, device string) (labels.Labels, error) {
 	none := labels.EmptyLabels()

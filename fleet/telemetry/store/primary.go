@@ -276,7 +276,7 @@ func (s *Store) presentBetween(ctx context.Context, v *view, from, to int64) (id
 	return "-", false, nil
 }
 
-// PrimaryFails tells whether there is a primary storage that is at fault.
+// PrimaryFails reports whether there is a primary storage that is at fault.
 func (s *Store) PrimaryFails() bool { return len(s.primaryProblems()) > 0 }
 
 // primaryProblems lists what is wrong with a primary storage.

@@ -108,7 +108,7 @@ func (c *controller) compact() {
 	c.tend(c.mesh.Context(), &trimmer{Store: c.Store}, c.view.Load())
 }
 
-// answer evaluates as package query does, over the last span, and tells whether the remote storage has done it.
+// answer evaluates as package query does, over the last span, and reports whether the remote storage has done it.
 // With only, the controller's engine reads from there.
 func (c *controller) answer(scope fleet.Scope, expr string, span time.Duration, only storage.Queryable) (text string, remote bool) {
 	c.mesh.Helper()

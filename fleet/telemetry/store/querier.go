@@ -91,7 +91,7 @@ func (q *querier) divide(matchers []*labels.Matcher) selector {
 	return sel
 }
 
-// show gives a stored series as the reader sees it, or nil if the reader may not
+// show returns a stored series as the reader sees it, or nil if the reader may not
 // see it or did not ask for it. Every series that is read passes through here.
 func (q *querier) show(b *labels.ScratchBuilder, sel selector, s storage.Series) storage.Series {
 	owner := s.Labels().Get(nodeLabel)

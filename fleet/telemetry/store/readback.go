@@ -175,7 +175,7 @@ func lookUpForm(matchers []*labels.Matcher, i interval) url.Values {
 	return url.Values{"match[]": {selectorText(matchers)}, "start": {model.Time(start).String()}, "end": {model.Time(i.To).String()}}
 }
 
-// missing gives the parts of a period for which this controller lacks samples: what is older than its
+// missing returns the parts of a period for which this controller lacks samples: what is older than its
 // oldest, and what it has left to a primary storage. Look-ups ask for neither unless there is or was one.
 func (q *querier) missing(from, to int64, samples bool) (older, trimmed interval) {
 	if !q.readsRemote {
@@ -194,7 +194,7 @@ func (q *querier) missing(from, to int64, samples bool) (older, trimmed interval
 	return older, trimmed
 }
 
-// fromRemote runs read for a period unless that is empty, and tells whether it has succeeded. After one
+// fromRemote runs read for a period unless that is empty, and reports whether it has succeeded. After one
 // failure, the query goes on with a warning and without the remote storage.
 func (q *querier) fromRemote(i interval, read func() error) bool {
 	if i.empty() || !q.readsRemote {

@@ -20,7 +20,7 @@ const (
 	lossShownFor = hour
 )
 
-// refused tells whether the storage will never take a request as it is. Older
+// refused reports whether the storage will never take a request as it is. Older
 // versions of Prometheus answer 500 to a sample outside their out-of-order window.
 func refused(err error) bool {
 	return statusOf(err) == http.StatusBadRequest || statusOf(err) == http.StatusConflict || tooOld(err)

@@ -75,7 +75,7 @@ func (r *retention) blocksToDelete(blocks []*tsdb.Block) map[ulid.ULID]struct{} 
 	return deleted
 }
 
-// hasFuture tells whether setFutureAside has anything to do.
+// hasFuture reports whether setFutureAside has anything to do.
 func hasFuture(db *tsdb.DB, future int64) bool {
 	blocksEnd := int64(math.MinInt64)
 	for _, block := range db.BlockMetas() {

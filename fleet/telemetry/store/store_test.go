@@ -136,7 +136,7 @@ func (c *controller) deliver(node string, entries ...*fleetv1.Entry) uint64 {
 	return receipt.GetSequence()
 }
 
-// eval gives an expression's series and warnings as sorted text.
+// eval returns an expression's series and warnings as sorted text.
 func (c *controller) eval(scope fleet.Scope, expr string) string {
 	c.mesh.Helper()
 	engine := promql.NewEngine(promql.EngineOpts{MaxSamples: 1e7, Timeout: time.Hour})

@@ -27,7 +27,7 @@ func (s *Store) hasRoom(reserve int64) bool {
 	return free >= reserve
 }
 
-// TakesSamples tells whether deliveries can be stored just now.
+// TakesSamples reports whether deliveries can be stored just now.
 func (s *Store) TakesSamples() bool { return s.writable(deliveryReserve) == nil }
 
 func (s *Store) writable(reserve int64) error {
@@ -95,7 +95,7 @@ func (tx *transaction) appendRun(r run) (err error) {
 	return nil
 }
 
-// knows tells whether the tsdb has a series in memory.
+// knows reports whether the tsdb has a series in memory.
 func (tx *transaction) knows(l labels.Labels) bool {
 	ref, _ := tx.Appender.(storage.GetRef).GetRef(l, l.Hash())
 	return ref != 0

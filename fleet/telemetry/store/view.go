@@ -27,7 +27,7 @@ const (
 
 func isMachine(owner string) bool { return owner != writtenOwner && owner != recordedOwner }
 
-// fromRoster tells whether a label of a machine's series is the roster's to give.
+// fromRoster reports whether a label of a machine's series is the roster's to give.
 func fromRoster(label string) bool {
 	switch label {
 	case nodeLabel, deviceLabel, "site", "customer", "tags":
@@ -36,7 +36,7 @@ func fromRoster(label string) bool {
 	return false
 }
 
-// inReading tells whether a metric is delivered by machines. All others of a
+// inReading reports whether a metric is delivered by machines. All others of a
 // machine are derived: each controller works them out for itself.
 func inReading(name string) bool {
 	_, known := series.Lookup(name)
@@ -91,7 +91,7 @@ func labelsOf(b *labels.ScratchBuilder, m *fleetv1.Machine, class string) labels
 	return b.Labels()
 }
 
-// owner gives the labels of a machine or a device without an agent.
+// owner returns the labels of a machine or a device without an agent.
 func (v *view) owner(b *labels.ScratchBuilder, id string) (labels.Labels, bool) {
 	if l, ok := v.labels[id]; ok {
 		return l, true
@@ -108,7 +108,7 @@ func (v *view) owner(b *labels.ScratchBuilder, id string) (labels.Labels, bool) 
 // owners lists the machines and the devices without an agent.
 func (v *view) owners() []string { return slices.Concat(v.ids, v.deviceIDs()) }
 
-// has tells whether a machine may deliver.
+// has reports whether a machine may deliver.
 func (v *view) has(id string) bool {
 	_, ok := v.labels[id]
 	return ok

@@ -73,7 +73,7 @@ func (s *Store) passOnLate(ctx context.Context, body []byte) error {
 	return nil
 }
 
-// write gives the request's body if samples of it were stored.
+// write returns the request's body if samples of it were stored.
 func (s *Store) write(ctx context.Context, request io.Reader) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(request, maxWriteBytes+1))
 	if err != nil {
@@ -107,7 +107,7 @@ func (s *Store) write(ctx context.Context, request io.Reader) ([]byte, error) {
 	return body, rejected
 }
 
-// admit gives what may be stored of a series from outside, and why the rest may not.
+// admit returns what may be stored of a series from outside, and why the rest may not.
 func admit(r run, from, to int64) (run, error) {
 	none := run{labels: r.labels}
 	_, repeated := r.labels.HasDuplicateLabelNames()

@@ -99,7 +99,7 @@ func stepChange(b []byte, at uint) (change int64, size uint) {
 	return change, ones + 1 + width
 }
 
-// wordAt gives the 64 bits that begin at a bit of b.
+// wordAt returns the 64 bits that begin at a bit of b.
 func wordAt(b []byte, at uint) uint64 {
 	nine := b[at/8:][:9]
 	return binary.BigEndian.Uint64(nine)<<(at%8) | uint64(nine[8])>>(8-at%8)

@@ -74,7 +74,8 @@ func (s Service) Render(ctx context.Context, req *fleetv1.RenderSummaryRequest) 
 	return out, nil
 }
 
-// newMonth settles the period, the language and the names. code is that of the one customer, if any.
+// newMonth settles the period, the language and the names. code identifies the one customer, if
+// any.
 func newMonth(roster *fleet.Roster, code string, ask *fleetv1.RenderSummaryRequest, now time.Time) (*month, error) {
 	req := ask.GetRequest()
 	profile := &customerv1.Profile{}

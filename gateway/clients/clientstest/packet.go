@@ -24,7 +24,8 @@ func Echo(from, to netip.Addr, payload []byte) []byte {
 	return ipv4(from, to, header.ICMPv4ProtocolNumber, icmp)
 }
 
-// Payload is that of an IPv4 packet with UDP or an echo, whose headers are equally long.
+// Payload returns the payload of an IPv4 packet with UDP or an echo, whose headers are equally
+// long.
 func Payload(packet []byte) []byte { return header.IPv4(packet).Payload()[header.UDPMinimumSize:] }
 
 func ipv4(from, to netip.Addr, protocol tcpip.TransportProtocolNumber, payload []byte) []byte {

@@ -96,7 +96,7 @@ func (p *Phone) Handshake(now time.Time, wait time.Duration) error {
 	return nil
 }
 
-// Await gives the next message of a type, as it is on the wire.
+// Await returns the next message of a type, as it is on the wire.
 func (p *Phone) Await(messageType byte, wait time.Duration) ([]byte, error) {
 	_ = p.Conn.SetReadDeadline(time.Now().Add(wait))
 	for buf := make([]byte, 1500); ; {
@@ -119,7 +119,7 @@ func (p *Phone) Send(packet []byte) error {
 	return err
 }
 
-// Receive gives the next IP packet, with its padding.
+// Receive returns the next IP packet, with its padding.
 func (p *Phone) Receive(wait time.Duration) ([]byte, error) {
 	for {
 		message, err := p.Await(device.MessageTransportType, wait)

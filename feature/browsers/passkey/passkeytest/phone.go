@@ -18,7 +18,7 @@ import (
 type FakePhone struct {
 	Origin, RelyingParty, ID string
 	Key                      crypto.Signer
-	// Flags are those of the authenticator data.
+	// Flags is the flags byte of the authenticator data.
 	Flags byte
 }
 

@@ -52,7 +52,7 @@ func (f Firewall) Judge(inUse func() ([]string, error)) (*fleetv1.Firewall, erro
 	return out, nil
 }
 
-// incoming gives the active rules for incoming packets, without what changes by itself:
+// incoming returns the active rules for incoming packets, without what changes by itself:
 // the rules of Store apps, names, and versions in the paths of programs. blocked has
 // the profiles with a rule that blocks, and "" for a rule of all profiles.
 func (f Firewall) incoming() (rules []string, blocked map[string]bool) {

@@ -56,9 +56,9 @@ func Defender(status Instance) (scanner *fleetv1.Antivirus, inCharge bool) {
 	}, inCharge
 }
 
-// Findings are those of MSFT_MpThreatDetection that Defender has not dealt with, and all
-// that it found after recent: somebody should hear of what was moved to quarantine.
-// threats are of MSFT_MpThreat. They are sorted by path, with one for each.
+// Findings returns the detections (MSFT_MpThreatDetection) that Defender has not dealt with. It
+// adds all detections after recent, so that quarantined files are reported too. threats are
+// instances of MSFT_MpThreat. The result is sorted by path, with one finding for each path.
 func Findings(detections, threats []Instance, recent time.Time) []*fleetv1.VirusFinding {
 	const (
 		cleaned     = 2

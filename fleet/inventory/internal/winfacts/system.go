@@ -41,7 +41,7 @@ func Virtual(vendor, model string) bool {
 
 // Service is what the service manager says of one.
 type Service struct {
-	// State and ExitCode are those of SERVICE_STATUS.
+	// State and ExitCode come from SERVICE_STATUS.
 	State, ExitCode uint32
 	// Automatic services start with Windows, at once or delayed. Triggered ones start
 	// and stop with some event.

@@ -92,7 +92,7 @@ type Traits struct {
 	// Sleeps means that the sensor may listen only just after it has sent something.
 	Sleeps bool
 	// HasWill means that a last will or a bridge will say when the sensor is gone. A broker that
-	// loses power sends no wills, so the sensor has to be heard anew on each connection.
+	// loses power sends no wills, so the sensor has to be heard again on each connection.
 	HasWill bool
 	// Watched means that the sensor has such a will and reports only changes, so its silence means
 	// nothing.

@@ -271,7 +271,7 @@ func (s *Sensor) ReportSetting(name string, v Value, live bool) bool {
 func (s *Sensor) publishSetting(set *setting) {
 	before, changed := set.reported.publish()
 	s.addChangeEvent(settingChanged, set.name, before, set.reported.published)
-	if before != "" && set.desired != "" { // the setting may be the interval of the reports, so that is learnt anew
+	if before != "" && set.desired != "" { // the setting may be the interval of the reports, so that is learnt again
 		s.rhythm = rhythm{}
 	}
 	drifted := set.drifted

@@ -42,7 +42,7 @@ func (s *Sensor) ReportUpdate(outcome Outcome, detail string) {
 	}
 }
 
-// Restarted records that the sensor has connected anew and has said which firmware it runs. If it
+// Restarted records that the sensor has connected again and has said which firmware it runs. If it
 // had disconnected without confirming the command to update, it has missed that command.
 func (s *Sensor) Restarted() {
 	if s.Update != nil && s.Update.lost {

@@ -38,7 +38,7 @@ func (s System) class() string {
 	return ""
 }
 
-// isComputer reports whether the agent is that of Microsoft, Net-SNMP, VMware or FreeBSD.
+// isComputer reports whether the agent comes from Microsoft, Net-SNMP, VMware or FreeBSD.
 func (s System) isComputer() bool {
 	return slices.Contains([]string{microsoft, "2021", "6876", "8072", "12325"}, s.enterprise())
 }

@@ -90,7 +90,7 @@ func (p *Poll) addMemory(all []storage, installed float64) {
 			available = s
 		case name == "swap space":
 			swap = s
-		case name == "real memory metrics": // bsnmpd's size is that of what processes have mapped
+		case name == "real memory metrics": // bsnmpd's size counts the memory that processes have mapped
 			memory = storage{size: installed, used: s.used}
 		case name == "shared real memory metrics":
 		case name == "physical memory", (s.kind == hrStorageRAM || name == "real memory") && memory.size == 0: // ESXi 5 has a type of its own

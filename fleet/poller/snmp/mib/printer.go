@@ -208,7 +208,7 @@ func (p *Poll) readSupplyAlerts(ctx context.Context, supplies []*supply) error {
 		if group != 11 || i < 0 { // 11 is the group of supplies
 			continue
 		}
-		// The codes are those of PrtAlertCodeTC in IANA-PRINTER-MIB.
+		// The codes are defined by PrtAlertCodeTC in IANA-PRINTER-MIB.
 		switch code := row.Cells[2].Int(); {
 		case slices.Contains([]int{13, 15, 17, 1101, 1102, 1103, 1109, 1110, 1112, 1114}, code):
 			supplies[i].State = "empty"

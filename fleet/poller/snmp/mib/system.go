@@ -20,7 +20,7 @@ const (
 	enterprises    = ".1.3.6.1.4.1"
 )
 
-// ticksWrap is the time after which TimeTicks begin anew: 497 days.
+// ticksWrap is the time after which TimeTicks start over: 497 days.
 const ticksWrap = 1 << 32 * 10 * time.Millisecond
 
 // System is the system group (RFC 3418), of which an agent may lack any part.

@@ -68,7 +68,7 @@ type File struct {
 	// WithDefaults tells that the text adds to the default rules, which come first in Groups.
 	WithDefaults bool
 	Groups       []*Group
-	// Rules are those of all groups, in order.
+	// Rules has the rules of all groups, in order.
 	Rules []*Rule
 }
 
@@ -105,20 +105,20 @@ func (r *Rule) Name() string { return r.Alert + r.Record }
 // Query is its expression as Prometheus prints it.
 func (r *Rule) Query() string { return r.expr.String() }
 
-// ReadsPresence tells whether it reads nothing but the series that follow presence.
+// ReadsPresence reports whether it reads nothing but the series that follow presence.
 func (r *Rule) ReadsPresence() bool {
 	return len(r.Metrics) > 0 && !slices.ContainsFunc(r.Metrics, func(name string) bool {
 		return name != series.Up && name != series.AgentlessUp && name != series.SourceUp && name != series.Unpolled
 	})
 }
 
-// ReadsUnpolled tells whether it reads warren_agentless_unpolled and nothing else.
+// ReadsUnpolled reports whether it reads warren_agentless_unpolled and nothing else.
 func (r *Rule) ReadsUnpolled() bool { return len(r.Metrics) == 1 && r.Metrics[0] == series.Unpolled }
 
-// ReadsSilent tells whether it reads warren_sensor_silent and nothing else.
+// ReadsSilent reports whether it reads warren_sensor_silent and nothing else.
 func (r *Rule) ReadsSilent() bool { return len(r.Metrics) == 1 && r.Metrics[0] == series.Silent }
 
-// ReadsSamples tells whether it reads a series that machines report.
+// ReadsSamples reports whether it reads a series that machines report.
 func (r *Rule) ReadsSamples() bool {
 	return slices.ContainsFunc(r.Metrics, func(name string) bool {
 		_, ok := series.Lookup(name)

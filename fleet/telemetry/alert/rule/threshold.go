@@ -22,7 +22,7 @@ type Threshold struct {
 	operator string
 }
 
-// ThresholdOf gives the threshold of a rule that has the name and the expression of one of
+// ThresholdOf returns the threshold of a rule that has the name and the expression of one of
 // defaults, or that is a limit on a sensor's value. It is nil for any other.
 func ThresholdOf(r *Rule, defaults *File) *Threshold {
 	if r.IsSensorLimit() {
@@ -76,7 +76,7 @@ func (t *Threshold) plain(value float64) float64 {
 	return value
 }
 
-// Exceeds tells whether the value of a match is beyond a threshold.
+// Exceeds reports whether the value of a match is beyond a threshold.
 func (t *Threshold) Exceeds(sample, value float64) bool {
 	switch t.operator {
 	case "<":

@@ -13,7 +13,7 @@ import (
 // so that a version without it refuses the file and does not drop the default rules.
 var withDefaults = regexp.MustCompile(`(?m)^with_defaults: *(true|false) *(#.*)?\r?$`)
 
-// cutWithDefaults gives a text without that key, in which all lines keep their numbers.
+// cutWithDefaults returns a text without that key, in which all lines keep their numbers.
 func cutWithDefaults(text string) (rest string, set bool) {
 	found := withDefaults.FindStringSubmatchIndex(text)
 	if found == nil {
@@ -22,7 +22,7 @@ func cutWithDefaults(text string) (rest string, set bool) {
 	return text[:found[0]] + text[found[1]:], text[found[2]:found[3]] == "true"
 }
 
-// defaultsBeside gives the default groups, without the rules that own groups replace by name.
+// defaultsBeside returns the default groups, without the rules that own groups replace by name.
 func defaultsBeside(own []rulefmt.RuleGroup) []rulefmt.RuleGroup {
 	replaced := map[string]bool{}
 	for _, g := range own {

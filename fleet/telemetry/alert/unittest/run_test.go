@@ -19,7 +19,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// promtool gives the verdict and the output of Prometheus' own program.
+// promtool returns the verdict and the output of Prometheus' own program.
 func promtool(t *testing.T, args ...string) (bool, string) {
 	t.Helper()
 	needtest.Programs(t, "promtool")

@@ -72,7 +72,7 @@ func (e *entry) index(at int64) int {
 	return sort.Search(len(e.Floats), func(i int) bool { return e.Floats[i].T >= at })
 }
 
-// Appender gives an appender of which only Append, Commit and Rollback may be called.
+// Appender returns an appender of which only Append, Commit and Rollback may be called.
 func (s *Store) Appender(context.Context) storage.Appender { return appender{store: s} }
 
 type appender struct {
@@ -87,7 +87,7 @@ func (a appender) Append(_ storage.SeriesRef, series labels.Labels, at int64, va
 func (appender) Commit() error   { return nil }
 func (appender) Rollback() error { return nil }
 
-// Querier gives a querier for the query engine, whose hints name the time range.
+// Querier returns a querier for the query engine, whose hints name the time range.
 func (s *Store) Querier(_, _ int64) (storage.Querier, error) {
 	return querier{storage.NoopQuerier(), s}, nil
 }
