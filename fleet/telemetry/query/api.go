@@ -25,7 +25,7 @@ import (
 )
 
 // prometheusVersion is the version of the library in go.mod. Grafana picks features by it.
-const prometheusVersion = "3.14.0"
+const prometheusVersion = "3.16.0"
 
 // maxAnswerPoints bounds the JSON of one answer to about 150 MB.
 const maxAnswerPoints = 5_000_000
