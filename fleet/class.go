@@ -17,7 +17,8 @@ func IsWorkplace(m *fleetv1.Machine) bool {
 	case declaredServer(m), m.GetRole() == RoleAgentless:
 		return false
 	}
-	return hasTag(m, "desk") || hasTag(m, "laptop") || m.GetRole() == "technician" || m.GetChassis() == "laptop"
+	isTagged := hasTag(m, "desk") || hasTag(m, "laptop")
+	return isTagged || m.GetRole() == "technician" || m.GetChassis() == "laptop"
 }
 
 // MayBeOff tells that it is no fault if a machine is offline now: it is a workplace, or has gone to

@@ -44,14 +44,17 @@ func (a *app) act(cmd *cobra.Command, selector []string, work *jobv1.Work, f *ac
 			return err
 		}
 		allowed := slices.DeleteFunc(slices.Clone(p.GetTargets()), func(r *jobv1.Result) bool { return r.GetState() == jobv1.State_STATE_DENIED })
-		if p.GetNeedsApproval() && !f.later() && !p.GetStore() && !f.dry {
+		runsNow := !f.later() && !p.GetStore() && !f.dry
+		if p.GetNeedsApproval() && runsNow {
 			return client.NeedsApproval(len(allowed))
 		}
 		if f.dry {
 			return a.printPreview(spec, p, script)
 		}
 		asks := len(allowed) > few || f.destructive && (len(allowed) > 0 || spec.GetContinuous())
-		if asks && !a.yes || !a.json && (!p.GetSingle() || f.later() || script != nil || p.GetStops() > 0) {
+		willAsk := asks && !a.yes
+		deservesPreview := !p.GetSingle() || f.later() || script != nil || p.GetStops() > 0
+		if willAsk || !a.json && deservesPreview {
 			a.sayPreview(spec, p)
 		} else if asks && !a.json {
 			a.sayCustomers(targetsByCustomer(p))

@@ -78,7 +78,8 @@ const redirectLife = 10 * time.Second
 // from a snap has a /tmp of its own and sees nothing hidden, but what else the
 // user has in their home.
 func redirectFolder(snaps bool, uid int, home string) string {
-	if !snaps || uid == 0 || !filepath.IsAbs(home) || strings.Contains(home, "/.") {
+	homeIsUnusable := !filepath.IsAbs(home) || strings.Contains(home, "/.")
+	if !snaps || uid == 0 || homeIsUnusable {
 		return os.TempDir()
 	}
 	return home

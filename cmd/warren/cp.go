@@ -146,7 +146,8 @@ func (a *app) cp(ctx context.Context, t transfer.Transfer, quiet bool) error {
 	if many {
 		return a.failedCopies(results)
 	}
-	if r := results[0]; r.Links > 0 && !t.Recursive && !quiet && !a.json {
+	printsNotes := !quiet && !a.json
+	if r := results[0]; r.Links > 0 && !t.Recursive && printsNotes {
 		a.say("Links were copied as links. To copy what they point to, add --follow.")
 	}
 	return a.orWaiting(ctx, c, withGroupHint(t.Target, a.failedCopy(results[0])))

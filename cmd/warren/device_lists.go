@@ -82,7 +82,8 @@ func deviceLists() []deviceList {
 
 func (a *app) printDeviceLists(d description, lists []deviceList) error {
 	r := d.GetHit().GetRecord()
-	if why := d.missing(); why != nil && (d.events == nil || len(lists) > 1 || lists[0].flag != "events") {
+	needsInventory := d.events == nil || len(lists) > 1 || lists[0].flag != "events"
+	if why := d.missing(); why != nil && needsInventory {
 		return fmt.Errorf("inventory of %s: %w", r.GetName(), why)
 	}
 	if r.GetOwnership() == "byod" {

@@ -46,7 +46,8 @@ func componentOf(ctx context.Context, c *client.Local, d description) *component
 		return out
 	}
 	row := r.GetRow()
-	if row.GetFacts().GetDevice() != record.GetId() || row.GetAutomatic() && r.GetTotalBacklinks() == 0 && r.GetFreshness().GetStale() == "" {
+	hasNothingToShow := row.GetAutomatic() && r.GetTotalBacklinks() == 0 && r.GetFreshness().GetStale() == ""
+	if row.GetFacts().GetDevice() != record.GetId() || hasNothingToShow {
 		return nil
 	}
 	_, holder := linked(row, "holder")

@@ -119,7 +119,8 @@ func (k *jobKindFlags) apply(cmd *cobra.Command, f *actFlags) error {
 	times, per, _ := strings.Cut(k.limit, "/")
 	n, badCount := strconv.ParseUint(times, 10, 16)
 	period, badPeriod := parseSpan(per)
-	if badCount != nil || badPeriod != nil || n == 0 || period < time.Second || period > 366*24*time.Hour {
+	isOutOfRange := n == 0 || period < time.Second || period > 366*24*time.Hour
+	if badCount != nil || badPeriod != nil || isOutOfRange {
 		return badFlag("limit", k.limit, "a number of runs in a period").Try("--limit 1/1h, or --limit 3/1d")
 	}
 	f.trigger = &jobv1.Trigger{Alert: k.alert, Limit: uint32(n), PeriodSeconds: wholeSeconds(span(period))}

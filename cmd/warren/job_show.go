@@ -394,7 +394,8 @@ func (a *app) printLogs(results []*jobv1.Result, oneDevice, complete bool) error
 				a.say("Version %d, started %s: %s", one.GetVersion(), clock(millis(one.GetStarted())), client.RunWord(one.GetState()))
 			}
 		}
-		if complete && client.RunOver(one.GetState()) && len(one.GetStdout())+len(one.GetStderr()) == 0 && one.GetStdoutSize()+one.GetStderrSize() > 0 {
+		outputIsMissing := len(one.GetStdout())+len(one.GetStderr()) == 0 && one.GetStdoutSize()+one.GetStderrSize() > 0
+		if complete && client.RunOver(one.GetState()) && outputIsMissing {
 			a.say("%sits output has not arrived yet, or is no longer kept", prefix)
 		}
 		var stdout, stderr []byte

@@ -120,7 +120,8 @@ func (a *app) join(ctx context.Context, h statedir.Files, text string, o joinOpt
 		}
 	case err == nil || errors.Is(err, fs.ErrNotExist):
 		m, err = a.apply(ctx, h, text, o)
-		if err != nil && o.unattended && fault.KindOf(err) == fault.Unavailable && ctx.Err() == nil {
+		mayRetryLater := err != nil && o.unattended && fault.KindOf(err) == fault.Unavailable
+		if mayRetryLater && ctx.Err() == nil {
 			why := fault.Of(err)
 			a.say("This machine cannot join now: %s.", printable(why.Error()))
 			if why.Hint != "" {

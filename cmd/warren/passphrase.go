@@ -166,7 +166,8 @@ func (a *app) unlock(ctx context.Context, c *client.Local, file string, length s
 			return nil, err
 		}
 		state, err := c.Keys.Unlock(ctx, &warrenv1.KeyRequest{Passphrase: text, Seconds: length.seconds()})
-		if err == nil || file != "" || attempt == 3 || fault.Of(err).Said.Code != fault.WrongPassphrase {
+		isLastAttempt := file != "" || attempt == 3
+		if err == nil || isLastAttempt || fault.Of(err).Said.Code != fault.WrongPassphrase {
 			return state, err
 		}
 		intro = "That is not the passphrase."

@@ -191,7 +191,9 @@ func (a *app) sumUpPatches(r *jobv1.PendingPatches) {
 	tell("Security updates are waiting on %s.", func(m machine) bool { return m.GetSecurity() > 0 })
 	tell("Security updates are held back on %s, by a hold, a lock or a dependency, and are not counted.", func(m machine) bool { return len(m.GetHeldSecurity()) > 0 })
 	tell("No update is waiting on %s.", func(m machine) bool {
-		return m.GetUnknown() == "" && m.GetPending() == 0 && !m.GetStale() && !m.GetSecurityUnknown() && len(m.GetHeldSecurity()) == 0
+		nothingPending := m.GetUnknown() == "" && m.GetPending() == 0
+		isKnown := !m.GetStale() && !m.GetSecurityUnknown()
+		return nothingPending && isKnown && len(m.GetHeldSecurity()) == 0
 	})
 	tell("The updates of %s are unknown.", func(m machine) bool { return m.GetUnknown() != "" })
 	tell("The package lists of %s are more than a week old, so more may be waiting.", machine.GetStale)

@@ -278,7 +278,9 @@ func findClaim(ctx context.Context, pending pendingCall, word string) (*warrenv1
 	}
 	var found []*warrenv1.PendingClaim
 	for _, p := range r.GetPending() {
-		if p.GetName() == word || (word != "" && p.GetPerson() == word) || (len(word) >= 8 && strings.HasPrefix(p.GetId(), strings.ToLower(word))) {
+		matchesPerson := word != "" && p.GetPerson() == word
+		matchesID := len(word) >= 8 && strings.HasPrefix(p.GetId(), strings.ToLower(word))
+		if p.GetName() == word || matchesPerson || matchesID {
 			found = append(found, p)
 		}
 	}

@@ -65,7 +65,8 @@ code is 0 whether the answer is yes or no.`,
 				return err
 			}
 			me, err := currentUser()
-			if user == "" && err == nil && me != args[0] && client.TakesUser(args[2]) && !strings.ContainsAny(args[0], ":*") {
+			assumesOtherUser := user == "" && err == nil && me != args[0]
+			if assumesOtherUser && client.TakesUser(args[2]) && !strings.ContainsAny(args[0], ":*") {
 				a.say("This is for the user %s on the machine. Your commands use your own user name, %s, unless you give --user.", args[0], me)
 			}
 			return nil

@@ -20,7 +20,8 @@ func printQR(w io.Writer, text string) error {
 		return fault.New(fault.Invalid, "the link does not fit a QR code: %w", err)
 	}
 	dark := func(x, y int) bool {
-		return x >= 0 && y >= 0 && x < code.Size && y < code.Size && code.Black(x, y)
+		isInside := x >= 0 && y >= 0 && x < code.Size && y < code.Size
+		return isInside && code.Black(x, y)
 	}
 	for y := -qrMargin; y < code.Size+qrMargin; y += 2 {
 		line := "\x1b[30;47m"

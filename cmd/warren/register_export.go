@@ -62,7 +62,8 @@ guards text that a spreadsheet would take for a number or a formula.`,
 		if out.Format, err = exportFormat(*format, out.File); err != nil {
 			return err
 		}
-		if out.Format == "xlsx" && out.File == "" && (a.json || isTerminal(a.out)) {
+		printsWorkbook := out.Format == "xlsx" && out.File == ""
+		if printsWorkbook && (a.json || isTerminal(a.out)) {
 			return fault.New(fault.Invalid, "a workbook cannot be printed").Try("%s register export %s %[2]s.xlsx", a.self(), table.Name)
 		}
 		rows.Table = table.Name

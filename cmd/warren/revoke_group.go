@@ -19,7 +19,8 @@ type revokedGroupJSON struct {
 // namesGroup tells a tag, a site or a customer from a name or an address.
 func namesGroup(word string) bool {
 	kind, _, found := strings.Cut(word, ":")
-	return found && (kind == "tag" || kind == "site" || kind == "customer")
+	isGroupKind := kind == "tag" || kind == "site" || kind == "customer"
+	return found && isGroupKind
 }
 
 // revokeGroup is warren revoke for a tag, a site or a customer.

@@ -239,7 +239,8 @@ func parseAccessKey(text string) ([]byte, error) {
 	key := strings.Join(parts, ":")
 	notASCII := strings.ContainsFunc(key, func(r rune) bool { return r > '~' })
 	temporary := strings.Contains(strings.ToLower(text), "aws_session_token")
-	if len(parts) != 2 || len(key) > 1000 || notASCII || temporary {
+	isMalformed := len(parts) != 2 || len(key) > 1000
+	if isMalformed || notASCII || temporary {
 		return nil, fault.New(fault.Invalid, "the secret file does not hold exactly one permanent access key").Try("a UTF-8 file with the key's ID on one line and its secret on the next")
 	}
 	return []byte(key), nil

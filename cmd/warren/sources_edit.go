@@ -132,7 +132,8 @@ func (a *app) readSecret(file string) ([]byte, error) {
 // saveSource stores a source, and asks for its secret where that is needed and somebody is there.
 func (a *app) saveSource(ctx context.Context, c *client.Local, req *agentlessv1.SaveRequest, did string) error {
 	status, err := c.Sources.Save(ctx, req)
-	if err != nil && fault.Of(err).Reason == client.SecretNeeded && req.Secret == nil && a.interactive() {
+	lacksSecret := err != nil && fault.Of(err).Reason == client.SecretNeeded && req.Secret == nil
+	if lacksSecret && a.interactive() {
 		if req.Secret, err = a.askSecret(client.SourceKind(req.GetSource().GetKind())); err == nil {
 			status, err = c.Sources.Save(ctx, req)
 		}

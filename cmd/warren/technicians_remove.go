@@ -100,7 +100,9 @@ func (r *technicianRemoval) run(ctx context.Context, c *client.Local, args []str
 	offered := len(work) > 0 && !r.dry && !r.yes && r.interactive()
 	r.known = r.saySecretsKnownTo(ctx, c, cmp.Or(who.GetName(), args[0]))
 	if gone != nil { // of one who is revoked already, something may be left to do
-		if len(work) == len(all.GetItems()) && (len(work) == 0 || !r.takeOver && !offered && !r.dry) && (len(r.known.Secrets) == 0 || !r.dry) {
+		leavesWork := len(work) == 0 || !r.takeOver && !offered && !r.dry
+		skipsSecrets := len(r.known.Secrets) == 0 || !r.dry
+		if len(work) == len(all.GetItems()) && leavesWork && skipsSecrets {
 			return gone
 		}
 		who = &warrenv1.RevokeResponse{Kind: "technician", Name: cmp.Or(all.GetName(), args[0]), Id: all.GetCode()}

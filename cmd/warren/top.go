@@ -77,7 +77,8 @@ func (a *app) top(ctx context.Context, c *client.Local, device string, o topOpti
 		}
 		return nil, fault.New(fault.Unavailable, "this machine's node has stopped").Try("warren status")
 	}
-	if !a.json && o.count == 0 && a.interactive() && columns(a.out) > 0 && os.Getenv("TERM") != "dumb" {
+	runsUntilQuit := !a.json && o.count == 0
+	if runsUntilQuit && a.interactive() && columns(a.out) > 0 && os.Getenv("TERM") != "dumb" {
 		return a.topScreen(ctx, next, o)
 	}
 	for n := uint32(0); o.count == 0 || n < o.count; n++ {

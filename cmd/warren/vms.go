@@ -47,7 +47,8 @@ func vmRow(hit *fleetv1.SearchHit, members map[string]string) []string {
 
 // vmState is the provider's word, unless that is out of date or hides a fault.
 func vmState(r *fleetv1.DeviceRecord, vm *fleetv1.VirtualMachine) string {
-	if r.GetState() == "unknown" || vm.GetState() == "" || vm.GetState() == "running" && !r.GetOnline() {
+	runsButIsOffline := vm.GetState() == "running" && !r.GetOnline()
+	if r.GetState() == "unknown" || vm.GetState() == "" || runsButIsOffline {
 		return stateWords(r)
 	}
 	return vm.GetState()

@@ -73,7 +73,8 @@ func mebibytes(text string) (_ int, ok bool) {
 	}
 	n, err := strconv.ParseFloat(parts[1], 64)
 	n *= map[string]float64{"M": 1, "G": 1 << 10, "T": 1 << 20}[parts[2]]
-	return int(n), err == nil && n >= 1 && n < 1<<31 && n == float64(int(n))
+	isInRange := n >= 1 && n < 1<<31
+	return int(n), err == nil && isInRange && n == float64(int(n))
 }
 
 func newVMsTag(a *app) *cobra.Command {

@@ -43,7 +43,8 @@ func (s service) Change(ctx context.Context, req *crisisv1.ChangeCrisisRequest) 
 			return nil, err
 		}
 	}
-	if old == nil && (req.GetEnd() || req.GetReason() == "" && req.GetUntil() == 0 && len(req.GetEssential())+len(req.GetHeld()) > 0) {
+	onlyEditsLists := req.GetReason() == "" && req.GetUntil() == 0 && len(req.GetEssential())+len(req.GetHeld()) > 0
+	if old == nil && (req.GetEnd() || onlyEditsLists) {
 		return nil, fault.New(fault.NotFound, "there is no crisis for %s", whose).Try("warren crisis")
 	}
 	shown := old

@@ -83,7 +83,8 @@ func (k *keeper) takeRequest(store *ticket.Store, body []byte, node string, allo
 	if machine == nil { // it sends the event again
 		return errors.New("the roster does not have the machine yet")
 	}
-	if invalid != nil || !ticket.ByMachine(e.GetKind()) || e.GetMachine() != node || !identity.SameCustomer(machine.GetCustomer(), e.GetCustomer()) {
+	isInvalid := invalid != nil || !ticket.ByMachine(e.GetKind())
+	if isInvalid || e.GetMachine() != node || !identity.SameCustomer(machine.GetCustomer(), e.GetCustomer()) {
 		return nil
 	}
 	held, err := store.Records(e.GetTicket())

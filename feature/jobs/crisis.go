@@ -31,7 +31,8 @@ func (js *Jobs) Stored(ctx context.Context, word string) (*jobv1.Job, error) {
 func (d *jobDraft) meetsCrisis(ctx context.Context) bool {
 	r := d.Manifest.GetTerms().GetRollout()
 	installs := slices.Contains([]string{patch.Apply, patch.Install, patch.Remove, update.Name}, d.Work.GetAction().GetName())
-	if d.count() < 2 || !installs && r.GetCanary() == nil && len(r.GetRings()) == 0 {
+	isUnstaged := r.GetCanary() == nil && len(r.GetRings()) == 0
+	if d.count() < 2 || !installs && isUnstaged {
 		return false
 	}
 	ctx, stop := context.WithTimeout(ctx, directory.OptionalWait)

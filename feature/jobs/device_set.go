@@ -140,7 +140,8 @@ func needsStop(a *jobv1.Action, inv *fleetv1.Inventory) bool {
 	hw := inv.GetHardware()
 	shrinks := isLowered("cpus", uint64(hw.GetCores())) || isLowered("memory", hw.GetMemoryBytes()>>20)
 	canShrinkNow := vm.GetState() == "stopped" || strings.HasSuffix(hw.GetModel(), "container")
-	return a.GetName() == job.VMResize && (vm.GetResizeStops() || shrinks && !canShrinkNow)
+	stopsToResize := vm.GetResizeStops() || shrinks && !canShrinkNow
+	return a.GetName() == job.VMResize && stopsToResize
 }
 
 // firmwareVersionOf returns the firmware version that work installs; empty for other work.

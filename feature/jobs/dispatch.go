@@ -113,7 +113,9 @@ func (c *jobMembers) now() *dispatch.Members {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v, now := c.view.Now(), time.Now().Round(0) // without the monotonic reading: clocks get set
-	if v.Log == c.log && v.Policy == c.policy && !now.Before(c.from) && (c.until.IsZero() || now.Before(c.until)) {
+	isSameView := v.Log == c.log && v.Policy == c.policy
+	isStillValid := !now.Before(c.from) && (c.until.IsZero() || now.Before(c.until))
+	if isSameView && isStillValid {
 		return c.members
 	}
 	inForce, until := v.Policy.Members(v.Log, now)

@@ -228,7 +228,8 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 			next.Extension = before.GetExtension()
 		}
 		same := before.GetText() == next.GetText() && before.GetExtension() == next.GetExtension() && before.GetCustomer() == next.GetCustomer()
-		if same && before.GetProblem() == "" && (req.IfVersion == nil || req.GetIfVersion() != 0) {
+		mayExist := req.IfVersion == nil || req.GetIfVersion() != 0
+		if same && before.GetProblem() == "" && mayExist {
 			return &jobv1.PutScriptResponse{Script: withoutText(before), Outcome: client.ScriptUnchanged}, nil
 		}
 	}

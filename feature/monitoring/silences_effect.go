@@ -23,7 +23,8 @@ func covered(ctx context.Context, f *directory.Finder, word string, all []search
 	sources := f.Sources(ctx)
 	in := search.Group(word)
 	for _, s := range sources {
-		if in != nil && in(s) || strings.EqualFold(word, s.GetName()) || word == s.GetId() {
+		isNamed := strings.EqualFold(word, s.GetName()) || word == s.GetId()
+		if in != nil && in(s) || isNamed {
 			whole = append(whole, search.Device{Record: s})
 		}
 	}
@@ -80,7 +81,8 @@ func (k keptSilence) inEffect(roster *fleet.Roster) (keptSilence, bool) {
 		return k, scope.HasRegister(k.GetRegister())
 	}
 	hasAgentless := slices.ContainsFunc(k.GetMachines(), func(id string) bool { return fleet.SourceOf(id) != "" })
-	if scope.All && (scope.Admin || !hasAgentless) || scope.Name == "" {
+	seesEverything := scope.All && (scope.Admin || !hasAgentless)
+	if seesEverything || scope.Name == "" {
 		return k, scope.All
 	}
 	devices := slices.Collect(roster.Devices())

@@ -199,7 +199,8 @@ func (s sessionService) End(ctx context.Context, req *warrenv1.EndSessionRequest
 	}
 	held := false
 	// A session that was still open says itself whether it has a terminal.
-	if in == nil && !other && (device != "" || !out) {
+	mayBeHeld := in == nil && !other
+	if mayBeHeld && (device != "" || !out) {
 		held, err = ss.endHeld(ctx, id.String(), device)
 	}
 	if err != nil {

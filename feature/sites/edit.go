@@ -49,7 +49,8 @@ func (s siteService) Edit(ctx context.Context, req *gatewayv1.EditSiteRequest) (
 		}
 		return a, nil
 	})
-	if err == nil && renamed != "" && !req.GetDryRun() && st.Renamed != nil {
+	wasRenamed := err == nil && renamed != "" && !req.GetDryRun()
+	if wasRenamed && st.Renamed != nil {
 		err = st.Renamed(ctx, label, renamed)
 	}
 	if err != nil {

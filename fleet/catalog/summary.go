@@ -100,7 +100,8 @@ func count[T any](list []T, state func(T) string, want string) (n uint32) {
 }
 
 func appendBrief(list []string, s string) []string {
-	if s == "" || len(s) > maxBriefText || len(list) == maxBrief || slices.Contains(list, s) {
+	isUnusable := s == "" || len(s) > maxBriefText
+	if isUnusable || len(list) == maxBrief || slices.Contains(list, s) {
 		return list
 	}
 	return append(list, s)

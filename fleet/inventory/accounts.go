@@ -81,7 +81,8 @@ func (m machine) table(name string, columns int) (rows [][]string, err error) {
 func (m machine) sudoers() (string, error) {
 	paths := slices.DeleteFunc(m.glob("/etc/sudoers.d/*"), func(p string) bool {
 		info, err := os.Stat(p)
-		return err != nil || !info.Mode().IsRegular() || strings.Contains(info.Name(), ".") || strings.HasSuffix(p, "~")
+		isNoFile := err != nil || !info.Mode().IsRegular()
+		return isNoFile || strings.Contains(info.Name(), ".") || strings.HasSuffix(p, "~")
 	})
 	var text strings.Builder
 	for _, p := range append(paths, m.path("/etc/sudoers")) {

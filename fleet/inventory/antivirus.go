@@ -102,7 +102,8 @@ func (m machine) signatures() (version uint32, built int64, forbidden bool) {
 		})
 		forbidden = forbidden || errors.Is(err, fs.ErrPermission)
 		f := strings.Split(strings.TrimRight(string(header), " \n\x00"), ":")
-		if err == nil && len(f) >= 9 && f[0] == "ClamAV-VDB" && number(f[8]) > built {
+		isDatabaseHeader := err == nil && len(f) >= 9 && f[0] == "ClamAV-VDB"
+		if isDatabaseHeader && number(f[8]) > built {
 			version, built = uint32(number(f[2])), number(f[8])
 		}
 	}

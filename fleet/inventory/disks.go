@@ -36,7 +36,8 @@ func (m machine) blockDevices() (disks []*fleetv1.Disk, err error) {
 	names, err := m.names("/sys/block")
 	for _, name := range names {
 		dir := "/sys/block/" + name + "/"
-		if !m.has(dir+"device") || m.text(dir+"hidden") == "1" || strings.HasPrefix(name, "sr") || strings.HasPrefix(name, "fd") || strings.Contains(name, "boot") {
+		isNoDisk := strings.HasPrefix(name, "sr") || strings.HasPrefix(name, "fd") || strings.Contains(name, "boot")
+		if !m.has(dir+"device") || m.text(dir+"hidden") == "1" || isNoDisk {
 			continue
 		}
 		sectors := number(m.text(dir + "size"))
@@ -101,7 +102,8 @@ func (m machine) mounts() (mounts []mount, err error) {
 		}
 		mt := mount{where[2], unescape.Replace(where[4]), what[0], unescape.Replace(what[1])}
 		image := slices.Contains([]string{"squashfs", "erofs", "iso9660", "udf"}, mt.kind)
-		if mt.point == "/" || mt.kind == "zfs" || strings.HasPrefix(mt.device, "/dev/") && mt.device != "/dev/fuse" && !image {
+		isOnDisk := strings.HasPrefix(mt.device, "/dev/") && mt.device != "/dev/fuse" && !image
+		if mt.point == "/" || mt.kind == "zfs" || isOnDisk {
 			mounts = append(slices.DeleteFunc(mounts, func(below mount) bool { return below.point == mt.point }), mt)
 		}
 	}))

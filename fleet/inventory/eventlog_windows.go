@@ -49,7 +49,8 @@ func windowsEventLog(ctx context.Context, req request) (reading, error) {
 // knownMessage spares loading a source's texts at each reading.
 func knownMessage(e *fleetv1.LoggedEvent, req request) string {
 	for _, last := range req.last.Part.GetEventLog() {
-		if last.GetTime() == e.GetTime() && last.GetId() == e.GetId() && last.GetSource() == e.GetSource() && last.GetLog() == e.GetLog() {
+		hasSameOrigin := last.GetSource() == e.GetSource() && last.GetLog() == e.GetLog()
+		if last.GetTime() == e.GetTime() && last.GetId() == e.GetId() && hasSameOrigin {
 			return last.GetMessage()
 		}
 	}

@@ -71,7 +71,8 @@ func servicesReading(all []*fleetv1.SystemService) reading {
 // that others merely mention.
 func parseUnit(line string) *fleetv1.SystemService {
 	f := strings.Fields(strings.TrimPrefix(line, "*"))
-	if len(f) < 4 || !strings.HasSuffix(f[0], ".service") || f[1] != "loaded" && f[2] == "inactive" {
+	isNoService := len(f) < 4 || !strings.HasSuffix(f[0], ".service")
+	if isNoService || f[1] != "loaded" && f[2] == "inactive" {
 		return nil
 	}
 	s := &fleetv1.SystemService{Name: strings.TrimSuffix(f[0], ".service")}

@@ -134,7 +134,8 @@ func healthReading(disks []*fleetv1.Disk, req request, ask func(disk string) (he
 		}
 		// A sleeping disk keeps its verdict, and a failing one does not heal by
 		// falling silent.
-		if health != "" || d.Health == "" || d.Health == "ok" && detail != asleep {
+		isStaleVerdict := d.Health == "ok" && detail != asleep
+		if health != "" || d.Health == "" || isStaleVerdict {
 			d.Health = health
 			d.HealthDetail = detail
 		}

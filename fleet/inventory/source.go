@@ -133,7 +133,8 @@ func (s *source) poll(ctx context.Context, m machine, req request, patience time
 		every = min(every, pick(s.failures <= tolerated, retryAfter, time.Hour))
 	}
 	stamp := m.stamp(s.watch)
-	if age < every && (stamp == s.stamp || s.costly && age < time.Minute) {
+	maySkip := stamp == s.stamp || s.costly && age < time.Minute
+	if age < every && maySkip {
 		return result{}, false
 	}
 	done := make(chan result, 1)

@@ -52,7 +52,8 @@ func (m machine) bootTime() int64 { return number(setting(m.text("/proc/stat"), 
 
 func (m machine) needsReboot() bool {
 	boot := m.bootTime()
-	return m.has(rebootFlag) || m.has(suseRebootFlag) || boot > 0 && m.kernelInstalledSince(time.Unix(boot, 0))
+	isFlagged := m.has(rebootFlag) || m.has(suseRebootFlag)
+	return isFlagged || boot > 0 && m.kernelInstalledSince(time.Unix(boot, 0))
 }
 
 func (m machine) osRelease() string {

@@ -52,7 +52,8 @@ func (m mount) markedStopped() bool {
 // mayStopSilently reports whether errors may leave no trace in mountinfo. That began for ext4 in
 // Linux 6.12, and was backported to older kernels such as Debian's 6.1.
 func (m mount) mayStopSilently(root string) bool {
-	if m.kind != "ext4" && m.kind != "ext3" || hasOption(m.superOptions, "ro") || m.markedStopped() {
+	isOtherKind := m.kind != "ext4" && m.kind != "ext3"
+	if isOtherKind || hasOption(m.superOptions, "ro") || m.markedStopped() {
 		return false
 	}
 	var major, minor int

@@ -38,7 +38,8 @@ func mountPoints(ctx context.Context) []volume {
 	for _, p := range partitions {
 		// The hidden volumes of macOS share their free space with the one that has the users' files.
 		hidden := slices.Contains(p.Opts, "nobrowse") && p.Mountpoint != "/System/Volumes/Data"
-		if !seen[p.Device] && !hidden && !slices.Contains(p.Opts, "ro") && p.Fstype != "devfs" && p.Fstype != "autofs" {
+		isStorage := p.Fstype != "devfs" && p.Fstype != "autofs"
+		if !seen[p.Device] && !hidden && !slices.Contains(p.Opts, "ro") && isStorage {
 			seen[p.Device] = true
 			points = append(points, volume{point: p.Mountpoint})
 		}

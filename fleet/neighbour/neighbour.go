@@ -52,7 +52,8 @@ func cardsOf(interfaces []*fleetv1.NetworkInterface) (cards []Card) {
 		})
 		for _, text := range nic.GetAddresses() {
 			p, _ := netip.ParsePrefix(text)
-			if len(mac) == 6 && !virtual && p.Addr().IsGlobalUnicast() && !p.IsSingleIP() && p.Bits() >= p.Addr().BitLen()/4 {
+			isEthernet := len(mac) == 6 && !virtual
+			if isEthernet && p.Addr().IsGlobalUnicast() && !p.IsSingleIP() && p.Bits() >= p.Addr().BitLen()/4 {
 				cards = append(cards, Card{mac.String(), p})
 			}
 		}

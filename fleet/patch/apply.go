@@ -98,7 +98,8 @@ func (r *run) upgrade(ctx context.Context, pending []*fleetv1.PendingUpdate) err
 	}
 	kept := slices.DeleteFunc(chosen, func(p spec) bool {
 		// A package that another has replaced is gone.
-		return p.version != "" && p.in(after) || p.version == "" && (after[p.name] != r.before[p.name])
+		hasWantedVersion := p.version != "" && p.in(after)
+		return hasWantedVersion || p.version == "" && (after[p.name] != r.before[p.name])
 	})
 	left := list(words(kept, "="))
 	switch {

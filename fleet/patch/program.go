@@ -86,7 +86,8 @@ func (p program) productCode() string {
 }
 
 func isProductCode(s string) bool {
-	return len(s) == 38 && s[0] == '{' && s[37] == '}' && strings.Trim(s[1:37], "0123456789abcdefABCDEF-") == ""
+	isInBraces := len(s) == 38 && s[0] == '{' && s[37] == '}'
+	return isInBraces && strings.Trim(s[1:37], "0123456789abcdefABCDEF-") == ""
 }
 
 // uninstaller returns a program's path, or its name in System32, and the rest of a command

@@ -166,7 +166,8 @@ func parseRemove(a *jobv1.Action) (r request, err error) {
 // isProgramName refuses what is rather meant as an option, a pattern or a Linux file.
 func isProgramName(s string) bool {
 	const longest = 256 // as in the inventory
-	return s != "" && s == strings.TrimSpace(s) && oneLine(s, longest) && !strings.ContainsAny(s[:1], "-/=") && !strings.ContainsAny(s, "*?")
+	isTrimmedLine := s != "" && s == strings.TrimSpace(s) && oneLine(s, longest)
+	return isTrimmedLine && !strings.ContainsAny(s[:1], "-/=") && !strings.ContainsAny(s, "*?")
 }
 
 func parseOptions(a *jobv1.Action, known ...string) (request, error) {
@@ -213,7 +214,8 @@ func parsePackages(args []string) (out []spec, err error) {
 		plain := func(s, others string) bool {
 			return spelled(s, others) && spelled(s[:1], "") && !strings.HasSuffix(s, "-")
 		}
-		if !plain(name, "+._-:") || versioned && !plain(version, "+._-:~^") || slices.Contains([]string{".deb", ".rpm", ".apk"}, path.Ext(arg)) {
+		isMalformed := !plain(name, "+._-:") || versioned && !plain(version, "+._-:~^")
+		if isMalformed || slices.Contains([]string{".deb", ".rpm", ".apk"}, path.Ext(arg)) {
 			return nil, fmt.Errorf("%.80q is not a package: use a name such as nginx, or nginx=1.24.0-2", arg)
 		}
 		switch i := slices.Index(names(out), name); {
@@ -229,7 +231,8 @@ func parsePackages(args []string) (out []spec, err error) {
 // spelled reports whether s is a word of ASCII letters, digits and others.
 func spelled(s, others string) bool {
 	return s != "" && len(s) <= maxWord && !strings.ContainsFunc(s, func(r rune) bool {
-		return (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && !strings.ContainsRune(others, r)
+		isNoLetter := (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
+		return (r < '0' || r > '9') && isNoLetter && !strings.ContainsRune(others, r)
 	})
 }
 

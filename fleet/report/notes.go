@@ -142,7 +142,8 @@ func conditionOf(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, now time.Time
 	for _, cert := range soonest {
 		name := cmp.Or(cert.GetSubject(), cert.GetPath())
 		end := cert.GetNotAfter()
-		if end != 0 && end < now.Add(Horizon).UnixMilli() && len(c.Certificates) < maxListed && c.Certificates[name] == 0 {
+		endsSoon := end != 0 && end < now.Add(Horizon).UnixMilli()
+		if endsSoon && len(c.Certificates) < maxListed && c.Certificates[name] == 0 {
 			c.Certificates[name] = end / 1000
 		}
 	}

@@ -57,7 +57,8 @@ func synopsis(lines []string) (text string, ofFunction bool) {
 		line = strings.TrimLeft(line, "# \t")
 		inBlock = (inBlock || opens) && !closes
 		word := keyword.FindString(line)
-		if begun && (word != "" || line == "" && len(words) > 0) {
+		endsParagraph := line == "" && len(words) > 0
+		if begun && (word != "" || endsParagraph) {
 			break
 		}
 		if begun = begun || strings.HasPrefix(strings.ToLower(word), ".synopsis"); begun {

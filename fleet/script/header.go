@@ -166,7 +166,8 @@ func (r *reader) items(n *yaml.Node) []*yaml.Node {
 }
 
 func (r *reader) text(n *yaml.Node) string {
-	if n.Kind != yaml.ScalarNode || n.Style&yaml.TaggedStyle != 0 || n.Anchor != "" || strings.ContainsRune(n.Value, 0) {
+	isNotPlainScalar := n.Kind != yaml.ScalarNode || n.Style&yaml.TaggedStyle != 0 || n.Anchor != ""
+	if isNotPlainScalar || strings.ContainsRune(n.Value, 0) {
 		r.fail(n, "expected text: put it in quotes")
 	}
 	return n.Value

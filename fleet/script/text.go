@@ -67,14 +67,19 @@ func checkText(text string) error {
 
 // conceals reports whether a character moves a terminal's cursor or reorders text.
 func conceals(r rune) bool {
-	return r < ' ' && r != '\t' && r != '\f' || r >= 0x7f && r <= 0x9f || r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069
+	isASCIIControl := r < ' ' && r != '\t' && r != '\f'
+	isOtherControl := r >= 0x7f && r <= 0x9f
+	isBidiOverride := r >= 0x202a && r <= 0x202e
+	isBidiIsolate := r >= 0x2066 && r <= 0x2069
+	return isASCIIControl || isOtherControl || isBidiOverride || isBidiIsolate
 }
 
 // Extension returns a file name's extension in lower case, with its dot. It returns "" unless the
 // extension is a few letters and digits.
 func Extension(file string) string {
 	ext := strings.ToLower(path.Ext(file))
-	if len(ext) < 2 || len(ext) > maxExtension || len(ext) == len(file) || ext[1] <= '9' || strings.ContainsFunc(ext[1:], notAlphanumeric) {
+	hasBadLength := len(ext) < 2 || len(ext) > maxExtension || len(ext) == len(file)
+	if hasBadLength || ext[1] <= '9' || strings.ContainsFunc(ext[1:], notAlphanumeric) {
 		return ""
 	}
 	return ext

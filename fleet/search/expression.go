@@ -189,7 +189,8 @@ func usedAsText(x ast.NavigableExpr) bool {
 		return true
 	}
 	in := operands(parent, operators.In)
-	return operands(parent, operators.Equals) != nil || operands(parent, operators.NotEquals) != nil || in != nil && in[0].ID() == x.ID()
+	isCompared := operands(parent, operators.Equals) != nil || operands(parent, operators.NotEquals) != nil
+	return isCompared || in != nil && in[0].ID() == x.ID()
 }
 
 // shadowed reports whether x lies in a loop whose own variable is called device.
@@ -199,7 +200,8 @@ func shadowed(x ast.NavigableExpr) bool {
 		return false
 	}
 	loop := parent.AsComprehension()
-	return parent.Kind() == ast.ComprehensionKind && loop.IterVar() == "device" && loop.IterRange().ID() != x.ID() || shadowed(parent)
+	bindsDevice := parent.Kind() == ast.ComprehensionKind && loop.IterVar() == "device" && loop.IterRange().ID() != x.ID()
+	return bindsDevice || shadowed(parent)
 }
 
 // tree is device as a whole, for what names no field: a key that is computed or mistyped.

@@ -84,7 +84,8 @@ func misleading(x, limit ast.Expr) string {
 	var n float64
 	switch v := limit.AsLiteral().(type) {
 	case types.String:
-		if strings.HasSuffix(path, "version") || strings.HasSuffix(path, "firmware") || path == "device.os.kernel" || strings.HasPrefix(path, "device.packages.") {
+		isNamedAsVersion := strings.HasSuffix(path, "version") || strings.HasSuffix(path, "firmware")
+		if isNamedAsVersion || path == "device.os.kernel" || strings.HasPrefix(path, "device.packages.") {
 			return fmt.Sprintf(`%s is compared as text, where "12" comes before "9"; try: version() around both sides`, path)
 		}
 	case types.Int:

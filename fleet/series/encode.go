@@ -142,7 +142,8 @@ func (r *reading) add(i int, thing string, value float64) {
 		return
 	}
 	m := &table[i]
-	if m.number == 0 || (m.Label == "") != (thing == "") || r.counts[i] == MaxPerMetric || len(r.samples) == MaxSamples {
+	isInvalid := m.number == 0 || (m.Label == "") != (thing == "")
+	if isInvalid || r.counts[i] == MaxPerMetric || len(r.samples) == MaxSamples {
 		return
 	}
 	if r.counts[i] > 0 && slices.ContainsFunc(r.samples, func(s fleet.Sample) bool { return s.Name == m.Name && s.Thing == thing }) {

@@ -117,7 +117,8 @@ func checkHost(host string) error {
 	name := strings.ToLower(strings.TrimSuffix(host, "."))
 	labels := strings.Split(name, ".")
 	for _, label := range labels {
-		if label == "" || len(label) > 63 || len(name) > 253 || strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
+		hasBadLength := label == "" || len(label) > 63 || len(name) > 253
+		if hasBadLength || strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
 			return errors.New("expected an IP address or a DNS name, which is written in ASCII")
 		}
 	}

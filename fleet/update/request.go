@@ -73,7 +73,8 @@ func parse(a *jobv1.Action) (r request, err error) {
 		p.Arch, p.Format, _ = strings.Cut(key, ".")
 		p.Sum, size, _ = strings.Cut(value, ":")
 		p.Size, err = strconv.ParseInt(size, 10, 64)
-		if err != nil || p.Size <= 0 || p.Size > maxPackage || !validSum(p.Sum) || !validArch(p.Arch) || !slices.Contains([]string{deb, rpm, tarball}, p.Format) {
+		hasBadSize := err != nil || p.Size <= 0 || p.Size > maxPackage
+		if hasBadSize || !validSum(p.Sum) || !validArch(p.Arch) || !slices.Contains([]string{deb, rpm, tarball}, p.Format) {
 			return r, fmt.Errorf("the option %.40q of %s is not a package; warren update creates such a job", key, Name)
 		}
 		if arch, forWindows := strings.CutPrefix(p.Arch, windowsPrefix); forWindows {
@@ -92,7 +93,8 @@ func parse(a *jobv1.Action) (r request, err error) {
 // choose returns a package of that format, or any for Linux if it is empty.
 func (r request) choose(arch, format string, small bool) (Package, bool) {
 	i := slices.IndexFunc(r.packages, func(p Package) bool {
-		return p.Arch == arch && p.Small == small && (p.Format == format || format == "" && p.Format != zipped)
+		formatMatches := p.Format == format || format == "" && p.Format != zipped
+		return p.Arch == arch && p.Small == small && formatMatches
 	})
 	if i < 0 {
 		return Package{}, false

@@ -52,7 +52,8 @@ func freeSpace(dir string) int64 {
 
 // Write implements PackageService.
 func (s *Store) Write(_ context.Context, req *jobv1.WritePackageRequest) (*jobv1.WritePackageResponse, error) {
-	if !validSum(req.GetSha256()) || req.GetSize() <= 0 || req.GetSize() > maxPackage || req.GetOffset() > req.GetSize()-int64(len(req.GetData())) {
+	hasBadSize := req.GetSize() <= 0 || req.GetSize() > maxPackage
+	if !validSum(req.GetSha256()) || hasBadSize || req.GetOffset() > req.GetSize()-int64(len(req.GetData())) {
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "warren update", "a package needs a SHA-256, and a size of at most %d MiB that its parts keep to", maxPackage>>20)
 	}
 	s.mu.Lock()

@@ -73,7 +73,8 @@ func (c *choice) update(all []candidate, now time.Time) identity.NodeID {
 		return c.gateway
 	}
 	for _, g := range all[:at] {
-		if g.reaches() && g.online && g.reach >= current.reach && now.Sub(g.since) >= max(c.hold, minHold) {
+		isAsGood := g.reaches() && g.online && g.reach >= current.reach
+		if isAsGood && now.Sub(g.since) >= max(c.hold, minHold) {
 			c.gateway = g.id
 			c.changed = now
 			break

@@ -70,7 +70,8 @@ func nftTables(ctx context.Context) []*table {
 	var out []*table
 	for _, t := range parseNft(text) {
 		for _, f := range families() {
-			if t.family == string(f) && t.name == "filter" && (t.chains["FORWARD"] != nil || t.chains["INPUT"] != nil) {
+			isFilterTable := t.family == string(f) && t.name == "filter"
+			if isFilterTable && (t.chains["FORWARD"] != nil || t.chains["INPUT"] != nil) {
 				t.iptables = iptablesFor(ctx, f, "nft", "nf_tables")
 			}
 		}

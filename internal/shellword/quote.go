@@ -36,6 +36,7 @@ func windowsQuoted(word string) string {
 // isPlain tells that a word has only ASCII letters, digits and the signs.
 func isPlain(word, signs string) bool {
 	return !strings.ContainsFunc(word, func(r rune) bool {
-		return !strings.ContainsRune(signs, r) && (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
+		isNoLetter := (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
+		return !strings.ContainsRune(signs, r) && (r < '0' || r > '9') && isNoLetter
 	})
 }

@@ -35,7 +35,8 @@ func Parse(text string) (*Proxy, error) {
 		text = "http://" + text
 	}
 	u, err := url.Parse(text) // its error would quote the password
-	if err != nil || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {
+	lacksHost := err != nil || u.Hostname() == ""
+	if lacksHost || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {
 		return nil, errors.New("want http://HOST:PORT, with USER:PASSWORD@ before the host if the proxy needs them, special characters percent-encoded")
 	}
 	if n, err := strconv.ParseUint(cmp.Or(u.Port(), "80"), 10, 16); err != nil || n == 0 {

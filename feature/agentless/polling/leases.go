@@ -136,7 +136,8 @@ func (l *leases) apply(sources map[string]candidacy, now time.Time) []identity.N
 			own = &lease{}
 			l.own[name] = own
 		}
-		if own.since.IsZero() || own.position != c.position || own.able != c.able || !slices.Equal(own.pollers, c.pollers) {
+		candidacyChanged := own.position != c.position || own.able != c.able || !slices.Equal(own.pollers, c.pollers)
+		if own.since.IsZero() || candidacyChanged {
 			own.candidacy = c
 			own.since = now
 			own.rivals = nil
@@ -258,7 +259,8 @@ func (l *leases) advance(name string, own *lease, now time.Time, result *settlem
 	case own.claimVersion != 0 && !contested:
 		own.held = true
 	}
-	if holderOffline && !own.tried && own.able && own.claimVersion == 0 {
+	mayTry := !own.tried && own.able && own.claimVersion == 0
+	if holderOffline && mayTry {
 		result.try = append(result.try, name)
 	}
 	own.tried = holderOffline
@@ -291,7 +293,8 @@ func (l *leases) recordPoll(name string, offline bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	own := l.own[name]
-	if own == nil || !own.held || len(own.rivals) == 0 || own.offline == offline {
+	isUncontested := own == nil || !own.held || len(own.rivals) == 0
+	if isUncontested || own.offline == offline {
 		return false
 	}
 	own.offline = offline

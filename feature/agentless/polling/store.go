@@ -187,7 +187,8 @@ func (s *store) evaluate(e entry) *entry {
 // since this machine's clock may be behind.
 func maySignSources(key []byte, log *trust.Log, now time.Time) bool {
 	t, ok := log.Technician(key)
-	return ok && t.Admin && !t.Revoked && (t.NotAfter.IsZero() || now.Before(t.NotAfter))
+	isAdmin := ok && t.Admin && !t.Revoked
+	return isAdmin && (t.NotAfter.IsZero() || now.Before(t.NotAfter))
 }
 
 // delegated reports whether the technician with a key manages the customer of this machine, and may

@@ -202,7 +202,8 @@ func defaultSite(host string, log trust.Records, fits func(gateway trust.Device)
 	var routed, all []string
 	for d := range log.Devices() {
 		label := trust.SiteLabel(d.Site)
-		if !d.IsGateway() || d.Revoked || !fits(d) || slices.Contains(all, label) {
+		isUnsuitable := !d.IsGateway() || d.Revoked || !fits(d)
+		if isUnsuitable || slices.Contains(all, label) {
 			continue
 		}
 		all = append(all, label)

@@ -98,7 +98,8 @@ func query(ctx context.Context, network, server, name string) (answer dnsmessage
 		return answer, fmt.Errorf("the DNS server %s does not answer", server)
 	}
 	// A truncated answer may end in the middle of a record.
-	if answer.Unpack(packet) != nil && !answer.Truncated || answer.ID != request.ID || !answer.Response {
+	isUnreadable := answer.Unpack(packet) != nil && !answer.Truncated
+	if isUnreadable || answer.ID != request.ID || !answer.Response {
 		return answer, errMalformed
 	}
 	return answer, nil

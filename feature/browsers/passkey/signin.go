@@ -101,7 +101,8 @@ func (s signInService) Register(_ context.Context, credential *browserv1.Credent
 	token := challengeOf(credential, "webauthn.create", address)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err != nil || !s.pairing.waits() || s.pairing.origin != address.Origin || !hmac.Equal(token, []byte(s.pairing.token)) {
+	isNotPairing := err != nil || !s.pairing.waits()
+	if isNotPairing || s.pairing.origin != address.Origin || !hmac.Equal(token, []byte(s.pairing.token)) {
 		return nil, fault.New(fault.Denied, "this link was already used, or has expired").Try("warren console pair NAME, for a new one")
 	}
 	if parseKey(credential.GetPublicKey()) == nil {

@@ -155,7 +155,8 @@ func (r *replacement) checkPair() error {
 		_, hasPerson := r.log().TechnicianOfNode(d.ID)
 		isPlain := d.Role() == trust.RoleDevice || d.Role() == trust.RoleGateway
 		isTemporary := d.Final && !d.Removed
-		if !isPlain || hasPerson || isTemporary || d.Client != nil || d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
+		isUnmanaged := d.Client != nil || d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
+		if !isPlain || hasPerson || isTemporary || isUnmanaged {
 			return fault.New(fault.Invalid, "--replaces is for managed devices and gateways that were let in without an end, and %s is none", d.Name).
 				Try("warren revoke, and warren approve without --replaces")
 		}

@@ -196,7 +196,8 @@ func entitled(e *deskv1.TicketEvent, signer ed25519.PublicKey, log *trust.Log) b
 		return member && e.GetMachine() == id.String() && e.GetAlert() == ""
 	case kind == Alerted || kind == Resolved:
 		ordered := slices.Contains(d.Roles, trust.RoleController) || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, id[:])
-		return member && ordered && e.GetAlert() != "" && e.GetAuthor() == "" && e.GetMail() == ""
+		hasNoAuthor := e.GetAuthor() == "" && e.GetMail() == ""
+		return member && ordered && e.GetAlert() != "" && hasNoAuthor
 	}
 	return false
 }

@@ -268,7 +268,8 @@ func decode(content []byte, id string) (records []Record, damaged bool) {
 	for line := range bytes.Lines(content) {
 		m := &deskv1.TicketRecord{}
 		raw, err := base64.StdEncoding.AppendDecode(nil, line)
-		if err == nil && len(raw) > crc32.Size && binary.BigEndian.Uint32(raw) == crc32.ChecksumIEEE(raw[crc32.Size:]) && proto.Unmarshal(raw[crc32.Size:], m) == nil {
+		isIntact := err == nil && len(raw) > crc32.Size && binary.BigEndian.Uint32(raw) == crc32.ChecksumIEEE(raw[crc32.Size:])
+		if isIntact && proto.Unmarshal(raw[crc32.Size:], m) == nil {
 			if r, err := Decode(m); err == nil && r.Body.GetTicket() == id {
 				records = append(records, r)
 				continue

@@ -78,7 +78,8 @@ func (ls *Links) Take(node identity.NodeID) *Link {
 func (ls *Links) Put(node identity.NodeID, l *Link) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	if ls.ended || ls.idle[node] != nil || len(ls.idle) >= maxIdle || l.conn.closed.Load() {
+	cannotKeep := ls.ended || ls.idle[node] != nil || len(ls.idle) >= maxIdle
+	if cannotKeep || l.conn.closed.Load() {
 		l.Close()
 		return
 	}

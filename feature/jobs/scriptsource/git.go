@@ -54,7 +54,8 @@ func (s Source) readRepository(ctx context.Context, within string) ([]File, erro
 		about, name, _ := strings.Cut(line, "\t")
 		fields := strings.Fields(about) // mode, type, object, size
 		name, inside := strings.CutPrefix(name, within+"/")
-		if len(fields) != 4 || !inside && within != "." || hidden(name) {
+		isOutside := !inside && within != "."
+		if len(fields) != 4 || isOutside || hidden(name) {
 			continue
 		}
 		if len(entries) == maxEntries {

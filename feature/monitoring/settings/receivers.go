@@ -135,7 +135,8 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 	}
 	file, unreadable := receivers.Parse(text)
 	whole := len(e.View.ControllersBefore(command.CustomersSince)) > 0
-	if unreadable == nil && whole && (len(file.Names()) > 0 || file.HasKey("language")) {
+	isWholeFile := unreadable == nil && whole
+	if isWholeFile && (len(file.Names()) > 0 || file.HasKey("language")) {
 		older := e.View.ControllersBefore(command.CustomersSince)
 		return nil, fault.New(fault.Invalid, "hidden secrets can be kept, and a language chosen, once every controller has this version of warren, but %s", fault.RunOlder(older)).
 			Because("early").Try("a file with the real secrets and no language, or upgrade the controllers")

@@ -36,7 +36,8 @@ func (s *Store) Find(req *recordingv1.FindRequest) (*recordingv1.FindResponse, e
 		for _, e := range d.entries {
 			selected := wholeDevice || slices.Contains(req.GetCustomers(), e.customer) || slices.Contains(req.GetHosts(), e.host)
 			named := strings.HasPrefix(e.id, req.GetPrefix()) || strings.HasPrefix(e.session, req.GetPrefix())
-			if selected && named && (req.GetBefore() == "" || e.id < req.GetBefore()) {
+			isOnPage := req.GetBefore() == "" || e.id < req.GetBefore()
+			if selected && named && isOnPage {
 				names = append(names, name{node, e.id})
 			}
 		}

@@ -22,7 +22,8 @@ func (b *Book) Updated(signed rows.Set) *Book {
 	var changed []int32
 	for id := range signed.Differing(b.signed) {
 		history := signed.History(id)
-		if len(history) == 0 || history[0].Removed() || history[0].Table == Loans || len(changed) == maxUpdates {
+		needsRebuild := len(history) == 0 || history[0].Removed() || history[0].Table == Loans
+		if needsRebuild || len(changed) == maxUpdates {
 			return nil
 		}
 		r := RowOf(id, history[0])
@@ -57,5 +58,6 @@ func (b *Book) Updated(signed rows.Set) *Book {
 
 // matchSameDevices reports whether two versions of a row agree in all that addDevices looks at.
 func matchSameDevices(a, b *Row) bool {
-	return a.Customer == b.Customer && a.Table == b.Table && a.Get("serial") == b.Get("serial") && a.Get("device") == b.Get("device")
+	inSameTable := a.Customer == b.Customer && a.Table == b.Table
+	return inSameTable && a.Get("serial") == b.Get("serial") && a.Get("device") == b.Get("device")
 }

@@ -41,7 +41,8 @@ func (c *chapter) writeBackups() {
 	for _, s := range c.steps {
 		r := s.row
 		isManagedMember := r.Facts.GetDevice() != "" && !r.Facts.GetPrivate() && slices.Contains([]string{"device", "gateway", "controller"}, r.Facts.GetRole())
-		if c.critical[r] && (isManagedMember || r.Kind() == "server") && c.wasRead(backupsPart) && (c.scope.Only || r.Customer == c.customer) {
+		needsBackup := c.critical[r] && (isManagedMember || r.Kind() == "server")
+		if needsBackup && c.wasRead(backupsPart) && (c.scope.Only || r.Customer == c.customer) {
 			c.addBackupGaps(r, backupsOf[r])
 		}
 	}

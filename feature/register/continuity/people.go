@@ -161,7 +161,8 @@ func (c *chapter) writeBreakGlass() {
 			c.addGap("secret_exposed", s.GetName(), nil, c.T("The secret %s is known to %s, whose access has ended.", "Das Geheimnis %s ist %s bekannt, deren Zugang beendet ist.", s.GetName(), exposedTo), remedy)
 		}
 	}
-	if !found && c.wasRead(secretsPart) && (c.seesAll || c.customer != "") {
+	lacksSecret := !found && c.wasRead(secretsPart)
+	if lacksSecret && (c.seesAll || c.customer != "") {
 		c.addGap("no_break_glass", "", nil, c.T("There is no break-glass secret.", "Es gibt kein Notfall-Geheimnis."),
 			c.T("Add a secret that needs two or more people.", "Legen Sie ein Geheimnis an, das mindestens zwei Personen braucht."))
 	}

@@ -53,7 +53,8 @@ func (p *plan) findStores() {
 	for _, b := range p.kept.GetBackups().GetRows() {
 		machine := p.book.OfDevice(b.GetNode())
 		store := p.book.OfDevice(b.GetStoreNode())
-		if machine == nil || store == nil || impact.Gone(store) || !book.MayLink(machine.Customer, store) {
+		isUnknown := machine == nil || store == nil
+		if isUnknown || impact.Gone(store) || !book.MayLink(machine.Customer, store) {
 			continue
 		}
 		if beforeStore := reachable([]*book.Row{store}, p.prerequisites); !beforeStore[machine] {
@@ -71,7 +72,8 @@ func (c *chapter) recoveryOrder() (steps []step) {
 	var starts []*book.Row
 	for _, r := range c.rows[book.Components] {
 		isServer := r.Kind() == "server" && r.Facts.GetRole() != trust.RoleTechnician
-		if (c.critical[r] || isServer || impact.IsOperation(r) || len(r.IDs("needs")) > 0) && c.atSite(r) {
+		needsRecovery := c.critical[r] || isServer || impact.IsOperation(r) || len(r.IDs("needs")) > 0
+		if needsRecovery && c.atSite(r) {
 			starts = append(starts, r)
 		}
 	}

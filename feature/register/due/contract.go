@@ -142,7 +142,8 @@ func yearlyCost(f book.Fields) (_ value.Money, unknown bool) {
 		billsPerYear = 1
 	}
 	const maxMinor = math.MaxInt64 >> 22 // so that the sum of a full register cannot overflow
-	if billsPerYear == 0 || cost.Currency == "" || cost.Minor > maxMinor || cost.Minor < -maxMinor {
+	isOutOfRange := cost.Minor > maxMinor || cost.Minor < -maxMinor
+	if billsPerYear == 0 || cost.Currency == "" || isOutOfRange {
 		return value.Money{}, true
 	}
 	cost.Minor *= billsPerYear
@@ -216,7 +217,8 @@ func wholeMonths(start, lastDay value.Date) (months int, whole bool) {
 // recurring bill.
 func isPerpetual(f book.Fields) bool {
 	billed := f.Get("billed")
-	return f.Get("kind") == "licence" && (billed == "" || billed == "once") && f.Get("expires") == "" && f.Get("term_months") == "" && f.Get("notice") == ""
+	isBoughtOnce := f.Get("kind") == "licence" && (billed == "" || billed == "once")
+	return isBoughtOnce && f.Get("expires") == "" && f.Get("term_months") == "" && f.Get("notice") == ""
 }
 
 // end returns the last day of a term. That is the day before the start plus all the months so far,

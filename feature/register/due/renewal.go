@@ -58,7 +58,8 @@ func renewalFieldsOf(f book.Fields) (fields renewalFields) {
 
 func mentionsRenewal(key string) bool {
 	key = strings.ToLower(key)
-	return strings.Contains(key, "renew") || strings.Contains(key, "verläng") || strings.Contains(key, "verlaeng") || strings.Contains(key, "evergreen")
+	inGerman := strings.Contains(key, "verläng") || strings.Contains(key, "verlaeng")
+	return strings.Contains(key, "renew") || inGerman || strings.Contains(key, "evergreen")
 }
 
 // flagWords are the words of keys that say whether a contract renews. dateWords turn such a key

@@ -107,7 +107,8 @@ func (g Graph) unsupported(stopped []Step) (hardware []*book.Row) {
 	}
 	for _, s := range stopped {
 		for _, l := range g.Book.Backlinks(s.Row) {
-			if isSupplierField(l.Key) && !seen[l.Row] && g.Scope.Has(l.Row.Customer) && !Gone(l.Row) {
+			isNewDependant := isSupplierField(l.Key) && !seen[l.Row]
+			if isNewDependant && g.Scope.Has(l.Row.Customer) && !Gone(l.Row) {
 				seen[l.Row] = true
 				hardware = append(hardware, l.Row)
 			}

@@ -212,7 +212,8 @@ func (p *planner) dropMerged(l, next *line) {
 // adds only who has a seat.
 func (p *planner) isSeatOfLineAbove(l *line) bool {
 	seats := p.cell(l.Line, "seats")
-	if p.columnFor[asSeatHolder] == nil || !p.cell(l.Line, "name").Merged || !seats.Merged || seats.Text == "1" {
+	isNotSeatLine := p.columnFor[asSeatHolder] == nil || !p.cell(l.Line, "name").Merged
+	if isNotSeatLine || !seats.Merged || seats.Text == "1" {
 		return false
 	}
 	hasOwnLicenceCell := slices.ContainsFunc(p.columns, func(c *column) bool {

@@ -119,7 +119,8 @@ func isLength(cell sheet.Cell) bool {
 func (p *planner) findPersonColumn(below []sheet.Line) {
 	nameIndex := slices.IndexFunc(p.columns, func(c *column) bool { return c.target == "name" && c.rank == 0 })
 	otherIndex := slices.IndexFunc(p.columns, func(c *column) bool {
-		return c.target == "name" && c.rank != 0 && c.rank < rankLastResort && c.example != ""
+		isWeakName := c.target == "name" && c.rank != 0 && c.rank < rankLastResort
+		return isWeakName && c.example != ""
 	})
 	if nameIndex < 0 || otherIndex < 0 {
 		return

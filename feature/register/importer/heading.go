@@ -124,7 +124,8 @@ func (v vocabulary) lookup(heading string) (meaning, bool) {
 		takesUnit := value.OneOf(m.field, "cost notice term_months renews_months "+asWarrantyLength) || m.field == "warranty_ends" && m.doubtful
 		ok = ok && takesUnit
 	}
-	if !ok || m.field == "cost" && (paidFor.unknown || paidFor.unusable) {
+	hasUnclearRate := m.field == "cost" && (paidFor.unknown || paidFor.unusable)
+	if !ok || hasUnclearRate {
 		return meaning{}, false
 	}
 	m.rank += 100
@@ -380,7 +381,8 @@ func timeUnit(heading string) string {
 		for _, compound := range []string{"garantie", "laufzeit"} {
 			word = strings.TrimPrefix(word, compound)
 		}
-		if isTimeUnit(word) && (len(word) > 1 || i > 0 && i == len(words)-1) {
+		isUnambiguous := len(word) > 1 || i > 0 && i == len(words)-1
+		if isTimeUnit(word) && isUnambiguous {
 			return word
 		}
 	}

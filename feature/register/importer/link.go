@@ -32,7 +32,8 @@ func (p *planner) rowsAfterImport(table string) iter.Seq[*book.Row] {
 			}
 		}
 		for _, g := range p.groups {
-			if g.isNew() && !g.heldBack && (table == "" || table == p.table.Name) && !yield(g.row) {
+			isAdded := g.isNew() && !g.heldBack
+			if isAdded && (table == "" || table == p.table.Name) && !yield(g.row) {
 				return
 			}
 		}

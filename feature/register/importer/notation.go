@@ -70,7 +70,8 @@ func (p *planner) settleLengths(lines []sheet.Line) {
 		}
 		i := slices.IndexFunc(lines, func(l sheet.Line) bool {
 			n, err := l.Cell(c.index).Number(c.notation)
-			return err == nil && l.Cell(c.index).Unit() == "" && (n == 18 || n > 0 && n <= 120 && n%12 == 0)
+			isUsualTerm := n == 18 || n > 0 && n <= 120 && n%12 == 0
+			return err == nil && l.Cell(c.index).Unit() == "" && isUsualTerm
 		})
 		if c.rank < 0 || i >= 0 {
 			c.unit = "months"

@@ -244,14 +244,16 @@ func (p *planner) implications() func(*group, map[string]string) {
 	}
 	return func(g *group, values map[string]string) {
 		fill := func(field, text string) {
-			if text != "" && g.values[field] == "" && g.row.Get(field) == "" && p.columnFor[field] == nil {
+			isUnset := text != "" && g.values[field] == "" && g.row.Get(field) == ""
+			if isUnset && p.columnFor[field] == nil {
 				values[field] = text
 			}
 		}
 		if hasKind && values["category"] != "" && g.row.Facts.GetKind() == "" {
 			fill("kind", kinds.readChoice(values["category"]))
 		}
-		if p.table.Name == book.Contracts && g.isNew() && values["kind"] == "" && (listsLicences || values["seats"] != "") {
+		lacksKind := p.table.Name == book.Contracts && g.isNew() && values["kind"] == ""
+		if lacksKind && (listsLicences || values["seats"] != "") {
 			fill("kind", "licence")
 		}
 	}

@@ -41,13 +41,15 @@ func (p *planner) dropSections(rows []sheet.Line, h header) []sheet.Line {
 // fuller line.
 func mayHeadSection(rows []sheet.Line, i int) bool {
 	_, text := firstCell(rows[i])
-	return countFilled(rows[i]) == 1 && !strings.ContainsAny(text, "0123456789") && i+1 < len(rows) && countFilled(rows[i+1]) > 1
+	looksLikeTitle := countFilled(rows[i]) == 1 && !strings.ContainsAny(text, "0123456789")
+	return looksLikeTitle && i+1 < len(rows) && countFilled(rows[i+1]) > 1
 }
 
 // isSectioned reports whether a list of components or contracts begins with a title and has more
 // titles, while each of its other lines has a key or an amount.
 func (p *planner) isSectioned(rows []sheet.Line) bool {
-	if len(rows) == 0 || !mayHeadSection(rows, 0) || p.table.Name != book.Components && p.table.Name != book.Contracts {
+	hasNoSections := p.table.Name != book.Components && p.table.Name != book.Contracts
+	if len(rows) == 0 || !mayHeadSection(rows, 0) || hasNoSections {
 		return false
 	}
 	titles := 0

@@ -179,7 +179,8 @@ func (p *planner) dataLines(lines []sheet.Line, h header) (rows []sheet.Line) {
 			namesRow := p.identifies(target) || target == "model"
 			headsNextList := afterGap && i+1 < len(lines) && isHeader(lines[i+1])
 			closingSentence := afterGap && i > lastWide && lastWide > h.last && len(strings.Fields(text)) > 3
-			return titles[text] || isFootnote(text) || !namesRow || headsNextList || closingSentence
+			isRemark := titles[text] || isFootnote(text)
+			return isRemark || !namesRow || headsNextList || closingSentence
 		}
 		switch {
 		case isHeader(l):
@@ -257,7 +258,8 @@ func (p *planner) isTotal(l sheet.Line, standsApart bool) bool {
 	}
 	for i := index + 1; i < len(l.Cells); i++ {
 		c := l.Cells[i]
-		if c.Text == "" || c.Kind == sheet.Error || value.Currency(c.Text) != "" || isBlank(c.Text) {
+		hasNoValue := c.Text == "" || c.Kind == sheet.Error
+		if hasNoValue || value.Currency(c.Text) != "" || isBlank(c.Text) {
 			continue
 		}
 		_, dateErr := value.Notation{Order: value.DMY}.Date(c.Text)
@@ -268,7 +270,8 @@ func (p *planner) isTotal(l sheet.Line, standsApart bool) bool {
 		}
 	}
 	amongNames := index < len(p.columns) && p.identifies(p.columns[index].target)
-	if p.table.Name == book.Vendors && amongNames && !strings.Contains(text, ":") && !hasAny(words, certainWords) {
+	mayBeVendor := p.table.Name == book.Vendors && amongNames && !strings.Contains(text, ":")
+	if mayBeVendor && !hasAny(words, certainWords) {
 		return countFilled(l) == 2 && len(l.Cells[len(l.Cells)-1].Text) < 5 // a count, not a phone number
 	}
 	otherWords := slices.DeleteFunc(slices.Clone(words), func(word string) bool {

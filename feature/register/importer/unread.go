@@ -147,7 +147,8 @@ func (p *planner) explainExtra(c *column, rows []sheet.Line) {
 	if topic == "" && (p.table.Name == book.Components || p.table.Name == book.Contracts) {
 		topic = topicOfCell(example)
 	}
-	if topic == "" && p.table.Name == book.Contracts && m.field == "name" && bareForm(p.headingOf("name")) == "name" { // the column "Name" may hold people's names
+	isContractName := topic == "" && p.table.Name == book.Contracts && m.field == "name"
+	if isContractName && bareForm(p.headingOf("name")) == "name" { // the column "Name" may hold people's names
 		topic = "the name"
 	}
 	if topic == "" && p.tableHasHolders() {

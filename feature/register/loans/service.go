@@ -141,7 +141,8 @@ func (q request) activeLoanOf(component *book.Row) *book.Row {
 // them, whatever somebody has typed as its state.
 func (q request) stock(scope book.Scope) (components []*book.Row) {
 	for c := range q.In(scope, book.Components) {
-		if c.Get("state") == componentInStock && c.Get("holder") == "" && !c.Facts.GetPrivate() && q.activeLoanOf(c) == nil {
+		isInStock := c.Get("state") == componentInStock && c.Get("holder") == ""
+		if isInStock && !c.Facts.GetPrivate() && q.activeLoanOf(c) == nil {
 			components = append(components, c)
 		}
 	}

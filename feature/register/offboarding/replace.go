@@ -48,7 +48,8 @@ func findComponent(b *book.Book, d trust.Device) *book.Row {
 	automatic := book.Automatic(&registerv1.Facts{Device: d.ID.String(), Name: d.Name, Customer: identity.CustomerCode(d.Customer)})
 	isLinked := false
 	for row := range b.Rows("") {
-		if row.Table == book.Components && row.Customer == automatic.Customer && !row.Automatic && row.Get("device") == d.ID.String() {
+		isStoredComponent := row.Table == book.Components && row.Customer == automatic.Customer && !row.Automatic
+		if isStoredComponent && row.Get("device") == d.ID.String() {
 			return row
 		}
 		isLinked = isLinked || strings.Contains(string(row.Fields), automatic.ID.String())

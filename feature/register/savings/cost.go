@@ -53,7 +53,8 @@ func (v *survey) holdsContract(contract *book.Row) bool {
 	if terms.Runs() {
 		return true
 	}
-	return terms.Ended && !terms.Cancelled && impact.IsLicence(contract) && boughtOnce(contract)
+	hasRunOut := terms.Ended && !terms.Cancelled
+	return hasRunOut && impact.IsLicence(contract) && boughtOnce(contract)
 }
 
 // yearlyCost returns what a contract costs a year, or the zero Money if that is unknown. A single

@@ -47,7 +47,8 @@ func (v *survey) findVirtualisable() *group {
 		"Physical servers with at least %d of 100 points: up to 40 for low load, 6 for each of five years of age, and 30 for a warranty that has ended, or 15 within its last year.",
 		"Physische Server mit mindestens %d von 100 Punkten: bis zu 40 für geringe Last, 6 für jedes von fünf Jahren Alter und 30 für eine abgelaufene Garantie oder 15 in deren letztem Jahr.", minScore)}
 	for _, m := range v.machines {
-		if m.kind() != "server" || m.virtual || m.hypervisor || m.isPrivate() {
+		isOtherHardware := m.kind() != "server" || m.virtual || m.hypervisor
+		if isOtherHardware || m.isPrivate() {
 			continue
 		}
 		if m.load != nil && m.load.cpuP95 >= busyP95 {

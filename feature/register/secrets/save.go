@@ -119,7 +119,8 @@ func (r *request) setComponent(ctx context.Context, next *sealed, req *continuit
 func (r *request) reseal(ctx context.Context, next sealed, old secret, req *continuityv1.SaveSecretRequest) error {
 	password := req.GetPassword()
 	needs := cmp.Or(int(req.GetNeeds()), old.sharesNeeded(), 1)
-	if password == "" && len(req.GetReaders()) == 0 && needs == old.sharesNeeded() && !old.doubtful {
+	nothingChanges := password == "" && len(req.GetReaders()) == 0 && needs == old.sharesNeeded()
+	if nothingChanges && !old.doubtful {
 		return nil
 	}
 	readers, err := r.readerKeys(old, next.customer, req)

@@ -35,7 +35,8 @@ func (s sealed) readerIndex(key []byte) int {
 }
 
 func (s sealed) wellFormed() bool {
-	return s.sharesNeeded() >= 1 && s.sharesNeeded() <= len(s.GetReaders()) && len(s.GetReaders()) <= maxReaders && len(s.GetShares()) == len(s.GetReaders())
+	hasValidThreshold := s.sharesNeeded() >= 1 && s.sharesNeeded() <= len(s.GetReaders())
+	return hasValidThreshold && len(s.GetReaders()) <= maxReaders && len(s.GetShares()) == len(s.GetReaders())
 }
 
 // purpose returns the label under which the shares are sealed, which ties them to the secret and to

@@ -72,5 +72,6 @@ func mayBeMisread(text string) bool {
 
 // survivesAsNumber reports whether text is a number that a spreadsheet shows and saves unchanged.
 func survivesAsNumber(text string) bool {
-	return allDigits(text) && len(text) < 12 && (text[0] != '0' || text == "0")
+	isShortNumber := allDigits(text) && len(text) < 12
+	return isShortNumber && (text[0] != '0' || text == "0")
 }

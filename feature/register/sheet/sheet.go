@@ -218,7 +218,8 @@ func isError(text string) bool {
 // 12E4567 is not, because it has no plus sign.
 func isRounded(text string) bool {
 	i := strings.IndexAny(text, "Ee")
-	if i < 1 || len(text) < i+3 || text[i+1] != '+' || !allDigits(text[:1]) || !allDigits(text[i+2:]) {
+	lacksExponent := i < 1 || len(text) < i+3 || text[i+1] != '+'
+	if lacksExponent || !allDigits(text[:1]) || !allDigits(text[i+2:]) {
 		return false
 	}
 	return i == 1 || (text[1] == '.' || text[1] == ',') && allDigits(text[2:i])

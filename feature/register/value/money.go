@@ -270,7 +270,8 @@ func isDigitSeparator(r rune) bool { return strings.ContainsRune(".,'’ \u00a0\
 // 1.250.
 func (a amount) ambiguous() bool {
 	n := len(a.number)
-	return n >= 5 && n <= 7 && isDecimalSign(a.number[n-4]) && a.number[0] != '0' && allDigits(a.number[:n-4]) && allDigits(a.number[n-3:])
+	hasSignBeforeThreeDigits := n >= 5 && n <= 7 && isDecimalSign(a.number[n-4])
+	return hasSignBeforeThreeDigits && a.number[0] != '0' && allDigits(a.number[:n-4]) && allDigits(a.number[n-3:])
 }
 
 // split returns the digits before and after the decimal sign. decimal is that sign, or 0 if it is

@@ -52,7 +52,8 @@ func ParsePeriod(text string) (Period, error) {
 	case unit == "" && n > 0 && allDigits(text):
 		return Period{}, fmt.Errorf("it has no unit; write %d days or %d months", n, n)
 	}
-	if perUnit == (Period{}) || n < 0 || n > 9999 || n*(perUnit.Months+perUnit.Days) > 9999 {
+	isOutOfRange := n < 0 || n > 9999 || n*(perUnit.Months+perUnit.Days) > 9999
+	if perUnit == (Period{}) || isOutOfRange {
 		return Period{}, errors.New("it is not a period such as 3 months or 60 days")
 	}
 	return Period{n * perUnit.Months, n * perUnit.Days}, nil

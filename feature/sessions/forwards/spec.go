@@ -50,7 +50,8 @@ func Parse(kind, text string, udp bool) (*warrenv1.Forward, error) {
 	if len(parts) == want-1 {
 		parts = append([]string{forward.Localhost}, parts...)
 	}
-	if len(parts) != want || named && protocol != "tcp" && protocol != "udp" {
+	hasUnknownProtocol := named && protocol != "tcp" && protocol != "udp"
+	if len(parts) != want || hasUnknownProtocol {
 		return nil, fault.New(fault.Invalid, "%.80q is not of the form %s", text, form).Try("%s, with any IPv6 address in brackets", example)
 	}
 	f := &warrenv1.Forward{Kind: kind, Udp: protocol == "udp" || udp && !named, Bind: cmp.Or(parts[0], forward.AllAddresses)}

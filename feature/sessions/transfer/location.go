@@ -50,7 +50,8 @@ func Parse(operand string) (Location, error) {
 	}
 	local := filepath.ToSlash(operand)
 	head, _, colon := strings.Cut(operand, ":")
-	if !colon || head == "" || strings.Contains(head, "/") || filepath.VolumeName(operand) != "" {
+	lacksDevice := !colon || head == ""
+	if lacksDevice || strings.Contains(head, "/") || filepath.VolumeName(operand) != "" {
 		return Location{Path: local}, nil
 	}
 	var l Location

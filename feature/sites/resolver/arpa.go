@@ -34,7 +34,8 @@ func addressOf(name string) (netip.Addr, bool) {
 	slices.Reverse(labels)
 	raw, err := hex.DecodeString(strings.Join(labels, ""))
 	a, _ := netip.AddrFromSlice(raw)
-	return a, ok && err == nil && len(labels) == 32 && a.Is6()
+	isComplete := ok && err == nil && len(labels) == 32
+	return a, isComplete && a.Is6()
 }
 
 // reverseZones cover a prefix exactly. A label stands for 8 bits of IPv4 or 4 of IPv6,

@@ -50,7 +50,8 @@ func isBucketURL(u *url.URL) bool {
 	isHTTP := u.Scheme == "https" || u.Scheme == "http"
 	hasExtras := u.User != nil || u.RawQuery != "" || u.Fragment != ""
 	plainPath := regexp.MustCompile(`^(/\w[\w.-]*)+$`).MatchString(u.EscapedPath())
-	return isHTTP && u.Host != "" && !hasExtras && plainPath
+	isWebURL := isHTTP && u.Host != ""
+	return isWebURL && !hasExtras && plainPath
 }
 
 // NewBucket returns a client of a bucket, without contacting it. accessKey is an access key's ID,

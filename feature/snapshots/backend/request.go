@@ -67,7 +67,8 @@ func (b *Bucket) send(r *http.Request, bodySum string) (*http.Response, error) {
 			b.refusesChecksums.Store(withChecksum)
 			worthRepeating = true
 		}
-		if !worthRepeating || !repeatable || attempt == maxAttempts || !backoff.Wait(r.Context()) {
+		isLastAttempt := !worthRepeating || !repeatable || attempt == maxAttempts
+		if isLastAttempt || !backoff.Wait(r.Context()) {
 			return res, err
 		}
 	}

@@ -36,7 +36,8 @@ func (s Service) Browse(ctx context.Context, req *snapshotv1.Wanted) (*snapshotv
 	for _, other := range filterRows(l.rows, isUsable) {
 		sameOwner := ownerOf(other) == ownerOf(chosen.Row) && other.GetCustomer() == chosen.GetCustomer()
 		sameFiles := savesTheSame(other, chosen.Row) || covers(other, l.paths)
-		if other == chosen.Row || !sameOwner || !sameFiles || other.GetLastBackup() == 0 {
+		isUnrelated := !sameOwner || !sameFiles
+		if other == chosen.Row || isUnrelated || other.GetLastBackup() == 0 {
 			continue
 		}
 		backups, err := l.listBackups(ctx, other)

@@ -74,7 +74,8 @@ func (l *lookup) findBackup(ctx context.Context, row *snapshotv1.Row) (*snapshot
 	quickCtx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	backup, _, err := l.admit(quickCtx, row, &snapshotv1.Permit{At: l.at})
-	if err == nil && (backup.GetPartial() || len(row.GetPaths()) == 0) && len(l.paths) > 0 {
+	mayLackPaths := err == nil && (backup.GetPartial() || len(row.GetPaths()) == 0)
+	if mayLackPaths && len(l.paths) > 0 {
 		backup, _, err = l.admit(ctx, row, &snapshotv1.Permit{At: l.at, Paths: l.paths})
 	}
 	return backup, err

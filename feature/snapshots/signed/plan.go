@@ -123,7 +123,8 @@ func IsAbsolute(path string) bool {
 
 // hasDrive reports whether a path begins with a Windows drive, such as C:\ or C:/.
 func hasDrive(path string) bool {
-	return len(path) >= 3 && unicode.IsLetter(rune(path[0])) && path[1] == ':' && (path[2] == '\\' || path[2] == '/')
+	hasLetterAndColon := len(path) >= 3 && unicode.IsLetter(rune(path[0])) && path[1] == ':'
+	return hasLetterAndColon && (path[2] == '\\' || path[2] == '/')
 }
 
 // longestGap returns the longest time between two consecutive runs of a schedule after fromMinute,

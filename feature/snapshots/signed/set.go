@@ -116,7 +116,8 @@ func findByName[T interface{ GetName() string }](list []T, name string) (none T,
 // Managed reports whether a machine can be backed up, restored to, or hold a store. Revoked members,
 // clients that do not run warren, and private machines cannot.
 func Managed(d trust.Device) bool {
-	return !d.Gone() && !d.Unconfirmed && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
+	isCurrent := !d.Gone() && !d.Unconfirmed
+	return isCurrent && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
 }
 
 // Selects reports whether the plan covers a machine.
@@ -244,7 +245,8 @@ func (st Store) HeirOf(repository string, log *trust.Log) (_ trust.Device, ok bo
 		if bytes.Equal(one.GetOld(), oldID[:]) && len(one.GetHeir()) == len(oldID) {
 			old, _ := log.Device(oldID)
 			heir, known := log.Device(identity.NodeID(one.GetHeir()))
-			return heir, old.Gone() && known && !heir.Gone() && identity.CustomerCode(heir.Customer) == customer
+			isReplaced := old.Gone() && known && !heir.Gone()
+			return heir, isReplaced && identity.CustomerCode(heir.Customer) == customer
 		}
 	}
 	return trust.Device{}, false

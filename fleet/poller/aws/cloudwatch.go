@@ -164,7 +164,8 @@ func (w *cloudWatch) fetchPoints(ctx context.Context, queries []query, detailed 
 			for n := 0; known && n < min(len(times), len(values)); n++ {
 				at, _ := time.Parse(time.RFC3339, times[n]) // the zero time is too old
 				value, err := strconv.ParseFloat(values[n], 64)
-				if err == nil && value >= 0 && !math.IsInf(value, 0) && !at.After(latestStart[q]) && !at.Before(w.points[q].at) {
+				isValid := err == nil && value >= 0 && !math.IsInf(value, 0)
+				if isValid && !at.After(latestStart[q]) && !at.Before(w.points[q].at) {
 					w.points[q] = point{at: at, value: value / divisors[q]}
 				}
 			}

@@ -147,7 +147,9 @@ func partOf(s types.Sensor, reading *sensor.GetSensorReadingResponse) (p server.
 	case s.IsThreshold():
 		p.Health = server.OK
 		p.Reading = valueOf(s, reading.Reading)
-		if reading.Above_UNR || reading.Below_LNR || reading.Above_UCR || reading.Below_LCR {
+		isNonRecoverable := reading.Above_UNR || reading.Below_LNR
+		isCritical := reading.Above_UCR || reading.Below_LCR
+		if isNonRecoverable || isCritical {
 			p.Health = server.Failed
 			p.Detail = "beyond a critical threshold"
 		} else if reading.Above_UNC || reading.Below_LNC {
@@ -160,7 +162,8 @@ func partOf(s types.Sensor, reading *sensor.GetSensorReadingResponse) (p server.
 	if s.EventReadingType == redundancy {
 		p.Covers = p.Kind
 	}
-	return p, present && (p.Kind != server.System || p.Health > server.OK || p.Unlisted != "")
+	isWorthListing := p.Kind != server.System || p.Health > server.OK || p.Unlisted != ""
+	return p, present && isWorthListing
 }
 
 // valueOf returns a reading in degrees Celsius or revolutions a minute, and nil for any other unit.

@@ -82,10 +82,12 @@ func frames(stream io.Reader) iter.Seq[[]byte] {
 			for left := -1; left != 0; left-- {
 				var b byte
 				b, err = in.ReadByte()
-				if err != nil || (left < 0 && (b == '\n' || b == 0)) {
+				isLineEnd := left < 0 && (b == '\n' || b == 0)
+				if err != nil || isLineEnd {
 					break
 				}
-				if left < 0 && b == '<' && len(line) < 8 && bytes.HasSuffix(line, []byte(" ")) {
+				mayFollowLength := left < 0 && b == '<' && len(line) < 8
+				if mayFollowLength && bytes.HasSuffix(line, []byte(" ")) {
 					if n, err := strconv.Atoi(string(line[:len(line)-1])); err == nil && n > 0 {
 						line = line[:0]
 						left = n

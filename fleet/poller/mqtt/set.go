@@ -41,7 +41,8 @@ func (b *broker) set(ctx context.Context, o kind.Order) (string, error) {
 		name, text, found := strings.Cut(arg, "=")
 		w := dialect.Wish{Name: name, Text: strings.TrimSpace(text)}
 		repeated := slices.ContainsFunc(c.wishes, func(other dialect.Wish) bool { return other.Name == name })
-		if !found || name == "" || kind.Text(w.Text) != w.Text || repeated {
+		lacksKey := !found || name == ""
+		if lacksKey || kind.Text(w.Text) != w.Text || repeated {
 			return "", fmt.Errorf("%.60q is not KEY=VALUE with a key of its own and one line of at most 256 bytes", arg)
 		}
 		c.wishes = append(c.wishes, w)

@@ -117,7 +117,8 @@ func (s *echoSocket) ping(_ context.Context, deadline time.Time) (time.Duration,
 		}
 		answer := buffer[n-len(request) : n] // a raw socket puts the IPv4 header first
 		seq := int(answer[echoHeader-1])
-		if answer[0] == s.reply && bytes.Equal(answer[echoHeader:], s.token[:]) && seq < len(s.sent) && s.answered&(1<<seq) == 0 {
+		isOurReply := answer[0] == s.reply && bytes.Equal(answer[echoHeader:], s.token[:])
+		if isOurReply && seq < len(s.sent) && s.answered&(1<<seq) == 0 {
 			s.answered |= 1 << seq
 			return time.Since(s.sent[seq]), nil
 		}

@@ -165,7 +165,8 @@ func describe(typ, node string, fields map[string]gjson.Result) cloud.Instance {
 // update applies an entry of the cluster's list. It keeps the details, and computes the rates.
 func (g *guest) update(i cloud.Instance, fields map[string]gjson.Result) {
 	i.Name = cmp.Or(i.Name, g.Name)
-	if i.State != g.State || i.Size != g.Size || i.Ref != g.Ref || i.Name != g.Name {
+	identityChanged := i.Ref != g.Ref || i.Name != g.Name
+	if i.State != g.State || i.Size != g.Size || identityChanged {
 		g.detailsReadAt = time.Time{}
 	}
 	if g.Key != "" {

@@ -59,7 +59,8 @@ func isUnwell(p server.Part) bool { return p.Health > server.OK || p.Unlisted !=
 func (s *section) addIfRated(kind, name string, v gjson.Result, covers string) {
 	p := s.part(kind, name, v)
 	p.Covers = covers
-	if isPresent(v) && v.Get("Status").IsObject() && (p.Health != server.Unknown || p.Unlisted != "" || covers != "") {
+	hasStatus := isPresent(v) && v.Get("Status").IsObject()
+	if hasStatus && (p.Health != server.Unknown || p.Unlisted != "" || covers != "") {
 		s.parts = append(s.parts, p)
 	}
 }

@@ -148,7 +148,8 @@ func (p *prober) prepare(system mib.System, uptime time.Duration) {
 		p.device.ForgetCounters()
 	}
 	p.pollsSinceRenewal++
-	if replaced || rebooted || p.pollsSinceRenewal >= renewPolls || now.Sub(p.renewedAt) >= renewAfter {
+	isDue := p.pollsSinceRenewal >= renewPolls || now.Sub(p.renewedAt) >= renewAfter
+	if replaced || rebooted || isDue {
 		p.device.Renew()
 		p.renewedAt = now
 		p.pollsSinceRenewal = 0

@@ -55,7 +55,8 @@ func (s *state) watchBackups(m *mesh, set *ruleSet, listed map[string]report.Bac
 	}
 	for id, a := range listed {
 		machine := m.Machine(a.Node)
-		if a.Unknown || machine == nil || machine.GetPrivate() || set.adjusted[a.Rule].holding(machine).GetOff() {
+		isUnmonitored := a.Unknown || machine == nil || machine.GetPrivate()
+		if isUnmonitored || set.adjusted[a.Rule].holding(machine).GetOff() {
 			continue
 		}
 		if s.Active[backupsKey] == nil {

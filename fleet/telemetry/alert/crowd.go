@@ -29,7 +29,8 @@ func (s *state) groupCrowds(m *mesh, key string, now time.Time) {
 			continue
 		}
 		source := in.Node[:fleet.SourceIDLength]
-		if in.Outage == "" && !in.Published && !in.Straggler && m.longestSilence(in.ID, m.Machine(in.Node), now).end == 0 {
+		isLoose := in.Outage == "" && !in.Published && !in.Straggler
+		if isLoose && m.longestSilence(in.ID, m.Machine(in.Node), now).end == 0 {
 			loose[source] = append(loose[source], in)
 		} else if now.Sub(in.Fired) < crowdTime {
 			recent[source]++
@@ -96,7 +97,9 @@ func (e *Engine) actionable(scope fleet.Scope, now time.Time) []*fleetv1.Alert {
 	var out []*fleetv1.Alert
 	add := func(in *instance) {
 		machine := e.mesh.Machine(in.Node)
-		if machine == nil || !scope.Has(in.Node) || !in.firing() || in.Stale || e.mesh.longestSilence(in.ID, machine, now).end != 0 {
+		isHidden := machine == nil || !scope.Has(in.Node)
+		isInactive := !in.firing() || in.Stale
+		if isHidden || isInactive || e.mesh.longestSilence(in.ID, machine, now).end != 0 {
 			return
 		}
 		out = append(out, &fleetv1.Alert{Id: in.ID, Name: in.Labels["alertname"], State: firing, Since: in.Since.UnixMilli(), Node: in.Node, Thing: in.Thing})

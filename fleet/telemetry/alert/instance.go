@@ -147,7 +147,8 @@ func (s *state) update(m *mesh, ev evaluation) (again bool) {
 		matched[id] = true
 		holding[machine.GetId()]++
 		in := active[id]
-		if in != nil && (in.firing() || in.Outage != "") && m.hostStopped(in) {
+		isActive := in != nil && (in.firing() || in.Outage != "")
+		if isActive && m.hostStopped(in) {
 			s.end(m, in, ev.now)
 			in = nil
 		}

@@ -117,11 +117,13 @@ func (s *state) endOutages(m *mesh, now time.Time) (ended bool) {
 // groupable reports whether an instance says that its machine is down, and nobody has silenced it.
 // Brokers, accounts and their devices say nothing about a site.
 func (s *state) groupable(m *mesh, in *instance, now time.Time) bool {
-	if !in.Down || in.excused || in.resting() || m.Agentless.Source(in.Node) != nil {
+	isNotDown := !in.Down || in.excused || in.resting()
+	if isNotDown || m.Agentless.Source(in.Node) != nil {
 		return false
 	}
 	machine := m.Machine(in.Node)
-	return (in.firing() || !s.unsure(now)) && offline(machine) && m.longestSilence(in.ID, machine, now).end == 0
+	isCertain := in.firing() || !s.unsure(now)
+	return isCertain && offline(machine) && m.longestSilence(in.ID, machine, now).end == 0
 }
 
 // groupRule groups members by their place. Devices without an agent that fail at the same time
@@ -129,7 +131,8 @@ func (s *state) groupable(m *mesh, in *instance, now time.Time) bool {
 func (s *state) groupRule(m *mesh, key string, now time.Time) {
 	loose := map[place][]*instance{}
 	for _, in := range s.Active[key] {
-		if in.Outage == "" && !in.Straggler && s.groupable(m, in, now) && !polled(m.Machine(in.Node)) {
+		isLoose := in.Outage == "" && !in.Straggler
+		if isLoose && s.groupable(m, in, now) && !polled(m.Machine(in.Node)) {
 			for _, p := range placesOf(m.Machine(in.Node)) {
 				loose[p] = append(loose[p], in)
 			}

@@ -179,7 +179,8 @@ type prometheusAlert struct {
 // prometheusAlerts describes the instances that are not nil and lie within a scope.
 func prometheusAlerts(instances []*instance, scope fleet.Scope, readsAll bool) []prometheusAlert {
 	instances = slices.DeleteFunc(instances, func(in *instance) bool {
-		return in == nil || in.Rule == registerKey || !scope.Has(in.Node) || in.Node == "" && !readsAll
+		isHidden := in == nil || in.Rule == registerKey || !scope.Has(in.Node)
+		return isHidden || in.Node == "" && !readsAll
 	})
 	slices.SortFunc(instances, func(a, b *instance) int { return cmp.Or(cmp.Compare(a.Rule, b.Rule), cmp.Compare(a.ID, b.ID)) })
 	out := make([]prometheusAlert, len(instances))

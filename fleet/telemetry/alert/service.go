@@ -62,7 +62,8 @@ func (e *Engine) List(ctx context.Context, req *fleetv1.ListAlertsRequest) (*fle
 		return out, nil
 	}
 	for _, m := range mesh.GetMachines() {
-		if !scope.Has(m.GetId()) && scope.HasCustomer(m.GetCustomer()) && !m.GetPrivate() && (req.GetNode() == "" || req.GetNode() == m.GetId()) {
+		isWithheld := !scope.Has(m.GetId()) && scope.HasCustomer(m.GetCustomer()) && !m.GetPrivate()
+		if isWithheld && (req.GetNode() == "" || req.GetNode() == m.GetId()) {
 			out.Withheld++
 		}
 	}

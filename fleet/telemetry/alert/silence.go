@@ -131,7 +131,8 @@ func (m *mesh) maintenanceEnd(machine *fleetv1.Machine, now time.Time) time.Time
 func (m *mesh) longestSilence(id string, machine *fleetv1.Machine, now time.Time) silence {
 	var best silence
 	for _, s := range m.silences[id] {
-		if s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_SILENCE && s.active(now) && s.end > best.end && reads(s.scope, machine) {
+		isActiveSilence := s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_SILENCE && s.active(now)
+		if isActiveSilence && s.end > best.end && reads(s.scope, machine) {
 			best = s
 		}
 	}

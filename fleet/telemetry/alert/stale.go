@@ -21,7 +21,8 @@ func (e *Engine) serveStale(w http.ResponseWriter, _ *http.Request) {
 	e.mu.Lock()
 	answer := staleAlerts{Now: time.Now(), Started: later(e.started, e.lastBlind)}
 	for in := range e.state.instances {
-		if in.Stale && in.firing() && !in.Down && !in.Unpolled {
+		isAboutReading := !in.Down && !in.Unpolled
+		if in.Stale && in.firing() && isAboutReading {
 			answer.Alerts = append(answer.Alerts, *in)
 		}
 	}

@@ -40,7 +40,8 @@ func readAdjustments(documents []*fleetv1.Document) (out map[string]adjustments,
 		}
 		for _, a := range all.GetAdjustments() {
 			// All customers share one query with the widest value, which NaN would empty.
-			if delegated && (a.GetOn() == "" || math.IsNaN(a.GetValue()) || math.Abs(a.GetValue()) > rule.MaxLimit) {
+			isOutOfRange := math.IsNaN(a.GetValue()) || math.Abs(a.GetValue()) > rule.MaxLimit
+			if delegated && (a.GetOn() == "" || isOutOfRange) {
 				continue
 			}
 			a.Delegated = delegated

@@ -51,7 +51,8 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 	}
 	for _, r := range set.written.Rules {
 		// People's own rules may be named after a customer.
-		if r.Alert == "" || rules[r.Alert].GetName() != "" || !s.engine.defaultNames[r.Alert] && scope.Confined() {
+		isSkipped := r.Alert == "" || rules[r.Alert].GetName() != ""
+		if isSkipped || !s.engine.defaultNames[r.Alert] && scope.Confined() {
 			continue
 		}
 		rules[r.Alert] = &fleetv1.RuleThreshold{Rule: r.Alert}
@@ -140,7 +141,8 @@ func (m *mesh) showing(scope fleet.Scope) func(*fleetv1.Adjustment) *fleetv1.Adj
 // may see, once for each customer.
 func (e *Engine) switchedOff(m *mesh, scope fleet.Scope, node string) (out []*fleetv1.Adjustment) {
 	set := e.inForce()
-	if set == nil || len(set.adjusted) == 0 || node != "" && !scope.Has(node) {
+	nothingIsAdjusted := set == nil || len(set.adjusted) == 0
+	if nothingIsAdjusted || node != "" && !scope.Has(node) {
 		return nil
 	}
 	shown := m.showing(scope)

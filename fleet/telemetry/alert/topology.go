@@ -161,7 +161,8 @@ func (s *state) groupSite(m *mesh, p place, down []*instance, now time.Time) {
 
 // holds reports whether a machine is at a site. One without a customer is at everybody's.
 func (p place) holds(m *fleetv1.Machine) bool {
-	return m.GetSite() == p.Site && (m.GetCustomer() == p.Customer || m.GetCustomer() == "" || p.Customer == "")
+	customersAgree := m.GetCustomer() == p.Customer || m.GetCustomer() == "" || p.Customer == ""
+	return m.GetSite() == p.Site && customersAgree
 }
 
 // siteState reports whether something at a site is online, and whether nothing there can be.

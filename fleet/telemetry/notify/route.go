@@ -167,7 +167,8 @@ func (r route) matches(a *fleetv1.Alert, now time.Time) bool {
 // selects reports whether the route is for an alert or a part of it, at whatever time.
 func (r route) selects(a *fleetv1.Alert) bool {
 	ofRegister := a.GetName() == rule.Due || a.GetName() == rule.DueUnknown
-	if r.delegated && ofRegister || !r.names(a) || !allows(r.severities, a.GetSeverity()) {
+	isWithheld := r.delegated && ofRegister
+	if isWithheld || !r.names(a) || !allows(r.severities, a.GetSeverity()) {
 		return false
 	}
 	return len(a.GetMachines()) == 0 && r.covers(a.GetSite(), a.GetCustomer()) ||

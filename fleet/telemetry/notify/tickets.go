@@ -175,7 +175,8 @@ func (s ticketService) unsent(settings *settings, n *deskv1.TicketNotice) (out [
 	sent := func(to string, e *deskv1.TicketEvent) bool { return s.journal.get(to, subject(e)).Sequence > 0 }
 	for _, e := range t.GetTimeline() {
 		answers := e.GetKind() == "answer" || e.GetKind() == "closed"
-		if answers && settings.server != nil && t.GetOpening().GetMail() != "" && !sent(ticketsQueue, e) {
+		canBeMailed := answers && settings.server != nil && t.GetOpening().GetMail() != ""
+		if canBeMailed && !sent(ticketsQueue, e) {
 			out = append(out, ticketMessage{ticketsQueue, subject(e), func(ctx context.Context) error {
 				m := &mailer{settings.server, []*mail.Address{{Address: t.GetOpening().GetMail()}}}
 				return m.mail(ctx, m.addresses(), answerLetter(t, e, report.Language(n.GetLanguage())))

@@ -40,7 +40,8 @@ func (r *rollups) takeOver(stmt *parser.EvalStmt) {
 	parser.Inspect(stmt.Expr, func(node parser.Node, path []parser.Node) error {
 		call, ok := node.(*parser.Call)
 		// absent_over_time looks at all series together, and a subquery has steps of its own.
-		if !ok || len(call.Args) != 1 || call.Func.Name == "absent_over_time" || slices.ContainsFunc(path, isSubquery) {
+		isOtherNode := !ok || len(call.Args) != 1
+		if isOtherNode || call.Func.Name == "absent_over_time" || slices.ContainsFunc(path, isSubquery) {
 			return nil
 		}
 		matrix, ok := call.Args[0].(*parser.MatrixSelector)

@@ -186,7 +186,8 @@ func (s *Store) forward(ctx context.Context, v *view, led bool) error {
 		}
 	}
 	// Marks must not pass samples that are still to be copied: the others would delete them unsent.
-	if !leads || remote.Primary && len(v.peers) > 0 && !s.filled.Load() {
+	isStillFilling := remote.Primary && len(v.peers) > 0 && !s.filled.Load()
+	if !leads || isStillFilling {
 		return nil
 	}
 	f := &forwarder{Store: s, view: v, sent: m, batched: map[string]mark{}}

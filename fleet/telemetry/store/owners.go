@@ -91,7 +91,8 @@ func (q *querier) matchDeviceSets(matchers []*labels.Matcher) (named, whole []st
 				break
 			}
 			if !slices.ContainsFunc(own, func(m *labels.Matcher) bool {
-				return m.Name == nodeLabel && !m.Matches(device.GetId()) || m.Name == deviceLabel && !m.Matches(device.GetName())
+				excludesID := m.Name == nodeLabel && !m.Matches(device.GetId())
+				return excludesID || m.Name == deviceLabel && !m.Matches(device.GetName())
 			}) {
 				named = append(named, device.GetId())
 			}

@@ -51,7 +51,8 @@ var (
 // nil if the controller has to evaluate it through Queryable, which warns of any samples that are missing.
 func (s *Store) Evaluate(ctx context.Context, scope fleet.Scope, text string, stmt *parser.EvalStmt) (_ parser.Value, warnings []string) {
 	v := s.view.Load()
-	if !v.settings.Remote.Primary || stmt.Expr.Type() != parser.ValueTypeVector || s.distrust() != nil || s.hangs() {
+	staysLocal := !v.settings.Remote.Primary || stmt.Expr.Type() != parser.ValueTypeVector
+	if staysLocal || s.distrust() != nil || s.hangs() {
 		return nil, nil
 	}
 	from, to := promql.FindMinMaxTime(stmt)

@@ -185,7 +185,8 @@ func (q *querier) missing(from, to int64, samples bool) (older, trimmed interval
 	oldest := q.store.oldest()
 	remote := q.view.settings.Remote
 	trimmed = m.Trimmed.within(max(from, oldest), to)
-	if remote.Query != "" && (samples || remote.Primary || !m.Trimmed.empty()) {
+	mayBeRemote := samples || remote.Primary || !m.Trimmed.empty()
+	if remote.Query != "" && mayBeRemote {
 		older = interval{0, oldest - 1}.within(from, to)
 	}
 	if err := q.lacking(m, trimmed.From, trimmed.To); err != nil && samples {

@@ -90,7 +90,8 @@ func (t *trimmer) trim(ctx context.Context, v *view) error {
 		t.readRules(v)
 	}
 	t.reportShortRules(m)
-	if !v.settings.Remote.Primary || t.done == t.now()/window || t.distrust() != nil || *t.probed.Load() != nil {
+	nothingIsDue := !v.settings.Remote.Primary || t.done == t.now()/window
+	if nothingIsDue || t.distrust() != nil || *t.probed.Load() != nil {
 		return nil
 	}
 	if t.retention.isInDoubt() { // samples that seem expired would be deleted without a verification

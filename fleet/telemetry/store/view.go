@@ -147,7 +147,8 @@ func (v *view) stored(shown labels.Labels, owner string) labels.Labels {
 		inSet := v.Agentless.InDeviceSet(id)
 		shown.Range(func(l labels.Label) {
 			own := l.Name == deviceLabel && isDevice(id) && !inSet && l.Value != v.Machine(id).GetName()
-			if fromRoster(l.Name) && !own || inSet && l.Name == classLabel {
+			comesFromRoster := fromRoster(l.Name) && !own
+			if comesFromRoster || inSet && l.Name == classLabel {
 				b.Del(l.Name)
 			}
 		})

@@ -161,7 +161,8 @@ func (m *month) settle(d *machine) {
 	to := m.to.Unix()
 	d.Incidents = slices.DeleteFunc(history.MergeIncidents(d.Incidents), func(in history.Incident) bool {
 		switchedOff := d.Kind == history.Workplace && (in.Rule == "MachineDown" || in.Rule == "DeviceDown")
-		return in.Fired > to || in.Fired == to && m.to.Before(m.now) || in.Until < from || switchedOff
+		firedLater := in.Fired > to || in.Fired == to && m.to.Before(m.now)
+		return firedLater || in.Until < from || switchedOff
 	})
 	for i := range d.Incidents {
 		in := &d.Incidents[i]

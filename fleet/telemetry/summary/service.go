@@ -164,7 +164,8 @@ func (s *selection) only() string {
 // wants notes what it finds and what it withholds.
 func (s *selection) wants(k history.Key) bool {
 	_, asked := s.customers[k.Customer]
-	if !asked && !s.all && !s.nodes[k] || !s.scope.HasCustomer(k.Customer) {
+	isUnselected := !asked && !s.all && !s.nodes[k]
+	if isUnselected || !s.scope.HasCustomer(k.Customer) {
 		return false
 	}
 	if asked {

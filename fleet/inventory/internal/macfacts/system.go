@@ -56,7 +56,8 @@ func ParseKernel(printed string) (Kernel, error) {
 	k := Kernel{Release: values["kern.osrelease"], BootID: values["kern.bootsessionuuid"]}
 	_, bootErr := fmt.Sscanf(values["kern.boottime"], "{ sec = %d", &k.Booted)
 	_, sizeErr := fmt.Sscan(values["hw.logicalcpu"]+" "+values["hw.memsize"], &k.Cores, &k.MemoryBytes)
-	if bootErr != nil || sizeErr != nil || k.Release == "" || k.BootID == "" {
+	isIncomplete := k.Release == "" || k.BootID == ""
+	if bootErr != nil || sizeErr != nil || isIncomplete {
 		return Kernel{}, unknownForm(printed)
 	}
 	return k, nil

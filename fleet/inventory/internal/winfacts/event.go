@@ -76,7 +76,8 @@ func (e Event) IsLogin() bool {
 	linked := e.value("TargetLinkedLogonId")
 	person := strings.HasPrefix(sid, "S-1-5-21-") || strings.HasPrefix(sid, "S-1-12-1-") // the latter are Entra ID's
 	twin := linked != "" && linked != "0x0" && e.value("ElevatedToken") == "%%1842"
-	return e.ID == LoggedOn && person && !twin && slices.Contains([]string{"2", "10", "11", "12"}, e.value("LogonType"))
+	isPersonsLogon := e.ID == LoggedOn && person && !twin
+	return isPersonsLogon && slices.Contains([]string{"2", "10", "11", "12"}, e.value("LogonType"))
 }
 
 // MaxEvents bounds a Digest.

@@ -36,7 +36,8 @@ func (f Firewall) Judge(inUse func() ([]string, error)) (*fleetv1.Firewall, erro
 	out := &fleetv1.Firewall{Name: "Windows Firewall", Rules: uint32(len(rules)), Digest: fmt.Sprintf("%.6x", digest.Sum(nil))}
 	var open []string
 	for _, p := range f.Profiles {
-		if !p.On || !p.Blocks && !blocked[p.Name] && !blocked[""] {
+		letsAllIn := !p.Blocks && !blocked[p.Name] && !blocked[""]
+		if !p.On || letsAllIn {
 			open = append(open, p.Name)
 		}
 	}

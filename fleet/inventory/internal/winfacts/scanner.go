@@ -37,7 +37,8 @@ func OtherProduct(all []Instance) (best Product, ok bool) {
 		if strings.EqualFold(property[string](i, "instanceGuid"), defender) {
 			continue
 		}
-		if !ok || p.On && (!best.On || p.Current && !best.Current) {
+		isBetter := p.On && (!best.On || p.Current && !best.Current)
+		if !ok || isBetter {
 			best = p
 			ok = true
 		}

@@ -257,7 +257,8 @@ func (e *entry) update(instance Instance) bool {
 		e.transitional = transitional
 		e.transitionalSince = time.Now()
 	}
-	if instance.Fault == "" && e.transitional != "" && e.transitional != Unknown && time.Since(e.transitionalSince) > maxTransitional {
+	isInTransition := e.transitional != "" && e.transitional != Unknown
+	if instance.Fault == "" && isInTransition && time.Since(e.transitionalSince) > maxTransitional {
 		instance.Fault = fmt.Sprintf("it has been in the state %s for over %.0f minutes", e.transitional, maxTransitional.Minutes())
 	}
 	name := kind.Text(cmp.Or(instance.Name, e.name, instance.Key))

@@ -110,7 +110,8 @@ func (a *Account) rekeyMistakenCopy(known *fleetv1.Inventory) {
 	key := known.GetOrigin().GetKey()
 	recalled := identity{name: known.GetOrigin().GetName(), serial: known.GetHardware().GetSerial()}
 	if e := a.entries[key]; e != nil { // the original is recalled
-		if !e.ignoreRecall && e.ref != "" && differ(e.reference(), known.GetVm().GetReference()) && e.name != recalled.name {
+		hasReference := !e.ignoreRecall && e.ref != ""
+		if hasReference && differ(e.reference(), known.GetVm().GetReference()) && e.name != recalled.name {
 			a.moveToReference(key)
 		}
 		return

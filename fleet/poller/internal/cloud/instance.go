@@ -145,7 +145,8 @@ func (i Instance) inventory() *fleetv1.Inventory {
 				prefix = netip.PrefixFrom(address, address.BitLen())
 				err = nil
 			}
-			if err == nil && prefix.Addr().IsGlobalUnicast() && len(adapter.Addresses) <= maxListed && !slices.Contains(adapter.Addresses, prefix.String()) {
+			isRoutable := err == nil && prefix.Addr().IsGlobalUnicast()
+			if isRoutable && len(adapter.Addresses) <= maxListed && !slices.Contains(adapter.Addresses, prefix.String()) {
 				adapter.Addresses = append(adapter.Addresses, prefix.String())
 			}
 		}

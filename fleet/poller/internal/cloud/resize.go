@@ -129,7 +129,8 @@ func (o *order) resizeWithRestart(ctx context.Context, want Size) error {
 		return fmt.Errorf("the machine was shut down, and then %w", resizeErr)
 	}
 	_, err = o.power(detached, On)
-	if err != nil && !errors.Is(err, errUnconfirmed) && resizeErr == nil && o.current.State == Stopped { // the host may have no room for the new size
+	startFailed := err != nil && !errors.Is(err, errUnconfirmed)
+	if startFailed && resizeErr == nil && o.current.State == Stopped { // the host may have no room for the new size
 		if before.Type != "" {
 			before = Size{Type: before.Type}
 		}

@@ -276,7 +276,8 @@ func statusText(status int) string {
 // withoutQuotes returns an error of the connection unchanged. It replaces any other error, which
 // may quote the answer.
 func withoutQuotes(err error, replacement string) error {
-	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(*net.OpError)) {
+	isCutOff := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	if err == nil || isCutOff || errors.As(err, new(*net.OpError)) {
 		return err
 	}
 	return errors.New(replacement)

@@ -14,7 +14,8 @@ func (rep *Reporter) trackRemovedParts(s State) (removed []Part) {
 	last := rep.removable
 	rep.removable = map[string]Part{}
 	for _, p := range s.Parts {
-		if p.Covers == "" && (p.Kind == Supply || p.Kind == Fan || p.Kind == Disk) {
+		isRemovable := p.Kind == Supply || p.Kind == Fan || p.Kind == Disk
+		if p.Covers == "" && isRemovable {
 			rep.removable[p.Name] = p
 		}
 	}

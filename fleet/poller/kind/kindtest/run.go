@@ -81,7 +81,8 @@ func Run(t *testing.T, k kind.Kind, good Device) {
 
 func checkDescription(t *testing.T, k kind.Kind) {
 	word := regexp.MustCompile(`^[a-z][a-z0-9]*(-[a-z0-9]+)*$`)
-	if !word.MatchString(k.GetName()) || !strings.HasSuffix(k.GetHelp(), ".") || k.GetTarget() == 0 || k.Timeout <= 0 {
+	isBadlyDescribed := !word.MatchString(k.GetName()) || !strings.HasSuffix(k.GetHelp(), ".")
+	if isBadlyDescribed || k.GetTarget() == 0 || k.Timeout <= 0 {
 		t.Error("a kind needs a name, a sentence of help, the form of its target and a timeout")
 	}
 	if !slices.Contains(strings.Split("switch,router,firewall,access point,printer,ups,pdu,storage,server,vm,sensor,service,other", ","), k.Class) {
@@ -98,7 +99,8 @@ func checkDescription(t *testing.T, k kind.Kind) {
 	}
 	taken := strings.Fields("poller site customer tag every secret-file target json yes state dry-run help")
 	for _, o := range k.GetOptions() {
-		if !word.MatchString(o.GetName()) || slices.Contains(taken, o.GetName()) || o.GetType() == 0 || o.GetHelp() == "" {
+		hasBadName := !word.MatchString(o.GetName()) || slices.Contains(taken, o.GetName())
+		if hasBadName || o.GetType() == 0 || o.GetHelp() == "" {
 			t.Errorf("--%s needs a name of its own, a type and help", o.GetName())
 		}
 		if _, err := regexp.Compile(o.GetPattern()); err != nil || (o.GetPattern() == "") != (o.GetForm() == "") {
@@ -192,13 +194,16 @@ func CheckReading(t *testing.T, r *kind.Reading, secret string) {
 	for _, s := range r.Series {
 		labels := map[string]string{}
 		for pair := range slices.Chunk(s.GetLabels(), 2) {
-			if len(pair) != 2 || !name.MatchString(pair[0]) || pair[1] != series.LabelValue(pair[1]) || slices.Contains([]string{"node", "site", "customer", "tags"}, pair[0]) {
+			isMalformed := len(pair) != 2 || !name.MatchString(pair[0]) || pair[1] != series.LabelValue(pair[1])
+			if isMalformed || slices.Contains([]string{"node", "site", "customer", "tags"}, pair[0]) {
 				t.Fatalf("%v has a label that is not allowed", s)
 			}
 			labels[pair[0]] = pair[1]
 		}
 		key := fmt.Sprint(s.GetName(), labels)
-		if !name.MatchString(s.GetName()) || s.GetName() == series.AgentlessUp || len(labels) > source.MaxLabels || 2*len(labels) != len(s.GetLabels()) || seen[key] {
+		hasBadName := !name.MatchString(s.GetName()) || s.GetName() == series.AgentlessUp
+		hasBadLabels := len(labels) > source.MaxLabels || 2*len(labels) != len(s.GetLabels())
+		if hasBadName || hasBadLabels || seen[key] {
 			t.Errorf("%v is invalid or a duplicate", s)
 		}
 		seen[key] = true

@@ -155,7 +155,8 @@ func jsonOf(v sensor.Value) string {
 // wordsToBool turns a text that is one of the words on and off into a boolean. It returns any other
 // value unchanged.
 func wordsToBool(v sensor.Value, on, off string) sensor.Value {
-	if v.Kind == sensor.Text && (v.Text == on || v.Text == off) && v.Text != "" {
+	isOnOrOff := (v.Text == on || v.Text == off) && v.Text != ""
+	if v.Kind == sensor.Text && isOnOrOff {
 		return sensor.Bool(v.Text == on, v.Text)
 	}
 	return v

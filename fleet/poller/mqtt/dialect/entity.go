@@ -190,7 +190,8 @@ func (e *entity) reveals(other *entity) bool {
 	}
 	ours := e.state.template
 	theirs := other.state.template
-	if ours == nil || theirs == nil || e.state.topic == "" || e.state.topic != other.state.topic {
+	eitherIsMissing := ours == nil || theirs == nil
+	if eitherIsMissing || e.state.topic == "" || e.state.topic != other.state.topic {
 		return false
 	}
 	return ours.key == theirs.key || ours.key == "" || theirs.key == ""

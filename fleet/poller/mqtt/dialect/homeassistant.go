@@ -139,7 +139,8 @@ func (h *homeAssistant) dispatch(topic string, m client.Message) bool {
 		if s == nil {
 			continue
 		}
-		if isAvailability && !ownAvailability && !m.Retained && !d.absent() {
+		isGatewayAvailability := isAvailability && !ownAvailability
+		if isGatewayAvailability && !m.Retained && !d.absent() {
 			d.gatewayStartedAt = time.Now()
 			s.ConfirmByBridge()
 		}

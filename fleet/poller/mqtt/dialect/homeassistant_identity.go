@@ -90,7 +90,8 @@ func (d *discovered) nameEntities() {
 		e.name = e.preferredName
 		clashes := d.hasEntity(func(other *entity) bool {
 			bothHaveCommands := e.command != "" && other.command != ""
-			return other.preferredName == e.preferredName && other.id != e.id && (other.state != e.state || bothHaveCommands)
+			isNamesake := other.preferredName == e.preferredName && other.id != e.id
+			return isNamesake && (other.state != e.state || bothHaveCommands)
 		})
 		if clashes {
 			e.name = e.id
@@ -119,11 +120,13 @@ func (d *discovered) nameEntities() {
 // givesWayTo reports whether e needs another name because of other. If a setting and a value clash,
 // the setting keeps its name.
 func (e *entity) givesWayTo(other *entity) bool {
-	if e == other || e.name != other.name || !e.isValueOrSetting() || !other.isValueOrSetting() {
+	isNoNamesake := e == other || e.name != other.name
+	if isNoNamesake || !e.isValueOrSetting() || !other.isValueOrSetting() {
 		return false
 	}
 	if e.command != "" {
-		return other.command != "" && (e.command != other.command || e.commandTemplate != other.commandTemplate || e.on != other.on || e.state != other.state)
+		differs := e.command != other.command || e.commandTemplate != other.commandTemplate || e.on != other.on || e.state != other.state
+		return other.command != "" && differs
 	}
 	return e.state != other.state || (other.command == "" && e.control.On != other.control.On)
 }

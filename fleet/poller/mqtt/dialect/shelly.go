@@ -115,7 +115,8 @@ func (sh *shelly) follow(d *shellyDevice) {
 func (sh *shelly) findOrAddDevice(id, prefix string, rpc bool) *shellyDevice {
 	key := shellyKeyPrefix + strings.ToLower(id)
 	d := sh.byKey[key]
-	if d != nil && (prefix == "" || prefix == d.prefix.topic) && (d.rpc || !rpc) {
+	hasPrefix := d != nil && (prefix == "" || prefix == d.prefix.topic)
+	if hasPrefix && (d.rpc || !rpc) {
 		return d
 	}
 	if prefix == "" && d != nil {
@@ -394,7 +395,8 @@ func reportFirstGeneration(s *sensor.Sensor, name string, v sensor.Value, live b
 	}
 	parts := strings.Split(name, "_")
 	unit := ""
-	if len(parts) == 2 && (parts[0] == "relay" || parts[0] == "light") && v.Kind == sensor.Boolean {
+	isSwitch := len(parts) == 2 && (parts[0] == "relay" || parts[0] == "light")
+	if isSwitch && v.Kind == sensor.Boolean {
 		s.Declare(name, &sensor.Control{Kind: sensor.Boolean, On: "on", Off: "off"})
 	}
 	if v.Number == 999 && (slices.Contains(parts, "temperature") || slices.Contains(parts, "humidity")) { // a probe that does not answer

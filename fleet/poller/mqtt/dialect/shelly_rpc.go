@@ -79,7 +79,8 @@ func (sh *shelly) askAgain() {
 	}
 	now := time.Now()
 	for _, d := range sh.byKey {
-		if !d.rpc || now.Before(d.nextQuestion) || (d.heard && !d.hasAnswered) {
+		neverAnswers := d.heard && !d.hasAnswered
+		if !d.rpc || now.Before(d.nextQuestion) || neverAnswers {
 			continue
 		}
 		s := sh.hub.Get(d.key)

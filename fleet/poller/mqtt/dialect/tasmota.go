@@ -207,7 +207,10 @@ func parseTasmota(key string, config gjson.Result) *tasmotaDevice {
 	if slices.Equal(d.relays, []string{"POWER1"}) {
 		d.relays[0] = "POWER"
 	}
-	if topic == "" || len(key) > 64 || !client.ValidTopic(d.stat) || !client.ValidTopic(d.tele) || d.cmnd == d.stat || d.cmnd == d.tele {
+	hasBadName := topic == "" || len(key) > 64
+	hasBadTopic := !client.ValidTopic(d.stat) || !client.ValidTopic(d.tele)
+	topicsCollide := d.cmnd == d.stat || d.cmnd == d.tele
+	if hasBadName || hasBadTopic || topicsCollide {
 		return nil
 	}
 	return d

@@ -251,7 +251,9 @@ func (z *zigbee) readEntries(b *bridge, list gjson.Result, live bool) {
 	models := map[uint64]map[string]expose{}
 	list.ForEach(func(_, entry gjson.Result) bool {
 		ieee := strings.ToLower(shortText(entry.Get("ieee_address")))
-		if ieee == "" || len(ieee) > 32 || entry.Get("type").Str == "Coordinator" || entry.Get("disabled").Bool() || b.devices[ieee] != nil {
+		hasBadAddress := ieee == "" || len(ieee) > 32
+		isIgnored := entry.Get("type").Str == "Coordinator" || entry.Get("disabled").Bool()
+		if hasBadAddress || isIgnored || b.devices[ieee] != nil {
 			return true
 		}
 		if earlier[ieee] == nil && !z.hub.admit(len(z.byTopic)+len(listed), b.base) {

@@ -52,7 +52,9 @@ func (v *value) updateBattery(declared Battery) {
 }
 
 func (v *value) isPercent() bool {
-	return (v.battery == Charge || v.battery == ChargeOrVolts) && v.Kind == Number && v.Number >= 0 && v.Number <= 100
+	isCharge := v.battery == Charge || v.battery == ChargeOrVolts
+	isInRange := v.Number >= 0 && v.Number <= 100
+	return isCharge && v.Kind == Number && isInRange
 }
 
 // addBatterySeries adds the charge of the sensor's emptiest battery, and whether any battery is

@@ -57,7 +57,8 @@ func (h *history) isMature(now unixSeconds) bool {
 // isJudgeable reports whether the value can be unusual at all. One that has hardly ever fallen is a
 // counter, and cannot.
 func (h *history) isJudgeable() bool {
-	return !h.exempt && h.count >= minSamples && (h.rises < 5 || h.falls > h.rises/20)
+	hasEnoughSamples := !h.exempt && h.count >= minSamples
+	return hasEnoughSamples && (h.rises < 5 || h.falls > h.rises/20)
 }
 
 // add records the value v, whose predecessor was before. It returns true if the value has thereby

@@ -138,7 +138,8 @@ func (s *Sensor) updateState(now time.Time) {
 	limit := s.silenceLimit()
 	waited := now.Sub(s.waitingSince)
 	overdue := limit > 0 && waited > limit
-	if overdue && t.listening && s.absence == "" && s.doubt == "" {
+	seemsPresent := s.absence == "" && s.doubt == ""
+	if overdue && t.listening && seemsPresent {
 		listenedWithoutBreak := now.Sub(t.listeningChangedAt)
 		listenedInAll := waited - (t.deaf - s.tableDeaf)
 		if listenedWithoutBreak > limit || listenedInAll > 3*limit {

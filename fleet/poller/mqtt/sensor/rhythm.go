@@ -66,7 +66,8 @@ func (r *rhythm) hear(now time.Time, unbroken, hasBoolean bool) {
 	}
 	r.run.sum += gap
 	r.run.count++
-	if r.run.count >= steadyGaps && r.run.sum >= steadyFor && (!hasBoolean || r.run.sum >= defaultSilenceLimit) {
+	isSteady := r.run.count >= steadyGaps && r.run.sum >= steadyFor
+	if isSteady && (!hasBoolean || r.run.sum >= defaultSilenceLimit) {
 		r.period = r.run.sum / time.Duration(r.run.count)
 	}
 	switch {

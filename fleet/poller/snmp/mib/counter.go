@@ -104,7 +104,8 @@ func (p *Poll) addRates(pt *port, values []client.Value, now time.Time) {
 		in := 2*i + 2
 		out := in + 1
 		// The sum of both directions counts only if each counter that is present has a valid rate.
-		if valid[in] == present[in] && valid[out] == present[out] && (present[in] || present[out]) {
+		allAreValid := valid[in] == present[in] && valid[out] == present[out]
+		if allAreValid && (present[in] || present[out]) {
 			p.reading.Add(metric, rates[in]+rates[out], label...)
 		}
 	}

@@ -244,7 +244,8 @@ func (p *Poll) finishComponents() {
 	others := map[string]int{}
 	taken := labelSet{}
 	for _, c := range p.components {
-		if c.health == "absent" && p.knownBad[c.name] && (c.kind == "power supply" || c.kind == "fan") {
+		isSupplyOrFan := c.kind == "power supply" || c.kind == "fan"
+		if c.health == "absent" && p.knownBad[c.name] && isSupplyOrFan {
 			c.health = "failed" // the device is still short of one
 			c.detail = "removed after it failed"
 		}

@@ -178,7 +178,8 @@ func (p *Poll) excuseSelfTest() {
 	value := func(name string) float64 { return p.added[[2]string{series.SensorValue, name}].GetValue() }
 	onBattery := p.added[[2]string{series.OnBattery}]
 	output := value("Output 1 (V)")
-	if onBattery != nil && value("Self-test running") == 1 && output > 0 && value("Input 1 (V)") >= 0.9*output {
+	isSelfTest := onBattery != nil && value("Self-test running") == 1
+	if isSelfTest && output > 0 && value("Input 1 (V)") >= 0.9*output {
 		onBattery.Value = 0
 	}
 }

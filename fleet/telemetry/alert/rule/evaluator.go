@@ -111,7 +111,8 @@ func (e *Evaluator) MatchesOf(ctx context.Context, r *Rule, vector promql.Vector
 		// Templates cost far more than the query, and most values stay the same.
 		hash := sample.Metric.Hash()
 		m, ok := e.matched[r][hash]
-		if !ok || m.volatile || m.Value != sample.F || !labels.Equal(m.Series, sample.Metric) {
+		isUncached := !ok || m.volatile
+		if isUncached || m.Value != sample.F || !labels.Equal(m.Series, sample.Metric) {
 			m = e.expand(ctx, r, sample, now)
 		}
 		matched[hash] = m
