@@ -198,16 +198,21 @@ func (p page) in(frame, navigation string) string {
 	).Replace(frame)
 }
 
-// navigation lists the index, then the pages of each part under its title.
+// navigation lists the index, then the pages of each part under its title. Only the part of the
+// current page is unfolded, so that all titles fit in the window.
 func navigation(groups []part, links map[string]link, here string) string {
 	var b strings.Builder
 	b.WriteString(list([]link{links["index"]}, here))
 	for _, g := range groups {
 		var own []link
+		open := ""
 		for _, name := range g.pages {
 			own = append(own, links[name])
+			if links[name].Path == here {
+				open = " open"
+			}
 		}
-		fmt.Fprintf(&b, "<p class=\"part\">%s</p>\n%s", html.EscapeString(g.title), list(own, here))
+		fmt.Fprintf(&b, "<details%s><summary class=\"part\">%s</summary>\n%s</details>\n", open, html.EscapeString(g.title), list(own, here))
 	}
 	return b.String()
 }

@@ -24,6 +24,7 @@ export const look = {
 		await nav.getByText("All pages").click();
 		await s.fits(page, "the manual's list of pages");
 		await s.axe(page, "the manual's list of pages");
+		await nav.getByText("Reference").last().click();
 		await nav.getByRole("link", { name: "Policies" }).click();
 		await page.getByRole("heading", { name: "Policies", level: 1 }).waitFor();
 	},
