@@ -9,15 +9,16 @@ import (
 	"warren/session"
 )
 
-// AwaitFrame reads a viewer's end of a session until a whole frame has arrived, and drops that.
-// It passes the events before it to told.
-func AwaitFrame(ctx context.Context, from session.Stream, told func(*warrenv1.ScreenEvent)) error {
+// AwaitFrame reads the viewer's end of a session until a whole frame has arrived, and discards the
+// frame. It passes the events that come before the frame to onEvent.
+func AwaitFrame(ctx context.Context, stream session.Stream, onEvent func(*warrenv1.ScreenEvent)) error {
 	var joiner Joiner
 	for {
-		message, err := from.Receive(ctx)
+		message, err := stream.Receive(ctx)
 		if err != nil {
 			return err
 		}
+
 		whole, err := joiner.Add(message)
 		switch {
 		case err != nil:
@@ -27,10 +28,11 @@ func AwaitFrame(ctx context.Context, from session.Stream, told func(*warrenv1.Sc
 		case whole[0] == kindLast:
 			return nil
 		}
+
 		event := &warrenv1.ScreenEvent{}
 		if err := proto.Unmarshal(whole[1:], event); err != nil {
 			return err
 		}
-		told(event)
+		onEvent(event)
 	}
 }

@@ -6,87 +6,92 @@ import (
 )
 
 const (
-	// leastMost is the lowest bound that is kept, in bytes a second: below it no
-	// picture is of use.
-	leastMost = 100_000 / 8
-	// saving is for how long what was not used may be used later: a letter that
-	// is typed does not wait.
-	saving = 100 * time.Millisecond
-	// What a frame costs on the wire beyond its own bytes: its pieces' headers
-	// are an eighth (SCTP, DTLS, UDP and IPv6 in a packet of the overlay), and
-	// one piece is not full.
-	headersOf = 8
-	headersOn = 100
+	// minRateLimit is the lowest limit that is honoured, in bytes a second. Below it the picture
+	// would be useless.
+	minRateLimit = 100_000 / 8
+	// burstTime is how long unused bandwidth can be saved up, so that a typed letter is shown
+	// without delay.
+	burstTime = 100 * time.Millisecond
+	// A frame costs more than its own bytes on the wire. The packet headers (SCTP, DTLS, UDP and
+	// IPv6 inside an overlay packet) add an eighth, and one packet is not full.
+	overheadDivisor  = 8
+	overheadPerFrame = 100
 )
 
-// bandwidthBudget holds what the viewer allows to go out, in bytes: it fills with time,
-// and each frame pays from it. A picture of a video has the length that it has,
-// so it may owe; the next one waits. It was begun before what it takes was
-// known, and time has passed since: so that no second has more than it may, a
-// picture that is ready may have to wait, too. Zero is no bound.
+// bandwidthBudget is a token bucket that enforces the viewer's bandwidth limit. It fills with time,
+// and each frame is charged to it. The zero value has no limit.
+//
+// The size of a video frame is unknown until it is encoded, so it may overdraw the budget, and the
+// next frame then waits. An encoded video frame may have to wait too, so that no second exceeds the
+// limit.
 type bandwidthBudget struct {
-	most   float64 // bytes a second
-	left   float64
-	at     time.Time
-	second []paid // what went out in the last one
+	limit      float64 // bytes a second
+	balance    float64 // bytes; negative when overdrawn
+	refilledAt time.Time
+	recent     []sentBytes // the frames sent in the last second
 }
 
-type paid struct {
+type sentBytes struct {
 	at    time.Time
 	bytes int
 }
 
-// allow sets the bound; 0 is none.
-func (b *bandwidthBudget) allow(kbit uint32, now time.Time) {
-	most := float64(kbit) * 1000 / 8
-	if most > 0 {
-		most = max(most, leastMost)
+// setLimit sets the limit in kbit/s; 0 removes it.
+func (b *bandwidthBudget) setLimit(kbit uint32, now time.Time) {
+	limit := float64(kbit) * 1000 / 8
+	if limit > 0 {
+		limit = max(limit, minRateLimit)
 	}
-	if b.most == 0 {
-		b.left = 0
-		b.at = now
+
+	if b.limit == 0 {
+		b.balance = 0
+		b.refilledAt = now
 	}
-	b.most = most
+	b.limit = limit
 }
 
-// has tells what may go out now.
-func (b *bandwidthBudget) has(now time.Time) (bytes float64, bound bool) {
-	if b.most == 0 {
+// availableBytes refills the budget, and returns how many bytes of frames may be sent now. limited
+// is false if there is no limit.
+func (b *bandwidthBudget) availableBytes(now time.Time) (bytes float64, limited bool) {
+	if b.limit == 0 {
 		return 0, false
 	}
-	full := max(b.most*saving.Seconds(), leastWindow)
-	b.left = min(b.left+b.most*now.Sub(b.at).Seconds(), full)
-	b.at = now
-	return b.left / (1 + 1.0/headersOf), true
+
+	capacity := max(b.limit*burstTime.Seconds(), minWindow)
+	b.balance = min(b.balance+b.limit*now.Sub(b.refilledAt).Seconds(), capacity)
+	b.refilledAt = now
+	return b.balance / (1 + 1.0/overheadDivisor), true
 }
 
-// film is told before each picture of a video, which is none of what saving is
-// for: its length comes on top of what it may take.
-func (b *bandwidthBudget) film() { b.left = min(b.left, 0) }
+// dropSavings is called before each video frame. Saved bandwidth is not meant for video, whose
+// frames may overdraw the budget anyway.
+func (b *bandwidthBudget) dropSavings() { b.balance = min(b.balance, 0) }
 
-// fits tells from when on a picture of a video may go out.
-func (b *bandwidthBudget) fits(bytes int, now time.Time) time.Time {
-	b.forget(now)
-	over := float64(bytes) - b.most
-	for _, f := range b.second {
-		over += float64(f.bytes)
+// earliestSend returns when a video frame of that size can be sent without exceeding the limit
+// within one second.
+func (b *bandwidthBudget) earliestSend(bytes int, now time.Time) time.Time {
+	b.pruneRecent(now)
+	excess := float64(bytes) - b.limit
+	for _, f := range b.recent {
+		excess += float64(f.bytes)
 	}
+
 	when := now
-	for i := 0; i < len(b.second) && over > 0 && bytes > 0; i++ { // one that is longer than that goes alone
-		over -= float64(b.second[i].bytes)
-		when = b.second[i].at.Add(time.Second)
+	for i := 0; i < len(b.recent) && excess > 0 && bytes > 0; i++ { // a frame above the limit gets a second to itself
+		excess -= float64(b.recent[i].bytes)
+		when = b.recent[i].at.Add(time.Second)
 	}
 	return when
 }
 
-func (b *bandwidthBudget) pay(bytes int, now time.Time) {
-	b.left -= float64(bytes + bytes/headersOf + headersOn)
-	b.forget(now)
-	if b.most > 0 {
-		b.second = append(b.second, paid{now, bytes})
+func (b *bandwidthBudget) chargeFrame(bytes int, now time.Time) {
+	b.balance -= float64(bytes + bytes/overheadDivisor + overheadPerFrame)
+	b.pruneRecent(now)
+	if b.limit > 0 {
+		b.recent = append(b.recent, sentBytes{now, bytes})
 	}
 }
 
-func (b *bandwidthBudget) forget(now time.Time) {
-	b.second = slices.DeleteFunc(b.second, func(f paid) bool { return b.most == 0 || now.Sub(f.at) >= time.Second })
+func (b *bandwidthBudget) pruneRecent(now time.Time) {
+	b.recent = slices.DeleteFunc(b.recent, func(f sentBytes) bool { return b.limit == 0 || now.Sub(f.at) >= time.Second })
 }

@@ -9,44 +9,49 @@ import (
 )
 
 const (
-	// mostCursorBytes is what of a shape fits a message beside its numbers.
-	mostCursorBytes = maxBody - 64
-	// knownCursors is how many shapes a viewer has to remember.
-	knownCursors = 256
-	// shapesEvery is the shortest time between two shapes, shapesRate what their
-	// pixels take of the way, in bytes a second: they wait for no room there.
-	shapesEvery = 20 * time.Millisecond
-	shapesRate  = 128 << 10
+	// maxCursorBytes is how many bytes of a cursor's pixels fit a message beside its other fields.
+	maxCursorBytes = maxBody - 64
+	// maxCachedCursors is how many cursor shapes a viewer has to remember.
+	maxCachedCursors = 256
+	// cursorInterval is the shortest time between two shapes, and cursorRate is the bandwidth for
+	// their pixels, in bytes a second. Shapes need limits of their own, since they bypass the pacer.
+	cursorInterval = 20 * time.Millisecond
+	cursorRate     = 128 << 10
 )
 
-// cursor sends the pointer's shape where it has changed.
-func (v *viewer) cursor(ctx context.Context, now time.Time) error {
-	if v.shapeWaits = now.Before(v.nextShape); v.shapeWaits {
+// sendCursor sends the pointer's shape if it has changed. The pixels are left out if the viewer has
+// cached them.
+func (v *viewer) sendCursor(ctx context.Context, now time.Time) error {
+	v.cursorDelayed = now.Before(v.nextCursor)
+	if v.cursorDelayed {
 		return nil
 	}
+
 	c, changed, err := v.display.Cursor()
 	if err != nil || !changed {
 		return err
 	}
-	c = fitted(c)
+
+	c = fitCursor(c)
 	out := &warrenv1.ScreenCursor{
-		Id: c.ID, Width: uint32(c.Size.X), Height: uint32(c.Size.Y), HotX: uint32(c.Hot.X), HotY: uint32(c.Hot.Y), // bounded by fitted
+		Id: c.ID, Width: uint32(c.Size.X), Height: uint32(c.Size.Y), HotX: uint32(c.Hot.X), HotY: uint32(c.Hot.Y), // bounded by fitCursor
 		Hidden: len(c.RGBA) == 0,
 	}
 	if !v.cursors[c.ID] && !out.GetHidden() {
-		if len(v.cursors) >= knownCursors {
+		if len(v.cursors) >= maxCachedCursors {
 			clear(v.cursors)
 		}
 		v.cursors[c.ID] = true
 		out.Rgba = c.RGBA
 	}
-	v.nextShape = now.Add(shapesEvery + time.Duration(len(out.GetRgba()))*time.Second/shapesRate)
-	return v.event(ctx, &warrenv1.ScreenEvent{Event: &warrenv1.ScreenEvent_Cursor{Cursor: out}})
+
+	v.nextCursor = now.Add(cursorInterval + time.Duration(len(out.GetRgba()))*time.Second/cursorRate)
+	return v.sendEvent(ctx, &warrenv1.ScreenEvent{Event: &warrenv1.ScreenEvent_Cursor{Cursor: out}})
 }
 
-// fitted takes away what of a shape cannot be seen, and makes it smaller until
-// it fits a message. One that cannot be seen at all is empty.
-func fitted(c Cursor) Cursor {
+// fitCursor crops a shape's transparent border, and scales the shape down until it fits a message.
+// A fully transparent shape becomes empty.
+func fitCursor(c Cursor) Cursor {
 	visible := image.Rectangle{}
 	for y := range c.Size.Y {
 		for x := range c.Size.X {
@@ -55,10 +60,12 @@ func fitted(c Cursor) Cursor {
 			}
 		}
 	}
+
 	step := 1
-	for 4*((visible.Dx()+step-1)/step)*((visible.Dy()+step-1)/step) > mostCursorBytes {
+	for 4*((visible.Dx()+step-1)/step)*((visible.Dy()+step-1)/step) > maxCursorBytes {
 		step++
 	}
+
 	out := Cursor{ID: c.ID, Size: image.Pt((visible.Dx()+step-1)/step, (visible.Dy()+step-1)/step)}
 	for y := visible.Min.Y; y < visible.Max.Y; y += step {
 		for x := visible.Min.X; x < visible.Max.X; x += step {
@@ -66,6 +73,7 @@ func fitted(c Cursor) Cursor {
 			out.RGBA = append(out.RGBA, c.RGBA[i:i+4]...)
 		}
 	}
+
 	hot := c.Hot.Sub(visible.Min)
 	out.Hot = image.Pt(min(max(hot.X, 0), visible.Dx())/step, min(max(hot.Y, 0), visible.Dy())/step)
 	return out

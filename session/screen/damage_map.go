@@ -5,22 +5,21 @@ import (
 	"slices"
 )
 
-// cell is the side of the squares in which damage is counted.
-const cell = 64
+// cellSize is the side of the square cells in which damage is tracked, in pixels.
+const cellSize = 64
 
-// damageMap is what of a picture may be other than the viewer has it. It takes any
-// amount of damage in the same room: for each square the smallest rectangle
-// that holds all of it.
+// damageMap tracks damage: the parts of the picture that may differ from the viewer's copy. It uses
+// constant memory, because it keeps only the bounding rectangle of the damage in each cell.
 type damageMap struct {
 	size    image.Point
 	columns int
 	cells   []image.Rectangle
-	some    bool
+	dirty   bool // at least one cell is damaged
 }
 
 func newDamageMap(size image.Point) *damageMap {
-	columns := (size.X + cell - 1) / cell
-	rows := (size.Y + cell - 1) / cell
+	columns := (size.X + cellSize - 1) / cellSize
+	rows := (size.Y + cellSize - 1) / cellSize
 	return &damageMap{size: size, columns: columns, cells: make([]image.Rectangle, columns*rows)}
 }
 
@@ -30,52 +29,59 @@ func (d *damageMap) add(r image.Rectangle) {
 	if r.Empty() {
 		return
 	}
-	d.some = true
-	for row := r.Min.Y / cell; row*cell < r.Max.Y; row++ {
-		for column := r.Min.X / cell; column*cell < r.Max.X; column++ {
-			at := image.Rect(column*cell, row*cell, column*cell+cell, row*cell+cell)
+
+	d.dirty = true
+	for row := r.Min.Y / cellSize; row*cellSize < r.Max.Y; row++ {
+		for column := r.Min.X / cellSize; column*cellSize < r.Max.X; column++ {
+			at := image.Rect(column*cellSize, row*cellSize, column*cellSize+cellSize, row*cellSize+cellSize)
 			c := &d.cells[row*d.columns+column]
 			*c = c.Union(r.Intersect(at))
 		}
 	}
 }
 
-// take gives all damage as rectangles that do not overlap, the largest first,
-// none larger than MaxGrab, and forgets it.
-func (d *damageMap) take() (out []image.Rectangle) {
-	if !d.some {
+// takeRects returns all damage and clears the map. The rectangles do not overlap, have at most
+// MaxGrab pixels each, and are sorted largest first.
+func (d *damageMap) takeRects() (out []image.Rectangle) {
+	if !d.dirty {
 		return nil
 	}
-	d.some = false
+
+	d.dirty = false
 	rows := len(d.cells) / d.columns
 	for row := range rows {
 		for first := 0; first < d.columns; first++ {
 			if d.cells[row*d.columns+first].Empty() {
 				continue
 			}
+
+			// Grow a block of damaged cells to the right, and then downwards.
 			end := first
-			for end < d.columns && !d.cells[row*d.columns+end].Empty() && (end-first)*cell*cell < MaxGrab {
+			for end < d.columns && !d.cells[row*d.columns+end].Empty() && (end-first)*cellSize*cellSize < MaxGrab {
 				end++
 			}
 			below := row + 1
-			for below < rows && (end-first)*(below-row+1)*cell*cell <= MaxGrab && d.full(below, first, end) {
+			for below < rows && (end-first)*(below-row+1)*cellSize*cellSize <= MaxGrab && d.allDamaged(below, first, end) {
 				below++
 			}
-			out = append(out, d.clear(row, below, first, end))
+
+			out = append(out, d.takeBlock(row, below, first, end))
 			first = end - 1
 		}
 	}
+
 	slices.SortStableFunc(out, func(a, b image.Rectangle) int { return b.Dx()*b.Dy() - a.Dx()*a.Dy() })
 	return out
 }
 
-// full tells that all cells of a row's part are dirty.
-func (d *damageMap) full(row, first, end int) bool {
+// allDamaged reports whether all cells of a row in the columns [first, end) are damaged.
+func (d *damageMap) allDamaged(row, first, end int) bool {
 	return !slices.ContainsFunc(d.cells[row*d.columns+first:row*d.columns+end], image.Rectangle.Empty)
 }
 
-// clear empties cells and gives what holds their damage.
-func (d *damageMap) clear(row, below, first, end int) (all image.Rectangle) {
+// takeBlock clears the cells in the rows [row, below) and the columns [first, end), and returns the
+// bounding rectangle of their damage.
+func (d *damageMap) takeBlock(row, below, first, end int) (all image.Rectangle) {
 	for ; row < below; row++ {
 		cells := d.cells[row*d.columns+first : row*d.columns+end]
 		for _, c := range cells {
@@ -86,12 +92,12 @@ func (d *damageMap) clear(row, below, first, end int) (all image.Rectangle) {
 	return all
 }
 
-// drop forgets the damage in squares that lie in r.
-func (d *damageMap) drop(r image.Rectangle) {
-	for row := r.Min.Y / cell; row*cell < r.Max.Y; row++ {
-		first := r.Min.X / cell
-		end := (r.Max.X + cell - 1) / cell
+// clearCells forgets the damage in the cells that r covers.
+func (d *damageMap) clearCells(r image.Rectangle) {
+	for row := r.Min.Y / cellSize; row*cellSize < r.Max.Y; row++ {
+		first := r.Min.X / cellSize
+		end := (r.Max.X + cellSize - 1) / cellSize
 		clear(d.cells[row*d.columns+first : row*d.columns+end])
 	}
-	d.some = slices.ContainsFunc(d.cells, func(c image.Rectangle) bool { return !c.Empty() })
+	d.dirty = slices.ContainsFunc(d.cells, func(c image.Rectangle) bool { return !c.Empty() })
 }

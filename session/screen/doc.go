@@ -1,33 +1,31 @@
-// Package screen is the session kinds "view" and "control": a display of the
-// device, looked at and, for control, worked on.
+// Package screen implements the remote desktop: the session kind "view" shows a display of the
+// device, and "control" also accepts keyboard and pointer input.
 //
-// The device grabs what was painted, packs what really changed (package
-// tiles) and sends it; the viewer paints and acknowledges. Nothing is grabbed
-// before it may be sent, so what travels is never older than the way, and no
-// queue of old pictures exists.
+// The device grabs the repainted areas (the damage), compresses the pixels that really changed
+// (package tiles) and sends them. The technician's page paints and acknowledges each frame. Nothing
+// is grabbed until it may be sent, so a frame is never older than its time in transit, and stale
+// frames never queue up.
 //
 //	device                                               technician
 //	Source --damage, pixels--> viewer --events, frames--> page
 //	                            pacer <------ack---------
 //	Seat  <-------------------- input <-----ScreenInput--
 //
-// A message of the stream is one byte that tells its kind, and its body. A
-// frame of pixels (see package tiles) travels in parts, as it is longer than a
-// message.
+// A message on the stream is one byte for its kind, followed by its body. A frame of pixels (see
+// package tiles) can be longer than a message, so it is sent in parts.
 //
-// How a system shows its displays and takes input is behind three interfaces,
-// Backend, Display and Seat; packages x11, wayland, win32 and vnc implement them.
+// The interfaces Backend, Display and Seat hide how a system shows its displays and takes input.
+// Packages x11, wayland, win32 and vnc implement them.
 //
-// Promises: a viewer's picture equals the display's pixel by pixel as soon as
-// the display rests; what waits on the way stays within a tenth of a second on
-// a link that is full; a viewer that reads or acknowledges nothing costs a
-// bounded amount of memory and nobody else's time; when a session ends, its
-// keys and buttons are let go.
+// The viewer's picture equals the display pixel by pixel once the display stops changing. On a
+// saturated link, queueing delay stays within a tenth of a second. A viewer that reads or
+// acknowledges nothing costs a bounded amount of memory, and delays nobody else. When a session
+// ends, its keys and buttons are released.
 //
-// A part of the picture that moves all the time, and costs more than it should,
-// travels as video (packages video and codec) until it rests; then it is built
-// up without loss. Where the codecs are missing or fail, all stays lossless.
+// A region that changes constantly and needs too much bandwidth is sent as video (packages video
+// and codec) until it stops changing, and is then sent again without loss. If the codecs are
+// missing or fail, everything stays lossless.
 //
-// A recording gets the frames and the pointer's place, and now and then the whole
-// picture, from which a replay can begin.
+// A recording receives the frames and the pointer's position. From time to time it also receives
+// the whole picture, from which a replay can begin.
 package screen

@@ -5,86 +5,96 @@ import (
 	"time"
 )
 
-// frame grabs what was painted and sends as much of what really changed as
-// may be on the way. What is left is grabbed anew the next time.
-func (v *viewer) frame(ctx context.Context, now time.Time) error {
-	budget := v.room(now)
+// sendTiles grabs the damaged areas and sends one lossless frame, with as many of the changed
+// pixels as the pacer allows. The rest stays marked as damaged, and is grabbed again next time.
+func (v *viewer) sendTiles(ctx context.Context, now time.Time) error {
+	budget := v.frameBudget(now)
 	if budget == 0 {
 		return nil
 	}
-	v.nextFrame = now.Add(frameEvery)
-	rects := v.dirt.take()
+
+	v.nextFrame = now.Add(frameInterval)
+	rects := v.damage.takeRects()
 	v.encoder.Begin(budget)
 	for i, r := range rects {
 		pixels, err := v.display.Grab(r.Add(v.region.Min))
 		if err != nil {
 			return err
 		}
-		for _, left := range v.encoder.Add(r, pixels) {
-			v.dirt.add(left)
+		for _, unsent := range v.encoder.Add(r, pixels) {
+			v.damage.add(unsent)
 		}
-		if v.encoder.Full() || i == 0 && r.Dx()*r.Dy() >= aloneFrom {
-			for _, left := range rects[i+1:] {
-				v.dirt.add(left)
+
+		needsOwnFrame := i == 0 && r.Dx()*r.Dy() >= ownFrameArea
+		if v.encoder.Full() || needsOwnFrame {
+			for _, unsent := range rects[i+1:] {
+				v.damage.add(unsent)
 			}
 			break
 		}
 	}
-	frame, left, err := v.encoder.Finish(uint32(now.Sub(v.begun).Milliseconds()), !v.dirt.some && v.motion.region.Empty()) // wraps after 49 days
-	for _, r := range left {
-		v.dirt.add(r)
+
+	millis := uint32(now.Sub(v.startedAt).Milliseconds()) // wraps after 49 days
+	complete := !v.damage.dirty && v.motion.region.Empty()
+	frame, unsent, err := v.encoder.Finish(millis, complete)
+	for _, r := range unsent {
+		v.damage.add(r)
 	}
 	if err != nil {
 		return err
 	}
-	v.changes = 0
-	if v.dirt.some { // what is left goes on as soon as there is room
+
+	v.layoutChanges = 0
+	if v.damage.dirty { // send the rest as soon as the pacer allows
 		v.nextFrame = now
 	}
 	if frame == nil {
 		return nil
 	}
-	v.motion.chooser.Sent(now.Sub(v.begun), len(frame), false)
-	if err := v.ship(ctx, now, frame, false); err != nil {
+
+	v.motion.chooser.Sent(now.Sub(v.startedAt), len(frame), false)
+	if err := v.sendFrame(ctx, now, frame, false); err != nil {
 		return err
 	}
-	if v.motion.region.Empty() && v.recorder.due(now) {
-		v.seekPoint(now)
+	if v.motion.region.Empty() && v.recorder.seekPointDue(now) {
+		v.recordSeekPoint(now)
 	}
 	return nil
 }
 
-// ship sends a frame, of tiles or of a film.
-func (v *viewer) ship(ctx context.Context, now time.Time, frame []byte, film bool) error {
+// sendFrame accounts for, records and sends an encoded frame of tiles or of video.
+func (v *viewer) sendFrame(ctx context.Context, now time.Time, frame []byte, isVideo bool) error {
 	v.mu.Lock()
-	v.pacer.sent(v.encoder.Number(), len(frame), film, now)
+	v.pacer.recordSent(v.encoder.Number(), len(frame), isVideo, now)
 	v.mu.Unlock()
+
 	v.meter.bytes += len(frame)
 	v.meter.frames++
-	v.recorder.frame(frame, v.encoder, film)
-	return parts(frame, v.buffer, func(m []byte) error {
+	v.recorder.addFrame(frame, v.encoder, isVideo)
+
+	return splitFrame(frame, v.buffer, func(m []byte) error {
 		v.buffer = m
-		return v.send(ctx, m)
+		return v.sendMessage(ctx, m)
 	})
 }
 
-// room is how long a frame may be now.
-func (v *viewer) room(now time.Time) int {
+// frameBudget returns how many bytes a frame of tiles may have now.
+func (v *viewer) frameBudget(now time.Time) int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.pacer.room(now)
+	return v.pacer.frameBudget(now)
 }
 
-// ahead tells that a picture of a video may be begun.
-func (v *viewer) ahead(now time.Time) bool {
+// canEncodeVideo reports whether the pacer allows encoding another video frame.
+func (v *viewer) canEncodeVideo(now time.Time) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.pacer.ahead(now)
+	return v.pacer.canEncodeVideo(now)
 }
 
-// fits tells from when on the picture of a video that is ready may go out.
-func (v *viewer) fits(now time.Time) time.Time {
+// videoSendTime returns when the bandwidth limit allows sending the pending video frame.
+func (v *viewer) videoSendTime(now time.Time) time.Time {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.pacer.budget.fits(len(v.motion.ready.packet.Bytes), now)
+	return v.pacer.budget.earliestSend(len(v.motion.pending.packet.Bytes), now)
 }

@@ -2,23 +2,22 @@ package screen
 
 import "time"
 
-// filmEvery is the time from one picture of a video to the next, in the mean.
-// It is a little below that of 30 a second: a film that is a trace quicker
-// would wait longer with each picture, and lose one in the end.
-const filmEvery = time.Second / 32
+// videoInterval is the average time between two video frames. It allows a little more than 30
+// frames a second. Otherwise a video that plays slightly faster would lag more with each frame, and
+// eventually lose one.
+const videoInterval = time.Second / 32
 
-// frameClock says when pictures of a video may be grabbed: one for each filmEvery,
-// and each as soon as it was painted. Who asked late may ask early the next
-// time, by one picture: a beat that a film has to fall in with would make all
-// of its pictures wait.
+// frameClock limits the grabbing of video frames to one per videoInterval on average. After a late
+// grab the next may be early, by up to one interval, so that each frame can be grabbed as soon as
+// it is painted. A fixed tick would make every frame wait.
 type frameClock struct {
-	next time.Time // when the next may be grabbed
+	next time.Time // when the next frame may be grabbed
 }
 
-// took notes that a picture is grabbed.
-func (b *frameClock) took(now time.Time) {
-	if early := now.Add(-filmEvery); b.next.Before(early) {
-		b.next = early
+// recordGrab advances the clock for a frame that is grabbed now.
+func (c *frameClock) recordGrab(now time.Time) {
+	if early := now.Add(-videoInterval); c.next.Before(early) {
+		c.next = early
 	}
-	b.next = b.next.Add(filmEvery)
+	c.next = c.next.Add(videoInterval)
 }

@@ -36,7 +36,7 @@ func TestBeat(t *testing.T) {
 				if wait := now.Sub(dirty); wait > film.wait+jitter {
 					t.Errorf("%v a second, by %v unsteady: picture %d waits for %v", film.rate, jitter, grabs, wait)
 				}
-				b.took(now)
+				b.recordGrab(now)
 				dirty = time.Time{}
 			}
 			const seconds = 20

@@ -18,22 +18,21 @@ const (
 	Control = "control"
 )
 
-// Config says what a device shows.
+// Config configures a device's remote desktop sessions.
 type Config struct {
 	Backend Backend
-	// Video starts what makes video of a part of the picture; nil is the codec
-	// helper that the binary carries.
+	// Video starts a video encoder for a region of the picture. nil uses the codec helper that is
+	// embedded in the binary.
 	Video func(context.Context, codec.Options) (Coder, error)
-	// Mesh is the name that a person at a display is told.
+	// Mesh is the mesh's name, as shown to the person at a display.
 	Mesh string
-	// Log is for the device's own log; nil is silence.
+	// Log is the device's own log; nil discards messages.
 	Log *slog.Logger
-	// ProgramDir is that of codec.Options.
+	// ProgramDir is where the codec helper may be unpacked; see codec.Options.
 	ProgramDir string
 }
 
-// Kinds gives the kinds "view" and "control" of a device. They know of each
-// other's viewers.
+// Kinds returns the session kinds "view" and "control", which share one set of viewers.
 func Kinds(cfg Config) []session.Kind {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -41,7 +40,8 @@ func Kinds(cfg Config) []session.Kind {
 	if cfg.Video == nil {
 		cfg.Video = startCodec
 	}
-	s := &viewerSet{cfg: cfg, places: map[string]int{}, viewers: map[*viewer]struct{}{}, away: map[string]time.Time{}, withdrawn: map[string][]time.Time{}}
+
+	s := &viewerSet{cfg: cfg, slots: map[string]int{}, viewers: map[*viewer]struct{}{}, blockedUntil: map[string]time.Time{}, withdrawn: map[string][]time.Time{}}
 	return []session.Kind{&kind{View, s}, &kind{Control, s}}
 }
 
@@ -59,89 +59,97 @@ func (k *kind) Admit(r session.Request) error {
 	if _, err := decodeRequest(r.Payload); err != nil {
 		return err
 	}
-	return k.viewers.has(r.Technician)
+	return k.viewers.checkCapacity(r.Technician)
 }
 
-// Serve implements session.Kind. What ends it on the device's side is an
-// *session.EndError: the technician is told.
+// Serve implements session.Kind. If the device's side ends the session, the error is a
+// *session.EndError, whose reason is sent to the technician.
 func (k *kind) Serve(ctx context.Context, s session.Stream, r session.Request) error {
-	asked, err := decodeRequest(r.Payload)
+	options, err := decodeRequest(r.Payload)
 	if err != nil {
 		return err
 	}
-	back, err := k.viewers.reserve(r.Technician)
+
+	releaseSlot, err := k.viewers.reserveSlot(r.Technician)
 	if err != nil {
 		return err
 	}
-	defer back()
-	whole := ctx
+	defer releaseSlot()
+
+	streamCtx := ctx
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	v := newViewer(k, s, r, asked)
-	v.halt = cancel
-	seated := make(chan struct{}) // closed when no input is done any more
+	v := newViewer(k, s, r, options)
+	v.cancel = cancel
+
+	inputDone := make(chan struct{}) // closed when no more input is applied
 	err = session.Work{
-		Take: v.take,
+		Take: v.handleMessage,
 		Last: func(ctx context.Context, why error) {
-			close(v.inputs) // nobody else sends there
+			close(v.inputs) // only this goroutine sends on it
 			if errors.Is(why, io.EOF) {
 				select {
-				case <-seated:
+				case <-inputDone:
 				case <-ctx.Done():
-				case <-time.After(lastInputs):
+				case <-time.After(inputDrainTimeout):
 				}
 			}
 		},
 		Run: func(ctx context.Context) error {
 			go func() { // ends with ctx, waited for below
-				defer close(seated)
+				defer close(inputDone)
 				if err := v.serveSeat(ctx); err != nil {
 					cancel(err)
 				}
 			}()
+
 			err := v.run(ctx)
 			cancel(err)
-			<-seated
+			<-inputDone
 			return err
 		},
 	}.Serve(ctx, s)
+
 	var end *session.EndError
-	if errors.Is(err, ErrStopped) || errors.As(err, &end) && end.Reason == session.ReasonEnded { // by who is at the device
-		k.viewers.sendAway(r.Technician)
+	endedAtDevice := errors.Is(err, ErrStopped) || (errors.As(err, &end) && end.Reason == session.ReasonEnded)
+	if endedAtDevice {
+		k.viewers.blockTechnician(r.Technician)
 	}
-	told := ended(err)
-	v.part(whole, err, told)
+
+	explained := explainEnd(err)
+	v.sendEndEvents(streamCtx, err, explained)
 	switch {
-	case told == nil:
+	case explained == nil:
 		return err
-	case told.said.Code == words.DisplayEnded:
+	case explained.message.Code == words.DisplayEnded:
 		k.viewers.cfg.Log.Info("display ended", "session", r.ID.String(), "error", err)
 	}
-	return errors.Join(&session.EndError{Reason: told.Error(), Unavailable: told.unavailable}, told.cause)
+	return errors.Join(&session.EndError{Reason: explained.Error(), Unavailable: explained.unavailable}, explained.cause)
 }
 
-// over is an end that the technician is told of.
-type over struct {
-	said        words.Sentence
+// endError ends a session with a message for the technician.
+type endError struct {
+	message     words.Sentence
 	unavailable bool  // as in session.EndError
 	cause       error // for the device's own log
 }
 
-func (o *over) Error() string { return o.said.String() }
-func (o *over) Unwrap() error { return o.cause }
+func (e *endError) Error() string { return e.message.String() }
+func (e *endError) Unwrap() error { return e.cause }
 
-// ended is what the technician is told of an end, if anything.
-func ended(err error) (told *over) {
-	var no *Unavailable
+// explainEnd returns the message for the technician about an error that ended the session, or nil
+// if there is none.
+func explainEnd(err error) (explained *endError) {
+	var unavailable *Unavailable
 	switch {
-	case errors.As(err, &told):
-		return told
-	case errors.As(err, &no):
-		return &over{said: no.Said, unavailable: true}
+	case errors.As(err, &explained):
+		return explained
+	case errors.As(err, &unavailable):
+		return &endError{message: unavailable.Said, unavailable: true}
 	case errors.Is(err, ErrStopped):
-		return &over{said: words.Stopped.Say()}
+		return &endError{message: words.Stopped.Say()}
 	case errors.Is(err, ErrGone):
-		return &over{said: words.DisplayEnded.Say(), unavailable: true}
+		return &endError{message: words.DisplayEnded.Say(), unavailable: true}
 	}
 	return nil
 }

@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// staleAfter is how long something may have been painted and not sent before
-	// the link counts as too slow.
+	// staleAfter is how long damage may stay unsent before the link counts as too slow.
 	staleAfter = 250 * time.Millisecond
 )
 
-// Coder makes video: a *codec.Encoder.
+// Coder is a video encoder, as implemented by *codec.Encoder. Lay copies changed pixels into the
+// encoder's picture, and Encode encodes that picture.
 type Coder interface {
 	Lay(r image.Rectangle, pixels []byte, stride int) error
 	Encode(ctx context.Context, at time.Duration, key bool) (codec.Packet, error)
@@ -30,62 +30,64 @@ type Coder interface {
 
 func startCodec(ctx context.Context, o codec.Options) (Coder, error) {
 	e, err := codec.Start(ctx, o)
-	if err != nil { // not a nil pointer in an interface
+	if err != nil { // avoid an interface that holds a nil pointer
 		return nil, err
 	}
 	return e, nil
 }
 
-// motion is the part of one viewer's picture that travels as video: a
-// rectangle whose damage is laid before a codec instead of among the tiles.
+// motion is the region of one viewer's picture that is sent as video. Damage inside the region goes
+// to a video codec instead of the lossless tile encoder.
 //
-//	none --chosen--> starting --started--> moving --rests--> none
+//	none --chosen--> starting --started--> moving --stops changing--> none
 //	                     |failed for good: lossless from then on
 //
-// The codec starts and encodes in a goroutine, one thing at a time; all else is
-// for the goroutine that has the viewer.
+// Starting the codec and encoding run as background tasks, one at a time. Everything else runs in
+// the viewer's goroutine.
 type motion struct {
-	chooser  *video.Chooser
-	choice   video.Choice
-	region   image.Rectangle // what is video now
-	dirt     *damageMap      // of the region, in pixels of its own
-	coder    Coder
-	beat     frameClock
-	quarters int       // of its width and height that are encoded; 0 is all
-	clean    time.Time // when last nothing was left to send as tiles
+	chooser    *video.Chooser
+	choice     video.Choice
+	region     image.Rectangle // empty while there is no video
+	damage     *damageMap      // relative to the region's corner
+	coder      Coder
+	clock      frameClock
+	quarters   int       // the encoded size, in quarters of the region's sides; 0 is full size
+	caughtUpAt time.Time // when no tiles were last waiting to be sent
 
-	busy    context.CancelFunc // ends what the goroutine does; nil: it does nothing
-	results chan filmed
-	ready   *filmed // a picture that the viewer's limit holds back
+	cancelTask context.CancelFunc // cancels the background task; nil if there is none
+	results    chan codecResult
+	pending    *codecResult // a frame that the viewer's bandwidth limit holds back
 }
 
-// filmed is what the goroutine has done.
-type filmed struct {
-	coder  Coder // started
+// codecResult is the result of a background task: a started coder, or an encoded frame.
+type codecResult struct {
+	coder  Coder // set if the task started a coder
 	packet codec.Packet
-	at     time.Duration // when it was grabbed
+	at     time.Duration // when the frame was grabbed, since the session's start
 	err    error
 }
 
 func newMotion(size image.Point, now time.Time) *motion {
-	return &motion{chooser: video.New(size), clean: now, results: make(chan filmed, 1)}
+	return &motion{chooser: video.New(size), caughtUpAt: now, results: make(chan codecResult, 1)}
 }
 
-// close ends the video; the picture goes with it.
+// close stops the background task and the coder, and clears the region. m may be nil.
 func (m *motion) close() {
 	if m == nil {
 		return
 	}
-	if m.busy != nil {
-		m.busy()
-		if m.ready == nil {
+
+	if m.cancelTask != nil {
+		m.cancelTask()
+		if m.pending == nil {
 			if r := <-m.results; r.coder != nil {
 				m.coder = r.coder
 			}
 		}
-		m.busy = nil
-		m.ready = nil
+		m.cancelTask = nil
+		m.pending = nil
 	}
+
 	if m.coder != nil {
 		_ = m.coder.Close() // nothing can be done about it
 		m.coder = nil
@@ -93,138 +95,153 @@ func (m *motion) close() {
 	m.region = image.Rectangle{}
 }
 
-// do runs f beside the viewer, which is woken when it is done.
-func (v *viewer) do(ctx context.Context, f func(context.Context) filmed) {
+// startCodecTask runs f in the background, and wakes the viewer when f is done.
+func (v *viewer) startCodecTask(ctx context.Context, f func(context.Context) codecResult) {
 	m := v.motion
-	ctx, m.busy = context.WithCancel(ctx)
+	ctx, m.cancelTask = context.WithCancel(ctx)
 	go func() { // close waits for it
 		m.results <- f(ctx)
 		v.wake()
 	}()
 }
 
-// painted sorts damage, in pixels of the picture, into tiles and video.
-func (v *viewer) painted(now time.Time, r image.Rectangle) {
+// addDamage divides damage, in picture coordinates, between the tiles and the video.
+func (v *viewer) addDamage(now time.Time, r image.Rectangle) {
 	m := v.motion
-	m.chooser.Painted(now.Sub(v.begun), r)
+	m.chooser.Painted(now.Sub(v.startedAt), r)
 	inside := r.Intersect(m.region)
 	if inside.Empty() {
-		v.dirt.add(r)
+		v.damage.add(r)
 		return
 	}
-	m.dirt.add(inside.Sub(m.region.Min))
-	v.dirt.add(image.Rect(r.Min.X, r.Min.Y, r.Max.X, inside.Min.Y))
-	v.dirt.add(image.Rect(r.Min.X, inside.Max.Y, r.Max.X, r.Max.Y))
-	v.dirt.add(image.Rect(r.Min.X, inside.Min.Y, inside.Min.X, inside.Max.Y))
-	v.dirt.add(image.Rect(inside.Max.X, inside.Min.Y, r.Max.X, inside.Max.Y))
+
+	m.damage.add(inside.Sub(m.region.Min))
+	v.damage.add(image.Rect(r.Min.X, r.Min.Y, r.Max.X, inside.Min.Y))
+	v.damage.add(image.Rect(r.Min.X, inside.Max.Y, r.Max.X, r.Max.Y))
+	v.damage.add(image.Rect(r.Min.X, inside.Min.Y, inside.Min.X, inside.Max.Y))
+	v.damage.add(image.Rect(inside.Max.X, inside.Min.Y, r.Max.X, inside.Max.Y))
 }
 
-// film does what is due of the video.
-func (v *viewer) film(ctx context.Context, now time.Time) error {
+// videoWaiting reports whether the video has damage to encode, and no background task is running.
+func (m *motion) videoWaiting() bool {
+	return !m.region.Empty() && m.cancelTask == nil && m.damage.dirty
+}
+
+// updateVideo handles the result of the background task, chooses the video region again, and starts
+// encoding the next frame if one is due.
+func (v *viewer) updateVideo(ctx context.Context, now time.Time) error {
 	m := v.motion
 	select {
 	case r := <-m.results:
-		m.ready = &r
+		m.pending = &r
 	default:
 	}
-	if r := m.ready; r != nil && !v.fits(now).After(now) {
-		m.busy()
-		m.busy = nil
-		m.ready = nil
-		if err := v.filmed(ctx, now, *r); err != nil {
+	if r := m.pending; r != nil && !v.videoSendTime(now).After(now) {
+		m.cancelTask()
+		m.cancelTask = nil
+		m.pending = nil
+		if err := v.handleCodecResult(ctx, now, *r); err != nil {
 			return err
 		}
 	}
+
 	v.mu.Lock()
-	link := video.Link{Rate: v.pacer.best(), Most: v.pacer.budget.most}
-	wish := v.wished
-	heard := v.pacer.heard(now)
+	link := video.Link{Rate: v.pacer.peakRate(), Most: v.pacer.budget.limit}
+	mode := v.desiredMode
+	isWatching := v.pacer.hasRecentAck(now)
 	v.mu.Unlock()
-	if !v.dirt.some || !heard { // a viewer that does not look is not behind
-		m.clean = now
+
+	if !v.damage.dirty || !isWatching { // a hidden page does not count as lagging
+		m.caughtUpAt = now
 	}
 	if v.noVideo != nil {
-		wish = video.Lossless
+		mode = video.Lossless
 	}
-	m.chooser.Wish(wish)
-	m.chooser.Sent(now.Sub(v.begun), 0, now.Sub(m.clean) > staleAfter)
-	choice := m.chooser.Choose(now.Sub(v.begun), link)
-	idle := m.coder == nil && m.busy == nil && !choice.Region.Empty()
-	if choice.Region != m.choice.Region || choice.Codec != m.choice.Codec || idle {
-		if m.busy != nil { // what it does is of no use any more
-			m.busy()
+
+	m.chooser.Wish(mode)
+	m.chooser.Sent(now.Sub(v.startedAt), 0, now.Sub(m.caughtUpAt) > staleAfter)
+	choice := m.chooser.Choose(now.Sub(v.startedAt), link)
+	needsCoder := m.coder == nil && m.cancelTask == nil && !choice.Region.Empty()
+	if choice.Region != m.choice.Region || choice.Codec != m.choice.Codec || needsCoder {
+		if m.cancelTask != nil { // the running task is obsolete
+			m.cancelTask()
 			return nil
 		}
-		v.turn(ctx, choice)
+		v.switchVideo(ctx, choice)
 	}
 	m.choice = choice
-	if m.region.Empty() || m.busy != nil || !m.dirt.some || now.Before(m.beat.next) || !v.ahead(now) {
+
+	if !m.videoWaiting() || now.Before(m.clock.next) || !v.canEncodeVideo(now) {
 		return nil
 	}
-	return v.shoot(ctx, now)
+	return v.encodeVideoFrame(ctx, now)
 }
 
-// turn ends the video there is and begins the one that is chosen.
-func (v *viewer) turn(ctx context.Context, choice video.Choice) {
+// switchVideo ends the current video, and starts a coder for the chosen region, if there is one.
+func (v *viewer) switchVideo(ctx context.Context, choice video.Choice) {
 	m := v.motion
-	v.dirt.add(m.region) // built up without loss
+	v.damage.add(m.region) // send the old region again without loss
 	m.close()
 	if choice.Region.Empty() {
 		return
 	}
+
 	o := codec.Options{Codec: choice.Codec, Width: choice.Region.Dx(), Height: choice.Region.Dy(), Kbit: choice.Kbit, Log: v.kind.viewers.cfg.Log}
 	o.ProgramDir = v.kind.viewers.cfg.ProgramDir
-	v.do(ctx, func(ctx context.Context) filmed {
+	v.startCodecTask(ctx, func(ctx context.Context) codecResult {
 		c, err := v.kind.viewers.cfg.Video(ctx, o)
-		return filmed{coder: c, err: err}
+		return codecResult{coder: c, err: err}
 	})
 }
 
-// filmed takes what the goroutine has done.
-func (v *viewer) filmed(ctx context.Context, now time.Time, r filmed) error {
+// handleCodecResult adopts a started coder, or sends an encoded frame.
+func (v *viewer) handleCodecResult(ctx context.Context, now time.Time, r codecResult) error {
 	m := v.motion
 	switch {
 	case r.coder != nil:
 		m.coder = r.coder
 		m.region = m.choice.Region
 		v.encoder.Forget(m.region)
-		v.dirt.drop(m.region)
-		m.dirt = newDamageMap(m.region.Size())
-		m.dirt.add(image.Rectangle{Max: m.region.Size()})
+		v.damage.clearCells(m.region)
+		m.damage = newDamageMap(m.region.Size())
+		m.damage.add(image.Rectangle{Max: m.region.Size()})
 		return nil
 	case errors.Is(r.err, context.Canceled):
 		return nil
-	case r.err != nil: // whatever it is, the picture goes on without
+	case r.err != nil: // after any failure the session continues without video
 		why := words.VideoFailed.Say(r.err.Error())
 		if errors.Is(r.err, codec.ErrMissing) {
 			why = words.NoCodecs.Say()
 		}
 		v.noVideo = &why
 		v.kind.viewers.cfg.Log.Warn("video ended", "session", v.request.ID.String(), "error", r.err)
-		v.say(why)
+		v.queueNote(why)
 		return nil
 	case len(r.packet.Bytes) == 0:
 		return nil
 	}
+
 	m.quarters = r.packet.Quarters
-	if r.packet.Key && v.recorder.due(now) {
-		v.seekPoint(now)
+	if r.packet.Key && v.recorder.seekPointDue(now) {
+		v.recordSeekPoint(now)
 	}
+
 	frame, err := v.encoder.Video(uint32(r.at.Milliseconds()), byte(m.choice.Codec), m.region, r.packet.Key, r.packet.Bytes) // wraps after 49 days
 	if err != nil {
 		return err
 	}
-	return v.ship(ctx, now, frame, true)
+	return v.sendFrame(ctx, now, frame, true)
 }
 
-// shoot grabs what was painted in the region and has it encoded.
-func (v *viewer) shoot(ctx context.Context, now time.Time) error {
+// encodeVideoFrame grabs the damage in the video region, and starts encoding it in the background.
+func (v *viewer) encodeVideoFrame(ctx context.Context, now time.Time) error {
 	m := v.motion
-	m.beat.took(now)
+	m.clock.recordGrab(now)
 	v.mu.Lock()
-	v.pacer.budget.film()
+	v.pacer.budget.dropSavings()
 	v.mu.Unlock()
-	for _, r := range m.dirt.take() {
+
+	for _, r := range m.damage.takeRects() {
 		pixels, err := v.display.Grab(r.Add(m.region.Min).Add(v.region.Min))
 		if err != nil {
 			return err
@@ -233,37 +250,40 @@ func (v *viewer) shoot(ctx context.Context, now time.Time) error {
 			return fmt.Errorf("film: %w", err)
 		}
 	}
+
 	m.coder.SetBitrate(m.choice.Kbit)
-	at := now.Sub(v.begun)
+	at := now.Sub(v.startedAt)
 	coder := m.coder
-	key := v.recorder.due(now)
-	v.do(ctx, func(ctx context.Context) filmed {
+	key := v.recorder.seekPointDue(now)
+	v.startCodecTask(ctx, func(ctx context.Context) codecResult {
 		packet, err := coder.Encode(ctx, at, key)
-		return filmed{packet: packet, at: at, err: err}
+		return codecResult{packet: packet, at: at, err: err}
 	})
 	return nil
 }
 
-// how tells in what way the picture travels, and why.
-func (v *viewer) how(q *warrenv1.ScreenQuality) {
+// describeEncoding records in q whether the picture is sent as video or without loss, and why.
+func (v *viewer) describeEncoding(q *warrenv1.ScreenQuality) {
 	m := v.motion
 	q.Mode = "lossless"
 	q.Codec = "zstd"
 	why := []words.Sentence{m.choice.Why}
 	switch {
 	case !m.region.Empty():
-		q.Mode, q.Codec = "video", m.choice.Codec.String()
+		q.Mode = "video"
+		q.Codec = m.choice.Codec.String()
 		if m.quarters > 0 && m.quarters < 4 {
 			why = append(why, words.FewerPixels.Say(strconv.Itoa(25*m.quarters)))
 		}
 	case v.noVideo != nil:
 		why[0] = *v.noVideo
 	}
+
 	for i, s := range why {
 		if i > 0 {
 			q.Why += "; "
 		}
 		q.Why += s.String()
-		q.Said = append(q.Said, said(s))
+		q.Said = append(q.Said, sentenceToProto(s))
 	}
 }

@@ -6,245 +6,257 @@ import (
 )
 
 const (
-	// queueTarget is how long what was sent may wait on the way, beyond the
-	// time that an empty way takes.
+	// queueTarget is the acceptable queueing delay, on top of the round trip of an idle link.
 	queueTarget = 60 * time.Millisecond
-	// firstWindow is in flight before anything was measured, leastWindow on the
-	// thinnest link, mostWindow on the fastest.
-	firstWindow = 32 << 10
-	leastWindow = 3 << 10
-	mostWindow  = 4 << 20
-	// shortTime is too short to tell a rate from.
-	shortTime = 2 * time.Millisecond
-	// smallFrame takes no time worth speaking of on the way, in bytes.
+	// The window is how many bytes may be in flight: initialWindow before anything is measured,
+	// minWindow on the slowest link, and maxWindow on the fastest.
+	initialWindow = 32 << 10
+	minWindow     = 3 << 10
+	maxWindow     = 4 << 20
+	// minRateSample is the shortest time from which a rate is derived.
+	minRateSample = 2 * time.Millisecond
+	// smallFrame is the size, in bytes, up to which a frame's transmission time is negligible.
 	smallFrame = 2 << 10
-	// The way may have become longer: its length is measured anew this often.
-	measureEvery = 10 * time.Second
+	// probeInterval is how often the base round trip is measured again, since it may have grown.
+	probeInterval = 10 * time.Second
 	// rateMemory is how long the highest rate seen counts.
 	rateMemory = time.Second
-	// hearing is how long after an acknowledgement a viewer counts as looking on:
-	// a page that is hidden acknowledges nothing.
-	hearing = time.Second
-	// mostFlight bounds the frames in flight.
-	mostFlight = 64
+	// ackFreshness is how long after an acknowledgement a viewer counts as watching. A hidden page
+	// acknowledges nothing.
+	ackFreshness = time.Second
+	// maxFramesInFlight bounds the frames in flight.
+	maxFramesInFlight = 64
 )
 
-// pacer decides how much may be on the way to the viewer: what the link
-// delivers in the time that an empty way takes and queueTarget. It measures
-// both from acknowledgements, as BBR does: the rate from what was delivered
-// between a frame's sending and its acknowledgement, the way's length from
-// frames that found it empty.
+// pacer is the congestion control for frames. It allows as many bytes in flight as the link
+// delivers in the base round trip plus queueTarget. Like BBR, it measures from acknowledgements:
+// the rate from the bytes delivered between sending a frame and its acknowledgement, and the base
+// round trip from frames sent on an idle link.
 //
-//	starting: the window grows by what is acknowledged, until the queue shows
-//	steady:   it grows slowly while the queue is short, and shrinks to rate
-//	          times time where it is long
-//	emptying: at first, and now and then, all has to be acknowledged before a
-//	          short frame is sent, which measures the way
+//	slow start: the window grows by the bytes acknowledged, until a queue builds up
+//	steady:     the window grows slowly while the queue is short, and shrinks to rate
+//	            times delay when the queue is long
+//	probing:    at first, and every probeInterval, all frames must be acknowledged before
+//	            a short frame is sent, which measures the base round trip
 //
-// It knows no clock: every call says what time it is.
+// The pacer reads no clock: callers pass the time.
 type pacer struct {
-	window   float64
-	starting bool
-	budget   bandwidthBudget
+	window    float64
+	slowStart bool
+	budget    bandwidthBudget // the limit that the viewer has set
 
-	flight    []flying
-	inFlight  int
-	filmed    flyingFilm // the part of that which is video
-	delivered int
+	flight    []frameInFlight
+	inFlight  int           // bytes
+	video     videoInFlight // the part of flight that is video
+	delivered int           // bytes acknowledged in total
 	ackedAt   time.Time
-	last      uint32 // the highest number acknowledged
+	lastAcked uint32 // the highest number acknowledged
 
-	way        time.Duration // an empty way's time; 0 is unknown
+	baseRTT    time.Duration // the round trip of an idle link; 0 if unknown
 	measuredAt time.Time
-	emptying   bool
+	probing    bool
 	shrunkAt   time.Time
 	rtt        time.Duration // of the last frame acknowledged
 
-	rate      [2]float64 // bytes a second, the highest of this span and of the one before
+	rate      [2]float64 // the highest bytes a second in this period and the previous one
 	rateSince time.Time
 }
 
-// flyingFilm counts what of a video is on the way.
-type flyingFilm struct{ frames, bytes int }
+// videoInFlight counts the unacknowledged video frames and their bytes.
+type videoInFlight struct{ frames, bytes int }
 
-// flying is a frame on the way.
-type flying struct {
+// frameInFlight is a frame that was sent and is not yet acknowledged.
+type frameInFlight struct {
 	number        uint32
 	bytes         int
-	at            time.Time
-	delivered     int       // by the time it was sent
-	deliveredAt   time.Time // when that was
-	alone, capped bool      // it found the way empty; it filled the window
-	film          bool
+	sentAt        time.Time
+	delivered     int       // pacer.delivered when the frame was sent
+	deliveredAt   time.Time // when that count was reached
+	alone         bool      // nothing else was in flight
+	windowLimited bool      // with this frame, at least half of the window was in use
+	isVideo       bool
 }
 
-func newPacer() *pacer { return &pacer{window: firstWindow, starting: true} }
+func newPacer() *pacer { return &pacer{window: initialWindow, slowStart: true} }
 
-// room is how many bytes a frame may have now; 0 is none, until something is
-// acknowledged.
-func (p *pacer) room(now time.Time) int {
-	n := p.carries(now)
-	if may, bound := p.budget.has(now); bound {
-		if may < leastWindow/2 {
+// frameBudget returns how many bytes a frame may have now, within the window and the viewer's limit.
+// 0 means that no frame may be sent yet.
+func (p *pacer) frameBudget(now time.Time) int {
+	n := p.linkBudget(now)
+	if available, limited := p.budget.availableBytes(now); limited {
+		if available < minWindow/2 {
 			return 0
 		}
-		n = min(n, int(may))
+		n = min(n, int(available))
 	}
 	return n
 }
 
-// carries is room, as far as the link is concerned.
-func (p *pacer) carries(now time.Time) int {
-	p.emptying = now.Sub(p.measuredAt) > measureEvery
-	window := p.allowed()
+// linkBudget returns how many bytes the window allows a frame now. It starts a probe if one is due.
+func (p *pacer) linkBudget(now time.Time) int {
+	p.probing = now.Sub(p.measuredAt) > probeInterval
+	window := p.effectiveWindow()
 	switch {
-	case p.emptying && p.inFlight > 0 || len(p.flight) >= mostFlight:
+	case p.probing && p.inFlight > 0, len(p.flight) >= maxFramesInFlight:
 		return 0
-	case p.emptying: // a short frame finds out how long the way is
+	case p.probing: // a short frame measures the base round trip
 		return smallFrame / 2
 	}
-	// A video keeps to the link's rate by itself, and what is beside it does not
-	// wait for it.
-	inFlight := p.inFlight - p.filmed.bytes
-	if inFlight > 0 && float64(inFlight)+max(window/4, leastWindow/2) > window {
+
+	// Video keeps to the link's rate by itself, so tiles do not wait for it.
+	inFlight := p.inFlight - p.video.bytes
+	if inFlight > 0 && float64(inFlight)+max(window/4, minWindow/2) > window {
 		return 0
 	}
-	most := max(window/2, leastWindow)
-	if !p.starting {
-		most = min(most, max(p.best()*(queueTarget/2).Seconds(), leastWindow))
+
+	frameLimit := max(window/2, minWindow)
+	if !p.slowStart {
+		frameLimit = min(frameLimit, max(p.peakRate()*(queueTarget/2).Seconds(), minWindow))
 	}
-	return int(max(min(window-float64(inFlight), most), leastWindow/2))
+	return int(max(min(window-float64(inFlight), frameLimit), minWindow/2))
 }
 
-// ahead tells that a picture of a video may be begun. Its length is the
-// codec's affair, which knows the link's rate; what counts here is time: while
-// one picture is encoded, the one before may be on the way and being painted.
-func (p *pacer) ahead(now time.Time) bool {
-	if may, bound := p.budget.has(now); bound && may <= 0 {
+// canEncodeVideo reports whether encoding a video frame may start. The codec fits the size to the
+// link's rate, so only latency counts here: while one frame is encoded, the previous frame may be
+// in flight or being painted.
+func (p *pacer) canEncodeVideo(now time.Time) bool {
+	if available, limited := p.budget.availableBytes(now); limited && available <= 0 {
 		return false
 	}
-	return (p.carries(now) > 0 || !p.emptying) && p.filmed.frames < 2
+	return (p.linkBudget(now) > 0 || !p.probing) && p.video.frames < 2
 }
 
-// allowed is the window within what the viewer wishes.
-func (p *pacer) allowed() float64 {
-	if p.budget.most > 0 {
-		return min(p.window, max(p.budget.most*(p.way+queueTarget).Seconds(), leastWindow))
+// effectiveWindow returns the window, reduced to suit the viewer's bandwidth limit.
+func (p *pacer) effectiveWindow() float64 {
+	if p.budget.limit > 0 {
+		return min(p.window, max(p.budget.limit*(p.baseRTT+queueTarget).Seconds(), minWindow))
 	}
 	return p.window
 }
 
-// sent notes a frame.
-func (p *pacer) sent(number uint32, bytes int, film bool, now time.Time) {
-	f := flying{number: number, bytes: bytes, at: now, delivered: p.delivered, deliveredAt: p.ackedAt, alone: p.inFlight == 0, film: film}
+// recordSent adds a frame to the frames in flight.
+func (p *pacer) recordSent(number uint32, bytes int, isVideo bool, now time.Time) {
+	f := frameInFlight{number: number, bytes: bytes, sentAt: now, delivered: p.delivered, deliveredAt: p.ackedAt, alone: p.inFlight == 0, isVideo: isVideo}
 	if f.alone {
 		f.deliveredAt = now
 	}
+
 	p.inFlight += bytes
-	p.budget.pay(bytes, now)
-	if film {
-		p.filmed.frames++
-		p.filmed.bytes += bytes
+	p.budget.chargeFrame(bytes, now)
+	if isVideo {
+		p.video.frames++
+		p.video.bytes += bytes
 	}
-	f.capped = float64(p.inFlight) >= p.window/2
+
+	f.windowLimited = float64(p.inFlight) >= p.window/2
 	p.flight = append(p.flight, f)
 }
 
-// acked notes that all frames up to number are painted.
-func (p *pacer) acked(number uint32, now time.Time) error {
+// recordAck records that the viewer has painted all frames up to number.
+func (p *pacer) recordAck(number uint32, now time.Time) error {
 	if len(p.flight) == 0 || number < p.flight[0].number {
-		if number > p.last {
+		if number > p.lastAcked {
 			return fmt.Errorf("acknowledges frame %d, which was not sent: %w", number, errMessage)
 		}
-		return nil // again, or out of date: a view that has changed since
+		return nil // a duplicate, or from before a change of view
 	}
 	if number > p.flight[len(p.flight)-1].number {
 		return fmt.Errorf("acknowledges frame %d, which was not sent: %w", number, errMessage)
 	}
-	var f flying
+
+	var f frameInFlight
 	bytes := 0
-	capped := false
+	windowLimited := false
 	for len(p.flight) > 0 && p.flight[0].number <= number {
 		f = p.flight[0]
 		p.flight = p.flight[1:]
 		bytes += f.bytes
-		if f.film {
-			p.filmed.frames--
-			p.filmed.bytes -= f.bytes
+		if f.isVideo {
+			p.video.frames--
+			p.video.bytes -= f.bytes
 		}
-		capped = capped || f.capped
+		windowLimited = windowLimited || f.windowLimited
 	}
-	p.last = number
+
+	p.lastAcked = number
 	p.inFlight -= bytes
 	p.delivered += bytes
 	p.ackedAt = now
-	p.rtt = now.Sub(f.at)
-	p.measure(f, now)
-	p.adjust(bytes, capped, now)
+	p.rtt = now.Sub(f.sentAt)
+
+	p.updateEstimates(f, now)
+	p.adjustWindow(bytes, windowLimited, now)
 	return nil
 }
 
-// measure learns from a frame that has arrived.
-func (p *pacer) measure(f flying, now time.Time) {
+// updateEstimates updates the rate and the base round trip from an acknowledged frame.
+func (p *pacer) updateEstimates(f frameInFlight, now time.Time) {
 	took := now.Sub(f.deliveredAt)
-	if f.alone { // the way's own time says nothing of the rate
-		if took -= p.way; f.bytes <= smallFrame || took < shortTime {
+	if f.alone { // the base round trip says nothing about the rate
+		took -= p.baseRTT
+		if f.bytes <= smallFrame || took < minRateSample {
 			took = 0
 		}
 	}
+
 	if took > 0 {
 		rate := float64(p.delivered-f.delivered) / took.Seconds()
 		if now.Sub(p.rateSince) > rateMemory {
 			p.rate[1] = p.rate[0]
 			p.rate[0] = 0
 			p.rateSince = now
-			if !f.capped { // an idle viewer's link is no slower for that
+			if !f.windowLimited { // light traffic does not mean that the link is slower
 				p.rate[0] = p.rate[1]
 			}
 		}
 		p.rate[0] = max(p.rate[0], rate)
 	}
-	if f.alone && p.emptying || p.rtt <= p.way {
-		p.way = p.empty(f)
+
+	wasProbe := f.alone && p.probing
+	if wasProbe || p.rtt <= p.baseRTT {
+		p.baseRTT = p.estimateBaseRTT(f)
 		p.measuredAt = now
-		p.emptying = false
+		p.probing = false
 	}
 }
 
-// empty is the way's time as f, which found it empty, tells. One that is not
-// short has taken time of its own, as far as that is known; a picture of a
-// video has the length that it has.
-func (p *pacer) empty(f flying) time.Duration {
-	if f.bytes <= smallFrame || p.rtt <= p.way || p.way == 0 || p.best() == 0 {
+// estimateBaseRTT returns the base round trip as measured by f, which met no queue. A video frame
+// cannot be kept short for the probe, so a large frame's transmission time is subtracted, if that
+// is known.
+func (p *pacer) estimateBaseRTT(f frameInFlight) time.Duration {
+	hasEstimates := p.baseRTT != 0 && p.peakRate() != 0
+	if f.bytes <= smallFrame || p.rtt <= p.baseRTT || !hasEstimates {
 		return p.rtt
 	}
-	own := time.Duration(float64(f.bytes) / p.best() * float64(time.Second))
-	return max(p.rtt-own, p.way)
+
+	transmission := time.Duration(float64(f.bytes) / p.peakRate() * float64(time.Second))
+	return max(p.rtt-transmission, p.baseRTT)
 }
 
-// heard tells that something was acknowledged of late.
-func (p *pacer) heard(now time.Time) bool { return now.Sub(p.ackedAt) <= hearing }
+// hasRecentAck reports whether the viewer has acknowledged a frame within ackFreshness.
+func (p *pacer) hasRecentAck(now time.Time) bool { return now.Sub(p.ackedAt) <= ackFreshness }
 
-// best is the highest rate of late, in bytes a second.
-func (p *pacer) best() float64 { return max(p.rate[0], p.rate[1]) }
+// peakRate returns the highest recent delivery rate, in bytes a second.
+func (p *pacer) peakRate() float64 { return max(p.rate[0], p.rate[1]) }
 
-// adjust moves the window.
-func (p *pacer) adjust(bytes int, capped bool, now time.Time) {
-	queue := p.rtt - p.way
+// adjustWindow grows or shrinks the window by the queueing delay, after bytes were acknowledged.
+func (p *pacer) adjustWindow(bytes int, windowLimited bool, now time.Time) {
+	queue := p.rtt - p.baseRTT
 	switch {
 	case queue > queueTarget:
-		p.starting = false
-		fits := p.best() * (p.way + queueTarget*3/4).Seconds()
-		p.window = min(p.window, fits)
+		p.slowStart = false
+		target := p.peakRate() * (p.baseRTT + queueTarget*3/4).Seconds()
+		p.window = min(p.window, target)
 		if queue > 2*queueTarget && now.Sub(p.shrunkAt) > p.rtt {
 			p.window *= 0.7
 			p.shrunkAt = now
 		}
-	case !capped:
-	case p.starting && queue < queueTarget/2:
+	case !windowLimited:
+	case p.slowStart && queue < queueTarget/2:
 		p.window += float64(bytes)
 	case queue < queueTarget*3/4:
 		p.window += float64(bytes) / 4
 	}
-	p.window = min(max(p.window, leastWindow), mostWindow)
+
+	p.window = min(max(p.window, minWindow), maxWindow)
 }

@@ -13,44 +13,45 @@ import (
 	"warren/session/screen/words"
 )
 
-// mostInputs bounds what waits for the seat: a text that is being typed takes
-// its time, and acknowledgements must not wait behind it.
-const mostInputs = 256
+// maxQueuedInputs limits the input that waits for the seat, which is the display's keyboard and
+// pointer. Typing a text takes time, and acknowledgements must not wait behind it.
+const maxQueuedInputs = 256
 
-// lastInputs is how long what was typed before an orderly end may still take.
-const lastInputs = time.Second
+// inputDrainTimeout is how long queued input may still be applied after an orderly end.
+const inputDrainTimeout = time.Second
 
-// take does what the viewer says, but for input, which goes to serveSeat.
-func (v *viewer) take(ctx context.Context, message []byte) error {
+// handleMessage handles one message from the viewer. It queues input for serveSeat.
+func (v *viewer) handleMessage(ctx context.Context, message []byte) error {
 	in, err := decodeInput(message)
 	if err != nil {
 		return err
 	}
+
 	switch i := in.GetInput().(type) {
-	case nil: // of a later version
+	case nil: // an input from a later version
 		return nil
 	case *warrenv1.ScreenInput_Ack:
 		v.mu.Lock()
-		err := v.pacer.acked(i.Ack.GetNumber(), time.Now())
+		err := v.pacer.recordAck(i.Ack.GetNumber(), time.Now())
 		v.mu.Unlock()
 		v.wake()
 		return err
 	case *warrenv1.ScreenInput_View:
 		v.mu.Lock()
-		v.wish = i.View
+		v.pendingView = i.View
 		v.mu.Unlock()
 		v.wake()
 		return nil
 	case *warrenv1.ScreenInput_Quality:
 		v.mu.Lock()
-		v.pacer.budget.allow(i.Quality.GetMaxKbitS(), time.Now())
+		v.pacer.budget.setLimit(i.Quality.GetMaxKbitS(), time.Now())
 		switch i.Quality.GetMode() {
 		case "lossless":
-			v.wished = video.Lossless
+			v.desiredMode = video.Lossless
 		case "video":
-			v.wished = video.Video
+			v.desiredMode = video.Video
 		default:
-			v.wished = video.Auto
+			v.desiredMode = video.Auto
 		}
 		v.mu.Unlock()
 		v.wake()
@@ -62,20 +63,21 @@ func (v *viewer) take(ctx context.Context, message []byte) error {
 		}
 		return nil
 	case *warrenv1.ScreenInput_Release:
-		return v.pass(ctx, in)
+		return v.queueInput(ctx, in)
 	case *warrenv1.ScreenInput_Pointer:
 		v.mu.Lock()
-		v.placed = image.Pt(int(i.Pointer.GetX()), int(i.Pointer.GetY()))
+		v.viewerPointer = image.Pt(int(i.Pointer.GetX()), int(i.Pointer.GetY()))
 		v.mu.Unlock()
 	}
+
 	if v.kind.verb != Control {
-		return &over{said: words.OnlyView.Say()}
+		return &endError{message: words.OnlyView.Say()}
 	}
-	return v.pass(ctx, in)
+	return v.queueInput(ctx, in)
 }
 
-// pass hands input on, and waits where too much does already.
-func (v *viewer) pass(ctx context.Context, in *warrenv1.ScreenInput) error {
+// queueInput queues input for serveSeat, and waits if the queue is full.
+func (v *viewer) queueInput(ctx context.Context, in *warrenv1.ScreenInput) error {
 	select {
 	case v.inputs <- in:
 		return nil
@@ -84,8 +86,8 @@ func (v *viewer) pass(ctx context.Context, in *warrenv1.ScreenInput) error {
 	}
 }
 
-// serveSeat gives the seat one input after the other until the last, one that
-// ends the session, or the end of ctx, and gives the reason.
+// serveSeat applies the queued inputs in order. It returns when the queue is closed, an input fails
+// or ctx ends.
 func (v *viewer) serveSeat(ctx context.Context) error {
 	for {
 		select {
@@ -93,10 +95,10 @@ func (v *viewer) serveSeat(ctx context.Context) error {
 			if !more {
 				return nil
 			}
-			if ctx.Err() != nil { // what was typed ahead goes with the right to it
+			if ctx.Err() != nil { // input that was typed ahead is dropped with the session
 				return context.Cause(ctx)
 			}
-			if err := v.give(ctx, in); err != nil {
+			if err := v.applyInput(ctx, in); err != nil {
 				return err
 			}
 		case <-ctx.Done():
@@ -105,33 +107,43 @@ func (v *viewer) serveSeat(ctx context.Context) error {
 	}
 }
 
-// letGo waits for the input that is under way, and has the seat release what it holds.
-func (v *viewer) letGo(ctx context.Context) error {
-	if err := v.seating.await(ctx); err != nil {
+// releaseInput waits for the input in progress, and then releases the seat's keys and buttons.
+func (v *viewer) releaseInput(ctx context.Context) error {
+	if err := v.seatMu.lockContext(ctx); err != nil {
 		return err
 	}
-	defer v.seating.Unlock()
+	defer v.seatMu.Unlock()
+
 	if v.seat != nil && v.pressed {
-		// A seat that fails lets go when it closes.
-		v.pressed = v.seat.Take(ctx, &warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Release{Release: &warrenv1.ScreenRelease{}}}) != nil
+		// If this fails, the seat releases them when it closes.
+		release := &warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Release{Release: &warrenv1.ScreenRelease{}}}
+		err := v.seat.Take(ctx, release)
+		v.pressed = err != nil
 	}
 	return context.Cause(ctx)
 }
 
-// give hands input to the seat. Where there is none, the viewer knows that
-// from the limits.
-func (v *viewer) give(ctx context.Context, in *warrenv1.ScreenInput) error {
-	v.seating.Lock()
-	defer v.seating.Unlock()
-	// It is the person's answer that counts. Even a mere move could answer: on-screen
-	// keyboards type by hovering, and the person's own click lands where the pointer is.
-	if v.seat == nil || v.kind.viewers.asked() && in.GetHeld() == nil {
+// applyInput passes input to the seat. Without a seat it drops the input; the viewer already knows
+// that from the session's limits.
+func (v *viewer) applyInput(ctx context.Context, in *warrenv1.ScreenInput) error {
+	v.seatMu.Lock()
+	defer v.seatMu.Unlock()
+	if v.seat == nil {
 		return nil
 	}
-	v.pressed = v.pressed && in.GetRelease() == nil || in.GetKey().GetDown() || in.GetPointer().GetButtons() != 0
+
+	// Only the person at the display may answer a consent prompt. Even a pointer move could answer:
+	// on-screen keyboards type by hovering, and the person's own click lands where the pointer is.
+	if v.kind.viewers.isPrompting() && in.GetHeld() == nil {
+		return nil
+	}
+
+	stillPressed := v.pressed && in.GetRelease() == nil
+	v.pressed = stillPressed || in.GetKey().GetDown() || in.GetPointer().GetButtons() != 0
+
 	err := v.seat.Take(ctx, in)
 	if errors.Is(err, ErrUnable) {
-		v.say(SentenceOf(err))
+		v.queueNote(SentenceOf(err))
 		return nil
 	}
 	if err != nil && !errors.Is(err, session.ErrInvalid) && !errors.Is(err, ErrGone) {

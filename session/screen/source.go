@@ -10,62 +10,61 @@ import (
 	"warren/session/screen/words"
 )
 
-// What callers branch on.
+// The errors of display backends that callers branch on.
 var (
 	// ErrGone means that the display has ended or does not answer any more.
 	ErrGone = errors.New("the display is gone")
-	// ErrChanged means that the display has another size or other monitors than
-	// Layout said last; ask it again.
+	// ErrChanged means that the display's size or monitors have changed. Call Layout again.
 	ErrChanged = errors.New("the display has changed")
-	// ErrUnable is what a display that cannot do what was asked for wraps.
+	// ErrUnable is wrapped by the error of an operation that the display does not support.
 	ErrUnable = errors.New("not possible on this display")
 )
 
-// Unable is an ErrUnable for the technician.
-func Unable(s words.Sentence) error { return unable{s} }
+// Unable returns an ErrUnable with a message for the technician.
+func Unable(s words.Sentence) error { return unableError{s} }
 
-type unable struct{ said words.Sentence }
+type unableError struct{ message words.Sentence }
 
-func (u unable) Error() string { return u.said.String() }
-func (unable) Unwrap() error   { return ErrUnable }
+func (u unableError) Error() string { return u.message.String() }
+func (unableError) Unwrap() error   { return ErrUnable }
 
-// SentenceOf is what the technician is told of an ErrUnable.
+// SentenceOf returns the technician's message for an ErrUnable.
 func SentenceOf(err error) words.Sentence {
-	var u unable
+	var u unableError
 	if errors.As(err, &u) {
-		return u.said
+		return u.message
 	}
 	return words.Other.Say(err.Error())
 }
 
-// Unavailable says that nothing can be looked at, why, and what to do. It is
-// for the technician.
+// Unavailable is the error for a display that cannot be shown.
 type Unavailable struct {
+	// Said tells the technician why, and what to do.
 	Said words.Sentence
-	// Displays are there instead of the one that was asked for.
+	// Displays lists the displays that exist instead of the requested one.
 	Displays []Named
-	// Exists tells that there is a desktop, for which no virtual display may stand in unasked.
+	// Exists means that there is a desktop, so a virtual display must not replace it unasked.
 	Exists bool
 }
 
 // Error implements error.
 func (u *Unavailable) Error() string { return u.Said.String() }
 
-// Denied ends a session that is not worth opening again as it was, and tells the
-// technician why.
-func Denied(s words.Sentence) error { return &over{said: s} }
+// Denied returns an error that ends a session with the message s, and says that repeating the same
+// request is useless.
+func Denied(s words.Sentence) error { return &endError{message: s} }
 
-// Want is what a session looks for.
+// Want describes the display that a session asks a Backend to open.
 type Want struct {
-	// Display is its name; empty is the machine's choice.
+	// Display is the display's name. If it is empty, the machine chooses.
 	Display string
-	// Virtual allows to make a display where there is none.
+	// Virtual allows creating a virtual display if there is no display.
 	Virtual bool
-	// Size is the viewer's; zero is unknown.
+	// Size is the viewer's size, or zero if that is unknown.
 	Size image.Point
-	// Host is the adopted host whose display it is; nil is this machine.
+	// Host is the adopted host that has the display, or nil for this machine.
 	Host *session.Host
-	// Consent tells that the person at the display has to agree first. A backend that
+	// Consent means that the person at the display has to agree first. A backend that
 	// cannot ask that person must refuse in Open.
 	Consent bool
 	// Password asks the technician for the host's password, and may take minutes. wrong
@@ -73,59 +72,56 @@ type Want struct {
 	Password func(ctx context.Context, wrong bool) (string, error)
 }
 
-// Backend is one system's way to its displays.
+// Backend opens the displays of one window system.
 type Backend interface {
-	// Open connects to a display, for one session: displays are not shared. Where
-	// there is none, the error is an *Unavailable. When ctx ends, all calls on the
-	// Display give ErrGone; Close is called nonetheless.
+	// Open connects to a display for one session; a Display is never shared. If there is no
+	// display, the error is an *Unavailable. Once ctx ends, all calls on the Display return ErrGone,
+	// but Close is still called.
 	Open(ctx context.Context, want Want) (Display, error)
 }
 
 // Display is a connection to one display.
 type Display interface {
 	Source
-	// Seat takes a place at the display's keyboard and pointer. Where input
-	// cannot be given, the error wraps ErrUnable and says why.
+	// Seat opens the display's keyboard and pointer. If input is impossible, the error wraps
+	// ErrUnable and says why.
 	Seat(ctx context.Context, o SeatOptions) (Seat, error)
 	// Close is called once, after the last of all other calls has returned.
 	Close() error
 }
 
-// Source is what is looked at. But for Woken, one goroutine at a time calls
-// it; a call may take as long as the display needs to answer. An error that is
-// neither ErrChanged nor ErrUnable is the end of the display: ErrGone, mostly,
-// or ErrStopped.
+// Source provides a display's picture. Except for Woken, its methods are called by one goroutine at
+// a time, and may block until the display responds. Any error other than ErrChanged and ErrUnable
+// means that the display has ended; usually it is ErrGone or ErrStopped.
 type Source interface {
-	// Name is the display's: ":0".
+	// Name returns the display's name, such as ":0".
 	Name() string
-	// Owner is the system's user whose display it is; empty is unknown. It is
-	// known from the beginning on, and stays.
+	// Owner returns the OS user who owns the display, or "" if unknown. It never changes.
 	Owner() string
-	// Layout is how the display is now. What was damaged before counts no more:
-	// all of it is to be looked at anew.
+	// Layout returns the current layout. It discards earlier damage, so the caller must grab the
+	// whole display again.
 	Layout() (Layout, error)
-	// Displays are all that the machine has now, where they are others than were
-	// told last, and those that are left where this one is gone.
+	// Displays returns the machine's displays if they have changed since they were last reported.
+	// Once this display is gone, it returns the remaining ones.
 	Displays() (all []Named, changed bool)
-	// Woken gets a value when Damage, Cursor, Layout or Displays may have news,
-	// and when the display is gone. It never closes.
+	// Woken returns a channel that receives a value when Damage, Cursor, Layout or Displays may
+	// have an update, and when the display is gone. The channel is never closed.
 	Woken() <-chan struct{}
-	// Damage gives what may have been painted since the last call, in pixels of
-	// the display, and forgets it.
+	// Damage returns the areas that may have been repainted since the last call, in display
+	// coordinates.
 	Damage() ([]image.Rectangle, error)
-	// Grab gives the pixels of a rectangle of the display as they are now, row by
-	// row, 4 bytes a pixel: blue, green, red, and one that means nothing. They
-	// are good until the next call. At most MaxGrab pixels at once.
+	// Grab returns the current pixels of a rectangle of at most MaxGrab pixels, row by row. A pixel
+	// has 4 bytes: blue, green, red and one unused. The slice is valid until the next call.
 	Grab(r image.Rectangle) ([]byte, error)
-	// Cursor gives the pointer's shape where it is another than at the last call.
+	// Cursor returns the pointer's shape if it has changed since the last call.
 	Cursor() (c Cursor, changed bool, err error)
-	// Pointer is where the pointer is, in pixels of the display.
+	// Pointer returns the pointer's position, in display coordinates.
 	Pointer() (image.Point, error)
 	// Resize fits the display to a size, as near as it can.
 	Resize(size image.Point) error
 }
 
-// MaxGrab is how many pixels one Grab gives at most.
+// MaxGrab is the most pixels that one Grab returns.
 const MaxGrab = 1 << 21
 
 // MaxMonitors bounds the monitors of a display.
@@ -135,15 +131,15 @@ const MaxMonitors = 64
 type Layout struct {
 	Size     image.Point
 	Monitors []Monitor
-	// Displays are all of the machine, this one among them.
+	// Displays lists all of the machine's displays, including this one.
 	Displays []Named
-	// Limits are what is not possible here, and why.
+	// Limits explain what is not possible on this display, and why.
 	Limits []words.Sentence
 }
 
-// Named is a display that may be asked for.
+// Named identifies a display that a session can request.
 type Named struct {
-	// Name is ":0"; Owner the system's user whose it is, empty where unknown.
+	// Name is a name such as ":0". Owner is the OS user who owns the display, or empty if unknown.
 	Name, Owner string
 }
 
@@ -164,33 +160,29 @@ type Cursor struct {
 	RGBA []byte
 }
 
-// SeatOptions tell a seat what it serves.
+// SeatOptions connect a Seat to its session.
 type SeatOptions struct {
 	Request session.Request
-	// Emit sends the viewer an event: what was copied on the display, say. It
-	// may block, for as long as the viewer does not read, and gives the
-	// session's end.
+	// Emit sends the viewer an event, such as the display's new clipboard content. It may block
+	// while the viewer does not read, and returns an error once the session has ended.
 	Emit func(*warrenv1.ScreenEvent) error
-	// Say keeps a note for the viewer, and does not block; nil is nobody.
+	// Say queues a note for the viewer, and does not block. It may be nil.
 	Say func(words.Sentence)
 }
 
-// Seat is what takes one technician's input on a display. The session calls it
-// from one goroutine, Close last; a call may block as long as the display
-// needs.
+// Seat applies one technician's input to a display. The session calls it from one goroutine, and
+// calls Close last. A call may block for as long as the display needs.
 type Seat interface {
-	// Clipboard tells in which directions copies travel: from the viewer to the
-	// display, and back.
+	// Clipboard reports whether the clipboard is passed from the viewer to the display (in), and
+	// from the display to the viewer (out).
 	Clipboard() (in, out bool)
-	// Look tells what part of the display the viewer sees: positions of the
-	// viewer's pointer count from its corner.
+	// Look sets the region of the display that the viewer sees. The viewer's pointer positions are
+	// relative to the region's corner.
 	Look(region image.Rectangle)
-	// Take does one input: key, text, pointer, wheel, clipboard, release or
-	// special. An error that wraps session.ErrInvalid is the viewer's fault and
-	// ends the session; one that wraps ErrUnable is told to the viewer as a
-	// note; others end the session.
+	// Take applies one input: key, text, pointer, wheel, clipboard, release or special. An error
+	// that wraps ErrUnable is sent to the viewer as a note. Any other error ends the session, and
+	// wraps session.ErrInvalid if it is the viewer's fault.
 	Take(ctx context.Context, in *warrenv1.ScreenInput) error
-	// Close lets go of all keys and buttons that this seat holds down, and ends
-	// what it runs.
+	// Close releases all keys and buttons that this seat holds down, and stops its background work.
 	Close() error
 }

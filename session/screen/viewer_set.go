@@ -10,80 +10,84 @@ import (
 )
 
 const (
-	// maxViewers bounds the sessions at a time: each holds a picture.
+	// maxViewers limits concurrent sessions, because each keeps a whole picture in memory.
 	maxViewers = 8
-	// forOthers are the last of these places, for technicians who have none.
-	forOthers = 2
+	// reservedSlots is how many of those slots are kept for technicians who have no session yet.
+	reservedSlots = 2
 )
 
-// viewerSet is all who look at this device's displays.
+// viewerSet is the state that all desktop sessions of this device share.
 type viewerSet struct {
-	cfg     Config
-	mu      sync.Mutex
-	places  map[string]int // taken, by technician, also by those who are not let in yet
-	viewers map[*viewer]struct{}
-	asking  bool                 // a person is
-	away    map[string]time.Time // technicians who may not look before
-	// withdrawn are the questions that technicians took back of late.
+	cfg          Config
+	mu           sync.Mutex
+	slots        map[string]int // slots in use by technician, including sessions not yet let in
+	viewers      map[*viewer]struct{}
+	prompting    bool                 // a consent prompt is open
+	blockedUntil map[string]time.Time // by technician, after a refusal at the device
+	// withdrawn holds the times at which each technician recently abandoned a consent prompt.
 	withdrawn map[string][]time.Time
 }
 
-// has tells that there is a place for a technician.
-func (s *viewerSet) has(technician string) error {
+// checkCapacity returns session.ErrBusy if no slot is free for the technician.
+func (s *viewerSet) checkCapacity(technician string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.place(technician)
+	return s.checkCapacityLocked(technician)
 }
 
-// place is has, s.mu held.
-func (s *viewerSet) place(technician string) error {
+// checkCapacityLocked is checkCapacity for a caller that holds s.mu.
+func (s *viewerSet) checkCapacityLocked(technician string) error {
 	taken := 0
-	for _, n := range s.places {
+	for _, n := range s.slots {
 		taken += n
 	}
-	switch own := s.places[technician]; {
+
+	switch own := s.slots[technician]; {
 	case taken >= maxViewers:
 		return fmt.Errorf("%d viewers: %w", taken, session.ErrBusy)
-	case own > 0 && taken >= maxViewers-forOthers:
+	case own > 0 && taken >= maxViewers-reservedSlots:
 		return fmt.Errorf("%d viewers, %d of them of %s: %w", taken, own, technician, session.ErrBusy)
 	}
 	return nil
 }
 
-// reserve takes one of the places that there are, before anybody is asked.
-func (s *viewerSet) reserve(technician string) (back func(), err error) {
+// reserveSlot takes a slot for a session, before anybody is asked for consent.
+func (s *viewerSet) reserveSlot(technician string) (release func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.place(technician); err != nil {
+	if err := s.checkCapacityLocked(technician); err != nil {
 		return nil, err
 	}
-	s.places[technician]++
+
+	s.slots[technician]++
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.places[technician]--; s.places[technician] == 0 {
-			delete(s.places, technician)
+		s.slots[technician]--
+		if s.slots[technician] == 0 {
+			delete(s.slots, technician)
 		}
 	}, nil
 }
 
-// enter adds a viewer and gives what takes it out again. All who look at the
-// same display are told.
-func (s *viewerSet) enter(v *viewer) (leave func()) {
+// addViewer adds a viewer, and returns a function that removes it. Both notify all viewers of the
+// same display.
+func (s *viewerSet) addViewer(v *viewer) (leave func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.viewers[v] = struct{}{}
-	s.tell(v.display.Name())
+	s.notifyViewers(v.display.Name())
+
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.viewers, v)
-		s.tell(v.display.Name())
+		s.notifyViewers(v.display.Name())
 	}
 }
 
-// tell wakes all who look at a display, s.mu held.
-func (s *viewerSet) tell(display string) {
+// notifyViewers makes all viewers of a display send the new list of viewers. The caller holds s.mu.
+func (s *viewerSet) notifyViewers(display string) {
 	for v := range s.viewers {
 		if v.display.Name() == display {
 			v.viewersChanged.Store(true)
@@ -92,10 +96,11 @@ func (s *viewerSet) tell(display string) {
 	}
 }
 
-// names are the technicians who look at a display.
-func (s *viewerSet) names(display string) (out []string) {
+// technicianNames returns the sorted names of the technicians who are watching a display.
+func (s *viewerSet) technicianNames(display string) (out []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for v := range s.viewers {
 		if v.display.Name() == display {
 			out = append(out, v.request.Technician)

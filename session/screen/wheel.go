@@ -3,30 +3,32 @@ package screen
 import warrenv1 "warren/api/warren/v1"
 
 const (
+	// notch is the scroll distance of one click of the wheel.
 	notch = 120
-	// maxTurn bounds one message's notches.
-	maxTurn = 100
+	// maxNotches bounds one message's notches.
+	maxNotches = 100
 )
 
-// Wheel makes clicks of buttons 4 to 7 out of a viewer's scrolling, as X11 and RFB want
-// it. What is left of a notch waits for more, and is forgotten when the wheel turns round.
+// Wheel converts a viewer's scrolling to clicks of buttons 4 to 7, as X11 and RFB expect. A
+// fraction of a notch is carried over to the next call, unless the direction reverses.
 type Wheel struct{ x, y int }
 
-// Turn gives a button for each whole notch.
+// Turn returns a button to click for each whole notch.
 func (w *Wheel) Turn(by *warrenv1.ScreenWheel) []byte {
-	return append(notches(&w.x, int(by.GetDx()), 6, 7), notches(&w.y, int(by.GetDy()), 4, 5)...)
+	return append(takeNotches(&w.x, int(by.GetDx()), 6, 7), takeNotches(&w.y, int(by.GetDy()), 4, 5)...)
 }
 
-func notches(left *int, more int, back, forth byte) (buttons []byte) {
-	if (*left < 0) != (more < 0) && more != 0 {
-		*left = 0
+func takeNotches(remainder *int, delta int, backButton, forwardButton byte) (buttons []byte) {
+	if (*remainder < 0) != (delta < 0) && delta != 0 {
+		*remainder = 0
 	}
-	*left += min(max(more, -maxTurn*notch), maxTurn*notch)
-	for ; *left >= notch; *left -= notch {
-		buttons = append(buttons, forth)
+	*remainder += min(max(delta, -maxNotches*notch), maxNotches*notch)
+
+	for ; *remainder >= notch; *remainder -= notch {
+		buttons = append(buttons, forwardButton)
 	}
-	for ; *left <= -notch; *left += notch {
-		buttons = append(buttons, back)
+	for ; *remainder <= -notch; *remainder += notch {
+		buttons = append(buttons, backButton)
 	}
 	return buttons
 }

@@ -12,13 +12,13 @@ import (
 	"warren/session/screen/tiles"
 )
 
-// errMessage is what every refusal of a message wraps.
+// errMessage is wrapped by every error that rejects a message.
 var errMessage = errors.New("message not acceptable")
 
-// maxDisplays bounds the displays of a machine that are told.
+// maxDisplays limits how many of a machine's displays are listed to a viewer.
 const maxDisplays = 64
 
-// The closed list of a message's first byte.
+// A message between device and viewer is one of these bytes, followed by its body.
 const (
 	kindEvent = 0x01 // device to viewer: ScreenEvent
 	kindPart  = 0x02 // device to viewer: a part of a frame, more follow
@@ -27,14 +27,14 @@ const (
 )
 
 const (
-	// maxBody is what a message carries behind its kind.
+	// maxBody is the most bytes that follow a message's first byte.
 	maxBody = session.MaxMessage - 1
-	// Bounds of what a viewer says.
+	// Limits on the strings that a viewer sends, in bytes.
 	maxText = 4 << 10
 	maxWord = 64
 )
 
-// eventMessage writes an event.
+// eventMessage encodes an event as a message.
 func eventMessage(e *warrenv1.ScreenEvent) ([]byte, error) {
 	b, err := proto.MarshalOptions{}.MarshalAppend([]byte{kindEvent}, e)
 	if err != nil {
@@ -51,19 +51,20 @@ func decodeInput(b []byte) (*warrenv1.ScreenInput, error) {
 	if len(b) < 1 || len(b) > session.MaxMessage || b[0] != kindInput {
 		return nil, fmt.Errorf("%d bytes from the viewer: %w", len(b), errMessage)
 	}
+
 	in := &warrenv1.ScreenInput{}
 	if err := (proto.UnmarshalOptions{RecursionLimit: 4, DiscardUnknown: true}).Unmarshal(b[1:], in); err != nil {
 		return nil, fmt.Errorf("decode input: %w", errors.Join(errMessage, err))
 	}
-	if !acceptable(in) {
+	if !isValidInput(in) {
 		return nil, fmt.Errorf("input out of bounds: %w", errMessage)
 	}
 	return in, nil
 }
 
-// acceptable bounds what an input holds. An input of a kind that this version
-// does not know is empty, and passed over.
-func acceptable(in *warrenv1.ScreenInput) bool {
+// isValidInput reports whether an input's fields are within their limits. An input of a kind that
+// this version does not know is empty, and is accepted here and ignored later.
+func isValidInput(in *warrenv1.ScreenInput) bool {
 	switch i := in.GetInput().(type) {
 	case *warrenv1.ScreenInput_Key:
 		return len(i.Key.GetCode()) <= maxWord && len(i.Key.GetKey()) <= maxWord
@@ -83,8 +84,7 @@ func acceptable(in *warrenv1.ScreenInput) bool {
 	}
 }
 
-// decodeRequest reads an offer's request; what it refuses is
-// session.ErrInvalid.
+// decodeRequest decodes and checks an offer's request. Its errors wrap session.ErrInvalid.
 func decodeRequest(b []byte) (*warrenv1.ScreenRequest, error) {
 	m := &warrenv1.ScreenRequest{}
 	if len(b) > maxText {
@@ -93,6 +93,7 @@ func decodeRequest(b []byte) (*warrenv1.ScreenRequest, error) {
 	if err := (proto.UnmarshalOptions{RecursionLimit: 4}).Unmarshal(b, m); err != nil {
 		return nil, fmt.Errorf("decode screen request: %w", errors.Join(session.ErrInvalid, err))
 	}
+
 	switch {
 	case len(m.ProtoReflect().GetUnknown()) > 0:
 		return nil, fmt.Errorf("the device's version does not know all that was asked for: %w", session.ErrInvalid)
@@ -106,8 +107,8 @@ func decodeRequest(b []byte) (*warrenv1.ScreenRequest, error) {
 	return m, nil
 }
 
-// Payload encodes what an offer with the verb "view" or "control" asks for,
-// and refuses what the device would.
+// Payload encodes the request for an offer with the verb "view" or "control". It rejects a request
+// that the device would reject.
 func Payload(r *warrenv1.ScreenRequest) ([]byte, error) {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(r)
 	if err != nil {
@@ -119,9 +120,9 @@ func Payload(r *warrenv1.ScreenRequest) ([]byte, error) {
 	return b, nil
 }
 
-// parts cuts a frame into messages and hands each to send, whose slice is
-// good until it returns.
-func parts(frame, buffer []byte, send func([]byte) error) error {
+// splitFrame splits a frame into messages, and passes each to send. A message is valid only until
+// send returns.
+func splitFrame(frame, buffer []byte, send func([]byte) error) error {
 	for {
 		n := len(frame)
 		kind := byte(kindLast)
@@ -129,10 +130,12 @@ func parts(frame, buffer []byte, send func([]byte) error) error {
 			n = maxBody
 			kind = kindPart
 		}
+
 		buffer = append(append(buffer[:0], kind), frame[:n]...)
 		if err := send(buffer); err != nil {
 			return err
 		}
+
 		frame = frame[n:]
 		if kind == kindLast {
 			return nil
@@ -140,29 +143,29 @@ func parts(frame, buffer []byte, send func([]byte) error) error {
 	}
 }
 
-// Joiner puts together the parts of a frame, of what a device sends.
+// Joiner checks a device's messages, and reassembles frames from their parts.
 type Joiner struct {
-	frame []byte
-	later bool
+	frame          []byte
+	isContinuation bool
 }
 
-// Later tells that the event that Add gave last goes on what came before: it is
-// a part of a copy.
-func (j *Joiner) Later() bool { return j.later }
+// Later reports whether the last event from Add is a later part of a clipboard transfer.
+func (j *Joiner) Later() bool { return j.isContinuation }
 
-// keptFrame is how large a buffer is kept from frame to frame.
-const keptFrame = 1 << 20
+// maxKeptBuffer is the size of the largest buffer that is reused for the next frame.
+const maxKeptBuffer = 1 << 20
 
-// Add takes a message. Where an event or a frame is whole with it, it gives
-// that: the byte 1 and a ScreenEvent, or the byte 3 and a frame (package
-// tiles). It is good until the next call, and as long as the message.
+// Add takes the next message. If that completes an event or a frame, Add returns it: the byte 1 and
+// a ScreenEvent, or the byte 3 and a frame (package tiles). The result is valid until the next
+// call, and may share memory with message.
 func (j *Joiner) Add(message []byte) (whole []byte, err error) {
 	if len(message) == 0 || len(message) > session.MaxMessage {
 		return nil, fmt.Errorf("%d bytes from the device: %w", len(message), errMessage)
 	}
+
 	switch message[0] {
 	case kindEvent:
-		if j.later, err = checkEvent(message[1:]); err != nil {
+		if j.isContinuation, err = checkEvent(message[1:]); err != nil {
 			return nil, err
 		}
 		return message, nil
@@ -170,6 +173,7 @@ func (j *Joiner) Add(message []byte) (whole []byte, err error) {
 	default:
 		return nil, fmt.Errorf("kind %d from the device: %w", message[0], errMessage)
 	}
+
 	if len(j.frame) == 0 {
 		if message[0] == kindLast {
 			return message, nil
@@ -179,14 +183,16 @@ func (j *Joiner) Add(message []byte) (whole []byte, err error) {
 	if len(j.frame)+len(message)-2 > tiles.MaxFrame {
 		return nil, fmt.Errorf("a frame of more than %d bytes: %w", tiles.MaxFrame, errMessage)
 	}
+
 	j.frame = append(j.frame, message[1:]...)
 	if message[0] == kindPart {
 		return nil, nil
 	}
+
 	whole = j.frame
 	j.frame = j.frame[:0]
-	if cap(whole) > keptFrame {
-		j.frame = nil // a large one was the first of all; those after it are small
+	if cap(whole) > maxKeptBuffer {
+		j.frame = nil // a session's first frame is large, and later frames are small
 	}
 	return whole, nil
 }

@@ -24,7 +24,7 @@ func TestFramesTravelInParts(t *testing.T) {
 			frame[i] = byte(rand.Uint32())
 		}
 		var got []byte
-		err := parts(frame, nil, func(m []byte) error {
+		err := splitFrame(frame, nil, func(m []byte) error {
 			if got != nil {
 				t.Error("a part behind the last")
 			}
@@ -38,7 +38,7 @@ func TestFramesTravelInParts(t *testing.T) {
 			t.Errorf("a frame of %d bytes came as %d, %v", n, len(got), err)
 		}
 	}
-	if cap(j.frame) > keptFrame {
+	if cap(j.frame) > maxKeptBuffer {
 		t.Errorf("%d bytes are kept for the next", cap(j.frame))
 	}
 	// An event may come between the parts.
@@ -130,7 +130,7 @@ func TestDirt(t *testing.T) {
 				d.add(r)
 				added = append(added, r)
 			}
-			got := d.take()
+			got := d.takeRects()
 			for i, r := range got {
 				if r.Empty() || !r.In(image.Rectangle{Max: size}) || r.Dx()*r.Dy() > MaxGrab || slices.ContainsFunc(got[:i], r.Overlaps) {
 					t.Fatalf("%v of %v", r, got)
@@ -144,14 +144,14 @@ func TestDirt(t *testing.T) {
 					}
 				}
 			}
-			if d.some || d.take() != nil {
+			if d.dirty || d.takeRects() != nil {
 				t.Fatal("damage is given twice")
 			}
 		}
 	}
 	d := newDamageMap(image.Pt(1920, 1080))
 	d.add(image.Rect(100, 100, 1300, 860))
-	if got := d.take(); len(got) != 1 || got[0] != image.Rect(100, 100, 1300, 860) {
+	if got := d.takeRects(); len(got) != 1 || got[0] != image.Rect(100, 100, 1300, 860) {
 		t.Errorf("one rectangle became %v", got)
 	}
 }
@@ -159,20 +159,20 @@ func TestDirt(t *testing.T) {
 var testTime = time.Unix(1e9, 0)
 
 func TestAcknowledgements(t *testing.T) {
-	if err := newPacer().acked(1, testTime); !errors.Is(err, errMessage) {
+	if err := newPacer().recordAck(1, testTime); !errors.Is(err, errMessage) {
 		t.Errorf("a frame that was not sent: %v", err)
 	}
 	p := newPacer()
-	p.sent(1, 100, false, testTime)
-	if err := p.acked(2, testTime); !errors.Is(err, errMessage) {
+	p.recordSent(1, 100, false, testTime)
+	if err := p.recordAck(2, testTime); !errors.Is(err, errMessage) {
 		t.Errorf("a frame that was not sent: %v", err)
 	}
 	for range 2 {
-		if err := p.acked(1, testTime); err != nil || p.inFlight != 0 {
+		if err := p.recordAck(1, testTime); err != nil || p.inFlight != 0 {
 			t.Errorf("%v, %d in flight", err, p.inFlight)
 		}
 	}
-	if err := p.acked(3, testTime); !errors.Is(err, errMessage) {
+	if err := p.recordAck(3, testTime); !errors.Is(err, errMessage) {
 		t.Errorf("a frame that was not sent: %v", err)
 	}
 }

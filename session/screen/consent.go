@@ -1,0 +1,258 @@
+package screen
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	warrenv1 "warren/api/warren/v1"
+	"warren/session/screen/words"
+)
+
+// AskTime is how long the person at a display has to answer a consent prompt.
+const AskTime = 30 * time.Second
+
+// The errors that a Person's methods return.
+var (
+	// ErrNoConsent means that the person said no.
+	ErrNoConsent = errors.New("the person at the device said no")
+	// ErrNoAnswer means that nobody answered in time.
+	ErrNoAnswer = errors.New("nobody at the device answered")
+	// ErrNobody means that nobody who may answer is there: the display is locked, or
+	// nobody is logged in.
+	ErrNobody = errors.New("nobody is logged in at the device, or its screen is locked")
+	// ErrStopped means that the person stopped the session from its notice.
+	ErrStopped = errors.New("the person at the device stopped it")
+)
+
+// Watching describes a requested or running session to the person at the display.
+type Watching struct {
+	Technician, Mesh, Reason string
+	// Control means that the technician also uses the keyboard and pointer.
+	Control bool
+	// Recorded means that the picture is recorded.
+	Recorded bool
+	// Since is when the session began or, in a prompt, when it was requested.
+	Since time.Time
+}
+
+// Person is implemented by a Display that can show prompts and notices to the person who sits at
+// it. Its methods may be called from any goroutine. They return an ErrUnable if the display cannot
+// show anything.
+type Person interface {
+	// Ask shows a consent prompt for w, and waits for the answer. It returns nil for yes,
+	// ErrNoConsent for no, and ErrNoAnswer after AskTime.
+	Ask(ctx context.Context, w Watching) error
+	// Tell shows a notice about w until ctx ends. It returns ErrStopped if the person stops the
+	// session. It needs no network.
+	Tell(ctx context.Context, w Watching) error
+}
+
+// askAndNotify asks the person at the display for consent, if the policy requires that. It then
+// shows a notice of who is watching until ctx ends. noticeGone is closed when the notice is gone.
+func (v *viewer) askAndNotify(ctx context.Context) (noticeGone <-chan struct{}, err error) {
+	if err := v.kind.viewers.checkNotBlocked(v.request.Technician); err != nil {
+		return nil, err
+	}
+
+	person, hasPerson := v.display.(Person)
+	w := Watching{
+		Technician: v.request.Technician, Mesh: v.kind.viewers.cfg.Mesh, Reason: v.request.Reason,
+		Control: v.kind.verb == Control, Since: v.startedAt, Recorded: v.request.Recorder != nil,
+	}
+
+	if v.request.Rights.Consent {
+		if !hasPerson {
+			return nil, &endError{message: words.NobodyToAsk.Say()}
+		}
+
+		asking := &warrenv1.ScreenAsking{Seconds: uint32(AskTime / time.Second)}
+		if err := v.sendEvent(ctx, &warrenv1.ScreenEvent{Event: &warrenv1.ScreenEvent_Asking{Asking: asking}}); err != nil {
+			return nil, err
+		}
+
+		release, err := v.kind.viewers.beginPrompt(w.Technician)
+		if err != nil {
+			return nil, err
+		}
+		if err := v.kind.viewers.quiesceInput(ctx); err != nil {
+			release(nil)
+			return nil, err
+		}
+
+		v.auditNote("the person at the device is asked, on " + displayLabel(v.display))
+		err = person.Ask(ctx, w)
+		release(err)
+		if err != nil {
+			return nil, consentError(ctx, err)
+		}
+		if ctx.Err() != nil { // the session ended while the person was agreeing
+			return nil, context.Cause(ctx)
+		}
+
+		v.auditNote("the person at the device agreed")
+		w.Since = time.Now()
+	}
+
+	gone := make(chan struct{})
+	if !hasPerson {
+		close(gone)
+		return gone, nil
+	}
+
+	go func() { // ends with ctx; the caller waits for it
+		defer close(gone)
+		err := person.Tell(ctx, w)
+		switch {
+		case errors.Is(err, ErrStopped):
+			v.kind.viewers.blockTechnician(w.Technician)
+			v.cancel(&endError{message: words.Stopped.Say()})
+		case err != nil && ctx.Err() == nil && v.request.Rights.Consent:
+			v.cancel(fmt.Errorf("the notice cannot be shown: %w", err))
+		case errors.Is(err, ErrUnable):
+			v.auditNote("the notice cannot be shown")
+			v.queueNote(SentenceOf(err))
+		case err != nil && ctx.Err() == nil:
+			v.auditNote("the notice was taken away")
+			v.kind.viewers.cfg.Log.Warn("notice of a session was not shown", "session", v.request.ID.String(), "err", err)
+		}
+	}()
+	return gone, nil
+}
+
+// consentError turns the error of a consent prompt into the error that the technician is shown.
+func consentError(ctx context.Context, err error) error {
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case errors.Is(err, ErrNoConsent):
+		return &endError{message: words.SaidNo.Say()}
+	case errors.Is(err, ErrNoAnswer):
+		return &endError{message: words.NoAnswer.Say()}
+	case errors.Is(err, ErrNobody):
+		return &endError{message: words.NobodyToAsk.Say()}
+	case errors.Is(err, ErrUnable):
+		return &endError{message: SentenceOf(err)}
+	}
+	return &endError{message: words.NotAsked.Say(), cause: err}
+}
+
+const (
+	// blockDuration is how long a technician who was refused may neither watch nor ask again.
+	blockDuration = 2 * time.Minute
+	// maxWithdrawn is how many prompts a technician may withdraw within blockDuration. Without a
+	// limit they could repeat the prompt until it is accepted by mistake.
+	maxWithdrawn = 3
+)
+
+// checkNotBlocked refuses a technician who was recently refused or stopped. A page that has missed
+// the reason would otherwise reconnect by itself.
+func (s *viewerSet) checkNotBlocked(technician string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if until := s.blockedUntil[technician]; time.Now().Before(until) {
+		return &endError{message: words.JustSaidNo.Say()}
+	}
+	return nil
+}
+
+// beginPrompt reserves the right to show a consent prompt, of which only one may be open at a time.
+// While it is open, all technicians' input is ignored, because it could answer the prompt. Call
+// release with the prompt's result.
+func (s *viewerSet) beginPrompt(technician string) (release func(answer error), err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.prompting {
+		return nil, &endError{message: words.AskedAlready.Say(), unavailable: true}
+	}
+
+	s.prompting = true
+	return func(answer error) {
+		switch {
+		case answer == nil, errors.Is(answer, ErrNoAnswer), errors.Is(answer, ErrNobody), errors.Is(answer, ErrUnable): // a person who missed the prompt may be asked again
+		case errors.Is(answer, ErrNoConsent), s.recordWithdrawal(technician):
+			s.blockTechnician(technician)
+		}
+
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.prompting = false
+	}, nil
+}
+
+// recordWithdrawal records a prompt that was abandoned before its answer, and reports whether the
+// technician has reached maxWithdrawn.
+func (s *viewerSet) recordWithdrawal(technician string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	now := time.Now()
+	for name, all := range s.withdrawn {
+		if all = slices.DeleteFunc(all, func(at time.Time) bool { return now.Sub(at) > blockDuration }); len(all) == 0 {
+			delete(s.withdrawn, name)
+		} else {
+			s.withdrawn[name] = all
+		}
+	}
+
+	s.withdrawn[technician] = append(s.withdrawn[technician], now)
+	return len(s.withdrawn[technician]) >= maxWithdrawn
+}
+
+// quiesceInput prepares for a prompt. It waits for the input that technicians are still typing,
+// because a long text with a Tab and an Enter would answer the prompt. It then releases their keys
+// and buttons, because a later release would be a click.
+func (s *viewerSet) quiesceInput(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, AskTime, &endError{message: words.Typing.Say(), unavailable: true})
+	defer cancel()
+
+	s.mu.Lock()
+	all := slices.Collect(maps.Keys(s.viewers))
+	s.mu.Unlock()
+
+	for _, v := range all {
+		if err := v.releaseInput(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// blockTechnician keeps a technician out for blockDuration.
+func (s *viewerSet) blockTechnician(technician string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	now := time.Now()
+	for name, until := range s.blockedUntil {
+		if now.After(until) {
+			delete(s.blockedUntil, name)
+		}
+	}
+	s.blockedUntil[technician] = now.Add(blockDuration)
+}
+
+// isPrompting reports whether a consent prompt is open.
+func (s *viewerSet) isPrompting() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.prompting
+}
+
+// displayLabel names a display and its owner.
+func displayLabel(d Display) string {
+	if d.Owner() == "" {
+		return "display " + d.Name()
+	}
+	return fmt.Sprintf("display %s of %s", d.Name(), d.Owner())
+}
+
+// auditNote adds a note to the audit log.
+func (v *viewer) auditNote(what string) {
+	if v.request.Note != nil {
+		v.request.Note(what)
+	}
+}
