@@ -10,122 +10,125 @@ import (
 )
 
 const (
-	// cell is the side of the squares in which motion is counted.
-	cell = 64
-	// span is over which time motion and costs are counted, in slots.
-	slots  = 10
-	slot   = 100 * time.Millisecond
-	window = slots * slot
-	// moves is in how many slots of the last a square was painted when it moves:
-	// five times a second and more, for half a second and more.
-	moves = 6
-	// movesAtOnce is enough where the viewer wants video.
-	movesAtOnce = 3
-	// leastArea is the smallest region worth a video, in pixels.
-	leastArea = 200 * 200
-	// rests is how long a region was not painted when it goes back.
-	rests = 400 * time.Millisecond
-	// stays is how long a choice holds at least, resting apart.
-	stays = time.Second
-	// costs is what tiles may take on any link, in bytes a second; share is the
-	// part that they may take of what the viewer allows.
-	costs = 12_000_000 / 8
-	share = 0.6
-	// thin is a link, in bytes a second, on which AV1 is worth its slow start.
-	thin = 1_500_000 / 8
+	// cellSize is the side of the square cells in which motion is counted, in pixels.
+	cellSize = 64
+	// Motion and bandwidth are counted over a window of one second, which is divided into slots.
+	slots        = 10
+	slotDuration = 100 * time.Millisecond
+	window       = slots * slotDuration
+	// movingSlots is in how many slots of the window a cell must be painted to count as moving: at
+	// least five times a second, for at least half a second.
+	movingSlots = 6
+	// movingSlotsEager is the lower threshold that applies if the viewer has asked for video.
+	movingSlotsEager = 3
+	// minArea is the smallest region worth a video, in pixels.
+	minArea = 200 * 200
+	// idleTimeout is how long the region must stay unpainted before it returns to tiles.
+	idleTimeout = 400 * time.Millisecond
+	// minHold is how long a choice lasts at least, unless the region becomes idle.
+	minHold = time.Second
+	// maxTileRate is the bandwidth that tiles may use on any link, in bytes a second. maxTileShare
+	// is the fraction of the viewer's limit that they may use.
+	maxTileRate  = 12_000_000 / 8
+	maxTileShare = 0.6
+	// slowLinkRate is the rate, in bytes a second, below which AV1 is worth its slow start.
+	slowLinkRate = 1_500_000 / 8
 )
 
-// Wish is what the viewer asked for.
+// Wish is the encoding mode that the viewer has asked for.
 type Wish int
 
-// The viewer's wishes.
+// The encoding modes.
 const (
 	Auto Wish = iota
 	Lossless
 	Video
 )
 
-// Link is what is known of the way to the viewer.
+// Link describes the connection to the viewer.
 type Link struct {
-	// Rate is the most that it has delivered of late, in bytes a second; zero is
-	// unknown. It is what the link carries where tiles fall behind.
+	// Rate is the highest recent delivery rate, in bytes a second, or zero if unknown. It equals
+	// the link's capacity when tiles fall behind.
 	Rate float64
-	// Most is what the viewer allows, in bytes a second; zero is all.
+	// Most is the viewer's bandwidth limit, in bytes a second, or zero for no limit.
 	Most float64
 }
 
-// Choice is how the picture travels now.
+// Choice says how the picture is currently encoded.
 type Choice struct {
-	// Region is video; empty is none: all is sent as it is.
+	// Region is the part that is sent as video. If it is empty, everything is lossless.
 	Region image.Rectangle
 	Codec  codec.Codec
 	// Kbit is the rate that the video should have.
 	Kbit int
-	// Why is for the person who looks on.
+	// Why explains the choice to the technician.
 	Why words.Sentence
 }
 
-// Chooser has seen what was painted of one picture.
+// Chooser decides which region of one picture is sent as video instead of lossless tiles, from how
+// often its cells are painted and how much bandwidth the tiles use.
 type Chooser struct {
-	size    image.Point
-	columns int
-	painted []uint16 // for each square: the slots in which it was painted, the newest lowest
-	moving  []bool   // marked squares
-	todo    []int    // for thing, kept for its room
-	things  []image.Rectangle
-	wish    Wish
+	size     image.Point
+	columns  int
+	painted  []uint16 // per cell, a bit for each slot in which it was painted; bit 0 is newest
+	moving   []bool   // per cell, the result of markMoving
+	todo     []int    // scratch space for takeCluster
+	clusters []image.Rectangle
+	mode     Wish
 
 	slot   int64
-	bytes  [slots]int
-	behind [slots]bool // some of what was painted found no room
+	bytes  [slots]int  // sent as tiles in each slot
+	behind [slots]bool // some damage could not be sent in that slot
 
-	now     Choice
-	whole   bool // now holds all that moves, as tiles beside it were dear
-	since   time.Duration
-	changed time.Duration // when the region was last painted
+	current   Choice
+	coverAll  bool // the region covers all motion, because the tiles outside it cost too much
+	chosenAt  time.Duration
+	paintedAt time.Duration // when the region was last painted
 }
 
 // New makes a Chooser for a picture of a size.
 func New(size image.Point) *Chooser {
-	columns := (size.X + cell - 1) / cell
-	rows := (size.Y + cell - 1) / cell
+	columns := (size.X + cellSize - 1) / cellSize
+	rows := (size.Y + cellSize - 1) / cellSize
 	return &Chooser{
 		size: size, columns: columns, painted: make([]uint16, columns*rows), moving: make([]bool, columns*rows),
-		since: -stays, now: Choice{Why: words.Exact.Say()},
+		chosenAt: -minHold, current: Choice{Why: words.Exact.Say()},
 	}
 }
 
-// Wish notes what the viewer asks for.
-func (c *Chooser) Wish(w Wish) { c.wish = w }
+// Wish sets the encoding mode that the viewer has asked for.
+func (c *Chooser) Wish(w Wish) { c.mode = w }
 
-// advance brings the slots up to now.
-func (c *Chooser) advance(now time.Duration) {
-	for n := int64(now / slot); c.slot < n; c.slot++ {
+// advanceSlots slides the window forward to now.
+func (c *Chooser) advanceSlots(now time.Duration) {
+	for n := int64(now / slotDuration); c.slot < n; c.slot++ {
 		if n-c.slot > slots {
 			c.slot = n - slots - 1
 		}
 		at := (c.slot + 1) % slots
-		c.bytes[at], c.behind[at] = 0, false
+		c.bytes[at] = 0
+		c.behind[at] = false
 		for i := range c.painted {
 			c.painted[i] = c.painted[i] << 1 & (1<<slots - 1)
 		}
 	}
 }
 
-// Painted notes damage, in pixels of the picture. A square counts where a good
-// part of it is painted: a cursor that blinks in it is no film.
+// Painted records damage, in picture coordinates. A cell counts only if at least a quarter of it is
+// painted, so that a blinking cursor is not taken for video.
 func (c *Chooser) Painted(now time.Duration, r image.Rectangle) {
-	c.advance(now)
+	c.advanceSlots(now)
 	r = r.Intersect(image.Rectangle{Max: c.size})
 	if r.Empty() {
 		return
 	}
-	if r.Overlaps(c.now.Region) {
-		c.changed = now
+
+	if r.Overlaps(c.current.Region) {
+		c.paintedAt = now
 	}
-	for y := r.Min.Y / cell; y*cell < r.Max.Y; y++ {
-		for x := r.Min.X / cell; x*cell < r.Max.X; x++ {
-			whole := c.square(x, y)
+	for y := r.Min.Y / cellSize; y*cellSize < r.Max.Y; y++ {
+		for x := r.Min.X / cellSize; x*cellSize < r.Max.X; x++ {
+			whole := c.cellRect(x, y)
 			part := whole.Intersect(r)
 			if part.Dx()*part.Dy()*4 >= whole.Dx()*whole.Dy() {
 				c.painted[y*c.columns+x] |= 1
@@ -134,141 +137,151 @@ func (c *Chooser) Painted(now time.Duration, r image.Rectangle) {
 	}
 }
 
-func (c *Chooser) square(x, y int) image.Rectangle {
-	return image.Rect(x*cell, y*cell, x*cell+cell, y*cell+cell).Intersect(image.Rectangle{Max: c.size})
+func (c *Chooser) cellRect(x, y int) image.Rectangle {
+	return image.Rect(x*cellSize, y*cellSize, x*cellSize+cellSize, y*cellSize+cellSize).Intersect(image.Rectangle{Max: c.size})
 }
 
-// Sent notes what a frame of tiles took, and whether some of what was painted
-// found no room in it.
+// Sent records the size of a frame of tiles, and whether some damage did not fit into it.
 func (c *Chooser) Sent(now time.Duration, bytes int, behind bool) {
-	c.advance(now)
+	c.advanceSlots(now)
 	at := c.slot % slots
 	c.bytes[at] += bytes
 	c.behind[at] = c.behind[at] || behind
 }
 
-// Choose decides.
+// Choose updates the choice and returns it.
 func (c *Chooser) Choose(now time.Duration, link Link) Choice {
-	c.advance(now)
-	if c.now.Region.Empty() {
-		c.enter(now, link)
+	c.advanceSlots(now)
+	if c.current.Region.Empty() {
+		c.maybeStartVideo(now, link)
 	} else {
-		c.stay(now, link)
+		c.reviewVideo(now, link)
 	}
-	return c.now
+	return c.current
 }
 
-// enter looks whether a region goes to video.
-func (c *Chooser) enter(now time.Duration, link Link) {
-	c.now.Why = words.Exact.Say()
-	if c.wish == Lossless {
-		c.now.Why = words.ExactAsked.Say()
+// maybeStartVideo chooses a video region if a large enough area moves, and either tiles cost too
+// much or the viewer has asked for video.
+func (c *Chooser) maybeStartVideo(now time.Duration, link Link) {
+	c.current.Why = words.Exact.Say()
+	if c.mode == Lossless {
+		c.current.Why = words.ExactAsked.Say()
 		return
 	}
-	need := moves
-	if c.wish == Video {
-		need = movesAtOnce
+
+	minSlots := movingSlots
+	if c.mode == Video {
+		minSlots = movingSlotsEager
 	}
-	c.mark(need)
-	region := c.core()
-	if area(region) < leastArea {
+	c.markMoving(minSlots)
+	region := c.mainRegion()
+	if area(region) < minArea {
 		return
 	}
-	why, late, dear := c.tooDear(link)
+
+	why, late, costly := c.tilesTooCostly(link)
 	switch {
-	case c.wish == Video:
+	case c.mode == Video:
 		why = words.VideoAsked.Say()
-	case now-c.since < stays, !dear:
+	case now-c.chosenAt < minHold, !costly:
 		return
 	}
-	c.now = Choice{Region: region, Why: why, Codec: codec.VP9, Kbit: rate(link, 0)}
-	if limit := link.limit(); (late || link.Most > 0) && limit > 0 && limit < thin {
-		c.now.Codec = codec.AV1
+
+	c.current = Choice{Region: region, Why: why, Codec: codec.VP9, Kbit: videoBitrate(link, 0)}
+	limit := link.usableRate()
+	isLimited := late || link.Most > 0
+	if isLimited && limit > 0 && limit < slowLinkRate {
+		c.current.Codec = codec.AV1
 	}
-	c.whole = false
-	c.turned(now)
-	c.changed = now
+
+	c.coverAll = false
+	c.resetCosts(now)
+	c.paintedAt = now
 }
 
-// stay looks whether the video ends, or is to become another.
-func (c *Chooser) stay(now time.Duration, link Link) {
+// reviewVideo ends the running video, or adjusts its region and bit rate.
+func (c *Chooser) reviewVideo(now time.Duration, link Link) {
 	switch {
-	case c.wish == Lossless, now-c.changed >= rests:
-		c.leave(now)
+	case c.mode == Lossless, now-c.paintedAt >= idleTimeout:
+		c.stopVideo(now)
 		return
-	case now-c.since < stays:
+	case now-c.chosenAt < minHold:
 		return
 	}
-	c.now.Kbit = rate(link, c.now.Kbit)
-	c.mark(moves)
-	all := c.all()
+
+	c.current.Kbit = videoBitrate(link, c.current.Kbit)
+	c.markMoving(movingSlots)
+	all := c.movingBounds()
 	if all.Empty() { // painted, but seldom or little
-		c.mark(movesAtOnce)
-		if c.all().Empty() {
-			c.leave(now)
+		c.markMoving(movingSlotsEager)
+		if c.movingBounds().Empty() {
+			c.stopVideo(now)
 		}
 		return
 	}
-	if _, _, dear := c.tooDear(link); dear { // what moves beside it
-		c.whole = true
+
+	if _, _, costly := c.tilesTooCostly(link); costly { // the cost comes from motion outside the region
+		c.coverAll = true
 	}
-	if area(all)*2 < area(c.now.Region) {
-		c.whole = false
+	if area(all)*2 < area(c.current.Region) {
+		c.coverAll = false
 	}
+
 	region := all
-	if !c.whole {
-		region = c.core()
+	if !c.coverAll {
+		region = c.mainRegion()
 	}
-	// What moves now beside it moves in; what has become much less is followed.
-	grown := region.Union(c.now.Region)
+
+	// The region grows to take in new motion, and shrinks once the motion covers less than half of it.
+	grown := region.Union(c.current.Region)
 	switch {
-	case area(region)*2 < area(c.now.Region):
-		c.now.Region = region
-		c.turned(now)
-	case grown != c.now.Region:
-		c.now.Region = grown
-		c.turned(now)
+	case area(region)*2 < area(c.current.Region):
+		c.current.Region = region
+		c.resetCosts(now)
+	case grown != c.current.Region:
+		c.current.Region = grown
+		c.resetCosts(now)
 	}
 }
 
-// turned begins to count anew: what tiles took until now was for another region.
-func (c *Chooser) turned(now time.Duration) {
-	c.since = now
+// resetCosts restarts the tile statistics, which were collected for another region.
+func (c *Chooser) resetCosts(now time.Duration) {
+	c.chosenAt = now
 	c.bytes = [slots]int{}
 	c.behind = [slots]bool{}
 }
 
-// leave forgets what moved: what goes on has to show it again.
-func (c *Chooser) leave(now time.Duration) {
+// stopVideo returns to tiles. It forgets past motion, so continuing motion must be detected again.
+func (c *Chooser) stopVideo(now time.Duration) {
 	clear(c.painted)
-	c.now = Choice{Why: words.Exact.Say()}
-	if c.wish == Lossless {
-		c.now.Why = words.ExactAsked.Say()
+	c.current = Choice{Why: words.Exact.Say()}
+	if c.mode == Lossless {
+		c.current.Why = words.ExactAsked.Say()
 	}
-	c.since = now
+	c.chosenAt = now
 }
 
-// tooDear tells whether tiles are too dear, why, and whether the link fell behind
-// with them.
-func (c *Chooser) tooDear(link Link) (why words.Sentence, behind, dear bool) {
-	cost, late := c.cost()
-	limit := link.limit()
+// tilesTooCostly reports whether tiles cost too much, why, and whether the link has fallen behind.
+func (c *Chooser) tilesTooCostly(link Link) (why words.Sentence, behind, costly bool) {
+	cost, late := c.tileCost()
+	limit := link.usableRate()
+	limitedByViewer := link.Most > 0 && limit == link.Most
 	switch {
-	case link.Most > 0 && limit == link.Most && (late > slots/2 || cost > share*link.Most):
-		return words.Allowed.Say(mbit(link.Most)), late > slots/2, true
+	case limitedByViewer && (late > slots/2 || cost > maxTileShare*link.Most):
+		return words.Allowed.Say(formatMbit(link.Most)), late > slots/2, true
 	case late > slots/2 && limit > 0:
-		return words.Carries.Say(mbit(limit)), true, true
+		return words.Carries.Say(formatMbit(limit)), true, true
 	case late > slots/2:
 		return words.FallsBehind.Say(), true, true
-	case cost > costs:
-		return words.Took.Say(mbit(cost)), false, true
+	case cost > maxTileRate:
+		return words.Took.Say(formatMbit(cost)), false, true
 	}
 	return words.Sentence{}, false, false
 }
 
-// cost is what tiles took in the last second, and in how many slots they fell
-// behind.
-func (c *Chooser) cost() (bytes float64, late int) {
+// tileCost returns the bytes a second that tiles used in the window, and the number of slots in
+// which they fell behind.
+func (c *Chooser) tileCost() (bytes float64, late int) {
 	for i := range slots {
 		bytes += float64(c.bytes[i])
 		if c.behind[i] {
@@ -278,8 +291,8 @@ func (c *Chooser) cost() (bytes float64, late int) {
 	return bytes / window.Seconds(), late
 }
 
-// limit is what may go out, in bytes a second; zero is unknown.
-func (l Link) limit() float64 {
+// usableRate returns the lower of Rate and Most, in bytes a second, or zero if neither is set.
+func (l Link) usableRate() float64 {
 	switch {
 	case l.Rate <= 0:
 		return max(l.Most, 0)
@@ -289,16 +302,17 @@ func (l Link) limit() float64 {
 	return l.Rate
 }
 
-// rate is what a video gets: most of the link, but no more than helps. One that
-// is near the old one stays.
-func rate(l Link, old int) int {
-	limit := l.limit()
+// videoBitrate returns the bit rate for video in kbit/s: most of the link, but no more than is
+// useful. It keeps the old rate if the new one is close to it.
+func videoBitrate(l Link, old int) int {
+	limit := l.usableRate()
 	if limit == 0 {
 		if old != 0 {
 			return old
 		}
 		return 4000
 	}
+
 	kbit := min(max(int(limit*8/1000*0.75), 150), 10_000)
 	if old != 0 && kbit > old*4/5 && kbit < old*5/4 {
 		return old
@@ -306,4 +320,4 @@ func rate(l Link, old int) int {
 	return kbit
 }
 
-func mbit(bytes float64) string { return fmt.Sprintf("%.1f", bytes*8/1e6) }
+func formatMbit(bytes float64) string { return fmt.Sprintf("%.1f", bytes*8/1e6) }
