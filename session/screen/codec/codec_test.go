@@ -71,10 +71,10 @@ func begin(t testing.TB, text []byte, o Options) *Encoder {
 	if o.Patience == 0 {
 		o.Patience = 5 * time.Minute // whatever else this machine does
 	}
-	if err := o.check(); err != nil {
+	if err := o.checkAndSetDefaults(); err != nil {
 		t.Fatal(err)
 	}
-	e, err := start(t.Context(), o, text)
+	e, err := startEncoder(t.Context(), o, text)
 	if err != nil {
 		t.Fatal(err)
 	}

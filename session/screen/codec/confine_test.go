@@ -37,11 +37,11 @@ func TestHelperCannot(t *testing.T) {
 			if _, err := e.Encode(t.Context(), 0, false); err != nil {
 				t.Fatal(err)
 			}
-			a, err := e.helper.ask(t.Context(), order(what), e.options.Patience, maxPacket)
+			a, err := e.helper.roundTrip(t.Context(), order(what), e.options.Patience, maxPacket)
 			if err == nil {
 				t.Fatalf("it could %s: %v", says, a)
 			}
-			if err := e.bury(err); !strings.Contains(err.Error(), "bad system call") {
+			if err := e.discardHelper(err); !strings.Contains(err.Error(), "bad system call") {
 				t.Errorf("to %s ended with %v, want a bad system call", says, err)
 			}
 		})
@@ -54,10 +54,10 @@ func TestWithoutSeccomp(t *testing.T) {
 	waittest.Long(t)
 	text := build(t, "-DTRIES", "-DWITHOUT_SECCOMP")
 	o := Options{Codec: VP9, Width: 64, Height: 64}
-	if err := o.check(); err != nil {
+	if err := o.checkAndSetDefaults(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := start(t.Context(), o, text); err == nil || !strings.Contains(err.Error(), "not confined") {
+	if _, err := startEncoder(t.Context(), o, text); err == nil || !strings.Contains(err.Error(), "not confined") {
 		t.Errorf("a helper without seccomp: %v", err)
 	}
 	p, err := newProgram(text, t.TempDir())
@@ -65,25 +65,25 @@ func TestWithoutSeccomp(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = p.close() }()
-	s, err := newShared(64 * 64 * 4)
+	s, err := newSharedPicture(64 * 64 * 4)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = s.close() }()
 	for _, what := range []byte("owsu") {
-		h, err := p.run(s)
+		h, err := p.startHelper(s)
 		if err != nil {
 			t.Fatal(err)
 		}
-		ready, err := h.ask(t.Context(), startMessage(o), o.Patience, 0)
+		ready, err := h.roundTrip(t.Context(), startMessage(o), o.Patience, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if held(ready.flags)&heldUser == 0 {
+		if confinement(ready.flags)&confinedByUser == 0 {
 			t.Errorf("the helper says it holds %b", ready.flags)
 		}
 		// The helper has no room for one more open file, whatever it is.
-		a, err := h.ask(t.Context(), order(what), o.Patience, maxPacket)
+		a, err := h.roundTrip(t.Context(), order(what), o.Patience, maxPacket)
 		if err != nil || a.flags != 0 {
 			t.Errorf("to %s without seccomp: %+v, %v", attempts()[what], a, err)
 		}
@@ -99,7 +99,7 @@ func TestWithoutSeccomp(t *testing.T) {
 		if os.Geteuid() == 0 && !strings.Contains(string(status), "Uid:\t65534\t65534\t65534\t65534") {
 			t.Errorf("it is not nobody:\n%s", status)
 		}
-		h.end()
+		h.killAndWait()
 	}
 }
 
@@ -173,7 +173,7 @@ func TestHelperTakesAnything(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = p.close() }()
-	s, err := newShared(64 * 64 * 4)
+	s, err := newSharedPicture(64 * 64 * 4)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,7 +199,7 @@ func TestHelperTakesAnything(t *testing.T) {
 				message = binary.LittleEndian.AppendUint16(message, uint16(r.UintN(1<<16)>>(8+r.IntN(8))))
 			}
 		}
-		h, err := p.run(s)
+		h, err := p.startHelper(s)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -207,18 +207,18 @@ func TestHelperTakesAnything(t *testing.T) {
 			_, _ = h.commands.Write(message)
 			_ = h.commands.Close()
 		}()
-		_ = h.answers.SetReadDeadline(time.Now().Add(waittest.Patience))
+		_ = h.responses.SetReadDeadline(time.Now().Add(waittest.Patience))
 		for err = nil; err == nil; {
-			_, err = readAnswer(h.answers, maxPacket)
+			_, err = readResponse(h.responses, maxPacket)
 		}
 		select {
-		case <-h.over:
+		case <-h.exited:
 		case <-time.After(waittest.Patience):
 			t.Fatalf("seed %d: it did not end: %v", seed, err)
 		}
-		if h.state != nil && !strings.Contains(h.state.Error(), "exit status") {
-			t.Errorf("seed %d: it ended with %v", seed, h.state)
+		if h.exitErr != nil && !strings.Contains(h.exitErr.Error(), "exit status") {
+			t.Errorf("seed %d: it ended with %v", seed, h.exitErr)
 		}
-		h.end()
+		h.killAndWait()
 	}
 }

@@ -2,8 +2,8 @@
 
 package codec
 
-// embedded is the helper, packed.
-func embedded() ([]byte, error) {
+// embeddedHelper returns the compressed executable of the codec helper.
+func embeddedHelper() ([]byte, error) {
 	packed, err := built.ReadFile(helperFile)
 	if err != nil {
 		return nil, ErrMissing

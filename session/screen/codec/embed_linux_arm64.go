@@ -2,7 +2,7 @@ package codec
 
 import "embed"
 
-// Empty but for a placeholder until the helper is built, by make build.
+// built holds the compressed codec helper, or only a placeholder until make build has compiled it.
 //
 //go:embed all:built/arm64
 var built embed.FS

@@ -2,4 +2,5 @@
 
 package codec
 
-func embedded() ([]byte, error) { return nil, ErrMissing }
+// embeddedHelper fails, because the codec helper is not built for this platform.
+func embeddedHelper() ([]byte, error) { return nil, ErrMissing }

@@ -16,45 +16,46 @@ const (
 	deathWindow = time.Minute
 )
 
-// Encoder turns the pictures of one size into packets of one codec: Lay what
-// has changed, then Encode. Both are for one goroutine; SetBitrate and Close
-// for any.
+// Encoder encodes pictures of one size with one codec, in a sandboxed helper process. Call Lay to
+// copy in the changed pixels, and then Encode, both from one goroutine. Any goroutine may call
+// SetBitrate and Close.
 type Encoder struct {
 	options Options
 	kbit    atomic.Int64
 	program *program
-	shared  *shared
+	shared  *sharedPicture
 	closed  atomic.Bool
 
-	mu     sync.Mutex        // held by Lay and Encode
-	laid   []image.Rectangle // of the shared picture, since the last Encode
-	deaths []time.Time
-	end    error // ErrGivenUp or ErrClosed, with the reason
+	mu       sync.Mutex        // held by Lay and Encode
+	changed  []image.Rectangle // areas of the shared picture that changed since the last Encode
+	deaths   []time.Time
+	fatalErr error // ErrGivenUp or ErrClosed, with the reason
 
-	live    sync.Mutex // guards helper against Close
-	helper  *helper
-	told    int64 // the rate that helper knows
-	started int   // helpers so far
+	helperMu   sync.Mutex // guards helper against Close
+	helper     *helper
+	helperKbit int64 // the bit rate last sent to the helper
+	started    int   // the number of helpers started so far
 }
 
-// Start unpacks the helper and starts it; ctx bounds that alone. Close ends it.
-// A helper that dies later is started anew by Encode.
+// Start unpacks the helper and starts it. ctx limits only the start, and Close ends the helper.
+// Encode restarts a helper that dies later.
 func Start(ctx context.Context, options Options) (*Encoder, error) {
-	if err := options.check(); err != nil {
+	if err := options.checkAndSetDefaults(); err != nil {
 		return nil, fmt.Errorf("start video: %w", err)
 	}
-	packed, err := embedded()
+
+	packed, err := embeddedHelper()
 	if err != nil {
 		return nil, fmt.Errorf("start video: %w", err)
 	}
-	text, err := unpack(packed)
+	binary, err := unpackHelper(packed)
 	if err != nil {
 		return nil, fmt.Errorf("start video: %w", err)
 	}
-	return start(ctx, options, text)
+	return startEncoder(ctx, options, binary)
 }
 
-func start(ctx context.Context, options Options, text []byte) (_ *Encoder, err error) {
+func startEncoder(ctx context.Context, options Options, binary []byte) (_ *Encoder, err error) {
 	e := &Encoder{options: options}
 	e.kbit.Store(int64(options.Kbit))
 	defer func() {
@@ -63,159 +64,171 @@ func start(ctx context.Context, options Options, text []byte) (_ *Encoder, err e
 			err = fmt.Errorf("start video: %w", err)
 		}
 	}()
-	if e.program, err = newProgram(text, options.ProgramDir); err != nil {
+
+	if e.program, err = newProgram(binary, options.ProgramDir); err != nil {
 		return nil, err
 	}
-	size := options.coded()
-	if e.shared, err = newShared(size.X * size.Y * 4); err != nil {
+	size := options.codedSize()
+	if e.shared, err = newSharedPicture(size.X * size.Y * 4); err != nil {
 		return nil, err
 	}
-	if err = e.launch(ctx); err != nil {
+	if err = e.launchHelper(ctx); err != nil {
 		return nil, err
 	}
 	return e, nil
 }
 
-// launch starts a helper. Called by one goroutine at a time.
-func (e *Encoder) launch(ctx context.Context) error {
-	h, err := e.program.run(e.shared)
+// launchHelper starts a helper, and checks that it is confined. One goroutine at a time calls it.
+func (e *Encoder) launchHelper(ctx context.Context) error {
+	h, err := e.program.startHelper(e.shared)
 	if err != nil {
 		return err
 	}
-	e.live.Lock()
+
+	e.helperMu.Lock()
 	if e.closed.Load() {
-		e.live.Unlock()
-		h.end()
+		e.helperMu.Unlock()
+		h.killAndWait()
 		return ErrClosed
 	}
 	e.helper = h
-	e.live.Unlock()
+	e.helperMu.Unlock()
+
 	options := e.options
-	e.told = e.kbit.Load()
-	options.Kbit = int(e.told)
+	e.helperKbit = e.kbit.Load()
+	options.Kbit = int(e.helperKbit)
 	e.started++
-	a, err := h.ask(ctx, startMessage(options), e.options.Patience, 0)
-	if err == nil && a.kind != isReady {
-		err = errGarbage
+
+	resp, err := h.roundTrip(ctx, startMessage(options), e.options.Patience, 0)
+	if err == nil && resp.kind != kindReady {
+		err = errMalformed
 	}
-	if must := heldSeccomp | heldUser; err == nil && held(a.flags)&must != must {
+	if required := confinedBySeccomp | confinedByUser; err == nil && confinement(resp.flags)&required != required {
 		err = errors.New("the codec helper is not confined here")
 	}
 	if err != nil {
-		return e.bury(err)
+		return e.discardHelper(err)
 	}
-	e.options.Log.Debug("codec helper started", "codec", e.options.Codec.String(), "confined", int(a.flags))
+
+	e.options.Log.Debug("codec helper started", "codec", e.options.Codec.String(), "confined", int(resp.flags))
 	return nil
 }
 
-// bury ends the helper and adds to err how it died, where it did by itself.
-func (e *Encoder) bury(err error) error {
-	e.live.Lock()
+// discardHelper ends the helper, and returns err with the exit status added if the helper died by
+// itself.
+func (e *Encoder) discardHelper(err error) error {
+	e.helperMu.Lock()
 	h := e.helper
 	e.helper = nil
-	e.live.Unlock()
+	e.helperMu.Unlock()
 	if h == nil {
 		return err
 	}
-	return h.autopsy(err)
+	return h.stopAfterError(err)
 }
 
-// Lay copies pixels into the picture: of r, row by row, stride bytes from one
-// row to the next, 4 bytes a pixel: blue, green, red, and one that means
-// nothing. What was never laid is black.
+// Lay copies the pixels of r into the picture. pix holds them row by row, with stride bytes from
+// one row to the next. A pixel has 4 bytes: blue, green, red and one unused. Areas that were never
+// written are black.
 func (e *Encoder) Lay(r image.Rectangle, pix []byte, stride int) error {
-	own := image.Pt(e.options.Width, e.options.Height)
-	if r.Empty() || !r.In(image.Rectangle{Max: own}) {
-		return fmt.Errorf("lay %v into a picture of %v", r, own)
+	size := image.Pt(e.options.Width, e.options.Height)
+	if r.Empty() || !r.In(image.Rectangle{Max: size}) {
+		return fmt.Errorf("lay %v into a picture of %v", r, size)
 	}
 	if stride < r.Dx()*4 || len(pix) < stride*(r.Dy()-1)+r.Dx()*4 {
 		return fmt.Errorf("lay %v: %d bytes, %d a row, are not that much", r, len(pix), stride)
 	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.closed.Load() {
 		return ErrClosed
 	}
-	r = lay(e.shared.bytes, e.options.coded(), own, r, pix, stride)
-	if len(e.laid) == maxRects {
-		for _, l := range e.laid {
+
+	r = copyPadded(e.shared.bytes, e.options.codedSize(), size, r, pix, stride)
+	if len(e.changed) == maxRects {
+		for _, l := range e.changed {
 			r = r.Union(l)
 		}
-		e.laid = e.laid[:0]
+		e.changed = e.changed[:0]
 	}
-	e.laid = append(e.laid, r)
+	e.changed = append(e.changed, r)
 	return nil
 }
 
-// Encode brings what was laid since the last time into the encoder and returns
-// its packet; the first one is a key. Where nothing was laid it encodes the
-// picture once more, which makes it better. at is the device's clock, when the
-// picture was grabbed.
+// Encode encodes the picture with the changes since the last call. The first packet is a key frame.
+// If nothing has changed, the picture is encoded again, which improves its quality. at is when the
+// picture was grabbed, by the device's clock.
 //
-// A helper that crashes, hangs or talks nonsense is replaced, and the picture
-// encoded as a key by the next one. The third death in a minute is the end:
-// ErrGivenUp, with the reason, now and for ever. When ctx ends first, the
-// helper is killed, because it cannot be asked to stop; the next call begins
-// with a new one.
+// A helper that crashes, hangs or sends a malformed response is replaced, and the new helper
+// encodes the picture as a key frame. After the third death in a minute, this and all later calls
+// return ErrGivenUp with the reason. If ctx ends first, the helper is killed, because it cannot be
+// interrupted, and the next call starts a new one.
 func (e *Encoder) Encode(ctx context.Context, at time.Duration, key bool) (Packet, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.end == nil && e.closed.Load() {
-		e.end = ErrClosed
+	if e.fatalErr == nil && e.closed.Load() {
+		e.fatalErr = ErrClosed
 	}
-	if e.end != nil {
-		return Packet{}, fmt.Errorf("encode: %w", e.end)
+	if e.fatalErr != nil {
+		return Packet{}, fmt.Errorf("encode: %w", e.fatalErr)
 	}
+
 	for {
-		out, err := e.attempt(ctx, at, key)
+		out, err := e.tryEncode(ctx, at, key)
 		switch {
 		case err == nil:
 			return out, nil
 		case e.closed.Load():
-			e.end = ErrClosed
+			e.fatalErr = ErrClosed
 			return Packet{}, fmt.Errorf("encode: %w", ErrClosed)
 		case ctx.Err() != nil:
 			return Packet{}, fmt.Errorf("encode: %w", ctx.Err())
 		}
+
 		now := time.Now()
 		for len(e.deaths) > 0 && now.Sub(e.deaths[0]) > deathWindow {
 			e.deaths = e.deaths[1:]
 		}
-		if e.deaths = append(e.deaths, now); len(e.deaths) >= maxDeaths {
-			e.end = fmt.Errorf("%w: %w", ErrGivenUp, err)
+		e.deaths = append(e.deaths, now)
+		if len(e.deaths) >= maxDeaths {
+			e.fatalErr = fmt.Errorf("%w: %w", ErrGivenUp, err)
 			e.options.Log.Warn("video codec given up", "codec", e.options.Codec.String(), "error", err)
-			return Packet{}, fmt.Errorf("encode: %w", e.end)
+			return Packet{}, fmt.Errorf("encode: %w", e.fatalErr)
 		}
 		e.options.Log.Warn("codec helper died", "codec", e.options.Codec.String(), "error", err)
 	}
 }
 
-// attempt has one picture encoded, by a new helper where there is none.
-func (e *Encoder) attempt(ctx context.Context, at time.Duration, key bool) (Packet, error) {
+// tryEncode encodes one picture. It first starts a helper if none is running.
+func (e *Encoder) tryEncode(ctx context.Context, at time.Duration, key bool) (Packet, error) {
 	if e.helper == nil {
-		if err := e.launch(ctx); err != nil {
+		if err := e.launchHelper(ctx); err != nil {
 			return Packet{}, err
 		}
-		e.laid = append(e.laid[:0], image.Rectangle{Max: e.options.coded()})
+		e.changed = append(e.changed[:0], image.Rectangle{Max: e.options.codedSize()})
 	}
+
 	var message []byte
-	if kbit := e.kbit.Load(); kbit != e.told {
-		e.told = kbit
+	if kbit := e.kbit.Load(); kbit != e.helperKbit {
+		e.helperKbit = kbit
 		message = rateMessage(int(kbit))
 	}
-	message = append(message, encodeMessage(at, key, e.laid)...)
-	a, err := e.helper.ask(ctx, message, e.options.Patience, maxPacket)
-	if err == nil && a.kind != isPacket {
-		err = errGarbage
+	message = append(message, encodeMessage(at, key, e.changed)...)
+
+	resp, err := e.helper.roundTrip(ctx, message, e.options.Patience, maxPacket)
+	if err == nil && resp.kind != kindPacket {
+		err = errMalformed
 	}
 	if err != nil {
-		return Packet{}, e.bury(err)
+		return Packet{}, e.discardHelper(err)
 	}
-	e.laid = e.laid[:0]
-	return Packet{Bytes: a.body, Key: a.flags == 1, Quarters: a.quarters, Convert: a.convert, Encode: a.encode}, nil
+
+	e.changed = e.changed[:0]
+	return Packet{Bytes: resp.body, Key: resp.flags == 1, Quarters: resp.quarters, Convert: resp.convert, Encode: resp.encode}, nil
 }
 
-// SetBitrate changes the rate aimed at, in kbit/s, from the next picture on.
+// SetBitrate changes the target bit rate, in kbit/s, from the next picture on.
 func (e *Encoder) SetBitrate(kbit int) {
 	e.kbit.Store(int64(min(max(kbit, 1), maxKbit)))
 }
@@ -226,13 +239,15 @@ func (e *Encoder) Close() error {
 	if e.closed.Swap(true) {
 		return nil
 	}
-	e.live.Lock()
+
+	e.helperMu.Lock()
 	if e.helper != nil {
 		e.helper.kill()
 	}
-	e.live.Unlock()
+	e.helperMu.Unlock()
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	_ = e.bury(ErrClosed)
+	_ = e.discardHelper(ErrClosed)
 	return errors.Join(e.shared.close(), e.program.close())
 }

@@ -172,21 +172,21 @@ func TestOptionsAreChecked(t *testing.T) {
 			t.Errorf("%s: %v", says, err)
 		}
 	}
-	if got := good.coded(); got != image.Pt(16, 16) {
+	if got := good.codedSize(); got != image.Pt(16, 16) {
 		t.Errorf("coded as %v", got)
 	}
 }
 
 func TestLay(t *testing.T) {
 	e := begin(t, plain(t), Options{Codec: VP9, Width: 17, Height: 3})
-	size := e.options.coded()
+	size := e.options.codedSize()
 	p := noise(17, 3, 3)
 	whole := image.Rect(0, 0, 17, 3)
 	if err := e.Lay(whole, p.Pix, p.Stride); err != nil {
 		t.Fatal(err)
 	}
-	if len(e.laid) != 1 || e.laid[0] != (image.Rectangle{Max: size}) {
-		t.Errorf("laid %v", e.laid)
+	if len(e.changed) != 1 || e.changed[0] != (image.Rectangle{Max: size}) {
+		t.Errorf("laid %v", e.changed)
 	}
 	part := noise(2, 2, 4)
 	if err := e.Lay(image.Rect(15, 1, 17, 3), part.Pix, part.Stride); err != nil {
@@ -204,14 +204,14 @@ func TestLay(t *testing.T) {
 			}
 		}
 	}
-	e.laid = nil
+	e.changed = nil
 	for i := range maxRects + 1 {
 		if err := e.Lay(image.Rect(i%10, i%2, i%10+1, i%2+1), p.Pix, p.Stride); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if len(e.laid) != 1 || e.laid[0] != image.Rect(0, 0, 10, 2) {
-		t.Errorf("many: %v", e.laid)
+	if len(e.changed) != 1 || e.changed[0] != image.Rect(0, 0, 10, 2) {
+		t.Errorf("many: %v", e.changed)
 	}
 	for _, bad := range []image.Rectangle{{}, image.Rect(-1, 0, 3, 3), image.Rect(0, 0, 18, 3), image.Rect(0, 0, 17, 4)} {
 		if e.Lay(bad, make([]byte, 1000), 72) == nil {
@@ -231,20 +231,20 @@ func FuzzAnswer(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		const limit = 1 << 16
 		from := bytes.NewReader(b)
-		a, err := readAnswer(from, limit)
+		a, err := readResponse(from, limit)
 		if err != nil {
 			return
 		}
 		switch {
-		case a.kind == isReady && len(a.body) == 0, a.kind == isPacket && len(a.body) <= limit && a.flags <= 1 && a.quarters <= 4, a.kind == isFailed && len(a.body) <= maxReason:
+		case a.kind == kindReady && len(a.body) == 0, a.kind == kindPacket && len(a.body) <= limit && a.flags <= 1 && a.quarters <= 4, a.kind == kindFailed && len(a.body) <= maxReason:
 		default:
 			t.Errorf("%+v", a)
 		}
-		if rest, _ := io.ReadAll(from); len(rest)+answerSize+len(a.body) != len(b) {
+		if rest, _ := io.ReadAll(from); len(rest)+responseHeaderSize+len(a.body) != len(b) {
 			t.Errorf("%d bytes of %d are gone", len(b)-len(rest), len(b))
 		}
-		if strings.ContainsAny(a.reason(), "\x00\x1b\n") {
-			t.Errorf("reason %q", a.reason())
+		if strings.ContainsAny(a.failureReason(), "\x00\x1b\n") {
+			t.Errorf("reason %q", a.failureReason())
 		}
 	})
 }

@@ -15,17 +15,17 @@ import (
 	"warren/internal/executable"
 )
 
-// program is the helper as a file without a name.
+// program is the executable of the codec helper, in an unnamed file.
 type program struct{ file *os.File }
 
-func newProgram(text []byte, dir string) (*program, error) {
-	file, err := executable.Create("warren-codec", dir, bytes.NewReader(text))
+func newProgram(binary []byte, dir string) (*program, error) {
+	file, err := executable.Create("warren-codec", dir, bytes.NewReader(binary))
 	if err != nil {
 		return nil, fmt.Errorf("unpack the codec helper: %w", err)
 	}
 	defer file.Close()
 
-	// Out of the way of the numbers that the child gives its own files.
+	// Move the descriptor above the numbers that the child uses for its own files.
 	high, err := unix.FcntlInt(file.Fd(), unix.F_DUPFD_CLOEXEC, 64)
 	if err != nil {
 		return nil, fmt.Errorf("make room for the codec helper: %w", err)
@@ -40,14 +40,14 @@ func (p *program) close() error {
 	return p.file.Close()
 }
 
-// shared is the picture, in memory that the helper reads and cannot write,
+// sharedPicture is the picture to encode, in memory that the helper can read but cannot write,
 // shrink or grow.
-type shared struct {
+type sharedPicture struct {
 	file  *os.File
 	bytes []byte
 }
 
-func newShared(size int) (*shared, error) {
+func newSharedPicture(size int) (*sharedPicture, error) {
 	fd, err := unix.MemfdCreate("warren-picture", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING|unix.MFD_NOEXEC_SEAL)
 	if errors.Is(err, unix.EINVAL) {
 		fd, err = unix.MemfdCreate("warren-picture", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
@@ -55,7 +55,8 @@ func newShared(size int) (*shared, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make room for the picture: %w", err)
 	}
-	s := &shared{file: os.NewFile(uintptr(fd), "warren-picture")}
+
+	s := &sharedPicture{file: os.NewFile(uintptr(fd), "warren-picture")}
 	if err = unix.Ftruncate(fd, int64(size)); err == nil {
 		s.bytes, err = unix.Mmap(fd, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	}
@@ -69,10 +70,11 @@ func newShared(size int) (*shared, error) {
 	return s, nil
 }
 
-func (s *shared) close() error {
+func (s *sharedPicture) close() error {
 	if s == nil {
 		return nil
 	}
+
 	var err error
 	if s.bytes != nil {
 		err = unix.Munmap(s.bytes)
@@ -81,55 +83,61 @@ func (s *shared) close() error {
 	return errors.Join(err, s.file.Close())
 }
 
-// run starts a helper, in namespaces of its own where that is permitted.
-func (p *program) run(s *shared) (*helper, error) {
-	const own = syscall.CLONE_NEWNET | syscall.CLONE_NEWIPC | syscall.CLONE_NEWUTS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNS
-	flags := []uintptr{own, 0}
+// startHelper starts a helper process, in its own namespaces if that is permitted.
+func (p *program) startHelper(s *sharedPicture) (*helper, error) {
+	const namespaces = syscall.CLONE_NEWNET | syscall.CLONE_NEWIPC | syscall.CLONE_NEWUTS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNS
+	flags := []uintptr{namespaces, 0}
 	if os.Geteuid() != 0 {
 		flags[0] |= syscall.CLONE_NEWUSER
 	}
+
 	var h *helper
 	var err error
 	for _, f := range flags {
-		if h, err = p.runIn(s, f); err == nil {
+		if h, err = p.startInNamespaces(s, f); err == nil {
 			return h, nil
 		}
 	}
 	return nil, err
 }
 
-func (p *program) runIn(s *shared, namespaces uintptr) (*helper, error) {
-	theirIn, commands, err := os.Pipe()
+func (p *program) startInNamespaces(s *sharedPicture, namespaces uintptr) (*helper, error) {
+	childIn, commands, err := os.Pipe()
 	if err != nil {
 		return nil, fmt.Errorf("start the codec helper: %w", err)
 	}
-	answers, theirOut, err := os.Pipe()
+	responses, childOut, err := os.Pipe()
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("start the codec helper: %w", err), theirIn.Close(), commands.Close())
+		return nil, errors.Join(fmt.Errorf("start the codec helper: %w", err), childIn.Close(), commands.Close())
 	}
+
 	cmd := &exec.Cmd{
 		Path: "/proc/self/fd/" + strconv.Itoa(int(p.file.Fd())), Args: []string{"warren-codec"}, Env: []string{}, Dir: "/",
-		Stdin: theirIn, Stdout: theirOut, ExtraFiles: []*os.File{s.file},
+		Stdin: childIn, Stdout: childOut, ExtraFiles: []*os.File{s.file},
 		SysProcAttr: &syscall.SysProcAttr{Cloneflags: namespaces, Setsid: true},
 	}
-	h := &helper{commands: commands, answers: answers, over: make(chan struct{})}
+	h := &helper{commands: commands, responses: responses, exited: make(chan struct{})}
+
 	started := make(chan error, 1)
 	go func() {
-		// The helper dies when the thread that started it does; so that thread is
-		// kept, for nothing else, until the helper has ended.
+		// The helper dies with the thread that started it, so this goroutine reserves the thread
+		// until the helper has ended.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
-		defer close(h.over)
+		defer close(h.exited)
+
 		err := cmd.Start()
 		h.process = cmd.Process
-		_, _ = theirIn.Close(), theirOut.Close()
+		_ = childIn.Close()
+		_ = childOut.Close()
 		started <- err
 		if err == nil {
-			h.state = cmd.Wait()
+			h.exitErr = cmd.Wait()
 		}
 	}()
+
 	if err := <-started; err != nil {
-		return nil, errors.Join(fmt.Errorf("start the codec helper: %w", err), commands.Close(), answers.Close())
+		return nil, errors.Join(fmt.Errorf("start the codec helper: %w", err), commands.Close(), responses.Close())
 	}
 	return h, nil
 }

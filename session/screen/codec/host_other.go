@@ -2,15 +2,15 @@
 
 package codec
 
-// Other systems have codecs of their own, which come with their way of looking
-// at a screen.
+// The codec helper runs on Linux only, so these are stubs. Other systems have their own codecs,
+// which come with their screen capture.
 type (
-	program struct{}
-	shared  struct{ bytes []byte }
+	program       struct{}
+	sharedPicture struct{ bytes []byte }
 )
 
-func newProgram([]byte, string) (*program, error) { return nil, ErrMissing }
-func newShared(int) (*shared, error)              { return nil, ErrMissing }
-func (*program) run(*shared) (*helper, error)     { return nil, ErrMissing }
-func (*program) close() error                     { return nil }
-func (*shared) close() error                      { return nil }
+func newProgram([]byte, string) (*program, error)            { return nil, ErrMissing }
+func newSharedPicture(int) (*sharedPicture, error)           { return nil, ErrMissing }
+func (*program) startHelper(*sharedPicture) (*helper, error) { return nil, ErrMissing }
+func (*program) close() error                                { return nil }
+func (*sharedPicture) close() error                          { return nil }

@@ -9,67 +9,72 @@ import (
 	"time"
 )
 
-// helper is one process.
+// helper is a running codec process, with the pipes to and from it.
 type helper struct {
-	process  *os.Process
-	commands *os.File
-	answers  *os.File
-	over     chan struct{} // closed when it is over
-	state    error         // how it ended, once over is closed; *exec.ExitError
+	process   *os.Process
+	commands  *os.File
+	responses *os.File
+	exited    chan struct{} // closed when the process has exited
+	exitErr   error         // the result of Wait, valid once exited is closed
 }
 
-// errSlow is a helper that does not answer.
-var errSlow = errors.New("the codec helper did not answer in time")
+// errTimeout means that the helper did not respond in time.
+var errTimeout = errors.New("the codec helper did not answer in time")
 
-// ask sends message and reads its one answer.
-func (h *helper) ask(ctx context.Context, message []byte, patience time.Duration, limit int) (answer, error) {
+// roundTrip sends message, and reads one response of at most limit bytes.
+func (h *helper) roundTrip(ctx context.Context, message []byte, timeout time.Duration, limit int) (response, error) {
 	stop := context.AfterFunc(ctx, h.kill)
 	defer stop()
-	deadline := time.Now().Add(patience)
-	if err := errors.Join(h.commands.SetWriteDeadline(deadline), h.answers.SetReadDeadline(deadline)); err != nil {
-		return answer{}, fmt.Errorf("bound the codec helper's time: %w", err)
+
+	deadline := time.Now().Add(timeout)
+	if err := errors.Join(h.commands.SetWriteDeadline(deadline), h.responses.SetReadDeadline(deadline)); err != nil {
+		return response{}, fmt.Errorf("bound the codec helper's time: %w", err)
 	}
-	// What a dying helper says counts for more than that it took no command.
+
+	// A dying helper's last response explains more than a failed write, so it is read regardless.
 	_, sendErr := h.commands.Write(message)
-	a, err := readAnswer(h.answers, limit)
+	resp, err := readResponse(h.responses, limit)
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return answer{}, fmt.Errorf("%w (%v)", errSlow, patience)
-	case err == nil && a.kind == isFailed:
-		return answer{}, fmt.Errorf("the codec helper failed: %s", a.reason())
+		return response{}, fmt.Errorf("%w (%v)", errTimeout, timeout)
+	case err == nil && resp.kind == kindFailed:
+		return response{}, fmt.Errorf("the codec helper failed: %s", resp.failureReason())
 	case err == nil:
-		return a, sendErr
+		return resp, sendErr
 	}
-	return answer{}, err
+	return response{}, err
 }
 
 func (h *helper) kill() { _ = h.process.Kill() }
 
-// end kills the process and waits until it is gone.
-func (h *helper) end() {
+// killAndWait kills the process, waits until it has exited, and closes the pipes.
+func (h *helper) killAndWait() {
 	h.kill()
-	<-h.over
+	<-h.exited
 	_ = h.commands.Close()
-	_ = h.answers.Close()
+	_ = h.responses.Close()
 }
 
-// autopsy ends the helper; err says what was noticed first.
-func (h *helper) autopsy(err error) error {
+// stopAfterError ends the helper after err was noticed. It returns err, with the exit status added
+// if the helper died by itself.
+func (h *helper) stopAfterError(err error) error {
 	// A helper that closed its pipe is about to end, by itself.
-	if !errors.Is(err, errSlow) && !errors.Is(err, errGarbage) {
+	if !errors.Is(err, errTimeout) && !errors.Is(err, errMalformed) {
 		select {
-		case <-h.over:
+		case <-h.exited:
 		case <-time.After(time.Second):
 		}
 	}
+
 	select {
-	case <-h.over:
+	case <-h.exited:
 		var exit *exec.ExitError
-		if errors.As(h.state, &exit) {
+		if errors.As(h.exitErr, &exit) {
 			err = fmt.Errorf("%w (it ended: %w)", err, exit)
 		}
 	default:
 	}
-	h.end()
+
+	h.killAndWait()
 	return err
 }

@@ -8,18 +8,19 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// maxProgram bounds what the embedded helper unpacks to.
+// maxProgram limits the decompressed size of the embedded codec helper, in bytes.
 const maxProgram = 64 << 20
 
-func unpack(packed []byte) ([]byte, error) {
+func unpackHelper(packed []byte) ([]byte, error) {
 	d, err := zstd.NewReader(bytes.NewReader(packed), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxProgram))
 	if err != nil {
 		return nil, fmt.Errorf("unpack the codec helper: %w", err)
 	}
 	defer d.Close()
-	text, err := io.ReadAll(d)
+
+	binary, err := io.ReadAll(d)
 	if err != nil {
 		return nil, fmt.Errorf("unpack the codec helper: %w", err)
 	}
-	return text, nil
+	return binary, nil
 }

@@ -139,7 +139,7 @@ func TestDecoded(t *testing.T) {
 				}
 				last = p
 				got := decode(t, program, c, packets)
-				if len(got) != len(packets) || got[0].size != e.options.coded() || !got[0].full {
+				if len(got) != len(packets) || got[0].size != e.options.codedSize() || !got[0].full {
 					t.Fatalf("%d pictures of %d, %v, full range %v", len(got), len(packets), got[0].size, got[0].full)
 				}
 				moved, rested := got[frames-1].psnr(first), got[len(got)-1].psnr(last)

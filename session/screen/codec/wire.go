@@ -11,43 +11,45 @@ import (
 	"time"
 )
 
-// What goes over the pipes is little-endian, in the layouts of sandbox/main.c.
+// The messages on the pipes to and from the codec helper are little-endian, in the layouts of
+// sandbox/main.c.
 const (
-	magic      = 0x31764377
-	startSize  = 20
-	answerSize = 16
-	maxReason  = 256
+	magic              = 0x31764377
+	startSize          = 20
+	responseHeaderSize = 16
+	maxReason          = 256
 )
 
-// What an answer is.
+// The kinds of response.
 const (
-	isReady  = 'R'
-	isPacket = 'P'
-	isFailed = 'F'
+	kindReady  = 'R'
+	kindPacket = 'P'
+	kindFailed = 'F'
 )
 
-// held are the bits of a ready helper: what confines it.
-type held uint8
+// confinement is the flags of a ready response, which say what confines the helper.
+type confinement uint8
 
 const (
-	heldSeccomp held = 1 << iota
-	heldLandlock
-	heldUser
+	confinedBySeccomp confinement = 1 << iota
+	confinedByLandlock
+	confinedByUser
 )
 
-// errGarbage is an answer that no helper of ours gives.
-var errGarbage = errors.New("the codec helper answered what makes no sense")
+// errMalformed reports a response that a working helper never sends.
+var errMalformed = errors.New("the codec helper answered what makes no sense")
 
-type answer struct {
+// response is one message from the helper.
+type response struct {
 	kind            byte
-	flags           byte
-	quarters        int
+	flags           byte // the confinement for kindReady; 1 marks a key frame for kindPacket
+	quarters        int  // the encoded size, in quarters of the width and height
 	convert, encode time.Duration
 	body            []byte
 }
 
 func startMessage(o Options) []byte {
-	size := o.coded()
+	size := o.codedSize()
 	b := make([]byte, 0, startSize)
 	b = binary.LittleEndian.AppendUint32(b, magic)
 	b = append(b, byte(o.Codec), byte(o.Threads), 0, 0)
@@ -63,6 +65,7 @@ func encodeMessage(at time.Duration, key bool, changed []image.Rectangle) []byte
 	if key {
 		b[1] = 1
 	}
+
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(changed)))
 	b = binary.LittleEndian.AppendUint32(b, uint32(at.Milliseconds()))
 	for _, r := range changed {
@@ -77,49 +80,55 @@ func rateMessage(kbit int) []byte {
 	return binary.LittleEndian.AppendUint32([]byte{'B', 0, 0, 0}, uint32(kbit))
 }
 
-// readAnswer reads one answer of at most limit bytes. Its memory grows with
-// what comes, not with what is announced.
-func readAnswer(from io.Reader, limit int) (answer, error) {
-	var head [answerSize]byte
+// readResponse reads one response of at most limit bytes. It allocates for the bytes that arrive,
+// not for the announced size.
+func readResponse(from io.Reader, limit int) (response, error) {
+	var head [responseHeaderSize]byte
 	if _, err := io.ReadFull(from, head[:]); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	a := answer{
+
+	resp := response{
 		kind: head[0], flags: head[1], quarters: int(binary.LittleEndian.Uint16(head[2:])),
 		convert: time.Duration(binary.LittleEndian.Uint32(head[8:])) * time.Microsecond,
 		encode:  time.Duration(binary.LittleEndian.Uint32(head[12:])) * time.Microsecond,
 	}
+
 	size := int64(binary.LittleEndian.Uint32(head[4:]))
-	most := int64(limit)
-	switch a.kind {
-	case isReady:
-		most = 0
-	case isPacket:
-	case isFailed:
-		most = maxReason
+	maxSize := int64(limit)
+	switch resp.kind {
+	case kindReady:
+		maxSize = 0
+	case kindPacket:
+	case kindFailed:
+		maxSize = maxReason
 	default:
-		return answer{}, errGarbage
+		return response{}, errMalformed
 	}
-	if size > most || a.quarters > 4 || a.kind != isPacket && a.quarters > 0 || a.kind == isPacket && a.flags > 1 {
-		return answer{}, errGarbage
+
+	badQuarters := resp.quarters > 4 || (resp.kind != kindPacket && resp.quarters > 0)
+	badFlags := resp.kind == kindPacket && resp.flags > 1
+	if size > maxSize || badQuarters || badFlags {
+		return response{}, errMalformed
 	}
+
 	var body bytes.Buffer
 	if n, err := io.CopyN(&body, from, size); err != nil {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
-		return answer{}, fmt.Errorf("%d of %d bytes: %w", n, size, err)
+		return response{}, fmt.Errorf("%d of %d bytes: %w", n, size, err)
 	}
-	a.body = body.Bytes()
-	return a, nil
+	resp.body = body.Bytes()
+	return resp, nil
 }
 
-// reason is what a failed helper says, made fit to be shown.
-func (a answer) reason() string {
+// failureReason returns a failed helper's message, reduced to printable ASCII.
+func (resp response) failureReason() string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r > '~' {
 			return '?'
 		}
 		return r
-	}, string(a.body))
+	}, string(resp.body))
 }
