@@ -1,13 +1,13 @@
 package tiles
 
-// What a frame may hold.
+// The limits on pictures and frames.
 const (
-	// MaxSide bounds a picture's width and height: 8K and some more.
+	// MaxSide limits a picture's width and height, in pixels. It is well above 8K.
 	MaxSide = 16384
-	// MaxPixels bounds a picture: an 8K screen twice.
+	// MaxPixels limits a picture's area to two 8K screens.
 	MaxPixels = 2 * 7680 * 4320
 	// MaxFrame bounds a frame's bytes.
 	MaxFrame = 32 << 20
-	// MaxRaw bounds what a frame's pixels unpack to.
+	// MaxRaw limits the decompressed size of a frame's pixels, in bytes.
 	MaxRaw = 32 << 20
 )

@@ -1,5 +1,4 @@
-// Package tiles turns what changed of a picture into the bytes of a frame,
-// without loss.
+// Package tiles encodes the changes to a remote desktop's picture as frames, without loss.
 //
 //	grabbed pixels --> Encoder: moved rows  --> copies  --\
 //	                   (previous  changed    --> tiles   ----> frame --> page
@@ -12,10 +11,10 @@
 //	tiles x (x, y, width, height; 2 each)
 //	one zstd frame: the tiles' pixels, row by row, R G B 255
 //
-// Copies are done first, in order, and may overlap themselves. The encoder
-// keeps the picture as the viewer has it, so a change that was left out for
-// want of room is found again by comparing.
+// Copies are applied first, in order, and a copy's source may overlap its destination. The encoder
+// keeps the picture as the viewer has it, so a change that did not fit into one frame is found
+// again by comparison.
 //
-// An Encoder is not safe for concurrent use, does no I/O and knows no clock.
-// The page decodes frames; package tilestest has a decoder for tests.
+// An Encoder is not safe for concurrent use, does no I/O and reads no clock. The browser decodes
+// the frames; package tilestest has a decoder for tests.
 package tiles

@@ -6,20 +6,19 @@ import (
 )
 
 const (
-	// Windows that are dragged are looked for by a grid of anchors: runs of
-	// pixels of the new picture, which are searched for in the old one no farther
-	// away than reach. A run is as long as to be the only one of its kind in
-	// text with much white in it: of 16 pixels there are dozens alike.
-	anchorSide = 64 // pixels, no more than leastStrip
-	anchorGrid = 12
-	reach      = 64
-	// A search costs about 2 ns a pixel. Where it finds nothing several times in
-	// a row, as with a moving picture, it is made now and then only.
-	mostSearched = 1 << 20
-	mostMisses   = 4
-	restFor      = 16
-	leastHits    = 8
-	prime        = 0x9e3779b97f4a7c15
+	// Dragged windows are detected with a grid of anchors. An anchor is a horizontal run of pixels
+	// in the new picture, which is searched for in the old picture within searchRadius. A run must
+	// be long enough to be unique in mostly white text, where runs of 16 pixels have dozens of twins.
+	anchorLength = 64 // pixels, no more than minStripWidth
+	anchorGrid   = 12
+	searchRadius = 64
+	// A search costs about 2 ns a pixel. After maxMisses failures in a row, as happens with video,
+	// only one search in retryEvery is made.
+	maxSearchArea  = 1 << 20
+	maxMisses      = 4
+	retryEvery     = 16
+	minHits        = 8
+	hashMultiplier = 0x9e3779b97f4a7c15
 )
 
 // anchor is a run of pixels of the new picture.
@@ -29,135 +28,149 @@ type anchor struct {
 	hits int
 }
 
-// dragIndex is what dragged windows are looked for with.
+// dragIndex is the state of the search for dragged windows.
 type dragIndex struct {
 	anchors []anchor
-	slots   [1 << 10]uint8 // by the hash's low bits: 0, or an anchor's place and 1
-	votes   map[image.Point]int
+	slots   [1 << 10]uint8      // hash table of indexes into anchors, plus 1; 0 is empty
+	votes   map[image.Point]int // the number of matches at each offset
 	misses  int
 }
 
-// findDrag looks for a part of the picture that has moved in any direction
-// inside r or into it, and moves it: in the frame and in the picture as the
-// viewer has it. A wrong guess costs bytes only.
+// findDrag looks for an area that has moved in any direction inside r or into it. It adds the move
+// to the frame, and applies it to the encoder's copy of the viewer's picture. A wrong guess only
+// costs bytes.
 func (e *Encoder) findDrag(r image.Rectangle, pixels []byte) {
 	d := &e.drags
-	if r.Dx() < leastStrip || r.Dy() < leastRows || r.Dx()*r.Dy() > mostSearched {
+	if r.Dx() < minStripWidth || r.Dy() < minRows || r.Dx()*r.Dy() > maxSearchArea {
 		return
 	}
-	if d.misses++; d.misses > mostMisses && d.misses%restFor != 0 {
+
+	d.misses++
+	if d.misses > maxMisses && d.misses%retryEvery != 0 {
 		return
 	}
-	if !e.anchors(r, pixels) {
+
+	if !e.chooseAnchors(r, pixels) {
 		return
 	}
-	by, ok := e.search(r.Inset(-reach).Intersect(image.Rectangle{Max: e.size}))
+	offset, ok := e.findOffset(r.Inset(-searchRadius).Intersect(image.Rectangle{Max: e.size}))
 	if !ok {
 		return
 	}
+
 	box := image.Rectangle{}
 	for _, a := range d.anchors {
-		at := image.Rect(a.at.X, a.at.Y, a.at.X+anchorSide, a.at.Y+1)
-		if at.Sub(by).In(image.Rectangle{Max: e.size}) && e.alike(at, r, pixels, by) {
+		at := image.Rect(a.at.X, a.at.Y, a.at.X+anchorLength, a.at.Y+1)
+		if at.Sub(offset).In(image.Rectangle{Max: e.size}) && e.matchesOld(at, r, pixels, offset) {
 			box = box.Union(at)
 		}
 	}
 	if box.Empty() {
 		return
 	}
-	box = e.grow(box, r, pixels, by)
+
+	box = e.growBox(box, r, pixels, offset)
 	d.misses = 0
-	m := Move{From: box.Sub(by), To: box.Min}
+	m := Move{From: box.Sub(offset), To: box.Min}
 	e.frame.Copies = append(e.frame.Copies, m)
-	move(e.seen, e.stride, m)
+	applyMove(e.seen, e.stride, m)
 }
 
-// anchors chooses what to look for: runs that have changed, are not of one
-// colour, and that there is one of.
-func (e *Encoder) anchors(r image.Rectangle, pixels []byte) bool {
+// chooseAnchors picks runs that have changed, have more than one colour and are distinct. It
+// reports whether there are enough for a search.
+func (e *Encoder) chooseAnchors(r image.Rectangle, pixels []byte) bool {
 	d := &e.drags
 	d.anchors = d.anchors[:0]
 	clear(d.slots[:])
+
 	for i := range anchorGrid * anchorGrid {
-		at := image.Pt(r.Min.X+(r.Dx()-anchorSide)*(i%anchorGrid)/(anchorGrid-1), r.Min.Y+(r.Dy()-1)*(i/anchorGrid)/(anchorGrid-1))
-		own := 4 * ((at.Y-r.Min.Y)*r.Dx() + at.X - r.Min.X)
-		run := pixels[own : own+4*anchorSide]
+		at := image.Pt(r.Min.X+(r.Dx()-anchorLength)*(i%anchorGrid)/(anchorGrid-1), r.Min.Y+(r.Dy()-1)*(i/anchorGrid)/(anchorGrid-1))
+		newAt := 4 * ((at.Y-r.Min.Y)*r.Dx() + at.X - r.Min.X)
+		run := pixels[newAt : newAt+4*anchorLength]
+
 		first := binary.LittleEndian.Uint32(run)
-		plain := true
+		oneColour := true
 		var h uint64
-		for x := range anchorSide {
+		for x := range anchorLength {
 			p := binary.LittleEndian.Uint32(run[4*x:])
-			plain = plain && p == first
-			h = h*prime + uint64(p)
+			oneColour = oneColour && p == first
+			h = h*hashMultiplier + uint64(p)
 		}
+
 		slot := &d.slots[(h>>40)%uint64(len(d.slots))]
-		if plain || *slot != 0 || e.alike(image.Rect(at.X, at.Y, at.X+anchorSide, at.Y+1), r, pixels, image.Point{}) {
+		if oneColour || *slot != 0 || e.matchesOld(image.Rect(at.X, at.Y, at.X+anchorLength, at.Y+1), r, pixels, image.Point{}) {
 			continue
 		}
 		d.anchors = append(d.anchors, anchor{hash: h, at: at})
 		*slot = uint8(len(d.anchors))
 	}
-	return len(d.anchors) >= leastHits
+	return len(d.anchors) >= minHits
 }
 
-// search goes through the old picture once, with a hash that rolls along each
-// row, and gives the offset that most anchors have been found at.
-func (e *Encoder) search(in image.Rectangle) (by image.Point, ok bool) {
+// findOffset scans an area of the old picture with a rolling hash along each row, and returns the
+// offset at which the most anchors were found.
+func (e *Encoder) findOffset(area image.Rectangle) (offset image.Point, ok bool) {
 	d := &e.drags
 	clear(d.votes)
-	out := uint64(1) // what the first pixel of a run has become by its end
-	for range anchorSide {
-		out *= prime
+	oldestWeight := uint64(1) // the weight of the pixel that leaves the hash
+	for range anchorLength {
+		oldestWeight *= hashMultiplier
 	}
+
 	best := 0
-	for y := in.Min.Y; y < in.Max.Y; y++ {
-		row := e.seen[y*e.stride+4*in.Min.X : y*e.stride+4*in.Max.X]
+	for y := area.Min.Y; y < area.Max.Y; y++ {
+		row := e.seen[y*e.stride+4*area.Min.X : y*e.stride+4*area.Max.X]
 		var h uint64
-		for x := range in.Dx() {
-			h = h*prime + uint64(binary.LittleEndian.Uint32(row[4*x:]))
-			if x >= anchorSide {
-				h -= out * uint64(binary.LittleEndian.Uint32(row[4*(x-anchorSide):]))
+		for x := range area.Dx() {
+			h = h*hashMultiplier + uint64(binary.LittleEndian.Uint32(row[4*x:]))
+			if x >= anchorLength {
+				h -= oldestWeight * uint64(binary.LittleEndian.Uint32(row[4*(x-anchorLength):]))
 			}
+
 			slot := d.slots[(h>>40)%uint64(len(d.slots))]
-			if slot == 0 || x < anchorSide-1 || d.anchors[slot-1].hash != h {
+			if slot == 0 || x < anchorLength-1 || d.anchors[slot-1].hash != h {
 				continue
 			}
+
 			a := &d.anchors[slot-1]
-			if a.hits++; a.hits > leastHits { // found everywhere: it tells nothing
+			a.hits++
+			if a.hits > minHits { // an anchor that matches everywhere says nothing
 				continue
 			}
-			v := a.at.Sub(image.Pt(in.Min.X+x-anchorSide+1, y))
+
+			v := a.at.Sub(image.Pt(area.Min.X+x-anchorLength+1, y))
 			d.votes[v]++
 			if d.votes[v] > best && v != (image.Point{}) {
 				best = d.votes[v]
-				by = v
+				offset = v
 			}
 		}
 	}
-	return by, best >= leastHits && 3*best > len(d.anchors)
+	return offset, best >= minHits && 3*best > len(d.anchors)
 }
 
-// alike tells that a part of r was at another place in the old picture.
-func (e *Encoder) alike(part, r image.Rectangle, pixels []byte, by image.Point) bool {
+// matchesOld reports whether a part of r equals the old picture moved by offset. pixels holds r.
+func (e *Encoder) matchesOld(part, r image.Rectangle, pixels []byte, offset image.Point) bool {
 	for y := part.Min.Y; y < part.Max.Y; y++ {
-		own := 4 * ((y-r.Min.Y)*r.Dx() + part.Min.X - r.Min.X)
-		was := (y-by.Y)*e.stride + 4*(part.Min.X-by.X)
-		if string(pixels[own:own+4*part.Dx()]) != string(e.seen[was:was+4*part.Dx()]) {
+		newAt := 4 * ((y-r.Min.Y)*r.Dx() + part.Min.X - r.Min.X)
+		oldAt := (y-offset.Y)*e.stride + 4*(part.Min.X-offset.X)
+		if string(pixels[newAt:newAt+4*part.Dx()]) != string(e.seen[oldAt:oldAt+4*part.Dx()]) {
 			return false
 		}
 	}
 	return true
 }
 
-// mostlyAlike tells that of at least three pixels in four.
-func (e *Encoder) mostlyAlike(part, r image.Rectangle, pixels []byte, by image.Point) bool {
-	other := part.Dx() * part.Dy() / 4
+// mostlyMatchesOld is like matchesOld, but needs only three pixels in four to be equal.
+func (e *Encoder) mostlyMatchesOld(part, r image.Rectangle, pixels []byte, offset image.Point) bool {
+	mismatchesLeft := part.Dx() * part.Dy() / 4
 	for y := part.Min.Y; y < part.Max.Y; y++ {
-		own := 4 * ((y-r.Min.Y)*r.Dx() + part.Min.X - r.Min.X)
-		was := (y-by.Y)*e.stride + 4*(part.Min.X-by.X)
+		newAt := 4 * ((y-r.Min.Y)*r.Dx() + part.Min.X - r.Min.X)
+		oldAt := (y-offset.Y)*e.stride + 4*(part.Min.X-offset.X)
 		for x := range part.Dx() {
-			if !same(e.seen[was:], pixels[own:], x) {
-				if other--; other < 0 {
+			if !samePixel(e.seen[oldAt:], pixels[newAt:], x) {
+				mismatchesLeft--
+				if mismatchesLeft < 0 {
 					return false
 				}
 			}
@@ -166,10 +179,9 @@ func (e *Encoder) mostlyAlike(part, r image.Rectangle, pixels []byte, by image.P
 	return true
 }
 
-// grow makes a box larger for as long as most of what it takes in has moved as
-// well.
-func (e *Encoder) grow(box, r image.Rectangle, pixels []byte, by image.Point) image.Rectangle {
-	within := r.Intersect(image.Rectangle{Max: e.size}.Add(by))
+// growBox extends each side of a box for as long as most of the added pixels have moved too.
+func (e *Encoder) growBox(box, r image.Rectangle, pixels []byte, offset image.Point) image.Rectangle {
+	within := r.Intersect(image.Rectangle{Max: e.size}.Add(offset))
 	for _, side := range []func(b image.Rectangle) (edge, larger image.Rectangle){
 		func(b image.Rectangle) (image.Rectangle, image.Rectangle) {
 			return image.Rect(b.Min.X, b.Min.Y-1, b.Max.X, b.Min.Y), image.Rect(b.Min.X, b.Min.Y-1, b.Max.X, b.Max.Y)
@@ -186,7 +198,7 @@ func (e *Encoder) grow(box, r image.Rectangle, pixels []byte, by image.Point) im
 	} {
 		for {
 			edge, larger := side(box)
-			if !edge.In(within) || !e.mostlyAlike(edge, r, pixels, by) {
+			if !edge.In(within) || !e.mostlyMatchesOld(edge, r, pixels, offset) {
 				break
 			}
 			box = larger

@@ -10,53 +10,55 @@ import (
 )
 
 const (
-	// side is a tile's width and height; on a thin link tiles are flat, so that
-	// one is no more than a moment's worth.
-	side     = 64
-	flat     = 16
-	thinLink = 24 << 10
-	// mostRaw bounds the pixels of one frame, in bytes: what is packed in a few
-	// milliseconds. leastRaw is tried however badly the last frame was packed.
-	mostRaw  = 4 << 20
-	leastRaw = 4 * side * flat
-	// mostTiles and mostMoves bound a frame's lists.
-	mostTiles = 16 << 10
-	mostMoves = 16
-	// window is how far back zstd looks: a few rows of tiles. More costs every
+	// tileSize is a tile's width and height, in pixels. If a frame's budget is below smallBudget
+	// bytes, tiles are only flatTileHeight high, so that one tile crosses a slow link quickly.
+	tileSize       = 64
+	flatTileHeight = 16
+	smallBudget    = 24 << 10
+	// maxRawBytes limits a frame's uncompressed pixels to what is compressed in a few milliseconds.
+	// minRawBytes are tried however badly the last frame compressed.
+	maxRawBytes = 4 << 20
+	minRawBytes = 4 * tileSize * flatTileHeight
+	// maxTiles and maxMoves bound a frame's lists.
+	maxTiles = 16 << 10
+	maxMoves = 16
+	// zstdWindow is how far back zstd looks: a few rows of tiles. More costs every
 	// viewer memory on both sides.
-	window = 512 << 10
+	zstdWindow = 512 << 10
 )
 
-// Encoder knows the picture as one viewer has it. A frame is made by Begin,
-// any number of Add, and Finish.
+// Encoder encodes the changes to one viewer's picture without loss, by comparing new pixels with
+// its copy of that picture. A frame is made by Begin, any number of Add calls, and Finish.
 type Encoder struct {
 	size   image.Point
 	stride int
-	seen   []byte // B G R x
+	seen   []byte // the picture as the viewer has it, B G R x
 	zstd   *zstd.Encoder
 	rows   rowIndex
 	drags  dragIndex
 
-	budget, limit, height int
-	frame                 Frame
-	raw                   []byte // the tiles' pixels, B G R x
-	pixels, packed, out   []byte
-	ends                  []int // where each tile's pixels end in raw
-	ratio                 float64
-	whole                 bool // the viewer knows that its picture is
+	budget, rawLimit, tileHeight int
+	frame                        Frame
+	raw                          []byte // the tiles' pixels, B G R x
+	pixels, packed, out          []byte
+	ends                         []int   // where each tile's pixels end in raw
+	ratio                        float64 // the expected ratio of compressed to raw bytes
+	completeSent                 bool    // the viewer has been told that its picture is complete
 }
 
-// NewEncoder makes an encoder for a picture of a size, which begins black. Its
-// frames are numbered from the one behind last on.
+// NewEncoder returns an encoder for a picture of the given size, which begins black. Its first
+// frame has the number last+1.
 func NewEncoder(size image.Point, last uint32) (*Encoder, error) {
 	if err := checkSize(size); err != nil {
 		return nil, err
 	}
+
 	z, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-		zstd.WithWindowSize(window), zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false))
+		zstd.WithWindowSize(zstdWindow), zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false))
 	if err != nil {
 		return nil, fmt.Errorf("zstd: %w", err)
 	}
+
 	return &Encoder{
 		size: size, stride: 4 * size.X, seen: make([]byte, 4*size.X*size.Y), zstd: z, ratio: 1,
 		rows: newRowIndex(), drags: dragIndex{votes: map[image.Point]int{}}, frame: Frame{Number: last},
@@ -64,7 +66,8 @@ func NewEncoder(size image.Point, last uint32) (*Encoder, error) {
 }
 
 func checkSize(size image.Point) error {
-	if size.X < 1 || size.Y < 1 || size.X > MaxSide || size.Y > MaxSide || size.X*size.Y > MaxPixels {
+	sidesOK := min(size.X, size.Y) >= 1 && max(size.X, size.Y) <= MaxSide
+	if !sidesOK || size.X*size.Y > MaxPixels {
 		return fmt.Errorf("a picture of %d by %d pixels: %w", size.X, size.Y, ErrFrame)
 	}
 	return nil
@@ -73,39 +76,42 @@ func checkSize(size image.Point) error {
 // Begin begins a frame that may take about budget bytes.
 func (e *Encoder) Begin(budget int) {
 	e.budget = budget
-	e.height = side
-	if budget < thinLink {
-		e.height = flat
+	e.tileHeight = tileSize
+	if budget < smallBudget {
+		e.tileHeight = flatTileHeight
 	}
-	e.limit = int(min(max(float64(budget)/e.ratio, leastRaw), mostRaw))
+	e.rawLimit = int(min(max(float64(budget)/e.ratio, minRawBytes), maxRawBytes))
+
 	e.frame.Copies = e.frame.Copies[:0]
 	e.frame.Tiles = e.frame.Tiles[:0]
 	e.raw = e.raw[:0]
 	e.ends = e.ends[:0]
 }
 
-// Number is the last frame's.
+// Number returns the number of the last frame.
 func (e *Encoder) Number() uint32 { return e.frame.Number }
 
-// Full tells that the frame takes no more pixels.
-func (e *Encoder) Full() bool { return len(e.raw) >= e.limit || len(e.frame.Tiles) >= mostTiles }
+// Full reports whether the frame has no room for more pixels.
+func (e *Encoder) Full() bool { return len(e.raw) >= e.rawLimit || len(e.frame.Tiles) >= maxTiles }
 
-// Add compares grabbed pixels, B G R x row by row, with the picture and puts
-// into the frame what differs. It gives what found no room: it is to be
-// grabbed and added again.
+// Add compares the grabbed pixels of r, B G R x row by row, with the picture, and adds the
+// differences to the frame. It returns the areas that did not fit, which the caller must grab and
+// add again later.
 func (e *Encoder) Add(r image.Rectangle, pixels []byte) (left []image.Rectangle) {
-	if len(e.frame.Tiles) == 0 && len(e.frame.Copies) < mostMoves {
+	if len(e.frame.Tiles) == 0 && len(e.frame.Copies) < maxMoves {
 		before := len(e.frame.Copies)
 		e.findMoves(r, pixels)
 		if len(e.frame.Copies) == before {
 			e.findDrag(r, pixels)
 		}
 	}
+
 	stride := 4 * r.Dx()
 	for y := r.Min.Y; y < r.Max.Y; {
-		next := min((y/e.height+1)*e.height, r.Max.Y)
+		next := min((y/e.tileHeight+1)*e.tileHeight, r.Max.Y)
 		band := image.Rect(r.Min.X, y, r.Max.X, next)
 		y = next
+
 		top, bottom := e.changedRows(band, pixels[(band.Min.Y-r.Min.Y)*stride:])
 		if top == bottom {
 			continue
@@ -114,24 +120,24 @@ func (e *Encoder) Add(r image.Rectangle, pixels []byte) (left []image.Rectangle)
 			left = append(left, image.Rect(band.Min.X, top, band.Max.X, bottom))
 			continue
 		}
+
 		for x := band.Min.X; x < band.Max.X; {
-			next := min((x/side+1)*side, band.Max.X)
-			t := e.trim(image.Rect(x, top, next, bottom), r, pixels)
+			next := min((x/tileSize+1)*tileSize, band.Max.X)
+			t := e.trimTile(image.Rect(x, top, next, bottom), r, pixels)
 			x = next
 			switch {
 			case t.Empty():
 			case e.Full():
 				left = append(left, t)
 			default:
-				e.take(t, r, pixels)
+				e.addTile(t, r, pixels)
 			}
 		}
 	}
 	return left
 }
 
-// changedRows gives the first differing row of a band and the one behind the
-// last.
+// changedRows returns the range [top, bottom) from a band's first changed row to its last.
 func (e *Encoder) changedRows(band image.Rectangle, pixels []byte) (top, bottom int) {
 	n := 4 * band.Dx()
 	for y := band.Min.Y; y < band.Max.Y; y++ {
@@ -146,36 +152,39 @@ func (e *Encoder) changedRows(band image.Rectangle, pixels []byte) (top, bottom 
 		}
 		bottom = y + 1
 	}
+
 	if bottom == 0 {
 		return 0, 0
 	}
 	return top, bottom
 }
 
-// trim gives the part of a tile that differs. The fourth byte of a pixel does
-// not count: servers leave there what they like.
-func (e *Encoder) trim(t, r image.Rectangle, pixels []byte) image.Rectangle {
+// trimTile returns the bounds of the changed pixels in tile t. pixels holds r. The fourth byte of a
+// pixel is ignored, because display servers leave arbitrary values there.
+func (e *Encoder) trimTile(t, r image.Rectangle, pixels []byte) image.Rectangle {
 	out := image.Rectangle{}
 	left := t.Max.X
 	right := t.Min.X
 	for y := t.Min.Y; y < t.Max.Y; y++ {
-		at := y*e.stride + 4*t.Min.X
-		own := 4 * ((y-r.Min.Y)*r.Dx() + t.Min.X - r.Min.X)
-		a, b := e.seen[at:at+4*t.Dx()], pixels[own:own+4*t.Dx()]
+		oldAt := y*e.stride + 4*t.Min.X
+		newAt := 4 * ((y-r.Min.Y)*r.Dx() + t.Min.X - r.Min.X)
+		a, b := e.seen[oldAt:oldAt+4*t.Dx()], pixels[newAt:newAt+4*t.Dx()]
 		if bytes.Equal(a, b) {
 			continue
 		}
+
 		first := 0
-		for first < t.Dx() && same(a, b, first) {
+		for first < t.Dx() && samePixel(a, b, first) {
 			first++
 		}
 		if first == t.Dx() {
 			continue
 		}
 		last := t.Dx() - 1
-		for last > max(first, right-t.Min.X-1) && same(a, b, last) {
+		for last > max(first, right-t.Min.X-1) && samePixel(a, b, last) {
 			last--
 		}
+
 		left = min(left, t.Min.X+first)
 		right = max(right, t.Min.X+last+1)
 		if out.Max.Y == 0 {
@@ -183,27 +192,30 @@ func (e *Encoder) trim(t, r image.Rectangle, pixels []byte) image.Rectangle {
 		}
 		out.Max.Y = y + 1
 	}
+
 	out.Min.X, out.Max.X = left, right
 	return out
 }
 
-func same(a, b []byte, x int) bool {
+// samePixel reports whether pixel x has the same colour in the old row a and the new row b. A pixel
+// that Forget has marked never matches.
+func samePixel(a, b []byte, x int) bool {
 	le := binary.LittleEndian
-	return (le.Uint32(a[4*x:])^le.Uint32(b[4*x:]))&0xffffff == 0 && a[4*x+3] != unknown
+	return (le.Uint32(a[4*x:])^le.Uint32(b[4*x:]))&0xffffff == 0 && a[4*x+3] != unknownMark
 }
 
-// take puts a tile into the frame.
-func (e *Encoder) take(t, r image.Rectangle, pixels []byte) {
+// addTile puts a tile into the frame.
+func (e *Encoder) addTile(t, r image.Rectangle, pixels []byte) {
 	for y := t.Min.Y; y < t.Max.Y; y++ {
-		own := 4 * ((y-r.Min.Y)*r.Dx() + t.Min.X - r.Min.X)
-		e.raw = append(e.raw, pixels[own:own+4*t.Dx()]...)
+		newAt := 4 * ((y-r.Min.Y)*r.Dx() + t.Min.X - r.Min.X)
+		e.raw = append(e.raw, pixels[newAt:newAt+4*t.Dx()]...)
 	}
 	e.frame.Tiles = append(e.frame.Tiles, t)
 	e.ends = append(e.ends, len(e.raw))
 }
 
-// swap gives the pixels as they travel: R G B 255.
-func (e *Encoder) swap() {
+// convertPixels fills e.pixels with e.raw in the wire format, R G B 255.
+func (e *Encoder) convertPixels() {
 	le := binary.LittleEndian
 	e.pixels = append(e.pixels[:0], e.raw...)
 	for out := e.pixels; len(out) >= 4; out = out[4:] {
@@ -214,31 +226,38 @@ func (e *Encoder) swap() {
 // toRGBA turns a little-endian pixel B G R X into R G B 255.
 func toRGBA(p uint32) uint32 { return p&0xff00 | p>>16&0xff | p&0xff<<16 | 0xff000000 }
 
-// Finish packs the frame and gives it, good until the next Finish, and what
-// of the pixels was left out after all, because they were packed worse than
-// was thought. Complete says that all of the display was added. Where the
-// viewer would learn nothing there is no frame. The time is in ms.
+// Finish compresses the frame and returns it. The frame is valid until the next Finish, and is nil
+// if the viewer would learn nothing from it. left lists the tiles that were dropped because the
+// pixels compressed worse than expected. complete says that all changes of the display were added.
+// time is in milliseconds.
 func (e *Encoder) Finish(time uint32, complete bool) (frame []byte, left []image.Rectangle, err error) {
 	f := &e.frame
-	if len(f.Tiles) == 0 && len(f.Copies) == 0 && (!complete || e.whole) {
+	isEmpty := len(f.Tiles) == 0 && len(f.Copies) == 0
+	newlyComplete := complete && !e.completeSent
+	if isEmpty && !newlyComplete {
 		return nil, nil, nil
 	}
+
 	e.packed = e.packed[:0]
 	if len(e.raw) > 0 {
-		left = e.pack()
+		left = e.compressTiles()
 	}
+
 	f.Number++
 	f.Time = time
 	f.Flags = 0
 	f.Raw = len(e.raw)
-	if e.whole = complete && len(left) == 0; e.whole {
+	e.completeSent = complete && len(left) == 0
+	if e.completeSent {
 		f.Flags = Complete
 	}
-	e.out = f.append(e.out[:0])
+
+	e.out = f.appendHeader(e.out[:0])
 	e.out = append(e.out, e.packed...)
 	if len(e.out) > MaxFrame {
 		return nil, nil, fmt.Errorf("%d bytes: %w", len(e.out), ErrFrame)
 	}
+
 	rest := e.raw
 	for _, t := range f.Tiles {
 		for y := t.Min.Y; y < t.Max.Y; y++ {
@@ -250,11 +269,11 @@ func (e *Encoder) Finish(time uint32, complete bool) (frame []byte, left []image
 	return e.out, left, nil
 }
 
-// pack packs the pixels, and fewer of them where they come out much longer
-// than the budget.
-func (e *Encoder) pack() (left []image.Rectangle) {
+// compressTiles compresses the pixels. While the result is far above the budget it drops tiles from
+// the end, and it returns the dropped tiles.
+func (e *Encoder) compressTiles() (left []image.Rectangle) {
 	f := &e.frame
-	e.swap()
+	e.convertPixels()
 	for {
 		e.packed = e.zstd.EncodeAll(e.pixels[:len(e.raw)], e.packed[:0])
 		ratio := float64(len(e.packed)) / float64(len(e.raw))
@@ -263,10 +282,12 @@ func (e *Encoder) pack() (left []image.Rectangle) {
 		} else {
 			e.ratio = max((e.ratio+ratio)/2, 0.002)
 		}
+
 		n := len(f.Tiles)
 		if len(e.packed) <= e.budget+e.budget/4 || n == 1 {
 			return left
 		}
+
 		room := float64(e.budget) / ratio
 		for n > 1 && float64(e.ends[n-1]) > room {
 			n--
@@ -278,5 +299,5 @@ func (e *Encoder) pack() (left []image.Rectangle) {
 	}
 }
 
-// Close gives back what the encoder holds.
+// Close releases the encoder's resources.
 func (e *Encoder) Close() { _ = e.zstd.Close() }

@@ -1,4 +1,4 @@
 package tiles
 
 // Unknown is the fourth byte of a pixel that the viewer may have otherwise.
-const Unknown = unknown
+const Unknown = unknownMark

@@ -6,7 +6,7 @@ import (
 	"image"
 )
 
-// ErrFrame is what every refusal of a frame wraps.
+// ErrFrame is wrapped by every error that rejects a frame.
 var ErrFrame = errors.New("frame not acceptable")
 
 // Codecs of a frame.
@@ -20,13 +20,13 @@ const (
 // without loss.
 const Complete = 1
 
-// Move is a part of the picture that has gone elsewhere on it.
+// Move copies a rectangle of the picture to another position, as after scrolling.
 type Move struct {
 	From image.Rectangle
-	To   image.Point // of its upper left corner
+	To   image.Point // the destination's upper left corner
 }
 
-// Frame is a frame's parts.
+// Frame is one update of the viewer's picture: rectangles to copy, and then tiles to paint.
 type Frame struct {
 	// Number counts up by 1, from 1 on.
 	Number uint32
@@ -36,16 +36,16 @@ type Frame struct {
 	Flags  byte
 	Copies []Move
 	Tiles  []image.Rectangle
-	// Raw is what Body unpacks to, in bytes.
+	// Raw is the decompressed size of Body, in bytes.
 	Raw  int
 	Body []byte
 }
 
-// Target is where it goes.
+// Target returns the destination rectangle.
 func (m Move) Target() image.Rectangle { return m.From.Sub(m.From.Min).Add(m.To) }
 
-// append writes a frame but for its body.
-func (f Frame) append(b []byte) []byte {
+// appendHeader appends the wire form of everything except the body.
+func (f Frame) appendHeader(b []byte) []byte {
 	le := binary.LittleEndian
 	b = le.AppendUint32(b, f.Number)
 	b = le.AppendUint32(b, f.Time)
@@ -53,6 +53,7 @@ func (f Frame) append(b []byte) []byte {
 	b = le.AppendUint16(b, uint16(len(f.Copies))) // bounded by the encoder
 	b = le.AppendUint16(b, uint16(len(f.Tiles)))  // bounded by the encoder
 	b = le.AppendUint32(b, uint32(f.Raw))         // bounded by the encoder
+
 	for _, m := range f.Copies {
 		b = appendBox(b, m.From)
 		b = appendPoint(b, m.To.X, m.To.Y)

@@ -6,27 +6,30 @@ import (
 	"iter"
 )
 
-// Snapshot yields frames that paint the viewer's whole picture, each good until the next. The
-// region of a film is left black. The frames are not for the viewer, and have no numbers.
-func (e *Encoder) Snapshot(film image.Rectangle) iter.Seq[[]byte] {
+// Snapshot yields frames that paint the viewer's whole picture, with videoRegion left black. Each
+// frame is valid until the next. The frames are not sent to the viewer, and have no numbers.
+func (e *Encoder) Snapshot(videoRegion image.Rectangle) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		le := binary.LittleEndian
-		rows := max(1, window/e.stride)
+		rows := max(1, zstdWindow/e.stride)
 		pixels := make([]byte, rows*e.stride)
 		var frame []byte
+
 		for top := 0; top < e.size.Y; top += rows {
 			band := image.Rect(0, top, e.size.X, min(top+rows, e.size.Y))
 			seen := e.seen[band.Min.Y*e.stride : band.Max.Y*e.stride]
 			for i := 0; i < len(seen); i += 4 {
 				le.PutUint32(pixels[i:], toRGBA(le.Uint32(seen[i:])))
 			}
-			black := film.Intersect(band)
+
+			black := videoRegion.Intersect(band)
 			for y := black.Min.Y; y < black.Max.Y; y++ {
 				for x := black.Min.X; x < black.Max.X; x++ {
 					le.PutUint32(pixels[(y-top)*e.stride+4*x:], toRGBA(0))
 				}
 			}
-			frame = Frame{Tiles: []image.Rectangle{band}, Raw: len(seen)}.append(frame[:0])
+
+			frame = Frame{Tiles: []image.Rectangle{band}, Raw: len(seen)}.appendHeader(frame[:0])
 			frame = e.zstd.EncodeAll(pixels[:len(seen)], frame)
 			if !yield(frame) {
 				return

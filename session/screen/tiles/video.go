@@ -5,34 +5,33 @@ import (
 	"image"
 )
 
-// unknown is the fourth byte of a pixel that the viewer may have otherwise. A
-// server that gives pixels such a byte has some of them sent twice. Where all
-// of its pixels have it, only other colours than those that are there tell, so
-// these are spoilt too: by an odd number, which does not lead back soon.
+// unknownMark in a pixel's fourth byte means that the viewer's pixel may differ from the encoder's
+// copy. If a display server happens to use the same byte, some pixels are sent twice. If it uses
+// the byte everywhere, only a different colour reveals a forgotten pixel, so colourOffset is added
+// to the colours too. The offset is odd, so that repeated additions do not soon restore a colour.
 const (
-	unknown = 0x5a
-	spoils  = 0x35
+	unknownMark  = 0x5a
+	colourOffset = 0x35
 )
 
-// Forget notes that the viewer's pixels in r are not known any more, because
-// they are painted by other frames than this encoder's: when r is added again,
-// all of it is sent.
+// Forget marks the viewer's pixels in r as unknown, because video paints over them. When r is added
+// again, all of it is sent.
 func (e *Encoder) Forget(r image.Rectangle) {
 	r = r.Intersect(image.Rectangle{Max: e.size})
 	for y := r.Min.Y; y < r.Max.Y; y++ {
 		row := e.seen[y*e.stride+4*r.Min.X : y*e.stride+4*r.Max.X]
 		for x := 0; x < len(row); x += 4 {
-			row[x] += spoils
-			row[x+1] += spoils
-			row[x+2] += spoils
-			row[x+3] = unknown
+			row[x] += colourOffset
+			row[x+1] += colourOffset
+			row[x+2] += colourOffset
+			row[x+3] = unknownMark
 		}
 	}
-	e.whole = false
+	e.completeSent = false
 }
 
-// Video makes a frame of a packet that paints r, of a codec other than zstd. It
-// is good until the next frame is made.
+// Video wraps a video codec's packet, which paints r, in a frame. The frame is valid until the next
+// frame is made.
 func (e *Encoder) Video(time uint32, codec byte, r image.Rectangle, key bool, packet []byte) ([]byte, error) {
 	f := &e.frame
 	f.Number++
@@ -42,8 +41,9 @@ func (e *Encoder) Video(time uint32, codec byte, r image.Rectangle, key bool, pa
 	f.Copies = f.Copies[:0]
 	f.Tiles = append(f.Tiles[:0], r)
 	f.Raw = 1 + len(packet)
-	e.out = f.append(e.out[:0])
+	e.out = f.appendHeader(e.out[:0])
 	f.Codec = CodecZstd
+
 	flags := byte(0)
 	if key {
 		flags = 1
