@@ -12,7 +12,7 @@ import (
 	"warren/session/screen/tiles"
 )
 
-// Decoder paints frames.
+// Decoder paints the frames of package tiles onto a picture, as the browser does.
 type Decoder struct {
 	// Picture is what the frames so far have painted: R G B 255.
 	Picture *image.NRGBA
@@ -26,6 +26,7 @@ func NewDecoder(size image.Point) (*Decoder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("zstd: %w", err)
 	}
+
 	d := &Decoder{Picture: image.NewNRGBA(image.Rectangle{Max: size}), zstd: z}
 	for i := 3; i < len(d.Picture.Pix); i += 4 {
 		d.Picture.Pix[i] = 255
@@ -33,9 +34,8 @@ func NewDecoder(size image.Point) (*Decoder, error) {
 	return d, nil
 }
 
-// Paint does a frame and gives its parts. Of a region of video it paints
-// nothing; what comes without loss afterwards makes up for it. After an error
-// the picture is not to be relied on.
+// Paint applies a frame to the picture, and returns the parsed frame. It paints nothing for a video
+// frame; later lossless frames fill that region. After an error the picture is unreliable.
 func (d *Decoder) Paint(b []byte) (tiles.Frame, error) {
 	f, err := Parse(b, d.Picture.Rect.Max)
 	if err != nil {
@@ -47,6 +47,7 @@ func (d *Decoder) Paint(b []byte) (tiles.Frame, error) {
 		}
 		return f, nil
 	}
+
 	if f.Raw > 0 {
 		if cap(d.raw) < f.Raw {
 			d.raw = make([]byte, 0, f.Raw)
@@ -56,9 +57,11 @@ func (d *Decoder) Paint(b []byte) (tiles.Frame, error) {
 			return f, fmt.Errorf("%d bytes of pixels, want %d: %w", len(d.raw), f.Raw, errors.Join(tiles.ErrFrame, err))
 		}
 	}
+
 	for _, m := range f.Copies {
-		d.move(m)
+		d.applyMove(m)
 	}
+
 	rest := d.raw
 	for _, t := range f.Tiles {
 		for y := t.Min.Y; y < t.Max.Y; y++ {
@@ -70,68 +73,76 @@ func (d *Decoder) Paint(b []byte) (tiles.Frame, error) {
 	return f, nil
 }
 
-// move copies inside the picture; source and destination may overlap.
-func (d *Decoder) move(m tiles.Move) {
+// applyMove copies inside the picture; source and destination may overlap.
+func (d *Decoder) applyMove(m tiles.Move) {
 	was := image.NewNRGBA(m.From)
 	draw.Draw(was, m.From, d.Picture, m.From.Min, draw.Src)
 	draw.Draw(d.Picture, m.Target(), was, m.From.Min, draw.Src)
 }
 
-// Close gives back what the decoder holds.
+// Close releases the decoder's resources.
 func (d *Decoder) Close() { d.zstd.Close() }
 
-// A frame's parts, in bytes, and what its copies may take, in pictures.
+// The sizes of a frame's parts, in bytes, and the limit on the area of its copies, in pictures.
 const (
-	headSize    = 4 + 4 + 1 + 1 + 2 + 2 + 4
-	moveSize    = 12
-	tileSize    = 8
-	copiedTimes = 4
+	headSize          = 4 + 4 + 1 + 1 + 2 + 2 + 4
+	moveSize          = 12
+	tileSize          = 8
+	maxCopiedPictures = 4
 )
 
-// Parse reads a frame for a picture of a size. Its Body stays in b.
+// Parse parses and checks a frame for a picture of the given size. The frame's Body points into b.
 func Parse(b []byte, size image.Point) (f tiles.Frame, err error) {
 	if len(b) < headSize || len(b) > tiles.MaxFrame {
 		return f, fmt.Errorf("%d bytes: %w", len(b), tiles.ErrFrame)
 	}
+
 	le := binary.LittleEndian
 	f = tiles.Frame{Number: le.Uint32(b), Time: le.Uint32(b[4:]), Codec: b[8], Flags: b[9]}
 	copies := int(le.Uint16(b[10:]))
-	areas := int(le.Uint16(b[12:]))
+	tileCount := int(le.Uint16(b[12:]))
 	raw := le.Uint32(b[14:])
 	b = b[headSize:]
-	if len(b) < copies*moveSize+areas*tileSize || raw > tiles.MaxRaw || f.Codec > tiles.CodecAV1 {
-		return f, fmt.Errorf("%d copies, %d tiles, %d bytes of pixels: %w", copies, areas, raw, tiles.ErrFrame)
+	if len(b) < copies*moveSize+tileCount*tileSize || raw > tiles.MaxRaw || f.Codec > tiles.CodecAV1 {
+		return f, fmt.Errorf("%d copies, %d tiles, %d bytes of pixels: %w", copies, tileCount, raw, tiles.ErrFrame)
 	}
 	f.Raw = int(raw)
-	all := image.Rectangle{Max: size}
+
+	bounds := image.Rectangle{Max: size}
 	area := 0
 	for range copies {
-		m := tiles.Move{From: box(b), To: image.Pt(int(le.Uint16(b[8:])), int(le.Uint16(b[10:])))}
+		m := tiles.Move{From: parseRect(b), To: image.Pt(int(le.Uint16(b[8:])), int(le.Uint16(b[10:])))}
 		area += m.From.Dx() * m.From.Dy()
-		if m.From.Empty() || !m.From.In(all) || !m.Target().In(all) || area > copiedTimes*size.X*size.Y {
+		inBounds := m.From.In(bounds) && m.Target().In(bounds)
+		if m.From.Empty() || !inBounds || area > maxCopiedPictures*size.X*size.Y {
 			return f, fmt.Errorf("copy of %v to %v: %w", m.From, m.To, tiles.ErrFrame)
 		}
 		f.Copies = append(f.Copies, m)
 		b = b[moveSize:]
 	}
+
 	area = 0
-	for range areas {
-		t := box(b)
+	for range tileCount {
+		t := parseRect(b)
 		area += t.Dx() * t.Dy()
-		if t.Empty() || !t.In(all) || f.Codec == tiles.CodecZstd && 4*area > f.Raw {
+		exceedsRaw := f.Codec == tiles.CodecZstd && 4*area > f.Raw
+		if t.Empty() || !t.In(bounds) || exceedsRaw {
 			return f, fmt.Errorf("tile %v: %w", t, tiles.ErrFrame)
 		}
 		f.Tiles = append(f.Tiles, t)
 		b = b[tileSize:]
 	}
-	if f.Codec == tiles.CodecZstd && 4*area != f.Raw || (f.Raw == 0) != (len(b) == 0) {
+
+	rawMismatch := f.Codec == tiles.CodecZstd && 4*area != f.Raw
+	bodyMismatch := (f.Raw == 0) != (len(b) == 0)
+	if rawMismatch || bodyMismatch {
 		return f, fmt.Errorf("%d bytes of pixels for %d: %w", f.Raw, area, tiles.ErrFrame)
 	}
 	f.Body = b
 	return f, nil
 }
 
-func box(b []byte) image.Rectangle {
+func parseRect(b []byte) image.Rectangle {
 	le := binary.LittleEndian
 	x := int(le.Uint16(b))
 	y := int(le.Uint16(b[2:]))

@@ -1,6 +1,6 @@
-// Package tilestest paints the frames that package tiles makes, as a viewer's
-// page does, for tests of what makes them.
+// Package tilestest paints the frames of package tiles as the viewer's browser does, for tests of
+// the code that produces frames.
 //
-// It reads frames as foreign bytes: sizes, areas and the work that copies make
-// are bounded before anything is allocated.
+// It treats frames as untrusted input: it limits sizes, areas and the work of copies before it
+// allocates anything.
 package tilestest
