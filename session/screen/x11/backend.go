@@ -18,108 +18,118 @@ import (
 
 // Backend opens the displays of this machine's X servers.
 type Backend struct {
-	find        func() finding
-	rows        notice.Rows
-	seats       seats
-	compositors compositors
+	findDisplays func() probeResult
+	bannerRows   notice.Rows
+	seats        seatRegistry
+	compositors  compositors
 }
 
-// Config says who lets go of what seats hold when this process is killed. The
-// zero value is whoever controls the display next.
+// Config configures a Backend. Folder and Helper arrange for the keys and buttons that technicians
+// hold down to be released if this process is killed. Without them, the next session that controls
+// the display releases them.
 type Config struct {
-	// Folder is where it is noted what is held: for a helper, and for RunHelper with
-	// that folder. It is made where it is not there.
+	// Folder holds the files that record which keys and buttons are down. A helper process reads
+	// them, and so does RunHelper when given this folder. It is created if it does not exist.
 	Folder string
-	// Helper is how this program is started so that it calls RunHelper: its path, its
-	// name and more arguments.
+	// Helper is the command that starts this binary so that it calls RunHelper: the path, the
+	// process name, and further arguments.
 	Helper []string
-	// Compositors lists the machine's Wayland desktops, and their compositors' process IDs. They are
-	// named to viewers in place of their Xwayland displays. Nil has none.
+	// Compositors lists the machine's Wayland desktops and their compositors' process IDs. Viewers
+	// are offered these desktops in place of their Xwayland displays. It may be nil.
 	Compositors func(context.Context) (desktops []screen.Named, pids []int32)
 }
 
-// New makes the backend.
+// New returns a backend.
 func New(cfg Config) *Backend {
-	return &Backend{find: func() finding { return newProbe().look() }, seats: seats{config: cfg}, compositors: cfg.Compositors}
+	return &Backend{findDisplays: func() probeResult { return newProbe().findDisplays() }, seats: seatRegistry{config: cfg}, compositors: cfg.Compositors}
 }
 
-// Open implements screen.Backend.
+// Open implements screen.Backend. It opens the wanted display, or by default the first that works.
 func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, error) {
-	found := b.find()
-	places := found.places
+	found := b.findDisplays()
+	endpoints := found.endpoints
 	if want.Display != "" {
-		n, err := displayNumber(want.Display)
+		n, err := parseDisplayName(want.Display)
 		if err != nil {
-			return nil, missing(want.Display, b.compositors.listening(ctx, places))
+			return nil, noSuchDisplayError(want.Display, b.compositors.listLiveDisplays(ctx, endpoints))
 		}
-		places = slices.DeleteFunc(slices.Clone(places), func(p place) bool { return p.number != n })
+		endpoints = slices.DeleteFunc(slices.Clone(endpoints), func(p endpoint) bool { return p.number != n })
 	}
-	var refused []error
-	hangs := map[uint32]bool{} // anybody can have many that do, and each takes its time
-	for _, p := range places {
-		if hangs[p.owner] {
+
+	var failures []error
+	// Any user can start many servers that hang, and each costs a timeout. After one timeout, the
+	// other displays of that user are skipped, unless the user is root.
+	timedOutByUser := map[uint32]bool{}
+	for _, p := range endpoints {
+		if timedOutByUser[p.owner] {
 			continue
 		}
-		d, err := openPlace(ctx, p)
-		hangs[p.owner] = p.owner != 0 && errors.Is(err, os.ErrDeadlineExceeded)
+
+		d, err := openDisplay(ctx, p)
+		timedOutByUser[p.owner] = p.owner != 0 && errors.Is(err, os.ErrDeadlineExceeded)
 		if err == nil {
-			d.rows = &b.rows
+			d.bannerRows = &b.bannerRows
 			d.seats = &b.seats
 			d.compositors = b.compositors
-			d.all = b.compositors.listening(ctx, found.places)
-			go d.watchOthers() // ends with the connection
+			d.displays = b.compositors.listLiveDisplays(ctx, found.endpoints)
+			go d.watchDisplays() // ends with the connection
 			return d, nil
 		}
+
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		if !errors.Is(err, unix.ECONNREFUSED) { // what a server that is gone has left
-			refused = append(refused, err)
+		if !errors.Is(err, unix.ECONNREFUSED) { // ignore a socket that a dead server left behind
+			failures = append(failures, err)
 		}
 	}
+
 	if want.Display == "" {
-		return nil, unavailable(refused)
+		return nil, unavailableError(failures)
 	}
-	others := b.compositors.listening(ctx, found.places)
-	if len(refused) == 0 {
-		return nil, missing(want.Display, others)
+	others := b.compositors.listLiveDisplays(ctx, found.endpoints)
+	if len(failures) == 0 {
+		return nil, noSuchDisplayError(want.Display, others)
 	}
-	u := unavailable(refused)
-	u.Displays = slices.DeleteFunc(others, func(d screen.Named) bool { return d.Name == places[0].name })
+
+	u := unavailableError(failures)
+	u.Displays = slices.DeleteFunc(others, func(d screen.Named) bool { return d.Name == endpoints[0].name })
 	return nil, u
 }
 
-// Look tries the displays of this machine and gives the names of those that
-// open, and why the first of the others does not: an *screen.Unavailable.
+// Look tries this machine's displays and returns the names of those that can be opened. If one
+// fails, or none opens, it also returns a *screen.Unavailable with the first failure.
 func (b *Backend) Look(ctx context.Context) (open []string, why error) {
-	_, places := b.compositors.apart(ctx, b.find().places)
-	var refused []error
-	for _, p := range places[:min(len(places), mostTried)] {
-		d, err := openPlace(ctx, p)
-		if errors.Is(err, unix.ECONNREFUSED) { // what a server that is gone has left
+	_, endpoints := b.compositors.splitOffWayland(ctx, b.findDisplays().endpoints)
+	var failures []error
+	for _, p := range endpoints[:min(len(endpoints), maxDisplaysTried)] {
+		d, err := openDisplay(ctx, p)
+		if errors.Is(err, unix.ECONNREFUSED) { // ignore a socket that a dead server left behind
 			continue
 		}
 		if err != nil {
-			refused = append(refused, err)
+			failures = append(failures, err)
 			continue
 		}
 		open = append(open, p.name)
 		_ = d.Close()
 	}
-	if len(refused) > 0 || len(open) == 0 {
-		why = unavailable(refused)
+
+	if len(failures) > 0 || len(open) == 0 {
+		why = unavailableError(failures)
 	}
 	return open, why
 }
 
-// mostTried bounds the displays that Look tries.
-const mostTried = 16
+// maxDisplaysTried limits the displays that Look tries.
+const maxDisplaysTried = 16
 
-// missing says that a display is not there, and what is.
-func missing(name string, others []screen.Named) *screen.Unavailable {
+// noSuchDisplayError says that the named display does not exist, and lists the others.
+func noSuchDisplayError(name string, others []screen.Named) *screen.Unavailable {
 	if len(others) == 0 {
 		return &screen.Unavailable{Said: words.NoDisplay.Say(name)}
 	}
+
 	var names []string
 	for _, d := range others[:min(len(others), 8)] {
 		names = append(names, d.Name)
@@ -127,15 +137,15 @@ func missing(name string, others []screen.Named) *screen.Unavailable {
 	return &screen.Unavailable{Said: words.OtherDisplays.Say(name, strings.Join(names, ", ")), Displays: others}
 }
 
-// unavailable says why nothing can be looked at.
-func unavailable(refused []error) *screen.Unavailable {
+// unavailableError explains why no display could be opened, using the first failure if any.
+func unavailableError(failures []error) *screen.Unavailable {
 	switch {
-	case len(refused) > 0:
+	case len(failures) > 0:
 		var u *screen.Unavailable
-		if errors.As(refused[0], &u) {
+		if errors.As(failures[0], &u) {
 			return u
 		}
-		return &screen.Unavailable{Said: words.DisplayRefused.Say(refused[0].Error())}
+		return &screen.Unavailable{Said: words.DisplayRefused.Say(failures[0].Error())}
 	default:
 		return &screen.Unavailable{Said: words.NoServer.Say()}
 	}

@@ -17,39 +17,42 @@ import (
 	"warren/session/screen/words"
 )
 
-// maxCopy bounds what travels at once, in bytes.
+// maxCopy limits the size of one clipboard transfer, in bytes.
 const maxCopy = 8 << 20
 
-// clipboard is a seat's: it owns the display's CLIPBOARD once the viewer has
-// copied something, and reads it when a program of the display has.
+// clipboard shares the clipboard between a viewer and a display. It owns the display's CLIPBOARD
+// selection once the viewer has copied something, and reads the selection when a program on the
+// display has copied something.
 //
-//	viewer --ScreenClipboard--> take --> own --> offer (selection requests)
-//	owner changes --> read: TARGETS, then data, whole or by INCR --> emit
+//	viewer --ScreenClipboard--> receivePart --> offered --> answerRequest (selection requests)
+//	owner changes --> startRead: TARGETS, then data, whole or by INCR --> sendLoop --> viewer
 type clipboard struct {
-	s      *seat
-	window xproto.Window
-	atoms  map[string]xproto.Atom
-	events chan event
-	quit   chan struct{}
-	work   sync.WaitGroup
+	seat       *seat
+	window     xproto.Window
+	atoms      map[string]xproto.Atom
+	events     chan event
+	quit       chan struct{}
+	goroutines sync.WaitGroup
 
-	mu     sync.Mutex
-	own    copies.Content // what is offered
-	coming copies.Receiver
-	out    *copies.Content // waits to be sent; the newest wins
-	note   *words.Sentence // waits to be said
-	wake   chan struct{}
-	sent   copies.Rate
+	mu             sync.Mutex
+	offered        copies.Content // what programs get when they paste
+	receiver       copies.Receiver
+	pendingContent *copies.Content // waits to be sent to the viewer; the newest wins
+	pendingNote    *words.Sentence // a message that waits to be sent to the viewer
+	wake           chan struct{}
+	sendRate       copies.Rate
 
-	// Of run alone.
-	reading reading
-	handing []*handing
-	latinOf []byte // a text, and the same in Latin 1
-	latinIs []byte
+	// Only the run goroutine uses the following fields.
+	reading      selectionRead
+	transfers    []*incrTransfer
+	latin1Source []byte // the text whose Latin-1 form latin1Cache holds
+	latin1Cache  []byte
 }
 
+// openClipboard creates the hidden window that takes part in selection transfers, and starts the
+// clipboard's goroutines.
 func openClipboard(s *seat) (*clipboard, error) {
-	c := &clipboard{s: s, atoms: map[string]xproto.Atom{}, events: make(chan event, 256), quit: make(chan struct{}), wake: make(chan struct{}, 1)}
+	c := &clipboard{seat: s, atoms: map[string]xproto.Atom{}, events: make(chan event, 256), quit: make(chan struct{}), wake: make(chan struct{}, 1)}
 	for _, name := range []string{
 		"CLIPBOARD", "TARGETS", "TIMESTAMP", "INCR", "UTF8_STRING", "TEXT", "text/plain", copies.Text, copies.PNG, "_WARREN_CLIPBOARD",
 	} {
@@ -60,6 +63,7 @@ func openClipboard(s *seat) (*clipboard, error) {
 		c.atoms[name] = r.Atom
 	}
 	c.atoms["STRING"] = xproto.AtomString
+
 	var err error
 	if c.window, err = xproto.NewWindowId(s.Conn); err != nil {
 		return nil, err
@@ -69,8 +73,9 @@ func openClipboard(s *seat) (*clipboard, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if _, out := s.Clipboard(); out {
-		if err := s.extension(extFixes); err != nil {
+		if err := s.openExtension(extFixes); err != nil {
 			return nil, err
 		}
 		if _, err := xfixes.QueryVersion(s.Conn, 5, 0).Reply(); err != nil {
@@ -81,54 +86,58 @@ func openClipboard(s *seat) (*clipboard, error) {
 			return nil, err
 		}
 	}
-	c.work.Go(c.run)
-	c.work.Go(c.send)
+
+	c.goroutines.Go(c.run)
+	c.goroutines.Go(c.sendLoop)
 	return c, nil
 }
 
-// handle passes on what concerns the clipboard. l is the seat's link, which
-// Seat may be writing down just then.
-func (c *clipboard) handle(l *link, e event) {
+// queueEvent passes clipboard events on to run. l is the seat's connection. It is a parameter
+// because Display.Seat may still be assigning the seat's field.
+func (c *clipboard) queueEvent(l *link, e event) {
 	switch e.number {
 	case xproto.SelectionRequest, xproto.SelectionNotify, xproto.SelectionClear, xproto.PropertyNotify:
 	default:
-		if !l.is(e, extFixes, xfixes.SelectionNotify) {
+		if !l.isExtensionEvent(e, extFixes, xfixes.SelectionNotify) {
 			return
 		}
 	}
+
 	select {
 	case c.events <- e:
-	default: // a program that asks faster than it is answered
+	default: // drop the event: a program sends requests faster than they are answered
 	}
 }
 
-// take puts a copy of the viewer's together, and owns the selection when it is
-// whole.
-func (c *clipboard) take(_ context.Context, p *warrenv1.ScreenClipboard) error {
-	if in, _ := c.s.Clipboard(); !in {
+// receivePart adds a part of the viewer's clipboard content, and takes ownership of the selection
+// once the content is complete.
+func (c *clipboard) receivePart(_ context.Context, p *warrenv1.ScreenClipboard) error {
+	if in, _ := c.seat.Clipboard(); !in {
 		return screen.Unable(words.NoCopyIn.Say())
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	whole, err := c.coming.Add(p, maxCopy)
+	whole, err := c.receiver.Add(p, maxCopy)
 	if whole.Data == nil {
 		return err
 	}
-	c.own = whole
-	err = c.s.ask(func() error {
-		if err := xproto.SetSelectionOwnerChecked(c.s.Conn, c.window, c.atoms["CLIPBOARD"], xproto.TimeCurrentTime).Check(); err != nil {
+
+	c.offered = whole
+	err = c.seat.runRequests(func() error {
+		if err := xproto.SetSelectionOwnerChecked(c.seat.Conn, c.window, c.atoms["CLIPBOARD"], xproto.TimeCurrentTime).Check(); err != nil {
 			return err
 		}
-		return c.s.keys.sync()
+		return c.seat.keyboard.sync()
 	})
 	if err == nil {
-		c.audit(whole.Describe("to the device"))
+		c.recordAudit(whole.Describe("to the device"))
 	}
 	return err
 }
 
-func (c *clipboard) audit(what string) {
-	if note := c.s.options.Request.Note; note != nil {
+func (c *clipboard) recordAudit(what string) {
+	if note := c.seat.options.Request.Note; note != nil {
 		note(what)
 	}
 }
@@ -137,17 +146,18 @@ func (c *clipboard) audit(what string) {
 func (c *clipboard) run() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
+
 	for {
 		var err error
 		select {
 		case <-c.quit:
 			return
-		case <-c.s.done:
+		case <-c.seat.done:
 			return
 		case e := <-c.events:
-			err = c.s.ask(func() error { return c.tell(e) })
+			err = c.seat.runRequests(func() error { return c.handleEvent(e) })
 		case now := <-tick.C:
-			c.expire(now)
+			c.expireTransfers(now)
 		}
 		if errors.Is(err, screen.ErrGone) {
 			return
@@ -155,86 +165,91 @@ func (c *clipboard) run() {
 	}
 }
 
-// tell does what an event asks for.
-func (c *clipboard) tell(e event) error {
+// handleEvent advances the transfer to which an event belongs.
+func (c *clipboard) handleEvent(e event) error {
 	switch e := e.Event.(type) {
 	case xproto.SelectionRequestEvent:
-		c.offer(e)
+		c.answerRequest(e)
 	case xproto.SelectionNotifyEvent:
-		c.came(e)
+		c.handleSelectionNotify(e)
 	case xproto.PropertyNotifyEvent:
 		if e.Window == c.window && e.State == xproto.PropertyNewValue {
-			c.more(e.Atom)
+			c.readNextChunk(e.Atom)
 		} else if e.State == xproto.PropertyDelete {
-			c.handOn(e.Window, e.Atom)
+			c.sendNextChunk(e.Window, e.Atom)
 		}
-	case rawEvent: // another owner
+	case rawEvent: // XFIXES reports a new selection owner
 		if b := e.Bytes(); len(b) >= 12 {
-			if owner := xproto.Window(le32(b[8:])); owner != c.window && owner != xproto.WindowNone {
-				c.read()
+			if owner := xproto.Window(littleEndian32(b[8:])); owner != c.window && owner != xproto.WindowNone {
+				c.startRead()
 			}
 		}
 	}
 	return nil
 }
 
-func le32(b []byte) uint32 {
+func littleEndian32(b []byte) uint32 {
 	return uint32(b[0]) | uint32(b[1])<<8 | uint32(b[2])<<16 | uint32(b[3])<<24
 }
 
-// deliver hands what was read to send.
-func (c *clipboard) deliver(got copies.Content) {
-	if got.Check() != nil || len(got.Data) == 0 {
+// queueContent queues valid, non-empty content for the viewer.
+func (c *clipboard) queueContent(content copies.Content) {
+	if content.Check() != nil || len(content.Data) == 0 {
 		return
 	}
-	c.queue(func() { c.out = &got })
+	c.queueRateLimited(func() { c.pendingContent = &content })
 }
 
-// queue puts something down for send, if not too much came within a minute.
-func (c *clipboard) queue(put func()) {
+// queueRateLimited calls put with c.mu held, unless this minute's limit is used up, and wakes
+// sendLoop.
+func (c *clipboard) queueRateLimited(put func()) {
 	c.mu.Lock()
-	if c.sent.Take(time.Now()) {
+	if c.sendRate.Take(time.Now()) {
 		put()
 	}
 	c.mu.Unlock()
+
 	select {
 	case c.wake <- struct{}{}:
 	default:
 	}
 }
 
-// send emits what was read, in parts, and notes, until close.
-func (c *clipboard) send() {
+// sendLoop sends the queued content and notes to the viewer until close.
+func (c *clipboard) sendLoop() {
 	for {
 		select {
 		case <-c.quit:
 			return
-		case <-c.s.done:
+		case <-c.seat.done:
 			return
 		case <-c.wake:
 		}
+
 		c.mu.Lock()
-		next := c.out
-		note := c.note
-		c.out = nil
-		c.note = nil
+		next := c.pendingContent
+		note := c.pendingNote
+		c.pendingContent = nil
+		c.pendingNote = nil
 		c.mu.Unlock()
-		if note != nil && c.s.options.Emit(screen.NoteOf(*note)) != nil {
+
+		if note != nil && c.seat.options.Emit(screen.NoteOf(*note)) != nil {
 			return
 		}
 		if next == nil {
 			continue
 		}
-		c.audit(next.Describe("from the device"))
-		if next.Send(c.s.options.Emit) != nil {
+
+		c.recordAudit(next.Describe("from the device"))
+		if next.Send(c.seat.options.Emit) != nil {
 			return
 		}
 	}
 }
 
-// close ends it; the connection takes the window along, and with it what was
-// offered.
+// close stops the goroutines. The window, and the offered content with it, goes away when the
+// seat's connection closes.
 func (c *clipboard) close() {
 	close(c.quit)
-	c.work.Wait()
+	c.goroutines.Wait()
 }

@@ -13,58 +13,62 @@ import (
 )
 
 const (
-	// incrFrom is from what size on a copy is handed out in pieces, and the size
-	// of one.
-	incrFrom = 128 << 10
-	// handingTime is how long a program may let a piece lie.
-	handingTime = 20 * time.Second
-	// maxHanding bounds how many programs are served in pieces at a time.
-	maxHanding = 16
+	// incrChunkSize is the size of a chunk, in bytes. Larger content is sent incrementally.
+	incrChunkSize = 128 << 10
+	// transferTimeout is how long a program may leave a chunk unread.
+	transferTimeout = 20 * time.Second
+	// maxTransfers limits the incremental transfers that run at the same time.
+	maxTransfers = 16
 )
 
-// handing is a copy on its way to a program, in pieces (ICCCM 2.7.2).
-type handing struct {
-	to       xproto.Window
-	property xproto.Atom
-	target   xproto.Atom
-	rest     []byte
-	until    time.Time
+// incrTransfer is clipboard content that is being sent in chunks to a program that pastes it
+// (INCR, ICCCM 2.7.2).
+type incrTransfer struct {
+	requestor xproto.Window
+	property  xproto.Atom
+	target    xproto.Atom
+	remaining []byte
+	deadline  time.Time
 }
 
-// offers are the targets in which a content is to be had.
-func (c *clipboard) offers(own copies.Content) []xproto.Atom {
-	if own.Mime == copies.PNG {
+// offeredTargets returns the formats, which X calls targets, in which content is available.
+func (c *clipboard) offeredTargets(content copies.Content) []xproto.Atom {
+	if content.Mime == copies.PNG {
 		return []xproto.Atom{c.atoms[copies.PNG]}
 	}
 	return []xproto.Atom{c.atoms["UTF8_STRING"], c.atoms[copies.Text], c.atoms["text/plain"], c.atoms["TEXT"], c.atoms["STRING"]}
 }
 
-// offer answers a program that pastes.
-func (c *clipboard) offer(e xproto.SelectionRequestEvent) {
+// answerRequest sends the viewer's clipboard content to a program that pastes, or refuses.
+func (c *clipboard) answerRequest(e xproto.SelectionRequestEvent) {
 	c.mu.Lock()
-	own := c.own
+	content := c.offered
 	c.mu.Unlock()
+
 	property := e.Property
 	if property == xproto.AtomNone {
 		property = e.Target
 	}
-	done := c.put(e.Requestor, property, e.Target, own)
+	done := c.writeProperty(e.Requestor, property, e.Target, content)
 	if !done {
 		property = xproto.AtomNone
 	}
+
 	answer := xproto.SelectionNotifyEvent{Time: e.Time, Requestor: e.Requestor, Selection: e.Selection, Target: e.Target, Property: property}
-	xproto.SendEvent(c.s.Conn, false, e.Requestor, 0, string(answer.Bytes()))
+	xproto.SendEvent(c.seat.Conn, false, e.Requestor, 0, string(answer.Bytes()))
 }
 
-// put writes a content to a program's property.
-func (c *clipboard) put(to xproto.Window, property, target xproto.Atom, own copies.Content) bool {
+// writeProperty writes content in the target format to a property of the requesting window, or
+// starts an incremental transfer. It reports whether the request could be served.
+func (c *clipboard) writeProperty(to xproto.Window, property, target xproto.Atom, content copies.Content) bool {
 	set := func(kind xproto.Atom, format byte, data []byte) {
 		n := len(data) / int(format/8)
-		xproto.ChangeProperty(c.s.Conn, xproto.PropModeReplace, to, property, kind, format, uint32(n), data) // bounded by maxCopy
+		xproto.ChangeProperty(c.seat.Conn, xproto.PropModeReplace, to, property, kind, format, uint32(n), data) // bounded by maxCopy
 	}
-	offers := c.offers(own)
+
+	offers := c.offeredTargets(content)
 	switch {
-	case len(own.Data) == 0:
+	case len(content.Data) == 0:
 		return false
 	case target == c.atoms["TARGETS"]:
 		var list []byte
@@ -76,56 +80,63 @@ func (c *clipboard) put(to xproto.Window, property, target xproto.Atom, own copi
 	case !slices.Contains(offers, target):
 		return false
 	}
-	data := own.Data
+
+	data := content.Data
 	kind := target
 	switch target {
 	case c.atoms["STRING"]:
-		data = c.latin(data)
+		data = c.cachedLatin1(data)
 	case c.atoms["TEXT"]:
 		kind = c.atoms["UTF8_STRING"]
 	}
-	if len(data) <= incrFrom {
+
+	if len(data) <= incrChunkSize {
 		set(kind, 8, data)
 		return true
 	}
-	if len(c.handing) >= maxHanding {
+	if len(c.transfers) >= maxTransfers {
 		return false
 	}
-	// The program asks for the next piece by deleting the last.
-	xproto.ChangeWindowAttributes(c.s.Conn, to, xproto.CwEventMask, []uint32{xproto.EventMaskPropertyChange})
-	c.handing = append(c.handing, &handing{to, property, kind, data, time.Now().Add(handingTime)})
+
+	// The program requests each chunk by deleting the property.
+	xproto.ChangeWindowAttributes(c.seat.Conn, to, xproto.CwEventMask, []uint32{xproto.EventMaskPropertyChange})
+	c.transfers = append(c.transfers, &incrTransfer{to, property, kind, data, time.Now().Add(transferTimeout)})
 	set(c.atoms["INCR"], 32, binary.LittleEndian.AppendUint32(nil, uint32(len(data)))) // bounded by maxCopy
 	return true
 }
 
-// latin is copies.Latin1 of what is offered, made once: sixteen programs may lie with
-// theirs half taken.
-func (c *clipboard) latin(text []byte) []byte {
-	if len(c.latinOf) != len(text) || len(text) > 0 && &c.latinOf[0] != &text[0] {
-		c.latinOf, c.latinIs = text, copies.Latin1(text)
+// cachedLatin1 returns text in Latin-1. The result is cached, so that up to maxTransfers stalled
+// transfers share one copy.
+func (c *clipboard) cachedLatin1(text []byte) []byte {
+	isCached := len(c.latin1Source) == len(text) && (len(text) == 0 || &c.latin1Source[0] == &text[0])
+	if !isCached {
+		c.latin1Source = text
+		c.latin1Cache = copies.Latin1(text)
 	}
-	return c.latinIs
+	return c.latin1Cache
 }
 
-// handOn gives a program its next piece; an empty one is the end.
-func (c *clipboard) handOn(to xproto.Window, property xproto.Atom) {
-	i := slices.IndexFunc(c.handing, func(h *handing) bool { return h.to == to && h.property == property })
+// sendNextChunk continues an incremental transfer. An empty chunk marks the end.
+func (c *clipboard) sendNextChunk(to xproto.Window, property xproto.Atom) {
+	i := slices.IndexFunc(c.transfers, func(t *incrTransfer) bool { return t.requestor == to && t.property == property })
 	if i < 0 {
 		return
 	}
-	h := c.handing[i]
-	n := min(len(h.rest), incrFrom)
-	xproto.ChangeProperty(c.s.Conn, xproto.PropModeReplace, to, property, h.target, 8, uint32(n), h.rest[:n]) // bounded by incrFrom
-	h.rest, h.until = h.rest[n:], time.Now().Add(handingTime)
+
+	t := c.transfers[i]
+	n := min(len(t.remaining), incrChunkSize)
+	xproto.ChangeProperty(c.seat.Conn, xproto.PropModeReplace, to, property, t.target, 8, uint32(n), t.remaining[:n]) // bounded by incrChunkSize
+	t.remaining = t.remaining[n:]
+	t.deadline = time.Now().Add(transferTimeout)
 	if n == 0 {
-		c.handing = slices.Delete(c.handing, i, i+1)
+		c.transfers = slices.Delete(c.transfers, i, i+1)
 	}
 }
 
-// expire forgets programs that have stopped reading or answering.
-func (c *clipboard) expire(now time.Time) {
-	c.handing = slices.DeleteFunc(c.handing, func(h *handing) bool { return now.After(h.until) })
-	if c.reading.step != idle && now.After(c.reading.until) {
-		c.reading = reading{}
+// expireTransfers abandons transfers whose programs have stopped reading or responding.
+func (c *clipboard) expireTransfers(now time.Time) {
+	c.transfers = slices.DeleteFunc(c.transfers, func(t *incrTransfer) bool { return now.After(t.deadline) })
+	if c.reading.state != readIdle && now.After(c.reading.deadline) {
+		c.reading = selectionRead{}
 	}
 }

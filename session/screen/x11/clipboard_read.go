@@ -16,146 +16,156 @@ import (
 	"warren/session/screen/words"
 )
 
-// step is how far a reading is.
+// readState is the progress of reading the clipboard from the program that owns the selection.
 //
-//	idle --owner--> targets --> data --> idle
-//	                              \--INCR--> pieces --empty one--> idle
-type step int
+//	readIdle --new owner--> readTargets --> readData --> readIdle
+//	                                            \--INCR--> readChunks --empty chunk--> readIdle
+type readState int
 
 const (
-	idle step = iota
-	targets
-	data
-	pieces
+	readIdle readState = iota
+	readTargets
+	readData
+	readChunks
 )
 
-// readingTime is how long an owner may take for one answer.
-const readingTime = 10 * time.Second
+// readTimeout is how long the selection's owner may take for one response.
+const readTimeout = 10 * time.Second
 
-// reading is what a program of the display has copied, on its way.
-type reading struct {
-	step   step
-	target xproto.Atom
-	got    []byte
-	until  time.Time
+// selectionRead is a read in progress of the content that a program on the display has copied.
+type selectionRead struct {
+	state    readState
+	target   xproto.Atom
+	received []byte
+	deadline time.Time
 }
 
-// read asks the new owner what it has, where that may still travel.
-func (c *clipboard) read() {
+// startRead asks the new selection owner which formats it offers, unless the rate limit would keep
+// the content from being sent to the viewer.
+func (c *clipboard) startRead() {
 	c.mu.Lock()
-	spent := c.sent.Spent(time.Now())
+	spent := c.sendRate.Spent(time.Now())
 	c.mu.Unlock()
 	if spent {
 		return
 	}
-	c.convert(targets, c.atoms["TARGETS"])
+
+	c.requestTarget(readTargets, c.atoms["TARGETS"])
 }
 
-func (c *clipboard) convert(next step, target xproto.Atom) {
-	c.reading = reading{step: next, target: target, until: time.Now().Add(readingTime)}
-	xproto.DeleteProperty(c.s.Conn, c.window, c.atoms["_WARREN_CLIPBOARD"])
-	xproto.ConvertSelection(c.s.Conn, c.window, c.atoms["CLIPBOARD"], target, c.atoms["_WARREN_CLIPBOARD"], xproto.TimeCurrentTime)
+// requestTarget asks the selection owner to write a target to a property of the clipboard's window.
+func (c *clipboard) requestTarget(next readState, target xproto.Atom) {
+	c.reading = selectionRead{state: next, target: target, deadline: time.Now().Add(readTimeout)}
+	xproto.DeleteProperty(c.seat.Conn, c.window, c.atoms["_WARREN_CLIPBOARD"])
+	xproto.ConvertSelection(c.seat.Conn, c.window, c.atoms["CLIPBOARD"], target, c.atoms["_WARREN_CLIPBOARD"], xproto.TimeCurrentTime)
 }
 
-// came is the owner's answer.
-func (c *clipboard) came(e xproto.SelectionNotifyEvent) {
-	if c.reading.step == idle || c.reading.step == pieces || e.Target != c.reading.target {
+// handleSelectionNotify handles the owner's response to requestTarget.
+func (c *clipboard) handleSelectionNotify(e xproto.SelectionNotifyEvent) {
+	if c.reading.state == readIdle || c.reading.state == readChunks || e.Target != c.reading.target {
 		return
 	}
 	if e.Property == xproto.AtomNone {
-		c.reading = reading{}
+		c.reading = selectionRead{}
 		return
 	}
-	kind, value, ok := c.property()
+
+	kind, value, ok := c.takeValue()
 	switch {
 	case !ok:
-		c.reading = reading{}
-	case c.reading.step == targets:
-		if target := c.choose(value); target != xproto.AtomNone {
-			c.convert(data, target)
+		c.reading = selectionRead{}
+	case c.reading.state == readTargets:
+		if target := c.chooseTarget(value); target != xproto.AtomNone {
+			c.requestTarget(readData, target)
 			return
 		}
-		c.reading = reading{}
+		c.reading = selectionRead{}
 	case kind == c.atoms["INCR"]:
-		c.reading.step, c.reading.until = pieces, time.Now().Add(readingTime)
+		c.reading.state = readChunks
+		c.reading.deadline = time.Now().Add(readTimeout)
 	default:
-		c.reading.got = value
-		c.whole()
+		c.reading.received = value
+		c.finishRead()
 	}
 }
 
-// choose takes text before pictures: who copies a table has both.
-func (c *clipboard) choose(list []byte) xproto.Atom {
-	var has []xproto.Atom
+// chooseTarget picks a format from a list of atoms. It prefers UTF-8 text to an image, because a
+// copied table is offered as both.
+func (c *clipboard) chooseTarget(list []byte) xproto.Atom {
+	var offered []xproto.Atom
 	for ; len(list) >= 4; list = list[4:] {
-		has = append(has, xproto.Atom(binary.LittleEndian.Uint32(list)))
+		offered = append(offered, xproto.Atom(binary.LittleEndian.Uint32(list)))
 	}
+
 	for _, name := range []string{"UTF8_STRING", copies.Text, copies.PNG, "STRING"} {
-		if slices.Contains(has, c.atoms[name]) {
+		if slices.Contains(offered, c.atoms[name]) {
 			return c.atoms[name]
 		}
 	}
 	return xproto.AtomNone
 }
 
-// more is the next piece of an INCR.
-func (c *clipboard) more(property xproto.Atom) {
-	if c.reading.step != pieces || property != c.atoms["_WARREN_CLIPBOARD"] {
+// readNextChunk reads the next chunk of an incremental (INCR) transfer.
+func (c *clipboard) readNextChunk(property xproto.Atom) {
+	if c.reading.state != readChunks || property != c.atoms["_WARREN_CLIPBOARD"] {
 		return
 	}
-	_, value, ok := c.property()
+
+	_, value, ok := c.takeValue()
 	switch {
 	case !ok:
-		c.reading = reading{}
+		c.reading = selectionRead{}
 	case len(value) == 0:
-		c.whole()
-	case len(c.reading.got)+len(value) > maxCopy:
-		c.tooLong()
+		c.finishRead()
+	case len(c.reading.received)+len(value) > maxCopy:
+		c.abortTooLarge()
 	default:
-		c.reading.got = append(c.reading.got, value...)
-		c.reading.until = time.Now().Add(readingTime)
+		c.reading.received = append(c.reading.received, value...)
+		c.reading.deadline = time.Now().Add(readTimeout)
 	}
 }
 
-// property takes what the owner has put down.
-func (c *clipboard) property() (kind xproto.Atom, value []byte, ok bool) {
-	p, err := c.s.takeProperty(c.window, c.atoms["_WARREN_CLIPBOARD"], maxCopy)
+// takeValue reads and deletes the property that the selection owner has written.
+func (c *clipboard) takeValue() (kind xproto.Atom, value []byte, ok bool) {
+	p, err := c.seat.takeProperty(c.window, c.atoms["_WARREN_CLIPBOARD"], maxCopy)
 	if err != nil {
 		return 0, nil, false
 	}
-	if p.more {
-		c.tooLong()
+	if p.truncated {
+		c.abortTooLarge()
 		return 0, nil, false
 	}
 	return p.kind, p.value, true
 }
 
-func (c *clipboard) tooLong() {
-	xproto.DeleteProperty(c.s.Conn, c.window, c.atoms["_WARREN_CLIPBOARD"])
-	c.reading = reading{}
-	c.say(words.CopyStaysThere.Say(strconv.Itoa(maxCopy >> 20)))
+// abortTooLarge abandons the read, and tells the viewer that the content exceeds maxCopy.
+func (c *clipboard) abortTooLarge() {
+	xproto.DeleteProperty(c.seat.Conn, c.window, c.atoms["_WARREN_CLIPBOARD"])
+	c.reading = selectionRead{}
+	c.queueNote(words.CopyStaysThere.Say(strconv.Itoa(maxCopy >> 20)))
 }
 
-// say has a note sent, in place of one that still waits.
-func (c *clipboard) say(note words.Sentence) {
-	c.queue(func() { c.note = &note })
+// queueNote queues a message for the viewer, replacing any that has not been sent yet.
+func (c *clipboard) queueNote(note words.Sentence) {
+	c.queueRateLimited(func() { c.pendingNote = &note })
 }
 
-// whole hands on what was read.
-func (c *clipboard) whole() {
-	got := copies.Content{Mime: copies.Text, Data: c.reading.got}
+// finishRead queues the complete content for the viewer, with text converted to valid UTF-8.
+func (c *clipboard) finishRead() {
+	content := copies.Content{Mime: copies.Text, Data: c.reading.received}
 	switch c.reading.target {
 	case c.atoms[copies.PNG]:
-		got.Mime = copies.PNG
+		content.Mime = copies.PNG
 	case c.atoms["STRING"]:
 		var b strings.Builder
-		for _, one := range got.Data {
+		for _, one := range content.Data {
 			b.WriteRune(rune(one))
 		}
-		got.Data = []byte(b.String())
+		content.Data = []byte(b.String())
 	default:
-		got.Data = bytes.ToValidUTF8(got.Data, []byte("\uFFFD"))
+		content.Data = bytes.ToValidUTF8(content.Data, []byte("\uFFFD"))
 	}
-	c.reading = reading{}
-	c.deliver(got)
+
+	c.reading = selectionRead{}
+	c.queueContent(content)
 }

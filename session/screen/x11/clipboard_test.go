@@ -246,7 +246,7 @@ func TestNotesDoNotPileUp(t *testing.T) {
 	})
 	before := runtime.NumGoroutine()
 	for range 500 {
-		y.seat.clip.Load().say(words.CopyStaysThere.Say("8"))
+		y.seat.clip.Load().queueNote(words.CopyStaysThere.Say("8"))
 	}
 	if n := runtime.NumGoroutine(); n > before+5 {
 		t.Errorf("%d goroutines wait for the viewer", n-before)
@@ -270,18 +270,18 @@ func TestNotesDoNotPileUp(t *testing.T) {
 func TestManyWhoPaste(t *testing.T) {
 	s := startServer(t, "-screen", "0", "640x480x24")
 	c := s.copies(t, session.Rights{ClipboardIn: true})
-	if err := c.copy(copies.Text, bytes.Repeat([]byte("ö"), incrFrom)); err != nil {
+	if err := c.copy(copies.Text, bytes.Repeat([]byte("ö"), incrChunkSize)); err != nil {
 		t.Fatal(err)
 	}
 	clip := c.seat.clip.Load()
-	first := clip.latin(clip.own.Data)
-	if again := clip.latin(clip.own.Data); len(first) != incrFrom || &again[0] != &first[0] {
+	first := clip.cachedLatin1(clip.offered.Data)
+	if again := clip.cachedLatin1(clip.offered.Data); len(first) != incrChunkSize || &again[0] != &first[0] {
 		t.Errorf("%d bytes, made for each who pastes", len(first))
 	}
 	if err := c.copy(copies.Text, []byte("Größe")); err != nil {
 		t.Fatal(err)
 	}
-	if got := clip.latin(clip.own.Data); string(got) != "Gr\xf6\xdfe" {
+	if got := clip.cachedLatin1(clip.offered.Data); string(got) != "Gr\xf6\xdfe" {
 		t.Errorf("another copy is %q", got)
 	}
 }
@@ -317,13 +317,13 @@ func TestCopiesWithoutEnd(t *testing.T) {
 	owns()
 	select {
 	case <-asked:
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("the first one is not asked for")
 	}
 	clip := c.seat.clip.Load()
 	clip.mu.Lock()
 	for range copies.PerMinute {
-		clip.sent.Take(time.Now())
+		clip.sendRate.Take(time.Now())
 	}
 	clip.mu.Unlock()
 	for range 5 {

@@ -70,11 +70,11 @@ func TestOneUserCrowdsOutNobody(t *testing.T) {
 	}
 	write(0, "proc/net/unix", []byte(listening.String()))
 
-	found := probe{proc: root + "/proc", roots: []string{root}, env: func(string) string { return "" }}.look()
-	if n := len(found.places); n != maxPlaces {
+	found := probe{proc: root + "/proc", roots: []string{root}, env: func(string) string { return "" }}.findDisplays()
+	if n := len(found.endpoints); n != maxEndpoints {
 		t.Errorf("%d displays", n)
 	}
-	for _, p := range found.places {
+	for _, p := range found.endpoints {
 		if len(p.cookies) > maxCookies {
 			t.Errorf("display %s has %d keys", p.name, len(p.cookies))
 		}
@@ -95,18 +95,18 @@ func TestOneUserCrowdsOutNobody(t *testing.T) {
 func TestManyServersThatHang(t *testing.T) {
 	waittest.Long(t)
 	s := startServer(t, "-screen", "0", "300x200x24")
-	var f finding
+	var f probeResult
 	var hanging []silent
 	for n := range 4 {
 		l, socket := startSilent(t)
 		hanging = append(hanging, l)
-		f.places = append(f.places, place{name: fmt.Sprintf(":%d", n), number: n, socket: socket, owner: 1001})
+		f.endpoints = append(f.endpoints, endpoint{name: fmt.Sprintf(":%d", n), number: n, socket: socket, owner: 1001})
 	}
 	own := s.place(t)
 	own.owner = 1002
-	f.places = append(f.places, own)
+	f.endpoints = append(f.endpoints, own)
 	k := New(Config{})
-	k.find = func() finding { return f }
+	k.findDisplays = func() probeResult { return f }
 	d, err := k.Open(t.Context(), screen.Want{})
 	if err != nil {
 		t.Fatal(err)
@@ -135,7 +135,7 @@ func TestServerThatHangsLater(t *testing.T) {
 		c.Close()
 	})
 	ctx := waittest.Context(t)
-	if d, err := openPlace(ctx, at); !errors.Is(err, os.ErrDeadlineExceeded) {
+	if d, err := openDisplay(ctx, at); !errors.Is(err, os.ErrDeadlineExceeded) {
 		if err == nil {
 			_ = d.Close()
 		}
@@ -151,7 +151,7 @@ func TestFair(t *testing.T) {
 	all := strings.Fields("a1 a2 a3 a4 b1 b2 c1")
 	for most, want := range map[int]string{9: "a1 a2 a3 a4 b1 b2 c1", 7: "a1 a2 a3 a4 b1 b2 c1", 5: "a1 b1 c1 a2 b2", 2: "a1 b1", 0: ""} {
 		t.Run(strconv.Itoa(most), func(t *testing.T) {
-			if got := strings.Join(fair(all, of, most), " "); got != want {
+			if got := strings.Join(truncateFairly(all, of, most), " "); got != want {
 				t.Errorf("%q, want %q", got, want)
 			}
 		})

@@ -35,54 +35,56 @@ const (
 	extXwayland = "XWAYLAND"
 )
 
-// openTime is how long a server that let us in may take over what a session needs.
-const openTime = 5 * time.Second
+// setupTimeout is how long a server may take to set up a session after accepting the connection.
+const setupTimeout = 5 * time.Second
 
 // Display is a connection to one display, for one session. It implements
 // screen.Display.
 type Display struct {
 	*link
-	place  place
-	owner  string
-	ended  func() bool // stops the watch on the session's end
-	root   xproto.Drawable
-	damage damage.Damage
-	region xfixes.Region
-	limits []words.Sentence
-	memory *segment // nil: pixels come over the socket
-	randr  bool     // of version 1.5 at least: monitors have names and bounds
-	size   image.Point
-	shown  []screen.Monitor
-	woken  chan struct{}
-	rows   *notice.Rows // of notices
-	seats  *seats
+	endpoint         endpoint
+	owner            string
+	stopSessionWatch func() bool // stops watching for the end of the session's context
+	root             xproto.Drawable
+	damage           damage.Damage
+	region           xfixes.Region
+	limits           []words.Sentence // what this display cannot do, for the viewer
+	memory           *segment         // nil if pixels are read over the socket
+	hasRandR15       bool             // RandR 1.5 or later, which reports monitors' names and bounds
+	size             image.Point
+	layoutMonitors   []screen.Monitor
+	woken            chan struct{}
+	bannerRows       *notice.Rows // keeps the banners of several sessions apart
+	seats            *seatRegistry
 	// compositors is Config.Compositors.
 	compositors compositors
 
 	mu sync.Mutex
-	// What events told of since it was asked for last.
-	damaged, moved, changed bool
-	all                     []screen.Named // the machine's displays
-	others                  bool           // they are others than were told
+	// Events set these flags, and takeFlag clears them.
+	damaged, cursorChanged, layoutChanged bool
+	displays                              []screen.Named // the machine's displays
+	displaysChanged                       bool           // displays has changed since it was last reported
 }
 
-// openPlace connects to a display and asks for what a session needs.
-func openPlace(ctx context.Context, p place) (_ *Display, err error) {
-	d := &Display{place: p, rows: &notice.Rows{}, seats: &seats{}, woken: make(chan struct{}, 1)}
-	if d.link, err = connect(ctx, p, d.handle); err != nil {
+// openDisplay connects to a display and sets it up for a session.
+func openDisplay(ctx context.Context, p endpoint) (_ *Display, err error) {
+	d := &Display{endpoint: p, bannerRows: &notice.Rows{}, seats: &seatRegistry{}, woken: make(chan struct{}, 1)}
+	if d.link, err = connect(ctx, p, d.handleEvent); err != nil {
 		return nil, err
 	}
-	d.owner = owner(d.raw, p.name, logind.Folders()...)
-	d.ended = context.AfterFunc(ctx, func() { d.raw.Close() })
-	late := time.AfterFunc(openTime, func() { d.raw.Close() })
-	err = d.begin()
-	if !late.Stop() {
+	d.owner = displayOwner(d.raw, p.name, logind.Folders()...)
+	d.stopSessionWatch = context.AfterFunc(ctx, func() { d.raw.Close() })
+
+	timeout := time.AfterFunc(setupTimeout, func() { d.raw.Close() })
+	err = d.setUp()
+	if !timeout.Stop() {
 		err = fmt.Errorf("the X server does not answer: %w", os.ErrDeadlineExceeded)
 	}
 	if err != nil {
 		_ = d.Close()
 		return nil, fmt.Errorf("display %s: %w", p.name, err)
 	}
+
 	go func() { // ends with the connection
 		<-d.done
 		d.wake()
@@ -90,31 +92,35 @@ func openPlace(ctx context.Context, p place) (_ *Display, err error) {
 	return d, nil
 }
 
-// begin opens the extensions and asks for events.
-func (d *Display) begin() error {
+// setUp checks that the display is supported, opens the extensions and subscribes to events.
+func (d *Display) setUp() error {
 	d.root = xproto.Drawable(d.screen.Root)
-	if d.extension(extXwayland) == nil {
+	if d.openExtension(extXwayland) == nil {
 		return errWayland()
 	}
-	if d.screen.RootDepth < 24 || d.pixel[d.screen.RootDepth] != 32 || d.order != xproto.ImageOrderLSBFirst || !d.trueColour() {
+
+	is32Bit := d.screen.RootDepth >= 24 && d.bitsPerPixel[d.screen.RootDepth] == 32
+	if !is32Bit || d.byteOrder != xproto.ImageOrderLSBFirst || !d.hasBGRPixels() {
 		return &screen.Unavailable{Said: words.Depth.Say(strconv.Itoa(int(d.screen.RootDepth)))}
 	}
+
 	for _, name := range []string{extDamage, extFixes} {
-		if err := d.extension(name); err != nil {
+		if err := d.openExtension(name); err != nil {
 			return &screen.Unavailable{Said: words.NoDamage.Say(name)}
 		}
 	}
-	if err := d.ask(d.subscribe); err != nil {
+	if err := d.runRequests(d.subscribeToEvents); err != nil {
 		return err
 	}
-	if err := d.extension(extRandR); err == nil {
-		err = d.ask(func() error {
+
+	if err := d.openExtension(extRandR); err == nil {
+		err = d.runRequests(func() error {
 			v, err := randr.QueryVersion(d.Conn, 1, 5).Reply()
 			if err != nil {
 				return err
 			}
-			d.randr = v.MajorVersion > 1 || v.MinorVersion >= 5
-			if rootless, err := d.rootless(); err != nil || rootless {
+			d.hasRandR15 = v.MajorVersion > 1 || v.MinorVersion >= 5
+			if isXwayland, err := d.isXwayland(); err != nil || isXwayland {
 				return errors.Join(err, errWayland())
 			}
 			return randr.SelectInputChecked(d.Conn, d.screen.Root, randr.NotifyMaskScreenChange|randr.NotifyMaskCrtcChange).Check()
@@ -125,12 +131,13 @@ func (d *Display) begin() error {
 	} else {
 		d.limits = append(d.limits, words.NoResize.Say())
 	}
-	d.openMemory()
+
+	d.openSharedMemory()
 	return nil
 }
 
-// trueColour tells that a pixel's bytes are blue, green, red.
-func (d *Display) trueColour() bool {
+// hasBGRPixels reports whether a pixel's bytes are blue, green and red, in that order.
+func (d *Display) hasBGRPixels() bool {
 	for _, depth := range d.screen.AllowedDepths {
 		for _, v := range depth.Visuals {
 			if v.VisualId == d.screen.RootVisual {
@@ -141,13 +148,15 @@ func (d *Display) trueColour() bool {
 	return false
 }
 
-func (d *Display) subscribe() error {
+// subscribeToEvents requests events for repainted areas, cursor shapes and the root window's size.
+func (d *Display) subscribeToEvents() error {
 	if _, err := damage.QueryVersion(d.Conn, 1, 1).Reply(); err != nil {
 		return err
 	}
 	if _, err := xfixes.QueryVersion(d.Conn, 5, 0).Reply(); err != nil {
 		return err
 	}
+
 	id, err := damage.NewDamageId(d.Conn)
 	if err != nil {
 		return err
@@ -158,6 +167,7 @@ func (d *Display) subscribe() error {
 	}
 	d.damage = id
 	d.region = region
+
 	if err := xfixes.CreateRegionChecked(d.Conn, region, nil).Check(); err != nil {
 		return err
 	}
@@ -167,25 +177,27 @@ func (d *Display) subscribe() error {
 	if err := xfixes.SelectCursorInputChecked(d.Conn, d.screen.Root, xfixes.CursorNotifyMaskDisplayCursor).Check(); err != nil {
 		return err
 	}
-	d.moved = true
+
+	d.cursorChanged = true
 	return xproto.ChangeWindowAttributesChecked(d.Conn, d.screen.Root, xproto.CwEventMask, []uint32{xproto.EventMaskStructureNotify}).Check()
 }
 
-// handle notes what an event tells.
-func (d *Display) handle(l *link, e event) {
-	var note *bool
+// handleEvent sets the flag that corresponds to an event, and wakes the session.
+func (d *Display) handleEvent(l *link, e event) {
+	var flag *bool
 	switch {
-	case l.is(e, extDamage, damage.Notify):
-		note = &d.damaged
-	case l.is(e, extFixes, xfixes.CursorNotify):
-		note = &d.moved
-	case e.number == xproto.ConfigureNotify, l.is(e, extRandR, randr.ScreenChangeNotify), l.is(e, extRandR, randr.Notify):
-		note = &d.changed
+	case l.isExtensionEvent(e, extDamage, damage.Notify):
+		flag = &d.damaged
+	case l.isExtensionEvent(e, extFixes, xfixes.CursorNotify):
+		flag = &d.cursorChanged
+	case e.number == xproto.ConfigureNotify, l.isExtensionEvent(e, extRandR, randr.ScreenChangeNotify), l.isExtensionEvent(e, extRandR, randr.Notify):
+		flag = &d.layoutChanged
 	default:
 		return
 	}
+
 	d.mu.Lock()
-	*note = true
+	*flag = true
 	d.mu.Unlock()
 	d.wake()
 }
@@ -197,17 +209,17 @@ func (d *Display) wake() {
 	}
 }
 
-// take gives a note of an event and forgets it.
-func (d *Display) take(note *bool) bool {
+// takeFlag returns and clears one of the flags that d.mu guards.
+func (d *Display) takeFlag(flag *bool) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	was := *note
-	*note = false
+	was := *flag
+	*flag = false
 	return was
 }
 
 // Name implements screen.Source.
-func (d *Display) Name() string { return d.place.name }
+func (d *Display) Name() string { return d.endpoint.name }
 
 // Owner implements screen.Source.
 func (d *Display) Owner() string { return d.owner }
@@ -217,7 +229,7 @@ func (d *Display) Woken() <-chan struct{} { return d.woken }
 
 // Close implements screen.Display.
 func (d *Display) Close() error {
-	d.ended()
+	d.stopSessionWatch()
 	err := d.link.Close()
 	d.memory.free()
 	return err
@@ -225,11 +237,12 @@ func (d *Display) Close() error {
 
 // Layout implements screen.Source.
 func (d *Display) Layout() (screen.Layout, error) {
-	d.take(&d.changed)
-	d.take(&d.damaged)
-	err := d.ask(func() error {
+	d.takeFlag(&d.layoutChanged)
+	d.takeFlag(&d.damaged)
+
+	err := d.runRequests(func() error {
 		damage.Subtract(d.Conn, d.damage, 0, 0)
-		size, monitors, err := d.arrangement()
+		size, monitors, err := d.queryLayout()
 		if err != nil {
 			return err
 		}
@@ -237,42 +250,44 @@ func (d *Display) Layout() (screen.Layout, error) {
 			return &screen.Unavailable{Said: words.TooLarge.Say(strconv.Itoa(size.X), strconv.Itoa(size.Y))}
 		}
 		d.size = size
-		d.shown = monitors
+		d.layoutMonitors = monitors
 		return nil
 	})
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return screen.Layout{Size: d.size, Monitors: d.shown, Limits: d.limits, Displays: d.all}, err
+	return screen.Layout{Size: d.size, Monitors: d.layoutMonitors, Limits: d.limits, Displays: d.displays}, err
 }
 
-// arrangement asks for the display's size and monitors.
-func (d *Display) arrangement() (size image.Point, monitors []screen.Monitor, err error) {
+// queryLayout asks the server for the display's size and monitors.
+func (d *Display) queryLayout() (size image.Point, monitors []screen.Monitor, err error) {
 	g, err := xproto.GetGeometry(d.Conn, d.root).Reply()
 	if err != nil {
 		return size, nil, err
 	}
 	size = image.Pt(int(g.Width), int(g.Height))
-	monitors, err = d.monitors(size)
+	monitors, err = d.queryMonitors(size)
 	return size, monitors, err
 }
 
-// other tells whether the display is another than Layout said last. Servers
-// tell of changes that are none, and of some that Layout knows already.
-func (d *Display) other() (other bool, err error) {
-	if !d.take(&d.changed) {
+// layoutDiffers reports whether the size or the monitors differ from Layout's last result. An
+// event is not enough: servers also send one when nothing has changed, or Layout already knows.
+func (d *Display) layoutDiffers() (differs bool, err error) {
+	if !d.takeFlag(&d.layoutChanged) {
 		return false, nil
 	}
-	err = d.ask(func() error {
-		size, monitors, err := d.arrangement()
-		other = size != d.size || !slices.Equal(monitors, d.shown)
+
+	err = d.runRequests(func() error {
+		size, monitors, err := d.queryLayout()
+		differs = size != d.size || !slices.Equal(monitors, d.layoutMonitors)
 		return err
 	})
-	if other { // until Layout is asked
+	if differs { // keep the flag set until Layout is called
 		d.mu.Lock()
-		d.changed = true
+		d.layoutChanged = true
 		d.mu.Unlock()
 	}
-	return other, err
+	return differs, err
 }
 
 // Damage implements screen.Source.
@@ -282,54 +297,57 @@ func (d *Display) Damage() (out []image.Rectangle, err error) {
 		return nil, screen.ErrGone
 	default:
 	}
-	other, err := d.other()
-	if other {
+
+	differs, err := d.layoutDiffers()
+	if differs {
 		err = screen.ErrChanged
 	}
 	if err != nil {
 		return nil, err
 	}
-	if !d.take(&d.damaged) {
+
+	if !d.takeFlag(&d.damaged) {
 		return nil, nil
 	}
-	err = d.ask(func() error {
+	err = d.runRequests(func() error {
 		damage.Subtract(d.Conn, d.damage, 0, d.region)
 		r, err := xfixes.FetchRegion(d.Conn, d.region).Reply()
 		if err != nil {
 			return err
 		}
-		out = within(r.Rectangles, d.size)
+		out = clipDamage(r.Rectangles, d.size)
 		return nil
 	})
 	return out, err
 }
 
-// mostDamage bounds the rectangles that are looked at one by one: a million of
-// them, each all of a display, take seconds, which nothing interrupts.
-const mostDamage = 4 << 10
+// maxDamageRects limits the rectangles that are examined one by one. A million full-screen
+// rectangles would take seconds, and that work cannot be interrupted.
+const maxDamageRects = 4 << 10
 
-// within are the parts of rectangles on a display of a size, or all of it where
-// they are too many.
-func within(all []xproto.Rectangle, size image.Point) (out []image.Rectangle) {
+// clipDamage clips rectangles to a display of the given size. If there are too many, it returns
+// the whole display instead.
+func clipDamage(all []xproto.Rectangle, size image.Point) (out []image.Rectangle) {
 	whole := image.Rectangle{Max: size}
-	if len(all) > mostDamage {
+	if len(all) > maxDamageRects {
 		return []image.Rectangle{whole}
 	}
+
 	for _, x := range all {
-		if v := rectangle(x.X, x.Y, x.Width, x.Height).Intersect(whole); !v.Empty() {
+		if v := toRectangle(x.X, x.Y, x.Width, x.Height).Intersect(whole); !v.Empty() {
 			out = append(out, v)
 		}
 	}
 	return out
 }
 
-func rectangle(x, y int16, w, h uint16) image.Rectangle {
+func toRectangle(x, y int16, w, h uint16) image.Rectangle {
 	return image.Rect(int(x), int(y), int(x)+int(w), int(y)+int(h))
 }
 
 // Pointer implements screen.Source.
 func (d *Display) Pointer() (at image.Point, err error) {
-	err = d.ask(func() error {
+	err = d.runRequests(func() error {
 		p, err := xproto.QueryPointer(d.Conn, d.screen.Root).Reply()
 		if err == nil {
 			at = image.Pt(int(p.RootX), int(p.RootY))
@@ -341,22 +359,23 @@ func (d *Display) Pointer() (at image.Point, err error) {
 
 // Cursor implements screen.Source.
 func (d *Display) Cursor() (c screen.Cursor, changed bool, err error) {
-	if !d.take(&d.moved) {
+	if !d.takeFlag(&d.cursorChanged) {
 		return c, false, nil
 	}
-	err = d.ask(func() error {
+
+	err = d.runRequests(func() error {
 		r, err := d.getCursor()
 		if err != nil {
 			return err
 		}
-		c = screen.Cursor{ID: r.serial, Size: r.size, Hot: r.hot, RGBA: straight(r.argb)}
+		c = screen.Cursor{ID: r.serial, Size: r.size, Hot: r.hot, RGBA: unpremultiplyAlpha(r.argb)}
 		return nil
 	})
 	return c, err == nil, err
 }
 
-// straight takes the alpha out of a cursor's colours.
-func straight(argb []uint32) []byte {
+// unpremultiplyAlpha converts premultiplied ARGB pixels to RGBA bytes with straight alpha.
+func unpremultiplyAlpha(argb []uint32) []byte {
 	out := make([]byte, 0, 4*len(argb))
 	for _, p := range argb {
 		a := p >> 24
@@ -371,18 +390,19 @@ func straight(argb []uint32) []byte {
 	return out
 }
 
-// openMemory tries shared memory.
-func (d *Display) openMemory() {
-	err := d.extension(extShm)
+// openSharedMemory sets up shared memory for grabs. If that fails, they use the slower socket.
+func (d *Display) openSharedMemory() {
+	err := d.openExtension(extShm)
 	if err == nil {
-		err = d.ask(func() error {
+		err = d.runRequests(func() error {
 			_, err := shm.QueryVersion(d.Conn).Reply()
 			return err
 		})
 	}
 	if err == nil {
-		d.memory, err = d.share(4 * screen.MaxGrab)
+		d.memory, err = d.createSegment(4 * screen.MaxGrab)
 	}
+
 	if err != nil {
 		d.memory = nil
 		d.limits = append(d.limits, words.SlowPictures.Say())

@@ -40,8 +40,8 @@ func FuzzGuard(f *testing.F) {
 	f.Add(slices.Concat(setup, append([]byte{35}, make([]byte, 31)...)), uint8(1))
 	f.Fuzz(func(t *testing.T, said []byte, step uint8) {
 		g := &guard{buffered: bufio.NewReader(conversation{said: bytes.NewReader(said)}), sent: 60_000}
-		for i := range g.owed {
-			g.owed[i] = 0x55
+		for i := range g.expectsReply {
+			g.expectsReply[i] = 0x55
 		}
 		var got []byte
 		b := make([]byte, int(step)+1)
@@ -55,8 +55,8 @@ func FuzzGuard(f *testing.F) {
 		if !bytes.HasPrefix(said, got) {
 			t.Errorf("%x came through of %x", got, said)
 		}
-		if g.body > maxReply {
-			t.Errorf("a message of %d bytes is let in", g.body)
+		if g.bodyLeft > maxReply {
+			t.Errorf("a message of %d bytes is let in", g.bodyLeft)
 		}
 	})
 }
@@ -111,7 +111,7 @@ func TestImpostor(t *testing.T) {
 			}
 		}()
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-		d, err := openPlace(ctx, place{name: ":1", socket: socket})
+		d, err := openDisplay(ctx, endpoint{name: ":1", socket: socket})
 		cancel()
 		l.Close()
 		if err == nil {
@@ -156,13 +156,13 @@ func TestProbe(t *testing.T) {
 	write("proc/13/environ", "DISPLAY=elsewhere:0\x00XAUTHORITY=relative\x00")
 	env := map[string]string{"DISPLAY": "elsewhere:12"}
 	own := probe{proc: root + "/proc", roots: []string{root}, env: func(name string) string { return env[name] }}
-	got := own.look()
+	got := own.findDisplays()
 	type want struct {
 		name, cookie string
 		abstract     bool
 	}
 	var seen []want
-	for _, p := range got.places {
+	for _, p := range got.endpoints {
 		w := want{name: p.name, abstract: p.socket[0] == '@'}
 		for _, c := range p.cookies {
 			w.cookie += string(c.data)
@@ -173,16 +173,16 @@ func TestProbe(t *testing.T) {
 		t.Errorf("displays %v", seen)
 	}
 	env["DISPLAY"] = ":3.0"
-	if first := own.look().places; len(first) != 3 || first[0].name != ":3" || first[1].name != ":0" {
+	if first := own.findDisplays().endpoints; len(first) != 3 || first[0].name != ":3" || first[1].name != ":0" {
 		t.Errorf("with a display of its own: %v", first)
 	}
 	for name, number := range map[string]int{":1": 1, "1": 1, ":1.0": 1, ":": -1, "a:0": -1, "": -1, ":-1": -1, ":99999": -1} {
-		if n, err := displayNumber(name); (err == nil) != (number >= 0) || err == nil && n != number {
+		if n, err := parseDisplayName(name); (err == nil) != (number >= 0) || err == nil && n != number {
 			t.Errorf("%q is display %d, %v", name, n, err)
 		}
 	}
 	var no *screen.Unavailable
-	if err := unavailable(nil); !errors.As(err, &no) {
+	if err := unavailableError(nil); !errors.As(err, &no) {
 		t.Errorf("a machine without displays: %v", err)
 	}
 }
@@ -191,7 +191,7 @@ func TestProbe(t *testing.T) {
 // anything is made of that size.
 func TestRepliesThatLie(t *testing.T) {
 	head := func(set func([]byte), body int) []byte {
-		b := make([]byte, replyHead+body)
+		b := make([]byte, replyHeaderSize+body)
 		b[0] = 1
 		set(b)
 		return b
@@ -203,29 +203,29 @@ func TestRepliesThatLie(t *testing.T) {
 			}
 		}
 	}
-	if _, err := readMonitors(head(much(12, 13, 14, 15), monitorSize)); !errors.Is(err, errServer) {
+	if _, err := parseMonitors(head(much(12, 13, 14, 15), monitorSize)); !errors.Is(err, errServer) {
 		t.Errorf("4,294,967,295 monitors: %v", err)
 	}
-	if _, err := readMonitors(head(func(b []byte) { b[12], b[replyHead+6] = 1, 9 }, monitorSize)); !errors.Is(err, errServer) {
+	if _, err := parseMonitors(head(func(b []byte) { b[12], b[replyHeaderSize+6] = 1, 9 }, monitorSize)); !errors.Is(err, errServer) {
 		t.Errorf("outputs that are not there: %v", err)
 	}
-	if m, err := readMonitors(head(func(b []byte) {
+	if m, err := parseMonitors(head(func(b []byte) {
 		b[12] = 1
-		b[replyHead+12] = 7
-		b[replyHead+14] = 8
+		b[replyHeaderSize+12] = 7
+		b[replyHeaderSize+14] = 8
 	}, monitorSize)); err != nil || len(m) != 1 || m[0].bounds.Dx() != 7 {
 		t.Errorf("%v, %v", m, err)
 	}
-	if _, err := propertyIn(head(func(b []byte) { much(16, 17, 18, 19)(b); b[1] = 32 }, 8)); !errors.Is(err, errServer) {
+	if _, err := parseProperty(head(func(b []byte) { much(16, 17, 18, 19)(b); b[1] = 32 }, 8)); !errors.Is(err, errServer) {
 		t.Errorf("a property of 16 GiB: %v", err)
 	}
-	if p, err := propertyIn(head(func(b []byte) { b[1], b[16] = 8, 3 }, 4)); err != nil || len(p.value) != 3 {
+	if p, err := parseProperty(head(func(b []byte) { b[1], b[16] = 8, 3 }, 4)); err != nil || len(p.value) != 3 {
 		t.Errorf("%v, %v", p, err)
 	}
-	if _, err := readCursor(head(much(12, 13, 14, 15), 64)); !errors.Is(err, errServer) {
+	if _, err := parseCursor(head(much(12, 13, 14, 15), 64)); !errors.Is(err, errServer) {
 		t.Errorf("a cursor of 65,535 by 65,535: %v", err)
 	}
-	if c, err := readCursor(head(func(b []byte) { b[12], b[14] = 2, 2 }, 16)); err != nil || len(c.argb) != 4 {
+	if c, err := parseCursor(head(func(b []byte) { b[12], b[14] = 2, 2 }, 16)); err != nil || len(c.argb) != 4 {
 		t.Errorf("%v, %v", c, err)
 	}
 }
@@ -235,7 +235,7 @@ func TestRepliesThatLie(t *testing.T) {
 func TestKeysAreForTheirOwners(t *testing.T) {
 	mine := cookie{owner: 1000}
 	for server, want := range map[uint32]bool{0: true, 1000: true, 1001: false} {
-		if mine.fits(server) != want {
+		if mine.maySendTo(server) != want {
 			t.Errorf("a server of user %d: %v", server, !want)
 		}
 	}
@@ -250,7 +250,7 @@ func TestKeysAreForTheirOwners(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if uid, err := listens(c); err != nil || int(uid) != os.Getuid() {
+	if uid, err := peerUID(c); err != nil || int(uid) != os.Getuid() {
 		t.Errorf("the server is user %d: %v", uid, err)
 	}
 	if err := unix.Mkfifo(filepath.Join(dir, "pipe"), 0o600); err != nil {
@@ -270,7 +270,7 @@ func TestAnswersToNothing(t *testing.T) {
 	asked := func() *guard {
 		g := &guard{}
 		for _, major := range []byte{43, 1, 43, 2, 2} { // two of them have replies
-			g.count([]byte{major, 0})
+			g.recordRequest([]byte{major, 0})
 		}
 		return g
 	}
@@ -292,15 +292,15 @@ func TestAnswersToNothing(t *testing.T) {
 	} {
 		g := asked()
 		for _, s := range said {
-			if err := g.expected(s.number, s.reply); (err != nil) != s.bad {
+			if err := g.checkSequence(s.number, s.reply); (err != nil) != s.bad {
 				t.Errorf("%s: answer to %d: %v", name, s.number, err)
 			}
 		}
 	}
 	g := &guard{}
 	for range 3 << 16 { // the numbers begin anew
-		g.count([]byte{43, 0})
-		if err := g.expected(g.sent, true); err != nil {
+		g.recordRequest([]byte{43, 0})
+		if err := g.checkSequence(g.sent, true); err != nil {
 			t.Fatal(err)
 		}
 	}

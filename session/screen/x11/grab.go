@@ -15,22 +15,23 @@ import (
 	"warren/session/screen"
 )
 
-// segment is memory shared with the server.
+// segment is shared memory into which the X server writes the pixels that Grab requests.
 type segment struct {
 	id     shm.Seg
 	pixels []byte
 }
 
-// share makes a segment that this process and the server alone can open, and
-// marks it to go with the last of the two: a node that crashes leaves nothing.
-func (d *Display) share(size int) (*segment, error) {
+// createSegment creates a segment that only this process and the server can open. It is marked for
+// removal once both have detached, so a node that crashes leaves nothing behind.
+func (d *Display) createSegment(size int) (*segment, error) {
 	id, err := unix.SysvShmGet(unix.IPC_PRIVATE, size, unix.IPC_CREAT|0o600)
 	if err != nil {
 		return nil, fmt.Errorf("make shared memory: %w", err)
 	}
 	defer func() { _, _ = unix.SysvShmCtl(id, unix.IPC_RMID, nil) }()
-	// A server that is not root's opens it as its owner.
-	if uid, err := listens(d.raw); err == nil {
+
+	// A server that does not run as root can attach the segment only if it owns it.
+	if uid, err := peerUID(d.raw); err == nil {
 		var state unix.SysvShmDesc
 		if _, err := unix.SysvShmCtl(id, unix.IPC_STAT, &state); err != nil {
 			return nil, fmt.Errorf("shared memory: %w", err)
@@ -42,12 +43,14 @@ func (d *Display) share(size int) (*segment, error) {
 			}
 		}
 	}
+
 	pixels, err := unix.SysvShmAttach(id, 0, 0)
 	if err != nil {
 		return nil, fmt.Errorf("attach shared memory: %w", err)
 	}
+
 	s := &segment{pixels: pixels}
-	err = d.ask(func() error {
+	err = d.runRequests(func() error {
 		if s.id, err = shm.NewSegId(d.Conn); err != nil {
 			return err
 		}
@@ -60,7 +63,7 @@ func (d *Display) share(size int) (*segment, error) {
 	return s, nil
 }
 
-// free lets go of the segment; the server does so with the connection.
+// free detaches the segment. The server detaches it when the connection closes.
 func (s *segment) free() {
 	if s != nil && s.pixels != nil {
 		_ = unix.SysvShmDetach(s.pixels)
@@ -73,12 +76,14 @@ func (d *Display) Grab(r image.Rectangle) (pixels []byte, err error) {
 	if r.Empty() || !r.In(image.Rectangle{Max: d.size}) || r.Dx()*r.Dy() > screen.MaxGrab {
 		return nil, fmt.Errorf("grab %v: %w", r, session.ErrInvalid)
 	}
+
 	size := 4 * r.Dx() * r.Dy()
 	x := int16(r.Min.X)
 	y := int16(r.Min.Y)
 	w := uint16(r.Dx())
 	h := uint16(r.Dy())
-	err = d.ask(func() error {
+
+	err = d.runRequests(func() error {
 		if d.memory != nil {
 			_, err := shm.GetImage(d.Conn, d.root, x, y, w, h, ^uint32(0), xproto.ImageFormatZPixmap, d.memory.id, 0).Reply()
 			pixels = d.memory.pixels
@@ -90,6 +95,7 @@ func (d *Display) Grab(r image.Rectangle) (pixels []byte, err error) {
 		}
 		return err
 	})
+
 	switch {
 	case err == nil && len(pixels) < size:
 		return nil, errServer
@@ -97,7 +103,7 @@ func (d *Display) Grab(r image.Rectangle) (pixels []byte, err error) {
 		return pixels[:size], nil
 	case errors.Is(err, screen.ErrGone) || errors.Is(err, errServer):
 		return nil, err
-	default: // a display that has become smaller since
+	default: // the display has shrunk since the last Layout
 		return nil, fmt.Errorf("grab %v: %w", r, errors.Join(screen.ErrChanged, err))
 	}
 }

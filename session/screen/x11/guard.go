@@ -10,36 +10,37 @@ import (
 	"sync"
 )
 
-// guard stands between xgb and the server. It puts our own greeting in place
-// of xgb's, which would take a key from this process's environment, and ends
-// the connection where xgb would come to harm: at a reply that is longer than
-// any we ask for, which xgb would make room for, and at an answer to what was
-// not asked, for which xgb would wait for ever.
+// guard wraps the connection between the X client library, xgb, and an untrusted server. It
+// replaces xgb's setup request, which would take a cookie from this process's environment. It also
+// ends the connection at messages that would harm xgb: an oversized reply, for which xgb would
+// allocate memory, and an unsolicited response, after which xgb would wait for ever.
 type guard struct {
 	net.Conn
-	buffered *bufio.Reader
-	hello    []byte // sent in place of the first Write
+	buffered     *bufio.Reader
+	setupRequest []byte // sent in place of the first Write
 
-	mu        sync.Mutex    // guards the following
-	sent      uint16        // the last request's number
-	answered  uint16        // up to here xgb looks for no answer any more
-	owed      [1 << 13]byte // by number, a bit: the request has a reply
-	extension map[byte]string
+	mu           sync.Mutex      // guards the following
+	sent         uint16          // the sequence number of the last request
+	answered     uint16          // xgb expects no more responses up to this sequence number
+	expectsReply [1 << 13]byte   // one bit per sequence number, set if the request has a reply
+	extensions   map[byte]string // the open extensions' names, by major opcode
 
-	head         [32]byte
-	filled, body int
-	begun        bool // the setup's head, of 8 bytes, has come
+	// The state of checkMessages within the current message.
+	header                 [32]byte
+	headerFilled, bodyLeft int
+	setupSeen              bool // the 8-byte header of the setup reply has been read
 }
 
-// Write sends the greeting, and then one request each time.
+// Write sends the setup request on the first call. Each later call carries exactly one request.
 func (g *guard) Write(b []byte) (int, error) {
-	if g.hello == nil {
-		g.count(b)
+	if g.setupRequest == nil {
+		g.recordRequest(b)
 		return g.Conn.Write(b)
 	}
-	own := g.hello
-	g.hello = nil
-	if _, err := g.Conn.Write(own); err != nil {
+
+	request := g.setupRequest
+	g.setupRequest = nil
+	if _, err := g.Conn.Write(request); err != nil {
 		return 0, err
 	}
 	return len(b), nil
@@ -47,95 +48,101 @@ func (g *guard) Write(b []byte) (int, error) {
 
 func (g *guard) Read(b []byte) (int, error) {
 	n, err := g.buffered.Read(b)
-	if bad := g.check(b[:n]); bad != nil {
-		return 0, bad
+	if checkErr := g.checkMessages(b[:n]); checkErr != nil {
+		return 0, checkErr
 	}
 	return n, err
 }
 
-// check follows the stream's messages.
-func (g *guard) check(b []byte) error {
+// checkMessages follows the message boundaries through the next bytes from the server, and
+// validates each header. A header's first byte is 0 for an error, 1 for a reply, or an event code.
+func (g *guard) checkMessages(b []byte) error {
 	for len(b) > 0 {
-		if g.body > 0 {
-			n := min(g.body, len(b))
-			g.body -= n
+		if g.bodyLeft > 0 {
+			n := min(g.bodyLeft, len(b))
+			g.bodyLeft -= n
 			b = b[n:]
 			continue
 		}
-		want := len(g.head)
-		if !g.begun {
+
+		want := len(g.header)
+		if !g.setupSeen {
 			want = 8
 		}
-		n := copy(g.head[g.filled:want], b)
-		g.filled += n
+		n := copy(g.header[g.headerFilled:want], b)
+		g.headerFilled += n
 		b = b[n:]
-		if g.filled < want {
+		if g.headerFilled < want {
 			return nil
 		}
-		g.filled = 0
-		if !g.begun {
-			g.begun = true
-			g.body = 4 * int(binary.LittleEndian.Uint16(g.head[6:]))
+
+		g.headerFilled = 0
+		if !g.setupSeen {
+			g.setupSeen = true
+			g.bodyLeft = 4 * int(binary.LittleEndian.Uint16(g.header[6:]))
 			continue
 		}
-		if g.head[0] < 2 {
-			if err := g.expected(binary.LittleEndian.Uint16(g.head[2:]), g.head[0] == 1); err != nil {
+
+		if g.header[0] < 2 {
+			if err := g.checkSequence(binary.LittleEndian.Uint16(g.header[2:]), g.header[0] == 1); err != nil {
 				return err
 			}
 		}
-		switch length := uint64(binary.LittleEndian.Uint32(g.head[4:])) * 4; {
-		case g.head[0] > 0x80 && g.head[0] < 0x87: // key, button or motion that some client made up
+		switch length := uint64(binary.LittleEndian.Uint32(g.header[4:])) * 4; {
+		case g.header[0] > 0x80 && g.header[0] < 0x87: // a key, button or motion event that another client forged
 			return fmt.Errorf("made-up input: %w", errServer)
-		case g.head[0]&0x7f == 35: // a generic event is longer than xgb believes, and nobody asked for one
+		case g.header[0]&0x7f == 35: // generic events are longer than xgb assumes, and none was requested
 			return fmt.Errorf("a generic event: %w", errServer)
-		case g.head[0] == 1 && length > maxReply:
+		case g.header[0] == 1 && length > maxReply:
 			return fmt.Errorf("a reply of %d bytes: %w", length, errServer)
-		case g.head[0] == 1:
-			g.body = int(length)
+		case g.header[0] == 1:
+			g.bodyLeft = int(length)
 		}
 	}
 	return nil
 }
 
-// learn notes an open extension's number.
-func (g *guard) learn(major byte, name string) {
+// addExtension records the major opcode of an open extension.
+func (g *guard) addExtension(major byte, name string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.extension == nil {
-		g.extension = map[byte]string{}
+	if g.extensions == nil {
+		g.extensions = map[byte]string{}
 	}
-	g.extension[major] = name
+	g.extensions[major] = name
 }
 
-// count notes a request.
-func (g *guard) count(request []byte) {
+// recordRequest numbers a request, and records whether it has a reply.
+func (g *guard) recordRequest(request []byte) {
 	if len(request) < 2 {
 		return
 	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.sent++
-	if hasReply(g.extension[request[0]], request[0], request[1]) {
-		g.owed[g.sent>>3] |= 1 << (g.sent & 7)
+	if hasReply(g.extensions[request[0]], request[0], request[1]) {
+		g.expectsReply[g.sent>>3] |= 1 << (g.sent & 7)
 	} else {
-		g.owed[g.sent>>3] &^= 1 << (g.sent & 7)
+		g.expectsReply[g.sent>>3] &^= 1 << (g.sent & 7)
 	}
 }
 
-// expected tells whether a reply or an error may come for a request: servers
-// answer in order, and leave out no reply.
-func (g *guard) expected(number uint16, reply bool) error {
+// checkSequence checks that a reply or an error for a sequence number is due. Servers respond in
+// order, and never skip a reply.
+func (g *guard) checkSequence(number uint16, isReply bool) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if ahead := number - g.answered; ahead == 0 || ahead > g.sent-g.answered {
 		return fmt.Errorf("an answer to request %d of %d: %w", number, g.sent, errServer)
 	}
+
 	for g.answered++; ; g.answered++ {
-		owed := g.owed[g.answered>>3]&(1<<(g.answered&7)) != 0
+		expectsReply := g.expectsReply[g.answered>>3]&(1<<(g.answered&7)) != 0
 		switch {
-		case g.answered != number && owed:
+		case g.answered != number && expectsReply:
 			return fmt.Errorf("no reply to request %d: %w", g.answered, errServer)
-		case g.answered == number && reply && !owed:
+		case g.answered == number && isReply && !expectsReply:
 			return fmt.Errorf("a reply to request %d, which has none: %w", number, errServer)
 		case g.answered == number:
 			return nil
@@ -143,8 +150,8 @@ func (g *guard) expected(number uint16, reply bool) error {
 	}
 }
 
-// hasReply tells whether a request has one: by the protocol for those of the
-// core, and of extensions for those that are used here.
+// hasReply reports whether a request has a reply. It knows all core requests, and the extension
+// requests that this package uses.
 func hasReply(extension string, major, minor byte) bool {
 	if major < 128 {
 		switch major {
@@ -154,6 +161,7 @@ func hasReply(extension string, major, minor byte) bool {
 		}
 		return false
 	}
+
 	switch extension {
 	case extDamage, extTest:
 		return minor == 0 // QueryVersion

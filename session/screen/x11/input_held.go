@@ -11,143 +11,153 @@ import (
 	"warren/session/screen/words"
 )
 
+// If a viewer falls silent, its seat releases keys and buttons after these timeouts, so that a lost
+// connection leaves nothing stuck.
 const (
-	// silence is how long a viewer may say nothing while a key is down that the
-	// server repeats: its browser repeats it too. After that the link is taken
-	// for lost, and the key comes up long before the session ends.
-	silence = 1500 * time.Millisecond
-	// lapse is likewise for whatever is down, of a viewer that says ScreenHeld
-	// while it holds something. A wire that is dead for two seconds costs up to
-	// three and a half: the transport waits longer each time before it tries again.
-	lapse = 4 * time.Second
+	// repeatTimeout applies while a key is down that the server auto-repeats. The browser repeats
+	// the key too, so silence means a lost connection. The key is released long before the session
+	// ends.
+	repeatTimeout = 1500 * time.Millisecond
+	// heldTimeout applies to all keys and buttons, if the viewer sends ScreenHeld heartbeats while
+	// it holds any. A two-second outage causes up to 3.5 s of silence, because the transport backs
+	// off between retries.
+	heldTimeout = 4 * time.Second
 )
 
-// press, click and give tell the holding before something goes down, and once it
-// comes up: a helper that lets go of too much does no harm.
-func (s *seat) press(c keys.Keycode, down bool) {
-	s.hold(holdingKeys, c, down, func() { s.keys.press(c, down) })
+// setKey presses or releases a key. Like setButton and mapKeycode, it updates the record for the
+// crash helper before a press and after a release: a helper that releases too much does no harm.
+func (s *seat) setKey(c keys.Keycode, down bool) {
+	s.sendRecorded(keysOffset, c, down, func() { s.keyboard.setKey(c, down) })
 }
 
-func (s *seat) click(b byte, down bool) {
-	s.hold(holdingButtons, b, down, func() { s.keys.click(b, down) })
+func (s *seat) setButton(b byte, down bool) {
+	s.sendRecorded(buttonsOffset, b, down, func() { s.keyboard.setButton(b, down) })
 }
 
-func (s *seat) hold(base int, n byte, down bool, do func()) {
+// sendRecorded calls send, and updates bit n of the record's bitmap at offset base.
+func (s *seat) sendRecorded(base int, n byte, down bool, send func()) {
 	if down {
-		s.estate.appoint(s.link)
-		s.estate.holding.set(base, n, true)
+		s.heldInput.ensureHelper(s.link)
+		s.heldInput.record.setPressed(base, n, true)
 	}
-	do()
+	send()
 	if !down {
-		s.estate.holding.set(base, n, false)
+		s.heldInput.record.setPressed(base, n, false)
 	}
 }
 
-func (s *seat) give(c keys.Keycode, plain, shifted keys.Keysym) error {
+func (s *seat) mapKeycode(c keys.Keycode, plain, shifted keys.Keysym) error {
 	if plain != 0 {
-		s.estate.appoint(s.link)
-		s.estate.holding.give(c, plain, shifted)
+		s.heldInput.ensureHelper(s.link)
+		s.heldInput.record.setMapping(c, plain, shifted)
 	}
-	err := s.keys.give(c, plain, shifted)
+
+	err := s.keyboard.mapKeycode(c, plain, shifted)
 	if plain == 0 && err == nil {
-		s.estate.holding.give(c, 0, 0)
+		s.heldInput.record.setMapping(c, 0, 0)
 	}
 	return err
 }
 
-// release lets go of all keys and buttons, s.mu held.
-func (s *seat) release() { s.letGo(s.board.Release()) }
+// releaseAll releases all keys and buttons. The caller holds s.mu.
+func (s *seat) releaseAll() { s.releaseKeysAndButtons(s.translator.Release()) }
 
-// letGo does the strokes, and lets go of all buttons.
-func (s *seat) letGo(strokes []keys.Stroke) {
-	s.strokes(strokes)
-	for bit := range buttons {
+// releaseKeysAndButtons sends the given key strokes, and releases all buttons.
+func (s *seat) releaseKeysAndButtons(strokes []keys.Stroke) {
+	s.sendKeyStrokes(strokes)
+	for bit := range buttonCount {
 		if s.buttons>>bit&1 == 1 {
-			s.click(button(bit), false)
+			s.setButton(buttonNumber(bit), false)
 		}
 	}
+
 	s.buttons = 0
-	s.lapsed = 0
+	s.timedOutButtons = 0
 	s.wheel = screen.Wheel{}
 }
 
-// heed notes that the viewer was heard, s.mu held. That it holds something
-// prolongs no key that repeats: a browser that has lost sight of one says so too.
-func (s *seat) heed(in *warrenv1.ScreenInput) {
-	s.heard = time.Now()
+// noteActivity records a message from the viewer. A heartbeat does not prolong a repeating key,
+// since a browser that has missed a key's release sends heartbeats too. The caller holds s.mu.
+func (s *seat) noteActivity(in *warrenv1.ScreenInput) {
+	s.lastMessage = time.Now()
 	if in.GetHeld() == nil {
-		s.acted = s.heard
+		s.lastInput = s.lastMessage
 	}
-	s.await()
+	s.resetIdleTimer()
 }
 
-// await waits for the viewer's silence, s.mu held.
-func (s *seat) await() {
-	var until time.Time
-	if s.beats && s.holds() {
-		until = s.heard.Add(lapse)
+// resetIdleTimer sets the timer to the earliest timeout that applies. The caller holds s.mu.
+func (s *seat) resetIdleTimer() {
+	var deadline time.Time
+	if s.sendsHeartbeats && s.holdsInput() {
+		deadline = s.lastMessage.Add(heldTimeout)
 	}
-	if end := s.acted.Add(silence); s.board.Repeats() && (until.IsZero() || end.Before(until)) {
-		until = end
+	repeatDeadline := s.lastInput.Add(repeatTimeout)
+	isEarliest := deadline.IsZero() || repeatDeadline.Before(deadline)
+	if s.translator.Repeats() && isEarliest {
+		deadline = repeatDeadline
 	}
-	if !until.IsZero() {
-		s.idle.Reset(time.Until(until))
+
+	if !deadline.IsZero() {
+		s.idleTimer.Reset(time.Until(deadline))
 	}
 }
 
-// holds tells that something is down, s.mu held.
-func (s *seat) holds() bool { return s.buttons != 0 || s.board.Holds() }
+// holdsInput reports whether any key or button is down. The caller holds s.mu.
+func (s *seat) holdsInput() bool { return s.buttons != 0 || s.translator.Holds() }
 
-// fallSilent lets go of what a viewer holds that is silent: first of what the
-// server would repeat, then of all.
-func (s *seat) fallSilent() {
+// releaseAfterSilence runs when the idle timer fires. It releases the auto-repeating keys after
+// repeatTimeout, and everything else after heldTimeout.
+func (s *seat) releaseAfterSilence() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return
 	}
-	_ = s.ask(func() error {
-		if s.board.Repeats() && time.Since(s.acted) >= silence {
-			s.strokes(s.board.Calm())
-			s.explain(words.LetGoOfKey)
+
+	_ = s.runRequests(func() error {
+		if s.translator.Repeats() && time.Since(s.lastInput) >= repeatTimeout {
+			s.sendKeyStrokes(s.translator.Calm()) // releases all keys but the modifiers
+			s.notifyReleased(words.LetGoOfKey)
 		}
-		if s.beats && s.holds() && time.Since(s.heard) >= lapse {
+
+		if s.sendsHeartbeats && s.holdsInput() && time.Since(s.lastMessage) >= heldTimeout {
 			if s.buttons != 0 {
-				s.explain(words.LetGoOfButton)
+				s.notifyReleased(words.LetGoOfButton)
 			}
-			s.rest()
+			s.suspendInput()
 		}
-		return s.keys.sync()
+		return s.keyboard.sync()
 	})
-	s.await()
+
+	s.resetIdleTimer()
 }
 
-// explain tells the viewer of what it finds let go of when it is back, s.mu
-// held. One that was not away has let go by itself: browsers repeat the last key
-// alone.
-func (s *seat) explain(what words.Code) {
-	if s.options.Say != nil && time.Since(s.heard) >= silence {
+// notifyReleased tells a viewer that has been silent what was released. A viewer that was not
+// silent is not told: it stopped repeating the key itself, since browsers repeat only the last key.
+// The caller holds s.mu.
+func (s *seat) notifyReleased(what words.Code) {
+	if s.options.Say != nil && time.Since(s.lastMessage) >= repeatTimeout {
 		s.options.Say(what.Say())
 	}
 }
 
-// rest lets go of all for a viewer that may come back with all of it in its
-// hands, s.mu held. Modifiers go down again with the next key or button: alone
-// they do nothing. A button stays up until it is pressed anew: what lies under
-// the pointer by then was not meant.
-func (s *seat) rest() {
-	lapsed := s.buttons
-	s.letGo(s.board.Rest())
-	s.lapsed = lapsed
+// suspendInput releases everything for a viewer that may return still holding it. Modifiers do
+// nothing alone, so they are pressed again with the next key or button. A button stays up until the
+// technician presses it again, as something else may be under the pointer. The caller holds s.mu.
+func (s *seat) suspendInput() {
+	pressed := s.buttons
+	s.releaseKeysAndButtons(s.translator.Rest())
+	s.timedOutButtons = pressed
 }
 
-// rouse presses the modifiers again that rest.
-func (s *seat) rouse() { s.strokes(s.board.Wake()) }
+// restoreModifiers presses the modifiers that suspendInput released.
+func (s *seat) restoreModifiers() { s.sendKeyStrokes(s.translator.Wake()) }
 
-// strokes does what the board says between two inputs.
-func (s *seat) strokes(all []keys.Stroke) {
-	for _, one := range all {
-		s.press(one.Keycode, one.Op == keys.Press)
-		s.changed.Store(true)
+// sendKeyStrokes sends the presses and releases that the translator returns between two inputs.
+func (s *seat) sendKeyStrokes(all []keys.Stroke) {
+	for _, stroke := range all {
+		s.setKey(stroke.Keycode, stroke.Op == keys.Press)
+		s.stateStale.Store(true)
 	}
 }

@@ -59,7 +59,7 @@ func TestSilentViewer(t *testing.T) {
 	fell := time.Now()
 	y.held()
 	waittest.Until(t, "Shift or the button comes up", func() bool { return !s.holds(t) })
-	if took := time.Since(fell); took < lapse {
+	if took := time.Since(fell); took < heldTimeout {
 		t.Fatalf("it is let go after %s, so an outage of the wire takes the button out of the hand", took)
 	}
 	s.atRest(t)
@@ -76,7 +76,7 @@ func TestSilentViewer(t *testing.T) {
 	pressed := time.Now()
 	y.pointer(200, 200, 1)
 	// If this machine stalls for a whole lapse, they are rightly up again.
-	if !s.holds(t) && time.Since(pressed) < lapse {
+	if !s.holds(t) && time.Since(pressed) < heldTimeout {
 		t.Error("Shift and the button, pressed anew, are not down")
 	}
 	y.pointer(200, 200, 0)
@@ -84,7 +84,7 @@ func TestSilentViewer(t *testing.T) {
 	s.atRest(t)
 	// A key that the server repeats is not held by that alone.
 	y.key("KeyA", "a", true, 0)
-	for end := time.Now().Add(patience); s.down(t) > 0; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); s.down(t) > 0; time.Sleep(100 * time.Millisecond) {
 		y.held()
 		if time.Now().After(end) {
 			t.Fatal("a key that its browser does not repeat is down for ever")
@@ -100,7 +100,7 @@ func TestSilentViewer(t *testing.T) {
 	if s.down(t) != 0 {
 		t.Error("a Shift that came up is down again")
 	}
-	if !s.buttonDown(t) && time.Since(pressed) < lapse {
+	if !s.buttonDown(t) && time.Since(pressed) < heldTimeout {
 		t.Error("the button, pressed without Shift, is not down")
 	}
 }
@@ -135,7 +135,7 @@ func TestLettingGoIsExplained(t *testing.T) {
 			}
 			test.holds(y)
 			y.held()
-			for end := time.Now().Add(patience); s.down(t) > 0 || s.buttonDown(t); time.Sleep(100 * time.Millisecond) {
+			for end := time.Now().Add(testTimeout); s.down(t) > 0 || s.buttonDown(t); time.Sleep(100 * time.Millisecond) {
 				if test.there {
 					y.held()
 				}
@@ -176,7 +176,7 @@ func TestHeldForLong(t *testing.T) {
 	var holding sync.WaitGroup
 	holding.Go(func() { w.Hold(ctx) })
 	waittest.Until(t, "both are down", func() bool { return s.holds(t) })
-	for end := time.Now().Add(lapse + lapse/2); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(heldTimeout + heldTimeout/2); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 		if !s.holds(t) {
 			t.Fatal("what is held is let go")
 		}

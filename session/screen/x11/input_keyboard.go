@@ -34,12 +34,13 @@ const (
 	xkbStateNotify    = 1 << 2
 )
 
-// keyboard is the server's, by XKEYBOARD and XTEST. All of it runs in link.ask.
+// keyboard reads the server's keyboard through XKEYBOARD, and injects input through XTEST. Its
+// methods run inside link.runRequests, which turns a panic on a malformed reply into an error.
 type keyboard struct{ *link }
 
-func (k keyboard) open() error {
+func (k keyboard) openExtensions() error {
 	for _, name := range []string{extTest, extKeyboard} {
-		err := k.extension(name)
+		err := k.openExtension(name)
 		if errors.Is(err, screen.ErrUnable) {
 			return screen.Unable(words.NoInput.Say(name))
 		}
@@ -47,19 +48,21 @@ func (k keyboard) open() error {
 			return err
 		}
 	}
-	use := k.request(xkbUseExtension, 8)
+
+	use := k.newRequest(xkbUseExtension, 8)
 	binary.LittleEndian.PutUint16(use[4:], 1) // version 1.0
-	reply, err := k.reply(use, 32)
+	reply, err := k.callXKB(use, 32)
 	if err == nil && reply[1] == 0 {
 		err = fmt.Errorf("%s is not of version 1.0: %w", extKeyboard, errServer)
 	}
 	return err
 }
 
-// request is one of size bytes, but for what is special about it.
-func (k keyboard) request(minor byte, size int) []byte {
+// newRequest returns an XKEYBOARD request of size bytes with the common fields filled in.
+func (k keyboard) newRequest(minor byte, size int) []byte {
 	b := make([]byte, size)
-	b[0], b[1] = k.opcode(extKeyboard), minor
+	b[0] = k.majorOpcode(extKeyboard)
+	b[1] = minor
 	binary.LittleEndian.PutUint16(b[2:], uint16(size/4))
 	if minor != xkbUseExtension {
 		binary.LittleEndian.PutUint16(b[4:], xkbCoreKeyboard)
@@ -67,63 +70,63 @@ func (k keyboard) request(minor byte, size int) []byte {
 	return b
 }
 
-// reply gives an answer of at least so many bytes.
-func (k keyboard) reply(request []byte, least int) ([]byte, error) {
-	reply, err := k.answer(request, least)
+// callXKB sends a request and returns its reply, which has at least minSize bytes.
+func (k keyboard) callXKB(request []byte, minSize int) ([]byte, error) {
+	reply, err := k.roundTrip(request, minSize)
 	if errors.Is(err, errServer) {
 		err = fmt.Errorf("%s: %w", extKeyboard, err)
 	}
 	return reply, err
 }
 
-func (k keyboard) check(request []byte) error {
+// sendChecked sends a request that has no reply, and waits for a possible error.
+func (k keyboard) sendChecked(request []byte) error {
 	cookie := k.NewCookie(true, false)
 	k.NewRequest(request, cookie)
 	return cookie.Check()
 }
 
-// watch asks for an event whenever the keyboard becomes another: by a change
-// of its map, or as a whole, which is what setxkbmap does; and for one when
-// what state tells changes.
-func (k keyboard) watch() error {
-	b := k.request(xkbSelectEvents, 20)
+// subscribeToChanges requests an event when the keymap changes, when the whole keyboard is replaced
+// (as setxkbmap does), and when the state that queryState returns changes.
+func (k keyboard) subscribeToChanges() error {
+	b := k.newRequest(xkbSelectEvents, 20)
 	binary.LittleEndian.PutUint16(b[6:], xkbNewKeyboard|xkbMapNotify|xkbStateNotify)
-	binary.LittleEndian.PutUint16(b[10:], xkbNewKeyboard|xkbStateNotify) // all of it
+	binary.LittleEndian.PutUint16(b[10:], xkbNewKeyboard|xkbStateNotify) // select all details of these events
 	binary.LittleEndian.PutUint16(b[12:], keys.MapParts)
 	binary.LittleEndian.PutUint16(b[14:], keys.MapParts)
 	binary.LittleEndian.PutUint16(b[2:], 4)
-	return k.check(b[:16])
+	return k.sendChecked(b[:16])
 }
 
-// layout asks for the keyboard as it is now.
-func (k keyboard) layout() (keys.Layout, error) {
-	b := k.request(xkbGetMap, 28)
+// queryLayout fetches the current keymap.
+func (k keyboard) queryLayout() (keys.Layout, error) {
+	b := k.newRequest(xkbGetMap, 28)
 	binary.LittleEndian.PutUint16(b[6:], keys.MapParts)
-	reply, err := k.reply(b, 40)
+	reply, err := k.callXKB(b, 40)
 	if err != nil {
 		return keys.Layout{}, err
 	}
 	return keys.Decode(reply)
 }
 
-// state asks which modifiers and which layout are in effect.
-func (k keyboard) state() (keys.State, error) {
-	r, err := k.reply(k.request(xkbGetState, 8), 32)
+// queryState asks which modifiers and which layout are in effect.
+func (k keyboard) queryState() (keys.State, error) {
+	r, err := k.callXKB(k.newRequest(xkbGetState, 8), 32)
 	if err != nil {
 		return keys.State{}, err
 	}
 	return keys.State{Mods: keys.Mods(r[8]), Locked: keys.Mods(r[11]), Group: int(r[12])}, nil
 }
 
-// lock turns the locks in m on where they are in on, else off.
-func (k keyboard) lock(m, on keys.Mods) error {
-	b := k.request(xkbLatchLockState, 16)
-	b[6], b[7] = byte(m), byte(on)
-	return k.check(b)
+// setLocks sets the locking modifiers in mask to the values that they have in on.
+func (k keyboard) setLocks(mask, on keys.Mods) error {
+	b := k.newRequest(xkbLatchLockState, 16)
+	b[6], b[7] = byte(mask), byte(on)
+	return k.sendChecked(b)
 }
 
-// press presses or releases a key.
-func (k keyboard) press(c keys.Keycode, down bool) {
+// setKey presses or releases a key.
+func (k keyboard) setKey(c keys.Keycode, down bool) {
 	kind := byte(xproto.KeyRelease)
 	if down {
 		kind = xproto.KeyPress
@@ -131,8 +134,8 @@ func (k keyboard) press(c keys.Keycode, down bool) {
 	xtest.FakeInput(k.Conn, kind, c, 0, xproto.WindowNone, 0, 0, 0)
 }
 
-// click presses or releases a button.
-func (k keyboard) click(b byte, down bool) {
+// setButton presses or releases a button.
+func (k keyboard) setButton(b byte, down bool) {
 	kind := byte(xproto.ButtonRelease)
 	if down {
 		kind = xproto.ButtonPress
@@ -140,18 +143,19 @@ func (k keyboard) click(b byte, down bool) {
 	xtest.FakeInput(k.Conn, kind, b, 0, xproto.WindowNone, 0, 0, 0)
 }
 
-// give gives a keycode a keysym, and one with Shift; 0 takes them away.
-func (k keyboard) give(c keys.Keycode, plain, shifted keys.Keysym) error {
-	both := []xproto.Keysym{xproto.Keysym(plain), xproto.Keysym(shifted)}
-	return xproto.ChangeKeyboardMappingChecked(k.Conn, 1, xproto.Keycode(c), byte(len(both)), both).Check()
+// mapKeycode assigns a keycode its keysyms without and with Shift. Zero removes them.
+func (k keyboard) mapKeycode(c keys.Keycode, plain, shifted keys.Keysym) error {
+	keysyms := []xproto.Keysym{xproto.Keysym(plain), xproto.Keysym(shifted)}
+	return xproto.ChangeKeyboardMappingChecked(k.Conn, 1, xproto.Keycode(c), byte(len(keysyms)), keysyms).Check()
 }
 
-// down are the keycodes that are held, by whomever.
-func (k keyboard) down() ([]keys.Keycode, error) {
+// queryPressedKeys returns the keycodes that are down, regardless of who pressed them.
+func (k keyboard) queryPressedKeys() ([]keys.Keycode, error) {
 	r, err := xproto.QueryKeymap(k.Conn).Reply()
 	if err != nil {
 		return nil, err
 	}
+
 	var out []keys.Keycode
 	for c := range 8 * len(r.Keys) {
 		if r.Keys[c/8]&(1<<(c%8)) != 0 {
@@ -161,7 +165,7 @@ func (k keyboard) down() ([]keys.Keycode, error) {
 	return out, nil
 }
 
-// sync returns when the server has done all that was asked.
+// sync waits until the server has processed all earlier requests.
 func (k keyboard) sync() error {
 	_, err := xproto.GetInputFocus(k.Conn).Reply()
 	return err

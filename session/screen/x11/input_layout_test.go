@@ -21,7 +21,7 @@ func TestLayoutChangesUnderHands(t *testing.T) {
 	for _, layout := range []string{"", "de", "fr"} {
 		if layout != "" {
 			s.layout(t, layout)
-			waittest.Until(t, "the seat hears of "+layout, y.seat.stale.Load)
+			waittest.Until(t, "the seat hears of "+layout, y.seat.layoutStale.Load)
 		}
 		y.text("zy;[]@ä")
 		want += "zy;[]@ä"
@@ -36,15 +36,15 @@ func TestLocksChangeUnderHands(t *testing.T) {
 	typed := s.xterm(t, y)
 	y.text("a")
 	other := keyboard{s.link}
-	if err := other.open(); err != nil {
+	if err := other.openExtensions(); err != nil {
 		t.Fatal(err)
 	}
 	const capsLock = 1 << 1
 	for _, on := range []keys.Mods{capsLock, 0} {
-		if err := other.lock(capsLock, on); err != nil {
+		if err := other.setLocks(capsLock, on); err != nil {
 			t.Fatal(err)
 		}
-		waittest.Until(t, "the seat hears of it", y.seat.changed.Load)
+		waittest.Until(t, "the seat hears of it", y.seat.stateStale.Load)
 		y.text("bC")
 	}
 	waittest.Until(t, "abCbC arrives", func() bool { return typed() == "abCbC" })

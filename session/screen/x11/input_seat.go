@@ -23,83 +23,89 @@ import (
 )
 
 const (
-	// maxTyped bounds a text that is typed at once, in bytes.
+	// maxTyped limits the text that one input may type, in bytes.
 	maxTyped = 64 << 10
-	// typedAtOnce is after how many strokes of a text programs get a moment.
-	typedAtOnce = 64
-	typingPause = 2 * time.Millisecond
+	// After every strokesPerBatch strokes, programs get typingPause to catch up.
+	strokesPerBatch = 64
+	typingPause     = 2 * time.Millisecond
 )
 
-// seat is one technician's hands on a display: a connection of its own.
+// seat injects one technician's keyboard and pointer input into a display, over its own connection.
+// It implements screen.Seat.
 type seat struct {
 	*link
-	keys    keyboard
-	options screen.SeatOptions
-	clip    atomic.Pointer[clipboard] // events come before it is there
-	stale   atomic.Bool               // the keyboard has become another
-	changed atomic.Bool               // so has its state
-	asked   atomic.Pointer[asked]     // a question that is open
-	estate  *heldInput
-	back    func() // counts the seat no more
+	keyboard    keyboard
+	options     screen.SeatOptions
+	clip        atomic.Pointer[clipboard]   // atomic because events can arrive before it is set
+	layoutStale atomic.Bool                 // the server's keymap has changed
+	stateStale  atomic.Bool                 // the keyboard's state has changed
+	pendingPing atomic.Pointer[pendingPing] // nil unless waitUntilKeysRead is waiting
+	heldInput   *heldInput                  // records what is pressed, for release after a crash
+	unregister  func()                      // removes the seat from the display's count
 
-	mu      sync.Mutex // held by whoever speaks of what follows
-	board   *keys.Translator
-	state   keys.State // when it was last asked for
-	region  image.Rectangle
-	buttons uint32
-	wheel   screen.Wheel
-	pings   uint32        // such questions
-	deaf    xproto.Window // that gave no answer, until the next text
-	lapsed  uint32        // buttons that the viewer held when it fell silent, and holds
-	idle    *time.Timer   // for fallSilent
-	heard   time.Time     // the viewer, last
-	acted   time.Time     // ... with more than that it holds something
-	beats   bool          // it says so while it holds something
-	closed  bool
+	mu              sync.Mutex // guards the following fields
+	translator      *keys.Translator
+	state           keys.State      // as last queried
+	region          image.Rectangle // the part of the display that the viewer sees
+	buttons         uint32
+	wheel           screen.Wheel
+	pings           uint32        // how many pings have been sent
+	unresponsive    xproto.Window // missed a ping, and is not pinged until the next text
+	timedOutButtons uint32        // released on a timeout, although the viewer still holds them
+	idleTimer       *time.Timer   // runs releaseAfterSilence
+	lastMessage     time.Time     // the viewer's last message
+	lastInput       time.Time     // its last message other than a heartbeat
+	sendsHeartbeats bool          // the viewer sends ScreenHeld while it holds anything
+	closed          bool
 }
 
 // Seat implements screen.Display.
 func (d *Display) Seat(ctx context.Context, o screen.SeatOptions) (screen.Seat, error) {
 	s := &seat{options: o, region: image.Rectangle{Max: d.size}}
 	var err error
-	if s.link, err = connect(ctx, d.place, s.handle); err != nil {
+	if s.link, err = connect(ctx, d.endpoint, s.handleEvent); err != nil {
 		return nil, err
 	}
-	s.keys = keyboard{s.link}
+	s.keyboard = keyboard{s.link}
+
 	var first bool
-	s.estate, first, s.back = d.seats.take(d.Name())
-	if err := s.ask(func() error { return s.begin(first) }); err != nil {
+	s.heldInput, first, s.unregister = d.seats.registerSeat(d.Name())
+	if err := s.runRequests(func() error { return s.setUp(first) }); err != nil {
 		s.link.Close()
-		s.back()
+		s.unregister()
 		return nil, err
 	}
-	s.idle = time.AfterFunc(time.Hour, s.fallSilent)
-	s.idle.Stop()
+
+	s.idleTimer = time.AfterFunc(time.Hour, s.releaseAfterSilence)
+	s.idleTimer.Stop()
 	return s, nil
 }
 
-// begin opens what a seat needs. What is down on a display without another seat
-// is an old session's.
-func (s *seat) begin(first bool) error {
-	if err := s.keys.open(); err != nil {
+// setUp prepares the keyboard and the clipboard. If this is the display's first seat, any key that
+// is down was left by an earlier session, and is released.
+func (s *seat) setUp(first bool) error {
+	if err := s.keyboard.openExtensions(); err != nil {
 		return err
 	}
-	if err := s.keys.watch(); err != nil {
+	if err := s.keyboard.subscribeToChanges(); err != nil {
 		return err
 	}
-	l, err := s.keys.layout()
+
+	l, err := s.keyboard.queryLayout()
 	if err != nil {
 		return err
 	}
-	s.board = keys.NewTranslator(l)
+	s.translator = keys.NewTranslator(l)
+
 	if first {
-		if err := s.letGoOfOld(); err != nil {
+		if err := s.releaseLeftovers(); err != nil {
 			return err
 		}
 	}
-	if err := s.ascertain(); err != nil {
+	if err := s.refreshState(); err != nil {
 		return err
 	}
+
 	clip, err := openClipboard(s)
 	if err != nil {
 		return err
@@ -108,50 +114,52 @@ func (s *seat) begin(first bool) error {
 	return nil
 }
 
-// letGoOfOld lets go of what a session left down whose node died, and gives back
-// what it borrowed. What the machine's own keyboard holds stays: it is another
-// device to the server.
-func (s *seat) letGoOfOld() error {
-	if h := s.estate.holding; !h.empty() {
-		if err := s.keys.letGoOf(h); err != nil {
+// releaseLeftovers releases the keys and buttons, and unmaps the keycodes, that a dead node's
+// session left behind. Keys held on the physical keyboard stay down, since the server treats it as
+// a separate device.
+func (s *seat) releaseLeftovers() error {
+	if record := s.heldInput.record; !record.isEmpty() {
+		if err := s.keyboard.releaseRecorded(record); err != nil {
 			return err
 		}
-		h.clear()
+		record.clear()
 	}
-	down, err := s.keys.down()
+
+	down, err := s.keyboard.queryPressedKeys()
 	if err != nil {
 		return err
 	}
 	for _, c := range down {
-		s.keys.press(c, false)
+		s.keyboard.setKey(c, false)
 	}
+
 	p, err := xproto.QueryPointer(s.Conn, s.screen.Root).Reply()
 	if err != nil {
 		return err
 	}
 	for b := byte(1); b <= 5; b++ {
 		if p.Mask&(xproto.KeyButMaskButton1<<(b-1)) != 0 {
-			s.keys.click(b, false)
+			s.keyboard.setButton(b, false)
 		}
 	}
-	return s.keys.sync()
+	return s.keyboard.sync()
 }
 
-// handle is told of events.
-func (s *seat) handle(l *link, e event) {
+// handleEvent notes changes of the keyboard, and passes on ping replies and clipboard events.
+func (s *seat) handleEvent(l *link, e event) {
 	switch {
 	case e.number == xproto.MappingNotify:
-		s.stale.Store(true)
-	case l.is(e, extKeyboard, 0):
-		s.changed.Store(true)
+		s.layoutStale.Store(true)
+	case l.isExtensionEvent(e, extKeyboard, 0):
+		s.stateStale.Store(true)
 		if 1<<e.Bytes()[1] != xkbStateNotify {
-			s.stale.Store(true)
+			s.layoutStale.Store(true)
 		}
 	case e.number == xproto.ClientMessage:
-		s.answer(e)
+		s.handlePingReply(e)
 	default:
 		if c := s.clip.Load(); c != nil {
-			c.handle(l, e)
+			c.queueEvent(l, e)
 		}
 	}
 }
@@ -162,199 +170,209 @@ func (s *seat) Clipboard() (in, out bool) {
 	return r.ClipboardIn, r.ClipboardOut
 }
 
-// Look implements screen.Seat.
+// Look implements screen.Seat. It sets the region to which pointer positions are relative.
 func (s *seat) Look(region image.Rectangle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.region = region
 }
 
-// Take implements screen.Seat.
+// Take implements screen.Seat. It applies one input from the viewer.
 func (s *seat) Take(ctx context.Context, in *warrenv1.ScreenInput) error {
 	if part := in.GetClipboard(); part != nil {
-		return s.clip.Load().take(ctx, part)
+		return s.clip.Load().receivePart(ctx, part)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.idle.Stop()
-	err := s.ask(func() error { return s.take(ctx, in) })
-	s.heed(in)
+	s.idleTimer.Stop()
+	err := s.runRequests(func() error { return s.applyInput(ctx, in) })
+	s.noteActivity(in)
 	return err
 }
 
-func (s *seat) take(ctx context.Context, in *warrenv1.ScreenInput) error {
+func (s *seat) applyInput(ctx context.Context, in *warrenv1.ScreenInput) error {
 	switch i := in.GetInput().(type) {
 	case *warrenv1.ScreenInput_Key:
 		if len(i.Key.GetCode()) > 64 || len(i.Key.GetKey()) > 64 {
 			return fmt.Errorf("a key's name of %d bytes: %w", len(i.Key.GetCode())+len(i.Key.GetKey()), session.ErrInvalid)
 		}
-		return s.strike(ctx, func(st keys.State) []keys.Stroke {
-			return s.board.Key(keys.Event{
+		return s.sendTranslated(ctx, func(st keys.State) []keys.Stroke {
+			return s.translator.Key(keys.Event{
 				Code: i.Key.GetCode(), Key: i.Key.GetKey(), Down: i.Key.GetDown(), Flags: keys.Flags(i.Key.GetModifiers()),
 			}, st)
 		})
 	case *warrenv1.ScreenInput_Text:
-		s.deaf = 0
+		s.unresponsive = 0
 		if len(i.Text) > maxTyped {
 			return fmt.Errorf("a text of %d bytes to type, more than %d: %w", len(i.Text), maxTyped, session.ErrInvalid)
 		}
-		return s.strike(ctx, func(st keys.State) []keys.Stroke { return s.board.Text(i.Text, st) })
+		return s.sendTranslated(ctx, func(st keys.State) []keys.Stroke { return s.translator.Text(i.Text, st) })
 	case *warrenv1.ScreenInput_Special:
 		strokes, ok := keys.Special(i.Special)
 		if !ok {
 			return screen.Unable(words.NoSpecial.Say(i.Special))
 		}
 		for _, e := range strokes {
-			if err := s.strike(ctx, func(st keys.State) []keys.Stroke { return s.board.Key(e, st) }); err != nil {
+			if err := s.sendTranslated(ctx, func(st keys.State) []keys.Stroke { return s.translator.Key(e, st) }); err != nil {
 				return err
 			}
 		}
 		return nil
 	case *warrenv1.ScreenInput_Pointer:
-		s.point(i.Pointer)
-		return s.keys.sync()
+		s.applyPointer(i.Pointer)
+		return s.keyboard.sync()
 	case *warrenv1.ScreenInput_Wheel:
-		return s.turn(i.Wheel)
+		return s.applyWheel(i.Wheel)
 	case *warrenv1.ScreenInput_Held:
-		s.beats = true
+		s.sendsHeartbeats = true
 	case *warrenv1.ScreenInput_Release:
-		s.release()
-		return s.keys.sync()
+		s.releaseAll()
+		return s.keyboard.sync()
 	}
 	return nil
 }
 
-// strike does what the board says of the keyboard as it is now.
-func (s *seat) strike(ctx context.Context, what func(keys.State) []keys.Stroke) error {
-	if err := s.refresh(); err != nil {
+// sendTranslated calls translate with the keyboard's current state, and sends the strokes that it
+// returns. If a stroke fails, everything is released.
+func (s *seat) sendTranslated(ctx context.Context, translate func(keys.State) []keys.Stroke) error {
+	if err := s.refreshLayout(); err != nil {
 		return err
 	}
 	var err error
-	if s.changed.Load() {
-		if err = s.ascertain(); err != nil {
+	if s.stateStale.Load() {
+		if err = s.refreshState(); err != nil {
 			return err
 		}
 	}
-	strokes := what(s.state)
-	settled := false
-	for i, one := range strokes {
-		switch one.Op {
+
+	strokes := translate(s.state)
+	keysRead := false
+	for i, stroke := range strokes {
+		switch stroke.Op {
 		case keys.Press, keys.Release:
-			s.press(one.Keycode, one.Op == keys.Press)
-			settled = false
+			s.setKey(stroke.Keycode, stroke.Op == keys.Press)
+			keysRead = false
 		case keys.SetLocks:
-			err = s.keys.lock(one.Mods, one.On)
+			err = s.keyboard.setLocks(stroke.Mods, stroke.On)
 		case keys.Map:
-			if one.Again && !settled {
-				settled = true
-				err = s.untilRead(ctx)
+			if stroke.Again && !keysRead {
+				keysRead = true
+				err = s.waitUntilKeysRead(ctx)
 			}
 			if err == nil {
-				err = s.give(one.Keycode, one.Keysym, one.Shifted)
+				err = s.mapKeycode(stroke.Keycode, stroke.Keysym, stroke.Shifted)
 			}
 		}
-		if err == nil && i%typedAtOnce == typedAtOnce-1 {
-			if err = s.keys.sync(); err == nil {
+
+		if err == nil && i%strokesPerBatch == strokesPerBatch-1 {
+			if err = s.keyboard.sync(); err == nil {
 				retry.Pause(ctx, typingPause)
 				err = context.Cause(ctx)
 			}
 		}
 		if err != nil {
-			s.release()
+			s.releaseAll()
 			return err
 		}
 	}
-	return s.ascertain() // ahead of the next
+	return s.refreshState() // so that the next input need not wait for it
 }
 
-// ascertain asks for the keyboard's state, when all that was asked before is done.
-func (s *seat) ascertain() (err error) {
-	s.changed.Store(false)
-	if s.state, err = s.keys.state(); err != nil {
-		s.changed.Store(true)
+// refreshState fetches the keyboard's state as it is after all earlier requests.
+func (s *seat) refreshState() (err error) {
+	s.stateStale.Store(false)
+	if s.state, err = s.keyboard.queryState(); err != nil {
+		s.stateStale.Store(true)
 	}
 	return err
 }
 
-// refresh asks for the keyboard where it has become another.
-func (s *seat) refresh() error {
-	if !s.stale.Swap(false) {
+// refreshLayout fetches the keymap if it has changed.
+func (s *seat) refreshLayout() error {
+	if !s.layoutStale.Swap(false) {
 		return nil
 	}
-	l, err := s.keys.layout()
+
+	l, err := s.keyboard.queryLayout()
 	if err != nil {
 		return err
 	}
-	s.board.SetLayout(l)
+	s.translator.SetLayout(l)
 	return nil
 }
 
-// button gives the server's number of a bit of ScreenPointer's buttons.
-func button(bit int) byte { return []byte{1, 2, 3, 8, 9}[bit] }
+// buttonNumber returns the X button number for a bit of ScreenPointer's buttons.
+func buttonNumber(bit int) byte { return []byte{1, 2, 3, 8, 9}[bit] }
 
-const buttons = 5
+const buttonCount = 5
 
-// point moves the pointer and presses and releases buttons, there.
-func (s *seat) point(p *warrenv1.ScreenPointer) {
+// applyPointer moves the pointer, and then presses and releases buttons at the new position.
+func (s *seat) applyPointer(p *warrenv1.ScreenPointer) {
 	at := s.region.Min.Add(image.Pt(int(p.GetX()), int(p.GetY())))
 	last := s.region.Max.Sub(image.Pt(1, 1))
 	at.X = min(max(at.X, s.region.Min.X), last.X)
 	at.Y = min(max(at.Y, s.region.Min.Y), last.Y)
 	xtest.FakeInput(s.Conn, xproto.MotionNotify, 0, 0, s.screen.Root, int16(at.X), int16(at.Y), 0)
-	s.lapsed &= p.GetButtons()
-	held := p.GetButtons() & (1<<buttons - 1) &^ s.lapsed
+
+	s.timedOutButtons &= p.GetButtons()
+	held := p.GetButtons() & (1<<buttonCount - 1) &^ s.timedOutButtons
 	if held&^s.buttons != 0 {
-		s.rouse()
+		s.restoreModifiers()
 	}
-	for bit := range buttons {
+
+	for bit := range buttonCount {
 		was := s.buttons >> bit & 1
 		is := held >> bit & 1
 		if was == is {
 			continue
 		}
-		s.click(button(bit), is == 1)
+		s.setButton(buttonNumber(bit), is == 1)
 	}
 	s.buttons = held
 }
 
-// turn clicks the wheel's buttons.
-func (s *seat) turn(w *warrenv1.ScreenWheel) error {
-	s.rouse()
+// applyWheel clicks the buttons by which X represents the wheel.
+func (s *seat) applyWheel(w *warrenv1.ScreenWheel) error {
+	s.restoreModifiers()
 	for _, b := range s.wheel.Turn(w) {
-		s.keys.click(b, true)
-		s.keys.click(b, false)
+		s.keyboard.setButton(b, true)
+		s.keyboard.setButton(b, false)
 	}
-	return s.keys.sync()
+	return s.keyboard.sync()
 }
 
 // Close implements screen.Seat.
 func (s *seat) Close() error {
-	stop := time.AfterFunc(closing, func() { s.raw.Close() })
+	stop := time.AfterFunc(closeTimeout, func() { s.raw.Close() })
 	defer stop.Stop()
+
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
 		return nil
 	}
 	s.closed = true
-	s.idle.Stop()
-	err := s.ask(func() error {
-		s.release()
-		if err := s.refresh(); err != nil { // what another has mapped since is theirs
+	s.idleTimer.Stop()
+
+	err := s.runRequests(func() error {
+		s.releaseAll()
+		if err := s.refreshLayout(); err != nil { // keycodes that another client has remapped are left alone
 			return err
 		}
-		for _, c := range s.board.Mapped() {
-			if err := s.give(c, 0, 0); err != nil {
+		for _, c := range s.translator.Mapped() {
+			if err := s.mapKeycode(c, 0, 0); err != nil {
 				return err
 			}
 		}
-		return s.keys.sync()
+		return s.keyboard.sync()
 	})
 	s.mu.Unlock()
+
 	if errors.Is(err, screen.ErrGone) {
-		err = nil // nothing is held where no server is
+		err = nil // without a server, nothing is left to release
 	}
 	s.clip.Load().close()
-	s.back()
+	s.unregister()
 	return errors.Join(err, s.link.Close())
 }

@@ -23,8 +23,8 @@ import (
 	"warren/session/screen"
 )
 
-// patience is for machines that are busy with other things.
-const patience = waittest.Patience
+// testTimeout is for machines that are busy with other things.
+const testTimeout = waittest.Patience
 
 // layout gives the server's keyboard another layout.
 func (s *server) layout(t *testing.T, name string) {
@@ -137,7 +137,7 @@ func TestTyping(t *testing.T) {
 			expect := func(more string) {
 				t.Helper()
 				want += more
-				for deadline := time.Now().Add(patience); typed() != want; time.Sleep(5 * time.Millisecond) {
+				for deadline := time.Now().Add(testTimeout); typed() != want; time.Sleep(5 * time.Millisecond) {
 					if time.Now().After(deadline) || len(typed()) > len(want) {
 						t.Fatalf("typed\n%q, want\n%q", typed(), want)
 					}
@@ -275,18 +275,18 @@ func TestTwoAtOneKeyboard(t *testing.T) {
 	}
 	first.give(&warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Release{Release: &warrenv1.ScreenRelease{}}})
 	first.text("☃")
-	mapped := first.seat.board.Mapped()
+	mapped := first.seat.translator.Mapped()
 	if len(mapped) == 0 {
 		t.Fatal("no keycode was borrowed")
 	}
 	const other = 0x01002604 // the character behind ☃
-	if err := (keyboard{s.link}).give(mapped[0], other, 0); err != nil {
+	if err := (keyboard{s.link}).mapKeycode(mapped[0], other, 0); err != nil {
 		t.Fatal(err)
 	}
 	// All that the server has told the seat by then is handled, and so is this.
 	waittest.Until(t, "the keyboard is another", func() bool {
-		l, err := first.seat.keys.layout()
-		return err == nil && len(l.Keys[mapped[0]].Groups) > 0 && first.seat.stale.Load()
+		l, err := first.seat.keyboard.queryLayout()
+		return err == nil && len(l.Keys[mapped[0]].Groups) > 0 && first.seat.layoutStale.Load()
 	})
 	if err := first.seat.Close(); err != nil {
 		t.Fatal(err)

@@ -26,7 +26,7 @@ type liar struct {
 }
 
 // before gives a place where the server is reached through the liar.
-func (y *liar) before(t *testing.T, at place) place {
+func (y *liar) before(t *testing.T, at endpoint) endpoint {
 	t.Helper()
 	y.asked = map[uint16]bool{}
 	return between(t, at, func(c, x net.Conn) {
@@ -77,7 +77,7 @@ func (y *liar) replies(from io.Reader, to io.Writer) error {
 		return err
 	}
 	for {
-		head := make([]byte, replyHead)
+		head := make([]byte, replyHeaderSize)
 		if _, err := io.ReadFull(from, head); err != nil {
 			return err
 		}
@@ -103,10 +103,10 @@ func (y *liar) replies(from io.Reader, to io.Writer) error {
 func TestDamageWithoutEnd(t *testing.T) {
 	size := image.Pt(300, 200)
 	some := []xproto.Rectangle{{X: 10, Y: 20, Width: 30, Height: 40}, {X: -5, Y: -5, Width: 10, Height: 10}, {X: 400, Width: 1, Height: 1}}
-	if got := within(some, size); !slices.Equal(got, []image.Rectangle{image.Rect(10, 20, 40, 60), image.Rect(0, 0, 5, 5)}) {
+	if got := clipDamage(some, size); !slices.Equal(got, []image.Rectangle{image.Rect(10, 20, 40, 60), image.Rect(0, 0, 5, 5)}) {
 		t.Errorf("%v", got)
 	}
-	if got := within(slices.Repeat(some, 1<<18), size); !slices.Equal(got, []image.Rectangle{image.Rect(0, 0, 300, 200)}) {
+	if got := clipDamage(slices.Repeat(some, 1<<18), size); !slices.Equal(got, []image.Rectangle{image.Rect(0, 0, 300, 200)}) {
 		t.Errorf("%d rectangles", len(got))
 	}
 }
@@ -129,12 +129,12 @@ func TestServerThatLiesWhileTyping(t *testing.T) {
 	}
 	defer l.Close()
 	hands := &seat{link: l}
-	err = l.ask(func() error {
+	err = l.runRequests(func() error {
 		protocols, ping, err := hands.pingAtoms()
 		if err != nil {
 			return err
 		}
-		_, err = hands.pinged(protocols, ping)
+		_, err = hands.findPingableWindow(protocols, ping)
 		return err
 	})
 	if !errors.Is(err, errServer) {

@@ -22,50 +22,49 @@ import (
 )
 
 const (
-	// maxReply bounds what a server answers at once: a grab over the socket, and
-	// room for lists.
+	// maxReply limits the size of a reply, in bytes: a grab over the socket, plus space for lists.
 	maxReply = 4*screen.MaxGrab + 1<<20
-	// connectTime is how long a server may take to let us in.
-	connectTime = 2 * time.Second
-	// closing bounds how long a server may take to let go at the end.
-	closing    = time.Second
-	cookieName = "MIT-MAGIC-COOKIE-1"
+	// connectTimeout is how long a server may take to accept a connection.
+	connectTimeout = 2 * time.Second
+	// closeTimeout is how long a server may take to release keys when a session ends.
+	closeTimeout = time.Second
+	cookieName   = "MIT-MAGIC-COOKIE-1"
 )
 
-// errServer is what answers out of shape wrap.
+// errServer is wrapped by the errors for malformed responses.
 var errServer = errors.New("the X server's answer is not acceptable")
 
-// link is one connection to a server. Requests may be made from any goroutine.
+// link is one connection to an X server. Requests may be made from any goroutine.
 //
-// Extensions are opened by extension, never by xgb's Init functions: those
-// write maps that all connections of the process read.
+// Open extensions with openExtension, never with xgb's Init functions, which write to maps that all
+// connections of the process read.
 type link struct {
 	*xgb.Conn
-	raw    net.Conn
-	place  place
-	key    *cookie // that opened it, nil where none was shown
-	guard  *guard
-	screen xproto.ScreenInfo
-	order  byte // of an image's bytes
-	pixel  map[byte]byte
-	mu     sync.Mutex
-	// extensions are those that are open.
-	extensions map[string]opened
-	unwatch    func() bool   // the end of connect's context
+	raw          net.Conn
+	endpoint     endpoint
+	authCookie   *cookie // the cookie that the server accepted; nil if none was sent
+	guard        *guard
+	screen       xproto.ScreenInfo
+	byteOrder    byte          // the byte order of images
+	bitsPerPixel map[byte]byte // by colour depth
+	mu           sync.Mutex
+	// extensions holds the open extensions by name. mu guards it.
+	extensions map[string]extensionCodes
+	unwatch    func() bool   // stops watching for the end of connect's context
 	done       chan struct{} // closed when the connection has ended and its last event is handled
 }
 
-// event is an event of the server: its number in the protocol and its 32
-// bytes. Those of extensions are told by link.is.
+// event is a 32-byte event from the server, with its number in the protocol. An extension's events
+// are recognised with link.isExtensionEvent.
 type event struct {
 	xgb.Event
 	number byte
 }
 
-// opened is what is known of an open extension.
-type opened struct{ firstEvent byte }
+// extensionCodes holds the number at which an open extension's events start.
+type extensionCodes struct{ firstEvent byte }
 
-// rawEvent and rawError are those of all extensions.
+// rawEvent and rawError hold the undecoded events and errors of all extensions.
 type rawEvent []byte
 
 func (e rawEvent) Bytes() []byte  { return e }
@@ -79,11 +78,10 @@ func (e rawError) Error() string {
 	return fmt.Sprintf("X error %d, request %d.%d", e[1], e[10], xgb.Get16(e[8:]))
 }
 
-// prepare makes xgb fit for more than one connection. Its maps of events and
-// errors are read by every connection without a lock, so they are filled
-// before the first one, with what keeps an extension's bytes as they are: its
-// numbers differ from server to server. And it would print on stderr.
-var prepare = sync.OnceFunc(func() { //nolint:gochecknoglobals // once a process
+// prepareXGB makes xgb safe for several connections, and keeps it from printing to stderr. Every
+// connection reads xgb's maps of event and error decoders without a lock, so they are filled before
+// the first one. The decoders keep the raw bytes, since extensions' numbers differ between servers.
+var prepareXGB = sync.OnceFunc(func() { //nolint:gochecknoglobals // once a process
 	xgb.Logger = log.New(io.Discard, "", 0)
 	for n := 2; n < 128; n++ {
 		if _, known := xgb.NewEventFuncs[n]; !known {
@@ -97,46 +95,48 @@ var prepare = sync.OnceFunc(func() { //nolint:gochecknoglobals // once a process
 	}
 })
 
-// connect speaks to the server at p. Each event is given to handle, from one
-// goroutine, which must not ask the server anything there: it may come before
-// connect returns. A second after ctx has ended the connection does too, for a
-// server that hangs answers nothing.
-func connect(ctx context.Context, p place, handle func(*link, event)) (*link, error) {
+// connect connects to the server at p, first without a cookie and then with each of p's cookies.
+// One goroutine passes all events to handle, possibly before connect returns; handle must not make
+// requests. The connection closes a second after ctx ends, in case the server hangs.
+func connect(ctx context.Context, p endpoint, handle func(*link, event)) (*link, error) {
 	err := fmt.Errorf("display %s: %w", p.name, screen.ErrGone)
 	for i := -1; i < len(p.cookies); i++ {
 		var key *cookie
 		if i >= 0 {
 			key = &p.cookies[i]
 		}
-		l, failed := connectWith(ctx, p, key, handle)
-		if failed == nil {
+
+		l, attemptErr := connectWith(ctx, p, key, handle)
+		if attemptErr == nil {
 			return l, nil
 		}
-		if errors.Is(failed, errForeign) {
+		if errors.Is(attemptErr, errWrongUser) {
 			continue
 		}
-		err = failed
+
+		err = attemptErr
 		if errors.Is(err, os.ErrDeadlineExceeded) || ctx.Err() != nil {
-			return nil, err // it does not answer, whatever it is shown
+			return nil, err // another cookie will not help if the server does not respond
 		}
 	}
 	return nil, err
 }
 
-// errForeign is a server that a key is not for.
-var errForeign = errors.New("the X server is another user's than the key")
+// errWrongUser means that a cookie was withheld because the server runs as another user.
+var errWrongUser = errors.New("the X server is another user's than the key")
 
-func connectWith(ctx context.Context, p place, key *cookie, handle func(*link, event)) (l *link, err error) {
+func connectWith(ctx context.Context, p endpoint, key *cookie, handle func(*link, event)) (l *link, err error) {
 	raw, err := dial(ctx, p, key)
 	if err != nil {
 		return nil, fmt.Errorf("display %s: %w", p.name, err)
 	}
+
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
-	var shown []byte
+	var cookieData []byte
 	if key != nil {
-		shown = key.data
+		cookieData = key.data
 	}
-	l, err = greet(raw, shown, handle)
+	l, err = newLink(raw, cookieData, handle)
 	if !stop() {
 		if err == nil {
 			_ = l.Close()
@@ -146,21 +146,23 @@ func connectWith(ctx context.Context, p place, key *cookie, handle func(*link, e
 	if err != nil {
 		return nil, fmt.Errorf("display %s: %w", p.name, err)
 	}
-	l.place = p
-	l.key = key
-	l.unwatch = context.AfterFunc(ctx, func() { time.AfterFunc(closing, func() { raw.Close() }) })
+
+	l.endpoint = p
+	l.authCookie = key
+	l.unwatch = context.AfterFunc(ctx, func() { time.AfterFunc(closeTimeout, func() { raw.Close() }) })
 	return l, nil
 }
 
-// dial reaches the server at p, which is one that key is for.
-func dial(ctx context.Context, p place, key *cookie) (net.Conn, error) {
-	raw, err := (&net.Dialer{Timeout: connectTime}).DialContext(ctx, "unix", p.socket)
+// dial opens the socket at p, and checks that key, if any, may be sent to the server's user.
+func dial(ctx context.Context, p endpoint, key *cookie) (net.Conn, error) {
+	raw, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "unix", p.socket)
 	if err != nil || key == nil {
 		return raw, err
 	}
-	uid, err := listens(raw)
-	if err == nil && !key.fits(uid) {
-		err = errForeign
+
+	uid, err := peerUID(raw)
+	if err == nil && !key.maySendTo(uid) {
+		err = errWrongUser
 	}
 	if err != nil {
 		raw.Close()
@@ -169,48 +171,52 @@ func dial(ctx context.Context, p place, key *cookie) (net.Conn, error) {
 	return raw, nil
 }
 
-// greet makes a link of a connection, which is closed where that fails.
-func greet(raw net.Conn, shown []byte, handle func(*link, event)) (l *link, err error) {
-	prepare()
-	l = &link{raw: raw, extensions: map[string]opened{}, pixel: map[byte]byte{}, done: make(chan struct{}), unwatch: func() bool { return true }}
-	if err := raw.SetDeadline(time.Now().Add(connectTime)); err != nil {
+// newLink performs the X connection setup on raw. It closes raw on failure.
+func newLink(raw net.Conn, cookieData []byte, handle func(*link, event)) (l *link, err error) {
+	prepareXGB()
+	l = &link{raw: raw, extensions: map[string]extensionCodes{}, bitsPerPixel: map[byte]byte{}, done: make(chan struct{}), unwatch: func() bool { return true }}
+	if err := raw.SetDeadline(time.Now().Add(connectTimeout)); err != nil {
 		raw.Close()
 		return nil, err
 	}
-	err = safely(func() error {
-		l.guard = &guard{Conn: raw, buffered: bufio.NewReaderSize(raw, 16<<10), hello: hello(shown)}
+
+	err = catchPanic(func() error {
+		l.guard = &guard{Conn: raw, buffered: bufio.NewReaderSize(raw, 16<<10), setupRequest: encodeSetupRequest(cookieData)}
 		c, err := xgb.NewConnNet(l.guard)
 		if err != nil {
 			return err
 		}
 		l.Conn = c
+
 		setup := xproto.Setup(c)
 		if len(setup.Roots) == 0 {
 			return errServer
 		}
 		l.screen = setup.Roots[0]
-		l.order = setup.ImageByteOrder
+		l.byteOrder = setup.ImageByteOrder
 		for _, f := range setup.PixmapFormats {
-			l.pixel[f.Depth] = f.BitsPerPixel
+			l.bitsPerPixel[f.Depth] = f.BitsPerPixel
 		}
 		return nil
 	})
+
 	if err == nil {
 		err = raw.SetDeadline(time.Time{})
 	}
 	if err != nil {
 		raw.Close()
 		if l.Conn != nil {
-			l.serve(func(*link, event) {})
+			l.dispatchEvents(func(*link, event) {})
 		}
 		return nil, err
 	}
-	go l.serve(handle) // ends when the connection does; Close waits for it
+
+	go l.dispatchEvents(handle) // ends when the connection does; Close waits for it
 	return l, nil
 }
 
-// serve hands events on until the connection has ended.
-func (l *link) serve(handle func(*link, event)) {
+// dispatchEvents passes events to handle until the connection has ended.
+func (l *link) dispatchEvents(handle func(*link, event)) {
 	defer close(l.done)
 	for {
 		e, err := l.WaitForEvent()
@@ -223,7 +229,7 @@ func (l *link) serve(handle func(*link, event)) {
 	}
 }
 
-// Close ends the connection; what waits for an answer gets screen.ErrGone.
+// Close ends the connection. Calls that wait for a reply return screen.ErrGone.
 func (l *link) Close() error {
 	l.unwatch()
 	l.raw.Close()
@@ -231,9 +237,9 @@ func (l *link) Close() error {
 	return nil
 }
 
-// extension opens an extension by its name.
-func (l *link) extension(name string) error {
-	return l.ask(func() error {
+// openExtension opens an extension by its name.
+func (l *link) openExtension(name string) error {
+	return l.runRequests(func() error {
 		r, err := xproto.QueryExtension(l.Conn, uint16(len(name)), name).Reply()
 		if err != nil {
 			return err
@@ -241,44 +247,46 @@ func (l *link) extension(name string) error {
 		if !r.Present {
 			return fmt.Errorf("the X server has no %s: %w", name, screen.ErrUnable)
 		}
+
 		l.ExtLock.Lock()
 		defer l.ExtLock.Unlock()
 		l.Extensions[name] = r.MajorOpcode
-		l.guard.learn(r.MajorOpcode, name)
+		l.guard.addExtension(r.MajorOpcode, name)
+
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.extensions[name] = opened{r.FirstEvent}
+		l.extensions[name] = extensionCodes{r.FirstEvent}
 		return nil
 	})
 }
 
-// has tells that an extension is open.
-func (l *link) has(name string) bool {
+// hasExtension reports whether an extension is open.
+func (l *link) hasExtension(name string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, open := l.extensions[name]
 	return open
 }
 
-// is tells that e is the nth event of an open extension.
-func (l *link) is(e event, name string, n byte) bool {
+// isExtensionEvent reports whether e is the nth event of an open extension.
+func (l *link) isExtensionEvent(e event, name string, n byte) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	x, open := l.extensions[name]
 	return open && e.number == x.firstEvent+n
 }
 
-// ask runs what speaks to the server. The end of the connection is
-// screen.ErrGone, and bytes that xgb falls over are an error.
-func (l *link) ask(f func() error) error {
-	err := safely(f)
+// runRequests runs f, which talks to the server. It turns the end of the connection into
+// screen.ErrGone, and a panic of xgb on malformed bytes into an error.
+func (l *link) runRequests(f func() error) error {
+	err := catchPanic(f)
 	if errors.Is(err, io.EOF) {
 		return screen.ErrGone
 	}
 	return err
 }
 
-func safely(f func() error) (err error) {
+func catchPanic(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%w: %v", errServer, p)
@@ -287,10 +295,11 @@ func safely(f func() error) (err error) {
 	return f()
 }
 
-// hello is a client's first message: its byte order, version, and key.
-func hello(cookie []byte) []byte {
+// encodeSetupRequest returns a client's first message: its byte order, version and cookie.
+func encodeSetupRequest(cookie []byte) []byte {
 	b := binary.LittleEndian.AppendUint16([]byte{'l', 0}, 11)
 	b = binary.LittleEndian.AppendUint16(b, 0)
+
 	name := ""
 	if cookie != nil {
 		name = cookieName
@@ -298,6 +307,7 @@ func hello(cookie []byte) []byte {
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(name)))
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(cookie))) // bounded by parseAuthority
 	b = append(b, 0, 0)
+
 	for _, s := range [][]byte{[]byte(name), cookie} {
 		b = append(b, s...)
 		b = append(b, make([]byte, -len(s)&3)...)

@@ -11,52 +11,56 @@ import (
 	"warren/session/screen"
 )
 
-// monitors asks the server for its monitors; a display without any is one.
-func (d *Display) monitors(size image.Point) (out []screen.Monitor, err error) {
+// queryMonitors returns the display's monitors, clipped to size. If the server reports none, the
+// whole display counts as one monitor.
+func (d *Display) queryMonitors(size image.Point) (out []screen.Monitor, err error) {
 	whole := image.Rectangle{Max: size}
 	add := func(name string, r image.Rectangle, primary bool) {
 		if r = r.Intersect(whole); !r.Empty() && len(out) < screen.MaxMonitors {
 			out = append(out, screen.Monitor{Name: name, Bounds: r, Primary: primary})
 		}
 	}
-	if d.randr {
+
+	if d.hasRandR15 {
 		all, err := d.getMonitors()
 		if err != nil {
 			return nil, err
 		}
-		for _, m := range all[:min(len(all), screen.MaxMonitors)] { // each name is a question
-			add(d.atom(m.name), m.bounds, m.primary)
+		for _, m := range all[:min(len(all), screen.MaxMonitors)] { // limited because each name costs a round trip
+			add(d.monitorName(m.name), m.bounds, m.primary)
 		}
 	}
+
 	if len(out) == 0 {
 		add("screen", whole, true)
 	}
 	return out, nil
 }
 
-// maxName bounds a monitor's name, in bytes: any program may give it one.
-const maxName = 64
+// maxMonitorName limits a monitor's name, in bytes, because any program can set the name.
+const maxMonitorName = 64
 
-func (d *Display) atom(a xproto.Atom) string {
+func (d *Display) monitorName(a xproto.Atom) string {
 	r, err := xproto.GetAtomName(d.Conn, a).Reply()
 	if err != nil {
 		return "monitor"
 	}
-	return strings.ToValidUTF8(r.Name[:min(len(r.Name), maxName)], "")
+	return strings.ToValidUTF8(r.Name[:min(len(r.Name), maxMonitorName)], "")
 }
 
-// rootless tells that the display is Xwayland's: older ones have no extension
-// that says so, but all name their outputs so.
-func (d *Display) rootless() (bool, error) {
-	if !d.randr {
+// isXwayland reports whether the server is Xwayland. Older versions lack the XWAYLAND extension,
+// but can be recognised by the names of their outputs.
+func (d *Display) isXwayland() (bool, error) {
+	if !d.hasRandR15 {
 		return false, nil
 	}
+
 	all, err := d.getMonitors()
 	if err != nil {
 		return false, err
 	}
 	for _, m := range all[:min(len(all), screen.MaxMonitors)] {
-		if strings.HasPrefix(d.atom(m.name), extXwayland) {
+		if strings.HasPrefix(d.monitorName(m.name), extXwayland) {
 			return true, nil
 		}
 	}

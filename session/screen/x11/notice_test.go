@@ -43,7 +43,7 @@ func (s *server) own(t *testing.T) (out []image.Rectangle) {
 		a, err := xproto.GetWindowAttributes(s.link.Conn, w).Reply()
 		g, err2 := xproto.GetGeometry(s.link.Conn, xproto.Drawable(w)).Reply()
 		if err == nil && err2 == nil && a.MapState == xproto.MapStateViewable {
-			out = append(out, rectangle(g.X, g.Y, g.Width, g.Height))
+			out = append(out, toRectangle(g.X, g.Y, g.Width, g.Height))
 		}
 	}
 	return out
@@ -98,7 +98,7 @@ func (s *server) asking(t *testing.T, within time.Duration) (answer <-chan error
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(cancel)
 	began := time.Now()
-	go func() { out <- d.question(ctx, anna(true), within) }()
+	go func() { out <- d.askConsent(ctx, anna(true), within) }()
 	waittest.Until(t, "the dialog is there", func() bool {
 		w := s.own(t)
 		return len(w) == 1 && has(s.shot(t, "ask", w[0]), notice.Accent()) > 1000
@@ -113,7 +113,7 @@ func answered(t *testing.T, answer <-chan error) error {
 	select {
 	case err := <-answer:
 		return err
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("the dialog took no answer")
 		return nil
 	}
@@ -173,7 +173,7 @@ func TestConsent(t *testing.T) {
 		y := s.sit(t, session.Rights{}, nil)
 		d := s.open(t)
 		out := make(chan error, 1)
-		go func() { out <- d.question(t.Context(), anna(false), screen.AskTime) }()
+		go func() { out <- d.askConsent(t.Context(), anna(false), screen.AskTime) }()
 		waittest.Until(t, "the dialog is there", func() bool { return len(s.own(t)) == 1 })
 		began := time.Now()
 		strikes("Tab", "Enter")(y, image.Rectangle{})
@@ -190,7 +190,7 @@ func TestConsent(t *testing.T) {
 		for after := time.Duration(0); after < 3*time.Millisecond; after += 10 * time.Microsecond { // while it connects, too
 			ctx, cancel := context.WithCancel(t.Context())
 			out := make(chan error, 1)
-			go func() { out <- d.question(ctx, anna(false), screen.AskTime) }()
+			go func() { out <- d.askConsent(ctx, anna(false), screen.AskTime) }()
 			time.Sleep(after)
 			cancel()
 			if err := answered(t, out); !errors.Is(err, context.Canceled) {

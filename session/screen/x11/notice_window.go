@@ -15,18 +15,18 @@ import (
 	"warren/session/screen/notice"
 )
 
-// window is one of ours on a display, above all others, with a connection of
-// its own. It is not managed by a window manager, for there may be none.
+// window shows the consent dialog or the session banner above all other windows, over its own
+// connection. It bypasses the window manager, since there may be none.
 type window struct {
 	*link
 	id     xproto.Window
 	gc     xproto.Gcontext
 	bounds image.Rectangle
 	scale  int
-	events chan event // of the server; what does not fit is lost
+	events chan event // events that do not fit are dropped
 	picture
-	raised []time.Time
-	undone int // how often it was hidden
+	raiseTimes  []time.Time // when it was recently raised after being covered
+	timesHidden int         // how often another program has hidden it
 }
 
 // picture is what the window shows.
@@ -35,34 +35,38 @@ type picture struct {
 	pixels []byte
 }
 
-// sized is how a display's size changes what is drawn.
-func sized(l *link) int {
+// scaleFactor returns the factor by which drawings are enlarged for the display's resolution.
+func scaleFactor(l *link) int {
 	if l.screen.HeightInPixels >= 1800 {
 		return 2
 	}
 	return 1
 }
 
-// openWindow makes a window of a size in units, placed by where.
-func (d *Display) openWindow(ctx context.Context, size image.Point, where func(monitor image.Rectangle, size image.Point) image.Point) (w *window, err error) {
+// openWindow creates and shows a window. size is in pixels before scaling. position returns the
+// window's top left corner, given the primary monitor and the scaled size.
+func (d *Display) openWindow(ctx context.Context, size image.Point, position func(monitor image.Rectangle, size image.Point) image.Point) (w *window, err error) {
 	w = &window{events: make(chan event, 64)}
-	if w.link, err = connect(ctx, d.place, w.handle); err != nil {
+	if w.link, err = connect(ctx, d.endpoint, w.queueEvent); err != nil {
 		return nil, err
 	}
-	w.scale = sized(w.link)
+
+	w.scale = scaleFactor(w.link)
 	size = size.Mul(w.scale)
-	err = w.ask(func() error {
-		m, err := w.primary()
+	err = w.runRequests(func() error {
+		m, err := w.primaryMonitor()
 		if err != nil {
 			return err
 		}
-		w.bounds = image.Rectangle{Max: size}.Add(where(m, size))
+		w.bounds = image.Rectangle{Max: size}.Add(position(m, size))
+
 		if w.id, err = xproto.NewWindowId(w.Conn); err != nil {
 			return err
 		}
 		if w.gc, err = xproto.NewGcontextId(w.Conn); err != nil {
 			return err
 		}
+
 		const events = xproto.EventMaskExposure | xproto.EventMaskButtonPress | xproto.EventMaskButtonRelease |
 			xproto.EventMaskButton1Motion | xproto.EventMaskKeyPress | xproto.EventMaskVisibilityChange | xproto.EventMaskStructureNotify
 		err = xproto.CreateWindowChecked(w.Conn, 0, w.id, w.screen.Root,
@@ -72,11 +76,13 @@ func (d *Display) openWindow(ctx context.Context, size image.Point, where func(m
 		if err != nil {
 			return err
 		}
+
 		const name = "warren"
 		xproto.ChangeProperty(w.Conn, xproto.PropModeReplace, w.id, xproto.AtomWmName, xproto.AtomString, 8, uint32(len(name)), []byte(name))
 		if err := w.markAsNotification(); err != nil {
 			return err
 		}
+
 		xproto.CreateGC(w.Conn, w.gc, xproto.Drawable(w.id), 0, nil)
 		return xproto.MapWindowChecked(w.Conn, w.id).Check()
 	})
@@ -103,25 +109,27 @@ func (w *window) markAsNotification() error {
 	return nil
 }
 
-// primary is the bounds of the monitor on which people are spoken to, as this
-// connection is told: a Display's own is another goroutine's.
-func (w *window) primary() (image.Rectangle, error) {
+// primaryMonitor returns the bounds of the monitor on which the window is shown. It queries the
+// server itself, because the Display's layout belongs to another goroutine.
+func (w *window) primaryMonitor() (image.Rectangle, error) {
 	g, err := xproto.GetGeometry(w.Conn, xproto.Drawable(w.screen.Root)).Reply()
 	if err != nil {
 		return image.Rectangle{}, err
 	}
 	all := image.Rect(0, 0, int(g.Width), int(g.Height))
-	if w.extension(extRandR) != nil {
+
+	if w.openExtension(extRandR) != nil {
 		return all, nil
 	}
-	m, err := w.getMonitors()
-	if err != nil || len(m) == 0 { // of a version that has none
+	monitors, err := w.getMonitors()
+	if err != nil || len(monitors) == 0 { // older versions of RandR have no monitors
 		return all, nil // the whole display will do
 	}
-	best := m[0]
-	for _, one := range m {
-		if one.primary {
-			best = one
+
+	best := monitors[0]
+	for _, candidate := range monitors {
+		if candidate.primary {
+			best = candidate
 		}
 	}
 	if r := best.bounds.Intersect(all); !r.Empty() {
@@ -130,18 +138,18 @@ func (w *window) primary() (image.Rectangle, error) {
 	return all, nil
 }
 
-// handle passes events on.
-func (w *window) handle(_ *link, e event) {
+// queueEvent queues an event for nextEvent without blocking.
+func (w *window) queueEvent(_ *link, e event) {
 	select {
 	case w.events <- e:
 	default:
 	}
 }
 
-// show paints a picture of the window's size.
-func (w *window) show(c *notice.Canvas) error {
+// showCanvas paints a picture of the window's size.
+func (w *window) showCanvas(c *notice.Canvas) error {
 	w.picture = picture{c.Rect.Size(), c.Pixels()}
-	return w.ask(w.paint)
+	return w.runRequests(w.paint)
 }
 
 // paint sends the picture.
@@ -149,41 +157,43 @@ func (w *window) paint() error {
 	if w.size == (image.Point{}) {
 		return nil
 	}
-	w.put(xproto.Drawable(w.id), w.gc, image.Point{}, w.size, w.pixels)
+	w.putImage(xproto.Drawable(w.id), w.gc, image.Point{}, w.size, w.pixels)
 	_, err := xproto.GetInputFocus(w.Conn).Reply()
 	return err
 }
 
-// raising bounds how often the window climbs over others: a screen lock does
-// the same.
-const raising = 6
+// maxRaisesPerMinute limits how often a covered window raises itself, because a screen locker does
+// the same and the two would compete.
+const maxRaisesPerMinute = 6
 
-// errHidden is a window that another program keeps from being seen.
+// errHidden means that another program has destroyed the window, or keeps hiding it.
 var errHidden = errors.New("another program of the display takes the window away")
 
-// tend does what any window does with an event, and undoes what other programs
-// do to it: whoever is watched has to see so.
-func (w *window) tend(e event) error {
+// keepVisible repaints the window, and undoes other programs' attempts to hide or cover it: users
+// must be able to see that they are being watched.
+func (w *window) keepVisible(e event) error {
 	switch e := e.Event.(type) {
 	case xproto.ExposeEvent:
-		return w.ask(w.paint)
+		return w.runRequests(w.paint)
 	case xproto.DestroyNotifyEvent:
 		return errHidden
 	case xproto.UnmapNotifyEvent:
-		if w.undone++; w.undone > mostUndone {
+		w.timesHidden++
+		if w.timesHidden > maxTimesHidden {
 			return errHidden
 		}
-		w.place()
+		w.restorePlacement()
 	case xproto.VisibilityNotifyEvent:
 		if e.State == xproto.VisibilityUnobscured {
 			return nil
 		}
+
 		now := time.Now()
-		for len(w.raised) > 0 && now.Sub(w.raised[0]) > time.Minute {
-			w.raised = w.raised[1:]
+		for len(w.raiseTimes) > 0 && now.Sub(w.raiseTimes[0]) > time.Minute {
+			w.raiseTimes = w.raiseTimes[1:]
 		}
-		if len(w.raised) < raising {
-			w.raised = append(w.raised, now)
+		if len(w.raiseTimes) < maxRaisesPerMinute {
+			w.raiseTimes = append(w.raiseTimes, now)
 			w.raise()
 		}
 	}
@@ -191,25 +201,24 @@ func (w *window) tend(e event) error {
 }
 
 const (
-	// mostUndone bounds how often another program may hide the window.
-	mostUndone = 20
-	// placing is how often the window is put back where it should be, above all
-	// others, whatever was done to it.
-	placing = 5 * time.Second
+	// maxTimesHidden limits how often another program may hide the window.
+	maxTimesHidden = 20
+	// restoreInterval is how often the window is unconditionally put back in its place, on top.
+	restoreInterval = 5 * time.Second
 )
 
 func (w *window) raise() {
 	xproto.ConfigureWindow(w.Conn, w.id, xproto.ConfigWindowStackMode, []uint32{xproto.StackModeAbove})
 }
 
-// move puts the window elsewhere.
-func (w *window) move(to image.Point) {
+// moveTo moves the window's top left corner.
+func (w *window) moveTo(to image.Point) {
 	w.bounds = w.bounds.Add(to.Sub(w.bounds.Min))
-	w.place()
+	w.restorePlacement()
 }
 
-// place has the window where it should be, as large as it should be, in sight.
-func (w *window) place() {
+// restorePlacement maps the window, resets its position and size, and raises it.
+func (w *window) restorePlacement() {
 	xproto.MapWindow(w.Conn, w.id)
 	xproto.ConfigureWindow(w.Conn, w.id, xproto.ConfigWindowX|xproto.ConfigWindowY|xproto.ConfigWindowWidth|xproto.ConfigWindowHeight, []uint32{
 		uint32(int32(w.bounds.Min.X)), uint32(int32(w.bounds.Min.Y)), uint32(w.bounds.Dx()), uint32(w.bounds.Dy()),
@@ -217,15 +226,15 @@ func (w *window) place() {
 	w.raise()
 }
 
-// at is a place in the window, in units.
-func (w *window) at(x, y int16) image.Point { return image.Pt(int(x), int(y)).Div(w.scale) }
+// unscalePoint converts a pixel position in the window to its position before scaling.
+func (w *window) unscalePoint(x, y int16) image.Point { return image.Pt(int(x), int(y)).Div(w.scale) }
 
-// wait gives the next event, or an error when ctx or the display has ended.
-func (w *window) wait(ctx context.Context, until <-chan time.Time) (e event, timeout bool, err error) {
+// nextEvent waits for an event or for timer. It fails if ctx or the connection has ended.
+func (w *window) nextEvent(ctx context.Context, timer <-chan time.Time) (e event, timeout bool, err error) {
 	select {
 	case e = <-w.events:
 		return e, false, nil
-	case <-until:
+	case <-timer:
 		return event{}, true, nil
 	case <-ctx.Done():
 		return event{}, false, context.Cause(ctx)

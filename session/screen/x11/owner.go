@@ -13,8 +13,8 @@ import (
 	"warren/session/screen/internal/logind"
 )
 
-// listens is the user that a connection's other end runs as.
-func listens(raw net.Conn) (uid uint32, err error) {
+// peerUID returns the user ID of the process at the other end of a Unix socket.
+func peerUID(raw net.Conn) (uid uint32, err error) {
 	u, ok := raw.(*net.UnixConn)
 	if !ok {
 		return 0, errServer
@@ -23,23 +23,25 @@ func listens(raw net.Conn) (uid uint32, err error) {
 	if err != nil {
 		return 0, err
 	}
-	var who *unix.Ucred
-	if failed := c.Control(func(fd uintptr) { who, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) }); failed != nil {
-		return 0, failed
+
+	var credentials *unix.Ucred
+	if controlErr := c.Control(func(fd uintptr) { credentials, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) }); controlErr != nil {
+		return 0, controlErr
 	}
 	if err != nil {
 		return 0, err
 	}
-	return who.Uid, nil
+	return credentials.Uid, nil
 }
 
-// owner names the user whose display it is: as whom its server runs, and where
-// that is root, who has logged in on it.
-func owner(raw net.Conn, display string, folders ...string) string {
-	uid, err := listens(raw)
+// displayOwner returns the name of the user whose display it is. That is the user who runs the
+// server or, if root does, the user logged in on it according to logind's files in folders.
+func displayOwner(raw net.Conn, display string, folders ...string) string {
+	uid, err := peerUID(raw)
 	if err != nil {
 		return ""
 	}
+
 	if uid == 0 {
 		for _, s := range logind.Sessions(folders...) {
 			if s.Display == display && s.Class == "user" {
@@ -48,6 +50,7 @@ func owner(raw net.Conn, display string, folders ...string) string {
 			}
 		}
 	}
+
 	if u, err := user.LookupId(strconv.FormatUint(uint64(uid), 10)); err == nil {
 		return u.Username
 	}

@@ -36,16 +36,16 @@ func TestWhoseDisplay(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := owner(ours.raw, ours.Name(), filepath.Join(folder, "none"), folder); got != "nobody" {
+	if got := displayOwner(ours.raw, ours.Name(), filepath.Join(folder, "none"), folder); got != "nobody" {
 		t.Errorf("who has logged in on root's server is %q", got)
 	}
-	if got := owner(theirs.raw, ours.Name(), folder); got != "nobody" {
+	if got := displayOwner(theirs.raw, ours.Name(), folder); got != "nobody" {
 		t.Errorf("a user's own server is %q's", got)
 	}
 	if err := os.WriteFile(filepath.Join(folder, "c4"), []byte("UID=4000000000\nCLASS=user\nDISPLAY="+ours.Name()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := owner(ours.raw, ours.Name(), folder); got != "user 4000000000" {
+	if got := displayOwner(ours.raw, ours.Name(), folder); got != "user 4000000000" {
 		t.Errorf("a user without a name is %q", got)
 	}
 }

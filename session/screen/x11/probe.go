@@ -15,40 +15,40 @@ import (
 )
 
 const (
-	// maxProcesses and maxEnvironment bound the search for keys.
+	// maxProcesses and maxEnvironment (in bytes) limit the search for authority files.
 	maxProcesses   = 32 << 10
 	maxEnvironment = 128 << 10
-	// maxSockets bounds the list of the system's sockets, in bytes; accepting
-	// marks those in it that somebody listens at.
-	maxSockets = 1 << 20
-	accepting  = "00010000"
-	// maxPlaces and maxFiles bound the displays, and the files of keys of each.
-	maxPlaces = 64
-	maxFiles  = 16
-	sockets   = "/tmp/.X11-unix"
-	// maxNames bounds what is read of that folder.
+	// maxSockets limits how many bytes of /proc/net/unix are read. listeningFlags marks the
+	// listening sockets in that file.
+	maxSockets     = 1 << 20
+	listeningFlags = "00010000"
+	// maxEndpoints limits the displays, and maxFiles the authority files of each display.
+	maxEndpoints = 64
+	maxFiles     = 16
+	socketDir    = "/tmp/.X11-unix"
+	// maxNames limits how many entries of socketDir are read.
 	maxNames = 1 << 17
 )
 
-// place is where a display's server listens.
-type place struct {
+// endpoint is the socket of a display's X server, with the cookies to try on it.
+type endpoint struct {
 	name    string // ":0"
 	number  int
 	socket  string   // a path, or "@" and an abstract name
-	owner   uint32   // whose that is
-	cookies []cookie // keys that may open it
+	owner   uint32   // the user ID that owns the socket
+	cookies []cookie // secrets that the server may accept
 }
 
-// finding is what this machine has of displays.
-type finding struct {
-	// places begin with this process's own display, where it has one.
-	places []place
+// probeResult lists the displays found on this machine.
+type probeResult struct {
+	// endpoints starts with this process's own display, if it has one.
+	endpoints []endpoint
 }
 
-// probe looks for displays; it connects to none.
+// probe finds the machine's X displays and their cookies, without connecting to any server.
 type probe struct {
-	// proc is /proc. roots are where files are looked for: this process's root,
-	// and the system's where a service manager hides a part of it.
+	// proc is /proc. roots are the root directories to search: this process's, and the system's in
+	// case a service manager hides a part of it.
 	proc  string
 	roots []string
 	env   func(string) string
@@ -58,92 +58,98 @@ func newProbe() probe {
 	return probe{proc: "/proc", roots: []string{"", "/proc/1/root"}, env: os.Getenv}
 }
 
-func (p probe) look() finding {
-	var f finding
-	at, _ := p.sockets()
-	files := p.authorities(at)
-	f.places = p.placesOf(at)
-	for i := range f.places {
-		f.places[i].owner = ownerOf(f.places[i].socket)
-		f.places[i].cookies = keysIn(files[f.places[i].number], f.places[i].number)
+func (p probe) findDisplays() probeResult {
+	var f probeResult
+	socketByNumber, _ := p.findSockets()
+	files := p.findAuthorityFiles(socketByNumber)
+	f.endpoints = p.sortedEndpoints(socketByNumber)
+	for i := range f.endpoints {
+		f.endpoints[i].owner = fileOwner(f.endpoints[i].socket)
+		f.endpoints[i].cookies = collectCookies(files[f.endpoints[i].number], f.endpoints[i].number)
 	}
 	return f
 }
 
-// found is where a server may listen, whose that is, and what tells one from
-// another in the same place.
-type found struct {
-	number int
-	socket string
-	owner  uint32
-	sign   string
+// foundSocket is a socket at which a server may listen. fingerprint distinguishes successive
+// sockets at the same path.
+type foundSocket struct {
+	number      int
+	socket      string
+	owner       uint32
+	fingerprint string
 }
 
-// sockets are where servers of displays listen, or did. Signs are others when
-// one has come or gone, and not when programs connect.
-func (p probe) sockets() (at map[int]string, signs string) {
-	var all []found
+// findSockets returns the sockets at which X servers listen or used to listen, by display number.
+// The fingerprint changes when a server comes or goes, but not when programs connect.
+func (p probe) findSockets() (socketByNumber map[int]string, fingerprint string) {
+	var all []foundSocket
 	known := map[int]bool{}
-	note := func(f found) {
+	add := func(f foundSocket) {
 		if !known[f.number] {
 			known[f.number] = true
 			all = append(all, f)
 		}
 	}
+
 	for _, root := range p.roots {
-		for _, n := range numbered(root + sockets) {
-			path := root + sockets + "/X" + strconv.Itoa(n)
+		for _, n := range listSocketNumbers(root + socketDir) {
+			path := root + socketDir + "/X" + strconv.Itoa(n)
 			if s, err := os.Lstat(path); err == nil {
-				note(found{n, path, ownerOf(path), fmt.Sprintln(path, s.ModTime().UnixNano())})
+				add(foundSocket{n, path, fileOwner(path), fmt.Sprintln(path, s.ModTime().UnixNano())})
 			}
 		}
 	}
-	// Abstract sockets are seen whatever files are hidden.
+
+	// Abstract sockets are visible even if the socket files are hidden.
 	inodes := map[int]string{}
-	for line := range strings.Lines(string(p.read("net/unix", maxSockets))) {
+	for line := range strings.Lines(string(p.readProcFile("net/unix", maxSockets))) {
 		fields := strings.Fields(line)
-		if len(fields) != 8 || fields[3] != accepting {
+		if len(fields) != 8 || fields[3] != listeningFlags {
 			continue
 		}
 		path, abstract := strings.CutPrefix(fields[7], "@")
-		name, ok := strings.CutPrefix(path, sockets+"/X")
-		n, isNumber := number(name)
+		name, ok := strings.CutPrefix(path, socketDir+"/X")
+		n, isNumber := parseDisplayNumber(name)
 		if !ok || !isNumber {
 			continue
 		}
+
 		inodes[n] += fmt.Sprintln(fields[6], fields[7])
 		if abstract {
-			note(found{n, fields[7], unknownUser, ""})
+			add(foundSocket{n, fields[7], unknownUser, ""})
 		}
 	}
-	// What dead servers have left takes no room from those that listen. It stays in
-	// the list: a container's server may listen in a network of its own.
-	silent := func(f found) int {
+
+	// Sort sockets without a known listener last, so that dead servers do not crowd out live ones.
+	// They stay in the list, since a container's server may listen in its own network namespace.
+	rank := func(f foundSocket) int {
 		if inodes[f.number] == "" {
 			return 1
 		}
 		return 0
 	}
-	slices.SortStableFunc(all, func(a, b found) int { return cmp.Compare(silent(a), silent(b)) })
-	at = map[int]string{}
+	slices.SortStableFunc(all, func(a, b foundSocket) int { return cmp.Compare(rank(a), rank(b)) })
+
+	socketByNumber = map[int]string{}
 	var seen strings.Builder
-	for _, f := range fair(all, func(f found) uint32 { return f.owner }, maxPlaces) {
-		at[f.number] = f.socket
-		seen.WriteString(f.sign + inodes[f.number])
+	for _, f := range truncateFairly(all, func(f foundSocket) uint32 { return f.owner }, maxEndpoints) {
+		socketByNumber[f.number] = f.socket
+		seen.WriteString(f.fingerprint + inodes[f.number])
 	}
-	return at, seen.String()
+	return socketByNumber, seen.String()
 }
 
-// placesOf puts displays in order: this process's own first.
-func (p probe) placesOf(at map[int]string) (out []place) {
-	for n, socket := range at {
-		out = append(out, place{name: ":" + strconv.Itoa(n), number: n, socket: socket})
+// sortedEndpoints returns the displays by number, but with this process's own display first.
+func (p probe) sortedEndpoints(socketByNumber map[int]string) (out []endpoint) {
+	for n, socket := range socketByNumber {
+		out = append(out, endpoint{name: ":" + strconv.Itoa(n), number: n, socket: socket})
 	}
-	own, err := displayNumber(p.env("DISPLAY"))
-	if err != nil { // none, or one on another machine
+
+	own, err := parseDisplayName(p.env("DISPLAY"))
+	if err != nil { // DISPLAY is unset or names another machine
 		own = -1
 	}
-	slices.SortFunc(out, func(a, b place) int {
+	slices.SortFunc(out, func(a, b endpoint) int {
 		switch own {
 		case a.number:
 			return -1
@@ -155,66 +161,70 @@ func (p probe) placesOf(at map[int]string) (out []place) {
 	return out
 }
 
-// keysIn reads the files that may hold a display's keys.
-func keysIn(files []string, number int) (out []cookie) {
+// collectCookies returns the distinct cookies for a display number from the given authority files.
+func collectCookies(files []string, number int) (out []cookie) {
 	for _, path := range files {
-		for _, c := range cookies(path, number) {
+		for _, c := range readCookies(path, number) {
 			same := func(o cookie) bool { return o.owner == c.owner && bytes.Equal(o.data, c.data) }
 			if !slices.ContainsFunc(out, same) {
 				out = append(out, c)
 			}
 		}
-		out = fair(out, func(c cookie) uint32 { return c.owner }, maxCookies)
+		out = truncateFairly(out, func(c cookie) uint32 { return c.owner }, maxCookies)
 	}
 	return out
 }
 
-// keyFile may hold a display's keys, as a process of a user says.
-type keyFile struct {
-	path string
-	says uint32
+// authorityFile is a file that may hold cookies. namedBy is the user whose process named it.
+type authorityFile struct {
+	path    string
+	namedBy uint32
 }
 
-// authorities finds the files that may hold the displays' keys: this user's
-// own, those that servers were started with, and those that programs on the
-// displays use.
-func (p probe) authorities(at map[int]string) map[int][]string {
-	files := map[int][]keyFile{}
-	add := func(n int, path string, says uint32) {
-		same := func(o keyFile) bool { return o.path == path }
-		if at[n] != "" && path != "" && !slices.ContainsFunc(files[n], same) {
-			files[n] = fair(append(files[n], keyFile{path, says}), func(f keyFile) uint32 { return f.says }, maxFiles)
+// findAuthorityFiles returns the files that may hold cookies, by display number: this user's own
+// files, the files that servers were started with, and the files that programs on the displays use.
+func (p probe) findAuthorityFiles(socketByNumber map[int]string) map[int][]string {
+	files := map[int][]authorityFile{}
+	add := func(n int, path string, namedBy uint32) {
+		same := func(o authorityFile) bool { return o.path == path }
+		if socketByNumber[n] != "" && path != "" && !slices.ContainsFunc(files[n], same) {
+			files[n] = truncateFairly(append(files[n], authorityFile{path, namedBy}), func(f authorityFile) uint32 { return f.namedBy }, maxFiles)
 		}
 	}
+
 	self := uint32(os.Geteuid())
-	for n := range at {
+	for n := range socketByNumber {
 		add(n, p.env("XAUTHORITY"), self)
 		if home := p.env("HOME"); home != "" {
 			add(n, home+"/.Xauthority", self)
 		}
 	}
-	if len(at) == 0 {
+	if len(socketByNumber) == 0 {
 		return nil
 	}
+
 	entries, _ := os.ReadDir(p.proc)
-	looked := 0
+	examined := 0
 	for _, e := range entries {
 		if _, err := strconv.Atoi(e.Name()); err != nil {
 			continue
 		}
-		if looked++; looked > maxProcesses {
+		examined++
+		if examined > maxProcesses {
 			break
 		}
+
 		root := filepath.Join(p.proc, e.Name(), "root")
-		says := startedBy(p.read(e.Name()+"/status", 4<<10))
-		if n, path := started(p.read(e.Name()+"/cmdline", 16<<10)); path != "" {
-			for display := range at {
+		namedBy := parseRealUID(p.readProcFile(e.Name()+"/status", 4<<10))
+		if n, path := parseServerArgs(p.readProcFile(e.Name()+"/cmdline", 16<<10)); path != "" {
+			for display := range socketByNumber {
 				if n < 0 || n == display {
-					add(display, root+path, says)
+					add(display, root+path, namedBy)
 				}
 			}
 		}
-		n, path, home := used(p.read(e.Name()+"/environ", maxEnvironment))
+
+		n, path, home := parseEnvironment(p.readProcFile(e.Name()+"/environ", maxEnvironment))
 		if n < 0 {
 			continue
 		}
@@ -222,9 +232,10 @@ func (p probe) authorities(at map[int]string) map[int][]string {
 			path = home + "/.Xauthority"
 		}
 		if strings.HasPrefix(path, "/") {
-			add(n, root+path, says)
+			add(n, root+path, namedBy)
 		}
 	}
+
 	out := map[int][]string{}
 	for n, all := range files {
 		for _, f := range all {
@@ -234,34 +245,34 @@ func (p probe) authorities(at map[int]string) map[int][]string {
 	return out
 }
 
-// started reads an X server's command line: its file of keys, and its display,
-// which is -1 where the server was left to choose.
-func started(cmdline []byte) (display int, authority string) {
+// parseServerArgs returns the display number and the authority file from an X server's command
+// line. The number is -1 if the server was left to choose it.
+func parseServerArgs(cmdline []byte) (display int, authority string) {
 	display = -1
-	words := strings.Split(string(cmdline), "\x00")
-	for i, w := range words {
-		if rest, is := strings.CutPrefix(w, ":"); is && display < 0 {
-			if n, is := number(rest); is {
+	args := strings.Split(string(cmdline), "\x00")
+	for i, arg := range args {
+		if rest, ok := strings.CutPrefix(arg, ":"); ok && display < 0 {
+			if n, ok := parseDisplayNumber(rest); ok {
 				display = n
 			}
 		}
-		if w == "-auth" && i+1 < len(words) && strings.HasPrefix(words[i+1], "/") {
-			authority = words[i+1]
+		if arg == "-auth" && i+1 < len(args) && strings.HasPrefix(args[i+1], "/") {
+			authority = args[i+1]
 		}
 	}
 	return display, authority
 }
 
-// used reads a program's environment: the display it is on, -1 for none, its
-// file of keys and its home.
-func used(environ []byte) (display int, authority, home string) {
+// parseEnvironment returns the display number (-1 for none), the authority file and the home
+// directory from a program's environment.
+func parseEnvironment(environ []byte) (display int, authority, home string) {
 	display = -1
 	for v := range strings.SplitSeq(string(environ), "\x00") {
 		name, value, _ := strings.Cut(v, "=")
 		switch name {
 		case "DISPLAY":
 			value, _, _ = strings.Cut(strings.TrimPrefix(value, ":"), ".")
-			if n, ok := number(value); ok {
+			if n, ok := parseDisplayNumber(value); ok {
 				display = n
 			}
 		case "XAUTHORITY":
@@ -273,27 +284,28 @@ func used(environ []byte) (display int, authority, home string) {
 	return display, authority, home
 }
 
-// number reads a display's number.
-func number(s string) (int, bool) {
+// parseDisplayNumber parses a display number in canonical decimal form.
+func parseDisplayNumber(s string) (int, bool) {
 	n, err := strconv.Atoi(s)
-	return n, err == nil && n >= 0 && n <= 65535 && strconv.Itoa(n) == s
+	inRange := n >= 0 && n <= 65535
+	return n, err == nil && inRange && strconv.Itoa(n) == s
 }
 
-// read gives the beginning of a file below proc.
-func (p probe) read(name string, most int64) []byte {
+// readProcFile returns the first limit bytes of a file below /proc, or nil if it cannot be opened.
+func (p probe) readProcFile(name string, limit int64) []byte {
 	f, err := os.Open(filepath.Join(p.proc, name))
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
-	b, _ := io.ReadAll(io.LimitReader(f, most))
+	b, _ := io.ReadAll(io.LimitReader(f, limit))
 	return b
 }
 
-// displayNumber reads what a person calls a display: ":1", ":1.0" or "1".
-func displayNumber(name string) (int, error) {
+// parseDisplayName returns the number of a display that is written as ":1", ":1.0" or "1".
+func parseDisplayName(name string) (int, error) {
 	n, _, _ := strings.Cut(strings.TrimPrefix(name, ":"), ".")
-	if i, ok := number(n); ok {
+	if i, ok := parseDisplayNumber(n); ok {
 		return i, nil
 	}
 	return 0, fmt.Errorf("%.40q is no display on this machine", name)

@@ -13,85 +13,93 @@ import (
 )
 
 const (
-	// helperInterval is the shortest time between two helpers of a display.
+	// helperInterval is the shortest time between two starts of a display's helper.
 	helperInterval = 10 * time.Second
-	nobody         = 65534
+	nobodyID       = 65534
 )
 
-// heldInput is what a node's seats on one display leave behind, and who takes care
-// of that. A helper is this program once more, with nothing in its hands but a
-// connection to the display, what is held there, and a pipe whose end says
-// that the node is no more:
+// heldInput makes sure that no key or button stays down on a display if the node dies. All seats
+// (technicians' input connections) on the display share it. It runs a helper process of the same
+// binary, which has only a connection to the display, the record of what is pressed, and a pipe
+// that closes when the node ends:
 //
-//	node --holding: a file--> helper --let go--> X server
-//	    \--pipe: its end-----/
+//	node --record file--> helper --releases--> X server
+//	    \--end of pipe---/
 type heldInput struct {
-	program []string // empty: there are no helpers
-	holding *holding
-	count   int // of seats
+	command   []string // Config.Helper; if empty, no helper is started
+	record    *inputRecord
+	seatCount int
 
-	mu    sync.Mutex
-	pipe  *os.File // to the helper that there is
-	kill  func()   // ends it
-	done  chan struct{}
-	begun time.Time
+	mu        sync.Mutex
+	pipe      *os.File // to the running helper; nil if there is none
+	kill      func()   // kills the helper
+	done      chan struct{}
+	startedAt time.Time
 }
 
-// seats has the seats on each display, and their helpers.
-type seats struct {
-	config Config
-	mu     sync.Mutex
-	taken  map[string]*heldInput
+// seatRegistry counts the seats on each display, and holds their shared heldInput.
+type seatRegistry struct {
+	config    Config
+	mu        sync.Mutex
+	byDisplay map[string]*heldInput
 }
 
-// take counts one more; first tells that there was none. back counts it no more.
-func (s *seats) take(display string) (e *heldInput, first bool, back func()) {
+// registerSeat adds a seat to a display. first reports whether it is the only one. unregister
+// removes the seat, and stops the helper after the last.
+func (s *seatRegistry) registerSeat(display string) (input *heldInput, first bool, unregister func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.taken == nil {
-		s.taken = map[string]*heldInput{}
+
+	if s.byDisplay == nil {
+		s.byDisplay = map[string]*heldInput{}
 	}
-	if e = s.taken[display]; e == nil {
-		e = &heldInput{program: s.config.Helper, holding: openHolding(s.config.Folder, display)}
+	if input = s.byDisplay[display]; input == nil {
+		input = &heldInput{command: s.config.Helper, record: openInputRecord(s.config.Folder, display)}
 		first = true
-		s.taken[display] = e
+		s.byDisplay[display] = input
 	}
-	e.count++
-	return e, first, func() {
+	input.seatCount++
+
+	return input, first, func() {
 		s.mu.Lock()
-		e.count--
-		last := e.count == 0
+		input.seatCount--
+		last := input.seatCount == 0
 		if last {
-			delete(s.taken, display)
+			delete(s.byDisplay, display)
 		}
 		s.mu.Unlock()
 		if last {
-			e.settle()
+			input.close()
 		}
 	}
 }
 
-// appoint sees to it that there is a helper, or soon will be: nobody waits for
-// one. It speaks to the server as l does.
-func (h *heldInput) appoint(l *link) {
+// ensureHelper starts a helper in the background unless one is running. The helper connects to the
+// same server as l, with the same cookie.
+func (h *heldInput) ensureHelper(l *link) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.pipe != nil || len(h.program) == 0 || h.holding.file == nil || time.Since(h.begun) < helperInterval {
+
+	helperAvailable := len(h.command) > 0 && h.record.file != nil
+	if h.pipe != nil || !helperAvailable || time.Since(h.startedAt) < helperInterval {
 		return
 	}
-	theirs, pipe, err := os.Pipe()
+
+	readEnd, pipe, err := os.Pipe()
 	if err != nil {
 		return
 	}
+
 	ctx, kill := context.WithCancel(context.Background())
 	h.pipe = pipe
 	h.kill = kill
 	h.done = make(chan struct{})
-	h.begun = time.Now()
-	go func(done chan struct{}) { // settle waits for it
+	h.startedAt = time.Now()
+
+	go func(done chan struct{}) { // close waits for this goroutine
 		defer close(done)
 		defer kill()
-		_ = h.run(ctx, l.place, l.key, theirs, pipe)
+		_ = h.runProcess(ctx, l.endpoint, l.authCookie, readEnd, pipe)
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		pipe.Close()
@@ -99,29 +107,34 @@ func (h *heldInput) appoint(l *link) {
 	}(h.done)
 }
 
-// run is a helper's life, until ctx ends.
-func (h *heldInput) run(ctx context.Context, p place, key *cookie, theirs, pipe *os.File) error {
-	defer theirs.Close()
+// runProcess starts a helper, sends it the cookie, and waits for it to exit. It kills the helper
+// when ctx ends.
+func (h *heldInput) runProcess(ctx context.Context, p endpoint, key *cookie, readEnd, pipe *os.File) error {
+	defer readEnd.Close()
 	raw, err := dial(ctx, p, key)
 	if err != nil {
 		return err
 	}
 	defer raw.Close()
+
 	socket, err := raw.(*net.UnixConn).File()
 	if err != nil {
 		return err
 	}
 	defer socket.Close()
-	held, err := os.Open(h.holding.path)
+
+	recordFile, err := os.Open(h.record.path)
 	if err != nil {
 		return err
 	}
-	defer held.Close()
-	cmd, err := h.start(theirs, socket, held)
+	defer recordFile.Close()
+
+	cmd, err := h.startProcess(readEnd, socket, recordFile)
 	if err != nil {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { _ = cmd.Process.Kill() })()
+
 	greeting := []byte{0}
 	if key != nil {
 		greeting = append([]byte{byte(len(key.data))}, key.data...)
@@ -129,27 +142,29 @@ func (h *heldInput) run(ctx context.Context, p place, key *cookie, theirs, pipe 
 	if _, err := pipe.Write(greeting); err != nil {
 		_ = cmd.Process.Kill()
 	}
-	theirs.Close()
+
+	readEnd.Close()
 	socket.Close()
 	raw.Close()
 	return cmd.Wait()
 }
 
-// start starts one with as few rights as the system lets it have.
-func (h *heldInput) start(pipe, socket, held *os.File) (cmd *exec.Cmd, err error) {
-	const own = syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWIPC | syscall.CLONE_NEWUTS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNS
-	apart := &syscall.SysProcAttr{Setsid: true, Cloneflags: own}
+// startProcess starts a helper with as few privileges as the system allows.
+func (h *heldInput) startProcess(pipe, socket, recordFile *os.File) (cmd *exec.Cmd, err error) {
+	const namespaces = syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWIPC | syscall.CLONE_NEWUTS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNS
+	isolated := &syscall.SysProcAttr{Setsid: true, Cloneflags: namespaces}
 	if os.Geteuid() == 0 {
-		ids := []syscall.SysProcIDMap{{ContainerID: nobody, HostID: nobody, Size: 1}}
-		apart.UidMappings = ids
-		apart.GidMappings = ids
-		apart.GidMappingsEnableSetgroups = true
-		apart.Credential = &syscall.Credential{Uid: nobody, Gid: nobody}
+		ids := []syscall.SysProcIDMap{{ContainerID: nobodyID, HostID: nobodyID, Size: 1}}
+		isolated.UidMappings = ids
+		isolated.GidMappings = ids
+		isolated.GidMappingsEnableSetgroups = true
+		isolated.Credential = &syscall.Credential{Uid: nobodyID, Gid: nobodyID}
 	}
-	for _, how := range []*syscall.SysProcAttr{apart, {Setsid: true}} {
+
+	for _, attributes := range []*syscall.SysProcAttr{isolated, {Setsid: true}} {
 		cmd = &exec.Cmd{
-			Path: h.program[0], Args: append(h.program[1:len(h.program):len(h.program)], letGoWord), Env: []string{"GOMAXPROCS=1"}, Dir: "/",
-			Stdin: pipe, ExtraFiles: []*os.File{socket, held}, SysProcAttr: how,
+			Path: h.command[0], Args: append(h.command[1:len(h.command):len(h.command)], releaseCommand), Env: []string{"GOMAXPROCS=1"}, Dir: "/",
+			Stdin: pipe, ExtraFiles: []*os.File{socket, recordFile}, SysProcAttr: attributes,
 		}
 		if err = cmd.Start(); err == nil {
 			return cmd, nil
@@ -158,8 +173,9 @@ func (h *heldInput) start(pipe, socket, held *os.File) (cmd *exec.Cmd, err error
 	return nil, err
 }
 
-// settle ends the helper. What the last seat could not let go of, it does.
-func (h *heldInput) settle() {
+// close stops the helper, which first releases anything that the last seat could not, and deletes
+// the record file.
+func (h *heldInput) close() {
 	h.mu.Lock()
 	pipe := h.pipe
 	kill := h.kill
@@ -168,10 +184,11 @@ func (h *heldInput) settle() {
 		pipe.Close()
 	}
 	h.mu.Unlock()
+
 	if pipe != nil {
-		late := time.AfterFunc(closing, kill)
+		timeout := time.AfterFunc(closeTimeout, kill)
 		<-done
-		late.Stop()
+		timeout.Stop()
 	}
-	h.holding.remove()
+	h.record.removeFile()
 }

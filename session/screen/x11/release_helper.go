@@ -16,29 +16,32 @@ import (
 	"time"
 )
 
-// inheritTime bounds how long a helper takes once the node is gone.
-const inheritTime = 5 * time.Second
+// releaseTimeout limits how long releasing the keys may take once the node is gone.
+const releaseTimeout = 5 * time.Second
 
-// letGoWord is the first argument of the program where it is to let go of what a
-// node held that is no more: as its helper, or with a folder of holdings.
-const letGoWord = "let-go-of-keys"
+// releaseCommand is the first argument that makes this binary release the keys and buttons that a
+// dead node left pressed.
+const releaseCommand = "let-go-of-keys"
 
-// RunHelper is main for this program where it lets go of what a node held, and
-// gives the exit code: as a helper that New's backend has started, which waits for
-// the node's end; or, with a second argument, for a service manager after that
-// end: of all that is noted in that folder. Otherwise ours is false, and it has
-// done nothing.
-func RunHelper(args []string) (code int, ours bool) {
-	if len(args) != 2 && len(args) != 3 || args[1] != letGoWord {
+// RunHelper is the main function of a process that releases the keys and buttons that a dead node
+// left pressed. It returns the exit code. With releaseCommand alone, the process is a helper that
+// a Backend has started, and waits for the node to end. With a folder as the second argument, a
+// service manager runs it after the node has ended, and it releases everything recorded there. For
+// any other arguments it does nothing, and handled is false.
+func RunHelper(args []string) (code int, handled bool) {
+	validCount := len(args) == 2 || len(args) == 3
+	if !validCount || args[1] != releaseCommand {
 		return 0, false
 	}
-	// Whoever ends all processes of a node asks the node to let go.
+
+	// A signal to all of a node's processes is meant for the node, which then releases the keys.
 	signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT)
+
 	var err error
 	if len(args) == 3 {
-		err = letGoIn(args[2])
-	} else if err = inherit(os.Stdin, os.NewFile(3, "display"), os.NewFile(4, "holding")); err != nil {
-		err = fmt.Errorf("%s is for the node alone: %w", letGoWord, err)
+		err = releaseFromFolder(args[2])
+	} else if err = releaseWhenNodeEnds(os.Stdin, os.NewFile(3, "display"), os.NewFile(4, "holding")); err != nil {
+		err = fmt.Errorf("%s is for the node alone: %w", releaseCommand, err)
 	}
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "warren: %v\n", err)
@@ -47,65 +50,73 @@ func RunHelper(args []string) (code int, ours bool) {
 	return 0, true
 }
 
-// letGoIn lets go of what is noted in a folder, and forgets it.
-func letGoIn(folder string) error {
+// releaseFromFolder releases everything that the files in folder record, and deletes the files.
+func releaseFromFolder(folder string) error {
 	files, err := filepath.Glob(filepath.Join(folder, "*"))
 	if err != nil || len(files) == 0 {
 		return err
 	}
-	places := newProbe().look().places
-	ctx, cancel := context.WithTimeout(context.Background(), inheritTime)
+
+	endpoints := newProbe().findDisplays().endpoints
+	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
+
 	for _, path := range files {
 		display := ":" + filepath.Base(path)
-		if at := slices.IndexFunc(places, func(p place) bool { return p.name == display }); at >= 0 {
-			h := openHolding(folder, display)
-			if failed := letGoAt(ctx, places[at], h); failed != nil {
-				err = errors.Join(err, fmt.Errorf("let go of keys on display %s: %w", display, failed))
+		if at := slices.IndexFunc(endpoints, func(p endpoint) bool { return p.name == display }); at >= 0 {
+			record := openInputRecord(folder, display)
+			if releaseErr := releaseOnDisplay(ctx, endpoints[at], record); releaseErr != nil {
+				err = errors.Join(err, fmt.Errorf("let go of keys on display %s: %w", display, releaseErr))
 			}
-			h.remove()
+			record.removeFile()
 			continue
 		}
-		err = errors.Join(err, os.Remove(path)) // with the display, or never one
+		err = errors.Join(err, os.Remove(path)) // the display is gone, or the file never named one
 	}
 	return err
 }
 
-func letGoAt(ctx context.Context, p place, h *holding) error {
-	if h.empty() {
+func releaseOnDisplay(ctx context.Context, p endpoint, record *inputRecord) error {
+	if record.isEmpty() {
 		return nil
 	}
+
 	l, err := connect(ctx, p, func(*link, event) {})
 	if err != nil {
 		return err
 	}
 	defer l.Close()
+
 	k := keyboard{l}
-	if err := k.open(); err != nil {
+	if err := k.openExtensions(); err != nil {
 		return err
 	}
-	return l.ask(func() error { return k.letGoOf(h) })
+	return l.runRequests(func() error { return k.releaseRecorded(record) })
 }
 
-// inherit waits until node ends, or the display does.
-func inherit(node, display, held *os.File) error {
+// releaseWhenNodeEnds waits for the pipe from the node to close, and then releases the recorded
+// input. It returns early if the display ends first.
+func releaseWhenNodeEnds(node, display, recordFile *os.File) error {
 	raw, err := net.FileConn(display)
 	if err != nil {
 		return fmt.Errorf("the display: %w", err)
 	}
-	cookie, err := greeted(node)
+	cookie, err := readCookieFromNode(node)
 	if err != nil {
 		return err
 	}
-	l, err := greet(raw, cookie, func(*link, event) {})
+
+	l, err := newLink(raw, cookie, func(*link, event) {})
 	if err != nil {
 		return err
 	}
 	defer l.Close()
+
 	k := keyboard{l}
-	if err := k.open(); err != nil {
+	if err := k.openExtensions(); err != nil {
 		return err
 	}
+
 	died := make(chan struct{})
 	go func() { // ends with the process
 		_, _ = node.Read(make([]byte, 1))
@@ -113,17 +124,17 @@ func inherit(node, display, held *os.File) error {
 	}()
 	select {
 	case <-died:
-		defer time.AfterFunc(inheritTime, func() { raw.Close() }).Stop()
-		h := &holding{}
-		h.read(held)
-		return l.ask(func() error { return k.letGoOf(h) })
+		defer time.AfterFunc(releaseTimeout, func() { raw.Close() }).Stop()
+		record := &inputRecord{}
+		record.loadFrom(recordFile)
+		return l.runRequests(func() error { return k.releaseRecorded(record) })
 	case <-l.done:
 		return nil
 	}
 }
 
-// greeted reads the display's key, nil where it needs none.
-func greeted(node io.Reader) ([]byte, error) {
+// readCookieFromNode reads the length-prefixed cookie. It returns nil if the display needs none.
+func readCookieFromNode(node io.Reader) ([]byte, error) {
 	size := make([]byte, 1)
 	if _, err := io.ReadFull(node, size); err != nil {
 		return nil, fmt.Errorf("no greeting: %w", err)
@@ -131,30 +142,33 @@ func greeted(node io.Reader) ([]byte, error) {
 	if size[0] == 0 {
 		return nil, nil
 	}
+
 	cookie := make([]byte, size[0])
 	_, err := io.ReadFull(node, cookie)
 	return cookie, err
 }
 
-// letGoOf lets go of all that is held: first what types, then what may wait.
-func (k keyboard) letGoOf(h *holding) error {
-	for _, c := range h.down(holdingKeys, 32) {
-		k.press(c, false)
+// releaseRecorded releases the recorded keys first, because they keep typing. It then releases the
+// buttons, and unmaps the temporarily mapped keycodes.
+func (k keyboard) releaseRecorded(record *inputRecord) error {
+	for _, c := range record.listPressed(keysOffset, 32) {
+		k.setKey(c, false)
 	}
-	for _, b := range h.down(holdingButtons, 2) {
-		k.click(b, false)
+	for _, b := range record.listPressed(buttonsOffset, 2) {
+		k.setButton(b, false)
 	}
-	given := h.given()
-	if len(given) == 0 {
+
+	mappings := record.listMappings()
+	if len(mappings) == 0 {
 		return k.sync()
 	}
-	l, err := k.layout()
+	l, err := k.queryLayout()
 	if err != nil {
 		return err
 	}
-	for c, both := range given {
-		if l.Gives(c, both[0], both[1]) { // else another has mapped it since
-			if err := k.give(c, 0, 0); err != nil {
+	for c, keysyms := range mappings {
+		if l.Gives(c, keysyms[0], keysyms[1]) { // otherwise another client has remapped it since
+			if err := k.mapKeycode(c, 0, 0); err != nil {
 				return err
 			}
 		}

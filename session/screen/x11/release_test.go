@@ -71,7 +71,7 @@ func hold(display, folder string) error {
 			return err
 		}
 	}
-	fmt.Println("holds", s.board.Mapped()[0])
+	fmt.Println("holds", s.translator.Mapped()[0])
 	select {}
 }
 
@@ -130,7 +130,7 @@ func helpers(t *testing.T, node int) (pids []int) {
 		_, rest, _ := strings.Cut(string(stat), ") ")
 		fields := strings.Fields(rest)
 		cmdline, _ := os.ReadFile(filepath.Join(filepath.Dir(path), "cmdline"))
-		if len(fields) > 1 && fields[1] == strconv.Itoa(node) && strings.HasSuffix(string(cmdline), "\x00"+letGoWord+"\x00") {
+		if len(fields) > 1 && fields[1] == strconv.Itoa(node) && strings.HasSuffix(string(cmdline), "\x00"+releaseCommand+"\x00") {
 			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
 			pids = append(pids, pid)
 		}
@@ -157,7 +157,7 @@ func TestKilledNodeHoldsNothing(t *testing.T) {
 		return // other users take root
 	}
 	t.Run("with a key", func(t *testing.T) { killed(t, startNobodys(t), nil) })
-	t.Run("without root", func(t *testing.T) { killed(t, startNobodys(t), &syscall.Credential{Uid: nobody, Gid: nobody}) })
+	t.Run("without root", func(t *testing.T) { killed(t, startNobodys(t), &syscall.Credential{Uid: nobodyID, Gid: nobodyID}) })
 }
 
 func killed(t *testing.T, s *server, user *syscall.Credential) {
@@ -213,7 +213,7 @@ func TestHelperKilledToo(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(folder, "no display"), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command("/proc/self/exe", letGoWord, folder).CombinedOutput(); err != nil || len(out) > 0 {
+	if out, err := exec.Command("/proc/self/exe", releaseCommand, folder).CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("%v, it says %q", err, out)
 	}
 	s.atRest(t)
@@ -223,7 +223,7 @@ func TestHelperKilledToo(t *testing.T) {
 	if left, err := os.ReadDir(folder); err != nil || len(left) != 0 {
 		t.Errorf("notes are left: %v, %v", left, err)
 	}
-	if out, err := exec.Command("/proc/self/exe", letGoWord, filepath.Join(folder, "none")).CombinedOutput(); err != nil {
+	if out, err := exec.Command("/proc/self/exe", releaseCommand, filepath.Join(folder, "none")).CombinedOutput(); err != nil {
 		t.Errorf("without notes: %v, %q", err, out)
 	}
 
@@ -285,11 +285,11 @@ func TestHelperEndsWithTheLastSeat(t *testing.T) {
 	first.strike("KeyA", "a", 0)
 	second.strike("KeyB", "b", 0)
 	waittest.Until(t, "there is one helper", func() bool { return len(helpers(t, os.Getpid())) == 1 })
-	if err := s.link.extension(extTest); err != nil {
+	if err := s.link.openExtension(extTest); err != nil {
 		t.Fatal(err)
 	}
 	const ofAnother = 38
-	(keyboard{s.link}).press(ofAnother, true)
+	(keyboard{s.link}).setKey(ofAnother, true)
 	for i, y := range []typist{second, first} {
 		if n := len(helpers(t, os.Getpid())); n != 1 {
 			t.Errorf("%d helpers of %d seats", n, 2-i)
@@ -307,7 +307,7 @@ func TestHelperEndsWithTheLastSeat(t *testing.T) {
 	if s.down(t) != 1 {
 		t.Error("what another program held was let go")
 	}
-	(keyboard{s.link}).press(ofAnother, false)
+	(keyboard{s.link}).setKey(ofAnother, false)
 
 	// One that does nothing any more stops nobody.
 	last := sit()
@@ -326,9 +326,9 @@ func TestHelperEndsWithTheLastSeat(t *testing.T) {
 
 // TestHelperIsNotForPeople: who starts one by hand is told, with a code.
 func TestHelperIsNotForPeople(t *testing.T) {
-	cmd := exec.Command("/proc/self/exe", letGoWord)
+	cmd := exec.Command("/proc/self/exe", releaseCommand)
 	out, err := cmd.CombinedOutput()
-	if cmd.ProcessState.ExitCode() != 1 || !strings.Contains(string(out), letGoWord+" is for the node alone") {
+	if cmd.ProcessState.ExitCode() != 1 || !strings.Contains(string(out), releaseCommand+" is for the node alone") {
 		t.Errorf("%v, it says %q", err, out)
 	}
 }

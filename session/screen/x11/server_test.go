@@ -78,7 +78,7 @@ func startNobodys(t *testing.T) *server {
 	if err := os.WriteFile(authority, append(append(b, 0, 16), cookie...), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	return startServerAs(t, &syscall.Credential{Uid: nobody, Gid: nobody}, "-screen", "0", "300x200x24", "-auth", authority)
+	return startServerAs(t, &syscall.Credential{Uid: nobodyID, Gid: nobodyID}, "-screen", "0", "300x200x24", "-auth", authority)
 }
 
 // openFolder is one that other users can read.
@@ -93,15 +93,15 @@ func openFolder(t *testing.T) string {
 	return folder
 }
 
-func (s *server) place(t testing.TB) place {
+func (s *server) place(t testing.TB) endpoint {
 	t.Helper()
-	for _, p := range newProbe().look().places {
+	for _, p := range newProbe().findDisplays().endpoints {
 		if p.name == s.name {
 			return p
 		}
 	}
 	t.Fatalf("the probe does not find %s", s.name)
-	return place{}
+	return endpoint{}
 }
 
 // open is a session's connection to the server.
@@ -138,7 +138,7 @@ func (s *server) fill(t testing.TB, r image.Rectangle, colour uint32) {
 
 // between gives a place where a server is reached through join, which is given
 // each client and its connection to the server.
-func between(t *testing.T, at place, join func(client, server net.Conn)) place {
+func between(t *testing.T, at endpoint, join func(client, server net.Conn)) endpoint {
 	t.Helper()
 	socket := filepath.Join(t.TempDir(), "X1")
 	l, err := net.Listen("unix", socket)

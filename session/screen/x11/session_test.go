@@ -82,15 +82,15 @@ func TestRefusedSizeLeavesTheDisplay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	output, info, err := d.only(res)
+	output, info, err := d.singleVirtualOutput(res)
 	if err != nil {
 		t.Fatal(err)
 	}
-	mode, err := d.mode(res, output, info, 800, 600)
+	mode, err := d.findOrCreateMode(res, output, info, 800, 600)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := d.set(res, output, info, mode, 400, 300); !errors.Is(err, screen.ErrUnable) {
+	if err := d.applyMode(res, output, info, mode, 400, 300); !errors.Is(err, screen.ErrUnable) {
 		t.Fatalf("a mode larger than the display: %v", err)
 	}
 	crtc, err := randr.GetCrtcInfo(d.Conn, info.Crtc, res.ConfigTimestamp).Reply()
@@ -104,7 +104,7 @@ func TestRefusedSizeLeavesTheDisplay(t *testing.T) {
 
 func TestMonitors(t *testing.T) {
 	s := startServer(t, "-screen", "0", "900x400x24")
-	if err := s.link.extension(extRandR); err != nil {
+	if err := s.link.openExtension(extRandR); err != nil {
 		t.Fatal(err)
 	}
 	for i, name := range []string{"left \xff" + strings.Repeat("é", 10_000), "right"} {
@@ -126,7 +126,7 @@ func TestMonitors(t *testing.T) {
 	monitors := w.ready.GetMonitors()
 	w.mu.Unlock()
 	at := slices.IndexFunc(monitors, func(m *warrenv1.ScreenMonitor) bool { return m.GetName() == "right" })
-	if one := slices.IndexFunc(monitors, func(m *warrenv1.ScreenMonitor) bool { return strings.HasPrefix(m.GetName(), "left é") }); one < 0 || len(monitors[one].GetName()) > maxName {
+	if one := slices.IndexFunc(monitors, func(m *warrenv1.ScreenMonitor) bool { return strings.HasPrefix(m.GetName(), "left é") }); one < 0 || len(monitors[one].GetName()) > maxMonitorName {
 		t.Errorf("monitors %v", monitors)
 	}
 	if at < 0 || !monitors[at].GetPrimary() || monitors[at].GetX() != 500 || monitors[at].GetWidth() != 400 {
@@ -174,7 +174,7 @@ func TestDisplayDies(t *testing.T) {
 		if !errors.As(err, &end) || end.Reason != "the display has ended" {
 			t.Errorf("the session ended with %v", err)
 		}
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("the session goes on without its display")
 	}
 }
@@ -185,7 +185,7 @@ func TestDisplayDies(t *testing.T) {
 func TestServerHangs(t *testing.T) {
 	for _, verb := range []string{screen.View, screen.Control} {
 		t.Run(verb, func(t *testing.T) {
-			waittest.Soon(t, openTime, func() time.Duration { return endsWithout(t, verb) })
+			waittest.Soon(t, setupTimeout, func() time.Duration { return endsWithout(t, verb) })
 		})
 	}
 }
@@ -227,7 +227,7 @@ func startSilent(t *testing.T) (s silent, socket string) {
 }
 
 // asked counts those who have said hello to it, each of whom it has kept waiting
-// for connectTime.
+// for connectTimeout.
 func (s silent) asked(t *testing.T) (n int) {
 	t.Helper()
 	last, err := net.Dial("unix", s.Addr().String()) // behind all others
@@ -255,7 +255,7 @@ func (s silent) asked(t *testing.T) (n int) {
 func TestServerThatHangsIsTriedOnce(t *testing.T) {
 	waittest.Long(t)
 	s, socket := startSilent(t)
-	if _, err := connect(t.Context(), place{name: ":1", socket: socket, cookies: make([]cookie, 16)}, func(*link, event) {}); err == nil {
+	if _, err := connect(t.Context(), endpoint{name: ":1", socket: socket, cookies: make([]cookie, 16)}, func(*link, event) {}); err == nil {
 		t.Fatal("a server that says nothing lets in")
 	}
 	if n := s.asked(t); n != 1 {
@@ -271,7 +271,7 @@ const pointerPoll = 100 * time.Millisecond
 func TestServersOfOthers(t *testing.T) {
 	needtest.Root(t)
 	s := startNobodys(t)
-	if _, err := connectWith(t.Context(), place{name: s.name, socket: s.place(t).socket}, nil, func(*link, event) {}); err == nil {
+	if _, err := connectWith(t.Context(), endpoint{name: s.name, socket: s.place(t).socket}, nil, func(*link, event) {}); err == nil {
 		t.Fatal("the server lets anybody in")
 	}
 	if open, _ := New(Config{}).Look(t.Context()); !slices.Contains(open, s.name) {
@@ -313,7 +313,7 @@ func TestNothingToOpen(t *testing.T) {
 	}
 	l.SetUnlinkOnClose(false)
 	l.Close()
-	if _, err := openPlace(t.Context(), place{name: ":1", socket: gone}); !errors.Is(err, unix.ECONNREFUSED) {
+	if _, err := openDisplay(t.Context(), endpoint{name: ":1", socket: gone}); !errors.Is(err, unix.ECONNREFUSED) {
 		t.Errorf("what a server has left: %v", err)
 	}
 }

@@ -59,7 +59,7 @@ func TestWaylandIsNamed(t *testing.T) {
 	var err error
 	waittest.Until(t, "the server in it answers", func() bool { // Weston starts it with the first who asks
 		var d *Display
-		if d, err = openPlace(t.Context(), place{name: name, socket: fmt.Sprintf("%s/X%s", sockets, name[1:])}); err == nil {
+		if d, err = openDisplay(t.Context(), endpoint{name: name, socket: fmt.Sprintf("%s/X%s", socketDir, name[1:])}); err == nil {
 			_ = d.Close()
 		}
 		return !errors.Is(err, unix.EAGAIN) && !errors.Is(err, os.ErrDeadlineExceeded)

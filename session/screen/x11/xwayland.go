@@ -18,76 +18,79 @@ import (
 	"warren/session/screen/words"
 )
 
-// xwaylandStart is how long a compositor may take to start Xwayland for its first client.
-const xwaylandStart = 10 * time.Second
+// xwaylandStartTimeout is how long a compositor may take to start Xwayland for its first client.
+const xwaylandStartTimeout = 10 * time.Second
 
-// Xwayland shows the question and the notice on a Wayland desktop. It has to run as the desktop's
-// user, since Xwayland may admit no other.
+// Xwayland shows the consent dialog and the session banner on a Wayland desktop. It has to run as
+// the desktop's user, since Xwayland may admit no other.
 type Xwayland struct {
 	// Compositor is the process ID of the compositor, which reserves Xwayland's display.
 	Compositor int32
 }
 
-// Ask is screen.Person.Ask.
+// Ask shows the consent dialog, like screen.Person.Ask.
 func (x Xwayland) Ask(ctx context.Context, w screen.Watching) error {
-	return x.with(ctx, func(l *link) error { return (&Display{place: l.place}).Ask(ctx, w) })
+	return x.withConnection(ctx, func(l *link) error { return (&Display{endpoint: l.endpoint}).Ask(ctx, w) })
 }
 
-// Tell is screen.Person.Tell, in a row of notice.Rows.
+// Tell shows the session banner, like screen.Person.Tell, in a row taken from notice.Rows.
 func (x Xwayland) Tell(ctx context.Context, w screen.Watching, row int) error {
-	return x.with(ctx, func(l *link) error { return (&Display{place: l.place}).tell(ctx, w, row) })
+	return x.withConnection(ctx, func(l *link) error { return (&Display{endpoint: l.endpoint}).showBanner(ctx, w, row) })
 }
 
 // Layout reads the keyboard layouts, which Xwayland has from the compositor.
 func (x Xwayland) Layout(ctx context.Context) (layout keys.Layout, err error) {
-	err = x.with(ctx, func(l *link) error {
-		return l.ask(func() error {
+	err = x.withConnection(ctx, func(l *link) error {
+		return l.runRequests(func() error {
 			k := keyboard{l}
-			if err := k.open(); err != nil {
+			if err := k.openExtensions(); err != nil {
 				return err
 			}
-			layout, err = k.layout()
+			layout, err = k.queryLayout()
 			return err
 		})
 	})
 	return layout, err
 }
 
-// with calls use once Xwayland admits this process. It tries repeatedly, since Xwayland's cookie
+// withConnection calls use once Xwayland admits this process. It retries, since Xwayland's cookie
 // may be found only after it has started. The connection stays open while use runs, since Xwayland
-// ends with its last client.
-func (x Xwayland) with(ctx context.Context, use func(*link) error) error {
-	deadline := time.Now().Add(xwaylandStart)
+// exits with its last client.
+func (x Xwayland) withConnection(ctx context.Context, use func(*link) error) error {
+	deadline := time.Now().Add(xwaylandStartTimeout)
 	for {
-		places := newProbe().look().places
+		endpoints := newProbe().findDisplays().endpoints
 		// Mutter has a second display, with a higher number, for its own services.
-		i := slices.IndexFunc(places, func(p place) bool { return int(p.owner) == os.Geteuid() && lockHolder(p) == x.Compositor })
+		i := slices.IndexFunc(endpoints, func(p endpoint) bool { return int(p.owner) == os.Geteuid() && lockHolder(p) == x.Compositor })
 		if i < 0 {
 			return screen.Unable(words.NoXwayland.Say())
 		}
-		l, err := connect(ctx, places[i], func(*link, event) {})
+
+		l, err := connect(ctx, endpoints[i], func(*link, event) {})
 		if err == nil {
 			defer l.Close()
 			return use(l)
 		}
-		if time.Now().After(deadline) || !retry.Pause(ctx, listenTime) {
+		if time.Now().After(deadline) || !retry.Pause(ctx, livenessTimeout) {
 			return err
 		}
 	}
 }
 
-// lockHolder is the process that the lock file of a display names, or -1. The file counts only if
-// it belongs to the owner of the socket. Connecting would tell the same, but would start Xwayland.
-func lockHolder(p place) int32 {
+// lockHolder returns the process ID in a display's lock file, or -1. The file counts only if it
+// belongs to the owner of the socket. Connecting would reveal the same, but would start Xwayland.
+func lockHolder(p endpoint) int32 {
 	path := filepath.Join(p.socket, "../..", fmt.Sprintf(".X%d-lock", p.number))
-	if !filepath.IsAbs(p.socket) || ownerOf(path) != ownerOf(p.socket) {
+	if !filepath.IsAbs(p.socket) || fileOwner(path) != fileOwner(p.socket) {
 		return -1
 	}
+
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return -1
 	}
 	defer f.Close()
+
 	var pid int32
 	if file, err := f.Stat(); err != nil || !file.Mode().IsRegular() {
 		return -1

@@ -13,20 +13,22 @@ import (
 	"warren/session/screen/notice"
 )
 
-// dialog is a question that is open.
+// dialog is an open window that asks the local user to allow or deny a technician's session.
 type dialog struct {
 	*window
 	question notice.Question
-	end      time.Time
-	codes    map[xproto.Keycode]xproto.Keysym
+	deadline time.Time
+	keysyms  map[xproto.Keycode]xproto.Keysym
 }
 
 // Ask implements screen.Person.
 func (d *Display) Ask(ctx context.Context, w screen.Watching) error {
-	return d.question(ctx, w, screen.AskTime)
+	return d.askConsent(ctx, w, screen.AskTime)
 }
 
-func (d *Display) question(ctx context.Context, w screen.Watching, within time.Duration) error {
+// askConsent shows the dialog in the centre of the primary monitor, for at most timeout. It returns
+// nil if the user allows the session.
+func (d *Display) askConsent(ctx context.Context, w screen.Watching, timeout time.Duration) error {
 	win, err := d.openWindow(ctx, notice.QuestionSize(), func(m image.Rectangle, size image.Point) image.Point {
 		return m.Min.Add(m.Size().Sub(size).Div(2))
 	})
@@ -34,63 +36,71 @@ func (d *Display) question(ctx context.Context, w screen.Watching, within time.D
 		return err
 	}
 	defer win.Close()
-	q := &dialog{window: win, question: notice.Question{Watching: w}, end: time.Now().Add(within)}
-	back, err := q.focus()
+
+	q := &dialog{window: win, question: notice.Question{Watching: w}, deadline: time.Now().Add(timeout)}
+	restoreFocus, err := q.takeFocus()
 	if err != nil {
 		return err
 	}
-	defer func() { _ = q.ask(back) }()
-	return q.run(ctx, time.Now().Add(min(notice.Armed, within/2)))
+	defer func() { _ = q.runRequests(restoreFocus) }()
+
+	return q.run(ctx, time.Now().Add(min(notice.Armed, timeout/2)))
 }
 
-// focus takes the keyboard's focus and gives what hands it back.
-func (d *dialog) focus() (back func() error, err error) {
-	var before xproto.Window
-	err = d.ask(func() error {
+// takeFocus takes the keyboard focus and loads the keymap. restoreFocus gives the focus back.
+func (d *dialog) takeFocus() (restoreFocus func() error, err error) {
+	var previous xproto.Window
+	err = d.runRequests(func() error {
 		f, err := xproto.GetInputFocus(d.Conn).Reply()
 		if err != nil {
 			return err
 		}
-		before = f.Focus
-		// Where it is not to be had, the pointer answers.
+		previous = f.Focus
+		// If taking the focus fails, the user can still answer with the pointer.
 		xproto.SetInputFocus(d.Conn, xproto.InputFocusPointerRoot, d.id, xproto.TimeCurrentTime)
+
 		setup := xproto.Setup(d.Conn)
-		first, count := setup.MinKeycode, byte(setup.MaxKeycode-setup.MinKeycode)+1
+		first := setup.MinKeycode
+		count := byte(setup.MaxKeycode-setup.MinKeycode) + 1
 		m, err := xproto.GetKeyboardMapping(d.Conn, first, count).Reply()
 		if err != nil {
 			return err
 		}
-		d.codes = map[xproto.Keycode]xproto.Keysym{}
+
+		d.keysyms = map[xproto.Keycode]xproto.Keysym{}
 		for i := 0; int(m.KeysymsPerKeycode)*i < len(m.Keysyms) && m.KeysymsPerKeycode > 0; i++ {
-			d.codes[first+xproto.Keycode(i)] = m.Keysyms[int(m.KeysymsPerKeycode)*i]
+			d.keysyms[first+xproto.Keycode(i)] = m.Keysyms[int(m.KeysymsPerKeycode)*i]
 		}
 		return nil
 	})
+
 	return func() error {
 		f, err := xproto.GetInputFocus(d.Conn).Reply()
 		if err == nil && f.Focus == d.id {
-			err = xproto.SetInputFocusChecked(d.Conn, xproto.InputFocusPointerRoot, before, xproto.TimeCurrentTime).Check()
+			err = xproto.SetInputFocusChecked(d.Conn, xproto.InputFocusPointerRoot, previous, xproto.TimeCurrentTime).Check()
 		}
 		return err
 	}, err
 }
 
-// run shows the question until it is answered.
-func (d *dialog) run(ctx context.Context, from time.Time) error {
+// run shows the dialog with a countdown until it is answered or times out. Input before acceptFrom
+// is ignored, because it was meant for another window.
+func (d *dialog) run(ctx context.Context, acceptFrom time.Time) error {
 	for {
-		left := time.Until(d.end)
+		left := time.Until(d.deadline)
 		if left <= 0 {
 			return screen.ErrNoAnswer
 		}
 		if err := d.draw(int((left + time.Second - 1) / time.Second)); err != nil {
 			return err
 		}
+
 		next := time.NewTimer(left % time.Second)
 		if left%time.Second == 0 {
 			next.Reset(time.Second)
 		}
 		for redraw := false; !redraw; {
-			e, timeout, err := d.wait(ctx, next.C)
+			e, timeout, err := d.nextEvent(ctx, next.C)
 			if err != nil {
 				next.Stop()
 				return err
@@ -98,13 +108,15 @@ func (d *dialog) run(ctx context.Context, from time.Time) error {
 			if timeout {
 				break
 			}
-			if err := d.tend(e); err != nil {
+
+			if err := d.keepVisible(e); err != nil {
 				return err
 			}
-			if time.Now().Before(from) {
+			if time.Now().Before(acceptFrom) {
 				continue
 			}
-			effect := d.answer(e)
+
+			effect := d.applyEvent(e)
 			if effect == notice.Allowed || effect == notice.Denied {
 				next.Stop()
 				return effect.Err()
@@ -115,17 +127,17 @@ func (d *dialog) run(ctx context.Context, from time.Time) error {
 	}
 }
 
-// answer is what an event does to the question.
-func (d *dialog) answer(e event) notice.Effect {
+// applyEvent passes a click or a key press to the question, and returns its effect.
+func (d *dialog) applyEvent(e event) notice.Effect {
 	switch e := e.Event.(type) {
 	case xproto.ButtonPressEvent:
-		d.question.Press(d.at(e.EventX, e.EventY), e.Detail == 1)
+		d.question.Press(d.unscalePoint(e.EventX, e.EventY), e.Detail == 1)
 	case xproto.ButtonReleaseEvent:
 		if e.Detail == 1 {
-			return d.question.Release(d.at(e.EventX, e.EventY))
+			return d.question.Release(d.unscalePoint(e.EventX, e.EventY))
 		}
 	case xproto.KeyPressEvent:
-		switch d.codes[e.Detail] {
+		switch d.keysyms[e.Detail] {
 		case 0xff1b: // Escape
 			return d.question.Key(notice.KeyCancel)
 		case 0xff09, 0xfe20, 0xff51, 0xff53: // Tab, Left, Right
@@ -139,11 +151,11 @@ func (d *dialog) answer(e event) notice.Effect {
 	return notice.Nothing
 }
 
-// draw paints the question.
+// draw paints the dialog with the number of seconds left.
 func (d *dialog) draw(seconds int) error {
 	c, err := d.question.Draw(d.scale, seconds)
 	if err != nil {
 		return err
 	}
-	return d.show(c)
+	return d.showCanvas(c)
 }

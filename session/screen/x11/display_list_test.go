@@ -22,14 +22,14 @@ func TestDisplaysToChooseFrom(t *testing.T) {
 	one, two := startServer(t, "-screen", "0", "300x200x24"), startServer(t, "-screen", "0", "300x200x24")
 	left := ""
 	for n := 7000; left == ""; n++ {
-		l, err := net.ListenUnix("unix", &net.UnixAddr{Name: fmt.Sprintf("%s/X%d", sockets, n)})
+		l, err := net.ListenUnix("unix", &net.UnixAddr{Name: fmt.Sprintf("%s/X%d", socketDir, n)})
 		if err != nil {
 			continue
 		}
 		left = fmt.Sprintf(":%d", n)
 		l.SetUnlinkOnClose(false)
 		l.Close()
-		t.Cleanup(func() { _ = os.Remove(sockets + "/X" + left[1:]) })
+		t.Cleanup(func() { _ = os.Remove(socketDir + "/X" + left[1:]) })
 	}
 	layout, err := one.open(t).Layout()
 	if err != nil {
@@ -51,7 +51,7 @@ func TestDisplaysToChooseFrom(t *testing.T) {
 func startNumbered(t *testing.T) *server {
 	n := 2000 + rand.IntN(5000)
 	t.Cleanup(func() { // a killed server leaves both
-		_ = os.Remove(fmt.Sprintf("%s/X%d", sockets, n))
+		_ = os.Remove(fmt.Sprintf("%s/X%d", socketDir, n))
 		_ = os.Remove(fmt.Sprintf("/tmp/.X%d-lock", n))
 	})
 	return startServer(t, fmt.Sprintf(":%d", n), "-screen", "0", "300x200x24")
@@ -61,24 +61,24 @@ func startNumbered(t *testing.T) *server {
 // dead ones have left.
 func TestDeadServersTakeNoRoom(t *testing.T) {
 	root := t.TempDir()
-	for _, folder := range []string{root + sockets, root + "/proc/net"} {
+	for _, folder := range []string{root + socketDir, root + "/proc/net"} {
 		if err := os.MkdirAll(folder, 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for n := range 2 * maxPlaces {
-		if err := os.WriteFile(fmt.Sprintf("%s/X%d", root+sockets, n), nil, 0o600); err != nil {
+	for n := range 2 * maxEndpoints {
+		if err := os.WriteFile(fmt.Sprintf("%s/X%d", root+socketDir, n), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	last := 2*maxPlaces - 1
-	line := fmt.Sprintf("0: 2 0 %s 1 1 7 %s/X%d\n", accepting, sockets, last)
+	last := 2*maxEndpoints - 1
+	line := fmt.Sprintf("0: 2 0 %s 1 1 7 %s/X%d\n", listeningFlags, socketDir, last)
 	if err := os.WriteFile(root+"/proc/net/unix", []byte(line), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	at, _ := probe{proc: root + "/proc", roots: []string{root}}.sockets()
-	if len(at) != maxPlaces || at[last] == "" {
-		t.Errorf("of %d sockets it takes %d, and the living one's is %q", 2*maxPlaces, len(at), at[last])
+	at, _ := probe{proc: root + "/proc", roots: []string{root}}.findSockets()
+	if len(at) != maxEndpoints || at[last] == "" {
+		t.Errorf("of %d sockets it takes %d, and the living one's is %q", 2*maxEndpoints, len(at), at[last])
 	}
 }
 
@@ -139,6 +139,6 @@ func TestNoSuchDisplay(t *testing.T) {
 func BenchmarkSigns(b *testing.B) {
 	p := newProbe()
 	for b.Loop() {
-		p.sockets()
+		p.findSockets()
 	}
 }

@@ -1,0 +1,99 @@
+//go:build linux
+
+package x11
+
+import (
+	"context"
+	"image"
+	"time"
+
+	"github.com/jezek/xgb/xproto"
+
+	"warren/session/screen"
+	"warren/session/screen/notice"
+)
+
+// banner is the window that tells the local user that a technician is viewing the screen.
+type banner struct {
+	*window
+	stopButton image.Rectangle
+	// While the left mouse button is down, it either presses Stop or drags the banner by
+	// dragOffset.
+	stopPressed, dragging bool
+	dragOffset            image.Point
+}
+
+// Tell implements screen.Person. It shows the banner until ctx ends or the user clicks Stop.
+func (d *Display) Tell(ctx context.Context, w screen.Watching) error {
+	row, freeRow := d.bannerRows.Take(d.Name())
+	defer freeRow()
+	return d.showBanner(ctx, w, row)
+}
+
+// showBanner shows the banner in a row, counted from the top of the monitor.
+func (d *Display) showBanner(ctx context.Context, w screen.Watching, row int) error {
+	b, err := notice.NewBanner(w)
+	if err != nil {
+		return err
+	}
+
+	win := &banner{stopButton: b.Stop}
+	win.window, err = d.openWindow(ctx, b.Size, func(m image.Rectangle, size image.Point) image.Point { return notice.InRow(m, size, row) })
+	if err != nil {
+		return err
+	}
+	defer win.Close()
+
+	c, err := b.Draw(win.scale)
+	if err != nil {
+		return err
+	}
+	if err := win.showCanvas(c); err != nil {
+		return err
+	}
+
+	ticker := time.NewTicker(restoreInterval)
+	defer ticker.Stop()
+	for {
+		e, timeout, err := win.nextEvent(ctx, ticker.C)
+		if err != nil {
+			return err
+		}
+		if timeout {
+			win.restorePlacement()
+			continue
+		}
+
+		if err := win.keepVisible(e); err != nil {
+			return err
+		}
+		if win.handlePointer(e) {
+			return screen.ErrStopped
+		}
+	}
+}
+
+// handlePointer reports whether an event completes a click on the Stop button. Outside the button,
+// the pointer drags the banner out of the way.
+func (b *banner) handlePointer(e event) bool {
+	switch e := e.Event.(type) {
+	case xproto.ButtonPressEvent:
+		b.stopPressed = e.Detail == 1 && b.unscalePoint(e.EventX, e.EventY).In(b.stopButton)
+		b.dragging = e.Detail == 1 && !b.stopPressed
+		b.dragOffset = image.Pt(int(e.EventX), int(e.EventY))
+	case xproto.MotionNotifyEvent:
+		if b.dragging {
+			to := image.Pt(int(e.RootX), int(e.RootY)).Sub(b.dragOffset)
+			to.X = min(max(to.X, 0), max(int(b.screen.WidthInPixels)-b.bounds.Dx(), 0))
+			to.Y = min(max(to.Y, 0), max(int(b.screen.HeightInPixels)-b.bounds.Dy(), 0))
+			b.moveTo(to)
+		}
+	case xproto.ButtonReleaseEvent:
+		if b.stopPressed && b.unscalePoint(e.EventX, e.EventY).In(b.stopButton) {
+			return true
+		}
+		b.stopPressed = false
+		b.dragging = false
+	}
+	return false
+}
