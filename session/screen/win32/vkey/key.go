@@ -7,13 +7,13 @@ import (
 	"warren/session/screen/keys"
 )
 
-// Key is a virtual-key code (winuser.h), and the bit Extended.
+// Key is a Windows virtual-key code (winuser.h), combined with the Extended bit.
 type Key uint16
 
 // Extended marks a key whose scan code has the prefix E0.
 const Extended Key = 0x100
 
-// Keys that are called for by name.
+// The keys that the code refers to by name.
 const (
 	Tab        Key = 0x09
 	Enter      Key = 0x0d
@@ -24,10 +24,11 @@ const (
 	Unassigned Key = 0xe8
 )
 
-// Code is the virtual-key code.
+// Code returns the virtual-key code without the Extended bit.
 func (k Key) Code() uint8 { return uint8(k & 0xff) }
 
-// Of gives the key of a virtual-key code: the one beside the keypad, where there are two.
+// Of returns the key for a virtual-key code. If two keys share the code, it chooses the key outside
+// the numeric keypad.
 func Of(code uint8) Key {
 	k := Key(code)
 	switch {
@@ -54,17 +55,19 @@ func modifierOf(key string) keys.Flags {
 	return 0
 }
 
-// named gives the key for a KeyboardEvent's key that is no character (UI Events
+// namedKey returns the key for a KeyboardEvent.key that is a name and not a character (UI Events
 // KeyboardEvent key Values).
-func named(e keys.Event) (Key, bool) {
+func namedKey(e keys.Event) (Key, bool) {
 	if e.Key == "Enter" && e.Code == "NumpadEnter" {
 		return Enter | Extended, true
 	}
+
 	if number, ok := strings.CutPrefix(e.Key, "F"); ok {
 		if n, err := strconv.ParseUint(number, 10, 8); err == nil && n >= 1 && n <= 24 {
 			return 0x6f + Key(n), true
 		}
 	}
+
 	for _, run := range []struct {
 		first uint8
 		names string
@@ -95,9 +98,9 @@ func named(e keys.Event) (Key, bool) {
 	return 0, false
 }
 
-// onKeypad gives the keypad's key for a character. Its decimal sign is left out: what that
-// types depends on the layout.
-func onKeypad(r rune) (Key, bool) {
+// keypadKey returns the numeric keypad's key for a character. The decimal sign is left out, because
+// the character that it types depends on the layout.
+func keypadKey(r rune) (Key, bool) {
 	i := strings.IndexRune("0123456789*+", r)
 	switch {
 	case i >= 0:
@@ -110,14 +113,19 @@ func onKeypad(r rune) (Key, bool) {
 	return 0, false
 }
 
-// placed gives the key of a letter's or a digit's place: their codes are ASCII's.
-func placed(code string) (Key, bool) {
+// physicalKey returns the key for the KeyboardEvent.code of a letter or a digit. Their virtual-key
+// codes equal their ASCII codes.
+func physicalKey(code string) (Key, bool) {
 	code = strings.TrimPrefix(code, "special ") // see keys.Special
-	if c, ok := strings.CutPrefix(code, "Key"); ok && len(c) == 1 && c[0] >= 'A' && c[0] <= 'Z' {
+	if c, ok := strings.CutPrefix(code, "Key"); ok && isOneByteIn(c, 'A', 'Z') {
 		return Key(c[0]), true
 	}
-	if c, ok := strings.CutPrefix(code, "Digit"); ok && len(c) == 1 && c[0] >= '0' && c[0] <= '9' {
+	if c, ok := strings.CutPrefix(code, "Digit"); ok && isOneByteIn(c, '0', '9') {
 		return Key(c[0]), true
 	}
 	return 0, false
+}
+
+func isOneByteIn(s string, first, last byte) bool {
+	return len(s) == 1 && s[0] >= first && s[0] <= last
 }

@@ -10,78 +10,86 @@ import (
 	"warren/session/screen/keys"
 )
 
-// maxHeld is more keys than fingers.
+// maxHeld limits the keys that are down at once, to more than a person can press.
 const maxHeld = 32
 
-const shortcut = keys.FlagControl | keys.FlagAlt | keys.FlagMeta
+const shortcutModifiers = keys.FlagControl | keys.FlagAlt | keys.FlagMeta
 
-// Keyboard is one viewer's hands. The zero value holds nothing.
+// Keyboard turns one viewer's key events into strokes for Windows, and tracks which keys are down.
+// In the zero value, none is.
 type Keyboard struct {
-	modifiers keys.Flags // that are down
-	resting   keys.Flags // that are up while the viewer is silent
-	held      []held
+	modifiers keys.Flags // the modifiers that are down
+	suspended keys.Flags // the modifiers that Rest released while the viewer is silent
+	pressed   []pressedKey
 }
 
-// held is a key that is down, by the code that the browser has for it.
-type held struct {
+// pressedKey is a key that is down, identified by the browser's KeyboardEvent.code.
+type pressedKey struct {
 	code string
 	key  Key
 }
 
-// Stroke is a key that goes down or comes up. Where Key is zero, it is Unit, a code unit of
-// UTF-16.
+// Stroke presses or releases a key. If Key is zero, it sends Unit, a UTF-16 code unit, instead.
 type Stroke struct {
 	Key  Key
 	Unit uint16
 	Down bool
 }
 
-// Layout is the device's keyboard.
+// Layout is the device's keyboard layout.
 type Layout interface {
-	// Types tells that a key types r as the locks are now. A dead key types nothing.
+	// Types reports whether a key types r in the current state of the locks. A dead key types
+	// nothing.
 	Types(key Key, shift bool, r rune) bool
-	// Labelled gives the key that r is on, whatever the locks are.
+	// Labelled returns the key that has r on it, regardless of the locks.
 	Labelled(r rune) (key Key, shift, ok bool)
 }
 
-// Key gives what to do for e.
+// Key returns the strokes for a browser's key event.
 func (k *Keyboard) Key(e keys.Event, l Layout) []Stroke {
-	own := modifierOf(e.Key)
-	k.resting = 0
+	ownFlag := modifierOf(e.Key)
+	k.suspended = 0
 	if !e.Down {
-		return append(k.lift(e.Code), k.modify(k.modifiers&^own)...)
+		return append(k.releaseKey(e.Code), k.setModifiers(k.modifiers&^ownFlag)...)
 	}
-	flags := (e.Flags | own) & (keys.FlagShift | shortcut)
-	if e.Flags&keys.FlagAltGr != 0 || e.Key == "AltGraph" { // which some systems make of Ctrl and Alt
+
+	flags := (e.Flags | ownFlag) & (keys.FlagShift | shortcutModifiers)
+	if e.Flags&keys.FlagAltGr != 0 || e.Key == "AltGraph" { // some systems report AltGr as Ctrl and Alt
 		flags &^= keys.FlagControl | keys.FlagAlt
 	}
-	out := k.modify(flags)
-	if key, ok := named(e); ok {
-		return append(out, k.hold(e.Code, key)...)
+	out := k.setModifiers(flags)
+	if key, ok := namedKey(e); ok {
+		return append(out, k.holdKey(e.Code, key)...)
 	}
+
 	r, n := utf8.DecodeRuneInString(e.Key)
 	if n != len(e.Key) || r == utf8.RuneError || unicode.IsControl(r) { // a modifier, a lock, a dead key
 		return out
 	}
-	key, shift, ok := k.find(e.Code, r, l)
+
+	key, shift, ok := k.findKey(e.Code, r, l)
 	switch {
-	case !ok && flags&shortcut != 0:
+	case !ok && flags&shortcutModifiers != 0:
 		return out
 	case !ok:
-		return slices.Concat(out, k.lift(e.Code), packets(r))
+		return slices.Concat(out, k.releaseKey(e.Code), unicodePackets(r))
 	case shift == (flags&keys.FlagShift != 0):
-		return append(out, k.hold(e.Code, key)...)
+		return append(out, k.holdKey(e.Code, key)...)
 	}
-	return slices.Concat(out, k.lift(e.Code), k.modify(flags^keys.FlagShift), strike(key), k.modify(flags))
+	return slices.Concat(out, k.releaseKey(e.Code), k.setModifiers(flags^keys.FlagShift), tapKey(key), k.setModifiers(flags))
 }
 
-// find gives the key for a character, and whether Shift has to be down for it.
-func (k *Keyboard) find(code string, r rune, l Layout) (key Key, shift, ok bool) {
+// findKey returns the key for a character, and whether Shift has to be down for it.
+func (k *Keyboard) findKey(code string, r rune, l Layout) (key Key, shift, ok bool) {
 	shifted := k.modifiers&keys.FlagShift != 0
-	typing := k.modifiers&shortcut == 0
-	if key, ok := onKeypad(r); ok && strings.HasPrefix(code, "Numpad") && (!typing || l.Types(key, false, r)) {
-		return key, false, true
+	typing := k.modifiers&shortcutModifiers == 0
+
+	if key, ok := keypadKey(r); ok && strings.HasPrefix(code, "Numpad") {
+		if !typing || l.Types(key, false, r) {
+			return key, false, true
+		}
 	}
+
 	if typing {
 		key, shift, ok = l.Labelled(r)
 		if ok && !l.Types(key, shift, r) { // Caps Lock shifts some keys
@@ -89,39 +97,43 @@ func (k *Keyboard) find(code string, r rune, l Layout) (key Key, shift, ok bool)
 		}
 		return key, shift, ok
 	}
+
 	if key, shift, ok := l.Labelled(unicode.ToLower(r)); ok {
-		// Ctrl-1 is that key also where the digits need Shift.
-		return key, shifted || shift && !unicode.IsDigit(r), true
+		// A shortcut such as Ctrl-1 gets no Shift, even on a layout whose digits need it.
+		needsShift := shift && !unicode.IsDigit(r)
+		return key, shifted || needsShift, true
 	}
-	key, ok = placed(code)
+
+	key, ok = physicalKey(code)
 	return key, shifted, ok
 }
 
-// hold presses a key, or presses it again where it repeats.
-func (k *Keyboard) hold(code string, key Key) (out []Stroke) {
-	if !slices.Contains(k.held, held{code, key}) {
-		out = k.lift(code)
-		if len(k.held) >= maxHeld {
-			return append(out, strike(key)...)
+// holdKey presses a key, or presses it again if the browser repeats it.
+func (k *Keyboard) holdKey(code string, key Key) (out []Stroke) {
+	if !slices.Contains(k.pressed, pressedKey{code, key}) {
+		out = k.releaseKey(code)
+		if len(k.pressed) >= maxHeld {
+			return append(out, tapKey(key)...)
 		}
-		k.held = append(k.held, held{code, key})
+		k.pressed = append(k.pressed, pressedKey{code, key})
 	}
 	return append(out, Stroke{Key: key, Down: true})
 }
 
-// lift lets go of what was pressed for a code.
-func (k *Keyboard) lift(code string) []Stroke {
-	i := slices.IndexFunc(k.held, func(h held) bool { return h.code == code })
+// releaseKey releases the key that was pressed for a browser's code, if any.
+func (k *Keyboard) releaseKey(code string) []Stroke {
+	i := slices.IndexFunc(k.pressed, func(p pressedKey) bool { return p.code == code })
 	if i < 0 {
 		return nil
 	}
-	key := k.held[i].key
-	k.held = slices.Delete(k.held, i, i+1)
+
+	key := k.pressed[i].key
+	k.pressed = slices.Delete(k.pressed, i, i+1)
 	return []Stroke{{Key: key}}
 }
 
-// modify has those modifiers down, and no others.
-func (k *Keyboard) modify(to keys.Flags) (out []Stroke) {
+// setModifiers returns the strokes after which exactly the given modifiers are down.
+func (k *Keyboard) setModifiers(to keys.Flags) (out []Stroke) {
 	for _, m := range []struct {
 		flag keys.Flags
 		key  Key
@@ -130,66 +142,69 @@ func (k *Keyboard) modify(to keys.Flags) (out []Stroke) {
 			out = append(out, Stroke{Key: m.key, Down: to&m.flag != 0})
 		}
 	}
+
 	k.modifiers = to
 	return out
 }
 
-// Text types a text whose lines end in a line feed alone. Other control characters than
-// that and the tab are left out.
+// Text returns the strokes that type a text whose lines end in a line feed alone. Control
+// characters other than line feed and tab are left out.
 func (k *Keyboard) Text(text string) []Stroke {
 	out := k.Release()
 	for _, r := range text {
 		switch {
 		case r == '\n':
-			out = append(out, strike(Enter)...)
+			out = append(out, tapKey(Enter)...)
 		case r == '\t':
-			out = append(out, strike(Tab)...)
+			out = append(out, tapKey(Tab)...)
 		case !unicode.IsControl(r):
-			out = append(out, packets(r)...)
+			out = append(out, unicodePackets(r)...)
 		}
 	}
 	return out
 }
 
-// Release lets go of everything.
+// Release returns the strokes that release all keys.
 func (k *Keyboard) Release() (out []Stroke) {
-	for _, h := range k.held {
-		out = append(out, Stroke{Key: h.key})
+	for _, p := range k.pressed {
+		out = append(out, Stroke{Key: p.key})
 	}
-	k.held = nil
-	k.resting = 0
-	if k.modifiers&(keys.FlagAlt|keys.FlagMeta) != 0 { // alone they would open a menu
-		out = append(out, strike(Unassigned)...)
+	k.pressed = nil
+	k.suspended = 0
+
+	if k.modifiers&(keys.FlagAlt|keys.FlagMeta) != 0 { // released without another key, they would open a menu
+		out = append(out, tapKey(Unassigned)...)
 	}
-	return append(out, k.modify(0)...)
+	return append(out, k.setModifiers(0)...)
 }
 
-// Rest is Release for a viewer that is silent, and may come back with the modifiers in its
-// hands. held tells that another key than those was down.
-func (k *Keyboard) Rest() (out []Stroke, held bool) {
-	resting := k.modifiers | k.resting
-	held = len(k.held) > 0
+// Rest is like Release, for a silent viewer that may return still holding its modifiers. It
+// remembers them for Wake. keyWasDown reports whether any other key was down.
+func (k *Keyboard) Rest() (out []Stroke, keyWasDown bool) {
+	suspended := k.modifiers | k.suspended
+	keyWasDown = len(k.pressed) > 0
 	out = k.Release()
-	k.resting = resting
-	return out, held
+	k.suspended = suspended
+	return out, keyWasDown
 }
 
-// Wake presses the modifiers that rest, ahead of a click. A key brings its own.
+// Wake presses the modifiers that Rest released. Call it before a click; a key event carries its
+// own modifiers.
 func (k *Keyboard) Wake() []Stroke {
-	resting := k.resting
-	k.resting = 0
-	return k.modify(k.modifiers | resting)
+	suspended := k.suspended
+	k.suspended = 0
+	return k.setModifiers(k.modifiers | suspended)
 }
 
-// IsSAS tells that e is the press of Ctrl-Alt-Del, the secure attention sequence, which
-// Windows takes from no injected keys.
+// IsSAS reports whether e is the press of Ctrl-Alt-Del, the secure attention sequence, which
+// Windows does not accept from injected keys.
 func IsSAS(e keys.Event) bool {
-	return e.Down && e.Key == "Delete" && e.Flags&(shortcut|keys.FlagShift|keys.FlagAltGr) == keys.FlagControl|keys.FlagAlt
+	return e.Down && e.Key == "Delete" && e.Flags&(shortcutModifiers|keys.FlagShift|keys.FlagAltGr) == keys.FlagControl|keys.FlagAlt
 }
 
-func strike(key Key) []Stroke { return []Stroke{{Key: key, Down: true}, {Key: key}} }
+func tapKey(key Key) []Stroke { return []Stroke{{Key: key, Down: true}, {Key: key}} }
 
-func packets(r rune) (out []Stroke) {
+func unicodePackets(r rune) (out []Stroke) {
 	for _, unit := range utf16.AppendRune(nil, r) {
 		out = append(out, Stroke{Unit: unit, Down: true}, Stroke{Unit: unit})
 	}
