@@ -15,56 +15,60 @@ import (
 
 // Config says how a backend starts its helpers.
 type Config struct {
-	// Helper is how this program is started so that it calls RunHelper: its path, its name
-	// and more arguments. Empty is the running program.
+	// Helper is the command that starts this binary so that it calls RunHelper: the path, the
+	// process name, and further arguments. If it is empty, the running executable is used.
 	Helper []string
-	// Log is for the device's own log; nil is silence.
+	// Log is the device's own log. If it is nil, nothing is logged.
 	Log *slog.Logger
 }
 
-// Backend opens the screens of this machine's sessions.
+// Backend opens the screens of this machine's Windows sessions. A service cannot reach them
+// directly, so it starts a helper process in the session for each viewer.
 type Backend struct {
-	cfg      Config
-	sessions func(only uint32) ([]winSession, error)
-	rows     notice.Rows
-	seats    atomic.Int32 // that are taken
+	cfg          Config
+	listSessions func(only uint32) ([]winSession, error)
+	bannerRows   notice.Rows
+	seatCount    atomic.Int32 // how many technicians can send input
 }
 
-// New makes the backend.
+// New returns a backend.
 func New(cfg Config) *Backend {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Backend{cfg: cfg, sessions: sessions}
+	return &Backend{cfg: cfg, listSessions: listSessions}
 }
 
 // Open implements screen.Backend.
 func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, error) {
-	all, err := b.sessions(allSessions)
+	all, err := b.listSessions(allSessions)
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, unavailableError(err)
 	}
-	s, err := choose(all, want.Display)
+	s, err := chooseSession(all, want.Display)
 	if err != nil {
 		return nil, err
 	}
-	d := &display{backend: b, session: s, all: named(all), woken: make(chan struct{}, 1)}
-	if d.helper, err = b.start(s, d.hear); err != nil {
-		return nil, unreachable(err)
+
+	d := &display{backend: b, session: s, displays: toDisplays(all), woken: make(chan struct{}, 1)}
+	if d.helper, err = b.startHelper(s, d.handleReport); err != nil {
+		return nil, unavailableError(err)
 	}
-	d.life, d.end = context.WithCancelCause(context.WithoutCancel(ctx))
-	d.work.Go(func() { d.watch(ctx) })
-	if _, err := d.helper.ask(d.life, request{Op: opGreet}); err != nil {
+
+	d.ctx, d.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	d.goroutines.Go(func() { d.watchSession(ctx) })
+
+	if _, err := d.helper.sendWithTimeout(d.ctx, request{Op: opGreet}); err != nil {
 		_ = d.Close()
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		return nil, unreachable(err)
+		return nil, unavailableError(err)
 	}
 	return d, nil
 }
 
-func (b *Backend) start(s winSession, news func(report)) (*process, error) {
+func (b *Backend) startHelper(s winSession, onReport func(report)) (*helperProcess, error) {
 	program := b.cfg.Helper
 	if len(program) < 2 {
 		path, err := os.Executable()
@@ -73,27 +77,28 @@ func (b *Backend) start(s winSession, news func(report)) (*process, error) {
 		}
 		program = []string{path, path}
 	}
-	return start(program, s.id, news)
+	return startProcess(program, s.id, onReport)
 }
 
-// unreachable tells the technician why there is no picture.
-func unreachable(err error) error {
+// unavailableError wraps err in a message that tells the technician why there is no picture.
+func unavailableError(err error) error {
 	var r refusal
 	if errors.As(err, &r) {
-		return &screen.Unavailable{Said: r.said}
+		return &screen.Unavailable{Said: r.message}
 	}
 	return &screen.Unavailable{Said: words.NoCapture.Say(err.Error())}
 }
 
-// Look gives the names of the displays that this process can open, or why there is none.
+// Look returns the names of the displays that this process can open, or an error if there is none.
 func (b *Backend) Look(context.Context) (open []string, why error) {
-	all, err := b.sessions(allSessions)
+	all, err := b.listSessions(allSessions)
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, unavailableError(err)
 	}
+
 	for _, s := range all {
-		open = append(open, s.name())
+		open = append(open, s.displayName())
 	}
-	_, why = choose(all, "")
+	_, why = chooseSession(all, "")
 	return open, why
 }

@@ -47,7 +47,7 @@ func BenchmarkPictures(b *testing.B) {
 					for end := time.Now().Add(time.Second); time.Now().Before(end); <-beat.C {
 						painted++
 						p.paint(page[4*r.Dx()*step*(painted%steps):])
-						pump(0)
+						pumpMessages(0)
 						// Wine's X server reads the window's memory later, and would show it half painted.
 						pixel.copyScreen(image.Rect(0, 0, 1, 1), r.Min)
 					}

@@ -19,31 +19,32 @@ import (
 )
 
 const (
-	// The time from one look at the screen to the next: by Duplication, and by GDI, within
-	// livelyFor of a change or of input; else restingEvery.
-	duplicateEvery = time.Second / 60
-	blitEvery      = time.Second / 45
-	restingEvery   = 50 * time.Millisecond
-	livelyFor      = time.Second
-	// unreadFor is how long a picture that the node has not read holds up the next.
-	unreadFor = 100 * time.Millisecond
-	// surveyEvery is how often is looked which desktop and monitors there are.
-	surveyEvery = 200 * time.Millisecond
-	// Duplication that has failed is tried again after firstRetry, and then ever more
-	// seldom, up to lastRetry.
-	firstRetry = 250 * time.Millisecond
-	lastRetry  = time.Minute
+	// For activeDuration after a change or input, the screen is polled every duplicationInterval
+	// with Desktop Duplication, or every gdiInterval with GDI. Otherwise idleInterval applies.
+	duplicationInterval = time.Second / 60
+	gdiInterval         = time.Second / 45
+	idleInterval        = 50 * time.Millisecond
+	activeDuration      = time.Second
+	// unreadTimeout is how long a frame that the node has not read delays the next one.
+	unreadTimeout = 100 * time.Millisecond
+	// layoutCheckInterval is how often the input desktop and the monitors are checked for changes.
+	layoutCheckInterval = 200 * time.Millisecond
+	// After a failure, Desktop Duplication is retried with a back-off from minBackOff to
+	// maxBackOff.
+	minBackOff = 250 * time.Millisecond
+	maxBackOff = time.Minute
 )
 
-// monitor is one of the session, in coordinates of the virtual screen.
+// monitor is one of the session's monitors, in coordinates of the virtual screen.
 type monitor struct {
-	handle       uintptr
-	name         string
-	bounds, work image.Rectangle
-	primary      bool
+	handle           uintptr
+	name             string
+	bounds, workArea image.Rectangle
+	primary          bool
 }
 
-// monitorList serves EnumDisplayMonitors' callback, of which a process can make only so many.
+// monitorList holds one shared callback for EnumDisplayMonitors, with its results, because a
+// process can create only a limited number of callbacks.
 //
 //nolint:gochecknoglobals // see above
 var monitorList struct {
@@ -52,11 +53,12 @@ var monitorList struct {
 	handles  []uintptr
 }
 
-// monitors are sorted from left to right.
-func monitors() (out []monitor) {
+// listMonitors returns the monitors, sorted from left to right.
+func listMonitors() (out []monitor) {
 	l := &monitorList
 	l.Lock()
 	defer l.Unlock()
+
 	l.handles = nil
 	if l.callback == 0 {
 		l.callback = windows.NewCallback(func(h, _, _, _ uintptr) uintptr {
@@ -64,7 +66,8 @@ func monitors() (out []monitor) {
 			return 1
 		})
 	}
-	call(enumDisplayMonitors, 0, 0, l.callback, 0)
+	callProc(enumDisplayMonitors, 0, 0, l.callback, 0)
+
 	for _, h := range l.handles {
 		var info struct { // MONITORINFOEXW
 			size         uint32
@@ -73,65 +76,72 @@ func monitors() (out []monitor) {
 			device       [32]uint16
 		}
 		info.size = uint32(unsafe.Sizeof(info))
-		if call(getMonitorInfo, h, uintptr(unsafe.Pointer(&info))) != 0 && !rectangle(info.bounds).Empty() {
+		if callProc(getMonitorInfo, h, uintptr(unsafe.Pointer(&info))) != 0 && !toRectangle(info.bounds).Empty() {
 			name := strings.TrimPrefix(windows.UTF16ToString(info.device[:]), `\\.\`)
-			out = append(out, monitor{h, name, rectangle(info.bounds), rectangle(info.work), info.flags&1 != 0})
+			out = append(out, monitor{h, name, toRectangle(info.bounds), toRectangle(info.work), info.flags&1 != 0})
 		}
 	}
+
 	slices.SortStableFunc(out, func(a, b monitor) int { return a.bounds.Min.X - b.bounds.Min.X })
 	return out
 }
 
-// arrangement gives the virtual screen, and the monitors as they lie on a picture of it.
-func arrangement(all []monitor) (whole image.Rectangle, out []screen.Monitor) {
+// arrangeMonitors returns the bounds of the virtual screen, and the monitors relative to its
+// corner.
+func arrangeMonitors(all []monitor) (screenBounds image.Rectangle, out []screen.Monitor) {
 	for _, m := range all {
-		whole = whole.Union(m.bounds)
+		screenBounds = screenBounds.Union(m.bounds)
 	}
 	for _, m := range all {
-		out = append(out, screen.Monitor{Name: m.name, Bounds: m.bounds.Sub(whole.Min), Primary: m.primary})
+		out = append(out, screen.Monitor{Name: m.name, Bounds: m.bounds.Sub(screenBounds.Min), Primary: m.primary})
 	}
-	return whole, out
+	return screenBounds, out
 }
 
-// duplicator is Desktop Duplication of all monitors.
+// duplicator captures all monitors with the Desktop Duplication API.
 type duplicator interface {
-	// update lays what has changed into the picture. After an error it is to be closed.
-	update(into raster.Picture) ([]image.Rectangle, error)
+	// copyChanges copies the changed areas into the picture, and returns them. After an error the
+	// duplicator must be closed.
+	copyChanges(into raster.Picture) ([]image.Rectangle, error)
 	close()
 }
 
-// capturer keeps the shared picture equal to the screen. It has a thread of its own.
+// capturer copies the screen into memory that the helper process shares with the node. It runs on
+// its own thread, and switches between two capture methods:
 //
-//	GDI --duplicate succeeds--> Duplication --error, or another desktop--> GDI
+//	GDI --openDuplication succeeds--> Duplication --error, or another desktop--> GDI
 type capturer struct {
-	report    func(report)
-	duplicate func(whole image.Rectangle, monitors []screen.Monitor) (duplicator, error)
+	report          func(report)
+	openDuplication func(whole image.Rectangle, monitors []screen.Monitor) (duplicator, error)
 
-	desktop  desktop
-	awake    bool            // the monitors have been woken
-	hidden   bool            // the input desktop cannot be opened
-	whole    image.Rectangle // of the virtual screen; empty until a layout is asked for
-	monitors []screen.Monitor
-	shared   section
-	cursor   cursor
+	desktop            desktop
+	awake              bool            // the monitors have been woken
+	desktopUnreachable bool            // the input desktop cannot be opened
+	screenBounds       image.Rectangle // the virtual screen; empty until the node requests a layout
+	monitors           []screen.Monitor
+	shared             section
+	cursor             cursor
 
-	private bitmap // what GDI copies into
-	scanner raster.Scanner
-	blind   bool // all is to be read by GDI first
+	gdiBuffer     bitmap // GDI copies into it, for comparison with shared
+	scanner       raster.Scanner
+	needsFullCopy bool // the next capture must read the whole screen with GDI
 
 	duplication duplicator
-	retry       time.Time // zero is never
+	retryAt     time.Time // when to try Desktop Duplication again; zero means never
 	backOff     time.Duration
-	method      string // as it was logged
+	method      string // the capture method that was logged last
 
-	surveyed, lively, unread time.Time
+	layoutCheckedAt, activeUntil, awaitReadUntil time.Time
 }
 
-func newCapturer(to func(report)) *capturer { return &capturer{report: to, duplicate: duplicate} }
+func newCapturer(to func(report)) *capturer {
+	return &capturer{report: to, openDuplication: openDuplication}
+}
 
-// run takes opLayout, opTaken, and the opInput that the hands have done.
+// run polls the screen, and handles opLayout, opFrameRead, and the opInput that the injector sends
+// after it has injected input.
 func (c *capturer) run(requests <-chan request) {
-	ownThread()
+	lockToThread()
 	timer := time.NewTimer(0)
 	var next time.Time
 	for {
@@ -140,192 +150,209 @@ func (c *capturer) run(requests <-chan request) {
 			now := time.Now()
 			switch r.Op {
 			case opLayout:
-				p, err := c.layout(now)
+				p, err := c.startCapture(now)
 				c.report(report{ID: r.ID, Picture: p, Outcome: outcomeOf(err)})
-			case opTaken:
-				c.unread = time.Time{}
+			case opFrameRead:
+				c.awaitReadUntil = time.Time{}
 			default:
-				c.lively, c.unread = now.Add(livelyFor), time.Time{} // it may be unread on a monitor that nobody looks at
+				c.activeUntil = now.Add(activeDuration)
+				// The last frame may stay unread, if it changed a monitor that nobody is viewing.
+				c.awaitReadUntil = time.Time{}
 				c.scanner.Expect(now)
-				if soon := now.Add(duplicateEvery); soon.Before(next) {
+				if soon := now.Add(duplicationInterval); soon.Before(next) {
 					next = soon
 				}
 			}
 		case <-timer.C:
 		}
-		if c.whole.Empty() {
+
+		if c.screenBounds.Empty() {
 			continue
 		}
-		if now := time.Now(); !now.Before(next) && !now.Before(c.unread) {
-			next = now.Add(c.look(now))
+		if now := time.Now(); !now.Before(next) && !now.Before(c.awaitReadUntil) {
+			next = now.Add(c.pollScreen(now))
 		}
-		timer.Reset(max(time.Until(next), time.Until(c.unread)))
+		timer.Reset(max(time.Until(next), time.Until(c.awaitReadUntil)))
 	}
 }
 
-// layout begins a picture.
-func (c *capturer) layout(now time.Time) (p *picture, err error) {
-	c.follow(now)
+// startCapture allocates the shared picture for the current monitors, and captures the first frame.
+func (c *capturer) startCapture(now time.Time) (p *picture, err error) {
+	c.followDesktop(now)
 	if !c.awake {
 		c.awake = true
 		keepMonitorsOn()
 	}
+
 	c.fallBack(now, 0)
-	c.private.close()
+	c.gdiBuffer.close()
 	c.shared.close()
-	c.whole = image.Rectangle{}
-	whole, all := arrangement(monitors())
-	size := whole.Size()
+	c.screenBounds = image.Rectangle{}
+
+	screenBounds, all := arrangeMonitors(listMonitors())
+	size := screenBounds.Size()
 	switch {
-	case whole.Empty():
+	case screenBounds.Empty():
 		return nil, errors.New("the session has no monitor")
 	case size.X > tiles.MaxSide || size.Y > tiles.MaxSide || size.X*size.Y > tiles.MaxPixels:
 		return nil, refusal{words.TooLarge.Say(strconv.Itoa(size.X), strconv.Itoa(size.Y))}
 	}
+
 	if c.shared, err = newSection(size); err != nil {
 		return nil, err
 	}
-	if c.private, err = newBitmap(size); err != nil {
+	if c.gdiBuffer, err = newBitmap(size); err != nil {
 		return nil, err
 	}
-	c.whole = whole
+
+	c.screenBounds = screenBounds
 	c.monitors = all
 	c.scanner = raster.Scanner{Screen: image.Rectangle{Max: size}}
-	c.blit(now)
+	c.captureWithGDI(now)
 	return &picture{Section: c.shared.handle, Size: size, Monitors: all}, nil
 }
 
 // wakeMonitors resets the display's idle timer, which turns it on.
-func wakeMonitors() { call(setThreadExecutionState, esDisplayRequired) }
+func wakeMonitors() { callProc(setThreadExecutionState, esDisplayRequired) }
 
 // Flags of SetThreadExecutionState.
 const esDisplayRequired, esContinuous = 0x2, 0x80000000
 
-// keepMonitorsOn wakes them, and keeps them on for the life of the thread: Windows does not
-// paint a monitor that is off. Some machines wake only for input, so the pointer is moved
-// by no pixel.
+// keepMonitorsOn wakes the monitors and keeps them on for the life of the thread, because Windows
+// does not paint a monitor that is off. Some machines wake only for input, so it also moves the
+// pointer by zero pixels, unless a consent dialog is open.
 func keepMonitorsOn() {
 	wakeMonitors()
-	call(setThreadExecutionState, esContinuous|esDisplayRequired)
-	if find(questionClass) == 0 {
-		var h hands
-		h.mouse(mouseInput{flags: mouseMove})
-		h.flush()
+	callProc(setThreadExecutionState, esContinuous|esDisplayRequired)
+	if findWindowByClass(consentDialogClass) == 0 {
+		var inj injector
+		inj.queueMouse(mouseInput{flags: mouseMove})
+		inj.flush()
 	}
 }
 
-// follow moves to the input desktop.
-func (c *capturer) follow(now time.Time) {
-	moved, err := c.desktop.follow()
-	if moved || c.hidden && err == nil {
+// followDesktop moves the thread to the desktop that Windows is showing.
+func (c *capturer) followDesktop(now time.Time) {
+	moved, err := c.desktop.followInput()
+	reachableAgain := c.desktopUnreachable && err == nil
+	if moved || reachableAgain {
 		c.fallBack(now, 0)
 	}
-	if err != nil && !c.hidden && !isSystem() {
+	if err != nil && !c.desktopUnreachable && !isSystem() {
 		c.report(report{Note: words.NotAService.Say()})
 	}
-	c.hidden = err != nil
+	c.desktopUnreachable = err != nil
 }
 
-// fallBack has GDI capture, and Duplication tried again after a while.
+// fallBack switches to GDI, and schedules another attempt at Desktop Duplication.
 func (c *capturer) fallBack(now time.Time, after time.Duration) {
 	if c.duplication != nil {
 		c.duplication.close()
 	}
 	c.duplication = nil
-	c.blind = true
-	c.retry = now.Add(after)
+	c.needsFullCopy = true
+	c.retryAt = now.Add(after)
 	c.backOff = after
 }
 
-// failed notes that Duplication does not work. It loses access with each change of desktop
-// or mode, and is refused to a fifth program.
-func (c *capturer) failed(now time.Time, err error) {
-	c.fallBack(now, min(max(2*c.backOff, firstRetry), lastRetry))
+// handleDuplicationError falls back to GDI with a growing back-off. Desktop Duplication loses
+// access at each change of desktop or display mode, and Windows allows only four programs to use
+// it.
+func (c *capturer) handleDuplicationError(now time.Time, err error) {
+	c.fallBack(now, min(max(2*c.backOff, minBackOff), maxBackOff))
 	if errors.Is(err, errors.ErrUnsupported) {
-		c.retry = time.Time{}
+		c.retryAt = time.Time{}
 	}
-	c.log("GDI, since Desktop Duplication fails: " + err.Error())
+	c.logMethod("GDI, since Desktop Duplication fails: " + err.Error())
 }
 
-func (c *capturer) log(method string) {
+func (c *capturer) logMethod(method string) {
 	if method != c.method {
 		c.method = method
 		c.report(report{Log: method})
 	}
 }
 
-// look reports what is new on the screen, and gives the time until the next look.
-func (c *capturer) look(now time.Time) time.Duration {
-	if now.Sub(c.surveyed) >= surveyEvery {
-		c.surveyed = now
-		c.follow(now)
-		if whole, all := arrangement(monitors()); !whole.Empty() && (whole != c.whole || !slices.Equal(all, c.monitors)) {
-			c.whole = image.Rectangle{}
+// pollScreen reports changes of the screen to the node, and returns the time until the next poll.
+func (c *capturer) pollScreen(now time.Time) time.Duration {
+	if now.Sub(c.layoutCheckedAt) >= layoutCheckInterval {
+		c.layoutCheckedAt = now
+		c.followDesktop(now)
+		screenBounds, all := arrangeMonitors(listMonitors())
+		layoutDiffers := screenBounds != c.screenBounds || !slices.Equal(all, c.monitors)
+		if !screenBounds.Empty() && layoutDiffers {
+			c.screenBounds = image.Rectangle{}
 			c.report(report{Changed: true})
 			return 0
 		}
 	}
-	if c.hidden {
-		return restingEvery
+	if c.desktopUnreachable {
+		return idleInterval
 	}
-	news := report{Damage: c.capture(now)}
-	news.Pointer, news.Cursor = c.cursor.look(c.whole.Min)
-	if len(news.Damage) > 0 {
-		c.lively, c.unread = now.Add(livelyFor), now.Add(unreadFor)
+
+	update := report{Damage: c.captureChanges(now)}
+	update.Pointer, update.Cursor = c.cursor.pollChanges(c.screenBounds.Min)
+	if len(update.Damage) > 0 {
+		c.activeUntil = now.Add(activeDuration)
+		c.awaitReadUntil = now.Add(unreadTimeout)
 	}
-	if len(news.Damage) > 0 || news.Pointer != nil || news.Cursor != nil {
-		c.report(news)
+	if len(update.Damage) > 0 || update.Pointer != nil || update.Cursor != nil {
+		c.report(update)
 	}
+
 	switch {
-	case now.After(c.lively):
-		return restingEvery
+	case now.After(c.activeUntil):
+		return idleInterval
 	case c.duplication != nil:
-		return duplicateEvery
+		return duplicationInterval
 	}
-	return blitEvery
+	return gdiInterval
 }
 
-// capture brings the shared picture up to date. Duplication begins with a picture by GDI,
-// since it gives no frame of a screen that rests.
-func (c *capturer) capture(now time.Time) []image.Rectangle {
-	if c.duplication == nil && !c.retry.IsZero() && !now.Before(c.retry) {
-		d, err := c.duplicate(c.whole, c.monitors)
+// captureChanges updates the shared picture, and returns the changed areas. The first frame always
+// comes from GDI, since Desktop Duplication delivers none while the screen is still.
+func (c *capturer) captureChanges(now time.Time) []image.Rectangle {
+	if c.duplication == nil && !c.retryAt.IsZero() && !now.Before(c.retryAt) {
+		d, err := c.openDuplication(c.screenBounds, c.monitors)
 		if err != nil {
-			c.failed(now, err)
+			c.handleDuplicationError(now, err)
 		} else {
 			c.duplication = d
-			c.blind = true
+			c.needsFullCopy = true
 		}
 	}
-	if c.duplication == nil || c.blind {
-		return c.blit(now)
+
+	if c.duplication == nil || c.needsFullCopy {
+		return c.captureWithGDI(now)
 	}
-	damage, err := c.duplication.update(c.shared.Picture)
+
+	damage, err := c.duplication.copyChanges(c.shared.Picture)
 	if err != nil {
-		c.failed(now, err)
-		c.surveyed = time.Time{}
+		c.handleDuplicationError(now, err)
+		c.layoutCheckedAt = time.Time{}
 	} else if len(damage) > 0 {
 		c.backOff = 0
-		c.log("Desktop Duplication")
+		c.logMethod("Desktop Duplication")
 	}
 	return damage
 }
 
-// blit reads a part of the screen by GDI, and compares it.
-func (c *capturer) blit(now time.Time) []image.Rectangle {
+// captureWithGDI reads the area that the scanner chooses, and returns the parts that changed.
+func (c *capturer) captureWithGDI(now time.Time) []image.Rectangle {
 	area := c.scanner.Next(now)
-	if c.blind {
+	if c.needsFullCopy {
 		area = c.scanner.Screen
-		c.blind = false
+		c.needsFullCopy = false
 	}
 	if area.Empty() {
 		return nil
 	}
-	if !c.private.copyScreen(area, c.whole.Min) { // another desktop is shown
-		c.surveyed = time.Time{}
+
+	if !c.gdiBuffer.copyScreen(area, c.screenBounds.Min) { // another desktop is shown
+		c.layoutCheckedAt = time.Time{}
 		return nil
 	}
-	changed := c.shared.Update(c.private.Picture, area)
+	changed := c.shared.Update(c.gdiBuffer.Picture, area)
 	c.scanner.Saw(area, changed)
 	return changed
 }

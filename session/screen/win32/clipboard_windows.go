@@ -20,71 +20,73 @@ import (
 const (
 	cfDIB         = 8
 	cfUnicodeText = 13
-	// clipboardEvery is how often is looked whether something was copied.
-	clipboardEvery = 100 * time.Millisecond
-	// One program at a time has the clipboard open. It is tried so often, with a pause between.
+	// clipboardPollInterval is how often the clipboard is checked for new content.
+	clipboardPollInterval = 100 * time.Millisecond
+	// Only one program at a time can have the clipboard open, so opening is tried openTries times,
+	// with a pause of up to openPause milliseconds in between.
 	openTries = 40
 	openPause = 25
 )
 
 var errCopyTooLarge = errors.New("the copy is too large")
 
-// clipboard is the session's, for all of its desktops. It has a thread of its own, since
-// reading waits for the program that has copied.
+// clipboard reads and writes the Windows session's clipboard, which all its desktops share. It runs
+// in the helper process on its own thread, since a read waits for the program that has copied.
 type clipboard struct {
-	node *reporter
-	seen uintptr // the sequence number of what was reported or put there last
+	node         *reporter
+	lastSequence uintptr // the sequence number of the content that was last reported or written
 }
 
-func format(name string) uintptr {
-	return call(registerClipboardFormat, uintptr(unsafe.Pointer(wide(name))))
+func formatID(name string) uintptr {
+	return callProc(registerClipboardFormat, uintptr(unsafe.Pointer(toUTF16(name))))
 }
 
-// run takes opCopy and opWatch.
+// run handles opCopy, which writes the clipboard, and opWatchClipboard, which starts polling it.
 func (c *clipboard) run(requests <-chan request) {
-	ownThread()
+	lockToThread()
 	var tick <-chan time.Time
 	for {
 		select {
 		case r := <-requests:
 			var err error
-			if r.Op == opWatch {
-				tick = time.Tick(clipboardEvery)
-			} else if err = c.put(r.Copy); err != nil {
+			if r.Op == opWatchClipboard {
+				tick = time.Tick(clipboardPollInterval)
+			} else if err = c.setContent(r.Copy); err != nil {
 				err = refusal{words.NotCopied.Say(err.Error())}
 			}
-			c.seen = call(getClipboardSequenceNumber) // a paste that follows must not find it open
-			c.node.answer(r, err)
+			c.lastSequence = callProc(getClipboardSequenceNumber) // so that no poll has the clipboard open during the next paste
+			c.node.sendResponse(r, err)
 		case <-tick:
-			c.look()
+			c.reportChange()
 		}
 	}
 }
 
-// withClipboard calls f while the clipboard is open. Its owner is a window that lasts no
-// longer: other programs would wait for a thread that takes no messages.
+// withClipboard calls f while the clipboard is open. The owning window exists only for that time,
+// because other programs would otherwise wait for this thread, which handles no messages.
 func withClipboard(f func() error) error {
 	const messageOnly = ^uintptr(2)
-	owner, err := try(createWindowEx, 0, uintptr(unsafe.Pointer(wide("STATIC"))), 0, 0, 0, 0, 0, 0, messageOnly, 0, 0, 0)
+	owner, err := tryProc(createWindowEx, 0, uintptr(unsafe.Pointer(toUTF16("STATIC"))), 0, 0, 0, 0, 0, 0, messageOnly, 0, 0, 0)
 	if err != nil {
 		return err
 	}
-	defer call(destroyWindow, owner)
+	defer callProc(destroyWindow, owner)
+
 	for range openTries {
-		if call(openClipboard, owner) != 0 {
-			defer call(closeClipboard)
+		if callProc(openClipboard, owner) != 0 {
+			defer callProc(closeClipboard)
 			return f()
 		}
-		pump(openPause)
+		pumpMessages(openPause)
 	}
 	return errors.New("another program keeps the clipboard open")
 }
 
-// put replaces what the clipboard has.
-func (c *clipboard) put(content copies.Content) (err error) {
+// setContent replaces the clipboard's content.
+func (c *clipboard) setContent(content copies.Content) (err error) {
 	formats := map[uintptr][]byte{}
 	if content.Mime == copies.PNG {
-		formats[format("PNG")] = content.Data
+		formats[formatID("PNG")] = content.Data
 		if formats[cfDIB], err = raster.DIB(content.Data); err != nil {
 			return err
 		}
@@ -92,12 +94,15 @@ func (c *clipboard) put(content copies.Content) (err error) {
 		text := strings.NewReplacer("\r\n", "\r\n", "\n", "\r\n", "\x00", "").Replace(string(content.Data))
 		formats[cfUnicodeText], _ = binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune(text+"\x00")))
 	}
-	// It may be a technician's password: not for the user's history, nor their other machines.
-	formats[format("CanIncludeInClipboardHistory")] = make([]byte, 4)
-	formats[format("CanUploadToCloudClipboard")] = make([]byte, 4)
-	formats[format(ourCopy)] = binary.LittleEndian.AppendUint32(nil, windows.GetCurrentProcessId())
+
+	// The content may be a technician's password, so keep it out of the user's clipboard history
+	// and off their other machines.
+	formats[formatID("CanIncludeInClipboardHistory")] = make([]byte, 4)
+	formats[formatID("CanUploadToCloudClipboard")] = make([]byte, 4)
+	formats[formatID(ownerMarkFormat)] = binary.LittleEndian.AppendUint32(nil, windows.GetCurrentProcessId())
+
 	return withClipboard(func() error {
-		_, err := try(emptyClipboard)
+		_, err := tryProc(emptyClipboard)
 		for f, data := range formats {
 			if err == nil {
 				err = setData(f, data)
@@ -107,90 +112,96 @@ func (c *clipboard) put(content copies.Content) (err error) {
 	})
 }
 
-// ourCopy is a format that holds the process ID of the helper that has filled the clipboard,
-// so that a viewer is not sent its own copy when Windows adds a format to it.
-const ourCopy = "warren helper"
+// ownerMarkFormat is a format that holds the process ID of the helper that has filled the
+// clipboard, so that a viewer is not sent its own copy when Windows adds a format to it.
+const ownerMarkFormat = "warren helper"
 
 func setData(format uintptr, data []byte) error {
 	const moveable = 2
-	h, err := try(globalAlloc, moveable, uintptr(len(data)))
+	h, err := tryProc(globalAlloc, moveable, uintptr(len(data)))
 	if err != nil {
 		return err
 	}
-	address, err := try(globalLock, h)
+
+	address, err := tryProc(globalLock, h)
 	if err == nil {
-		copy(memory(address, len(data)), data)
-		call(globalUnlock, h)
-		_, err = try(setClipboardData, format, h)
+		copy(bytesAt(address, len(data)), data)
+		callProc(globalUnlock, h)
+		_, err = tryProc(setClipboardData, format, h)
 	}
 	if err != nil {
-		call(globalFree, h)
+		callProc(globalFree, h)
 	}
 	return err
 }
 
-// data is what the open clipboard has in a format, or nil.
-func data(format uintptr, most int) ([]byte, error) {
-	h := call(getClipboardData, format)
+// getData returns the open clipboard's data in a format, or nil. limit is in bytes.
+func getData(format uintptr, limit int) ([]byte, error) {
+	h := callProc(getClipboardData, format)
 	if h == 0 {
 		return nil, nil
 	}
-	size := int(call(globalSize, h))
-	if size > most {
+	size := int(callProc(globalSize, h))
+	if size > limit {
 		return nil, errCopyTooLarge
 	}
-	address, err := try(globalLock, h)
+
+	address, err := tryProc(globalLock, h)
 	if err != nil {
 		return nil, err
 	}
-	defer call(globalUnlock, h)
-	return slices.Clone(memory(address, size)), nil
+	defer callProc(globalUnlock, h)
+	return slices.Clone(bytesAt(address, size)), nil
 }
 
-// look reports what was copied since the last time.
-func (c *clipboard) look() {
-	if call(getClipboardSequenceNumber) == c.seen {
+// reportChange sends the clipboard's content to the node if it has changed.
+func (c *clipboard) reportChange() {
+	if callProc(getClipboardSequenceNumber) == c.lastSequence {
 		return
 	}
+
 	var found uintptr
 	var raw []byte
 	err := withClipboard(func() (err error) {
-		found, raw, err = read()
-		c.seen = call(getClipboardSequenceNumber) // what is rendered on demand counts too
+		found, raw, err = readClipboard()
+		c.lastSequence = callProc(getClipboardSequenceNumber) // rendering on demand also raises the number
 		return err
 	})
+
 	var content copies.Content
 	if err == nil && raw != nil {
-		content, err = convert(found, raw)
+		content, err = convertToContent(found, raw)
 	}
+
 	switch {
 	case errors.Is(err, errCopyTooLarge), errors.Is(err, raster.ErrTooLarge), len(content.Data) > maxCopy:
-		c.node.report(report{Note: words.CopyStaysThere.Say(strconv.Itoa(maxCopy >> 20))})
+		c.node.sendReport(report{Note: words.CopyStaysThere.Say(strconv.Itoa(maxCopy >> 20))})
 	case err == nil && len(content.Data) > 0 && content.Check() == nil:
-		c.node.report(report{Copy: content})
+		c.node.sendReport(report{Copy: content})
 	}
 }
 
-// read gives the open clipboard's text, else its picture. Password managers mark what is not
-// for programs that watch the clipboard.
-func read() (found uintptr, raw []byte, err error) {
-	by, _ := data(format(ourCopy), 64)
-	if len(by) >= 4 && binary.LittleEndian.Uint32(by) == windows.GetCurrentProcessId() ||
-		call(isClipboardFormatAvailable, format("ExcludeClipboardContentFromMonitorProcessing")) != 0 {
+// readClipboard returns the open clipboard's text, or else its image. It skips this helper's own
+// content, and content that a password manager has marked as not for clipboard monitors.
+func readClipboard() (found uintptr, raw []byte, err error) {
+	mark, _ := getData(formatID(ownerMarkFormat), 64)
+	isOwn := len(mark) >= 4 && binary.LittleEndian.Uint32(mark) == windows.GetCurrentProcessId()
+	if isOwn || callProc(isClipboardFormatAvailable, formatID("ExcludeClipboardContentFromMonitorProcessing")) != 0 {
 		return 0, nil, nil
 	}
+
 	for _, f := range []struct {
 		format uintptr
-		most   int
-	}{{cfUnicodeText, 4 * maxCopy}, {format("PNG"), maxCopy}, {cfDIB, 4*raster.MaxCopied + 4096}} {
-		if raw, err = data(f.format, f.most); raw != nil || err != nil {
+		limit  int
+	}{{cfUnicodeText, 4 * maxCopy}, {formatID("PNG"), maxCopy}, {cfDIB, 4*raster.MaxCopied + 4096}} {
+		if raw, err = getData(f.format, f.limit); raw != nil || err != nil {
 			return f.format, raw, err
 		}
 	}
 	return 0, nil, nil
 }
 
-func convert(format uintptr, raw []byte) (copies.Content, error) {
+func convertToContent(format uintptr, raw []byte) (copies.Content, error) {
 	switch format {
 	case cfUnicodeText:
 		units := make([]uint16, len(raw)/2)

@@ -17,38 +17,41 @@ import (
 )
 
 const (
-	// sessionEvery is how often is looked who is logged in to the display's session,
-	// othersEvery the same for all, of which a server may have hundreds.
-	sessionEvery = 250 * time.Millisecond
-	othersEvery  = 2 * time.Second
-	// mostDamage bounds the rectangles that wait for a viewer.
-	mostDamage = 1024
+	// sessionPollInterval is how often the user of the display's Windows session is checked.
+	// displayPollInterval is the same for all sessions, of which a server may have hundreds.
+	sessionPollInterval = 250 * time.Millisecond
+	displayPollInterval = 2 * time.Second
+	// maxDamageRects limits the changed rectangles that wait for a viewer. More are merged into
+	// one.
+	maxDamageRects = 1024
 )
 
-// display is one viewer's helper, and what it has told.
+// display is the node's side of one viewer's connection to a Windows session. It holds the helper
+// process in that session, and the state that the helper has reported. It implements
+// screen.Display.
 type display struct {
-	backend *Backend
-	session winSession
-	helper  *process
-	woken   chan struct{}
-	life    context.Context //nolint:containedctx // Source's calls have none; its cause wraps ErrGone
-	end     context.CancelCauseFunc
-	work    sync.WaitGroup
+	backend    *Backend
+	session    winSession
+	helper     *helperProcess
+	woken      chan struct{}
+	ctx        context.Context //nolint:containedctx // Source's calls have none; its cause wraps ErrGone
+	cancel     context.CancelCauseFunc
+	goroutines sync.WaitGroup
 
-	// Of the goroutine that has the Source.
+	// Only the goroutine that calls the screen.Source methods uses these fields.
 	shared  section
 	grabbed []byte
-	unread  bool // the helper has yet to hear that its last picture was read
-	seated  bool
+	unread  bool // the helper has not yet been told that its last frame was read
+	hadSeat bool // input was allowed, so keys may be down
 
-	mu      sync.Mutex
-	all     []screen.Named
-	others  bool // than were told
-	changed bool // since Layout
-	damage  []image.Rectangle
-	pointer image.Point
-	cursor  *screen.Cursor // nil once it is told
-	seat    *seat
+	mu              sync.Mutex
+	displays        []screen.Named
+	displaysChanged bool // since the last call of Displays
+	layoutChanged   bool // since Layout
+	damage          []image.Rectangle
+	pointer         image.Point
+	cursor          *screen.Cursor // a new shape that Cursor has not returned yet
+	seat            *seat
 }
 
 func (d *display) wake() {
@@ -58,115 +61,122 @@ func (d *display) wake() {
 	}
 }
 
-// watch ends the display with ctx, the helper or the session.
-func (d *display) watch(ctx context.Context) {
+// watchSession ends the display when ctx, the helper or the Windows session ends.
+func (d *display) watchSession(ctx context.Context) {
 	defer d.wake()
-	own := time.NewTicker(sessionEvery)
-	others := time.NewTicker(othersEvery)
-	defer own.Stop()
-	defer others.Stop()
+	sessionTicker := time.NewTicker(sessionPollInterval)
+	displayTicker := time.NewTicker(displayPollInterval)
+	defer sessionTicker.Stop()
+	defer displayTicker.Stop()
+
 	for {
 		select {
-		case <-d.life.Done():
+		case <-d.ctx.Done():
 			return
 		case <-ctx.Done():
-			d.end(screen.ErrGone)
-		case <-d.helper.gone:
-			d.list()
-			d.end(errHelperEnded)
-		case <-own.C:
-			_, _ = d.current()
-		case <-others.C:
-			d.list()
+			d.cancel(screen.ErrGone)
+		case <-d.helper.exited:
+			d.refreshDisplays()
+			d.cancel(errHelperEnded)
+		case <-sessionTicker.C:
+			_, _ = d.checkSession()
+		case <-displayTicker.C:
+			d.refreshDisplays()
 		}
 	}
 }
 
-// list looks what displays there are.
-func (d *display) list() {
-	all, _ := d.backend.sessions(allSessions) // none, where they cannot be listed
+// refreshDisplays updates the list of the machine's displays.
+func (d *display) refreshDisplays() {
+	all, _ := d.backend.listSessions(allSessions) // an error counts as an empty list
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if now := named(all); !slices.Equal(now, d.all) {
-		d.all = now
-		d.others = true
+	if current := toDisplays(all); !slices.Equal(current, d.displays) {
+		d.displays = current
+		d.displaysChanged = true
 		d.wake()
 	}
 }
 
-// current is the session as it is now. Where it has left the screen or is another person's,
-// the display ends.
-func (d *display) current() (winSession, error) {
-	found, err := d.backend.sessions(d.session.id)
-	if i := slices.IndexFunc(found, d.session.is); i >= 0 {
-		return found[i], context.Cause(d.life)
+// checkSession returns the current state of the Windows session. If it has left the screen or has
+// another user, the display ends.
+func (d *display) checkSession() (winSession, error) {
+	found, err := d.backend.listSessions(d.session.id)
+	if i := slices.IndexFunc(found, d.session.sameAs); i >= 0 {
+		return found[i], context.Cause(d.ctx)
 	}
-	d.list()
-	d.end(errors.Join(fmt.Errorf("the session has left the screen or has another user: %w", screen.ErrGone), err))
-	return winSession{}, context.Cause(d.life)
+
+	d.refreshDisplays()
+	d.cancel(errors.Join(fmt.Errorf("the session has left the screen or has another user: %w", screen.ErrGone), err))
+	return winSession{}, context.Cause(d.ctx)
 }
 
-// hear takes the helper's reports.
-func (d *display) hear(r report) {
+// handleReport applies a report from the helper.
+func (d *display) handleReport(r report) {
 	if r.Log != "" {
 		d.backend.cfg.Log.Info("screen is captured", "display", d.Name(), "by", r.Log)
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if r.Picture != nil {
-		d.changed = false
+		d.layoutChanged = false
 		d.damage = nil
 	}
-	d.changed = d.changed || r.Changed
-	if d.damage = append(d.damage, r.Damage...); len(d.damage) > mostDamage {
-		d.damage = []image.Rectangle{bounds(d.damage)}
+	d.layoutChanged = d.layoutChanged || r.Changed
+	d.damage = append(d.damage, r.Damage...)
+	if len(d.damage) > maxDamageRects {
+		d.damage = []image.Rectangle{boundingBox(d.damage)}
 	}
+
 	if r.Pointer != nil {
 		d.pointer = *r.Pointer
 	}
 	if r.Cursor != nil {
 		d.cursor = r.Cursor
 	}
+
 	if d.seat != nil {
-		d.seat.hear(r)
+		d.seat.handleReport(r)
 	}
 	if r.Changed || len(r.Damage) > 0 || r.Cursor != nil {
 		d.wake()
 	}
 }
 
-func bounds(all []image.Rectangle) (out image.Rectangle) {
+func boundingBox(all []image.Rectangle) (out image.Rectangle) {
 	for _, r := range all {
 		out = out.Union(r)
 	}
 	return out
 }
 
-func (d *display) Name() string           { return d.session.name() }
+func (d *display) Name() string           { return d.session.displayName() }
 func (d *display) Owner() string          { return d.session.user }
 func (d *display) Woken() <-chan struct{} { return d.woken }
 
 func (d *display) Displays() ([]screen.Named, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	others := d.others
-	d.others = false
-	return d.all, others
+	changed := d.displaysChanged
+	d.displaysChanged = false
+	return d.displays, changed
 }
 
 func (d *display) Layout() (screen.Layout, error) {
-	answer, err := d.helper.ask(d.life, request{Op: opLayout})
+	response, err := d.helper.sendWithTimeout(d.ctx, request{Op: opLayout})
 	if err == nil {
 		d.shared.close()
-		d.shared, err = adopt(d.helper.handle, answer.Picture.Section, answer.Picture.Size)
+		d.shared, err = openHelperSection(d.helper.handle, response.Picture.Section, response.Picture.Size)
 	}
 	if errors.Is(err, screen.ErrGone) {
 		return screen.Layout{}, err
 	}
 	if err != nil {
-		return screen.Layout{}, unreachable(err)
+		return screen.Layout{}, unavailableError(err)
 	}
-	l := screen.Layout{Size: d.shared.Size, Monitors: answer.Picture.Monitors, Limits: []words.Sentence{words.NoVideoOnWindows.Say()}}
+
+	l := screen.Layout{Size: d.shared.Size, Monitors: response.Picture.Monitors, Limits: []words.Sentence{words.NoVideoOnWindows.Say()}}
 	if !isSystem() {
 		l.Limits = append(l.Limits, words.NotAService.Say())
 	}
@@ -174,12 +184,13 @@ func (d *display) Layout() (screen.Layout, error) {
 	return l, nil
 }
 
-// stale is why the last Layout no longer holds, d.mu held.
-func (d *display) stale() error {
-	if d.life.Err() == nil && d.changed {
+// checkState returns an error if the display has ended, or changed since the last Layout. The
+// caller holds d.mu.
+func (d *display) checkState() error {
+	if d.ctx.Err() == nil && d.layoutChanged {
 		return screen.ErrChanged
 	}
-	return context.Cause(d.life)
+	return context.Cause(d.ctx)
 }
 
 func (d *display) Damage() ([]image.Rectangle, error) {
@@ -188,24 +199,26 @@ func (d *display) Damage() ([]image.Rectangle, error) {
 	damage := d.damage
 	d.damage = nil
 	d.unread = d.unread || len(damage) > 0
-	return damage, d.stale()
+	return damage, d.checkState()
 }
 
-// Grab may copy pixels that the helper is writing. It reports them as damage afterwards.
+// Grab may copy pixels while the helper writes them. The helper then reports them as changed.
 func (d *display) Grab(r image.Rectangle) ([]byte, error) {
 	d.mu.Lock()
-	err := d.stale()
+	err := d.checkState()
 	d.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
+
 	d.grabbed = d.grabbed[:0]
 	for y := r.Min.Y; y < r.Max.Y; y++ {
 		d.grabbed = append(d.grabbed, d.shared.Row(r, y)...)
 	}
+
 	if d.unread {
 		d.unread = false
-		d.helper.post(request{Op: opTaken})
+		d.helper.sendOneWay(request{Op: opFrameRead})
 	}
 	return d.grabbed, nil
 }
@@ -218,73 +231,75 @@ func (d *display) Cursor() (c screen.Cursor, changed bool, err error) {
 		changed = true
 		d.cursor = nil
 	}
-	return c, changed, context.Cause(d.life)
+	return c, changed, context.Cause(d.ctx)
 }
 
 func (d *display) Pointer() (image.Point, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.pointer, context.Cause(d.life)
+	return d.pointer, context.Cause(d.ctx)
 }
 
-// Resize refuses: a person's monitor must not change because somebody looks.
+// Resize always refuses, because a session must not change the local user's monitor.
 func (*display) Resize(image.Point) error { return screen.Unable(words.FixedSize.Say()) }
 
-// Ask implements screen.Person. Only the session's own user is asked: at a log-in or lock
-// screen, whoever passes by would answer for them.
+// Ask implements screen.Person. Only the session's own user is asked for consent: at a log-in or
+// lock screen, any passer-by could answer for them.
 func (d *display) Ask(ctx context.Context, w screen.Watching) error {
-	if err := d.attended(); err != nil {
+	if err := d.checkUserPresent(); err != nil {
 		return err
 	}
-	if err := d.show(ctx, request{Op: opAsk, Watching: w}); err != nil {
+	if err := d.showWindow(ctx, request{Op: opAskConsent, Watching: w}); err != nil {
 		return err
 	}
-	return d.attended()
+	return d.checkUserPresent()
 }
 
-func (d *display) attended() error {
-	s, err := d.current()
+func (d *display) checkUserPresent() error {
+	s, err := d.checkSession()
 	if err == nil && (s.user == "" || s.locked) {
 		return screen.ErrNobody
 	}
 	return err
 }
 
-// Tell implements screen.Person.
+// Tell implements screen.Person. It shows the banner that names the technician.
 func (d *display) Tell(ctx context.Context, w screen.Watching) error {
-	row, back := d.backend.rows.Take(d.Name())
-	defer back()
-	err := d.show(ctx, request{Op: opTell, Watching: w, Row: row})
-	if errors.Is(err, screen.ErrGone) { // so is the picture: nobody has taken the banner away
+	row, freeRow := d.backend.bannerRows.Take(d.Name())
+	defer freeRow()
+	err := d.showWindow(ctx, request{Op: opShowBanner, Watching: w, Row: row})
+	if errors.Is(err, screen.ErrGone) { // the picture has ended too, so this is not a removed banner
 		<-ctx.Done()
 	}
 	return err
 }
 
-// show has a window shown until it is answered, or ctx or the display ends.
-func (d *display) show(ctx context.Context, r request) error {
+// showWindow has the helper show a window until it is answered, or ctx or the display ends.
+func (d *display) showWindow(ctx context.Context, r request) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(d.life, func() { cancel(context.Cause(d.life)) })()
-	_, err := d.helper.await(ctx, r)
+	defer context.AfterFunc(d.ctx, func() { cancel(context.Cause(d.ctx)) })()
+	_, err := d.helper.sendAndWait(ctx, r)
 	return err
 }
 
-// Close has another helper let go of keys and buttons where this one could not.
+// Close stops the helper. If it did not exit cleanly, a new helper releases the keys and buttons.
 func (d *display) Close() error {
-	d.end(screen.ErrGone)
-	d.work.Wait()
+	d.cancel(screen.ErrGone)
+	d.goroutines.Wait()
 	d.shared.close()
-	if d.helper.close() || !d.seated {
+
+	if d.helper.close() || !d.hadSeat {
 		return nil
 	}
-	if found, _ := d.backend.sessions(d.session.id); !slices.ContainsFunc(found, d.session.is) {
-		return nil // nothing is held where no screen is
+	if found, _ := d.backend.listSessions(d.session.id); !slices.ContainsFunc(found, d.session.sameAs) {
+		return nil // without a screen, nothing is left to release
 	}
-	sweeper, err := d.backend.start(d.session, func(report) {})
+
+	cleaner, err := d.backend.startHelper(d.session, func(report) {})
 	if err == nil {
-		defer sweeper.close()
-		_, err = sweeper.ask(context.Background(), request{Op: opSweep, Buttons: true})
+		defer cleaner.close()
+		_, err = cleaner.sendWithTimeout(context.Background(), request{Op: opReleaseStuck, Buttons: true})
 	}
 	if err != nil {
 		d.backend.cfg.Log.Warn("keys may have stayed down", "display", d.Name(), "error", err)
@@ -299,7 +314,7 @@ type section struct {
 	address uintptr
 }
 
-// newSection makes the helper's.
+// newSection creates the shared picture, in the helper.
 func newSection(size image.Point) (section, error) {
 	h, err := windows.CreateFileMapping(windows.InvalidHandle, nil, windows.PAGE_READWRITE, 0, uint32(4*size.X*size.Y), nil)
 	if err != nil {
@@ -308,10 +323,10 @@ func newSection(size image.Point) (section, error) {
 	return mapSection(h, windows.FILE_MAP_WRITE, size)
 }
 
-// adopt opens a helper's for reading.
-func adopt(helper, theirs windows.Handle, size image.Point) (section, error) {
+// openHelperSection maps the helper's shared picture into the node, read-only.
+func openHelperSection(helper, helperSection windows.Handle, size image.Point) (section, error) {
 	var h windows.Handle
-	if err := windows.DuplicateHandle(helper, theirs, windows.CurrentProcess(), &h, windows.FILE_MAP_READ, false, 0); err != nil {
+	if err := windows.DuplicateHandle(helper, helperSection, windows.CurrentProcess(), &h, windows.FILE_MAP_READ, false, 0); err != nil {
 		return section{}, fmt.Errorf("open shared memory: %w", err)
 	}
 	return mapSection(h, windows.FILE_MAP_READ, size)
@@ -324,7 +339,7 @@ func mapSection(h windows.Handle, access uint32, size image.Point) (section, err
 		_ = windows.CloseHandle(h)
 		return section{}, fmt.Errorf("map shared memory: %w", err)
 	}
-	return section{raster.Picture{Pix: memory(address, n), Stride: 4 * size.X, Size: size}, h, address}, nil
+	return section{raster.Picture{Pix: bytesAt(address, n), Stride: 4 * size.X, Size: size}, h, address}, nil
 }
 
 func (s *section) close() {

@@ -19,7 +19,7 @@ import (
 // Wine has no Desktop Duplication, so it is tested against fakes.
 
 // fakeObject is a COM object with the given methods, and Release.
-func fakeObject(t *testing.T, methods map[int]any) object {
+func fakeObject(t *testing.T, methods map[int]any) comObject {
 	table := new([64]uintptr)
 	table[unknownRelease] = windows.NewCallback(func(uintptr) uintptr { return 0 })
 	for i, m := range methods {
@@ -29,13 +29,13 @@ func fakeObject(t *testing.T, methods map[int]any) object {
 	pins.Pin(table)
 	pins.Pin(&table)
 	t.Cleanup(pins.Unpin)
-	return object(uintptr(unsafe.Pointer(&table)))
+	return comObject(uintptr(unsafe.Pointer(&table)))
 }
 
 // put writes 32-bit fields at an address, as the headers lay them out.
 func put(address uintptr, fields ...uint32) {
 	for i, f := range fields {
-		binary.LittleEndian.PutUint32(memory(address+uintptr(4*i), 4), f)
+		binary.LittleEndian.PutUint32(bytesAt(address+uintptr(4*i), 4), f)
 	}
 }
 
@@ -53,8 +53,8 @@ func TestFramesOfARotatedMonitor(t *testing.T) {
 		textureGetDesc:        func(_, desc uintptr) uintptr { put(desc, 4, 2, 1, 1, 87, 1); return 0 },
 	})
 	o := &output{
-		bounds: image.Rect(1, 0, 3, 4), turn: raster.Rotate90,
-		device: fakeObject(t, map[int]any{deviceCreateTexture2D: func(_, _, _ uintptr, out *object) uintptr { *out = texture; return 0 }}),
+		bounds: image.Rect(1, 0, 3, 4), rotation: raster.Rotate90,
+		device: fakeObject(t, map[int]any{deviceCreateTexture2D: func(_, _, _ uintptr, out *comObject) uintptr { *out = texture; return 0 }}),
 		context: fakeObject(t, map[int]any{
 			contextCopyResource: func(_, _, _ uintptr) uintptr { return 0 },
 			contextMap: func(_, _, _, _, _, mapped uintptr) uintptr {
@@ -65,7 +65,7 @@ func TestFramesOfARotatedMonitor(t *testing.T) {
 			contextUnmap: func(_, _, _ uintptr) uintptr { open--; return 0 },
 		}),
 		duplication: fakeObject(t, map[int]any{
-			duplicationAcquireNextFrame: func(_, _, info uintptr, resource *object) uintptr {
+			duplicationAcquireNextFrame: func(_, _, info uintptr, resource *comObject) uintptr {
 				if acquired == 0 {
 					open++
 					put(info, presented, 0, 0, 0, 1, 0, 0, 0, 0, 0, 24+16)
@@ -97,7 +97,7 @@ func TestFramesOfARotatedMonitor(t *testing.T) {
 		for i := range 8 {
 			frame.Pix[i/4*pitch+i%4*4] = c.frame[i]
 		}
-		damage, err := outputs{o}.update(picture)
+		damage, err := outputs{o}.copyChanges(picture)
 		var got []byte
 		for pixel := range slices.Chunk(picture.Pix, 4) {
 			got = append(got, max(pixel[0], '.'))
@@ -116,7 +116,7 @@ type fakeDuplicator struct {
 
 func (f *fakeDuplicator) close() { f.open = false }
 
-func (f *fakeDuplicator) update(raster.Picture) ([]image.Rectangle, error) {
+func (f *fakeDuplicator) copyChanges(raster.Picture) ([]image.Rectangle, error) {
 	if f.fails != nil {
 		return nil, f.fails
 	}
@@ -125,30 +125,30 @@ func (f *fakeDuplicator) update(raster.Picture) ([]image.Rectangle, error) {
 }
 
 func TestGDIStandsInForDuplication(t *testing.T) {
-	ownThread()
+	lockToThread()
 	var changed bool
 	var refuses error
 	var tries int
 	fake := &fakeDuplicator{}
 	c := newCapturer(func(r report) { changed = changed || r.Changed })
-	c.duplicate = func(image.Rectangle, []screen.Monitor) (duplicator, error) {
+	c.openDuplication = func(image.Rectangle, []screen.Monitor) (duplicator, error) {
 		tries++
 		fake.open = refuses == nil
 		return fake, refuses
 	}
 	now := time.Unix(1, 0)
-	if _, err := c.layout(now); err != nil {
+	if _, err := c.startCapture(now); err != nil {
 		t.Fatal(err)
 	}
 	defer c.shared.close()
-	defer c.private.close()
+	defer c.gdiBuffer.close()
 	// byGDI tells whether the next look mends a wrong pixel, which the fake never does.
 	byGDI := func(after time.Duration) bool {
 		now = now.Add(after)
 		last := len(c.shared.Pix) - 4
-		c.shared.Pix[last] = ^c.private.Pix[last]
-		c.look(now)
-		return c.shared.Pix[last] == c.private.Pix[last]
+		c.shared.Pix[last] = ^c.gdiBuffer.Pix[last]
+		c.pollScreen(now)
+		return c.shared.Pix[last] == c.gdiBuffer.Pix[last]
 	}
 	if first, second := byGDI(0), byGDI(time.Second); !first || second || fake.frames != 1 {
 		t.Errorf("at first by GDI: %v, then: %v", first, second)
@@ -159,11 +159,11 @@ func TestGDIStandsInForDuplication(t *testing.T) {
 		t.Errorf("GDI does not take over: %+v, %d tries", fake, tries)
 	}
 	fake.fails, refuses = nil, errors.New("in use")
-	if first, second := byGDI(firstRetry), byGDI(firstRetry); !first || !second || tries != 2 {
+	if first, second := byGDI(minBackOff), byGDI(minBackOff); !first || !second || tries != 2 {
 		t.Errorf("%d tries while it is refused", tries)
 	}
 	refuses = nil
-	byGDI(firstRetry)
+	byGDI(minBackOff)
 	if byGDI(time.Second) || fake.frames != 2 {
 		t.Errorf("Duplication does not come back: %+v", fake)
 	}
@@ -175,7 +175,7 @@ func TestGDIStandsInForDuplication(t *testing.T) {
 		t.Errorf("%d tries of what is not supported", tries)
 	}
 	c.monitors = nil
-	c.look(now.Add(time.Second))
+	c.pollScreen(now.Add(time.Second))
 	if !changed {
 		t.Error("other monitors are not reported")
 	}

@@ -17,57 +17,61 @@ import (
 )
 
 const (
-	// patience is how long a helper may take to answer. The clipboard waits up to 30 s for a
+	// requestTimeout is how long a helper may take to respond. The clipboard waits up to 30 s for a
 	// program that hangs.
-	patience = 45 * time.Second
-	// parting is how long it may take to let go of keys and exit.
-	parting = 5 * time.Second
+	requestTimeout = 45 * time.Second
+	// exitTimeout is how long a helper may take to release the keys and exit.
+	exitTimeout = 5 * time.Second
 )
 
-// process is the node's end of a helper.
-type process struct {
-	handle   windows.Handle
-	requests chan request
-	gone     chan struct{} // closed when it has exited and all it said is read
-	hangUp   chan struct{}
-	work     sync.WaitGroup
+// helperProcess is the node's connection to a helper, which captures the screen and injects input
+// inside a Windows session. They exchange JSON requests and reports over two pipes.
+type helperProcess struct {
+	handle     windows.Handle
+	requests   chan request
+	exited     chan struct{} // closed when the helper has exited and all its reports are read
+	hangUp     chan struct{}
+	goroutines sync.WaitGroup
 
 	mu      sync.Mutex
-	last    uint64
-	waiting map[uint64]chan report
+	lastID  uint64
+	pending map[uint64]chan report
 }
 
-// start starts a helper in a session. news is called with each report, in order, and must
-// not block.
-func start(program []string, session uint32, news func(report)) (*process, error) {
-	theirIn, in, err := pipe()
+// startProcess starts a helper in a session. onReport is called with each report, in order, and
+// must not block.
+func startProcess(program []string, session uint32, onReport func(report)) (*helperProcess, error) {
+	helperIn, in, err := newPrivatePipe()
 	if err != nil {
 		return nil, err
 	}
-	out, theirOut, err := pipe()
+	out, helperOut, err := newPrivatePipe()
 	if err != nil {
-		return nil, errors.Join(err, theirIn.Close(), in.Close())
+		return nil, errors.Join(err, helperIn.Close(), in.Close())
 	}
-	handle, err := spawn(program, session, theirIn.Fd(), theirOut.Fd())
+
+	handle, err := spawnInSession(program, session, helperIn.Fd(), helperOut.Fd())
 	if err != nil {
-		return nil, errors.Join(err, theirIn.Close(), in.Close(), out.Close(), theirOut.Close())
+		return nil, errors.Join(err, helperIn.Close(), in.Close(), out.Close(), helperOut.Close())
 	}
-	p := &process{
-		handle: handle, requests: make(chan request, 16), gone: make(chan struct{}), hangUp: make(chan struct{}),
-		waiting: map[uint64]chan report{},
+
+	p := &helperProcess{
+		handle: handle, requests: make(chan request, 16), exited: make(chan struct{}), hangUp: make(chan struct{}),
+		pending: map[uint64]chan report{},
 	}
-	p.work.Go(func() { // which ends the other two
+
+	p.goroutines.Go(func() { // closing the helper's pipe ends stops the other two goroutines
 		_, _ = windows.WaitForSingleObject(handle, windows.INFINITE)
-		theirIn.Close()
-		theirOut.Close()
+		helperIn.Close()
+		helperOut.Close()
 	})
-	p.work.Go(func() { p.write(in) })
-	p.work.Go(func() { p.read(out, news) })
+	p.goroutines.Go(func() { p.writeRequests(in) })
+	p.goroutines.Go(func() { p.readReports(out, onReport) })
 	return p, nil
 }
 
-// pipe is one that no child inherits, unlike os.Pipe's.
-func pipe() (r, w *os.File, err error) {
+// newPrivatePipe returns a pipe that, unlike os.Pipe's, no child process inherits.
+func newPrivatePipe() (r, w *os.File, err error) {
 	var from, to windows.Handle
 	if err := windows.CreatePipe(&from, &to, nil, 64<<10); err != nil {
 		return nil, nil, fmt.Errorf("make a pipe: %w", err)
@@ -75,48 +79,52 @@ func pipe() (r, w *os.File, err error) {
 	return os.NewFile(uintptr(from), "pipe"), os.NewFile(uintptr(to), "pipe"), nil
 }
 
-// spawn starts the program on a session's screen. Handles are not inherited across
-// sessions, so it is told where to fetch its two.
-func spawn(program []string, session uint32, in, out uintptr) (windows.Handle, error) {
-	born, err := birth(windows.CurrentProcess())
+// spawnInSession starts the program on a session's screen. Handles are not inherited across
+// sessions, so the arguments tell the program how to fetch its two pipes from this process.
+func spawnInSession(program []string, session uint32, in, out uintptr) (windows.Handle, error) {
+	createdAt, err := creationTime(windows.CurrentProcess())
 	if err != nil {
 		return 0, err
 	}
-	line := append(append([]string{}, program[1:]...), helperWord)
-	for _, n := range []uint64{uint64(windows.GetCurrentProcessId()), born, uint64(in), uint64(out)} {
+	line := append(append([]string{}, program[1:]...), helperCommand)
+	for _, n := range []uint64{uint64(windows.GetCurrentProcessId()), createdAt, uint64(in), uint64(out)} {
 		line = append(line, strconv.FormatUint(n, 10))
 	}
+
 	folder, err := windows.GetSystemDirectory()
 	if err != nil {
 		return 0, fmt.Errorf("find the system folder: %w", err)
 	}
-	var token windows.Token // none is this process's
+
+	var token windows.Token // zero means this process's token
 	if session != ownSession() {
 		if token, err = tokenIn(session, windows.TokenPrimary); err != nil {
 			return 0, err
 		}
 		defer token.Close()
 	}
+
 	const forceOffFeedback = 0x80 // no busy pointer
-	startup := windows.StartupInfo{Desktop: wide(`WinSta0\Default`), Flags: forceOffFeedback}
+	startup := windows.StartupInfo{Desktop: toUTF16(`WinSta0\Default`), Flags: forceOffFeedback}
 	startup.Cb = uint32(unsafe.Sizeof(startup))
-	var made windows.ProcessInformation
-	path := wide(program[0])
-	command := wide(windows.ComposeCommandLine(line))
+	var created windows.ProcessInformation
+	path := toUTF16(program[0])
+	command := toUTF16(windows.ComposeCommandLine(line))
 	if token == 0 {
-		err = windows.CreateProcess(path, command, nil, nil, false, windows.DETACHED_PROCESS, nil, wide(folder), &startup, &made)
+		err = windows.CreateProcess(path, command, nil, nil, false, windows.DETACHED_PROCESS, nil, toUTF16(folder), &startup, &created)
 	} else {
-		err = windows.CreateProcessAsUser(token, path, command, nil, nil, false, windows.DETACHED_PROCESS, nil, wide(folder), &startup, &made)
+		err = windows.CreateProcessAsUser(token, path, command, nil, nil, false, windows.DETACHED_PROCESS, nil, toUTF16(folder), &startup, &created)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("start %s: %w", program[0], err)
 	}
-	_ = windows.CloseHandle(made.Thread)
-	return made.Process, nil
+
+	_ = windows.CloseHandle(created.Thread)
+	return created.Process, nil
 }
 
-// birth tells a process from a later one with the same ID.
-func birth(process windows.Handle) (uint64, error) {
+// creationTime returns when a process started, to distinguish it from a later one with the same ID.
+func creationTime(process windows.Handle) (uint64, error) {
 	var created, other windows.Filetime
 	if err := windows.GetProcessTimes(process, &created, &other, &other, &other); err != nil {
 		return 0, fmt.Errorf("ask when the node started: %w", err)
@@ -124,7 +132,7 @@ func birth(process windows.Handle) (uint64, error) {
 	return uint64(created.HighDateTime)<<32 | uint64(created.LowDateTime), nil
 }
 
-func (p *process) write(to *os.File) {
+func (p *helperProcess) writeRequests(to *os.File) {
 	defer to.Close()
 	encoder := json.NewEncoder(to)
 	for {
@@ -140,8 +148,8 @@ func (p *process) write(to *os.File) {
 	}
 }
 
-func (p *process) read(from *os.File, news func(report)) {
-	defer close(p.gone)
+func (p *helperProcess) readReports(from *os.File, onReport func(report)) {
+	defer close(p.exited)
 	defer from.Close()
 	decoder := json.NewDecoder(from)
 	for {
@@ -150,49 +158,51 @@ func (p *process) read(from *os.File, news func(report)) {
 			p.kill()
 			return
 		}
-		news(r)
+		onReport(r)
+
 		p.mu.Lock()
-		answer := p.waiting[r.ID]
-		delete(p.waiting, r.ID)
+		response := p.pending[r.ID]
+		delete(p.pending, r.ID)
 		p.mu.Unlock()
-		if answer != nil {
-			answer <- r
+		if response != nil {
+			response <- r
 		}
 	}
 }
 
-func (p *process) kill() {
+func (p *helperProcess) kill() {
 	if state, _ := windows.WaitForSingleObject(p.handle, 0); state != windows.WAIT_OBJECT_0 {
-		_ = windows.TerminateProcess(p.handle, 1) // fails where it has ended meanwhile
+		_ = windows.TerminateProcess(p.handle, 1) // fails if the helper has exited meanwhile
 	}
 }
 
-// post sends a request that has no answer, unless the helper has stopped reading.
-func (p *process) post(r request) {
+// sendOneWay sends a request that has no response. It drops it if the helper has stopped reading.
+func (p *helperProcess) sendOneWay(r request) {
 	select {
 	case p.requests <- r:
 	default:
 	}
 }
 
-// await gives a request's answer, however long that takes. When ctx ends, the request is
-// cancelled.
-func (p *process) await(ctx context.Context, r request) (report, error) {
-	answer := make(chan report, 1)
+// sendAndWait sends a request, and waits for the response without a timeout. When ctx ends, the
+// request is cancelled.
+func (p *helperProcess) sendAndWait(ctx context.Context, r request) (report, error) {
+	response := make(chan report, 1)
 	p.mu.Lock()
-	p.last++
-	r.ID = p.last
-	p.waiting[p.last] = answer
+	p.lastID++
+	r.ID = p.lastID
+	p.pending[p.lastID] = response
 	p.mu.Unlock()
+
 	for requests := p.requests; ; requests = nil {
 		select {
 		case requests <- r:
-		case a := <-answer:
-			return a, a.Outcome.err()
-		case <-p.gone:
+		case a := <-response:
+			return a, a.Outcome.toError()
+		case <-p.exited:
 			return report{}, errHelperEnded
 		case <-ctx.Done():
-			p.post(request{ID: r.ID, Op: opCancel})
+			p.sendOneWay(request{ID: r.ID, Op: opCancel})
 			return report{}, context.Cause(ctx)
 		}
 	}
@@ -200,21 +210,23 @@ func (p *process) await(ctx context.Context, r request) (report, error) {
 
 var errHelperEnded = fmt.Errorf("the helper in the session has ended: %w", screen.ErrGone)
 
-// ask is await for what takes no time. A helper that hangs is ended.
-func (p *process) ask(ctx context.Context, r request) (report, error) {
-	defer time.AfterFunc(patience, p.kill).Stop()
-	return p.await(ctx, r)
+// sendWithTimeout is sendAndWait for quick requests. It kills the helper after requestTimeout.
+func (p *helperProcess) sendWithTimeout(ctx context.Context, r request) (report, error) {
+	defer time.AfterFunc(requestTimeout, p.kill).Stop()
+	return p.sendAndWait(ctx, r)
 }
 
-// close ends the helper, and tells whether it has let go of what it held.
-func (p *process) close() (orderly bool) {
+// close stops the helper, and reports whether it exited cleanly, which means that it has released
+// its keys and buttons.
+func (p *helperProcess) close() (orderly bool) {
 	close(p.hangUp)
 	select {
-	case <-p.gone:
-	case <-time.After(parting):
+	case <-p.exited:
+	case <-time.After(exitTimeout):
 		p.kill()
 	}
-	p.work.Wait()
+	p.goroutines.Wait()
+
 	var code uint32
 	err := windows.GetExitCodeProcess(p.handle, &code)
 	_ = windows.CloseHandle(p.handle)

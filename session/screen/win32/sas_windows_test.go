@@ -30,7 +30,7 @@ func TestAnUnsetSASPolicyIsSetForOneCall(t *testing.T) {
 			}
 		}
 		during := notSent
-		err := allowingSAS(func() error { during = policy(); return failure })
+		err := withSASAllowed(func() error { during = policy(); return failure })
 		if during != want || policy() != before || err == nil || errors.Is(err, failure) == (want == notSent) {
 			t.Errorf("a policy of %d is %d during the call, want %d, and %d after it: %v", before, during, want, policy(), err)
 		}

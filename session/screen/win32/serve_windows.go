@@ -16,28 +16,32 @@ import (
 	"warren/session/screen"
 )
 
-// helperWord is the first argument of the program where it is a helper. Then come the node's
-// process ID, when it started, and its handles of the two pipes.
-const helperWord = "screen-helper"
+// helperCommand is the first argument that makes this binary run as a screen helper. It is followed
+// by the node's process ID, its creation time, and its handles of the two pipes.
+const helperCommand = "screen-helper"
 
-// RunHelper is main for this program where a backend has started it, and gives the exit code.
-// Otherwise ours is false, and it has done nothing.
-func RunHelper(args []string) (code int, ours bool) {
-	if len(args) != 6 || args[1] != helperWord {
+// RunHelper is the main function of the helper process, which captures the screen and injects input
+// inside a Windows session. It returns the exit code. If args are not a helper's, it does nothing,
+// and handled is false.
+func RunHelper(args []string) (code int, handled bool) {
+	if len(args) != 6 || args[1] != helperCommand {
 		return 0, false
 	}
+
 	in, out, err := fetchPipes(args[2:])
 	if err != nil {
-		fmt.Fprintf(os.Stderr, "warren: %s is for the node alone: %v\n", helperWord, err)
+		fmt.Fprintf(os.Stderr, "warren: %s is for the node alone: %v\n", helperCommand, err)
 		return 1, true
 	}
+
 	useRealPixels()
-	call(immDisableIME, math.MaxUint32) // on all threads: the user's input methods would run as SYSTEM
-	serve(in, out)
+	callProc(immDisableIME, math.MaxUint32) // on all threads: the user's input methods would run as SYSTEM
+	serveRequests(in, out)
 	return 0, true
 }
 
-// fetchPipes copies two handles out of the node, which only the node's own account may.
+// fetchPipes duplicates the two pipe handles from the node. Only the node's own account may do
+// that.
 func fetchPipes(args []string) (in, out *os.File, err error) {
 	var n [4]uint64
 	for i := range n {
@@ -45,14 +49,16 @@ func fetchPipes(args []string) (in, out *os.File, err error) {
 			return nil, nil, err
 		}
 	}
+
 	node, err := windows.OpenProcess(windows.PROCESS_DUP_HANDLE|windows.PROCESS_QUERY_LIMITED_INFORMATION, false, uint32(n[0]))
 	if err != nil {
 		return nil, nil, fmt.Errorf("open the node: %w", err)
 	}
 	defer windows.CloseHandle(node) //nolint:errcheck // it was only read
-	if born, err := birth(node); err != nil || born != n[1] {
+	if createdAt, err := creationTime(node); err != nil || createdAt != n[1] {
 		return nil, nil, errors.Join(errors.New("the node has ended"), err)
 	}
+
 	var pipes [2]*os.File
 	for i := range pipes {
 		var h windows.Handle
@@ -66,40 +72,43 @@ func fetchPipes(args []string) (in, out *os.File, err error) {
 
 // reporter writes to the node, from any goroutine.
 type reporter struct {
-	mu sync.Mutex
-	to *json.Encoder
+	mu      sync.Mutex
+	encoder *json.Encoder
 }
 
-func (r *reporter) report(news report) {
+func (r *reporter) sendReport(update report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	_ = r.to.Encode(news) // serve sees that the node is gone
+	_ = r.encoder.Encode(update) // serveRequests notices when the node is gone
 }
 
-// answer reports the end of a request that waits for it.
-func (r *reporter) answer(to request, err error) {
+// sendResponse reports the outcome of a request, if the node is waiting for it.
+func (r *reporter) sendResponse(to request, err error) {
 	if to.ID != 0 {
-		r.report(report{ID: to.ID, Outcome: outcomeOf(err)})
+		r.sendReport(report{ID: to.ID, Outcome: outcomeOf(err)})
 	}
 }
 
-// serve does what the node asks until it hangs up or dies, and then lets go of all keys. The
+// serveRequests handles the node's requests until the pipe closes, and then releases all keys. The
 // other threads end with the process, since they may be waiting for other programs.
-func serve(in io.Reader, out io.Writer) {
-	node := &reporter{to: json.NewEncoder(out)}
-	// Room for what a node has under way, so that a thread that hangs holds up no other.
-	const room = 16
-	toCapturer := make(chan request, room)
-	toHands := make(chan request, room)
-	toClipboard := make(chan request, room)
+func serveRequests(in io.Reader, out io.Writer) {
+	node := &reporter{encoder: json.NewEncoder(out)}
+
+	// The queues hold all requests that a node has in flight, so a hung thread blocks no other.
+	const queueSize = 16
+	toCapturer := make(chan request, queueSize)
+	toInjector := make(chan request, queueSize)
+	toClipboard := make(chan request, queueSize)
+
 	released := make(chan struct{})
-	go newCapturer(node.report).run(toCapturer)
+	go newCapturer(node.sendReport).run(toCapturer)
 	go (&clipboard{node: node}).run(toClipboard)
 	go func() {
 		defer close(released)
-		(&hands{node: node}).run(toHands, toCapturer)
+		(&injector{node: node}).run(toInjector, toCapturer)
 	}()
-	shown := map[uint64]context.CancelFunc{}
+
+	cancelByID := map[uint64]context.CancelFunc{}
 	for decoder := json.NewDecoder(in); ; {
 		var r request
 		if decoder.Decode(&r) != nil {
@@ -107,36 +116,37 @@ func serve(in io.Reader, out io.Writer) {
 		}
 		switch r.Op {
 		case opGreet:
-			node.answer(r, nil)
-		case opLayout, opTaken:
+			node.sendResponse(r, nil)
+		case opLayout, opFrameRead:
 			toCapturer <- r
-		case opInput, opRest, opSweep:
-			toHands <- r
-		case opCopy, opWatch:
+		case opInput, opSuspendInput, opReleaseStuck:
+			toInjector <- r
+		case opCopy, opWatchClipboard:
 			toClipboard <- r
-		case opAsk, opTell:
-			shown[r.ID] = present(node, r)
+		case opAskConsent, opShowBanner:
+			cancelByID[r.ID] = startWindow(node, r)
 		case opCancel:
-			if cancel := shown[r.ID]; cancel != nil {
+			if cancel := cancelByID[r.ID]; cancel != nil {
 				cancel()
 			}
 		default:
-			node.answer(r, fmt.Errorf("the program on disk does not know %q; restart the node", r.Op))
+			node.sendResponse(r, fmt.Errorf("the program on disk does not know %q; restart the node", r.Op))
 		}
 	}
-	close(toHands)
+
+	close(toInjector)
 	<-released
 }
 
-// present shows the question or the banner until it is answered or cancelled.
-func present(node *reporter, r request) context.CancelFunc {
+// startWindow shows the consent dialog or the banner until it is answered or cancelled.
+func startWindow(node *reporter, r request) context.CancelFunc {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
-		if r.Op == opAsk {
+		if r.Op == opAskConsent {
 			wakeMonitors()
-			node.answer(r, ask(ctx, r.Watching, screen.AskTime))
+			node.sendResponse(r, askConsent(ctx, r.Watching, screen.AskTime))
 		} else {
-			node.answer(r, tell(ctx, r.Watching, r.Row))
+			node.sendResponse(r, showBanner(ctx, r.Watching, r.Row))
 		}
 	}()
 	return cancel

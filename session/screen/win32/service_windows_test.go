@@ -98,11 +98,11 @@ func TestAServiceReachesTheUsersScreen(t *testing.T) {
 // session, and accepts a token for any.
 func TestHelperWithAnotherSessionsToken(t *testing.T) {
 	underWine(t, "name a session that is not there")
-	helper, err := New(Config{}).start(winSession{id: ownSession() + 1}, func(report) {})
+	helper, err := New(Config{}).startHelper(winSession{id: ownSession() + 1}, func(report) {})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := helper.ask(t.Context(), request{Op: opGreet}); !helper.close() || err != nil {
+	if _, err := helper.sendWithTimeout(t.Context(), request{Op: opGreet}); !helper.close() || err != nil {
 		t.Errorf("it does not answer and exit in order: %v", err)
 	}
 }

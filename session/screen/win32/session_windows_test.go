@@ -52,18 +52,18 @@ func TestPictureIsWhatWasPainted(t *testing.T) {
 	v.until(t, "the pointer's shape", func() bool { return v.cursor.GetWidth() > 0 })
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if r := v.ready; r.GetOwner() == "" || !r.GetControl() || len(r.GetMonitors()) != len(monitors()) || !slices.Contains(r.GetLimits(), words.NoVideoOnWindows.Say().String()) {
+	if r := v.ready; r.GetOwner() == "" || !r.GetControl() || len(r.GetMonitors()) != len(listMonitors()) || !slices.Contains(r.GetLimits(), words.NoVideoOnWindows.Say().String()) {
 		t.Errorf("ready: %v", r)
 	}
 }
 
 // TestEachMonitor looks at one after the other, and points at it.
 func TestEachMonitor(t *testing.T) {
-	if os.Getenv("WARREN_MONITORS") == "2" && len(monitors()) != 2 {
-		t.Fatalf("monitors: %v", monitors())
+	if os.Getenv("WARREN_MONITORS") == "2" && len(listMonitors()) != 2 {
+		t.Fatalf("monitors: %v", listMonitors())
 	}
 	v := newMachine().control(t, session.Rights{})
-	for i, m := range monitors() {
+	for i, m := range listMonitors() {
 		t.Logf("%s at %v", m.name, m.bounds)
 		at := image.Pt(40, 90)
 		p := startProgram(t, "STATIC", 0, image.Rect(0, 0, 70, 50).Add(at).Add(m.bounds.Min))
@@ -75,7 +75,7 @@ func TestEachMonitor(t *testing.T) {
 		for _, to := range []image.Point{{1, 1}, {777, 333}, {1 << 20, 1 << 20}} {
 			v.send(t, pointer(to, 0))
 			waittest.Until(t, "the pointer at "+to.String(), func() bool {
-				return pointerPlace() == within(to.Add(m.bounds.Min), m.bounds)
+				return pointerPosition() == clampPoint(to.Add(m.bounds.Min), m.bounds)
 			})
 		}
 	}
@@ -110,9 +110,9 @@ func TestInputArrives(t *testing.T) {
 	editor.says(t, strings.Repeat("\r\n", 60))
 
 	const firstVisibleLine = 0xce
-	before := call(sendMessage, editor.handle, firstVisibleLine, 0, 0)
+	before := callProc(sendMessage, editor.handle, firstVisibleLine, 0, 0)
 	v.send(t, &warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Wheel{Wheel: &warrenv1.ScreenWheel{Dy: -240}}})
-	waittest.Until(t, "scrolling up", func() bool { return call(sendMessage, editor.handle, firstVisibleLine, 0, 0) < before })
+	waittest.Until(t, "scrolling up", func() bool { return callProc(sendMessage, editor.handle, firstVisibleLine, 0, 0) < before })
 
 	v.send(t, special("ctrl-alt-del"))
 	v.until(t, "word that Ctrl-Alt-Del takes a service", func() bool { return slices.Contains(v.notes, words.NotAService) })
@@ -132,7 +132,7 @@ func copyAsProgram(t *testing.T, p *program, data []byte, formats ...uintptr) {
 	waittest.Until(t, "a copy", func() (ok bool) {
 		p.do(func() {
 			ok = withClipboard(func() (err error) {
-				call(emptyClipboard)
+				callProc(emptyClipboard)
 				for _, f := range formats {
 					err = setData(f, data)
 				}
@@ -153,15 +153,15 @@ func TestClipboardBothWays(t *testing.T) {
 		copyIt    = 0x301
 	)
 	waittest.Until(t, "the copy is pasted", func() bool {
-		call(sendMessage, editor.handle, selectAll, 0, ^uintptr(0))
-		call(sendMessage, editor.handle, paste, 0, 0)
+		callProc(sendMessage, editor.handle, selectAll, 0, ^uintptr(0))
+		callProc(sendMessage, editor.handle, paste, 0, 0)
 		return editor.text() == "Grüße\r\n漢"
 	})
 	v.send(t, text("!"))
 	editor.says(t, "Grüße\r\n漢!")
-	call(sendMessage, editor.handle, selectAll, 0, ^uintptr(0))
-	for before := call(getClipboardSequenceNumber); call(getClipboardSequenceNumber) == before; {
-		call(sendMessage, editor.handle, copyIt, 0, 0)
+	callProc(sendMessage, editor.handle, selectAll, 0, ^uintptr(0))
+	for before := callProc(getClipboardSequenceNumber); callProc(getClipboardSequenceNumber) == before; {
+		callProc(sendMessage, editor.handle, copyIt, 0, 0)
 	}
 	v.until(t, "the device's copy", func() bool { return len(v.copied) > 0 })
 
@@ -174,7 +174,7 @@ func TestClipboardBothWays(t *testing.T) {
 	v.copy(t, copies.Content{Mime: copies.PNG, Data: encoded.Bytes()})
 	var dib []byte
 	waittest.Until(t, "a bitmap on the clipboard", func() bool {
-		editor.do(func() { _ = withClipboard(func() (err error) { dib, err = data(cfDIB, 1<<10); return err }) })
+		editor.do(func() { _ = withClipboard(func() (err error) { dib, err = getData(cfDIB, 1<<10); return err }) })
 		return dib != nil
 	})
 	copyAsProgram(t, editor, dib, cfDIB)
@@ -199,10 +199,10 @@ func TestClipboardKeepsToItsRights(t *testing.T) {
 	without, with := m.control(t, session.Rights{}), m.control(t, session.Rights{ClipboardOut: true})
 	with.copy(t, copies.Content{Mime: copies.Text, Data: []byte("in")})
 	with.until(t, "a refusal", func() bool { return slices.Contains(with.notes, words.NoCopyIn) })
-	copyAsProgram(t, editor, []byte("p\x00w\x00\x00\x00"), cfUnicodeText, format("ExcludeClipboardContentFromMonitorProcessing"))
+	copyAsProgram(t, editor, []byte("p\x00w\x00\x00\x00"), cfUnicodeText, formatID("ExcludeClipboardContentFromMonitorProcessing"))
 	editor.do(func() {
 		_ = withClipboard(func() error {
-			if _, raw, _ := read(); raw != nil {
+			if _, raw, _ := readClipboard(); raw != nil {
 				t.Errorf("a password manager's copy is read: %q", raw)
 			}
 			return nil
@@ -285,8 +285,8 @@ func TestNothingStaysDown(t *testing.T) {
 		waittest.Until(t, "all up", func() bool { return !holdsAny() })
 	})
 	t.Run("both were killed", func(t *testing.T) {
-		h := &hands{}
-		h.strike([]vkey.Stroke{{Key: vkey.Shift, Down: true}})
+		h := &injector{}
+		h.queueStrokes([]vkey.Stroke{{Key: vkey.Shift, Down: true}})
 		h.flush()
 		waittest.Until(t, "Shift down", holdsAny)
 		newMachine().control(t, session.Rights{})

@@ -22,14 +22,14 @@ type winSession struct {
 	locked  bool
 }
 
-func (s winSession) name() string { return fmt.Sprintf("session-%d", s.id) }
+func (s winSession) displayName() string { return fmt.Sprintf("session-%d", s.id) }
 
-// is tells that o is the same session of the same person.
-func (s winSession) is(o winSession) bool { return s.id == o.id && s.user == o.user }
+// sameAs reports whether o is the same session with the same user.
+func (s winSession) sameAs(o winSession) bool { return s.id == o.id && s.user == o.user }
 
-// rank puts a person at the console first, then people on Remote Desktop, then the console's
+// defaultRank puts a person at the console first, then people on Remote Desktop, then the console's
 // log-in screen.
-func (s winSession) rank() int {
+func (s winSession) defaultRank() int {
 	switch {
 	case s.user == "":
 		return 2
@@ -39,29 +39,30 @@ func (s winSession) rank() int {
 	return 1
 }
 
-func named(all []winSession) (out []screen.Named) {
+func toDisplays(all []winSession) (out []screen.Named) {
 	for _, s := range all {
-		out = append(out, screen.Named{Name: s.name(), Owner: s.user})
+		out = append(out, screen.Named{Name: s.displayName(), Owner: s.user})
 	}
 	return out
 }
 
-// choose finds the session of a display's name, or the first by rank.
-func choose(all []winSession, name string) (winSession, error) {
+// chooseSession returns the session with a display name, or the first by rank if name is empty.
+func chooseSession(all []winSession, name string) (winSession, error) {
 	if len(all) == 0 {
 		return winSession{}, &screen.Unavailable{Said: words.NoSession.Say()}
 	}
 	if name == "" {
-		return slices.MinFunc(all, func(a, b winSession) int { return cmp.Compare(a.rank(), b.rank()) }), nil
+		return slices.MinFunc(all, func(a, b winSession) int { return cmp.Compare(a.defaultRank(), b.defaultRank()) }), nil
 	}
+
 	var names []string
 	for _, s := range all {
-		if s.name() == name {
+		if s.displayName() == name {
 			return s, nil
 		}
-		names = append(names, s.name())
+		names = append(names, s.displayName())
 	}
-	return winSession{}, &screen.Unavailable{Said: words.OtherDisplays.Say(name, strings.Join(names, ", ")), Displays: named(all)}
+	return winSession{}, &screen.Unavailable{Said: words.OtherDisplays.Say(name, strings.Join(names, ", ")), Displays: toDisplays(all)}
 }
 
 func ownSession() (id uint32) {
@@ -74,30 +75,37 @@ func isSystem() bool {
 	return err == nil && u.User.Sid.IsWellKnown(windows.WinLocalSystemSid)
 }
 
-// allSessions is the ID of the services' session, which has no screen.
+// allSessions asks listSessions for every session. It is the ID of the services' session, which has
+// no screen and is never listed.
 const allSessions = 0
 
-// sessions are those that this process can start a helper in. A disconnected session has
-// no screen, and is none of them. only is the one that is asked for, or allSessions.
-func sessions(only uint32) (out []winSession, err error) {
+// listSessions returns the sessions in which this process can start a helper. Disconnected sessions
+// have no screen and are left out. only is the ID of the one session wanted, or allSessions.
+func listSessions(only uint32) (out []winSession, err error) {
 	listed, err := wts.Sessions()
 	if err != nil {
 		return nil, fmt.Errorf("list the sessions of Windows: %w", err)
 	}
+
 	own := ownSession()
 	console := windows.WTSGetActiveConsoleSessionId()
 	reachesAll := own == 0 || isSystem()
 	if len(listed) == 0 { // the console is known without a list
 		listed = []wts.Session{{ID: console, State: windows.WTSConnected}}
 	}
+
 	for _, info := range listed {
 		s := winSession{id: info.ID, console: info.ID == console}
-		shown := info.State == windows.WTSActive || s.console && info.State == windows.WTSConnected
-		if !shown || s.id == 0 || s.id != own && !reachesAll || only != allSessions && s.id != only {
+		atConsole := s.console && info.State == windows.WTSConnected
+		onScreen := s.id != 0 && (info.State == windows.WTSActive || atConsole)
+		reachable := s.id == own || reachesAll
+		wanted := only == allSessions || s.id == only
+		if !onScreen || !reachable || !wanted {
 			continue
 		}
+
 		domain, name, err := info.User()
-		if err != nil { // it has just ended
+		if err != nil { // the session has just ended
 			continue
 		}
 		s.user = name
@@ -110,13 +118,15 @@ func sessions(only uint32) (out []winSession, err error) {
 	return out, nil
 }
 
-// tokenIn is this process's token for a session. Another session than its own takes SYSTEM.
+// tokenIn returns a copy of this process's token for a session. Only SYSTEM may choose another
+// session than its own.
 func tokenIn(session uint32, kind uint32) (token windows.Token, err error) {
 	var own windows.Token
 	if err := windows.OpenProcessToken(windows.CurrentProcess(), windows.TOKEN_DUPLICATE|windows.TOKEN_QUERY, &own); err != nil {
 		return 0, fmt.Errorf("open the node's token: %w", err)
 	}
 	defer own.Close()
+
 	if err := windows.DuplicateTokenEx(own, windows.TOKEN_ALL_ACCESS, nil, windows.SecurityImpersonation, kind, &token); err != nil {
 		return 0, fmt.Errorf("copy the node's token: %w", err)
 	}

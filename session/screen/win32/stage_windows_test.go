@@ -60,15 +60,15 @@ func startProgram(t testing.TB, class string, style uintptr, r image.Rectangle) 
 	quit, gone := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(gone)
-		ownThread()
+		lockToThread()
 		const visible = 0x10000000
-		p.handle = call(createWindowEx, 0, uintptr(unsafe.Pointer(wide(class))), 0, wsPopup|visible|style,
+		p.handle = callProc(createWindowEx, 0, uintptr(unsafe.Pointer(toUTF16(class))), 0, wsPopup|visible|style,
 			uintptr(r.Min.X), uintptr(r.Min.Y), uintptr(r.Dx()), uintptr(r.Dy()), 0, 0, 0, 0)
-		defer call(destroyWindow, p.handle)
-		call(setForegroundWindow, p.handle)
-		call(setFocus, p.handle)
+		defer callProc(destroyWindow, p.handle)
+		callProc(setForegroundWindow, p.handle)
+		callProc(setFocus, p.handle)
 		for {
-			pump(10)
+			pumpMessages(10)
 			select {
 			case f := <-p.calls:
 				f()
@@ -105,15 +105,15 @@ func (p *program) do(f func()) {
 
 // paint fills the window with pixels, on its thread.
 func (p *program) paint(pixels []byte) {
-	dc := call(getDC, p.handle)
-	defer call(releaseDC, p.handle, dc)
+	dc := callProc(getDC, p.handle)
+	defer callProc(releaseDC, p.handle, dc)
 	w, h := uintptr(p.bounds.Dx()), uintptr(p.bounds.Dy())
-	call(stretchDIBits, dc, 0, 0, w, h, 0, 0, w, h, uintptr(unsafe.Pointer(&pixels[0])), uintptr(unsafe.Pointer(topDown(p.bounds.Size()))), 0, srcCopy)
+	callProc(stretchDIBits, dc, 0, 0, w, h, 0, 0, w, h, uintptr(unsafe.Pointer(&pixels[0])), uintptr(unsafe.Pointer(topDown(p.bounds.Size()))), 0, srcCopy)
 }
 
 func (p *program) text() string {
 	var text [4096]uint16
-	p.do(func() { call(getWindowText, p.handle, uintptr(unsafe.Pointer(&text)), uintptr(len(text))) })
+	p.do(func() { callProc(getWindowText, p.handle, uintptr(unsafe.Pointer(&text)), uintptr(len(text))) })
 	return windows.UTF16ToString(text[:])
 }
 
@@ -133,9 +133,9 @@ func shown(t *testing.T, class string) (handle uintptr, at image.Rectangle) {
 	t.Helper()
 	waittest.Until(t, class, func() bool {
 		var r windows.Rect
-		handle = find(class)
-		call(getWindowRect, handle, uintptr(unsafe.Pointer(&r)))
-		at = rectangle(r)
+		handle = findWindowByClass(class)
+		callProc(getWindowRect, handle, uintptr(unsafe.Pointer(&r)))
+		at = toRectangle(r)
 		return handle != 0 && windows.IsWindowVisible(windows.HWND(handle)) && at.Dx() > 100
 	})
 	return handle, at
@@ -154,7 +154,7 @@ func person(t *testing.T, does string) {
 	const xdotool = `Z:\usr\bin\xdotool`
 	underWine(t, "move the real mouse")
 	startup := windows.StartupInfo{Cb: uint32(unsafe.Sizeof(windows.StartupInfo{}))}
-	if err := windows.CreateProcess(wide(xdotool), wide("xdotool "+does), nil, nil, false, 0, nil, nil, &startup, &windows.ProcessInformation{}); err != nil {
+	if err := windows.CreateProcess(toUTF16(xdotool), toUTF16("xdotool "+does), nil, nil, false, 0, nil, nil, &startup, &windows.ProcessInformation{}); err != nil {
 		t.Fatalf("%v; try: apt install xdotool", err)
 	}
 }
@@ -170,8 +170,8 @@ type machine struct {
 
 func newMachine() *machine {
 	m := &machine{Backend: New(Config{})}
-	m.sessions = func(only uint32) ([]winSession, error) {
-		all, err := sessions(only)
+	m.listSessions = func(only uint32) ([]winSession, error) {
+		all, err := listSessions(only)
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if i := slices.IndexFunc(all, func(s winSession) bool { return s.id == ownSession() }); i >= 0 && m.change != nil {

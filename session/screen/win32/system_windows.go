@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// The calls that package windows lacks. Nothing is loaded before its first use.
+// The Windows API functions that package windows lacks. Each is loaded on its first use.
 //
 //nolint:gochecknoglobals // constants, but for the address that each finds once
 var (
@@ -95,21 +95,22 @@ var (
 	sendSAS            = windows.NewLazySystemDLL("sas.dll").NewProc("SendSAS")
 )
 
-// call gives a function's result, or 0 where this Windows lacks it.
+// callProc returns the result of a Windows function, or 0 if this version of Windows lacks it.
 //
 //go:uintptrescapes
-func call(p *windows.LazyProc, args ...uintptr) uintptr {
-	r, _ := try(p, args...)
+func callProc(p *windows.LazyProc, args ...uintptr) uintptr {
+	r, _ := tryProc(p, args...)
 	return r
 }
 
-// try calls a function whose result is 0 where it fails.
+// tryProc calls a Windows function that returns 0 on failure, and turns that into an error.
 //
 //go:uintptrescapes
-func try(p *windows.LazyProc, args ...uintptr) (uintptr, error) {
+func tryProc(p *windows.LazyProc, args ...uintptr) (uintptr, error) {
 	if err := p.Find(); err != nil {
 		return 0, err
 	}
+
 	r, _, err := p.Call(args...)
 	switch {
 	case r != 0:
@@ -120,17 +121,17 @@ func try(p *windows.LazyProc, args ...uintptr) (uintptr, error) {
 	return 0, fmt.Errorf("%s: %w", p.Name, err)
 }
 
-// memory is n bytes that Windows owns.
-func memory(address uintptr, n int) []byte {
+// bytesAt returns a slice over n bytes of memory that Windows owns.
+func bytesAt(address uintptr, n int) []byte {
 	return unsafe.Slice((*byte)(unsafe.Add(nil, address)), n)
 }
 
-func rectangle(r windows.Rect) image.Rectangle {
+func toRectangle(r windows.Rect) image.Rectangle {
 	return image.Rect(int(r.Left), int(r.Top), int(r.Right), int(r.Bottom))
 }
 
-// wide is s for Windows, up to its first NUL.
-func wide(s string) *uint16 {
+// toUTF16 converts s to a NUL-terminated string for Windows. The result is empty if s has a NUL.
+func toUTF16(s string) *uint16 {
 	p, err := windows.UTF16PtrFromString(s)
 	if err != nil {
 		return new(uint16)
@@ -145,67 +146,70 @@ const (
 	smXVirtualScreen = 76 // then y, width and height
 )
 
-func metric(index uintptr) int { return int(int32(call(getSystemMetrics, index))) }
+func systemMetric(index uintptr) int { return int(int32(callProc(getSystemMetrics, index))) }
 
-// virtualScreen holds all monitors. The primary one's corner is at 0, 0.
+// virtualScreen returns the bounds of all monitors together. The primary one's corner is at 0, 0.
 func virtualScreen() image.Rectangle {
-	at := image.Pt(metric(smXVirtualScreen), metric(smXVirtualScreen+1))
-	return image.Rectangle{Min: at, Max: at.Add(image.Pt(metric(smXVirtualScreen+2), metric(smXVirtualScreen+3)))}
+	at := image.Pt(systemMetric(smXVirtualScreen), systemMetric(smXVirtualScreen+1))
+	return image.Rectangle{Min: at, Max: at.Add(image.Pt(systemMetric(smXVirtualScreen+2), systemMetric(smXVirtualScreen+3)))}
 }
 
-// useRealPixels has Windows scale no coordinate and no picture for this process.
+// useRealPixels turns off the DPI scaling of coordinates and pictures for this process.
 func useRealPixels() {
 	const perMonitorV2, perMonitor = ^uintptr(3), 2
-	if call(setProcessDpiAwarenessContext, perMonitorV2) == 0 { // before Windows 10 1703
-		call(setProcessDpiAwareness, perMonitor)
+	if callProc(setProcessDpiAwarenessContext, perMonitorV2) == 0 { // before Windows 10 1703
+		callProc(setProcessDpiAwareness, perMonitor)
 	}
 }
 
-// ownThread gives the calling goroutine a thread that ends with it: a thread's desktop and
+// lockToThread gives the calling goroutine a thread that ends with it: a thread's desktop and
 // windows must not pass to other goroutines.
-func ownThread() { runtime.LockOSThread() }
+func lockToThread() { runtime.LockOSThread() }
 
-// desktop is the one that a thread has moved to. Windows shows one desktop of a session at a
-// time, the input desktop: "Default" has the user's programs, "Winlogon" the log-in screen
-// and UAC prompts.
+// desktop is the Windows desktop to which a thread is attached. Windows shows one desktop of a
+// session at a time, the input desktop: "Default" has the user's programs, and "Winlogon" has the
+// log-in screen and UAC prompts.
 type desktop struct {
 	handle uintptr
 	name   string
 }
 
-// inputDesktop opens the one that is shown. Only SYSTEM may open Winlogon.
+// inputDesktop opens the desktop that is being shown. Only SYSTEM may open Winlogon.
 func inputDesktop() (desktop, error) {
 	const uoiName = 2
-	h, err := try(openInputDesktop, 0, 0, windows.MAXIMUM_ALLOWED)
+	h, err := tryProc(openInputDesktop, 0, 0, windows.MAXIMUM_ALLOWED)
 	if err != nil {
 		return desktop{}, err
 	}
+
 	var name [256]uint16
-	call(getUserObjectInformation, h, uoiName, uintptr(unsafe.Pointer(&name)), unsafe.Sizeof(name), 0)
+	callProc(getUserObjectInformation, h, uoiName, uintptr(unsafe.Pointer(&name)), unsafe.Sizeof(name), 0)
 	return desktop{h, windows.UTF16ToString(name[:])}, nil
 }
 
-// follow moves the thread, which must have no window, to the input desktop.
-func (d *desktop) follow() (moved bool, err error) {
-	now, err := inputDesktop()
+// followInput moves the thread, which must have no window, to the input desktop.
+func (d *desktop) followInput() (moved bool, err error) {
+	current, err := inputDesktop()
 	if err != nil {
 		return false, err
 	}
-	if d.handle != 0 && now.name == d.name {
-		now.close()
+	if d.handle != 0 && current.name == d.name {
+		current.close()
 		return false, nil
 	}
-	if _, err := try(setThreadDesktop, now.handle); err != nil {
-		now.close()
+
+	if _, err := tryProc(setThreadDesktop, current.handle); err != nil {
+		current.close()
 		return false, err
 	}
+
 	d.close()
-	*d = now
+	*d = current
 	return true, nil
 }
 
 func (d *desktop) close() {
 	if d.handle != 0 {
-		call(closeDesktop, d.handle)
+		callProc(closeDesktop, d.handle)
 	}
 }

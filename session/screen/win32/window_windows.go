@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// tendEvery is how often a window is put back above all others, and is looked whether it
-	// is still on the input desktop.
-	tendEvery = 200 * time.Millisecond
-	// mostFailures is how often in a row a window may fail to open: desktops come and go.
-	mostFailures = 25
+	// refreshInterval is how often a window is put back on top, and checks that it is still on the
+	// input desktop.
+	refreshInterval = 200 * time.Millisecond
+	// maxOpenFailures is how often in a row a window may fail to open: desktops come and go.
+	maxOpenFailures = 25
 )
 
 // Messages.
@@ -45,38 +45,38 @@ const (
 
 // content is what a window shows. Its methods are called on the window's thread.
 type content interface {
-	// place is where a window of a size begins on a monitor's work area.
-	place(work image.Rectangle, size image.Point) image.Point
-	// tend is called when the window opens, and then every tendEvery.
-	tend(w *window, opened bool)
-	// take is told of a message.
-	take(w *window, message, wParam, lParam uintptr)
+	// initialPosition returns the top left corner for a window of a size on a monitor's work area.
+	initialPosition(work image.Rectangle, size image.Point) image.Point
+	// refreshWindow is called when the window opens, and then every refreshInterval.
+	refreshWindow(w *window, opened bool)
+	// handleMessage is called with each window message.
+	handleMessage(w *window, message, wParam, lParam uintptr)
 }
 
-// window shows a canvas on the primary monitor, above all others. It has no controls, so
-// that other programs' messages press nothing. A window cannot change its desktop: it is
-// opened anew on each.
+// window shows the consent dialog or the session banner on the primary monitor, above all other
+// windows. It has no controls, so other programs cannot press a button by sending a message. A
+// window cannot move to another desktop, so it is opened again on each.
 type window struct {
 	class, title string
-	units        image.Point // its size
-	// everywhere is for the banner, which is on every desktop and never takes the keyboard.
-	// Otherwise it is on the user's desktop alone.
-	everywhere bool
-	content    content
+	units        image.Point // its size in pixels at 96 dpi
+	// onAllDesktops is set for the banner, which follows the input desktop and never takes the
+	// keyboard focus. Otherwise the window is only on the user's desktop.
+	onAllDesktops bool
+	content       content
 
-	handle uintptr
-	work   image.Rectangle // of the monitor
-	dpi    int
-	bounds image.Rectangle
-	size   image.Point // of pixels
-	pixels []byte
+	handle     uintptr
+	workArea   image.Rectangle // of the monitor
+	dpi        int
+	bounds     image.Rectangle
+	canvasSize image.Point // of the image in pixels, before it is stretched to bounds
+	pixels     []byte
 
 	done    bool
 	outcome error
 }
 
-// finish closes the window for good.
-func (w *window) finish(outcome error) {
+// finishWith closes the window for good, and sets the result of run.
+func (w *window) finishWith(outcome error) {
 	if !w.done {
 		w.done = true
 		w.outcome = outcome
@@ -93,31 +93,34 @@ func (w *window) run(ctx context.Context) error {
 		cursor uintptr
 		_, _   uintptr
 		name   *uint16
-	}{proc: windows.NewCallback(w.proc), cursor: arrow(), name: wide(w.class)}
-	if _, err := try(registerClass, uintptr(unsafe.Pointer(&class))); err != nil {
+	}{proc: windows.NewCallback(w.windowProc), cursor: arrowCursor(), name: toUTF16(w.class)}
+	if _, err := tryProc(registerClass, uintptr(unsafe.Pointer(&class))); err != nil {
 		return err
 	}
-	defer func() { call(unregisterClass, uintptr(unsafe.Pointer(class.name)), 0) }()
+	defer func() { callProc(unregisterClass, uintptr(unsafe.Pointer(class.name)), 0) }()
+
 	var last desktop
 	defer last.close()
 	for failures := 0; !w.done; {
 		ended := make(chan error)
-		var on desktop
+		var attached desktop
 		go func() { // a thread that has had a window may not change its desktop
-			ownThread()
-			ended <- w.stay(ctx, &on)
+			lockToThread()
+			ended <- w.runOnDesktop(ctx, &attached)
 		}()
 		err := <-ended
 		last.close() // its thread has ended by now
-		last = on
+		last = attached
+
 		failures++
 		if err == nil {
 			failures = 0
-		} else if failures > mostFailures {
+		} else if failures > maxOpenFailures {
 			return err
 		}
+
 		if !w.done {
-			if !retry.Pause(ctx, tendEvery) {
+			if !retry.Pause(ctx, refreshInterval) {
 				return context.Cause(ctx)
 			}
 		}
@@ -125,151 +128,165 @@ func (w *window) run(ctx context.Context) error {
 	return w.outcome
 }
 
-// stay shows the window on one desktop, for as long as that is the right one.
-func (w *window) stay(ctx context.Context, on *desktop) error {
+// runOnDesktop shows the window on one desktop, until it is finished or has to move to another.
+func (w *window) runOnDesktop(ctx context.Context, attached *desktop) error {
 	style := uintptr(wsExTopmost | wsExToolWindow)
-	if w.everywhere {
+	if w.onAllDesktops {
 		style |= wsExNoActivate
-		_, _ = on.follow() // else it waits on the user's desktop, where threads begin
+		_, _ = attached.followInput() // on failure it waits on the user's desktop, where threads start
 	}
+
 	var err error
-	w.handle, err = try(createWindowEx, style, uintptr(unsafe.Pointer(wide(w.class))), uintptr(unsafe.Pointer(wide(w.title))), wsPopup, 0, 0, 0, 0, 0, 0, 0, 0)
+	w.handle, err = tryProc(createWindowEx, style, uintptr(unsafe.Pointer(toUTF16(w.class))), uintptr(unsafe.Pointer(toUTF16(w.title))), wsPopup, 0, 0, 0, 0, 0, 0, 0, 0)
 	if err != nil {
 		return err
 	}
-	defer call(destroyWindow, w.handle)
+	defer callProc(destroyWindow, w.handle)
+
 	for opened := true; !w.done && ctx.Err() == nil; opened = false {
 		if !windows.IsWindow(windows.HWND(w.handle)) {
 			return errors.New("another program takes the window away")
 		}
-		if w.everywhere && !opened && left(on) {
+		if w.onAllDesktops && !opened && inputDesktopChanged(attached) {
 			return nil
 		}
-		w.fit()
-		w.content.tend(w, opened)
-		w.move(w.bounds.Min)
-		if opened && !w.everywhere {
-			call(setForegroundWindow, w.handle) // where that is refused, the pointer answers
+
+		w.fitToMonitor()
+		w.content.refreshWindow(w, opened)
+		w.moveTo(w.bounds.Min)
+		if opened && !w.onAllDesktops {
+			callProc(setForegroundWindow, w.handle) // if this is refused, the user can still click
 		}
-		for until := time.Now().Add(tendEvery); !w.done && time.Now().Before(until); {
-			pump(uintptr(max(time.Until(until).Milliseconds(), 0) + 1))
+
+		for until := time.Now().Add(refreshInterval); !w.done && time.Now().Before(until); {
+			pumpMessages(uintptr(max(time.Until(until).Milliseconds(), 0) + 1))
 		}
 	}
 	return nil
 }
 
-// find gives a window of a class on the thread's desktop, or 0.
-func find(class string) uintptr { return call(findWindow, uintptr(unsafe.Pointer(wide(class))), 0) }
+// findWindowByClass returns a window of a class on the thread's desktop, or 0.
+func findWindowByClass(class string) uintptr {
+	return callProc(findWindow, uintptr(unsafe.Pointer(toUTF16(class))), 0)
+}
 
-// pointerPlace is where the pointer is on the virtual screen.
-func pointerPlace() image.Point {
+// pointerPosition returns the pointer's position on the virtual screen.
+func pointerPosition() image.Point {
 	var p [2]int32
-	call(getCursorPos, uintptr(unsafe.Pointer(&p)))
+	callProc(getCursorPos, uintptr(unsafe.Pointer(&p)))
 	return image.Pt(int(p[0]), int(p[1]))
 }
 
-// left tells that another desktop than d is shown, and can be entered.
-func left(d *desktop) bool {
-	now, err := inputDesktop()
-	defer now.close()
-	return err == nil && !strings.EqualFold(now.name, d.name)
+// inputDesktopChanged reports whether a desktop other than d is shown, and can be entered.
+func inputDesktopChanged(d *desktop) bool {
+	current, err := inputDesktop()
+	defer current.close()
+	return err == nil && !strings.EqualFold(current.name, d.name)
 }
 
-// pump waits up to so many milliseconds for the thread's messages, and delivers them.
-func pump(milliseconds uintptr) {
+// pumpMessages waits up to the given time for the thread's messages, and dispatches them.
+func pumpMessages(milliseconds uintptr) {
 	const (
 		allInput = 0x04ff
 		remove   = 1
 		atOnce   = 1000
 	)
-	call(msgWaitForMultipleObjects, 0, 0, 0, milliseconds, allInput)
+	callProc(msgWaitForMultipleObjects, 0, 0, 0, milliseconds, allInput)
+
 	var message [6]uint64 // MSG
-	for i := 0; i < atOnce && call(peekMessage, uintptr(unsafe.Pointer(&message)), 0, 0, 0, remove) != 0; i++ {
-		call(translateMessage, uintptr(unsafe.Pointer(&message)))
-		call(dispatchMessage, uintptr(unsafe.Pointer(&message)))
+	for i := 0; i < atOnce && callProc(peekMessage, uintptr(unsafe.Pointer(&message)), 0, 0, 0, remove) != 0; i++ {
+		callProc(translateMessage, uintptr(unsafe.Pointer(&message)))
+		callProc(dispatchMessage, uintptr(unsafe.Pointer(&message)))
 	}
 }
 
-// fit gives the window its first place and size, and others when the monitor changes.
-func (w *window) fit() {
-	for _, m := range monitors() {
+// fitToMonitor sets the window's position and size, at first and when the primary monitor changes.
+func (w *window) fitToMonitor() {
+	for _, m := range listMonitors() {
 		if !m.primary {
 			continue
 		}
+
 		dpi := uint32(96)
-		same := uint32(0)
-		call(getDpiForMonitor, m.handle, 0, uintptr(unsafe.Pointer(&dpi)), uintptr(unsafe.Pointer(&same)))
-		if dpi = max(dpi, 96); m.work != w.work || int(dpi) != w.dpi {
-			w.work = m.work
+		dpiY := uint32(0)
+		callProc(getDpiForMonitor, m.handle, 0, uintptr(unsafe.Pointer(&dpi)), uintptr(unsafe.Pointer(&dpiY)))
+		dpi = max(dpi, 96)
+		if m.workArea != w.workArea || int(dpi) != w.dpi {
+			w.workArea = m.workArea
 			w.dpi = int(dpi)
 			w.pixels = nil
 			size := w.units.Mul(w.dpi).Div(96)
-			w.bounds = image.Rectangle{Max: size}.Add(w.content.place(m.work, size))
+			w.bounds = image.Rectangle{Max: size}.Add(w.content.initialPosition(m.workArea, size))
 		}
 	}
 }
 
-// scale is what to draw at. The canvas is shrunk to fit a scale such as 125 %.
-func (w *window) scale() int { return max((w.dpi+95)/96, 1) }
+// drawingScale returns the monitor's scale, rounded up. For a scale such as 125 %, the canvas is
+// shrunk when it is painted.
+func (w *window) drawingScale() int { return max((w.dpi+95)/96, 1) }
 
-// show has the window show what was drawn.
-func (w *window) show(c *notice.Canvas, err error) {
+// showCanvas takes the results of a Draw call. It paints the canvas, or finishes with the error.
+func (w *window) showCanvas(c *notice.Canvas, err error) {
 	if err != nil {
-		w.finish(err)
+		w.finishWith(err)
 		return
 	}
-	w.size, w.pixels = c.Rect.Size(), c.Pixels()
+	w.canvasSize = c.Rect.Size()
+	w.pixels = c.Pixels()
 	w.paint()
 }
 
-// move puts the window at a place on its monitor, in sight and on top.
-func (w *window) move(to image.Point) {
+// moveTo moves the window, keeping it within its monitor, visible and on top.
+func (w *window) moveTo(to image.Point) {
 	const (
 		topmost    = math.MaxUint
 		noActivate = 0x10
 		showWindow = 0x40
 	)
+
 	size := w.bounds.Size()
-	to = within(to, image.Rectangle{Min: w.work.Min, Max: w.work.Max.Sub(size).Add(image.Pt(1, 1))})
+	to = clampPoint(to, image.Rectangle{Min: w.workArea.Min, Max: w.workArea.Max.Sub(size).Add(image.Pt(1, 1))})
 	w.bounds = image.Rectangle{Min: to, Max: to.Add(size)}
-	call(setWindowPos, w.handle, topmost, uintptr(to.X), uintptr(to.Y), uintptr(size.X), uintptr(size.Y), noActivate|showWindow)
+	callProc(setWindowPos, w.handle, topmost, uintptr(to.X), uintptr(to.Y), uintptr(size.X), uintptr(size.Y), noActivate|showWindow)
 }
 
 func (w *window) paint() {
 	if len(w.pixels) == 0 {
 		return
 	}
+
 	const halftone = 4
-	dc := call(getDC, w.handle)
-	defer call(releaseDC, w.handle, dc)
-	call(setStretchBltMode, dc, halftone)
-	call(stretchDIBits, dc, 0, 0, uintptr(w.bounds.Dx()), uintptr(w.bounds.Dy()), 0, 0, uintptr(w.size.X), uintptr(w.size.Y),
-		uintptr(unsafe.Pointer(&w.pixels[0])), uintptr(unsafe.Pointer(topDown(w.size))), 0, srcCopy)
+	dc := callProc(getDC, w.handle)
+	defer callProc(releaseDC, w.handle, dc)
+	callProc(setStretchBltMode, dc, halftone)
+	callProc(stretchDIBits, dc, 0, 0, uintptr(w.bounds.Dx()), uintptr(w.bounds.Dy()), 0, 0, uintptr(w.canvasSize.X), uintptr(w.canvasSize.Y),
+		uintptr(unsafe.Pointer(&w.pixels[0])), uintptr(unsafe.Pointer(topDown(w.canvasSize))), 0, srcCopy)
 }
 
-// pixelOf is where in the window a message of the mouse happened.
+// pixelOf returns the position of a mouse message within the window.
 func pixelOf(lParam uintptr) image.Point { return image.Pt(int(int16(lParam)), int(int16(lParam>>16))) }
 
-// unitOf is the same in units.
+// unitOf is like pixelOf, but returns pixels at 96 dpi, in which package notice lays windows out.
 func (w *window) unitOf(lParam uintptr) image.Point {
 	return pixelOf(lParam).Mul(96).Div(max(w.dpi, 96))
 }
 
-func (w *window) proc(handle, message, wParam, lParam uintptr) uintptr {
+func (w *window) windowProc(handle, message, wParam, lParam uintptr) uintptr {
 	message = uintptr(uint32(message)) // the upper half is undefined
-	w.content.take(w, message, wParam, lParam)
+	w.content.handleMessage(w, message, wParam, lParam)
+
 	switch message {
 	case wmPaint:
-		call(validateRect, handle, 0)
+		callProc(validateRect, handle, 0)
 		w.paint()
 		return 0
 	case wmEraseBkgnd, wmClose:
 		return 1
 	case wmMouseActivate:
 		const noActivate = 3
-		if w.everywhere {
+		if w.onAllDesktops {
 			return noActivate
 		}
 	}
-	return call(defWindowProc, handle, message, wParam, lParam)
+	return callProc(defWindowProc, handle, message, wParam, lParam)
 }

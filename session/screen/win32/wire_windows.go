@@ -11,24 +11,24 @@ import (
 	"warren/session/screen/words"
 )
 
-// Requests and reports travel as JSON. Both ends are the same program under the same
-// account, and nothing of it is stored.
+// The node and its helper process in a Windows session exchange requests and reports as JSON. Both
+// are the same binary under the same account, and no message is stored.
 
 // op is what a helper is asked to do.
 type op string
 
 const (
-	opGreet  op = "greet"  // answer
-	opLayout op = "layout" // begin a picture, and capture from now on
-	opTaken  op = "taken"  // the picture was read; no answer
-	opAsk    op = "ask"    // show the question
-	opTell   op = "tell"   // show the banner
-	opCancel op = "cancel" // take away what request ID shows; no answer
-	opInput  op = "input"  // do Input
-	opRest   op = "rest"   // let go for a viewer that is silent
-	opSweep  op = "sweep"  // let go of keys, whoever pressed them, and perhaps of Buttons
-	opCopy   op = "copy"   // put Copy on the clipboard
-	opWatch  op = "watch"  // report what is copied from now on
+	opGreet          op = "greet"  // only respond, to show that the helper runs
+	opLayout         op = "layout" // allocate the shared picture, and start capturing
+	opFrameRead      op = "taken"  // the node has read the last frame; no response
+	opAskConsent     op = "ask"    // show the consent dialog
+	opShowBanner     op = "tell"   // show the banner
+	opCancel         op = "cancel" // close the window of the request with this ID; no response
+	opInput          op = "input"  // inject Input
+	opSuspendInput   op = "rest"   // release the keys and buttons of a silent viewer
+	opReleaseStuck   op = "sweep"  // release all keys, regardless of who pressed them, and optionally Buttons
+	opCopy           op = "copy"   // put Copy on the clipboard
+	opWatchClipboard op = "watch"  // report what is copied from now on
 )
 
 type request struct {
@@ -36,18 +36,18 @@ type request struct {
 	Op       op
 	Watching screen.Watching `json:",omitzero"`
 	Row      int             `json:",omitzero"` // of the banner
-	Input    []byte          `json:",omitzero"` // a ScreenInput; a pointer's place is on the display
+	Input    []byte          `json:",omitzero"` // a ScreenInput, with pointer positions in display coordinates
 	Buttons  bool            `json:",omitzero"`
 	Copy     copies.Content  `json:",omitzero"`
 }
 
-// report answers the request with its ID, or is news where that is 0.
+// report is the response to the request with the same ID, or an unsolicited update if ID is 0.
 type report struct {
 	ID      uint64
 	Outcome outcome  `json:",omitzero"`
 	Picture *picture `json:",omitzero"`
 
-	Changed bool              `json:",omitzero"` // the monitors are others
+	Changed bool              `json:",omitzero"` // the monitors have changed
 	Damage  []image.Rectangle `json:",omitzero"`
 	Pointer *image.Point      `json:",omitzero"`
 	Cursor  *screen.Cursor    `json:",omitzero"`
@@ -56,41 +56,43 @@ type report struct {
 	Log     string            `json:",omitzero"` // how the screen is captured now
 }
 
-// picture is the answer to opLayout.
+// picture is the response to opLayout.
 type picture struct {
-	// Section is the helper's handle of the pixels, good until the next opLayout.
+	// Section is the helper's handle of the shared memory, valid until the next opLayout.
 	Section  windows.Handle
 	Size     image.Point
 	Monitors []screen.Monitor
 }
 
-// outcome is an error on its way; the zero value is none.
+// outcome is a serialised error. The zero value means success.
 type outcome struct {
 	Text string
 	Said words.Sentence `json:",omitzero"`
 }
 
-// refusal is an error of the helper that the technician is told in these words.
-type refusal struct{ said words.Sentence }
+// refusal is a helper's error with a translatable message for the technician.
+type refusal struct{ message words.Sentence }
 
-func (r refusal) Error() string { return r.said.String() }
+func (r refusal) Error() string { return r.message.String() }
 
 func outcomeOf(err error) outcome {
 	if err == nil {
 		return outcome{}
 	}
+
 	var r refusal
 	errors.As(err, &r)
-	return outcome{Text: err.Error(), Said: r.said}
+	return outcome{Text: err.Error(), Said: r.message}
 }
 
-func (o outcome) err() error {
+func (o outcome) toError() error {
 	switch {
 	case o.Said.Code != "":
 		return refusal{o.Said}
 	case o.Text == "":
 		return nil
 	}
+
 	for _, known := range []error{screen.ErrNoConsent, screen.ErrNoAnswer, screen.ErrStopped} {
 		if o.Text == known.Error() {
 			return known
