@@ -24,7 +24,8 @@ const (
 	onLogicalSize     = 1
 )
 
-// client is what wlroots and KWin have in common: a Wayland connection, its outputs and the clipboard.
+// client is the part that the wlroots and KWin desktops share: a Wayland connection, its outputs
+// (monitors) and the clipboard.
 type client struct {
 	conn    *wire.Conn
 	pid     int32 // of the process that created the socket
@@ -32,10 +33,10 @@ type client struct {
 	sink    Sink
 	changed chan struct{} // an output has come, gone or changed
 	outputs []*output
-	// described is set once the outputs are read. They never change afterwards.
-	described atomic.Bool
-	limits    []words.Sentence
-	clipboard dataControl
+	// outputsLoaded is set once the outputs are read. They never change afterwards.
+	outputsLoaded atomic.Bool
+	limits        []words.Sentence
+	clipboard     dataControl
 }
 
 // output is a monitor as the compositor describes it.
@@ -60,6 +61,7 @@ func dial(ctx context.Context, o Options, sink Sink) (*client, error) {
 	if err != nil {
 		return nil, errors.Join(screen.ErrGone, err)
 	}
+
 	c.pid, err = c.conn.PID()
 	if err != nil {
 		c.conn.Close()
@@ -69,47 +71,52 @@ func dial(ctx context.Context, o Options, sink Sink) (*client, error) {
 	return c, nil
 }
 
-func (c *client) offers(name string) bool { return len(c.conn.Globals(name)) > 0 }
+func (c *client) hasInterface(name string) bool { return len(c.conn.Globals(name)) > 0 }
 
-// describe reads the outputs, and opens the clipboard of a session with control.
-func (c *client) describe(ctx context.Context, o Options) error {
+// loadOutputs reads the outputs. For a session with control it also opens the clipboard.
+func (c *client) loadOutputs(ctx context.Context, o Options) error {
 	layout := c.conn.BindFirst("zxdg_output_manager_v1", 1)
 	if layout == 0 {
-		return unavailable(words.UnknownCompositor.Say(c.name))
+		return unavailableError(words.UnknownCompositor.Say(c.name))
 	}
+
 	for _, g := range c.conn.Globals(outputInterface) {
 		out := &output{name: "monitor"}
-		out.object = c.conn.Bind(g, 4, c.describing(out, (*output).onOutput))
-		c.conn.Create(layout, getXDGOutput, c.describing(out, (*output).onLogical), wire.NewID{}, out.object)
+		out.object = c.conn.Bind(g, 4, c.outputHandler(out, (*output).onOutput))
+		c.conn.Create(layout, getXDGOutput, c.outputHandler(out, (*output).onLogical), wire.NewID{}, out.object)
 		c.outputs = append(c.outputs, out)
 	}
+
 	if o.Control {
 		hasClipboard := c.clipboard.open(c.conn, c.sink)
 		if !hasClipboard && o.CopyOut {
 			c.limits = append(c.limits, words.NoClipboard.Say())
 		}
 	}
+
 	if err := c.conn.Sync(ctx); err != nil {
 		return err
 	}
-	c.described.Store(true)
+	c.outputsLoaded.Store(true)
 	c.clipboard.watching.Store(o.CopyOut)
 	if len(c.outputs) == 0 {
-		return unavailable(words.NoMonitors.Say())
+		return unavailableError(words.NoMonitors.Say())
 	}
 	return nil
 }
 
-// describing returns a handler that fills in an output, and later reports whether it has changed.
-func (c *client) describing(out *output, apply func(*output, *wire.Event)) wire.Handler {
+// outputHandler returns a handler that fills in an output until all are loaded. After that, it only
+// signals c.changed if an event would change the output.
+func (c *client) outputHandler(out *output, apply func(*output, *wire.Event)) wire.Handler {
 	return func(e *wire.Event) {
-		if !c.described.Load() {
+		if !c.outputsLoaded.Load() {
 			apply(out, e)
 			return
 		}
-		now := *out
-		apply(&now, e)
-		if now != *out {
+
+		updated := *out
+		apply(&updated, e)
+		if updated != *out {
 			trySend(c.changed, struct{}{})
 		}
 	}
@@ -142,8 +149,8 @@ func (o *output) onLogical(e *wire.Event) {
 	}
 }
 
-func (o *output) monitor() Monitor {
-	return Monitor{Name: o.name, Size: o.transform.size(o.mode), Place: image.Rectangle{Max: o.logical}.Add(o.position)}
+func (o *output) toMonitor() Monitor {
+	return Monitor{Name: o.name, Size: o.transform.uprightSize(o.mode), Place: image.Rectangle{Max: o.logical}.Add(o.position)}
 }
 
 func (c *client) Name() string             { return c.name }
@@ -151,22 +158,22 @@ func (c *client) Limits() []words.Sentence { return c.limits }
 
 func (c *client) Monitors() (all []Monitor) {
 	for _, o := range c.outputs {
-		all = append(all, o.monitor())
+		all = append(all, o.toMonitor())
 	}
 	return all
 }
 
-// middleOf returns the middle of a monitor's pixel in the compositor's coordinates, as wl_fixed.
-// Rounding cannot move the middle into a neighbouring pixel.
-func (c *client) middleOf(monitor int, pixel image.Point) image.Point {
-	m := c.outputs[monitor].monitor()
+// pixelCentre returns the centre of a monitor's pixel in the compositor's coordinates, as wl_fixed.
+// Rounding cannot move the centre into a neighbouring pixel.
+func (c *client) pixelCentre(monitor int, pixel image.Point) image.Point {
+	m := c.outputs[monitor].toMonitor()
 	x := (2*pixel.X + 1) * m.Place.Dx() * fixedOne / (2 * m.Size.X)
 	y := (2*pixel.Y + 1) * m.Place.Dy() * fixedOne / (2 * m.Size.Y)
 	return m.Place.Min.Mul(fixedOne).Add(image.Pt(x, y))
 }
 
-// watch returns when the monitors change, the compositor ends or ctx ends.
-func (c *client) watch(ctx context.Context) error {
+// waitForChange returns when the monitors change, the compositor ends or ctx ends.
+func (c *client) waitForChange(ctx context.Context) error {
 	select {
 	case <-c.changed:
 		return errMonitorsChanged

@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// MaxCopy bounds what is copied at once, in bytes.
+	// MaxCopy limits one clipboard transfer, in bytes.
 	MaxCopy = 8 << 20
-	// transferTime is how long a program may take to hand over or to fetch a copy.
-	transferTime = 10 * time.Second
+	// transferTimeout is how long a program may take to write or to read clipboard content.
+	transferTimeout = 10 * time.Second
 )
 
-// textTypes are the names under which programs offer UTF-8, the best first.
+// textTypes returns the type names under which programs offer UTF-8, the best first.
 func textTypes() []string { return []string{copies.Text, "UTF8_STRING", "text/plain"} }
 
 // typesOf lists the types under which a copy is offered.
@@ -40,15 +40,18 @@ func bestType(offered []string) string {
 	return ""
 }
 
-// readCopy reads a copy of a type that bestType has chosen, and closes the pipe.
+// readCopy reads clipboard content of a type that bestType has chosen, passes it to sink, and
+// closes the pipe.
 func readCopy(pipe *os.File, mime string, sink Sink) {
 	defer pipe.Close()
-	_ = pipe.SetReadDeadline(time.Now().Add(transferTime)) // only a pipe can block
+	_ = pipe.SetReadDeadline(time.Now().Add(transferTimeout)) // only a pipe can block
 	data, err := io.ReadAll(io.LimitReader(pipe, MaxCopy+1))
+
 	c := copies.Content{Mime: copies.Text, Data: data}
 	if mime == copies.PNG {
 		c.Mime = copies.PNG
 	}
+
 	switch {
 	case len(data) > MaxCopy:
 		sink.Note(words.CopyStaysThere.Say(strconv.Itoa(MaxCopy >> 20)))
@@ -57,10 +60,11 @@ func readCopy(pipe *os.File, mime string, sink Sink) {
 	}
 }
 
-// writeCopy hands a copy to a program that pastes, closes the pipe, and tells whether all was taken.
+// writeCopy writes content to a program that pastes, closes the pipe, and reports whether all of it
+// was written.
 func writeCopy(pipe *os.File, c copies.Content) bool {
 	defer pipe.Close()
-	_ = pipe.SetWriteDeadline(time.Now().Add(transferTime)) // only a pipe can block
+	_ = pipe.SetWriteDeadline(time.Now().Add(transferTimeout)) // only a pipe can block
 	_, err := pipe.Write(c.Data)
 	return err == nil
 }

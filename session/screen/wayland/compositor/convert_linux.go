@@ -24,8 +24,8 @@ const (
 	xbgr2101010 pixelFormat = 0x30334258
 )
 
-// bytes is the size of a pixel, or 0 if the format is not supported.
-func (f pixelFormat) bytes() int {
+// bytesPerPixel returns the size of a pixel, or 0 if the format is not supported.
+func (f pixelFormat) bytesPerPixel() int {
 	switch f {
 	case rgb888, bgr888:
 		return 3
@@ -35,8 +35,8 @@ func (f pixelFormat) bytes() int {
 	return 0
 }
 
-// bgrx converts the pixel at the start of p.
-func (f pixelFormat) bgrx(p []byte) [4]byte {
+// toBGRX converts the pixel at the start of p.
+func (f pixelFormat) toBGRX(p []byte) [4]byte {
 	switch f {
 	case abgr8888, xbgr8888, bgr888:
 		return [4]byte{p[2], p[1], p[0]}
@@ -57,16 +57,16 @@ type transform uint32
 
 const mirrored transform = 4
 
-// size is that of a frame once it is upright.
-func (t transform) size(frame image.Point) image.Point {
+// uprightSize returns the size of a frame after the transform is undone.
+func (t transform) uprightSize(frame image.Point) image.Point {
 	if t%2 == 1 {
 		return image.Pt(frame.Y, frame.X)
 	}
 	return frame
 }
 
-// undo returns where a frame's pixel lies in an upright picture of a size.
-func (t transform) undo(at, size image.Point) image.Point {
+// uprightPoint returns the position of a frame's pixel in an upright picture of the given size.
+func (t transform) uprightPoint(at, size image.Point) image.Point {
 	switch int(t % 4) {
 	case 1:
 		at = image.Pt(size.X-1-at.Y, at.X)
@@ -75,6 +75,7 @@ func (t transform) undo(at, size image.Point) image.Point {
 	case 3:
 		at = image.Pt(at.Y, size.Y-1-at.X)
 	}
+
 	if t&mirrored != 0 {
 		at.X = size.X - 1 - at.X
 	}
@@ -89,23 +90,27 @@ type rawFrame struct {
 	transform  transform
 }
 
-// converter makes pictures of the frames of one output.
+// converter turns one output's frames into upright pictures with blue, green, red byte order.
 type converter struct {
 	picture raster.Picture
 	rows    [][]byte // of the last frame, from the top
 }
 
-// upright returns a frame as a picture. It converts only the rows that have changed.
-func (c *converter) upright(f rawFrame) raster.Picture {
-	if (f.format == argb8888 || f.format == xrgb8888) && !f.upsideDown && f.transform == 0 {
+// convertFrame returns a frame as a picture. It converts only the rows that have changed.
+func (c *converter) convertFrame(f rawFrame) raster.Picture {
+	isBGRX := f.format == argb8888 || f.format == xrgb8888
+	isUpright := !f.upsideDown && f.transform == 0
+	if isBGRX && isUpright {
 		return raster.Picture{Pix: f.pixels, Stride: f.stride, Size: f.size}
 	}
-	size := f.transform.size(f.size)
+
+	size := f.transform.uprightSize(f.size)
 	if c.rows == nil {
 		c.picture = raster.Picture{Pix: make([]byte, 4*size.X*size.Y), Stride: 4 * size.X, Size: size}
 		c.rows = make([][]byte, f.size.Y)
 	}
-	pixelBytes := f.format.bytes()
+
+	pixelBytes := f.format.bytesPerPixel()
 	for y := range f.size.Y {
 		stored := y
 		if f.upsideDown {
@@ -115,10 +120,11 @@ func (c *converter) upright(f rawFrame) raster.Picture {
 		if bytes.Equal(row, c.rows[y]) {
 			continue
 		}
+
 		c.rows[y] = append(c.rows[y][:0], row...)
 		for x := range f.size.X {
-			at := f.transform.undo(image.Pt(x, y), size)
-			*(*[4]byte)(c.picture.Pix[at.Y*c.picture.Stride+4*at.X:]) = f.format.bgrx(row[x*pixelBytes:])
+			at := f.transform.uprightPoint(image.Pt(x, y), size)
+			*(*[4]byte)(c.picture.Pix[at.Y*c.picture.Stride+4*at.X:]) = f.format.toBGRX(row[x*pixelBytes:])
 		}
 	}
 	return c.picture

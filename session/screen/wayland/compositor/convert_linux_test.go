@@ -19,9 +19,9 @@ func TestFramesOfGraphicsCardsBecomeBGRx(t *testing.T) {
 		const stride = 8
 		frame := rawFrame{bufferLayout: bufferLayout{format, image.Pt(1, 2), stride}, pixels: make([]byte, 2*stride), upsideDown: true}
 		var c converter
-		c.upright(frame)
+		c.convertFrame(frame)
 		copy(frame.pixels, orange)
-		p := c.upright(frame)
+		p := c.convertFrame(frame)
 		if top, bottom := [3]byte(p.Pix), [3]byte(p.Pix[p.Stride:]); top != [3]byte{} || bottom != [3]byte{0x00, 0x80, 0xff} {
 			t.Errorf("format %#x gives %x above %x", uint32(format), top, bottom)
 		}

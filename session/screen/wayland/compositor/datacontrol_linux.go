@@ -30,18 +30,20 @@ const (
 	onSourceCancelled = 1
 )
 
-// dataControl is the clipboard of a seat. Transfers run in goroutines that end by transferTime.
+// dataControl reads and writes the clipboard through Wayland's data-control protocol. Transfers run
+// in goroutines that end within transferTimeout.
 type dataControl struct {
 	conn            *wire.Conn
 	manager, device wire.Object
 	sink            Sink
-	// mark is a type that only this connection's copies have, so that they are not sent back.
+	// mark is a MIME type that only this connection offers, so that the viewer's own content is not
+	// sent back to it.
 	mark     string
 	watching atomic.Bool
 	offered  []string // the types of the newest offer
 }
 
-// open tells whether the compositor has a clipboard for programs without a window.
+// open reports whether the compositor gives clipboard access to programs without a window.
 func (d *dataControl) open(conn *wire.Conn, sink Sink) bool {
 	seat := conn.BindFirst("wl_seat", 1)
 	d.manager = conn.BindFirst("ext_data_control_manager_v1", 1)
@@ -51,6 +53,7 @@ func (d *dataControl) open(conn *wire.Conn, sink Sink) bool {
 	if d.manager == 0 || seat == 0 {
 		return false
 	}
+
 	d.conn = conn
 	d.sink = sink
 	d.mark = "application/x-warren-" + rand.Text()
@@ -69,31 +72,34 @@ func (d *dataControl) onDevice(e *wire.Event) {
 			return
 		}
 		if e.Opcode == onSelection && d.watching.Load() && !slices.Contains(d.offered, d.mark) {
-			d.receive(offer)
+			d.readOffer(offer)
 		}
 		d.conn.Send(offer, offerDestroy)
 	}
 }
 
-func (d *dataControl) receive(offer wire.Object) {
+func (d *dataControl) readOffer(offer wire.Object) {
 	mime := bestType(d.offered)
 	if mime == "" {
 		return
 	}
-	ours, theirs, err := os.Pipe()
+
+	readEnd, writeEnd, err := os.Pipe()
 	if err != nil {
 		return
 	}
-	defer theirs.Close()
-	d.conn.Send(offer, offerReceive, mime, theirs)
-	go readCopy(ours, mime, d.sink)
+	defer writeEnd.Close()
+	d.conn.Send(offer, offerReceive, mime, writeEnd)
+	go readCopy(readEnd, mime, d.sink)
 }
 
+// Offer puts content on the desktop's clipboard.
 func (c *client) Offer(ctx context.Context, content copies.Content) error {
 	d := &c.clipboard
 	if d.device == 0 {
 		return screen.Unable(words.NoClipboard.Say())
 	}
+
 	var source atomic.Uint32
 	created := d.conn.Create(d.manager, createSource, func(e *wire.Event) {
 		switch e.Opcode {
@@ -104,6 +110,7 @@ func (c *client) Offer(ctx context.Context, content copies.Content) error {
 		}
 	}, wire.NewID{})
 	source.Store(uint32(created))
+
 	for _, mime := range append(typesOf(content), d.mark) {
 		d.conn.Send(created, sourceOffer, mime)
 	}

@@ -25,7 +25,7 @@ var errMonitorsChanged = errors.New("the monitors have changed")
 type Options struct {
 	// Socket is the path of the compositor's socket, in its user's runtime folder.
 	Socket string
-	// Size is that of the monitor that GNOME creates if it has none. Zero is a default.
+	// Size is the size of the monitor that GNOME creates if it has none. Zero selects a default.
 	Size image.Point
 	// Control adds a keyboard and a pointer. CopyOut reports what is copied on the desktop.
 	Control, CopyOut bool
@@ -44,33 +44,35 @@ type Monitor struct {
 	Primary bool
 }
 
-// Sink takes what a desktop shows. Its methods are called from several goroutines, but one call
-// of Paint at a time for each monitor. Monitors are named by their index.
+// Sink receives a desktop's frames, cursor and clipboard. Its methods are called from several
+// goroutines, but only one Paint at a time for each monitor. Monitors are identified by their
+// index.
 type Sink interface {
-	// Paint gets a monitor's whole picture, whose pixels are valid until it returns. Nothing outside
-	// of changed differs from the last picture, and much inside may not.
+	// Paint receives a monitor's whole picture, whose pixels are valid until it returns. Only
+	// pixels within changed can differ from the last picture, though many of them may not.
 	Paint(monitor int, picture raster.Picture, changed image.Rectangle)
-	// Pointer and Cursor are not called where the pointer is part of the picture.
+	// Pointer and Cursor are not called if the pointer is drawn into the picture.
 	Pointer(monitor int, at image.Point)
 	Cursor(c screen.Cursor)
-	// Copied gets what a program has copied.
+	// Copied receives the content that a program has put on the clipboard.
 	Copied(c copies.Content)
-	// Note is for the technician.
+	// Note receives a message for the technician.
 	Note(s words.Sentence)
 }
 
-// Desktop is a connection to a compositor. Input needs Options.Control and a first picture. It is
-// given from one goroutine, and each call returns once the compositor has taken it.
+// Desktop is a connection to a compositor. The input methods need Options.Control and a first
+// frame. They are called from one goroutine, and each returns once the compositor has accepted the
+// input.
 type Desktop interface {
-	// Name is the desktop's, such as "GNOME" or "sway".
+	// Name returns the desktop's name, such as "GNOME" or "sway".
 	Name() string
 	Monitors() []Monitor
-	// Limits says what is not possible here.
+	// Limits returns messages about what this desktop cannot do.
 	Limits() []words.Sentence
 	// Run captures until ctx ends, the monitors change or something fails. It never returns nil.
 	// screen.ErrStopped means that the person at the desktop has ended the capture.
 	Run(ctx context.Context) error
-	// Strike presses and releases keysyms, as keys.Symbolic gives them.
+	// Strike presses and releases keysyms, as produced by keys.Symbolic.
 	Strike(ctx context.Context, strokes []keys.Stroke) error
 	// Move puts the pointer on a pixel of a monitor.
 	Move(ctx context.Context, monitor int, at image.Point) error
@@ -100,11 +102,12 @@ func Connect(ctx context.Context, o Options, sink Sink) (Desktop, int32, error) 
 	if err != nil {
 		return nil, 0, err
 	}
+
 	var d Desktop
 	switch {
-	case c.offers(plasmaInterface):
+	case c.hasInterface(plasmaInterface):
 		d, err = connectKWin(ctx, c, o)
-	case c.offers(screencopyInterface):
+	case c.hasInterface(screencopyInterface):
 		d, err = connectWlroots(ctx, c, o)
 	default:
 		c.conn.Close()
@@ -122,8 +125,8 @@ func programOf(pid int32) string {
 	return strings.TrimSpace(string(name))
 }
 
-// variableOf reads a variable of a process's environment. It is empty if that cannot be read, as
-// where the process has capabilities.
+// variableOf reads a variable from a process's environment. It returns "" if the environment is
+// unreadable, for example because the process has capabilities.
 func variableOf(pid int32, name string) string {
 	environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 	for variable := range strings.SplitSeq(string(environment), "\x00") {
@@ -134,7 +137,7 @@ func variableOf(pid int32, name string) string {
 	return ""
 }
 
-// sessionBus is the address of the compositor's session bus.
+// sessionBus returns the address of the compositor's session bus.
 func sessionBus(pid int32, o Options) string {
 	first, _, _ := strings.Cut(variableOf(pid, "DBUS_SESSION_BUS_ADDRESS"), ";")
 	if strings.HasPrefix(first, "unix:") {
@@ -145,8 +148,8 @@ func sessionBus(pid int32, o Options) string {
 
 func (o Options) pipewireSocket() string { return filepath.Join(filepath.Dir(o.Socket), "pipewire-0") }
 
-// capture shows a monitor that a PipeWire node streams.
-func capture(ctx context.Context, o Options, node uint32, monitor int, size image.Point, sink Sink) error {
+// capturePipeWire passes the frames of a monitor that a PipeWire node streams to sink.
+func capturePipeWire(ctx context.Context, o Options, node uint32, monitor int, size image.Point, sink Sink) error {
 	return pipewire.Capture(ctx, o.pipewireSocket(), node, size, pipewire.Sink{
 		Picture: func(p raster.Picture) { sink.Paint(monitor, p, image.Rectangle{Max: p.Size}) },
 		Pointer: func(at image.Point) { sink.Pointer(monitor, at) },
@@ -154,7 +157,7 @@ func capture(ctx context.Context, o Options, node uint32, monitor int, size imag
 	})
 }
 
-func unavailable(s words.Sentence) error { return &screen.Unavailable{Said: s} }
+func unavailableError(s words.Sentence) error { return &screen.Unavailable{Said: s} }
 
 // trySend drops the value if the channel is full.
 func trySend[T any](to chan<- T, value T) {

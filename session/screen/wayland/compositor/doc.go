@@ -9,7 +9,7 @@
 // A Desktop lasts as long as its monitors stay as they are. After any change, its caller connects
 // again, which also finds out whether the screen was locked meanwhile.
 //
-// Promises: nothing is captured before Run, and what the clipboard held before is never reported.
+// Guarantees: nothing is captured before Run, and earlier clipboard content is never reported.
 //
 // It runs as the desktop's user in a process of its own, and trusts the compositor no further than
 // that user does. It never unlocks a screen, and does not use the desktop portal.

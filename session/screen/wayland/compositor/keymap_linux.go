@@ -23,7 +23,8 @@ const (
 	modSuper keys.Mods = 1 << 6
 )
 
-// Key codes are those of Linux's input events. XKB adds 8, and X11 programs see none above 255.
+// Key codes are numbered as in Linux's input events. XKB adds 8, and X11 programs see none above
+// 255.
 const (
 	xkbOffset  = 8
 	firstSpare = 128
@@ -45,8 +46,8 @@ type key struct {
 	turnsOn keys.Mods
 }
 
-// modifiers are those with which the key gives its keysym.
-func (k key) modifiers(held keys.Mods) keys.Mods {
+// neededModifiers returns held, with Shift adjusted so that the key types its keysym.
+func (k key) neededModifiers(held keys.Mods) keys.Mods {
 	switch k.level {
 	case unshifted:
 		return held &^ keys.Shift
@@ -57,8 +58,8 @@ func (k key) modifiers(held keys.Mods) keys.Mods {
 	}
 }
 
-// keymap is an American keyboard, so that programs that read key codes work too. All other
-// keysyms get spare keys in turn.
+// keymap is the layout of the virtual keyboard. It is a US layout, so that programs that read key
+// codes work too. All other keysyms are assigned to spare keys in rotation.
 type keymap struct {
 	keys  map[keys.Keysym]key
 	spare [spareKeys]keys.Keysym
@@ -90,9 +91,11 @@ func newKeymap() *keymap {
 		0xff63:     {code: 110}, // Insert
 		0xffff:     {code: 111}, // Delete
 	}}
+
 	for i := range uint32(10) {
 		m.keys[symFunction+keys.Keysym(i)] = key{code: 59 + i}
 	}
+
 	for _, row := range []struct {
 		first        uint32
 		lower, upper string
@@ -110,16 +113,19 @@ func newKeymap() *keymap {
 	return m
 }
 
-// add gives spare keys to the keysyms that have none, and tells whether there were any. The
-// strokes must be fewer than the spare keys.
-func (m *keymap) add(strokes []keys.Stroke) (changed bool) {
+// assignSpareKeys maps the keysyms that have no key to spare keys, and reports whether there were
+// any. There must be fewer strokes than spare keys.
+func (m *keymap) assignSpareKeys(strokes []keys.Stroke) (changed bool) {
 	for _, s := range strokes {
 		if _, known := m.keys[s.Keysym]; known {
 			continue
 		}
+
+		// Skip the spare keys that these strokes still need.
 		for slices.ContainsFunc(strokes, func(other keys.Stroke) bool { return other.Keysym == m.spare[m.next] }) {
 			m.next = (m.next + 1) % spareKeys
 		}
+
 		delete(m.keys, m.spare[m.next])
 		m.spare[m.next] = s.Keysym
 		m.keys[s.Keysym] = key{code: uint32(firstSpare + m.next)}
@@ -129,30 +135,32 @@ func (m *keymap) add(strokes []keys.Stroke) (changed bool) {
 	return changed
 }
 
-// text is the keymap in XKB's format.
-func (m *keymap) text() []byte {
+// encodeXKB returns the keymap in XKB's text format.
+func (m *keymap) encodeXKB() []byte {
 	levels := map[uint32][2]keys.Keysym{}
 	for symbol, k := range m.keys {
-		both := levels[k.code]
+		keysyms := levels[k.code]
 		if k.level == shifted {
-			both[1] = symbol
+			keysyms[1] = symbol
 		} else {
-			both[0] = symbol
+			keysyms[0] = symbol
 		}
-		levels[k.code] = both
+		levels[k.code] = keysyms
 	}
+
 	var codes, symbols bytes.Buffer
 	for _, code := range slices.Sorted(maps.Keys(levels)) {
 		fmt.Fprintf(&codes, "<K%d> = %d;\n", code, code+xkbOffset)
-		if both := levels[code]; both[1] != 0 {
-			fmt.Fprintf(&symbols, "key <K%d> { [%#x, %#x] };\n", code, both[0], both[1])
+		if keysyms := levels[code]; keysyms[1] != 0 {
+			fmt.Fprintf(&symbols, "key <K%d> { [%#x, %#x] };\n", code, keysyms[0], keysyms[1])
 		} else {
-			fmt.Fprintf(&symbols, "key <K%d> { type = \"ONE_LEVEL\", [%#x] };\n", code, both[0])
+			fmt.Fprintf(&symbols, "key <K%d> { type = \"ONE_LEVEL\", [%#x] };\n", code, keysyms[0])
 		}
 	}
 	for name, symbol := range map[string]keys.Keysym{"Shift": symShift, "Control": symControl, "Mod1": symAlt, "Mod4": symSuper} {
 		fmt.Fprintf(&symbols, "modifier_map %s { <K%d> };\n", name, m.keys[symbol].code)
 	}
+
 	return fmt.Appendf(nil, `xkb_keymap {
 xkb_keycodes "warren" { minimum = 8; maximum = 255; %s };
 xkb_types "warren" { include "complete" };

@@ -23,20 +23,22 @@ const (
 	fakeKey            = 10
 )
 
-// layoutAge is how long a layout is used before it is read again, since the user may replace it.
-const layoutAge = 2 * time.Second
+// maxLayoutAge is how long a layout is used before it is read again, since the user may replace it.
+const maxLayoutAge = 2 * time.Second
 
-func (k *kwin) takeSeat() {
+// setUpInput binds the fake-input interface, through which KDE's compositor accepts injected input.
+func (k *kwin) setUpInput() {
 	k.input = k.conn.BindFirst(fakeInputInterface, fakeInputVersion)
 	if k.input == 0 {
 		k.limits = append(k.limits, words.NoVirtualInput.Say())
 		return
 	}
+
 	k.conn.Send(k.input, fakeAuthenticate, "warren", "remote control")
 	k.limits = append(k.limits, words.LayoutOnly.Say())
 }
 
-func (k *kwin) fake(ctx context.Context, opcode uint16, args ...any) error {
+func (k *kwin) sendFakeInput(ctx context.Context, opcode uint16, args ...any) error {
 	if k.input == 0 {
 		return nil
 	}
@@ -45,49 +47,54 @@ func (k *kwin) fake(ctx context.Context, opcode uint16, args ...any) error {
 }
 
 func (k *kwin) Move(ctx context.Context, monitor int, at image.Point) error {
-	// KWin rounds the place, so the middle of a pixel would count as the next one.
-	place := k.middleOf(monitor, at)
-	return k.fake(ctx, fakeMotionAbsolute, place.X&^(fixedOne-1), place.Y&^(fixedOne-1))
+	// KWin rounds the position, so the centre of a pixel would count as the next one.
+	place := k.pixelCentre(monitor, at)
+	return k.sendFakeInput(ctx, fakeMotionAbsolute, place.X&^(fixedOne-1), place.Y&^(fixedOne-1))
 }
 
 func (k *kwin) Click(ctx context.Context, button uint32, down bool) error {
-	return k.fake(ctx, fakeButton, button, pressState(down))
+	return k.sendFakeInput(ctx, fakeButton, button, pressState(down))
 }
 
 func (k *kwin) Scroll(ctx context.Context, axis Axis, step int) error {
-	return k.fake(ctx, fakeAxis, uint32(axis), step*notchDistance*fixedOne)
+	return k.sendFakeInput(ctx, fakeAxis, uint32(axis), step*notchDistance*fixedOne)
 }
 
+// Strike types keysyms with the keys of the desktop's own layout, since KWin takes only key codes.
 func (k *kwin) Strike(ctx context.Context, strokes []keys.Stroke) error {
 	if k.input == 0 {
 		return nil
 	}
-	if !k.readLayout(ctx) {
+	if !k.refreshLayout(ctx) {
 		k.sink.Note(words.NoLayout.Say())
 		return nil
 	}
-	presses, complete := k.translator.Keycodes(strokes, k.group(ctx))
+
+	presses, complete := k.translator.Keycodes(strokes, k.activeGroup(ctx))
 	if !complete {
 		k.sink.Note(words.LayoutOnly.Say())
 	}
-	return k.press(ctx, presses)
+	return k.sendKeycodes(ctx, presses)
 }
 
-func (k *kwin) press(ctx context.Context, presses []keys.Stroke) error {
+func (k *kwin) sendKeycodes(ctx context.Context, presses []keys.Stroke) error {
 	if len(presses) == 0 {
 		return nil
 	}
+
 	for _, p := range presses {
 		k.conn.Send(k.input, fakeKey, uint32(p.Keycode)-xkbOffset, pressState(p.Op == keys.Press))
 	}
 	return k.conn.Sync(ctx)
 }
 
-// readLayout tells whether a layout is known. The last one stays if it cannot be read again.
-func (k *kwin) readLayout(ctx context.Context) bool {
-	if time.Since(k.layoutReadAt) < layoutAge {
+// refreshLayout reads the layout if it is due, and reports whether one is known. If reading fails,
+// the last layout stays in use.
+func (k *kwin) refreshLayout(ctx context.Context) bool {
+	if time.Since(k.layoutReadAt) < maxLayoutAge {
 		return k.translator != nil
 	}
+
 	layout, err := x11.Xwayland{Compositor: k.pid}.Layout(ctx)
 	k.layoutReadAt = time.Now()
 	switch {
@@ -100,9 +107,9 @@ func (k *kwin) readLayout(ctx context.Context) bool {
 	return k.translator != nil
 }
 
-// group is the index of the layout in effect. Xwayland knows it only while one of its windows has
-// the focus, so KWin is asked. KWin answers only if the user has several layouts.
-func (k *kwin) group(ctx context.Context) int {
+// activeGroup returns the index of the layout in effect. Xwayland knows it only while one of its
+// windows has the focus, so KWin is asked. KWin answers only if the user has several layouts.
+func (k *kwin) activeGroup(ctx context.Context) int {
 	var index uint32
 	layouts := k.bus.Object("org.kde.keyboard", "/Layouts")
 	if layouts.CallWithContext(ctx, "org.kde.KeyboardLayouts.getLayout", dbus.FlagNoAutoStart).Store(&index) != nil {

@@ -31,12 +31,13 @@ const (
 	onStreamCreated   = 1
 	onStreamFailed    = 2
 
-	// permitTime is how long KWin may take to notice a new desktop file. It looks at most every 1.5 s.
-	permitTime  = 6 * time.Second
-	permitPause = 500 * time.Millisecond
+	// permissionTimeout is how long KWin may take to notice a new desktop file. It checks at most
+	// every 1.5 s.
+	permissionTimeout    = 6 * time.Second
+	permissionRetryDelay = 500 * time.Millisecond
 )
 
-// kwin is KDE's compositor.
+// kwin implements Desktop for KDE's compositor.
 type kwin struct {
 	*client
 	options Options
@@ -54,15 +55,16 @@ func connectKWin(ctx context.Context, c *client, o Options) (Desktop, error) {
 		c.conn.Close()
 		return nil, fmt.Errorf("connect to the session bus: %w", err)
 	}
+
 	k := &kwin{client: c, options: o, bus: bus}
-	if err := k.prepare(ctx); err != nil {
+	if err := k.setUp(ctx); err != nil {
 		k.Close()
 		return nil, err
 	}
 	return k, nil
 }
 
-func (k *kwin) prepare(ctx context.Context) error {
+func (k *kwin) setUp(ctx context.Context) error {
 	// Without OpenGL, a stream fails in KWin 6, and can crash KWin 5 with all the user's programs.
 	var renderer string
 	compositing := k.bus.Object("org.kde.KWin", "/Compositor")
@@ -70,31 +72,35 @@ func (k *kwin) prepare(ctx context.Context) error {
 		return fmt.Errorf("ask KWin how it draws: %w", err)
 	}
 	if !strings.HasPrefix(renderer, "gl") {
-		return unavailable(words.KDENeedsOpenGL.Say())
+		return unavailableError(words.KDENeedsOpenGL.Say())
 	}
-	if err := k.permit(ctx); err != nil {
+
+	if err := k.obtainPermission(ctx); err != nil {
 		return err
 	}
+
 	k.name = "KDE"
 	if k.options.Control {
-		k.takeSeat()
+		k.setUpInput()
 	}
-	return k.describe(ctx, k.options)
+	return k.loadOutputs(ctx, k.options)
 }
 
-// permit connects anew until KWin offers its screen. KWin decides once for each connection, by the
-// desktop file that names the client's program.
-func (k *kwin) permit(ctx context.Context) error {
-	if k.offers(screencastInterface) {
+// obtainPermission reconnects until KWin offers its screencast interface. KWin decides once per
+// connection, based on the desktop file that names the client's executable.
+func (k *kwin) obtainPermission(ctx context.Context) error {
+	if k.hasInterface(screencastInterface) {
 		return nil
 	}
-	refusal := unavailable(words.KDERefuses.Say())
+
+	refusal := unavailableError(words.KDERefuses.Say())
 	if writeDesktopFile(k.pid) != nil {
 		return refusal
 	}
-	deadline := time.Now().Add(permitTime)
-	for !k.offers(screencastInterface) {
-		if time.Now().After(deadline) || !retry.Pause(ctx, permitPause) {
+
+	deadline := time.Now().Add(permissionTimeout)
+	for !k.hasInterface(screencastInterface) {
+		if time.Now().After(deadline) || !retry.Pause(ctx, permissionRetryDelay) {
 			return refusal
 		}
 		next, err := dial(ctx, k.options, k.sink)
@@ -107,13 +113,14 @@ func (k *kwin) permit(ctx context.Context) error {
 	return nil
 }
 
-// writeDesktopFile names this program among the user's applications, hidden from the menu.
-func writeDesktopFile(compositor int32) error {
+// writeDesktopFile registers this binary among the user's applications, hidden from the menu.
+func writeDesktopFile(compositorPID int32) error {
 	program, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	home := variableOf(compositor, "HOME")
+
+	home := variableOf(compositorPID, "HOME")
 	if home == "" {
 		owner, err := user.LookupId(fmt.Sprint(os.Geteuid()))
 		if err != nil {
@@ -121,10 +128,11 @@ func writeDesktopFile(compositor int32) error {
 		}
 		home = owner.HomeDir
 	}
-	folder := filepath.Join(cmp.Or(variableOf(compositor, "XDG_DATA_HOME"), filepath.Join(home, ".local/share")), "applications")
+	folder := filepath.Join(cmp.Or(variableOf(compositorPID, "XDG_DATA_HOME"), filepath.Join(home, ".local/share")), "applications")
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return err
 	}
+
 	entry := fmt.Sprintf("[Desktop Entry]\nType=Application\nName=warren\nNoDisplay=true\nExec=%q\nX-KDE-Wayland-Interfaces=%s,%s\n",
 		program, screencastInterface, fakeInputInterface)
 	// KDE notices a changed folder, but not a file that is rewritten in place.
@@ -139,16 +147,17 @@ func (k *kwin) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	manager := k.conn.BindFirst(screencastInterface, 1)
 	for i := range k.outputs {
-		g.Go(func() error { return k.stream(ctx, manager, i) })
+		g.Go(func() error { return k.captureMonitor(ctx, manager, i) })
 	}
-	g.Go(func() error { return k.watch(ctx) })
+	g.Go(func() error { return k.waitForChange(ctx) })
 	return g.Wait()
 }
 
-// stream shows one monitor.
-func (k *kwin) stream(ctx context.Context, manager wire.Object, monitor int) error {
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
+// captureMonitor requests a PipeWire stream of one monitor, and passes its frames to the sink.
+func (k *kwin) captureMonitor(ctx context.Context, manager wire.Object, monitor int) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+
 	created := make(chan uint32, 1)
 	out := k.outputs[monitor]
 	onStream := func(e *wire.Event) {
@@ -156,21 +165,23 @@ func (k *kwin) stream(ctx context.Context, manager wire.Object, monitor int) err
 		case onStreamCreated:
 			trySend(created, e.Uint())
 		case onStreamFailed:
-			end(fmt.Errorf("KWin reports: %s", e.Text()))
+			cancel(fmt.Errorf("KWin reports: %s", e.Text()))
 		default:
-			end(errors.New("KWin has closed the stream"))
+			cancel(errors.New("KWin has closed the stream"))
 		}
 	}
+
 	if window := k.options.Window; window != "" {
 		k.conn.Create(manager, streamWindow, onStream, wire.NewID{}, window, pointerAsMetadata)
 	} else {
 		k.conn.Create(manager, streamOutput, onStream, wire.NewID{}, out.object, pointerAsMetadata)
 	}
+
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case node := <-created:
-		err := capture(ctx, k.options, node, monitor, out.monitor().Size, k.sink)
+		err := capturePipeWire(ctx, k.options, node, monitor, out.toMonitor().Size, k.sink)
 		return cmp.Or(context.Cause(ctx), err)
 	}
 }
@@ -180,8 +191,9 @@ func (k *kwin) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if k.translator != nil {
-		_ = k.press(ctx, k.translator.Release()) // nothing is held where no compositor is
+		_ = k.sendKeycodes(ctx, k.translator.Release()) // if the compositor is gone, nothing is left to release
 	}
+
 	k.bus.Close()
 	k.conn.Close()
 }

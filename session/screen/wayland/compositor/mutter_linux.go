@@ -30,7 +30,8 @@ const (
 
 type variants = map[string]dbus.Variant
 
-// mutter is GNOME's compositor. Closing the bus connection ends its session and releases its keys.
+// mutter implements Desktop for GNOME's compositor, over D-Bus. Closing the bus connection ends the
+// remote desktop session and releases its keys.
 type mutter struct {
 	bus     *dbus.Conn
 	signals chan *dbus.Signal
@@ -39,22 +40,24 @@ type mutter struct {
 
 	session  dbus.BusObject
 	monitors []Monitor
-	virtual  bool              // the one monitor is this session's own
+	virtual  bool              // the only monitor is a virtual one that this session creates
 	streams  []dbus.ObjectPath // one for each monitor
 
 	shiftHeld, warnedOfLayout bool
 	offered                   atomic.Pointer[copies.Content]
-	// clipboardSince is the bus message that enabled the clipboard. Earlier copies are not reported.
+	// clipboardSince is the bus message that enabled the clipboard. Earlier copies are not
+	// reported.
 	clipboardSince dbus.Sequence
 }
 
 func connectMutter(ctx context.Context, pid int32, o Options, sink Sink) (Desktop, error) {
-	unknown := unavailable(words.UnknownCompositor.Say(programOf(pid)))
+	unknown := unavailableError(words.UnknownCompositor.Say(programOf(pid)))
 	bus, err := dbus.Connect(sessionBus(pid, o), dbus.WithSignalHandler(dbus.NewSequentialSignalHandler()))
 	if err != nil {
 		return nil, unknown
 	}
 	m := &mutter{bus: bus, signals: make(chan *dbus.Signal), options: o, sink: sink}
+
 	// The user may have another desktop on the same bus.
 	var owner uint32
 	err = bus.BusObject().CallWithContext(ctx, "org.freedesktop.DBus.GetConnectionUnixProcessID", 0, remoteDesktop).Store(&owner)
@@ -62,22 +65,23 @@ func connectMutter(ctx context.Context, pid int32, o Options, sink Sink) (Deskto
 		m.Close()
 		return nil, unknown
 	}
+
 	if err := m.createSession(ctx); err != nil {
 		m.Close()
 		if strings.Contains(err.Error(), "Session creation inhibited") {
-			return nil, unavailable(words.Locked.Say())
+			return nil, unavailableError(words.Locked.Say())
 		}
 		return nil, err
 	}
 	return m, nil
 }
 
-// service returns the main object of a bus name, whose path is that name with slashes.
-func (m *mutter) service(name string) dbus.BusObject {
+// serviceObject returns the main object of a bus name, whose path is that name with slashes.
+func (m *mutter) serviceObject(name string) dbus.BusObject {
 	return m.bus.Object(name, dbus.ObjectPath("/"+strings.ReplaceAll(name, ".", "/")))
 }
 
-func (m *mutter) call(ctx context.Context, method string, args ...any) *dbus.Call {
+func (m *mutter) callSession(ctx context.Context, method string, args ...any) *dbus.Call {
 	return m.session.CallWithContext(ctx, remoteDesktop+".Session."+method, 0, args...)
 }
 
@@ -92,8 +96,9 @@ func (m *mutter) createSession(ctx context.Context) (err error) {
 		return err
 	}
 	m.bus.Signal(m.signals)
+
 	var path dbus.ObjectPath
-	if err := m.service(remoteDesktop).CallWithContext(ctx, remoteDesktop+".CreateSession", 0).Store(&path); err != nil {
+	if err := m.serviceObject(remoteDesktop).CallWithContext(ctx, remoteDesktop+".CreateSession", 0).Store(&path); err != nil {
 		return err
 	}
 	m.session = m.bus.Object(remoteDesktop, path)
@@ -101,11 +106,13 @@ func (m *mutter) createSession(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	// Animations would only cost bandwidth.
 	properties := variants{"remote-desktop-session-id": id, "disable-animations": dbus.MakeVariant(true)}
-	if err := m.service(screenCast).CallWithContext(ctx, screenCast+".CreateSession", 0, properties).Store(&path); err != nil {
+	if err := m.serviceObject(screenCast).CallWithContext(ctx, screenCast+".CreateSession", 0, properties).Store(&path); err != nil {
 		return err
 	}
+
 	m.monitors, err = m.readMonitors(ctx)
 	if err != nil {
 		return err
@@ -126,6 +133,7 @@ func (m *mutter) addStreams(ctx context.Context, cast dbus.BusObject) error {
 		m.streams = make([]dbus.ObjectPath, 1)
 		return cast.CallWithContext(ctx, screenCast+".Session.RecordVirtual", 0, properties).Store(&m.streams[0])
 	}
+
 	m.streams = make([]dbus.ObjectPath, len(m.monitors))
 	for i, monitor := range m.monitors {
 		if err := cast.CallWithContext(ctx, screenCast+".Session.RecordMonitor", 0, monitor.Name, properties).Store(&m.streams[i]); err != nil {
@@ -148,47 +156,61 @@ func (m *mutter) Limits() []words.Sentence {
 
 func (m *mutter) Run(ctx context.Context) error {
 	// This connection stays idle. If it is closed when the capture ends, PipeWire has ended.
-	witness, err := (&net.Dialer{}).DialContext(ctx, "unix", m.options.pipewireSocket())
+	idleConn, err := (&net.Dialer{}).DialContext(ctx, "unix", m.options.pipewireSocket())
 	if err != nil {
 		return fmt.Errorf("PipeWire does not run: %w", err)
 	}
-	defer witness.Close()
-	if err := m.call(ctx, "Start").Err; err != nil {
+	defer idleConn.Close()
+
+	if err := m.callSession(ctx, "Start").Err; err != nil {
 		return err
 	}
 	if m.options.Control {
-		if err := m.takeSeat(ctx); err != nil {
+		if err := m.setUpInput(ctx); err != nil {
 			return err
 		}
 	}
-	err = m.follow(ctx)
-	if ctx.Err() == nil && m.stoppedByPerson(ctx, witness) {
+
+	err = m.handleSignals(ctx)
+	if ctx.Err() == nil && m.stoppedByPerson(ctx, idleConn) {
 		return screen.ErrStopped
 	}
 	return err
 }
 
-// stoppedByPerson tells whether the session was ended with GNOME's own indicator. Mutter gives no
-// reason, so the others are ruled out: a lock, other monitors, and the end of PipeWire.
+// stoppedByPerson reports whether the user ended the session with GNOME's own indicator. Mutter
+// gives no reason, so the other causes are ruled out: a screen lock, changed monitors, and
+// PipeWire's exit.
 func (m *mutter) stoppedByPerson(ctx context.Context, pipewire net.Conn) bool {
 	const pipewireEndsWithin = 200 * time.Millisecond
 	if _, err := m.sessionID(ctx); err == nil {
 		return false
 	}
-	if m.service(remoteDesktop).CallWithContext(ctx, remoteDesktop+".CreateSession", 0).Err != nil {
+	if m.serviceObject(remoteDesktop).CallWithContext(ctx, remoteDesktop+".CreateSession", 0).Err != nil {
 		return false
 	}
-	now, err := m.readMonitors(ctx)
-	if err != nil || m.virtual && len(now) > 0 || !m.virtual && !slices.Equal(now, m.monitors) {
+
+	current, err := m.readMonitors(ctx)
+	if err != nil || m.monitorsDiffer(current, 0) {
 		return false
 	}
+
 	_ = pipewire.SetReadDeadline(time.Now().Add(pipewireEndsWithin)) // the read fails as well
 	_, err = pipewire.Read(make([]byte, 1))
 	return errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// follow handles Mutter's signals and shows its streams, until one of them fails.
-func (m *mutter) follow(ctx context.Context) error {
+// monitorsDiffer reports whether the current monitors differ from the captured ones. If the session
+// uses a virtual monitor, it reports whether there are more than virtualCount monitors.
+func (m *mutter) monitorsDiffer(current []Monitor, virtualCount int) bool {
+	if m.virtual {
+		return len(current) > virtualCount
+	}
+	return !slices.Equal(current, m.monitors)
+}
+
+// handleSignals handles Mutter's signals and captures its streams, until one of them fails.
+func (m *mutter) handleSignals(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		for {
@@ -213,19 +235,20 @@ func (m *mutter) onSignal(ctx context.Context, g *errgroup.Group, s *dbus.Signal
 	case screenCast + ".Stream.PipeWireStreamAdded":
 		var node uint32
 		if i := slices.Index(m.streams, s.Path); i >= 0 && dbus.Store(s.Body, &node) == nil {
-			g.Go(func() error { return capture(ctx, m.options, node, i, m.monitors[i].Size, m.sink) })
+			g.Go(func() error { return capturePipeWire(ctx, m.options, node, i, m.monitors[i].Size, m.sink) })
 		}
 	case displayConfig + ".MonitorsChanged":
-		now, err := m.readMonitors(ctx)
+		current, err := m.readMonitors(ctx)
 		if err != nil {
 			return err
 		}
-		if m.virtual && len(now) > 1 || !m.virtual && !slices.Equal(now, m.monitors) {
+		if m.monitorsDiffer(current, 1) {
 			return errMonitorsChanged
 		}
 	case "org.freedesktop.DBus.NameOwnerChanged":
 		return errors.New("GNOME has ended")
 	}
+
 	if s.Path != m.session.Path() {
 		return nil
 	}

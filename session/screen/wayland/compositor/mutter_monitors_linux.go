@@ -7,7 +7,7 @@ import (
 	"math"
 )
 
-// The parts of DisplayConfig.GetCurrentState's answer.
+// The parts of the response to DisplayConfig.GetCurrentState, with which GNOME lists its monitors.
 type (
 	monitorID struct{ Connector, Vendor, Product, Serial string }
 
@@ -36,7 +36,7 @@ type (
 	}
 )
 
-// physicalLayout is the layout mode in which places are in pixels, whatever the scale.
+// physicalLayout is the layout mode in which positions are in pixels, whatever the scale.
 const physicalLayout = uint32(2)
 
 // readMonitors lists the monitors that are on. Of several that mirror each other it lists one.
@@ -45,10 +45,11 @@ func (m *mutter) readMonitors(ctx context.Context) (all []Monitor, err error) {
 	var physical []physicalMonitor
 	var logical []logicalMonitor
 	var properties variants
-	err = m.service(displayConfig).CallWithContext(ctx, displayConfig+".GetCurrentState", 0).Store(&serial, &physical, &logical, &properties)
+	err = m.serviceObject(displayConfig).CallWithContext(ctx, displayConfig+".GetCurrentState", 0).Store(&serial, &physical, &logical, &properties)
 	if err != nil {
 		return nil, fmt.Errorf("list the monitors: %w", err)
 	}
+
 	modes := map[monitorID]image.Point{}
 	for _, p := range physical {
 		for _, mode := range p.Modes {
@@ -57,11 +58,13 @@ func (m *mutter) readMonitors(ctx context.Context) (all []Monitor, err error) {
 			}
 		}
 	}
+
 	for _, l := range logical {
 		if len(l.Monitors) == 0 {
 			continue
 		}
-		size := transform(l.Transform).size(modes[l.Monitors[0]])
+
+		size := transform(l.Transform).uprightSize(modes[l.Monitors[0]])
 		scale := l.Scale
 		if properties["layout-mode"].Value() == physicalLayout {
 			scale = 1
@@ -72,7 +75,7 @@ func (m *mutter) readMonitors(ctx context.Context) (all []Monitor, err error) {
 	return all, nil
 }
 
-// virtualMonitor is the monitor that is created for a viewer of a size, within usual bounds.
+// virtualMonitor returns the monitor to create for a viewer's size, clamped to usual screen sizes.
 func virtualMonitor(size image.Point) Monitor {
 	if size.X == 0 || size.Y == 0 {
 		size = image.Pt(1280, 720)

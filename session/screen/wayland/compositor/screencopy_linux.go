@@ -30,14 +30,14 @@ const (
 	onFrameDamage = 4
 	flagYInvert   = 1
 
-	// failedPause is the wait after a copy has failed, as it does while a monitor is off.
-	failedPause = 250 * time.Millisecond
-	probeEvery  = time.Second
+	// retryDelay is the wait after a copy has failed, as it does while a monitor is off.
+	retryDelay    = 250 * time.Millisecond
+	probeInterval = time.Second
 	// failuresWhenOff is how many copies fail in a row before the technician is told.
 	failuresWhenOff = 8
 )
 
-// screencopy copies one output, each time that it has changed.
+// screencopy captures one output (monitor) with the wlr-screencopy protocol, each time it changes.
 type screencopy struct {
 	conn         *wire.Conn
 	manager, shm wire.Object
@@ -45,12 +45,12 @@ type screencopy struct {
 	index        int
 	sink         Sink
 
-	layout    bufferLayout
-	buffer    wire.Object
-	pixels    []byte
-	converter converter
-	current   bool // the sink has the last frame
-	untilOff  int  // how many more copies may fail before the monitor counts as off
+	layout           bufferLayout
+	buffer           wire.Object
+	pixels           []byte
+	converter        converter
+	sinkHasLastFrame bool
+	failuresLeft     int // how many more copies may fail before the monitor counts as off
 }
 
 // bufferLayout is the buffer that the compositor asks for.
@@ -60,66 +60,70 @@ type bufferLayout struct {
 	stride int
 }
 
-// copied is the outcome of one copy.
-type copied struct {
+// copyResult is the outcome of one copy.
+type copyResult struct {
 	ok, upsideDown bool
 	damage         image.Rectangle // in the buffer
 }
 
 func (c *screencopy) run(ctx context.Context) error {
-	defer func() { _ = unix.Munmap(c.pixels) }() // it fails only for what is not mapped
+	defer func() { _ = unix.Munmap(c.pixels) }() // fails only if nothing was mapped
 	for {
-		result, err := c.copy(ctx)
+		result, err := c.copyFrame(ctx)
 		switch {
 		case err != nil:
 			return err
 		case result.ok:
-			c.paint(result)
-			c.untilOff = failuresWhenOff
-		case !retry.Pause(ctx, failedPause):
+			c.deliverFrame(result)
+			c.failuresLeft = failuresWhenOff
+		case !retry.Pause(ctx, retryDelay):
 			return context.Cause(ctx)
 		default:
-			c.untilOff--
-			if c.untilOff == 0 {
+			c.failuresLeft--
+			if c.failuresLeft == 0 {
 				c.sink.Note(words.MonitorOff.Say(c.output.name))
 			}
 		}
-		c.current = result.ok
+		c.sinkHasLastFrame = result.ok
 	}
 }
 
-// paint hands a frame to the sink. The compositor's damage is used only if the frame is upright and
-// the sink has the one before it.
-func (c *screencopy) paint(frame copied) {
-	picture := c.converter.upright(rawFrame{c.layout, c.pixels, frame.upsideDown, c.output.transform})
+// deliverFrame passes a frame to the sink. The changed area that the compositor reports is used
+// only if the frame is upright and the sink has the previous frame.
+func (c *screencopy) deliverFrame(frame copyResult) {
+	picture := c.converter.convertFrame(rawFrame{c.layout, c.pixels, frame.upsideDown, c.output.transform})
 	changed := image.Rectangle{Max: picture.Size}
-	if c.current && !frame.upsideDown && c.output.transform == 0 && !frame.damage.Empty() {
+	isUpright := !frame.upsideDown && c.output.transform == 0
+	if c.sinkHasLastFrame && isUpright && !frame.damage.Empty() {
 		changed = changed.Intersect(frame.damage)
 	}
+
 	c.sink.Paint(c.index, picture, changed)
 }
 
-// probe fails a waiting copy if the monitor has been switched off, which wlroots tells only a new frame.
-func (c *screencopy) probe(finished chan copied) {
+// probeMonitor fails a waiting copy if the monitor has been switched off. wlroots reports that only
+// for a newly requested frame.
+func (c *screencopy) probeMonitor(finished chan copyResult) {
 	const withoutPointer = 0
 	frame := c.conn.Create(c.manager, captureOutput, func(e *wire.Event) {
 		if e.Opcode == onFrameFailed {
-			trySend(finished, copied{})
+			trySend(finished, copyResult{})
 		}
 	}, wire.NewID{}, withoutPointer, c.output.object)
 	c.conn.Send(frame, frameDestroy)
 }
 
-// copy waits until the output has changed, and has the compositor copy it into the buffer.
-func (c *screencopy) copy(ctx context.Context) (copied, error) {
-	asked := make(chan bufferLayout, 1)
-	finished := make(chan copied, 1)
-	var result copied
+// copyFrame waits until the output has changed, and has the compositor copy it into the buffer.
+func (c *screencopy) copyFrame(ctx context.Context) (copyResult, error) {
+	layouts := make(chan bufferLayout, 1)
+	finished := make(chan copyResult, 1)
+	var result copyResult
+
 	const withPointer = 1 // the protocol has no other way to get its shape
 	frame := c.conn.Create(c.manager, captureOutput, func(e *wire.Event) {
 		switch e.Opcode {
 		case onFrameBuffer:
-			trySend(asked, bufferLayout{format: pixelFormat(e.Uint()), size: image.Pt(e.Int(), e.Int()), stride: e.Int()})
+			trySend(layouts, bufferLayout{format: pixelFormat(e.Uint()), size: image.Pt(e.Int(), e.Int()), stride: e.Int()})
 		case onFrameFlags:
 			result.upsideDown = e.Uint()&flagYInvert != 0
 		case onFrameDamage:
@@ -132,36 +136,38 @@ func (c *screencopy) copy(ctx context.Context) (copied, error) {
 		}
 	}, wire.NewID{}, withPointer, c.output.object)
 	defer c.conn.Send(frame, frameDestroy)
+
 	for {
 		select {
 		case <-ctx.Done():
-			return copied{}, context.Cause(ctx)
-		case <-time.After(probeEvery):
-			c.probe(finished)
+			return copyResult{}, context.Cause(ctx)
+		case <-time.After(probeInterval):
+			c.probeMonitor(finished)
 		case outcome := <-finished:
 			outcome.ok = outcome.ok && c.buffer != 0
 			return outcome, nil
-		case layout := <-asked:
-			if err := c.allocate(layout); err != nil {
-				return copied{}, err
+		case layout := <-layouts:
+			if err := c.ensureBuffer(layout); err != nil {
+				return copyResult{}, err
 			}
 			c.conn.Send(frame, frameCopyWithDamage, c.buffer)
 		}
 	}
 }
 
-// allocate creates the buffer for the first frame. Later ones have to fit into the same.
-func (c *screencopy) allocate(l bufferLayout) error {
+// ensureBuffer creates the buffer for the first frame. Later frames must have the same layout.
+func (c *screencopy) ensureBuffer(l bufferLayout) error {
 	switch {
 	case c.buffer != 0 && l == c.layout:
 		return nil
 	case c.buffer != 0, l.size != c.output.mode:
 		return errMonitorsChanged
-	case l.format.bytes() == 0:
+	case l.format.bytesPerPixel() == 0:
 		return fmt.Errorf("the compositor offers only the pixel format %#x", uint32(l.format))
-	case l.stride < l.size.X*l.format.bytes(), l.stride*l.size.Y > 4*tiles.MaxPixels:
+	case l.stride < l.size.X*l.format.bytesPerPixel(), l.stride*l.size.Y > 4*tiles.MaxPixels:
 		return fmt.Errorf("the compositor asks for %d rows of %d bytes", l.size.Y, l.stride)
 	}
+
 	bytes := l.stride * l.size.Y
 	file, err := memoryFile(nil, bytes)
 	if err != nil {
@@ -172,6 +178,7 @@ func (c *screencopy) allocate(l bufferLayout) error {
 	if err != nil {
 		return fmt.Errorf("map a buffer: %w", err)
 	}
+
 	pool := c.conn.Create(c.shm, shmCreatePool, nil, wire.NewID{}, file, bytes)
 	c.buffer = c.conn.Create(pool, poolCreateBuffer, nil, wire.NewID{}, 0, l.size.X, l.size.Y, l.stride, uint32(l.format))
 	c.conn.Send(pool, poolDestroy)
@@ -179,12 +186,13 @@ func (c *screencopy) allocate(l bufferLayout) error {
 	return nil
 }
 
-// memoryFile creates a file without a name that has a size and begins with content.
+// memoryFile creates an anonymous file of size bytes that begins with content.
 func memoryFile(content []byte, size int) (*os.File, error) {
 	fd, err := unix.MemfdCreate("warren", unix.MFD_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("create shared memory: %w", err)
 	}
+
 	file := os.NewFile(uintptr(fd), "shared memory")
 	_, err = file.Write(content)
 	if err == nil {

@@ -34,8 +34,8 @@ const (
 	notchDistance = 15
 )
 
-// takeSeat creates the keyboard and the pointer, if the compositor has them.
-func (w *wlroots) takeSeat() {
+// setUpInput creates a virtual keyboard and pointer, if the compositor supports them.
+func (w *wlroots) setUpInput() {
 	seat := w.conn.BindFirst("wl_seat", 1)
 	keyboards := w.conn.BindFirst(keyboardInterface, 1)
 	pointers := w.conn.BindFirst(pointerInterface, 1)
@@ -43,23 +43,24 @@ func (w *wlroots) takeSeat() {
 		w.limits = append(w.limits, words.NoVirtualInput.Say())
 		return
 	}
+
 	w.pointer = w.conn.Create(pointers, createDevice, nil, seat, wire.NewID{})
 	w.keyboard = virtualKeyboard{conn: w.conn, keymap: newKeymap()}
 	w.keyboard.object = w.conn.Create(keyboards, createDevice, nil, seat, wire.NewID{})
-	if err := w.keyboard.upload(); err != nil {
+	if err := w.keyboard.uploadKeymap(); err != nil {
 		w.limits = append(w.limits, words.NoVirtualInput.Say())
 		w.pointer = 0
 	}
 }
 
-// eventTime is the time of an input event, in milliseconds of the clock that compositors use.
+// eventTime returns the time for an input event, in milliseconds of the clock that compositors use.
 func eventTime() uint32 {
 	var t unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &t) // Linux always has this clock
 	return uint32(t.Nano() / 1e6)
 }
 
-// pressState is the state of a key or a button in Wayland's requests.
+// pressState encodes the state of a key or a button for Wayland's requests.
 func pressState(down bool) uint32 {
 	if down {
 		return 1
@@ -67,11 +68,12 @@ func pressState(down bool) uint32 {
 	return 0
 }
 
-// point sends one event of the pointer.
-func (w *wlroots) point(ctx context.Context, opcode uint16, args ...any) error {
+// sendPointerEvent sends one event of the pointer.
+func (w *wlroots) sendPointerEvent(ctx context.Context, opcode uint16, args ...any) error {
 	if w.pointer == 0 {
 		return nil
 	}
+
 	w.conn.Send(w.pointer, opcode, args...)
 	if opcode == pointerAxisDiscrete { // the source applies to the axis that was named last
 		w.conn.Send(w.pointer, pointerAxisSource, sourceWheel)
@@ -80,29 +82,30 @@ func (w *wlroots) point(ctx context.Context, opcode uint16, args ...any) error {
 	return w.conn.Sync(ctx)
 }
 
-// Move gives the place as a fraction of the rectangle around all monitors.
+// Move sends the position as a fraction of the rectangle around all monitors.
 func (w *wlroots) Move(ctx context.Context, monitor int, at image.Point) error {
 	var all image.Rectangle
 	for _, m := range w.Monitors() {
 		all = all.Union(m.Place)
 	}
-	place := w.middleOf(monitor, at).Sub(all.Min.Mul(fixedOne))
-	return w.point(ctx, pointerMotionAbsolute, eventTime(), place.X, place.Y, all.Dx()*fixedOne, all.Dy()*fixedOne)
+
+	place := w.pixelCentre(monitor, at).Sub(all.Min.Mul(fixedOne))
+	return w.sendPointerEvent(ctx, pointerMotionAbsolute, eventTime(), place.X, place.Y, all.Dx()*fixedOne, all.Dy()*fixedOne)
 }
 
 func (w *wlroots) Click(ctx context.Context, button uint32, down bool) error {
-	return w.point(ctx, pointerButton, eventTime(), button, pressState(down))
+	return w.sendPointerEvent(ctx, pointerButton, eventTime(), button, pressState(down))
 }
 
 func (w *wlroots) Scroll(ctx context.Context, axis Axis, step int) error {
-	return w.point(ctx, pointerAxisDiscrete, eventTime(), uint32(axis), step*notchDistance*fixedOne, step)
+	return w.sendPointerEvent(ctx, pointerAxisDiscrete, eventTime(), uint32(axis), step*notchDistance*fixedOne, step)
 }
 
 func (w *wlroots) Strike(ctx context.Context, strokes []keys.Stroke) error {
 	if w.pointer == 0 {
 		return nil
 	}
-	if err := w.keyboard.strike(strokes); err != nil {
+	if err := w.keyboard.sendStrokes(strokes); err != nil {
 		return err
 	}
 	return w.conn.Sync(ctx)
@@ -110,46 +113,51 @@ func (w *wlroots) Strike(ctx context.Context, strokes []keys.Stroke) error {
 
 // virtualKeyboard has a keymap of its own, so it types the same whatever the desktop's layout is.
 type virtualKeyboard struct {
-	conn   *wire.Conn
-	object wire.Object
-	keymap *keymap
-	held   keys.Mods
+	conn      *wire.Conn
+	object    wire.Object
+	keymap    *keymap
+	modifiers keys.Mods
 }
 
-func (k *virtualKeyboard) upload() error {
-	text := k.keymap.text()
+func (k *virtualKeyboard) uploadKeymap() error {
+	text := k.keymap.encodeXKB()
 	withNUL := len(text) + 1
 	file, err := memoryFile(text, withNUL)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
+
 	k.conn.Send(k.object, keyboardKeymap, keymapXKB, file, withNUL)
 	return nil
 }
 
-func (k *virtualKeyboard) strike(strokes []keys.Stroke) error {
-	if k.keymap.add(strokes) {
-		if err := k.upload(); err != nil {
+func (k *virtualKeyboard) sendStrokes(strokes []keys.Stroke) error {
+	if k.keymap.assignSpareKeys(strokes) {
+		if err := k.uploadKeymap(); err != nil {
 			return err
 		}
-		k.setModifiers(k.held) // a new keymap resets them
+		k.setModifiers(k.modifiers) // a new keymap resets them
 	}
+
 	for _, s := range strokes {
 		key := k.keymap.keys[s.Keysym]
 		down := s.Op == keys.Press
-		needed := key.modifiers(k.held)
-		if down && needed != k.held {
+		needed := key.neededModifiers(k.modifiers)
+		if down && needed != k.modifiers {
 			k.setModifiers(needed)
 		}
+
 		k.conn.Send(k.object, keyboardKey, eventTime(), key.code, pressState(down))
 		if down {
-			k.held |= key.turnsOn
+			k.modifiers |= key.turnsOn
 		} else {
-			k.held &^= key.turnsOn
+			k.modifiers &^= key.turnsOn
 		}
-		if key.turnsOn != 0 || !down && needed != k.held {
-			k.setModifiers(k.held)
+
+		restoreShift := !down && needed != k.modifiers
+		if key.turnsOn != 0 || restoreShift {
+			k.setModifiers(k.modifiers)
 		}
 	}
 	return nil

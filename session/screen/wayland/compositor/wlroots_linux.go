@@ -10,7 +10,8 @@ import (
 
 const screencopyInterface = "zwlr_screencopy_manager_v1"
 
-// wlroots is a compositor that has the wlr protocols, as sway, Hyprland and labwc do.
+// wlroots implements Desktop for compositors with the wlr protocols, such as sway, Hyprland and
+// labwc.
 type wlroots struct {
 	*client
 	pointer  wire.Object
@@ -20,9 +21,10 @@ type wlroots struct {
 func connectWlroots(ctx context.Context, c *client, o Options) (Desktop, error) {
 	w := &wlroots{client: c}
 	if o.Control {
-		w.takeSeat()
+		w.setUpInput()
 	}
-	if err := c.describe(ctx, o); err != nil {
+
+	if err := c.loadOutputs(ctx, o); err != nil {
 		w.Close()
 		return nil, err
 	}
@@ -33,11 +35,12 @@ func (w *wlroots) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	manager := w.conn.BindFirst(screencopyInterface, 2)
 	shm := w.conn.BindFirst("wl_shm", 1)
+
 	for i, o := range w.outputs {
 		c := &screencopy{conn: w.conn, manager: manager, shm: shm, output: o, index: i, sink: w.sink}
 		g.Go(func() error { return c.run(ctx) })
 	}
-	g.Go(func() error { return w.watch(ctx) })
+	g.Go(func() error { return w.waitForChange(ctx) })
 	return g.Wait()
 }
 
