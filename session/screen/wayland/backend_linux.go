@@ -14,22 +14,24 @@ import (
 
 // Backend opens this machine's Wayland desktops and X displays.
 type Backend struct {
-	cfg     Config
-	machine machine
-	x11     *x11.Backend
-	rows    notice.Rows
+	cfg        Config
+	machine    machine
+	x11        *x11.Backend
+	bannerRows notice.Rows
 }
 
-// New makes the backend.
+// New returns a backend.
 func New(cfg Config) *Backend {
 	b := &Backend{cfg: cfg, machine: thisMachine()}
-	b.x11 = x11.New(x11.Config{Folder: cfg.HeldFolder, Helper: cfg.Helper, Compositors: b.compositors})
+	b.x11 = x11.New(x11.Config{Folder: cfg.HeldFolder, Helper: cfg.Helper, Compositors: b.listCompositors})
 	return b
 }
 
-func (b *Backend) compositors(ctx context.Context) (desktops []screen.Named, pids []int32) {
-	for _, p := range b.machine.places(ctx) {
-		if p.rank != greeter {
+// listCompositors returns the desktops that can be offered to viewers, and the process IDs of all
+// compositors, including those of login screens.
+func (b *Backend) listCompositors(ctx context.Context) (desktops []screen.Named, pids []int32) {
+	for _, p := range b.machine.findEndpoints(ctx) {
+		if p.rank != rankGreeter {
 			desktops = append(desktops, p.Named)
 		}
 		pids = append(pids, p.pid)
@@ -42,58 +44,63 @@ func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, e
 	if want.Display != "" && !isWaylandName(want.Display) {
 		return b.x11.Open(ctx, want)
 	}
-	places := b.machine.places(ctx)
+
+	endpoints := b.machine.findEndpoints(ctx)
 	if want.Display == "" {
-		return b.openBest(ctx, places, want)
+		return b.openBest(ctx, endpoints, want)
 	}
-	i := slices.IndexFunc(places, func(p place) bool { return p.Name == want.Display })
+
+	i := slices.IndexFunc(endpoints, func(p endpoint) bool { return p.Name == want.Display })
 	if i < 0 {
-		return b.x11.Open(ctx, want) // which says what there is instead
+		return b.x11.Open(ctx, want) // its error lists the available displays
 	}
-	return b.open(ctx, places[i], want)
+	return b.openDesktop(ctx, endpoints[i], want)
 }
 
 // openBest opens the desktop that is on the screen, or else an X display, or else any desktop.
-func (b *Backend) openBest(ctx context.Context, places []place, want screen.Want) (screen.Display, error) {
-	if len(places) == 0 {
+func (b *Backend) openBest(ctx context.Context, endpoints []endpoint, want screen.Want) (screen.Display, error) {
+	if len(endpoints) == 0 {
 		return b.x11.Open(ctx, want)
 	}
-	var refusal error
-	if places[0].rank <= onScreen {
-		d, err := b.open(ctx, places[0], want)
-		// A locked desktop is the one that was meant, so no other is shown in its place.
-		if err == nil || says(err, words.Locked) {
+
+	var firstErr error
+	if endpoints[0].rank <= rankOnScreen {
+		d, err := b.openDesktop(ctx, endpoints[0], want)
+		// The technician most likely wants the locked desktop, so show no other in its place.
+		if err == nil || hasCode(err, words.Locked) {
 			return d, err
 		}
-		refusal = err
-		places = places[1:]
+		firstErr = err
+		endpoints = endpoints[1:]
 	}
+
 	if d, err := b.x11.Open(ctx, want); err == nil {
 		return d, nil
 	}
-	for _, p := range places {
-		d, err := b.open(ctx, p, want)
+
+	for _, p := range endpoints {
+		d, err := b.openDesktop(ctx, p, want)
 		if err == nil {
 			return d, nil
 		}
-		if refusal == nil {
-			refusal = err
+		if firstErr == nil {
+			firstErr = err
 		}
 	}
-	return nil, refusal
+	return nil, firstErr
 }
 
-func says(err error, code words.Code) bool {
-	var no *screen.Unavailable
-	return errors.As(err, &no) && no.Said.Code == code
+func hasCode(err error, code words.Code) bool {
+	var unavailable *screen.Unavailable
+	return errors.As(err, &unavailable) && unavailable.Said.Code == code
 }
 
-// Look tries the machine's desktops and displays. It names those that open and their kinds, and
-// says why the first of the others does not.
+// Look tries the machine's desktops and displays. It returns the names and kinds of those that can
+// be opened, and the first error among the others.
 func (b *Backend) Look(ctx context.Context) (open []string, why error) {
-	places := b.machine.places(ctx)
-	for _, p := range places {
-		d, err := b.open(ctx, p, screen.Want{})
+	endpoints := b.machine.findEndpoints(ctx)
+	for _, p := range endpoints {
+		d, err := b.openDesktop(ctx, p, screen.Want{})
 		if err == nil {
 			open = append(open, fmt.Sprintf("%s (%s on Wayland)", p.Name, d.(*display).desktop))
 			d.Close()
@@ -101,11 +108,15 @@ func (b *Backend) Look(ctx context.Context) (open []string, why error) {
 			why = err
 		}
 	}
+
 	displays, err := b.x11.Look(ctx)
 	for _, name := range displays {
 		open = append(open, name+" (X11)")
 	}
-	if why == nil && (len(places) == 0 || !says(err, words.NoServer)) {
+
+	// The lack of an X server matters only if there is no Wayland desktop either.
+	x11Matters := len(endpoints) == 0 || !hasCode(err, words.NoServer)
+	if why == nil && x11Matters {
 		why = err
 	}
 	return open, why

@@ -14,8 +14,8 @@ import (
 	"warren/session/screen/words"
 )
 
-// canvas is the helper's compositor.Sink. It joins the monitors into one picture in the shared
-// memory, and reports what has changed.
+// canvas joins the monitors' frames into one picture, in memory that the helper process shares with
+// the node, and reports the changes to the node. It implements compositor.Sink.
 type canvas struct {
 	node    *channel
 	picture raster.Picture
@@ -28,12 +28,13 @@ type canvas struct {
 	pointer image.Point
 }
 
-// arrange lays out the monitors in the memory, which it clears.
-func (c *canvas) arrange(memory []byte, monitors []compositor.Monitor) error {
-	size, placed := arrangement(monitors)
-	if !fits(size) || len(placed) > screen.MaxMonitors {
+// setMonitors lays out the monitors in the shared memory, and clears the picture.
+func (c *canvas) setMonitors(memory []byte, monitors []compositor.Monitor) error {
+	size, placed := arrangeMonitors(monitors)
+	if !isSupportedSize(size) || len(placed) > screen.MaxMonitors {
 		return &screen.Unavailable{Said: words.TooLarge.Say(strconv.Itoa(size.X), strconv.Itoa(size.Y))}
 	}
+
 	c.picture = raster.Picture{Pix: memory[:4*size.X*size.Y], Stride: 4 * size.X, Size: size}
 	clear(c.picture.Pix)
 	c.monitors = placed
@@ -42,15 +43,17 @@ func (c *canvas) arrange(memory []byte, monitors []compositor.Monitor) error {
 	return nil
 }
 
-// arrangement gives each monitor all its pixels. Their places are stretched by the largest
-// scale, so that monitors with a smaller one leave gaps instead of being overlapped.
-func arrangement(monitors []compositor.Monitor) (size image.Point, placed []screen.Monitor) {
+// arrangeMonitors places each monitor on the picture at its full resolution. Positions are
+// multiplied by the largest scale, so that monitors with a smaller one leave gaps instead of being
+// overlapped.
+func arrangeMonitors(monitors []compositor.Monitor) (size image.Point, placed []screen.Monitor) {
 	var around image.Rectangle
 	var scale float64
 	for _, m := range monitors {
 		around = around.Union(m.Place)
 		scale = max(scale, float64(m.Size.X)/float64(max(1, m.Place.Dx())), float64(m.Size.Y)/float64(max(1, m.Place.Dy())))
 	}
+
 	for _, m := range monitors {
 		place := m.Place.Min.Sub(around.Min)
 		corner := image.Pt(int(math.Round(float64(place.X)*scale)), int(math.Round(float64(place.Y)*scale)))
@@ -62,10 +65,11 @@ func arrangement(monitors []compositor.Monitor) (size image.Point, placed []scre
 	return size, placed
 }
 
-// blank lists the monitors that have not been painted yet.
-func (c *canvas) blank() (names []string) {
+// unpaintedMonitors lists the monitors that have not been painted yet.
+func (c *canvas) unpaintedMonitors() (names []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for i, m := range c.monitors {
 		if !c.painted[i] {
 			names = append(names, m.Name)
@@ -74,9 +78,9 @@ func (c *canvas) blank() (names []string) {
 	return names
 }
 
-// locate maps a pixel of the picture to a monitor and a pixel of that monitor. A pixel in a gap
-// maps to the nearest one.
-func (c *canvas) locate(at image.Point) (monitor int, pixel image.Point) {
+// locatePixel maps a pixel of the picture to a monitor and a pixel of that monitor. A pixel in a
+// gap maps to the nearest monitor.
+func (c *canvas) locatePixel(at image.Point) (monitor int, pixel image.Point) {
 	nearest := math.MaxInt
 	for i, m := range c.monitors {
 		b := m.Bounds
@@ -84,23 +88,25 @@ func (c *canvas) locate(at image.Point) (monitor int, pixel image.Point) {
 		off := inside.Sub(at)
 		if distance := off.X*off.X + off.Y*off.Y; distance < nearest {
 			nearest = distance
-			monitor, pixel = i, inside.Sub(b.Min)
+			monitor = i
+			pixel = inside.Sub(b.Min)
 		}
 	}
 	return monitor, pixel
 }
 
-// Paint reports the pixels that differ from the last picture.
+// Paint copies a monitor's frame into the picture, and reports the areas that have changed.
 func (c *canvas) Paint(monitor int, picture raster.Picture, changed image.Rectangle) {
 	bounds := c.monitors[monitor].Bounds
-	own := raster.Picture{Pix: c.picture.Pix[bounds.Min.Y*c.picture.Stride+4*bounds.Min.X:], Stride: c.picture.Stride, Size: bounds.Size()}
-	damage := own.Update(picture, changed.Intersect(image.Rectangle{Max: own.Size}))
+	target := raster.Picture{Pix: c.picture.Pix[bounds.Min.Y*c.picture.Stride+4*bounds.Min.X:], Stride: c.picture.Stride, Size: bounds.Size()}
+	damage := target.Update(picture, changed.Intersect(image.Rectangle{Max: target.Size}))
 	for i := range damage {
 		damage[i] = damage[i].Add(bounds.Min)
 	}
 	if len(damage) > 0 {
 		c.node.send(report{Damage: damage})
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.painted[monitor] {
@@ -117,6 +123,7 @@ func (c *canvas) Pointer(monitor int, at image.Point) {
 	moved := at != c.pointer
 	c.pointer = at
 	c.mu.Unlock()
+
 	if moved {
 		c.node.send(report{Pointer: &at})
 	}

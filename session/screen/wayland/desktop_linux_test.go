@@ -179,7 +179,7 @@ func (d *desktop) listens(name string) {
 // backend finds only this desktop among the Wayland ones.
 func (d *desktop) backend() *Backend {
 	b := New(Config{Helper: []string{d.helper, "warren"}})
-	b.machine = machine{runtime: d.root, sessions: []string{filepath.Join(d.root, "sessions")}, env: func(string) string { return "" }, window: d.window}
+	b.machine = machine{runtimeDir: d.root, sessions: []string{filepath.Join(d.root, "sessions")}, env: func(string) string { return "" }, window: d.window}
 	d.logIn("user")
 	return b
 }

@@ -16,95 +16,103 @@ import (
 )
 
 const (
-	// othersEvery is how often the machine's displays are listed while one is shown.
-	othersEvery = 2 * time.Second
-	// mostDamage bounds the rectangles that wait for a viewer.
-	mostDamage = 1024
+	// displayPollInterval is how often the machine's displays are listed while one is shown.
+	displayPollInterval = 2 * time.Second
+	// maxDamageRects limits the changed rectangles that wait for a viewer. More are merged into
+	// one.
+	maxDamageRects = 1024
 )
 
-// display is one viewer's helper, and what it has reported.
+// display is the node's side of one viewer's connection to a Wayland desktop. It holds the helper
+// process that captures the desktop, and the state that the helper has reported. It implements
+// screen.Display.
 type display struct {
-	backend *Backend
-	place   place
-	desktop string // such as "GNOME"
-	helper  *process
-	woken   chan struct{}
-	work    sync.WaitGroup
+	backend    *Backend
+	endpoint   endpoint
+	desktop    string // such as "GNOME"
+	helper     *helperProcess
+	woken      chan struct{}
+	goroutines sync.WaitGroup
 
 	// Only the viewer's goroutine, which calls the methods of screen.Source, uses these.
 	options compositor.Options
 	picture raster.Picture
 	grabbed []byte
 
-	mu         sync.Mutex
-	all        []screen.Named // the machine's displays
-	allChanged bool           // since Displays last returned them
-	changed    bool           // the capture has ended since the last Layout
-	stopped    bool           // the person at the desktop has ended the capture
-	damage     []image.Rectangle
-	pointer    image.Point
-	cursor     *screen.Cursor // nil once Cursor has returned it
-	seat       *seat
+	mu              sync.Mutex
+	displays        []screen.Named // the machine's displays
+	displaysChanged bool           // since Displays last returned them
+	changed         bool           // the capture has ended since the last Layout
+	stopped         bool           // the person at the desktop has ended the capture
+	damage          []image.Rectangle
+	pointer         image.Point
+	cursor          *screen.Cursor // nil once Cursor has returned it
+	seat            *seat
 }
 
-// open starts a helper for a place, and has it find out whether the desktop can be shown.
-func (b *Backend) open(ctx context.Context, at place, want screen.Want) (screen.Display, error) {
-	if at.rank == greeter {
-		return nil, b.refusal(ctx, at, &screen.Unavailable{Said: words.LoginScreen.Say()})
+// openDesktop starts a helper for a compositor, and has it check that the desktop can be shown.
+func (b *Backend) openDesktop(ctx context.Context, target endpoint, want screen.Want) (screen.Display, error) {
+	if target.rank == rankGreeter {
+		return nil, b.unavailableError(ctx, target, &screen.Unavailable{Said: words.LoginScreen.Say()})
 	}
-	d := &display{backend: b, place: at, woken: make(chan struct{}, 1), pointer: image.Pt(-1, -1)}
-	d.options = compositor.Options{Window: b.machine.window, Socket: at.socket, Size: want.Size}
+
+	d := &display{backend: b, endpoint: target, woken: make(chan struct{}, 1), pointer: image.Pt(-1, -1)}
+	d.options = compositor.Options{Window: b.machine.window, Socket: target.socket, Size: want.Size}
 	var err error
-	d.helper, err = startProcess(b.cfg, at, d.hear)
+	d.helper, err = startProcess(b.cfg, target, d.handleReport)
 	if err != nil {
-		return nil, b.refusal(ctx, at, err)
+		return nil, b.unavailableError(ctx, target, err)
 	}
-	d.all = b.x11.Displays(ctx)
-	d.work.Go(func() { d.watch(ctx) })
-	answer, err := d.helper.ask(request{Op: opGreet, Options: d.options})
+
+	d.displays = b.x11.Displays(ctx)
+	d.goroutines.Go(func() { d.watchHelper(ctx) })
+
+	response, err := d.helper.sendWithTimeout(request{Op: opGreet, Options: d.options})
 	if err != nil {
 		d.Close()
-		return nil, b.refusal(ctx, at, err)
+		return nil, b.unavailableError(ctx, target, err)
 	}
-	d.desktop = answer.Desktop
+	d.desktop = response.Desktop
 	return d, nil
 }
 
-// refusal turns the reason why a desktop cannot be shown into an *screen.Unavailable.
-func (b *Backend) refusal(ctx context.Context, at place, err error) error {
-	var no *screen.Unavailable
-	if !errors.As(err, &no) {
-		no = &screen.Unavailable{Said: words.NoCapture.Say(err.Error())}
+// unavailableError turns the reason why a desktop cannot be shown into a *screen.Unavailable.
+func (b *Backend) unavailableError(ctx context.Context, target endpoint, err error) error {
+	var unavailable *screen.Unavailable
+	if !errors.As(err, &unavailable) {
+		unavailable = &screen.Unavailable{Said: words.NoCapture.Say(err.Error())}
 	}
-	others := slices.DeleteFunc(b.x11.Displays(ctx), func(other screen.Named) bool { return other.Name == at.Name })
-	return &screen.Unavailable{Said: no.Said, Displays: others, Exists: true}
+	others := slices.DeleteFunc(b.x11.Displays(ctx), func(other screen.Named) bool { return other.Name == target.Name })
+	return &screen.Unavailable{Said: unavailable.Said, Displays: others, Exists: true}
 }
 
-// watch ends the display with ctx, and keeps the list of displays until the helper is gone.
-func (d *display) watch(ctx context.Context) {
+// watchHelper ends the display when ctx ends, and refreshes the list of displays until the helper
+// is gone.
+func (d *display) watchHelper(ctx context.Context) {
 	defer d.wake()
-	hangUp := func() { d.helper.fail(context.Cause(ctx)) }
+	hangUp := func() { d.helper.failWith(context.Cause(ctx)) }
 	// The seat gets a moment to release its keys.
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(partingTime, hangUp) })()
-	tick := time.NewTicker(othersEvery)
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(exitTimeout, hangUp) })()
+
+	tick := time.NewTicker(displayPollInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-d.helper.gone:
 			return
 		case <-tick.C:
-			d.list(ctx)
+			d.refreshDisplays(ctx)
 		}
 	}
 }
 
-func (d *display) list(ctx context.Context) {
+func (d *display) refreshDisplays(ctx context.Context) {
 	all := d.backend.x11.Displays(ctx)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !slices.Equal(all, d.all) {
-		d.all = all
-		d.allChanged = true
+	if !slices.Equal(all, d.displays) {
+		d.displays = all
+		d.displaysChanged = true
 		d.wake()
 	}
 }
@@ -116,20 +124,22 @@ func (d *display) wake() {
 	}
 }
 
-// hear takes the helper's news.
-func (d *display) hear(r report) {
+// handleReport applies an update from the helper.
+func (d *display) handleReport(r report) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.changed = d.changed || r.Changed
 	d.stopped = d.stopped || r.Stopped
+
 	d.damage = append(d.damage, r.Damage...)
-	if len(d.damage) > mostDamage {
+	if len(d.damage) > maxDamageRects {
 		var around image.Rectangle
 		for _, area := range d.damage {
 			around = around.Union(area)
 		}
 		d.damage = []image.Rectangle{around}
 	}
+
 	if r.Pointer != nil {
 		d.pointer = *r.Pointer
 	}
@@ -137,24 +147,25 @@ func (d *display) hear(r report) {
 		d.cursor = r.Cursor
 	}
 	if d.seat != nil {
-		d.seat.hear(r)
+		d.seat.handleReport(r)
 	}
 	d.wake()
 }
 
-func (d *display) Name() string           { return d.place.Name }
-func (d *display) Owner() string          { return d.place.Owner }
+func (d *display) Name() string           { return d.endpoint.Name }
+func (d *display) Owner() string          { return d.endpoint.Owner }
 func (d *display) Woken() <-chan struct{} { return d.woken }
 
 func (d *display) Displays() ([]screen.Named, bool) {
-	if d.helper.failure() != nil {
-		d.list(context.Background()) // bounded by its own short timeouts
+	if d.helper.connectionError() != nil {
+		d.refreshDisplays(context.Background()) // bounded by its own short timeouts
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	changed := d.allChanged
-	d.allChanged = false
-	return d.all, changed
+	changed := d.displaysChanged
+	d.displaysChanged = false
+	return d.displays, changed
 }
 
 func (d *display) Layout() (screen.Layout, error) {
@@ -162,28 +173,31 @@ func (d *display) Layout() (screen.Layout, error) {
 	d.changed = false
 	d.damage = nil
 	d.mu.Unlock()
-	answer, err := d.helper.ask(request{Op: opLayout, Options: d.options})
-	if err == nil && answer.Layout == nil {
+
+	response, err := d.helper.sendWithTimeout(request{Op: opLayout, Options: d.options})
+	if err == nil && response.Layout == nil {
 		err = fmt.Errorf("%w: its helper described no picture", screen.ErrGone)
 	}
 	switch {
 	case errors.Is(err, screen.ErrGone):
-		d.helper.fail(err)
+		d.helper.failWith(err)
 		return screen.Layout{}, err
 	case errors.Is(err, screen.ErrStopped):
 		return screen.Layout{}, err
 	case err != nil:
-		return screen.Layout{}, d.backend.refusal(context.Background(), d.place, err)
+		return screen.Layout{}, d.backend.unavailableError(context.Background(), d.endpoint, err)
 	}
-	l := *answer.Layout
+
+	l := *response.Layout
 	d.picture = raster.Picture{Pix: d.helper.pixels, Stride: 4 * l.Size.X, Size: l.Size}
 	l.Displays, _ = d.Displays()
 	return l, nil
 }
 
-// stale is why the last Layout no longer holds, d.mu held.
-func (d *display) stale() error {
-	switch err := d.helper.failure(); {
+// checkState returns an error if the capture has ended since the last Layout. The caller holds
+// d.mu.
+func (d *display) checkState() error {
+	switch err := d.helper.connectionError(); {
 	case d.stopped:
 		return screen.ErrStopped
 	case err == nil && d.changed:
@@ -202,17 +216,18 @@ func (d *display) Damage() (damage []image.Rectangle, err error) {
 		}
 	}
 	d.damage = nil
-	return damage, d.stale()
+	return damage, d.checkState()
 }
 
-// Grab may copy pixels that the helper is writing. It reports them as damage afterwards.
+// Grab may copy pixels while the helper writes them. The helper then reports them as changed.
 func (d *display) Grab(r image.Rectangle) ([]byte, error) {
 	d.mu.Lock()
-	err := d.stale()
+	err := d.checkState()
 	d.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
+
 	d.grabbed = d.grabbed[:0]
 	for y := r.Min.Y; y < r.Max.Y; y++ {
 		d.grabbed = append(d.grabbed, d.picture.Row(r, y)...)
@@ -226,6 +241,7 @@ func (d *display) Cursor() (c screen.Cursor, changed bool, err error) {
 	if d.cursor == nil {
 		return c, false, nil
 	}
+
 	c = *d.cursor
 	d.cursor = nil
 	return c, true, nil
@@ -241,24 +257,25 @@ func (d *display) Pointer() (image.Point, error) {
 	return d.pointer, nil
 }
 
-// Resize refuses: a person's monitor must not change because somebody looks.
+// Resize always refuses, because a session must not change the local user's monitor.
 func (*display) Resize(image.Point) error { return screen.Unable(words.FixedSize.Say()) }
 
-// Ask implements screen.Person.
+// Ask implements screen.Person. It shows the consent dialog.
 func (d *display) Ask(ctx context.Context, w screen.Watching) error {
-	// A question suspends the input of all technicians, so a helper must not be able to prolong it.
-	ctx, cancel := context.WithTimeoutCause(ctx, screen.AskTime+answerTime, screen.ErrNoAnswer)
+	// The dialog suspends all technicians' input, so a helper must not be able to prolong it.
+	ctx, cancel := context.WithTimeoutCause(ctx, screen.AskTime+requestTimeout, screen.ErrNoAnswer)
 	defer cancel()
-	_, err := d.helper.await(ctx, request{Op: opAsk, Watching: w})
+	_, err := d.helper.sendAndWait(ctx, request{Op: opAskConsent, Watching: w})
 	return err
 }
 
-// Tell implements screen.Person.
+// Tell implements screen.Person. It shows the banner that names the technician.
 func (d *display) Tell(ctx context.Context, w screen.Watching) error {
-	row, release := d.backend.rows.Take(d.Name())
+	row, release := d.backend.bannerRows.Take(d.Name())
 	defer release()
-	_, err := d.helper.await(ctx, request{Op: opTell, Watching: w, Row: row})
-	if d.helper.failure() != nil { // the picture is gone too, so nobody has taken the notice away
+
+	_, err := d.helper.sendAndWait(ctx, request{Op: opShowBanner, Watching: w, Row: row})
+	if d.helper.connectionError() != nil { // the picture has ended too, so this is not a removed banner
 		<-ctx.Done()
 	}
 	return err
@@ -266,6 +283,6 @@ func (d *display) Tell(ctx context.Context, w screen.Watching) error {
 
 func (d *display) Close() error {
 	d.helper.close()
-	d.work.Wait()
+	d.goroutines.Wait()
 	return nil
 }

@@ -39,7 +39,7 @@ func lie(fields string) {
 			fmt.Fprint(conn, strings.Repeat(" ", 2*maxLine))
 		case r.Op == opLayout:
 			fmt.Fprintf(conn, "{%s}\n{\"ID\":%d,%s}\n", fields, r.ID, fields)
-		case r.Op != opTell:
+		case r.Op != opShowBanner:
 			node.send(report{ID: r.ID})
 		}
 	}
@@ -95,7 +95,7 @@ func FuzzReport(f *testing.F) {
 	f.Add(`{"Cursor":{"Size":{"X":1,"Y":1},"RGBA":"AAAAAA=="},"Outcome":{"Said":{"Code":"screen-locked"}}}`)
 	f.Fuzz(func(t *testing.T, line string) {
 		var r report
-		if json.Unmarshal([]byte(line), &r) != nil || r.check() != nil || r.Layout == nil {
+		if json.Unmarshal([]byte(line), &r) != nil || r.validate() != nil || r.Layout == nil {
 			return
 		}
 		for _, m := range append(r.Layout.Monitors, screen.Monitor{Bounds: image.Rectangle{Max: r.Layout.Size}}) {

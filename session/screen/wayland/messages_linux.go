@@ -18,16 +18,17 @@ import (
 	"warren/session/screen/words"
 )
 
-// Requests and reports travel as lines of JSON. Both ends are the same program.
+// The node and its helper process exchange requests and reports as lines of JSON. Both are the same
+// binary, but the helper runs as the desktop's user, so the node validates every report.
 
 const (
-	// maxLine has room for the largest copy in base64.
+	// maxLine is enough for the largest clipboard content in base64.
 	maxLine = 2 * compositor.MaxCopy
-	// sendTime is how long either end may take to read a message.
-	sendTime = 10 * time.Second
+	// sendTimeout is how long either end may take to read a message.
+	sendTimeout = 10 * time.Second
 	// sharedBytes is the size of the shared memory. Only the pages of the picture are ever used.
 	sharedBytes = 4 * tiles.MaxPixels
-	// maxCursorSide and maxName bound a pointer's shape, and names in bytes.
+	// maxCursorSide limits a cursor's width and height, in pixels. maxName limits names, in bytes.
 	maxCursorSide = 512
 	maxName       = 64
 )
@@ -36,15 +37,15 @@ const (
 type op string
 
 const (
-	opGreet  op = "greet"  // find out whether the desktop can be shown
-	opLayout op = "layout" // capture from now on
-	opAsk    op = "ask"    // show the question
-	opTell   op = "tell"   // show the notice
-	opCancel op = "cancel" // take away what request ID shows; it has no answer of its own
-	opStrike op = "strike"
-	opPoint  op = "point"
-	opScroll op = "scroll"
-	opCopy   op = "copy"
+	opGreet      op = "greet"  // find out whether the desktop can be shown
+	opLayout     op = "layout" // capture from now on
+	opAskConsent op = "ask"    // show the consent dialog
+	opShowBanner op = "tell"   // show the session banner
+	opCancel     op = "cancel" // close the window of the request with this ID; no response of its own
+	opKeys       op = "strike"
+	opPoint      op = "point"
+	opScroll     op = "scroll"
+	opCopy       op = "copy"
 )
 
 type request struct {
@@ -52,7 +53,7 @@ type request struct {
 	Op       op
 	Options  compositor.Options `json:",omitzero"`
 	Watching screen.Watching    `json:",omitzero"`
-	Row      int                `json:",omitzero"` // of the notice
+	Row      int                `json:",omitzero"` // of the banner
 	Strokes  []keys.Stroke      `json:",omitzero"`
 	At       image.Point        `json:",omitzero"`
 	Buttons  uint32             `json:",omitzero"`
@@ -60,7 +61,7 @@ type request struct {
 	Copy     copies.Content     `json:",omitzero"`
 }
 
-// report answers the request with its ID, or is news if that is 0.
+// report is the response to the request with the same ID, or an unsolicited update if ID is 0.
 type report struct {
 	ID      uint64         `json:",omitzero"`
 	Outcome outcome        `json:",omitzero"`
@@ -76,8 +77,8 @@ type report struct {
 	Note    words.Sentence    `json:",omitzero"`
 }
 
-// check refuses a report that the node could not safely act on.
-func (r *report) check() error {
+// validate refuses a report that the node could not safely act on.
+func (r *report) validate() error {
 	sentences := []words.Sentence{r.Note, r.Outcome.Said}
 	if r.Layout != nil {
 		if err := checkLayout(r.Layout); err != nil {
@@ -86,15 +87,17 @@ func (r *report) check() error {
 		sentences = append(sentences, r.Layout.Limits...)
 	}
 	for _, s := range sentences {
-		if !maySay(s) {
+		if !isAllowedMessage(s) {
 			return fmt.Errorf("the sentence %.40q", s.Code)
 		}
 	}
+
 	if c := r.Cursor; c != nil {
 		if min(c.Size.X, c.Size.Y) < 0 || max(c.Size.X, c.Size.Y) > maxCursorSide || len(c.RGBA) != 4*c.Size.X*c.Size.Y {
 			return fmt.Errorf("a pointer of size %v in %d bytes", c.Size, len(c.RGBA))
 		}
 	}
+
 	if len(r.Copy.Data) > compositor.MaxCopy || len(r.Desktop) > maxName {
 		return errors.New("a copy or a name that is too long")
 	}
@@ -105,9 +108,10 @@ func (r *report) check() error {
 }
 
 func checkLayout(l *screen.Layout) error {
-	if !fits(l.Size) || len(l.Monitors) > screen.MaxMonitors || len(l.Limits) > screen.MaxMonitors {
+	if !isSupportedSize(l.Size) || len(l.Monitors) > screen.MaxMonitors || len(l.Limits) > screen.MaxMonitors {
 		return fmt.Errorf("a picture of size %v with %d monitors", l.Size, len(l.Monitors))
 	}
+
 	for _, m := range l.Monitors {
 		if m.Bounds.Empty() || !m.Bounds.In(image.Rectangle{Max: l.Size}) || len(m.Name) > maxName {
 			return fmt.Errorf("the monitor %.40q at %v", m.Name, m.Bounds)
@@ -116,19 +120,20 @@ func checkLayout(l *screen.Layout) error {
 	return nil
 }
 
-// fits tells whether a picture of a size can be shown.
-func fits(size image.Point) bool {
+// isSupportedSize reports whether a picture of this size can be shown.
+func isSupportedSize(size image.Point) bool {
 	return min(size.X, size.Y) > 0 && max(size.X, size.Y) <= tiles.MaxSide && size.X*size.Y <= tiles.MaxPixels
 }
 
-// maySay tells whether a sentence from a helper may be shown to the technician.
-func maySay(s words.Sentence) bool {
+// isAllowedMessage reports whether a message from a helper may be shown to the technician.
+func isAllowedMessage(s words.Sentence) bool {
 	const maxArgument = 200
 	for _, argument := range s.Args {
 		if len(argument) > maxArgument {
 			return false
 		}
 	}
+
 	switch s.Code {
 	case "", words.Locked, words.NoMonitors, words.NoPicture, words.NoXwayland, words.NoVirtualInput, words.NoClipboard, words.LayoutOnly,
 		words.NoLayout, words.KDERefuses, words.KDENeedsOpenGL:
@@ -142,30 +147,31 @@ func maySay(s words.Sentence) bool {
 	}
 }
 
-// outcome is an error on its way from the helper. The zero value is none.
+// outcome is a serialised error from the helper. The zero value means success.
 type outcome struct {
 	Text string
-	// Said is set for a *screen.Unavailable, and with Unable for a screen.ErrUnable.
+	// Said is the message of a *screen.Unavailable or, if Unable is set, of a screen.ErrUnable.
 	Said   words.Sentence `json:",omitzero"`
 	Unable bool           `json:",omitzero"`
 }
 
-// sentinels are the errors that keep their identity on the way.
-func sentinels() []error {
+// sentinelErrors returns the errors that errors.Is still recognises after serialisation.
+func sentinelErrors() []error {
 	return []error{screen.ErrGone, screen.ErrNoConsent, screen.ErrNoAnswer, screen.ErrStopped}
 }
 
 func outcomeOf(err error) outcome {
-	var no *screen.Unavailable
+	var unavailable *screen.Unavailable
 	switch {
 	case err == nil:
 		return outcome{}
-	case errors.As(err, &no):
-		return outcome{Said: no.Said}
+	case errors.As(err, &unavailable):
+		return outcome{Said: unavailable.Said}
 	case errors.Is(err, screen.ErrUnable):
 		return outcome{Said: screen.SentenceOf(err), Unable: true}
 	}
-	for _, sentinel := range sentinels() {
+
+	for _, sentinel := range sentinelErrors() {
 		if errors.Is(err, sentinel) {
 			return outcome{Text: sentinel.Error()}
 		}
@@ -173,7 +179,7 @@ func outcomeOf(err error) outcome {
 	return outcome{Text: err.Error()}
 }
 
-func (o outcome) err() error {
+func (o outcome) toError() error {
 	switch {
 	case o.Said.Code != "" && o.Unable:
 		return screen.Unable(o.Said)
@@ -182,7 +188,8 @@ func (o outcome) err() error {
 	case o.Text == "":
 		return nil
 	}
-	for _, sentinel := range sentinels() {
+
+	for _, sentinel := range sentinelErrors() {
 		if o.Text == sentinel.Error() {
 			return sentinel
 		}
@@ -192,9 +199,9 @@ func (o outcome) err() error {
 
 // channel is one end of the socket between node and helper. Any goroutine may send.
 type channel struct {
-	conn    net.Conn
-	lines   *bufio.Scanner
-	sending sync.Mutex
+	conn   net.Conn
+	lines  *bufio.Scanner
+	sendMu sync.Mutex
 }
 
 func newChannel(conn net.Conn) *channel {
@@ -205,9 +212,9 @@ func newChannel(conn net.Conn) *channel {
 
 // send closes the socket if it fails, which the reading goroutine then notices.
 func (c *channel) send(message any) {
-	c.sending.Lock()
-	defer c.sending.Unlock()
-	if c.conn.SetWriteDeadline(time.Now().Add(sendTime)) != nil || json.NewEncoder(c.conn).Encode(message) != nil {
+	c.sendMu.Lock()
+	defer c.sendMu.Unlock()
+	if c.conn.SetWriteDeadline(time.Now().Add(sendTimeout)) != nil || json.NewEncoder(c.conn).Encode(message) != nil {
 		c.conn.Close()
 	}
 }

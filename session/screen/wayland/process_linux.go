@@ -18,51 +18,56 @@ import (
 )
 
 const (
-	// answerTime is how long a helper may take over a request that waits for no person.
-	answerTime = 20 * time.Second
-	// partingTime is how long it may take to release its keys and exit.
-	partingTime = time.Second
+	// requestTimeout is how long a helper may take for a request that does not wait for a person.
+	requestTimeout = 20 * time.Second
+	// exitTimeout is how long a helper may take to release its keys and exit.
+	exitTimeout = time.Second
 )
 
-// process is the node's side of a helper.
-type process struct {
+// helperProcess is the node's connection to a helper, which captures a Wayland desktop as its user.
+type helperProcess struct {
 	child   *os.Process
 	channel *channel
 	pixels  []byte        // shared, and read only
-	gone    chan struct{} // closed when no report is handled any more
+	gone    chan struct{} // closed after the last report has been handled
 
 	mu      sync.Mutex
 	lastID  uint64
-	waiting map[uint64]chan report
-	err     error // why it is gone
+	pending map[uint64]chan report
+	err     error // why the connection has ended
 }
 
-// startProcess starts a helper as the owner of a place. hear gets its news, and must not block.
-func startProcess(cfg Config, at place, hear func(report)) (*process, error) {
+// startProcess starts a helper as the owner of target. onReport is called with each unsolicited
+// report, and must not block.
+func startProcess(cfg Config, target endpoint, onReport func(report)) (*helperProcess, error) {
 	if len(cfg.Helper) == 0 {
 		return nil, errors.New("no helper program is configured")
 	}
+
 	memory, err := sealedMemory()
 	if err != nil {
 		return nil, fmt.Errorf("create shared memory: %w", err)
 	}
 	defer memory.Close()
-	conn, theirs, err := socketPair()
+
+	conn, helperEnd, err := socketPair()
 	if err != nil {
 		return nil, fmt.Errorf("create a socket: %w", err)
 	}
-	defer theirs.Close()
-	p := &process{channel: newChannel(conn), gone: make(chan struct{}), waiting: map[uint64]chan report{}}
+	defer helperEnd.Close()
+
+	p := &helperProcess{channel: newChannel(conn), gone: make(chan struct{}), pending: map[uint64]chan report{}}
 	p.pixels, err = unix.Mmap(int(memory.Fd()), 0, sharedBytes, unix.PROT_READ, unix.MAP_SHARED)
 	if err == nil {
-		p.child, err = launch(cfg, at, theirs, memory)
+		p.child, err = spawnHelper(cfg, target, helperEnd, memory)
 	}
 	if err != nil {
 		conn.Close()
-		_ = unix.Munmap(p.pixels) // it fails only for what is not mapped
+		_ = unix.Munmap(p.pixels) // fails only if nothing was mapped
 		return nil, fmt.Errorf("start a helper: %w", err)
 	}
-	go p.listen(hear) // close waits for it
+
+	go p.readReports(onReport) // close waits for it
 	return p, nil
 }
 
@@ -72,6 +77,7 @@ func sealedMemory() (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	file := os.NewFile(uintptr(fd), "shared memory")
 	err = file.Truncate(sharedBytes)
 	if err == nil {
@@ -84,37 +90,40 @@ func sealedMemory() (*os.File, error) {
 	return file, nil
 }
 
-func socketPair() (ours net.Conn, theirs *os.File, err error) {
+func socketPair() (nodeEnd net.Conn, helperEnd *os.File, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	own := os.NewFile(uintptr(fds[0]), "helper")
 	defer own.Close()
-	theirs = os.NewFile(uintptr(fds[1]), "node")
-	ours, err = net.FileConn(own)
+	helperEnd = os.NewFile(uintptr(fds[1]), "node")
+	nodeEnd, err = net.FileConn(own)
 	if err != nil {
-		theirs.Close()
+		helperEnd.Close()
 		return nil, nil, err
 	}
-	return ours, theirs, nil
+	return nodeEnd, helperEnd, nil
 }
 
-// launch gives the helper the socket as its standard input, and the memory as memoryDescriptor.
-// It gets none of the user's further groups, and no variables.
-func launch(cfg Config, at place, socket, memory *os.File) (child *os.Process, err error) {
+// spawnHelper starts the helper with the socket as its standard input, and the memory as
+// memoryDescriptor. The helper gets no supplementary groups and no environment variables.
+func spawnHelper(cfg Config, target endpoint, socket, memory *os.File) (child *os.Process, err error) {
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer null.Close()
-	user := account.Account{UID: at.uid, GID: at.gid, Home: "/", Change: os.Geteuid() == 0}
+
+	user := account.Account{UID: target.uid, GID: target.gid, Home: "/", Change: os.Geteuid() == 0}
 	start := func() (err error) {
 		child, err = user.Start(account.Command{
-			Path: cfg.Helper[0], Argv: append(slices.Clone(cfg.Helper[1:]), helperWord), Files: []*os.File{socket, null, null, memory},
+			Path: cfg.Helper[0], Argv: append(slices.Clone(cfg.Helper[1:]), helperCommand), Files: []*os.File{socket, null, null, memory},
 		})
 		return err
 	}
+
 	if cfg.HostFiles {
 		err = detach.Files(start)
 	} else {
@@ -123,70 +132,74 @@ func launch(cfg Config, at place, socket, memory *os.File) (child *os.Process, e
 	return child, err
 }
 
-func (p *process) listen(hear func(report)) {
+func (p *helperProcess) readReports(onReport func(report)) {
 	defer close(p.gone)
 	for {
 		var r report
 		err := p.channel.receive(&r)
 		if err == nil {
-			err = r.check()
+			err = r.validate()
 		}
 		if err != nil {
-			p.fail(err)
+			p.failWith(err)
 			return
 		}
+
 		if r.ID == 0 {
-			hear(r)
+			onReport(r)
 			continue
 		}
+
 		p.mu.Lock()
-		answer := p.waiting[r.ID]
-		delete(p.waiting, r.ID)
+		response := p.pending[r.ID]
+		delete(p.pending, r.ID)
 		p.mu.Unlock()
-		if answer != nil {
-			answer <- r
+		if response != nil {
+			response <- r
 		}
 	}
 }
 
-// fail ends the connection to the helper.
-func (p *process) fail(why error) {
+// failWith ends the connection to the helper, and records the first cause.
+func (p *helperProcess) failWith(cause error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err == nil {
-		p.err = fmt.Errorf("%w: its helper failed: %w", screen.ErrGone, why)
+		p.err = fmt.Errorf("%w: its helper failed: %w", screen.ErrGone, cause)
 		p.channel.conn.Close()
 	}
 }
 
-// failure is nil while the helper works, and then wraps screen.ErrGone.
-func (p *process) failure() error {
+// connectionError returns nil while the helper works, and then an error that wraps screen.ErrGone.
+func (p *helperProcess) connectionError() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.err
 }
 
-// ask sends a request and waits for its answer. A helper that takes too long is given up.
-func (p *process) ask(r request) (report, error) {
-	late := time.AfterFunc(answerTime, func() { p.fail(os.ErrDeadlineExceeded) })
-	defer late.Stop()
-	return p.await(context.Background(), r)
+// sendWithTimeout sends a request and waits for its response. After requestTimeout it gives up on
+// the helper.
+func (p *helperProcess) sendWithTimeout(r request) (report, error) {
+	timer := time.AfterFunc(requestTimeout, func() { p.failWith(os.ErrDeadlineExceeded) })
+	defer timer.Stop()
+	return p.sendAndWait(context.Background(), r)
 }
 
-// await sends a request and waits for its answer, or cancels it when ctx ends.
-func (p *process) await(ctx context.Context, r request) (report, error) {
-	answer := make(chan report, 1)
+// sendAndWait sends a request and waits for its response, or cancels it when ctx ends.
+func (p *helperProcess) sendAndWait(ctx context.Context, r request) (report, error) {
+	response := make(chan report, 1)
 	p.mu.Lock()
 	p.lastID++
 	r.ID = p.lastID
-	p.waiting[r.ID] = answer
+	p.pending[r.ID] = response
 	p.mu.Unlock()
+
 	p.channel.send(r)
 	select {
-	case a := <-answer:
-		return a, a.Outcome.err()
+	case a := <-response:
+		return a, a.Outcome.toError()
 	case <-p.gone:
-		return report{}, p.failure()
+		return report{}, p.connectionError()
 	case <-ctx.Done():
 		p.channel.send(request{ID: r.ID, Op: opCancel})
 		return report{}, context.Cause(ctx)
@@ -194,11 +207,12 @@ func (p *process) await(ctx context.Context, r request) (report, error) {
 }
 
 // close hangs up, and kills a helper that does not exit by itself.
-func (p *process) close() {
-	p.fail(net.ErrClosed)
+func (p *helperProcess) close() {
+	p.failWith(net.ErrClosed)
 	<-p.gone
-	late := time.AfterFunc(partingTime, func() { _ = p.child.Kill() })
-	defer late.Stop()
-	_, _ = p.child.Wait()     // how it has ended does not matter any more
-	_ = unix.Munmap(p.pixels) // it fails only for what is not mapped
+
+	timer := time.AfterFunc(exitTimeout, func() { _ = p.child.Kill() })
+	defer timer.Stop()
+	_, _ = p.child.Wait()     // the exit status no longer matters
+	_ = unix.Munmap(p.pixels) // fails only if nothing was mapped
 }

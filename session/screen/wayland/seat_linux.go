@@ -15,33 +15,37 @@ import (
 	"warren/session/screen/words"
 )
 
-// seat hands one technician's input to the helper, and enforces the clipboard's rights.
+// seat passes one technician's input to the helper process, and enforces the clipboard rights. The
+// embedded Hands tracks what is pressed, and calls Strike for keys, Point for the pointer and
+// Scroll for the wheel.
 type seat struct {
 	*hands.Hands
-	d       *display
-	options screen.SeatOptions
-	coming  copies.Receiver
+	display  *display
+	options  screen.SeatOptions
+	receiver copies.Receiver
 
-	copied chan copies.Content // on the device; the newest wins
-	quit   chan struct{}
-	work   sync.WaitGroup
+	copied     chan copies.Content // content copied on the device; the newest wins
+	quit       chan struct{}
+	goroutines sync.WaitGroup
 }
 
-// Seat takes effect with the first Layout, which follows it.
+// Seat implements screen.Display. Input starts to work with the first call of Layout, which
+// follows.
 func (d *display) Seat(_ context.Context, o screen.SeatOptions) (screen.Seat, error) {
-	s := &seat{d: d, options: o, copied: make(chan copies.Content, 1), quit: make(chan struct{})}
+	s := &seat{display: d, options: o, copied: make(chan copies.Content, 1), quit: make(chan struct{})}
 	s.Hands = hands.New(s, o.Say)
 	d.options.Control = true
 	d.options.CopyOut = o.Request.Rights.ClipboardOut
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.seat = s
-	s.work.Go(s.send)
+	s.goroutines.Go(s.sendCopies)
 	return s, nil
 }
 
-func (s *seat) do(r request) error {
-	_, err := s.d.helper.ask(r)
+func (s *seat) callHelper(r request) error {
+	_, err := s.display.helper.sendWithTimeout(r)
 	return err
 }
 
@@ -49,15 +53,15 @@ func (s *seat) Strike(strokes []keys.Stroke) error {
 	if len(strokes) == 0 {
 		return nil
 	}
-	return s.do(request{Op: opStrike, Strokes: strokes})
+	return s.callHelper(request{Op: opKeys, Strokes: strokes})
 }
 
 func (s *seat) Point(at image.Point, buttons uint32) error {
-	return s.do(request{Op: opPoint, At: at, Buttons: buttons})
+	return s.callHelper(request{Op: opPoint, At: at, Buttons: buttons})
 }
 
 func (s *seat) Scroll(notches []byte) error {
-	return s.do(request{Op: opScroll, Notches: notches})
+	return s.callHelper(request{Op: opScroll, Notches: notches})
 }
 
 func (s *seat) Clipboard() (in, out bool) {
@@ -69,29 +73,32 @@ func (s *seat) Take(ctx context.Context, in *warrenv1.ScreenInput) error {
 	if err := s.Hands.Take(ctx, in); err != nil || in.GetClipboard() == nil {
 		return err
 	}
+
 	if allowed, _ := s.Clipboard(); !allowed {
 		return screen.Unable(words.NoCopyIn.Say())
 	}
-	whole, err := s.coming.Add(in.GetClipboard(), compositor.MaxCopy)
+	whole, err := s.receiver.Add(in.GetClipboard(), compositor.MaxCopy)
 	if whole.Data == nil {
 		return err
 	}
-	// The helper has the copy from here on, whatever it answers.
-	s.audit(whole.Describe("to the device"))
-	return s.do(request{Op: opCopy, Copy: whole})
+
+	// Audit first, because the helper has the content whatever it responds.
+	s.recordAudit(whole.Describe("to the device"))
+	return s.callHelper(request{Op: opCopy, Copy: whole})
 }
 
-func (s *seat) audit(what string) {
+func (s *seat) recordAudit(what string) {
 	if note := s.options.Request.Note; note != nil {
 		note(what)
 	}
 }
 
-// hear takes what of a report is for the seat, and does not block.
-func (s *seat) hear(r report) {
+// handleReport passes a helper's notes and clipboard content on to the viewer. It does not block.
+func (s *seat) handleReport(r report) {
 	if r.Note.Code != "" && s.options.Say != nil {
 		s.options.Say(r.Note)
 	}
+
 	if _, allowed := s.Clipboard(); allowed && len(r.Copy.Data) > 0 {
 		select {
 		case <-s.copied:
@@ -101,18 +108,18 @@ func (s *seat) hear(r report) {
 	}
 }
 
-// send emits what is copied on the device, until Close.
-func (s *seat) send() {
-	var sent copies.Rate
+// sendCopies sends the content that is copied on the device to the viewer, until Close.
+func (s *seat) sendCopies() {
+	var rate copies.Rate
 	for {
 		select {
 		case <-s.quit:
 			return
 		case c := <-s.copied:
-			if !sent.Take(time.Now()) {
+			if !rate.Take(time.Now()) {
 				continue
 			}
-			s.audit(c.Describe("from the device"))
+			s.recordAudit(c.Describe("from the device"))
 			if c.Send(s.options.Emit) != nil {
 				return
 			}
@@ -121,11 +128,12 @@ func (s *seat) send() {
 }
 
 func (s *seat) Close() error {
-	s.d.mu.Lock()
-	s.d.seat = nil
-	s.d.mu.Unlock()
+	s.display.mu.Lock()
+	s.display.seat = nil
+	s.display.mu.Unlock()
+
 	close(s.quit)
-	s.work.Wait()
+	s.goroutines.Wait()
 	s.Hands.Close()
 	return nil
 }

@@ -17,40 +17,43 @@ import (
 )
 
 const (
-	// helperWord is the last argument of the program where it is a helper.
-	helperWord       = "wayland-helper"
+	// helperCommand is the argument that makes this binary run as a helper.
+	helperCommand    = "wayland-helper"
 	memoryDescriptor = 3
 
-	// compositorTime is how long the compositor may take over a request, and pictureTime over
-	// the first picture.
-	compositorTime = 10 * time.Second
-	pictureTime    = 4 * time.Second
+	// compositorTimeout is how long the compositor may take for a request, and firstFrameTimeout
+	// for the first frame.
+	compositorTimeout = 10 * time.Second
+	firstFrameTimeout = 4 * time.Second
 )
 
-// RunHelper is main for this program where a Backend has started it, and gives the exit code.
-// Otherwise ours is false, and it has done nothing.
-func RunHelper(args []string) (code int, ours bool) {
-	if len(args) != 2 || args[1] != helperWord {
+// RunHelper is the main function of the helper process, which captures and controls a Wayland
+// desktop for the node. It returns the exit code. If args are not a helper's, it does nothing, and
+// handled is false.
+func RunHelper(args []string) (code int, handled bool) {
+	if len(args) != 2 || args[1] != helperCommand {
 		return 0, false
 	}
+
 	conn, socketErr := net.FileConn(os.Stdin)
 	memory, memoryErr := unix.Mmap(memoryDescriptor, 0, sharedBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	if err := errors.Join(socketErr, memoryErr); err != nil {
-		fmt.Fprintf(os.Stderr, "warren: %s is for the node alone: %v\n", helperWord, err)
+		fmt.Fprintf(os.Stderr, "warren: %s is for the node alone: %v\n", helperCommand, err)
 		return 1, true
 	}
+
 	h := &helper{node: newChannel(conn), memory: memory, windows: map[uint64]context.CancelFunc{}}
-	h.serve()
+	h.serveRequests()
 	return 0, true
 }
 
 // helper is the state of a helper process. One goroutine serves all requests.
 type helper struct {
-	node       *channel
-	memory     []byte
-	compositor int32 // its process ID at the greeting
-	capture    *capture
-	windows    map[uint64]context.CancelFunc // of questions and notices, by request
+	node          *channel
+	memory        []byte
+	compositorPID int32 // as of opGreet
+	capture       *capture
+	windows       map[uint64]context.CancelFunc // closes consent dialogs and banners, by request ID
 }
 
 // capture is a desktop that is being shown.
@@ -63,38 +66,40 @@ type capture struct {
 	buttons uint32
 }
 
-// serve does what the node asks until it hangs up. Other goroutines end with the process.
-func (h *helper) serve() {
+// serveRequests handles the node's requests until it hangs up. Other goroutines end with the
+// process.
+func (h *helper) serveRequests() {
 	defer h.endCapture()
 	for {
 		var r request
 		if h.node.receive(&r) != nil {
 			return
 		}
+
 		switch r.Op {
-		case opAsk, opTell:
-			h.present(r)
+		case opAskConsent, opShowBanner:
+			h.startWindow(r)
 		case opCancel:
 			if cancel := h.windows[r.ID]; cancel != nil {
 				cancel()
 			}
 		default:
-			answer, err := h.do(r)
-			answer.ID = r.ID
-			answer.Outcome = outcomeOf(err)
-			h.node.send(answer)
+			response, err := h.handleRequest(r)
+			response.ID = r.ID
+			response.Outcome = outcomeOf(err)
+			h.node.send(response)
 		}
 	}
 }
 
-// present shows the question or the notice until it is answered or cancelled.
-func (h *helper) present(r request) {
+// startWindow shows the consent dialog or the banner until it is answered or cancelled.
+func (h *helper) startWindow(r request) {
 	ctx, cancel := context.WithCancel(context.Background())
 	h.windows[r.ID] = cancel
-	xwayland := x11.Xwayland{Compositor: h.compositor}
+	xwayland := x11.Xwayland{Compositor: h.compositorPID}
 	go func() {
 		var err error
-		if r.Op == opAsk {
+		if r.Op == opAskConsent {
 			err = xwayland.Ask(ctx, r.Watching)
 		} else {
 			err = xwayland.Tell(ctx, r.Watching, r.Row)
@@ -103,9 +108,10 @@ func (h *helper) present(r request) {
 	}()
 }
 
-func (h *helper) do(r request) (report, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), compositorTime)
+func (h *helper) handleRequest(r request) (report, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), compositorTimeout)
 	defer cancel()
+
 	switch {
 	case r.Op == opGreet:
 		desktop, pid, err := compositor.Connect(ctx, r.Options, &canvas{node: h.node})
@@ -113,12 +119,12 @@ func (h *helper) do(r request) (report, error) {
 			return report{}, err
 		}
 		defer desktop.Close()
-		h.compositor = pid
+		h.compositorPID = pid
 		return report{Desktop: desktop.Name()}, nil
 	case r.Op == opLayout:
-		layout, err := h.layout(ctx, r.Options)
+		layout, err := h.currentLayout(ctx, r.Options)
 		return report{Layout: layout}, err
-	case !h.capture.runs(): // the input was meant for a picture that is gone
+	case !h.capture.isRunning(): // the input was meant for a picture that is gone
 		return report{}, nil
 	case r.Op == opCopy:
 		err := h.capture.desktop.Offer(ctx, r.Copy)
@@ -127,16 +133,17 @@ func (h *helper) do(r request) (report, error) {
 		}
 		return report{}, err
 	}
+
 	// If input fails, the capture ends. The next opLayout connects again, and reports the cause.
-	if err := h.capture.input(ctx, r); err != nil {
+	if err := h.capture.applyInput(ctx, r); err != nil {
 		h.capture.awaitEnd(time.Second)
 	}
 	return report{}, nil
 }
 
-// layout describes the picture, and begins a capture unless one runs.
-func (h *helper) layout(ctx context.Context, o compositor.Options) (*screen.Layout, error) {
-	if !h.capture.runs() {
+// currentLayout describes the picture, and begins a capture unless one is running.
+func (h *helper) currentLayout(ctx context.Context, o compositor.Options) (*screen.Layout, error) {
+	if !h.capture.isRunning() {
 		if h.capture != nil && errors.Is(h.capture.err, screen.ErrStopped) {
 			return nil, screen.ErrStopped
 		}
@@ -145,9 +152,10 @@ func (h *helper) layout(ctx context.Context, o compositor.Options) (*screen.Layo
 			return nil, err
 		}
 	}
+
 	c := h.capture
 	layout := &screen.Layout{Size: c.canvas.picture.Size, Monitors: c.canvas.monitors, Limits: c.desktop.Limits()}
-	blank := c.canvas.blank()
+	blank := c.canvas.unpaintedMonitors()
 	if len(blank) == len(layout.Monitors) {
 		return nil, &screen.Unavailable{Said: words.NoPicture.Say()}
 	}
@@ -164,51 +172,57 @@ func (h *helper) beginCapture(ctx context.Context, o compositor.Options) error {
 	if err != nil {
 		return err
 	}
-	err = c.canvas.arrange(h.memory, desktop.Monitors())
-	if pid != h.compositor { // whoever agreed has logged out
+
+	err = c.canvas.setMonitors(h.memory, desktop.Monitors())
+	if pid != h.compositorPID { // the user who gave consent has logged out
 		err = screen.ErrGone
 	}
 	if err != nil {
 		desktop.Close()
 		return err
 	}
+
 	c.desktop = desktop
 	running, stop := context.WithCancel(context.Background())
 	c.stop = stop
 	h.capture = c
 	go func() { // endCapture waits for it
 		c.err = desktop.Run(running)
-		if errors.Is(c.err, screen.ErrStopped) && len(c.canvas.blank()) == len(c.canvas.monitors) {
+		if errors.Is(c.err, screen.ErrStopped) && len(c.canvas.unpaintedMonitors()) == len(c.canvas.monitors) {
 			c.err = errors.New("the compositor has ended the capture before its first picture")
 		}
 		close(c.ended)
 		h.node.send(report{Changed: true, Stopped: errors.Is(c.err, screen.ErrStopped)})
 	}()
+
 	select {
 	case <-c.canvas.complete:
-	case <-time.After(pictureTime):
+	case <-time.After(firstFrameTimeout):
 	case <-c.ended:
 		return c.err
 	}
 	return nil
 }
 
-// endCapture also releases the buttons, which not every compositor does for a client that has left.
+// endCapture stops the capture. It releases the buttons first, because not every compositor does so
+// for a client that has left.
 func (h *helper) endCapture() {
 	c := h.capture
 	if c == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), partingTime)
+
+	ctx, cancel := context.WithTimeout(context.Background(), exitTimeout)
 	defer cancel()
-	_ = c.hold(ctx, 0) // nothing is held where no compositor is
+	_ = c.setButtons(ctx, 0) // if the compositor is gone, nothing is left to release
+
 	c.stop()
 	<-c.ended
 	c.desktop.Close()
 	h.capture = nil
 }
 
-func (c *capture) runs() bool {
+func (c *capture) isRunning() bool {
 	if c == nil {
 		return false
 	}
@@ -221,31 +235,31 @@ func (c *capture) runs() bool {
 }
 
 // awaitEnd gives the capture time to end for a reason of its own, and then ends it.
-func (c *capture) awaitEnd(patience time.Duration) {
-	late := time.AfterFunc(patience, c.stop)
-	defer late.Stop()
+func (c *capture) awaitEnd(timeout time.Duration) {
+	timer := time.AfterFunc(timeout, c.stop)
+	defer timer.Stop()
 	<-c.ended
 }
 
-func (c *capture) input(ctx context.Context, r request) error {
+func (c *capture) applyInput(ctx context.Context, r request) error {
 	switch r.Op {
-	case opStrike:
+	case opKeys:
 		return c.desktop.Strike(ctx, r.Strokes)
 	case opPoint:
-		monitor, pixel := c.canvas.locate(r.At)
+		monitor, pixel := c.canvas.locatePixel(r.At)
 		if err := c.desktop.Move(ctx, monitor, pixel); err != nil {
 			return err
 		}
-		return c.hold(ctx, r.Buttons)
+		return c.setButtons(ctx, r.Buttons)
 	case opScroll:
-		return c.scroll(ctx, r.Notches)
+		return c.turnWheel(ctx, r.Notches)
 	default:
 		return fmt.Errorf("the request %q is unknown", r.Op)
 	}
 }
 
-// hold presses and releases buttons, so that exactly these bits of ScreenPointer are held.
-func (c *capture) hold(ctx context.Context, buttons uint32) error {
+// setButtons presses and releases buttons, so that exactly these bits of ScreenPointer are held.
+func (c *capture) setButtons(ctx context.Context, buttons uint32) error {
 	const (
 		left    = 0x110
 		right   = 0x111
@@ -253,6 +267,7 @@ func (c *capture) hold(ctx context.Context, buttons uint32) error {
 		back    = 0x113
 		forward = 0x114
 	)
+
 	for bit, code := range []uint32{left, middle, right, back, forward} {
 		mask := uint32(1) << bit
 		if c.buttons&mask == buttons&mask {
@@ -266,12 +281,13 @@ func (c *capture) hold(ctx context.Context, buttons uint32) error {
 	return nil
 }
 
-// scroll takes the notches of screen.Wheel, which are X11's buttons 4 to 7.
-func (c *capture) scroll(ctx context.Context, notches []byte) error {
+// turnWheel applies the notches of screen.Wheel, which are X11's buttons 4 to 7.
+func (c *capture) turnWheel(ctx context.Context, notches []byte) error {
 	const (
 		up   = 4
 		left = 6
 	)
+
 	for _, button := range notches {
 		axis := compositor.Vertical
 		step := 1

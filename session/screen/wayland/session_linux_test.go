@@ -82,7 +82,7 @@ func TestTheNoticeLeavesTheKeyboardWhereItIs(t *testing.T) {
 		person := d.person()
 		window := d.startTypist()
 		b := d.backend()
-		_, back := b.rows.Take(d.name()) // the first row has the notice of the person's stand-in
+		_, back := b.bannerRows.Take(d.name()) // the first row has the notice of the person's stand-in
 		defer back()
 		view, _ := kindsOf(b)
 		w := d.connect(view, session.Rights{})
@@ -218,7 +218,7 @@ func TestThePersonIsAskedAndCanStop(t *testing.T) {
 
 		// The person's own stand-in has a notice in the first row.
 		b := d.backend()
-		_, back := b.rows.Take(d.name())
+		_, back := b.bannerRows.Take(d.name())
 		defer back()
 		view, _ = kindsOf(b)
 		w := d.connect(view, session.Rights{Consent: true})

@@ -181,7 +181,7 @@ func TestAnUnknownCompositorIsNamed(t *testing.T) {
 	d := newDesktop(t)
 	d.start("weston", "--backend=headless-backend.so", "--no-config", "--socket=wayland-0")
 	d.listens("wayland-0")
-	waittest.Until(t, "Weston listens", func() bool { return len(d.backend().machine.places(t.Context())) == 1 })
+	waittest.Until(t, "Weston listens", func() bool { return len(d.backend().machine.findEndpoints(t.Context())) == 1 })
 	if no := refusalOf(t, d.backend(), d.name()); no.Error() != words.UnknownCompositor.Say("weston").String() {
 		t.Error(no)
 	}
