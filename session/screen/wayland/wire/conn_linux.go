@@ -11,16 +11,17 @@ import (
 	"warren/session/screen/wayland/internal/fdconn"
 )
 
-// Object is the ID of an object. Zero is none.
+// Object is the ID of a Wayland object. Zero means no object.
 type Object uint32
 
-// NewID stands among the arguments of Create for the object that is created.
+// NewID is a placeholder among the arguments of Create for the ID of the new object.
 type NewID struct{}
 
-// Handler takes the events of one object. Nil ignores them, which only events without files allow.
+// Handler receives the events of one object. A nil Handler ignores them, which is allowed only if
+// they carry no files.
 type Handler func(*Event)
 
-// Global is something that the compositor offers.
+// Global is an interface instance that the compositor advertises, such as an output or a seat.
 type Global struct {
 	Interface     string
 	Name, Version uint32
@@ -42,18 +43,18 @@ const (
 
 // Conn is a connection to a compositor. It is safe for concurrent use.
 type Conn struct {
-	socket   *fdconn.Conn
-	registry Object
-	done     chan struct{} // closed when no handler runs any more
-	changed  func(Global)
+	socket         *fdconn.Conn
+	registry       Object
+	done           chan struct{} // closed when no handler runs any more
+	onGlobalChange func(Global)
 
-	// sending keeps requests in the order in which their new IDs were chosen, as compositors demand.
-	sending sync.Mutex
+	// sendMu keeps requests in the order in which their new IDs were chosen, as compositors demand.
+	sendMu sync.Mutex
 
 	mu       sync.Mutex
 	handlers map[Object]Handler
-	last     Object
-	free     []Object
+	lastID   Object
+	freeIDs  []Object
 	globals  []Global
 	listed   bool // the first list of globals is complete
 	err      error
@@ -66,12 +67,14 @@ func Dial(ctx context.Context, path string, changed func(Global)) (*Conn, error)
 	if err != nil {
 		return nil, err
 	}
-	c := &Conn{socket: socket, done: make(chan struct{}), changed: changed, last: display}
+
+	c := &Conn{socket: socket, done: make(chan struct{}), onGlobalChange: changed, lastID: display}
 	c.handlers = map[Object]Handler{display: c.onDisplay}
 	go func() { // Close waits for it
 		defer close(c.done)
-		c.fail(c.dispatch())
+		c.failWith(c.dispatchEvents())
 	}()
+
 	c.registry = c.Create(display, displayGetRegistry, c.onRegistry, NewID{})
 	c.Create(display, displaySync, func(*Event) { c.listed = true }, NewID{})
 	if err := c.Sync(ctx); err != nil {
@@ -81,23 +84,23 @@ func Dial(ctx context.Context, path string, changed func(Global)) (*Conn, error)
 	return c, nil
 }
 
-// PID is the compositor's process ID.
+// PID returns the compositor's process ID.
 func (c *Conn) PID() (int32, error) {
-	who, err := c.socket.Peer()
+	peer, err := c.socket.Peer()
 	if err != nil {
 		return 0, err
 	}
-	return who.Pid, nil
+	return peer.Pid, nil
 }
 
-// Globals lists what the compositor offers of an interface.
+// Globals returns the globals with the given interface name.
 func (c *Conn) Globals(name string) []Global {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(c.globals), func(g Global) bool { return g.Interface != name })
 }
 
-// Bind binds a global in a version, or in its own if that is lower.
+// Bind binds a global at the given version, or at the compositor's version if that is lower.
 func (c *Conn) Bind(g Global, version uint32, handle Handler) Object {
 	return c.Create(c.registry, registryBind, handle, g.Name, g.Interface, min(version, g.Version), NewID{})
 }
@@ -112,24 +115,26 @@ func (c *Conn) BindFirst(name string, version uint32) Object {
 
 // Create sends a request that creates an object.
 func (c *Conn) Create(parent Object, opcode uint16, handle Handler, args ...any) Object {
-	c.sending.Lock()
-	defer c.sending.Unlock()
-	created := c.allocate()
+	c.sendMu.Lock()
+	defer c.sendMu.Unlock()
+
+	created := c.allocateID()
 	c.Handle(created, handle)
-	c.write(parent, opcode, created, args)
+	c.writeRequest(parent, opcode, created, args)
 	return created
 }
 
-func (c *Conn) allocate() Object {
+func (c *Conn) allocateID() Object {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := len(c.free); n > 0 {
-		reused := c.free[n-1]
-		c.free = c.free[:n-1]
+
+	if n := len(c.freeIDs); n > 0 {
+		reused := c.freeIDs[n-1]
+		c.freeIDs = c.freeIDs[:n-1]
 		return reused
 	}
-	c.last++
-	return c.last
+	c.lastID++
+	return c.lastID
 }
 
 // Handle sets the handler of an object, such as one that the compositor has created.
@@ -141,12 +146,12 @@ func (c *Conn) Handle(o Object, handle Handler) {
 
 // Send sends a request. An argument is an int, a uint32, an Object, a string or an *os.File.
 func (c *Conn) Send(o Object, opcode uint16, args ...any) {
-	c.sending.Lock()
-	defer c.sending.Unlock()
-	c.write(o, opcode, 0, args)
+	c.sendMu.Lock()
+	defer c.sendMu.Unlock()
+	c.writeRequest(o, opcode, 0, args)
 }
 
-func (c *Conn) write(o Object, opcode uint16, created Object, args []any) {
+func (c *Conn) writeRequest(o Object, opcode uint16, created Object, args []any) {
 	order := binary.NativeEndian
 	message := make([]byte, headerSize, 64)
 	var files []*os.File
@@ -162,18 +167,19 @@ func (c *Conn) write(o Object, opcode uint16, created Object, args []any) {
 			message = order.AppendUint32(message, uint32(created))
 		case string:
 			message = append(order.AppendUint32(message, uint32(len(v)+1)), v...)
-			message = append(message, make([]byte, padded(len(v)+1)-len(v))...)
+			message = append(message, make([]byte, alignTo4(len(v)+1)-len(v))...)
 		case *os.File:
 			files = append(files, v)
 		default:
-			c.fail(fmt.Errorf("a Wayland request has an argument of type %T", arg))
+			c.failWith(fmt.Errorf("a Wayland request has an argument of type %T", arg))
 			return
 		}
 	}
+
 	order.PutUint32(message, uint32(o))
 	order.PutUint32(message[4:], uint32(len(message))<<16|uint32(opcode))
 	if err := c.socket.Write(message, files...); err != nil {
-		c.fail(err)
+		c.failWith(err)
 	}
 }
 
@@ -182,6 +188,7 @@ func (c *Conn) Sync(ctx context.Context) error {
 	answered := make(chan struct{})
 	answer := sync.OnceFunc(func() { close(answered) })
 	c.Create(display, displaySync, func(*Event) { answer() }, NewID{})
+
 	select {
 	case <-answered:
 		return nil
@@ -192,7 +199,7 @@ func (c *Conn) Sync(ctx context.Context) error {
 	}
 }
 
-func (c *Conn) dispatch() error {
+func (c *Conn) dispatchEvents() error {
 	for {
 		header, err := c.socket.Next(headerSize)
 		if err != nil {
@@ -203,12 +210,14 @@ func (c *Conn) dispatch() error {
 		if err != nil {
 			return fmt.Errorf("read from the compositor: %w", err)
 		}
+
 		c.mu.Lock()
 		handle := c.handlers[Object(binary.NativeEndian.Uint32(header))]
 		c.mu.Unlock()
 		if handle == nil {
 			continue
 		}
+
 		e := &Event{Opcode: uint16(sizeAndOpcode), body: body, socket: c.socket}
 		handle(e)
 		if e.err != nil {
@@ -227,7 +236,7 @@ func (c *Conn) onDisplay(e *Event) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		delete(c.handlers, o)
-		c.free = append(c.free, o)
+		c.freeIDs = append(c.freeIDs, o)
 	}
 }
 
@@ -245,12 +254,13 @@ func (c *Conn) onRegistry(e *Event) {
 		c.globals = slices.Delete(c.globals, i, i+1)
 	}
 	c.mu.Unlock()
+
 	if c.listed {
-		c.changed(g)
+		c.onGlobalChange(g)
 	}
 }
 
-func (c *Conn) fail(err error) {
+func (c *Conn) failWith(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err == nil {
@@ -262,15 +272,15 @@ func (c *Conn) fail(err error) {
 // Done is closed when the connection has ended.
 func (c *Conn) Done() <-chan struct{} { return c.done }
 
-// Err says why the connection has ended, or is nil.
+// Err returns why the connection has ended, or nil while it is open.
 func (c *Conn) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err
 }
 
-// Close ends the connection, and waits for the handler that runs.
+// Close ends the connection, and waits for any running handler to return.
 func (c *Conn) Close() {
-	c.fail(os.ErrClosed)
+	c.failWith(os.ErrClosed)
 	<-c.done
 }

@@ -26,6 +26,7 @@ func (e *Event) Uint() uint32 {
 		e.err = errShort
 		return 0
 	}
+
 	v := binary.NativeEndian.Uint32(e.body)
 	e.body = e.body[4:]
 	return v
@@ -40,16 +41,17 @@ func (e *Event) Text() string {
 	if withNUL == 0 {
 		return ""
 	}
-	if withNUL < 0 || padded(withNUL) > len(e.body) {
+	if withNUL < 0 || alignTo4(withNUL) > len(e.body) {
 		e.err = errShort
 		return ""
 	}
+
 	text := string(e.body[:withNUL-1])
-	e.body = e.body[padded(withNUL):]
+	e.body = e.body[alignTo4(withNUL):]
 	return text
 }
 
-// File reads an fd, which the caller closes. It is nil if none has come.
+// File reads an fd, which the caller closes. It returns nil if no file has arrived.
 func (e *Event) File() *os.File {
 	f, err := e.socket.File()
 	if err != nil {
@@ -58,4 +60,4 @@ func (e *Event) File() *os.File {
 	return f
 }
 
-func padded(n int) int { return (n + 3) &^ 3 }
+func alignTo4(n int) int { return (n + 3) &^ 3 }
