@@ -8,8 +8,9 @@
 // compositor's node. The port accepts only BGRx and BGRA without modifiers, so the pixels come in
 // shared memory and never as DMA-BUF.
 //
-// The messages are those of PipeWire's "Native Protocol" page, in version 4 of ClientNode. The
-// cycle uses struct pw_node_activation, which is in a private header; graph_linux.go has its offsets.
+// The messages follow PipeWire's "Native Protocol" page, in version 4 of ClientNode. The cycle uses
+// struct pw_node_activation, which is in a private header; graph_linux.go has its offsets.
 //
-// A server can make this package fault by shrinking shared memory, so it must not run in the node.
+// A server can crash this package by shrinking shared memory, so it runs only in a helper process,
+// never in warren's node.
 package pipewire

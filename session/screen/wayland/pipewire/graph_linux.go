@@ -67,7 +67,8 @@ const (
 	chunkCorrupted = 1
 )
 
-// graph is the shared memory through which a node takes part in PipeWire's cycles.
+// graph is the shared memory through which a PipeWire node takes part in the processing cycles that
+// deliver video frames.
 type graph struct {
 	activation []byte
 	io         []byte
@@ -91,15 +92,16 @@ type buffer struct {
 // keeps the time of the last picture when only the pointer moves.
 type stamp struct{ time, sequence uint64 }
 
-func (b *buffer) stamped() stamp {
+func (b *buffer) readStamp() stamp {
 	if len(b.header) < headerSize {
 		return stamp{}
 	}
 	return stamp{binary.NativeEndian.Uint64(b.header[headerTime:]), binary.NativeEndian.Uint64(b.header[headerSequence:])}
 }
 
-// cycle takes the new buffers each time that the node is woken. Only the newest picture waits in pictures.
-func (s *stream) cycle(ctx context.Context, pictures chan raster.Picture, sink Sink) error {
+// runCycles takes the new buffers each time the node is woken. Only the newest picture waits in
+// pictures.
+func (s *stream) runCycles(ctx context.Context, pictures chan raster.Picture, sink Sink) error {
 	var wakeUp *os.File
 	select {
 	case <-ctx.Done():
@@ -108,29 +110,31 @@ func (s *stream) cycle(ctx context.Context, pictures chan raster.Picture, sink S
 	}
 	defer wakeUp.Close()
 	defer context.AfterFunc(ctx, func() { wakeUp.Close() })()
+
 	count := make([]byte, 8)
 	for {
 		if _, err := wakeUp.Read(count); err != nil {
 			return fmt.Errorf("wait for PipeWire: %w", err)
 		}
 		s.mu.Lock()
-		arrived := s.graph.run()
+		arrived := s.graph.processCycle()
 		s.mu.Unlock()
 		for _, b := range arrived {
-			b.deliver(s.size, pictures, sink)
+			b.deliverContent(s.size, pictures, sink)
 		}
 	}
 }
 
-func (b buffer) deliver(size image.Point, pictures chan raster.Picture, sink Sink) {
-	if p, ok := b.picture(size); ok {
+func (b buffer) deliverContent(size image.Point, pictures chan raster.Picture, sink Sink) {
+	if p, ok := b.toPicture(size); ok {
 		select {
 		case <-pictures:
 		default:
 		}
 		pictures <- p
 	}
-	if word(b.cursor, cursorID) == 0 {
+
+	if uint32At(b.cursor, cursorID) == 0 {
 		return
 	}
 	sink.Pointer(pointAt(b.cursor, cursorPosition))
@@ -139,66 +143,70 @@ func (b buffer) deliver(size image.Point, pictures chan raster.Picture, sink Sin
 	}
 }
 
-// written returns the buffers that have a new stamp, the oldest first. A buffer without a stamp
-// counts if it is own, the one that this cycle names. All are checked because a compositor does not
-// wait for a cycle to end: a buffer that only moves the pointer can take the place of the last
-// picture before this node wakes.
-func (g *graph) written(own uint32) (fresh []buffer) {
+// takeNewBuffers returns the buffers that have a new stamp, the oldest first. A buffer without a
+// stamp counts as new if this cycle names it as currentID. All buffers are checked because a
+// compositor does not wait for a cycle to end: a buffer that only moves the pointer can take the
+// place of the last picture before this node wakes.
+func (g *graph) takeNewBuffers(currentID uint32) (fresh []buffer) {
 	for i := range g.buffers {
 		b := &g.buffers[i]
-		now := b.stamped()
-		if now != b.stamp || now == (stamp{}) && uint32(i) == own {
-			b.stamp = now
+		latest := b.readStamp()
+		isUnstampedCurrent := latest == (stamp{}) && uint32(i) == currentID
+		if latest != b.stamp || isUnstampedCurrent {
+			b.stamp = latest
 			fresh = append(fresh, *b)
 		}
 	}
+
 	slices.SortStableFunc(fresh, func(a, b buffer) int {
 		return cmp.Or(cmp.Compare(a.stamp.time, b.stamp.time), cmp.Compare(a.stamp.sequence, b.stamp.sequence))
 	})
 	return fresh
 }
 
-// run does the node's part of a cycle, and returns the buffers that have arrived.
-func (g *graph) run() []buffer {
-	field(g.activation, activationStatus).Store(nodeAwake)
-	own := invalid
-	// The buffer's ID stays in the area, which hands the buffer back.
-	if g.io != nil && field(g.io, ioStatus).CompareAndSwap(haveData, needData) {
-		own = word(g.io, ioBuffer)
+// processCycle does the node's part of a cycle, and returns the buffers that have arrived.
+func (g *graph) processCycle() []buffer {
+	atomicField(g.activation, activationStatus).Store(nodeAwake)
+	currentID := invalidID
+	// Leaving the buffer's ID in the I/O area hands the buffer back.
+	if g.io != nil && atomicField(g.io, ioStatus).CompareAndSwap(haveData, needData) {
+		currentID = uint32At(g.io, ioBuffer)
 	}
-	arrived := g.written(own)
+	arrived := g.takeNewBuffers(currentID)
 	g.began = g.began || len(arrived) > 0
-	field(g.activation, activationResult).Store(needData)
-	field(g.activation, activationStatus).Store(nodeFinished)
+
+	atomicField(g.activation, activationResult).Store(needData)
+	atomicField(g.activation, activationStatus).Store(nodeFinished)
 	for _, f := range g.followers {
-		if field(f.activation, activationPending).Add(-1) == 0 {
-			field(f.activation, activationStatus).Store(nodeTriggered)
-			_, _ = f.wakeUp.Write(binary.NativeEndian.AppendUint64(nil, 1)) // the server tells of a node that is gone
+		if atomicField(f.activation, activationPending).Add(-1) == 0 {
+			atomicField(f.activation, activationStatus).Store(nodeTriggered)
+			_, _ = f.wakeUp.Write(binary.NativeEndian.AppendUint64(nil, 1)) // the server reports a node that is gone
 		}
 	}
 	return arrived
 }
 
-func field(area []byte, offset int) *atomic.Int32 {
+func atomicField(area []byte, offset int) *atomic.Int32 {
 	return (*atomic.Int32)(unsafe.Pointer(&area[offset]))
 }
 
 func pointAt(b []byte, offset int) image.Point {
-	return image.Pt(int(int32(word(b, offset))), int(int32(word(b, offset+4))))
+	return image.Pt(int(int32(uint32At(b, offset))), int(int32(uint32At(b, offset+4))))
 }
 
-// picture returns the buffer's pixels. A buffer that only moves the pointer has none.
-func (b buffer) picture(size image.Point) (raster.Picture, bool) {
-	if word(b.chunk, chunkBytes) == 0 || word(b.chunk, chunkFlags)&chunkCorrupted != 0 {
+// toPicture returns the buffer's pixels. A buffer that only moves the pointer has none.
+func (b buffer) toPicture(size image.Point) (raster.Picture, bool) {
+	if uint32At(b.chunk, chunkBytes) == 0 || uint32At(b.chunk, chunkFlags)&chunkCorrupted != 0 {
 		return raster.Picture{}, false
 	}
-	return pictureIn(b.pixels, word(b.chunk, chunkOffset), word(b.chunk, chunkStride), size)
+	return pictureIn(b.pixels, uint32At(b.chunk, chunkOffset), uint32At(b.chunk, chunkStride), size)
 }
 
-// pictureIn returns the picture at an offset of an area, if it lies within.
+// pictureIn returns the picture at an offset of an area, if the picture fits within the area.
 func pictureIn(area []byte, offset, stride uint32, size image.Point) (raster.Picture, bool) {
 	const longestSide = 1 << 16
-	if size.X < 1 || size.Y < 1 || size.Y > longestSide || size.X > int(stride/4) {
+	isEmpty := size.X < 1 || size.Y < 1
+	if isEmpty || size.Y > longestSide || size.X > int(stride/4) {
 		return raster.Picture{}, false
 	}
 	if int(offset)+int(stride)*(size.Y-1)+4*size.X > len(area) {
@@ -209,16 +217,19 @@ func pictureIn(area []byte, offset, stride uint32, size image.Point) (raster.Pic
 
 // cursorOf reads the shape in a cursor's metadata, which has one only when it has changed.
 func cursorOf(meta []byte) (c screen.Cursor, changed bool) {
-	at := word(meta, cursorBitmap)
+	at := uint32At(meta, cursorBitmap)
 	if at < cursorSize || at > uint32(len(meta)) {
 		return c, false
 	}
+
 	bitmap := meta[at:]
-	format := word(bitmap, bitmapFormat)
-	p, ok := pictureIn(bitmap, word(bitmap, bitmapPixels), word(bitmap, bitmapStride), pointAt(bitmap, bitmapSides))
-	if !ok || format != formatRGBA && format != formatBGRA {
+	format := uint32At(bitmap, bitmapFormat)
+	p, ok := pictureIn(bitmap, uint32At(bitmap, bitmapPixels), uint32At(bitmap, bitmapStride), pointAt(bitmap, bitmapSides))
+	knownFormat := format == formatRGBA || format == formatBGRA
+	if !ok || !knownFormat {
 		return c, true // the pointer is hidden
 	}
+
 	c = screen.Cursor{Size: p.Size, Hot: pointAt(meta, cursorHotspot)}
 	for y := range p.Size.Y {
 		for row := p.Row(image.Rectangle{Max: p.Size}, y); len(row) > 0; row = row[4:] {
@@ -233,6 +244,7 @@ func cursorOf(meta []byte) (c screen.Cursor, changed bool) {
 			c.RGBA = append(c.RGBA, pixel[3])
 		}
 	}
+
 	c.ID = crc32.ChecksumIEEE(c.RGBA)
 	return c, true
 }

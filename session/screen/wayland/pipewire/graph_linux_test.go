@@ -20,25 +20,25 @@ func TestAPictureSurvivesThePointerThatOvertakesIt(t *testing.T) {
 	}
 	write := func(index uint32, time uint64, pixels []byte) {
 		g.buffers[index].pixels = pixels
-		copy(g.buffers[index].chunk, uint32s(0, uint32(len(pixels)), 4))
+		copy(g.buffers[index].chunk, packUint32s(0, uint32(len(pixels)), 4))
 		binary.NativeEndian.PutUint64(g.buffers[index].header[headerTime:], time)
-		copy(g.io, uint32s(haveData, index))
+		copy(g.io, packUint32s(haveData, index))
 	}
 	write(3, 10, []byte("old."))
 	write(0, 20, []byte("new."))
 	write(1, 30, nil)
 	pictures := make(chan raster.Picture, 1)
-	for _, b := range g.run() {
-		b.deliver(image.Pt(1, 1), pictures, Sink{})
+	for _, b := range g.processCycle() {
+		b.deliverContent(image.Pt(1, 1), pictures, Sink{})
 	}
 	if len(pictures) != 1 || string((<-pictures).Pix) != "new." {
 		t.Error("the newest picture was not delivered")
 	}
-	if again := g.run(); len(again) != 0 {
+	if again := g.processCycle(); len(again) != 0 {
 		t.Errorf("%d buffers arrive twice", len(again))
 	}
 	binary.NativeEndian.PutUint64(g.buffers[1].header[headerSequence:], 1)
-	if numbered := g.run(); len(numbered) != 1 {
+	if numbered := g.processCycle(); len(numbered) != 1 {
 		t.Errorf("%d buffers arrive after one has a new number and the old time", len(numbered))
 	}
 }
@@ -46,7 +46,7 @@ func TestAPictureSurvivesThePointerThatOvertakesIt(t *testing.T) {
 // cursorMetadata has one pixel, which is half transparent.
 func cursorMetadata(format uint32) []byte {
 	const bitmapSize = 20
-	return slices.Concat(uint32s(1, 0, 7, 8, 2, 3, cursorSize), uint32s(format, 1, 1, 4, bitmapSize), []byte{128, 64, 0, 128})
+	return slices.Concat(packUint32s(1, 0, 7, 8, 2, 3, cursorSize), packUint32s(format, 1, 1, 4, bitmapSize), []byte{128, 64, 0, 128})
 }
 
 func TestCursorsLoseTheirPremultipliedAlpha(t *testing.T) {
@@ -59,10 +59,10 @@ func TestCursorsLoseTheirPremultipliedAlpha(t *testing.T) {
 }
 
 func FuzzBuffer(f *testing.F) {
-	f.Add(cursorMetadata(formatRGBA), uint32s(0, 8, 4, 0))
+	f.Add(cursorMetadata(formatRGBA), packUint32s(0, 8, 4, 0))
 	f.Fuzz(func(t *testing.T, metadata, chunk []byte) {
 		pictures := make(chan raster.Picture, 1)
-		buffer{cursor: metadata, chunk: chunk, pixels: make([]byte, 64)}.deliver(image.Pt(1, 2), pictures, Sink{
+		buffer{cursor: metadata, chunk: chunk, pixels: make([]byte, 64)}.deliverContent(image.Pt(1, 2), pictures, Sink{
 			Pointer: func(image.Point) {},
 			Cursor: func(c screen.Cursor) {
 				if len(c.RGBA) != 4*c.Size.X*c.Size.Y {
@@ -80,8 +80,8 @@ func FuzzValues(f *testing.F) {
 	f.Add(uint32(7), "name", []byte{200, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, number uint32, name string, rest []byte) {
 		name = string(bytes.TrimRight([]byte(name), "\x00"))
-		v := values{rest: slices.Concat(integer(number), text(name), long(uint64(number)), rest)}
-		if v.number() != number || v.text() != name || v.number() != number || v.err != nil {
+		v := podReader{rest: slices.Concat(encodeInt(number), encodeString(name), encodeLong(uint64(number)), rest)}
+		if v.readNumber() != number || v.readString() != name || v.readNumber() != number || v.err != nil {
 			t.Errorf("%d and %q do not come back: %v", number, name, v.err)
 		}
 		v.skip(len(rest) + 1)

@@ -6,7 +6,8 @@ import (
 	"strconv"
 )
 
-// This file has the requests that describe the client node and its port.
+// This file has the requests that describe this client's PipeWire node, and the input port on which
+// it receives video.
 
 // The objects of a connection, and their methods.
 const (
@@ -75,15 +76,16 @@ const (
 
 // createNode asks for a node that the session manager links to target, and to nothing else.
 func (s *stream) createNode(target uint32) {
-	properties := dictionary(
+	properties := encodeDictionary(
 		"node.name", "warren", "node.target", strconv.FormatUint(uint64(target), 10),
 		"node.autoconnect", "true", "node.dont-reconnect", "true", "node.dont-fallback", "true",
 		"media.class", "Stream/Input/Video", "media.type", "Video", "media.category", "Capture", "media.role", "Screen",
 	)
-	s.send(coreObject, coreHello, integer(coreVersion))
-	s.send(clientObject, clientUpdateProperties, pod(podStruct, dictionary("application.name", "warren")))
+
+	s.send(coreObject, coreHello, encodeInt(coreVersion))
+	s.send(clientObject, clientUpdateProperties, encodePOD(podStruct, encodeDictionary("application.name", "warren")))
 	s.send(coreObject, coreCreateObject,
-		text("client-node"), text("PipeWire:Interface:ClientNode"), integer(nodeVersion), pod(podStruct, properties), integer(nodeObject))
+		encodeString("client-node"), encodeString("PipeWire:Interface:ClientNode"), encodeInt(nodeVersion), encodePOD(podStruct, properties), encodeInt(nodeObject))
 
 	const (
 		inputPorts  = 1
@@ -91,10 +93,10 @@ func (s *stream) createNode(target uint32) {
 		noFlags     = 0
 		noParams    = 0
 	)
-	info := pod(podStruct, integer(inputPorts), integer(outputPorts), long(changedPorts|changedProperties), long(noFlags), properties, integer(noParams))
-	s.send(nodeObject, nodeUpdate, integer(updateInfo), integer(noParams), info)
+	info := encodePOD(podStruct, encodeInt(inputPorts), encodeInt(outputPorts), encodeLong(changedPorts|changedProperties), encodeLong(noFlags), properties, encodeInt(noParams))
+	s.send(nodeObject, nodeUpdate, encodeInt(updateInfo), encodeInt(noParams), info)
 	s.describePort(nil)
-	s.send(nodeObject, nodeSetActive, pod(podBool, uint32s(1)))
+	s.send(nodeObject, nodeSetActive, encodePOD(podBool, packUint32s(1)))
 }
 
 // describePort says what the port accepts. format holds the properties of the format that the
@@ -107,52 +109,55 @@ func (s *stream) describePort(format []byte) {
 	)
 	params := [][]byte{
 		acceptedFormats(s.size),
-		object(objectIO, paramIO, property(keyType, id(ioBuffers)), property(keySize, integer(ioSize))),
-		object(objectMeta, paramMeta, property(keyType, id(metaHeader)), property(keySize, integer(headerSize))),
-		object(objectMeta, paramMeta, property(keyType, id(metaCursor)),
-			property(keySize, choice(choiceRange, podInt, usualCursor, smallestCursor, largestCursor))),
+		encodeObject(objectIO, paramIO, encodeProperty(keyType, encodeID(ioBuffers)), encodeProperty(keySize, encodeInt(ioSize))),
+		encodeObject(objectMeta, paramMeta, encodeProperty(keyType, encodeID(metaHeader)), encodeProperty(keySize, encodeInt(headerSize))),
+		encodeObject(objectMeta, paramMeta, encodeProperty(keyType, encodeID(metaCursor)),
+			encodeProperty(keySize, encodeChoice(choiceRange, podInt, usualCursor, smallestCursor, largestCursor))),
 	}
+
 	s.serial ^= paramSerial
 	formatFlags := s.serial | paramWrite
 	bufferFlags := s.serial
 	if format != nil {
 		const (
 			usualBuffers = 4
-			leastBuffers = 2
-			mostBuffers  = 8
+			minBuffers   = 2
+			maxBuffers   = 8
 		)
-		params = append(params, object(objectFormat, paramFormat, format), object(objectBuffers, paramBuffers,
-			property(keyBufferCount, choice(choiceRange, podInt, usualBuffers, leastBuffers, mostBuffers)),
-			property(keyDataType, choice(choiceFlags, podInt, 1<<dataMemFD))))
+		params = append(params, encodeObject(objectFormat, paramFormat, format), encodeObject(objectBuffers, paramBuffers,
+			encodeProperty(keyBufferCount, encodeChoice(choiceRange, podInt, usualBuffers, minBuffers, maxBuffers)),
+			encodeProperty(keyDataType, encodeChoice(choiceFlags, podInt, 1<<dataMemFD))))
 		formatFlags |= paramRead
 		bufferFlags |= paramRead
 	}
+
 	access := [][]byte{
-		append(id(paramEnumFormat), integer(paramRead)...),
-		append(id(paramMeta), integer(paramRead)...),
-		append(id(paramIO), integer(paramRead)...),
-		append(id(paramFormat), integer(formatFlags)...),
-		append(id(paramBuffers), integer(bufferFlags)...),
+		append(encodeID(paramEnumFormat), encodeInt(paramRead)...),
+		append(encodeID(paramMeta), encodeInt(paramRead)...),
+		append(encodeID(paramIO), encodeInt(paramRead)...),
+		append(encodeID(paramFormat), encodeInt(formatFlags)...),
+		append(encodeID(paramBuffers), encodeInt(bufferFlags)...),
 	}
+
 	const (
 		input   = 0
 		port    = 0
 		noFlags = 0
 	)
-	noRate := append(integer(0), integer(1)...)
-	info := pod(podStruct, long(changedPortInfo), long(noFlags), noRate, dictionary("port.name", "input"), counted(access))
-	s.send(nodeObject, nodePortUpdate, integer(input), integer(port), integer(updateParams|updateInfo), counted(params), info)
+	noRate := append(encodeInt(0), encodeInt(1)...)
+	info := encodePOD(podStruct, encodeLong(changedPortInfo), encodeLong(noFlags), noRate, encodeDictionary("port.name", "input"), encodeList(access))
+	s.send(nodeObject, nodePortUpdate, encodeInt(input), encodeInt(port), encodeInt(updateParams|updateInfo), encodeList(params), info)
 }
 
 func acceptedFormats(size image.Point) []byte {
-	return object(objectFormat, paramEnumFormat,
-		property(keyMediaType, id(mediaVideo)),
-		property(keyMediaSubtype, id(subtypeRaw)),
-		property(keyVideoFormat, choice(choiceEnum, podID, formatBGRx, formatBGRx, formatBGRA)),
-		property(keyVideoSize, pod(podRectangle, uint32s(uint32(size.X), uint32(size.Y)))))
+	return encodeObject(objectFormat, paramEnumFormat,
+		encodeProperty(keyMediaType, encodeID(mediaVideo)),
+		encodeProperty(keyMediaSubtype, encodeID(subtypeRaw)),
+		encodeProperty(keyVideoFormat, encodeChoice(choiceEnum, podID, formatBGRx, formatBGRx, formatBGRA)),
+		encodeProperty(keyVideoSize, encodePOD(podRectangle, packUint32s(uint32(size.X), uint32(size.Y)))))
 }
 
-// counted encodes a list as its length and its entries.
-func counted(entries [][]byte) []byte {
-	return append(integer(uint32(len(entries))), slices.Concat(entries...)...)
+// encodeList encodes a list as its length and its entries.
+func encodeList(entries [][]byte) []byte {
+	return append(encodeInt(uint32(len(entries))), slices.Concat(entries...)...)
 }

@@ -33,21 +33,23 @@ const (
 
 const (
 	messageHeaderSize = 16
-	invalid           = ^uint32(0)
+	invalidID         = ^uint32(0)
 )
 
 var errUnlinked = errors.New("PipeWire has ended the stream")
 
-// Sink takes what a stream shows. Picture may be called at the same time as the other two.
+// Sink receives a stream's frames and cursor. Picture may be called concurrently with the other
+// two.
 type Sink struct {
 	// Picture gets the newest picture, whose pixels are valid until it returns.
 	Picture func(raster.Picture)
-	// Pointer gets the pointer's place, and Cursor its shape. They must not block.
+	// Pointer gets the pointer's position, and Cursor its shape. They must not block.
 	Pointer func(image.Point)
 	Cursor  func(screen.Cursor)
 }
 
-// stream is one connection. The goroutine that reads its messages owns the fields above mu.
+// stream is one connection to a PipeWire server. The goroutine that reads its messages owns the
+// fields above mu.
 type stream struct {
 	socket   *fdconn.Conn
 	size     image.Point
@@ -56,31 +58,34 @@ type stream struct {
 	self     uint32 // the node's global ID
 	memory   map[uint32]*os.File
 	mapped   [][]byte
-	failed   error         // of a request
+	writeErr error         // the first failure to send a request
 	wakeUp   chan *os.File // the eventfd that begins each cycle
 
 	mu    sync.Mutex
 	graph graph
 }
 
-// Capture shows the video of a node of the server at path, until ctx or the stream ends. The
-// video has to have the given size. Capture never returns nil.
+// Capture connects to the PipeWire server at path, and passes the video of a PipeWire node to sink
+// until ctx or the stream ends. The video must have the given size. Capture never returns nil.
 func Capture(ctx context.Context, path string, node uint32, size image.Point, sink Sink) error {
 	socket, err := fdconn.Dial(ctx, path)
 	if err != nil {
 		return fmt.Errorf("connect to PipeWire: %w", err)
 	}
+
 	s := &stream{socket: socket, size: size, memory: map[uint32]*os.File{}, wakeUp: make(chan *os.File, 1)}
 	s.graph.followers = map[uint32]follower{}
-	defer s.free()
+	defer s.close()
+
 	pictures := make(chan raster.Picture, 1)
 	g, ctx := errgroup.WithContext(ctx)
 	defer context.AfterFunc(ctx, func() { socket.Close() })()
 	g.Go(func() error {
 		s.createNode(node)
-		return s.read()
+		return s.handleMessages()
 	})
-	g.Go(func() error { return s.cycle(ctx, pictures, sink) })
+	g.Go(func() error { return s.runCycles(ctx, pictures, sink) })
+
 	// Pictures are passed on outside the cycle, since the compositor does not wait for a late one.
 	g.Go(func() error {
 		for {
@@ -95,10 +100,10 @@ func Capture(ctx context.Context, path string, node uint32, size image.Point, si
 	return g.Wait()
 }
 
-func (s *stream) free() {
+func (s *stream) close() {
 	s.socket.Close()
 	for _, area := range s.mapped {
-		_ = unix.Munmap(area) // it fails only for what is not mapped
+		_ = unix.Munmap(area) // fails only if nothing was mapped
 	}
 	for _, f := range s.memory {
 		f.Close()
@@ -110,23 +115,23 @@ func (s *stream) free() {
 
 func (s *stream) send(object, method uint32, fields ...[]byte) {
 	const noFiles = 0
-	body := pod(podStruct, fields...)
+	body := encodePOD(podStruct, fields...)
 	s.sequence++
-	if s.failed == nil {
-		s.failed = s.socket.Write(append(uint32s(object, method<<24|uint32(len(body)), s.sequence, noFiles), body...))
+	if s.writeErr == nil {
+		s.writeErr = s.socket.Write(append(packUint32s(object, method<<24|uint32(len(body)), s.sequence, noFiles), body...))
 	}
 }
 
 // message is an event with its values and files.
 type message struct {
-	values
+	podReader
 	object, event uint32
 	files         []*os.File
 }
 
-// file reads an Fd and takes its file, or nil.
-func (m *message) file() *os.File {
-	index := m.number()
+// takeFile reads an Fd, and removes and returns its file. It returns nil if there is none.
+func (m *message) takeFile() *os.File {
+	index := m.readNumber()
 	if index >= uint32(len(m.files)) {
 		return nil
 	}
@@ -135,18 +140,20 @@ func (m *message) file() *os.File {
 	return f
 }
 
-func (s *stream) read() error {
-	for s.failed == nil {
-		m, err := s.receive()
+func (s *stream) handleMessages() error {
+	for s.writeErr == nil {
+		m, err := s.readMessage()
 		if err != nil {
 			return fmt.Errorf("read from PipeWire: %w", err)
 		}
+
 		switch m.object {
 		case coreObject:
 			err = s.onCore(m)
 		case nodeObject:
 			err = s.onNode(m)
 		}
+
 		for _, unused := range m.files {
 			unused.Close()
 		}
@@ -154,21 +161,22 @@ func (s *stream) read() error {
 			return errors.Join(err, m.err)
 		}
 	}
-	return fmt.Errorf("write to PipeWire: %w", s.failed)
+	return fmt.Errorf("write to PipeWire: %w", s.writeErr)
 }
 
-func (s *stream) receive() (*message, error) {
+func (s *stream) readMessage() (*message, error) {
 	header, err := s.socket.Next(messageHeaderSize)
 	if err != nil {
 		return nil, err
 	}
-	body, err := s.socket.Next(int(word(header, 4) & 0xffffff))
+	body, err := s.socket.Next(int(uint32At(header, 4) & 0xffffff))
 	if err != nil {
 		return nil, err
 	}
-	m := &message{values: values{rest: body}, object: word(header, 0), event: word(header, 4) >> 24}
+
+	m := &message{podReader: podReader{rest: body}, object: uint32At(header, 0), event: uint32At(header, 4) >> 24}
 	_, m.rest = m.next() // the struct that holds all values
-	for range word(header, 12) {
+	for range uint32At(header, 12) {
 		f, err := s.socket.File()
 		if err != nil {
 			return nil, err
@@ -181,23 +189,23 @@ func (s *stream) receive() (*message, error) {
 func (s *stream) onCore(m *message) error {
 	switch m.event {
 	case onCorePing:
-		s.send(coreObject, corePong, integer(m.number()), integer(m.number()))
+		s.send(coreObject, corePong, encodeInt(m.readNumber()), encodeInt(m.readNumber()))
 	case onCoreError:
 		m.skip(3) // object, sequence number and errno
-		return fmt.Errorf("PipeWire reports: %s", m.text())
+		return fmt.Errorf("PipeWire reports: %s", m.readString())
 	case onCoreRemoveID:
-		if m.number() == nodeObject {
+		if m.readNumber() == nodeObject {
 			return errUnlinked
 		}
 	case onCoreBoundID:
-		if m.number() == nodeObject {
-			s.self = m.number()
+		if m.readNumber() == nodeObject {
+			s.self = m.readNumber()
 		}
 	case onCoreAddMemory:
-		block := m.number()
+		block := m.readNumber()
 		m.skip(1) // its type
 		s.memory[block].Close()
-		s.memory[block] = m.file()
+		s.memory[block] = m.takeFile()
 	}
 	return nil
 }
@@ -207,6 +215,7 @@ func (s *stream) onNode(m *message) error {
 		s.setFormat(m)
 		return nil
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch m.event {
@@ -224,9 +233,10 @@ func (s *stream) onNode(m *message) error {
 
 func (s *stream) setFormat(m *message) {
 	m.skip(2) // direction and port
-	if m.number() != paramFormat {
+	if m.readNumber() != paramFormat {
 		return
 	}
+
 	m.skip(1) // flags
 	kind, format := m.next()
 	const objectHeaderSize = 8
@@ -238,12 +248,13 @@ func (s *stream) setFormat(m *message) {
 }
 
 func (s *stream) setTransport(m *message) (err error) {
-	wakeUp := m.file()
+	wakeUp := m.takeFile()
 	m.skip(1) // an eventfd that only drivers use
 	s.graph.activation, err = s.mapArea(m, activationSize)
 	if err != nil {
 		return err
 	}
+
 	select {
 	case s.wakeUp <- wakeUp:
 		return nil
@@ -252,12 +263,14 @@ func (s *stream) setTransport(m *message) (err error) {
 	}
 }
 
-// setIO maps the area in which each cycle names its buffer. The server takes it away with the link.
+// setIO maps the area in which each cycle names its buffer. The server removes the area when it
+// unlinks the stream.
 func (s *stream) setIO(m *message) (err error) {
 	m.skip(3) // direction, port and mix
-	if m.number() != ioBuffers {
+	if m.readNumber() != ioBuffers {
 		return nil
 	}
+
 	s.graph.io, err = s.mapArea(m, ioSize)
 	if s.graph.io == nil && s.graph.began {
 		return errUnlinked
@@ -267,10 +280,11 @@ func (s *stream) setIO(m *message) (err error) {
 
 // setFollower adds or removes a node that waits for this one in each cycle.
 func (s *stream) setFollower(m *message) error {
-	node := m.number()
-	wakeUp := m.file()
+	node := m.readNumber()
+	wakeUp := m.takeFile()
 	s.graph.followers[node].wakeUp.Close()
 	delete(s.graph.followers, node)
+
 	activation, err := s.mapArea(m, activationSize)
 	if activation == nil || node == s.self {
 		wakeUp.Close()
@@ -284,9 +298,10 @@ func (s *stream) useBuffers(m *message) error {
 	if s.graph.began {
 		return errUnlinked
 	}
+
 	m.skip(4) // direction, port, mix and flags
 	s.graph.buffers = nil
-	for range m.number() {
+	for range m.readNumber() {
 		b, err := s.readBuffer(m)
 		if err != nil {
 			return err
@@ -296,16 +311,18 @@ func (s *stream) useBuffers(m *message) error {
 	return nil
 }
 
-// readBuffer maps a buffer. Its area holds all its metadata, and then a chunk for each block of pixels.
+// readBuffer maps a buffer. Its area holds all its metadata, and then a chunk for each block of
+// pixels.
 func (s *stream) readBuffer(m *message) (b buffer, err error) {
 	area, err := s.mapArea(m, chunkSize)
 	if area == nil {
 		return b, errors.Join(errShort, err)
 	}
-	for range m.number() {
-		kind := m.number()
-		size := int(m.number())
-		if m.err != nil || aligned(size) > len(area)-chunkSize {
+
+	for range m.readNumber() {
+		kind := m.readNumber()
+		size := int(m.readNumber())
+		if m.err != nil || alignTo8(size) > len(area)-chunkSize {
 			return b, errShort
 		}
 		switch kind {
@@ -314,31 +331,33 @@ func (s *stream) readBuffer(m *message) (b buffer, err error) {
 		case metaCursor:
 			b.cursor = area[:size]
 		}
-		area = area[aligned(size):]
+		area = area[alignTo8(size):]
 	}
 	b.chunk = area[:chunkSize]
+
 	const dataMemID = 4
-	blocks := m.number()
-	kind := m.number()
+	blocks := m.readNumber()
+	kind := m.readNumber()
 	if blocks != 1 || kind != dataMemID {
 		return b, fmt.Errorf("PipeWire offers %d blocks of pixels of type %d instead of one in shared memory", blocks, kind)
 	}
-	block := m.number()
+
+	block := m.readNumber()
 	m.skip(1) // flags
-	b.pixels, err = s.mapBlock(block, m.number(), m.number(), unix.PROT_READ)
+	b.pixels, err = s.mapBlock(block, m.readNumber(), m.readNumber(), unix.PROT_READ)
 	return b, err
 }
 
 // mapArea reads a block's ID, an offset and a size, and maps that area for writing. It returns nil
 // if the message names no block.
-func (s *stream) mapArea(m *message, least uint32) ([]byte, error) {
-	block := m.number()
-	offset := m.number()
-	size := m.number()
+func (s *stream) mapArea(m *message, minSize uint32) ([]byte, error) {
+	block := m.readNumber()
+	offset := m.readNumber()
+	size := m.readNumber()
 	switch {
-	case block == invalid:
+	case block == invalidID:
 		return nil, nil
-	case size < least || offset%4 != 0:
+	case size < minSize || offset%4 != 0:
 		return nil, errShort
 	}
 	return s.mapBlock(block, offset, size, unix.PROT_READ|unix.PROT_WRITE)
