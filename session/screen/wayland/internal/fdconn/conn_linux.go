@@ -13,12 +13,13 @@ import (
 )
 
 const (
-	// maxFiles bounds the files of one read, which is Linux's own limit, and those that wait.
-	maxFiles  = 253
-	writeTime = 5 * time.Second
+	// maxFiles limits both the files of one read, as Linux itself does, and the files in the queue.
+	maxFiles     = 253
+	writeTimeout = 5 * time.Second
 )
 
-// Conn is a connection. One goroutine reads, and any may write.
+// Conn is a Unix socket connection that carries open files along with its bytes. One goroutine
+// reads, and any may write.
 type Conn struct {
 	raw   *net.UnixConn
 	in    *bufio.Reader
@@ -31,6 +32,7 @@ func Dial(ctx context.Context, path string) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	queue := &fileQueue{raw: raw.(*net.UnixConn), control: make([]byte, unix.CmsgSpace(4*maxFiles))}
 	return &Conn{raw: queue.raw, in: bufio.NewReader(queue), queue: queue}, nil
 }
@@ -42,11 +44,12 @@ func (c *Conn) Next(n int) ([]byte, error) {
 	return b, err
 }
 
-// File takes the oldest file that has arrived. Its reads and writes obey deadlines.
+// File removes and returns the oldest file that has arrived. Its reads and writes obey deadlines.
 func (c *Conn) File() (*os.File, error) {
 	if len(c.queue.files) == 0 {
 		return nil, errors.New("a message came without its file")
 	}
+
 	f := c.queue.files[0]
 	c.queue.files = c.queue.files[1:]
 	return f, nil
@@ -62,7 +65,8 @@ func (c *Conn) Write(message []byte, files ...*os.File) error {
 		}
 		control = unix.UnixRights(fds...)
 	}
-	if err := c.raw.SetWriteDeadline(time.Now().Add(writeTime)); err != nil {
+
+	if err := c.raw.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 		return err
 	}
 	n, _, err := c.raw.WriteMsgUnix(message, control, nil)
@@ -72,14 +76,14 @@ func (c *Conn) Write(message []byte, files ...*os.File) error {
 	return err
 }
 
-// Peer returns the process that listens at the socket.
-func (c *Conn) Peer() (who *unix.Ucred, err error) {
+// Peer returns the credentials of the process that listens at the socket.
+func (c *Conn) Peer() (peer *unix.Ucred, err error) {
 	raw, err := c.raw.SyscallConn()
 	if err != nil {
 		return nil, err
 	}
-	failed := raw.Control(func(fd uintptr) { who, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
-	return who, errors.Join(failed, err)
+	controlErr := raw.Control(func(fd uintptr) { peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	return peer, errors.Join(controlErr, err)
 }
 
 // Close ends the connection. The garbage collector closes files that were never taken.
@@ -97,6 +101,7 @@ func (q *fileQueue) Read(b []byte) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	messages, err := unix.ParseSocketControlMessage(q.control[:controlBytes])
 	if err != nil {
 		return 0, err
@@ -110,6 +115,7 @@ func (q *fileQueue) Read(b []byte) (int, error) {
 			q.files = append(q.files, Adopt(fd))
 		}
 	}
+
 	if len(q.files) > maxFiles {
 		return 0, errors.New("too many files came without a message")
 	}
