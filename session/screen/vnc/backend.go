@@ -41,7 +41,7 @@ func (Backend) Open(ctx context.Context, want screen.Want) (screen.Display, erro
 		address: address, name: want.Host.String(),
 		unreachable: words.VNCUnreachable.Say(address), cannotAskConsent: words.VNCConsent.Say(), unsupportedLogin: noKnownSecurity,
 	}
-	return host.open(ctx, want)
+	return host.openDisplay(ctx, want)
 }
 
 func noKnownSecurity(offered []uint32) words.Sentence {
@@ -51,11 +51,11 @@ func noKnownSecurity(offered []uint32) words.Sentence {
 // server is a VNC server, with the messages that say why a session cannot start.
 type server struct {
 	address, name string
-	// altIsCommand tells that the server takes Alt for a Mac's Command key, and Meta for Option.
+	// altIsCommand is set if the server treats Alt as a Mac's Command key, and Meta as Option.
 	altIsCommand bool
 
 	unreachable, cannotAskConsent words.Sentence
-	// unsupportedLogin is for a server that offers only these security types, none of them supported.
+	// unsupportedLogin returns the message for a server that offers no supported security type.
 	unsupportedLogin func(offered []uint32) words.Sentence
 }
 
@@ -64,8 +64,8 @@ type unsupportedSecurity []uint32
 
 func (u unsupportedSecurity) Error() string { return "security types " + securityNames(u) }
 
-// explain turns an error of connecting into one for the technician.
-func (s server) explain(err error) error {
+// explainError turns a connection error into an error for the technician.
+func (s server) explainError(err error) error {
 	if offered, ok := errors.AsType[unsupportedSecurity](err); ok {
 		return screen.Denied(s.unsupportedLogin(offered))
 	}
@@ -75,33 +75,38 @@ func (s server) explain(err error) error {
 	return err
 }
 
-func (s server) open(ctx context.Context, want screen.Want) (screen.Display, error) {
+// openDisplay connects and logs in. It asks the technician for a password only if the server
+// requires one, and asks again after a wrong one.
+func (s server) openDisplay(ctx context.Context, want screen.Want) (screen.Display, error) {
 	if want.Consent {
 		return nil, screen.Denied(s.cannotAskConsent)
 	}
+
 	for try := range passwordTries {
 		var password string
 		var asked bool
-		ask := func() (_ string, err error) {
+		askPasswordOnce := func() (_ string, err error) {
 			if !asked {
 				password, err = want.Password(ctx, try > 0)
 			}
 			asked = true
 			return password, err
 		}
-		d, err := connect(ctx, s.address, ask)
-		if asked && errors.Is(err, screen.ErrGone) { // the server did not wait for the typing
-			d, err = connect(ctx, s.address, ask)
+
+		d, err := connect(ctx, s.address, askPasswordOnce)
+		if asked && errors.Is(err, screen.ErrGone) { // the server hung up while the technician was typing
+			d, err = connect(ctx, s.address, askPasswordOnce)
 		}
+
 		switch {
 		case err == nil:
 			d.altIsCommand = s.altIsCommand
-			d.start(ctx, s.name)
+			d.startReader(ctx, s.name)
 			return d, nil
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
 		case !errors.Is(err, errWrongPassword):
-			return nil, s.explain(err)
+			return nil, s.explainError(err)
 		}
 	}
 	return nil, screen.Denied(words.VNCWrongPassword.Say())
@@ -111,43 +116,47 @@ func connect(ctx context.Context, address string, password func() (string, error
 	dialer := net.Dialer{Timeout: dialTimeout}
 	raw, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
-		return nil, gone(err)
+		return nil, asGone(err)
 	}
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
-	d, err := handshake(newConn(raw), password)
+
+	d, err := performHandshake(newConn(raw), password)
 	if err != nil {
 		_ = raw.Close()
 	}
 	return d, err
 }
 
-// handshake logs in and asks for the first picture (RFC 6143 sections 7.1 to 7.3).
-func handshake(c *conn, password func() (string, error)) (*display, error) {
-	if err := c.login(password); err != nil {
+// performHandshake logs in and requests the first frame (RFC 6143 sections 7.1 to 7.3).
+func performHandshake(c *conn, password func() (string, error)) (*display, error) {
+	if err := c.logIn(password); err != nil {
 		return nil, err
 	}
-	const shared = true // whoever else is connected stays so
-	c.fail(c.send(shared))
+
+	const shared = true // other clients stay connected
+	c.recordError(c.send(shared))
+
 	d := newDisplay(c)
-	size := c.point()
-	c.skip(16) // its own pixel format
-	c.text()
+	size := c.readPoint()
+	c.skip(16)     // the server's own pixel format
+	c.readString() // the desktop's name
 	d.setSize(size)
 	if c.err != nil {
 		return nil, c.err
 	}
-	// 32 bits, depth 24, little-endian, true colour, maxima and shifts: what Grab gives.
-	c.fail(c.send(setPixelFormat, [3]byte{}, []byte{32, 24, 0, 1}, []uint16{255, 255, 255}, []byte{16, 8, 0}, [3]byte{}))
-	c.fail(d.accept())
-	d.request()
+
+	// The format that Grab returns: 32 bits, depth 24, little-endian, true colour, maxima, shifts.
+	c.recordError(c.send(setPixelFormat, [3]byte{}, []byte{32, 24, 0, 1}, []uint16{255, 255, 255}, []byte{16, 8, 0}, [3]byte{}))
+	c.recordError(d.sendEncodings())
+	d.requestUpdate()
 	return d, c.err
 }
 
-func (c *conn) login(password func() (string, error)) error {
-	minor := c.version()
-	security := c.security(minor)
+func (c *conn) logIn(password func() (string, error)) error {
+	minor := c.negotiateVersion()
+	security := c.negotiateSecurity(minor)
 	if security == securityPassword {
-		challenge := c.bytes(16)
+		challenge := c.readBytes(16)
 		if c.err != nil {
 			return c.err
 		}
@@ -155,56 +164,60 @@ func (c *conn) login(password func() (string, error)) error {
 		if err != nil {
 			return err
 		}
-		c.fail(c.send(response(typed, challenge)))
+		c.recordError(c.send(encryptChallenge(typed, challenge)))
 	}
+
+	// A result of 0 means success. Before version 3.8, securityNone has no result.
 	switch {
-	case security == securityNone && minor < 8, c.u32() == 0:
+	case security == securityNone && minor < 8, c.readUint32() == 0:
 	case security == securityPassword:
 		return errWrongPassword
 	default:
-		c.refused()
+		c.readRefusal()
 	}
 	return c.err
 }
 
-// version agrees on 3.3, 3.7 or 3.8, and gives the minor number.
-func (c *conn) version() (minor int) {
+// negotiateVersion agrees on RFB 3.3, 3.7 or 3.8, and returns the minor number.
+func (c *conn) negotiateVersion() (minor int) {
 	var major int
-	greeting := c.bytes(12)
+	greeting := c.readBytes(12)
 	_, err := fmt.Sscanf(string(greeting), "RFB %3d.%3d\n", &major, &minor)
 	switch {
 	case err != nil || major < 3:
-		c.violation("it greets with %q", greeting)
+		c.failProtocol("it greets with %q", greeting)
 		return 0
 	case major > 3 || minor >= 8: // RealVNC says 4 or 5, and Apple 3.889
 		minor = 8
 	case minor != 7:
 		minor = 3
 	}
-	c.fail(c.send(fmt.Appendf(nil, "RFB 003.%03d\n", minor)))
+
+	c.recordError(c.send(fmt.Appendf(nil, "RFB 003.%03d\n", minor)))
 	return minor
 }
 
-// security agrees on a security type. In 3.3 the server alone decides.
-func (c *conn) security(minor int) uint32 {
+// negotiateSecurity agrees on a security type. In version 3.3 the server alone decides.
+func (c *conn) negotiateSecurity(minor int) uint32 {
 	var offered []uint32
 	if minor > 3 {
-		for _, t := range c.bytes(c.u8()) {
+		for _, t := range c.readBytes(c.readUint8()) {
 			offered = append(offered, uint32(t))
 		}
-	} else if t := c.u32(); t != 0 {
+	} else if t := c.readUint32(); t != 0 {
 		offered = append(offered, t)
 	}
+
 	i := slices.IndexFunc(offered, func(t uint32) bool { return t == securityNone || t == securityPassword })
 	switch {
 	case len(offered) == 0:
-		c.refused()
+		c.readRefusal()
 		return 0
 	case i < 0:
-		c.fail(unsupportedSecurity(offered))
+		c.recordError(unsupportedSecurity(offered))
 		return 0
 	case minor > 3:
-		c.fail(c.send(byte(offered[i])))
+		c.recordError(c.send(byte(offered[i])))
 	}
 	return offered[i]
 }
@@ -218,18 +231,20 @@ func securityNames(types []uint32) string {
 	return strings.Join(names, ", ")
 }
 
-func (c *conn) refused() {
-	c.fail(screen.Denied(words.VNCRefused.Say(cmp.Or(c.text(), "no reason given"))))
+// readRefusal reads the server's reason for refusing the connection, and fails with it.
+func (c *conn) readRefusal() {
+	c.recordError(screen.Denied(words.VNCRefused.Say(cmp.Or(c.readString(), "no reason given"))))
 }
 
-// response encrypts the challenge with DES. The key is the password's first eight bytes,
-// each with its bits reversed.
-func response(password string, challenge []byte) []byte {
+// encryptChallenge encrypts the challenge in place with DES. The key is the password's first eight
+// bytes, each with its bits reversed.
+func encryptChallenge(password string, challenge []byte) []byte {
 	var key [des.BlockSize]byte
 	for i := range copy(key[:], password) {
 		key[i] = bits.Reverse8(key[i])
 	}
-	cipher, _ := des.NewCipher(key[:]) // the size is right
+
+	cipher, _ := des.NewCipher(key[:]) // the key has the right size
 	for block := range slices.Chunk(challenge, des.BlockSize) {
 		cipher.Encrypt(block, block)
 	}

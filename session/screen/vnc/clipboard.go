@@ -17,11 +17,11 @@ import (
 	"warren/session/screen/words"
 )
 
-// maxCopy bounds a copied text, in bytes.
+// maxCopy limits a copied text, in bytes.
 const maxCopy = 1 << 20
 
-// Plain RFB sends Latin-1 at once. With the Extended Clipboard, which a negative length
-// marks, one side notifies, the other requests, and the first provides UTF-8.
+// Plain RFB sends a copied text immediately, in Latin-1. With the Extended Clipboard, which a
+// negative length marks, one side notifies, the other requests, and the first provides UTF-8.
 const (
 	formatText    uint32 = 1
 	actionCaps    uint32 = 1 << 24
@@ -30,11 +30,12 @@ const (
 	actionProvide uint32 = 1 << 28
 )
 
+// clipboard is the state of clipboard sharing between a viewer and a VNC server.
 type clipboard struct {
-	coming   copies.Receiver
-	sent     copies.Rate // the reader's
-	extended atomic.Bool
-	offered  atomic.Pointer[[]byte] // compressed
+	receiver copies.Receiver
+	sendRate copies.Rate            // used only by the reader goroutine
+	extended atomic.Bool            // the server supports the Extended Clipboard
+	offered  atomic.Pointer[[]byte] // the viewer's last text, compressed
 }
 
 func (s *seat) Clipboard() (in, out bool) {
@@ -42,70 +43,75 @@ func (s *seat) Clipboard() (in, out bool) {
 	return r.ClipboardIn, r.ClipboardOut
 }
 
-func (s *seat) audit(what string) {
+func (s *seat) recordAudit(what string) {
 	if note := s.options.Request.Note; note != nil {
 		note(what)
 	}
 }
 
-// copyIn takes a part of what the viewer has copied.
+// copyIn adds a part of the viewer's clipboard content, and passes the complete text to the server.
 func (s *seat) copyIn(part *warrenv1.ScreenClipboard) error {
 	if in, _ := s.Clipboard(); !in {
 		return screen.Unable(words.NoCopyIn.Say())
 	}
-	whole, err := s.clip.coming.Add(part, maxCopy)
+
+	whole, err := s.clip.receiver.Add(part, maxCopy)
 	switch {
 	case whole.Data == nil:
 		return err
 	case whole.Mime != copies.Text:
 		return screen.Unable(words.VNCTextOnly.Say())
 	}
-	s.audit(whole.Describe("to the host"))
+
+	s.recordAudit(whole.Describe("to the host"))
 	text := unixLines(whole.Data)
 	if !s.clip.extended.Load() {
 		text = copies.Latin1(text)
-		return s.d.c.send(clientCutText, [3]byte{}, uint32(len(text)), text)
+		return s.display.conn.send(clientCutText, [3]byte{}, uint32(len(text)), text)
 	}
-	packed := deflate(bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n")))
+
+	packed := compressText(bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n")))
 	s.clip.offered.Store(&packed)
 	return s.sendAction(actionNotify, nil)
 }
 
 func unixLines(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")) }
 
-func deflate(text []byte) []byte {
+func compressText(text []byte) []byte {
 	var out bytes.Buffer
 	z := zlib.NewWriter(&out)
-	_, _ = z.Write(encode(uint32(len(text)+1), text, byte(0)))
+	_, _ = z.Write(encodeFields(uint32(len(text)+1), text, byte(0)))
 	_ = z.Flush() // servers expect a stream that has not ended
 	return out.Bytes()
 }
 
 func (s *seat) sendAction(action uint32, body []byte) error {
-	return s.d.c.send(clientCutText, [3]byte{}, int32(-4-len(body)), action|formatText, body)
+	return s.display.conn.send(clientCutText, [3]byte{}, int32(-4-len(body)), action|formatText, body)
 }
 
-// cutText reads a ServerCutText.
-func (d *display) cutText(ctx context.Context) {
-	d.c.skip(3)
-	length := int64(int32(d.c.u32()))
+// readCutText reads a ServerCutText message, which carries the server's clipboard.
+func (d *display) readCutText(ctx context.Context) {
+	d.conn.skip(3)
+	length := int64(int32(d.conn.readUint32()))
 	size := max(length, -length)
 	s := d.seat.Load()
+
 	if size > maxCopy {
-		for ; size > 0 && d.c.err == nil; size -= maxCopy {
-			d.c.skip(int(min(size, maxCopy)))
-			d.spend(ctx, costMessage)
+		for ; size > 0 && d.conn.err == nil; size -= maxCopy {
+			d.conn.skip(int(min(size, maxCopy)))
+			d.spendBudget(ctx, costMessage)
 		}
 		if s != nil && s.mayCopyOut() {
-			s.tooLarge()
+			s.notifyTooLarge()
 		}
 		return
 	}
-	body := d.c.bytes(int(size))
+
+	body := d.conn.readBytes(int(size))
 	switch {
-	case s == nil || d.c.err != nil:
+	case s == nil || d.conn.err != nil:
 	case length <= -4:
-		d.c.fail(s.action(binary.BigEndian.Uint32(body), body[4:]))
+		d.conn.recordError(s.handleAction(binary.BigEndian.Uint32(body), body[4:]))
 	case length > 0 && s.mayCopyOut():
 		var text []byte
 		for _, b := range body {
@@ -115,53 +121,58 @@ func (d *display) cutText(ctx context.Context) {
 	}
 }
 
-// action answers a message of the Extended Clipboard.
-func (s *seat) action(flags uint32, body []byte) error {
+// handleAction responds to a message of the Extended Clipboard.
+func (s *seat) handleAction(flags uint32, body []byte) error {
 	_, out := s.Clipboard()
 	switch offered := s.clip.offered.Load(); {
 	case flags&formatText == 0:
 	case flags&actionCaps != 0:
 		s.clip.extended.Store(flags&actionNotify != 0)
-		const unasked = uint32(0) // bytes that it may provide without a request
-		return s.sendAction(actionCaps|actionRequest|actionNotify|actionProvide, encode(unasked))
+		const unasked = uint32(0) // how many bytes the server may provide without a request
+		return s.sendAction(actionCaps|actionRequest|actionNotify|actionProvide, encodeFields(unasked))
 	case flags&actionRequest != 0 && offered != nil:
 		return s.sendAction(actionProvide, *offered)
 	case flags&actionNotify != 0 && out:
 		return s.sendAction(actionRequest, nil)
 	case flags&actionProvide != 0 && s.mayCopyOut():
-		s.provided(body)
+		s.copyOutCompressed(body)
 	}
 	return nil
 }
 
-// provided passes on a compressed text. A damaged one is dropped.
-func (s *seat) provided(body []byte) {
+// copyOutCompressed sends a compressed text to the viewer. A damaged text is dropped.
+func (s *seat) copyOutCompressed(body []byte) {
 	var size uint32
 	z, err := zlib.NewReader(bytes.NewReader(body))
 	if err != nil || binary.Read(z, binary.BigEndian, &size) != nil {
 		return
 	}
 	if size > maxCopy {
-		s.tooLarge()
+		s.notifyTooLarge()
 		return
 	}
+
 	text := make([]byte, size)
 	if _, err := io.ReadFull(z, text); err == nil {
 		s.copyOut(bytes.ToValidUTF8(text, []byte("\uFFFD")))
 	}
 }
 
+// mayCopyOut reports whether the session's rights and the rate limit allow another text to be sent
+// to the viewer, and counts that text against the limit.
 func (s *seat) mayCopyOut() bool {
 	_, out := s.Clipboard()
-	return out && s.clip.sent.Take(time.Now())
+	return out && s.clip.sendRate.Take(time.Now())
 }
 
-func (s *seat) tooLarge() { s.say(words.CopyStaysThere.Say(strconv.Itoa(maxCopy >> 20))) }
+func (s *seat) notifyTooLarge() {
+	s.notifyViewer(words.CopyStaysThere.Say(strconv.Itoa(maxCopy >> 20)))
+}
 
 func (s *seat) copyOut(text []byte) {
 	c := copies.Content{Mime: copies.Text, Data: unixLines(bytes.TrimRight(text, "\x00"))}
 	if len(c.Data) > 0 {
-		s.audit(c.Describe("from the host"))
+		s.recordAudit(c.Describe("from the host"))
 		_ = c.Send(s.options.Emit) // fails when the session ends
 	}
 }

@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// readTimeout is how long a server may be silent when it owes more bytes. Some ask
-	// their user before they accept a connection.
+	// readTimeout is how long a server may be silent while more bytes are expected. Some servers
+	// ask their user before they accept a connection.
 	readTimeout  = 30 * time.Second
 	writeTimeout = 5 * time.Second
-	// maxString bounds a desktop's name and the reason of a refusal, in bytes.
+	// maxString limits a desktop's name and the reason for a refusal, in bytes.
 	maxString = 4 << 10
 )
 
@@ -35,8 +35,8 @@ const (
 	setDesktopSize byte = 251
 )
 
-// conn reads and writes RFB's types. One goroutine reads, any may send. After the first
-// failure, which err keeps, all reads give zeros.
+// conn reads and writes the data types of RFB, the VNC protocol. One goroutine reads, and any may
+// send. err keeps the first failure, after which all reads return zeros.
 type conn struct {
 	raw net.Conn
 	in  *bufio.Reader
@@ -45,84 +45,88 @@ type conn struct {
 
 func newConn(raw net.Conn) *conn { return &conn{raw: raw, in: bufio.NewReaderSize(raw, 64<<10)} }
 
-func (c *conn) fail(err error) {
+// recordError stores err, which may be nil, unless an earlier error is stored.
+func (c *conn) recordError(err error) {
 	if c.err == nil {
 		c.err = err
 	}
 }
 
-// violation fails the connection for something that RFB does not allow.
-func (c *conn) violation(format string, args ...any) {
-	c.fail(screen.Denied(words.VNCProtocol.Say(fmt.Sprintf(format, args...))))
+// failProtocol fails the connection for something that RFB does not allow.
+func (c *conn) failProtocol(format string, args ...any) {
+	c.recordError(screen.Denied(words.VNCProtocol.Say(fmt.Sprintf(format, args...))))
 }
 
-func gone(err error) error {
+// asGone turns an I/O error into a screen.ErrGone. It returns nil for nil.
+func asGone(err error) error {
 	if err == nil {
 		return nil
 	}
-	// Not wrapped: to a session, io.EOF is the viewer's orderly end.
+	// err is not wrapped, because a session takes io.EOF for the viewer's orderly end.
 	return fmt.Errorf("%w: %s", screen.ErrGone, err.Error())
 }
 
-// await waits for the next message for as long as it takes.
-func (c *conn) await() {
+// awaitMessage waits for the next message, without a timeout.
+func (c *conn) awaitMessage() {
 	_ = c.raw.SetReadDeadline(time.Time{})
 	_, err := c.in.Peek(1)
-	c.fail(gone(err))
+	c.recordError(asGone(err))
 }
 
-func (c *conn) fill(b []byte) []byte {
+func (c *conn) readFull(b []byte) []byte {
 	if c.err == nil {
 		if c.in.Buffered() < len(b) {
 			_ = c.raw.SetReadDeadline(time.Now().Add(readTimeout))
 		}
 		_, err := io.ReadFull(c.in, b)
-		c.fail(gone(err))
+		c.recordError(asGone(err))
 	}
+
 	if c.err != nil {
 		clear(b)
 	}
 	return b
 }
 
-func (c *conn) bytes(n int) []byte { return c.fill(make([]byte, n)) }
-func (c *conn) u8() int            { return int(c.bytes(1)[0]) }
-func (c *conn) u16() int           { return int(binary.BigEndian.Uint16(c.bytes(2))) }
-func (c *conn) u32() uint32        { return binary.BigEndian.Uint32(c.bytes(4)) }
-func (c *conn) point() image.Point { return image.Pt(c.u16(), c.u16()) }
+func (c *conn) readBytes(n int) []byte { return c.readFull(make([]byte, n)) }
+func (c *conn) readUint8() int         { return int(c.readBytes(1)[0]) }
+func (c *conn) readUint16() int        { return int(binary.BigEndian.Uint16(c.readBytes(2))) }
+func (c *conn) readUint32() uint32     { return binary.BigEndian.Uint32(c.readBytes(4)) }
+func (c *conn) readPoint() image.Point { return image.Pt(c.readUint16(), c.readUint16()) }
 
 func (c *conn) skip(n int) {
 	for b := make([]byte, min(n, 4<<10)); n > 0 && c.err == nil; n -= len(b) {
-		c.fill(b[:min(n, len(b))])
+		c.readFull(b[:min(n, len(b))])
 	}
 }
 
-// text reads a string with its length, and keeps what can be printed.
-func (c *conn) text() string {
-	n := c.u32()
+// readString reads a length-prefixed string, and drops its unprintable characters.
+func (c *conn) readString() string {
+	n := c.readUint32()
 	if n > maxString {
-		c.violation("a text of %d bytes", n)
+		c.failProtocol("a text of %d bytes", n)
 		return ""
 	}
+
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
 		}
 		return -1
-	}, string(c.bytes(int(n))))
+	}, string(c.readBytes(int(n))))
 }
 
 // send writes one message of fixed-size values and slices of them.
 func (c *conn) send(fields ...any) error {
 	_ = c.raw.SetWriteDeadline(time.Now().Add(writeTimeout))
-	_, err := c.raw.Write(encode(fields...))
+	_, err := c.raw.Write(encodeFields(fields...))
 	if err != nil {
-		_ = c.raw.Close() // half a message may be out
+		_ = c.raw.Close() // a partial message may have been sent
 	}
-	return gone(err)
+	return asGone(err)
 }
 
-func encode(fields ...any) (out []byte) {
+func encodeFields(fields ...any) (out []byte) {
 	for _, f := range fields {
 		if p, ok := f.(image.Point); ok {
 			f = []uint16{uint16(p.X), uint16(p.Y)}

@@ -15,57 +15,60 @@ import (
 	"warren/session/screen/words"
 )
 
-// lingerTime is how long Close lets a server take the last input.
+// lingerTime is how long Close waits for the server to read the last input.
 const lingerTime = time.Second
 
-// display is a connection to a server, and a copy of its framebuffer.
+// display is a connection to a VNC server, with a copy of its framebuffer. It implements
+// screen.Display.
 type display struct {
-	c     *conn
+	conn  *conn
 	name  string
 	seat  atomic.Pointer[seat]
 	woken chan struct{}
 	stop  context.CancelFunc
 	done  chan struct{}
-	// altIsCommand tells that the server takes Alt for a Mac's Command key.
+	// altIsCommand is set if the server treats Alt as a Mac's Command key.
 	altIsCommand bool
 
-	// The reader's alone.
-	budget *rate.Limiter
-	blank  bool // the whole picture has yet to be asked for
+	// Only the reader goroutine uses these two fields.
+	budget          *rate.Limiter // limits the work that the server can cause
+	needsFullUpdate bool          // the next request must ask for the whole screen
 
-	grabbed []byte
+	grabbed []byte // Grab's reusable buffer
 
 	mu sync.Mutex
-	// picture has blue first. Only the reader changes it, and reads it without the lock.
-	picture   *image.RGBA
-	resized   bool // since Layout
-	damage    []image.Rectangle
-	cursor    *screen.Cursor // nil once it is told
-	updated   bool           // the server has had its chance to list its screens
-	onlyID    []byte         // the id of its one screen, if it can resize
-	firstSize image.Point    // asked for before that was known
-	err       error
+	// picture is in blue, green, red order, despite its type. Only the reader goroutine changes it,
+	// and may read it without the lock.
+	picture     *image.RGBA
+	resized     bool // since Layout
+	damage      []image.Rectangle
+	cursor      *screen.Cursor // a new shape that Cursor has not returned yet
+	updated     bool           // the first update, which may list the server's screens, has arrived
+	screenID    []byte         // the ID of the server's only screen; nil if it cannot be resized
+	pendingSize image.Point    // a size that was requested before the first update
+	err         error
 }
 
 func newDisplay(c *conn) *display {
 	return &display{
-		c: c, picture: &image.RGBA{}, woken: make(chan struct{}, 1), done: make(chan struct{}),
+		conn: c, picture: &image.RGBA{}, woken: make(chan struct{}, 1), done: make(chan struct{}),
 		budget: rate.NewLimiter(workPerSecond, costResize),
 	}
 }
 
-func (d *display) start(ctx context.Context, name string) {
+func (d *display) startReader(ctx context.Context, name string) {
 	d.name = name
 	ctx, d.stop = context.WithCancel(ctx)
+
 	// The connection outlives ctx, since the seat has keys to release.
-	context.AfterFunc(ctx, func() { d.end(screen.ErrGone) })
+	context.AfterFunc(ctx, func() { d.endWithError(screen.ErrGone) })
 	go func() { // Close waits for it
 		defer close(d.done)
-		d.end(d.read(ctx))
+		d.endWithError(d.readMessages(ctx))
 	}()
 }
 
-func (d *display) end(err error) {
+func (d *display) endWithError(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.err == nil {
@@ -81,17 +84,18 @@ func (d *display) wake() {
 	}
 }
 
-// Close reads to the end first: closing with unread bytes resets the connection, and the
-// server may then miss that the keys came up.
+// Close drains the connection before closing it. Closing with unread bytes would reset the
+// connection, and the server might miss the final key releases.
 func (d *display) Close() error {
 	d.stop()
-	defer time.AfterFunc(lingerTime, func() { _ = d.c.raw.Close() }).Stop()
-	if tcp, ok := d.c.raw.(*net.TCPConn); ok {
+	defer time.AfterFunc(lingerTime, func() { _ = d.conn.raw.Close() }).Stop()
+	if tcp, ok := d.conn.raw.(*net.TCPConn); ok {
 		_ = tcp.CloseWrite()
 	}
+
 	<-d.done
-	_, _ = io.Copy(io.Discard, d.c.in)
-	_ = d.c.raw.Close()
+	_, _ = io.Copy(io.Discard, d.conn.in)
+	_ = d.conn.raw.Close()
 	return nil
 }
 
@@ -100,7 +104,8 @@ func (*display) Owner() string                    { return "" }
 func (*display) Displays() ([]screen.Named, bool) { return nil, false }
 func (d *display) Woken() <-chan struct{}         { return d.woken }
 
-// Pointer is nowhere: RFB does not tell. Servers paint a pointer that others move.
+// Pointer returns a point outside the screen, because RFB does not report the position. Servers
+// draw the pointer into the picture when somebody else moves it.
 func (*display) Pointer() (image.Point, error) { return image.Pt(-1, -1), nil }
 
 func (d *display) Layout() (screen.Layout, error) {
@@ -111,8 +116,9 @@ func (d *display) Layout() (screen.Layout, error) {
 	return screen.Layout{Size: d.picture.Rect.Max, Displays: []screen.Named{{Name: d.name}}}, d.err
 }
 
-// stale is why the last Layout no longer holds, d.mu held.
-func (d *display) stale() error {
+// checkState returns an error if the display has ended, or was resized since the last Layout. The
+// caller holds d.mu.
+func (d *display) checkState() error {
 	if d.err == nil && d.resized {
 		return screen.ErrChanged
 	}
@@ -124,29 +130,31 @@ func (d *display) Damage() ([]image.Rectangle, error) {
 	defer d.mu.Unlock()
 	damage := d.damage
 	d.damage = nil
-	return damage, d.stale()
+	return damage, d.checkState()
 }
 
 func (d *display) Grab(r image.Rectangle) ([]byte, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err := d.stale(); err != nil {
+	if err := d.checkState(); err != nil {
 		return nil, err
 	}
+
 	d.grabbed = d.grabbed[:0]
 	for y := r.Min.Y; y < r.Max.Y; y++ {
-		d.grabbed = append(d.grabbed, d.row(r, y)...)
+		d.grabbed = append(d.grabbed, d.rowPixels(r, y)...)
 	}
 	return d.grabbed, nil
 }
 
-func (d *display) row(r image.Rectangle, y int) []byte {
+func (d *display) rowPixels(r image.Rectangle, y int) []byte {
 	return d.picture.Pix[d.picture.PixOffset(r.Min.X, y):d.picture.PixOffset(r.Max.X, y)]
 }
 
 func (d *display) Cursor() (c screen.Cursor, changed bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	if d.cursor != nil {
 		c = *d.cursor
 		changed = true
@@ -158,20 +166,22 @@ func (d *display) Cursor() (c screen.Cursor, changed bool, err error) {
 func (d *display) Resize(size image.Point) error {
 	d.mu.Lock()
 	updated := d.updated
-	id := d.onlyID
-	now := d.picture.Rect.Max
+	id := d.screenID
+	current := d.picture.Rect.Max
 	if !updated {
-		d.firstSize = size
+		d.pendingSize = size
 	}
 	d.mu.Unlock()
+
 	switch {
-	case !updated || size == now:
+	case !updated || size == current:
 		return nil
 	case id == nil:
 		return screen.Unable(words.FixedSize.Say())
-	case !fits(size):
+	case !isSupportedSize(size):
 		return screen.Unable(words.RefusedSize.Say())
 	}
+
 	const screens, flags = byte(1), uint32(0)
-	return d.c.send(setDesktopSize, [1]byte{}, size, screens, [1]byte{}, id, image.Point{}, size, flags)
+	return d.conn.send(setDesktopSize, [1]byte{}, size, screens, [1]byte{}, id, image.Point{}, size, flags)
 }

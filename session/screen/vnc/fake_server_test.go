@@ -21,19 +21,19 @@ import (
 )
 
 var (
-	serverInit = encode(image.Pt(4, 4), [16]byte{}, uint32(0))
-	greeting   = encode([]byte("RFB 003.008\n\x01\x01"), uint32(0), serverInit)
+	serverInit = encodeFields(image.Pt(4, 4), [16]byte{}, uint32(0))
+	greeting   = encodeFields([]byte("RFB 003.008\n\x01\x01"), uint32(0), serverInit)
 	onePixel   = rectangle(1, 1, 1, 1, encodingRaw, []byte{0x56, 0x34, 0x12, 0})
 	clipboards = session.Rights{ClipboardIn: true, ClipboardOut: true}
 )
 
 // rectangle is an update with one rectangle.
 func rectangle(x, y, w, h uint16, encoding int32, body ...any) []byte {
-	return encode([]uint16{0, 1, x, y, w, h}, encoding, encode(body...))
+	return encodeFields([]uint16{0, 1, x, y, w, h}, encoding, encodeFields(body...))
 }
 
 func cutText(sign int, body []byte) []byte {
-	return encode(byte(serverCutText), [3]byte{}, int32(sign*len(body)), body)
+	return encodeFields(byte(serverCutText), [3]byte{}, int32(sign*len(body)), body)
 }
 
 // fakeServer says one script on each connection, and hangs up on all but the last.
@@ -68,19 +68,19 @@ func TestVersions(t *testing.T) {
 		"RFB 003.007\n\x01\x01":                     "RFB 003.007\n\x01\x01",
 		"RFB 003.889\n\x02\x1e\x01\x00\x00\x00\x00": "RFB 003.008\n\x01\x01",
 	} {
-		at, server := fakeServer(t, encode([]byte(says), serverInit, onePixel, rectangle(1, 1, 3, 3, encodingCopyRect, image.Pt(0, 0))))
+		at, server := fakeServer(t, encodeFields([]byte(says), serverInit, onePixel, rectangle(1, 1, 3, 3, encodingCopyRect, image.Pt(0, 0))))
 		v := open(t, at, screen.View, session.Rights{})
 		v.sees(2, 2, 0x123456)
 		v.sees(3, 3, 0) // the copy overlaps its source
-		if got := newConn(<-server).bytes(len(want)); string(got) != want {
+		if got := newConn(<-server).readBytes(len(want)); string(got) != want {
 			t.Errorf("%q is answered with %q", says, got)
 		}
 	}
 }
 
 func TestServerHangsUpWhileThePasswordIsTyped(t *testing.T) {
-	challenge := encode([]byte("RFB 003.003\n"), uint32(securityPassword), [16]byte{})
-	at, _ := fakeServer(t, challenge, encode(challenge, uint32(0), serverInit, onePixel))
+	challenge := encodeFields([]byte("RFB 003.003\n"), uint32(securityPassword), [16]byte{})
+	at, _ := fakeServer(t, challenge, encodeFields(challenge, uint32(0), serverInit, onePixel))
 	open(t, at, screen.View, session.Rights{}, "typed once").sees(1, 1, 0x123456)
 }
 
@@ -91,13 +91,13 @@ func badServers() map[string][]byte {
 		"refused the connection: busy[2J": []byte("RFB 003.008\n\x00\x00\x00\x00\x08busy\x1b[2J"),
 		"security types (VeNCrypt, 99)":   []byte("RFB 003.008\n\x02\x13\x63"),
 		"a text of 4294967295 bytes":      []byte("RFB 003.008\n\x00\xff\xff\xff\xff"),
-		"has 16000 by 16000 pixels":       encode(greeting, rectangle(0, 0, 16000, 16000, encodingSize)),
-		"an empty screen":                 encode(greeting, rectangle(0, 0, 0, 9, encodingSize)),
-		"a rectangle outside":             encode(greeting, rectangle(3, 3, 2, 2, encodingRaw)),
-		"outside the screen":              encode(greeting, rectangle(0, 0, 2, 2, encodingCopyRect, image.Pt(3, 3))),
-		"a cursor of 65535 by 65535":      encode(greeting, rectangle(0, 0, 65535, 65535, encodingCursor)),
-		"encoding 7":                      encode(greeting, rectangle(0, 0, 1, 1, 7)),
-		"message type 9":                  encode(greeting, byte(9)),
+		"has 16000 by 16000 pixels":       encodeFields(greeting, rectangle(0, 0, 16000, 16000, encodingSize)),
+		"an empty screen":                 encodeFields(greeting, rectangle(0, 0, 0, 9, encodingSize)),
+		"a rectangle outside":             encodeFields(greeting, rectangle(3, 3, 2, 2, encodingRaw)),
+		"outside the screen":              encodeFields(greeting, rectangle(0, 0, 2, 2, encodingCopyRect, image.Pt(3, 3))),
+		"a cursor of 65535 by 65535":      encodeFields(greeting, rectangle(0, 0, 65535, 65535, encodingCursor)),
+		"encoding 7":                      encodeFields(greeting, rectangle(0, 0, 1, 1, 7)),
+		"message type 9":                  encodeFields(greeting, byte(9)),
 	}
 }
 
@@ -115,7 +115,7 @@ func TestRefusals(t *testing.T) {
 		refused(want, session.Rights{}, script)
 	}
 	refused("no VNC server answers at 127.0.0.1:", session.Rights{}, nil)
-	refused("the display has ended", session.Rights{}, encode(greeting, onePixel[:17]))
+	refused("the display has ended", session.Rights{}, encodeFields(greeting, onePixel[:17]))
 	refused("nobody can be asked over VNC", session.Rights{Consent: true})
 }
 
@@ -133,9 +133,11 @@ func TestRights(t *testing.T) {
 		v := open(t, at, c.verb, c.rights)
 		v.sees(1, 1, 0)
 		server := waittest.Next(t, "a connection", accepted)
-		provide := func(text []byte) []byte { return cutText(-1, encode(actionProvide|formatText, deflate(text))) }
+		provide := func(text []byte) []byte {
+			return cutText(-1, encodeFields(actionProvide|formatText, compressText(text)))
+		}
 		huge := bytes.Repeat([]byte("x"), maxCopy+1)
-		must(server.Write(encode(cutText(1, huge), provide(huge), cutText(1, []byte("th\xe9")), provide([]byte("茶")), onePixel)))
+		must(server.Write(encodeFields(cutText(1, huge), provide(huge), cutText(1, []byte("th\xe9")), provide([]byte("茶")), onePixel)))
 		v.sees(1, 1, 0x123456)
 		var out string
 		v.with(func() {
@@ -189,9 +191,9 @@ func TestSilentViewerLetsGo(t *testing.T) {
 
 func TestResizingIsPaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		storm := slices.Repeat(encode(rectangle(0, 0, 8, 8, encodingSize), rectangle(0, 0, 9, 9, encodingSize)), 50)
+		storm := slices.Repeat(encodeFields(rectangle(0, 0, 8, 8, encodingSize), rectangle(0, 0, 9, 9, encodingSize)), 50)
 		began := time.Now()
-		_ = must(handshake(newConn(&fakeConn{script: bytes.NewReader(encode(greeting, storm))}), nil)).read(t.Context())
+		_ = must(performHandshake(newConn(&fakeConn{script: bytes.NewReader(encodeFields(greeting, storm))}), nil)).readMessages(t.Context())
 		if took := time.Since(began); took < 30*time.Second {
 			t.Errorf("100 framebuffers in %v", took)
 		}
@@ -202,18 +204,18 @@ func FuzzServer(f *testing.F) {
 	for _, script := range badServers() {
 		f.Add(script)
 	}
-	f.Add(encode(greeting, onePixel, rectangle(0, 0, 1, 1, encodingCursor, [5]byte{}), rectangle(0, 0, 9, 9, encodingExtendedSize, [20]byte{1})))
-	f.Add(encode(greeting, cutText(1, []byte("a")), cutText(-1, encode(actionProvide|formatText, deflate([]byte("b"))))))
+	f.Add(encodeFields(greeting, onePixel, rectangle(0, 0, 1, 1, encodingCursor, [5]byte{}), rectangle(0, 0, 9, 9, encodingExtendedSize, [20]byte{1})))
+	f.Add(encodeFields(greeting, cutText(1, []byte("a")), cutText(-1, encodeFields(actionProvide|formatText, compressText([]byte("b"))))))
 	f.Fuzz(func(t *testing.T, script []byte) {
 		synctest.Test(t, func(t *testing.T) {
-			d, err := handshake(newConn(&fakeConn{script: bytes.NewReader(script)}), func() (string, error) { return "", nil })
+			d, err := performHandshake(newConn(&fakeConn{script: bytes.NewReader(script)}), func() (string, error) { return "", nil })
 			if err != nil {
 				return
 			}
 			must(d.Seat(t.Context(), screen.SeatOptions{Request: session.Request{Rights: clipboards}, Emit: func(*warrenv1.ScreenEvent) error { return nil }}))
-			_ = d.read(t.Context())
+			_ = d.readMessages(t.Context())
 			size := must(d.Layout()).Size
-			if lastRow := must(d.Grab(image.Rect(0, size.Y-1, size.X, size.Y))); !fits(size) || len(lastRow) != 4*size.X {
+			if lastRow := must(d.Grab(image.Rect(0, size.Y-1, size.X, size.Y))); !isSupportedSize(size) || len(lastRow) != 4*size.X {
 				t.Errorf("a screen of %v", size)
 			}
 		})

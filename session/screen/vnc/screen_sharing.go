@@ -15,7 +15,7 @@ const ScreenSharingAddress = "127.0.0.1:5900"
 // server of macOS.
 type ScreenSharing struct{ Address string }
 
-func (s ScreenSharing) server() server {
+func (s ScreenSharing) asServer() server {
 	return server{
 		address: s.Address, name: "Screen Sharing", altIsCommand: true,
 		unreachable: words.SharingOff.Say(), cannotAskConsent: words.SharingConsent.Say(),
@@ -25,19 +25,20 @@ func (s ScreenSharing) server() server {
 
 // Open implements screen.Backend.
 func (s ScreenSharing) Open(ctx context.Context, want screen.Want) (screen.Display, error) {
-	return s.server().open(ctx, want)
+	return s.asServer().openDisplay(ctx, want)
 }
 
-// Look names the display if a technician with the VNC password can view it, and otherwise
-// says why not. It tries no password.
+// Look returns the display's name if a technician with the VNC password could view it, and
+// otherwise the reason why not. It tries no password.
 func (s ScreenSharing) Look(ctx context.Context) (open []string, why error) {
-	asked := errors.New("it asks for the password")
-	server := s.server()
-	d, err := connect(ctx, server.address, func() (string, error) { return "", asked })
+	errPasswordAsked := errors.New("it asks for the password")
+	server := s.asServer()
+	d, err := connect(ctx, server.address, func() (string, error) { return "", errPasswordAsked })
 	if err == nil {
-		_ = d.c.raw.Close() // nothing is lost
-	} else if !errors.Is(err, asked) {
-		return nil, server.explain(err)
+		_ = d.conn.raw.Close() // no input has been sent that could be lost
+	} else if !errors.Is(err, errPasswordAsked) {
+		return nil, server.explainError(err)
 	}
+
 	return []string{server.name}, nil
 }

@@ -27,11 +27,11 @@ func fakeMac(t *testing.T, script []byte) ScreenSharing {
 
 func TestMacShowsItsScreenAfterThePassword(t *testing.T) {
 	var challenge [16]byte
-	at, server := fakeServer(t, encode([]byte(macWithPassword), challenge, uint32(0), serverInit, onePixel))
+	at, server := fakeServer(t, encodeFields([]byte(macWithPassword), challenge, uint32(0), serverInit, onePixel))
 	v := openWith(t, ScreenSharing{Address: at.String()}, session.Request{Verb: screen.Control}, "secret")
 	v.sees(1, 1, 0x123456)
-	want := "RFB 003.008\n\x02" + string(response("secret", challenge[:]))
-	if got := newConn(<-server).bytes(len(want)); string(got) != want {
+	want := "RFB 003.008\n\x02" + string(encryptChallenge("secret", challenge[:]))
+	if got := newConn(<-server).readBytes(len(want)); string(got) != want {
 		t.Errorf("the Mac was sent %q, want %q", got, want)
 	}
 }
@@ -52,7 +52,7 @@ func TestAltIsTheOptionKeyOfAMac(t *testing.T) {
 		v.told("a note", func(e *warrenv1.ScreenEvent) bool { return e.GetNote().GetSaid().GetCode() == "no-special" })
 		v.cut()
 		server := <-accepted
-		if sent := must(io.ReadAll(server)); !bytes.Contains(sent, encode(keyEvent, true, [2]byte{}, keysym)) {
+		if sent := must(io.ReadAll(server)); !bytes.Contains(sent, encodeFields(keyEvent, true, [2]byte{}, keysym)) {
 			t.Errorf("the key %x was not pressed: %x", keysym, sent)
 		}
 		server.Close()
@@ -71,7 +71,7 @@ func TestMacSaysWhyItShowsNoScreen(t *testing.T) {
 			t.Errorf("the doctor finds %q and %v, want %q", open, why, want)
 		}
 	}
-	ready := encode([]byte(macWithPassword), [16]byte{})
+	ready := encodeFields([]byte(macWithPassword), [16]byte{})
 	if open, why := fakeMac(t, ready).Look(t.Context()); len(open) != 1 || why != nil {
 		t.Errorf("on a Mac that is ready the doctor finds %q and %v", open, why)
 	}

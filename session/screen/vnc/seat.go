@@ -14,10 +14,11 @@ import (
 // plainButtons are left, middle and right. RFB's next bits are the wheel.
 const plainButtons = 0b111
 
-// seat sends one technician's input.
+// seat sends one technician's input to a VNC server. The embedded Hands tracks what is pressed, and
+// calls Strike for keys, Point for the pointer and Scroll for the wheel.
 type seat struct {
 	*hands.Hands
-	d       *display
+	display *display
 	options screen.SeatOptions
 	clip    clipboard
 
@@ -27,19 +28,20 @@ type seat struct {
 }
 
 func newSeat(d *display, o screen.SeatOptions) *seat {
-	s := &seat{d: d, options: o}
+	s := &seat{display: d, options: o}
 	s.Hands = hands.New(s, o.Say)
 	return s
 }
 
-// Seat also takes over the cursor. For those who only watch, the server paints it.
+// Seat implements screen.Display. It also asks the server to send the cursor's shape separately; in
+// a view-only session the server draws the cursor into the picture.
 func (d *display) Seat(_ context.Context, o screen.SeatOptions) (screen.Seat, error) {
 	s := newSeat(d, o)
 	d.seat.Store(s)
-	return s, d.accept(encodingCursor, encodingClipboard)
+	return s, d.sendEncodings(encodingCursor, encodingClipboard)
 }
 
-func (s *seat) say(note words.Sentence) {
+func (s *seat) notifyViewer(note words.Sentence) {
 	if s.options.Say != nil {
 		s.options.Say(note)
 	}
@@ -54,22 +56,23 @@ func (s *seat) Take(ctx context.Context, in *warrenv1.ScreenInput) error {
 
 func (s *seat) Strike(strokes []keys.Stroke) error {
 	var events []any
-	for _, one := range strokes {
-		events = append(events, keyEvent, one.Op == keys.Press, [2]byte{}, s.keysym(one))
+	for _, stroke := range strokes {
+		events = append(events, keyEvent, stroke.Op == keys.Press, [2]byte{}, s.serverKeysym(stroke))
 	}
-	return s.d.c.send(events...)
+	return s.display.conn.send(events...)
 }
 
-// keysym makes the Alt key a Mac's Option key. Otherwise there would be none, and
-// Alt+Delete would move files to the Trash.
-func (s *seat) keysym(stroke keys.Stroke) uint32 {
+// serverKeysym returns the keysym to send. For a Mac it turns Alt into Option. Otherwise there
+// would be no Option key, and Alt+Delete would move files to the Trash.
+func (s *seat) serverKeysym(stroke keys.Stroke) uint32 {
 	const (
 		metaLeft = 0xffe7
 		altLeft  = 0xffe9
 		altRight = 0xffea
 	)
+
 	keysym := uint32(stroke.Keysym)
-	if s.d.altIsCommand && (keysym == altLeft || keysym == altRight) {
+	if s.display.altIsCommand && (keysym == altLeft || keysym == altRight) {
 		return keysym - altLeft + metaLeft
 	}
 	return keysym
@@ -78,7 +81,7 @@ func (s *seat) keysym(stroke keys.Stroke) uint32 {
 func (s *seat) Point(at image.Point, buttons uint32) error {
 	s.at = at
 	s.buttons = byte(buttons) & plainButtons
-	return s.d.c.send(pointerEvent, s.buttons, s.at)
+	return s.display.conn.send(pointerEvent, s.buttons, s.at)
 }
 
 func (s *seat) Scroll(notches []byte) error {
@@ -86,11 +89,11 @@ func (s *seat) Scroll(notches []byte) error {
 	for _, button := range notches {
 		clicks = append(clicks, pointerEvent, s.buttons|1<<(button-1), s.at, pointerEvent, s.buttons, s.at)
 	}
-	return s.d.c.send(clicks...)
+	return s.display.conn.send(clicks...)
 }
 
 func (s *seat) Close() error {
-	s.d.seat.Store(nil)
+	s.display.seat.Store(nil)
 	s.Hands.Close()
 	return nil
 }

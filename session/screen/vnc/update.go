@@ -34,7 +34,7 @@ const (
 	// maxPixels is a framebuffer of 64 MiB, enough for a 5K screen.
 	maxPixels = 1 << 24
 	maxCursor = 512
-	// maxDamage is from how many rectangles on further ones are merged.
+	// maxDamage is how many changed rectangles are kept apart. Further ones are merged.
 	maxDamage = 256
 )
 
@@ -47,110 +47,118 @@ const (
 	costResize    = 1 << 26
 )
 
-// accept tells the server what it may send.
-func (d *display) accept(more ...int32) error {
+// sendEncodings tells the server which encodings it may use.
+func (d *display) sendEncodings(more ...int32) error {
 	all := append([]int32{encodingCopyRect, encodingRaw, encodingExtendedSize, encodingSize}, more...)
-	return d.c.send(setEncodings, [1]byte{}, uint16(len(all)), all)
+	return d.conn.send(setEncodings, [1]byte{}, uint16(len(all)), all)
 }
 
-// request asks for the next update.
-func (d *display) request() {
-	incremental := !d.blank
-	d.blank = false
-	d.c.fail(d.c.send(updateRequest, incremental, image.Point{}, d.picture.Rect.Max))
+// requestUpdate asks for the next update.
+func (d *display) requestUpdate() {
+	incremental := !d.needsFullUpdate
+	d.needsFullUpdate = false
+	d.conn.recordError(d.conn.send(updateRequest, incremental, image.Point{}, d.picture.Rect.Max))
 }
 
-func (d *display) spend(ctx context.Context, work int) {
-	if d.c.err == nil {
-		d.c.fail(gone(d.budget.WaitN(ctx, work)))
+// spendBudget waits until the server's budget allows the given work.
+func (d *display) spendBudget(ctx context.Context, work int) {
+	if d.conn.err == nil {
+		d.conn.recordError(asGone(d.budget.WaitN(ctx, work)))
 	}
 }
 
-// read takes the server's messages until the connection fails.
-func (d *display) read(ctx context.Context) error {
-	c := d.c
+// readMessages handles the server's messages until the connection fails.
+func (d *display) readMessages(ctx context.Context) error {
+	c := d.conn
 	for c.err == nil {
-		c.await()
-		d.spend(ctx, costMessage)
-		switch kind := c.u8(); kind {
+		c.awaitMessage()
+		d.spendBudget(ctx, costMessage)
+		switch kind := c.readUint8(); kind {
 		case framebufferUpdate:
-			d.update(ctx)
+			d.readUpdate(ctx)
 		case setColourMap:
 			c.skip(3)
-			c.skip(6 * c.u16())
+			c.skip(6 * c.readUint16())
 		case bell:
 		case serverCutText:
-			d.cutText(ctx)
+			d.readCutText(ctx)
 		default:
-			c.violation("message type %d", kind)
+			c.failProtocol("message type %d", kind)
 		}
 	}
 	return c.err
 }
 
-func (d *display) update(ctx context.Context) {
-	c := d.c
+// readUpdate applies a FramebufferUpdate to the local framebuffer, and requests the next one.
+func (d *display) readUpdate(ctx context.Context) {
+	c := d.conn
 	c.skip(1)
-	for n := c.u16(); n > 0 && c.err == nil; n-- {
-		at := c.point()
-		size := c.point()
-		encoding := int32(c.u32())
-		d.spend(ctx, costRectangle)
+	for n := c.readUint16(); n > 0 && c.err == nil; n-- {
+		at := c.readPoint()
+		size := c.readPoint()
+		encoding := int32(c.readUint32())
+		d.spendBudget(ctx, costRectangle)
+
 		switch encoding {
 		case encodingRaw, encodingCopyRect:
-			d.paint(ctx, image.Rectangle{Min: at, Max: at.Add(size)}, encoding)
+			d.paintRectangle(ctx, image.Rectangle{Min: at, Max: at.Add(size)}, encoding)
 		case encodingCursor:
 			d.readCursor(at, size)
-			d.spend(ctx, costMessage)
+			d.spendBudget(ctx, costMessage)
 		case encodingExtendedSize:
 			if d.readScreens(at.X, at.Y) && d.setSize(size) {
-				d.spend(ctx, costResize)
+				d.spendBudget(ctx, costResize)
 			}
 		case encodingSize:
 			if d.setSize(size) {
-				d.spend(ctx, costResize)
+				d.spendBudget(ctx, costResize)
 			}
 		default:
-			c.violation("encoding %d, which was not asked for", encoding)
+			c.failProtocol("encoding %d, which was not asked for", encoding)
 		}
 	}
 	if c.err != nil {
 		return
 	}
+
 	d.mu.Lock()
-	wanted := d.firstSize
+	wanted := d.pendingSize
 	d.updated = true
-	d.firstSize = image.Point{}
+	d.pendingSize = image.Point{}
 	d.mu.Unlock()
 	if wanted != (image.Point{}) {
-		_ = d.Resize(wanted) // the viewer scales the picture instead
+		_ = d.Resize(wanted) // on failure the viewer scales the picture instead
 	}
+
 	d.wake()
-	d.request()
+	d.requestUpdate()
 }
 
-func (d *display) paint(ctx context.Context, r image.Rectangle, encoding int32) {
+// paintRectangle fills r with pixels from the connection (Raw) or from the framebuffer (CopyRect).
+func (d *display) paintRectangle(ctx context.Context, r image.Rectangle, encoding int32) {
 	from := r
 	if encoding == encodingCopyRect {
-		from = r.Sub(r.Min).Add(d.c.point())
+		from = r.Sub(r.Min).Add(d.conn.readPoint())
 	}
 	if !r.In(d.picture.Rect) || !from.In(d.picture.Rect) {
-		d.c.violation("a rectangle outside the screen")
+		d.conn.failProtocol("a rectangle outside the screen")
 	}
-	if r.Empty() || d.c.err != nil {
+	if r.Empty() || d.conn.err != nil {
 		return
 	}
+
 	const leastWidth = 16 // a row costs a cache line, however narrow
-	d.spend(ctx, max(r.Dx(), leastWidth)*r.Dy())
+	d.spendBudget(ctx, max(r.Dx(), leastWidth)*r.Dy())
 	if encoding == encodingRaw {
 		row := make([]byte, 4*r.Dx())
-		for y := r.Min.Y; y < r.Max.Y && d.c.err == nil; y++ {
-			d.c.fill(row)
+		for y := r.Min.Y; y < r.Max.Y && d.conn.err == nil; y++ {
+			d.conn.readFull(row)
 			d.mu.Lock()
-			copy(d.row(r, y), row)
+			copy(d.rowPixels(r, y), row)
 			d.mu.Unlock()
 		}
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if encoding == encodingCopyRect {
@@ -163,62 +171,66 @@ func (d *display) paint(ctx context.Context, r image.Rectangle, encoding int32) 
 	}
 }
 
-func fits(size image.Point) bool {
+func isSupportedSize(size image.Point) bool {
 	return max(size.X, size.Y) <= tiles.MaxSide && size.X*size.Y <= maxPixels
 }
 
-// setSize tells whether it made a new framebuffer.
+// setSize replaces the framebuffer if size is valid and new, and reports whether it did.
 func (d *display) setSize(size image.Point) bool {
 	switch {
 	case size.X == 0 || size.Y == 0:
-		d.c.violation("an empty screen")
-	case !fits(size):
-		d.c.fail(screen.Denied(words.TooLarge.Say(strconv.Itoa(size.X), strconv.Itoa(size.Y))))
+		d.conn.failProtocol("an empty screen")
+	case !isSupportedSize(size):
+		d.conn.recordError(screen.Denied(words.TooLarge.Say(strconv.Itoa(size.X), strconv.Itoa(size.Y))))
 	}
-	if d.c.err != nil || size == d.picture.Rect.Max {
+	if d.conn.err != nil || size == d.picture.Rect.Max {
 		return false
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.picture = image.NewRGBA(image.Rectangle{Max: size})
 	d.resized = true
-	d.blank = true
+	d.needsFullUpdate = true
 	return true
 }
 
-// readScreens reads an ExtendedDesktopSize, and tells whether its size counts.
+// readScreens reads an ExtendedDesktopSize, and reports whether the size in it has taken effect.
 func (d *display) readScreens(reason, status int) bool {
 	const (
 		screenBytes = 16
 		weAsked     = 1
 		forwarded   = 4
 	)
-	n := d.c.u8()
-	d.c.skip(3)
-	screens := d.c.bytes(n * screenBytes)
+
+	n := d.conn.readUint8()
+	d.conn.skip(3)
+	screens := d.conn.readBytes(n * screenBytes)
 	if reason == weAsked && status != 0 {
 		if s := d.seat.Load(); s != nil && status != forwarded {
-			s.say(words.RefusedSize.Say())
+			s.notifyViewer(words.RefusedSize.Say())
 		}
 		return false
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.onlyID = nil
+	d.screenID = nil
 	if n == 1 {
-		d.onlyID = screens[:4]
+		d.screenID = screens[:4]
 	}
 	return true
 }
 
 func (d *display) readCursor(hot, size image.Point) {
 	if max(size.X, size.Y) > maxCursor {
-		d.c.violation("a cursor of %d by %d pixels", size.X, size.Y)
+		d.conn.failProtocol("a cursor of %d by %d pixels", size.X, size.Y)
 		return
 	}
+
 	stride := (size.X + 7) / 8
-	pixels := d.c.bytes(4 * size.X * size.Y)
-	mask := d.c.bytes(stride * size.Y)
+	pixels := d.conn.readBytes(4 * size.X * size.Y)
+	mask := d.conn.readBytes(stride * size.Y)
 	for i := range size.X * size.Y {
 		p := pixels[4*i:]
 		x := i % size.X
@@ -226,7 +238,8 @@ func (d *display) readCursor(hot, size image.Point) {
 		p[0], p[2] = p[2], p[0]
 		p[3] = 0xff * (mask[y*stride+x/8] >> (7 - x%8) & 1)
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.cursor = &screen.Cursor{ID: crc32.ChecksumIEEE(encode(hot, size, pixels)), Size: size, Hot: hot, RGBA: pixels}
+	d.cursor = &screen.Cursor{ID: crc32.ChecksumIEEE(encodeFields(hot, size, pixels)), Size: size, Hot: hot, RGBA: pixels}
 }
