@@ -13,44 +13,47 @@ import (
 	"warren/session/screen/words"
 )
 
-// Config says where displays come from.
+// Config configures a Backend.
 type Config struct {
-	// Inner opens the displays that there are.
+	// Inner opens the machine's displays, including the virtual one once it runs.
 	Inner screen.Backend
-	// User is as whom the display runs, where the node is root; empty is nobody.
+	// User is the account that runs the virtual display. It must be the node's own unless the node
+	// is root. If it is empty, no display is started.
 	User string
-	// HostFiles is for a node that a service manager lets see a part of the files
-	// only: programs on the display see, and may change, what others may.
+	// HostFiles is for a node whose service manager hides part of the file system. Programs on the
+	// display then have the same access to files as the machine's other programs.
 	HostFiles bool
-	// Log is for the device's own log; nil is silence.
+	// Log is the device's own log. If it is nil, nothing is logged.
 	Log *slog.Logger
 }
 
-// Backend is the inner one, and a display of its own where that has none.
+// Backend wraps another backend, and starts a virtual display if the machine has none. Each session
+// holds a lease on the virtual display, which stops when the last lease is released:
 //
-//	none --lease--> starting --> running, of so many leases --last one ends--> stopping --> none
+//	none --first lease--> starting --> running --last lease released--> stopping --> none
 //
-// Whoever starts or stops it has turn; others wait for that, or for their end.
+// lifecycle is a lock that is held while the display starts or stops. It is a channel, so that a
+// waiting caller can be cancelled.
 type Backend struct {
-	cfg  Config
-	turn chan struct{}
+	cfg       Config
+	lifecycle chan struct{}
 
 	mu      sync.Mutex
 	running *server
 	leases  int
 }
 
-// New makes the backend.
+// New returns a backend.
 func New(cfg Config) *Backend {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Backend{cfg: cfg, turn: make(chan struct{}, 1)}
+	return &Backend{cfg: cfg, lifecycle: make(chan struct{}, 1)}
 }
 
 // Open implements screen.Backend.
 func (b *Backend) Open(ctx context.Context, want screen.Want) (screen.Display, error) {
-	d, err := b.open(ctx, want)
+	d, err := b.openDisplay(ctx, want)
 	if _, virtual := d.(*display); !virtual {
 		return d, err
 	}
@@ -71,168 +74,182 @@ func (cfg Config) checkAccount() error {
 	return nil
 }
 
-func (b *Backend) open(ctx context.Context, want screen.Want) (screen.Display, error) {
-	// Held while the inner one looks, which may find the display of this backend:
-	// it is not to end just then.
-	own, end, err := b.hold(ctx)
+func (b *Backend) openDisplay(ctx context.Context, want screen.Want) (screen.Display, error) {
+	// The inner backend may find the virtual display, so keep that running during the search.
+	runningName, release, err := b.leaseIfRunning(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	if want.Virtual && want.Display == virtualName {
-		defer end()
-		return b.openOwn(ctx, want)
+		defer release()
+		return b.openVirtual(ctx, want)
 	}
+
 	d, err := b.cfg.Inner.Open(ctx, want)
-	if err == nil && own == d.Name() {
-		return &display{Display: d, end: end}, nil
+	if err == nil && runningName == d.Name() {
+		return &display{Display: d, release: release}, nil
 	}
-	defer end()
-	var none *screen.Unavailable
+	defer release()
+
+	var unavailable *screen.Unavailable
 	switch {
 	case err == nil:
-		return b.leased(d), nil
-	case !want.Virtual || !errors.As(err, &none):
+		return b.leaseIfVirtual(d), nil
+	case !want.Virtual || !errors.As(err, &unavailable):
 		return nil, err
-	case none.Exists && b.cfg.User != "" && own == "":
-		none.Displays = append(none.Displays, screen.Named{Name: virtualName})
+	case unavailable.Exists && b.cfg.User != "" && runningName == "":
+		unavailable.Displays = append(unavailable.Displays, screen.Named{Name: virtualName})
 		return nil, err
-	case none.Exists || want.Display != "":
+	case unavailable.Exists || want.Display != "":
 		return nil, err
 	}
-	return b.openOwn(ctx, want)
+	return b.openVirtual(ctx, want)
 }
 
-// virtualName is the name by which a viewer asks for the virtual display although the machine has a desktop.
+// virtualName is the name by which a viewer asks for the virtual display although the machine has
+// a desktop.
 const virtualName = "virtual"
 
-// openOwn opens the display of this backend, and starts it if it does not run.
-func (b *Backend) openOwn(ctx context.Context, want screen.Want) (screen.Display, error) {
-	name, fresh, end, err := b.lease(ctx, want.Size)
+// openVirtual opens the virtual display, and starts it first if necessary.
+func (b *Backend) openVirtual(ctx context.Context, want screen.Want) (screen.Display, error) {
+	name, started, release, err := b.leaseOrStart(ctx, want.Size)
 	if err != nil {
 		return nil, err
 	}
+
 	want.Display = name
 	d, err := b.cfg.Inner.Open(ctx, want)
 	if err != nil {
-		end()
+		release()
 		return nil, err
 	}
-	if desktop, ok := d.(backdropped); ok && fresh {
+
+	if desktop, ok := d.(backdropPainter); ok && started {
 		if err := desktop.Backdrop("A virtual desktop", "Right-click for programs. It ends when nobody looks any more."); err != nil {
 			b.cfg.Log.Warn("backdrop of the virtual display was not painted", "err", err)
 		}
 	}
-	return &display{Display: d, end: end}, nil
+	return &display{Display: d, release: release}, nil
 }
 
-// backdropped is a Display whose empty desktop can say what it is.
-type backdropped interface {
+// backdropPainter is a Display that can write an explanation on its empty desktop.
+type backdropPainter interface {
 	Backdrop(title, text string) error
 }
 
-// hold keeps the display that runs, if one does, from ending before end.
-func (b *Backend) hold(ctx context.Context) (name string, end func(), err error) {
-	if err := b.await(ctx); err != nil {
+// leaseIfRunning keeps the virtual display running until release is called. name is empty if the
+// display is not running.
+func (b *Backend) leaseIfRunning(ctx context.Context) (name string, release func(), err error) {
+	if err := b.lockLifecycle(ctx); err != nil {
 		return "", nil, err
 	}
-	defer b.yield()
+	defer b.unlockLifecycle()
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.running == nil || b.running.ended() {
+	if b.running == nil || b.running.hasEnded() {
 		return "", func() {}, nil
 	}
-	return b.running.name, b.take(b.running), nil
+	return b.running.name, b.addLease(b.running), nil
 }
 
-// leased keeps a display that has become this backend's since hold from ending
-// under a session.
-func (b *Backend) leased(d screen.Display) screen.Display {
+// leaseIfVirtual takes a lease for d if it is the virtual display, which another session may have
+// started since leaseIfRunning.
+func (b *Backend) leaseIfVirtual(d screen.Display) screen.Display {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.running == nil || b.running.ended() || b.running.name != d.Name() {
+	if b.running == nil || b.running.hasEnded() || b.running.name != d.Name() {
 		return d
 	}
-	return &display{Display: d, end: b.take(b.running)}
+	return &display{Display: d, release: b.addLease(b.running)}
 }
 
-// lease gives the display of this backend, started where it does not run: then
-// it is fresh. end is called once, when the session does.
-func (b *Backend) lease(ctx context.Context, size image.Point) (name string, fresh bool, end func(), err error) {
-	if err := b.await(ctx); err != nil {
+// leaseOrStart takes a lease on the virtual display, and reports whether it had to start it. The
+// caller calls release when its session ends.
+func (b *Backend) leaseOrStart(ctx context.Context, size image.Point) (name string, started bool, release func(), err error) {
+	if err := b.lockLifecycle(ctx); err != nil {
 		return "", false, nil, err
 	}
-	defer b.yield()
+	defer b.unlockLifecycle()
+
 	b.mu.Lock()
 	s := b.running
 	b.mu.Unlock()
-	if s == nil || s.ended() {
-		if s, err = start(ctx, b.cfg, size); err != nil {
+	if s == nil || s.hasEnded() {
+		if s, err = startServer(ctx, b.cfg, size); err != nil {
 			return "", false, nil, err
 		}
-		fresh = true
+		started = true
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if fresh {
+	if started {
 		b.running = s
 		b.leases = 0
 	}
-	return s.name, fresh, b.take(s), nil
+	return s.name, started, b.addLease(s), nil
 }
 
-// await waits for the turn, which yield gives up.
-func (b *Backend) await(ctx context.Context) error {
+// lockLifecycle acquires the lifecycle lock, unless ctx ends first.
+func (b *Backend) lockLifecycle(ctx context.Context) error {
 	select {
-	case b.turn <- struct{}{}:
+	case b.lifecycle <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-func (b *Backend) yield() { <-b.turn }
+func (b *Backend) unlockLifecycle() { <-b.lifecycle }
 
-// take counts a session on s, b.mu held.
-func (b *Backend) take(s *server) (end func()) {
+// addLease counts a lease on s. Releasing the last lease stops s. The caller holds b.mu.
+func (b *Backend) addLease(s *server) (release func()) {
 	b.leases++
 	return sync.OnceFunc(func() {
-		if !b.leave(s) {
+		if !b.dropLease(s) {
 			return
 		}
-		b.turn <- struct{}{}
-		defer b.yield()
+
+		b.lifecycle <- struct{}{}
+		defer b.unlockLifecycle()
+
 		b.mu.Lock()
-		last := b.running == s && b.leases == 0 // still
+		last := b.running == s && b.leases == 0 // a new session may have arrived meanwhile
 		if last {
 			b.running = nil
 		}
 		b.mu.Unlock()
+
 		if last {
 			s.stop()
 		}
 	})
 }
 
-// leave counts a session less on s, and tells whether it was the last.
-func (b *Backend) leave(s *server) (last bool) {
+// dropLease removes a lease on s, and reports whether it was the last.
+func (b *Backend) dropLease(s *server) (last bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.running != s {
 		return false
 	}
+
 	b.leases--
 	return b.leases == 0
 }
 
-// display is one that nobody sits at: it is no screen.Person.
+// display is a leased connection to the virtual display. It has no local user to ask or to notify,
+// so it does not implement screen.Person.
 type display struct {
 	screen.Display
-	end func()
+	release func()
 }
 
 // Close implements screen.Display.
 func (d *display) Close() error {
 	err := d.Display.Close()
-	d.end()
+	d.release()
 	return err
 }

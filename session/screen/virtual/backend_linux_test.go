@@ -187,7 +187,7 @@ func TestDisplayThatEndsIsNotHandedOut(t *testing.T) {
 		k.mu.Unlock()
 	}
 	d, err := k.Open(t.Context(), screen.Want{Display: first.Name()})
-	if !old.ended() {
+	if !old.hasEnded() {
 		t.Errorf("answered while the display was still ending: %v", err)
 	}
 	var none *screen.Unavailable
@@ -263,7 +263,7 @@ func TestWhom(t *testing.T) {
 		{"", os.Getuid() + 1000, "was not told to do"},
 		{me.Username, os.Getuid() + 1000, ""},
 	} {
-		who, err := whom(test.name, test.uid)
+		who, err := resolveUser(test.name, test.uid)
 		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%q: %v, want %q", test.name, err, test.want)
 		}

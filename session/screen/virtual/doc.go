@@ -1,19 +1,16 @@
-// Package virtual makes a display where a machine has none: Xvfb with a light
-// window manager, as large as the viewer's picture, for as long as somebody
-// looks at it.
+// Package virtual starts a display on a machine that has none: Xvfb with a light window manager, at
+// the viewer's size, for as long as a session uses it.
 //
-//	Backend.Open --the machine has a display--> the inner Backend's
-//	          \--none, and the session wants one--> Xvfb + window manager --> the inner Backend's
+//	Backend.Open --the machine has a display--> inner Backend
+//	          \--none, and the session allows one--> Xvfb + window manager --> inner Backend
 //
-// The programs are the machine's own; where they are not installed the error
-// names the packages, and nothing is ever installed. Everybody who works on the
-// display works as one user of the machine, so a node that runs as root makes
-// none unless it is told as whom: the keyboard of a root desktop is root.
+// The programs must be installed on the machine. If they are not, the error names the packages;
+// nothing is ever installed automatically. All technicians on the display work as one local user. A
+// node that runs as root must be told which, because a root desktop would give them root access.
 //
-// It says what it is on its backdrop, for an empty desktop looks like a fault.
+// The background explains that the desktop is virtual, because an empty one looks like a fault.
 //
-// Promises: the display is open to nobody without its key, which lies in a
-// folder of that user alone; it ends with its last session, and with the node.
-// Nobody sits at it, so nobody is asked or told there: where the policy wants
-// consent, the session is refused.
+// Guarantees: the display admits only clients with its cookie, which is in a folder private to that
+// user. The display ends with its last session, and with the node. It has no local user to ask or
+// to notify, so a session that requires consent is refused.
 package virtual

@@ -26,30 +26,30 @@ import (
 )
 
 const (
-	// startTime is how long Xvfb may take to be there. It takes about a second, and
-	// longer on a busy machine.
-	startTime = 30 * time.Second
-	// gentle is how long programs get to end by themselves.
-	gentle = 2 * time.Second
+	// startTimeout is how long Xvfb may take to start. It needs about a second, and longer on a
+	// busy machine.
+	startTimeout = 30 * time.Second
+	// stopGracePeriod is how long a program has to exit between SIGTERM and SIGKILL.
+	stopGracePeriod = 2 * time.Second
 )
 
-// smallest and largest bound the display.
-func smallest() image.Point { return image.Pt(320, 240) }
-func largest() image.Point  { return image.Pt(7680, 4320) }
+// minSize and maxSize limit the display's size, in pixels.
+func minSize() image.Point { return image.Pt(320, 240) }
+func maxSize() image.Point { return image.Pt(7680, 4320) }
 
-// managers are the window managers that are taken, the first that is there.
-func managers() []string {
+// windowManagers returns the supported window managers in order of preference.
+func windowManagers() []string {
 	return []string{"openbox", "icewm", "jwm", "matchbox-window-manager", "xfwm4", "metacity", "fluxbox", "twm"}
 }
 
-// server is a display that runs.
+// server is a running virtual display: Xvfb and a window manager.
 type server struct {
 	name string // ":5"
 	quit chan struct{}
-	done chan struct{} // closed when all of it has ended
+	done chan struct{} // closed when both programs have exited
 }
 
-func (s *server) ended() bool {
+func (s *server) hasEnded() bool {
 	select {
 	case <-s.done:
 		return true
@@ -58,18 +58,18 @@ func (s *server) ended() bool {
 	}
 }
 
-// stop ends the display and waits for that.
+// stop ends the display and waits for its programs to exit.
 func (s *server) stop() {
 	close(s.quit)
 	<-s.done
 }
 
-// programs finds what a display is made of.
-func programs() (xvfb, manager string, err error) {
+// findPrograms returns the paths of Xvfb and of a window manager.
+func findPrograms() (xvfb, manager string, err error) {
 	if xvfb, err = exec.LookPath("Xvfb"); err != nil {
 		return "", "", &screen.Unavailable{Said: words.NoXvfb.Say()}
 	}
-	for _, name := range managers() {
+	for _, name := range windowManagers() {
 		if manager, err = exec.LookPath(name); err == nil {
 			return xvfb, manager, nil
 		}
@@ -77,86 +77,93 @@ func programs() (xvfb, manager string, err error) {
 	return "", "", &screen.Unavailable{Said: words.NoWindows.Say()}
 }
 
-// Missing tells what this machine lacks for a virtual display, and what to
-// install; nil is nothing.
+// Missing returns an error that says what to install if this machine lacks a program for a virtual
+// display, and otherwise nil.
 func Missing() error {
-	_, _, err := programs()
+	_, _, err := findPrograms()
 	return err
 }
 
-// as is a user of the machine.
-type as struct {
+// desktopUser is the local account that runs the display.
+type desktopUser struct {
 	*user.User
 	uid, gid   uint32
-	credential *syscall.Credential // nil: the node's own
+	credential *syscall.Credential // nil for the node's own account
 }
 
-// whom gives the user that the display runs as.
-func whom(name string, uid int) (as, error) {
-	if uid != 0 {
+// resolveUser looks up the configured user, which must not be root. A node that is not root can use
+// only its own account.
+func resolveUser(name string, nodeUID int) (desktopUser, error) {
+	if nodeUID != 0 {
 		me, err := user.Current()
 		if err != nil {
-			return as{}, err
+			return desktopUser{}, err
 		}
 		if name != me.Username {
-			// A desktop of the node's own user can read the node's keys.
-			return as{}, &screen.Unavailable{Said: words.VirtualAsNode.Say(me.Username)}
+			// A desktop of the node's own user can read the node's keys, so that user must be
+			// named explicitly.
+			return desktopUser{}, &screen.Unavailable{Said: words.VirtualAsNode.Say(me.Username)}
 		}
-		return as{User: me, uid: uint32(uid), gid: uint32(os.Getgid())}, nil
+		return desktopUser{User: me, uid: uint32(nodeUID), gid: uint32(os.Getgid())}, nil
 	}
+
 	if name == "" {
-		return as{}, &screen.Unavailable{Said: words.VirtualAsWhom.Say()}
+		return desktopUser{}, &screen.Unavailable{Said: words.VirtualAsWhom.Say()}
 	}
 	u, err := user.Lookup(name)
 	if err != nil {
-		return as{}, &screen.Unavailable{Said: words.VirtualNoUser.Say(name)}
+		return desktopUser{}, &screen.Unavailable{Said: words.VirtualNoUser.Say(name)}
 	}
-	out := as{User: u}
+
+	out := desktopUser{User: u}
 	ids := make([]uint32, 2)
 	for i, s := range []string{u.Uid, u.Gid} {
 		n, err := strconv.ParseUint(s, 10, 32)
 		if err != nil {
-			return as{}, err
+			return desktopUser{}, err
 		}
 		ids[i] = uint32(n)
 	}
 	out.uid = ids[0]
 	out.gid = ids[1]
 	if out.uid == 0 {
-		return as{}, &screen.Unavailable{Said: words.VirtualRoot.Say()}
+		return desktopUser{}, &screen.Unavailable{Said: words.VirtualRoot.Say()}
 	}
+
 	out.credential = &syscall.Credential{Uid: out.uid, Gid: out.gid}
 	out.credential.Groups, err = account.Groups(u)
 	return out, err
 }
 
-// start runs a display until stop; ctx bounds the start alone.
-func start(ctx context.Context, cfg Config, size image.Point) (*server, error) {
-	xvfb, manager, err := programs()
+// startServer starts a display that runs until stop is called. ctx limits only the start.
+func startServer(ctx context.Context, cfg Config, size image.Point) (*server, error) {
+	xvfb, manager, err := findPrograms()
 	if err != nil {
 		return nil, err
 	}
-	who, err := whom(cfg.User, os.Geteuid())
+	owner, err := resolveUser(cfg.User, os.Geteuid())
 	if err != nil {
 		return nil, err
 	}
 	if err := cfg.checkAccount(); err != nil {
 		return nil, err
 	}
+
 	s := &server{quit: make(chan struct{}), done: make(chan struct{})}
-	began := make(chan error, 1)
+	started := make(chan error, 1)
 	run := func() error {
-		dir, err := folder(who)
+		dir, err := makePrivateDir(owner)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = os.RemoveAll(dir) }()
-		return s.run(cfg, who, dir, xvfb, manager, size, began)
+		return s.run(cfg, owner, dir, xvfb, manager, size, started)
 	}
+
 	go func() { // ends after quit, or when Xvfb does; stop waits for it
 		defer close(s.done)
-		// The kernel ends the programs with the thread that started them, and the
-		// thread with the node.
+		// The kernel kills the programs when the thread that started them exits (Pdeathsig).
+		// Keeping that thread means that they die with the node, and not before.
 		runtime.LockOSThread()
 		var err error
 		if cfg.HostFiles {
@@ -167,14 +174,15 @@ func start(ctx context.Context, cfg Config, size image.Point) (*server, error) {
 		if err != nil {
 			cfg.Log.Warn("virtual display ended", "err", err)
 			select {
-			case began <- err: // where it never did
+			case started <- err: // reaches the caller if the display never started
 			default:
 			}
 		}
 	}()
+
 	select {
-	case err = <-began:
-	case <-time.After(startTime):
+	case err = <-started:
+	case <-time.After(startTimeout):
 		err = errors.New("it takes too long")
 	case <-ctx.Done():
 		err = context.Cause(ctx)
@@ -183,24 +191,25 @@ func start(ctx context.Context, cfg Config, size image.Point) (*server, error) {
 		s.stop()
 		return nil, &screen.Unavailable{Said: words.VirtualFailed.Say(err.Error())}
 	}
-	cfg.Log.Info("virtual display started", "display", s.name, "user", who.Username)
+
+	cfg.Log.Info("virtual display started", "display", s.name, "user", owner.Username)
 	return s, nil
 }
 
-// keyFile is the display's key in its folder.
-const keyFile = "key"
+// authorityFile is the name of the file with the cookie that admits clients to the display.
+const authorityFile = "key"
 
-// folder makes one of its user alone, with the display's key. It becomes the
-// user's last: whoever has a folder can put links into it that lead a root
-// astray.
-func folder(who as) (string, error) {
+// makePrivateDir creates the user's private folder with the authority file. It changes the folder's
+// owner last, because the owner could plant symbolic links that redirect root's writes.
+func makePrivateDir(owner desktopUser) (string, error) {
 	dir, err := os.MkdirTemp("", "warren-display-")
 	if err != nil {
 		return "", err
 	}
-	err = writeKey(filepath.Join(dir, keyFile), who)
-	if err == nil && who.credential != nil {
-		err = os.Lchown(dir, int(who.uid), int(who.gid))
+
+	err = writeAuthority(filepath.Join(dir, authorityFile), owner)
+	if err == nil && owner.credential != nil {
+		err = os.Lchown(dir, int(owner.uid), int(owner.gid))
 	}
 	if err != nil {
 		return "", errors.Join(err, os.RemoveAll(dir))
@@ -208,117 +217,127 @@ func folder(who as) (string, error) {
 	return dir, nil
 }
 
-// fit is the display's size for a viewer's.
-func fit(size image.Point) image.Point {
+// chooseSize returns the display's size for a viewer's size, which is zero if unknown.
+func chooseSize(size image.Point) image.Point {
 	if size.X <= 0 || size.Y <= 0 {
 		return image.Pt(1920, 1080)
 	}
-	return image.Pt(min(max(size.X, smallest().X), largest().X), min(max(size.Y, smallest().Y), largest().Y))
+	return image.Pt(min(max(size.X, minSize().X), maxSize().X), min(max(size.Y, minSize().Y), maxSize().Y))
 }
 
-// run starts Xvfb and the window manager, tells began once both run, and waits.
-func (s *server) run(cfg Config, who as, dir, xvfb, manager string, size image.Point, began chan<- error) error {
-	size = fit(size)
-	key := filepath.Join(dir, keyFile)
-	told, tell, err := os.Pipe()
+// run starts Xvfb and the window manager, and sends nil on started once both run. It then waits
+// until the display is stopped or Xvfb exits.
+func (s *server) run(cfg Config, owner desktopUser, dir, xvfb, manager string, size image.Point, started chan<- error) error {
+	size = chooseSize(size)
+	authority := filepath.Join(dir, authorityFile)
+	numberReader, numberWriter, err := os.Pipe()
 	if err != nil {
 		return err
 	}
-	defer told.Close()
-	x := s.command(who, dir, xvfb, "-displayfd", "3", "-auth", key, "-nolisten", "tcp", "-noreset",
-		"-screen", "0", fmt.Sprintf("%dx%dx24", size.X, size.Y))
-	x.ExtraFiles = []*os.File{tell}
-	err = x.Start()
-	tell.Close()
-	if err != nil {
-		return err
-	}
-	gone := make(chan error, 1)
-	go func() { gone <- x.Wait() }() // ends with Xvfb, which end below sees to
-	defer func() { end(x, gone) }()
+	defer numberReader.Close()
 
-	_ = told.SetReadDeadline(time.Now().Add(startTime))
-	read := make(chan struct{})
-	go func() { // ends with the reading
+	xvfbCmd := s.newCommand(owner, dir, xvfb, "-displayfd", "3", "-auth", authority, "-nolisten", "tcp", "-noreset",
+		"-screen", "0", fmt.Sprintf("%dx%dx24", size.X, size.Y))
+	xvfbCmd.ExtraFiles = []*os.File{numberWriter}
+	err = xvfbCmd.Start()
+	numberWriter.Close()
+	if err != nil {
+		return err
+	}
+
+	xvfbExited := make(chan error, 1)
+	go func() { xvfbExited <- xvfbCmd.Wait() }() // ends with Xvfb, which the deferred call stops
+	defer func() { stopProcessGroup(xvfbCmd, xvfbExited) }()
+
+	// Xvfb writes its display number to the pipe.
+	_ = numberReader.SetReadDeadline(time.Now().Add(startTimeout))
+	readDone := make(chan struct{})
+	go func() { // interrupts the read on quit, and ends with the read
 		select {
 		case <-s.quit:
-			_ = told.SetReadDeadline(time.Now())
-		case <-read:
+			_ = numberReader.SetReadDeadline(time.Now())
+		case <-readDone:
 		}
 	}()
-	number, err := bufio.NewReader(told).ReadString('\n')
-	close(read)
+	number, err := bufio.NewReader(numberReader).ReadString('\n')
+	close(readDone)
 	number = strings.TrimSpace(number)
-	if _, bad := strconv.Atoi(number); err != nil || bad != nil {
+	if _, parseErr := strconv.Atoi(number); err != nil || parseErr != nil {
 		return errors.New("the X server did not say its display")
 	}
 	s.name = ":" + number
-	m := s.command(who, dir, manager)
-	m.Env = append(m.Env, "DISPLAY="+s.name, "XAUTHORITY="+key)
-	if err := m.Start(); err != nil {
+
+	managerCmd := s.newCommand(owner, dir, manager)
+	managerCmd.Env = append(managerCmd.Env, "DISPLAY="+s.name, "XAUTHORITY="+authority)
+	if err := managerCmd.Start(); err != nil {
 		return err
 	}
-	left := make(chan error, 1)
-	go func() { left <- m.Wait() }() // ends with the manager
-	// What is left running from here lives on as if from a terminal.
-	leave := detach.Programs{Scope: filepath.Base(dir), Says: "Virtual display " + s.name + " of " + who.Username, Mark: "XAUTHORITY=" + key}
-	go func() { _ = leave.Leave() }() // it takes a moment, and ends by itself
-	defer func() { end(m, left) }()
-	began <- nil
+	managerExited := make(chan error, 1)
+	go func() { managerExited <- managerCmd.Wait() }() // ends with the manager
+
+	// Programs left running on the display live on, as if they had been started from a terminal.
+	detached := detach.Programs{Scope: filepath.Base(dir), Says: "Virtual display " + s.name + " of " + owner.Username, Mark: "XAUTHORITY=" + authority}
+	go func() { _ = detached.Leave() }() // it takes a moment, and ends by itself
+	defer func() { stopProcessGroup(managerCmd, managerExited) }()
+
+	started <- nil
 	for {
 		select {
 		case <-s.quit:
 			return nil
-		case err := <-gone:
-			gone <- err
+		case err := <-xvfbExited:
+			xvfbExited <- err
 			return fmt.Errorf("the X server: %w", errors.Join(err, screen.ErrGone))
-		case err := <-left:
+		case err := <-managerExited:
 			cfg.Log.Warn("window manager of the virtual display ended", "err", err)
-			left <- err
+			managerExited <- err
 			select {
 			case <-s.quit:
 				return nil
-			case err := <-gone:
-				gone <- err
+			case err := <-xvfbExited:
+				xvfbExited <- err
 				return fmt.Errorf("the X server: %w", errors.Join(err, screen.ErrGone))
 			}
 		}
 	}
 }
 
-// command is a program of the display, with the variables of a login and nothing
-// of the node's but a path.
-func (s *server) command(who as, dir, name string, arguments ...string) *exec.Cmd {
-	c := exec.Command(name, arguments...) //nolint:noctx // the session ends it, gently: see end
+// newCommand prepares a program of the display. It gets the environment of a login, and none of
+// the node's variables except the path.
+func (s *server) newCommand(owner desktopUser, dir, name string, arguments ...string) *exec.Cmd {
+	c := exec.Command(name, arguments...) //nolint:noctx // stopProcessGroup ends it, with a grace period
 	c.Dir = dir
-	home := who.HomeDir
+	home := owner.HomeDir
 	if info, err := os.Stat(home); err != nil || !info.IsDir() {
 		home = dir
 	}
+
 	v := login.Variables{}
 	v.Set("LANG=C.UTF-8")
-	// Without XDG_RUNTIME_DIR and the user's bus, which terminals get: programs
-	// would open on that user's Wayland screen, if there is one.
-	v.Account(who.Username, home, who.uid)
+	// Unlike terminals, it gets neither XDG_RUNTIME_DIR nor the user's bus. With them, programs
+	// would open on that user's Wayland desktop, if there is one.
+	v.Account(owner.Username, home, owner.uid)
 	v.Machine(login.Files())
 	c.Env = v.List()
-	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL, Credential: who.credential}
+
+	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL, Credential: owner.credential}
 	return c
 }
 
-// end ends a program and its group, gently first. gone has its end.
-func end(c *exec.Cmd, gone chan error) {
+// stopProcessGroup sends SIGTERM to a program's process group, and SIGKILL after the grace period.
+// exited delivers the result of c.Wait.
+func stopProcessGroup(c *exec.Cmd, exited chan error) {
 	_ = syscall.Kill(-c.Process.Pid, syscall.SIGTERM)
 	select {
-	case <-gone:
-	case <-time.After(gentle):
+	case <-exited:
+	case <-time.After(stopGracePeriod):
 		_ = syscall.Kill(-c.Process.Pid, syscall.SIGKILL)
-		<-gone
+		<-exited
 	}
 }
 
-// writeKey makes a file of keys (Xau(7)) with one for whatever display it is.
-func writeKey(path string, who as) error {
+// writeAuthority creates an X authority file (Xau(7)) with a random cookie for any display number.
+func writeAuthority(path string, owner desktopUser) error {
 	var key [16]byte
 	rand.Read(key[:]) // never fails, see crypto/rand
 	const wild = 0xffff
@@ -327,13 +346,14 @@ func writeKey(path string, who as) error {
 		b = binary.BigEndian.AppendUint16(b, uint16(len(field)))
 		b = append(b, field...)
 	}
+
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(b)
-	if err == nil && who.credential != nil {
-		err = f.Chown(int(who.uid), int(who.gid))
+	if err == nil && owner.credential != nil {
+		err = f.Chown(int(owner.uid), int(owner.gid))
 	}
 	return errors.Join(err, f.Close())
 }

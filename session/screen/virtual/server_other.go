@@ -10,15 +10,15 @@ import (
 	"warren/session/screen/words"
 )
 
-// server is a display that runs: never, here.
+// server is a stub, because virtual displays run only on Linux.
 type server struct{ name string }
 
-func (*server) ended() bool { return true }
-func (*server) stop()       {}
+func (*server) hasEnded() bool { return true }
+func (*server) stop()          {}
 
-// Missing tells that there are none here.
+// Missing returns an error which says that virtual displays need Linux.
 func Missing() error { return &screen.Unavailable{Said: words.VirtualOnLinux.Say()} }
 
-func start(context.Context, Config, image.Point) (*server, error) {
+func startServer(context.Context, Config, image.Point) (*server, error) {
 	return nil, &screen.Unavailable{Said: words.VirtualOnLinux.Say()}
 }
