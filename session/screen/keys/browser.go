@@ -2,10 +2,10 @@ package keys
 
 import "unicode/utf8"
 
-// place gives the keycode of a KeyboardEvent's code (UI Events
-// KeyboardEvent code Values) on servers that number keys as Linux does, which
-// is all of today's: evdev's number and 8.
-func place(code string) (Keycode, bool) {
+// physicalKeycode returns the X keycode for a browser's KeyboardEvent.code, which names a physical
+// key (UI Events KeyboardEvent code Values). It assumes the Linux numbering that all current
+// servers use: the evdev number plus 8.
+func physicalKeycode(code string) (Keycode, bool) {
 	for _, run := range []struct {
 		first Keycode
 		codes []string
@@ -35,23 +35,24 @@ func place(code string) (Keycode, bool) {
 	return 0, false
 }
 
-// named gives the keysyms of a KeyboardEvent's key that is no character (UI
-// Events KeyboardEvent key Values), the wanted one first.
-func named(key, code string) []Keysym {
-	right := len(code) > 5 && code[len(code)-5:] == "Right"
-	pad := len(code) > 6 && code[:6] == "Numpad"
+// namedKeysyms returns the keysyms for a KeyboardEvent.key that is a name and not a character (UI
+// Events KeyboardEvent key Values), the preferred one first.
+func namedKeysyms(key, code string) []Keysym {
+	isRight := len(code) > 5 && code[len(code)-5:] == "Right"
+	isKeypad := len(code) > 6 && code[:6] == "Numpad"
 	side := func(left, other Keysym) []Keysym {
-		if right {
+		if isRight {
 			return []Keysym{other, left}
 		}
 		return []Keysym{left, other}
 	}
 	keypad := func(plain, onPad Keysym) []Keysym {
-		if pad {
+		if isKeypad {
 			return []Keysym{onPad, plain}
 		}
 		return []Keysym{plain}
 	}
+
 	switch key {
 	case "Shift":
 		return side(shiftL, shiftR)
@@ -90,10 +91,12 @@ func named(key, code string) []Keysym {
 	case "Tab":
 		return []Keysym{tab, 0xfe20} // with Shift it is ISO_Left_Tab
 	}
-	if s := functionKey(key); s != none {
+
+	if s := functionKey(key); s != noSymbol {
 		return []Keysym{s}
 	}
-	for _, one := range []struct {
+
+	for _, entry := range []struct {
 		key    string
 		keysym Keysym
 	}{
@@ -133,33 +136,34 @@ func named(key, code string) []Keysym {
 		{"BrowserBack", 0x1008ff26},
 		{"BrowserForward", 0x1008ff27},
 	} {
-		if one.key == key {
-			return []Keysym{one.keysym}
+		if entry.key == key {
+			return []Keysym{entry.keysym}
 		}
 	}
 	return nil
 }
 
-// functionKey gives the keysym of "F1" to "F35".
+// functionKey returns the keysym for "F1" to "F35", or noSymbol.
 func functionKey(key string) Keysym {
 	if len(key) < 2 || len(key) > 3 || key[0] != 'F' {
-		return none
+		return noSymbol
 	}
+
 	n := 0
 	for _, c := range key[1:] {
 		if c < '0' || c > '9' {
-			return none
+			return noSymbol
 		}
 		n = 10*n + int(c-'0')
 	}
 	if n < 1 || n > 35 {
-		return none
+		return noSymbol
 	}
 	return 0xffbd + Keysym(n)
 }
 
-// character gives the one character that a key types, or 0.
-func character(key string) rune {
+// singleRune returns the character in key, or 0 unless key is exactly one character.
+func singleRune(key string) rune {
 	r, n := utf8.DecodeRuneInString(key)
 	if n == 0 || n != len(key) || r == utf8.RuneError {
 		return 0
@@ -167,8 +171,8 @@ func character(key string) rune {
 	return r
 }
 
-// onKeypad gives the keysym of a character as the keypad has it, or none.
-func onKeypad(r rune) Keysym {
+// keypadKeysym returns the numeric keypad's keysym for a character, or noSymbol.
+func keypadKeysym(r rune) Keysym {
 	switch {
 	case r >= '0' && r <= '9':
 		return 0xffb0 + Keysym(r-'0')
@@ -187,5 +191,5 @@ func onKeypad(r rune) Keysym {
 	case r == '=':
 		return 0xffbd
 	}
-	return none
+	return noSymbol
 }

@@ -1,27 +1,22 @@
-// Package keys turns what a browser says of a key into what to press on an X
-// server, given the keyboard that the server has. It is pure: it reads no
-// clock and talks to nobody.
+// Package keys translates a browser's key events into the keys to press on an X server, given the
+// server's keyboard layout. It is pure: it reads no clock and does no I/O.
 //
 //	KeyboardEvent(code, key, modifiers) --> Translator.Key  --> []Stroke --> XTEST
-//	what was pasted or composed         --> Translator.Text -->    "
+//	pasted or composed text             --> Translator.Text -->    "
 //	XkbGetMap's reply --> Decode --> Layout ----^
 //
-// What a person means is the text on their own keyboard, so that decides: the
-// key at the same place where it gives that text here too; else the key
-// that does with the fewest changes of Shift and AltGr; else a keycode that
-// nothing else uses, to which the keysym is given for as long as the session
-// lasts. Where Ctrl, Alt or Meta is held and no key has the text, the place
-// decides: a shortcut is a place more than a letter. The browser makes dead
-// keys into letters, so a dead key presses nothing and its letter comes as
-// text.
+// Technicians expect the character that their own keyboard types. The translator therefore chooses,
+// in this order: the same physical key, if it types that character on the server too; the key that
+// types it with the fewest changes of Shift and AltGr; or an unused keycode, to which it maps the
+// keysym for the rest of the session. If Ctrl, Alt or Meta is held and no key has the character, it
+// presses the same physical key, since shortcuts go by position more than by letter. The browser
+// composes dead keys, so a dead key presses nothing and the resulting letter arrives as text.
 //
-// A key that had to be given other modifiers than those held is pressed and
-// let go at once, for the server would repeat it without them. All others stay
-// down until they come up, the page is blurred or Translator.Release is called.
-// A modifier that a later event says is up is let go with it, however the
-// browser lost its end. Caps Lock follows the person's own; Num Lock is set as
-// the keypad's text asks for.
+// A key that needs other modifiers than those held is pressed and released at once, because the
+// server would auto-repeat it without them. All other keys stay down until the browser releases
+// them, the page loses the focus, or Translator.Release is called. A modifier is also released when
+// a later event shows that it is up, in case the browser missed its release. Caps Lock follows the
+// technician's keyboard, and Num Lock is set as the keypad's character requires.
 //
-// It does not know who else types: what is held on the machine's own keyboard
-// stays as it is.
+// The package knows nothing of other input: keys held on the machine's own keyboard stay down.
 package keys

@@ -5,56 +5,60 @@ import (
 	"unicode"
 )
 
-// way is one key in one level, and what has to be changed to get there.
-type way struct {
+// combination is one way to type a keysym: a key, and the modifier changes that it needs.
+type combination struct {
 	keycode Keycode
-	// off and on are modifiers to lift and to press; locks are to be set as in
-	// want.
-	off, on     Mods
-	locks, want Mods
-	cost        int
+	// releaseMods and pressMods are the modifiers to release and to press. The locking modifiers in
+	// locks must be set to their values in lockValues.
+	releaseMods, pressMods Mods
+	locks, lockValues      Mods
+	cost                   int
 }
 
-// plain reports whether the key can be pressed as things are.
-func (w way) plain() bool { return w.off|w.on == 0 }
+// keepsModifiers reports whether no modifier has to be pressed or released for the key.
+func (combo combination) keepsModifiers() bool { return combo.releaseMods|combo.pressMods == 0 }
 
-// find gives the cheapest way to one of the keysyms, at the place of code if
-// that costs no more.
-func (b *Translator) find(wanted []Keysym, code string) (way, bool) {
-	here, placed := place(code)
-	var best way
+// findCombination returns the cheapest combination that types one of the wanted keysyms. At equal
+// cost it prefers the physical key that the browser's code names.
+func (t *Translator) findCombination(wanted []Keysym, code string) (combination, bool) {
+	physical, hasPhysical := physicalKeycode(code)
+	var best combination
 	found := false
-	for c := range b.layout.Keys {
-		k := &b.layout.Keys[c]
-		g, ok := k.group(b.state.Group)
+	for c := range t.layout.Keys {
+		k := &t.layout.Keys[c]
+		g, ok := k.effectiveGroup(t.state.Group)
 		if !ok || c < 8 {
 			continue
 		}
-		for l, s := range g.Symbols {
+
+		for shiftLevel, s := range g.Symbols {
 			rank := slices.Index(wanted, s)
-			if rank < 0 || s == none {
+			if rank < 0 || s == noSymbol {
 				continue
 			}
-			w := way{cost: l}
+
+			combo := combination{cost: shiftLevel}
 			ok := true
-			if character := wanted[0] < 0xfe00 || wanted[0] >= unicodeFirst && wanted[0] < 0x10000000; character || pad(wanted[0]) {
-				w, ok = b.reach(g.Type, l)
+			if isCharacter(wanted[0]) || isKeypad(wanted[0]) {
+				combo, ok = t.modifiersForLevel(g.Type, shiftLevel)
 			}
 			if !ok {
 				continue
 			}
-			if g.Type.Mask&Lock == 0 && b.state.Locked&Lock != 0 && cased(s) {
-				w.locks |= Lock
-				w.cost += 10
+
+			if g.Type.Mask&Lock == 0 && t.state.Locked&Lock != 0 && hasUpperCase(s) {
+				combo.locks |= Lock
+				combo.cost += 10
 			}
-			w.keycode = Keycode(c)
-			// A keypad's digit comes from the keypad, however Num Lock is.
-			w.cost += 100 * rankOf(wanted, s, rank)
-			if !placed || w.keycode != here {
-				w.cost++
+			combo.keycode = Keycode(c)
+			// A keypad digit is typed on the keypad, whatever the state of Num Lock.
+			combo.cost += 100 * keypadPenalty(wanted, s, rank)
+			if !hasPhysical || combo.keycode != physical {
+				combo.cost++
 			}
-			if !found || w.cost < best.cost {
-				best = w
+
+			if !found || combo.cost < best.cost {
+				best = combo
 				found = true
 			}
 		}
@@ -62,193 +66,215 @@ func (b *Translator) find(wanted []Keysym, code string) (way, bool) {
 	return best, found
 }
 
-// pad tells the keysyms of a keypad.
-func pad(s Keysym) bool { return s >= keypadFirst && s <= keypadLast }
-
-// cased tells the letters of which programs make capitals while Caps Lock is
-// on, where the keyboard itself does not say which level that leads to.
-func cased(s Keysym) bool {
-	r := rune(s &^ unicodeFirst)
-	return (s <= 0xff || s >= unicodeFirst && r <= unicode.MaxRune) && unicode.ToUpper(r) != r
+// isCharacter reports whether s stands for a character, and not for a function or a modifier.
+func isCharacter(s Keysym) bool {
+	isUnicode := s >= unicodeFirst && s < 0x10000000
+	return s < 0xfe00 || isUnicode
 }
 
-// rankOf is 0 for all spellings of one character: only the keypad's come first.
-func rankOf(wanted []Keysym, s Keysym, rank int) int {
-	if rank == 0 || pad(wanted[0]) == pad(s) {
+// isKeypad reports whether s is a keysym of the numeric keypad.
+func isKeypad(s Keysym) bool { return s >= keypadFirst && s <= keypadLast }
+
+// hasUpperCase reports whether s is a letter that programs capitalise by themselves while Caps Lock
+// is on. They do so if the key's type does not take Caps Lock into account.
+func hasUpperCase(s Keysym) bool {
+	r := rune(s &^ unicodeFirst)
+	isCodePoint := s <= 0xff || (s >= unicodeFirst && r <= unicode.MaxRune)
+	return isCodePoint && unicode.ToUpper(r) != r
+}
+
+// keypadPenalty returns 1 if only one of s and the preferred keysym is on the keypad, and otherwise
+// 0: all other keysyms for a character are equally good. rank is the index of s in wanted.
+func keypadPenalty(wanted []Keysym, s Keysym, rank int) int {
+	if rank == 0 || isKeypad(wanted[0]) == isKeypad(s) {
 		return 0
 	}
 	return 1
 }
 
-// reach gives what has to change for t to lead to level l.
-func (b *Translator) reach(t *Type, l int) (way, bool) {
-	var best way
+// modifiersForLevel returns the cheapest modifier changes that select a shift level of readKeyType.
+func (t *Translator) modifiersForLevel(keyType *Type, shiftLevel int) (combination, bool) {
+	var best combination
 	found := false
 	try := func(m Mods) {
-		if t.level(m) != l {
+		if keyType.levelFor(m) != shiftLevel {
 			return
 		}
-		var w way
+
+		var combo combination
 		for i := range 8 {
 			bit := Mods(1) << i
-			if t.Mask&bit == 0 || (m^b.state.Mods)&bit == 0 {
+			if keyType.Mask&bit == 0 || (m^t.state.Mods)&bit == 0 {
 				continue
 			}
 			switch {
-			case b.locks&bit != 0:
-				w.locks |= bit
-				w.want |= m & bit
-				w.cost += 10
+			case t.locks&bit != 0:
+				combo.locks |= bit
+				combo.lockValues |= m & bit
+				combo.cost += 10
 			case m&bit == 0:
-				w.off |= bit
-				w.cost += 4
-			case b.shifts[bit] != 0:
-				w.on |= bit
-				w.cost += 4
+				combo.releaseMods |= bit
+				combo.cost += 4
+			case t.modifierKeys[bit] != 0:
+				combo.pressMods |= bit
+				combo.cost += 4
 			default:
 				return
 			}
 		}
-		if !found || w.cost < best.cost {
-			best = w
+
+		if !found || combo.cost < best.cost {
+			best = combo
 			found = true
 		}
 	}
-	try(b.state.Mods & t.Mask)
+
+	try(t.state.Mods & keyType.Mask)
 	try(0)
-	for _, e := range t.Entries {
+	for _, e := range keyType.Entries {
 		try(e.Mods)
 	}
 	return best, found
 }
 
-// play presses the key of w: for as long as e's code is down where no modifier
-// has to change for it.
-func (b *Translator) play(w way, e Event, wanted []Keysym) {
-	if w.locks != 0 {
-		b.setLocks(w.locks, w.want)
+// pressCombination presses a combination for the event e. The key stays down until the browser
+// releases it, unless modifiers have to change for it; then it is only tapped.
+func (t *Translator) pressCombination(combo combination, e Event, wanted []Keysym) {
+	if combo.locks != 0 {
+		t.setLocks(combo.locks, combo.lockValues)
 	}
-	if w.plain() {
-		b.hold(e.Code, wanted, w.keycode)
+	if combo.keepsModifiers() {
+		t.holdKey(e.Code, wanted, combo.keycode)
 		return
 	}
-	b.strike(w)
-	b.held = append(b.held, held{code: e.Code, keysym: wanted[0], again: wanted})
+
+	t.tapCombination(combo)
+	t.pressed = append(t.pressed, pressedKey{code: e.Code, keysym: wanted[0], repeatKeysyms: wanted})
 }
 
-func (b *Translator) setLocks(m, on Mods) {
-	b.out = append(b.out, Stroke{Op: SetLocks, Mods: m, On: on})
-	b.state.Locked = b.state.Locked&^m | on
-	b.state.Mods = b.state.Mods&^m | on
+func (t *Translator) setLocks(m, on Mods) {
+	t.out = append(t.out, Stroke{Op: SetLocks, Mods: m, On: on})
+	t.state.Locked = t.state.Locked&^m | on
+	t.state.Mods = t.state.Mods&^m | on
 }
 
-// strike presses and lets go, with the modifiers that w needs in between.
-func (b *Translator) strike(w way) {
+// tapCombination changes the modifiers, presses and releases the key, and restores the modifiers.
+func (t *Translator) tapCombination(combo combination) {
 	var lifted, pressed []Keycode
-	for i := range b.held {
-		c := b.held[i].keycode
-		if c != 0 && b.layout.Keys[c].Mods&w.off != 0 && !slices.Contains(lifted, c) {
-			b.out = append(b.out, Stroke{Op: Release, Keycode: c})
+	for i := range t.pressed {
+		c := t.pressed[i].keycode
+		if c != 0 && t.layout.Keys[c].Mods&combo.releaseMods != 0 && !slices.Contains(lifted, c) {
+			t.out = append(t.out, Stroke{Op: Release, Keycode: c})
 			lifted = append(lifted, c)
 		}
 	}
 	for i := range 8 {
-		if bit := Mods(1) << i; w.on&bit != 0 {
-			c := b.shifts[bit]
-			b.out = append(b.out, Stroke{Op: Press, Keycode: c})
+		if bit := Mods(1) << i; combo.pressMods&bit != 0 {
+			c := t.modifierKeys[bit]
+			t.out = append(t.out, Stroke{Op: Press, Keycode: c})
 			pressed = append(pressed, c)
 		}
 	}
-	if slices.ContainsFunc(b.held, func(h held) bool { return h.keycode == w.keycode }) {
-		b.out = append(b.out, Stroke{Op: Release, Keycode: w.keycode})
-		b.held = slices.DeleteFunc(b.held, func(h held) bool { return h.keycode == w.keycode })
+
+	if slices.ContainsFunc(t.pressed, func(p pressedKey) bool { return p.keycode == combo.keycode }) {
+		t.out = append(t.out, Stroke{Op: Release, Keycode: combo.keycode})
+		t.pressed = slices.DeleteFunc(t.pressed, func(p pressedKey) bool { return p.keycode == combo.keycode })
 	}
-	b.out = append(b.out, Stroke{Op: Press, Keycode: w.keycode}, Stroke{Op: Release, Keycode: w.keycode})
+	t.out = append(t.out, Stroke{Op: Press, Keycode: combo.keycode}, Stroke{Op: Release, Keycode: combo.keycode})
+
 	for _, c := range slices.Backward(pressed) {
-		b.out = append(b.out, Stroke{Op: Release, Keycode: c})
+		t.out = append(t.out, Stroke{Op: Release, Keycode: c})
 	}
 	for _, c := range lifted {
-		b.out = append(b.out, Stroke{Op: Press, Keycode: c})
+		t.out = append(t.out, Stroke{Op: Press, Keycode: c})
 	}
 }
 
-// tap strikes a key that repeats and cannot stay down.
-func (b *Translator) tap(wanted []Keysym, e Event) {
-	b.agree(e.Flags)
-	if w, ok := b.find(wanted, e.Code); ok {
-		if w.locks != 0 {
-			b.setLocks(w.locks, w.want)
+// repeatTap types a key again that the browser repeats but that cannot stay down on the server.
+func (t *Translator) repeatTap(wanted []Keysym, e Event) {
+	t.syncModifiers(e.Flags)
+	if combo, ok := t.findCombination(wanted, e.Code); ok {
+		if combo.locks != 0 {
+			t.setLocks(combo.locks, combo.lockValues)
 		}
-		b.strike(w)
+		t.tapCombination(combo)
 	}
 }
 
-// borrow gives a spare keycode to a keysym that no key has: with Shift, where
-// one has room for that.
-func (b *Translator) borrow(s Keysym) (way, bool) {
-	busy := func(c Keycode) bool { return slices.ContainsFunc(b.held, func(h held) bool { return h.keycode == c }) }
-	i := slices.IndexFunc(b.spare, func(c Keycode) bool {
-		both, yes := b.given[c]
-		return yes && both[0] == both[1] && !busy(c)
+// borrowKeycode maps a keysym that no key has to a spare keycode. It prefers the unused Shift level
+// of a keycode that is already borrowed.
+func (t *Translator) borrowKeycode(s Keysym) (combination, bool) {
+	busy := func(c Keycode) bool {
+		return slices.ContainsFunc(t.pressed, func(p pressedKey) bool { return p.keycode == c })
+	}
+	i := slices.IndexFunc(t.spare, func(c Keycode) bool {
+		keysyms, isMapped := t.mappings[c]
+		return isMapped && keysyms[0] == keysyms[1] && !busy(c)
 	})
-	room := i >= 0
-	if !room {
-		i = slices.IndexFunc(b.spare, func(c Keycode) bool { return !busy(c) })
+	shiftIsFree := i >= 0
+	if !shiftIsFree {
+		i = slices.IndexFunc(t.spare, func(c Keycode) bool { return !busy(c) })
 	}
 	if i < 0 {
-		return way{}, false
+		return combination{}, false
 	}
-	c := b.spare[i]
-	both, again := b.given[c]
-	if room {
-		both[1] = s
+
+	c := t.spare[i]
+	keysyms, wasMapped := t.mappings[c]
+	if shiftIsFree {
+		keysyms[1] = s
 	} else {
-		both = [2]Keysym{s, s}
+		keysyms = [2]Keysym{s, s}
 	}
-	b.given[c] = both
-	t := &Type{Mask: Shift, Entries: []Entry{{Mods: Shift, Level: 1}}}
-	b.layout.Keys[c] = Key{Groups: []Group{{Type: t, Symbols: both[:]}}, Outside: -1}
-	b.out = append(b.out, Stroke{Op: Map, Keycode: c, Keysym: both[0], Shifted: both[1], Again: again && !room})
-	b.keep(c)
-	return b.find([]Keysym{s}, "")
+	t.mappings[c] = keysyms
+
+	keyType := &Type{Mask: Shift, Entries: []Entry{{Mods: Shift, Level: 1}}}
+	t.layout.Keys[c] = Key{Groups: []Group{{Type: keyType, Symbols: keysyms[:]}}, Outside: -1}
+	t.out = append(t.out, Stroke{Op: Map, Keycode: c, Keysym: keysyms[0], Shifted: keysyms[1], Again: wasMapped && !shiftIsFree})
+	t.markRecentlyUsed(c)
+	return t.findCombination([]Keysym{s}, "")
 }
 
-// Text types what was pasted, composed or said, and leaves nothing held. Line
-// ends are the Return key, other control characters are left out.
-func (b *Translator) Text(text string, s State) []Stroke {
-	b.begin(s)
-	b.rest = nil
-	b.letGo(func(held) bool { return true })
-	caps := b.state.Locked & Lock
+// Text returns the strokes that type pasted, composed or dictated text, and leave no key down. Line
+// ends become the Return key, and control characters without a key are left out.
+func (t *Translator) Text(text string, s State) []Stroke {
+	t.beginStrokes(s)
+	t.suspended = nil
+	t.releaseMatching(func(pressedKey) bool { return true })
+
+	caps := t.state.Locked & Lock
 	if caps != 0 {
-		b.setLocks(Lock, 0)
+		t.setLocks(Lock, 0)
 	}
-	for runes := typed(text); len(runes) > 0; {
-		n := b.prepare(runes)
+
+	for runes := typableRunes(text); len(runes) > 0; {
+		n := t.borrowForPrefix(runes)
 		for _, r := range runes[:n] {
-			w, ok := b.find(spellings(r), "")
+			combo, ok := t.findCombination(allKeysymsOf(r), "")
 			if !ok {
 				continue
 			}
-			if w.locks != 0 {
-				b.setLocks(w.locks, w.want)
+			if combo.locks != 0 {
+				t.setLocks(combo.locks, combo.lockValues)
 			}
-			b.strike(w)
+			t.tapCombination(combo)
 		}
 		runes = runes[n:]
 	}
+
 	if caps != 0 {
-		b.setLocks(Lock, Lock)
+		t.setLocks(Lock, Lock)
 	}
-	return b.out
+	return t.out
 }
 
-// typed are the characters of a text that have a key, one for each line end.
-func typed(text string) []rune {
+// typableRunes returns the characters of text that have a keysym. CR LF counts as one character.
+func typableRunes(text string) []rune {
 	var out []rune
 	var last rune
 	for _, r := range text {
-		if len(spellings(r)) > 0 && (last != '\r' || r != '\n') {
+		endsCRLF := last == '\r' && r == '\n'
+		if len(allKeysymsOf(r)) > 0 && !endsCRLF {
 			out = append(out, r)
 		}
 		last = r
@@ -256,44 +282,45 @@ func typed(text string) []rune {
 	return out
 }
 
-// prepare borrows the keycodes that the first characters need, as many as there
-// are, and says how many characters that is good for: at least one.
-func (b *Translator) prepare(runes []rune) int {
-	used := map[Keycode]bool{} // of the spare ones
+// borrowForPrefix borrows keycodes for as many leading runes as the spare keycodes allow. It
+// returns the number of runes that can then be typed, which is at least one.
+func (t *Translator) borrowForPrefix(runes []rune) int {
+	used := map[Keycode]bool{} // the spare keycodes that the prefix needs
 	for i, r := range runes {
-		wanted := spellings(r)
-		w, ok := b.find(wanted, "")
-		if ok && !b.borrowed(w.keycode) {
+		wanted := allKeysymsOf(r)
+		combo, ok := t.findCombination(wanted, "")
+		if ok && !t.isBorrowed(combo.keycode) {
 			continue
 		}
+
 		if ok {
-			b.keep(w.keycode)
+			t.markRecentlyUsed(combo.keycode)
 		} else {
-			if len(used) >= len(b.spare) && !b.room() && i > 0 {
+			if len(used) >= len(t.spare) && !t.hasFreeShiftLevel() && i > 0 {
 				return i
 			}
-			if w, ok = b.borrow(wanted[0]); !ok {
+			if combo, ok = t.borrowKeycode(wanted[0]); !ok {
 				continue
 			}
 		}
-		used[w.keycode] = true
+		used[combo.keycode] = true
 	}
 	return len(runes)
 }
 
-// room reports whether a borrowed keycode has one keysym only.
-func (b *Translator) room() bool {
-	for _, both := range b.given {
-		if both[0] == both[1] {
+// hasFreeShiftLevel reports whether any borrowed keycode has only one keysym.
+func (t *Translator) hasFreeShiftLevel() bool {
+	for _, keysyms := range t.mappings {
+		if keysyms[0] == keysyms[1] {
 			return true
 		}
 	}
 	return false
 }
 
-// keep makes a borrowed keycode the last to be given away.
-func (b *Translator) keep(c Keycode) {
-	if i := slices.Index(b.spare, c); i >= 0 {
-		b.spare = append(slices.Delete(b.spare, i, i+1), c)
+// markRecentlyUsed makes a borrowed keycode the last to be reused.
+func (t *Translator) markRecentlyUsed(c Keycode) {
+	if i := slices.Index(t.spare, c); i >= 0 {
+		t.spare = append(slices.Delete(t.spare, i, i+1), c)
 	}
 }

@@ -1,33 +1,35 @@
 package keys
 
-// Keycodes turns the strokes of Symbolic into presses of the layout's own keys, for a compositor
-// that takes no keysyms and whose keymap cannot be changed. group is the layout in effect. A keysym
-// that no key gives is left out, and complete is then false.
-func (b *Translator) Keycodes(strokes []Stroke, group int) (out []Stroke, complete bool) {
-	b.begin(State{Group: group})
-	b.state.Mods = b.holding()
+// Keycodes turns the keysym strokes that Symbolic produces into presses of the layout's own keys,
+// for a compositor that takes no keysyms and whose keymap cannot be changed. group is the layout in
+// effect. A keysym that no key types is left out, and complete is then false.
+func (t *Translator) Keycodes(strokes []Stroke, group int) (out []Stroke, complete bool) {
+	t.beginStrokes(State{Group: group})
+	t.state.Mods = t.activeModifiers()
+
 	complete = true
 	for _, s := range strokes {
 		if s.Op == Release {
-			b.letGo(func(h held) bool { return h.keysym == s.Keysym })
+			t.releaseMatching(func(p pressedKey) bool { return p.keysym == s.Keysym })
 			continue
 		}
+
 		wanted := []Keysym{withoutNumLock(s.Keysym)}
-		w, found := b.find(wanted, "")
+		combo, found := t.findCombination(wanted, "")
 		switch {
-		case !found || w.locks != 0:
+		case !found || combo.locks != 0:
 			complete = false
-		case flag(s.Keysym) != 0:
-			b.hold(lent, wanted, w.keycode)
+		case modifierFlag(s.Keysym) != 0:
+			t.holdKey(impliedCode, wanted, combo.keycode)
 		default:
-			b.strike(w)
+			t.tapCombination(combo)
 		}
 	}
-	return b.out, complete
+	return t.out, complete
 }
 
-// withoutNumLock replaces a keysym of the keypad by that of the main keys, since the state of Num
-// Lock is unknown.
+// withoutNumLock replaces a keypad keysym with its equivalent on the main keys, since the state of
+// Num Lock is unknown.
 func withoutNumLock(s Keysym) Keysym {
 	const (
 		padHome     = 0xff95
@@ -37,6 +39,7 @@ func withoutNumLock(s Keysym) Keysym {
 		padDelete   = 0xff9f
 		padMultiply = 0xffaa
 	)
+
 	switch {
 	case s >= padHome && s <= padEnd:
 		return s - padHome + home

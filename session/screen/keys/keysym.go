@@ -7,7 +7,7 @@ type Keysym uint32
 
 // The keysyms that this package knows by name.
 const (
-	none         Keysym = 0
+	noSymbol     Keysym = 0
 	isoLevel3    Keysym = 0xfe03
 	isoLevel5    Keysym = 0xfe11
 	backSpace    Keysym = 0xff08
@@ -31,38 +31,45 @@ const (
 	unicodeFirst Keysym = 0x01000000
 )
 
-// keysymOf gives the keysym that layouts made today have for r.
+// keysymOf returns the keysym that modern layouts use for r, or noSymbol if r cannot be typed.
 func keysymOf(r rune) Keysym {
+	isPrintableASCII := r >= 0x20 && r < 0x7f
+	isPrintableLatin1 := r >= 0xa0 && r <= 0xff
+	isControl := r < 0x20 || (r >= 0x7f && r < 0xa0)
+	isSurrogate := r >= 0xd800 && r < 0xe000
+
 	switch {
-	case r >= 0x20 && r < 0x7f || r >= 0xa0 && r <= 0xff:
+	case isPrintableASCII || isPrintableLatin1:
 		return Keysym(r)
 	case r == '\n' || r == '\r':
 		return returnKey
 	case r == '\t':
 		return tab
-	case r < 0x20 || r >= 0x7f && r < 0xa0 || r > unicode.MaxRune || r >= 0xd800 && r < 0xe000:
-		return none
+	case isControl || r > unicode.MaxRune || isSurrogate:
+		return noSymbol
 	}
 	return unicodeFirst | Keysym(r)
 }
 
-// spellings are all keysyms that type r, the usual one first.
-func spellings(r rune) []Keysym {
+// allKeysymsOf returns all keysyms that type r, the usual one first.
+func allKeysymsOf(r rune) []Keysym {
 	first := keysymOf(r)
-	if first == none {
+	if first == noSymbol {
 		return nil
 	}
+
 	out := []Keysym{first}
 	if other := unicodeFirst | Keysym(r); other != first && r >= 0x20 {
 		out = append(out, other)
 	}
-	for _, p := range legacy() {
-		at := p.first
-		for _, one := range p.runes {
-			if one == r && r != ' ' {
-				out = append(out, at)
+
+	for _, p := range legacyKeysyms() {
+		keysym := p.first
+		for _, candidate := range p.runes {
+			if candidate == r && r != ' ' {
+				out = append(out, keysym)
 			}
-			at++
+			keysym++
 		}
 	}
 	return out

@@ -6,35 +6,34 @@ type Keycode = uint8
 // Mods are the eight modifiers of the core protocol as bits.
 type Mods uint8
 
-// The modifiers whose meaning is fixed; that of the others is in the Layout.
+// These modifiers have a fixed meaning. The Layout defines the meaning of the others.
 const (
 	Shift   Mods = 1 << 0
 	Lock    Mods = 1 << 1
 	Control Mods = 1 << 2
 )
 
-// State is a keyboard's at one moment.
+// State is the state of a keyboard at one moment.
 type State struct {
-	// Mods are in effect, Locked are those of them that a key like Caps Lock
-	// holds.
+	// Mods are the modifiers in effect. Locked is the subset that a key such as Caps Lock keeps on.
 	Mods, Locked Mods
 	// Group is the layout in effect, from 0.
 	Group int
 }
 
-// Layout is a keyboard as the server has it. It is read only.
+// Layout is an X server's keymap, indexed by keycode. It is read only.
 type Layout struct {
 	Keys [256]Key
 }
 
 // Key is one key of a Layout.
 type Key struct {
-	// Groups are the key's layouts, none for a key that gives nothing.
+	// Groups holds the key's symbols in each layout. It is empty for a key that types nothing.
 	Groups []Group
-	// Outside is the group that stands for one the key does not have, or -1
-	// where the number is taken modulo.
+	// Outside is the group that is used when the group in effect is out of range. If it is -1, the
+	// group number wraps around.
 	Outside int
-	// Mods is what the key turns on while it is down.
+	// Mods are the modifiers that the key sets while it is down.
 	Mods Mods
 }
 
@@ -44,7 +43,7 @@ type Group struct {
 	Symbols []Keysym
 }
 
-// Type tells which modifiers lead to which level.
+// Type maps combinations of modifiers to a key's shift levels.
 type Type struct {
 	// Mask are the modifiers that matter.
 	Mask    Mods
@@ -57,8 +56,8 @@ type Entry struct {
 	Level int
 }
 
-// level is the one that m leads to.
-func (t *Type) level(m Mods) int {
+// levelFor returns the shift level that the modifiers m select.
+func (t *Type) levelFor(m Mods) int {
 	for _, e := range t.Entries {
 		if e.Mods == m&t.Mask {
 			return e.Level
@@ -67,8 +66,8 @@ func (t *Type) level(m Mods) int {
 	return 0
 }
 
-// group is the key's for the layout in effect.
-func (k *Key) group(g int) (Group, bool) {
+// effectiveGroup returns the key's symbols while layout g is in effect.
+func (k *Key) effectiveGroup(g int) (Group, bool) {
 	n := len(k.Groups)
 	switch {
 	case n == 0:
@@ -82,31 +81,32 @@ func (k *Key) group(g int) (Group, bool) {
 	return k.Groups[g], true
 }
 
-// symbol is what the key gives in state s.
-func (k *Key) symbol(s State) Keysym {
-	g, ok := k.group(s.Group)
+// symbolIn returns the keysym that the key types in state s.
+func (k *Key) symbolIn(s State) Keysym {
+	g, ok := k.effectiveGroup(s.Group)
 	if !ok {
-		return none
+		return noSymbol
 	}
-	if l := g.Type.level(s.Mods); l < len(g.Symbols) {
+	if l := g.Type.levelFor(s.Mods); l < len(g.Symbols) {
 		return g.Symbols[l]
 	}
-	return none
+	return noSymbol
 }
 
-// Gives reports whether a key gives one symbol, and another with Shift.
+// Gives reports whether key c types plain without modifiers, and shifted with Shift.
 func (l *Layout) Gives(c Keycode, plain, shifted Keysym) bool {
-	return l.Keys[c].symbol(State{}) == plain && l.Keys[c].symbol(State{Mods: Shift}) == shifted
+	return l.Keys[c].symbolIn(State{}) == plain && l.Keys[c].symbolIn(State{Mods: Shift}) == shifted
 }
 
-// spare reports whether nothing uses the keycode.
-func (k *Key) spare() bool {
+// isUnused reports whether nothing uses the keycode.
+func (k *Key) isUnused() bool {
 	if k.Mods != 0 {
 		return false
 	}
+
 	for _, g := range k.Groups {
 		for _, s := range g.Symbols {
-			if s != none {
+			if s != noSymbol {
 				return false
 			}
 		}
@@ -114,40 +114,43 @@ func (k *Key) spare() bool {
 	return true
 }
 
-// with gives the keycodes that turn on exactly one modifier, the best first:
-// left before right, and AltGr itself before keys that also switch layouts.
-func (l *Layout) with(bit Mods) (Keycode, bool) {
+// keycodeForModifier returns the best key that sets only the given modifier. It prefers left to
+// right, and AltGr itself to keys that also switch layouts.
+func (l *Layout) keycodeForModifier(bit Mods) (Keycode, bool) {
 	best := Keycode(0)
 	found := false
-	worst := 0
+	bestScore := 0
 	for c := range l.Keys {
 		if l.Keys[c].Mods != bit {
 			continue
 		}
-		n := 1
-		switch l.Keys[c].symbol(State{}) {
+
+		score := 1
+		switch l.Keys[c].symbolIn(State{}) {
 		case shiftL, controlL, altL, superL, isoLevel3:
-			n = 3
+			score = 3
 		case shiftR, controlR, altR, superR, isoLevel5:
-			n = 2
+			score = 2
 		default:
 		}
-		if n > worst {
+
+		if score > bestScore {
 			best = Keycode(c)
 			found = true
-			worst = n
+			bestScore = score
 		}
 	}
 	return best, found
 }
 
-// locking reports whether a modifier is one that a key turns on for good.
-func (l *Layout) locking(bit Mods) bool {
+// isLockModifier reports whether a modifier is Caps Lock or Num Lock, which stay on after a press.
+func (l *Layout) isLockModifier(bit Mods) bool {
 	if bit == Lock {
 		return true
 	}
+
 	for c := range l.Keys {
-		if l.Keys[c].Mods == bit && l.Keys[c].symbol(State{}) == numLock {
+		if l.Keys[c].Mods == bit && l.Keys[c].symbolIn(State{}) == numLock {
 			return true
 		}
 	}

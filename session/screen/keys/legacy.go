@@ -1,16 +1,16 @@
 package keys
 
-// page is a run of the keysyms that had numbers before Unicode did; a blank is
-// none.
-type page struct {
+// keysymRange lists the characters of consecutive keysyms, starting at first, that were numbered
+// before Unicode. A space marks a keysym without a character.
+type keysymRange struct {
 	first Keysym
 	runes string
 }
 
-// legacy are the pages of the X Window System Protocol, appendix A, and of
-// keysymdef.h, which many layouts still speak in.
-func legacy() []page {
-	return []page{
+// legacyKeysyms returns the pre-Unicode keysyms that many layouts still use. They are from the X
+// Window System Protocol, appendix A, and keysymdef.h.
+func legacyKeysyms() []keysymRange {
+	return []keysymRange{
 		{0x01a1, "Ą˘Ł ĽŚ  ŠŞŤŹ ŽŻ ą˛ł ľśˇ šşťź˝žżŔ  Ă ĹĆ Č Ę Ě  ĎĐŃŇ  Ő  ŘŮ Ű  Ţ ŕ  ă ĺć č ę ě  ďđńň  ő  řů ű  ţ˙"},                                                                                                                                                                                                                    // Latin 2
 		{0x02a1, "Ħ    Ĥ  İ ĞĴ    ħ    ĥ  ı ğĵ        ĊĈ              Ġ  Ĝ    ŬŜ      ċĉ              ġ  ĝ    ŭŝ"},                                                                                                                                                                                                                     // Latin 3
 		{0x03a2, "ĸŖ ĨĻ   ĒĢŦ      ŗ ĩļ   ēģŧŊ ŋĀ      Į    Ė  Ī ŅŌĶ     Ų   ŨŪ ā      į    ė  ī ņōķ     ų   ũū"},                                                                                                                                                                                                                      // Latin 4

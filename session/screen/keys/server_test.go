@@ -42,7 +42,7 @@ func newServer(t testing.TB, layout string) *server {
 func (s *server) state() State {
 	m := s.locks
 	for c := range s.down {
-		if !s.layout.locking(s.layout.Keys[c].Mods) {
+		if !s.layout.isLockModifier(s.layout.Keys[c].Mods) {
 			m |= s.layout.Keys[c].Mods
 		}
 	}
@@ -56,7 +56,7 @@ func char(s Keysym) rune {
 		return rune(s)
 	case s >= 0xff80 && s < 0xffbe:
 		for r := ' '; r < 0x7f; r++ {
-			if onKeypad(r) == s {
+			if keypadKeysym(r) == s {
 				return r
 			}
 		}
@@ -68,7 +68,7 @@ func char(s Keysym) rune {
 	case s == tab:
 		return '\t'
 	}
-	for _, p := range legacy() {
+	for _, p := range legacyKeysyms() {
 		at := p.first
 		for _, r := range p.runes {
 			if at == s && r != ' ' {
@@ -112,8 +112,8 @@ func (s *server) press(c Keycode) {
 	if k.Mods != 0 {
 		return
 	}
-	r := char(k.symbol(st))
-	g, _ := k.group(st.Group)
+	r := char(k.symbolIn(st))
+	g, _ := k.effectiveGroup(st.Group)
 	if st.Mods&Lock != 0 && r != 0 && g.Type.Mask&Lock == 0 {
 		r = unicode.ToUpper(r)
 	}
@@ -127,7 +127,7 @@ func (s *server) press(c Keycode) {
 		}
 	}
 	if r == 0 {
-		fmt.Fprintf(&s.typed, "%s<%04x>", word, uint32(k.symbol(st)))
+		fmt.Fprintf(&s.typed, "%s<%04x>", word, uint32(k.symbolIn(st)))
 		return
 	}
 	s.typed.WriteString(word + string(r))
@@ -149,7 +149,7 @@ type browser struct {
 func levels() []Flags { return []Flags{0, FlagShift, FlagAltGr, FlagShift | FlagAltGr} }
 
 func (w browser) key(code string, f Flags) (string, bool) {
-	c, _ := place(code)
+	c, _ := physicalKeycode(code)
 	m := Mods(0)
 	if f&FlagShift != 0 {
 		m |= Shift
@@ -160,7 +160,7 @@ func (w browser) key(code string, f Flags) (string, bool) {
 	if w.caps {
 		m |= Lock
 	}
-	s := w.layout.Keys[c].symbol(State{Mods: m})
+	s := w.layout.Keys[c].symbolIn(State{Mods: m})
 	if s >= 0xfe50 && s < 0xfe90 {
 		return "Dead", true
 	}
@@ -207,7 +207,7 @@ func writing() []string {
 		}
 	}
 	out = append(out, "Minus", "Equal", "BracketLeft", "BracketRight", "Semicolon", "Quote", "Backquote", "Backslash", "Comma", "Period", "Slash")
-	return slices.DeleteFunc(out, func(code string) bool { _, ok := place(code); return !ok })
+	return slices.DeleteFunc(out, func(code string) bool { _, ok := physicalKeycode(code); return !ok })
 }
 
 // script runs lines "+Code Key" (down), "-Code Key" (up), with the flags that

@@ -5,24 +5,27 @@ import (
 	"strings"
 )
 
-// Special reads a combination by its name, "ctrl-alt-del", as the events that
-// a browser cannot give: its system keeps them to itself.
+// Special returns the key events for a named combination such as "ctrl-alt-del", and reports
+// whether the name is valid. A browser cannot capture such keys, because its system intercepts
+// them.
 func Special(name string) ([]Event, bool) {
 	words := strings.Split(name, "-")
 	if name == "" || len(words) > 5 {
 		return nil, false
 	}
+
 	var down []Event
 	var flags Flags
 	for i, w := range words {
 		code, key, flag := specialKey(w)
-		last := i == len(words)-1
-		if code == "" || !last && flag == 0 {
+		needsModifier := i < len(words)-1
+		if code == "" || (needsModifier && flag == 0) {
 			return nil, false
 		}
 		flags |= flag
 		down = append(down, Event{Code: "special " + code, Key: key, Down: true, Flags: flags})
 	}
+
 	out := slices.Clone(down)
 	for i := len(down) - 1; i >= 0; i-- {
 		e := down[i]
@@ -32,7 +35,8 @@ func Special(name string) ([]Event, bool) {
 	return out, true
 }
 
-// specialKey gives a browser's words for one key.
+// specialKey returns the browser's code and key for one part of a combination's name, and its flag
+// if it is a modifier. code is empty for an unknown part.
 func specialKey(w string) (code, key string, flag Flags) {
 	switch w {
 	case "ctrl":
@@ -74,13 +78,15 @@ func specialKey(w string) (code, key string, flag Flags) {
 		name := "Arrow" + strings.ToUpper(w[:1]) + w[1:]
 		return name, name, 0
 	}
+
 	if len(w) == 1 && w[0] >= 'a' && w[0] <= 'z' {
 		return "Key" + strings.ToUpper(w), w, 0
 	}
 	if len(w) == 1 && w[0] >= '0' && w[0] <= '9' {
 		return "Digit" + w, w, 0
 	}
-	if len(w) >= 2 && len(w) <= 3 && w[0] == 'f' && strings.Trim(w[1:], "0123456789") == "" {
+	hasFunctionPrefix := len(w) >= 2 && len(w) <= 3 && w[0] == 'f'
+	if hasFunctionPrefix && strings.Trim(w[1:], "0123456789") == "" {
 		return "F" + w[1:], "F" + w[1:], 0
 	}
 	return "", "", 0

@@ -10,73 +10,77 @@ import (
 // itself, as RFB servers do. Only modifiers stay down. Any other key is pressed and
 // released at once, and repeats as the browser repeats it, so a lost link types nothing.
 // Its strokes have a Keysym and no Keycode. The zero value holds nothing.
-type Symbolic struct{ held []Keysym }
+type Symbolic struct{ modifiers []Keysym }
 
-// Key gives what to do for e.
+// Key returns the strokes for a browser's key event.
 func (k *Symbolic) Key(e Event) []Stroke {
 	s := symbolOf(e)
-	own := flag(s)
+	ownFlag := modifierFlag(s)
 	if !e.Down {
-		return k.release(own)
+		return k.releaseModifiers(ownFlag)
 	}
-	flags := e.Flags | own
-	if flags&FlagAltGr != 0 { // which some systems make of Ctrl and Alt
+
+	flags := e.Flags | ownFlag
+	if flags&FlagAltGr != 0 { // some systems report AltGr as Ctrl and Alt
 		flags &^= FlagControl | FlagAlt
 	}
-	out := k.release(^flags)
+
+	out := k.releaseModifiers(^flags)
 	for _, m := range []Keysym{shiftL, controlL, altL, superL} {
-		if flags&flag(m) != 0 && !slices.Contains(k.held, m) {
-			k.held = append(k.held, m)
+		if flags&modifierFlag(m) != 0 && !slices.Contains(k.modifiers, m) {
+			k.modifiers = append(k.modifiers, m)
 			out = append(out, Stroke{Op: Press, Keysym: m})
 		}
 	}
-	if s == none || own != 0 {
+
+	if s == noSymbol || ownFlag != 0 {
 		return out
 	}
 	return append(out, Stroke{Op: Press, Keysym: s}, Stroke{Op: Release, Keysym: s})
 }
 
-// Text types a text as it stands.
+// Text returns the strokes that release the modifiers and type text.
 func (k *Symbolic) Text(text string) []Stroke {
 	out := k.Release()
-	for _, r := range typed(text) {
-		s := oldestSpelling(r)
+	for _, r := range typableRunes(text) {
+		s := oldestKeysymOf(r)
 		out = append(out, Stroke{Op: Press, Keysym: s}, Stroke{Op: Release, Keysym: s})
 	}
 	return out
 }
 
-// Release lets go of everything.
-func (k *Symbolic) Release() []Stroke { return k.release(^Flags(0)) }
+// Release returns the strokes that release all held modifiers.
+func (k *Symbolic) Release() []Stroke { return k.releaseModifiers(^Flags(0)) }
 
-func (k *Symbolic) release(which Flags) (out []Stroke) {
+func (k *Symbolic) releaseModifiers(which Flags) (out []Stroke) {
 	var kept []Keysym
-	for _, m := range k.held {
-		if flag(m)&which == 0 {
+	for _, m := range k.modifiers {
+		if modifierFlag(m)&which == 0 {
 			kept = append(kept, m)
 		} else {
 			out = append(out, Stroke{Op: Release, Keysym: m})
 		}
 	}
-	k.held = kept
+	k.modifiers = kept
 	return out
 }
 
 func symbolOf(e Event) Keysym {
-	if all := named(e.Key, e.Code); len(all) > 0 {
+	if all := namedKeysyms(e.Key, e.Code); len(all) > 0 {
 		return all[0]
 	}
-	r := character(e.Key)
+
+	r := singleRune(e.Key)
 	letter, ok := strings.CutPrefix(e.Code, "Key")
 	if ok && r > unicode.MaxASCII && e.Flags&(FlagControl|FlagAltGr) == FlagControl {
-		r = unicode.ToLower(character(letter)) // Ctrl-C on a Cyrillic keyboard
+		r = unicode.ToLower(singleRune(letter)) // Ctrl-C on a Cyrillic keyboard
 	}
-	return oldestSpelling(r)
+	return oldestKeysymOf(r)
 }
 
-// oldestSpelling is the keysym for r that most servers know, or none.
-func oldestSpelling(r rune) Keysym {
-	for _, s := range spellings(r) {
+// oldestKeysymOf returns the keysym for r that most servers know, or noSymbol.
+func oldestKeysymOf(r rune) Keysym {
+	for _, s := range allKeysymsOf(r) {
 		if s < unicodeFirst {
 			return s
 		}

@@ -19,9 +19,9 @@ const (
 	FlagNumLock
 )
 
-// Event is a key's of a browser that went down, goes on being down, or came up.
+// Event is a browser's report that a key was pressed, is repeating, or was released.
 type Event struct {
-	// Code and Key are KeyboardEvent's.
+	// Code is KeyboardEvent.code, the physical key. Key is KeyboardEvent.key, what the key types.
 	Code, Key string
 	Down      bool
 	Flags     Flags
@@ -31,242 +31,253 @@ type Event struct {
 type Op uint8
 
 const (
-	// Press and Release are of Keycode.
+	// Press and Release press and release Keycode.
 	Press Op = iota
 	Release
-	// SetLocks turns the locks in Mods on where they are in On, else off.
+	// SetLocks sets the locking modifiers in Mods to the values that they have in On.
 	SetLocks
-	// Map gives Keycode the Keysym, and Shifted with Shift.
+	// Map makes Keycode type Keysym, or Shifted with Shift.
 	Map
 )
 
-// Stroke is one thing to do, in order.
+// Stroke is one operation on the server's keyboard. Strokes must be applied in order.
 type Stroke struct {
 	Op       Op
 	Keycode  Keycode
 	Keysym   Keysym
 	Shifted  Keysym
 	Mods, On Mods
-	// Again says of a Map that the keycode meant something else before: programs
-	// must have read what was typed with it.
+	// Again marks a Map that replaces an earlier mapping. Programs must first have read the key
+	// events that used the earlier one.
 	Again bool
 }
 
-// Bounds: more keys than fingers, and what a server may have to spare.
+// maxHeld limits the keys that are down at once, and maxSpare the unused keycodes that may be
+// borrowed for characters that the layout lacks.
 const (
 	maxHeld  = 32
 	maxSpare = 64
 )
 
-// Translator is one viewer's hands on one keyboard. It is not safe for concurrent
-// use.
+// Translator turns one viewer's key events into strokes for a server's keyboard, and tracks which
+// keys are down. It is not safe for concurrent use.
 type Translator struct {
-	layout Layout
-	held   []held
-	rest   []held                // modifiers that are up while the viewer is silent
-	spare  []Keycode             // the least recently used first
-	given  map[Keycode][2]Keysym // what spare ones were mapped to, with Shift the second
-	locks  Mods                  // what locking modifiers there are
-	shifts map[Mods]Keycode      // ... and what to press for the others
-	out    []Stroke              // of the call under way
-	state  State                 // ... as it will be after out
+	layout       Layout
+	pressed      []pressedKey
+	suspended    []pressedKey          // modifiers that Rest released while the viewer is silent
+	spare        []Keycode             // keycodes to borrow, the least recently used first
+	mappings     map[Keycode][2]Keysym // the plain and shifted keysyms of borrowed keycodes
+	locks        Mods                  // the layout's locking modifiers
+	modifierKeys map[Mods]Keycode      // the key to press for each other modifier
+	out          []Stroke              // the result of the current call
+	state        State                 // the keyboard's state after out is applied
 }
 
-// held is a key that is down, by the code that the browser has for it.
-type held struct {
+// pressedKey is a key that is down in the browser, identified by its KeyboardEvent.code.
+type pressedKey struct {
 	code    string
-	keycode Keycode // 0: it was pressed and let go at once
-	keysym  Keysym  // what it was taken for
-	// again is what to look for when such a key repeats.
-	again []Keysym
+	keycode Keycode // 0 if the key was only tapped on the server
+	keysym  Keysym  // the keysym that the key stands for
+	// repeatKeysyms is what to type when a tapped key repeats.
+	repeatKeysyms []Keysym
 }
 
-// lent is the code of a modifier that a browser never said went down.
-const lent = " "
+// impliedCode is the code of a modifier that is down although the browser reported no press.
+const impliedCode = " "
 
-// NewTranslator has nothing held.
+// NewTranslator returns a translator for a layout, with no key down.
 func NewTranslator(l Layout) *Translator {
-	b := &Translator{given: map[Keycode][2]Keysym{}}
-	b.SetLayout(l)
-	return b
+	t := &Translator{mappings: map[Keycode][2]Keysym{}}
+	t.SetLayout(l)
+	return t
 }
 
-// SetLayout takes the keyboard as it is by now. Keycodes that were mapped stay
-// so where l has them.
-func (b *Translator) SetLayout(l Layout) {
-	b.layout = l
-	for c, both := range b.given {
-		if !l.Gives(c, both[0], both[1]) {
-			delete(b.given, c)
+// SetLayout replaces the layout. Borrowed keycodes stay borrowed if l still has their mapping.
+func (t *Translator) SetLayout(l Layout) {
+	t.layout = l
+	for c, keysyms := range t.mappings {
+		if !l.Gives(c, keysyms[0], keysyms[1]) {
+			delete(t.mappings, c)
 		}
 	}
-	b.spare = slices.DeleteFunc(b.spare, func(c Keycode) bool { return !b.borrowed(c) && !l.Keys[c].spare() })
-	for c := 255; c >= 8 && len(b.spare) < maxSpare; c-- {
-		if k := Keycode(c); l.Keys[c].spare() && !slices.Contains(b.spare, k) {
-			b.spare = append(b.spare, k)
+
+	t.spare = slices.DeleteFunc(t.spare, func(c Keycode) bool { return !t.isBorrowed(c) && !l.Keys[c].isUnused() })
+	for c := 255; c >= 8 && len(t.spare) < maxSpare; c-- {
+		if k := Keycode(c); l.Keys[c].isUnused() && !slices.Contains(t.spare, k) {
+			t.spare = append(t.spare, k)
 		}
 	}
-	b.locks = 0
-	b.shifts = map[Mods]Keycode{}
+
+	t.locks = 0
+	t.modifierKeys = map[Mods]Keycode{}
 	for i := range 8 {
 		bit := Mods(1) << i
-		if l.locking(bit) {
-			b.locks |= bit
-		} else if c, ok := l.with(bit); ok {
-			b.shifts[bit] = c
+		if l.isLockModifier(bit) {
+			t.locks |= bit
+		} else if c, ok := l.keycodeForModifier(bit); ok {
+			t.modifierKeys[bit] = c
 		}
 	}
 }
 
-// Mapped are the keycodes that were given a keysym, for the end.
-func (b *Translator) Mapped() []Keycode {
-	return slices.Sorted(maps.Keys(b.given))
+// Mapped returns the borrowed keycodes, which the caller unmaps when the session ends.
+func (t *Translator) Mapped() []Keycode {
+	return slices.Sorted(maps.Keys(t.mappings))
 }
 
-func (b *Translator) borrowed(c Keycode) bool {
-	_, yes := b.given[c]
-	return yes
+func (t *Translator) isBorrowed(c Keycode) bool {
+	_, ok := t.mappings[c]
+	return ok
 }
 
-func (b *Translator) begin(s State) {
-	b.out = nil
-	b.state = s
+func (t *Translator) beginStrokes(s State) {
+	t.out = nil
+	t.state = s
 }
 
-// Release lets go of everything.
-func (b *Translator) Release() []Stroke {
-	b.out = nil
-	b.rest = nil
-	b.letGo(func(held) bool { return true })
-	return b.out
+// Release returns the strokes that release all keys.
+func (t *Translator) Release() []Stroke {
+	t.out = nil
+	t.suspended = nil
+	t.releaseMatching(func(pressedKey) bool { return true })
+	return t.out
 }
 
-// letGo releases the keys that which names.
-func (b *Translator) letGo(which func(held) bool) {
-	for i := len(b.held) - 1; i >= 0; i-- {
-		h := b.held[i]
-		if !which(h) {
+// releaseMatching releases the pressed keys that match, the latest first.
+func (t *Translator) releaseMatching(matches func(pressedKey) bool) {
+	for i := len(t.pressed) - 1; i >= 0; i-- {
+		p := t.pressed[i]
+		if !matches(p) {
 			continue
 		}
-		b.held = slices.Delete(b.held, i, i+1)
-		b.up(h.keycode)
+		t.pressed = slices.Delete(t.pressed, i, i+1)
+		t.releaseKeycode(p.keycode)
 	}
 }
 
-// up releases a keycode that no other held key shares.
-func (b *Translator) up(c Keycode) {
-	if c == 0 || slices.ContainsFunc(b.held, func(h held) bool { return h.keycode == c }) {
+// releaseKeycode releases a keycode unless another pressed key shares it.
+func (t *Translator) releaseKeycode(c Keycode) {
+	if c == 0 || slices.ContainsFunc(t.pressed, func(p pressedKey) bool { return p.keycode == c }) {
 		return
 	}
-	b.out = append(b.out, Stroke{Op: Release, Keycode: c})
-	b.state.Mods &^= b.layout.Keys[c].Mods &^ b.holding()
+	t.out = append(t.out, Stroke{Op: Release, Keycode: c})
+	t.state.Mods &^= t.layout.Keys[c].Mods &^ t.activeModifiers()
 }
 
-// holding are the modifiers that held keys turn on, and locks.
-func (b *Translator) holding() Mods {
-	m := b.state.Locked
-	for _, h := range b.held {
-		if h.keycode != 0 {
-			m |= b.layout.Keys[h.keycode].Mods &^ b.locks
+// activeModifiers returns the modifiers that are locked, or set by pressed keys.
+func (t *Translator) activeModifiers() Mods {
+	m := t.state.Locked
+	for _, p := range t.pressed {
+		if p.keycode != 0 {
+			m |= t.layout.Keys[p.keycode].Mods &^ t.locks
 		}
 	}
 	return m
 }
 
-// Key gives what to do for e. s is the keyboard's state just now.
-func (b *Translator) Key(e Event, s State) []Stroke {
-	b.begin(s)
-	if e.Code == "" { // a keyboard on a screen has no places
+// Key returns the strokes for a browser's key event. s is the keyboard's current state.
+func (t *Translator) Key(e Event, s State) []Stroke {
+	t.beginStrokes(s)
+	if e.Code == "" { // an on-screen keyboard has no physical keys
 		e.Code = " " + e.Key
 	}
-	b.rest = slices.DeleteFunc(b.rest, func(h held) bool {
+
+	t.suspended = slices.DeleteFunc(t.suspended, func(p pressedKey) bool {
 		if e.Down {
-			return flag(h.keysym)&e.Flags == 0
+			return modifierFlag(p.keysym)&e.Flags == 0
 		}
-		return h.code == e.Code
+		return p.code == e.Code
 	})
 	if e.Down {
-		b.wake()
+		t.restoreModifiers()
 	}
-	i := slices.IndexFunc(b.held, func(h held) bool { return h.code == e.Code })
+
+	i := slices.IndexFunc(t.pressed, func(p pressedKey) bool { return p.code == e.Code })
 	switch {
 	case !e.Down && i >= 0:
-		h := b.held[i]
-		b.letGo(func(o held) bool { return o.code == e.Code })
-		if h.keysym == superL || h.keysym == superR {
-			// A Mac's browser does not say when keys come up that went down
-			// while Meta was held.
-			b.letGo(func(o held) bool { return flag(o.keysym) == 0 })
+		p := t.pressed[i]
+		t.releaseMatching(func(o pressedKey) bool { return o.code == e.Code })
+		if p.keysym == superL || p.keysym == superR {
+			// Browsers on a Mac do not report the release of keys that were pressed while Meta was
+			// held.
+			t.releaseMatching(func(o pressedKey) bool { return modifierFlag(o.keysym) == 0 })
 		}
-	case !e.Down: // of a modifier that was lent, or that another key stands for
-		if own := named(e.Key, e.Code); len(own) > 0 && flag(own[0]) != 0 {
-			b.letGo(func(o held) bool { return flag(o.keysym) == flag(own[0]) && o.code == lent })
+	case !e.Down: // may release a modifier whose press was only implied
+		if keysyms := namedKeysyms(e.Key, e.Code); len(keysyms) > 0 && modifierFlag(keysyms[0]) != 0 {
+			t.releaseMatching(func(o pressedKey) bool {
+				return modifierFlag(o.keysym) == modifierFlag(keysyms[0]) && o.code == impliedCode
+			})
 		}
-	case i >= 0 && b.held[i].keycode != 0: // the server repeats it
+	case i >= 0 && t.pressed[i].keycode != 0: // the server repeats it
 	case i >= 0:
-		b.tap(b.held[i].again, e)
+		t.repeatTap(t.pressed[i].repeatKeysyms, e)
 	default:
-		b.down(e)
+		t.handleKeyDown(e)
 	}
-	return b.out
+	return t.out
 }
 
-// down presses a key that was up.
-func (b *Translator) down(e Event) {
-	wanted := b.wanted(e)
-	if len(wanted) == 0 && !unknown(e.Key) || len(b.held) >= maxHeld {
+// handleKeyDown presses a key that was up.
+func (t *Translator) handleKeyDown(e Event) {
+	wanted := t.wantedKeysyms(e)
+	typesNothing := len(wanted) == 0 && !isUnidentified(e.Key)
+	if typesNothing || len(t.pressed) >= maxHeld {
 		return
 	}
-	own := Flags(0)
+
+	ownFlag := Flags(0)
 	if len(wanted) > 0 {
-		own = flag(wanted[0])
+		ownFlag = modifierFlag(wanted[0])
 	}
-	b.agree(e.Flags | own)
-	if own != 0 {
-		b.hold(e.Code, wanted, b.modifier(e.Code, wanted))
+	t.syncModifiers(e.Flags | ownFlag)
+	if ownFlag != 0 {
+		t.holdKey(e.Code, wanted, t.findModifierKey(e.Code, wanted))
 		return
 	}
-	b.lend(e.Flags)
-	shortcut := b.state.Mods&^b.locks&b.acting() != 0
+
+	t.pressImpliedModifiers(e.Flags)
+	shortcut := t.state.Mods&^t.locks&t.shortcutModifiers() != 0
 	if len(wanted) > 0 {
-		if w, ok := b.find(wanted, e.Code); ok {
-			b.play(w, e, wanted)
+		if combo, ok := t.findCombination(wanted, e.Code); ok {
+			t.pressCombination(combo, e, wanted)
 			return
 		}
 	}
-	c, placed := place(e.Code)
-	placed = placed && len(b.layout.Keys[c].Groups) > 0
+
+	c, hasPhysical := physicalKeycode(e.Code)
+	hasPhysical = hasPhysical && len(t.layout.Keys[c].Groups) > 0
 	switch {
-	case placed && (shortcut || len(wanted) == 0):
-		b.hold(e.Code, wanted, c)
+	case hasPhysical && (shortcut || len(wanted) == 0):
+		t.holdKey(e.Code, wanted, c)
 	case len(wanted) > 0:
-		if w, ok := b.borrow(wanted[0]); ok {
-			b.play(w, e, wanted)
+		if combo, ok := t.borrowKeycode(wanted[0]); ok {
+			t.pressCombination(combo, e, wanted)
 		}
 	}
 }
 
-// unknown reports whether a browser could not say what a key types.
-func unknown(key string) bool { return key == "" || key == "Unidentified" }
+// isUnidentified reports whether a browser could not say what a key types.
+func isUnidentified(key string) bool { return key == "" || key == "Unidentified" }
 
-// wanted are the keysyms that would do, the best first.
-func (b *Translator) wanted(e Event) []Keysym {
-	r := character(e.Key)
+// wantedKeysyms returns the keysyms that are acceptable for an event, the best first.
+func (t *Translator) wantedKeysyms(e Event) []Keysym {
+	r := singleRune(e.Key)
 	if r == 0 {
-		return named(e.Key, e.Code)
+		return namedKeysyms(e.Key, e.Code)
 	}
+
 	var out []Keysym
 	if len(e.Code) > 6 && e.Code[:6] == "Numpad" {
-		if s := onKeypad(r); s != none {
+		if s := keypadKeysym(r); s != noSymbol {
 			out = append(out, s)
 		}
 	}
-	return append(out, spellings(r)...)
+	return append(out, allKeysymsOf(r)...)
 }
 
-// flag is what a browser calls a modifier's keysym, 0 where it is none that is
-// held.
-func flag(s Keysym) Flags {
+// modifierFlag returns the browser's flag for a modifier's keysym. It returns 0 for locks and for
+// all other keys.
+func modifierFlag(s Keysym) Flags {
 	switch s {
 	case shiftL, shiftR:
 		return FlagShift
@@ -283,55 +294,58 @@ func flag(s Keysym) Flags {
 	}
 }
 
-// agree lets go of the modifiers that the browser says are up, and sets Caps
-// Lock as it is there.
-func (b *Translator) agree(f Flags) {
-	b.letGo(func(h held) bool { return flag(h.keysym) != 0 && flag(h.keysym)&f == 0 })
+// syncModifiers releases the modifiers that are up in the browser, and copies its Caps Lock.
+func (t *Translator) syncModifiers(f Flags) {
+	t.releaseMatching(func(p pressedKey) bool { return modifierFlag(p.keysym) != 0 && modifierFlag(p.keysym)&f == 0 })
+
 	on := Mods(0)
 	if f&FlagCapsLock != 0 {
 		on = Lock
 	}
-	if on != b.state.Locked&Lock {
-		b.setLocks(Lock, on)
+	if on != t.state.Locked&Lock {
+		t.setLocks(Lock, on)
 	}
 }
 
-// acting are the modifiers that make a key a shortcut.
-func (b *Translator) acting() Mods {
+// shortcutModifiers returns the modifiers that make a key a shortcut: Ctrl, Alt and Super.
+func (t *Translator) shortcutModifiers() Mods {
 	m := Control
-	for c := range b.layout.Keys {
-		if s := b.layout.Keys[c].symbol(State{}); s == altL || s == superL {
-			m |= b.layout.Keys[c].Mods
+	for c := range t.layout.Keys {
+		if s := t.layout.Keys[c].symbolIn(State{}); s == altL || s == superL {
+			m |= t.layout.Keys[c].Mods
 		}
 	}
 	return m
 }
 
-// lend presses Ctrl, Alt and Meta that the browser says are down although it
-// never told: the page had not the focus yet. The next event that says they
-// are up lets go of them.
-func (b *Translator) lend(f Flags) {
-	if f&FlagAltGr != 0 { // which some systems make of Ctrl and Alt
+// pressImpliedModifiers presses Ctrl, Alt and Meta if the flags show them down although no press
+// was reported, because the page did not have the focus yet. The next event that shows them up
+// releases them.
+func (t *Translator) pressImpliedModifiers(f Flags) {
+	if f&FlagAltGr != 0 { // some systems report AltGr as Ctrl and Alt
 		return
 	}
-	for _, one := range []struct {
+
+	for _, m := range []struct {
 		flag   Flags
 		keysym Keysym
 	}{{FlagControl, controlL}, {FlagAlt, altL}, {FlagMeta, superL}} {
-		if f&one.flag != 0 && !slices.ContainsFunc(b.held, func(h held) bool { return flag(h.keysym) == one.flag }) {
-			b.hold(lent, []Keysym{one.keysym}, b.modifier("", []Keysym{one.keysym}))
+		if f&m.flag != 0 && !slices.ContainsFunc(t.pressed, func(p pressedKey) bool { return modifierFlag(p.keysym) == m.flag }) {
+			t.holdKey(impliedCode, []Keysym{m.keysym}, t.findModifierKey("", []Keysym{m.keysym}))
 		}
 	}
 }
 
-// modifier is the key that has one of the keysyms, at its place if it can be.
-func (b *Translator) modifier(code string, wanted []Keysym) Keycode {
-	if c, ok := place(code); ok && slices.Contains(wanted, b.layout.Keys[c].symbol(State{Group: b.state.Group})) {
+// findModifierKey returns a key with one of the wanted keysyms, or 0. It prefers the physical key
+// that code names.
+func (t *Translator) findModifierKey(code string, wanted []Keysym) Keycode {
+	if c, ok := physicalKeycode(code); ok && slices.Contains(wanted, t.layout.Keys[c].symbolIn(State{Group: t.state.Group})) {
 		return c
 	}
+
 	for _, s := range wanted {
-		for c := range b.layout.Keys {
-			if k := &b.layout.Keys[c]; k.Mods != 0 && k.symbol(State{Group: b.state.Group}) == s {
+		for c := range t.layout.Keys {
+			if k := &t.layout.Keys[c]; k.Mods != 0 && k.symbolIn(State{Group: t.state.Group}) == s {
 				return Keycode(c)
 			}
 		}
@@ -339,67 +353,69 @@ func (b *Translator) modifier(code string, wanted []Keysym) Keycode {
 	return 0
 }
 
-func (b *Translator) press(c Keycode) {
-	b.out = append(b.out, Stroke{Op: Press, Keycode: c})
-	b.state.Mods |= b.layout.Keys[c].Mods &^ b.locks
+func (t *Translator) pressKeycode(c Keycode) {
+	t.out = append(t.out, Stroke{Op: Press, Keycode: c})
+	t.state.Mods |= t.layout.Keys[c].Mods &^ t.locks
 }
 
-// hold presses a key until its code comes up.
-func (b *Translator) hold(code string, wanted []Keysym, c Keycode) {
+// holdKey presses keycode c until the browser releases the key named by code.
+func (t *Translator) holdKey(code string, wanted []Keysym, c Keycode) {
 	if c == 0 {
 		return
 	}
-	if i := slices.IndexFunc(b.held, func(h held) bool { return h.keycode == c }); i >= 0 {
-		if b.layout.Keys[c].Mods == 0 { // two places that mean one key: it is struck twice
-			b.held = slices.Delete(b.held, i, i+1)
-			b.up(c)
+
+	if i := slices.IndexFunc(t.pressed, func(p pressedKey) bool { return p.keycode == c }); i >= 0 {
+		if t.layout.Keys[c].Mods == 0 { // two browser keys share this keycode, so it is pressed a second time
+			t.pressed = slices.Delete(t.pressed, i, i+1)
+			t.releaseKeycode(c)
 		}
 	}
-	h := held{code: code, keycode: c, again: wanted}
+
+	p := pressedKey{code: code, keycode: c, repeatKeysyms: wanted}
 	if len(wanted) > 0 {
-		h.keysym = wanted[0]
+		p.keysym = wanted[0]
 	}
-	b.press(c)
-	b.held = append(b.held, h)
+	t.pressKeycode(c)
+	t.pressed = append(t.pressed, p)
 }
 
 // Repeats reports whether a key is down that the server repeats.
-func (b *Translator) Repeats() bool {
-	return slices.ContainsFunc(b.held, func(h held) bool { return h.keycode != 0 && flag(h.keysym) == 0 })
+func (t *Translator) Repeats() bool {
+	return slices.ContainsFunc(t.pressed, func(p pressedKey) bool { return p.keycode != 0 && modifierFlag(p.keysym) == 0 })
 }
 
 // Holds reports whether any key is down.
-func (b *Translator) Holds() bool {
-	return slices.ContainsFunc(b.held, func(h held) bool { return h.keycode != 0 })
+func (t *Translator) Holds() bool {
+	return slices.ContainsFunc(t.pressed, func(p pressedKey) bool { return p.keycode != 0 })
 }
 
-// Rest lets go of everything, for a viewer that is silent. What it does next
-// finds the modifiers down again that it holds by then.
-func (b *Translator) Rest() []Stroke {
-	rest := slices.DeleteFunc(slices.Clone(b.held), func(h held) bool { return flag(h.keysym) == 0 || h.code == lent })
-	out := b.Release()
-	b.rest = rest
+// Rest releases all keys because the viewer is silent. The modifiers that the viewer still holds
+// are pressed again with its next input.
+func (t *Translator) Rest() []Stroke {
+	modifiers := slices.DeleteFunc(slices.Clone(t.pressed), func(p pressedKey) bool { return modifierFlag(p.keysym) == 0 || p.code == impliedCode })
+	out := t.Release()
+	t.suspended = modifiers
 	return out
 }
 
-// Wake presses what rests: before a button, or the wheel. Keys do so by
-// themselves.
-func (b *Translator) Wake() []Stroke {
-	b.out = nil
-	b.wake()
-	return b.out
+// Wake presses the modifiers that Rest released. Call it before a button or wheel event; Key does
+// the same by itself.
+func (t *Translator) Wake() []Stroke {
+	t.out = nil
+	t.restoreModifiers()
+	return t.out
 }
 
-func (b *Translator) wake() {
-	for _, h := range b.rest {
-		b.hold(h.code, h.again, h.keycode)
+func (t *Translator) restoreModifiers() {
+	for _, p := range t.suspended {
+		t.holdKey(p.code, p.repeatKeysyms, p.keycode)
 	}
-	b.rest = nil
+	t.suspended = nil
 }
 
-// Calm lets go of the keys that the server repeats.
-func (b *Translator) Calm() []Stroke {
-	b.out = nil
-	b.letGo(func(h held) bool { return flag(h.keysym) == 0 })
-	return b.out
+// Calm releases the keys that the server auto-repeats, and leaves the modifiers down.
+func (t *Translator) Calm() []Stroke {
+	t.out = nil
+	t.releaseMatching(func(p pressedKey) bool { return modifierFlag(p.keysym) == 0 })
+	return t.out
 }

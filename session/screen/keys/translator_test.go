@@ -39,8 +39,8 @@ func TestEveryKeyOnEveryLayout(t *testing.T) {
 							if got != want && got != want+want {
 								t.Errorf("%s with %b, %q: typed %q", code, f, key, got)
 							}
-							if len(s.down) > 0 || len(b.held) > 0 {
-								t.Fatalf("%s with %b: still down: %v, %v", code, f, s.down, b.held)
+							if len(s.down) > 0 || len(b.pressed) > 0 {
+								t.Fatalf("%s with %b: still down: %v, %v", code, f, s.down, b.pressed)
 							}
 						}
 					}
@@ -65,7 +65,7 @@ func TestSamePlace(t *testing.T) {
 				if !ok || key == "Dead" {
 					continue
 				}
-				c, _ := place(code)
+				c, _ := physicalKeycode(code)
 				var all []Stroke
 				for _, e := range w.events(code, key, f) {
 					strokes := b.Key(e, s.state())
