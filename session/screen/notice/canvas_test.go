@@ -10,9 +10,9 @@ func TestLongWordsFit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := Style{14, false, ink()}
+	s := Style{14, false, textColour()}
 	for _, words := range []string{"", "short", strings.Repeat("W", 300), strings.Repeat("word ", 80), "漢字 \u202e מרחב"} {
-		lines, err := c.wrap(s, words, 300, 3)
+		lines, err := c.wrapText(s, words, 300, 3)
 		if err != nil || len(lines) > 3 {
 			t.Fatalf("%q: %d lines, %v", words, len(lines), err)
 		}

@@ -11,38 +11,39 @@ import (
 )
 
 const (
-	// askWidth and askHeight are a question's, in units.
-	askWidth, askHeight = 520, 286
-	// Armed is how long a question is shown before it takes an answer: who types
-	// or clicks just then means something else.
+	// The size of the dialog is in units, which are pixels at about 96 dots per inch.
+	dialogWidth, dialogHeight = 520, 286
+	// Armed is how long the dialog is shown before it accepts an answer. Keys and clicks during
+	// that time were meant for another window.
 	Armed = 800 * time.Millisecond
 )
 
-// Question asks whether somebody may look. The focus begins on Deny.
+// Question is the dialog that asks the local user to allow or deny a technician's session. The
+// focus starts on Deny.
 type Question struct {
 	Watching screen.Watching
 
-	allow   bool   // has the focus
-	pressed Effect // of the button that the pointer holds down
+	allowFocused bool   // otherwise Deny has the focus
+	pressed      Effect // the effect of the button that the pointer holds down
 }
 
-// QuestionSize is a question's, in units.
-func QuestionSize() image.Point { return image.Pt(askWidth, askHeight) }
+// QuestionSize returns the size of the dialog, in units.
+func QuestionSize() image.Point { return image.Pt(dialogWidth, dialogHeight) }
 
-// AllowButton is where a question is answered with yes, in units.
+// AllowButton returns the bounds of the Allow button, in units.
 func AllowButton() image.Rectangle {
-	return image.Rect(askWidth-128, askHeight-58, askWidth-24, askHeight-22)
+	return image.Rect(dialogWidth-128, dialogHeight-58, dialogWidth-24, dialogHeight-22)
 }
 
-// DenyButton is where it is answered with no.
+// DenyButton returns the bounds of the Deny button, in units.
 func DenyButton() image.Rectangle {
-	return image.Rect(askWidth-128-16-104, askHeight-58, askWidth-128-16, askHeight-22)
+	return image.Rect(dialogWidth-128-16-104, dialogHeight-58, dialogWidth-128-16, dialogHeight-22)
 }
 
 // Effect is what a key or a click does to a question.
 type Effect int
 
-// After Refocused the question is to be drawn anew.
+// After Refocused the dialog must be drawn again.
 const (
 	Nothing Effect = iota
 	Refocused
@@ -50,7 +51,7 @@ const (
 	Denied
 )
 
-// Err is an answer as screen.Person gives it.
+// Err converts an answer to the result of screen.Person.Ask, which is nil only for Allowed.
 func (e Effect) Err() error {
 	if e == Allowed {
 		return nil
@@ -69,39 +70,40 @@ const (
 	KeyChoose
 )
 
-// Key takes a key that went down.
+// Key handles a key press.
 func (q *Question) Key(k Key) Effect {
 	switch {
-	case k == KeyChoose && q.allow:
+	case k == KeyChoose && q.allowFocused:
 		return Allowed
 	case k == KeyChoose, k == KeyCancel:
 		return Denied
-	case k == KeyNext, q.allow: // else somebody is typing, and not to us
-		q.allow = !q.allow
+	case k == KeyNext, q.allowFocused: // any other key is stray typing, and moves the focus back to Deny
+		q.allowFocused = !q.allowFocused
 		return Refocused
 	}
 	return Nothing
 }
 
-// Press takes a button of the pointer that went down at a place, in units.
+// Press handles the press of a pointer button at a position, in units.
 func (q *Question) Press(at image.Point, primary bool) {
 	q.pressed = Nothing
-	if primary { // no wheel says yes
-		q.pressed = under(at)
+	if primary { // the wheel must not be able to give consent
+		q.pressed = buttonAt(at)
 	}
 }
 
-// Release takes the primary button's coming up. It answers where it went down too.
+// Release handles the release of the primary button. It answers the question only if the press was
+// on the same dialog button.
 func (q *Question) Release(at image.Point) Effect {
 	pressed := q.pressed
 	q.pressed = Nothing
-	if under(at) != pressed {
+	if buttonAt(at) != pressed {
 		return Nothing
 	}
 	return pressed
 }
 
-func under(at image.Point) Effect {
+func buttonAt(at image.Point) Effect {
 	switch {
 	case at.In(AllowButton()):
 		return Allowed
@@ -111,49 +113,54 @@ func under(at image.Point) Effect {
 	return Nothing
 }
 
-// Draw paints the question with so many seconds left to answer.
+// Draw paints the dialog with the number of seconds left to answer.
 func (q *Question) Draw(scale, seconds int) (*Canvas, error) {
-	c, err := NewCanvas(askWidth, askHeight, scale)
+	c, err := NewCanvas(dialogWidth, dialogHeight, scale)
 	if err != nil {
 		return nil, err
 	}
+
 	w := q.Watching
-	c.Fill(image.Rect(0, 0, askWidth, askHeight), Paper())
-	c.Fill(image.Rect(0, 0, askWidth, 6), Accent())
-	c.frame(image.Rect(0, 0, askWidth, askHeight), 1, line())
+	c.Fill(image.Rect(0, 0, dialogWidth, dialogHeight), Paper())
+	c.Fill(image.Rect(0, 0, dialogWidth, 6), Accent())
+	c.drawBorder(image.Rect(0, 0, dialogWidth, dialogHeight), 1, borderColour())
+
 	title := "May this screen be looked at?"
-	does := "They see all of the screen, and cannot touch anything."
+	explanation := "They see all of the screen, and cannot touch anything."
 	if w.Control {
 		title = "May this computer be controlled?"
-		does = "They see all of the screen and use keyboard and pointer."
+		explanation = "They see all of the screen and use keyboard and pointer."
 	}
 	if w.Recorded {
 		title = strings.TrimSuffix(title, "?") + " and recorded?"
 	}
-	var failed error
-	put := func(y int, s Style, words string) {
-		if _, err := c.Text(24, y, s, words); err != nil {
-			failed = errors.Join(failed, err)
+
+	var drawErr error
+	drawLine := func(y int, s Style, text string) {
+		if _, err := c.Text(24, y, s, text); err != nil {
+			drawErr = errors.Join(drawErr, err)
 		}
 	}
-	fit := func(y int, s Style, words string, most int) {
-		lines, err := c.wrap(s, words, askWidth-48, most)
-		failed = errors.Join(failed, err)
+	drawWrapped := func(y int, s Style, text string, maxLines int) {
+		lines, err := c.wrapText(s, text, dialogWidth-48, maxLines)
+		drawErr = errors.Join(drawErr, err)
 		for i, l := range lines {
-			put(y+19*i, s, l)
+			drawLine(y+19*i, s, l)
 		}
 	}
-	put(42, Style{19, true, ink()}, title)
-	fit(76, Style{15, true, ink()}, fmt.Sprintf("%s, of the mesh %s, asks.", w.Technician, w.Mesh), 1)
-	fit(99, Style{14, false, ink()}, does, 1)
+
+	drawLine(42, Style{19, true, textColour()}, title)
+	drawWrapped(76, Style{15, true, textColour()}, fmt.Sprintf("%s, of the mesh %s, asks.", w.Technician, w.Mesh), 1)
+	drawWrapped(99, Style{14, false, textColour()}, explanation, 1)
 	reason := "They gave no reason."
 	if w.Reason != "" {
 		reason = "Reason: " + w.Reason
 	}
-	fit(130, Style{14, false, ink()}, reason, 3)
-	put(askHeight-34, Style{13, false, faint()}, fmt.Sprintf("No answer is a no, in %d s.", seconds))
-	failed = errors.Join(failed,
-		c.button(DenyButton(), "Deny", Pale(), ink(), !q.allow),
-		c.button(AllowButton(), "Allow", Pale(), ink(), q.allow))
-	return c, failed
+	drawWrapped(130, Style{14, false, textColour()}, reason, 3)
+
+	drawLine(dialogHeight-34, Style{13, false, faintColour()}, fmt.Sprintf("No answer is a no, in %d s.", seconds))
+	drawErr = errors.Join(drawErr,
+		c.drawButton(DenyButton(), "Deny", Pale(), textColour(), !q.allowFocused),
+		c.drawButton(AllowButton(), "Allow", Pale(), textColour(), q.allowFocused))
+	return c, drawErr
 }
