@@ -1,13 +1,12 @@
-// Package words is what a technician is told of a desktop: each sentence has a
-// code, by which a page says it in its own language.
+// Package words defines the messages that a desktop session shows to the technician. Each message
+// has a code, so that the console can display it in the technician's language.
 //
-//	words.NoMonitor.Say("3") --> Sentence{Code, Args} --Said--> page: said[code](...args)
-//	                                 └── String(), in English, for who does not know the code
+//	words.NoMonitor.Say("3") --> Sentence{Code, Args} --Said--> console: said[code](...args)
+//	                                 └── String(), in English, for clients that lack the code
 //
-// The pages have every code in each of their languages, and a test of theirs
-// reads the list here. Codes are added, and never given another meaning.
+// The console has every code in each of its languages, and one of its tests reads the list in
+// words.go. Codes may be added, but never change their meaning.
 //
-// Args are names, numbers without a unit (Mbit/s, MiB, pixels), or what a
-// program of the device said in its own words. The package formats, and that is
-// all: it reads nothing and asks nobody.
+// Arguments are names, numbers without their unit (Mbit/s, MiB, pixels), or untranslated text from
+// a program on the device. The package only formats messages; it does no I/O.
 package words

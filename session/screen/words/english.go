@@ -1,13 +1,15 @@
 package words
 
-// english is a code's sentence; what follows "try: " is what to do.
-func (c Code) english() string {
+// englishFormat returns the English format string of a message for the technician. The part after
+// "try: " suggests a remedy. An unknown code is returned as it is.
+func (c Code) englishFormat() string {
 	const (
-		x11     = "; try: log in there, or a virtual display"
-		none    = "this machine has no display, and "
-		exactly = "every pixel is sent as it is"
-		more    = ", and every pixel of what moves would take more"
+		logInHint       = "; try: log in there, or a virtual display"
+		noDisplayPrefix = "this machine has no display, and "
+		lossless        = "every pixel is sent as it is"
+		needsMoreSuffix = ", and every pixel of what moves would take more"
 	)
+
 	switch c {
 	case SaidNo:
 		return "the person at the device said no"
@@ -56,9 +58,9 @@ func (c Code) english() string {
 	case Wayland:
 		return "this X display belongs to a Wayland desktop, and shows nothing of it; try: the Wayland display, or run the node as root"
 	case NoServer:
-		return "no X server or Wayland desktop runs on this machine" + x11
+		return "no X server or Wayland desktop runs on this machine" + logInHint
 	case NoDisplay:
-		return "there is no display %s on this machine, nor any other" + x11
+		return "there is no display %s on this machine, nor any other" + logInHint
 	case OtherDisplays:
 		return "there is no display %s on this machine; try: %s"
 	case DisplayRefused:
@@ -70,13 +72,13 @@ func (c Code) english() string {
 	case TooLarge:
 		return "the display has %s by %s pixels, more than is supported"
 	case NoXvfb:
-		return none + "Xvfb for a virtual one is not installed; try: apt install xvfb openbox, or dnf install xorg-x11-server-Xvfb openbox, there"
+		return noDisplayPrefix + "Xvfb for a virtual one is not installed; try: apt install xvfb openbox, or dnf install xorg-x11-server-Xvfb openbox, there"
 	case NoWindows:
-		return none + "a window manager for a virtual one is not installed; try: apt install openbox, or dnf install openbox, there"
+		return noDisplayPrefix + "a window manager for a virtual one is not installed; try: apt install openbox, or dnf install openbox, there"
 	case VirtualAsNode:
-		return none + "a virtual one would run as %[1]s, like the node itself, which it was not told to do; try: warren up --desktop-user %[1]s, there"
+		return noDisplayPrefix + "a virtual one would run as %[1]s, like the node itself, which it was not told to do; try: warren up --desktop-user %[1]s, there"
 	case VirtualAsWhom:
-		return none + "its node runs as root and was not told as whom a virtual one may run; try: warren up --desktop-user NAME, there"
+		return noDisplayPrefix + "its node runs as root and was not told as whom a virtual one may run; try: warren up --desktop-user NAME, there"
 	case VirtualNoUser:
 		return "the user %s, as whom virtual displays run, is not on this machine; try: warren up --desktop-user NAME, there"
 	case VirtualRoot:
@@ -124,7 +126,7 @@ func (c Code) english() string {
 	case NotCopied:
 		return "the device's clipboard did not take the copy: %s"
 	case NoVideoOnWindows:
-		return exactly + ": there is no video from Windows"
+		return lossless + ": there is no video from Windows"
 
 	case NoInput:
 		return "keyboard and pointer cannot be used: the X server has no %s extension"
@@ -162,15 +164,15 @@ func (c Code) english() string {
 		return "%s"
 
 	case Exact:
-		return exactly
+		return lossless
 	case ExactAsked:
-		return exactly + ", as was asked for"
+		return lossless + ", as was asked for"
 	case VideoAsked:
 		return "video was asked for"
 	case Allowed:
-		return "%s Mbit/s are allowed" + more
+		return "%s Mbit/s are allowed" + needsMoreSuffix
 	case Carries:
-		return "the link carries %s Mbit/s" + more
+		return "the link carries %s Mbit/s" + needsMoreSuffix
 	case FallsBehind:
 		return "the link does not carry every pixel of what moves"
 	case Took:
@@ -178,9 +180,9 @@ func (c Code) english() string {
 	case FewerPixels:
 		return "it has %s%% of its width and height, as more would take the device too long"
 	case NoCodecs:
-		return exactly + ": this build of warren carries no video codecs"
+		return lossless + ": this build of warren carries no video codecs"
 	case VideoFailed:
-		return exactly + ": %s"
+		return lossless + ": %s"
 	}
 	return string(c)
 }

@@ -5,10 +5,11 @@ import (
 	"strings"
 )
 
-// Code names a sentence.
+// Code identifies a translatable message that a desktop session shows to the technician. The
+// trailing comment of a code lists its arguments, separated by commas; tests count them.
 type Code string
 
-// Why a session is not begun, or ends.
+// Why a session is refused or ends.
 const (
 	SaidNo       Code = "said-no"
 	JustSaidNo   Code = "just-said-no"
@@ -22,14 +23,14 @@ const (
 	DisplayEnded Code = "display-ended"
 )
 
-// Why there is no display to look at.
+// Why no display is available.
 const (
 	Wayland        Code = "wayland"
 	NoServer       Code = "no-server"
 	NoDisplay      Code = "no-display"      // name
-	OtherDisplays  Code = "other-displays"  // name, those there are
-	DisplayRefused Code = "display-refused" // what the server said
-	Depth          Code = "depth"           // bits a pixel
+	OtherDisplays  Code = "other-displays"  // name, available displays
+	DisplayRefused Code = "display-refused" // the server's error
+	Depth          Code = "depth"           // bits per pixel
 	NoDamage       Code = "no-damage"       // extension
 	TooLarge       Code = "too-large"       // width, height
 	NoXvfb         Code = "no-xvfb"
@@ -38,30 +39,30 @@ const (
 	VirtualAsWhom  Code = "virtual-as-whom"
 	VirtualNoUser  Code = "virtual-no-user" // user
 	VirtualRoot    Code = "virtual-root"
-	VirtualFailed  Code = "virtual-failed" // why
+	VirtualFailed  Code = "virtual-failed" // reason
 	VirtualOnLinux Code = "virtual-on-linux"
 )
 
-// Of an adopted host's VNC server.
+// Problems with an adopted host's VNC server.
 const (
 	VNCUnreachable   Code = "vnc-unreachable" // address
 	VNCRefused       Code = "vnc-refused"     // reason
 	VNCSecurity      Code = "vnc-security"    // types
 	VNCWrongPassword Code = "vnc-wrong-password"
 	VNCNoPassword    Code = "vnc-no-password"
-	VNCProtocol      Code = "vnc-protocol" // what
+	VNCProtocol      Code = "vnc-protocol" // violation
 	VNCConsent       Code = "vnc-consent"
 	VNCTextOnly      Code = "vnc-text-only"
 )
 
-// Of a Mac's Screen Sharing.
+// Problems with a Mac's Screen Sharing.
 const (
 	SharingOff        Code = "sharing-off"
 	SharingConsent    Code = "sharing-consent"
 	SharingNoPassword Code = "sharing-no-password"
 )
 
-// Of a Wayland desktop.
+// Problems with a Wayland desktop.
 const (
 	Locked            Code = "screen-locked"
 	LoginScreen       Code = "login-screen"
@@ -78,17 +79,17 @@ const (
 	KDERefuses        Code = "kde-refuses"
 )
 
-// Of a Windows device.
+// Problems with a Windows device.
 const (
 	NoSession        Code = "no-session"
-	NoCapture        Code = "no-capture" // why
+	NoCapture        Code = "no-capture" // reason
 	NotAService      Code = "not-a-service"
 	SASPolicy        Code = "sas-policy"
-	NotCopied        Code = "not-copied" // why
+	NotCopied        Code = "not-copied" // reason
 	NoVideoOnWindows Code = "no-video-on-windows"
 )
 
-// What is not possible.
+// Limitations and refusals during a session.
 const (
 	NoInput         Code = "no-input" // extension
 	NoResize        Code = "no-resize"
@@ -100,16 +101,16 @@ const (
 	NoMonitor       Code = "no-monitor" // number
 	NoCopyIn        Code = "no-copy-in"
 	CopyTooLarge    Code = "copy-too-large"   // MiB
-	TooManyCopies   Code = "too-many-copies"  // a minute
+	TooManyCopies   Code = "too-many-copies"  // limit per minute
 	CopyStaysThere  Code = "copy-stays-there" // MiB
 	SlowPictures    Code = "slow-pictures"
 	LetGoOfKey      Code = "let-go-of-key"
 	LetGoOfButton   Code = "let-go-of-button"
 	NoSpecial       Code = "no-special" // name
-	Other           Code = "other"      // in the device's own words
+	Other           Code = "other"      // untranslated text from the device
 )
 
-// Why the picture travels as it does.
+// Why the picture is sent without loss or as video.
 const (
 	Exact       Code = "exact"
 	ExactAsked  Code = "exact-asked"
@@ -120,19 +121,19 @@ const (
 	Took        Code = "took"         // Mbit/s
 	FewerPixels Code = "fewer-pixels" // per cent
 	NoCodecs    Code = "no-codecs"
-	VideoFailed Code = "video-failed" // why
+	VideoFailed Code = "video-failed" // reason
 )
 
-// Sentence is one that is said.
+// Sentence is a message with its arguments.
 type Sentence struct {
 	Code Code
 	Args []string
 }
 
-// maxArg bounds what is put into a sentence, in bytes.
+// maxArg limits the length of an argument, in bytes.
 const maxArg = 200
 
-// Say makes the sentence of args.
+// Say returns the message with the given arguments, each truncated to maxArg bytes.
 func (c Code) Say(args ...string) Sentence {
 	for i, a := range args {
 		if len(a) > maxArg {
@@ -142,11 +143,11 @@ func (c Code) Say(args ...string) Sentence {
 	return Sentence{c, args}
 }
 
-// String is the sentence in English.
+// String returns the message in English.
 func (s Sentence) String() string {
 	args := make([]any, len(s.Args))
 	for i, a := range s.Args {
 		args[i] = a
 	}
-	return fmt.Sprintf(s.Code.english(), args...)
+	return fmt.Sprintf(s.Code.englishFormat(), args...)
 }
