@@ -15,34 +15,34 @@ import (
 )
 
 const (
-	// PerMinute bounds how often, each way and minute: each is a record of the
-	// audit log.
+	// PerMinute limits the clipboard transfers per minute in each direction, because each one adds
+	// a record to the audit log.
 	PerMinute = 12
-	// PartSize is how much of a copy one event carries.
+	// PartSize is how many bytes of clipboard content one event carries.
 	PartSize = 12 << 10
 
-	// Text and PNG are the types of a Content.
+	// Text and PNG are the MIME types that a Content can have.
 	Text     = "text/plain;charset=utf-8"
 	PNG      = "image/png"
 	magicPNG = "\x89PNG\r\n\x1a\n"
 )
 
-// Content is what is copied.
+// Content is what a clipboard holds: a text or an image.
 type Content struct {
 	Mime string
 	Data []byte
 }
 
-// Describe is the line for the audit log.
-func (c Content) Describe(way string) string {
+// Describe returns the line for the audit log. direction is a phrase such as "to the device".
+func (c Content) Describe(direction string) string {
 	what := "text"
 	if c.Mime == PNG {
 		what = "a picture"
 	}
-	return fmt.Sprintf("copied %s, %d bytes, %s", what, len(c.Data), way)
+	return fmt.Sprintf("copied %s, %d bytes, %s", what, len(c.Data), direction)
 }
 
-// Check finds what is not what it says to be.
+// Check returns an error if the MIME type is unsupported, or the data does not match it.
 func (c Content) Check() error {
 	switch {
 	case c.Mime == Text && !utf8.Valid(c.Data):
@@ -55,26 +55,29 @@ func (c Content) Check() error {
 	return nil
 }
 
-// Rate counts copies within a minute.
+// Rate limits clipboard transfers to PerMinute in each window of one minute.
 type Rate struct {
-	since time.Time
-	n     int
+	windowStart time.Time
+	count       int
 }
 
-// Take counts one, and tells whether it is allowed.
+// Take counts a transfer, and reports whether it is within the limit.
 func (r *Rate) Take(now time.Time) bool {
-	if now.Sub(r.since) >= time.Minute {
-		r.since = now
-		r.n = 0
+	if now.Sub(r.windowStart) >= time.Minute {
+		r.windowStart = now
+		r.count = 0
 	}
-	r.n++
-	return r.n <= PerMinute
+
+	r.count++
+	return r.count <= PerMinute
 }
 
-// Spent tells that no more is taken within this minute.
-func (r *Rate) Spent(now time.Time) bool { return now.Sub(r.since) < time.Minute && r.n >= PerMinute }
+// Spent reports whether the current minute's limit is used up.
+func (r *Rate) Spent(now time.Time) bool {
+	return now.Sub(r.windowStart) < time.Minute && r.count >= PerMinute
+}
 
-// Latin1 is a text in ISO 8859-1; what is not in it becomes a question mark.
+// Latin1 converts UTF-8 text to ISO 8859-1. Characters outside that set become question marks.
 func Latin1(text []byte) (out []byte) {
 	for _, r := range string(text) {
 		if r > 0xff {
@@ -96,40 +99,45 @@ func (c Content) Send(emit func(*warrenv1.ScreenEvent) error) error {
 	return nil
 }
 
-// Receiver puts together what a viewer copies.
+// Receiver reassembles the clipboard content that a viewer sends in parts.
 type Receiver struct {
-	coming Content
-	total  int
-	count  Rate
+	partial Content
+	total   int
+	rate    Rate
 }
 
-// Add takes a part of a copy of at most limit bytes. The content is zero until it is
-// whole. Errors are those of screen.Seat.Take.
+// Add adds a part of content that may have at most limit bytes in all. It returns the zero Content
+// until the last part has arrived. As for screen.Seat.Take, an error wraps session.ErrInvalid if
+// the viewer broke the protocol, and screen.ErrUnable if a limit was exceeded.
 func (r *Receiver) Add(p *warrenv1.ScreenClipboard, limit uint32) (Content, error) {
 	if p.GetTotal() > limit {
 		return Content{}, screen.Unable(words.CopyTooLarge.Say(strconv.Itoa(int(limit >> 20))))
 	}
+
 	if p.GetOffset() == 0 {
-		r.coming = Content{Mime: p.GetMime()}
+		r.partial = Content{Mime: p.GetMime()}
 		r.total = int(p.GetTotal())
 	}
 	switch {
-	case p.GetMime() != r.coming.Mime || int(p.GetOffset()) != len(r.coming.Data) || int(p.GetTotal()) != r.total:
+	case p.GetMime() != r.partial.Mime || int(p.GetOffset()) != len(r.partial.Data) || int(p.GetTotal()) != r.total:
 		return Content{}, fmt.Errorf("a part of a copy out of turn: %w", session.ErrInvalid)
-	case len(r.coming.Data)+len(p.GetPart()) > r.total || r.total == 0:
+	case len(r.partial.Data)+len(p.GetPart()) > r.total || r.total == 0:
 		return Content{}, fmt.Errorf("a copy longer than it says: %w", session.ErrInvalid)
 	}
-	r.coming.Data = append(r.coming.Data, p.GetPart()...)
-	if len(r.coming.Data) < r.total {
+
+	r.partial.Data = append(r.partial.Data, p.GetPart()...)
+	if len(r.partial.Data) < r.total {
 		return Content{}, nil
 	}
-	whole := r.coming
-	r.coming = Content{}
+
+	whole := r.partial
+	r.partial = Content{}
 	r.total = 0
+
 	if err := whole.Check(); err != nil {
 		return Content{}, fmt.Errorf("%w: %w", err, session.ErrInvalid)
 	}
-	if !r.count.Take(time.Now()) {
+	if !r.rate.Take(time.Now()) {
 		return Content{}, screen.Unable(words.TooManyCopies.Say(strconv.Itoa(PerMinute)))
 	}
 	return whole, nil

@@ -1,6 +1,6 @@
-// Package copies carries clipboard contents between a viewer and a seat.
+// Package copies carries clipboard content between a viewer and a device's screen.Seat.
 //
-// A copy is text or a PNG and travels in parts. Each one is a record of the audit log,
-// so their number in a minute is bounded. The seat checks the session's rights and
-// speaks to the display; nothing here is safe for concurrent use.
+// The content is text or a PNG, and is sent in parts. Each transfer adds a record to the audit log,
+// so their number per minute is limited. The seat checks the session's rights and talks to the
+// display. Nothing here is safe for concurrent use.
 package copies
