@@ -11,48 +11,57 @@ import (
 )
 
 const (
-	// MaxCopied bounds a copied picture, in pixels: an 8K screen.
+	// MaxCopied limits the pixels of an image on the clipboard to those of an 8K screen.
 	MaxCopied = 7680 * 4320
-	// headerSize is a BITMAPINFOHEADER's; bitFields is BI_BITFIELDS.
+	// headerSize is the size of a BITMAPINFOHEADER, and bitFields is BI_BITFIELDS. usualMasks are
+	// the colour masks of pixels whose bytes are blue, green and red.
 	headerSize = 40
 	bitFields  = 3
 	usualMasks = "\x00\x00\xff\x00\x00\xff\x00\x00\xff\x00\x00\x00"
 )
 
-// ErrTooLarge is a picture of more than MaxCopied pixels.
+// ErrTooLarge means that an image has more than MaxCopied pixels.
 var ErrTooLarge = errors.New("the picture has too many pixels")
 
-// PNG converts a packed device-independent bitmap of 24 or 32 bits a pixel.
+// PNG converts a packed device-independent bitmap, the image format of the Windows clipboard, to a
+// PNG. The bitmap must have 24 or 32 bits per pixel.
 func PNG(dib []byte) ([]byte, error) {
 	if len(dib) < headerSize {
 		return nil, errors.New("a bitmap without a header")
 	}
+
 	le := binary.LittleEndian
-	at := int(le.Uint32(dib))
+	offset := int(le.Uint32(dib))
 	w := int(int32(le.Uint32(dib[4:])))
 	h := int(int32(le.Uint32(dib[8:])))
 	depth := int(le.Uint16(dib[14:]))
-	packing := le.Uint32(dib[16:])
+	compression := le.Uint32(dib[16:])
 	palette := int(le.Uint32(dib[32:]))
 	topDown := h < 0
 	h = max(h, -h)
-	masked := packing == bitFields && depth == 32 && bytes.HasPrefix(dib[headerSize:], []byte(usualMasks))
+
+	masked := compression == bitFields && depth == 32 && bytes.HasPrefix(dib[headerSize:], []byte(usualMasks))
+	validSizes := offset >= headerSize && w >= 1 && h >= 1
+	supportedDepth := depth == 24 || depth == 32
+	uncompressed := compression == 0 || masked
 	switch {
-	case at < headerSize || w < 1 || h < 1 || depth != 24 && depth != 32 || packing != 0 && !masked:
-		return nil, fmt.Errorf("a bitmap of %d by %d pixels, %d bits each, with compression %d", w, h, depth, packing)
+	case !validSizes || !supportedDepth || !uncompressed:
+		return nil, fmt.Errorf("a bitmap of %d by %d pixels, %d bits each, with compression %d", w, h, depth, compression)
 	case w > MaxCopied/h:
 		return nil, ErrTooLarge
-	case masked && at == headerSize: // later headers have the masks inside
-		at += len(usualMasks)
+	case masked && offset == headerSize: // the masks follow this header; newer headers include them
+		offset += len(usualMasks)
 	}
-	at += 4 * palette
+
+	offset += 4 * palette
 	stride := (w*depth/8 + 3) &^ 3
-	if at+stride*h > len(dib) {
+	if offset+stride*h > len(dib) {
 		return nil, errors.New("a bitmap that is cut short")
 	}
+
 	picture := image.NewRGBA(image.Rect(0, 0, w, h))
 	for y := range h {
-		from := dib[at+y*stride:]
+		from := dib[offset+y*stride:]
 		to := picture.Pix[(h-1-y)*picture.Stride:]
 		if topDown {
 			to = picture.Pix[y*picture.Stride:]
@@ -65,13 +74,13 @@ func PNG(dib []byte) ([]byte, error) {
 			to[4*x+3] = 255
 		}
 	}
+
 	var out bytes.Buffer
 	err := (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&out, picture)
 	return out.Bytes(), err
 }
 
-// DIB converts a PNG into a packed device-independent bitmap. What is transparent becomes
-// white.
+// DIB converts a PNG to a packed device-independent bitmap. Transparent pixels become white.
 func DIB(encoded []byte) ([]byte, error) {
 	size, err := png.DecodeConfig(bytes.NewReader(encoded))
 	if err != nil {
@@ -82,6 +91,7 @@ func DIB(encoded []byte) ([]byte, error) {
 	if w*h > MaxCopied {
 		return nil, ErrTooLarge
 	}
+
 	decoded, err := png.Decode(bytes.NewReader(encoded))
 	if err != nil {
 		return nil, err
@@ -89,6 +99,7 @@ func DIB(encoded []byte) ([]byte, error) {
 	picture := image.NewRGBA(decoded.Bounds())
 	draw.Draw(picture, picture.Rect, image.White, image.Point{}, draw.Src)
 	draw.Draw(picture, picture.Rect, decoded, image.Point{}, draw.Over)
+
 	out := make([]byte, headerSize, headerSize+4*w*h)
 	for i, field := range []int{headerSize, w, h, 32<<16 | 1, 0, 4 * w * h} {
 		binary.LittleEndian.PutUint32(out[4*i:], uint32(field))

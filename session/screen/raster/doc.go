@@ -1,5 +1,5 @@
-// Package raster is the work on pixels that Windows and Wayland desktops need. It is tested on
-// any system.
+// Package raster compares, rotates and converts pixels for the Windows and Wayland backends. It is
+// portable, so it is tested on every system.
 //
 //	GDI         --> Picture.Update: what differs      <-- Scanner: where to look next
 //	Wayland     --> Picture.Update
@@ -7,5 +7,5 @@
 //	a cursor drawn on black and on white --> Shape
 //	the clipboard's CF_DIB <--> PNG
 //
-// It reads no clock and calls no system.
+// It reads no clock and makes no system calls.
 package raster

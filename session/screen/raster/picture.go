@@ -6,33 +6,33 @@ import (
 )
 
 const (
-	// band is how many rows share a rectangle of damage, span how many bytes of a row are
-	// compared at once.
-	band = 32
-	span = 128
+	// bandRows is how many rows share one changed rectangle. chunkBytes is how many bytes of a row
+	// are compared at once.
+	bandRows   = 32
+	chunkBytes = 128
 )
 
-// Picture is pixels of four bytes: blue, green, red, and one that means nothing.
+// Picture is a screen image with four bytes per pixel: blue, green, red, and one unused.
 type Picture struct {
 	Pix    []byte
 	Stride int
 	Size   image.Point
 }
 
-// Row is the part of row y that lies between r's sides.
+// Row returns the part of row y between r's left and right edges.
 func (p Picture) Row(r image.Rectangle, y int) []byte {
 	return p.Pix[y*p.Stride+4*r.Min.X : y*p.Stride+4*r.Max.X]
 }
 
-// Update makes an area of p equal to that of a picture of the same size, and gives what
-// differed.
+// Update copies an area from a picture of the same size into p, and returns the rectangles that
+// changed.
 func (p Picture) Update(from Picture, area image.Rectangle) (changed []image.Rectangle) {
-	for top := area.Min.Y; top < area.Max.Y; top += band {
+	for top := area.Min.Y; top < area.Max.Y; top += bandRows {
 		var r image.Rectangle
-		for y := top; y < min(top+band, area.Max.Y); y++ {
+		for y := top; y < min(top+bandRows, area.Max.Y); y++ {
 			old := p.Row(area, y)
 			now := from.Row(area, y)
-			if first, end := differing(old, now); first < end {
+			if first, end := differingRange(old, now); first < end {
 				copy(old[first:end], now[first:end])
 				r = r.Union(image.Rect(area.Min.X+first/4, y, area.Min.X+end/4, y+1))
 			}
@@ -44,32 +44,33 @@ func (p Picture) Update(from Picture, area image.Rectangle) (changed []image.Rec
 	return changed
 }
 
-// differing gives a range outside of which a and b are equal.
-func differing(a, b []byte) (first, end int) {
+// differingRange returns a range outside of which a and b are equal.
+func differingRange(a, b []byte) (first, end int) {
 	if bytes.Equal(a, b) {
 		return 0, 0
 	}
+
 	end = len(a)
-	for end-first > span && bytes.Equal(a[first:first+span], b[first:first+span]) {
-		first += span
+	for end-first > chunkBytes && bytes.Equal(a[first:first+chunkBytes], b[first:first+chunkBytes]) {
+		first += chunkBytes
 	}
-	for end-first > span && bytes.Equal(a[end-span:end], b[end-span:end]) {
-		end -= span
+	for end-first > chunkBytes && bytes.Equal(a[end-chunkBytes:end], b[end-chunkBytes:end]) {
+		end -= chunkBytes
 	}
 	return first, end
 }
 
-// Rotation is how a monitor's frames are to be turned, clockwise: DXGI_MODE_ROTATION.
+// Rotation is the clockwise rotation to apply to a monitor's frames, as in DXGI_MODE_ROTATION.
 type Rotation uint32
 
-// Other values are upright.
+// All other values mean no rotation.
 const (
 	Rotate90  Rotation = 2
 	Rotate180 Rotation = 3
 	Rotate270 Rotation = 4
 )
 
-// Turned is the size of a frame once it is turned.
+// Turned returns the size of a frame after the rotation.
 func (r Rotation) Turned(size image.Point) image.Point {
 	if r == Rotate90 || r == Rotate270 {
 		return image.Pt(size.Y, size.X)
@@ -77,8 +78,8 @@ func (r Rotation) Turned(size image.Point) image.Point {
 	return size
 }
 
-// pixel is where a frame's pixel lies on a monitor of a size.
-func (r Rotation) pixel(at, size image.Point) image.Point {
+// rotatePoint returns the position of a frame's pixel on a monitor of the given size.
+func (r Rotation) rotatePoint(at, size image.Point) image.Point {
 	switch r {
 	case Rotate90:
 		return image.Pt(size.X-1-at.Y, at.X)
@@ -90,19 +91,22 @@ func (r Rotation) pixel(at, size image.Point) image.Point {
 	return at
 }
 
-// Lay copies a part of a monitor's frame into p, where that monitor's corner is at origin,
-// and gives where it went. The turned frame has to lie within p.
-func (p Picture) Lay(frame Picture, part image.Rectangle, turn Rotation, origin image.Point) image.Rectangle {
+// Lay rotates a part of a monitor's frame and copies it into p, in which the monitor's corner is at
+// origin. It returns the rectangle of p that was written. The rotated frame must lie within p.
+func (p Picture) Lay(frame Picture, part image.Rectangle, rotation Rotation, origin image.Point) image.Rectangle {
 	if part = part.Intersect(image.Rectangle{Max: frame.Size}); part.Empty() {
 		return image.Rectangle{}
 	}
-	size := turn.Turned(frame.Size)
+
+	size := rotation.Turned(frame.Size)
 	one := image.Pt(1, 1)
-	right := turn.pixel(image.Pt(1, 0), size).Sub(turn.pixel(image.Point{}, size))
+	right := rotation.rotatePoint(image.Pt(1, 0), size).Sub(rotation.rotatePoint(image.Point{}, size))
 	step := right.Y*p.Stride + 4*right.X
+
 	for y := part.Min.Y; y < part.Max.Y; y++ {
-		first := turn.pixel(image.Pt(part.Min.X, y), size).Add(origin)
-		at, row := first.Y*p.Stride+4*first.X, frame.Row(part, y)
+		first := rotation.rotatePoint(image.Pt(part.Min.X, y), size).Add(origin)
+		at := first.Y*p.Stride + 4*first.X
+		row := frame.Row(part, y)
 		if right.X == 1 {
 			copy(p.Pix[at:], row)
 			continue
@@ -111,7 +115,8 @@ func (p Picture) Lay(frame Picture, part image.Rectangle, turn Rotation, origin 
 			*(*[4]byte)(p.Pix[at:]) = [4]byte(row)
 		}
 	}
-	to := image.Rectangle{Min: turn.pixel(part.Min, size), Max: turn.pixel(part.Max.Sub(one), size)}.Canon()
+
+	to := image.Rectangle{Min: rotation.rotatePoint(part.Min, size), Max: rotation.rotatePoint(part.Max.Sub(one), size)}.Canon()
 	to.Max = to.Max.Add(one)
 	return to.Add(origin)
 }

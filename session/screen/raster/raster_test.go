@@ -86,14 +86,14 @@ func TestScannerWatchesWhatChanges(t *testing.T) {
 	if got := look(20 * ms); got != s.Screen {
 		t.Errorf("after a change up to the edge it looks at %v", got)
 	}
-	a := look(warmFor)
-	b := look(warmFor)
+	a := look(watchPeriod)
+	b := look(watchPeriod)
 	rest := look(20 * ms)
 	if a != s.Screen || b != s.Screen || !rest.Empty() {
 		t.Errorf("at rest it looks at %v, %v, %v", a, b, rest)
 	}
 	s.Expect(now)
-	if a, b := look(ms), look(eagerEvery); a != s.Screen || b != s.Screen {
+	if a, b := look(ms), look(fastScanInterval); a != s.Screen || b != s.Screen {
 		t.Errorf("after input it looks at %v, %v", a, b)
 	}
 }

@@ -6,61 +6,62 @@ import (
 )
 
 const (
-	// wholeEvery is how often all of the screen is looked at, eagerEvery the same for
-	// eagerFor after a key or a click.
-	wholeEvery = 200 * time.Millisecond
-	eagerEvery = 50 * time.Millisecond
-	eagerFor   = 300 * time.Millisecond
-	// warmFor is how long a place that changed is watched, at least; margin is how many
-	// pixels around it.
-	warmFor = 250 * time.Millisecond
-	margin  = 64
+	// fullScanInterval is how often the whole screen is scanned. For fastScanDuration after a key
+	// or a click, fastScanInterval applies instead.
+	fullScanInterval = 200 * time.Millisecond
+	fastScanInterval = 50 * time.Millisecond
+	fastScanDuration = 300 * time.Millisecond
+	// An area that has changed is watched for at least watchPeriod, with margin pixels around it.
+	watchPeriod = 250 * time.Millisecond
+	margin      = 64
 )
 
-// Scanner says where to look on a screen that does not tell what is painted. Reading the
-// screen costs by the pixel, so what changed of late is looked at each time, and the rest
-// five times a second.
+// Scanner chooses the area to scan for changes on a screen that does not report them. The cost of
+// reading the screen grows with the area, so recently changed areas are scanned every time, and the
+// rest five times a second.
 type Scanner struct {
-	// Screen is all there is.
+	// Screen is the bounds of the whole screen.
 	Screen image.Rectangle
 
-	hot, warm image.Rectangle // changed since cooled, and in the period before
-	cooled    time.Time
-	whole     time.Time // when all is looked at next
-	eager     time.Time // until when that is done often
+	current, previous image.Rectangle // the changed areas of this watchPeriod and the one before
+	periodStart       time.Time
+	nextFullScan      time.Time
+	fastUntil         time.Time
 }
 
-// Next is where to look now; it may be empty.
+// Next returns the area to scan now, which may be empty.
 func (s *Scanner) Next(now time.Time) image.Rectangle {
-	if now.Sub(s.cooled) >= warmFor {
-		s.warm = s.hot
-		s.hot = image.Rectangle{}
-		s.cooled = now
+	if now.Sub(s.periodStart) >= watchPeriod {
+		s.previous = s.current
+		s.current = image.Rectangle{}
+		s.periodStart = now
 	}
-	if now.Before(s.whole) {
-		return s.hot.Union(s.warm)
+
+	if now.Before(s.nextFullScan) {
+		return s.current.Union(s.previous)
 	}
-	s.whole = now.Add(wholeEvery)
-	if now.Before(s.eager) {
-		s.whole = now.Add(eagerEvery)
+
+	s.nextFullScan = now.Add(fullScanInterval)
+	if now.Before(s.fastUntil) {
+		s.nextFullScan = now.Add(fastScanInterval)
 	}
 	return s.Screen
 }
 
-// Saw notes what had changed in an area that was looked at.
+// Saw records the rectangles that had changed in a scanned area.
 func (s *Scanner) Saw(area image.Rectangle, changed []image.Rectangle) {
 	for _, r := range changed {
-		s.hot = s.hot.Union(r.Inset(-margin).Intersect(s.Screen))
-		if !r.Inset(-1).Intersect(s.Screen).In(area) { // it may go on outside
-			s.whole = time.Time{}
+		s.current = s.current.Union(r.Inset(-margin).Intersect(s.Screen))
+		if !r.Inset(-1).Intersect(s.Screen).In(area) { // the change may extend beyond the scanned area
+			s.nextFullScan = time.Time{}
 		}
 	}
 }
 
-// Expect notes input, upon which anything may change.
+// Expect speeds up the full scans after input, which may change any part of the screen.
 func (s *Scanner) Expect(now time.Time) {
-	if !now.Before(s.eager) {
-		s.whole = time.Time{}
+	if !now.Before(s.fastUntil) {
+		s.nextFullScan = time.Time{}
 	}
-	s.eager = now.Add(eagerFor)
+	s.fastUntil = now.Add(fastScanDuration)
 }

@@ -2,18 +2,20 @@ package raster
 
 import "image"
 
-// Shape gives a cursor's pixels, as RGBA that is not premultiplied, from how it looks on
-// black and on white. A browser cannot invert what lies below a cursor, as the I-beam does,
-// so such pixels become black with a white outline.
+// Shape recovers a cursor's pixels, as RGBA that is not premultiplied, from drawings of it on black
+// and on white. A browser cannot invert the pixels below a cursor, as the I-beam does, so inverting
+// pixels become black with a white outline.
 func Shape(onBlack, onWhite Picture) []byte {
 	all := image.Rectangle{Max: onBlack.Size}
 	out := image.NewNRGBA(all)
+
 	var inverting []image.Point
 	for y := range all.Dy() {
 		black := onBlack.Row(all, y)
 		white := onWhite.Row(all, y)
 		for x := range all.Dx() {
-			b, pixel := black[4*x:], out.Pix[out.PixOffset(x, y):]
+			b := black[4*x:]
+			pixel := out.Pix[out.PixOffset(x, y):]
 			switch alpha := 255 - (int(white[4*x+1]) - int(b[1])); {
 			case alpha > 255:
 				pixel[3] = 255
@@ -26,6 +28,7 @@ func Shape(onBlack, onWhite Picture) []byte {
 			}
 		}
 	}
+
 	for _, p := range inverting {
 		for _, beside := range []image.Point{{p.X - 1, p.Y}, {p.X + 1, p.Y}, {p.X, p.Y - 1}, {p.X, p.Y + 1}} {
 			if beside.In(all) && out.NRGBAAt(beside.X, beside.Y).A == 0 {
