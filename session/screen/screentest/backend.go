@@ -13,69 +13,74 @@ import (
 	"warren/session/screen/words"
 )
 
-// Backend is a display in memory. It implements screen.Backend.
+// Backend is a fake display in memory, for tests. It implements screen.Backend.
 type Backend struct {
-	mu       sync.Mutex
-	size     image.Point
-	monitors []screen.Monitor
-	displays []screen.Named
-	pixels   []byte
-	ended    bool
-	pointer  image.Point
-	cursor   screen.Cursor
-	open     map[*display]bool
-	inputs   []*warrenv1.ScreenInput
-	closed   int // seats
-	grabs    int
+	mu          sync.Mutex
+	size        image.Point
+	monitors    []screen.Monitor
+	displays    []screen.Named
+	pixels      []byte
+	ended       bool
+	pointer     image.Point
+	cursor      screen.Cursor
+	open        map[*display]bool
+	inputs      []*warrenv1.ScreenInput
+	closedSeats int
+	grabs       int
 }
 
 // New makes a black display with one monitor.
 func New(size image.Point) *Backend {
-	d := &Backend{open: map[*display]bool{}}
-	d.Resize(size)
-	return d
+	b := &Backend{open: map[*display]bool{}}
+	b.Resize(size)
+	return b
 }
 
-// Resize makes the display black and of another size; without monitors it has
-// one.
+// Resize changes the display's size and clears it to black. If no monitors are given, one monitor
+// covers the display.
 func (b *Backend) Resize(size image.Point, monitors ...screen.Monitor) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.size = size
 	b.pixels = make([]byte, 4*size.X*size.Y)
 	b.monitors = monitors
 	if len(monitors) == 0 {
 		b.monitors = []screen.Monitor{{Name: "test", Bounds: image.Rectangle{Max: size}, Primary: true}}
 	}
-	for o := range b.open {
-		o.changed = true
-		o.wake()
+
+	for d := range b.open {
+		d.layoutChanged = true
+		d.wakeSession()
 	}
 }
 
-// Paint sets the pixels of a rectangle, red, green and blue from the top down.
+// Paint sets each pixel of a rectangle to the value of colour, which is 0xRRGGBB.
 func (b *Backend) Paint(r image.Rectangle, colour func(x, y int) uint32) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	r = r.Intersect(image.Rectangle{Max: b.size})
 	for y := r.Min.Y; y < r.Max.Y; y++ {
 		for x := r.Min.X; x < r.Max.X; x++ {
 			binary.LittleEndian.PutUint32(b.pixels[4*(y*b.size.X+x):], colour(x, y)&0xffffff)
 		}
 	}
-	for o := range b.open {
-		o.damage = append(o.damage, r)
-		o.wake()
+
+	for d := range b.open {
+		d.damage = append(d.damage, r)
+		d.wakeSession()
 	}
 }
 
-// Scroll moves what a rectangle shows down, or up where by is negative; what
-// comes in is what was there.
+// Scroll moves the content of a rectangle down, or up if by is negative. The rows that are
+// uncovered keep their old pixels.
 func (b *Backend) Scroll(r image.Rectangle, by int) {
 	b.mu.Lock()
 	was := append([]byte(nil), b.pixels...)
 	width := b.size.X
 	b.mu.Unlock()
+
 	b.Paint(r, func(x, y int) uint32 {
 		if from := y - by; from >= r.Min.Y && from < r.Max.Y {
 			y = from
@@ -84,17 +89,20 @@ func (b *Backend) Scroll(r image.Rectangle, by int) {
 	})
 }
 
-// Equal tells whether a picture is what the display shows in a region.
+// Equal reports whether picture matches a region of the display.
 func (b *Backend) Equal(picture *image.NRGBA, region image.Rectangle) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if picture.Rect.Size() != region.Size() || !region.In(image.Rectangle{Max: b.size}) {
 		return false
 	}
+
 	for y := range region.Dy() {
 		for x := range region.Dx() {
 			p := b.pixels[4*((y+region.Min.Y)*b.size.X+x+region.Min.X):]
-			if q := picture.NRGBAAt(x, y); q.R != p[2] || q.G != p[1] || q.B != p[0] || q.A != 255 {
+			q := picture.NRGBAAt(x, y)
+			sameColour := q.R == p[2] && q.G == p[1] && q.B == p[0]
+			if !sameColour || q.A != 255 {
 				return false
 			}
 		}
@@ -108,55 +116,57 @@ func (b *Backend) Point(at image.Point, c screen.Cursor) {
 	defer b.mu.Unlock()
 	b.pointer = at
 	b.cursor = c
-	for o := range b.open {
-		o.moved = true
-		o.wake()
+
+	for d := range b.open {
+		d.cursorChanged = true
+		d.wakeSession()
 	}
 }
 
-// End is the display's.
+// End simulates the end of the display. Damage and Grab then return screen.ErrGone.
 func (b *Backend) End() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.ended = true
-	for o := range b.open {
-		o.wake()
+	for d := range b.open {
+		d.wakeSession()
 	}
 }
 
-// Has tells what displays the machine has.
+// Has sets the list of displays that the machine reports.
 func (b *Backend) Has(all ...screen.Named) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.displays = all
-	for o := range b.open {
-		o.others = true
-		o.wake()
+
+	for d := range b.open {
+		d.displaysChanged = true
+		d.wakeSession()
 	}
 }
 
-// Inputs are what seats were given.
+// Inputs returns all input that seats have received.
 func (b *Backend) Inputs() []*warrenv1.ScreenInput {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return append([]*warrenv1.ScreenInput(nil), b.inputs...)
 }
 
-// Closed is how many seats were left.
+// Closed returns how many seats have been closed.
 func (b *Backend) Closed() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.closed
+	return b.closedSeats
 }
 
-// Grabs is how often pixels were taken.
+// Grabs returns how often Grab has been called.
 func (b *Backend) Grabs() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.grabs
 }
 
-// Connections are those open now.
+// Connections returns the number of open connections to the display.
 func (b *Backend) Connections() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -167,120 +177,125 @@ func (b *Backend) Connections() int {
 func (b *Backend) Open(_ context.Context, want screen.Want) (screen.Display, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.ended || want.Display != "" && want.Display != ":7" {
+	wantsOther := want.Display != "" && want.Display != ":7"
+	if b.ended || wantsOther {
 		return nil, &screen.Unavailable{Said: words.OtherDisplays.Say(want.Display, ":7"), Displays: b.displays}
 	}
-	o := &display{backend: b, woken: make(chan struct{}, 1), moved: true}
-	b.open[o] = true
-	return o, nil
+
+	d := &display{backend: b, woken: make(chan struct{}, 1), cursorChanged: true}
+	b.open[d] = true
+	return d, nil
 }
 
 // display is a connection; its fields are guarded by the backend's mutex.
 type display struct {
-	backend                *Backend
-	woken                  chan struct{}
-	damage                 []image.Rectangle
-	moved, changed, others bool
+	backend                                       *Backend
+	woken                                         chan struct{}
+	damage                                        []image.Rectangle
+	cursorChanged, layoutChanged, displaysChanged bool
 }
 
-func (o *display) wake() {
+func (d *display) wakeSession() {
 	select {
-	case o.woken <- struct{}{}:
+	case d.woken <- struct{}{}:
 	default:
 	}
 }
 
-func (o *display) Name() string           { return ":7" }
-func (o *display) Owner() string          { return "kim" }
-func (o *display) Woken() <-chan struct{} { return o.woken }
+func (d *display) Name() string           { return ":7" }
+func (d *display) Owner() string          { return "kim" }
+func (d *display) Woken() <-chan struct{} { return d.woken }
 
-func (o *display) Layout() (screen.Layout, error) {
-	o.backend.mu.Lock()
-	defer o.backend.mu.Unlock()
-	o.changed = false
-	o.damage = nil
-	return screen.Layout{Size: o.backend.size, Monitors: o.backend.monitors, Displays: o.backend.displays}, nil
+func (d *display) Layout() (screen.Layout, error) {
+	d.backend.mu.Lock()
+	defer d.backend.mu.Unlock()
+	d.layoutChanged = false
+	d.damage = nil
+	return screen.Layout{Size: d.backend.size, Monitors: d.backend.monitors, Displays: d.backend.displays}, nil
 }
 
-func (o *display) Displays() ([]screen.Named, bool) {
-	o.backend.mu.Lock()
-	defer o.backend.mu.Unlock()
-	changed := o.others
-	o.others = false
-	return o.backend.displays, changed
+func (d *display) Displays() ([]screen.Named, bool) {
+	d.backend.mu.Lock()
+	defer d.backend.mu.Unlock()
+	changed := d.displaysChanged
+	d.displaysChanged = false
+	return d.backend.displays, changed
 }
 
-// gone gives what ends a call, the backend's mutex held.
-func (o *display) gone() error {
+// checkState returns an error if the display has ended or its layout has changed. The caller holds
+// the backend's mutex.
+func (d *display) checkState() error {
 	switch {
-	case o.backend.ended:
+	case d.backend.ended:
 		return screen.ErrGone
-	case o.changed:
+	case d.layoutChanged:
 		return screen.ErrChanged
 	default:
 		return nil
 	}
 }
 
-func (o *display) Damage() ([]image.Rectangle, error) {
-	o.backend.mu.Lock()
-	defer o.backend.mu.Unlock()
-	out := o.damage
-	o.damage = nil
-	return out, o.gone()
+func (d *display) Damage() ([]image.Rectangle, error) {
+	d.backend.mu.Lock()
+	defer d.backend.mu.Unlock()
+	out := d.damage
+	d.damage = nil
+	return out, d.checkState()
 }
 
-func (o *display) Grab(r image.Rectangle) (out []byte, err error) {
-	o.backend.mu.Lock()
-	defer o.backend.mu.Unlock()
-	o.backend.grabs++
-	if err := o.gone(); err != nil {
+func (d *display) Grab(r image.Rectangle) (out []byte, err error) {
+	d.backend.mu.Lock()
+	defer d.backend.mu.Unlock()
+
+	d.backend.grabs++
+	if err := d.checkState(); err != nil {
 		return nil, err
 	}
-	if r.Empty() || !r.In(image.Rectangle{Max: o.backend.size}) || r.Dx()*r.Dy() > screen.MaxGrab {
+	if r.Empty() || !r.In(image.Rectangle{Max: d.backend.size}) || r.Dx()*r.Dy() > screen.MaxGrab {
 		return nil, fmt.Errorf("grab of %v: %w", r, session.ErrInvalid)
 	}
+
 	for y := r.Min.Y; y < r.Max.Y; y++ {
-		at := 4 * (y*o.backend.size.X + r.Min.X)
-		out = append(out, o.backend.pixels[at:at+4*r.Dx()]...)
+		at := 4 * (y*d.backend.size.X + r.Min.X)
+		out = append(out, d.backend.pixels[at:at+4*r.Dx()]...)
 	}
 	return out, nil
 }
 
-func (o *display) Cursor() (screen.Cursor, bool, error) {
-	o.backend.mu.Lock()
-	defer o.backend.mu.Unlock()
-	moved := o.moved
-	o.moved = false
-	return o.backend.cursor, moved, nil
+func (d *display) Cursor() (screen.Cursor, bool, error) {
+	d.backend.mu.Lock()
+	defer d.backend.mu.Unlock()
+	moved := d.cursorChanged
+	d.cursorChanged = false
+	return d.backend.cursor, moved, nil
 }
 
-func (o *display) Pointer() (image.Point, error) {
-	o.backend.mu.Lock()
-	defer o.backend.mu.Unlock()
-	return o.backend.pointer, nil
+func (d *display) Pointer() (image.Point, error) {
+	d.backend.mu.Lock()
+	defer d.backend.mu.Unlock()
+	return d.backend.pointer, nil
 }
 
-func (o *display) Resize(size image.Point) error {
+func (d *display) Resize(size image.Point) error {
 	if size.X > 4000 {
 		return screen.Unable(words.RealMonitor.Say("DP-1"))
 	}
-	o.backend.Resize(size)
+	d.backend.Resize(size)
 	return nil
 }
 
-func (o *display) Close() error {
-	o.backend.mu.Lock()
-	defer o.backend.mu.Unlock()
-	delete(o.backend.open, o)
+func (d *display) Close() error {
+	d.backend.mu.Lock()
+	defer d.backend.mu.Unlock()
+	delete(d.backend.open, d)
 	return nil
 }
 
-func (o *display) Seat(context.Context, screen.SeatOptions) (screen.Seat, error) {
-	return seat{o.backend}, nil
+func (d *display) Seat(context.Context, screen.SeatOptions) (screen.Seat, error) {
+	return seat{d.backend}, nil
 }
 
-// seat notes what it is given.
+// seat records the input that it receives.
 type seat struct{ backend *Backend }
 
 func (seat) Clipboard() (in, out bool) { return true, false }
@@ -289,6 +304,7 @@ func (seat) Look(image.Rectangle)      {}
 func (s seat) Take(_ context.Context, in *warrenv1.ScreenInput) error {
 	s.backend.mu.Lock()
 	defer s.backend.mu.Unlock()
+
 	s.backend.inputs = append(s.backend.inputs, in)
 	if in.GetSpecial() == "impossible" {
 		return screen.Unable(words.NoSpecial.Say(in.GetSpecial()))
@@ -299,6 +315,6 @@ func (s seat) Take(_ context.Context, in *warrenv1.ScreenInput) error {
 func (s seat) Close() error {
 	s.backend.mu.Lock()
 	defer s.backend.mu.Unlock()
-	s.backend.closed++
+	s.backend.closedSeats++
 	return nil
 }

@@ -23,30 +23,30 @@ const (
 	kindInput = 0x11
 )
 
-// Output takes what a device shows. Both are called from Run, one at a time;
-// while one blocks, the device sends no more than is on the way.
+// Output holds the optional callbacks for what a device sends. Run calls them one at a time. While
+// one blocks, the device sends nothing beyond what is already in flight.
 type Output struct {
-	// Event is told of all events.
+	// Event is called for every event.
 	Event func(*warrenv1.ScreenEvent)
-	// Painted gets a frame's parts and the picture, which is Run's again on
-	// return. The frame is acknowledged then.
+	// Painted is called with each frame and the updated picture, which is valid only during the
+	// call. The frame is acknowledged afterwards.
 	Painted func(f tiles.Frame, picture *image.NRGBA)
 }
 
-// Client is the technician's half of a view or control session, where the
-// picture is wanted in this process. Input is safe for concurrent use.
+// Client is the technician's side of a view or control session, for tests that need the decoded
+// picture in this process. Input is safe for concurrent use.
 type Client struct {
-	stream  session.Stream
-	out     Output
-	sending sync.Mutex
+	stream session.Stream
+	out    Output
+	sendMu sync.Mutex
 }
 
-// NewClient makes a client; Run it.
+// NewClient returns a client, which receives nothing until Run is called.
 func NewClient(s session.Stream, out Output) *Client { return &Client{stream: s, out: out} }
 
-// Run paints until the session ends, and gives the stream's error: io.EOF,
-// session.ErrLost, or an *session.EndError with the device's reason. It does
-// not close the stream. Call it once.
+// Run decodes frames until the session ends, and returns the stream's error: io.EOF,
+// session.ErrLost, or a *session.EndError with the device's reason. It does not close the stream.
+// Call it once.
 func (c *Client) Run(ctx context.Context) error {
 	var (
 		joiner  screen.Joiner
@@ -58,6 +58,7 @@ func (c *Client) Run(ctx context.Context) error {
 			decoder.Close()
 		}
 	}()
+
 	for {
 		message, err := c.stream.Receive(ctx)
 		if err != nil {
@@ -67,6 +68,7 @@ func (c *Client) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		switch {
 		case whole == nil:
 		case whole[0] == kindEvent:
@@ -74,10 +76,14 @@ func (c *Client) Run(ctx context.Context) error {
 			if err := proto.Unmarshal(whole[1:], e); err != nil {
 				return fmt.Errorf("decode event: %w", err)
 			}
+
 			if r := e.GetReady(); r != nil {
-				if r.GetWidth() < 1 || r.GetHeight() < 1 || r.GetWidth() > tiles.MaxSide || r.GetHeight() > tiles.MaxSide {
+				isEmpty := r.GetWidth() < 1 || r.GetHeight() < 1
+				isTooLarge := r.GetWidth() > tiles.MaxSide || r.GetHeight() > tiles.MaxSide
+				if isEmpty || isTooLarge {
 					return fmt.Errorf("a picture of %d by %d pixels", r.GetWidth(), r.GetHeight())
 				}
+
 				if decoder != nil {
 					decoder.Close()
 				}
@@ -85,6 +91,7 @@ func (c *Client) Run(ctx context.Context) error {
 					return err
 				}
 			}
+
 			if c.out.Event != nil {
 				c.out.Event(e)
 			}
@@ -98,12 +105,14 @@ func (c *Client) Run(ctx context.Context) error {
 			if f.Number != last+1 {
 				return fmt.Errorf("frame %d after %d", f.Number, last)
 			}
+
 			last = f.Number
 			if c.out.Painted != nil {
 				c.out.Painted(f, decoder.Picture)
 			}
+
 			ack := &warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Ack{Ack: &warrenv1.ScreenAck{Number: last}}}
-			// Where the session takes no more, Receive finds out why.
+			// If the session accepts no more input, the next Receive reports why.
 			if err := c.Input(ctx, ack); err != nil && ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
@@ -111,10 +120,11 @@ func (c *Client) Run(ctx context.Context) error {
 	}
 }
 
-// Hold says that the technician holds something until ctx ends, as pages do.
+// Hold sends ScreenHeld heartbeats until ctx ends, as a browser does while a key or button is down.
 func (c *Client) Hold(ctx context.Context) {
 	beat := time.NewTicker(500 * time.Millisecond)
 	defer beat.Stop()
+
 	for c.Input(ctx, &warrenv1.ScreenInput{Input: &warrenv1.ScreenInput_Held{Held: &warrenv1.ScreenHeld{}}}) == nil {
 		select {
 		case <-beat.C:
@@ -124,13 +134,14 @@ func (c *Client) Hold(ctx context.Context) {
 	}
 }
 
-// Input sends what the technician does.
+// Input sends one input to the device.
 func (c *Client) Input(ctx context.Context, in *warrenv1.ScreenInput) error {
 	m, err := proto.MarshalOptions{}.MarshalAppend([]byte{kindInput}, in)
 	if err != nil {
 		return fmt.Errorf("encode input: %w", err)
 	}
-	c.sending.Lock()
-	defer c.sending.Unlock()
+
+	c.sendMu.Lock()
+	defer c.sendMu.Unlock()
 	return c.stream.Send(ctx, m)
 }
