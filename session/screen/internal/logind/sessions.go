@@ -9,24 +9,26 @@ import (
 )
 
 const (
-	// folder has a file for each session, of lines NAME=VALUE.
+	// folder holds one file of NAME=VALUE lines for each session.
 	folder      = "/run/systemd/sessions"
 	maxFile     = 16 << 10
 	maxSessions = 1 << 10
 )
 
-// Folders are where the files may be: a service manager hides parts of the system's root.
+// Folders returns the folders that may hold logind's session files. The second is reached through
+// process 1, because a service manager may hide parts of the file system from this process.
 func Folders() []string { return []string{folder, "/proc/1/root" + folder} }
 
 // Session is one login.
 type Session struct {
 	UID  uint32
 	User string
-	// Class is "user" for a person and "greeter" for a login screen. Type is "wayland", "x11" or "tty".
+	// Class is "user" for a person and "greeter" for a login screen. Type is "wayland", "x11" or
+	// "tty".
 	Class, Type string
 	// Display is the X display, if there is one.
 	Display string
-	// Active tells that the session is the one on its seat's screen.
+	// Active is set if the session is in the foreground on its seat's screen.
 	Active bool
 }
 
@@ -38,7 +40,7 @@ func Sessions(folders ...string) (all []Session) {
 			if !e.Type().IsRegular() {
 				continue
 			}
-			if s, ok := read(filepath.Join(folder, e.Name())); ok {
+			if s, ok := readSession(filepath.Join(folder, e.Name())); ok {
 				all = append(all, s)
 			}
 		}
@@ -46,21 +48,24 @@ func Sessions(folders ...string) (all []Session) {
 	return all
 }
 
-func read(path string) (Session, bool) {
+func readSession(path string) (Session, bool) {
 	f, err := os.Open(path)
 	if err != nil {
 		return Session{}, false
 	}
 	defer f.Close()
+
 	text, err := io.ReadAll(io.LimitReader(f, maxFile))
 	if err != nil {
 		return Session{}, false
 	}
+
 	values := map[string]string{}
 	for line := range strings.Lines(string(text)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		values[name] = value
 	}
+
 	uid, err := strconv.ParseUint(values["UID"], 10, 32)
 	return Session{
 		UID: uint32(uid), User: values["USER"], Class: values["CLASS"], Type: values["TYPE"],
