@@ -11,9 +11,9 @@ import (
 	"warren/mesh/identity"
 )
 
-// announce states this machine's keys once and its endpoints whenever they
-// change, into its own view and to the controllers.
-func (m *member) announce(ctx context.Context) error {
+// announceSelf publishes this machine's signed statements about itself: its tunnel keys once, and
+// its endpoints whenever they change. They go to its own view, to gossip and to the controllers.
+func (m *member) announceSelf(ctx context.Context) error {
 	tunnel, err := m.files.EnsureTunnel()
 	if err != nil {
 		return err
@@ -22,11 +22,14 @@ func (m *member) announce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// A restored controller does not know the counter that its members hold, so it counts on from the time.
-	rescued := uint64(max(0, m.membership().Rescue.Time.UnixMilli()))
-	held, ok := m.view.Facts().Keys(m.key.ID())
-	if !ok || held.Counter < rescued || held.WireGuard != [32]byte(wg.PublicKey().Bytes()) || held.Disco != [32]byte(disco.PublicKey().Bytes()) {
-		keys, err := identity.SignKeys(m.key, m.mesh, wg, disco, max(tunnel.Counter, held.Counter+1, rescued), time.Now())
+
+	// A restored controller does not know the last counter that the members saw from it, so it
+	// continues from the time of the restore.
+	minCounter := uint64(max(0, m.membership().Rescue.Time.UnixMilli()))
+	stored, ok := m.view.Facts().Keys(m.key.ID())
+	isCurrent := ok && stored.Counter >= minCounter
+	if !isCurrent || stored.WireGuard != [32]byte(wg.PublicKey().Bytes()) || stored.Disco != [32]byte(disco.PublicKey().Bytes()) {
+		keys, err := identity.SignKeys(m.key, m.mesh, wg, disco, max(tunnel.Counter, stored.Counter+1, minCounter), time.Now())
 		if err != nil {
 			return err
 		}
@@ -35,10 +38,11 @@ func (m *member) announce(ctx context.Context) error {
 		}
 		m.gossip.Say(keys)
 	}
-	for again := false; ; {
+
+	for forced := false; ; {
 		addresses, changed := m.engine.Endpoints()
-		if where, news := m.where(addresses); news || again {
-			s, err := where.Sign(m.key, m.mesh)
+		if endpoints, differs := m.nextEndpoints(addresses); differs || forced {
+			s, err := endpoints.Sign(m.key, m.mesh)
 			if err != nil {
 				return err
 			}
@@ -46,39 +50,41 @@ func (m *member) announce(ctx context.Context) error {
 				m.log.Warn("own endpoints were not accepted", "err", err)
 			}
 			m.gossip.Say(s)
-			m.follower.news.Raise()
+			m.follower.factsChanged.Raise()
 		}
-		again = false
+
+		forced = false
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-m.repeat:
-			again = true
+		case <-m.reannounce:
+			forced = true
 		}
 	}
 }
 
-// announceAgain has the endpoints signed anew, although they have not changed.
+// announceAgain makes announceSelf sign and publish the endpoints even if they have not changed.
 func (m *member) announceAgain() {
 	select {
-	case m.repeat <- struct{}{}:
-	default: // it is under way
+	case m.reannounce <- struct{}{}:
+	default: // a request is already pending
 	}
 }
 
-// where is what this machine states of its place, and whether that is news.
-func (m *member) where(addresses []netip.AddrPort) (identity.Endpoints, bool) {
-	held, ok := m.view.Facts().Endpoints(m.key.ID())
+// nextEndpoints returns the endpoints to announce, and whether they differ from the last ones.
+func (m *member) nextEndpoints(addresses []netip.AddrPort) (identity.Endpoints, bool) {
+	stored, ok := m.view.Facts().Endpoints(m.key.ID())
 	now := time.Now()
 	e := identity.Endpoints{
-		Addresses: addresses, Public: m.cfg.Up.Public, Relay: m.services, Home: m.engine.Home(),
-		Counter: m.run.Counter(held.Counter, now), Time: now,
+		Addresses: addresses, Public: m.cfg.Up.Public, Relay: m.relayService, Home: m.engine.Home(),
+		Counter: m.runID.Counter(stored.Counter, now), Time: now,
 	}
-	same := ok && slices.Equal(held.Addresses, e.Addresses) && slices.Equal(held.Public, e.Public) &&
-		held.Relay.Equal(e.Relay) && held.Home == e.Home
+
+	same := ok && slices.Equal(stored.Addresses, e.Addresses) && slices.Equal(stored.Public, e.Public) &&
+		stored.Relay.Equal(e.Relay) && stored.Home == e.Home
 	return e, !same
 }
 
-// facts are what this machine states of itself.
-func (m *member) facts() []*warrenv1.Statement { return m.view.Facts().Of(m.key.ID()) }
+// ownFacts returns this machine's signed statements of its keys and endpoints.
+func (m *member) ownFacts() []*warrenv1.Statement { return m.view.Facts().Of(m.key.ID()) }

@@ -28,48 +28,51 @@ import (
 )
 
 const (
-	// vouchEvery and vouchPause: a controller vouches each minute, and after
-	// changes no sooner than that.
-	vouchEvery = time.Minute
-	vouchPause = 2 * time.Second
-	// compareAgain is how long an open question waits; one that stays open for
-	// longer than doubtAfter is a warning.
-	compareAgain = 15 * time.Second
-	doubtAfter   = 2 * time.Minute
-	// rememberEvery is how often what is no news reaches the disk.
-	rememberEvery = 10 * time.Minute
-	// resumedFor is how long people are reminded that a controller was restored.
-	resumedFor = 30 * 24 * time.Hour
-	// askFor bounds one question to one controller.
-	askFor = 10 * time.Second
+	// A controller signs a checkpoint every checkpointInterval, and checkpointDelay after a change.
+	checkpointInterval = time.Minute
+	checkpointDelay    = 2 * time.Second
+	// proofRetryInterval is how soon a missing consistency proof is requested again. A proof that
+	// is missing for longer than unverifiedWarnAfter causes a warning.
+	proofRetryInterval  = 15 * time.Second
+	unverifiedWarnAfter = 2 * time.Minute
+	// witnessSaveInterval is how often checkpoints that add nothing new are saved to disk.
+	witnessSaveInterval = 10 * time.Minute
+	// auditNoticeDuration is how long the status mentions a restored controller or a gap in the
+	// log.
+	auditNoticeDuration = 30 * 24 * time.Hour
+	// auditRequestTimeout limits one request to one controller.
+	auditRequestTimeout = 10 * time.Second
 )
 
-// auditor is this machine's part in the audit log: it notes its own sessions,
-// and is a witness of what controllers vouch for.
+// auditor is this machine's part in the audit log. It delivers notes, which are signed records of
+// its own sessions, to the controllers. As a witness, it also verifies that the checkpoints that
+// controllers sign all belong to one append-only history.
 type auditor struct {
 	member  *member
 	witness *audit.Witness
 	queue   *auditqueue.Queue
 	rates   *api.Rates
 
-	mu    sync.Mutex
-	lies  map[identity.NodeID]string    // controllers that showed something else than they should
-	doubt map[identity.NodeID]time.Time // whose checkpoints cannot be compared, since when
-	// gapFrom is the time of the last checkpoint that was too old to compare, which was found at gapFound.
+	mu              sync.Mutex
+	distrusted      map[identity.NodeID]string    // why each of these controllers is distrusted
+	unverifiedSince map[identity.NodeID]time.Time // controllers whose checkpoints lack a proof
+	// gapFrom is the time of the last checkpoint that was too old to verify, and gapFound when that
+	// was noticed.
 	gapFrom, gapFound time.Time
 
-	storing sync.Mutex // guards what follows, and is held over the disk write
-	kept    string     // the line that is on disk
-	stored  time.Time
+	saveMu       sync.Mutex // guards the fields below, and is held during the disk write
+	savedSummary string     // summarises the witness state that is on disk
+	savedAt      time.Time
 }
 
 func (m *member) openAuditor() *auditor {
-	a := &auditor{member: m, rates: api.NewRates(), lies: map[identity.NodeID]string{}, doubt: map[identity.NodeID]time.Time{}}
+	a := &auditor{member: m, rates: api.NewRates(), distrusted: map[identity.NodeID]string{}, unverifiedSince: map[identity.NodeID]time.Time{}}
 	a.witness = audit.NewWitness(m.mesh, func(id identity.NodeID) bool {
 		log := m.view.Now().Log
 		return log != nil && log.IsController(id)
 	})
 	a.witness.Now = time.Now
+
 	data, err := m.files.Checkpoints()
 	if err == nil && len(data) > 0 {
 		err = a.witness.Unmarshal(data)
@@ -77,12 +80,13 @@ func (m *member) openAuditor() *auditor {
 	if err != nil {
 		m.log.Error("what this machine remembered of the audit log is lost", "part", "audit", "err", err)
 	}
+
 	a.queue = auditqueue.Open(auditqueue.Config{Key: m.key, Mesh: m.mesh, Storage: m.files.AuditQueue(), Log: m.log.With("part", "audit")})
 	return a
 }
 
-// run does its part until ctx ends. Nothing of it ends the node: without an
-// audit log machines still have to be reached.
+// run delivers notes and verifies checkpoints until ctx ends. No failure here ends the node,
+// because machines must stay reachable even without an audit log.
 func (a *auditor) run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
@@ -90,22 +94,22 @@ func (a *auditor) run(ctx context.Context) error {
 		return nil
 	})
 	g.Go(func() error {
-		a.deliver(ctx)
+		a.deliverNotes(ctx)
 		return nil
 	})
 	g.Go(func() error {
-		a.compare(ctx)
+		a.verifyCheckpoints(ctx)
 		return nil
 	})
 	return g.Wait()
 }
 
-// api is what handlers use of it.
-func (a *auditor) api() api.Audit {
-	return api.Audit{Witness: a.witness, Ways: a.ways, Settle: a.settle}
+// forAPI returns the parts of the auditor that API handlers use.
+func (a *auditor) forAPI() api.Audit {
+	return api.Audit{Witness: a.witness, Ways: a.witnessClients, Settle: a.fetchDueProofs}
 }
 
-// close writes what was noted while all else ended.
+// close saves the notes that were added during shutdown.
 func (a *auditor) close() error {
 	err := a.queue.Save()
 	if disk.Unwritable(err) {
@@ -115,26 +119,28 @@ func (a *auditor) close() error {
 	return err
 }
 
-// service answers members, where this machine is a controller.
-func (a *auditor) service(caller func(context.Context) (identity.NodeID, error)) api.WitnessService {
+// witnessService returns the audit service that this machine offers if it is a controller.
+func (a *auditor) witnessService(caller func(context.Context) (identity.NodeID, error)) api.WitnessService {
 	return api.WitnessService{
 		View: a.member.view, Replica: a.member.replica.Load(), Witness: a.witness, Key: a.member.key, Caller: caller, Rates: a.rates,
-		Problems: a.member.problems,
+		Problems: a.member.listProblems,
 	}
 }
 
-// ways are the controllers to ask: this machine itself where it is one.
-func (a *auditor) ways() []api.Way {
+// witnessClients returns a client for each controller's audit service, starting with this machine
+// if it is a controller.
+func (a *auditor) witnessClients() []api.Way {
 	var out []api.Way
 	if a.member.isController() {
 		self := a.member.key.ID()
 		out = append(out, api.Way{
 			Node: self, Close: func() {},
-			WitnessServiceClient: a.service(func(context.Context) (identity.NodeID, error) { return self, nil }),
+			WitnessServiceClient: a.witnessService(func(context.Context) (identity.NodeID, error) { return self, nil }),
 		})
 	}
+
 	for _, c := range a.member.knownControllers() {
-		if a.member.now().Pool != nil { // thousands of handshakes would follow each checkpoint
+		if a.member.currentPlan().Pool != nil { // a large mesh reuses connections, or each checkpoint costs thousands of handshakes
 			to := &http.Client{Transport: a.member.links.To(c.Node)}
 			out = append(out, api.Way{Node: c.Node, Close: func() {}, WitnessServiceClient: controller.Client(to, warrenv1connect.NewWitnessServiceClient)})
 			continue
@@ -145,13 +151,13 @@ func (a *auditor) ways() []api.Way {
 	return out
 }
 
-// deliver hands notes to a controller, oldest first, until ctx ends.
-func (a *auditor) deliver(ctx context.Context) {
+// deliverNotes sends the queued notes to a controller, oldest first, until ctx ends.
+func (a *auditor) deliverNotes(ctx context.Context) {
 	backoff := retry.Backoff{First: 500 * time.Millisecond, Max: 15 * time.Second}
 	for {
 		watch := a.queue.Watch()
 		if notes := a.queue.Waiting(); len(notes) > 0 {
-			if a.hand(ctx, notes) {
+			if a.sendNotes(ctx, notes) {
 				backoff.Reset()
 				continue
 			}
@@ -160,6 +166,7 @@ func (a *auditor) deliver(ctx context.Context) {
 			}
 			continue
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -168,14 +175,16 @@ func (a *auditor) deliver(ctx context.Context) {
 	}
 }
 
-// hand gives notes to the first controller that shows that its log has them.
-func (a *auditor) hand(ctx context.Context, notes []*warrenv1.Statement) bool {
-	for _, w := range a.ways() {
+// sendNotes tries the controllers in turn until one proves that its log includes the notes. It
+// reports whether the queue made progress.
+func (a *auditor) sendNotes(ctx context.Context, notes []*warrenv1.Statement) bool {
+	for _, w := range a.witnessClients() {
 		if ctx.Err() != nil {
 			return false
 		}
-		ask, cancel := context.WithTimeout(ctx, askFor)
-		res, err := w.Note(ask, &warrenv1.NoteRequest{Notes: notes})
+
+		callCtx, cancel := context.WithTimeout(ctx, auditRequestTimeout)
+		res, err := w.Note(callCtx, &warrenv1.NoteRequest{Notes: notes})
 		cancel()
 		w.Close()
 		switch {
@@ -188,12 +197,13 @@ func (a *auditor) hand(ctx context.Context, notes []*warrenv1.Statement) bool {
 			a.queue.Anew(res.GetChain().GetChain())
 			return true
 		}
-		done, err := a.shown(w.Node, notes, res)
+
+		done, err := a.verifyInclusion(w.Node, notes, res)
 		if done != nil {
 			a.queue.Done(*done)
 		}
 		if err != nil {
-			a.suspect(w.Node, "it took notes of sessions and did not show them in its log: "+err.Error())
+			a.distrustController(w.Node, "it took notes of sessions and did not show them in its log: "+err.Error())
 			continue
 		}
 		return true
@@ -201,14 +211,15 @@ func (a *auditor) hand(ctx context.Context, notes []*warrenv1.Statement) bool {
 	return false
 }
 
-// shown checks that a controller's signed log has the notes, and gives the
-// last one it has.
-func (a *auditor) shown(node identity.NodeID, notes []*warrenv1.Statement, res *warrenv1.NoteResponse) (done *audit.Note, err error) {
+// verifyInclusion checks that a controller's signed log includes the notes. It returns the last
+// note that it could verify, even with an error.
+func (a *auditor) verifyInclusion(node identity.NodeID, notes []*warrenv1.Statement, res *warrenv1.NoteResponse) (done *audit.Note, err error) {
 	c, err := audit.OpenCheckpoint(res.GetCheckpoint(), a.member.mesh)
 	if err != nil || c.Node != node || len(res.GetNoted()) != len(notes) {
 		return nil, fmt.Errorf("%d records under no checkpoint of its own: %w", len(res.GetNoted()), errors.Join(err))
 	}
-	_, _ = a.hear(c.Statement) // what contradicts is told there
+	_, _ = a.addCheckpoint(c.Statement) // addCheckpoint logs a contradiction
+
 	for i, s := range notes {
 		n, err := audit.OpenNote(s, a.member.mesh)
 		if err != nil {
@@ -218,6 +229,7 @@ func (a *auditor) shown(node identity.NodeID, notes []*warrenv1.Statement, res *
 		if err != nil {
 			return done, err
 		}
+
 		if !proto.Equal(r.GetNote(), s) || !bytes.Equal(r.GetStatement(), n.Hash[:]) {
 			return done, fmt.Errorf("record %d carries another note", r.GetSequence())
 		}
@@ -229,39 +241,44 @@ func (a *auditor) shown(node identity.NodeID, notes []*warrenv1.Statement, res *
 	return done, nil
 }
 
-// suspect keeps why a controller is not believed.
-func (a *auditor) suspect(node identity.NodeID, why string) {
+// distrustController records why a controller is not to be trusted, and logs the first reason.
+func (a *auditor) distrustController(node identity.NodeID, reason string) {
 	a.mu.Lock()
-	_, known := a.lies[node]
-	a.lies[node] = why
+	_, known := a.distrusted[node]
+	a.distrusted[node] = reason
 	a.mu.Unlock()
+
 	if !known {
-		a.member.log.Error("controller is not to be believed", "part", "audit", "node", node.Short(), "err", why)
+		a.member.log.Error("controller is not to be believed", "part", "audit", "node", node.Short(), "err", reason)
 	}
 }
 
-// hear takes in a checkpoint. One that contradicts others comes again and again.
-func (a *auditor) hear(s *warrenv1.Statement) (news bool, err error) {
+// addCheckpoint passes a checkpoint to the witness. It logs each contradiction only once, because a
+// contradicting checkpoint arrives again and again.
+func (a *auditor) addCheckpoint(s *warrenv1.Statement) (isNew bool, err error) {
 	known := len(a.witness.Contradictions())
-	news, err = a.witness.Hear(s)
+	isNew, err = a.witness.Hear(s)
 	if errors.Is(err, audit.ErrContradiction) && len(a.witness.Contradictions()) > known {
 		a.member.log.Error("controllers vouch for two histories of the audit log", "part", "audit", "err", err)
 	}
-	return news, err
+	return isNew, err
 }
 
-// resume takes in that a controller resumed an older log, where an admin says so.
-func (a *auditor) resume(s *warrenv1.Statement) error {
+// acceptRestore accepts the statement that a controller has resumed from an older log, if an admin
+// or the recovery key has signed it.
+func (a *auditor) acceptRestore(s *warrenv1.Statement) error {
 	log := a.member.view.Now().Log
 	if log == nil {
 		return nil // this machine has nothing to compare
 	}
-	news, err := a.witness.Resume(s, func(key ed25519.PublicKey) bool {
+
+	isNew, err := a.witness.Resume(s, func(key ed25519.PublicKey) bool {
 		t, ok := log.Technician(key)
-		return ok && t.Admin && !t.Revoked || key.Equal(log.RecoveryKey())
+		isAdmin := ok && t.Admin && !t.Revoked
+		return isAdmin || key.Equal(log.RecoveryKey())
 	})
-	if news {
-		a.remember(true)
+	if isNew {
+		a.saveWitness(true)
 		if !a.member.isController() {
 			a.member.view.ForgetRevision()
 		}
@@ -269,15 +286,15 @@ func (a *auditor) resume(s *warrenv1.Statement) error {
 	return err
 }
 
-// resumed is the word of those who let controllers go on from an older log.
-func (a *auditor) resumed() (out []*warrenv1.Statement) {
+// restoreStatements returns the signed statements that let controllers resume from an older log.
+func (a *auditor) restoreStatements() (out []*warrenv1.Statement) {
 	for _, r := range a.witness.Resumed() {
 		out = append(out, r.Statement)
 	}
 	return out
 }
 
-// lastResumed is when any controller last resumed an older log, in Unix milliseconds.
+// lastResumed returns when any controller last resumed from an older log, in Unix milliseconds.
 func (a *auditor) lastResumed() (last int64) {
 	for _, r := range a.witness.Resumed() {
 		last = max(last, r.Time.UnixMilli())
@@ -285,7 +302,7 @@ func (a *auditor) lastResumed() (last int64) {
 	return last
 }
 
-// resumedAt is when a controller resumed an older log, if it did.
+// resumedAt returns when a controller resumed from an older log, if it did.
 func (a *auditor) resumedAt(controller identity.NodeID) (time.Time, bool) {
 	for _, r := range a.witness.Resumed() {
 		if r.Node == controller {
@@ -295,15 +312,16 @@ func (a *auditor) resumedAt(controller identity.NodeID) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// vouch signs for this controller's log each minute and after changes.
-func (a *auditor) vouch(ctx context.Context, r *replica) {
-	// A replica that has just started reads its log anew: until it holds all
-	// that was ordered, it would vouch for less than it did before.
+// signCheckpoints signs a checkpoint of this controller's audit log each minute and after changes.
+func (a *auditor) signCheckpoints(ctx context.Context, r *replica) {
+	// A replica that has just started replays its log. Until it has applied all committed entries,
+	// it would sign a shorter log than it did before.
 	for r.cluster.Current(ctx) != nil {
-		if !retry.Pause(ctx, vouchPause) {
+		if !retry.Pause(ctx, checkpointDelay) {
 			return
 		}
 	}
+
 	var size uint64
 	for due := time.Now(); a.member.isController(); {
 		watch := r.State().Watch()
@@ -312,37 +330,39 @@ func (a *auditor) vouch(ctx context.Context, r *replica) {
 			signed, err := a.witness.Vouch(log, a.member.key, now)
 			switch {
 			case err != nil:
-				a.suspect(a.member.key.ID(), err.Error())
+				a.distrustController(a.member.key.ID(), err.Error())
 			case signed:
-				a.remember(true) // or a clock set back would make it contradict itself
+				a.saveWitness(true) // or a clock set back would make it contradict itself
 				c, _ := a.witness.Of(a.member.key.ID())
 				a.member.gossip.Say(c.Statement)
 			}
-			size, due = log.Size(), now.Add(vouchEvery)
+			size = log.Size()
+			due = now.Add(checkpointInterval)
 		}
+
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(time.Until(due)):
 		case <-watch:
-			if !retry.Pause(ctx, vouchPause) {
+			if !retry.Pause(ctx, checkpointDelay) {
 				return
 			}
 		}
 	}
 }
 
-// compareWithin is the time over which the members' questions for proofs are
-// spread. Each costs a controller a handshake, and every change brings one from
-// every member.
-func compareWithin(members int) time.Duration {
+// proofRequestSpread returns the period over which the members spread their requests for proofs.
+// Each request costs a controller a handshake, and every change causes one from every member.
+func proofRequestSpread(members int) time.Duration {
 	return min(max(time.Duration(members)*200*time.Millisecond, 2*time.Second), time.Minute)
 }
 
-// members counts the machines that ask about a new checkpoint at the same time. In a large mesh
-// that is none, since the controllers tell them of it one after the other.
-func (a *auditor) members() (n int) {
-	if log := a.member.view.Now().Log; log != nil && a.member.now().Pool == nil {
+// countRequesters counts the machines that request a proof for a new checkpoint at the same time.
+// In a large mesh it returns 0, because the controllers send the checkpoint to one machine after
+// another.
+func (a *auditor) countRequesters() (n int) {
+	if log := a.member.view.Now().Log; log != nil && a.member.currentPlan().Pool == nil {
 		for range log.Devices() {
 			n++
 		}
@@ -350,22 +370,24 @@ func (a *auditor) members() (n int) {
 	return n
 }
 
-// compare asks for the proofs that are due, and keeps what this machine
-// remembers on disk.
-func (a *auditor) compare(ctx context.Context) {
+// verifyCheckpoints requests consistency proofs as they become due, and saves the witness's state,
+// until ctx ends.
+func (a *auditor) verifyCheckpoints(ctx context.Context) {
 	for {
 		watch := a.witness.Watch()
-		a.remember(false)
+		a.saveWitness(false)
+
 		wait := time.Duration(-1)
 		if len(a.witness.Due()) > 0 {
-			if !retry.Pause(ctx, rand.N(compareWithin(a.members()))) {
+			if !retry.Pause(ctx, rand.N(proofRequestSpread(a.countRequesters()))) {
 				return
 			}
-			if a.settle(ctx) {
+			if a.fetchDueProofs(ctx) {
 				continue
 			}
-			wait = compareAgain
+			wait = proofRetryInterval
 		}
+
 		var again <-chan time.Time
 		if wait >= 0 {
 			again = time.After(retry.Jitter(wait))
@@ -379,20 +401,23 @@ func (a *auditor) compare(ctx context.Context) {
 	}
 }
 
-// remember stores what the witness knows: at once where it was compared, and
-// now and then that a controller vouched for the same once more.
-func (a *auditor) remember(now bool) {
-	a.storing.Lock()
-	defer a.storing.Unlock()
-	kept := fmt.Sprint(len(a.witness.Contradictions()))
+// saveWitness writes the witness's state to disk. It does so at once if force is set or the
+// verified checkpoints or contradictions have changed, and otherwise at most every
+// witnessSaveInterval.
+func (a *auditor) saveWitness(force bool) {
+	a.saveMu.Lock()
+	defer a.saveMu.Unlock()
+
+	summary := fmt.Sprint(len(a.witness.Contradictions()))
 	for _, c := range a.witness.Line() {
-		kept += fmt.Sprint(" ", c.Size)
+		summary += fmt.Sprint(" ", c.Size)
 	}
-	if !now && kept == a.kept && time.Since(a.stored) < rememberEvery {
+	if !force && summary == a.savedSummary && time.Since(a.savedAt) < witnessSaveInterval {
 		return
 	}
-	a.kept = kept
-	a.stored = time.Now()
+
+	a.savedSummary = summary
+	a.savedAt = time.Now()
 	data, err := a.witness.Marshal()
 	if err == nil {
 		err = a.member.files.SaveCheckpoints(data)
@@ -402,44 +427,47 @@ func (a *auditor) remember(now bool) {
 	}
 }
 
-// settle asks for every proof that is due, and reports whether none is left.
-func (a *auditor) settle(ctx context.Context) bool {
-	open := map[identity.NodeID]bool{}
+// fetchDueProofs requests every proof that is due, and reports whether none is still missing.
+func (a *auditor) fetchDueProofs(ctx context.Context) bool {
+	unverified := map[identity.NodeID]bool{}
 	for _, q := range a.witness.Due() {
-		if !a.ask(ctx, q) {
-			open[q.Told.Node] = true
+		if !a.fetchProof(ctx, q) {
+			unverified[q.Told.Node] = true
 		}
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for id := range a.doubt {
-		if !open[id] {
-			delete(a.doubt, id)
+	for id := range a.unverifiedSince {
+		if !unverified[id] {
+			delete(a.unverifiedSince, id)
 		}
 	}
-	for id := range open {
-		if _, since := a.doubt[id]; !since {
-			a.doubt[id] = time.Now()
+	for id := range unverified {
+		if _, known := a.unverifiedSince[id]; !known {
+			a.unverifiedSince[id] = time.Now()
 		}
 	}
-	return len(open) == 0
+	return len(unverified) == 0
 }
 
-// ask puts one question: to the controller in question first, for its proof
-// decides either way.
-func (a *auditor) ask(ctx context.Context, q audit.Question) bool {
+// fetchProof requests a proof that a new checkpoint (q.Told) is consistent with a verified one
+// (q.Held), and reports whether q is resolved. It asks the new checkpoint's signer first, because
+// that controller's proof is conclusive whether it is valid or not.
+func (a *auditor) fetchProof(ctx context.Context, q audit.Question) bool {
 	from, to := q.Sizes()
-	ways := a.ways()
-	for i, w := range ways {
+	clients := a.witnessClients()
+	for i, w := range clients {
 		if w.Node == q.Told.Node {
-			ways[0], ways[i] = ways[i], ways[0]
+			clients[0], clients[i] = clients[i], clients[0]
 		}
 	}
+
 	var settled, dropped bool
-	for _, w := range ways {
+	for _, w := range clients {
 		if !settled && ctx.Err() == nil {
-			one, cancel := context.WithTimeout(ctx, askFor/2)
-			res, err := w.Consistency(one, &warrenv1.ConsistencyRequest{From: from, To: to})
+			callCtx, cancel := context.WithTimeout(ctx, auditRequestTimeout/2)
+			res, err := w.Consistency(callCtx, &warrenv1.ConsistencyRequest{From: from, To: to})
 			cancel()
 			if err == nil {
 				err = a.witness.Settle(q, res.GetProof(), w.Node)
@@ -455,15 +483,18 @@ func (a *auditor) ask(ctx context.Context, q audit.Question) bool {
 		}
 		w.Close()
 	}
-	return settled || dropped && a.waive(q)
+
+	return settled || (dropped && a.waiveProof(q))
 }
 
-// waive does without a proof that no controller can give any more, and remembers the gap for the status.
-func (a *auditor) waive(q audit.Question) bool {
+// waiveProof gives up on a proof that no controller can supply any more, and records the gap for
+// the status.
+func (a *auditor) waiveProof(q audit.Question) bool {
 	if !a.witness.Waive(q, time.Now()) {
 		return false
 	}
-	if line := a.witness.Line(); len(line) > 0 && line[len(line)-1].Size == q.Told.Size { // not the last word of a former controller
+
+	if line := a.witness.Line(); len(line) > 0 && line[len(line)-1].Size == q.Told.Size { // excludes a former controller's last checkpoint
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.gapFrom = q.Held.Time

@@ -11,29 +11,31 @@ import (
 	"warren/node/problem"
 )
 
-// findOut is what to do about a controller that is at odds with its own log.
-const findOut = problem.AfterRollback + "warren audit verify, and revoke that controller"
+// inconsistentLogHint says what to do about a controller that contradicts its own audit log.
+const inconsistentLogHint = problem.AfterRollback + "warren audit verify, and revoke that controller"
 
-// contradicted says of each controller that it vouched for two histories, by the
-// first contradiction: each later change of its log brings more.
-func contradicted(list []audit.Contradiction, name func(identity.NodeID) string) (out []problem.Problem) {
-	said := map[identity.NodeID]bool{}
+// contradictionProblems returns one problem for each controller that has signed two different
+// histories of the audit log. It uses only a controller's first contradiction, because each later
+// change of that log causes another.
+func contradictionProblems(list []audit.Contradiction, name func(identity.NodeID) string) (out []problem.Problem) {
+	reported := map[identity.NodeID]bool{}
 	for _, k := range list {
-		if said[k.Told.Node] {
+		if reported[k.Told.Node] {
 			continue
 		}
-		said[k.Told.Node] = true
+		reported[k.Told.Node] = true
+
 		who := name(k.Told.Node)
 		out = append(out, problem.Problem{
 			Code: problem.AuditContradicted, Severity: problem.Critical, Target: who, Args: []string{who},
-			Summary: "audit: " + api.Contradicts(k, name), Hint: findOut,
+			Summary: "audit: " + api.Contradicts(k, name), Hint: inconsistentLogHint,
 		})
 	}
 	return out
 }
 
-// problems are what a person should know of the audit log.
-func (a *auditor) problems() []problem.Problem {
+// listProblems returns the audit log's problems for `warren status`.
+func (a *auditor) listProblems() []problem.Problem {
 	var out []problem.Problem
 	name := func(id identity.NodeID) string {
 		if d, ok := a.member.view.Now().Log.Device(id); ok {
@@ -41,9 +43,10 @@ func (a *auditor) problems() []problem.Problem {
 		}
 		return "node " + id.Short()
 	}
-	out = append(out, contradicted(a.witness.Contradictions(), name)...)
+
+	out = append(out, contradictionProblems(a.witness.Contradictions(), name)...)
 	for _, r := range a.witness.Resumed() {
-		if time.Since(r.Time) < resumedFor {
+		if time.Since(r.Time) < auditNoticeDuration {
 			who := name(r.Node)
 			day := r.Time.UTC().Format(time.DateOnly)
 			out = append(out, problem.Problem{
@@ -53,17 +56,19 @@ func (a *auditor) problems() []problem.Problem {
 			})
 		}
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for id, why := range a.lies {
+	for id, why := range a.distrusted {
 		who := name(id)
 		out = append(out, problem.Problem{
 			Code: problem.AuditRefuted, Severity: problem.Critical, Target: who, Args: []string{who},
-			Summary: "audit: " + who + ": " + why, Hint: findOut,
+			Summary: "audit: " + who + ": " + why, Hint: inconsistentLogHint,
 		})
 	}
-	for id, since := range a.doubt {
-		if time.Since(since) > doubtAfter {
+
+	for id, since := range a.unverifiedSince {
+		if time.Since(since) > unverifiedWarnAfter {
 			who := name(id)
 			out = append(out, problem.Problem{
 				Code: problem.AuditUnsettled, Severity: problem.Warning, Target: who, Since: since, Args: []string{who},
@@ -72,7 +77,8 @@ func (a *auditor) problems() []problem.Problem {
 			})
 		}
 	}
-	if time.Since(a.gapFound) < resumedFor {
+
+	if time.Since(a.gapFound) < auditNoticeDuration {
 		day := a.gapFrom.UTC().Format(time.DateOnly)
 		out = append(out, problem.Problem{
 			Code: problem.AuditGap, Severity: problem.Info, Target: problem.Here, Args: []string{day},
@@ -80,11 +86,13 @@ func (a *auditor) problems() []problem.Problem {
 			Hint:    "warren audit verify on an admin's machine, if this one was online all the time",
 		})
 	}
+
 	unsent := problem.Limit{
 		Word: "notes", Of: "the unsent session records", Whose: name(a.member.key.ID()), Then: "the oldest are dropped",
 		Hint: "let that machine reach a controller; warren doctor there says why it does not",
 	}
 	out = append(out, unsent.Check(int64(a.queue.Len()), auditqueue.MaxWaiting)...)
+
 	if n := a.queue.Dropped(); n > 0 {
 		out = append(out, problem.Problem{
 			Code: problem.AuditDropped, Severity: problem.Warning, Target: problem.Here, Args: []string{fmt.Sprint(n)},

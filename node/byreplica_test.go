@@ -15,7 +15,7 @@ func TestAControllerTakesEntriesFromItsOwnReplica(t *testing.T) {
 		Revision: 9, FromSequence: 3, Entries: some, Revocations: some, Policy: []byte("x"), Facts: some,
 		Controller: []byte{1}, Leader: []byte{1}, Voters: [][]byte{{1}},
 	}
-	byReplica(v)
+	stripReplicatedState(v)
 	if v.GetFromSequence() != 0 || v.GetEntries() != nil || v.GetPolicy() != nil || v.GetController() != nil || v.GetLeader() != nil || v.GetVoters() != nil {
 		t.Errorf("it would take %v", v)
 	}

@@ -13,49 +13,55 @@ import (
 )
 
 const (
-	// repeatSoon is how long after another's statement in this machine's name it
-	// repeats its own, repeatLate where that went on for a while.
-	repeatSoon = time.Second
-	repeatLate = 5 * time.Minute
+	// When a clone announces endpoints in this machine's name, this machine announces its own
+	// again. The delay doubles each time, from minReannounceDelay to maxReannounceDelay.
+	minReannounceDelay = time.Second
+	maxReannounceDelay = 5 * time.Minute
 )
 
-// watchClones looks for machines that run with each other's keys: technicians
-// and controllers for any, other machines for their own.
+// watchClones looks in the endpoint statements for two machines that run with the same key.
+// Technicians' machines and controllers check all keys; other machines check only their own.
 func (m *member) watchClones(ctx context.Context) error {
 	facts := m.view.Facts()
 	own := m.key.ID()
-	wait := repeatSoon
+	wait := minReannounceDelay
 	start, _ := facts.Endpoints(own) // made by an earlier run of this very node
-	technician, works := m.view.Now().Log.TechnicianOfNode(own)
-	all := works && !technician.Revoked || m.cluster != nil
+	technician, hasTechnician := m.view.Now().Log.TechnicianOfNode(own)
+	isTechnician := hasTechnician && !technician.Revoked
+	watchAll := isTechnician || m.cluster != nil
+
 	var seen uint64
-	excused := false
+	ignoredOnce := false
 	var repeat <-chan time.Time
 	for {
 		changed := facts.Watch()
-		statements, now := facts.Since(seen)
-		seen = now
+		statements, version := facts.Since(seen)
+		seen = version
 		for _, s := range statements {
 			if identity.Type(s.GetType()) != identity.TypeEndpoints {
 				continue
 			}
-			id := identity.NodeIDOf(s.GetSignatures()[0].GetKey()) // it is verified
+			id := identity.NodeIDOf(s.GetSignatures()[0].GetKey()) // the statement has been verified
 			e, ok := facts.Endpoints(id)
-			if !ok || id != own && !all {
+			isWatched := id == own || watchAll
+			if !ok || !isWatched {
 				continue
 			}
-			foreign := id == own && e.Counter > start.Counter && clone.RunOf(e.Counter) != m.run
-			// After a restore, a statement from when the clock was ahead comes back once. A copy would repeat it.
-			if foreign && !excused && e.Counter > m.run.Counter(0, time.Now().Add(time.Minute)) {
-				excused = true
+
+			foreign := id == own && e.Counter > start.Counter && clone.RunOf(e.Counter) != m.runID
+			// After a restore, an own statement from a time when the clock was ahead comes back
+			// once, and is ignored. A real clone would send more.
+			if foreign && !ignoredOnce && e.Counter > m.runID.Counter(0, time.Now().Add(time.Minute)) {
+				ignoredOnce = true
 			} else {
 				m.clones.See(e, time.Now())
 			}
 			if foreign && repeat == nil {
 				repeat = time.After(retry.Jitter(wait))
-				wait = min(2*wait, repeatLate)
+				wait = min(2*wait, maxReannounceDelay)
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -67,7 +73,7 @@ func (m *member) watchClones(ctx context.Context) error {
 	}
 }
 
-// cloneProblems name both machines of each pair.
+// cloneProblems returns a problem for each pair of clones, with the addresses of both machines.
 func (m *member) cloneProblems() (out []problem.Problem) {
 	log := m.view.Now().Log
 	for _, p := range m.clones.Pairs(time.Now()) {
@@ -75,12 +81,13 @@ func (m *member) cloneProblems() (out []problem.Problem) {
 		if !ok || d.Revoked {
 			continue
 		}
+
 		target := d.Name
 		if p.Node == m.key.ID() {
 			target = problem.Here
 		}
-		one := placeOf(p.Here)
-		other := placeOf(p.There)
+		one := describeAddress(p.Here)
+		other := describeAddress(p.There)
 		out = append(out, problem.Problem{
 			Code: problem.Copied, Severity: problem.Critical, Target: target, Since: p.Since,
 			Summary: fmt.Sprintf("two machines run as %s, at %s and at %s: one is a copy of the other, and sessions reach either of them", d.Name, one, other),
@@ -91,7 +98,7 @@ func (m *member) cloneProblems() (out []problem.Problem) {
 	return out
 }
 
-func placeOf(addresses []netip.AddrPort) string {
+func describeAddress(addresses []netip.AddrPort) string {
 	if len(addresses) == 0 {
 		return "an unknown address"
 	}

@@ -14,8 +14,8 @@ import (
 	"warren/node/proposer"
 )
 
-// knownControllers lists the other controllers and where they were last known to
-// be: by their own statements first, then by the invite.
+// knownControllers returns the other controllers with their last known addresses: first the
+// addresses that they announced themselves, then the addresses from the invite.
 func (m *member) knownControllers() []proposer.Controller {
 	var ids []identity.NodeID
 	if log := m.view.Now().Log; log != nil {
@@ -24,6 +24,7 @@ func (m *member) knownControllers() []proposer.Controller {
 	if len(ids) == 0 {
 		ids = m.storedControllers()
 	}
+
 	var out []proposer.Controller
 	for _, id := range ids {
 		if id != m.key.ID() {
@@ -33,12 +34,12 @@ func (m *member) knownControllers() []proposer.Controller {
 	return out
 }
 
-// addressesOf are a controller's underlay addresses: UDP and TCP share ports.
+// addressesOf returns a controller's underlay addresses. UDP and TCP use the same ports.
 func (m *member) addressesOf(id identity.NodeID) []string {
 	return locate.AddressesOf(id, m.view, m.membership().Controllers)
 }
 
-// storedControllers are those that the invite has named, or that were located since.
+// storedControllers returns the controllers that the invite named or that were located since.
 func (m *member) storedControllers() (ids []identity.NodeID) {
 	for _, c := range m.membership().Controllers {
 		if id, err := identity.ParseNodeID(c.Node); err == nil && !slices.Contains(ids, id) {
@@ -48,23 +49,25 @@ func (m *member) storedControllers() (ids []identity.NodeID) {
 	return ids
 }
 
-// controllerStates tells how the controllers are, as seen from here.
+// controllerStates returns each controller's Raft role, and whether this machine reaches it.
 func (m *member) controllerStates(context.Context) []api.Controller {
 	now := m.view.Now()
 	if now.Log == nil {
 		return nil
 	}
+
 	var out []api.Controller
 	for _, id := range now.Log.Controllers() {
 		out = append(out, api.Controller{
 			ID: id, Voter: slices.Contains(now.Voters, id), Leader: id == now.Leader,
-			Reachable: id == m.key.ID() || m.follower.follows(id),
+			Reachable: id == m.key.ID() || m.follower.isFollowing(id),
 		})
 	}
 	return out
 }
 
-// controllerAddresses leaves out names, whose addresses controllers state as well.
+// controllerAddresses returns the other controllers' IP addresses and ports. It skips host names,
+// because controllers announce the addresses behind those names as well.
 func (m *member) controllerAddresses() []netip.AddrPort {
 	var out []netip.AddrPort
 	for _, c := range m.knownControllers() {
@@ -77,27 +80,29 @@ func (m *member) controllerAddresses() []netip.AddrPort {
 	return out
 }
 
-// nearestControllers lists the controllers: this machine if it is one, then those
-// that it follows.
+// nearestControllers returns the controllers in order of preference: this machine if it is one,
+// then the controllers that it is following, then the rest.
 func (m *member) nearestControllers() []identity.NodeID {
 	var self, followed, others []identity.NodeID
 	for _, id := range m.view.Now().Log.Controllers() {
 		switch {
 		case id == m.key.ID():
 			self = append(self, id)
-		case m.follower.follows(id):
+		case m.follower.isFollowing(id):
 			followed = append(followed, id)
 		default:
 			others = append(others, id)
 		}
 	}
+
 	if m.controller == nil {
 		self = nil
 	}
 	return slices.Concat(self, followed, others)
 }
 
-func (m *member) connect(id identity.NodeID) *http.Transport {
+// controllerTransport returns an HTTP transport to a controller, which may be this machine.
+func (m *member) controllerTransport(id identity.NodeID) *http.Transport {
 	if id == m.key.ID() {
 		return peertls.Transport(m.controller.Dial)
 	}

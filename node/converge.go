@@ -12,92 +12,116 @@ import (
 )
 
 const (
-	// factsPause collects endpoint changes: in a large mesh somebody always
-	// moves, and every plan costs milliseconds.
+	// factsPause batches changes of endpoints: in a large mesh some machine is always moving, and
+	// every plan costs milliseconds.
 	factsPause = 200 * time.Millisecond
-	// In a large mesh the pause is planShare times what the last plan took, up to longestPause.
-	planShare    = 10
-	longestPause = 2 * time.Second
-	// lookAgain bounds how long a plan that changes with time alone is
-	// trusted: a clock that is set forward wakes no timer.
-	lookAgain = 5 * time.Minute
-	// clockLook is how soon a machine notices that its clock was set, or that it has slept.
-	clockLook = 2 * time.Second
+	// In a large mesh the pause is planShare times as long as the last plan took, up to
+	// maxFactsPause.
+	planShare     = 10
+	maxFactsPause = 2 * time.Second
+	// maxPlanAge limits how long a plan is trusted. A plan can change with time alone, and setting
+	// the clock forward fires no timer.
+	maxPlanAge = 5 * time.Minute
+	// clockCheckInterval is how soon a machine notices that its clock was set, or that it has
+	// slept.
+	clockCheckInterval = 2 * time.Second
 )
 
-// watch applies the plan whenever what it follows from has changed: at once
-// for what is agreed on; for endpoints at once too, but not more often than
-// every factsPause.
-func (m *member) watch(ctx context.Context) error {
+// replanOnChange recomputes and applies the plan, this machine's desired configuration, whenever
+// its inputs change. It reacts at once to the agreed state, such as the trust log and the policy.
+// It reacts to facts (members' keys and endpoints) at most once every factsPause.
+func (m *member) replanOnChange(ctx context.Context) error {
 	for {
 		agreed := m.view.Watch()
 		facts := m.view.Facts().Watch()
 		formats := m.view.WatchFormats()
+
 		began := time.Now()
 		planned := m.view.Now()
 		if err := m.converge(); err != nil {
 			return err
 		}
-		m.restateTime()
-		done := time.Now()
+		m.announceIfClockSuspect()
+		plannedAt := time.Now()
+
 		pause := factsPause
-		if m.now().Pool != nil { // where thousands start or join at once, plans get a share of the time
-			pause = min(max(pause, planShare*done.Sub(began)), longestPause)
+		if m.currentPlan().Pool != nil { // limit planning's share of time while thousands start or join
+			pause = min(max(pause, planShare*plannedAt.Sub(began)), maxFactsPause)
 			retry.Pause(ctx, pause/planShare)
 		}
-		for due := m.whenDue(done); ; {
+
+		for isExpired := m.newExpiryCheck(plannedAt); ; {
 			select {
 			case <-ctx.Done():
 				return nil
 			case <-agreed:
 				agreed = m.view.Watch()
-				if m.view.Now().OnlyRevised(planned) && !due() {
+				if m.view.Now().OnlyRevised(planned) && !isExpired() {
 					continue
 				}
-			case <-time.After(m.nextLook()):
-				if !due() {
+			case <-time.After(m.nextClockCheck()):
+				if !isExpired() {
 					continue
 				}
 			case <-facts:
-				retry.PauseOrWake(ctx, pause-time.Since(done), agreed)
+				retry.PauseOrWake(ctx, pause-time.Since(plannedAt), agreed)
 			case <-formats:
-				retry.PauseOrWake(ctx, pause-time.Since(done), agreed)
+				retry.PauseOrWake(ctx, pause-time.Since(plannedAt), agreed)
 			}
 			break
 		}
-		if now, log := m.view.Now().Log, planned.Log; now != log && (now.Len() < log.Len() || now.Changed() != log.Changed() || len(now.Revocations()) != len(log.Revocations())) {
+
+		if mayHaveLostMembers(planned.Log, m.view.Now().Log) {
 			m.view.Facts().Prune()
 		}
 	}
 }
 
-// nextLook is how long to wait before looking at the clocks.
-func (m *member) nextLook() time.Duration {
-	wait := clockLook
-	if p := m.now(); !p.Until.IsZero() {
+// mayHaveLostMembers reports whether the trust log has changed in a way that can make facts
+// obsolete: it is shorter, or the number of its record changes or revocations differs.
+func mayHaveLostMembers(before, now *trust.Log) bool {
+	if now == before {
+		return false
+	}
+	return now.Len() < before.Len() || now.Changed() != before.Changed() || len(now.Revocations()) != len(before.Revocations())
+}
+
+// nextClockCheck returns how long to wait before checking whether the plan has expired.
+func (m *member) nextClockCheck() time.Duration {
+	wait := clockCheckInterval
+	if p := m.currentPlan(); !p.Until.IsZero() {
 		wait = max(0, min(wait, time.Until(p.Until)))
 	}
 	return wait
 }
 
-// whenDue gives a function that tells whether time alone has outdated the plan made at done.
-func (m *member) whenDue(done time.Time) func() bool {
-	vouched := m.vouched()
+// newExpiryCheck returns a function that reports whether time alone has outdated the current plan.
+func (m *member) newExpiryCheck(plannedAt time.Time) func() bool {
+	checkpointThen := m.latestCheckpointTime()
 	return func() bool {
-		return outdated(m.now().Until, done.Round(0), time.Now().Round(0), vouched, m.vouched()) || time.Since(done) >= lookAgain
+		return isPlanExpired(m.currentPlan().Until, plannedAt.Round(0), time.Now().Round(0), checkpointThen, m.latestCheckpointTime()) || time.Since(plannedAt) >= maxPlanAge
 	}
 }
 
-// outdated goes by the wall clock, which was at done when the plan was made, and by what the
-// controllers had vouched for then and have now.
-func outdated(until, done, now, vouchedThen, vouchedNow time.Time) bool {
-	return now.Before(done) || !until.IsZero() && (!now.Before(until) || vouchedNow.After(vouchedThen) && !vouchedNow.Before(until))
+// isPlanExpired reports whether the wall clock has gone back since plannedAt, or whether the plan's
+// deadline until has passed. The deadline passes either by the wall clock or by the time in the
+// controllers' checkpoints, if that has advanced since the plan was made.
+func isPlanExpired(until, plannedAt, now, checkpointThen, checkpointNow time.Time) bool {
+	if now.Before(plannedAt) {
+		return true
+	}
+	if until.IsZero() {
+		return false
+	}
+
+	passedByCheckpoint := checkpointNow.After(checkpointThen) && !checkpointNow.Before(until)
+	return !now.Before(until) || passedByCheckpoint
 }
 
-// vouched is the latest time in the controllers' checkpoints. One that is more than a day
-// ahead does not count: checkpoints never go back, so a controller's clock that was once years
-// ahead would otherwise end all stays for good.
-func (m *member) vouched() (latest time.Time) {
+// latestCheckpointTime returns the latest time in the controllers' audit checkpoints. It ignores a
+// time that is more than a day ahead. Checkpoints never go back, so a controller whose clock was
+// once years ahead would otherwise end all time-limited memberships for good.
+func (m *member) latestCheckpointTime() (latest time.Time) {
 	for _, c := range m.auditor.witness.Newest() {
 		if c.Time.After(latest) && time.Until(c.Time) <= trust.ClockSkew {
 			latest = c.Time
@@ -106,24 +130,27 @@ func (m *member) vouched() (latest time.Time) {
 	return latest
 }
 
-// converge computes the plan and gives every part its share. One that fails
-// keeps what it had; the others still converge.
+// converge computes the plan and applies it to every part. A part that fails keeps its previous
+// configuration; the other parts still converge.
 func (m *member) converge() error {
-	m.converging.Lock()
-	defer m.converging.Unlock()
+	m.convergeMu.Lock()
+	defer m.convergeMu.Unlock()
+
 	now := m.view.Now()
 	if now.Log == nil {
 		return nil
 	}
+
 	self := plan.Self{ID: m.key.ID(), RefuseRoutes: m.cfg.Up.RefuseRoutes}
 	for _, f := range m.cfg.Features {
 		if f.Wants != nil {
 			f.Wants(&self)
 		}
 	}
+
 	p, err := plan.For(plan.View{
 		Log: now.Log, Policy: now.Policy,
-		Keys: m.view.Facts().Keys, Endpoints: m.view.Facts().Endpoints, Now: time.Now(), Vouched: m.vouched(),
+		Keys: m.view.Facts().Keys, Endpoints: m.view.Facts().Endpoints, Now: time.Now(), Vouched: m.latestCheckpointTime(),
 		Older: m.view.BeforePools,
 	}, self)
 	if errors.Is(err, trust.ErrDamaged) {
@@ -137,10 +164,12 @@ func (m *member) converge() error {
 	if err != nil {
 		return err
 	}
+
 	m.plan.Store(&p)
 	m.view.Want(p.Pool.Concerns())
 	defer m.replanned.Raise()
-	for _, part := range m.active {
+
+	for _, part := range m.activeParts {
 		if part.Apply == nil {
 			continue
 		}

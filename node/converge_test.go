@@ -18,7 +18,7 @@ func TestAPlanIsOutdatedByTheWallClock(t *testing.T) {
 		"the controllers have reached its end": {5, 0, 10, true},
 		"it was made knowing that":             {5, 10, 10, false},
 	} {
-		if got := outdated(at(10), at(0), at(test.now), at(test.vouchedThen), at(test.vouched)); got != test.want {
+		if got := isPlanExpired(at(10), at(0), at(test.now), at(test.vouchedThen), at(test.vouched)); got != test.want {
 			t.Errorf("%s: %v", what, got)
 		}
 	}

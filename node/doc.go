@@ -1,20 +1,21 @@
-// Package node is the kernel of a machine. It owns every lifetime, runs the features
-// that it is given, and decides nothing that a subsystem or the plan can decide.
+// Package node is the core of warren on one machine. It starts and stops every subsystem and runs
+// the features that it is given. It leaves decisions to the subsystems and to the plan.
 //
-// The heart is a loop. What all agree on changes; the pure function plan.For
-// says what this machine is to be; every subsystem converges to its part:
+// At its centre is a loop. The state that all machines agree on changes; the pure function plan.For
+// computes this machine's desired configuration, the plan; and every subsystem converges to its
+// share:
 //
 //	store (controllers) --+
 //	follow (the others) --+-> view.Cache -> plan.For -> mesh/engine
 //	disk (at start)     --+                          -> the parts of the features
 //	                                                 -> node/peertls (who may connect)
 //
-// All that a member runs is a list of parts (parts.go). Others reach it at four
-// listeners: the local socket for programs of this machine, the node port for
-// other machines over TLS, and the peer port and the metrics port inside the overlay.
+// Everything that a member runs is in one list of parts (parts.go). A node has four listeners: the
+// local socket for programs on this machine, the node port for other machines over TLS, and the
+// peer port and the metrics port inside the overlay.
 //
-// Run starts with what is on disk and needs nobody: a device without a
-// controller comes up, meets its peers where it last knew them, and enforces
-// the policy it holds. It ends with its context, in the order written in
-// Run, and nothing it acknowledged is lost by being killed.
+// Run starts from the state on disk and depends on no other machine. A device that reaches no
+// controller still comes up, contacts its peers at their last known addresses, and enforces its
+// stored policy. The node stops when its context ends, in the order written in Run. If it is
+// killed, it loses nothing that it has acknowledged.
 package node

@@ -28,26 +28,28 @@ import (
 	"warren/node/records"
 )
 
-// openFeatures makes what features and the kernel's own handlers use of this member, and
-// opens every feature with it.
+// openFeatures builds the host.Host through which features and the core's own handlers use this
+// member, and opens every feature with it.
 func (m *member) openFeatures() {
 	features := m.cfg.Features
 	self := m.key.ID()
 	own := m.membership()
 	keys := caller.Keys{Self: self, Files: m.files, View: m.view, Unlocked: new(passphrase.Unlocked)}
 	links := m.links
-	tracking := presence.Config{Self: self, View: m.view, Plan: m.now, Engine: m.introducer(), Caller: keys, Picture: func() []gossip.Member { return m.gossip.Picture() }}
+
+	tracking := presence.Config{Self: self, View: m.view, Plan: m.currentPlan, Engine: m.newIntroducer(), Caller: keys, Picture: func() []gossip.Member { return m.gossip.Picture() }}
 	if gateways := features.Gateways(); gateways != nil {
 		tracking.AskGateways = gateways.AskAbout
 	}
 	peers := presence.New(tracking)
+
 	signed := &documents.Client{Caller: keys, View: m.view, Controllers: links, Proposer: m.proposer, Log: m.log.With("part", "api")}
 	m.outbox = m.openOutbox()
 	m.host = host.Host{
 		Machine: host.Machine{
 			ID: self, Key: m.key, Mesh: m.mesh, MeshName: own.MeshName, OwnerUID: own.OwnerUID, Files: m.files,
 			Options: m.cfg.Up, Version: m.cfg.Version, Helper: m.cfg.Helper, SessionChanges: m.cfg.SessionChanges, Started: m.started,
-			Proxy: m.proxy, View: m.view, Plan: m.now, Restored: m.auditor.lastResumed, Retention: m.retention, Log: m.log,
+			Proxy: m.proxy, View: m.view, Plan: m.currentPlan, Restored: m.auditor.lastResumed, Retention: m.retention, Log: m.log,
 		},
 		Caller: keys, Peers: peers, Documents: signed, Controllers: links,
 		Devices: &directory.Devices{View: m.view, Caller: keys, Peers: peers, Documents: signed, Controllers: links},
@@ -55,10 +57,12 @@ func (m *member) openFeatures() {
 		Tunnel:  m.engine, Router: m.engine, Firewall: m.engine, Passed: m.port.Passed(), Console: m.console,
 		Outbox: m.outbox, Activity: activity{m.power, m.auditor.queue, m.announceReboot}, Replan: m.converge, Features: features,
 	}
+
 	if m.cluster != nil {
-		m.controller = m.openServing()
+		m.controller = m.openControllerHost()
 		m.host.Controller = m.controller
 	}
+
 	for _, f := range features {
 		if f.Open != nil {
 			f.Open(m.host)
@@ -66,15 +70,15 @@ func (m *member) openFeatures() {
 	}
 }
 
-func (m *member) introducer() introduction.Introducer {
+func (m *member) newIntroducer() introduction.Introducer {
 	return introduction.Introducer{
 		Engine:      m.engine,
-		Tunnel:      func() mesh.Config { return m.now().Tunnels() },
+		Tunnel:      func() mesh.Config { return m.currentPlan().Tunnels() },
 		Controllers: func() []identity.NodeID { return m.view.Now().Log.Controllers() },
 	}
 }
 
-// featureParts are the parts of all features that run on this machine.
+// featureParts returns the parts of all features that run on this machine.
 func (m *member) featureParts() (out []host.Part, _ error) {
 	for _, f := range m.cfg.Features {
 		if f.Parts == nil {
@@ -89,16 +93,19 @@ func (m *member) featureParts() (out []host.Part, _ error) {
 	return out, nil
 }
 
-// peerPort answers peers inside the overlay.
+// peerPort returns the part that serves peers' requests inside the overlay: the news service, from
+// which peers fetch updates of the mesh's state, introductions, and the features' routes. A peer
+// that the plan marks as limited reaches only some of them.
 func (m *member) peerPort() host.Part {
 	mux := http.NewServeMux()
 	limited := http.NewServeMux()
-	service := api.NewNewsService(m.view, m.gossip.absent)
+	service := api.NewNewsService(m.view, m.gossip.absentMachines)
 	service.Facts = m.gossip.peersFacts
-	service.Visited = m.gossip.visited
-	path, news := rpc.Service(warrenv1connect.RegisterNewsServiceHandler).Handler(service, host.PeerOptions(maxVisit)...)
-	mux.Handle(path, news)
-	mux.Handle(rpc.Service(introductionv1connect.RegisterIntroductionServiceHandler).Handler(m.introducer(), host.PeerOptions(1<<10)...))
+	service.Visited = m.gossip.serveVisit
+	path, newsHandler := rpc.Service(warrenv1connect.RegisterNewsServiceHandler).Handler(service, host.PeerOptions(maxVisitBytes)...)
+	mux.Handle(path, newsHandler)
+	mux.Handle(rpc.Service(introductionv1connect.RegisterIntroductionServiceHandler).Handler(m.newIntroducer(), host.PeerOptions(1<<10)...))
+
 	for _, f := range m.cfg.Features {
 		if f.Peer == nil {
 			continue
@@ -110,29 +117,32 @@ func (m *member) peerPort() host.Part {
 			}
 		}
 	}
-	// A connection may outlast the grant that it began with.
+
+	// Access is checked on each request, because a connection may outlast the grant that allowed
+	// it.
 	routes := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		from, _ := peertls.PeerFrom(r.Context())
-		switch now := m.now(); {
-		case !now.IsLimited(from.ID):
+		switch current := m.currentPlan(); {
+		case !current.IsLimited(from.ID):
 			mux.ServeHTTP(w, r)
-		case now.Pool.Has(from.ID) && strings.HasPrefix(r.URL.Path, path):
-			news.ServeHTTP(w, r)
-		case now.Pool != nil && slices.Contains(now.Pool.Only, from.ID):
+		case current.Pool.Has(from.ID) && strings.HasPrefix(r.URL.Path, path):
+			newsHandler.ServeHTTP(w, r)
+		case current.Pool != nil && slices.Contains(current.Pool.Only, from.ID):
 			http.NotFound(w, r)
 		default:
 			limited.ServeHTTP(w, r)
 		}
 	})
+
 	return host.Part{Name: "peer port", Run: func(ctx context.Context) error {
-		on, err := m.engine.Listen(ctx, netip.AddrPortFrom(m.mesh.Address(m.key.ID()), mesh.PeerPort))
+		listener, err := m.engine.Listen(ctx, netip.AddrPortFrom(m.mesh.Address(m.key.ID()), mesh.PeerPort))
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
 			return fmt.Errorf("peer port: %w", err)
 		}
-		return peertls.Serve(ctx, peertls.Server(routes, m.host.Peers.Identify), on)
+		return peertls.Serve(ctx, peertls.Server(routes, m.host.Peers.Identify), listener)
 	}}
 }
 

@@ -26,64 +26,69 @@ import (
 	"warren/node/view"
 )
 
-// follower keeps the view up to date: a device's from any controller that
-// answers, a controller's from all the others, so that what machines state of
-// themselves at one of them is known at all.
+// follower keeps the view, this machine's copy of the mesh's state, up to date through Follow
+// streams. A device follows any one controller that responds. A controller follows all the others,
+// so that the facts (keys and endpoints) that a machine announces to one controller reach them all.
 type follower struct {
 	member *member
-	// news is raised when there are own facts to tell, changed when a controller begins or
-	// ceases to answer, and located when one was found at a new address.
-	news, changed, located wake.Signal
-	// busy says that the last controller asked had too many handshakes, so that probes would only harm it.
+	// factsChanged is raised when this machine has new facts to announce, contactChanged when a
+	// controller starts or stops responding, and located when one was found at a new address.
+	factsChanged, contactChanged, located wake.Signal
+	// busy is set if the last controller tried had too many handshakes, so probes would only harm
+	// it.
 	busy atomic.Bool
 
-	mu        sync.Mutex
-	reached   map[identity.NodeID]bool
-	why       map[identity.NodeID]fault.Kind // why those that do not answer do not, as logged
-	heard     time.Time                      // the last controller that does not answer any more
-	grace     time.Duration                  // what the last one without a leader had
-	unknownTo identity.NodeID                // a controller that has said that it has no record of this machine
-	// successor and strangers are what the last probe of the controllers' addresses has found.
+	mu            sync.Mutex
+	reached       map[identity.NodeID]bool
+	loggedFailure map[identity.NodeID]fault.Kind // the last failure that was logged for each controller
+	lastReached   time.Time                      // when the last working stream ended
+	grace         time.Duration                  // the last grace period for a controller without a leader
+	unknownTo     identity.NodeID                // a controller that says it has no record of this machine
+	// successor and strangers come from the last probe of the controllers' addresses: a new
+	// controller that proved itself, and machines that did not.
 	successor identity.NodeID
 	strangers []locate.Stranger
 }
 
 func newFollower(m *member) *follower {
-	return &follower{member: m, reached: map[identity.NodeID]bool{}, why: map[identity.NodeID]fault.Kind{}}
+	return &follower{member: m, reached: map[identity.NodeID]bool{}, loggedFailure: map[identity.NodeID]fault.Kind{}}
 }
 
-// follows tells that a controller answers this machine.
-func (f *follower) follows(id identity.NodeID) bool {
+// isFollowing reports whether this machine has a working stream from the controller.
+func (f *follower) isFollowing(id identity.NodeID) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.reached[id]
 }
 
-func (f *follower) set(id identity.NodeID, reached bool) {
+func (f *follower) setReached(id identity.NodeID, reached bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.reached[id] {
-		f.heard = time.Now()
+		f.lastReached = time.Now()
 	}
 	if f.reached[id] != reached {
-		f.changed.Raise()
+		f.contactChanged.Raise()
 	}
+
 	f.reached[id] = reached
 	if reached {
-		delete(f.why, id)
+		delete(f.loggedFailure, id)
 		f.unknownTo = identity.NodeID{}
 		f.strangers = nil
 	}
 }
 
-// silent logs that a controller does not answer: once, until it does again or the
-// reason is another. A machine may be alone for weeks.
-func (f *follower) silent(id identity.NodeID, err error) {
+// logUnreachable logs that a controller does not respond. It repeats the message only at debug
+// level until the controller has responded or the reason changes, as a machine may be cut off for
+// weeks.
+func (f *follower) logUnreachable(id identity.NodeID, err error) {
 	kind := fault.KindOf(err)
 	f.mu.Lock()
-	logged, known := f.why[id]
-	f.why[id] = kind
+	logged, known := f.loggedFailure[id]
+	f.loggedFailure[id] = kind
 	f.mu.Unlock()
+
 	log := f.member.log.Info
 	if known && logged == kind {
 		log = f.member.log.Debug
@@ -91,8 +96,8 @@ func (f *follower) silent(id identity.NodeID, err error) {
 	log("controller does not answer", "part", "follow", "node", id.Short(), "err", err)
 }
 
-// contact is when a controller was heard last.
-func (f *follower) contact() time.Time {
+// lastContact returns when this machine last had a working stream from any controller.
+func (f *follower) lastContact() time.Time {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, reached := range f.reached {
@@ -100,23 +105,23 @@ func (f *follower) contact() time.Time {
 			return time.Now()
 		}
 	}
-	return f.heard
+	return f.lastReached
 }
 
-// Between attempts.
-const shortestWait, longestWait = 200 * time.Millisecond, 15 * time.Second
+// The bounds of the back-off between attempts to reach a controller.
+const minRetryWait, maxRetryWait = 200 * time.Millisecond, 15 * time.Second
 
-// run follows until ctx ends. That no controller answers is a state to live
-// with, not an error.
+// run follows controllers until ctx ends. It is not an error if none responds.
 func (f *follower) run(ctx context.Context) error {
 	if f.member.isController() {
-		f.all(ctx) // until the right to order is revoked
+		f.followAllControllers(ctx) // until this machine's controller role is revoked
 	}
-	backoff := retry.Backoff{First: shortestWait, Max: longestWait}
+
+	backoff := retry.Backoff{First: minRetryWait, Max: maxRetryWait}
 	for ctx.Err() == nil {
 		located := f.located.Watch()
-		for _, controller := range append(f.verifiedSuccessor(), f.inOrder()...) {
-			if f.try(ctx, controller) {
+		for _, controller := range append(f.verifiedSuccessor(), f.orderedControllers()...) {
+			if f.tryController(ctx, controller) {
 				backoff.Reset()
 			}
 		}
@@ -125,12 +130,12 @@ func (f *follower) run(ctx context.Context) error {
 	return nil
 }
 
-// inOrder lists the controllers. In a large mesh each member has an order of its own, so
-// that they share the followers, and those of one that fails.
-func (f *follower) inOrder() []proposer.Controller {
+// orderedControllers returns the controllers in the order to try them. In a large mesh each member
+// has its own order, which spreads the members over the controllers, even after one has failed.
+func (f *follower) orderedControllers() []proposer.Controller {
 	all := f.member.knownControllers()
 	self := f.member.key.ID()
-	if f.member.now().Pool != nil {
+	if f.member.currentPlan().Pool != nil {
 		rank := func(c proposer.Controller) []byte {
 			sum := sha256.Sum256(slices.Concat(self[:], c.Node[:]))
 			return sum[:]
@@ -140,29 +145,31 @@ func (f *follower) inOrder() []proposer.Controller {
 	return all
 }
 
-// try follows one controller as long as it answers, and tells whether that was
-// for a while.
-func (f *follower) try(ctx context.Context, controller proposer.Controller) bool {
+// tryController follows one controller for as long as it responds, and reports whether that lasted
+// long enough to reset the back-off.
+func (f *follower) tryController(ctx context.Context, controller proposer.Controller) bool {
 	began := time.Now()
-	err := f.follow(ctx, controller, false)
+	err := f.followStream(ctx, controller, false)
 	for (errors.Is(err, errWantsMore) || errors.Is(err, errStartOver)) && ctx.Err() == nil {
-		err = f.follow(ctx, controller, errors.Is(err, errStartOver))
+		err = f.followStream(ctx, controller, errors.Is(err, errStartOver))
 	}
-	if !f.follows(controller.Node) && turnedAway(err) {
+
+	if !f.isFollowing(controller.Node) && wasTurnedAway(err) {
 		f.offerAsStranger(ctx, controller)
 	}
+
 	f.busy.Store(peertls.Busy(err))
-	f.set(controller.Node, false)
+	f.setReached(controller.Node, false)
 	if ctx.Err() == nil {
-		f.silent(controller.Node, err)
+		f.logUnreachable(controller.Node, err)
 	}
-	return time.Since(began) > longestWait
+	return time.Since(began) > maxRetryWait
 }
 
-// byReplica takes out of a View what a controller has from its own replica
-// alone. An entry that another controller signed, and that Raft did not order,
-// would be a fork that it could never leave.
-func byReplica(v *warrenv1.View) {
+// stripReplicatedState removes from v everything that a controller must take only from its own Raft
+// replica. An entry that another controller signed but Raft did not commit would put this
+// controller on a fork that it could never leave.
+func stripReplicatedState(v *warrenv1.View) {
 	v.Controller = nil
 	v.Leader = nil
 	v.Voters = nil
@@ -170,15 +177,16 @@ func byReplica(v *warrenv1.View) {
 	v.Entries = nil
 	v.Policy = nil
 	v.Changes = nil
-	// Whoever awaits a revision would otherwise go on before its entries and changes are here.
+	// A caller that awaits a revision would otherwise continue before its entries and changes
+	// arrive.
 	v.Revision = 0
 }
 
-// all follows every other controller, as long as this one is one itself.
-func (f *follower) all(ctx context.Context) {
+// followAllControllers follows every other controller for as long as this machine is a controller.
+func (f *follower) followAllControllers(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	f.member.withEach(ctx, f.keep, func() (others []identity.NodeID) {
+	f.member.runForEachNode(ctx, f.keepFollowing, func() (others []identity.NodeID) {
 		if !f.member.isController() {
 			cancel()
 			return nil
@@ -190,28 +198,31 @@ func (f *follower) all(ctx context.Context) {
 	})
 }
 
-// withEach runs work for each machine as long as it is listed, until ctx ends. It
-// asks for the list again whenever the plan changes.
-func (m *member) withEach(ctx context.Context, work func(context.Context, identity.NodeID), list func() []identity.NodeID) {
+// runForEachNode runs work in a goroutine for each machine while it is listed, until ctx ends. It
+// calls list again whenever the plan changes.
+func (m *member) runForEachNode(ctx context.Context, work func(context.Context, identity.NodeID), list func() []identity.NodeID) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	ends := map[identity.NodeID]context.CancelFunc{}
+
+	cancels := map[identity.NodeID]context.CancelFunc{}
 	for {
 		changed := m.replanned.Watch()
 		listed := list()
 		for _, id := range listed {
-			if ends[id] == nil {
-				one, end := context.WithCancel(ctx)
-				ends[id] = end
-				running.Go(func() { work(one, id) })
+			if cancels[id] == nil {
+				workCtx, cancel := context.WithCancel(ctx)
+				cancels[id] = cancel
+				running.Go(func() { work(workCtx, id) })
 			}
 		}
-		for id, end := range ends {
+
+		for id, cancel := range cancels {
 			if !slices.Contains(listed, id) {
-				end()
-				delete(ends, id)
+				cancel()
+				delete(cancels, id)
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -220,20 +231,20 @@ func (m *member) withEach(ctx context.Context, work func(context.Context, identi
 	}
 }
 
-// keep follows one controller wherever it is, until ctx ends.
-func (f *follower) keep(ctx context.Context, id identity.NodeID) {
-	backoff := retry.Backoff{First: shortestWait, Max: longestWait / 3} // a controller that is back soon finds the others
+// keepFollowing follows one controller at its latest addresses, reconnecting until ctx ends.
+func (f *follower) keepFollowing(ctx context.Context, id identity.NodeID) {
+	backoff := retry.Backoff{First: minRetryWait, Max: maxRetryWait / 3} // controllers should find each other quickly
 	for ctx.Err() == nil {
-		if f.try(ctx, proposer.Controller{Node: id, Addresses: f.member.addressesOf(id)}) {
+		if f.tryController(ctx, proposer.Controller{Node: id, Addresses: f.member.addressesOf(id)}) {
 			backoff.Reset()
 		}
 		backoff.Wait(ctx)
 	}
 }
 
-// fetch follows until there is a view: this machine has lost its own and can
-// do nothing without.
-func (f *follower) fetch(ctx context.Context) error {
+// fetchMissingView follows controllers until there is a view. It is for a machine that has lost its
+// stored view, and can do nothing without one.
+func (f *follower) fetchMissingView(ctx context.Context) error {
 	f.member.log.Warn("view is missing; asking the controllers for it", "part", "follow")
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan error, 1)
@@ -242,6 +253,7 @@ func (f *follower) fetch(ctx context.Context) error {
 		cancel()
 		<-done
 	}()
+
 	for {
 		watch := f.member.view.Watch()
 		if f.member.view.Now().Log != nil {
@@ -255,22 +267,25 @@ func (f *follower) fetch(ctx context.Context) error {
 	}
 }
 
-// follow takes over what one controller sends until it stops. With startOver it asks for the whole
-// history, to replace the one that this machine holds.
-func (f *follower) follow(ctx context.Context, controller proposer.Controller, startOver bool) error {
+// followStream opens a Follow stream to one controller and applies its messages until it ends. With
+// startOver it requests the whole history, to replace this machine's.
+func (f *follower) followStream(ctx context.Context, controller proposer.Controller, startOver bool) error {
 	ctx, end := context.WithCancelCause(ctx)
 	cancel := func() { end(nil) }
 	defer cancel()
-	now, pool := f.member.view.Now(), f.member.now().Pool
+
+	now := f.member.view.Now()
+	pool := f.member.currentPlan().Pool
 	c := f.member.links.Member(controller.Node)
 	if pool == nil { // a connection of its own fails sooner, and a small mesh can afford it
 		own := client.NewController(f.member.proxy, f.member.key, controller.Node, controller.Addresses)
 		defer own.Close()
 		c = own
 	}
-	news := f.news.Watch() // before the facts are read: none falls between
-	held, _ := f.member.view.Facts().Digest()
-	req := &warrenv1.FollowRequest{Mesh: f.member.mesh[:], Facts: f.member.facts(), FactsDigest: held[:], Format: view.Format, Pooled: pool != nil}
+
+	factsChanged := f.factsChanged.Watch() // before the facts are read, so that no change is missed
+	digest, _ := f.member.view.Facts().Digest()
+	req := &warrenv1.FollowRequest{Mesh: f.member.mesh[:], Facts: f.member.ownFacts(), FactsDigest: digest[:], Format: view.Format, Pooled: pool != nil}
 	for _, id := range pool.Concerns() {
 		req.Wanted = append(req.Wanted, id[:])
 	}
@@ -284,27 +299,31 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller, s
 		req.Head = head[:]
 		req.Policy = hash[:]
 	}
+
 	stream, err := rpc.Open(c.Follow(ctx, req))
 	if err != nil {
 		return err
 	}
 	defer stream.Close()
+
 	done := make(chan struct{})
 	go func() { // ends with ctx
 		defer close(done)
-		end(f.announce(ctx, c, news, pool))
+		end(f.sendFactChanges(ctx, c, factsChanged, pool))
 	}()
 	defer func() {
 		cancel()
 		<-done
 	}()
-	w := f.wait(cancel)
-	defer w.leave.Stop()
+
+	grace := f.newLeaderlessGrace(cancel)
+	defer grace.timer.Stop()
 	var witness *heartbeat.Witness
 	if c := f.member.controller; c != nil {
 		witness = c.heartbeats.Witness()
 		defer witness.Close()
 	}
+
 	history := historyStream{member: f.member, controller: controller, startOver: startOver}
 	for first := true; stream.Receive(); first = first && stream.Msg().GetMore() {
 		v := stream.Msg()
@@ -312,14 +331,16 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller, s
 		case v.GetMore(): // formats come with the last part
 		case first && len(v.GetFormats()) == 0:
 			f.member.view.Heard(controller.Node, 0, time.Now())
-		case first && !f.member.isController(): // the first ones are all there are
+		case first && !f.member.isController(): // the first View lists all formats
 			f.member.view.ForgetFormats()
 		}
-		f.set(controller.Node, true)
-		w.hear(v)
-		if err := history.take(ctx, v, first); err != nil {
+
+		f.setReached(controller.Node, true)
+		grace.observeView(v)
+		if err := history.applyMessage(ctx, v, first); err != nil {
 			return err
 		}
+
 		switch {
 		case witness != nil:
 			witness.Take(v.GetPresence())
@@ -329,53 +350,58 @@ func (f *follower) follow(ctx context.Context, controller proposer.Controller, s
 			f.member.presence.Take(v.GetPresence())
 		}
 		for _, s := range v.GetCheckpoints() {
-			_, _ = f.member.auditor.hear(s) // what contradicts is told there
+			_, _ = f.member.auditor.addCheckpoint(s) // addCheckpoint logs a contradiction
 		}
 	}
-	if w.left.Load() {
+
+	if grace.expired.Load() {
 		return errLeaderless
 	}
-	if why := context.Cause(ctx); errors.Is(why, errWantsMore) {
-		return why
+	if cause := context.Cause(ctx); errors.Is(cause, errWantsMore) {
+		return cause
 	}
 	return stream.Err()
 }
 
-// announceTime is what a controller may take to hear where this machine is. A
-// machine that has moved is lost to the others until somebody knows.
-const announceTime = 2 * time.Second
+// announceTimeout limits a call that sends this machine's endpoints to a controller. It is short,
+// because a machine that has moved is unreachable until some controller knows.
+const announceTimeout = 2 * time.Second
 
-// settledAfter is the age of a stream from which its silence means that this machine has moved.
-// Before that it is more likely a controller at which thousands arrive together.
+// settledAfter is the age of a stream after which an unanswered call suggests that this machine has
+// moved. Before that, it is more likely that thousands of machines are arriving at the controller.
 const settledAfter = time.Minute
 
-// errWantsMore ends a stream that no longer brings all that concerns this machine.
+// errWantsMore ends a stream that no longer covers all the machines that this machine needs to
+// know.
 var errWantsMore = errors.New("other machines concern this one now")
 
-// announce hands in own facts when they change, until ctx ends or the
-// controller does not answer: the next Follow carries them too, to another. It also
-// ends when the pool is no longer that for which the stream was asked.
-func (f *follower) announce(ctx context.Context, c warrenv1connect.ControllerServiceClient, news <-chan struct{}, asked *plan.Pool) error {
+// sendFactChanges sends this machine's facts to the controller whenever they change. It returns nil
+// when ctx ends or the controller does not respond; the next Follow request then carries the facts
+// to another controller. It returns errWantsMore when the stream, which was opened for the pool
+// subscribed, no longer covers the current pool.
+func (f *follower) sendFactChanges(ctx context.Context, c warrenv1connect.ControllerServiceClient, factsChanged <-chan struct{}, subscribed *plan.Pool) error {
 	for began := time.Now(); ; {
 		replanned := f.member.replanned.Watch()
-		pool := f.member.now().Pool
-		if !asked.Covers(pool) {
+		pool := f.member.currentPlan().Pool
+		if !subscribed.Covers(pool) {
 			return errWantsMore
 		}
-		asked = pool // the facts of those that it has lost are gone, and would not be sent again
+		subscribed = pool // facts of dropped machines are gone, and would not be sent again
+
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-replanned:
 			continue
-		case <-news:
+		case <-factsChanged:
 		}
-		news = f.news.Watch()
-		ask, cancel := context.WithTimeout(ctx, announceTime)
-		_, err := c.Announce(ask, &warrenv1.AnnounceRequest{Facts: f.member.facts()})
+
+		factsChanged = f.factsChanged.Watch()
+		callCtx, cancel := context.WithTimeout(ctx, announceTimeout)
+		_, err := c.Announce(callCtx, &warrenv1.AnnounceRequest{Facts: f.member.ownFacts()})
 		cancel()
 		if fault.KindOf(err) == fault.Unavailable {
-			if asked != nil && ctx.Err() == nil && time.Since(began) > settledAfter {
+			if subscribed != nil && ctx.Err() == nil && time.Since(began) > settledAfter {
 				f.member.links.Reconnect()
 			}
 			return nil

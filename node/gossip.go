@@ -26,41 +26,44 @@ import (
 	"warren/node/view"
 )
 
-// gossipDial bounds the way to a peer: who is away is asked again soon, and
-// each attempt keeps path discovery busy.
-const gossipDial = 3 * time.Second
+// gossipDialTimeout limits a connection attempt to a peer. It is short, because an absent peer is
+// retried soon, and each attempt keeps path discovery busy.
+const gossipDialTimeout = 3 * time.Second
 
-// gossiper is this machine's part in the pool. A nil one does nothing: the
-// overlay's addresses come with the first plan, its sockets after that.
+// gossiper connects this node to its gossip pool, which spreads presence and signed statements
+// among peers. It is nil during the first plan, because its sockets need the overlay addresses that
+// this plan sets up; applyPlan and Say then do nothing.
 type gossiper struct {
 	node *member
 	pool *gossip.Pool
 	// connect dials inside the overlay.
 	connect func(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error)
 
-	mu  sync.Mutex
-	odd map[identity.NodeID]gossip.Event // the last one about a member
-	// signs are the signs of life of its pool that this machine has yet to hand on.
-	signs map[identity.NodeID][]byte
+	mu            sync.Mutex
+	headAnomalies map[identity.NodeID]gossip.Event // the last suspicious log head of each member
+	// signsOfLife holds the metadata of pool members that is yet to be forwarded to the
+	// controllers.
+	signsOfLife map[identity.NodeID][]byte
 
-	// stranded is set while this machine reaches no controller of a large mesh, and factsThen
-	// is the version of the facts when that began.
-	stranded  atomic.Bool
-	factsThen atomic.Uint64
-	// signed is raised with each sign of life, and revoked with each revocation that no
-	// controller has brought.
-	signed, revoked wake.Signal
+	// stranded is set while this machine reaches no controller of a large mesh, and
+	// strandedFactsVersion is the version of the facts (keys and endpoints) when that began.
+	stranded             atomic.Bool
+	strandedFactsVersion atomic.Uint64
+	// signQueued is raised for each sign of life, and revoked for each revocation that did not come
+	// from a controller.
+	signQueued, revoked wake.Signal
 
-	early pendingStatements
+	pending pendingStatements
 }
 
-// openGossip takes the pool's sockets in the overlay.
+// openGossip opens the gossip sockets in the overlay and joins the pool.
 func (m *member) openGossip(ctx context.Context) error {
 	at := netip.AddrPortFrom(m.mesh.Address(m.key.ID()), mesh.GossipPort)
 	packets, err := m.engine.ListenPacket(at)
 	if err != nil {
 		return fmt.Errorf("gossip socket: %w", err)
 	}
+
 	streams, err := m.engine.Listen(ctx, at)
 	if err != nil {
 		packets.Close()
@@ -71,12 +74,12 @@ func (m *member) openGossip(ctx context.Context) error {
 
 // joinPool makes the gossiper, which takes over the sockets.
 func (m *member) joinPool(packets net.PacketConn, streams net.Listener, connect func(context.Context, string, netip.AddrPort) (net.Conn, error)) (err error) {
-	g := &gossiper{node: m, connect: connect, odd: map[identity.NodeID]gossip.Event{}, signs: map[identity.NodeID][]byte{}}
+	g := &gossiper{node: m, connect: connect, headAnomalies: map[identity.NodeID]gossip.Event{}, signsOfLife: map[identity.NodeID][]byte{}}
 	self, _ := m.view.Now().Log.Device(m.key.ID())
 	g.pool, err = gossip.New(gossip.Config{
-		Key: m.key, Mesh: m.mesh, Packets: packets, Streams: streams, Dial: g.dial(mesh.GossipPort),
-		Member: g.member, Facts: g.facts, Merge: g.merge, Behind: g.behind, Known: g.known, Notice: g.notice,
-		Online: func(id identity.NodeID) bool { return m.presence.Get(id).Online }, Stranded: g.keepSign,
+		Key: m.key, Mesh: m.mesh, Packets: packets, Streams: streams, Dial: g.dialerFor(mesh.GossipPort),
+		Member: g.isMember, Facts: g.sharedStatements, Merge: g.mergeStatement, Behind: g.catchUpFromPeer, Known: g.isKnownHead, Notice: g.recordHeadAnomaly,
+		Online: func(id identity.NodeID) bool { return m.presence.Get(id).Online }, Stranded: g.queueSignOfLife,
 		Batch: rolesOf(self)&(gossip.Controller|gossip.Gateway) == 0,
 		Log:   m.log,
 	})
@@ -85,8 +88,9 @@ func (m *member) joinPool(packets net.PacketConn, streams net.Listener, connect 
 		streams.Close()
 		return err
 	}
+
 	m.gossip = g
-	g.apply(m.view.Now(), m.now())
+	g.applyPlan(m.view.Now(), m.currentPlan())
 	return nil
 }
 
@@ -97,11 +101,13 @@ func (g *gossiper) run(ctx context.Context) error {
 	return nil
 }
 
-// apply tells the pool whom this machine meets now, and what it holds.
-func (g *gossiper) apply(now view.Now, p plan.Plan) {
+// applyPlan gives the pool this machine's current peers, log head and policy. It then retries the
+// statements whose signers were unknown.
+func (g *gossiper) applyPlan(now view.Now, p plan.Plan) {
 	if g == nil {
 		return
 	}
+
 	s := gossip.State{
 		Head: gossip.Head{Hash: now.Log.Head(), Entries: now.Log.Len()}, Revocations: now.Log.Revocations(),
 		Changes: now.Log.Changed(), SinceSites: now.Log.Changed() - now.Log.ChangedBeforeSites(),
@@ -112,11 +118,13 @@ func (g *gossiper) apply(now view.Now, p plan.Plan) {
 		}
 	} else {
 		s.Peers = slices.Concat(p.Pool.Members, p.Pool.Older)
-		if s.Stranded = g.stranded.Load(); !s.Stranded {
+		s.Stranded = g.stranded.Load()
+		if !s.Stranded {
 			s.Quiet = p.Pool.Members
 		}
 	}
-	g.node.controller.expect(p, g.pool.Absent)
+
+	g.node.controller.expectHeartbeats(p, g.pool.Absent)
 	if d, ok := now.Log.Device(g.node.key.ID()); ok {
 		s.Roles = rolesOf(d)
 	}
@@ -124,11 +132,12 @@ func (g *gossiper) apply(now view.Now, p plan.Plan) {
 		_, s.Policy = now.Log.Policy()
 	}
 	g.pool.Apply(s)
-	for _, f := range g.early.take(time.Now()) {
-		switch news, err := g.node.view.Facts().Merge(f.statement); {
+
+	for _, f := range g.pending.takeAll(time.Now()) {
+		switch isNew, err := g.node.view.Facts().Merge(f.statement); {
 		case errors.Is(err, mesh.ErrStranger):
-			g.early.keep(f)
-		case news:
+			g.pending.add(f)
+		case isNew:
 			g.Say(f.statement)
 		}
 	}
@@ -152,12 +161,13 @@ func rolesOf(d trust.Device) (out gossip.Roles) {
 	return out
 }
 
-// Say spreads a statement that this machine has taken in.
+// Say broadcasts a statement that this machine has already accepted.
 func (g *gossiper) Say(s *warrenv1.Statement) {
 	if g == nil {
 		return
 	}
-	g.lastWord(s, g.pool.TellAndWait)
+
+	g.notifyRevoked(s, g.pool.TellAndWait)
 	if identity.Type(s.GetType()) == identity.TypeRevocation {
 		g.revoked.Raise()
 	}
@@ -166,41 +176,42 @@ func (g *gossiper) Say(s *warrenv1.Statement) {
 	}
 }
 
-func (g *gossiper) member(id identity.NodeID) bool {
+// isMember reports whether id is a current member that runs warren, not a stock WireGuard client.
+func (g *gossiper) isMember(id identity.NodeID) bool {
 	d, ok := g.node.view.Now().Log.Device(id)
 	return ok && !d.Gone() && d.Client == nil
 }
 
-// merge takes in what others state, each after its own verification.
-func (g *gossiper) merge(s *warrenv1.Statement) (news bool, err error) {
+// mergeStatement verifies and stores a statement from a peer, according to its type.
+func (g *gossiper) mergeStatement(s *warrenv1.Statement) (isNew bool, err error) {
 	switch identity.Type(s.GetType()) {
 	case identity.TypeRevocation:
-		g.lastWord(s, g.pool.Tell)
-		news, err := g.node.view.Revoke(s)
-		if news {
+		g.notifyRevoked(s, g.pool.Tell)
+		isNew, err := g.node.view.Revoke(s)
+		if isNew {
 			g.revoked.Raise()
 		}
-		return news, err
+		return isNew, err
 	case identity.TypeCheckpoint:
-		return g.node.auditor.hear(s)
+		return g.node.auditor.addCheckpoint(s)
 	default:
-		news, err := g.node.view.Facts().Merge(s)
+		isNew, err := g.node.view.Facts().Merge(s)
 		if errors.Is(err, mesh.ErrStranger) {
-			g.early.keep(pendingStatement{s, time.Now()})
+			g.pending.add(pendingStatement{s, time.Now()})
 		}
-		return news, err
+		return isNew, err
 	}
 }
 
-// facts are what the pool compares with others: of keys, endpoints, and what
-// controllers vouch for.
-func (g *gossiper) facts() []*warrenv1.Statement {
+// sharedStatements returns the statements that the pool synchronises with peers: keys, endpoints
+// and the controllers' audit checkpoints.
+func (g *gossiper) sharedStatements() []*warrenv1.Statement {
 	return append(g.node.auditor.witness.Statements(), g.peersFacts()...)
 }
 
-// peersFacts are the keys and endpoints that are passed on: in a large mesh, those of the pool.
+// peersFacts returns the keys and endpoints to pass on. A large mesh passes on only the pool's.
 func (g *gossiper) peersFacts() []*warrenv1.Statement {
-	pool := g.node.now().Pool
+	pool := g.node.currentPlan().Pool
 	if pool == nil {
 		return g.node.view.Facts().All()
 	}
@@ -208,69 +219,74 @@ func (g *gossiper) peersFacts() []*warrenv1.Statement {
 	return facts
 }
 
-// lastWord lets a machine that a revocation puts out hear of it while the
-// tunnel to it still stands, so that it ends its sessions by itself.
-func (g *gossiper) lastWord(s *warrenv1.Statement, tell func(identity.NodeID, *warrenv1.Statement)) {
+// notifyRevoked sends s to the machine that it revokes, if s is a new and valid revocation. This
+// happens while the tunnel to that machine is still up, so that it ends its sessions by itself.
+func (g *gossiper) notifyRevoked(s *warrenv1.Statement, send func(identity.NodeID, *warrenv1.Statement)) {
 	var m warrenv1.Revocation
 	log := g.node.view.Now().Log
 	if next, err := log.Revoke(s); err != nil || next == log {
 		return
 	}
+
 	if err := proto.Unmarshal(s.GetPayload(), &m); err == nil && m.GetKind() == warrenv1.RevocationKind_REVOCATION_KIND_NODE {
-		tell(identity.NodeID(m.GetTarget()), s) // its length was checked with the rest
+		send(identity.NodeID(m.GetTarget()), s) // Revoke has checked the target's length
 	}
 }
 
-func (g *gossiper) known(hash [32]byte, entries uint64) bool {
+// isKnownHead reports whether a log with this head and length is a prefix of this machine's trust
+// log.
+func (g *gossiper) isKnownHead(hash [32]byte, entries uint64) bool {
 	return entries == 0 || g.node.view.Now().Log.Contains(hash, entries-1)
 }
 
-func (g *gossiper) dial(port uint16) func(context.Context, identity.NodeID) (net.Conn, error) {
+func (g *gossiper) dialerFor(port uint16) func(context.Context, identity.NodeID) (net.Conn, error) {
 	return func(ctx context.Context, peer identity.NodeID) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, gossipDial)
+		ctx, cancel := context.WithTimeout(ctx, gossipDialTimeout)
 		defer cancel()
 		return g.connect(ctx, "tcp", netip.AddrPortFrom(g.node.mesh.Address(peer), port))
 	}
 }
 
-// askNewer asks a peer, through the tunnel, for what it holds beyond req.
-func (g *gossiper) askNewer(ctx context.Context, peer identity.NodeID, req *warrenv1.NewerRequest) (*warrenv1.View, error) {
-	dial := g.dial(mesh.PeerPort)
+// fetchNewer asks a peer, through the tunnel, for state that is newer than the position in req.
+func (g *gossiper) fetchNewer(ctx context.Context, peer identity.NodeID, req *warrenv1.NewerRequest) (*warrenv1.View, error) {
+	dial := g.dialerFor(mesh.PeerPort)
 	c, done := client.NewNews(func(ctx context.Context) (net.Conn, error) { return dial(ctx, peer) })
 	defer done()
 	return c.Newer(ctx, req)
 }
 
-// behind fetches from a peer what it holds and this machine does not.
-func (g *gossiper) behind(ctx context.Context, peer identity.NodeID) error {
+// catchUpFromPeer fetches and merges the state that a peer has and this machine lacks.
+func (g *gossiper) catchUpFromPeer(ctx context.Context, peer identity.NodeID) error {
 	req := g.node.view.Now().Request()
-	entries, head := g.node.view.Verified() // a long log comes with one part for each call
+	entries, head := g.node.view.Verified() // a long log arrives in parts, one per call
 	req.Entries = entries
 	req.Head = head[:]
-	v, err := g.askNewer(ctx, peer, req)
+
+	v, err := g.fetchNewer(ctx, peer, req)
 	if err != nil {
 		return err
 	}
 	if v.GetFromSequence() != entries {
 		return errors.New("it sent entries nobody asked for")
 	}
+
 	if r := g.node.replica.Load(); r != nil && len(v.GetEntries())+len(v.GetChanges()) > 0 {
 		r.catchUp.Hear(peer, catchup.PositionOf(v))
 	}
 	return g.mergeFromPeer(v)
 }
 
-// mergeFromPeer takes over as much of a View as a peer may tell this machine.
+// mergeFromPeer merges the parts of v that this machine may accept from a peer.
 func (g *gossiper) mergeFromPeer(v *warrenv1.View) error {
 	if g.node.replica.Load().feedsView() || g.node.isDiscarded(v) {
-		byReplica(v)
+		stripReplicatedState(v)
 	}
-	_, err := g.node.view.Merge(hearsay(v))
+	_, err := g.node.view.Merge(stripControllerFields(v))
 	return err
 }
 
-// hearsay is a peer's View without what only controllers say of themselves.
-func hearsay(v *warrenv1.View) *warrenv1.View {
+// stripControllerFields clears the fields that only a controller may report, and returns v.
+func stripControllerFields(v *warrenv1.View) *warrenv1.View {
 	v.Controller = nil
 	v.Leader = nil
 	v.Voters = nil
@@ -280,23 +296,24 @@ func hearsay(v *warrenv1.View) *warrenv1.View {
 	return v
 }
 
-// notice keeps what a person should know of a member's head.
-func (g *gossiper) notice(e gossip.Event) {
+// recordHeadAnomaly logs and remembers that a member's trust log has forked or gone backwards.
+func (g *gossiper) recordHeadAnomaly(e gossip.Event) {
 	g.node.log.Warn("head of a member does not fit", "part", "gossip", "node", e.Node.Short(), "was", e.Was.Entries, "now", e.Now.Entries)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.odd[e.Node] = e
+	g.headAnomalies[e.Node] = e
 }
 
-// problems tells of heads that do not fit, as long as they do not.
-func (g *gossiper) problems() []problem.Problem {
+// listProblems returns the anomalies of members' log heads that still persist.
+func (g *gossiper) listProblems() []problem.Problem {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	log := g.node.view.Now().Log
 	var out []problem.Problem
 	for _, m := range g.pool.Picture() {
 		if d, ok := log.Device(m.ID); ok {
-			if p, odd := oddHead(d.Name, m, g.odd[m.ID], g.known); odd {
+			if p, persists := headProblem(d.Name, m, g.headAnomalies[m.ID], g.isKnownHead); persists {
 				out = append(out, p)
 			}
 		}
@@ -304,8 +321,8 @@ func (g *gossiper) problems() []problem.Problem {
 	return out
 }
 
-// oddHead says what is odd about a member's head, where it still is.
-func oddHead(name string, m gossip.Member, e gossip.Event, known func([32]byte, uint64) bool) (p problem.Problem, odd bool) {
+// headProblem returns the problem for the anomaly e, if the member's log head still shows it.
+func headProblem(name string, m gossip.Member, e gossip.Event, known func([32]byte, uint64) bool) (p problem.Problem, persists bool) {
 	p.Target = name
 	switch {
 	case e.Kind == gossip.HeadForked && m.Head == e.Now && !known(m.Head.Hash, m.Head.Entries):

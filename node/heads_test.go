@@ -30,7 +30,7 @@ func TestWarningsOfHeads(t *testing.T) {
 	}
 	for name, tt := range tests {
 		m := gossip.Member{Told: gossip.Told{Head: tt.now}}
-		if got, odd := oddHead("cam", m, tt.event, known); odd != (tt.want != "") || !strings.Contains(got.Summary, tt.want) {
+		if got, odd := headProblem("cam", m, tt.event, known); odd != (tt.want != "") || !strings.Contains(got.Summary, tt.want) {
 			t.Errorf("%s: %q, want %q", name, got, tt.want)
 		}
 	}
@@ -39,7 +39,7 @@ func TestWarningsOfHeads(t *testing.T) {
 func TestPeersDoNotSayWhoOrders(t *testing.T) {
 	t.Parallel()
 	id := make([]byte, 16)
-	v := hearsay(&warrenv1.View{Controller: id, Leader: id, Voters: [][]byte{id}, Revision: 1 << 40, FromSequence: 3})
+	v := stripControllerFields(&warrenv1.View{Controller: id, Leader: id, Voters: [][]byte{id}, Revision: 1 << 40, FromSequence: 3})
 	if v.GetController() != nil || v.GetLeader() != nil || v.GetVoters() != nil || v.GetRevision() != 0 || v.GetFromSequence() != 3 {
 		t.Errorf("a peer's word goes through as %v", v)
 	}

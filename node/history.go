@@ -20,7 +20,8 @@ import (
 // errStartOver ends a stream because this machine needs the controller's whole history.
 var errStartOver = errors.New("the restored controller's history replaces this machine's")
 
-// historyStream takes the trust log from one Follow stream, whose controller may have gone back in time.
+// historyStream applies the trust log from one Follow stream. It handles a controller that was
+// restored from a backup, and so has an older or different history than this machine.
 type historyStream struct {
 	member     *member
 	controller proposer.Controller
@@ -28,21 +29,24 @@ type historyStream struct {
 	startOver bool
 }
 
-// take merges one message. first is set for each part of the stream's first View.
-func (h historyStream) take(ctx context.Context, v *warrenv1.View, first bool) error {
+// applyMessage merges one message. first is set for each part of the stream's first View. If this
+// machine has entries that the controller lacks, it offers them.
+func (h historyStream) applyMessage(ctx context.Context, v *warrenv1.View, first bool) error {
 	m := h.member
 	for _, s := range v.GetResumed() {
-		if err := m.auditor.resume(s); err != nil {
+		if err := m.auditor.acceptRestore(s); err != nil {
 			m.log.Warn("that a controller was restored is not believed", "part", "follow", "node", h.controller.Node.Short(), "err", err)
 		}
 	}
+
 	if m.replica.Load().feedsView() {
-		byReplica(v)
+		stripReplicatedState(v)
 		_, err := m.view.Merge(v)
 		return err
 	}
 
-	if err := h.merge(v, h.startOver && first && v.GetFromSequence() == 0); err != nil || v.GetMore() {
+	isReplacement := h.startOver && first
+	if err := h.mergeHistory(v, isReplacement && v.GetFromSequence() == 0); err != nil || v.GetMore() {
 		return err
 	}
 	if m.view.Now().Log == nil {
@@ -58,18 +62,19 @@ func (h historyStream) take(ctx context.Context, v *warrenv1.View, first bool) e
 	if ok && v.GetDiscardsNewer() {
 		m.discardedUntil.Store(restored.UnixMilli())
 	}
-	if ok && h.holdsGivenUp(v) && !(h.startOver && first) {
+	if ok && h.holdsDiscarded(v) && !isReplacement {
 		return errStartOver
 	}
 	return nil
 }
 
-// merge takes over another history than this machine holds only if the controller was restored, and
-// an admin says so. With replace it does that even if the other history is merely shorter.
-func (h historyStream) merge(v *warrenv1.View, replace bool) error {
+// mergeHistory merges v into the view. It accepts a forked history only if an admin has signed that
+// the controller was restored. With replace, it then also accepts a history that is merely shorter.
+func (h historyStream) mergeHistory(v *warrenv1.View, replace bool) error {
 	m := h.member
 	log := m.log.With("part", "follow", "node", h.controller.Node.Short())
 	restored, mayResume := m.auditor.resumedAt(h.controller.Node)
+
 	resume := func() error {
 		err := m.view.Resume(v, restored)
 		if err == nil {
@@ -93,15 +98,19 @@ func (h historyStream) merge(v *warrenv1.View, replace bool) error {
 	return err
 }
 
-// holdsGivenUp tells that this machine holds entries or changes that the restored controller will
-// never have, although no entry differs.
-func (h historyStream) holdsGivenUp(v *warrenv1.View) bool {
+// holdsDiscarded reports whether this machine holds entries or changes that the restored controller
+// will never have, although no entry differs.
+func (h historyStream) holdsDiscarded(v *warrenv1.View) bool {
 	now := h.member.view.Now()
 	changesDiffer := len(v.GetChanges()) > 0 && errors.Is(now.Astray, view.ErrFork)
-	return changesDiffer || v.GetDiscardsNewer() && catchup.Exceeds(now.Request(), catchup.PositionOf(v))
+	if changesDiffer {
+		return true
+	}
+	return v.GetDiscardsNewer() && catchup.Exceeds(now.Request(), catchup.PositionOf(v))
 }
 
-// isDiscarded tells that a peer offers what an admin has given up with --discard-newer.
+// isDiscarded reports whether v has entries or changes that an admin discarded with
+// --discard-newer.
 func (m *member) isDiscarded(v *warrenv1.View) bool {
 	until := m.discardedUntil.Load()
 	return until != 0 && slices.ContainsFunc(slices.Concat(v.GetEntries(), v.GetChanges()), func(s *warrenv1.Statement) bool {
@@ -115,13 +124,14 @@ func (m *member) offerHistory(ctx context.Context, to proposer.Controller, proto
 	return catchup.Offer(ctx, c, m.view, offer)
 }
 
-// turnedAway tells that a controller has proved its key and then closed the connection without an
-// answer, as it does with a key that it does not know.
-func turnedAway(err error) bool {
+// wasTurnedAway reports whether a controller proved its key and then closed the connection without
+// a response, as it does for a key that it does not know.
+func wasTurnedAway(err error) bool {
 	return err != nil && fault.KindOf(err) == fault.Unavailable && slices.Contains([]string{"", "broken"}, fault.Of(err).Reason)
 }
 
-// offerAsStranger offers the log to a controller whose backup may be older than this machine.
+// offerAsStranger offers the log over the enrolment protocol, which accepts unknown keys. The
+// controller may have been restored from a backup that predates this machine.
 func (f *follower) offerAsStranger(ctx context.Context, controller proposer.Controller) {
 	now := f.member.view.Now()
 	if now.Log == nil {
@@ -136,13 +146,14 @@ func (f *follower) offerAsStranger(ctx context.Context, controller proposer.Cont
 	}
 }
 
-func (f *follower) problems() []problem.Problem {
+func (f *follower) listProblems() []problem.Problem {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	controller, ok := f.member.view.Now().Log.Device(f.unknownTo)
 	if !ok {
 		return nil
 	}
+
 	return []problem.Problem{{
 		Code: problem.NotRecorded, Severity: problem.Critical, Target: problem.Here, Args: []string{controller.Name},
 		Summary: "controller " + controller.Name + " is up, but has gone on from a backup that is older than this machine's membership",

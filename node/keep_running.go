@@ -11,37 +11,39 @@ import (
 )
 
 const (
-	// An optional part that failed starts again after restartSoon, then after
-	// twice as long each time, up to restartLate.
-	restartSoon = time.Second
-	restartLate = 5 * time.Minute
-	// stableAfter is how long it has to run until its failures are over.
+	// An optional part that failed restarts after minRestartDelay. The delay then doubles each
+	// time, up to maxRestartDelay.
+	minRestartDelay = time.Second
+	maxRestartDelay = 5 * time.Minute
+	// stableAfter is how long a part must run before its earlier failures are forgotten.
 	stableAfter = time.Minute
 )
 
-// keepRunning runs an optional part until ctx ends or it has nothing to do, and
-// starts it again where it fails.
-func keepRunning(ctx context.Context, p host.Part, wrong *problem.List, log *slog.Logger) {
-	for wait := restartSoon; ; wait = min(2*wait, restartLate) {
+// keepRunning runs an optional part of the node until ctx ends or the part returns nil. If the part
+// fails, keepRunning reports a problem and restarts it.
+func keepRunning(ctx context.Context, p host.Part, problems *problem.List, log *slog.Logger) {
+	for wait := minRestartDelay; ; wait = min(2*wait, maxRestartDelay) {
 		began := time.Now()
-		over := time.AfterFunc(stableAfter, func() { wrong.Resolve(problem.PartFailed, p.Name) })
+		stableTimer := time.AfterFunc(stableAfter, func() { problems.Resolve(problem.PartFailed, p.Name) })
 		err := p.Run(ctx)
-		over.Stop()
+		stableTimer.Stop()
 		if ctx.Err() != nil {
 			return
 		}
 		if err == nil {
-			wrong.Resolve(problem.PartFailed, p.Name)
+			problems.Resolve(problem.PartFailed, p.Name)
 			return
 		}
+
 		if time.Since(began) >= stableAfter {
-			wait = restartSoon
+			wait = minRestartDelay
 		}
 		log.Warn("an optional part failed and starts again", "part", p.Name, "err", err, "wait", wait)
-		wrong.Report(problem.Problem{
+		problems.Report(problem.Problem{
 			Code: problem.PartFailed, Severity: problem.Warning, Target: p.Name,
 			Summary: p.Name + " does not work: " + err.Error() + "; the node keeps trying", Hint: "warren doctor", Args: []string{p.Name, err.Error()},
 		})
+
 		if !retry.Pause(ctx, retry.Jitter(wait)) {
 			return
 		}

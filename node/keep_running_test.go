@@ -76,7 +76,7 @@ func TestEndIsNoFailure(t *testing.T) {
 	for _, want := range []error{nil, io.ErrShortWrite} {
 		ctx, cancel := context.WithCancel(t.Context())
 		g, ctx := errgroup.WithContext(ctx)
-		(&member{}).start(ctx, g, []host.Part{
+		(&member{}).startParts(ctx, g, []host.Part{
 			{Name: "serves", Run: func(ctx context.Context) error { <-ctx.Done(); return fmt.Errorf("serve: %w", net.ErrClosed) }},
 			{Name: "saves", Run: func(ctx context.Context) error { <-ctx.Done(); return want }},
 		})

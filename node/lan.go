@@ -8,15 +8,16 @@ import (
 	"warren/mesh/lan"
 )
 
-// discover finds peers in the networks this machine is in, and is found there.
-// With --loopback nothing is called.
-func (m *member) discover(ctx context.Context) error {
+// runLANDiscovery finds peers on this machine's local networks, and announces this machine there.
+// It does nothing with --loopback.
+func (m *member) runLANDiscovery(ctx context.Context) error {
 	if m.cfg.Up.Loopback {
 		return nil
 	}
+
 	beacon, err := lan.New(lan.Config{
-		Mesh: m.mesh, Own: m.facts, Changed: m.view.Facts().Watch, Take: m.view.Facts().Merge,
-		Missing: m.lonely, Ours: m.overlay, Log: m.log,
+		Mesh: m.mesh, Own: m.ownFacts, Changed: m.view.Facts().Watch, Take: m.view.Facts().Merge,
+		Missing: m.lacksController, Ours: m.isOverlayAddress, Log: m.log,
 	})
 	if err != nil {
 		return err
@@ -24,13 +25,14 @@ func (m *member) discover(ctx context.Context) error {
 	return beacon.Run(ctx)
 }
 
-// lonely reports whether no controller tells this machine where the others
-// are. A controller with a leader is told.
-func (m *member) lonely() bool {
+// lacksController reports whether this machine has no controller from which to learn its peers'
+// addresses. For a controller, that means that it knows no leader.
+func (m *member) lacksController() bool {
 	if r := m.replica.Load(); r != nil {
-		_, led := r.store.Leader()
-		return !led
+		_, hasLeader := r.store.Leader()
+		return !hasLeader
 	}
+
 	for _, c := range m.controllerStates(context.Background()) {
 		if c.Reachable && c.ID != m.key.ID() {
 			return false
@@ -39,7 +41,7 @@ func (m *member) lonely() bool {
 	return true
 }
 
-// overlay reports whether an address is this machine's own in the overlay.
-func (m *member) overlay(a netip.Addr) bool {
-	return slices.ContainsFunc(m.now().Mesh.Addresses, func(p netip.Prefix) bool { return p.Contains(a) })
+// isOverlayAddress reports whether a is one of this machine's own addresses in the overlay.
+func (m *member) isOverlayAddress(a netip.Addr) bool {
+	return slices.ContainsFunc(m.currentPlan().Mesh.Addresses, func(p netip.Prefix) bool { return p.Contains(a) })
 }

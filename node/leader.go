@@ -13,79 +13,84 @@ import (
 )
 
 const (
-	// leadEvery is how often the leader looks after controllers that were
-	// away, leadPause how often it looks at all.
-	leadEvery = 5 * time.Second
-	leadPause = 100 * time.Millisecond
+	// reconcileInterval is how often the leader reconciles if nothing changes, which catches
+	// controllers that were away. minReconcilePause is the shortest pause between two rounds.
+	reconcileInterval = 5 * time.Second
+	minReconcilePause = 100 * time.Millisecond
 )
 
-// lead is what a replica does while it leads: who is a controller gets the
-// log, who is none any more does not, and revocations that came another way are
-// entered.
-func (r *replica) lead(ctx context.Context) error {
+// runLeaderDuties does the Raft leader's housekeeping whenever this replica leads. It adds new
+// controllers to the cluster, removes former ones, commits revocations that arrived outside Raft,
+// and compacts the audit log.
+func (r *replica) runLeaderDuties(ctx context.Context) error {
 	for {
-		watch := r.State().Watch()
+		stateChanged := r.State().Watch()
 		elected := r.store.Changed()
-		seen := r.member.view.Watch()
+		viewChanged := r.member.view.Watch()
+
 		if r.cluster.Leads() {
-			bounded, cancel := context.WithTimeout(ctx, leadEvery)
+			bounded, cancel := context.WithTimeout(ctx, reconcileInterval)
 			if err := r.reconcile(bounded); err != nil && ctx.Err() == nil {
 				r.member.log.Info("not all controllers are as they should be", "part", "replica", "err", err)
 			}
 			cancel()
 		}
-		if !retry.Pause(ctx, leadPause) {
+
+		if !retry.Pause(ctx, minReconcilePause) {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-watch:
+		case <-stateChanged:
 		case <-elected:
-		case <-seen:
-		case <-time.After(leadEvery):
+		case <-viewChanged:
+		case <-time.After(reconcileInterval):
 		}
 	}
 }
 
 func (r *replica) reconcile(ctx context.Context) error {
-	if _, err := r.store.Current(ctx); err != nil { // a leader that has just begun knows not all yet
+	if _, err := r.store.Current(ctx); err != nil { // a new leader has not applied all entries yet
 		return err
 	}
 	if r.State().Log() == nil {
 		return nil
 	}
-	// A revocation that is entered first would shut out what its target had signed before it.
+
+	// Wait while a restored controller collects missing entries from the members. A revocation that
+	// was committed first would reject the entries that its target had signed earlier.
 	if !r.catchUp.Holding() {
-		if err := r.enterRevocations(ctx); err != nil {
+		if err := r.commitRevocations(ctx); err != nil {
 			return err
 		}
 	}
-	return errors.Join(r.cluster.Reconcile(ctx), r.tidyAudit(ctx))
+	return errors.Join(r.cluster.Reconcile(ctx), r.compactAudit(ctx))
 }
 
-// tidyAudit has the audit log retain records before any is displaced, and drop old hashes once every
-// member can do without them. Both end the way back to an older version, and so wait a day after an
-// upgrade, unless the state is filling up.
-func (r *replica) tidyAudit(ctx context.Context) error {
-	now := r.State().Snapshot()
-	mayGoBack := now.Format() < command.RecoverySince && r.cluster.JustUpgraded() && now.Filled() < limits.FillsUp
-	if !now.Audit().HalfFull() || mayGoBack {
+// compactAudit acts once the audit log is half full. It first raises the storage format, so that
+// the log retains records before any is displaced. Later it drops old hashes, once every member can
+// do without them. Both steps prevent a downgrade, so they wait a day after an upgrade, unless the
+// state is filling up.
+func (r *replica) compactAudit(ctx context.Context) error {
+	snapshot := r.State().Snapshot()
+	mayDowngrade := snapshot.Format() < command.RecoverySince && r.cluster.JustUpgraded() && snapshot.Filled() < limits.FillsUp
+	if !snapshot.Audit().HalfFull() || mayDowngrade {
 		return nil
 	}
-	if now.Format() < command.RecoverySince {
+	if snapshot.Format() < command.RecoverySince {
 		return r.cluster.RaiseFormat(ctx, command.RecoverySince)
 	}
 
-	if !now.Audit().CanShorten() || r.catchUp.Holding() || !r.AllRead(command.RecoverySince) {
+	if !snapshot.Audit().CanShorten() || r.catchUp.Holding() || !r.AllRead(command.RecoverySince) {
 		return nil
 	}
 	_, err := r.cluster.ProposeHere(ctx, &warrenv1.AuditShortened{})
 	return err
 }
 
-// enterRevocations orders those that travelled by gossip while nobody led.
-func (r *replica) enterRevocations(ctx context.Context) error {
+// commitRevocations proposes the revocations that spread by gossip while there was no leader.
+func (r *replica) commitRevocations(ctx context.Context) error {
 	var errs []error
 	for _, s := range view.Beyond(r.member.view.Now().Log, r.State().Log()) {
 		c, err := command.New(&warrenv1.Revoked{Revocation: s})

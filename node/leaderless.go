@@ -10,61 +10,66 @@ import (
 	"warren/node/followers"
 )
 
-// A controller that hears of no leader, cut off from the others, learns nothing
-// new. It is left for another after a while; where no other has one either,
-// after longer and longer.
+// A controller that is cut off from the others knows no Raft leader, and so has no updates. A
+// member leaves it for another controller after a grace period. The period doubles between these
+// bounds for as long as no controller has a leader.
 const shortestGrace, longestGrace = 3 * time.Second, 2 * time.Minute
 
 var errLeaderless = errors.New("it hears of no leader")
 
-// leaderlessGrace is one Follow's patience with a controller without a leader.
+// leaderlessGrace ends one Follow stream if its controller stays without a leader for too long.
 type leaderlessGrace struct {
 	follower *follower
-	leave    *time.Timer // ends the Follow
-	left     atomic.Bool // it did
-	waiting  bool
+	timer    *time.Timer // ends the stream
+	expired  atomic.Bool // the timer has fired
+	waiting  bool        // the timer is running
 }
 
-func (f *follower) wait(cancel func()) *leaderlessGrace {
+// newLeaderlessGrace returns a stopped grace timer that calls cancel when it fires.
+func (f *follower) newLeaderlessGrace(cancel func()) *leaderlessGrace {
 	g := &leaderlessGrace{follower: f}
-	g.leave = time.AfterFunc(longestGrace, func() {
-		g.left.Store(true)
+	g.timer = time.AfterFunc(longestGrace, func() {
+		g.expired.Store(true)
 		cancel()
 	})
-	g.leave.Stop()
+	g.timer.Stop()
 	return g
 }
 
-// hear sees whether the controller names a leader. Controllers follow all the
-// others, and who knows one controller only has no other to go to.
-func (g *leaderlessGrace) hear(v *warrenv1.View) {
+// observeView starts the timer if v names no leader, and stops it if v names one. It does nothing
+// on a controller, which follows all the others, or if there is no other controller to switch to.
+func (g *leaderlessGrace) observeView(v *warrenv1.View) {
 	f := g.follower
 	leader := v.GetLeader()
-	switch led := len(leader) == len(identity.NodeID{}) && !identity.NodeID(leader).IsZero(); {
+	hasLeader := len(leader) == len(identity.NodeID{}) && !identity.NodeID(leader).IsZero()
+
+	switch {
 	case f.member.isController() || len(f.member.knownControllers()) < 2:
-	case led:
-		g.leave.Stop()
+	case hasLeader:
+		g.timer.Stop()
 		g.waiting = false
-		f.forgive()
+		f.resetGrace()
 	case !g.waiting:
-		grace := f.lengthen()
-		if pool := f.member.now().Pool; pool != nil && pool.Concerns() == nil {
-			grace += followers.LeaderSettles // devices are told that much later, and this member at once
+		grace := f.nextGrace()
+		if pool := f.member.currentPlan().Pool; pool != nil && pool.Concerns() == nil {
+			// This member follows all machines, so it is told at once that the leader is gone.
+			// Devices are told this much later.
+			grace += followers.LeaderSettles
 		}
-		g.leave.Reset(grace)
+		g.timer.Reset(grace)
 		g.waiting = true
 	}
 }
 
-// lengthen is how long the next controller without a leader is followed.
-func (f *follower) lengthen() time.Duration {
+// nextGrace doubles the grace period, within its bounds, and returns it.
+func (f *follower) nextGrace() time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.grace = min(max(2*f.grace, shortestGrace), longestGrace)
 	return f.grace
 }
 
-func (f *follower) forgive() {
+func (f *follower) resetGrace() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.grace = 0

@@ -16,18 +16,19 @@ import (
 )
 
 const (
-	// limitsEvery is how often the limits are looked at, and limitsPause how soon again after a change.
-	limitsEvery = time.Minute
-	limitsPause = 5 * time.Second
-	// ticketsEvery is how often a controller adds up the sizes of its tickets.
-	ticketsEvery = 6 * time.Hour
+	// limitsInterval is how often the limits are checked, and limitsPause how soon after a change.
+	limitsInterval = time.Minute
+	limitsPause    = 5 * time.Second
+	// backupSizeInterval is how often a controller adds up the sizes of the tickets in its backup.
+	backupSizeInterval = 6 * time.Hour
 )
 
-// limitWatch warns of the limits that the mesh is near. A controller measures them, and an admin's machine
-// asks the controllers, since nobody may ever read their status.
+// limitWatch warns when the mesh nears a capacity limit. Controllers measure the usage. An admin's
+// machine fetches the controllers' warnings, since nobody may ever read a controller's own status.
 type limitWatch struct {
 	member *member
-	// backup is what a controller has found of its backup at backupTime. Only run uses them.
+	// backup has the warnings about the backup's size, as of backupLeaderTimeout. Only run uses
+	// both fields.
 	backup     []problem.Problem
 	backupTime time.Time
 
@@ -37,10 +38,10 @@ type limitWatch struct {
 
 func (m *member) limitsPart() host.Part {
 	w := &limitWatch{member: m}
-	return host.Part{Name: "limits", Run: w.run, Problems: w.problems}
+	return host.Part{Name: "limits", Run: w.run, Problems: w.listProblems}
 }
 
-func (w *limitWatch) problems() []problem.Problem {
+func (w *limitWatch) listProblems() []problem.Problem {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.found
@@ -49,14 +50,14 @@ func (w *limitWatch) problems() []problem.Problem {
 func (w *limitWatch) run(ctx context.Context) error {
 	for retry.Pause(ctx, limitsPause) {
 		changed := w.member.view.Watch()
-		wait := limitsEvery
+		wait := limitsInterval
 		var found []problem.Problem
 		switch t, _ := w.member.view.Now().Log.TechnicianOfNode(w.member.key.ID()); {
 		case w.member.isController():
-			found = w.measure()
+			found = w.measureUsage()
 		case t.Admin && !t.Revoked:
-			found = w.askControllers(ctx)
-			changed = nil // each question costs a handshake
+			found = w.fetchWarnings(ctx)
+			changed = nil // each request costs a handshake
 		default:
 			wait = time.Hour
 		}
@@ -69,16 +70,16 @@ func (w *limitWatch) run(ctx context.Context) error {
 	return nil
 }
 
-func (w *limitWatch) measure() []problem.Problem {
+func (w *limitWatch) measureUsage() []problem.Problem {
 	m := w.member
-	now := m.replica.Load().State().Snapshot()
-	if time.Since(w.backupTime) > ticketsEvery {
-		w.backup = recovery.NearBackupLimit(m.cfg.Dir, now.Size())
+	snapshot := m.replica.Load().State().Snapshot()
+	if time.Since(w.backupTime) > backupSizeInterval {
+		w.backup = recovery.NearBackupLimit(m.cfg.Dir, snapshot.Size())
 		w.backupTime = time.Now()
 	}
 
 	var outdated []string
-	if now.Audit().CanShorten() {
+	if snapshot.Audit().CanShorten() {
 		older, silent := m.view.Unready(command.RecoverySince, m.key.ID())
 		outdated = slices.Concat(older, silent)
 	}
@@ -86,35 +87,36 @@ func (w *limitWatch) measure() []problem.Problem {
 	if rules := m.view.Now().Policy; rules != nil {
 		grants = len(rules.Grants)
 	}
-	return slices.Concat(limits.OfStorage(now.Filled(), outdated), limits.OfState(now, grants, time.Now()), w.backup)
+	return slices.Concat(limits.OfStorage(snapshot.Filled(), outdated), limits.OfState(snapshot, grants, time.Now()), w.backup)
 }
 
-// askControllers returns each warning once. If no controller answers, the last warnings stay.
-func (w *limitWatch) askControllers(ctx context.Context) (found []problem.Problem) {
+// fetchWarnings returns the controllers' warnings without duplicates, or the previous warnings if
+// no controller responds.
+func (w *limitWatch) fetchWarnings(ctx context.Context) (found []problem.Problem) {
 	answered := false
-	for _, way := range w.member.auditor.ways() {
-		bounded, cancel := context.WithTimeout(ctx, askFor)
-		res, err := way.Limits(bounded, &warrenv1.LimitsRequest{})
+	for _, client := range w.member.auditor.witnessClients() {
+		bounded, cancel := context.WithTimeout(ctx, auditRequestTimeout)
+		res, err := client.Limits(bounded, &warrenv1.LimitsRequest{})
 		cancel()
-		way.Close()
+		client.Close()
 		answered = answered || err == nil
 
 		for _, p := range res.GetProblems() {
-			told := problem.Problem{
+			warning := problem.Problem{
 				Code: problem.Code(p.GetCode()), Severity: problem.Warning,
 				Summary: p.GetSummary(), Hint: p.GetHint(), Args: p.GetArgs(),
 			}
-			if args := p.GetArgs(); len(args) == 3 { // the limit's word, a percentage, and whose it is
-				told.ID = args[0] + " " + args[2]
+			if args := p.GetArgs(); len(args) == 3 { // the limit's name, a percentage, and whom it concerns
+				warning.ID = args[0] + " " + args[2]
 			}
-			if told.Code.IsLimit() && !slices.ContainsFunc(found, func(other problem.Problem) bool { return other.ID == told.ID }) {
-				found = append(found, told)
+			if warning.Code.IsLimit() && !slices.ContainsFunc(found, func(other problem.Problem) bool { return other.ID == warning.ID }) {
+				found = append(found, warning)
 			}
 		}
 	}
 
 	if !answered {
-		return w.problems()
+		return w.listProblems()
 	}
 	return found
 }

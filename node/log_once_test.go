@@ -35,8 +35,8 @@ func TestSilentControllerIsLoggedOnce(t *testing.T) {
 		{true, gone, 3},
 		{false, gone, 3},
 	} {
-		f.set(id, step.answers)
-		f.silent(id, step.err)
+		f.setReached(id, step.answers)
+		f.logUnreachable(id, step.err)
 		if n := strings.Count(out.String(), "does not answer"); n != step.logged {
 			t.Errorf("step %d: logged %d times, want %d", i, n, step.logged)
 		}
@@ -64,13 +64,13 @@ func TestContradictionIsSaidOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, _ = a.hear(c.Statement)
+		_, _ = a.addCheckpoint(c.Statement)
 	}
 	if n := strings.Count(out.String(), "level=ERROR"); n != 2 {
 		t.Errorf("said %d times in\n%s", n, out)
 	}
 	list := a.witness.Contradictions()
-	told := contradicted(list, func(identity.NodeID) string { return "hq" })
+	told := contradictionProblems(list, func(identity.NodeID) string { return "hq" })
 	if len(list) != 2 || len(told) != 1 || told[0].Target != "hq" {
 		t.Errorf("%d contradictions are the problems %v, want 2 and one", len(list), told)
 	}

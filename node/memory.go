@@ -13,162 +13,172 @@ import (
 )
 
 const (
-	// workPercent is how much garbage may pile up beside what is in use on a busy
-	// node. While little happens that is restPercent, which depends on the system.
-	workPercent = 100
-	// startPercent is the same while a node starts. What it then makes and keeps lies
-	// between what it throws away, and holds those pages for good: the more garbage may
-	// pile up, the more pages. In a mesh of 80 that is 1.5 MB.
-	startPercent = 10
-	// Who allocates busyBytes within busyTime works, and has the collector run no
-	// more often than usual: each run also empties the pools of those buffers.
-	busyBytes = 4 << 20
-	busyTime  = 2 * time.Second
-	// A node that holds much, as the controller of thousands of machines does, also
-	// allocates more at rest. It works once it allocates this part of what it holds.
-	busyPart = 16
-	// afterStart is when the work of starting is over. A node that has allocated
-	// startBytes before then does other work already, which startPercent would slow
-	// down by a quarter.
-	afterStart = 10 * time.Second
-	startBytes = 48 << 20
-	// Much little work leaves as much behind as a little hard one: a mesh into
-	// which machines come one after the other, say. Who has allocated tidyBytes
-	// since it was tidied last, and less than calmBytes within calmTime, is
-	// tidied again.
-	tidyBytes = 3 << 20
-	calmBytes = 2 << 20
-	calmTime  = 20 * time.Second
+	// busyGCPercent is the GOGC value of a busy node. An idle node uses idleGCPercent, which
+	// depends on the OS.
+	busyGCPercent = 100
+	// startGCPercent is the GOGC value while a node starts. Long-lived objects from that time are
+	// scattered among garbage and pin their pages for good, so more garbage means more pinned
+	// pages. In a mesh of 80 machines that makes 1.5 MB.
+	startGCPercent = 10
+	// A node that allocates busyBytes within busyWindow is busy. It then collects no more often
+	// than Go's default, because each collection also empties the buffer pools.
+	busyBytes  = 4 << 20
+	busyWindow = 2 * time.Second
+	// A node with a large heap, such as the controller of thousands of machines, also allocates
+	// more when idle. It is busy only once it allocates its live heap divided by busyHeapDivisor.
+	busyHeapDivisor = 16
+	// startDuration is how long the start lasts. A node that allocates startBytes before then is
+	// already doing other work, which startGCPercent would slow down by a quarter.
+	startDuration = 10 * time.Second
+	startBytes    = 48 << 20
+	// Long, light work leaves as much garbage as a short burst, for example when machines join one
+	// after another. So a node returns memory to the OS when it has allocated releaseBytes since it
+	// last did, and less than quietBytes within quietWindow.
+	releaseBytes = 3 << 20
+	quietBytes   = 2 << 20
+	quietWindow  = 20 * time.Second
 )
 
-// collectFrom is where the collector of a machine that is no controller begins
-// to work harder, in bytes of address space: the tunnel's packet buffers, of
-// 64 KiB each, grow without bound otherwise. It is no hard limit.
+// softMemoryLimit returns the Go memory limit for a machine that is not a controller, in bytes of
+// address space. Without it, the tunnel's packet buffers of 64 KiB each would grow without bound.
 //
-// With a kernel interface a buffer's first page or two are ever touched, so
-// that half a gigabyte stands for about 100 MB of memory. The stack of this
-// process touches all of them. A limit that the buffers in flight reach makes
-// the collector run all the time, and cost two thirds of the throughput.
-func collectFrom(mode engine.Mode) int64 {
+// With a kernel interface, only the first page or two of a buffer are ever touched, so half a
+// gigabyte corresponds to about 100 MB of real memory. The userspace network stack touches all
+// pages. If the buffers in flight reach the limit, the collector runs constantly and throughput
+// drops by two thirds.
+func softMemoryLimit(mode engine.Mode) int64 {
 	if mode == engine.ModeUserspace {
 		return 256 << 20
 	}
 	return 512 << 20
 }
 
-// percentAtWork is how much garbage may pile up while this node is busy. Packet buffers count as
-// in use, so workPercent is several times what the node really holds.
-func (m *member) percentAtWork() int {
+// gcPercentWhenBusy returns the GOGC value for this node while it is busy. Packet buffers count as
+// live heap, so busyGCPercent allows several times as much garbage as the node really holds.
+func (m *member) gcPercentWhenBusy() int {
 	const manyClients, withManyClients = 100, 10
-	const leastForController = 15
+	const minForController = 15
+
 	r := m.replica.Load()
-	switch p := m.now(); {
-	case r != nil && r.State().Log() == nil: // it still reads its snapshot, and collecting would delay its start
-		return workPercent
-	case len(p.Gateway.Clients) >= manyClients || m.cfg.Features.Relaying(): // each of their packets leaves some
+	switch p := m.currentPlan(); {
+	case r != nil && r.State().Log() == nil: // collecting would slow down reading the snapshot
+		return busyGCPercent
+	case len(p.Gateway.Clients) >= manyClients || m.cfg.Features.Relaying(): // each packet leaves garbage
 		return withManyClients
-	case p.Pool != nil && m.controller != nil: // connections that begin among garbage hold its pages for good
-		return max(leastForController, percentSearched(heapInUse(), searchedBytes()))
+	case p.Pool != nil && m.controller != nil: // connections allocated among garbage pin its pages
+		return max(minForController, percentScanned(heapInUse(), scannableBytes()))
 	}
-	return workPercent
+	return busyGCPercent
 }
 
-// percentAtRest is how much garbage may pile up on a resting node. A collection costs in
-// proportion to the bytes that it searches, and so garbage costs the same in a mesh of any size.
-func percentAtRest(inUse, searched uint64) int {
-	const partOfSearched = 5
-	return max(restPercent, percentSearched(inUse, searched)/partOfSearched)
+// gcPercentWhenIdle returns the GOGC value for an idle node. A collection costs in proportion to
+// the bytes that it scans, so scaling by them makes garbage cost the same in a mesh of any size.
+func gcPercentWhenIdle(inUse, scanned uint64) int {
+	const scannedDivisor = 5
+	return max(idleGCPercent, percentScanned(inUse, scanned)/scannedDivisor)
 }
 
-// percentSearched is the share of the bytes in use that the collector searches for pointers.
-func percentSearched(inUse, searched uint64) int {
-	return int(100 * searched / max(inUse, searched, 1))
+// percentScanned returns the share of the live heap that the collector scans for pointers.
+func percentScanned(inUse, scanned uint64) int {
+	return int(100 * scanned / max(inUse, scanned, 1))
 }
 
-// calm notices when a node rests that has worked. Both are bytes allocated: when
-// it was tidied last, and when it was looked at last.
-type calm struct{ tidied, seen uint64 }
+// quietDetector notices when a node has become quiet after some work. Its fields are the total
+// bytes allocated at the last release of memory and at the last check.
+type quietDetector struct{ atLastRelease, atLastCheck uint64 }
 
-// tidy is asked every calmTime, and tells whether it is time to tidy up.
-func (c *calm) tidy(allocated uint64) bool {
-	quiet := allocated-c.seen < calmBytes
-	c.seen = allocated
-	if !quiet || allocated-c.tidied < tidyBytes {
+// shouldRelease is called every quietWindow, and reports whether to return memory to the OS.
+func (d *quietDetector) shouldRelease(allocated uint64) bool {
+	quiet := allocated-d.atLastCheck < quietBytes
+	d.atLastCheck = allocated
+	if !quiet || allocated-d.atLastRelease < releaseBytes {
 		return false
 	}
-	c.tidied = allocated
+
+	d.atLastRelease = allocated
 	return true
 }
 
-// keepSmall gives memory back that an idle node has no use for, until ctx ends.
-func keepSmall(ctx context.Context, percentAtWork func() int) error {
-	if os.Getenv("GOGC") != "" { // who sets it knows better
+// tuneMemory keeps an idle node small until ctx ends. It adapts the garbage collector to the load,
+// and returns unused memory to the OS.
+func tuneMemory(ctx context.Context, gcPercentWhenBusy func() int) error {
+	if os.Getenv("GOGC") != "" { // an explicit setting wins
 		return nil
 	}
-	debug.SetGCPercent(startPercent)
-	defer debug.SetGCPercent(workPercent)
-	ran := collections(ctx)
-	for started, before := time.After(afterStart), allocated(); started != nil && allocated()-before < startBytes; {
+
+	debug.SetGCPercent(startGCPercent)
+	defer debug.SetGCPercent(busyGCPercent)
+	collected := watchCollections(ctx)
+	started := time.After(startDuration)
+	before := allocatedBytes()
+	for started != nil && allocatedBytes()-before < startBytes {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-started:
 			started = nil
-		case <-ran:
+		case <-collected:
 		}
 	}
-	program := findProgramPages()
-	rest := func() {
+
+	pages := findBinaryPages()
+	enterIdle := func() {
 		debug.FreeOSMemory()
-		debug.SetGCPercent(percentAtRest(heapInUse(), searchedBytes()))
+		debug.SetGCPercent(gcPercentWhenIdle(heapInUse(), scannableBytes()))
 	}
-	rest()
-	program.drop()
-	look := time.NewTicker(calmTime)
-	defer look.Stop()
-	calm := calm{allocated(), allocated()}
-	for was, at := allocated(), time.Now(); ; was, at = allocated(), time.Now() {
+	enterIdle()
+	pages.evict()
+
+	ticker := time.NewTicker(quietWindow)
+	defer ticker.Stop()
+	detector := quietDetector{allocatedBytes(), allocatedBytes()}
+	for {
+		baseline := allocatedBytes()
+		baselineTime := time.Now()
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-look.C:
-			if calm.tidy(allocated()) {
+		case <-ticker.C:
+			if detector.shouldRelease(allocatedBytes()) {
 				debug.FreeOSMemory()
-				program.drop()
+				pages.evict()
 			}
 			continue
-		case <-ran:
+		case <-collected:
 		}
-		if !busy(allocated()-was, heapInUse(), time.Since(at)) {
-			debug.SetGCPercent(percentAtRest(heapInUse(), searchedBytes()))
-			program.drop() // the collector has read tables of all that runs
+
+		if !isBusy(allocatedBytes()-baseline, heapInUse(), time.Since(baselineTime)) {
+			debug.SetGCPercent(gcPercentWhenIdle(heapInUse(), scannableBytes()))
+			pages.evict() // the collector has paged in the binary's tables
 			continue
 		}
+
 		for working := true; working; {
-			debug.SetGCPercent(percentAtWork())
-			was = allocated()
-			if !retry.Pause(ctx, busyTime) {
+			debug.SetGCPercent(gcPercentWhenBusy())
+			baseline = allocatedBytes()
+			if !retry.Pause(ctx, busyWindow) {
 				return nil
 			}
-			working = busy(allocated()-was, heapInUse(), busyTime)
+			working = isBusy(allocatedBytes()-baseline, heapInUse(), busyWindow)
 		}
-		rest()
+		enterIdle()
 	}
 }
 
-// busy judges no moment: a few objects in one are no work.
-func busy(bytes, inUse uint64, within time.Duration) bool {
-	return float64(bytes)/max(within, busyTime/20).Seconds() > float64(max(busyBytes, inUse/busyPart))/busyTime.Seconds()
+// isBusy reports whether allocating bytes within the given time counts as busy. Very short times
+// are rounded up, so that a few objects in one instant do not count.
+func isBusy(bytes, inUse uint64, within time.Duration) bool {
+	return float64(bytes)/max(within, busyWindow/20).Seconds() > float64(max(busyBytes, inUse/busyHeapDivisor))/busyWindow.Seconds()
 }
 
-// allocated counts the bytes of all objects that were ever made.
-func allocated() uint64 { return runtimeBytes("/gc/heap/allocs:bytes") }
+// allocatedBytes returns the total size of all objects that were ever allocated.
+func allocatedBytes() uint64 { return runtimeBytes("/gc/heap/allocs:bytes") }
 
 // heapInUse counts the bytes of the objects that the collector last found in use.
 func heapInUse() uint64 { return runtimeBytes("/gc/heap/live:bytes") }
 
-// searchedBytes counts the bytes that may hold pointers, which packet buffers do not.
-func searchedBytes() uint64 { return runtimeBytes("/gc/scan/total:bytes") }
+// scannableBytes counts the bytes that may hold pointers, which packet buffers do not.
+func scannableBytes() uint64 { return runtimeBytes("/gc/scan/total:bytes") }
 
 func runtimeBytes(name string) uint64 {
 	s := []metrics.Sample{{Name: name}}
@@ -176,22 +186,23 @@ func runtimeBytes(name string) uint64 {
 	return s[0].Value.Uint64()
 }
 
-// collections tells each time that the collector has run: it finds an object
-// that nobody holds.
-func collections(ctx context.Context) <-chan struct{} {
-	ran := make(chan struct{}, 1)
-	var leave func()
-	leave = func() {
+// watchCollections returns a channel that signals each garbage collection. It detects a collection
+// by the cleanup of an unreachable object.
+func watchCollections(ctx context.Context) <-chan struct{} {
+	collected := make(chan struct{}, 1)
+	var armSentinel func()
+	armSentinel = func() {
 		runtime.AddCleanup(&[64]byte{}, func(struct{}) {
 			select {
-			case ran <- struct{}{}:
+			case collected <- struct{}{}:
 			default:
 			}
 			if ctx.Err() == nil {
-				leave()
+				armSentinel()
 			}
 		}, struct{}{})
 	}
-	leave()
-	return ran
+
+	armSentinel()
+	return collected
 }

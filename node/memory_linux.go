@@ -9,27 +9,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// restPercent lets about 2 MB of garbage pile up. Nine tenths of what is in use are the
-// tunnel's packet buffers, 30 MB of address space on a device and twice that on a
-// controller, of which a page or two each were ever touched: at Go's 100 percent as much
-// garbage lies about in memory that is real.
-const restPercent = 5
+// idleGCPercent is the GOGC value of an idle node, which allows about 2 MB of garbage. Nine tenths
+// of the live heap are the tunnel's packet buffers: 30 MB of address space on a device and twice
+// that on a controller, of which only a page or two per buffer are ever touched. Go's default of
+// 100 would allow the same amount of garbage, all of it in real memory.
+const idleGCPercent = 5
 
-// programPages are the read-only mappings of this program's file in which this
-// process has no copies of its own.
-type programPages []struct{ from, size uintptr }
+// binaryPages lists the read-only mappings of warren's binary that have no privately copied pages.
+type binaryPages []struct{ from, size uintptr }
 
-// drop lets go of the pages that starting has
-// touched, most of them never to be used again. What is used comes back from
-// the file; that the file itself is not on the disk yet, as just after an upgrade,
-// does not matter.
-func (p programPages) drop() {
+// evict drops the pages from this process's resident memory. Most were touched during the start and
+// are never used again; the others are paged in again from the file. That works even if the file
+// has not been flushed to disk yet, as just after an upgrade.
+func (p binaryPages) evict() {
 	for _, span := range p {
-		_, _, _ = unix.Syscall(unix.SYS_MADVISE, span.from, span.size, unix.MADV_DONTNEED) // where it is refused the pages stay
+		_, _, _ = unix.Syscall(unix.SYS_MADVISE, span.from, span.size, unix.MADV_DONTNEED) // on failure the pages stay
 	}
 }
 
-func findProgramPages() (p programPages) {
+func findBinaryPages() (p binaryPages) {
 	self, err := os.Readlink("/proc/self/exe")
 	if err != nil {
 		return nil
@@ -39,6 +37,7 @@ func findProgramPages() (p programPages) {
 		return nil
 	}
 	defer f.Close()
+
 	var from, to uintptr
 	for lines := bufio.NewScanner(f); lines.Scan(); {
 		line := lines.Text()
@@ -53,6 +52,7 @@ func findProgramPages() (p programPages) {
 			}
 			continue
 		}
+
 		if to > from && strings.Join(strings.Fields(line), " ") == "Anonymous: 0 kB" {
 			p = append(p, struct{ from, size uintptr }{from, to - from})
 		}

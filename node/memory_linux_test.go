@@ -12,7 +12,7 @@ import (
 // goes on all the same.
 func TestProgramPagesAreDropped(t *testing.T) {
 	before := residentFile(t)
-	findProgramPages().drop()
+	findBinaryPages().evict()
 	if after := residentFile(t); after > before*3/4 {
 		t.Errorf("%d kB of the program's file are in memory, and were %d", after, before)
 	}

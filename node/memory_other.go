@@ -2,11 +2,12 @@
 
 package node
 
-const restPercent = 5
+// idleGCPercent is the GOGC value of an idle node.
+const idleGCPercent = 5
 
-// programPages are left to the system.
-type programPages struct{}
+// binaryPages does nothing on this OS, which is left to evict the unused pages of warren's binary.
+type binaryPages struct{}
 
-func findProgramPages() programPages { return programPages{} }
+func findBinaryPages() binaryPages { return binaryPages{} }
 
-func (programPages) drop() {}
+func (binaryPages) evict() {}

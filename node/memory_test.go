@@ -7,14 +7,14 @@ import (
 
 func TestATidyNodeIsLeftAlone(t *testing.T) {
 	t.Parallel()
-	const idle = calmBytes / 10
-	c := calm{}
+	const idle = quietBytes / 10
+	c := quietDetector{}
 	at := uint64(0)
 	after := func(bytes uint64) bool {
 		at += bytes
-		return c.tidy(at)
+		return c.shouldRelease(at)
 	}
-	for i := range tidyBytes/idle - 1 {
+	for i := range releaseBytes/idle - 1 {
 		if after(idle) {
 			t.Fatalf("an idle node was tidied after %d looks", i+1)
 		}
@@ -22,7 +22,7 @@ func TestATidyNodeIsLeftAlone(t *testing.T) {
 	if !after(2 * idle) {
 		t.Error("what an idle node leaves is never tidied")
 	}
-	if after(10*tidyBytes) || after(calmBytes) {
+	if after(10*releaseBytes) || after(quietBytes) {
 		t.Error("a node was tidied while it worked")
 	}
 	if !after(idle) {
@@ -35,14 +35,14 @@ func TestATidyNodeIsLeftAlone(t *testing.T) {
 
 func TestAMomentIsNoWork(t *testing.T) {
 	t.Parallel()
-	if busy(8<<10, 0, 50*time.Microsecond) || busy(busyBytes/2, 0, busyTime) {
+	if isBusy(8<<10, 0, 50*time.Microsecond) || isBusy(busyBytes/2, 0, busyWindow) {
 		t.Error("a node that rests is taken to work")
 	}
-	if !busy(busyBytes/4, 0, busyTime/10) || !busy(2*busyBytes, 0, busyTime) {
+	if !isBusy(busyBytes/4, 0, busyWindow/10) || !isBusy(2*busyBytes, 0, busyWindow) {
 		t.Error("a node that works is taken to rest")
 	}
 	const largeController = 400 << 20
-	if busy(2*busyBytes, largeController, busyTime) || !busy(largeController/4, largeController, busyTime) {
+	if isBusy(2*busyBytes, largeController, busyWindow) || !isBusy(largeController/4, largeController, busyWindow) {
 		t.Error("a node that holds much is judged like a small one")
 	}
 }
@@ -51,10 +51,10 @@ func TestAMomentIsNoWork(t *testing.T) {
 // that time on collecting.
 func TestGarbageMayGrowWithTheCostOfCollecting(t *testing.T) {
 	t.Parallel()
-	if got := percentAtRest(36<<20, 4<<20); got != restPercent {
+	if got := gcPercentWhenIdle(36<<20, 4<<20); got != idleGCPercent {
 		t.Errorf("a device lets %d percent pile up", got)
 	}
-	if got := percentAtRest(240<<20, 180<<20); got < 15 {
+	if got := gcPercentWhenIdle(240<<20, 180<<20); got < 15 {
 		t.Errorf("a controller of thousands lets %d percent pile up", got)
 	}
 }

@@ -28,58 +28,58 @@ import (
 	"warren/node/statedir"
 )
 
-// Config of a node.
+// Config configures a node.
 type Config struct {
 	Dir platform.Dir
-	// Features are the capabilities that it runs beside the kernel.
+	// Features are the capabilities that the node runs beside its core.
 	Features host.Features
 	// Console makes the console. If it is nil, the node serves none, and Begin must be nil too.
 	Console NewConsole
-	// Up are the options of the verb up, file and flags together.
+	// Up holds the options of `warren up`, merged from the configuration file and the flags.
 	Up platform.Config
 	// Ready is called once, when the socket serves and the overlay is up.
 	Ready func()
-	// Begin is for a machine in no mesh: where it is given, the node serves a
-	// page that founds one, tells Begin its address, and goes on as the founded
-	// node. Else such a machine is an error.
+	// Begin applies to a machine that is in no mesh. If it is set, the node serves a page for
+	// creating a mesh, calls Begin with the page's URL, and continues as the new mesh's first node.
+	// If it is nil, Run fails on such a machine.
 	Begin func(url string)
-	// Name is this machine's name in a mesh that it founds where no other is
-	// given; Version is this program's.
+	// Name is this machine's default name in a mesh that it creates. Version is the binary's
+	// version.
 	Name, Version string
-	// Waiting is called where this machine waits for its approval first; may be
-	// nil, as Ready may.
+	// Waiting is called if this machine has to wait for approval first. It may be nil, as may
+	// Ready.
 	Waiting func()
-	// Helper is how this program is started so that it calls Features.RunHelper first: its
-	// path, its name and more arguments. Where none is given, keys that a
-	// technician holds on a display stay down when this process is killed, until
-	// somebody else calls RunHelper or controls that display.
+	// Helper is the command that starts this binary so that it calls Features.RunHelper first: the
+	// path, the name and further arguments. Without it, keys that a technician is pressing on a
+	// display stay down if this process is killed, until another process calls RunHelper or
+	// somebody controls that display.
 	Helper []string
-	// SessionChanges gets a value when somebody logs in, logs out or switches users,
-	// where the service manager tells that; may be nil.
+	// SessionChanges receives a value when the service manager reports that somebody has logged in,
+	// logged out or switched users. It may be nil.
 	SessionChanges <-chan struct{}
-	// RenewEvery is how often the node looks whether its record is due; 0 is
-	// every hour.
+	// RenewEvery is how often the node checks whether its membership record is due for renewal. The
+	// default is one hour.
 	RenewEvery time.Duration
 	Log        *slog.Logger
 }
 
-// daemon is a node while it runs.
+// daemon is the state of a running node, including one that is not a member of a mesh yet.
 type daemon struct {
 	cfg    Config
 	files  statedir.Files
 	key    identity.NodeKey
 	mesh   identity.MeshID
 	listen *net.TCPAddr
-	proxy  *webproxy.Proxy // nil is none
+	proxy  *webproxy.Proxy // nil if there is no proxy
 	log    *slog.Logger
 
 	journal *diagnostics.Journal
 	started time.Time
-	// wrong is what parts have reported; see problems for those that are asked.
-	wrong *problem.List
+	// reported has the problems that parts report on their own. member.listProblems polls the rest.
+	reported *problem.List
 
 	console Console       // nil without Config.Console
-	founded chan struct{} // closed when the machine is in a mesh
+	inMesh  chan struct{} // closed when the machine is in a mesh
 
 	mu     sync.Mutex
 	member statedir.Member
@@ -90,37 +90,41 @@ type daemon struct {
 	stop    context.CancelFunc
 }
 
-// Run runs the node of cfg.Dir until ctx ends or somebody calls Down. Errors
-// are faults: no mesh in the folder, another node in it, a port taken, damage.
+// Run runs the node of cfg.Dir until ctx ends or a client calls Down. It returns a fault.Error if
+// the directory has no mesh, is in use by another node or is damaged, or if a port is taken.
 func Run(ctx context.Context, cfg Config) error {
 	if err := cfg.Up.Check(); err != nil {
 		return err
 	}
 	cfg.Up = cfg.Up.Settled()
+
 	prepare := cfg.Dir.Check
 	if cfg.Begin != nil {
 		prepare = cfg.Dir.Create
 	}
-	frozen := prepare()
-	if frozen != nil && !disk.Unwritable(frozen) {
-		return frozen
+	dirErr := prepare()
+	if dirErr != nil && !disk.Unwritable(dirErr) {
+		return dirErr
 	}
+
 	release, err := platform.Lock(cfg.Dir)
 	if err != nil {
 		return err
 	}
 	defer release()
-	d, err := load(cfg)
-	if frozen != nil && (err != nil || d.member.Mesh == "") {
-		return frozen
+
+	d, err := loadDaemon(cfg)
+	if dirErr != nil && (err != nil || d.member.Mesh == "") {
+		return dirErr
 	}
 	if err != nil {
 		return err
 	}
-	if frozen != nil {
-		d.log.Error("state folder takes no changes; this node goes on with what is there", "err", frozen)
+	if dirErr != nil {
+		d.log.Error("state folder takes no changes; this node goes on with what is there", "err", dirErr)
 	}
-	listeners, err := d.bind(ctx)
+
+	listeners, err := d.listenNodePort(ctx)
 	if err != nil {
 		return err
 	}
@@ -134,30 +138,33 @@ func Run(ctx context.Context, cfg Config) error {
 		_ = socket.Close()
 		return err
 	}
+
 	ctx, d.stop = context.WithCancel(ctx)
 	defer d.stop()
 	server := api.LocalServer(local) // before any part runs, since parts call the local API too
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
-		// The socket outlives the rest: who asks while the node stops is told.
+		// The socket outlives the rest, so that a client gets a response while the node stops.
 		return peertls.Serve(ctx, server, socket)
 	})
 	if d.console != nil {
 		g.Go(func() error { return d.console.Run(ctx) })
 	}
-	if frozen != nil && cfg.Up.HostFiles {
+	if dirErr != nil && cfg.Up.HostFiles {
 		g.Go(func() error { return d.followMount(ctx) })
 	}
+
 	g.Go(func() error {
 		defer d.stop()
-		if err := d.begin(ctx); err != nil {
+		if err := d.awaitMesh(ctx); err != nil {
 			return err
 		}
-		if err := d.enrolled(ctx); err != nil {
+		if err := d.awaitEnrolment(ctx); err != nil {
 			return err
 		}
 		return d.runMember(ctx, listeners)
 	})
+
 	err = g.Wait()
 	if d.leaving.Load() {
 		return d.files.Leave()
@@ -168,13 +175,14 @@ func Run(ctx context.Context, cfg Config) error {
 	return err
 }
 
-// load reads what the folder says this machine is.
-func load(cfg Config) (*daemon, error) {
+// loadDaemon reads this machine's membership and keys from the state directory.
+func loadDaemon(cfg Config) (*daemon, error) {
 	journal := diagnostics.NewJournal(cfg.Log.Handler())
 	d := &daemon{
 		cfg: cfg, files: statedir.At(cfg.Dir), log: slog.New(journal), journal: journal, started: time.Now(),
-		founded: make(chan struct{}), wrong: &problem.List{},
+		inMesh: make(chan struct{}), reported: &problem.List{},
 	}
+
 	var err error
 	d.listen, err = net.ResolveTCPAddr("tcp", cmp.Or(cfg.Up.Listen, platform.DefaultListen))
 	if err != nil {
@@ -183,6 +191,7 @@ func load(cfg Config) (*daemon, error) {
 	if d.proxy, err = d.files.Proxy(cfg.Up.Proxy); err != nil {
 		d.log.Error("the proxy that was kept cannot be read; set it again with warren install --proxy", "err", err)
 	}
+
 	d.member, err = d.files.Member()
 	if errors.Is(err, fs.ErrNotExist) {
 		if cfg.Begin != nil {
@@ -196,24 +205,26 @@ func load(cfg Config) (*daemon, error) {
 	if err := platform.MayBe(d.member.Role); err != nil { // the folder came from another machine
 		return nil, err
 	}
-	return d, d.become()
+	return d, d.loadIdentity()
 }
 
-// become reads the keys of the member that this machine is.
-func (d *daemon) become() error {
+// loadIdentity reads the member's mesh ID and node key, and signals that the machine is in a mesh.
+func (d *daemon) loadIdentity() error {
 	if open := d.cfg.Dir.Tighten(d.files.Files()...); len(open) > 0 {
 		d.log.Warn("files that other users could read were closed to them; whoever read a key can use it until this machine is revoked", "files", open)
 	}
+
 	var err error
 	if d.mesh, err = d.member.MeshID(); err != nil {
 		return fault.New(fault.Invalid, "%s: %w", d.cfg.Dir.Path("member"), err)
 	}
-	if !d.member.KeepsLink() { // such a machine gets its key when a controller answers
+	if !d.member.KeepsLink() { // with an unused invite link, the key comes once a controller responds
 		if err := d.readKey(); err != nil {
 			return err
 		}
 	}
-	close(d.founded)
+
+	close(d.inMesh)
 	return nil
 }
 
@@ -225,12 +236,12 @@ func (d *daemon) readKey() (err error) {
 	return err
 }
 
-// local is what the local socket works with.
-func (d *daemon) local() *api.Local {
+// newLocalAPI returns the API that the local socket serves.
+func (d *daemon) newLocalAPI() *api.Local {
 	return &api.Local{
 		Features: d.cfg.Features, Files: d.files, Membership: d.membership, Joined: &d.running, Ready: d.ready.Load,
 		Up: d.cfg.Up, Proxy: d.proxy, Started: d.started, Lines: d.journal.Text, Version: d.cfg.Version,
-		Errors: api.NewErrors(d.log.With("part", "api")), Problems: d.wrong,
+		Errors: api.NewErrors(d.log.With("part", "api")), Problems: d.reported,
 		Stop: func(leave bool) {
 			d.leaving.Store(leave)
 			d.stop()
@@ -244,19 +255,21 @@ func (d *daemon) membership() statedir.Member {
 	return d.member
 }
 
-// enrolled waits until this machine is a member.
-func (d *daemon) enrolled(ctx context.Context) error {
+// awaitEnrolment completes a pending join, and returns once this machine has been approved.
+func (d *daemon) awaitEnrolment(ctx context.Context) error {
 	if d.membership().Pending == nil {
 		return nil
 	}
+
 	var logged string
 	progress := func(m statedir.Member, err error) {
 		d.setMembership(m)
 		if err == nil {
-			d.wrong.Resolve(problem.CannotJoin, problem.Here)
+			d.reported.Resolve(problem.CannotJoin, problem.Here)
 		} else {
-			d.wrong.Report(cannotJoin(m, err))
+			d.reported.Report(cannotJoinProblem(m, err))
 		}
+
 		switch text := fmt.Sprint(err); {
 		case text == logged:
 		case err != nil:
@@ -267,19 +280,22 @@ func (d *daemon) enrolled(ctx context.Context) error {
 			d.log.Info("waiting for approval", "mesh", m.MeshName, "phrase", m.Pending.Phrase)
 		}
 	}
+
 	if m := d.membership(); m.KeepsLink() {
-		d.wrong.Report(cannotJoin(m, fault.New(fault.Unavailable, "no controller has answered so far")))
+		d.reported.Report(cannotJoinProblem(m, fault.New(fault.Unavailable, "no controller has answered so far")))
 	} else {
 		progress(m, nil)
 	}
 	if d.cfg.Waiting != nil {
 		d.cfg.Waiting()
 	}
+
 	member, err := enrol.Finish(ctx, d.files, d.proxy, progress)
 	if err != nil {
 		return err
 	}
-	d.wrong.Resolve(problem.CannotJoin, problem.Here)
+
+	d.reported.Resolve(problem.CannotJoin, problem.Here)
 	d.setMembership(member)
 	return d.readKey()
 }
@@ -290,18 +306,19 @@ func (d *daemon) setMembership(m statedir.Member) {
 	d.member = m
 }
 
-// cannotJoin is the problem of a machine whose link or claim gets no further.
-func cannotJoin(m statedir.Member, err error) problem.Problem {
-	why := fault.Of(err)
-	p := problem.Problem{Code: problem.CannotJoin, Severity: problem.Warning, Target: problem.Here, Hint: why.Hint}
+// cannotJoinProblem describes why a machine's request to join makes no progress.
+func cannotJoinProblem(m statedir.Member, err error) problem.Problem {
+	cause := fault.Of(err)
+	p := problem.Problem{Code: problem.CannotJoin, Severity: problem.Warning, Target: problem.Here, Hint: cause.Hint}
 	switch {
-	case why.Kind != fault.Unavailable:
-		p.Severity, p.Summary = problem.Critical, "this machine cannot join with its link: "+why.Error()
+	case cause.Kind != fault.Unavailable:
+		p.Severity = problem.Critical
+		p.Summary = "this machine cannot join with its link: " + cause.Error()
 		p.Hint = "warren leave, then join with a new link"
 	case m.KeepsLink():
-		p.Summary = "this machine joins by itself as soon as it can: " + why.Error()
+		p.Summary = "this machine joins by itself as soon as it can: " + cause.Error()
 	default:
-		p.Summary = "this machine cannot hear whether it was approved, and keeps trying: " + why.Error()
+		p.Summary = "this machine cannot hear whether it was approved, and keeps trying: " + cause.Error()
 	}
 	return p
 }
@@ -312,13 +329,14 @@ func closeAll(list []net.Listener) {
 	}
 }
 
-// bind takes the node port before anything else starts: a taken port is told
-// at once.
-func (d *daemon) bind(ctx context.Context) ([]net.Listener, error) {
+// listenNodePort binds the node port. It runs before anything else starts, so that a port in use is
+// reported at once.
+func (d *daemon) listenNodePort(ctx context.Context) ([]net.Listener, error) {
 	ports := []int{d.listen.Port}
 	if p := d.cfg.Up.ListenTLS; p != 0 {
 		ports = append(ports, p)
 	}
+
 	hosts := []string{""}
 	if d.listen.IP != nil {
 		hosts = []string{d.listen.IP.String()}
@@ -326,6 +344,7 @@ func (d *daemon) bind(ctx context.Context) ([]net.Listener, error) {
 	if d.cfg.Up.Loopback {
 		hosts = []string{"127.0.0.1", "::1"}
 	}
+
 	var out []net.Listener
 	var lc net.ListenConfig
 	for _, p := range ports {
@@ -333,7 +352,7 @@ func (d *daemon) bind(ctx context.Context) ([]net.Listener, error) {
 			l, err := lc.Listen(ctx, "tcp", net.JoinHostPort(h, fmt.Sprint(p)))
 			if err != nil {
 				if h == "::1" && !platform.AddrInUse(err) {
-					continue // no IPv6 here
+					continue // this machine has no IPv6
 				}
 				closeAll(out)
 				if platform.AddrInUse(err) {

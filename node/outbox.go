@@ -15,7 +15,8 @@ import (
 	"warren/node/problem"
 )
 
-// openOutbox has the lanes of all features.
+// openOutbox opens the queue of this machine's reports to the controllers. Each feature adds its
+// own lanes, which are the separate queues inside the outbox.
 func (m *member) openOutbox() *outbox.Outbox {
 	cfg := outbox.Config{Dir: m.cfg.Dir.Fleet("outbox"), Log: m.log}
 	for _, l := range m.cfg.Features.Lanes() {
@@ -24,21 +25,22 @@ func (m *member) openOutbox() *outbox.Outbox {
 	return outbox.Open(cfg)
 }
 
-// outboxPart sends what this machine reports to each controller.
+// outboxPart returns the part that delivers the outbox to every controller.
 func (m *member) outboxPart() host.Part {
 	send := func(ctx context.Context, id identity.NodeID) {
 		to := &http.Client{Transport: m.host.Controllers.To(id)}
 		defer to.CloseIdleConnections()
-		_ = m.outbox.Send(ctx, fleetv1connect.NewDeliveryServiceClient(rpc.Client(to, controller.URL))) // ends with ctx alone
+		_ = m.outbox.Send(ctx, fleetv1connect.NewDeliveryServiceClient(rpc.Client(to, controller.URL))) // returns only when ctx ends
 	}
+
 	return host.Part{
 		Name: "outbox", Run: func(ctx context.Context) error {
-			m.withEach(ctx, send, m.nearestControllers)
+			m.runForEachNode(ctx, send, m.nearestControllers)
 			return nil
 		},
 		Problems: func() []problem.Problem {
 			err := m.outbox.Err()
-			if err == nil || disk.Unwritable(err) { // which is a problem of its own
+			if err == nil || disk.Unwritable(err) { // an unwritable disk is reported separately
 				return nil
 			}
 			return []problem.Problem{{

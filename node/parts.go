@@ -18,43 +18,45 @@ import (
 	"warren/node/view"
 )
 
-// parts is all that this member runs, in the order in which a new plan reaches
-// them: the tunnels first, for everything else travels through them.
-func (m *member) parts(listeners []net.Listener) ([]host.Part, error) {
+// listParts returns everything that this member runs, in the order in which a new plan is applied.
+// The tunnels come first, because all other traffic passes through them.
+func (m *member) listParts(listeners []net.Listener) ([]host.Part, error) {
 	features, err := m.featureParts()
 	if err != nil {
 		return nil, err
 	}
+
 	all := slices.Concat([]host.Part{
-		m.tunnels(),
+		m.tunnelsPart(),
 		{
 			Name: "node port", Run: func(ctx context.Context) error { return m.port.Run(ctx, listeners...) },
-			Apply: always(m.port.Recheck),
+			Apply: onEveryPlan(m.port.Recheck),
 		},
-	}, features, m.pooledParts(), []host.Part{
+	}, features, m.largeMeshParts(), []host.Part{
 		m.peerPort(),
 		{
-			Name: "gossip", Run: m.gossip.run, Problems: m.gossip.problems,
+			Name: "gossip", Run: m.gossip.run, Problems: m.gossip.listProblems,
 			Apply: func(now view.Now, p plan.Plan) error {
-				m.gossip.apply(now, p)
+				m.gossip.applyPlan(now, p)
 				return nil
 			},
 		},
-		{Name: "view", Run: func(ctx context.Context) error { return m.view.Run(ctx, saveEvery) }, Problems: func() []problem.Problem { return m.now().Problems }},
-		{Name: "plan", Run: m.watch},
-		{Name: "own statements", Run: m.announce},
+		{Name: "view", Run: func(ctx context.Context) error { return m.view.Run(ctx, viewSaveInterval) }, Problems: func() []problem.Problem { return m.currentPlan().Problems }},
+		{Name: "plan", Run: m.replanOnChange},
+		{Name: "own statements", Run: m.announceSelf},
 		{Name: "power", Run: m.power.Run},
 		{Name: "sleepers", Run: m.trackSleepers},
-		{Name: "search for controllers", Run: m.follower.search, Problems: m.follower.strangerProblems},
+		{Name: "search for controllers", Run: m.follower.searchControllers, Problems: m.follower.strangerProblems},
 		{Name: "clones", Run: m.watchClones, Problems: m.cloneProblems},
-		{Name: "renewal", Run: m.renew},
-		{Name: "audit", Run: m.auditor.run, Problems: m.auditor.problems},
+		{Name: "renewal", Run: m.runRenewals},
+		{Name: "audit", Run: m.auditor.run, Problems: m.auditor.listProblems},
 		m.limitsPart(),
-		{Name: "memory", Run: func(ctx context.Context) error { return keepSmall(ctx, m.percentAtWork) }},
-		{Name: "local discovery", Run: m.discover, Optional: true},
+		{Name: "memory", Run: func(ctx context.Context) error { return tuneMemory(ctx, m.gcPercentWhenBusy) }},
+		{Name: "local discovery", Run: m.runLANDiscovery, Optional: true},
 		{Name: "public names", Run: func(ctx context.Context) error { return m.public.run(ctx, m.engine.Refresh) }, Optional: true},
 		m.outboxPart(),
 	})
+
 	if m.downloads != nil {
 		all = append(all, host.Part{Name: "downloads", Run: m.serveDownloads})
 	}
@@ -67,67 +69,72 @@ func (m *member) parts(listeners []net.Listener) ([]host.Part, error) {
 			},
 		})
 	}
+
 	if m.controller == nil {
-		all = append(all, host.Part{Name: "follower", Run: m.follower.run, Problems: m.follower.problems})
+		all = append(all, host.Part{Name: "follower", Run: m.follower.run, Problems: m.follower.listProblems})
 	} else {
-		all = append(append(all, m.controller.parts()...), host.Part{
+		all = append(append(all, m.controller.listParts()...), host.Part{
 			Name: "controller", Run: m.runController,
-			Apply:    always(func() { m.replica.Load().recheck() }),
-			Problems: func() []problem.Problem { return m.replica.Load().problems() },
+			Apply:    onEveryPlan(func() { m.replica.Load().dropFormerControllers() }),
+			Problems: func() []problem.Problem { return m.replica.Load().listProblems() },
 		})
 	}
+
 	var here []host.Part
 	for _, p := range all {
-		if p, ok := m.placed(p); ok {
+		if p, ok := m.placePart(p); ok {
 			here = append(here, p)
 		}
 	}
 	return here, nil
 }
 
-// runController is what a controller does, until ctx ends.
+// runController runs a controller's servers and its replica until ctx ends.
 func (m *member) runController(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	members := &memberPort{}
+	members := &memberHandler{}
 	serve := func(server *http.Server, protocol string) func(context.Context) error {
 		return func(ctx context.Context) error { return peertls.Serve(ctx, server, m.port.Protocol(protocol)) }
 	}
+
 	r := m.replica.Load()
 	if r != nil {
-		members.behind.Store(m.memberServer(r))
+		members.server.Store(m.memberServer(r))
 	}
-	m.start(ctx, g, []host.Part{{Name: "members", Run: serve(peertls.Server(members, peertls.PeerContext), peertls.Node)}})
+	m.startParts(ctx, g, []host.Part{{Name: "members", Run: serve(peertls.Server(members, peertls.PeerContext), peertls.Node)}})
 	if r == nil {
 		m.awaitLog(ctx)
 		if r = m.replica.Load(); r == nil {
 			return g.Wait() // ctx has ended first
 		}
-		members.behind.Store(m.memberServer(r))
+		members.server.Store(m.memberServer(r))
 	}
-	m.start(ctx, g, []host.Part{
+
+	m.startParts(ctx, g, []host.Part{
 		{Name: "follower", Run: m.follower.run},
 		{Name: "controller", Run: r.run},
 		{Name: "enrolment", Run: serve(r.catchUp.Mount(api.EnrolServer(r.enrolment)), peertls.Enrol)},
 		{Name: "checkpoints", Run: func(ctx context.Context) error {
-			m.auditor.vouch(ctx, r)
+			m.auditor.signCheckpoints(ctx, r)
 			return nil
 		}},
 	})
 	return g.Wait()
 }
 
-// tunnels run below all other parts and longer than they do, see runMember.
-func (m *member) tunnels() host.Part {
+// tunnelsPart returns the part that applies plans to the tunnels. It has no Run, because the
+// tunnels must outlive all other parts; see runMember.
+func (m *member) tunnelsPart() host.Part {
 	return host.Part{
 		Name: "tunnels", Problems: m.tunnelProblems,
 		Apply: func(_ view.Now, p plan.Plan) error { return m.engine.Apply(p.Tunnels()) },
 	}
 }
 
-// always is for parts that look the plan up themselves.
-func always(look func()) func(view.Now, plan.Plan) error {
+// onEveryPlan adapts notify to host.Part.Apply, for parts that read the plan themselves.
+func onEveryPlan(notify func()) func(view.Now, plan.Plan) error {
 	return func(view.Now, plan.Plan) error {
-		look()
+		notify()
 		return nil
 	}
 }
@@ -150,21 +157,21 @@ func delayStop(ctx context.Context, parts []host.Part) (_ context.Context, relea
 	}
 }
 
-// start runs the parts in g.
-func (m *member) start(ctx context.Context, g *errgroup.Group, parts []host.Part) {
+// startParts runs the parts in g.
+func (m *member) startParts(ctx context.Context, g *errgroup.Group, parts []host.Part) {
 	for _, p := range parts {
 		switch {
 		case p.Run == nil:
 		case p.Optional:
 			g.Go(func() error {
-				keepRunning(ctx, p, m.wrong, m.log)
+				keepRunning(ctx, p, m.reported, m.log)
 				return nil
 			})
 		default:
 			g.Go(func() error {
 				err := p.Run(ctx)
 				if ctx.Err() != nil && errors.Is(err, net.ErrClosed) {
-					return nil // it saw that another part had closed before it heard of the end itself
+					return nil // another part closed first during shutdown
 				}
 				return err
 			})
@@ -172,10 +179,10 @@ func (m *member) start(ctx context.Context, g *errgroup.Group, parts []host.Part
 	}
 }
 
-// problems are what the parts of this member find wrong when they are asked.
-func (m *member) problems() []problem.Problem {
+// listProblems polls all parts of this member for their problems.
+func (m *member) listProblems() []problem.Problem {
 	var out []problem.Problem
-	for _, p := range m.active {
+	for _, p := range m.activeParts {
 		if p.Problems != nil {
 			out = slices.Concat(out, p.Problems())
 		}
@@ -183,7 +190,7 @@ func (m *member) problems() []problem.Problem {
 	return out
 }
 
-// memberServer answers members and the other controllers.
+// memberServer returns a controller's server for members and for the other controllers.
 func (m *member) memberServer(r *replica) *http.Server {
 	members := &api.ControllerService{
 		View: m.view, Proposer: proposer.Forwarder{Cluster: r.cluster}, Enter: r.Enter,
@@ -191,5 +198,5 @@ func (m *member) memberServer(r *replica) *http.Server {
 		Holds: r.catchUp.Hear,
 	}
 	controllers := api.ClusterService{ControllerService: members, Cluster: r.cluster}
-	return r.catchUp.Mount(api.ControllerServer(controllers, m.auditor.service(api.Caller), m.controller))
+	return r.catchUp.Mount(api.ControllerServer(controllers, m.auditor.witnessService(api.Caller), m.controller))
 }

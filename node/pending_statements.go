@@ -8,19 +8,18 @@ import (
 )
 
 const (
-	// earlyMost statements of machines whose records have not come are kept,
-	// the newest, and each for earlyFor.
-	earlyMost = 64
-	earlyFor  = time.Minute
+	// The newest maxPendingStatements are kept, each for pendingStatementLifetime.
+	maxPendingStatements     = 64
+	pendingStatementLifetime = time.Minute
 )
 
-// pendingStatements holds statements that travel faster than the record of who made them:
-// a machine that was just let in tells its keys to one controller, and gossip
-// is ahead of Raft at the others. Without it they would come again with the
-// next push and pull, half a minute later.
+// pendingStatements holds signed statements that arrive before their signer's membership record. A
+// newly admitted machine sends its keys to one controller, and gossip reaches the others before
+// Raft does. If the statements were dropped, they would only come again with gossip's next
+// push/pull, half a minute later.
 type pendingStatements struct {
-	mu   sync.Mutex
-	held []pendingStatement
+	mu         sync.Mutex
+	statements []pendingStatement
 }
 
 type pendingStatement struct {
@@ -28,25 +27,27 @@ type pendingStatement struct {
 	at        time.Time
 }
 
-func (p *pendingStatements) keep(f pendingStatement) {
+func (p *pendingStatements) add(s pendingStatement) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.held = append(p.held, f)
-	if over := len(p.held) - earlyMost; over > 0 {
-		p.held = p.held[over:]
+	p.statements = append(p.statements, s)
+	if over := len(p.statements) - maxPendingStatements; over > 0 {
+		p.statements = p.statements[over:]
 	}
 }
 
-// take gives what is held and not too old, and holds nothing any more.
-func (p *pendingStatements) take(now time.Time) []pendingStatement {
+// takeAll empties the list and returns the statements that have not expired.
+func (p *pendingStatements) takeAll(now time.Time) []pendingStatement {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	var out []pendingStatement
-	for _, f := range p.held {
-		if now.Sub(f.at) < earlyFor {
-			out = append(out, f)
+	for _, s := range p.statements {
+		if now.Sub(s.at) < pendingStatementLifetime {
+			out = append(out, s)
 		}
 	}
-	p.held = nil
+
+	p.statements = nil
 	return out
 }

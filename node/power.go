@@ -40,7 +40,7 @@ func (m *member) announceReboot() (withdraw func()) {
 	}
 }
 
-func (s *powerState) bits() gossip.Power {
+func (s *powerState) gossipBits() gossip.Power {
 	var bits gossip.Power
 	if s.sleep.Suspending {
 		bits |= gossip.Suspending
@@ -62,12 +62,12 @@ func (m *member) announcePower(change func(*powerState)) {
 	m.powerState.mu.Lock()
 	defer m.powerState.mu.Unlock()
 	change(&m.powerState)
-	bits := m.powerState.bits()
+	bits := m.powerState.gossipBits()
 
 	m.gossip.pool.SetPower(bits)
-	m.powered.Raise()
+	m.powerChanged.Raise()
 	req := &warrenv1.AnnounceRequest{Metadata: [][]byte{m.gossip.pool.Metadata()}}
-	if m.now().Pool != nil && !m.tellControllers(context.Background(), time.Second, req) && bits == 0 {
-		m.links.Reconnect() // its connections have not outlasted its sleep
+	if m.currentPlan().Pool != nil && !m.announceToControllers(context.Background(), time.Second, req) && bits == 0 {
+		m.links.Reconnect() // the machine has woken, and its connections did not survive
 	}
 }

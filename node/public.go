@@ -17,67 +17,69 @@ import (
 )
 
 const (
-	// lookUpAgain is how often names of --public are looked up: behind one a
-	// branch's address may change every night.
-	lookUpAgain = 5 * time.Minute
-	// lookUpSoon is when, after no answer; lookUpWait is how long one may take.
-	lookUpSoon = 15 * time.Second
-	lookUpWait = 5 * time.Second
+	// resolveInterval is how often the host names in --public are resolved. A branch office's
+	// address may change every night.
+	resolveInterval = 5 * time.Minute
+	// resolveRetry is the interval after a failure, and resolveTimeout limits one lookup.
+	resolveRetry   = 15 * time.Second
+	resolveTimeout = 5 * time.Second
 )
 
-// public are the addresses of --public, the names among them looked up. A node
-// starts without: nothing waits for DNS.
-type public struct {
-	given  []string
-	ports  []uint16 // of UDP, beside each one's own
-	lookUp func(ctx context.Context, network, host string) ([]netip.Addr, error)
-	log    *slog.Logger
-	found  atomic.Pointer[[]netip.AddrPort]
+// publicResolver turns the addresses and host names in --public into endpoints. It resolves names
+// in the background, so that a node's start never waits for DNS.
+type publicResolver struct {
+	entries []string
+	ports   []uint16 // UDP ports to add to each entry's own port
+	lookUp  func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	log     *slog.Logger
+	found   atomic.Pointer[[]netip.AddrPort]
 }
 
-func newPublic(up platform.Config, log *slog.Logger) *public {
-	p := &public{given: up.Public, lookUp: net.DefaultResolver.LookupNetIP, log: log.With("part", "public")}
+func newPublicResolver(up platform.Config, log *slog.Logger) *publicResolver {
+	p := &publicResolver{entries: up.Public, lookUp: net.DefaultResolver.LookupNetIP, log: log.With("part", "public")}
 	if up.Loopback {
-		p.given = nil // of no use there, and nobody beyond is asked
+		p.entries = nil // useless on loopback, where no DNS query may leave the machine
 	}
 	if _, text, err := net.SplitHostPort(cmp.Or(up.Listen, platform.DefaultListen)); err == nil {
 		if port, err := strconv.ParseUint(text, 10, 16); err == nil {
 			p.ports = []uint16{uint16(port)}
 		}
 	}
-	p.take(p.addresses())
+
+	p.storeEndpoints(p.literalEndpoints())
 	return p
 }
 
-// endpoints are those known just now.
-func (p *public) endpoints() []netip.AddrPort { return *p.found.Load() }
+// currentEndpoints returns the endpoints that are known so far.
+func (p *publicResolver) currentEndpoints() []netip.AddrPort { return *p.found.Load() }
 
-// take reports whether found is news.
-func (p *public) take(found []netip.AddrPort) bool {
+// storeEndpoints replaces the endpoints, and reports whether they have changed.
+func (p *publicResolver) storeEndpoints(found []netip.AddrPort) bool {
 	was := p.found.Swap(&found)
 	return was == nil || !slices.Equal(*was, found)
 }
 
-// addresses are those that need no name service.
-func (p *public) addresses() []netip.AddrPort {
+// literalEndpoints returns the endpoints of the entries that are IP addresses.
+func (p *publicResolver) literalEndpoints() []netip.AddrPort {
 	out := []netip.AddrPort{}
-	for _, given := range p.given {
-		if a, err := netip.ParseAddrPort(given); err == nil {
-			out = p.add(out, a.Addr(), given)
+	for _, entry := range p.entries {
+		if a, err := netip.ParseAddrPort(entry); err == nil {
+			out = p.appendEndpoints(out, a.Addr(), entry)
 		}
 	}
 	return out
 }
 
-// add appends an address with the port given and with the listen port: TCP 443
-// may lead here while UDP comes on its own.
-func (p *public) add(out []netip.AddrPort, a netip.Addr, given string) []netip.AddrPort {
+// appendEndpoints appends a with both the entry's port and the listen port. TCP port 443 may be
+// forwarded to this machine while UDP arrives on the listen port.
+func (p *publicResolver) appendEndpoints(out []netip.AddrPort, a netip.Addr, entry string) []netip.AddrPort {
 	ports := slices.Clone(p.ports)
-	if _, text, err := net.SplitHostPort(given); err == nil {
+	if _, text, err := net.SplitHostPort(entry); err == nil {
 		if port, err := strconv.ParseUint(text, 10, 16); err == nil {
 			ports = append([]uint16{uint16(port)}, ports...)
 		}
 	}
+
 	for _, port := range ports {
 		if at := netip.AddrPortFrom(a.Unmap(), port); !slices.Contains(out, at) {
 			out = append(out, at)
@@ -86,18 +88,18 @@ func (p *public) add(out []netip.AddrPort, a netip.Addr, given string) []netip.A
 	return out
 }
 
-// run looks names up until ctx ends, and calls changed when addresses are
-// others than before.
-func (p *public) run(ctx context.Context, changed func()) error {
-	if len(publicNames(p.given)) == 0 {
+// run resolves the names periodically until ctx ends, and calls changed when the endpoints change.
+func (p *publicResolver) run(ctx context.Context, changed func()) error {
+	if len(publicNames(p.entries)) == 0 {
 		return nil
 	}
+
 	for {
-		wait := lookUpAgain
-		found, ok := p.look(ctx)
+		wait := resolveInterval
+		found, ok := p.resolveAll(ctx)
 		if !ok {
-			wait = lookUpSoon
-		} else if p.take(found) {
+			wait = resolveRetry
+		} else if p.storeEndpoints(found) {
 			changed()
 		}
 		if !retry.Pause(ctx, retry.Jitter(wait)) {
@@ -106,30 +108,32 @@ func (p *public) run(ctx context.Context, changed func()) error {
 	}
 }
 
-// look asks for all names; what it knew of one that gets no answer is kept by
-// its caller.
-func (p *public) look(ctx context.Context) (found []netip.AddrPort, ok bool) {
-	found = p.addresses()
+// resolveAll returns the endpoints of all entries. ok is false if any lookup failed; the caller
+// then keeps the previous endpoints.
+func (p *publicResolver) resolveAll(ctx context.Context) (found []netip.AddrPort, ok bool) {
+	found = p.literalEndpoints()
 	ok = true
-	for _, given := range p.given {
-		host, _, err := net.SplitHostPort(given)
+	for _, entry := range p.entries {
+		host, _, err := net.SplitHostPort(entry)
 		if err != nil {
 			continue
 		}
 		if _, err := netip.ParseAddr(host); err == nil {
 			continue
 		}
-		ask, cancel := context.WithTimeout(ctx, lookUpWait)
-		addrs, err := p.lookUp(ask, "ip", strings.TrimSuffix(host, "."))
+
+		lookupCtx, cancel := context.WithTimeout(ctx, resolveTimeout)
+		addrs, err := p.lookUp(lookupCtx, "ip", strings.TrimSuffix(host, "."))
 		cancel()
 		if err != nil {
 			p.log.Info("public name was not found", "err", err)
 			ok = false
 			continue
 		}
+
 		slices.SortFunc(addrs, netip.Addr.Compare)
 		for _, a := range addrs[:min(len(addrs), 4)] {
-			found = p.add(found, a, given)
+			found = p.appendEndpoints(found, a, entry)
 		}
 	}
 	return found, ok

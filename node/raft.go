@@ -12,21 +12,21 @@ import (
 	"warren/node/peertls"
 )
 
-// raftLayer carries Raft between controllers on the node port. Who is at the
-// other end is held against the trust log's controllers when a connection is
-// made, whoever makes it, and whenever the trust log changes.
+// raftLayer carries Raft traffic between controllers over the node port. The peer must be a
+// controller according to the trust log. That is checked for each new connection, in either
+// direction, and again whenever the trust log changes.
 type raftLayer struct {
 	member *member
 
 	mu     sync.Mutex
-	dialed map[*dialed]struct{}
+	dialed map[*raftConn]struct{}
 }
 
 func newRaftLayer(m *member) *raftLayer {
-	return &raftLayer{member: m, dialed: map[*dialed]struct{}{}}
+	return &raftLayer{member: m, dialed: map[*raftConn]struct{}{}}
 }
 
-// Accept, Close and Addr implement net.Listener; admit has judged the peer.
+// Accept, Close and Addr implement net.Listener. member.admitPeer has already checked the peer.
 func (l *raftLayer) Accept() (net.Conn, error) { return l.member.port.Protocol(peertls.Raft).Accept() }
 
 func (l *raftLayer) Close() error   { return l.member.port.Protocol(peertls.Raft).Close() }
@@ -38,60 +38,63 @@ func (l *raftLayer) Dial(address store.Address, timeout time.Duration) (net.Conn
 	if err != nil {
 		return nil, err
 	}
-	if err := l.may(id); err != nil {
+	if err := l.checkController(id); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	conn, err := peertls.DialAny(ctx, l.member.key, id, peertls.Raft, l.member.addressesOf(id))
 	if err != nil {
 		return nil, err
 	}
-	d := &dialed{Conn: conn, layer: l, to: id}
+
+	d := &raftConn{Conn: conn, layer: l, to: id}
 	l.mu.Lock()
 	l.dialed[d] = struct{}{}
 	l.mu.Unlock()
-	if err := l.may(id); err != nil { // it was removed meanwhile
+	if err := l.checkController(id); err != nil { // the peer may have been removed meanwhile
 		_ = d.Close()
 		return nil, err
 	}
 	return d, nil
 }
 
-func (l *raftLayer) may(id identity.NodeID) error {
+func (l *raftLayer) checkController(id identity.NodeID) error {
 	if !l.member.view.Now().Log.IsController(id) || l.member.isFenced(id) {
 		return fmt.Errorf("node %s is no controller", id.Short())
 	}
 	return nil
 }
 
-// recheck ends the connections to those who are controllers no more.
-func (l *raftLayer) recheck() {
+// dropFormerControllers closes the outgoing connections to machines that are no longer controllers.
+func (l *raftLayer) dropFormerControllers() {
 	l.mu.Lock()
-	var closing []*dialed
+	var closing []*raftConn
 	for d := range l.dialed {
-		if l.may(d.to) != nil {
+		if l.checkController(d.to) != nil {
 			closing = append(closing, d)
 		}
 	}
 	l.mu.Unlock()
+
 	for _, d := range closing {
 		_ = d.Close()
 	}
 }
 
-// dialed is a connection that its layer can end.
-type dialed struct {
+// raftConn is an outgoing connection that its raftLayer tracks, in order to be able to close it.
+type raftConn struct {
 	net.Conn
 	layer *raftLayer
 	to    identity.NodeID
 }
 
-func (d *dialed) Close() error {
-	d.layer.mu.Lock()
-	delete(d.layer.dialed, d)
-	d.layer.mu.Unlock()
-	return d.Conn.Close()
+func (c *raftConn) Close() error {
+	c.layer.mu.Lock()
+	delete(c.layer.dialed, c)
+	c.layer.mu.Unlock()
+	return c.Conn.Close()
 }
 
 type raftAddr string

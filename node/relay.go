@@ -20,12 +20,12 @@ import (
 	"warren/node/platform"
 )
 
-// openRelay takes the ports of a relay where this machine's record lets it be
-// one and others can reach it, and gives the certificates it shows: to machines,
-// and on a controller to browsers. They are nil
-// elsewhere. A record with another role counts from the next start.
+// openRelay binds a relay's ports if this machine's roles allow it to relay and others can reach
+// it. It returns the certificates to present to machines and, on a controller, to browsers. Both
+// are nil if this machine is not a relay. A change of roles takes effect at the next start.
 func (m *member) openRelay() (anyone, browsers *tls.Certificate, err error) {
-	if len(m.cfg.Up.Public) == 0 && !m.cfg.Up.Loopback || platform.MayBe(trust.RoleGateway) != nil {
+	isReachable := len(m.cfg.Up.Public) > 0 || m.cfg.Up.Loopback
+	if !isReachable || platform.MayBe(trust.RoleGateway) != nil {
 		return nil, nil, nil
 	}
 	log := m.view.Now().Log
@@ -35,20 +35,23 @@ func (m *member) openRelay() (anyone, browsers *tls.Certificate, err error) {
 	if d, ok := log.Device(m.key.ID()); !ok || !plan.MayRelay(d.Roles) {
 		return nil, nil, nil
 	}
+
 	cert, err := identity.Certificate(m.key, publicNames(m.cfg.Up.Public)...)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	host, _ := netip.AddrFromSlice(m.listen.IP)
 	cfg := relay.Config{
 		Port: m.engine.Port(), Host: host.Unmap(), Loopback: m.cfg.Up.Loopback,
-		Self: m.engine.WireGuardPublic(), Disco: m.engine.DiscoPublic(), Addresses: m.reachableAt, Log: m.log.With("part", "relay"),
+		Self: m.engine.WireGuardPublic(), Disco: m.engine.DiscoPublic(), Addresses: m.relayAddresses, Log: m.log.With("part", "relay"),
 	}
 	if log.IsController(m.key.ID()) {
-		if cfg.Pages, browsers, err = m.landing(); err != nil {
+		if cfg.Pages, browsers, err = m.newLandingPage(); err != nil {
 			return nil, nil, err
 		}
 	}
+
 	m.relay, err = relay.New(cfg)
 	if errors.Is(err, relay.ErrPortTaken) {
 		return nil, nil, fault.New(fault.Conflict, "a relay needs the three UDP ports after %d: %w", cfg.Port, err).
@@ -57,20 +60,21 @@ func (m *member) openRelay() (anyone, browsers *tls.Certificate, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	m.services = &identity.RelayService{
+
+	m.relayService = &identity.RelayService{
 		Certificate: sha256.Sum256(cert.Certificate[0]), STUN: cfg.STUN(), PacketRelay: cfg.Relay(),
 	}
 	if p := m.cfg.Up.ListenTLS; p != 0 {
-		m.services.TLS = append(m.services.TLS, uint16(p)) // checked by Check
+		m.relayService.TLS = append(m.relayService.TLS, uint16(p)) // Up.Check has validated the port
 	}
 	if m.cfg.Up.Loopback {
-		m.services.TLS = []uint16{cfg.Port}
+		m.relayService.TLS = []uint16{cfg.Port}
 	}
 	return &cert, browsers, nil
 }
 
-// publicNames are the hosts that are no addresses: a client that dials by name
-// compares it with the certificate's.
+// publicNames returns the hosts in public that are names rather than IP addresses. A client that
+// dials by name expects that name in the certificate.
 func publicNames(public []string) []string {
 	var out []string
 	for _, p := range public {
@@ -85,8 +89,8 @@ func publicNames(public []string) []string {
 	return out
 }
 
-// reachableAt are the addresses of this machine's packet relay.
-func (m *member) reachableAt() []netip.Addr {
+// relayAddresses returns the IP addresses at which this machine's packet relay is reachable.
+func (m *member) relayAddresses() []netip.Addr {
 	var out []netip.Addr
 	endpoints, _ := m.engine.Endpoints()
 	for _, ep := range endpoints {
@@ -97,7 +101,7 @@ func (m *member) reachableAt() []netip.Addr {
 	return out
 }
 
-// runRelay runs it.
+// runRelay serves the relay until ctx ends.
 func (m *member) runRelay(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return m.relay.Run(ctx, m.port.Protocol(peertls.Anyone)) })

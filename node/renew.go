@@ -17,18 +17,18 @@ import (
 	"warren/node/fault"
 )
 
-// renewEvery is how often this machine looks whether its record is due, unless
-// Config says otherwise.
-const renewEvery = time.Hour
+// defaultRenewInterval is the default for Config.RenewEvery.
+const defaultRenewInterval = time.Hour
 
-// renew keeps this machine's own record from ending, and a gateway's clients'.
-// It also looks whenever a controller begins to answer, since a laptop may be on for only minutes.
-func (m *member) renew(ctx context.Context) error {
-	every := cmp.Or(m.cfg.RenewEvery, renewEvery)
-	backoff := retry.Backoff{First: min(every, 5*time.Second), Max: every}
+// runRenewals renews this machine's membership record before it expires, and on a gateway the
+// records of its clients too. Besides its periodic check, it checks whenever a controller starts to
+// respond, since a laptop may be on for only minutes.
+func (m *member) runRenewals(ctx context.Context) error {
+	interval := cmp.Or(m.cfg.RenewEvery, defaultRenewInterval)
+	backoff := retry.Backoff{First: min(interval, 5*time.Second), Max: interval}
 	for {
-		contact := m.follower.changed.Watch()
-		pause := every
+		contact := m.follower.contactChanged.Watch()
+		pause := interval
 		offset := sync.OnceValue(func() time.Duration { return m.controllerOffset(ctx) })
 		if err := m.renewOwnRecord(ctx, offset); err != nil && ctx.Err() == nil {
 			m.log.Warn("own record was not renewed", "err", err)
@@ -49,15 +49,16 @@ func (m *member) renew(ctx context.Context) error {
 
 func (m *member) renewOwnRecord(ctx context.Context, offset func() time.Duration) error {
 	now := m.renewalTime(m.key.ID(), offset)
-	if !m.due(m.key.ID(), now) {
+	if !m.isRenewalDue(m.key.ID(), now) {
 		return nil
 	}
 	return m.renewRecord(ctx, m.key, now)
 }
 
-// renewalTime is the time by which a record is renewed. Two clocks have to agree, so that a controller
-// alone cannot lead the log's time into the future. The controller's clock replaces this machine's only
-// where the log shows that this one is slow, or where the record would otherwise end.
+// renewalTime returns the time with which to sign a renewal. offset returns how far a controller's
+// clock is ahead. Two clocks have to agree, so that a controller alone cannot move the log's time
+// into the future. The controller's clock replaces this machine's only if the log shows that this
+// machine's is slow, or if the record would otherwise expire.
 func (m *member) renewalTime(id identity.NodeID, offset func() time.Duration) time.Time {
 	log := m.view.Now().Log
 	d, _ := log.Device(id)
@@ -66,20 +67,20 @@ func (m *member) renewalTime(id identity.NodeID, offset func() time.Duration) ti
 		return now.Add(offset())
 	}
 
-	mayGiveWay := policy.ClockOf(log, now).Behind() || d.NotAfter.Sub(now) < trust.ExpiryNotice
-	if mayGiveWay && m.due(id, now) && offset().Abs() <= policy.Grace {
+	mayUseController := policy.ClockOf(log, now).Behind() || d.NotAfter.Sub(now) < trust.ExpiryNotice
+	if mayUseController && m.isRenewalDue(id, now) && offset().Abs() <= policy.Grace {
 		return now.Add(offset())
 	}
 	return now
 }
 
-// renewClients stays well below the rate at which a controller takes a member's calls.
+// renewClients renews the due records of a gateway's clients, well below a controller's rate limit.
 func (m *member) renewClients(ctx context.Context, offset func() time.Duration) {
 	const perSecond = 5
 	pace := rate.NewLimiter(perSecond, 1)
-	for _, c := range m.now().Gateway.Clients {
+	for _, c := range m.currentPlan().Gateway.Clients {
 		now := m.renewalTime(c.ID, offset)
-		if !m.due(c.ID, now) || pace.Wait(ctx) != nil {
+		if !m.isRenewalDue(c.ID, now) || pace.Wait(ctx) != nil {
 			continue
 		}
 		if err := m.renewRecord(ctx, clients.NodeKey(m.key, c.WireGuard), now); err != nil && ctx.Err() == nil {
@@ -91,22 +92,28 @@ func (m *member) renewClients(ctx context.Context, offset func() time.Duration) 
 	}
 }
 
-// due tells that a record is old enough to be renewed, and not too old.
-func (m *member) due(id identity.NodeID, now time.Time) bool {
+// isRenewalDue reports whether a record is old enough to be renewed, and has not expired.
+func (m *member) isRenewalDue(id identity.NodeID, now time.Time) bool {
 	d, ok := m.view.Now().Log.Device(id)
-	return ok && !d.Revoked && !d.Final && !d.NotAfter.IsZero() && !now.Before(d.RenewAt()) && !d.Expired(now)
+	if !ok || d.Revoked {
+		return false
+	}
+
+	isRenewable := !d.Final && !d.NotAfter.IsZero()
+	return isRenewable && !now.Before(d.RenewAt()) && !d.Expired(now)
 }
 
 func (m *member) renewRecord(ctx context.Context, key identity.NodeKey, now time.Time) error {
 	d, _ := m.view.Now().Log.Device(key.ID())
-	here, err := d.SignStillHere(m.mesh, now, key)
+	renewal, err := d.SignStillHere(m.mesh, now, key)
 	if err != nil {
 		return err
 	}
+
 	if !m.isController() {
-		return m.remote().Renew(ctx, here)
+		return m.remoteProposer().Renew(ctx, renewal)
 	}
-	return m.replica.Load().Enter(ctx, &warrenv1.Renewal{Statement: here}, func(log *trust.Log) bool {
+	return m.replica.Load().Enter(ctx, &warrenv1.Renewal{Statement: renewal}, func(log *trust.Log) bool {
 		now, _ := log.Device(d.ID)
 		return now.Epoch > d.Epoch
 	})

@@ -25,8 +25,8 @@ import (
 	"warren/node/view"
 )
 
-// replica is a controller's copy of what all agree on, and what it does with
-// it: feed this machine's own view, and answer newcomers.
+// replica is a controller's copy of the Raft-replicated state. It feeds that state into this
+// machine's view, and serves machines that enrol.
 type replica struct {
 	member    *member
 	store     *store.Store
@@ -35,40 +35,44 @@ type replica struct {
 	appender  *proposer.Appender
 	enrolment *enrol.Server
 	catchUp   *catchup.Collector
-	founded   chan struct{} // closed when the store holds what this machine had seen
+	caughtUp  chan struct{} // closed once the store has caught up with the view
 }
 
-// isController tells that this machine has still the right to order.
+// isController reports whether the trust log still lists this machine as a controller.
 func (r *replica) isController() bool { return r.member.view.Now().Log.IsController(r.member.key.ID()) }
 
-// current tells that the replica was once as far as this machine.
-func (r *replica) current() bool {
+// hasCaughtUp reports whether the replica has at some point reached this machine's view.
+func (r *replica) hasCaughtUp() bool {
 	select {
-	case <-r.founded:
+	case <-r.caughtUp:
 		return true
 	default:
 		return false
 	}
 }
 
-// feedsView tells that this machine takes entries and changes from its own replica alone. The only
-// controller does so from its start, since no other can have ordered any.
+// feedsView reports whether this machine takes entries and changes only from its own replica. A
+// sole controller does so from its start, since no other controller can have committed any.
 func (r *replica) feedsView() bool {
-	return r != nil && r.isController() && (r.current() || len(r.member.view.Now().Log.Controllers()) == 1)
+	if r == nil || !r.isController() {
+		return false
+	}
+	return r.hasCaughtUp() || len(r.member.view.Now().Log.Controllers()) == 1
 }
 
-// recheck ends the connections to those who are controllers no more.
-func (r *replica) recheck() {
+// dropFormerControllers closes Raft connections to machines that are no longer controllers.
+func (r *replica) dropFormerControllers() {
 	if r != nil {
-		r.layer.recheck()
+		r.layer.dropFormerControllers()
 	}
 }
 
-// problems are what a person should know of this controller's copy.
-func (r *replica) problems() []problem.Problem {
+// listProblems returns the replica's problems for `warren status`. r may be nil.
+func (r *replica) listProblems() []problem.Problem {
 	if r == nil {
 		return nil
 	}
+
 	out := r.catchUp.Problems()
 	if err := r.store.Trouble(); err != nil {
 		out = append(out, problem.Problem{
@@ -76,14 +80,14 @@ func (r *replica) problems() []problem.Problem {
 			Summary: fmt.Sprintf("this controller cannot vote until its disk can be written to (%v)", err), Hint: "free some space",
 		})
 	}
-	return append(out, fewFiles(platform.OpenFiles(), len(r.member.now().Mesh.Peers))...)
+	return append(out, fileLimitProblems(platform.OpenFiles(), len(r.member.currentPlan().Mesh.Peers))...)
 }
 
-// fewFiles warns when a controller's limit on open files may soon keep machines out. Each has a
-// connection to the controller, and in the worst case one to its relay.
-func fewFiles(limit uint64, machines int) []problem.Problem {
-	const each, ownUse = 2, 512
-	needed := uint64(each*machines + ownUse)
+// fileLimitProblems warns if a controller's limit on open files may soon keep machines out. Each
+// machine has a connection to the controller, and in the worst case another to its relay.
+func fileLimitProblems(limit uint64, machines int) []problem.Problem {
+	const perMachine, ownUse = 2, 512
+	needed := uint64(perMachine*machines + ownUse)
 	if limit == 0 || limit >= needed {
 		return nil
 	}
@@ -94,7 +98,7 @@ func fewFiles(limit uint64, machines int) []problem.Problem {
 	}}
 }
 
-// openReplica opens the log and, with it, the rest of a controller.
+// openReplica opens the Raft log and creates the services that depend on it.
 func (m *member) openReplica() error {
 	layer := newRaftLayer(m)
 	s, err := store.Open(store.Config{
@@ -110,19 +114,21 @@ func (m *member) openReplica() error {
 	case err != nil:
 		return fault.New(fault.Invalid, "%s: %w", m.cfg.Dir.Raft(), err).Try("restore it from a backup")
 	}
-	r := &replica{member: m, store: s, layer: layer, cluster: m.cluster, founded: make(chan struct{})}
+
+	r := &replica{member: m, store: s, layer: layer, cluster: m.cluster, caughtUp: make(chan struct{})}
 	r.appender = proposer.NewAppender(r, m.key.Signer())
 	r.enrolment = enrol.NewServer(m.mesh, r, m.log.With("part", "enrolment"))
 	r.catchUp = catchup.New(catchup.Config{
 		Self: m.key.ID(), View: m.view, Store: s, Rescue: m.membership().Rescue, SaveRescue: m.saveRescue,
-		Ask: m.askMember, EnterRevocations: r.enterRevocations, Log: m.log,
+		Ask: m.fetchFromMember, EnterRevocations: r.commitRevocations, Log: m.log,
 	})
-	m.cluster.Local = proposer.Local{Store: s, Founded: r.founded, Hold: r.catchUp.Hold} // read after isController only
+
+	m.cluster.Local = proposer.Local{Store: s, Founded: r.caughtUp, Hold: r.catchUp.Hold} // only read once isController is true
 	m.replica.Store(r)
 	return nil
 }
 
-// State, Current, Propose, Enter, Learn and First are what enrol.Server works with.
+// State implements enrol.Ledger, as do the other exported methods of replica.
 func (r *replica) State() *state.State { return r.store.State() }
 
 func (r *replica) Current(ctx context.Context) error { return r.cluster.Current(ctx) }
@@ -137,7 +143,8 @@ func (r *replica) Enter(ctx context.Context, body any, done func(*trust.Log) boo
 
 func (r *replica) Needs() uint32 { return r.member.view.Now().Needs() }
 
-// noteUpgrade returns when this controller first ran its present version, and stores that if it is now.
+// noteUpgrade returns when this controller first ran its present version. On that first run, it
+// stores the time.
 func (m *member) noteUpgrade() time.Time {
 	membership := m.membership()
 	if membership.Version == m.cfg.Version && !membership.Upgraded.IsZero() && membership.Upgraded.Before(time.Now()) {
@@ -147,54 +154,57 @@ func (m *member) noteUpgrade() time.Time {
 	membership.Version = m.cfg.Version
 	membership.Upgraded = time.Now()
 	m.setMembership(membership)
-	_ = m.files.SaveMember(membership) // without it the format is only raised later
+	_ = m.files.SaveMember(membership) // a failure only delays raising the format
 	return membership.Upgraded
 }
 
-// logFormat is the format that a program needs to open this controller's log; 0 on other machines.
+// logFormat returns the format that a binary must support to open this controller's log. It returns
+// 0 on other machines.
 func (m *member) logFormat() uint32 {
 	r := m.replica.Load()
 	switch {
 	case r == nil || !r.isController():
 		return 0
-	case !r.current(): // it has not read its log to the end
+	case !r.hasCaughtUp(): // it has not read its log to the end
 		return command.Newest
 	}
 	return r.State().Snapshot().Format()
 }
 
-// AllRead implements enrol.Ledger.
+// AllRead reports whether all members can read statements of the given format.
 func (r *replica) AllRead(format uint32) bool {
-	if r.Needs() >= format { // whoever is older is locked out already
+	if r.Needs() >= format { // older members are locked out already
 		return true
 	}
 	older, silent := r.member.view.Unready(format, r.member.key.ID())
 	return len(older)+len(silent) == 0
 }
 
+// Heard records the newest format that a new member can read.
 func (r *replica) Heard(node identity.NodeID, format uint32) {
 	r.member.view.Heard(node, format, time.Now())
 }
 
+// Learn stores a new member's statement about itself, and gossips it.
 func (r *replica) Learn(s *warrenv1.Statement) {
-	news, err := r.member.view.Facts().Merge(s)
+	isNew, err := r.member.view.Facts().Merge(s)
 	if err != nil {
 		r.member.log.Debug("newcomer's keys were not kept", "err", err)
-	} else if news {
+	} else if isNew {
 		r.member.gossip.Say(s)
 	}
 }
 
+// First returns the View that a new member starts with, from entry from on if that is not nil.
 func (r *replica) First(from *uint64) *warrenv1.View {
-	if err := r.adopt(); err != nil {
+	if err := r.copyToView(); err != nil {
 		r.member.log.Warn("own view is behind", "err", err)
 	}
 	return r.member.view.First(from)
 }
 
-// run keeps the store running, founds the mesh if this is its first start, and
-// hands every change to the view. It ends where this machine's right to order
-// does; the machine goes on without.
+// run runs the store, bootstraps the cluster at the first start, and feeds every change to the
+// view. It returns when this machine stops being a controller; the rest of the node keeps running.
 func (r *replica) run(ctx context.Context) error {
 	defer r.cluster.Close()
 	g, ctx := errgroup.WithContext(ctx)
@@ -202,15 +212,15 @@ func (r *replica) run(ctx context.Context) error {
 	g.Go(func() error { return r.store.Run(work) })
 	g.Go(func() error {
 		defer stop()
-		return r.feed(work)
+		return r.feedView(work)
 	})
-	g.Go(func() error { return r.lead(work) })
+	g.Go(func() error { return r.runLeaderDuties(work) })
 	g.Go(func() error { return r.catchUp.Run(work) })
 	return g.Wait()
 }
 
-// begin proposes the entries that init signed, until they are ordered.
-func (r *replica) begin(ctx context.Context) error {
+// bootstrapCluster proposes the entries that `warren init` signed, until they are committed.
+func (r *replica) bootstrapCluster(ctx context.Context) error {
 	now := r.member.view.Now()
 	c, err := command.New(&warrenv1.MeshFounded{
 		Entries: now.Log.Entries(0), Policy: now.PolicyText, Format: command.NewestWritten,
@@ -218,6 +228,7 @@ func (r *replica) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	err = r.store.Bootstrap(ctx, c)
 	if errors.Is(err, state.ErrFounded) {
 		return fault.New(fault.Conflict, "the folder %s belongs to another mesh", r.member.cfg.Dir.Raft())
@@ -225,24 +236,28 @@ func (r *replica) begin(ctx context.Context) error {
 	return err
 }
 
-// founding tells that it is this machine's to begin the cluster: it founded the
-// mesh, and no other controller can hold it.
-func (r *replica) founding() bool {
+// mustBootstrap reports whether this machine has to bootstrap the Raft cluster: it created the
+// mesh, its replica is empty, and there is no other controller that could hold the state.
+func (r *replica) mustBootstrap() bool {
 	log := r.member.view.Now().Log
 	return r.member.membership().Founder && len(log.Controllers()) == 1 && r.State().Snapshot().Log() == nil
 }
 
-func (r *replica) feed(ctx context.Context) error {
+// feedView copies the replica's state into the view after every change, until ctx ends or this
+// machine stops being a controller.
+func (r *replica) feedView(ctx context.Context) error {
 	for {
-		watch := r.State().Watch()
+		stateChanged := r.State().Watch()
 		elected := r.store.Changed()
-		seen := r.member.view.Watch()
+		viewChanged := r.member.view.Watch()
+
 		if !r.isController() {
 			r.member.log.Warn("this machine orders no more: its right was revoked", "part", "replica")
 			return nil
 		}
-		if r.founding() {
-			if err := r.begin(ctx); err != nil {
+
+		if r.mustBootstrap() {
+			if err := r.bootstrapCluster(ctx); err != nil {
 				if ctx.Err() != nil {
 					return nil
 				}
@@ -250,58 +265,64 @@ func (r *replica) feed(ctx context.Context) error {
 			}
 			continue
 		}
-		switch err := r.adopt(); {
+
+		switch err := r.copyToView(); {
 		case errors.Is(err, view.ErrFork):
-			// The mesh goes on with what this machine holds; status says so.
+			// The machine continues with the view that it has, and the status reports the fork.
 			r.member.log.Error("own replica tells another history than this machine holds", "part", "replica", "err", err)
 		case err != nil:
 			return err
 		}
-		if log := r.State().Snapshot().Log(); !r.current() && log != nil && log.Len() >= r.member.view.Now().Log.Len() {
-			close(r.founded)
+		if log := r.State().Snapshot().Log(); !r.hasCaughtUp() && log != nil && log.Len() >= r.member.view.Now().Log.Len() {
+			close(r.caughtUp)
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-watch:
+		case <-stateChanged:
 		case <-elected:
-		case <-seen:
+		case <-viewChanged:
 		}
 	}
 }
 
-func (r *replica) adopt() error {
+// copyToView gives the view the replica's current trust log, policy, leader and voters.
+func (r *replica) copyToView() error {
 	v := r.State().Snapshot()
 	if v.Log() == nil {
 		return nil
 	}
-	at := view.Standing{Self: r.member.key.ID()}
-	at.Leader, _ = r.store.Leader()
+
+	standing := view.Standing{Self: r.member.key.ID()}
+	standing.Leader, _ = r.store.Leader()
 	for _, voter := range r.store.Voters() {
 		if voter.Votes {
-			at.Voters = append(at.Voters, voter.Node)
+			standing.Voters = append(standing.Voters, voter.Node)
 		}
 	}
-	return r.member.view.Adopt(v.Log(), v.Policy(), v.Revision(), at)
+	return r.member.view.Adopt(v.Log(), v.Policy(), v.Revision(), standing)
 }
 
-// backupTime bounds how long a backup looks for a leader.
-const backupTime = 3 * time.Second
+// backupLeaderTimeout limits how long a backup waits for a leader.
+const backupLeaderTimeout = 3 * time.Second
 
-// backup is what this machine gives for a backup. It is stale where nobody
-// leads: newer changes may be missing.
-func (m *member) backup(ctx context.Context) (part []byte, stale bool, err error) {
+// backupState returns the replicated state for a backup. stale is set if there is no leader, in
+// which case newer changes may be missing.
+func (m *member) backupState(ctx context.Context) (part []byte, stale bool, err error) {
 	if !m.isController() {
 		return nil, false, fault.New(fault.Conflict, "this machine is not a controller, so there is nothing to back up").Try("again on a controller; warren controllers lists them")
 	}
+
 	r := m.replica.Load()
-	bounded, cancel := context.WithTimeout(ctx, backupTime)
+	bounded, cancel := context.WithTimeout(ctx, backupLeaderTimeout)
 	defer cancel()
 	stale = r.Current(bounded) != nil
 	s := r.State().Snapshot()
 	if s.Log() == nil {
 		return nil, false, fault.New(fault.Unavailable, "this controller has not caught up yet").Try("again in a moment")
 	}
+
 	d, _ := s.Log().Device(m.key.ID())
 	formats, _ := m.view.Formats(0)
 	part, err = recovery.Part(s, m.view.Facts().All(), d.Name, time.Now(), formats...)

@@ -8,7 +8,7 @@ func TestAControllerWarnsOfTooFewOpenFiles(t *testing.T) {
 		limit              uint64
 		machines, problems int
 	}{{1024, 100, 0}, {4096, 3000, 1}, {524288, 10_000, 0}, {0, 10_000, 0}} {
-		if got := fewFiles(c.limit, c.machines); len(got) != c.problems {
+		if got := fileLimitProblems(c.limit, c.machines); len(got) != c.problems {
 			t.Errorf("%d files for %d machines: %v", c.limit, c.machines, got)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"warren/node/statedir"
 )
 
-// saveRescue stores how far this controller has come since it was restored or recovered.
+// saveRescue stores this controller's progress in catching up after a restore or recovery.
 func (m *member) saveRescue(rescue statedir.Rescue) error {
 	membership := m.membership()
 	membership.Rescue = rescue
@@ -18,22 +18,24 @@ func (m *member) saveRescue(rescue statedir.Rescue) error {
 	return m.files.SaveMember(membership)
 }
 
-// isFenced tells that a controller belongs to the cluster that this one was restored to replace.
+// isFenced reports whether a controller belongs to the old cluster that this restored one replaces.
 func (m *member) isFenced(id identity.NodeID) bool {
 	return slices.Contains(m.membership().Rescue.Fenced, id.String())
 }
 
-// askMember asks a member, which may be this machine, for what it holds beyond req.
-func (m *member) askMember(ctx context.Context, id identity.NodeID, req *warrenv1.NewerRequest) (*warrenv1.View, error) {
+// fetchFromMember asks a member, which may be this machine, for state newer than the position in
+// req.
+func (m *member) fetchFromMember(ctx context.Context, id identity.NodeID, req *warrenv1.NewerRequest) (*warrenv1.View, error) {
 	if id == m.key.ID() {
 		return m.view.Answer(req), nil
 	}
-	return m.gossip.askNewer(ctx, id, req)
+	return m.gossip.fetchNewer(ctx, id, req)
 }
 
-// awaitCatchUp returns once this machine, if it is a controller, no longer expects a newer policy from its members.
+// awaitCatchUp blocks while this machine is a restored controller that still expects a newer policy
+// from its members.
 func (m *member) awaitCatchUp(ctx context.Context) {
 	if r := m.replica.Load(); r != nil && r.isController() {
-		_ = r.catchUp.Hold(ctx, command.PolicyReplaced) // a change gets the refusal when it is proposed
+		_ = r.catchUp.Hold(ctx, command.PolicyReplaced) // a later proposal gets the same error
 	}
 }

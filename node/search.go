@@ -16,21 +16,22 @@ import (
 )
 
 const (
-	// rereadEvery is how often a member without a controller looks whether warren join has stored an address.
-	rereadEvery = 3 * time.Second
-	// probeEvery is how often it asks who answers at the addresses that it knows.
-	probeEvery = 30 * time.Second
+	// rereadInterval is how often a member without a controller checks whether `warren join` has
+	// stored a new address.
+	rereadInterval = 3 * time.Second
+	// probeInterval is how often such a member checks who responds at the addresses that it knows.
+	probeInterval = 30 * time.Second
 )
 
-// search looks for replaced or moved controllers while none answers, until ctx ends.
-func (f *follower) search(ctx context.Context) error {
+// searchControllers looks for replaced or moved controllers while none responds, until ctx ends.
+func (f *follower) searchControllers(ctx context.Context) error {
 	var probed time.Time
 	for {
-		changed := f.changed.Watch()
+		changed := f.contactChanged.Watch()
 		if !f.isCutOff() {
 			retry.PauseOrWake(ctx, time.Hour, changed)
 		}
-		if !retry.Pause(ctx, retry.Jitter(rereadEvery)) {
+		if !retry.Pause(ctx, retry.Jitter(rereadInterval)) {
 			return nil
 		}
 
@@ -38,7 +39,7 @@ func (f *follower) search(ctx context.Context) error {
 			continue
 		}
 		added := f.rereadAddresses()
-		due := time.Since(probed) > probeEvery && !f.busy.Load()
+		due := time.Since(probed) > probeInterval && !f.busy.Load()
 		if added || due {
 			probed = time.Now()
 			f.probeAddresses(ctx)
@@ -46,12 +47,14 @@ func (f *follower) search(ctx context.Context) error {
 	}
 }
 
+// isCutOff reports whether this machine knows other controllers but reaches none of them.
 func (f *follower) isCutOff() bool {
 	known := f.member.knownControllers()
-	return len(known) > 0 && !slices.ContainsFunc(known, func(c proposer.Controller) bool { return f.follows(c.Node) })
+	return len(known) > 0 && !slices.ContainsFunc(known, func(c proposer.Controller) bool { return f.isFollowing(c.Node) })
 }
 
-// rereadAddresses takes the stored addresses of controllers, and tells whether they have changed.
+// rereadAddresses loads the controllers' addresses from disk, and reports whether they have
+// changed.
 func (f *follower) rereadAddresses() bool {
 	stored, err := f.member.files.Member()
 	membership := f.member.membership()
@@ -65,7 +68,9 @@ func (f *follower) rereadAddresses() bool {
 	return true
 }
 
-// probeAddresses also probes those of former controllers, which a successor may have taken over.
+// probeAddresses finds out who responds at the controllers' addresses: a controller that has moved,
+// a successor that the trust log does not list yet, or a stranger that cannot prove to be either.
+// It includes former controllers' addresses, which a successor may have taken over.
 func (f *follower) probeAddresses(ctx context.Context) {
 	m := f.member
 	log := m.view.Now().Log
@@ -101,14 +106,18 @@ func (f *follower) probeAddresses(ctx context.Context) {
 	}
 }
 
-// verifiedSuccessor lists the controller that this machine's log does not name yet, if one has proved itself.
+// verifiedSuccessor returns the successor that the last probe found, unless this machine's trust
+// log lists or revokes it by now.
 func (f *follower) verifiedSuccessor() []proposer.Controller {
 	f.mu.Lock()
 	id := f.successor
 	f.mu.Unlock()
 
 	log := f.member.view.Now().Log
-	if id.IsZero() || log.IsController(id) || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, id[:]) || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_NODE, id[:]) {
+	if id.IsZero() || log.IsController(id) {
+		return nil
+	}
+	if log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, id[:]) || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_NODE, id[:]) {
 		return nil
 	}
 	return []proposer.Controller{{Node: id, Addresses: f.member.addressesOf(id)}}
@@ -122,7 +131,8 @@ func (f *follower) strangerProblems() []problem.Problem {
 		return nil
 	}
 
-	address, why := strangers[0].Address, fault.Of(strangers[0].Why).Message
+	address := strangers[0].Address
+	why := fault.Of(strangers[0].Why).Message
 	return []problem.Problem{{
 		Code: problem.StrangerAtAddress, Severity: problem.Warning, Target: problem.Here, Args: []string{address, why},
 		Summary: "a stranger answers at the controller's address " + address + ", and was refused: " + why,

@@ -18,41 +18,47 @@ import (
 )
 
 const (
-	// Controllers are asked about absent machines after each change of presence, but
-	// absentLeast apart; after absentRetry where that failed; else every absentEvery.
-	absentLeast = 2 * time.Second
-	absentRetry = 10 * time.Second
-	absentEvery = 5 * time.Minute
-	// absentAtOnce keeps a request within what the peer port takes.
-	absentAtOnce = 2000
+	// Controllers are asked about absent machines after each change of presence, but at least
+	// absentMinInterval apart. Without a change they are asked every absentInterval, or after
+	// absentRetry if a request failed.
+	absentMinInterval = 2 * time.Second
+	absentRetry       = 10 * time.Second
+	absentInterval    = 5 * time.Minute
+	// absentBatchSize keeps a request within the peer port's size limit.
+	absentBatchSize = 2000
 )
 
-// trackSleepers lets controllers and technicians know of sleep that was announced while
-// they were away. They ask the controllers, which also keep it on disk: otherwise a
-// restart at night would raise an alert for every desk.
+// trackSleepers lets controllers and technicians' machines learn which machines announced sleep
+// while they themselves were offline. They ask the controllers, which also keep the announcements
+// on disk. Otherwise a controller's restart at night would raise an alert for every sleeping
+// desktop PC.
 func (m *member) trackSleepers(ctx context.Context) error {
 	if _, technician := m.view.Now().Log.TechnicianOfNode(m.key.ID()); m.cluster == nil && !technician {
 		return nil
 	}
-	pool, saved := m.gossip.pool, m.files.Sleepers()
+
+	pool := m.gossip.pool
+	saved := m.files.Sleepers()
 	for _, metadata := range saved {
 		pool.Recall(metadata)
-		if m.controller != nil && m.now().Pool != nil {
+		if m.controller != nil && m.currentPlan().Pool != nil {
 			m.controller.heartbeats.Recall(metadata)
 		}
 	}
 	defer func() { m.saveSleepers(saved) }()
+
 	var askedAbout []identity.NodeID
 	var due time.Time
 	for {
 		changed := pool.Watch()
-		told := m.presence.Watch()
+		presenceChanged := m.presence.Watch()
 		saved = m.saveSleepers(saved)
+
 		var absent, controllers []identity.NodeID
 		log := m.view.Now().Log
 		for _, peer := range pool.Picture() {
-			if p := m.now().Pool; p != nil && !mesh.Among(p.Older, peer.ID) {
-				continue // its presence tells of its sleep
+			if p := m.currentPlan().Pool; p != nil && !mesh.Among(p.Older, peer.ID) {
+				continue // in a large mesh, the presence table has its sleep state
 			}
 			if !peer.Online {
 				absent = append(absent, peer.ID)
@@ -60,57 +66,65 @@ func (m *member) trackSleepers(ctx context.Context) error {
 				controllers = append(controllers, peer.ID)
 			}
 		}
-		if about := slices.Concat(absent, []identity.NodeID{{}}, controllers); !slices.Equal(about, askedAbout) || !time.Now().Before(due) {
-			askedAbout, due = about, time.Now().Add(absentEvery)
+
+		about := slices.Concat(absent, []identity.NodeID{{}}, controllers) // the zero ID separates the lists
+		if !slices.Equal(about, askedAbout) || !time.Now().Before(due) {
+			askedAbout = about
+			due = time.Now().Add(absentInterval)
 			for _, id := range controllers {
-				if err := m.gossip.askAbsent(ctx, id); err != nil && connect.CodeOf(err) != connect.CodeUnimplemented && connect.CodeOf(err) != connect.CodePermissionDenied {
+				if err := m.gossip.fetchAbsent(ctx, id); err != nil && connect.CodeOf(err) != connect.CodeUnimplemented && connect.CodeOf(err) != connect.CodePermissionDenied {
 					due = time.Now().Add(absentRetry)
 				}
 			}
 		}
-		if !retry.Pause(ctx, absentLeast) {
+
+		if !retry.Pause(ctx, absentMinInterval) {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-told:
+		case <-presenceChanged:
 		case <-time.After(time.Until(due)):
 		}
 	}
 }
 
-// saveSleepers writes a controller's file where it is out of date, and returns what it holds.
+// saveSleepers writes a controller's file of sleeping machines if they differ from saved, and
+// returns the file's content afterwards.
 func (m *member) saveSleepers(saved [][]byte) [][]byte {
 	if m.cluster == nil {
 		return saved
 	}
-	var now [][]byte
-	for _, a := range m.gossip.absent() {
+
+	var current [][]byte
+	for _, a := range m.gossip.absentMachines() {
 		if a.AnnouncedAbsence() {
-			now = append(now, a.Metadata)
+			current = append(current, a.Metadata)
 		}
 	}
-	slices.SortFunc(now, bytes.Compare)
-	if slices.EqualFunc(now, saved, bytes.Equal) || m.files.SaveSleepers(now) != nil { // a full disk is a problem of its own
+	slices.SortFunc(current, bytes.Compare)
+
+	if slices.EqualFunc(current, saved, bytes.Equal) || m.files.SaveSleepers(current) != nil { // a full disk is reported separately
 		return saved
 	}
-	return now
+	return current
 }
 
-// askAbsent fetches from a controller what the absent machines have last said.
-func (g *gossiper) askAbsent(ctx context.Context, controller identity.NodeID) error {
+// fetchAbsent fetches the absent machines' last gossip metadata from a controller.
+func (g *gossiper) fetchAbsent(ctx context.Context, controller identity.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, absentRetry)
 	defer cancel()
-	c, done := client.NewNews(func(ctx context.Context) (net.Conn, error) { return g.dial(mesh.PeerPort)(ctx, controller) })
+	c, done := client.NewNews(func(ctx context.Context) (net.Conn, error) { return g.dialerFor(mesh.PeerPort)(ctx, controller) })
 	defer done()
-	for some := range slices.Chunk(g.pool.Absent(), absentAtOnce) {
-		answer, err := c.Absent(ctx, absentRequest(some))
+
+	for batch := range slices.Chunk(g.pool.Absent(), absentBatchSize) {
+		res, err := c.Absent(ctx, absentRequest(batch))
 		if err != nil {
 			return err
 		}
-		for _, metadata := range answer.GetMetadata() {
+		for _, metadata := range res.GetMetadata() {
 			g.pool.Recall(metadata)
 		}
 	}

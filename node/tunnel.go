@@ -8,7 +8,7 @@ import (
 	"warren/node/problem"
 )
 
-// tunnelProblems tells why the tunnel does not run through the kernel, or not well.
+// tunnelProblems reports why the tunnel does not use a kernel interface, or why that does not work.
 func (m *member) tunnelProblems() []problem.Problem {
 	err := m.engine.Trouble()
 	switch {
@@ -24,6 +24,7 @@ func (m *member) tunnelProblems() []problem.Problem {
 			Hint:    "enable it again, or restart the node to continue in userspace",
 		}}
 	}
+
 	why := diagnostics.Userspace(err)
 	return []problem.Problem{{
 		Code: problem.TunnelInUserspace, Severity: problem.Warning, Target: problem.Here, Args: []string{err.Error()},
@@ -31,8 +32,7 @@ func (m *member) tunnelProblems() []problem.Problem {
 	}}
 }
 
-// rangeProblems tells what a machine misses that joined a mesh whose IPv4
-// addresses do not get past its Tailscale.
+// rangeProblems warns if Tailscale on this machine drops packets from the mesh's IPv4 range.
 func rangeProblems(network netip.Prefix) []problem.Problem {
 	if !engine.TailscaleDrops(network) {
 		return nil
@@ -44,13 +44,13 @@ func rangeProblems(network netip.Prefix) []problem.Problem {
 	}}
 }
 
-// tunnelPart names the engine in problems.
-const tunnelPart = "tunnel"
+// tunnelPartName names the engine in problems.
+const tunnelPartName = "tunnel"
 
-// noAdapters is the problem of a node that waits for the system's network.
-func noAdapters(err error) problem.Problem {
+// noAdaptersProblem describes a node that is waiting for the OS's network adapters.
+func noAdaptersProblem(err error) problem.Problem {
 	return problem.Problem{
-		Code: problem.PartFailed, Severity: problem.Critical, Target: tunnelPart, Args: []string{tunnelPart, err.Error()},
+		Code: problem.PartFailed, Severity: problem.Critical, Target: tunnelPartName, Args: []string{tunnelPartName, err.Error()},
 		Summary: err.Error() + "; the node keeps trying", Hint: "check this machine's network settings",
 	}
 }

@@ -22,23 +22,27 @@ import (
 	"warren/node/view"
 )
 
-// A technician's machine links the pools of a large mesh, by visiting one member of each.
-// Fixed links would be cut whenever their machines are off.
+// A large mesh gossips in separate pools. A technician's machine links them by visiting one member
+// of each, to exchange presence, revocations and log entries. Fixed links between pools would be
+// cut whenever their machines are off.
 const (
-	// While no controller answers, the pause between two rounds is restEach for each member that
-	// was tried, and at least visitEvery.
-	visitEvery, restEach = 15 * time.Second, 15 * time.Millisecond
-	// visitAfter lets controllers that answer bring a revocation first.
-	visitAfter = 2 * time.Second
-	// A member has visitTime to answer. The number of members tried in a pool doubles every nextAfter.
-	visitTime = 5 * time.Second
-	nextAfter = 500 * time.Millisecond
-	// visitPace is the interval between two tries. Dead machines would exhaust a limit on concurrent tries.
+	// While no controller responds, the pause between two rounds is pausePerTry for each member
+	// that was tried, and at least minVisitInterval.
+	minVisitInterval, pausePerTry = 15 * time.Second, 15 * time.Millisecond
+	// visitDelay gives reachable controllers time to deliver a revocation first.
+	visitDelay = 2 * time.Second
+	// A member has visitTimeout to respond. The number of members tried in a pool doubles every
+	// widenAfter.
+	visitTimeout = 5 * time.Second
+	widenAfter   = 500 * time.Millisecond
+	// visitPace is the interval between two tries. A limit on concurrent tries would not do,
+	// because dead machines would exhaust it.
 	visitPace = 2 * time.Millisecond
-	// lastWords is how many of the newest revocations are also sent to the machines that they revoke.
-	lastWords = 8
-	// maxVisit bounds what a visit brings, in bytes.
-	maxVisit = 4 << 20
+	// maxRevokedNotices is how many of the newest revocations are also sent to the revoked
+	// machines.
+	maxRevokedNotices = 8
+	// maxVisitBytes limits the updates that one visit carries.
+	maxVisitBytes = 4 << 20
 )
 
 // visitPools visits all pools after each revocation, and repeatedly while no controller answers.
@@ -47,25 +51,28 @@ func (g *gossiper) visitPools(ctx context.Context) error {
 	for revoked := g.revoked.Watch(); ; {
 		replanned := m.replanned.Watch()
 		then := m.view.Now()
-		var again <-chan time.Time
+		var nextRound <-chan time.Time
 		if g.stranded.Load() {
 			revoked = g.revoked.Watch()
 			tried := g.visitAll(ctx, revoked)
-			again = time.After(max(visitEvery, time.Duration(tried)*restEach))
+			nextRound = time.After(max(minVisitInterval, time.Duration(tried)*pausePerTry))
 		}
+
 		for waiting := true; waiting; {
 			select {
 			case <-ctx.Done():
 				return nil
-			case <-again:
+			case <-nextRound:
 				waiting = false
 			case <-replanned:
 				now := m.view.Now()
 				replanned = m.replanned.Watch()
-				waiting = g.stranded.Load() == (again != nil) && now.Log == then.Log && bytes.Equal(now.PolicyText, then.PolicyText)
+				sameContact := g.stranded.Load() == (nextRound != nil)
+				waiting = sameContact && now.Log == then.Log && bytes.Equal(now.PolicyText, then.PolicyText)
 			case <-revoked:
-				waiting, revoked = false, g.revoked.Watch()
-				if !g.stranded.Load() && retry.Pause(ctx, visitAfter) {
+				waiting = false
+				revoked = g.revoked.Watch()
+				if !g.stranded.Load() && retry.Pause(ctx, visitDelay) {
 					revoked = g.revoked.Watch()
 					g.visitAll(ctx, revoked)
 				}
@@ -74,23 +81,26 @@ func (g *gossiper) visitPools(ctx context.Context) error {
 	}
 }
 
-// visitAll visits every pool once, and tells how many members it has tried. It stops early when
+// visitAll visits every pool once, and returns how many members it has tried. It stops early when
 // outdated is closed, since a further revocation begins a new round.
 func (g *gossiper) visitAll(ctx context.Context, outdated <-chan struct{}) (tried int) {
-	p := g.node.now().Pool
+	p := g.node.currentPlan().Pool
 	if p == nil || len(p.Others) == 0 {
 		return 0
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() { // ends with ctx
 		retry.PauseOrWake(ctx, time.Hour, outdated)
 		cancel()
 	}()
+
 	var load heartbeat.Load
 	go load.Watch(ctx)
 	pace := time.NewTicker(visitPace)
 	defer pace.Stop()
+
 	var visits sync.WaitGroup
 	answered := make([]bool, len(p.Others))
 	tries := make([]int, len(p.Others))
@@ -101,12 +111,14 @@ func (g *gossiper) visitAll(ctx context.Context, outdated <-chan struct{}) (trie
 	if ctx.Err() != nil || !g.stranded.Load() {
 		return 0
 	}
+
 	// A silent pool is offline, or unknown if this machine reaches nobody or was overloaded.
 	var silent heartbeat.State
-	hears := slices.Contains(answered, true) || slices.ContainsFunc(g.pool.Picture(), func(m gossip.Member) bool { return m.Online })
-	if hears && load.Since().IsZero() {
+	reachesAnyone := slices.Contains(answered, true) || slices.ContainsFunc(g.pool.Picture(), func(m gossip.Member) bool { return m.Online })
+	if reachesAnyone && load.Since().IsZero() {
 		silent.Since = time.Now()
 	}
+
 	for i, pool := range p.Others {
 		tried += tries[i]
 		for _, id := range pool {
@@ -118,8 +130,8 @@ func (g *gossiper) visitAll(ctx context.Context, outdated <-chan struct{}) (trie
 	return tried
 }
 
-// likelier puts the online before the unknown, and those before the offline.
-func (g *gossiper) likelier(a, b identity.NodeID) int {
+// compareByPresence orders online machines first, then unknown ones, and offline ones last.
+func (g *gossiper) compareByPresence(a, b identity.NodeID) int {
 	rank := func(s heartbeat.State) int {
 		switch {
 		case s.Online:
@@ -132,97 +144,112 @@ func (g *gossiper) likelier(a, b identity.NodeID) int {
 	return cmp.Compare(rank(g.node.presence.Get(a)), rank(g.node.presence.Get(b)))
 }
 
-// visitPool tries ever more members, each at a tick of pace, until one answers. It tells whether
-// any did, and how many it has tried.
+// visitPool tries more and more members, one per tick of pace, until one responds. It returns
+// whether any did, and how many it has tried.
 func (g *gossiper) visitPool(ctx context.Context, pool []identity.NodeID, pace <-chan time.Time) (_ bool, tried int) {
 	trying, done := context.WithCancel(ctx)
 	defer done()
 	var tries sync.WaitGroup
 	var answered atomic.Bool
-	for _, id := range slices.SortedStableFunc(slices.Values(pool), g.likelier) {
+
+	for _, id := range slices.SortedStableFunc(slices.Values(pool), g.compareByPresence) {
 		select {
 		case <-trying.Done():
 			continue
 		case <-pace:
 		}
+
 		ended := make(chan struct{})
 		tries.Go(func() {
-			if g.visit(trying, id, pool, &answered) == nil {
+			if g.visitMember(trying, id, pool, &answered) == nil {
 				done()
 			}
 			close(ended)
 		})
 		tried++
 		if tried&(tried-1) == 0 { // a power of two
-			retry.PauseOrWake(trying, nextAfter, ended)
+			retry.PauseOrWake(trying, widenAfter, ended)
 		}
 	}
+
 	tries.Wait()
 	return answered.Load(), tried
 }
 
-// visit fetches the presence of a member's pool, and updates whichever of the two machines is behind.
-func (g *gossiper) visit(ctx context.Context, member identity.NodeID, pool []identity.NodeID, answered *atomic.Bool) error {
-	ctx, cancel := context.WithTimeout(ctx, visitTime)
+// visitMember fetches the presence of a member's pool, and updates whichever of the two machines is
+// behind.
+func (g *gossiper) visitMember(ctx context.Context, member identity.NodeID, pool []identity.NodeID, answered *atomic.Bool) error {
+	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
-	c, done := client.NewNews(func(ctx context.Context) (net.Conn, error) { return g.dial(mesh.PeerPort)(ctx, member) })
+	c, done := client.NewNews(func(ctx context.Context) (net.Conn, error) { return g.dialerFor(mesh.PeerPort)(ctx, member) })
 	defer done()
-	answer, err := c.Visit(ctx, &warrenv1.VisitRequest{})
+
+	res, err := c.Visit(ctx, &warrenv1.VisitRequest{})
 	if err != nil {
 		return err
 	}
 	answered.Store(true)
+
 	m := g.node
-	held := answer.GetHeld()
+	peerPosition := res.GetHeld()
 	now := m.view.Now()
 	if g.stranded.Load() {
-		m.presence.Replace(slices.DeleteFunc(answer.GetPresence(), func(p *warrenv1.MemberPresence) bool {
+		m.presence.Replace(slices.DeleteFunc(res.GetPresence(), func(p *warrenv1.MemberPresence) bool {
 			return !slices.ContainsFunc(pool, func(id identity.NodeID) bool { return bytes.Equal(id[:], p.GetNode()) })
 		}), pool)
-		for _, f := range answer.GetFacts() {
+		for _, f := range res.GetFacts() {
 			_, _ = m.view.Facts().Merge(f) // a bad one is no reason to stop
 		}
 	}
-	news := hearsay(m.view.Newer(view.Held{
-		Entries: min(held.GetEntries(), now.Log.Len()), Policy: view.Hash(held.GetPolicy()),
-		Format: held.GetFormat(), Changes: held.GetChanges(), LastChange: view.Hash(held.GetLastChange()),
+
+	updates := stripControllerFields(m.view.Newer(view.Held{
+		Entries: min(peerPosition.GetEntries(), now.Log.Len()), Policy: view.Hash(peerPosition.GetPolicy()),
+		Format: peerPosition.GetFormat(), Changes: peerPosition.GetChanges(), LastChange: view.Hash(peerPosition.GetLastChange()),
 	}))
-	if proto.Size(news) > maxVisit {
-		news = &warrenv1.View{FromSequence: held.GetEntries(), Revocations: news.GetRevocations()}
+	if proto.Size(updates) > maxVisitBytes {
+		updates = &warrenv1.View{FromSequence: peerPosition.GetEntries(), Revocations: updates.GetRevocations()}
 	}
-	digest := gossip.DigestRevocations(news.GetRevocations()) // g.pool's digest is stale until the next plan
-	if !bytes.Equal(answer.GetRevocationsDigest(), digest[:]) || g.stranded.Load() && len(news.GetEntries())+len(news.GetChanges())+len(news.GetPolicy()) > 0 {
-		if _, err := c.Visit(ctx, &warrenv1.VisitRequest{News: news}); err != nil {
+
+	digest := gossip.DigestRevocations(updates.GetRevocations()) // g.pool's digest is stale until the next plan
+	hasUpdates := len(updates.GetEntries())+len(updates.GetChanges())+len(updates.GetPolicy()) > 0
+	revocationsDiffer := !bytes.Equal(res.GetRevocationsDigest(), digest[:])
+	if revocationsDiffer || (g.stranded.Load() && hasUpdates) {
+		if _, err := c.Visit(ctx, &warrenv1.VisitRequest{News: updates}); err != nil {
 			return err
 		}
 	}
-	if g.stranded.Load() && (held.GetEntries() > now.Log.Len() || held.GetChanges() > now.Log.Changed()) {
-		return g.behind(ctx, member)
+
+	if g.stranded.Load() && (peerPosition.GetEntries() > now.Log.Len() || peerPosition.GetChanges() > now.Log.Changed()) {
+		return g.catchUpFromPeer(ctx, member)
 	}
 	return nil
 }
 
-// visited merges the news from a technician's machine, which may be nil, and answers with this pool's presence.
-func (g *gossiper) visited(news *warrenv1.View) (*warrenv1.VisitResponse, error) {
+// serveVisit merges the updates from a technician's machine, which may be nil, and responds with
+// this pool's presence.
+func (g *gossiper) serveVisit(updates *warrenv1.View) (*warrenv1.VisitResponse, error) {
 	m := g.node
-	if news != nil {
-		if err := g.takeVisit(news); err != nil {
+	if updates != nil {
+		if err := g.mergeVisit(updates); err != nil {
 			return nil, err
 		}
 	}
+
 	self := m.key.ID()
 	digest := g.pool.RevocationsDigest()
 	out := &warrenv1.VisitResponse{Held: m.view.Now().Request(), RevocationsDigest: digest[:]}
 	out.Presence = append(out.Presence, heartbeat.State{Online: true, Since: m.started}.Wire(self))
-	pool := m.now().Pool
+
+	pool := m.currentPlan().Pool
 	if pool == nil {
 		return out, nil
 	}
-	if !g.stranded.Load() { // it reaches a controller that the visitor does not
-		told, _ := m.presence.Since(0, append([]identity.NodeID{self}, pool.Members...))
-		out.Presence = append(told, out.GetPresence()...)
+	if !g.stranded.Load() { // this machine reaches a controller that the visitor does not
+		fromControllers, _ := m.presence.Since(0, append([]identity.NodeID{self}, pool.Members...))
+		out.Presence = append(fromControllers, out.GetPresence()...)
 		return out, nil
 	}
+
 	absent := g.pool.Absent()
 	for _, peer := range g.pool.Picture() {
 		s := heartbeat.State{Online: peer.Online, Since: peer.Since}
@@ -233,20 +260,22 @@ func (g *gossiper) visited(news *warrenv1.View) (*warrenv1.VisitResponse, error)
 			out.Presence = append(out.Presence, s.Wire(peer.ID))
 		}
 	}
-	out.Facts, _ = m.view.Facts().OfSince(append([]identity.NodeID{self}, pool.Members...), g.factsThen.Load())
+	out.Facts, _ = m.view.Facts().OfSince(append([]identity.NodeID{self}, pool.Members...), g.strandedFactsVersion.Load())
 	return out, nil
 }
 
-// takeVisit passes new revocations on at once. The pool fetches the rest when it sees the new log head.
-func (g *gossiper) takeVisit(news *warrenv1.View) error {
+// mergeVisit merges a visitor's updates and broadcasts new revocations at once. The pool fetches
+// the rest when it sees the new log head.
+func (g *gossiper) mergeVisit(updates *warrenv1.View) error {
 	m := g.node
 	before := m.view.Now().Log
-	for _, s := range news.GetRevocations()[max(0, len(news.GetRevocations())-lastWords):] {
-		g.lastWord(s, g.pool.Tell)
+	for _, s := range updates.GetRevocations()[max(0, len(updates.GetRevocations())-maxRevokedNotices):] {
+		g.notifyRevoked(s, g.pool.Tell)
 	}
-	err := g.mergeFromPeer(news)
+
+	err := g.mergeFromPeer(updates)
 	for _, s := range view.Beyond(m.view.Now().Log, before) {
-		_ = g.pool.Broadcast(s) // a revocation always travels
+		_ = g.pool.Broadcast(s) // a revocation can always be broadcast
 	}
 	return err
 }

@@ -174,9 +174,9 @@ func (p *pooled) run(stranded bool) (stop func()) {
 }
 
 func (s *simulated) news() http.Handler {
-	service := api.NewNewsService(s.view, s.gossip.absent)
-	service.Facts, service.Visited = s.gossip.peersFacts, s.gossip.visited
-	_, handler := rpc.Service(warrenv1connect.RegisterNewsServiceHandler).Handler(service, host.PeerOptions(maxVisit)...)
+	service := api.NewNewsService(s.view, s.gossip.absentMachines)
+	service.Facts, service.Visited = s.gossip.peersFacts, s.gossip.serveVisit
+	_, handler := rpc.Service(warrenv1connect.RegisterNewsServiceHandler).Handler(service, host.PeerOptions(maxVisitBytes)...)
 	return handler
 }
 
@@ -184,7 +184,7 @@ func (s *simulated) news() http.Handler {
 func (s *simulated) replan(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := s.view.Watch()
-		s.gossip.apply(s.view.Now(), s.now())
+		s.gossip.applyPlan(s.view.Now(), s.currentPlan())
 		s.replanned.Raise()
 		select {
 		case <-ctx.Done():
@@ -249,14 +249,14 @@ func TestFaultRevocationAcrossPools(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := newPooled(t, fault.Rand(0), fault.Pick(300, 3000), tt.atSite, tt.off)
 				defer p.run(tt.stranded)()
-				time.Sleep(5*time.Second + time.Duration(fault.Rand(1).Int64N(int64(visitEvery))))
+				time.Sleep(5*time.Second + time.Duration(fault.Rand(1).Int64N(int64(minVisitInterval))))
 				dials := p.laptop.gossipPort.dials.Load()
 				took := p.revoke()
 				worst := took[len(took)-1]
 				if worst > 10*time.Second {
 					t.Errorf("the last machine had it after %s", worst)
 				}
-				fault.Figure("pools", len(p.laptop.now().Pool.Others))
+				fault.Figure("pools", len(p.laptop.currentPlan().Pool.Others))
 				fault.Figure("machines_up", len(took))
 				fault.Figure("dials", p.laptop.gossipPort.dials.Load()-dials)
 				fault.Figure("p50_ms", took[len(took)/2].Milliseconds())

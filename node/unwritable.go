@@ -18,18 +18,18 @@ import (
 	"warren/session/detach"
 )
 
-// A node whose state folder takes no changes goes on with what is there: it is
-// now that somebody has to get in.
+// This file keeps a node running while its state directory cannot be written to. The node continues
+// with the stored state, because that is just when a technician needs to get in.
 
-// patientStorage is a View's storage that is asked again where the folder takes
-// nothing.
-type patientStorage struct{ view.Folder }
+// retryingStorage is a view's storage that makes the view retry later if the directory is
+// unwritable.
+type retryingStorage struct{ view.Folder }
 
 // Store implements view.Storage.
-func (s patientStorage) Store(data []byte) error { return laterIfUnwritable(s.Folder.Store(data)) }
+func (s retryingStorage) Store(data []byte) error { return laterIfUnwritable(s.Folder.Store(data)) }
 
 // StoreTail implements view.Folder.
-func (s patientStorage) StoreTail(data []byte) error {
+func (s retryingStorage) StoreTail(data []byte) error {
 	return laterIfUnwritable(s.Folder.StoreTail(data))
 }
 
@@ -40,11 +40,12 @@ func laterIfUnwritable(err error) error {
 	return err
 }
 
-// thawEvery is how often a node that started with a folder that took no changes
-// looks whether it does now.
-const thawEvery = 5 * time.Second
+// writableCheckInterval is how often a node that started with an unwritable state directory checks
+// whether it has become writable.
+const writableCheckInterval = 5 * time.Second
 
-// followMount lets a service write to its folder as soon as the system can.
+// followMount makes the state directory writable for a confined service as soon as it is writable
+// for the rest of the system.
 func (d *daemon) followMount(ctx context.Context) error {
 	for {
 		ok, err := detach.Writable(string(d.cfg.Dir))
@@ -54,47 +55,50 @@ func (d *daemon) followMount(ctx context.Context) error {
 		if ok || err != nil {
 			return nil
 		}
-		if !retry.Pause(ctx, thawEvery) {
+		if !retry.Pause(ctx, writableCheckInterval) {
 			return nil
 		}
 	}
 }
 
-// memberPort sends members to the next controller until this one has its log. One
-// that refused their connections would leave them in doubt of what became of
-// their changes.
-type memberPort struct{ behind atomic.Pointer[http.Server] }
+// memberHandler serves members' requests on a controller. Until the controller has opened its Raft
+// log, it responds with an error that sends members to the next controller. Refusing their
+// connections instead would leave them unsure whether their changes were applied.
+type memberHandler struct{ server atomic.Pointer[http.Server] }
 
-func (p *memberPort) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if s := p.behind.Load(); s != nil {
+func (h *memberHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if s := h.server.Load(); s != nil {
 		s.Handler.ServeHTTP(w, r)
 		return
 	}
+
 	err := fault.New(fault.Unavailable, "no controller leads at the moment, and this one's folder cannot be written to").
 		Try("make it writable").Because("no-leader")
 	rpc.WriteError(w, r, fault.Wire(err))
 }
 
-// awaitLog returns when the log is open, or ctx ends. Until then this controller
+// awaitLog returns when the Raft log is open, or ctx ends. Until then this controller
 // follows the others as a device does.
 func (m *member) awaitLog(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	var following sync.WaitGroup
 	defer following.Wait()
 	defer stop()
+
 	following.Go(func() { _ = m.follower.run(ctx) })
 	// A log that turns out to be damaged does not end the node either.
-	keepRunning(ctx, host.Part{Name: "controller", Run: m.thaw}, m.wrong, m.log)
+	keepRunning(ctx, host.Part{Name: "controller", Run: m.openReplicaWhenWritable}, m.reported, m.log)
 }
 
-func (m *member) thaw(ctx context.Context) error {
+func (m *member) openReplicaWhenWritable(ctx context.Context) error {
 	for {
-		if !retry.Pause(ctx, thawEvery) {
+		if !retry.Pause(ctx, writableCheckInterval) {
 			return nil
 		}
+
 		err := m.openReplica()
 		if err == nil {
-			m.wrong.Resolve(problem.ControllerIdle, problem.Here)
+			m.reported.Resolve(problem.ControllerIdle, problem.Here)
 			m.log.Info("controller has its log again: its folder takes changes")
 			return nil
 		}
@@ -104,8 +108,8 @@ func (m *member) thaw(ctx context.Context) error {
 	}
 }
 
-// idle is a controller that could not open its log for writing.
-func idle() problem.Problem {
+// controllerIdleProblem describes a controller that could not open its Raft log for writing.
+func controllerIdleProblem() problem.Problem {
 	return problem.Problem{
 		Code: problem.ControllerIdle, Severity: problem.Critical, Target: problem.Here,
 		Summary: "this controller cannot vote, because its folder could not be written to when it started",

@@ -10,8 +10,9 @@ import (
 	"warren/node/host"
 )
 
-// placed is p as it runs on this machine; ok is false where it does not.
-func (m *member) placed(p host.Part) (_ host.Part, ok bool) {
+// placePart wraps p so that it runs only where p.On says: everywhere, on controllers or on the Raft
+// leader. ok is false if p does not run on this machine at all.
+func (m *member) placePart(p host.Part) (_ host.Part, ok bool) {
 	switch {
 	case p.On == host.Everywhere:
 	case m.controller == nil:
@@ -25,12 +26,12 @@ func (m *member) placed(p host.Part) (_ host.Part, ok bool) {
 	return p, true
 }
 
-// withReplica waits for the log of a controller whose folder took no changes at
-// its start.
+// withReplica delays run until the Raft log is open. The log opens late on a controller whose state
+// directory was unwritable at its start.
 func (m *member) withReplica(run func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for m.replica.Load() == nil {
-			if !retry.Pause(ctx, thawEvery) {
+			if !retry.Pause(ctx, writableCheckInterval) {
 				return nil
 			}
 		}
@@ -38,14 +39,15 @@ func (m *member) withReplica(run func(context.Context) error) func(context.Conte
 	}
 }
 
-// whileController ends run when this machine is a controller no more: it would go
-// on sending alerts of a fleet that no longer reports to it.
+// whileController cancels run when this machine stops being a controller. It would otherwise keep
+// sending alerts about a fleet that no longer reports to it.
 func (m *member) whileController(run func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
 		done := make(chan error, 1)
 		go func() { done <- run(ctx) }()
+
 		for {
 			changed := m.view.Watch()
 			if !m.view.Now().Log.IsController(m.key.ID()) {
@@ -60,12 +62,14 @@ func (m *member) whileController(run func(context.Context) error) func(context.C
 	}
 }
 
-// whileLeader calls lead for each term of this controller, once its state is current.
+// whileLeader calls lead each time this controller becomes the leader and its state is current, and
+// cancels it when the leadership ends.
 func (m *member) whileLeader(lead func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		store := m.replica.Load().store
-		// until waits for this controller to lead, or not to.
-		until := func(ctx context.Context, leads bool) bool {
+		// awaitLeadership waits until this controller leads, or until it does not if leads is
+		// false. It returns false if ctx ends first.
+		awaitLeadership := func(ctx context.Context, leads bool) bool {
 			for {
 				changed := store.Changed()
 				if leader, _ := store.Leader(); (leader == m.key.ID()) == leads {
@@ -78,17 +82,19 @@ func (m *member) whileLeader(lead func(context.Context) error) func(context.Cont
 				}
 			}
 		}
-		for until(ctx, true) {
+
+		for awaitLeadership(ctx, true) {
 			if store.Verify(ctx) != nil {
 				if !retry.Pause(ctx, time.Second) {
 					return nil
 				}
 				continue
 			}
+
 			term, stop := context.WithCancel(ctx)
 			leading, term := errgroup.WithContext(term)
 			leading.Go(func() error { return lead(term) })
-			until(term, false)
+			awaitLeadership(term, false)
 			stop()
 			if err := leading.Wait(); err != nil || ctx.Err() != nil {
 				return err

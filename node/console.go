@@ -29,20 +29,21 @@ type Console interface {
 // NewConsole makes a Console for an address. The key checks the tokens of browsers.
 type NewConsole func(address string, key []byte, local *api.Local, log *slog.Logger) (Console, error)
 
-// openConsole makes the local API and the console. The console listens from the start if
-// somebody named its address, if a technician joined from this machine, or if the machine
-// is in no mesh yet. In the second case a taken port is no error.
+// openConsole creates the local API and the console. The console listens from the start if its
+// address was configured, if the machine is in no mesh yet, or if a technician joined from this
+// machine. In the last case a port in use is not an error.
 func (d *daemon) openConsole(ctx context.Context) (*api.Local, error) {
-	local := d.local()
+	local := d.newLocalAPI()
 	if d.cfg.Console == nil {
 		return local, nil
 	}
+
 	key, err := d.files.EnsureConsoleKey()
 	if err != nil {
 		return nil, err
 	}
 	if d.cfg.Begin != nil {
-		local.Found = d.found
+		local.Found = d.createMesh
 		local.Suggested = d.cfg.Name
 	}
 	d.console, err = d.cfg.Console(d.cfg.Up.Console, key, local, d.log.With("part", "console"))
@@ -50,6 +51,7 @@ func (d *daemon) openConsole(ctx context.Context) (*api.Local, error) {
 		return nil, err
 	}
 	local.Console = d.console
+
 	_, err = os.Stat(d.cfg.Dir.TechnicianKey())
 	switch {
 	case d.cfg.Up.Console != "" || d.member.Mesh == "":
@@ -60,7 +62,7 @@ func (d *daemon) openConsole(ctx context.Context) (*api.Local, error) {
 	return local, nil
 }
 
-// offerConsole opens the console where nobody asked for it.
+// offerConsole opens the console although nobody asked for it, and so only logs a failure.
 func (d *daemon) offerConsole(ctx context.Context) {
 	if d.console == nil {
 		return
@@ -70,30 +72,33 @@ func (d *daemon) offerConsole(ctx context.Context) {
 	}
 }
 
-// begin waits until this machine is in a mesh.
-func (d *daemon) begin(ctx context.Context) error {
+// awaitMesh waits until this machine is in a mesh. If it is in none, awaitMesh first passes the URL
+// of the page that creates one to Config.Begin.
+func (d *daemon) awaitMesh(ctx context.Context) error {
 	select {
-	case <-d.founded:
+	case <-d.inMesh:
 		return nil
 	default:
 	}
+
 	url, _, err := d.console.Enter(platform.CallerUID())
 	if err != nil {
 		return err
 	}
 	d.log.Info("this machine is not in a mesh yet; a page to create one is open")
 	d.cfg.Begin(url)
+
 	select {
-	case <-d.founded:
+	case <-d.inMesh:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// found makes this machine the first of a mesh. What begin waits for comes
-// last, and once.
-func (d *daemon) found(uid int, mesh, name string) (*warrenv1.FoundResponse, error) {
+// createMesh creates a mesh with this machine as its first member. It releases awaitMesh as its
+// last step, and at most once.
+func (d *daemon) createMesh(uid int, mesh, name string) (*warrenv1.FoundResponse, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.member.Mesh != "" {
@@ -102,6 +107,7 @@ func (d *daemon) found(uid int, mesh, name string) (*warrenv1.FoundResponse, err
 	if err := enrol.MayBeFirstController(); err != nil {
 		return nil, err
 	}
+
 	member, err := enrol.Found(d.files, enrol.Founding{Mesh: mesh, Node: name, UID: uid, Now: time.Now()})
 	if err != nil {
 		return nil, err
@@ -110,8 +116,9 @@ func (d *daemon) found(uid int, mesh, name string) (*warrenv1.FoundResponse, err
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fault.New(fault.Internal, "read the recovery key: %w", err).Try("%s", d.cfg.Dir.Recovery())
 	}
+
 	d.member = member
-	if err := d.become(); err != nil {
+	if err := d.loadIdentity(); err != nil {
 		return nil, err
 	}
 	return &warrenv1.FoundResponse{
