@@ -20,18 +20,20 @@ import (
 	"warren/node/view"
 )
 
-// approvalsAtOnce is how many approvals go into one command.
-const approvalsAtOnce = 50
+// approvalBatchSize is how many approvals go into one command.
+const approvalBatchSize = 50
 
-// approver signs for the admin or manager who has made one request.
+// approver approves claims, which are machines' requests to join, on behalf of the admin or manager
+// who made one API request.
 type approver struct {
 	*Member
 	who trust.Technician
 	key ed25519.PrivateKey
-	// bulk tells that nobody has compared the six words, so that only plain claims pass.
+	// bulk is set if nobody has compared each machine's six-word phrase. Then only plain claims
+	// pass: managed devices without warnings.
 	bulk bool
-	// stay is how long the approval lasts; 0 is without end.
-	stay time.Duration
+	// duration is how long the membership lasts; 0 means that it does not end.
+	duration time.Duration
 }
 
 func approverOf(ctx context.Context) (a approver, err error) {
@@ -40,30 +42,32 @@ func approverOf(ctx context.Context) (a approver, err error) {
 	return a, err
 }
 
-// Approve implements InviteService.
+// Approve admits one waiting machine, or confirms an unconfirmed one. It implements InviteService.
 func (s inviteService) Approve(ctx context.Context, req *warrenv1.ApproveRequest) (*warrenv1.ApproveResponse, error) {
 	a, err := approverOf(ctx)
 	if err != nil {
 		return nil, err
 	}
-	w, err := a.find(ctx, req.GetId())
+
+	p, err := a.findPending(ctx, req.GetId())
 	if err != nil {
 		return nil, err
 	}
-	if req.GetShown() != w.shown {
-		return nil, changedSinceShown(req)
+	if req.GetShown() != p.digest {
+		return nil, changedSinceShownError(req)
 	}
-	if a.stay, err = a.stayOf(ctx, w, req.GetSeconds()); err != nil {
+	if a.duration, err = a.accessDuration(ctx, p, req.GetSeconds()); err != nil {
 		return nil, err
 	}
-	approved, err := a.approve(ctx, w)
+
+	approved, err := a.approveAtomically(ctx, p)
 	if err != nil {
 		return nil, err
 	}
 	return approved[0], nil
 }
 
-func changedSinceShown(req *warrenv1.ApproveRequest) *fault.Error {
+func changedSinceShownError(req *warrenv1.ApproveRequest) *fault.Error {
 	return fault.New(fault.Conflict, "the request of %q has changed since it was shown", req.GetId()).Try("warren pending")
 }
 
@@ -74,40 +78,43 @@ func (s inviteService) ApproveMany(ctx context.Context, req *warrenv1.ApproveMan
 		return nil, err
 	}
 	a.bulk = true
-	list, err := a.waiting(ctx)
+
+	list, err := a.listPending(ctx)
 	if err != nil {
 		return nil, err
 	}
-	byID := map[string]waiting{}
-	for _, w := range list {
-		byID[w.claim.Node.String()] = w
+	byID := map[string]pendingClaim{}
+	for _, p := range list {
+		byID[p.claim.Node.String()] = p
 	}
+
 	out := &warrenv1.ApproveManyResponse{Failed: map[string]string{}}
-	var newcomers, members []waiting
-	for _, one := range req.GetClaims() {
-		switch w, waits := byID[one.GetId()]; {
+	var newcomers, members []pendingClaim
+	for _, claim := range req.GetClaims() {
+		switch p, waits := byID[claim.GetId()]; {
 		case !waits:
-			out.Failed[one.GetId()] = "it is no longer waiting"
-		case one.GetShown() != w.shown:
-			out.Failed[one.GetId()] = changedSinceShown(one).Message
-		case w.unconfirmed:
-			members = append(members, w)
+			out.Failed[claim.GetId()] = "it is no longer waiting"
+		case claim.GetShown() != p.digest:
+			out.Failed[claim.GetId()] = changedSinceShownError(claim).Message
+		case p.unconfirmed:
+			members = append(members, p)
 		default:
-			newcomers = append(newcomers, w)
+			newcomers = append(newcomers, p)
 		}
 	}
-	for _, alike := range [][]waiting{newcomers, members} {
-		for batch := range slices.Chunk(alike, approvalsAtOnce) {
+
+	for _, group := range [][]pendingClaim{newcomers, members} {
+		for batch := range slices.Chunk(group, approvalBatchSize) {
 			a.approveBatch(ctx, batch, out)
 		}
 	}
 	return out, nil
 }
 
-// approveBatch notes in out what has become of each claim. It halves a batch that is refused, so
-// that one claim does not hold up the others.
-func (a approver) approveBatch(ctx context.Context, batch []waiting, out *warrenv1.ApproveManyResponse) {
-	approved, err := a.approve(ctx, batch...)
+// approveBatch records the result for each claim in out. It splits a refused batch in half and
+// retries, so that one bad claim does not hold up the others.
+func (a approver) approveBatch(ctx context.Context, batch []pendingClaim, out *warrenv1.ApproveManyResponse) {
+	approved, err := a.approveAtomically(ctx, batch...)
 	switch {
 	case err == nil:
 		out.Approved = append(out.Approved, approved...)
@@ -115,77 +122,85 @@ func (a approver) approveBatch(ctx context.Context, batch []waiting, out *warren
 		a.approveBatch(ctx, batch[:len(batch)/2], out)
 		a.approveBatch(ctx, batch[len(batch)/2:], out)
 	default:
-		for _, w := range batch {
-			out.Failed[w.claim.Node.String()] = fault.Of(err).Message
+		for _, p := range batch {
+			out.Failed[p.claim.Node.String()] = fault.Of(err).Message
 		}
 	}
 }
 
-// approve admits newcomers or confirms members by one command, all or none. batch has only one of
-// the two kinds.
-func (a approver) approve(ctx context.Context, batch ...waiting) (out []*warrenv1.ApproveResponse, _ error) {
-	order := a.admit
+// approveAtomically admits new machines or confirms members in one command, so all succeed or none.
+// batch must not mix the two kinds.
+func (a approver) approveAtomically(ctx context.Context, batch ...pendingClaim) (out []*warrenv1.ApproveResponse, _ error) {
+	commit := a.admitNewcomers
 	if batch[0].unconfirmed {
-		order = a.confirm
+		commit = a.confirmMembers
 	}
-	// What is ordered may come back to this machine later, so the answer is from the signed log.
-	after, err := order(ctx, batch)
+
+	// The commit may reach this machine's view later, so the response uses the log that was signed.
+	after, err := commit(ctx, batch)
 	if err != nil {
 		return nil, caller.Refusal(err)
 	}
-	for _, w := range batch {
-		d, _ := after.Device(w.claim.Node)
-		one := &warrenv1.ApproveResponse{Id: d.ID.String(), Name: d.Name, Addresses: directory.Addresses(after, d), Confirmed: w.unconfirmed}
+
+	for _, p := range batch {
+		d, _ := after.Device(p.claim.Node)
+		result := &warrenv1.ApproveResponse{Id: d.ID.String(), Name: d.Name, Addresses: directory.Addresses(after, d), Confirmed: p.unconfirmed}
 		if d.Final {
-			one.Until = d.NotAfter.Unix()
+			result.Until = d.NotAfter.Unix()
 		}
-		if t, ok := after.Technician(w.claim.Technician); ok {
-			one.Person, one.Offer = t.Name, a.offer(t)
+		if t, ok := after.Technician(p.claim.Technician); ok {
+			result.Person = t.Name
+			result.Offer = a.suggestGrant(t)
 		}
-		out = append(out, one)
+		out = append(out, result)
 	}
 	return out, nil
 }
 
-// check gives a claim the name that it gets on top of log, or says why it cannot be approved.
-func (a approver) check(log *trust.Log, w waiting, isSource func(string) bool) (waiting, error) {
-	if shown := a.pendingOf(log, w, a.who); a.bulk && !shown.GetPlain() {
-		return w, fault.New(fault.Conflict, "%s", strings.Join(append(shown.GetWarnings(), "it needs an approval of its own"), "; "))
+// checkClaim returns p with the name that the machine gets if it is added to log, or an error if it
+// cannot be approved. isSource reports whether an agentless source already has a name.
+func (a approver) checkClaim(log *trust.Log, p pendingClaim, isSource func(string) bool) (pendingClaim, error) {
+	if shown := a.describePending(log, p, a.who); a.bulk && !shown.GetPlain() {
+		return p, fault.New(fault.Conflict, "%s", strings.Join(append(shown.GetWarnings(), "it needs an approval of its own"), "; "))
 	}
-	w.claim.Name = a.unusedName(log, w, a.who, isSource)
+
+	p.claim.Name = a.unusedName(log, p, a.who, isSource)
 	err := cmp.Or(
-		w.checkMandate(a.who, w.claim.Name),
-		platform.SystemMayBe(w.claim.Facts["os"], w.claim.Name, w.invite.Role),
-		a.checkNamesake(w),
+		p.checkMandate(a.who, p.claim.Name),
+		platform.SystemMayBe(p.claim.Facts["os"], p.claim.Name, p.invite.Role),
+		a.checkInheritedGrants(p),
 	)
-	if err != nil || w.unconfirmed {
-		return w, err
+	if err != nil || p.unconfirmed {
+		return p, err
 	}
-	if w.claim.Format() < a.View.Now().Needs() || a.stay != 0 && w.claim.Format() < command.CustomersSince {
-		return w, enrol.TooOld(w.claim.Name)
+
+	lacksTimeLimits := a.duration != 0 && p.claim.Format() < command.CustomersSince
+	if p.claim.Format() < a.View.Now().Needs() || lacksTimeLimits {
+		return p, enrol.TooOld(p.claim.Name)
 	}
-	return w, records.CheckNewGateway(a.log(), w.claim.Name, w.invite)
+	return p, records.CheckNewGateway(a.visibleLog(), p.claim.Name, p.invite)
 }
 
-// admit orders the first records of newcomers, and gives the log that has them.
-func (a approver) admit(ctx context.Context, batch []waiting) (after *trust.Log, _ error) {
+// admitNewcomers commits the first records of new machines, and returns the log that includes them.
+func (a approver) admitNewcomers(ctx context.Context, batch []pendingClaim) (after *trust.Log, _ error) {
 	const otherName = "warren reject %s, then join under another name"
 	isSource := a.Records.SourceLookup(ctx, len(batch))
 	err := a.Records.Append(ctx, func(before *trust.Log) ([]*warrenv1.Statement, error) {
 		after = before
-		for _, w := range batch {
-			w, err := a.check(after, w, isSource)
+		for _, p := range batch {
+			p, err := a.checkClaim(after, p, isSource)
 			if err != nil {
 				return nil, err
 			}
-			entries, err := enrol.AdmitFor(after, w.invite, w.claim, a.key, time.Now(), a.stay)
+			entries, err := enrol.AdmitFor(after, p.invite, p.claim, a.key, time.Now(), a.duration)
 			if err != nil {
-				return nil, fault.New(fault.Conflict, "%q cannot join: %w", w.claim.Name, err).Try(otherName, w.claim.Node.Short())
+				return nil, fault.New(fault.Conflict, "%q cannot join: %w", p.claim.Name, err).Try(otherName, p.claim.Node.Short())
 			}
 			if after, err = after.Append(entries...); err != nil {
 				return nil, err
 			}
 		}
+
 		if err := a.Records.CheckNames(ctx, before, after); err != nil {
 			return nil, fault.Of(err).Try(otherName, batch[0].claim.Node.Short())
 		}
@@ -194,18 +209,19 @@ func (a approver) admit(ctx context.Context, batch []waiting) (after *trust.Log,
 	return after, err
 }
 
-// confirm orders the change that confirms members, and gives the log that has it.
-func (a approver) confirm(ctx context.Context, batch []waiting) (after *trust.Log, _ error) {
+// confirmMembers commits the change that confirms members, and returns the log that includes it.
+func (a approver) confirmMembers(ctx context.Context, batch []pendingClaim) (after *trust.Log, _ error) {
 	isSource := a.Records.SourceLookup(ctx, len(batch))
 	_, err := a.Records.Amend(ctx, a.key, func(now view.Now) (all records.Amendment, _ error) {
 		after = now.Log
-		for _, w := range batch {
-			named, err := a.check(after, w, isSource)
+		for _, p := range batch {
+			named, err := a.checkClaim(after, p, isSource)
 			if err != nil {
 				return all, err
 			}
-			change := &warrenv1.MemberChange{Node: w.claim.Node[:], ConfirmedBy: a.who.Name}
-			if named.claim.Name != w.claim.Name {
+
+			change := &warrenv1.MemberChange{Node: p.claim.Node[:], ConfirmedBy: a.who.Name}
+			if named.claim.Name != p.claim.Name {
 				change.Name = &named.claim.Name
 			}
 			if after, err = (records.Amendment{Members: []*warrenv1.MemberChange{change}}).Preview(after); err != nil {

@@ -14,16 +14,17 @@ import (
 	"warren/node/fault"
 )
 
-// Audit is this machine's part in the audit log.
+// Audit gives handlers access to the audit log, which the controllers keep.
 type Audit struct {
+	// Witness holds the controllers' signed checkpoints that this machine has seen.
 	Witness *audit.Witness
-	// Ways are the controllers to ask, the nearest first.
+	// Ways returns a client for each controller, the nearest first.
 	Ways func() []Way
-	// Settle asks for the proofs that are due between checkpoints.
+	// Settle fetches the consistency proofs that are due, and reports whether none is missing.
 	Settle func(ctx context.Context) bool
 }
 
-// Way is one controller to ask about its audit log.
+// Way is a client for one controller's audit service.
 type Way struct {
 	Node identity.NodeID
 	warrenv1connect.WitnessServiceClient
@@ -31,20 +32,22 @@ type Way struct {
 	Close func()
 }
 
-// askFor bounds one question to one controller.
-const askFor = 10 * time.Second
+// auditRequestTimeout limits one request to one controller.
+const auditRequestTimeout = 10 * time.Second
 
 type auditService struct{}
 
-// anyway asks one controller after the other until one answers. A refusal is
-// an answer; a connection that is cut, by one that just lost its right say, is
-// none, and reading can be repeated.
-func (a Audit) anyway(ctx context.Context, ask func(ctx context.Context, w Way) error) error {
+// tryControllers calls one controller after another until one responds. A refusal counts as a
+// response. A broken connection does not, for example to a controller that was just removed; reads
+// are safe to repeat.
+func (a Audit) tryControllers(ctx context.Context, call func(ctx context.Context, w Way) error) error {
 	var last error
 	for _, w := range a.Ways() {
-		err := ask(ctx, w)
+		err := call(ctx, w)
 		w.Close()
-		if kind := fault.KindOf(err); err == nil || kind != fault.Unavailable && kind != fault.Internal {
+		kind := fault.KindOf(err)
+		isRetryable := kind == fault.Unavailable || kind == fault.Internal
+		if err == nil || !isRetryable {
 			return err
 		}
 		last = err
@@ -52,9 +55,9 @@ func (a Audit) anyway(ctx context.Context, ask func(ctx context.Context, w Way) 
 	return client.Unanswered(last)
 }
 
-// askWithTimeout bounds one call, so that a long log may take as many pages as it needs.
-func askWithTimeout[Request, Response any](ctx context.Context, call func(context.Context, Request) (Response, error), req Request) (Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, askFor)
+// callWithTimeout limits a single call, so that a long log may take as many pages as it needs.
+func callWithTimeout[Request, Response any](ctx context.Context, call func(context.Context, Request) (Response, error), req Request) (Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, auditRequestTimeout)
 	defer cancel()
 	return call(ctx, req)
 }
@@ -69,6 +72,7 @@ func (s auditService) List(ctx context.Context, req *warrenv1.ListAuditRequest) 
 	if !who.Admin {
 		return m.auditExcerpt(ctx, req)
 	}
+
 	filter, err := m.auditFilter(ctx, req)
 	if err != nil {
 		return nil, err
@@ -78,37 +82,41 @@ func (s auditService) List(ctx context.Context, req *warrenv1.ListAuditRequest) 
 	out := &warrenv1.ListAuditResponse{}
 	complete := false
 	add := func(r *warrenv1.AuditRecord) {
-		if !complete && (filter == nil || filter.keeps(r)) {
+		if !complete && (filter == nil || filter.matches(r)) {
 			out.Records = append(out.Records, r)
 			complete = len(out.GetRecords()) == int(req.GetLimit())
 		}
 	}
 
-	ask := &warrenv1.RecordsRequest{Since: req.GetSince(), Count: req.GetLimit(), Newest: true}
+	query := &warrenv1.RecordsRequest{Since: req.GetSince(), Count: req.GetLimit(), Newest: true}
 	if filter != nil {
-		ask.Count = auditPage
+		query.Count = auditPage
 	}
 	unread := uint64(audit.MaxSize) // all records before this sequence
 	for {
-		first, page, err := m.auditRecords(ctx, ask, out)
+		first, page, err := m.auditRecords(ctx, query, out)
 		if err != nil {
 			return nil, err
 		}
 		unread = min(unread, first)
 		for _, r := range slices.Backward(page) {
-			complete = complete || !ask.GetNewest() && r.GetTime() < req.GetSince() // the controller has chosen the first page
+			// The controller has already cut the first page at Since.
+			isTooOld := !query.GetNewest() && r.GetTime() < req.GetSince()
+			complete = complete || isTooOld
 			add(r)
 		}
-		passedFirst := !ask.GetNewest() && len(page) < int(ask.GetCount())
+
+		passedFirst := !query.GetNewest() && len(page) < int(query.GetCount())
 		if complete || unread == 0 || passedFirst {
 			break
 		}
 		count := min(unread, auditPage)
-		ask = &warrenv1.RecordsRequest{From: unread - count, Count: uint32(count)}
+		query = &warrenv1.RecordsRequest{From: unread - count, Count: uint32(count)}
 	}
 
+	// Of the older part of the log, only some records are retained; the rest are only hashes.
 	if !complete && unread > 0 {
-		err = m.Audit.anyway(ctx, func(ctx context.Context, w Way) error {
+		err = m.Audit.tryControllers(ctx, func(ctx context.Context, w Way) error {
 			return readBackward(ctx, w, unread, func(r *warrenv1.AuditRecord, _ []byte) bool {
 				out.HashesOnly += unread - 1 - r.GetSequence()
 				unread = r.GetSequence()
@@ -125,18 +133,19 @@ func (s auditService) List(ctx context.Context, req *warrenv1.ListAuditRequest) 
 	return out, err
 }
 
-// auditPage is how many records are held at once for a narrowed list.
+// auditPage is how many records are held in memory at once for a filtered list.
 const auditPage = 2000
 
-// auditRecords gives the records that ask names as people are shown them, and the number of the
-// first. It notes in out which controller has answered.
-func (m *Member) auditRecords(ctx context.Context, ask *warrenv1.RecordsRequest, out *warrenv1.ListAuditResponse) (first uint64, records []*warrenv1.AuditRecord, err error) {
-	err = m.Audit.anyway(ctx, func(ctx context.Context, w Way) error {
+// auditRecords returns the records that query selects, in display form, and the sequence number of
+// the first. It sets out.Controller to the controller that responded.
+func (m *Member) auditRecords(ctx context.Context, query *warrenv1.RecordsRequest, out *warrenv1.ListAuditResponse) (first uint64, records []*warrenv1.AuditRecord, err error) {
+	err = m.Audit.tryControllers(ctx, func(ctx context.Context, w Way) error {
 		out.Controller = m.Devices.NameOf(w.Node)
-		c, err := fetch(ctx, w, ask, m.log().Mesh())
+		c, err := fetchAuditLog(ctx, w, query, m.visibleLog().Mesh())
 		if err != nil {
 			return err
 		}
+
 		first = c.First
 		records = nil
 		for i, raw := range c.Records {
@@ -152,63 +161,68 @@ func (m *Member) auditRecords(ctx context.Context, ask *warrenv1.RecordsRequest,
 	return first, records, err
 }
 
-// fetch gets the part of a controller's log that ask names, page by page, up
-// to what the controller vouched for in the first answer with records.
-func fetch(ctx context.Context, w Way, ask *warrenv1.RecordsRequest, mesh identity.MeshID) (audit.Copy, error) {
+// fetchAuditLog reads the part of a controller's log that query selects, page by page. It stops at
+// the checkpoint that came with the first page of records.
+func fetchAuditLog(ctx context.Context, w Way, query *warrenv1.RecordsRequest, mesh identity.MeshID) (audit.Copy, error) {
 	var c audit.Copy
-	page := ask
+	page := query
 	for {
-		res, err := askWithTimeout(ctx, w.Records, page)
+		res, err := callWithTimeout(ctx, w.Records, page)
 		if err != nil {
 			return c, err
 		}
-		if ask.GetLeaves() && !continues(c, res) {
+		if query.GetLeaves() && !isNextPage(c, res) {
 			return c, fault.New(fault.Unavailable, "the audit log has dropped old records while it was read").Try("again")
 		}
-		if len(c.Records) == 0 { // it may have been shortened since the first page of hashes
+
+		if len(c.Records) == 0 { // the log may have been shortened since the first page of hashes
 			if c.Checkpoint, err = audit.OpenCheckpoint(res.GetCheckpoint(), mesh); err != nil || c.Checkpoint.Node != w.Node {
 				return c, fault.New(fault.Conflict, "node %s signed an invalid checkpoint: %v", w.Node.Short(), err)
 			}
 			c.First = res.GetFirst()
 		}
+
 		c.Levels = append(c.Levels, res.GetLevels()...)
 		c.Leaves = append(c.Leaves, res.GetLeaves()...)
 		c.Records = append(c.Records, res.GetRecords()...)
 		next := c.First + uint64(len(c.Records))
 		if extra := int64(next) - int64(c.Checkpoint.Size); extra > 0 && extra <= int64(len(c.Records)) { // both below audit.MaxSize or refused here
-			c.Records = c.Records[:int64(len(c.Records))-extra] // ordered meanwhile
+			c.Records = c.Records[:int64(len(c.Records))-extra] // committed after the checkpoint
 		}
-		if end := ask.GetFrom() + uint64(ask.GetCount()); ask.GetCount() > 0 && !ask.GetNewest() && next >= end {
+
+		if end := query.GetFrom() + uint64(query.GetCount()); query.GetCount() > 0 && !query.GetNewest() && next >= end {
 			c.Records = c.Records[:min(uint64(len(c.Records)), end-min(end, c.First))]
 			return c, nil
 		}
-		if next >= c.Checkpoint.Size || len(res.GetRecords()) == 0 && len(res.GetLeaves()) == 0 {
+		isEmpty := len(res.GetRecords()) == 0 && len(res.GetLeaves()) == 0
+		if next >= c.Checkpoint.Size || isEmpty {
 			return c, nil
 		}
-		page = &warrenv1.RecordsRequest{From: next, Leaves: ask.GetLeaves(), ReadsLevels: true}
+		page = &warrenv1.RecordsRequest{From: next, Leaves: query.GetLeaves(), ReadsLevels: true}
 	}
 }
 
-// continues tells that a page fits behind what was read before: subtrees, then leaves, then records.
-func continues(c audit.Copy, page *warrenv1.RecordsResponse) bool {
+// isNextPage reports whether page can follow c. The order is subtree hashes, leaf hashes, records.
+func isNextPage(c audit.Copy, page *warrenv1.RecordsResponse) bool {
 	onlySubtrees := len(c.Leaves) == len(c.Levels)*len(audit.Hash{})
 	return page.GetFirst() >= c.First &&
 		(len(page.GetLevels()) == 0 || onlySubtrees) &&
 		(len(page.GetLeaves()) == 0 || len(c.Records) == 0)
 }
 
-// Verify implements AuditService: it compares a controller's whole log with
-// what this machine holds, and with what the other controllers vouch for.
+// Verify checks a controller's whole log against this machine's own state and against the other
+// controllers' checkpoints. It implements AuditService.
 func (s auditService) Verify(ctx context.Context, _ *warrenv1.VerifyAuditRequest) (*warrenv1.VerifyAuditResponse, error) {
 	m := memberOf(ctx)
 	if _, err := m.Caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
+
 	now := m.View.Now()
-	held := audit.Held{Mesh: now.Log.Mesh(), Log: now.Log, Revision: now.Revision, Name: m.Devices.NameOf}
+	local := audit.Held{Mesh: now.Log.Mesh(), Log: now.Log, Revision: now.Revision, Name: m.Devices.NameOf}
 	var out *warrenv1.VerifyAuditResponse
-	err := m.Audit.anyway(ctx, func(ctx context.Context, w Way) error {
-		c, err := fetch(ctx, w, &warrenv1.RecordsRequest{Leaves: true, ReadsLevels: true}, held.Mesh)
+	err := m.Audit.tryControllers(ctx, func(ctx context.Context, w Way) error {
+		c, err := fetchAuditLog(ctx, w, &warrenv1.RecordsRequest{Leaves: true, ReadsLevels: true}, local.Mesh)
 		if err != nil {
 			return err
 		}
@@ -220,27 +234,29 @@ func (s auditService) Verify(ctx context.Context, _ *warrenv1.VerifyAuditRequest
 			return err
 		}
 		slices.Reverse(c.Retained)
-		_, _ = m.Audit.Witness.Hear(c.Checkpoint.Statement) // a contradiction is kept there
-		m.gather(ctx, w.Node)
-		bounded, cancel := context.WithTimeout(ctx, askFor)
+
+		_, _ = m.Audit.Witness.Hear(c.Checkpoint.Statement) // the witness records a contradiction
+		m.collectCheckpoints(ctx, w.Node)
+		bounded, cancel := context.WithTimeout(ctx, auditRequestTimeout)
 		m.Audit.Settle(bounded)
 		cancel()
-		held.Checkpoints = m.Audit.Witness.All()
-		held.Checkpoints = slices.DeleteFunc(held.Checkpoints, func(k audit.Checkpoint) bool {
-			return k.Size > c.Checkpoint.Size && k.Time.After(c.Checkpoint.Time) // vouched for since
+
+		local.Checkpoints = m.Audit.Witness.All()
+		local.Checkpoints = slices.DeleteFunc(local.Checkpoints, func(k audit.Checkpoint) bool {
+			return k.Size > c.Checkpoint.Size && k.Time.After(c.Checkpoint.Time) // signed after c was read
 		})
-		out = m.report(w, c, audit.Verify(c, held))
+		out = m.verifyResponse(w, c, audit.Verify(c, local))
 		return nil
 	})
 	return out, err
 }
 
-// gather hears what the other controllers vouch for. One that does not answer
-// is heard by gossip, or was.
-func (m *Member) gather(ctx context.Context, asked identity.NodeID) {
+// collectCheckpoints passes the checkpoints of all controllers but except to the witness. It
+// ignores a controller that does not respond, because gossip delivers checkpoints too.
+func (m *Member) collectCheckpoints(ctx context.Context, except identity.NodeID) {
 	for _, w := range m.Audit.Ways() {
-		if w.Node != asked {
-			ctx, cancel := context.WithTimeout(ctx, askFor/4)
+		if w.Node != except {
+			ctx, cancel := context.WithTimeout(ctx, auditRequestTimeout/4)
 			if res, err := w.Checkpoint(ctx, &warrenv1.CheckpointRequest{}); err == nil {
 				for _, c := range res.GetCheckpoints() {
 					_, _ = m.Audit.Witness.Hear(c)
@@ -252,12 +268,13 @@ func (m *Member) gather(ctx context.Context, asked identity.NodeID) {
 	}
 }
 
-func (m *Member) report(w Way, c audit.Copy, found audit.Report) *warrenv1.VerifyAuditResponse {
+func (m *Member) verifyResponse(w Way, c audit.Copy, found audit.Report) *warrenv1.VerifyAuditResponse {
 	out := &warrenv1.VerifyAuditResponse{
 		Controller: m.Devices.NameOf(w.Node), Size: found.Size, Root: found.Root[:], HashesOnly: c.First - uint64(len(c.Retained)),
 		Checkpoints: uint32(found.Checkpoints), Devices: uint32(found.Devices), Notes: uint64(found.Notes),
 		Entries: uint64(found.Entries), OutdatedCheckpoints: uint32(found.Outdated),
 	}
+
 	for _, id := range found.Vouchers {
 		out.Vouchers = append(out.Vouchers, m.Devices.NameOf(id))
 	}
@@ -274,7 +291,7 @@ func (m *Member) report(w Way, c audit.Copy, found audit.Report) *warrenv1.Verif
 	return out
 }
 
-// Contradicts says a contradiction to people.
+// Contradicts describes a contradiction between two checkpoints in a sentence for users.
 func Contradicts(k audit.Contradiction, name func(identity.NodeID) string) string {
 	at := func(c audit.Checkpoint) string { return c.Time.UTC().Format(time.RFC3339) }
 	return fmt.Sprintf("%s contradicts itself or the other controllers: %s (%s at %s, %s at %s)",

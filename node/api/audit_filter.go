@@ -18,40 +18,42 @@ import (
 	"warren/node/proposer"
 )
 
-// auditFilter narrows the audit log. It has to be shown every record, the newest first, since
-// it follows machines back to the customers that they had before.
+// auditFilter selects audit records by customer, person or machine. It must see every record,
+// newest first, because it tracks machines back to the customers that they belonged to earlier.
 type auditFilter struct {
 	log trust.Shown
-	// customers are codes.
+	// customers holds customer codes; nil selects all customers.
 	customers []string
 	person    string
-	// machine is a member's ID, and host how the notes of sessions on an adopted host begin.
+	// machine is a member's ID. host is the text that marks the sessions on an adopted host.
 	machine []byte
 	host    string
-	// labels are the customers of invites, of machines that only asked to join, and of machines
-	// before a change, by ID.
+	// labels maps IDs to customers: for invites, for machines that only asked to join, and for
+	// machines as they were before a move.
 	labels map[string]string
 }
 
-// auditFilter is nil where the request narrows nothing.
+// auditFilter returns the filter for req, or nil if req selects everything.
 func (m *Member) auditFilter(ctx context.Context, req *warrenv1.ListAuditRequest) (*auditFilter, error) {
 	if req.GetCustomer() == "" && req.GetPerson() == "" && req.GetMachine() == "" {
 		return nil, nil
 	}
-	f, err := newAuditFilter(m.log(), req)
+
+	f, err := newAuditFilter(m.visibleLog(), req)
 	if err != nil || req.GetCustomer() == "" {
 		return f, err
 	}
+
 	code, err := m.auditCustomer(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
 	ledger, err := m.Proposer.Ledger(ctx, proposer.AllClaims)
-	f.narrowTo([]string{code}, m.log(), ledger)
+	f.narrowTo([]string{code}, m.visibleLog(), ledger)
 	return f, err
 }
 
-// newAuditFilter narrows by the person and the machine of a request, which it looks up in log.
+// newAuditFilter returns a filter for the person and the machine in req, which it looks up in log.
 func newAuditFilter(log trust.Shown, req *warrenv1.ListAuditRequest) (*auditFilter, error) {
 	f := &auditFilter{log: log, labels: map[string]string{}}
 	if name := req.GetPerson(); name != "" {
@@ -61,6 +63,7 @@ func newAuditFilter(log trust.Shown, req *warrenv1.ListAuditRequest) (*auditFilt
 		}
 		f.person = t.Name
 	}
+
 	if word := req.GetMachine(); word != "" {
 		if h, _ := directory.FindHost(f.log, word); h != nil {
 			f.host = "host " + h.String() + " ("
@@ -73,15 +76,18 @@ func newAuditFilter(log trust.Shown, req *warrenv1.ListAuditRequest) (*auditFilt
 	return f, nil
 }
 
-// narrowTo keeps only the records of the customers with these codes. whole hides no customer.
+// narrowTo restricts the filter to the customers with these codes. whole is the unfiltered trust
+// log, and ledger has the invites and the requests to join.
 func (f *auditFilter) narrowTo(codes []string, whole trust.Shown, ledger *warrenv1.LedgerResponse) {
 	f.customers = codes
 	f.log = whole
+
 	for _, s := range ledger.GetInvites() {
 		if inv, err := invite.Read(s, f.log.Mesh()); err == nil {
 			f.labels[string(inv.ID[:])] = inv.Customer
 		}
 	}
+
 	for _, stored := range ledger.GetClaims() {
 		var c warrenv1.Claim
 		if proto.Unmarshal(stored.GetClaim().GetPayload(), &c) != nil {
@@ -94,11 +100,12 @@ func (f *auditFilter) narrowTo(codes []string, whole trust.Shown, ledger *warren
 	}
 }
 
-// auditCustomer also knows a former customer, by the machines that were revoked.
+// auditCustomer resolves word to a customer code. It also finds a former customer, through the
+// records of its revoked machines.
 func (m *Member) auditCustomer(ctx context.Context, word string) (string, error) {
 	code, err := m.Records.Customer(ctx, word)
 	if err != nil {
-		for d := range m.log().Devices() {
+		for d := range m.visibleLog().Devices() {
 			if code := identity.CustomerCode(d.Customer); code != "" && code == identity.CustomerCode(word) {
 				return code, nil
 			}
@@ -107,11 +114,11 @@ func (m *Member) auditCustomer(ctx context.Context, word string) (string, error)
 	return code, err
 }
 
-// keeps tells whether a record, as audit.Shown gives it, is wanted.
-func (f *auditFilter) keeps(r *warrenv1.AuditRecord) bool {
+// matches reports whether the filter selects r, which must come from audit.Shown.
+func (f *auditFilter) matches(r *warrenv1.AuditRecord) bool {
 	parties := append(slices.Clip(r.GetActors()), r.GetTarget())
 	switch {
-	case f.customers != nil && !f.ofCustomer(r): // first, since it has to see every record
+	case f.customers != nil && !f.matchesCustomer(r): // first, since it has to see every record
 		return false
 	case f.person != "" && !slices.ContainsFunc(parties, f.isPerson):
 		return false
@@ -119,7 +126,7 @@ func (f *auditFilter) keeps(r *warrenv1.AuditRecord) bool {
 		return strings.Contains(valueOf(r.GetAfter(), "cause"), f.host)
 	case f.machine != nil:
 		var note warrenv1.Note
-		_ = proto.Unmarshal(r.GetNote().GetPayload(), &note) // a record without one is from nowhere
+		_ = proto.Unmarshal(r.GetNote().GetPayload(), &note) // a record without a note has no origin
 		return bytes.Equal(note.GetFrom(), f.machine) ||
 			slices.ContainsFunc(parties, func(p *warrenv1.AuditParty) bool { return bytes.Equal(p.GetId(), f.machine) })
 	}
@@ -130,13 +137,14 @@ func (f *auditFilter) isPerson(p *warrenv1.AuditParty) bool {
 	return p.GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_TECHNICIAN && p.GetName() == f.person
 }
 
-// ofCustomer counts a move for both customers.
-func (f *auditFilter) ofCustomer(r *warrenv1.AuditRecord) bool {
+// matchesCustomer reports whether r concerns a selected customer. A move concerns both customers.
+func (f *auditFilter) matchesCustomer(r *warrenv1.AuditRecord) bool {
 	before := valueOf(r.GetBefore(), "customer")
 	after := valueOf(r.GetAfter(), "customer")
 	target := r.GetTarget()
 	labels := []string{before, after}
 	id := target.GetId()
+
 	switch target.GetKind() {
 	case warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_MACHINE, warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_INVITE:
 		label, known := f.labels[string(id)]
@@ -157,19 +165,23 @@ func (f *auditFilter) ofCustomer(r *warrenv1.AuditRecord) bool {
 		}
 	default:
 	}
+
 	return slices.ContainsFunc(labels, func(label string) bool { return slices.Contains(f.customers, identity.CustomerCode(label)) })
 }
 
-// customerOfSite goes by the site's name, or else by the gateways that it has now.
+// customerOfSite derives a site's customer from its name, or else from its current gateways.
 func (f *auditFilter) customerOfSite(site string) string {
 	if code, _, ok := strings.Cut(site, "/"); ok && slices.Contains(f.customers, code) {
 		return code
 	}
-	key, label := "site "+site, trust.SiteLabel(site)
+
+	key := "site " + site
+	label := trust.SiteLabel(site)
 	if _, known := f.labels[key]; !known {
 		f.labels[key] = ""
 		for d := range f.log.Devices() {
-			if d.IsGateway() && trust.SiteLabel(d.Site) == label && (!d.Revoked || f.labels[key] == "") {
+			isSiteGateway := d.IsGateway() && trust.SiteLabel(d.Site) == label
+			if isSiteGateway && (!d.Revoked || f.labels[key] == "") {
 				f.labels[key] = d.Customer
 			}
 		}

@@ -10,10 +10,11 @@ import (
 	"warren/node/fault"
 )
 
-// readBackward shows visit the readable records before a sequence, the newest first, until it returns false.
+// readBackward calls visit for the audit records below the sequence number before that controller w
+// still has in full, newest first, until visit returns false.
 func readBackward(ctx context.Context, w Way, before uint64, visit func(r *warrenv1.AuditRecord, raw []byte) (more bool)) error {
 	for before > 0 {
-		page, err := askWithTimeout(ctx, w.Readable, &warrenv1.ReadableRequest{Sequence: before, Backward: true})
+		page, err := callWithTimeout(ctx, w.Readable, &warrenv1.ReadableRequest{Sequence: before, Backward: true})
 		if connect.CodeOf(err) == connect.CodeUnimplemented { // an older controller retains nothing
 			return nil
 		}
@@ -40,7 +41,8 @@ func errInvalidPage(w Way) error {
 		Try("warren audit verify, and warren controllers")
 }
 
-// Export implements AuditService.
+// Export returns one page of audit records to an admin, in both display and canonical form. It
+// implements AuditService.
 func (s auditService) Export(ctx context.Context, req *warrenv1.ExportAuditRequest) (*warrenv1.ExportAuditResponse, error) {
 	m := memberOf(ctx)
 	if _, err := m.Caller.WhoAdmin(ctx); err != nil {
@@ -48,9 +50,9 @@ func (s auditService) Export(ctx context.Context, req *warrenv1.ExportAuditReque
 	}
 
 	out := &warrenv1.ExportAuditResponse{}
-	err := m.Audit.anyway(ctx, func(ctx context.Context, w Way) error {
+	err := m.Audit.tryControllers(ctx, func(ctx context.Context, w Way) error {
 		next := req.GetFrom()
-		page, err := askWithTimeout(ctx, w.Readable, &warrenv1.ReadableRequest{Sequence: next})
+		page, err := callWithTimeout(ctx, w.Readable, &warrenv1.ReadableRequest{Sequence: next})
 		if connect.CodeOf(err) == connect.CodeUnimplemented {
 			name := m.Devices.NameOf(w.Node)
 			return fault.New(fault.Conflict, "controller %s runs an older version of warren", name).Try("warren update %s, or warren audit --limit 0 --json", name)

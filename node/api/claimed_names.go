@@ -9,31 +9,36 @@ import (
 	"warren/node/enrol"
 )
 
-// nameFor is what a waiting machine is called if a technician approves it on top of log. A name that
-// is taken gives way to a free one in a mesh with customers, and for installer links. Older programs
-// would refuse that. A manager's names end in the customer's code.
-func (m *Member) nameFor(log *trust.Log, w waiting, who trust.Technician) string {
-	boundaries := m.View.Now().Policy.HasBoundaries()
-	_, in := log.Device(w.claim.Node)
-	if mandate, ok := who.Mandate(w.invite.Customer); ok && (!in || mandate.CheckName(w.claim.Name) != nil) {
-		if name := log.FreeManagedName(w.claim.Name, mandate); w.checkMandate(who, name) == nil {
+// nameFor returns the name that a waiting machine gets if approvedBy adds it to log. A name that
+// is taken is replaced by a free one in a mesh with customers, and for installer (lasting) links,
+// unless the machine runs an older version that would refuse another name. If a customer's manager
+// approves the machine, its name ends in the customer's code.
+func (m *Member) nameFor(log *trust.Log, p pendingClaim, approvedBy trust.Technician) string {
+	hasCustomers := m.View.Now().Policy.HasBoundaries()
+	_, isMember := log.Device(p.claim.Node)
+	if mandate, ok := approvedBy.Mandate(p.invite.Customer); ok && (!isMember || mandate.CheckName(p.claim.Name) != nil) {
+		if name := log.FreeManagedName(p.claim.Name, mandate); p.checkMandate(approvedBy, name) == nil {
 			return name
 		}
 	}
-	if in || w.claim.Format() < command.CustomersSince || !boundaries && !w.invite.Lasting {
-		return w.claim.Name
+
+	mayRename := hasCustomers || p.invite.Lasting
+	if isMember || p.claim.Format() < command.CustomersSince || !mayRename {
+		return p.claim.Name
 	}
-	return enrol.FreeName(log, w.invite, w.claim.Name, boundaries)
+	return enrol.FreeName(log, p.invite, p.claim.Name, hasCustomers)
 }
 
-// unusedName is nameFor, or another name where a source has that one.
-func (m *Member) unusedName(log *trust.Log, w waiting, who trust.Technician, isSource func(string) bool) string {
-	name := m.nameFor(log, w, who)
+// unusedName is like nameFor, but in a mesh with customers also avoids the names of agentless
+// sources.
+func (m *Member) unusedName(log *trust.Log, p pendingClaim, approvedBy trust.Technician, isSource func(string) bool) string {
+	name := m.nameFor(log, p, approvedBy)
 	if !m.View.Now().Policy.HasBoundaries() || !isSource(name) {
 		return name
 	}
-	if mandate, ok := who.Mandate(w.invite.Customer); ok {
-		return log.FreeManagedName(w.claim.Name+"-2", mandate)
+
+	if mandate, ok := approvedBy.Mandate(p.invite.Customer); ok {
+		return log.FreeManagedName(p.claim.Name+"-2", mandate)
 	}
-	return log.FreeName(identity.Suffixed(name, "-"+cmp.Or(identity.CustomerCode(w.invite.Customer), "2")), true)
+	return log.FreeName(identity.Suffixed(name, "-"+cmp.Or(identity.CustomerCode(p.invite.Customer), "2")), true)
 }

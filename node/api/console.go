@@ -20,11 +20,11 @@ import (
 	"warren/node/problem"
 )
 
-// Console is what serves pages on this machine.
+// Console is the server of this machine's web console.
 type Console interface {
-	// Enter gives an address that lets a browser in once, as the local user uid.
+	// Enter returns a one-time URL that signs a browser in as the local user uid.
 	Enter(uid int) (url string, expires time.Time, err error)
-	// Problems are what a person should know of it.
+	// Problems returns the console's problems for `warren status`.
 	Problems() []problem.Problem
 }
 
@@ -35,9 +35,10 @@ func (s consoleService) Enter(ctx context.Context, _ *warrenv1.EnterRequest) (*w
 	if s.local.Console == nil {
 		return nil, fault.New(fault.Unavailable, "this node serves no console").Try("warren up --console localhost:7780")
 	}
-	if err := s.local.stillTrusted(); err != nil {
+	if err := s.local.checkTechnicianNotRevoked(); err != nil {
 		return nil, err
 	}
+
 	url, expires, err := s.local.Console.Enter(caller.UID(ctx))
 	if err != nil {
 		return nil, err
@@ -54,14 +55,17 @@ func (s consoleService) Whoami(ctx context.Context, _ *warrenv1.WhoamiRequest) (
 	if s.local.Founding() {
 		out.Suggested = s.local.Suggested
 	}
+
 	m := s.local.Joined.Load()
 	if m == nil {
 		return out, nil
 	}
+
 	out.Node = m.Self.String()
 	if log := m.View.Now().Log; log != nil {
 		if d, ok := log.Device(m.Self); ok {
-			out.Name, out.Role = d.Name, d.Role()
+			out.Name = d.Name
+			out.Role = d.Role()
 			if d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
 				out.Ownership = "owner"
 			}
@@ -75,44 +79,46 @@ func (s consoleService) Whoami(ctx context.Context, _ *warrenv1.WhoamiRequest) (
 	return out, nil
 }
 
-// Founding tells that this machine is in no mesh and may found one.
+// Founding reports whether this machine is in no mesh and may create one.
 func (l *Local) Founding() bool { return l.Found != nil && l.Membership().Mesh == "" }
 
-// Admit tells whether a page of the local user uid is answered. It is so for
-// whom the node answers to on its socket, as long as the technician of this
-// machine is one.
+// Admit checks that the local user uid may use the web console. That is true for the users who may
+// use the local socket, unless this machine's technician has been revoked.
 func (l *Local) Admit(uid int) error {
 	if l.Founding() {
-		return nil // who came in was let in by the one who runs the node
+		return nil // the user who runs the node has handed out the sign-in URL
 	}
-	if err := l.knows(uid); err != nil {
+	if err := l.checkKnownUser(uid); err != nil {
 		return err
 	}
-	return l.stillTrusted()
+	return l.checkTechnicianNotRevoked()
 }
 
-// stillTrusted refuses where the technician who joined from here was revoked.
-func (l *Local) stillTrusted() error {
+// checkTechnicianNotRevoked fails if the technician who joined from this machine has been revoked.
+func (l *Local) checkTechnicianNotRevoked() error {
 	m := l.Joined.Load()
 	if m == nil || m.View.Now().Log == nil {
 		return nil
 	}
-	kept, err := l.Files.Technician()
+
+	stored, err := l.Files.Technician()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if t, ok := m.log().Technician(kept.Public()); ok && t.Revoked {
+
+	if t, ok := m.visibleLog().Technician(stored.Public()); ok && t.Revoked {
 		return fault.New(fault.Denied, "technician %q was revoked", t.Name).Because("revoked").Try("ask an admin for a new invite").Says(fault.TechnicianRevoked, t.Name)
 	}
 	return nil
 }
 
-// Sessions opens sessions for pages, once this machine is a member.
+// Sessions returns the opener of the web console's sessions. It fails until this machine is a
+// member.
 func (l *Local) Sessions() (host.Opener, error) {
-	if _, err := l.joined(); err != nil {
+	if _, err := l.joinedMember(); err != nil {
 		return nil, err
 	}
 	if opener := l.Features.Opener(); opener != nil {
@@ -123,7 +129,7 @@ func (l *Local) Sessions() (host.Opener, error) {
 
 // IsHost reports whether word names an adopted host.
 func (l *Local) IsHost(word string) bool {
-	m, err := l.joined()
+	m, err := l.joinedMember()
 	if err != nil {
 		return false
 	}
@@ -131,18 +137,19 @@ func (l *Local) IsHost(word string) bool {
 	return h != nil
 }
 
-// Procedures are the paths of what a page may call: all that the local socket
-// has but what lets pages in, and what browsers cannot speak.
+// Procedures returns the paths of the procedures that a page may call. These are all procedures of
+// the local socket, except Enter, which signs pages in, and client streams, which browsers do not
+// support.
 func (l *Local) Procedures() []string {
 	var out []string
-	for _, r := range l.routes() {
-		out = append(out, methods(r.Path)...)
+	for _, r := range l.listRoutes() {
+		out = append(out, browserProcedures(r.Path)...)
 	}
 	return slices.DeleteFunc(out, func(p string) bool { return p == warrenv1connect.ConsoleServiceEnterProcedure })
 }
 
-// methods are the procedures of the service at path without client streams.
-func methods(path string) (out []string) {
+// browserProcedures returns the procedures of the service at path that have no client stream.
+func browserProcedures(path string) (out []string) {
 	name := protoreflect.FullName(path[1 : len(path)-1])
 	found, err := protoregistry.GlobalFiles.FindDescriptorByName(name)
 	if err != nil {
@@ -152,6 +159,7 @@ func methods(path string) (out []string) {
 	if !ok {
 		return nil
 	}
+
 	for i := range service.Methods().Len() {
 		if m := service.Methods().Get(i); !m.IsStreamingClient() {
 			out = append(out, path+string(m.Name()))
@@ -160,23 +168,25 @@ func methods(path string) (out []string) {
 	return out
 }
 
-// Beginning answers pages while this machine is in no mesh: it founds one.
+// Beginning returns the API that the web console offers while this machine is in no mesh. Its
+// purpose is to create one.
 func (l *Local) Beginning() (procedures []string, h http.Handler) {
 	mux := http.NewServeMux()
 	opts := l.optionsWithoutMesh()
 	path, found := rpc.Service(warrenv1connect.RegisterFoundServiceHandler).Handler(foundService{l}, opts)
 	mux.Handle(path, found)
 	mux.Handle(rpc.Service(warrenv1connect.RegisterConsoleServiceHandler).Handler(consoleService{l}, opts))
-	return append(methods(path), warrenv1connect.ConsoleServiceWhoamiProcedure), mux
+	return append(browserProcedures(path), warrenv1connect.ConsoleServiceWhoamiProcedure), mux
 }
 
 type foundService struct{ local *Local }
 
-// Found implements FoundService.
+// Found creates a mesh. It implements FoundService.
 func (s foundService) Found(ctx context.Context, req *warrenv1.FoundRequest) (*warrenv1.FoundResponse, error) {
 	if !s.local.Founding() {
 		return nil, fault.New(fault.NotFound, "this machine is already in a mesh")
 	}
+
 	name := req.GetNode()
 	if name == "" {
 		name = s.local.Suggested

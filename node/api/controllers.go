@@ -17,13 +17,14 @@ import (
 	"warren/node/records"
 )
 
+// controllersService serves `warren controllers`, and backups.
 type controllersService struct{}
 
-// listControllers lists the controllers as this machine knows them: who it follows
-// answers, and who answered in the overlay when it was asked last is up. Where
-// none answers nobody knows who leads.
+// listControllers lists the controllers as this machine sees them. A controller is reachable if
+// this machine follows it, or if it responded to the last probe in the overlay. If none is
+// reachable, none is shown as the leader.
 func (m *Member) listControllers(ctx context.Context) []*warrenv1.ListedController {
-	log := m.log()
+	log := m.visibleLog()
 	var out []*warrenv1.ListedController
 	reached := false
 	for _, c := range m.Controllers(ctx) {
@@ -38,6 +39,7 @@ func (m *Member) listControllers(ctx context.Context) []*warrenv1.ListedControll
 			Id: c.ID.String(), Name: name, Voter: c.Voter, Leader: c.Leader, Reachable: up,
 		})
 	}
+
 	for _, c := range out {
 		c.Leader = c.GetLeader() && reached
 	}
@@ -52,56 +54,60 @@ func (s controllersService) List(ctx context.Context, _ *warrenv1.ListController
 	return &warrenv1.ListControllersResponse{Controllers: m.listControllers(ctx)}, nil
 }
 
-func (m *Member) listed(ctx context.Context, id identity.NodeID) *warrenv1.ListedController {
+func (m *Member) describeController(ctx context.Context, id identity.NodeID) *warrenv1.ListedController {
 	for _, c := range m.listControllers(ctx) {
 		if c.GetId() == id.String() {
 			return c
 		}
 	}
-	d, _ := m.log().Device(id)
+	d, _ := m.visibleLog().Device(id)
 	return &warrenv1.ListedController{Id: id.String(), Name: d.Name}
 }
 
-// Add implements ControllersService. The admin who approved the machine as a
-// controller has signed its right to order; nothing new is signed.
+// Add makes a controller a Raft voter. It implements ControllersService. Nothing new is signed,
+// because the admin who approved the machine as a controller has already signed that role.
 func (s controllersService) Add(ctx context.Context, req *warrenv1.AddControllerRequest) (*warrenv1.AddControllerResponse, error) {
 	m := memberOf(ctx)
-	if _, _, err := m.Caller.Admin(ctx); err != nil { // a change, so not with a locked key
+	if _, _, err := m.Caller.Admin(ctx); err != nil { // like any change, this needs an unlocked key
 		return nil, err
 	}
 	d, err := m.Devices.Live(req.GetNode())
 	if err != nil {
 		return nil, err
 	}
+
 	switch log := m.View.Now().Log; {
 	case log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, d.ID[:]):
 		return nil, fault.New(fault.Denied, "%s was removed from the controllers for good", d.Name).Because("revoked").
 			Try("warren leave on %s, then join with a link from warren invite --role controller", d.Name)
 	case !log.IsController(d.ID):
-		if err := m.mayBe(ctx, d, trust.RoleController); err != nil {
+		if err := m.checkOSAllowsRole(ctx, d, trust.RoleController); err != nil {
 			return nil, err
 		}
 		return nil, fault.New(fault.Conflict, "%s did not join as a controller", d.Name).
 			Try("warren leave on %s, then join with a link from warren invite --role controller", d.Name)
 	}
+
 	voters, err := m.Proposer.AddVoter(ctx, d.ID)
 	if err != nil {
 		return nil, err
 	}
-	m.await(ctx, func() bool { return slices.Contains(m.View.Now().Voters, d.ID) })
-	c := m.listed(ctx, d.ID)
+
+	m.awaitView(ctx, func() bool { return slices.Contains(m.View.Now().Voters, d.ID) })
+	c := m.describeController(ctx, d.ID)
 	c.Voter = true
 	c.Reachable = true
 	return &warrenv1.AddControllerResponse{Controller: c, Voters: uint32(voters)}, nil
 }
 
-// await waits a little for this machine's view to show what was ordered.
-func (m *Member) await(ctx context.Context, shown func() bool) {
+// awaitView waits briefly until isVisible reports that a committed change has reached the local
+// view.
+func (m *Member) awaitView(ctx context.Context, isVisible func() bool) {
 	ctx, cancel := context.WithTimeout(ctx, records.Settle)
 	defer cancel()
 	for {
 		watch := m.View.Watch()
-		if shown() {
+		if isVisible() {
 			return
 		}
 		select {
@@ -123,15 +129,18 @@ func (s controllersService) Remove(ctx context.Context, req *warrenv1.RemoveCont
 	if err != nil {
 		return nil, err
 	}
-	log := m.log()
+
+	log := m.visibleLog()
 	if !log.IsController(d.ID) {
 		return nil, fault.New(fault.Conflict, "%s is not a controller", d.Name).Try("warren controllers")
 	}
-	c := m.listed(ctx, d.ID)
+
+	c := m.describeController(ctx, d.ID)
 	rest := slices.DeleteFunc(slices.Clone(m.View.Now().Voters), func(id identity.NodeID) bool { return id == d.ID })
 	if c.GetVoter() && len(rest) == 0 {
 		return nil, proposer.LastVoter(d.Name)
 	}
+
 	stmt, err := trust.SignRevocation(log.Mesh(), warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, d.ID[:], req.GetReason(), time.Now(), key)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
@@ -139,27 +148,29 @@ func (s controllersService) Remove(ctx context.Context, req *warrenv1.RemoveCont
 	if req.GetDryRun() {
 		return &warrenv1.RemoveControllerResponse{Controller: c, Voters: uint32(len(rest))}, nil
 	}
+
 	voters, err := m.Proposer.RemoveController(ctx, d.ID, stmt)
 	if err != nil {
 		return nil, err
 	}
-	m.await(ctx, func() bool { return !m.log().IsController(d.ID) })
+	m.awaitView(ctx, func() bool { return !m.visibleLog().IsController(d.ID) })
 	return &warrenv1.RemoveControllerResponse{Controller: c, Voters: uint32(voters)}, nil
 }
 
-// partSize is how much of a backup travels in one message.
-const partSize = 1 << 20
+// backupChunkSize is how many bytes of a backup are sent in one message.
+const backupChunkSize = 1 << 20
 
 // Snapshot implements ControllersService.
 func (s controllersService) Snapshot(ctx context.Context, _ *warrenv1.SnapshotRequest, stream warrenv1connect.ControllersServiceSnapshotServerStream) error {
-	if uid := caller.UID(ctx); uid != 0 && uid != platform.OwnUID() { // it holds the whole audit log
+	if uid := caller.UID(ctx); uid != 0 && uid != platform.OwnUID() { // a backup has the whole audit log
 		return fault.New(fault.Denied, "only root and the user this node runs as can make a backup").Try("again as one of them")
 	}
+
 	part, stale, err := memberOf(ctx).Backup(ctx)
 	if err != nil {
 		return err
 	}
-	for chunk := range slices.Chunk(part, partSize) {
+	for chunk := range slices.Chunk(part, backupChunkSize) {
 		if err := stream.Send(&warrenv1.SnapshotPart{Data: chunk, Stale: stale}); err != nil {
 			return err
 		}

@@ -7,7 +7,7 @@ import (
 	"warren/node/directory"
 )
 
-// Devices implements NodeService.
+// Devices lists the members that match a filter. It implements NodeService.
 func (s nodeService) Devices(ctx context.Context, req *warrenv1.DevicesRequest) (*warrenv1.DevicesResponse, error) {
 	m := memberOf(ctx)
 	f := m.Devices.Finder(ctx)
@@ -19,22 +19,24 @@ func (s nodeService) Devices(ctx context.Context, req *warrenv1.DevicesRequest) 
 	if err != nil {
 		return nil, err
 	}
+
 	out := &warrenv1.DevicesResponse{}
-	log := m.log()
+	log := m.visibleLog()
 	seen := m.Peers.Sight()
 	for _, d := range devices {
-		out.Devices = append(out.Devices, m.deviceNow(log, d, seen))
+		out.Devices = append(out.Devices, m.describeDevice(log, d, seen))
 	}
 	return out, nil
 }
 
-// Device implements NodeService.
+// Device describes one member. It implements NodeService.
 func (s nodeService) Device(ctx context.Context, req *warrenv1.DeviceRequest) (*warrenv1.DeviceResponse, error) {
 	m := memberOf(ctx)
-	d, err := directory.Find(m.log(), req.GetDevice())
+	d, err := directory.Find(m.visibleLog(), req.GetDevice())
 	if err != nil {
 		return nil, err
 	}
+
 	m.Peers.LookFirst(ctx)
-	return &warrenv1.DeviceResponse{Device: m.deviceNow(m.log(), d, m.Peers.Sight())}, nil
+	return &warrenv1.DeviceResponse{Device: m.describeDevice(m.visibleLog(), d, m.Peers.Sight())}, nil
 }

@@ -17,44 +17,47 @@ import (
 	"warren/node/problem"
 )
 
-// Clock is how another machine's clock stands, or why that is not known.
+// Clock is the measured offset of another machine's clock, or the error from measuring it.
 type Clock struct {
 	Name       string
 	Controller bool
-	// Offset is how much later it is there, give or take Within.
+	// Offset is how far that clock is ahead of this machine's, give or take Within.
 	Offset, Within time.Duration
 	Err            error
 }
 
-// diagnosticsService helps people find out what is wrong.
+// diagnosticsService implements CareService, which helps users find out what is wrong.
 type diagnosticsService struct{ local *Local }
 
-// Examine implements CareService.
+// Examine runs the checks of `warren doctor`. It implements CareService.
 func (s diagnosticsService) Examine(ctx context.Context, _ *warrenv1.ExamineRequest) (*warrenv1.ExamineResponse, error) {
 	out := &warrenv1.ExamineResponse{Listen: s.local.Up.Listen, Loopback: s.local.Up.Loopback, Tun: s.local.Up.Tun, Public: s.local.Up.Public}
 	out.Findings = s.local.proxyFindings(ctx)
 	for _, f := range diagnostics.Programs(s.local.Files.Dir(), s.local.Up.HostFiles) {
 		out.Findings = append(out.Findings, findingOf(f.Check, f.OK, f.Hint, "%s", f.Detail))
 	}
+
 	m := s.local.Joined.Load()
 	if m == nil {
-		_, err := s.local.joined()
+		_, err := s.local.joinedMember()
 		out.Findings = append(out.Findings, findingOf("mesh", false, "", "%v", err))
 		return out, nil
 	}
+
 	ofFeatures := make(chan []*warrenv1.Finding, 1)
-	go func() { ofFeatures <- m.ExamineFeatures(ctx) }() // they wait for the network, as the clocks do
+	go func() { ofFeatures <- m.ExamineFeatures(ctx) }() // in parallel, as both this and Clocks wait for the network
 	clocks := m.Clocks(ctx)
-	out.Findings = append(out.Findings, m.udp(ctx, clocks), m.contact(clocks), clock(clocks), m.record(time.Now()), m.lawful())
+	out.Findings = append(out.Findings, m.checkUDP(ctx, clocks), m.checkContact(clocks), checkClock(clocks), m.checkMembership(time.Now()), m.checkPolicy())
 	out.Findings = append(out.Findings, <-ofFeatures...)
-	for _, p := range s.local.problems(ctx) {
+
+	for _, p := range s.local.listProblems(ctx) {
 		switch p.Code {
 		case problem.DeviceOffline, problem.DevicesOffline, problem.DeviceNeverUp, problem.ControllerDown, problem.NoController:
-			// Status has how others are; contact says it of controllers.
+			// `warren status` reports on other machines, and checkContact on the controllers.
 		case problem.RecoveryKey:
-			// The check of the files says it.
+			// The check of the files reports this.
 		case problem.NoCertificate, problem.CertificateNotRenewed:
-			// The check of the certificate says it.
+			// The check of the certificate reports this.
 		case problem.PartFailed, problem.ProgramMissing:
 			out.Findings = append(out.Findings, failedPart(p))
 		case problem.NoNftables, problem.ForwardingFailed, problem.ForwardingBlocked, problem.RouteHidden, problem.ExitUnusable:
@@ -68,7 +71,8 @@ func (s diagnosticsService) Examine(ctx context.Context, _ *warrenv1.ExamineRequ
 	return out, nil
 }
 
-// failedPart is wrong whatever the problem's severity is. Its hint does not lead back to doctor.
+// failedPart returns a failed finding, whatever p's severity. It replaces a hint to run `warren
+// doctor`.
 func failedPart(p problem.Problem) *warrenv1.Finding {
 	hint := p.Hint
 	if hint == "" || hint == "warren doctor" {
@@ -81,13 +85,14 @@ func findingOf(check string, ok bool, hint, format string, args ...any) *warrenv
 	return &warrenv1.Finding{Check: check, Ok: ok, Detail: fmt.Sprintf(format, args...), Hint: hint}
 }
 
-// udp tells how packets reach the other controllers, which every member may
-// meet and which answer on TCP beside.
-func (m *Member) udp(ctx context.Context, clocks []Clock) *warrenv1.Finding {
-	log := m.log()
+// checkUDP checks whether UDP packets reach the other controllers. They make good targets, because
+// every member may contact them, and clocks shows which of them respond over TCP.
+func (m *Member) checkUDP(ctx context.Context, clocks []Clock) *warrenv1.Finding {
+	log := m.visibleLog()
 	if self, _ := log.Device(m.Self); self.Expired(time.Now()) {
 		return findingOf("udp", false, problem.RenewHint(self.Name), "not tested, since an expired machine gets no tunnels")
 	}
+
 	var reached, relayed, silent []string
 	for _, p := range m.Peers.Look(ctx) {
 		if !log.IsController(p.ID) {
@@ -103,7 +108,8 @@ func (m *Member) udp(ctx context.Context, clocks []Clock) *warrenv1.Finding {
 			reached = append(reached, fmt.Sprintf("%s (%s, %.1f ms)", d.Name, p.Pong.Kind, presence.Milliseconds(p.Pong.RTT)))
 		}
 	}
-	answers := func(name string) bool {
+
+	respondsOnTCP := func(name string) bool {
 		return slices.ContainsFunc(clocks, func(c Clock) bool { return c.Name == name && c.Err == nil })
 	}
 	switch {
@@ -114,21 +120,22 @@ func (m *Member) udp(ctx context.Context, clocks []Clock) *warrenv1.Finding {
 	case len(relayed) > 0:
 		return findingOf("udp", false, "allow outgoing UDP to ports 41820 to 41823",
 			"UDP is blocked: %s can only be reached through a relay over TLS", strings.Join(relayed, ", "))
-	case slices.ContainsFunc(silent, answers):
+	case slices.ContainsFunc(silent, respondsOnTCP):
 		return findingOf("udp", false, "allow outgoing UDP here, and incoming UDP on the controller's port",
-			"%s answers on TCP, but not on UDP", strings.Join(slices.DeleteFunc(silent, func(n string) bool { return !answers(n) }), ", "))
+			"%s answers on TCP, but not on UDP", strings.Join(slices.DeleteFunc(silent, func(n string) bool { return !respondsOnTCP(n) }), ", "))
 	}
 	return findingOf("udp", false, "check that they are up, and this machine's network connection",
 		"no controller answers: %s", strings.Join(silent, ", "))
 }
 
-// contact tells when a controller was heard last.
-func (m *Member) contact(clocks []Clock) *warrenv1.Finding {
-	log := m.log()
+// checkContact checks whether a controller responds, and otherwise says when one last did.
+func (m *Member) checkContact(clocks []Clock) *warrenv1.Finding {
+	log := m.visibleLog()
 	others := slices.DeleteFunc(slices.Clone(clocks), func(c Clock) bool { return !c.Controller })
 	answering := slices.ContainsFunc(others, func(c Clock) bool { return c.Err == nil })
 	at := m.Contact()
 	const hint = "check that they are up, and that this machine's firewall lets it connect to them; if they have moved, warren join with a new link; until then nothing can be changed, but sessions keep working"
+
 	switch {
 	case log.IsController(m.Self) && len(others) == 0:
 		return findingOf("contact", true, "", "this machine is the only controller")
@@ -140,15 +147,15 @@ func (m *Member) contact(clocks []Clock) *warrenv1.Finding {
 	return findingOf("contact", false, hint, "no controller has answered for %s", time.Since(at).Round(time.Second))
 }
 
-// wrongClock is how far a clock may be off before somebody should look.
-const wrongClock = 30 * time.Second
+// maxClockOffset is how far a clock may be off before the check fails.
+const maxClockOffset = 30 * time.Second
 
-func clock(clocks []Clock) *warrenv1.Finding {
+func checkClock(clocks []Clock) *warrenv1.Finding {
 	var agree, off []string
 	for _, c := range clocks {
 		switch {
 		case c.Err != nil:
-		case c.Offset.Abs() > wrongClock+c.Within:
+		case c.Offset.Abs() > maxClockOffset+c.Within:
 			word := "behind"
 			if c.Offset < 0 {
 				word = "ahead of"
@@ -158,6 +165,7 @@ func clock(clocks []Clock) *warrenv1.Finding {
 			agree = append(agree, c.Name)
 		}
 	}
+
 	switch {
 	case len(off) > len(agree):
 		return findingOf("clock", false, "set it: timedatectl set-ntp true", "this machine's clock is %s", strings.Join(off, ", "))
@@ -170,21 +178,22 @@ func clock(clocks []Clock) *warrenv1.Finding {
 	return findingOf("clock", true, "", "agrees with %s", strings.Join(agree, ", "))
 }
 
-// record tells how long this machine is a member.
-func (m *Member) record(now time.Time) *warrenv1.Finding {
-	d, ok := m.log().Device(m.Self)
+// checkMembership checks that this machine's membership record is valid and is being renewed.
+func (m *Member) checkMembership(now time.Time) *warrenv1.Finding {
+	d, ok := m.visibleLog().Device(m.Self)
 	day := func(t time.Time) string { return t.UTC().Format(time.DateOnly) }
-	// Three looks of the renewing loop may fail before somebody should know.
+	// A few attempts to renew may fail before the user needs to know.
 	const late = 24 * time.Hour
+
 	switch {
 	case !ok:
 		return findingOf("record", false, "warren leave, then join with a new link", "the mesh has no record of this machine")
 	case d.Revoked:
 		return findingOf("record", false, "warren leave, then join with a new link", "this machine was revoked")
 	case d.Ended(now):
-		return findingOf("record", false, endedHint, "ended at %s", moment(d.NotAfter))
+		return findingOf("record", false, endedHint, "ended at %s", formatTime(d.NotAfter))
 	case d.Final:
-		return findingOf("record", true, "", "ends at %s, and cannot be renewed", moment(d.NotAfter))
+		return findingOf("record", true, "", "ends at %s, and cannot be renewed", formatTime(d.NotAfter))
 	case d.NotAfter.IsZero():
 		return findingOf("record", true, "", "does not expire")
 	case d.Expired(now):
@@ -199,8 +208,8 @@ func (m *Member) record(now time.Time) *warrenv1.Finding {
 	return findingOf("record", true, "", "valid until %s; the node renews it from %s on", day(d.NotAfter), day(d.RenewAt()))
 }
 
-// lawful tells whether this machine knows what is allowed.
-func (m *Member) lawful() *warrenv1.Finding {
+// checkPolicy checks that this machine has a verified policy that it can read.
+func (m *Member) checkPolicy() *warrenv1.Finding {
 	now := m.View.Now()
 	_, revision := now.Log.Policy()
 	switch {
@@ -212,27 +221,29 @@ func (m *Member) lawful() *warrenv1.Finding {
 	return findingOf("policy", true, "", "revision %d is present and verified", revision)
 }
 
-// Evidence implements CareService.
+// Evidence returns the node's recent log and goroutine stacks, redacted. It implements CareService.
 func (s diagnosticsService) Evidence(context.Context, *warrenv1.EvidenceRequest) (*warrenv1.EvidenceResponse, error) {
 	var stacks bytes.Buffer
-	// Form 1 has functions and lines, without arguments: those may be keys.
+	// Debug level 1 has functions and lines but no arguments, which could be keys.
 	if err := pprof.Lookup("goroutine").WriteTo(&stacks, 1); err != nil {
 		return nil, fmt.Errorf("dump goroutines: %w", err)
 	}
-	hide := diagnostics.Of(s.local.Files)
+
+	redactor := diagnostics.Of(s.local.Files)
 	return &warrenv1.EvidenceResponse{
-		Log: hide.Text(s.local.Lines()), Goroutines: hide.Text(stacks.String()), Started: s.local.Started.UnixMilli(),
+		Log: redactor.Text(s.local.Lines()), Goroutines: redactor.Text(stacks.String()), Started: s.local.Started.UnixMilli(),
 	}, nil
 }
 
-// Names implements CareService.
+// Names lists the names of devices, tags, technicians and groups. It implements CareService.
 func (s diagnosticsService) Names(context.Context, *warrenv1.NamesRequest) (*warrenv1.NamesResponse, error) {
-	m, err := s.local.joined()
+	m, err := s.local.joinedMember()
 	if err != nil {
 		return nil, err
 	}
+
 	out := &warrenv1.NamesResponse{}
-	log := m.log()
+	log := m.visibleLog()
 	for d := range log.Devices() {
 		if d.Revoked {
 			continue
@@ -240,12 +251,14 @@ func (s diagnosticsService) Names(context.Context, *warrenv1.NamesRequest) (*war
 		out.Devices = append(out.Devices, d.Name)
 		out.Tags = append(out.Tags, d.Tags...)
 	}
+
 	out.Technicians = technicianNames(log)
 	if p := m.View.Now().Policy; p != nil && !log.Hides() { // groups are often named after customers
 		for _, g := range p.Groups {
 			out.Groups = append(out.Groups, g.Name)
 		}
 	}
+
 	slices.Sort(out.Tags)
 	out.Tags = slices.Compact(out.Tags)
 	return out, nil

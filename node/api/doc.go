@@ -1,17 +1,17 @@
-// Package api answers what others ask of a running node: programs of this
-// machine over the local socket, members over the node port when this machine
-// is a controller, and members inside the overlay.
+// Package api has the request handlers of a running node. It serves programs on this machine over
+// the local socket, members over the node port if this machine is a controller, and peers inside
+// the overlay.
 //
 //	local socket   NodeService, InviteService, PolicyService ..., and the features' routes
 //	node port      EnrolService (package enrol), ControllerService
 //	overlay        NewsService
 //
-// One file answers for one resource. Who may call what is decided here, from
-// the credentials the connection proved: a local user's uid, or a node key.
-// What a call then does is signed by a person's key or refused by those whom
-// it concerns, so that a mistake here cannot grant anything.
+// Each file handles one resource. This package decides who may call what, from the credentials of
+// the connection: a local user's UID, or a node key. The effects of a call must still be signed
+// with a person's key, or the affected machines refuse them, so a mistake here cannot grant any
+// rights.
 //
-// Promises: a read answers from this machine's own View and says what it does
-// not know; a write returns when the change is ordered and this machine has
-// it. It starts no goroutine that outlives a call.
+// Guarantees: a read is served from this machine's own view, and says what it does not know. A
+// write returns once the change is committed and has reached this machine. No goroutine outlives
+// its call.
 package api

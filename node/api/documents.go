@@ -13,6 +13,8 @@ import (
 	"warren/node/host"
 )
 
+// documentService reads and writes the signed, versioned documents that controllers keep. A feature
+// can take over a kind of document through host.Features.DocumentKind.
 type documentService struct{ features host.Features }
 
 // List implements DocumentService.
@@ -30,6 +32,7 @@ func (s documentService) Get(ctx context.Context, req *fleetv1.GetDocumentReques
 		}
 		return m.Documents.Get(ctx, req.GetKind(), req.GetName())
 	}
+
 	stored, err := m.Documents.Read(ctx, req.GetKind(), &req.Name)
 	if err != nil {
 		return nil, err
@@ -55,19 +58,22 @@ func (s documentService) Put(ctx context.Context, req *fleetv1.PutDocumentReques
 	if kind, ok := s.features.DocumentKind(req.GetKind()); ok {
 		return kind.Put(ctx, text, req.IfRevision, req.GetDryRun())
 	}
+
 	w, err := m.Documents.NewWriter(ctx, document.Draft{Kind: req.GetKind(), Body: text})
 	if err != nil {
 		return nil, err
 	}
+
 	checked, err := client.NewChecker(rpc.Client(m.Documents.Controllers, controller.URL, client.Options()...)).Check(ctx, req.GetKind(), text)
 	if err != nil {
 		return nil, m.Documents.Refused(err)
 	}
 	if req.GetKind() == client.Storage {
-		if err := m.holdsBackStorage(checked.Shown); err != nil {
+		if err := m.checkStorageSupported(checked.Shown); err != nil {
 			return nil, err
 		}
 	}
+
 	if w.Kind.Sealed {
 		w.Draft.Body = []byte(checked.Shown)
 		w.Draft.Secret = text

@@ -6,8 +6,9 @@ import (
 	"warren/consensus/policy"
 )
 
-// withoutEndedGrants takes the grants that have ended out of a changed policy, and returns a note on each.
-// It keeps one that is new, since its date may be a mistake, and all if the policy's tests need any.
+// withoutEndedGrants removes the expired grants from text, a changed policy, and returns a note
+// about each. It keeps an expired grant that is new in text, since its date may be a mistake. It
+// keeps all of them if the policy's tests would otherwise fail.
 func (m *Member) withoutEndedGrants(shown shownPolicy, text []byte) (_ []byte, notes []string) {
 	if m.Retention == nil || bytes.Equal(text, shown.text) {
 		return text, nil
@@ -27,7 +28,7 @@ func (m *Member) withoutEndedGrants(shown shownPolicy, text []byte) (_ []byte, n
 	if p, err := policy.Parse(shorter); err != nil || p.Check(shown.members) != nil {
 		return text, nil
 	}
-	for _, grant := range removed { // the console finds these notes by their words
+	for _, grant := range removed { // the console recognises these notes by their wording
 		notes = append(notes, "this change also removes a grant that has ended: "+grant)
 	}
 	return shorter, notes

@@ -14,34 +14,35 @@ import (
 	"warren/node/fault"
 )
 
-// Rates of errors that are written down, a second and at once: of callers the
-// node answers to, and of all others together, who could fill a log otherwise.
+// Rate limits for logging errors. Callers who may use the node share the first pair (per second,
+// and burst). All other callers share a stricter limit, so that they cannot fill the log.
 const (
 	errorRate, errorBurst = 5, 100
 	strangerBurst         = 10
-	strangerEvery         = 10 * time.Second
+	strangerInterval      = 10 * time.Second
 )
 
-// Errors writes down what callers are told, each under an id that they are
-// told too. An error with an id is in the log: beyond the rates there is
-// neither. Nil writes nothing.
+// Errors logs the errors that are returned to callers, each under an ID that the caller gets too.
+// An error with an ID is always in the log: over the rate limit, an error gets neither an ID nor a
+// log line. A nil *Errors logs nothing.
 type Errors struct {
 	log              *slog.Logger
 	known, strangers *rate.Limiter
 }
 
-// NewErrors writes to log.
+// NewErrors returns an Errors that writes to log.
 func NewErrors(log *slog.Logger) *Errors {
-	return &Errors{log, rate.NewLimiter(errorRate, errorBurst), rate.NewLimiter(rate.Every(strangerEvery), strangerBurst)}
+	return &Errors{log, rate.NewLimiter(errorRate, errorBurst), rate.NewLimiter(rate.Every(strangerInterval), strangerBurst)}
 }
 
-// Tell gives err its id on the way to a caller, who is known where the node
-// answers to them. What another machine gave an id keeps it. Who has gone is
-// told nothing.
+// Tell logs err and returns it with an ID. known says whether the caller may use this node, which
+// selects the rate limit. An error that another machine gave an ID keeps that ID. If the caller has
+// cancelled the call, err is returned unchanged.
 func (e *Errors) Tell(ctx context.Context, call string, known bool, err error) error {
 	if e == nil || err == nil || errors.Is(ctx.Err(), context.Canceled) {
 		return err
 	}
+
 	limit := e.strangers
 	if known {
 		limit = e.known
@@ -49,10 +50,12 @@ func (e *Errors) Tell(ctx context.Context, call string, known bool, err error) e
 	if !limit.Allow() {
 		return err
 	}
+
 	f := fault.Of(err)
 	if f.ID == "" {
 		f.ID = strings.ToLower(rand.Text()[:8])
 	}
+
 	level := slog.LevelInfo
 	if f.Kind == fault.Internal {
 		level = slog.LevelError
@@ -61,7 +64,7 @@ func (e *Errors) Tell(ctx context.Context, call string, known bool, err error) e
 	return f
 }
 
-// tellCaller is an rpc.Interceptor that gives the errors of handlers their ids.
-func (e *Errors) tellCaller(ctx context.Context, procedure string, next func(context.Context) error) error {
+// interceptErrors is an rpc.Interceptor that passes handlers' errors through Tell.
+func (e *Errors) interceptErrors(ctx context.Context, procedure string, next func(context.Context) error) error {
 	return e.Tell(ctx, procedure, true, next(ctx))
 }

@@ -15,7 +15,8 @@ import (
 	"warren/node/records"
 )
 
-// RenewExpired implements InviteService.
+// RenewExpired lets an admin renew a machine whose membership has expired. It implements
+// InviteService.
 func (s inviteService) RenewExpired(ctx context.Context, req *warrenv1.RenewExpiredRequest) (*warrenv1.RenewExpiredResponse, error) {
 	m := memberOf(ctx)
 	d, err := m.findExpired(req.GetDevice())
@@ -31,12 +32,13 @@ func (s inviteService) RenewExpired(ctx context.Context, req *warrenv1.RenewExpi
 	}
 
 	out := &warrenv1.RenewExpiredResponse{
-		Machine: &warrenv1.ApproveResponse{Id: d.ID.String(), Name: d.Name, Addresses: directory.Addresses(m.log(), d)},
+		Machine: &warrenv1.ApproveResponse{Id: d.ID.String(), Name: d.Name, Addresses: directory.Addresses(m.visibleLog(), d)},
 		Expired: d.NotAfter.Unix(), Older: m.View.BeforeLateRenewals(d.ID),
 	}
 	if req.GetDryRun() {
 		return out, nil
 	}
+
 	// The gateway comes last, so that the command can be repeated if it is interrupted.
 	for _, one := range append(m.expiredClientsOf(d), d) {
 		if err := m.Records.Append(ctx, records.SigningEntry(&warrenv1.LateRenewal{Node: one.ID[:]}, key)); err != nil {
@@ -46,31 +48,34 @@ func (s inviteService) RenewExpired(ctx context.Context, req *warrenv1.RenewExpi
 	return out, nil
 }
 
-// findExpired says why a machine cannot be renewed. All errors are NotFound, so that approve keeps its exit code.
+// findExpired returns the expired machine that word names, or an error that says why it cannot be
+// renewed. All errors are NotFound, so that `warren approve` keeps its exit code.
 func (m *Member) findExpired(word string) (trust.Device, error) {
 	const rejoin = "a new invite, with which it joins under a new identity"
-	d, err := directory.Find(m.log(), word)
+	d, err := directory.Find(m.visibleLog(), word)
 	switch {
 	case err == nil && d.Gone():
 		return d, fault.New(fault.NotFound, "no machine is waiting under %q, and %s was revoked or removed, so it is never renewed", word, d.Name).Try(rejoin)
 	case err == nil && d.Final:
 		return d, fault.New(fault.NotFound, "no machine is waiting under %q, and %s was let in for a time, so it is never renewed", word, d.Name).Try(rejoin)
 	case err != nil || !d.Expired(time.Now()):
-		return d, notWaiting(word)
+		return d, notPendingError(word)
 	}
 	return d, nil
 }
 
-// expiredClientsOf lists the WireGuard clients that a gateway could not renew, and whose own time is not up.
+// expiredClientsOf returns a gateway's WireGuard clients that expired only because it could not
+// renew them, and not because they reached their own end date.
 func (m *Member) expiredClientsOf(gateway trust.Device) []trust.Device {
 	now := time.Now()
-	return slices.DeleteFunc(presence.ClientsIn(m.log()), func(d trust.Device) bool {
+	return slices.DeleteFunc(presence.ClientsIn(m.visibleLog()), func(d trust.Device) bool {
 		ended := !d.Client.Expires.IsZero() && !now.Before(d.Client.Expires)
 		return d.Client.Gateway != gateway.ID || ended || !d.Expired(now)
 	})
 }
 
-// expiringMembers tells admins and controllers of the other machines that are not renewing their memberships.
+// expiringMembers warns admins and controllers of other machines that fail to renew their
+// memberships.
 func (m *Member) expiringMembers(now time.Time) (out []problem.Problem) {
 	log := m.View.Now().Log
 	if own, _ := log.TechnicianOfNode(m.Self); (!own.Admin || own.Revoked) && !log.IsController(m.Self) {
@@ -93,7 +98,7 @@ func (m *Member) expiringMembers(now time.Time) (out []problem.Problem) {
 	}
 
 	if len(expired) > 0 {
-		names := listOnce(expired)
+		names := summariseNames(expired)
 		out = append(out, problem.Problem{
 			Code: problem.MembersExpired, Severity: problem.Warning, Args: []string{names, slices.Min(expired)},
 			Summary: "by this machine's clock, the membership of " + names + " has expired",
@@ -101,7 +106,7 @@ func (m *Member) expiringMembers(now time.Time) (out []problem.Problem) {
 		})
 	}
 	if len(expiring) > 0 {
-		names := listOnce(expiring)
+		names := summariseNames(expiring)
 		day := first.UTC().Format(time.DateOnly)
 		out = append(out, problem.Problem{
 			Code: problem.MembersExpiring, Severity: problem.Warning, Args: []string{names, day},

@@ -21,27 +21,32 @@ import (
 	"warren/node/records"
 )
 
+// inviteService manages invites, and the approval of the machines that use them.
 type inviteService struct{}
 
-// Create implements InviteService.
+// Create signs and commits an invite, and returns its link. For a lasting invite, which never
+// expires, it returns the existing link if the caller has made one on the same terms. It implements
+// InviteService.
 func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteRequest) (*warrenv1.CreateInviteResponse, error) {
 	m := memberOf(ctx)
 	t, key, err := m.Caller.Person(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := checkInvite(req, t); err != nil {
 		return nil, err
 	}
 	if req.Site, req.Customer, err = m.Records.Place(ctx, req.GetSite(), req.GetCustomer()); err != nil {
 		return nil, err
 	}
-	if err := records.CheckSpelling(m.log(), m.log(), req.GetSite()); err != nil {
+	if err := records.CheckSpelling(m.visibleLog(), m.visibleLog(), req.GetSite()); err != nil {
 		return nil, err
 	}
-	if err := records.CheckNewGateway(m.log(), "the new one", invite.Invite{Role: req.GetRole(), Site: req.GetSite(), Customer: req.GetCustomer()}); err != nil {
+	if err := records.CheckNewGateway(m.visibleLog(), "the new one", invite.Invite{Role: req.GetRole(), Site: req.GetSite(), Customer: req.GetCustomer()}); err != nil {
 		return nil, err
 	}
+
 	inv, err := m.draftInvite(ctx, req, t)
 	if err != nil {
 		return nil, err
@@ -50,12 +55,16 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 	if len(endpoints) == 0 {
 		return nil, fault.New(fault.Unavailable, "no controller has published an address yet").Try("again once one is up")
 	}
-	grants, granting, err := addServices(m.View.Now(), inv, req.GetServices())
+	grants, policyChange, err := addServices(m.View.Now(), inv, req.GetServices())
 	if err != nil {
 		return nil, err
 	}
-	out, link := &warrenv1.CreateInviteResponse{Expires: inv.GetNotAfter(), Grants: grants}, invite.Link{Mesh: m.log().Mesh(), Controllers: endpoints}
+
+	out := &warrenv1.CreateInviteResponse{Expires: inv.GetNotAfter(), Grants: grants}
+	link := invite.Link{Mesh: m.visibleLog().Mesh(), Controllers: endpoints}
 	out.OutsideMandate = outsideMandates(t, inv)
+
+	// Gate and GateFormat fail while a machine runs a version that lacks the feature.
 	if !inv.GetLasting() && req.GetExpires() > int64(invite.MaxLifetime/time.Second) {
 		out.Unconfirmed = true
 		if err := m.Records.GateFormat(ctx, command.ProvidersSince, "a link without approval can last over seven days"); err != nil {
@@ -63,14 +72,15 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 		}
 	}
 	if inv.GetLasting() {
-		if link.ID, out.Again, err = m.sameLasting(ctx, inv, key); err == nil && !out.GetAgain() {
+		if link.ID, out.Again, err = m.findLastingInvite(ctx, inv, key); err == nil && !out.GetAgain() {
 			err = m.Records.Gate(ctx, "a link can last until it is revoked")
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	if !out.GetAgain() {
+
+	if !out.GetAgain() { // Again means that an existing invite is reused
 		if _, err := rand.Read(link.ID[:]); err != nil {
 			return nil, fmt.Errorf("draw invite id: %w", err)
 		}
@@ -80,14 +90,16 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 	} else if link.Secret, err = invite.NewSecret(rand.Reader); err != nil {
 		return nil, err
 	}
+
 	inv.Id = link.ID[:]
 	inv.Key, _ = invite.Key(link.Secret).Public().(ed25519.PublicKey)
 	stmt, err := invite.Sign(inv, key)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
+
 	// The grants come first, because without the invite they allow nothing.
-	if err := s.grantServices(ctx, granting, req.GetDryRun()); err != nil || req.GetDryRun() {
+	if err := s.grantServices(ctx, policyChange, req.GetDryRun()); err != nil || req.GetDryRun() {
 		return out, err
 	}
 	if !out.GetAgain() {
@@ -95,16 +107,19 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 			return nil, err
 		}
 	}
-	out.Id, out.Link = hex.EncodeToString(link.ID[:]), link.String(public)
+
+	out.Id = hex.EncodeToString(link.ID[:])
+	out.Link = link.String(public)
 	return out, nil
 }
 
-// draftInvite is the invite that a request asks for, without its ID, its key and its services.
+// draftInvite builds the invite that req asks for, without its ID, its key and its services.
 func (m *Member) draftInvite(ctx context.Context, req *warrenv1.CreateInviteRequest, t trust.Technician) (*warrenv1.Invite, error) {
 	level, err := supportOf(req)
 	if err != nil {
 		return nil, err
 	}
+
 	log := m.View.Now().Log
 	now := time.Now()
 	mesh := log.Mesh()
@@ -120,26 +135,30 @@ func (m *Member) draftInvite(ctx context.Context, req *warrenv1.CreateInviteRequ
 	if inv.GetLasting() {
 		return inv, nil
 	}
-	inv.Uses, inv.NotAfter = req.GetUses(), now.Unix()+req.GetExpires()
+
+	inv.Uses = req.GetUses()
+	inv.NotAfter = now.Unix() + req.GetExpires()
 	if level != warrenv1.Support_SUPPORT_UNSPECIFIED {
 		return inv, m.Records.Gate(ctx, "an invite can have a level of support")
 	}
 	return inv, nil
 }
 
-// checkInvite says in plain words what signing and ordering would refuse.
+// checkInvite returns a helpful error for a request that would be refused when it is signed or
+// committed.
 func checkInvite(req *warrenv1.CreateInviteRequest, t trust.Technician) error {
 	switch req.GetRole() {
 	case invite.RoleDevice, invite.RoleGateway, invite.RoleController, invite.RoleTechnician:
 	default:
 		return fault.New(fault.Invalid, "there is no role %q", req.GetRole()).Try("--role device, gateway, controller or technician")
 	}
+
 	longest := invite.LongestLife(!req.GetNoApproval())
-	plain := req.GetRole() == invite.RoleDevice && !req.GetOwnerDevice()
+	isManagedDevice := req.GetRole() == invite.RoleDevice && !req.GetOwnerDevice()
 	switch {
 	case req.GetAdmin() && req.GetRole() != invite.RoleTechnician:
 		return fault.New(fault.Invalid, "only a technician can be an admin").Try("--role technician --admin")
-	case req.GetNoApproval() && !plain:
+	case req.GetNoApproval() && !isManagedDevice:
 		return fault.New(fault.Invalid, "only devices can join without approval").Try("again without --no-approval")
 	case req.GetOwnerDevice() && req.GetRole() != invite.RoleDevice:
 		return fault.New(fault.Invalid, "a private machine can only be a device").Try("--owner-device without --role")
@@ -149,68 +168,71 @@ func checkInvite(req *warrenv1.CreateInviteRequest, t trust.Technician) error {
 		}
 	case req.GetUses() == 0 || req.GetUses() > invite.MaxUses:
 		return fault.New(fault.Invalid, "--uses %d is not between 1 and %d", req.GetUses(), invite.MaxUses).Try("--uses 10")
-	case req.GetUses() > 1 && !plain:
+	case req.GetUses() > 1 && !isManagedDevice:
 		return fault.New(fault.Invalid, "only invites for devices can be used more than once").Try("--uses 1")
 	case req.GetExpires() <= 0 || req.GetExpires() > int64(longest/time.Second):
 		days := longest.Hours() / 24
 		hint := fmt.Sprintf("--expires %.0fd", days)
-		if plain && !req.GetNoApproval() {
+		if isManagedDevice && !req.GetNoApproval() {
 			hint += ", --lasting for a link without an end, or --no-approval for up to 90 days"
 		}
 		return fault.New(fault.Invalid, "an invite can be valid for at most %.0f days", days).Try("%s", hint)
 	}
+
 	for _, tag := range req.GetTags() {
 		if !identity.ValidName(tag) {
 			return fault.New(fault.Invalid, "tag %q is not valid: use 1 to %d of a-z, 0-9 and -", tag, identity.MaxName).Try("--tag kiosk").Says(fault.BadTag, tag)
 		}
 	}
-	if !t.Admin && (!plain || req.GetNoApproval()) {
+	if !t.Admin && (!isManagedDevice || req.GetNoApproval()) {
 		return fault.New(fault.Denied, "technician %q is not an admin, and can only invite devices that need approval", t.Name).Try("again on an admin's machine; warren technicians lists them")
 	}
 	return nil
 }
 
-// controllerEndpoints are up to three ways to controllers, of as many of them as there are:
-// public ones, else on the LAN, else on this machine. public is the first
-// public name.
+// controllerEndpoints returns up to three addresses for an invite link, spread over as many
+// controllers as possible. It uses public addresses if there are any, else LAN addresses, else
+// loopback addresses. public is the first public address.
 func (m *Member) controllerEndpoints() (public string, out []invite.Endpoint) {
-	var wide, lan, loop [][]invite.Endpoint
+	var allPublic, allLAN, allLoopback [][]invite.Endpoint
 	facts := m.View.Facts()
-	for _, id := range m.log().Controllers() {
+	for _, id := range m.visibleLog().Controllers() {
 		e, ok := facts.Endpoints(id)
 		if !ok {
 			continue
 		}
-		var w, l, o []invite.Endpoint
+
+		var onPublic, onLAN, onLoopback []invite.Endpoint
 		for _, p := range e.Public {
 			if public == "" {
 				public = p
 			}
-			w = append(w, invite.Endpoint{Node: id, Address: p})
+			onPublic = append(onPublic, invite.Endpoint{Node: id, Address: p})
 		}
 		for _, a := range e.Addresses {
 			at := invite.Endpoint{Node: id, Address: a.String()}
 			switch {
 			case a.Addr().IsLoopback():
-				o = append(o, at)
+				onLoopback = append(onLoopback, at)
 			case !a.Addr().IsLinkLocalUnicast():
-				l = append(l, at)
+				onLAN = append(onLAN, at)
 			}
 		}
-		wide = append(wide, w)
-		lan = append(lan, l)
-		loop = append(loop, o)
+		allPublic = append(allPublic, onPublic)
+		allLAN = append(allLAN, onLAN)
+		allLoopback = append(allLoopback, onLoopback)
 	}
-	for _, ways := range [][][]invite.Endpoint{wide, lan, loop} {
-		if out = inTurn(ways); len(out) > 0 {
+
+	for _, byController := range [][][]invite.Endpoint{allPublic, allLAN, allLoopback} {
+		if out = interleave(byController); len(out) > 0 {
 			break
 		}
 	}
 	return public, out[:min(len(out), invite.MaxEndpoints)]
 }
 
-// awaitControllerEndpoints waits a moment for the first: a controller that has just started
-// has not told yet where it is.
+// awaitControllerEndpoints is like controllerEndpoints, but waits briefly if there are none. A
+// controller that has just started has not announced its addresses yet.
 func (m *Member) awaitControllerEndpoints(ctx context.Context) (public string, out []invite.Endpoint) {
 	ctx, cancel := context.WithTimeout(ctx, records.Settle)
 	defer cancel()
@@ -227,8 +249,8 @@ func (m *Member) awaitControllerEndpoints(ctx context.Context) (public string, o
 	}
 }
 
-// inTurn takes the first of each list, then the second of each, and so on.
-func inTurn[T any](lists [][]T) (out []T) {
+// interleave takes the first element of each list, then the second of each, and so on.
+func interleave[T any](lists [][]T) (out []T) {
 	for i := 0; ; i++ {
 		before := len(out)
 		for _, list := range lists {
@@ -252,16 +274,19 @@ func (s inviteService) List(ctx context.Context, _ *warrenv1.ListInvitesRequest)
 	if err != nil {
 		return nil, err
 	}
+
 	used := map[string]uint32{}
 	for _, c := range ledger.GetClaims() {
 		var claim warrenv1.Claim
-		if identity.Decode(c.GetClaim(), identity.TypeClaim, &claim) == nil { // only counted
+		if identity.Decode(c.GetClaim(), identity.TypeClaim, &claim) == nil { // not verified, as it is only counted
 			used[string(claim.GetInvite())]++
 		}
 	}
-	out, visible := &warrenv1.ListInvitesResponse{}, m.Caller.Visible(ctx)
+
+	out := &warrenv1.ListInvitesResponse{}
+	visible := m.Caller.Visible(ctx)
 	for _, stmt := range ledger.GetInvites() {
-		inv, err := invite.Read(stmt, m.log().Mesh())
+		inv, err := invite.Read(stmt, m.visibleLog().Mesh())
 		if err != nil {
 			m.Log.Warn("a controller sent an invite that does not verify", "err", err)
 			continue
@@ -283,6 +308,7 @@ func (m *Member) inviteInfo(inv invite.Invite, used uint32, withdrawn bool) *war
 	if inv.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD {
 		out.Ownership = "byod"
 	}
+
 	switch log := m.View.Now().Log; {
 	case withdrawn, log.InviteRevoked(inv.ID[:]):
 		out.State = "revoked"
@@ -307,13 +333,17 @@ func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteReq
 	if err != nil {
 		return nil, err
 	}
+
 	var found []byte
 	var own bool
 	visible := m.Caller.Visible(ctx)
 	word := strings.ToLower(req.GetId())
 	for _, stmt := range ledger.GetInvites() {
-		inv, err := invite.Read(stmt, m.log().Mesh())
-		if err != nil || !visible.Customer(inv.Customer) || word == "" || !strings.HasPrefix(hex.EncodeToString(inv.ID[:]), word) {
+		inv, err := invite.Read(stmt, m.visibleLog().Mesh())
+		if err != nil || !visible.Customer(inv.Customer) {
+			continue
+		}
+		if word == "" || !strings.HasPrefix(hex.EncodeToString(inv.ID[:]), word) {
 			continue
 		}
 		if found != nil && !bytes.Equal(found, inv.ID[:]) {
@@ -322,6 +352,7 @@ func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteReq
 		found = bytes.Clone(inv.ID[:])
 		own = inv.Signer.Equal(t.Key)
 	}
+
 	if !t.Admin && !own {
 		return nil, fault.New(fault.Denied, "technician %q is not an admin, and can only revoke their own invites", t.Name).Try("warren invites, or ask an admin")
 	}
@@ -332,11 +363,12 @@ func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteReq
 	if found == nil {
 		return nil, fault.New(fault.NotFound, "there is no invite %q", req.GetId()).Try("warren invites")
 	}
+
 	out := &warrenv1.RevokeInviteResponse{Id: hex.EncodeToString(found)}
 	if m.View.Now().Log.InviteRevoked(found) {
 		return out, nil
 	}
-	stmt, err := trust.SignRevocation(m.log().Mesh(), warrenv1.RevocationKind_REVOCATION_KIND_INVITE, found, "revoked", time.Now(), key)
+	stmt, err := trust.SignRevocation(m.visibleLog().Mesh(), warrenv1.RevocationKind_REVOCATION_KIND_INVITE, found, "revoked", time.Now(), key)
 	if err != nil {
 		return nil, err
 	}

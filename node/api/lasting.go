@@ -11,10 +11,12 @@ import (
 	"warren/node/proposer"
 )
 
-// checkLasting says in plain words why a request cannot be for an installer link.
+// checkLasting validates a request for a lasting invite: a link for installers that works until it
+// is revoked.
 func checkLasting(req *warrenv1.CreateInviteRequest) error {
+	isDeviceOrGateway := req.GetRole() == invite.RoleDevice || req.GetRole() == invite.RoleGateway
 	switch {
-	case req.GetOwnerDevice() || req.GetRole() != invite.RoleDevice && req.GetRole() != invite.RoleGateway:
+	case req.GetOwnerDevice() || !isDeviceOrGateway:
 		return fault.New(fault.Invalid, "a lasting link is only for managed devices and gateways").Try("again without --lasting")
 	case req.GetNoApproval():
 		return fault.New(fault.Invalid, "each machine that uses a lasting link needs approval").Try("again without --no-approval, or without --lasting")
@@ -22,22 +24,34 @@ func checkLasting(req *warrenv1.CreateInviteRequest) error {
 	return nil
 }
 
-// sameLasting finds the lasting invite that a technician has made earlier on the terms of want, if
-// it still works. Its secret follows from their key.
-func (m *Member) sameLasting(ctx context.Context, want *warrenv1.Invite, key ed25519.PrivateKey) (id invite.ID, found bool, err error) {
+// findLastingInvite finds a valid lasting invite that key has signed on the same terms as want. Its
+// link can be rebuilt, because the secret is derived from key.
+func (m *Member) findLastingInvite(ctx context.Context, want *warrenv1.Invite, key ed25519.PrivateKey) (id invite.ID, found bool, err error) {
 	ledger, err := m.Proposer.Ledger(ctx, proposer.PendingClaims)
 	if err != nil {
 		return id, false, err
 	}
+
 	log := m.View.Now().Log
 	for _, stmt := range ledger.GetInvites() {
 		inv, err := invite.Read(stmt, log.Mesh())
-		if err == nil && inv.Lasting && !log.InviteRevoked(inv.ID[:]) && !isWithdrawn(ledger, inv.ID) && inv.Role == want.GetRole() &&
-			inv.Site == want.GetSite() && inv.Customer == want.GetCustomer() &&
-			slices.Equal(slices.Sorted(slices.Values(inv.Tags)), slices.Sorted(slices.Values(want.GetTags()))) &&
-			inv.Signer.Equal(key.Public()) && inv.Key.Equal(invite.Key(invite.LastingSecret(key, inv.ID)).Public()) {
+		if err != nil || !inv.Lasting {
+			continue
+		}
+		if log.InviteRevoked(inv.ID[:]) || isWithdrawn(ledger, inv.ID) || !hasSameTerms(inv, want) {
+			continue
+		}
+		if inv.Signer.Equal(key.Public()) && inv.Key.Equal(invite.Key(invite.LastingSecret(key, inv.ID)).Public()) {
 			return inv.ID, true, nil
 		}
 	}
 	return id, false, nil
+}
+
+// hasSameTerms reports whether two invites agree in role, site, customer and tags.
+func hasSameTerms(inv invite.Invite, want *warrenv1.Invite) bool {
+	if inv.Role != want.GetRole() || inv.Site != want.GetSite() || inv.Customer != want.GetCustomer() {
+		return false
+	}
+	return slices.Equal(slices.Sorted(slices.Values(inv.Tags)), slices.Sorted(slices.Values(want.GetTags())))
 }

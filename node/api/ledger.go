@@ -10,12 +10,13 @@ import (
 	"warren/mesh/identity"
 )
 
-// visibleLedger leaves out the invites of hidden customers, and the claims that no other
-// invite has led to.
+// visibleLedger filters a ledger, a controller's list of invites and claims (requests to join). It
+// keeps only the invites of visible customers, and the claims that used those invites.
 func visibleLedger(ledger *warrenv1.LedgerResponse, mesh identity.MeshID, visible policy.Visibility) *warrenv1.LedgerResponse {
 	if visible.All {
 		return ledger
 	}
+
 	out := &warrenv1.LedgerResponse{Revision: ledger.GetRevision()}
 	shown := map[string]bool{}
 	for _, stmt := range ledger.GetInvites() {
@@ -24,6 +25,7 @@ func visibleLedger(ledger *warrenv1.LedgerResponse, mesh identity.MeshID, visibl
 			shown[string(inv.ID[:])] = true
 		}
 	}
+
 	out.Withdrawn = slices.DeleteFunc(slices.Clone(ledger.GetWithdrawn()), func(id []byte) bool { return !shown[string(id)] })
 	for _, c := range ledger.GetClaims() {
 		var claim warrenv1.Claim
@@ -34,7 +36,7 @@ func visibleLedger(ledger *warrenv1.LedgerResponse, mesh identity.MeshID, visibl
 	return out
 }
 
-// isWithdrawn tells that an inviter who is no admin has revoked their invite.
+// isWithdrawn reports whether an inviter who is not an admin has revoked their own invite.
 func isWithdrawn(ledger *warrenv1.LedgerResponse, id invite.ID) bool {
 	return slices.ContainsFunc(ledger.GetWithdrawn(), func(other []byte) bool { return bytes.Equal(other, id[:]) })
 }

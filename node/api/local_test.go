@@ -171,10 +171,10 @@ func TestLimits(t *testing.T) {
 	mux.Start()
 	defer mux.Close()
 	c := warrenv1connect.NewPolicyServiceClient(rpc.Client(&http.Client{Transport: renamed{}}, mux.URL))
-	_, err := c.Apply(t.Context(), &warrenv1.ApplyPolicyRequest{Policy: make([]byte, maxLocal+1)})
+	_, err := c.Apply(t.Context(), &warrenv1.ApplyPolicyRequest{Policy: make([]byte, maxLocalMessage+1)})
 	var e *connect.Error
 	if !errors.As(err, &e) || e.Code() != connect.CodeResourceExhausted {
-		t.Errorf("a message of %d bytes: %v", maxLocal+1, err)
+		t.Errorf("a message of %d bytes: %v", maxLocalMessage+1, err)
 	}
 }
 

@@ -15,26 +15,31 @@ import (
 	"warren/node/records"
 )
 
-// SetMandate implements PolicyService.
+// SetMandate gives or withdraws a mandate: an admin's signed record that makes a technician the
+// manager of one customer, who may approve and change that customer's devices. It implements
+// PolicyService.
 func (s policyService) SetMandate(ctx context.Context, req *warrenv1.SetMandateRequest) (*warrenv1.SetMandateResponse, error) {
 	m := memberOf(ctx)
 	_, key, err := m.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	now := m.View.Now()
 	t, known := now.Log.TechnicianByName(req.GetTechnician())
 	if !known || t.Revoked {
 		return nil, fault.New(fault.NotFound, "no technician %.70q in this mesh", req.GetTechnician()).Try("warren technicians")
 	}
-	mandate, held := t.Mandate(req.GetMandate().GetCustomer())
+
+	mandate, hasMandate := t.Mandate(req.GetMandate().GetCustomer())
 	if !req.GetWithdraw() {
 		if mandate, err = m.draftMandate(ctx, req.GetMandate()); err != nil {
 			return nil, err
 		}
-	} else if !held {
+	} else if !hasMandate {
 		return nil, fault.New(fault.NotFound, "%s does not manage a customer with the code %.70q", t.Name, req.GetMandate().GetCustomer()).Try("warren technicians")
 	}
+
 	record := records.MandateRecord(t, mandate, now.Policy)
 	record.Withdrawn = req.GetWithdraw()
 	sign := func(log *trust.Log) ([]*warrenv1.Statement, error) { return records.SignMandates(log, key, record) }
@@ -44,6 +49,7 @@ func (s policyService) SetMandate(ctx context.Context, req *warrenv1.SetMandateR
 	if err := m.Records.GateFormat(ctx, command.ProvidersSince, "a customer can have a manager"); err != nil {
 		return nil, err
 	}
+
 	out := &warrenv1.SetMandateResponse{Mandate: mandateMessage(mandate)}
 	if !req.GetWithdraw() {
 		members, _ := policy.Members(now.Log, time.Now())
@@ -51,13 +57,15 @@ func (s policyService) SetMandate(ctx context.Context, req *warrenv1.SetMandateR
 		out.Opens = now.Policy.Opens(mandate, members)
 		out.NeedsGrant = !hasGrantOn(now.Policy, members, t.Name, mandate.Customer)
 	}
+
 	if req.GetDryRun() {
 		return out, nil
 	}
 	return out, m.Records.Append(ctx, sign)
 }
 
-// draftMandate spells the customer, tags and sites that an admin has typed as records do.
+// draftMandate normalises the customer, tags and sites that an admin has typed to their form in
+// records.
 func (m *Member) draftMandate(ctx context.Context, typed *warrenv1.Mandate) (mandate trust.Mandate, err error) {
 	if mandate.Customer, err = m.Records.Customer(ctx, typed.GetCustomer()); err != nil {
 		return mandate, err
@@ -65,6 +73,7 @@ func (m *Member) draftMandate(ctx context.Context, typed *warrenv1.Mandate) (man
 	if !m.View.Now().Policy.Declares(mandate.Customer) {
 		return mandate, fault.New(fault.Conflict, "%s is only a label of machines, and a manager needs a customer", mandate.Customer).Try("warren customers add %s", mandate.Customer)
 	}
+
 	for _, word := range typed.GetSites() {
 		site, _, err := m.Records.Place(ctx, word, mandate.Customer)
 		if err != nil {
@@ -74,6 +83,7 @@ func (m *Member) draftMandate(ctx context.Context, typed *warrenv1.Mandate) (man
 			mandate.Sites = append(mandate.Sites, site)
 		}
 	}
+
 	for _, word := range typed.GetTags() {
 		if tag := strings.TrimPrefix(word, "tag:"); tag != "" && !slices.Contains(mandate.Tags, tag) {
 			mandate.Tags = append(mandate.Tags, tag)
@@ -82,17 +92,18 @@ func (m *Member) draftMandate(ctx context.Context, typed *warrenv1.Mandate) (man
 	return mandate, records.CheckWords("", mandate.Tags)
 }
 
-// hasGrantOn tells whether a technician has a verb on a machine of a customer, or would on a new one.
+// hasGrantOn reports whether the policy gives a technician access to a machine of the customer, or
+// would give it to a new one.
 func hasGrantOn(p *policy.Policy, members policy.Directory, technician, code string) bool {
 	members.Devices = append(slices.Clip(members.Devices), policy.Device{Roles: []string{trust.RoleDevice}, Customer: code})
 	readable := policy.Compile(p, members).Readable(technician)
 	return slices.ContainsFunc(readable, func(d *policy.Device) bool { return identity.SameCustomer(d.Customer, code) })
 }
 
-// outsideMandates tells that a manager could not approve the machines of an invite.
+// outsideMandates reports whether t is a manager who could not approve the machines that use inv.
 func outsideMandates(t trust.Technician, inv *warrenv1.Invite) bool {
-	mandate, held := t.Mandate(inv.GetCustomer())
-	return len(t.Mandates) > 0 && (!held || mandate.CheckLabels(inv.GetTags(), inv.GetSite()) != nil)
+	mandate, hasMandate := t.Mandate(inv.GetCustomer())
+	return len(t.Mandates) > 0 && (!hasMandate || mandate.CheckLabels(inv.GetTags(), inv.GetSite()) != nil)
 }
 
 func mandateMessage(m trust.Mandate) *warrenv1.Mandate {
@@ -106,13 +117,14 @@ func mandatesOf(t trust.Technician) (out []*warrenv1.Mandate) {
 	return out
 }
 
-// newlyAssignable warns of the grants in a policy that the one in force lacks, and that name what
-// a manager can assign. p is the parsed text.
+// newlyAssignable returns warnings about the new grants in text that select by labels that a
+// manager can assign. p is the parsed text.
 func (s shownPolicy) newlyAssignable(p *policy.Policy, text []byte) (warnings []string) {
 	managers := slices.DeleteFunc(s.log.Technicians(), func(t trust.Technician) bool { return len(t.Mandates) == 0 })
 	if len(managers) == 0 {
 		return nil
 	}
+
 	inForce := policy.GrantTexts(s.text)
 	for i, grant := range policy.GrantTexts(text) {
 		if !slices.Contains(inForce, grant) {
@@ -122,9 +134,10 @@ func (s shownPolicy) newlyAssignable(p *policy.Policy, text []byte) (warnings []
 	return warnings
 }
 
-// takesNoName refuses a manager's change that gives a name which is taken by now. The log judges a change
-// by the entry that it was signed on, and would take the name from both machines.
-func takesNoName(log *trust.Log, c command.Command) error {
+// checkNamesStillFree refuses a manager's change that assigns a name that has been taken since the
+// change was signed. The log validates a change against the entry that it was signed on, and would
+// end up taking the name away from both machines.
+func checkNamesStillFree(log *trust.Log, c command.Command) error {
 	body, _ := c.Body.(*warrenv1.MembersChanged)
 	for _, s := range body.GetChanges() {
 		var change warrenv1.Change

@@ -49,11 +49,11 @@ func TestAControllerRefusesANameThatWasTakenSince(t *testing.T) {
 	rename, _ := trust.SignChange(w.Log().DraftChange(time.Now(), &warrenv1.MemberChange{Name: new("backup-acme")}), jo.Signer())
 	c, _ := command.New(&warrenv1.MembersChanged{Changes: []*warrenv1.Statement{rename}})
 	service := &ControllerService{View: w.View}
-	if err := service.mayOrder(peertls.Peer{ID: laptop.ID}, c); err != nil {
+	if err := service.checkMayPropose(peertls.Peer{ID: laptop.ID}, c); err != nil {
 		t.Error(err)
 	}
 	w.Device("backup-acme", "backup")
-	if err := service.mayOrder(peertls.Peer{ID: laptop.ID}, c); fault.KindOf(err) != fault.Conflict {
+	if err := service.checkMayPropose(peertls.Peer{ID: laptop.ID}, c); fault.KindOf(err) != fault.Conflict {
 		t.Errorf("once the name is taken: %v", err)
 	}
 }

@@ -22,29 +22,30 @@ import (
 	"warren/node/records"
 )
 
-// meaningService answers questions about policies, from what this machine
-// holds.
+// meaningService explains what a policy allows, using this machine's own view.
 type meaningService struct{}
 
-// Explain implements MeaningService.
+// Explain says whether the policy allows one access, and why. It implements MeaningService.
 func (s meaningService) Explain(ctx context.Context, req *warrenv1.ExplainRequest) (*warrenv1.ExplainResponse, error) {
 	m := memberOf(ctx)
 	shown := m.shownPolicy(ctx)
 	if shown.rules == nil {
-		return &warrenv1.ExplainResponse{Reasons: []string{noPolicy(shown.err)}}, nil
+		return &warrenv1.ExplainResponse{Reasons: []string{noPolicyReason(shown.err)}}, nil
 	}
-	if err := (names{shown.log}).swapped(req); err != nil {
+
+	if err := (nameResolver{shown.log}).checkArgumentOrder(req); err != nil {
 		return nil, err
 	}
-	src, gone := names{shown.log}.source(req.GetSrc())
-	dst, lost := names{shown.log}.target(req.GetDst())
+	src, denials := nameResolver{shown.log}.resolveSrc(req.GetSrc())
+	dst, dstDenials := nameResolver{shown.log}.resolveDst(req.GetDst())
 	q, err := policy.ParseQuestion(src, dst, req.GetVerb(), req.GetUser())
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err).Try("warren policy explain --help")
 	}
-	if gone = slices.Concat(gone, lost); len(gone) > 0 {
-		return &warrenv1.ExplainResponse{Reasons: gone}, nil
+	if denials = slices.Concat(denials, dstDenials); len(denials) > 0 {
+		return &warrenv1.ExplainResponse{Reasons: denials}, nil
 	}
+
 	members := shown.members
 	if answer := shown.explainSource(q); answer != nil {
 		return answer, nil
@@ -56,8 +57,9 @@ func (s meaningService) Explain(ctx context.Context, req *warrenv1.ExplainReques
 		if near, ok := shown.rules.Near(who, members); ok {
 			return nil, fault.New(fault.NotFound, "nothing belongs to %s", who).Try("%s", near)
 		}
-		return nil, names{shown.log}.unknown(who)
+		return nil, nameResolver{shown.log}.unknownSelectorError(who)
 	}
+
 	for _, relay := range m.Plan().Mesh.Relays {
 		q.Relays = append(q.Relays, relay.ID)
 	}
@@ -69,42 +71,46 @@ func (s meaningService) Explain(ctx context.Context, req *warrenv1.ExplainReques
 	return out, nil
 }
 
-// explainSource answers a question about one technician and a source. It gives nil for others.
+// explainSource answers a question about one technician's access to an agentless source. It returns
+// nil for any other question.
 func (s shownPolicy) explainSource(q policy.Question) *warrenv1.ExplainResponse {
 	t, isPerson := s.log.TechnicianByName(q.Src.Name)
-	if !isPerson || q.Src.Kind != policy.Name || q.Dst.Kind != policy.Name || s.members.Selects(q.Dst) {
+	bothAreNames := q.Src.Kind == policy.Name && q.Dst.Kind == policy.Name
+	if !isPerson || !bothAreNames || s.members.Selects(q.Dst) {
 		return nil
 	}
 	at := slices.IndexFunc(s.sources(), func(source policy.Source) bool { return source.GetName() == q.Dst.Name })
 	if at < 0 {
 		return nil
 	}
+
 	out := &warrenv1.ExplainResponse{}
-	say := func(format string, args ...any) { out.Reasons = append(out.Reasons, fmt.Sprintf(format, args...)) }
+	addReason := func(format string, args ...any) { out.Reasons = append(out.Reasons, fmt.Sprintf(format, args...)) }
 	for _, i := range s.rules.GrantsOnSource(s.log, t, s.sources()[at], time.Now()) {
 		if g := &s.rules.Grants[i]; slices.Contains(g.Verbs, q.Verb) {
 			out.Allowed = true
 			out.Grants = append(out.Grants, grantLine(g, s.grantText(i)))
-			say("grant %d (line %d) gives %s %s on the source %s", i+1, g.Line, t.Name, q.Verb, q.Dst)
+			addReason("grant %d (line %d) gives %s %s on the source %s", i+1, g.Line, t.Name, q.Verb, q.Dst)
 		}
 	}
+
 	switch {
 	case q.Verb == "":
-		say(`%s is a source, to which "ip" does not apply`, q.Dst)
+		addReason(`%s is a source, to which "ip" does not apply`, q.Dst)
 		return out
 	case out.GetAllowed():
 	case t.Admin:
 		out.Allowed = true
-		say("%s is an admin, and needs no grant on a source", t.Name)
+		addReason("%s is an admin, and needs no grant on a source", t.Name)
 	default:
 		out.Missing = policy.NewGrant([]string{t.Name}, []string{q.Dst.Name}, []string{string(q.Verb)}, nil)
-		say("no grant gives %s %s on the source %s", t.Name, q.Verb, q.Dst)
+		addReason("no grant gives %s %s on the source %s", t.Name, q.Verb, q.Dst)
 	}
-	say("a source has no sessions: any verb but ping reads its devices, and run also acts on them")
+	addReason("a source has no sessions: any verb but ping reads its devices, and run also acts on them")
 	return out
 }
 
-// checkAddress refuses an address that no site has, or several. Other words pass.
+// checkAddress refuses an IP address that exists in no site, or in several. Any other word passes.
 func checkAddress(members policy.Directory, word string) error {
 	a, _ := netip.ParseAddr(word)
 	if !a.IsValid() {
@@ -121,15 +127,15 @@ func checkAddress(members policy.Directory, word string) error {
 	}
 }
 
-func noPolicy(err error) string {
+func noPolicyReason(err error) string {
 	if err != nil {
 		return fmt.Sprintf("%v; until then nothing is allowed", err)
 	}
 	return "there is no policy, so nothing is allowed"
 }
 
-// unknown says that a selector means nobody.
-func (n names) unknown(s policy.Selector) error {
+// unknownSelectorError returns the error for a selector that matches nothing.
+func (n nameResolver) unknownSelectorError(s policy.Selector) error {
 	switch s.Kind {
 	case policy.InGroup:
 		return fault.New(fault.NotFound, "the policy has no %s", s).Try("warren policy show")
@@ -141,6 +147,7 @@ func (n names) unknown(s policy.Selector) error {
 		return fault.New(fault.NotFound, "nothing belongs to %s", s).Try("warren devices --count-by site")
 	case policy.Name, policy.Everyone, policy.InRole:
 	}
+
 	if strings.Contains(s.Name, ".") {
 		return fault.New(fault.NotFound, "there is no adopted host called %q", s.Name).Try("warren gateway hosts")
 	}
@@ -150,24 +157,27 @@ func (n names) unknown(s policy.Selector) error {
 	return fault.New(fault.NotFound, "there is no technician or device called %q", s.Name).Try("warren technicians, warren devices")
 }
 
-// swapped refuses a question that has the machine before the person.
-func (n names) swapped(req *warrenv1.ExplainRequest) error {
+// checkArgumentOrder refuses a question that names the machine before the technician.
+func (n nameResolver) checkArgumentOrder(req *warrenv1.ExplainRequest) error {
 	person, isPerson := n.log.TechnicianByName(req.GetDst())
-	_, both := n.log.TechnicianByName(req.GetSrc())
+	_, srcIsPerson := n.log.TechnicianByName(req.GetSrc())
 	machine, err := directory.Find(n.log, req.GetSrc())
-	if _, notMachine := directory.Find(n.log, req.GetDst()); !isPerson || both || err != nil || notMachine == nil {
+	_, dstErr := directory.Find(n.log, req.GetDst())
+	srcIsOnlyMachine := err == nil && !srcIsPerson
+	dstIsOnlyPerson := isPerson && dstErr != nil
+	if !srcIsOnlyMachine || !dstIsOnlyPerson {
 		return nil
 	}
 	return fault.New(fault.NotFound, "%s is a technician, and %s a machine: the technician comes first", person.Name, machine.Name).
 		Try("warren policy explain %s %s %s", person.Name, machine.Name, req.GetVerb())
 }
 
-// names finds what people call machines and each other.
-type names struct{ log trust.Shown }
+// nameResolver turns the names that users type for machines and technicians into policy selectors.
+type nameResolver struct{ log trust.Shown }
 
-// source gives the selector that word means, and why nothing it names may do
-// anything any more.
-func (n names) source(word string) (selector string, gone []string) {
+// resolveSrc returns the selector for word, a technician or a machine. If that member has lost all
+// access, for example by revocation or expiry, denials has the reasons.
+func (n nameResolver) resolveSrc(word string) (selector string, denials []string) {
 	var last *trust.Technician
 	for _, t := range n.log.Technicians() {
 		if t.Name == word {
@@ -177,9 +187,10 @@ func (n names) source(word string) (selector string, gone []string) {
 			}
 		}
 	}
+
 	switch {
 	case last == nil:
-		return n.target(word)
+		return n.resolveDst(word)
 	case last.Revoked:
 		return word, []string{fmt.Sprintf("technician %s was revoked", word)}
 	case !last.NotAfter.IsZero() && !time.Now().Before(last.NotAfter):
@@ -188,8 +199,8 @@ func (n names) source(word string) (selector string, gone []string) {
 	return word, nil
 }
 
-// target is source for what can only be a machine.
-func (n names) target(word string) (selector string, gone []string) {
+// resolveDst is like resolveSrc, for a word that cannot be a technician.
+func (n nameResolver) resolveDst(word string) (selector string, denials []string) {
 	d, err := directory.Find(n.log, word)
 	if err != nil {
 		if word = strings.TrimSpace(word); strings.Contains(word, ".") {
@@ -197,35 +208,38 @@ func (n names) target(word string) (selector string, gone []string) {
 		}
 		return word, nil // a selector, a resource, or a name that only the policy knows
 	}
+
 	members, _ := policy.Members(n.log, time.Now())
 	switch {
 	case d.Revoked:
-		gone = []string{fmt.Sprintf("device %s was revoked", d.Name)}
+		denials = []string{fmt.Sprintf("device %s was revoked", d.Name)}
 	case !slices.ContainsFunc(members.Devices, func(m policy.Device) bool { return m.ID == d.ID }):
-		gone = []string{fmt.Sprintf("the membership of device %s has expired or not begun", d.Name)}
+		denials = []string{fmt.Sprintf("the membership of device %s has expired or not begun", d.Name)}
 		if d.Client != nil {
-			gone = []string{fmt.Sprintf("client %s has expired, or has lost its gateway", d.Name)}
+			denials = []string{fmt.Sprintf("client %s has expired, or has lost its gateway", d.Name)}
 		}
 		if members.Clock.Behind() {
-			gone = append(gone, "this machine's clock is before its trust log, which stops all access that has an end")
+			denials = append(denials, "this machine's clock is before its trust log, which stops all access that has an end")
 		}
 	}
-	return d.Name, gone
+	return d.Name, denials
 }
 
 // Compare implements MeaningService.
 func (s meaningService) Compare(ctx context.Context, req *warrenv1.CompareRequest) (*warrenv1.CompareResponse, error) {
 	shown := memberOf(ctx).shownPolicy(ctx)
-	text, p, _, err := shown.read(req.GetPolicy())
+	text, p, _, err := shown.parseReplacement(req.GetPolicy())
 	if err != nil {
 		return nil, err
 	}
+
 	before := shown.rules
-	if shown.confined { // their file can only have come from the excerpt
+	if shown.confined { // the caller sees only an excerpt, so their file must be based on it
 		if before, err = policy.Parse(shown.text); err != nil {
 			return nil, err
 		}
 	}
+
 	diff := policy.Compare(before, p, shown.members)
 	onSources := policy.CompareSources(before, p, shown.log, shown.sources(), time.Now())
 	diff.Allowed = append(diff.Allowed, onSources.Allowed...)
@@ -240,27 +254,30 @@ func (s meaningService) Compare(ctx context.Context, req *warrenv1.CompareReques
 // History implements MeaningService.
 func (s meaningService) History(ctx context.Context, _ *warrenv1.HistoryRequest) (*warrenv1.HistoryResponse, error) {
 	m := memberOf(ctx)
-	return &warrenv1.HistoryResponse{Revisions: history(m.View.Now().Log, m.log())}, nil
+	return &warrenv1.HistoryResponse{Revisions: policyHistory(m.View.Now().Log, m.visibleLog())}, nil
 }
 
-// history is every policy the log names, the newest first, with the authors who may be shown.
-func history(log *trust.Log, shown trust.Shown) []*warrenv1.PolicyRevision {
+// policyHistory returns every policy revision in log, newest first. It names only the authors in
+// shown.
+func policyHistory(log *trust.Log, shown trust.Shown) []*warrenv1.PolicyRevision {
 	var out []*warrenv1.PolicyRevision
 	for s := range log.Stream(0) {
 		var e warrenv1.Entry
 		if proto.Unmarshal(s.GetPayload(), &e) != nil || e.GetPolicy() == nil {
 			continue
 		}
-		one := &warrenv1.PolicyRevision{
+
+		revision := &warrenv1.PolicyRevision{
 			Revision: e.GetPolicy().GetRevision(), Time: e.GetTime(), Hash: hex.EncodeToString(e.GetPolicy().GetHash()),
 		}
 		for _, sig := range s.GetSignatures() {
 			if t, ok := shown.Technician(sig.GetKey()); ok {
-				one.Authors = append(one.Authors, t.Name)
+				revision.Authors = append(revision.Authors, t.Name)
 			}
 		}
-		out = append(out, one)
+		out = append(out, revision)
 	}
+
 	slices.Reverse(out)
 	return out
 }

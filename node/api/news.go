@@ -10,34 +10,34 @@ import (
 	"warren/node/view"
 )
 
-// What peers may ask of each other's View: who follows the gossip asks once a
-// change, and whoever was away for long gets all in one answer.
+// Limits on peers' requests for updates. They can be low, because a peer that follows the gossip
+// asks once per change, and a peer that was away for long gets everything in one response.
 const (
-	newerPerSecond = 1
-	newerAtOnce    = 8
-	newerTogether  = 4
-	newerWait      = 0 // the caller can ask another peer
+	newerPerSecond   = 1
+	newerBurst       = 8
+	newerConcurrency = 4
+	newerWait        = 0 // the caller can ask another peer
 )
 
-// NewsService answers members inside the overlay that hold less of the log,
-// the policy or the revocations than this machine.
+// NewsService serves updates to peers inside the overlay whose trust log, policy or revocations are
+// behind this machine's.
 type NewsService struct {
-	// Facts are those that a peer is given, and Visited answers a technician's machine.
+	// Facts returns the keys and endpoints to pass on to a peer. Visited handles Visit.
 	Facts   func() []*warrenv1.Statement
 	Visited func(news *warrenv1.View) (*warrenv1.VisitResponse, error)
 
 	view   *view.Cache
 	absent func() []gossip.Absentee
 	rates  *Rates
-	busy   chan struct{}
+	slots  chan struct{}
 }
 
-// NewNewsService serves what v holds, and what absent machines have last said.
+// NewNewsService serves the state in v, and the last gossip metadata of the absent machines.
 func NewNewsService(v *view.Cache, absent func() []gossip.Absentee) NewsService {
-	return NewsService{Facts: v.Facts().All, view: v, absent: absent, rates: newRates(newerPerSecond, newerAtOnce, newerWait), busy: make(chan struct{}, newerTogether)}
+	return NewsService{Facts: v.Facts().All, view: v, absent: absent, rates: newRates(newerPerSecond, newerBurst, newerWait), slots: make(chan struct{}, newerConcurrency)}
 }
 
-// Newer implements NewsService.
+// Newer returns the state that is newer than the caller's position. It implements NewsService.
 func (s NewsService) Newer(ctx context.Context, req *warrenv1.NewerRequest) (*warrenv1.View, error) {
 	p, err := caller.Peer(ctx)
 	if err != nil {
@@ -46,12 +46,14 @@ func (s NewsService) Newer(ctx context.Context, req *warrenv1.NewerRequest) (*wa
 	if err := s.rates.Allow(ctx, p.ID); err != nil {
 		return nil, err
 	}
+
 	select {
-	case s.busy <- struct{}{}:
-		defer func() { <-s.busy }()
+	case s.slots <- struct{}{}:
+		defer func() { <-s.slots }()
 	default:
 		return nil, fault.New(fault.Unavailable, "too many requests at once").Try("another peer")
 	}
+
 	if mesh := s.view.Now().Log.Mesh(); string(req.GetMesh()) != string(mesh[:]) {
 		return nil, fault.New(fault.Invalid, "this machine is in another mesh")
 	}
@@ -60,8 +62,9 @@ func (s NewsService) Newer(ctx context.Context, req *warrenv1.NewerRequest) (*wa
 	return v, nil
 }
 
-// Absent implements NewsService. It answers controllers, and technicians' machines about the
-// customers that their technician may see.
+// Absent returns the offline machines' last gossip metadata, if it is newer than the caller's. It
+// serves controllers, and technicians' machines for the customers that they may see. It implements
+// NewsService.
 func (s NewsService) Absent(ctx context.Context, req *warrenv1.AbsentRequest) (*warrenv1.AbsentResponse, error) {
 	p, err := caller.Peer(ctx)
 	if err != nil {
@@ -70,6 +73,7 @@ func (s NewsService) Absent(ctx context.Context, req *warrenv1.AbsentRequest) (*
 	if err := s.rates.Allow(ctx, p.ID); err != nil {
 		return nil, err
 	}
+
 	log := s.view.Now().Log
 	visible := log.Unfiltered()
 	if !log.IsController(p.ID) {
@@ -79,13 +83,15 @@ func (s NewsService) Absent(ctx context.Context, req *warrenv1.AbsentRequest) (*
 		}
 		visible = log.Only(s.view.Visible(p.ID, t.Name))
 	}
-	held := make(map[string]uint64, len(req.GetMachines()))
+
+	callerCounters := make(map[string]uint64, len(req.GetMachines()))
 	for _, m := range req.GetMachines() {
-		held[string(m.GetNode())] = m.GetCounter()
+		callerCounters[string(m.GetNode())] = m.GetCounter()
 	}
+
 	out := &warrenv1.AbsentResponse{}
 	for _, a := range s.absent() {
-		if counter, asked := held[string(a.ID[:])]; !asked || a.Counter <= counter {
+		if counter, asked := callerCounters[string(a.ID[:])]; !asked || a.Counter <= counter {
 			continue
 		}
 		if _, shown := visible.Device(a.ID); shown {
@@ -95,7 +101,8 @@ func (s NewsService) Absent(ctx context.Context, req *warrenv1.AbsentRequest) (*
 	return out, nil
 }
 
-// Visit implements NewsService.
+// Visit exchanges updates and presence with a technician's machine, which links the gossip pools of
+// a large mesh. It implements NewsService.
 func (s NewsService) Visit(ctx context.Context, req *warrenv1.VisitRequest) (*warrenv1.VisitResponse, error) {
 	p, err := caller.Peer(ctx)
 	if err != nil {

@@ -86,7 +86,7 @@ func TestNewerIsForPeersAndNotForEver(t *testing.T) {
 		t.Errorf("another mesh: %v", err)
 	}
 	refused := 0
-	for range 3 * newerAtOnce {
+	for range 3 * newerBurst {
 		if _, err := s.Newer(from(t.Context(), cam.ID), w.lacks()); fault.KindOf(err) == fault.Unavailable {
 			refused++
 		} else if err != nil {
@@ -99,11 +99,11 @@ func TestNewerIsForPeersAndNotForEver(t *testing.T) {
 	if _, err := s.Newer(from(t.Context(), box.ID), w.lacks()); err != nil {
 		t.Errorf("another peer is refused with it: %v", err)
 	}
-	for range newerTogether {
-		s.busy <- struct{}{}
+	for range newerConcurrency {
+		s.slots <- struct{}{}
 	}
 	if _, err := s.Newer(from(t.Context(), box.ID), w.lacks()); fault.KindOf(err) != fault.Unavailable {
-		t.Errorf("with %d at work already: %v", newerTogether, err)
+		t.Errorf("with %d at work already: %v", newerConcurrency, err)
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 	"warren/node/view"
 )
 
-// Controller is what this machine knows of one.
+// Controller is the state of one controller, as this machine sees it.
 type Controller struct {
 	ID        identity.NodeID
 	Voter     bool
@@ -30,7 +30,7 @@ type Controller struct {
 	Reachable bool
 }
 
-// Member is a node that is a member, as the kernel's handlers use it. It is immutable.
+// Member gives the core's handlers access to a node that has joined a mesh. It is immutable.
 type Member struct {
 	Self     identity.NodeID
 	Files    statedir.Files
@@ -48,32 +48,34 @@ type Member struct {
 
 	SharedReads *SharedReads
 	Audit       Audit
-	// Controllers tells how the controllers are, as seen from here.
+	// Controllers returns the state of each controller.
 	Controllers func(ctx context.Context) []Controller
-	// Contact is when a controller was heard last; zero is not since the start.
+	// Contact returns when a controller last responded, or zero if none has since the start.
 	Contact func() time.Time
 	// Clocks asks controllers and peers for the time.
 	Clocks func(ctx context.Context) []Clock
-	// Backup gives what a controller's backup is made of.
+	// Backup returns a controller's state for a backup. stale is set if there is no leader.
 	Backup func(ctx context.Context) (part []byte, stale bool, err error)
-	// AwaitCatchUp waits while a controller that has just started may get a newer policy from its members. It may be nil.
+	// AwaitCatchUp waits while a controller that has just started may get a newer policy from its
+	// members. It may be nil.
 	AwaitCatchUp func(ctx context.Context)
 	// ExamineFeatures runs the checks that features add to warren doctor.
 	ExamineFeatures func(ctx context.Context) []*warrenv1.Finding
-	// LogFormat is the format of this controller's log. It may be nil.
+	// LogFormat returns the format of this controller's log. It may be nil.
 	LogFormat func() uint32
-	// Problems are what the parts of the node find wrong just now.
+	// Problems polls the parts of the node for their current problems.
 	Problems func() []problem.Problem
 	Log      *slog.Logger
 	// Retention is the clock by which ended grants are removed. Without it they stay.
 	Retention *steady.Clock
 }
 
-// Gossip is how this machine tells its peers.
+// Gossip sends signed statements to this machine's peers.
 type Gossip interface {
-	// Say spreads a statement, and does not wait for that.
+	// Say broadcasts a statement without waiting for its delivery.
 	Say(*warrenv1.Statement)
 }
 
-// log is the trust log in force, without the customers that are hidden here. Admins have all of it.
-func (m *Member) log() trust.Shown { return m.View.Shown(m.Self) }
+// visibleLog returns the current trust log without the customers that are hidden on this machine.
+// Admins see all of it.
+func (m *Member) visibleLog() trust.Shown { return m.View.Shown(m.Self) }

@@ -10,13 +10,14 @@ import (
 	"warren/node/problem"
 )
 
-// older names the machines that hold a feature back, for those who can update
-// them.
-func (m *Member) older() []problem.Problem {
-	log := m.log()
+// outdatedVersionProblems names the machines whose old version of warren blocks a feature. It
+// returns at most one problem, and only on technicians' machines and controllers.
+func (m *Member) outdatedVersionProblems() []problem.Problem {
+	log := m.visibleLog()
 	if t, ok := log.TechnicianOfNode(m.Self); (!ok || t.Revoked) && !log.IsController(m.Self) {
 		return nil
 	}
+
 	if names := m.lockedOut(); len(names) > 0 {
 		return []problem.Problem{{
 			Code: problem.LockedOut, Severity: problem.Critical, Args: []string{strings.Join(names, ", ")},
@@ -24,6 +25,7 @@ func (m *Member) older() []problem.Problem {
 			Hint:    "install the current version on " + names[0] + " without warren's help",
 		}}
 	}
+
 	if names := m.View.Older(true); len(names) > 0 {
 		return []problem.Problem{{
 			Code: problem.OlderControllers, Severity: problem.Info, Args: []string{strings.Join(names, ", ")},
@@ -31,6 +33,7 @@ func (m *Member) older() []problem.Problem {
 			Hint:    "upgrade " + names[0],
 		}}
 	}
+
 	hidden := func(name string) bool {
 		_, shown := log.DeviceByName(name)
 		return !shown
@@ -47,6 +50,7 @@ func (m *Member) older() []problem.Problem {
 			Hint:    "upgrade " + names[0],
 		}}
 	}
+
 	if names := m.View.ControllersBefore(command.DocumentChanged.Format()); len(names) > 0 {
 		return []problem.Problem{{
 			Code: problem.OlderMonitoring, Severity: problem.Info, Args: []string{strings.Join(names, ", ")},
@@ -54,6 +58,7 @@ func (m *Member) older() []problem.Problem {
 			Hint:    "upgrade " + names[0],
 		}}
 	}
+
 	if names := m.View.ControllersBefore(command.JobsSince); len(names) > 0 {
 		return []problem.Problem{{
 			Code: problem.OlderJobs, Severity: problem.Info, Args: []string{strings.Join(names, ", ")},
@@ -64,22 +69,25 @@ func (m *Member) older() []problem.Problem {
 	return nil
 }
 
-// lockedOut names the machines that went back to a version that the mesh has left behind.
+// lockedOut returns the machines that were downgraded to a version that cannot read the mesh's
+// state.
 func (m *Member) lockedOut() []string {
 	needs := m.View.Now().Needs()
 	if needs == 0 {
 		return nil
 	}
+
 	older, _ := m.View.Unready(needs, m.Self)
 	return slices.DeleteFunc(older, func(name string) bool {
-		_, shown := m.log().DeviceByName(name)
+		_, shown := m.visibleLog().DeviceByName(name)
 		return !shown
 	})
 }
 
-// holdsBackStorage refuses storage settings, as a controller shows them, that an older one could not
-// read. It would send no samples while it leads.
-func (m *Member) holdsBackStorage(shown string) error {
+// checkStorageSupported refuses to make a remote storage primary while an older controller could
+// not read that setting, and so would send no samples while it leads. shown is the settings as a
+// controller formats them.
+func (m *Member) checkStorageSupported(shown string) error {
 	older := m.View.ControllersBefore(command.PoolsSince)
 	if len(older) == 0 || !strings.Contains(shown, "\n  primary: true\n") {
 		return nil

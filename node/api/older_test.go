@@ -17,14 +17,14 @@ func TestDocumentsNameTheOlderController(t *testing.T) {
 	w := newWorld(t)
 	w.WithDocuments("search", "tills")
 	w.View.Heard(w.Device("cam", "cam").ID, 4, time.Now())
-	if found := w.member().older(); found != nil {
+	if found := w.member().outdatedVersionProblems(); found != nil {
 		t.Errorf("a device is named: %v", found)
 	}
 	w.View.Heard(w.Self, 4, time.Now())
 	w.Refuse(state.ErrEarly)
 	_, err := w.Host.Documents.Put(caller.As(t.Context(), 0), "search", "tills", nil)
-	if fault.KindOf(err) != fault.Unavailable || !strings.HasSuffix(err.Error(), "but hub runs an older one") || len(w.member().older()) != 1 {
-		t.Errorf("%v; problems %v", err, w.member().older())
+	if fault.KindOf(err) != fault.Unavailable || !strings.HasSuffix(err.Error(), "but hub runs an older one") || len(w.member().outdatedVersionProblems()) != 1 {
+		t.Errorf("%v; problems %v", err, w.member().outdatedVersionProblems())
 	}
 }
 
@@ -33,7 +33,7 @@ func TestJobsNameTheOlderController(t *testing.T) {
 	w := newWorld(t)
 	w.WithDocuments("search", "tills")
 	w.View.Heard(w.Device("cam", "cam").ID, command.JobsSince-1, time.Now())
-	if found := w.member().older(); found != nil {
+	if found := w.member().outdatedVersionProblems(); found != nil {
 		t.Errorf("a device is named: %v", found)
 	}
 	w.View.Heard(w.Self, command.JobsSince-1, time.Now())
@@ -43,7 +43,7 @@ func TestJobsNameTheOlderController(t *testing.T) {
 			t.Errorf("a %s: %v", kind, err)
 		}
 	}
-	if found := w.member().older(); len(found) != 1 || found[0].Code != problem.OlderJobs {
+	if found := w.member().outdatedVersionProblems(); len(found) != 1 || found[0].Code != problem.OlderJobs {
 		t.Errorf("the problems are %v", found)
 	}
 	if _, err := w.Host.Documents.Put(caller.As(t.Context(), 0), "search", "tills", nil); err != nil {
@@ -54,17 +54,17 @@ func TestJobsNameTheOlderController(t *testing.T) {
 func TestAPrimaryStorageWaitsForOlderControllers(t *testing.T) {
 	t.Parallel()
 	w, _, _ := editing(t)
-	m, _ := w.local.joined()
+	m, _ := w.local.joinedMember()
 	const plain, primary = "remote:\n  write: http://a.example\n", "remote:\n  write: http://a.example\n  primary: true\n"
 	w.View.Heard(m.Self, command.PoolsSince-1, time.Now())
-	if err := m.holdsBackStorage(primary); fault.KindOf(err) != fault.Unavailable || !strings.Contains(err.Error(), "hub runs an older one") {
+	if err := m.checkStorageSupported(primary); fault.KindOf(err) != fault.Unavailable || !strings.Contains(err.Error(), "hub runs an older one") {
 		t.Errorf("with an older controller: %v", err)
 	}
-	if err := m.holdsBackStorage(plain); err != nil {
+	if err := m.checkStorageSupported(plain); err != nil {
 		t.Errorf("settings that it can read: %v", err)
 	}
 	w.View.Heard(m.Self, command.PoolsSince, time.Now().Add(time.Second))
-	if err := m.holdsBackStorage(primary); err != nil {
+	if err := m.checkStorageSupported(primary); err != nil {
 		t.Errorf("after its upgrade: %v", err)
 	}
 }

@@ -19,53 +19,58 @@ import (
 	"warren/node/presence"
 )
 
-// Peers implements NodeService.
+// Peers lists this machine's peers with their paths and traffic. It implements NodeService.
 func (s nodeService) Peers(ctx context.Context, _ *warrenv1.PeersRequest) (*warrenv1.PeersResponse, error) {
 	m := memberOf(ctx)
 	counts := map[identity.NodeID]engine.PeerStatus{}
 	paths := m.Peers.Look(ctx)
-	heard := m.Peers.Heard()
+	gossiped := m.Peers.Heard()
 	for _, p := range m.Engine.Peers() {
 		counts[p.ID] = p
 	}
-	log := m.log()
+
+	log := m.visibleLog()
 	out := &warrenv1.PeersResponse{}
 	for _, p := range paths {
 		d, ok := log.Device(p.ID)
 		if !ok {
 			continue
 		}
-		peer := m.peerNow(log, d, p, heard[p.ID])
+		peer := m.describePeer(log, d, p, gossiped[p.ID])
 		peer.RxBytes = counts[p.ID].RxBytes
 		peer.TxBytes = counts[p.ID].TxBytes
 		out.Peers = append(out.Peers, peer)
 	}
+
 	slices.SortStableFunc(out.Peers, func(a, b *warrenv1.Peer) int { return strings.Compare(a.GetName(), b.GetName()) })
 	return out, nil
 }
 
-// peerNow is a peer but for its traffic.
-func (m *Member) peerNow(log trust.Shown, d trust.Device, p presence.Path, heard gossip.Member) *warrenv1.Peer {
-	online, since := presence.Online(p, heard)
+// describePeer returns a peer's current state, without its traffic counters.
+func (m *Member) describePeer(log trust.Shown, d trust.Device, p presence.Path, gossiped gossip.Member) *warrenv1.Peer {
+	online, since := presence.Online(p, gossiped)
 	if !p.Asked() && !online && since != 0 {
 		p.Reason = "it is offline"
 		p.Said = fault.Said{Code: fault.PeerOffline}
 	}
 	return &warrenv1.Peer{
 		Id: d.ID.String(), Name: d.Name, Role: d.Role(), Addresses: directory.Addresses(log, d), Online: online, Since: since, Path: p.Wire(),
-		Asleep: !online && heard.Asleep(),
+		Asleep: !online && gossiped.Asleep(),
 	}
 }
 
-// Ping implements NodeService.
+// Ping probes a member, a WireGuard client or an adopted host, and streams the results. It
+// implements NodeService.
 func (s nodeService) Ping(ctx context.Context, req *warrenv1.PingRequest, stream warrenv1connect.NodeServicePingServerStream) error {
 	m := memberOf(ctx)
 	ctx, cancel := context.WithTimeout(ctx, presence.PingLimit)
 	defer cancel()
+
 	gateways := s.local.Features.Gateways()
 	if h, _ := m.Devices.Host(req.GetDevice()); h != nil && gateways != nil {
 		return gateways.PingHost(ctx, h, req.GetCount(), stream.Send)
 	}
+
 	d, err := m.Devices.Live(req.GetDevice())
 	if err != nil {
 		return err
@@ -75,6 +80,7 @@ func (s nodeService) Ping(ctx context.Context, req *warrenv1.PingRequest, stream
 			Device: d.Name, Ok: true, Path: &warrenv1.Path{Kind: string(mesh.PathLAN), Endpoint: "this machine"},
 		})
 	}
+
 	reach := m.Peers.Reach
 	if d.Client != nil && gateways != nil {
 		reach = gateways.PingClient
@@ -85,12 +91,14 @@ func (s nodeService) Ping(ctx context.Context, req *warrenv1.PingRequest, stream
 				return nil
 			}
 		}
+
 		p, err := reach(ctx, d)
 		if fault.KindOf(err) == fault.Unavailable {
 			p = presence.Path{ID: d.ID, Reason: presence.NotUp, Said: fault.Said{Code: fault.NotUp}}
 		} else if err != nil {
 			return err
 		}
+
 		if err := stream.Send(&warrenv1.PingResponse{
 			Device: d.Name, Ok: p.Online, Path: p.Wire(), RttMs: presence.Milliseconds(p.Pong.RTT),
 		}); err != nil {

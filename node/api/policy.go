@@ -19,9 +19,11 @@ import (
 	"warren/node/fault"
 )
 
+// policyService reads and changes the mesh's access policy.
 type policyService struct{}
 
-// currentPolicy is shownPolicy for whoever may be about to change it.
+// currentPolicy returns the policy for a caller who may be about to change it. On a controller that
+// has just started, it first waits for a newer policy that members may hold.
 func (m *Member) currentPolicy(ctx context.Context) shownPolicy {
 	if m.AwaitCatchUp != nil {
 		m.AwaitCatchUp(ctx)
@@ -34,18 +36,19 @@ func (s policyService) Get(ctx context.Context, _ *warrenv1.GetPolicyRequest) (*
 	m := memberOf(ctx)
 	shown := m.currentPolicy(ctx)
 	out := &warrenv1.GetPolicyResponse{Policy: shown.text, Revision: shown.revision, Excerpt: shown.confined}
-	if all := history(m.View.Now().Log, shown.log); len(all) > 0 {
+	if all := policyHistory(m.View.Now().Log, shown.log); len(all) > 0 {
 		out.Author = strings.Join(all[0].GetAuthors(), ", ")
 		out.Time = all[0].GetTime()
 	}
 	return out, nil
 }
 
-// sources are those that the local caller may read, as far as a controller tells at once.
-func (m *Member) sources(ctx context.Context, visible policy.Visibility) (out []policy.Source) {
+// visibleSources returns the agentless sources that the caller may read, if a controller responds
+// quickly.
+func (m *Member) visibleSources(ctx context.Context, visible policy.Visibility) (out []policy.Source) {
 	ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
 	defer cancel()
-	versions, _ := m.Documents.List(ctx, document.Source) // without them there is a warning too many
+	versions, _ := m.Documents.List(ctx, document.Source) // a failure only causes a spurious warning
 	for _, v := range versions {
 		if s := (&agentlessv1.Source{}); proto.Unmarshal(v.GetBody(), s) == nil && visible.Customer(s.GetCustomer()) {
 			out = append(out, s)
@@ -54,26 +57,29 @@ func (m *Member) sources(ctx context.Context, visible policy.Visibility) (out []
 	return out
 }
 
-// Apply implements PolicyService.
+// Apply validates a new policy, collects warnings about it, and then signs and commits it, unless
+// this is a dry run. It implements PolicyService.
 func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyRequest) (*warrenv1.ApplyPolicyResponse, error) {
 	m := memberOf(ctx)
 	shown := m.currentPolicy(ctx)
-	text, p, kept, err := shown.read(req.GetPolicy())
+	text, p, customersAdded, err := shown.parseReplacement(req.GetPolicy())
 	if err != nil {
 		return nil, err
 	}
+
 	log := shown.log
 	members := shown.members
 	revision := shown.revision
 	if err := p.Check(members); err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
-	if err := shown.dropsNoMembers(p); err != nil {
+	if err := shown.checkCustomersKept(p); err != nil {
 		return nil, err
 	}
+
 	out := &warrenv1.ApplyPolicyResponse{Revision: revision}
 	switch {
-	case kept:
+	case customersAdded:
 		out.Notes = append(out.Notes, `the file has no "customers", so the mesh's list is added to it, and customers stay apart`)
 	case p.HasBoundaries() && !shown.rules.HasBoundaries() && shown.rules != nil:
 		out.Notes = append(out.Notes, `"customers" makes every customer's label a boundary for good: technicians see only the customers on which they have a grant`)
@@ -89,9 +95,12 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 	out.Notes = append(out.Notes, shown.newlyAssignable(p, text)...)
 	text, ended := m.withoutEndedGrants(shown, text)
 	out.Notes = append(out.Notes, ended...)
+
 	if want := req.GetIfRevision(); want != 0 && want != revision {
 		return nil, fault.New(fault.Conflict, "the policy is now at revision %d, not %d", revision, want).Try("warren policy show")
 	}
+
+	// Newer kinds of grants are refused while a machine runs a version that lacks them.
 	if p.HasRecord() {
 		if err := m.Records.GateFormat(ctx, command.RecordingsSince, `a grant can have "record"`); err != nil {
 			return nil, err
@@ -102,6 +111,7 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 			return nil, err
 		}
 	}
+
 	if req.GetDryRun() {
 		return out, nil
 	}
@@ -115,25 +125,28 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 	return out, nil
 }
 
-// dropsNoMembers refuses a policy that no longer declares a customer who has machines or sources.
-func (s shownPolicy) dropsNoMembers(p *policy.Policy) error {
+// checkCustomersKept refuses a policy that no longer declares a customer who has machines or
+// sources.
+func (s shownPolicy) checkCustomersKept(p *policy.Policy) error {
 	dropped := slices.DeleteFunc(s.rules.Codes(), p.Declares)
 	if len(dropped) == 0 {
 		return nil
 	}
-	held := map[string][]string{}
+
+	namesByCustomer := map[string][]string{}
 	for d := range s.log.Devices() {
 		if !d.Revoked {
 			code := identity.CustomerCode(d.Customer)
-			held[code] = append(held[code], d.Name)
+			namesByCustomer[code] = append(namesByCustomer[code], d.Name)
 		}
 	}
 	for _, source := range s.sources() {
 		code := identity.CustomerCode(source.GetCustomer())
-		held[code] = append(held[code], source.GetName())
+		namesByCustomer[code] = append(namesByCustomer[code], source.GetName())
 	}
+
 	for _, code := range dropped {
-		if names := held[code]; names != nil {
+		if names := namesByCustomer[code]; names != nil {
 			return fault.New(fault.Invalid, `"customers" leaves out %s, which still has %s`, code, fault.FirstNames(names)).
 				Try(`"%s": {} in "customers", or warren customers offboard %s`, code, code)
 		}
@@ -141,11 +154,12 @@ func (s shownPolicy) dropsNoMembers(p *policy.Policy) error {
 	return nil
 }
 
-// mustBeMember keeps calls between machines to those the log lists.
+// mustBeMember returns an error unless log lists id as a current member that runs warren.
 func mustBeMember(log *trust.Log, id identity.NodeID) error {
 	if log == nil {
 		return fault.New(fault.Unavailable, "this controller is not in a mesh yet")
 	}
+
 	d, ok := log.Device(id)
 	switch {
 	case !ok, d.Client != nil:
@@ -155,7 +169,7 @@ func mustBeMember(log *trust.Log, id identity.NodeID) error {
 	case d.Removed:
 		return fault.New(fault.Denied, "a manager has removed %s from the mesh", d.Name).Because("removed").Try("warren leave; to join again, ask for a new invite")
 	case d.Ended(time.Now()):
-		return fault.New(fault.Denied, "the access of %s ended at %s", d.Name, moment(d.NotAfter)).Because("ended").Try("ask an admin for a new invite")
+		return fault.New(fault.Denied, "the access of %s ended at %s", d.Name, formatTime(d.NotAfter)).Because("ended").Try("ask an admin for a new invite")
 	}
 	return nil
 }

@@ -11,40 +11,41 @@ import (
 	"warren/node/view"
 )
 
-// shownPolicy is the policy in force and the members, as the local caller may be shown them.
+// shownPolicy is the current policy and the members, without what is hidden from the local caller.
 type shownPolicy struct {
 	log      trust.Shown
 	members  policy.Directory
 	revision uint64
-	// rules is nil where there is no policy, or err says why it cannot be read.
+	// rules is nil if there is no policy, or if it cannot be read; err then says why.
 	rules *policy.Policy
 	err   error
 	text  []byte
-	// confined says that some customers are hidden. text is an excerpt then.
+	// confined is set if some customers are hidden. text is then only an excerpt.
 	confined bool
-	sources  func() []policy.Source
+	sources  func() []policy.Source // fetches the agentless sources on first use
 }
 
 func (m *Member) shownPolicy(ctx context.Context) shownPolicy {
 	now := m.View.Now()
 	visible := m.Caller.Visible(ctx)
 	s := shownPolicy{log: view.ShownTo(now.Log, visible), rules: now.Policy, err: now.PolicyErr, text: now.PolicyText, confined: !visible.All}
-	s.sources = sync.OnceValue(func() []policy.Source { return m.sources(ctx, visible) })
+	s.sources = sync.OnceValue(func() []policy.Source { return m.visibleSources(ctx, visible) })
 	_, s.revision = now.Log.Policy()
 	s.members, _ = policy.Members(s.log, time.Now())
 	if !s.confined {
 		return s
 	}
+
 	s.rules = now.Policy.Shown(visible, s.members, s.sources()...)
-	t, _ := m.Caller.Who(ctx) // whoever is no technician is shown what applies to the machine
+	t, _ := m.Caller.Who(ctx) // a caller who is not a technician sees what applies to this machine
 	s.text = s.rules.Excerpt(s.members, t.Name, m.Self)
-	if s.err != nil { // it quotes the text
+	if s.err != nil { // the original error quotes the policy
 		s.err = fault.New(fault.Unavailable, "this machine cannot read the policy")
 	}
 	return s
 }
 
-// grantText is the text of the grant at a place in rules.Grants.
+// grantText returns the text of rules.Grants[i].
 func (s shownPolicy) grantText(i int) string {
 	if s.confined {
 		return s.rules.Grants[i].Text()
@@ -52,12 +53,14 @@ func (s shownPolicy) grantText(i int) string {
 	return policy.GrantText(s.text, i)
 }
 
-// read parses a file that is to replace the policy. Where it would end the boundaries between
-// customers, kept is set, and text and p have the customers in force.
-func (s shownPolicy) read(file []byte) (text []byte, p *policy.Policy, kept bool, err error) {
+// parseReplacement parses a file that is to replace the policy. If the file declares no customers,
+// and so would end the separation between them, it adds the current customers to text and p, and
+// sets kept.
+func (s shownPolicy) parseReplacement(file []byte) (text []byte, p *policy.Policy, kept bool, err error) {
 	text = policy.Text(file)
 	p, err = policy.Parse(text)
-	if kept = err == nil && s.rules.HasBoundaries() && !p.HasBoundaries(); kept {
+	kept = err == nil && s.rules.HasBoundaries() && !p.HasBoundaries()
+	if kept {
 		if text, err = policy.KeepCustomers(text, s.text); err == nil {
 			p, err = policy.Parse(text)
 		}

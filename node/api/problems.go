@@ -18,9 +18,9 @@ import (
 	"warren/node/problem"
 )
 
-// problems are all that this node knows to be wrong: what its parts have
-// reported, and what they say when they are asked.
-func (l *Local) problems(ctx context.Context) []problem.Problem {
+// listProblems returns all problems for `warren status`: the ones that the node's parts have
+// reported, and the ones found by checking now.
+func (l *Local) listProblems(ctx context.Context) []problem.Problem {
 	own := l.Membership()
 	var found []problem.Problem
 	if own.Pending != nil && !own.KeepsLink() {
@@ -36,7 +36,7 @@ func (l *Local) problems(ctx context.Context) []problem.Problem {
 			Summary: why.Error() + "; this machine keeps working, but loses what is new when it restarts", Hint: why.Hint,
 		})
 	}
-	if file := l.Files.Dir().Recovery(); exists(file) {
+	if file := l.Files.Dir().Recovery(); fileExists(file) {
 		found = append(found, problem.Problem{
 			Code: problem.RecoveryKey, Severity: problem.Warning, Target: problem.Here, Args: []string{file},
 			Summary: "the mesh's recovery key is still on this machine", Hint: "print it or write it down, then delete " + file,
@@ -45,35 +45,38 @@ func (l *Local) problems(ctx context.Context) []problem.Problem {
 	if l.Console != nil {
 		found = append(found, l.Console.Problems()...)
 	}
+
 	name := own.Name
 	if m := l.Joined.Load(); m != nil {
-		if d, ok := m.log().Device(m.Self); ok {
+		if d, ok := m.visibleLog().Device(m.Self); ok {
 			name = d.Name
 		}
-		found = append(found, m.problems(ctx)...)
+		found = append(found, m.listProblems(ctx)...)
 	}
 	return l.Problems.Now(name, found...)
 }
 
-func exists(file string) bool {
+func fileExists(file string) bool {
 	_, err := os.Stat(file)
 	return err == nil
 }
 
-// problems are what this member finds wrong.
-func (m *Member) problems(ctx context.Context) []problem.Problem {
+// listProblems returns the problems that only a member of a mesh can have.
+func (m *Member) listProblems(ctx context.Context) []problem.Problem {
 	now := m.View.Now()
 	var out []problem.Problem
 	self, _ := now.Log.Device(m.Self)
 	if self.Ended(time.Now()) {
-		return ownEnd(self, time.Now())
+		return ownEndProblems(self, time.Now())
 	}
+
 	if !self.Revoked { // a revoked machine hears from nobody
-		if out = m.cutOff(ctx); out == nil || self.Expired(time.Now()) {
+		if out = m.cutOffProblems(ctx); out == nil || self.Expired(time.Now()) {
 			out = append(controllersDown(m.listControllers(ctx), m.Contact), m.peersDown(ctx)...)
 		}
-		out = slices.Concat(out, m.voters(), m.technicianOut(), ownEnd(self, time.Now()), ownRestriction(self), m.leftBehind(time.Now()))
+		out = slices.Concat(out, m.voterProblems(), m.ownTechnicianProblems(), ownEndProblems(self, time.Now()), unconfirmedProblems(self), m.leftoverProblems(time.Now()))
 	}
+
 	if now.PolicyErr != nil {
 		_, revision := now.Log.Policy()
 		out = append(out, problem.Problem{
@@ -95,22 +98,24 @@ func (m *Member) problems(ctx context.Context) []problem.Problem {
 			Hint:    "any new change by an admin, if the one who signed the last was revoked since; " + problem.AfterRollback + "compare warren device on other machines",
 		})
 	}
-	out = slices.Concat(out, m.older(), m.keptRevocations(), m.recoveredAdmins(time.Now()), m.unvouchedChanges(), m.expiringMembers(time.Now()))
+
+	out = slices.Concat(out, m.outdatedVersionProblems(), m.lostRevocationProblems(), m.recoveredAdmins(time.Now()), m.unvouchedChanges(), m.expiringMembers(time.Now()))
 	if m.Problems != nil {
 		out = append(out, m.Problems()...)
 	}
 	if slices.ContainsFunc(out, func(p problem.Problem) bool { return p.Code == problem.TechnicianKeyLost }) {
 		out = slices.DeleteFunc(out, func(p problem.Problem) bool { return p.Code == problem.AdminOnController })
 	}
-	return m.advised(out)
+	return m.redirectHintsToAdmin(out)
 }
 
-// advised sends people to an admin where only an admin can follow the hint, and
-// none works from this machine.
-func (m *Member) advised(list []problem.Problem) []problem.Problem {
-	if t, ok := m.log().TechnicianOfNode(m.Self); ok && t.Admin && !t.Revoked {
+// redirectHintsToAdmin rewrites the hints that only an admin can follow, unless an admin works from
+// this machine.
+func (m *Member) redirectHintsToAdmin(list []problem.Problem) []problem.Problem {
+	if t, ok := m.visibleLog().TechnicianOfNode(m.Self); ok && t.Admin && !t.Revoked {
 		return list
 	}
+
 	for i, p := range list {
 		switch p.Code {
 		case problem.OneController, problem.OneVoter, problem.TwoVoters, problem.OneAdmin, problem.AdminOnController,
@@ -122,32 +127,37 @@ func (m *Member) advised(list []problem.Problem) []problem.Problem {
 	return list
 }
 
-// cutOff says that no other machine answers, where that tells more of this one
-// than of the others: then nobody knows how they are.
-func (m *Member) cutOff(ctx context.Context) []problem.Problem {
+// cutOffProblems reports that this machine is probably cut off, if no peer responds although at
+// least two should. The state of the other machines is then unknown.
+func (m *Member) cutOffProblems(ctx context.Context) []problem.Problem {
 	paths := m.Peers.Look(ctx)
-	heard := m.Peers.Heard()
-	asked := 0
+	gossiped := m.Peers.Heard()
+	silent := 0
 	for _, p := range paths {
-		if online, _ := presence.Online(p, heard[p.ID]); online {
+		if online, _ := presence.Online(p, gossiped[p.ID]); online {
 			return nil
 		}
-		if p.Said.Code != fault.NotUp && (p.Asked() || !heard[p.ID].Since.IsZero()) && !heard[p.ID].Asleep() {
-			asked++
+		if p.Said.Code == fault.NotUp { // it has never been online
+			continue
+		}
+		isKnownSilent := p.Asked() || !gossiped[p.ID].Since.IsZero()
+		if isKnownSilent && !gossiped[p.ID].Asleep() {
+			silent++
 		}
 	}
-	if asked < 2 {
+
+	if silent < 2 {
 		return nil
 	}
 	return []problem.Problem{{
-		Code: problem.Alone, Severity: problem.Critical, Target: problem.Here, Since: m.Contact(), Args: []string{fmt.Sprint(asked)},
-		Summary: fmt.Sprintf("none of %d other machines answers, so this one is probably cut off", asked),
+		Code: problem.Alone, Severity: problem.Critical, Target: problem.Here, Since: m.Contact(), Args: []string{fmt.Sprint(silent)},
+		Summary: fmt.Sprintf("none of %d other machines answers, so this one is probably cut off", silent),
 		Hint:    "check its network connection, then run warren doctor",
 	}}
 }
 
-// controllersDown says which controllers do not answer, and whether the others
-// can still decide.
+// controllersDown reports the controllers that do not respond, and whether the others lack a
+// leader.
 func controllersDown(all []*warrenv1.ListedController, contact func() time.Time) []problem.Problem {
 	var down []problem.Problem
 	leads := false
@@ -164,6 +174,7 @@ func controllersDown(all []*warrenv1.ListedController, contact func() time.Time)
 			})
 		}
 	}
+
 	const still = "nothing can be changed until %s, but tunnels and sessions keep working"
 	total := fmt.Sprint(len(all))
 	silent := "none of the " + total + " controllers answers; while all are down"
@@ -175,6 +186,7 @@ func controllersDown(all []*warrenv1.ListedController, contact func() time.Time)
 		silent = "the only controller, " + all[0].GetName() + ", does not answer; while it is down"
 		enough = "it is back"
 	}
+
 	switch {
 	case len(all) == 0 || leads:
 	case len(down) == len(all):
@@ -195,21 +207,22 @@ func controllersDown(all []*warrenv1.ListedController, contact func() time.Time)
 	return down
 }
 
-// namedOffline is how many machines that are offline are problems of their own.
-const namedOffline = 10
+// maxNamedOffline is how many offline machines get a problem each. More are summarised in one.
+const maxNamedOffline = 10
 
 // chassisWait is how long a status waits for a controller to say which machines are laptops.
 const chassisWait = time.Second
 
-func (m *Member) mayBeOff(d trust.Device, heard gossip.Member) bool {
-	return controller.MayBeOff(d, heard, m.Devices.Chassis(d.ID))
+// mayBeOff reports whether it is normal for a machine to be offline, as for a laptop.
+func (m *Member) mayBeOff(d trust.Device, gossiped gossip.Member) bool {
+	return controller.MayBeOff(d, gossiped, m.Devices.Chassis(d.ID))
 }
 
-// peersDown says which machines this one should reach and does not. Those that may be
-// off are none of them.
+// peersDown reports the machines that this one should reach but does not, except for those that may
+// be off.
 func (m *Member) peersDown(ctx context.Context) []problem.Problem {
-	log := m.log()
-	heard := m.Peers.Heard()
+	log := m.visibleLog()
+	gossiped := m.Peers.Heard()
 	var out []problem.Problem
 	var names []string
 	unknown := 0
@@ -219,20 +232,25 @@ func (m *Member) peersDown(ctx context.Context) []problem.Problem {
 		defer cancel()
 		m.Devices.FetchChassis(ctx)
 	})
+
 	for _, p := range paths {
 		d, ok := log.Device(p.ID)
-		online, since := presence.Online(p, heard[p.ID])
-		if !ok || online || log.IsController(p.ID) || m.mayBeOff(d, heard[p.ID]) {
+		online, since := presence.Online(p, gossiped[p.ID])
+		if !ok || online {
 			continue
 		}
-		fetchChassis() // the machine may be a laptop, which only its inventory tells
-		if m.mayBeOff(d, heard[p.ID]) {
+		if log.IsController(p.ID) || m.mayBeOff(d, gossiped[p.ID]) {
+			continue
+		}
+		fetchChassis() // only its inventory shows whether the machine is a laptop
+		if m.mayBeOff(d, gossiped[p.ID]) {
 			continue
 		}
 		if !p.Asked() && since == 0 {
 			unknown++
 			continue
 		}
+
 		found := problem.Problem{
 			Code: problem.DeviceOffline, Severity: problem.Warning, Target: d.Name, Args: []string{d.Name},
 			Summary: d.Name + " is offline", Hint: "check that it is on and connected, then run warren doctor there",
@@ -250,6 +268,7 @@ func (m *Member) peersDown(ctx context.Context) []problem.Problem {
 		}
 		out = append(out, found)
 	}
+
 	if unknown > 0 {
 		count := fmt.Sprint(unknown)
 		out = append(out, problem.Problem{
@@ -258,7 +277,8 @@ func (m *Member) peersDown(ctx context.Context) []problem.Problem {
 			Hint:    "again in a minute, or warren ping DEVICE",
 		})
 	}
-	if len(names) <= namedOffline {
+
+	if len(names) <= maxNamedOffline {
 		return out
 	}
 	out = slices.DeleteFunc(out, func(p problem.Problem) bool { return p.Code == problem.DeviceOffline })
@@ -270,19 +290,20 @@ func (m *Member) peersDown(ctx context.Context) []problem.Problem {
 	})
 }
 
-// technicianOut says that the person who works from this machine was revoked,
-// and the machine was not, or that their key is lost.
-func (m *Member) technicianOut() []problem.Problem {
-	t, ok := m.log().TechnicianOfNode(m.Self)
+// ownTechnicianProblems reports that this machine's technician was revoked while the machine was
+// not, or that the technician's key is lost.
+func (m *Member) ownTechnicianProblems() []problem.Problem {
+	t, ok := m.visibleLog().TechnicianOfNode(m.Self)
 	if !ok {
 		return nil
 	}
 	if !t.Revoked {
-		return m.keyLost(t)
+		return m.lostKeyProblems(t)
 	}
-	if m.log().IsController(m.Self) { // the founder has left, and the controller is still needed
+	if m.visibleLog().IsController(m.Self) { // the founder has left, and the controller is still needed
 		return nil
 	}
+
 	return []problem.Problem{{
 		Code: problem.TechnicianRevoked, Severity: problem.Warning, Target: problem.Here, Args: []string{t.Name},
 		Summary: "technician " + t.Name + ", who works from this machine, was revoked; the machine is still in the mesh",
@@ -290,17 +311,17 @@ func (m *Member) technicianOut() []problem.Problem {
 	}}
 }
 
-// voters says where too few controllers vote for one to be down.
-func (m *Member) voters() []problem.Problem {
+// voterProblems warns if there are too few voters to tolerate the failure of one.
+func (m *Member) voterProblems() []problem.Problem {
 	const invite, add = "warren invite --role controller", "warren controllers add NODE"
 	switch voters := len(m.View.Now().Voters); {
-	case len(m.log().Controllers()) == 0:
+	case len(m.visibleLog().Controllers()) == 0:
 		return []problem.Problem{{
 			Code: problem.NoControllerLeft, Severity: problem.Critical,
 			Summary: "this mesh has no controller left; nothing in it can be changed any more, but tunnels and sessions keep working",
 			Hint:    "warren init --name MESH on another machine, to create a new mesh; then warren leave and warren join on this one",
 		}}
-	case len(m.log().Controllers()) == 1:
+	case len(m.visibleLog().Controllers()) == 1:
 		return []problem.Problem{{
 			Code: problem.OneController, Severity: problem.Info,
 			Summary: "there is only one controller; while it is down, nothing can be changed", Hint: invite + ", for a second and a third",
@@ -319,8 +340,8 @@ func (m *Member) voters() []problem.Problem {
 	return nil
 }
 
-// tell puts problems into a status, and the same as sentences.
-func tell(out *warrenv1.StatusResponse, list []problem.Problem) {
+// addProblems adds problems to a status response, both structured and as sentences.
+func addProblems(out *warrenv1.StatusResponse, list []problem.Problem) {
 	for _, p := range list {
 		out.Warnings = append(out.Warnings, p.String())
 		out.Problems = append(out.Problems, &warrenv1.Problem{

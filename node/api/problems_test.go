@@ -51,7 +51,7 @@ func TestProblems(t *testing.T) {
 		}
 	}
 	never := presence.Path{ID: cam.ID, Said: fault.Said{Code: fault.NotUp}}
-	if found := w.local.problems(t.Context()); !slices.ContainsFunc(found, func(p problem.Problem) bool {
+	if found := w.local.listProblems(t.Context()); !slices.ContainsFunc(found, func(p problem.Problem) bool {
 		return p.Code == problem.RecoveryKey && p.Severity == problem.Warning && strings.Contains(p.Hint, w.Home.Dir().Recovery())
 	}) {
 		t.Errorf("the recovery key is on the machine that founded the mesh, and it says %v", found)
@@ -147,7 +147,7 @@ func TestProblemsOfTheRevoked(t *testing.T) {
 	r := w.member()
 	r.Self = cam.ID
 	codes := func() (out []string) {
-		for _, p := range r.problems(t.Context()) {
+		for _, p := range r.listProblems(t.Context()) {
 			out = append(out, string(p.Code)+": "+p.Hint)
 		}
 		return out
@@ -178,7 +178,7 @@ func TestHintsForAdmins(t *testing.T) {
 	}
 	hints := func(self identity.NodeID) (out []string) {
 		r.Self = self
-		for _, p := range r.problems(t.Context()) {
+		for _, p := range r.listProblems(t.Context()) {
 			if p.Code == problem.OneAdmin || p.Code == problem.RecordEnds {
 				out = append(out, p.Hint)
 			}
@@ -201,7 +201,7 @@ func TestManyOffline(t *testing.T) {
 	r := w.member()
 	hub, _ := w.Log().DeviceByName("hub")
 	paths := []presence.Path{{ID: hub.ID, Online: true}}
-	for i := range namedOffline + 1 {
+	for i := range maxNamedOffline + 1 {
 		name := "cam-" + string(rune('a'+i))
 		paths = append(paths, presence.Path{ID: w.Device(name, name).ID})
 	}

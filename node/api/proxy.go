@@ -8,7 +8,8 @@ import (
 	"warren/node/statedir"
 )
 
-// proxyFindings tells whether the node's web proxy, if it has one, leads to a controller.
+// proxyFindings checks for `warren doctor` that the node's web proxy, if any, can reach a
+// controller.
 func (l *Local) proxyFindings(ctx context.Context) (out []*warrenv1.Finding) {
 	controllers := l.Membership().Controllers
 	if m := l.Joined.Load(); m != nil {
@@ -17,6 +18,7 @@ func (l *Local) proxyFindings(ctx context.Context) (out []*warrenv1.Finding) {
 			controllers = append([]statedir.Controller{{Node: e.Node.String(), Address: e.Address}}, controllers...)
 		}
 	}
+
 	for _, f := range diagnostics.Proxy(ctx, l.Proxy, controllers) {
 		out = append(out, findingOf(f.Check, f.OK, f.Hint, "%s", f.Detail))
 	}

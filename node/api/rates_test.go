@@ -15,7 +15,7 @@ func TestOneCallAfterAnotherIsSlowedDownAndNeverRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := NewRates()
 		began := time.Now()
-		for i := range callsAtOnce + 60*callsPerSecond {
+		for i := range callBurst + 60*callsPerSecond {
 			if err := r.Allow(t.Context(), identity.NodeID{1}); err != nil {
 				t.Fatalf("call %d: %v", i, err)
 			}
@@ -55,7 +55,7 @@ func TestNobodyAsksTooMuch(t *testing.T) {
 				t.Errorf("got %v", err)
 			}
 		}
-		if want := callsAtOnce + callsPerSecond; allowed != want {
+		if want := callBurst + callsPerSecond; allowed != want {
 			t.Errorf("%d calls were allowed, want %d", allowed, want)
 		}
 		if err := r.Allow(t.Context(), id); err != nil {

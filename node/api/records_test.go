@@ -126,12 +126,12 @@ func TestOlderMembersAreNamed(t *testing.T) {
 	if len(e.GetBehind()) != 1 || e.GetBehind()[0] != "cam" {
 		t.Errorf("it still holds on %q", e.GetBehind())
 	}
-	r, _ := w.local.joined()
-	if found := r.older(); len(found) != 1 || !strings.HasSuffix(found[0].Summary, "cam runs an older one") {
+	r, _ := w.local.joinedMember()
+	if found := r.outdatedVersionProblems(); len(found) != 1 || !strings.HasSuffix(found[0].Summary, "cam runs an older one") {
 		t.Errorf("problems are %v", found)
 	}
 	w.View.Heard(cam.ID, command.Newest, time.Now().Add(time.Second))
-	if found := r.older(); found != nil {
+	if found := r.outdatedVersionProblems(); found != nil {
 		t.Errorf("after its update: %v", found)
 	}
 
@@ -167,7 +167,7 @@ func TestAWindowsMachineBecomesNeitherGatewayNorController(t *testing.T) {
 	for d, refused := range map[*trust.Device]bool{&desk: true, &server: false} {
 		edit := &warrenv1.RecordEdit{Devices: []string{d.ID.String()}, Site: new("paris"), Gateway: new(true)}
 		_, asGateway := s.Preview(t.Context(), &warrenv1.PreviewRecordsRequest{Edit: edit})
-		for _, err := range []error{asGateway, m.mayBe(t.Context(), *d, trust.RoleController)} {
+		for _, err := range []error{asGateway, m.checkOSAllowsRole(t.Context(), *d, trust.RoleController)} {
 			if refused != (err != nil && fault.Of(err).Reason == "windows") {
 				t.Errorf("%s: %v", d.Name, err)
 			}

@@ -19,7 +19,8 @@ import (
 // recoveryNotice is how long admins are told that the recovery key was used.
 const recoveryNotice = 30 * 24 * time.Hour
 
-// recoveredAdmins tells admins and controllers whom the recovery key has appointed lately.
+// recoveredAdmins notifies admins and controllers of admins who were recently appointed with the
+// mesh's recovery key.
 func (m *Member) recoveredAdmins(now time.Time) (out []problem.Problem) {
 	log := m.View.Now().Log
 	if own, _ := log.TechnicianOfNode(m.Self); !own.Admin && !log.IsController(m.Self) {
@@ -31,32 +32,35 @@ func (m *Member) recoveredAdmins(now time.Time) (out []problem.Problem) {
 		if !recovered || now.Sub(at) > recoveryNotice {
 			continue
 		}
+
 		severity := problem.Warning
 		if t.Node == m.Self {
 			severity = problem.Info
 		}
-		cure := "warren technicians replace-recovery-key"
+		remedy := "warren technicians replace-recovery-key"
 		if !t.Revoked {
-			cure = "warren technicians remove " + t.Name + ", then " + cure
+			remedy = "warren technicians remove " + t.Name + ", then " + remedy
 		}
+
 		day := at.UTC().Format(time.DateOnly)
 		out = append(out, problem.Problem{
 			Code: problem.AdminRecovered, Severity: severity, Target: t.Name, Since: at, Args: []string{t.Name, day},
 			Summary: fmt.Sprintf("%s was made an admin with the recovery key on %s", t.Name, day),
-			Hint:    "if that was not agreed: " + cure,
+			Hint:    "if that was not agreed: " + remedy,
 		})
 	}
 	return out
 }
 
-// unvouchedChanges tells admins that newcomers would ignore the latest changes, since their signer
-// was revoked while no controller answered, or has revoked themselves.
+// unvouchedChanges warns admins that new machines would ignore the latest changes of records. That
+// happens if their signer was revoked while no controller responded, or has revoked themselves.
 func (m *Member) unvouchedChanges() []problem.Problem {
 	log := m.View.Now().Log
 	signer, unvouched := log.UnvouchedSigner()
 	if own, _ := log.TechnicianOfNode(m.Self); !unvouched || !own.Admin || own.Revoked {
 		return nil
 	}
+
 	return []problem.Problem{{
 		Code: problem.ChangesUnvouched, Severity: problem.Warning, Args: []string{signer.Name, log.NameOrID(signer)},
 		Summary: "new machines ignore the latest changes of names, tags and sites, because " + signer.Name + " has signed them and is revoked",
@@ -64,7 +68,7 @@ func (m *Member) unvouchedChanges() []problem.Problem {
 	}}
 }
 
-// signedByRecoveryKey tells that the recovery key has signed every statement of a command.
+// signedByRecoveryKey reports whether the recovery key has signed every statement in c.
 func signedByRecoveryKey(log *trust.Log, c command.Command) bool {
 	allSigned := func(statements []*warrenv1.Statement, kind identity.Type, body proto.Message) bool {
 		return len(statements) > 0 && !slices.ContainsFunc(statements, func(s *warrenv1.Statement) bool {
@@ -83,8 +87,9 @@ func signedByRecoveryKey(log *trust.Log, c command.Command) bool {
 	}
 }
 
-// keyLost says that this machine lacks the key of its technician, as after a restore from a store.
-func (m *Member) keyLost(t trust.Technician) []problem.Problem {
+// lostKeyProblems reports that this machine lacks its technician's key, as after a restore from a
+// backup store.
+func (m *Member) lostKeyProblems(t trust.Technician) []problem.Problem {
 	if _, err := m.Files.Technician(); !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

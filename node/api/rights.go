@@ -10,12 +10,12 @@ import (
 	"warren/session"
 )
 
-// asked are a grant's verbs, and which of them this machine's user is asked
-// for first.
-func asked(g session.Grant) []string {
+// describeVerbs returns a grant's verbs, marked "by consent" if this machine's user is asked first.
+func describeVerbs(g session.Grant) []string {
 	if !g.Consent {
 		return g.Verbs
 	}
+
 	out := slices.Clone(g.Verbs)
 	for i := range out {
 		out[i] += " by consent"
@@ -23,7 +23,8 @@ func asked(g session.Grant) []string {
 	return out
 }
 
-// Mine implements MeaningService.
+// Mine returns the machines that the calling technician has access to. It implements
+// MeaningService.
 func (s meaningService) Mine(ctx context.Context, _ *warrenv1.MineRequest) (*warrenv1.MineResponse, error) {
 	m := memberOf(ctx)
 	t, err := m.Caller.Who(ctx)
@@ -33,19 +34,21 @@ func (s meaningService) Mine(ctx context.Context, _ *warrenv1.MineRequest) (*war
 	return &warrenv1.MineResponse{Technician: t.Name, Places: m.Devices.Places(t)}, nil
 }
 
-// Rights implements MeaningService: what the broker of this machine goes by.
+// Rights lists who may open which sessions on this machine, from the grants that its session broker
+// enforces. It implements MeaningService.
 func (s meaningService) Rights(ctx context.Context, _ *warrenv1.RightsRequest) (*warrenv1.RightsResponse, error) {
 	m := memberOf(ctx)
-	log := m.log()
-	now := m.Plan().Session
+	log := m.visibleLog()
+	rules := m.Plan().Session
 	out := &warrenv1.RightsResponse{}
-	for _, g := range now.Grants {
-		who, ok := now.Technician(g.Technician)
+	for _, g := range rules.Grants {
+		who, ok := rules.Technician(g.Technician)
 		if !ok || g.Host != "" {
 			continue
 		}
-		right := &warrenv1.Right{Technician: who.Name, Node: who.Node.Short(), Verbs: asked(g), Users: g.Users}
-		if slices.Contains(g.Users, "") { // these verbs act as nobody
+
+		right := &warrenv1.Right{Technician: who.Name, Node: who.Node.Short(), Verbs: describeVerbs(g), Users: g.Users}
+		if slices.Contains(g.Users, "") { // these verbs do not run as an OS user
 			right.Users = nil
 		}
 		if t, ok := log.Technician(g.Technician); ok {
@@ -56,17 +59,19 @@ func (s meaningService) Rights(ctx context.Context, _ *warrenv1.RightsRequest) (
 		}
 		out.Rights = append(out.Rights, right)
 	}
-	out.Rights = together(out.GetRights())
+
+	out.Rights = mergeRights(out.GetRights())
 	return out, nil
 }
 
-// together sorts rights, and makes one of those of one person as the same users.
-func together(rights []*warrenv1.Right) []*warrenv1.Right {
+// mergeRights sorts rights, and merges the entries with the same technician, machine and OS users.
+func mergeRights(rights []*warrenv1.Right) []*warrenv1.Right {
 	order := func(a, b *warrenv1.Right) int {
 		return cmp.Or(strings.Compare(a.GetTechnician(), b.GetTechnician()), strings.Compare(a.GetNode(), b.GetNode()),
 			slices.Compare(a.GetUsers(), b.GetUsers()))
 	}
 	slices.SortStableFunc(rights, order)
+
 	var out []*warrenv1.Right
 	for _, r := range rights {
 		if last := len(out) - 1; last >= 0 && order(out[last], r) == 0 {

@@ -16,7 +16,7 @@ func TestRightsOfOnePersonAreOneRow(t *testing.T) {
 	right := func(who string, users []string, verbs ...string) *warrenv1.Right {
 		return &warrenv1.Right{Technician: who, Node: "desk", Users: users, Verbs: verbs}
 	}
-	got := together([]*warrenv1.Right{
+	got := mergeRights([]*warrenv1.Right{
 		right("ben", nil, "view by consent"), right("anna", []string{"*"}, "shell"), right("anna", nil, "view"), right("anna", nil, "ping"),
 	})
 	want := []*warrenv1.Right{right("anna", nil, "view", "ping"), right("anna", []string{"*"}, "shell"), right("ben", nil, "view by consent")}

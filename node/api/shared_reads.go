@@ -12,26 +12,27 @@ import (
 	"warren/node/proposer"
 )
 
-// SharedReads are what the pages of this node share of what they ask others for. A
-// nil one knows nothing.
+// SharedReads caches the ledger, a controller's list of invites and claims (requests to join), for
+// all open console pages of this node. It also remembers each machine's OS, which the claims state.
 type SharedReads struct {
-	asking sync.Mutex // one question at a time; others wait and share it
-	at     time.Time
-	ledger *warrenv1.LedgerResponse
-	// revision is what the view had when the ledger was asked for.
+	fetchMu   sync.Mutex // held during a fetch, so that concurrent callers share its result
+	fetchedAt time.Time
+	ledger    *warrenv1.LedgerResponse
+	// revision is the view's revision when the ledger was fetched.
 	revision uint64
 
 	mu sync.Mutex
-	os map[identity.NodeID]string // as machines said when they asked to be let in
+	os map[identity.NodeID]string // guarded by mu
 }
 
-// NewSharedReads knows this machine's operating system.
+// NewSharedReads returns a cache that knows only this machine's OS.
 func NewSharedReads(self identity.NodeID, os string) *SharedReads {
 	return &SharedReads{os: map[identity.NodeID]string{self: os}}
 }
 
-// system is what a machine says it runs on. No right follows from it.
-func (s *SharedReads) system(id identity.NodeID) string {
+// osOf returns the OS that a machine claims to run, or "" if it is unknown or s is nil. No right
+// depends on the result.
+func (s *SharedReads) osOf(id identity.NodeID) string {
 	if s == nil {
 		return ""
 	}
@@ -40,45 +41,52 @@ func (s *SharedReads) system(id identity.NodeID) string {
 	return s.os[id]
 }
 
-// look asks a controller for the ledger, however many pages there are, once in
-// ledgerEvery; nil where none answers. A ledger has a claim of each machine that joined
-// lately, so a long one is fetched less often, and seldom while the revision stands still.
-func (s *SharedReads) look(ctx context.Context, m *Member) *warrenv1.LedgerResponse {
-	s.asking.Lock()
-	defer s.asking.Unlock()
-	each := time.Millisecond
+// cachedLedger returns the ledger, or nil if no controller responds. It fetches the ledger about
+// once per ledgerInterval, however many pages are open. A ledger has a claim for each machine that
+// joined recently, so a long one is fetched less often, and rarely while the revision does not
+// change.
+func (s *SharedReads) cachedLedger(ctx context.Context, m *Member) *warrenv1.LedgerResponse {
+	s.fetchMu.Lock()
+	defer s.fetchMu.Unlock()
+
+	agePerClaim := time.Millisecond
 	if m.View.Now().Revision == s.revision {
-		each = 50 * time.Millisecond
+		agePerClaim = 50 * time.Millisecond
 	}
-	if time.Since(s.at) < max(ledgerEvery/2, time.Duration(len(s.ledger.GetClaims()))*each) {
+	if time.Since(s.fetchedAt) < max(ledgerInterval/2, time.Duration(len(s.ledger.GetClaims()))*agePerClaim) {
 		return s.ledger
 	}
+
 	s.revision = m.View.Now().Revision
 	ledger, err := m.Proposer.Ledger(ctx, proposer.AllClaims)
 	if err != nil {
 		ledger = nil
 	}
-	s.at = time.Now()
+
+	s.fetchedAt = time.Now()
 	s.ledger = ledger
-	s.learn(ledger, m.log())
+	s.recordOSes(ledger, m.visibleLog())
 	return ledger
 }
 
-// maxSystem bounds what a machine calls its system, in bytes.
-const maxSystem = 64
+// maxOSName limits the name that a machine gives for its OS, in bytes.
+const maxOSName = 64
 
-// learn takes the systems of members out of their claims.
-func (s *SharedReads) learn(ledger *warrenv1.LedgerResponse, log trust.Shown) {
+// recordOSes stores the OS that each member's claim states.
+func (s *SharedReads) recordOSes(ledger *warrenv1.LedgerResponse, log trust.Shown) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, c := range ledger.GetClaims() {
 		var claim warrenv1.Claim
 		if identity.Decode(c.GetClaim(), identity.TypeClaim, &claim) != nil {
 			continue
 		}
+
 		d, ok := log.DeviceByKey(claim.GetNode())
 		name := claim.GetFacts()["os"]
-		if !ok || name == "" || len(name) > maxSystem || name == s.os[d.ID] { // only news is worth a check of its signature
+		isValid := ok && name != "" && len(name) <= maxOSName
+		if !isValid || name == s.os[d.ID] { // only a new value is worth a signature check
 			continue
 		}
 		if _, err := identity.Open(c.GetClaim(), identity.TypeClaim, &claim); err == nil {
@@ -87,17 +95,17 @@ func (s *SharedReads) learn(ledger *warrenv1.LedgerResponse, log trust.Shown) {
 	}
 }
 
-// mayBe refuses a role that the system of a machine cannot have, where that is known.
-func (m *Member) mayBe(ctx context.Context, d trust.Device, role string) error {
-	if m.SharedReads != nil && m.SharedReads.system(d.ID) == "" {
-		m.SharedReads.ask(ctx, m)
+// checkOSAllowsRole refuses a role that a machine's OS does not support, if its OS is known.
+func (m *Member) checkOSAllowsRole(ctx context.Context, d trust.Device, role string) error {
+	if m.SharedReads != nil && m.SharedReads.osOf(d.ID) == "" {
+		m.SharedReads.refreshOSes(ctx, m)
 	}
-	return platform.SystemMayBe(m.SharedReads.system(d.ID), d.Name, role)
+	return platform.SystemMayBe(m.SharedReads.osOf(d.ID), d.Name, role)
 }
 
-// ask is look for who cannot do with an answer from before a machine joined.
-func (s *SharedReads) ask(ctx context.Context, m *Member) {
+// refreshOSes bypasses the cached ledger, which may date from before a machine joined.
+func (s *SharedReads) refreshOSes(ctx context.Context, m *Member) {
 	if ledger, err := m.Proposer.Ledger(ctx, proposer.AllClaims); err == nil {
-		s.learn(ledger, m.log())
+		s.recordOSes(ledger, m.visibleLog())
 	}
 }

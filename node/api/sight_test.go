@@ -32,7 +32,7 @@ func TestStates(t *testing.T) {
 	states := func() map[string]string {
 		out, seen := map[string]string{}, r.Peers.Sight()
 		for d := range w.Log().Devices() {
-			out[d.Name] = r.deviceNow(w.Log().Unfiltered(), d, seen).GetState()
+			out[d.Name] = r.describeDevice(w.Log().Unfiltered(), d, seen).GetState()
 		}
 		return out
 	}

@@ -20,11 +20,11 @@ func TestOlderAdminIsToldToUpgrade(t *testing.T) {
 	admin := peertls.Peer{ID: w.Self}
 	w.View.Heard(admin.ID, 5, time.Now())
 	s, change := ControllerService{View: w.View}, command.Command{Kind: command.MembersChanged}
-	if err := s.mayOrder(admin, change); err != nil {
+	if err := s.checkMayPropose(admin, change); err != nil {
 		t.Errorf("without sites: %v", err)
 	}
 	w.Change(nil, &warrenv1.SiteChange{Site: "Paris", Routes: []*warrenv1.RouteRecord{{Prefix: "192.168.1.0/24", Virtual: "198.18.0.0/24"}}})
-	if err := s.mayOrder(admin, change); fault.KindOf(err) != fault.Conflict {
+	if err := s.checkMayPropose(admin, change); fault.KindOf(err) != fault.Conflict {
 		t.Errorf("with a site: %v", err)
 	}
 }

@@ -17,43 +17,45 @@ import (
 	"warren/node/statedir"
 )
 
-// Local is what the local socket needs.
+// Local holds the dependencies of the local API, which serves the command line and the web console.
 type Local struct {
 	Features host.Features
 	Files    statedir.Files
-	// Membership is what the state folder says of this machine. Joined is the machine
-	// as a member, and empty while it is none, waits for approval, or starts.
+	// Membership returns this machine's membership as the state directory records it. Joined holds
+	// the running member; it holds nil while the machine is in no mesh, waits for approval, or
+	// starts.
 	Membership func() statedir.Member
 	Joined     *atomic.Pointer[Member]
-	// Ready tells that the overlay is up.
+	// Ready reports whether the overlay is up.
 	Ready func() bool
-	// Up are the options it runs with, Started when that began, Lines the newest
-	// lines of its log.
+	// Up holds the node's options, and Started its start time. Lines returns its newest log lines.
 	Up      platform.Config
 	Started time.Time
 	Lines   func() string
-	// Proxy is this machine's web proxy; nil is none.
+	// Proxy is this machine's web proxy, or nil.
 	Proxy *webproxy.Proxy
-	// Version is this program's.
+	// Version is the binary's version.
 	Version string
-	// Errors writes down what callers are told.
+	// Errors logs the errors that are returned to callers.
 	Errors *Errors
-	// Problems are what parts of the node have reported.
+	// Problems has the problems that parts of the node have reported.
 	Problems *problem.List
-	// Console serves pages; nil where there are none.
+	// Console is the web console, or nil if the node has none.
 	Console Console
-	// Found makes a mesh while this machine is in none.
+	// Found creates a mesh while this machine is in none.
 	Found func(uid int, mesh, node string) (*warrenv1.FoundResponse, error)
-	// Suggested is the name this machine gets in a mesh where none is given.
+	// Suggested is this machine's default name in a mesh that it creates.
 	Suggested string
-	// Stop ends the node; with leave it bids farewell first.
+	// Stop stops the node. With leave, the machine also leaves the mesh.
 	Stop func(leave bool)
 }
 
-func (l *Local) joined() (*Member, error) {
+// joinedMember returns the running member, or an error that says why there is none.
+func (l *Local) joinedMember() (*Member, error) {
 	if m := l.Joined.Load(); m != nil {
 		return m, nil
 	}
+
 	own := l.Membership()
 	if own.Mesh == "" {
 		return nil, fault.New(fault.NotFound, "this machine is not in a mesh yet").Try("warren console, to create one in your browser").Because("no-mesh").Says(fault.NoMesh)
@@ -79,33 +81,40 @@ func (s nodeService) Status(ctx context.Context, _ *warrenv1.StatusRequest) (*wa
 	if own.Pending != nil {
 		out.PendingPhrase = own.Pending.Phrase
 	}
+
 	m := s.local.Joined.Load()
 	if m == nil {
-		tell(out, s.local.problems(ctx))
+		addProblems(out, s.local.listProblems(ctx))
 		return out, nil
 	}
+
 	now := m.View.Now()
 	out.Node.Id = m.Self.String()
 	if d, ok := now.Log.Device(m.Self); ok {
-		out.Node.Name, out.Node.Role = d.Name, d.Role()
+		out.Node.Name = d.Name
+		out.Node.Role = d.Role()
 		out.Node.Addresses = directory.Addresses(now.Log, d)
 		out.Support = invite.SupportWord(d.Support)
 		if d.Support == warrenv1.Support_SUPPORT_SERVICES {
 			out.Services = ownServices(m.View.Now(), m.Self)
 		}
 	}
-	out.Revision, out.NeedsFormat = now.Revision, now.Needs()
+
+	out.Revision = now.Revision
+	out.NeedsFormat = now.Needs()
 	if m.LogFormat != nil {
 		out.NeedsFormat = max(out.GetNeedsFormat(), m.LogFormat())
 	}
+
 	paths := m.Peers.Look(ctx)
-	heard := m.Peers.Heard()
+	gossiped := m.Peers.Heard()
 	out.PeersTotal = uint32(len(paths))
 	for _, p := range paths {
-		if online, _ := presence.Online(p, heard[p.ID]); online {
+		if online, _ := presence.Online(p, gossiped[p.ID]); online {
 			out.PeersOnline++
 		}
 	}
+
 	for _, c := range m.listControllers(ctx) {
 		if c.GetLeader() {
 			out.Leader = c.GetName()
@@ -114,7 +123,8 @@ func (s nodeService) Status(ctx context.Context, _ *warrenv1.StatusRequest) (*wa
 			Name: c.GetName(), Id: c.GetId(), Voter: c.GetVoter(), Reachable: c.GetReachable(), Leader: c.GetLeader(),
 		})
 	}
-	tell(out, s.local.problems(ctx))
+
+	addProblems(out, s.local.listProblems(ctx))
 	return out, nil
 }
 
@@ -122,11 +132,12 @@ func (s nodeService) Status(ctx context.Context, _ *warrenv1.StatusRequest) (*wa
 func (s nodeService) Down(ctx context.Context, req *warrenv1.DownRequest) (*warrenv1.DownResponse, error) {
 	if req.GetLeave() {
 		if m := s.local.Joined.Load(); m != nil {
-			if err := m.farewell(ctx); err != nil {
+			if err := m.revokeSelf(ctx); err != nil {
 				m.Log.Warn("left without telling the mesh", "err", err)
 			}
 		}
 	}
+
 	s.local.Stop(req.GetLeave())
 	return &warrenv1.DownResponse{}, nil
 }

@@ -17,7 +17,8 @@ import (
 	"warren/node/view"
 )
 
-// supportOf is the level of support that a request for an invite asks for.
+// supportOf validates and returns the support level of an invite for a private machine: inventory,
+// screen or services. Only the last lets the machine reach services in the mesh.
 func supportOf(req *warrenv1.CreateInviteRequest) (warrenv1.Support, error) {
 	level, ok := invite.ParseSupport(req.GetSupport())
 	switch {
@@ -35,10 +36,11 @@ func supportOf(req *warrenv1.CreateInviteRequest) (warrenv1.Support, error) {
 	return warrenv1.Support_SUPPORT_SERVICES, nil
 }
 
-// addServices names services in an invite, and gives it a tag for each. It answers with the grants
-// for those tags that the policy lacks, and with the request that adds them, or nil.
+// addServices adds services to an invite, with a tag for each. It returns the grants for those tags
+// that the policy lacks, and the request that adds them, or nil if none is missing.
 func addServices(now view.Now, inv *warrenv1.Invite, services []string) (grants []string, apply *warrenv1.ApplyPolicyRequest, err error) {
-	text, wanted := now.PolicyText, []service(nil)
+	text := now.PolicyText
+	var wanted []service
 	for _, word := range services {
 		s, err := findService(now, word, inv.GetCustomer())
 		if err != nil {
@@ -47,23 +49,26 @@ func addServices(now view.Now, inv *warrenv1.Invite, services []string) (grants 
 		if slices.Contains(wanted, s) {
 			continue
 		}
+
 		wanted = append(wanted, s)
 		inv.Services = append(inv.Services, fmt.Sprintf("%s:%d", s.name, s.port))
 		if !slices.Contains(inv.GetTags(), s.tag()) {
 			inv.Tags = append(inv.Tags, s.tag())
 		}
-		if hasGrant(now, s.grant()) {
+
+		if hasGrant(now, s.grantText()) {
 			continue
 		}
 		if text, err = policy.DeclareTag(text, s.tag()); err == nil {
-			text, err = policy.AddGrant(text, s.grant())
+			text, err = policy.AddGrant(text, s.grantText())
 		}
 		if err != nil {
 			return nil, nil, fault.New(fault.Invalid, "the policy in force takes no more: %w", err).Try("warren policy show")
 		}
-		grants = append(grants, s.grant())
+		grants = append(grants, s.grantText())
 	}
-	if err := wouldReach(now.Log, text, inv, wanted); err != nil || len(grants) == 0 {
+
+	if err := checkReachable(now.Log, text, inv, wanted); err != nil || len(grants) == 0 {
 		return nil, nil, err
 	}
 	_, revision := now.Log.Policy()
@@ -78,16 +83,18 @@ type service struct {
 
 func (s service) tag() string { return "to-" + s.name + "-" + strconv.Itoa(int(s.port)) }
 
-func (s service) grant() string {
+func (s service) grantText() string {
 	return fmt.Sprintf(`{"src": ["tag:%s"], "dst": ["%s"], "ip": ["tcp:%d"]}`, s.tag(), s.name, s.port)
 }
 
-// findService reads NAME:PORT. With boundaries, NAME means the customer's own machine of that name.
+// findService parses NAME:PORT. If the policy separates customers, NAME refers to the customer's
+// own machine of that name.
 func findService(now view.Now, word, customer string) (service, error) {
 	name, port, ok := invite.ParseService(word)
 	if !ok {
 		return service{}, fault.New(fault.Invalid, "service %.80q is not a name in the mesh with a TCP port", word).Try("--service intranet:443")
 	}
+
 	if d, ok := now.Log.DeviceByName(name); ok && now.Policy.HasBoundaries() && !identity.SameCustomer(d.Customer, customer) {
 		if own, ok := now.Log.DeviceByName(identity.Suffixed(name, "-"+customer)); ok && identity.SameCustomer(own.Customer, customer) {
 			name = own.Name
@@ -96,6 +103,7 @@ func findService(now view.Now, word, customer string) (service, error) {
 				Try("--customer %s, or another service", identity.CustomerCode(d.Customer))
 		}
 	}
+
 	s := service{name, port}
 	if !identity.ValidName(s.tag()) {
 		return s, fault.New(fault.Invalid, "the name %s is too long for the tag of a service", name).Try("--tag, and a grant for that tag")
@@ -112,8 +120,9 @@ func hasGrant(now view.Now, grant string) bool {
 	return false
 }
 
-// wouldReach refuses services that a machine with that invite would not reach under a policy.
-func wouldReach(log *trust.Log, text []byte, inv *warrenv1.Invite, wanted []service) error {
+// checkReachable refuses services that a machine joining with inv could not reach under the policy
+// text.
+func checkReachable(log *trust.Log, text []byte, inv *warrenv1.Invite, wanted []service) error {
 	if len(wanted) == 0 {
 		return nil
 	}
@@ -121,16 +130,19 @@ func wouldReach(log *trust.Log, text []byte, inv *warrenv1.Invite, wanted []serv
 	if err != nil {
 		return fault.New(fault.Invalid, "the policy in force takes no more: %w", err).Try("warren policy show")
 	}
+
 	members, _ := policy.Members(log, time.Now())
 	newcomer := policy.Device{
 		Name: "the invited machine", Roles: []string{inv.GetRole()}, Tags: inv.GetTags(), Site: inv.GetSite(), Customer: inv.GetCustomer(),
 		Ownership: inv.GetOwnership(), Support: inv.GetSupport(), Addresses: []netip.Addr{log.Mesh().Prefix().Addr()},
 	}
 	members.Devices = append(members.Devices, newcomer)
+
 	reached := reachedBy(policy.Compile(p, members), newcomer.ID)
 	for _, s := range wanted {
 		if !slices.ContainsFunc(reached[s.name], func(p policy.Ports) bool {
-			return p.Protocol == policy.Any || p.Protocol == policy.TCP && p.First <= s.port && s.port <= p.Last
+			inRange := p.First <= s.port && s.port <= p.Last
+			return p.Protocol == policy.Any || (p.Protocol == policy.TCP && inRange)
 		}) {
 			return fault.New(fault.NotFound, "there is no machine or host %q that the invited machine could reach", s.name).
 				Try("a name from warren devices or warren hosts, of the invite's customer")
@@ -139,40 +151,44 @@ func wouldReach(log *trust.Log, text []byte, inv *warrenv1.Invite, wanted []serv
 	return nil
 }
 
-// reachedBy gives the ports that a machine may send to, by the name of the receiver. Pings are left out.
+// reachedBy returns the ports that a machine may send to, by the receiver's name. It leaves out
+// ICMP.
 func reachedBy(c *policy.Compiled, machine identity.NodeID) map[string][]policy.Ports {
 	out := map[string][]policy.Ports{}
-	note := func(name string, g policy.PacketGrant) {
+	addPorts := func(name string, g policy.PacketGrant) {
 		for _, ports := range g.IP {
 			if ports.Protocol != policy.ICMP && !slices.Contains(out[name], ports) {
 				out[name] = append(out[name], ports)
 			}
 		}
 	}
-	other := func(g policy.PacketGrant) bool {
+	isForOthers := func(g policy.PacketGrant) bool {
 		return !slices.ContainsFunc(g.From.Devices, func(d *policy.Device) bool { return d.ID == machine })
 	}
+
 	for peer := range c.Peers(machine) {
-		for _, g := range slices.DeleteFunc(slices.Clone(c.Packets(peer.ID)), other) {
-			note(peer.Name, g)
+		for _, g := range slices.DeleteFunc(slices.Clone(c.Packets(peer.ID)), isForOthers) {
+			addPorts(peer.Name, g)
 		}
-		for _, g := range slices.DeleteFunc(slices.Clone(c.Forwarded(peer.ID)), other) {
+		for _, g := range slices.DeleteFunc(slices.Clone(c.Forwarded(peer.ID)), isForOthers) {
 			for _, d := range g.To.Devices {
-				note(d.Name, g)
+				addPorts(d.Name, g)
 			}
 			for _, r := range g.To.Resources {
-				note(r.Name, g)
+				addPorts(r.Name, g)
 			}
 		}
 	}
 	return out
 }
 
-// ownServices is what the policy lets this machine reach, as "intranet tcp:443" each.
+// ownServices lists the services that the policy lets this machine reach, such as "intranet
+// tcp:443".
 func ownServices(now view.Now, self identity.NodeID) (out []string) {
 	if now.Policy == nil {
 		return nil
 	}
+
 	members, _ := policy.Members(now.Log, time.Now())
 	for name, list := range reachedBy(policy.Compile(now.Policy, members), self) {
 		for _, ports := range list {

@@ -8,9 +8,9 @@ import (
 	"warren/node/directory"
 )
 
-// Technicians implements NodeService.
+// Technicians lists the technicians who are visible on this machine. It implements NodeService.
 func (s nodeService) Technicians(ctx context.Context, _ *warrenv1.TechniciansRequest) (*warrenv1.TechniciansResponse, error) {
-	log := memberOf(ctx).log()
+	log := memberOf(ctx).visibleLog()
 	out := &warrenv1.TechniciansResponse{}
 	for _, t := range log.Technicians() {
 		node := t.Node.Short()

@@ -10,13 +10,16 @@ import (
 	"warren/node/proposer"
 )
 
-// unconfirmed lists the machines that long links have admitted, and that the caller may see. All
-// but the addresses that they came from is taken from the trust log.
-func (m *Member) unconfirmed(ctx context.Context) (out []waiting, _ error) {
-	log, visible := m.View.Now().Log, m.Caller.Visible(ctx)
+// listUnconfirmed lists the unconfirmed machines that the caller may see. Such a machine has joined
+// through a long-lived link that needs no approval, and is restricted until somebody confirms it.
+// The data comes from the trust log, except for the address that the machine joined from.
+func (m *Member) listUnconfirmed(ctx context.Context) (out []pendingClaim, _ error) {
+	log := m.View.Now().Log
+	visible := m.Caller.Visible(ctx)
 	if !log.HasProviderRecords() {
 		return nil, nil
 	}
+
 	position := map[identity.NodeID]int{}
 	for d := range log.Devices() {
 		if !d.Unconfirmed || d.Gone() || !visible.Customer(d.Customer) {
@@ -26,20 +29,22 @@ func (m *Member) unconfirmed(ctx context.Context) (out []waiting, _ error) {
 		if err != nil {
 			return nil, err
 		}
+
 		claim.Name = d.Name
 		inv.Tags = d.Tags
 		inv.Site = d.Site
 		inv.Customer = d.Customer
 		position[d.ID] = len(out)
-		out = append(out, waiting{invite: inv, claim: claim, time: claim.Time, shown: shownAs(claim.KeysStatement, inv) + d.Name, unconfirmed: true})
+		out = append(out, pendingClaim{invite: inv, claim: claim, time: claim.Time, digest: approvalDigest(claim.KeysStatement, inv) + d.Name, unconfirmed: true})
 	}
 	if len(out) == 0 {
 		return nil, nil
 	}
+
 	ledger, err := m.Proposer.Ledger(ctx, proposer.AllClaims)
 	for _, stored := range ledger.GetClaims() {
 		var claim warrenv1.Claim
-		_ = identity.Decode(stored.GetClaim(), identity.TypeClaim, &claim) // a malformed one names no member
+		_ = identity.Decode(stored.GetClaim(), identity.TypeClaim, &claim) // a malformed claim matches no member
 		if i, ok := position[identity.NodeIDOf(claim.GetNode())]; ok {
 			out[i].from = stored.GetFrom()
 		}
@@ -47,8 +52,8 @@ func (m *Member) unconfirmed(ctx context.Context) (out []waiting, _ error) {
 	return out, err
 }
 
-// ownRestriction tells an unconfirmed machine what it cannot do yet.
-func ownRestriction(self trust.Device) []problem.Problem {
+// unconfirmedProblems describes this machine's restrictions if it is unconfirmed.
+func unconfirmedProblems(self trust.Device) []problem.Problem {
 	if !self.Unconfirmed {
 		return nil
 	}

@@ -34,7 +34,7 @@ func (g *told) Picture() (out []gossip.Member) {
 }
 
 func newWatcher(r *Member) *watcher {
-	return &watcher{member: r, changed: map[string]bool{}, rows: map[identity.NodeID]bool{}, paths: map[identity.NodeID]bool{}}
+	return &watcher{member: r, changed: map[string]bool{}, dirtyDevices: map[identity.NodeID]bool{}, dirtyPeers: map[identity.NodeID]bool{}}
 }
 
 // TestWatcher: what changes is told once, and what does not is not.
@@ -67,7 +67,7 @@ func TestWatcher(t *testing.T) {
 	done := make(chan error, 1)
 	watching, polled := newWatcher(r), make(chan polledDigest)
 	watching.polled = polled
-	go func() { done <- watching.work(ctx, send, admit, looked, ledgers) }()
+	go func() { done <- watching.run(ctx, send, admit, looked, ledgers) }()
 	hears := func(what string) *warrenv1.WatchResponse {
 		t.Helper()
 		select {
@@ -88,7 +88,7 @@ func TestWatcher(t *testing.T) {
 			t.Errorf("%s: %q changed, want %q", what, got, topics)
 		}
 	}
-	if m := hears("the beginning"); len(m.GetChanged()) != len(topics()) || len(m.GetDevices()) != 0 {
+	if m := hears("the beginning"); len(m.GetChanged()) != len(allTopics()) || len(m.GetDevices()) != 0 {
 		t.Errorf("the beginning: %v", m)
 	}
 	polled <- polledDigest{records: [sha256.Size]byte{1}}
@@ -153,18 +153,18 @@ func TestAnIdleSecondOfAWatcherDoesNotGoOverTheDevices(t *testing.T) {
 	picture := []gossip.Member{{ID: first.ID}}
 	world.Picture = func() []gossip.Member { return picture }
 	w := newWatcher(world.member())
-	w.begin()
-	w.hear()
-	w.take()
+	w.takeBaseline()
+	w.checkPresenceAndSessions()
+	w.takePending()
 	rested := time.Now().Add(time.Hour)
 	w.refreshed = rested
-	w.hear()
+	w.checkPresenceAndSessions()
 	if w.refreshed != rested {
 		t.Error("the rows were refreshed although nobody came or went")
 	}
 	picture = []gossip.Member{{ID: first.ID, Online: true}}
-	w.hear()
-	if len(w.take().GetDevices()) != 1 {
+	w.checkPresenceAndSessions()
+	if len(w.takePending().GetDevices()) != 1 {
 		t.Error("a device that came up has to wait")
 	}
 }
@@ -174,13 +174,13 @@ func TestALongLedgerIsFetchedSeldomUnlessSomethingHappens(t *testing.T) {
 	m := world.member()
 	reads, long := NewSharedReads(m.Self, "linux"), &warrenv1.LedgerResponse{Claims: make([]*warrenv1.StoredClaim, 3000)}
 	world.Ledger = long
-	reads.look(t.Context(), m)
-	world.Ledger, reads.at = &warrenv1.LedgerResponse{}, time.Now().Add(-2*ledgerEvery)
-	if reads.look(t.Context(), m) != long {
+	reads.cachedLedger(t.Context(), m)
+	world.Ledger, reads.fetchedAt = &warrenv1.LedgerResponse{}, time.Now().Add(-2*ledgerInterval)
+	if reads.cachedLedger(t.Context(), m) != long {
 		t.Error("it was fetched again at the same revision")
 	}
 	reads.revision--
-	if reads.look(t.Context(), m) == long {
+	if reads.cachedLedger(t.Context(), m) == long {
 		t.Error("it was not fetched again at a new revision")
 	}
 }
@@ -195,11 +195,11 @@ func BenchmarkRefresh(b *testing.B) {
 	}
 	r := world.member()
 	w := newWatcher(r)
-	w.begin()
-	_ = w.take()
+	w.takeBaseline()
+	_ = w.takePending()
 	b.ResetTimer()
 	for range b.N {
-		w.refresh()
+		w.refreshRows()
 	}
 	if len(w.changed) != 0 {
 		b.Fatalf("changed: %v", w.changed)

@@ -22,39 +22,39 @@ import (
 )
 
 const (
-	// maxRecords and maxLeaves bound one answer, in bytes and in hashes.
-	maxRecords = 2 << 20
-	maxLeaves  = 64 << 10
-	// maxNotes bounds the notes of one call, in bytes.
-	maxNotes = 256 << 10
+	// maxRecordBytes and maxLeaves limit the records and the hashes in one response.
+	maxRecordBytes = 2 << 20
+	maxLeaves      = 64 << 10
+	// maxNoteBytes limits the notes in one call.
+	maxNoteBytes = 256 << 10
 )
 
 // HashesDropped is the reason for refusing a proof that the audit log can no longer give.
 const HashesDropped = "hashes-dropped"
 
-// Replica is a controller's copy of what all agree on.
+// Replica is a controller's copy of the Raft-replicated state.
 type Replica interface {
 	State() *state.State
-	// Current returns when the copy has all that was ordered before the call.
+	// Current returns once the copy has everything that was committed before the call.
 	Current(ctx context.Context) error
 	Propose(ctx context.Context, body proto.Message) (uint64, error)
 }
 
-// WitnessService answers members on what a controller logs: it takes their
-// notes and shows what it vouches for.
+// WitnessService serves a controller's audit log to members. It accepts their notes, which are
+// signed records of their sessions, and returns signed checkpoints, proofs and records.
 type WitnessService struct {
 	View    *view.Cache
 	Replica Replica
 	Witness *audit.Witness
 	Key     identity.NodeKey
-	// Caller is who asks.
+	// Caller identifies the calling machine.
 	Caller func(ctx context.Context) (identity.NodeID, error)
 	Rates  *Rates
-	// Problems are those of this controller.
+	// Problems returns this controller's problems.
 	Problems func() []problem.Problem
 }
 
-// Caller is the peer of the node port that ctx belongs to.
+// Caller returns the machine whose connection to the node port ctx belongs to.
 func Caller(ctx context.Context) (identity.NodeID, error) {
 	p, ok := peertls.PeerFrom(ctx)
 	if !ok {
@@ -63,8 +63,9 @@ func Caller(ctx context.Context) (identity.NodeID, error) {
 	return p.ID, nil
 }
 
-// caller is a member that does not ask too much.
-func (s WitnessService) caller(ctx context.Context) (identity.NodeID, error) {
+// authenticateMember returns the caller, with an error unless it is a member and within its rate
+// limit.
+func (s WitnessService) authenticateMember(ctx context.Context) (identity.NodeID, error) {
 	id, err := s.Caller(ctx)
 	if err != nil {
 		return id, err
@@ -75,12 +76,13 @@ func (s WitnessService) caller(ctx context.Context) (identity.NodeID, error) {
 	return id, s.Rates.Allow(ctx, id)
 }
 
-// vouch signs for the log as it is now. What was ordered before the call is
-// in it.
-func (s WitnessService) vouch(ctx context.Context) (state.View, audit.Checkpoint, error) {
+// signCheckpoint signs a checkpoint of the audit log that covers everything committed before the
+// call.
+func (s WitnessService) signCheckpoint(ctx context.Context) (state.View, audit.Checkpoint, error) {
 	if err := s.Replica.Current(ctx); err != nil {
 		return state.View{}, audit.Checkpoint{}, err
 	}
+
 	v := s.Replica.State().Snapshot()
 	_, err := s.Witness.Vouch(v.Audit(), s.Key, time.Now())
 	c, ok := s.Witness.Of(s.Key.ID())
@@ -95,12 +97,15 @@ func (s WitnessService) vouch(ctx context.Context) (state.View, audit.Checkpoint
 	return v, c, nil
 }
 
-// Note implements WitnessService.
+// Note commits a member's notes, and returns proofs that the log includes them. If the notes do not
+// continue the member's chain of notes, it returns the state of that chain instead. It implements
+// WitnessService.
 func (s WitnessService) Note(ctx context.Context, req *warrenv1.NoteRequest) (*warrenv1.NoteResponse, error) {
-	id, err := s.caller(ctx)
+	id, err := s.authenticateMember(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	if n := len(req.GetNotes()); n == 0 || n > audit.MaxNotes {
 		return nil, fault.New(fault.Invalid, "%d notes, want 1 to %d", n, audit.MaxNotes)
 	}
@@ -112,9 +117,11 @@ func (s WitnessService) Note(ctx context.Context, req *warrenv1.NoteRequest) (*w
 		}
 		notes = append(notes, n)
 	}
+
 	if !s.Replica.State().Snapshot().MayNote(id, notes, time.Now()) {
-		return nil, tooManyNotes(id) // what is refused later is written to disk before
+		return nil, tooManyNotes(id) // checked early, as even a refused proposal is written to disk
 	}
+
 	_, err = s.Replica.Propose(ctx, &warrenv1.AuditNoted{Notes: req.GetNotes()})
 	if errors.Is(err, state.ErrOften) {
 		return nil, tooManyNotes(id)
@@ -128,19 +135,22 @@ func (s WitnessService) Note(ctx context.Context, req *warrenv1.NoteRequest) (*w
 	if err != nil {
 		return nil, proposer.Fault(err)
 	}
-	v, c, err := s.vouch(ctx)
+
+	v, c, err := s.signCheckpoint(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	out := &warrenv1.NoteResponse{Checkpoint: c.Statement}
-	found := noted(v, id, notes)
+	found := findNoteRecords(v, id, notes)
 	for _, n := range notes {
 		at, ok := found[n.Hash]
 		if !ok || at >= c.Size {
-			// Its number was passed over, or is too long ago: in another chain it
-			// is recorded all the same.
+			// The note's number was skipped, or is too old. The member can still record it in a new
+			// chain.
 			return &warrenv1.NoteResponse{Chain: state.ChainMessage(id, v.Chain(id))}, nil
 		}
+
 		r := &warrenv1.NotedRecord{Record: v.Audit().Record(at)}
 		if r.Proof, err = v.Audit().Inclusion(at, c.Size); err != nil {
 			return nil, err
@@ -154,12 +164,14 @@ func tooManyNotes(id identity.NodeID) error {
 	return fault.New(fault.Unavailable, "node %s sends too many session records", id.Short()).Try("again in a few minutes")
 }
 
-// noted finds the records of a device's notes, the newest first.
-func noted(v state.View, id identity.NodeID, notes []audit.Note) map[[32]byte]uint64 {
+// findNoteRecords returns the sequence numbers of the records of a device's notes, by each note's
+// hash. It searches from the newest record backwards.
+func findNoteRecords(v state.View, id identity.NodeID, notes []audit.Note) map[[32]byte]uint64 {
 	wanted := map[string]bool{}
 	for _, n := range notes {
 		wanted[string(n.Hash[:])] = true
 	}
+
 	out := map[[32]byte]uint64{}
 	log := v.Audit()
 	for at := v.Chain(id).Record + 1; at > log.First() && len(wanted) > 0; at-- {
@@ -174,23 +186,24 @@ func noted(v state.View, id identity.NodeID, notes []audit.Note) map[[32]byte]ui
 
 // Checkpoint implements WitnessService.
 func (s WitnessService) Checkpoint(ctx context.Context, _ *warrenv1.CheckpointRequest) (*warrenv1.CheckpointResponse, error) {
-	if _, err := s.caller(ctx); err != nil {
+	if _, err := s.authenticateMember(ctx); err != nil {
 		return nil, err
 	}
-	if _, _, err := s.vouch(ctx); err != nil {
+	if _, _, err := s.signCheckpoint(ctx); err != nil {
 		return nil, err
 	}
 	return &warrenv1.CheckpointResponse{Checkpoints: s.Witness.Statements()}, nil
 }
 
-// Consistency implements WitnessService. It answers out of what this
-// controller has: no leader is needed.
+// Consistency implements WitnessService. It uses this controller's own copy, and so needs no
+// leader.
 func (s WitnessService) Consistency(ctx context.Context, req *warrenv1.ConsistencyRequest) (*warrenv1.ConsistencyResponse, error) {
-	if _, err := s.caller(ctx); err != nil {
+	if _, err := s.authenticateMember(ctx); err != nil {
 		return nil, err
 	}
+
 	proof, err := s.Replica.State().Snapshot().Audit().Consistency(req.GetFrom(), req.GetTo())
-	if errors.Is(err, audit.ErrDropped) { // older members would take an empty proof for a lie
+	if errors.Is(err, audit.ErrDropped) { // older members would treat an empty proof as a forgery
 		return nil, fault.New(fault.NotFound, "%w", err).Because(HashesDropped)
 	}
 	if err != nil {
@@ -199,32 +212,38 @@ func (s WitnessService) Consistency(ctx context.Context, req *warrenv1.Consisten
 	return &warrenv1.ConsistencyResponse{Proof: proof}, nil
 }
 
-// reader is a caller that may read the whole log: a machine that an admin works from, or a controller.
-func (s WitnessService) reader(ctx context.Context) (identity.NodeID, error) {
-	id, err := s.caller(ctx)
+// authenticateReader admits the callers who may read the whole log: admins' machines and
+// controllers.
+func (s WitnessService) authenticateReader(ctx context.Context) (identity.NodeID, error) {
+	id, err := s.authenticateMember(ctx)
 	if err != nil {
 		return id, err
 	}
+
 	log := s.View.Now().Log
-	if t, ok := log.TechnicianOfNode(id); (!ok || t.Revoked || !t.Admin) && !log.IsController(id) {
+	t, ok := log.TechnicianOfNode(id)
+	hasAdmin := ok && !t.Revoked && t.Admin
+	if !hasAdmin && !log.IsController(id) {
 		return id, fault.New(fault.Denied, "no admin works from node %s", id.Short()).Because("no-technician")
 	}
 	return id, nil
 }
 
-// Limits implements WitnessService.
+// Limits returns this controller's warnings about capacity limits. It implements WitnessService.
 func (s WitnessService) Limits(ctx context.Context, _ *warrenv1.LimitsRequest) (*warrenv1.LimitsResponse, error) {
-	if _, err := s.reader(ctx); err != nil {
+	if _, err := s.authenticateReader(ctx); err != nil {
 		return nil, err
 	}
+
 	var status warrenv1.StatusResponse
-	tell(&status, slices.DeleteFunc(s.Problems(), func(p problem.Problem) bool { return !p.Code.IsLimit() }))
+	addProblems(&status, slices.DeleteFunc(s.Problems(), func(p problem.Problem) bool { return !p.Code.IsLimit() }))
 	return &warrenv1.LimitsResponse{Problems: status.GetProblems()}, nil
 }
 
-// Readable implements WitnessService.
+// Readable returns a page of the records that the log still has in full. It implements
+// WitnessService.
 func (s WitnessService) Readable(ctx context.Context, req *warrenv1.ReadableRequest) (*warrenv1.ReadableResponse, error) {
-	if _, err := s.reader(ctx); err != nil {
+	if _, err := s.authenticateReader(ctx); err != nil {
 		return nil, err
 	}
 	if err := s.Replica.Current(ctx); err != nil {
@@ -240,11 +259,12 @@ func (s WitnessService) Readable(ctx context.Context, req *warrenv1.ReadableRequ
 	if req.GetBackward() {
 		records = log.Before(req.GetSequence())
 	}
+
 	page := &warrenv1.ReadableResponse{}
 	size := 0
 	for _, raw := range records {
 		size += len(raw)
-		if size > maxRecords/2 { // an export passes each record on twice
+		if size > maxRecordBytes/2 { // an export passes each record on twice
 			break
 		}
 		page.Records = append(page.Records, raw)
@@ -254,17 +274,16 @@ func (s WitnessService) Readable(ctx context.Context, req *warrenv1.ReadableRequ
 
 // Records implements WitnessService.
 func (s WitnessService) Records(ctx context.Context, req *warrenv1.RecordsRequest) (*warrenv1.RecordsResponse, error) {
-	id, err := s.reader(ctx)
+	id, err := s.authenticateReader(ctx)
 	if err != nil {
 		return nil, err
 	}
-	log := s.View.Now().Log
-	// Only who verifies asks for leaves, and would take a name it was not sent for forged.
-	if log.Changed() > 0 && !s.View.Reads(id) || req.GetLeaves() && !s.View.ReadsSites(id) && renamedSinceSites(log) {
+	if s.isReaderTooOld(id, req) {
 		return nil, fault.New(fault.Conflict, "the audit log contains changes of machines, which the version of warren on this machine cannot read").
 			Because("format").Try("again after upgrading this machine to the version of the controllers")
 	}
-	v, c, err := s.vouch(ctx)
+
+	v, c, err := s.signCheckpoint(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -272,11 +291,26 @@ func (s WitnessService) Records(ctx context.Context, req *warrenv1.RecordsReques
 		return nil, fault.New(fault.Conflict, "the audit log has been shortened, so the version of warren on this machine cannot verify it").
 			Because("format").Try("again after upgrading this machine to the version of the controllers")
 	}
+
 	out := &warrenv1.RecordsResponse{Checkpoint: c.Statement}
 	pageOfRecords(out, v.Audit(), req)
 	return out, nil
 }
 
+// isReaderTooOld reports whether the machine's version of warren would misread the records that req
+// selects.
+func (s WitnessService) isReaderTooOld(id identity.NodeID, req *warrenv1.RecordsRequest) bool {
+	log := s.View.Now().Log
+	if log.Changed() > 0 && !s.View.Reads(id) {
+		return true
+	}
+
+	// Only a verifier asks for leaves. It would treat a new name that it was never sent as forged.
+	return req.GetLeaves() && !s.View.ReadsSites(id) && renamedSinceSites(log)
+}
+
+// renamedSinceSites reports whether a machine was renamed in a change that versions without sites
+// cannot read.
 func renamedSinceSites(log *trust.Log) bool {
 	return slices.ContainsFunc(log.Changes(log.ChangedBeforeSites()), func(s *warrenv1.Statement) bool {
 		var c warrenv1.Change
@@ -285,12 +319,12 @@ func renamedSinceSites(log *trust.Log) bool {
 	})
 }
 
-// pageOfRecords fills an answer with the part of the log that was asked for.
+// pageOfRecords fills out with the part of the log that req selects.
 func pageOfRecords(out *warrenv1.RecordsResponse, log audit.Log, req *warrenv1.RecordsRequest) {
 	from := req.GetFrom()
 	if since := req.GetSince(); since > 0 {
-		held := int(log.Size() - log.First()) // at most audit.KeepRecords
-		from = log.First() + uint64(sort.Search(held, func(i int) bool {
+		count := int(log.Size() - log.First()) // at most audit.KeepRecords
+		from = log.First() + uint64(sort.Search(count, func(i int) bool {
 			r, err := audit.Decode(log.Record(log.First() + uint64(i)))
 			return err != nil || r.GetTime() >= since
 		}))
@@ -298,6 +332,7 @@ func pageOfRecords(out *warrenv1.RecordsResponse, log audit.Log, req *warrenv1.R
 	if n := uint64(req.GetCount()); req.GetNewest() && n > 0 && log.Size() > n {
 		from = max(from, log.Size()-n)
 	}
+
 	if from < log.First() {
 		if req.GetLeaves() {
 			// If the log was shortened since the last page, First is 0, which the caller notices.
@@ -308,10 +343,12 @@ func pageOfRecords(out *warrenv1.RecordsResponse, log audit.Log, req *warrenv1.R
 		}
 		from = log.First()
 	}
+
 	out.First = from
 	for size := 0; from < log.Size() && (req.GetCount() == 0 || len(out.GetRecords()) < int(req.GetCount())); from++ {
 		raw := log.Record(from)
-		if size += len(raw); size > maxRecords {
+		size += len(raw)
+		if size > maxRecordBytes {
 			return
 		}
 		out.Records = append(out.Records, raw)

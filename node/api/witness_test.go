@@ -222,7 +222,7 @@ func TestRecordsComeInPages(t *testing.T) {
 		"since the future":  {&warrenv1.RecordsRequest{Since: 50_000}, 9000, 0},
 	} {
 		p.asked = 0
-		c, err := fetch(context.Background(), way, test.ask, identity.MeshID{})
+		c, err := fetchAuditLog(context.Background(), way, test.ask, identity.MeshID{})
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -232,7 +232,7 @@ func TestRecordsComeInPages(t *testing.T) {
 	}
 	// What is ordered while the pages come is left out.
 	p.grow = true
-	c, err := fetch(context.Background(), way, &warrenv1.RecordsRequest{}, identity.MeshID{})
+	c, err := fetchAuditLog(context.Background(), way, &warrenv1.RecordsRequest{}, identity.MeshID{})
 	if err != nil || uint64(len(c.Records)) != c.Checkpoint.Size {
 		t.Errorf("%d records under a checkpoint of %d: %v", len(c.Records), c.Checkpoint.Size, err)
 	}

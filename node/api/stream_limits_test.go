@@ -36,7 +36,7 @@ func TestTheOldestOfTooManyFollowsEnds(t *testing.T) {
 		return next
 	}
 	other := follow("box")
-	streams := make([]func() error, followsPerMember+1)
+	streams := make([]func() error, maxStreamsPerMember+1)
 	for i := range streams {
 		streams[i] = follow("cam")
 	}
@@ -54,51 +54,51 @@ func TestTheOldestOfTooManyFollowsEnds(t *testing.T) {
 
 func TestFollowsAreBoundedInAll(t *testing.T) {
 	t.Parallel()
-	var f follows
+	var f streamSet
 	ctx := t.Context()
-	leaves := make([]func(), 0, followsInAll)
-	for i := range followsInAll {
-		_, leave, err := f.enter(ctx, identity.NodeID{byte(i), byte(i >> 8)})
+	leaves := make([]func(), 0, maxStreams)
+	for i := range maxStreams {
+		_, leave, err := f.add(ctx, identity.NodeID{byte(i), byte(i >> 8)})
 		if err != nil {
 			t.Fatalf("stream %d: %v", i, err)
 		}
 		leaves = append(leaves, leave)
 	}
 	late := identity.NodeID{15: 1}
-	_, _, err := f.enter(ctx, late)
+	_, _, err := f.add(ctx, late)
 	if fault.KindOf(err) != fault.Unavailable || !strings.Contains(fault.Format(err), "already serves 16384 streams; try: another controller") {
 		t.Errorf("one too many: %v", err)
 	}
 	// Whose streams they are does not matter for one's own newest.
-	if _, _, err := f.enter(ctx, identity.NodeID{1}); fault.KindOf(err) != fault.Unavailable {
+	if _, _, err := f.add(ctx, identity.NodeID{1}); fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("a second stream of a member when all is full: %v", err)
 	}
 	leaves[7]()
 	leaves[7]() // twice is once
-	if _, _, err := f.enter(ctx, late); err != nil {
+	if _, _, err := f.add(ctx, late); err != nil {
 		t.Errorf("after one left: %v", err)
 	}
-	if _, _, err := f.enter(ctx, identity.NodeID{15: 2}); err == nil {
+	if _, _, err := f.add(ctx, identity.NodeID{15: 2}); err == nil {
 		t.Error("one leave made room for two")
 	}
 	for _, leave := range leaves {
 		leave()
 	}
-	if f.inAll != 1 || len(f.members) != 1 {
-		t.Errorf("%d streams of %d members after all but one left", f.inAll, len(f.members))
+	if f.total != 1 || len(f.members) != 1 {
+		t.Errorf("%d streams of %d members after all but one left", f.total, len(f.members))
 	}
 }
 
 func TestAReplacedFollowLeavesOnce(t *testing.T) {
 	t.Parallel()
-	var f follows
+	var f streamSet
 	id := identity.NodeID{1}
-	first, leave, err := f.enter(t.Context(), id)
+	first, leave, err := f.add(t.Context(), id)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range followsPerMember {
-		if _, _, err := f.enter(t.Context(), id); err != nil {
+	for range maxStreamsPerMember {
+		if _, _, err := f.add(t.Context(), id); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -107,7 +107,7 @@ func TestAReplacedFollowLeavesOnce(t *testing.T) {
 		t.Errorf("the oldest lives on: %v", context.Cause(first))
 	}
 	leave()
-	if f.inAll != followsPerMember || len(f.members[id]) != followsPerMember {
-		t.Errorf("%d streams, %d of the member; want %d", f.inAll, len(f.members[id]), followsPerMember)
+	if f.total != maxStreamsPerMember || len(f.members[id]) != maxStreamsPerMember {
+		t.Errorf("%d streams, %d of the member; want %d", f.total, len(f.members[id]), maxStreamsPerMember)
 	}
 }

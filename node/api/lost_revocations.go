@@ -11,9 +11,11 @@ import (
 	"warren/node/problem"
 )
 
-// keptRevocations names those whose revocation a restore has lost, so that an admin signs it again.
-func (m *Member) keptRevocations() []problem.Problem {
-	whole, shown := m.View.Now().Log, m.log()
+// lostRevocationProblems reports revocations that a controller's restore has lost, but that this
+// machine or others still keep, so that an admin signs them again.
+func (m *Member) lostRevocationProblems() []problem.Problem {
+	whole := m.View.Now().Log
+	shown := m.visibleLog()
 	elsewhere, _ := m.View.KeptElsewhere(0)
 
 	var revoked, keepers []string
@@ -36,8 +38,8 @@ func (m *Member) keptRevocations() []problem.Problem {
 		return nil
 	}
 
-	who := listOnce(revoked)
-	where := listOnce(keepers)
+	who := summariseNames(revoked)
+	where := summariseNames(keepers)
 	return []problem.Problem{{
 		Code: problem.RevocationsKept, Severity: problem.Warning, Args: []string{who, where, revoked[0]},
 		Summary: fmt.Sprintf("according to %s, a restore has lost the revocation of %s; it holds only on the machines that remember it", where, who),
@@ -45,7 +47,7 @@ func (m *Member) keptRevocations() []problem.Problem {
 	}}
 }
 
-// nameOfTarget is empty for a target that the log hides.
+// nameOfTarget returns the name of the revoked technician or machine, or "" if log hides it.
 func nameOfTarget(log trust.Shown, r *warrenv1.KeptRevocation) string {
 	if r.GetKind() == warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN {
 		t, _ := log.Technician(r.GetTarget())
@@ -55,6 +57,7 @@ func nameOfTarget(log trust.Shown, r *warrenv1.KeptRevocation) string {
 	return d.Name
 }
 
-func listOnce(names []string) string {
+// summariseNames returns the first few distinct names, sorted, for use in a message.
+func summariseNames(names []string) string {
 	return fault.FirstNames(slices.Compact(slices.Sorted(slices.Values(names))))
 }
