@@ -72,7 +72,8 @@ type Server struct {
 	terminals atomic.Int32
 	desktops  atomic.Int32
 	panels    atomic.Int32
-	handlers  sync.WaitGroup // WebSocket handlers, which http.Server does not wait for
+
+	handlers sync.WaitGroup // WebSocket handlers, which http.Server does not wait for
 
 	mu        sync.Mutex
 	listeners []net.Listener

@@ -29,8 +29,8 @@ const (
 //
 //	version 1 | uid, 4 | owner, 4 | expires, Unix seconds, 8 | random, 8 | HMAC-SHA256 of all before, 32
 //
-// Numbers are big-endian; on Windows uid and owner take 8 bytes. uid is the local user who is signed
-// in. owner is the local user whose program redeemed the one-time token, or noOwner.
+// Numbers are big-endian; on Windows uid and owner take 8 bytes. uid is the local user who is
+// signed in. owner is the local user whose program redeemed the one-time token, or noOwner.
 const (
 	bearerVersion  = 1
 	bearerBodySize = 1 + 2*platform.UIDSize + 8 + 8

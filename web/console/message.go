@@ -24,8 +24,8 @@ const (
 
 var errInvalidMessage = errors.New("not a message of a page")
 
-// terminalRequest is the first message on a terminal's WebSocket. It authenticates the page and says
-// what to open.
+// terminalRequest is the first message on a terminal's WebSocket. It authenticates the page and
+// says what to open.
 type terminalRequest struct {
 	Bearer string `json:"bearer"`
 	// Challenge asks the node to prove its identity; see keyring.answerChallenge.
@@ -63,13 +63,14 @@ func (m terminalRequest) toShellOpen() *warrenv1.ShellOpen {
 		Device: m.Open.Device, User: m.Open.User, Terminal: true, Term: m.Open.Term, Hold: m.Open.Hold, Resume: m.Open.Resume,
 		Watch: m.Open.Watch, Announce: true,
 		Window: &warrenv1.WindowSize{Columns: m.Open.Columns, Rows: m.Open.Rows},
-		// A page reads UTF-8 and has no locale. The device's own locale takes precedence over this one.
+		// A page reads UTF-8 and has no locale. The device's own locale takes precedence over this
+		// one.
 		Environment: map[string]string{"LANG": "C.UTF-8"},
 	}
 }
 
-// readControl parses a terminal's later text message. The message must have exactly one of: a window
-// size, an acknowledgement, a hang-up, or a bearer token that extends the session.
+// readControl parses a terminal's later text message. The message must have exactly one of: a
+// window size, an acknowledgement, a hang-up, or a bearer token that extends the session.
 func readControl(text []byte) (in *warrenv1.ShellInput, bearer string, err error) {
 	var m struct {
 		Window *struct {
@@ -133,8 +134,8 @@ func readJSON(text []byte, into any) error {
 	return nil
 }
 
-// encodeOutput encodes a shell's output as a WebSocket message: binary for the terminal's bytes, and
-// JSON text for everything else.
+// encodeOutput encodes a shell's output as a WebSocket message: binary for the terminal's bytes,
+// and JSON text for everything else.
 func encodeOutput(out *warrenv1.ShellOutput) (data []byte, binary bool, err error) {
 	var m any
 	switch o := out.GetOutput().(type) {

@@ -39,7 +39,8 @@ func socketOwner(from, to netip.AddrPort) int {
 // established is TCP_ESTABLISHED as /proc/net/tcp prints it.
 const established = "01"
 
-// findOwner returns the owner of the socket in table that is bound to local and connected to remote.
+// findOwner returns the owner of the socket in table that is bound to local and connected to
+// remote.
 func findOwner(table io.Reader, local, remote netip.AddrPort) (owner int, ok bool) {
 	for s := bufio.NewScanner(table); s.Scan(); {
 		// sl local_address rem_address st tx:rx tr:when retrnsmt uid ...

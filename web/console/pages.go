@@ -73,8 +73,8 @@ func listPages(fsys fs.FS) (map[string]page, error) {
 	return out, nil
 }
 
-// importMapHash matches the only inline script of index.html. That script has no code, only the hashes
-// of the scripts that are loaded later.
+// importMapHash matches the only inline script of index.html. That script has no code, only the
+// hashes of the scripts that are loaded later.
 var importMap = regexp.MustCompile(`<script type="importmap">([^<]*)</script>`)
 
 // importMapHashSource returns the Content-Security-Policy source that allows index.html's import

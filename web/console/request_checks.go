@@ -24,7 +24,8 @@ const (
 	// strangerTimeout limits a whole request from a stranger: a local user whom the node does not
 	// know, on a connection that has not presented a bearer token.
 	strangerTimeout = 10 * time.Second
-	// maxBody limits the body of an API call and maxEnterBody the body of a token exchange, in bytes.
+	// maxBody limits the body of an API call and maxEnterBody the body of a token exchange, in
+	// bytes.
 	maxBody      = 4 << 20
 	maxEnterBody = 1 << 10
 )
@@ -58,7 +59,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	serveRoute(w, r, serve, method)
 }
 
-// serveRoute calls serve if the request uses the given method. It responds with 404 if serve is nil.
+// serveRoute calls serve if the request uses the given method. It responds with 404 if serve is
+// nil.
 func serveRoute(w http.ResponseWriter, r *http.Request, serve http.HandlerFunc, method string) {
 	if serve == nil {
 		http.Error(w, "there is nothing here", http.StatusNotFound)
@@ -196,8 +198,8 @@ func notSignedInError() error {
 	return fault.New(fault.Denied, "this page is not signed in, or no longer").Try("warren console").Because("bearer").Says(fault.NotLetIn)
 }
 
-// encodeError responds with err as a Connect service would. An invalid bearer token gets a different
-// code than a missing permission, so that the page knows to ask for a new token.
+// encodeError responds with err as a Connect service would. An invalid bearer token gets a
+// different code than a missing permission, so that the page knows to ask for a new token.
 func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error) {
 	if errors.Is(err, errInvalidBearer) {
 		s.writeErrorWithCode(w, r, connect.CodeUnauthenticated, notSignedInError())

@@ -19,7 +19,8 @@ const (
 	terminalProtocol = "warren.terminal.v1"
 	// maxTerminals limits how many terminals are open at a time.
 	maxTerminals = 64
-	// maxUnackedInput limits the bytes that a page may send beyond what the device has acknowledged.
+	// maxUnackedInput limits the bytes that a page may send beyond what the device has
+	// acknowledged.
 	maxUnackedInput = 1 << 20
 )
 

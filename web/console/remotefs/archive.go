@@ -142,7 +142,8 @@ func (a *archive) addLink(name string, entry treeEntry) error {
 	return a.addText(name, entry, to)
 }
 
-// skipOrFail records the entry as skipped if err concerns only that entry. Otherwise it returns err.
+// skipOrFail records the entry as skipped if err concerns only that entry. Otherwise it returns
+// err.
 func (a *archive) skipOrFail(name string, err error) error {
 	if !isSkippable(err) {
 		return err

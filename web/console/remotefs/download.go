@@ -117,7 +117,8 @@ func (s *source) copyTo(ctx context.Context, w io.Writer) error {
 	return ctx.Err()
 }
 
-// fillBuffer reads from offset until buf is full or the file ends. size is the file's expected size.
+// fillBuffer reads from offset until buf is full or the file ends. size is the file's expected
+// size.
 func fillBuffer(file *sftp.File, buf []byte, offset, size int64) (int, error) {
 	filled := 0
 	for filled < len(buf) {

@@ -127,8 +127,9 @@ func (f *FS) replaceAtomically(target Path, old fs.FileInfo, content []byte) (er
 	return f.renameToTarget(u)
 }
 
-// overwriteInPlace is the fallback for a user who may write the file but not its folder, or who does
-// not own the file. It extends the file first, so that a full disk leaves the old content intact.
+// overwriteInPlace is the fallback for a user who may write the file but not its folder, or who
+// does not own the file. It extends the file first, so that a full disk leaves the old content
+// intact.
 func overwriteInPlace(file *sftp.File, oldSize int64, content []byte) error {
 	size := int64(len(content))
 	shared := min(max(oldSize, 0), size)

@@ -28,7 +28,8 @@ func newTreeEntry(p Path, info fs.FileInfo, parent int) treeEntry {
 }
 
 // listTree lists roots and everything below them, each folder before its content, without following
-// links. Callers list a tree before they work on it, so a tree over the limits is refused untouched.
+// links. Callers list a tree before they work on it, so a tree over the limits is refused
+// untouched.
 func (f *FS) listTree(ctx context.Context, roots []Path) ([]treeEntry, error) {
 	var all []treeEntry
 	for _, root := range roots {

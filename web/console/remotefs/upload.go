@@ -155,8 +155,9 @@ func (f *FS) Commit(temp Path, size int64) error {
 	return toFault(u.target, err)
 }
 
-// inheritPermissions copies the old file's owner and permissions to the new file, as far as the user
-// and the file system allow. If the group cannot be kept, the new group gets the rights of others.
+// inheritPermissions copies the old file's owner and permissions to the new file, as far as the
+// user and the file system allow. If the group cannot be kept, the new group gets the rights of
+// others.
 func (u *upload) inheritPermissions() {
 	owner := attributesOf(u.old)
 	mode := u.old.Mode().Perm()
