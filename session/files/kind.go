@@ -16,51 +16,54 @@ const bufferSize = 128 << 10
 
 // Config says how a device serves files.
 type Config struct {
-	// Helper is how this program is started so that it calls RunHelper: its path,
-	// then its name. With /proc/self/exe, users need no access to its folder.
+	// Helper is the command that starts this binary so that it calls RunHelper: its path, and then
+	// its name. With /proc/self/exe as the path, users need no access to the binary's folder.
 	Helper []string
-	// HostFiles lets sessions see what the system's first process sees, where a
-	// service manager restricts the node.
+	// HostFiles gives sessions the file system as process 1 sees it, even if a service manager
+	// restricts the node's own view.
 	HostFiles bool
 }
 
-// Kind serves files on this device.
+// Kind serves this device's files, through a helper process that runs as the granted OS user.
 type Kind struct {
-	cfg  Config
-	find func(session.Request) (account.Account, error)
-	// copies has a *context.CancelCauseFunc for each technician and copy id.
+	cfg         Config
+	findAccount func(session.Request) (account.Account, error)
+	// copies maps a technician and copy ID to the *context.CancelCauseFunc of the running session,
+	// so that a resumed copy can end its predecessor.
 	copies sync.Map
 }
 
 // New makes the kind.
-func New(cfg Config) *Kind { return &Kind{cfg: cfg, find: account.Find} }
+func New(cfg Config) *Kind { return &Kind{cfg: cfg, findAccount: account.Find} }
 
 // Verb implements session.Kind.
 func (*Kind) Verb() string { return Verb }
 
 // Admit implements session.Admitter.
 func (k *Kind) Admit(r session.Request) error {
-	_, _, err := k.admit(r, account.Identify)
+	_, _, err := k.checkRequest(r, account.Identify)
 	return err
 }
 
-func (k *Kind) admit(r session.Request, find func(session.Request) (account.Account, error)) (protocol string, user account.Account, err error) {
+func (k *Kind) checkRequest(r session.Request, find func(session.Request) (account.Account, error)) (protocol string, user account.Account, err error) {
 	if protocol, err = protocolOf(r.Payload); err != nil {
 		return "", user, err
 	}
 	if len(k.cfg.Helper) == 0 {
 		return "", user, &session.Refusal{Cause: session.CauseUnsupported, Verb: r.Verb, User: r.OSUser}
 	}
+
 	user, err = find(r)
 	return protocol, user, err
 }
 
 // Serve implements session.Kind.
 func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) error {
-	protocol, user, err := k.admit(r, k.find)
+	protocol, user, err := k.checkRequest(r, k.findAccount)
 	if err != nil {
 		return err
 	}
+
 	h, err := startHelper(k.cfg, user, protocol)
 	if err != nil {
 		return &session.EndError{Reason: fmt.Sprintf("the device cannot run warren as the user %q: %.120v", user.Name, err)}
@@ -70,6 +73,7 @@ func (k *Kind) Serve(ctx context.Context, s session.Stream, r session.Request) e
 			r.Summary(summary)
 		}
 	}()
+
 	if protocol == protocolSFTP {
 		return serveSFTP(ctx, s, h)
 	}
@@ -80,22 +84,24 @@ func serveSFTP(ctx context.Context, s session.Stream, h *helper) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	technician := session.Bytes(ctx, s)
+
 	var copying sync.WaitGroup
 	copying.Go(func() {
-		if err := pass(h.conn, technician); err != nil {
+		if err := copyUntilError(h.conn, technician); err != nil {
 			cancel(err)
 		}
 	})
 	copying.Go(func() {
-		if pass(technician, h.conn) == nil {
-			// The technician is gone. Keep the helper going until the reader learns why.
-			_ = pass(io.Discard, h.conn)
+		if copyUntilError(technician, h.conn) == nil {
+			// The technician is gone. Drain the helper until the other goroutine has read the reason.
+			_ = copyUntilError(io.Discard, h.conn)
 		}
-		if err := h.wait(ctx); err != nil {
+		if err := h.waitForExit(ctx); err != nil {
 			cancel(err)
 		}
 		cancel(io.EOF)
 	})
+
 	<-ctx.Done()
 	h.conn.Close()
 	copying.Wait()
@@ -105,8 +111,9 @@ func serveSFTP(ctx context.Context, s session.Stream, h *helper) error {
 	return nil
 }
 
-// pass copies until from ends, and returns why; or nil, if to takes no more.
-func pass(to io.Writer, from io.Reader) error {
+// copyUntilError copies until reading or writing fails. It returns a read error, including io.EOF,
+// but nil after a write error.
+func copyUntilError(to io.Writer, from io.Reader) error {
 	buffer := make([]byte, bufferSize)
 	for {
 		n, err := from.Read(buffer)
@@ -125,6 +132,7 @@ func (k *Kind) serveCopy(ctx context.Context, s session.Stream, r session.Reques
 	if r.Accept == nil {
 		return fmt.Errorf("a copy needs a side connection: %w", session.ErrInvalid)
 	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	id := string(r.TechnicianKey) + string(r.Payload)
@@ -132,6 +140,7 @@ func (k *Kind) serveCopy(ctx context.Context, s session.Stream, r session.Reques
 		(*earlier.(*context.CancelCauseFunc))(session.ErrLost)
 	}
 	defer k.copies.CompareAndDelete(id, &cancel)
+
 	return session.Work{
 		Take: func(context.Context, []byte) error { return session.ErrInvalid },
 		Run: func(ctx context.Context) error {
@@ -139,12 +148,14 @@ func (k *Kind) serveCopy(ctx context.Context, s session.Stream, r session.Reques
 			if err != nil {
 				return err
 			}
+
 			var joined sync.WaitGroup
 			defer joined.Wait()
 			defer side.Close()
 			defer h.conn.Close()
-			joined.Go(func() { _ = session.Join(side, h.conn) }) // both ends see how it went
-			if err := h.wait(ctx); err != nil {
+			joined.Go(func() { _ = session.Join(side, h.conn) }) // both ends see any failure themselves
+
+			if err := h.waitForExit(ctx); err != nil {
 				return err
 			}
 			<-ctx.Done()

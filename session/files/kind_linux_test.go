@@ -50,7 +50,7 @@ func unprivileged(t *testing.T) (*Kind, account.Account) {
 	}
 	t.Chdir(a.Home)
 	k := newKind()
-	k.find = func(session.Request) (account.Account, error) { return a, nil }
+	k.findAccount = func(session.Request) (account.Account, error) { return a, nil }
 	return k, a
 }
 

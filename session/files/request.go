@@ -16,20 +16,21 @@ const (
 	protocolCopy = "copy1"
 )
 
-// SFTPRequest is the payload of a session that carries SFTP version 3 over
+// SFTPRequest returns the payload of a session that carries SFTP version 3 over
 // session.Bytes.
 func SFTPRequest() []byte { return []byte(protocolSFTP) }
 
-// CopyRequest is the payload of a session for one end of a copy, which then
-// runs over one side connection. Sessions that resume it repeat the id: the device
-// then ends the earlier one, whose loss it may not have noticed yet.
+// CopyRequest returns the payload of a session for one end of a copy, which runs over one side
+// connection. A session that resumes the copy repeats the id. The device then ends the earlier
+// session, whose loss it may not have noticed yet.
 func CopyRequest(id session.ID) []byte { return []byte(protocolCopy + " " + id.String()) }
 
-// protocolOf validates a payload.
+// protocolOf validates a payload, and returns the protocol that it asks for.
 func protocolOf(payload []byte) (string, error) {
 	if string(payload) == protocolSFTP {
 		return protocolSFTP, nil
 	}
+
 	protocol, id, _ := strings.Cut(string(payload), " ")
 	if _, err := session.ParseID(id); err != nil || protocol != protocolCopy {
 		return "", fmt.Errorf("file protocol %.40q: %w", payload, session.ErrInvalid)

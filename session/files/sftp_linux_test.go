@@ -76,7 +76,7 @@ func TestOpenSSHClients(t *testing.T) {
 	self, err := os.Executable()
 	check(t, err)
 	t.Chdir(t.TempDir())
-	check(t, os.WriteFile("server", []byte("#!/bin/sh\ncd home && exec '"+self+"' "+helperWord+" sftp >/dev/null\n"), 0o755))
+	check(t, os.WriteFile("server", []byte("#!/bin/sh\ncd home && exec '"+self+"' "+helperArg+" sftp >/dev/null\n"), 0o755))
 	out, err := exec.CommandContext(waittest.Context(t), "sh", "-exc", `
 		mkdir -p home tree/sub
 		head -c 300000 /dev/urandom > tree/sub/data
@@ -109,7 +109,7 @@ func TestReputAfterAFullDisk(t *testing.T) {
 	self, err := os.Executable()
 	check(t, err)
 	t.Chdir(t.TempDir())
-	check(t, os.WriteFile("server", []byte("#!/bin/sh\ncd home && exec '"+self+"' "+helperWord+" sftp >/dev/null\n"), 0o755))
+	check(t, os.WriteFile("server", []byte("#!/bin/sh\ncd home && exec '"+self+"' "+helperArg+" sftp >/dev/null\n"), 0o755))
 	out, err := exec.CommandContext(waittest.Context(t), "unshare", "-m", "sh", "-exc", `
 		head -c 4000000 /dev/urandom > data
 		mkdir home

@@ -18,22 +18,24 @@ import (
 )
 
 const (
-	// helperWord is the argument that makes this program a helper.
-	helperWord = "serve-files"
+	// helperArg is the argument that makes this binary run as a file helper.
+	helperArg = "serve-files"
 	// homeVariable names the folder that the helper enters, unless it was started there.
 	homeVariable = "WARREN_FILES_HOME"
-	// exitPatience is how long a helper gets before grace, unless its session is cancelled.
-	exitPatience = 20 * time.Second
-	// grace is how long a helper gets to clean up, and then again to die.
-	grace = 400 * time.Millisecond
+	// exitTimeout is how long a helper may take to exit by itself, unless its session is cancelled.
+	exitTimeout = 20 * time.Second
+	// killGrace is how much longer it gets to clean up before it is killed, and then again to die.
+	killGrace = 400 * time.Millisecond
 )
 
-// RunHelper is main for the process that a Kind starts; otherwise ours is false.
-func RunHelper(args []string) (code int, ours bool) {
-	if len(args) != 3 || args[1] != helperWord {
+// RunHelper is the main function of the helper process that a Kind starts. If args are not a
+// helper's, it does nothing and isHelper is false.
+func RunHelper(args []string) (code int, isHelper bool) {
+	if len(args) != 3 || args[1] != helperArg {
 		return 0, false
 	}
-	summary, err := serve(args[2])
+
+	summary, err := serveProtocol(args[2])
 	if _, hungUp := errors.AsType[*net.OpError](err); err != nil && !hungUp {
 		fmt.Fprint(os.Stderr, err)
 		return 1, true
@@ -42,8 +44,8 @@ func RunHelper(args []string) (code int, ours bool) {
 	return 0, true
 }
 
-func serve(protocol string) (summary string, _ error) {
-	conn, err := toNode()
+func serveProtocol(protocol string) (summary string, _ error) {
+	conn, err := connectToNode()
 	if err != nil {
 		return "", err
 	}
@@ -63,23 +65,25 @@ func serve(protocol string) (summary string, _ error) {
 type helper struct {
 	process *os.Process
 	conn    io.ReadWriteCloser
-	exited  chan struct{} // closed once the following are set
+	exited  chan struct{} // closed once state and output are set
 	state   *os.ProcessState
 	output  []byte
 }
 
 func startHelper(cfg Config, user account.Account, protocol string) (*helper, error) {
-	output, printing, err := os.Pipe()
+	output, outputWriter, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	defer printing.Close()
+	defer outputWriter.Close()
+
 	h := &helper{exited: make(chan struct{})}
 	start := func() (err error) {
-		command := account.Command{Path: cfg.Helper[0], Argv: slices.Concat(cfg.Helper[1:], []string{helperWord, protocol})}
-		h.process, h.conn, err = launch(user, command, printing)
+		command := account.Command{Path: cfg.Helper[0], Argv: slices.Concat(cfg.Helper[1:], []string{helperArg, protocol})}
+		h.process, h.conn, err = launchHelper(user, command, outputWriter)
 		return err
 	}
+
 	if cfg.HostFiles {
 		err = detach.Files(start)
 	} else {
@@ -89,6 +93,7 @@ func startHelper(cfg Config, user account.Account, protocol string) (*helper, er
 		output.Close()
 		return nil, err
 	}
+
 	go func() { // outlives stop only while the process is stuck in the kernel
 		defer close(h.exited)
 		h.output, _ = io.ReadAll(io.LimitReader(output, session.MaxReason))
@@ -99,13 +104,14 @@ func startHelper(cfg Config, user account.Account, protocol string) (*helper, er
 	return h, nil
 }
 
-// wait returns nil when the helper has ended normally.
-func (h *helper) wait(ctx context.Context) error {
+// waitForExit waits for the helper, and returns nil if it exited normally.
+func (h *helper) waitForExit(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-h.exited:
 	}
+
 	switch h.state.ExitCode() {
 	case 0:
 		return nil
@@ -115,22 +121,23 @@ func (h *helper) wait(ctx context.Context) error {
 	return fmt.Errorf("file helper: %v: %q", h.state, h.output)
 }
 
-// stop ends the helper and returns its summary, if it gave one.
+// stop ends the helper and returns its summary, if it printed one.
 func (h *helper) stop(ctx context.Context) string {
 	h.conn.Close()
 	select {
 	case <-h.exited:
 	case <-ctx.Done():
-	case <-time.After(exitPatience):
+	case <-time.After(exitTimeout):
 	}
-	kill := time.AfterFunc(grace, func() { _ = h.process.Kill() })
+
+	kill := time.AfterFunc(killGrace, func() { _ = h.process.Kill() })
 	select {
 	case <-h.exited:
 		kill.Stop()
 		if h.state.ExitCode() <= 0 {
 			return string(h.output)
 		}
-	case <-time.After(2 * grace):
+	case <-time.After(2 * killGrace):
 	}
 	return ""
 }

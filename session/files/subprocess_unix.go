@@ -15,8 +15,8 @@ import (
 // socketBuffer lets several blocks wait between the node and a helper.
 const socketBuffer = 1 << 20
 
-// toNode is the helper's end: its standard input.
-func toNode() (io.ReadWriteCloser, error) {
+// connectToNode returns the helper's connection to the node, which is its standard input.
+func connectToNode() (io.ReadWriteCloser, error) {
 	conn, err := net.FileConn(os.Stdin)
 	if err != nil {
 		return nil, errors.New("standard input is not a socket")
@@ -24,15 +24,17 @@ func toNode() (io.ReadWriteCloser, error) {
 	return conn, nil
 }
 
-// launch starts a helper that prints to printing, and gives the node's end.
-func launch(user account.Account, c account.Command, printing *os.File) (*os.Process, io.ReadWriteCloser, error) {
+// launchHelper starts a helper as user, and returns the node's connection to it. The helper prints
+// to output.
+func launchHelper(user account.Account, c account.Command, output *os.File) (*os.Process, io.ReadWriteCloser, error) {
 	conn, socket, err := socketPair()
 	if err != nil {
 		return nil, nil, err
 	}
 	defer socket.Close()
-	c.Files = []*os.File{socket, printing, printing}
-	c.Env = []string{"PATH=/usr/bin:/bin"} // for getent, which knows the ~name of a directory's users
+
+	c.Files = []*os.File{socket, output, output}
+	c.Env = []string{"PATH=/usr/bin:/bin"} // for getent, which resolves ~name for directory users
 	c.Env = append(c.Env, homeVariable+"="+user.Home)
 	process, err := user.StartOutsideHome(c)
 	if err != nil {
@@ -55,6 +57,7 @@ func socketPair() (net.Conn, *os.File, error) {
 		_ = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_SNDBUF, socketBuffer) // only speed depends on it
 	}
 	syscall.ForkLock.RUnlock()
+
 	ours := os.NewFile(uintptr(fds[0]), "helper")
 	theirs := os.NewFile(uintptr(fds[1]), "node")
 	defer ours.Close()

@@ -11,53 +11,58 @@ import (
 	"warren/session/account"
 )
 
-// pipes are a connection: one for each direction, so that each can end by itself.
-type pipes struct{ in, out *os.File }
+// pipeConn connects the node and the file helper with one pipe for each direction, so that each
+// direction can be closed separately.
+type pipeConn struct{ in, out *os.File }
 
-func (p pipes) Read(b []byte) (int, error) {
+func (p pipeConn) Read(b []byte) (int, error) {
 	n, err := p.in.Read(b)
-	return n, hungUp(err)
+	return n, asNetError(err)
 }
 
-func (p pipes) Write(b []byte) (int, error) {
+func (p pipeConn) Write(b []byte) (int, error) {
 	n, err := p.out.Write(b)
-	return n, hungUp(err)
+	return n, asNetError(err)
 }
 
-func (p pipes) CloseWrite() error { return p.out.Close() }
-func (p pipes) Close() error      { return errors.Join(p.out.Close(), p.in.Close()) }
+func (p pipeConn) CloseWrite() error { return p.out.Close() }
+func (p pipeConn) Close() error      { return errors.Join(p.out.Close(), p.in.Close()) }
 
-// hungUp tells a pipe's errors from those of files, as a socket's are.
-func hungUp(err error) error {
+// asNetError wraps a pipe's error like a socket's, so that it can be told from the errors of files.
+func asNetError(err error) error {
 	if err == nil || errors.Is(err, io.EOF) {
 		return err
 	}
 	return &net.OpError{Op: "use", Net: "pipe", Err: err}
 }
 
-// toNode is the helper's end: its standard input and output.
-func toNode() (io.ReadWriteCloser, error) {
+// connectToNode returns the helper's connection to the node: its standard input and output.
+func connectToNode() (io.ReadWriteCloser, error) {
 	// Without this, looking at an empty drive opens a dialog on the user's desktop.
 	windows.SetErrorMode(windows.SEM_FAILCRITICALERRORS | windows.SEM_NOOPENFILEERRORBOX | windows.SEM_NOGPFAULTERRORBOX)
-	return pipes{os.Stdin, os.Stdout}, nil
+	return pipeConn{os.Stdin, os.Stdout}, nil
 }
 
-// launch starts a helper that prints to printing, and gives the node's end.
-func launch(user account.Account, c account.Command, printing *os.File) (_ *os.Process, _ io.ReadWriteCloser, err error) {
+// launchHelper starts a helper as user, and returns the node's connection to it. The helper prints
+// to output.
+func launchHelper(user account.Account, c account.Command, output *os.File) (_ *os.Process, _ io.ReadWriteCloser, err error) {
 	if c.Env, err = user.Environment(); err != nil {
 		return nil, nil, err
 	}
-	var conn pipes
+
+	var conn pipeConn
 	var stdin, stdout *os.File
 	var process *os.Process
 	if conn.out, stdin, err = account.InputPipe(); err == nil {
 		conn.in, stdout, err = account.OutputPipe()
 	}
 	if err == nil {
-		c.Files = []*os.File{stdin, stdout, printing}
+		c.Files = []*os.File{stdin, stdout, output}
 		process, err = user.StartWith(c, account.Options{Flags: windows.DETACHED_PROCESS})
 	}
-	_, _ = stdin.Close(), stdout.Close() // nil does nothing
+
+	_ = stdin.Close() // closing a nil file does nothing
+	_ = stdout.Close()
 	if err != nil {
 		conn.Close()
 		return nil, nil, err
